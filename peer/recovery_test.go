@@ -306,26 +306,34 @@ func TestSecondNodeWithJournal(t *testing.T) {
 	})
 }
 
-// The power is cut twice in the fast mode. Each time the cluster has all locks, and grants new ones at once, because it refuses nodes of
-// release 98bc8ec3. If it did not, such a node could have granted a lock that no disk has, so new ones wait for a lease.
+// The power is cut twice. Each time a new cluster has all locks, and grants new ones at once, because
+// it refuses nodes of release 98bc8ec3. If it did not, such a node could have granted a lock in the
+// fast mode that no disk has, so new ones wait for a lease.
 func TestLocksAfterPowerCut(t *testing.T) {
-	for format, wait := range map[string]time.Duration{"2": 0, "1": proto.DefaultLease} {
-		t.Run("format "+format, func(t *testing.T) {
+	for name, mode := range map[string]struct {
+		fast    bool
+		changes map[string]string // of the tree of the new cluster
+		wait    time.Duration
+	}{
+		"durable":        {},
+		"fast":           {fast: true},
+		"fast, format 1": {true, map[string]string{ctl.Format: "1"}, proto.DefaultLease},
+	} {
+		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
 				hosts := newJournalHosts(t, 3)
 				var v store.View
 				for _, h := range hosts {
-					h.cfg.FastWrites = true
+					h.cfg.FastWrites = mode.fast
 					h.on()
 					h.report()
 				}
 				for _, h := range hosts {
 					v = h.await().Store.View()
 				}
+				assert.Equal(t, store.Format, v.Format())
 				changes := map[string]string{"/lock": "held"}
-				if format != ctl.FormatText(store.Format, store.Format) {
-					changes[ctl.Format] = format
-				}
+				maps.Copy(changes, mode.changes)
 				for _, path := range []string{"/first", "/second"} {
 					for _, h := range hosts {
 						h.off()
@@ -345,7 +353,7 @@ func TestLocksAfterPowerCut(t *testing.T) {
 					_, err = c.SetFor(t.Context(), path, client.Missing, nil, time.Hour) // waits as a lock does
 					assert.Equal(t, nil, err)
 					waited := time.Since(served)
-					assert.T(t, waited >= wait && waited < wait+proto.DefaultLease/2, waited)
+					assert.T(t, waited >= mode.wait && waited < mode.wait+proto.DefaultLease/2, waited)
 					_, rev, err := c.Get(t.Context(), "/lock")
 					assert.T(t, err == nil && rev > 0, err)
 					v, changes = s.Store.View(), nil

@@ -67,6 +67,8 @@ func (t oldTree) view() (store.View, error) {
 // there a tree has all locks only if its cluster refuses these nodes.
 func hasAllLocks(v store.View) bool {
 	switch {
+	case !canBeRecovered(v): // while recovery is off, no lock waits for a disk
+		return false
 	case !recovery.MayGrant(v) && !recovery.HasAllLocks(v): // locks of the cluster before may be missing
 		return false
 	case refusesOldNodes(v):
@@ -126,9 +128,10 @@ func continueTree(old oldTree, first int64, members []founder, own []store.File,
 	next := &successor{first: first, added: slices.Clone(own)}
 	if len(sets) == 0 {
 		sets = []recovery.Set{firstSet(v, members[0].journal)}
-		next.added = append(next.added,
-			store.File{Path: ctl.Journals, Value: recovery.FormatSets(sets)},
-			store.File{Path: ctl.Begun, Value: recovery.FormatBegun(state.Root, state.Cluster, state.First)})
+		mark := recovery.FormatBegun(state.Root, state.Cluster, state.First)
+		next.added = append(next.added, // the tree has a mark if it was restored, or recovery was on before
+			store.File{Path: ctl.Journals, Value: recovery.FormatSets(sets), Rev: store.Clobber},
+			store.File{Path: ctl.Begun, Value: mark, Rev: store.Clobber})
 	}
 	members = withAbsent(v, recovery.Union(sets), members)
 	for _, m := range members {

@@ -319,6 +319,7 @@ func TestSuccessorHasAllLocks(t *testing.T) {
 	for name, c := range map[string]struct {
 		change      []string // "newer" stands for the cluster's id
 		fromOthers  bool
+		off         bool // recovery was turned off, so the tree has a mark and no Sets
 		want, again bool
 	}{
 		"durable mode":           {want: true},
@@ -333,6 +334,7 @@ func TestSuccessorHasAllLocks(t *testing.T) {
 		"old nodes are refused, too few journals":        {change: []string{ctl.Format, "2"}, fromOthers: true},
 		"old nodes are refused, and one has left a file": {change: []string{ctl.Format, "2", ctl.NodeFile("old", ctl.Addr), "b:1"}, want: true, again: true},
 		"old nodes are refused, locks are not granted":   {change: []string{ctl.Format, "2", ctl.Begun, "older newer 1 serving"}},
+		"old nodes are refused, recovery was off":        {change: []string{ctl.Format, "2"}, off: true},
 	} {
 		st := foundAt(t, 1000, []founder{me}).Store
 		set(t, st, ctl.Durable, "true", ctl.NodeFile(me.id, ctl.Locks), ctl.DurableLocks)
@@ -340,6 +342,12 @@ func TestSuccessorHasAllLocks(t *testing.T) {
 		set(t, st, ctl.Saved+"/A", string(recovery.FormatSaved(1<<40, id)))
 		for i := 0; i < len(c.change); i += 2 {
 			set(t, st, c.change[i], strings.ReplaceAll(c.change[i+1], "newer", id))
+		}
+		if c.off {
+			m, err := store.EncodeDel(ctl.Journals, store.Clobber)
+			assert.Equal(t, nil, err)
+			at := st.View().Applied() + 1
+			assert.Equal(t, []error{nil}, st.Apply([]store.Entry{{Seqn: at, Mutation: m}}, at, nil))
 		}
 		next, err := continueTree(treeOf(st.View()), 5000, []founder{me}, nil, !c.fromOthers)
 		assert.Equal(t, nil, err)

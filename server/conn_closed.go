@@ -20,7 +20,7 @@ func (c *conn) checkOpen() error {
 	if v := c.call.Verb; v == proto.Request_SELF || v == proto.Request_ACCESS {
 		return nil
 	}
-	return &protocolError{proto.Response_READONLY, why}
+	return tryAgain(why)
 }
 
 // otherJournal stands for the id of the node's journal if the caller does not know that.

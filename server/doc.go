@@ -12,7 +12,7 @@
 //
 //   - the node's loop, for writes and quick reads (Complete, ReadReady); it never blocks
 //   - a few workers per connection, for long reads (read.go)
-//   - one goroutine per stream: a watch, or a read of a future revision (stream.go)
+//   - one goroutine per stream: a watch (watch.go), or a read of a future or old revision (past.go)
 //
 // # Limits
 //
@@ -37,7 +37,7 @@
 // reader uses the level, so an ACCESS affects exactly the requests that follow it.
 //
 // What the client may do with single files depends on its rights.Login. Reads and watches are answered from what package sight
-// shows (read.go, stream.go), by the rules at the time of the answer. The node checks writes: see Proposal.Guarded. Writes that
+// shows (read.go, watch.go), by the rules at the time of the answer. The node checks writes: see Proposal.Guarded. Writes that
 // another node forwards are not checked again: that node has proved its identity, and has checked its client.
 //
 // # Sessions

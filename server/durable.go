@@ -15,18 +15,10 @@ import (
 // needOf returns when a write may be answered: the current request, which proposes a mutation. An error means that it cannot become
 // durable.
 func (c *conn) needOf(mutation []byte) (durable.Need, error) {
-	on := c.cfg.Durable.IsOn()
-	switch {
-	case c.call.Durable && c.call.Verb == proto.Request_CHECKIN:
+	if c.call.Durable && c.call.Verb == proto.Request_CHECKIN {
 		return 0, otherError("a CHECKIN cannot be durable")
-	case c.call.Durable && !on:
-		return 0, durable.ErrNoJournals
-	case c.call.Durable:
-		return durable.OnDisk, nil
-	case !on:
-		return durable.ByMode, nil
 	}
-	return durable.NeedOf(c.cfg.Store.View(), mutation), nil
+	return c.cfg.Durable.NeedOfWrite(mutation, c.call.Durable)
 }
 
 // heldWrites are the answers of a connection that wait until writes are durable.
@@ -49,7 +41,7 @@ type heldWrite struct {
 // was written. By default that answer waits, too, because it shows the state that the error is about.
 func (c *conn) holdWriteLocked(i int32, rev int64, err error) bool {
 	t, s := c.cfg.Durable, &c.slots.all[i]
-	if rev == 0 || c.closed || s.silent || !c.mustWait(s.need, err) {
+	if rev == 0 || c.closed || s.silent || !t.MustWait(s.need, err) {
 		return false
 	}
 	until := t.NeededRev(rev, err != nil)
@@ -68,10 +60,6 @@ func (c *conn) holdWriteLocked(i int32, rev int64, err error) bool {
 	return true
 }
 
-func (c *conn) mustWait(n durable.Need, err error) bool {
-	return n == durable.OnDisk && err == nil || n != durable.AtOnce && c.cfg.Durable.ByDefault()
-}
-
 // answerDurable answers the writes that have become durable. The tracker calls it.
 func (c *conn) answerDurable() {
 	c.mu.Lock()
@@ -88,7 +76,7 @@ func (c *conn) answerDurableLocked() {
 	for {
 		durable, byDefault := t.Rev(), t.ByDefault()
 		h.writes = slices.DeleteFunc(h.writes, func(w heldWrite) bool {
-			if w.until > durable && c.mustWait(c.slots.all[w.slot].need, w.err) {
+			if w.until > durable && t.MustWait(c.slots.all[w.slot].need, w.err) {
 				return false
 			}
 			c.answerWriteLocked(&w, true)

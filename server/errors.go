@@ -13,33 +13,111 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// protocolError is an error with the code and detail for the response.
-type protocolError struct {
-	code   proto.Response_Err
-	detail string
+// Problem is how a response reports an error. A *Problem is an error that is reported as it is.
+type Problem struct {
+	Code   proto.Response_Err
+	Detail string
+	Status int // over HTTP
 }
 
-func (e *protocolError) Error() string { return e.code.String() + ": " + e.detail }
+func (p *Problem) Error() string { return p.Code.String() + ": " + p.Detail }
+
+// ownText is the detail in the table for errors that each have a text of their own.
+const ownText = "<the text of the error>"
+
+// problems has one row for each error of the store, of a Node and of the rights. Without a detail,
+// the code says enough. An error without a row has the code OTHER, its own text, and status 400.
+var problems = []struct {
+	err error
+	Problem
+}{
+	{store.ErrRevMismatch, Problem{proto.Response_REV_MISMATCH, "", http.StatusPreconditionFailed}},
+	{store.ErrIsDir, Problem{proto.Response_ISDIR, "", http.StatusConflict}},
+	{store.ErrNotDir, Problem{proto.Response_NOTDIR, "", http.StatusConflict}},
+	{store.ErrNoEnt, Problem{proto.Response_NOENT, "", http.StatusNotFound}},
+	{ErrNoSession, Problem{proto.Response_NOENT, "", http.StatusNotFound}},
+	{store.ErrRange, Problem{proto.Response_RANGE, "", http.StatusNotFound}},
+	{store.ErrTooLate, Problem{proto.Response_TOO_LATE, "", http.StatusGone}},
+	{store.ErrBadPath, Problem{proto.Response_BAD_PATH, "", http.StatusBadRequest}},
+	{ErrReadonly, Problem{proto.Response_READONLY, "", http.StatusServiceUnavailable}},
+	{store.ErrValueTooLarge, Problem{proto.Response_OTHER, "value too large", http.StatusRequestEntityTooLarge}},
+	{store.ErrTxnSteps, Problem{proto.Response_OTHER, store.ErrTxnSteps.Error(), http.StatusBadRequest}},
+	{ErrOutcomeUnknown, Problem{proto.Response_OTHER, "outcome unknown", http.StatusGatewayTimeout}},
+	{ErrNoQuorum, Problem{proto.Response_OTHER, "no quorum", http.StatusServiceUnavailable}},
+	{durable.ErrNoState, Problem{proto.Response_OTHER, "no quorum", http.StatusServiceUnavailable}},
+	{past.ErrBusy, Problem{proto.Response_OTHER, past.ErrBusy.Error(), http.StatusServiceUnavailable}},
+	{past.ErrLarge, Problem{proto.Response_OTHER, past.ErrLarge.Error(), http.StatusRequestEntityTooLarge}},
+	{store.ErrQuota, Problem{proto.Response_OTHER, ownText, http.StatusInsufficientStorage}},
+	{durable.ErrNoJournals, Problem{proto.Response_OTHER, ownText, http.StatusNotImplemented}},
+	{durable.ErrLate, Problem{proto.Response_OTHER, ownText, http.StatusGatewayTimeout}},
+	{rights.ErrDenied, Problem{proto.Response_OTHER, ownText, http.StatusForbidden}},
+}
+
+// ProblemOf returns how a response reports an error. If a step of a transaction failed, the detail has its number, counted from 1.
+func ProblemOf(err error) Problem {
+	at, ok := errors.AsType[*store.StepError](err)
+	if !ok {
+		return problemOf(err)
+	}
+	p := problemOf(at.Err)
+	if p.Detail != "" {
+		p.Detail = ": " + p.Detail
+	}
+	p.Detail = fmt.Sprintf("step %d%s", at.Step+1, p.Detail)
+	return p
+}
+
+// problemOf is ProblemOf for an error without a step.
+func problemOf(err error) Problem {
+	for _, row := range problems {
+		if !errors.Is(err, row.err) {
+			continue
+		}
+		if letters, ok := errors.AsType[*store.LettersError](err); ok {
+			row.Detail = letters.Why
+		} else if early, ok := errors.AsType[*past.TooLateError](err); ok {
+			row.Detail = early.Error()
+		} else if row.Detail == ownText {
+			row.Detail = err.Error()
+		}
+		return row.Problem
+	}
+
+	if p, ok := errors.AsType[*Problem](err); ok {
+		return *p
+	}
+	if format, ok := errors.AsType[*FormatError](err); ok {
+		return format.problem()
+	}
+	return *otherError(err.Error())
+}
+
+// ErrorCode returns the code and detail by which a response reports an error of the store or of a Node: see ProblemOf.
+func ErrorCode(err error) (code proto.Response_Err, detail string) {
+	p := ProblemOf(err)
+	return p.Code, p.Detail
+}
+
+// The errors of the protocol itself.
+var (
+	errTagInUse       = &Problem{proto.Response_TAG_IN_USE, "", http.StatusBadRequest}
+	errUnknownVerb    = &Problem{proto.Response_UNKNOWN_VERB, "", http.StatusBadRequest}
+	errNoAccess       = otherError("permission denied")
+	errTooManyStreams = otherError("too many streams")
+	errFull           = otherError("node full") // of clients or streams; another node may have room
+)
 
 func missingArg(arg string) error {
-	return &protocolError{proto.Response_MISSING_ARG, arg}
+	return &Problem{proto.Response_MISSING_ARG, arg, http.StatusBadRequest}
 }
 
-func otherError(detail string) error {
-	return &protocolError{proto.Response_OTHER, detail}
+func otherError(detail string) *Problem {
+	return &Problem{proto.Response_OTHER, detail, http.StatusBadRequest}
 }
 
-func errTagInUse() error {
-	return &protocolError{proto.Response_TAG_IN_USE, ""}
-}
-
-// errFull says that the node has reached its limit of clients or streams. Another node may have room.
-var errFull = otherError("node full")
-
-func errTooManyStreams() error { return otherError("too many streams") }
-
-func errUnknownVerb() error {
-	return &protocolError{proto.Response_UNKNOWN_VERB, ""}
+// tryAgain returns the problem for a state that ends by itself. Its code makes clients try again.
+func tryAgain(why string) *Problem {
+	return &Problem{proto.Response_READONLY, why, http.StatusServiceUnavailable}
 }
 
 // FormatError says why the cluster cannot use a newer format of mutations yet, which a write needs. Nothing was proposed.
@@ -59,125 +137,12 @@ func (e *FormatError) Error() string {
 	return "nodes have to answer before the cluster can do this for the first time: " + strings.Join(e.Silent, ", ")
 }
 
-// code returns READONLY for a problem that ends by itself, so that clients try again.
-func (e *FormatError) code() proto.Response_Err {
+func (e *FormatError) problem() Problem {
 	if len(e.Old) > 0 {
-		return proto.Response_OTHER
+		return Problem{proto.Response_OTHER, e.Error(), http.StatusNotImplemented}
 	}
-	return proto.Response_READONLY
-}
-
-func (e *FormatError) status() int {
-	if len(e.Old) > 0 {
-		return http.StatusNotImplemented
-	}
-	return http.StatusServiceUnavailable
+	return *tryAgain(e.Error())
 }
 
 // IsOldNodes reports whether the detail of a response is that of a FormatError about old nodes.
 func IsOldNodes(detail string) bool { return strings.HasPrefix(detail, oldNodes) }
-
-func errNoAccess() error {
-	return otherError("permission denied")
-}
-
-// Problem is how a response reports an error.
-type Problem struct {
-	Code   proto.Response_Err
-	Detail string
-	Status int // over HTTP
-}
-
-// problems has one row for each error of the store, of a Node and of the rights. Without a detail, the code says enough.
-var problems = []struct {
-	err error
-	Problem
-}{
-	{store.ErrRevMismatch, Problem{proto.Response_REV_MISMATCH, "", http.StatusPreconditionFailed}},
-	{store.ErrIsDir, Problem{proto.Response_ISDIR, "", http.StatusConflict}},
-	{store.ErrNotDir, Problem{proto.Response_NOTDIR, "", http.StatusConflict}},
-	{store.ErrNoEnt, Problem{proto.Response_NOENT, "", http.StatusNotFound}},
-	{store.ErrRange, Problem{proto.Response_RANGE, "", http.StatusNotFound}},
-	{store.ErrTooLate, Problem{proto.Response_TOO_LATE, "", http.StatusGone}},
-	{store.ErrBadPath, Problem{proto.Response_BAD_PATH, "", http.StatusBadRequest}},
-	{store.ErrValueTooLarge, Problem{proto.Response_OTHER, "value too large", http.StatusRequestEntityTooLarge}},
-	{store.ErrTxnSteps, Problem{proto.Response_OTHER, store.ErrTxnSteps.Error(), http.StatusBadRequest}},
-	{ErrReadonly, Problem{proto.Response_READONLY, "", http.StatusServiceUnavailable}},
-	{ErrOutcomeUnknown, Problem{proto.Response_OTHER, "outcome unknown", http.StatusGatewayTimeout}},
-	{ErrNoQuorum, Problem{proto.Response_OTHER, "no quorum", http.StatusServiceUnavailable}},
-	{past.ErrBusy, Problem{proto.Response_OTHER, past.ErrBusy.Error(), http.StatusServiceUnavailable}},
-	{past.ErrLarge, Problem{proto.Response_OTHER, past.ErrLarge.Error(), http.StatusRequestEntityTooLarge}},
-}
-
-// statuses has the HTTP status of errors that each have a text of their own.
-var statuses = []struct {
-	is     func(error) bool
-	status int
-}{
-	{func(err error) bool { return errors.Is(err, store.ErrQuota) }, http.StatusInsufficientStorage},
-	{func(err error) bool { return errors.Is(err, durable.ErrNoJournals) }, http.StatusNotImplemented},
-	{func(err error) bool { return errors.Is(err, rights.ErrDenied) }, http.StatusForbidden},
-	{durable.IsLate, http.StatusGatewayTimeout},
-}
-
-// ProblemOf returns how a response reports an error. If a step of a transaction failed, the detail has its number, counted from 1.
-func ProblemOf(err error) Problem {
-	var at *store.StepError
-	if !errors.As(err, &at) {
-		return problemOf(err)
-	}
-	p := problemOf(at.Err)
-	if p.Detail != "" {
-		p.Detail = ": " + p.Detail
-	}
-	p.Detail = fmt.Sprintf("step %d%s", at.Step+1, p.Detail)
-	return p
-}
-
-// problemOf is ProblemOf for an error without a step.
-func problemOf(err error) Problem {
-	for _, row := range problems {
-		if !errors.Is(err, row.err) {
-			continue
-		}
-		p := row.Problem
-		var letters *store.LettersError
-		if p.Code == proto.Response_BAD_PATH && errors.As(err, &letters) {
-			p.Detail = letters.Why
-		}
-		if early := (*past.TooLateError)(nil); errors.As(err, &early) {
-			p.Detail = early.Error()
-		}
-		return p
-	}
-	var own *protocolError
-	if errors.As(err, &own) {
-		return Problem{own.code, own.detail, statusOf(own.code)}
-	}
-	var format *FormatError
-	if errors.As(err, &format) {
-		return Problem{format.code(), format.Error(), format.status()}
-	}
-	for _, row := range statuses {
-		if row.is(err) {
-			return Problem{proto.Response_OTHER, err.Error(), row.status}
-		}
-	}
-	return Problem{proto.Response_OTHER, err.Error(), http.StatusBadRequest}
-}
-
-// statusOf returns the HTTP status of a code.
-func statusOf(code proto.Response_Err) int {
-	for _, row := range problems {
-		if row.Code == code && code != proto.Response_OTHER {
-			return row.Status
-		}
-	}
-	return http.StatusBadRequest
-}
-
-// ErrorCode returns the code and detail by which a response reports an error of the store or of a Node: see ProblemOf.
-func ErrorCode(err error) (code proto.Response_Err, detail string) {
-	p := ProblemOf(err)
-	return p.Code, p.Detail
-}

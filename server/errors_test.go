@@ -31,7 +31,10 @@ func TestProblemOf(t *testing.T) {
 		{durable.NotInTime(7), Problem{other, durable.NotInTime(7).Error(), http.StatusGatewayTimeout}},
 		{&FormatError{Old: []string{"a:1"}, Release: "2"}, Problem{other, "some nodes are too old for this: upgrade them to 2: a:1", http.StatusNotImplemented}},
 		{missingArg("path"), Problem{proto.Response_MISSING_ARG, "path", http.StatusBadRequest}},
-		{&protocolError{proto.Response_READONLY, "it stops"}, Problem{proto.Response_READONLY, "it stops", http.StatusServiceUnavailable}},
+		{tryAgain("it stops"), Problem{proto.Response_READONLY, "it stops", http.StatusServiceUnavailable}},
+		{durable.ErrNoState, Problem{other, "no quorum", http.StatusServiceUnavailable}},
+		{ErrNoSession, Problem{proto.Response_NOENT, "", http.StatusNotFound}},
+		{errors.New("outcome unknown: not durable: by its text"), Problem{other, "outcome unknown: not durable: by its text", http.StatusBadRequest}},
 		{errors.New("new"), Problem{other, "new", http.StatusBadRequest}},
 	} {
 		assert.Equal(t, c.want, ProblemOf(c.err), c.err)

@@ -32,10 +32,10 @@ func (j *JournalFeed) Send(busy bool) {
 
 // journalWatch is the watch of the tool. The goroutine of its stream sends what JournalFeed.Send leaves.
 type journalWatch struct {
-	*follower
+	*watchStream
 	wake chan struct{} // cap 1: the stream's goroutine has to look for changes
 
-	mu      sync.Mutex    // protects the fields below, and follower.changes
+	mu      sync.Mutex    // protects the fields below, and watchStream.changes
 	events  []store.Event // the latest changes
 	unsent  []store.Event // the rest of them
 	delayed bool          // the connection has reports that are not flushed: see reportDelay
@@ -51,8 +51,8 @@ func onlyReports(events []store.Event) bool {
 }
 
 // sendToJournal is sendEvents for the tool that writes the node's journal.
-func (f *follower) sendToJournal(ctx context.Context) {
-	w := &journalWatch{follower: f, wake: make(chan struct{}, 1)}
+func (f *watchStream) sendToJournal(ctx context.Context) {
+	w := &journalWatch{watchStream: f, wake: make(chan struct{}, 1)}
 	feed := f.cfg.Feed
 	if feed == nil {
 		feed = new(JournalFeed) // nobody calls Send

@@ -1,48 +1,73 @@
 package server
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/store"
 )
 
-// readPast answers a read of a state that the history no longer has. It can take seconds, so it counts as a stream.
-func (c *conn) readPast(rd *read, rev int64) error {
-	if err := rd.checkRights(sight.New(c.ctx, c.cfg.Store.View(), rd.who.User())); err != nil {
-		return err
-	}
-	return c.startStream(rd.slot, func(ctx context.Context) {
-		v, err := c.cfg.Past.View(ctx, rev, rd.path)
-		if err != nil {
-			c.endStream(ctx, rd.slot, err)
-			return
+// readAtRev answers a read of a revision: from the history, when the revision is reached and may be
+// shown, or from the journal. The last two can take long, so they count as streams.
+func (c *conn) readAtRev(rd *read) error {
+	v, err := c.cfg.Store.At(rd.rev)
+	switch {
+	case errors.Is(err, store.ErrFuture), err == nil && !c.isShown(rd.path, rd.rev):
+		return c.readLater(rd, c.awaitView)
+	case errors.Is(err, store.ErrTooLate) && c.call.Past:
+		if err := rd.checkRights(sight.New(c.ctx, c.cfg.Store.View(), rd.who.User())); err != nil {
+			return err
 		}
-		c.answerLongRead(ctx, v, rd)
+		return c.readLater(rd, c.cfg.Past.View)
+	case err == nil:
+		c.answerRead(v, rd)
+	}
+	return err
+}
+
+// readLater answers a read from the view that await returns.
+func (c *conn) readLater(rd *read, await func(ctx context.Context, rev int64, path string) (store.View, error)) error {
+	return c.startStream(rd.slot, func(ctx context.Context) error {
+		v, err := await(ctx, rd.rev, rd.path)
+		if err = cmp.Or(err, ctx.Err()); err == nil {
+			c.answerLongRead(ctx, v, rd)
+		}
+		return err
 	})
+}
+
+// awaitView returns the state at a revision, when the client may see what it has at path.
+func (c *conn) awaitView(ctx context.Context, rev int64, path string) (store.View, error) {
+	if err := c.cfg.Store.Await(ctx, rev); err != nil {
+		return store.View{}, err
+	}
+	if err := c.awaitShown(ctx, path, rev); err != nil {
+		return store.View{}, err
+	}
+	return c.cfg.Store.At(rev)
 }
 
 // serveRevAt answers a REV with the revision that the tree had at a time. The response has it as at, too, because older nodes ignore the
 // time.
 func (c *conn) serveRevAt(i int32) error {
 	if !c.allows(access.Read) {
-		return errNoAccess()
+		return errNoAccess
 	}
 	at, local := time.UnixMilli(c.call.Time), c.call.Local
-	return c.startStream(i, func(ctx context.Context) {
-		var err error
+	return c.startStream(i, func(ctx context.Context) error {
 		if !local && c.cfg.Sync != nil {
-			err = c.cfg.Sync(ctx)
+			if err := c.cfg.Sync(ctx); err != nil {
+				return err
+			}
 		}
-		var rev int64
+		rev, err := c.cfg.Past.RevAt(ctx, at)
 		if err == nil {
-			rev, err = c.cfg.Past.RevAt(ctx, at)
+			c.awaitFinish(i, &reply{flags: valid | done, rev: rev, at: rev})
 		}
-		if err != nil {
-			c.endStream(ctx, i, err)
-			return
-		}
-		c.awaitFinish(i, &reply{flags: valid | done, rev: rev, at: rev})
+		return err
 	})
 }

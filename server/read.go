@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"errors"
 	"path"
 	"strings"
 
@@ -106,7 +105,7 @@ func (c *conn) serveRead(rd *read) error {
 	if call.All(proto.HasRev) {
 		own := *rd
 		own.path, own.rev = string(call.Path), call.Rev
-		return c.readAtRev(&own, call.Rev)
+		return c.readAtRev(&own)
 	}
 	if call.Local {
 		own := *rd
@@ -118,21 +117,6 @@ func (c *conn) serveRead(rd *read) error {
 		c.reads = c.newBatch()
 	}
 	c.reads.add(rd, call.Path)
-	return nil
-}
-
-func (c *conn) readAtRev(rd *read, rev int64) error {
-	v, err := c.cfg.Store.At(rev)
-	if errors.Is(err, store.ErrFuture) || err == nil && !c.savesTree.Load() && !c.cfg.Durable.IsShown(rd.path, rev) {
-		return c.awaitRev(rd, rev)
-	}
-	if errors.Is(err, store.ErrTooLate) && c.call.Past {
-		return c.readPast(rd, rev)
-	}
-	if err != nil {
-		return err
-	}
-	c.answerRead(v, rd)
 	return nil
 }
 

@@ -55,7 +55,7 @@ func (c *conn) begin() (i int32, ok bool) {
 	hasTag := call.All(proto.HasTag)
 	if hasTag && c.slots.find(call.Tag) != none {
 		second := slot{tag: call.Tag, hasTag: true}
-		r := failed(errTagInUse())
+		r := failed(errTagInUse)
 		c.pc.Queue(c.scratch.fill(&second, r))
 		c.countLocked(r)
 		return none, false

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -22,7 +23,7 @@ func Lease(v store.View) time.Duration {
 // it renews the session. The response to a renewal is held back for half the session time, so a client that renews again
 // after each response needs no timer.
 func (c *conn) serveCheckin(i int32) error {
-	if err := c.checkWriteArgs(); err != nil {
+	if err := c.checkPathAndRev(); err != nil {
 		return err
 	}
 	name := string(c.call.Path)
@@ -35,9 +36,7 @@ func (c *conn) serveCheckin(i int32) error {
 			return err
 		}
 	}
-	steps := SessionSteps(v, name, c.call.Rev, 0, "")
-	c.addFields(steps)
-	return c.proposeSteps(i, steps...)
+	return c.proposeSteps(i, SessionSteps(v, name, c.call.Rev, 0, ""))
 }
 
 // HoldsLong reports whether some steps give a file to a session whose lease is longer than that of the cluster.
@@ -45,12 +44,9 @@ func (c *conn) serveCheckin(i int32) error {
 // Deprecated: The files of all sessions are durable.
 func HoldsLong(v store.View, steps []store.Step) bool {
 	return slices.ContainsFunc(steps, func(s store.Step) bool {
-		return s.Kind == store.Set && strings.HasPrefix(s.Path, ctl.Links+"/") && isLong(v, string(s.Value))
+		return s.Kind == store.Set && strings.HasPrefix(s.Path, ctl.Links+"/") && LeaseOf(v, string(s.Value)) > Lease(v)
 	})
 }
-
-// isLong reports whether a session's lease is longer than that of the cluster.
-func isLong(v store.View, session string) bool { return LeaseOf(v, session) > Lease(v) }
 
 // SessionSteps returns the transaction that creates a session, if rev is store.Missing, or renews it. A session cannot be created
 // while files of an earlier session with its name are left. With a lease of 0, the new session has the lease of the cluster. A
@@ -100,7 +96,7 @@ func EphemeralSteps(path string, value []byte, rev int64, session string) []stor
 
 // serveESet sets a file that is deleted when the session ends.
 func (c *conn) serveESet(i int32) error {
-	if err := c.checkWriteArgs(); err != nil {
+	if err := c.checkPathAndRev(); err != nil {
 		return err
 	}
 	if !c.call.All(proto.HasSession) {
@@ -116,9 +112,7 @@ func (c *conn) serveESet(i int32) error {
 	if path == "/" {
 		return store.ErrIsDir
 	}
-	steps := EphemeralSteps(path, c.call.Value, c.call.Rev, session)
-	c.addFields(steps)
-	return c.proposeSteps(i, steps...)
+	return c.proposeSteps(i, EphemeralSteps(path, c.call.Value, c.call.Rev, session))
 }
 
 // CheckSession returns an error if a session cannot have that name. It must be the name of a file.
@@ -130,27 +124,31 @@ func CheckSession(name string) error {
 }
 
 // proposeSteps proposes a transaction that the server has made for a CHECKIN or ESET.
-func (c *conn) proposeSteps(i int32, steps ...store.Step) error {
+func (c *conn) proposeSteps(i int32, steps []store.Step) error {
+	origin.Add(c.cfg.Store.View(), c.author, steps)
 	m, err := store.EncodeTxn(steps)
-	return c.propose(i, m, sessionError(c.call.Verb, err))
+	return c.propose(i, m, WithoutStep(err))
 }
 
-// sessionError returns the error of a CHECKIN or ESET without the number of the failed step, since the client knows
-// nothing about these steps. It returns errors of other verbs unchanged.
-func sessionError(verb proto.Request_Verb, err error) error {
-	var at *store.StepError
-	if !errors.As(err, &at) {
-		return err
+// ErrNoSession is the error for a request that needs a session which does not exist.
+var ErrNoSession = errors.New("there is no such session: it has ended, or never began")
+
+// EphemeralError is WithoutStep for a transaction with EphemeralSteps after so many other steps. It
+// returns ErrNoSession if the session is missing.
+func EphemeralError(err error, before int) error {
+	if at, ok := errors.AsType[*store.StepError](err); ok && at.Step == before && errors.Is(at.Err, store.ErrRevMismatch) {
+		return ErrNoSession
 	}
-	switch {
-	case verb != proto.Request_CHECKIN && verb != proto.Request_ESET:
-		return err
-	case verb == proto.Request_CHECKIN:
+	return WithoutStep(err)
+}
+
+// WithoutStep returns the error of a transaction without the number of the failed step, which means
+// nothing to a client that sent no steps.
+func WithoutStep(err error) error {
+	if at, ok := errors.AsType[*store.StepError](err); ok {
 		return at.Err
-	case at.Step == 0 && errors.Is(at.Err, store.ErrRevMismatch):
-		return store.ErrNoEnt // no such session
 	}
-	return at.Err
+	return err
 }
 
 // reserveHeld counts a CHECKIN whose response will be held back among the streams. So these requests, however many a
@@ -158,12 +156,9 @@ func sessionError(verb proto.Request_Verb, err error) error {
 func (c *conn) reserveHeld(i int32) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := c.checkStreamsLocked(); err != nil {
-		return err
-	}
-	c.addStreamLocked(i)
-	c.slots.all[i].held = true
-	return nil
+	err := c.addStreamLocked(i)
+	c.slots.all[i].held = err == nil
+	return err
 }
 
 // holdAnswerLocked answers a CHECKIN that was applied after half the session time.

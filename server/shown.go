@@ -94,9 +94,14 @@ func (h *heldReads) answer(err error) {
 	h.c.pc.Flush()
 }
 
-// awaitShown returns when the client may see the state at a revision, or a change.
+// isShown reports whether the client may see the state at a revision, or a change.
+func (c *conn) isShown(path string, rev int64) bool {
+	return c.savesTree.Load() || c.cfg.Durable.IsShown(path, rev)
+}
+
+// awaitShown returns when isShown is true.
 func (c *conn) awaitShown(ctx context.Context, path string, rev int64) error {
-	if c.savesTree.Load() || c.cfg.Durable.IsShown(path, rev) {
+	if c.isShown(path, rev) {
 		return nil
 	}
 	c.pc.Flush()

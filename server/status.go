@@ -62,7 +62,7 @@ func statusLimit(limit int64) int64 {
 
 func (c *conn) serveStatus(i int32) error {
 	if c.cfg.Status == nil {
-		return errUnknownVerb()
+		return errUnknownVerb
 	}
 	who := c.who
 	c.startJob(func() {

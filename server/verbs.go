@@ -76,14 +76,14 @@ func (c *conn) serveRequest() {
 // answer.
 func (c *conn) serveVerb(i int32) error {
 	if !c.call.All(proto.HasVerb) {
-		return errUnknownVerb()
+		return errUnknownVerb
 	}
 	v := c.srv.verbs.find(c.call.Verb)
 	if !c.allows(access.Level(v.Access)) {
-		return errNoAccess()
+		return errNoAccess
 	}
 	if v.serve == nil {
-		return errUnknownVerb()
+		return errUnknownVerb
 	}
 	if err := c.checkOpen(); err != nil {
 		return err
@@ -110,7 +110,7 @@ func (c *conn) serveAccess(i int32) error {
 	if !ok {
 		c.cfg.Counts.WrongSecrets.Add(1)
 		c.cfg.Warn("a client presented a wrong secret", "client", c.pc.RemoteAddr())
-		return errNoAccess()
+		return errNoAccess
 	}
 	if c.cfg.Secrets.IsOld(c.call.Value) {
 		c.cfg.Counts.OldSecrets.Add(1)

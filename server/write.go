@@ -18,7 +18,7 @@ import (
 func (c *conn) serveNop(i int32) error { return c.propose(i, store.EncodeNop(), nil) }
 
 func (c *conn) serveSet(i int32) error {
-	if err := c.checkWriteArgs(); err != nil {
+	if err := c.checkPathAndRev(); err != nil {
 		return err
 	}
 	if len(c.call.Value) > c.cfg.MaxValue {
@@ -29,7 +29,7 @@ func (c *conn) serveSet(i int32) error {
 }
 
 func (c *conn) serveDel(i int32) error {
-	if err := c.checkWriteArgs(); err != nil {
+	if err := c.checkPathAndRev(); err != nil {
 		return err
 	}
 	m, err := store.EncodeStep(&store.Step{Kind: store.Del, Path: borrowString(c.call.Path), Rev: c.call.Rev, Fields: c.changeFields()})
@@ -46,18 +46,8 @@ func (c *conn) changeFields() []byte {
 	return c.fields
 }
 
-// addFields adds them to the changes of a transaction that the server has made for the current request.
-func (c *conn) addFields(steps []store.Step) {
-	fields := c.changeFields()
-	for i := range steps {
-		if !steps[i].Kind.IsCheck() {
-			steps[i].Fields = fields
-		}
-	}
-}
-
-// checkWriteArgs returns an error if the request lacks a field that SET and DEL need.
-func (c *conn) checkWriteArgs() error {
+// checkPathAndRev returns an error if the request lacks one of these fields.
+func (c *conn) checkPathAndRev() error {
 	if !c.call.All(proto.HasPath) {
 		return missingArg("path")
 	}
@@ -160,10 +150,8 @@ func (c *conn) Complete(tag uint64, seqn int64, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i := int32(tag)
-	if err != nil && c.slots.all[i].verb == proto.Request_TXN {
-		err = numberStep(err)
-	} else if err != nil {
-		err = sessionError(c.slots.all[i].verb, err)
+	if err != nil {
+		err = writeError(c.slots.all[i].verb, err)
 	} else if c.slots.all[i].held {
 		c.holdAnswerLocked(i)
 		return
@@ -172,6 +160,20 @@ func (c *conn) Complete(tag uint64, seqn int64, err error) {
 		return
 	}
 	c.finishLocked(i, &reply{flags: valid | done, rev: seqn, err: err})
+}
+
+// writeError returns the error of a write as its client knows it: with the number of a step only if
+// the client has sent steps.
+func writeError(verb proto.Request_Verb, err error) error {
+	switch verb {
+	case proto.Request_TXN:
+		return numberStep(err)
+	case proto.Request_CHECKIN:
+		return WithoutStep(err)
+	case proto.Request_ESET:
+		return EphemeralError(err, 0)
+	}
+	return err
 }
 
 // Flush writes the queued responses.

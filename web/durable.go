@@ -1,8 +1,8 @@
 package web
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/ha/doozer/internal/durable"
@@ -19,24 +19,16 @@ func trackerOf(n Node) *durable.Tracker {
 
 // awaitDurable returns when the client may learn that its write, at revision rev, had the result err.
 func (s *Server) awaitDurable(ctx context.Context, rev int64, err error, need durable.Need) error {
-	toDisk := need == durable.OnDisk && err == nil && s.durable.IsOn()
-	if !toDisk && (need == durable.AtOnce || !s.durable.ByDefault()) {
+	if !s.durable.IsOn() || !s.durable.MustWait(need, err) {
 		return err
 	}
-	limit := durable.NotInTime(rev)
-	waiting, cancel := context.WithTimeoutCause(ctx, s.durable.WriteLimit, limit)
+	ctx, cancel := context.WithTimeoutCause(ctx, s.durable.WriteLimit, durable.NotInTime(rev))
 	defer cancel()
 	await := s.durable.AwaitByDefault
-	if toDisk {
+	if need == durable.OnDisk && err == nil {
 		await = s.durable.Await
 	}
-	switch late := await(waiting, s.durable.NeededRev(rev, err != nil)); {
-	case err != nil || late == nil:
-		return err
-	case errors.Is(late, limit):
-		return late
-	}
-	return server.ErrOutcomeUnknown // the client has left
+	return cmp.Or(err, await(ctx, s.durable.NeededRev(rev, err != nil)))
 }
 
 // awaitShown returns when clients may see the state of the files that match a glob at a revision. If that takes too long, it

@@ -80,7 +80,7 @@ func (s *Server) takeLock(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer release()
 	saving := time.Now().Add(wait + s.savingTime())
-	if err := s.joinQueue(r.Context(), path, file, name, value, wait > 0); err != nil && !durable.IsLate(err) {
+	if err := s.joinQueue(r.Context(), path, file, name, value, wait > 0); err != nil && !errors.Is(err, durable.ErrLate) {
 		return err
 	}
 	state, first, err := s.awaitLock(r.Context(), path, file, wait)
@@ -90,7 +90,7 @@ func (s *Server) takeLock(w http.ResponseWriter, r *http.Request) error {
 	state.Held = first && s.isSaved(r.Context(), state.seen, saving)
 	if !first && wait == 0 { // another session was quicker
 		if _, err := s.commitSteps(r.Context(), []store.Step{{Kind: store.Del, Path: file, Rev: store.Clobber}}, false); err != nil {
-			return withoutStep(err)
+			return server.WithoutStep(err)
 		}
 		return errLocked
 	}
@@ -129,18 +129,10 @@ func (s *Server) joinQueue(ctx context.Context, lock, file, session string, valu
 		return errLocked
 	}
 	_, err := s.commitSteps(ctx, server.EphemeralSteps(file, value, store.Missing, session), false)
-	if err = sessionError(err, 0); errors.Is(err, store.ErrRevMismatch) {
+	if err = server.EphemeralError(err, 0); errors.Is(err, store.ErrRevMismatch) {
 		return nil // the client has repeated its request, and the first one has created the file meanwhile
 	}
 	return err
-}
-
-// sessionError returns the error of a transaction whose given step, counted from 0, requires a session.
-func sessionError(err error, step int) error {
-	if at := (*store.StepError)(nil); errors.As(err, &at) && at.Step == step && errors.Is(at.Err, store.ErrRevMismatch) {
-		return errNoSession
-	}
-	return withoutStep(err)
 }
 
 // awaitLock waits until file is the first one in the queue of a lock, or until the time is over. The session holds the lock once that
@@ -163,7 +155,7 @@ func (s *Server) awaitLock(ctx context.Context, lock, file string, wait time.Dur
 		return state, false, server.ErrOutcomeUnknown
 	}
 	if token <= 0 {
-		return state, false, errNoSession
+		return state, false, server.ErrNoSession
 	}
 	state = lockState{Path: lock, Token: token, Ahead: countAhead(ctx, v, lock, token), seen: v.Applied()}
 	return state, before == "", checkWrite(ctx, file) // the rules may have changed meanwhile
@@ -283,7 +275,7 @@ func (s *Server) releaseLock(w http.ResponseWriter, r *http.Request) error {
 	toDisk := s.durable.IsOn() // also if an earlier request has deleted the file a moment ago
 	rev, err := s.commitSteps(r.Context(), []store.Step{{Kind: store.Del, Path: path + "/" + name + ownPlace, Rev: store.Clobber}}, toDisk)
 	if err != nil {
-		return withoutStep(err)
+		return server.WithoutStep(err)
 	}
 	writeJSON(w, http.StatusOK, written{path, rev})
 	return nil

@@ -12,7 +12,6 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/wait"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -24,8 +23,7 @@ type session struct {
 }
 
 var (
-	errNoSession = &httpError{http.StatusNotFound, proto.Response_NOENT, "there is no such session: it has ended, or never began"}
-	errSessions  = badRequest("name the session, as in ?session=<name>")
+	errSessions = badRequest("name the session, as in ?session=<name>")
 )
 
 // beginSession creates a session. Its name is random, so a client whose request may have been lost repeats it.
@@ -54,14 +52,14 @@ func (s *Server) renewSession(w http.ResponseWriter, r *http.Request) error {
 	}
 	err = s.commitSession(w, r, name, store.Clobber, 0, "")
 	if errors.Is(err, store.ErrRevMismatch) {
-		return errNoSession
+		return server.ErrNoSession
 	}
 	return err
 }
 
 func (s *Server) commitSession(w http.ResponseWriter, r *http.Request, name string, rev int64, lease time.Duration, label string) error {
 	if _, err := s.commitSteps(r.Context(), server.SessionSteps(s.cfg.Store.View(), name, rev, lease, label), false); err != nil {
-		return withoutStep(err)
+		return server.WithoutStep(err)
 	}
 	lease = server.LeaseOf(s.cfg.Store.View(), name)
 	writeJSON(w, http.StatusOK, session{Name: name, LeaseMS: int64(lease / time.Millisecond)})
@@ -79,7 +77,7 @@ func (s *Server) endSession(w http.ResponseWriter, r *http.Request) error {
 	}
 	rev, err := s.commitSteps(r.Context(), []store.Step{{Kind: store.Del, Path: ctl.Sessions + "/" + name, Rev: store.Clobber}}, false)
 	if err != nil {
-		return withoutStep(err)
+		return server.WithoutStep(err)
 	}
 	if err := s.awaitFiles(r.Context(), ctl.Ended+"/"+name, awaitMax, func(v store.View) bool {
 		_, left := v.Stat(ctl.Ended + "/" + name)
@@ -127,13 +125,4 @@ func (s *Server) endWait(ctx context.Context, glob string, last store.View) erro
 func sessionName(r *http.Request) (string, error) {
 	name := r.PathValue("session")
 	return name, server.CheckSession(name)
-}
-
-// withoutStep returns the error of a transaction without the number of the failed step, which means nothing to a client
-// that sent no steps.
-func withoutStep(err error) error {
-	if at := (*store.StepError)(nil); errors.As(err, &at) {
-		return at.Err
-	}
-	return err
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
@@ -64,7 +63,7 @@ func (s *Server) deleteDir(w http.ResponseWriter, r *http.Request, path string, 
 	}
 	rev, err := s.commitSteps(r.Context(), []store.Step{{Kind: store.DelRange, Path: path, Rev: store.Clobber}}, toDisk)
 	if err != nil {
-		return withoutStep(err)
+		return server.WithoutStep(err)
 	}
 	answer := deletedDir{written: written{path, rev}}
 	if before, err := s.cfg.Store.At(rev - 1); err == nil {
@@ -110,9 +109,9 @@ func (s *Server) writeFile(w http.ResponseWriter, r *http.Request, step func() (
 	}
 	rev, err := s.commitSteps(r.Context(), append(steps, write...), toDisk)
 	if err != nil && session != "" {
-		return sessionError(err, len(steps))
+		return server.EphemeralError(err, len(steps))
 	} else if err != nil {
-		return withoutStep(err)
+		return server.WithoutStep(err)
 	}
 	if st.Kind == store.Set {
 		w.Header().Set("ETag", etagOf(rev))
@@ -150,12 +149,9 @@ func (s *Server) commitSteps(ctx context.Context, steps []store.Step, toDisk boo
 	if s.cfg.Node == nil {
 		return 0, server.ErrReadonly
 	}
-	if toDisk && !s.durable.IsOn() {
-		return 0, durable.ErrNoJournals
-	}
-	need := durable.OnDisk
-	if !toDisk {
-		need = durable.NeedOf(s.cfg.Store.View(), mutation)
+	need, err := s.durable.NeedOfWrite(mutation, toDisk)
+	if err != nil {
+		return 0, err
 	}
 	rev, err = s.commitAs(ctx, senderOf(ctx).who, mutation)
 	if rev > 0 {

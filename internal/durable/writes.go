@@ -18,6 +18,26 @@ const (
 	OnDisk             // when it is on disk: it excludes other clients, or ends that
 )
 
+// NeedOfWrite returns when the client of a write may get its answer. toDisk says that the client
+// asks for a durable write. The error is ErrNoJournals.
+func (t *Tracker) NeedOfWrite(mutation []byte, toDisk bool) (Need, error) {
+	switch on := t.IsOn(); {
+	case toDisk && !on:
+		return 0, ErrNoJournals
+	case toDisk:
+		return OnDisk, nil
+	case !on:
+		return ByMode, nil
+	}
+	return NeedOf(t.store.View(), mutation), nil
+}
+
+// MustWait reports whether the answer to a write with this result waits for the journals. In the
+// durable mode an error waits, too, because it shows the state that it is about.
+func (t *Tracker) MustWait(n Need, result error) bool {
+	return n == OnDisk && result == nil || n != AtOnce && t.ByDefault()
+}
+
 // NeedOf returns when the client of a mutation may get its answer. v is the present tree.
 //
 // The creation and the deletion of a session's file is OnDisk in both modes, because other clients rely on them: of two clients that

@@ -63,13 +63,16 @@ func (o *Origin) AddTo(steps []store.Step) {
 	}
 }
 
-// AddTime notes the present time in all changes that a node itself is about to write, if its tree can have that.
-func AddTime(v store.View, steps []store.Step) {
+// Add notes the present time and an author in all changes among steps, if the tree can have that.
+func Add(v store.View, author string, steps []store.Step) {
 	if v.Format() > 0 {
-		now := Origin{Time: time.Now()}
+		now := Origin{Time: time.Now(), Author: author}
 		now.AddTo(steps)
 	}
 }
+
+// AddTime is Add for changes that a node itself is about to write.
+func AddTime(v store.View, steps []store.Step) { Add(v, "", steps) }
 
 // cutAddr splits an author into the name of the user and the address. If the part after the name is no plain IP address, all of it is
 // the name.

@@ -35,6 +35,9 @@ type Changes struct {
 	numberer *rights.User // the rules that number them
 	rules    *rights.User // those at the first of them
 
+	batch   []store.Event // of the latest Next, for Receive
+	pending []store.Event // the part of batch that Receive has not returned
+
 	// Next returns very large revisions in parts. If the latest one is incomplete, its last visible change waits here until it is
 	// known whether others follow.
 	incomplete int64
@@ -254,16 +257,10 @@ func Events(who *rights.User, g store.Glob, events []store.Event) []store.Event 
 		return events
 	}
 	rest := events[len(events)-1]
-	events = selectEvents(events, func(ev *store.Event) bool { return shown(ev.Path) })
+	events = slices.DeleteFunc(events, func(ev store.Event) bool { return !shown(ev.Path) })
+	markRevisions(events, 1)
 	if last := len(events) - 1; last >= 0 && rest.More && events[last].Seqn == rest.Seqn {
 		events[last].More = true
 	}
-	return events
-}
-
-// selectEvents returns the events that are shown, in the same memory, with More as it is without the others.
-func selectEvents(events []store.Event, shown func(*store.Event) bool) []store.Event {
-	events = slices.DeleteFunc(events, func(ev store.Event) bool { return !shown(&ev) })
-	markRevisions(events, 1)
 	return events
 }

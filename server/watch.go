@@ -1,0 +1,196 @@
+package server
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"time"
+
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// eventsAtOnce is how many changes a watch takes from the store at a time.
+const eventsAtOnce = 256
+
+// serveWatch begins the watch before it returns, so the watch sees the writes that follow on the connection.
+func (c *conn) serveWatch(i int32) error {
+	from := c.call.Rev
+	if c.call.All(proto.HasUntil) {
+		return c.startWatch(i, max(from, 1), (*watchStream).sendEvents)
+	}
+	if glob := borrowString(c.call.Path); from == 0 && !c.seesAll(glob) {
+		from = c.cfg.Durable.FirstChange(glob)
+	}
+	if c.savesTree.Load() {
+		return c.startWatch(i, from, func(w *watchStream, ctx context.Context) error {
+			w.sendToJournal(ctx)
+			return nil
+		})
+	}
+	return c.startWatch(i, from, (*watchStream).sendEvents)
+}
+
+func (c *conn) serveWait(i int32) error {
+	if err := c.checkPathAndRev(); err != nil {
+		return err
+	}
+	return c.startWatch(i, max(c.call.Rev, 1), (*watchStream).sendFirstEvent)
+}
+
+// watchStream serves a WATCH or WAIT. It is a sight.Receiver.
+type watchStream struct {
+	*conn
+	slot    int32
+	watch   *store.Watch
+	changes *sight.Changes // those of watch that the client may see, by the rights of the client that sent the request
+	ends    bool           // the stream ends after revision until
+	until   int64
+	sent    int64 // changes that are not counted yet
+}
+
+// startWatch serves a stream from a watch of the request's glob. A watch that ends at a revision
+// begins when the store has applied that. So once it is quiet, it has returned all changes up to it.
+func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.Context) error) error {
+	g, err := store.CompileGlob(string(c.call.Path))
+	if err != nil {
+		return err
+	}
+	who, previous := c.who, c.call.Previous
+	if !who.User().MaySearch(g) {
+		return rights.ErrDenied
+	}
+
+	w := &watchStream{conn: c, slot: i, until: c.call.Until}
+	if w.ends = c.call.Verb == proto.Request_WATCH && c.call.All(proto.HasUntil); w.ends {
+		return c.startStream(i, func(ctx context.Context) error {
+			if err := c.cfg.Store.Await(ctx, w.until); err != nil {
+				return err
+			}
+			if err := w.open(g, from, who, previous); err != nil {
+				return err
+			}
+			defer w.watch.Close()
+			return serve(w, ctx)
+		})
+	}
+
+	if err := w.open(g, from, who, previous); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	c.slots.all[i].watch = w.watch
+	c.mu.Unlock()
+	err = c.startStream(i, func(ctx context.Context) error {
+		defer w.watch.Close()
+		return serve(w, ctx)
+	})
+	if err != nil {
+		w.watch.Close()
+	}
+	return err
+}
+
+// open begins the watch. With previous, its changes say what they have replaced.
+func (w *watchStream) open(g store.Glob, from int64, who *rights.Login, previous bool) (err error) {
+	if w.watch, err = w.cfg.Store.Watch(g, from); err != nil {
+		return err
+	}
+	if previous {
+		w.watch.IncludePrevious()
+	}
+	w.changes = sight.NewChanges(w.watch, g, who)
+	return nil
+}
+
+// sendEvents answers a WATCH with every change, in order, until the watch ends, is cancelled, or falls behind the history.
+func (w *watchStream) sendEvents(ctx context.Context) error {
+	defer w.Flush()
+	for {
+		ev, err := w.changes.Receive(ctx, w, eventsAtOnce)
+		if err != nil {
+			return err
+		}
+		w.sent++
+		if r := watchReply(ev); !w.awaitSend(w.slot, &r) {
+			return context.Canceled
+		}
+	}
+}
+
+// sendFirstEvent answers a WAIT with the first change.
+func (w *watchStream) sendFirstEvent(ctx context.Context) error {
+	ev, err := w.changes.Receive(ctx, w, 1)
+	if err != nil {
+		return err
+	}
+	r := eventReply(ev)
+	w.cfg.Counts.Events.Add(1)
+	w.awaitFinish(w.slot, &r)
+	return nil
+}
+
+// AwaitShown implements sight.Receiver. It returns io.EOF for a change after the end of the stream.
+func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
+	if w.ends && ev.Seqn > w.until {
+		return io.EOF
+	}
+	return w.awaitShown(ctx, ev.Path, ev.Seqn)
+}
+
+// Flush implements sight.Receiver.
+func (w *watchStream) Flush() error {
+	w.cfg.Counts.Events.Add(w.sent)
+	w.sent = 0
+	w.pc.Flush()
+	return nil
+}
+
+// Idle implements sight.Receiver. A stream with an end never sleeps: all its changes are in the history.
+func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
+	switch {
+	case !w.ends:
+		return nil, nil
+	case w.watch.Quiet():
+		return nil, io.EOF
+	}
+	return time.After(0), nil
+}
+
+// eventReply returns an event as the response to WAIT.
+func eventReply(e *store.Event) reply {
+	if e.Del {
+		return reply{flags: isDel, path: e.Path, rev: e.Seqn, origin: e.Fields, previous: e.Previous}
+	}
+	return reply{
+		flags: isSet, path: e.Path, value: fileValue(e.Value), rev: e.Seqn, origin: e.Fields, since: since{e.Created, e.Writes}, previous: e.Previous,
+	}
+}
+
+// watchReply returns an event as a response to WATCH.
+func watchReply(e *store.Event) reply {
+	r := eventReply(e)
+	r.flags |= valid
+	if e.More {
+		r.flags |= more
+	}
+	return r
+}
+
+// serveProgress answers with a revision up to which this connection's watches have sent all changes, and with the tags of
+// the watches for which that is not known at the moment. So a client whose watch has been quiet for long can continue at
+// another node, whose history may begin later than the last change.
+func (c *conn) serveProgress(i int32) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := reply{flags: valid | done, rev: c.cfg.Store.Offered()} // before the loop looks at any watch
+	for k := range c.slots.all {
+		if s := &c.slots.all[k]; s.watch != nil && s.linked && !s.watch.Quiet() {
+			r.value = binary.AppendUvarint(r.value, uint64(uint32(s.tag)))
+		}
+	}
+	c.finishLocked(i, &r)
+	return nil
+}

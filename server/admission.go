@@ -102,7 +102,7 @@ func hostAddr(addr net.Addr) netip.Addr {
 }
 
 // identify looks at a request of a pending connection before it is served. The request may show that the connection is
-// a node's, or make it a client. After an error the connection ends. If the error is errFull, the client has been told.
+// a node's, or make it a client. After an error the connection ends. If the error is errFull, the client has received it.
 func (c *conn) identify(frame []byte) error {
 	first := c.first
 	c.first = false

@@ -54,31 +54,30 @@ type conn struct {
 	// Under the server's mutex.
 	admitted bool // counted among the clients
 
-	mu      sync.Mutex
-	room    sync.Cond // waits until requests are below the limits again, or the connection is closed
-	closed  bool
-	leaving bool // the client sends nothing more: see startRead
-	paused  bool // polled, and not read until there is room
-	slots   slots
-	scratch scratch
-	batches []*readBatch // to be used again
-	held    heldWrites
-	jobs    []func() // long reads that wait for a worker
-	workers int
-	streams int
+	mu       sync.Mutex
+	room     sync.Cond // waits until requests are below the limits again, or the connection is closed
+	closed   bool
+	leaving  bool // the client sends nothing more: see startRead
+	paused   bool // polled, and not read until there is room
+	requests requestTable
+	scratch  scratch
+	batches  []*readBatch // to be used again
+	held     heldWrites
+	jobs     []func() // long reads that wait for a worker
+	workers  int
+	streams  int
 
 	savesTree atomic.Bool // the client writes the node's journal: it sees each change at once, durable or not
 
 	running sync.WaitGroup // workers and streams; none is added once closed
 }
 
-func newConn(srv *Server, nc net.Conn, poller *proto.Poller) *conn {
+func newConn(srv *Server, nc net.Conn) *conn {
 	cfg := &srv.cfg
 	c := &conn{
 		srv:     srv,
 		cfg:     cfg,
 		pc:      proto.NewConn(nc, proto.ConnConfig{MaxOutput: cfg.MaxOutput, Bulk: &srv.bulk, Traffic: &cfg.Counts.Clients}),
-		poller:  poller,
 		scratch: scratch{store: cfg.Store},
 		first:   true, pending: true, open: cfg.Closed == nil, live: &srv.live,
 		debug: cfg.Log.Enabled(context.Background(), slog.LevelDebug),
@@ -188,11 +187,11 @@ var (
 	errPolled = errors.New("handed over to the poller")
 )
 
-// takeRequests serves the requests in the input buffer, as far as there are slots for them.
+// takeRequests serves the requests in the input buffer, as far as there is room for them.
 func (c *conn) takeRequests() error {
 	defer c.counted.flush(c.cfg.Counts)
 	defer c.call.Forget()
-	for range min(maxBatch, c.freeSlots()) {
+	for range min(maxBatch, c.freeRequests()) {
 		frame, ok := c.pc.Next()
 		if !ok {
 			return nil

@@ -11,7 +11,7 @@
 // Responses are queued by different goroutines:
 //
 //   - the node's loop, for writes and quick reads (Complete, ReadReady); it never blocks
-//   - a few workers per connection, for long reads (read.go)
+//   - a few workers per connection, for long reads (read_long.go)
 //   - one goroutine per stream: a watch (watch.go), or a read of a future or old revision (past.go)
 //
 // # Limits
@@ -57,7 +57,7 @@
 //
 // # Cancelled requests
 //
-// Every response is queued under the connection's mutex, after a look at the slot of its request (requests.go). A cancelled
-// request has lost its tag and gets no further responses, but keeps its slot until it has been served. So clients cannot
+// Every response is queued under the connection's mutex, after a look at its request in the table (requests.go). A cancelled
+// request has lost its tag and gets no further responses, but stays in the table until it has been served. So clients cannot
 // exceed the limits by cancelling requests.
 package server

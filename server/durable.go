@@ -40,12 +40,12 @@ type heldWrite struct {
 // holdWriteLocked holds the answer to a write that used revision rev, if it has to wait. err is the store's: then nothing
 // was written. By default that answer waits, too, because it shows the state that the error is about.
 func (c *conn) holdWriteLocked(i int32, rev int64, err error) bool {
-	t, s := c.cfg.Durable, &c.slots.all[i]
+	t, s := c.cfg.Durable, &c.requests.all[i]
 	if rev == 0 || c.closed || s.silent || !t.MustWait(s.need, err) {
 		return false
 	}
 	until := t.NeededRev(rev, err != nil)
-	c.slots.setBytes(i, 0) // the cluster has the write, and this node no longer keeps it for the client
+	c.requests.setBytes(i, 0) // the cluster has the write, and this node no longer keeps it for the client
 	c.signalRoomLocked()
 	h := &c.held
 	w := heldWrite{slot: i, rev: rev, until: until, since: time.Now(), err: err}
@@ -76,7 +76,7 @@ func (c *conn) answerDurableLocked() {
 	for {
 		durable, byDefault := t.Rev(), t.ByDefault()
 		h.writes = slices.DeleteFunc(h.writes, func(w heldWrite) bool {
-			if w.until > durable && t.MustWait(c.slots.all[w.slot].need, w.err) {
+			if w.until > durable && t.MustWait(c.requests.all[w.slot].need, w.err) {
 				return false
 			}
 			c.answerWriteLocked(&w, true)
@@ -103,7 +103,7 @@ func (c *conn) answerWriteLocked(w *heldWrite, inTime bool) {
 	switch {
 	case w.err == nil && !inTime:
 		r.err, r.applied = durable.NotInTime(w.rev), true
-	case c.slots.all[w.slot].need == durable.OnDisk:
+	case c.requests.all[w.slot].need == durable.OnDisk:
 		r.flags |= isDurable
 	}
 	c.finishLocked(w.slot, &r)

@@ -64,7 +64,7 @@ func (f *watchStream) sendToJournal(ctx context.Context) {
 	for {
 		delayed, replaced, err := w.sendAll(ctx)
 		if err != nil {
-			f.endStream(ctx, f.slot, err)
+			f.endStream(ctx, f.index, err)
 			return
 		}
 		var ready <-chan struct{}
@@ -145,7 +145,7 @@ func (w *journalWatch) sendSome(send func(i int32, r *reply) bool) (more bool, e
 			break
 		}
 		r := watchReply(&w.unsent[0])
-		if !send(w.slot, &r) {
+		if !send(w.index, &r) {
 			break
 		}
 		w.unsent = w.unsent[1:]

@@ -29,8 +29,9 @@ func newPage(call *proto.Call, g store.Glob) (*page, error) {
 }
 
 // streamPage answers a WALK with a page: a first response about all files, one for each file of the page, and a last one to close
-// the stream, which says whether there are more. Without files there is only the first one, which closes the stream, too.
-func (c *conn) streamPage(v sight.View, rd *read) {
+// the stream, which says whether there are more. Without files there is only the first one, which closes the stream, too. It returns
+// the last response, for the caller to send.
+func (c *conn) streamPage(v sight.View, rd *read) (last reply) {
 	p := rd.page
 	first := reply{flags: valid, rev: rd.revOf(v), hasLen: p.count, changed: v.LastChange(p.search.Glob.Dir())}
 	if p.count {
@@ -40,11 +41,10 @@ func (c *conn) streamPage(v sight.View, rd *read) {
 	}
 	if !p.files || v.GaveUp() {
 		first.flags |= done
-		c.finishRead(v, rd.slot, &first)
-		return
+		return first
 	}
-	last := reply{flags: valid | done, rev: first.rev}
-	if sent := 0; c.awaitSend(rd.slot, &first) {
+	last = reply{flags: valid | done, rev: first.rev}
+	if sent := 0; c.awaitSend(rd.index, &first) {
 		v.Search(p.search, func(f *store.File) bool {
 			if sent == rd.limit && sent > 0 {
 				last.flags |= more
@@ -55,8 +55,8 @@ func (c *conn) streamPage(v sight.View, rd *read) {
 			if !p.values {
 				r.value, r.length, r.hasLen = nil, int32(len(f.Value)), true
 			}
-			return c.awaitSend(rd.slot, &r)
+			return c.awaitSend(rd.index, &r)
 		})
 	}
-	c.finishRead(v, rd.slot, &last)
+	return last
 }

@@ -31,7 +31,7 @@ func (c *conn) readAtRev(rd *read) error {
 
 // readLater answers a read from the view that await returns.
 func (c *conn) readLater(rd *read, await func(ctx context.Context, rev int64, path string) (store.View, error)) error {
-	return c.startStream(rd.slot, func(ctx context.Context) error {
+	return c.startStream(rd.index, func(ctx context.Context) error {
 		v, err := await(ctx, rd.rev, rd.path)
 		if err = cmp.Or(err, ctx.Err()); err == nil {
 			c.answerLongRead(ctx, v, rd)

@@ -2,9 +2,7 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"path"
-	"strings"
 
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
@@ -14,7 +12,7 @@ import (
 
 // read is a read that waits for its view of the store.
 type read struct {
-	slot   int32
+	index  int32 // in conn.requests
 	verb   proto.Request_Verb
 	stream bool        // a GETDIR or WALK in the form of 2011: one response for each entry
 	offset int         // of the first entry
@@ -44,7 +42,7 @@ func (c *conn) serveGetOrStat(i int32) error {
 	if err := store.CheckPath(borrowString(c.call.Path)); err != nil {
 		return err
 	}
-	return c.serveRead(&read{slot: i, verb: c.call.Verb, full: c.call.Full})
+	return c.serveRead(&read{index: i, verb: c.call.Verb, full: c.call.Full})
 }
 
 // serveRev ignores the fields that it does not use, a revision included.
@@ -54,7 +52,7 @@ func (c *conn) serveRev(i int32) error {
 	}
 	c.call.Has &^= proto.HasRev
 	c.call.Path = nil
-	return c.serveRead(&read{slot: i, verb: proto.Request_REV})
+	return c.serveRead(&read{index: i, verb: proto.Request_REV})
 }
 
 func (c *conn) serveGetDir(i int32) error {
@@ -89,7 +87,7 @@ func (c *conn) serveWalk(i int32) error {
 func (c *conn) listRead(i int32) read {
 	call := &c.call
 	stream := !call.All(proto.HasOffset) || call.All(proto.HasLimit)
-	rd := read{slot: i, verb: call.Verb, stream: stream, offset: int(call.Offset), limit: int(call.Limit)}
+	rd := read{index: i, verb: call.Verb, stream: stream, offset: int(call.Offset), limit: int(call.Limit)}
 	if stream {
 		rd.offset = max(rd.offset, 0)
 	}
@@ -125,12 +123,11 @@ func (c *conn) serveRead(rd *read) error {
 func (c *conn) answerRead(v store.View, rd *read) {
 	if user := rd.who.User(); !rd.isLong(v, user) { // by the rules of v, or later ones
 		r := lookUp(sight.New(c.ctx, v, user), rd)
-		if c.tryFinish(rd.slot, &r) {
+		if c.tryFinish(rd.index, &r) {
 			return
 		}
 	}
-	own := *rd
-	c.startRead(rd.slot, func(ctx context.Context) { c.answerLongRead(ctx, v, &own) })
+	c.startRead(v, *rd)
 }
 
 // lookUp returns the response to a read of one file or entry.
@@ -251,20 +248,20 @@ func (b *readBatch) seal() {
 func (b *readBatch) ReadReady(err error) {
 	c := b.c
 	v := c.cfg.Store.View()
-	var held []read
+	var delayed []read
 	var needed int64
 	for i := range b.reads {
 		rd := &b.reads[i]
 		if err != nil {
-			c.finish(rd.slot, failed(err))
+			c.finish(rd.index, failed(err))
 		} else if rev := c.neededFor(v, rd); rev > 0 {
-			held, needed = append(held, *rd), max(needed, rev)
+			delayed, needed = append(delayed, *rd), max(needed, rev)
 		} else {
 			c.answerRead(v, rd)
 		}
 	}
-	if len(held) > 0 {
-		c.holdReads(v, held, needed)
+	if len(delayed) > 0 {
+		c.delayReads(v, delayed, needed)
 	}
 	clear(b.reads)
 	b.reads = b.reads[:0]
@@ -280,123 +277,3 @@ func (b *readBatch) ReadReady(err error) {
 
 // Flush writes the queued responses.
 func (b *readBatch) Flush() { b.c.pc.Flush() }
-
-// maxWorkers is how many long reads of one connection are served at a time. Others wait.
-const maxWorkers = 4
-
-// startJob has a worker run a job, unless the connection has ended. There are never more waiting jobs than outstanding
-// requests.
-func (c *conn) startJob(job func()) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
-		return
-	}
-	c.jobs = append(c.jobs, job)
-	if c.workers < maxWorkers {
-		c.workers++
-		c.running.Go(c.runJobs)
-	}
-}
-
-// runJobs is a worker: it runs jobs until none waits.
-func (c *conn) runJobs() {
-	for {
-		c.mu.Lock()
-		if len(c.jobs) == 0 {
-			c.workers--
-			c.jobs = nil
-			c.mu.Unlock()
-			return
-		}
-		job := c.jobs[0]
-		c.jobs[0] = nil
-		c.jobs = c.jobs[1:]
-		c.mu.Unlock()
-		job()
-	}
-}
-
-// startRead is startJob for a read that may take long. Its context ends when the request is cancelled, and when the client sends
-// nothing more: a client that has left cannot be told from one that still reads. Only searches among hidden files end with it.
-func (c *conn) startRead(i int32, answer func(ctx context.Context)) {
-	c.startJob(func() {
-		ctx, stop := context.WithCancel(c.ctx)
-		defer stop()
-		c.mu.Lock()
-		if s := &c.slots.all[i]; s.silent || c.leaving {
-			stop()
-		} else {
-			s.stop = stop
-		}
-		c.mu.Unlock()
-		answer(ctx)
-	})
-}
-
-// finishRead ends a long read with its last response, unless the search in v was given up.
-func (c *conn) finishRead(v sight.View, i int32, r *reply) {
-	if v.GaveUp() {
-		c.release(i)
-		return
-	}
-	c.awaitFinish(i, r)
-}
-
-// answerLongRead answers any read, and blocks while the client does not read its responses.
-func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
-	v := sight.New(ctx, all, rd.who.User())
-	if err := rd.checkRights(v); err != nil {
-		c.awaitFinish(rd.slot, failed(err))
-		return
-	}
-	switch {
-	case !rd.stream:
-		r := lookUp(v, rd)
-		c.finishRead(v, rd.slot, &r)
-	case rd.verb == proto.Request_GETDIR:
-		c.streamDir(v, rd)
-	case rd.page != nil:
-		c.streamPage(v, rd)
-	default:
-		c.streamWalk(v, rd)
-	}
-}
-
-// streamDir answers a GETDIR in the form of 2011: one response for each name, and a last one to close the stream.
-func (c *conn) streamDir(v sight.View, rd *read) {
-	names, err := v.Entries(rd.path, rd.offset)
-	if err != nil {
-		c.finishRead(v, rd.slot, failed(err))
-		return
-	}
-	sent := 0
-	for name := range names {
-		if !c.awaitSend(rd.slot, &reply{flags: valid, path: name}) {
-			break
-		}
-		if sent++; sent == rd.limit {
-			break
-		}
-	}
-	c.finishRead(v, rd.slot, &reply{flags: done})
-}
-
-// streamWalk answers a WALK in the form of 2011: one response for each file, and a last one to close the stream.
-func (c *conn) streamWalk(v sight.View, rd *read) {
-	skip, sent := rd.offset, 0
-	search := v.Search
-	if dir := rd.glob.Dir(); rd.queued && rd.glob.String() == strings.TrimSuffix(dir, "/")+"/*" {
-		search = func(_ store.Search, fn func(*store.File) bool) { v.Place(*rd.glob, rd.place, fn) }
-	}
-	search(store.Search{Glob: *rd.glob}, func(f *store.File) bool {
-		if skip > 0 {
-			skip--
-			return true
-		}
-		sent++
-		r := walkReply(f, valid|isSet)
-		return c.awaitSend(rd.slot, &r) && sent != rd.limit
-	})
-	c.finishRead(v, rd.slot, &reply{flags: done})
-}

@@ -57,8 +57,8 @@ type scratch struct {
 	detail  string
 }
 
-// fill returns the message for a reply to the request in slot s. It is valid until the next call.
-func (a *scratch) fill(s *slot, r *reply) *proto.Response {
+// fill returns the message for a reply to the request s. It is valid until the next call.
+func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	m := &a.msg
 	m.Tag, m.Rev, m.Path, m.Value, m.Len, m.Origin, m.Created, m.Writes, m.Previous, m.At, m.Changed, m.ErrCode, m.ErrDetail = nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil
 	if s.hasTag {
@@ -115,7 +115,7 @@ func (a *scratch) fill(s *slot, r *reply) *proto.Response {
 
 // revOfError returns the revision at which a write failed, or the lowest one that is not too late for the request. It returns 0 for
 // other errors.
-func (a *scratch) revOfError(s *slot, r *reply) int64 {
+func (a *scratch) revOfError(s *request, r *reply) int64 {
 	switch {
 	case a.code != proto.Response_TOO_LATE:
 		return r.rev

@@ -9,18 +9,18 @@ import (
 )
 
 // This file is how requests begin and end. Every response is queued here, under the connection's mutex, after a look at
-// the slot of its request.
+// its request in the table.
 
-// freeSlots returns how many more requests may be outstanding.
-func (c *conn) freeSlots() int {
+// freeRequests returns how many more requests may be outstanding.
+func (c *conn) freeRequests() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.cfg.MaxOutstanding - c.slots.used
+	return c.cfg.MaxOutstanding - c.requests.used
 }
 
 // roomReady reports whether the client may have one more request outstanding. Like proto.Conn.OutputReady, it waits for that
 // if the connection has no poller. Otherwise the poller calls Input when there is room. Streams do not stop the connection
-// for good: they are fewer than the slots, and have no size.
+// for good: they are fewer than MaxOutstanding, and have no size.
 func (c *conn) roomReady() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -35,7 +35,7 @@ func (c *conn) roomReady() bool {
 }
 
 func (c *conn) isFullLocked() bool {
-	return c.slots.used >= c.cfg.MaxOutstanding || c.slots.bytes >= c.cfg.MaxWriting
+	return c.requests.used >= c.cfg.MaxOutstanding || c.requests.bytes >= c.cfg.MaxWriting
 }
 
 // signalRoomLocked wakes the reader, since there may be room.
@@ -47,21 +47,21 @@ func (c *conn) signalRoomLocked() {
 	}
 }
 
-// begin assigns a slot to the current request. If the request's tag is in use, begin answers it and returns false.
+// begin adds the current request to the table, and returns its index. If the request's tag is in use, begin answers it and returns false.
 func (c *conn) begin() (i int32, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	call := &c.call
 	hasTag := call.All(proto.HasTag)
-	if hasTag && c.slots.find(call.Tag) != none {
-		second := slot{tag: call.Tag, hasTag: true}
+	if hasTag && c.requests.find(call.Tag) != none {
+		second := request{tag: call.Tag, hasTag: true}
 		r := failed(errTagInUse)
 		c.pc.Queue(c.scratch.fill(&second, r))
 		c.countLocked(r)
 		return none, false
 	}
-	i = c.slots.acquire(call.Tag, hasTag, call.Verb)
-	c.slots.all[i].hasRev = c.srv.verbs.find(call.Verb).Revision
+	i = c.requests.acquire(call.Tag, hasTag, call.Verb)
+	c.requests.all[i].hasRev = c.srv.verbs.find(call.Verb).Revision
 	return i, true
 }
 
@@ -73,7 +73,7 @@ func (c *conn) finish(i int32, r *reply) {
 }
 
 func (c *conn) finishLocked(i int32, r *reply) {
-	if s := &c.slots.all[i]; !s.silent {
+	if s := &c.requests.all[i]; !s.silent {
 		c.pc.Queue(c.scratch.fill(s, r)) // an error of Queue ends the reader as well
 		c.scratch.msg.Value = nil
 		c.countLocked(r)
@@ -109,7 +109,7 @@ func (c *conn) awaitFinish(i int32, r *reply) {
 func (c *conn) awaitSend(i int32, r *reply) bool {
 	for {
 		c.mu.Lock()
-		silent := c.slots.all[i].silent
+		silent := c.requests.all[i].silent
 		ok := !silent && c.tryQueueLocked(i, r)
 		c.mu.Unlock()
 		if silent || ok {
@@ -131,7 +131,7 @@ func (c *conn) trySendOne(i int32, r *reply) bool {
 // tryQueueLocked queues a response, or nothing for a cancelled request. It returns false while the client leaves too much
 // unread.
 func (c *conn) tryQueueLocked(i int32, r *reply) bool {
-	s := &c.slots.all[i]
+	s := &c.requests.all[i]
 	if s.silent {
 		return true
 	}
@@ -152,44 +152,43 @@ func (c *conn) release(i int32) {
 
 func (c *conn) releaseLocked(i int32) {
 	c.removeStreamLocked(i)
-	c.slots.release(i)
+	c.requests.release(i)
 	c.signalRoomLocked()
 }
 
-// none ends a chain of slots.
+// none ends a chain of requests.
 const none = -1
 
-// slot holds an outstanding request, from its arrival until it has been served. A cancelled request keeps its slot until
-// then.
-type slot struct {
-	tag    int32
-	linked bool // in its tag's chain: it has a tag, and was not cancelled
-	silent bool // cancelled: it gets no further responses
-	hasTag bool
-	hasRev bool // its responses carry a revision
-	used   bool
-	stream bool         // counted among the streams
-	held   bool         // a CHECKIN whose response is held back
-	need   durable.Need // when a write is answered
-	verb   proto.Request_Verb
-	bytes  int32              // size of the mutation that it proposed
-	next   int32              // in its tag's chain, or in the free list
-	stop   context.CancelFunc // ends its stream, its search, or the wait of a held response; nil: there is none
-	watch  *store.Watch       // what its stream follows; nil: nothing
+// request is outstanding from its arrival until it has been served, even if it was cancelled.
+type request struct {
+	tag     int32
+	linked  bool // in its tag's chain: it has a tag, and was not cancelled
+	silent  bool // cancelled: it gets no further responses
+	hasTag  bool
+	hasRev  bool // its responses carry a revision
+	used    bool
+	stream  bool         // counted among the streams
+	delayed bool         // a CHECKIN whose response is delayed
+	need    durable.Need // when a write is answered
+	verb    proto.Request_Verb
+	bytes   int32              // size of the mutation that it proposed
+	next    int32              // in its tag's chain, or in the free list
+	stop    context.CancelFunc // ends its stream, its search, or the wait of a delayed response; nil: there is none
+	watch   *store.Watch       // what its stream follows; nil: nothing
 }
 
-// slots holds the outstanding requests of a connection: an array of slots, and a hash table from tags to slots. The hash
-// chains run through the slots themselves. Clients count their tags up, so the low bits of a tag are a good hash.
-type slots struct {
-	all    []slot
-	free   int32   // the first free slot
-	used   int     // slots that are not free
+// requestTable has the outstanding requests of a connection: an array, and a hash table from tags to its indexes. The hash
+// chains run through the requests themselves. Clients count their tags up, so the low bits of a tag are a good hash.
+type requestTable struct {
+	all    []request
+	free   int32   // the first free index
+	used   int     // indexes that are not free
 	bytes  int     // size of all proposed mutations
-	chains []int32 // by a tag's low bits: the first slot; a power of two, as many as slots
+	chains []int32 // by a tag's low bits: the first index; a power of two, as long as all
 }
 
-// find returns the slot whose tag is outstanding, or none.
-func (s *slots) find(tag int32) int32 {
+// find returns the index of the request whose tag is outstanding, or none.
+func (s *requestTable) find(tag int32) int32 {
 	if len(s.chains) == 0 {
 		return none
 	}
@@ -200,17 +199,17 @@ func (s *slots) find(tag int32) int32 {
 	return i
 }
 
-func (s *slots) hash(tag int32) int { return int(uint32(tag)) & (len(s.chains) - 1) }
+func (s *requestTable) hash(tag int32) int { return int(uint32(tag)) & (len(s.chains) - 1) }
 
-// acquire assigns a slot to a request. Its tag, if it has one, must not be outstanding.
-func (s *slots) acquire(tag int32, hasTag bool, verb proto.Request_Verb) int32 {
+// acquire adds a request, and returns its index. Its tag, if it has one, must not be outstanding.
+func (s *requestTable) acquire(tag int32, hasTag bool, verb proto.Request_Verb) int32 {
 	if s.used == len(s.all) {
 		s.grow()
 	}
 	i := s.free
 	s.free = s.all[i].next
 	s.used++
-	s.all[i] = slot{tag: tag, linked: hasTag, hasTag: hasTag, used: true, verb: verb, next: none}
+	s.all[i] = request{tag: tag, linked: hasTag, hasTag: hasTag, used: true, verb: verb, next: none}
 	if hasTag {
 		s.link(i)
 	}
@@ -218,37 +217,37 @@ func (s *slots) acquire(tag int32, hasTag bool, verb proto.Request_Verb) int32 {
 }
 
 // setBytes sets the size of a request's mutation, which counts until the request ends.
-func (s *slots) setBytes(i int32, bytes int) {
+func (s *requestTable) setBytes(i int32, bytes int) {
 	s.bytes += bytes - int(s.all[i].bytes)
 	s.all[i].bytes = int32(bytes)
 }
 
 // silence cancels a request: it gets no further responses, and its tag can be used again.
-func (s *slots) silence(i int32) {
+func (s *requestTable) silence(i int32) {
 	s.unlink(i)
 	s.all[i].silent = true
 }
 
-// release ends a request. Its slot must be in use.
-func (s *slots) release(i int32) {
+// release ends a request. It must be outstanding.
+func (s *requestTable) release(i int32) {
 	if !s.all[i].used {
 		panic("server: a request was ended twice")
 	}
 	s.unlink(i)
 	s.bytes -= int(s.all[i].bytes)
-	s.all[i] = slot{next: s.free}
+	s.all[i] = request{next: s.free}
 	s.free = i
 	s.used--
 }
 
-func (s *slots) link(i int32) {
+func (s *requestTable) link(i int32) {
 	head := &s.chains[s.hash(s.all[i].tag)]
 	s.all[i].next = *head
 	*head = i
 }
 
-// unlink removes a slot from its tag's chain, if it is in one.
-func (s *slots) unlink(i int32) {
+// unlink removes a request from its tag's chain, if it is in one.
+func (s *requestTable) unlink(i int32) {
 	if !s.all[i].linked {
 		return
 	}
@@ -260,11 +259,11 @@ func (s *slots) unlink(i int32) {
 	s.all[i].linked = false
 }
 
-// grow doubles the slots, all of which are in use, and the chains.
-func (s *slots) grow() {
+// grow doubles the array, which is full, and the chains.
+func (s *requestTable) grow() {
 	old := len(s.all)
 	size := max(8, 2*old)
-	s.all = append(s.all, make([]slot, size-old)...)
+	s.all = append(s.all, make([]request, size-old)...)
 	s.chains = make([]int32, size)
 	for i := range s.chains {
 		s.chains[i] = none

@@ -89,7 +89,7 @@ func (c *client) expectSlots(h *testServer, n int) {
 	until(c.tb, fmt.Sprint(n, " outstanding"), func() bool {
 		for sc := range h.conns() {
 			if sc.pc.RemoteAddr().String() == c.conn.LocalAddr().String() {
-				return sc.cfg.MaxOutstanding-sc.freeSlots() == n
+				return sc.cfg.MaxOutstanding-sc.freeRequests() == n
 			}
 		}
 		return false
@@ -168,7 +168,7 @@ func TestWritingLimit(t *testing.T) {
 	waiting := func() (bytes int) {
 		for sc := range h.conns() {
 			sc.mu.Lock()
-			bytes = sc.slots.bytes
+			bytes = sc.requests.bytes
 			sc.mu.Unlock()
 		}
 		return bytes
@@ -194,7 +194,7 @@ func TestCancelledWritesCount(t *testing.T) {
 		c.send(a(nop).tag(1), a(cancel).tag(2).otherTag(1))
 		c.expect("tag 2 flags 3")
 	}
-	c.send(a(nop).tag(1), a(self).tag(2)) // there is no slot for SELF
+	c.send(a(nop).tag(1), a(self).tag(2)) // there is no room for SELF
 	c.expectSlots(h, limit)
 	release()
 	got := map[string]bool{show(c.recv()): true, show(c.recv()): true}
@@ -265,10 +265,10 @@ func TestLargeReadsWaitForTheReader(t *testing.T) {
 	assert.Equal(t, 0, len(h.log.all()))
 }
 
-// TestSlotsAgainstAMap compares slots with a reference model: a map from tags to slots.
-func TestSlotsAgainstAMap(t *testing.T) {
+// TestRequestTable compares it with a reference model: a map from tags to indexes.
+func TestRequestTable(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
-	var s slots
+	var s requestTable
 	tags := make(map[int32]int32) // of requests that are outstanding and not cancelled
 	taken := make(map[int32]bool) // by slot
 	for step := range 50_000 {
@@ -314,7 +314,7 @@ func TestSlotsAgainstAMap(t *testing.T) {
 }
 
 func TestEndingTwiceIsABug(t *testing.T) {
-	var s slots
+	var s requestTable
 	i := s.acquire(1, true, proto.Request_GET)
 	s.release(i)
 	defer func() {

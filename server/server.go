@@ -217,7 +217,10 @@ func (s *Server) serve(l net.Listener, private bool) error {
 		return ErrServerClosed
 	}
 	defer s.removeListener(l)
-	defer s.startReapers()()
+	ended := make(chan struct{})
+	defer close(ended)
+	go s.runReapers(ended)
+
 	wait := time.Duration(0)
 	for {
 		nc, err := l.Accept()
@@ -270,7 +273,11 @@ func (s *Server) isClosed() bool {
 func (s *Server) startConn(nc net.Conn, private bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := newConn(s, nc, s.choosePollerLocked())
+	c := newConn(s, nc)
+	if pollers := s.cfg.Pollers; len(pollers) > 0 { // all of them get equally many
+		s.nextPoller++
+		c.poller = pollers[s.nextPoller%len(pollers)]
+	}
 	if private {
 		c.setClient(nil)
 		c.first, c.pending, c.live = false, false, &s.private
@@ -293,15 +300,6 @@ func (s *Server) startConn(nc net.Conn, private bool) {
 	}()
 }
 
-// choosePollerLocked returns the poller for a new connection. All of them get equally many.
-func (s *Server) choosePollerLocked() *proto.Poller {
-	if len(s.cfg.Pollers) == 0 {
-		return nil
-	}
-	s.nextPoller++
-	return s.cfg.Pollers[s.nextPoller%len(s.cfg.Pollers)]
-}
-
 // removeConn removes a connection that has ended, or that Config.Peer takes over.
 func (s *Server) removeConn(c *conn) {
 	s.mu.Lock()
@@ -316,9 +314,7 @@ func (s *Server) removeConn(c *conn) {
 // Retire closes the listeners, and continues to serve the clients that are connected. It returns when all of them have
 // left, or when ctx ends, with its error. It does not wait for connections of ServePrivate.
 func (s *Server) Retire(ctx context.Context) error {
-	s.mu.Lock()
-	s.closeListenersLocked()
-	s.mu.Unlock()
+	s.closeListeners()
 	return awaitEnd(ctx, &s.live)
 }
 
@@ -326,8 +322,8 @@ func (s *Server) Retire(ctx context.Context) error {
 // ends, with its error. Writes that were agreed on remain. Shutdown does not close connections that Config.Peer has taken
 // over.
 func (s *Server) Shutdown(ctx context.Context) error {
+	s.closeListeners()
 	s.mu.Lock()
-	s.closeListenersLocked()
 	s.ended = true
 	for c := range s.conns {
 		c.close()
@@ -336,7 +332,9 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return awaitEnd(ctx, &s.live, &s.private)
 }
 
-func (s *Server) closeListenersLocked() {
+func (s *Server) closeListeners() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.closed = true
 	for l := range s.listeners {
 		l.Close()

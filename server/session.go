@@ -20,7 +20,7 @@ func Lease(v store.View) time.Duration {
 }
 
 // serveCheckin creates a session if the revision is 0, unless files of an earlier session of that name are left. Otherwise
-// it renews the session. The response to a renewal is held back for half the session time, so a client that renews again
+// it renews the session. The response to a renewal is delayed for half the session time, so a client that renews again
 // after each response needs no timer.
 func (c *conn) serveCheckin(i int32) error {
 	if err := c.checkPathAndRev(); err != nil {
@@ -32,7 +32,7 @@ func (c *conn) serveCheckin(i int32) error {
 	}
 	v := c.cfg.Store.View()
 	if c.call.Rev != store.Missing && LeaseOf(v, name) >= Lease(v) {
-		if err := c.reserveHeld(i); err != nil {
+		if err := c.reserveDelay(i); err != nil {
 			return err
 		}
 	}
@@ -151,40 +151,40 @@ func WithoutStep(err error) error {
 	return err
 }
 
-// reserveHeld counts a CHECKIN whose response will be held back among the streams. So these requests, however many a
+// reserveDelay counts a CHECKIN whose response will be delayed among the streams. So these requests, however many a
 // client makes, do not stop the connection.
-func (c *conn) reserveHeld(i int32) error {
+func (c *conn) reserveDelay(i int32) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	err := c.addStreamLocked(i)
-	c.slots.all[i].held = err == nil
+	c.requests.all[i].delayed = err == nil
 	return err
 }
 
-// holdAnswerLocked answers a CHECKIN that was applied after half the session time.
-func (c *conn) holdAnswerLocked(i int32) {
-	if c.closed || c.slots.all[i].silent {
+// delayCheckinLocked answers a CHECKIN that was applied after half the session time.
+func (c *conn) delayCheckinLocked(i int32) {
+	if c.closed || c.requests.all[i].silent {
 		c.finishLocked(i, &reply{flags: valid | done})
 		return
 	}
-	c.slots.setBytes(i, 0) // the write is done, but the request may stay for long
+	c.requests.setBytes(i, 0) // the write is done, but the request may stay for long
 	c.signalRoomLocked()
 	timer := time.AfterFunc(Lease(c.cfg.Store.View())/2, func() {
 		c.finish(i, &reply{flags: valid | done})
 		c.pc.Flush()
 	})
-	c.slots.all[i].stop = func() { // the caller holds the mutex
+	c.requests.all[i].stop = func() { // the caller holds the mutex
 		if timer.Stop() {
 			c.finishLocked(i, &reply{flags: valid | done})
 		}
 	}
 }
 
-// answerHeldLocked sends the responses that are held back, and ensures that no other outstanding CHECKIN is held.
-func (c *conn) answerHeldLocked() {
-	for i := range c.slots.all {
-		if s := &c.slots.all[i]; s.held {
-			s.held = false
+// answerCheckinsLocked sends the responses that are delayed, and ensures that no other outstanding CHECKIN is.
+func (c *conn) answerCheckinsLocked() {
+	for i := range c.requests.all {
+		if s := &c.requests.all[i]; s.delayed {
+			s.delayed = false
 			c.removeStreamLocked(int32(i))
 			if s.stop != nil {
 				s.stop() // if the timer has fired, its function is about to answer

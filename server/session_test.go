@@ -111,7 +111,7 @@ func TestHeldCheckinsEnd(t *testing.T) {
 	until(t, "nothing is left", func() bool {
 		server.mu.Lock()
 		defer server.mu.Unlock()
-		return server.closed && server.slots.used == 0 && server.streams == 0
+		return server.closed && server.requests.used == 0 && server.streams == 0
 	})
 }
 

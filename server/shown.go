@@ -25,7 +25,7 @@ func (c *conn) answerLocal(v store.View, rd *read) {
 		if shown, ok := c.cfg.Durable.View(); ok {
 			v = shown
 		} else if needed := c.neededFor(v, rd); needed > 0 {
-			c.holdReads(v, []read{*rd}, needed)
+			c.delayReads(v, []read{*rd}, needed)
 			return
 		}
 	}
@@ -44,8 +44,8 @@ func (c *conn) neededFor(v store.View, rd *read) int64 {
 	return c.cfg.Durable.NeededFor(v, rd.path)
 }
 
-// heldReads are reads that arrived together, and wait until what they show is durable.
-type heldReads struct {
+// delayedReads are reads that arrived together, and wait until what they show is durable.
+type delayedReads struct {
 	c     *conn
 	v     store.View
 	reads []read
@@ -55,9 +55,9 @@ type heldReads struct {
 	answered atomic.Bool
 }
 
-// holdReads answers reads from v as soon as a revision is durable. It owns the slice.
-func (c *conn) holdReads(v store.View, reads []read, needed int64) {
-	h := &heldReads{c: c, v: v, reads: reads}
+// delayReads answers reads from v as soon as a revision is durable. It owns the slice.
+func (c *conn) delayReads(v store.View, reads []read, needed int64) {
+	h := &delayedReads{c: c, v: v, reads: reads}
 	h.waiter = durable.Waiter{Rev: needed, Wake: h.answerDurable}
 	h.limit = time.AfterFunc(c.cfg.Durable.ReadLimit, func() {
 		c.cfg.Durable.Remove(&h.waiter)
@@ -67,7 +67,7 @@ func (c *conn) holdReads(v store.View, reads []read, needed int64) {
 }
 
 // answerDurable answers the reads, or has the tracker call it again. The tracker calls it.
-func (h *heldReads) answerDurable() {
+func (h *delayedReads) answerDurable() {
 	t := h.c.cfg.Durable
 	for t.ByDefault() && t.Add(&h.waiter) {
 		if t.ByDefault() {
@@ -79,14 +79,14 @@ func (h *heldReads) answerDurable() {
 }
 
 // answer answers the reads once, from the view, or with an error.
-func (h *heldReads) answer(err error) {
+func (h *delayedReads) answer(err error) {
 	if h.answered.Swap(true) {
 		return
 	}
 	h.limit.Stop()
 	for i := range h.reads {
 		if err != nil {
-			h.c.finish(h.reads[i].slot, failed(err))
+			h.c.finish(h.reads[i].index, failed(err))
 		} else {
 			h.c.answerRead(h.v, &h.reads[i])
 		}

@@ -66,18 +66,13 @@ func (c *conn) serveStatus(i int32) error {
 	}
 	who := c.who
 	c.startJob(func() {
-		st, err := StatusAfterRead(c.ctx, c.srv.Status, c.cfg.Sync)
-		if err != nil {
-			c.awaitFinish(i, failed(err))
-			return
+		r := reply{flags: valid | done}
+		var st *proto.Status
+		if st, r.err = StatusAfterRead(c.ctx, c.srv.Status, c.cfg.Sync); r.err == nil {
+			sight.HideStatus(st, who.User())
+			r.value, r.err = json.Marshal(st)
 		}
-		sight.HideStatus(st, who.User())
-		value, err := json.Marshal(st)
-		if err != nil {
-			c.awaitFinish(i, failed(err))
-			return
-		}
-		c.awaitFinish(i, &reply{flags: valid | done, value: value})
+		c.awaitFinish(i, &r)
 	})
 	return nil
 }

@@ -17,7 +17,7 @@ func (c *conn) startStream(i int32, serve func(ctx context.Context) error) error
 		return err
 	}
 	ctx, stop := context.WithCancel(c.ctx)
-	c.slots.all[i].stop = stop
+	c.requests.all[i].stop = stop
 	c.running.Go(func() {
 		if err := serve(ctx); err != nil {
 			c.endStream(ctx, i, err)
@@ -37,14 +37,14 @@ func (c *conn) addStreamLocked(i int32) error {
 	case c.srv.streams.Load() >= int64(c.cfg.MaxAllStreams):
 		return errFull
 	}
-	c.slots.all[i].stream = true
+	c.requests.all[i].stream = true
 	c.streams++
 	c.srv.streams.Add(1)
 	return nil
 }
 
 func (c *conn) removeStreamLocked(i int32) {
-	if s := &c.slots.all[i]; s.stream {
+	if s := &c.requests.all[i]; s.stream {
 		s.stream = false
 		c.streams--
 		c.srv.streams.Add(-1)

@@ -12,7 +12,7 @@ type verb struct {
 	serve handler // nil: the verb is refused as unknown
 }
 
-// handler serves the current request, which has slot i. It answers the request, or ensures that it will be answered. If
+// handler serves the current request, which has index i. It answers the request, or ensures that it will be answered. If
 // it returns an error, the caller answers with that.
 type handler func(c *conn, i int32) error
 
@@ -121,21 +121,21 @@ func (c *conn) serveAccess(i int32) error {
 	return nil
 }
 
-// serveCancel ends the stream and the responses of another request. That request keeps its slot until it has been served, so
+// serveCancel ends the stream and the responses of another request. That request stays outstanding until it has been served, so
 // clients cannot exceed the limits by cancelling. A write cannot be undone.
 func (c *conn) serveCancel(i int32) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	target := int32(none)
 	if c.call.All(proto.HasOtherTag) {
-		target = c.slots.find(c.call.OtherTag)
+		target = c.requests.find(c.call.OtherTag)
 	}
 	if target == none || target == i {
 		c.finishLocked(i, failed(otherError("unknown tag")))
 		return nil
 	}
-	c.slots.silence(target)
-	if stop := c.slots.all[target].stop; stop != nil {
+	c.requests.silence(target)
+	if stop := c.requests.all[target].stop; stop != nil {
 		stop()
 	}
 	c.finishLocked(i, &reply{flags: valid | done})

@@ -43,7 +43,7 @@ func (c *conn) serveWait(i int32) error {
 // watchStream serves a WATCH or WAIT. It is a sight.Receiver.
 type watchStream struct {
 	*conn
-	slot    int32
+	index   int32 // in conn.requests
 	watch   *store.Watch
 	changes *sight.Changes // those of watch that the client may see, by the rights of the client that sent the request
 	ends    bool           // the stream ends after revision until
@@ -63,7 +63,7 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 		return rights.ErrDenied
 	}
 
-	w := &watchStream{conn: c, slot: i, until: c.call.Until}
+	w := &watchStream{conn: c, index: i, until: c.call.Until}
 	if w.ends = c.call.Verb == proto.Request_WATCH && c.call.All(proto.HasUntil); w.ends {
 		return c.startStream(i, func(ctx context.Context) error {
 			if err := c.cfg.Store.Await(ctx, w.until); err != nil {
@@ -81,7 +81,7 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 		return err
 	}
 	c.mu.Lock()
-	c.slots.all[i].watch = w.watch
+	c.requests.all[i].watch = w.watch
 	c.mu.Unlock()
 	err = c.startStream(i, func(ctx context.Context) error {
 		defer w.watch.Close()
@@ -114,7 +114,7 @@ func (w *watchStream) sendEvents(ctx context.Context) error {
 			return err
 		}
 		w.sent++
-		if r := watchReply(ev); !w.awaitSend(w.slot, &r) {
+		if r := watchReply(ev); !w.awaitSend(w.index, &r) {
 			return context.Canceled
 		}
 	}
@@ -128,7 +128,7 @@ func (w *watchStream) sendFirstEvent(ctx context.Context) error {
 	}
 	r := eventReply(ev)
 	w.cfg.Counts.Events.Add(1)
-	w.awaitFinish(w.slot, &r)
+	w.awaitFinish(w.index, &r)
 	return nil
 }
 
@@ -186,8 +186,8 @@ func (c *conn) serveProgress(i int32) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := reply{flags: valid | done, rev: c.cfg.Store.Offered()} // before the loop looks at any watch
-	for k := range c.slots.all {
-		if s := &c.slots.all[k]; s.watch != nil && s.linked && !s.watch.Quiet() {
+	for k := range c.requests.all {
+		if s := &c.requests.all[k]; s.watch != nil && s.linked && !s.watch.Quiet() {
 			r.value = binary.AppendUvarint(r.value, uint64(uint32(s.tag)))
 		}
 	}

@@ -138,8 +138,8 @@ func (c *conn) propose(i int32, mutation []byte, err error) error {
 		return err
 	}
 	c.mu.Lock()
-	c.slots.setBytes(i, len(mutation))
-	c.slots.all[i].need = need
+	c.requests.setBytes(i, len(mutation))
+	c.requests.all[i].need = need
 	c.mu.Unlock()
 	c.proposals = append(c.proposals, Proposal{Mutation: mutation, Tag: uint64(i), To: c, Guarded: rights.NewGuardedWrite(c.who)})
 	return nil
@@ -151,9 +151,9 @@ func (c *conn) Complete(tag uint64, seqn int64, err error) {
 	defer c.mu.Unlock()
 	i := int32(tag)
 	if err != nil {
-		err = writeError(c.slots.all[i].verb, err)
-	} else if c.slots.all[i].held {
-		c.holdAnswerLocked(i)
+		err = writeError(c.requests.all[i].verb, err)
+	} else if c.requests.all[i].delayed {
+		c.delayCheckinLocked(i)
 		return
 	}
 	if c.cfg.Durable.IsOn() && c.holdWriteLocked(i, seqn, err) {

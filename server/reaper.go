@@ -1,0 +1,142 @@
+package server
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// stallTimeout is the time between two checks for stalled connections. So a client that makes no progress is
+	// disconnected after once to twice this time.
+	stallTimeout = 10 * time.Second
+
+	// memoryCheck is the time between two checks of the memory that unread responses take: it can fill up in seconds.
+	memoryCheck = time.Second
+
+	// minProgress is how many bytes a client has to send or to read between two checks.
+	minProgress = 64 << 10
+)
+
+// reaper ends connections that would otherwise stay without limit. A server has two of them:
+//
+//   - One checks for stalled connections, with endStalled: clients that send nothing more and do not read either, and
+//     clients that have sent a part of a request and hardly send the rest. While responses wait, the server does not read
+//     a connection, so it does not notice by itself that the client has stopped sending.
+//   - One checks the memory of unread responses, with limitMemory.
+type reaper struct {
+	srv       *Server
+	maxUnread int                  // bytes of unread responses, for limitMemory
+	samples   map[*conn]connSample // of the latest check
+}
+
+// connSample is the state of a connection at a check.
+type connSample struct {
+	progress uint64 // proto.Conn.Progress
+	unread   int    // bytes of responses that wait for the client to read; 0: none
+	owed     uint64 // proto.Conn.Owed: identifies a request that has arrived in part; 0: none
+}
+
+// readsNothing reports whether the client has read none of its waiting responses since an earlier sample.
+func (s connSample) readsNothing(since connSample) bool {
+	return s.unread > 0 && since.unread > 0 && s.progress == since.progress
+}
+
+// readsSlowly reports whether the client has read less than minProgress of its waiting responses. A client that does not
+// read at all makes some progress too: the kernel enlarges its buffers with time.
+func (s connSample) readsSlowly(since connSample) bool {
+	return s.unread > 0 && since.unread > 0 && s.progress-since.progress < minProgress
+}
+
+// sendsSlowly reports whether less than minProgress has arrived of the rest of a request.
+func (s connSample) sendsSlowly(since connSample) bool {
+	return s.owed != 0 && s.owed == since.owed && s.progress-since.progress < minProgress
+}
+
+// runReapers runs both reapers until ended is closed.
+func (s *Server) runReapers(ended <-chan struct{}) {
+	stalled, memory := reaper{srv: s}, reaper{srv: s, maxUnread: s.cfg.MaxUnread}
+	slow, fast := time.Tick(stallTimeout), time.Tick(memoryCheck)
+	for {
+		select {
+		case <-ended:
+			return
+		case <-slow:
+			stalled.endStalled()
+		case <-fast:
+			memory.limitMemory()
+		}
+	}
+}
+
+// takeSamples samples the connections with unread responses or an incomplete request, and returns
+// the samples of the check before.
+func (r *reaper) takeSamples() (before map[*conn]connSample) {
+	before, r.samples = r.samples, make(map[*conn]connSample)
+	for _, c := range r.srv.allConns() {
+		now := connSample{owed: c.pc.Owed(), progress: c.pc.Progress()}
+		if c.pc.Stuck() {
+			now.unread = c.pc.Pending()
+		}
+		if now.unread > 0 || now.owed != 0 {
+			r.samples[c] = now
+		}
+	}
+	return before
+}
+
+// endStalled ends the connections that have made no progress since the last check.
+func (r *reaper) endStalled() {
+	ends, before := &r.srv.cfg.Counts.Ended, r.takeSamples()
+	for c, now := range r.samples {
+		switch {
+		case now.sendsSlowly(before[c]):
+			r.endConn(c, &ends.Slow)
+		case now.readsNothing(before[c]) && c.pc.Silent():
+			r.endConn(c, &ends.Unread)
+		}
+	}
+}
+
+// limitMemory ends slow readers if the unread responses of all clients exceed the limit.
+func (r *reaper) limitMemory() {
+	var slow []*conn
+	before := r.takeSamples()
+	for c, now := range r.samples {
+		if now.readsSlowly(before[c]) {
+			slow = append(slow, c)
+		}
+	}
+	r.endSlowReaders(slow)
+}
+
+// endSlowReaders ends slow readers, the one with most unread bytes first, until all unread responses are within the limit.
+func (r *reaper) endSlowReaders(slow []*conn) {
+	unread := 0
+	for _, s := range r.samples {
+		unread += s.unread
+	}
+	slices.SortFunc(slow, func(a, b *conn) int { return cmp.Compare(r.samples[b].unread, r.samples[a].unread) })
+	for _, c := range slow {
+		if unread <= r.maxUnread {
+			return
+		}
+		unread -= r.samples[c].unread
+		r.endConn(c, &r.srv.cfg.Counts.Ended.Unread)
+	}
+}
+
+func (r *reaper) endConn(c *conn, counter *atomic.Int64) {
+	counter.Add(1)
+	c.pc.Close()
+	delete(r.samples, c)
+}
+
+// allConns returns the connections that are served.
+func (s *Server) allConns() []*conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.conns))
+}

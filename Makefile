@@ -32,11 +32,16 @@ RELEASED := e4814d0 98bc8ec3
 
 # For the packages and the image. Builds of the same commit are identical.
 NFPM      := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+SBOM      := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 VERSION   ?= $(shell cmd/dist/version.sh)
 TRIM      := -trimpath
-LDFLAGS    = -s -w -X github.com/ha/doozer/cmd/internal/version.release=$(VERSION)
+STAMP      = -X github.com/ha/doozer/cmd/internal/version.release=$(VERSION)
+LDFLAGS    = -s -w $(STAMP)
 CONTAINER ?= podman
 ARCH      := $(shell $(GO) env GOARCH)
+
+# The systems of a release. Linux gets all programs and packages, the others get doozer.
+SYSTEMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 windows/amd64
 
 # These directories are separate modules, so that Doozer does not depend on what they import.
 BENCH   := cmd/doozer-bench
@@ -45,17 +50,17 @@ PROOF   := cmd/doozer-etcd/proof
 RULES   := doc/prometheus
 WEBTEST := web/webtest
 
-.PHONY: all build product run test test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers profile scale etcd-proof packages pack image static man proto clean
+.PHONY: all build product run test test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers profile scale etcd-proof packages pack image static release version man proto clean
 
 all: build
 
 build: product
 	$(GO) -C $(BENCH) build -o $(CURDIR)/bin/ .
-	$(GO) -C $(ETCD) build -o $(CURDIR)/bin/ .
+	$(GO) -C $(ETCD) build -ldflags '$(STAMP)' -o $(CURDIR)/bin/ .
 
 # All programs except doozer-bench and doozer-etcd.
 product:
-	$(GO) build -o bin/ ./cmd/...
+	$(GO) build -ldflags '$(STAMP)' -o bin/ ./cmd/...
 
 # One node, which keeps its data in the folder DATA. http://localhost:8080 shows its tree.
 run: product
@@ -167,6 +172,8 @@ packages: pack
 
 # Build the packages of a release. For another architecture: GOARCH=arm64 make pack.
 pack: static
+	@[ "$$(git rev-parse --is-shallow-repository)" = false ] || \
+		echo 'The history is not here, so these packages may count as older than others (git fetch --unshallow --tags).' >&2
 	rm -rf bin/doc && mkdir -p bin/packages bin/doc
 	for text in doc/man/* CHANGELOG.md; do gzip -9nc $$text >bin/doc/$${text##*/}.gz || exit; done
 	cmd/dist/changelog.sh $(VERSION) >bin/doc/changelog.yaml
@@ -178,12 +185,27 @@ pack: static
 		done; \
 	done
 
-# Build the container images doozer:latest and doozer-etcd:latest with podman or docker (CONTAINER=docker).
+# Build the container images doozer and doozer-etcd with podman or docker (CONTAINER=docker). Their tags are latest, and
+# the version with the architecture, as in v1.2.3-amd64.
 # podman keeps the health check only in docker's format, and docker without BuildKit does not know the platform.
 image: export BUILDAH_FORMAT = docker
+image: TAG = $(subst +,_,$(VERSION))-$(ARCH)
+image: BUILD = build --build-arg TARGETPLATFORM=linux/$(ARCH)
+image: ABOUT = --label org.opencontainers.image.version=$(VERSION) $(if $(GOARCH),--platform linux/$(ARCH))
 image: static
-	$(CONTAINER) build --build-arg TARGETPLATFORM=linux/$(ARCH) -t doozer -f cmd/dist/Containerfile bin
-	$(CONTAINER) build --build-arg TARGETPLATFORM=linux/$(ARCH) -t doozer-etcd -f cmd/dist/etcd/Containerfile bin
+	$(CONTAINER) $(BUILD) -t doozer -t doozer:$(TAG) $(ABOUT) -f cmd/dist/Containerfile bin
+	$(CONTAINER) $(BUILD) -t doozer-etcd -t doozer-etcd:$(TAG) $(ABOUT) -f cmd/dist/etcd/Containerfile bin
+
+# Prepare all files of a release in bin/release. This publishes nothing: see "Release" in doc/hacking.md.
+release:
+	GO='$(GO)' MAKE='$(MAKE)' SBOM=$(SBOM) LDFLAGS='$(LDFLAGS)' cmd/dist/release.sh $(VERSION) $(SYSTEMS)
+
+# Copy the number in cmd/internal/version/VERSION to the clients' packages, whose formats cannot refer to it.
+version: NUMBER = $(shell cat cmd/internal/version/VERSION)
+version:
+	for file in client/python/pyproject.toml client/typescript/package.json; do \
+		sed -E 's/^( *"?version"?( =|:) )"[^"]*"/\1"$(NUMBER)"/' $$file >$$file.new && mv $$file.new $$file || exit; \
+	done
 
 # Build the programs for a release. They run on any Linux without other files.
 static:

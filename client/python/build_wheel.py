@@ -39,10 +39,17 @@ def _full_name() -> str:
     return project["name"].replace("-", "_") + "-" + project["version"]
 
 
+def _license() -> dict[str, bytes]:
+    """Return the license by its file name. It is in this folder of a released source, and at the top of the repository."""
+    found = [file for file in (ROOT / "LICENSE", ROOT / ".." / ".." / "LICENSE") if file.is_file()]
+    return {"LICENSE": found[0].read_bytes()} if found else {}
+
+
 def _write_wheel(folder: str, files: dict[str, bytes]) -> str:
     name = _full_name()
     files = {
         **files,
+        **{f"{name}.dist-info/{path}": content for path, content in _license().items()},
         f"{name}.dist-info/METADATA": _metadata().encode(),
         f"{name}.dist-info/WHEEL": b"Wheel-Version: 1.0\nGenerator: doozer\nRoot-Is-Purelib: true\nTag: py3-none-any\n",
     }
@@ -54,7 +61,9 @@ def _write_wheel(folder: str, files: dict[str, bytes]) -> str:
     wheel = f"{name}-py3-none-any.whl"
     with zipfile.ZipFile(Path(folder, wheel), "w", zipfile.ZIP_DEFLATED) as archive:
         for path, content in files.items():
-            archive.writestr(path, content)
+            entry = zipfile.ZipInfo(path)  # with a fixed time, so that builds of the same source are identical
+            entry.external_attr = 0o100644 << 16
+            archive.writestr(entry, content, zipfile.ZIP_DEFLATED)
     return wheel
 
 
@@ -77,8 +86,8 @@ def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
         for file in files:
             if file.is_file():
                 archive.add(file, f"{name}/{file.resolve().relative_to(ROOT.resolve())}")
-        metadata = _metadata().encode()
-        info = tarfile.TarInfo(f"{name}/PKG-INFO")
-        info.size = len(metadata)
-        archive.addfile(info, io.BytesIO(metadata))
+        for path, content in {"PKG-INFO": _metadata().encode(), **_license()}.items():
+            info = tarfile.TarInfo(f"{name}/{path}")
+            info.size = len(content)
+            archive.addfile(info, io.BytesIO(content))
     return name + ".tar.gz"

@@ -1,3 +1,4 @@
 // Package dist contains the files to distribute Doozer: packages for Debian and Red Hat, systemd
-// units, and a container image. "make packages" and "make image" build them.
+// units, container images, and the scripts and texts of releases. "make pack", "make image" and
+// "make release" build them.
 package dist

@@ -13,7 +13,7 @@ import (
 func TestFilesThatAreNamed(t *testing.T) {
 	t.Chdir("../..")
 	named := regexp.MustCompile(` (?:\./)?((?:cmd|doc)/[\w./*-]+|LICENSE|[A-Z]+\.md)`)
-	for _, path := range []string{".goreleaser.yaml", "cmd/dist/nfpm.yaml", "cmd/dist/etcd/nfpm.yaml"} {
+	for _, path := range []string{"cmd/dist/nfpm.yaml", "cmd/dist/etcd/nfpm.yaml"} {
 		text, err := os.ReadFile(path)
 		assert.Equal(t, nil, err)
 		all := named.FindAllSubmatch(text, -1)

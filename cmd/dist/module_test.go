@@ -79,7 +79,7 @@ func main() { fmt.Println(client.ParseURI("127.0.0.1")) }
 	}
 
 	says(t, "go", "-C", dir, "install", "github.com/ha/doozer/cmd/doozerd@latest")
-	assert.T(t, strings.HasPrefix(says(t, filepath.Join(os.Getenv("GOBIN"), "doozerd"), "--version"), "doozerd v0.0.0-"))
+	assert.T(t, strings.HasPrefix(says(t, filepath.Join(os.Getenv("GOBIN"), "doozerd"), "--version"), "doozerd v"+releaseNumber(t)+"-DEV+g"))
 }
 
 // A release of tag.sh can be installed by its version, doozer-etcd too.
@@ -91,7 +91,7 @@ func TestTaggedModules(t *testing.T) {
 	repository := publishModule(t)
 	script, err := filepath.Abs("tag.sh")
 	assert.Equal(t, nil, err)
-	tag := exec.Command(script, "v1.2.3")
+	tag := exec.Command(script)
 	tag.Env = append(os.Environ(), "GIT_DIR="+repository, "GIT_AUTHOR_NAME=t", "GIT_AUTHOR_EMAIL=t", "GIT_COMMITTER_NAME=t", "GIT_COMMITTER_EMAIL=t")
 	out, err := tag.CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
@@ -100,7 +100,9 @@ func TestTaggedModules(t *testing.T) {
 	for _, program := range []string{"doozer", "doozer-etcd"} {
 		says(t, "go", "-C", dir, "install", "github.com/ha/doozer/cmd/"+program+"@latest")
 		version := says(t, "go", "version", "-m", filepath.Join(os.Getenv("GOBIN"), program))
-		assert.T(t, strings.Contains(version, "github.com/ha/doozer\tv1.2.3"), version)
+		assert.T(t, strings.Contains(version, "github.com/ha/doozer\tv"+releaseNumber(t)+"\t"), version)
+		said := says(t, filepath.Join(os.Getenv("GOBIN"), program), "-v")
+		assert.T(t, strings.HasPrefix(said, program+" v"+releaseNumber(t)+" "), said)
 	}
 }
 

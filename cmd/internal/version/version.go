@@ -1,13 +1,25 @@
 // Package version describes the build of a program.
+//
+// The file VERSION is the one place for the number of a release. The tag, the programs, packages,
+// images and clients take it from there. A build before that release is named v1.0.0-DEV+..., which
+// sorts below the release and its candidates: see cmd/dist/version.sh.
 package version
 
 import (
+	_ "embed"
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"slices"
+	"strings"
 )
 
-// release is set in builds without version control, for example from a tarball:
+// number is the release that this source is, or leads to, such as "1.2.3\n".
+//
+//go:embed VERSION
+var number string
+
+// release is the version that the Makefile has given to the build:
 // -ldflags "-X github.com/ha/doozer/cmd/internal/version.release=v1.2.3".
 var release string
 
@@ -29,13 +41,33 @@ func Long() string {
 }
 
 func shortVersion(info *debug.BuildInfo) string {
-	switch {
-	case release != "":
+	if release != "" {
 		return release
-	case info.Main.Version != "":
-		return info.Main.Version
 	}
-	return "unknown"
+	return versionOfModule(info.Main.Version, "v"+strings.TrimSpace(number))
+}
+
+// versionOfModule returns the version of a build by the go command alone. That derives the module's
+// version from tags, so it lags behind the source's version until the release is tagged.
+func versionOfModule(module, source string) string {
+	if slices.Compare(parseNumbers(module), parseNumbers(source)) >= 0 {
+		return module
+	}
+
+	// A pseudo-version ends with the time and the commit: v0.0.0-20261218043100-0123456789ab+dirty.
+	if parts := strings.Split(module, "-"); len(parts) > 2 {
+		return source + "-DEV+g" + strings.ReplaceAll(parts[len(parts)-1], "+", ".")
+	}
+	return source + "-DEV"
+}
+
+// parseNumbers returns the three numbers at the start of a version such as v1.2.3-rc.1, or nil.
+func parseNumbers(version string) []int {
+	var major, minor, patch int
+	if _, err := fmt.Sscanf(version, "v%d.%d.%d", &major, &minor, &patch); err != nil {
+		return nil
+	}
+	return []int{major, minor, patch}
 }
 
 // commitDetails returns the commit, its time, and whether files were changed since, as far as the build

@@ -54,7 +54,7 @@ func (s *keyStore) prepare(ctx context.Context) error {
 		if _, rev, err := s.client.Stat(ctx, string(s.dir)); err != nil {
 			return err
 		} else if rev != client.Missing {
-			return fmt.Errorf("-dir %s: its files were written before all nodes had the new release, so they cannot be keys: delete them, or use another directory", s.dir)
+			return fmt.Errorf("-dir %s: its files were written before all nodes had Doozer 1.0, so they cannot be keys: delete them, or use another directory", s.dir)
 		}
 		// The comparison always holds. The cluster begins with the first transaction that compares.
 		_, err = s.client.Commit(
@@ -62,7 +62,7 @@ func (s *keyStore) prepare(ctx context.Context) error {
 			new(client.Txn).Compare(ctl.Format, client.Revision, client.Equal|client.Greater, 0),
 		)
 		if err != nil {
-			return fmt.Errorf("all nodes of the cluster need the new release: %w", err)
+			return fmt.Errorf("all nodes of the cluster need Doozer 1.0 or later: %w", err)
 		}
 	}
 

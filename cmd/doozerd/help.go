@@ -55,11 +55,17 @@ func program() *cli.Program {
 }
 
 const about = `For a cluster of three that survives a power cut, start the same lines on each
-machine, at the same time, with the same two secrets:
+machine, at the same time:
 
-    export DOOZER_RWSECRET=... DOOZER_ROSECRET=...
+    set -a; . ./secrets
     doozerd -recover /var/lib/doozer -l :8046 \
         -a 10.0.0.1:8046,10.0.0.2:8046,10.0.0.3:8046 -members 3
+
+Before that, create the file with the secrets, and copy it to all three:
+
+    umask 077
+    echo DOOZER_RWSECRET=$(openssl rand -hex 24) >secrets
+    echo DOOZER_ROSECRET=$(openssl rand -hex 24) >>secrets
 
 Nodes keep all data in memory. With -recover, doozerd starts doozer-backup, which
 has to be in the same folder or in PATH. That writes a journal of the data to the
@@ -86,5 +92,5 @@ const aboutSettings = `Each flag can also be set in the environment, or in the f
 - An unknown name is an error.
 - Times are in seconds, or have a unit, as in 1m30s or 70ms.
 - On SIGHUP a running node reads the file again. It applies what it can, and
-  logs which settings need a restart.
+  logs which settings need a restart. Without -config, SIGHUP ends the node.
 `

@@ -1,4 +1,4 @@
-# A cluster of three nodes, each with a journal on a volume of its own. doc/clusters.md explains it.
+# A cluster of three nodes, each with a journal on a volume of its own. doc/kubernetes.md explains it.
 apiVersion: v1
 kind: Service
 metadata:

@@ -16,7 +16,19 @@
 // revision after which it begins, such as 0000000000164769.snap.
 //
 // A file is a sequence of frames (frame.go). Each has checksums of its position, kind, length and message. After
-// a damaged part, reading continues at the next frame.
+// a damaged part, reading continues at the next frame. The messages are those of journal.proto. A segment is a
+// head, and a record for each revision that changed anything. A snapshot is a head, the files, and an end with
+// their number. The third number in the name of a segment, if it has one, is the highest revision in earlier ones.
+//
+// The other files of a folder are:
+//
+//   - id: the id of the journal, if a node recovers from it.
+//   - durable: a revision that was durable, with a checksum. It shows whether the end of a segment is missing.
+//   - ages.json: how long the tool has run, and when each snapshot appeared.
+//   - status.json: the state that "doozer-backup status" prints.
+//   - lock: locked by the running tool.
+//   - lock.turn, lock.reserved: locked by the tool of a member, if its node has started it, and if it runs by itself.
+//   - *.tmp: an unfinished file, which the next run deletes.
 //
 // # Reading order
 //

@@ -122,7 +122,7 @@ func labelledMetrics() []row {
 			}},
 		{newDesc("requests_total", "Requests from clients, by verb; without HTTP requests.", "verb"), prometheus.CounterValue, eachVerb},
 		{newDesc("request_errors_total", "Requests from clients that failed, by error: a name of the protocol, no quorum, outcome unknown, over quota or node full.", "error"), prometheus.CounterValue, eachError},
-		{newDesc("connections_ended_total", "Connections that this node closed because of a limit or a fault of the client, by reason.", "why"), prometheus.CounterValue, eachEnd},
+		{newDesc("connections_ended_total", endsHelp, "why"), prometheus.CounterValue, eachEnd},
 		ofPage("page_connections", "HTTP connections.", func(s *Server) int {
 			n, _ := s.conns.connCount()
 			return n
@@ -192,6 +192,12 @@ func eachQuota(name, help string, of func(store.Quota) float64) row {
 		}
 	}}
 }
+
+// endsHelp explains the reasons that eachEnd yields.
+const endsHelp = "Connections that this node closed because of a limit or a fault of the client, by reason. " +
+	"full: too many clients. crowded: it made room for other new connections or large requests. " +
+	"slow: a request took too long. unread: the client did not read. malformed: no request, or too long. " +
+	"tls: the handshake failed. page crowded: too many HTTP connections."
 
 func eachEnd(s *Server, _ *reading, yield func(float64, ...string)) {
 	ended := &s.cfg.Counts.Ended

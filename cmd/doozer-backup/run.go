@@ -61,14 +61,7 @@ It runs until it is interrupted.
   Run your own for other flags: it takes over. Such a journal has snapshots more
   often (-snapshot-size 16MB). It keeps a day (-keep-age), at most 2 GB and a
   quarter of its disk (-keep-size), and less if the disk is nearly full.
-- It makes snapshots from its own files, which takes as much memory as the tree.
-- Old files are deleted as soon as one of the -keep flags allows it. The newest
-  snapshot and the changes after it always stay. Age counts only while this runs.
-- If the disk is full, it tries again every second. Up to 64 MiB of changes wait
-  in memory, and the rest in the history of the cluster.
-- After a crash or a failed sync it asks the cluster for the missing changes.
-- Damage costs the revisions up to the next snapshot. "verify" finds it.
-- It follows its cluster through a restore, and refuses nodes of other clusters.
+- "doozer-backup help disk" says what is kept, and what faults of the disk cost.
 - If /etc/fstab has a disk for DIR that is not mounted, a new journal waits.
 `,
 		setup: func(fs *flag.FlagSet) action {

@@ -75,9 +75,26 @@ After all nodes have died, begin a new cluster with the saved data:
     doozerd -restore saved.snapshot
 `
 
+const aboutDisk = `To show a revision, a journal needs an older snapshot and all changes since.
+
+- "run" makes snapshots from its own files. That costs the cluster nothing, and
+  takes as much memory as the tree.
+- Old files are deleted as soon as one of the -keep flags allows it. The newest
+  snapshot and the changes after it always stay. Age counts only while "run" is
+  running, so a wrong clock deletes nothing.
+- If the disk is full, it tries again every second. Up to 64 MiB of changes wait
+  in memory, and the rest in the history of the cluster.
+- After a crash or a failed sync it asks the cluster for the missing changes. If
+  the history no longer has them, it continues with a new snapshot.
+- Damage costs the revisions up to the next snapshot. An older snapshot and the
+  changes since replace a damaged one. "verify" finds damage.
+- A folder belongs to one cluster, also after a restore. "run" refuses others.
+`
+
 // helpTopics returns the topics of the help besides verbs and flags.
 func helpTopics() []cli.Topic {
 	return []cli.Topic{
+		{Name: "disk", Title: "The disk", Text: aboutDisk},
 		cli.ExitStatus(map[int]string{
 			exitDamage:  "something is damaged or missing, or does not work",
 			exitMissing: "the journal does not have it",

@@ -99,7 +99,9 @@ def check_locks() -> None:
                 lock = session.lock("/jobs/x", case.get("timeout"))
                 assert lock.token == case["token"], (case, lock.token)
                 lock.release()
+            assert isinstance(failure(session.lock, "/jobs/y", float("nan")), ValueError)
             assert len(Queue.answers) == 1 and Queue.deleted[0][0]["path"] == "/jobs/x/s-http", (case, Queue.answers, Queue.deleted)
+        assert session.wait_lost(float("inf"))
 
 
 def failure(call, *args, **named) -> Exception:
@@ -136,6 +138,8 @@ def main() -> None:
             doozer.Client(url, secret=secret).get("/a")
             assert Node.requests[0][1] == case["sent"], (case, Node.requests)
     for value in CASES["values"]:
+        if value is not None:
+            assert "a secret is" in str(failure(doozer.Client, url, secret=value)), value
         for call in (doozer.Client(url).set, doozer.put):
             assert isinstance(failure(call, "/a", value), TypeError), value
         for call in (doozer.Client(url).walk, doozer.Client(url).watch):

@@ -4,9 +4,14 @@ from __future__ import annotations
 
 import http.server
 import json
+import os
 import queue
+import random
 import sys
 import threading
+import time
+import tracemalloc
+import warnings
 from collections.abc import Iterator
 
 import doozer
@@ -122,11 +127,126 @@ def check_end(mirror: doozer.Mirror, changes: Iterator, name: str) -> None:
         raise AssertionError("the mirror has not ended")
 
 
+def start_mirror(paths: list) -> tuple:
+    """Return a node, and a mirror of files that have the value 0 at revision 1."""
+    node = Node()
+    node.steps.put({"rev": 1, "files": {path: ["0", 1] for path in paths}})
+    return node, doozer.Client(f"http://127.0.0.1:{node.server_port}", timeout=60).mirror("/m/**")
+
+
+def stop_mirror(node: Node, mirror: doozer.Mirror) -> None:
+    mirror.close()
+    node.steps.put(None)
+    node.shutdown()
+    node.server_close()
+
+
+def check_arguments() -> None:
+    node, mirror = start_mirror(["/m/a"])
+    for call, argument, says in [
+        (mirror.get, "m/a", "does not begin with a slash"),
+        (mirror.__contains__, "m/a", "does not begin with a slash"),
+        (mirror.get, None, "a path is str"),
+        (mirror.wait, None, "a revision is int"),
+    ]:
+        try:
+            raise AssertionError(f"{argument!r} has the result {call(argument)}")
+        except (doozer.DoozerError, TypeError) as why:
+            assert says in str(why), why
+
+    threading.Timer(0.01, node.steps.put, [{"rev": 2, "changes": {"/m/a": "1"}}]).start()
+    assert mirror.wait(2, timeout=float("inf")).rev == 2
+    stop_mirror(node, mirror)
+
+
+def check_views() -> None:
+    """Views keep their files while others are written and deleted."""
+    paths = [f"/m/{i}{end}" for i in range(30) for end in ("/a", "-b")]
+    node, mirror = start_mirror(paths)
+    files, kept, chance = dict.fromkeys(paths, "0"), [], random.Random(1)
+
+    for rev in range(2, 300):
+        changes = {path: chance.choice([None, str(rev)]) for path in chance.sample(paths, 2)}
+        files = {path: value for path, value in {**files, **changes}.items() if value is not None}
+        node.steps.put({"rev": rev, "changes": changes})
+        if rev // 20 % 2:
+            kept.append((mirror.wait(rev), files))
+
+    for view, files in kept:
+        in_order = sorted(files.items(), key=lambda file: file[0].split("/"))
+        assert [(path, file.text) for path, file in view.items()] == in_order and len(view) == len(files), view
+    stop_mirror(node, mirror)
+
+
+def check_cost_of_views() -> None:
+    """A view after a change does not copy all files."""
+    count = 20_000
+    node, mirror = start_mirror([f"/m/{i}" for i in range(count)])
+    node.steps.put({"rev": 2, "changes": {"/m/first": "1"}})
+    mirror.wait(2)
+
+    tracemalloc.start()
+    for rev in range(3, 10):
+        node.steps.put({"rev": rev, "changes": {f"/m/new{rev}": "1"}})
+        assert mirror.wait(rev)[f"/m/new{rev}"].rev == rev and len(mirror) == count + rev - 1
+    _, most = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+
+    assert most < 8 * count, f"{most} bytes"
+    stop_mirror(node, mirror)
+
+
+def check_transactions_in_threads() -> None:
+    """A thread that has read a change of a transaction gets its later ones, too."""
+    paths = [f"/m/{i:04}" for i in range(5000)]
+    node, mirror = start_mirror(paths)
+    interval = sys.getswitchinterval()
+    sys.setswitchinterval(1e-5)
+
+    node.steps.put({"rev": 2, "changes": dict.fromkeys(paths, "1")})
+    while mirror[paths[0]].rev == 1:
+        time.sleep(1e-4)
+    assert mirror[paths[-1]].rev == 2
+
+    sys.setswitchinterval(interval)
+    stop_mirror(node, mirror)
+
+
+def check_fork_in_loop() -> None:
+    """A forked process continues a loop over the changes that its parent has begun."""
+    node, mirror = start_mirror(["/m/a"])
+    changes = mirror.changes()
+    node.steps.put({"rev": 2, "changes": {"/m/a": "1"}})
+    next(changes)
+
+    other = Node()  # for the child, since a node of this test serves one mirror
+    other.steps.put({"rev": 3, "files": {"/m/a": ["2", 3]}})
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore", DeprecationWarning)  # of a fork in a process with threads
+        child = os.fork()
+    if child == 0:
+        try:
+            mirror._client = doozer.Client(f"http://127.0.0.1:{other.server_port}", timeout=60)
+            ((_, old, new),) = next(changes)
+            os._exit(0 if (old.text, new.text) == ("1", "2") else 1)
+        finally:
+            os._exit(2)
+
+    assert os.waitpid(child, 0)[1] == 0
+    stop_mirror(node, mirror)
+    stop_mirror(other, mirror)
+
+
 def main() -> None:
     with open(sys.argv[1], encoding="utf-8") as table:
         cases = json.load(table)["mirrors"]
     for case in cases:
         check(case)
+    check_arguments()
+    check_views()
+    check_cost_of_views()
+    check_transactions_in_threads()
+    check_fork_in_loop()
     while any(thread.name == "doozer-mirror" for thread in threading.enumerate()):
         threading.Event().wait(0.01)  # the caller has a time limit
     print("all is well")

@@ -1,7 +1,7 @@
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
 import type { HealthCheck } from "./health.js";
 import { Mirror } from "./mirror.js";
-import { fileURL, Nodes, type Query, type Request } from "./nodes.js";
+import { fileURL, Nodes, revisionIn, type Query, type Request } from "./nodes.js";
 import { readLeader, Registration, Session, type Leader } from "./session.js";
 import { within } from "./time.js";
 import { condition, decode, encode, fromHex, toBase64, type Value } from "./values.js";
@@ -80,6 +80,7 @@ export class Client {
   private readonly beginning = new Set<Promise<unknown>>(); // watches that have no answer yet
 
   constructor(urls: string | string[], options: Options = {}) {
+    checkOptions(options, "secret");
     const { secret, timeout = 10_000 } = options;
     if (typeof timeout !== "number" || !(timeout > 0)) throw new TypeError("timeout is a number of milliseconds above 0");
     this.nodes = new Nodes(urls, secret);
@@ -97,6 +98,7 @@ export class Client {
 
   /** Returns a file. It has every write that any node has acknowledged, unless `local`, or at the revision `rev`. */
   async get(path: string, options: { rev?: number; local?: boolean } = {}): Promise<File> {
+    checkOptions(options, "rev: 7");
     const answer = await this.ask("GET", fileURL("/v1/files", path), { rev: options.rev, local: options.local ? 1 : undefined });
     const rev = revisionIn(answer);
     if (rev === undefined) throw errorOf(409, "ISDIR", `${path} is a directory`);
@@ -127,6 +129,7 @@ export class Client {
    * otherwise the error is `Mismatch`. With `durable`, the call ends when the write is on disk at a majority.
    */
   async set(path: string, value: Value, options: { rev?: number; durable?: boolean } = {}): Promise<number> {
+    checkOptions(options, "rev: 7");
     const query = { durable: options.durable ? 1 : undefined };
     const more = { body: encode(value), headers: condition(options.rev), repeatable: false };
     return revOf(await this.ask("PUT", fileURL("/v1/files", path), query, more));
@@ -134,6 +137,7 @@ export class Client {
 
   /** Deletes a file, and returns the revision of that. Without `rev` it is no error if there is no such file. */
   async delete(path: string, options: { rev?: number } = {}): Promise<number> {
+    checkOptions(options, "rev: 7");
     const more = { headers: condition(options.rev), repeatable: options.rev === undefined };
     return revOf(await this.ask("DELETE", fileURL("/v1/files", path), {}, more));
   }
@@ -174,6 +178,7 @@ export class Client {
    * any more: then read the files again, or use `follow`, which does that.
    */
   watch(glob = "/**", options: { rev?: number; signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
+    checkOptions(options, "rev: 7");
     const end = new AbortController();
     const stop = () => end.abort(options.signal?.reason);
     options.signal?.addEventListener("abort", stop);
@@ -226,7 +231,8 @@ export class Client {
    * Begins a session, to which files and locks can belong. Close it when it is no longer needed. `lease` is how many seconds it
    * lives after its last renewal, up to a day, in place of the cluster's lease. `label` says to people whose session it is.
    */
-  session(options: { lease?: number; label?: string } = {}): Promise<Session> {
+  async session(options: { lease?: number; label?: string } = {}): Promise<Session> {
+    checkOptions(options, "lease: 30");
     return Session.begin(this, options);
   }
 
@@ -247,10 +253,11 @@ export class Client {
 
 const revOf = async (answer: Response): Promise<number> => ((await answer.json()) as { rev: number }).rev;
 
-/** Returns the revision of a file, or undefined if the answer is something else. Proxies that compress change the tag around it. */
-function revisionIn(answer: Response): number | undefined {
-  const [digits] = /\d+/.exec(answer.headers.get("ETag") ?? "") ?? [];
-  return digits === undefined ? undefined : Number(digits);
+/** Throws if options are no object. A revision in their place, as Python takes it, would be ignored. */
+function checkOptions(options: object, example: string): void {
+  if (typeof options !== "object" || options === null || options instanceof Promise) {
+    throw new TypeError(`the options are an object, as in { ${example} }`);
+  }
 }
 
 const newFile = (path: string, value: Uint8Array, rev: number): File => ({ path, value, text: decode(value), rev });

@@ -1,7 +1,8 @@
 import type { Client, File, Walk } from "./client.js";
-import { DoozerError, TooLate, Unavailable } from "./errors.js";
+import { Denied, DoozerError, errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
+import { checkPath } from "./nodes.js";
 import { after, sleep } from "./time.js";
-import { decode } from "./values.js";
+import { checkRev, decode } from "./values.js";
 import { beginWatch, changesOf, type Progress } from "./watch.js";
 
 const pause = 100; // milliseconds between two attempts to read the files
@@ -15,8 +16,52 @@ export interface Difference {
 
 /** The files of a mirror by their paths, all as they were at the revision `rev`. It never changes. */
 export interface View {
-  files: ReadonlyMap<string, File>;
+  readonly files: ReadonlyMap<string, File>;
   rev: number;
+}
+
+type Changed = Map<string, File | undefined>; // undefined: the file is deleted
+
+/** Files by their paths. A view takes O(sqrt(n)) steps until its files are read, so one after each change stays cheap. */
+class Files {
+  private later: Changed | undefined; // the changes since a view has the base, which then never changes
+
+  constructor(private base: Map<string, File>) {}
+
+  get(path: string): File | undefined {
+    return this.later?.has(path) ? this.later.get(path) : this.base.get(path);
+  }
+
+  set(path: string, file: File | undefined): void {
+    if (!this.later) return setIn(this.base, path, file);
+
+    this.later.set(path, file);
+    if (this.later.size ** 2 > this.base.size) [this.base, this.later] = [this.toMap(), undefined];
+  }
+
+  toMap(): Map<string, File> {
+    const files = new Map(this.base);
+    for (const [path, file] of this.later ?? []) setIn(files, path, file);
+    return files;
+  }
+
+  toView(rev: number): View {
+    const copy = new Files(this.base);
+    copy.later = new Map((this.later ??= new Map()));
+
+    let sorted: Map<string, File> | undefined;
+    return {
+      get files() {
+        return (sorted ??= new Map([...copy.toMap()].sort(([a], [b]) => comparePaths(a, b))));
+      },
+      rev,
+    };
+  }
+}
+
+function setIn(files: Map<string, File>, path: string, file: File | undefined): void {
+  if (file) files.set(path, file);
+  else files.delete(path);
 }
 
 /** A loop over the changes of a mirror. */
@@ -32,7 +77,7 @@ class Loop {
   }
 
   /** Returns the differences, after which the loop knows these files. */
-  take(files: Map<string, File>): Difference[] {
+  take(files: Files): Difference[] {
     const { known } = this;
     this.known = new Map();
     const found = [...known].map(([path, old]) => ({ path, old, now: files.get(path) }));
@@ -53,10 +98,9 @@ export class Mirror {
   private readonly closed = new AbortController();
   private readonly first: View;
   private readonly loops = new Set<Loop>();
-  private files: Map<string, File>;
+  private readonly files: Files;
   private rev: number;
-  private isSorted = true;
-  private isShared = false; // a view has the same map
+  private latest: View | undefined; // of the present files, if there is one yet
   private end: Error | undefined; // why the mirror has ended
   private outage: Error | undefined; // why there is no watch
   private progress: Progress = {};
@@ -66,7 +110,7 @@ export class Mirror {
     readonly glob: string,
     { files, rev }: Walk,
   ) {
-    this.files = new Map(files.map((file) => [file.path, file]));
+    this.files = new Files(new Map(files.map((file) => [file.path, file])));
     this.rev = rev;
     this.first = this.view;
     void this.run();
@@ -74,9 +118,14 @@ export class Mirror {
 
   /** Reads all files. If the history is short, the revision of the first ones can be gone before the last ones are read. */
   static async begin(client: Client, glob: string): Promise<Mirror> {
+    // A node would take an empty glob, such as a variable that is not set, for all files.
+    if (glob === "") throw errorOf(400, "BAD_PATH", 'the glob is empty: all files are "/**"');
+
     for (const begun = performance.now(); ; await sleep(pause)) {
       try {
-        return new Mirror(client, glob, await client.walk(glob));
+        const walk = await client.walk(glob);
+        if (walk.files.length === 0) await checkNoDirectory(client, glob);
+        return new Mirror(client, glob, walk);
       } catch (why) {
         if (!(why instanceof TooLate) || performance.now() - begun > client.timeout) throw why;
       }
@@ -125,23 +174,20 @@ export class Mirror {
   private async readAgain(): Promise<void> {
     const { files, rev } = await this.client.walk(this.glob);
     const changed = new Map<string, File | undefined>();
-    for (const path of this.files.keys()) changed.set(path, undefined);
+    for (const path of this.files.toMap().keys()) changed.set(path, undefined);
     for (const file of files) changed.set(file.path, file);
     if (!this.end) this.apply(changed, rev);
   }
 
   /** Sets files, and deletes those that are undefined. */
   private apply(changed: Map<string, File | undefined>, rev: number): void {
-    if (this.isShared) [this.files, this.isShared] = [new Map(this.files), false];
     for (const [path, now] of changed) {
       const old = this.files.get(path);
       if (isSame(old, now)) continue;
       for (const { known } of this.loops) if (!known.has(path)) known.set(path, old);
-      if (now) this.files.set(path, now);
-      else this.files.delete(path);
-      this.isSorted &&= old !== undefined;
+      this.files.set(path, now);
     }
-    [this.rev, this.outage] = [rev, undefined];
+    [this.rev, this.latest, this.outage] = [rev, undefined, undefined];
     this.wake();
   }
 
@@ -161,9 +207,7 @@ export class Mirror {
   /** All files, as they were at the latest revision that the mirror has. */
   get view(): View {
     this.check();
-    if (!this.isSorted) this.files = new Map([...this.files].sort(([a], [b]) => comparePaths(a, b)));
-    this.isSorted = this.isShared = true;
-    return { files: this.files, rev: this.rev };
+    return (this.latest ??= this.files.toView(this.rev));
   }
 
   /** Why the files may be old, or why the mirror has ended. Undefined while it follows the cluster. */
@@ -173,6 +217,7 @@ export class Mirror {
 
   /** Returns the latest state of a file, or undefined if there is no such file. */
   get(path: string): File | undefined {
+    checkPath(path);
     this.check();
     return this.files.get(path);
   }
@@ -196,7 +241,7 @@ export class Mirror {
   }
 
   private async *differences(since: View, loop: Loop): AsyncGenerator<Difference[], void, undefined> {
-    for (const path of new Set([...since.files.keys(), ...this.files.keys()])) loop.known.set(path, since.files.get(path));
+    for (const path of new Set([...since.files.keys(), ...this.files.toMap().keys()])) loop.known.set(path, since.files.get(path));
     this.loops.add(loop);
     try {
       while (!loop.isOver) {
@@ -216,6 +261,7 @@ export class Mirror {
    * `timeout` is in milliseconds, by default that of the client. The error is `Unavailable` if it was too short.
    */
   async wait(rev: number, timeout = this.client.timeout): Promise<View> {
+    checkRev(rev); // such as the promise of a write
     const loop = new Loop();
     this.loops.add(loop);
     const timer = after(timeout, () => {
@@ -237,10 +283,26 @@ export class Mirror {
   }
 }
 
+/** Throws if a glob is the path of a directory. Its mirror would stay empty. */
+async function checkNoDirectory(client: Client, glob: string): Promise<void> {
+  if (/[*?]/.test(glob)) return;
+
+  try {
+    await client.get(glob);
+  } catch (why) {
+    if (why instanceof NotFound || why instanceof Denied) return;
+    if (!(why instanceof DoozerError) || why.code !== "ISDIR") throw why;
+    throw errorOf(409, "ISDIR", `${glob} is a directory: its files are "${glob.replace(/\/$/, "")}/**"`);
+  }
+}
+
 /** Compares paths in the order of a walk: the files of a directory come before names that only begin like it. */
 function comparePaths(a: string, b: string): number {
-  const [first, second] = [a.replaceAll("/", "\0"), b.replaceAll("/", "\0")];
-  return first < second ? -1 : first > second ? 1 : 0;
+  let i = 0;
+  while (i < a.length && i < b.length && a.charCodeAt(i) === b.charCodeAt(i)) i++;
+
+  const rank = (path: string) => (i === path.length ? -1 : path[i] === "/" ? 0 : path.charCodeAt(i));
+  return rank(a) - rank(b);
 }
 
 function isSame(a: File | undefined, b: File | undefined): boolean {

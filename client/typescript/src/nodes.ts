@@ -57,8 +57,14 @@ export class Nodes {
       }
       const body = await bodyOf(answer, exchange);
       const type = typeOf(answer);
-      if (type === "application/json") JSON.parse(decode(body));
-      else if (!answer.headers.has("ETag") && r.path.startsWith("/v1/")) throw new NoAnswer(`${type} without an ETag, which no node sends`);
+      if (type === "application/json") {
+        const told = JSON.parse(decode(body)) as { rev?: number } | null;
+        const needsRev = /^\/v1\/(files|txn|walk)/.test(r.path);
+        if (needsRev && told?.rev === undefined) throw new NoAnswer("JSON without a revision, which no node sends");
+      } else if (revisionIn(answer) === undefined && r.path.startsWith("/v1/")) {
+        throw new NoAnswer(`${type} without a revision in its ETag, which no node sends`);
+      }
+
       exchange.close();
       return new Response(body.length > 0 ? (body as BodyInit) : null, answer);
     });
@@ -132,9 +138,23 @@ function originOf(text: string): string {
 
 /** Returns the path of a URL for a file or directory, or throws if no file can have this path. */
 export function fileURL(prefix: string, path: string): string {
+  checkPath(path);
+  return prefix + path;
+}
+
+/** Throws unless a path is text that begins with a slash. */
+export function checkPath(path: string): void {
   if (typeof path !== "string") throw new TypeError(`a path is a string, not ${path === null ? "null" : typeof path}`);
   if (!path.startsWith("/")) throw errorOf(400, "BAD_PATH", `"${path}" does not begin with a slash, as in "/${path}"`);
-  return prefix + path;
+}
+
+/**
+ * Returns the revision of a file, or undefined if the answer is something else. Proxies that
+ * compress change the tag around it, as in W/"7-gzip". Web servers have other tags for pages.
+ */
+export function revisionIn(answer: Response): number | undefined {
+  const [, digits] = /^(?:W\/)?"?(\d+)(?:[-;:+]+[a-z]+)?"?$/.exec(answer.headers.get("ETag") ?? "") ?? [];
+  return digits === undefined ? undefined : Number(digits);
 }
 
 /**
@@ -181,13 +201,20 @@ async function errorIn(answer: Response, exchange: Exchange, url: string): Promi
   const text = decode(await bodyOf(answer, exchange));
   try {
     const told = JSON.parse(text) as { error: unknown; detail?: string };
-    if (typeof told.error === "string") return errorOf(answer.status, told.error, told.detail ?? "");
+    // Proxies that send JSON have texts such as "Bad Gateway", or statuses that no node sends.
+    if (typeof told.error === "string" && /^[A-Z_]+$/.test(told.error) && ![408, 429, 502].includes(answer.status)) {
+      return errorOf(answer.status, told.error, told.detail ?? "");
+    }
   } catch {
     // not from a node
   }
   const shown = text.slice(0, 200).replace(/\s+/g, " ").trim();
   const detail = `${url} is not a node, or a proxy has lost it: ${answer.status} ${answer.statusText}: ${shown}`;
   if (answer.status >= 500) throw new NoAnswer(detail);
+  if (answer.status === 408 || answer.status === 429) {
+    const said = `${answer.status} ${answer.statusText}: ${shown}`;
+    return new Unavailable(`a proxy at ${url} has not passed the request on: ${said}`);
+  }
   return new (answer.status === 401 || answer.status === 403 ? Denied : DoozerError)(detail, "OTHER", answer.status);
 }
 

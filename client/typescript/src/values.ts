@@ -20,6 +20,10 @@ export function decode(value: Uint8Array): string {
 
 /** Returns the secret in a variable, or in the text of a secret file. Quotes and `DOOZER_USER=` around it do not count, as for other programs. */
 export function secretIn(value: Value): string {
+  if (typeof value !== "string" && !ArrayBuffer.isView(value)) {
+    throw new TypeError(`a secret is a string or a Uint8Array, not ${value === null ? "null" : typeof value}`);
+  }
+
   const text = typeof value === "string" ? value : decode(value);
   return /^\s*(?:(?:export[ \t]+)?DOOZER_[A-Z_]+[ \t]*=)?\s*(["']?)(.*?)\1\s*$/s.exec(text)?.[2] ?? text;
 }
@@ -39,9 +43,14 @@ export function valueIn(told: { value?: string; base64?: string }): Uint8Array |
   return told.value === undefined ? undefined : encode(told.value);
 }
 
+/** Throws unless a revision is a whole number. */
+export function checkRev(rev: number): void {
+  if (!Number.isSafeInteger(rev)) throw new TypeError(`a revision is a whole number, not ${String(rev)}`);
+}
+
 /** Returns the headers that let a write succeed only for this revision of the file. */
 export function condition(rev: number | undefined): Record<string, string> {
   if (rev === undefined) return {};
-  if (!Number.isSafeInteger(rev)) throw new TypeError(`a revision is a whole number, not ${String(rev)}`);
+  checkRev(rev);
   return rev === 0 ? { "If-None-Match": "*" } : { "If-Match": rev === -1 ? "*" : `"${rev}"` };
 }

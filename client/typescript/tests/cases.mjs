@@ -67,6 +67,20 @@ for (const value of [...cases.values, undefined, "\ud800"]) {
 for (const name of [undefined, null, 5]) assert.ok((await failure(() => db.register("/services/web", name, "x"))) instanceof TypeError, String(name));
 for (const timeout of ["5000", NaN, 0, null]) assert.ok((await failure(() => new doozer.Client(url, { timeout }))) instanceof TypeError, String(timeout));
 for (const rev of [null, "5", NaN, 1.5]) assert.ok((await failure(() => db.set("/a", "x", { rev }))) instanceof TypeError, String(rev));
+for (const secret of cases.values) {
+  assert.match((await failure(() => new doozer.Client(url, { secret }))).message, /a secret is/);
+}
+for (const options of [5, "s3cret", null, Promise.resolve(5)]) {
+  const calls = [
+    () => db.get("/a", options),
+    () => db.set("/a", "x", options),
+    () => db.delete("/a", options),
+    () => db.watch("/a", options),
+    () => db.session(options),
+    () => new doozer.Client(url, options),
+  ];
+  for (const call of calls) assert.match((await failure(call)).message, /the options are an object/);
+}
 for (const test of cases.calls) {
   answers = [...test.answers];
   const urls = [...(test.before ? [test.before] : []), ...Array(test.nodes ?? 1).fill(url)];

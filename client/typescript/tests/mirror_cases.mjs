@@ -120,4 +120,32 @@ for (const test of JSON.parse(readFileSync(process.argv[2], "utf8")).mirrors) {
   node.close();
   node.closeAllConnections();
 }
+
+// Views keep their files while others are written and deleted, also if they are read only later.
+const paths = Array.from({ length: 60 }, (_, i) => `/m/${i >> 1}${i % 2 ? "/a" : "-b"}`);
+const steps = new Steps();
+const node = await startNode(steps);
+steps.put({ rev: 1, files: Object.fromEntries(paths.map((path) => [path, ["0", 1]])) });
+const mirror = await new doozer.Client(`http://127.0.0.1:${node.address().port}`, { timeout: 60_000 }).mirror("/m/**");
+const files = new Map(paths.map((path) => [path, "0"]));
+const kept = [];
+for (let rev = 2; rev < 300; rev++) {
+  const [path, value] = [paths[(rev * 7) % paths.length], rev % 7 < 3 ? null : String(rev)];
+  if (value === null) files.delete(path);
+  else files.set(path, value);
+  steps.put({ rev, changes: { [path]: value } });
+  if (rev % 40 >= 20) kept.push([await mirror.wait(rev), [...files]]);
+}
+for (const [view, want] of kept) {
+  want.sort(([a], [b]) => (a.replaceAll("/", "\0") < b.replaceAll("/", "\0") ? -1 : 1));
+  assert.deepEqual([...view.files].map(([path, file]) => [path, file.text]), want);
+}
+
+assert.throws(() => mirror.get("m/a"), /does not begin with a slash/);
+for (const rev of [undefined, Promise.resolve(300)]) await assert.rejects(mirror.wait(rev), /a revision is a whole number/);
+
+mirror.close();
+steps.put(undefined);
+node.close();
+node.closeAllConnections();
 console.log("all is well");

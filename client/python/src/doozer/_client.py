@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import builtins
 import json
+import numbers
 import ssl
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -85,7 +86,7 @@ class Client:
         tls: ssl.SSLContext | None = None,
         timeout: float = 10.0,
     ) -> None:
-        if not timeout > 0:
+        if not isinstance(timeout, numbers.Real) or not timeout > 0:
             raise ValueError("timeout is a number of seconds above 0")
         self.nodes = Nodes(urls, secret, tls)
         self.timeout = timeout

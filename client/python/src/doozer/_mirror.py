@@ -8,7 +8,10 @@ import time
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
-from ._errors import DoozerError, TooLate, Unavailable
+from ._errors import Denied, DoozerError, NotFound, TooLate, Unavailable, error_of
+from ._nodes import check_path
+from ._values import check_rev, wait_limit
+from ._watch import check_glob
 
 if TYPE_CHECKING:
     from ._client import Client, File, Walk
@@ -27,21 +30,70 @@ class Difference(NamedTuple):
     new: File | None
 
 
+class _Files:
+    """Files by their paths. A copy takes O(sqrt(n)) steps, so a view after each change stays cheap."""
+
+    def __init__(self, base: dict[str, File]) -> None:
+        self._base = base  # never changes once a copy has it
+        self._later: dict[str, File | None] | None = None  # the changes since then; None: no copy has the base
+        self.count = len(base)
+
+    def get(self, path: str) -> File | None:
+        later = self._later
+        return later[path] if later and path in later else self._base.get(path)
+
+    def set(self, path: str, file: File | None) -> None:
+        """Set a file, or delete it if it is None."""
+        self.count += (file is not None) - (self.get(path) is not None)
+        if self._later is None:
+            _set(self._base, path, file)
+            return
+
+        self._later[path] = file
+        if len(self._later) ** 2 > len(self._base):
+            self._base, self._later = self.as_dict(), None
+
+    def copy(self) -> _Files:
+        self._later = self._later or {}
+        other = _Files(self._base)
+        other._later, other.count = dict(self._later), self.count
+        return other
+
+    def as_dict(self) -> dict[str, File]:
+        files = dict(self._base)
+        for path, file in (self._later or {}).items():
+            _set(files, path, file)
+        return files
+
+
+def _set(files: dict[str, File], path: str, file: File | None) -> None:
+    if file is None:
+        files.pop(path, None)
+    else:
+        files[path] = file
+
+
 class View(Mapping[str, "File"]):
     """The files of a mirror by their paths, all as they were at the revision rev. It never changes."""
 
-    def __init__(self, files: dict[str, File], rev: int) -> None:
+    def __init__(self, files: _Files, rev: int) -> None:
         self._files = files
+        self._paths: list[str] | None = None  # in the order of a walk; None: not sorted yet
         self.rev = rev
 
     def __getitem__(self, path: str) -> File:
-        return self._files[path]
+        file = self._files.get(path)
+        if file is None:
+            raise KeyError(path)
+        return file
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._files)
+        if self._paths is None:
+            self._paths = sorted(self._files.as_dict(), key=_place)
+        return iter(self._paths)
 
     def __len__(self) -> int:
-        return len(self._files)
+        return self._files.count
 
     def __repr__(self) -> str:
         return f"<{len(self)} files at revision {self.rev}>"
@@ -58,21 +110,45 @@ class Mirror:
     """
 
     def __init__(self, client: Client, glob: str) -> None:
+        check_glob(glob)
+        if not glob:  # such as a variable that is not set, which a node would take for all files
+            raise error_of(400, "BAD_PATH", "the glob is empty: all files are '/**'")
+
         self._client, self._glob = client, glob
         self._end: DoozerError | None = None  # why the mirror has ended
         self._closed = False
-        self._begin()
+        self._files, self._rev = _Files({}), 0
+        self._view: View | None = None  # of the present files; None: there is none yet
+        self._loops: set[_Loop] = set()
+
+        walk = self._read_all()
+        if not walk.files:
+            self._check_no_directory()
+        self._begin(walk)
         self._first = self.view
 
-    def _begin(self) -> None:
-        """Read all files, and start the thread that follows them."""
-        self._changed = threading.Condition()  # guards what follows
+    def _check_no_directory(self) -> None:
+        """Raise an error if the glob is the path of a directory. Such a mirror would stay empty."""
+        if "*" in self._glob or "?" in self._glob:
+            return
+
+        try:
+            self._client.get(self._glob)
+        except (NotFound, Denied):
+            pass
+        except DoozerError as why:
+            if why.code != "ISDIR":
+                raise
+            below = self._glob.rstrip("/") + "/**"
+            raise error_of(409, "ISDIR", f"{self._glob} is a directory: its files are {below!r}") from None
+
+    def _begin(self, walk: Walk) -> None:
+        """Take all files, and start the thread that follows them."""
+        self._changed = threading.Condition()  # guards the files, their revision, the view and the loops
         self._watch: Watch | None = None
         self._outage: DoozerError | None = None  # why there is no watch
-        self._loops: list[_Loop] = []
-        walk = self._read_all()
-        self._files, self._rev = {file.path: file for file in walk.files}, walk.rev
-        self._is_sorted, self._is_shared = True, False  # it is shared if a view has the same dict
+        self._replace(walk)
+
         self._process = os.getpid()
         threading.Thread(target=self._run, name="doozer-mirror", daemon=True).start()
 
@@ -94,7 +170,7 @@ class Mirror:
             while self._end is None:
                 try:
                     if is_late:
-                        self._read_again()
+                        self._replace(self._client.walk(self._glob))
                         is_late = False
                     self._follow()
                 except (TooLate, Unavailable) as why:
@@ -120,30 +196,23 @@ class Mirror:
                     self._apply(changed, change.rev)
                     changed = {}
 
-    def _read_again(self) -> None:
-        """Read all files, and apply the differences."""
-        files, rev = self._client.walk(self._glob)
-        changed: dict[str, File | None] = dict.fromkeys(self._files)
-        changed.update({file.path: file for file in files})
-        self._apply(changed, rev)
+    def _replace(self, walk: Walk) -> None:
+        """Apply the differences to all files."""
+        changed: dict[str, File | None] = dict.fromkeys(self._files.as_dict())
+        changed.update({file.path: file for file in walk.files})
+        self._apply(changed, walk.rev)
 
     def _apply(self, changed: dict[str, File | None], rev: int) -> None:
         """Set files, and delete those that are None."""
         with self._changed:
-            if self._is_shared:
-                self._files, self._is_shared = dict(self._files), False
             for path, new in changed.items():
                 old = self._files.get(path)
                 if new == old:
                     continue
-                for loop in self._loops:
+                for loop in tuple(self._loops):  # a loop that ends takes no lock
                     loop.known.setdefault(path, old)
-                if new is None:
-                    del self._files[path]
-                else:
-                    self._files[path] = new
-                    self._is_sorted = self._is_sorted and old is not None
-            self._rev, self._outage = rev, None
+                self._files.set(path, new)
+            self._rev, self._view, self._outage = rev, None, None
             self._changed.notify_all()
 
     def _finish(self, why: DoozerError) -> None:
@@ -152,24 +221,27 @@ class Mirror:
             self._changed.notify_all()
 
     def _check(self) -> None:
-        """Raise an error if the mirror has ended. In a forked process, begin again: the thread is not there."""
+        """Raise an error if the mirror has ended."""
         if self._end is not None:
             raise self._end.with_traceback(None)
+        self._check_process()
+
+    def _check_process(self) -> None:
+        """Begin again in a forked process: the thread is not there."""
         if self._process != os.getpid():
             with _forked:
                 if self._process != os.getpid():
-                    self._begin()
+                    self._files = _Files(self._files.as_dict())  # the thread may have been within a change
+                    self._begin(self._read_all())
 
     @property
     def view(self) -> View:
         """All files, as they were at the latest revision that the mirror has."""
         self._check()
         with self._changed:
-            if not self._is_sorted:
-                self._files = dict(sorted(self._files.items(), key=lambda item: _place(item[0])))
-                self._is_sorted = True
-            self._is_shared = True
-            return View(self._files, self._rev)
+            if self._view is None:
+                self._view = View(self._files.copy(), self._rev)
+            return self._view
 
     @property
     def problem(self) -> DoozerError | None:
@@ -179,8 +251,10 @@ class Mirror:
 
     def get(self, path: str) -> File | None:
         """Return the latest state of a file, or None if there is no such file."""
+        check_path(path)
         self._check()
-        return self._files.get(path)
+        with self._changed:  # not between the changes of a transaction
+            return self._files.get(path)
 
     def __getitem__(self, path: str) -> File:
         file = self.get(path)
@@ -210,11 +284,13 @@ class Mirror:
         self._check()
         loop = _Loop()
         with self._changed:
-            now = self._files
-            loop.known.update({path: since.get(path) for path in {**since, **now} if since.get(path) != now.get(path)})
-            self._loops.append(loop)
+            then, now = since._files.as_dict(), self._files.as_dict()
+            loop.known.update({path: then.get(path) for path in {**then, **now} if then.get(path) != now.get(path)})
+            self._loops.add(loop)
         try:
             while True:
+                if self._end is None:
+                    self._check_process()  # the body of the loop may have forked
                 with self._changed:
                     while not loop.known and self._end is None:
                         self._changed.wait()
@@ -226,17 +302,18 @@ class Mirror:
                 elif self._end is not None:
                     raise self._end.with_traceback(None)
         finally:
-            with self._changed:
-                self._loops.remove(loop)
+            self._loops.discard(loop)  # without the lock: in a forked process, no thread may ever release it
 
     def wait(self, rev: int, timeout: float | None = None) -> View:
         """Wait until the mirror has the change of a revision, such as one of your own, and return all files.
 
         The change must match the glob. timeout is in seconds, by default that of the client. The error is Unavailable if it was too short.
         """
+        check_rev(rev)
+        limit = wait_limit(self._client.timeout if timeout is None else timeout)
         self._check()
         with self._changed:
-            self._changed.wait_for(lambda: self._rev >= rev or self._end is not None, self._client.timeout if timeout is None else timeout)
+            self._changed.wait_for(lambda: self._rev >= rev or self._end is not None, limit)
             if self._rev < rev and self._end is None:
                 raise Unavailable(f"the mirror of {self._glob} is at revision {self._rev}, not yet at {rev}")
         return self.view
@@ -246,7 +323,7 @@ class Mirror:
         self._closed = True
         why = DoozerError(f"the mirror of {self._glob} is closed")
         if self._process != os.getpid():  # no thread is here, and one of the parent may have had the lock
-            self._end = self._end or why
+            self._end, self._changed = self._end or why, threading.Condition()
             return
         self._finish(why)
         watch = self._watch
@@ -266,15 +343,15 @@ class _Loop:
     def __init__(self) -> None:
         self.known: dict[str, File | None] = {}  # the files that have changed since, as the loop knows them
 
-    def take(self, files: Mapping[str, File]) -> list[Difference]:
+    def take(self, files: _Files) -> list[Difference]:
         """Return the differences, after which the loop knows these files."""
         known, self.known = self.known, {}
         return [Difference(path, known[path], files.get(path)) for path in sorted(known, key=_place) if known[path] != files.get(path)]
 
 
-def _place(path: str) -> list[str]:
+def _place(path: str) -> str:
     """Return the key that sorts paths as a walk does: the files of a directory come before names that only begin like it."""
-    return path.split("/")
+    return path.replace("/", "\0")
 
 
 def _file_after(change: Change) -> File | None:

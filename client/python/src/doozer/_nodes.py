@@ -25,6 +25,10 @@ MAX_PAUSE = 1.0  # seconds between two rounds through all nodes
 REACH_TIME = 5.0  # seconds that a node waits for a revision which it has not reached
 MAX_REFUSAL = 1 << 20  # bytes of an error that are read
 
+_TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
+_ERROR_NAME = re.compile("[A-Z_]+")  # as in the protocol; proxies that send JSON have texts such as "Bad Gateway"
+_WITH_REV = ("/v1/files", "/v1/txn", "/v1/walk")  # the endpoints whose JSON always has a revision
+
 
 class Answer:
     """An answer of a node, with its body."""
@@ -37,8 +41,8 @@ class Answer:
     @property
     def rev(self) -> int | None:
         """The revision of a file, or None if this is something else. Proxies that compress change the tag around it."""
-        found = re.search(r"\d+", self.headers.get("ETag", ""))
-        return int(found[0]) if found else None
+        found = _TAG.fullmatch(self.headers.get("ETag", ""))
+        return int(found[1]) if found else None
 
     def json(self) -> Any:
         return json.loads(self.body)
@@ -129,16 +133,19 @@ class Nodes:
         """
 
         def read(connection: Connection, answer: http.client.HTTPResponse) -> Answer:
-            body, kind = answer.read(), answer.headers.get_content_type()
+            whole, kind = Answer(answer.status, answer.headers, answer.read()), answer.headers.get_content_type()
             connection.close()
+
             if kind == "application/json":
                 try:
-                    json.loads(body)
+                    told = whole.json()
                 except ValueError as why:
                     raise NoAnswer(f"invalid JSON: {why}") from why
-            elif "ETag" not in answer.headers and path.startswith("/v1/"):
-                raise NoAnswer(f"{kind} without an ETag, which no node sends")
-            return Answer(answer.status, answer.headers, body)
+                if path.startswith(_WITH_REV) and not (isinstance(told, dict) and "rev" in told):
+                    raise NoAnswer("JSON without a revision, which no node sends")
+            elif whole.rev is None and path.startswith("/v1/"):
+                raise NoAnswer(f"{kind} without a revision in its ETag, which no node sends")
+            return whole
 
         return self._send(Request(method, path, query or {}, headers or {}, body, timeout, repeatable), read)
 
@@ -250,22 +257,32 @@ def _error_in(answer: http.client.HTTPResponse, url: str) -> DoozerError:
         return DoozerError(f"{url} redirects to {shown}: give the client the address of the nodes there", "OTHER", answer.status)
     try:
         told = json.loads(body)
-        return error_of(answer.status, str(told["error"]), str(told.get("detail", "")))
-    except (ValueError, KeyError, TypeError, AttributeError):
-        text = " ".join(body[:200].decode("utf-8", "replace").split())
-        detail = f"{url} is not a node, or a proxy has lost it: {answer.status} {answer.reason}: {text}"
+        if answer.status not in (408, 429, 502) and _ERROR_NAME.fullmatch(told["error"]):  # no node sends these
+            return error_of(answer.status, told["error"], str(told.get("detail", "")))
+    except (ValueError, KeyError, TypeError):
+        pass  # not from a node
+
+    text = " ".join(body[:200].decode("utf-8", "replace").split())
+    detail = f"{url} is not a node, or a proxy has lost it: {answer.status} {answer.reason}: {text}"
     if answer.status >= 500:
         raise NoAnswer(detail)
+    if answer.status in (408, 429):
+        return Unavailable(f"a proxy at {url} has not passed the request on: {answer.status} {answer.reason}: {text}")
     return (Denied if answer.status in (401, 403) else DoozerError)(detail, "OTHER", answer.status)
 
 
 def file_url(prefix: str, path: str) -> str:
     """Return the path of a URL for a file or directory, or raise an error if no file can have this path."""
+    check_path(path)
+    return prefix + path
+
+
+def check_path(path: str) -> None:
+    """Raise an error unless a path is text that begins with a slash."""
     if not isinstance(path, str):
         raise TypeError(f"a path is str, not {type(path).__name__}")
     if not path.startswith("/"):
         raise error_of(400, "BAD_PATH", f"{path!r} does not begin with a slash, as in {'/' + path!r}")
-    return prefix + path
 
 
 def _target(path: str, query: Query) -> str:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from ._errors import Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable
 from ._health import HealthCheck, Monitor
 from ._nodes import Query, file_url
-from ._values import ANY, MISSING, Value, encode
+from ._values import ANY, MISSING, Value, encode, wait_limit
 from ._watch import value_in
 
 if TYPE_CHECKING:
@@ -99,7 +99,7 @@ class Session:
 
     def wait_lost(self, timeout: float | None = None) -> bool:
         """Wait until the session has ended, or for timeout seconds, and return whether it has."""
-        return not self._own or self._ended.wait(timeout)
+        return not self._own or self._ended.wait(wait_limit(timeout))
 
     def _end(self) -> None:
         self._ended.set()
@@ -166,7 +166,8 @@ class Session:
 
     def _take(self, url: str, path: str, value: bytes, timeout: float | None) -> Lock:
         self._check()
-        end = _now() + (inf if timeout is None else timeout)
+        limit = wait_limit(timeout)
+        end = _now() + (inf if limit is None else limit)
         self._await_turn(path, end)
         try:
             return Lock(self, path, self._await_lock(url, value, end))

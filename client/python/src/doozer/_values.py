@@ -1,9 +1,11 @@
-"""Values of files, as bytes and as text, and revisions."""
+"""Values of files, as bytes and as text, revisions, and time limits."""
 
 from __future__ import annotations
 
 import codecs
+import math
 import re
+import threading
 from typing import Union
 
 Value = Union[str, bytes]
@@ -31,17 +33,32 @@ def decode(value: bytes) -> str:
 
 def secret_in(value: Value) -> str:
     """Return the secret in a variable, or in the text of a secret file. Quotes and DOOZER_USER= around it do not count, as for other programs."""
+    if not isinstance(value, (str, bytes, bytearray)):
+        raise TypeError(f"a secret is str or bytes, not {type(value).__name__}")
+
     text = value if isinstance(value, str) else decode(value)
     found = _SECRET.fullmatch(text.lstrip("\ufeff"))
     return found[2] if found else text
+
+
+def check_rev(rev: int) -> None:
+    """Raise an error unless a revision is a whole number."""
+    if isinstance(rev, bool) or not isinstance(rev, int):
+        raise TypeError(f"a revision is int, not {type(rev).__name__}")
+
+
+def wait_limit(timeout: float | None) -> float | None:
+    """Return seconds as the module threading takes them: None for no limit."""
+    if timeout is not None and math.isnan(timeout):
+        raise ValueError("timeout is a number of seconds, not nan")
+    return None if timeout is None or timeout > threading.TIMEOUT_MAX else timeout
 
 
 def condition(rev: int | None) -> dict[str, str]:
     """Return the headers that let a write succeed only for this revision of the file."""
     if rev is None:
         return {}
-    if isinstance(rev, bool) or not isinstance(rev, int):
-        raise TypeError(f"a revision is int, not {type(rev).__name__}")
+    check_rev(rev)
     if rev == MISSING:
         return {"If-None-Match": "*"}
     return {"If-Match": "*" if rev == ANY else f'"{rev}"'}

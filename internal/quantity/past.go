@@ -18,7 +18,7 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 	if ago, err := ParseDuration(strings.TrimSuffix(text, " ago")); err == nil && ago >= 0 {
 		return now.Add(-ago), nil
 	}
-	p := pastPattern.FindStringSubmatch(text)
+	p := pastPattern.FindStringSubmatch(strings.ToLower(text))
 	if p == nil {
 		return time.Time{}, explainPast(text)
 	}
@@ -43,6 +43,9 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 		return time.Time{}, notPast(text)
 	}
 	t, err := findReading(text, reading, loc, now)
+	if err == nil && t.IsZero() { // callers would take it for no time, and read the present
+		return t, fmt.Errorf("%q is the time that programs print if they have none", text)
+	}
 	if err != nil || !t.After(now) {
 		return t, err
 	}
@@ -56,19 +59,20 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 	return time.Time{}, err
 }
 
-// pastPattern matches a day, a time of the day and a zone. Only the time is required.
-var pastPattern = regexp.MustCompile(`^(?:(\d{4}-\d\d-\d\d)[T ]|(today|yesterday) )?` +
-	`(\d\d?:\d\d(?::\d\d(?:\.\d+)?)?)(?: ?(Z|UTC|[+-]\d\d:?\d\d))?$`)
+// pastPattern matches a day, a time of the day and a zone, in lower case. Only the time is required.
+var pastPattern = regexp.MustCompile(`^(?:(\d{4}-\d\d-\d\d)[t ]|(today|yesterday) )?` +
+	`(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?)(?: ?(z|utc|[+-]\d\d(?::?\d\d)?))?$`)
 
 // parseZone returns the location of an offset such as +02:00, or local if there is none.
 func parseZone(zone string, local *time.Location) (*time.Location, error) {
 	switch zone {
 	case "":
 		return local, nil
-	case "Z", "UTC":
+	case "z", "utc":
 		return time.UTC, nil
 	}
-	t, err := time.Parse("-0700", strings.Replace(zone, ":", "", 1))
+	digits := strings.Replace(zone, ":", "", 1)
+	t, err := time.Parse("-0700"[:len(digits)], digits) // PostgreSQL leaves out the minutes
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +108,9 @@ func explainPast(text string) error {
 	if _, err := time.Parse(time.DateOnly, text); err == nil || text == "today" || text == "yesterday" {
 		return fmt.Errorf(`%q is a whole day: add the time, as in "%s 14:00"`, text, text)
 	}
-	if n, err := ParseInt(text, 64); err == nil && n >= 0 {
+	if n, err := ParseInt(text, 64); err == nil && n >= 1e9 {
+		return fmt.Errorf("%q is a revision or a Unix time: write a time like %s", text, PastForms)
+	} else if err == nil && n >= 0 {
 		return fmt.Errorf("%q has no unit: for minutes write %dm", text, n)
 	}
 	return notPast(text)

@@ -4,6 +4,7 @@ import base64
 import http.server
 import json
 import pickle
+import socket
 import sys
 import threading
 import time
@@ -104,6 +105,47 @@ def check_locks() -> None:
         assert session.wait_lost(float("inf"))
 
 
+class Trickle(http.server.BaseHTTPRequestHandler):
+    """Sends a value byte by byte, without end."""
+
+    def do_GET(self) -> None:
+        self.send_response(200)
+        self.send_header("ETag", '"1"')
+        self.end_headers()
+        while True:  # until the client leaves
+            self.wfile.write(b"x")
+            time.sleep(0.01)
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+def check_time_limits(url: str) -> None:
+    """The limit of a request also holds for the lookup of a name, and for an answer that is never silent."""
+    assert isinstance(failure(doozer.Client(serve(Trickle), timeout=0.5).get, "/a"), doozer.Unavailable)
+
+    find, over = socket.getaddrinfo, threading.Event()
+
+    def find_slowly(host: str, *more: int) -> list:
+        if host != "slow.invalid":
+            return find(host, *more)
+        if more[-1] != socket.AI_NUMERICHOST:
+            over.wait()
+        raise socket.gaierror("no such name")
+
+    socket.getaddrinfo = find_slowly
+    try:
+        assert "no address for the name" in str(failure(doozer.Client("http://slow.invalid", timeout=0.5).get, "/a"))
+
+        Node.answers[:] = [{"status": 200, "ETag": '"7"'}]
+        db = doozer.Client(["http://slow.invalid", url], timeout=60)
+        db.nodes._first = 0
+        assert db.get("/a").rev == 7
+    finally:
+        socket.getaddrinfo = find
+        over.set()
+
+
 def failure(call, *args, **named) -> Exception:
     """Return the exception of a call."""
     try:
@@ -146,6 +188,12 @@ def main() -> None:
             assert isinstance(failure(call, value), TypeError), value
         if value is not None and value != 5:
             assert isinstance(failure(doozer.Client(url).set, "/a", "x", rev=value), TypeError), value
+    register = doozer.Client(url).register
+    assert getattr(failure(register, "", "a", "x"), "code", "") == "BAD_PATH"
+    for check in ("", url, print):
+        assert "check is a HealthCheck" in str(failure(register, "/services/web", "a", "x", check)), check
+    assert "run is a function" in str(failure(doozer.HealthCheck, url))
+    assert isinstance(failure(doozer.HealthCheck, print, interval=float("nan")), ValueError)
     for case in CASES["calls"]:
         Node.answers[:] = case["answers"]
         urls = [url] * case.get("nodes", 1)
@@ -167,6 +215,7 @@ def main() -> None:
         assert time.monotonic() - begun < 25, f"{case['name']} took too long"
     Node.over.set()
     check_locks()
+    check_time_limits(url)
     print("all is well")
 
 

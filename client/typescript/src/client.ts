@@ -1,7 +1,7 @@
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
-import type { HealthCheck } from "./health.js";
+import { checkHealthCheck, type HealthCheck } from "./health.js";
 import { Mirror } from "./mirror.js";
-import { fileURL, Nodes, revisionIn, type Query, type Request } from "./nodes.js";
+import { checkPath, fileURL, Nodes, revisionIn, type Query, type Request } from "./nodes.js";
 import { readLeader, Registration, Session, type Leader } from "./session.js";
 import { within } from "./time.js";
 import { condition, decode, encode, fromHex, toBase64, type Value } from "./values.js";
@@ -242,6 +242,9 @@ export class Client {
    */
   async register(service: string, name: string, value: Value, check?: HealthCheck): Promise<Registration> {
     if (typeof service !== "string" || typeof name !== "string") throw new TypeError("a service and its name are strings");
+    checkPath(service);
+    if (check || (check as unknown) === "") checkHealthCheck(check!);
+
     return Registration.begin(this, service.replace(/\/$/, "") + "/" + name, encode(value), check);
   }
 

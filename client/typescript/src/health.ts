@@ -44,6 +44,15 @@ export function checkHTTP(url: string, options: Omit<HealthCheck, "run"> = {}): 
   return { ...options, run };
 }
 
+/** Throws unless a health check can be used. An empty variable in its place would list a server that nothing checks. */
+export function checkHealthCheck({ run, interval, timeout, failures }: HealthCheck): void {
+  if (typeof run !== "function") throw new TypeError("a health check is an object with a function run, as from checkHTTP(url)");
+
+  for (const [name, value] of Object.entries({ interval, timeout, failures })) {
+    if (!((value ?? 1) > 0)) throw new TypeError(`${name} of a health check is a number above 0, not "${value}"`);
+  }
+}
+
 function describe(why: unknown): string {
   const text = why instanceof Error ? why.message || why.name : String(why);
   return text.replace(/[\s\p{C}]+/gu, " ").trim().slice(0, longestReason);

@@ -67,6 +67,10 @@ for (const value of [...cases.values, undefined, "\ud800"]) {
 for (const name of [undefined, null, 5]) assert.ok((await failure(() => db.register("/services/web", name, "x"))) instanceof TypeError, String(name));
 for (const timeout of ["5000", NaN, 0, null]) assert.ok((await failure(() => new doozer.Client(url, { timeout }))) instanceof TypeError, String(timeout));
 for (const rev of [null, "5", NaN, 1.5]) assert.ok((await failure(() => db.set("/a", "x", { rev }))) instanceof TypeError, String(rev));
+assert.equal((await failure(() => db.register("", "a", "x"))).code, "BAD_PATH");
+for (const check of ["", url, async () => {}, doozer.checkHTTP(url, { interval: NaN }), doozer.checkHTTP(url, { timeout: "" })]) {
+  assert.match((await failure(() => db.register("/services/web", "a", "x", check))).message, /a health check is/);
+}
 for (const secret of cases.values) {
   assert.match((await failure(() => new doozer.Client(url, { secret }))).message, /a secret is/);
 }

@@ -11,12 +11,12 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ._errors import NotFound, TooLate, Unavailable, error_of
-from ._nodes import Nodes, file_url
+from ._health import HealthCheck
+from ._nodes import Nodes, check_path, file_url
 from ._values import ANY, Value, condition, decode, encode
 from ._watch import Change, Watch, check_glob
 
 if TYPE_CHECKING:
-    from ._health import HealthCheck
     from ._mirror import Mirror
     from ._session import Leader, Registration, Session
 
@@ -216,6 +216,10 @@ class Client:
         With a health check, the file exists only while the service is healthy.
         """
         from ._session import Registration
+
+        check_path(service)
+        if check is not None and not isinstance(check, HealthCheck):
+            raise TypeError(f"check is a HealthCheck, as in HealthCheck.http(url), not {type(check).__name__}")
 
         return Registration(self, service.rstrip("/") + "/" + name, encode(value), check)
 

@@ -24,7 +24,9 @@ class HealthCheck:
     """
 
     def __init__(self, run: Callable[[float], object], interval: float = 5.0, timeout: float = 3.0, failures: int = 3) -> None:
-        if interval <= 0 or timeout <= 0 or failures < 1:
+        if not callable(run):
+            raise TypeError(f"run is a function, not {type(run).__name__}: for a URL, use HealthCheck.http")
+        if not (interval > 0 and timeout > 0 and failures >= 1):
             raise ValueError("interval and timeout are seconds above 0, and failures is at least 1")
         self.run, self.interval, self.timeout, self.failures = run, interval, timeout, failures
 

@@ -1,6 +1,10 @@
 package peer
 
-import "github.com/ha/doozer/server"
+import (
+	"cmp"
+
+	"github.com/ha/doozer/server"
+)
 
 // maxStrangers is how many connections may be open, beyond the limit for clients, before it is known whether a client
 // or a node opened them.
@@ -25,11 +29,8 @@ func connLimits(files, clients int) (most, strangers int) {
 // limitConns sets the limits for connections in the server's configuration. It logs a warning if fewer clients are
 // possible than were configured.
 func (cfg *Config) limitConns(srv *server.Config) {
-	asked, files := cfg.MaxClients, server.OpenFiles()
-	if asked == 0 {
-		asked = server.DefaultMaxClients
-	}
-	srv.MaxClients, srv.MaxStrangers = connLimits(files, asked)
+	files := server.OpenFiles()
+	srv.MaxClients, srv.MaxStrangers = connLimits(files, cmp.Or(cfg.MaxClients, server.DefaultMaxClients))
 	srv.MaxBulk, srv.MaxUnread = cfg.MaxBuffers, cfg.MaxBuffers
 	srv.MaxHostClients, srv.MaxAllStreams = cfg.MaxHostClients, cfg.MaxWatches
 	if srv.MaxClients < cfg.MaxClients {

@@ -18,16 +18,21 @@ func (n *node) isFounding() bool {
 // awaitFirstCommit waits until the members have agreed on a change, because a node does not serve before. This happens
 // without a client as soon as a majority is present. It returns false if the node ended first.
 func (n *node) awaitFirstCommit(ctx context.Context) bool {
+	return n.awaitTree(ctx, "/**", func() bool { return !n.isFounding() })
+}
+
+// awaitTree waits until a condition holds that depends on the files of a glob. It returns false if
+// ctx ended first.
+func (n *node) awaitTree(ctx context.Context, glob string, holds func() bool) (ok bool) {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	begun := false
-	wait.Loop(ctx, n.cfg.Log, n.st, "/**", func() time.Duration {
-		if begun = !n.isFounding(); begun {
+	wait.Loop(ctx, n.cfg.Log, n.st, glob, func() time.Duration {
+		if ok = ok || holds(); ok {
 			end()
 		}
 		return 0
 	})
-	return begun
+	return ok
 }
 
 // keepAnnouncing ensures that nodes which look for the cluster at the seeds find it.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/ctlvalue"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -131,7 +132,7 @@ func (n *node) checkLostRevs(mutation []byte) error {
 // refuseBeforeEnd refuses the writes of clients shortly before this node ends. While recovery is on, those about nodes and journals
 // pass: a member that ends and keeps its slot waits for the journals after it has refused the writes of clients.
 func (n *node) refuseBeforeEnd(mutation []byte) error {
-	if n.life.reached(phaseRefusing) && !(n.recoveryIsOn() && isReport(mutation)) {
+	if n.life.reached(phaseRefusing) && !(recovery.IsOn(n.st.View()) && isReport(mutation)) {
 		return server.ErrReadonly
 	}
 	return nil

@@ -4,10 +4,8 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
@@ -61,14 +59,7 @@ func isOldLock(v store.View, s *store.Step) bool {
 // to leave, so that their clients try another one.
 func (n *node) releaseGrants(context.Context) {
 	ctx := n.life.serving
-	waiting, end := context.WithCancel(ctx)
-	defer end()
-	wait.Loop(waiting, n.cfg.Log, n.st, ctl.Recovery+"/*", func() time.Duration {
-		if recovery.MayGrant(n.st.View()) {
-			end()
-		}
-		return 0
-	})
+	n.awaitTree(ctx, ctl.Recovery+"/*", func() bool { return recovery.MayGrant(n.st.View()) })
 	if ctx.Err() != nil {
 		refuse(n.grants.end())
 		return

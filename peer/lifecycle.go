@@ -80,12 +80,14 @@ func (l *lifecycle) addRoutine() bool {
 	return true
 }
 
-// spawn runs f in a goroutine that close waits for, unless the node is closed.
-func (l *lifecycle) spawn(f func()) {
-	if l.addRoutine() {
-		go func() {
-			defer l.routines.Done()
-			f()
-		}()
+// spawn runs f in a goroutine that close waits for. It returns false if the node is closed.
+func (l *lifecycle) spawn(f func()) bool {
+	if !l.addRoutine() {
+		return false
 	}
+	go func() {
+		defer l.routines.Done()
+		f()
+	}()
+	return true
 }

@@ -12,18 +12,20 @@ import (
 // takeMemberChange carries out a write that changes the members while recovery is on. That happens in a goroutine, because the change may have to
 // wait for the journals.
 func (n *node) takeMemberChange(p *server.Proposal) error {
-	if !n.members.IsGuarded(p.Mutation) || !n.life.addRoutine() { // a closed node refuses it
+	if !n.members.IsGuarded(p.Mutation) {
 		return nil
 	}
 	change := *p
-	go func() {
-		defer n.life.routines.Done()
+	begun := n.life.spawn(func() {
 		rev, err := n.changeMembers(&change)
 		complete := func() { completeNow(&change, rev, err) }
 		if !n.inbox.call(func(*loop) { complete() }) {
 			complete()
 		}
-	}()
+	})
+	if !begun {
+		return server.ErrReadonly
+	}
 	return errParked
 }
 

@@ -1,13 +1,10 @@
 package peer
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/peer/internal/handshake"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -28,8 +25,8 @@ func (n *node) awaitFormat(p *server.Proposal) error {
 	if !ok {
 		return server.ErrReadonly
 	}
-	if first {
-		n.raiseFormat(format)
+	if first && !n.life.spawn(func() { n.raiseFormat(format) }) {
+		refuse(n.numbered.end())
 	}
 	return errParked
 }
@@ -67,32 +64,25 @@ func formatOfFile(path string, value []byte) int {
 }
 
 // raiseFormat makes the cluster use a format, and then passes on the writes that wait. If it cannot, it completes those that need this
-// format, with the reason. It does not block.
+// format, with the reason.
 func (n *node) raiseFormat(format int) {
-	if !n.life.addRoutine() {
-		refuse(n.numbered.end())
+	err := n.members.RaiseFormat(n.life.serving, format)
+	ps := n.numbered.takeAll()
+	if n.life.serving.Err() != nil {
+		refuse(ps)
 		return
 	}
-	go func() {
-		defer n.life.routines.Done()
-		err := n.members.RaiseFormat(n.life.serving, format)
-		ps := n.numbered.takeAll()
-		if n.life.serving.Err() != nil {
-			refuse(ps)
-			return
-		}
-		if err != nil {
-			ps = slices.DeleteFunc(ps, func(p server.Proposal) bool {
-				refused := formatFor(p.Mutation) == format
-				if refused {
-					completeNow(&p, 0, err)
-				}
-				return refused
-			})
-		}
-		n.passGates(gateFormat, ps) // those that need another format wait again
-		n.Hurry()
-	}()
+	if err != nil {
+		ps = slices.DeleteFunc(ps, func(p server.Proposal) bool {
+			refused := formatFor(p.Mutation) == format
+			if refused {
+				completeNow(&p, 0, err)
+			}
+			return refused
+		})
+	}
+	n.passGates(gateFormat, ps) // those that need another format wait again
+	n.Hurry()
 }
 
 // closeOldLinks closes the links to nodes that do not speak a version of the peer protocol which the tree requires now. They
@@ -105,15 +95,4 @@ func (l *loop) closeOldLinks() {
 		l.cfg.Log.Warn("ended the link to a node that is too old for this cluster now", "node", r.id, "addr", r.addr)
 		l.closeLink(r)
 	}
-}
-
-var errTooOld = errors.New("that node is too old for this cluster now")
-
-// learnedFor returns the entries that follow a snapshot for the node that has sent hello, unless that is too old for them.
-func (n *node) learnedFor(hello *proto.Hello, after int64) (*proto.Learned, error) {
-	entries, err := n.learnedSince(after)
-	if err == nil && !n.me.AcceptsVersion(handshake.Version(hello)) { // these entries may be of a later format
-		err = errTooOld
-	}
-	return entries, err
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/bootstrap"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -59,10 +60,8 @@ func Run(ctx context.Context, cfg Config) error {
 		memory = d.node.memory()
 		cfg.Log.Warn("looking for the cluster again", "why", err)
 		pause = nextPause(pause, time.Since(began))
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, pause) {
 			return nil
-		case <-time.After(pause):
 		}
 	}
 }

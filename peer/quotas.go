@@ -57,10 +57,7 @@ func (a *quotaGuard) release(charges []store.Charge) {
 // ends. Nodes of other releases may have accepted it.
 func (n *node) warnBadQuotas(ctx context.Context) {
 	const files = ctl.Quotas + "/**"
-	g, err := store.CompileGlob(files)
-	if err != nil {
-		panic(err)
-	}
+	g := store.MustCompileGlob(files)
 	log, st := n.cfg.Log, n.st
 	told := int64(0) // quotas up to this revision were checked
 	wait.Loop(ctx, log, st, files, func() time.Duration {

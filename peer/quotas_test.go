@@ -165,14 +165,15 @@ func TestRefusalsByTurns(t *testing.T) {
 	c := clients{quotas: quotaGuard{st: st}}
 	m, err := store.EncodeSet("/a", nil, store.Clobber)
 	assert.Equal(t, nil, err)
-	g := &writeGroup{errs: make([]error, 2*maxOpen), left: 2 * maxOpen}
-	for i := range g.errs {
-		assert.T(t, c.queue.push(0, server.Proposal{Mutation: m, Tag: uint64(i), To: g}))
+	w := make(waiter, 2*maxOpen)
+	for i := range 2 * maxOpen {
+		assert.T(t, c.queue.push(0, server.Proposal{Mutation: m, Tag: uint64(i), To: w}))
 	}
 	c.propose(0, nil, nil)
 	assert.Equal(t, maxOpen, c.queue.n)
-	assert.Equal(t, maxOpen, g.left)
-	assert.T(t, errors.Is(g.errs[0], store.ErrQuota), g.errs[0])
+	assert.Equal(t, maxOpen, len(w))
+	first := <-w
+	assert.T(t, first.tag == 0 && errors.Is(first.err, store.ErrQuota), first)
 	assert.Equal(t, 1, len(c.queue.flows))
 }
 

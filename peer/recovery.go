@@ -69,23 +69,15 @@ func (n *node) reasonClosed() string {
 // awaitServing waits until clients may see the tree. Meanwhile it calls waiting, if that is not nil, with the reason
 // whenever it changes. It returns false if ctx ended first.
 func (n *node) awaitServing(ctx context.Context, waiting func(whom string)) bool {
-	if n.isServing() {
-		return true
-	}
-	ctx, end := context.WithCancel(ctx)
-	defer end()
-	told := ""
-	wait.Loop(ctx, n.cfg.Log, n.st, ctl.Recovery+"/**", func() time.Duration {
-		switch why := n.reasonClosed(); {
-		case why == "":
-			end()
-		case why != told && waiting != nil:
-			told = why
+	reported := ""
+	return n.isServing() || n.awaitTree(ctx, ctl.Recovery+"/**", func() bool {
+		why := n.reasonClosed()
+		if why != "" && why != reported && waiting != nil {
+			reported = why
 			waiting("the journals: " + why)
 		}
-		return 0
+		return why == ""
 	})
-	return n.serving.Load()
 }
 
 // onceServing returns a function that runs upkeep as soon as clients may see the tree. Upkeep ends sessions whose lease has
@@ -106,7 +98,7 @@ func (n *node) giveUpWithoutCommit(ctx context.Context) {
 			n.life.fail(errNoFirstCommit)
 			return
 		}
-		if !wait.ForChange(ctx, nil, firstCommitTime/10) {
+		if !wait.Sleep(ctx, firstCommitTime/10) {
 			return
 		}
 	}
@@ -179,7 +171,7 @@ func (l *loop) noteFree(other *proto.Hello) {
 // giveUpIfOver ends this node if its cluster cannot agree on anything again, and another node of this process can do more:
 // it looks for a cluster that never began, or continues one whose journals are there.
 func (l *loop) giveUpIfOver() {
-	founding, recovers := l.node.isFounding(), l.node.recoveryIsOn()
+	founding, recovers := l.node.isFounding(), recovery.IsOn(l.st.View())
 	over := l.lacksMajority(l.hasEnded)
 	var awaits []string
 	switch {
@@ -210,19 +202,14 @@ func (n *node) giveUpIfContinued(addr string) {
 	if !n.cfg.canStartAgain() {
 		return
 	}
-	mine := n.me.Hello()
-	mine.Want = handshake.NoLink
-	conn, hello, err := handshake.Dial(n.life.ctx, addr, n.me, mine)
-	if err != nil {
+	hello, err := n.me.Ask(n.life.ctx, addr)
+	if err != nil || hello.Offer == nil || !hello.Offer.Quorum {
 		return // the next attempt to link to the member asks again
 	}
-	conn.Close()
-	if hello.Offer == nil || !hello.Offer.Quorum {
-		return
-	}
+
+	// This node may only be behind, and not know the mark of its own cluster yet.
 	v, next := n.st.View(), handshake.DecodeState(hello.Offer.State)
-	id, _ := v.Get(ctl.ID) // this node may only be behind, and not know the mark of its own cluster yet
-	if next.Cluster != string(id) && recovery.StateOf(v).IsContinuedBy(next) {
+	if next.Cluster != recovery.ClusterOf(v) && recovery.StateOf(v).IsContinuedBy(next) {
 		n.life.fail(errContinued)
 	}
 }
@@ -232,7 +219,7 @@ func (n *node) giveUpIfContinued(addr string) {
 // writes the journal also writes rev to the tree, but less often. While writes wait for the report in the tree, this node writes it at
 // once.
 func (n *node) noteSaved(rev int64, cluster string) {
-	if id, _ := n.st.View().Get(ctl.ID); string(id) != cluster {
+	if recovery.ClusterOf(n.st.View()) != cluster {
 		return // the journal is about to continue the cluster of this node
 	}
 	n.durable.NoteSaved(n.me.ID, rev)
@@ -245,11 +232,6 @@ func (n *node) noteSaved(rev int64, cluster string) {
 	if m, err := store.EncodeStep(&report[0]); err == nil {
 		n.Propose([]server.Proposal{{Mutation: m, To: newWaiter()}}) // if it fails, the tool's next report follows soon
 	}
-}
-
-func (n *node) recoveryIsOn() bool {
-	_, rev := n.st.View().Get(ctl.Journals)
-	return rev > 0
 }
 
 // hasEnded reports whether a member has certainly ended: another node has its address or its journal.

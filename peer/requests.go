@@ -14,11 +14,12 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// waiter waits for one write or read of the node itself.
+// waiter waits for writes or a read of the node itself. It has room for the result of each.
 type waiter chan result
 
 // result is the result of a write or a read. Only a write has a revision.
 type result struct {
+	tag uint64
 	rev int64
 	err error
 }
@@ -26,10 +27,10 @@ type result struct {
 func newWaiter() waiter { return make(waiter, 1) }
 
 // Complete, ReadReady and Flush are called by the loop.
-func (w waiter) Complete(_ uint64, seqn int64, err error) { w <- result{seqn, err} }
+func (w waiter) Complete(tag uint64, seqn int64, err error) { w <- result{tag, seqn, err} }
 
 // ReadReady is Complete for reads.
-func (w waiter) ReadReady(err error) { w <- result{0, err} }
+func (w waiter) ReadReady(err error) { w <- result{err: err} }
 
 // Flush does nothing, because there is no connection.
 func (w waiter) Flush() {}
@@ -45,22 +46,20 @@ func (w waiter) await(ctx context.Context) (rev int64, err error) {
 
 // Write proposes a mutation, and waits until it is applied here. It returns the revision.
 func (n *node) Write(ctx context.Context, mutation []byte) (rev int64, err error) {
-	return n.writeAs(ctx, nil, mutation)
+	return n.writeFrom(ctx, gateRights, mutation, nil)
 }
 
-func (n *node) writeAs(ctx context.Context, who *rights.Login, mutation []byte) (rev int64, err error) {
+// writeFrom is Write from one gate on. who is nil for a client that may write everything.
+func (n *node) writeFrom(ctx context.Context, first gate, mutation []byte, who *rights.Login) (int64, error) {
 	w := newWaiter()
-	n.Propose([]server.Proposal{{Mutation: mutation, To: w, Guarded: rights.NewGuardedWrite(who)}})
+	n.passGates(first, []server.Proposal{{Mutation: mutation, To: w, Guarded: rights.NewGuardedWrite(who)}})
 	n.Hurry()
 	return w.await(ctx)
 }
 
 // WriteChecked is Write for a mutation that package membership has checked, or made itself.
 func (n *node) WriteChecked(ctx context.Context, mutation []byte) (rev int64, err error) {
-	w := newWaiter()
-	n.passGates(afterMemberGate, []server.Proposal{{Mutation: mutation, To: w}})
-	n.Hurry()
-	return w.await(ctx)
+	return n.writeFrom(ctx, afterMemberGate, mutation, nil)
 }
 
 // CatchUp waits until this node's store shows all changes that any node has acknowledged.
@@ -107,33 +106,15 @@ func askLoop[T any](ctx context.Context, n *node, look func(*loop) T) (seen T, o
 	}
 }
 
-// writeGroup waits for several writes.
-type writeGroup struct {
-	errs []error
-	left int
-	done chan struct{}
-}
-
-// Complete and Flush are called by the loop, or by Propose.
-func (g *writeGroup) Complete(tag uint64, _ int64, err error) {
-	g.errs[tag] = err
-	if g.left--; g.left == 0 {
-		close(g.done)
-	}
-}
-
-// Flush does nothing, because there is no connection.
-func (g *writeGroup) Flush() {}
-
 // WriteAll proposes mutations together, and waits until all are applied here. It returns the result of each.
 func (n *node) WriteAll(ctx context.Context, mutations [][]byte) ([]error, error) {
 	if len(mutations) == 0 {
 		return nil, nil
 	}
-	g := &writeGroup{errs: make([]error, len(mutations)), left: len(mutations), done: make(chan struct{})}
+	w := make(waiter, len(mutations))
 	ps := make([]server.Proposal, len(mutations))
 	for i, m := range mutations {
-		ps[i] = server.Proposal{Mutation: m, Tag: uint64(i), To: g}
+		ps[i] = server.Proposal{Mutation: m, Tag: uint64(i), To: w}
 	}
 	if store.MayChange(mutations[0], ctl.Ended) { // so all of them are deletions of such files, which clients may not delete
 		n.passGates(afterMemberGate, ps)
@@ -141,12 +122,17 @@ func (n *node) WriteAll(ctx context.Context, mutations [][]byte) ([]error, error
 		n.Propose(ps)
 	}
 	n.Hurry()
-	select {
-	case <-g.done:
-		return g.errs, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
+
+	errs := make([]error, len(mutations))
+	for range mutations {
+		select {
+		case r := <-w:
+			errs[r.tag] = r.err
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
+	return errs, nil
 }
 
 // Local is the node for other parts of its process, such as the web page. It offers the requests of a client, without a
@@ -167,7 +153,7 @@ func (l *Local) Commit(ctx context.Context, mutation []byte) (rev int64, err err
 // CommitAs is Commit for a client that may not write everything. It returns rights.ErrDenied, or a *store.StepError with it, if the
 // client may not write this. The caller need not check the rights before.
 func (l *Local) CommitAs(ctx context.Context, who *rights.Login, mutation []byte) (rev int64, err error) {
-	return l.node.writeAs(ctx, who, mutation)
+	return l.node.writeFrom(ctx, gateRights, mutation, who)
 }
 
 // Users returns the table of the users in the tree.

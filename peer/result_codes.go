@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/ha/doozer/proto"
@@ -22,16 +23,19 @@ func codeOf(err error) int32 {
 
 const codeBits = 8
 
+// codedErrors are the errors of the store that have a code. All others become store.ErrBadMutation.
+var codedErrors = map[proto.Response_Err]error{
+	proto.Response_REV_MISMATCH: store.ErrRevMismatch,
+	proto.Response_ISDIR:        store.ErrIsDir,
+	proto.Response_NOTDIR:       store.ErrNotDir,
+	proto.Response_BAD_PATH:     store.ErrBadPath,
+}
+
 func plainCode(err error) int32 {
-	switch {
-	case errors.Is(err, store.ErrRevMismatch):
-		return int32(proto.Response_REV_MISMATCH)
-	case errors.Is(err, store.ErrIsDir):
-		return int32(proto.Response_ISDIR)
-	case errors.Is(err, store.ErrNotDir):
-		return int32(proto.Response_NOTDIR)
-	case errors.Is(err, store.ErrBadPath):
-		return int32(proto.Response_BAD_PATH)
+	for code, coded := range codedErrors {
+		if errors.Is(err, coded) {
+			return int32(code)
+		}
 	}
 	return int32(proto.Response_OTHER)
 }
@@ -41,23 +45,9 @@ func errorOf(code int32) error {
 	if code == 0 {
 		return nil
 	}
-	err := plainError(code & (1<<codeBits - 1))
+	err := cmp.Or(codedErrors[proto.Response_Err(code&(1<<codeBits-1))], store.ErrBadMutation)
 	if step := code >> codeBits; step > 0 {
 		return &store.StepError{Step: int(step) - 1, Err: err}
 	}
 	return err
-}
-
-func plainError(code int32) error {
-	switch proto.Response_Err(code) {
-	case proto.Response_REV_MISMATCH:
-		return store.ErrRevMismatch
-	case proto.Response_ISDIR:
-		return store.ErrIsDir
-	case proto.Response_NOTDIR:
-		return store.ErrNotDir
-	case proto.Response_BAD_PATH:
-		return store.ErrBadPath
-	}
-	return store.ErrBadMutation
 }

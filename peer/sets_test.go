@@ -122,8 +122,7 @@ func TestStopTogetherWithJournals(t *testing.T) {
 		saved := 0
 		v := nodes[2].Store.View()
 		for _, id := range ids {
-			cluster, _ := v.Get(ctl.ID)
-			if recovery.SavedBy(v, id, string(cluster)) >= last {
+			if recovery.SavedBy(v, id) >= last {
 				saved++
 			}
 		}

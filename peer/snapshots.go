@@ -60,11 +60,19 @@ func (l *loop) snapshotMoment() snapshot.Moment {
 	return m
 }
 
-// learnedSince is a snapshot.Learned.
-func (n *node) learnedSince(after int64) (*proto.Learned, error) {
-	entries, ok := askLoop(n.life.ctx, n, func(l *loop) *proto.Learned { return snapshot.LearnedSince(l.machine, l.st.View().Applied(), after) })
-	if !ok {
+var errTooOld = errors.New("that node is too old for this cluster now")
+
+// learnedFor returns the entries that follow a snapshot for the node that has sent hello, unless that
+// is too old for them: see snapshot.Learned.
+func (n *node) learnedFor(hello *proto.Hello, after int64) (*proto.Learned, error) {
+	entries, ok := askLoop(n.life.ctx, n, func(l *loop) *proto.Learned {
+		return snapshot.LearnedSince(l.machine, l.st.View().Applied(), after)
+	})
+	switch {
+	case !ok:
 		return nil, context.Cause(n.life.ctx)
+	case !n.me.AcceptsVersion(handshake.Version(hello)): // these entries may be of a later format
+		return nil, errTooOld
 	}
 	return entries, nil
 }

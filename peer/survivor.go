@@ -76,8 +76,7 @@ func (l *loop) choose(ended bool) recovery.Choice {
 			there = append(there, recovery.Witness{Journal: recovery.JournalOf(v, id), Ahead: applied[id] > info.Applied})
 		}
 	}
-	id, _ := v.Get(ctl.ID)
-	return recovery.Choose(string(id), recovery.StateOf(v), l.me.Journal, there, ended)
+	return recovery.Choose(recovery.ClusterOf(v), recovery.StateOf(v), l.me.Journal, there, ended)
 }
 
 // setAwaits notes for which members this node waits, and logs it.
@@ -107,7 +106,7 @@ func nameOf(v store.View, id consensus.ID) string {
 // is no member, since its restart would not help the others.
 func (l *loop) missingMembers() (addrs []string) {
 	v := l.st.View()
-	if _, member := registry.SlotOf(v, l.me.ID); !member {
+	if !registry.HasSlot(v, l.me.ID) {
 		return nil
 	}
 	for _, ms := range l.machine.Configs() {

@@ -26,6 +26,15 @@ func CompileGlob(pattern string) (Glob, error) {
 	return compileGlob(pattern), nil
 }
 
+// MustCompileGlob is CompileGlob for a pattern that is a constant. It panics if the pattern is wrong.
+func MustCompileGlob(pattern string) Glob {
+	g, err := CompileGlob(pattern)
+	if err != nil {
+		panic(err)
+	}
+	return g
+}
+
 // compileGlob compiles a pattern without checks.
 func compileGlob(pattern string) Glob { return Glob{glob.Compile(pattern)} }
 

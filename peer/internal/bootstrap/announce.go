@@ -33,29 +33,25 @@ func (cfg *Config) KeepAnnouncing(ctx context.Context, me *handshake.Identity, s
 	if !cfg.UsesSeeds() {
 		return
 	}
-	for !cfg.announceRecovered(ctx, me, st, info) {
-		if !wait.ForChange(ctx, nil, announceEvery) {
+
+	for { // the other members may not know of the recovered cluster
+		others := otherMembers(st.View(), me)
+		if len(others) == 0 || hearsMajority(info(ctx)) {
+			break
+		}
+		announceTo(ctx, me, others)
+		if !wait.Sleep(ctx, announceEvery) {
 			return
 		}
 	}
-	for pause := announceEvery; wait.ForChange(ctx, nil, pause); {
+
+	for pause := announceEvery; wait.Sleep(ctx, pause); {
 		pause = announceEvery
 		missing := unregisteredSeeds(st.View(), cfg.seeds())
 		if len(missing) > 0 && (canBeRecovered(st.View()) || hearsMajority(info(ctx))) && announceTo(ctx, me, missing) {
 			pause = announceSeldom
 		}
 	}
-}
-
-// announceRecovered sends a hello to all members that may not know of the recovered cluster. It reports whether no further
-// hello is necessary.
-func (cfg *Config) announceRecovered(ctx context.Context, me *handshake.Identity, st *store.Store, info func(context.Context) (consensus.Info, bool)) bool {
-	others := otherMembers(st.View(), me)
-	if len(others) == 0 || hearsMajority(info(ctx)) {
-		return true
-	}
-	announceTo(ctx, me, others)
-	return false
 }
 
 // otherMembers returns the addresses of the other members if recovery is on.
@@ -102,14 +98,7 @@ func announceTo(ctx context.Context, me *handshake.Identity, addrs []string) boo
 	var have atomic.Int64
 	for _, addr := range addrs {
 		calls.Go(func() {
-			mine := me.Hello()
-			mine.Want = handshake.NoLink
-			conn, hello, err := handshake.Dial(ctx, addr, me, mine)
-			if err != nil {
-				return
-			}
-			conn.Close()
-			if hello.Stage == proto.Stage_TREE {
+			if hello, err := me.Ask(ctx, addr); err == nil && hello.Stage == proto.Stage_TREE {
 				have.Add(1)
 			}
 		})

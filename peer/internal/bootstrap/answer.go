@@ -64,12 +64,8 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn) {
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer func() { stop() }()
 	for {
-		b, err := handshake.ReadFrame(conn)
-		if err != nil {
-			return
-		}
 		var req proto.Request
-		if req.UnmarshalVT(b) != nil {
+		if handshake.ReadMessage(conn, &req) != nil {
 			return
 		}
 		answer := &proto.Response{ErrCode: proto.Response_READONLY.Enum(), ErrDetail: new(waitsForCluster)}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
@@ -36,10 +37,8 @@ func attachToCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (
 		case first:
 			cfg.Log.Warn("found no cluster yet", "at", strings.Join(cfg.Attach, ", "), "timeout", cfg.AttachTimeout, "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, attachPause) {
 			return nil, ctx.Err()
-		case <-time.After(attachPause):
 		}
 	}
 }
@@ -103,15 +102,11 @@ func (cfg *Config) checkReads(ctx context.Context, me *handshake.Identity, addr 
 	if err != nil || !denied {
 		return err
 	}
-	mine := me.Hello()
-	mine.Want = handshake.NoLink
-	conn, _, err := handshake.Dial(ctx, addr, me, mine) // other reasons to refuse this node come first
-	if err == nil {
-		conn.Close()
-		err = fmt.Errorf("%s: %w: reads take a secret there, and none here, so that this node would show the tree to everybody: "+
-			"set %s, or -open-reads if that is meant", addr, handshake.ErrRefused, access.ROVariable)
+	if _, err := me.Ask(ctx, addr); err != nil {
+		return err // other reasons to refuse this node come first
 	}
-	return err
+	return fmt.Errorf("%s: %w: reads take a secret there, and none here, so that this node would show the tree to everybody: "+
+		"set %s, or -open-reads if that is meant", addr, handshake.ErrRefused, access.ROVariable)
 }
 
 // waitsForCluster is the answer of a node without a tree to clients.
@@ -133,13 +128,9 @@ func deniesReads(ctx context.Context, me *handshake.Identity, addr string) (bool
 		return false, err
 	}
 	conn.Flush()
-	b, err := handshake.ReadFrame(conn)
-	if err != nil {
-		return false, fmt.Errorf("%s: does it take a secret to read there? %w", addr, err)
-	}
 	var answer proto.Response
-	if err := answer.UnmarshalVT(b); err != nil {
-		return false, fmt.Errorf("%s: %w", addr, err)
+	if err := handshake.ReadMessage(conn, &answer); err != nil {
+		return false, fmt.Errorf("%s: does it take a secret to read there? %w", addr, err)
 	}
 	switch code := answer.GetErrCode(); {
 	case code == proto.Response_OTHER && answer.GetErrDetail() == "permission denied":

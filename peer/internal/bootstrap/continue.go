@@ -25,8 +25,7 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 	before := s.reader.current
 	own := s.reader.update(ctx)
 	own.id, own.journal = s.me.Load().ID, s.reader.id
-	id := s.reader.id
-	s.journal.Store(&id)
+	s.journal.Store(new(s.reader.id))
 	o := s.reader.current
 	if o != nil && o != before && s.cfg.Recover != "" {
 		s.logOffer(o)
@@ -71,7 +70,7 @@ func (s *seeker) logOffer(o *offer) {
 // journal again.
 func (s *seeker) releaseOffer() {
 	s.offered.Store(nil)
-	s.reader.release()
+	s.reader.current = nil
 }
 
 // knownAddrs returns the addresses that this node asks: the seeds, the members in the tree that it offers, and the nodes that
@@ -104,7 +103,7 @@ func (s *seeker) continueCluster(ctx context.Context, next *recovery.Successor, 
 	if err != nil {
 		return nil, err
 	}
-	s.updateIdentity(func(me *handshake.Identity) { me.Stage = proto.Stage_TAKING })
+	s.setStage(proto.Stage_TAKING)
 	me := s.me.Load()
 	members := membersOf(me.ID, next, round)
 	for _, r := range next.Back {

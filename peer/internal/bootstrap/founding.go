@@ -46,6 +46,14 @@ type seedReply struct {
 	Offer    *proto.Offer // nil: the node has no part in recoveries
 }
 
+// hasTree reports whether the node has answered, and has a tree.
+func (w seedReply) hasTree() bool { return w.Answered && w.Stage == proto.Stage_TREE }
+
+// describeProblem returns the address, and then the problem.
+func (w seedReply) describeProblem() string {
+	return w.Addr + ": " + strings.TrimPrefix(w.Problem.Error(), w.Addr+": ")
+}
+
 // nextAction is what a node without a tree does next. One field is set.
 type nextAction struct {
 	AttachTo  []string            // copy the tree from one of these addresses
@@ -86,7 +94,7 @@ func reasonsToWait(round []seedReply) (reasons []string) {
 		twin := slices.IndexFunc(round[:i], func(other seedReply) bool { return other.ID == w.ID })
 		switch {
 		case w.Problem != nil:
-			reasons = append(reasons, w.Addr+": "+strings.TrimPrefix(w.Problem.Error(), w.Addr+": "))
+			reasons = append(reasons, w.describeProblem())
 		case w.Stage != proto.Stage_NONE && haveJournals && w.Journal == "":
 			reasons = append(reasons, w.Addr+": its journal is not ready: see its log")
 		case w.Stage != proto.Stage_NONE:

@@ -3,11 +3,9 @@ package bootstrap
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"time"
 
-	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -68,7 +66,7 @@ func (o *offer) addTree(st *store.Store, at int64) {
 	o.highest = max(o.highest, v.Applied())
 	s := recovery.StateOf(v)
 	if len(s.Sets) == 0 {
-		s.Sets = recovery.SetsBefore(journalsOf(v, registry.Nodes(v)))
+		s.Sets = recovery.SetsBefore(recovery.JournalsOf(v, slices.Collect(registry.Nodes(v))))
 	}
 	if o.tree == nil || s.Compare(o.state) > 0 {
 		o.tree, o.state, o.time = st, s, at
@@ -84,14 +82,6 @@ func (o *offer) format() int {
 	text, _ := o.tree.View().Get(ctl.Format)
 	_, next := ctl.FormatNumbers(string(text))
 	return next
-}
-
-// journalsOf returns the journal next to each of the nodes; "": it has none.
-func journalsOf(v store.View, nodes iter.Seq[consensus.ID]) (journals []string) {
-	for id := range nodes {
-		journals = append(journals, recovery.JournalOf(v, id))
-	}
-	return journals
 }
 
 // loadJournal returns the newest state of a journal, or nil if it is empty.
@@ -123,8 +113,7 @@ func (o *offer) noteMembers(v store.View) {
 			continue
 		}
 		journal := recovery.JournalOf(v, id)
-		_, member := registry.SlotOf(v, id)
-		if member || slices.ContainsFunc(o.state.Sets, func(s recovery.Set) bool { return slices.Contains(s, journal) }) {
+		if registry.HasSlot(v, id) || slices.Contains(recovery.Union(o.state.Sets), journal) {
 			o.known = append(o.known, addr)
 		}
 		if journal != "" {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -76,7 +77,7 @@ func (r *offerReader) update(ctx context.Context) ownState {
 	switch {
 	case r.results != nil:
 		return ownState{waitFor: "its journal, which it reads", cluster: r.inside}
-	case r.current.problem != nil && errors.Is(r.current.problem, errOtherName):
+	case errors.Is(r.current.problem, errOtherName):
 		return ownState{waitFor: "a decision: " + r.current.problem.Error()}
 	case r.current.problem != nil && r.current.tree == nil:
 		return ownState{waitFor: "a decision: its journal does not count: " + r.current.problem.Error(), damaged: true}
@@ -92,12 +93,7 @@ func (r *offerReader) read(ctx context.Context, delay time.Duration) {
 	id, begun := r.id, new(atomic.Bool)
 	r.begun = begun
 	go func() {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(delay):
-		}
-		if begun.Swap(true) {
+		if !wait.Sleep(ctx, delay) || begun.Swap(true) {
 			return
 		}
 		o := readOffer(r.dir, id, r.cluster, r.memory)
@@ -119,7 +115,3 @@ func (r *offerReader) holdBack() {
 		r.results = nil
 	}
 }
-
-// release releases the tree that was read, because this node is about to get another one. If that fails, it reads its journal
-// again.
-func (r *offerReader) release() { r.current = nil }

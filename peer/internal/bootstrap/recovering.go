@@ -49,7 +49,7 @@ func decideNext(own ownState, seeds int, before, now []seedReply) nextAction {
 // only one may be in the cluster.
 func holderOf(own ownState, now []seedReply) string {
 	for _, w := range now {
-		if own.journal != "" && w.Answered && w.Stage == proto.Stage_TREE && w.Journal == own.journal && w.ID != own.id {
+		if own.journal != "" && w.hasTree() && w.Journal == own.journal && w.ID != own.id {
 			return w.Addr
 		}
 	}
@@ -59,7 +59,7 @@ func holderOf(own ownState, now []seedReply) string {
 // seedsOnly returns the replies that count for founding: those of the seeds, and of other nodes only if they have a tree.
 func seedsOnly(seeds int, round []seedReply) (list []seedReply) {
 	for i, w := range round {
-		if i < seeds || w.Answered && w.Stage == proto.Stage_TREE {
+		if i < seeds || w.hasTree() {
 			list = append(list, w)
 		}
 	}
@@ -83,7 +83,7 @@ func joinable(own ownState, replies []recovery.Reply) (addrs []string) {
 // repliesOf returns the replies as package recovery takes them.
 func repliesOf(round []seedReply) (list []recovery.Reply) {
 	for _, w := range round {
-		r := recovery.Reply{Addr: w.Addr, ID: w.ID, HasTree: w.Answered && w.Stage == proto.Stage_TREE}
+		r := recovery.Reply{Addr: w.Addr, ID: w.ID, HasTree: w.hasTree()}
 		if !w.Answered {
 			r.Problem = w.Problem
 		}
@@ -140,7 +140,7 @@ func explainWait(reason string, hosts map[string]string, now []seedReply) string
 	var silent []string
 	for _, w := range now {
 		if !w.Answered && w.Problem != nil {
-			silent = append(silent, w.Addr+": "+strings.TrimPrefix(w.Problem.Error(), w.Addr+": "))
+			silent = append(silent, w.describeProblem())
 		}
 	}
 	if len(silent) > 0 {
@@ -150,7 +150,7 @@ func explainWait(reason string, hosts map[string]string, now []seedReply) string
 		reason += "; " + copied
 	}
 	for _, w := range now {
-		if w.Answered && w.Stage == proto.Stage_TREE && w.Offer != nil && !w.Offer.Quorum {
+		if w.hasTree() && w.Offer != nil && !w.Offer.Quorum {
 			reason += fmt.Sprintf("; %s still runs, and has a tree: its log says whether it waits, and what to do", w.Addr)
 		}
 	}

@@ -46,9 +46,8 @@ func (cfg *Config) CheckRestore(alpha int64) error {
 
 // restoreCluster makes the tree of a new cluster with the files of cfg.Restore.
 func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, self founder) (*snapshot.State, error) {
-	r, root := *cfg.Restore, ""
-	r.Files = noteRoot(r.Files, &root)
-	st, count, err := r.buildTree(ctx, cfg.Limits)
+	r := cfg.Restore
+	st, root, count, err := r.buildTree(ctx, cfg.Limits)
 	if err != nil {
 		return nil, fmt.Errorf("restore: %w", err)
 	}
@@ -61,40 +60,30 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 	return beginCluster(st, me, slices.Concat(cfg.firstFiles(me, id, []founder{self}), r.originFile(), begun))
 }
 
-// buildTree builds a store from the files, and counts them.
-func (r *Restore) buildTree(ctx context.Context, limits store.Config) (st *store.Store, count int, err error) {
+// buildTree builds a store from the files that belong to users, and counts them. root is the first
+// cluster from which theirs descends, if they name it.
+func (r *Restore) buildTree(ctx context.Context, limits store.Config) (st *store.Store, root string, count int, err error) {
 	var failed error
 	st, err = store.Restore(limits, r.Rev, r.Rev, func(yield func(store.File) bool) {
-		for f, err := range r.userFiles(ctx) {
-			if failed = err; err != nil || !yield(f) {
+		ended := make(map[string]bool)
+		for f, err := range r.Files {
+			if failed = cmp.Or(err, ctx.Err()); failed != nil {
+				return
+			}
+			if f.Path == ctl.Begun {
+				root, _, _ = strings.Cut(string(f.Value), " ")
+			}
+			if !isRestored(&f, ended) {
+				continue
+			}
+			f.Rev = r.Rev
+			if !yield(f) {
 				return
 			}
 			count++
 		}
 	})
-	if failed != nil {
-		return nil, 0, failed
-	}
-	return st, count, err
-}
-
-// userFiles yields the files that belong to users, until ctx ends.
-func (r *Restore) userFiles(ctx context.Context) iter.Seq2[store.File, error] {
-	return func(yield func(store.File, error) bool) {
-		ended := make(map[string]bool)
-		for f, err := range r.Files {
-			if err == nil {
-				err = ctx.Err()
-			}
-			if err == nil && !isRestored(&f, ended) {
-				continue
-			}
-			f.Rev = r.Rev
-			if !yield(f, err) {
-				return
-			}
-		}
-	}
+	return st, root, count, cmp.Or(failed, err)
 }
 
 // isRestored reports whether f is restored. Most files under /ctl describe nodes and sessions that have ended. But the files
@@ -121,20 +110,6 @@ func (r *Restore) originFile() []store.File {
 		return nil
 	}
 	return []store.File{{Path: ctl.Origin, Value: fmt.Appendf(nil, "%s %d", r.FromID, r.FromRev)}}
-}
-
-// noteRoot yields files, and stores the first cluster from which theirs descends, if they name it.
-func noteRoot(files iter.Seq2[store.File, error], root *string) iter.Seq2[store.File, error] {
-	return func(yield func(store.File, error) bool) {
-		for f, err := range files {
-			if err == nil && f.Path == ctl.Begun {
-				*root, _, _ = strings.Cut(string(f.Value), " ")
-			}
-			if !yield(f, err) {
-				return
-			}
-		}
-	}
 }
 
 // begunFile returns the file that names the first cluster from which the restored one descends. So nodes and journals of

@@ -175,7 +175,7 @@ func TestRestoreOddSessions(t *testing.T) {
 			}
 		}
 	}}
-	st, _, err := r.buildTree(t.Context(), store.Config{})
+	st, _, _, err := r.buildTree(t.Context(), store.Config{})
 	if err != nil {
 		t.Fatal("restore:", err)
 	}

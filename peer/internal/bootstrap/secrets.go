@@ -26,12 +26,7 @@ func checkSecrets(ctx context.Context, me *handshake.Identity, s *snapshot.State
 			continue
 		}
 		asking.Go(func() {
-			mine := me.Hello()
-			mine.Want = handshake.NoLink
-			conn, _, err := handshake.Dial(ctx, addr, me, mine)
-			if err == nil {
-				conn.Close()
-			}
+			_, err := me.Ask(ctx, addr)
 			if !handshake.SecretsDiffer(err) {
 				return // the node has the secret, or does not answer
 			}
@@ -42,10 +37,6 @@ func checkSecrets(ctx context.Context, me *handshake.Identity, s *snapshot.State
 		})
 	}
 	asking.Wait()
-	select {
-	case err := <-refused:
-		return err
-	default:
-		return nil
-	}
+	close(refused)
+	return <-refused
 }

@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/hostport"
+	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/snapshot"
@@ -136,24 +138,22 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			}
 		}
 		s.logWait(next.WaitFor)
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, rest) {
 			return nil, ctx.Err()
-		case <-time.After(rest):
 		}
 	}
 }
 
 // logWait logs the reason to wait when it changes, and from time to time.
-func (s *seeker) logWait(wait string) {
-	if wait == s.told && time.Since(s.toldAt) < tellEvery {
+func (s *seeker) logWait(why string) {
+	if why == s.told && time.Since(s.toldAt) < tellEvery {
 		return
 	}
 	if s.cfg.Waiting != nil {
-		s.cfg.Waiting(wait)
+		s.cfg.Waiting(why)
 	}
-	s.told, s.toldAt = wait, time.Now()
-	s.cfg.Log.Info("waiting", "for", wait)
+	s.told, s.toldAt = why, time.Now()
+	s.cfg.Log.Info("waiting", "for", why)
 }
 
 // askAll asks all nodes that it knows at the same time, the seeds first, and waits for every answer. Once the answers suffice
@@ -167,20 +167,19 @@ func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (
 		seedReply
 	}
 	answers := make(chan answer, len(addrs))
-	ctx, enough := context.WithCancel(ctx)
-	defer enough()
 	var asking sync.WaitGroup
 	defer asking.Wait()
+	ctx, enough := context.WithCancel(ctx)
 	defer enough()
+
+	missing := make(map[string]bool)
 	for i, addr := range addrs {
+		missing[addr] = true
 		round = append(round, seedReply{Addr: addr, Problem: errors.New("no answer yet")})
 		asking.Go(func() { answers <- answer{i, s.askOne(ctx, addr)} })
 	}
 	round = append(round, s.ownReply(s.me.Load().Addr))
-	missing := make(map[string]bool)
-	for _, addr := range addrs {
-		missing[addr] = true
-	}
+
 	var late <-chan time.Time
 	joins, isLate := false, false
 	for len(missing) > 0 && (!isLate || !joins && lacksKnown(before, missing)) {
@@ -236,18 +235,16 @@ func (s *seeker) askOne(ctx context.Context, addr string) seedReply {
 	if s.lone && addr == me.Addr {
 		return s.ownReply(addr)
 	}
-	mine := me.Hello()
-	mine.Want = handshake.NoLink
-	conn, hello, err := handshake.Dial(ctx, addr, me, mine)
+	hello, err := me.Ask(ctx, addr)
+	noConn := dialError(err)
 	claimed := addr == s.cfg.Advertise
 	switch {
-	case errors.Is(err, handshake.ErrItself), claimed && isDialError(err):
+	case errors.Is(err, handshake.ErrItself), claimed && noConn != nil:
 		// A node may not be able to dial the address at which others reach it.
 		return s.ownReply(addr)
 	case err != nil:
-		return seedReply{Addr: addr, Problem: shortError(err)}
+		return seedReply{Addr: addr, Problem: cmp.Or(noConn, err)}
 	}
-	conn.Close()
 	w := seedReply{Addr: addr, ID: hello.Id, Version: handshake.Version(hello), Stage: hello.Stage, Problem: checkFounder(me, hello),
 		Answered: true, Journal: hello.Journal, Offer: hello.Offer}
 	if claimed {
@@ -256,17 +253,12 @@ func (s *seeker) askOne(ctx context.Context, addr string) seedReply {
 	return w
 }
 
-// isDialError reports whether no connection was made.
-func isDialError(err error) bool {
-	var op *net.OpError
-	return errors.As(err, &op) && op.Op == "dial"
-}
-
-// shortError returns err without the address and the call, if it only says that there is no connection.
-func shortError(err error) error {
-	var op *net.OpError
-	if !errors.As(err, &op) || op.Op != "dial" {
-		return err
+// dialError returns why no connection was made, without the address and the call. It returns nil for
+// all other errors.
+func dialError(err error) error {
+	op, ok := errors.AsType[*net.OpError](err)
+	if !ok || op.Op != "dial" {
+		return nil
 	}
 	if no, ok := errors.AsType[syscall.Errno](err); ok {
 		return no
@@ -296,6 +288,11 @@ func (s *seeker) updateIdentity(f func(*handshake.Identity)) {
 	s.me.Store(&me)
 }
 
+// setStage changes the stage in the node's hello.
+func (s *seeker) setStage(stage proto.Stage) {
+	s.updateIdentity(func(me *handshake.Identity) { me.Stage = stage })
+}
+
 // learnAddr finds the address at which other nodes dial this one, unless it is configured: the seed at which this node
 // answers itself.
 func (s *seeker) learnAddr(round []seedReply) {
@@ -318,7 +315,7 @@ func (s *seeker) takeTree(ctx context.Context, addrs []string) (*snapshot.State,
 	if err := s.checkOwnAddr(); err != nil {
 		return nil, err
 	}
-	s.updateIdentity(func(me *handshake.Identity) { me.Stage = proto.Stage_TAKING })
+	s.setStage(proto.Stage_TAKING)
 	s.reader.holdBack()
 	var old *store.Store
 	if s.reader.current != nil {
@@ -326,22 +323,20 @@ func (s *seeker) takeTree(ctx context.Context, addrs []string) (*snapshot.State,
 	}
 	o, err := attachOnce(ctx, s.cfg, s.me.Load(), addrs, old, s.releaseOffer)
 	if err != nil {
-		s.updateIdentity(func(me *handshake.Identity) { me.Stage = proto.Stage_NONE })
+		s.setStage(proto.Stage_NONE)
 	}
 	return o, err
 }
 
 // foundCluster makes the tree of a new cluster. Its members are this node and the others, up to the configured number.
 func (s *seeker) foundCluster(round []seedReply) (*snapshot.State, error) {
-	s.updateIdentity(func(me *handshake.Identity) { me.Stage = proto.Stage_TAKING })
+	s.setStage(proto.Stage_TAKING)
 	first, format := firstRev(round, s.cfg.clockRev()), firstFormat(round)
 	round = round[:min(len(round), max(1, s.cfg.Members))] // a lone node has no -members
 	var members []founder
-	var addrs []string
 	for _, w := range round {
 		members = append(members, founder{w.ID, w.Addr, w.Journal})
-		addrs = append(addrs, w.Addr)
 	}
-	s.cfg.Log.Info("founding a cluster", "members", addrs, "rev", first)
+	s.cfg.Log.Info("founding a cluster", "members", addrsOf(members), "rev", first)
 	return s.cfg.foundCluster(s.me.Load(), first, format, members...)
 }

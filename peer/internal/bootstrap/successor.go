@@ -179,7 +179,7 @@ func hasFile(v store.View, path string) bool {
 // firstSet returns the Set of a successor that has recovery, though the tree before had not: see recovery.SetsBefore and
 // offer.countLoneJournal.
 func firstSet(v store.View, own string) recovery.Set {
-	journals := journalsOf(v, slices.Values(registry.Members(v)))
+	journals := recovery.JournalsOf(v, registry.Members(v))
 	if len(journals) < 2 {
 		return recovery.Set{own}
 	}
@@ -230,10 +230,7 @@ func withAbsent(v store.View, set recovery.Set, members []founder) (all []founde
 // lastAddr returns the address of the node next to a journal: that of the member, if several were.
 func lastAddr(v store.View, journal string) (addr string) {
 	for id := range registry.Nodes(v) {
-		if recovery.JournalOf(v, id) != journal {
-			continue
-		}
-		if _, member := registry.SlotOf(v, id); member || addr == "" {
+		if recovery.JournalOf(v, id) == journal && (addr == "" || registry.HasSlot(v, id)) {
 			addr = registry.Addr(v, id)
 		}
 	}
@@ -255,18 +252,15 @@ func fillSlots(v store.View, members []founder) (files []store.File) {
 		}
 		files = append(files, f)
 	}
-	for number := 0; len(members) > 0; {
-		m := members[0]
-		if len(rest) > 0 {
-			files[rest[0]].Value = []byte(m.id)
-			rest, members = rest[1:], members[1:]
-			continue
-		}
+
+	for number := 0; len(rest) < len(members); number++ {
 		path := ctl.SlotFile(strconv.Itoa(number))
-		number++
 		if !slices.ContainsFunc(files, func(f store.File) bool { return f.Path == path }) {
-			files, members = append(files, store.File{Path: path, Value: []byte(m.id)}), members[1:]
+			rest, files = append(rest, len(files)), append(files, store.File{Path: path})
 		}
+	}
+	for i, m := range members {
+		files[rest[i]].Value = []byte(m.id)
 	}
 	return files
 }

@@ -78,6 +78,17 @@ func Dial(ctx context.Context, addr string, me *Identity, mine *proto.Hello) (*p
 	return conn, hello, nil
 }
 
+// Ask returns the hello of the node at addr, and makes no link. The errors are those of Dial.
+func (me *Identity) Ask(ctx context.Context, addr string) (*proto.Hello, error) {
+	mine := me.Hello()
+	mine.Want = NoLink
+	conn, hello, err := Dial(ctx, addr, me, mine)
+	if err == nil {
+		conn.Close()
+	}
+	return hello, err
+}
+
 // Connect dials addr, and uses TLS if this node does. A certificate that is not valid is a refusal, because it stays so
 // until an operator replaces it.
 func (me *Identity) Connect(ctx context.Context, addr string) (net.Conn, error) {
@@ -107,11 +118,7 @@ func Greet(conn *proto.Conn, me *Identity, mine *proto.Hello) (*proto.Hello, err
 	if err != nil {
 		return nil, err
 	}
-	b, err := requestPeer(conn, said)
-	if err != nil {
-		return nil, err
-	}
-	hello, challenge, err := parseHello(b)
+	hello, challenge, err := requestPeer(conn, said)
 	if err != nil {
 		return nil, err
 	}
@@ -137,17 +144,35 @@ func (me *Identity) IsExpected(h *proto.Hello, err error) bool {
 	return errors.Is(err, net.ErrClosed) || h.Want == NoLink && (ended || h.Id == me.ID && errors.Is(err, ErrItself))
 }
 
-// requestPeer sends a PEER request, and returns the response.
-func requestPeer(conn *proto.Conn, value []byte) ([]byte, error) {
+// requestPeer sends a PEER request, and returns the hello in the response, decoded and as it was sent.
+func requestPeer(conn *proto.Conn, value []byte) (*proto.Hello, []byte, error) {
 	if err := conn.Queue(&proto.Request{Verb: proto.Request_PEER.Enum(), Value: value}); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	conn.Flush()
+
+	var resp proto.Response
+	if err := ReadMessage(conn, &resp); err != nil {
+		return nil, nil, fmt.Errorf("what listens there does not answer as a doozerd: %w", err)
+	}
+	if resp.ErrCode != nil {
+		return nil, nil, refusalOf(&resp)
+	}
+
+	hello := new(proto.Hello)
+	if err := hello.UnmarshalVT(resp.Value); err != nil {
+		return nil, nil, fmt.Errorf("the answer to hello: %w", err)
+	}
+	return hello, resp.Value, nil
+}
+
+// ReadMessage waits for the next frame, and decodes it into m.
+func ReadMessage(conn *proto.Conn, m interface{ UnmarshalVT([]byte) error }) error {
 	b, err := ReadFrame(conn)
 	if err != nil {
-		return nil, fmt.Errorf("what listens there does not answer as a doozerd: %w", err)
+		return err
 	}
-	return b, nil
+	return m.UnmarshalVT(b)
 }
 
 // ReadFrame waits for the next frame.
@@ -176,22 +201,6 @@ func refusalOf(resp *proto.Response) error {
 		return fmt.Errorf("%w: %.300s", ErrRefused, resp.GetErrDetail())
 	}
 	return fmt.Errorf("%w: %s: %.300s", ErrRefused, resp.GetErrCode(), resp.GetErrDetail())
-}
-
-// parseHello returns the hello in a response, decoded and as it was sent.
-func parseHello(b []byte) (*proto.Hello, []byte, error) {
-	var resp proto.Response
-	if err := resp.UnmarshalVT(b); err != nil {
-		return nil, nil, fmt.Errorf("what listens there does not answer as a doozerd: %w", err)
-	}
-	if resp.ErrCode != nil {
-		return nil, nil, refusalOf(&resp)
-	}
-	hello := new(proto.Hello)
-	if err := hello.UnmarshalVT(resp.Value); err != nil {
-		return nil, nil, fmt.Errorf("the answer to hello: %w", err)
-	}
-	return hello, resp.Value, nil
 }
 
 // Answer answers the hello of a node that has connected. If there is a secret, that node first has to prove that
@@ -234,8 +243,7 @@ func sendHello(conn *proto.Conn, req *proto.Request, mine *proto.Hello) error {
 
 // sendRefusal sends the reason for a refusal. If that fails, it does not matter.
 func sendRefusal(conn *proto.Conn, req *proto.Request, why error) {
-	detail := why.Error()
-	_ = Respond(conn, req, &proto.Response{ErrCode: proto.Response_OTHER.Enum(), ErrDetail: &detail})
+	_ = Respond(conn, req, &proto.Response{ErrCode: proto.Response_OTHER.Enum(), ErrDetail: new(why.Error())})
 }
 
 // Respond answers a request. It returns when the network has the answer, since the caller may close the connection then.
@@ -258,11 +266,7 @@ func proveSecret(conn *proto.Conn, me *Identity, said []byte, asked *proto.Hello
 	if err != nil {
 		return nil, err
 	}
-	b, err := requestPeer(conn, value)
-	if err != nil {
-		return nil, err
-	}
-	hello, _, err := parseHello(b)
+	hello, _, err := requestPeer(conn, value)
 	if err != nil {
 		return nil, err
 	}
@@ -346,12 +350,8 @@ func challengeCaller(conn *proto.Conn, req *proto.Request, me *Identity) (challe
 	if err := conn.SetReadDeadline(time.Now().Add(Timeout)); err != nil {
 		return nil, nil, err
 	}
-	b, err := ReadFrame(conn)
-	if err != nil {
-		return nil, nil, err
-	}
 	var second proto.Request
-	if err := second.UnmarshalVT(b); err != nil {
+	if err := ReadMessage(conn, &second); err != nil {
 		return nil, nil, err
 	}
 	var h proto.Hello

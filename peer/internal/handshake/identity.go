@@ -2,12 +2,12 @@ package handshake
 
 import (
 	"crypto/rand"
-	"encoding/base32"
 	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/wire"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -17,23 +17,11 @@ import (
 
 // NewID returns a random id of 80 bits, in 16 characters. A node gets a new one at every start, because a process that
 // lost its memory must not be mistaken for its predecessor. A cluster gets one when it begins.
-func NewID() string {
-	var b [10]byte
-	rand.Read(b[:]) // never fails
-	return base32.StdEncoding.EncodeToString(b[:])
-}
+func NewID() string { return rand.Text()[:wire.IDLen] }
 
 // ValidID reports whether NewID can return id.
 func ValidID(id string) bool {
-	if len(id) != wire.IDLen {
-		return false
-	}
-	for _, c := range []byte(id) {
-		if (c < 'A' || c > 'Z') && (c < '2' || c > '7') {
-			return false
-		}
-	}
-	return true
+	return len(id) == wire.IDLen && strings.Trim(id, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") == ""
 }
 
 // Identity is the information that a node gives to other nodes.
@@ -78,11 +66,10 @@ func (me *Identity) recoverableCluster() string {
 		return ""
 	}
 	v := me.Tree()
-	if _, rev := v.Get(ctl.Journals); rev <= 0 {
+	if !recovery.IsOn(v) {
 		return ""
 	}
-	id, _ := v.Get(ctl.ID)
-	return string(id)
+	return recovery.ClusterOf(v)
 }
 
 // completeAnswer adds to an answer what only nodes of the cluster may know. If the other node looks for its cluster, that is

@@ -85,7 +85,7 @@ func (k *Keeper) forgetSpare(ctx context.Context, v store.View, id consensus.ID)
 func silentSpares(c *Cluster) map[consensus.ID]int64 {
 	revs := make(map[consensus.ID]int64)
 	for id := range registry.Nodes(c.View) {
-		if _, has := registry.SlotOf(c.View, id); has || slices.Contains(c.Linked, id) {
+		if registry.HasSlot(c.View, id) || slices.Contains(c.Linked, id) {
 			continue
 		}
 		for _, f := range registry.FilesOf(c.View, id) {

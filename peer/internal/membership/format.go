@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,9 +52,12 @@ func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 	for {
 		v := k.Store.View()
 		text, late, err := nextFormat(v, format)
+		if old, ok := errors.AsType[*server.FormatError](err); ok {
+			old.Release = k.Version
+		}
 		switch {
 		case err != nil:
-			return k.withRelease(err)
+			return err
 		case text != "":
 			err := k.writeChecked(ctx, v, []store.Step{fileStep(v, ctl.Format, []byte(text))})
 			if err == nil {
@@ -64,7 +68,7 @@ func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 		case late == nil:
 			return nil
 		}
-		if wait.ForChange(ctx, nil, formatRetry) {
+		if wait.Sleep(ctx, formatRetry) {
 			continue
 		}
 		if late == nil {
@@ -72,15 +76,6 @@ func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 		}
 		return &server.FormatError{Silent: late}
 	}
-}
-
-// withRelease adds this node's release to a *server.FormatError.
-func (k *Keeper) withRelease(err error) error {
-	var e *server.FormatError
-	if errors.As(err, &e) {
-		e.Release = k.Version
-	}
-	return err
 }
 
 // nextFormat returns the content of ctl.Format that is to be written next, so that a format can be used. It is "" if that is
@@ -157,10 +152,7 @@ func nodesBelow(v store.View, format int) (old, silent []string) {
 
 // describeNode returns a node's address and release, as far as they are registered.
 func describeNode(v store.View, id consensus.ID) string {
-	name := registry.Addr(v, id)
-	if name == "" {
-		name = id
-	}
+	name := cmp.Or(registry.Addr(v, id), id)
 	if release, _ := v.Get(ctl.NodeFile(id, ctl.Version)); len(release) > 0 {
 		return fmt.Sprintf("%s (%.40s)", name, release)
 	}

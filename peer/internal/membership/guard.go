@@ -70,11 +70,11 @@ func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 	if err := checkFormatFile(v, steps); err != nil {
 		return nil, false, err
 	}
-	if first, rev := leases.Announce(v, steps); isRecoverable(v) && (first != nil || rev > recovery.Durable(v)) {
+	if first, rev := leases.Announce(v, steps); recovery.IsOn(v) && (first != nil || rev > recovery.Durable(v)) {
 		return nil, false, &SetsError{recovery.Step{Do: recovery.Wait, Why: "a majority of the journals must have the longer lease on disk first"}}
 	}
 	checks := slices.Concat(leases.NoteChange(v, steps), countNewSlots(v, steps), keepFormat(v, steps))
-	if isRecoverable(v) && slices.ContainsFunc(steps, changesMembers) {
+	if recovery.IsOn(v) && slices.ContainsFunc(steps, changesMembers) {
 		if err := checkMembers(v, steps); err != nil {
 			return nil, false, err
 		}
@@ -122,7 +122,7 @@ func checkMembersFiles(v store.View, steps []store.Step) error {
 			}
 		case path == ctl.SlotCount && s.Kind == store.Del:
 			continue
-		case path == ctl.Durable && s.Kind == store.Del && isRecoverable(v):
+		case path == ctl.Durable && s.Kind == store.Del && recovery.IsOn(v):
 			return errNoMode
 		case !ctl.IsMembersFile(path):
 			continue

@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -214,12 +215,8 @@ func (o *observation) otherMembers(self consensus.ID) map[consensus.ID]bool {
 
 // healthyOthers returns the other members that are healthy.
 func (o *observation) healthyOthers(self consensus.ID) map[consensus.ID]bool {
-	ids := make(map[consensus.ID]bool)
-	for _, s := range o.slots {
-		if s.ID != self && o.healthy[s.ID] {
-			ids[s.ID] = true
-		}
-	}
+	ids := o.otherMembers(self)
+	maps.DeleteFunc(ids, func(id consensus.ID, _ bool) bool { return !o.healthy[id] })
 	return ids
 }
 
@@ -243,7 +240,7 @@ func (o *observation) slotChanges(self consensus.ID, s handoverStep, registered 
 
 // observe combines a tree with the state that consensus knows of the nodes.
 func observe(v store.View, self consensus.ID, info *consensus.Info, alpha int64) *observation {
-	o := &observation{now: info.Now, healthy: make(map[consensus.ID]bool), leaving: make(map[consensus.ID]int64), recoverable: isRecoverable(v)}
+	o := &observation{now: info.Now, healthy: make(map[consensus.ID]bool), leaving: make(map[consensus.ID]int64), recoverable: recovery.IsOn(v)}
 	o.fits = recovery.MayHaveMembers(v, slices.DeleteFunc(registry.Members(v), func(id consensus.ID) bool { return id == self }))
 	slotted := make(map[consensus.ID]bool)
 	for slot := range registry.Slots(v) {
@@ -259,12 +256,12 @@ func observe(v store.View, self consensus.ID, info *consensus.Info, alpha int64)
 		}
 	}
 	knows := func(m *consensus.MemberInfo) bool {
-		return !m.Suspect && m.Links >= info.Quorum && m.Applied >= o.leaving[self]
+		return isInTouch(m, info) && m.Applied >= o.leaving[self]
 	}
 	for i := range info.Members {
 		m := &info.Members[i]
 		o.healthy[m.ID] = knows(m)
-		o.stays = o.stays || m.ID != self && slotted[m.ID] && o.leaving[m.ID] == 0 && !m.Suspect && m.Links >= info.Quorum
+		o.stays = o.stays || m.ID != self && slotted[m.ID] && o.leaving[m.ID] == 0 && isInTouch(m, info)
 	}
 	followers := slices.SortedStableFunc(slices.Values(info.Followers), func(a, b consensus.MemberInfo) int { return cmp.Compare(b.Applied, a.Applied) })
 	for _, f := range followers {
@@ -277,6 +274,11 @@ func observe(v store.View, self consensus.ID, info *consensus.Info, alpha int64)
 		}
 	}
 	return o
+}
+
+// isInTouch reports whether a node is heard, and has links with a majority.
+func isInTouch(m *consensus.MemberInfo, info *consensus.Info) bool {
+	return !m.Suspect && m.Links >= info.Quorum
 }
 
 // departureApplied reports whether this node is no longer a member, and a majority of the members has applied the given

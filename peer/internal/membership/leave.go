@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
+	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/store"
 )
 
@@ -30,7 +31,7 @@ var errKeepsSlot = errors.New("this node keeps its slot")
 // may take, are in handover.go.
 func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 	whole := k.isWholeCluster(ctx)
-	if whole && ctx.Err() == nil && k.hasUserFiles() {
+	if whole && ctx.Err() == nil && snapshot.HoldsData(k.Store.View()) {
 		k.Log.Warn("this was the only node, and its data was in memory alone: it is lost. A node with -recover keeps it on disk")
 	}
 	if k.Drain == 0 || whole || !recovery.IsServing(k.Store.View()) {
@@ -51,15 +52,6 @@ func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 	defer cancel()
 	k.unregisterSelf(ctx)
 	moveClients(ctx)
-}
-
-// hasUserFiles reports whether the tree has files outside of /ctl.
-func (k *Keeper) hasUserFiles() (has bool) {
-	k.Store.View().Files(func(path string, _ []byte, _ int64) bool {
-		has = !ctl.Contains(path)
-		return !has
-	})
-	return has
 }
 
 // isWholeCluster reports whether this node is the only one of its cluster, no other node is joining, and no journal has the tree.
@@ -161,7 +153,7 @@ func (k *Keeper) takeLeaveStep(ctx context.Context, v store.View, o *observation
 	ctx, cancel := context.WithTimeout(ctx, handoverStepTime)
 	defer cancel()
 	if s.do == announceLeaving { // from now on no other node relies on this one
-		return k.setFile(ctx, ctl.NodeFile(k.Me.ID, ctl.Leaving), []byte("true"), store.Clobber)
+		return k.writeLeaving(ctx)
 	}
 	_, registered := v.Get(ctl.NodeFile(s.to, ctl.Addr))
 	steps := o.slotChanges(k.Me.ID, s, registered)
@@ -186,16 +178,13 @@ func (k *Keeper) takeLeaveStep(ctx context.Context, v store.View, o *observation
 // cannot.
 func (k *Keeper) unregisterSelf(ctx context.Context) {
 	for ctx.Err() == nil {
-		var steps []store.Step
-		for _, f := range registry.FilesOf(k.Store.View(), k.Me.ID) {
-			steps = append(steps, store.Step{Kind: store.Del, Path: f.Path, Rev: f.Rev})
-		}
+		steps := deletionOf(k.Store.View(), k.Me.ID)
 		if len(steps) == 0 {
 			return
 		}
 		if err := k.writeSteps(ctx, steps); err != nil {
 			k.Log.Debug("not unregistered yet", "err", err)
-			wait.ForChange(ctx, nil, leaveLook)
+			wait.Sleep(ctx, leaveLook)
 		}
 	}
 }

@@ -28,9 +28,7 @@ func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients
 	begun := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, max(drain, handoverStepTime))
 	defer cancel()
-	k.tryWrite(ctx, func(ctx context.Context) error {
-		return k.deleteFile(ctx, ctl.NodeFile(k.Me.ID, ctl.Writable), store.Clobber)
-	})
+	k.tryWrite(ctx, k.deleteWritable)
 	moveClients(ctx)
 	last, saved := int64(0), false
 	alone := int64(0) // since when this node has heard no majority
@@ -50,13 +48,9 @@ func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients
 			alone, saved = 0, recovery.Durable(c.View) >= last
 		case othersHaveStopped(c.View, k.Me.ID, healthy):
 			alone = 0
-			k.tryWrite(ctx, func(ctx context.Context) error {
-				err := k.setFile(ctx, ctl.NodeFile(k.Me.ID, ctl.Leaving), []byte("true"), store.Clobber)
-				if err == nil {
-					_, last = k.Store.View().Get(ctl.NodeFile(k.Me.ID, ctl.Leaving))
-				}
-				return err
-			})
+			if k.tryWrite(ctx, k.writeLeaving) {
+				_, last = k.Store.View().Get(ctl.NodeFile(k.Me.ID, ctl.Leaving))
+			}
 		}
 		if !saved && !wait.ForChange(ctx, k.Changed, leaveLook) {
 			break
@@ -70,20 +64,22 @@ func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients
 	k.Log.Warn("this node ends before a majority of the journals has the whole tree", "rev", v.Rev(), "on disk", recovery.Durable(v), "after", time.Since(begun))
 }
 
-// tryWrite calls write with a limit for its time, and logs its error.
-func (k *Keeper) tryWrite(ctx context.Context, write func(context.Context) error) {
+// tryWrite calls write with a limit for its time, and reports whether it has succeeded.
+func (k *Keeper) tryWrite(ctx context.Context, write func(context.Context) error) bool {
 	ctx, cancel := context.WithTimeout(ctx, handoverStepTime)
 	defer cancel()
-	if err := write(ctx); err != nil {
+	err := write(ctx)
+	if err != nil {
 		k.Log.Debug("leaving: cannot write", "err", err)
 	}
+	return err == nil
 }
 
 // healthyMembers returns the members that are in touch with a majority.
 func healthyMembers(info *consensus.Info) map[consensus.ID]bool {
 	healthy := make(map[consensus.ID]bool)
 	for _, m := range info.Members {
-		healthy[m.ID] = !m.Suspect && m.Links >= info.Quorum
+		healthy[m.ID] = isInTouch(&m, info)
 	}
 	return healthy
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/peer/internal/handshake"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/store"
@@ -147,7 +148,7 @@ func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 	if err := k.answerFormat(ctx); err != nil {
 		return 0, err
 	}
-	if isRecoverable(k.Store.View()) {
+	if recovery.IsOn(k.Store.View()) {
 		return k.keepPlaceBySets(ctx)
 	}
 	if !k.returned {
@@ -199,9 +200,8 @@ func (k *Keeper) takeSlot(ctx context.Context) (bool, error) {
 
 // findFreeSlot reports whether this node has a slot, and returns the first free one. It is not ok if none is free.
 func (k *Keeper) findFreeSlot(v store.View) (has bool, free registry.Slot, ok bool) {
-	_, has = registry.SlotOf(v, k.Me.ID)
 	free, ok = registry.SlotOf(v, "")
-	return has, free, ok
+	return registry.HasSlot(v, k.Me.ID), free, ok
 }
 
 // tellWritable writes whether this node takes writes itself. It does as soon as its slot is in force.
@@ -212,14 +212,13 @@ func (k *Keeper) tellWritable(ctx context.Context, has bool) (time.Duration, err
 		return 0, ctx.Err()
 	}
 	k.joining.Store(has != info.Writable)
-	path := ctl.NodeFile(k.Me.ID, ctl.Writable)
-	said, _ := v.Get(path)
+	said, _ := v.Get(ctl.NodeFile(k.Me.ID, ctl.Writable))
 	var err error
 	switch told := string(said) == "true"; {
 	case info.Writable && !told:
 		err = k.setOwnEntry(ctx, ctl.Writable, []byte("true"))
 	case !info.Writable && told:
-		err = k.deleteFile(ctx, path, store.Clobber)
+		err = k.deleteWritable(ctx)
 	}
 	if has != info.Writable {
 		return soon, err
@@ -269,12 +268,13 @@ func (k *Keeper) writePulse(ctx context.Context, v store.View) error {
 	return k.setOwnEntry(ctx, ctl.Applied, strconv.AppendInt(nil, v.Applied(), 10))
 }
 
-// setFile writes a file, and waits until the write is applied here.
-func (k *Keeper) setFile(ctx context.Context, path string, value []byte, rev int64) error {
-	return k.writeSteps(ctx, []store.Step{{Kind: store.Set, Path: path, Value: value, Rev: rev}})
+// writeLeaving writes that this node leaves.
+func (k *Keeper) writeLeaving(ctx context.Context) error {
+	path := ctl.NodeFile(k.Me.ID, ctl.Leaving)
+	return k.writeSteps(ctx, []store.Step{{Kind: store.Set, Path: path, Value: []byte("true"), Rev: store.Clobber}})
 }
 
-// deleteFile deletes a file, and waits until the deletion is applied here.
-func (k *Keeper) deleteFile(ctx context.Context, path string, rev int64) error {
-	return k.writeSteps(ctx, []store.Step{{Kind: store.Del, Path: path, Rev: rev}})
+// deleteWritable deletes the file which says that this node takes writes.
+func (k *Keeper) deleteWritable(ctx context.Context) error {
+	return k.writeSteps(ctx, []store.Step{{Kind: store.Del, Path: ctl.NodeFile(k.Me.ID, ctl.Writable), Rev: store.Clobber}})
 }

@@ -32,9 +32,8 @@ func (k *Keeper) replacePredecessor(ctx context.Context) error {
 // replaceNode removes a node that has ended, and takes its slot unless this node has one.
 func (k *Keeper) replaceNode(ctx context.Context, id consensus.ID) error {
 	v := k.Store.View()
-	_, has := registry.SlotOf(v, k.Me.ID)
 	slot, ok := registry.SlotOf(v, id)
-	if has || !ok {
+	if !ok || registry.HasSlot(v, k.Me.ID) {
 		return k.removeNode(ctx, v, id)
 	}
 	steps := k.stepsIntoSlot(v, slot)
@@ -75,29 +74,14 @@ func predecessorsOf(v store.View, me *handshake.Identity, byAddr bool) (ids []co
 // address is its own. Otherwise the predecessor had the same journal, so only a wrong configuration keeps it alive: then it
 // answers.
 func (k *Keeper) hasEnded(ctx context.Context, id consensus.ID, addr string) bool {
-	if addr == k.Me.Addr {
-		return k.ownsAddress(ctx)
-	}
-	mine := k.Me.Hello()
-	mine.Want = handshake.NoLink
-	conn, hello, err := handshake.Dial(ctx, addr, k.Me, mine)
-	if err != nil {
+	hello, err := k.Me.Ask(ctx, addr)
+	switch {
+	case addr == k.Me.Addr:
+		return errors.Is(err, handshake.ErrItself)
+	case err != nil:
 		return ctx.Err() == nil
-	}
-	conn.Close()
-	if hello.Id == id {
+	case hello.Id == id:
 		k.Log.Warn("another node has the same journal: each needs its own", "node", id, "addr", addr, "journal", k.Me.Journal)
 	}
 	return hello.Id != id
-}
-
-// ownsAddress reports whether connections to this node's address reach this node. Then no other node is there.
-func (k *Keeper) ownsAddress(ctx context.Context) bool {
-	mine := k.Me.Hello()
-	mine.Want = handshake.NoLink
-	conn, _, err := handshake.Dial(ctx, k.Me.Addr, k.Me, mine)
-	if err == nil {
-		conn.Close()
-	}
-	return errors.Is(err, handshake.ErrItself)
 }

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -36,12 +37,6 @@ type setsWatch struct {
 	served   int64 // since when this node knows that the cluster serves clients; 0: it does not
 }
 
-// isRecoverable reports whether recovery is on.
-func isRecoverable(v store.View) bool {
-	_, rev := v.Get(ctl.Journals)
-	return rev > 0
-}
-
 // nextStep returns this node's next step about the Sets, and the tree and the cluster for which it is right.
 func (k *Keeper) nextStep(ctx context.Context, old consensus.ID) (recovery.Step, Cluster, error) {
 	c, ok := k.Node.Cluster(ctx)
@@ -56,9 +51,8 @@ func (k *Keeper) nextStep(ctx context.Context, old consensus.ID) (recovery.Step,
 	}
 	s.Stale = c.Now-k.sets.since > int64(setsStale)
 	s.Served = s.Serving && (recovery.HasAllLocks(c.View) || k.sets.served > 0 && c.Now-k.sets.served > int64(leases.Read(c.View).Longest()))
-	_, member := registry.SlotOf(c.View, k.Me.ID)
-	me := recovery.Candidate{Journal: k.Me.Journal, Saved: recovery.HasSaved(c.View, k.Me.Journal), Member: member}
-	if _, has := registry.SlotOf(c.View, old); old != "" && has {
+	me := recovery.Candidate{Journal: k.Me.Journal, Saved: recovery.SavedBy(c.View, k.Me.Journal) > 0, Member: registry.HasSlot(c.View, k.Me.ID)}
+	if old != "" && registry.HasSlot(c.View, old) {
 		me.Replaces, me.Old = true, recovery.JournalOf(c.View, old)
 	}
 	return recovery.NextStep(s, &me), c, nil
@@ -74,7 +68,7 @@ func (k *Keeper) keepPlaceBySets(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	_, has := registry.SlotOf(k.Store.View(), k.Me.ID)
+	has := registry.HasSlot(k.Store.View(), k.Me.ID)
 	early, err := k.tellWritable(ctx, has)
 	if err != nil {
 		return 0, err
@@ -82,10 +76,7 @@ func (k *Keeper) keepPlaceBySets(ctx context.Context) (time.Duration, error) {
 	if has && early == 0 {
 		k.markJoined() // although the Sets may have to change
 	}
-	if early > 0 {
-		return early, nil
-	}
-	return again, nil
+	return cmp.Or(early, again), nil
 }
 
 // replaceBySets returns the node whose slot this node can take, because it has ended, or "". It removes the
@@ -96,8 +87,7 @@ func (k *Keeper) replaceBySets(ctx context.Context) (consensus.ID, error) {
 	}
 	for _, id := range k.endedPredecessors(ctx) {
 		v := k.Store.View()
-		_, mine := registry.SlotOf(v, k.Me.ID)
-		if _, has := registry.SlotOf(v, id); has && !mine {
+		if registry.HasSlot(v, id) && !registry.HasSlot(v, k.Me.ID) {
 			return id, nil
 		}
 		if err := k.removeNode(ctx, v, id); err != nil {
@@ -115,7 +105,9 @@ func (k *Keeper) keepSets(ctx context.Context, old consensus.ID) (again time.Dur
 	if err != nil {
 		return 0, err
 	}
-	k.noteServing(&c)
+	if k.sets.served == 0 && recovery.IsServing(c.View) {
+		k.sets.served = c.Now
+	}
 	k.explain(next, &c)
 	switch next.Do {
 	case recovery.Nothing:
@@ -163,16 +155,15 @@ func (k *Keeper) untilTurn(do recovery.Do, info *consensus.Info) time.Duration {
 // takeSetsStep writes a step, if the Sets and all slots are as in v.
 func (k *Keeper) takeSetsStep(ctx context.Context, v store.View, next recovery.Step, old consensus.ID) error {
 	var steps []store.Step
+	begun, _ := v.Get(ctl.Begun)
 	switch next.Do {
 	case recovery.TurnOn:
 		steps = k.firstSet(v, next.Sets)
 	case recovery.WriteMark:
 		steps = []store.Step{markOf(v)}
 	case recovery.Serve:
-		begun, _ := v.Get(ctl.Begun)
 		steps = []store.Step{fileStep(v, ctl.Begun, recovery.FormatServing(begun))}
 	case recovery.Grant:
-		begun, _ := v.Get(ctl.Begun)
 		steps = []store.Step{fileStep(v, ctl.Begun, recovery.FormatGranting(begun))}
 	case recovery.AddSet, recovery.KeepNew, recovery.KeepOld, recovery.KeepAll:
 		steps = []store.Step{fileStep(v, ctl.Journals, recovery.FormatSets(next.Sets))}
@@ -245,13 +236,6 @@ func markOf(v store.View) store.Step {
 	return fileStep(v, ctl.Begun, recovery.FormatBegun(root, string(id), first))
 }
 
-// noteServing notes since when the cluster serves clients.
-func (k *Keeper) noteServing(c *Cluster) {
-	if k.sets.served == 0 && recovery.IsServing(c.View) {
-		k.sets.served = c.Now
-	}
-}
-
 // explain logs why this node does nothing about the members, once for each reason. While the cluster does not serve clients,
 // package recoveryreport says why.
 func (k *Keeper) explain(next recovery.Step, c *Cluster) {
@@ -301,7 +285,7 @@ func (k *Keeper) ChangeMembers(ctx context.Context, mutation []byte) (int64, err
 			return rev, err
 		}
 		errors.As(err, &late)
-		if !wait.ForChange(ctx, nil, setsRetry) {
+		if !wait.Sleep(ctx, setsRetry) {
 			return 0, lateError(ctx, late)
 		}
 	}

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -69,6 +70,22 @@ type Step struct {
 	Why  string // the reason for Wait or Refuse, or why the node cannot be a member
 }
 
+// continues begins the reasons for which a recovered cluster waits.
+const continues = "this cluster continues an earlier one, and "
+
+// awaitMembers is the step while the nodes in the slots are not the members in force.
+var awaitMembers = Step{Do: Wait, Why: "a change of the members is not in force yet"}
+
+// awaitChange is the step while the second Set has not replaced the first one.
+func (s *Status) awaitChange() Step {
+	return Step{Do: Wait, Why: fmt.Sprintf("the members change from the journals %v to %v", s.Sets[0], s.Sets[1])}
+}
+
+// notOnDisk returns the reason to wait until a majority of the first Set has something on disk.
+func (s *Status) notOnDisk(what string) string {
+	return fmt.Sprintf("a majority of the journals %v do not have %s on disk yet", s.Sets[0], what)
+}
+
 // NextStep returns the next step of a node.
 func NextStep(s *Status, c *Candidate) Step {
 	switch {
@@ -100,14 +117,13 @@ func SetsBefore(registered []string) (sets []Set) {
 
 // beginToServe is the next step of a successor that does not serve clients yet.
 func (s *Status) beginToServe(c *Candidate) Step {
-	const successor = "this cluster continues an earlier one, and "
 	switch {
 	case !s.Marked && !s.Began:
-		return Step{Do: Wait, Why: successor + "a majority of the journals " + s.Sets[0].String() + " do not have its tree on disk yet"}
+		return Step{Do: Wait, Why: continues + s.notOnDisk("its tree")}
 	case s.Marked && !s.Kept:
-		return Step{Do: Wait, Why: successor + "a majority of the journals " + s.Sets[0].String() + " do not have its mark on disk yet"}
+		return Step{Do: Wait, Why: continues + s.notOnDisk("its mark")}
 	case !c.Member:
-		return Step{Do: Wait, Why: successor + "does not serve clients yet"}
+		return Step{Do: Wait, Why: continues + "does not serve clients yet"}
 	case !s.Marked:
 		return Step{Do: WriteMark}
 	}
@@ -128,7 +144,7 @@ func (s *Status) dropSet() Step {
 	case len(s.Sets) == 1:
 		return Step{}
 	case !s.Settled:
-		return Step{Do: Wait, Why: "a change of the members is not in force yet"}
+		return awaitMembers
 	case s.OnDisk && s.Sets[1].allows(s.Members):
 		return Step{Do: KeepNew, Sets: s.Sets[1:]}
 	case s.Stale && s.Sets[0].allows(s.Members):
@@ -136,7 +152,7 @@ func (s *Status) dropSet() Step {
 	case slices.Equal(newSet(s.Members), Union(s.Sets)) && !s.Sets[0].allows(s.Members) && !s.Sets[1].allows(s.Members):
 		return Step{Do: KeepAll, Sets: []Set{Union(s.Sets)}} // a successor began with these members
 	}
-	return Step{Do: Wait, Why: "the members change from the journals " + s.Sets[0].String() + " to " + s.Sets[1].String()}
+	return s.awaitChange()
 }
 
 // join is the step of a node without a slot.
@@ -172,7 +188,7 @@ func (s *Status) Change(members []string) Step {
 	case s.Allows(members):
 		return Step{}
 	case !s.Serving:
-		return Step{Do: Wait, Why: "this cluster continues an earlier one, and does not serve clients yet"}
+		return Step{Do: Wait, Why: continues + "does not serve clients yet"}
 	case slices.Contains(members, ""):
 		return Step{Do: Refuse, Why: "a member would have no journal: run doozer-backup run -member on its host, and doozerd with -recover"}
 	case hasTwins(members):
@@ -180,11 +196,11 @@ func (s *Status) Change(members []string) Step {
 	case len(s.Sets) == 1 && s.Settled:
 		return s.addSet(newSet(members))
 	case len(s.Sets) == 1:
-		return Step{Do: Wait, Why: "a change of the members is not in force yet"}
+		return awaitMembers
 	case s.Sets[1].allows(members):
-		return Step{Do: Wait, Why: "a majority of the journals " + s.Sets[0].String() + " do not have the change on disk yet"}
+		return Step{Do: Wait, Why: s.notOnDisk("the change")}
 	}
-	return Step{Do: Wait, Why: "the members change from the journals " + s.Sets[0].String() + " to " + s.Sets[1].String()}
+	return s.awaitChange()
 }
 
 // addSet returns the step to a next Set. If too many journals would change at a time, the present members come first.

@@ -479,7 +479,7 @@ func scriptGoneBack(w *simWorld, h []*simHost) {
 	w.until(func() bool { return len(w.servedBy) > 0 && a.disk.of != nil })
 	before := a.disk
 	w.until(func() bool {
-		return c.disk.of != nil && recovery.SavedBy(c.disk.view(), a.journal, c.disk.of.id) > before.view().Rev()
+		return c.disk.of != nil && recovery.SavedBy(c.disk.view(), a.journal) > before.view().Rev()
 	})
 	c.keeps, c.received, c.written = false, simTree{}, c.disk
 	last := w.writes

@@ -39,7 +39,7 @@ func (w *simWorld) keepSets(n *simNode) {
 	v := n.tree.view()
 	about := n.tree.now().about
 	member := slices.Contains(about.members, n.id)
-	me := recovery.Candidate{Journal: n.host.journal, Saved: recovery.HasSaved(v, n.host.journal), Member: member}
+	me := recovery.Candidate{Journal: n.host.journal, Saved: recovery.SavedBy(v, n.host.journal) > 0, Member: member}
 	old := ""
 	for _, slot := range about.slots {
 		if slot.ID == "" || slot.ID == n.id || member {

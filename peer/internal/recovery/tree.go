@@ -11,6 +11,18 @@ import (
 	"github.com/ha/doozer/store"
 )
 
+// IsOn reports whether recovery is on.
+func IsOn(v store.View) bool {
+	_, rev := v.Get(ctl.Journals)
+	return rev > 0
+}
+
+// ClusterOf returns the id of the cluster that has a tree.
+func ClusterOf(v store.View) string {
+	id, _ := v.Get(ctl.ID)
+	return string(id)
+}
+
 // SetsOf returns the Sets that a tree lists, and the revision at which they changed last. There are none while recovery is
 // off.
 func SetsOf(v store.View) (sets []Set, rev int64) {
@@ -46,15 +58,13 @@ func FormatBegun(root, cluster string, first int64) []byte {
 
 // StateOf returns the state that a tree counts as. Without the mark, that is the state from which its cluster continues.
 func StateOf(v store.View) State {
-	id, _ := v.Get(ctl.ID)
-	s := State{Root: string(id), Cluster: string(id), Rev: v.Rev()}
+	id := ClusterOf(v)
+	s := State{Root: id, Cluster: id, Rev: v.Rev(), Fast: isFast(v)}
 	s.Sets, _ = SetsOf(v)
-	begun, _ := v.Get(ctl.Begun)
-	if f := strings.Fields(string(begun)); len(f) >= 3 {
+	if f := begunFields(v); len(f) >= 3 {
 		s.Root, s.Cluster = f[0], f[1]
 		s.First, _ = strconv.ParseInt(f[2], 10, 64) // 0 if it is damaged: the oldest
 	}
-	s.Fast = isFast(v)
 	if !IsMarked(v) {
 		origin, _ := v.Get(ctl.Origin)
 		_, rev, _ := strings.Cut(string(origin), " ")
@@ -63,7 +73,7 @@ func StateOf(v store.View) State {
 	}
 	_, mark := v.Get(ctl.Begun) // a journal that has less counts as of the cluster before
 	for _, journal := range Union(s.Sets) {
-		if rev := SavedBy(v, journal, string(id)); rev >= mark {
+		if rev := SavedBy(v, journal); rev >= mark {
 			if s.Saved == nil {
 				s.Saved = make(map[string]int64)
 			}
@@ -83,13 +93,14 @@ func isFast(v store.View) bool {
 
 // IsMarked reports whether the cluster of a tree may serve clients. Without recovery every cluster may.
 func IsMarked(v store.View) bool {
-	if _, rev := v.Get(ctl.Journals); rev <= 0 {
-		return true
-	}
-	id, _ := v.Get(ctl.ID)
+	f := begunFields(v)
+	return !IsOn(v) || len(f) >= 3 && f[1] == ClusterOf(v)
+}
+
+// begunFields returns the words of ctl.Begun: those of FormatBegun, and then the ones below.
+func begunFields(v store.View) []string {
 	begun, _ := v.Get(ctl.Begun)
-	f := strings.Fields(string(begun))
-	return len(f) >= 3 && f[1] == string(id)
+	return strings.Fields(string(begun))
 }
 
 // These words follow in ctl.Begun, one after the other, as a successor comes into use.
@@ -131,10 +142,8 @@ func HasAllLocks(v store.View) bool {
 
 // hasWords reports whether so many words follow the mark. A cluster that continues no other one does not need them.
 func hasWords(v store.View, count int) bool {
-	begun, _ := v.Get(ctl.Begun)
-	f := strings.Fields(string(begun))
-	_, on := v.Get(ctl.Journals)
-	return on <= 0 || IsMarked(v) && (f[0] == f[1] || len(f) >= 3+count)
+	f := begunFields(v)
+	return !IsOn(v) || IsMarked(v) && (f[0] == f[1] || len(f) >= 3+count)
 }
 
 // MayServe reports whether a marked cluster may write FormatServing: a majority of each Set has the mark on disk.
@@ -171,12 +180,11 @@ func DurableNow(v store.View, told map[string]int64) int64 {
 
 // durableIn returns the durable revision for some Sets. told has reports that are not in v, by the ids of the journals.
 func durableIn(v store.View, sets []Set, told map[string]int64) int64 {
-	id, _ := v.Get(ctl.ID)
 	durable := int64(store.MaxRev)
 	for _, set := range sets {
 		var saved []int64
 		for _, journal := range set {
-			saved = append(saved, max(SavedBy(v, journal, string(id)), told[journal]))
+			saved = append(saved, max(SavedBy(v, journal), told[journal]))
 		}
 		slices.Sort(saved)
 		durable = min(durable, saved[(len(saved)-1)/2])
@@ -184,13 +192,13 @@ func durableIn(v store.View, sets []Set, told map[string]int64) int64 {
 	return durable
 }
 
-// SavedBy returns the revision of a cluster up to which a journal is on disk.
-func SavedBy(v store.View, journal, cluster string) int64 {
+// SavedBy returns the revision up to which a journal has the tree of this cluster on disk, or 0.
+func SavedBy(v store.View, journal string) int64 {
 	text, _ := v.Get(ctl.Saved + "/" + journal)
 	number, rest, _ := strings.Cut(string(text), " ")
 	id, _, _ := strings.Cut(rest, " ")
 	rev, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || id != cluster {
+	if err != nil || id != ClusterOf(v) {
 		return 0
 	}
 	return rev
@@ -212,14 +220,18 @@ func JournalOf(v store.View, node string) string {
 	return string(id)
 }
 
+// JournalsOf returns the journal next to each of the nodes; "": it has none.
+func JournalsOf(v store.View, nodes []string) (journals []string) {
+	for _, id := range nodes {
+		journals = append(journals, JournalOf(v, id))
+	}
+	return journals
+}
+
 // MayHaveMembers reports whether the nodes may be the members of the cluster, by the Sets in v.
 func MayHaveMembers(v store.View, members []string) bool {
 	sets, rev := SetsOf(v)
-	var journals []string
-	for _, id := range members {
-		journals = append(journals, JournalOf(v, id))
-	}
-	return len(sets) == 0 || allowedBy(sets, durableIn(v, sets[:1], nil) >= rev, journals)
+	return len(sets) == 0 || allowedBy(sets, durableIn(v, sets[:1], nil) >= rev, JournalsOf(v, members))
 }
 
 // StatusOf returns what the files under ctl.Recovery say. It leaves the fields about the members as they are.
@@ -233,10 +245,4 @@ func StatusOf(v store.View) Status {
 		Sets: sets, OnDisk: durableIn(v, sets[:1], nil) >= rev,
 		Began: durableIn(v, sets, nil) >= max(first, 1), Marked: IsMarked(v), Kept: MayServe(v), Serving: IsServing(v), Grants: MayGrant(v),
 	}
-}
-
-// HasSaved reports whether a journal has a tree of this cluster on disk.
-func HasSaved(v store.View, journal string) bool {
-	id, _ := v.Get(ctl.ID)
-	return SavedBy(v, journal, string(id)) > 0
 }

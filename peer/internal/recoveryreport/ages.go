@@ -51,13 +51,8 @@ func (a *Ages) thinOut(now time.Duration) {
 func (a *Ages) SinceAfter(rev int64, now time.Duration) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	i, _ := slices.BinarySearchFunc(a.moments, rev+1, func(m moment, rev int64) int {
-		if m.rev < rev {
-			return -1
-		}
-		return 1 // so that the first one at or above rev is found
-	})
-	if i == len(a.moments) {
+	i := slices.IndexFunc(a.moments, func(m moment) bool { return m.rev > rev })
+	if i < 0 {
 		return 0
 	}
 	return max(0, now-a.moments[i].at)

@@ -32,11 +32,9 @@ func DescribeSuccessor(next *recovery.Successor, replies []recovery.Reply, now t
 		}
 		r.Sources = append(r.Sources, source)
 	}
-	for _, set := range state.Sets {
-		for _, journal := range set {
-			if !part[journal] && !slices.Contains(r.Missing, journal) {
-				r.Missing = append(r.Missing, journal)
-			}
+	for _, journal := range slices.Concat(state.Sets...) {
+		if !part[journal] && !slices.Contains(r.Missing, journal) {
+			r.Missing = append(r.Missing, journal)
 		}
 	}
 	return r

@@ -27,9 +27,9 @@ func Describe(v store.View, behind func(rev int64) time.Duration) *proto.Recover
 		s.Mode = proto.ModeDurable
 	}
 	s.BehindMS = behind(s.Durable).Milliseconds()
-	addrs, cluster := addrsByJournal(v), clusterOf(v)
-	for _, id := range journalsOf(sets) {
-		rev := recovery.SavedBy(v, id, cluster)
+	addrs := addrsByJournal(v)
+	for _, id := range recovery.Union(sets) {
+		rev := recovery.SavedBy(v, id)
 		s.Journals = append(s.Journals, proto.JournalStatus{ID: id, Addr: addrs[id], Rev: rev, BehindMS: behind(rev).Milliseconds()})
 	}
 	return s
@@ -52,32 +52,12 @@ func withoutJournal(v store.View) (addrs []string) {
 	return addrs
 }
 
-// journalsOf returns the journals in any of the Sets, sorted.
-func journalsOf(sets []recovery.Set) []string {
-	var ids []string
-	for _, set := range sets {
-		ids = append(ids, set...)
-	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
-}
-
-func clusterOf(v store.View) string {
-	id, _ := v.Get(ctl.ID)
-	return string(id)
-}
-
 // addrsByJournal returns the addresses of the registered nodes, by the journals next to them.
 func addrsByJournal(v store.View) map[string]string {
 	addrs := make(map[string]string)
-	nodes, err := v.Entries(ctl.Nodes, 0)
-	if err != nil {
-		return addrs // there are none
-	}
-	for id := range nodes {
-		addr, _ := v.Get(ctl.NodeFile(id, ctl.Addr))
-		if journal := recovery.JournalOf(v, id); journal != "" && string(addr) != ctl.NoAddr {
-			addrs[journal] = string(addr)
+	for id := range registry.Nodes(v) {
+		if journal, addr := recovery.JournalOf(v, id), registry.Addr(v, id); journal != "" && addr != ctl.NoAddr {
+			addrs[journal] = addr
 		}
 	}
 	return addrs
@@ -93,10 +73,10 @@ func ReasonClosed(v store.View) string {
 		_, needed = v.Get(ctl.Begun)
 	}
 	sets, _ := recovery.SetsOf(v)
-	addrs, cluster := addrsByJournal(v), clusterOf(v)
+	addrs := addrsByJournal(v)
 	var missing []string
-	for _, id := range journalsOf(sets) {
-		if recovery.SavedBy(v, id, cluster) < needed {
+	for _, id := range recovery.Union(sets) {
+		if recovery.SavedBy(v, id) < needed {
 			missing = append(missing, strings.TrimSpace(id+" "+addrs[id]))
 		}
 	}

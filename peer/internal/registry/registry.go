@@ -62,6 +62,12 @@ func SlotOf(v store.View, id consensus.ID) (slot Slot, ok bool) {
 	return slot, false
 }
 
+// HasSlot reports whether a node has a slot.
+func HasSlot(v store.View, id consensus.ID) bool {
+	_, ok := SlotOf(v, id)
+	return ok
+}
+
 // Members returns the members in a tree: the ids in slots that have an address, sorted and without duplicates. A typo
 // must not become a member.
 func Members(v store.View) []consensus.ID {

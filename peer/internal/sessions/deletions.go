@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
@@ -29,23 +30,23 @@ func (k *Keeper) deleteAll(ctx context.Context, all []deletion) ([]error, error)
 	if err != nil {
 		return nil, err
 	}
+
+	each := make([]error, len(all))
 	var failed []deletion
-	for i, group := range groups {
-		if len(group) > 1 && isRefused(results[i]) {
-			failed = append(failed, group...)
+	var places []int // of the failed ones in all
+	for i := range all {
+		group := i / maxTogether
+		if each[i] = results[group]; len(groups[group]) > 1 && isRefused(each[i]) {
+			failed, places = append(failed, all[i]), append(places, i)
 		}
 	}
+
 	again, err := k.deleteAlone(ctx, failed)
 	if err != nil {
 		return nil, err
 	}
-	each := make([]error, 0, len(all))
-	for i, group := range groups {
-		if len(group) > 1 && isRefused(results[i]) {
-			each, again = append(each, again[:len(group)]...), again[len(group):]
-		} else {
-			each = append(each, slices.Repeat(results[i:i+1], len(group))...)
-		}
+	for i, place := range places {
+		each[place] = again[i]
 	}
 	return each, nil
 }
@@ -82,4 +83,19 @@ func (k *Keeper) encodeGroups(groups [][]deletion) (writes [][]byte, err error) 
 // isRefused reports whether the store refused a write. After other errors it may not have been written at all.
 func isRefused(err error) bool {
 	return err != nil && !errors.Is(err, server.ErrReadonly) && !errors.Is(err, server.ErrOutcomeUnknown)
+}
+
+// deleteLinked returns the deletion of an ephemeral file of revision rev, and with it that of its link,
+// of revision linkRev. If there is no such file, it is the deletion of the link alone.
+func deleteLinked(v store.View, path string, rev, linkRev int64) deletion {
+	link := ctl.Links + path
+	if _, is := v.Get(path); is <= 0 || neverEnds(path) {
+		return deletion{{Kind: store.Del, Path: link, Rev: linkRev}}
+	}
+	return deletion{{Kind: store.Check, Path: link, Rev: max(linkRev, store.Missing)}, {Kind: store.Del, Path: path, Rev: rev}}
+}
+
+// neverEnds reports whether a file stays when its session or lifetime ends. Any client can write a link to it.
+func neverEnds(path string) bool {
+	return ctl.IsMembersFile(path) || path == ctl.Format || path == ctl.Durable
 }

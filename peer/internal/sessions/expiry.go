@@ -51,7 +51,7 @@ type expirer struct {
 // run checks at regular times while anything can expire, and otherwise when a file changes. It ends with ctx.
 func (e *expirer) run(ctx context.Context) {
 	if err := e.readAll(); err != nil {
-		e.Log.Error("nothing expires", "of", e.name, "err", err) // a bad glob, which is impossible
+		e.Log.Error("nothing expires", "of", e.name, "err", err) // impossible: a watch that begins now is never too late
 		return
 	}
 	defer func() { e.watch.Close() }()
@@ -69,15 +69,12 @@ func (e *expirer) awaitNextCheck(ctx context.Context) bool {
 		return wait.ForChange(ctx, e.watch.Ready(), 0)
 	}
 	pause, _ := e.all.pace()
-	return wait.ForChange(ctx, nil, pause)
+	return wait.Sleep(ctx, pause)
 }
 
 // readAll begins to watch the files, and reads them. A change at the same time is seen twice, which does no harm.
-func (e *expirer) readAll() error {
-	g, err := store.CompileGlob(e.glob)
-	if err != nil {
-		return err
-	}
+func (e *expirer) readAll() (err error) {
+	g := store.MustCompileGlob(e.glob)
 	if e.watch != nil {
 		e.watch.Close()
 	}

@@ -51,7 +51,8 @@ func (c *cleaner) leftoversOf(v store.View, ended []leftover, most int) (left []
 				return left, false
 			}
 			if !link.isOutdated(v) {
-				left = append(left, leftover{link, deleteLinked(v, link)})
+				path := strings.TrimPrefix(link.path, ctl.Links)
+				left = append(left, leftover{link, deleteLinked(v, path, store.Clobber, link.rev)})
 			}
 		}
 		for _, lock := range c.locks.filesOf(v, session) {
@@ -64,19 +65,4 @@ func (c *cleaner) leftoversOf(v store.View, ended []leftover, most int) (left []
 		}
 	}
 	return left, true
-}
-
-// deleteLinked returns the deletion of an ephemeral file, and with it its link. If the link leads to no ephemeral file, it is the
-// deletion of the link.
-func deleteLinked(v store.View, link ownedFile) deletion {
-	path := strings.TrimPrefix(link.path, ctl.Links)
-	if _, is := v.Get(path); is <= 0 || neverEnds(path) {
-		return deletion{{Kind: store.Del, Path: link.path, Rev: link.rev}}
-	}
-	return deletion{{Kind: store.Check, Path: link.path, Rev: link.rev}, {Kind: store.Del, Path: path, Rev: store.Clobber}}
-}
-
-// neverEnds reports whether a file stays when its session or lifetime ends. Any client can write a link to it.
-func neverEnds(path string) bool {
-	return ctl.IsMembersFile(path) || path == ctl.Format || path == ctl.Durable
 }

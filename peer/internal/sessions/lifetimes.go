@@ -173,7 +173,8 @@ func (s limitedFiles) expireLot(ctx context.Context, at standby.Turn, seen look)
 		over := f.isOver(now, rev, grace)
 		s.reschedule(f)
 		if over {
-			due = append(due, deleteLimited(v, f.path, rev))
+			_, linkRev := v.Get(ctl.Links + f.path)
+			due = append(due, deleteLinked(v, f.path, rev, linkRev))
 		}
 	}
 	results, err := s.deleteAll(ctx, due)
@@ -183,14 +184,4 @@ func (s limitedFiles) expireLot(ctx context.Context, at standby.Turn, seen look)
 		}
 	}
 	return looks == maxEnding, err
-}
-
-// deleteLimited returns the deletion of a file with a lifetime, and with it the link. If there is no such file, it is that of the
-// link alone.
-func deleteLimited(v store.View, path string, rev int64) deletion {
-	_, link := v.Get(ctl.Links + path)
-	if rev <= 0 || neverEnds(path) {
-		return deletion{{Kind: store.Del, Path: ctl.Links + path, Rev: link}}
-	}
-	return deletion{{Kind: store.Check, Path: ctl.Links + path, Rev: max(link, store.Missing)}, {Kind: store.Del, Path: path, Rev: rev}}
 }

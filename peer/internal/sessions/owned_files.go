@@ -55,11 +55,8 @@ func (x *ownerIndex) update(st *store.Store) error {
 }
 
 // readAll begins to watch the files, and reads them.
-func (x *ownerIndex) readAll(st *store.Store) error {
-	g, err := store.CompileGlob(x.glob)
-	if err != nil {
-		return err
-	}
+func (x *ownerIndex) readAll(st *store.Store) (err error) {
+	g := store.MustCompileGlob(x.glob)
 	if x.watch, err = st.Watch(g, 0); err != nil {
 		return err
 	}

@@ -100,26 +100,10 @@ func LearnedSince(m *consensus.Machine, applied, after int64) *proto.Learned {
 func Send(conn *proto.Conn, version uint32, m Moment, learned Learned, copies *Copies) error {
 	s := send{conn: conn, copies: copies, learned: learned, withDeltas: version >= handshake.VersionDeltas, sentUpTo: m.View.Applied(),
 		pace: pace{urgent: m.Urgent, begun: time.Now()}}
-	return s.sendAll(m)
-}
-
-// send is a snapshot that is being sent.
-type send struct {
-	conn       *proto.Conn
-	copies     *Copies
-	learned    Learned
-	stall      *time.Timer
-	pace       pace
-	withDeltas bool      // the receiver also takes the entries that are learned meanwhile
-	sentUpTo   int64     // the seqn up to which entries were sent
-	nextDelta  time.Time // when to send entries again
-}
-
-// sendAll sends m, and the entries that follow, until the receiver closes the connection.
-func (s *send) sendAll(m Moment) error {
-	s.stall = time.AfterFunc(maxStall, func() { s.conn.Close() })
+	s.stall = time.AfterFunc(maxStall, func() { conn.Close() })
 	defer s.stall.Stop()
-	defer time.AfterFunc(MaxTime, func() { s.conn.Close() }).Stop()
+	defer time.AfterFunc(MaxTime, func() { conn.Close() }).Stop()
+
 	head := &proto.SnapshotChunk{Applied: m.View.Applied(), Rev: m.View.Rev(), Configs: encodeConfigs(m.Configs), Begins: m.FirstCommit}
 	files := m.View.FilesWithFields
 	count, bytes := m.View.Totals()
@@ -134,6 +118,7 @@ func (s *send) sendAll(m Moment) error {
 			})
 		}
 	}
+
 	if err := s.sendChunk(head); err != nil {
 		return err
 	}
@@ -146,10 +131,22 @@ func (s *send) sendAll(m Moment) error {
 	if s.withDeltas {
 		return s.streamDeltas()
 	}
-	if err := s.conn.Read(); !errors.Is(err, io.EOF) {
+	if err := conn.Read(); !errors.Is(err, io.EOF) {
 		return err
 	}
 	return nil
+}
+
+// send is a snapshot that is being sent.
+type send struct {
+	conn       *proto.Conn
+	copies     *Copies
+	learned    Learned
+	stall      *time.Timer
+	pace       pace
+	withDeltas bool      // the receiver also takes the entries that are learned meanwhile
+	sentUpTo   int64     // the seqn up to which entries were sent
+	nextDelta  time.Time // when to send entries again
 }
 
 // sendChunk writes a chunk, and waits until the network has taken it, so that the next one uses the same buffer.

@@ -81,12 +81,4 @@ func (t *Tree) BuildShared(cfg store.Config, old *store.Store) (*store.Store, er
 }
 
 // CtlFiles matches the files below /ctl.
-var CtlFiles = mustCompile(ctl.Dir + "/**")
-
-func mustCompile(pattern string) store.Glob {
-	g, err := store.CompileGlob(pattern)
-	if err != nil {
-		panic(err)
-	}
-	return g
-}
+var CtlFiles = store.MustCompileGlob(ctl.Dir + "/**")

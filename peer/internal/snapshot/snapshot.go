@@ -93,14 +93,14 @@ func (t *Tree) CheckContinues(v store.View) error {
 		}
 		common = common || f.Path != ctl.Name // which is the same in all clusters of that name
 	}
-	if !common && holdsData(v) {
+	if !common && HoldsData(v) {
 		return fmt.Errorf("%w: they have nothing in common", ErrOtherTree)
 	}
 	return nil
 }
 
-// holdsData reports whether there are files outside of /ctl.
-func holdsData(v store.View) bool {
+// HoldsData reports whether there are files outside of /ctl.
+func HoldsData(v store.View) bool {
 	names, err := v.Entries("/", 0)
 	if err != nil {
 		return false

@@ -68,13 +68,7 @@ func (c *Cluster) delayReadLeaseRequests(h, w *node) {
 func (c *Cluster) writeBurst(h, w *node) {
 	held := pick(c.rand, kindsOf(consensus.Learn, consensus.Skip, consensus.Value),
 		kindsOf(consensus.Learn, consensus.Skip, consensus.Value, consensus.Nominate))
-	var parks []func()
-	for _, x := range c.liveNodes() {
-		if x != h {
-			parks = append(parks, c.withholdKinds(held, x, h))
-		}
-	}
-	c.faultFor(5*c.p.Fill, parks...)
+	c.faultFor(5*c.p.Fill, c.withholdFrom(h, held)...)
 	mute := c.undoOnce(c.isolateNode(w, false, true))
 	for range c.rand.IntN(5) {
 		c.visitNode(w, false)

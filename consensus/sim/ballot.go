@@ -1,10 +1,6 @@
 package sim
 
-import (
-	"math/bits"
-
-	"github.com/ha/doozer/consensus"
-)
+import "github.com/ha/doozer/consensus"
 
 // ballot records what the members said about one seqn in their messages. A coordinator's own vote
 // is not among them.
@@ -58,7 +54,6 @@ func (k *checker) ballotOf(s int64) *ballot {
 // may vote and then promise a higher round, never the other way round.
 func (k *checker) checkSent(n *node, out []consensus.Outbound) {
 	n.dests = n.dests[:0]
-	rest := false // there are messages of the second kind
 	for i := range out {
 		to, ok := k.c.indexOf(out[i].To)
 		if !ok {
@@ -75,18 +70,10 @@ func (k *checker) checkSent(n *node, out []consensus.Outbound) {
 				k.noteSent(n, msg)
 			case consensus.Vote, consensus.Skip:
 				k.checkMessage(n, to, msg)
-			case consensus.Rsvp, consensus.Learn, consensus.Value:
-				rest = true
 			}
 		}
 	}
-	if rest {
-		k.checkAnswers(n, out)
-	}
-}
 
-// checkAnswers checks the messages that follow from nominations and votes.
-func (k *checker) checkAnswers(n *node, out []consensus.Outbound) {
 	for i, to := range n.dests {
 		for j := range out[i].Msgs {
 			switch msg := &out[i].Msgs[j]; msg.Kind {
@@ -256,8 +243,7 @@ func (k *checker) checkLearned(n *node, s int64, value uint32) {
 func (k *checker) quorumFor(cfg *config, s int64, b *ballot, value uint32, n *node) bool {
 	for i := range b.noms {
 		nom := &b.noms[i]
-		votes := (nom.votes|1<<n.index)&cfg.set | 1<<cfg.coordinator(s, nom.round)
-		if nom.value == value && bits.OnesCount64(votes) > len(cfg.members)/2 {
+		if nom.value == value && cfg.majority(nom.votes|1<<n.index|1<<cfg.coordinator(s, nom.round)) {
 			return true
 		}
 	}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"math/bits"
 	"slices"
 
@@ -178,12 +179,7 @@ func (c *Cluster) newConfig(from int64, set uint64) config {
 			cfg.members = append(cfg.members, i)
 		}
 	}
-	slices.SortFunc(cfg.members, func(a, b int) int {
-		if c.nodes[a].id < c.nodes[b].id {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(cfg.members, func(a, b int) int { return cmp.Compare(c.nodes[a].id, c.nodes[b].id) })
 	return cfg
 }
 

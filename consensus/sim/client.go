@@ -196,12 +196,9 @@ func (c *Cluster) readAfterWrite(o *op) {
 
 // anyNode returns a running node. It may prefer those that are affected by a fault.
 func (c *Cluster) anyNode() *node {
-	var live, back []*node
-	for _, n := range c.nodes {
-		if n.dead || n.m == nil {
-			continue
-		}
-		live = append(live, n)
+	live := c.liveNodes()
+	var back []*node
+	for _, n := range live {
 		if n.heldBy > 0 || n.asleep > 0 {
 			back = append(back, n)
 		}
@@ -212,5 +209,5 @@ func (c *Cluster) anyNode() *node {
 	if len(live) == 0 {
 		return nil
 	}
-	return live[c.rand.IntN(len(live))]
+	return pick(c.rand, live...)
 }

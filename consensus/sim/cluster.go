@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
@@ -48,7 +49,7 @@ func newCluster(p Params) *Cluster {
 	if p.ReadLease == 0 {
 		p.ReadLease = p.Lease
 	}
-	return &Cluster{p: p, rand: rand.New(rand.NewPCG(p.Seed, 2)), all: allFiles(), net: newNetwork(max(maxNodes, p.Members+p.Extra))}
+	return &Cluster{p: p, rand: rand.New(rand.NewPCG(p.Seed, 2)), all: store.MustCompileGlob("/**"), net: newNetwork(max(maxNodes, p.Members+p.Extra))}
 }
 
 // bootNodes starts nodes at revision base. seats are the nodes in the membership's slots, and
@@ -105,12 +106,8 @@ func (c *Cluster) addNode(id consensus.ID) *node {
 
 // indexOf returns the index of the node with that id.
 func (c *Cluster) indexOf(id consensus.ID) (int, bool) {
-	for i, n := range c.nodes {
-		if n.id == id {
-			return i, true
-		}
-	}
-	return 0, false
+	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.id == id })
+	return i, i >= 0
 }
 
 // after calls fn when d has passed.

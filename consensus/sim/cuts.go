@@ -16,6 +16,15 @@ func (c *Cluster) cutPath(a, b *node) (undo func()) {
 	}
 }
 
+// cutLink cuts the paths in both directions, until undo is called.
+func (c *Cluster) cutLink(a, b *node) (undo func()) {
+	ab, ba := c.cutPath(a, b), c.cutPath(b, a)
+	return func() {
+		ab()
+		ba()
+	}
+}
+
 // isolateNode cuts all paths to a, all paths from it, or both. In some cases the nodes notice it,
 // as with a refused connection.
 func (c *Cluster) isolateNode(a *node, in, out bool) (undos []func()) {
@@ -70,10 +79,7 @@ func (c *Cluster) flapLink(a, b *node, times int) {
 	if chance(c.rand, 0.5) {
 		c.disconnect(a.index, b.index, ms)
 	}
-	ab, ba := c.cutPath(a, b), c.cutPath(b, a)
-	c.addFault(func() {
-		ab()
-		ba()
+	c.addFault(c.cutLink(a, b), func() {
 		c.after(span(c.rand, 0, c.p.FaultSpan/2), func() { c.flapLink(a, b, times-1) })
 	})
 }
@@ -95,6 +101,16 @@ func (c *Cluster) withholdMessages(kind faultKind, to, from *node) {
 		}
 	}
 	c.addFault(undos...)
+}
+
+// withholdFrom withholds those kinds of messages from a node, whichever live node sends them.
+func (c *Cluster) withholdFrom(to *node, held kinds) (undos []func()) {
+	for _, from := range c.liveNodes() {
+		if from != to {
+			undos = append(undos, c.withholdKinds(held, from, to))
+		}
+	}
+	return undos
 }
 
 // withholdKinds withholds those kinds of messages on one path, until undo is called.

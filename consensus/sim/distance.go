@@ -1,6 +1,9 @@
 package sim
 
-import "math/rand/v2"
+import (
+	"math/rand/v2"
+	"slices"
+)
 
 // maxSites is the largest number of sites in a schedule.
 const maxSites = 4
@@ -42,9 +45,7 @@ func (p *Params) wayBetween(from, to int) int64 {
 func (p *Params) longestDelay() int64 {
 	longest := int64(0)
 	for _, row := range p.Ways {
-		for _, way := range row {
-			longest = max(longest, way)
-		}
+		longest = max(longest, slices.Max(row[:]))
 	}
 	return p.DelayHi + longest
 }

@@ -1,5 +1,7 @@
 package sim
 
+import "sync"
+
 // faultKind is a kind of fault.
 type faultKind int
 
@@ -78,11 +80,11 @@ func (c *Cluster) applyFault(kind faultKind) {
 	case fCutOne:
 		c.addFault(c.cutPath(a, b))
 	case fCutTwo:
-		c.addFault(c.cutPath(a, b), c.cutPath(b, a))
+		c.addFault(c.cutLink(a, b))
 	case fReset:
 		c.disconnect(a.index, b.index, pick(c.rand, 0, ms, 10*ms))
 		if chance(c.rand, 0.5) {
-			c.addFault(c.cutPath(a, b), c.cutPath(b, a))
+			c.addFault(c.cutLink(a, b))
 		}
 	case fDeaf, fMute, fIsolate:
 		c.addFault(c.isolateNode(a, kind != fMute, kind != fDeaf)...)
@@ -153,26 +155,21 @@ func (c *Cluster) pickPair() (a, b *node) {
 // addFault lets faults last for a while, often about as long as a read lease, and at most until
 // endFaults. undos end them.
 func (c *Cluster) addFault(undos ...func()) {
-	time := span(c.rand, ms, c.p.FaultSpan)
+	lasts := span(c.rand, ms, c.p.FaultSpan)
 	if chance(c.rand, 0.3) {
-		time = span(c.rand, c.p.Fill/2, 2*c.p.Fill)
+		lasts = span(c.rand, c.p.Fill/2, 2*c.p.Fill)
 	}
-	c.after(time, c.undoOnce(undos))
+	c.faultFor(lasts, undos...)
 }
 
 // undoOnce returns a function that calls all undos, but only once: when the fault is over, or when
 // all faults end.
 func (c *Cluster) undoOnce(undos []func()) (undo func()) {
-	undone := false
-	undo = func() {
-		if undone {
-			return
-		}
-		undone = true
+	undo = sync.OnceFunc(func() {
 		for _, u := range undos {
 			u()
 		}
-	}
+	})
 	c.undos = append(c.undos, undo)
 	return undo
 }

@@ -42,7 +42,7 @@ func regModel(steps *int) porcupine.Model {
 		if *steps--; *steps < 0 {
 			return true, state
 		}
-		return regStep(state, input, output)
+		return state.(regState).after(input.(regInput), output.(regOutput))
 	}
 	same := func(a, b any) bool { // called for every earlier state
 		*steps--
@@ -55,10 +55,6 @@ const maxSearch = 50000
 
 // never is the end of an operation without an answer.
 const never = math.MaxInt64
-
-func regStep(state, input, output any) (bool, any) {
-	return state.(regState).after(input.(regInput), output.(regOutput))
-}
 
 // after returns the state after an operation, and whether it can have had this result.
 func (st regState) after(in regInput, out regOutput) (bool, regState) {

@@ -68,7 +68,7 @@ func (c *Cluster) attachNode(n *node, member bool) {
 	if len(live) == 0 {
 		return
 	}
-	from := live[c.rand.IntN(len(live))]
+	from := pick(c.rand, live...)
 	c.transferSnapshot(from.index, n.index, func(snap *snapshot) {
 		if snap == nil {
 			c.attachNode(n, member)
@@ -83,14 +83,21 @@ func (c *Cluster) attachNode(n *node, member bool) {
 	})
 }
 
+// proposeMove is propose for a change of the membership, which counts in moves until it has a result.
+func (c *Cluster) proposeMove(n *node, mut mutation, then func(*op)) {
+	c.moves++
+	c.propose(n, mut, func(o *op) {
+		c.moves--
+		then(o)
+	})
+}
+
 // registerNode lets the node write its own address.
 func (c *Cluster) registerNode(n *node, member bool, tries int) {
 	if c.err != nil || n.dead || tries == 0 {
 		return
 	}
-	c.moves++
-	c.propose(n, mutation{op: opAddr, arg: uint8(n.index), node: -1, rev: clobber}, func(o *op) {
-		c.moves--
+	c.proposeMove(n, mutation{op: opAddr, arg: uint8(n.index), node: -1, rev: clobber}, func(o *op) {
 		if o.status != consensus.OK {
 			c.after(10*ms, func() { c.registerNode(n, member, tries-1) })
 		} else if member {
@@ -112,10 +119,8 @@ func (c *Cluster) takeSlot(n *node, tries int) {
 	if slot < 0 {
 		return
 	}
-	c.moves++
 	mut := mutation{op: opSlot, arg: uint8(slot), node: int8(n.index), rev: rev}
-	c.propose(n, mut, func(o *op) {
-		c.moves--
+	c.proposeMove(n, mut, func(o *op) {
 		if o.status != consensus.OK || o.code != codeOK {
 			c.after(10*ms, func() { c.takeSlot(n, tries-1) })
 		}
@@ -141,10 +146,8 @@ func (c *Cluster) removeMember(by, n *node) {
 	if slot < 0 || rest == 0 || bits.OnesCount64(rest&live) <= bits.OnesCount64(rest)/2 {
 		return
 	}
-	c.moves++
 	mut := mutation{op: opSlot, arg: uint8(slot), node: -1, rev: rev}
-	c.propose(by, mut, func(o *op) {
-		c.moves--
+	c.proposeMove(by, mut, func(o *op) {
 		if o.status == consensus.OK && o.code == codeOK && chance(c.rand, 0.5) {
 			c.deleteAddress(by, n)
 		}
@@ -157,9 +160,7 @@ func (c *Cluster) removeMember(by, n *node) {
 // deleteAddress lets the node by delete the address of n. The others accept no values from n until
 // it registers again.
 func (c *Cluster) deleteAddress(by, n *node) {
-	c.moves++
-	c.propose(by, mutation{op: opGone, arg: uint8(n.index), node: -1, rev: clobber}, func(*op) {
-		c.moves--
+	c.proposeMove(by, mutation{op: opGone, arg: uint8(n.index), node: -1, rev: clobber}, func(*op) {
 		if !n.dead {
 			c.after(span(c.rand, 0, 50*ms), func() { c.registerNode(n, false, 3) })
 		}

@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strconv"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
 )
 
@@ -51,8 +53,7 @@ func keyPath(key uint8) string {
 }
 
 func slotPath(slot uint8) string {
-	return [maxSlots]string{"/ctl/cal/0", "/ctl/cal/1", "/ctl/cal/2", "/ctl/cal/3",
-		"/ctl/cal/4", "/ctl/cal/5", "/ctl/cal/6", "/ctl/cal/7"}[slot]
+	return ctl.SlotFile(strconv.Itoa(int(slot)))
 }
 
 // targetFile returns the file that m writes, and its new value.
@@ -79,13 +80,14 @@ func (c *Cluster) targetFile(m mutation) (path string, value []byte) {
 // which makes it unique.
 func (c *Cluster) encodeMutation(m mutation) []byte {
 	path, value := c.targetFile(m)
-	var b []byte
-	var err error
+	first := store.Step{Kind: store.Set, Path: path, Value: value, Rev: m.rev, Persistent: m.persistent}
+	if m.deletes() {
+		first = store.Step{Kind: store.Del, Path: path, Rev: m.rev}
+	}
+
+	b, err := store.EncodeStep(&first)
 	if len(m.more) > 0 {
-		b, err = store.EncodeTxn(m.steps(path, value))
-	} else {
-		first := m.firstStep(path, value)
-		b, err = store.EncodeStep(&first)
+		b, err = store.EncodeTxn(append([]store.Step{first}, m.more...))
 	}
 	if err != nil {
 		panic(fmt.Sprintf("sim: %v cannot be encoded: %v", m, err))

@@ -206,6 +206,13 @@ func (p *Params) drawFaults(r *rand.Rand) {
 	}
 }
 
+// thinFaults lowers the weights of all faults, and leaves out those with a low one.
+func (p *Params) thinFaults() {
+	for kind := range numFaults {
+		*p.weight(kind) /= 4
+	}
+}
+
 func (p *Params) drawLoad(r *rand.Rand) {
 	p.Keys = 1 + r.IntN(maxKeys)
 	p.Ops = 8 + r.IntN(pick(r, 24, 48, 96))

@@ -98,9 +98,7 @@ func (p *Params) drawSluggish(r *rand.Rand) {
 	p.Fill = span(r, 6*ms, 9*ms)
 	p.FaultTime = span(r, 60*p.Fill, 80*p.Fill)
 	p.OpEvery = p.FaultTime / int64(p.Ops)
-	for kind := range numFaults {
-		*p.weight(kind) /= 4 // so that it is slow, and nothing else, in many cases
-	}
+	p.thinFaults() // so that it is slow, and nothing else, in many cases
 }
 
 // slowLastingly slows a node down until shortly before the faults end.

@@ -16,15 +16,6 @@ type snapshot struct {
 	state   consensus.State // after learned
 }
 
-// allFiles matches all files.
-func allFiles() store.Glob {
-	g, err := store.CompileGlob("/**")
-	if err != nil {
-		panic(err)
-	}
-	return g
-}
-
 // copyFiles returns the files of a view.
 func (c *Cluster) copyFiles(v store.View) []store.File {
 	var out []store.File

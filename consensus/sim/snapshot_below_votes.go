@@ -18,9 +18,7 @@ func (p *Params) drawSnapshotsBelowVotes(r *rand.Rand) {
 	}
 	p.SnapshotsBelowVotes = 2 + r.IntN(4)
 	p.Burst, p.Transfer, p.MaxInflight = 1, 10*ms, 0 // so that writes are nominated at once
-	for kind := range numFaults {
-		*p.weight(kind) /= 4 // other faults often keep the members from voting
-	}
+	p.thinFaults()                                   // other faults often keep the members from voting
 }
 
 // scheduleSnapshotsBelowVotes starts the fault at random times.
@@ -40,14 +38,8 @@ func (c *Cluster) snapshotBelowVotes() {
 	order := c.rand.Perm(len(awake))
 	voter, writer := awake[order[0]], awake[order[1]]
 	held := kindsOf(consensus.Learn, consensus.Skip, consensus.Value, consensus.Invite)
-	var ends []func()
-	for _, x := range c.liveNodes() {
-		if x != voter {
-			ends = append(ends, c.withholdKinds(held, x, voter))
-		}
-	}
 	trip := 2 * c.p.longestDelay()
-	c.faultFor(4*trip+c.p.Transfer, ends...)
+	c.faultFor(4*trip+c.p.Transfer, c.withholdFrom(voter, held)...)
 	c.visitNode(writer, false)
 	c.after(2*trip, func() {
 		if !c.faulty {
@@ -56,7 +48,7 @@ func (c *Cluster) snapshotBelowVotes() {
 		var ends []func()
 		for _, x := range c.liveNodes() {
 			if x != writer && x != voter {
-				ends = append(ends, c.cutPath(writer, x), c.cutPath(x, writer))
+				ends = append(ends, c.cutLink(writer, x))
 			}
 		}
 		c.faultFor(4*trip+c.p.Transfer+4*c.p.Fill, ends...)

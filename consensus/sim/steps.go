@@ -14,19 +14,6 @@ import (
 // A write of a register may be a transaction. Its first step writes the register. The others compare files, delete those of a
 // range, or link the register to a session. This file also has their rules for the reference model, which does not use the store's code for them.
 
-// steps returns the steps of a transaction.
-func (m mutation) steps(path string, value []byte) []store.Step {
-	return append([]store.Step{m.firstStep(path, value)}, m.more...)
-}
-
-// firstStep returns the step that writes a file.
-func (m mutation) firstStep(path string, value []byte) store.Step {
-	if m.deletes() {
-		return store.Step{Kind: store.Del, Path: path, Rev: m.rev}
-	}
-	return store.Step{Kind: store.Set, Path: path, Value: value, Rev: m.rev, Persistent: m.persistent}
-}
-
 // drawLink lets a write link its register to a session, or delete that link, or both: then the link stays.
 func (c *Cluster) drawLink(m *mutation) {
 	what := c.rand.IntN(5)
@@ -63,7 +50,7 @@ func (c *Cluster) drawStep(written uint8) store.Step {
 		s.Of, s.Rev, s.Value = store.Value, 0, binary.LittleEndian.AppendUint32(nil, known.val)
 	case kind > 1:
 		s.Kind = store.CompareRange
-		s.Path, s.From, s.To = drawRange(c)
+		s.Path, s.From, s.To = pick(c.rand, "/", "/b"), pick(c.rand, "", "", "b", "c"), pick(c.rand, "", "", "b", "d")
 		if chance(c.rand, 0.3) {
 			s.Of, s.Rev = store.Files, int64(c.rand.IntN(maxKeys))
 		}
@@ -75,11 +62,6 @@ func (c *Cluster) drawStep(written uint8) store.Step {
 		}
 	}
 	return s
-}
-
-// drawRange draws a range with some of the registers.
-func drawRange(c *Cluster) (dir, from, to string) {
-	return pick(c.rand, "/", "/b"), pick(c.rand, "", "", "b", "c"), pick(c.rand, "", "", "b", "d")
 }
 
 // hasInRange reports whether a file is in the range of a step.
@@ -115,10 +97,9 @@ func (t *model) allowsStep(s *store.Step) error {
 		holds = t.comparesAll(s, t.findInRange(s))
 	case store.DelRange:
 		for _, path := range t.findInRange(s) {
-			holds = holds && (s.Rev == clobber || t.files[path].rev <= s.Rev)
-		}
-		if !holds {
-			return store.ErrRevMismatch
+			if err := t.allowsRevision(path, s.Rev); err != nil {
+				return err
+			}
 		}
 		return nil
 	}

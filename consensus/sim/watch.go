@@ -24,11 +24,7 @@ type watcher struct {
 func (c *Cluster) startWatchers() {
 	for range c.p.Watchers {
 		below := pick(c.rand, "/", "/b/", "/ctl/")
-		glob, err := store.CompileGlob(below + "**")
-		if err != nil {
-			panic(err)
-		}
-		w := &watcher{below: below, glob: glob, from: c.check.base + 1}
+		w := &watcher{below: below, glob: store.MustCompileGlob(below + "**"), from: c.check.base + 1}
 		c.watchers = append(c.watchers, w)
 		c.runWatcher(w)
 	}

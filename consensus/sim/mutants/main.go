@@ -103,31 +103,30 @@ func run(ctx context.Context) error {
 	return os.WriteFile(*file, []byte(text), 0o666)
 }
 
-// tryAll tries the mutants, with that many workers, and passes each outcome to tell.
-func (b *bench) tryAll(ctx context.Context, groups []group, workers int, tell func(*mutant, *outcome)) error {
-	var (
-		mu     sync.Mutex // guards failed, and calls of tell
-		failed error
-		wg     sync.WaitGroup
-	)
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+// tryAll tries the mutants, with that many workers, and passes each outcome to report. The first
+// error ends all of them.
+func (b *bench) tryAll(ctx context.Context, groups []group, workers int, report func(*mutant, *outcome)) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+
+	var reporting sync.Mutex
+	var wg sync.WaitGroup
 	todo := make(chan *mutant)
 	for range workers {
 		wg.Go(func() {
 			for m := range todo {
-				o := b.tryMutant(ctx, m)
-				mu.Lock()
-				if o.err == nil {
-					tell(m, &o)
-				} else if failed == nil {
-					failed = o.err
-					cancel()
+				o, err := b.tryMutant(ctx, m)
+				if err != nil {
+					fail(fmt.Errorf("%s: %w", m.name, err))
+					continue
 				}
-				mu.Unlock()
+				reporting.Lock()
+				report(m, o)
+				reporting.Unlock()
 			}
 		})
 	}
+
 	for _, g := range groups {
 		for i := range g.mutants {
 			todo <- &g.mutants[i]
@@ -135,5 +134,5 @@ func (b *bench) tryAll(ctx context.Context, groups []group, workers int, tell fu
 	}
 	close(todo)
 	wg.Wait()
-	return failed
+	return context.Cause(ctx)
 }

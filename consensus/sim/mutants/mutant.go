@@ -43,13 +43,13 @@ func (m *mutant) applyEdits(root string) (map[string]string, error) {
 		if !ok {
 			b, err := os.ReadFile(path)
 			if err != nil {
-				return nil, fmt.Errorf("%s: %w", m.name, err)
+				return nil, err
 			}
 			text = string(b)
 		}
 		old := strings.Join(e.old, "\n")
 		if n := strings.Count(text, old); n != 1 {
-			return nil, fmt.Errorf("%s: what it replaces stands %d times in %s, not once:\n%s", m.name, n, e.file, old)
+			return nil, fmt.Errorf("what it replaces stands %d times in %s, not once:\n%s", n, e.file, old)
 		}
 		files[path] = strings.Replace(text, old, strings.Join(e.new, "\n"), 1)
 	}

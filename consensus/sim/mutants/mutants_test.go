@@ -41,7 +41,7 @@ func TestMutantsApply(t *testing.T) {
 			names[m.name] = true
 			files, err := m.applyEdits(root)
 			if err != nil {
-				t.Error(err)
+				t.Errorf("%s: %v", m.name, err)
 				continue
 			}
 			for name, c := range checkers {

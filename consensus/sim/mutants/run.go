@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -27,7 +26,6 @@ type outcome struct {
 	starts int            // the number of starts that were tried
 	by     map[string]int // how often each kind of finding occurred
 	script bool           // its script found it
-	err    error
 }
 
 // moduleRoot returns the root of the module with the working directory.
@@ -41,25 +39,25 @@ func moduleRoot(ctx context.Context) (string, error) {
 
 // tryMutant plants m, and runs schedules from every start until one fails. It stops when half of
 // the starts found nothing, because then there is no median.
-func (b *bench) tryMutant(ctx context.Context, m *mutant) outcome {
-	out := outcome{by: make(map[string]int)}
+func (b *bench) tryMutant(ctx context.Context, m *mutant) (*outcome, error) {
+	out := &outcome{by: make(map[string]int)}
 	dir, err := os.MkdirTemp(b.dir, "mutant")
 	if err != nil {
-		return outcome{err: err}
+		return nil, err
 	}
 	defer os.RemoveAll(dir)
 	overlay, err := b.writeOverlay(dir, m)
 	if err != nil {
-		return outcome{err: err}
+		return nil, err
 	}
 	probe := filepath.Join(dir, "probe")
-	if err := b.runCommand(ctx, nil, "go", "build", "-overlay", overlay, "-o", probe, "./consensus/sim/mutants/probe"); err != nil {
-		return outcome{err: fmt.Errorf("%s: %w", m.name, err)}
+	if _, err := b.runCommand(ctx, "go", "build", "-overlay", overlay, "-o", probe, "./consensus/sim/mutants/probe"); err != nil {
+		return nil, err
 	}
 	for i := range b.starts {
 		v, err := b.runProbe(ctx, probe, 1+uint64(i)*1_000_000)
 		if err != nil {
-			return outcome{err: fmt.Errorf("%s: %w", m.name, err)}
+			return nil, err
 		}
 		out.starts++
 		if v.Err != "" {
@@ -71,9 +69,9 @@ func (b *bench) tryMutant(ctx context.Context, m *mutant) outcome {
 		}
 	}
 	if m.script != "" {
-		out.script, out.err = b.runScript(ctx, overlay, m)
+		out.script, err = b.runScript(ctx, overlay, m)
 	}
-	return out
+	return out, err
 }
 
 // writeOverlay writes m's files, and an overlay file for the go command, whose path it returns.
@@ -104,39 +102,33 @@ type verdict struct {
 	Err       string
 }
 
-func (b *bench) runProbe(ctx context.Context, path string, first uint64) (verdict, error) {
-	var v verdict
-	var out bytes.Buffer
-	err := b.runCommand(ctx, &out, path, "-first", strconv.FormatUint(first, 10), "-count", strconv.Itoa(b.limit))
+func (b *bench) runProbe(ctx context.Context, path string, first uint64) (v verdict, err error) {
+	out, err := b.runCommand(ctx, path, "-first", strconv.FormatUint(first, 10), "-count", strconv.Itoa(b.limit))
 	if err != nil {
 		return v, err
 	}
-	return v, json.Unmarshal(out.Bytes(), &v)
+	return v, json.Unmarshal(out, &v)
 }
 
 // runScript reports whether m's script fails. Any other failure is an error.
 func (b *bench) runScript(ctx context.Context, overlay string, m *mutant) (bool, error) {
-	var out bytes.Buffer
-	err := b.runCommand(ctx, &out, "go", "test", "-overlay", overlay, "-run", "^"+m.script+"$", "./consensus", "./consensus/sim")
-	failed := strings.Contains(out.String(), "--- FAIL: "+m.script)
+	out, err := b.runCommand(ctx, "go", "test", "-overlay", overlay, "-run", "^"+m.script+"$", "./consensus", "./consensus/sim")
+	failed := strings.Contains(string(out), "--- FAIL: "+m.script)
 	if err != nil && !failed {
-		return false, fmt.Errorf("%s: %w\n%s", m.name, err, out.String())
+		return false, fmt.Errorf("%w\n%s", err, out)
 	}
 	return failed, nil
 }
 
-func (b *bench) runCommand(ctx context.Context, out *bytes.Buffer, name string, args ...string) error {
-	var said bytes.Buffer
+// runCommand returns the output of a command in the module's directory, also if that fails.
+func (b *bench) runCommand(ctx context.Context, name string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Dir, cmd.Stderr = b.root, &said
-	if out != nil {
-		cmd.Stdout = out
+	cmd.Dir = b.root
+	out, err := cmd.Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		err = fmt.Errorf("%s: %w\n%s", filepath.Base(name), err, exit.Stderr)
 	}
-	err := cmd.Run()
-	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
-		return fmt.Errorf("%s: %w\n%s", filepath.Base(name), err, said.String())
-	}
-	return err
+	return out, err
 }
 
 // findingKind returns the kind of a schedule's error.

@@ -9,7 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/peer/internal/throttle"
+	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/server"
 )
 
@@ -27,7 +27,7 @@ func TestLimitsFitOpenFiles(t *testing.T) {
 // A program that sends nonsense to the port of clients does not fill the disk with log lines.
 func TestNonsenseLogsLittle(t *testing.T) {
 	r := start(t, testConfig())
-	for range 5 * throttle.Lines {
+	for range 5 * handshake.LogLines {
 		nc, err := net.Dial("tcp", r.Started.Addr)
 		assert.Equal(t, nil, err)
 		_, err = io.WriteString(nc, "GET / HTTP/1.1\r\n\r\n")
@@ -36,8 +36,8 @@ func TestNonsenseLogsLittle(t *testing.T) {
 		nc.Close()
 	}
 	lines := r.logs.count("connection ended")
-	assert.T(t, lines > 0 && lines <= 2*throttle.Lines, lines)
-	assert.Equal(t, int64(5*throttle.Lines), r.node.counts.Ended.Malformed.Load())
+	assert.T(t, lines > 0 && lines <= 2*handshake.LogLines, lines)
+	assert.Equal(t, int64(5*handshake.LogLines), r.node.counts.Ended.Malformed.Load())
 }
 
 // A node that is full of clients takes other nodes all the same, and says how full it is.

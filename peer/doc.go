@@ -4,7 +4,7 @@
 // # The life of a node
 //
 //   - Start. Package bootstrap returns the tree with which a node begins: that of another node, or of a new cluster. A
-//     cluster that several nodes found together begins when they have agreed on a first change (founding.go).
+//     cluster that several nodes found together begins when they have agreed on a first change (recovery.go).
 //   - Join. A node links to all members, registers under /ctl/node, and takes a free slot in /ctl/cal when there is
 //     one (package membership). Until then it is a follower: it forwards writes, and asks the members before it reads.
 //   - Upkeep. Each node writes a pulse. The members remove nodes that have ended (package membership). They end sessions
@@ -51,5 +51,5 @@
 //
 // Each queue has a constant next to it: writes that wait and that are in consensus (fair_queue.go, clients.go), frames
 // that were read (inbox.go), output to a node and the number of nodes (links.go), messages in a frame (package wire),
-// snapshots (package snapshot), connections (conn_limits.go), and log lines that other programs can cause (package throttle).
+// snapshots (package snapshot), connections (port.go), and log lines that other programs can cause (handshake.LimitedLog).
 package peer

@@ -2,12 +2,15 @@ package peer
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/peer/internal/ctlvalue"
 	"github.com/ha/doozer/peer/internal/recovery"
+	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -119,6 +122,21 @@ func (n *node) checkValue(path string, value []byte) error {
 	return ctlvalue.Check(path, value)
 }
 
+var errOpenUsers = errors.New("users need a cluster with " + access.RWVariable + ": without it, every client may do everything")
+
+// checkUsers returns an error if there can be no user with a file at path, or no further one.
+func (n *node) checkUsers(path string) error {
+	if !n.me.Secrets.Guarded() {
+		return errOpenUsers
+	}
+	v := n.st.View()
+	_, rev := v.Get(path)
+	if users, _ := v.Stat(ctl.Users); users >= rights.MaxUsers && rev <= 0 {
+		return fmt.Errorf("the cluster has %d users, and can have no more", users)
+	}
+	return nil
+}
+
 // checkLostRevs returns an error if a mutation depends on a revision that was lost in a recovery.
 func (n *node) checkLostRevs(mutation []byte) error {
 	return store.CheckRevs(mutation, func(rev int64) error {
@@ -144,4 +162,12 @@ func guardWrite(p *server.Proposal) (err error) {
 		p.Mutation, err = p.Guarded.Guard()
 	}
 	return err
+}
+
+// isReport reports whether a mutation changes only what nodes and journals say about themselves.
+func isReport(mutation []byte) bool {
+	steps, err := store.DecodeSteps(mutation)
+	return err == nil && len(steps) > 0 && !slices.ContainsFunc(steps, func(s store.Step) bool {
+		return !strings.HasPrefix(s.Path, ctl.Saved+"/") && !strings.HasPrefix(s.Path, ctl.Nodes+"/")
+	})
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/testnet"
@@ -18,9 +17,7 @@ import (
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/recoveryreport"
 	"github.com/ha/doozer/peer/internal/snapshot"
-	"github.com/ha/doozer/peer/internal/throttle"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
@@ -43,16 +40,16 @@ type node struct {
 	life         lifecycle
 	copies       *snapshot.Copies
 	counts       tally.Counters
-	awaitedAt    atomic.Int64 // see awaitNews
-	lease        atomic.Int64 // consensus.Machine.ReadUntil after the latest turn
-	hasRead      atomic.Bool  // reads were answered with a read lease since the last tick
-	remoteErrors throttle.Log // logs errors that other programs cause, up to a rate
-	links        throttle.Log // logs links that begin and end
-	serving      atomic.Bool  // clients are served: see isServing
-	isAlone      atomic.Bool  // no other member has a link to this node
-	granting     atomic.Bool  // new ephemeral files may be created: see held_grants.go
+	awaitedAt    atomic.Int64         // see awaitNews
+	lease        atomic.Int64         // consensus.Machine.ReadUntil after the latest turn
+	hasRead      atomic.Bool          // reads were answered with a read lease since the last tick
+	remoteErrors handshake.LimitedLog // logs errors that other programs cause, up to a rate
+	links        handshake.LimitedLog // logs links that begin and end
+	serving      atomic.Bool          // clients are served: see isServing
+	isAlone      atomic.Bool          // no other member has a link to this node
+	granting     atomic.Bool          // new ephemeral files may be created: see awaitGrants
 	grants       parkedWrites
-	numbered     parkedWrites // that need a higher format: see new_formats.go
+	numbered     parkedWrites // that need a higher format: see awaitFormat
 	lost         recovery.Lost
 	users        rights.Users
 }
@@ -78,7 +75,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 	}
 	now := testnet.Clock(ctx, monotonicNow)
 	n := &node{cfg: cfg, me: me, now: now, firstCommit: start.FirstCommit, st: start.Store, inbox: newInbox(exec), exec: exec, pollers: pollers,
-		remoteErrors: throttle.Log{To: cfg.Log}, links: throttle.Log{To: cfg.Log}, copies: snapshot.NewCopies(now)}
+		remoteErrors: handshake.LimitedLog{To: cfg.Log}, links: handshake.LimitedLog{To: cfg.Log}, copies: snapshot.NewCopies(now)}
 	n.durable = durable.New(n.st, recovery.DurableNow)
 	n.durable.Awaited = n.awaitNews
 	n.life.init(ctx)
@@ -126,21 +123,6 @@ func (n *node) ID() string { return n.me.ID }
 
 // Propose adds the writes that pass all gates to the inbox. Hurry has to follow.
 func (n *node) Propose(ps []server.Proposal) { n.passGates(gateRights, ps) }
-
-var errOpenUsers = errors.New("users need a cluster with " + access.RWVariable + ": without it, every client may do everything")
-
-// checkUsers returns an error if there can be no user with a file at path, or no further one.
-func (n *node) checkUsers(path string) error {
-	if !n.me.Secrets.Guarded() {
-		return errOpenUsers
-	}
-	v := n.st.View()
-	_, rev := v.Get(path)
-	if users, _ := v.Stat(ctl.Users); users >= rights.MaxUsers && rev <= 0 {
-		return fmt.Errorf("the cluster has %d users, and can have no more", users)
-	}
-	return nil
-}
 
 // Read answers r at once if there is a read lease. Otherwise it asks the loop for a read point, and Hurry has to
 // follow. It takes the time after the read has arrived, and the store is read after the lease was checked.

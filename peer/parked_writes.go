@@ -1,10 +1,19 @@
 package peer
 
 import (
+	"context"
+	"slices"
+	"strings"
 	"sync"
 
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/server"
+	"github.com/ha/doozer/store"
 )
+
+// Three gates park writes until an event of the cluster: gateFormat, gateMembers and gateLocks.
 
 // maxParkedWrites limits the writes that wait for one event of the cluster, and maxParkedBytes their bytes.
 const (
@@ -46,4 +55,180 @@ func (w *parkedWrites) end() (waiting []server.Proposal) {
 	w.ended = true
 	w.mu.Unlock()
 	return w.takeAll()
+}
+
+// The first write that needs a new format of mutations waits until the cluster uses that: see membership/format.go.
+
+// awaitFormat parks a write that needs a higher format than the tree has.
+func (n *node) awaitFormat(p *server.Proposal) error {
+	now := n.st.View().Format()
+	if now >= store.Format {
+		return nil
+	}
+	format := formatFor(p.Mutation)
+	if format <= now {
+		return nil
+	}
+	first, ok := n.numbered.park(*p)
+	if !ok {
+		return server.ErrReadonly
+	}
+	if first && !n.life.spawn(func() { n.raiseFormat(format) }) {
+		refuse(n.numbered.end())
+	}
+	return errParked
+}
+
+// formatFor returns the format that the tree needs before a mutation is proposed: that of the mutation, or a higher one because of what a
+// file means.
+func formatFor(mutation []byte) int {
+	format := store.FormatOf(mutation)
+	_ = store.CheckSets(mutation, func(path string, value []byte) error { // gateValues has found the errors
+		format = max(format, formatOfFile(path, value))
+		return nil
+	})
+	return format
+}
+
+// formatOfFile returns the first format whose nodes know what a file means. Older nodes can apply the lifetime of a file, but would never
+// delete that file. They would show the files of users to all readers. Those of format 1 know users, but no groups: members of a group could
+// do nothing there.
+func formatOfFile(path string, value []byte) int {
+	if !ctl.Contains(path) {
+		return 0
+	}
+	switch top, name := ctl.CutTop(path); top {
+	case ctl.Users:
+		if u, err := rights.Parse(name, value); err == nil && (rights.IsGroup(name) || len(u.Groups) > 0) {
+			return 2
+		}
+		return 1
+	case ctl.Links:
+		if _, ok := ctl.ParseLifetime(string(value)); ok {
+			return 1
+		}
+	}
+	return 0
+}
+
+// raiseFormat makes the cluster use a format, and then passes on the writes that wait. If it cannot, it completes those that need this
+// format, with the reason.
+func (n *node) raiseFormat(format int) {
+	err := n.members.RaiseFormat(n.life.serving, format)
+	ps := n.numbered.takeAll()
+	if n.life.serving.Err() != nil {
+		refuse(ps)
+		return
+	}
+	if err != nil {
+		ps = slices.DeleteFunc(ps, func(p server.Proposal) bool {
+			refused := formatFor(p.Mutation) == format
+			if refused {
+				completeNow(&p, 0, err)
+			}
+			return refused
+		})
+	}
+	n.passGates(gateFormat, ps) // those that need another format wait again
+	n.Hurry()
+}
+
+// takeMemberChange carries out a write that changes the members while recovery is on. That happens in a goroutine, because the change may have to
+// wait for the journals.
+func (n *node) takeMemberChange(p *server.Proposal) error {
+	if !n.members.IsGuarded(p.Mutation) {
+		return nil
+	}
+	change := *p
+	begun := n.life.spawn(func() {
+		rev, err := n.changeMembers(&change)
+		complete := func() { completeNow(&change, rev, err) }
+		if !n.inbox.call(func(*loop) { complete() }) {
+			complete()
+		}
+	})
+	if !begun {
+		return server.ErrReadonly
+	}
+	return errParked
+}
+
+// changeMembers carries out one change of the members. gateRights has allowed it. It can take seconds, and the rights of the
+// client can end meanwhile. So each attempt begins with the check of the user's file, as all writes of users do.
+func (n *node) changeMembers(p *server.Proposal) (rev int64, err error) {
+	if err := guardWrite(p); err != nil {
+		return 0, err
+	}
+	mutation := p.Mutation
+	for {
+		rev, err = n.members.ChangeMembers(n.life.ctx, mutation)
+		next, denied := p.Guarded.Again(n.st.View(), err)
+		switch {
+		case denied != nil:
+			return 0, denied
+		case next == nil:
+			return rev, p.Guarded.Result(err)
+		}
+		mutation = next
+	}
+}
+
+// A cluster that was recovered from the fast mode, or that had nodes of an older release, may lack the file of a lock that was taken
+// last, while its holder still believes in the lock. So no new ephemeral file is created until the lease of all such holders has passed.
+// The node that takes such a write parks it, so that clients of all releases only wait longer.
+
+// awaitGrants parks a write that creates an ephemeral file while the cluster grants no locks.
+func (n *node) awaitGrants(p *server.Proposal) error {
+	if n.granting.Load() {
+		return nil
+	}
+	v := n.st.View()
+	if recovery.MayGrant(v) || !createsEphemeral(v, p.Mutation) {
+		return nil
+	}
+	switch _, ok := n.grants.park(*p); {
+	case ok:
+		return errParked
+	case n.granting.Load(): // since a moment ago
+		return nil
+	}
+	return server.ErrReadonly
+}
+
+// createsEphemeral reports whether a mutation creates a file that ends with a session: one with a link, or a lock as clients
+// made it in 2011.
+func createsEphemeral(v store.View, mutation []byte) bool {
+	steps, err := store.DecodeSteps(mutation)
+	return err == nil && slices.ContainsFunc(steps, func(s store.Step) bool {
+		path, linked := strings.CutPrefix(s.Path, ctl.Links)
+		if s.Kind != store.Set || !linked && !isOldLock(v, &s) {
+			return false
+		}
+		_, rev := v.Get(path)
+		return rev == store.Missing
+	})
+}
+
+func isOldLock(v store.View, s *store.Step) bool {
+	if !strings.HasPrefix(s.Path, store.OldLockDir+"/") {
+		return false
+	}
+	_, rev := v.Get(ctl.Sessions + "/" + string(s.Value))
+	return rev > 0
+}
+
+// releaseGrants passes on the parked writes as soon as the cluster grants locks. It refuses them when the node begins
+// to leave, so that their clients try another one.
+func (n *node) releaseGrants(context.Context) {
+	ctx := n.life.serving
+	n.awaitTree(ctx, ctl.Recovery+"/*", func() bool { return recovery.MayGrant(n.st.View()) })
+	if ctx.Err() != nil {
+		refuse(n.grants.end())
+		return
+	}
+	n.granting.Store(true)
+	if ps := n.grants.end(); len(ps) > 0 {
+		n.passGates(gateLocks, ps)
+		n.Hurry()
+	}
 }

@@ -1,12 +1,17 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"sync/atomic"
 
+	"github.com/ha/doozer/internal/hostport"
 	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/peer/internal/bootstrap"
+	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/server"
 )
 
 // port is the address at which a node listens. A node that gives up its cluster leaves it open for the node that Run
@@ -73,4 +78,69 @@ func (l *portLease) Close() error {
 		return nil
 	}
 	return l.Listener.Close()
+}
+
+// checkCertificate returns an error if the node's certificate is not valid for addr, at which other nodes dial it. It
+// accepts an address that is not known yet.
+func (cfg *Config) checkCertificate(addr string) error {
+	host, _, err := net.SplitHostPort(addr)
+	if cfg.Keys == nil || err != nil || hostport.IsWildcard(host) {
+		return nil
+	}
+	return cfg.Keys.At(host)
+}
+
+// handshakeLimit is how many connections may be in a TLS handshake. The server starts when the node has a tree. Until
+// then the limit is fixed. Afterwards it is the number of connections that clients leave free.
+type handshakeLimit struct{ srv atomic.Pointer[server.Server] }
+
+// use ends the fixed limit.
+func (h *handshakeLimit) use(srv *server.Server) { h.srv.Store(srv) }
+
+func (h *handshakeLimit) current() int {
+	if s := h.srv.Load(); s != nil {
+		return s.Room()
+	}
+	return 4 * bootstrap.MaxAsking
+}
+
+// listenTLS returns l with TLS.
+func listenTLS(l net.Listener, cfg *Config, limit *handshakeLimit) net.Listener {
+	log := handshake.LimitedLog{To: cfg.Log}
+	return cfg.Keys.Listen(l, cfg.ClientKeys, limit.current, func(from net.Addr, reason error) {
+		log.Warn("refused a connection", "from", from, "err", reason)
+	})
+}
+
+// maxStrangers is how many connections may be open, beyond the limit for clients, before it is known whether a client
+// or a node opened them.
+const maxStrangers = 1024
+
+// Files that clients must leave free, however few the process may open. A client that cannot connect uses another node.
+// A member that cannot connect is lost to the cluster.
+const (
+	ownFiles  = 20 // standard streams, pollers, listeners, and files that are read again, such as certificates
+	peerFiles = 12 // links to nodes, new ones before the old ones have ended, and snapshots
+	hostFiles = 17 // clients from this machine beyond the limit, and one more connection that is about to be closed
+)
+
+// connLimits limits clients and unknown connections for a process that may open this number of files. Clients get at
+// most three quarters of them, and unknown connections a sixteenth. The rest is for other nodes, the web page, and
+// snapshots.
+func connLimits(files, clients int) (most, strangers int) {
+	left := files - ownFiles - peerFiles - hostFiles - server.PageFiles(files)
+	return min(clients, max(1, min(files/4*3, left))), min(maxStrangers, max(1, files/16))
+}
+
+// limitConns sets the limits for connections in the server's configuration. It logs a warning if fewer clients are
+// possible than were configured.
+func (cfg *Config) limitConns(srv *server.Config) {
+	files := server.OpenFiles()
+	srv.MaxClients, srv.MaxStrangers = connLimits(files, cmp.Or(cfg.MaxClients, server.DefaultMaxClients))
+	srv.MaxBulk, srv.MaxUnread = cfg.MaxBuffers, cfg.MaxBuffers
+	srv.MaxHostClients, srv.MaxAllStreams = cfg.MaxHostClients, cfg.MaxWatches
+	if srv.MaxClients < cfg.MaxClients {
+		cfg.Log.Warn("takes fewer clients than it is told to, since it may open no more files: raise that limit (ulimit -n, LimitNOFILE=)",
+			"clients", srv.MaxClients, "not", cfg.MaxClients, "files", files)
+	}
 }

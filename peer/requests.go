@@ -8,7 +8,6 @@ import (
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/peer/internal/membership"
-	"github.com/ha/doozer/peer/internal/standby"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
@@ -84,12 +83,12 @@ func (n *node) clusterInfo(ctx context.Context) (consensus.Info, bool) {
 }
 
 // Turn returns this node's position among the members. It is not ok if this node is not a healthy member.
-func (n *node) Turn(ctx context.Context) (at standby.Turn, ok bool) {
+func (n *node) Turn(ctx context.Context) (at membership.Turn, ok bool) {
 	info, ok := n.clusterInfo(ctx)
 	if !ok {
 		return at, false
 	}
-	return standby.TurnOf(n.me.ID, &info)
+	return membership.TurnOf(n.me.ID, &info)
 }
 
 // askLoop returns a value that the loop computes. ok is false if ctx or the loop has ended.

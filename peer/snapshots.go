@@ -220,3 +220,15 @@ func (l *loop) knownAddresses() []string {
 		return known
 	})
 }
+
+// closeOldLinks closes the links to nodes that do not speak a version of the peer protocol which the tree requires now. They
+// are refused when they return.
+func (l *loop) closeOldLinks() {
+	for _, r := range l.remotes {
+		if r.link == nil || l.me.AcceptsVersion(r.link.version) {
+			continue
+		}
+		l.cfg.Log.Warn("ended the link to a node that is too old for this cluster now", "node", r.id, "addr", r.addr)
+		l.closeLink(r)
+	}
+}

@@ -19,7 +19,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/peer/internal/handshake"
-	"github.com/ha/doozer/peer/internal/throttle"
 	"github.com/ha/doozer/peer/internal/wire"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -165,7 +164,7 @@ func TestGarbage(t *testing.T) {
 		}
 	}
 	assert.T(t, r.logs.count("ended a link") > 0)
-	assert.T(t, r.logs.count("ended a link") <= 2*throttle.Lines)
+	assert.T(t, r.logs.count("ended a link") <= 2*handshake.LogLines)
 	until(t, "memory to be given back", func() bool { return heap() < before+4<<20 })
 	_, err := r.dial(t).Set(t.Context(), "/still", client.Missing, nil)
 	assert.Equal(t, nil, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/peer/internal/handshake"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"
 )
 
@@ -209,7 +210,7 @@ func TestMemberChangeFollowsRules(t *testing.T) {
 	cfg.Secrets, cfg.FastWrites = secrets(t, "rw", "ro"), true
 	r := start(t, cfg)
 	stopSaving := reportSaved(t, r, mine)
-	until(t, "recovery is on", func() bool { return r.file(ctl.Journals) != "" && r.node.recoveryIsOn() })
+	until(t, "recovery is on", func() bool { return r.file(ctl.Journals) != "" && recovery.IsOn(r.Store.View()) })
 	cfg, id := journalConfig(t, 0, r.Started.Addr)
 	cfg.Secrets = secrets(t, "rw", "ro")
 	spare := start(t, cfg)

@@ -7,16 +7,16 @@
 // a seed replays exactly. While there are faults, every result must be correct. After they end, the
 // cluster must also make progress. Reading order:
 //
-//   - params.go: the parameters of a schedule; cluster.go: the cluster and its virtual time; event.go:
-//     what is due when; node.go: the driver of one machine; replica.go, snapshot.go: its store
-//   - network.go: loss, duplicates, delays, order, withheld messages; distance.go: nodes at several sites;
-//     faults.go: which fault occurs when; cuts.go, slow.go, churn.go, aim.go: the faults; member.go: starting,
-//     killing and replacing nodes; forge.go: messages from processes that may not send them
+//   - params.go: the parameters of a schedule; cluster.go: the cluster and its virtual time;
+//     node.go: the driver of one machine; replica.go, snapshot.go: its store
+//   - network.go: loss, duplicates, delays, order, withheld messages; faults.go: which fault occurs
+//     when; cuts.go, slow.go, aim.go: the faults; member.go: starting, killing and replacing nodes;
+//     forge.go: messages from processes that may not send them
 //   - mutation.go, steps.go: what clients write; client.go: proposals and reads; watch.go: watches
-//   - checker.go, ballot.go: the log, and what the messages say about it; model.go, trees.go: the trees;
-//     linear.go, narrow.go: the history of the clients; settle.go: progress without faults
+//   - checker.go, ballot.go: the log, and what the messages say about it; model.go: the tree;
+//     order.go, linear.go: the history of the clients; settle.go: progress without faults
 //   - hardware.go: clusters without faults, on modelled machines, for tests of speed
-//   - sim.go: runs a schedule; parallel.go: runs many; trace.go: makes them readable
+//   - sim.go: runs schedules; trace.go: makes them readable
 //
 // The checks do not depend on the internals of the machine. They use its messages, the entries that its
 // driver applies, and its answers.

@@ -6,7 +6,7 @@
 //	go run ./consensus/sim/mutants -o consensus/sim/mutants/found.txt RSVP
 //	                                            put their new results into the report
 //
-// A planted bug is an edit of the source. bugs/*.txt list them; load.go describes the format. The go command
+// A planted bug is an edit of the source. bugs/*.txt list them; mutant.go describes the format. The go command
 // gets the edited copies by -overlay, so the files themselves do not change. For each bug, schedules run from several
 // starting seeds until the first that fails. As a control, the unchanged code passes the same schedules.
 //

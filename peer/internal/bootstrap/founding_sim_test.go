@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/internal/testnet"
 	"github.com/ha/doozer/peer/internal/handshake"
-	"github.com/ha/doozer/peer/internal/simclock"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -81,7 +81,7 @@ func (n *simNode) speaks(other *simNode) uint32 {
 
 type simWorld struct {
 	plan
-	simclock.Clock
+	testnet.Events
 	rnd      *rand.Rand
 	at       []*simNode // by place; nil: no process
 	cut      map[[2]int]bool

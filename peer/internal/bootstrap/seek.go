@@ -19,7 +19,6 @@ import (
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/snapshot"
-	"github.com/ha/doozer/peer/internal/throttle"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
@@ -40,7 +39,7 @@ type seeker struct {
 	seeds   []string
 	lone    bool                               // it has no seeds, and answers no other node
 	me      atomic.Pointer[handshake.Identity] // its present hello is made from this
-	strange throttle.Log
+	strange handshake.LimitedLog
 	callers *callers
 
 	// For recoveries.
@@ -59,7 +58,7 @@ type seeker struct {
 // its journal. Without seeds l is nil, and the node can only recover or found a cluster by itself.
 func findCluster(ctx context.Context, cfg *Config, me *handshake.Identity, l *proto.HandoffListener) (*snapshot.State, error) {
 	began := time.Now()
-	s := &seeker{cfg: cfg, seeds: cfg.seeds(), strange: throttle.Log{To: cfg.Log}, callers: newCallers(),
+	s := &seeker{cfg: cfg, seeds: cfg.seeds(), strange: handshake.LimitedLog{To: cfg.Log}, callers: newCallers(),
 		copies: snapshot.NewCopies(func() int64 { return int64(time.Since(began)) })}
 	if s.lone = len(s.seeds) == 0; s.lone {
 		s.seeds = []string{me.Addr}

@@ -5,10 +5,9 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/peer/internal/standby"
 )
 
-// The detectors decide which nodes have ended, and whether this node has lost its cluster. They only decide, by the state
+// The detectors decide which nodes have ended or are slow, and whether this node has lost its cluster. They only decide, by the state
 // of the cluster at regular times. All times are in nanoseconds.
 
 // maxMissedChecks is how many checks may be late before they count as a pause of this node.
@@ -17,7 +16,7 @@ const maxMissedChecks = 4
 // conditionTimer finds the nodes for which a condition has held for long.
 type conditionTimer struct {
 	every int64 // the time between two checks
-	clock standby.Clock
+	clock AwakeClock
 	held  map[consensus.ID]condition
 }
 
@@ -63,13 +62,13 @@ func newDeadNodeDetector(self consensus.ID, timeout, every time.Duration) *deadN
 }
 
 // wait returns how long a condition has to hold before this node acts on it.
-func (d *deadNodeDetector) wait(at standby.Turn) int64 { return d.timeout + at.Delay(d.timeout) }
+func (d *deadNodeDetector) wait(at Turn) int64 { return d.timeout + at.Delay(d.timeout) }
 
 // membersToRemove returns the members that this node has to remove now. A member is cut off while it has links in both
 // directions with less than a majority, itself included. So one broken link does not make two healthy members remove
 // each other.
 func (d *deadNodeDetector) membersToRemove(info *consensus.Info) []consensus.ID {
-	at, ok := standby.TurnOf(d.self, info)
+	at, ok := TurnOf(d.self, info)
 	cutOff := make(map[consensus.ID]int64)
 	for _, m := range info.Members {
 		if ok && m.ID != d.self && m.Links < info.Quorum {
@@ -82,7 +81,7 @@ func (d *deadNodeDetector) membersToRemove(info *consensus.Info) []consensus.ID 
 // sparesToForget takes the spares that have no link to this node, with the highest revision of their entries. It returns
 // those that showed no sign of life for long. A link is such a sign. So is a pulse, which changes the node's entries
 // through any member.
-func (d *deadNodeDetector) sparesToForget(now int64, at standby.Turn, revs map[consensus.ID]int64) []consensus.ID {
+func (d *deadNodeDetector) sparesToForget(now int64, at Turn, revs map[consensus.ID]int64) []consensus.ID {
 	return d.spares.due(now, d.wait(at), revs)
 }
 
@@ -92,7 +91,7 @@ type lostQuorumDetector struct {
 	self  consensus.ID
 	after int64 // how long this node has to hear no majority
 	every int64 // the time between two checks
-	clock standby.Clock
+	clock AwakeClock
 	lost  bool  // it has tried since it last heard a majority
 	next  int64 // the next attempt
 	pause int64 // the time from that attempt to the following one
@@ -128,3 +127,29 @@ func (d *lostQuorumDetector) hearsMajority(info *consensus.Info) bool {
 
 // maxReattachPause is the longest time between two attempts to attach again.
 const maxReattachPause = 30 * time.Second
+
+// slowMemberDetector finds the members that became slow, and those that have been quick again for some time.
+type slowMemberDetector struct {
+	quickFor int64
+	slow     map[consensus.ID]int64 // when each was last seen to be slow; members only
+}
+
+func (d *slowMemberDetector) changes(info *consensus.Info) (becameSlow []consensus.MemberInfo, becameQuick []consensus.ID) {
+	before := d.slow
+	d.slow = make(map[consensus.ID]int64)
+	for _, m := range info.Members {
+		since, wasSlow := before[m.ID]
+		switch {
+		case m.Slow:
+			d.slow[m.ID] = info.Now
+			if !wasSlow {
+				becameSlow = append(becameSlow, m)
+			}
+		case wasSlow && info.Now-since < d.quickFor:
+			d.slow[m.ID] = since
+		case wasSlow:
+			becameQuick = append(becameQuick, m.ID)
+		}
+	}
+	return becameSlow, becameQuick
+}

@@ -7,7 +7,6 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/peer/internal/standby"
 )
 
 // sight is a minute's worth of a test's Info: who has how many links.
@@ -68,7 +67,7 @@ func absent(ticks int64, revs func(now int64) map[consensus.ID]int64) string {
 	a := newDeadNodeDetector("a", 100, 1)
 	out := ""
 	for now := int64(1); now <= ticks; now++ {
-		for _, id := range a.sparesToForget(now, standby.Turn{}, revs(now)) {
+		for _, id := range a.sparesToForget(now, Turn{}, revs(now)) {
 			out += fmt.Sprint(id, now, " ")
 		}
 	}
@@ -91,9 +90,9 @@ func TestStaleNodeDetector(t *testing.T) {
 		return still(now)
 	}))
 	a := newDeadNodeDetector("a", 100, 1)
-	a.sparesToForget(1, standby.Turn{}, still(1))
-	assert.Equal(t, 0, len(a.sparesToForget(500, standby.Turn{}, still(500)))) // it was asleep itself
-	assert.Equal(t, 0, len(a.sparesToForget(501, standby.Turn{}, still(501))))
+	a.sparesToForget(1, Turn{}, still(1))
+	assert.Equal(t, 0, len(a.sparesToForget(500, Turn{}, still(500)))) // it was asleep itself
+	assert.Equal(t, 0, len(a.sparesToForget(501, Turn{}, still(501))))
 }
 
 // strayed checks at every tick from 1 on, and returns when node a would attach again. heard returns when each member

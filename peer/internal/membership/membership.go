@@ -3,10 +3,10 @@
 //   - a node registers (registration.go), takes a free slot, and says which revision it has applied (membership.go)
 //   - a node that restarts takes over the slot of its predecessor (predecessor.go)
 //   - while recovery is on, members change only as the journals allow it (sets.go, guard.go)
-//   - the members agree on the size of the tree (tree_limit.go)
-//   - the members remove nodes that have ended (dead_nodes.go, detectors.go)
-//   - each node logs which members are slow (slow_members.go)
-//   - a node that hears no majority looks for its cluster (lost_quorum.go)
+//   - the members agree on the size of the tree (registration.go)
+//   - the members remove nodes that have ended, each node logs which members are slow, and a node
+//     that hears no majority looks for its cluster (health.go, by the rules in detectors.go)
+//   - one member acts for all, and the others stand by (turns.go)
 //   - a node that stops hands over its slot (leave.go, by the rules in handover.go)
 package membership
 

@@ -13,7 +13,6 @@ import (
 	"github.com/ha/doozer/peer/internal/leases"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
-	"github.com/ha/doozer/peer/internal/standby"
 	"github.com/ha/doozer/store"
 )
 
@@ -145,7 +144,7 @@ func (k *Keeper) untilTurn(do recovery.Do, info *consensus.Info) time.Duration {
 	if k.sets.due != do {
 		k.sets.due, k.sets.dueSince = do, info.Now
 	}
-	at, ok := standby.TurnOf(k.Me.ID, info)
+	at, ok := TurnOf(k.Me.ID, info)
 	if !ok {
 		return setsRecall
 	}

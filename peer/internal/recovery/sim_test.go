@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/testnet"
 	"github.com/ha/doozer/peer/internal/recovery"
-	"github.com/ha/doozer/peer/internal/simclock"
 	"github.com/ha/doozer/store"
 )
 
@@ -65,7 +65,7 @@ type simBugs struct {
 
 type simWorld struct {
 	simPlan
-	simclock.Clock
+	testnet.Events
 	rnd      *rand.Rand
 	hosts    []*simHost
 	nodes    map[string]*simNode

@@ -3,11 +3,12 @@ package sessions
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/wait"
-	"github.com/ha/doozer/peer/internal/standby"
+	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/store"
 )
 
@@ -21,7 +22,7 @@ const maxShared = maxEnding / 8
 // acts. Notes in the tree name the sessions whose files are not all deleted, so any member can continue.
 type cleaner struct {
 	*Keeper
-	clock standby.Clock
+	clock membership.AwakeClock
 	links ownerIndex // in ctl.Links
 	locks ownerIndex // files that are deleted with a session though they have no link, as locks were made in 2011
 	used  int64      // when the indexes were needed last
@@ -100,7 +101,7 @@ func (c *cleaner) hasEnded() bool {
 
 // cleanUp deletes leftovers of some sessions, and reports whether there may be more. The first of all members does so at once.
 // Another one does so if the members before it seem to have ended, or nothing is deleted.
-func (c *cleaner) cleanUp(ctx context.Context, at standby.Turn) (more bool, err error) {
+func (c *cleaner) cleanUp(ctx context.Context, at membership.Turn) (more bool, err error) {
 	if !at.First {
 		if needed, err := c.mustStepIn(at.Before); !needed {
 			return false, err
@@ -186,4 +187,64 @@ func (c *cleaner) writeLeftovers(ctx context.Context, todo []leftover) (undone b
 		undone = undone || err != nil
 	}
 	return undone, nil
+}
+
+// leftover is a file that an ended session left, or the note that the session has ended.
+type leftover struct {
+	ownedFile // the file, or the link to it
+	deletion  // of the file and the link
+}
+
+// isIn reports whether the leftover still exists.
+func (l *leftover) isIn(v store.View) bool { return l.rev > 0 && !l.isOutdated(v) }
+
+// readEnded returns the notes of up to most ended sessions, and a view that has all their files. The indexes have these, too.
+func (c *cleaner) readEnded(most int) (v store.View, notes []leftover, err error) {
+	c.used = c.Now()
+	known := c.Store.Offered()
+	for _, x := range []*ownerIndex{&c.links, &c.locks} {
+		if err := x.update(c.Store); err != nil {
+			return v, nil, err
+		}
+	}
+	v = c.Store.View()
+	names, err := v.Entries(ctl.Ended, 0)
+	if err != nil {
+		return v, nil, nil // there are none
+	}
+	for name := range names {
+		path := ctl.Ended + "/" + name
+		if _, rev := v.Get(path); rev > 0 && rev <= known { // an index may lack the latest files of a later one
+			notes = append(notes, leftover{ownedFile{path, rev}, deletion{{Kind: store.Del, Path: path, Rev: rev}}})
+		}
+		if len(notes) == most {
+			break
+		}
+	}
+	return v, notes, nil
+}
+
+// leftoversOf returns up to most files of ended sessions. all reports whether these are all.
+func (c *cleaner) leftoversOf(v store.View, ended []leftover, most int) (left []leftover, all bool) {
+	for _, note := range ended {
+		session := strings.TrimPrefix(note.path, ctl.Ended+"/")
+		for _, link := range c.links.filesOf(v, session) {
+			if len(left) == most {
+				return left, false
+			}
+			if !link.isOutdated(v) {
+				path := strings.TrimPrefix(link.path, ctl.Links)
+				left = append(left, leftover{link, deleteLinked(v, path, store.Clobber, link.rev)})
+			}
+		}
+		for _, lock := range c.locks.filesOf(v, session) {
+			if len(left) == most {
+				return left, false
+			}
+			if owner, _ := v.Get(ctl.Links + lock.path); string(owner) != session && !lock.isOutdated(v) {
+				left = append(left, leftover{lock, deletion{{Kind: store.Del, Path: lock.path, Rev: lock.rev}}})
+			}
+		}
+	}
+	return left, true
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/ha/doozer/peer/internal/standby"
+	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/store"
 )
 
@@ -34,7 +34,7 @@ func BenchmarkCleanUp(b *testing.B) {
 				put("/ctl/link/f", "s")
 				put("/ctl/gone/s", "")
 				for c.hasEnded() {
-					_, err := c.cleanUp(b.Context(), standby.Turn{First: true})
+					_, err := c.cleanUp(b.Context(), membership.Turn{First: true})
 					check(err)
 				}
 			}

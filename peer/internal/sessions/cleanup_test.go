@@ -14,7 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/peer/internal/standby"
+	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -59,7 +59,7 @@ func (l *tree) apply(writes [][]byte) []error {
 type member struct {
 	tree  *tree
 	delay time.Duration
-	at    standby.Turn
+	at    membership.Turn
 }
 
 func (m member) WriteAll(_ context.Context, writes [][]byte) ([]error, error) {
@@ -72,10 +72,10 @@ func (m member) WriteChecked(_ context.Context, write []byte) (int64, error) {
 	return 0, m.tree.apply([][]byte{write})[0]
 }
 
-func (m member) Turn(context.Context) (standby.Turn, bool) { return m.at, true }
+func (m member) Turn(context.Context) (membership.Turn, bool) { return m.at, true }
 
 func (l *tree) keeper(delay time.Duration) *Keeper {
-	return &Keeper{Node: member{l, delay, standby.Turn{First: true}}, Store: l.st, Log: slog.New(slog.DiscardHandler), Now: func() int64 { return 1 }}
+	return &Keeper{Node: member{l, delay, membership.Turn{First: true}}, Store: l.st, Log: slog.New(slog.DiscardHandler), Now: func() int64 { return 1 }}
 }
 
 // endedSession returns a tree in which a session that ended has left files.
@@ -90,7 +90,7 @@ func endedSession(t *testing.T, files int) *tree {
 }
 
 // clear has a member delete leftovers until none is left. Its writes are applied after a delay.
-func (l *tree) clear(t *testing.T, at standby.Turn, delay time.Duration) {
+func (l *tree) clear(t *testing.T, at membership.Turn, delay time.Duration) {
 	c := l.keeper(delay).newCleaner()
 	begun := time.Now()
 	for c.hasEnded() {
@@ -110,9 +110,9 @@ func TestCleanersKeepApart(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l := endedSession(t, files)
 			var members sync.WaitGroup
-			members.Go(func() { l.clear(t, standby.Turn{First: true}, 60*time.Millisecond) })
-			members.Go(func() { l.clear(t, standby.Turn{Before: turn}, 20*time.Millisecond) })
-			members.Go(func() { l.clear(t, standby.Turn{Before: turn + 1}, 30*time.Millisecond) })
+			members.Go(func() { l.clear(t, membership.Turn{First: true}, 60*time.Millisecond) })
+			members.Go(func() { l.clear(t, membership.Turn{Before: turn}, 20*time.Millisecond) })
+			members.Go(func() { l.clear(t, membership.Turn{Before: turn + 1}, 30*time.Millisecond) })
 			members.Wait()
 			t.Logf("%d files, %d failed", files, l.failed)
 			assert.T(t, l.failed <= 2*maxShared, l.failed)
@@ -126,7 +126,7 @@ func TestCleanerStepsIn(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l := endedSession(t, 1000)
 			begun := time.Now()
-			l.clear(t, standby.Turn{Before: turn}, time.Millisecond)
+			l.clear(t, membership.Turn{Before: turn}, time.Millisecond)
 			took := time.Since(begun)
 			t.Log(turn, took)
 			assert.Equal(t, 0, l.failed)
@@ -149,7 +149,7 @@ func TestFilesWhileSessionsEnd(t *testing.T) {
 		defer die()
 		for i, ctx := range []context.Context{dying, ctx} {
 			k := l.keeper(time.Duration(1+i) * time.Millisecond)
-			k.Node = member{l, time.Millisecond, standby.Turn{First: i == 0, Before: int64(i)}}
+			k.Node = member{l, time.Millisecond, membership.Turn{First: i == 0, Before: int64(i)}}
 			k.Now = func() int64 { return 1 + int64(time.Since(begun)) }
 			members.Go(func() { k.CleanUp(ctx) })
 		}
@@ -276,7 +276,7 @@ func TestLateDeletions(t *testing.T) {
 
 	l.put(t, "/ctl/sess/s", "")  // it is renewed
 	l.put(t, "/ctl/link/e", "t") // and this file belongs to another session now
-	_, err = sessions.expireLot(t.Context(), standby.Turn{First: true}, look{v, int64(time.Hour)})
+	_, err = sessions.expireLot(t.Context(), membership.Turn{First: true}, look{v, int64(time.Hour)})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, 1, l.failed, "it has tried")
 	undone, err := c.writeLeftovers(t.Context(), left)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/peer/internal/standby"
+	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/store"
 )
 
@@ -54,7 +54,7 @@ func TestRenewedAmongSilent(t *testing.T) {
 		all.noteRenewal(name, life{l.at, 0})
 	}
 	l.put(t, "/ctl/sess/s3", "")
-	_, err := all.expireLot(t.Context(), standby.Turn{First: true}, look{l.st.View(), 1 << 40})
+	_, err := all.expireLot(t.Context(), membership.Turn{First: true}, look{l.st.View(), 1 << 40})
 	assert.Equal(t, nil, err)
 	left, _ := l.st.View().Stat("/ctl/sess")
 	_, rev := l.st.View().Get("/ctl/sess/s3")

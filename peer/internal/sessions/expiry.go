@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/wait"
-	"github.com/ha/doozer/peer/internal/standby"
+	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/store"
 )
 
@@ -21,7 +21,7 @@ type renewable interface {
 	renewAll(now int64)
 
 	// expireLot deletes up to maxEnding sessions or files that were not renewed in time, and reports whether there may be more.
-	expireLot(ctx context.Context, at standby.Turn, seen look) (more bool, err error)
+	expireLot(ctx context.Context, at membership.Turn, seen look) (more bool, err error)
 
 	// pace returns the time between two checks, and how much of it the clock counts at most.
 	pace() (pause, most time.Duration)
@@ -45,7 +45,7 @@ type expirer struct {
 	name  string       // what the log calls the files, as in "sessions"
 	glob  string       // matches the files that all depends on
 	watch *store.Watch // of these files
-	clock standby.Clock
+	clock membership.AwakeClock
 }
 
 // run checks at regular times while anything can expire, and otherwise when a file changes. It ends with ctx.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/leases"
-	"github.com/ha/doozer/peer/internal/standby"
+	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/store"
 )
 
@@ -97,7 +97,7 @@ func TestTidyLeasesStandby(t *testing.T) {
 		l := newTree(t)
 		l.put(t, ctl.Lease, "2s")
 		k := l.keeper(0)
-		k.Node = member{tree: l, at: standby.Turn{Before: 2}}
+		k.Node = member{tree: l, at: membership.Turn{Before: 2}}
 		ctx, stop := context.WithCancel(t.Context())
 		begun := time.Now()
 		go k.TidyLeases(ctx)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/peer/internal/standby"
+	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -162,7 +162,7 @@ func (s limitedFiles) applyEvents(events []store.Event, now int64) {
 
 // expireLot looks at up to maxEnding files, and deletes those whose lifetime is over. A file that was written meanwhile stays,
 // because it has another revision. It reports whether there may be more.
-func (s limitedFiles) expireLot(ctx context.Context, at standby.Turn, seen look) (more bool, err error) {
+func (s limitedFiles) expireLot(ctx context.Context, at membership.Turn, seen look) (more bool, err error) {
 	v, now := seen.v, seen.now
 	grace := at.Delay(int64(server.Lease(v)))
 	var due []deletion

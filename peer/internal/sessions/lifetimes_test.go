@@ -11,7 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/peer/internal/standby"
+	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/store"
 )
 
@@ -81,7 +81,7 @@ type slowTurn struct {
 	r *rand.Rand
 }
 
-func (m slowTurn) Turn(context.Context) (standby.Turn, bool) {
+func (m slowTurn) Turn(context.Context) (membership.Turn, bool) {
 	busyFor(900*time.Millisecond, m.r)
 	return m.at, true
 }

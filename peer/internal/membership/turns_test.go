@@ -1,4 +1,4 @@
-package standby
+package membership
 
 import (
 	"testing"
@@ -10,7 +10,7 @@ import (
 
 // A long pause counts little. The clock also advances if every check is late.
 func TestClock(t *testing.T) {
-	var c Clock
+	var c AwakeClock
 	assert.T(t, c.Advance(1000, 100)) // the first check
 	assert.Equal(t, int64(0), c.Now)
 	assert.T(t, !c.Advance(1040, 100))

@@ -1,5 +1,4 @@
-// Package throttle limits the log lines that other programs can cause.
-package throttle
+package handshake
 
 import (
 	"context"
@@ -11,16 +10,17 @@ import (
 	"time"
 )
 
-// A Log writes at most Lines lines within each Window. It writes a warning again after Repeat, so that a node with a wrong certificate,
+// A LimitedLog writes at most LogLines lines within each LogWindow. It writes a warning again after LogRepeat, so that a node with a wrong certificate,
 // which tries again all the time, does not fill the logs of the others.
 const (
-	Lines  = 20
-	Window = 10 * time.Second
-	Repeat = time.Minute
+	LogLines  = 20
+	LogWindow = 10 * time.Second
+	LogRepeat = time.Minute
 )
 
-// Log passes a limited number of lines to a logger, and counts the others. It may be used by any goroutine.
-type Log struct {
+// LimitedLog is for the lines that other programs can cause, such as by a handshake that fails. It
+// passes a limited number to a logger, and counts the others. It may be used by any goroutine.
+type LimitedLog struct {
 	To *slog.Logger
 
 	mu      sync.Mutex
@@ -31,34 +31,34 @@ type Log struct {
 }
 
 // Warn logs a warning, unless too many lines were written, or the same one for the same machine.
-func (t *Log) Warn(msg string, args ...any) { t.write(slog.LevelWarn, msg, args...) }
+func (t *LimitedLog) Warn(msg string, args ...any) { t.write(slog.LevelWarn, msg, args...) }
 
 // port matches the port in an address. Each connection of a client has another one.
 var port = regexp.MustCompile(`:[0-9]+`)
 
 // Info logs an event, unless too many lines were written.
-func (t *Log) Info(msg string, args ...any) { t.write(slog.LevelInfo, msg, args...) }
+func (t *LimitedLog) Info(msg string, args ...any) { t.write(slog.LevelInfo, msg, args...) }
 
-func (t *Log) write(level slog.Level, msg string, args ...any) {
+func (t *LimitedLog) write(level slog.Level, msg string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
 	warning := ""
 	if level == slog.LevelWarn {
 		warning = port.ReplaceAllString(fmt.Sprintln(msg, args), "")
-		if at, ok := t.warned[warning]; ok && now.Sub(at) < Repeat {
+		if at, ok := t.warned[warning]; ok && now.Sub(at) < LogRepeat {
 			t.dropped++
 			return
 		}
 	}
-	if now.Sub(t.since) >= Window {
+	if now.Sub(t.since) >= LogWindow {
 		if t.dropped > 0 {
 			args = append(args, "and_lines_left_out", t.dropped)
 		}
 		t.since, t.lines, t.dropped = now, 0, 0
-		maps.DeleteFunc(t.warned, func(_ string, at time.Time) bool { return now.Sub(at) >= Repeat })
+		maps.DeleteFunc(t.warned, func(_ string, at time.Time) bool { return now.Sub(at) >= LogRepeat })
 	}
-	if t.lines == Lines {
+	if t.lines == LogLines {
 		t.dropped++
 		return
 	}

@@ -1,4 +1,4 @@
-package simclock
+package testnet
 
 import (
 	"testing"
@@ -7,7 +7,7 @@ import (
 )
 
 func TestEventsHappenInOrder(t *testing.T) {
-	var c Clock
+	var c Events
 	var got []string
 	note := func(what string) func() { return func() { got = append(got, what) } }
 	c.After(5, note("second"))

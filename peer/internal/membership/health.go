@@ -10,7 +10,6 @@ import (
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
-	"github.com/ha/doozer/peer/internal/standby"
 	"github.com/ha/doozer/store"
 )
 
@@ -29,7 +28,7 @@ func (k *Keeper) RemoveDeadNodes(ctx context.Context) {
 		for _, id := range detector.membersToRemove(&c.Info) {
 			k.removeMember(ctx, id)
 		}
-		at, ok := standby.TurnOf(k.Me.ID, &c.Info)
+		at, ok := TurnOf(k.Me.ID, &c.Info)
 		if !ok {
 			return
 		}
@@ -101,4 +100,50 @@ func silentSpares(c *Cluster) map[consensus.ID]int64 {
 		return !handshake.ValidID(id) || slices.ContainsFunc(c.Members, func(m consensus.MemberInfo) bool { return m.ID == id })
 	})
 	return revs
+}
+
+// ReattachWhenLost calls reattach when this node has heard no majority of the members for the time after, and then less
+// and less often, until ctx ends. All members that it knows may have been replaced one by one while it was paused. Then no
+// node that it trusts can name their successors, but a node at one of the addresses it knows may do so.
+func (k *Keeper) ReattachWhenLost(ctx context.Context, after time.Duration, reattach func(context.Context)) {
+	every := after / 8
+	d := lostQuorumDetector{self: k.Me.ID, after: int64(after), every: int64(every)}
+	k.watchCluster(ctx, every, func(c *Cluster) {
+		info := &c.Info
+		before := d.lost
+		try := d.tryNow(info)
+		switch {
+		case d.lost && !before:
+			k.Log.Warn("no majority of the members is heard: nothing can be written", "for", after, "members", len(info.Members))
+		case before && !d.lost:
+			k.Log.Info("a majority of the members is heard again")
+		}
+		if try {
+			reattach(ctx)
+		}
+	})
+}
+
+// checkSlow is how often this node looks for slow members.
+const checkSlow = 500 * time.Millisecond
+
+// quickFor is how long a member must be quick before the log says so. It also limits the log: a member that becomes slow
+// and quick by turns causes at most two lines in this time.
+const quickFor = 10 * time.Second
+
+// LogSlowMembers logs when a member becomes slow, and when it is quick again, until ctx ends. The other members do not
+// wait for a slow one, so its clients alone would notice it.
+func (k *Keeper) LogSlowMembers(ctx context.Context) {
+	d := slowMemberDetector{quickFor: int64(quickFor)}
+	k.watchCluster(ctx, checkSlow, func(c *Cluster) {
+		becameSlow, becameQuick := d.changes(&c.Info)
+		v := c.View
+		for _, m := range becameSlow {
+			k.Log.Warn("a member is slow: its own clients wait longer, and the others do not wait for it",
+				"node", m.ID, "addr", registry.Addr(v, m.ID), "usually_answers_in", time.Duration(m.Answer), "self", m.ID == k.Me.ID)
+		}
+		for _, id := range becameQuick {
+			k.Log.Info("a slow member is quick again", "node", id, "addr", registry.Addr(v, id))
+		}
+	})
 }

@@ -1,4 +1,4 @@
-package throttle
+package handshake
 
 import (
 	"bytes"
@@ -16,12 +16,12 @@ import (
 func TestLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var buf bytes.Buffer
-		log := Log{To: slog.New(slog.NewTextHandler(&buf, nil))}
-		for n := range 3 * Lines {
+		log := LimitedLog{To: slog.New(slog.NewTextHandler(&buf, nil))}
+		for n := range 3 * LogLines {
 			log.Warn("noise", "n", n)
 		}
-		assert.Equal(t, Lines, strings.Count(buf.String(), "noise"))
-		time.Sleep(Window)
+		assert.Equal(t, LogLines, strings.Count(buf.String(), "noise"))
+		time.Sleep(LogWindow)
 		log.Warn("later")
 		assert.T(t, strings.Contains(buf.String(), "and_lines_left_out=40"), buf.String())
 	})
@@ -31,8 +31,8 @@ func TestLog(t *testing.T) {
 func TestRepeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var buf bytes.Buffer
-		log := Log{To: slog.New(slog.NewTextHandler(&buf, nil))}
-		for n := range 3 * int(Repeat/time.Second) {
+		log := LimitedLog{To: slog.New(slog.NewTextHandler(&buf, nil))}
+		for n := range 3 * int(LogRepeat/time.Second) {
 			for _, host := range []string{"10.0.0.1", "10.0.0.2"} {
 				log.Warn("refused", "from", &net.TCPAddr{IP: net.ParseIP(host), Port: 1 + n}, "err", fmt.Errorf("to %s:%d: bad certificate", host, 1+n))
 				log.Info("goes on", "from", host)

@@ -90,11 +90,7 @@ func newConn(srv *Server, nc net.Conn) *conn {
 
 // setClient sets who sends the following requests. Only clients with read access get memory for large requests.
 func (c *conn) setClient(who *rights.Login) {
-	c.who, c.level, c.author = who, access.LevelOf(who.User()), ""
-	if host := hostAddr(c.pc.RemoteAddr()); host.IsValid() {
-		c.author = host.String()
-	}
-	c.author = who.Author(c.author)
+	c.who, c.level, c.author = who, access.LevelOf(who.User()), who.Author(hostAddr(c.pc.RemoteAddr()))
 	limit := c.cfg.MaxFrame
 	if c.level < access.Read {
 		limit = min(limit, maxPendingFrame)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -109,21 +110,12 @@ type Config struct {
 }
 
 func (cfg *Config) setDefaults() error {
-	if cfg.Secrets == nil {
-		cfg.Secrets = access.Open()
-	}
-	if cfg.Users == nil {
-		cfg.Users = new(rights.Users)
-	}
-	if cfg.Past == nil {
-		cfg.Past = past.New(cfg.Store, nil)
-	}
-	if cfg.Counts == nil {
-		cfg.Counts = new(tally.Counters)
-	}
-	if cfg.FirstRequest == 0 {
-		cfg.FirstRequest = time.Minute
-	}
+	cfg.Secrets = cmp.Or(cfg.Secrets, access.Open())
+	cfg.Users = cmp.Or(cfg.Users, new(rights.Users))
+	cfg.Past = cmp.Or(cfg.Past, past.New(cfg.Store, nil))
+	cfg.Counts = cmp.Or(cfg.Counts, new(tally.Counters))
+	cfg.FirstRequest = cmp.Or(cfg.FirstRequest, time.Minute)
+
 	for _, limit := range []struct {
 		name  string
 		value *int
@@ -145,10 +137,9 @@ func (cfg *Config) setDefaults() error {
 		if *limit.value < 0 {
 			return fmt.Errorf("server: %s is %d", limit.name, *limit.value)
 		}
-		if *limit.value == 0 {
-			*limit.value = limit.or
-		}
+		*limit.value = cmp.Or(*limit.value, limit.or)
 	}
+
 	switch {
 	case cfg.Node == nil || cfg.Store == nil || cfg.Log == nil:
 		return errors.New("server: Node, Store and Log are required")

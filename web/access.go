@@ -1,90 +1,172 @@
 package web
 
 import (
+	"cmp"
+	"context"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"strings"
+	"sync/atomic"
 
-	"github.com/ha/doozer/internal/ownhosts"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/store"
 )
-
-// requireRead lets a request through if its sender may read some files, and notes who that is. It protects the whole page, including the empty frame, so
-// that a browser asks for the secret once, at the start, and sends it with every later request.
-func (s *Server) requireRead(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		who := s.identify(r)
-		if access.LevelOf(who.User()) < access.Read {
-			if r.Header.Get("Authorization") != "" {
-				s.cfg.Counts.WrongSecrets.Add(1)
-				s.cfg.Warn("a client presented a wrong secret", "client", r.RemoteAddr, "by", "HTTP")
-			}
-			denyAccess(w, r, who)
-			return
-		}
-		if _, password, _ := r.BasicAuth(); s.cfg.Secrets.IsOld([]byte(password)) {
-			s.cfg.Counts.OldSecrets.Add(1)
-			s.cfg.Warn("a client presented a secret that is being replaced", "client", r.RemoteAddr, "by", "HTTP")
-		}
-		next.ServeHTTP(w, withSender(r, who))
-	})
-}
-
-// requireCertificate lets a request through if the client has shown a certificate, where one is required.
-func (s *Server) requireCertificate(next http.Handler) http.Handler {
-	if s.cfg.Keys == nil || !s.cfg.ClientKeys {
-		return next
-	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := s.cfg.Keys.Client(r.TLS); err != nil {
-			s.cfg.Counts.WrongSecrets.Add(1)
-			s.cfg.Warn("a client has no valid certificate", "client", r.RemoteAddr, "by", "HTTP", "err", err)
-			refuseRequest(w, r, &httpError{http.StatusForbidden, proto.Response_OTHER, err.Error()})
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// denyAccess refuses a request that needs another secret. A browser then asks its user for one. A user of the tree has shown the right
-// one, and its rules decide.
-func denyAccess(w http.ResponseWriter, r *http.Request, who *rights.Login) {
-	if who.Name() != "" {
-		refuseRequest(w, r, errRules)
-		return
-	}
-	w.Header().Set("WWW-Authenticate", `Basic realm="doozer", charset="UTF-8"`)
-	err := errPermission
-	if _, password, _ := r.BasicAuth(); password != "" && who.User() == rights.Reader() {
-		err = errOnlyReads
-	}
-	refuseRequest(w, r, err)
-}
 
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// guardHost sets the security headers on every answer, including errors, and refuses requests for a host that is not
-// allowed.
-func guardHost(hosts ownhosts.Set, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h := w.Header()
-		h.Set("Content-Security-Policy", policy)
-		h.Set("X-Content-Type-Options", "nosniff")
-		h.Set("X-Frame-Options", "DENY")
-		h.Set("Referrer-Policy", "no-referrer")
-		h.Set("Cross-Origin-Opener-Policy", "same-origin")
-		h.Set("Cross-Origin-Resource-Policy", "same-origin")
-		h.Set("Cache-Control", "no-store")
-		if !hosts.Allows(r.Host) {
-			refuseRequest(w, r, errHost)
-			return
+// route is the endpoint of all requests. It sets the security headers, checks the host and the
+// sender, and passes the request on to the endpoint of its address. Health checks that reveal only
+// yes or no need neither a certificate nor a secret.
+func (rq *request) route() error {
+	h := rq.w.Header()
+	h.Set("Content-Security-Policy", policy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("X-Frame-Options", "DENY")
+	h.Set("Referrer-Policy", "no-referrer")
+	h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+
+	switch path := rq.r.URL.Path; {
+	case !rq.hosts.Allows(rq.r.Host):
+		return errHost
+	case path == "/livez":
+		return rq.serveLive()
+	case path == "/readyz" && !rq.isVerbose():
+		return rq.serveReady()
+	}
+
+	if err := rq.admit(); err != nil {
+		return err
+	}
+	admitted := rq.r.WithContext(context.WithValue(rq.ctx, senderKey{}, rq.who))
+	admitted.URL = asOneName(*admitted.URL)
+	rq.mux.ServeHTTP(rq.w, admitted)
+	return nil
+}
+
+// admit finds out who the sender is. It returns an error unless the sender has shown a certificate,
+// where one is required, and may read some files. That holds for the whole page, including the
+// empty frame, so that a browser asks for the secret once, and sends it with every later request.
+func (rq *request) admit() error {
+	note := func(count *atomic.Int64, event string, args ...any) {
+		count.Add(1)
+		rq.cfg.Warn(event, append([]any{"client", rq.r.RemoteAddr, "by", "HTTP"}, args...)...)
+	}
+	if rq.cfg.Keys != nil && rq.cfg.ClientKeys {
+		if err := rq.cfg.Keys.Client(rq.r.TLS); err != nil {
+			note(&rq.cfg.Counts.WrongSecrets, "a client has no valid certificate", "err", err)
+			return forbidden(err.Error())
 		}
-		next.ServeHTTP(w, r)
-	})
+	}
+
+	if rq.who = rq.identify(); access.LevelOf(rq.who.User()) < access.Read {
+		if rq.r.Header.Get("Authorization") != "" {
+			note(&rq.cfg.Counts.WrongSecrets, "a client presented a wrong secret")
+		}
+		return rq.denyAccess()
+	}
+	if _, password, _ := rq.r.BasicAuth(); rq.cfg.Secrets.IsOld([]byte(password)) {
+		note(&rq.cfg.Counts.OldSecrets, "a client presented a secret that is being replaced")
+	}
+	return nil
+}
+
+// userNode is a Node that knows the users in its tree. Other nodes have none.
+type userNode interface {
+	Users() *rights.Users
+	// CommitAs is Node.Commit for a client that may not write everything.
+	CommitAs(ctx context.Context, who *rights.Login, mutation []byte) (rev int64, err error)
+}
+
+// identify returns who the sender of a request is. Without a secret it is any client. Otherwise the password of HTTP basic
+// authentication is a secret of the cluster, with any name, or that of the user with this name. If it is wrong, the sender may do
+// nothing, not even what all clients may; the verb ACCESS refuses it, too.
+func (rq *request) identify() *rights.Login {
+	if rq.r.Header.Get("Authorization") == "" {
+		return rq.cfg.Secrets.Anybody()
+	}
+	name, password, ok := rq.r.BasicAuth()
+	if !ok {
+		return rights.AsNobody()
+	}
+
+	users := new(rights.Users)
+	if node, ok := rq.cfg.Node.(userNode); ok {
+		users = node.Users()
+	}
+	who, ok := rq.cfg.Secrets.Identify(users, []byte(password))
+	if !ok {
+		who, _ = rq.cfg.Secrets.Identify(users, []byte(name+":"+password))
+	}
+	return who
+}
+
+// denyAccess returns the error for a request that needs another secret. A browser then asks its user for one. A user of the tree
+// has shown the right one, and its rules decide.
+func (rq *request) denyAccess() error {
+	if rq.who.Name() != "" {
+		return errRules
+	}
+	rq.w.Header().Set("WWW-Authenticate", `Basic realm="doozer", charset="UTF-8"`)
+	if _, password, _ := rq.r.BasicAuth(); password != "" && rq.who.User() == rights.Reader() {
+		return errOnlyReads
+	}
+	return errPermission
+}
+
+// requireVerb wraps an endpoint in its access checks: the sender needs the access level that verb requires, and a
+// browser may send requests from this server's own page only.
+func requireVerb(verb proto.Request_Verb, serve endpoint) endpoint {
+	own := http.NewCrossOriginProtection() // this lets all reads through; crossOrigin does not
+	return func(rq *request) error {
+		switch {
+		case crossOrigin(rq.r) || own.Check(rq.r) != nil:
+			return errForeign
+		case !access.LevelOf(rq.who.User()).Allows(verb):
+			return rq.denyAccess()
+		}
+		if err := checkNoBody(verb, rq.r); err != nil {
+			writeError(rq.w, err)
+			return nil
+		}
+		return serve(rq)
+	}
+}
+
+// requireWholeTree returns the endpoint for a handler whose answers describe the whole tree.
+func requireWholeTree(h http.Handler) endpoint {
+	return func(rq *request) error {
+		if !rq.seesWholeTree() {
+			return errWholeTree
+		}
+		h.ServeHTTP(rq.w, rq.r)
+		return nil
+	}
+}
+
+// requireLocal lets a request through if it comes from this machine, but not from another site's page in a browser here.
+// Profiling costs time, and a single <img> could start it.
+func requireLocal(serve endpoint) endpoint {
+	return func(rq *request) error {
+		switch {
+		case !rq.remoteHost().IsLoopback():
+			return forbidden("profiles are for this machine only")
+		case crossOrigin(rq.r) || maybeEmbedded(rq.r):
+			return forbidden("profiles are not for pages of other sites; open them in a browser by way of http://localhost, or use curl or go tool pprof")
+		}
+		return serve(rq)
+	}
+}
+
+// remoteHost returns the IP address of the sender, or the zero Addr if it has none.
+func (rq *request) remoteHost() netip.Addr {
+	from, _ := netip.ParseAddrPort(rq.r.RemoteAddr)
+	return from.Addr().Unmap()
 }
 
 // crossOrigin reports whether the browser says that a page of another origin sent the request. Browsers send
@@ -106,54 +188,27 @@ func crossOrigin(r *http.Request) bool {
 	return err != nil || !strings.EqualFold(u.Host, r.Host)
 }
 
-// endpoint serves one kind of request, after the access check. If it returns an error, it has sent no answer, and the
-// caller sends the error.
-type endpoint func(w http.ResponseWriter, r *http.Request) error
-
-// apiHandler wraps an endpoint in its access checks: the sender needs the access level that verb requires, and a
-// browser may send requests from this server's own page only.
-func (s *Server) apiHandler(verb proto.Request_Verb, serve endpoint) http.Handler {
-	own := http.NewCrossOriginProtection() // this lets all reads through; crossOrigin does not
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case crossOrigin(r) || own.Check(r) != nil:
-			refuseRequest(w, r, errForeign)
-			return
-		case !access.LevelOf(senderOf(r.Context()).who.User()).Allows(verb):
-			denyAccess(w, r, senderOf(r.Context()).who)
-			return
-		}
-		err := checkNoBody(verb, r)
-		if err == nil {
-			err = serve(w, r)
-		}
-		if err != nil {
-			writeError(w, err)
-		}
-	})
-}
-
-// localOnly lets a request through if it comes from this machine, but not from another site's page in a browser here.
-// Profiling costs time, and a single <img> could start it.
-func localOnly(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		from, err := netip.ParseAddrPort(r.RemoteAddr)
-		if err != nil || !from.Addr().Unmap().IsLoopback() {
-			http.Error(w, "profiles are for this machine only", http.StatusForbidden)
-			return
-		}
-		if crossOrigin(r) || maybeEmbedded(r) {
-			http.Error(w, "profiles are not for pages of other sites; open them in a browser by way of http://localhost, or use curl or go tool pprof",
-				http.StatusForbidden)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
 // maybeEmbedded reports whether a page of another site may have caused a request although the browser does not say
 // so. Browsers omit Sec-Fetch-Site over plain HTTP unless the host is localhost, and they omit Origin for images. The
 // User-Agent reveals such a request: a page cannot change it, nor make another program send the request.
 func maybeEmbedded(r *http.Request) bool {
 	return r.Header.Get("Sec-Fetch-Site") == "" && (r.Header.Get("Referer") != "" || strings.HasPrefix(r.UserAgent(), "Mozilla/"))
+}
+
+// allowed is the answer about a path.
+type allowed struct {
+	Path  string `json:"path"`
+	User  string `json:"user,omitempty"` // the name of the sender, if it is a user
+	Read  bool   `json:"read"`
+	Write bool   `json:"write"`
+}
+
+// serveAccess answers whether the sender may read and write the file at a path, if there is one.
+func (rq *request) serveAccess() error {
+	q := rq.parseQuery("path")
+	path := q.values.Get("path")
+	if err := cmp.Or(q.err, store.CheckPath(path)); err != nil {
+		return err
+	}
+	return rq.send(allowed{path, rq.who.Name(), rq.may(rights.Read, path), rq.may(rights.Write, path)})
 }

@@ -188,15 +188,21 @@ func TestPageIsAskedForAgainOnlyWhenItChanged(t *testing.T) {
 
 // The page contains nothing that its policy forbids.
 func TestPageNamesNoOtherOriginAndHasNothingInline(t *testing.T) {
-	files, err := loadAssets()
+	read := func(name string) string {
+		body, err := static.ReadFile("static/" + name)
+		assert.Equal(t, nil, err)
+		return string(body)
+	}
+	files, err := static.ReadDir("static")
 	assert.Equal(t, nil, err)
-	for name, a := range files {
-		text := strings.ReplaceAll(string(a.body), "http://www.w3.org/2000/svg", "")
+	for _, file := range files {
+		name := file.Name()
+		text := strings.ReplaceAll(read(name), "http://www.w3.org/2000/svg", "")
 		for _, bad := range []string{"http:", "https:", "//cdn", " style=", " onclick=", " onload=", "<style", "innerHTML", "@import", "eval("} {
 			assert.T(t, !strings.Contains(text, bad), name, bad)
 		}
 	}
-	page := string(files["index.html"].body)
+	page := read("index.html")
 	assert.Equal(t, 1, strings.Count(page, "<script"))
 	assert.T(t, strings.Contains(page, `<script type="module" src="/static/main.js"></script>`))
 }
@@ -239,11 +245,8 @@ var asked = []struct {
 }
 
 // patterns returns the patterns of the server below /v1.
-func patterns(t *testing.T, s *Server) []string {
-	t.Helper()
-	static, err := loadAssets()
-	assert.Equal(t, nil, err)
-	return slices.DeleteFunc(s.newRouter(static).patterns, func(p string) bool { return !strings.Contains(p, " /v1/") })
+func patterns(s *Server) []string {
+	return slices.DeleteFunc(slices.Clone(s.patterns), func(p string) bool { return !strings.Contains(p, " /v1/") })
 }
 
 // A secret permits the same over HTTP as after ACCESS. doc/security.md has the table.
@@ -263,7 +266,7 @@ func TestRights(t *testing.T) {
 		secrets, err := access.New(c.rw, c.ro)
 		assert.Equal(t, nil, err)
 		s, url := start(t, Config{Store: w.Store, Node: lone{w}, Secrets: secrets})
-		left := patterns(t, s)
+		left := patterns(s)
 		for _, a := range asked {
 			left = slices.DeleteFunc(left, func(p string) bool { return p == a.pattern })
 			for secret, level := range c.with {

@@ -52,20 +52,16 @@ type nodeInfo struct {
 }
 
 // serveCluster answers with this node's view of the cluster, also without a majority.
-func (s *Server) serveCluster(w http.ResponseWriter, r *http.Request) error {
-	if q := parseQuery(r); q.err != nil {
-		return q.err
+func (rq *request) serveCluster() error {
+	if rq.cfg.Node == nil {
+		return otherError(http.StatusServiceUnavailable, errNoNode.Error())
 	}
-	if s.cfg.Node == nil {
-		return &httpError{http.StatusServiceUnavailable, proto.Response_OTHER, "there is no node"}
-	}
-	status, err := server.StatusAfterRead(r.Context(), s.cfg.Node.Status, s.cfg.Node.Sync)
+	status, err := server.StatusAfterRead(rq.ctx, rq.cfg.Node.Status, rq.cfg.Node.Sync)
 	if err != nil {
 		return err
 	}
-	sight.HideStatus(status, senderOf(r.Context()).who.User())
-	writeJSON(w, http.StatusOK, describeCluster(status, readRegistry(s.cfg.Store, status.ID)))
-	return nil
+	sight.HideStatus(status, rq.who.User())
+	return rq.send(describeCluster(status, readRegistry(rq.cfg.Store, status.ID)))
 }
 
 const (

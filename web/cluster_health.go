@@ -50,16 +50,11 @@ type clusterView struct {
 
 func newClusterView(status *proto.Status, r *registry) *clusterView {
 	v := &clusterView{
-		status: status, old: r.old, highest: status.Applied,
+		status: status, old: r.old, highest: newestRev(status), alive: countMembers(status).alive,
 		seen: map[string]*proto.MemberStatus{}, known: map[string]bool{}, slot: map[string]string{}, lost: map[string]bool{},
 	}
 	for i := range status.Members {
-		m := &status.Members[i]
-		v.seen[m.ID] = m
-		v.highest = max(v.highest, m.Applied)
-		if isHeard(m) {
-			v.alive++
-		}
+		v.seen[status.Members[i].ID] = &status.Members[i]
 	}
 	for _, n := range r.nodes {
 		v.known[n.id] = n.Addr != ""
@@ -139,35 +134,36 @@ const (
 // summarizeCluster returns the cluster's health and a few sentences about it: mainly how many more members it can lose,
 // but also which slots need a node, and which limits are nearly reached.
 func summarizeCluster(status *proto.Status, slots []slotInfo) (health, sentences string) {
-	health, sentences = summarizeMembers(status)
+	members := countMembers(status)
+	health, sentences = members.summarizeAlive()
+
+	problems := summarizeSlots(slots) + summarizeRoom(status) + summarizeJournals(status)
+	if members.slow > 0 && health != down {
+		problems = " " + members.summarizeSlow() + problems
+	}
+	if problems != "" && health == well {
+		health = weak
+	}
+	return health, sentences + problems
+}
+
+// summarizeSlots names the slots that need a node.
+func summarizeSlots(slots []slotInfo) (sentences string) {
 	free := 0
 	for _, s := range slots {
-		switch {
-		case s.Unknown:
+		if s.Unknown {
 			sentences += fmt.Sprintf(" No node has the id in slot %s.", s.Slot)
-		case s.ID == "":
+		} else if s.ID == "" {
 			free++
-		default:
-			continue
-		}
-		if health == well {
-			health = weak
 		}
 	}
 	switch free {
 	case 0:
+		return sentences
 	case 1:
-		sentences += " 1 slot is free, for the next node that attaches."
-	default:
-		sentences += fmt.Sprintf(" %d slots are free, for the next nodes that attach.", free)
+		return sentences + " 1 slot is free, for the next node that attaches."
 	}
-	if problems := summarizeRoom(status) + summarizeJournals(status); problems != "" {
-		sentences += problems
-		if health == well {
-			health = weak
-		}
-	}
-	return health, sentences
+	return sentences + fmt.Sprintf(" %d slots are free, for the next nodes that attach.", free)
 }
 
 // nearlyFull is the percentage of its limit at which the summary mentions a store or directory. An alert uses the
@@ -176,14 +172,14 @@ const nearlyFull = 90
 
 // summarizeRoom names what is nearly full: the store, or directories with a quota.
 func summarizeRoom(status *proto.Status) (sentences string) {
-	tell := func(what string, used, most int64) {
+	mention := func(what string, used, most int64) {
 		if part := float64(used) / float64(max(most, 1)) * 100; most >= 0 && part >= nearlyFull {
 			sentences += fmt.Sprintf(" %s is %.0f %% full.", what, part)
 		}
 	}
-	tell("The store", status.Bytes, status.MaxBytes)
+	mention("The store", status.Bytes, status.MaxBytes)
 	for _, q := range status.Quotas {
-		tell(q.Dir, q.Bytes, q.MaxBytes)
+		mention(q.Dir, q.Bytes, q.MaxBytes)
 	}
 	return sentences
 }
@@ -202,15 +198,6 @@ func countMembers(status *proto.Status) memberCounts {
 		}
 	}
 	return c
-}
-
-func summarizeMembers(status *proto.Status) (health, sentences string) {
-	c := countMembers(status)
-	health, sentences = c.summarizeAlive()
-	if c.slow > 0 && health != down {
-		return weak, sentences + " " + c.summarizeSlow()
-	}
-	return health, sentences
 }
 
 // summarizeAlive says how many more members the cluster can lose.

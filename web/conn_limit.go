@@ -15,17 +15,17 @@ import (
 // for a request is closed; its browser opens another when it needs one. So a client that only connects cannot lock
 // out others. If all others are busy, the new one is closed.
 type connLimit struct {
-	most int
+	most    int
+	changed chan struct{} // cap 1: a connection has another state
 
 	mu      sync.Mutex
 	busy    map[net.Conn]bool     // a request is being answered
 	waiting bounded.Set[net.Conn] // connections without a request
 	closed  int64                 // how many were closed to make room
-	ended   chan struct{}         // closed when no connection is left; nil: nobody waits for that moment
 }
 
 func newConnLimit() *connLimit {
-	return &connLimit{most: server.PageFiles(server.OpenFiles()), busy: make(map[net.Conn]bool)}
+	return &connLimit{most: server.PageFiles(server.OpenFiles()), changed: make(chan struct{}, 1), busy: make(map[net.Conn]bool)}
 }
 
 // setState is called as http.Server.ConnState.
@@ -46,42 +46,25 @@ func (l *connLimit) setState(c net.Conn, state http.ConnState) {
 			l.closed++
 		}
 	}
-	l.noteEnd()
-}
-
-// noteEnd closes l.ended if there are no connections.
-func (l *connLimit) noteEnd() {
-	if l.ended != nil && len(l.busy)+l.waiting.Size() == 0 {
-		close(l.ended)
-		l.ended = nil
-	}
-}
-
-// awaitEnd waits until there are no connections, or until ctx ends. It is called once.
-func (l *connLimit) awaitEnd(ctx context.Context) error {
-	if n, _ := l.connCount(); n == 0 {
-		return nil // also if ctx has ended
-	}
-	ended := make(chan struct{})
-	l.mu.Lock()
-	l.ended = ended
-	l.noteEnd()
-	l.mu.Unlock()
 	select {
-	case <-ended:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	case l.changed <- struct{}{}:
+	default:
 	}
 }
 
 // shutdown ends each connection of server after its present request. If ctx ends first, it closes the rest. (Shutdown of
 // http.Server does not answer a request that has not arrived completely.)
 func (l *connLimit) shutdown(ctx context.Context, server *http.Server) error {
+	defer server.Close()
 	server.SetKeepAlivesEnabled(false)
-	err := l.awaitEnd(ctx)
-	server.Close()
-	return err
+	for n, _ := l.connCount(); n > 0; n, _ = l.connCount() {
+		select {
+		case <-l.changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 // connCount returns the number of connections, and how many were closed to make room.

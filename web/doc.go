@@ -1,6 +1,5 @@
-// Package web serves a node's store over HTTP. Browsers get a page: the tree with the revision and value of every
-// file, kept up to date by a stream of server-sent events. Scripts can read, write and watch the store; doc/http.md is
-// their manual.
+// Package web serves the requests of clients over HTTP, and the page. The page shows the tree with the revision and value
+// of every file, kept up to date by a stream of server-sent events. doc/http.md is the manual for scripts.
 //
 // # What it serves
 //
@@ -12,12 +11,12 @@
 //	GET /livez        is the process alive? And /readyz: do reads and writes work?
 //	GET /debug/pprof/ profiles, with Config.Profile and for this machine only
 //
-// Reading order: web.go (the server's life), routes.go, access.go (hosts, certificates and secrets) and errors.go. For
+// Reading order: web.go (the server's life), routes.go, request.go, access.go (hosts, certificates and secrets) and errors.go. For
 // the page: sse.go (the common part of all streams), page_stream.go (its contents and pace) and page_events.go (how
 // they are encoded). The page begins at static/main.js. static/tree.js is its tree, independent of the document, and
 // static/list.js shows the rows of it that are in sight.
 //
-// For /v1: query.go (parameters, and the view of the store that they select), read.go, write.go, txn.go and watch.go.
+// For /v1: query.go (parameters), view.go (the state of the store that they select), read.go, write.go, txn.go and watch.go.
 //
 // # The stream
 //

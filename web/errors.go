@@ -3,7 +3,6 @@ package web
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"runtime/debug"
@@ -13,65 +12,61 @@ import (
 	"github.com/ha/doozer/server"
 )
 
-// httpError is an error with its own HTTP status.
-type httpError struct {
-	status int
-	code   proto.Response_Err
-	detail string
-}
-
-func (e *httpError) Error() string { return e.code.String() + ": " + e.detail }
-
 var (
-	errPermission = &httpError{http.StatusUnauthorized, proto.Response_OTHER, "permission denied; the password is a secret of the cluster, with any user name, or that of a user"}
-	errOnlyReads  = &httpError{http.StatusUnauthorized, proto.Response_OTHER, "permission denied; this secret allows only reads"}
-	errHost       = &httpError{http.StatusForbidden, proto.Response_OTHER, "this host name is not allowed; ask by IP address, as localhost, or by the name in -w or -advertise"}
-	errPanic      = &httpError{http.StatusInternalServerError, proto.Response_OTHER, "the node made a mistake; its log has the details"}
+	errPermission = otherError(http.StatusUnauthorized, "permission denied; the password is a secret of the cluster, with any user name, or that of a user")
+	errOnlyReads  = otherError(http.StatusUnauthorized, "permission denied; this secret allows only reads")
+	errPanic      = otherError(http.StatusInternalServerError, "the node made a mistake; its log has the details")
+	errHost       = forbidden("this host name is not allowed; ask by IP address, as localhost, or by the name in -w or -advertise")
 	errRules      = forbidden("permission denied; the rules of the user do not allow this")
-	errForeign    = &httpError{http.StatusForbidden, proto.Response_OTHER, "pages of other origins may not ask for this"}
+	errForeign    = forbidden("pages of other origins may not ask for this")
+	errWholeTree  = forbidden("permission denied; this describes the whole tree, so the user needs the rule read /**")
 )
 
-// forbidden returns the error for a request that its sender may not make.
-func forbidden(detail string) *httpError {
-	return &httpError{http.StatusForbidden, proto.Response_OTHER, detail}
+// newError returns an error that only HTTP has. All others are in the table of package server.
+func newError(status int, code proto.Response_Err, detail string) error {
+	return &server.Problem{Code: code, Detail: detail, Status: status}
 }
 
-// badRequest returns the error for an invalid request.
-func badRequest(detail string) error {
-	return &httpError{http.StatusBadRequest, proto.Response_OTHER, detail}
+func otherError(status int, detail string) error {
+	return newError(status, proto.Response_OTHER, detail)
+}
+
+// forbidden returns the error for a request that its sender may not make.
+func forbidden(detail string) error { return otherError(http.StatusForbidden, detail) }
+
+// badRequest returns the error for an invalid request. It formats as fmt.Sprintf does.
+func badRequest(format string, args ...any) error {
+	return otherError(http.StatusBadRequest, fmt.Sprintf(format, args...))
 }
 
 // problem is an error as a JSON object.
 type problem struct {
 	Error  string `json:"error"` // its name in the protocol
 	Detail string `json:"detail,omitempty"`
+
+	status int
 }
 
-func (e *httpError) asProblem() problem { return problem{e.code.String(), e.detail} }
-
 // problemOf returns an error in the form that the client receives.
-func problemOf(err error) *httpError {
-	var own *httpError
-	if errors.As(err, &own) {
-		return own
-	}
+func problemOf(err error) problem {
 	p := server.ProblemOf(err)
-	return &httpError{p.Status, p.Code, cmp.Or(p.Detail, err.Error())}
+	return problem{p.Code.String(), cmp.Or(p.Detail, err.Error()), p.Status}
 }
 
 // writeError sends an error as JSON.
 func writeError(w http.ResponseWriter, err error) {
-	told := problemOf(err)
-	writeJSON(w, told.status, told.asProblem())
+	p := problemOf(err)
+	writeJSON(w, p.status, p)
 }
 
-// refuseRequest answers a request that reaches no endpoint. Scripts get JSON, other clients get text.
-func refuseRequest(w http.ResponseWriter, r *http.Request, why *httpError) {
+// refuseRequest answers a request with an error. Scripts get JSON, other clients get text.
+func refuseRequest(w http.ResponseWriter, r *http.Request, why error) {
 	if isAPI(r) {
 		writeError(w, why)
 		return
 	}
-	http.Error(w, why.detail, why.status)
+	p := problemOf(why)
+	http.Error(w, p.Detail, p.status)
 }
 
 const jsonType = "application/json"
@@ -144,14 +139,14 @@ func (a *answer) Write(p []byte) (int, error) {
 }
 
 // errorOfStatus returns the error that net/http means by a status.
-func errorOfStatus(status int) *httpError {
+func errorOfStatus(status int) error {
 	switch status {
 	case http.StatusNotFound, http.StatusMethodNotAllowed:
-		return &httpError{status, proto.Response_UNKNOWN_VERB, "see /v1/openapi.json for what there is"}
+		return newError(status, proto.Response_UNKNOWN_VERB, "see /v1/openapi.json for what there is")
 	case http.StatusPreconditionFailed:
-		return &httpError{status, proto.Response_REV_MISMATCH, "the file has another revision than the header If-Match says"}
+		return newError(status, proto.Response_REV_MISMATCH, "the file has another revision than the header If-Match says")
 	case http.StatusRequestedRangeNotSatisfiable:
-		return &httpError{status, proto.Response_RANGE, "the value has no such bytes; Content-Range says how many there are"}
+		return newError(status, proto.Response_RANGE, "the value has no such bytes; Content-Range says how many there are")
 	}
-	return &httpError{status, proto.Response_OTHER, strings.ToLower(http.StatusText(status))}
+	return otherError(status, strings.ToLower(http.StatusText(status)))
 }

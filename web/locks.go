@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -26,10 +24,7 @@ import (
 // can repeat a request without waiting twice.
 const ownPlace = "-http"
 
-// maxWait is how long a request may wait for a lock, or for another holder.
-const maxWait = time.Minute
-
-var errLocked = &httpError{http.StatusLocked, proto.Response_OTHER, "another session has the lock"}
+var errLocked = otherError(http.StatusLocked, "another session has the lock")
 
 // place is a place in the queue of a lock.
 type place struct {
@@ -37,7 +32,6 @@ type place struct {
 	Token   int64  `json:"token"`
 	wholeValue
 
-	file  string
 	value []byte
 }
 
@@ -53,74 +47,77 @@ type lockState struct {
 
 // takeLock waits until a session has a lock, or leads. The body is the value that the holder publishes. If the time is over, or the
 // journals do not save the lock in time, the session keeps its place in the queue, and the client repeats the request to wait longer.
-func (s *Server) takeLock(w http.ResponseWriter, r *http.Request) error {
-	path, err := lockPath(r)
-	if err != nil {
-		return err
-	}
-	q := parseQuery(r, "session", "wait")
+func (rq *request) takeLock() error {
+	path, q := rq.parseLock("session", "wait")
 	name, wait := q.session(), q.wait()
 	if q.err != nil {
 		return q.err
 	}
-	value, err := s.readBody(w, r, store.LargestValue)
+	value, err := rq.readBody(store.LargestValue)
 	if err != nil {
-		return err
-	}
-	file := path + "/" + name + ownPlace
-	if err := checkWrite(r.Context(), file); err != nil {
 		return err
 	}
 	if len(value) == 0 {
 		value = []byte(name)
 	}
-	release, err := s.reserveWait(w, wait)
+	file := path + "/" + name + ownPlace
+	if !rq.may(rights.Write, file) {
+		return rights.ErrDenied
+	}
+	if err := rq.reserveWait(wait); err != nil {
+		return err
+	}
+
+	waitEnds := time.Now().Add(wait)
+	if err := rq.joinQueue(path, file, name, value, wait > 0); err != nil && !errors.Is(err, durable.ErrLate) {
+		return err
+	}
+	state, first, err := rq.awaitLock(path, file, wait)
 	if err != nil {
 		return err
 	}
-	defer release()
-	saving := time.Now().Add(wait + s.savingTime())
-	if err := s.joinQueue(r.Context(), path, file, name, value, wait > 0); err != nil && !errors.Is(err, durable.ErrLate) {
-		return err
-	}
-	state, first, err := s.awaitLock(r.Context(), path, file, wait)
-	if err != nil {
-		return err
-	}
-	state.Held = first && s.isSaved(r.Context(), state.seen, saving)
 	if !first && wait == 0 { // another session was quicker
-		if _, err := s.commitSteps(r.Context(), []store.Step{{Kind: store.Del, Path: file, Rev: store.Clobber}}, false); err != nil {
-			return server.WithoutStep(err)
-		}
-		return errLocked
+		_, err := rq.commitDeletion(store.Del, file, false)
+		return cmp.Or(err, errLocked)
 	}
-	status := http.StatusOK
-	if !state.Held {
-		status = http.StatusAccepted
+
+	status := http.StatusAccepted
+	if state.Held = first && rq.isSaved(state.seen, waitEnds); state.Held {
+		status = http.StatusOK
 	}
-	writeJSON(w, status, state)
+	writeJSON(rq.w, status, state)
 	return nil
 }
 
-// lockPath returns the path of the lock that a request's URL names.
-func lockPath(r *http.Request) (string, error) {
-	path, err := filePath(r)
-	if err == nil && path == "/" {
-		err = badRequest("name the lock, as in /v1/locks/jobs/backup")
+// isSaved reports whether the state at a revision is on disk in time: the journals have as long after the end of a wait as
+// for a write. Without journals it reports true.
+func (rq *request) isSaved(rev int64, waitEnds time.Time) bool {
+	if !rq.durable.IsOn() {
+		return true
 	}
-	return path, err
+	ctx, cancel := context.WithDeadline(rq.ctx, waitEnds.Add(rq.durable.WriteLimit))
+	defer cancel()
+	return rq.durable.Await(ctx, rq.durable.LastChange(rev)) == nil
+}
+
+// parseLock is parseFile for the path of a lock.
+func (rq *request) parseLock(known ...string) (path string, q *query) {
+	if path, q = rq.parseFile(known...); path == "/" {
+		q.err = badRequest("name the lock, as in /v1/locks/jobs/backup")
+	}
+	return path, q
 }
 
 // joinQueue creates a session's file in the queue of a lock, unless the file exists. If waits is false,
 // it returns an error while others hold the lock or wait for it.
-func (s *Server) joinQueue(ctx context.Context, lock, file, session string, value []byte, waits bool) error {
-	if s.cfg.Node == nil {
+func (rq *request) joinQueue(lock, file, session string, value []byte, waits bool) error {
+	if rq.cfg.Node == nil {
 		return server.ErrReadonly
 	}
-	if err := s.cfg.Node.Sync(ctx); err != nil {
+	if err := rq.cfg.Node.Sync(rq.ctx); err != nil {
 		return err
 	}
-	v, isFree := s.cfg.Store.View(), true // also places that the sender may not see come first
+	v, isFree := rq.cfg.Store.View(), true // also places that the sender may not see come first
 	if _, rev := v.Stat(file); rev > 0 {
 		return nil
 	}
@@ -128,7 +125,7 @@ func (s *Server) joinQueue(ctx context.Context, lock, file, session string, valu
 	if !waits && !isFree {
 		return errLocked
 	}
-	_, err := s.commitSteps(ctx, server.EphemeralSteps(file, value, store.Missing, session), false)
+	_, err := rq.commitSteps(server.EphemeralSteps(file, value, store.Missing, session), false)
 	if err = server.EphemeralError(err, 0); errors.Is(err, store.ErrRevMismatch) {
 		return nil // the client has repeated its request, and the first one has created the file meanwhile
 	}
@@ -137,28 +134,32 @@ func (s *Server) joinQueue(ctx context.Context, lock, file, session string, valu
 
 // awaitLock waits until file is the first one in the queue of a lock, or until the time is over. The session holds the lock once that
 // state is on disk, too: see isSaved. If awaitLock cannot tell, the file may be in the queue, so the outcome of the request is unknown.
-func (s *Server) awaitLock(ctx context.Context, lock, file string, wait time.Duration) (state lockState, first bool, err error) {
-	waiting, stop := context.WithTimeout(ctx, wait)
-	defer stop()
-	defer context.AfterFunc(s.ctx, stop)()
-	v := s.cfg.Store.View()
+func (rq *request) awaitLock(lock, file string, wait time.Duration) (state lockState, first bool, err error) {
+	until, v := time.Now().Add(wait), rq.cfg.Store.View()
 	token, before := placeOf(v, lock, file)
-	for before != "" && waiting.Err() == nil {
-		s.awaitEither(waiting, v, file, before)
-		v = s.cfg.Store.View()
+	for waits := true; waits && before != ""; {
+		waits = rq.awaitChange(v, until, file, before) // so a release wakes only the next session, and not the whole queue
+		v = rq.cfg.Store.View()
 		token, before = placeOf(v, lock, file)
 	}
-	err = s.endWait(ctx, lock+"/*", v)
-	switch {
-	case errors.Is(err, server.ErrNoQuorum): // this state is not on disk
-	case err != nil:
+
+	switch err := rq.endWait(lock+"/*", v); {
+	case err != nil && !errors.Is(err, server.ErrNoQuorum): // with ErrNoQuorum, this state is not on disk
 		return state, false, server.ErrOutcomeUnknown
-	}
-	if token <= 0 {
+	case token <= 0:
 		return state, false, server.ErrNoSession
+	case !rq.may(rights.Write, file): // the rules may have changed meanwhile
+		return state, false, rights.ErrDenied
 	}
-	state = lockState{Path: lock, Token: token, Ahead: countAhead(ctx, v, lock, token), seen: v.Applied()}
-	return state, before == "", checkWrite(ctx, file) // the rules may have changed meanwhile
+
+	state = lockState{Path: lock, Token: token, seen: v.Applied()}
+	v.LatestUpTo(token-1, lock, func(path string, _ int64) bool {
+		if rq.may(rights.Read, path) {
+			state.Ahead++
+		}
+		return true
+	})
+	return state, before == "", nil
 }
 
 // placeOf returns the revision of a file in the queue of a lock, and the path of the file before it. The revision is store.Missing if the
@@ -175,60 +176,6 @@ func placeOf(v store.View, lock, file string) (token int64, before string) {
 	return token, before
 }
 
-// awaitEither waits until one of two files has changed after a view, or until ctx ends. So a release wakes only the next session, and not
-// the whole queue.
-func (s *Server) awaitEither(ctx context.Context, v store.View, paths ...string) {
-	var watches [2]*store.Watch
-	for i, path := range paths {
-		g, err := store.CompileGlob(path)
-		if err != nil {
-			return
-		}
-		if watches[i], err = s.cfg.Store.Watch(g, v.Applied()+1); err != nil {
-			return // so much has changed that the caller looks again
-		}
-		defer watches[i].Close()
-	}
-	for ctx.Err() == nil {
-		for _, w := range watches {
-			if changes, err := w.Next(nil, 1); len(changes) > 0 || err != nil {
-				return
-			}
-		}
-		select {
-		case <-ctx.Done():
-		case <-watches[0].Ready():
-		case <-watches[1].Ready():
-		}
-	}
-}
-
-// countAhead returns how many of the files before a place in the queue of a lock the sender of a request may see.
-func countAhead(ctx context.Context, v store.View, lock string, token int64) (n int) {
-	who := senderOf(ctx).who.User()
-	v.LatestUpTo(token-1, lock, func(path string, _ int64) bool {
-		if ok, _ := who.May(rights.Read, path); ok {
-			n++
-		}
-		return true
-	})
-	return n
-}
-
-// reserveWait counts a request that may wait among the streams, until release is called. It moves the connection's deadlines.
-func (s *Server) reserveWait(w http.ResponseWriter, wait time.Duration) (release func(), err error) {
-	if wait == 0 {
-		return func() {}, nil
-	}
-	if release, err = s.reserveStream(w); err != nil {
-		return nil, err
-	}
-	conn := http.NewResponseController(w) // in tests there are no deadlines to set
-	_ = conn.SetReadDeadline(time.Time{})
-	_ = conn.SetWriteDeadline(time.Now().Add(wait + writeTimeout))
-	return release, nil
-}
-
 // queueOf returns the places in the queue of a lock, the holder's first.
 func queueOf(v sight.View, lock string) (queue []place) {
 	names, err := v.Entries(lock, 0)
@@ -242,7 +189,7 @@ func queueOf(v sight.View, lock string) (queue []place) {
 			continue // a directory
 		}
 		owner, _ := v.Get(ctl.Links + file)
-		queue = append(queue, place{Session: string(owner), Token: rev, file: file, value: value})
+		queue = append(queue, place{Session: string(owner), Token: rev, value: value})
 	}
 	slices.SortFunc(queue, func(a, b place) int { return cmp.Compare(a.Token, b.Token) })
 	return queue
@@ -262,23 +209,18 @@ func showPlaces(queue []place) []place {
 }
 
 // releaseLock deletes a session's place in the queue of a lock. It succeeds if there is none.
-func (s *Server) releaseLock(w http.ResponseWriter, r *http.Request) error {
-	path, err := lockPath(r)
-	if err != nil {
-		return err
-	}
-	q := parseQuery(r, "session")
+func (rq *request) releaseLock() error {
+	path, q := rq.parseLock("session")
 	name := q.session()
 	if q.err != nil {
 		return q.err
 	}
-	toDisk := s.durable.IsOn() // also if an earlier request has deleted the file a moment ago
-	rev, err := s.commitSteps(r.Context(), []store.Step{{Kind: store.Del, Path: path + "/" + name + ownPlace, Rev: store.Clobber}}, toDisk)
+	toDisk := rq.durable.IsOn() // also if an earlier request has deleted the file a moment ago
+	rev, err := rq.commitDeletion(store.Del, path+"/"+name+ownPlace, toDisk)
 	if err != nil {
-		return server.WithoutStep(err)
+		return err
 	}
-	writeJSON(w, http.StatusOK, written{path, rev})
-	return nil
+	return rq.send(written{path, rev})
 }
 
 // lockQueue is a lock with its queue.
@@ -289,8 +231,8 @@ type lockQueue struct {
 }
 
 // getLock sends the holder of a lock, and the queue.
-func (s *Server) getLock(w http.ResponseWriter, r *http.Request) error {
-	path, queue, err := s.readQueue(w, r)
+func (rq *request) getLock() error {
+	path, queue, err := rq.readQueue()
 	if err != nil {
 		return err
 	}
@@ -298,8 +240,7 @@ func (s *Server) getLock(w http.ResponseWriter, r *http.Request) error {
 	if queue = showPlaces(queue); len(queue) > 0 {
 		lock.Holder, lock.Waiting = &queue[0], queue[1:]
 	}
-	writeJSON(w, http.StatusOK, lock)
-	return nil
+	return rq.send(lock)
 }
 
 // election is an election with its leader, if there is one.
@@ -310,8 +251,8 @@ type election struct {
 }
 
 // getElection sends the leader of an election.
-func (s *Server) getElection(w http.ResponseWriter, r *http.Request) error {
-	path, queue, err := s.readQueue(w, r)
+func (rq *request) getElection() error {
+	path, queue, err := rq.readQueue()
 	if err != nil {
 		return err
 	}
@@ -319,64 +260,35 @@ func (s *Server) getElection(w http.ResponseWriter, r *http.Request) error {
 	if len(queue) > 0 {
 		e.Leader = &showPlaces(queue[:1])[0]
 	}
-	writeJSON(w, http.StatusOK, e)
-	return nil
+	return rq.send(e)
 }
 
 // readQueue reads the queue of a lock. With the parameters wait and token, it waits until the holder has another token; 0
 // stands for no holder.
-func (s *Server) readQueue(w http.ResponseWriter, r *http.Request) (path string, queue []place, err error) {
-	if path, err = lockPath(r); err != nil {
-		return "", nil, err
-	}
-	q := parseQuery(r, "token", "wait", "local")
+func (rq *request) readQueue() (path string, queue []place, err error) {
+	path, q := rq.parseLock("token", "wait", "local")
 	known, wait := q.number("token"), q.wait()
-	v, err := s.viewFor(r.Context(), q, path)
+	v, err := rq.viewOfPath(q, path)
+	if err == nil && wait > 0 {
+		v, err = rq.awaitHolder(path, known, wait)
+	}
 	if err != nil {
 		return "", nil, err
 	}
-	if err := v.CheckPath(path); err != nil {
-		return "", nil, err
-	}
-	if wait == 0 {
-		queue = queueOf(v, path)
-		return path, queue, searchError(v, nil)
-	}
-	release, err := s.reserveWait(w, wait)
+	queue = queueOf(v, path)
+	return path, queue, searchError(v, nil)
+}
+
+// awaitHolder returns the state in which the holder of a lock has another token than known, or the
+// one when the time is over.
+func (rq *request) awaitHolder(lock string, known int64, wait time.Duration) (sight.View, error) {
+	places, err := store.CompileGlob(lock + "/*")
 	if err != nil {
-		return "", nil, err
+		return sight.View{}, err
 	}
-	defer release()
-	all, err := store.CompileGlob(path + "/*")
-	if err != nil {
-		return "", nil, err
-	}
-	var last sight.View
-	err = s.awaitFiles(r.Context(), path+"/*", wait, func(v store.View) bool {
+	return rq.awaitVisible(lock, places.String(), wait, func(v sight.View) bool {
 		holder := int64(0)
-		last = viewOf(r.Context(), v)
-		last.Place(all, 0, func(f *store.File) bool { holder = f.Rev; return false })
+		v.Place(places, 0, func(f *store.File) bool { holder = f.Rev; return false })
 		return holder != known
 	})
-	queue = queueOf(last, path)
-	if err == nil { // the rules may have changed meanwhile
-		err = viewOf(r.Context(), s.cfg.Store.View()).CheckPath(path)
-	}
-	return path, queue, err
-}
-
-// session returns the parameter session, which is required.
-func (q *query) session() string {
-	name := q.values.Get("session")
-	if name == "" && q.err == nil {
-		q.err = errSessions
-	} else if err := server.CheckSession(name); err != nil && q.err == nil {
-		q.err = fmt.Errorf("session %.40q: %w", name, err)
-	}
-	return name
-}
-
-// wait returns the parameter wait, in seconds, at most maxWait.
-func (q *query) wait() time.Duration {
-	return time.Duration(min(q.number("wait"), int64(maxWait/time.Second))) * time.Second
 }

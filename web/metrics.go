@@ -2,14 +2,20 @@ package web
 
 import (
 	"context"
+	"math"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/server/tally"
+	"github.com/ha/doozer/store"
 )
 
 // scrapeTimeout is how long the node may take to report its status. After that the answer is status 500 without
@@ -19,87 +25,92 @@ const scrapeTimeout = 2 * time.Second
 // metricsHandler serves /metrics: the node's state at the time of the request, and its counters.
 func (s *Server) metricsHandler() http.Handler {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(&collector{s, plainMetrics(), labelledMetrics(), histogramMetrics()},
-		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(collector{s}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	registry.MustRegister(s.cfg.Metrics...)
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 }
 
 // collector reads a node's state and counters when Prometheus asks.
-type collector struct {
-	srv    *Server
-	values []value
-	rows   []row
-	times  []timing
-}
+type collector struct{ *Server }
 
-// value is a metric without labels.
-type value struct {
-	desc *prometheus.Desc
-	kind prometheus.ValueType
-	of   func(*reading, *tally.Counters) float64
-}
-
-// row is a metric with labels. each yields one value for each series.
-type row struct {
-	desc *prometheus.Desc
-	kind prometheus.ValueType
-	each func(s *Server, r *reading, yield func(v float64, labels ...string))
-}
-
-// timing is a histogram.
-type timing struct {
-	desc *prometheus.Desc
-	of   func(*tally.Counters) *tally.Histogram
-}
-
-func newDesc(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc("doozerd_"+name, help, labels, nil)
-}
-
-// Describe sends the descriptions of all metrics that Collect can send.
-func (c *collector) Describe(to chan<- *prometheus.Desc) {
-	for _, v := range c.values {
-		to <- v.desc
-	}
-	for _, r := range c.rows {
-		to <- r.desc
-	}
-	for _, t := range c.times {
-		to <- t.desc
-	}
-}
+// Describe sends nothing: each metric brings its description.
+func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect sends all metrics, or a single invalid one that carries the error.
-func (c *collector) Collect(to chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(c.srv.ctx, scrapeTimeout)
+func (c collector) Collect(to chan<- prometheus.Metric) {
+	ctx, cancel := context.WithTimeout(c.serving, scrapeTimeout)
 	defer cancel()
-	now, err := c.srv.readStatusAndLease(ctx)
+	var st *proto.Status
+	err := errNoNode
+	if node := c.cfg.Node; node != nil {
+		st, err = server.StatusAfterRead(ctx, node.Status, node.Sync)
+	}
 	if err != nil {
-		to <- prometheus.NewInvalidMetric(c.values[0].desc, err)
+		to <- prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(err), err)
 		return
 	}
-	now.countNodes(c.srv.cfg.Store.View())
-	counts := c.srv.cfg.Counts
-	for _, v := range c.values {
-		to <- prometheus.MustNewConstMetric(v.desc, v.kind, v.of(now, counts))
-	}
-	for _, r := range c.rows {
-		r.each(c.srv, now, func(v float64, labels ...string) {
-			to <- prometheus.MustNewConstMetric(r.desc, r.kind, v, labels...)
-		})
-	}
-	for _, t := range c.times {
-		to <- newHistogram(t.desc, t.of(counts).Load())
-	}
+
+	c.nodeMetrics(to, st)
+	c.storeMetrics(to, st)
+	c.memberMetrics(to, st)
+	recoveryMetrics(to, recoveryOf(st))
+	c.countedMetrics(to, c.cfg.Counts)
 }
 
-// newHistogram converts times to the form of Prometheus, where each bucket includes all lower ones.
-func newHistogram(desc *prometheus.Desc, times tally.Times) prometheus.Metric {
+// metrics receives the metrics of one scrape.
+type metrics = chan<- prometheus.Metric
+
+// gauge sends one series of a gauge. labels are names and values by turns.
+func gauge[T int | int64 | float64](to metrics, name, help string, value T, labels ...string) {
+	to <- prometheus.MustNewConstMetric(newDesc(name, help, labels), prometheus.GaugeValue, float64(value))
+}
+
+// counter is gauge for a number that never decreases.
+func counter(to metrics, name, help string, value int64, labels ...string) {
+	to <- prometheus.MustNewConstMetric(newDesc(name, help, labels), prometheus.CounterValue, float64(value))
+}
+
+// histogram sends times in the form of Prometheus, where each bucket includes all lower ones.
+func histogram(to metrics, name, help string, times tally.Times) {
 	buckets, below := make(map[float64]uint64), uint64(0)
 	for i, bound := range tally.Bounds() {
 		below += uint64(times.Counts[i])
 		buckets[float64(bound.Microseconds())/1e6] = below // whole microseconds, so that the bound has few digits
 	}
-	return prometheus.MustNewConstHistogram(desc, uint64(times.N()), times.Sum.Seconds(), buckets)
+	to <- prometheus.MustNewConstHistogram(newDesc(name, help, nil), uint64(times.N()), times.Sum.Seconds(), buckets)
+}
+
+func newDesc(name, help string, labels []string) *prometheus.Desc {
+	byName := prometheus.Labels{}
+	for label := range slices.Chunk(labels, 2) {
+		byName[label[0]] = label[1]
+	}
+	return prometheus.NewDesc("doozerd_"+name, help, nil, byName)
+}
+
+// secondsOr converts milliseconds. For a negative number it returns otherwise.
+func secondsOr(ms int64, otherwise float64) float64 {
+	if ms < 0 {
+		return otherwise
+	}
+	return float64(ms) / 1000
+}
+
+func boolMetric(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func mostBytes(bound int64) float64 {
+	if bound == store.NoBound {
+		return math.Inf(1)
+	}
+	return float64(bound)
+}
+
+// labelText makes a label of a value from the tree. Such a value can be any bytes, but a label must be short text.
+func labelText(value []byte) string {
+	return strings.ToValidUTF8(string(value[:min(len(value), 100)]), "\uFFFD")
 }

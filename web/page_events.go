@@ -5,17 +5,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/store"
 )
-
-// chunk is the size in bytes at which a buffer is written out.
-const chunk = 64 << 10
 
 // file is a file, or its deletion, as the page receives it.
 type file struct {
@@ -27,7 +24,7 @@ type file struct {
 	Cut  bool    `json:"cut,omitempty"`  // text or hex is only the beginning
 	Del  bool    `json:"del,omitempty"`
 
-	changeOrigin // of a change
+	origin.JSON // of a change
 }
 
 func newFile(path string, value []byte, rev int64) file {
@@ -41,7 +38,7 @@ const servicesDir = services.DefaultDir + "/"
 // newPageFile returns a file as the stream of the page has it, with the time of its last change.
 func newPageFile(f *store.File) file {
 	to := newFile(f.Path, f.Value, f.Rev)
-	if to.changeOrigin = newOrigin(f.Fields); !strings.HasPrefix(f.Path, servicesDir) {
+	if to.JSON = origin.ToJSON(f.Fields); !strings.HasPrefix(f.Path, servicesDir) {
 		to.By = ""
 	}
 	return to
@@ -58,39 +55,6 @@ func (f *file) addTime(now store.View) {
 	}
 }
 
-// frames encodes events into a buffer. It passes the buffer to write when it holds chunk bytes, and on flush. write
-// must not keep the buffer.
-type frames struct {
-	write func([]byte) error
-	buf   []byte
-	open  bool // inside a files event
-}
-
-func (f *frames) sendHello(name, id, user string, rev int64, since time.Time) error {
-	hello := map[string]any{"name": name, "id": id, "rev": rev}
-	if !since.IsZero() {
-		hello["since"] = since
-	}
-	if user != "" {
-		hello["user"] = user
-	}
-	data, err := json.Marshal(hello)
-	if err != nil {
-		return err
-	}
-	f.buf = fmt.Appendf(f.buf, "retry: 1000\nevent: hello\ndata: %s\n\n", data)
-	return f.flush()
-}
-
-func (f *frames) sendBeat() error {
-	f.buf = append(f.buf, "event: beat\ndata: 0\n\n"...)
-	return f.flush()
-}
-
-func (f *frames) addReset() {
-	f.buf = append(f.buf, "event: reset\ndata: 0\n\n"...)
-}
-
 // addFile adds one file to the files event. It begins a new event if none is open.
 func (f *frames) addFile(one file) error {
 	data, err := json.Marshal(one)
@@ -104,31 +68,12 @@ func (f *frames) addFile(one file) error {
 		f.open = true
 	}
 	f.buf = append(f.buf, data...)
-	if len(f.buf) < chunk {
-		return nil
-	}
-	return f.flush()
+	return f.flushFull()
 }
 
 // sendRev tells the page that all files up to here make up the tree at revision rev.
 func (f *frames) sendRev(rev int64, epoch string) error {
-	f.closeFiles()
-	f.buf = fmt.Appendf(f.buf, "event: rev\nid: %d@%s\ndata: %d\n\n", rev, epoch, rev)
-	return f.flush()
-}
-
-func (f *frames) closeFiles() {
-	if f.open {
-		f.buf = append(f.buf, "]\n\n"...)
-		f.open = false
-	}
-}
-
-func (f *frames) flush() error {
-	f.closeFiles()
-	err := f.write(f.buf)
-	f.buf = f.buf[:0]
-	return err
+	return f.sendEvent("rev", fmt.Sprintf("%d@%s", rev, epoch), rev)
 }
 
 // addChanges adds a batch, deletions first. Otherwise a new file could collide with a directory of the same name that

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -13,50 +12,50 @@ import (
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/store"
 )
 
 // serveEvents serves the page's stream.
-func (s *Server) serveEvents(w http.ResponseWriter, r *http.Request) {
-	if crossOrigin(r) {
-		http.Error(w, "the stream is for its own page only", http.StatusForbidden)
-		return
+func (rq *request) serveEvents() error {
+	if crossOrigin(rq.r) {
+		return forbidden("the stream is for its own page only")
 	}
-	err := s.serveStream(w, r, func(ctx context.Context, write func([]byte) error) error {
-		who := senderOf(r.Context()).who
-		st := stream{store: s.cfg.Store, all: s.all, server: s.epoch, who: who, user: who.User()}
-		st.out.write = write
-		now := s.cfg.Store.View()
-		applied := now.Applied()
-		if err := st.out.sendHello(s.cfg.Name, s.cfg.ID, who.Name(), applied, past.HistoryBegins(now)); err != nil {
+	return rq.serveStream(func(ctx context.Context, out frames) error {
+		st := stream{store: rq.cfg.Store, server: rq.epoch, who: rq.who, user: rq.who.User(), out: out}
+		now := rq.cfg.Store.View()
+		first := hello{rq.cfg.ID, rq.cfg.Name, now.Applied(), past.HistoryBegins(now), rq.who.Name()}
+		st.out.buf = []byte("retry: 1000\n")
+		if err := st.out.sendEvent("hello", "", first); err != nil {
 			return err
 		}
-		return st.run(ctx, resumeFrom(r, st.epoch(), applied))
+		lastID := cmp.Or(rq.r.Header.Get("Last-Event-ID"), rq.r.URL.Query().Get("last"))
+		return st.run(ctx, parseID(lastID, st.epoch(), now.Applied()))
 	})
-	if err != nil {
-		http.Error(w, errTooManyStreams.detail, errTooManyStreams.status)
-	}
 }
 
-// resumeFrom returns the revision from which the stream continues, or 0 if it begins with the whole tree.
-func resumeFrom(r *http.Request, epoch string, applied int64) int64 {
-	id := r.Header.Get("Last-Event-ID")
-	if id == "" {
-		id = r.URL.Query().Get("last")
-	}
-	return parseID(id, epoch, applied)
+// hello is the first event of the page's stream.
+type hello struct {
+	ID    string    `json:"id"`
+	Name  string    `json:"name"`
+	Rev   int64     `json:"rev"`
+	Since time.Time `json:"since,omitzero"`
+	User  string    `json:"user,omitempty"`
 }
 
 // parseID reads the id of a rev event, "revision@epoch", or a revision alone, which cannot be checked and is trusted.
 // It returns the next revision, or 0 if the id is not from this server's history.
 func parseID(id, epoch string, applied int64) int64 {
-	digits, token, marked := strings.Cut(id, "@")
+	digits, token, hasToken := strings.Cut(id, "@")
 	rev, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || rev < 1 || rev > applied || marked && token != epoch {
+	if err != nil || rev < 1 || rev > applied || hasToken && token != epoch {
 		return 0
 	}
 	return rev + 1
 }
+
+// allFiles matches every file.
+var allFiles, _ = store.CompileGlob("/**")
 
 // The pace of a stream: after n files it rests for n * restPerFile, but at least minRest and at most maxRest.
 const (
@@ -79,7 +78,6 @@ var (
 // stream sends one browser the tree and then its changes, as far as its user may see them.
 type stream struct {
 	store  *store.Store
-	all    store.Glob
 	server string // distinguishes the server
 	who    *rights.Login
 	user   *rights.User // the rights by which the browser has the tree
@@ -102,11 +100,8 @@ func (st *stream) epoch() string {
 func (st *stream) run(ctx context.Context, from int64) error {
 	for {
 		if from == 0 {
-			rev, sent, err := st.sendTree(ctx)
+			rev, err := st.sendTree(ctx)
 			if err != nil {
-				return err
-			}
-			if err := sleep(ctx, restAfter(sent)); err != nil {
 				return err
 			}
 			from = rev + 1
@@ -119,15 +114,18 @@ func (st *stream) run(ctx context.Context, from int64) error {
 	}
 }
 
-// sendTree sends the whole tree, and returns its revision and number of files.
-func (st *stream) sendTree(ctx context.Context) (rev int64, sent int, err error) {
+// sendTree sends the whole tree, and returns its revision.
+func (st *stream) sendTree(ctx context.Context) (rev int64, err error) {
 	all, end := st.store.View(), time.Now().Add(treeTimeout)
 	if st.user = st.who.User(); st.user == rights.Nobody() {
-		return 0, 0, rights.ErrDenied
+		return 0, rights.ErrDenied
 	}
-	v := sight.New(ctx, all, st.user)
-	st.out.addReset()
-	v.Search(store.Search{Glob: st.all}, func(one *store.File) bool {
+	if err := st.out.addEvent("reset", "", 0); err != nil {
+		return 0, err
+	}
+
+	v, sent := sight.New(ctx, all, st.user), 0
+	v.Search(store.Search{Glob: allFiles}, func(one *store.File) bool {
 		listed := newPageFile(one)
 		listed.addTime(all)
 		if err = st.out.addFile(listed); err == nil && !time.Now().Before(end) {
@@ -137,33 +135,42 @@ func (st *stream) sendTree(ctx context.Context) (rev int64, sent int, err error)
 		return err == nil
 	})
 	if err = cmp.Or(err, ctx.Err()); err != nil {
-		return 0, 0, err
+		return 0, err
 	}
-	return v.Applied(), sent, st.out.sendRev(v.Applied(), st.epoch())
+	return v.Applied(), st.endFiles(ctx, v.Applied(), sent)
+}
+
+// endFiles tells the page that the files so far make up the tree at a revision. Then it rests for
+// the number of files that were sent.
+func (st *stream) endFiles(ctx context.Context, rev int64, sent int) error {
+	if err := st.out.sendRev(rev, st.epoch()); err != nil {
+		return err
+	}
+	wait.Sleep(ctx, min(max(time.Duration(sent)*restPerFile, minRest), maxRest))
+	return ctx.Err()
 }
 
 // sendChanges sends all changes, beginning with those of revision from. It ends with ctx, a failed write, or
 // store.ErrTooLate.
 func (st *stream) sendChanges(ctx context.Context, from int64) error {
-	w, err := st.store.Watch(st.all, from)
+	w, err := st.store.Watch(allFiles, from)
 	if err != nil {
 		return err
 	}
 	defer w.Close()
-	beat := time.NewTimer(beatEvery)
+	beat := time.NewTicker(beatEvery)
 	defer beat.Stop()
+
 	b := newBatch(from - 1)
 	var events []store.Event
-	for {
+	for err == nil {
 		if events, err = st.fillBatch(b, w, events); err != nil {
-			return err
+			break
 		}
 		if sent := len(b.changes); sent > 0 {
-			if err := st.sendBatch(b); err != nil {
-				return err
-			}
-			if err := sleep(ctx, restAfter(sent)); err != nil {
-				return err
+			if err = st.out.addChanges(b.changes); err == nil {
+				b.reset()
+				err = st.endFiles(ctx, b.rev, sent)
 			}
 			beat.Reset(beatEvery)
 			continue
@@ -171,21 +178,19 @@ func (st *stream) sendChanges(ctx context.Context, from int64) error {
 		select {
 		case <-w.Ready():
 		case <-st.user.Replaced():
-			return errRights
+			err = errRights
 		case <-beat.C:
-			if err := st.out.sendBeat(); err != nil {
-				return err
-			}
-			beat.Reset(beatEvery)
+			err = st.out.sendEvent("beat", "", 0)
 		case <-ctx.Done():
-			return ctx.Err()
+			err = ctx.Err()
 		}
 	}
+	return err
 }
 
 // fillBatch adds the available changes to b until it is full. It returns buf for reuse, or errRights.
 func (st *stream) fillBatch(b *batch, w *store.Watch, buf []store.Event) ([]store.Event, error) {
-	for !b.isFull() {
+	for len(b.changes) < maxBatch {
 		events, err := w.Next(buf[:0], nextMax)
 		if err != nil {
 			return nil, err
@@ -197,34 +202,10 @@ func (st *stream) fillBatch(b *batch, w *store.Watch, buf []store.Event) ([]stor
 		if st.who.User() != st.user { // after the changes were read: see rights.Users.Change
 			return nil, errRights
 		}
-		b.addEvents(sight.Events(st.user, st.all, events))
+		b.addEvents(sight.Events(st.user, allFiles, events))
 		clear(events) // releases the values
 	}
 	return buf, nil
-}
-
-// sendBatch sends b and empties it.
-func (st *stream) sendBatch(b *batch) error {
-	defer b.reset()
-	if err := st.out.addChanges(b.changes); err != nil {
-		return err
-	}
-	return st.out.sendRev(b.rev, st.epoch())
-}
-
-func restAfter(sent int) time.Duration {
-	return min(max(time.Duration(sent)*restPerFile, minRest), maxRest)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // maxBatch is the number of files at which a batch is full. Further changes go into the next batch.
@@ -267,6 +248,3 @@ func (b *batch) reset() {
 	b.changes = b.changes[:0]
 	clear(b.at)
 }
-
-// isFull reports whether further changes must wait for the next batch.
-func (b *batch) isFull() bool { return len(b.changes) >= maxBatch }

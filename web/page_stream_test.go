@@ -187,7 +187,7 @@ func TestShutdownEndsStreams(t *testing.T) {
 		}
 		assert.Equal(t, "EOF", err.Error())
 	}
-	assert.Equal(t, 0, len(s.slots))
+	assert.Equal(t, 0, len(s.streams))
 }
 
 // wire is the browser's end of a stream, without a network. It records what was written.
@@ -228,12 +228,8 @@ func read(text string) *page {
 	return p
 }
 
-func newStream(t *testing.T, s *store.Store, w *wire) *stream {
-	all, err := store.CompileGlob("/**")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &stream{store: s, all: all, server: "e", out: frames{write: w.write}}
+func newStream(s *store.Store, w *wire) *stream {
+	return &stream{store: s, server: "e", out: frames{write: w.write}}
 }
 
 // A storm of 10,000 changes a second to 100 files costs 20 frames a second, and the page is right in the end.
@@ -243,7 +239,7 @@ func TestStormIsCoalesced(t *testing.T) {
 		out := &wire{}
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
-		go func() { ended <- newStream(t, w.Store, out).run(ctx, 0) }()
+		go func() { ended <- newStream(w.Store, out).run(ctx, 0) }()
 		for i := range 20000 {
 			if path := fmt.Sprintf("/d%d/f%d", i%10, i%100); i%31 == 0 {
 				w.del(path)
@@ -269,7 +265,7 @@ func TestQuietStream(t *testing.T) {
 		out := &wire{}
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
-		go func() { ended <- newStream(t, w.Store, out).run(ctx, 0) }()
+		go func() { ended <- newStream(w.Store, out).run(ctx, 0) }()
 		time.Sleep(time.Second)
 		synctest.Wait()
 		out.take()
@@ -292,7 +288,7 @@ func TestStreamThatFallsBehindBeginsAnew(t *testing.T) {
 		out := &wire{}
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
-		go func() { ended <- newStream(t, w.Store, out).run(ctx, 0) }()
+		go func() { ended <- newStream(w.Store, out).run(ctx, 0) }()
 		synctest.Wait()
 		for i := range 100 { // while the stream rests
 			w.set(fmt.Sprintf("/%d", i), "x")
@@ -322,7 +318,7 @@ func TestChangesDuringSnapshot(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
-		go func() { ended <- newStream(t, w.Store, out).run(ctx, 0) }()
+		go func() { ended <- newStream(w.Store, out).run(ctx, 0) }()
 		time.Sleep(time.Second)
 		cancel()
 		<-ended
@@ -337,8 +333,8 @@ func TestFailedWriteEndsStream(t *testing.T) {
 	w.set("/a", "1")
 	gone := errors.New("gone")
 	out := &wire{each: func() error { return gone }}
-	assert.Equal(t, gone, newStream(t, w.Store, out).run(t.Context(), 0))
-	assert.Equal(t, gone, newStream(t, w.Store, out).run(t.Context(), 1))
+	assert.Equal(t, gone, newStream(w.Store, out).run(t.Context(), 0))
+	assert.Equal(t, gone, newStream(w.Store, out).run(t.Context(), 1))
 }
 
 // A browser that receives the tree very slowly must not keep an old tree in memory without limit.
@@ -348,10 +344,8 @@ func TestTreeIsTakenInTime(t *testing.T) {
 		for i := range 2000 {
 			w.set(fmt.Sprint("/", i), strings.Repeat("x", previewLen))
 		}
-		all, err := store.CompileGlob("/**")
-		assert.Equal(t, nil, err)
 		began := time.Now()
-		st := stream{store: w.Store, all: all}
+		st := stream{store: w.Store}
 		st.out.write = func([]byte) error {
 			time.Sleep(treeTimeout / 2)
 			return nil

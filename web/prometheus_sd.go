@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"net/http"
 	"strings"
 	"time"
 
@@ -17,8 +16,8 @@ type targetGroup struct {
 
 // servePrometheusSD serves the registered instances of all services, or of one service. It reads this node's memory:
 // Prometheus asks again soon, and the list is still useful when the majority of the members is gone.
-func (s *Server) servePrometheusSD(w http.ResponseWriter, r *http.Request) error {
-	q := parseQuery(r, "dir", "service")
+func (rq *request) servePrometheusSD() error {
+	q := rq.parseQuery("dir", "service")
 	dir, service := cmp.Or(q.values.Get("dir"), services.DefaultDir), q.values.Get("service")
 	if _, err := services.Glob(dir); err != nil {
 		q.fail("dir: %v", err)
@@ -26,11 +25,11 @@ func (s *Server) servePrometheusSD(w http.ResponseWriter, r *http.Request) error
 	if q.err != nil {
 		return q.err
 	}
-	all, err := s.localView(r.Context(), dir, time.Now())
+	all, err := rq.durable.AwaitView(rq.ctx, rq.cfg.Store.View(), dir, time.Now())
 	if err != nil {
 		return err
 	}
-	v, groups := viewOf(r.Context(), all), []targetGroup{}
+	v, groups := rq.visible(all), []targetGroup{}
 	files := services.Files(v, dir)
 	if service != "" {
 		files = services.FilesOf(v, dir, service)
@@ -40,7 +39,7 @@ func (s *Server) servePrometheusSD(w http.ResponseWriter, r *http.Request) error
 			groups = append(groups, newTargetGroup(f))
 		}
 	}
-	return sendFound(w, v, groups)
+	return rq.sendFound(v, groups)
 }
 
 // newTargetGroup returns the target group of an instance. Its label for tags has commas around each tag, so that a pattern

@@ -2,21 +2,15 @@ package web
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/quantity"
-	"github.com/ha/doozer/internal/rights/sight"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -34,35 +28,38 @@ var mayBeEmpty = []string{"label"}
 // parseQuery reads the parameters of a request. Each known one may occur once. An unknown one is an error, because a
 // mistyped parameter must not count as a missing one. So is an empty one of a write, because a script's variable may not be set. In a read, an
 // empty one counts as missing.
-func parseQuery(r *http.Request, known ...string) *query {
-	q := &query{}
-	values, err := url.ParseQuery(r.URL.RawQuery)
+func (rq *request) parseQuery(known ...string) *query {
+	values, err := url.ParseQuery(rq.r.URL.RawQuery)
+	q := &query{values: values}
 	if err != nil {
 		q.fail("the query cannot be read: %v", err)
 	}
-	q.values = values
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+
+	method := rq.r.Method
+	reads := method == http.MethodGet || method == http.MethodHead
 	for name, given := range values {
-		switch writes := r.Method == http.MethodPut || r.Method == http.MethodDelete; {
-		case slices.Contains(known, name) && len(given) > 1:
-			q.fail("%s is given %d times", name, len(given))
-		case slices.Contains(known, name) && given[0] == "" && !reads && !slices.Contains(mayBeEmpty, name):
-			q.fail("the parameter %s is empty: give it a value, or leave it out", name)
-		case slices.Contains(known, name):
-		case name == "rev" && writes:
+		switch isKnown := slices.Contains(known, name); {
+		case !isKnown && name == "rev" && (method == http.MethodPut || method == http.MethodDelete):
 			q.fail("unknown parameter %q; the revision of a write is in the header If-Match", name)
-		default:
-			q.fail("unknown parameter %.80q; known are [%s]", name, strings.Join(known, " "))
+		case !isKnown:
+			q.fail("unknown parameter %.80q; known are %v", name, known)
+		case len(given) > 1:
+			q.fail("%s is given %d times", name, len(given))
+		case given[0] == "" && !reads && !slices.Contains(mayBeEmpty, name):
+			q.fail("the parameter %s is empty: give it a value, or leave it out", name)
 		}
 	}
 	return q
 }
 
-func (q *query) fail(format string, args ...any) {
-	if q.err == nil {
-		q.err = badRequest(fmt.Sprintf(format, args...))
-	}
+// parseFile is parseQuery for a URL that ends with the path of a file. An invalid path is the first error.
+func (rq *request) parseFile(known ...string) (path string, q *query) {
+	path, q = "/"+rq.r.PathValue("path"), rq.parseQuery(known...)
+	q.err = cmp.Or(store.CheckPath(path), q.err)
+	return path, q
 }
+
+func (q *query) fail(format string, args ...any) { q.err = cmp.Or(q.err, badRequest(format, args...)) }
 
 // number returns a parameter that is a number, at least 0.
 func (q *query) number(name string) int64 {
@@ -146,9 +143,7 @@ func (q *query) except() store.Glob {
 
 func (q *query) compileGlob(text string) store.Glob {
 	g, err := store.CompileGlob(text)
-	if err != nil && q.err == nil {
-		q.err = err
-	}
+	q.err = cmp.Or(q.err, err)
 	return g
 }
 
@@ -161,98 +156,35 @@ const (
 	maxAnswer    = 1 << 20 // bytes of paths and values at which an answer ends
 )
 
-// awaitMax is how long a read waits for a revision that this node has not reached.
-const awaitMax = 5 * time.Second
-
-// viewFor returns the store as the parameters at, rev and local request it, and as the sender of the request sees it: at revision rev; at a
-// revision or time, also if only the journal has that; with local, in this node's current state; with neither, including every write that any node acknowledged before the request. path is the file, or the glob
-// of the files, that the request is about.
-func (s *Server) viewFor(ctx context.Context, q *query, path string) (sight.View, error) {
-	v, err := s.selectView(ctx, q, path)
-	if err != nil {
-		return sight.View{}, err
+// newer returns the parameters newer and wait, which belong together.
+func (q *query) newer() (rev int64, wait time.Duration) {
+	rev, wait = q.number("newer"), q.wait()
+	switch hasRev, hasWait := q.values.Has("newer"), q.values.Has("wait"); {
+	case hasWait && !hasRev:
+		q.fail("wait needs newer, the revision of the file that you know, or 0 if there was none")
+	case hasRev && !hasWait:
+		q.fail("newer needs wait, the time in seconds")
+	case hasRev && (q.number("rev") > 0 || q.values.Get("at") != ""):
+		q.fail("newer waits for the future, and rev and at read the past: give one of them")
 	}
-	return viewOf(ctx, v), nil
+	return rev, wait
 }
 
-func (s *Server) selectView(ctx context.Context, q *query, path string) (store.View, error) {
-	began := time.Now()
-	rev, local := q.number("rev"), q.flag("local")
-	pastRev, pastTime := q.moment()
-	switch {
-	case q.err != nil:
-		return store.View{}, q.err
-	case pastRev > 0 || !pastTime.IsZero():
-		return s.viewPast(ctx, path, pastRev, pastTime, local)
-	case rev > 0:
-		return s.viewAt(ctx, path, rev)
-	case !local && s.cfg.Node != nil:
-		if err := s.cfg.Node.Sync(ctx); err != nil {
-			return store.View{}, err
-		}
+// session returns the parameter session, which is required.
+func (q *query) session() string {
+	name := q.values.Get("session")
+	if name == "" {
+		q.fail("name the session, as in ?session=<name>")
+	} else if err := server.CheckSession(name); err != nil {
+		q.err = cmp.Or(q.err, fmt.Errorf("session %.40q: %w", name, err))
 	}
-	if local && !s.durable.SeesAll(path) {
-		if v, ok := s.durable.View(); ok {
-			return v, nil
-		}
-	}
-	return s.localView(ctx, path, began)
+	return name
 }
 
-// localView returns this node's current state, when clients may see it. began is when the request began.
-func (s *Server) localView(ctx context.Context, path string, began time.Time) (store.View, error) {
-	v, err := s.durable.AwaitView(ctx, s.cfg.Store.View(), path, began)
-	if errors.Is(err, durable.ErrNoState) {
-		err = server.ErrNoQuorum
-	}
-	return v, err
-}
+// maxWait is how long a request may wait for a lock, or for another holder.
+const maxWait = time.Minute
 
-// viewPast returns the state at a revision or a time. The history or the journal of this node has it. With local, the node needs no majority.
-func (s *Server) viewPast(ctx context.Context, path string, rev int64, at time.Time, local bool) (store.View, error) {
-	if err := checkRead(viewOf(ctx, s.cfg.Store.View()), path); err != nil { // before the journal has work
-		return store.View{}, err
-	}
-	if rev == 0 {
-		var err error
-		if s.cfg.Node != nil && !local {
-			err = s.cfg.Node.Sync(ctx)
-		}
-		if err == nil {
-			rev, err = s.cfg.Past.RevAt(ctx, at)
-		}
-		if err != nil {
-			return store.View{}, err
-		}
-	}
-	v, err := s.viewAt(ctx, path, rev)
-	if errors.Is(err, store.ErrTooLate) {
-		return s.cfg.Past.View(ctx, rev, path)
-	}
-	return v, err
-}
-
-// checkRead returns rights.ErrDenied if a user may read nothing at a path, or nothing that a glob matches.
-func checkRead(v sight.View, path string) error {
-	if g, err := store.CompileGlob(path); err == nil && v.CheckGlob(g) == nil {
-		return nil
-	}
-	return v.CheckPath(path)
-}
-
-func (s *Server) viewAt(ctx context.Context, path string, rev int64) (store.View, error) {
-	ctx, cancel := context.WithTimeout(ctx, awaitMax)
-	defer cancel()
-	err := s.cfg.Store.Await(ctx, rev)
-	if err == nil {
-		err = s.durable.AwaitShown(ctx, path, rev)
-	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		return store.View{}, &httpError{http.StatusServiceUnavailable, proto.Response_OTHER,
-			fmt.Sprintf("revision %d is not reached; this node is at %d", rev, s.cfg.Store.View().Applied())}
-	}
-	if err != nil {
-		return store.View{}, err
-	}
-	return s.cfg.Store.At(rev)
+// wait returns the parameter wait, in seconds, at most maxWait.
+func (q *query) wait() time.Duration {
+	return time.Duration(min(q.number("wait"), int64(maxWait/time.Second))) * time.Second
 }

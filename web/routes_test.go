@@ -27,9 +27,7 @@ import (
 // routes sends s a request for each of its patterns, including the profiles, as if from this machine.
 func routes(t *testing.T, s *Server, ask func(pattern string, r *http.Request)) {
 	t.Helper()
-	static, err := loadAssets()
-	assert.Equal(t, nil, err)
-	patterns := s.newRouter(static).patterns
+	patterns := s.patterns
 	assert.T(t, len(patterns) > 20, patterns)
 	for _, pattern := range patterns {
 		method, path, _ := strings.Cut(pattern, " ")
@@ -240,7 +238,7 @@ func TestDocumentDescribesAllRoutes(t *testing.T) {
 		}
 	}
 	s, url := start(t, Config{Store: newWriter(t, store.Config{}).Store})
-	got := patterns(t, s)
+	got := patterns(s)
 	slices.Sort(got)
 	slices.Sort(want)
 	assert.Equal(t, want, got)

@@ -2,57 +2,78 @@ package web
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"time"
-
-	"github.com/ha/doozer/proto"
 )
 
 // sendTimeout is how long the client may take to accept one part of a stream.
 const sendTimeout = 10 * time.Second
 
-var errTooManyStreams = &httpError{http.StatusServiceUnavailable, proto.Response_OTHER, "too many streams are open; close some, or ask another node"}
+var errTooManyStreams = otherError(http.StatusServiceUnavailable, "too many streams are open; close some, or ask another node")
 
 // serveStream answers with a stream of events, which serve writes. The stream ends when serve returns, when the client
 // disconnects or accepts nothing for sendTimeout, and when the server shuts down. The only error is
 // errTooManyStreams, which the caller has to send.
-func (s *Server) serveStream(w http.ResponseWriter, r *http.Request, serve func(ctx context.Context, write func([]byte) error) error) error {
-	if r.Method == http.MethodHead {
-		setStreamHeaders(w.Header())
+func (rq *request) serveStream(serve func(context.Context, frames) error) error {
+	if rq.r.Method == http.MethodHead {
+		setStreamHeaders(rq.w.Header())
 		return nil
 	}
-	release, err := s.reserveStream(w)
-	if err != nil {
+	if err := rq.reserveStream(); err != nil {
 		return err
 	}
-	defer release()
-	setStreamHeaders(w.Header())
-	ctx, cancel := context.WithCancel(r.Context())
+	setStreamHeaders(rq.w.Header())
+
+	ctx, cancel := context.WithCancel(rq.ctx)
 	defer cancel()
-	conn := http.NewResponseController(w)
-	defer context.AfterFunc(s.ctx, func() {
+	conn := http.NewResponseController(rq.w)
+	defer context.AfterFunc(rq.serving, func() {
 		cancel()
 		// A write in progress must not delay a shutdown. The order matters: sendParts sets its deadline first and checks
 		// ctx afterwards, so either that check or this deadline stops it.
 		conn.SetWriteDeadline(time.Now().Add(time.Second))
 	})()
-	err = conn.SetReadDeadline(time.Time{})
+
+	err := conn.SetReadDeadline(time.Time{})
 	if err == nil {
-		err = serve(ctx, func(p []byte) error { return sendParts(ctx, w, conn, p) })
+		err = serve(ctx, frames{write: func(p []byte) error { return sendParts(ctx, rq.w, conn, p) }})
 	}
-	s.cfg.Log.Debug("web: stream ended", "remote", r.RemoteAddr, "err", err)
+	rq.cfg.Log.Debug("web: stream ended", "remote", rq.r.RemoteAddr, "err", err)
 	return nil
 }
 
-// reserveStream counts a request that can last among the streams, until release is called. The error is errTooManyStreams.
-func (s *Server) reserveStream(w http.ResponseWriter) (release func(), err error) {
+// reserveStream counts a request that can last among the streams, until it is answered. The error is errTooManyStreams.
+func (rq *request) reserveStream() error {
 	select {
-	case s.slots <- struct{}{}:
-		return func() { <-s.slots }, nil
+	case rq.streams <- struct{}{}:
+		rq.isStream = true
+		return nil
 	default:
-		w.Header().Set("Retry-After", "5")
-		return nil, errTooManyStreams
+		rq.w.Header().Set("Retry-After", "5")
+		return errTooManyStreams
 	}
+}
+
+func (rq *request) releaseStream() {
+	if rq.isStream {
+		<-rq.streams
+	}
+}
+
+// reserveWait is reserveStream for a request that may wait for some time. It moves the connection's deadlines.
+func (rq *request) reserveWait(wait time.Duration) error {
+	if wait == 0 {
+		return nil
+	}
+	if err := rq.reserveStream(); err != nil {
+		return err
+	}
+	conn := http.NewResponseController(rq.w) // in tests there are no deadlines to set
+	_ = conn.SetReadDeadline(time.Time{})
+	_ = conn.SetWriteDeadline(time.Now().Add(wait + writeTimeout))
+	return nil
 }
 
 // setStreamHeaders makes proxies forward each event at once: nginx does not buffer the answer, and others do not
@@ -79,4 +100,63 @@ func sendParts(ctx context.Context, w http.ResponseWriter, conn *http.ResponseCo
 		p = p[n:]
 	}
 	return conn.Flush()
+}
+
+// chunk is the size in bytes at which a buffer is written out.
+const chunk = 64 << 10
+
+// frames encodes events into a buffer. It passes the buffer to write when it holds chunk bytes, and on flush. write
+// must not keep the buffer.
+type frames struct {
+	write func([]byte) error
+	buf   []byte
+	open  bool // inside a files event
+}
+
+// addEvent adds an event with JSON as its data. id may be empty.
+func (f *frames) addEvent(kind, id string, data any) error {
+	text, err := json.Marshal(data)
+	if err != nil {
+		return err
+	}
+	f.closeFiles()
+	if id == "" {
+		f.buf = fmt.Appendf(f.buf, "event: %s\ndata: %s\n\n", kind, text)
+	} else {
+		f.buf = fmt.Appendf(f.buf, "event: %s\nid: %s\ndata: %s\n\n", kind, id, text)
+	}
+	return f.flushFull()
+}
+
+// sendEvent is addEvent and flush.
+func (f *frames) sendEvent(kind, id string, data any) error {
+	if err := f.addEvent(kind, id, data); err != nil {
+		return err
+	}
+	return f.flush()
+}
+
+// closeFiles ends the files event, if one is open.
+func (f *frames) closeFiles() {
+	if f.open {
+		f.buf = append(f.buf, "]\n\n"...)
+		f.open = false
+	}
+}
+
+// flushFull flushes if the buffer holds chunk bytes.
+func (f *frames) flushFull() error {
+	if len(f.buf) < chunk {
+		return nil
+	}
+	return f.flush()
+}
+
+func (f *frames) flush() error {
+	f.closeFiles()
+	err := f.write(f.buf)
+	if f.buf = f.buf[:0]; cap(f.buf) > 4*chunk {
+		f.buf = nil // large values are rare, and a stream lasts long
+	}
+	return err
 }

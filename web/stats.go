@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"net/http"
 	"sync"
 	"time"
 
@@ -56,20 +55,17 @@ func (c *counted) since(earlier *counted) sample {
 
 // sampler keeps the latest samples.
 type sampler struct {
-	mu   sync.Mutex
-	ring [maxSamples]sample
-	n    int // samples taken so far; the next one goes to index n % maxSamples
+	mu      sync.Mutex
+	samples []sample // the oldest first
 }
 
 // run takes samples until ctx ends.
 func (s *sampler) run(ctx context.Context, counters *tally.Counters) {
-	ticker := time.NewTicker(sampleEvery)
-	defer ticker.Stop()
-	for last := readCounts(counters); ; {
+	for last, tick := readCounts(counters), time.Tick(sampleEvery); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-tick:
 		}
 		now := readCounts(counters)
 		s.addSample(now.since(last))
@@ -80,34 +76,26 @@ func (s *sampler) run(ctx context.Context, counters *tally.Counters) {
 func (s *sampler) addSample(one sample) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ring[s.n%maxSamples] = one
-	s.n++
+	s.samples = append(s.samples, one)
+	s.samples = s.samples[max(0, len(s.samples)-maxSamples):]
 }
 
 // copySamples returns a copy of the samples, oldest first.
 func (s *sampler) copySamples() []sample {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.n < maxSamples {
-		return append([]sample{}, s.ring[:s.n]...)
-	}
-	oldest := s.n % maxSamples
-	return append(append(make([]sample, 0, maxSamples), s.ring[oldest:]...), s.ring[:oldest]...)
+	return append([]sample{}, s.samples...)
 }
 
 // serveStats answers with the samples of the last minutes. A user that may not read the whole tree gets none, because they also count the use
 // of hidden files.
-func (s *Server) serveStats(w http.ResponseWriter, r *http.Request) error {
-	if q := parseQuery(r); q.err != nil {
-		return q.err
-	}
+func (rq *request) serveStats() error {
 	samples := []sample{}
-	if senderOf(r.Context()).who.User().ListsAll("/") {
-		samples = s.stats.copySamples()
+	if rq.seesWholeTree() {
+		samples = rq.stats.copySamples()
 	}
-	writeJSON(w, http.StatusOK, struct {
+	return rq.send(struct {
 		Every   int64    `json:"every_ms"`
 		Samples []sample `json:"samples"`
 	}{sampleEvery.Milliseconds(), samples})
-	return nil
 }

@@ -28,20 +28,20 @@ type step struct {
 }
 
 // serveTxn serves a transaction.
-func (s *Server) serveTxn(w http.ResponseWriter, r *http.Request) error {
-	q := parseQuery(r, "durable")
+func (rq *request) serveTxn() error {
+	q := rq.parseQuery("durable")
 	toDisk := q.flag("durable")
 	if q.err != nil {
 		return q.err
 	}
 	// A page of another origin can send a form without a preflight request, so only JSON is accepted.
-	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
-		return &httpError{http.StatusUnsupportedMediaType, proto.Response_OTHER, "the Content-Type has to be application/json"}
+	if kind, _, err := mime.ParseMediaType(rq.r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
+		return otherError(http.StatusUnsupportedMediaType, "the Content-Type has to be application/json")
 	}
-	if len(r.Header.Values("If-Match"))+len(r.Header.Values("If-None-Match")) > 0 {
+	if countConditions(rq.r.Header) > 0 {
 		return badRequest("conditions of a transaction are steps of it, and no headers")
 	}
-	body, err := s.readBody(w, r, maxTxn)
+	body, err := rq.readBody(maxTxn)
 	if err != nil {
 		return err
 	}
@@ -49,12 +49,11 @@ func (s *Server) serveTxn(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	rev, err := s.commitSteps(r.Context(), steps, toDisk)
+	rev, err := rq.commitSteps(steps, toDisk)
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, written{Rev: rev})
-	return nil
+	return rq.send(written{Rev: rev})
 }
 
 // parseTxn reads a transaction from JSON, in the encodings in which editors save text.
@@ -65,11 +64,10 @@ func parseTxn(body []byte) ([]store.Step, error) {
 		err = strictjson.Read(text, map[string]any{"steps": &objects})
 	}
 	if err != nil {
-		return nil, badRequest(fmt.Sprintf("the body is no transaction: %v", err))
+		return nil, badRequest("the body is no transaction: %v", err)
 	}
-	if len(objects) > store.MostSteps {
-		objects = objects[:store.MostSteps+1] // one too many is refused, so the rest need not be read
-	}
+
+	objects = objects[:min(len(objects), store.MostSteps+1)] // one too many is refused, so the rest need not be read
 	steps := make([]store.Step, len(objects))
 	for i, object := range objects {
 		var st step
@@ -77,7 +75,7 @@ func parseTxn(body []byte) ([]store.Step, error) {
 		maps.Copy(fields, map[string]any{"path": &st.path, "rev": &st.rev, "value": &st.value, "base64": &st.bytes})
 		err := strictjson.Read(object, fields)
 		if err != nil {
-			return nil, badRequest(fmt.Sprintf("step %d: %v", i+1, err))
+			return nil, badRequest("step %d: %v", i+1, err)
 		}
 		if steps[i], err = st.storeStep(); err != nil {
 			return nil, &store.StepError{Step: i, Err: err}
@@ -103,10 +101,8 @@ func (st *step) storeStep() (store.Step, error) {
 		}
 		return parsed, fmt.Errorf("%w: a set has either value or base64, and no other step has", store.ErrBadStep)
 	}
-	if st.value != nil {
+	if parsed.Value = st.bytes; st.value != nil {
 		parsed.Value = []byte(*st.value)
-	} else if st.bytes != nil {
-		parsed.Value = st.bytes
 	}
 	return parsed, nil
 }

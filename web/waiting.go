@@ -35,7 +35,7 @@ func NewWaiting(tell bool, log *slog.Logger) *Waiting {
 			text = fmt.Sprintf("This node waits for %s", w.whom.Load())
 		}
 		out.Header().Set("Refresh", "1") // so that a browser shows the page as soon as it exists
-		refuseRequest(out, r, &httpError{http.StatusServiceUnavailable, proto.Response_READONLY, text})
+		refuseRequest(out, r, newError(http.StatusServiceUnavailable, proto.Response_READONLY, text))
 	})
 	w.http = &http.Server{Handler: mux, ReadTimeout: readTimeout, WriteTimeout: readTimeout, IdleTimeout: time.Second,
 		MaxHeaderBytes: maxHeaderBytes, ConnState: w.conns.setState, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}

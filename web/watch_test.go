@@ -82,10 +82,10 @@ func TestQuietWatchKnowsItsPlace(t *testing.T) {
 		changes, err := w.Watch(g, 1)
 		assert.Equal(t, nil, err)
 		var said []string
-		f := follower{store: w.Store, watch: changes, changes: sight.NewChanges(changes, g, nil), write: func(p []byte) error {
+		f := watchStream{store: w.Store, watch: changes, changes: sight.NewChanges(changes, g, nil), out: frames{write: func(p []byte) error {
 			said = append(said, string(p))
 			return nil
-		}}
+		}}}
 		go f.run(t.Context())
 		synctest.Wait()
 		assert.Equal(t, []string{": up to here\nid: 0\n\n"}, said)
@@ -113,13 +113,13 @@ func TestWatchTooLate(t *testing.T) {
 	changes, err := w.Watch(all, 20)
 	assert.Equal(t, nil, err)
 	var said []string
-	f := follower{store: w.Store, watch: changes, changes: sight.NewChanges(changes, all, nil), write: func(p []byte) error {
+	f := watchStream{store: w.Store, watch: changes, changes: sight.NewChanges(changes, all, nil), out: frames{write: func(p []byte) error {
 		for range 300 { // meanwhile the history moves past the client
 			w.set("/x", "")
 		}
 		said = append(said, string(p))
 		return nil
-	}}
+	}}}
 	assert.Equal(t, nil, f.run(t.Context()))
 	assert.Equal(t, 2, len(said))
 	assert.Equal(t, "event: set\nid: 20\ndata: {\"path\":\"/x\",\"rev\":20,\"value\":\"\"}\n\n", said[0])
@@ -134,7 +134,7 @@ func TestWatchesAreStreams(t *testing.T) {
 	assert.Equal(t, http.StatusServiceUnavailable, got.status)
 	assert.Equal(t, "5", got.header.Get("Retry-After"))
 	assert.T(t, strings.HasPrefix(got.body, `{"error":"OTHER","detail":"too many streams`), got.body)
-	assert.Equal(t, 1, len(s.slots))
+	assert.Equal(t, 1, len(s.streams))
 }
 
 func TestPlaces(t *testing.T) {

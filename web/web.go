@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -76,19 +77,20 @@ type Config struct {
 
 // Server serves the page. Its methods may be called from any goroutine.
 type Server struct {
-	cfg     Config
-	all     store.Glob // every file
-	stats   sampler
-	began   time.Time
-	epoch   string        // distinguishes the event ids of this server from those of others
-	slots   chan struct{} // one element for each open stream
-	conns   *connLimit
-	durable *durable.Tracker // nil: writes cannot be durable
-	handler http.Handler
-	http    *http.Server
+	cfg      Config
+	hosts    ownhosts.Set
+	stats    sampler
+	began    time.Time
+	epoch    string        // distinguishes the event ids of this server from those of others
+	streams  chan struct{} // one element for each open stream
+	conns    *connLimit
+	durable  *durable.Tracker // nil: writes cannot be durable
+	mux      http.ServeMux
+	patterns []string // of mux, so that a test can compare them with the documentation
+	http     *http.Server
 
-	ctx        context.Context // ends with Shutdown, and ends every stream
-	endStreams func()          // ends ctx
+	serving    context.Context // ends with Shutdown, and ends every stream
+	endStreams func()          // ends serving
 }
 
 // New returns a Server. It fails if cfg has no store or a negative limit.
@@ -99,47 +101,31 @@ func New(cfg Config) (*Server, error) {
 	if cfg.MaxStreams < 0 {
 		return nil, errors.New("web: MaxStreams is negative")
 	}
-	if cfg.MaxStreams == 0 {
-		cfg.MaxStreams = DefaultMaxStreams
-	}
-	if cfg.Secrets == nil {
-		cfg.Secrets = access.Open()
-	}
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.MaxStreams = cmp.Or(cfg.MaxStreams, DefaultMaxStreams)
+	cfg.Secrets = cmp.Or(cfg.Secrets, access.Open())
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
+	cfg.Past = cmp.Or(cfg.Past, past.New(cfg.Store, nil))
+	cfg.Counts = cmp.Or(cfg.Counts, new(tally.Counters))
 	if cfg.Warn == nil {
 		cfg.Warn = cfg.Log.Warn
 	}
-	if cfg.Past == nil {
-		cfg.Past = past.New(cfg.Store, nil)
-	}
-	if cfg.Counts == nil {
-		cfg.Counts = new(tally.Counters)
-	}
-	all, err := store.CompileGlob("/**")
-	if err != nil {
-		return nil, err
-	}
-	static, err := loadAssets()
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	s := &Server{
-		cfg:   cfg,
-		all:   all,
-		epoch: rand.Text()[:8],
-		began: time.Now(),
-		slots: make(chan struct{}, cfg.MaxStreams),
-		ctx:   ctx, endStreams: cancel,
 
+	s := &Server{
+		cfg:     cfg,
+		hosts:   ownhosts.New(cfg.Hosts...),
+		epoch:   rand.Text()[:8],
+		began:   time.Now(),
+		streams: make(chan struct{}, cfg.MaxStreams),
 		conns:   newConnLimit(),
-		durable: trackerOf(cfg.Node),
 	}
-	s.handler = s.completeAnswers(guardHost(ownhosts.New(cfg.Hosts...), s.answerHealthChecks(s.requireCertificate(s.requireRead(s.newRouter(static))))))
+	s.serving, s.endStreams = context.WithCancel(context.Background())
+	if node, ok := cfg.Node.(interface{ Durable() *durable.Tracker }); ok {
+		s.durable = node.Durable()
+	}
+
+	s.addRoutes()
 	s.http = &http.Server{
-		Handler:        s.handler,
+		Handler:        s.completeAnswers(s.handlerOf((*request).route)),
 		ReadTimeout:    readTimeout,
 		WriteTimeout:   writeTimeout,
 		IdleTimeout:    idleTimeout,
@@ -152,7 +138,7 @@ func New(cfg Config) (*Server, error) {
 
 // ServeHTTP answers one request, for use inside another server. Streams lift that server's read and write timeouts.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	s.handler.ServeHTTP(w, r)
+	s.http.Handler.ServeHTTP(w, r)
 }
 
 // Serve accepts connections on l until Shutdown, and then returns http.ErrServerClosed. Any other error is the reason
@@ -160,17 +146,17 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *Server) Serve(l net.Listener) error {
 	var sampling sync.WaitGroup
 	defer sampling.Wait()
-	ctx, end := context.WithCancel(s.ctx)
+	ctx, end := context.WithCancel(s.serving)
 	defer end()
 	sampling.Go(func() { s.stats.run(ctx, s.cfg.Counts) })
 	if s.cfg.Keys != nil {
 		l = tls.NewListener(l, s.cfg.Keys.Page(s.cfg.ClientKeys)) // outermost, because http.Server checks the type of its connections
 	}
 	l = onceListener{l, sync.OnceValue(l.Close)} // http.Server closes it too
-	stop := context.AfterFunc(s.ctx, func() { l.Close() })
+	stop := context.AfterFunc(s.serving, func() { l.Close() })
 	defer stop()
 	err := s.http.Serve(l)
-	if s.ctx.Err() != nil {
+	if s.serving.Err() != nil {
 		return http.ErrServerClosed
 	}
 	return err

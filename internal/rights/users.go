@@ -3,6 +3,7 @@ package rights
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -226,13 +227,17 @@ func (l *Login) Name() string {
 	return l.name
 }
 
-// Author returns the author of the changes that a client makes: its address, after its name if it has one.
-func (l *Login) Author(addr string) string {
-	name := l.Name()
-	if name == "" || addr == "" {
-		return name + addr
+// Author returns the author of the changes that a client makes: its address, after its name if it has one. host is the zero
+// Addr if the client has no IP address.
+func (l *Login) Author(host netip.Addr) string {
+	switch name := l.Name(); {
+	case !host.IsValid():
+		return name
+	case name == "":
+		return host.String()
+	default:
+		return name + "@" + host.String()
 	}
-	return name + "@" + addr
 }
 
 // Replaced returns a channel that is closed when the file of the user has changed, or that of its group. It is nil if the user has none.

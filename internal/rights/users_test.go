@@ -1,6 +1,7 @@
 package rights
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -52,7 +53,8 @@ func TestLoginFollowsTheFile(t *testing.T) {
 	}
 	l, ok := b.Login("deploy", []byte(first))
 	assert.T(t, ok)
-	assert.Equal(t, "deploy@10.0.0.1", l.Author("10.0.0.1"))
+	assert.Equal(t, "deploy", l.Author(netip.Addr{}))
+	assert.Equal(t, "deploy@10.0.0.1", l.Author(netip.MustParseAddr("10.0.0.1")))
 	u := l.User()
 	assert.Equal(t, Read, rightOf(u, "/a"))
 	assert.Equal(t, 0, len(b.set("third", "read /x")))
@@ -85,7 +87,7 @@ func TestFixedLogins(t *testing.T) {
 	assert.T(t, (*Login)(nil).User() == nil)
 	assert.T(t, AsReader().User() == Reader())
 	assert.T(t, AsNobody().User() == Nobody())
-	assert.Equal(t, "10.0.0.1", (*Login)(nil).Author("10.0.0.1"))
-	assert.Equal(t, "10.0.0.1", AsReader().Author("10.0.0.1"))
+	assert.Equal(t, "10.0.0.1", (*Login)(nil).Author(netip.MustParseAddr("10.0.0.1")))
+	assert.Equal(t, "10.0.0.1", AsReader().Author(netip.MustParseAddr("10.0.0.1")))
 	assert.T(t, Reader().Replaced() == nil)
 }

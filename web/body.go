@@ -1,0 +1,88 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// Limits on request bodies, and the memory budget for large ones.
+const (
+	smallBody  = 64 << 10         // bodies up to this size do not count
+	bodyCopies = 4                // copies of a body in memory at most, until its request is answered
+	bodyWait   = 15 * time.Second // how long a body waits for its share of the budget
+
+	smallestBody = 16 // bytes of a body that show whether it means anything
+)
+
+var errBodies = newError(http.StatusServiceUnavailable, proto.Response_READONLY, "too many large requests are under way; try again, or ask another node")
+
+// reserveBody waits until there is memory for a request's body. most is the limit on its length in bytes.
+func (rq *request) reserveBody(most int64) error {
+	if rq.r.ContentLength >= 0 {
+		most = rq.r.ContentLength
+	}
+	if most <= smallBody {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(rq.ctx, bodyWait)
+	defer cancel()
+	release, err := rq.cfg.Bulk.Reserve(ctx, bodyCopies*int(most))
+	if err != nil {
+		rq.w.Header().Set("Retry-After", "5")
+		return errBodies
+	}
+	context.AfterFunc(rq.ctx, release)                                                // when the request is answered
+	_ = http.NewResponseController(rq.w).SetReadDeadline(time.Now().Add(readTimeout)) // the client did not cause the wait; in tests there is no deadline to set
+	return nil
+}
+
+// readBody reads a request's body, and refuses one that is longer than most bytes.
+func (rq *request) readBody(most int64) ([]byte, error) {
+	for _, name := range []string{"Content-Encoding", "Content-Range"} {
+		if rq.r.Header.Get(name) != "" {
+			return nil, otherError(http.StatusUnsupportedMediaType, name+" is not understood: send the bytes as they are, and all of them")
+		}
+	}
+	if rq.r.ContentLength > most {
+		return nil, store.ErrValueTooLarge
+	}
+	if err := rq.reserveBody(most); err != nil {
+		return nil, err
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(rq.w, rq.r.Body, most))
+	if errors.As(err, new(*http.MaxBytesError)) {
+		return nil, store.ErrValueTooLarge
+	}
+	if err != nil {
+		return nil, badRequest("the body cannot be read: %v", err)
+	}
+	return body, nil
+}
+
+// checkNoBody returns an error if a request has a body that its endpoint does not read. Its sender expects that the body counts, as with
+// curl -d lease=20. An empty JSON object means nothing, and some libraries always send one.
+func checkNoBody(verb proto.Request_Verb, r *http.Request) error {
+	switch verb {
+	case proto.Request_SET, proto.Request_TXN, proto.Request_ESET:
+		return nil
+	}
+	if r.Body == nil || r.Body == http.NoBody {
+		return nil
+	}
+	begin, err := io.ReadAll(io.LimitReader(r.Body, smallestBody))
+	if err != nil {
+		return badRequest("the body cannot be read: %v", err)
+	}
+	switch strings.TrimSpace(string(begin)) {
+	case "", "{}", "null":
+		return nil
+	}
+	return badRequest("this request takes no body: put its parameters into the URL, as in ?name=value")
+}

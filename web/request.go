@@ -1,0 +1,90 @@
+package web
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/store"
+)
+
+// request is a request of a client, on its way through an endpoint.
+type request struct {
+	*Server
+	w   http.ResponseWriter
+	r   *http.Request
+	ctx context.Context // of r
+	who *rights.Login   // the sender: see admit
+
+	isStream bool // it counts among the streams until it is answered
+}
+
+// endpoint serves one kind of request. If it returns an error, it has sent no answer, and the
+// caller sends the error.
+type endpoint func(*request) error
+
+// senderKey is the key of request.who in the context of a request.
+type senderKey struct{}
+
+// handlerOf returns the handler that serves requests with an endpoint.
+func (s *Server) handlerOf(serve endpoint) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		who, admitted := r.Context().Value(senderKey{}).(*rights.Login)
+		if !admitted {
+			who = rights.AsNobody()
+		}
+		rq := &request{Server: s, w: w, r: r, ctx: r.Context(), who: who}
+		defer rq.releaseStream()
+		if err := serve(rq); err != nil {
+			refuseRequest(w, r, err)
+		}
+	}
+}
+
+// send answers with JSON. It returns nil, for an endpoint to return.
+func (rq *request) send(answer any) error {
+	writeJSON(rq.w, http.StatusOK, answer)
+	return nil
+}
+
+// sendBytes answers with content, or with the part that the headers of the request ask for.
+func (rq *request) sendBytes(content []byte, mediaType, etag string) error {
+	rq.w.Header().Set("Content-Type", mediaType)
+	rq.w.Header().Set("ETag", etag)
+	http.ServeContent(rq.w, rq.r, "", time.Time{}, bytes.NewReader(content))
+	return nil
+}
+
+// errSearchEnded is the error for a search among hidden files that ended early. The client may still read the answer.
+var errSearchEnded = badRequest("the client has closed its side of the connection before the search ended")
+
+// searchError returns err, which a search in a view has returned, or errSearchEnded.
+func searchError(v sight.View, err error) error {
+	if v.GaveUp() {
+		return errSearchEnded
+	}
+	return err
+}
+
+// sendFound sends what a request has found in a view.
+func (rq *request) sendFound(v sight.View, answer any) error {
+	if v.GaveUp() {
+		return errSearchEnded
+	}
+	return rq.send(answer)
+}
+
+// visible returns a view as the sender sees it, by the present rules.
+func (rq *request) visible(v store.View) sight.View { return sight.New(rq.ctx, v, rq.who.User()) }
+
+// may reports whether the sender has a right for a file. The node checks each write, too.
+func (rq *request) may(right rights.Right, path string) bool {
+	ok, _ := rq.who.User().May(right, path)
+	return ok
+}
+
+// seesWholeTree reports whether the sender may see figures about the whole tree.
+func (rq *request) seesWholeTree() bool { return rq.who.User().ListsAll("/") }

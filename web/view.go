@@ -1,0 +1,203 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/server"
+	"github.com/ha/doozer/store"
+)
+
+// This file selects the state of the store that a read shows, and waits for later states.
+
+// awaitMax is how long a read waits for a revision that this node has not reached.
+const awaitMax = 5 * time.Second
+
+// viewOfPath is selectView for a request about a file or a directory.
+func (rq *request) viewOfPath(q *query, path string) (sight.View, error) {
+	return rq.selectView(q, path, func(v sight.View) error { return v.CheckPath(path) })
+}
+
+// viewOfGlob is selectView for a request about the files that match a glob.
+func (rq *request) viewOfGlob(q *query, g store.Glob) (sight.View, error) {
+	return rq.selectView(q, g.String(), func(v sight.View) error { return v.CheckGlob(g) })
+}
+
+// selectView returns the store as the sender sees it, in the state that the parameters request: at
+// revision rev; with at, at a revision or time, also if only the journal has that; otherwise see
+// presentView. path is the file, or the glob of the files, that the request is about. check returns
+// an error if the sender may read none of them.
+func (rq *request) selectView(q *query, path string, check func(sight.View) error) (sight.View, error) {
+	rev, local := q.number("rev"), q.flag("local")
+	pastRev, pastTime := q.moment()
+
+	all, err := rq.cfg.Store.View(), q.err
+	switch {
+	case err != nil:
+	case pastRev > 0 || !pastTime.IsZero():
+		if err = check(rq.visible(all)); err == nil { // before the journal has work
+			all, err = rq.pastView(path, pastRev, pastTime, local)
+		}
+	case rev > 0:
+		all, err = rq.viewAt(path, rev)
+	default:
+		all, err = rq.presentView(path, local)
+	}
+	if err != nil {
+		return sight.View{}, err
+	}
+
+	v := rq.visible(all)
+	return v, check(v)
+}
+
+// presentView returns a state with every write that any node acknowledged before the request, or
+// with local this node's current state.
+func (rq *request) presentView(path string, local bool) (store.View, error) {
+	began := time.Now()
+	if err := rq.syncUnless(local); err != nil {
+		return store.View{}, err
+	}
+	if local && !rq.durable.SeesAll(path) {
+		if v, ok := rq.durable.View(); ok {
+			return v, nil
+		}
+	}
+	return rq.durable.AwaitView(rq.ctx, rq.cfg.Store.View(), path, began)
+}
+
+// syncUnless returns when the store is recent enough for a linearizable read. With local, the node
+// needs no majority.
+func (rq *request) syncUnless(local bool) error {
+	if local || rq.cfg.Node == nil {
+		return nil
+	}
+	return rq.cfg.Node.Sync(rq.ctx)
+}
+
+// pastView returns the state at a revision, or if that is 0 at a time. The history or the journal of this node has it.
+func (rq *request) pastView(path string, rev int64, at time.Time, local bool) (v store.View, err error) {
+	if rev == 0 {
+		if err := rq.syncUnless(local); err != nil {
+			return v, err
+		}
+		if rev, err = rq.cfg.Past.RevAt(rq.ctx, at); err != nil {
+			return v, err
+		}
+	}
+	if v, err = rq.viewAt(path, rev); errors.Is(err, store.ErrTooLate) {
+		return rq.cfg.Past.View(rq.ctx, rev, path)
+	}
+	return v, err
+}
+
+// viewAt returns the state at a revision from the history.
+func (rq *request) viewAt(path string, rev int64) (store.View, error) {
+	ctx, cancel := context.WithTimeout(rq.ctx, awaitMax)
+	defer cancel()
+	err := rq.cfg.Store.Await(ctx, rev)
+	if err == nil {
+		err = rq.durable.AwaitShown(ctx, path, rev)
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = otherError(http.StatusServiceUnavailable,
+			fmt.Sprintf("revision %d is not reached; this node is at %d", rev, rq.cfg.Store.View().Applied()))
+	}
+	if err != nil {
+		return store.View{}, err
+	}
+	return rq.cfg.Store.At(rev)
+}
+
+// checkReached refuses a client that knows a revision which this cluster has not reached. That revision is from an
+// earlier cluster, which was ahead of this one because a clock was wrong. Without the error the client would silently
+// wait for later revisions. If there is no majority to confirm this, the client may wait.
+func (s *Server) checkReached(ctx context.Context, rev int64) error {
+	st := s.cfg.Store
+	if rev <= st.View().Applied() || s.cfg.Node == nil || s.cfg.Node.Sync(ctx) != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, awaitMax) // the latest revisions may be nops, which no read waits for
+	defer cancel()
+	if st.Await(ctx, rev) == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: revision %d is of another cluster, this one is at %d", store.ErrTooLate, rev, st.View().Applied())
+}
+
+// awaitVisible is awaitFiles for a read of path whose client asks to wait. It counts as a stream.
+func (rq *request) awaitVisible(path, glob string, most time.Duration, done func(sight.View) bool) (sight.View, error) {
+	if err := rq.reserveWait(most); err != nil {
+		return sight.View{}, err
+	}
+	last, err := rq.awaitFiles(glob, most, func(v store.View) bool { return done(rq.visible(v)) })
+	v := rq.visible(last)
+	return v, cmp.Or(err, v.CheckPath(path)) // the rules may have changed meanwhile
+}
+
+// awaitFiles calls done with the store, and again when a file that matches the glob has changed, until done returns true or the
+// time most is over. It returns the last view, when the client may see the state of these files in it.
+func (rq *request) awaitFiles(glob string, most time.Duration, done func(store.View) bool) (store.View, error) {
+	until, v := time.Now().Add(most), rq.cfg.Store.View()
+	for !done(v) && rq.awaitChange(v, until, glob) {
+		v = rq.cfg.Store.View()
+	}
+	return v, rq.endWait(glob, v)
+}
+
+// awaitChange waits until a file that matches one of up to two globs has changed after a view. It
+// returns false if the time until comes first, or the end of the request or of the server.
+func (rq *request) awaitChange(v store.View, until time.Time, globs ...string) bool {
+	ctx, stop := context.WithDeadline(rq.ctx, until)
+	defer stop()
+	defer context.AfterFunc(rq.serving, stop)()
+
+	var watches []*store.Watch
+	for _, glob := range globs {
+		g, err := store.CompileGlob(glob)
+		if err != nil {
+			return false
+		}
+		w, err := rq.cfg.Store.Watch(g, v.Applied()+1)
+		if err != nil {
+			return ctx.Err() == nil // so much has changed that the caller looks again
+		}
+		defer w.Close()
+		watches = append(watches, w)
+	}
+
+	for ctx.Err() == nil && rq.serving.Err() == nil {
+		for _, w := range watches {
+			if changes, err := w.Next(nil, 1); len(changes) > 0 || err != nil {
+				return true
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-watches[0].Ready():
+		case <-watches[len(watches)-1].Ready():
+		}
+	}
+	return false
+}
+
+// endWait returns when the client may see the state of the files that match a glob in the last view of a wait. If that takes
+// too long, it returns server.ErrNoQuorum, as for other reads.
+func (rq *request) endWait(glob string, last store.View) error {
+	switch {
+	case rq.ctx.Err() != nil:
+		return rq.ctx.Err()
+	case rq.serving.Err() != nil:
+		return server.ErrReadonly
+	case rq.durable.SeesAll(glob):
+		return nil
+	}
+	ctx, cancel := context.WithTimeoutCause(rq.ctx, rq.durable.ReadLimit, server.ErrNoQuorum)
+	defer cancel()
+	return rq.durable.AwaitShown(ctx, glob, last.Applied())
+}

@@ -310,14 +310,6 @@ func (p *bulkWrite) reportOutcomes(ctx context.Context, s *session) error {
 		count[written], count[unknown], count[failed]+count[pending], failure)
 }
 
-// interruptionError returns the reason why ctx has ended, or nil.
-func interruptionError(ctx context.Context) error {
-	if ctx.Err() == context.Canceled {
-		return cli.ErrInterrupted
-	}
-	return ctx.Err()
-}
-
 // printOutcomes prints each file with its outcome. As text it prints only their number if everything went well.
 func (p *bulkWrite) printOutcomes(s *session, done bool) error {
 	if s.format != inJSON && done {
@@ -476,44 +468,3 @@ func setResults(files []*plannedFile, r result) {
 		f.result = r
 	}
 }
-
-// mostProblems is the number of errors that are printed.
-const mostProblems = 10
-
-// problems collects the errors of several files. The first one decides the exit status.
-type problems struct {
-	told []error
-	more int // how many there are beside those
-}
-
-// add adds a problem, if there is one.
-func (p *problems) add(err error) {
-	switch {
-	case err == nil:
-	case len(p.told) < mostProblems:
-		p.told = append(p.told, err)
-	default:
-		p.more++
-	}
-}
-
-// err returns all problems as one error, or nil.
-func (p *problems) err() error {
-	if len(p.told) == 0 {
-		return nil
-	}
-	return p
-}
-
-func (p *problems) Error() string {
-	texts := make([]string, len(p.told))
-	for i, err := range p.told {
-		texts[i] = err.Error()
-	}
-	if p.more > 0 {
-		texts = append(texts, fmt.Sprintf("and %d more", p.more))
-	}
-	return strings.Join(texts, "; ")
-}
-
-func (p *problems) Unwrap() error { return p.told[0] }

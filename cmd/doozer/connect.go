@@ -229,3 +229,13 @@ func (s *session) readAt(ctx context.Context, read func() error) error {
 	}
 	return err
 }
+
+// readAtTime selects the revision of -at. Then the verb reads it as that of -r, also from the journal of a node.
+func (s *session) readAtTime(ctx context.Context) error {
+	rev, err := s.client.RevAt(ctx, s.at, s.readOptions()...)
+	s.rev = &rev
+	if refused := (*client.Error)(nil); errors.Is(err, client.ErrTooLate) && errors.As(err, &refused) && refused.Detail != "" {
+		return tooLateError(refused.Detail)
+	}
+	return err
+}

@@ -162,3 +162,52 @@ func mismatchError(text string) error {
 func tooLateError(text string) error {
 	return exitError{int(client.ErrTooLate.Code), errors.New(text)}
 }
+
+// mostProblems is the number of errors that are printed.
+const mostProblems = 10
+
+// problems collects the errors of several files. The first one decides the exit status.
+type problems struct {
+	told []error
+	more int // how many there are beside those
+}
+
+// add adds a problem, if there is one.
+func (p *problems) add(err error) {
+	switch {
+	case err == nil:
+	case len(p.told) < mostProblems:
+		p.told = append(p.told, err)
+	default:
+		p.more++
+	}
+}
+
+// err returns all problems as one error, or nil.
+func (p *problems) err() error {
+	if len(p.told) == 0 {
+		return nil
+	}
+	return p
+}
+
+func (p *problems) Error() string {
+	texts := make([]string, len(p.told))
+	for i, err := range p.told {
+		texts[i] = err.Error()
+	}
+	if p.more > 0 {
+		texts = append(texts, fmt.Sprintf("and %d more", p.more))
+	}
+	return strings.Join(texts, "; ")
+}
+
+func (p *problems) Unwrap() error { return p.told[0] }
+
+// interruptionError returns the reason why ctx has ended, or nil.
+func interruptionError(ctx context.Context) error {
+	if ctx.Err() == context.Canceled {
+		return cli.ErrInterrupted
+	}
+	return ctx.Err()
+}

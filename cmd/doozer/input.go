@@ -1,11 +1,13 @@
 package main
 
 import (
+	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
-	"time"
+	"strings"
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/proto"
@@ -66,24 +68,21 @@ func (s *session) readBody(ctx context.Context) ([]byte, error) {
 	return s.readAll(ctx, proto.MaxFrame+1)
 }
 
-// setFromStdin writes standard input to a file, and prints the new revision. The file has a lifetime unless that is 0.
-func (s *session) setFromStdin(ctx context.Context, path string, rev int64, lifetime time.Duration) error {
-	body, err := s.readBody(ctx)
-	if err != nil {
+// confirm asks a question on the terminal. Unless the answer is yes, it returns an error with the other text.
+func (s *session) confirm(ctx context.Context, question, otherwise string) error {
+	fmt.Fprintf(s.errs, "%s [y/N] ", question)
+	in := cancelableReader(ctx, func(w io.Writer) error {
+		_, err := io.Copy(w, s.in)
+		return err
+	})
+	defer in.Close()
+	answer, err := bufio.NewReader(in).ReadString('\n')
+	if err != nil && err != io.EOF {
 		return err
 	}
-	return s.writeValue(ctx, path, rev, body, lifetime)
-}
-
-// writeValue writes a file, and prints the new revision. The file has a lifetime unless that is 0.
-func (s *session) writeValue(ctx context.Context, path string, rev int64, value []byte, lifetime time.Duration) (err error) {
-	if lifetime > 0 {
-		rev, err = s.writer().SetFor(ctx, path, rev, value, lifetime)
-	} else {
-		rev, err = s.writer().Set(ctx, path, rev, value)
+	switch strings.ToLower(strings.TrimSpace(answer)) {
+	case "y", "yes":
+		return nil
 	}
-	if err != nil {
-		return err
-	}
-	return s.printRev(path, rev)
+	return exitError{1, errors.New(otherwise)}
 }

@@ -1,14 +1,21 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"path"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/store"
 )
 
 func lockVerb() verb {
@@ -118,4 +125,306 @@ func (h *heldCommand) runLocked(l *client.Lock) error {
 	defer cancel()
 	_ = l.Unlock(ctx) // else it goes with the session, which tells
 	return err
+}
+
+func electVerb() verb {
+	return verb{
+		name: "elect", args: "<path> <value> <command...>", min: 2, max: 2, runs: true, tidies: true, connects: true,
+		brief: "run a command while being the leader",
+		help: `Joins an election, and runs the command while this process is the leader. Others
+can read the value, usually an address, with "doozer leader".
+
+    $ doozer elect /db/leader 10.0.0.1:5432 sh -c './lead $DOOZER_LOCK_TOKEN'
+
+- The election needs a directory of its own. Everything else is as with lock.
+`,
+		setup: func(fs *flag.FlagSet) action {
+			try := fs.Bool("n", false, "do not wait")
+			grace, lease := graceFlag(fs), leaseFlag(fs)
+			return func(ctx context.Context, s *session, args []string) error {
+				s.grace, s.lease = *grace, *lease
+				if err := checkPath(args[0], false); err != nil {
+					return err
+				}
+				s.warnOfNoValue(args[1])
+				return s.withSession(ctx, !*try, func(ctx context.Context, h *heldCommand) error {
+					campaign := h.campaign
+					if *try {
+						campaign = h.tryCampaign
+					}
+					stop := s.explainWait(ctx, args[0])
+					l, err := campaign(ctx, s.client.Election(args[0]), []byte(args[1]))
+					stop()
+					if errors.Is(err, client.ErrLocked) {
+						return exitError{exitLocked, fmt.Errorf("elect %s: another process is the leader", args[0])}
+					}
+					if err != nil {
+						return lockError("elect "+args[0], err)
+					}
+					return h.runLocked(l.Lock)
+				})
+			}
+		},
+		complete: commandFiles(2),
+	}
+}
+
+func (h *heldCommand) campaign(ctx context.Context, e *client.Election, value []byte) (*client.Leadership, error) {
+	return e.Campaign(ctx, h.session, value)
+}
+
+// tryCampaign is like campaign, but does not wait for another leader to end. It returns client.ErrLocked if there is
+// one, or if another candidate was faster.
+func (h *heldCommand) tryCampaign(ctx context.Context, e *client.Election, value []byte) (*client.Leadership, error) {
+	now, err := e.Leader(ctx)
+	if err == nil && now.Token != 0 {
+		err = client.ErrLocked
+	}
+	if err != nil {
+		return nil, err
+	}
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	go func() {
+		for l, err := range e.Observe(ctx) {
+			if err == nil && l.Token != 0 && !strings.HasPrefix(path.Base(l.Path), h.session.Name()+"-") {
+				stop(client.ErrLocked)
+			}
+		}
+	}()
+	l, err := h.campaign(ctx, e, value)
+	if err != nil && errors.Is(context.Cause(ctx), client.ErrLocked) {
+		err = client.ErrLocked
+	}
+	return l, err
+}
+
+func leaderVerb() verb {
+	return verb{
+		name: "leader", args: "<path>", min: 1, max: 1, tidies: true, connects: true, formats: "json, raw",
+		brief: "print who won an election",
+		help: `Prints "<token> <value>" of the leader that "doozer elect" made at this path.
+
+    $ doozer leader /db/leader
+    27 10.0.0.1:5432
+
+- -follow prints each new leader, and "0" when there is none, until it is
+  interrupted.
+- -o raw prints the value alone. Otherwise a value with a line feed or another
+  control character is quoted.
+- A file that belongs to no session is not a candidate.
+- Exit status 22: there is no leader.
+`,
+		setup: func(fs *flag.FlagSet) action {
+			follow := fs.Bool("follow", false, "print each new leader")
+			return func(ctx context.Context, s *session, args []string) error {
+				if err := s.connect(ctx, *follow); err != nil {
+					return err
+				}
+				e := s.client.Election(args[0])
+				if *follow {
+					return s.followLeader(ctx, e)
+				}
+				l, err := e.Leader(ctx)
+				if err == nil {
+					l, err = s.verifyLeader(ctx, l)
+				}
+				if err == nil && l.Token == 0 {
+					err = fmt.Errorf("%s has no leader: %w", args[0], client.ErrNoEnt)
+				}
+				if err != nil {
+					return err
+				}
+				return s.printLeader(l)
+			}
+		},
+	}
+}
+
+// verifyLeader returns l if its file belongs to a session, and otherwise no leader: the file of a real candidate always
+// belongs to one.
+func (s *session) verifyLeader(ctx context.Context, l client.Leader) (client.Leader, error) {
+	if l.Token == 0 {
+		return l, nil
+	}
+	_, rev, err := s.client.Stat(ctx, store.LinkDir+l.Path)
+	if err == nil && rev == client.Missing {
+		l = client.Leader{}
+	}
+	return l, err
+}
+
+func (s *session) followLeader(ctx context.Context, e *client.Election) error {
+	if _, err := s.presentRev(ctx); err != nil {
+		return err
+	}
+	last := client.Leader{Token: -1}
+	for l, err := range e.Observe(ctx) {
+		if err == nil {
+			err = s.untilQuorum(ctx, func() (err error) {
+				l, err = s.verifyLeader(ctx, l)
+				return err
+			})
+		}
+		if s.life.Err() != nil {
+			return cli.ErrInterrupted
+		}
+		if err != nil {
+			return err
+		}
+		if l.Token == last.Token && l.Path == last.Path {
+			continue // another that was not elected
+		}
+		last = l
+		if err := s.printLeader(l); err != nil {
+			return err
+		}
+		if err := s.out.Flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *session) printLeader(l client.Leader) (err error) {
+	switch {
+	case s.format == inJSON && l.Token == 0:
+		return s.printJSON(map[string]int64{"rev": 0})
+	case s.format == inJSON:
+		return s.printJSON(entry{Path: l.Path, Rev: &l.Token, Body: jsonlines.NewBody(l.Value)})
+	case s.format == inRaw:
+		_, err = s.out.Write(l.Value)
+	case l.Token == 0:
+		_, err = fmt.Fprintln(s.out, 0)
+	default:
+		_, err = fmt.Fprintf(s.out, "%d %s\n", l.Token, cli.PrintableValue(string(l.Value)))
+	}
+	return err
+}
+
+func locksVerb() verb {
+	return verb{
+		name: "locks", args: "[glob]", max: 1, atRev: true, atNode: true, formats: "json",
+		brief: "list locks, and who holds them",
+		help: `Lists the locks and elections whose paths match the glob, or all of them: the
+fencing token, how many others wait, whose session holds the lock, and how long
+ago it asked for it.
+
+    $ doozer locks
+    PATH       TOKEN  WAITING  SINCE  SESSION                     HOLDER
+    /locks/db  27     2        1m3s   7NWSOX2WJ4UJQLMYLVKT3TBUHQ  job[311]@web7
+
+- SINCE is "-" if the cluster does not know: it notes times only while
+  /ctl/format is 1 or more.
+- A user with rules sees the locks in directories that it may read.
+- To take a lock from a holder that is stuck, end its session:
+  "doozer del /ctl/sess/<session> -1". All files of the session are deleted.
+- -o json prints the whole queue, the holder first.
+`,
+		run: printLocks,
+	}
+}
+
+// lock is a lock or an election, with the files of its queue in order.
+type lock struct {
+	Path  string   `json:"path"`
+	Queue []holder `json:"queue"`
+}
+
+// holder is a session that has a lock, or waits for it.
+type holder struct {
+	Session string `json:"session"`
+	Label   string `json:"label,omitempty"`
+	Token   int64  `json:"token"`
+	Since   string `json:"since,omitempty"` // when the holder asked for the lock
+	jsonlines.Body
+
+	at time.Time // the same as Since; zero if the cluster does not know it
+}
+
+func printLocks(ctx context.Context, s *session, args []string) error {
+	o, err := s.readOwners(ctx)
+	if err != nil {
+		return err
+	}
+	locks, err := s.readLocks(ctx, o, globArg(args))
+	if err != nil {
+		return err
+	}
+	t := s.newTable("PATH", "TOKEN", "WAITING", "SINCE", "SESSION", "HOLDER")
+	for _, l := range locks {
+		first, ago := &l.Queue[0], "-"
+		if !first.at.IsZero() {
+			first.Since = first.at.UTC().Format(time.RFC3339)
+			ago = max(0, time.Since(first.at)).Round(time.Second).String()
+		}
+		if s.format == inJSON {
+			err = s.printJSON(l)
+		} else {
+			t.addRow(l.Path, first.Token, len(l.Queue)-1, ago, first.Session, cli.PrintableValue(first.Label))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if s.format == inJSON {
+		return nil
+	}
+	return t.Flush()
+}
+
+// readLocks returns the locks that match a glob. A directory is a lock if its files have the names that the clients give to
+// their places in a queue.
+func (s *session) readLocks(ctx context.Context, o *owners, glob string) (locks []lock, err error) {
+	matches, err := store.CompileGlob(glob)
+	if err != nil {
+		return nil, err
+	}
+	var dirs []string
+	seen := make(map[string]bool)
+	for _, file := range o.files {
+		if dir := lockOf(file, o.links[file]); dir != "" && !seen[dir] && matches.Match(dir) {
+			seen[dir] = true
+			dirs = append(dirs, dir)
+		}
+	}
+	for _, dir := range dirs {
+		queue, err := s.readQueue(ctx, o, dir)
+		if err != nil {
+			return nil, err
+		}
+		if len(queue) > 0 {
+			locks = append(locks, lock{dir, queue})
+		}
+	}
+	return locks, nil
+}
+
+// lockOf returns the lock in whose queue the file of a session is, or "".
+func lockOf(file, session string) string {
+	if dir, name := path.Split(file); strings.HasPrefix(name, session+"-") {
+		return strings.TrimSuffix(dir, "/")
+	}
+	return ""
+}
+
+// readQueue returns the queue of a lock, the holder first.
+func (s *session) readQueue(ctx context.Context, o *owners, dir string) (queue []holder, err error) {
+	for f, err := range s.client.Walk(ctx, dir+"/*", o.at...) {
+		if err != nil {
+			return nil, err
+		}
+		session := o.links[f.Path]
+		if session == "" {
+			continue
+		}
+		h := holder{Session: session, Label: o.sessions[session].Label, Token: f.Rev}
+		h.at, _ = f.Origin()
+		if string(f.Value) != session {
+			h.Body = jsonlines.NewBody(f.Value)
+		}
+		queue = append(queue, h)
+	}
+	slices.SortFunc(queue, func(a, b holder) int { return cmp.Compare(a.Token, b.Token) })
+	return queue, nil
 }

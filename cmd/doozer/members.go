@@ -2,10 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"strings"
+	"time"
 
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 )
 
@@ -131,4 +135,236 @@ func (cl *cluster) findSlot(word string) *slot {
 		}
 	}
 	return nil
+}
+
+const (
+	// mostMembers is how many the cluster takes: of more, none count.
+	mostMembers = 16
+	// inForce is for how long a change of members may take to come into force.
+	inForce = 10 * time.Second
+)
+
+// memberChange is a change of the cluster's members.
+type memberChange struct {
+	*cluster
+	s     *session
+	c     *client.Client
+	force bool
+}
+
+// errRefused is a change that would cost the quorum.
+var errRefused = errors.New("refused")
+
+// checkQuorum returns an error if fewer than a majority of the members would be alive after the change.
+func (ch *memberChange) checkQuorum(after []*node) error {
+	living, majority := countAlive(after), len(after)/2+1
+	switch {
+	case len(after) == 0:
+		return fmt.Errorf("%w: it is the last member, and a cluster has one", errRefused)
+	case living < majority && !ch.force:
+		return fmt.Errorf("%w: there would be %s, with %d of them alive, and %d are needed (-force does it anyway)",
+			errRefused, cli.Plural(len(after), "member", "members"), living, majority)
+	}
+	return nil
+}
+
+// membersWithout returns all members except for one.
+func (ch *memberChange) membersWithout(id string) (others []*node) {
+	for _, n := range ch.members() {
+		if n.ID != id {
+			others = append(others, n)
+		}
+	}
+	return others
+}
+
+// bestSpare returns the node that has applied most, of those that answer and have no slot. It returns nil if there is
+// none.
+func (ch *memberChange) bestSpare() (best *node) {
+	for _, n := range ch.nodes {
+		if n.Slot == "" && n.Addr != "" && n.Answers && (best == nil || n.Applied > best.Applied) {
+			best = n
+		}
+	}
+	return best
+}
+
+// nodeForSlot returns the node that will take a slot: the one with that id, or else a spare one.
+func (ch *memberChange) nodeForSlot(id string) (*node, error) {
+	if id == "" {
+		if n := ch.bestSpare(); n != nil {
+			return n, nil
+		}
+		return nil, fmt.Errorf("%w: no node without a slot answers", errRefused)
+	}
+	switch n := ch.findNode(id); {
+	case n == nil:
+		return nil, fmt.Errorf("there is no node %s: %w", quotedWord(id), client.ErrNoEnt)
+	case n.Slot != "":
+		return nil, fmt.Errorf("%w: %s has slot %s already", errRefused, id, n.Slot)
+	case !n.Answers:
+		return nil, fmt.Errorf("%w: %s does not answer: %s", errRefused, id, n.Error)
+	default:
+		return n, nil
+	}
+}
+
+func removeMember(ctx context.Context, ch *memberChange, args []string) error {
+	sl := ch.findSlot(args[0])
+	if sl == nil {
+		return fmt.Errorf("there is no slot %s, nor a member of that id: %w", args[0], client.ErrNoEnt)
+	}
+	if n := ch.findNode(sl.ID); n != nil && n.Addr != "" {
+		if err := ch.checkQuorum(ch.membersWithout(sl.ID)); err != nil {
+			return err
+		}
+	}
+	if err := ch.c.Del(ctx, ctl.SlotFile(sl.Name), sl.rev); err != nil {
+		return err
+	}
+	if sl.ID == "" {
+		_, err := fmt.Fprintf(ch.s.out, "slot %s is gone\n", sl.Name)
+		return err
+	}
+	if n := ch.findNode(sl.ID); n.Answers {
+		if err := ch.awaitFormerMember(ctx, n); err != nil {
+			return err
+		}
+	}
+	_, err := fmt.Fprintf(ch.s.out, "slot %s is gone: %s is no member\n", sl.Name, quotedWord(sl.ID))
+	return err
+}
+
+func replaceMember(ctx context.Context, ch *memberChange, args []string) error {
+	sl := ch.findSlot(args[0])
+	if sl == nil || sl.ID == "" {
+		return fmt.Errorf("%s is no member's slot or id: %w", args[0], client.ErrNoEnt)
+	}
+	id := ""
+	if len(args) > 1 {
+		id = args[1]
+	}
+	next, err := ch.nodeForSlot(id)
+	if err != nil {
+		return err
+	}
+	if err := ch.checkQuorum(append(ch.membersWithout(sl.ID), next)); err != nil {
+		return err
+	}
+	rev, err := ch.c.Set(ctx, ctl.SlotFile(sl.Name), sl.rev, []byte(next.ID))
+	if err != nil {
+		return err
+	}
+	if err := ch.awaitNewMember(ctx, next.ID); err != nil {
+		return err
+	}
+	if old := ch.findNode(sl.ID); old.Answers {
+		if err := ch.awaitFormerMember(ctx, old); err != nil {
+			return err
+		}
+	}
+	_, err = fmt.Fprintf(ch.s.out, "slot %s: %s in place of %s, at revision %d\n", sl.Name, quotedWord(next.ID), quotedWord(sl.ID), rev)
+	return err
+}
+
+func addMember(ctx context.Context, ch *memberChange, args []string) error {
+	path := ctl.SlotFile(args[0])
+	if err := ch.checkNewSlot(args[0]); err != nil {
+		return err
+	}
+	if len(ch.slots) >= mostMembers && !ch.force {
+		return fmt.Errorf("%w: there are %d slots, and a cluster has at most %d members", errRefused, len(ch.slots), mostMembers)
+	}
+	rev, err := ch.c.Set(ctx, path, client.Missing, nil)
+	if err != nil {
+		return err
+	}
+	if ch.bestSpare() == nil {
+		_, err = fmt.Fprintf(ch.s.out, "slot %s is free, at revision %d: no node waits for one\n", args[0], rev)
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, inForce)
+	defer cancel()
+	id, err := ch.awaitChange(ctx, path, rev+1, func(ev client.Event) bool { return len(ev.Value) > 0 })
+	if err == nil {
+		err = ch.awaitNewMember(ctx, id)
+	}
+	if err != nil {
+		return fmt.Errorf("slot %s was created, but no node in it accepts writes yet: %w", args[0], err)
+	}
+	_, err = fmt.Fprintf(ch.s.out, "slot %s: %s, at revision %d\n", args[0], quotedWord(id), rev)
+	return err
+}
+
+// checkNewSlot returns an error unless a slot with that name can be created.
+func (ch *memberChange) checkNewSlot(name string) error {
+	err := checkPath(ctl.SlotFile(name), false)
+	if err == nil && (strings.Contains(name, "/") || name == "." || name == "..") {
+		err = badName(fmt.Sprintf("%q is no name of a slot", name))
+	}
+	if err != nil {
+		return err
+	}
+	for _, sl := range ch.slots {
+		switch {
+		case sl.Name != name:
+		case sl.ID == "":
+			return mismatchError("slot " + name + " is there, and free")
+		default:
+			return mismatchError("slot " + name + " is there, held by " + quotedWord(sl.ID))
+		}
+	}
+	return nil
+}
+
+// awaitChange waits for a matching change to a file, beginning at a revision, and returns the new value.
+func (ch *memberChange) awaitChange(ctx context.Context, path string, rev int64, is func(client.Event) bool) (string, error) {
+	w, err := ch.c.Watch(ctx, path, rev)
+	if err != nil {
+		return "", err
+	}
+	defer w.Close()
+	for {
+		ev, err := w.Next()
+		if err != nil {
+			return "", err
+		}
+		if is(ev) {
+			return string(ev.Value), nil
+		}
+	}
+}
+
+// awaitNewMember waits until a new member accepts writes.
+func (ch *memberChange) awaitNewMember(ctx context.Context, id string) error {
+	err := ch.awaitWritable(ctx, id, true)
+	if err != nil {
+		return fmt.Errorf("the change is made, but %s does not accept writes yet: %w", id, err)
+	}
+	return nil
+}
+
+// awaitFormerMember waits until a former member accepts no writes, so that it can be stopped.
+func (ch *memberChange) awaitFormerMember(ctx context.Context, n *node) error {
+	if err := ch.awaitWritable(ctx, n.ID, false); err != nil {
+		return fmt.Errorf("the change is made, but %s has not confirmed yet that it is no longer a member: %w", n.ID, err)
+	}
+	return nil
+}
+
+// awaitWritable waits until a node has written to the tree that it accepts writes, or that it does not.
+func (ch *memberChange) awaitWritable(ctx context.Context, id string, writable bool) error {
+	ctx, cancel := context.WithTimeout(ctx, inForce)
+	defer cancel()
+	path := ctl.NodeFile(id, ctl.Writable)
+	rev, err := ch.c.Rev(ctx)
+	if err != nil {
+		return err
+	}
+	value, _, err := ch.c.Get(ctx, path, client.At(rev))
+	if err != nil || (string(value) == "true") == writable {
+		return err
+	}
+	_, err = ch.awaitChange(ctx, path, rev+1, func(ev client.Event) bool { return (string(ev.Value) == "true") == writable })
+	return err
 }

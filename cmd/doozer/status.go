@@ -182,3 +182,63 @@ func (cl *cluster) describeFreeSlots() string {
 	}
 	return cli.Plural(free, "slot is", "slots are") + " free\n"
 }
+
+func revVerb() verb {
+	return verb{
+		name: "rev", atNode: true, formats: "json",
+		brief: "print the present revision",
+		help: `Prints the revision of the last change; with -local, of the last one that this
+node has.
+
+    $ doozer rev
+    24
+`,
+		run: func(ctx context.Context, s *session, _ []string) error {
+			rev, err := s.client.Rev(ctx, s.readOptions()...)
+			if err != nil {
+				return err
+			}
+			return s.printField("rev", rev)
+		},
+	}
+}
+
+func selfVerb() verb {
+	return verb{
+		name: "self", formats: "json",
+		brief: "print the id of the node that answers",
+		help: `Prints the id of the node that doozer is connected to. The node's files are in
+/ctl/node/<id>.
+
+    $ doozer -a 127.0.0.1:8047 self
+    TODGJ74JPKBC2L4S
+`,
+		run: func(ctx context.Context, s *session, _ []string) error {
+			id, err := s.client.Self(ctx)
+			if err != nil {
+				return err
+			}
+			return s.printField("id", id)
+		},
+	}
+}
+
+func nopVerb() verb {
+	return verb{
+		name:    "nop",
+		durable: true,
+		brief:   "test whether the cluster accepts writes",
+		help: `Sends a change that changes nothing through a round of agreement. Prints
+nothing, and succeeds if the cluster accepts writes.
+
+    $ doozer -t 2 nop && echo alive
+    alive
+
+- With -durable it waits until all earlier writes, of any client, are on disk at
+  a majority of the members.
+`,
+		run: func(ctx context.Context, s *session, _ []string) error {
+			return s.writer().Nop(ctx)
+		},
+	}
+}

@@ -1,6 +1,22 @@
 package main
 
-import "context"
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/jsonlines"
+	"github.com/ha/doozer/internal/strictjson"
+	"github.com/ha/doozer/internal/textfile"
+	"github.com/ha/doozer/store"
+)
 
 func txnVerb() verb {
 	return verb{
@@ -61,4 +77,195 @@ func commitTxn(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	return s.printField("rev", rev)
+}
+
+// steps builds a transaction.
+type steps struct {
+	txn  client.Txn
+	size int // the bytes of all values
+}
+
+// addArgs adds the steps in the arguments.
+func (s *steps) addArgs(args []string) error {
+	for _, arg := range args {
+		if len(args) > 1 && slices.Contains([]string{"check", "set", "set-persistent", "del"}, arg) {
+			return usageError(fmt.Sprintf("step %d is only %q: quote each step, as in 'set /a 0 value'", s.txn.Len()+1, arg))
+		}
+		if err := s.addStep(arg); err != nil {
+			where := fmt.Sprint("step ", s.txn.Len()+1)
+			return wrongStep(where, err, usageError(where+": "+err.Error()))
+		}
+	}
+	return nil
+}
+
+// addLines adds the steps in the lines of in, until one is wrong.
+func (s *steps) addLines(in io.ReadCloser) error {
+	defer in.Close()
+	lines := bufio.NewScanner(textfile.NewReader(in))
+	lines.Buffer(nil, mostLine)
+	n := 1
+	for ; lines.Scan(); n++ {
+		line := strings.TrimSuffix(lines.Text(), "\r")
+		if strings.TrimSpace(line) == "" || strings.HasPrefix(line, "#") {
+			continue
+		}
+		err := errCROnly
+		if !loneCR.MatchString(line) {
+			err = s.addStep(line)
+		}
+		if err != nil {
+			where := fmt.Sprint("line ", n)
+			return wrongStep(where, err, dataError(where+": "+err.Error()))
+		}
+	}
+	if lines.Err() == bufio.ErrTooLong {
+		return fmt.Errorf("line %d: %w", n, client.ErrValueTooLarge)
+	}
+	return lines.Err()
+}
+
+var errCROnly = errors.New("the lines end with a carriage return alone: save the file with line feeds")
+
+// loneCR finds the beginning of another step in a line.
+var loneCR = regexp.MustCompile(`\r\s*(check|set|del|\{)`)
+
+// wrongStep returns marked. But if a node would refuse the step for the same reason, it returns an error with the
+// status of that refusal.
+func wrongStep(where string, err, marked error) error {
+	if errors.Is(err, client.ErrValueTooLarge) {
+		return fmt.Errorf("%s: %w", where, err)
+	}
+	return marked
+}
+
+func (s *steps) addStep(line string) error {
+	st, err := parseStep(line)
+	if err != nil {
+		return err
+	}
+	value := st.Bytes()
+	s.size += len(value)
+	switch {
+	case s.txn.Len() == store.MostSteps:
+		return fmt.Errorf("a transaction has at most %d steps", store.MostSteps)
+	case s.size > store.LargestValue && len(value) <= store.LargestValue:
+		return fmt.Errorf("with the values before it: %w", client.ErrValueTooLarge)
+	case s.size > store.LargestValue:
+		return client.ErrValueTooLarge
+	}
+	switch st.Op {
+	case "check":
+		s.txn.Check(st.Path, *st.Rev)
+	case "set":
+		s.txn.Set(st.Path, *st.Rev, value)
+	case "set-persistent":
+		s.txn.SetPersistent(st.Path, *st.Rev, value)
+	case "del":
+		s.txn.Del(st.Path, *st.Rev)
+	default:
+		return s.addRangeStep(&st)
+	}
+	return nil
+}
+
+// addRangeStep adds a comparison, or a step about a range.
+func (s *steps) addRangeStep(st *step) error {
+	parsed, err := st.Step()
+	if err != nil {
+		return err
+	}
+	r, of, is := client.Range{Dir: st.Path, From: st.From, To: st.To}, client.Property(parsed.Of), client.Order(parsed.Is)
+	switch {
+	case parsed.Kind == store.DelRange:
+		s.txn.DelRange(r, *st.Rev)
+	case parsed.Kind == store.CompareRange && parsed.Of == store.Value:
+		s.txn.CompareRangeValue(r, is, st.Bytes())
+	case parsed.Kind == store.CompareRange:
+		s.txn.CompareRange(r, of, is, *st.Rev)
+	case parsed.Of == store.Value:
+		s.txn.CompareValue(st.Path, is, st.Bytes())
+	default:
+		s.txn.Compare(st.Path, of, is, *st.Rev)
+	}
+	return nil
+}
+
+// step is a step of a transaction.
+type step struct {
+	strictjson.StepKind
+	Path string
+	Rev  *int64
+	jsonlines.Body
+}
+
+// parseStep parses a step in the form of words or of a JSON object.
+func parseStep(line string) (st step, err error) {
+	line = strings.TrimLeft(line, " \t")
+	if strings.HasPrefix(line, "{") {
+		err = strictjson.Read([]byte(line), st.jsonFields())
+	} else {
+		err = st.parseWords(line)
+	}
+	if err == nil {
+		err = st.validate(line)
+	}
+	return st, err
+}
+
+func (st *step) jsonFields() map[string]any {
+	fields := st.Fields()
+	maps.Copy(fields, map[string]any{"path": &st.Path, "rev": &st.Rev, "value": &st.Value, "base64": &st.Base64})
+	return fields
+}
+
+// parseWords parses a step whose parts have blanks between them. The value is everything after one blank, also if that is empty.
+func (st *step) parseWords(line string) (err error) {
+	var rev, value string
+	st.Op, line, _ = cutWord(line)
+	st.Path, line, _ = cutWord(line)
+	rev, value, hasValue := cutWord(line)
+	if rev != "" {
+		st.Rev, err = parseRev(rev)
+	}
+	if isSet := strings.HasPrefix(st.Op, "set"); hasValue && (isSet || strings.TrimSpace(value) != "") {
+		st.Value = &value
+	}
+	return err
+}
+
+// cutWord splits a line at the first blank after its first word.
+func cutWord(line string) (word, rest string, found bool) {
+	line = strings.TrimLeft(line, " \t")
+	if i := strings.IndexAny(line, " \t"); i >= 0 {
+		return line[:i], line[i+1:], true
+	}
+	return line, "", false
+}
+
+// validate returns an error if a part of the step is missing or superfluous.
+func (st *step) validate(line string) error {
+	is, err := st.Step()
+	isObject := strings.HasPrefix(line, "{")
+	switch {
+	case !isObject && is.Kind > store.Del:
+		return fmt.Errorf("%s has to be a JSON object (doozer help txn): %.80q", st.Op, line)
+	case err != nil && isObject && st.Op != "":
+		return err
+	case err != nil:
+		return fmt.Errorf("neither check <path> <rev>, set or set-persistent <path> <rev> <value>, nor del <path> <rev>: %.80q", line)
+	case is.Of == store.Value:
+		return st.Check()
+	case is.Kind != store.Set && (st.Value != nil || st.Base64 != nil):
+		return fmt.Errorf("this step takes no value: %.80q", line)
+	case st.Rev == nil:
+		return fmt.Errorf("there is no revision: %.80q", line)
+	case *st.Rev < client.Clobber:
+		return fmt.Errorf(`"%d" is not a revision`, *st.Rev)
+	case is.Kind == store.Set && !isObject && st.Value == nil:
+		return errors.New("there is no value (an empty one comes after a space as well)")
+	case is.Kind == store.Set:
+		return st.Check()
+	}
+	return nil
 }

@@ -222,3 +222,189 @@ func (s *session) printRules(u *rights.User) error {
 	}
 	return nil
 }
+
+// kindOfUser returns the word for what has this name.
+func kindOfUser(name string) string {
+	if rights.IsGroup(name) {
+		return "group"
+	}
+	return "user"
+}
+
+// withoutGroup says why a user with a missing group can do nothing.
+func withoutGroup(u *rights.User) string {
+	return fmt.Sprintf("there is no group %s, so %s can do nothing", u.MissingGroup(), u.Name)
+}
+
+// readAllUsers returns all users and groups. The users have the rules of their groups.
+func (s *session) readAllUsers(ctx context.Context) (users []*rights.User, err error) {
+	groups := make(map[string]*rights.User)
+	for f, err := range s.client.Walk(ctx, rights.FilePath("*")) {
+		if err != nil {
+			return nil, err
+		}
+		u, err := parseUser(strings.TrimPrefix(f.Path, ctl.Users+"/"), f.Value, f.Rev)
+		if err != nil {
+			return nil, err
+		}
+		if rights.IsGroup(u.Name) {
+			groups[u.Name] = u
+		}
+		users = append(users, u)
+	}
+	for _, u := range users {
+		u.JoinGroups(func(name string) *rights.User { return groups[name] })
+	}
+	return users, nil
+}
+
+// readJoined returns a user with the rules of its groups.
+func (s *session) readJoined(ctx context.Context, name string) (*rights.User, error) {
+	u, err := s.readUser(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	var failed error
+	u.JoinGroups(func(name string) *rights.User {
+		text, rev, err := s.client.Get(ctx, rights.FilePath(name))
+		if err != nil || rev <= 0 {
+			failed = err
+			return nil
+		}
+		group, err := parseUser(name, text, rev)
+		failed = err
+		return group
+	})
+	return u, failed
+}
+
+// readGroup returns a group, and then the users in it.
+func (s *session) readGroup(ctx context.Context, name string) ([]*rights.User, error) {
+	group, err := s.readUser(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	users, err := s.readAllUsers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	users = slices.DeleteFunc(users, func(u *rights.User) bool { return !slices.Contains(u.Groups, name) })
+	return slices.Insert(users, 0, group), nil
+}
+
+func canVerb() verb {
+	return verb{
+		name: "can", args: "<user> <right> <path>", min: 3, max: 3, formats: "json",
+		brief: "tell whether a user may use a file",
+		help: `Says whether a user may read or write a file, and which of its rules decides:
+the last one that matches the path. It can be a rule of a group. The file need
+not exist.
+
+    $ doozer can deploy write /app/web/port
+    yes: rule 2 is "write /app/web/**"
+    $ doozer can deploy read /app/web/keys/tls
+    no: rule 3 is "none /app/web/keys/**"
+
+- Exit status 1: no.
+`,
+		run:      printCan,
+		complete: completeCan,
+	}
+}
+
+func completeCan(c *completing, args []string, word string) []string {
+	switch len(args) {
+	case 0:
+		return c.completeUserName()
+	case 1:
+		return []string{"read", "write"}
+	case 2:
+		return c.completePath(word)
+	}
+	return nil
+}
+
+// errMayNot ends "doozer can" with its exit status, after the answer was printed.
+var errMayNot = exitError{status: 1}
+
+func printCan(ctx context.Context, s *session, args []string) error {
+	need, err := rights.ParseRight(args[1])
+	if err != nil || need == rights.None {
+		return usageError(fmt.Sprintf("%.40q is not read or write", args[1]))
+	}
+	if err := checkPath(args[2], false); err != nil {
+		return err
+	}
+	u, err := s.readJoined(ctx, args[0])
+	if err != nil {
+		return err
+	}
+	ok, rule := mayUse(u, need, args[2])
+	if s.format == inJSON {
+		err = s.printJSON(newDecision(u, need, args[2]))
+	} else {
+		answer := "no"
+		if ok {
+			answer = "yes"
+		}
+		_, err = fmt.Fprintf(s.out, "%s: %s\n", answer, whyMay(u, rule, args[2]))
+	}
+	if err == nil && !ok {
+		return errMayNot
+	}
+	return err
+}
+
+// decision is the JSON object for the answer about a path.
+type decision struct {
+	User    string `json:"user"`
+	Right   string `json:"right"`
+	Path    string `json:"path"`
+	May     bool   `json:"may"`
+	Group   string `json:"group,omitempty"`  // the group that has the rule that decides
+	Number  int    `json:"number,omitempty"` // of that rule, from 1
+	Rule    string `json:"rule,omitempty"`
+	Missing string `json:"missing,omitempty"` // a group that does not exist, so the user can do nothing
+}
+
+// mayUse is u.May for a user that may lack a group.
+func mayUse(u *rights.User, need rights.Right, path string) (ok bool, rule *rights.Rule) {
+	if u.MissingGroup() != "" {
+		return false, nil
+	}
+	return u.May(need, path)
+}
+
+func newDecision(u *rights.User, need rights.Right, path string) decision {
+	ok, rule := mayUse(u, need, path)
+	d := decision{User: u.Name, Right: need.String(), Path: path, May: ok, Missing: u.MissingGroup()}
+	if rule != nil {
+		var owner *rights.User
+		if owner, d.Number = u.FindRule(rule); owner != u {
+			d.Group = owner.Name
+		}
+		d.Rule = rule.String()
+	}
+	return d
+}
+
+// whyMay says what decides about a path. rule is the result of mayUse.
+func whyMay(u *rights.User, rule *rights.Rule, path string) string {
+	switch {
+	case u.MissingGroup() != "":
+		return withoutGroup(u)
+	case rule != nil:
+		owner, number := u.FindRule(rule)
+		if owner != u {
+			return fmt.Sprintf("rule %d of %s is %q", number, owner.Name, rule)
+		}
+		return fmt.Sprintf("rule %d is %q", number, rule)
+	case u.Admin:
+		return u.Name + " is an administrator"
+	case ctl.Contains(path):
+		return "below " + ctl.Dir + ", no rule matches: users read there what clients need"
+	case u.Below(path) != rights.Nowhere:
+		return "no rule matches " + path + ", but there may be files below it that the user sees"
+	}
+	return "no rule matches " + path
+}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/textfile"
 )
@@ -346,4 +347,50 @@ func changedMeanwhile(name string, err error) error {
 		return mismatchError("another administrator has just changed " + name + ": look at the user again, and repeat the command")
 	}
 	return err
+}
+
+// changeGroup adds users to a group, or removes them from it, and prints the group with its users.
+func (c *userChange) changeGroup(ctx context.Context, group string, names []string, add bool) error {
+	if !rights.IsGroup(group) {
+		return usageError(fmt.Sprintf("%.80s is not the name of a group: that begins with %s", group, ctl.GroupMark))
+	}
+	if add {
+		if _, err := c.s.readUser(ctx, group); err != nil {
+			return err
+		}
+	}
+	for _, name := range names {
+		u, err := c.s.readUser(ctx, name)
+		if err != nil {
+			return err
+		}
+		if slices.Contains(u.Groups, group) == add {
+			continue
+		}
+		if add {
+			u.Groups = append(u.Groups, group)
+		} else {
+			u.Groups = slices.DeleteFunc(u.Groups, func(g string) bool { return g == group })
+		}
+		if err := c.save(ctx, u); err != nil {
+			return err
+		}
+	}
+	return c.s.listUsers(ctx, []string{group})
+}
+
+// checkUnused returns an error if a group has users, who could do nothing without it. That is so already if its file is invalid.
+func (c *userChange) checkUnused(ctx context.Context, group string) error {
+	if _, err := c.s.readUser(ctx, group); errors.As(err, new(dataError)) {
+		return nil
+	}
+	users, err := c.s.readGroup(ctx, group)
+	if err != nil || len(users) == 1 {
+		return err
+	}
+	var names []string
+	for _, u := range users[1:] {
+		names = append(names, u.Name)
+	}
+	return mismatchError(fmt.Sprintf(`%s has users, who could do nothing without it. First type "doozer user leave %[1]s %s"`, group, strings.Join(names, " ")))
 }

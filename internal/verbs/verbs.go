@@ -23,7 +23,7 @@
 //     web/static/openapi.json and doc/http.md. Verbs about a connection or session have none.
 //   - A step of a transaction, if the verb writes or checks one file and is useful together with other writes: Step in
 //     proto/client.proto, server/write.go, store/txn.go, client/txn.go; for HTTP and `doozer txn` also internal/strictjson,
-//     cmd/doozer/txn_steps.go, and Step in web/static/openapi.json and in the clients for Python and TypeScript.
+//     cmd/doozer/txn.go, and Step in web/static/openapi.json and in the clients for Python and TypeScript.
 //   - The simulator and chaos, if there is a new kind of mutation: consensus/sim/mutation.go, consensus/sim/model.go and
 //     cmd/chaos/load.go.
 package verbs

@@ -1,4 +1,4 @@
-//go:build unix && !linux
+//go:build !linux
 
 package main
 
@@ -22,3 +22,6 @@ const seesStops = false
 
 // stoppedBy cannot ask here: the question would also consume the command's end.
 func stoppedBy(int) syscall.Signal { return 0 }
+
+// roomForExec returns the least that systems other than Linux give: 256 KiB in all.
+func roomForExec() execRoom { return execRoom{each: 256 << 10, total: 256 << 10} }

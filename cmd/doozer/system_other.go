@@ -34,3 +34,6 @@ func endStatus(st *os.ProcessState) int { return st.ExitCode() }
 
 // endSignal is nil: a signal ends no process here.
 func endSignal(*os.ProcessState) os.Signal { return nil }
+
+// keepOwner does nothing here: files have no owner.
+func keepOwner(*os.File, os.FileInfo) {}

@@ -1,6 +1,8 @@
 package main
 
-import "github.com/ha/doozer/cmd/internal/cli"
+import (
+	"github.com/ha/doozer/cmd/internal/cli"
+)
 
 const about = `Doozer keeps a small amount of important data for many machines, as a tree of
 files, on a cluster of a few nodes. doozer is its client for the shell. Every

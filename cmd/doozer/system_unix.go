@@ -79,3 +79,16 @@ func endSignal(st *os.ProcessState) os.Signal {
 	}
 	return nil
 }
+
+// passedSignals returns the signals that mean nothing to doozer, and are for the command that it runs. SIGTSTP and
+// SIGCONT are for terminal.
+func passedSignals() []os.Signal {
+	return append([]os.Signal{syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGALRM, syscall.SIGIO}, passedHere()...)
+}
+
+// keepOwner gives a file the owner of another, if this process may.
+func keepOwner(f *os.File, old os.FileInfo) {
+	if st, ok := old.Sys().(*syscall.Stat_t); ok {
+		_ = f.Chown(int(st.Uid), int(st.Gid)) // only root may, as a rule
+	}
+}

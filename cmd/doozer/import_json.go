@@ -3,15 +3,11 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -25,66 +21,6 @@ import (
 	"github.com/ha/doozer/internal/textfile"
 	"github.com/ha/doozer/store"
 )
-
-// readFolder reads the files of a folder until ctx ends. The folder can be a link. The error lists everything that
-// cannot be written.
-func (p *bulkWrite) readFolder(ctx context.Context, folder, under string) error {
-	folder, err := filepath.EvalSymlinks(folder)
-	if err != nil {
-		return err
-	}
-	var wrong problems
-	err = filepath.WalkDir(folder, func(name string, d fs.DirEntry, err error) error {
-		if err == nil {
-			err = interruptionError(ctx)
-		}
-		if err != nil || d.IsDir() {
-			return err
-		}
-		rel, err := filepath.Rel(folder, name)
-		if err == nil {
-			err = p.readFile(name, under+"/"+filepath.ToSlash(rel), d.Type())
-		}
-		wrong.add(err)
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	return wrong.err()
-}
-
-// readFile adds a regular file. Everything else, such as a link, is an error.
-func (p *bulkWrite) readFile(name, path string, mode fs.FileMode) error {
-	switch {
-	case mode&fs.ModeSymlink != 0:
-		return dataError(name + " is a symbolic link, and none is followed")
-	case !mode.IsRegular():
-		return dataError(name + " is neither a file nor a folder")
-	}
-	if err := checkPath(path, false); err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	value, err := readValue(name)
-	if err == nil {
-		p.addFile(path, name, value, life{})
-	}
-	return err
-}
-
-// readValue reads a file that can be a value.
-func readValue(name string) ([]byte, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	value, err := io.ReadAll(io.LimitReader(f, store.LargestValue+1))
-	if err == nil && len(value) > store.LargestValue {
-		err = fmt.Errorf("%s: %w", name, client.ErrValueTooLarge)
-	}
-	return value, err
-}
 
 // mostLine is more than a value takes in a line, written in the longest way.
 const mostLine = 8 * store.LargestValue
@@ -286,4 +222,30 @@ func explainLine(line string, err error) dataError {
 		return errSplit
 	}
 	return dataError(err.Error())
+}
+
+// consulLockFlags are the flags of the keys that Consul's own locks and semaphores consist of.
+var consulLockFlags = map[string]bool{"3304740253564472344": true, "16210313421097356768": true}
+
+// isFromConsul reports whether the object is a key of Consul, from "consul kv export" or its HTTP API.
+func (o *importedObject) isFromConsul() bool {
+	return o.Path == "" && o.key != "" && o.etcdRev == nil
+}
+
+// addConsulKey adds a converted key of Consul. A key that ends in a slash is a directory.
+func (p *bulkWrite) addConsulKey(o *importedObject, where, under string) error {
+	flags := string(o.consulFlags)
+	if o.Session != "" || consulLockFlags[flags] {
+		p.leftOut.session++
+		return nil
+	}
+	path, isDir := strings.CutSuffix(o.Path, "/")
+	if err := checkPath(path, false); err != nil {
+		return err
+	}
+	if flags != "" && flags != "0" {
+		p.leftOut.flags++
+	}
+	p.files = append(p.files, plannedFile{path: under + path, from: where, value: o.Bytes(), isDir: isDir})
+	return nil
 }

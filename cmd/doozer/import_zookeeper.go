@@ -1,0 +1,225 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// znode is a node of ZooKeeper. It can have both a value and children.
+type znode struct {
+	path         string
+	value        []byte
+	owner        uint64 // the session that it belongs to, 0, or one of the special owners below
+	childChanges int64  // how often a child was created or deleted
+	isRoot       bool   // of ZooKeeper, which is a directory even if it is empty
+}
+
+const (
+	containerOwner = 1 << 63  // ZooKeeper deletes the node when its last child is deleted
+	lifetimeOwner  = 0xff0000 // the first 24 bits, if the others are a lifetime in milliseconds
+)
+
+// lifetime returns how long the node exists after a write, or 0 for no limit.
+func (n *znode) lifetime() time.Duration {
+	if n.owner>>40 != lifetimeOwner {
+		return 0
+	}
+	return time.Duration(n.owner&(1<<40-1)) * time.Millisecond
+}
+
+func (n *znode) isEphemeral() bool {
+	return n.owner != 0 && n.owner != containerOwner && n.lifetime() == 0
+}
+
+// isZooKeepersOwn reports whether a node has ZooKeeper's own settings.
+func isZooKeepersOwn(path string) bool {
+	return path == "/zookeeper" || strings.HasPrefix(path, "/zookeeper/")
+}
+
+// addZnodes adds the nodes that can become files, and marks the directories. An empty node that has or had children is
+// one: as a file it would be in the way of new children.
+func (p *bulkWrite) addZnodes(nodes []znode, source, under string) error {
+	parents := make(map[string]bool)
+	for _, n := range nodes {
+		if n.path != "/" {
+			parents[path.Dir(n.path)] = true
+		}
+	}
+	var wrong problems
+	for _, n := range nodes {
+		if n.isEphemeral() {
+			p.leftOut.session++
+			continue
+		}
+		where := source + ", node " + n.path
+		lives := life{lifetime: n.lifetime()}
+		err := checkPath(n.path, true)
+		if err == nil && lives.lifetime > 0 {
+			err = ctl.CheckLifetime(lives.lifetime)
+		}
+		if err != nil {
+			wrong.add(fmt.Errorf("%s: %w", where, err))
+			continue
+		}
+		isDir := n.isRoot || parents[n.path] || n.owner == containerOwner || n.childChanges > 0 && len(n.value) == 0
+		p.files = append(p.files, plannedFile{
+			path: strings.TrimSuffix(under+n.path, "/"), from: where, value: n.value, lives: lives, isDir: isDir,
+		})
+	}
+	return wrong.err()
+}
+
+// dumpHeading begins the output of ZooKeeper's zkSnapShotToolkit.sh. Lines of its log can come before it.
+const dumpHeading = "ZNode Details (count="
+
+// mostLog is more than that log has.
+const mostLog = 64 << 10
+
+// errDumpWithoutValues is the error of a dump without -d, or with -json.
+const errDumpWithoutValues = dataError("the dump has no values: zkSnapShotToolkit.sh prints them with -d")
+
+// isZooKeeperDump reports whether a text, of which begin is the first part, is the output of zkSnapShotToolkit.sh.
+func isZooKeeperDump(begin []byte) bool {
+	return bytes.HasPrefix(begin, []byte(dumpHeading)) || bytes.Contains(begin, []byte("\n"+dumpHeading))
+}
+
+// readZooKeeperDump reads the output of "zkSnapShotToolkit.sh -d". For each node it has the line "----", the path, and
+// fields such as "  data = YQ==".
+func (p *bulkWrite) readZooKeeperDump(lines *bufio.Scanner, name, under string) error {
+	for lines.Scan() && !strings.HasPrefix(lines.Text(), dumpHeading) {
+	}
+	var nodes []znode
+	isPath, isWhole := false, false
+	for !isWhole && lines.Scan() {
+		line := lines.Text()
+		switch {
+		case line == "----":
+			isPath = true
+		case isPath && strings.HasPrefix(line, "/"):
+			isPath = false
+			nodes = append(nodes, znode{path: line, isRoot: line == "/"})
+		case isPath:
+			isWhole = strings.HasPrefix(line, "Session Details")
+		case len(nodes) > 0:
+			n := &nodes[len(nodes)-1]
+			if err := n.readField(line); err != nil {
+				return dataError(fmt.Sprintf("%s, node %s: %v", name, n.path, err))
+			}
+		}
+	}
+	if err := lines.Err(); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	if !isWhole {
+		return dataError(name + ": the end of the dump is missing")
+	}
+	nodes = slices.DeleteFunc(nodes, func(n znode) bool { return isZooKeepersOwn(n.path) })
+	return p.addZnodes(nodes, name, under)
+}
+
+// readField reads one of a node's lines, if it is needed.
+func (n *znode) readField(line string) (err error) {
+	field, text, _ := strings.Cut(strings.TrimSpace(line), " =")
+	text = strings.TrimSpace(text)
+	switch field {
+	case "cversion":
+		n.childChanges, err = strconv.ParseInt(text, 10, 64)
+	case "ephemeralOwner":
+		n.owner, err = strconv.ParseUint(text, 0, 64)
+	case "data":
+		n.value, err = base64.StdEncoding.DecodeString(text)
+	case "dataLength":
+		err = errDumpWithoutValues
+	}
+	return err
+}
+
+// zooKeeperScheme begins the address of ZooKeeper's servers, such as zookeeper://10.0.0.5,10.0.0.6:2181/app.
+const zooKeeperScheme = "zookeeper://"
+
+// silentLogger is for a library whose errors are returned, too.
+type silentLogger struct{}
+
+func (silentLogger) Printf(string, ...any) {}
+
+// readZooKeeper reads the nodes of a running ZooKeeper: all, or those below the path in the address.
+func (p *bulkWrite) readZooKeeper(ctx context.Context, address, under string) error {
+	hosts, root, _ := strings.Cut(strings.TrimPrefix(address, zooKeeperScheme), "/")
+	if hosts == "" {
+		return usageError(address + " has no server: zookeeper://10.0.0.5:2181 has one")
+	}
+	c, _, err := zk.Connect(strings.Split(hosts, ","), 10*time.Second, zk.WithLogger(silentLogger{}))
+	if err != nil {
+		return fmt.Errorf("%s: %w", address, err)
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, c.Close)()
+
+	w := znodeWalk{conn: c, root: strings.TrimSuffix("/"+root, "/")}
+	if _, err = c.Sync("/"); err == nil { // this server can be behind the others
+		err = w.read("/")
+	}
+	if ctx.Err() != nil {
+		return interruptionError(ctx)
+	}
+	if err == nil {
+		err = w.wrong.err()
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", address, err)
+	}
+	return p.addZnodes(w.nodes, address, under)
+}
+
+// znodeWalk reads nodes one after the other.
+type znodeWalk struct {
+	conn  *zk.Conn
+	root  string // "", or the path of the node to begin with
+	nodes []znode
+	wrong problems
+}
+
+// read reads a node and those below it. The path is relative to the root.
+func (w *znodeWalk) read(name string) error {
+	full := path.Join("/", w.root, name)
+	if isZooKeepersOwn(full) {
+		return nil
+	}
+	value, stat, err := w.conn.Get(full)
+	var children []string
+	if err == nil && stat.NumChildren > 0 {
+		children, _, err = w.conn.Children(full)
+	}
+	switch {
+	case errors.Is(err, zk.ErrNoNode) && name != "/": // it has just been deleted
+		return nil
+	case errors.Is(err, zk.ErrNoAuth):
+		w.wrong.add(fmt.Errorf("no access to %s: import a dump, which has all nodes", full))
+		return nil
+	case err != nil:
+		return fmt.Errorf("%s: %w", full, err)
+	}
+	w.nodes = append(w.nodes, znode{
+		path: name, value: value, owner: uint64(stat.EphemeralOwner), childChanges: int64(stat.Cversion), isRoot: full == "/",
+	})
+	slices.Sort(children) // so that errors have an order
+	for _, child := range children {
+		if err := w.read(path.Join(name, child)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,337 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
+)
+
+func getVerb() verb {
+	return verb{
+		name: "get", args: "<path>", min: 1, max: 1, atRev: true, atNode: true, formats: "json, raw",
+		brief: "print a file",
+		help: `Prints "<rev> <len>", a line feed, the value and a line feed.
+
+    $ doozer get /message
+    17 13
+    hello, world
+    $ doozer get -at "yesterday 14:00" /message
+    9 5
+    hello
+
+- -o raw prints the value alone. -o json prints an object with "path", "rev" and
+  "value", or "base64" if the value is not UTF-8.
+- Exit status 22: there is no such file. 21: it is a directory.
+`,
+		run: printOneFile,
+	}
+}
+
+func printOneFile(ctx context.Context, s *session, args []string) error {
+	value, rev, err := s.client.Get(ctx, args[0], s.readOptions()...)
+	if err != nil {
+		return err
+	}
+	if rev == client.Missing {
+		return fmt.Errorf("get %s: %w", args[0], client.ErrNoEnt)
+	}
+	return s.printFile(fmt.Sprint(rev), client.File{Path: args[0], Value: value, Rev: rev})
+}
+
+func statVerb() verb {
+	return verb{
+		name: "stat", args: "<path>", min: 1, max: 1, atRev: true, atNode: true, formats: "json",
+		brief: "print a file's revision and length",
+		help: `Prints "<rev> <len>" for a file, or "d <entries>" for a directory.
+
+    $ doozer stat /message
+    17 13
+    $ doozer stat /ctl
+    d 3
+
+- With -o json, a file also has the revision that created it, and how often it
+  was written since, if the cluster knows them.
+- Exit status 22: there is no such file or directory.
+`,
+		run: statPath,
+	}
+}
+
+func statPath(ctx context.Context, s *session, args []string) error {
+	length, rev, err := s.client.Stat(ctx, args[0], s.readOptions()...)
+	if err != nil {
+		return err
+	}
+	switch {
+	case rev == client.Missing:
+		return fmt.Errorf("stat %s: %w", args[0], client.ErrNoEnt)
+	case rev == client.Dir && s.format == inJSON:
+		err = s.printJSON(entry{Path: args[0], Dir: &length})
+	case s.format == inJSON:
+		err = s.printFileStat(ctx, args[0], rev, length)
+	case rev == client.Dir:
+		_, err = fmt.Fprintln(s.out, "d", length)
+	default:
+		_, err = fmt.Fprintln(s.out, rev, length)
+	}
+	return err
+}
+
+// printFileStat prints a file as JSON. If the node has an older release, or the file has just been deleted, it prints only the revision
+// and the length that the caller has read.
+func (s *session) printFileStat(ctx context.Context, path string, rev int64, length int) error {
+	e := entry{Path: path, Rev: &rev, Len: &length}
+	f, _, err := s.client.GetFile(ctx, path, s.readOptions()...)
+	switch {
+	case err == nil && f.Rev != client.Missing:
+		rev, length, e.Created, e.Writes = f.Rev, len(f.Value), f.Created, f.Writes
+	case err != nil && !errors.Is(err, client.ErrUnknownVerb):
+		return err
+	}
+	return s.printJSON(e)
+}
+
+func findVerb() verb {
+	return verb{
+		name: "find", args: "[glob]", max: 1, atRev: true, atNode: true, formats: "json",
+		brief: "print the paths of files",
+		help: `Prints the path of each file that matches the glob, or of every file, one a
+line.
+
+    $ doozer find '/config/**'
+    /config/db/host
+    /config/db/port
+
+- In a glob, ? matches a character of a name, * any number of them, and ** any
+  number across names.
+- On a terminal, the cluster's own files below /ctl are left out if there is no
+  glob. '/**' matches them, too.
+- Files are printed directory by directory, sorted by the bytes of their names.
+`,
+		run: findFiles,
+	}
+}
+
+func findFiles(ctx context.Context, s *session, args []string) error {
+	return nameRequest("find "+globArg(args), s.printWalk(ctx, "find", args, s.printFound))
+}
+
+func (s *session) printFound(f client.File) error {
+	if s.format == inJSON {
+		return s.printJSON(entry{Path: f.Path, Rev: &f.Rev, Len: new(len(f.Value))})
+	}
+	_, err := fmt.Fprintln(s.out, f.Path)
+	return err
+}
+
+func walkVerb() verb {
+	return verb{
+		name: "walk", args: "[glob]", max: 1, atRev: true, atNode: true, formats: "json, raw",
+		brief: "print files",
+		help: `Prints "<path> <rev> <len>", a line feed, the value and a line feed for each
+file that matches the glob, or for every file.
+
+    $ doozer walk '/config/db/*'
+    /config/db/host 21 9
+    localhost
+    /config/db/port 22 4
+    5432
+
+- On a terminal, files below /ctl are left out if there is no glob.
+- -o json prints the objects of get, one a line. -o raw prints the values, one
+  after the other.
+`,
+		run: printFiles,
+	}
+}
+
+func printFiles(ctx context.Context, s *session, args []string) error {
+	return s.printWalk(ctx, "walk", args, func(f client.File) error {
+		return s.printFile(fmt.Sprintf("%s %d", s.color.paintPath(f.Path), f.Rev), f)
+	})
+}
+
+// hidesCtl reports whether a verb leaves out the cluster's own files: for a person who has not said which files to show. A program gets
+// all of them.
+func (s *session) hidesCtl(args []string) bool { return len(args) == 0 && s.color.terminal }
+
+// printWalk calls print for the files that match the glob in args, or for every file.
+func (s *session) printWalk(ctx context.Context, verb string, args []string, print func(client.File) error) error {
+	hides, hidden, found := s.hidesCtl(args), 0, false
+	for f, err := range s.client.Walk(ctx, globArg(args), s.readOptions()...) {
+		if err != nil {
+			return err
+		}
+		found = true
+		if hides && ctl.Contains(f.Path) {
+			hidden++
+		} else if err := print(f); err != nil {
+			return err
+		}
+	}
+	if !found {
+		s.warnOfDirectory(ctx, args)
+	}
+	return s.reportHidden(hidden, "doozer "+verb+" '/**'")
+}
+
+// reportHidden says how many of the cluster's own files were left out, after the output, and which command prints them.
+func (s *session) reportHidden(files int, all string) error {
+	if files == 0 {
+		return nil
+	}
+	err := s.out.Flush()
+	fmt.Fprintf(s.errs, "doozer: left out %s of the cluster itself, below %s (%s prints all)\n", cli.Plural(files, "file", "files"), ctl.Dir, all)
+	return err
+}
+
+func treeVerb() verb {
+	return verb{
+		name: "tree", args: "[path]", max: 1, atRev: true, atNode: true, formats: "json",
+		brief: "draw a directory and all below it",
+		help: `Draws the files and directories below the path, or below the root, as tree(1)
+does.
+
+    $ doozer tree /config
+    /config
+    ├── db
+    │   ├── host
+    │   └── port
+    └── title
+
+    1 directory, 3 files
+
+- On a terminal, /ctl is left out unless you name a path, such as /.
+- -o json prints the files as find does.
+`,
+		run: drawTree,
+	}
+}
+
+func drawTree(ctx context.Context, s *session, args []string) error {
+	path := "/"
+	if len(args) > 0 {
+		path = args[0]
+	}
+	t, err := s.readSubtree(ctx, path)
+	if err != nil {
+		return err
+	}
+	all := len(t.files)
+	if s.hidesCtl(args) {
+		t.leaveCtl()
+	}
+	if err := s.printTree(t); err != nil {
+		return err
+	}
+	return s.reportHidden(all-len(t.files), "doozer tree /")
+}
+
+func (s *session) printTree(t *subtree) error {
+	if s.format == inJSON {
+		for _, f := range t.files {
+			if err := s.printFound(f); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	d := drawing{s: s}
+	d.drawRoot(t)
+	_, err := fmt.Fprintf(s.out, "\n%s, %s\n", cli.Plural(d.dirs, "directory", "directories"), cli.Plural(d.files, "file", "files"))
+	return err
+}
+
+// drawing prints a tree.
+type drawing struct {
+	s           *session
+	dirs, files int
+}
+
+func (d *drawing) drawRoot(t *subtree) {
+	if t.single {
+		d.files++
+		fmt.Fprintln(d.s.out, t.path)
+		return
+	}
+	fmt.Fprintln(d.s.out, d.s.color.paintDir(t.path))
+	d.drawDirectory(dirPrefix(t.path), "", t.files)
+}
+
+// drawDirectory draws the entries of a directory. files are all files below it, in order, so the files of one entry are
+// neighbours.
+func (d *drawing) drawDirectory(dir, indent string, files []client.File) {
+	for len(files) > 0 {
+		name, _, deeper := strings.Cut(files[0].Path[len(dir):], "/")
+		n := countBelow(files, dir+name)
+		branch, more := "├── ", "│   "
+		if n == len(files) {
+			branch, more = "└── ", "    "
+		}
+		d.s.out.WriteString(indent + branch)
+		if deeper {
+			d.dirs++
+			fmt.Fprintln(d.s.out, d.s.color.paintDir(name))
+			d.drawDirectory(dir+name+"/", indent+more, files[:n])
+		} else {
+			d.files++
+			fmt.Fprintln(d.s.out, name)
+		}
+		files = files[n:]
+	}
+}
+
+// countBelow counts the files at the beginning of the list that are path or below it.
+func countBelow(files []client.File, path string) int {
+	for i, f := range files {
+		if f.Path != path && !strings.HasPrefix(f.Path, path+"/") {
+			return i
+		}
+	}
+	return len(files)
+}
+
+func getdirVerb() verb {
+	return verb{
+		name: "getdir", args: "<dir>", min: 1, max: 1, atRev: true, atNode: true, formats: "json",
+		brief: "print the names in a directory",
+		help: `Prints the names of the files and directories in a directory, one a line, sorted
+by their bytes.
+
+    $ doozer getdir /config/db
+    host
+    port
+
+- Exit status 22: there is no such directory. 20: it is a file.
+`,
+		run: listDirectory,
+	}
+}
+
+func listDirectory(ctx context.Context, s *session, args []string) error {
+	for name, err := range s.client.Getdir(ctx, args[0], s.readOptions()...) {
+		if err != nil {
+			return err
+		}
+		if s.format == inJSON {
+			err = s.printJSON(named{name, strings.TrimSuffix(args[0], "/") + "/" + name})
+		} else {
+			_, err = fmt.Fprintln(s.out, name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// named is the JSON object for an entry of a directory.
+type named struct {
+	Name string `json:"name"`
+	Path string `json:"path"`
+}

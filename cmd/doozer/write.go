@@ -1,0 +1,252 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
+)
+
+func putVerb() verb {
+	return verb{
+		name: "put", args: "<path> <value>", min: 2, max: 2, formats: "json", durable: true,
+		brief: "write a value to a file",
+		help: `Writes the value to the file, whatever its revision, and prints the new one. No
+line feed is added. If the value is -, it is standard input.
+
+    $ doozer put /config/db/host 10.0.0.7
+    19
+
+- Missing directories are created.
+- Before a value that begins with a dash, write --, as in: put /flags -- -v
+- Two programs that use put can overwrite each other's changes. "doozer set"
+  writes only if nobody has changed the file since you read it.
+`,
+		setup: func(fs *flag.FlagSet) action {
+			lifetime := lifetimeFlag(fs)
+			return func(ctx context.Context, s *session, args []string) error {
+				path, value := args[0], []byte(args[1])
+				if args[1] == "-" {
+					return s.setFromStdin(ctx, path, client.Clobber, time.Duration(*lifetime))
+				}
+				s.warnOfNoValue(args[1])
+				return s.writeValue(ctx, path, client.Clobber, value, time.Duration(*lifetime))
+			}
+		},
+	}
+}
+
+func setVerb() verb {
+	return verb{
+		name: "set", args: "<path> <rev>", min: 2, max: 2, compares: true, formats: "json", durable: true,
+		brief: "write a file, from standard input",
+		help: `Writes standard input to the file if its revision is at most <rev>, and prints
+the new revision. With 0 the file must not exist; with -1 any revision will do.
+"doozer put" takes the value as an argument.
+
+    $ echo "hello, world" | doozer set /message 0
+    17
+
+- Missing directories are created.
+- With -ttl, any later write renews the file. -ttl sets another lifetime.
+- Exit status 5: the file is newer than <rev>, or exists though <rev> is 0.
+`,
+		setup: func(fs *flag.FlagSet) action {
+			lifetime := lifetimeFlag(fs)
+			return func(ctx context.Context, s *session, args []string) error {
+				return s.setFromStdin(ctx, args[0], *s.rev, time.Duration(*lifetime))
+			}
+		},
+	}
+}
+
+func lifetimeFlag(fs *flag.FlagSet) *limitFlag {
+	lifetime := new(limitFlag)
+	fs.Var(lifetime, "ttl", "delete the file when nobody has written it for this `time`: seconds, or with a unit, as in 10m")
+	return lifetime
+}
+
+func addVerb() verb {
+	return verb{
+		name: "add", args: "<path>", min: 1, max: 1, formats: "json", durable: true,
+		brief: "create a file, from standard input",
+		help: `Writes standard input to a new file, as "doozer set <path> 0" does, and prints
+its revision.
+
+    $ hostname | doozer add /leader
+    18
+
+- Exit status 5: the file exists already.
+`,
+		run: func(ctx context.Context, s *session, args []string) error {
+			return nameRequest("add "+args[0], s.setFromStdin(ctx, args[0], client.Missing, 0))
+		},
+	}
+}
+
+func delVerb() verb {
+	return verb{
+		name: "del", args: "<path> <rev>", min: 2, max: 2, compares: true, durable: true,
+		brief: "delete a file",
+		help: `Deletes the file if its revision is at most <rev>; with -1 any revision will do.
+Prints nothing.
+
+    $ doozer del /message 17
+
+- Deleting a file that does not exist succeeds.
+- A directory is deleted with its last file. "doozer deldir" deletes all its
+  files.
+- Exit status 5: the file is newer than <rev>.
+`,
+		run: deleteFile,
+	}
+}
+
+func deleteFile(ctx context.Context, s *session, args []string) error {
+	return s.writer().Del(ctx, args[0], *s.rev)
+}
+
+func touchVerb() verb {
+	return verb{
+		name: "touch", args: "<path>", min: 1, max: 1, formats: "json", durable: true,
+		brief: "give a file a new revision",
+		help: `Writes the file's own value to it, so that watchers see a change, or creates an
+empty file. Prints the new revision.
+
+    $ doozer touch /config/title
+    19
+
+- touch never undoes another write. If one comes between, it starts again with
+  the new value.
+`,
+		run: touchFile,
+	}
+}
+
+func touchFile(ctx context.Context, s *session, args []string) error {
+	for {
+		value, rev, err := s.client.Get(ctx, args[0])
+		if err != nil {
+			return nameRequest("touch "+args[0], err)
+		}
+		rev, err = s.writer().Set(ctx, args[0], rev, value)
+		if errors.Is(err, client.ErrRevMismatch) {
+			continue
+		}
+		if err != nil {
+			return nameRequest("touch "+args[0], err)
+		}
+		return s.printRev(args[0], rev)
+	}
+}
+
+func deldirVerb() verb {
+	return verb{
+		name: "deldir", args: "<dir>", min: 1, max: 1, formats: "json", durable: true,
+		brief: "delete a directory with all its files",
+		help: `Says how many files are below the directory, asks whether to delete them, and
+does so at one revision, which it prints.
+
+    $ doozer deldir /config/old
+    Delete 3 files below /config/old? [y/N] y
+    31
+
+- Without a terminal, -f is necessary.
+- If the files have changed since the question, nothing is deleted, and the exit
+  status is 5. With -f, files that are written meanwhile are deleted, too.
+- The root and /ctl cannot be deleted.
+- Exit status 1: you have not said yes. 20: it is a file. 22: there is no such
+  directory; with -f, that is no error.
+`,
+		setup: func(fs *flag.FlagSet) action {
+			force := fs.Bool("f", false, "do not ask")
+			return func(ctx context.Context, s *session, args []string) error {
+				return s.deleteDirectory(ctx, args[0], *force)
+			}
+		},
+	}
+}
+
+func (s *session) deleteDirectory(ctx context.Context, dir string, force bool) error {
+	switch err := checkPath(dir, true); {
+	case err != nil:
+		return err
+	case dir == "/":
+		return usageError("the root cannot be deleted: name a directory below it")
+	case ctl.Contains(dir):
+		return usageError("the cluster needs the files in " + ctl.Dir + ": doozer del deletes a single one")
+	case !force && !cli.IsTerminal(s.in):
+		return usageError("standard input is no terminal, so deldir cannot ask: -f deletes without a question")
+	}
+	all, err := s.countFilesBelow(ctx, dir, force)
+	if err != nil {
+		return err
+	}
+	files := client.Range{Dir: dir}
+	txn := new(client.Txn)
+	what := fmt.Sprintf("%s below %s", cli.Plural(all.Count, "file", "files"), dir)
+	if force {
+		fmt.Fprintf(s.errs, "doozer: deleting %s\n", what)
+	} else {
+		if err := s.confirm(ctx, "Delete "+what+"?", "nothing was deleted"); err != nil {
+			return err
+		}
+		txn.CheckRange(files, all.Rev, all.Count)
+	}
+	rev, err := s.writer().Commit(ctx, txn.DelRange(files, client.Clobber))
+	switch {
+	case errors.Is(err, client.ErrRevMismatch):
+		return mismatchError(dir + " has changed since the question: nothing was deleted")
+	case errors.Is(err, client.ErrPermission):
+		return fmt.Errorf("deldir %s: %w: it takes the rights to read and write every file below the directory", dir, client.ErrPermission)
+	case err != nil:
+		return nameRequest("deldir "+dir, err)
+	}
+	return s.printRev(dir, rev)
+}
+
+// countFilesBelow counts the files below a directory. It returns an error if the path is that of a file, or if nothing is there and that
+// matters.
+func (s *session) countFilesBelow(ctx context.Context, dir string, mayLack bool) (*client.Page, error) {
+	_, rev, err := s.client.Stat(ctx, dir)
+	switch {
+	case err != nil:
+		return nil, nameRequest("deldir "+dir, err)
+	case rev > 0:
+		return nil, fmt.Errorf("deldir %s: %w: doozer del deletes a file", dir, client.ErrNotDir)
+	case rev == client.Missing && !mayLack:
+		return nil, fmt.Errorf("deldir %s: %w", dir, client.ErrNoEnt)
+	}
+	all, err := s.client.Search(ctx, client.Search{Glob: dir + "/**", Count: true, NoFiles: true, NoValues: true})
+	if errors.Is(err, client.ErrUnknownVerb) {
+		return nil, fmt.Errorf("deldir %s: all nodes need a newer release for this, and the one that answers has an older one", dir)
+	}
+	return all, nameRequest("deldir "+dir, err)
+}
+
+// setFromStdin writes standard input to a file, and prints the new revision. The file has a lifetime unless that is 0.
+func (s *session) setFromStdin(ctx context.Context, path string, rev int64, lifetime time.Duration) error {
+	body, err := s.readBody(ctx)
+	if err != nil {
+		return err
+	}
+	return s.writeValue(ctx, path, rev, body, lifetime)
+}
+
+// writeValue writes a file, and prints the new revision. The file has a lifetime unless that is 0.
+func (s *session) writeValue(ctx context.Context, path string, rev int64, value []byte, lifetime time.Duration) (err error) {
+	if lifetime > 0 {
+		rev, err = s.writer().SetFor(ctx, path, rev, value, lifetime)
+	} else {
+		rev, err = s.writer().Set(ctx, path, rev, value)
+	}
+	if err != nil {
+		return err
+	}
+	return s.printRev(path, rev)
+}

@@ -54,7 +54,7 @@ const (
 	filesBench  = 256 // that are written, again and again
 )
 
-func (b *benchmark) run(ctx context.Context, s *session, _ []string) (err error) {
+func (b *benchmark) run(ctx context.Context, inv *invocation, _ []string) (err error) {
 	switch {
 	case b.n < 1 || b.n > mostOps:
 		return usageError(fmt.Sprintf("-count: 1 to %d operations", mostOps))
@@ -65,25 +65,25 @@ func (b *benchmark) run(ctx context.Context, s *session, _ []string) (err error)
 	}
 	signal.Ignore(syscall.SIGPIPE) // a closed output is an error, after which it deletes its files
 	b.dir = "/bench-" + rand.Text()
-	defer func() { err = b.cleanUpAfter(ctx, s.client, err) }()
+	defer func() { err = b.cleanUpAfter(ctx, inv.client, err) }()
 	value := make([]byte, b.size)
-	writer := s.writer()
+	writer := inv.writer()
 	set := func(path string) error {
 		_, err := writer.Set(ctx, path, client.Clobber, value)
 		return err
 	}
 	get := func(path string) error {
-		_, _, err := s.client.Get(ctx, path)
+		_, _, err := inv.client.Get(ctx, path)
 		return err
 	}
-	if err := b.runOperations(ctx, s, "SET", set); err != nil {
+	if err := b.runOperations(ctx, inv, "SET", set); err != nil {
 		return err
 	}
-	return b.runOperations(ctx, s, "GET", get)
+	return b.runOperations(ctx, inv, "GET", get)
 }
 
 // runOperations executes n operations of one kind, and prints how long they took.
-func (b *benchmark) runOperations(ctx context.Context, s *session, kind string, op func(path string) error) error {
+func (b *benchmark) runOperations(ctx context.Context, inv *invocation, kind string, op func(path string) error) error {
 	took := make([]time.Duration, b.n)
 	errs := make([]error, b.clients)
 	begun := time.Now()
@@ -108,7 +108,7 @@ func (b *benchmark) runOperations(ctx context.Context, s *session, kind string, 
 		}
 	}
 	slices.Sort(took)
-	return s.printBench(measurement{kind, b.n, all, took})
+	return inv.printBench(measurement{kind, b.n, all, took})
 }
 
 func (b *benchmark) filePath(i int) string { return fmt.Sprintf("%s/%d", b.dir, i%filesBench) }
@@ -150,18 +150,18 @@ func (m *measurement) percentile(part float64) time.Duration {
 	return m.took[min(len(m.took)-1, int(part*float64(len(m.took))))]
 }
 
-func (s *session) printBench(m measurement) error {
+func (inv *invocation) printBench(m measurement) error {
 	rate := float64(m.n) / m.all.Seconds()
-	if s.format == inJSON {
-		return s.printJSON(map[string]any{
+	if inv.format == inJSON {
+		return inv.printJSON(map[string]any{
 			"op": m.kind, "count": m.n, "seconds": m.all.Seconds(), "per_second": rate,
 			"p50_us": m.percentile(.5).Microseconds(), "p90_us": m.percentile(.9).Microseconds(),
 			"p99_us": m.percentile(.99).Microseconds(), "max_us": m.percentile(1).Microseconds(),
 		})
 	}
-	_, err := fmt.Fprintf(s.out, "%-4s %d in %v  %.0f/s  50%% %v  90%% %v  99%% %v  max %v\n", m.kind, m.n, roundDuration(m.all), rate,
+	_, err := fmt.Fprintf(inv.out, "%-4s %d in %v  %.0f/s  50%% %v  90%% %v  99%% %v  max %v\n", m.kind, m.n, roundDuration(m.all), rate,
 		roundDuration(m.percentile(.5)), roundDuration(m.percentile(.9)), roundDuration(m.percentile(.99)), roundDuration(m.percentile(1)))
-	return errors.Join(err, s.out.Flush())
+	return errors.Join(err, inv.out.Flush())
 }
 
 // roundDuration rounds a duration to about three digits.

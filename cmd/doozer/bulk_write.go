@@ -21,7 +21,7 @@ import (
 
 // bulkWrite is a list of files to write into the tree, with the state of the files that exist there.
 type bulkWrite struct {
-	s     *session
+	inv   *invocation
 	dir   string // the directory of all files
 	files []plannedFile
 	skip  bool // keep existing files
@@ -52,14 +52,14 @@ func (p *bulkWrite) addFile(path, from string, value []byte, lives life) {
 }
 
 // prepare finds all errors that can be found before the first write. Its error says that nothing was written.
-func (p *bulkWrite) prepare(ctx context.Context, s *session) error {
-	p.s = s
+func (p *bulkWrite) prepare(ctx context.Context, inv *invocation) error {
+	p.inv = inv
 	err := p.checkFiles()
 	if err == nil {
 		_, err = p.dropOrphans(ctx)
 	}
 	if err == nil {
-		err = p.compareWithTree(ctx, s.client)
+		err = p.compareWithTree(ctx, inv.client)
 	}
 	return nothingWritten(err)
 }
@@ -70,7 +70,7 @@ func (p *bulkWrite) dropOrphans(ctx context.Context) (n int, err error) {
 	if !slices.ContainsFunc(p.files, func(f plannedFile) bool { return f.lives.session != "" }) {
 		return 0, nil
 	}
-	sessions, err := p.s.sessionsIn(ctx, ctl.Sessions, nil)
+	sessions, err := p.inv.sessionsIn(ctx, ctl.Sessions, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -84,7 +84,7 @@ func (p *bulkWrite) dropOrphans(ctx context.Context) (n int, err error) {
 		return err == nil && !lives
 	})
 	if n = all - len(p.files); n > 0 {
-		fmt.Fprintf(p.s.errs, "doozer: left out, as they belong to sessions that do not live here: %s\n", cli.Plural(n, "file", "files"))
+		fmt.Fprintf(p.inv.errs, "doozer: left out, as they belong to sessions that do not live here: %s\n", cli.Plural(n, "file", "files"))
 	}
 	return n, err
 }
@@ -232,27 +232,27 @@ const (
 const grace = 5 * time.Second
 
 // writeFiles writes all pending files, in one transaction if they fit, and reports the outcomes.
-func (p *bulkWrite) writeFiles(ctx context.Context, s *session) error {
+func (p *bulkWrite) writeFiles(ctx context.Context, inv *invocation) error {
 	calls, cancel := proc.OutliveSignal(ctx, grace)
 	defer cancel()
-	if err := s.syncWrites(calls); err != nil {
+	if err := inv.syncWrites(calls); err != nil {
 		return nothingWritten(err)
 	}
 	if oneTxn(p.pendingFiles()) {
-		p.writeAtOnce(calls, s.client)
+		p.writeAtOnce(calls, inv.client)
 	} else {
-		p.writeEach(ctx, s.client)
+		p.writeEach(ctx, inv.client)
 	}
-	notDurable := s.syncWrites(calls)
-	return cmp.Or(p.reportOutcomes(ctx, s), notDurable)
+	notDurable := inv.syncWrites(calls)
+	return cmp.Or(p.reportOutcomes(ctx, inv), notDurable)
 }
 
 // syncWrites returns when all earlier writes are on disk, if -durable requires that.
-func (s *session) syncWrites(ctx context.Context) error {
-	if !s.durable {
+func (inv *invocation) syncWrites(ctx context.Context) error {
+	if !inv.durable {
 		return nil
 	}
-	return s.client.Durable().Nop(ctx)
+	return inv.client.Durable().Nop(ctx)
 }
 
 // writeEach writes each pending file on its own, until ctx ends or a write fails.
@@ -285,7 +285,7 @@ func (p *bulkWrite) resultOf(r putfiles.Result) result {
 
 // reportOutcomes prints how many files were written. If some were not, it lists the outcome of each file, and returns
 // an error.
-func (p *bulkWrite) reportOutcomes(ctx context.Context, s *session) error {
+func (p *bulkWrite) reportOutcomes(ctx context.Context, inv *invocation) error {
 	count := map[outcome]int{}
 	var failure error
 	for i := range p.files {
@@ -300,10 +300,10 @@ func (p *bulkWrite) reportOutcomes(ctx context.Context, s *session) error {
 	if failure == nil {
 		failure = interruptionError(ctx)
 	}
-	if nothing && s.format != inJSON {
+	if nothing && inv.format != inJSON {
 		return nothingWritten(failure)
 	}
-	if err := p.printOutcomes(s, done); err != nil || done {
+	if err := p.printOutcomes(inv, done); err != nil || done {
 		return err
 	}
 	return fmt.Errorf("not all files are there: %d written, %d unknown, %d not written: %w",
@@ -311,33 +311,33 @@ func (p *bulkWrite) reportOutcomes(ctx context.Context, s *session) error {
 }
 
 // printOutcomes prints each file with its outcome. As text it prints only their number if everything went well.
-func (p *bulkWrite) printOutcomes(s *session, done bool) error {
-	if s.format != inJSON && done {
-		return p.printTotals(s)
+func (p *bulkWrite) printOutcomes(inv *invocation, done bool) error {
+	if inv.format != inJSON && done {
+		return p.printTotals(inv)
 	}
 	for i := range p.files {
 		f := &p.files[i]
-		if s.format == inJSON {
-			if err := s.printJSON(f.outcomeObject()); err != nil {
+		if inv.format == inJSON {
+			if err := inv.printJSON(f.outcomeObject()); err != nil {
 				return err
 			}
 			continue
 		}
-		fmt.Fprintf(s.out, "%-11s %s", f.outcomeText(), f.path)
+		fmt.Fprintf(inv.out, "%-11s %s", f.outcomeText(), f.path)
 		if f.outcome == written {
-			fmt.Fprintf(s.out, " %d", f.result.rev)
+			fmt.Fprintf(inv.out, " %d", f.result.rev)
 		}
-		fmt.Fprintln(s.out)
+		fmt.Fprintln(inv.out)
 	}
 	return nil
 }
 
-func (p *bulkWrite) printTotals(s *session) error {
+func (p *bulkWrite) printTotals(inv *invocation) error {
 	count := map[outcome]int{}
 	for i := range p.files {
 		count[p.files[i].outcome]++
 	}
-	_, err := fmt.Fprintf(s.out, "%s written, %d there already, %d skipped\n",
+	_, err := fmt.Fprintf(inv.out, "%s written, %d there already, %d skipped\n",
 		cli.Plural(count[written], "file", "files"), count[already], count[skipped])
 	return err
 }

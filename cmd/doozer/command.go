@@ -24,23 +24,23 @@ import (
 const childGrace = 10 * time.Second
 
 // runCommand runs a command until it ends. When ctx ends, it asks the command and all processes that it has started to
-// end, and kills them after s.grace. Its error has the exit status of the command.
-func (s *session) runCommand(ctx context.Context, argv, env []string, stdin io.Reader) error {
-	if err := s.out.Flush(); err != nil {
+// end, and kills them after inv.grace. Its error has the exit status of the command.
+func (inv *invocation) runCommand(ctx context.Context, argv, env []string, stdin io.Reader) error {
+	if err := inv.out.Flush(); err != nil {
 		return err
 	}
-	cmd := s.newCommand(ctx, argv, env)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, s.stdout, s.errs
-	cmd.WaitDelay = s.grace
+	cmd := inv.newCommand(ctx, argv, env)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, inv.stdout, inv.errs
+	cmd.WaitDelay = inv.grace
 	useOwnGroup(cmd)
 	var deadline time.Time
 	cmd.Cancel = sync.OnceValue(func() error {
-		deadline = time.Now().Add(s.grace)
-		s.signals.askedToEnd()
+		deadline = time.Now().Add(inv.grace)
+		inv.signals.askedToEnd()
 		return askToEnd(cmd.Process)
 	})
-	err := runOnThread(func() error { return s.runAttended(cmd) })
-	if cmd.Process != nil && (ctx.Err() != nil || s.signals.wasStopped()) {
+	err := runOnThread(func() error { return inv.runAttended(cmd) })
+	if cmd.Process != nil && (ctx.Err() != nil || inv.signals.wasStopped()) {
 		_ = cmd.Cancel() // if the command ended by itself or by a signal, its other processes have not been asked yet
 		endRest(cmd.Process.Pid, deadline)
 	}
@@ -48,11 +48,11 @@ func (s *session) runCommand(ctx context.Context, argv, env []string, stdin io.R
 }
 
 // newCommand returns a command with its environment: that of doozer, the address of the cluster, and env.
-func (s *session) newCommand(ctx context.Context, argv, env []string) *exec.Cmd {
+func (inv *invocation) newCommand(ctx context.Context, argv, env []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Env = append(os.Environ(), "DOOZER_URI="+s.addr)
-	if s.tls != (client.Files{}) {
-		cmd.Env = append(cmd.Env, s.tls.Environ()...)
+	cmd.Env = append(os.Environ(), "DOOZER_URI="+inv.addr)
+	if inv.tls != (client.Files{}) {
+		cmd.Env = append(cmd.Env, inv.tls.Environ()...)
 	}
 	cmd.Env = append(cmd.Env, env...)
 	return cmd
@@ -60,8 +60,8 @@ func (s *session) newCommand(ctx context.Context, argv, env []string) *exec.Cmd 
 
 // runGiven runs the command that doozer was asked to run. If the command fails, doozer prints nothing, and ends in the
 // same way.
-func (s *session) runGiven(ctx context.Context, env []string) error {
-	err := s.runCommand(ctx, s.command, env, s.in)
+func (inv *invocation) runGiven(ctx context.Context, env []string) error {
+	err := inv.runCommand(ctx, inv.command, env, inv.in)
 	var ended endedError
 	switch {
 	case !errors.As(err, &ended):
@@ -95,21 +95,21 @@ func runOnThread(run func() error) error {
 
 // runAttended runs a command, and gives it the terminal. The command that doozer was asked to run also receives
 // signals.
-func (s *session) runAttended(cmd *exec.Cmd) (err error) {
-	given := cmd.Stdin == s.in // the others have an input of their own
+func (inv *invocation) runAttended(cmd *exec.Cmd) (err error) {
+	given := cmd.Stdin == inv.in // the others have an input of their own
 	if given {
-		err = s.signals.startGiven(cmd, s.children.Start)
+		err = inv.signals.startGiven(cmd, inv.children.Start)
 	} else {
-		err = s.children.Start(cmd)
+		err = inv.children.Start(cmd)
 	}
 	if err != nil {
 		return err
 	}
-	takeBack := lendTerminal(cmd.Process.Pid, given, s.held)
-	err = s.children.Wait(cmd)
-	s.signals.commandEnded()
+	takeBack := lendTerminal(cmd.Process.Pid, given, inv.held)
+	err = inv.children.Wait(cmd)
+	inv.signals.commandEnded()
 	if sig := takeBack(cmd.ProcessState); sig != nil {
-		s.signals.handleSignal(sig)
+		inv.signals.handleSignal(sig)
 	}
 	return err
 }
@@ -156,7 +156,7 @@ func commandFiles(words int) completer {
 
 // heldCommand is a command that runs only while something is held in the cluster, such as a session or a lock.
 type heldCommand struct {
-	s       *session
+	inv     *invocation
 	session *client.Session // of withSession
 	life    context.Context // ends by a signal, and when something is lost
 	end     context.CancelCauseFunc
@@ -164,9 +164,9 @@ type heldCommand struct {
 	began   bool // the command began, or could not
 }
 
-func (s *session) newHeld() *heldCommand {
-	h := &heldCommand{s: s}
-	h.life, h.end = context.WithCancelCause(s.life)
+func (inv *invocation) newHeld() *heldCommand {
+	h := &heldCommand{inv: inv}
+	h.life, h.end = context.WithCancelCause(inv.life)
 	return h
 }
 
@@ -188,30 +188,30 @@ func leaseFlag(fs *flag.FlagSet) *time.Duration {
 // withSession creates a session, calls use with it, and ends it. ctx limits the time until the command runs. Without
 // wait it waits neither for a node nor for a quorum. With wait it tries again with a new session if the first one is
 // lost before the command runs.
-func (s *session) withSession(ctx context.Context, wait bool, use func(ctx context.Context, h *heldCommand) error) error {
-	if err := s.connect(ctx, wait); err != nil {
+func (inv *invocation) withSession(ctx context.Context, wait bool, use func(ctx context.Context, h *heldCommand) error) error {
+	if err := inv.connect(ctx, wait); err != nil {
 		return err
 	}
 	for {
-		began, err := s.holdOnce(ctx, wait, use)
+		began, err := inv.holdOnce(ctx, wait, use)
 		if !wait || began || !errors.Is(err, client.ErrSessionLost) || ctx.Err() != nil {
 			return err
 		}
-		fmt.Fprintln(s.errs, "doozer: the session was lost before the command could run; trying again with another one")
+		fmt.Fprintln(inv.errs, "doozer: the session was lost before the command could run; trying again with another one")
 	}
 }
 
 // holdOnce is withSession with a single session. It reports whether the command has begun.
-func (s *session) holdOnce(ctx context.Context, wait bool, use func(ctx context.Context, h *heldCommand) error) (began bool, err error) {
+func (inv *invocation) holdOnce(ctx context.Context, wait bool, use func(ctx context.Context, h *heldCommand) error) (began bool, err error) {
 	var sess *client.Session
-	err = s.startWithQuorum(ctx, wait, func(ctx context.Context) (err error) {
-		sess, err = s.client.NewSession(ctx)
+	err = inv.startWithQuorum(ctx, wait, func(ctx context.Context) (err error) {
+		sess, err = inv.client.NewSession(ctx)
 		return err
 	})
 	if err != nil {
 		return false, err
 	}
-	h := s.newHeld()
+	h := inv.newHeld()
 	defer h.end(nil)
 	h.session, h.env = sess, []string{"DOOZER_SESSION=" + sess.Name()}
 	stop := h.endWhenLost(sess.Done(), sess.Err)
@@ -222,7 +222,7 @@ func (s *session) holdOnce(ctx context.Context, wait bool, use func(ctx context.
 
 // endWhenLost ends the command when done is closed. Call stop before the release.
 func (h *heldCommand) endWhenLost(done <-chan struct{}, why func() error) (stop func()) {
-	h.s.held = why
+	h.inv.held = why
 	left, gone := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(gone)
@@ -249,7 +249,7 @@ func (h *heldCommand) runCommand() error {
 	if h.life.Err() != nil {
 		return h.life.Err()
 	}
-	return h.s.runGiven(h.life, h.env)
+	return h.inv.runGiven(h.life, h.env)
 }
 
 // release closes the session or registration. err is the error of the command. The result is the error of the verb.
@@ -258,12 +258,12 @@ func (h *heldCommand) release(err error, giveUp func(context.Context) error) err
 	defer cancel()
 	lost := context.Cause(h.life)
 	if closeErr := giveUp(ctx); closeErr != nil && !errors.As(lost, new(lostHold)) {
-		fmt.Fprintf(h.s.errs, "doozer: what was held is released when its time is up: %s\n", cli.OneLine(closeErr))
+		fmt.Fprintf(h.inv.errs, "doozer: what was held is released when its time is up: %s\n", cli.OneLine(closeErr))
 	}
 	switch {
 	case errors.As(lost, new(lostHold)):
 		return exitError{exitLost, lost}
-	case h.s.life.Err() != nil && errors.Is(err, context.Canceled):
+	case h.inv.life.Err() != nil && errors.Is(err, context.Canceled):
 		return cli.ErrInterrupted
 	}
 	return err

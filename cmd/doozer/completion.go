@@ -38,16 +38,16 @@ func completionVerb() verb {
 }
 
 // printCompletion prints a script that package cobra generates. It calls "doozer __complete", which package cli answers.
-func printCompletion(_ context.Context, s *session, args []string) error {
+func printCompletion(_ context.Context, inv *invocation, args []string) error {
 	cmd := &cobra.Command{Use: "doozer"}
 	switch args[0] {
 	case "bash":
-		s.out.WriteString(bashWords)
-		return cmd.GenBashCompletionV2(s.out, true)
+		inv.out.WriteString(bashWords)
+		return cmd.GenBashCompletionV2(inv.out, true)
 	case "zsh":
-		return cmd.GenZshCompletion(s.out)
+		return cmd.GenZshCompletion(inv.out)
 	case "fish":
-		return cmd.GenFishCompletion(s.out, true)
+		return cmd.GenFishCompletion(inv.out, true)
 	}
 	return usageError("there is no completion for " + args[0] + ": bash, zsh or fish")
 }
@@ -95,13 +95,13 @@ type completer func(c *completing, args []string, word string) []string
 
 // completing gives completers access to the cluster, and takes their options.
 type completing struct {
-	s     *session
+	inv   *invocation
 	files bool // let the shell offer the files of this machine
 	open  bool // no space follows
 }
 
 // cliCompleter returns the verb's completer in the form of package cli.
-func (v *verb) cliCompleter(s *session) cli.Completer {
+func (v *verb) cliCompleter(inv *invocation) cli.Completer {
 	complete := v.complete
 	if complete == nil {
 		complete = firstPath
@@ -110,7 +110,7 @@ func (v *verb) cliCompleter(s *session) cli.Completer {
 		if v.max == 0 {
 			return nil, cli.Words
 		}
-		c := &completing{s: s}
+		c := &completing{inv: inv}
 		list := complete(c, args, word)
 		switch {
 		case c.files:
@@ -164,7 +164,7 @@ func (c *completing) completePath(word string) (list []string) {
 // answers.
 func (c *completing) dialCluster() (ctx context.Context, cl *client.Client, end func()) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	cl, err := dialCluster(ctx, c.s.clientConfig(false), c.s.addr)
+	cl, err := dialCluster(ctx, c.inv.clientConfig(false), c.inv.addr)
 	if err != nil {
 		return ctx, nil, cancel
 	}

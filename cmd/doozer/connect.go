@@ -16,38 +16,38 @@ import (
 
 // connect dials the cluster. If patient, it waits while no node can be reached, now and after each lost connection, and
 // prints that.
-func (s *session) connect(ctx context.Context, patient bool) error {
-	cfg := s.clientConfig(patient)
+func (inv *invocation) connect(ctx context.Context, patient bool) error {
+	cfg := inv.clientConfig(patient)
 	if patient {
-		cfg.Log = slog.New(&reachLog{errs: s.errs, goesOn: s.patient, fails: s.everyChange})
+		cfg.Log = slog.New(&reachLog{errs: inv.errs, goesOn: inv.patient, fails: inv.everyChange})
 	}
-	c, err := dialCluster(ctx, cfg, s.addr)
+	c, err := dialCluster(ctx, cfg, inv.addr)
 	if patient && ctx.Err() == nil && (errors.Is(err, client.ErrUnreachable) || errors.Is(err, client.ErrNoCluster)) {
-		fmt.Fprintf(s.errs, "doozer: %s; waiting\n", cli.OneLine(err))
+		fmt.Fprintf(inv.errs, "doozer: %s; waiting\n", cli.OneLine(err))
 		cfg.Patient = true
-		if c, err = dialCluster(ctx, cfg, s.addr); err == nil {
-			fmt.Fprintln(s.errs, "doozer: the cluster is there")
+		if c, err = dialCluster(ctx, cfg, inv.addr); err == nil {
+			fmt.Fprintln(inv.errs, "doozer: the cluster is there")
 		}
 	}
-	if err != nil && s.life.Err() != nil {
+	if err != nil && inv.life.Err() != nil {
 		return cli.ErrInterrupted
 	}
-	s.client = c
+	inv.client = c
 	return err
 }
 
 // writer returns the client for writes: with -durable they have to be on disk.
-func (s *session) writer() *client.Client {
-	if s.durable {
-		return s.client.Durable()
+func (inv *invocation) writer() *client.Client {
+	if inv.durable {
+		return inv.client.Durable()
 	}
-	return s.client
+	return inv.client
 }
 
 // hangUp closes the client, if there is one.
-func (s *session) hangUp() {
-	if s.client != nil {
-		s.client.Close()
+func (inv *invocation) hangUp() {
+	if inv.client != nil {
+		inv.client.Close()
 	}
 }
 
@@ -124,8 +124,10 @@ func (r *reachLog) reportAway() {
 
 // Enabled, WithAttrs and WithGroup make it a log that takes all.
 func (r *reachLog) Enabled(context.Context, slog.Level) bool { return true }
-func (r *reachLog) WithAttrs([]slog.Attr) slog.Handler       { return r }
-func (r *reachLog) WithGroup(string) slog.Handler            { return r }
+
+func (r *reachLog) WithAttrs([]slog.Attr) slog.Handler { return r }
+
+func (r *reachLog) WithGroup(string) slog.Handler { return r }
 
 const (
 	quorumTold  = time.Second     // until doozer reports that there is no quorum
@@ -134,12 +136,12 @@ const (
 
 // startWithQuorum calls start, which writes something. While there is no quorum it waits, and prints that. If not patient,
 // it returns an error instead.
-func (s *session) startWithQuorum(ctx context.Context, patient bool, start func(context.Context) error) error {
+func (inv *invocation) startWithQuorum(ctx context.Context, patient bool, start func(context.Context) error) error {
 	trying, stop := context.WithCancel(ctx)
 	defer stop()
 	lacked := make(chan bool, 1)
 	go func() {
-		lacked <- s.lacksQuorum(trying, patient)
+		lacked <- inv.lacksQuorum(trying, patient)
 		if !patient {
 			stop()
 		}
@@ -150,7 +152,7 @@ func (s *session) startWithQuorum(ctx context.Context, patient bool, start func(
 	switch {
 	case err == nil:
 		return nil
-	case s.life.Err() != nil:
+	case inv.life.Err() != nil:
 		return cli.ErrInterrupted
 	case none && errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return lateError{client.ErrNoQuorum}
@@ -161,8 +163,8 @@ func (s *session) startWithQuorum(ctx context.Context, patient bool, start func(
 }
 
 // untilQuorum repeats start while there is no quorum.
-func (s *session) untilQuorum(ctx context.Context, start func() error) error {
-	return s.startWithQuorum(ctx, true, func(context.Context) error {
+func (inv *invocation) untilQuorum(ctx context.Context, start func() error) error {
+	return inv.startWithQuorum(ctx, true, func(context.Context) error {
 		for {
 			err := start() // which may last for longer than it takes to begin
 			if !errors.Is(err, client.ErrNoQuorum) {
@@ -174,9 +176,9 @@ func (s *session) untilQuorum(ctx context.Context, start func() error) error {
 }
 
 // presentRev returns the revision of the last change, once there is a quorum.
-func (s *session) presentRev(ctx context.Context) (rev int64, err error) {
-	err = s.untilQuorum(ctx, func() error {
-		rev, err = s.client.Rev(ctx)
+func (inv *invocation) presentRev(ctx context.Context) (rev int64, err error) {
+	err = inv.untilQuorum(ctx, func() error {
+		rev, err = inv.client.Rev(ctx)
 		return err
 	})
 	return rev, err
@@ -184,14 +186,14 @@ func (s *session) presentRev(ctx context.Context) (rev int64, err error) {
 
 // lacksQuorum returns true as soon as there is no quorum, and false when ctx ends. If patient, it prints that there is
 // none. Otherwise it returns only after enough time to be sure.
-func (s *session) lacksQuorum(ctx context.Context, patient bool) bool {
-	for s.hasQuorum(ctx) {
+func (inv *invocation) lacksQuorum(ctx context.Context, patient bool) bool {
+	for inv.hasQuorum(ctx) {
 	}
 	switch {
 	case ctx.Err() != nil:
 		return false
 	case patient:
-		fmt.Fprintln(s.errs, "doozer: no quorum yet; waiting")
+		fmt.Fprintln(inv.errs, "doozer: no quorum yet; waiting")
 	default:
 		wait.Sleep(ctx, quorumLimit-quorumTold)
 	}
@@ -199,11 +201,11 @@ func (s *session) lacksQuorum(ctx context.Context, patient bool) bool {
 }
 
 // hasQuorum waits for a moment, and then reports whether the cluster answers a read.
-func (s *session) hasQuorum(ctx context.Context) bool {
+func (inv *invocation) hasQuorum(ctx context.Context) bool {
 	wait.Sleep(ctx, quorumTold/2)
 	ctx, cancel := context.WithTimeout(ctx, quorumTold/2)
 	defer cancel()
-	_, err := s.client.Rev(ctx)
+	_, err := inv.client.Rev(ctx)
 	return err == nil
 }
 
@@ -212,17 +214,17 @@ const futureTold = time.Second
 
 // readAt calls read, which reads at the revision of -r. If that revision is in the future, it waits without a limit,
 // even while no node can be reached.
-func (s *session) readAt(ctx context.Context, read func() error) error {
-	latest, err := s.client.Rev(ctx, client.Local())
-	if err != nil || latest >= *s.rev {
+func (inv *invocation) readAt(ctx context.Context, read func() error) error {
+	latest, err := inv.client.Rev(ctx, client.Local())
+	if err != nil || latest >= *inv.rev {
 		return read() // which returns the error, if it matters
 	}
-	s.hangUp()
-	if err := s.connect(ctx, true); err != nil {
+	inv.hangUp()
+	if err := inv.connect(ctx, true); err != nil {
 		return err
 	}
-	future := fmt.Sprintf("revision %d is in the future (the latest is %d)", *s.rev, latest)
-	timer := time.AfterFunc(futureTold, func() { fmt.Fprintf(s.errs, "doozer: %s; waiting for it, and -t limits that\n", future) })
+	future := fmt.Sprintf("revision %d is in the future (the latest is %d)", *inv.rev, latest)
+	timer := time.AfterFunc(futureTold, func() { fmt.Fprintf(inv.errs, "doozer: %s; waiting for it, and -t limits that\n", future) })
 	defer timer.Stop()
 	if err = read(); errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("%s: %w", future, err)
@@ -231,9 +233,9 @@ func (s *session) readAt(ctx context.Context, read func() error) error {
 }
 
 // readAtTime selects the revision of -at. Then the verb reads it as that of -r, also from the journal of a node.
-func (s *session) readAtTime(ctx context.Context) error {
-	rev, err := s.client.RevAt(ctx, s.at, s.readOptions()...)
-	s.rev = &rev
+func (inv *invocation) readAtTime(ctx context.Context) error {
+	rev, err := inv.client.RevAt(ctx, inv.at, inv.readOptions()...)
+	inv.rev = &rev
 	if refused := (*client.Error)(nil); errors.Is(err, client.ErrTooLate) && errors.As(err, &refused) && refused.Detail != "" {
 		return tooLateError(refused.Detail)
 	}

@@ -44,12 +44,12 @@ and runs again.
 			once := fs.Bool("once", false, "do not run the command again")
 			empty := fs.Bool("empty", false, "run the command even if there are no files")
 			grace := graceFlag(fs)
-			return func(ctx context.Context, s *session, args []string) error {
-				s.grace = *grace
+			return func(ctx context.Context, inv *invocation, args []string) error {
+				inv.grace = *grace
 				if err := checkPath(args[0], true); err != nil {
 					return err
 				}
-				x := &execution{s: s, dir: args[0], once: *once, empty: *empty}
+				x := &execution{inv: inv, dir: args[0], once: *once, empty: *empty}
 				return x.run(ctx)
 			}
 		},
@@ -59,7 +59,7 @@ and runs again.
 
 // execution runs a command with files as its environment.
 type execution struct {
-	s     *session
+	inv   *invocation
 	dir   string
 	once  bool
 	empty bool // it runs without files, too
@@ -74,7 +74,7 @@ func (x *execution) run(ctx context.Context) error {
 	if x.dir == "/" {
 		x.live = &liveFiles{needed: "/**"}
 	}
-	if err := x.live.follow(ctx, x.s, !x.once); err != nil {
+	if err := x.live.follow(ctx, x.inv, !x.once); err != nil {
 		return err
 	}
 	defer x.live.close()
@@ -92,7 +92,7 @@ func (x *execution) run(ctx context.Context) error {
 		}
 		again, err = x.untilChange(ctx)
 	}
-	if x.s.life.Err() != nil && errors.Is(err, context.Canceled) {
+	if x.inv.life.Err() != nil && errors.Is(err, context.Canceled) {
 		return cli.ErrInterrupted
 	}
 	return err
@@ -108,7 +108,7 @@ func (x *execution) buildEnviron(ctx context.Context) (environment, error) {
 	if err != nil {
 		return environment{}, err
 	}
-	cmd := x.s.newCommand(ctx, x.s.command, env.vars)
+	cmd := x.inv.newCommand(ctx, x.inv.command, env.vars)
 	if err := roomForExec().checkFits(env, cmd.Args, cmd.Environ()); err != nil {
 		return environment{}, exitError{exitNoRun, err}
 	}
@@ -120,14 +120,14 @@ func (x *execution) checkDir(ctx context.Context) error {
 	if len(x.live.files) > 0 {
 		return nil
 	}
-	_, rev, err := x.s.client.Stat(ctx, x.dir)
+	_, rev, err := x.inv.client.Stat(ctx, x.dir)
 	switch {
 	case err != nil:
 		return err
 	case rev > 0:
 		return fmt.Errorf("%s: %w", x.dir, client.ErrNotDir)
 	case x.empty:
-		fmt.Fprintf(x.s.errs, "doozer: there are no files below %s yet\n", x.dir)
+		fmt.Fprintf(x.inv.errs, "doozer: there are no files below %s yet\n", x.dir)
 	}
 	return nil
 }
@@ -137,14 +137,14 @@ func (x *execution) checkDir(ctx context.Context) error {
 func (x *execution) useEnviron(env environment) {
 	for _, path := range env.left {
 		if !slices.Contains(x.env.left, path) {
-			fmt.Fprintf(x.s.errs, "doozer: %s is left out: it may not set such a variable (doozer help exec)\n", path)
+			fmt.Fprintf(x.inv.errs, "doozer: %s is left out: it may not set such a variable (doozer help exec)\n", path)
 		}
 	}
 	x.env = env
 }
 
 func (x *execution) runWithEnviron(ctx context.Context) error {
-	return x.s.runGiven(ctx, x.env.vars)
+	return x.inv.runGiven(ctx, x.env.vars)
 }
 
 // untilChange runs the command until it ends, or until its environment changes. It reports whether to run the command
@@ -172,7 +172,7 @@ func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
 		before := x.env
 		x.before = &before
 	case !changed:
-		fmt.Fprintf(x.s.errs, "doozer: the command does not start, and gets its last environment again: %s\n", cli.OneLine(err))
+		fmt.Fprintf(x.inv.errs, "doozer: the command does not start, and gets its last environment again: %s\n", cli.OneLine(err))
 		next, x.before = *x.before, nil
 	}
 	x.useEnviron(next)
@@ -211,7 +211,7 @@ func (x *execution) nextEnviron(ctx, life context.Context) (environment, error) 
 // reportKept prints why the command keeps its environment.
 func (x *execution) reportKept(ctx context.Context, why error) {
 	if ctx.Err() == nil {
-		fmt.Fprintf(x.s.errs, "doozer: the command keeps its environment: %s\n", cli.OneLine(why))
+		fmt.Fprintf(x.inv.errs, "doozer: the command keeps its environment: %s\n", cli.OneLine(why))
 	}
 }
 

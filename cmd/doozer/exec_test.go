@@ -15,13 +15,13 @@ func TestExecFollowsAgain(t *testing.T) {
 	addr := mustServe(t)
 	write(t, addr, "/config/a")
 	var errs bytes.Buffer
-	s := newSession(nil, nil, &errs)
-	s.addr, s.command = addr, []string{"true"}
-	x := &execution{s: s, dir: "/config", live: &liveFiles{glob: "/config/**"}}
-	assert.Equal(t, nil, x.live.follow(t.Context(), s, false))
-	defer s.hangUp()
+	inv := newInvocation(nil, nil, &errs)
+	inv.addr, inv.command = addr, []string{"true"}
+	x := &execution{inv: inv, dir: "/config", live: &liveFiles{glob: "/config/**"}}
+	assert.Equal(t, nil, x.live.follow(t.Context(), inv, false))
+	defer inv.hangUp()
 	x.live.mirror.Close() // ends waiting calls with an error
-	_, err := s.client.Set(t.Context(), "/config/a", client.Clobber, []byte("new"))
+	_, err := inv.client.Set(t.Context(), "/config/a", client.Clobber, []byte("new"))
 	assert.Equal(t, nil, err)
 	env, err := x.nextEnviron(t.Context(), t.Context())
 	assert.Equal(t, nil, err)

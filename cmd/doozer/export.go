@@ -44,8 +44,8 @@ one that belongs to a session, such as a registered server, has "session".
 			force := flags.Bool("f", false, "overwrite existing files")
 			var mode cli.FileMode
 			flags.Var(&mode, "mode", cli.FileModeHelp)
-			return func(ctx context.Context, s *session, args []string) error {
-				return exportFiles(ctx, s, args[0], args[1], *force, mode)
+			return func(ctx context.Context, inv *invocation, args []string) error {
+				return exportFiles(ctx, inv, args[0], args[1], *force, mode)
 			}
 		},
 		complete: func(c *completing, args []string, word string) []string {
@@ -58,31 +58,31 @@ one that belongs to a session, such as a registered server, has "session".
 	}
 }
 
-func exportFiles(ctx context.Context, s *session, from, to string, force bool, mode cli.FileMode) error {
+func exportFiles(ctx context.Context, inv *invocation, from, to string, force bool, mode cli.FileMode) error {
 	if err := checkTarget(to, force); err != nil {
 		return err
 	}
-	t, err := s.readSubtree(ctx, from)
+	t, err := inv.readSubtree(ctx, from)
 	if err != nil {
 		return err
 	}
 	t.leaveCtl()
-	if err := s.readLives(ctx, t); err != nil {
+	if err := inv.readLives(ctx, t); err != nil {
 		return err
 	}
 	folder := to != "-" && !isLines(to)
 	if folder || from == "/" { // neither a folder nor an import of release 98bc8ec3 knows about sessions
-		s.dropSessionFiles(t)
+		inv.dropSessionFiles(t)
 	}
 	if limited := len(t.files) - t.countLasting(); folder && limited > 0 {
-		fmt.Fprintf(s.errs, "doozer: a folder does not keep the lifetime of %s: a .jsonl file does\n", cli.Plural(limited, "file", "files"))
+		fmt.Fprintf(inv.errs, "doozer: a folder does not keep the lifetime of %s: a .jsonl file does\n", cli.Plural(limited, "file", "files"))
 	}
 	if t.single {
 		t.path = path.Dir(t.path)
 	}
 	switch {
 	case to == "-":
-		return t.writeLines(s.out)
+		return t.writeLines(inv.out)
 	case isLines(to):
 		var text bytes.Buffer
 		if err := t.writeLines(&text); err != nil {
@@ -95,7 +95,7 @@ func exportFiles(ctx context.Context, s *session, from, to string, force bool, m
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(s.out, "%s at revision %d\n", cli.Plural(len(t.files), "file", "files"), t.rev)
+	_, err = fmt.Fprintf(inv.out, "%s at revision %d\n", cli.Plural(len(t.files), "file", "files"), t.rev)
 	return err
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 )
 
-func newProgram() *cli.Program { return newSession(nil, io.Discard, io.Discard).program() }
+func newProgram() *cli.Program { return newInvocation(nil, io.Discard, io.Discard).program() }
 
 // Every verb explains itself, with an example that begins with it, in lines that
 // fit on a screen.

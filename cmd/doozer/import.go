@@ -48,15 +48,15 @@ no equal, see https://github.com/ha/doozer/blob/main/doc/moving.md.
 			var p bulkWrite
 			p.addFlags(flags)
 			flags.StringVar(&p.dirValue, "dir-value", "", "if a directory has a value, write it to the file `name` in it")
-			return func(ctx context.Context, s *session, args []string) error {
-				if err := p.collectFiles(ctx, s, args[0], args[1]); err != nil {
+			return func(ctx context.Context, inv *invocation, args []string) error {
+				if err := p.collectFiles(ctx, inv, args[0], args[1]); err != nil {
 					return err
 				}
-				if err := p.prepare(ctx, s); err != nil {
+				if err := p.prepare(ctx, inv); err != nil {
 					return err
 				}
-				p.leftOut.print(s.errs)
-				return p.writeFiles(ctx, s)
+				p.leftOut.print(inv.errs)
+				return p.writeFiles(ctx, inv)
 			}
 		},
 		complete: func(c *completing, args []string, word string) []string {
@@ -70,7 +70,7 @@ no equal, see https://github.com/ha/doozer/blob/main/doc/moving.md.
 }
 
 // collectFiles reads all files that will be written below dir.
-func (p *bulkWrite) collectFiles(ctx context.Context, s *session, from, dir string) error {
+func (p *bulkWrite) collectFiles(ctx context.Context, inv *invocation, from, dir string) error {
 	if err := checkPath(dir, true); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (p *bulkWrite) collectFiles(ctx context.Context, s *session, from, dir stri
 	case strings.HasPrefix(from, zooKeeperScheme):
 		err = p.readZooKeeper(ctx, from, under)
 	case from == "-":
-		err = p.readLines(s.readStdin(ctx), "standard input", under)
+		err = p.readLines(inv.readStdin(ctx), "standard input", under)
 	case statErr != nil:
 		err = statErr
 	case info.IsDir():
@@ -115,8 +115,8 @@ Prints how many files were written. With -at or -r it copies an old state.
 		setup: func(flags *flag.FlagSet) action {
 			var p bulkWrite
 			p.addFlags(flags)
-			return func(ctx context.Context, s *session, args []string) error {
-				return p.copySubtree(ctx, s, args[0], args[1])
+			return func(ctx context.Context, inv *invocation, args []string) error {
+				return p.copySubtree(ctx, inv, args[0], args[1])
 			}
 		},
 		complete: func(c *completing, args []string, word string) []string {
@@ -128,17 +128,17 @@ Prints how many files were written. With -at or -r it copies an old state.
 	}
 }
 
-func (p *bulkWrite) copySubtree(ctx context.Context, s *session, from, to string) error {
+func (p *bulkWrite) copySubtree(ctx context.Context, inv *invocation, from, to string) error {
 	if err := checkPath(to, true); err != nil {
 		return err
 	}
 	p.dir = to
-	t, err := s.readSubtree(ctx, from)
+	t, err := inv.readSubtree(ctx, from)
 	if err != nil {
 		return err
 	}
 	t.leaveCtl()
-	if err := s.readLives(ctx, t); err != nil {
+	if err := inv.readLives(ctx, t); err != nil {
 		return err
 	}
 	for _, f := range t.files {
@@ -150,10 +150,10 @@ func (p *bulkWrite) copySubtree(ctx context.Context, s *session, from, to string
 		}
 		p.addFile(path, f.Path, f.Value, lives)
 	}
-	if err := p.prepare(ctx, s); err != nil {
+	if err := p.prepare(ctx, inv); err != nil {
 		return err
 	}
-	return p.writeFiles(ctx, s)
+	return p.writeFiles(ctx, inv)
 }
 
 // placeDirValues finds the files that are directories, too. Other stores allow that, Doozer does not. If the user has

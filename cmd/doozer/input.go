@@ -26,12 +26,12 @@ func cancelableReader(ctx context.Context, copy func(w io.Writer) error) io.Read
 }
 
 // readStdin returns a reader for standard input, which ends with ctx. On a terminal it says that it waits for input.
-func (s *session) readStdin(ctx context.Context) io.ReadCloser {
-	if cli.IsTerminal(s.in) {
-		fmt.Fprintln(s.errs, "doozer: reading from the terminal, until Ctrl-D")
+func (inv *invocation) readStdin(ctx context.Context) io.ReadCloser {
+	if cli.IsTerminal(inv.in) {
+		fmt.Fprintln(inv.errs, "doozer: reading from the terminal, until Ctrl-D")
 	}
 	return cancelableReader(ctx, func(w io.Writer) error {
-		if _, err := io.Copy(w, s.in); err != nil {
+		if _, err := io.Copy(w, inv.in); err != nil {
 			return fmt.Errorf("standard input: %w", err)
 		}
 		return nil
@@ -52,8 +52,8 @@ func openFile(ctx context.Context, name string) io.ReadCloser {
 }
 
 // readAll reads up to most bytes of standard input, until ctx ends.
-func (s *session) readAll(ctx context.Context, most int64) ([]byte, error) {
-	in := s.readStdin(ctx)
+func (inv *invocation) readAll(ctx context.Context, most int64) ([]byte, error) {
+	in := inv.readStdin(ctx)
 	defer in.Close()
 	body, err := io.ReadAll(io.LimitReader(in, most))
 	if err != nil && ctx.Err() != nil {
@@ -64,15 +64,15 @@ func (s *session) readAll(ctx context.Context, most int64) ([]byte, error) {
 
 // readBody reads a value from standard input, up to the size of a frame. If the value is too large, the node returns
 // the error.
-func (s *session) readBody(ctx context.Context) ([]byte, error) {
-	return s.readAll(ctx, proto.MaxFrame+1)
+func (inv *invocation) readBody(ctx context.Context) ([]byte, error) {
+	return inv.readAll(ctx, proto.MaxFrame+1)
 }
 
 // confirm asks a question on the terminal. Unless the answer is yes, it returns an error with the other text.
-func (s *session) confirm(ctx context.Context, question, otherwise string) error {
-	fmt.Fprintf(s.errs, "%s [y/N] ", question)
+func (inv *invocation) confirm(ctx context.Context, question, otherwise string) error {
+	fmt.Fprintf(inv.errs, "%s [y/N] ", question)
 	in := cancelableReader(ctx, func(w io.Writer) error {
-		_, err := io.Copy(w, s.in)
+		_, err := io.Copy(w, inv.in)
 		return err
 	})
 	defer in.Close()

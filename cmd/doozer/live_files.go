@@ -79,20 +79,20 @@ func commonDir(a, b string) string {
 
 // follow connects, and loads the files. With wait it waits for a quorum. Without wait it returns an error if there is
 // none.
-func (l *liveFiles) follow(ctx context.Context, s *session, wait bool) error {
-	if err := s.connect(ctx, wait); err != nil {
+func (l *liveFiles) follow(ctx context.Context, inv *invocation, wait bool) error {
+	if err := inv.connect(ctx, wait); err != nil {
 		return err
 	}
-	l.c = s.client
-	return l.loadPatiently(ctx, s, wait)
+	l.c = inv.client
+	return l.loadPatiently(ctx, inv, wait)
 }
 
 // loadPatiently loads the files. With wait it waits for a quorum.
-func (l *liveFiles) loadPatiently(ctx context.Context, s *session, wait bool) error {
+func (l *liveFiles) loadPatiently(ctx context.Context, inv *invocation, wait bool) error {
 	if !wait {
 		return l.load(ctx)
 	}
-	return s.untilQuorum(ctx, func() error { return l.load(ctx) })
+	return inv.untilQuorum(ctx, func() error { return l.load(ctx) })
 }
 
 // next waits for a change, and updates the files. Without files it waits for the end of ctx.

@@ -45,17 +45,17 @@ revision, so a write can depend on it:
 		setup: func(fs *flag.FlagSet) action {
 			try := fs.Bool("n", false, "do not wait")
 			grace, lease := graceFlag(fs), leaseFlag(fs)
-			return func(ctx context.Context, s *session, args []string) error {
-				s.grace, s.lease = *grace, *lease
+			return func(ctx context.Context, inv *invocation, args []string) error {
+				inv.grace, inv.lease = *grace, *lease
 				if err := checkPath(args[0], false); err != nil {
 					return err
 				}
-				return s.withSession(ctx, !*try, func(ctx context.Context, h *heldCommand) error {
+				return inv.withSession(ctx, !*try, func(ctx context.Context, h *heldCommand) error {
 					take := h.session.Lock
 					if *try {
 						take = h.session.TryLock
 					}
-					stop := s.explainWait(ctx, args[0])
+					stop := inv.explainWait(ctx, args[0])
 					l, err := take(ctx, args[0])
 					stop()
 					if errors.Is(err, client.ErrLocked) {
@@ -82,11 +82,11 @@ func lockError(what string, err error) error {
 
 // explainWait prints a warning if the command still waits for a lock after some time, and the lock's directory has a file that belongs to
 // no session: nothing deletes that. Call stop when the wait ends.
-func (s *session) explainWait(ctx context.Context, dir string) (stop func()) {
+func (inv *invocation) explainWait(ctx context.Context, dir string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	later := time.AfterFunc(awayTold, func() {
-		if file := s.findOtherFile(ctx, dir); file != "" {
-			fmt.Fprintf(s.errs, "doozer: waiting until %s is deleted: a lock or an election needs a directory of its own\n", file)
+		if file := inv.findOtherFile(ctx, dir); file != "" {
+			fmt.Fprintf(inv.errs, "doozer: waiting until %s is deleted: a lock or an election needs a directory of its own\n", file)
 		}
 	})
 	return func() {
@@ -96,16 +96,16 @@ func (s *session) explainWait(ctx context.Context, dir string) (stop func()) {
 }
 
 // findOtherFile returns a file in a directory that belongs to no session, or "".
-func (s *session) findOtherFile(ctx context.Context, dir string) string {
-	for f, err := range s.client.Walk(ctx, dir+"/*") {
+func (inv *invocation) findOtherFile(ctx context.Context, dir string) string {
+	for f, err := range inv.client.Walk(ctx, dir+"/*") {
 		if err != nil {
 			return ""
 		}
-		_, link, err := s.client.Get(ctx, ctl.Links+f.Path)
+		_, link, err := inv.client.Get(ctx, ctl.Links+f.Path)
 		if err != nil || link != client.Missing {
 			continue
 		}
-		if _, rev, err := s.client.Get(ctx, f.Path); err == nil && rev == f.Rev { // it was not deleted with its link
+		if _, rev, err := inv.client.Get(ctx, f.Path); err == nil && rev == f.Rev { // it was not deleted with its link
 			return f.Path
 		}
 	}
@@ -141,19 +141,19 @@ can read the value, usually an address, with "doozer leader".
 		setup: func(fs *flag.FlagSet) action {
 			try := fs.Bool("n", false, "do not wait")
 			grace, lease := graceFlag(fs), leaseFlag(fs)
-			return func(ctx context.Context, s *session, args []string) error {
-				s.grace, s.lease = *grace, *lease
+			return func(ctx context.Context, inv *invocation, args []string) error {
+				inv.grace, inv.lease = *grace, *lease
 				if err := checkPath(args[0], false); err != nil {
 					return err
 				}
-				s.warnOfNoValue(args[1])
-				return s.withSession(ctx, !*try, func(ctx context.Context, h *heldCommand) error {
+				inv.warnOfNoValue(args[1])
+				return inv.withSession(ctx, !*try, func(ctx context.Context, h *heldCommand) error {
 					campaign := h.campaign
 					if *try {
 						campaign = h.tryCampaign
 					}
-					stop := s.explainWait(ctx, args[0])
-					l, err := campaign(ctx, s.client.Election(args[0]), []byte(args[1]))
+					stop := inv.explainWait(ctx, args[0])
+					l, err := campaign(ctx, inv.client.Election(args[0]), []byte(args[1]))
 					stop()
 					if errors.Is(err, client.ErrLocked) {
 						return exitError{exitLocked, fmt.Errorf("elect %s: another process is the leader", args[0])}
@@ -217,17 +217,17 @@ func leaderVerb() verb {
 `,
 		setup: func(fs *flag.FlagSet) action {
 			follow := fs.Bool("follow", false, "print each new leader")
-			return func(ctx context.Context, s *session, args []string) error {
-				if err := s.connect(ctx, *follow); err != nil {
+			return func(ctx context.Context, inv *invocation, args []string) error {
+				if err := inv.connect(ctx, *follow); err != nil {
 					return err
 				}
-				e := s.client.Election(args[0])
+				e := inv.client.Election(args[0])
 				if *follow {
-					return s.followLeader(ctx, e)
+					return inv.followLeader(ctx, e)
 				}
 				l, err := e.Leader(ctx)
 				if err == nil {
-					l, err = s.verifyLeader(ctx, l)
+					l, err = inv.verifyLeader(ctx, l)
 				}
 				if err == nil && l.Token == 0 {
 					err = fmt.Errorf("%s has no leader: %w", args[0], client.ErrNoEnt)
@@ -235,7 +235,7 @@ func leaderVerb() verb {
 				if err != nil {
 					return err
 				}
-				return s.printLeader(l)
+				return inv.printLeader(l)
 			}
 		},
 	}
@@ -243,30 +243,30 @@ func leaderVerb() verb {
 
 // verifyLeader returns l if its file belongs to a session, and otherwise no leader: the file of a real candidate always
 // belongs to one.
-func (s *session) verifyLeader(ctx context.Context, l client.Leader) (client.Leader, error) {
+func (inv *invocation) verifyLeader(ctx context.Context, l client.Leader) (client.Leader, error) {
 	if l.Token == 0 {
 		return l, nil
 	}
-	_, rev, err := s.client.Stat(ctx, store.LinkDir+l.Path)
+	_, rev, err := inv.client.Stat(ctx, store.LinkDir+l.Path)
 	if err == nil && rev == client.Missing {
 		l = client.Leader{}
 	}
 	return l, err
 }
 
-func (s *session) followLeader(ctx context.Context, e *client.Election) error {
-	if _, err := s.presentRev(ctx); err != nil {
+func (inv *invocation) followLeader(ctx context.Context, e *client.Election) error {
+	if _, err := inv.presentRev(ctx); err != nil {
 		return err
 	}
 	last := client.Leader{Token: -1}
 	for l, err := range e.Observe(ctx) {
 		if err == nil {
-			err = s.untilQuorum(ctx, func() (err error) {
-				l, err = s.verifyLeader(ctx, l)
+			err = inv.untilQuorum(ctx, func() (err error) {
+				l, err = inv.verifyLeader(ctx, l)
 				return err
 			})
 		}
-		if s.life.Err() != nil {
+		if inv.life.Err() != nil {
 			return cli.ErrInterrupted
 		}
 		if err != nil {
@@ -276,28 +276,28 @@ func (s *session) followLeader(ctx context.Context, e *client.Election) error {
 			continue // another that was not elected
 		}
 		last = l
-		if err := s.printLeader(l); err != nil {
+		if err := inv.printLeader(l); err != nil {
 			return err
 		}
-		if err := s.out.Flush(); err != nil {
+		if err := inv.out.Flush(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *session) printLeader(l client.Leader) (err error) {
+func (inv *invocation) printLeader(l client.Leader) (err error) {
 	switch {
-	case s.format == inJSON && l.Token == 0:
-		return s.printJSON(map[string]int64{"rev": 0})
-	case s.format == inJSON:
-		return s.printJSON(entry{Path: l.Path, Rev: &l.Token, Body: jsonlines.NewBody(l.Value)})
-	case s.format == inRaw:
-		_, err = s.out.Write(l.Value)
+	case inv.format == inJSON && l.Token == 0:
+		return inv.printJSON(map[string]int64{"rev": 0})
+	case inv.format == inJSON:
+		return inv.printJSON(entry{Path: l.Path, Rev: &l.Token, Body: jsonlines.NewBody(l.Value)})
+	case inv.format == inRaw:
+		_, err = inv.out.Write(l.Value)
 	case l.Token == 0:
-		_, err = fmt.Fprintln(s.out, 0)
+		_, err = fmt.Fprintln(inv.out, 0)
 	default:
-		_, err = fmt.Fprintf(s.out, "%d %s\n", l.Token, cli.PrintableValue(string(l.Value)))
+		_, err = fmt.Fprintf(inv.out, "%d %s\n", l.Token, cli.PrintableValue(string(l.Value)))
 	}
 	return err
 }
@@ -342,24 +342,24 @@ type holder struct {
 	at time.Time // the same as Since; zero if the cluster does not know it
 }
 
-func printLocks(ctx context.Context, s *session, args []string) error {
-	o, err := s.readOwners(ctx)
+func printLocks(ctx context.Context, inv *invocation, args []string) error {
+	o, err := inv.readOwners(ctx)
 	if err != nil {
 		return err
 	}
-	locks, err := s.readLocks(ctx, o, globArg(args))
+	locks, err := inv.readLocks(ctx, o, globArg(args))
 	if err != nil {
 		return err
 	}
-	t := s.newTable("PATH", "TOKEN", "WAITING", "SINCE", "SESSION", "HOLDER")
+	t := inv.newTable("PATH", "TOKEN", "WAITING", "SINCE", "SESSION", "HOLDER")
 	for _, l := range locks {
 		first, ago := &l.Queue[0], "-"
 		if !first.at.IsZero() {
 			first.Since = first.at.UTC().Format(time.RFC3339)
 			ago = max(0, time.Since(first.at)).Round(time.Second).String()
 		}
-		if s.format == inJSON {
-			err = s.printJSON(l)
+		if inv.format == inJSON {
+			err = inv.printJSON(l)
 		} else {
 			t.addRow(l.Path, first.Token, len(l.Queue)-1, ago, first.Session, cli.PrintableValue(first.Label))
 		}
@@ -367,7 +367,7 @@ func printLocks(ctx context.Context, s *session, args []string) error {
 			return err
 		}
 	}
-	if s.format == inJSON {
+	if inv.format == inJSON {
 		return nil
 	}
 	return t.Flush()
@@ -375,7 +375,7 @@ func printLocks(ctx context.Context, s *session, args []string) error {
 
 // readLocks returns the locks that match a glob. A directory is a lock if its files have the names that the clients give to
 // their places in a queue.
-func (s *session) readLocks(ctx context.Context, o *owners, glob string) (locks []lock, err error) {
+func (inv *invocation) readLocks(ctx context.Context, o *owners, glob string) (locks []lock, err error) {
 	matches, err := store.CompileGlob(glob)
 	if err != nil {
 		return nil, err
@@ -389,7 +389,7 @@ func (s *session) readLocks(ctx context.Context, o *owners, glob string) (locks 
 		}
 	}
 	for _, dir := range dirs {
-		queue, err := s.readQueue(ctx, o, dir)
+		queue, err := inv.readQueue(ctx, o, dir)
 		if err != nil {
 			return nil, err
 		}
@@ -409,8 +409,8 @@ func lockOf(file, session string) string {
 }
 
 // readQueue returns the queue of a lock, the holder first.
-func (s *session) readQueue(ctx context.Context, o *owners, dir string) (queue []holder, err error) {
-	for f, err := range s.client.Walk(ctx, dir+"/*", o.at...) {
+func (inv *invocation) readQueue(ctx context.Context, o *owners, dir string) (queue []holder, err error) {
+	for f, err := range inv.client.Walk(ctx, dir+"/*", o.at...) {
 		if err != nil {
 			return nil, err
 		}

@@ -16,8 +16,8 @@ import (
 	"github.com/ha/doozer/cmd/internal/secrets"
 )
 
-// session is one run of doozer, with its settings, its output and its client.
-type session struct {
+// invocation is one run of doozer, with its settings, its output and its client.
+type invocation struct {
 	client *client.Client // nil until it is connected
 	in     io.Reader
 	out    *bufio.Writer // flushed when the verb has ended
@@ -50,48 +50,48 @@ func main() {
 	if err := secrets.FromFiles(); err != nil {
 		os.Exit(reportError(os.Stderr, err))
 	}
-	s := newSession(os.Stdin, os.Stdout, os.Stderr)
-	s.children = proc.Reap()
-	proc.Exit(s.run(os.Args[1:]))
+	inv := newInvocation(os.Stdin, os.Stdout, os.Stderr)
+	inv.children = proc.Reap()
+	proc.Exit(inv.run(os.Args[1:]))
 }
 
-func newSession(in io.Reader, stdout, stderr io.Writer) *session {
-	s := &session{in: in, out: bufio.NewWriter(stdout), stdout: stdout, errs: stderr, life: context.Background(), format: inText, grace: childGrace}
-	s.color.terminal = cli.IsTerminal(stdout)
-	return s
+func newInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {
+	inv := &invocation{in: in, out: bufio.NewWriter(stdout), stdout: stdout, errs: stderr, life: context.Background(), format: inText, grace: childGrace}
+	inv.color.terminal = cli.IsTerminal(stdout)
+	return inv
 }
 
 // run executes a command line. It returns the exit status, and the signal by which doozer has to end, if there is one.
-func (s *session) run(args []string) (status int, by os.Signal) {
-	err := s.runCommandLine(args)
-	if flushErr := s.out.Flush(); err == nil {
+func (inv *invocation) run(args []string) (status int, by os.Signal) {
+	err := inv.runCommandLine(args)
+	if flushErr := inv.out.Flush(); err == nil {
 		err = flushErr
 	}
-	status = reportError(s.errs, secrets.Explain(err, s.addr))
-	if by = s.endedBy(err); by != nil {
+	status = reportError(inv.errs, secrets.Explain(err, inv.addr))
+	if by = inv.endedBy(err); by != nil {
 		status = proc.Status(by)
 	}
 	return status, by
 }
 
 // runCommandLine executes a command line, or completes it for a shell.
-func (s *session) runCommandLine(args []string) error {
+func (inv *invocation) runCommandLine(args []string) error {
 	if cli.IsCompletion(args) {
-		return s.program().PrintCompletions(args)
+		return inv.program().PrintCompletions(args)
 	}
-	return s.program().Run(args)
+	return inv.program().Run(args)
 }
 
 // runVerb executes a verb. It connects first if the verb needs that.
-func (s *session) runVerb(v *verb, act action, words []string) (err error) {
-	if s.addrs > 1 {
+func (inv *invocation) runVerb(v *verb, act action, words []string) (err error) {
+	if inv.addrs > 1 {
 		return usageError("-a is there twice: <address>,<address> names several nodes")
 	}
-	if s.rev != nil && !s.at.IsZero() {
+	if inv.rev != nil && !inv.at.IsZero() {
 		return usageError("-r and -at do not go together")
 	}
 	if v.compares {
-		if s.rev, err = parseRev(words[1]); err != nil {
+		if inv.rev, err = parseRev(words[1]); err != nil {
 			if _, wrong := parseRev(words[0]); wrong == nil && strings.HasPrefix(words[1], "/") {
 				return usageError("the path comes before the revision: doozer " + v.name + " " + v.args)
 			}
@@ -99,45 +99,45 @@ func (s *session) runVerb(v *verb, act action, words []string) (err error) {
 		}
 	}
 	if v.tidies {
-		defer s.handleSignals(v.runs)()
+		defer inv.handleSignals(v.runs)()
 	}
-	ctx, cancel := s.limitedContext()
+	ctx, cancel := inv.limitedContext()
 	defer cancel()
-	defer s.hangUp()
-	s.patient, s.everyChange = v.patient, v.waits
+	defer inv.hangUp()
+	inv.patient, inv.everyChange = v.patient, v.waits
 	if !v.offline && !v.connects {
-		if err := s.connect(ctx, v.waits); err != nil {
+		if err := inv.connect(ctx, v.waits); err != nil {
 			return inTime(ctx, err)
 		}
 	}
-	if !s.at.IsZero() {
-		if err := s.readAtTime(ctx); err != nil {
+	if !inv.at.IsZero() {
+		if err := inv.readAtTime(ctx); err != nil {
 			return inTime(ctx, err)
 		}
 	}
-	if v.atRev && !v.waits && s.rev != nil {
-		return inTime(ctx, s.readAt(ctx, func() error { return act(ctx, s, words) }))
+	if v.atRev && !v.waits && inv.rev != nil {
+		return inTime(ctx, inv.readAt(ctx, func() error { return act(ctx, inv, words) }))
 	}
-	return inTime(ctx, act(ctx, s, words))
+	return inTime(ctx, act(ctx, inv, words))
 }
 
 // limitedContext returns a context that ends after the time of -t.
-func (s *session) limitedContext() (context.Context, context.CancelFunc) {
-	if s.limit == 0 {
-		return context.WithCancel(s.life)
+func (inv *invocation) limitedContext() (context.Context, context.CancelFunc) {
+	if inv.limit == 0 {
+		return context.WithCancel(inv.life)
 	}
-	return context.WithTimeout(s.life, s.limit)
+	return context.WithTimeout(inv.life, inv.limit)
 }
 
 // clientConfig returns the settings of the client. With -local it stays with the node that it dials.
-func (s *session) clientConfig(wait bool) client.Config {
-	cfg := client.Config{Pinned: s.local, TLS: s.tls, Keepalive: client.DefaultKeepalive}.WithEnv(os.Getenv)
+func (inv *invocation) clientConfig(wait bool) client.Config {
+	cfg := client.Config{Pinned: inv.local, TLS: inv.tls, Keepalive: client.DefaultKeepalive}.WithEnv(os.Getenv)
 	if !wait {
 		cfg.GiveUp, cfg.OneCluster = cli.GiveUp, true
 	}
-	cfg.SessionLease = s.lease
-	if len(s.command) > 0 {
-		cfg.SessionLabel = client.ProcessLabel(s.command[0])
+	cfg.SessionLease = inv.lease
+	if len(inv.command) > 0 {
+		cfg.SessionLabel = client.ProcessLabel(inv.command[0])
 	}
 	return cfg
 }

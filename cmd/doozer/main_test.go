@@ -26,7 +26,7 @@ import (
 
 // run runs doozer within the test's process, and returns its exit status.
 func run(args []string, in io.Reader, stdout, stderr io.Writer) int {
-	status, _ := newSession(in, stdout, stderr).run(args)
+	status, _ := newInvocation(in, stdout, stderr).run(args)
 	return status
 }
 

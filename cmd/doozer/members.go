@@ -42,8 +42,8 @@ when the command ends:
 `,
 		setup: func(fs *flag.FlagSet) action {
 			force := fs.Bool("force", false, "change it even if the cluster loses its quorum")
-			return func(ctx context.Context, s *session, args []string) error {
-				return listOrChangeMembers(ctx, s, args, *force)
+			return func(ctx context.Context, inv *invocation, args []string) error {
+				return listOrChangeMembers(ctx, inv, args, *force)
 			}
 		},
 		complete: completeMembers,
@@ -60,21 +60,21 @@ func completeMembers(c *completing, args []string, _ string) []string {
 	return nil
 }
 
-func listOrChangeMembers(ctx context.Context, s *session, args []string, force bool) error {
+func listOrChangeMembers(ctx context.Context, inv *invocation, args []string, force bool) error {
 	act, err := parseMemberChange(args)
 	if err != nil {
 		return err
 	}
-	cl, err := s.surveyNodes(ctx, nodePatience)
+	cl, err := inv.surveyNodes(ctx, nodePatience)
 	switch {
 	case err != nil:
 		return err
 	case act == nil:
-		return s.printMembers(cl)
+		return inv.printMembers(cl)
 	case cl.quorum != nil:
 		return cl.quorum
 	}
-	return act(ctx, &memberChange{s: s, c: s.client, cluster: cl, force: force}, args[1:])
+	return act(ctx, &memberChange{inv: inv, c: inv.client, cluster: cl, force: force}, args[1:])
 }
 
 // parseMemberChange returns the function for the requested change, or nil for the list of members.
@@ -93,7 +93,7 @@ func parseMemberChange(args []string) (func(ctx context.Context, ch *memberChang
 	return nil, usageError("usage: doozer members [add <slot> | remove <slot|id> | replace <slot|id> [id]]")
 }
 
-func (s *session) printMembers(cl *cluster) error {
+func (inv *invocation) printMembers(cl *cluster) error {
 	var text strings.Builder
 	t := newTable(&text, "SLOT", "ID", "ADDR", "WRITES", "ANSWERS")
 	for _, sl := range cl.slots {
@@ -101,8 +101,8 @@ func (s *session) printMembers(cl *cluster) error {
 		if n == nil {
 			n = &node{Slot: sl.Name, Role: "free"}
 		}
-		if s.format == inJSON {
-			if err := s.printJSON(n); err != nil {
+		if inv.format == inJSON {
+			if err := inv.printJSON(n); err != nil {
 				return err
 			}
 			continue
@@ -111,16 +111,16 @@ func (s *session) printMembers(cl *cluster) error {
 			fmt.Fprintf(t, "%s\tfree\t\t\t\n", quotedWord(sl.Name)) // a row with fewer cells would end the columns
 			continue
 		}
-		writes, _, answers := s.answers(n)
+		writes, _, answers := inv.answers(n)
 		if n.slow && n.Answers {
 			answers += " (slow: " + n.describeAnswer() + ")"
 		}
 		t.addRow(sl.Name, n.ID, n.Addr, writes, answers)
 	}
-	if s.format != inJSON {
+	if inv.format != inJSON {
 		t.Flush()
 		for line := range strings.Lines(text.String()) {
-			s.out.WriteString(strings.TrimRight(line, " \n") + "\n")
+			inv.out.WriteString(strings.TrimRight(line, " \n") + "\n")
 		}
 	}
 	return cl.quorum
@@ -147,7 +147,7 @@ const (
 // memberChange is a change of the cluster's members.
 type memberChange struct {
 	*cluster
-	s     *session
+	inv   *invocation
 	c     *client.Client
 	force bool
 }
@@ -223,7 +223,7 @@ func removeMember(ctx context.Context, ch *memberChange, args []string) error {
 		return err
 	}
 	if sl.ID == "" {
-		_, err := fmt.Fprintf(ch.s.out, "slot %s is gone\n", sl.Name)
+		_, err := fmt.Fprintf(ch.inv.out, "slot %s is gone\n", sl.Name)
 		return err
 	}
 	if n := ch.findNode(sl.ID); n.Answers {
@@ -231,7 +231,7 @@ func removeMember(ctx context.Context, ch *memberChange, args []string) error {
 			return err
 		}
 	}
-	_, err := fmt.Fprintf(ch.s.out, "slot %s is gone: %s is no member\n", sl.Name, quotedWord(sl.ID))
+	_, err := fmt.Fprintf(ch.inv.out, "slot %s is gone: %s is no member\n", sl.Name, quotedWord(sl.ID))
 	return err
 }
 
@@ -263,7 +263,7 @@ func replaceMember(ctx context.Context, ch *memberChange, args []string) error {
 			return err
 		}
 	}
-	_, err = fmt.Fprintf(ch.s.out, "slot %s: %s in place of %s, at revision %d\n", sl.Name, quotedWord(next.ID), quotedWord(sl.ID), rev)
+	_, err = fmt.Fprintf(ch.inv.out, "slot %s: %s in place of %s, at revision %d\n", sl.Name, quotedWord(next.ID), quotedWord(sl.ID), rev)
 	return err
 }
 
@@ -280,7 +280,7 @@ func addMember(ctx context.Context, ch *memberChange, args []string) error {
 		return err
 	}
 	if ch.bestSpare() == nil {
-		_, err = fmt.Fprintf(ch.s.out, "slot %s is free, at revision %d: no node waits for one\n", args[0], rev)
+		_, err = fmt.Fprintf(ch.inv.out, "slot %s is free, at revision %d: no node waits for one\n", args[0], rev)
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, inForce)
@@ -292,7 +292,7 @@ func addMember(ctx context.Context, ch *memberChange, args []string) error {
 	if err != nil {
 		return fmt.Errorf("slot %s was created, but no node in it accepts writes yet: %w", args[0], err)
 	}
-	_, err = fmt.Fprintf(ch.s.out, "slot %s: %s, at revision %d\n", args[0], quotedWord(id), rev)
+	_, err = fmt.Fprintf(ch.inv.out, "slot %s: %s, at revision %d\n", args[0], quotedWord(id), rev)
 	return err
 }
 

@@ -38,12 +38,12 @@ func TestQuorumCheck(t *testing.T) {
 // The columns continue below a free slot, whose line has no trailing blanks.
 func TestMembersAroundFreeSlot(t *testing.T) {
 	var b strings.Builder
-	s := &session{out: bufio.NewWriter(&b)}
-	assert.Equal(t, nil, s.printMembers(&cluster{
+	inv := &invocation{out: bufio.NewWriter(&b)}
+	assert.Equal(t, nil, inv.printMembers(&cluster{
 		slots: []slot{{Name: "0", ID: "AAAAAAAA"}, {Name: "1"}, {Name: "2", ID: "B"}},
 		nodes: []*node{{ID: "AAAAAAAA", Addr: "10.0.0.1:8046", Error: "silent"}, {ID: "B", Addr: "b:1", Error: "silent"}},
 	}))
-	s.out.Flush()
+	inv.out.Flush()
 	assert.Equal(t, `SLOT  ID        ADDR           WRITES  ANSWERS
 0     AAAAAAAA  10.0.0.1:8046  -       no: silent
 1     free
@@ -55,6 +55,6 @@ func TestMembersAroundFreeSlot(t *testing.T) {
 func TestMemberWithUnknownAddress(t *testing.T) {
 	n := &node{ID: strings.Repeat("A", 16)}
 	n.setEntry(ctl.Addr, ctl.NoAddr)
-	assert.Equal(t, "it has not returned since the recovery", fmt.Sprint(n.askStatus(t.Context(), new(session))))
+	assert.Equal(t, "it has not returned since the recovery", fmt.Sprint(n.askStatus(t.Context(), new(invocation))))
 	assert.Equal(t, "unknown", n.Addr)
 }

@@ -57,8 +57,8 @@ const (
 
 // surveyNodes reads the nodes from the tree, and asks each of them. If the cluster does not answer in time, it reads
 // the tree of one node, which can be old.
-func (s *session) surveyNodes(ctx context.Context, patience time.Duration) (*cluster, error) {
-	c, cl := s.client, &cluster{}
+func (inv *invocation) surveyNodes(ctx context.Context, patience time.Duration) (*cluster, error) {
+	c, cl := inv.client, &cluster{}
 	asking, cancel := context.WithTimeout(ctx, nodePatience)
 	defer cancel()
 	asked := make(chan struct{})
@@ -80,7 +80,7 @@ func (s *session) surveyNodes(ctx context.Context, patience time.Duration) (*clu
 	if err := cl.readNodes(ctx, c, opt); err != nil {
 		return nil, err
 	}
-	cl.askNodes(ctx, s)
+	cl.askNodes(ctx, inv)
 	<-asked
 	cl.computeLag()
 	cl.findSlowMembers()
@@ -166,13 +166,13 @@ func countAlive(nodes []*node) (count int) {
 }
 
 // askNodes asks all nodes for their status at the same time.
-func (cl *cluster) askNodes(ctx context.Context, s *session) {
+func (cl *cluster) askNodes(ctx context.Context, inv *invocation) {
 	ctx, cancel := context.WithTimeout(ctx, nodePatience)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, n := range cl.nodes {
 		wg.Go(func() {
-			err := n.askStatus(ctx, s)
+			err := n.askStatus(ctx, inv)
 			var system syscall.Errno
 			switch {
 			case err != nil && ctx.Err() != nil:
@@ -207,7 +207,7 @@ func (cl *cluster) computeLag() {
 }
 
 // askStatus asks a node for its status.
-func (n *node) askStatus(ctx context.Context, s *session) error {
+func (n *node) askStatus(ctx context.Context, inv *invocation) error {
 	switch {
 	case !isID(n.ID):
 		return errors.New("not an id")
@@ -216,7 +216,7 @@ func (n *node) askStatus(ctx context.Context, s *session) error {
 	case n.Addr == ctl.UnknownAddr:
 		return errors.New("it has not returned since the recovery")
 	}
-	c, err := s.dialNode(ctx, n.Addr)
+	c, err := inv.dialNode(ctx, n.Addr)
 	if err != nil {
 		return err
 	}
@@ -255,10 +255,10 @@ func isID(id string) bool {
 }
 
 // dialNode dials one node of the cluster, with the secret in the address of -a.
-func (s *session) dialNode(ctx context.Context, addr string) (*client.Client, error) {
-	cfg := s.clientConfig(false)
+func (inv *invocation) dialNode(ctx context.Context, addr string) (*client.Client, error) {
+	cfg := inv.clientConfig(false)
 	cfg.Pinned = true
-	if given, err := cfg.ParseURI(s.addr); err == nil && given.Secret != "" {
+	if given, err := cfg.ParseURI(inv.addr); err == nil && given.Secret != "" {
 		cfg.Secret = given.Secret
 	}
 	return dialCluster(ctx, cfg, addr)

@@ -63,52 +63,52 @@ type entry struct {
 }
 
 // printJSON prints an object on a line of its own.
-func (s *session) printJSON(v any) error {
-	return jsonlines.NewEncoder(s.out).Encode(v)
+func (inv *invocation) printJSON(v any) error {
+	return jsonlines.NewEncoder(inv.out).Encode(v)
 }
 
 // printField prints a value. As JSON, it is an object with one field.
-func (s *session) printField(name string, value any) error {
-	if s.format == inJSON {
-		return s.printJSON(map[string]any{name: value})
+func (inv *invocation) printField(name string, value any) error {
+	if inv.format == inJSON {
+		return inv.printJSON(map[string]any{name: value})
 	}
-	_, err := fmt.Fprintln(s.out, value)
+	_, err := fmt.Fprintln(inv.out, value)
 	return err
 }
 
 // printRev prints the revision of a write.
-func (s *session) printRev(path string, rev int64) error {
-	if s.format == inJSON {
-		return s.printJSON(entry{Path: path, Rev: &rev})
+func (inv *invocation) printRev(path string, rev int64) error {
+	if inv.format == inJSON {
+		return inv.printJSON(entry{Path: path, Rev: &rev})
 	}
-	_, err := fmt.Fprintln(s.out, rev)
+	_, err := fmt.Fprintln(inv.out, rev)
 	return err
 }
 
 // printFile prints a file: head, its length, LF, the value, LF.
-func (s *session) printFile(head string, f client.File) error {
-	switch s.format {
+func (inv *invocation) printFile(head string, f client.File) error {
+	switch inv.format {
 	case inJSON:
-		return s.printJSON(entry{Path: f.Path, Rev: &f.Rev, Body: jsonlines.NewBody(f.Value)})
+		return inv.printJSON(entry{Path: f.Path, Rev: &f.Rev, Body: jsonlines.NewBody(f.Value)})
 	case inRaw:
-		_, err := s.out.Write(f.Value)
+		_, err := inv.out.Write(f.Value)
 		return err
 	}
-	s.out.WriteString(head)
-	return s.printBody(f.Value)
+	inv.out.WriteString(head)
+	return inv.printBody(f.Value)
 }
 
 // printEvent prints a change: "<path> <rev> <set|del> <len>", LF, the value, LF.
-func (s *session) printEvent(ev client.Event) error {
-	switch s.format {
+func (inv *invocation) printEvent(ev client.Event) error {
+	switch inv.format {
 	case inJSON:
-		return s.printJSON(newChange(ev))
+		return inv.printJSON(newChange(ev))
 	case inRaw:
-		_, err := s.out.Write(ev.Value)
+		_, err := inv.out.Write(ev.Value)
 		return err
 	}
-	fmt.Fprintf(s.out, "%s %d %s", s.color.paintPath(ev.Path), ev.Rev, eventName(ev))
-	return s.printBody(ev.Value)
+	fmt.Fprintf(inv.out, "%s %d %s", inv.color.paintPath(ev.Path), ev.Rev, eventName(ev))
+	return inv.printBody(ev.Value)
 }
 
 func newChange(ev client.Event) entry {
@@ -128,24 +128,24 @@ func eventName(ev client.Event) string {
 
 // printBody completes a line with the length of a value, and prints the value and a line feed. On a terminal it escapes
 // control characters.
-func (s *session) printBody(body []byte) error {
-	fmt.Fprintf(s.out, " %d\n", len(body))
-	if s.color.terminal {
+func (inv *invocation) printBody(body []byte) error {
+	fmt.Fprintf(inv.out, " %d\n", len(body))
+	if inv.color.terminal {
 		body = []byte(cli.PrintableText(string(body)))
 	}
-	s.out.Write(body)
-	return s.out.WriteByte('\n') // the first error of a bufio.Writer stays
+	inv.out.Write(body)
+	return inv.out.WriteByte('\n') // the first error of a bufio.Writer stays
 }
 
 // readOptions returns the options for -r, -at and -local.
-func (s *session) readOptions() (opts []client.ReadOption) {
+func (inv *invocation) readOptions() (opts []client.ReadOption) {
 	switch {
-	case s.rev != nil && !s.at.IsZero():
-		opts = append(opts, client.Past(*s.rev))
-	case s.rev != nil:
-		opts = append(opts, client.At(*s.rev))
+	case inv.rev != nil && !inv.at.IsZero():
+		opts = append(opts, client.Past(*inv.rev))
+	case inv.rev != nil:
+		opts = append(opts, client.At(*inv.rev))
 	}
-	if s.local {
+	if inv.local {
 		opts = append(opts, client.Local())
 	}
 	return opts
@@ -160,17 +160,17 @@ func globArg(args []string) string {
 }
 
 // warnOfDirectory prints a warning if the glob in args is the path of a directory: it matches no file below that.
-func (s *session) warnOfDirectory(ctx context.Context, args []string) {
+func (inv *invocation) warnOfDirectory(ctx context.Context, args []string) {
 	glob := globArg(args)
-	if _, rev, err := s.client.Stat(ctx, glob, client.Local()); err == nil && rev == client.Dir {
-		fmt.Fprintf(s.errs, "doozer: warning: %s is a directory: did you mean '%s**'?\n", glob, dirPrefix(glob))
+	if _, rev, err := inv.client.Stat(ctx, glob, client.Local()); err == nil && rev == client.Dir {
+		fmt.Fprintf(inv.errs, "doozer: warning: %s is a directory: did you mean '%s**'?\n", glob, dirPrefix(glob))
 	}
 }
 
 // table prints text in columns.
 type table struct{ *tabwriter.Writer }
 
-func (s *session) newTable(titles ...any) table { return newTable(s.out, titles...) }
+func (inv *invocation) newTable(titles ...any) table { return newTable(inv.out, titles...) }
 
 func newTable(w io.Writer, titles ...any) table {
 	t := table{tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)}
@@ -237,8 +237,10 @@ func (c *colors) enabled() bool {
 	return c.terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
 
-func (c *colors) paintPath(s string) string  { return c.paint("1", s) }  // bold
-func (c *colors) paintDir(s string) string   { return c.paint("34", s) } // blue
+func (c *colors) paintPath(s string) string { return c.paint("1", s) } // bold
+
+func (c *colors) paintDir(s string) string { return c.paint("34", s) } // blue
+
 func (c *colors) paintError(s string) string { return c.paint("31", s) } // red
 
 func (c *colors) paint(code, s string) string {

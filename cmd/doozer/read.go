@@ -32,15 +32,15 @@ func getVerb() verb {
 	}
 }
 
-func printOneFile(ctx context.Context, s *session, args []string) error {
-	value, rev, err := s.client.Get(ctx, args[0], s.readOptions()...)
+func printOneFile(ctx context.Context, inv *invocation, args []string) error {
+	value, rev, err := inv.client.Get(ctx, args[0], inv.readOptions()...)
 	if err != nil {
 		return err
 	}
 	if rev == client.Missing {
 		return fmt.Errorf("get %s: %w", args[0], client.ErrNoEnt)
 	}
-	return s.printFile(fmt.Sprint(rev), client.File{Path: args[0], Value: value, Rev: rev})
+	return inv.printFile(fmt.Sprint(rev), client.File{Path: args[0], Value: value, Rev: rev})
 }
 
 func statVerb() verb {
@@ -62,38 +62,38 @@ func statVerb() verb {
 	}
 }
 
-func statPath(ctx context.Context, s *session, args []string) error {
-	length, rev, err := s.client.Stat(ctx, args[0], s.readOptions()...)
+func statPath(ctx context.Context, inv *invocation, args []string) error {
+	length, rev, err := inv.client.Stat(ctx, args[0], inv.readOptions()...)
 	if err != nil {
 		return err
 	}
 	switch {
 	case rev == client.Missing:
 		return fmt.Errorf("stat %s: %w", args[0], client.ErrNoEnt)
-	case rev == client.Dir && s.format == inJSON:
-		err = s.printJSON(entry{Path: args[0], Dir: &length})
-	case s.format == inJSON:
-		err = s.printFileStat(ctx, args[0], rev, length)
+	case rev == client.Dir && inv.format == inJSON:
+		err = inv.printJSON(entry{Path: args[0], Dir: &length})
+	case inv.format == inJSON:
+		err = inv.printFileStat(ctx, args[0], rev, length)
 	case rev == client.Dir:
-		_, err = fmt.Fprintln(s.out, "d", length)
+		_, err = fmt.Fprintln(inv.out, "d", length)
 	default:
-		_, err = fmt.Fprintln(s.out, rev, length)
+		_, err = fmt.Fprintln(inv.out, rev, length)
 	}
 	return err
 }
 
 // printFileStat prints a file as JSON. If the node has an older release, or the file has just been deleted, it prints only the revision
 // and the length that the caller has read.
-func (s *session) printFileStat(ctx context.Context, path string, rev int64, length int) error {
+func (inv *invocation) printFileStat(ctx context.Context, path string, rev int64, length int) error {
 	e := entry{Path: path, Rev: &rev, Len: &length}
-	f, _, err := s.client.GetFile(ctx, path, s.readOptions()...)
+	f, _, err := inv.client.GetFile(ctx, path, inv.readOptions()...)
 	switch {
 	case err == nil && f.Rev != client.Missing:
 		rev, length, e.Created, e.Writes = f.Rev, len(f.Value), f.Created, f.Writes
 	case err != nil && !errors.Is(err, client.ErrUnknownVerb):
 		return err
 	}
-	return s.printJSON(e)
+	return inv.printJSON(e)
 }
 
 func findVerb() verb {
@@ -117,15 +117,15 @@ line.
 	}
 }
 
-func findFiles(ctx context.Context, s *session, args []string) error {
-	return nameRequest("find "+globArg(args), s.printWalk(ctx, "find", args, s.printFound))
+func findFiles(ctx context.Context, inv *invocation, args []string) error {
+	return nameRequest("find "+globArg(args), inv.printWalk(ctx, "find", args, inv.printFound))
 }
 
-func (s *session) printFound(f client.File) error {
-	if s.format == inJSON {
-		return s.printJSON(entry{Path: f.Path, Rev: &f.Rev, Len: new(len(f.Value))})
+func (inv *invocation) printFound(f client.File) error {
+	if inv.format == inJSON {
+		return inv.printJSON(entry{Path: f.Path, Rev: &f.Rev, Len: new(len(f.Value))})
 	}
-	_, err := fmt.Fprintln(s.out, f.Path)
+	_, err := fmt.Fprintln(inv.out, f.Path)
 	return err
 }
 
@@ -150,20 +150,20 @@ file that matches the glob, or for every file.
 	}
 }
 
-func printFiles(ctx context.Context, s *session, args []string) error {
-	return s.printWalk(ctx, "walk", args, func(f client.File) error {
-		return s.printFile(fmt.Sprintf("%s %d", s.color.paintPath(f.Path), f.Rev), f)
+func printFiles(ctx context.Context, inv *invocation, args []string) error {
+	return inv.printWalk(ctx, "walk", args, func(f client.File) error {
+		return inv.printFile(fmt.Sprintf("%s %d", inv.color.paintPath(f.Path), f.Rev), f)
 	})
 }
 
 // hidesCtl reports whether a verb leaves out the cluster's own files: for a person who has not said which files to show. A program gets
 // all of them.
-func (s *session) hidesCtl(args []string) bool { return len(args) == 0 && s.color.terminal }
+func (inv *invocation) hidesCtl(args []string) bool { return len(args) == 0 && inv.color.terminal }
 
 // printWalk calls print for the files that match the glob in args, or for every file.
-func (s *session) printWalk(ctx context.Context, verb string, args []string, print func(client.File) error) error {
-	hides, hidden, found := s.hidesCtl(args), 0, false
-	for f, err := range s.client.Walk(ctx, globArg(args), s.readOptions()...) {
+func (inv *invocation) printWalk(ctx context.Context, verb string, args []string, print func(client.File) error) error {
+	hides, hidden, found := inv.hidesCtl(args), 0, false
+	for f, err := range inv.client.Walk(ctx, globArg(args), inv.readOptions()...) {
 		if err != nil {
 			return err
 		}
@@ -175,18 +175,18 @@ func (s *session) printWalk(ctx context.Context, verb string, args []string, pri
 		}
 	}
 	if !found {
-		s.warnOfDirectory(ctx, args)
+		inv.warnOfDirectory(ctx, args)
 	}
-	return s.reportHidden(hidden, "doozer "+verb+" '/**'")
+	return inv.reportHidden(hidden, "doozer "+verb+" '/**'")
 }
 
 // reportHidden says how many of the cluster's own files were left out, after the output, and which command prints them.
-func (s *session) reportHidden(files int, all string) error {
+func (inv *invocation) reportHidden(files int, all string) error {
 	if files == 0 {
 		return nil
 	}
-	err := s.out.Flush()
-	fmt.Fprintf(s.errs, "doozer: left out %s of the cluster itself, below %s (%s prints all)\n", cli.Plural(files, "file", "files"), ctl.Dir, all)
+	err := inv.out.Flush()
+	fmt.Fprintf(inv.errs, "doozer: left out %s of the cluster itself, below %s (%s prints all)\n", cli.Plural(files, "file", "files"), ctl.Dir, all)
 	return err
 }
 
@@ -213,53 +213,53 @@ does.
 	}
 }
 
-func drawTree(ctx context.Context, s *session, args []string) error {
+func drawTree(ctx context.Context, inv *invocation, args []string) error {
 	path := "/"
 	if len(args) > 0 {
 		path = args[0]
 	}
-	t, err := s.readSubtree(ctx, path)
+	t, err := inv.readSubtree(ctx, path)
 	if err != nil {
 		return err
 	}
 	all := len(t.files)
-	if s.hidesCtl(args) {
+	if inv.hidesCtl(args) {
 		t.leaveCtl()
 	}
-	if err := s.printTree(t); err != nil {
+	if err := inv.printTree(t); err != nil {
 		return err
 	}
-	return s.reportHidden(all-len(t.files), "doozer tree /")
+	return inv.reportHidden(all-len(t.files), "doozer tree /")
 }
 
-func (s *session) printTree(t *subtree) error {
-	if s.format == inJSON {
+func (inv *invocation) printTree(t *subtree) error {
+	if inv.format == inJSON {
 		for _, f := range t.files {
-			if err := s.printFound(f); err != nil {
+			if err := inv.printFound(f); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
-	d := drawing{s: s}
+	d := drawing{inv: inv}
 	d.drawRoot(t)
-	_, err := fmt.Fprintf(s.out, "\n%s, %s\n", cli.Plural(d.dirs, "directory", "directories"), cli.Plural(d.files, "file", "files"))
+	_, err := fmt.Fprintf(inv.out, "\n%s, %s\n", cli.Plural(d.dirs, "directory", "directories"), cli.Plural(d.files, "file", "files"))
 	return err
 }
 
 // drawing prints a tree.
 type drawing struct {
-	s           *session
+	inv         *invocation
 	dirs, files int
 }
 
 func (d *drawing) drawRoot(t *subtree) {
 	if t.single {
 		d.files++
-		fmt.Fprintln(d.s.out, t.path)
+		fmt.Fprintln(d.inv.out, t.path)
 		return
 	}
-	fmt.Fprintln(d.s.out, d.s.color.paintDir(t.path))
+	fmt.Fprintln(d.inv.out, d.inv.color.paintDir(t.path))
 	d.drawDirectory(dirPrefix(t.path), "", t.files)
 }
 
@@ -273,14 +273,14 @@ func (d *drawing) drawDirectory(dir, indent string, files []client.File) {
 		if n == len(files) {
 			branch, more = "└── ", "    "
 		}
-		d.s.out.WriteString(indent + branch)
+		d.inv.out.WriteString(indent + branch)
 		if deeper {
 			d.dirs++
-			fmt.Fprintln(d.s.out, d.s.color.paintDir(name))
+			fmt.Fprintln(d.inv.out, d.inv.color.paintDir(name))
 			d.drawDirectory(dir+name+"/", indent+more, files[:n])
 		} else {
 			d.files++
-			fmt.Fprintln(d.s.out, name)
+			fmt.Fprintln(d.inv.out, name)
 		}
 		files = files[n:]
 	}
@@ -313,15 +313,15 @@ by their bytes.
 	}
 }
 
-func listDirectory(ctx context.Context, s *session, args []string) error {
-	for name, err := range s.client.Getdir(ctx, args[0], s.readOptions()...) {
+func listDirectory(ctx context.Context, inv *invocation, args []string) error {
+	for name, err := range inv.client.Getdir(ctx, args[0], inv.readOptions()...) {
 		if err != nil {
 			return err
 		}
-		if s.format == inJSON {
-			err = s.printJSON(named{name, strings.TrimSuffix(args[0], "/") + "/" + name})
+		if inv.format == inJSON {
+			err = inv.printJSON(named{name, strings.TrimSuffix(args[0], "/") + "/" + name})
 		} else {
-			_, err = fmt.Fprintln(s.out, name)
+			_, err = fmt.Fprintln(inv.out, name)
 		}
 		if err != nil {
 			return err

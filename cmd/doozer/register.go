@@ -48,34 +48,34 @@ and appears again after the next success. Meanwhile the file
 			grace, lease := graceFlag(fs), leaseFlag(fs)
 			var checks checkFlags
 			checks.add(fs)
-			return func(ctx context.Context, s *session, args []string) error {
-				s.grace, s.lease = *grace, *lease
+			return func(ctx context.Context, inv *invocation, args []string) error {
+				inv.grace, inv.lease = *grace, *lease
 				if err := checkPath(args[0], false); err != nil {
 					return err
 				}
-				s.warnOfNoValue(args[1])
-				check, wait, err := checks.healthCheck(s)
+				inv.warnOfNoValue(args[1])
+				check, wait, err := checks.healthCheck(inv)
 				if err != nil {
 					return err
 				}
 				defer wait()
-				if err := s.connect(ctx, true); err != nil {
+				if err := inv.connect(ctx, true); err != nil {
 					return err
 				}
 				i := strings.LastIndex(args[0], "/")
 				var r *client.Registration
-				err = s.startWithQuorum(ctx, true, func(ctx context.Context) (err error) {
+				err = inv.startWithQuorum(ctx, true, func(ctx context.Context) (err error) {
 					if check == nil {
-						r, err = s.client.Register(ctx, args[0][:i], args[0][i+1:], []byte(args[1]))
+						r, err = inv.client.Register(ctx, args[0][:i], args[0][i+1:], []byte(args[1]))
 					} else {
-						r, err = s.client.RegisterChecked(ctx, args[0][:i], args[0][i+1:], []byte(args[1]), *check)
+						r, err = inv.client.RegisterChecked(ctx, args[0][:i], args[0][i+1:], []byte(args[1]), *check)
 					}
 					return err
 				})
 				if err != nil {
 					return nameRequest("register "+args[0], err)
 				}
-				h := s.newHeld()
+				h := inv.newHeld()
 				defer h.end(nil)
 				stop := h.endWhenLost(r.Done(), r.Err)
 				err = h.runCommand()
@@ -88,9 +88,9 @@ and appears again after the next success. Meanwhile the file
 }
 
 // warnOfNoValue prints a warning if the value that others are to find is empty.
-func (s *session) warnOfNoValue(value string) {
+func (inv *invocation) warnOfNoValue(value string) {
 	if strings.TrimSpace(value) == "" {
-		fmt.Fprintln(s.errs, "doozer: warning: the value is empty: is a variable not set?")
+		fmt.Fprintln(inv.errs, "doozer: warning: the value is empty: is a variable not set?")
 	}
 }
 
@@ -113,8 +113,8 @@ func (f *checkFlags) add(fs *flag.FlagSet) {
 
 // healthCheck returns the check that the flags describe, or nil. wait returns when its last command has ended; call it after
 // the registration.
-func (f *checkFlags) healthCheck(s *session) (check *client.HealthCheck, wait func(), err error) {
-	commands := &checkCommand{session: s, line: f.command}
+func (f *checkFlags) healthCheck(inv *invocation) (check *client.HealthCheck, wait func(), err error) {
+	commands := &checkCommand{inv: inv, line: f.command}
 	var run func(context.Context) error
 	kinds := 0
 	if f.http != "" {
@@ -139,21 +139,21 @@ func (f *checkFlags) healthCheck(s *session) (check *client.HealthCheck, wait fu
 	case kinds == 0:
 		return nil, func() {}, nil
 	}
-	check = &client.HealthCheck{Run: run, Interval: f.interval, Timeout: f.timeout, Failures: f.failures, Changed: s.reportHealth}
+	check = &client.HealthCheck{Run: run, Interval: f.interval, Timeout: f.timeout, Failures: f.failures, Changed: inv.reportHealth}
 	return check, commands.running.Wait, nil
 }
 
-func (s *session) reportHealth(reason error) {
+func (inv *invocation) reportHealth(reason error) {
 	if reason == nil {
-		fmt.Fprintln(s.errs, "doozer: the service is healthy, and listed")
+		fmt.Fprintln(inv.errs, "doozer: the service is healthy, and listed")
 		return
 	}
-	fmt.Fprintf(s.errs, "doozer: the service is unhealthy, and not listed: %.500s\n", cli.OneLine(reason))
+	fmt.Fprintf(inv.errs, "doozer: the service is unhealthy, and not listed: %.500s\n", cli.OneLine(reason))
 }
 
 // checkCommand is a health check by a command.
 type checkCommand struct {
-	session *session
+	inv     *invocation
 	line    string
 	running sync.WaitGroup
 }
@@ -168,17 +168,17 @@ const (
 func (c *checkCommand) run(ctx context.Context) error {
 	c.running.Add(1)
 	defer c.running.Done()
-	cmd := c.session.newCommand(ctx, []string{"sh", "-c", c.line}, nil)
+	cmd := c.inv.newCommand(ctx, []string{"sh", "-c", c.line}, nil)
 	useOwnGroup(cmd)
 	output := &lastBytes{limit: checkOutput}
 	cmd.Stdout, cmd.Stderr = output, output
 	cmd.Cancel = func() error { return killGroup(cmd.Process) }
 	cmd.WaitDelay = pipePatience // a process that was left behind can keep the output open
 	err := runOnThread(func() error {
-		if err := c.session.children.Start(cmd); err != nil {
+		if err := c.inv.children.Start(cmd); err != nil {
 			return err
 		}
-		return c.session.children.Wait(cmd)
+		return c.inv.children.Wait(cmd)
 	})
 	if cmd.Process != nil {
 		_ = killGroup(cmd.Process)

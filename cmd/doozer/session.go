@@ -37,13 +37,13 @@ then.
 			})
 			force := fs.Bool("f", false, "overwrite existing files")
 			grace, lease := graceFlag(fs), leaseFlag(fs)
-			return func(ctx context.Context, s *session, _ []string) error {
-				s.grace, s.lease = *grace, *lease
+			return func(ctx context.Context, inv *invocation, _ []string) error {
+				inv.grace, inv.lease = *grace, *lease
 				set, err := parseSessionFiles(files)
 				if err != nil {
 					return err
 				}
-				return s.withSession(ctx, true, func(ctx context.Context, h *heldCommand) error {
+				return inv.withSession(ctx, true, func(ctx context.Context, h *heldCommand) error {
 					if err := h.writeFiles(ctx, set, *force); err != nil {
 						return err
 					}
@@ -102,8 +102,8 @@ each, and when it ends if nobody renews it.
 	}
 }
 
-func printSessions(ctx context.Context, s *session, _ []string) error {
-	o, err := s.readOwners(ctx)
+func printSessions(ctx context.Context, inv *invocation, _ []string) error {
+	o, err := inv.readOwners(ctx)
 	if err != nil {
 		return err
 	}
@@ -112,12 +112,12 @@ func printSessions(ctx context.Context, s *session, _ []string) error {
 		files[o.links[path]] = append(files[o.links[path]], path)
 	}
 	if o.partial {
-		fmt.Fprintln(s.errs, "doozer: this user sees only the sessions of files that it may read")
+		fmt.Fprintln(inv.errs, "doozer: this user sees only the sessions of files that it may read")
 	}
-	t := s.newTable("SESSION", "FILES", "ENDS", "LABEL")
+	t := inv.newTable("SESSION", "FILES", "ENDS", "LABEL")
 	for _, name := range o.names {
 		of := o.sessions[name]
-		if s.format != inJSON {
+		if inv.format != inJSON {
 			t.addRow(name, len(files[name]), time.Until(of.Deadline).Round(time.Second), cli.PrintableValue(of.Label))
 			continue
 		}
@@ -127,11 +127,11 @@ func printSessions(ctx context.Context, s *session, _ []string) error {
 			Deadline time.Time `json:"deadline"`
 			Files    []string  `json:"files"`
 		}{name, of.Label, of.Deadline.UTC(), append([]string{}, files[name]...)} // never null
-		if err := s.printJSON(told); err != nil {
+		if err := inv.printJSON(told); err != nil {
 			return err
 		}
 	}
-	if s.format == inJSON {
+	if inv.format == inJSON {
 		return nil
 	}
 	return t.Flush()
@@ -148,20 +148,20 @@ type owners struct {
 }
 
 // readOwners reads all sessions and links. Users may not list the sessions, but ask for one whose name they know from a link.
-func (s *session) readOwners(ctx context.Context) (*owners, error) {
-	o := &owners{at: s.readOptions(), sessions: make(map[string]ctl.Session), links: make(map[string]string)}
+func (inv *invocation) readOwners(ctx context.Context) (*owners, error) {
+	o := &owners{at: inv.readOptions(), sessions: make(map[string]ctl.Session), links: make(map[string]string)}
 	if len(o.at) == 0 {
-		rev, err := s.presentRev(ctx)
+		rev, err := inv.presentRev(ctx)
 		if err != nil {
 			return nil, err
 		}
 		o.at = []client.ReadOption{client.At(rev)}
 	}
-	sessions, err := s.sessionsIn(ctx, ctl.Sessions, o.at)
+	sessions, err := inv.sessionsIn(ctx, ctl.Sessions, o.at)
 	if err != nil {
 		return nil, err
 	}
-	for f, err := range s.client.Walk(ctx, ctl.Links+"/**", o.at...) {
+	for f, err := range inv.client.Walk(ctx, ctl.Links+"/**", o.at...) {
 		if err != nil {
 			return nil, err
 		}
@@ -196,9 +196,9 @@ type sessionSet struct {
 }
 
 // sessionsIn reads the sessions in a directory, if the user may list them.
-func (s *session) sessionsIn(ctx context.Context, dir string, at []client.ReadOption) (*sessionSet, error) {
-	l := &sessionSet{c: s.client, dir: dir, at: at, known: make(map[string][]byte), listed: true}
-	for f, err := range s.client.Walk(ctx, dir+"/*", at...) {
+func (inv *invocation) sessionsIn(ctx context.Context, dir string, at []client.ReadOption) (*sessionSet, error) {
+	l := &sessionSet{c: inv.client, dir: dir, at: at, known: make(map[string][]byte), listed: true}
+	for f, err := range inv.client.Walk(ctx, dir+"/*", at...) {
 		switch {
 		case errors.Is(err, client.ErrPermission):
 			l.listed = false
@@ -248,19 +248,19 @@ file is deleted when the session ends, for whatever reason.
 	}
 }
 
-func setSessionFile(ctx context.Context, s *session, args []string) error {
-	body, err := s.readBody(ctx)
+func setSessionFile(ctx context.Context, inv *invocation, args []string) error {
+	body, err := inv.readBody(ctx)
 	if err != nil {
 		return err
 	}
-	rev, err := s.writer().SetEphemeral(ctx, args[0], *s.rev, body, args[2])
+	rev, err := inv.writer().SetEphemeral(ctx, args[0], *inv.rev, body, args[2])
 	if errors.Is(err, client.ErrNoEnt) {
 		return fmt.Errorf("%w: there is no session %s", err, args[2])
 	}
 	if err != nil {
 		return err
 	}
-	return s.printRev(args[0], rev)
+	return inv.printRev(args[0], rev)
 }
 
 func checkinVerb() verb {
@@ -282,12 +282,12 @@ time to renew it again. Prints nothing.
 	}
 }
 
-func renewSession(ctx context.Context, s *session, args []string) error {
-	err := s.client.Checkin(ctx, args[0], *s.rev)
+func renewSession(ctx context.Context, inv *invocation, args []string) error {
+	err := inv.client.Checkin(ctx, args[0], *inv.rev)
 	if !errors.Is(err, client.ErrRevMismatch) {
 		return err
 	}
-	switch *s.rev {
+	switch *inv.rev {
 	case client.Missing:
 		return mismatchError("checkin " + args[0] + ": there is such a session already")
 	case client.Clobber:

@@ -24,10 +24,10 @@ type signals struct {
 	stopped bool        // it was sent SIGINT or SIGQUIT
 }
 
-// handleSignals handles signals until stop is called. They end s.life, or go to the command if the verb runs one.
-func (s *session) handleSignals(runs bool) (stop func()) {
-	life, end := context.WithCancelCause(s.life)
-	s.life, s.signals = life, &signals{end: end}
+// handleSignals handles signals until stop is called. They end inv.life, or go to the command if the verb runs one.
+func (inv *invocation) handleSignals(runs bool) (stop func()) {
+	life, end := context.WithCancelCause(inv.life)
+	inv.life, inv.signals = life, &signals{end: end}
 	caught := endingSignals()
 	if runs {
 		caught = append(caught, passedSignals()...)
@@ -40,7 +40,7 @@ func (s *session) handleSignals(runs bool) (stop func()) {
 	}
 	go func() {
 		for sig := range received {
-			s.signals.handleSignal(sig)
+			inv.signals.handleSignal(sig)
 		}
 	}()
 	return func() {
@@ -117,13 +117,13 @@ func (g *signals) askedToEnd() {
 
 // endedBy returns the signal by which doozer has to end after err: the one that interrupted it, or that ended the
 // command that it was given. It is nil if there was none.
-func (s *session) endedBy(err error) os.Signal {
+func (inv *invocation) endedBy(err error) os.Signal {
 	var command signalError
 	if errors.As(err, &command) {
 		return command.Signal
 	}
 	var doozer proc.Interrupted
-	if err != nil && exitStatus(err) == exitInterrupted && errors.As(context.Cause(s.life), &doozer) {
+	if err != nil && exitStatus(err) == exitInterrupted && errors.As(context.Cause(inv.life), &doozer) {
 		return doozer.Signal
 	}
 	return nil

@@ -49,12 +49,12 @@ which journals are late.
 	}
 }
 
-func tellStatus(ctx context.Context, s *session, _ []string) error {
-	cl, err := s.surveyNodes(ctx, quick)
+func tellStatus(ctx context.Context, inv *invocation, _ []string) error {
+	cl, err := inv.surveyNodes(ctx, quick)
 	if err != nil {
 		return err
 	}
-	if err := s.printStatus(cl); err != nil {
+	if err := inv.printStatus(cl); err != nil {
 		return err
 	}
 	if err := cl.noQuorum(); err != nil {
@@ -63,18 +63,18 @@ func tellStatus(ctx context.Context, s *session, _ []string) error {
 	return nil
 }
 
-func (s *session) printStatus(cl *cluster) error {
-	if s.format == inJSON {
+func (inv *invocation) printStatus(cl *cluster) error {
+	if inv.format == inJSON {
 		for _, n := range cl.nodes {
-			if err := s.printJSON(n); err != nil {
+			if err := inv.printJSON(n); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
-	t := s.newTable("ID", "ADDR", "ROLE", "APPLIED", "LAG", "WRITES", "LEASE", "VERSION", "ANSWERS")
+	t := inv.newTable("ID", "ADDR", "ROLE", "APPLIED", "LAG", "WRITES", "LEASE", "VERSION", "ANSWERS")
 	for _, n := range cl.nodes {
-		writes, lease, answers := s.answers(n)
+		writes, lease, answers := inv.answers(n)
 		lag := ""
 		if n.Lag != nil {
 			lag = fmt.Sprint(*n.Lag)
@@ -89,12 +89,12 @@ func (s *session) printStatus(cl *cluster) error {
 		rev = fmt.Sprint("revision ", cl.rev)
 	}
 	members := cl.members()
-	_, err := fmt.Fprintf(s.out, "\n%s; %s, %d of them answering; %s\n%s", rev, cli.Plural(len(members), "member", "members"),
+	_, err := fmt.Fprintf(inv.out, "\n%s; %s, %d of them answering; %s\n%s", rev, cli.Plural(len(members), "member", "members"),
 		countAlive(members), cli.Plural(cl.latest().Sessions, "session", "sessions"), cl.describeFreeSlots()+cl.describeSlowMembers())
 	if err != nil {
 		return err
 	}
-	if err := s.printRoom(cl.latest()); err != nil {
+	if err := inv.printRoom(cl.latest()); err != nil {
 		return err
 	}
 	lines := recoverytext.Lines(cl.latest().Recovery)
@@ -109,7 +109,7 @@ func (s *session) printStatus(cl *cluster) error {
 		}
 	}
 	for _, line := range lines {
-		if _, err := fmt.Fprintln(s.out, line); err != nil {
+		if _, err := fmt.Fprintln(inv.out, line); err != nil {
 			return err
 		}
 	}
@@ -117,7 +117,7 @@ func (s *session) printStatus(cl *cluster) error {
 }
 
 // printRoom prints how much is stored and how much can be, for the whole store and for each directory with a quota.
-func (s *session) printRoom(says *client.Status) error {
+func (inv *invocation) printRoom(says *client.Status) error {
 	quotas := says.Quotas
 	if says.Bytes > 0 { // otherwise no node reports it
 		quotas = append([]proto.QuotaStatus{{Dir: "the store", Bytes: says.Bytes, MaxBytes: says.MaxBytes}}, quotas...)
@@ -127,7 +127,7 @@ func (s *session) printRoom(says *client.Status) error {
 		if q.MaxBytes >= 0 {
 			most = humanize.Bytes(uint64(q.MaxBytes))
 		}
-		if _, err := fmt.Fprintf(s.out, "%s has %s of %s\n", q.Dir, humanize.Bytes(uint64(q.Bytes)), most); err != nil {
+		if _, err := fmt.Fprintf(inv.out, "%s has %s of %s\n", q.Dir, humanize.Bytes(uint64(q.Bytes)), most); err != nil {
 			return err
 		}
 	}
@@ -147,9 +147,9 @@ func (cl *cluster) latest() *client.Status {
 
 // answers returns whether a node accepts writes, has a read lease, and answers. For a node that does not answer, old
 // reports do not count.
-func (s *session) answers(n *node) (writes, lease, answers string) {
+func (inv *invocation) answers(n *node) (writes, lease, answers string) {
 	if !n.Answers {
-		return "", "", s.color.paintError("no: " + n.Error)
+		return "", "", inv.color.paintError("no: " + n.Error)
 	}
 	return yesOrNo(n.Writable), yesOrNo(n.Says.LeaseMS != 0), "yes"
 }
@@ -193,12 +193,12 @@ node has.
     $ doozer rev
     24
 `,
-		run: func(ctx context.Context, s *session, _ []string) error {
-			rev, err := s.client.Rev(ctx, s.readOptions()...)
+		run: func(ctx context.Context, inv *invocation, _ []string) error {
+			rev, err := inv.client.Rev(ctx, inv.readOptions()...)
 			if err != nil {
 				return err
 			}
-			return s.printField("rev", rev)
+			return inv.printField("rev", rev)
 		},
 	}
 }
@@ -213,12 +213,12 @@ func selfVerb() verb {
     $ doozer -a 127.0.0.1:8047 self
     TODGJ74JPKBC2L4S
 `,
-		run: func(ctx context.Context, s *session, _ []string) error {
-			id, err := s.client.Self(ctx)
+		run: func(ctx context.Context, inv *invocation, _ []string) error {
+			id, err := inv.client.Self(ctx)
 			if err != nil {
 				return err
 			}
-			return s.printField("id", id)
+			return inv.printField("id", id)
 		},
 	}
 }
@@ -237,8 +237,8 @@ nothing, and succeeds if the cluster accepts writes.
 - With -durable it waits until all earlier writes, of any client, are on disk at
   a majority of the members.
 `,
-		run: func(ctx context.Context, s *session, _ []string) error {
-			return s.writer().Nop(ctx)
+		run: func(ctx context.Context, inv *invocation, _ []string) error {
+			return inv.writer().Nop(ctx)
 		},
 	}
 }

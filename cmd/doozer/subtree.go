@@ -26,28 +26,28 @@ type subtree struct {
 
 // readSubtree reads the files at path, at the revision of -r or else the current one. It returns an error if there are
 // none, except for the root.
-func (s *session) readSubtree(ctx context.Context, path string) (*subtree, error) {
+func (inv *invocation) readSubtree(ctx context.Context, path string) (*subtree, error) {
 	t := &subtree{path: path}
-	at, err := s.revToRead(ctx)
+	at, err := inv.revToRead(ctx)
 	if err != nil {
 		return nil, nameRequest(path, err)
 	}
 	t.rev = at
-	opts := s.readOptions()
-	if s.rev == nil && at > 0 {
+	opts := inv.readOptions()
+	if inv.rev == nil && at > 0 {
 		opts = append(opts, client.At(at))
 	}
-	_, rev, err := s.client.Stat(ctx, path, opts...)
+	_, rev, err := inv.client.Stat(ctx, path, opts...)
 	switch {
 	case err != nil:
 		return nil, nameRequest(path, err)
-	case rev == client.Missing && path != "/" && s.rev != nil:
+	case rev == client.Missing && path != "/" && inv.rev != nil:
 		return nil, fmt.Errorf("%s: %w as of revision %d", path, client.ErrNoEnt, at)
 	case rev == client.Missing && path != "/":
 		return nil, fmt.Errorf("%s: %w", path, client.ErrNoEnt)
 	}
 	t.single, t.at = rev > 0, opts
-	for f, err := range s.client.Walk(ctx, t.glob(), opts...) {
+	for f, err := range inv.client.Walk(ctx, t.glob(), opts...) {
 		if err != nil {
 			return nil, nameRequest(path, err)
 		}
@@ -57,11 +57,11 @@ func (s *session) readSubtree(ctx context.Context, path string) (*subtree, error
 }
 
 // revToRead returns the revision at which a verb reads.
-func (s *session) revToRead(ctx context.Context) (int64, error) {
-	if s.rev != nil {
-		return *s.rev, nil
+func (inv *invocation) revToRead(ctx context.Context) (int64, error) {
+	if inv.rev != nil {
+		return *inv.rev, nil
 	}
-	return s.client.Rev(ctx, s.readOptions()...)
+	return inv.client.Rev(ctx, inv.readOptions()...)
 }
 
 func (t *subtree) glob() string {
@@ -92,21 +92,21 @@ func (t *subtree) leaveCtl() {
 }
 
 // readLives finds out which files belong to sessions, or have a lifetime. It does nothing below /ctl.
-func (s *session) readLives(ctx context.Context, t *subtree) error {
+func (inv *invocation) readLives(ctx context.Context, t *subtree) error {
 	if ctl.Contains(t.path) || len(t.files) == 0 {
 		return nil
 	}
-	owners, err := s.readFileOwners(ctx, t.at)
+	owners, err := inv.readFileOwners(ctx, t.at)
 	if err != nil {
 		return err
 	}
 	if !t.single && !owners.live.listed { // which only users with rules may not
-		fmt.Fprintln(s.errs, "doozer: files that this user may not read are left out, if there are any")
+		fmt.Fprintln(inv.errs, "doozer: files that this user may not read are left out, if there are any")
 	}
 	t.lives = make(map[string]life)
 	glob := ctl.Links + t.glob()
 	if _, err := store.CompileGlob(glob); err == nil { // otherwise the path is too long for a link
-		for f, err := range s.client.Walk(ctx, glob, t.at...) {
+		for f, err := range inv.client.Walk(ctx, glob, t.at...) {
 			if errors.Is(err, client.ErrPermission) {
 				break // the user sees no links there
 			}
@@ -138,9 +138,9 @@ func (s *session) readLives(ctx context.Context, t *subtree) error {
 // fileOwners knows the sessions whose files are deleted: with the session, or because it has ended.
 type fileOwners struct{ live, ended *sessionSet }
 
-func (s *session) readFileOwners(ctx context.Context, at []client.ReadOption) (o fileOwners, err error) {
-	if o.live, err = s.sessionsIn(ctx, ctl.Sessions, at); err == nil {
-		o.ended, err = s.sessionsIn(ctx, ctl.Ended, at)
+func (inv *invocation) readFileOwners(ctx context.Context, at []client.ReadOption) (o fileOwners, err error) {
+	if o.live, err = inv.sessionsIn(ctx, ctl.Sessions, at); err == nil {
+		o.ended, err = inv.sessionsIn(ctx, ctl.Ended, at)
 	}
 	return o, err
 }
@@ -170,11 +170,11 @@ func (t *subtree) countLasting() (n int) {
 }
 
 // dropSessionFiles removes the files that belong to sessions, such as held locks and registered servers, and prints how many there are.
-func (s *session) dropSessionFiles(t *subtree) {
+func (inv *invocation) dropSessionFiles(t *subtree) {
 	all := len(t.files)
 	t.files = slices.DeleteFunc(t.files, func(f client.File) bool { return t.lives[f.Path].session != "" })
 	if n := all - len(t.files); n > 0 {
-		fmt.Fprintf(s.errs, "doozer: left out, as they belong to sessions: %s\n", cli.Plural(n, "file", "files"))
+		fmt.Fprintf(inv.errs, "doozer: left out, as they belong to sessions: %s\n", cli.Plural(n, "file", "files"))
 	}
 }
 

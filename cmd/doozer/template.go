@@ -27,8 +27,8 @@ func templateVerb() verb {
 			fs.StringVar(&r.reload, "reload", "", "a shell `command` to run when the file has changed")
 			fs.StringVar(&r.glob, "glob", "", "the files that the template may use, a `glob` (default: all outside of /ctl)")
 			fs.Var(&r.mode, "mode", cli.FileModeHelp)
-			return func(ctx context.Context, s *session, args []string) error {
-				r.s, r.name = s, args[1]
+			return func(ctx context.Context, inv *invocation, args []string) error {
+				r.inv, r.name = inv, args[1]
 				return r.run(ctx, args[0])
 			}
 		},
@@ -78,7 +78,7 @@ that it reads, until it is interrupted. These functions read the tree:
 
 // rendering renders a template to a file, and again after each change.
 type rendering struct {
-	s             *session
+	inv           *invocation
 	template      *template.Template
 	name          string // of the file
 	glob          string
@@ -105,7 +105,7 @@ func (r *rendering) run(ctx context.Context, source string) error {
 	if err != nil {
 		return dataError(err.Error())
 	}
-	if err := r.live.follow(ctx, r.s, !r.once); err != nil {
+	if err := r.live.follow(ctx, r.inv, !r.once); err != nil {
 		return err
 	}
 	defer r.live.close()
@@ -118,7 +118,7 @@ func (r *rendering) run(ctx context.Context, source string) error {
 			return err
 		}
 		if err != nil {
-			fmt.Fprintf(r.s.errs, "doozer: %s\n", cli.OneLine(err))
+			fmt.Fprintf(r.inv.errs, "doozer: %s\n", cli.OneLine(err))
 		}
 		if err := r.live.next(ctx); err != nil {
 			return r.orInterrupted(err)
@@ -141,7 +141,7 @@ func (r *rendering) checkApart(source string) error {
 
 // orInterrupted returns cli.ErrInterrupted if a signal has ended doozer, and otherwise err.
 func (r *rendering) orInterrupted(err error) error {
-	if r.s.life.Err() != nil {
+	if r.inv.life.Err() != nil {
 		return cli.ErrInterrupted
 	}
 	return err
@@ -162,7 +162,7 @@ func (r *rendering) execute(ctx context.Context) (*bytes.Buffer, error) {
 		case !errors.Is(err, errNotLoaded):
 			return nil, dataError(err.Error())
 		}
-		if err := r.live.loadPatiently(ctx, r.s, !r.once); err != nil {
+		if err := r.live.loadPatiently(ctx, r.inv, !r.once); err != nil {
 			return nil, err
 		}
 	}
@@ -206,7 +206,7 @@ func (r *rendering) replaceTarget(ctx context.Context, name string, text []byte)
 	}
 	err = replaceFile(name, r.mode, text, check)
 	if err == nil && first && r.mode.Asked == 0 {
-		fmt.Fprintf(r.s.errs, "doozer: %s is new, and only you can read it; -mode 644 lets others\n", r.name)
+		fmt.Fprintf(r.inv.errs, "doozer: %s is new, and only you can read it; -mode 644 lets others\n", r.name)
 	}
 	return err
 }
@@ -216,5 +216,5 @@ func (r *rendering) runShell(ctx context.Context, command, file string) error {
 	if command == "" {
 		return nil
 	}
-	return r.s.runCommand(ctx, []string{"sh", "-c", command}, []string{"DOOZER_FILE=" + file}, bytes.NewReader(nil))
+	return r.inv.runCommand(ctx, []string{"sh", "-c", command}, []string{"DOOZER_FILE=" + file}, bytes.NewReader(nil))
 }

@@ -58,13 +58,13 @@ except for empty lines and those that begin with #.
 	}
 }
 
-func commitTxn(ctx context.Context, s *session, args []string) error {
+func commitTxn(ctx context.Context, inv *invocation, args []string) error {
 	var st steps
 	var err error
 	if len(args) > 0 {
 		err = st.addArgs(args)
 	} else {
-		err = st.addLines(s.readStdin(ctx))
+		err = st.addLines(inv.readStdin(ctx))
 	}
 	if err != nil {
 		return err
@@ -72,11 +72,11 @@ func commitTxn(ctx context.Context, s *session, args []string) error {
 	if st.txn.Len() == 0 {
 		return usageError("a transaction of no steps (doozer help txn)")
 	}
-	rev, err := s.writer().Commit(ctx, &st.txn)
+	rev, err := inv.writer().Commit(ctx, &st.txn)
 	if err != nil {
 		return err
 	}
-	return s.printField("rev", rev)
+	return inv.printField("rev", rev)
 }
 
 // steps builds a transaction.

@@ -46,53 +46,53 @@ one revision, which it prints.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			force := fs.Bool("f", false, "do not ask")
-			return func(ctx context.Context, s *session, args []string) error {
-				return s.undoPaths(ctx, args, *force)
+			return func(ctx context.Context, inv *invocation, args []string) error {
+				return inv.undoPaths(ctx, args, *force)
 			}
 		},
 		complete: func(c *completing, _ []string, word string) []string { return c.completePath(word) },
 	}
 }
 
-func (s *session) undoPaths(ctx context.Context, paths []string, force bool) error {
+func (inv *invocation) undoPaths(ctx context.Context, paths []string, force bool) error {
 	if err := checkUndoPaths(paths); err != nil {
 		return err
 	}
-	if !force && !cli.IsTerminal(s.in) {
+	if !force && !cli.IsTerminal(inv.in) {
 		return usageError("standard input is no terminal, so undo cannot ask: -f writes without a question")
 	}
-	now, err := s.client.Rev(ctx)
+	now, err := inv.client.Rev(ctx)
 	if err != nil {
 		return err
 	}
 	var u undoing
 	for _, path := range paths {
-		if err := s.planUndo(ctx, &u, path, now); err != nil {
+		if err := inv.planUndo(ctx, &u, path, now); err != nil {
 			return nameRequest("undo "+path, err)
 		}
 	}
 	if len(u.changes) == 0 {
-		fmt.Fprintln(s.errs, "doozer: the files are as they were: nothing was written")
+		fmt.Fprintln(inv.errs, "doozer: the files are as they were: nothing was written")
 		return nil
 	}
 	if u.txn.Len() > client.MostSteps {
 		return usageError(fmt.Sprintf("%s differ, which is too much for one transaction: undo smaller directories, one after the other",
 			cli.Plural(len(u.changes), "file", "files")))
 	}
-	s.showChanges(u.changes)
+	inv.showChanges(u.changes)
 	if !force {
-		if err := s.confirm(ctx, u.question(), "nothing was written"); err != nil {
+		if err := inv.confirm(ctx, u.question(), "nothing was written"); err != nil {
 			return err
 		}
 	}
-	rev, err := s.writer().Commit(ctx, &u.txn)
+	rev, err := inv.writer().Commit(ctx, &u.txn)
 	if errors.Is(err, client.ErrRevMismatch) {
 		return mismatchError("the files have changed meanwhile: nothing was written")
 	}
 	if err != nil {
 		return nameRequest("undo", err)
 	}
-	return s.printField("rev", rev)
+	return inv.printField("rev", rev)
 }
 
 // checkUndoPaths returns an error if undo cannot bring back one of the paths, or if one contains another.
@@ -145,16 +145,16 @@ func (u *undoing) question() string {
 }
 
 // planUndo adds the changes that bring back a path. The transaction fails if any file of the path has changed after revision now.
-func (s *session) planUndo(ctx context.Context, u *undoing, path string, now int64) error {
-	is, err := s.readFilesAt(ctx, path, now)
+func (inv *invocation) planUndo(ctx context.Context, u *undoing, path string, now int64) error {
+	is, err := inv.readFilesAt(ctx, path, now)
 	if err != nil {
 		return err
 	}
-	then, err := s.revToUndo(ctx, is)
+	then, err := inv.revToUndo(ctx, is)
 	if err != nil {
 		return err
 	}
-	was, err := s.readFilesAt(ctx, path, then)
+	was, err := inv.readFilesAt(ctx, path, then)
 	if err != nil {
 		return err
 	}
@@ -171,26 +171,26 @@ func (s *session) planUndo(ctx context.Context, u *undoing, path string, now int
 }
 
 // readFilesAt reads a file, or all files below a directory, at a revision. There can be none.
-func (s *session) readFilesAt(ctx context.Context, path string, rev int64) (*subtree, error) {
+func (inv *invocation) readFilesAt(ctx context.Context, path string, rev int64) (*subtree, error) {
 	t := &subtree{path: path, rev: rev, at: []client.ReadOption{client.Past(rev)}}
-	_, found, err := s.client.Stat(ctx, path, t.at...)
+	_, found, err := inv.client.Stat(ctx, path, t.at...)
 	if err != nil || found == client.Missing {
 		return t, err
 	}
 	t.single = found > 0
-	for f, err := range s.client.Walk(ctx, t.glob(), t.at...) {
+	for f, err := range inv.client.Walk(ctx, t.glob(), t.at...) {
 		if err != nil {
 			return nil, err
 		}
 		t.files = append(t.files, f)
 	}
-	return t, s.readLives(ctx, t)
+	return t, inv.readLives(ctx, t)
 }
 
 // revToUndo returns the revision of -r or -at, or else the one before the last change of the files.
-func (s *session) revToUndo(ctx context.Context, is *subtree) (int64, error) {
-	if s.rev != nil {
-		return *s.rev, nil
+func (inv *invocation) revToUndo(ctx context.Context, is *subtree) (int64, error) {
+	if inv.rev != nil {
+		return *inv.rev, nil
 	}
 	var last int64
 	for _, f := range is.files {
@@ -198,7 +198,7 @@ func (s *session) revToUndo(ctx context.Context, is *subtree) (int64, error) {
 	}
 	if !is.single { // a deletion can be later
 		for _, glob := range []string{is.path, dirPrefix(is.path) + "**"} {
-			rev, err := s.findLastChange(ctx, glob, last, is.rev)
+			rev, err := inv.findLastChange(ctx, glob, last, is.rev)
 			if err != nil {
 				return 0, err
 			}
@@ -212,15 +212,15 @@ func (s *session) revToUndo(ctx context.Context, is *subtree) (int64, error) {
 }
 
 // findLastChange returns the revision of the last change after one revision, and up to another one, or 0. It searches by halves.
-func (s *session) findLastChange(ctx context.Context, glob string, after, to int64) (last int64, err error) {
-	status, err := s.client.Status(ctx)
+func (inv *invocation) findLastChange(ctx context.Context, glob string, after, to int64) (last int64, err error) {
+	status, err := inv.client.Status(ctx)
 	if err != nil {
 		return 0, err
 	}
 	low, high := max(after, status.FirstKept)+1, to+1 // there is no change from high on, nor one in question below low
 	for middle := low; low < high; middle = low + (high-low)/2 {
 		rev := int64(0)
-		for ev, err := range s.client.PastChanges(ctx, glob, middle, high-1) {
+		for ev, err := range inv.client.PastChanges(ctx, glob, middle, high-1) {
 			if err != nil {
 				return 0, err
 			}
@@ -285,9 +285,9 @@ func changesBetween(is, was []client.File) (changes []fileChange) {
 }
 
 // showChanges prints the differences of files on standard error, in the form of "diff -u". Control characters are escaped.
-func (s *session) showChanges(changes []fileChange) {
+func (inv *invocation) showChanges(changes []fileChange) {
 	for _, c := range changes {
-		fmt.Fprint(s.errs, cli.PrintableText(c.String()))
+		fmt.Fprint(inv.errs, cli.PrintableText(c.String()))
 	}
 }
 

@@ -66,8 +66,8 @@ add, rule, list and remove take it in place of a user's name:
 			fs.BoolVar(&c.admin, "admin", false, "with add: an administrator, who may do everything")
 			fs.IntVar(&c.place, "at", 0, "with rule: the `place` of the rule, from 1 (default: the last one)")
 			fs.StringVar(&c.secretFile, "secret", "", "with add and secret: the `file` that has the secret, or - for standard input (default: a random one)")
-			return func(ctx context.Context, s *session, args []string) error {
-				c.s = s
+			return func(ctx context.Context, inv *invocation, args []string) error {
+				c.inv = inv
 				return c.run(ctx, args)
 			}
 		},
@@ -116,11 +116,11 @@ func (c *completing) completeUserName() (list []string) {
 }
 
 // readUser returns a user or group, whose Rev is the revision of its file.
-func (s *session) readUser(ctx context.Context, name string) (*rights.User, error) {
+func (inv *invocation) readUser(ctx context.Context, name string) (*rights.User, error) {
 	if err := checkUserName(name); err != nil {
 		return nil, err
 	}
-	text, rev, err := s.client.Get(ctx, rights.FilePath(name))
+	text, rev, err := inv.client.Get(ctx, rights.FilePath(name))
 	if err != nil {
 		return nil, err
 	}
@@ -169,27 +169,27 @@ func newUserInfo(u *rights.User) userInfo {
 }
 
 // listUsers prints one user, one group with its users, or all.
-func (s *session) listUsers(ctx context.Context, args []string) error {
+func (inv *invocation) listUsers(ctx context.Context, args []string) error {
 	var users []*rights.User
 	var err error
 	switch {
 	case len(args) == 0:
-		users, err = s.readAllUsers(ctx)
+		users, err = inv.readAllUsers(ctx)
 	case rights.IsGroup(args[0]):
-		users, err = s.readGroup(ctx, args[0])
+		users, err = inv.readGroup(ctx, args[0])
 	default:
 		var u *rights.User
-		u, err = s.readJoined(ctx, args[0])
+		u, err = inv.readJoined(ctx, args[0])
 		users = append(users, u)
 	}
 	if err != nil {
 		return err
 	}
-	t := s.newTable("USER", "SECRETS", "RULES")
+	t := inv.newTable("USER", "SECRETS", "RULES")
 	for _, u := range users {
 		info := newUserInfo(u)
-		if s.format == inJSON {
-			if err := s.printJSON(info); err != nil {
+		if inv.format == inJSON {
+			if err := inv.printJSON(info); err != nil {
 				return err
 			}
 			continue
@@ -203,22 +203,22 @@ func (s *session) listUsers(ctx context.Context, args []string) error {
 		}
 		t.addRow(u.Name, strings.Join(info.Secrets, ","), strings.Join(rules, ", "))
 	}
-	if s.format == inJSON {
+	if inv.format == inJSON {
 		return nil
 	}
 	return t.Flush()
 }
 
 // printRules prints the groups and rules of a user in their order.
-func (s *session) printRules(u *rights.User) error {
-	if s.format == inJSON {
-		return s.printJSON(newUserInfo(u))
+func (inv *invocation) printRules(u *rights.User) error {
+	if inv.format == inJSON {
+		return inv.printJSON(newUserInfo(u))
 	}
 	for _, group := range u.Groups {
-		fmt.Fprintln(s.out, group)
+		fmt.Fprintln(inv.out, group)
 	}
 	for i, r := range u.Rules {
-		fmt.Fprintf(s.out, "%d  %s\n", i+1, r)
+		fmt.Fprintf(inv.out, "%d  %s\n", i+1, r)
 	}
 	return nil
 }
@@ -237,9 +237,9 @@ func withoutGroup(u *rights.User) string {
 }
 
 // readAllUsers returns all users and groups. The users have the rules of their groups.
-func (s *session) readAllUsers(ctx context.Context) (users []*rights.User, err error) {
+func (inv *invocation) readAllUsers(ctx context.Context) (users []*rights.User, err error) {
 	groups := make(map[string]*rights.User)
-	for f, err := range s.client.Walk(ctx, rights.FilePath("*")) {
+	for f, err := range inv.client.Walk(ctx, rights.FilePath("*")) {
 		if err != nil {
 			return nil, err
 		}
@@ -259,14 +259,14 @@ func (s *session) readAllUsers(ctx context.Context) (users []*rights.User, err e
 }
 
 // readJoined returns a user with the rules of its groups.
-func (s *session) readJoined(ctx context.Context, name string) (*rights.User, error) {
-	u, err := s.readUser(ctx, name)
+func (inv *invocation) readJoined(ctx context.Context, name string) (*rights.User, error) {
+	u, err := inv.readUser(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	var failed error
 	u.JoinGroups(func(name string) *rights.User {
-		text, rev, err := s.client.Get(ctx, rights.FilePath(name))
+		text, rev, err := inv.client.Get(ctx, rights.FilePath(name))
 		if err != nil || rev <= 0 {
 			failed = err
 			return nil
@@ -279,12 +279,12 @@ func (s *session) readJoined(ctx context.Context, name string) (*rights.User, er
 }
 
 // readGroup returns a group, and then the users in it.
-func (s *session) readGroup(ctx context.Context, name string) ([]*rights.User, error) {
-	group, err := s.readUser(ctx, name)
+func (inv *invocation) readGroup(ctx context.Context, name string) ([]*rights.User, error) {
+	group, err := inv.readUser(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	users, err := s.readAllUsers(ctx)
+	users, err := inv.readAllUsers(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -327,7 +327,7 @@ func completeCan(c *completing, args []string, word string) []string {
 // errMayNot ends "doozer can" with its exit status, after the answer was printed.
 var errMayNot = exitError{status: 1}
 
-func printCan(ctx context.Context, s *session, args []string) error {
+func printCan(ctx context.Context, inv *invocation, args []string) error {
 	need, err := rights.ParseRight(args[1])
 	if err != nil || need == rights.None {
 		return usageError(fmt.Sprintf("%.40q is not read or write", args[1]))
@@ -335,19 +335,19 @@ func printCan(ctx context.Context, s *session, args []string) error {
 	if err := checkPath(args[2], false); err != nil {
 		return err
 	}
-	u, err := s.readJoined(ctx, args[0])
+	u, err := inv.readJoined(ctx, args[0])
 	if err != nil {
 		return err
 	}
 	ok, rule := mayUse(u, need, args[2])
-	if s.format == inJSON {
-		err = s.printJSON(newDecision(u, need, args[2]))
+	if inv.format == inJSON {
+		err = inv.printJSON(newDecision(u, need, args[2]))
 	} else {
 		answer := "no"
 		if ok {
 			answer = "yes"
 		}
-		_, err = fmt.Fprintf(s.out, "%s: %s\n", answer, whyMay(u, rule, args[2]))
+		_, err = fmt.Fprintf(inv.out, "%s: %s\n", answer, whyMay(u, rule, args[2]))
 	}
 	if err == nil && !ok {
 		return errMayNot

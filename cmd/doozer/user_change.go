@@ -18,7 +18,7 @@ import (
 
 // userChange is a change of a user, with the flags of the verb.
 type userChange struct {
-	s          *session
+	inv        *invocation
 	admin      bool
 	place      int
 	secretFile string
@@ -37,15 +37,15 @@ func (c *userChange) run(ctx context.Context, args []string) error {
 	what, args := args[0], args[1:]
 	switch {
 	case what == "list" && len(args) <= 1:
-		return c.s.listUsers(ctx, args)
+		return c.inv.listUsers(ctx, args)
 	case what == "add" && len(args) > 0:
 		return c.add(ctx, args[0], args[1:])
 	case what == "rule" && len(args) == 1:
-		u, err := c.s.readUser(ctx, args[0])
+		u, err := c.inv.readUser(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		return c.s.printRules(u)
+		return c.inv.printRules(u)
 	case what == "rule" && len(args) == 3:
 		return c.changeRule(ctx, args[0], args[1], args[2])
 	case what == "rule" && len(args) > 3:
@@ -82,7 +82,7 @@ func (c *userChange) add(ctx context.Context, name string, words []string) error
 	}
 	u := &rights.User{Name: name, Admin: c.admin}
 	for ; len(words) > 0 && rights.IsGroup(words[0]); words = words[1:] {
-		if _, err := c.s.readUser(ctx, words[0]); err != nil {
+		if _, err := c.inv.readUser(ctx, words[0]); err != nil {
 			return err
 		}
 		u.Groups = append(u.Groups, words[0])
@@ -120,7 +120,7 @@ func (c *userChange) saveNew(ctx context.Context, u *rights.User) error {
 	if err := c.save(ctx, u); err != nil {
 		return err
 	}
-	return c.s.printRules(u)
+	return c.inv.printRules(u)
 }
 
 func parseRule(right, glob string) (rights.Rule, error) {
@@ -140,7 +140,7 @@ func parseRule(right, glob string) (rights.Rule, error) {
 
 // changeRule adds a rule, or removes the one with the glob if right is the word remove.
 func (c *userChange) changeRule(ctx context.Context, name, right, glob string) error {
-	u, err := c.s.readUser(ctx, name)
+	u, err := c.inv.readUser(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -171,20 +171,20 @@ func (c *userChange) changeRule(ctx context.Context, name, right, glob string) e
 	if right != "remove" {
 		c.warnOfGlob(ctx, glob)
 	}
-	return c.s.printRules(u)
+	return c.inv.printRules(u)
 }
 
 // warnOfGlob prints a warning if a rule probably matches less than its author thinks: its glob is the path of a directory, or has several
 // paths.
 func (c *userChange) warnOfGlob(ctx context.Context, glob string) {
-	warn := func(format string) { fmt.Fprintf(c.s.errs, "doozer: warning: "+format+"\n", glob) }
+	warn := func(format string) { fmt.Fprintf(c.inv.errs, "doozer: warning: "+format+"\n", glob) }
 	if strings.Contains(glob, ",/") {
 		warn("%s is one glob, with a comma in it: add a rule for each path")
 	}
 	if strings.ContainsAny(glob, "*?") {
 		return
 	}
-	_, rev, err := c.s.client.Stat(ctx, glob)
+	_, rev, err := c.inv.client.Stat(ctx, glob)
 	switch {
 	case err == nil && rev == client.Dir:
 		warn("%[1]s is a directory, and a rule for it matches no file below it: did you mean '%[1]s/**'?")
@@ -194,7 +194,7 @@ func (c *userChange) warnOfGlob(ctx context.Context, glob string) {
 }
 
 func (c *userChange) addSecret(ctx context.Context, name string) error {
-	u, err := c.s.readUser(ctx, name)
+	u, err := c.inv.readUser(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -211,7 +211,7 @@ func (c *userChange) addSecret(ctx context.Context, name string) error {
 // removeSecret removes the secret with the id in args, or the older one. A user without secrets could not log in, so the last one
 // stays.
 func (c *userChange) removeSecret(ctx context.Context, name string, args []string) error {
-	u, err := c.s.readUser(ctx, name)
+	u, err := c.inv.readUser(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -229,10 +229,10 @@ func (c *userChange) removeSecret(ctx context.Context, name string, args []strin
 	if err := c.save(ctx, u); err != nil {
 		return err
 	}
-	if c.s.format == inJSON {
-		return c.s.printJSON(newUserInfo(u))
+	if c.inv.format == inJSON {
+		return c.inv.printJSON(newUserInfo(u))
 	}
-	_, err = fmt.Fprintf(c.s.out, "removed the secret %s of %s; %s is valid\n", removed, name, u.Secrets[0].ID)
+	_, err = fmt.Fprintf(c.inv.out, "removed the secret %s of %s; %s is valid\n", removed, name, u.Secrets[0].ID)
 	return err
 }
 
@@ -243,21 +243,21 @@ func (c *userChange) remove(ctx context.Context, name string) error {
 		}
 	}
 	path := rights.FilePath(name)
-	u, err := c.s.readUser(ctx, name)
+	u, err := c.inv.readUser(ctx, name)
 	if errors.As(err, new(dataError)) { // an invalid file can be removed, too
 		u = &rights.User{Name: name}
-		_, u.Rev, err = c.s.client.Get(ctx, path)
+		_, u.Rev, err = c.inv.client.Get(ctx, path)
 	}
 	if err != nil {
 		return err
 	}
-	if err := c.s.writer().Del(ctx, path, u.Rev); err != nil {
+	if err := c.inv.writer().Del(ctx, path, u.Rev); err != nil {
 		return changedMeanwhile(name, err)
 	}
-	if c.s.format == inJSON {
-		return c.s.printJSON(newUserInfo(u))
+	if c.inv.format == inJSON {
+		return c.inv.printJSON(newUserInfo(u))
 	}
-	_, err = fmt.Fprintf(c.s.out, "removed %s. To undo this soon: doozer get -o raw -r %d %s | doozer set %s 0\n", name, u.Rev, path, path)
+	_, err = fmt.Fprintf(c.inv.out, "removed %s. To undo this soon: doozer get -o raw -r %d %s | doozer set %s 0\n", name, u.Rev, path, path)
 	return err
 }
 
@@ -275,14 +275,14 @@ func (c *userChange) saveWithSecret(ctx context.Context, u *rights.User) error {
 	if err := c.save(ctx, u); err != nil {
 		return err
 	}
-	if c.s.format == inJSON {
-		return c.s.printJSON(struct {
+	if c.inv.format == inJSON {
+		return c.inv.printJSON(struct {
 			User   string `json:"user"`
 			ID     string `json:"id"`
 			Secret string `json:"secret"`
 		}{u.Name, entry.ID, plain})
 	}
-	_, err = fmt.Fprintf(c.s.out, "%s:%s\n", u.Name, plain)
+	_, err = fmt.Fprintf(c.inv.out, "%s:%s\n", u.Name, plain)
 	return err
 }
 
@@ -291,7 +291,7 @@ func (c *userChange) newSecret(ctx context.Context) (string, error) {
 	if c.secretFile == "" {
 		return rand.Text(), nil
 	}
-	in := c.s.readStdin
+	in := c.inv.readStdin
 	if c.secretFile != "-" {
 		in = func(ctx context.Context) io.ReadCloser { return openFile(ctx, c.secretFile) }
 	}
@@ -323,9 +323,9 @@ func (c *userChange) save(ctx context.Context, u *rights.User) error {
 	if _, err := rights.Parse(u.Name, text); err != nil {
 		return dataError(u.Name + ": " + err.Error())
 	}
-	_, err := c.s.writer().Set(ctx, path, u.Rev, text)
+	_, err := c.inv.writer().Set(ctx, path, u.Rev, text)
 	if errors.Is(err, client.ErrOutcomeUnknown) { // otherwise a new secret might be lost
-		_, err = c.s.writer().Settle(ctx, path, u.Rev, text)
+		_, err = c.inv.writer().Settle(ctx, path, u.Rev, text)
 	}
 	if errors.Is(err, client.ErrRevMismatch) && u.Rev == client.Missing {
 		return mismatchError(fmt.Sprintf(`the %s %s exists: "doozer user rule %[2]s" changes its rules%s`, kindOfUser(u.Name), u.Name, secretHint(u.Name)))
@@ -355,12 +355,12 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 		return usageError(fmt.Sprintf("%.80s is not the name of a group: that begins with %s", group, ctl.GroupMark))
 	}
 	if add {
-		if _, err := c.s.readUser(ctx, group); err != nil {
+		if _, err := c.inv.readUser(ctx, group); err != nil {
 			return err
 		}
 	}
 	for _, name := range names {
-		u, err := c.s.readUser(ctx, name)
+		u, err := c.inv.readUser(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -376,15 +376,15 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 			return err
 		}
 	}
-	return c.s.listUsers(ctx, []string{group})
+	return c.inv.listUsers(ctx, []string{group})
 }
 
 // checkUnused returns an error if a group has users, who could do nothing without it. That is so already if its file is invalid.
 func (c *userChange) checkUnused(ctx context.Context, group string) error {
-	if _, err := c.s.readUser(ctx, group); errors.As(err, new(dataError)) {
+	if _, err := c.inv.readUser(ctx, group); errors.As(err, new(dataError)) {
 		return nil
 	}
-	users, err := c.s.readGroup(ctx, group)
+	users, err := c.inv.readGroup(ctx, group)
 	if err != nil || len(users) == 1 {
 		return err
 	}

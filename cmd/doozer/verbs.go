@@ -14,28 +14,28 @@ import (
 	"github.com/ha/doozer/internal/quantity"
 )
 
-// program returns the verbs, flags and texts of doozer, for a session.
-func (s *session) program() *cli.Program {
+// program returns the verbs, flags and texts of doozer.
+func (inv *invocation) program() *cli.Program {
 	p := &cli.Program{
 		Name:  "doozer",
 		Brief: "read, write and watch the files of a Doozer cluster",
 		Usage: "[-a <address>] [flags] <verb> [arguments]",
 		About: about,
 		Groups: []cli.Group{
-			{Title: "Files", Verbs: s.bindVerbs(getVerb(), putVerb(), setVerb(), addVerb(), delVerb(), touchVerb(), statVerb(),
+			{Title: "Files", Verbs: inv.bindVerbs(getVerb(), putVerb(), setVerb(), addVerb(), delVerb(), touchVerb(), statVerb(),
 				findVerb(), walkVerb(), treeVerb(), getdirVerb(), deldirVerb(), undoVerb(), cpVerb(), importVerb(), exportVerb())},
-			{Title: "Together", Verbs: s.bindVerbs(txnVerb(), lockVerb(), electVerb(), leaderVerb(), locksVerb(), registerVerb(), sessionVerb(), sessionsVerb(), esetVerb(), checkinVerb())},
-			{Title: "Changes", Verbs: s.bindVerbs(watchVerb(), waitVerb(), waitDurableVerb(), templateVerb(), execVerb())},
-			{Title: "The cluster, and doozer itself", Verbs: s.bindVerbs(statusVerb(), membersVerb(), userVerb(), canVerb(), revVerb(), selfVerb(), nopVerb(), benchVerb(), completionVerb())},
+			{Title: "Together", Verbs: inv.bindVerbs(txnVerb(), lockVerb(), electVerb(), leaderVerb(), locksVerb(), registerVerb(), sessionVerb(), sessionsVerb(), esetVerb(), checkinVerb())},
+			{Title: "Changes", Verbs: inv.bindVerbs(watchVerb(), waitVerb(), waitDurableVerb(), templateVerb(), execVerb())},
+			{Title: "The cluster, and doozer itself", Verbs: inv.bindVerbs(statusVerb(), membersVerb(), userVerb(), canVerb(), revVerb(), selfVerb(), nopVerb(), benchVerb(), completionVerb())},
 		},
 		Flags:  cli.NewFlags(),
 		Hint:   aboutFlags,
 		Topics: helpTopics(),
 		Others: map[string]string{"cat": "get", "rm": "del", "delete": "del", "rmdir": "deldir", "ls": "find", "list": "find", "restore": "undo", "revert": "undo", "version": "-v"},
-		Out:    s.out,
-		Errs:   s.errs,
+		Out:    inv.out,
+		Errs:   inv.errs,
 	}
-	s.globalFlags(p.Flags)
+	inv.globalFlags(p.Flags)
 	return p
 }
 
@@ -48,7 +48,7 @@ type verb struct {
 	rev      string // the meaning of -r, if not the usual one
 	atNode   bool   // it takes -local
 	durable  bool   // it writes, and takes -durable
-	compares bool   // the second argument is a revision, for session.rev
+	compares bool   // the second argument is a revision, for invocation.rev
 	offline  bool   // it needs no node
 	connects bool   // it connects itself, after it has checked its arguments
 	patient  bool   // its command or rendering continues when no node can be reached
@@ -66,61 +66,61 @@ type verb struct {
 }
 
 // action executes a verb.
-type action func(ctx context.Context, s *session, args []string) error
+type action func(ctx context.Context, inv *invocation, args []string) error
 
 // bindVerbs returns the verbs for package cli.
-func (s *session) bindVerbs(verbs ...verb) (bound []*cli.Verb) {
+func (inv *invocation) bindVerbs(verbs ...verb) (bound []*cli.Verb) {
 	for _, v := range verbs {
 		fs := new(flag.FlagSet)
 		act := v.run
 		if v.setup != nil {
 			act = v.setup(fs)
 		}
-		v.addFlags(fs, s)
+		v.addFlags(fs, inv)
 		bound = append(bound, &cli.Verb{
 			Name: v.name, Args: v.args, Brief: v.brief, Help: v.help,
 			Min: v.min, Max: v.max, Runs: v.runs, RunsAfter: v.after, Flags: fs,
 			Run: func(args, command []string) error {
-				s.command = command
-				return s.runVerb(&v, act, args)
+				inv.command = command
+				return inv.runVerb(&v, act, args)
 			},
-			Complete: v.cliCompleter(s),
+			Complete: v.cliCompleter(inv),
 		})
 	}
 	return bound
 }
 
 // globalFlags adds the flags of all verbs.
-func (s *session) globalFlags(fs *flag.FlagSet) {
-	s.addr = cli.ClusterAddr()
-	fs.Var((*addrFlag)(s), "a", "the `address` of a node: host:port, or host for port 8046. Of several, with commas between them, "+
+func (inv *invocation) globalFlags(fs *flag.FlagSet) {
+	inv.addr = cli.ClusterAddr()
+	fs.Var((*addrFlag)(inv), "a", "the `address` of a node: host:port, or host for port 8046. Of several, with commas between them, "+
 		"doozer takes one that answers (default: DOOZER_URI, or else "+cli.DefaultAddr+")")
-	s.tls.Flags(fs)
-	fs.Var((*limitFlag)(&s.limit), "t", "give up after this `time`: seconds, or with a unit, as in 300ms or 2m")
-	fs.Var(&s.color, "color", "`when` to print colours: always, never, or auto, which is on a terminal without NO_COLOR")
+	inv.tls.Flags(fs)
+	fs.Var((*limitFlag)(&inv.limit), "t", "give up after this `time`: seconds, or with a unit, as in 300ms or 2m")
+	fs.Var(&inv.color, "color", "`when` to print colours: always, never, or auto, which is on a terminal without NO_COLOR")
 }
 
 // addFlags adds the flags that several verbs have in common.
-func (v *verb) addFlags(fs *flag.FlagSet, s *session) {
+func (v *verb) addFlags(fs *flag.FlagSet, inv *invocation) {
 	if v.atRev {
-		fs.Var(&revFlag{&s.rev}, "r", cmp.Or(v.rev, "read the files of this `revision`, and wait for it if it is still to come"))
+		fs.Var(&revFlag{&inv.rev}, "r", cmp.Or(v.rev, "read the files of this `revision`, and wait for it if it is still to come"))
 	}
 	if v.atRev && !v.waits {
-		fs.Var((*timeFlag)(&s.at), "at", "read the files of this `time`: "+quantity.PastForms)
+		fs.Var((*timeFlag)(&inv.at), "at", "read the files of this `time`: "+quantity.PastForms)
 	}
 	if v.atNode {
-		fs.BoolVar(&s.local, "local", false, "read what this node has, even without a majority. The latest writes can be missing")
+		fs.BoolVar(&inv.local, "local", false, "read what this node has, even without a majority. The latest writes can be missing")
 	}
 	if v.durable {
-		fs.BoolVar(&s.durable, "durable", false, "end when the write is on disk at a majority of the members. They need journals (doozerd -recover)")
+		fs.BoolVar(&inv.durable, "durable", false, "end when the write is on disk at a majority of the members. They need journals (doozerd -recover)")
 	}
 	if v.formats != "" {
-		fs.Var(&formatFlag{&s.format, v.formats}, "o", "the `format`: text; json, an object a line; or raw, values alone, if the verb prints any")
+		fs.Var(&formatFlag{&inv.format, v.formats}, "o", "the `format`: text; json, an object a line; or raw, values alone, if the verb prints any")
 	}
 }
 
 // addrFlag is the flag -a.
-type addrFlag session
+type addrFlag invocation
 
 func (f *addrFlag) Set(addr string) error {
 	f.addr = addr
@@ -128,7 +128,8 @@ func (f *addrFlag) Set(addr string) error {
 	return nil
 }
 
-func (f *addrFlag) String() string   { return "" }
+func (f *addrFlag) String() string { return "" }
+
 func (f *addrFlag) Values() []string { return nil }
 
 // revFlag is the flag -r.

@@ -43,7 +43,7 @@ file in which the backup reports that, and the revision that it reports.
 	}
 }
 
-func waitDurable(ctx context.Context, s *session, args []string) error {
+func waitDurable(ctx context.Context, inv *invocation, args []string) error {
 	want, err := parseRev(args[0])
 	if err != nil {
 		return err
@@ -52,58 +52,58 @@ func waitDurable(ctx context.Context, s *session, args []string) error {
 	if len(args) > 1 {
 		glob = args[1]
 	}
-	id, _, err := s.client.Get(ctx, ctl.ID, client.Local())
+	id, _, err := inv.client.Get(ctx, ctl.ID, client.Local())
 	if err != nil {
 		return err
 	}
-	path, rev, err := s.untilDurable(ctx, glob, *want)
-	for errors.Is(err, client.ErrOtherCluster) && s.isRestored(ctx, &id) { // the backup may have had that revision
-		path, rev, err = s.untilDurable(ctx, glob, *want)
+	path, rev, err := inv.untilDurable(ctx, glob, *want)
+	for errors.Is(err, client.ErrOtherCluster) && inv.isRestored(ctx, &id) { // the backup may have had that revision
+		path, rev, err = inv.untilDurable(ctx, glob, *want)
 	}
 	if err != nil {
 		return err
 	}
-	if s.format == inJSON {
-		return s.printJSON(entry{Path: path, Rev: &rev})
+	if inv.format == inJSON {
+		return inv.printJSON(entry{Path: path, Rev: &rev})
 	}
-	_, err = fmt.Fprintln(s.out, path, rev)
+	_, err = fmt.Fprintln(inv.out, path, rev)
 	return err
 }
 
 // isRestored reports whether the present cluster has the files of the one with that id. If so, it replaces id by that of the
 // present one. The backups of any other cluster say nothing about the revision.
-func (s *session) isRestored(ctx context.Context, id *[]byte) bool {
-	origin, _, err := s.client.Get(ctx, ctl.Origin, client.Local())
+func (inv *invocation) isRestored(ctx context.Context, id *[]byte) bool {
+	origin, _, err := inv.client.Get(ctx, ctl.Origin, client.Local())
 	if err != nil || !bytes.HasPrefix(origin, append(slices.Clone(*id), ' ')) {
 		return false
 	}
-	*id, _, err = s.client.Get(ctx, ctl.ID, client.Local())
+	*id, _, err = inv.client.Get(ctx, ctl.ID, client.Local())
 	return err == nil
 }
 
 // untilDurable waits until a backup has revision want, and returns the file that says so.
-func (s *session) untilDurable(ctx context.Context, glob string, want int64) (path string, rev int64, err error) {
-	now, err := s.presentRev(ctx)
+func (inv *invocation) untilDurable(ctx context.Context, glob string, want int64) (path string, rev int64, err error) {
+	now, err := inv.presentRev(ctx)
 	if err != nil {
 		return "", 0, err
 	}
 	reported := false
 	if now > 0 {
-		if err := checkLost(ctx, s.client, now, want); err != nil {
+		if err := checkLost(ctx, inv.client, now, want); err != nil {
 			return "", 0, err
 		}
-		path, rev, reported, err = durableAt(ctx, s.client, glob, now, want)
+		path, rev, reported, err = durableAt(ctx, inv.client, glob, now, want)
 		if err != nil || path != "" {
 			return path, rev, err
 		}
 	}
 	from := now + 1
 	if !reported {
-		if from, err = s.awaitFirstReport(ctx, glob, from); err != nil {
+		if from, err = inv.awaitFirstReport(ctx, glob, from); err != nil {
 			return "", 0, err
 		}
 	}
-	return durableAfter(ctx, s.client, glob, from, want)
+	return durableAfter(ctx, inv.client, glob, from, want)
 }
 
 // durableAt looks for a backup that has revision want as of revision at. reported is whether any backup has reported.
@@ -121,13 +121,13 @@ func durableAt(ctx context.Context, c *client.Client, glob string, at, want int6
 }
 
 // awaitFirstReport returns the first revision, from a given one on, at which a backup reports.
-func (s *session) awaitFirstReport(ctx context.Context, glob string, from int64) (rev int64, err error) {
-	if s.limit == 0 {
+func (inv *invocation) awaitFirstReport(ctx context.Context, glob string, from int64) (rev int64, err error) {
+	if inv.limit == 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, firstReportLimit)
 		defer cancel()
 	}
-	ev, err := s.client.Wait(ctx, glob, from)
+	ev, err := inv.client.Wait(ctx, glob, from)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = errNoBackup(glob)
 	}

@@ -53,36 +53,36 @@ feed.
 // watching has the flags of the verb watch.
 type watching struct{ exec, batch bool }
 
-func (o *watching) run(ctx context.Context, s *session, args []string) error {
+func (o *watching) run(ctx context.Context, inv *invocation, args []string) error {
 	switch {
 	case o.exec && len(args) == 0:
 		return usageError("usage: doozer watch <glob> -exec <command...>: which files? The glob comes before -exec ('/**': all)")
-	case o.exec && len(s.command) == 0:
+	case o.exec && len(inv.command) == 0:
 		return usageError("usage: doozer watch <glob> -exec <command...>: which command?")
 	case o.batch && !o.exec:
 		return usageError("-batch goes with -exec")
 	}
-	hides := s.hidesCtl(args)
+	hides := inv.hidesCtl(args)
 	if hides {
-		fmt.Fprintf(s.errs, "doozer: leaving out the changes of the cluster itself, below %s (doozer watch '/**' prints all)\n", ctl.Dir)
+		fmt.Fprintf(inv.errs, "doozer: leaving out the changes of the cluster itself, below %s (doozer watch '/**' prints all)\n", ctl.Dir)
 	}
-	w, err := s.startWatch(ctx, globArg(args))
+	w, err := inv.startWatch(ctx, globArg(args))
 	if err != nil {
 		return err
 	}
 	defer w.Close()
-	s.warnOfDirectory(ctx, args)
-	next := func() error { return s.printNext(w, hides) }
+	inv.warnOfDirectory(ctx, args)
+	next := func() error { return inv.printNext(w, hides) }
 	switch {
 	case o.batch:
-		next = func() error { return s.execBatch(ctx, w) }
+		next = func() error { return inv.execBatch(ctx, w) }
 	case o.exec:
-		next = func() error { return s.execNext(ctx, w) }
+		next = func() error { return inv.execNext(ctx, w) }
 	}
 	for err == nil {
 		err = next()
 	}
-	if s.life.Err() != nil {
+	if inv.life.Err() != nil {
 		err = cli.ErrInterrupted
 	}
 	return err
@@ -90,44 +90,44 @@ func (o *watching) run(ctx context.Context, s *session, args []string) error {
 
 // startWatch begins to watch at the revision of -r. Without -r it begins at the next change, as soon as there is a
 // quorum.
-func (s *session) startWatch(ctx context.Context, glob string) (w *client.Watch, err error) {
-	if s.rev != nil && *s.rev > 0 {
-		return s.client.Watch(ctx, glob, *s.rev)
+func (inv *invocation) startWatch(ctx context.Context, glob string) (w *client.Watch, err error) {
+	if inv.rev != nil && *inv.rev > 0 {
+		return inv.client.Watch(ctx, glob, *inv.rev)
 	}
-	err = s.untilQuorum(ctx, func() error {
-		w, err = s.client.Watch(ctx, glob, 0)
+	err = inv.untilQuorum(ctx, func() error {
+		w, err = inv.client.Watch(ctx, glob, 0)
 		return err
 	})
 	return w, err
 }
 
 // printNext prints the next change, unless it is one below /ctl and hidesCtl is true. It flushes the output if no other change is waiting.
-func (s *session) printNext(w *client.Watch, hidesCtl bool) error {
+func (inv *invocation) printNext(w *client.Watch, hidesCtl bool) error {
 	ev, err := w.Next()
 	if err != nil {
 		return err
 	}
 	if !hidesCtl || !ctl.Contains(ev.Path) {
-		err = s.printEvent(ev)
+		err = inv.printEvent(ev)
 	}
 	if err != nil || w.Pending() {
 		return err
 	}
-	return s.out.Flush()
+	return inv.out.Flush()
 }
 
 // execNext runs the command for the next change.
-func (s *session) execNext(ctx context.Context, w *client.Watch) error {
+func (inv *invocation) execNext(ctx context.Context, w *client.Watch) error {
 	ev, err := w.Next()
 	if err != nil {
 		return err
 	}
 	env := []string{"DOOZER_PATH=" + ev.Path, fmt.Sprint("DOOZER_REV=", ev.Rev), "DOOZER_EVENT=" + eventName(ev)}
-	return s.execFor(ctx, ev, env, ev.Value)
+	return inv.execFor(ctx, ev, env, ev.Value)
 }
 
 // execBatch runs the command for all changes that are waiting.
-func (s *session) execBatch(ctx context.Context, w *client.Watch) error {
+func (inv *invocation) execBatch(ctx context.Context, w *client.Watch) error {
 	evs, err := w.NextBatch(nil)
 	if err != nil {
 		return err
@@ -140,11 +140,11 @@ func (s *session) execBatch(ctx context.Context, w *client.Watch) error {
 		}
 	}
 	last := evs[len(evs)-1]
-	return s.execFor(ctx, last, []string{fmt.Sprint("DOOZER_REV=", last.Rev), "DOOZER_EVENT=batch"}, in.Bytes())
+	return inv.execFor(ctx, last, []string{fmt.Sprint("DOOZER_REV=", last.Rev), "DOOZER_EVENT=batch"}, in.Bytes())
 }
 
-func (s *session) execFor(ctx context.Context, ev client.Event, env []string, in []byte) error {
-	if err := s.runCommand(ctx, s.command, env, bytes.NewReader(in)); err != nil {
+func (inv *invocation) execFor(ctx context.Context, ev client.Event, env []string, in []byte) error {
+	if err := inv.runCommand(ctx, inv.command, env, bytes.NewReader(in)); err != nil {
 		return fmt.Errorf("at revision %d: %w", ev.Rev, err)
 	}
 	return nil
@@ -167,21 +167,21 @@ it as watch does.
 	}
 }
 
-func waitForChange(ctx context.Context, s *session, args []string) error {
+func waitForChange(ctx context.Context, inv *invocation, args []string) error {
 	var from int64
-	if s.rev != nil {
-		from = *s.rev
+	if inv.rev != nil {
+		from = *inv.rev
 	} else {
-		now, err := s.presentRev(ctx)
+		now, err := inv.presentRev(ctx)
 		if err != nil {
 			return err
 		}
 		from = now + 1
 	}
-	s.warnOfDirectory(ctx, args)
-	ev, err := s.client.Wait(ctx, globArg(args), from)
+	inv.warnOfDirectory(ctx, args)
+	ev, err := inv.client.Wait(ctx, globArg(args), from)
 	if err != nil {
 		return err
 	}
-	return s.printEvent(ev)
+	return inv.printEvent(ev)
 }

@@ -29,13 +29,13 @@ line feed is added. If the value is -, it is standard input.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			lifetime := lifetimeFlag(fs)
-			return func(ctx context.Context, s *session, args []string) error {
+			return func(ctx context.Context, inv *invocation, args []string) error {
 				path, value := args[0], []byte(args[1])
 				if args[1] == "-" {
-					return s.setFromStdin(ctx, path, client.Clobber, time.Duration(*lifetime))
+					return inv.setFromStdin(ctx, path, client.Clobber, time.Duration(*lifetime))
 				}
-				s.warnOfNoValue(args[1])
-				return s.writeValue(ctx, path, client.Clobber, value, time.Duration(*lifetime))
+				inv.warnOfNoValue(args[1])
+				return inv.writeValue(ctx, path, client.Clobber, value, time.Duration(*lifetime))
 			}
 		},
 	}
@@ -58,8 +58,8 @@ the new revision. With 0 the file must not exist; with -1 any revision will do.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			lifetime := lifetimeFlag(fs)
-			return func(ctx context.Context, s *session, args []string) error {
-				return s.setFromStdin(ctx, args[0], *s.rev, time.Duration(*lifetime))
+			return func(ctx context.Context, inv *invocation, args []string) error {
+				return inv.setFromStdin(ctx, args[0], *inv.rev, time.Duration(*lifetime))
 			}
 		},
 	}
@@ -83,8 +83,8 @@ its revision.
 
 - Exit status 5: the file exists already.
 `,
-		run: func(ctx context.Context, s *session, args []string) error {
-			return nameRequest("add "+args[0], s.setFromStdin(ctx, args[0], client.Missing, 0))
+		run: func(ctx context.Context, inv *invocation, args []string) error {
+			return nameRequest("add "+args[0], inv.setFromStdin(ctx, args[0], client.Missing, 0))
 		},
 	}
 }
@@ -107,8 +107,8 @@ Prints nothing.
 	}
 }
 
-func deleteFile(ctx context.Context, s *session, args []string) error {
-	return s.writer().Del(ctx, args[0], *s.rev)
+func deleteFile(ctx context.Context, inv *invocation, args []string) error {
+	return inv.writer().Del(ctx, args[0], *inv.rev)
 }
 
 func touchVerb() verb {
@@ -128,20 +128,20 @@ empty file. Prints the new revision.
 	}
 }
 
-func touchFile(ctx context.Context, s *session, args []string) error {
+func touchFile(ctx context.Context, inv *invocation, args []string) error {
 	for {
-		value, rev, err := s.client.Get(ctx, args[0])
+		value, rev, err := inv.client.Get(ctx, args[0])
 		if err != nil {
 			return nameRequest("touch "+args[0], err)
 		}
-		rev, err = s.writer().Set(ctx, args[0], rev, value)
+		rev, err = inv.writer().Set(ctx, args[0], rev, value)
 		if errors.Is(err, client.ErrRevMismatch) {
 			continue
 		}
 		if err != nil {
 			return nameRequest("touch "+args[0], err)
 		}
-		return s.printRev(args[0], rev)
+		return inv.printRev(args[0], rev)
 	}
 }
 
@@ -165,14 +165,14 @@ does so at one revision, which it prints.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			force := fs.Bool("f", false, "do not ask")
-			return func(ctx context.Context, s *session, args []string) error {
-				return s.deleteDirectory(ctx, args[0], *force)
+			return func(ctx context.Context, inv *invocation, args []string) error {
+				return inv.deleteDirectory(ctx, args[0], *force)
 			}
 		},
 	}
 }
 
-func (s *session) deleteDirectory(ctx context.Context, dir string, force bool) error {
+func (inv *invocation) deleteDirectory(ctx context.Context, dir string, force bool) error {
 	switch err := checkPath(dir, true); {
 	case err != nil:
 		return err
@@ -180,10 +180,10 @@ func (s *session) deleteDirectory(ctx context.Context, dir string, force bool) e
 		return usageError("the root cannot be deleted: name a directory below it")
 	case ctl.Contains(dir):
 		return usageError("the cluster needs the files in " + ctl.Dir + ": doozer del deletes a single one")
-	case !force && !cli.IsTerminal(s.in):
+	case !force && !cli.IsTerminal(inv.in):
 		return usageError("standard input is no terminal, so deldir cannot ask: -f deletes without a question")
 	}
-	all, err := s.countFilesBelow(ctx, dir, force)
+	all, err := inv.countFilesBelow(ctx, dir, force)
 	if err != nil {
 		return err
 	}
@@ -191,14 +191,14 @@ func (s *session) deleteDirectory(ctx context.Context, dir string, force bool) e
 	txn := new(client.Txn)
 	what := fmt.Sprintf("%s below %s", cli.Plural(all.Count, "file", "files"), dir)
 	if force {
-		fmt.Fprintf(s.errs, "doozer: deleting %s\n", what)
+		fmt.Fprintf(inv.errs, "doozer: deleting %s\n", what)
 	} else {
-		if err := s.confirm(ctx, "Delete "+what+"?", "nothing was deleted"); err != nil {
+		if err := inv.confirm(ctx, "Delete "+what+"?", "nothing was deleted"); err != nil {
 			return err
 		}
 		txn.CheckRange(files, all.Rev, all.Count)
 	}
-	rev, err := s.writer().Commit(ctx, txn.DelRange(files, client.Clobber))
+	rev, err := inv.writer().Commit(ctx, txn.DelRange(files, client.Clobber))
 	switch {
 	case errors.Is(err, client.ErrRevMismatch):
 		return mismatchError(dir + " has changed since the question: nothing was deleted")
@@ -207,13 +207,13 @@ func (s *session) deleteDirectory(ctx context.Context, dir string, force bool) e
 	case err != nil:
 		return nameRequest("deldir "+dir, err)
 	}
-	return s.printRev(dir, rev)
+	return inv.printRev(dir, rev)
 }
 
 // countFilesBelow counts the files below a directory. It returns an error if the path is that of a file, or if nothing is there and that
 // matters.
-func (s *session) countFilesBelow(ctx context.Context, dir string, mayLack bool) (*client.Page, error) {
-	_, rev, err := s.client.Stat(ctx, dir)
+func (inv *invocation) countFilesBelow(ctx context.Context, dir string, mayLack bool) (*client.Page, error) {
+	_, rev, err := inv.client.Stat(ctx, dir)
 	switch {
 	case err != nil:
 		return nil, nameRequest("deldir "+dir, err)
@@ -222,7 +222,7 @@ func (s *session) countFilesBelow(ctx context.Context, dir string, mayLack bool)
 	case rev == client.Missing && !mayLack:
 		return nil, fmt.Errorf("deldir %s: %w", dir, client.ErrNoEnt)
 	}
-	all, err := s.client.Search(ctx, client.Search{Glob: dir + "/**", Count: true, NoFiles: true, NoValues: true})
+	all, err := inv.client.Search(ctx, client.Search{Glob: dir + "/**", Count: true, NoFiles: true, NoValues: true})
 	if errors.Is(err, client.ErrUnknownVerb) {
 		return nil, fmt.Errorf("deldir %s: all nodes need a newer release for this, and the one that answers has an older one", dir)
 	}
@@ -230,23 +230,23 @@ func (s *session) countFilesBelow(ctx context.Context, dir string, mayLack bool)
 }
 
 // setFromStdin writes standard input to a file, and prints the new revision. The file has a lifetime unless that is 0.
-func (s *session) setFromStdin(ctx context.Context, path string, rev int64, lifetime time.Duration) error {
-	body, err := s.readBody(ctx)
+func (inv *invocation) setFromStdin(ctx context.Context, path string, rev int64, lifetime time.Duration) error {
+	body, err := inv.readBody(ctx)
 	if err != nil {
 		return err
 	}
-	return s.writeValue(ctx, path, rev, body, lifetime)
+	return inv.writeValue(ctx, path, rev, body, lifetime)
 }
 
 // writeValue writes a file, and prints the new revision. The file has a lifetime unless that is 0.
-func (s *session) writeValue(ctx context.Context, path string, rev int64, value []byte, lifetime time.Duration) (err error) {
+func (inv *invocation) writeValue(ctx context.Context, path string, rev int64, value []byte, lifetime time.Duration) (err error) {
 	if lifetime > 0 {
-		rev, err = s.writer().SetFor(ctx, path, rev, value, lifetime)
+		rev, err = inv.writer().SetFor(ctx, path, rev, value, lifetime)
 	} else {
-		rev, err = s.writer().Set(ctx, path, rev, value)
+		rev, err = inv.writer().Set(ctx, path, rev, value)
 	}
 	if err != nil {
 		return err
 	}
-	return s.printRev(path, rev)
+	return inv.printRev(path, rev)
 }

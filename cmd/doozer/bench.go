@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/quantity"
 	"github.com/ha/doozer/store"
 )
@@ -57,15 +59,20 @@ const (
 func (b *benchmark) run(ctx context.Context, inv *invocation, _ []string) (err error) {
 	switch {
 	case b.n < 1 || b.n > mostOps:
-		return usageError(fmt.Sprintf("-count: 1 to %d operations", mostOps))
+		return cli.Usagef("-count: 1 to %d operations", mostOps)
 	case b.clients < 1 || b.clients > mostAtATime:
-		return usageError(fmt.Sprintf("-c: 1 to %d at a time", mostAtATime))
+		return cli.Usagef("-c: 1 to %d at a time", mostAtATime)
 	case b.size < 0 || b.size > store.LargestValue:
-		return usageError(fmt.Sprintf("-size: 0 to %d bytes", store.LargestValue))
+		return cli.Usagef("-size: 0 to %d bytes", store.LargestValue)
 	}
 	signal.Ignore(syscall.SIGPIPE) // a closed output is an error, after which it deletes its files
 	b.dir = "/bench-" + rand.Text()
-	defer func() { err = b.cleanUpAfter(ctx, inv.client, err) }()
+	defer func() {
+		if !errors.Is(err, client.ErrPermission) { // otherwise there are no files
+			err = errors.Join(err, b.deleteFiles(ctx, inv.client))
+		}
+	}()
+
 	value := make([]byte, b.size)
 	writer := inv.writer()
 	set := func(path string) error {
@@ -99,31 +106,14 @@ func (b *benchmark) runOperations(ctx context.Context, inv *invocation, kind str
 	}
 	wg.Wait()
 	all := time.Since(begun)
-	for _, err := range errs {
-		if err != nil {
-			if ctx.Err() != nil {
-				err = interruptionError(ctx)
-			}
-			return err
-		}
+	if err := cmp.Or(errs...); err != nil {
+		return cmp.Or(interruptionError(ctx), err)
 	}
 	slices.Sort(took)
-	return inv.printBench(measurement{kind, b.n, all, took})
+	return inv.printBench(kind, all, took)
 }
 
 func (b *benchmark) filePath(i int) string { return fmt.Sprintf("%s/%d", b.dir, i%filesBench) }
-
-// cleanUpAfter deletes the files after the benchmark has ended with err, unless it had no permission to write any.
-func (b *benchmark) cleanUpAfter(ctx context.Context, c *client.Client, err error) error {
-	if errors.Is(err, client.ErrPermission) {
-		return err
-	}
-	left := b.deleteFiles(ctx, c)
-	if err != nil && left != nil {
-		return fmt.Errorf("%w; %w", err, left)
-	}
-	return errors.Join(err, left)
-}
 
 // deleteFiles deletes the files, even if ctx has ended.
 func (b *benchmark) deleteFiles(ctx context.Context, c *client.Client) error {
@@ -137,31 +127,18 @@ func (b *benchmark) deleteFiles(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// measurement has the durations of all operations of one kind.
-type measurement struct {
-	kind string
-	n    int
-	all  time.Duration
-	took []time.Duration // in order
-}
-
-// percentile returns the time within which this part of the operations was complete.
-func (m *measurement) percentile(part float64) time.Duration {
-	return m.took[min(len(m.took)-1, int(part*float64(len(m.took))))]
-}
-
-func (inv *invocation) printBench(m measurement) error {
-	rate := float64(m.n) / m.all.Seconds()
-	if inv.format == inJSON {
-		return inv.printJSON(map[string]any{
-			"op": m.kind, "count": m.n, "seconds": m.all.Seconds(), "per_second": rate,
-			"p50_us": m.percentile(.5).Microseconds(), "p90_us": m.percentile(.9).Microseconds(),
-			"p99_us": m.percentile(.99).Microseconds(), "max_us": m.percentile(1).Microseconds(),
-		})
+// printBench prints the figures for the operations of one kind. took has their durations, in order.
+func (inv *invocation) printBench(kind string, all time.Duration, took []time.Duration) error {
+	n := len(took)
+	rate := float64(n) / all.Seconds()
+	p50, p90, p99, longest := took[n/2], took[n*9/10], took[n*99/100], took[n-1]
+	object := map[string]any{
+		"op": kind, "count": n, "seconds": all.Seconds(), "per_second": rate,
+		"p50_us": p50.Microseconds(), "p90_us": p90.Microseconds(), "p99_us": p99.Microseconds(), "max_us": longest.Microseconds(),
 	}
-	_, err := fmt.Fprintf(inv.out, "%-4s %d in %v  %.0f/s  50%% %v  90%% %v  99%% %v  max %v\n", m.kind, m.n, roundDuration(m.all), rate,
-		roundDuration(m.percentile(.5)), roundDuration(m.percentile(.9)), roundDuration(m.percentile(.99)), roundDuration(m.percentile(1)))
-	return errors.Join(err, inv.out.Flush())
+	inv.printLine(object, "%-4s %d in %v  %.0f/s  50%% %v  90%% %v  99%% %v  max %v", kind, n, roundDuration(all), rate,
+		roundDuration(p50), roundDuration(p90), roundDuration(p99), roundDuration(longest))
+	return inv.out.Flush()
 }
 
 // roundDuration rounds a duration to about three digits.

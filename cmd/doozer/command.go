@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"io/fs"
@@ -16,8 +15,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/quantity"
+	"github.com/ha/doozer/cmd/internal/proc"
 )
 
 // childGrace is how long a command has to end, once it was asked to, by default.
@@ -62,24 +60,27 @@ func (inv *invocation) newCommand(ctx context.Context, argv, env []string) *exec
 // same way.
 func (inv *invocation) runGiven(ctx context.Context, env []string) error {
 	err := inv.runCommand(ctx, inv.command, env, inv.in)
-	var ended endedError
-	switch {
-	case !errors.As(err, &ended):
-		return err
-	case ended.signal != nil:
-		return signalError{ended.signal}
+	if ended, ok := err.(endedError); ok {
+		ended.isGiven = true
+		return ended
 	}
-	return exitError{status: ended.status}
+	return err
 }
 
 // endedError says that a command ended with an exit status other than 0.
 type endedError struct {
-	name   string
-	status int
-	signal os.Signal // that ended it, or nil
+	name    string
+	status  int
+	signal  os.Signal // that ended it, or nil
+	isGiven bool      // see runGiven
 }
 
-func (e endedError) Error() string { return fmt.Sprintf("%.200s: exit status %d", e.name, e.status) }
+func (e endedError) Error() string {
+	if e.isGiven {
+		return ""
+	}
+	return fmt.Sprintf("%.200s: exit status %d", e.name, e.status)
+}
 
 // runOnThread calls run, which starts a command and waits for its end, on a thread that exists for as long as the command.
 // A child that is killed with its parent dies with the thread that has started it.
@@ -117,14 +118,12 @@ func (inv *invocation) runAttended(cmd *exec.Cmd) (err error) {
 // commandError returns an error if a command did not start, or did not end with status 0.
 func commandError(argv []string, cmd *exec.Cmd, err error) error {
 	name := strings.Join(argv, " ")
-	var ended *exec.ExitError
 	switch {
 	case err == nil:
 		return nil
 	case cmd.ProcessState != nil && !cmd.ProcessState.Success():
-		status := endStatus(cmd.ProcessState)
-		return exitError{status, endedError{name, status, endSignal(cmd.ProcessState)}}
-	case errors.As(err, &ended), cmd.ProcessState != nil:
+		return endedError{name: name, status: endStatus(cmd.ProcessState), signal: endSignal(cmd.ProcessState)}
+	case cmd.ProcessState != nil:
 		return nil // it ended well, though it was asked to
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
 		return exitError{exitNoCommand, err}
@@ -132,26 +131,6 @@ func commandError(argv []string, cmd *exec.Cmd, err error) error {
 		return fmt.Errorf("%.200s: %w", name, err)
 	}
 	return exitError{exitNoRun, err}
-}
-
-// graceFlag adds -grace, the time that a command has to end after it was asked to.
-func graceFlag(fs *flag.FlagSet) *time.Duration {
-	grace := childGrace
-	fs.Var((*limitFlag)(&grace), "grace", "kill the command this `time` after it was asked to end")
-	return &grace
-}
-
-// commandFiles returns the completer for a verb that runs a command after some arguments, the first of which is a path.
-func commandFiles(words int) completer {
-	return func(c *completing, args []string, word string) []string {
-		switch {
-		case len(args) >= words:
-			c.files = true
-		case len(args) == 0:
-			return c.completePath(word)
-		}
-		return nil
-	}
 }
 
 // heldCommand is a command that runs only while something is held in the cluster, such as a session or a lock.
@@ -173,18 +152,6 @@ func (inv *invocation) newHeld() *heldCommand {
 // closing is the time to release something in the cluster. If that fails, it expires.
 const closing = 2 * time.Second
 
-// leaseFlag adds the flag -lease.
-func leaseFlag(fs *flag.FlagSet) *time.Duration {
-	lease := new(time.Duration)
-	fs.Func("lease", "how long the session lives after its last renewal: a `time` from 1 s to a day, in place of /ctl/lease", func(text string) (err error) {
-		if *lease, err = quantity.ParseSeconds(text); err != nil {
-			return err
-		}
-		return ctl.CheckSessionLease(*lease)
-	})
-	return lease
-}
-
 // withSession creates a session, calls use with it, and ends it. ctx limits the time until the command runs. Without
 // wait it waits neither for a node nor for a quorum. With wait it tries again with a new session if the first one is
 // lost before the command runs.
@@ -197,7 +164,7 @@ func (inv *invocation) withSession(ctx context.Context, wait bool, use func(ctx 
 		if !wait || began || !errors.Is(err, client.ErrSessionLost) || ctx.Err() != nil {
 			return err
 		}
-		fmt.Fprintln(inv.errs, "doozer: the session was lost before the command could run; trying again with another one")
+		inv.report("the session was lost before the command could run; trying again with another one")
 	}
 }
 
@@ -214,28 +181,31 @@ func (inv *invocation) holdOnce(ctx context.Context, wait bool, use func(ctx con
 	h := inv.newHeld()
 	defer h.end(nil)
 	h.session, h.env = sess, []string{"DOOZER_SESSION=" + sess.Name()}
-	stop := h.endWhenLost(sess.Done(), sess.Err)
-	err = use(ctx, h)
-	stop()
+	err = h.whileHeld(sess, func() error { return use(ctx, h) })
 	return h.began, h.release(err, sess.Close)
 }
 
-// endWhenLost ends the command when done is closed. Call stop before the release.
-func (h *heldCommand) endWhenLost(done <-chan struct{}, why func() error) (stop func()) {
-	h.inv.held = why
-	left, gone := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(gone)
+// hold is a session, a lock or a registration.
+type hold interface {
+	Done() <-chan struct{} // closed when it is lost
+	Err() error
+}
+
+// whileHeld calls use, and ends the command if something is lost meanwhile.
+func (h *heldCommand) whileHeld(held hold, use func() error) error {
+	h.inv.held = held.Err
+	returned := make(chan struct{})
+	var watching sync.WaitGroup
+	watching.Go(func() {
 		select {
-		case <-done:
-			h.end(lostHold{why()})
-		case <-left:
+		case <-held.Done():
+			h.end(lostHold{held.Err()})
+		case <-returned:
 		}
-	}()
-	return func() {
-		close(left)
-		<-gone // something that is released after that is not lost
-	}
+	})
+	defer watching.Wait() // something that is released after that is not lost
+	defer close(returned)
+	return use()
 }
 
 // lostHold says why the command's session, lock or registration was lost.
@@ -258,13 +228,21 @@ func (h *heldCommand) release(err error, giveUp func(context.Context) error) err
 	defer cancel()
 	lost := context.Cause(h.life)
 	if closeErr := giveUp(ctx); closeErr != nil && !errors.As(lost, new(lostHold)) {
-		fmt.Fprintf(h.inv.errs, "doozer: what was held is released when its time is up: %s\n", cli.OneLine(closeErr))
+		h.inv.report("what was held is released when its time is up: %s", cli.OneLine(closeErr))
 	}
 	switch {
 	case errors.As(lost, new(lostHold)):
 		return exitError{exitLost, lost}
-	case h.inv.life.Err() != nil && errors.Is(err, context.Canceled):
-		return cli.ErrInterrupted
+	case errors.Is(err, context.Canceled):
+		return h.inv.orInterrupted(err)
 	}
 	return err
+}
+
+// endStatus returns a command's exit status as a shell reports it.
+func endStatus(st *os.ProcessState) int {
+	if sig := endSignal(st); sig != nil {
+		return proc.Status(sig)
+	}
+	return st.ExitCode()
 }

@@ -14,7 +14,7 @@ import (
 
 func completionVerb() verb {
 	return verb{
-		name: "completion", args: "bash|zsh|fish", min: 1, max: 1, offline: true,
+		name: "completion", args: "bash|zsh|fish", min: 1, max: 1, connects: true,
 		brief: "print a script for the shell",
 		help: `Prints a script that completes verbs, flags and paths.
 
@@ -27,13 +27,8 @@ func completionVerb() verb {
 - The package bash-completion reads the folder in the example. Without it, put
   "source <(doozer completion bash)" into ~/.bashrc.
 `,
-		run: printCompletion,
-		complete: func(_ *completing, args []string, _ string) []string {
-			if len(args) > 0 {
-				return nil
-			}
-			return []string{"bash", "zsh", "fish"}
-		},
+		run:      printCompletion,
+		complete: byPosition(oneOf("bash", "zsh", "fish")),
 	}
 }
 
@@ -93,41 +88,47 @@ declare -F __ltrim_colon_completions >/dev/null || __ltrim_colon_completions()
 // completer returns the possible values of the next argument, after args.
 type completer func(c *completing, args []string, word string) []string
 
+// byPosition returns a completer that has a function for each argument.
+func byPosition(each ...func(c *completing, word string) []string) completer {
+	return func(c *completing, args []string, word string) []string {
+		if len(args) >= len(each) {
+			return nil
+		}
+		return each[len(args)](c, word)
+	}
+}
+
+// oneOf completes an argument that is one of some words.
+func oneOf(words ...string) func(*completing, string) []string {
+	return func(*completing, string) []string { return words }
+}
+
+// localFile completes the name of a file of this machine.
+func localFile(c *completing, _ string) []string {
+	c.shell = cli.Files
+	return nil
+}
+
 // completing gives completers access to the cluster, and takes their options.
 type completing struct {
 	inv   *invocation
-	files bool // let the shell offer the files of this machine
-	open  bool // no space follows
+	shell cli.Completion // what the shell does with the values
 }
 
 // cliCompleter returns the verb's completer in the form of package cli.
 func (v *verb) cliCompleter(inv *invocation) cli.Completer {
 	complete := v.complete
 	if complete == nil {
-		complete = firstPath
+		complete = byPosition(treePath)
 	}
 	return func(args []string, word string) ([]string, cli.Completion) {
 		if v.max == 0 {
 			return nil, cli.Words
 		}
-		c := &completing{inv: inv}
+		c := &completing{inv, cli.Words}
 		list := complete(c, args, word)
-		switch {
-		case c.files:
-			return nil, cli.Files
-		case c.open:
-			return list, cli.Parts
-		}
-		return list, cli.Words
+		return list, c.shell
 	}
-}
-
-// firstPath completes the first argument as a path.
-func firstPath(c *completing, args []string, word string) []string {
-	if len(args) > 0 {
-		return nil
-	}
-	return c.completePath(word)
 }
 
 // patience is how long a person who pressed the key waits for the cluster.
@@ -136,60 +137,56 @@ const patience = 500 * time.Millisecond
 // mostPaths bounds how many names are looked at to tell directories from files.
 const mostPaths = 200
 
-// completePath returns the paths that begin with word, up to the next slash. Directories end with one.
-func (c *completing) completePath(word string) (list []string) {
+// treePath returns the paths that begin with word, up to the next slash. Directories end with one.
+func treePath(c *completing, word string) (list []string) {
 	if !strings.HasPrefix(word, "/") {
-		c.open = true
+		c.shell = cli.Parts
 		return []string{"/"}
 	}
-	ctx, cl, end := c.dialCluster()
-	defer end()
-	if cl == nil {
-		return nil
-	}
 	dir := word[:strings.LastIndex(word, "/")+1]
-	for name, err := range cl.Getdir(ctx, parentDir(dir), client.Local()) {
-		if err != nil || len(list) == mostPaths {
-			break
+	c.askCluster(func(ctx context.Context, cl *client.Client) {
+		for name, err := range cl.Getdir(ctx, parentDir(dir), client.Local()) {
+			if err != nil || len(list) == mostPaths {
+				break
+			}
+			if path := dir + name; strings.HasPrefix(path, word) {
+				list = append(list, path)
+			}
 		}
-		if path := dir + name; strings.HasPrefix(path, word) {
-			list = append(list, path)
+
+		for i, path := range list {
+			if _, rev, err := cl.Stat(ctx, path, client.Local()); err == nil && rev == client.Dir {
+				list[i] += "/"
+				c.shell = cli.Parts
+			}
 		}
-	}
-	c.open = markDirs(ctx, cl, list)
+	})
 	return list
 }
 
-// dialCluster returns a client and a context that end after the time that a person waits. The client is nil if no node
-// answers.
-func (c *completing) dialCluster() (ctx context.Context, cl *client.Client, end func()) {
+// askCluster calls ask if a node answers, with a context that ends after the time that a person waits.
+func (c *completing) askCluster(ask func(context.Context, *client.Client)) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	cl, err := dialCluster(ctx, c.inv.clientConfig(false), c.inv.addr)
-	if err != nil {
-		return ctx, nil, cancel
-	}
-	return ctx, cl, func() {
-		cl.Close()
-		cancel()
+	defer cancel()
+	if cl, err := dialCluster(ctx, c.inv.clientConfig(false), c.inv.addr); err == nil {
+		defer cl.Close()
+		ask(ctx, cl)
 	}
 }
 
 // completeSlot returns the names of all slots, and the ids of the nodes in them.
 func (c *completing) completeSlot() (list []string) {
-	ctx, cl, end := c.dialCluster()
-	defer end()
-	if cl == nil {
-		return nil
-	}
-	for f, err := range cl.Walk(ctx, ctl.Slots+"/*", client.Local()) {
-		if err != nil || len(list) >= mostPaths {
-			break
+	c.askCluster(func(ctx context.Context, cl *client.Client) {
+		for f, err := range cl.Walk(ctx, ctl.Slots+"/*", client.Local()) {
+			if err != nil || len(list) >= mostPaths {
+				break
+			}
+			list = append(list, strings.TrimPrefix(f.Path, ctl.Slots+"/"))
+			if id := string(f.Value); isID(id) {
+				list = append(list, id)
+			}
 		}
-		list = append(list, strings.TrimPrefix(f.Path, ctl.Slots+"/"))
-		if id := string(f.Value); isID(id) {
-			list = append(list, id)
-		}
-	}
+	})
 	return list
 }
 
@@ -199,15 +196,4 @@ func parentDir(dir string) string {
 		return dir
 	}
 	return strings.TrimSuffix(dir, "/")
-}
-
-// markDirs adds a slash to the directories in list, and reports whether there are any.
-func markDirs(ctx context.Context, c *client.Client, list []string) (any bool) {
-	for i, path := range list {
-		if _, rev, err := c.Stat(ctx, path, client.Local()); err == nil && rev == client.Dir {
-			list[i] += "/"
-			any = true
-		}
-	}
-	return any
 }

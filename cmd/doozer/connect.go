@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"sync"
 	"time"
@@ -19,21 +18,21 @@ import (
 func (inv *invocation) connect(ctx context.Context, patient bool) error {
 	cfg := inv.clientConfig(patient)
 	if patient {
-		cfg.Log = slog.New(&reachLog{errs: inv.errs, goesOn: inv.patient, fails: inv.everyChange})
+		cfg.Log = slog.New(&reachLog{inv: inv})
 	}
 	c, err := dialCluster(ctx, cfg, inv.addr)
 	if patient && ctx.Err() == nil && (errors.Is(err, client.ErrUnreachable) || errors.Is(err, client.ErrNoCluster)) {
-		fmt.Fprintf(inv.errs, "doozer: %s; waiting\n", cli.OneLine(err))
+		inv.report("%s; waiting", cli.OneLine(err))
 		cfg.Patient = true
 		if c, err = dialCluster(ctx, cfg, inv.addr); err == nil {
-			fmt.Fprintln(inv.errs, "doozer: the cluster is there")
+			inv.report("the cluster is there")
 		}
 	}
-	if err != nil && inv.life.Err() != nil {
-		return cli.ErrInterrupted
+	if err != nil {
+		return inv.orInterrupted(err)
 	}
 	inv.client = c
-	return err
+	return nil
 }
 
 // writer returns the client for writes: with -durable they have to be on disk.
@@ -51,19 +50,17 @@ func (inv *invocation) hangUp() {
 	}
 }
 
-// awayTold is the time after which an unreachable cluster is reported. Usually another node is found sooner.
-const awayTold = 2 * time.Second
+// awayReported is the time after which an unreachable cluster is reported. Usually another node is found sooner.
+const awayReported = 2 * time.Second
 
 // reachLog is the log of a client that never gives up. It reports when the cluster cannot be reached, and when it can be
 // reached again.
 type reachLog struct {
-	errs   io.Writer
-	goesOn bool // there is something to do meanwhile
-	fails  bool // the verb ends with an error when another cluster answers
+	inv *invocation
 
-	mu   sync.Mutex
-	away *time.Timer // reports it; nil: the cluster can be reached
-	told bool
+	mu       sync.Mutex
+	away     *time.Timer // reports it; nil: the cluster can be reached
+	reported bool
 }
 
 // Handle receives the client's messages about connections.
@@ -72,19 +69,19 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 	defer r.mu.Unlock()
 	switch {
 	case rec.Message == "connection lost" && r.away == nil:
-		r.away = time.AfterFunc(awayTold, r.reportAway)
+		r.away = time.AfterFunc(awayReported, r.reportAway)
 	case rec.Message == "connected" && r.away != nil:
 		r.away.Stop()
-		if r.told {
-			fmt.Fprintln(r.errs, "doozer: the cluster is back")
+		if r.reported {
+			r.inv.report("the cluster is back")
 		}
-		r.away, r.told = nil, false
+		r.away, r.reported = nil, false
 	}
 	switch {
-	case rec.Message == "another cluster answers" && !r.fails:
-		fmt.Fprintln(r.errs, "doozer: "+r.describeMove(rec))
+	case rec.Message == "another cluster answers" && !r.inv.everyChange:
+		r.reportMove(attribute(rec, "why"))
 	case rec.Message == "a service cannot be registered":
-		fmt.Fprintf(r.errs, "doozer: the service is not listed: %s; trying again\n", attribute(rec, "err"))
+		r.inv.report("the service is not listed: %s; trying again", attribute(rec, "err"))
 	}
 	return nil
 }
@@ -100,25 +97,24 @@ func attribute(rec slog.Record, key string) (text string) {
 	return text
 }
 
-// describeMove returns why another cluster answers, from the client's record of that.
-func (r *reachLog) describeMove(rec slog.Record) string {
-	why := attribute(rec, "why")
-	if r.goesOn {
+// reportMove prints why another cluster answers.
+func (r *reachLog) reportMove(why string) {
+	if r.inv.patient {
 		why += "; going on with the files of the other cluster"
 	}
-	return why
+	r.inv.report("%s", why)
 }
 
 func (r *reachLog) reportAway() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	meanwhile := "waiting"
-	if r.goesOn {
+	if r.inv.patient {
 		meanwhile = "going on without it"
 	}
 	if r.away != nil {
-		r.told = true
-		fmt.Fprintln(r.errs, "doozer: the cluster is out of reach; "+meanwhile)
+		r.reported = true
+		r.inv.report("the cluster is out of reach; %s", meanwhile)
 	}
 }
 
@@ -130,8 +126,8 @@ func (r *reachLog) WithAttrs([]slog.Attr) slog.Handler { return r }
 func (r *reachLog) WithGroup(string) slog.Handler { return r }
 
 const (
-	quorumTold  = time.Second     // until doozer reports that there is no quorum
-	quorumLimit = 6 * time.Second // until who does not wait gives up: about as long as a read takes
+	quorumReported = time.Second     // until doozer reports that there is no quorum
+	quorumLimit    = 6 * time.Second // until who does not wait gives up: about as long as a read takes
 )
 
 // startWithQuorum calls start, which writes something. While there is no quorum it waits, and prints that. If not patient,
@@ -155,7 +151,7 @@ func (inv *invocation) startWithQuorum(ctx context.Context, patient bool, start 
 	case inv.life.Err() != nil:
 		return cli.ErrInterrupted
 	case none && errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return lateError{client.ErrNoQuorum}
+		return lateError(client.ErrNoQuorum)
 	case none && !patient:
 		return client.ErrNoQuorum
 	}
@@ -193,24 +189,24 @@ func (inv *invocation) lacksQuorum(ctx context.Context, patient bool) bool {
 	case ctx.Err() != nil:
 		return false
 	case patient:
-		fmt.Fprintln(inv.errs, "doozer: no quorum yet; waiting")
+		inv.report("no quorum yet; waiting")
 	default:
-		wait.Sleep(ctx, quorumLimit-quorumTold)
+		wait.Sleep(ctx, quorumLimit-quorumReported)
 	}
 	return true
 }
 
 // hasQuorum waits for a moment, and then reports whether the cluster answers a read.
 func (inv *invocation) hasQuorum(ctx context.Context) bool {
-	wait.Sleep(ctx, quorumTold/2)
-	ctx, cancel := context.WithTimeout(ctx, quorumTold/2)
+	wait.Sleep(ctx, quorumReported/2)
+	ctx, cancel := context.WithTimeout(ctx, quorumReported/2)
 	defer cancel()
 	_, err := inv.client.Rev(ctx)
 	return err == nil
 }
 
-// futureTold is how long doozer waits for the revision of -r before it says so. A node that lags behind has it sooner.
-const futureTold = time.Second
+// futureReported is how long doozer waits for the revision of -r before it says so. A node that lags behind has it sooner.
+const futureReported = time.Second
 
 // readAt calls read, which reads at the revision of -r. If that revision is in the future, it waits without a limit,
 // even while no node can be reached.
@@ -224,7 +220,7 @@ func (inv *invocation) readAt(ctx context.Context, read func() error) error {
 		return err
 	}
 	future := fmt.Sprintf("revision %d is in the future (the latest is %d)", *inv.rev, latest)
-	timer := time.AfterFunc(futureTold, func() { fmt.Fprintf(inv.errs, "doozer: %s; waiting for it, and -t limits that\n", future) })
+	timer := time.AfterFunc(futureReported, func() { inv.report("%s; waiting for it, and -t limits that", future) })
 	defer timer.Stop()
 	if err = read(); errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("%s: %w", future, err)
@@ -237,7 +233,7 @@ func (inv *invocation) readAtTime(ctx context.Context) error {
 	rev, err := inv.client.RevAt(ctx, inv.at, inv.readOptions()...)
 	inv.rev = &rev
 	if refused := (*client.Error)(nil); errors.Is(err, client.ErrTooLate) && errors.As(err, &refused) && refused.Detail != "" {
-		return tooLateError(refused.Detail)
+		return errorLike(client.ErrTooLate, "%s", refused.Detail)
 	}
 	return err
 }

@@ -18,7 +18,7 @@ import (
 
 func execVerb() verb {
 	return verb{
-		name: "exec", args: "<dir> <command...>", min: 1, max: 1, runs: true, tidies: true, connects: true, patient: true,
+		name: "exec", args: "<dir> <command...>", min: 1, max: 1, runs: true, patient: true,
 		brief: "run a command with files as environment",
 		help: `Runs a command with the files below the directory as variables: the file
 <dir>/db/host is DB_HOST. When one of them changes, the command is asked to end,
@@ -41,19 +41,11 @@ and runs again.
 - See also "doozer help commands".
 `,
 		setup: func(fs *flag.FlagSet) action {
-			once := fs.Bool("once", false, "do not run the command again")
-			empty := fs.Bool("empty", false, "run the command even if there are no files")
-			grace := graceFlag(fs)
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				inv.grace = *grace
-				if err := checkPath(args[0], true); err != nil {
-					return err
-				}
-				x := &execution{inv: inv, dir: args[0], once: *once, empty: *empty}
-				return x.run(ctx)
-			}
+			var x execution
+			fs.BoolVar(&x.once, "once", false, "do not run the command again")
+			fs.BoolVar(&x.empty, "empty", false, "run the command even if there are no files")
+			return x.run
 		},
-		complete: commandFiles(1),
 	}
 }
 
@@ -69,7 +61,12 @@ type execution struct {
 	before *environment
 }
 
-func (x *execution) run(ctx context.Context) error {
+func (x *execution) run(ctx context.Context, inv *invocation, args []string) error {
+	x.inv, x.dir = inv, args[0]
+	if err := checkPath(x.dir, true); err != nil {
+		return err
+	}
+
 	x.live = &liveFiles{glob: dirPrefix(x.dir) + "**"}
 	if x.dir == "/" {
 		x.live = &liveFiles{needed: "/**"}
@@ -86,14 +83,15 @@ func (x *execution) run(ctx context.Context) error {
 		return err
 	}
 	x.useEnviron(env)
-	for again := true; again && err == nil; {
-		if x.once {
-			return x.runWithEnviron(ctx)
-		}
+	if x.once {
+		return inv.runGiven(ctx, env.vars)
+	}
+
+	for again := true; again; {
 		again, err = x.untilChange(ctx)
 	}
-	if x.inv.life.Err() != nil && errors.Is(err, context.Canceled) {
-		return cli.ErrInterrupted
+	if errors.Is(err, context.Canceled) {
+		return inv.orInterrupted(err)
 	}
 	return err
 }
@@ -127,7 +125,7 @@ func (x *execution) checkDir(ctx context.Context) error {
 	case rev > 0:
 		return fmt.Errorf("%s: %w", x.dir, client.ErrNotDir)
 	case x.empty:
-		fmt.Fprintf(x.inv.errs, "doozer: there are no files below %s yet\n", x.dir)
+		x.inv.report("there are no files below %s yet", x.dir)
 	}
 	return nil
 }
@@ -137,14 +135,10 @@ func (x *execution) checkDir(ctx context.Context) error {
 func (x *execution) useEnviron(env environment) {
 	for _, path := range env.left {
 		if !slices.Contains(x.env.left, path) {
-			fmt.Fprintf(x.inv.errs, "doozer: %s is left out: it may not set such a variable (doozer help exec)\n", path)
+			x.inv.report("%s is left out: it may not set such a variable (doozer help exec)", path)
 		}
 	}
 	x.env = env
-}
-
-func (x *execution) runWithEnviron(ctx context.Context) error {
-	return x.inv.runGiven(ctx, x.env.vars)
 }
 
 // untilChange runs the command until it ends, or until its environment changes. It reports whether to run the command
@@ -160,29 +154,22 @@ func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
 			changes <- next
 		}
 	}()
-	err = x.runWithEnviron(run)
+	err = x.inv.runGiven(run, x.env.vars)
 	ended := run.Err() == nil || ctx.Err() != nil // by itself, or with doozer
 	stop()
 	next, changed := <-changes
-	failed := x.before != nil && isNoStart(err)
+	failed := x.before != nil && errors.As(err, new(exitError)) // it did not start
 	switch {
 	case ended && !failed:
 		return false, err
 	case !failed:
-		before := x.env
-		x.before = &before
+		x.before = new(x.env)
 	case !changed:
-		fmt.Fprintf(x.inv.errs, "doozer: the command does not start, and gets its last environment again: %s\n", cli.OneLine(err))
+		x.inv.report("the command does not start, and gets its last environment again: %s", cli.OneLine(err))
 		next, x.before = *x.before, nil
 	}
 	x.useEnviron(next)
 	return true, nil
-}
-
-// isNoStart reports whether a command did not run at all.
-func isNoStart(err error) bool {
-	var failed exitError
-	return errors.As(err, &failed) && failed.err != nil && !errors.As(err, new(endedError))
 }
 
 // nextEnviron waits until the files make another environment, and returns it. While they make no valid environment, or
@@ -211,7 +198,7 @@ func (x *execution) nextEnviron(ctx, life context.Context) (environment, error) 
 // reportKept prints why the command keeps its environment.
 func (x *execution) reportKept(ctx context.Context, why error) {
 	if ctx.Err() == nil {
-		fmt.Fprintf(x.inv.errs, "doozer: the command keeps its environment: %s\n", cli.OneLine(why))
+		x.inv.report("the command keeps its environment: %s", cli.OneLine(why))
 	}
 }
 
@@ -233,7 +220,7 @@ func (l *liveFiles) toEnvironment(dir string) (env environment, err error) {
 			env.left = append(env.left, path)
 			continue
 		case from[name] != "":
-			return environment{}, dataError(fmt.Sprintf("%s and %s would both be %s", from[name], path, name))
+			return environment{}, dataErrorf("%s and %s would both be %s", from[name], path, name)
 		case strings.Contains(value, "\x00"):
 			return environment{}, dataError(path + " has a zero byte, which no environment can have. Text has to be in UTF-8")
 		}
@@ -272,8 +259,8 @@ func (r execRoom) checkFits(env environment, args, vars []string) error {
 	for i, v := range env.vars {
 		if len(v)+1 > r.each {
 			name, _, _ := strings.Cut(v, "=")
-			return dataError(fmt.Sprintf("%s is too large for a variable: %s with its value has %s, and may have %s",
-				env.paths[i], name, humanize.Comma(int64(len(v)))+" bytes", humanize.Comma(int64(r.each-1))))
+			return dataErrorf("%s is too large for a variable: %s with its value has %s, and may have %s",
+				env.paths[i], name, humanize.Comma(int64(len(v)))+" bytes", humanize.Comma(int64(r.each-1)))
 		}
 	}
 	size := childRoom
@@ -289,6 +276,6 @@ func (r execRoom) checkFits(env environment, args, vars []string) error {
 			largest = i
 		}
 	}
-	return dataError(fmt.Sprintf("the environment is too large: %s with the arguments, and the limit is %s (ulimit -s); the largest file is %s, with %s",
-		humanize.IBytes(uint64(size)), humanize.IBytes(uint64(r.total)), env.paths[largest], humanize.IBytes(uint64(len(env.vars[largest])))))
+	return dataErrorf("the environment is too large: %s with the arguments, and the limit is %s (ulimit -s); the largest file is %s, with %s",
+		humanize.IBytes(uint64(size)), humanize.IBytes(uint64(r.total)), env.paths[largest], humanize.IBytes(uint64(len(env.vars[largest]))))
 }

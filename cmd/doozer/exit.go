@@ -12,7 +12,6 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/proc"
 )
 
 // Exit statuses besides the protocol's error codes, which go from 1 to 22,
@@ -41,39 +40,27 @@ type dataError string
 
 func (e dataError) Error() string { return string(e) }
 
-// exitError is an error with an exit status of its own, such as that of a command.
+func dataErrorf(format string, args ...any) error { return dataError(fmt.Sprintf(format, args...)) }
+
+// exitError is an error with an exit status of its own. If it has no text, nothing is printed.
 type exitError struct {
 	status int
-	err    error // nil: nothing is printed
+	error
 }
 
-func (e exitError) Error() string {
-	if e.err == nil {
-		return fmt.Sprint("exit status ", e.status)
-	}
-	return e.err.Error()
-}
+func (e exitError) Unwrap() error { return e.error }
 
-func (e exitError) Unwrap() error { return e.err }
-
-// signalError says that a signal has ended the command that doozer was asked to run. Doozer ends by the same signal.
-type signalError struct{ os.Signal }
-
-func (e signalError) Error() string { return fmt.Sprint("exit status ", proc.Status(e.Signal)) }
-
-// lateError says that the time limit of -t has passed.
-type lateError struct{ err error }
-
-// Error says what took so long, without Go's words for a deadline.
-func (e lateError) Error() string {
-	what := strings.TrimSuffix(": "+e.err.Error(), ": "+context.DeadlineExceeded.Error())
-	return "the time limit passed" + what
+// lateError says that the time limit of -t has passed, and what took so long, without Go's words
+// for a deadline.
+func lateError(err error) error {
+	what := strings.TrimSuffix(": "+err.Error(), ": "+context.DeadlineExceeded.Error())
+	return exitError{exitLate, errors.New("the time limit passed" + what)}
 }
 
 // inTime marks err if the time limit caused it.
 func inTime(ctx context.Context, err error) error {
 	if err != nil && errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
-		return lateError{err}
+		return lateError(err)
 	}
 	return err
 }
@@ -83,12 +70,7 @@ func reportError(stderr io.Writer, err error) int {
 	if err == nil {
 		return 0
 	}
-	if own, ok := err.(exitError); ok && own.err == nil {
-		return own.status
-	}
-	if own, ok := err.(signalError); ok {
-		return proc.Status(own.Signal)
-	}
+
 	if refused := (*client.Error)(nil); errors.As(err, &refused) && refused.Is(client.ErrBadPath) && refused.Detail == "" {
 		err = fmt.Errorf(`%w (a path begins with "/", and its names have letters, digits and . - _ : @ %% + ,)`, err)
 	}
@@ -99,16 +81,18 @@ func reportError(stderr io.Writer, err error) int {
 func exitStatus(err error) int {
 	var refused *client.Error
 	var own exitError
+	var ended endedError
 	switch {
+	case errors.As(err, &ended):
+		return ended.status
 	case errors.As(err, &own):
 		return own.status
 	case errors.As(err, new(usageError)):
 		return exitUsage
-	case errors.Is(err, errRefused):
-		return exitRefused
+
 	case errors.As(err, new(dataError)):
 		return exitData
-	case errors.As(err, new(lateError)), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, context.DeadlineExceeded):
 		return exitLate
 	case errors.Is(err, cli.ErrInterrupted), errors.Is(err, context.Canceled):
 		return exitInterrupted
@@ -147,20 +131,22 @@ func nameRequest(what string, err error) error {
 	return err
 }
 
-// badName returns an error with the exit status of a bad path. It is for names that are valid in the tree, but not for
-// a file in a folder or for a slot.
-func badName(text string) error {
-	return exitError{int(client.ErrBadPath.Code), errors.New(text)}
+// errorLike returns an error with the exit status of a node's refusal, and a text of its own.
+func errorLike(refusal *client.Error, format string, args ...any) error {
+	return exitError{int(refusal.Code), fmt.Errorf(format, args...)}
 }
 
-// mismatchError returns an error with the exit status of a revision mismatch. The text says what exists.
-func mismatchError(text string) error {
-	return exitError{int(client.ErrRevMismatch.Code), errors.New(text)}
+// mismatchf returns an error with the exit status of a revision mismatch. Its text says what exists.
+func mismatchf(format string, args ...any) error {
+	return errorLike(client.ErrRevMismatch, format, args...)
 }
 
-// tooLateError returns an error with the exit status of a revision that no node has any longer.
-func tooLateError(text string) error {
-	return exitError{int(client.ErrTooLate.Code), errors.New(text)}
+// orInterrupted returns cli.ErrInterrupted if a signal has ended doozer, and otherwise err.
+func (inv *invocation) orInterrupted(err error) error {
+	if inv.life.Err() != nil {
+		return cli.ErrInterrupted
+	}
+	return err
 }
 
 // mostProblems is the number of errors that are printed.
@@ -168,16 +154,16 @@ const mostProblems = 10
 
 // problems collects the errors of several files. The first one decides the exit status.
 type problems struct {
-	told []error
-	more int // how many there are beside those
+	first []error
+	more  int // how many others there are
 }
 
 // add adds a problem, if there is one.
 func (p *problems) add(err error) {
 	switch {
 	case err == nil:
-	case len(p.told) < mostProblems:
-		p.told = append(p.told, err)
+	case len(p.first) < mostProblems:
+		p.first = append(p.first, err)
 	default:
 		p.more++
 	}
@@ -185,15 +171,15 @@ func (p *problems) add(err error) {
 
 // err returns all problems as one error, or nil.
 func (p *problems) err() error {
-	if len(p.told) == 0 {
+	if len(p.first) == 0 {
 		return nil
 	}
 	return p
 }
 
 func (p *problems) Error() string {
-	texts := make([]string, len(p.told))
-	for i, err := range p.told {
+	texts := make([]string, len(p.first))
+	for i, err := range p.first {
 		texts[i] = err.Error()
 	}
 	if p.more > 0 {
@@ -202,7 +188,14 @@ func (p *problems) Error() string {
 	return strings.Join(texts, "; ")
 }
 
-func (p *problems) Unwrap() error { return p.told[0] }
+func (p *problems) Unwrap() error { return p.first[0] }
+
+// addAt adds a problem, if there is one, with the place that has it.
+func (p *problems) addAt(where string, err error) {
+	if err != nil {
+		p.add(fmt.Errorf("%s: %w", where, err))
+	}
+}
 
 // interruptionError returns the reason why ctx has ended, or nil.
 func interruptionError(ctx context.Context) error {

@@ -11,8 +11,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 )
@@ -20,6 +22,7 @@ import (
 func exportVerb() verb {
 	return verb{
 		name: "export", args: "<path> <dir|file.jsonl|->", min: 2, max: 2, atRev: true, atNode: true, tidies: true,
+		force: "overwrite existing files",
 		brief: "write files of the tree into a folder",
 		help: `Writes the file, or all files below the directory, into a folder, and prints how
 many. To a name that ends in .jsonl, or to standard output (-), it writes JSON
@@ -41,62 +44,71 @@ one that belongs to a session, such as a registered server, has "session".
   .. is an error, since no folder can have it. Nothing is written then.
 `,
 		setup: func(flags *flag.FlagSet) action {
-			force := flags.Bool("f", false, "overwrite existing files")
 			var mode cli.FileMode
 			flags.Var(&mode, "mode", cli.FileModeHelp)
 			return func(ctx context.Context, inv *invocation, args []string) error {
-				return exportFiles(ctx, inv, args[0], args[1], *force, mode)
+				return inv.exportFiles(ctx, args[0], args[1], mode)
 			}
 		},
-		complete: func(c *completing, args []string, word string) []string {
-			if len(args) == 0 {
-				return c.completePath(word)
-			}
-			c.files = len(args) == 1
-			return nil
-		},
+		complete: byPosition(treePath, localFile),
 	}
 }
 
-func exportFiles(ctx context.Context, inv *invocation, from, to string, force bool, mode cli.FileMode) error {
-	if err := checkTarget(to, force); err != nil {
+func (inv *invocation) exportFiles(ctx context.Context, from, to string, mode cli.FileMode) error {
+	if err := checkTarget(to, inv.force); err != nil {
 		return err
 	}
-	t, err := inv.readSubtree(ctx, from)
+	t, err := inv.readToCopy(ctx, from)
 	if err != nil {
 		return err
 	}
-	t.leaveCtl()
-	if err := inv.readLives(ctx, t); err != nil {
-		return err
-	}
+
 	folder := to != "-" && !isLines(to)
 	if folder || from == "/" { // neither a folder nor an import of release 98bc8ec3 knows about sessions
-		inv.dropSessionFiles(t)
+		all := len(t.files)
+		t.files = slices.DeleteFunc(t.files, func(f client.File) bool { return t.lives[f.Path].session != "" })
+		if n := all - len(t.files); n > 0 {
+			inv.report("left out, as they belong to sessions: %s", filesText(n))
+		}
 	}
-	if limited := len(t.files) - t.countLasting(); folder && limited > 0 {
-		fmt.Fprintf(inv.errs, "doozer: a folder does not keep the lifetime of %s: a .jsonl file does\n", cli.Plural(limited, "file", "files"))
+	limited := 0
+	for _, f := range t.files {
+		if t.lives[f.Path].lifetime > 0 {
+			limited++
+		}
 	}
+	if folder && limited > 0 {
+		inv.report("a folder does not keep the lifetime of %s: a .jsonl file does", filesText(limited))
+	}
+
 	if t.single {
 		t.path = path.Dir(t.path)
 	}
 	switch {
 	case to == "-":
 		return t.writeLines(inv.out)
-	case isLines(to):
-		var text bytes.Buffer
-		if err := t.writeLines(&text); err != nil {
-			return err
-		}
-		err = writeOver(to, mode, text.Bytes())
-	default:
+	case folder:
 		err = t.writeFolder(ctx, to, mode)
+	default:
+		err = t.writeLinesFile(to, mode)
 	}
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(inv.out, "%s at revision %d\n", cli.Plural(len(t.files), "file", "files"), t.rev)
-	return err
+	return inv.printf("%s at revision %d\n", filesText(len(t.files)), t.rev)
+}
+
+// writeLinesFile replaces a file as a whole. If the name is a link, it replaces the link's target.
+func (t *subtree) writeLinesFile(name string, mode cli.FileMode) error {
+	var text bytes.Buffer
+	if err := t.writeLines(&text); err != nil {
+		return err
+	}
+	name, err := resolveLinks(name)
+	if err != nil {
+		return err
+	}
+	return replaceFile(name, mode, text.Bytes(), nil)
 }
 
 func isLines(name string) bool { return strings.HasSuffix(name, ".jsonl") }
@@ -138,20 +150,11 @@ func (t *subtree) writeLines(w io.Writer) error {
 	return nil
 }
 
-// writeOver replaces a file as a whole. If the name is a link, it replaces the file that the link leads to.
-func writeOver(name string, mode cli.FileMode, text []byte) error {
-	name, err := resolveLinks(name)
-	if err != nil {
-		return err
-	}
-	return replaceFile(name, mode, text, nil)
-}
-
 // writeFolder writes files into a folder. Names and links cannot lead it out of the folder.
 func (t *subtree) writeFolder(ctx context.Context, folder string, mode cli.FileMode) error {
 	for _, f := range t.files {
 		if p := t.relativePath(f.Path); path.Clean(p) != p {
-			return badName(fmt.Sprintf("nothing was written: %s: no file of a folder can have that name", f.Path))
+			return errorLike(client.ErrBadPath, "nothing was written: %s: no file of a folder can have that name", f.Path)
 		}
 	}
 	if err := os.MkdirAll(folder, mode.OfFolder()); err != nil {
@@ -168,7 +171,7 @@ func (t *subtree) writeFolder(ctx context.Context, folder string, mode cli.FileM
 			err = writeIn(root, t.relativePath(f.Path)[1:], mode, f.Value)
 		}
 		if err != nil {
-			return fmt.Errorf("only %d of %s were written: %w", i, cli.Plural(len(t.files), "file", "files"), err)
+			return fmt.Errorf("only %d of %s were written: %w", i, filesText(len(t.files)), err)
 		}
 	}
 	return nil
@@ -181,10 +184,8 @@ func writeIn(root *os.Root, name string, mode cli.FileMode, value []byte) error 
 	if err == nil && !old.Mode().IsRegular() {
 		return notRegular(filepath.Join(root.Name(), name))
 	}
-	if dir := filepath.Dir(name); dir != "." {
-		if err := root.MkdirAll(dir, mode.OfFolder()); err != nil {
-			return err
-		}
+	if err := root.MkdirAll(filepath.Dir(name), mode.OfFolder()); err != nil {
+		return err
 	}
 	if err := root.WriteFile(name, value, cli.OwnerOnly); err != nil {
 		return err

@@ -11,13 +11,13 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/store"
 )
 
 func importVerb() verb {
 	return verb{
 		name: "import", args: "<dir|file.jsonl|-> <path>", min: 2, max: 2, tidies: true, formats: "json", durable: true,
+		force: "overwrite existing files",
 		brief: "write a folder's files into the tree",
 		help: `Writes the files of a folder below <path>, and prints how many. It also reads
 JSON objects, one a line, from a file or from standard input (-), as export and
@@ -45,59 +45,54 @@ no equal, see https://github.com/ha/doozer/blob/main/doc/moving.md.
 - Names consist of letters, digits and . - _ : @ % + and , without spaces.
 `,
 		setup: func(flags *flag.FlagSet) action {
-			var p bulkWrite
-			p.addFlags(flags)
-			flags.StringVar(&p.dirValue, "dir-value", "", "if a directory has a value, write it to the file `name` in it")
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				if err := p.collectFiles(ctx, inv, args[0], args[1]); err != nil {
-					return err
-				}
-				if err := p.prepare(ctx, inv); err != nil {
-					return err
-				}
-				p.leftOut.print(inv.errs)
-				return p.writeFiles(ctx, inv)
-			}
+			var im importer
+			flags.BoolVar(&im.skip, "n", false, "keep existing files")
+			flags.StringVar(&im.dirValue, "dir-value", "", "if a directory has a value, write it to the file `name` in it")
+			return im.importFiles
 		},
-		complete: func(c *completing, args []string, word string) []string {
-			if len(args) == 1 {
-				return c.completePath(word)
-			}
-			c.files = len(args) == 0
-			return nil
-		},
+		complete: byPosition(localFile, treePath),
 	}
 }
 
-// collectFiles reads all files that will be written below dir.
-func (p *bulkWrite) collectFiles(ctx context.Context, inv *invocation, from, dir string) error {
+// importer collects the files of an import, in any of its formats.
+type importer struct {
+	bulkWrite
+	under    string // what the paths of the source are appended to
+	dirValue string // the name of the file for the value of a directory, if the source has one
+}
+
+func (im *importer) importFiles(ctx context.Context, inv *invocation, args []string) error {
+	from, dir := args[0], args[1]
 	if err := checkPath(dir, true); err != nil {
 		return err
 	}
-	p.dir = dir
-	under := strings.TrimSuffix(dir, "/")
-	var err error
-	switch info, statErr := os.Stat(from); {
+	im.invocation, im.dir, im.under = inv, dir, strings.TrimSuffix(dir, "/")
+
+	info, err := os.Stat(from)
+	switch {
 	case strings.HasPrefix(from, zooKeeperScheme):
-		err = p.readZooKeeper(ctx, from, under)
+		err = im.readZooKeeper(ctx, from)
 	case from == "-":
-		err = p.readLines(inv.readStdin(ctx), "standard input", under)
-	case statErr != nil:
-		err = statErr
+		err = im.readLines(inv.readStdin(ctx), "standard input")
+	case err != nil:
 	case info.IsDir():
-		err = p.readFolder(ctx, from, under)
+		err = im.readFolder(ctx, from)
 	default:
-		err = p.readLines(openFile(ctx, from), from, under)
+		err = im.readLines(openFile(ctx, from), from)
 	}
 	if err == nil {
-		err = p.placeDirValues()
+		err = im.placeDirValues()
 	}
-	return nothingWritten(err)
+	if err != nil {
+		return nothingWritten(err)
+	}
+	return im.writeFiles(ctx)
 }
 
 func cpVerb() verb {
 	return verb{
 		name: "cp", args: "<from> <to>", min: 2, max: 2, atRev: true, tidies: true, formats: "json", durable: true,
+		force: "overwrite existing files",
 		brief: "copy a file, or all below a directory",
 		help: `Copies a file to the path <to>, or all files below a directory to below <to>.
 Prints how many files were written. With -at or -r it copies an old state.
@@ -114,105 +109,77 @@ Prints how many files were written. With -at or -r it copies an old state.
 `,
 		setup: func(flags *flag.FlagSet) action {
 			var p bulkWrite
-			p.addFlags(flags)
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				return p.copySubtree(ctx, inv, args[0], args[1])
-			}
+			flags.BoolVar(&p.skip, "n", false, "keep existing files")
+			return p.copySubtree
 		},
-		complete: func(c *completing, args []string, word string) []string {
-			if len(args) > 1 {
-				return nil
-			}
-			return c.completePath(word)
-		},
+		complete: byPosition(treePath, treePath),
 	}
 }
 
-func (p *bulkWrite) copySubtree(ctx context.Context, inv *invocation, from, to string) error {
-	if err := checkPath(to, true); err != nil {
+func (p *bulkWrite) copySubtree(ctx context.Context, inv *invocation, args []string) error {
+	p.invocation, p.dir = inv, args[1]
+	if err := checkPath(p.dir, true); err != nil {
 		return err
 	}
-	p.dir = to
-	t, err := inv.readSubtree(ctx, from)
+	t, err := inv.readToCopy(ctx, args[0])
 	if err != nil {
 		return err
 	}
-	t.leaveCtl()
-	if err := inv.readLives(ctx, t); err != nil {
-		return err
-	}
+
 	for _, f := range t.files {
-		path, lives := to, t.lives[f.Path]
+		path, lives := p.dir, t.lives[f.Path]
 		if t.single {
 			lives.session = "" // the copy of one value, such as an address, is to stay
 		} else {
-			path = dirPrefix(to) + t.relativePath(f.Path)[1:]
+			path = dirPrefix(p.dir) + t.relativePath(f.Path)[1:]
 		}
 		p.addFile(path, f.Path, f.Value, lives)
 	}
-	if err := p.prepare(ctx, inv); err != nil {
-		return err
-	}
-	return p.writeFiles(ctx, inv)
+	return p.writeFiles(ctx)
 }
 
 // placeDirValues finds the files that are directories, too. Other stores allow that, Doozer does not. If the user has
 // chosen a name with -dir-value, such a value becomes a file of that name in the directory. Otherwise it is an error.
 // Directories without a value are dropped, because they exist as soon as there is a file in them.
-func (p *bulkWrite) placeDirValues() error {
+func (im *importer) placeDirValues() error {
 	hasFiles, marked := make(map[string]bool), make(map[string]bool)
-	for _, f := range p.files {
-		marked[f.path] = marked[f.path] || f.isDir
-		if f.isDir && len(f.value) == 0 {
+	for _, f := range im.files {
+		marked[f.Path] = marked[f.Path] || f.isDir
+		if f.isDir && len(f.Value) == 0 {
 			continue
 		}
-		for d := f.path; d != ""; {
-			if d = d[:strings.LastIndex(d, "/")]; hasFiles[d] {
+		for d := range dirsAbove(f.Path) {
+			if hasFiles[d] {
 				break // and those above it, too
 			}
 			hasFiles[d] = true
 		}
 	}
 	var wrong problems
-	var kept []plannedFile
-	for _, f := range p.files {
+	var kept []*plannedFile
+	for _, f := range im.files {
 		switch {
-		case f.isDir && len(f.value) == 0:
-			if !hasFiles[f.path] {
-				p.leftOut.emptyDirs++
+		case f.isDir && len(f.Value) == 0:
+			if !hasFiles[f.Path] {
+				im.leftOut.emptyDirs++
 			}
 			continue
-		case !hasFiles[f.path] && !marked[f.path]:
-		case p.dirValue == "":
+		case !hasFiles[f.Path] && !marked[f.Path]:
+		case im.dirValue == "":
 			wrong.add(fmt.Errorf("%s: %s has a value, but is a directory, too (-dir-value NAME writes the value to a file in it): %w",
-				f.from, dirPrefix(f.path), client.ErrNotDir))
+				f.from, dirPrefix(f.Path), client.ErrNotDir))
 		default:
-			f.path = dirPrefix(f.path) + p.dirValue
+			f.Path = dirPrefix(f.Path) + im.dirValue
 		}
 		kept = append(kept, f)
 	}
-	p.files = kept
+	im.files = kept
 	return wrong.err()
-}
-
-// leftOut counts what a source has and Doozer does not.
-type leftOut struct{ session, flags, emptyDirs int }
-
-// print says what is left out.
-func (l leftOut) print(w io.Writer) {
-	line := func(n int, format, one, many string) {
-		if n > 0 {
-			fmt.Fprintf(w, "doozer: left out, "+format+"\n", cli.Plural(n, one, many))
-		}
-	}
-	line(l.session, "as they belong to sessions that do not live here: %s", "file", "files")
-	line(l.flags, "as Doozer has none: the flags of %s", "key", "keys")
-	line(l.emptyDirs, "as Doozer has no empty directories: %s", "directory", "directories")
 }
 
 // readFolder reads the files of a folder until ctx ends. The folder can be a link. The error lists everything that
 // cannot be written.
-func (p *bulkWrite) readFolder(ctx context.Context, folder, under string) error {
+func (im *importer) readFolder(ctx context.Context, folder string) error {
 	folder, err := filepath.EvalSymlinks(folder)
 	if err != nil {
 		return err
@@ -227,7 +194,7 @@ func (p *bulkWrite) readFolder(ctx context.Context, folder, under string) error 
 		}
 		rel, err := filepath.Rel(folder, name)
 		if err == nil {
-			err = p.readFile(name, under+"/"+filepath.ToSlash(rel), d.Type())
+			err = im.readFile(name, im.under+"/"+filepath.ToSlash(rel), d.Type())
 		}
 		wrong.add(err)
 		return nil
@@ -239,7 +206,7 @@ func (p *bulkWrite) readFolder(ctx context.Context, folder, under string) error 
 }
 
 // readFile adds a regular file. Everything else, such as a link, is an error.
-func (p *bulkWrite) readFile(name, path string, mode fs.FileMode) error {
+func (im *importer) readFile(name, path string, mode fs.FileMode) error {
 	switch {
 	case mode&fs.ModeSymlink != 0:
 		return dataError(name + " is a symbolic link, and none is followed")
@@ -249,23 +216,19 @@ func (p *bulkWrite) readFile(name, path string, mode fs.FileMode) error {
 	if err := checkPath(path, false); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	value, err := readValue(name)
-	if err == nil {
-		p.addFile(path, name, value, life{})
-	}
-	return err
-}
 
-// readValue reads a file that can be a value.
-func readValue(name string) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
 	value, err := io.ReadAll(io.LimitReader(f, store.LargestValue+1))
-	if err == nil && len(value) > store.LargestValue {
-		err = fmt.Errorf("%s: %w", name, client.ErrValueTooLarge)
+	if err != nil {
+		return err
 	}
-	return value, err
+	if len(value) > store.LargestValue {
+		return fmt.Errorf("%s: %w", name, client.ErrValueTooLarge)
+	}
+	im.addFile(path, name, value, life{})
+	return nil
 }

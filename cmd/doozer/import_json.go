@@ -25,7 +25,7 @@ import (
 // mostLine is more than a value takes in a line, written in the longest way.
 const mostLine = 8 * store.LargestValue
 
-func (p *bulkWrite) readLines(in io.ReadCloser, name, under string) error {
+func (im *importer) readLines(in io.ReadCloser, name string) error {
 	defer in.Close()
 	text := bufio.NewReaderSize(textfile.NewReader(in), mostLog)
 	begin, _ := text.Peek(mostLog)
@@ -33,13 +33,13 @@ func (p *bulkWrite) readLines(in io.ReadCloser, name, under string) error {
 		return fmt.Errorf("%s: %w", name, errDumpWithoutValues)
 	}
 	if bytes.HasPrefix(bytes.TrimSpace(begin), []byte("[")) {
-		return p.readArray(text, name, under)
+		return im.readArray(text, name)
 	}
 	lines := bufio.NewScanner(text)
 	lines.Split(textfile.ScanLines)
 	lines.Buffer(nil, mostLine)
 	if isZooKeeperDump(begin) {
-		return p.readZooKeeperDump(lines, name, under)
+		return im.readZooKeeperDump(lines, name)
 	}
 	n := 0
 	var wrong problems
@@ -49,10 +49,8 @@ func (p *bulkWrite) readLines(in io.ReadCloser, name, under string) error {
 			continue
 		}
 		where := fmt.Sprintf("%s, line %d", name, n)
-		err := p.addLine(lines.Bytes(), where, under)
-		if err != nil {
-			wrong.add(fmt.Errorf("%s: %w", where, err))
-		}
+		err := im.addLine(lines.Bytes(), where)
+		wrong.addAt(where, err)
 		if errors.Is(err, errSplit) {
 			return wrong.err()
 		}
@@ -68,7 +66,7 @@ func (p *bulkWrite) readLines(in io.ReadCloser, name, under string) error {
 }
 
 // readArray reads a JSON array of objects, as "consul kv export" prints it.
-func (p *bulkWrite) readArray(in io.Reader, name, under string) error {
+func (im *importer) readArray(in io.Reader, name string) error {
 	dec := json.NewDecoder(in)
 	_, err := dec.Token()
 	var wrong problems
@@ -78,9 +76,7 @@ func (p *bulkWrite) readArray(in io.Reader, name, under string) error {
 			break
 		}
 		where := fmt.Sprintf("%s, object %d", name, n)
-		if err := p.addLine(object, where, under); err != nil {
-			wrong.add(fmt.Errorf("%s: %w", where, err))
-		}
+		wrong.addAt(where, im.addLine(object, where))
 	}
 	if err == nil {
 		_, err = dec.Token() // the end of the array
@@ -94,13 +90,13 @@ func (p *bulkWrite) readArray(in io.Reader, name, under string) error {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
-		wrong.add(dataError(fmt.Sprintf("%s: %v", name, err)))
+		wrong.add(dataErrorf("%s: %v", name, err))
 	}
 	return wrong.err()
 }
 
 // addLine adds a file that is an object. The output of etcdctl is one object with many files.
-func (p *bulkWrite) addLine(line []byte, where, under string) error {
+func (im *importer) addLine(line []byte, where string) error {
 	var o importedObject
 	fields := o.jsonFields()
 	if err := strictjson.ReadKnown(line, fields, func(key string) bool { return !isMisspelt(key, fields) }); err != nil {
@@ -113,7 +109,7 @@ func (p *bulkWrite) addLine(line []byte, where, under string) error {
 		o.Value = o.apiValue
 	}
 	if o.Path == "" && o.kvs != nil {
-		return p.readArray(bytes.NewReader(o.kvs), `"kvs"`, under)
+		return im.readArray(bytes.NewReader(o.kvs), `"kvs"`)
 	}
 	isConsul := o.isFromConsul()
 	if err := o.convert(); err != nil {
@@ -123,7 +119,7 @@ func (p *bulkWrite) addLine(line []byte, where, under string) error {
 		return dataError(`there is no "path"`)
 	}
 	if isConsul {
-		return p.addConsulKey(&o, where, under)
+		return im.addConsulKey(&o, where)
 	}
 	if err := o.Check(); err != nil {
 		return dataError(err.Error())
@@ -141,7 +137,7 @@ func (p *bulkWrite) addLine(line []byte, where, under string) error {
 			return dataError(`"ttl": ` + err.Error())
 		}
 	}
-	p.addFile(under+o.Path, where, o.Bytes(), lives)
+	im.addFile(im.under+o.Path, where, o.Bytes(), lives)
 	return nil
 }
 
@@ -186,9 +182,10 @@ func (o *importedObject) convert() error {
 	if o.Path != "" || o.key == "" {
 		return nil
 	}
-	var key, value []byte
-	err := error(nil)
-	if key = []byte(o.key); o.etcdRev != nil {
+	var value []byte
+	var err error
+	key := []byte(o.key)
+	if o.etcdRev != nil {
 		key, err = base64.StdEncoding.DecodeString(o.key)
 	}
 	if err == nil && o.Value != nil {
@@ -233,10 +230,10 @@ func (o *importedObject) isFromConsul() bool {
 }
 
 // addConsulKey adds a converted key of Consul. A key that ends in a slash is a directory.
-func (p *bulkWrite) addConsulKey(o *importedObject, where, under string) error {
+func (im *importer) addConsulKey(o *importedObject, where string) error {
 	flags := string(o.consulFlags)
 	if o.Session != "" || consulLockFlags[flags] {
-		p.leftOut.session++
+		im.leftOut.session++
 		return nil
 	}
 	path, isDir := strings.CutSuffix(o.Path, "/")
@@ -244,8 +241,8 @@ func (p *bulkWrite) addConsulKey(o *importedObject, where, under string) error {
 		return err
 	}
 	if flags != "" && flags != "0" {
-		p.leftOut.flags++
+		im.leftOut.flags++
 	}
-	p.files = append(p.files, plannedFile{path: under + path, from: where, value: o.Bytes(), isDir: isDir})
+	im.addFile(im.under+path, where, o.Bytes(), life{}).isDir = isDir
 	return nil
 }

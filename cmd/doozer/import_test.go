@@ -14,6 +14,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/putfiles"
 )
 
 // If the cluster fails during an import, the import reports the outcome for each file. Files that count as written
@@ -76,25 +77,25 @@ func TestImportRaced(t *testing.T) {
 	assert.Equal(t, nil, err)
 	defer c.Close()
 	for i, want := range []struct {
-		bulkWrite
-		outcome outcome
-		value   string
+		skip, force bool
+		outcome     putfiles.Outcome
+		value       string
 	}{
-		{bulkWrite{}, failed, "theirs"}, {bulkWrite{skip: true}, skipped, "theirs"}, {bulkWrite{force: true}, written, "ours"},
+		{false, false, putfiles.Failed, "theirs"}, {true, false, putfiles.Skipped, "theirs"}, {false, true, putfiles.Written, "ours"},
 	} {
 		for j, put := range []func(p *bulkWrite){
-			func(p *bulkWrite) { p.writeEach(ctx, c) },
-			func(p *bulkWrite) { p.writeAtOnce(ctx, c) },
+			func(p *bulkWrite) { p.writeEach(ctx) },
+			func(p *bulkWrite) { p.writeAtOnce(ctx) },
 		} {
-			p := want.bulkWrite
+			p := bulkWrite{invocation: &invocation{client: c, force: want.force}, skip: want.skip}
 			path := fmt.Sprintf("/%d/%d", i, j)
 			p.dir = "/"
 			p.addFile(path, "", []byte("ours"), life{})
-			assert.Equal(t, nil, p.compareWithTree(ctx, c))
+			assert.Equal(t, nil, p.compareWithTree(ctx))
 			_, err := c.Set(ctx, path, client.Missing, []byte("theirs"))
 			assert.Equal(t, nil, err)
 			put(&p)
-			assert.Equal(t, want.outcome, p.files[0].outcome, i, j)
+			assert.Equal(t, want.outcome, p.files[0].Outcome, i, j)
 			value, _, err := c.Get(ctx, path)
 			assert.Equal(t, nil, err)
 			assert.Equal(t, want.value, string(value), i, j)
@@ -107,10 +108,10 @@ func TestReadFolderIsInterrupted(t *testing.T) {
 	dir := t.TempDir()
 	assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "a"), nil, 0o666))
 	ctx, cancel := context.WithCancel(t.Context())
-	var p bulkWrite
-	assert.Equal(t, nil, p.readFolder(ctx, dir, "/x"))
+	p := importer{under: "/x"}
+	assert.Equal(t, nil, p.readFolder(ctx, dir))
 	assert.Equal(t, 1, len(p.files))
 	cancel()
-	assert.Equal(t, cli.ErrInterrupted, p.readFolder(ctx, dir, "/x"))
+	assert.Equal(t, cli.ErrInterrupted, p.readFolder(ctx, dir))
 	assert.Equal(t, 1, len(p.files))
 }

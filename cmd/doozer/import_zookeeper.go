@@ -51,7 +51,7 @@ func isZooKeepersOwn(path string) bool {
 
 // addZnodes adds the nodes that can become files, and marks the directories. An empty node that has or had children is
 // one: as a file it would be in the way of new children.
-func (p *bulkWrite) addZnodes(nodes []znode, source, under string) error {
+func (im *importer) addZnodes(nodes []znode, source string) error {
 	parents := make(map[string]bool)
 	for _, n := range nodes {
 		if n.path != "/" {
@@ -61,7 +61,7 @@ func (p *bulkWrite) addZnodes(nodes []znode, source, under string) error {
 	var wrong problems
 	for _, n := range nodes {
 		if n.isEphemeral() {
-			p.leftOut.session++
+			im.leftOut.session++
 			continue
 		}
 		where := source + ", node " + n.path
@@ -71,13 +71,11 @@ func (p *bulkWrite) addZnodes(nodes []znode, source, under string) error {
 			err = ctl.CheckLifetime(lives.lifetime)
 		}
 		if err != nil {
-			wrong.add(fmt.Errorf("%s: %w", where, err))
+			wrong.addAt(where, err)
 			continue
 		}
 		isDir := n.isRoot || parents[n.path] || n.owner == containerOwner || n.childChanges > 0 && len(n.value) == 0
-		p.files = append(p.files, plannedFile{
-			path: strings.TrimSuffix(under+n.path, "/"), from: where, value: n.value, lives: lives, isDir: isDir,
-		})
+		im.addFile(strings.TrimSuffix(im.under+n.path, "/"), where, n.value, lives).isDir = isDir
 	}
 	return wrong.err()
 }
@@ -98,7 +96,7 @@ func isZooKeeperDump(begin []byte) bool {
 
 // readZooKeeperDump reads the output of "zkSnapShotToolkit.sh -d". For each node it has the line "----", the path, and
 // fields such as "  data = YQ==".
-func (p *bulkWrite) readZooKeeperDump(lines *bufio.Scanner, name, under string) error {
+func (im *importer) readZooKeeperDump(lines *bufio.Scanner, name string) error {
 	for lines.Scan() && !strings.HasPrefix(lines.Text(), dumpHeading) {
 	}
 	var nodes []znode
@@ -116,7 +114,7 @@ func (p *bulkWrite) readZooKeeperDump(lines *bufio.Scanner, name, under string) 
 		case len(nodes) > 0:
 			n := &nodes[len(nodes)-1]
 			if err := n.readField(line); err != nil {
-				return dataError(fmt.Sprintf("%s, node %s: %v", name, n.path, err))
+				return dataErrorf("%s, node %s: %v", name, n.path, err)
 			}
 		}
 	}
@@ -127,7 +125,7 @@ func (p *bulkWrite) readZooKeeperDump(lines *bufio.Scanner, name, under string) 
 		return dataError(name + ": the end of the dump is missing")
 	}
 	nodes = slices.DeleteFunc(nodes, func(n znode) bool { return isZooKeepersOwn(n.path) })
-	return p.addZnodes(nodes, name, under)
+	return im.addZnodes(nodes, name)
 }
 
 // readField reads one of a node's lines, if it is needed.
@@ -156,7 +154,7 @@ type silentLogger struct{}
 func (silentLogger) Printf(string, ...any) {}
 
 // readZooKeeper reads the nodes of a running ZooKeeper: all, or those below the path in the address.
-func (p *bulkWrite) readZooKeeper(ctx context.Context, address, under string) error {
+func (im *importer) readZooKeeper(ctx context.Context, address string) error {
 	hosts, root, _ := strings.Cut(strings.TrimPrefix(address, zooKeeperScheme), "/")
 	if hosts == "" {
 		return usageError(address + " has no server: zookeeper://10.0.0.5:2181 has one")
@@ -181,7 +179,7 @@ func (p *bulkWrite) readZooKeeper(ctx context.Context, address, under string) er
 	if err != nil {
 		return fmt.Errorf("%s: %w", address, err)
 	}
-	return p.addZnodes(w.nodes, address, under)
+	return im.addZnodes(w.nodes, address)
 }
 
 // znodeWalk reads nodes one after the other.

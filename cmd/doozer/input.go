@@ -28,7 +28,7 @@ func cancelableReader(ctx context.Context, copy func(w io.Writer) error) io.Read
 // readStdin returns a reader for standard input, which ends with ctx. On a terminal it says that it waits for input.
 func (inv *invocation) readStdin(ctx context.Context) io.ReadCloser {
 	if cli.IsTerminal(inv.in) {
-		fmt.Fprintln(inv.errs, "doozer: reading from the terminal, until Ctrl-D")
+		inv.report("reading from the terminal, until Ctrl-D")
 	}
 	return cancelableReader(ctx, func(w io.Writer) error {
 		if _, err := io.Copy(w, inv.in); err != nil {
@@ -51,21 +51,16 @@ func openFile(ctx context.Context, name string) io.ReadCloser {
 	})
 }
 
-// readAll reads up to most bytes of standard input, until ctx ends.
-func (inv *invocation) readAll(ctx context.Context, most int64) ([]byte, error) {
+// readBody reads a value from standard input, up to the size of a frame. If the value is too large, the node returns
+// the error.
+func (inv *invocation) readBody(ctx context.Context) ([]byte, error) {
 	in := inv.readStdin(ctx)
 	defer in.Close()
-	body, err := io.ReadAll(io.LimitReader(in, most))
+	body, err := io.ReadAll(io.LimitReader(in, proto.MaxFrame+1))
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("standard input: %w", err)
 	}
 	return body, err
-}
-
-// readBody reads a value from standard input, up to the size of a frame. If the value is too large, the node returns
-// the error.
-func (inv *invocation) readBody(ctx context.Context) ([]byte, error) {
-	return inv.readAll(ctx, proto.MaxFrame+1)
 }
 
 // confirm asks a question on the terminal. Unless the answer is yes, it returns an error with the other text.

@@ -20,7 +20,7 @@ import (
 
 func lockVerb() verb {
 	return verb{
-		name: "lock", args: "<path> <command...>", min: 1, max: 1, runs: true, tidies: true, connects: true,
+		name: "lock", args: "<path> <command...>", min: 1, max: 1, runs: true, holds: true,
 		brief: "run a command while holding a lock",
 		help: `Waits for the lock, and runs the command while holding it. The command finds a
 fencing token in DOOZER_LOCK_TOKEN. It is higher than the token of every earlier
@@ -44,49 +44,30 @@ revision, so a write can depend on it:
 `,
 		setup: func(fs *flag.FlagSet) action {
 			try := fs.Bool("n", false, "do not wait")
-			grace, lease := graceFlag(fs), leaseFlag(fs)
 			return func(ctx context.Context, inv *invocation, args []string) error {
-				inv.grace, inv.lease = *grace, *lease
-				if err := checkPath(args[0], false); err != nil {
-					return err
-				}
-				return inv.withSession(ctx, !*try, func(ctx context.Context, h *heldCommand) error {
-					take := h.session.Lock
+				return inv.runLocked(ctx, args[0], !*try, func(ctx context.Context, s *client.Session) (*client.Lock, error) {
+					take := s.Lock
 					if *try {
-						take = h.session.TryLock
+						take = s.TryLock
 					}
-					stop := inv.explainWait(ctx, args[0])
 					l, err := take(ctx, args[0])
-					stop()
 					if errors.Is(err, client.ErrLocked) {
-						return exitError{exitLocked, err}
+						return nil, exitError{exitLocked, err}
 					}
-					if err != nil {
-						return lockError("lock "+args[0], err)
-					}
-					return h.runLocked(l)
+					return l, nameRequest("lock "+args[0], err)
 				})
 			}
 		},
-		complete: commandFiles(1),
 	}
-}
-
-// lockError returns the error of a lock or an election that cannot begin.
-func lockError(what string, err error) error {
-	if err = nameRequest(what, err); errors.Is(err, client.ErrNotDir) {
-		return fmt.Errorf("%w: there is a file, and a directory is needed", err)
-	}
-	return err
 }
 
 // explainWait prints a warning if the command still waits for a lock after some time, and the lock's directory has a file that belongs to
 // no session: nothing deletes that. Call stop when the wait ends.
 func (inv *invocation) explainWait(ctx context.Context, dir string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	later := time.AfterFunc(awayTold, func() {
+	later := time.AfterFunc(awayReported, func() {
 		if file := inv.findOtherFile(ctx, dir); file != "" {
-			fmt.Fprintf(inv.errs, "doozer: waiting until %s is deleted: a lock or an election needs a directory of its own\n", file)
+			inv.report("waiting until %s is deleted: a lock or an election needs a directory of its own", file)
 		}
 	})
 	return func() {
@@ -112,24 +93,36 @@ func (inv *invocation) findOtherFile(ctx context.Context, dir string) string {
 	return ""
 }
 
-// runLocked runs the command while it holds a lock, and then releases the lock.
-func (h *heldCommand) runLocked(l *client.Lock) error {
-	h.env = append(h.env, fmt.Sprint("DOOZER_LOCK_TOKEN=", l.Token()), "DOOZER_LOCK_FILE="+l.Path())
-	stop := h.endWhenLost(l.Done(), l.Err)
-	err := h.runCommand()
-	stop()
-	if l.Err() != nil {
-		return err // it is lost: there is nothing to give up
+// runLocked takes the lock in a directory, runs the command while it holds that, and releases it.
+func (inv *invocation) runLocked(ctx context.Context, dir string, wait bool, take func(context.Context, *client.Session) (*client.Lock, error)) error {
+	if err := checkPath(dir, false); err != nil {
+		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), closing)
-	defer cancel()
-	_ = l.Unlock(ctx) // else it goes with the session, which tells
-	return err
+	return inv.withSession(ctx, wait, func(ctx context.Context, h *heldCommand) error {
+		stop := inv.explainWait(ctx, dir)
+		l, err := take(ctx, h.session)
+		stop()
+		if errors.Is(err, client.ErrNotDir) {
+			return fmt.Errorf("%w: there is a file, and a directory is needed", err)
+		}
+		if err != nil {
+			return err
+		}
+
+		h.env = append(h.env, fmt.Sprint("DOOZER_LOCK_TOKEN=", l.Token()), "DOOZER_LOCK_FILE="+l.Path())
+		err = h.whileHeld(l, h.runCommand)
+		if l.Err() == nil { // otherwise it is lost
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), closing)
+			defer cancel()
+			_ = l.Unlock(ctx) // after an error it ends with the session, which reports that
+		}
+		return err
+	})
 }
 
 func electVerb() verb {
 	return verb{
-		name: "elect", args: "<path> <value> <command...>", min: 2, max: 2, runs: true, tidies: true, connects: true,
+		name: "elect", args: "<path> <value> <command...>", min: 2, max: 2, runs: true, holds: true,
 		brief: "run a command while being the leader",
 		help: `Joins an election, and runs the command while this process is the leader. Others
 can read the value, usually an address, with "doozer leader".
@@ -140,59 +133,49 @@ can read the value, usually an address, with "doozer leader".
 `,
 		setup: func(fs *flag.FlagSet) action {
 			try := fs.Bool("n", false, "do not wait")
-			grace, lease := graceFlag(fs), leaseFlag(fs)
 			return func(ctx context.Context, inv *invocation, args []string) error {
-				inv.grace, inv.lease = *grace, *lease
-				if err := checkPath(args[0], false); err != nil {
-					return err
+				if checkPath(args[0], false) == nil {
+					inv.warnOfNoValue(args[1])
 				}
-				inv.warnOfNoValue(args[1])
-				return inv.withSession(ctx, !*try, func(ctx context.Context, h *heldCommand) error {
-					campaign := h.campaign
-					if *try {
-						campaign = h.tryCampaign
-					}
-					stop := inv.explainWait(ctx, args[0])
-					l, err := campaign(ctx, inv.client.Election(args[0]), []byte(args[1]))
-					stop()
+				return inv.runLocked(ctx, args[0], !*try, func(ctx context.Context, s *client.Session) (*client.Lock, error) {
+					l, err := campaign(ctx, inv.client.Election(args[0]), s, []byte(args[1]), !*try)
 					if errors.Is(err, client.ErrLocked) {
-						return exitError{exitLocked, fmt.Errorf("elect %s: another process is the leader", args[0])}
+						return nil, exitError{exitLocked, fmt.Errorf("elect %s: another process is the leader", args[0])}
 					}
 					if err != nil {
-						return lockError("elect "+args[0], err)
+						return nil, nameRequest("elect "+args[0], err)
 					}
-					return h.runLocked(l.Lock)
+					return l.Lock, nil
 				})
 			}
 		},
-		complete: commandFiles(2),
 	}
 }
 
-func (h *heldCommand) campaign(ctx context.Context, e *client.Election, value []byte) (*client.Leadership, error) {
-	return e.Campaign(ctx, h.session, value)
-}
-
-// tryCampaign is like campaign, but does not wait for another leader to end. It returns client.ErrLocked if there is
-// one, or if another candidate was faster.
-func (h *heldCommand) tryCampaign(ctx context.Context, e *client.Election, value []byte) (*client.Leadership, error) {
+// campaign makes a session the leader. Without wait it returns client.ErrLocked if there is another
+// leader, or if another candidate was faster.
+func campaign(ctx context.Context, e *client.Election, s *client.Session, value []byte, wait bool) (*client.Leadership, error) {
+	if wait {
+		return e.Campaign(ctx, s, value)
+	}
 	now, err := e.Leader(ctx)
-	if err == nil && now.Token != 0 {
-		err = client.ErrLocked
-	}
 	if err != nil {
 		return nil, err
 	}
+	if now.Token != 0 {
+		return nil, client.ErrLocked
+	}
+
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	go func() {
 		for l, err := range e.Observe(ctx) {
-			if err == nil && l.Token != 0 && !strings.HasPrefix(path.Base(l.Path), h.session.Name()+"-") {
+			if err == nil && l.Token != 0 && lockOf(l.Path, s.Name()) == "" {
 				stop(client.ErrLocked)
 			}
 		}
 	}()
-	l, err := h.campaign(ctx, e, value)
+	l, err := e.Campaign(ctx, s, value)
 	if err != nil && errors.Is(context.Cause(ctx), client.ErrLocked) {
 		err = client.ErrLocked
 	}
@@ -266,19 +249,14 @@ func (inv *invocation) followLeader(ctx context.Context, e *client.Election) err
 				return err
 			})
 		}
-		if inv.life.Err() != nil {
-			return cli.ErrInterrupted
-		}
-		if err != nil {
+		if err := inv.orInterrupted(err); err != nil {
 			return err
 		}
 		if l.Token == last.Token && l.Path == last.Path {
 			continue // another that was not elected
 		}
 		last = l
-		if err := inv.printLeader(l); err != nil {
-			return err
-		}
+		inv.printLeader(l)
 		if err := inv.out.Flush(); err != nil {
 			return err
 		}
@@ -286,20 +264,15 @@ func (inv *invocation) followLeader(ctx context.Context, e *client.Election) err
 	return nil
 }
 
-func (inv *invocation) printLeader(l client.Leader) (err error) {
+func (inv *invocation) printLeader(l client.Leader) error {
 	switch {
-	case inv.format == inJSON && l.Token == 0:
-		return inv.printJSON(map[string]int64{"rev": 0})
-	case inv.format == inJSON:
-		return inv.printJSON(entry{Path: l.Path, Rev: &l.Token, Body: jsonlines.NewBody(l.Value)})
 	case inv.format == inRaw:
-		_, err = inv.out.Write(l.Value)
+		return inv.printf("%s", l.Value)
 	case l.Token == 0:
-		_, err = fmt.Fprintln(inv.out, 0)
-	default:
-		_, err = fmt.Fprintf(inv.out, "%d %s\n", l.Token, cli.PrintableValue(string(l.Value)))
+		return inv.printField("rev", 0)
 	}
-	return err
+	object := entry{Path: l.Path, Rev: &l.Token, Body: jsonlines.NewBody(l.Value)}
+	return inv.printLine(object, "%d %s", l.Token, cli.PrintableValue(string(l.Value)))
 }
 
 func locksVerb() verb {
@@ -351,6 +324,7 @@ func printLocks(ctx context.Context, inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	t := inv.newTable("PATH", "TOKEN", "WAITING", "SINCE", "SESSION", "HOLDER")
 	for _, l := range locks {
 		first, ago := &l.Queue[0], "-"
@@ -358,19 +332,10 @@ func printLocks(ctx context.Context, inv *invocation, args []string) error {
 			first.Since = first.at.UTC().Format(time.RFC3339)
 			ago = max(0, time.Since(first.at)).Round(time.Second).String()
 		}
-		if inv.format == inJSON {
-			err = inv.printJSON(l)
-		} else {
-			t.addRow(l.Path, first.Token, len(l.Queue)-1, ago, first.Session, cli.PrintableValue(first.Label))
-		}
-		if err != nil {
-			return err
-		}
+		t.addRow(l, l.Path, first.Token, len(l.Queue)-1, ago, first.Session, cli.PrintableValue(first.Label))
 	}
-	if inv.format == inJSON {
-		return nil
-	}
-	return t.Flush()
+	t.print()
+	return nil
 }
 
 // readLocks returns the locks that match a glob. A directory is a lock if its files have the names that the clients give to
@@ -380,15 +345,14 @@ func (inv *invocation) readLocks(ctx context.Context, o *owners, glob string) (l
 	if err != nil {
 		return nil, err
 	}
-	var dirs []string
 	seen := make(map[string]bool)
 	for _, file := range o.files {
-		if dir := lockOf(file, o.links[file]); dir != "" && !seen[dir] && matches.Match(dir) {
-			seen[dir] = true
-			dirs = append(dirs, dir)
+		dir := lockOf(file, o.links[file])
+		if dir == "" || seen[dir] || !matches.Match(dir) {
+			continue
 		}
-	}
-	for _, dir := range dirs {
+		seen[dir] = true
+
 		queue, err := inv.readQueue(ctx, o, dir)
 		if err != nil {
 			return nil, err

@@ -33,7 +33,9 @@ type invocation struct {
 	at          time.Time     // -at; zero: not given
 	local       bool          // -local
 	durable     bool          // -durable
-	format      format        // -o
+	force       bool          // -f
+	lifetime    time.Duration // -ttl; 0: none
+	format      string        // -o
 	color       colors        // -color
 	patient     bool          // its command or rendering continues when no node can be reached
 	everyChange bool          // its verb waits for changes, and ends if it may have missed one
@@ -98,27 +100,29 @@ func (inv *invocation) runVerb(v *verb, act action, words []string) (err error) 
 			return err
 		}
 	}
-	if v.tidies {
+	if v.tidies || v.runs {
 		defer inv.handleSignals(v.runs)()
 	}
 	ctx, cancel := inv.limitedContext()
 	defer cancel()
 	defer inv.hangUp()
+	defer func() { err = inTime(ctx, err) }()
+
 	inv.patient, inv.everyChange = v.patient, v.waits
-	if !v.offline && !v.connects {
+	if !v.connects && !v.runs {
 		if err := inv.connect(ctx, v.waits); err != nil {
-			return inTime(ctx, err)
+			return err
 		}
 	}
 	if !inv.at.IsZero() {
 		if err := inv.readAtTime(ctx); err != nil {
-			return inTime(ctx, err)
+			return err
 		}
 	}
 	if v.atRev && !v.waits && inv.rev != nil {
-		return inTime(ctx, inv.readAt(ctx, func() error { return act(ctx, inv, words) }))
+		return inv.readAt(ctx, func() error { return act(ctx, inv, words) })
 	}
-	return inTime(ctx, act(ctx, inv, words))
+	return act(ctx, inv, words)
 }
 
 // limitedContext returns a context that ends after the time of -t.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,10 +42,9 @@ when the command ends:
   members would be alive after it. -force makes it anyway.
 `,
 		setup: func(fs *flag.FlagSet) action {
-			force := fs.Bool("force", false, "change it even if the cluster loses its quorum")
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				return listOrChangeMembers(ctx, inv, args, *force)
-			}
+			var ch memberChange
+			fs.BoolVar(&ch.force, "force", false, "change it even if the cluster loses its quorum")
+			return ch.run
 		},
 		complete: completeMembers,
 	}
@@ -60,69 +60,49 @@ func completeMembers(c *completing, args []string, _ string) []string {
 	return nil
 }
 
-func listOrChangeMembers(ctx context.Context, inv *invocation, args []string, force bool) error {
-	act, err := parseMemberChange(args)
-	if err != nil {
-		return err
+// run lists the members, or makes the change that args describe.
+func (ch *memberChange) run(ctx context.Context, inv *invocation, args []string) (err error) {
+	var change func(ctx context.Context, args []string) error
+	switch {
+	case len(args) == 0:
+	case args[0] == "add" && len(args) == 2:
+		change = ch.add
+	case args[0] == "remove" && len(args) == 2:
+		change = ch.remove
+	case args[0] == "replace" && len(args) >= 2:
+		change = ch.replace
+	default:
+		return usageError("usage: doozer members [add <slot> | remove <slot|id> | replace <slot|id> [id]]")
 	}
-	cl, err := inv.surveyNodes(ctx, nodePatience)
+
+	ch.inv = inv
+	ch.cluster, err = inv.surveyNodes(ctx, nodePatience)
 	switch {
 	case err != nil:
 		return err
-	case act == nil:
-		return inv.printMembers(cl)
-	case cl.quorum != nil:
-		return cl.quorum
+	case change == nil:
+		return inv.printMembers(ch.cluster)
+	case ch.quorum != nil:
+		return ch.quorum
 	}
-	return act(ctx, &memberChange{inv: inv, c: inv.client, cluster: cl, force: force}, args[1:])
-}
-
-// parseMemberChange returns the function for the requested change, or nil for the list of members.
-func parseMemberChange(args []string) (func(ctx context.Context, ch *memberChange, args []string) error, error) {
-	if len(args) == 0 {
-		return nil, nil
-	}
-	switch {
-	case args[0] == "add" && len(args) == 2:
-		return addMember, nil
-	case args[0] == "remove" && len(args) == 2:
-		return removeMember, nil
-	case args[0] == "replace" && len(args) >= 2:
-		return replaceMember, nil
-	}
-	return nil, usageError("usage: doozer members [add <slot> | remove <slot|id> | replace <slot|id> [id]]")
+	return change(ctx, args[1:])
 }
 
 func (inv *invocation) printMembers(cl *cluster) error {
-	var text strings.Builder
-	t := newTable(&text, "SLOT", "ID", "ADDR", "WRITES", "ANSWERS")
+	t := inv.newTable("SLOT", "ID", "ADDR", "WRITES", "ANSWERS")
 	for _, sl := range cl.slots {
-		n := cl.findNode(sl.ID)
-		if n == nil {
-			n = &node{Slot: sl.Name, Role: "free"}
-		}
-		if inv.format == inJSON {
-			if err := inv.printJSON(n); err != nil {
-				return err
-			}
-			continue
-		}
 		if sl.ID == "" {
-			fmt.Fprintf(t, "%s\tfree\t\t\t\n", quotedWord(sl.Name)) // a row with fewer cells would end the columns
+			t.addRow(&node{Slot: sl.Name, Role: "free"}, sl.Name, "free")
 			continue
 		}
+		n := cl.findNode(sl.ID)
 		writes, _, answers := inv.answers(n)
 		if n.slow && n.Answers {
 			answers += " (slow: " + n.describeAnswer() + ")"
 		}
-		t.addRow(sl.Name, n.ID, n.Addr, writes, answers)
+		t.addRow(n, sl.Name, n.ID, n.Addr, writes, answers)
 	}
-	if inv.format != inJSON {
-		t.Flush()
-		for line := range strings.Lines(text.String()) {
-			inv.out.WriteString(strings.TrimRight(line, " \n") + "\n")
-		}
-	}
+	t.print()
 	return cl.quorum
 }
 
@@ -148,12 +128,11 @@ const (
 type memberChange struct {
 	*cluster
 	inv   *invocation
-	c     *client.Client
 	force bool
 }
 
 // errRefused is a change that would cost the quorum.
-var errRefused = errors.New("refused")
+var errRefused = exitError{exitRefused, errors.New("refused")}
 
 // checkQuorum returns an error if fewer than a majority of the members would be alive after the change.
 func (ch *memberChange) checkQuorum(after []*node) error {
@@ -169,13 +148,8 @@ func (ch *memberChange) checkQuorum(after []*node) error {
 }
 
 // membersWithout returns all members except for one.
-func (ch *memberChange) membersWithout(id string) (others []*node) {
-	for _, n := range ch.members() {
-		if n.ID != id {
-			others = append(others, n)
-		}
-	}
-	return others
+func (ch *memberChange) membersWithout(id string) []*node {
+	return slices.DeleteFunc(ch.members(), func(n *node) bool { return n.ID == id })
 }
 
 // bestSpare returns the node that has applied most, of those that answer and have no slot. It returns nil if there is
@@ -209,7 +183,7 @@ func (ch *memberChange) nodeForSlot(id string) (*node, error) {
 	}
 }
 
-func removeMember(ctx context.Context, ch *memberChange, args []string) error {
+func (ch *memberChange) remove(ctx context.Context, args []string) error {
 	sl := ch.findSlot(args[0])
 	if sl == nil {
 		return fmt.Errorf("there is no slot %s, nor a member of that id: %w", args[0], client.ErrNoEnt)
@@ -219,55 +193,44 @@ func removeMember(ctx context.Context, ch *memberChange, args []string) error {
 			return err
 		}
 	}
-	if err := ch.c.Del(ctx, ctl.SlotFile(sl.Name), sl.rev); err != nil {
+	if err := ch.inv.client.Del(ctx, ctl.SlotFile(sl.Name), sl.rev); err != nil {
 		return err
 	}
 	if sl.ID == "" {
-		_, err := fmt.Fprintf(ch.inv.out, "slot %s is gone\n", sl.Name)
+		return ch.inv.printf("slot %s is gone\n", sl.Name)
+	}
+	if err := ch.awaitFormerMember(ctx, sl.ID); err != nil {
 		return err
 	}
-	if n := ch.findNode(sl.ID); n.Answers {
-		if err := ch.awaitFormerMember(ctx, n); err != nil {
-			return err
-		}
-	}
-	_, err := fmt.Fprintf(ch.inv.out, "slot %s is gone: %s is no member\n", sl.Name, quotedWord(sl.ID))
-	return err
+	return ch.inv.printf("slot %s is gone: %s is no member\n", sl.Name, quotedWord(sl.ID))
 }
 
-func replaceMember(ctx context.Context, ch *memberChange, args []string) error {
+func (ch *memberChange) replace(ctx context.Context, args []string) error {
 	sl := ch.findSlot(args[0])
 	if sl == nil || sl.ID == "" {
 		return fmt.Errorf("%s is no member's slot or id: %w", args[0], client.ErrNoEnt)
 	}
-	id := ""
-	if len(args) > 1 {
-		id = args[1]
-	}
-	next, err := ch.nodeForSlot(id)
+	next, err := ch.nodeForSlot(argOr(args, 1, ""))
 	if err != nil {
 		return err
 	}
 	if err := ch.checkQuorum(append(ch.membersWithout(sl.ID), next)); err != nil {
 		return err
 	}
-	rev, err := ch.c.Set(ctx, ctl.SlotFile(sl.Name), sl.rev, []byte(next.ID))
+	rev, err := ch.inv.client.Set(ctx, ctl.SlotFile(sl.Name), sl.rev, []byte(next.ID))
 	if err != nil {
 		return err
 	}
 	if err := ch.awaitNewMember(ctx, next.ID); err != nil {
 		return err
 	}
-	if old := ch.findNode(sl.ID); old.Answers {
-		if err := ch.awaitFormerMember(ctx, old); err != nil {
-			return err
-		}
+	if err := ch.awaitFormerMember(ctx, sl.ID); err != nil {
+		return err
 	}
-	_, err = fmt.Fprintf(ch.inv.out, "slot %s: %s in place of %s, at revision %d\n", sl.Name, quotedWord(next.ID), quotedWord(sl.ID), rev)
-	return err
+	return ch.inv.printf("slot %s: %s in place of %s, at revision %d\n", sl.Name, quotedWord(next.ID), quotedWord(sl.ID), rev)
 }
 
-func addMember(ctx context.Context, ch *memberChange, args []string) error {
+func (ch *memberChange) add(ctx context.Context, args []string) error {
 	path := ctl.SlotFile(args[0])
 	if err := ch.checkNewSlot(args[0]); err != nil {
 		return err
@@ -275,32 +238,31 @@ func addMember(ctx context.Context, ch *memberChange, args []string) error {
 	if len(ch.slots) >= mostMembers && !ch.force {
 		return fmt.Errorf("%w: there are %d slots, and a cluster has at most %d members", errRefused, len(ch.slots), mostMembers)
 	}
-	rev, err := ch.c.Set(ctx, path, client.Missing, nil)
+	rev, err := ch.inv.client.Set(ctx, path, client.Missing, nil)
 	if err != nil {
 		return err
 	}
 	if ch.bestSpare() == nil {
-		_, err = fmt.Fprintf(ch.inv.out, "slot %s is free, at revision %d: no node waits for one\n", args[0], rev)
-		return err
+		return ch.inv.printf("slot %s is free, at revision %d: no node waits for one\n", args[0], rev)
 	}
 	ctx, cancel := context.WithTimeout(ctx, inForce)
 	defer cancel()
-	id, err := ch.awaitChange(ctx, path, rev+1, func(ev client.Event) bool { return len(ev.Value) > 0 })
+	taken, err := ch.inv.awaitChange(ctx, path, rev+1, func(id string) bool { return id != "" })
+	id := string(taken.Value)
 	if err == nil {
 		err = ch.awaitNewMember(ctx, id)
 	}
 	if err != nil {
 		return fmt.Errorf("slot %s was created, but no node in it accepts writes yet: %w", args[0], err)
 	}
-	_, err = fmt.Fprintf(ch.inv.out, "slot %s: %s, at revision %d\n", args[0], quotedWord(id), rev)
-	return err
+	return ch.inv.printf("slot %s: %s, at revision %d\n", args[0], quotedWord(id), rev)
 }
 
 // checkNewSlot returns an error unless a slot with that name can be created.
 func (ch *memberChange) checkNewSlot(name string) error {
 	err := checkPath(ctl.SlotFile(name), false)
 	if err == nil && (strings.Contains(name, "/") || name == "." || name == "..") {
-		err = badName(fmt.Sprintf("%q is no name of a slot", name))
+		err = errorLike(client.ErrBadPath, "%q is no name of a slot", name)
 	}
 	if err != nil {
 		return err
@@ -309,30 +271,12 @@ func (ch *memberChange) checkNewSlot(name string) error {
 		switch {
 		case sl.Name != name:
 		case sl.ID == "":
-			return mismatchError("slot " + name + " is there, and free")
+			return mismatchf("slot %s is there, and free", name)
 		default:
-			return mismatchError("slot " + name + " is there, held by " + quotedWord(sl.ID))
+			return mismatchf("slot %s is there, held by %s", name, quotedWord(sl.ID))
 		}
 	}
 	return nil
-}
-
-// awaitChange waits for a matching change to a file, beginning at a revision, and returns the new value.
-func (ch *memberChange) awaitChange(ctx context.Context, path string, rev int64, is func(client.Event) bool) (string, error) {
-	w, err := ch.c.Watch(ctx, path, rev)
-	if err != nil {
-		return "", err
-	}
-	defer w.Close()
-	for {
-		ev, err := w.Next()
-		if err != nil {
-			return "", err
-		}
-		if is(ev) {
-			return string(ev.Value), nil
-		}
-	}
 }
 
 // awaitNewMember waits until a new member accepts writes.
@@ -344,10 +288,14 @@ func (ch *memberChange) awaitNewMember(ctx context.Context, id string) error {
 	return nil
 }
 
-// awaitFormerMember waits until a former member accepts no writes, so that it can be stopped.
-func (ch *memberChange) awaitFormerMember(ctx context.Context, n *node) error {
-	if err := ch.awaitWritable(ctx, n.ID, false); err != nil {
-		return fmt.Errorf("the change is made, but %s has not confirmed yet that it is no longer a member: %w", n.ID, err)
+// awaitFormerMember waits until a former member accepts no writes, so that it can be stopped. It
+// does not wait for a node that does not answer.
+func (ch *memberChange) awaitFormerMember(ctx context.Context, id string) error {
+	if !ch.findNode(id).Answers {
+		return nil
+	}
+	if err := ch.awaitWritable(ctx, id, false); err != nil {
+		return fmt.Errorf("the change is made, but %s has not confirmed yet that it is no longer a member: %w", id, err)
 	}
 	return nil
 }
@@ -357,14 +305,15 @@ func (ch *memberChange) awaitWritable(ctx context.Context, id string, writable b
 	ctx, cancel := context.WithTimeout(ctx, inForce)
 	defer cancel()
 	path := ctl.NodeFile(id, ctl.Writable)
-	rev, err := ch.c.Rev(ctx)
+	rev, err := ch.inv.client.Rev(ctx)
 	if err != nil {
 		return err
 	}
-	value, _, err := ch.c.Get(ctx, path, client.At(rev))
-	if err != nil || (string(value) == "true") == writable {
+	value, _, err := ch.inv.client.Get(ctx, path, client.At(rev))
+	isWanted := func(value string) bool { return (value == "true") == writable }
+	if err != nil || isWanted(string(value)) {
 		return err
 	}
-	_, err = ch.awaitChange(ctx, path, rev+1, func(ev client.Event) bool { return (string(ev.Value) == "true") == writable })
+	_, err = ch.inv.awaitChange(ctx, path, rev+1, isWanted)
 	return err
 }

@@ -1,11 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 	"text/tabwriter"
 	"unicode"
@@ -17,33 +17,12 @@ import (
 	"github.com/ha/doozer/internal/origin"
 )
 
-// format is the output format, from -o.
-type format string
-
+// The formats of -o.
 const (
-	inText format = "text"
-	inJSON format = "json" // an object a line
-	inRaw  format = "raw"  // values, and nothing else
+	inText = "text"
+	inJSON = "json" // an object a line
+	inRaw  = "raw"  // values, and nothing else
 )
-
-// formatFlag is the flag -o, for a verb with other formats besides text.
-type formatFlag struct {
-	format *format
-	others string
-}
-
-func (f *formatFlag) Set(s string) error {
-	if !slices.Contains(f.Values(), s) {
-		return fmt.Errorf("%q is not one of text, %s", s, f.others)
-	}
-	*f.format = format(s)
-	return nil
-}
-
-func (f *formatFlag) String() string { return "" }
-
-// Values returns all formats.
-func (f *formatFlag) Values() []string { return append(strings.Split(f.others, ", "), string(inText)) }
 
 // entry is the JSON object for a file, a directory or a change.
 type entry struct {
@@ -62,53 +41,62 @@ type entry struct {
 	jsonlines.Body
 }
 
-// printJSON prints an object on a line of its own.
-func (inv *invocation) printJSON(v any) error {
-	return jsonlines.NewEncoder(inv.out).Encode(v)
+// printJSON prints an object on a line of its own. Like all methods that print, it returns the first
+// error of the output. That error stays, and run reports it: a caller needs it only to end early.
+func (inv *invocation) printJSON(object any) error {
+	return jsonlines.NewEncoder(inv.out).Encode(object)
+}
+
+// printf prints text.
+func (inv *invocation) printf(format string, args ...any) error {
+	_, err := fmt.Fprintf(inv.out, format, args...)
+	return err
+}
+
+// printLine prints an object with -o json, and otherwise a line of text.
+func (inv *invocation) printLine(object any, format string, args ...any) error {
+	if inv.format == inJSON {
+		return inv.printJSON(object)
+	}
+	return inv.printf(format+"\n", args...)
+}
+
+// report prints a message for people on standard error.
+func (inv *invocation) report(format string, args ...any) {
+	fmt.Fprintf(inv.errs, "doozer: "+format+"\n", args...)
 }
 
 // printField prints a value. As JSON, it is an object with one field.
 func (inv *invocation) printField(name string, value any) error {
-	if inv.format == inJSON {
-		return inv.printJSON(map[string]any{name: value})
-	}
-	_, err := fmt.Fprintln(inv.out, value)
-	return err
+	return inv.printLine(map[string]any{name: value}, "%v", value)
 }
 
 // printRev prints the revision of a write.
 func (inv *invocation) printRev(path string, rev int64) error {
-	if inv.format == inJSON {
-		return inv.printJSON(entry{Path: path, Rev: &rev})
-	}
-	_, err := fmt.Fprintln(inv.out, rev)
-	return err
+	return inv.printLine(entry{Path: path, Rev: &rev}, "%d", rev)
 }
 
-// printFile prints a file: head, its length, LF, the value, LF.
-func (inv *invocation) printFile(head string, f client.File) error {
-	switch inv.format {
-	case inJSON:
-		return inv.printJSON(entry{Path: f.Path, Rev: &f.Rev, Body: jsonlines.NewBody(f.Value)})
-	case inRaw:
-		_, err := inv.out.Write(f.Value)
-		return err
+// printValue prints a file or a change. As text that is head, the length of the value, LF, the
+// value, LF. On a terminal it escapes control characters.
+func (inv *invocation) printValue(object entry, head string, value []byte) error {
+	if inv.format == inRaw {
+		return inv.printf("%s", value)
 	}
-	inv.out.WriteString(head)
-	return inv.printBody(f.Value)
+	length := len(value)
+	if inv.color.terminal {
+		value = []byte(cli.PrintableText(string(value)))
+	}
+	return inv.printLine(object, "%s %d\n%s", head, length, value)
+}
+
+// printFile prints a file after a head.
+func (inv *invocation) printFile(head string, f client.File) error {
+	return inv.printValue(entry{Path: f.Path, Rev: &f.Rev, Body: jsonlines.NewBody(f.Value)}, head, f.Value)
 }
 
 // printEvent prints a change: "<path> <rev> <set|del> <len>", LF, the value, LF.
 func (inv *invocation) printEvent(ev client.Event) error {
-	switch inv.format {
-	case inJSON:
-		return inv.printJSON(newChange(ev))
-	case inRaw:
-		_, err := inv.out.Write(ev.Value)
-		return err
-	}
-	fmt.Fprintf(inv.out, "%s %d %s", inv.color.paintPath(ev.Path), ev.Rev, eventName(ev))
-	return inv.printBody(ev.Value)
+	return inv.printValue(newChange(ev), fmt.Sprintf("%s %d %s", inv.color.paintPath(ev.Path), ev.Rev, eventName(ev)), ev.Value)
 }
 
 func newChange(ev client.Event) entry {
@@ -126,17 +114,6 @@ func eventName(ev client.Event) string {
 	return "set"
 }
 
-// printBody completes a line with the length of a value, and prints the value and a line feed. On a terminal it escapes
-// control characters.
-func (inv *invocation) printBody(body []byte) error {
-	fmt.Fprintf(inv.out, " %d\n", len(body))
-	if inv.color.terminal {
-		body = []byte(cli.PrintableText(string(body)))
-	}
-	inv.out.Write(body)
-	return inv.out.WriteByte('\n') // the first error of a bufio.Writer stays
-}
-
 // readOptions returns the options for -r, -at and -local.
 func (inv *invocation) readOptions() (opts []client.ReadOption) {
 	switch {
@@ -152,48 +129,69 @@ func (inv *invocation) readOptions() (opts []client.ReadOption) {
 }
 
 // globArg returns the only argument, or the glob that matches every file.
-func globArg(args []string) string {
-	if len(args) == 0 {
-		return "/**"
+func globArg(args []string) string { return argOr(args, 0, "/**") }
+
+// argOr returns an argument, or another text if it was left out.
+func argOr(args []string, i int, other string) string {
+	if i < len(args) {
+		return args[i]
 	}
-	return args[0]
+	return other
 }
 
 // warnOfDirectory prints a warning if the glob in args is the path of a directory: it matches no file below that.
 func (inv *invocation) warnOfDirectory(ctx context.Context, args []string) {
 	glob := globArg(args)
 	if _, rev, err := inv.client.Stat(ctx, glob, client.Local()); err == nil && rev == client.Dir {
-		fmt.Fprintf(inv.errs, "doozer: warning: %s is a directory: did you mean '%s**'?\n", glob, dirPrefix(glob))
+		inv.report("warning: %s is a directory: did you mean '%s**'?", glob, dirPrefix(glob))
 	}
 }
 
-// table prints text in columns.
-type table struct{ *tabwriter.Writer }
+// table prints text in columns, or with -o json an object for each row.
+type table struct {
+	inv     *invocation
+	columns int
+	rows    strings.Builder // with a tab between two cells
+}
 
-func (inv *invocation) newTable(titles ...any) table { return newTable(inv.out, titles...) }
-
-func newTable(w io.Writer, titles ...any) table {
-	t := table{tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)}
-	t.addRow(titles...)
+func (inv *invocation) newTable(titles ...string) *table {
+	t := &table{inv: inv, columns: len(titles)}
+	t.rows.WriteString(strings.Join(titles, "\t") + "\n")
 	return t
 }
 
 // addRow adds a row. Only the last cell can have spaces or a colour, since both would change the width of a column.
-func (t table) addRow(cells ...any) {
-	for i, c := range cells {
-		if i > 0 {
-			fmt.Fprint(t, "\t")
-		}
-		if text, ok := c.(string); ok && i < len(cells)-1 {
-			c = quotedWord(text)
-		}
-		if c == "" {
-			c = "-"
-		}
-		fmt.Fprint(t, c)
+func (t *table) addRow(object any, cells ...any) {
+	if t.inv.format == inJSON {
+		t.inv.printJSON(object)
+		return
 	}
-	fmt.Fprintln(t)
+	texts := make([]string, t.columns) // a row with fewer cells would end the columns
+	for i, cell := range cells {
+		texts[i] = cmp.Or(fmt.Sprint(cell), "-")
+		if i < t.columns-1 {
+			texts[i] = quotedWord(texts[i])
+		}
+	}
+	t.rows.WriteString(strings.Join(texts, "\t") + "\n")
 }
+
+// print prints all rows as text. Objects have been printed already.
+func (t *table) print() {
+	if t.inv.format == inJSON {
+		return
+	}
+	var aligned strings.Builder
+	w := tabwriter.NewWriter(&aligned, 0, 0, 2, ' ', 0)
+	io.WriteString(w, t.rows.String())
+	w.Flush()
+	for line := range strings.Lines(aligned.String()) {
+		t.inv.printf("%s\n", strings.TrimRight(line, " \n"))
+	}
+}
+
+// filesText returns a number of files in words: "1 file", "2 files".
+func filesText(n int) string { return cli.Plural(n, "file", "files") }
 
 // quotedWord returns a value of the tree as one word of a line, quoted if necessary.
 func quotedWord(text string) string {
@@ -209,21 +207,6 @@ type colors struct {
 	terminal bool
 	asked    string
 }
-
-// Set takes -color.
-func (c *colors) Set(s string) error {
-	switch s {
-	case "auto", "always", "never":
-		c.asked = s
-		return nil
-	}
-	return usageError(fmt.Sprintf("%q is not one of auto, always, never", s))
-}
-
-func (c *colors) String() string { return "auto" }
-
-// Values returns those of -color.
-func (c *colors) Values() []string { return []string{"auto", "always", "never"} }
 
 // enabled reports whether to print with colours. -color takes precedence over NO_COLOR, which disables them with any
 // value.

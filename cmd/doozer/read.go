@@ -70,16 +70,12 @@ func statPath(ctx context.Context, inv *invocation, args []string) error {
 	switch {
 	case rev == client.Missing:
 		return fmt.Errorf("stat %s: %w", args[0], client.ErrNoEnt)
-	case rev == client.Dir && inv.format == inJSON:
-		err = inv.printJSON(entry{Path: args[0], Dir: &length})
-	case inv.format == inJSON:
-		err = inv.printFileStat(ctx, args[0], rev, length)
 	case rev == client.Dir:
-		_, err = fmt.Fprintln(inv.out, "d", length)
-	default:
-		_, err = fmt.Fprintln(inv.out, rev, length)
+		return inv.printLine(entry{Path: args[0], Dir: &length}, "d %d", length)
+	case inv.format == inJSON:
+		return inv.printFileStat(ctx, args[0], rev, length)
 	}
-	return err
+	return inv.printf("%d %d\n", rev, length)
 }
 
 // printFileStat prints a file as JSON. If the node has an older release, or the file has just been deleted, it prints only the revision
@@ -122,11 +118,7 @@ func findFiles(ctx context.Context, inv *invocation, args []string) error {
 }
 
 func (inv *invocation) printFound(f client.File) error {
-	if inv.format == inJSON {
-		return inv.printJSON(entry{Path: f.Path, Rev: &f.Rev, Len: new(len(f.Value))})
-	}
-	_, err := fmt.Fprintln(inv.out, f.Path)
-	return err
+	return inv.printLine(entry{Path: f.Path, Rev: &f.Rev, Len: new(len(f.Value))}, "%s", f.Path)
 }
 
 func walkVerb() verb {
@@ -186,7 +178,7 @@ func (inv *invocation) reportHidden(files int, all string) error {
 		return nil
 	}
 	err := inv.out.Flush()
-	fmt.Fprintf(inv.errs, "doozer: left out %s of the cluster itself, below %s (%s prints all)\n", cli.Plural(files, "file", "files"), ctl.Dir, all)
+	inv.report("left out %s of the cluster itself, below %s (%s prints all)", filesText(files), ctl.Dir, all)
 	return err
 }
 
@@ -214,11 +206,7 @@ does.
 }
 
 func drawTree(ctx context.Context, inv *invocation, args []string) error {
-	path := "/"
-	if len(args) > 0 {
-		path = args[0]
-	}
-	t, err := inv.readSubtree(ctx, path)
+	t, err := inv.readSubtree(ctx, argOr(args, 0, "/"))
 	if err != nil {
 		return err
 	}
@@ -226,74 +214,52 @@ func drawTree(ctx context.Context, inv *invocation, args []string) error {
 	if inv.hidesCtl(args) {
 		t.leaveCtl()
 	}
-	if err := inv.printTree(t); err != nil {
-		return err
+
+	if inv.format == inJSON {
+		for _, f := range t.files {
+			inv.printFound(f)
+		}
+	} else {
+		inv.drawSubtree(t)
 	}
 	return inv.reportHidden(all-len(t.files), "doozer tree /")
 }
 
-func (inv *invocation) printTree(t *subtree) error {
-	if inv.format == inJSON {
-		for _, f := range t.files {
-			if err := inv.printFound(f); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	d := drawing{inv: inv}
-	d.drawRoot(t)
-	_, err := fmt.Fprintf(inv.out, "\n%s, %s\n", cli.Plural(d.dirs, "directory", "directories"), cli.Plural(d.files, "file", "files"))
-	return err
-}
-
-// drawing prints a tree.
-type drawing struct {
-	inv         *invocation
-	dirs, files int
-}
-
-func (d *drawing) drawRoot(t *subtree) {
+// drawSubtree draws files as a tree, and prints how many there are.
+func (inv *invocation) drawSubtree(t *subtree) {
+	dirs := 0
 	if t.single {
-		d.files++
-		fmt.Fprintln(d.inv.out, t.path)
-		return
+		inv.printf("%s\n", t.path)
+	} else {
+		inv.printf("%s\n", inv.color.paintDir(t.path))
+		dirs = inv.drawDirectory(dirPrefix(t.path), "", t.files)
 	}
-	fmt.Fprintln(d.inv.out, d.inv.color.paintDir(t.path))
-	d.drawDirectory(dirPrefix(t.path), "", t.files)
+	inv.printf("\n%s, %s\n", cli.Plural(dirs, "directory", "directories"), filesText(len(t.files)))
 }
 
-// drawDirectory draws the entries of a directory. files are all files below it, in order, so the files of one entry are
-// neighbours.
-func (d *drawing) drawDirectory(dir, indent string, files []client.File) {
+// drawDirectory draws the entries of a directory, and returns how many directories it has drawn.
+// files are all files below it, in order, so the files of one entry are neighbours.
+func (inv *invocation) drawDirectory(dir, indent string, files []client.File) (dirs int) {
 	for len(files) > 0 {
 		name, _, deeper := strings.Cut(files[0].Path[len(dir):], "/")
-		n := countBelow(files, dir+name)
+		n := 1
+		for n < len(files) && strings.HasPrefix(files[n].Path, dir+name+"/") {
+			n++
+		}
+
 		branch, more := "├── ", "│   "
 		if n == len(files) {
 			branch, more = "└── ", "    "
 		}
-		d.inv.out.WriteString(indent + branch)
 		if deeper {
-			d.dirs++
-			fmt.Fprintln(d.inv.out, d.inv.color.paintDir(name))
-			d.drawDirectory(dir+name+"/", indent+more, files[:n])
+			inv.printf("%s%s\n", indent+branch, inv.color.paintDir(name))
+			dirs += 1 + inv.drawDirectory(dir+name+"/", indent+more, files[:n])
 		} else {
-			d.files++
-			fmt.Fprintln(d.inv.out, name)
+			inv.printf("%s%s\n", indent+branch, name)
 		}
 		files = files[n:]
 	}
-}
-
-// countBelow counts the files at the beginning of the list that are path or below it.
-func countBelow(files []client.File, path string) int {
-	for i, f := range files {
-		if f.Path != path && !strings.HasPrefix(f.Path, path+"/") {
-			return i
-		}
-	}
-	return len(files)
+	return dirs
 }
 
 func getdirVerb() verb {
@@ -318,20 +284,7 @@ func listDirectory(ctx context.Context, inv *invocation, args []string) error {
 		if err != nil {
 			return err
 		}
-		if inv.format == inJSON {
-			err = inv.printJSON(named{name, strings.TrimSuffix(args[0], "/") + "/" + name})
-		} else {
-			_, err = fmt.Fprintln(inv.out, name)
-		}
-		if err != nil {
-			return err
-		}
+		inv.printLine(map[string]string{"name": name, "path": dirPrefix(args[0]) + name}, "%s", name)
 	}
 	return nil
-}
-
-// named is the JSON object for an entry of a directory.
-type named struct {
-	Name string `json:"name"`
-	Path string `json:"path"`
 }

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os/exec"
+	"path"
 	"strings"
 	"sync"
 	"time"
@@ -16,7 +17,7 @@ import (
 
 func registerVerb() verb {
 	return verb{
-		name: "register", args: "<path> <value> <command...>", min: 2, max: 2, runs: true, tidies: true, connects: true, patient: true,
+		name: "register", args: "<path> <value> <command...>", min: 2, max: 2, runs: true, patient: true, holds: true,
 		brief: "register a service while it runs",
 		help: `Keeps the value, usually an address, in the file while the command runs. The
 file is deleted when the command ends, or when doozer or its machine dies.
@@ -45,52 +46,52 @@ and appears again after the next success. Meanwhile the file
 - See also "doozer help commands".
 `,
 		setup: func(fs *flag.FlagSet) action {
-			grace, lease := graceFlag(fs), leaseFlag(fs)
 			var checks checkFlags
 			checks.add(fs)
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				inv.grace, inv.lease = *grace, *lease
-				if err := checkPath(args[0], false); err != nil {
-					return err
-				}
-				inv.warnOfNoValue(args[1])
-				check, wait, err := checks.healthCheck(inv)
-				if err != nil {
-					return err
-				}
-				defer wait()
-				if err := inv.connect(ctx, true); err != nil {
-					return err
-				}
-				i := strings.LastIndex(args[0], "/")
-				var r *client.Registration
-				err = inv.startWithQuorum(ctx, true, func(ctx context.Context) (err error) {
-					if check == nil {
-						r, err = inv.client.Register(ctx, args[0][:i], args[0][i+1:], []byte(args[1]))
-					} else {
-						r, err = inv.client.RegisterChecked(ctx, args[0][:i], args[0][i+1:], []byte(args[1]), *check)
-					}
-					return err
-				})
-				if err != nil {
-					return nameRequest("register "+args[0], err)
-				}
-				h := inv.newHeld()
-				defer h.end(nil)
-				stop := h.endWhenLost(r.Done(), r.Err)
-				err = h.runCommand()
-				stop()
-				return h.release(err, r.Close)
-			}
+			return checks.runRegistered
 		},
-		complete: commandFiles(2),
 	}
+}
+
+// runRegistered runs the command while the service is registered.
+func (f *checkFlags) runRegistered(ctx context.Context, inv *invocation, args []string) error {
+	if err := checkPath(args[0], false); err != nil {
+		return err
+	}
+	inv.warnOfNoValue(args[1])
+	command := &checkCommand{inv: inv, line: f.command}
+	defer command.running.Wait()
+	check, err := f.healthCheck(command)
+	if err != nil {
+		return usageError(err.Error())
+	}
+
+	if err := inv.connect(ctx, true); err != nil {
+		return err
+	}
+	service, id := path.Split(args[0])
+	var r *client.Registration
+	err = inv.startWithQuorum(ctx, true, func(ctx context.Context) (err error) {
+		if check.Run == nil {
+			r, err = inv.client.Register(ctx, service, id, []byte(args[1]))
+		} else {
+			r, err = inv.client.RegisterChecked(ctx, service, id, []byte(args[1]), check)
+		}
+		return err
+	})
+	if err != nil {
+		return nameRequest("register "+args[0], err)
+	}
+
+	h := inv.newHeld()
+	defer h.end(nil)
+	return h.release(h.whileHeld(r, h.runCommand), r.Close)
 }
 
 // warnOfNoValue prints a warning if the value that others are to find is empty.
 func (inv *invocation) warnOfNoValue(value string) {
 	if strings.TrimSpace(value) == "" {
-		fmt.Fprintln(inv.errs, "doozer: warning: the value is empty: is a variable not set?")
+		inv.report("warning: the value is empty: is a variable not set?")
 	}
 }
 
@@ -111,44 +112,31 @@ func (f *checkFlags) add(fs *flag.FlagSet) {
 	fs.IntVar(&f.failures, "check-failures", f.failures, "remove the service from the list after this `number` of failed checks in a row")
 }
 
-// healthCheck returns the check that the flags describe, or nil. wait returns when its last command has ended; call it after
-// the registration.
-func (f *checkFlags) healthCheck(inv *invocation) (check *client.HealthCheck, wait func(), err error) {
-	commands := &checkCommand{inv: inv, line: f.command}
-	var run func(context.Context) error
-	kinds := 0
-	if f.http != "" {
-		kinds++
-		run, err = client.CheckHTTP(f.http)
-	}
-	if f.tcp != "" {
-		kinds++
-		run, err = client.CheckTCP(f.tcp)
-	}
-	if f.command != "" {
-		kinds++
-		run = commands.run
-	}
+// healthCheck returns the check that the flags describe. Without one, its function is nil.
+func (f *checkFlags) healthCheck(command *checkCommand) (check client.HealthCheck, err error) {
+	check = client.HealthCheck{Interval: f.interval, Timeout: f.timeout, Failures: f.failures, Changed: command.inv.reportHealth}
 	switch {
-	case kinds > 1:
-		return nil, nil, usageError("-check, -check-http and -check-tcp exclude each other")
-	case err != nil:
-		return nil, nil, usageError(err.Error())
-	case f.interval <= 0 || f.timeout <= 0 || f.failures < 1:
-		return nil, nil, usageError("-check-interval, -check-timeout and -check-failures must be above 0")
-	case kinds == 0:
-		return nil, func() {}, nil
+	case f.http != "" && f.tcp != "", f.command != "" && (f.http != "" || f.tcp != ""):
+		err = errors.New("-check, -check-http and -check-tcp exclude each other")
+	case f.http != "":
+		check.Run, err = client.CheckHTTP(f.http)
+	case f.tcp != "":
+		check.Run, err = client.CheckTCP(f.tcp)
+	case f.command != "":
+		check.Run = command.run
 	}
-	check = &client.HealthCheck{Run: run, Interval: f.interval, Timeout: f.timeout, Failures: f.failures, Changed: inv.reportHealth}
-	return check, commands.running.Wait, nil
+	if err == nil && f.failures < 1 { // the flags with times refuse 0 themselves
+		err = errors.New("-check-interval, -check-timeout and -check-failures must be above 0")
+	}
+	return check, err
 }
 
 func (inv *invocation) reportHealth(reason error) {
 	if reason == nil {
-		fmt.Fprintln(inv.errs, "doozer: the service is healthy, and listed")
+		inv.report("the service is healthy, and listed")
 		return
 	}
-	fmt.Fprintf(inv.errs, "doozer: the service is unhealthy, and not listed: %.500s\n", cli.OneLine(reason))
+	inv.report("the service is unhealthy, and not listed: %.500s", cli.OneLine(reason))
 }
 
 // checkCommand is a health check by a command.

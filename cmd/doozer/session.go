@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +18,8 @@ import (
 
 func sessionVerb() verb {
 	return verb{
-		name: "session", args: "<command...>", runs: true, tidies: true, connects: true,
+		name: "session", args: "<command...>", runs: true, holds: true,
+		force: "overwrite existing files",
 		brief: "hold a session while a command runs",
 		help: `Creates a session, writes the files of -set, and runs the command. The session
 ends with the command, or when doozer or its machine dies. Its files are deleted
@@ -35,53 +37,36 @@ then.
 				files = append(files, file)
 				return nil
 			})
-			force := fs.Bool("f", false, "overwrite existing files")
-			grace, lease := graceFlag(fs), leaseFlag(fs)
-			return func(ctx context.Context, inv *invocation, _ []string) error {
-				inv.grace, inv.lease = *grace, *lease
-				set, err := parseSessionFiles(files)
-				if err != nil {
-					return err
-				}
-				return inv.withSession(ctx, true, func(ctx context.Context, h *heldCommand) error {
-					if err := h.writeFiles(ctx, set, *force); err != nil {
-						return err
-					}
-					return h.runCommand()
-				})
-			}
+			return func(ctx context.Context, inv *invocation, _ []string) error { return inv.runInSession(ctx, files) }
 		},
-		complete: commandFiles(0),
 	}
 }
 
-// parseSessionFiles returns the files of -set.
-func parseSessionFiles(args []string) (files []client.File, err error) {
-	for _, arg := range args {
-		path, value, ok := strings.Cut(arg, "=")
+// runInSession writes the files of -set, and runs the command, in a new session.
+func (inv *invocation) runInSession(ctx context.Context, files []string) error {
+	for _, file := range files {
+		path, _, ok := strings.Cut(file, "=")
 		if !ok {
-			return nil, usageError(fmt.Sprintf("-set: %q is not path=value", arg))
+			return cli.Usagef("-set: %q is not path=value", file)
 		}
 		if err := checkPath(path, false); err != nil {
-			return nil, err
+			return err
 		}
-		files = append(files, client.File{Path: path, Value: []byte(value)})
 	}
-	return files, nil
-}
 
-// writeFiles writes files that belong to the session.
-func (h *heldCommand) writeFiles(ctx context.Context, files []client.File, force bool) error {
 	rev := int64(client.Missing)
-	if force {
+	if inv.force {
 		rev = client.Clobber
 	}
-	for _, f := range files {
-		if _, err := h.session.Set(ctx, f.Path, rev, f.Value); err != nil {
-			return nameRequest("session -set "+f.Path, err)
+	return inv.withSession(ctx, true, func(ctx context.Context, h *heldCommand) error {
+		for _, file := range files {
+			path, value, _ := strings.Cut(file, "=")
+			if _, err := h.session.Set(ctx, path, rev, []byte(value)); err != nil {
+				return nameRequest("session -set "+path, err)
+			}
 		}
-	}
-	return nil
+		return h.runCommand()
+	})
 }
 
 func sessionsVerb() verb {
@@ -112,39 +97,31 @@ func printSessions(ctx context.Context, inv *invocation, _ []string) error {
 		files[o.links[path]] = append(files[o.links[path]], path)
 	}
 	if o.partial {
-		fmt.Fprintln(inv.errs, "doozer: this user sees only the sessions of files that it may read")
+		inv.report("this user sees only the sessions of files that it may read")
 	}
 	t := inv.newTable("SESSION", "FILES", "ENDS", "LABEL")
-	for _, name := range o.names {
+	for _, name := range slices.Sorted(maps.Keys(o.sessions)) {
 		of := o.sessions[name]
-		if inv.format != inJSON {
-			t.addRow(name, len(files[name]), time.Until(of.Deadline).Round(time.Second), cli.PrintableValue(of.Label))
-			continue
-		}
-		told := struct {
+		object := struct {
 			Session  string    `json:"session"`
 			Label    string    `json:"label,omitempty"`
 			Deadline time.Time `json:"deadline"`
 			Files    []string  `json:"files"`
 		}{name, of.Label, of.Deadline.UTC(), append([]string{}, files[name]...)} // never null
-		if err := inv.printJSON(told); err != nil {
-			return err
-		}
+		t.addRow(object, name, len(files[name]), time.Until(of.Deadline).Round(time.Second), cli.PrintableValue(of.Label))
 	}
-	if inv.format == inJSON {
-		return nil
-	}
-	return t.Flush()
+	t.print()
+	return nil
 }
 
 // owners are the sessions and the files that belong to them, as of one revision.
 type owners struct {
 	at       []client.ReadOption
 	sessions map[string]ctl.Session
-	names    []string          // of the sessions, in order
-	links    map[string]string // from the path of a file to its session
-	files    []string          // with a link, in order
-	partial  bool              // the user cannot list sessions, so only those of files that it may read are here
+
+	links   map[string]string // from the path of a file to its session
+	files   []string          // with a link, in order
+	partial bool              // the user cannot list sessions, so only those of files that it may read are here
 }
 
 // readOwners reads all sessions and links. Users may not list the sessions, but ask for one whose name they know from a link.
@@ -177,11 +154,11 @@ func (inv *invocation) readOwners(ctx context.Context) (*owners, error) {
 	}
 	for name, text := range sessions.known {
 		if text != nil {
-			o.names = append(o.names, name)
+
 			o.sessions[name] = ctl.ParseSession(string(text))
 		}
 	}
-	slices.Sort(o.names)
+
 	o.partial = !sessions.listed
 	return o, nil
 }
@@ -278,20 +255,19 @@ time to renew it again. Prints nothing.
   was renewed after <rev>.
 `,
 		run:      renewSession,
-		complete: func(*completing, []string, string) []string { return nil },
+		complete: byPosition(),
 	}
 }
 
 func renewSession(ctx context.Context, inv *invocation, args []string) error {
 	err := inv.client.Checkin(ctx, args[0], *inv.rev)
-	if !errors.Is(err, client.ErrRevMismatch) {
+	switch {
+	case !errors.Is(err, client.ErrRevMismatch):
 		return err
+	case *inv.rev == client.Missing:
+		return mismatchf("checkin %s: there is such a session already", args[0])
+	case *inv.rev == client.Clobber:
+		return mismatchf("checkin %s: there is no such session", args[0])
 	}
-	switch *inv.rev {
-	case client.Missing:
-		return mismatchError("checkin " + args[0] + ": there is such a session already")
-	case client.Clobber:
-		return mismatchError("checkin " + args[0] + ": there is no such session")
-	}
-	return mismatchError("checkin " + args[0] + ": there is no such session, or it was renewed after that revision")
+	return mismatchf("checkin %s: there is no such session, or it was renewed after that revision", args[0])
 }

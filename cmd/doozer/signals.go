@@ -118,9 +118,9 @@ func (g *signals) askedToEnd() {
 // endedBy returns the signal by which doozer has to end after err: the one that interrupted it, or that ended the
 // command that it was given. It is nil if there was none.
 func (inv *invocation) endedBy(err error) os.Signal {
-	var command signalError
-	if errors.As(err, &command) {
-		return command.Signal
+	var command endedError
+	if errors.As(err, &command) && command.isGiven && command.signal != nil {
+		return command.signal
 	}
 	var doozer proc.Interrupted
 	if err != nil && exitStatus(err) == exitInterrupted && errors.As(context.Cause(inv.life), &doozer) {

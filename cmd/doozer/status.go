@@ -9,7 +9,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/recoverytext"
-	"github.com/ha/doozer/proto"
 )
 
 func statusVerb() verb {
@@ -45,33 +44,23 @@ which journals are late.
 - Exit status 127: there is no quorum, or a majority does not answer. The list
   comes from one node then, and can be old.
 `,
-		run: tellStatus,
+		run: showStatus,
 	}
 }
 
-func tellStatus(ctx context.Context, inv *invocation, _ []string) error {
+func showStatus(ctx context.Context, inv *invocation, _ []string) error {
 	cl, err := inv.surveyNodes(ctx, quick)
 	if err != nil {
 		return err
 	}
-	if err := inv.printStatus(cl); err != nil {
-		return err
-	}
+	inv.printStatus(cl)
 	if err := cl.noQuorum(); err != nil {
 		return fmt.Errorf("%d of %s answer: %w", countAlive(cl.members()), cli.Plural(len(cl.members()), "member", "members"), err)
 	}
 	return nil
 }
 
-func (inv *invocation) printStatus(cl *cluster) error {
-	if inv.format == inJSON {
-		for _, n := range cl.nodes {
-			if err := inv.printJSON(n); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
+func (inv *invocation) printStatus(cl *cluster) {
 	t := inv.newTable("ID", "ADDR", "ROLE", "APPLIED", "LAG", "WRITES", "LEASE", "VERSION", "ANSWERS")
 	for _, n := range cl.nodes {
 		writes, lease, answers := inv.answers(n)
@@ -79,59 +68,48 @@ func (inv *invocation) printStatus(cl *cluster) error {
 		if n.Lag != nil {
 			lag = fmt.Sprint(*n.Lag)
 		}
-		t.addRow(n.ID, n.Addr, n.Role, n.appliedText(), lag, writes, lease, n.Version, answers)
+		t.addRow(n, n.ID, n.Addr, n.Role, n.appliedText(), lag, writes, lease, n.Version, answers)
 	}
-	if err := t.Flush(); err != nil {
-		return err
+	t.print()
+	if inv.format == inJSON {
+		return
 	}
+
 	rev := "no quorum"
 	if cl.noQuorum() == nil {
 		rev = fmt.Sprint("revision ", cl.rev)
 	}
-	members := cl.members()
-	_, err := fmt.Fprintf(inv.out, "\n%s; %s, %d of them answering; %s\n%s", rev, cli.Plural(len(members), "member", "members"),
-		countAlive(members), cli.Plural(cl.latest().Sessions, "session", "sessions"), cl.describeFreeSlots()+cl.describeSlowMembers())
-	if err != nil {
-		return err
+	members, latest := cl.members(), cl.latest()
+	inv.printf("\n%s; %s, %d of them answering; %s\n%s", rev, cli.Plural(len(members), "member", "members"),
+		countAlive(members), cli.Plural(latest.Sessions, "session", "sessions"), cl.describeFreeSlots()+cl.describeSlowMembers())
+
+	if latest.Bytes > 0 { // otherwise no node reports it
+		inv.printRoom("the store", latest.Bytes, latest.MaxBytes)
 	}
-	if err := inv.printRoom(cl.latest()); err != nil {
-		return err
+	for _, q := range latest.Quotas {
+		inv.printRoom(q.Dir, q.Bytes, q.MaxBytes)
 	}
-	lines := recoverytext.Lines(cl.latest().Recovery)
+
+	lines := recoverytext.Lines(latest.Recovery)
 	for _, n := range cl.nodes {
-		if n.Says == nil {
-			continue
-		}
-		for _, line := range []string{recoverytext.Awaited(n.Addr, n.Says.Recovery), recoverytext.OwnJournal(n.Addr, n.Says.Recovery)} {
-			if line != "" {
-				lines = append(lines, line)
-			}
+		if n.Says != nil {
+			lines = append(lines, recoverytext.Awaited(n.Addr, n.Says.Recovery), recoverytext.OwnJournal(n.Addr, n.Says.Recovery))
 		}
 	}
 	for _, line := range lines {
-		if _, err := fmt.Fprintln(inv.out, line); err != nil {
-			return err
+		if line != "" {
+			inv.printf("%s\n", line)
 		}
 	}
-	return nil
 }
 
-// printRoom prints how much is stored and how much can be, for the whole store and for each directory with a quota.
-func (inv *invocation) printRoom(says *client.Status) error {
-	quotas := says.Quotas
-	if says.Bytes > 0 { // otherwise no node reports it
-		quotas = append([]proto.QuotaStatus{{Dir: "the store", Bytes: says.Bytes, MaxBytes: says.MaxBytes}}, quotas...)
+// printRoom prints how much is stored, and how much can be. A limit below 0 is none.
+func (inv *invocation) printRoom(where string, bytes, limit int64) {
+	most := "any number"
+	if limit >= 0 {
+		most = humanize.Bytes(uint64(limit))
 	}
-	for _, q := range quotas {
-		most := "any number"
-		if q.MaxBytes >= 0 {
-			most = humanize.Bytes(uint64(q.MaxBytes))
-		}
-		if _, err := fmt.Fprintf(inv.out, "%s has %s of %s\n", q.Dir, humanize.Bytes(uint64(q.Bytes)), most); err != nil {
-			return err
-		}
-	}
-	return nil
+	inv.printf("%s has %s of %s\n", where, humanize.Bytes(uint64(bytes)), most)
 }
 
 // latest returns the status of the node that has applied most.

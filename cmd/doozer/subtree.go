@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
 )
@@ -26,42 +26,51 @@ type subtree struct {
 
 // readSubtree reads the files at path, at the revision of -r or else the current one. It returns an error if there are
 // none, except for the root.
-func (inv *invocation) readSubtree(ctx context.Context, path string) (*subtree, error) {
-	t := &subtree{path: path}
-	at, err := inv.revToRead(ctx)
-	if err != nil {
+func (inv *invocation) readSubtree(ctx context.Context, path string) (t *subtree, err error) {
+	t = &subtree{path: path, at: inv.readOptions()}
+	if inv.rev != nil {
+		t.rev = *inv.rev
+	} else if t.rev, err = inv.client.Rev(ctx, t.at...); err != nil {
 		return nil, nameRequest(path, err)
+	} else if t.rev > 0 {
+		t.at = append(t.at, client.At(t.rev))
 	}
-	t.rev = at
-	opts := inv.readOptions()
-	if inv.rev == nil && at > 0 {
-		opts = append(opts, client.At(at))
-	}
-	_, rev, err := inv.client.Stat(ctx, path, opts...)
-	switch {
+
+	switch exists, err := t.readFiles(ctx, inv.client); {
 	case err != nil:
 		return nil, nameRequest(path, err)
-	case rev == client.Missing && path != "/" && inv.rev != nil:
-		return nil, fmt.Errorf("%s: %w as of revision %d", path, client.ErrNoEnt, at)
-	case rev == client.Missing && path != "/":
-		return nil, fmt.Errorf("%s: %w", path, client.ErrNoEnt)
+	case exists || path == "/":
+		return t, nil
+	case inv.rev != nil:
+		return nil, fmt.Errorf("%s: %w as of revision %d", path, client.ErrNoEnt, t.rev)
 	}
-	t.single, t.at = rev > 0, opts
-	for f, err := range inv.client.Walk(ctx, t.glob(), opts...) {
+	return nil, fmt.Errorf("%s: %w", path, client.ErrNoEnt)
+}
+
+// readToCopy is readSubtree for a copy: without /ctl, and with the lives of the files.
+func (inv *invocation) readToCopy(ctx context.Context, path string) (*subtree, error) {
+	t, err := inv.readSubtree(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	t.leaveCtl()
+	return t, inv.readLives(ctx, t)
+}
+
+// readFiles reads the files, and reports whether the path exists.
+func (t *subtree) readFiles(ctx context.Context, c *client.Client) (exists bool, err error) {
+	_, rev, err := c.Stat(ctx, t.path, t.at...)
+	if err != nil || rev == client.Missing {
+		return false, err
+	}
+	t.single = rev > 0
+	for f, err := range c.Walk(ctx, t.glob(), t.at...) {
 		if err != nil {
-			return nil, nameRequest(path, err)
+			return false, err
 		}
 		t.files = append(t.files, f)
 	}
-	return t, nil
-}
-
-// revToRead returns the revision at which a verb reads.
-func (inv *invocation) revToRead(ctx context.Context) (int64, error) {
-	if inv.rev != nil {
-		return *inv.rev, nil
-	}
-	return inv.client.Rev(ctx, inv.readOptions()...)
+	return true, nil
 }
 
 func (t *subtree) glob() string {
@@ -79,16 +88,9 @@ func (t *subtree) relativePath(path string) string {
 
 // leaveCtl removes the files below /ctl, unless the subtree is in /ctl itself.
 func (t *subtree) leaveCtl() {
-	if ctl.Contains(t.path) {
-		return
+	if !ctl.Contains(t.path) {
+		t.files = slices.DeleteFunc(t.files, func(f client.File) bool { return ctl.Contains(f.Path) })
 	}
-	var others []client.File
-	for _, f := range t.files {
-		if !ctl.Contains(f.Path) {
-			others = append(others, f)
-		}
-	}
-	t.files = others
 }
 
 // readLives finds out which files belong to sessions, or have a lifetime. It does nothing below /ctl.
@@ -96,14 +98,30 @@ func (inv *invocation) readLives(ctx context.Context, t *subtree) error {
 	if ctl.Contains(t.path) || len(t.files) == 0 {
 		return nil
 	}
-	owners, err := inv.readFileOwners(ctx, t.at)
+	live, err := inv.sessionsIn(ctx, ctl.Sessions, t.at)
 	if err != nil {
 		return err
 	}
-	if !t.single && !owners.live.listed { // which only users with rules may not
-		fmt.Fprintln(inv.errs, "doozer: files that this user may not read are left out, if there are any")
+	ended, err := inv.sessionsIn(ctx, ctl.Ended, t.at) // their files are about to be deleted
+	if err != nil {
+		return err
 	}
+	if !t.single && !live.listed { // which only users with rules may not
+		inv.report("files that this user may not read are left out, if there are any")
+	}
+
 	t.lives = make(map[string]life)
+	noteOwner := func(path, session string) error {
+		isOwned, err := live.has(ctx, session)
+		if err == nil && !isOwned {
+			isOwned, err = ended.has(ctx, session)
+		}
+		if isOwned {
+			t.lives[path] = life{session: session}
+		}
+		return err
+	}
+
 	glob := ctl.Links + t.glob()
 	if _, err := store.CompileGlob(glob); err == nil { // otherwise the path is too long for a link
 		for f, err := range inv.client.Walk(ctx, glob, t.at...) {
@@ -116,41 +134,20 @@ func (inv *invocation) readLives(ctx context.Context, t *subtree) error {
 			path, link := strings.TrimPrefix(f.Path, ctl.Links), string(f.Value)
 			if lifetime, ok := ctl.ParseLifetime(link); ok {
 				t.lives[path] = life{lifetime: lifetime}
-			} else if isOwned, err := owners.has(ctx, link); err != nil {
+			} else if err := noteOwner(path, link); err != nil {
 				return err
-			} else if isOwned {
-				t.lives[path] = life{session: link}
 			}
 		}
 	}
+
 	for _, f := range t.files {
 		if strings.HasPrefix(f.Path, store.OldLockDir+"/") && t.lives[f.Path] == (life{}) {
-			if isOwned, err := owners.has(ctx, string(f.Value)); err != nil {
+			if err := noteOwner(f.Path, string(f.Value)); err != nil {
 				return err
-			} else if isOwned {
-				t.lives[f.Path] = life{session: string(f.Value)}
 			}
 		}
 	}
 	return nil
-}
-
-// fileOwners knows the sessions whose files are deleted: with the session, or because it has ended.
-type fileOwners struct{ live, ended *sessionSet }
-
-func (inv *invocation) readFileOwners(ctx context.Context, at []client.ReadOption) (o fileOwners, err error) {
-	if o.live, err = inv.sessionsIn(ctx, ctl.Sessions, at); err == nil {
-		o.ended, err = inv.sessionsIn(ctx, ctl.Ended, at)
-	}
-	return o, err
-}
-
-func (o *fileOwners) has(ctx context.Context, session string) (bool, error) {
-	lives, err := o.live.has(ctx, session)
-	if lives || err != nil {
-		return lives, err
-	}
-	return o.ended.has(ctx, session)
 }
 
 // life says when the cluster deletes a file by itself. The zero value stands for never.
@@ -159,27 +156,19 @@ type life struct {
 	lifetime time.Duration // when it has not been written for this time
 }
 
-// countLasting returns how many of the files are never deleted by the cluster itself.
-func (t *subtree) countLasting() (n int) {
-	for _, f := range t.files {
-		if t.lives[f.Path] == (life{}) {
-			n++
-		}
-	}
-	return n
-}
-
-// dropSessionFiles removes the files that belong to sessions, such as held locks and registered servers, and prints how many there are.
-func (inv *invocation) dropSessionFiles(t *subtree) {
-	all := len(t.files)
-	t.files = slices.DeleteFunc(t.files, func(f client.File) bool { return t.lives[f.Path].session != "" })
-	if n := all - len(t.files); n > 0 {
-		fmt.Fprintf(inv.errs, "doozer: left out, as they belong to sessions: %s\n", cli.Plural(n, "file", "files"))
-	}
-}
-
 // dirPrefix returns the common prefix of all paths in a directory.
 func dirPrefix(dir string) string { return strings.TrimSuffix(dir, "/") + "/" }
+
+// dirsAbove yields the directories that contain a path, from the lowest one up. The root is "".
+func dirsAbove(path string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for dir := path; dir != ""; {
+			if dir = dir[:strings.LastIndex(dir, "/")]; !yield(dir) {
+				return
+			}
+		}
+	}
+}
 
 // checkPath returns an error if a path is invalid. The root is valid only if root is set.
 func checkPath(path string, root bool) error {

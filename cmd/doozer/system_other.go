@@ -30,8 +30,6 @@ func passedSignals() []os.Signal { return nil }
 
 func endRest(int, time.Time) {}
 
-func endStatus(st *os.ProcessState) int { return st.ExitCode() }
-
 // endSignal is nil: a signal ends no process here.
 func endSignal(*os.ProcessState) os.Signal { return nil }
 

@@ -7,8 +7,6 @@ import (
 	"os/exec"
 	"syscall"
 	"time"
-
-	"github.com/ha/doozer/cmd/internal/proc"
 )
 
 // useOwnGroup gives a command a process group, which all that it starts is in.
@@ -62,14 +60,6 @@ func isGone(group int) bool {
 		pid, _ = syscall.Wait4(-group, nil, syscall.WNOHANG, nil)
 	}
 	return syscall.Kill(-group, 0) != nil
-}
-
-// endStatus returns a command's exit status as a shell reports it.
-func endStatus(st *os.ProcessState) int {
-	if sig := endSignal(st); sig != nil {
-		return proc.Status(sig)
-	}
-	return st.ExitCode()
 }
 
 // endSignal returns the signal that ended a command, or nil.

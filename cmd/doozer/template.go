@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -27,15 +26,9 @@ func templateVerb() verb {
 			fs.StringVar(&r.reload, "reload", "", "a shell `command` to run when the file has changed")
 			fs.StringVar(&r.glob, "glob", "", "the files that the template may use, a `glob` (default: all outside of /ctl)")
 			fs.Var(&r.mode, "mode", cli.FileModeHelp)
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				r.inv, r.name = inv, args[1]
-				return r.run(ctx, args[0])
-			}
+			return r.run
 		},
-		complete: func(c *completing, args []string, _ string) []string {
-			c.files = len(args) < 2
-			return nil
-		},
+		complete: byPosition(localFile, localFile),
 	}
 }
 
@@ -89,7 +82,9 @@ type rendering struct {
 	owed          bool // the file was replaced, and reload has not succeeded since
 }
 
-func (r *rendering) run(ctx context.Context, source string) error {
+func (r *rendering) run(ctx context.Context, inv *invocation, args []string) error {
+	source := args[0]
+	r.inv, r.name = inv, args[1]
 	if err := checkRegular(source); err != nil { // opening a pipe could block
 		return err
 	}
@@ -112,16 +107,16 @@ func (r *rendering) run(ctx context.Context, source string) error {
 	for {
 		err := r.renderAndReload(ctx)
 		if ctx.Err() != nil {
-			return r.endError(ctx)
+			return inv.orInterrupted(interruptionError(ctx))
 		}
 		if r.once {
 			return err
 		}
 		if err != nil {
-			fmt.Fprintf(r.inv.errs, "doozer: %s\n", cli.OneLine(err))
+			r.inv.report("%s", cli.OneLine(err))
 		}
 		if err := r.live.next(ctx); err != nil {
-			return r.orInterrupted(err)
+			return inv.orInterrupted(err)
 		}
 	}
 }
@@ -134,21 +129,9 @@ func (r *rendering) checkApart(source string) error {
 	}
 	to, err := os.Stat(r.name)
 	if err == nil && os.SameFile(from, to) {
-		return usageError(fmt.Sprintf("%s and %s are the same file: the template would be lost", source, r.name))
+		return cli.Usagef("%s and %s are the same file: the template would be lost", source, r.name)
 	}
 	return nil // the write reports a wrong name
-}
-
-// orInterrupted returns cli.ErrInterrupted if a signal has ended doozer, and otherwise err.
-func (r *rendering) orInterrupted(err error) error {
-	if r.inv.life.Err() != nil {
-		return cli.ErrInterrupted
-	}
-	return err
-}
-
-func (r *rendering) endError(ctx context.Context) error {
-	return r.orInterrupted(interruptionError(ctx))
 }
 
 // execute returns the text of the template. It reads the files for which the template asks, and begins again.
@@ -206,7 +189,7 @@ func (r *rendering) replaceTarget(ctx context.Context, name string, text []byte)
 	}
 	err = replaceFile(name, r.mode, text, check)
 	if err == nil && first && r.mode.Asked == 0 {
-		fmt.Fprintf(r.inv.errs, "doozer: %s is new, and only you can read it; -mode 644 lets others\n", r.name)
+		r.inv.report("%s is new, and only you can read it; -mode 644 lets others", r.name)
 	}
 	return err
 }

@@ -43,7 +43,7 @@ func templateFunctions(l *liveFiles) template.FuncMap {
 		"env":      os.Getenv,
 		"base":     path.Base,
 		"dir":      path.Dir,
-		"join":     func(list []string, sep string) string { return strings.Join(list, sep) },
+		"join":     strings.Join,
 		"split":    strings.Split,
 		"replace":  strings.ReplaceAll,
 		"trim":     strings.TrimSpace,
@@ -92,14 +92,11 @@ func (l *liveFiles) getFile(path string) (file, error) {
 }
 
 func (l *liveFiles) getValue(path string, other ...string) (string, error) {
-	f, ok, err := l.findFile(path)
-	switch {
-	case err != nil || ok:
-		return textfile.Text(f.Value), err
-	case len(other) > 0:
+	f, err := l.getFile(path)
+	if errors.Is(err, client.ErrNoEnt) && len(other) > 0 {
 		return other[0], nil
 	}
-	return "", fmt.Errorf("%s: %w", path, client.ErrNoEnt)
+	return f.Value, err
 }
 
 func (l *liveFiles) getFiles(glob string) (list []file, err error) {
@@ -210,12 +207,7 @@ func withNumbers(v any) any {
 	return v
 }
 
-func (n number) String() string {
-	if n == "" {
-		return "0"
-	}
-	return string(n)
-}
+func (n number) String() string { return cmp.Or(string(n), "0") }
 
 // Format prints the digits for %v and %s, and takes the verbs of integers and of floating-point numbers, too.
 func (n number) Format(f fmt.State, verb rune) {

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/strictjson"
 	"github.com/ha/doozer/internal/textfile"
@@ -54,7 +55,7 @@ except for empty lines and those that begin with #.
 - An error names its step.
 `,
 		run:      commitTxn,
-		complete: func(*completing, []string, string) []string { return nil },
+		complete: byPosition(),
 	}
 }
 
@@ -89,7 +90,7 @@ type steps struct {
 func (s *steps) addArgs(args []string) error {
 	for _, arg := range args {
 		if len(args) > 1 && slices.Contains([]string{"check", "set", "set-persistent", "del"}, arg) {
-			return usageError(fmt.Sprintf("step %d is only %q: quote each step, as in 'set /a 0 value'", s.txn.Len()+1, arg))
+			return cli.Usagef("step %d is only %q: quote each step, as in 'set /a 0 value'", s.txn.Len()+1, arg)
 		}
 		if err := s.addStep(arg); err != nil {
 			where := fmt.Sprint("step ", s.txn.Len()+1)

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -21,6 +21,7 @@ func undoVerb() verb {
 	return verb{
 		name: "undo", args: "<path>...", min: 1, max: -1, atRev: true, durable: true, formats: "json",
 		rev:   "bring back the state of this `revision`",
+		force: "do not ask",
 		brief: "bring files back to what they were",
 		help: `Brings each file or directory back to what it was before its last change, or at
 the time of -at. Shows the difference, asks whether to write it, and does so at
@@ -44,21 +45,16 @@ one revision, which it prints.
 - Files that belong to sessions, and those below /ctl, cannot be brought back.
 - Exit status 1: you have not said yes. 4: no node knows that time any more.
 `,
-		setup: func(fs *flag.FlagSet) action {
-			force := fs.Bool("f", false, "do not ask")
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				return inv.undoPaths(ctx, args, *force)
-			}
-		},
-		complete: func(c *completing, _ []string, word string) []string { return c.completePath(word) },
+		run:      undoPaths,
+		complete: func(c *completing, _ []string, word string) []string { return treePath(c, word) },
 	}
 }
 
-func (inv *invocation) undoPaths(ctx context.Context, paths []string, force bool) error {
+func undoPaths(ctx context.Context, inv *invocation, paths []string) error {
 	if err := checkUndoPaths(paths); err != nil {
 		return err
 	}
-	if !force && !cli.IsTerminal(inv.in) {
+	if !inv.force && !cli.IsTerminal(inv.in) {
 		return usageError("standard input is no terminal, so undo cannot ask: -f writes without a question")
 	}
 	now, err := inv.client.Rev(ctx)
@@ -72,22 +68,24 @@ func (inv *invocation) undoPaths(ctx context.Context, paths []string, force bool
 		}
 	}
 	if len(u.changes) == 0 {
-		fmt.Fprintln(inv.errs, "doozer: the files are as they were: nothing was written")
+		inv.report("the files are as they were: nothing was written")
 		return nil
 	}
 	if u.txn.Len() > client.MostSteps {
-		return usageError(fmt.Sprintf("%s differ, which is too much for one transaction: undo smaller directories, one after the other",
-			cli.Plural(len(u.changes), "file", "files")))
+		return cli.Usagef("%s differ, which is too much for one transaction: undo smaller directories, one after the other",
+			filesText(len(u.changes)))
 	}
-	inv.showChanges(u.changes)
-	if !force {
+	for _, c := range u.changes {
+		fmt.Fprint(inv.errs, cli.PrintableText(c.String()))
+	}
+	if !inv.force {
 		if err := inv.confirm(ctx, u.question(), "nothing was written"); err != nil {
 			return err
 		}
 	}
 	rev, err := inv.writer().Commit(ctx, &u.txn)
 	if errors.Is(err, client.ErrRevMismatch) {
-		return mismatchError("the files have changed meanwhile: nothing was written")
+		return mismatchf("the files have changed meanwhile: nothing was written")
 	}
 	if err != nil {
 		return nameRequest("undo", err)
@@ -108,7 +106,7 @@ func checkUndoPaths(paths []string) error {
 		}
 		for _, other := range paths[:i] {
 			if strings.HasPrefix(dirPrefix(path), dirPrefix(other)) || strings.HasPrefix(dirPrefix(other), dirPrefix(path)) {
-				return usageError(fmt.Sprintf("%s and %s have files in common: name one of them", other, path))
+				return cli.Usagef("%s and %s have files in common: name one of them", other, path)
 			}
 		}
 	}
@@ -134,12 +132,12 @@ func (u *undoing) question() string {
 			deleted++
 		}
 	}
-	written := cli.Plural(len(u.changes)-deleted, "file", "files")
+	written := filesText(len(u.changes) - deleted)
 	switch deleted {
 	case 0:
 		return "Write " + written + "?"
 	case len(u.changes):
-		return "Delete " + cli.Plural(deleted, "file", "files") + "?"
+		return "Delete " + filesText(deleted) + "?"
 	}
 	return fmt.Sprintf("Write %s, and delete %d?", written, deleted)
 }
@@ -162,7 +160,7 @@ func (inv *invocation) planUndo(ctx context.Context, u *undoing, path string, no
 	for _, c := range changesBetween(is.files, was.files) {
 		for _, t := range []*subtree{is, was} {
 			if owner := t.lives[c.path].session; owner != "" {
-				return usageError(fmt.Sprintf("%s belongs to session %s, which alone decides about it: nothing was written", c.path, owner))
+				return cli.Usagef("%s belongs to session %s, which alone decides about it: nothing was written", c.path, owner)
 			}
 		}
 		u.addChange(c, is.lives[c.path], was.lives[c.path])
@@ -173,16 +171,8 @@ func (inv *invocation) planUndo(ctx context.Context, u *undoing, path string, no
 // readFilesAt reads a file, or all files below a directory, at a revision. There can be none.
 func (inv *invocation) readFilesAt(ctx context.Context, path string, rev int64) (*subtree, error) {
 	t := &subtree{path: path, rev: rev, at: []client.ReadOption{client.Past(rev)}}
-	_, found, err := inv.client.Stat(ctx, path, t.at...)
-	if err != nil || found == client.Missing {
-		return t, err
-	}
-	t.single = found > 0
-	for f, err := range inv.client.Walk(ctx, t.glob(), t.at...) {
-		if err != nil {
-			return nil, err
-		}
-		t.files = append(t.files, f)
+	if _, err := t.readFiles(ctx, inv.client); err != nil {
+		return nil, err
 	}
 	return t, inv.readLives(ctx, t)
 }
@@ -265,33 +255,25 @@ func (u *undoing) addChange(c fileChange, is, was life) {
 
 // changesBetween returns the files that differ in their values, sorted by path.
 func changesBetween(is, was []client.File) (changes []fileChange) {
-	byPath := map[string]*fileChange{}
+	byPath := map[string]fileChange{}
 	for _, f := range is {
-		byPath[f.Path] = &fileChange{path: f.Path, is: f}
+		byPath[f.Path] = fileChange{path: f.Path, is: f}
 	}
 	for _, f := range was {
-		if byPath[f.Path] == nil {
-			byPath[f.Path] = &fileChange{path: f.Path}
-		}
-		byPath[f.Path].was = f
+		byPath[f.Path] = fileChange{f.Path, byPath[f.Path].is, f}
 	}
-	for _, c := range byPath {
-		if c.is.Rev == client.Missing || c.was.Rev == client.Missing || string(c.is.Value) != string(c.was.Value) {
-			changes = append(changes, *c)
+
+	for _, path := range slices.Sorted(maps.Keys(byPath)) {
+		c := byPath[path]
+		if c.is.Rev == client.Missing || c.was.Rev == client.Missing || !bytes.Equal(c.is.Value, c.was.Value) {
+			changes = append(changes, c)
 		}
 	}
-	slices.SortFunc(changes, func(a, b fileChange) int { return strings.Compare(a.path, b.path) })
 	return changes
 }
 
-// showChanges prints the differences of files on standard error, in the form of "diff -u". Control characters are escaped.
-func (inv *invocation) showChanges(changes []fileChange) {
-	for _, c := range changes {
-		fmt.Fprint(inv.errs, cli.PrintableText(c.String()))
-	}
-}
-
-// String returns the names of the two states, and the lines that differ. Of a binary value it returns the length.
+// String returns the names of the two states, and the lines that differ, as "diff -u" does.
+// Of a binary value it returns the length.
 func (c fileChange) String() string {
 	names := fmt.Sprintf("--- %s, %s\n+++ %s, %s\n", c.path, stateName(c.is), c.path, stateName(c.was))
 	is, was := c.is.Value, c.was.Value

@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 )
@@ -66,10 +68,7 @@ add, rule, list and remove take it in place of a user's name:
 			fs.BoolVar(&c.admin, "admin", false, "with add: an administrator, who may do everything")
 			fs.IntVar(&c.place, "at", 0, "with rule: the `place` of the rule, from 1 (default: the last one)")
 			fs.StringVar(&c.secretFile, "secret", "", "with add and secret: the `file` that has the secret, or - for standard input (default: a random one)")
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				c.inv = inv
-				return c.run(ctx, args)
-			}
+			return c.run
 		},
 		complete: completeUser,
 	}
@@ -77,41 +76,40 @@ add, rule, list and remove take it in place of a user's name:
 
 func completeUser(c *completing, args []string, word string) []string {
 	rules := []string{"none", "read", "write"}
+	groups := func() []string {
+		return slices.DeleteFunc(userOrGroup(c, word), func(name string) bool { return !rights.IsGroup(name) })
+	}
 	switch {
 	case len(args) == 0:
 		return []string{"add", "join", "leave", "list", "remove", "rule", "secret"}
 	case len(args) == 1 && (args[0] == "join" || args[0] == "leave"):
-		return slices.DeleteFunc(c.completeUserName(), func(name string) bool { return !rights.IsGroup(name) })
+		return groups()
 	case args[0] == "join", args[0] == "leave":
-		return slices.DeleteFunc(c.completeUserName(), rights.IsGroup)
+		return slices.DeleteFunc(userOrGroup(c, word), rights.IsGroup)
 	case len(args) == 1 && args[0] != "add":
-		return c.completeUserName()
+		return userOrGroup(c, word)
 	case len(args) == 2 && args[0] == "secret":
 		return []string{"remove"}
 	case args[0] == "rule" && len(args) == 2:
 		return append(rules, "remove")
 	case args[0] == "rule" && len(args) == 3, args[0] == "add" && slices.Contains(rules, args[len(args)-1]):
-		return c.completePath(word)
+		return treePath(c, word)
 	case args[0] == "add" && len(args) > 1:
-		groups := slices.DeleteFunc(c.completeUserName(), func(name string) bool { return !rights.IsGroup(name) })
-		return append(rules, groups...)
+		return append(rules, groups()...)
 	}
 	return nil
 }
 
-// completeUserName returns the names of all users and groups.
-func (c *completing) completeUserName() (list []string) {
-	ctx, cl, end := c.dialCluster()
-	defer end()
-	if cl == nil {
-		return nil
-	}
-	for name, err := range cl.Getdir(ctx, ctl.Users, client.Local()) {
-		if err != nil || len(list) == mostPaths {
-			break
+// userOrGroup returns the names of all users and groups.
+func userOrGroup(c *completing, _ string) (list []string) {
+	c.askCluster(func(ctx context.Context, cl *client.Client) {
+		for name, err := range cl.Getdir(ctx, ctl.Users, client.Local()) {
+			if err != nil || len(list) == mostPaths {
+				break
+			}
+			list = append(list, name)
 		}
-		list = append(list, name)
-	}
+	})
 	return list
 }
 
@@ -141,7 +139,7 @@ func checkUserName(name string) error {
 func parseUser(name string, text []byte, rev int64) (*rights.User, error) {
 	u, err := rights.Parse(name, text)
 	if err != nil {
-		return nil, dataError(fmt.Sprintf("%s: %v. Until the file is corrected or deleted, the %s has no rights", rights.FilePath(name), err, kindOfUser(name)))
+		return nil, dataErrorf("%s: %v. Until the file is corrected or deleted, the %s has no rights", rights.FilePath(name), err, kindOfUser(name))
 	}
 	u.Rev = rev
 	return u, nil
@@ -188,12 +186,7 @@ func (inv *invocation) listUsers(ctx context.Context, args []string) error {
 	t := inv.newTable("USER", "SECRETS", "RULES")
 	for _, u := range users {
 		info := newUserInfo(u)
-		if inv.format == inJSON {
-			if err := inv.printJSON(info); err != nil {
-				return err
-			}
-			continue
-		}
+
 		rules := slices.Concat(info.Groups, info.Rules)
 		switch {
 		case u.Admin:
@@ -201,12 +194,10 @@ func (inv *invocation) listUsers(ctx context.Context, args []string) error {
 		case info.Missing != "":
 			rules = []string{withoutGroup(u)}
 		}
-		t.addRow(u.Name, strings.Join(info.Secrets, ","), strings.Join(rules, ", "))
+		t.addRow(info, u.Name, strings.Join(info.Secrets, ","), strings.Join(rules, ", "))
 	}
-	if inv.format == inJSON {
-		return nil
-	}
-	return t.Flush()
+	t.print()
+	return nil
 }
 
 // printRules prints the groups and rules of a user in their order.
@@ -308,29 +299,17 @@ not exist.
 - Exit status 1: no.
 `,
 		run:      printCan,
-		complete: completeCan,
+		complete: byPosition(userOrGroup, oneOf("read", "write"), treePath),
 	}
-}
-
-func completeCan(c *completing, args []string, word string) []string {
-	switch len(args) {
-	case 0:
-		return c.completeUserName()
-	case 1:
-		return []string{"read", "write"}
-	case 2:
-		return c.completePath(word)
-	}
-	return nil
 }
 
 // errMayNot ends "doozer can" with its exit status, after the answer was printed.
-var errMayNot = exitError{status: 1}
+var errMayNot = exitError{1, errors.New("")}
 
 func printCan(ctx context.Context, inv *invocation, args []string) error {
 	need, err := rights.ParseRight(args[1])
 	if err != nil || need == rights.None {
-		return usageError(fmt.Sprintf("%.40q is not read or write", args[1]))
+		return cli.Usagef("%.40q is not read or write", args[1])
 	}
 	if err := checkPath(args[2], false); err != nil {
 		return err
@@ -339,20 +318,13 @@ func printCan(ctx context.Context, inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
-	ok, rule := mayUse(u, need, args[2])
-	if inv.format == inJSON {
-		err = inv.printJSON(newDecision(u, need, args[2]))
-	} else {
-		answer := "no"
-		if ok {
-			answer = "yes"
-		}
-		_, err = fmt.Fprintf(inv.out, "%s: %s\n", answer, whyMay(u, rule, args[2]))
-	}
-	if err == nil && !ok {
+
+	d := newDecision(u, need, args[2])
+	inv.printLine(d, "%s: %s", yesOrNo(d.May), d.explain(u))
+	if !d.May {
 		return errMayNot
 	}
-	return err
+	return nil
 }
 
 // decision is the JSON object for the answer about a path.
@@ -367,18 +339,13 @@ type decision struct {
 	Missing string `json:"missing,omitempty"` // a group that does not exist, so the user can do nothing
 }
 
-// mayUse is u.May for a user that may lack a group.
-func mayUse(u *rights.User, need rights.Right, path string) (ok bool, rule *rights.Rule) {
-	if u.MissingGroup() != "" {
-		return false, nil
+func newDecision(u *rights.User, need rights.Right, path string) *decision {
+	d := &decision{User: u.Name, Right: need.String(), Path: path, Missing: u.MissingGroup()}
+	if d.Missing != "" {
+		return d
 	}
-	return u.May(need, path)
-}
-
-func newDecision(u *rights.User, need rights.Right, path string) decision {
-	ok, rule := mayUse(u, need, path)
-	d := decision{User: u.Name, Right: need.String(), Path: path, May: ok, Missing: u.MissingGroup()}
-	if rule != nil {
+	var rule *rights.Rule
+	if d.May, rule = u.May(need, path); rule != nil {
 		var owner *rights.User
 		if owner, d.Number = u.FindRule(rule); owner != u {
 			d.Group = owner.Name
@@ -388,23 +355,21 @@ func newDecision(u *rights.User, need rights.Right, path string) decision {
 	return d
 }
 
-// whyMay says what decides about a path. rule is the result of mayUse.
-func whyMay(u *rights.User, rule *rights.Rule, path string) string {
+// explain says what decides about the path.
+func (d *decision) explain(u *rights.User) string {
 	switch {
-	case u.MissingGroup() != "":
+	case d.Missing != "":
 		return withoutGroup(u)
-	case rule != nil:
-		owner, number := u.FindRule(rule)
-		if owner != u {
-			return fmt.Sprintf("rule %d of %s is %q", number, owner.Name, rule)
-		}
-		return fmt.Sprintf("rule %d is %q", number, rule)
+	case d.Group != "":
+		return fmt.Sprintf("rule %d of %s is %q", d.Number, d.Group, d.Rule)
+	case d.Rule != "":
+		return fmt.Sprintf("rule %d is %q", d.Number, d.Rule)
 	case u.Admin:
 		return u.Name + " is an administrator"
-	case ctl.Contains(path):
+	case ctl.Contains(d.Path):
 		return "below " + ctl.Dir + ", no rule matches: users read there what clients need"
-	case u.Below(path) != rights.Nowhere:
-		return "no rule matches " + path + ", but there may be files below it that the user sees"
+	case u.Below(d.Path) != rights.Nowhere:
+		return "no rule matches " + d.Path + ", but there may be files below it that the user sees"
 	}
-	return "no rule matches " + path
+	return "no rule matches " + d.Path
 }

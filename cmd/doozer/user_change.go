@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/textfile"
@@ -27,39 +28,45 @@ type userChange struct {
 const usageOfUser = "usage: doozer user [list [name] | add <name> [<group>]... [<right> <glob>]... | rule <name> [<right> <glob> | remove <glob>] | " +
 	"secret <name> [remove [id]] | remove <name> | join <group> <name>... | leave <group> <name>...]"
 
-func (c *userChange) run(ctx context.Context, args []string) error {
+func (c *userChange) run(ctx context.Context, inv *invocation, args []string) error {
+	c.inv = inv
 	if len(args) == 0 {
 		args = []string{"list"}
 	}
-	if err := c.checkFlags(args[0]); err != nil {
+	what, args := args[0], args[1:]
+	if err := c.checkFlags(what); err != nil {
 		return err
 	}
-	what, args := args[0], args[1:]
+
+	var change func(u *rights.User) error // of a user or group that exists
 	switch {
 	case what == "list" && len(args) <= 1:
-		return c.inv.listUsers(ctx, args)
+		return inv.listUsers(ctx, args)
 	case what == "add" && len(args) > 0:
 		return c.add(ctx, args[0], args[1:])
-	case what == "rule" && len(args) == 1:
-		u, err := c.inv.readUser(ctx, args[0])
-		if err != nil {
-			return err
-		}
-		return c.inv.printRules(u)
-	case what == "rule" && len(args) == 3:
-		return c.changeRule(ctx, args[0], args[1], args[2])
-	case what == "rule" && len(args) > 3:
-		return usageError("there are words after the glob: quote it, so that the shell does not replace it by files of this machine")
-	case what == "secret" && len(args) == 1:
-		return c.addSecret(ctx, args[0])
-	case what == "secret" && len(args) <= 3 && len(args) > 1 && args[1] == "remove":
-		return c.removeSecret(ctx, args[0], args[2:])
 	case what == "remove" && len(args) == 1:
 		return c.remove(ctx, args[0])
 	case (what == "join" || what == "leave") && len(args) > 1:
 		return c.changeGroup(ctx, args[0], args[1:], what == "join")
+	case what == "rule" && len(args) > 3:
+		return usageError("there are words after the glob: quote it, so that the shell does not replace it by files of this machine")
+	case what == "rule" && len(args) == 1:
+		change = inv.printRules
+	case what == "rule" && len(args) == 3:
+		change = func(u *rights.User) error { return c.changeRule(ctx, u, args[1], args[2]) }
+	case what == "secret" && len(args) == 1:
+		change = func(u *rights.User) error { return c.addSecret(ctx, u) }
+	case what == "secret" && len(args) <= 3 && len(args) > 1 && args[1] == "remove":
+		change = func(u *rights.User) error { return c.removeSecret(ctx, u, args[2:]) }
+	default:
+		return usageError(usageOfUser)
 	}
-	return usageError(usageOfUser)
+
+	u, err := inv.readUser(ctx, args[0])
+	if err != nil {
+		return err
+	}
+	return change(u)
 }
 
 // checkFlags refuses flags that the change would ignore.
@@ -100,27 +107,21 @@ func (c *userChange) add(ctx context.Context, name string, words []string) error
 	if c.admin && len(u.Rules) > 0 {
 		return usageError("an administrator may do everything, and has no rules")
 	}
-	if err := c.saveNew(ctx, u); err != nil {
-		return err
+
+	if !rights.IsGroup(name) || c.secretFile != "" {
+		if err := c.addSecret(ctx, u); err != nil {
+			return err
+		}
+	} else {
+		if err := c.save(ctx, u); err != nil {
+			return err
+		}
+		c.inv.printRules(u)
 	}
 	for _, r := range u.Rules {
 		c.warnOfGlob(ctx, r.Glob.String())
 	}
 	return nil
-}
-
-// saveNew saves a new user with a secret, or a new group, which has none.
-func (c *userChange) saveNew(ctx context.Context, u *rights.User) error {
-	if !rights.IsGroup(u.Name) {
-		return c.saveWithSecret(ctx, u)
-	}
-	if c.secretFile != "" {
-		return usageError("a group has no secret: its users have their own")
-	}
-	if err := c.save(ctx, u); err != nil {
-		return err
-	}
-	return c.inv.printRules(u)
 }
 
 func parseRule(right, glob string) (rights.Rule, error) {
@@ -129,7 +130,7 @@ func parseRule(right, glob string) (rights.Rule, error) {
 		return rights.Rule{}, usageError(err.Error())
 	}
 	if dir, ok := strings.CutSuffix(glob, "/"); ok {
-		return rights.Rule{}, usageError(fmt.Sprintf("%s ends with a slash: write '%s/**' for all files below it", glob, dir))
+		return rights.Rule{}, cli.Usagef("%s ends with a slash: write '%s/**' for all files below it", glob, dir)
 	}
 	rule, err := rights.NewRule(r, glob)
 	if err != nil {
@@ -139,11 +140,7 @@ func parseRule(right, glob string) (rights.Rule, error) {
 }
 
 // changeRule adds a rule, or removes the one with the glob if right is the word remove.
-func (c *userChange) changeRule(ctx context.Context, name, right, glob string) error {
-	u, err := c.inv.readUser(ctx, name)
-	if err != nil {
-		return err
-	}
+func (c *userChange) changeRule(ctx context.Context, u *rights.User, right, glob string) error {
 	others := slices.DeleteFunc(slices.Clone(u.Rules), func(r rights.Rule) bool { return r.Glob.String() == glob })
 	switch {
 	case right != "remove":
@@ -156,14 +153,14 @@ func (c *userChange) changeRule(ctx context.Context, name, right, glob string) e
 			place = c.place - 1
 		}
 		if place < 0 || place > len(others) {
-			return usageError(fmt.Sprintf("-at %d is no place among the rules: that is from 1 to %d", c.place, len(others)+1))
+			return cli.Usagef("-at %d is no place among the rules: that is from 1 to %d", c.place, len(others)+1)
 		}
 		others = slices.Insert(others, place, rule)
 	case len(others) == len(u.Rules):
-		return fmt.Errorf(`%s has no rule for %s ("doozer user rule %s" prints all): %w`, name, glob, name, client.ErrNoEnt)
+		return fmt.Errorf(`%s has no rule for %s ("doozer user rule %s" prints all): %w`, u.Name, glob, u.Name, client.ErrNoEnt)
 	}
 	if u.Rules = others; len(u.Rules) > rights.MaxRules {
-		return usageError(fmt.Sprintf("a %s has at most %d rules", kindOfUser(name), rights.MaxRules))
+		return cli.Usagef("a %s has at most %d rules", kindOfUser(u.Name), rights.MaxRules)
 	}
 	if err := c.save(ctx, u); err != nil {
 		return err
@@ -177,7 +174,7 @@ func (c *userChange) changeRule(ctx context.Context, name, right, glob string) e
 // warnOfGlob prints a warning if a rule probably matches less than its author thinks: its glob is the path of a directory, or has several
 // paths.
 func (c *userChange) warnOfGlob(ctx context.Context, glob string) {
-	warn := func(format string) { fmt.Fprintf(c.inv.errs, "doozer: warning: "+format+"\n", glob) }
+	warn := func(format string) { c.inv.report("warning: "+format, glob) }
 	if strings.Contains(glob, ",/") {
 		warn("%s is one glob, with a comma in it: add a rule for each path")
 	}
@@ -193,35 +190,16 @@ func (c *userChange) warnOfGlob(ctx context.Context, glob string) {
 	}
 }
 
-func (c *userChange) addSecret(ctx context.Context, name string) error {
-	u, err := c.inv.readUser(ctx, name)
-	if err != nil {
-		return err
-	}
-	if rights.IsGroup(name) {
-		return usageError("a group has no secret: its users have their own")
-	}
-	if len(u.Secrets) == rights.MaxSecrets {
-		return mismatchError(fmt.Sprintf(`%s has %d secrets, %s and %s: first remove the older one with "doozer user secret %s remove"`,
-			name, len(u.Secrets), u.Secrets[0].ID, u.Secrets[1].ID, name))
-	}
-	return c.saveWithSecret(ctx, u)
-}
-
 // removeSecret removes the secret with the id in args, or the older one. A user without secrets could not log in, so the last one
 // stays.
-func (c *userChange) removeSecret(ctx context.Context, name string, args []string) error {
-	u, err := c.inv.readUser(ctx, name)
-	if err != nil {
-		return err
-	}
+func (c *userChange) removeSecret(ctx context.Context, u *rights.User, args []string) error {
 	if len(u.Secrets) < 2 {
-		return mismatchError(fmt.Sprintf(`this is the only secret of %s: first add another one with "doozer user secret %s", or remove the user`, name, name))
+		return mismatchf(`this is the only secret of %s: first add another one with "doozer user secret %s", or remove the user`, u.Name, u.Name)
 	}
 	i := 0
 	if len(args) > 0 {
 		if i = slices.IndexFunc(u.Secrets, func(s rights.Secret) bool { return s.ID == args[0] }); i < 0 {
-			return fmt.Errorf("%s has no secret %s, but %s and %s: %w", name, args[0], u.Secrets[0].ID, u.Secrets[1].ID, client.ErrNoEnt)
+			return fmt.Errorf("%s has no secret %s, but %s and %s: %w", u.Name, args[0], u.Secrets[0].ID, u.Secrets[1].ID, client.ErrNoEnt)
 		}
 	}
 	removed := u.Secrets[i].ID
@@ -229,11 +207,7 @@ func (c *userChange) removeSecret(ctx context.Context, name string, args []strin
 	if err := c.save(ctx, u); err != nil {
 		return err
 	}
-	if c.inv.format == inJSON {
-		return c.inv.printJSON(newUserInfo(u))
-	}
-	_, err = fmt.Fprintf(c.inv.out, "removed the secret %s of %s; %s is valid\n", removed, name, u.Secrets[0].ID)
-	return err
+	return c.inv.printLine(newUserInfo(u), "removed the secret %s of %s; %s is valid", removed, u.Name, u.Secrets[0].ID)
 }
 
 func (c *userChange) remove(ctx context.Context, name string) error {
@@ -254,15 +228,19 @@ func (c *userChange) remove(ctx context.Context, name string) error {
 	if err := c.inv.writer().Del(ctx, path, u.Rev); err != nil {
 		return changedMeanwhile(name, err)
 	}
-	if c.inv.format == inJSON {
-		return c.inv.printJSON(newUserInfo(u))
-	}
-	_, err = fmt.Fprintf(c.inv.out, "removed %s. To undo this soon: doozer get -o raw -r %d %s | doozer set %s 0\n", name, u.Rev, path, path)
-	return err
+	return c.inv.printLine(newUserInfo(u), "removed %s. To undo this soon: doozer get -o raw -r %d %s | doozer set %s 0", name, u.Rev, path, path)
 }
 
-// saveWithSecret gives a new secret to a user, saves the user, and prints the secret.
-func (c *userChange) saveWithSecret(ctx context.Context, u *rights.User) error {
+// addSecret gives a new secret to a user, saves the user, and prints the secret.
+func (c *userChange) addSecret(ctx context.Context, u *rights.User) error {
+	if rights.IsGroup(u.Name) {
+		return usageError("a group has no secret: its users have their own")
+	}
+	if len(u.Secrets) == rights.MaxSecrets {
+		return mismatchf(`%s has %d secrets, %s and %s: first remove the older one with "doozer user secret %[1]s remove"`,
+			u.Name, len(u.Secrets), u.Secrets[0].ID, u.Secrets[1].ID)
+	}
+
 	plain, err := c.newSecret(ctx)
 	if err != nil {
 		return err
@@ -275,15 +253,12 @@ func (c *userChange) saveWithSecret(ctx context.Context, u *rights.User) error {
 	if err := c.save(ctx, u); err != nil {
 		return err
 	}
-	if c.inv.format == inJSON {
-		return c.inv.printJSON(struct {
-			User   string `json:"user"`
-			ID     string `json:"id"`
-			Secret string `json:"secret"`
-		}{u.Name, entry.ID, plain})
-	}
-	_, err = fmt.Fprintf(c.inv.out, "%s:%s\n", u.Name, plain)
-	return err
+	object := struct {
+		User   string `json:"user"`
+		ID     string `json:"id"`
+		Secret string `json:"secret"`
+	}{u.Name, entry.ID, plain}
+	return c.inv.printLine(object, "%s:%s", u.Name, plain)
 }
 
 // newSecret returns a random secret, or the one in the file of -secret.
@@ -291,11 +266,12 @@ func (c *userChange) newSecret(ctx context.Context) (string, error) {
 	if c.secretFile == "" {
 		return rand.Text(), nil
 	}
-	in := c.inv.readStdin
-	if c.secretFile != "-" {
-		in = func(ctx context.Context) io.ReadCloser { return openFile(ctx, c.secretFile) }
+	var from io.ReadCloser
+	if c.secretFile == "-" {
+		from = c.inv.readStdin(ctx)
+	} else {
+		from = openFile(ctx, c.secretFile)
 	}
-	from := in(ctx)
 	defer from.Close()
 	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(from), 4096))
 	if err != nil {
@@ -328,23 +304,19 @@ func (c *userChange) save(ctx context.Context, u *rights.User) error {
 		_, err = c.inv.writer().Settle(ctx, path, u.Rev, text)
 	}
 	if errors.Is(err, client.ErrRevMismatch) && u.Rev == client.Missing {
-		return mismatchError(fmt.Sprintf(`the %s %s exists: "doozer user rule %[2]s" changes its rules%s`, kindOfUser(u.Name), u.Name, secretHint(u.Name)))
+		hint := `"doozer user rule %[2]s" changes its rules`
+		if !rights.IsGroup(u.Name) {
+			hint += `, and "doozer user secret %[2]s" adds a secret`
+		}
+		return mismatchf("the %s %s exists: "+hint, kindOfUser(u.Name), u.Name)
 	}
 	return changedMeanwhile(u.Name, err)
-}
-
-// secretHint says how to give a user another secret.
-func secretHint(name string) string {
-	if rights.IsGroup(name) {
-		return ""
-	}
-	return fmt.Sprintf(`, and "doozer user secret %s" adds a secret`, name)
 }
 
 // changedMeanwhile explains a revision mismatch.
 func changedMeanwhile(name string, err error) error {
 	if errors.Is(err, client.ErrRevMismatch) {
-		return mismatchError("another administrator has just changed " + name + ": look at the user again, and repeat the command")
+		return mismatchf("another administrator has just changed %s: look at the user again, and repeat the command", name)
 	}
 	return err
 }
@@ -352,7 +324,7 @@ func changedMeanwhile(name string, err error) error {
 // changeGroup adds users to a group, or removes them from it, and prints the group with its users.
 func (c *userChange) changeGroup(ctx context.Context, group string, names []string, add bool) error {
 	if !rights.IsGroup(group) {
-		return usageError(fmt.Sprintf("%.80s is not the name of a group: that begins with %s", group, ctl.GroupMark))
+		return cli.Usagef("%.80s is not the name of a group: that begins with %s", group, ctl.GroupMark)
 	}
 	if add {
 		if _, err := c.inv.readUser(ctx, group); err != nil {
@@ -392,5 +364,5 @@ func (c *userChange) checkUnused(ctx context.Context, group string) error {
 	for _, u := range users[1:] {
 		names = append(names, u.Name)
 	}
-	return mismatchError(fmt.Sprintf(`%s has users, who could do nothing without it. First type "doozer user leave %[1]s %s"`, group, strings.Join(names, " ")))
+	return mismatchf(`%s has users, who could do nothing without it. First type "doozer user leave %[1]s %s"`, group, strings.Join(names, " "))
 }

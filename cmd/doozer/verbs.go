@@ -5,12 +5,14 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/quantity"
 )
 
@@ -48,14 +50,17 @@ type verb struct {
 	rev      string // the meaning of -r, if not the usual one
 	atNode   bool   // it takes -local
 	durable  bool   // it writes, and takes -durable
+	force    string // the meaning of -f, if it takes that
+	expires  bool   // it takes -ttl
+	holds    bool   // it has a session, and takes -lease
 	compares bool   // the second argument is a revision, for invocation.rev
-	offline  bool   // it needs no node
-	connects bool   // it connects itself, after it has checked its arguments
+
+	connects bool   // it connects itself, after it has checked its arguments, or needs no node
 	patient  bool   // its command or rendering continues when no node can be reached
 	waits    bool   // it waits while no node can be reached; one that connects itself decides that itself
 	tidies   bool   // it cleans up when a signal ends it
 	formats  string // the formats of -o besides text
-	runs     bool   // the arguments are followed by a command to run
+	runs     bool   // a command to run follows the arguments. It takes -grace, connects and tidies
 	after    string // the flag that is followed by a command to run
 	brief    string // one line
 	help     string // the output, an example, and special cases as a list
@@ -93,20 +98,20 @@ func (inv *invocation) bindVerbs(verbs ...verb) (bound []*cli.Verb) {
 // globalFlags adds the flags of all verbs.
 func (inv *invocation) globalFlags(fs *flag.FlagSet) {
 	inv.addr = cli.ClusterAddr()
-	fs.Var((*addrFlag)(inv), "a", "the `address` of a node: host:port, or host for port 8046. Of several, with commas between them, "+
+	fs.Var(wordFlag{set: inv.setAddr}, "a", "the `address` of a node: host:port, or host for port 8046. Of several, with commas between them, "+
 		"doozer takes one that answers (default: DOOZER_URI, or else "+cli.DefaultAddr+")")
 	inv.tls.Flags(fs)
 	fs.Var((*limitFlag)(&inv.limit), "t", "give up after this `time`: seconds, or with a unit, as in 300ms or 2m")
-	fs.Var(&inv.color, "color", "`when` to print colours: always, never, or auto, which is on a terminal without NO_COLOR")
+	fs.Var(choiceFlag(&inv.color.asked, "auto", "auto", "always", "never"), "color", "`when` to print colours: always, never, or auto, which is on a terminal without NO_COLOR")
 }
 
 // addFlags adds the flags that several verbs have in common.
 func (v *verb) addFlags(fs *flag.FlagSet, inv *invocation) {
 	if v.atRev {
-		fs.Var(&revFlag{&inv.rev}, "r", cmp.Or(v.rev, "read the files of this `revision`, and wait for it if it is still to come"))
+		fs.Func("r", cmp.Or(v.rev, "read the files of this `revision`, and wait for it if it is still to come"), inv.setRev)
 	}
 	if v.atRev && !v.waits {
-		fs.Var((*timeFlag)(&inv.at), "at", "read the files of this `time`: "+quantity.PastForms)
+		fs.Var(wordFlag{set: inv.setTime}, "at", "read the files of this `time`: "+quantity.PastForms)
 	}
 	if v.atNode {
 		fs.BoolVar(&inv.local, "local", false, "read what this node has, even without a majority. The latest writes can be missing")
@@ -115,40 +120,79 @@ func (v *verb) addFlags(fs *flag.FlagSet, inv *invocation) {
 		fs.BoolVar(&inv.durable, "durable", false, "end when the write is on disk at a majority of the members. They need journals (doozerd -recover)")
 	}
 	if v.formats != "" {
-		fs.Var(&formatFlag{&inv.format, v.formats}, "o", "the `format`: text; json, an object a line; or raw, values alone, if the verb prints any")
+		formats := strings.Split(inText+", "+v.formats, ", ")
+		fs.Var(choiceFlag(&inv.format, "", formats...), "o", "the `format`: text; json, an object a line; or raw, values alone, if the verb prints any")
+	}
+	if v.force != "" {
+		fs.BoolVar(&inv.force, "f", false, v.force)
+	}
+	if v.expires {
+		fs.Var((*limitFlag)(&inv.lifetime), "ttl", "delete the file when nobody has written it for this `time`: seconds, or with a unit, as in 10m")
+	}
+	if v.runs {
+		fs.Var((*limitFlag)(&inv.grace), "grace", "kill the command this `time` after it was asked to end")
+	}
+	if v.holds {
+		fs.Func("lease", "how long the session lives after its last renewal: a `time` from 1 s to a day, in place of /ctl/lease", inv.setLease)
 	}
 }
 
-// addrFlag is the flag -a.
-type addrFlag invocation
-
-func (f *addrFlag) Set(addr string) error {
-	f.addr = addr
-	f.addrs++
+func (inv *invocation) setAddr(addr string) error {
+	inv.addr = addr
+	inv.addrs++
 	return nil
 }
 
-func (f *addrFlag) String() string { return "" }
-
-func (f *addrFlag) Values() []string { return nil }
-
-// revFlag is the flag -r.
-type revFlag struct{ rev **int64 }
-
-func (f *revFlag) Set(s string) (err error) {
-	*f.rev, err = parseRev(s)
-	if err == nil && **f.rev < 0 {
-		err = usageError(fmt.Sprintf("%q is not a revision to read at", s))
+func (inv *invocation) setRev(text string) (err error) {
+	inv.rev, err = parseRev(text)
+	if err == nil && *inv.rev < 0 {
+		err = fmt.Errorf("%q is not a revision to read at", text)
 	}
 	return err
 }
 
-func (f *revFlag) String() string { return "" }
+func (inv *invocation) setTime(text string) (err error) {
+	inv.at, err = quantity.ParsePast(text, time.Now())
+	return err
+}
+
+func (inv *invocation) setLease(text string) (err error) {
+	if inv.lease, err = quantity.ParseSeconds(text); err != nil {
+		return err
+	}
+	return ctl.CheckSessionLease(inv.lease)
+}
+
+// wordFlag is like a flag of flag.Func, but a shell offers some words for it, or nothing, in place
+// of the files of this machine.
+type wordFlag struct {
+	set       func(text string) error
+	words     []string
+	byDefault string // for the help
+}
+
+func (f wordFlag) Set(text string) error { return f.set(text) }
+
+func (f wordFlag) String() string { return f.byDefault }
+
+func (f wordFlag) Values() []string { return f.words }
+
+// choiceFlag returns a flag whose value is one of some words.
+func choiceFlag(value *string, byDefault string, words ...string) wordFlag {
+	choose := func(text string) error {
+		if !slices.Contains(words, text) {
+			return fmt.Errorf("%q is not one of %s", text, strings.Join(words, ", "))
+		}
+		*value = text
+		return nil
+	}
+	return wordFlag{choose, words, byDefault}
+}
 
 func parseRev(s string) (*int64, error) {
 	rev, err := strconv.ParseInt(s, 10, 64)
 	if err != nil || rev < client.Clobber {
-		return nil, usageError(fmt.Sprintf("%.40q is not a revision, as in 16385, or 0 or -1", s))
+		return nil, cli.Usagef("%.40q is not a revision, as in 16385, or 0 or -1", s)
 	}
 	return &rev, nil
 }
@@ -172,17 +216,3 @@ func (f *limitFlag) Values() []string { return nil }
 
 // String returns the time, or nothing if there is no limit.
 func (f *limitFlag) String() string { return strings.TrimPrefix(time.Duration(*f).String(), "0s") }
-
-// timeFlag is the flag -at.
-type timeFlag time.Time
-
-func (f *timeFlag) Set(text string) error {
-	t, err := quantity.ParsePast(text, time.Now())
-	*f = timeFlag(t)
-	return err
-}
-
-func (f *timeFlag) String() string { return "" }
-
-// Values returns nothing, because there are too many times to complete.
-func (f *timeFlag) Values() []string { return nil }

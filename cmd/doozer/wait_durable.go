@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,26 +49,20 @@ func waitDurable(ctx context.Context, inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
-	glob := durableFiles
-	if len(args) > 1 {
-		glob = args[1]
-	}
+	glob := argOr(args, 1, durableFiles)
 	id, _, err := inv.client.Get(ctx, ctl.ID, client.Local())
 	if err != nil {
 		return err
 	}
-	path, rev, err := inv.untilDurable(ctx, glob, *want)
+	report, err := inv.untilDurable(ctx, glob, *want)
 	for errors.Is(err, client.ErrOtherCluster) && inv.isRestored(ctx, &id) { // the backup may have had that revision
-		path, rev, err = inv.untilDurable(ctx, glob, *want)
+		report, err = inv.untilDurable(ctx, glob, *want)
 	}
 	if err != nil {
 		return err
 	}
-	if inv.format == inJSON {
-		return inv.printJSON(entry{Path: path, Rev: &rev})
-	}
-	_, err = fmt.Fprintln(inv.out, path, rev)
-	return err
+	rev := parseReport(string(report.Value))
+	return inv.printLine(entry{Path: report.Path, Rev: &rev}, "%s %d", report.Path, rev)
 }
 
 // isRestored reports whether the present cluster has the files of the one with that id. If so, it replaces id by that of the
@@ -82,42 +77,38 @@ func (inv *invocation) isRestored(ctx context.Context, id *[]byte) bool {
 }
 
 // untilDurable waits until a backup has revision want, and returns the file that says so.
-func (inv *invocation) untilDurable(ctx context.Context, glob string, want int64) (path string, rev int64, err error) {
+func (inv *invocation) untilDurable(ctx context.Context, glob string, want int64) (report client.File, err error) {
 	now, err := inv.presentRev(ctx)
 	if err != nil {
-		return "", 0, err
+		return report, err
 	}
+	isEnough := func(value string) bool { return parseReport(value) >= want }
+
 	reported := false
 	if now > 0 {
-		if err := checkLost(ctx, inv.client, now, want); err != nil {
-			return "", 0, err
+		origin, begun, err := inv.client.Get(ctx, ctl.Origin, client.At(now))
+		if err != nil {
+			return report, err
 		}
-		path, rev, reported, err = durableAt(ctx, inv.client, glob, now, want)
-		if err != nil || path != "" {
-			return path, rev, err
+		if isLost(string(origin), begun, want) {
+			return report, lostError(want)
+		}
+		for f, err := range inv.client.Walk(ctx, glob, client.At(now)) {
+			if err != nil || isEnough(string(f.Value)) {
+				return f, err
+			}
+			reported = true
 		}
 	}
+
 	from := now + 1
 	if !reported {
 		if from, err = inv.awaitFirstReport(ctx, glob, from); err != nil {
-			return "", 0, err
+			return report, err
 		}
 	}
-	return durableAfter(ctx, inv.client, glob, from, want)
-}
-
-// durableAt looks for a backup that has revision want as of revision at. reported is whether any backup has reported.
-func durableAt(ctx context.Context, c *client.Client, glob string, at, want int64) (path string, rev int64, reported bool, err error) {
-	for f, err := range c.Walk(ctx, glob, client.At(at)) {
-		if err != nil {
-			return "", 0, reported, err
-		}
-		reported = true
-		if rev, ok := parseReport(f.Value, want); ok {
-			return f.Path, rev, true, nil
-		}
-	}
-	return "", 0, reported, nil
+	ev, err := inv.awaitChange(ctx, glob, from, isEnough)
+	return client.File{Path: ev.Path, Value: ev.Value}, err
 }
 
 // awaitFirstReport returns the first revision, from a given one on, at which a backup reports.
@@ -129,44 +120,25 @@ func (inv *invocation) awaitFirstReport(ctx context.Context, glob string, from i
 	}
 	ev, err := inv.client.Wait(ctx, glob, from)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = errNoBackup(glob)
+		err = fmt.Errorf("no backup reports to %s (doozer-backup help run): %w", glob, client.ErrNoEnt)
 	}
 	return ev.Rev, err
 }
 
-func errNoBackup(glob string) error {
-	return fmt.Errorf("no backup reports to %s (doozer-backup help run): %w", glob, client.ErrNoEnt)
-}
-
-// durableAfter waits until a backup reports, at revision from or later, that it has revision want.
-func durableAfter(ctx context.Context, c *client.Client, glob string, from, want int64) (path string, rev int64, err error) {
-	w, err := c.Watch(ctx, glob, from)
+// parseReport returns the revision that a backup reports. Other text is below every revision.
+func parseReport(value string) int64 {
+	rev, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
 	if err != nil {
-		return "", 0, err
+		return math.MinInt64
 	}
-	defer w.Close()
-	for {
-		ev, err := w.Next()
-		if err != nil {
-			return "", 0, err
-		}
-		if rev, ok := parseReport(ev.Value, want); ok {
-			return ev.Path, rev, nil
-		}
-	}
-}
-
-// parseReport returns the revision that a backup reports, and whether it is at least want. Other text is no revision.
-func parseReport(value []byte, want int64) (rev int64, ok bool) {
-	rev, err := strconv.ParseInt(strings.TrimSpace(string(value)), 10, 64)
-	return rev, err == nil && rev >= want
+	return rev
 }
 
 // bootRevs is the highest number of revisions that a restored cluster uses before it writes ctl.Origin. The original
 // cluster ended much further below.
 const bootRevs = 16
 
-// lostError is a revision that is above what was saved of a cluster that died, and below where the one that was
+// lostError is the error for a revision that is above what was saved of a cluster that died, and below where the one that was
 // made from it begins.
 type lostError int64
 
@@ -175,18 +147,6 @@ func (e lostError) Error() string {
 }
 
 func (e lostError) Unwrap() error { return client.ErrTooLate }
-
-// checkLost is an error if, as of revision at, a revision is one of those that were lost.
-func checkLost(ctx context.Context, c *client.Client, at, rev int64) error {
-	origin, begun, err := c.Get(ctx, ctl.Origin, client.At(at))
-	if err != nil {
-		return err
-	}
-	if isLost(string(origin), begun, rev) {
-		return lostError(rev)
-	}
-	return nil
-}
 
 // isLost reports whether a revision was lost. origin is the value of ctl.Origin, and begun its revision.
 func isLost(origin string, begun, rev int64) bool {

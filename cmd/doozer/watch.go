@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/ctl"
 )
@@ -64,7 +63,7 @@ func (o *watching) run(ctx context.Context, inv *invocation, args []string) erro
 	}
 	hides := inv.hidesCtl(args)
 	if hides {
-		fmt.Fprintf(inv.errs, "doozer: leaving out the changes of the cluster itself, below %s (doozer watch '/**' prints all)\n", ctl.Dir)
+		inv.report("leaving out the changes of the cluster itself, below %s (doozer watch '/**' prints all)", ctl.Dir)
 	}
 	w, err := inv.startWatch(ctx, globArg(args))
 	if err != nil {
@@ -72,20 +71,18 @@ func (o *watching) run(ctx context.Context, inv *invocation, args []string) erro
 	}
 	defer w.Close()
 	inv.warnOfDirectory(ctx, args)
-	next := func() error { return inv.printNext(w, hides) }
-	switch {
-	case o.batch:
-		next = func() error { return inv.execBatch(ctx, w) }
-	case o.exec:
-		next = func() error { return inv.execNext(ctx, w) }
-	}
+
 	for err == nil {
-		err = next()
+		switch {
+		case o.batch:
+			err = inv.execBatch(ctx, w)
+		case o.exec:
+			err = inv.execNext(ctx, w)
+		default:
+			err = inv.printNext(w, hides)
+		}
 	}
-	if inv.life.Err() != nil {
-		err = cli.ErrInterrupted
-	}
-	return err
+	return inv.orInterrupted(err)
 }
 
 // startWatch begins to watch at the revision of -r. Without -r it begins at the next change, as soon as there is a
@@ -122,8 +119,7 @@ func (inv *invocation) execNext(ctx context.Context, w *client.Watch) error {
 	if err != nil {
 		return err
 	}
-	env := []string{"DOOZER_PATH=" + ev.Path, fmt.Sprint("DOOZER_REV=", ev.Rev), "DOOZER_EVENT=" + eventName(ev)}
-	return inv.execFor(ctx, ev, env, ev.Value)
+	return inv.execFor(ctx, ev.Rev, ev.Value, "DOOZER_PATH="+ev.Path, "DOOZER_EVENT="+eventName(ev))
 }
 
 // execBatch runs the command for all changes that are waiting.
@@ -139,15 +135,30 @@ func (inv *invocation) execBatch(ctx context.Context, w *client.Watch) error {
 			return err
 		}
 	}
-	last := evs[len(evs)-1]
-	return inv.execFor(ctx, last, []string{fmt.Sprint("DOOZER_REV=", last.Rev), "DOOZER_EVENT=batch"}, in.Bytes())
+	return inv.execFor(ctx, evs[len(evs)-1].Rev, in.Bytes(), "DOOZER_EVENT=batch")
 }
 
-func (inv *invocation) execFor(ctx context.Context, ev client.Event, env []string, in []byte) error {
+// execFor runs the command for the changes up to a revision.
+func (inv *invocation) execFor(ctx context.Context, rev int64, in []byte, env ...string) error {
+	env = append(env, fmt.Sprint("DOOZER_REV=", rev))
 	if err := inv.runCommand(ctx, inv.command, env, bytes.NewReader(in)); err != nil {
-		return fmt.Errorf("at revision %d: %w", ev.Rev, err)
+		return fmt.Errorf("at revision %d: %w", rev, err)
 	}
 	return nil
+}
+
+// awaitChange waits until a file that matches a glob gets a wanted value, beginning at a revision.
+func (inv *invocation) awaitChange(ctx context.Context, glob string, from int64, wanted func(value string) bool) (client.Event, error) {
+	w, err := inv.client.Watch(ctx, glob, from)
+	if err != nil {
+		return client.Event{}, err
+	}
+	defer w.Close()
+	for {
+		if ev, err := w.Next(); err != nil || wanted(string(ev.Value)) {
+			return ev, err
+		}
+	}
 }
 
 func waitVerb() verb {
@@ -168,18 +179,15 @@ it as watch does.
 }
 
 func waitForChange(ctx context.Context, inv *invocation, args []string) error {
-	var from int64
-	if inv.rev != nil {
-		from = *inv.rev
-	} else {
+	if inv.rev == nil {
 		now, err := inv.presentRev(ctx)
 		if err != nil {
 			return err
 		}
-		from = now + 1
+		inv.rev = new(now + 1)
 	}
 	inv.warnOfDirectory(ctx, args)
-	ev, err := inv.client.Wait(ctx, globArg(args), from)
+	ev, err := inv.client.Wait(ctx, globArg(args), *inv.rev)
 	if err != nil {
 		return err
 	}

@@ -3,9 +3,7 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
@@ -14,7 +12,7 @@ import (
 
 func putVerb() verb {
 	return verb{
-		name: "put", args: "<path> <value>", min: 2, max: 2, formats: "json", durable: true,
+		name: "put", args: "<path> <value>", min: 2, max: 2, formats: "json", durable: true, expires: true,
 		brief: "write a value to a file",
 		help: `Writes the value to the file, whatever its revision, and prints the new one. No
 line feed is added. If the value is -, it is standard input.
@@ -27,23 +25,19 @@ line feed is added. If the value is -, it is standard input.
 - Two programs that use put can overwrite each other's changes. "doozer set"
   writes only if nobody has changed the file since you read it.
 `,
-		setup: func(fs *flag.FlagSet) action {
-			lifetime := lifetimeFlag(fs)
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				path, value := args[0], []byte(args[1])
-				if args[1] == "-" {
-					return inv.setFromStdin(ctx, path, client.Clobber, time.Duration(*lifetime))
-				}
-				inv.warnOfNoValue(args[1])
-				return inv.writeValue(ctx, path, client.Clobber, value, time.Duration(*lifetime))
+		run: func(ctx context.Context, inv *invocation, args []string) error {
+			if args[1] == "-" {
+				return inv.setFromStdin(ctx, args[0], client.Clobber)
 			}
+			inv.warnOfNoValue(args[1])
+			return inv.writeValue(ctx, args[0], client.Clobber, []byte(args[1]))
 		},
 	}
 }
 
 func setVerb() verb {
 	return verb{
-		name: "set", args: "<path> <rev>", min: 2, max: 2, compares: true, formats: "json", durable: true,
+		name: "set", args: "<path> <rev>", min: 2, max: 2, compares: true, formats: "json", durable: true, expires: true,
 		brief: "write a file, from standard input",
 		help: `Writes standard input to the file if its revision is at most <rev>, and prints
 the new revision. With 0 the file must not exist; with -1 any revision will do.
@@ -56,19 +50,10 @@ the new revision. With 0 the file must not exist; with -1 any revision will do.
 - With -ttl, any later write renews the file. -ttl sets another lifetime.
 - Exit status 5: the file is newer than <rev>, or exists though <rev> is 0.
 `,
-		setup: func(fs *flag.FlagSet) action {
-			lifetime := lifetimeFlag(fs)
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				return inv.setFromStdin(ctx, args[0], *inv.rev, time.Duration(*lifetime))
-			}
+		run: func(ctx context.Context, inv *invocation, args []string) error {
+			return inv.setFromStdin(ctx, args[0], *inv.rev)
 		},
 	}
-}
-
-func lifetimeFlag(fs *flag.FlagSet) *limitFlag {
-	lifetime := new(limitFlag)
-	fs.Var(lifetime, "ttl", "delete the file when nobody has written it for this `time`: seconds, or with a unit, as in 10m")
-	return lifetime
 }
 
 func addVerb() verb {
@@ -84,7 +69,7 @@ its revision.
 - Exit status 5: the file exists already.
 `,
 		run: func(ctx context.Context, inv *invocation, args []string) error {
-			return nameRequest("add "+args[0], inv.setFromStdin(ctx, args[0], client.Missing, 0))
+			return nameRequest("add "+args[0], inv.setFromStdin(ctx, args[0], client.Missing))
 		},
 	}
 }
@@ -131,23 +116,20 @@ empty file. Prints the new revision.
 func touchFile(ctx context.Context, inv *invocation, args []string) error {
 	for {
 		value, rev, err := inv.client.Get(ctx, args[0])
-		if err != nil {
-			return nameRequest("touch "+args[0], err)
+		if err == nil {
+			err = inv.writeValue(ctx, args[0], rev, value)
+			if errors.Is(err, client.ErrRevMismatch) {
+				continue
+			}
 		}
-		rev, err = inv.writer().Set(ctx, args[0], rev, value)
-		if errors.Is(err, client.ErrRevMismatch) {
-			continue
-		}
-		if err != nil {
-			return nameRequest("touch "+args[0], err)
-		}
-		return inv.printRev(args[0], rev)
+		return nameRequest("touch "+args[0], err)
 	}
 }
 
 func deldirVerb() verb {
 	return verb{
 		name: "deldir", args: "<dir>", min: 1, max: 1, formats: "json", durable: true,
+		force: "do not ask",
 		brief: "delete a directory with all its files",
 		help: `Says how many files are below the directory, asks whether to delete them, and
 does so at one revision, which it prints.
@@ -163,16 +145,12 @@ does so at one revision, which it prints.
 - Exit status 1: you have not said yes. 20: it is a file. 22: there is no such
   directory; with -f, that is no error.
 `,
-		setup: func(fs *flag.FlagSet) action {
-			force := fs.Bool("f", false, "do not ask")
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				return inv.deleteDirectory(ctx, args[0], *force)
-			}
-		},
+		run: deleteDirectory,
 	}
 }
 
-func (inv *invocation) deleteDirectory(ctx context.Context, dir string, force bool) error {
+func deleteDirectory(ctx context.Context, inv *invocation, args []string) error {
+	dir := args[0]
 	switch err := checkPath(dir, true); {
 	case err != nil:
 		return err
@@ -180,18 +158,18 @@ func (inv *invocation) deleteDirectory(ctx context.Context, dir string, force bo
 		return usageError("the root cannot be deleted: name a directory below it")
 	case ctl.Contains(dir):
 		return usageError("the cluster needs the files in " + ctl.Dir + ": doozer del deletes a single one")
-	case !force && !cli.IsTerminal(inv.in):
+	case !inv.force && !cli.IsTerminal(inv.in):
 		return usageError("standard input is no terminal, so deldir cannot ask: -f deletes without a question")
 	}
-	all, err := inv.countFilesBelow(ctx, dir, force)
+	all, err := inv.countFilesBelow(ctx, dir)
 	if err != nil {
 		return err
 	}
 	files := client.Range{Dir: dir}
 	txn := new(client.Txn)
-	what := fmt.Sprintf("%s below %s", cli.Plural(all.Count, "file", "files"), dir)
-	if force {
-		fmt.Fprintf(inv.errs, "doozer: deleting %s\n", what)
+	what := fmt.Sprintf("%s below %s", filesText(all.Count), dir)
+	if inv.force {
+		inv.report("deleting %s", what)
 	} else {
 		if err := inv.confirm(ctx, "Delete "+what+"?", "nothing was deleted"); err != nil {
 			return err
@@ -201,7 +179,7 @@ func (inv *invocation) deleteDirectory(ctx context.Context, dir string, force bo
 	rev, err := inv.writer().Commit(ctx, txn.DelRange(files, client.Clobber))
 	switch {
 	case errors.Is(err, client.ErrRevMismatch):
-		return mismatchError(dir + " has changed since the question: nothing was deleted")
+		return mismatchf("%s has changed since the question: nothing was deleted", dir)
 	case errors.Is(err, client.ErrPermission):
 		return fmt.Errorf("deldir %s: %w: it takes the rights to read and write every file below the directory", dir, client.ErrPermission)
 	case err != nil:
@@ -210,16 +188,16 @@ func (inv *invocation) deleteDirectory(ctx context.Context, dir string, force bo
 	return inv.printRev(dir, rev)
 }
 
-// countFilesBelow counts the files below a directory. It returns an error if the path is that of a file, or if nothing is there and that
-// matters.
-func (inv *invocation) countFilesBelow(ctx context.Context, dir string, mayLack bool) (*client.Page, error) {
+// countFilesBelow counts the files below a directory. It returns an error if the path is that of a file, or if nothing is
+// there, without -f.
+func (inv *invocation) countFilesBelow(ctx context.Context, dir string) (*client.Page, error) {
 	_, rev, err := inv.client.Stat(ctx, dir)
 	switch {
 	case err != nil:
 		return nil, nameRequest("deldir "+dir, err)
 	case rev > 0:
 		return nil, fmt.Errorf("deldir %s: %w: doozer del deletes a file", dir, client.ErrNotDir)
-	case rev == client.Missing && !mayLack:
+	case rev == client.Missing && !inv.force:
 		return nil, fmt.Errorf("deldir %s: %w", dir, client.ErrNoEnt)
 	}
 	all, err := inv.client.Search(ctx, client.Search{Glob: dir + "/**", Count: true, NoFiles: true, NoValues: true})
@@ -229,19 +207,19 @@ func (inv *invocation) countFilesBelow(ctx context.Context, dir string, mayLack 
 	return all, nameRequest("deldir "+dir, err)
 }
 
-// setFromStdin writes standard input to a file, and prints the new revision. The file has a lifetime unless that is 0.
-func (inv *invocation) setFromStdin(ctx context.Context, path string, rev int64, lifetime time.Duration) error {
+// setFromStdin writes standard input to a file, and prints the new revision. The file has the lifetime of -ttl.
+func (inv *invocation) setFromStdin(ctx context.Context, path string, rev int64) error {
 	body, err := inv.readBody(ctx)
 	if err != nil {
 		return err
 	}
-	return inv.writeValue(ctx, path, rev, body, lifetime)
+	return inv.writeValue(ctx, path, rev, body)
 }
 
-// writeValue writes a file, and prints the new revision. The file has a lifetime unless that is 0.
-func (inv *invocation) writeValue(ctx context.Context, path string, rev int64, value []byte, lifetime time.Duration) (err error) {
-	if lifetime > 0 {
-		rev, err = inv.writer().SetFor(ctx, path, rev, value, lifetime)
+// writeValue writes a file, and prints the new revision. The file has the lifetime of -ttl.
+func (inv *invocation) writeValue(ctx context.Context, path string, rev int64, value []byte) (err error) {
+	if inv.lifetime > 0 {
+		rev, err = inv.writer().SetFor(ctx, path, rev, value, inv.lifetime)
 	} else {
 		rev, err = inv.writer().Set(ctx, path, rev, value)
 	}

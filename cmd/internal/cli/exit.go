@@ -22,6 +22,9 @@ type UsageError string
 
 func (e UsageError) Error() string { return string(e) }
 
+// Usagef returns a UsageError with a formatted text.
+func Usagef(format string, args ...any) error { return UsageError(fmt.Sprintf(format, args...)) }
+
 // ErrInterrupted says that a signal ended a verb.
 var ErrInterrupted = errors.New("interrupted")
 

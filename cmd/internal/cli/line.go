@@ -123,7 +123,7 @@ func (l *line) setFlags(v *Verb) error {
 		}
 		f := fs.Lookup(s.name)
 		if f == nil {
-			return UsageError(fmt.Sprintf("%s takes no -%s (%s help %s)", v.Name, s.name, l.p.Name, v.Name))
+			return Usagef("%s takes no -%s (%s help %s)", v.Name, s.name, l.p.Name, v.Name)
 		}
 		err := fs.Set(s.name, s.value)
 		if err != nil && isSwitch(f) {
@@ -133,7 +133,7 @@ func (l *line) setFlags(v *Verb) error {
 			err = settings.ErrEmpty
 		}
 		if err != nil {
-			return UsageError(fmt.Sprintf("-%s: %v", s.name, err))
+			return Usagef("-%s: %v", s.name, err)
 		}
 	}
 	return nil
@@ -157,7 +157,7 @@ func (p *Program) findVerb(name string) (*Verb, error) {
 	if len(near) > 0 {
 		hint = "is it " + strings.Join(near, ", or ") + "? See " + p.Name + " help"
 	}
-	return nil, UsageError(fmt.Sprintf("there is no verb %s (%s)", name, hint))
+	return nil, Usagef("there is no verb %s (%s)", name, hint)
 }
 
 func isFlag(arg string) bool {

@@ -24,24 +24,24 @@ type File struct {
 	Lifetime time.Duration // 0: without limit
 }
 
-// Outcome is what happened to a file.
-type Outcome uint8
+// Outcome is what happened to a file, as doozer prints it.
+type Outcome string
 
 // The outcomes.
 const (
-	NotTried Outcome = iota
-	Written
-	Already  // another client has written the same value
-	Conflict // the file has another value, and was not to be overwritten
-	Orphan   // its session has just ended
-	Failed   // nothing was written
-	Unknown
+	NotTried Outcome = ""
+	Written  Outcome = "written"
+	Already  Outcome = "already"  // it exists with the same value
+	Conflict Outcome = "conflict" // it has another value, and was not to be overwritten
+	Skipped  Outcome = "skipped"  // it is not wanted after all, such as one whose session has ended
+	Failed   Outcome = "not written"
+	Unknown  Outcome = "unknown"
 )
 
 // Result is the outcome for one file.
 type Result struct {
 	Outcome Outcome
-	Rev     int64 // of the file, if it has its value
+	Rev     int64 // of the file, if it was written
 	Err     error // of Conflict, Failed and Unknown
 }
 
@@ -104,7 +104,7 @@ func (w Writer) Put(ctx context.Context, f *File) Result {
 		case err == nil:
 			return Result{Outcome: Written, Rev: rev}
 		case errors.Is(err, client.ErrNoEnt) && f.Session != "":
-			return Result{Outcome: Orphan}
+			return Result{Outcome: Skipped}
 		case errors.Is(err, client.ErrOutcomeUnknown):
 			last = Result{Outcome: Unknown, Err: err}
 		case errors.Is(err, client.ErrReadonly): // too much to do, perhaps
@@ -124,7 +124,7 @@ func (w Writer) Put(ctx context.Context, f *File) Result {
 		case rev > known && bytes.Equal(value, f.Value) && last.Outcome == Unknown:
 			return Result{Outcome: Written, Rev: rev}
 		case rev > known && bytes.Equal(value, f.Value):
-			return Result{Outcome: Already, Rev: rev}
+			return Result{Outcome: Already}
 		case rev > known && !w.Force && last.Outcome != Unknown:
 			return Result{Outcome: Conflict, Err: client.ErrRevMismatch}
 		case rev > known && !w.Force:

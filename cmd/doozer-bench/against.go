@@ -4,11 +4,62 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // runAgainst compares doozerd with an older build, by turns. The speed of a machine changes from
 // minute to minute, so figures of two runs say little about a change of the code.
 func (b *bench) runAgainst(ctx context.Context) error {
+	for _, part := range []string{"durable", "sessions"} {
+		if !slices.Contains(b.only, part) {
+			continue
+		}
+		if err := b.compareJournaled(ctx, part == "durable"); err != nil {
+			return fmt.Errorf("%s: %w", part, err)
+		}
+	}
+
+	if slices.ContainsFunc([]string{"set", "get", "slow"}, b.only.selects) {
+		return b.compareInMemory(ctx)
+	}
+	return nil
+}
+
+// compareJournaled compares clusters with journals: in the durable mode, or in the fast mode while
+// many sessions are renewed.
+func (b *bench) compareJournaled(ctx context.Context, durable bool) error {
+	what := "in the durable mode"
+	starters := []starter{
+		journaled{name: "new", doozerd: b.doozerd, durable: durable}.start,
+		journaled{name: "old", doozerd: b.against, backup: b.backup, durable: durable}.start,
+	}
+	if !durable {
+		what = "in the fast mode, with 10,000 sessions"
+		starters = []starter{withSessions(starters[0]), withSessions(starters[1])}
+	}
+
+	t, err := b.compare(ctx, what, b.disk, starters, "set", "get")
+	if err != nil {
+		return err
+	}
+
+	for _, r := range t.rows {
+		switch {
+		case strings.Contains(r.name, "a second"):
+			t.goals = append(t.goals, goal{row: r.name, to: 2, least: asFast})
+		case strings.Contains(r.name, "median"):
+			t.goals = append(t.goals, goal{row: r.name, to: 2, most: 1 / asFast})
+		}
+	}
+	_, err = fmt.Fprintf(b.stdout, "%s\n%s\n", t, t.checkGoals())
+	return err
+}
+
+// asFast is the share of the old build's rate from which the new one counts as equally fast.
+const asFast = 0.97
+
+// compareInMemory compares clusters without journals.
+func (b *bench) compareInMemory(ctx context.Context) error {
 	var sides [2]*system
 	for i, program := range []string{b.against, b.doozerd} {
 		s, err := b.startDoozer(ctx, program, 3)

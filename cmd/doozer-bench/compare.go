@@ -170,13 +170,15 @@ func measurePeers(ctx context.Context, b *bench) (*table, error) {
 // measureDurable compares writes that are on disk at a majority of the nodes.
 func measureDurable(ctx context.Context, b *bench) (*table, error) {
 	etcd := func(ctx context.Context, dir string) (*system, error) { return startEtcd(ctx, dir, false) }
-	t, err := b.compare(ctx, "three nodes, on disk", b.disk, []starter{b.startJournaled, etcd, startBareLoop}, "set")
+	doozer := journaled{name: "Doozer", doozerd: b.doozerd, durable: true}
+	t, err := b.compare(ctx, "three nodes, on disk", b.disk, []starter{doozer.start, etcd, startBareLoop}, "set")
 	return t.withGoals(
 		goal{row: "writes a second, 64 outstanding", to: 2, least: 5},
 		goal{row: "writes a second, 256 outstanding", to: 2, least: 5},
 		goal{row: "a lone write, median, µs", to: 2, most: 0.4},
 		goal{row: "writes a second, 64 outstanding", to: 3, least: 0.8},
 		goal{row: "writes a second, 256 outstanding", to: 3, least: 0.8},
+		goal{row: "a lone write, median, µs", to: 3, most: 1 / 0.8},
 	), err
 }
 

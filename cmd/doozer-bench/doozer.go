@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/testcluster"
 )
 
@@ -81,10 +82,17 @@ func (s *system) settle(ctx context.Context) error {
 	return nil
 }
 
-// startJournaled starts three members with a journal each, below a folder. It waits until the
-// cluster is in the durable mode, as new ones are.
-func (b *bench) startJournaled(ctx context.Context, dir string) (_ *system, err error) {
-	s := &system{name: "Doozer", dial: dialDoozer}
+// journaled describes three members with a journal each.
+type journaled struct {
+	name    string
+	doozerd string
+	backup  string // writes the journals by itself; empty: the nodes start theirs
+	durable bool   // the mode
+}
+
+// start starts the cluster below a folder, and waits until it is in its mode.
+func (j journaled) start(ctx context.Context, dir string) (_ *system, err error) {
+	s := &system{name: j.name, dial: dialDoozer}
 	defer s.stopIf(&err)
 	for range 3 {
 		addr, err := testcluster.FreeAddr()
@@ -93,12 +101,13 @@ func (b *bench) startJournaled(ctx context.Context, dir string) (_ *system, err 
 		}
 		s.addrs = append(s.addrs, addr)
 	}
+
 	all := strings.Join(s.addrs, ",")
 	for i, addr := range s.addrs {
-		journal := filepath.Join(dir, fmt.Sprint("journal", i))
-		cmds := []*exec.Cmd{exec.Command(b.doozerd, "-l", addr, "-w", "false", "-a", all, "-members", "3", "-recover", journal)}
-		if b.backup != "" {
-			cmds = append([]*exec.Cmd{exec.Command(b.backup, "run", "-member", "-d", journal, "-a", addr)}, cmds...)
+		journal := filepath.Join(dir, j.name, fmt.Sprint("journal", i))
+		cmds := []*exec.Cmd{exec.Command(j.doozerd, "-l", addr, "-w", "false", "-a", all, "-members", "3", "-recover", journal)}
+		if j.backup != "" {
+			cmds = append([]*exec.Cmd{exec.Command(j.backup, "run", "-member", "-d", journal, "-a", addr)}, cmds...)
 		}
 		for _, cmd := range cmds {
 			p, err := testcluster.Start(filepath.Base(cmd.Path), cmd)
@@ -109,21 +118,28 @@ func (b *bench) startJournaled(ctx context.Context, dir string) (_ *system, err 
 		}
 	}
 
-	ctx, cancel := context.WithTimeoutCause(ctx, startTime, errors.New("no write became durable in time"))
-	defer cancel()
-	c, err := client.Config{Patient: true}.Dial(ctx, all)
-	if err != nil {
+	if err := j.setMode(ctx, all); err != nil {
 		return nil, err
 	}
+	return s, s.writeFiles(ctx)
+}
+
+// setMode writes the mode as soon as writes can be durable.
+func (j journaled) setMode(ctx context.Context, addrs string) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, startTime, errors.New("no write became durable in time"))
+	defer cancel()
+	c, err := client.Config{Patient: true}.Dial(ctx, addrs)
+	if err != nil {
+		return err
+	}
 	defer c.Close()
+
 	for {
-		if err := c.Durable().Nop(ctx); err == nil {
-			if mode, _, _ := c.Get(ctx, "/ctl/recovery/durable"); string(mode) == "true" {
-				return s, nil
-			}
+		if _, err := c.Durable().Set(ctx, ctl.Durable, client.Clobber, fmt.Append(nil, j.durable)); err == nil {
+			return nil
 		}
 		if err := pauseFor(ctx, 50*time.Millisecond); err != nil {
-			return nil, err
+			return err
 		}
 	}
 }

@@ -52,9 +52,7 @@ func (b *bench) compareLarger(ctx context.Context, t *table, base *system, c lar
 		return err
 	}
 	defer nodes.stop()
-	stop, err := startSessions(ctx, nodes, c.sessions)
-	defer stop()
-	if err != nil {
+	if err := nodes.startSessions(ctx, c.sessions); err != nil {
 		return err
 	}
 
@@ -74,33 +72,39 @@ func (b *bench) compareLarger(ctx context.Context, t *table, base *system, c lar
 	return nil
 }
 
-// startSessions starts sessions with a file each. Their clients renew them until stop.
-func startSessions(ctx context.Context, on *system, sessions int) (stop func(), err error) {
-	var clients []*client.Client
-	stop = func() {
-		for _, c := range clients {
-			c.Close()
+// withSessions returns a starter whose cluster has many sessions.
+func withSessions(start starter) starter {
+	return func(ctx context.Context, dir string) (*system, error) {
+		s, err := start(ctx, dir)
+		if err == nil {
+			defer s.stopIf(&err)
+			err = s.startSessions(ctx, sessionCount)
 		}
+		return s, err
 	}
+}
+
+// startSessions starts sessions with a file each. Their clients renew them until the system stops.
+func (s *system) startSessions(ctx context.Context, sessions int) error {
 	starting := newGroup(ctx)
 	for i := range sessionClients {
-		c, err := client.Dial(ctx, on.addrs[i%len(on.addrs)])
+		c, err := client.Dial(ctx, s.addrs[i%len(s.addrs)])
 		if err != nil {
-			return stop, err
+			return err
 		}
-		clients = append(clients, c)
+		s.renewing = append(s.renewing, c)
 		starting.start(func(ctx context.Context) error {
 			for n := i; n < sessions; n += sessionClients {
-				s, err := c.NewSession(ctx)
+				session, err := c.NewSession(ctx)
 				if err != nil {
 					return err
 				}
-				if _, err := s.Set(ctx, fmt.Sprint("/services/", n), client.Missing, nil); err != nil {
+				if _, err := session.Set(ctx, fmt.Sprint("/services/", n), client.Missing, nil); err != nil {
 					return err
 				}
 			}
 			return nil
 		})
 	}
-	return stop, starting.wait()
+	return starting.wait()
 }

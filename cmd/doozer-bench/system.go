@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/testcluster"
 )
 
@@ -23,12 +24,17 @@ type system struct {
 	dial   func(ctx context.Context, addr string) (libraryClient, error) // nil: loads are frames
 	echoes bool                                                          // it answers with what it receives
 
+	renewing []*client.Client // of its sessions
+
 	// These are set for clusters whose nodes can fail. Each process is a node then.
 	findLeader func(ctx context.Context) (int, error)
 	replace    func(ctx context.Context, node int) error // after it was killed
 }
 
 func (s *system) stop() {
+	for _, c := range s.renewing {
+		c.Close()
+	}
 	for _, p := range s.procs {
 		if p != nil { // it has not started
 			p.Stop()

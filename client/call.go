@@ -144,7 +144,7 @@ func (c *Client) findOtherNode(ctx context.Context, began time.Time, from *conn,
 // moveForCall leaves a node that refused a call. It returns the connection to another one that may accept the call,
 // or nil.
 func (c *Client) moveForCall(ctx context.Context, from *conn, cl *call, why error) (*conn, error) {
-	if !errors.Is(why, ErrTooLate) || cl.msg.Time != nil {
+	if !errors.Is(why, ErrTooLate) || cl.asksPastRev() {
 		return c.conns.moveAway(ctx, from, why)
 	}
 	if rev := cl.historyRev(); rev > 0 {

@@ -19,6 +19,24 @@ func (c *Client) RevAt(ctx context.Context, at time.Time, opts ...ReadOption) (r
 	cl.setRead(opts)
 	cl.time = at.UnixMilli()
 	cl.msg.Time = &cl.time
+	return c.askPastRev(ctx, cl)
+}
+
+// LastChange returns the revision of the latest change of a file, or of any file below a directory.
+// That can be a deletion. If there is no file, and neither the history nor the journal of the node
+// has a deletion, the error is [ErrNoEnt]. Other errors are those of [Client.RevAt].
+func (c *Client) LastChange(ctx context.Context, path string) (rev int64, err error) {
+	cl := c.readCall(proto.Request_REV, path, nil)
+	cl.msg.Past = &isTrue
+	return c.askPastRev(ctx, cl)
+}
+
+// asksPastRev reports whether a call is one of RevAt or LastChange.
+func (cl *call) asksPastRev() bool {
+	return cl.msg.Time != nil || cl.msg.GetVerb() == proto.Request_REV && cl.msg.Path != nil
+}
+
+func (c *Client) askPastRev(ctx context.Context, cl *call) (rev int64, err error) {
 	r, err := c.do(ctx, cl)
 	if err == nil && r.at == 0 {
 		err = callError(proto.Request_REV, "", errOldSearch)

@@ -576,7 +576,7 @@ type Request struct {
 	Previous      *bool                  `protobuf:"varint,25,opt,name=previous" json:"previous,omitempty"` // of WATCH: events also have the file that the change replaced or deleted
 	Until         *int64                 `protobuf:"varint,26,opt,name=until" json:"until,omitempty"`       // of WATCH: end after the changes up to this revision
 	Place         *int64                 `protobuf:"varint,27,opt,name=place" json:"place,omitempty"`       // of WALK, for a queue: only the file with this revision and the one before it; 0: only the first
-	Past          *bool                  `protobuf:"varint,28,opt,name=past" json:"past,omitempty"`         // of a read with rev: if the history of the node does not go back so far, answer from its journal
+	Past          *bool                  `protobuf:"varint,28,opt,name=past" json:"past,omitempty"`         // of a read with rev: if the history of the node does not go back so far, answer from its journal. Of REV with path: answer with the latest change at or below it
 	Time          *int64                 `protobuf:"varint,29,opt,name=time" json:"time,omitempty"`         // of REV: answer with the revision at this time, in milliseconds since 1970
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

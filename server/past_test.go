@@ -49,6 +49,10 @@ func TestPastReads(t *testing.T) {
 		{a(proto.Request_WALK).path("/a/*").rev(3).past(), []string{`flags 5 rev 2 path /a/x value "old" created 2 writes 1`, "flags 2"}},
 		{a(get).path("/a/x").rev(9).past(), []string{`flags 3 rev 9 value "new"`}},
 		{a(get).path("/a/x").past(), []string{`flags 3 rev 10 value "new"`}},
+		{a(proto.Request_REV).path("/a").past(), []string{"flags 3 rev 10 at 10"}},
+		{a(proto.Request_REV).path("/b").past(), []string{"flags 3 rev 3 at 3"}},
+		{a(proto.Request_REV).path("/c").past(), []string{"flags 3 NOENT"}},
+		{a(proto.Request_REV).path("/b"), []string{"flags 3 rev 10"}},
 		{a(proto.Request_REV).time(noon.Add(30 * time.Second)), []string{"flags 3 rev 3 at 3"}},
 		{a(proto.Request_REV).time(noon.Add(time.Hour)).local(), []string{"flags 3 rev 10 at 10"}},
 		{a(proto.Request_REV).time(noon.Add(-time.Hour)),
@@ -115,7 +119,7 @@ func TestPastOfUsers(t *testing.T) {
 	c.expect("flags 3 OTHER (permission denied)")
 	c.send(a(present).value("u:" + plainSecret))
 	c.expect("flags 3")
-	for _, q := range []*ask{a(get).path("/a/x"), a(proto.Request_GETDIR).path("/a"), a(proto.Request_WALK).path("/a/*")} {
+	for _, q := range []*ask{a(get).path("/a/x"), a(proto.Request_GETDIR).path("/a"), a(proto.Request_WALK).path("/a/*"), a(proto.Request_REV).path("/a")} {
 		c.send(q.rev(3).past())
 		c.expect("flags 3 OTHER (permission denied)")
 	}

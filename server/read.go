@@ -50,6 +50,9 @@ func (c *conn) serveRev(i int32) error {
 	if c.call.All(proto.HasTime) {
 		return c.serveRevAt(i)
 	}
+	if c.call.Past && c.call.All(proto.HasPath) {
+		return c.serveLastChange(i)
+	}
 	c.call.Has &^= proto.HasRev
 	c.call.Path = nil
 	return c.serveRead(&read{index: i, verb: proto.Request_REV})

@@ -198,6 +198,9 @@ func TestPageNamesNoOtherOriginAndHasNothingInline(t *testing.T) {
 	for _, file := range files {
 		name := file.Name()
 		text := strings.ReplaceAll(read(name), "http://www.w3.org/2000/svg", "")
+		if name == "openapi.json" { // it names the manual, and is no part of the page
+			text = strings.ReplaceAll(text, "https://github.com/ha/doozer/blob/main/doc/", "")
+		}
 		for _, bad := range []string{"http:", "https:", "//cdn", " style=", " onclick=", " onload=", "<style", "innerHTML", "@import", "eval("} {
 			assert.T(t, !strings.Contains(text, bad), name, bad)
 		}
@@ -236,6 +239,7 @@ var asked = []struct {
 	{"DELETE /v1/sessions/{session}", "DELETE", "sessions/t", "", access.Write},
 	{"GET /v1/walk", "GET", "walk", "", access.Read},
 	{"GET /v1/changes", "GET", "changes", "", access.Read},
+	{"GET /v1/last-change", "GET", "last-change?path=/", "", access.Read},
 	{"GET /v1/cluster", "GET", "cluster", "", access.Read},
 	{"GET /v1/stats", "GET", "stats", "", access.Read},
 	{"GET /v1/prometheus-sd", "GET", "prometheus-sd", "", access.Read},

@@ -41,6 +41,10 @@ func TestPastFromTheJournal(t *testing.T) {
 		{"files/a/x?at=2h&rev=3", 400, `{"error":"OTHER","detail":"at and rev do not go together"}`},
 		{"files/a/x?at=2h&newer=3&wait=1", 400, ""},
 		{"files/a/x?at=", 200, "new"},
+		{"last-change?path=/a", 200, `{"rev":7}`},
+		{"last-change?path=/none", 404, ""},
+		{"last-change?path=a", 400, ""},
+		{"last-change", 400, ""},
 	} {
 		got := call(t, "GET", address+"/v1/"+c.request, "")
 		assert.Equal(t, c.status, got.status, c.request, got.body)

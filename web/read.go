@@ -158,6 +158,20 @@ func (rq *request) serveChanges() error {
 	return rq.send(answer)
 }
 
+// serveLastChange serves the revision of the latest change at or below a path.
+func (rq *request) serveLastChange() error {
+	q := rq.parseQuery("path")
+	if err := cmp.Or(q.err, rq.syncUnless(false)); err != nil {
+		return err
+	}
+
+	rev, err := rq.cfg.Past.LastChange(rq.ctx, q.values.Get("path"), rq.who.User())
+	if err != nil {
+		return err
+	}
+	return rq.send(map[string]int64{"rev": rev})
+}
+
 func newChange(ev store.Event) file {
 	f := file{Path: ev.Path, Rev: ev.Seqn, Del: true}
 	if !ev.Del {

@@ -85,7 +85,7 @@ func undoPaths(ctx context.Context, inv *invocation, paths []string) error {
 	}
 	rev, err := inv.writer().Commit(ctx, &u.txn)
 	if errors.Is(err, client.ErrRevMismatch) {
-		return mismatchf("the files have changed meanwhile: nothing was written")
+		return errChangedMeanwhile
 	}
 	if err != nil {
 		return nameRequest("undo", err)
@@ -182,52 +182,21 @@ func (inv *invocation) revToUndo(ctx context.Context, is *subtree) (int64, error
 	if inv.rev != nil {
 		return *inv.rev, nil
 	}
-	var last int64
-	for _, f := range is.files {
-		last = max(last, f.Rev)
+	if is.single {
+		return is.files[0].Rev - 1, nil
 	}
-	if !is.single { // a deletion can be later
-		for _, glob := range []string{is.path, dirPrefix(is.path) + "**"} {
-			rev, err := inv.findLastChange(ctx, glob, last, is.rev)
-			if err != nil {
-				return 0, err
-			}
-			last = max(last, rev)
-		}
+
+	last, err := inv.client.LastChange(ctx, is.path)
+	switch {
+	case errors.Is(err, client.ErrNoEnt):
+		return 0, fmt.Errorf("%s: %w, and neither the history nor the journal of the node has its deletion", is.path, client.ErrNoEnt)
+	case err == nil && last > is.rev:
+		return 0, errChangedMeanwhile
 	}
-	if last == 0 {
-		return 0, fmt.Errorf("%w, and there was none in the history of the cluster: -at goes to another time", client.ErrNoEnt)
-	}
-	return last - 1, nil
+	return last - 1, err
 }
 
-// findLastChange returns the revision of the last change after one revision, and up to another one, or 0. It searches by halves.
-func (inv *invocation) findLastChange(ctx context.Context, glob string, after, to int64) (last int64, err error) {
-	status, err := inv.client.Status(ctx)
-	if err != nil {
-		return 0, err
-	}
-	low, high := max(after, status.FirstKept)+1, to+1 // there is no change from high on, nor one in question below low
-	for middle := low; low < high; middle = low + (high-low)/2 {
-		rev := int64(0)
-		for ev, err := range inv.client.PastChanges(ctx, glob, middle, high-1) {
-			if err != nil {
-				return 0, err
-			}
-			rev = ev.Rev
-			break
-		}
-		switch {
-		case rev > 0:
-			last, low = rev, rev+1
-		case middle == low:
-			return last, nil
-		default:
-			high = middle
-		}
-	}
-	return last, nil
-}
+var errChangedMeanwhile = mismatchf("the files have changed meanwhile: nothing was written")
 
 // addChecks makes the transaction fail if a file has changed since it was read.
 func (u *undoing) addChecks(is, was *subtree) {

@@ -53,3 +53,30 @@ func TestPastFromTheJournal(t *testing.T) {
 	_, missing := get(t, n.c, "/config/new")
 	assert.T(t, missing == client.Missing, missing)
 }
+
+// A deletion is the last change of a directory, also if only the journal still has it.
+func TestUndoDeletionFromTheJournal(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := startLone(t, dir)
+	doozer := func(args ...string) {
+		t.Helper()
+		out, err := exec.CommandContext(timed(t), "doozer", append([]string{"-a", n.addr}, args...)...).CombinedOutput()
+		assert.Equal(t, nil, err, args, string(out))
+	}
+	for _, path := range []string{"/some/kept", "/some/deleted", "/all/a", "/all/b/c", "/file"} {
+		set(t, n.c, path, client.Clobber, path)
+	}
+	set(t, n.c, "/some/kept", client.Clobber, "newer")
+	doozer("del", "/some/deleted", "-1")
+	doozer("deldir", "-f", "/all")
+	doozer("del", "/file", "-1")
+	n.Kill()
+
+	n = startLone(t, dir)
+	doozer("undo", "-f", "/some", "/all", "/file")
+	for _, path := range []string{"/some/deleted", "/all/a", "/all/b/c", "/file"} {
+		expect(t, n.c, path, path)
+	}
+	expect(t, n.c, "/some/kept", "newer")
+}

@@ -20,6 +20,9 @@ import (
 type Journal interface {
 	// RevAt returns the revision that the tree had at a time. The node itself has all changes after revision kept.
 	RevAt(ctx context.Context, at time.Time, kept int64) (rev int64, err error)
+	// LastDeletion returns the latest revision in (after, upTo] that deleted a file of an area, as
+	// far as the journal has them, or 0.
+	LastDeletion(ctx context.Context, area Area, after, upTo int64) (rev int64, err error)
 	// Files yields files of one revision, in any order. An error is the last value.
 	Files(ctx context.Context, w Wanted) iter.Seq2[store.File, error]
 }
@@ -136,7 +139,13 @@ func (r *Reader) RevAt(ctx context.Context, at time.Time) (int64, error) {
 	if rev := findRev(v, at); rev > 0 {
 		return rev, nil
 	}
-	moment := at.UTC().Format(time.RFC3339)
+	return r.askRev(ctx, at.UTC().Format(time.RFC3339), func(ctx context.Context) (int64, error) {
+		return r.journal.RevAt(ctx, at, r.store.FirstKept())
+	})
+}
+
+// askRev asks the journal for the revision of a moment, when it is the turn of this request.
+func (r *Reader) askRev(ctx context.Context, moment string, ask func(context.Context) (int64, error)) (int64, error) {
 	if r.journal == nil {
 		return 0, r.explain(moment, nil)
 	}
@@ -147,7 +156,7 @@ func (r *Reader) RevAt(ctx context.Context, at time.Time) (int64, error) {
 		return 0, err
 	}
 	defer release()
-	rev, err := r.journal.RevAt(ctx, at, r.store.FirstKept())
+	rev, err := ask(ctx)
 	if err != nil {
 		return 0, r.explain(moment, err)
 	}

@@ -2,7 +2,6 @@
 
 import { getJSON, request } from "./api.js";
 import { explain, read } from "./files.js";
-import { changesOf } from "./log.js";
 import { filesAt } from "./past.js";
 
 const MOST = 512; // steps of a transaction
@@ -18,7 +17,6 @@ export const explainUndo = (err) => (err instanceof Refusal ? err.message : expl
 export async function planUndo(path, then, asks, signal) {
   const is = await stateOf(path, 0, signal);
   then ||= (await lastChange(path, is, signal)) - 1;
-  if (then < 0) throw new Refusal("The history has no change of this.");
   const was = then > 0 ? await stateOf(path, then, signal) : { files: new Map(), links: new Map() };
   const changes = [];
   for (const name of [...new Set([...is.files.keys(), ...was.files.keys()])].sort()) {
@@ -56,15 +54,14 @@ async function stateOf(path, rev, signal) {
   };
 }
 
-// The revision of the last change of the files at a path, which can be a deletion; 0: there is none.
-async function lastChange(path, { rev, single, files }, signal) {
-  let last = 0;
-  for (const file of files.values()) last = Math.max(last, file.rev);
-  for (const glob of single ? [] : [path, `${path}/**`]) {
-    const { changes } = await changesOf(glob, { before: rev + 1 }, signal);
-    last = Math.max(last, changes[0]?.rev ?? 0);
+// The revision of the last change of the files at a path, which can be a deletion.
+async function lastChange(path, { single, files }, signal) {
+  if (single) return files.get(path).rev;
+  try {
+    return (await getJSON("last-change", { path }, signal)).rev;
+  } catch (err) {
+    throw err.error === "NOENT" ? new Refusal("Neither the history nor the journal has a change of this.") : err;
   }
-  return last;
 }
 
 // A file with its whole value: as text, or as bytes if it is binary.

@@ -89,6 +89,11 @@ func (r *reading) repeatWhilePruned() (t *journal.Tree, err error) {
 
 // read returns the files that the question is about, or sets the revision that it is about.
 func (r *reading) read() (t *journal.Tree, err error) {
+	if r.Deletion {
+		r.found, err = r.findDeletion()
+		return nil, err
+	}
+
 	begins, err := r.archive.Snapshots[0].Head()
 	if err != nil {
 		return nil, err
@@ -132,4 +137,33 @@ func (r *reading) findRev() (int64, error) {
 		}
 	}
 	return 0, &past.JournalError{Why: "the journal ends before that time"}
+}
+
+// findDeletion returns the revision of the latest deletion that the question is about, or 0. It
+// reads one segment after the other, the newest first: a day can have gigabytes.
+func (r *reading) findDeletion() (found int64, err error) {
+	area := past.AreaOf(r.Area)
+	deletes := func(c *journal.Change) bool { return c.Del && area.Contains(past.AreaOf(c.Path)) }
+	upTo := r.Rev
+	for _, s := range slices.Backward(r.archive.Segments) {
+		after := max(s.After, r.After)
+		if after >= upTo {
+			continue
+		}
+
+		for rec, err := range r.archive.Records(after+1, upTo) {
+			switch {
+			case err == nil && slices.ContainsFunc(rec.Changes, deletes):
+				found = rec.Rev
+			case err == nil, errors.As(err, new(*journal.Gap)), errors.As(err, new(*journal.Damage)):
+			default:
+				return 0, err
+			}
+		}
+		if found > 0 {
+			return found, nil
+		}
+		upTo = after
+	}
+	return 0, nil
 }

@@ -40,7 +40,17 @@ func NewReader(dir string, find func() (string, error), environ []string, childr
 
 // RevAt implements past.Journal.
 func (r *Reader) RevAt(ctx context.Context, at time.Time, kept int64) (int64, error) {
-	a, err := r.ask(ctx, question{Time: at, Kept: kept})
+	return r.askRev(ctx, question{Time: at, Kept: kept})
+}
+
+// LastDeletion implements past.Journal.
+func (r *Reader) LastDeletion(ctx context.Context, area past.Area, after, upTo int64) (int64, error) {
+	return r.askRev(ctx, question{Deletion: true, Area: area.String(), After: after, Rev: upTo})
+}
+
+// askRev asks a question whose answer is a revision.
+func (r *Reader) askRev(ctx context.Context, q question) (int64, error) {
+	a, err := r.ask(ctx, q)
 	if err != nil {
 		return 0, err
 	}

@@ -2,8 +2,10 @@
 package pasttest
 
 import (
+	"cmp"
 	"context"
 	"iter"
+	"math"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -22,6 +24,7 @@ type Node struct {
 	All *store.Store
 
 	First int64        // the journal begins with this revision
+	Lacks int64        // the journal does not have the changes of this revision
 	Asked atomic.Int32 // how often the journal was asked
 	t     *testing.T
 }
@@ -87,6 +90,18 @@ func (n *Node) RevAt(ctx context.Context, at time.Time, kept int64) (rev int64, 
 	return rev, ctx.Err()
 }
 
+// LastDeletion implements past.Journal.
+func (n *Node) LastDeletion(ctx context.Context, area past.Area, after, upTo int64) (int64, error) {
+	n.Asked.Add(1)
+	all, err := store.CompileGlob("/**")
+	for _, ev := range n.All.View().Log(all, store.Glob{}, upTo+1, math.MaxInt, math.MaxInt).Events {
+		if ev.Del && ev.Seqn > max(after, n.First) && ev.Seqn != n.Lacks && area.Contains(past.AreaOf(ev.Path)) {
+			return ev.Seqn, nil
+		}
+	}
+	return 0, cmp.Or(err, ctx.Err())
+}
+
 // Files implements past.Journal.
 func (n *Node) Files(ctx context.Context, w past.Wanted) iter.Seq2[store.File, error] {
 	n.Asked.Add(1)
@@ -97,18 +112,9 @@ func (n *Node) Files(ctx context.Context, w past.Wanted) iter.Seq2[store.File, e
 		}
 		matches, wrong := w.Area.Matcher()
 		if err != nil || wrong != nil || ctx.Err() != nil {
-			yield(store.File{}, firstOf(err, wrong, ctx.Err()))
+			yield(store.File{}, cmp.Or(err, wrong, ctx.Err()))
 			return
 		}
 		v.FilesWithFields(func(f *store.File) bool { return !matches(f.Path) || yield(*f, nil) })
 	}
-}
-
-func firstOf(errs ...error) error {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -1,0 +1,122 @@
+package past
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/store"
+)
+
+// LastChange returns the revision of the latest change of the files at or below a path that a user
+// may read. That can be a deletion, which only the history or the journal still has. Errors: those of
+// View, rights.ErrDenied, and store.ErrNoEnt if there are no such files, and no deletion is known.
+func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) (int64, error) {
+	v := r.store.View()
+	s, err := newSubtree(path, who)
+	if err == nil {
+		err = sight.New(ctx, v, who).CheckPath(path)
+	}
+	if err != nil {
+		return 0, err
+	}
+
+	files, last := s.count(ctx, v)
+	last = max(last, s.lastInHistory(ctx, v, last))
+	if last > firstRev(v) || ctx.Err() != nil {
+		return last, ctx.Err()
+	}
+
+	// hadOthers reports whether files of a revision were deleted later. No file is newer than it.
+	hadOthers := func(rev int64) (bool, error) {
+		then, err := r.View(ctx, rev, path)
+		if err != nil {
+			return false, err
+		}
+		had, _ := s.count(ctx, then)
+		return had != files, ctx.Err()
+	}
+	for upTo := firstRev(v); r.journal != nil && upTo > last; {
+		deleted, err := r.lastDeletion(ctx, path, last, upTo)
+		if err != nil {
+			return 0, err
+		}
+		if deleted == 0 {
+			break
+		}
+
+		visible, err := hadOthers(deleted - 1)
+		if err != nil {
+			return 0, err
+		}
+		if visible {
+			last = deleted
+		}
+		upTo = deleted - 1
+	}
+	if last == 0 {
+		return 0, store.ErrNoEnt
+	}
+
+	missed, err := hadOthers(last)
+	if missed {
+		err = r.explain("the last change of "+path, &JournalError{Why: "the journal lacks changes of that time"})
+	}
+	return last, err
+}
+
+// lastDeletion asks the journal for the latest deletion at or below a path, in (after, upTo].
+func (r *Reader) lastDeletion(ctx context.Context, path string, after, upTo int64) (int64, error) {
+	return r.askRev(ctx, "the last change of "+path, func(ctx context.Context) (int64, error) {
+		return r.journal.LastDeletion(ctx, AreaOf(path), after, upTo)
+	})
+}
+
+// subtree is the files at or below a path that a user may read.
+type subtree struct {
+	globs [2]store.Glob
+	who   *rights.User
+}
+
+func newSubtree(path string, who *rights.User) (subtree, error) {
+	if err := store.CheckPath(path); err != nil {
+		return subtree{}, err
+	}
+	at, err := store.CompileGlob(path)
+	below, belowErr := store.CompileGlob(strings.TrimSuffix(path, "/") + "/**")
+	if err = errors.Join(err, belowErr); err != nil {
+		return subtree{}, fmt.Errorf("%s: %w", path, err)
+	}
+	return subtree{[2]store.Glob{at, below}, who}, nil
+}
+
+// count returns the number of the files in a view, and their highest revision.
+func (s subtree) count(ctx context.Context, v store.View) (files int, last int64) {
+	for _, g := range s.globs {
+		sight.New(ctx, v, s.who).Walk(g, func(_ string, _ []byte, rev int64) bool {
+			files, last = files+1, max(last, rev)
+			return ctx.Err() == nil
+		})
+	}
+	return files, last
+}
+
+// lookAtOnce is how many changes of the history are examined between two looks at the context.
+const lookAtOnce = 4096
+
+// lastInHistory returns the latest change after a revision that the history of a view has, or 0.
+func (s subtree) lastInHistory(ctx context.Context, v store.View, after int64) (last int64) {
+	for _, g := range s.globs {
+		for before := v.Applied() + 1; before > max(after, last)+1 && ctx.Err() == nil; {
+			log := sight.New(ctx, v, s.who).Log(g, store.Glob{}, before, 1, lookAtOnce)
+			if len(log.Events) > 0 {
+				last = max(last, log.Events[0].Seqn)
+			}
+			before = log.Next
+		}
+	}
+	return last
+}

@@ -238,9 +238,9 @@ func (cfg *Config) validate() error {
 		return fmt.Errorf("the address to listen on: %w", err)
 	}
 	if cfg.Advertise != "" {
-		if told, err := hostport.HostOf(cfg.Advertise); err != nil {
+		if advertised, err := hostport.HostOf(cfg.Advertise); err != nil {
 			return fmt.Errorf("the address to advertise: %w", err)
-		} else if hostport.IsWildcard(told) {
+		} else if hostport.IsWildcard(advertised) {
 			return fmt.Errorf("the address to advertise: %q has no host", cfg.Advertise)
 		}
 	}

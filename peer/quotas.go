@@ -59,23 +59,23 @@ func (n *node) warnBadQuotas(ctx context.Context) {
 	const files = ctl.Quotas + "/**"
 	g := store.MustCompileGlob(files)
 	log, st := n.cfg.Log, n.st
-	told := int64(0) // quotas up to this revision were checked
+	checked := int64(0) // quotas up to this revision were checked
 	wait.Loop(ctx, log, st, files, func() time.Duration {
 		v, count := st.View(), 0
 		v.Walk(g, func(path string, text []byte, rev int64) bool {
 			n, err := store.ParseSize(text)
-			if _, misread := quantity.ParseSize(string(text)); err == nil && misread != nil && rev > told {
+			if _, misread := quantity.ParseSize(string(text)); err == nil && misread != nil && rev > checked {
 				log.Warn("a quota counts as another size", "file", path, "bytes", n, "err", misread)
 			}
 			if count++; count > store.MaxQuotas {
 				err = fmt.Errorf("%d others come before it", store.MaxQuotas)
 			}
-			if err != nil && rev > told {
+			if err != nil && rev > checked {
 				log.Warn("a quota is not in force", "file", path, "err", err)
 			}
 			return count <= store.MaxQuotas
 		})
-		told = v.Applied()
+		checked = v.Applied()
 		return 0
 	})
 }

@@ -45,7 +45,7 @@ const firstCommitTime = 10 * time.Second
 // memory returns the tree that the next node of this process offers to others, or nil if this one is of a cluster that
 // never began.
 func (n *node) memory() *store.Store {
-	if n.isFounding() && recovery.IsMarked(n.st.View()) {
+	if n.isFounding() && recovery.IsRecorded(n.st.View()) {
 		return nil
 	}
 	return n.st
@@ -93,7 +93,7 @@ func (n *node) onceServing(upkeep func(context.Context)) func(context.Context) {
 // giveUpWithoutCommit ends this node if the members of a recovered cluster agree on nothing. Copies of the tree that
 // members take do not count, since they may last.
 func (n *node) giveUpWithoutCommit(ctx context.Context) {
-	for begun := n.now(); n.isFounding() && !recovery.IsMarked(n.st.View()); {
+	for begun := n.now(); n.isFounding() && !recovery.IsRecorded(n.st.View()); {
 		if now := n.now(); now-max(begun, n.copies.Last(now)) >= int64(firstCommitTime) {
 			n.life.fail(errNoFirstCommit)
 			return
@@ -197,7 +197,7 @@ func (l *loop) giveUpIfOver() {
 }
 
 // giveUpIfContinued ends this node if the node at an address is in a cluster that continues this one. This node may have been
-// cut off since before recovery was turned on. Then its tree has no Sets, and nothing else tells it that its cluster is over.
+// cut off since before recovery was turned on. Then its tree has no journal groups, and nothing else tells it that its cluster is over.
 func (n *node) giveUpIfContinued(addr string) {
 	if !n.cfg.canStartAgain() {
 		return
@@ -207,7 +207,7 @@ func (n *node) giveUpIfContinued(addr string) {
 		return // the next attempt to link to the member asks again
 	}
 
-	// This node may only be behind, and not know the mark of its own cluster yet.
+	// This node may only be behind, and not know the founding record of its own cluster yet.
 	v, next := n.st.View(), handshake.DecodeState(hello.Offer.State)
 	if next.Cluster != recovery.ClusterOf(v) && recovery.StateOf(v).IsContinuedBy(next) {
 		n.life.fail(errContinued)

@@ -175,22 +175,7 @@ func TestSurvivorContinuesCluster(t *testing.T) {
 		}
 		why := <-hosts[2].gaveUp
 		assert.T(t, errors.Is(why, errGivenUp), why)
-		until(t, "all wait for the journals", func() bool {
-			for _, h := range hosts {
-				if h.logs.count("refusing clients") == 0 {
-					return false
-				}
-			}
-			return true
-		})
-		for _, h := range hosts {
-			assert.Equal(t, 0, len(h.served))
-			pinned, err := client.Config{Pinned: true, DialContext: dialContext}.Dial(t.Context(), h.cfg.Addr)
-			assert.Equal(t, nil, err)
-			_, _, err = pinned.Get(t.Context(), "/a")
-			assert.T(t, errors.Is(err, client.ErrReadonly), err)
-			pinned.Close()
-		}
+		awaitRefusals(t, hosts)
 
 		for _, h := range hosts {
 			h.report()
@@ -219,6 +204,26 @@ func TestSurvivorContinuesCluster(t *testing.T) {
 	})
 }
 
+// awaitRefusals waits until all nodes wait for the journals, and checks that they refuse clients.
+func awaitRefusals(t *testing.T, hosts []*journalHost) {
+	until(t, "all wait for the journals", func() bool {
+		for _, h := range hosts {
+			if h.logs.count("refusing clients") == 0 {
+				return false
+			}
+		}
+		return true
+	})
+	for _, h := range hosts {
+		assert.Equal(t, 0, len(h.served))
+		pinned, err := client.Config{Pinned: true, DialContext: dialContext}.Dial(t.Context(), h.cfg.Addr)
+		assert.Equal(t, nil, err)
+		_, _, err = pinned.Get(t.Context(), "/a")
+		assert.T(t, errors.Is(err, client.ErrReadonly), err)
+		pinned.Close()
+	}
+}
+
 // saveTree writes a tree to the journal, with other values of some files.
 func (h *journalHost) saveTree(v store.View, changes map[string]string) {
 	id, _ := v.Get(ctl.ID)
@@ -244,7 +249,7 @@ func (h *journalHost) saveTree(v store.View, changes map[string]string) {
 	assert.Equal(h.t, nil, err)
 }
 
-// The power is cut while a host is replaced. The successor has members next to the journals of both Sets. The one next to
+// The power is cut while a host is replaced. The recovered cluster has members next to the journals of both journal groups. The one next to
 // the lost journal is removed when the cluster serves, and so is its slot.
 func TestRecoverDuringReplacement(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
@@ -263,7 +268,7 @@ func TestRecoverDuringReplacement(t *testing.T) {
 		a, b, c := hosts[0].journal, hosts[1].journal, hosts[2].journal
 		for _, h := range hosts {
 			h.saveTree(v, map[string]string{
-				ctl.Journals:                     string(recovery.FormatSets([]recovery.Set{{lost, a, c}, {a, b, c}})),
+				ctl.Journals:                     string(recovery.FormatGroups([]recovery.JournalGroup{{lost, a, c}, {a, b, c}})),
 				ctl.NodeFile("OLD", ctl.Addr):    hosts[1].cfg.Attach[1],
 				ctl.NodeFile("OLD", ctl.Journal): lost,
 			})
@@ -277,9 +282,9 @@ func TestRecoverDuringReplacement(t *testing.T) {
 		for _, h := range hosts {
 			until(t, "the slots are as before", func() bool {
 				v := served[h].Store.View()
-				sets, _ := recovery.SetsOf(v)
+				groups, _ := recovery.GroupsOf(v)
 				_, surplus := v.Get(ctl.SlotCount)
-				return len(sets) == 1 && surplus <= 0 && registry.CountSlots(v) == 3 && len(registry.Members(v)) == 3
+				return len(groups) == 1 && surplus <= 0 && registry.CountSlots(v) == 3 && len(registry.Members(v)) == 3
 			})
 			pinned, err := client.Config{Pinned: true, DialContext: dialContext}.Dial(t.Context(), h.cfg.Addr)
 			assert.Equal(t, nil, err)
@@ -364,7 +369,7 @@ func TestLocksAfterPowerCut(t *testing.T) {
 }
 
 // New ephemeral files wait until no client can believe in a lock that the recovery has lost. Everything else goes on.
-func TestHeldGrants(t *testing.T) {
+func TestParkedGrants(t *testing.T) {
 	r := start(t, testConfig())
 	c := r.dial(t)
 	s, err := c.NewSession(t.Context())
@@ -445,7 +450,7 @@ func TestCutOffBeforeRecovery(t *testing.T) {
 	l, err := testnet.Listen(nodeContext(t), seeds[1])
 	assert.Equal(t, nil, err)
 	defer l.Close()
-	next := recovery.State{Root: root, Cluster: "NEXT", First: 1 << 60, Rev: 1 << 60, Sets: []recovery.Set{{"A", "B"}}}
+	next := recovery.State{Root: root, Cluster: "NEXT", First: 1 << 60, Rev: 1 << 60, Groups: []recovery.JournalGroup{{"A", "B"}}}
 	go answerHellos(l, &handshake.Identity{ID: handshake.NewID(), Cluster: DefaultCluster, Alpha: 512, Addr: l.Addr().String(), Secrets: access.Open(),
 		Stage: proto.Stage_TREE, Offer: func(*proto.Hello) *proto.Offer { return &proto.Offer{Quorum: true, State: handshake.EncodeState(next)} }})
 	select {

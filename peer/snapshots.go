@@ -93,7 +93,7 @@ func (l *loop) wantSnapshot(from consensus.ID) {
 	applied := l.st.View().Applied()
 	l.cfg.Log.Info("fell behind what others keep, fetching a snapshot", "from", addr, "applied", applied)
 	l.node.life.spawn(func() {
-		s, err := snapshot.Fetch(l.node.life.ctx, addr, l.me, applied, func(t *snapshot.Tree) (*store.Store, error) { return buildSuccessor(l.st, t) })
+		s, err := snapshot.Fetch(l.node.life.ctx, addr, l.me, applied, func(t *snapshot.Tree) (*store.Store, error) { return buildReplacement(l.st, t) })
 		l.node.inbox.call(func(l *loop) { l.snapshotFetched(s, err) })
 	})
 }
@@ -117,8 +117,8 @@ func (l *loop) snapshotAddress(from consensus.ID) string {
 	return ""
 }
 
-// buildSuccessor builds a store that can replace st.
-func buildSuccessor(st *store.Store, t *snapshot.Tree) (*store.Store, error) {
+// buildReplacement builds a store that can replace st.
+func buildReplacement(st *store.Store, t *snapshot.Tree) (*store.Store, error) {
 	return st.Successor(t.Applied, t.Rev, t.Files())
 }
 
@@ -188,7 +188,7 @@ func (n *node) fetchNewer(ctx context.Context, addr string) (*snapshot.State, er
 		if err := t.CheckContinues(n.st.View()); err != nil {
 			return nil, err
 		}
-		return buildSuccessor(n.st, t)
+		return buildReplacement(n.st, t)
 	})
 }
 

@@ -68,12 +68,12 @@ func (c *Cluster) delayReadLeaseRequests(h, w *node) {
 }
 
 // writeBurst lets w write several times, and then isolates it. The others receive only the last of
-// these writes, so they fill the slots of w with both nops and mutations. Meanwhile h, which does
+// these writes, so they fill the entries of w with both nops and mutations. Meanwhile h, which does
 // not receive the results, is asked repeatedly.
 func (c *Cluster) writeBurst(h, w *node) {
-	held := pick(c.rand, kindsOf(consensus.Learn, consensus.Skip, consensus.Value),
+	withheld := pick(c.rand, kindsOf(consensus.Learn, consensus.Skip, consensus.Value),
 		kindsOf(consensus.Learn, consensus.Skip, consensus.Value, consensus.Nominate))
-	c.faultFor(5*c.p.Fill, c.withholdFrom(h, held)...)
+	c.faultFor(5*c.p.Fill, c.withholdFrom(h, withheld)...)
 	mute := c.undoOnce(c.isolateNode(w, false, true))
 	for range c.rand.IntN(5) {
 		c.visitNode(w, false)
@@ -144,9 +144,9 @@ func (c *Cluster) snapshotBelowVotes() {
 	}
 	order := c.rand.Perm(len(awake))
 	voter, writer := awake[order[0]], awake[order[1]]
-	held := kindsOf(consensus.Learn, consensus.Skip, consensus.Value, consensus.Invite)
+	withheld := kindsOf(consensus.Learn, consensus.Skip, consensus.Value, consensus.Invite)
 	trip := 2 * c.p.longestDelay()
-	c.faultFor(4*trip+c.p.Transfer, c.withholdFrom(voter, held)...)
+	c.faultFor(4*trip+c.p.Transfer, c.withholdFrom(voter, withheld)...)
 	c.visitNode(writer, false)
 	c.after(2*trip, func() {
 		if !c.faulty {

@@ -46,7 +46,7 @@ type record struct {
 type change struct {
 	seqn int64
 	path string
-	mark uint64
+	hash uint64
 }
 
 func newChecker(c *Cluster, base int64, files []store.File, configs []config) *checker {
@@ -152,7 +152,7 @@ func (k *checker) appendToLog(n *node, s int64, v []byte) {
 	path, value := k.c.targetFile(mut)
 	code, events := k.model.apply(s, mut, path, value, k.buf[:0])
 	for i := range events {
-		k.events = append(k.events, change{s, events[i].Path, k.model.eventMark(&events[i])})
+		k.events = append(k.events, change{s, events[i].Path, k.model.eventHash(&events[i])})
 	}
 	k.buf = events
 	k.log = append(k.log, record{id: mut.id, code: code, rev: s, sum: k.model.sum, events: len(k.events)})
@@ -265,7 +265,7 @@ func (k *checker) checkChanges(n *node, codes []int32) {
 			k.c.fail("tree: %s applies %d with code %d, the log has %d", n.id, e.Seqn, codes[i], rec.code)
 		}
 		for _, want := range k.events[k.at(e.Seqn-1).events:rec.events] {
-			if len(seen) == 0 || seen[0].Seqn != e.Seqn || k.model.eventMark(&seen[0]) != want.mark {
+			if len(seen) == 0 || seen[0].Seqn != e.Seqn || k.model.eventHash(&seen[0]) != want.hash {
 				k.c.fail("tree: %s changed otherwise at %d: %v", n.id, e.Seqn, seen)
 				return
 			}
@@ -281,7 +281,7 @@ func (k *checker) checkChanges(n *node, codes []int32) {
 func (k *checker) checkTree(n *node, v store.View) {
 	sum := uint64(0)
 	v.Walk(k.c.all, func(path string, value []byte, rev int64) bool {
-		sum += k.model.mark(path, value, rev)
+		sum += k.model.hash(path, value, rev)
 		return true
 	})
 	if at := max(v.Applied(), k.base); sum != k.at(at).sum {

@@ -199,7 +199,7 @@ func (c *Cluster) anyNode() *node {
 	live := c.liveNodes()
 	var back []*node
 	for _, n := range live {
-		if n.heldBy > 0 || n.asleep > 0 {
+		if n.faults > 0 || n.asleep > 0 {
 			back = append(back, n)
 		}
 	}

@@ -7,11 +7,11 @@ func (c *Cluster) cutPath(a, b *node) (undo func()) {
 	c.tracef("cut: %s -> %s", a.id, b.id)
 	path := &c.net.paths[a.index][b.index]
 	path.cut++
-	a.heldBy++
+	a.faults++
 	return func() {
 		c.tracef("cut ends: %s -> %s", a.id, b.id)
 		path.cut--
-		a.heldBy--
+		a.faults--
 		c.connect(a.index, b.index)
 	}
 }
@@ -28,7 +28,7 @@ func (c *Cluster) cutLink(a, b *node) (undo func()) {
 // isolateNode cuts all paths to a, all paths from it, or both. In some cases the nodes notice it,
 // as with a refused connection.
 func (c *Cluster) isolateNode(a *node, in, out bool) (undos []func()) {
-	told := chance(c.rand, 0.3)
+	noticed := chance(c.rand, 0.3)
 	for _, b := range c.nodes {
 		if b == a {
 			continue
@@ -39,7 +39,7 @@ func (c *Cluster) isolateNode(a *node, in, out bool) (undos []func()) {
 		if out {
 			undos = append(undos, c.cutPath(a, b))
 		}
-		if told {
+		if noticed {
 			c.disconnect(a.index, b.index, ms)
 		}
 	}
@@ -86,9 +86,9 @@ func (c *Cluster) flapLink(a, b *node, times int) {
 
 // withholdMessages withholds some kinds of messages to a node, from one other node or from all.
 func (c *Cluster) withholdMessages(kind faultKind, to, from *node) {
-	held := kindsOf(consensus.Learn, consensus.Skip, consensus.Value)
-	if kind == fHold {
-		held = pick(c.rand, held, kindsOf(consensus.Learn), kindsOf(consensus.Skip),
+	withheld := kindsOf(consensus.Learn, consensus.Skip, consensus.Value)
+	if kind == fWithhold {
+		withheld = pick(c.rand, withheld, kindsOf(consensus.Learn), kindsOf(consensus.Skip),
 			kindsOf(consensus.Value), kindsOf(consensus.Nominate), kindsOf(consensus.Vote),
 			kindsOf(consensus.Beat), kindsOf(consensus.Rsvp), allKinds&^kindsOf(consensus.Beat),
 			kindsOf(consensus.Seen), kindsOf(consensus.Forward, consensus.ForwardApplied), kinds(c.rand.Uint32()))
@@ -97,30 +97,30 @@ func (c *Cluster) withholdMessages(kind faultKind, to, from *node) {
 	var undos []func()
 	for _, n := range c.nodes {
 		if n != to && (all || n == from) {
-			undos = append(undos, c.withholdKinds(held, n, to))
+			undos = append(undos, c.withholdKinds(withheld, n, to))
 		}
 	}
 	c.addFault(undos...)
 }
 
 // withholdFrom withholds those kinds of messages from a node, whichever live node sends them.
-func (c *Cluster) withholdFrom(to *node, held kinds) (undos []func()) {
+func (c *Cluster) withholdFrom(to *node, withheld kinds) (undos []func()) {
 	for _, from := range c.liveNodes() {
 		if from != to {
-			undos = append(undos, c.withholdKinds(held, from, to))
+			undos = append(undos, c.withholdKinds(withheld, from, to))
 		}
 	}
 	return undos
 }
 
 // withholdKinds withholds those kinds of messages on one path, until undo is called.
-func (c *Cluster) withholdKinds(held kinds, from, to *node) (undo func()) {
-	c.tracef("withhold: %s -> %s %s", from.id, to.id, held)
-	c.net.paths[from.index][to.index].held |= held
-	to.heldBy++
+func (c *Cluster) withholdKinds(withheld kinds, from, to *node) (undo func()) {
+	c.tracef("withhold: %s -> %s %s", from.id, to.id, withheld)
+	c.net.paths[from.index][to.index].withheld |= withheld
+	to.faults++
 	return func() {
 		c.tracef("withhold ends: %s -> %s", from.id, to.id)
-		to.heldBy--
+		to.faults--
 		c.releasePackets(from.index, to.index)
 	}
 }

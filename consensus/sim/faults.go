@@ -6,34 +6,34 @@ import "sync"
 type faultKind int
 
 const (
-	fCutOne  faultKind = iota // one direction between two nodes is cut, without notice
-	fCutTwo                   // both directions are cut
-	fReset                    // both directions are cut, and the nodes notice it
-	fDeaf                     // a node receives nothing
-	fMute                     // a node's messages are lost
-	fIsolate                  // both of these
-	fLone                     // all members but one are isolated
-	fSplit                    // the nodes are split into two groups
-	fFlap                     // a link is cut repeatedly
-	fLate                     // LEARN, SKIP and VALUE are withheld from a node
-	fHold                     // some kinds of message are withheld on some path
-	fLast                     // a node is isolated, and receives reads when its read lease ends
-	fGap                      // a node's requests for read leases are late
-	fBurst                    // a node writes much and falls silent, and a node that knows nothing of it receives reads
-	fPause                    // a node is paused
-	fSlow                     // packets to and from a node take much longer
-	fLazy                     // a node's loop runs rarely
-	fStutter                  // a node is stopped and continued many times
-	fSway                     // a node changes between quick and slow
-	fKill                     // a node dies; another may take its place
-	fStorm                    // many nodes die and others start in a short time
-	fAdd                      // a follower becomes a member
-	fRemove                   // a member is removed
-	fShun                     // a member is removed while it is paused
-	fGrow                     // two members are added, and two are removed later
-	fRenew                    // all members are replaced, one after the other
-	fAnew                     // a node fetches a snapshot that it does not need
-	fForge                    // a node sends messages about seqns at which it is no member
+	fCutOne       faultKind = iota // one direction between two nodes is cut, without notice
+	fCutTwo                        // both directions are cut
+	fReset                         // both directions are cut, and the nodes notice it
+	fDeaf                          // a node receives nothing
+	fMute                          // a node's messages are lost
+	fIsolate                       // both of these
+	fLone                          // all members but one are isolated
+	fSplit                         // the nodes are split into two groups
+	fFlap                          // a link is cut repeatedly
+	fLate                          // LEARN, SKIP and VALUE are withheld from a node
+	fWithhold                      // some kinds of message are withheld on some path
+	fLast                          // a node is isolated, and receives reads when its read lease ends
+	fGap                           // a node's requests for read leases are late
+	fBurst                         // a node writes much and falls silent, and a node that knows nothing of it receives reads
+	fPause                         // a node is paused
+	fSlow                          // packets to and from a node take much longer
+	fLazy                          // a node's loop runs rarely
+	fStutter                       // a node is stopped and continued many times
+	fSway                          // a node changes between quick and slow
+	fKill                          // a node dies; another may take its place
+	fStorm                         // many nodes die and others start in a short time
+	fAdd                           // a follower becomes a member
+	fRemove                        // a member is removed
+	fRemovePaused                  // a member is removed while it is paused
+	fGrow                          // two members are added, and two are removed later
+	fRenew                         // all members are replaced, one after the other
+	fAnew                          // a node fetches a snapshot that it does not need
+	fForge                         // a node sends messages about seqns at which it is no member
 	numFaults
 )
 
@@ -94,7 +94,7 @@ func (c *Cluster) applyFault(kind faultKind) {
 		c.splitNodes()
 	case fFlap:
 		c.flapLink(a, b, 2+c.rand.IntN(6))
-	case fLate, fHold:
+	case fLate, fWithhold:
 		c.withholdMessages(kind, a, b)
 	case fLast:
 		c.lastMoment(b)
@@ -120,7 +120,7 @@ func (c *Cluster) applyFault(kind faultKind) {
 		c.takeSlot(a, 3)
 	case fRemove:
 		c.removeMember(b, a)
-	case fShun:
+	case fRemovePaused:
 		c.addFault(c.pauseNode(a))
 		c.removeMember(b, a)
 	case fGrow:

@@ -19,13 +19,13 @@ func (c *Cluster) tryKill(n *node) {
 	}
 }
 
-// killNode ends a process. If told, the other nodes notice it at once, as by a reset connection.
-func (c *Cluster) killNode(n *node, told bool) {
+// killNode ends a process. If noticed, the other nodes know it at once, as by a reset connection.
+func (c *Cluster) killNode(n *node, noticed bool) {
 	c.tracef("%s dies", n.id)
 	n.dead = true
 	n.inbox = nil
 	c.endOpsOf(n)
-	if !told {
+	if !noticed {
 		return
 	}
 	for i := range c.nodes {
@@ -108,7 +108,7 @@ func (c *Cluster) registerNode(n *node, member bool, tries int) {
 
 // takeSlot lets a node that is no member take a free slot of the membership.
 func (c *Cluster) takeSlot(n *node, tries int) {
-	if held, _ := n.slotOf(c, n.index); n.dead || tries == 0 || held >= 0 || !c.hasRoom(n) {
+	if own, _ := n.slotOf(c, n.index); n.dead || tries == 0 || own >= 0 || !c.hasRoom(n) {
 		return
 	}
 	if n.store.addrs>>n.index&1 == 0 {

@@ -14,7 +14,7 @@ type model struct {
 	seed  maphash.Seed
 	files map[string]file
 	rev   int64  // the seqn of the last mutation
-	sum   uint64 // the sum of the marks of all files
+	sum   uint64 // the sum of the hashes of all files
 }
 
 type file struct {
@@ -26,19 +26,19 @@ func newModel() *model {
 	return &model{seed: maphash.MakeSeed(), files: make(map[string]file)}
 }
 
-// mark returns a hash of a file or a change, for comparisons.
-func (t *model) mark(path string, value []byte, rev int64) uint64 {
+// hash returns a hash of a file or a change, for comparisons.
+func (t *model) hash(path string, value []byte, rev int64) uint64 {
 	x := maphash.String(t.seed, path) + 3*maphash.Bytes(t.seed, value) + uint64(rev)*0x9e3779b97f4a7c15
 	x = (x ^ x>>32) * 0xd6e8feb86659fd93
 	return x ^ x>>32
 }
 
-// eventMark returns the mark of a change, as watchers see it.
-func (t *model) eventMark(e *store.Event) uint64 {
+// eventHash returns the hash of a change, as watchers see it.
+func (t *model) eventHash(e *store.Event) uint64 {
 	if e.Del {
-		return t.mark(e.Path, nil, -e.Seqn)
+		return t.hash(e.Path, nil, -e.Seqn)
 	}
-	return t.mark(e.Path, e.Value, e.Seqn)
+	return t.hash(e.Path, e.Value, e.Seqn)
 }
 
 // get reads a file, like a view.
@@ -50,12 +50,12 @@ func (t *model) get(path string) ([]byte, int64) {
 func (t *model) put(path string, value []byte, rev int64) {
 	t.drop(path)
 	t.files[path] = file{value, rev}
-	t.sum += t.mark(path, value, rev)
+	t.sum += t.hash(path, value, rev)
 }
 
 func (t *model) drop(path string) {
 	if f, ok := t.files[path]; ok {
-		t.sum -= t.mark(path, f.value, f.rev)
+		t.sum -= t.hash(path, f.value, f.rev)
 		delete(t.files, path)
 	}
 }

@@ -15,8 +15,8 @@ type packet struct {
 
 // path is the state of the network from one node to another.
 type path struct {
-	cut  int // the number of faults that drop all packets
-	held kinds
+	cut      int // the number of faults that drop all packets
+	withheld kinds
 	// The connection with the sender, as the receiver's driver knows it, or 0.
 	conn int
 	last int // the highest connection so far
@@ -80,7 +80,7 @@ func (c *Cluster) sendMessages(from, to int, msgs []consensus.Message) {
 	path := &c.net.paths[from][to]
 	c.net.frames++
 	c.net.sent += len(msgs)
-	if path.held == 0 && !chance(c.rand, c.p.Split) {
+	if path.withheld == 0 && !chance(c.rand, c.p.Split) {
 		p := c.newPacket(from, to)
 		for i := range msgs {
 			p.msgs = append(p.msgs, c.nodes[from].copyMessage(&msgs[i]))
@@ -91,7 +91,7 @@ func (c *Cluster) sendMessages(from, to int, msgs []consensus.Message) {
 	for i := range msgs {
 		p := c.newPacket(from, to)
 		p.msgs = append(p.msgs, c.nodes[from].copyMessage(&msgs[i]))
-		if path.held.has(msgs[i].Kind) {
+		if path.withheld.has(msgs[i].Kind) {
 			c.net.parked = append(c.net.parked, p)
 			continue
 		}
@@ -162,7 +162,7 @@ func (c *Cluster) deliverPacket(p *packet) {
 
 // releasePackets sends the withheld packets of a path, in any order.
 func (c *Cluster) releasePackets(from, to int) {
-	c.net.paths[from][to].held = 0
+	c.net.paths[from][to].withheld = 0
 	rest := c.net.parked[:0]
 	for _, p := range c.net.parked {
 		if p.from == from && p.to == to {

@@ -45,7 +45,7 @@ type node struct {
 	dead     bool
 	stranger bool  // not a node of the cluster: see forge.go
 	asleep   int   // the number of faults that stop its loop
-	heldBy   int   // the number of other faults that affect it
+	faults   int   // the number of other faults that affect it
 	busy     int64 // its loop collects inputs until then
 	waking   bool  // there is an event for the end of that
 	turning  bool  // with Hardware: a turn of its loop waits, or is under way

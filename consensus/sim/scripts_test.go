@@ -194,9 +194,9 @@ func TestScriptKillFarApart(t *testing.T) {
 func TestScriptLostLearn(t *testing.T) {
 	for _, dies := range []bool{false, true} {
 		c := newScript(healthy(3, 0))
-		told := kindsOf(consensus.Learn, consensus.Value)
+		noticed := kindsOf(consensus.Learn, consensus.Value)
 		for _, to := range []int{1, 2} {
-			c.withholdKinds(told, c.nodes[0], c.nodes[to])
+			c.withholdKinds(noticed, c.nodes[0], c.nodes[to])
 		}
 		o := c.propose(c.nodes[0], mutation{op: opSet, rev: clobber}, nil)
 		c.run(c.now+2*ms, func() bool { return o.end != 0 })
@@ -205,7 +205,7 @@ func TestScriptLostLearn(t *testing.T) {
 		if dies {
 			c.killNode(c.nodes[0], false)
 		} else {
-			c.net.paths[0][1].held, c.net.paths[0][2].held = 0, 0
+			c.net.paths[0][1].withheld, c.net.paths[0][2].withheld = 0, 0
 		}
 		c.run(c.now+5*c.p.Fill, func() bool { return c.nodes[1].applied >= o.seqn && c.nodes[2].applied >= o.seqn })
 		assert.Equal(t, nil, c.err)

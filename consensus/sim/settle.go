@@ -84,14 +84,14 @@ func (c *Cluster) hasConverged() bool {
 // little more than heartbeats. First they fill what the faults left unlearned, and may back off for
 // up to six fills at a time. So there are several windows, each longer than that. One in which the
 // log does not grow is sufficient, since only load would move it again. The log may grow for longer than
-// its slots are used: while members change their pace, they skip further ahead of use.
+// its entries are used: while members change their pace, they skip further ahead of use.
 func (c *Cluster) checkStandstill() {
 	span := 8*c.p.Fill + 2*c.p.longestDelay()
 	for try := range quietWindows {
 		end, use, sent := c.check.logEnd(), c.highestUse(), c.net.sent
 		c.run(c.now+span, nil)
 		if try+1 >= unusedWindows && c.highestUse() > use {
-			c.fail("liveness: with no load slots are still used after %s", formatTime(int64(try+1)*span))
+			c.fail("liveness: with no load entries are still used after %s", formatTime(int64(try+1)*span))
 		}
 		if c.check.logEnd() > end || try == 0 {
 			continue
@@ -129,7 +129,7 @@ func (c *Cluster) highestUse() int64 {
 }
 
 const (
-	unusedWindows = 4  // after them, no slot is used any more
+	unusedWindows = 4  // after them, no entry is used any more
 	quietWindows  = 12 // after them, the log does not grow any more
 )
 

@@ -22,11 +22,11 @@ func (c *Cluster) pauseNode(n *node) (undo func()) {
 func (c *Cluster) slowPackets(n *node, times int64) (undo func()) {
 	c.tracef("%s: all its packets take %d times as long", n.id, times)
 	n.slow = times
-	n.heldBy++
+	n.faults++
 	return func() {
 		c.tracef("%s: its packets are quick again", n.id)
 		n.slow = 0
-		n.heldBy--
+		n.faults--
 	}
 }
 
@@ -34,11 +34,11 @@ func (c *Cluster) slowPackets(n *node, times int64) (undo func()) {
 func (c *Cluster) slowLoop(n *node, every int64) (undo func()) {
 	c.tracef("%s: its loop runs every %s", n.id, formatTime(every))
 	n.lazy = every
-	n.heldBy++
+	n.faults++
 	return func() {
 		c.tracef("%s: its loop is quick again", n.id)
 		n.lazy = 0
-		n.heldBy--
+		n.faults--
 	}
 }
 
@@ -79,10 +79,10 @@ func (c *Cluster) alternate(n *node, on, off func() int64, begin func() (end fun
 		}
 	}
 	turn()
-	n.heldBy++
+	n.faults++
 	return func() {
 		over = true
-		n.heldBy--
+		n.faults--
 		if end != nil {
 			end()
 		}

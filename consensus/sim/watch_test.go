@@ -35,7 +35,7 @@ func TestWatcher(t *testing.T) {
 		{"a change that never was", "was to come", func(c *Cluster, w *watcher) {
 			c.check.events = append(c.check.events[:3:3], c.check.events[4:]...)
 		}},
-		{"another value", "was to come", func(c *Cluster, w *watcher) { c.check.events[3].mark++ }},
+		{"another value", "was to come", func(c *Cluster, w *watcher) { c.check.events[3].hash++ }},
 		{"another order", "was to come", func(c *Cluster, w *watcher) {
 			e := c.check.events
 			e[3], e[4] = e[4], e[3]

@@ -38,7 +38,7 @@ var ErrNoState = errors.New("no durable state in time")
 // too. A node that has not learned yet that an older one has registered may still answer by other reports. So in its first moment the
 // older node can miss a write.
 //
-// A change of the journals' Sets may lower the revision that the present reports prove. But Update is called after each
+// A change of the journal groups may lower the revision that the present reports prove. But Update is called after each
 // change of a file below ctl.Recovery, and keeps the highest result. So all nodes that have applied s agree on it, except for one
 // that began later, with a copy of the tree. Its history begins at the copy, and it shows no state before that.
 //

@@ -68,8 +68,8 @@ func otherMembers(v store.View, me *handshake.Identity) (addrs []string) {
 }
 
 func canBeRecovered(v store.View) bool {
-	sets, _ := recovery.SetsOf(v)
-	return len(sets) > 0
+	groups, _ := recovery.GroupsOf(v)
+	return len(groups) > 0
 }
 
 // unregisteredSeeds returns the seeds at which no node is registered.

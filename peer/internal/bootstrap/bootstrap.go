@@ -4,7 +4,7 @@
 //   - another node of the cluster (attach.go)
 //   - the seeds, which have a tree already, or found a cluster together (seek.go, by the rules in founding.go)
 //   - the journals and the memory of a cluster whose nodes have lost their trees: recovering.go decides, offer.go has what
-//     this node can contribute, and successor.go makes the first tree of the cluster that continues
+//     this node can contribute, and recovered_tree.go makes the first tree of the cluster that continues
 //   - the files of a lost cluster (restore.go)
 //   - nothing: the tree of a new cluster is empty (new_cluster.go)
 //

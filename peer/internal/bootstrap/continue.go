@@ -18,7 +18,7 @@ import (
 )
 
 // This file has the part that a node without a tree takes in a recovery: it offers its state to others, and founds the
-// successor of the cluster if recovering.go decides so.
+// recovered cluster if recovering.go decides so.
 
 // updateOffer updates what this node offers, and tells other nodes, as far as it has read its journal.
 func (s *seeker) updateOffer(ctx context.Context) ownState {
@@ -41,7 +41,7 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 		me.Offer = func(*proto.Hello) *proto.Offer { return offer }
 		me.Journal, me.Offers, me.OffersFormat, me.Recovers, me.Stage = "", nil, 0, false, proto.Stage_TAKING
 		if o != nil {
-			me.Journal, me.Offers, me.OffersFormat, me.Recovers = o.journal, offer.State, o.format(), len(o.state.Sets) > 0
+			me.Journal, me.Offers, me.OffersFormat, me.Recovers = o.journal, offer.State, o.format(), len(o.state.Groups) > 0
 		}
 		if own.waitFor == "" {
 			me.Stage = proto.Stage_NONE
@@ -87,8 +87,8 @@ func (s *seeker) knownAddrs() []string {
 	return append(addrs, s.callers.others(addrs)...)
 }
 
-// continueCluster founds the successor of a cluster, once all have answered that may have newer changes.
-func (s *seeker) continueCluster(ctx context.Context, next *recovery.Successor, round []seedReply) (*snapshot.State, error) {
+// continueCluster founds the recovered cluster, once all have answered that may have newer changes.
+func (s *seeker) continueCluster(ctx context.Context, next *recovery.RecoveredCluster, round []seedReply) (*snapshot.State, error) {
 	wait := patience(next, round)
 	if wait > 0 { // a member that did not answer may still read under the read lease of one that has ended
 		wait = max(wait, s.cfg.ReadersEnd)
@@ -121,7 +121,7 @@ func (s *seeker) continueCluster(ctx context.Context, next *recovery.Successor, 
 			return fmt.Errorf("%s offers another state than it did", next.From.Addr)
 		}
 		own := append(registry.NewFiles(me, s.cfg.Version),
-			store.File{Path: ctl.Last, Value: recoveryreport.FormatRecovered(recoveryreport.DescribeSuccessor(next, repliesOf(round), time.Now()))})
+			store.File{Path: ctl.Last, Value: recoveryreport.FormatRecovered(recoveryreport.DescribeRecovery(next, repliesOf(round), time.Now()))})
 		tree, err := continueTree(old, first, members, own, !next.MayLack)
 		if err != nil {
 			return err
@@ -142,8 +142,8 @@ func (s *seeker) continueCluster(ctx context.Context, next *recovery.Successor, 
 
 var errMoreOffers = errors.New("a moment: other nodes may have newer changes")
 
-// membersOf returns the processes that become members of a successor, this node first.
-func membersOf(self string, next *recovery.Successor, round []seedReply) (members []founder) {
+// membersOf returns the processes that become members of a recovered cluster, this node first.
+func membersOf(self string, next *recovery.RecoveredCluster, round []seedReply) (members []founder) {
 	for journal, id := range next.Members {
 		i := slices.IndexFunc(round, func(w seedReply) bool { return w.ID == id && id != "" })
 		switch {

@@ -31,7 +31,7 @@ func TestFounderTakesWhatWasOffered(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		sent *store.Store
-		want string // the value in the tree of the successor; "": there is none
+		want string // the value in the tree of the recovered cluster; "": there is none
 	}{
 		"the same state":                     {offered, "offered"},
 		"a later one":                        {st, "later"},
@@ -48,7 +48,7 @@ func TestFounderTakesWhatWasOffered(t *testing.T) {
 			}
 			founder.reader.current, source.reader.current = &offer{tree: older}, &offer{tree: c.sent}
 			source.offered.Store(c.sent)
-			next := &recovery.Successor{
+			next := &recovery.RecoveredCluster{
 				From:    recovery.Reply{Addr: from.Addr, ID: from.ID, State: recovery.StateOf(offered.View())},
 				Members: map[string]string{"A": round[0].ID, "B": round[1].ID},
 			}

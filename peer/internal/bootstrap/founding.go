@@ -56,12 +56,12 @@ func (w seedReply) describeProblem() string {
 
 // nextAction is what a node without a tree does next. One field is set.
 type nextAction struct {
-	AttachTo  []string            // copy the tree from one of these addresses
-	FoundWith []seedReply         // found a cluster with all of these
-	Continue  *recovery.Successor // found this cluster, which continues an older one
-	AskAgain  bool                // ask once more, soon
-	AtOnce    bool                // ask once more, at once
-	WaitFor   string              // wait, and log the reason
+	AttachTo  []string                   // copy the tree from one of these addresses
+	FoundWith []seedReply                // found a cluster with all of these
+	Continue  *recovery.RecoveredCluster // found this cluster, which continues an older one
+	AskAgain  bool                       // ask once more, soon
+	AtOnce    bool                       // ask once more, at once
+	WaitFor   string                     // wait, and log the reason
 }
 
 // decideFounding decides by the replies of the seeds in this round and in the one before, both in the order of the seeds.

@@ -144,7 +144,7 @@ func TestDecideNext(t *testing.T) {
 }
 
 // Random schedules almost never find this case. B and D answer that they have no tree, and then take one from C, which
-// dies. In the same round, the successor of C answers that it has none. Only the next round shows that B and D have a
+// dies. In the same round, the cluster that is recovered from C answers that it has none. Only the next round shows that B and D have a
 // tree, or are about to have one.
 func TestOneRoundIsNotEnough(t *testing.T) {
 	first := []seedReply{none("a", "A2"), none("b", "B1"), none("c", "C2"), none("d", "D1"), none("e", "E1")}

@@ -11,9 +11,9 @@ import (
 )
 
 // The host stopped before the journal had a snapshot for its newest part. So the changes in this part do not come back. But clients
-// have seen their revisions, so the successor uses none of these again. They are far ahead of the time, as after a clock was wrong:
+// have seen their revisions, so the recovered cluster uses none of these again. They are far ahead of the time, as after a clock was wrong:
 // otherwise the present time would be above them anyway.
-func TestSuccessorBeginsAboveGap(t *testing.T) {
+func TestRecoveredClusterBeginsAboveGap(t *testing.T) {
 	all := newHosts(t, 1)
 	h := all.list[0]
 	st := all.lastTree(1)

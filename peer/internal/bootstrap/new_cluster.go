@@ -105,15 +105,15 @@ func (cfg *Config) firstFiles(me *handshake.Identity, id string, members []found
 // journalFiles returns the files with which recovery is on in a new cluster, if each founder has a journal. root is the id of the first
 // cluster from which this one descends.
 func (cfg *Config) journalFiles(root, id string, first int64, members []founder) []store.File {
-	var set recovery.Set
+	var group recovery.JournalGroup
 	for _, m := range members {
-		if m.journal == "" || slices.Contains(set, m.journal) {
+		if m.journal == "" || slices.Contains(group, m.journal) {
 			return nil
 		}
-		set = append(set, m.journal)
+		group = append(group, m.journal)
 	}
 	return []store.File{
-		{Path: ctl.Journals, Value: recovery.FormatSets([]recovery.Set{set})},
+		{Path: ctl.Journals, Value: recovery.FormatGroups([]recovery.JournalGroup{group})},
 		{Path: ctl.Begun, Value: recovery.FormatBegun(root, id, first+1)},
 		{Path: ctl.Durable, Value: ctl.FormatDurable(!cfg.FastWrites)},
 	}

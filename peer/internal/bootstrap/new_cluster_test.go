@@ -42,12 +42,12 @@ func TestFoundWithJournals(t *testing.T) {
 		s := recovery.StateOf(v)
 		assert.Equal(t, s.Root, s.Cluster)
 		if journals[1] != "J2" {
-			assert.Equal(t, 0, len(s.Sets), journals)
+			assert.Equal(t, 0, len(s.Groups), journals)
 			continue
 		}
-		assert.Equal(t, []recovery.Set{{"J1", "J2"}}, s.Sets)
+		assert.Equal(t, []recovery.JournalGroup{{"J1", "J2"}}, s.Groups)
 		assert.Equal(t, int64(5001), s.First)
-		assert.T(t, recovery.IsMarked(v))
+		assert.T(t, recovery.IsRecorded(v))
 		members := o.Consensus.Configs[0].Members
 		assert.T(t, recovery.MayHaveMembers(v, members), members)
 		assert.T(t, slices.Contains(members, me.ID))

@@ -65,8 +65,8 @@ func (o *offer) addTree(st *store.Store, at int64) {
 	v := st.View()
 	o.highest = max(o.highest, v.Applied())
 	s := recovery.StateOf(v)
-	if len(s.Sets) == 0 {
-		s.Sets = recovery.SetsBefore(recovery.JournalsOf(v, slices.Collect(registry.Nodes(v))))
+	if len(s.Groups) == 0 {
+		s.Groups = recovery.GroupsBefore(recovery.JournalsOf(v, slices.Collect(registry.Nodes(v))))
 	}
 	if o.tree == nil || s.Compare(o.state) > 0 {
 		o.tree, o.state, o.time = st, s, at
@@ -113,7 +113,7 @@ func (o *offer) noteMembers(v store.View) {
 			continue
 		}
 		journal := recovery.JournalOf(v, id)
-		if registry.HasSlot(v, id) || slices.Contains(recovery.Union(o.state.Sets), journal) {
+		if registry.HasSlot(v, id) || slices.Contains(recovery.Union(o.state.Groups), journal) {
 			o.known = append(o.known, addr)
 		}
 		if journal != "" {
@@ -128,7 +128,7 @@ func (o *offer) countLoneJournal() {
 	if o.tree == nil || o.journal == "" || canBeRecovered(o.tree.View()) || len(registry.Members(o.tree.View())) > 1 {
 		return
 	}
-	o.state.Sets = []recovery.Set{{o.journal}}
+	o.state.Groups = []recovery.JournalGroup{{o.journal}}
 }
 
 // clusterInJournal returns the id of the cluster whose tree is in a journal, or "" if there is none. It reads only the heads

@@ -9,7 +9,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The founder of a successor reads its journal, and builds the tree. Both take most of the time of a recovery.
+// The founder of a recovered cluster reads its journal, and builds the tree. Both take most of the time of a recovery.
 func BenchmarkRecover100MB(b *testing.B) {
 	dir := b.TempDir()
 	members := foundersOf("A")

@@ -63,9 +63,9 @@ func TestFoundWithEmptyJournals(t *testing.T) {
 	nodes := []*testNode{all.list[0].start(), all.list[1].start(), all.list[2].start()}
 	v := untilTogether(t, nodes...)
 	s := recovery.StateOf(v)
-	assert.Equal(t, 1, len(s.Sets))
+	assert.Equal(t, 1, len(s.Groups))
 	for _, h := range all.list {
-		assert.T(t, slices.Contains(s.Sets[0], h.journal))
+		assert.T(t, slices.Contains(s.Groups[0], h.journal))
 	}
 	assert.T(t, recovery.IsServing(v))
 }
@@ -178,7 +178,7 @@ func TestFounderDies(t *testing.T) {
 	}
 }
 
-// Two nodes that cannot hear of each other both found a successor. Only one of them can get a majority.
+// Two nodes that cannot hear of each other both found a recovered cluster. Only one of them can get a majority.
 func TestTwoFounders(t *testing.T) {
 	all := newHosts(t, 3)
 	st := all.lastTree(3)
@@ -277,10 +277,10 @@ func TestRecoverLone(t *testing.T) {
 		until(t, "it founds a cluster", func() bool { return first.cluster() != "" })
 		first.kill()
 		st := first.tree.Store
-		assert.Equal(t, 1, len(recovery.StateOf(st.View()).Sets))
+		assert.Equal(t, 1, len(recovery.StateOf(st.View()).Groups))
 		if !recovers {
 			st = foundAt(t, 1000, []founder{{id: first.me.ID, addr: h.addr}}).Store
-			assert.Equal(t, 0, len(recovery.StateOf(st.View()).Sets))
+			assert.Equal(t, 0, len(recovery.StateOf(st.View()).Groups))
 		}
 		set(t, st, "/user", "x")
 		writeJournal(t, h.dir, st.View())
@@ -288,10 +288,10 @@ func TestRecoverLone(t *testing.T) {
 		until(t, "it continues", func() bool { return again.cluster() != "" })
 		v, _ := again.view()
 		assert.Equal(t, "x", valueOf(v, "/user"))
-		assert.Equal(t, []recovery.Set{{h.journal}}, recovery.StateOf(v).Sets)
+		assert.Equal(t, []recovery.JournalGroup{{h.journal}}, recovery.StateOf(v).Groups)
 		assert.Equal(t, []string{again.me.ID}, registry.Members(v))
 		assert.T(t, strings.HasPrefix(valueOf(v, ctl.Origin), valueOf(st.View(), ctl.ID)+" "))
-		assert.T(t, !recovery.IsMarked(v))
+		assert.T(t, !recovery.IsRecorded(v))
 	}
 }
 
@@ -310,8 +310,8 @@ func TestRestoreNextToJournal(t *testing.T) {
 	v, _ := first.view()
 	assert.Equal(t, "/user", valueOf(v, "/user"))
 	assert.Equal(t, root+" 1000", valueOf(v, ctl.Origin))
-	assert.Equal(t, []recovery.Set{{h.journal}}, recovery.StateOf(v).Sets)
-	assert.T(t, recovery.IsMarked(v))
+	assert.Equal(t, []recovery.JournalGroup{{h.journal}}, recovery.StateOf(v).Groups)
+	assert.T(t, recovery.IsRecorded(v))
 	writeJournal(t, h.dir, v)
 	again := h.start(restored)
 	<-again.ended

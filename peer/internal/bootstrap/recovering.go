@@ -67,7 +67,7 @@ func seedsOnly(seeds int, round []seedReply) (list []seedReply) {
 }
 
 // isInRecoverableCluster reports whether a node has a tree in which recovery is on.
-func isInRecoverableCluster(r recovery.Reply) bool { return r.HasTree && len(r.State.Sets) > 0 }
+func isInRecoverableCluster(r recovery.Reply) bool { return r.HasTree && len(r.State.Groups) > 0 }
 
 // joinable returns the nodes of a living cluster that a node can join before it has read its journal. It would find there
 // that the cluster is its own. A journal that is damaged cannot say that.
@@ -97,7 +97,7 @@ func repliesOf(round []seedReply) (list []recovery.Reply) {
 				r.Journal = w.Journal
 			}
 		}
-		if r.HasTree && len(r.State.Sets) == 0 {
+		if r.HasTree && len(r.State.Groups) == 0 {
 			r.Quorum = true // nodes join any tree while recovery is off: see decideFounding
 		}
 		list = append(list, r)
@@ -112,7 +112,7 @@ const (
 )
 
 // patience returns how long to wait for further offers, from the first round on after which the node could continue.
-func patience(next *recovery.Successor, now []seedReply) time.Duration {
+func patience(next *recovery.RecoveredCluster, now []seedReply) time.Duration {
 	for _, w := range now {
 		if w.Answered && w.Offer != nil && w.Offer.State == nil {
 			return waitForOffer

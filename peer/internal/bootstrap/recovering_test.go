@@ -22,7 +22,7 @@ func answerOf(journal string, stage proto.Stage, s recovery.State) seedReply {
 
 // A node with a copy of the journal of a living node does not join, not even before it has read the copy.
 func TestCopyOfLivingNodesJournal(t *testing.T) {
-	state := recovery.State{Root: "R", Cluster: "R", First: 1, Rev: 7, Sets: []recovery.Set{{"A", "B", "C"}}}
+	state := recovery.State{Root: "R", Cluster: "R", First: 1, Rev: 7, Groups: []recovery.JournalGroup{{"A", "B", "C"}}}
 	living := answerOf("B", proto.Stage_TREE, state)
 	living.Offer.Quorum = true
 	copied := answerOf("B", proto.Stage_TAKING, state)
@@ -39,7 +39,7 @@ func TestCopyOfLivingNodesJournal(t *testing.T) {
 
 func TestDecideRecovery(t *testing.T) {
 	state := func(rev int64) recovery.State {
-		return recovery.State{Root: "R", Cluster: "R", First: 1, Rev: rev, Sets: []recovery.Set{{"A", "B", "C"}}}
+		return recovery.State{Root: "R", Cluster: "R", First: 1, Rev: rev, Groups: []recovery.JournalGroup{{"A", "B", "C"}}}
 	}
 	none, taking, tree := proto.Stage_NONE, proto.Stage_TAKING, proto.Stage_TREE
 	silent := seedReply{Addr: "c:1", Problem: errors.New("connection refused")}
@@ -84,8 +84,8 @@ func TestDecideRecovery(t *testing.T) {
 
 // A founder waits for offers that may be newer, and not for members that are gone.
 func TestPatience(t *testing.T) {
-	some := &recovery.Successor{Members: map[string]string{"A": "A1", "B": ""}}
-	all := &recovery.Successor{Members: map[string]string{"A": "A1", "B": "B1"}}
+	some := &recovery.RecoveredCluster{Members: map[string]string{"A": "A1", "B": ""}}
+	all := &recovery.RecoveredCluster{Members: map[string]string{"A": "A1", "B": "B1"}}
 	a := answerOf("A", proto.Stage_NONE, recovery.State{})
 	reads := answerOf("B", proto.Stage_TAKING, recovery.State{})
 	reads.Offer = new(proto.Offer)
@@ -108,7 +108,7 @@ func TestRestoreKeepsRoot(t *testing.T) {
 	now := recovery.StateOf(v)
 	assert.Equal(t, was.Root, now.Root)
 	assert.Equal(t, valueOf(v, ctl.ID), now.Cluster)
-	assert.Equal(t, 0, len(now.Sets))
+	assert.Equal(t, 0, len(now.Groups))
 	assert.T(t, now.Compare(was) > 0 && recovery.IsServing(v))
 	_, rev := v.Get(ctl.Journals)
 	assert.Equal(t, store.Missing, rev)

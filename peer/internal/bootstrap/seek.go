@@ -29,7 +29,7 @@ const (
 	minSeekPause = 50 * time.Millisecond // between two rounds of questions: longer after each round without a result
 	maxSeekPause = 250 * time.Millisecond
 	settleTime   = time.Second            // between the two rounds after which the node founds a cluster
-	tellEvery    = 10 * time.Second       // between two log lines with the same reason to wait
+	logEvery     = 10 * time.Second       // between two log lines with the same reason to wait
 	lastAnswers  = 100 * time.Millisecond // for the other seeds to answer, when one has a tree
 )
 
@@ -49,8 +49,8 @@ type seeker struct {
 	journal atomic.Pointer[string] // the id of the journal next to this node, also while it is read; "": none
 	ready   time.Time              // when this node could first continue the cluster
 
-	told   string // the latest reason to wait that was logged
-	toldAt time.Time
+	logged   string // the latest reason to wait that was logged
+	loggedAt time.Time
 }
 
 // findCluster finds the cluster of cfg.Attach, or founds or recovers it with the other nodes there. It continues until ctx
@@ -107,7 +107,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		}
 		switch {
 		case next.AtOnce || next.AskAgain && s.lone:
-			rest, next.WaitFor = time.Millisecond, s.told
+			rest, next.WaitFor = time.Millisecond, s.logged
 		case next.AskAgain:
 			rest, next.WaitFor = settleTime, "a moment: all are there"
 		case next.FoundWith != nil && s.cfg.Restore != nil:
@@ -145,13 +145,13 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 
 // logWait logs the reason to wait when it changes, and from time to time.
 func (s *seeker) logWait(why string) {
-	if why == s.told && time.Since(s.toldAt) < tellEvery {
+	if why == s.logged && time.Since(s.loggedAt) < logEvery {
 		return
 	}
 	if s.cfg.Waiting != nil {
 		s.cfg.Waiting(why)
 	}
-	s.told, s.toldAt = why, time.Now()
+	s.logged, s.loggedAt = why, time.Now()
 	s.cfg.Log.Info("waiting", "for", why)
 }
 

@@ -101,7 +101,7 @@ func (me *Identity) checkHello(h *proto.Hello) error {
 }
 
 // checkTree returns an error if the node that sent h has a tree of another cluster. Two nodes may each have founded a
-// successor of the same cluster, with the same members. On a link, consensus would mix their messages.
+// recovered cluster from the same state, with the same members. On a link, consensus would mix their messages.
 func (me *Identity) checkTree(h *proto.Hello) error {
 	if h.Tree == "" {
 		return nil
@@ -257,9 +257,9 @@ func noCommonVersion(other string, theirs versions, self string, mine versions) 
 
 // EncodeState returns a state of the tree as an Offer has it.
 func EncodeState(s recovery.State) *proto.TreeState {
-	t := &proto.TreeState{Root: s.Root, Cluster: s.Cluster, First: s.First, Rev: s.Rev, Sets: recovery.Lines(s.Sets), Fast: s.Fast}
+	t := &proto.TreeState{Root: s.Root, Cluster: s.Cluster, First: s.First, Rev: s.Rev, Sets: recovery.Lines(s.Groups), Fast: s.Fast}
 	if len(s.Saved) > 0 {
-		for _, journal := range recovery.Union(s.Sets) {
+		for _, journal := range recovery.Union(s.Groups) {
 			t.Saved = append(t.Saved, s.Saved[journal])
 		}
 	}
@@ -271,8 +271,8 @@ func DecodeState(t *proto.TreeState) recovery.State {
 	if t == nil {
 		return recovery.State{}
 	}
-	s := recovery.State{Root: t.Root, Cluster: t.Cluster, First: t.First, Rev: t.Rev, Sets: recovery.ParseSets(t.Sets), Fast: t.Fast}
-	for i, journal := range recovery.Union(s.Sets) {
+	s := recovery.State{Root: t.Root, Cluster: t.Cluster, First: t.First, Rev: t.Rev, Groups: recovery.ParseGroups(t.Sets), Fast: t.Fast}
+	for i, journal := range recovery.Union(s.Groups) {
 		if i < len(t.Saved) && t.Saved[i] > 0 {
 			if s.Saved == nil {
 				s.Saved = make(map[string]int64)

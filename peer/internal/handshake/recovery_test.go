@@ -92,7 +92,7 @@ func TestQuestionEndsEarly(t *testing.T) {
 }
 
 // Members of two clusters that continue the same one do not link, but they answer each other's questions.
-func TestNoLinkBetweenSuccessors(t *testing.T) {
+func TestNoLinkBetweenRecoveredClusters(t *testing.T) {
 	for _, secret := range []string{"", "x"} {
 		a, b, again := nodeOf(t, "ONE", true), nodeOf(t, "TWO", true), nodeOf(t, "ONE", true)
 		for _, n := range []*Identity{a, b, again} {
@@ -145,7 +145,7 @@ func TestVersionWhileRecoveryIsOn(t *testing.T) {
 }
 
 func TestStateOnTheWire(t *testing.T) {
-	s := recovery.State{Root: "A", Cluster: "B", First: 3, Rev: 4, Sets: []recovery.Set{{"x", "y"}, {"z"}}}
+	s := recovery.State{Root: "A", Cluster: "B", First: 3, Rev: 4, Groups: []recovery.JournalGroup{{"x", "y"}, {"z"}}}
 	assert.Equal(t, s, DecodeState(EncodeState(s)))
 	s.Fast, s.Saved = true, map[string]int64{"y": 3, "z": 2}
 	assert.Equal(t, s, DecodeState(EncodeState(s)))

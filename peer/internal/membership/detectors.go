@@ -17,7 +17,7 @@ const maxMissedChecks = 4
 type conditionTimer struct {
 	every int64 // the time between two checks
 	clock AwakeClock
-	held  map[consensus.ID]condition
+	nodes map[consensus.ID]condition
 }
 
 // condition is that of a node at the latest check.
@@ -30,8 +30,8 @@ type condition struct {
 // version has not changed for the time wait, and returns them again after the same time. After a pause of this node all
 // times begin again.
 func (t *conditionTimer) due(now, wait int64, versions map[consensus.ID]int64) (ids []consensus.ID) {
-	paused, before := t.clock.Advance(now, maxMissedChecks*t.every), t.held
-	t.held = make(map[consensus.ID]condition, len(versions))
+	paused, before := t.clock.Advance(now, maxMissedChecks*t.every), t.nodes
+	t.nodes = make(map[consensus.ID]condition, len(versions))
 	for id, version := range versions {
 		c, known := before[id]
 		if !known || paused || c.version != version {
@@ -41,7 +41,7 @@ func (t *conditionTimer) due(now, wait int64, versions map[consensus.ID]int64) (
 			ids = append(ids, id)
 			c.since = now
 		}
-		t.held[id] = c
+		t.nodes[id] = c
 	}
 	slices.Sort(ids)
 	return ids

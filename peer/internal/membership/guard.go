@@ -37,24 +37,24 @@ var errNoMode = errors.New("with recovery on, " + ctl.Durable + " is needed: wri
 //   - A change of the lease notes the earlier one, and one of the slots keeps their number right.
 //   - A lower format of mutations than that of the tree becomes the present one.
 //   - While recovery is on, a longer lease is noted on disk first: see leases.Announce.
-//   - While recovery is on, the Sets decide which nodes may be members: see recovery.NextStep. A write that changes the members
-//     is correct for the tree that its author saw. So it becomes a transaction which fails if the Sets or a slot have changed
+//   - While recovery is on, the journal groups decide which nodes may be members: see recovery.NextStep. A write that changes the members
+//     is correct for the tree that its author saw. So it becomes a transaction which fails if the journal groups or a slot have changed
 //     since.
 
-// SetsError says why the members cannot change yet.
-type SetsError struct {
-	Next recovery.Step // recovery.AddSet or Wait: the step to take first; or Refuse
+// GroupsError says why the members cannot change yet.
+type GroupsError struct {
+	Next recovery.Step // recovery.AddGroup or Wait: the step to take first; or Refuse
 }
 
-func (e *SetsError) Error() string {
-	if e.Next.Do == recovery.AddSet {
-		return "recovery is on, and a majority of the journals " + e.Next.Sets[0].String() + " must have the change to " + e.Next.Sets[1].String() + " on disk first"
+func (e *GroupsError) Error() string {
+	if e.Next.Do == recovery.AddGroup {
+		return "recovery is on, and a majority of the journals " + e.Next.Groups[0].String() + " must have the change to " + e.Next.Groups[1].String() + " on disk first"
 	}
 	return "recovery is on: " + e.Next.Why
 }
 
 // GuardWrite returns the mutation to propose instead of that of a client, or why the client cannot write this, or not yet: a
-// *SetsError, *formatFileError or *membersFileError, or errNoMode. Most mutations stay as they are. Otherwise added is true, and the new steps
+// *GroupsError, *formatFileError or *membersFileError, or errNoMode. Most mutations stay as they are. Otherwise added is true, and the new steps
 // follow the mutation's own steps. If a new step fails, the tree has changed since v: call GuardWrite again.
 func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err error) {
 	if !bytes.Contains(mutation, ctlPrefix) || !store.MayChangeAny(mutation, isGuarded) {
@@ -71,7 +71,7 @@ func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 		return nil, false, err
 	}
 	if first, rev := leases.Announce(v, steps); recovery.IsOn(v) && (first != nil || rev > recovery.Durable(v)) {
-		return nil, false, &SetsError{recovery.Step{Do: recovery.Wait, Why: "a majority of the journals must have the longer lease on disk first"}}
+		return nil, false, &GroupsError{recovery.Step{Do: recovery.Wait, Why: "a majority of the journals must have the longer lease on disk first"}}
 	}
 	checks := slices.Concat(leases.NoteChange(v, steps), countNewSlots(v, steps), keepFormat(v, steps))
 	if recovery.IsOn(v) && slices.ContainsFunc(steps, changesMembers) {
@@ -117,7 +117,7 @@ func checkMembersFiles(v store.View, steps []store.Step) error {
 		case s.Kind.IsCheck():
 			continue
 		case path == ctl.Journals:
-			if next := recovery.ParseSets(strings.Split(string(s.Value), "\n")); statusOf(v).AllowsSets(next) {
+			if next := recovery.ParseGroups(strings.Split(string(s.Value), "\n")); statusOf(v).AllowsGroups(next) {
 				continue
 			}
 		case path == ctl.SlotCount && s.Kind == store.Del:
@@ -132,7 +132,7 @@ func checkMembersFiles(v store.View, steps []store.Step) error {
 	return nil
 }
 
-// checkMembers returns a *SetsError unless the Sets allow the members after some steps.
+// checkMembers returns a *GroupsError unless the journal groups allow the members after some steps.
 func checkMembers(v store.View, steps []store.Step) error {
 	before, after := membersAfter(v, nil), membersAfter(v, steps)
 	if slices.Equal(before.ids, after.ids) && slices.Equal(before.journals, after.journals) {
@@ -141,7 +141,7 @@ func checkMembers(v store.View, steps []store.Step) error {
 	s := statusOf(v)
 	s.Settled = true // the caller waits for that
 	if next := s.Change(after.journals); next.Do != recovery.Nothing {
-		return &SetsError{next}
+		return &GroupsError{next}
 	}
 	return nil
 }
@@ -211,7 +211,7 @@ func stepError(v store.View, s store.Step) error {
 	return nil
 }
 
-// membersChecks returns the checks that a change of the members needs: that the Sets and all slots are as in v.
+// membersChecks returns the checks that a change of the members needs: that the journal groups and all slots are as in v.
 func membersChecks(v store.View) []store.Step {
 	_, rev := v.Get(ctl.Journals)
 	checks := []store.Step{{Kind: store.Check, Path: ctl.Journals, Rev: max(rev, store.Missing)}}

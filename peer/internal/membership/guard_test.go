@@ -121,7 +121,7 @@ func TestLongerLeaseIsOnDiskFirst(t *testing.T) {
 	g := newGuardedTree(t, ctl.ID, "ID", ctl.Journals, "J", ctl.Begun, "ID ID 1")
 	assert.Equal(t, nil, g.set(ctl.Lease, "2s"))
 	step := store.Step{Kind: store.Set, Path: ctl.Lease, Value: []byte("20s"), Rev: store.Clobber}
-	var late *SetsError
+	var late *GroupsError
 	assert.T(t, errors.As(g.write(step), &late))
 	first, _ := leases.Announce(g.st.View(), []store.Step{step})
 	m, err := store.EncodeTxn(first)

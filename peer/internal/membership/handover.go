@@ -32,7 +32,7 @@ import (
 //
 //  5. While recovery is on, the journals have the tree, too. So a member for which no other one stays keeps its slot, and
 //     ends as soon as a majority of the journals has the last change: see leave_saved.go. If others stay, it gives up the
-//     slot as above, but the Sets have to allow that. That can take a change of the Sets, which is better avoided when all
+//     slot as above, but the journal groups have to allow that. That can take a change of the groups, which is better avoided when all
 //     members are stopped one after the other. So it waits for a moment first.
 //
 // A member counts only if it has applied the announcement that this node leaves: a member that was heard just before may
@@ -48,7 +48,7 @@ const (
 	leaveSoon   = 3 * time.Second      // rule 3 waits for this time at most, and for a quarter of -drain
 	copyGrace   = 3 * time.Second      // for a node that has read the tree to become a member
 	leavePaused = 4 * handoverStepTime // without an observation: this node was paused
-	leaveSets   = time.Second          // before the Sets change
+	leaveGroups = time.Second          // before the journal groups change
 )
 
 // observation is what a leaving node sees of its cluster at one moment.
@@ -64,7 +64,7 @@ type observation struct {
 	copied  int64                  // when a node was last copying this node's tree
 
 	recoverable bool // the journals of the members can replace their memory
-	fits        bool // the Sets allow the members without this node
+	fits        bool // the journal groups allow the members without this node
 	stays       bool // another member is in touch with a majority, and not about to end
 }
 
@@ -86,7 +86,7 @@ const (
 	announceLeaving                // write that this node leaves
 	giveSlot                       // give the slot to a spare, or free it
 	handedOver                     // the others can continue without this node
-	noSuccessor                    // no other node can continue or has joined: this node may hold the last copy
+	noTakeover                     // no other node can continue or has joined: this node may hold the last copy
 	keepSlot                       // no other node can continue, but the journals have the tree
 )
 
@@ -115,7 +115,7 @@ func (d *departure) next(o *observation) handoverStep {
 		limit += int64(copyGrace)
 	}
 	if s.do != handedOver && o.now >= limit {
-		return handoverStep{do: noSuccessor}
+		return handoverStep{do: noTakeover}
 	}
 	return s
 }
@@ -137,7 +137,7 @@ func (d *departure) chooseStep(o *observation) handoverStep {
 	has, free := o.slotsOf(d.self)
 	alone := !o.healthy[d.self] && len(o.healthyOthers(d.self)) == 0 // it hears no majority
 	switch announced := o.leaving[d.self] > 0; {
-	case o.recoverable && has && alone && o.now-d.begun >= int64(leaveSets):
+	case o.recoverable && has && alone && o.now-d.begun >= int64(leaveGroups):
 		return handoverStep{do: keepSlot}
 	case announced && o.settled:
 		return handoverStep{do: handedOver}
@@ -149,7 +149,7 @@ func (d *departure) chooseStep(o *observation) handoverStep {
 		return handoverStep{why: "a change of the members is not in force yet"}
 	case o.recoverable && !o.stays:
 		return handoverStep{do: keepSlot}
-	case o.recoverable && !o.fits && o.now-d.begun < int64(leaveSets):
+	case o.recoverable && !o.fits && o.now-d.begun < int64(leaveGroups):
 		return handoverStep{why: "the journals of the members would change"}
 	case len(o.spares) > 0 && free == 0: // otherwise the spare takes the free one
 		return handoverStep{do: giveSlot, to: o.spares[0]}

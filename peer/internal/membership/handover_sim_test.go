@@ -350,9 +350,9 @@ func (w *leaveWorld) leave(n *leaveNode) {
 	}
 	s.strip = s.strip && !w.keepsSilent
 	if w.hasty && s.do == keepWaiting && len(o.healthyOthers(n.id)) == 0 && w.now-time.Duration(n.out.begun) > 3*time.Second {
-		s.do = noSuccessor
+		s.do = noTakeover
 	}
-	if s.do != noSuccessor {
+	if s.do != noTakeover {
 		n.closing = false
 	}
 	switch s.do {
@@ -365,7 +365,7 @@ func (w *leaveWorld) leave(n *leaveNode) {
 	case handedOver:
 		w.note("%s has left", n.id)
 		w.end(n, w.pause())
-	case noSuccessor:
+	case noTakeover:
 		if n.closing {
 			w.lastCopy(n)
 		}

@@ -98,12 +98,12 @@ func TestDepartureFirstLook(t *testing.T) {
 func TestDepartureOfTheLast(t *testing.T) {
 	alone := observationFrom("A2 - -")
 	assert.Equal(t, keepWaiting, after(10*time.Second-1, "A", alone).do)
-	assert.Equal(t, noSuccessor, after(10*time.Second, "A", alone).do)
+	assert.Equal(t, noTakeover, after(10*time.Second, "A", alone).do)
 	alone.copied = int64(29 * time.Second)
 	assert.Equal(t, keepWaiting, after(30*time.Second, "A", alone).do)
-	assert.Equal(t, noSuccessor, after(33*time.Second, "A", alone).do)
+	assert.Equal(t, noTakeover, after(33*time.Second, "A", alone).do)
 	alone.copied = int64(time.Hour)
-	assert.Equal(t, noSuccessor, after(time.Hour, "A", alone).do)
+	assert.Equal(t, noTakeover, after(time.Hour, "A", alone).do)
 }
 
 // A member that leaves a minority behind takes the slots of silent members from them.

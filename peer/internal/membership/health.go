@@ -23,7 +23,7 @@ func (k *Keeper) RemoveDeadNodes(ctx context.Context) {
 	detector := newDeadNodeDetector(k.Me.ID, k.Timeout, every)
 	k.watchCluster(ctx, every, func(c *Cluster) {
 		if !recovery.IsServing(c.View) {
-			return // a successor keeps its members until it serves clients
+			return // a recovered cluster keeps its members until it serves clients
 		}
 		for _, id := range detector.membersToRemove(&c.Info) {
 			k.removeMember(ctx, id)
@@ -104,7 +104,7 @@ func silentSpares(c *Cluster) map[consensus.ID]int64 {
 
 // ReattachWhenLost calls reattach when this node has heard no majority of the members for the time after, and then less
 // and less often, until ctx ends. All members that it knows may have been replaced one by one while it was paused. Then no
-// node that it trusts can name their successors, but a node at one of the addresses it knows may do so.
+// node that it trusts can name the new members, but a node at one of the addresses it knows may do so.
 func (k *Keeper) ReattachWhenLost(ctx context.Context, after time.Duration, reattach func(context.Context)) {
 	every := after / 8
 	d := lostQuorumDetector{self: k.Me.ID, after: int64(after), every: int64(every)}

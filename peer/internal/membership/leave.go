@@ -35,7 +35,7 @@ func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 		k.Log.Warn("this was the only node, and its data was in memory alone: it is lost. A node with -recover keeps it on disk")
 	}
 	if k.Drain == 0 || whole || !recovery.IsServing(k.Store.View()) {
-		return // a successor that does not serve yet keeps its members, and the data is where it was before
+		return // a recovered cluster that does not serve yet keeps its members, and the data is where it was before
 	}
 	begun := time.Now()
 	err := k.handOverSlot(ctx)
@@ -85,7 +85,7 @@ func (k *Keeper) handOverSlot(ctx context.Context) error {
 			return nil
 		case keepSlot:
 			return errKeepsSlot
-		case noSuccessor:
+		case noTakeover:
 			if k.Copies.Refuse() { // and no node has asked for the tree since
 				return errLastCopy
 			}
@@ -111,15 +111,15 @@ type waitLog struct {
 	longest time.Duration
 	why     string
 	since   int64
-	told    bool
+	logged  bool
 }
 
 func (w *waitLog) note(now int64, why string) {
 	if why != w.why {
-		w.why, w.since, w.told = why, now, false
+		w.why, w.since, w.logged = why, now, false
 	}
-	if !w.told && now-w.since > int64(leaveMoment) {
-		w.told = true
+	if !w.logged && now-w.since > int64(leaveMoment) {
+		w.logged = true
 		w.log.Info("waiting before this node ends; a second signal ends it at once", "why", why, "drain", w.longest)
 	}
 }

@@ -2,7 +2,7 @@
 //
 //   - a node registers (registration.go), takes a free slot, and says which revision it has applied (membership.go)
 //   - a node that restarts takes over the slot of its predecessor (predecessor.go)
-//   - while recovery is on, members change only as the journals allow it (sets.go, guard.go)
+//   - while recovery is on, members change only as the journals allow it (journal_groups.go, guard.go)
 //   - the members agree on the size of the tree (registration.go)
 //   - the members remove nodes that have ended, each node logs which members are slow, and a node
 //     that hears no majority looks for its cluster (health.go, by the rules in detectors.go)
@@ -85,7 +85,7 @@ type Keeper struct {
 
 	// Only keepMembership uses these.
 	returned bool // no predecessor is left that this node replaces
-	sets     setsWatch
+	groups   groupsWatch
 }
 
 // New returns a Keeper. If the limit of the tree is a default that leaves too little room, it raises that limit.
@@ -149,7 +149,7 @@ func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	if recovery.IsOn(k.Store.View()) {
-		return k.keepPlaceBySets(ctx)
+		return k.keepPlaceByGroups(ctx)
 	}
 	if !k.returned {
 		if err := k.replacePredecessor(ctx); err != nil {
@@ -161,9 +161,9 @@ func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	again, err := k.tellWritable(ctx, has)
+	again, err := k.reportWritable(ctx, has)
 	if err == nil && again == 0 && k.Me.Journal != "" {
-		return k.keepSets(ctx, "") // it may turn recovery on
+		return k.keepGroups(ctx, "") // it may turn recovery on
 	}
 	return again, err
 }
@@ -204,8 +204,8 @@ func (k *Keeper) findFreeSlot(v store.View) (has bool, free registry.Slot, ok bo
 	return registry.HasSlot(v, k.Me.ID), free, ok
 }
 
-// tellWritable writes whether this node takes writes itself. It does as soon as its slot is in force.
-func (k *Keeper) tellWritable(ctx context.Context, has bool) (time.Duration, error) {
+// reportWritable writes whether this node takes writes itself. It does as soon as its slot is in force.
+func (k *Keeper) reportWritable(ctx context.Context, has bool) (time.Duration, error) {
 	v := k.Store.View()
 	info, ok := k.Node.Cluster(ctx)
 	if !ok {
@@ -214,10 +214,10 @@ func (k *Keeper) tellWritable(ctx context.Context, has bool) (time.Duration, err
 	k.joining.Store(has != info.Writable)
 	said, _ := v.Get(ctl.NodeFile(k.Me.ID, ctl.Writable))
 	var err error
-	switch told := string(said) == "true"; {
-	case info.Writable && !told:
+	switch reported := string(said) == "true"; {
+	case info.Writable && !reported:
 		err = k.setOwnEntry(ctx, ctl.Writable, []byte("true"))
-	case !info.Writable && told:
+	case !info.Writable && reported:
 		err = k.deleteWritable(ctx)
 	}
 	if has != info.Writable {

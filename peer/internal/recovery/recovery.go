@@ -11,11 +11,11 @@ import (
 	"github.com/ha/doozer/internal/recoverytext"
 )
 
-// Set lists the journals of a cluster's members.
-type Set []string
+// JournalGroup lists the journals of a cluster's members.
+type JournalGroup []string
 
 // hasMajority reports whether have holds more than half of the journals in s.
-func (s Set) hasMajority(have map[string]string) bool {
+func (s JournalGroup) hasMajority(have map[string]string) bool {
 	count := 0
 	for _, journal := range s {
 		if have[journal] != "" {
@@ -25,39 +25,39 @@ func (s Set) hasMajority(have map[string]string) bool {
 	return count > len(s)/2
 }
 
-// Union returns the journals of all sets, in order.
-func Union(sets []Set) Set {
-	all := slices.Concat(sets...)
+// Union returns the journals of all groups, in order.
+func Union(groups []JournalGroup) JournalGroup {
+	all := slices.Concat(groups...)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// withUnion returns the sets of which a successor needs a majority: those of the state from which it continues, and that of
+// withUnion returns the groups of which a recovered cluster needs a majority: those of the state from which it continues, and that of
 // its own members.
-func withUnion(sets []Set) []Set {
-	if len(sets) < 2 {
-		return sets
+func withUnion(groups []JournalGroup) []JournalGroup {
+	if len(groups) < 2 {
+		return groups
 	}
-	return append(slices.Clone(sets), Union(sets))
+	return append(slices.Clone(groups), Union(groups))
 }
 
 // State describes a state of the tree. The zero State stands for no tree.
 type State struct {
-	Root    string // the id of the first cluster, from which all later ones descend
-	Cluster string // the id of the latest marked cluster
-	First   int64  // the revision with which Cluster began
-	Rev     int64  // the latest revision in this state
-	Sets    []Set  // the journals of the members: two Sets while they change
+	Root    string         // the id of the first cluster, from which all later ones descend
+	Cluster string         // the id of the latest cluster with a founding record
+	First   int64          // the revision with which Cluster began
+	Rev     int64          // the latest revision in this state
+	Groups  []JournalGroup // the journals of the members: two groups while they change
 
 	Fast  bool             // the cluster may have answered writes that are not on disk
 	Saved map[string]int64 // by journal: up to which revision of Cluster it has reported to be on disk
 }
 
 // Compare returns a positive number if s is newer than other, and a negative one if it is older. Of two states
-// with the same revisions, the one with fewer Sets is newer: a successor has turned recovery on, which replaces the Sets of
-// SetsBefore.
+// with the same revisions, the one with fewer groups is newer: a recovered cluster has turned recovery on, which replaces the groups of
+// GroupsBefore.
 func (s State) Compare(other State) int {
-	return cmp.Or(cmp.Compare(s.First, other.First), cmp.Compare(s.Rev, other.Rev), cmp.Compare(len(other.Sets), len(s.Sets)))
+	return cmp.Or(cmp.Compare(s.First, other.First), cmp.Compare(s.Rev, other.Rev), cmp.Compare(len(other.Groups), len(s.Groups)))
 }
 
 // IsContinuedBy reports whether next is a state of a cluster that continues the one of s.
@@ -97,14 +97,14 @@ type Reply struct {
 
 // Action is what a node without a tree does next. One field is set.
 type Action struct {
-	AttachTo []string   // copy the tree from one of these addresses
-	Continue *Successor // found this cluster
-	AskAgain bool       // ask once more, at once
-	WaitFor  string     // wait, and log the reason
+	AttachTo []string          // copy the tree from one of these addresses
+	Continue *RecoveredCluster // found this cluster
+	AskAgain bool              // ask once more, at once
+	WaitFor  string            // wait, and log the reason
 }
 
-// Successor is a cluster that continues an older one.
-type Successor struct {
+// RecoveredCluster is a cluster that continues an older one.
+type RecoveredCluster struct {
 	From    Reply             // the node that offers the newest state; it may still have its tree
 	Above   int64             // the revisions of the new cluster are higher
 	Members map[string]string // process ids, by journal; empty where none has answered
@@ -120,7 +120,7 @@ func HasData(replies []Reply) bool {
 // Decide decides by the replies of all nodes in this round and in the one before. One of them is the node itself.
 func Decide(self string, before, now []Reply) Action {
 	own := rootOf(self, now)
-	latest := latestMark(own, now)
+	latest := latestFounding(own, now)
 	var living, mine, strange []string
 	for _, r := range now {
 		related := own == "" || r.State.Root == "" || r.State.Root == own
@@ -156,8 +156,8 @@ func rootOf(self string, replies []Reply) string {
 	return ""
 }
 
-// latestMark returns the highest State.First that nodes without a tree offer, of clusters that descend from root.
-func latestMark(root string, replies []Reply) (first int64) {
+// latestFounding returns the highest State.First that nodes without a tree offer, of clusters that descend from root.
+func latestFounding(root string, replies []Reply) (first int64) {
 	for _, r := range replies {
 		if r.Problem == nil && !r.HasTree && root != "" && r.State.Root == root {
 			first = max(first, r.State.First)
@@ -181,7 +181,7 @@ func offersOf(root string, replies []Reply) []Reply {
 
 func compareOffers(a, b Reply) int { return a.State.Compare(b.State) }
 
-// continueNewest founds the successor of the newest cluster, if enough of the nodes are there. A node that still has its
+// continueNewest continues the newest cluster, if enough of the nodes are there. A node that still has its
 // tree offers data like the others, but counts for no majority.
 func continueNewest(self string, before, offers []Reply) Action {
 	slices.SortStableFunc(offers, func(a, b Reply) int { return cmp.Compare(costOf(self, a), costOf(self, b)) })
@@ -189,8 +189,8 @@ func continueNewest(self string, before, offers []Reply) Action {
 		return Action{WaitFor: "no node that answers has a state to continue from"}
 	}
 	newest := slices.MaxFunc(offers, compareOffers) // the first of equal ones
-	sets := newest.State.Sets
-	if len(sets) == 0 {
+	groups := newest.State.Groups
+	if len(groups) == 0 {
 		return Action{WaitFor: "a decision: the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " + recoverytext.Manual}
 	}
 	free := freeProcesses(offers)
@@ -198,21 +198,21 @@ func continueNewest(self string, before, offers []Reply) Action {
 	for _, r := range back {
 		free[r.Journal] = ""
 	}
-	sets = withUnion(sets)
-	all := Union(sets)
-	for _, set := range sets {
-		if !set.hasMajority(free) {
-			return Action{WaitFor: reasonToWait(set, free, back)}
+	groups = withUnion(groups)
+	all := Union(groups)
+	for _, group := range groups {
+		if !group.hasMajority(free) {
+			return Action{WaitFor: reasonToWait(group, free, back)}
 		}
 	}
 	if founder := founderOf(all, free); free[founder] != self {
 		return Action{WaitFor: "the node with the journal " + founder + ", which founds the cluster"}
 	}
 	still := freeInBoth(before, free)
-	if slices.ContainsFunc(sets, func(s Set) bool { return !s.hasMajority(still) }) {
+	if slices.ContainsFunc(groups, func(s JournalGroup) bool { return !s.hasMajority(still) }) {
 		return Action{AskAgain: true}
 	}
-	next := &Successor{From: newest, Members: make(map[string]string), Back: back}
+	next := &RecoveredCluster{From: newest, Members: make(map[string]string), Back: back}
 	filled := maps.Clone(free)
 	for _, r := range offers {
 		next.Above = max(next.Above, r.Highest)
@@ -220,7 +220,7 @@ func continueNewest(self string, before, offers []Reply) Action {
 			filled[r.Journal] = ""
 		}
 	}
-	next.MayLack = slices.ContainsFunc(newest.State.Sets, func(s Set) bool { return !s.hasMajority(filled) })
+	next.MayLack = slices.ContainsFunc(newest.State.Groups, func(s JournalGroup) bool { return !s.hasMajority(filled) })
 	for _, journal := range all {
 		next.Members[journal] = free[journal]
 	}
@@ -280,9 +280,9 @@ func freeInBoth(before []Reply, free map[string]string) map[string]string {
 	return both
 }
 
-// founderOf returns the first journal of the set whose process is free.
-func founderOf(set Set, free map[string]string) string {
-	for _, journal := range set {
+// founderOf returns the first journal of the group whose process is free.
+func founderOf(group JournalGroup, free map[string]string) string {
+	for _, journal := range group {
 		if free[journal] != "" {
 			return journal
 		}
@@ -290,14 +290,14 @@ func founderOf(set Set, free map[string]string) string {
 	return ""
 }
 
-func reasonToWait(set Set, free map[string]string, back []Reply) string {
+func reasonToWait(group JournalGroup, free map[string]string, back []Reply) string {
 	var missing []string
-	for _, journal := range set {
+	for _, journal := range group {
 		if free[journal] == "" {
 			missing = append(missing, journal)
 		}
 	}
-	why := fmt.Sprintf("a majority of the journals %s; missing: %s", strings.Join(set, ", "), strings.Join(missing, ", "))
+	why := fmt.Sprintf("a majority of the journals %s; missing: %s", strings.Join(group, ", "), strings.Join(missing, ", "))
 	for _, r := range back {
 		why += "; " + DescribeBack(r)
 	}
@@ -328,7 +328,7 @@ const (
 
 // Choose returns what a survivor does that has heard no majority for long, or knows that a majority of the members has ended.
 // cluster is the id of its own cluster, and own is the state of its tree. The others can continue if the journals next to this node
-// and to those that it reaches are a majority of each Set.
+// and to those that it reaches are a majority of each group.
 //
 // In the fast mode, a member that is not heard can have the only copy of a write. In the durable mode, a majority of the journals has
 // that write, too. The newest state says which mode was on. A cluster that no state names never served clients, so it has no writes.
@@ -341,7 +341,7 @@ func Choose(cluster string, own State, journal string, there []Witness, ended bo
 		}
 	}
 	switch {
-	case !Suffice(own.Sets, journals):
+	case !Suffice(own.Groups, journals):
 		return KeepTree
 	case ended || newest.Cluster != cluster:
 		return GiveUp
@@ -353,11 +353,11 @@ func Choose(cluster string, own State, journal string, there []Witness, ended bo
 	return GiveUp
 }
 
-// Suffice reports whether these journals are a majority of each Set.
-func Suffice(sets []Set, journals []string) bool {
+// Suffice reports whether these journals are a majority of each group.
+func Suffice(groups []JournalGroup, journals []string) bool {
 	have := make(map[string]string)
 	for _, journal := range journals {
 		have[journal] = journal // "" is none
 	}
-	return len(sets) > 0 && !slices.ContainsFunc(withUnion(sets), func(s Set) bool { return !s.hasMajority(have) })
+	return len(groups) > 0 && !slices.ContainsFunc(withUnion(groups), func(s JournalGroup) bool { return !s.hasMajority(have) })
 }

@@ -11,17 +11,17 @@ import (
 )
 
 func TestDecide(t *testing.T) {
-	state := State{Root: "c0", Cluster: "c1", First: 100, Rev: 150, Sets: []Set{{"A", "B", "C"}}}
-	changing := State{Root: "c0", Cluster: "c1", First: 100, Rev: 160, Sets: []Set{{"A", "B", "C"}, {"B", "C", "D"}}}
-	empty := State{Root: "c0", Cluster: "c2", First: 90, Rev: 9000, Sets: []Set{{"A"}}}
+	state := State{Root: "c0", Cluster: "c1", First: 100, Rev: 150, Groups: []JournalGroup{{"A", "B", "C"}}}
+	changing := State{Root: "c0", Cluster: "c1", First: 100, Rev: 160, Groups: []JournalGroup{{"A", "B", "C"}, {"B", "C", "D"}}}
+	empty := State{Root: "c0", Cluster: "c2", First: 90, Rev: 9000, Groups: []JournalGroup{{"A"}}}
 	free := func(journal string, s State) Reply {
 		return Reply{Addr: "at-" + journal, ID: journal + "1", Journal: journal, State: s, Highest: s.Rev}
 	}
-	other := State{Root: "x0", Cluster: "x1", First: 900, Rev: 950, Sets: []Set{{"X"}}}
+	other := State{Root: "x0", Cluster: "x1", First: 900, Rev: 950, Groups: []JournalGroup{{"X"}}}
 	early := State{Root: "c0", Cluster: "c0", Rev: 9}
 	twin := free("B", state)
 	twin.ID = "B2"
-	survivor := free("C", State{Root: "c0", Cluster: "c1", First: 100, Rev: 170, Sets: state.Sets})
+	survivor := free("C", State{Root: "c0", Cluster: "c1", First: 100, Rev: 170, Groups: state.Groups})
 	survivor.HasTree = true
 	old := free("C", state)
 	old.HasTree = true
@@ -35,23 +35,23 @@ func TestDecide(t *testing.T) {
 		{"a minority", []Reply{free("A", state), silent, silent},
 			Action{WaitFor: "a majority of the journals A, B, C; missing: B, C"}},
 		{"a majority", []Reply{free("A", state), free("B", empty), silent},
-			Action{Continue: &Successor{From: free("A", state), Above: 9000, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
+			Action{Continue: &RecoveredCluster{From: free("A", state), Above: 9000, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
 		{"an empty journal, which a person has given the id of a lost one", []Reply{free("A", state), free("B", State{}), silent},
-			Action{Continue: &Successor{From: free("A", state), Above: 150, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}, MayLack: true}}},
+			Action{Continue: &RecoveredCluster{From: free("A", state), Above: 150, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}, MayLack: true}}},
 		{"another node founds", []Reply{free("B", state), free("C", state), silent},
 			Action{WaitFor: "the node with the journal B, which founds the cluster"}},
 		{"a majority of both Sets", []Reply{free("A", state), free("D", changing), free("C", state)},
-			Action{Continue: &Successor{From: free("D", changing), Above: 160, Members: map[string]string{"A": "A1", "B": "", "C": "C1", "D": "D1"}}}},
+			Action{Continue: &RecoveredCluster{From: free("D", changing), Above: 160, Members: map[string]string{"A": "A1", "B": "", "C": "C1", "D": "D1"}}}},
 		{"a majority of one Set only", []Reply{free("A", changing), free("B", state), silent},
 			Action{WaitFor: "a majority of the journals B, C, D; missing: C, D"}},
 		{"a cluster with a quorum", []Reply{free("A", state), free("B", state), {Addr: "at-C", ID: "C1", HasTree: true, Quorum: true}},
 			Action{AttachTo: []string{"at-C"}}},
 		{"a tree from before the latest mark", []Reply{free("A", state), free("B", state), {Addr: "at-C", ID: "C1", HasTree: true, Quorum: true, State: early}},
-			Action{Continue: &Successor{From: free("A", state), Above: 150, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
+			Action{Continue: &RecoveredCluster{From: free("A", state), Above: 150, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
 		{"a successor that this node is a member of", []Reply{free("A", state), free("B", state), {Addr: "at-C", ID: "C1", HasTree: true, Member: true}},
 			Action{AttachTo: []string{"at-C"}}},
 		{"another cluster's data does not count", []Reply{free("A", state), free("B", state), free("X", other)},
-			Action{Continue: &Successor{From: free("A", state), Above: 150, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
+			Action{Continue: &RecoveredCluster{From: free("A", state), Above: 150, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
 		{"a living cluster that is another one", []Reply{free("A", state), {Addr: "at-X", ID: "X1", HasTree: true, Quorum: true, State: other}},
 			Action{WaitFor: "a decision: the journal next to this node has the data of another cluster than at-X; correct -a, or move the journal away if it is from an earlier installation"}},
 		{"a living cluster, and no data here", []Reply{free("A", State{}), free("B", state), {Addr: "at-X", ID: "X1", HasTree: true, Quorum: true, State: other}},
@@ -59,9 +59,9 @@ func TestDecide(t *testing.T) {
 		{"recovery was off", []Reply{free("A", early), free("B", early)},
 			Action{WaitFor: "a decision: the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " + recoverytext.Manual}},
 		{"a survivor has the newest state", []Reply{free("A", state), free("B", state), survivor},
-			Action{Continue: &Successor{From: survivor, Above: 170, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
+			Action{Continue: &RecoveredCluster{From: survivor, Above: 170, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
 		{"a survivor has no newer state", []Reply{old, free("A", state), free("B", state)},
-			Action{Continue: &Successor{From: free("A", state), Above: 150, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
+			Action{Continue: &RecoveredCluster{From: free("A", state), Above: 150, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
 		{"a survivor does not count", []Reply{free("A", state), survivor},
 			Action{WaitFor: "a majority of the journals A, B, C; missing: B, C"}},
 		{"two nodes with the same journal", []Reply{free("A", state), free("B", state), twin},
@@ -78,7 +78,7 @@ func TestDecide(t *testing.T) {
 
 // B was returned to an earlier copy of its disk, as the newest state shows. It counts for no majority.
 func TestJournalGoneBack(t *testing.T) {
-	newest := State{Root: "c0", Cluster: "c1", First: 100, Rev: 150, Sets: []Set{{"A", "B", "C"}}, Saved: map[string]int64{"A": 120, "B": 130}}
+	newest := State{Root: "c0", Cluster: "c1", First: 100, Rev: 150, Groups: []JournalGroup{{"A", "B", "C"}}, Saved: map[string]int64{"A": 120, "B": 130}}
 	offer := func(journal string, s State) Reply {
 		return Reply{ID: journal + "1", Journal: journal, State: s, Highest: s.Rev}
 	}
@@ -101,8 +101,8 @@ func TestJournalGoneBack(t *testing.T) {
 }
 
 func TestChoose(t *testing.T) {
-	sets := []Set{{"A", "B", "C"}}
-	fast := State{Root: "c0", Cluster: "c1", First: 100, Rev: 150, Sets: sets, Fast: true}
+	groups := []JournalGroup{{"A", "B", "C"}}
+	fast := State{Root: "c0", Cluster: "c1", First: 100, Rev: 150, Groups: groups, Fast: true}
 	durable, later, next := fast, fast, fast
 	durable.Fast = false
 	later.Rev = 160
@@ -132,7 +132,7 @@ func TestChoose(t *testing.T) {
 }
 
 func TestSuffice(t *testing.T) {
-	one, two := []Set{{"A", "B", "C"}}, []Set{{"A", "B", "C"}, {"B", "C", "D"}}
+	one, two := []JournalGroup{{"A", "B", "C"}}, []JournalGroup{{"A", "B", "C"}, {"B", "C", "D"}}
 	assert.T(t, Suffice(one, []string{"A", "C"}))
 	assert.T(t, !Suffice(one, []string{"A", "D", ""}))
 	assert.T(t, Suffice(two, []string{"A", "C", "D"}))

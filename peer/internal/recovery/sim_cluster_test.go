@@ -42,9 +42,9 @@ type simState struct {
 type simAbout struct {
 	slots   []registry.Slot
 	members []string
-	addrs   map[string]string // of registered nodes
-	before  []recovery.Set    // that count while recovery is off
-	status  recovery.Status   // without what depends on the time
+	addrs   map[string]string       // of registered nodes
+	before  []recovery.JournalGroup // that count while recovery is off
+	status  recovery.Status         // without what depends on the time
 }
 
 func aboutNodes(v store.View) *simAbout {
@@ -65,7 +65,7 @@ func aboutNodes(v store.View) *simAbout {
 			a.status.Spares = append(a.status.Spares, recovery.JournalOf(v, id))
 		}
 	}
-	a.before = recovery.SetsBefore(journals)
+	a.before = recovery.GroupsBefore(journals)
 	return a
 }
 
@@ -170,7 +170,7 @@ func (c *simCluster) add(now int, changes bool) {
 	} else {
 		last := c.last()
 		next.state, next.serving, next.about = last.state, last.serving, last.about
-		if recovery.IsMarked(v) {
+		if recovery.IsRecorded(v) {
 			next.state.Rev = v.Rev()
 		}
 	}

@@ -143,7 +143,7 @@ func (w *simWorld) swapDisks(a, b *simHost) {
 	w.note("%s and %s swap their disks", a.addr(), b.addr())
 }
 
-// canSpare reports whether a majority of each Set that any node or journal knows remains without the journals of some hosts.
+// canSpare reports whether a majority of each group that any node or journal knows remains without the journals of some hosts.
 func (w *simWorld) canSpare(lost ...*simHost) bool {
 	var kept []string
 	for _, h := range w.hosts {
@@ -155,8 +155,8 @@ func (w *simWorld) canSpare(lost ...*simHost) bool {
 		if t.of == nil {
 			return true
 		}
-		sets, _ := recovery.SetsOf(t.of.last().view)
-		return recovery.Suffice(t.state().Sets, kept) && recovery.Suffice(sets, kept)
+		groups, _ := recovery.GroupsOf(t.of.last().view)
+		return recovery.Suffice(t.state().Groups, kept) && recovery.Suffice(groups, kept)
 	}
 	for _, h := range w.hosts {
 		if !enough(h.disk) || !enough(h.written) || !enough(h.received) || h.node != nil && (!enough(h.node.tree) || !enough(h.node.offer)) {
@@ -166,7 +166,7 @@ func (w *simWorld) canSpare(lost ...*simHost) bool {
 	return true
 }
 
-// loseDisk replaces the disk of a host, unless too few journals would be left of a Set.
+// loseDisk replaces the disk of a host, unless too few journals would be left of a group.
 func (w *simWorld) loseDisk(h *simHost) {
 	if !w.canSpare(h) {
 		return

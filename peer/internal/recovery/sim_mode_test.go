@@ -37,7 +37,7 @@ func (w *simWorld) readMode(s recovery.State, t simTree) recovery.State {
 	return s
 }
 
-// checkFast checks that a successor lacks a write that was answered early only if a majority of the members has ended. A node that gave
+// checkFast checks that a recovered cluster lacks a write that was answered early only if a majority of the members has ended. A node that gave
 // up its place by itself in that mode has not: it could have waited for the others.
 func (w *simWorld) checkFast(c *simCluster) {
 	v := c.last().view

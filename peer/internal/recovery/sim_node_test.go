@@ -155,7 +155,7 @@ func (w *simWorld) leaveDead(n *simNode) bool {
 	}
 	n.awaits = choice == recovery.AwaitMembers
 	switch {
-	case len(about.status.Sets) == 0:
+	case len(about.status.Groups) == 0:
 		return false
 	case over && !n.tree.of.hasBegun():
 		w.giveUp(n, "it never began, and a majority is gone")
@@ -187,7 +187,7 @@ func (w *simWorld) maintain(n *simNode) {
 		w.propose(n, []store.Step{{Kind: store.Set, Path: ctl.Durable, Value: []byte([]string{"true", "false"}[w.rnd.IntN(2)]), Rev: store.Clobber}})
 	default:
 		w.removeSilent(n)
-		w.keepSets(n)
+		w.keepGroups(n)
 	}
 }
 
@@ -282,7 +282,7 @@ func (w *simWorld) reply(n, to *simNode) recovery.Reply {
 	r := recovery.Reply{Addr: n.host.addr(), ID: n.id, Journal: n.host.journal, HasTree: n.copies, Highest: n.host.highest}
 	if n.tree.of != nil {
 		r.HasTree, r.State = true, n.tree.state()
-		r.Quorum = n.tree.of.hasBegun() && w.quorum(n) || len(r.State.Sets) == 0 // nodes join any tree while recovery is off
+		r.Quorum = n.tree.of.hasBegun() && w.quorum(n) || len(r.State.Groups) == 0 // nodes join any tree while recovery is off
 		_, r.Member = registry.SlotOf(n.tree.view(), to.id)
 		r.Highest = max(r.Highest, n.tree.view().Applied())
 		return r
@@ -300,8 +300,8 @@ func (w *simWorld) reply(n, to *simNode) recovery.Reply {
 // offers returns the state that a node without a tree offers.
 func (n *simNode) offers() recovery.State {
 	s := n.offer.state()
-	if n.offer.of != nil && len(s.Sets) == 0 {
-		s.Sets = n.offer.now().about.before
+	if n.offer.of != nil && len(s.Groups) == 0 {
+		s.Groups = n.offer.now().about.before
 	}
 	return s
 }
@@ -363,7 +363,7 @@ func (w *simWorld) attach(n *simNode, addrs []string) bool {
 }
 
 // found makes the cluster that continues an older one. It reports whether it could get the state.
-func (w *simWorld) found(n *simNode, next *recovery.Successor) bool {
+func (w *simWorld) found(n *simNode, next *recovery.RecoveredCluster) bool {
 	m := w.nodes[next.From.ID]
 	if m == nil || m.dead || !w.connected(n.host, m.host) {
 		return false
@@ -384,14 +384,14 @@ func (w *simWorld) found(n *simNode, next *recovery.Successor) bool {
 		slots++
 	}
 	var members []simMember
-	var set recovery.Set
-	off := len(from.state().Sets) == 0
+	var set recovery.JournalGroup
+	off := len(from.state().Groups) == 0
 	for _, journal := range slices.Sorted(maps.Keys(next.Members)) {
 		if off && !slices.Contains(from.now().about.status.Members, journal) { // it is next to a spare
 			continue
 		}
 		set = append(set, journal)
-		if w.firstSet && !slices.Contains(from.state().Sets[0], journal) {
+		if w.firstGroup && !slices.Contains(from.state().Groups[0], journal) {
 			continue
 		}
 		member := simMember{next.Members[journal], "nowhere", journal}
@@ -418,7 +418,7 @@ func (w *simWorld) found(n *simNode, next *recovery.Successor) bool {
 		store.File{Path: ctl.ID, Value: []byte(id)},
 		store.File{Path: ctl.Origin, Value: fmt.Appendf(nil, "%s %d", state.Cluster, state.Rev)})
 	if off {
-		files = append(files, store.File{Path: ctl.Journals, Value: recovery.FormatSets([]recovery.Set{set})},
+		files = append(files, store.File{Path: ctl.Journals, Value: recovery.FormatGroups([]recovery.JournalGroup{set})},
 			store.File{Path: ctl.Begun, Value: recovery.FormatBegun(state.Root, state.Cluster, state.First)})
 	}
 	n.tree, n.taking, n.since, n.heard = simTree{w.newCluster(id, from, first, files), 0}, false, w.Now, w.Now
@@ -430,16 +430,16 @@ func (w *simWorld) found(n *simNode, next *recovery.Successor) bool {
 func (w *simWorld) planted(round []recovery.Reply) []recovery.Reply {
 	round = slices.Clone(round)
 	for i := range round {
-		sets := slices.Clone(round[i].State.Sets)
-		if w.oneSet && len(sets) > 1 {
-			sets = sets[1:]
+		groups := slices.Clone(round[i].State.Groups)
+		if w.oneGroup && len(groups) > 1 {
+			groups = groups[1:]
 		}
-		for j := range sets {
-			if w.minority && len(sets[j]) > 2 {
-				sets[j] = sets[j][:len(sets[j])-2]
+		for j := range groups {
+			if w.minority && len(groups[j]) > 2 {
+				groups[j] = groups[j][:len(groups[j])-2]
 			}
 		}
-		round[i].State.Sets = sets
+		round[i].State.Groups = groups
 		if w.byRevision {
 			round[i].State.First = 0
 		}

@@ -57,7 +57,7 @@ func TestRecoverySimulated(t *testing.T) {
 	assert.T(t, served > runs/2 && changes > runs/20, served, changes)
 }
 
-// The power is cut when recovery has just been turned on, and no journal has the first Set yet. The cluster continues if all
+// The power is cut when recovery has just been turned on, and no journal has the first group yet. The cluster continues if all
 // nodes are there, and waits if one is missing.
 func TestTurnedOnDuringPowerCut(t *testing.T) {
 	tried := 0
@@ -71,11 +71,11 @@ func TestTurnedOnDuringPowerCut(t *testing.T) {
 			h.keeps, h.received = false, simTree{}
 		}
 		c := w.hosts[0].node.tree.of
-		if len(c.last().state.Sets) > 0 {
+		if len(c.last().state.Groups) > 0 {
 			continue // that was too early
 		}
 		tried++
-		w.until(func() bool { return len(c.last().state.Sets) > 0 })
+		w.until(func() bool { return len(c.last().state.Groups) > 0 })
 		w.off(w.hosts...)
 		w.on(w.hosts[:3]...)
 		w.wait()
@@ -85,7 +85,7 @@ func TestTurnedOnDuringPowerCut(t *testing.T) {
 		if w.failed != nil || !isServing(w.hosts[0]) {
 			t.Fatalf("seed %d: %v\n%s", seed, w.failed, w.log())
 		}
-		assert.Equal(t, []recovery.Set{{"A", "B", "C"}}, w.hosts[0].node.tree.of.last().state.Sets)
+		assert.Equal(t, []recovery.JournalGroup{{"A", "B", "C"}}, w.hosts[0].node.tree.of.last().state.Groups)
 	}
 	assert.T(t, tried > 5, tried)
 }

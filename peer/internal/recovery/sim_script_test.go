@@ -17,14 +17,14 @@ var simBugList = []struct {
 	slots int
 }{
 	{"a minority is enough", func(b *simBugs) { b.minority = true }, scriptMinority, 3},
-	{"only the last Set counts", func(b *simBugs) { b.oneSet = true }, scriptBothSets, 3},
+	{"only the last Set counts", func(b *simBugs) { b.oneGroup = true }, scriptBothGroups, 3},
 	{"a successor has only the members that answer", func(b *simBugs) { b.fewMembers = true }, scriptFewMembers, 5},
-	{"a member votes before its Set is on disk", func(b *simBugs) { b.eagerSet = true }, scriptNewSet, 3},
+	{"a member votes before its Set is on disk", func(b *simBugs) { b.eagerGroup = true }, scriptNewGroup, 3},
 	{"a Set ends before the members that it allowed", func(b *simBugs) { b.unsettled = true }, scriptConfigs, 3},
 	{"any member may leave its slot free", func(b *simBugs) { b.freeLeave = true }, scriptLeave, 3},
-	{"a successor has the members of the first Set alone", func(b *simBugs) { b.firstSet = true }, scriptSiblings, 3},
-	{"a successor serves without a mark", func(b *simBugs) { b.unmarked = true }, scriptNoMark, 3},
-	{"a successor serves before the mark is on disk", func(b *simBugs) { b.early = true }, scriptMark, 3},
+	{"a successor has the members of the first Set alone", func(b *simBugs) { b.firstGroup = true }, scriptSiblings, 3},
+	{"a successor serves without a mark", func(b *simBugs) { b.unmarked = true }, scriptNoRecord, 3},
+	{"a successor serves before the mark is on disk", func(b *simBugs) { b.early = true }, scriptRecord, 3},
 	{"nodes ask only once", func(b *simBugs) { b.oneRound = true }, scriptOneRound, 5},
 	{"a journal is copied, and both are used", func(b *simBugs) { b.copied = true }, scriptCopy, 3},
 	{"the highest revision wins", func(b *simBugs) { b.byRevision = true }, scriptRevisions, 3},
@@ -91,14 +91,14 @@ func (w *simWorld) apart(hosts ...*simHost) {
 	w.split(1_000_000, func(h *simHost) bool { return slices.Contains(hosts, h) })
 }
 
-// hasSets reports whether the newest tree of the cluster of h's node lists so many Sets, and the journal of the host with is
+// hasGroups reports whether the newest tree of the cluster of h's node lists so many groups, and the journal of the host with is
 // in the last one.
-func hasSets(h *simHost, count int, with *simHost) bool {
+func hasGroups(h *simHost, count int, with *simHost) bool {
 	if h.node == nil || h.node.tree.of == nil {
 		return false
 	}
-	sets := h.node.tree.of.last().state.Sets
-	return len(sets) == count && slices.Contains(sets[count-1], with.journal)
+	groups := h.node.tree.of.last().state.Groups
+	return len(groups) == count && slices.Contains(groups[count-1], with.journal)
 }
 
 func isServing(h *simHost) bool {
@@ -122,13 +122,13 @@ func scriptMinority(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptBothSets: an operator is about to replace a by d. b and d restart apart from the others.
-func scriptBothSets(w *simWorld, h []*simHost) {
+// scriptBothGroups: an operator is about to replace a by d. b and d restart apart from the others.
+func scriptBothGroups(w *simWorld, h []*simHost) {
 	b, d := h[1], h[3]
 	w.until(func() bool { return len(w.servedBy) > 0 })
-	next := recovery.FormatSets([]recovery.Set{{"A", "B", "C"}, {"B", "C", "D"}})
+	next := recovery.FormatGroups([]recovery.JournalGroup{{"A", "B", "C"}, {"B", "C", "D"}})
 	w.propose(b.node, []store.Step{{Kind: store.Set, Path: ctl.Journals, Value: next, Rev: store.Clobber}})
-	w.until(func() bool { return len(b.disk.state().Sets) == 2 && len(d.disk.state().Sets) == 2 })
+	w.until(func() bool { return len(b.disk.state().Groups) == 2 && len(d.disk.state().Groups) == 2 })
 	w.apart(b, d)
 	w.off(b, d)
 	w.on(b, d)
@@ -146,13 +146,13 @@ func scriptFewMembers(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptNewSet: d replaces a while the journals of b and c do not write. b and a restart apart from the others.
-func scriptNewSet(w *simWorld, h []*simHost) {
+// scriptNewGroup: d replaces a while the journals of b and c do not write. b and a restart apart from the others.
+func scriptNewGroup(w *simWorld, h []*simHost) {
 	a, b, c, d := h[0], h[1], h[2], h[3]
 	w.until(func() bool { return len(w.servedBy) > 0 && d.disk.of != nil })
 	w.off(a)
 	b.keeps, c.keeps = false, false
-	w.until(func() bool { return hasSets(b, 2, d) && inForce(c, 3) })
+	w.until(func() bool { return hasGroups(b, 2, d) && inForce(c, 3) })
 	w.apart(a, b)
 	w.off(b)
 	w.on(a, b)
@@ -188,8 +188,8 @@ func scriptReport(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptMark: c is ahead when all lose power. a and b continue, and end as soon as clients are served. Then b meets c.
-func scriptMark(w *simWorld, h []*simHost) {
+// scriptRecord: c is ahead when all lose power. a and b continue, and end as soon as clients are served. Then b meets c.
+func scriptRecord(w *simWorld, h []*simHost) {
 	a, b, c := h[0], h[1], h[2]
 	w.off(h[3])
 	a.keeps, b.keeps = false, false
@@ -209,7 +209,9 @@ func scriptConfigs(w *simWorld, h []*simHost) {
 	w.lazy = true
 	b.node.tree.of.alpha = 100_000
 	w.apart(a)
-	w.until(func() bool { return hasSets(b, 1, d) && len(b.disk.state().Sets) == 1 && len(d.disk.state().Sets) == 1 })
+	w.until(func() bool {
+		return hasGroups(b, 1, d) && len(b.disk.state().Groups) == 1 && len(d.disk.state().Groups) == 1
+	})
 	w.apart(b, d)
 	w.off(b, d)
 	w.on(b, d)
@@ -232,8 +234,8 @@ func scriptRevisions(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptNoMark is like scriptRevisions, but a and b end as soon as a write is durable.
-func scriptNoMark(w *simWorld, h []*simHost) {
+// scriptNoRecord is like scriptRevisions, but a and b end as soon as a write is durable.
+func scriptNoRecord(w *simWorld, h []*simHost) {
 	a, b, c := h[0], h[1], h[2]
 	w.off(h[3])
 	a.keeps, b.keeps = false, false
@@ -270,14 +272,14 @@ func scriptLeave(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptSiblings: two clusters continue an older one, because d alone knows its latest Set. The second one is marked, and
+// scriptSiblings: two clusters continue an older one, because d alone knows its latest group. The second one is marked, and
 // never serves. Then the first one serves. Then d returns.
 func scriptSiblings(w *simWorld, h []*simHost) {
 	a, b, c, d := h[0], h[1], h[2], h[3]
 	w.off(a)
-	w.until(func() bool { return hasSets(b, 2, d) && inForce(b, 3) })
+	w.until(func() bool { return hasGroups(b, 2, d) && inForce(b, 3) })
 	b.keeps, c.keeps = false, false
-	w.until(func() bool { return hasSets(b, 1, d) && d.disk.of != nil && len(d.disk.state().Sets) == 1 })
+	w.until(func() bool { return hasGroups(b, 1, d) && d.disk.of != nil && len(d.disk.state().Groups) == 1 })
 	w.off(b, c, d)
 	w.on(a, b, c)
 	b.keeps = false

@@ -35,7 +35,7 @@ func (w *simWorld) ownAddrs(n *simNode) []string {
 	if t.of != nil {
 		about := t.now().about
 		for id, addr := range about.addrs {
-			if slices.Contains(about.members, id) || slices.Contains(recovery.Union(about.status.Sets), recovery.JournalOf(t.view(), id)) {
+			if slices.Contains(about.members, id) || slices.Contains(recovery.Union(about.status.Groups), recovery.JournalOf(t.view(), id)) {
 				addrs = append(addrs, addr)
 			}
 		}
@@ -68,7 +68,7 @@ func (w *simWorld) announce(n *simNode) {
 			registered = registered || addr == h.addr()
 		}
 		isSeed := slices.Contains(n.host.seeds, h.addr())
-		if h.node != nil && w.connected(n.host, h) && (isSeed && !registered && (w.quorum(n) || len(about.status.Sets) > 0) || registered && !n.tree.of.hasBegun()) {
+		if h.node != nil && w.connected(n.host, h) && (isSeed && !registered && (w.quorum(n) || len(about.status.Groups) > 0) || registered && !n.tree.of.hasBegun()) {
 			h.node.callers[n.host.addr()] = w.Now
 		}
 	}

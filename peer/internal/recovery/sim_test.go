@@ -27,7 +27,7 @@ type simPlan struct {
 	diskTime     int        // up to which a journal takes for a step
 	jump         int        // up to which revisions jump
 	alpha        int        // entries after which a change of the members is in force
-	changeTime   int        // that a step to change the Sets takes, about
+	changeTime   int        // that a step to change the groups takes, about
 	startsOff    bool       // recovery is off at first
 	mix          []simFault // the faults to draw from; none: all kinds
 	lazy         bool       // changes of the members are in force late
@@ -40,17 +40,17 @@ type simPlan struct {
 
 // simBugs are bugs that can be planted.
 type simBugs struct {
-	minority    bool // a successor needs one journal less
-	unmarked    bool // a successor serves at once
-	oneRound    bool // nodes ask only once before they found a successor
+	minority    bool // a recovered cluster needs one journal less
+	unmarked    bool // a recovered cluster serves at once
+	oneRound    bool // nodes ask only once before they found a recovered cluster
 	copied      bool // a journal is copied, and both are used
-	early       bool // a successor serves with the mark, before that is on disk
+	early       bool // a recovered cluster serves with the founding record, before that is on disk
 	byRevision  bool // the highest revision wins, whatever its cluster is
-	eagerSet    bool // a member votes before the Set with its journal is on disk
-	unsettled   bool // a Set ends before the members that it allowed
-	oneSet      bool // only the last Set needs a majority
-	firstSet    bool // a successor has the members of the first Set alone
-	fewMembers  bool // nodes that did not answer are no members of a successor
+	eagerGroup  bool // a member votes before the group with its journal is on disk
+	unsettled   bool // a group ends before the members that it allowed
+	oneGroup    bool // only the last group needs a majority
+	firstGroup  bool // a recovered cluster has the members of the first group alone
+	fewMembers  bool // nodes that did not answer are no members of a recovered cluster
 	freeLeave   bool // any member may leave its slot free
 	anyNode     bool // a journal follows any node, not only the one next to it
 	earlyReport bool // a journal reports revisions before they are on disk
@@ -77,7 +77,7 @@ type simWorld struct {
 	restarts int      // of nodes that waited for others
 	moves    int      // of hosts to new addresses
 	listed   []string // the seeds that operators write into command lines
-	changes  int      // of Sets
+	changes  int      // of groups
 	writes   int
 	pending  []simWrite
 	fast     []simWrite      // that were answered before they were known to be on disk
@@ -201,7 +201,7 @@ func (w *simWorld) checkDurable(c *simCluster) {
 }
 
 // checkOver checks that the cluster whose state is continued can never agree on anything again, whatever the links are. Nodes
-// that took its tree after the time asked had none then, and are no members of the successor.
+// that took its tree after the time asked had none then, and are no members of the recovered cluster.
 func (w *simWorld) checkOver(from simTree, asked int) {
 	id := from.state().Cluster
 	for from.of.id != id && from.of.from.of != nil {
@@ -242,7 +242,7 @@ func newSimWorld(seed uint64, p simPlan) *simWorld {
 	w := &simWorld{simPlan: p, rnd: rand.New(rand.NewPCG(seed, 3)), nodes: map[string]*simNode{}, cut: map[[2]int]bool{}, durable: map[int]int{},
 		deserted: map[string]bool{}, servedBy: map[*simCluster]bool{}, ended: map[*simCluster]*simCluster{}}
 	var members []simMember
-	var set recovery.Set
+	var set recovery.JournalGroup
 	for i := range p.hosts {
 		h := &simHost{place: i, address: fmt.Sprint("host", i), journal: string(rune('A' + i)), keeps: true}
 		w.hosts = append(w.hosts, h)
@@ -265,7 +265,7 @@ func newSimWorld(seed uint64, p simPlan) *simWorld {
 	}
 	files := append(memberFiles(members, p.slots), store.File{Path: ctl.ID, Value: []byte("cluster0")})
 	if !p.startsOff {
-		files = append(files, store.File{Path: ctl.Journals, Value: recovery.FormatSets([]recovery.Set{set})},
+		files = append(files, store.File{Path: ctl.Journals, Value: recovery.FormatGroups([]recovery.JournalGroup{set})},
 			store.File{Path: ctl.Begun, Value: recovery.FormatBegun("cluster0", "cluster0", 1)})
 	}
 	if p.mode != "" {
@@ -317,7 +317,7 @@ func simulate(seed uint64, p simPlan) *simWorld {
 func (w *simWorld) needsDecision() bool {
 	know := 0
 	for _, h := range w.hosts {
-		if h.node != nil && len(newer(h.node.offer, h.node.tree).state().Sets) > 0 {
+		if h.node != nil && len(newer(h.node.offer, h.node.tree).state().Groups) > 0 {
 			know++
 		}
 	}

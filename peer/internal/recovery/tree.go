@@ -24,57 +24,57 @@ func ClusterOf(v store.View) string {
 	return string(id)
 }
 
-// SetsOf returns the Sets that a tree lists, and the revision at which they changed last. There are none while recovery is
+// GroupsOf returns the groups that a tree lists, and the revision at which they changed last. There are none while recovery is
 // off.
-func SetsOf(v store.View) (sets []Set, rev int64) {
+func GroupsOf(v store.View) (groups []JournalGroup, rev int64) {
 	text, rev := v.Get(ctl.Journals)
-	return ParseSets(strings.Split(strings.TrimSpace(string(text)), "\n")), rev
+	return ParseGroups(strings.Split(strings.TrimSpace(string(text)), "\n")), rev
 }
 
-// ParseSets parses lines, each with the ids of a Set's journals.
-func ParseSets(lines []string) (sets []Set) {
+// ParseGroups parses lines, each with the ids of a group's journals.
+func ParseGroups(lines []string) (groups []JournalGroup) {
 	for _, line := range lines {
-		if set := strings.Fields(line); len(set) > 0 {
-			sets = append(sets, set)
+		if group := strings.Fields(line); len(group) > 0 {
+			groups = append(groups, group)
 		}
 	}
-	return sets
+	return groups
 }
 
-// Lines is the inverse of ParseSets.
-func Lines(sets []Set) (lines []string) {
-	for _, set := range sets {
-		lines = append(lines, strings.Join(set, " "))
+// Lines is the inverse of ParseGroups.
+func Lines(groups []JournalGroup) (lines []string) {
+	for _, group := range groups {
+		lines = append(lines, strings.Join(group, " "))
 	}
 	return lines
 }
 
-// FormatSets returns the content of ctl.Journals.
-func FormatSets(sets []Set) []byte { return []byte(strings.Join(Lines(sets), "\n")) }
+// FormatGroups returns the content of ctl.Journals.
+func FormatGroups(groups []JournalGroup) []byte { return []byte(strings.Join(Lines(groups), "\n")) }
 
-// FormatBegun returns the content of ctl.Begun, the mark that a cluster serves clients.
+// FormatBegun returns the content of ctl.Begun, the founding record.
 func FormatBegun(root, cluster string, first int64) []byte {
 	return fmt.Appendf(nil, "%s %s %d", root, cluster, first)
 }
 
-// StateOf returns the state that a tree counts as. Without the mark, that is the state from which its cluster continues.
+// StateOf returns the state that a tree counts as. Without the founding record, that is the state from which its cluster continues.
 func StateOf(v store.View) State {
 	id := ClusterOf(v)
 	s := State{Root: id, Cluster: id, Rev: v.Rev(), Fast: isFast(v)}
-	s.Sets, _ = SetsOf(v)
+	s.Groups, _ = GroupsOf(v)
 	if f := begunFields(v); len(f) >= 3 {
 		s.Root, s.Cluster = f[0], f[1]
 		s.First, _ = strconv.ParseInt(f[2], 10, 64) // 0 if it is damaged: the oldest
 	}
-	if !IsMarked(v) {
+	if !IsRecorded(v) {
 		origin, _ := v.Get(ctl.Origin)
 		_, rev, _ := strings.Cut(string(origin), " ")
 		s.Rev, _ = strconv.ParseInt(rev, 10, 64)
 		return s // its journals have reported nothing about the cluster that it continues
 	}
-	_, mark := v.Get(ctl.Begun) // a journal that has less counts as of the cluster before
-	for _, journal := range Union(s.Sets) {
-		if rev := SavedBy(v, journal); rev >= mark {
+	_, record := v.Get(ctl.Begun) // a journal that has less counts as of the cluster before
+	for _, journal := range Union(s.Groups) {
+		if rev := SavedBy(v, journal); rev >= record {
 			if s.Saved == nil {
 				s.Saved = make(map[string]int64)
 			}
@@ -86,14 +86,14 @@ func StateOf(v store.View) State {
 
 // isFast reports whether this state, or a later one of the same cluster, can lack writes on the disks that clients have seen. It
 // can if the fast mode is on, or the durable mode has begun and that is not on disk yet. The end of the durable mode counts for
-// clients when it is on disk, so a majority of the journals has it, too. A cluster without the mark continues one that is over.
+// clients when it is on disk, so a majority of the journals has it, too. A cluster without the founding record continues one that is over.
 func isFast(v store.View) bool {
 	mode, rev := v.Get(ctl.Durable)
-	return string(bytes.TrimSpace(mode)) != ctl.DurableOn || IsMarked(v) && Durable(v) < rev
+	return string(bytes.TrimSpace(mode)) != ctl.DurableOn || IsRecorded(v) && Durable(v) < rev
 }
 
-// IsMarked reports whether the cluster of a tree may serve clients. Without recovery every cluster may.
-func IsMarked(v store.View) bool {
+// IsRecorded reports whether a cluster has its founding record, or needs none because recovery is off.
+func IsRecorded(v store.View) bool {
 	f := begunFields(v)
 	return !IsOn(v) || len(f) >= 3 && f[1] == ClusterOf(v)
 }
@@ -104,53 +104,55 @@ func begunFields(v store.View) []string {
 	return strings.Fields(string(begun))
 }
 
-// These words follow in ctl.Begun, one after the other, as a successor comes into use.
+// These words follow in ctl.Begun, one after the other, as a recovered cluster comes into use.
 const (
 	servingWord  = " serving"  // it serves clients
 	grantingWord = " granting" // it grants locks: no client still counts on a lock of the older cluster
 )
 
-// FormatServing returns the next content of ctl.Begun, once a majority of each Set has the mark on disk. begun is the present one.
-func FormatServing(begun []byte) []byte { return fmt.Appendf(nil, "%s%s", markIn(begun), servingWord) }
-
-// FormatGranting returns the next content of ctl.Begun, once the successor has served clients for the lease of a session, or its
-// tree has all locks. begun is the present one.
-func FormatGranting(begun []byte) []byte {
-	return fmt.Appendf(nil, "%s%s%s", markIn(begun), servingWord, grantingWord)
+// FormatServing returns the next content of ctl.Begun, once a majority of each group has the founding record on disk. begun is the present one.
+func FormatServing(begun []byte) []byte {
+	return fmt.Appendf(nil, "%s%s", recordIn(begun), servingWord)
 }
 
-// markIn returns the content of ctl.Begun without the words that may follow.
-func markIn(begun []byte) []byte {
+// FormatGranting returns the next content of ctl.Begun, once the recovered cluster has served clients for the lease of a session, or its
+// tree has all locks. begun is the present one.
+func FormatGranting(begun []byte) []byte {
+	return fmt.Appendf(nil, "%s%s%s", recordIn(begun), servingWord, grantingWord)
+}
+
+// recordIn returns the content of ctl.Begun without the words that may follow.
+func recordIn(begun []byte) []byte {
 	return bytes.TrimSuffix(bytes.TrimSuffix(begun, []byte(grantingWord)), []byte(servingWord))
 }
 
-// IsServing reports whether a cluster serves clients, and may change its members. A successor does not with the mark alone,
-// because a majority of the journals may continue an older cluster until they have the mark on disk.
+// IsServing reports whether a cluster serves clients, and may change its members. For a recovered cluster the founding record is not enough,
+// because a majority of the journals may continue an older cluster until they have the record on disk.
 func IsServing(v store.View) bool {
 	return hasWords(v, 1)
 }
 
-// MayGrant reports whether new ephemeral files may be created. Unless HasAllLocks, a successor may lack the file of a lock that a
+// MayGrant reports whether new ephemeral files may be created. Unless HasAllLocks, a recovered cluster may lack the file of a lock that a
 // client still holds, until the lease of the client's session has passed.
 func MayGrant(v store.View) bool { return hasWords(v, 2) }
 
-// HasAllLocks reports whether a successor can grant locks as soon as it serves clients: its tree lacks none that a client holds.
+// HasAllLocks reports whether a recovered cluster can grant locks as soon as it serves clients: its tree lacks none that a client holds.
 func HasAllLocks(v store.View) bool {
 	origin, _ := v.Get(ctl.Origin)
 	all, rev := v.Get(ctl.AllLocks)
 	return rev > 0 && bytes.Equal(all, origin)
 }
 
-// hasWords reports whether so many words follow the mark. A cluster that continues no other one does not need them.
+// hasWords reports whether so many words follow the founding record. A cluster that continues no other one does not need them.
 func hasWords(v store.View, count int) bool {
 	f := begunFields(v)
-	return !IsOn(v) || IsMarked(v) && (f[0] == f[1] || len(f) >= 3+count)
+	return !IsOn(v) || IsRecorded(v) && (f[0] == f[1] || len(f) >= 3+count)
 }
 
-// MayServe reports whether a marked cluster may write FormatServing: a majority of each Set has the mark on disk.
+// MayServe reports whether a cluster may write FormatServing: a majority of each group has the founding record on disk.
 func MayServe(v store.View) bool {
 	_, rev := v.Get(ctl.Begun)
-	return IsMarked(v) && Durable(v) >= rev
+	return IsRecorded(v) && Durable(v) >= rev
 }
 
 // FormatSaved returns the content of a file in ctl.Saved, as the journals of this release write it.
@@ -158,34 +160,34 @@ func FormatSaved(rev int64, cluster string) []byte {
 	return ctl.FormatSaved(rev, cluster, store.Format)
 }
 
-// Durable returns the revision up to which a majority of each Set has the tree on disk, as far as v shows. It is 0 while
+// Durable returns the revision up to which a majority of each group has the tree on disk, as far as v shows. It is 0 while
 // recovery is off.
 func Durable(v store.View) int64 { return DurableNow(v, nil) }
 
-// DurableNow is like Durable, but also counts newer reports that are not in v. told maps the id of a node to the revision up to
+// DurableNow is like Durable, but also counts newer reports that are not in v. reported maps the id of a node to the revision up to
 // which the journal next to that node is on disk. Nodes that are not registered in v do not count: the others may have continued
 // the cluster before such a node took this tree.
-func DurableNow(v store.View, told map[string]int64) int64 {
-	sets, _ := SetsOf(v)
-	if len(sets) == 0 {
+func DurableNow(v store.View, reported map[string]int64) int64 {
+	groups, _ := GroupsOf(v)
+	if len(groups) == 0 {
 		return 0
 	}
-	byJournal := make(map[string]int64, len(told))
-	for id, rev := range told {
+	byJournal := make(map[string]int64, len(reported))
+	for id, rev := range reported {
 		if journal := JournalOf(v, id); journal != "" {
 			byJournal[journal] = max(byJournal[journal], rev)
 		}
 	}
-	return durableIn(v, sets, byJournal)
+	return durableIn(v, groups, byJournal)
 }
 
-// durableIn returns the durable revision for some Sets. told has reports that are not in v, by the ids of the journals.
-func durableIn(v store.View, sets []Set, told map[string]int64) int64 {
+// durableIn returns the durable revision for some groups. reported has reports that are not in v, by the ids of the journals.
+func durableIn(v store.View, groups []JournalGroup, reported map[string]int64) int64 {
 	durable := int64(store.MaxRev)
-	for _, set := range sets {
+	for _, group := range groups {
 		var saved []int64
-		for _, journal := range set {
-			saved = append(saved, max(SavedBy(v, journal), told[journal]))
+		for _, journal := range group {
+			saved = append(saved, max(SavedBy(v, journal), reported[journal]))
 		}
 		slices.Sort(saved)
 		durable = min(durable, saved[(len(saved)-1)/2])
@@ -229,22 +231,22 @@ func JournalsOf(v store.View, nodes []string) (journals []string) {
 	return journals
 }
 
-// MayHaveMembers reports whether the nodes may be the members of the cluster, by the Sets in v.
+// MayHaveMembers reports whether the nodes may be the members of the cluster, by the groups in v.
 func MayHaveMembers(v store.View, members []string) bool {
-	sets, rev := SetsOf(v)
-	return len(sets) == 0 || allowedBy(sets, durableIn(v, sets[:1], nil) >= rev, JournalsOf(v, members))
+	groups, rev := GroupsOf(v)
+	return len(groups) == 0 || allowedBy(groups, durableIn(v, groups[:1], nil) >= rev, JournalsOf(v, members))
 }
 
 // StatusOf returns what the files under ctl.Recovery say. It leaves the fields about the members as they are.
 func StatusOf(v store.View) Status {
-	sets, rev := SetsOf(v)
-	if len(sets) == 0 {
-		return Status{Marked: true, Serving: true, Grants: true}
+	groups, rev := GroupsOf(v)
+	if len(groups) == 0 {
+		return Status{Recorded: true, Serving: true, Grants: true}
 	}
 	_, first := v.Get(ctl.ID) // the revision with which this cluster began
 	return Status{
-		Sets: sets, OnDisk: durableIn(v, sets[:1], nil) >= rev,
-		Began: durableIn(v, sets, nil) >= max(first, 1), Marked: IsMarked(v), Kept: MayServe(v), Serving: IsServing(v), Grants: MayGrant(v),
+		Groups: groups, OnDisk: durableIn(v, groups[:1], nil) >= rev,
+		Began: durableIn(v, groups, nil) >= max(first, 1), Recorded: IsRecorded(v), Kept: MayServe(v), Serving: IsServing(v), Grants: MayGrant(v),
 	}
 }
 

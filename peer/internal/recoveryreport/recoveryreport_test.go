@@ -81,16 +81,16 @@ func TestDescribe(t *testing.T) {
 	closed := Describe(st.View(), behind).Closed
 	assert.Equal(t, "the recovered cluster waits until a majority of the journals has it on disk; missing: A, B b:8046; if this takes long, look at their logs", closed)
 	setFiles(t, st, ctl.Begun, "C1 C2 90", ctl.Saved+"/A", "99 C2")
-	closed = Describe(st.View(), behind).Closed // the mark has to be on disk, too
+	closed = Describe(st.View(), behind).Closed // the founding record has to be on disk, too
 	assert.Equal(t, "the recovered cluster waits until a majority of the journals has it on disk; missing: B b:8046; if this takes long, look at their logs", closed)
 	setFiles(t, st, ctl.Begun, "C1 C2 90 serving")
 	assert.Equal(t, "", Describe(st.View(), behind).Closed)
 }
 
-func TestDescribeSuccessor(t *testing.T) {
+func TestDescribeRecovery(t *testing.T) {
 	at := time.Date(2026, 12, 24, 8, 0, 0, 0, time.UTC)
 	state := func(rev int64) recovery.State {
-		return recovery.State{Root: "C0", Cluster: "C1", First: 5, Rev: rev, Sets: []recovery.Set{{"A", "B", "C"}, {"A", "B", "D"}}}
+		return recovery.State{Root: "C0", Cluster: "C1", First: 5, Rev: rev, Groups: []recovery.JournalGroup{{"A", "B", "C"}, {"A", "B", "D"}}}
 	}
 	newest := recovery.Reply{Addr: "b:1", ID: "N2", Journal: "B", State: state(70), Time: at.Add(-time.Hour)}
 	replies := []recovery.Reply{
@@ -100,7 +100,7 @@ func TestDescribeSuccessor(t *testing.T) {
 		{Addr: "e:1", ID: "N5", HasTree: true, State: state(65)},
 		{Addr: "f:1", ID: "N6"},
 	}
-	r := DescribeSuccessor(&recovery.Successor{From: newest}, replies, at)
+	r := DescribeRecovery(&recovery.RecoveredCluster{From: newest}, replies, at)
 	want := &proto.Recovered{At: at, Cluster: "C1", Rev: 70, Time: at.Add(-time.Hour), From: "b:1",
 		Sources: []proto.RecoverSource{{Addr: "a:1", Journal: "A", Rev: 60}, {Addr: "b:1", Journal: "B", Rev: 70}, {Addr: "d:1", Journal: "D"}}, Missing: []string{"C"}}
 	assert.Equal(t, want, r)
@@ -113,7 +113,7 @@ func TestDescribeSuccessor(t *testing.T) {
 func TestLog(t *testing.T) {
 	var out bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&out, nil))
-	var told told
+	var before logged
 	last := &proto.Recovered{At: time.Now(), Rev: 70, From: "b:1", Sources: []proto.RecoverSource{{Addr: "b:1"}}, Missing: []string{"C"}}
 	status := func(change func(*proto.RecoveryStatus)) *proto.RecoveryStatus {
 		s := &proto.RecoveryStatus{On: true, Last: last, Journals: []proto.JournalStatus{{ID: "A", Addr: "a:1", Rev: 5}}}
@@ -132,7 +132,7 @@ func TestLog(t *testing.T) {
 		{&proto.RecoveryStatus{Last: last, Without: []string{"a:1", "b:1"}}, `all data is in memory alone" without_journal=a:1,b:1`},
 	} {
 		for range 2 {
-			told.logChanges(log, step.status)
+			before.logChanges(log, step.status)
 		}
 		assert.Equal(t, 1, strings.Count(out.String(), "\n"), i, out.String())
 		assert.T(t, strings.Contains(out.String(), step.want), i, out.String())

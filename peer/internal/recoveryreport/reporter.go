@@ -26,7 +26,7 @@ type Reporter struct {
 	Log     *slog.Logger
 
 	ages   Ages
-	told   told
+	logged logged
 	awaits atomic.Pointer[string]
 }
 
@@ -59,7 +59,7 @@ func (r *Reporter) Run(ctx context.Context) {
 	defer ticker.Stop()
 	for {
 		r.ages.Add(r.Store.View().Rev(), time.Duration(r.Now()))
-		r.told.logChanges(r.Log, r.Status())
+		r.logged.logChanges(r.Log, r.Status())
 		select {
 		case <-ctx.Done():
 			return
@@ -68,8 +68,8 @@ func (r *Reporter) Run(ctx context.Context) {
 	}
 }
 
-// told is what was logged last.
-type told struct {
+// logged is what was logged last.
+type logged struct {
 	on, begun bool
 	closed    string
 	without   string          // the nodes that keep recovery off
@@ -77,7 +77,7 @@ type told struct {
 }
 
 // logChanges logs how the state differs from the one that was logged last.
-func (t *told) logChanges(log *slog.Logger, s *proto.RecoveryStatus) {
+func (t *logged) logChanges(log *slog.Logger, s *proto.RecoveryStatus) {
 	if t.closed == "" && s.Closed != "" {
 		log.Warn("refusing clients", "why", s.Closed)
 	}
@@ -101,7 +101,7 @@ func (t *told) logChanges(log *slog.Logger, s *proto.RecoveryStatus) {
 }
 
 // logBehind logs when a journal falls behind, and when it has caught up.
-func (t *told) logBehind(log *slog.Logger, s *proto.RecoveryStatus) {
+func (t *logged) logBehind(log *slog.Logger, s *proto.RecoveryStatus) {
 	behind := make(map[string]bool)
 	for _, j := range s.Journals {
 		behind[j.ID] = recoverytext.IsLate(j.BehindMS)

@@ -19,8 +19,8 @@ import (
 // Describe returns the state of recovery as a tree shows it. behind returns the age of the oldest change above a revision.
 func Describe(v store.View, behind func(rev int64) time.Duration) *proto.RecoveryStatus {
 	s := &proto.RecoveryStatus{Last: ReadRecovered(v)}
-	sets, _ := recovery.SetsOf(v)
-	if len(sets) == 0 {
+	groups, _ := recovery.GroupsOf(v)
+	if len(groups) == 0 {
 		s.Without = withoutJournal(v)
 		return s
 	}
@@ -30,7 +30,7 @@ func Describe(v store.View, behind func(rev int64) time.Duration) *proto.Recover
 	}
 	s.BehindMS = behind(s.Durable).Milliseconds()
 	addrs := addrsByJournal(v)
-	for _, id := range recovery.Union(sets) {
+	for _, id := range recovery.Union(groups) {
 		rev := recovery.SavedBy(v, id)
 		s.Journals = append(s.Journals, proto.JournalStatus{ID: id, Addr: addrs[id], Rev: rev, BehindMS: behind(rev).Milliseconds()})
 	}
@@ -71,13 +71,13 @@ func ReasonClosed(v store.View) string {
 		return ""
 	}
 	needed := int64(1) // any state of this cluster
-	if recovery.IsMarked(v) {
+	if recovery.IsRecorded(v) {
 		_, needed = v.Get(ctl.Begun)
 	}
-	sets, _ := recovery.SetsOf(v)
+	groups, _ := recovery.GroupsOf(v)
 	addrs := addrsByJournal(v)
 	var missing []string
-	for _, id := range recovery.Union(sets) {
+	for _, id := range recovery.Union(groups) {
 		if recovery.SavedBy(v, id) < needed {
 			missing = append(missing, strings.TrimSpace(id+" "+addrs[id]))
 		}
@@ -88,8 +88,8 @@ func ReasonClosed(v store.View) string {
 	return fmt.Sprintf("the recovered cluster waits until a majority of the journals has it on disk; missing: %s; if this takes long, look at their logs", strings.Join(missing, ", "))
 }
 
-// DescribeSuccessor describes how a cluster continues. replies are those with which recovery.Decide decided.
-func DescribeSuccessor(next *recovery.Successor, replies []recovery.Reply, now time.Time) *proto.Recovered {
+// DescribeRecovery describes how a cluster continues. replies are those with which recovery.Decide decided.
+func DescribeRecovery(next *recovery.RecoveredCluster, replies []recovery.Reply, now time.Time) *proto.Recovered {
 	state := next.From.State
 	r := &proto.Recovered{At: now.UTC().Truncate(time.Millisecond), Cluster: state.Cluster, Rev: state.Rev, From: next.From.Addr}
 	if !next.From.Time.IsZero() {
@@ -107,7 +107,7 @@ func DescribeSuccessor(next *recovery.Successor, replies []recovery.Reply, now t
 		}
 		r.Sources = append(r.Sources, source)
 	}
-	for _, journal := range slices.Concat(state.Sets...) {
+	for _, journal := range slices.Concat(state.Groups...) {
 		if !part[journal] && !slices.Contains(r.Missing, journal) {
 			r.Missing = append(r.Missing, journal)
 		}

@@ -41,13 +41,13 @@ type Keeper struct {
 
 // WarnBadTime logs a warning, until ctx ends, whenever the text in ctl.Lease is not a valid session time.
 func (k *Keeper) WarnBadTime(ctx context.Context) {
-	var told int64 // the revision that was checked last
+	var checked int64 // the revision that was checked last
 	wait.Loop(ctx, k.Log, k.Store, ctl.Lease, func() time.Duration {
 		text, rev := k.Store.View().Get(ctl.Lease)
-		if _, err := proto.ParseLease(text); err != nil && rev > 0 && rev != told {
+		if _, err := proto.ParseLease(text); err != nil && rev > 0 && rev != checked {
 			k.Log.Warn("the lease of sessions is as if there were no "+ctl.Lease, "lease", proto.DefaultLease, "err", err)
 		}
-		told = rev
+		checked = rev
 		return 0
 	})
 }

@@ -18,7 +18,7 @@ import (
 
 func TestPace(t *testing.T) {
 	begun := time.Unix(1000, 0)
-	const chunk, due = calmRate / 64, time.Second / 64
+	const chunk, due = pacedRate / 64, time.Second / 64
 	urgent := false
 	p := pace{begun: begun, next: begun, total: 1000, urgent: func() bool { return urgent }}
 	add := func(after time.Duration, bytes int) time.Duration { return p.addFiles(begun.Add(after), 1, bytes) }
@@ -32,7 +32,7 @@ func TestPace(t *testing.T) {
 	assert.Equal(t, time.Duration(0), add(time.Second, 100*chunk))
 	urgent = false
 	assert.Equal(t, due, add(time.Second, chunk), "later chunks do not pay for urgent ones")
-	assert.Equal(t, time.Duration(0), add(calmTime+1, 100*chunk))
+	assert.Equal(t, time.Duration(0), add(pacedTime+1, 100*chunk))
 }
 
 // TestCopyOutpacesEntries checks that the files arrive before the entries that are learned meanwhile fill the memory that the
@@ -43,12 +43,12 @@ func TestCopyOutpacesEntries(t *testing.T) {
 		files, entries int64 // bytes; a second
 		calm           bool  // whether there is time for a calm copy
 	}{
-		{10 * calmRate, 0, true},
-		{10 * calmRate, 15 << 20, true},
-		{10 * calmRate, 30 << 20, false},
-		{100 * calmRate, 5 << 20, true},
-		{100 * calmRate, 15 << 20, false},
-		{100 * calmRate, 100 << 20, false},
+		{10 * pacedRate, 0, true},
+		{10 * pacedRate, 15 << 20, true},
+		{10 * pacedRate, 30 << 20, false},
+		{100 * pacedRate, 5 << 20, true},
+		{100 * pacedRate, 15 << 20, false},
+		{100 * pacedRate, 100 << 20, false},
 	} {
 		const chunk = 64 << 10
 		begun := time.Unix(1000, 0)
@@ -60,17 +60,17 @@ func TestCopyOutpacesEntries(t *testing.T) {
 			p.entries = int64(now.Sub(begun).Seconds() * float64(test.entries))
 			assert.T(t, p.entries < maxDeltaBytes(p.files)/4*3, test, p)
 		}
-		calm := time.Duration(test.files) * time.Second / calmRate
+		calm := time.Duration(test.files) * time.Second / pacedRate
 		assert.Equal(t, test.calm, now.Sub(begun) > calm*95/100, test, now.Sub(begun))
 	}
 }
 
 // A copy takes its time, unless it is urgent.
-func TestCalmCopy(t *testing.T) {
+func TestPacedCopy(t *testing.T) {
 	st, err := store.New(store.Config{})
 	assert.Equal(t, nil, err)
 	for i := range 100 {
-		set(t, st, fmt.Sprint("/f", i), string(make([]byte, calmRate/100)))
+		set(t, st, fmt.Sprint("/f", i), string(make([]byte, pacedRate/100)))
 	}
 	sizes := func(st *store.Store) string { return fmt.Sprint(st.View().Totals()) }
 	copyTime := func(version uint32, urgent func() bool) (took time.Duration) {

@@ -42,7 +42,7 @@ func SendOffered(conn *proto.Conn, v store.View, copies *Copies) error {
 }
 
 // After a power cut, all nodes have the same tree in their journals, and one of them continues the cluster from it. The other
-// members then need only the files below /ctl: a successor takes no writes from clients before it serves them, so all other
+// members then need only the files below /ctl: a recovered cluster takes no writes from clients before it serves them, so all other
 // files are those of the state from which it continues.
 
 // SharesFiles reports whether the files outside of /ctl in v are those of has: the state of an older cluster that a node sends in
@@ -55,10 +55,10 @@ func SharesFiles(v store.View, has *proto.TreeState) bool {
 	return string(origin) == fmt.Sprintf("%s %d", has.Cluster, has.Rev)
 }
 
-// StateToShare returns the state to send as Hello.has for a tree, or nil if its successor may differ from it outside of /ctl.
+// StateToShare returns the state to send as Hello.has for a tree, or nil if the cluster that continues it may differ from it outside of /ctl.
 func StateToShare(v store.View) *proto.TreeState {
 	s := recovery.StateOf(v)
-	if s.Rev != v.Rev() { // v is of an unmarked successor, and counts as the state before
+	if s.Rev != v.Rev() { // v is of a recovered cluster without its founding record, and counts as the state before
 		return nil
 	}
 	return handshake.EncodeState(s)

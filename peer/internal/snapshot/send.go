@@ -84,15 +84,15 @@ func LearnedSince(m *consensus.Machine, applied, after int64) *proto.Learned {
 	if !ok {
 		return nil
 	}
-	told := &proto.Learned{Applied: to}
+	learned := &proto.Learned{Applied: to}
 	for _, e := range entries {
-		told.Seqns = append(told.Seqns, e.Seqn)
-		told.Mutations = append(told.Mutations, e.Value)
+		learned.Seqns = append(learned.Seqns, e.Seqn)
+		learned.Mutations = append(learned.Mutations, e.Value)
 	}
 	if to == applied {
-		told.Configs = encodeConfigs(m.Configs())
+		learned.Configs = encodeConfigs(m.Configs())
 	}
-	return told
+	return learned
 }
 
 // Send sends m to a node that speaks a version of the peer protocol, and the entries that follow, until that node closes
@@ -256,9 +256,9 @@ func (s *send) streamDeltas() error {
 // spreads it over time, unless Moment.Urgent says otherwise. A slow copy has its own price: the entries that are learned
 // meanwhile are sent, kept and applied as well.
 const (
-	calmRate = 20 << 20              // bytes of files a second: a million small files take 7 s
-	calmTime = 2 * time.Minute       // larger trees continue at full speed, so that they arrive within MaxTime
-	maxLate  = 20 * time.Millisecond // how much of a delay the next chunks make up for
+	pacedRate = 20 << 20              // bytes of files a second: a million small files take 7 s
+	pacedTime = 2 * time.Minute       // larger trees continue at full speed, so that they arrive within MaxTime
+	maxLate   = 20 * time.Millisecond // how much of a delay the next chunks make up for
 )
 
 // pace spreads the files of a snapshot over time.
@@ -276,14 +276,14 @@ type pace struct {
 func (p *pace) addFiles(now time.Time, count, bytes int) time.Duration {
 	p.sent += count
 	p.files += int64(bytes)
-	if now.Sub(p.begun) > calmTime || p.needsSpeed() || p.urgent == nil || p.urgent() {
+	if now.Sub(p.begun) > pacedTime || p.needsSpeed() || p.urgent == nil || p.urgent() {
 		p.next = now
 		return 0
 	}
 	if earliest := now.Add(-maxLate); p.next.Before(earliest) {
 		p.next = earliest
 	}
-	p.next = p.next.Add(time.Duration(bytes) * time.Second / calmRate)
+	p.next = p.next.Add(time.Duration(bytes) * time.Second / pacedRate)
 	return max(0, p.next.Sub(now))
 }
 

@@ -35,8 +35,8 @@ func recoverable(t *testing.T) *store.Store {
 	return st
 }
 
-// successorOf returns the first tree of a cluster that continues the one of a tree.
-func successorOf(t *testing.T, old *store.Store) *store.Store {
+// recoveredFrom returns the first tree of a cluster that continues the one of a tree.
+func recoveredFrom(t *testing.T, old *store.Store) *store.Store {
 	t.Helper()
 	v := old.View()
 	st, err := old.Fork(store.Config{}, 1000, 1000, []store.File{{Path: ctl.Dir + "/node/X/addr"}})
@@ -60,7 +60,7 @@ func received(v store.View) *Tree {
 
 func TestSharedFiles(t *testing.T) {
 	founder, other := recoverable(t), recoverable(t)
-	next := successorOf(t, founder)
+	next := recoveredFrom(t, founder)
 	has := StateToShare(other.View())
 	assert.T(t, SharesFiles(next.View(), has))
 	st, err := received(next.View()).BuildShared(store.Config{}, other)
@@ -69,7 +69,7 @@ func TestSharedFiles(t *testing.T) {
 	assert.Equal(t, next.View().Applied(), st.View().Applied())
 	assert.T(t, StateToShare(next.View()) == nil, "the tree of a successor without a mark is none of a known state")
 
-	// Any other state, and a successor that clients may have changed, takes the whole tree.
+	// Any other state, and a recovered cluster that clients may have changed, takes the whole tree.
 	assert.T(t, !SharesFiles(next.View(), nil))
 	assert.T(t, !SharesFiles(founder.View(), has))
 	set(t, other, "/a/c", "3")
@@ -83,7 +83,7 @@ func TestSharedFiles(t *testing.T) {
 
 // TestFilesThatAreNotShared: a node notices that it has other files than the sender meant.
 func TestFilesThatAreNotShared(t *testing.T) {
-	next := successorOf(t, recoverable(t))
+	next := recoveredFrom(t, recoverable(t))
 	other := recoverable(t)
 	set(t, other, "/a/d", "4")
 	_, err := received(next.View()).BuildShared(store.Config{}, other)

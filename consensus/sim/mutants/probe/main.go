@@ -28,19 +28,19 @@ func main() {
 
 	for i := range *count {
 		watch := time.AfterFunc(*patience, func() {
-			tell(verdict{i + 1, fmt.Sprintf("hang: a schedule took longer than %s", *patience)})
+			report(verdict{i + 1, fmt.Sprintf("hang: a schedule took longer than %s", *patience)})
 		})
 		res := sim.Run(*first+uint64(i), nil)
 		watch.Stop()
 		if res.Err != nil {
-			tell(verdict{i + 1, res.Err.Error()})
+			report(verdict{i + 1, res.Err.Error()})
 		}
 	}
-	tell(verdict{Schedules: *count})
+	report(verdict{Schedules: *count})
 }
 
-// tell prints v, and ends the process.
-func tell(v verdict) {
+// report prints v, and ends the process.
+func report(v verdict) {
 	if err := json.NewEncoder(os.Stdout).Encode(v); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

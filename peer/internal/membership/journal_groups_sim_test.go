@@ -55,20 +55,20 @@ type keeperNode struct {
 	kill    context.CancelFunc
 }
 
-// successorOf in a list of journals says that the cluster continues an older one. Its Sets follow.
-const successorOf = "after ROOT: "
+// recoveredFrom in a list of journals says that the cluster continues an older one. Its journal groups follow.
+const recoveredFrom = "after ROOT: "
 
-// newKeeperWorld starts the members of a cluster, with these journals. Those of a successor are not written yet.
+// newKeeperWorld starts the members of a cluster, with these journals. Those of a recovered cluster are not written yet.
 func newKeeperWorld(t *testing.T, journals ...string) *keeperWorld {
 	st, err := store.New(store.Config{})
 	assert.Equal(t, nil, err)
 	w := &keeperWorld{t: t, st: st, alive: make(map[consensus.ID]*keeperNode)}
 	w.apply(ctl.ID, handshake.NewID())
-	if sets, ok := strings.CutPrefix(journals[len(journals)-1], successorOf); ok {
+	if groups, ok := strings.CutPrefix(journals[len(journals)-1], recoveredFrom); ok {
 		journals = journals[:len(journals)-1]
 		w.diskOff = true
 		w.apply(ctl.Begun, "ROOT OTHER 1")
-		w.apply(ctl.Journals, strings.ReplaceAll(sets, "/", "\n"))
+		w.apply(ctl.Journals, strings.ReplaceAll(groups, "/", "\n"))
 		w.apply(ctl.ID, handshake.NewID())
 	}
 	for i, journal := range journals {
@@ -280,13 +280,13 @@ func (n *keeperNode) tryWrite(mutation []byte) (rev int64, err error, ok bool) {
 		n.configs = append(n.configs[len(n.configs)-1:], consensus.Membership{From: v.Applied(), Members: members})
 		n.changed = time.Now()
 		if !recovery.MayHaveMembers(before, members) {
-			n.t.Errorf("members %v with journals %v are against the Sets %v", members, membersAfter(v, nil).journals, setsText(before))
+			n.t.Errorf("members %v with journals %v are against the Sets %v", members, membersAfter(v, nil).journals, groupsText(before))
 		}
 	}
 	return v.Applied(), err, true
 }
 
-func setsText(v store.View) string {
+func groupsText(v store.View) string {
 	text, _ := v.Get(ctl.Journals)
 	return strings.ReplaceAll(string(text), "\n", "/")
 }
@@ -328,19 +328,19 @@ func (n *keeperNode) Cluster(ctx context.Context) (c Cluster, ok bool) {
 	return c, ctx.Err() == nil
 }
 
-// await waits until the members have these journals, with these Sets.
-func (w *keeperWorld) await(what, journals, sets string) {
+// await waits until the members have these journals, with these journal groups.
+func (w *keeperWorld) await(what, journals, groups string) {
 	w.t.Helper()
 	now := ""
 	for range 2000 {
 		v := w.st.View()
-		now = strings.Join(slices.Sorted(slices.Values(membersAfter(v, nil).journals)), " ") + " by " + setsText(v)
-		if now == journals+" by "+sets {
+		now = strings.Join(slices.Sorted(slices.Values(membersAfter(v, nil).journals)), " ") + " by " + groupsText(v)
+		if now == journals+" by "+groups {
 			return
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	w.t.Fatalf("%s: %s, expected %s by %s", what, now, journals, sets)
+	w.t.Fatalf("%s: %s, expected %s by %s", what, now, journals, groups)
 }
 
 func (w *keeperWorld) nodeOf(journal string) *keeperNode {
@@ -410,10 +410,10 @@ func TestLostSlotHeals(t *testing.T) {
 	}, "A", "B", "C")
 }
 
-func TestSetsFollowMembers(t *testing.T) {
+func TestGroupsFollowMembers(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.await("recovery turns on", "A B C", "A B C")
-		assert.T(t, recovery.IsMarked(w.st.View()))
+		assert.T(t, recovery.IsRecorded(w.st.View()))
 		w.nodeOf("C").stop()
 		w.await("a dead member is removed", "A B", "A B C")
 		w.start("C")
@@ -434,7 +434,7 @@ func TestSetsFollowMembers(t *testing.T) {
 }
 
 // While the journals are not written, no node with another journal becomes a member.
-func TestSetsAwaitJournals(t *testing.T) {
+func TestGroupsAwaitJournals(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.await("recovery turns on", "A B C", "A B C")
 		spare := w.start("D")
@@ -453,7 +453,7 @@ func TestSetsAwaitJournals(t *testing.T) {
 }
 
 // Two of five members end one after the other. Then a third one can.
-func TestSetsShrinkTwice(t *testing.T) {
+func TestGroupsShrinkTwice(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.await("recovery turns on", "A B C D E", "A B C D E")
 		w.nodeOf("E").stop()
@@ -465,8 +465,8 @@ func TestSetsShrinkTwice(t *testing.T) {
 	}, "A", "B", "C", "D", "E")
 }
 
-// Of four members, three have a smaller majority. So the Set changes before one leaves.
-func TestSetsShrink(t *testing.T) {
+// Of four members, three have a smaller majority. So the journal group changes before one leaves.
+func TestGroupsShrink(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.await("recovery turns on", "A B C D", "A B C D")
 		w.nodeOf("D").stop()
@@ -517,21 +517,21 @@ func TestClientsChangeMembers(t *testing.T) {
 		none := w.start("")
 		time.Sleep(time.Second)
 		err := set(none.k.Me.ID, store.Clobber)
-		var late *SetsError
+		var late *GroupsError
 		assert.T(t, errors.As(err, &late), err)
 		assert.T(t, strings.Contains(err.Error(), "no journal"), err)
 	}, "A", "B", "C")
 }
 
-// A successor keeps its members until it serves clients. It does so when the journals have its mark on disk.
-func TestSuccessorBegins(t *testing.T) {
+// A recovered cluster keeps its members until it serves clients. It does so when the journals have its founding record on disk.
+func TestRecoveredClusterBegins(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.await("it changes nothing", "A B C", "A B C")
 		w.start("D")
 		w.nodeOf("C").stop()
 		time.Sleep(time.Minute)
 		w.await("a dead member stays", "A B C", "A B C")
-		assert.T(t, !recovery.IsMarked(w.st.View()))
+		assert.T(t, !recovery.IsRecorded(w.st.View()))
 		assert.T(t, strings.Contains(w.nodeOf("A").k.Reason(), "on disk"), w.nodeOf("A").k.Reason())
 		w.mu.Lock()
 		w.diskOff = false
@@ -541,11 +541,11 @@ func TestSuccessorBegins(t *testing.T) {
 		time.Sleep(time.Minute)
 		begun, _ := w.st.View().Get(ctl.Begun)
 		assert.Equal(t, fmt.Sprintf("ROOT %s %d serving granting", id, first), string(begun))
-	}, "A", "B", "C", successorOf+"A B C")
+	}, "A", "B", "C", recoveredFrom+"A B C")
 }
 
-// Clients of a successor wait only for its journals: first for the tree, and then for the mark.
-func TestSuccessorServesSoon(t *testing.T) {
+// Clients of a recovered cluster wait only for its journals: first for the tree, and then for the founding record.
+func TestRecoveredClusterServesSoon(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		time.Sleep(300 * time.Millisecond)
 		w.mu.Lock()
@@ -556,18 +556,18 @@ func TestSuccessorServesSoon(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 		assert.T(t, time.Since(begun) <= 300*time.Millisecond, time.Since(begun))
-	}, "A", successorOf+"A")
+	}, "A", recoveredFrom+"A")
 }
 
-// A successor that began during a change of the Sets has the members of both. A dead one of them is removed later.
-func TestSuccessorWithTwoSets(t *testing.T) {
+// A recovered cluster that began during a change of the journal groups has the members of both. A dead one of them is removed later.
+func TestRecoveredWithTwoGroups(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.nodeOf("C").stop()
 		w.mu.Lock()
 		w.diskOff = false
 		w.mu.Unlock()
 		w.await("the dead member is removed", "A B D", "A B D")
-	}, "A", "B", "C", "D", successorOf+"A B C/A B D")
+	}, "A", "B", "C", "D", recoveredFrom+"A B C/A B D")
 }
 
 // stopInOrder stops nodes as a signal does, and returns how long it took until all had ended.
@@ -600,7 +600,7 @@ func TestAllStopWithJournals(t *testing.T) {
 			t.Logf("%s: stopped within %v", journals, took)
 			assert.T(t, took < 5*time.Second, journals, took)
 			assert.T(t, recovery.Durable(w.st.View()) >= last, journals)
-			assert.Equal(t, strings.ReplaceAll(journals, " ", ""), strings.ReplaceAll(setsText(w.st.View()), " ", ""), "the Sets stay")
+			assert.Equal(t, strings.ReplaceAll(journals, " ", ""), strings.ReplaceAll(groupsText(w.st.View()), " ", ""), "the Sets stay")
 		}, strings.Fields(journals)...)
 	}
 }

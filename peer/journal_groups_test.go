@@ -82,8 +82,8 @@ func recoverableCluster(t *testing.T, drain time.Duration) (nodes []*running, id
 	}
 	for _, r := range nodes {
 		until(t, "all journals count, and all members take writes", func() bool {
-			sets, _ := recovery.SetsOf(r.Store.View())
-			return len(sets) == 1 && len(sets[0]) == 3 && r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true"
+			groups, _ := recovery.GroupsOf(r.Store.View())
+			return len(groups) == 1 && len(groups[0]) == 3 && r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true"
 		})
 	}
 	return nodes, ids
@@ -130,7 +130,7 @@ func TestStopTogetherWithJournals(t *testing.T) {
 	})
 }
 
-// A member that stops alone leaves its slot free, and its successor takes that with the same journal.
+// A member that stops alone leaves its slot free, and its recovered cluster takes that with the same journal.
 func TestRestartWithJournal(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes, ids := recoverableCluster(t, 2*time.Second)
@@ -142,8 +142,8 @@ func TestRestartWithJournal(t *testing.T) {
 		r := start(t, cfg)
 		reportSaved(t, r, ids[2])
 		until(t, "it is a member", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
-		sets, _ := recovery.SetsOf(r.Store.View())
-		assert.Equal(t, 1, len(sets))
+		groups, _ := recovery.GroupsOf(r.Store.View())
+		assert.Equal(t, 1, len(groups))
 
 		none := testConfig(nodes[0].Started.Addr)
 		spare := start(t, none)

@@ -11,7 +11,7 @@ import (
 
 const (
 	simSilent = 3000 // how long a member may be silent before the others remove it
-	simStale  = 3000 // how long a change of the Sets may take
+	simStale  = 3000 // how long a change of the groups may take
 	simLease  = 1000 // of a session
 )
 
@@ -21,7 +21,7 @@ func (w *simWorld) statusOf(n *simNode) *recovery.Status {
 	s.Settled = len(n.tree.of.configsAfter(v.Applied())) == 1 || w.unsettled
 	_, rev := v.Get(ctl.Journals)
 	s.Stale = w.Now-n.tree.of.timeOf(rev) > simStale
-	s.OnDisk = s.OnDisk || w.eagerSet
+	s.OnDisk = s.OnDisk || w.eagerGroup
 	s.Kept = s.Kept || w.early
 	_, rev = v.Get(ctl.Begun)
 	s.Served = w.Now-n.tree.of.timeOf(rev) > simLease
@@ -34,8 +34,8 @@ func (c *simCluster) timeOf(rev int64) int {
 	return c.log[min(i, len(c.log)-1)].at
 }
 
-// keepSets takes n's next step about the Sets and its slot.
-func (w *simWorld) keepSets(n *simNode) {
+// keepGroups takes n's next step about the groups and its slot.
+func (w *simWorld) keepGroups(n *simNode) {
 	v := n.tree.view()
 	about := n.tree.now().about
 	member := slices.Contains(about.members, n.id)
@@ -51,7 +51,7 @@ func (w *simWorld) keepSets(n *simNode) {
 		}
 	}
 	next := recovery.NextStep(w.statusOf(n), &me)
-	if len(about.status.Sets) == 0 && !member { // recovery is off
+	if len(about.status.Groups) == 0 && !member { // recovery is off
 		if slot, ok := registry.SlotOf(v, old); ok {
 			w.propose(n, []store.Step{setStep(v, slot.Path, n.id)})
 		}
@@ -70,7 +70,7 @@ func (w *simWorld) keepSets(n *simNode) {
 		for slot := range registry.Slots(v) {
 			steps = append(steps, store.Step{Kind: store.Set, Path: slot.Path, Value: []byte(slot.ID), Rev: slot.Rev})
 		}
-	case recovery.WriteMark:
+	case recovery.WriteRecord:
 		id, first := v.Get(ctl.ID)
 		steps = append(steps, setStep(v, ctl.Begun, string(recovery.FormatBegun(n.tree.state().Root, string(id), first))))
 	case recovery.Serve:
@@ -86,17 +86,17 @@ func (w *simWorld) keepSets(n *simNode) {
 		}
 		steps = append(steps, setStep(v, slot.Path, n.id))
 	}
-	if next.Sets != nil {
+	if next.Groups != nil {
 		if w.rnd.IntN(w.changeTime) > 0 {
 			return
 		}
 		w.changes++
-		steps = append(steps, setStep(v, ctl.Journals, string(recovery.FormatSets(next.Sets))))
+		steps = append(steps, setStep(v, ctl.Journals, string(recovery.FormatGroups(next.Groups))))
 	}
 	w.propose(n, withChecks(v, steps))
 }
 
-// withChecks adds checks that the Sets and all slots are as in v.
+// withChecks adds checks that the groups and all slots are as in v.
 func withChecks(v store.View, steps []store.Step) []store.Step {
 	_, rev := v.Get(ctl.Journals)
 	steps = append(steps, store.Step{Kind: store.Check, Path: ctl.Journals, Rev: max(rev, store.Missing)})
@@ -106,7 +106,7 @@ func withChecks(v store.View, steps []store.Step) []store.Step {
 	return steps
 }
 
-// removeSilent frees the slot of a member that has been silent for long, if the Sets allow the rest.
+// removeSilent frees the slot of a member that has been silent for long, if the groups allow the rest.
 func (w *simWorld) removeSilent(n *simNode) {
 	for _, slot := range n.tree.now().about.slots {
 		m := w.nodes[slot.ID]
@@ -126,7 +126,7 @@ func (w *simWorld) isHeard(n, m *simNode) bool {
 	return w.connected(n.host, m.host) || w.rnd.IntN(5) > 0
 }
 
-// release frees the slot of a node, if the Sets allow the rest. It reports whether they do.
+// release frees the slot of a node, if the groups allow the rest. It reports whether they do.
 func (w *simWorld) release(n *simNode, id string) bool {
 	v := n.tree.view()
 	slot, has := registry.SlotOf(v, id)
@@ -143,8 +143,8 @@ func (w *simWorld) release(n *simNode, id string) bool {
 	case next.Do == recovery.Nothing || w.freeLeave:
 		w.propose(n, withChecks(v, []store.Step{{Kind: store.Set, Path: slot.Path, Rev: slot.Rev}}))
 		return true
-	case next.Do == recovery.AddSet && w.rnd.IntN(w.changeTime) == 0:
-		w.propose(n, withChecks(v, []store.Step{setStep(v, ctl.Journals, string(recovery.FormatSets(next.Sets)))}))
+	case next.Do == recovery.AddGroup && w.rnd.IntN(w.changeTime) == 0:
+		w.propose(n, withChecks(v, []store.Step{setStep(v, ctl.Journals, string(recovery.FormatGroups(next.Groups)))}))
 	}
 	return false
 }

@@ -18,25 +18,25 @@ import (
 
 // How a Keeper carries out the steps of recovery.NextStep.
 
-// The times of changes of the Sets.
+// The times of changes of the journal groups.
 const (
-	setsTurn   = 500 * time.Millisecond // a member writes a step so much later than the one before it in the order of ids
-	setsStale  = 30 * time.Second       // longer than setsWait: after that no node waits for the second Set
-	setsWait   = 10 * time.Second       // for a change of the Sets to be on disk
-	setsRetry  = 50 * time.Millisecond  // between two looks during that, and before clients are served
-	setsRecall = time.Second            // between two looks at Sets that change, or are about to
+	groupsTurn   = 500 * time.Millisecond // a member writes a step so much later than the one before it in the order of ids
+	groupsStale  = 30 * time.Second       // longer than groupsWait: after that no node waits for the second journal group
+	groupsWait   = 10 * time.Second       // for a change of the journal groups to be on disk
+	groupsRetry  = 50 * time.Millisecond  // between two looks during that, and before clients are served
+	groupsRecall = time.Second            // between two looks at journal groups that change, or are about to
 )
 
-// setsWatch is what a Keeper remembers between two steps. Only keepMembership uses it.
-type setsWatch struct {
-	rev      int64 // of the Sets
-	since    int64 // when the Sets had this revision first
+// groupsWatch is what a Keeper remembers between two steps. Only keepMembership uses it.
+type groupsWatch struct {
+	rev      int64 // of the journal groups
+	since    int64 // when the journal groups had this revision first
 	due      recovery.Do
 	dueSince int64 // when this node had the step due first
 	served   int64 // since when this node knows that the cluster serves clients; 0: it does not
 }
 
-// nextStep returns this node's next step about the Sets, and the tree and the cluster for which it is right.
+// nextStep returns this node's next step about the journal groups, and the tree and the cluster for which it is right.
 func (k *Keeper) nextStep(ctx context.Context, old consensus.ID) (recovery.Step, Cluster, error) {
 	c, ok := k.Node.Cluster(ctx)
 	if !ok {
@@ -45,11 +45,11 @@ func (k *Keeper) nextStep(ctx context.Context, old consensus.ID) (recovery.Step,
 	s := statusOf(c.View)
 	s.Settled = len(c.Configs) == 1
 	_, rev := c.View.Get(ctl.Journals)
-	if k.sets.rev != rev || k.sets.since == 0 {
-		k.sets.rev, k.sets.since = rev, c.Now
+	if k.groups.rev != rev || k.groups.since == 0 {
+		k.groups.rev, k.groups.since = rev, c.Now
 	}
-	s.Stale = c.Now-k.sets.since > int64(setsStale)
-	s.Served = s.Serving && (recovery.HasAllLocks(c.View) || k.sets.served > 0 && c.Now-k.sets.served > int64(leases.Read(c.View).Longest()))
+	s.Stale = c.Now-k.groups.since > int64(groupsStale)
+	s.Served = s.Serving && (recovery.HasAllLocks(c.View) || k.groups.served > 0 && c.Now-k.groups.served > int64(leases.Read(c.View).Longest()))
 	me := recovery.Candidate{Journal: k.Me.Journal, Saved: recovery.SavedBy(c.View, k.Me.Journal) > 0, Member: registry.HasSlot(c.View, k.Me.ID)}
 	if old != "" && registry.HasSlot(c.View, old) {
 		me.Replaces, me.Old = true, recovery.JournalOf(c.View, old)
@@ -57,30 +57,30 @@ func (k *Keeper) nextStep(ctx context.Context, old consensus.ID) (recovery.Step,
 	return recovery.NextStep(s, &me), c, nil
 }
 
-// keepPlaceBySets is updateMembership's part about the slot while recovery is on.
-func (k *Keeper) keepPlaceBySets(ctx context.Context) (time.Duration, error) {
-	old, err := k.replaceBySets(ctx)
+// keepPlaceByGroups is updateMembership's part about the slot while recovery is on.
+func (k *Keeper) keepPlaceByGroups(ctx context.Context) (time.Duration, error) {
+	old, err := k.replaceByGroups(ctx)
 	if err != nil {
 		return 0, err
 	}
-	again, err := k.keepSets(ctx, old)
+	again, err := k.keepGroups(ctx, old)
 	if err != nil {
 		return 0, err
 	}
 	has := registry.HasSlot(k.Store.View(), k.Me.ID)
-	early, err := k.tellWritable(ctx, has)
+	early, err := k.reportWritable(ctx, has)
 	if err != nil {
 		return 0, err
 	}
 	if has && early == 0 {
-		k.markJoined() // although the Sets may have to change
+		k.markJoined() // although the journal groups may have to change
 	}
 	return cmp.Or(early, again), nil
 }
 
-// replaceBySets returns the node whose slot this node can take, because it has ended, or "". It removes the
+// replaceByGroups returns the node whose slot this node can take, because it has ended, or "". It removes the
 // predecessors whose slots it does not need.
-func (k *Keeper) replaceBySets(ctx context.Context) (consensus.ID, error) {
+func (k *Keeper) replaceByGroups(ctx context.Context) (consensus.ID, error) {
 	if k.returned || k.Me.Journal == "" || !recovery.IsServing(k.Store.View()) {
 		return "", nil
 	}
@@ -97,38 +97,38 @@ func (k *Keeper) replaceBySets(ctx context.Context) (consensus.ID, error) {
 	return "", nil
 }
 
-// keepSets takes the next step about the Sets, or the slot that this node can have by them: a free one, or that of the node
+// keepGroups takes the next step about the journal groups, or the slot that this node can have by them: a free one, or that of the node
 // old, which has ended. It returns when to look again at the latest, or 0 for the next change.
-func (k *Keeper) keepSets(ctx context.Context, old consensus.ID) (again time.Duration, err error) {
+func (k *Keeper) keepGroups(ctx context.Context, old consensus.ID) (again time.Duration, err error) {
 	next, c, err := k.nextStep(ctx, old)
 	if err != nil {
 		return 0, err
 	}
-	if k.sets.served == 0 && recovery.IsServing(c.View) {
-		k.sets.served = c.Now
+	if k.groups.served == 0 && recovery.IsServing(c.View) {
+		k.groups.served = c.Now
 	}
 	k.explain(next, &c)
 	switch next.Do {
 	case recovery.Nothing:
-		k.sets.due = next.Do
+		k.groups.due = next.Do
 		if steps := deletionOfSurplus(c.View); steps != nil && c.Member && recovery.IsServing(c.View) {
 			return soon, ignoreRace(k.writeChecked(ctx, c.View, steps))
 		}
 		if !recovery.MayGrant(c.View) {
-			return setsRecall, nil
+			return groupsRecall, nil
 		}
 		return 0, nil
 	case recovery.Wait:
-		k.sets.due = next.Do
+		k.groups.due = next.Do
 		if !recovery.IsServing(c.View) {
-			return setsRetry, nil // clients wait for that
+			return groupsRetry, nil // clients wait for that
 		}
-		return setsRecall, nil
-	case recovery.TakeSlot, recovery.AddSet:
+		return groupsRecall, nil
+	case recovery.TakeSlot, recovery.AddGroup:
 		if err := k.Node.CatchUp(ctx); err != nil {
 			return 0, err
 		}
-		if next, c, err = k.nextStep(ctx, old); err != nil || next.Do != recovery.TakeSlot && next.Do != recovery.AddSet {
+		if next, c, err = k.nextStep(ctx, old); err != nil || next.Do != recovery.TakeSlot && next.Do != recovery.AddGroup {
 			return soon, err
 		}
 	default:
@@ -136,36 +136,36 @@ func (k *Keeper) keepSets(ctx context.Context, old consensus.ID) (again time.Dur
 			return early, nil
 		}
 	}
-	return soon, ignoreRace(k.takeSetsStep(ctx, c.View, next, old))
+	return soon, ignoreRace(k.takeGroupsStep(ctx, c.View, next, old))
 }
 
 // untilTurn returns how long this member waits before it writes a step, in case another member does so before.
 func (k *Keeper) untilTurn(do recovery.Do, info *consensus.Info) time.Duration {
-	if k.sets.due != do {
-		k.sets.due, k.sets.dueSince = do, info.Now
+	if k.groups.due != do {
+		k.groups.due, k.groups.dueSince = do, info.Now
 	}
 	at, ok := TurnOf(k.Me.ID, info)
 	if !ok {
-		return setsRecall
+		return groupsRecall
 	}
-	return time.Duration(k.sets.dueSince + at.Before*int64(setsTurn) - info.Now)
+	return time.Duration(k.groups.dueSince + at.Before*int64(groupsTurn) - info.Now)
 }
 
-// takeSetsStep writes a step, if the Sets and all slots are as in v.
-func (k *Keeper) takeSetsStep(ctx context.Context, v store.View, next recovery.Step, old consensus.ID) error {
+// takeGroupsStep writes a step, if the journal groups and all slots are as in v.
+func (k *Keeper) takeGroupsStep(ctx context.Context, v store.View, next recovery.Step, old consensus.ID) error {
 	var steps []store.Step
 	begun, _ := v.Get(ctl.Begun)
 	switch next.Do {
 	case recovery.TurnOn:
-		steps = k.firstSet(v, next.Sets)
-	case recovery.WriteMark:
-		steps = []store.Step{markOf(v)}
+		steps = k.firstGroup(v, next.Groups)
+	case recovery.WriteRecord:
+		steps = []store.Step{foundingRecordOf(v)}
 	case recovery.Serve:
 		steps = []store.Step{fileStep(v, ctl.Begun, recovery.FormatServing(begun))}
 	case recovery.Grant:
 		steps = []store.Step{fileStep(v, ctl.Begun, recovery.FormatGranting(begun))}
-	case recovery.AddSet, recovery.KeepNew, recovery.KeepOld, recovery.KeepAll:
-		steps = []store.Step{fileStep(v, ctl.Journals, recovery.FormatSets(next.Sets))}
+	case recovery.AddGroup, recovery.KeepNew, recovery.KeepOld, recovery.KeepAll:
+		steps = []store.Step{fileStep(v, ctl.Journals, recovery.FormatGroups(next.Groups))}
 	case recovery.TakeSlot:
 		slot, ok := registry.SlotOf(v, old)
 		if free := freeSlots(v); old == "" && len(free) > 0 {
@@ -182,21 +182,21 @@ func (k *Keeper) takeSetsStep(ctx context.Context, v store.View, next recovery.S
 	}
 	switch next.Do {
 	case recovery.TurnOn:
-		k.Log.Info("recovery is on: this cluster can be recovered from the journals next to its members", "journals", next.Sets[0].String())
+		k.Log.Info("recovery is on: this cluster can be recovered from the journals next to its members", "journals", next.Groups[0].String())
 	case recovery.TakeSlot:
 		if old != "" {
 			k.Log.Info("returned to its slot", "slot", steps[0].Path, "from", old)
 		} else {
 			k.Log.Info("took a slot", "slot", steps[0].Path)
 		}
-	case recovery.WriteMark, recovery.Serve, recovery.Grant: // each node logs the end of a recovery
+	case recovery.WriteRecord, recovery.Serve, recovery.Grant: // each node logs the end of a recovery
 	default:
-		k.Log.Info("the journals of the members change", "sets", strings.Join(recovery.Lines(next.Sets), "; "))
+		k.Log.Info("the journals of the members change", "sets", strings.Join(recovery.Lines(next.Groups), "; "))
 	}
 	return nil
 }
 
-// writeChecked writes steps in a transaction that fails if the Sets or a slot are not as in v.
+// writeChecked writes steps in a transaction that fails if the journal groups or a slot are not as in v.
 func (k *Keeper) writeChecked(ctx context.Context, v store.View, steps []store.Step) error {
 	mutation, err := k.encodeSteps(append(steps, membersChecks(v)...))
 	if err != nil {
@@ -206,12 +206,12 @@ func (k *Keeper) writeChecked(ctx context.Context, v store.View, steps []store.S
 	return err
 }
 
-// firstSet returns the steps that turn recovery on. They write all slots again, with the same values. So a change of the
+// firstGroup returns the steps that turn recovery on. They write all slots again, with the same values. So a change of the
 // members fails that another node proposed while recovery was off. They also choose the mode of writes, unless a person has.
-func (k *Keeper) firstSet(v store.View, sets []recovery.Set) []store.Step {
-	mark := markOf(v)
-	mark.Value = recovery.FormatGranting(mark.Value) // it serves clients already, and grants locks
-	steps := []store.Step{fileStep(v, ctl.Journals, recovery.FormatSets(sets)), mark}
+func (k *Keeper) firstGroup(v store.View, groups []recovery.JournalGroup) []store.Step {
+	record := foundingRecordOf(v)
+	record.Value = recovery.FormatGranting(record.Value) // it serves clients already, and grants locks
+	steps := []store.Step{fileStep(v, ctl.Journals, recovery.FormatGroups(groups)), record}
 	if _, rev := v.Get(ctl.Durable); rev == store.Missing {
 		steps = append(steps, fileStep(v, ctl.Durable, ctl.FormatDurable(!k.FastWrites)))
 	}
@@ -221,8 +221,8 @@ func (k *Keeper) firstSet(v store.View, sets []recovery.Set) []store.Step {
 	return steps
 }
 
-// markOf returns the step that writes the mark of the cluster in v.
-func markOf(v store.View) store.Step {
+// foundingRecordOf returns the step that writes the founding record of the cluster in v.
+func foundingRecordOf(v store.View) store.Step {
 	id, first := v.Get(ctl.ID) // the revision with which the cluster began
 	root := string(id)
 	begun, _ := v.Get(ctl.Begun)
@@ -263,12 +263,12 @@ func (k *Keeper) IsGuarded(mutation []byte) bool {
 	return err != nil || added
 }
 
-// ChangeMembers carries out a mutation for which IsGuarded is true. It adds a Set if that is necessary, and waits until the
+// ChangeMembers carries out a mutation for which IsGuarded is true. It adds a journal group if that is necessary, and waits until the
 // journals have it on disk. It returns the revision of the mutation. Errors of the store are those of the mutation itself.
 func (k *Keeper) ChangeMembers(ctx context.Context, mutation []byte) (int64, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, setsWait, errSetsWait)
+	ctx, cancel := context.WithTimeoutCause(ctx, groupsWait, errGroupsWait)
 	defer cancel()
-	var late *SetsError
+	var late *GroupsError
 	for {
 		c, ok := k.Node.Cluster(ctx)
 		if !ok {
@@ -284,20 +284,20 @@ func (k *Keeper) ChangeMembers(ctx context.Context, mutation []byte) (int64, err
 			return rev, err
 		}
 		errors.As(err, &late)
-		if !wait.Sleep(ctx, setsRetry) {
+		if !wait.Sleep(ctx, groupsRetry) {
 			return 0, lateError(ctx, late)
 		}
 	}
 }
 
-// prepareChange adds the Set that a mutation needs, notes a longer lease, or raises the format, after GuardWrite has returned the error
+// prepareChange adds the journal group that a mutation needs, notes a longer lease, or raises the format, after GuardWrite has returned the error
 // refused for it. If the mutation cannot succeed later, it returns its error, and the revision for which that is right.
 func (k *Keeper) prepareChange(ctx context.Context, c *Cluster, mutation []byte, refused error) (int64, error) {
 	var format *formatFileError
 	if errors.As(refused, &format) && format.wanted > 0 {
 		return 0, k.RaiseFormat(ctx, format.wanted)
 	}
-	var late *SetsError
+	var late *GroupsError
 	if !errors.As(refused, &late) || late.Next.Do == recovery.Refuse {
 		return 0, refused
 	}
@@ -313,20 +313,20 @@ func (k *Keeper) prepareChange(ctx context.Context, c *Cluster, mutation []byte,
 	if first, _ := leases.Announce(c.View, steps); first != nil {
 		return 0, ignoreRace(k.writeChecked(ctx, c.View, first))
 	}
-	if late.Next.Do == recovery.AddSet && len(c.Configs) == 1 {
-		err = ignoreRace(k.takeSetsStep(ctx, c.View, late.Next, ""))
+	if late.Next.Do == recovery.AddGroup && len(c.Configs) == 1 {
+		err = ignoreRace(k.takeGroupsStep(ctx, c.View, late.Next, ""))
 	}
 	return 0, err
 }
 
 var (
-	errSetsWait = errors.New("the members could not change in time")
-	errChanged  = errors.New("the slots have changed")
+	errGroupsWait = errors.New("the members could not change in time")
+	errChanged    = errors.New("the slots have changed")
 )
 
 // lateError returns why a change of the members did not happen before ctx ended.
-func lateError(ctx context.Context, late *SetsError) error {
-	if late != nil && errors.Is(context.Cause(ctx), errSetsWait) {
+func lateError(ctx context.Context, late *GroupsError) error {
+	if late != nil && errors.Is(context.Cause(ctx), errGroupsWait) {
 		return late
 	}
 	return context.Cause(ctx)

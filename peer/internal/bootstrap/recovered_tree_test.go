@@ -48,7 +48,7 @@ func identityOf(m founder) *handshake.Identity {
 	return &handshake.Identity{ID: m.id, Addr: m.addr, Journal: m.journal, Cluster: "c", Alpha: 512}
 }
 
-// continueAt returns the first tree of a successor.
+// continueAt returns the first tree of a recovered cluster.
 func continueAt(t *testing.T, old store.View, first int64, members []founder) *snapshot.State {
 	t.Helper()
 	me := identityOf(members[0])
@@ -74,7 +74,7 @@ func valueOf(v store.View, path string) string {
 	return string(value)
 }
 
-func TestSuccessorKeepsFiles(t *testing.T) {
+func TestRecoveredClusterKeepsFiles(t *testing.T) {
 	was := foundersOf("A", "B", "C")
 	old := foundAt(t, 1000, was).Store
 	kept := []string{"/a", "1", "/b/c", "2", ctl.Sessions + "/s", "x", ctl.Ended + "/e", "", ctl.Links + "/a", "s", ctl.Quotas + "/b", "1MB",
@@ -106,7 +106,7 @@ func TestSuccessorKeepsFiles(t *testing.T) {
 	assert.NotEqual(t, id, valueOf(v, ctl.ID))
 	assert.Equal(t, fmt.Sprint(id, " ", before.Rev()), valueOf(v, ctl.Origin))
 	assert.Equal(t, fmt.Sprint(before.Rev(), " ", 1_000_000), valueOf(v, ctl.Lost))
-	assert.T(t, !recovery.IsMarked(v))
+	assert.T(t, !recovery.IsRecorded(v))
 	state := recovery.StateOf(before)
 	assert.T(t, state.Fast) // no journal has reported the mode
 	state.Fast = false
@@ -127,7 +127,7 @@ func TestSuccessorKeepsFiles(t *testing.T) {
 	assert.T(t, v.Rev() < o.FirstCommit) // so only members may copy it: see peer.node.isFounding
 }
 
-// mark does what the members do when their journals have the successor.
+// mark does what the members do when their journals have the recovered cluster.
 func mark(t *testing.T, st *store.Store) {
 	v := st.View()
 	s := recovery.StateOf(v)
@@ -135,8 +135,8 @@ func mark(t *testing.T, st *store.Store) {
 	set(t, st, ctl.Begun, string(recovery.FormatBegun(s.Root, valueOf(v, ctl.ID), first)))
 }
 
-// Of three successors in a row, the second one gets no mark. The third one continues from the first, and counts as newer.
-func TestSuccessorsInARow(t *testing.T) {
+// Of three recovered clusters in a row, the second one gets no founding record. The third one continues from the first, and counts as newer.
+func TestRecoveredClustersInARow(t *testing.T) {
 	st := foundAt(t, 1000, foundersOf("A", "B", "C")).Store
 	set(t, st, "/user", "0")
 	root := recovery.StateOf(st.View()).Root
@@ -147,7 +147,7 @@ func TestSuccessorsInARow(t *testing.T) {
 	first := st.View()
 
 	st = continueAt(t, first, 2_000_000, foundersOf("B", "C")).Store
-	set(t, st, ctl.Sessions+"/odd", "") // above the revision from which the successor continues
+	set(t, st, ctl.Sessions+"/odd", "") // above the revision from which the recovered cluster continues
 	assert.Equal(t, recovery.StateOf(first), recovery.StateOf(st.View()))
 
 	st = continueAt(t, st.View(), 3_000_000, foundersOf("A", "C")).Store
@@ -178,17 +178,17 @@ func idOf(v store.View, journal string) string {
 	return ""
 }
 
-// The members are those of all Sets, whatever the slots are at the moment.
-func TestSuccessorSlots(t *testing.T) {
+// The members are those of all journal groups, whatever the slots are at the moment.
+func TestRecoveredClusterSlots(t *testing.T) {
 	was := foundersOf("A", "B", "C", "D")
 	ids := map[string]string{"": ""}
 	for _, m := range was {
 		ids[m.journal] = m.id
 	}
 	for name, c := range map[string]struct {
-		sets  string
-		slots []string // journals
-		want  []string
+		groups string
+		slots  []string // journals
+		want   []string
 	}{
 		"one has left":                     {"A B C", []string{"A", "", "C"}, []string{"A", "B", "C"}},
 		"all but one have left":            {"A B C", []string{"", "", "C"}, []string{"A", "B", "C"}},
@@ -209,18 +209,18 @@ func TestSuccessorSlots(t *testing.T) {
 			at := st.View().Applied() + 1
 			assert.Equal(t, []error{nil}, st.Apply([]store.Entry{{Seqn: at, Mutation: m}}, at, nil))
 		}
-		set(t, st, ctl.Journals, c.sets)
+		set(t, st, ctl.Journals, c.groups)
 		v := continueAt(t, st.View(), 1_000_000, foundersOf("B")).Store.View()
 		assert.Equal(t, c.want, slots(v), name)
 		members := registry.Members(v)
-		sets, _ := recovery.SetsOf(v)
-		assert.Equal(t, len(recovery.Union(sets)), len(members), name)
-		assert.Equal(t, len(sets) == 1, recovery.MayHaveMembers(v, members), name)
+		groups, _ := recovery.GroupsOf(v)
+		assert.Equal(t, len(recovery.Union(groups)), len(members), name)
+		assert.Equal(t, len(groups) == 1, recovery.MayHaveMembers(v, members), name)
 	}
 }
 
 // A member whose registration is gone is still counted.
-func TestSuccessorOfUnknownMember(t *testing.T) {
+func TestRecoveredClusterOfUnknownMember(t *testing.T) {
 	st := foundAt(t, 1000, foundersOf("A", "B")).Store
 	set(t, st, ctl.Journals, "A B X")
 	v := continueAt(t, st.View(), 1_000_000, foundersOf("A", "B")).Store.View()
@@ -242,7 +242,7 @@ func TestFirstAbove(t *testing.T) {
 	const clock = 30_000_000_000_000
 	for above, want := range map[int64]int64{
 		clock - 5_000_000:     clock,
-		clock - 10:            clock - 10 + longDistance, // a successor that follows at once
+		clock - 10:            clock - 10 + longDistance, // a recovered cluster that follows at once
 		clock + 7:             clock + 7 + longDistance,  // the clock is wrong
 		store.MaxRev - 10_000: 0,
 	} {
@@ -252,9 +252,9 @@ func TestFirstAbove(t *testing.T) {
 	}
 }
 
-// TestForkedSuccessor: the founder makes the first tree from its store without copying the files. It must be the tree that it
+// TestForkedRecoveredTree: the founder makes the first tree from its store without copying the files. It must be the tree that it
 // makes from the files alone.
-func TestForkedSuccessor(t *testing.T) {
+func TestForkedRecoveredTree(t *testing.T) {
 	members := foundersOf("A", "B", "C")
 	old := foundAt(t, 1000, members).Store
 	set(t, old, "/a/b", "1", "/a/c", "2", "/ctl/sess/x", "3", "/ctl/err", "4", "/a/b", "5", "/ctl/lease", "3s")
@@ -280,8 +280,8 @@ func TestForkedSuccessor(t *testing.T) {
 	assert.Equal(t, "5", string(trees[1]["/a/b"].Value))
 }
 
-// The power was cut when recovery was about to be turned on. The successor has it on, with the journals of the members alone.
-func TestSuccessorTurnsRecoveryOn(t *testing.T) {
+// The power was cut when recovery was about to be turned on. The recovered cluster has it on, with the journals of the members alone.
+func TestRecoveredClusterTurnsRecoveryOn(t *testing.T) {
 	was := foundersOf("A", "B", "C", "D")
 	st := foundAt(t, 1000, was[:3]).Store
 	for _, m := range was {
@@ -297,29 +297,29 @@ func TestSuccessorTurnsRecoveryOn(t *testing.T) {
 	}
 	var o offer
 	o.addTree(st, 0)
-	assert.Equal(t, []recovery.Set{{"A"}, {"B"}, {"C"}, {"D"}}, o.state.Sets) // all have to be there
+	assert.Equal(t, []recovery.JournalGroup{{"A"}, {"B"}, {"C"}, {"D"}}, o.state.Groups) // all have to be there
 
 	v := continueAt(t, st.View(), 1_000_000, foundersOf("B", "A", "C", "D")).Store.View()
-	sets, _ := recovery.SetsOf(v)
-	assert.Equal(t, []recovery.Set{{"A", "B", "C"}}, sets)
+	groups, _ := recovery.GroupsOf(v)
+	assert.Equal(t, []recovery.JournalGroup{{"A", "B", "C"}}, groups)
 	assert.Equal(t, []string{"A", "B", "C"}, slots(v))
-	assert.T(t, !recovery.IsMarked(v))
+	assert.T(t, !recovery.IsRecorded(v))
 	assert.Equal(t, o.state.Cluster, recovery.StateOf(v).Cluster)
 
 	set(t, st, ctl.NodeFile(was[3].id, ctl.Journal), "")
 	o = offer{}
 	o.addTree(st, 0)
-	assert.Equal(t, 0, len(o.state.Sets))
+	assert.Equal(t, 0, len(o.state.Groups))
 }
 
-// A successor grants locks at once if its tree has all of them. So does the next one, even if this one has not served clients, once the
+// A recovered cluster grants locks at once if its tree has all of them. So does the next one, even if this one has not served clients, once the
 // cluster refuses nodes of release 98bc8ec3.
-func TestSuccessorHasAllLocks(t *testing.T) {
+func TestRecoveredClusterHasAllLocks(t *testing.T) {
 	me := foundersOf("A")[0]
 	for name, c := range map[string]struct {
 		change      []string // "newer" stands for the cluster's id
 		fromOthers  bool
-		off         bool // recovery was turned off, so the tree has a mark and no Sets
+		off         bool // recovery was turned off, so the tree has a founding record and no journal groups
 		want, again bool
 	}{
 		"durable mode":           {want: true},

@@ -7,13 +7,13 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// setsFrom parses "A B / B C" as two Sets.
-func setsFrom(text string) []Set { return ParseSets(strings.Split(text, "/")) }
+// groupsFrom parses "A B / B C" as two groups.
+func groupsFrom(text string) []JournalGroup { return ParseGroups(strings.Split(text, "/")) }
 
 func TestNextStep(t *testing.T) {
 	members := func(journals string) []string { return strings.Fields(journals) }
-	on := func(sets, journals string) Status {
-		return Status{Sets: setsFrom(sets), Serving: true, Members: members(journals), Settled: true}
+	on := func(groups, journals string) Status {
+		return Status{Groups: groupsFrom(groups), Serving: true, Members: members(journals), Settled: true}
 	}
 	with := func(s Status, change func(*Status)) Status {
 		change(&s)
@@ -26,11 +26,11 @@ func TestNextStep(t *testing.T) {
 	free := func(s *Status) { s.Free = 1 }
 	onDisk := func(s *Status) { s.OnDisk = true }
 	for _, c := range []struct {
-		name string
-		s    Status
-		me   Candidate
-		do   Do
-		sets string
+		name   string
+		s      Status
+		me     Candidate
+		do     Do
+		groups string
 	}{
 		{"recovery is off, and all have journals", on("", "B A"), member, TurnOn, "A B"},
 		{"a member has none", Status{Settled: true, Members: []string{"A", ""}}, member, Nothing, ""},
@@ -40,9 +40,9 @@ func TestNextStep(t *testing.T) {
 		{"members change", with(on("", "A B"), func(s *Status) { s.Settled = false }), member, Nothing, ""},
 
 		{"a successor is not on disk", with(on("A B C", "A B C"), func(s *Status) { s.Serving = false }), member, Wait, ""},
-		{"a successor is on disk", with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.Began = false, true }), member, WriteMark, ""},
-		{"its mark is not on disk", with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.Began, s.Marked = false, true, true }), member, Wait, ""},
-		{"its mark is on disk", with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.Began, s.Marked, s.Kept = false, true, true, true }), member, Serve, ""},
+		{"a successor is on disk", with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.Began = false, true }), member, WriteRecord, ""},
+		{"its mark is not on disk", with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.Began, s.Recorded = false, true, true }), member, Wait, ""},
+		{"its mark is on disk", with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.Began, s.Recorded, s.Kept = false, true, true, true }), member, Serve, ""},
 		{"a successor takes no member", with(on("A B C", "A B"), func(s *Status) { s.Serving, s.Began, s.Free = false, true, 1 }), returned, Wait, ""},
 		{"it has served for a lease", with(on("A B C", "A B C"), func(s *Status) { s.Served = true }), member, Grant, ""},
 		{"it grants locks", with(on("A B C", "A B C"), func(s *Status) { s.Served, s.Grants = true, true }), member, Nothing, ""},
@@ -54,9 +54,9 @@ func TestNextStep(t *testing.T) {
 		{"a member of two returns", on("A C", "A C"), returned, TakeSlot, ""},
 		{"a node without a journal", with(on("A B C", "A B"), free), Candidate{}, Nothing, ""},
 		{"a copied journal", with(on("A B C", "A B"), free), Candidate{Journal: "A"}, Nothing, ""},
-		{"a spare asks for a slot", with(on("A B C", "A B"), free), spare, AddSet, "A B C/A B D"},
+		{"a spare asks for a slot", with(on("A B C", "A B"), free), spare, AddGroup, "A B C/A B D"},
 		{"a spare whose journal is empty", with(on("A B C", "A B"), free), Candidate{Journal: "D"}, Wait, ""},
-		{"a member returns with a new disk", on("A B C", "A B C"), newDisk, AddSet, "A B C/A B D"},
+		{"a member returns with a new disk", on("A B C", "A B C"), newDisk, AddGroup, "A B C/A B D"},
 		{"the second Set is not on disk", with(on("A B C/A B D", "A B"), free), spare, Wait, ""},
 		{"the second Set is on disk", with(with(on("A B C/A B D", "A B"), free), onDisk), spare, TakeSlot, ""},
 		{"another spare has asked", with(with(on("A B C/A B E", "A B"), free), onDisk), spare, Wait, ""},
@@ -70,7 +70,7 @@ func TestNextStep(t *testing.T) {
 	} {
 		got := NextStep(&c.s, &c.me)
 		assert.Equal(t, c.do, got.Do, c.name)
-		assert.Equal(t, setsFrom(c.sets), got.Sets, c.name)
+		assert.Equal(t, groupsFrom(c.groups), got.Groups, c.name)
 		if c.do == Wait {
 			assert.NotEqual(t, "", got.Why, c.name)
 		}
@@ -78,11 +78,11 @@ func TestNextStep(t *testing.T) {
 }
 
 func TestChange(t *testing.T) {
-	s := Status{Sets: setsFrom("A B C D"), Serving: true, Settled: true, Members: []string{"A", "B", "C", "D"}}
+	s := Status{Groups: groupsFrom("A B C D"), Serving: true, Settled: true, Members: []string{"A", "B", "C", "D"}}
 	assert.Equal(t, Step{}, s.Change([]string{"A", "B", "C", "D"}))
 	smaller := s.Change([]string{"C", "B", "A"}) // a majority of three is smaller than one of four
-	assert.Equal(t, Step{Do: AddSet, Sets: setsFrom("A B C D/A B C")}, smaller)
-	s.Sets = smaller.Sets
+	assert.Equal(t, Step{Do: AddGroup, Groups: groupsFrom("A B C D/A B C")}, smaller)
+	s.Groups = smaller.Groups
 	assert.Equal(t, Wait, s.Change([]string{"A", "B", "C"}).Do)
 	s.OnDisk = true
 	assert.Equal(t, Step{}, s.Change([]string{"A", "B", "C"}))
@@ -90,11 +90,11 @@ func TestChange(t *testing.T) {
 	for _, wrong := range [][]string{{}, {"A", "B", ""}, {"A", "B", "B"}} {
 		assert.Equal(t, Refuse, s.Change(wrong).Do, wrong)
 	}
-	s = Status{Sets: setsFrom("A"), Serving: true, Settled: true, Members: []string{"A"}}
+	s = Status{Groups: groupsFrom("A"), Serving: true, Settled: true, Members: []string{"A"}}
 	assert.Equal(t, Refuse, s.Change(nil).Do)
 }
 
-func TestAllowsSets(t *testing.T) {
+func TestAllowsGroups(t *testing.T) {
 	for _, c := range []struct {
 		from, members, to string
 		onDisk, allowed   bool
@@ -118,26 +118,26 @@ func TestAllowsSets(t *testing.T) {
 		{"A B C/B C D", "A B C", "A B C D", false, false},
 		{"A B C", "A B C", "A B C/A D E", false, false},
 	} {
-		s := Status{Sets: setsFrom(c.from), Members: strings.Fields(c.members), OnDisk: c.onDisk}
-		assert.Equal(t, c.allowed, s.AllowsSets(setsFrom(c.to)), c.from, "to", c.to)
+		s := Status{Groups: groupsFrom(c.from), Members: strings.Fields(c.members), OnDisk: c.onDisk}
+		assert.Equal(t, c.allowed, s.AllowsGroups(groupsFrom(c.to)), c.from, "to", c.to)
 	}
 }
 
-// TestSetsOfSuccessors: a successor that began with two Sets keeps the journals of both.
-func TestSetsOfSuccessors(t *testing.T) {
-	s := Status{Sets: setsFrom("A B C/B C D"), Members: []string{"D", "A", "C", "B"}, Marked: true, Serving: true, Grants: true, Settled: true}
+// TestGroupsOfRecoveredClusters: a recovered cluster that began with two groups keeps the journals of both.
+func TestGroupsOfRecoveredClusters(t *testing.T) {
+	s := Status{Groups: groupsFrom("A B C/B C D"), Members: []string{"D", "A", "C", "B"}, Recorded: true, Serving: true, Grants: true, Settled: true}
 	member := &Candidate{Journal: "A", Member: true}
-	assert.Equal(t, Step{Do: KeepAll, Sets: setsFrom("A B C D")}, NextStep(&s, member))
+	assert.Equal(t, Step{Do: KeepAll, Groups: groupsFrom("A B C D")}, NextStep(&s, member))
 	s.Members = []string{"A", "B", "C"}
 	assert.Equal(t, Wait, NextStep(&s, member).Do)
 }
 
-// TestSetsMeet: with too many changes at a time, two majorities could have no journal in common.
-func TestSetsMeet(t *testing.T) {
-	s := Status{Sets: setsFrom("A B C D E"), Members: strings.Fields("B C D E"), Marked: true, Serving: true, Grants: true, Settled: true}
-	assert.Equal(t, Step{Do: AddSet, Sets: setsFrom("A B C D E/B C D E")}, s.Change(strings.Fields("C D E")))
-	assert.Equal(t, Step{Do: AddSet, Sets: setsFrom("A B C D E/B C D E F")}, s.Change(strings.Fields("B C D E F")))
+// TestGroupsMeet: with too many changes at a time, two majorities could have no journal in common.
+func TestGroupsMeet(t *testing.T) {
+	s := Status{Groups: groupsFrom("A B C D E"), Members: strings.Fields("B C D E"), Recorded: true, Serving: true, Grants: true, Settled: true}
+	assert.Equal(t, Step{Do: AddGroup, Groups: groupsFrom("A B C D E/B C D E")}, s.Change(strings.Fields("C D E")))
+	assert.Equal(t, Step{Do: AddGroup, Groups: groupsFrom("A B C D E/B C D E F")}, s.Change(strings.Fields("B C D E F")))
 	s.Members = strings.Fields("A B C D E")
 	assert.Equal(t, Refuse, s.Change(strings.Fields("C D E")).Do)
-	assert.T(t, Set{"A"}.meets(Set{"B"}) && Set{"A"}.meets(Set{"A", "B"}) && !Set{"A"}.meets(Set{"A", "B", "C"}))
+	assert.T(t, JournalGroup{"A"}.meets(JournalGroup{"B"}) && JournalGroup{"A"}.meets(JournalGroup{"A", "B"}) && !JournalGroup{"A"}.meets(JournalGroup{"A", "B", "C"}))
 }

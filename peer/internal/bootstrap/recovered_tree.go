@@ -17,11 +17,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file makes the first tree of a successor, a cluster that continues an older one. It only computes: continue.go gets
+// This file makes the first tree of a recovered cluster, which continues an older one. It only computes: continue.go gets
 // the old tree from the node that offers it.
 //
 // Users' files keep their revisions, and so do sessions, links, quotas and settings. Everything about nodes is new. The
-// files /ctl/recovery/journals and begun stay as they are, so the successor has no mark yet: see package recovery.
+// files /ctl/recovery/journals and begun stay as they are, so the recovered cluster has no founding record yet: see package recovery.
 
 // oldTree is a state of the tree of an older cluster.
 type oldTree struct {
@@ -96,7 +96,7 @@ func refusesOldNodes(v store.View) bool {
 // formatWithDurableLocks is the first format of mutations whose nodes grant and release locks only on disk.
 const formatWithDurableLocks = 2
 
-// isRenewed reports whether a successor has no file of the old tree at this path.
+// isRenewed reports whether a recovered cluster has no file of the old tree at this path.
 func isRenewed(path string) bool {
 	switch path {
 	case ctl.ID, ctl.Origin, ctl.Lost, ctl.Last, ctl.AllLocks, ctl.Err:
@@ -106,34 +106,34 @@ func isRenewed(path string) bool {
 	return ctl.Contains(path) && (top == ctl.Nodes || top == ctl.Slots || strings.HasPrefix(path, ctl.Saved+"/"))
 }
 
-// successor is the first tree of a cluster that continues an older one.
-type successor struct {
+// recoveredTree is the first tree of a cluster that continues an older one.
+type recoveredTree struct {
 	first int64                // its own revisions are above this
 	kept  iter.Seq[store.File] // of the old tree
 	added []store.File         // each takes a revision
 	old   *store.Store         // if not nil, kept are its files except for those that are renewed
 }
 
-// continueTree returns the successor of a cluster. The members are those processes that have answered, and their journals
-// are of the Sets. The other journals of the Sets get placeholders as members, so a majority stays as large.
+// continueTree returns the first tree of a recovered cluster. The members are those processes that have answered, and their journals
+// are in the journal groups. The other journals of these groups get placeholders as members, so a majority stays as large.
 // own are files of the founder, such as those by which it registers.
-// fromMajority says that a majority of each Set has offered its data.
-func continueTree(old oldTree, first int64, members []founder, own []store.File, fromMajority bool) (*successor, error) {
+// fromMajority says that a majority of each journal group has offered its data.
+func continueTree(old oldTree, first int64, members []founder, own []store.File, fromMajority bool) (*recoveredTree, error) {
 	v, err := old.view()
 	if err != nil {
 		return nil, err
 	}
 	state := recovery.StateOf(v)
-	sets := state.Sets
-	next := &successor{first: first, added: slices.Clone(own)}
-	if len(sets) == 0 {
-		sets = []recovery.Set{firstSet(v, members[0].journal)}
-		mark := recovery.FormatBegun(state.Root, state.Cluster, state.First)
-		next.added = append(next.added, // the tree has a mark if it was restored, or recovery was on before
-			store.File{Path: ctl.Journals, Value: recovery.FormatSets(sets), Rev: store.Clobber},
-			store.File{Path: ctl.Begun, Value: mark, Rev: store.Clobber})
+	groups := state.Groups
+	next := &recoveredTree{first: first, added: slices.Clone(own)}
+	if len(groups) == 0 {
+		groups = []recovery.JournalGroup{firstGroup(v, members[0].journal)}
+		record := recovery.FormatBegun(state.Root, state.Cluster, state.First)
+		next.added = append(next.added, // the tree has a founding record if it was restored, or recovery was on before
+			store.File{Path: ctl.Journals, Value: recovery.FormatGroups(groups), Rev: store.Clobber},
+			store.File{Path: ctl.Begun, Value: record, Rev: store.Clobber})
 	}
-	members = withAbsent(v, recovery.Union(sets), members)
+	members = withAbsent(v, recovery.Union(groups), members)
 	for _, m := range members {
 		if !slices.ContainsFunc(own, func(f store.File) bool { return f.Path == ctl.NodeFile(m.id, ctl.Addr) }) {
 			next.added = append(next.added, m.files()...)
@@ -160,7 +160,7 @@ func continueTree(old oldTree, first int64, members []founder, own []store.File,
 			if isRenewed(f.Path) {
 				continue
 			}
-			if f.Rev > state.Rev { // of a successor that never served clients, and whose revisions count as lost
+			if f.Rev > state.Rev { // of a recovered cluster that never served clients, and whose revisions count as lost
 				f.Rev = first
 			}
 			if !yield(f) {
@@ -176,19 +176,19 @@ func hasFile(v store.View, path string) bool {
 	return rev > 0
 }
 
-// firstSet returns the Set of a successor that has recovery, though the tree before had not: see recovery.SetsBefore and
+// firstGroup returns the journal group of a recovered cluster that has recovery, though the tree before had not: see recovery.GroupsBefore and
 // offer.countLoneJournal.
-func firstSet(v store.View, own string) recovery.Set {
+func firstGroup(v store.View, own string) recovery.JournalGroup {
 	journals := recovery.JournalsOf(v, registry.Members(v))
 	if len(journals) < 2 {
-		return recovery.Set{own}
+		return recovery.JournalGroup{own}
 	}
 	slices.Sort(journals)
 	return slices.Compact(journals)
 }
 
 // build makes the tree with which the founder begins.
-func (s *successor) build(limits store.Config, me *handshake.Identity) (*snapshot.State, error) {
+func (s *recoveredTree) build(limits store.Config, me *handshake.Identity) (*snapshot.State, error) {
 	var st *store.Store
 	var err error
 	if s.old != nil {
@@ -202,7 +202,7 @@ func (s *successor) build(limits store.Config, me *handshake.Identity) (*snapsho
 	return beginCluster(st, me, s.added)
 }
 
-// renewedFiles returns the paths of the files that a successor does not keep, as changes for Store.Fork.
+// renewedFiles returns the paths of the files that a recovered cluster does not keep, as changes for Store.Fork.
 func renewedFiles(v store.View) (deleted []store.File) {
 	v.Walk(snapshot.CtlFiles, func(path string, _ []byte, _ int64) bool {
 		if isRenewed(path) {
@@ -213,10 +213,10 @@ func renewedFiles(v store.View) (deleted []store.File) {
 	return deleted
 }
 
-// withAbsent returns a member for each journal of a Set, in this order. If no process has answered for a journal, the member
+// withAbsent returns a member for each journal of a group, in this order. If no process has answered for a journal, the member
 // has a new id, and the address that the journal's node had. So its host can claim the slot later.
-func withAbsent(v store.View, set recovery.Set, members []founder) (all []founder) {
-	for _, journal := range set {
+func withAbsent(v store.View, group recovery.JournalGroup, members []founder) (all []founder) {
+	for _, journal := range group {
 		i := slices.IndexFunc(members, func(m founder) bool { return m.journal == journal })
 		if i >= 0 {
 			all = append(all, members[i])
@@ -269,7 +269,7 @@ func fillSlots(v store.View, members []founder) (files []store.File) {
 const maxLost = 64
 
 // addLost returns the content of ctl.Lost with a further line. Clients may remember revisions between from and to, and the
-// successor lacks their changes. If the line before begins there too, its successor never served clients.
+// recovered cluster lacks their changes. If the line before begins there too, the cluster that wrote it never served clients.
 func addLost(v store.View, from, to int64) []byte {
 	text, _ := v.Get(ctl.Lost)
 	lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool {
@@ -279,14 +279,14 @@ func addLost(v store.View, from, to int64) []byte {
 	return []byte(strings.Join(lines[max(0, len(lines)-maxLost):], "\n"))
 }
 
-// A successor begins at the time's revision if that leaves a distance to the highest known one, because nodes that are gone
+// A recovered cluster begins at the time's revision if that leaves a distance to the highest known one, because nodes that are gone
 // may have used more. Otherwise a clock is wrong, or two clusters followed quickly.
 const (
 	minDistance  = store.RevsPerSecond
 	longDistance = 1000 * store.RevsPerSecond
 )
 
-// firstAbove returns the revision above which a successor begins. clock is that of a new cluster.
+// firstAbove returns the revision above which a recovered cluster begins. clock is that of a new cluster.
 func firstAbove(above, clock, alpha int64) (int64, error) {
 	if clock >= above+minDistance {
 		return clock, nil

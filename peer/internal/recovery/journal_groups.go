@@ -1,0 +1,279 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// How the groups change while a cluster lives. This file only decides: each node looks at the tree, calls NextStep, and writes
+// the step in a transaction that fails if the groups or a slot have changed since.
+//
+//  1. Recovery begins when every registered node has a journal. The first group has the journals of all members.
+//  2. A recovered cluster gets its founding record when a majority of each group has its tree on disk, and serves clients when they have the record
+//     on disk as well. Its members do not change before. It grants locks at once if its tree
+//     has all of them, and otherwise after the lease of a session.
+//  3. A node takes a free slot if the groups allow it. Otherwise it adds a second group, with the journals of all members after
+//     the change, and takes the slot once a majority of the first group has the second one on disk.
+//  4. The members remove the first group when the second one is on disk, and all members belong to it.
+//  5. They remove the second group if it has not been used for long, such as when the member to be replaced has returned.
+
+// Status is what a tree says about the members and their journals.
+type Status struct {
+	Groups   []JournalGroup // none while recovery is off
+	OnDisk   bool           // a majority of the first group has the latest change of the groups on disk
+	Began    bool           // a majority of each group has a tree of this cluster on disk
+	Recorded bool           // the cluster has its founding record
+	Kept     bool           // a majority of each group has the founding record on disk
+	Serving  bool           // the cluster serves clients, and may change its members
+	Served   bool           // it has served them for longer than the lease of a session, or has all locks
+	Grants   bool           // new ephemeral files may be created
+	Members  []string       // the journal of each node that has a slot; "": it has none
+	Spares   []string       // the journal of each other registered node
+	Free     int            // the slots without a node
+	Settled  bool           // the nodes in the slots are the members in force
+	Stale    bool           // the groups have not changed for long
+}
+
+// Candidate is the node that asks for its next step.
+type Candidate struct {
+	Journal  string // the id of the journal next to it; "": none
+	Saved    bool   // the journal has a tree of this cluster on disk
+	Member   bool   // it has a slot
+	Replaces bool   // it has no slot, but can take that of a member that has ended
+	Old      string // the journal of that member
+}
+
+// Do is what a node does next.
+type Do uint8
+
+// The steps. A node without a slot takes one by TakeSlot or asks for it by AddGroup. The other steps are those of members.
+const (
+	Nothing     Do = iota // until the tree changes
+	Wait                  // for the reason in Step.Why
+	TurnOn                // write the first group, and the founding record
+	WriteRecord           // of the cluster
+	Serve                 // write that the cluster serves clients
+	Grant                 // write that new ephemeral files may be created
+	AddGroup              // write the present group, and the one that is to follow it
+	KeepNew               // write the second group alone
+	KeepOld               // write the first group alone
+	KeepAll               // write the journals of both groups as the only group
+	TakeSlot              // take a free slot, or that of the member that has ended
+	Refuse                // the members must not change in this way, for the reason in Step.Why
+)
+
+// Step is what a node does next, with its details.
+type Step struct {
+	Do     Do
+	Groups []JournalGroup // to write
+	Why    string         // the reason for Wait or Refuse, or why the node cannot be a member
+}
+
+// continues begins the reasons for which a recovered cluster waits.
+const continues = "this cluster continues an earlier one, and "
+
+// awaitMembers is the step while the nodes in the slots are not the members in force.
+var awaitMembers = Step{Do: Wait, Why: "a change of the members is not in force yet"}
+
+// awaitChange is the step while the second group has not replaced the first one.
+func (s *Status) awaitChange() Step {
+	return Step{Do: Wait, Why: fmt.Sprintf("the members change from the journals %v to %v", s.Groups[0], s.Groups[1])}
+}
+
+// notOnDisk returns the reason to wait until a majority of the first group has something on disk.
+func (s *Status) notOnDisk(what string) string {
+	return fmt.Sprintf("a majority of the journals %v do not have %s on disk yet", s.Groups[0], what)
+}
+
+// NextStep returns the next step of a node.
+func NextStep(s *Status, c *Candidate) Step {
+	switch {
+	case len(s.Groups) == 0:
+		return s.turnOn(c)
+	case !s.Serving:
+		return s.beginToServe(c)
+	case c.Member && s.Served && !s.Grants:
+		return Step{Do: Grant}
+	case c.Member:
+		return s.dropGroup()
+	}
+	return s.join(c)
+}
+
+// GroupsBefore returns the groups that count for a tree from before recovery was on. They are for the moment at which
+// recovery is turned on: every registered node has a journal, and none of the journals that answer has the first group yet. Then
+// nothing protects the members, so each journal counts as a group of its own, and all nodes must answer without a tree. registered
+// has the journal of each node. If a node has no journal, there are no groups, and an operator has to decide.
+func GroupsBefore(registered []string) (groups []JournalGroup) {
+	if slices.Contains(registered, "") {
+		return nil
+	}
+	for _, journal := range slices.Compact(newGroup(registered)) {
+		groups = append(groups, JournalGroup{journal})
+	}
+	return groups
+}
+
+// beginToServe is the next step of a recovered cluster that does not serve clients yet.
+func (s *Status) beginToServe(c *Candidate) Step {
+	switch {
+	case !s.Recorded && !s.Began:
+		return Step{Do: Wait, Why: continues + s.notOnDisk("its tree")}
+	case s.Recorded && !s.Kept:
+		return Step{Do: Wait, Why: continues + s.notOnDisk("its mark")}
+	case !c.Member:
+		return Step{Do: Wait, Why: continues + "does not serve clients yet"}
+	case !s.Recorded:
+		return Step{Do: WriteRecord}
+	}
+	return Step{Do: Serve}
+}
+
+// turnOn turns recovery on if every node has a journal.
+func (s *Status) turnOn(c *Candidate) Step {
+	if !c.Member || !s.Settled || slices.Contains(s.Spares, "") || slices.Contains(s.Members, "") || hasTwins(s.Members) {
+		return Step{}
+	}
+	return Step{Do: TurnOn, Groups: []JournalGroup{newGroup(s.Members)}}
+}
+
+// dropGroup ends a change of the groups.
+func (s *Status) dropGroup() Step {
+	switch {
+	case len(s.Groups) == 1:
+		return Step{}
+	case !s.Settled:
+		return awaitMembers
+	case s.OnDisk && s.Groups[1].allows(s.Members):
+		return Step{Do: KeepNew, Groups: s.Groups[1:]}
+	case s.Stale && s.Groups[0].allows(s.Members):
+		return Step{Do: KeepOld, Groups: s.Groups[:1]}
+	case slices.Equal(newGroup(s.Members), Union(s.Groups)) && !s.Groups[0].allows(s.Members) && !s.Groups[1].allows(s.Members):
+		return Step{Do: KeepAll, Groups: []JournalGroup{Union(s.Groups)}} // a recovered cluster began with these members
+	}
+	return s.awaitChange()
+}
+
+// join is the step of a node without a slot.
+func (s *Status) join(c *Candidate) Step {
+	if c.Journal == "" {
+		return Step{Why: "it has no journal, and recovery is on: run doozer-backup run -member on its host, and doozerd with -recover"}
+	}
+	if s.Free == 0 && !c.Replaces {
+		return Step{}
+	}
+	others := s.Members
+	if c.Replaces {
+		others = without(others, c.Old)
+	}
+	if slices.Contains(others, c.Journal) {
+		return Step{Why: "a member has the same journal, " + c.Journal + ": each node needs its own"}
+	}
+	next := s.Change(append(slices.Clone(others), c.Journal))
+	switch {
+	case next.Do == Nothing:
+		return Step{Do: TakeSlot}
+	case next.Do == AddGroup && !c.Saved:
+		return Step{Do: Wait, Why: "the journal " + c.Journal + " does not have the tree on disk yet"}
+	}
+	return next
+}
+
+// Change returns what has to happen before the members are those with the given journals: Nothing, AddGroup, Wait or Refuse.
+func (s *Status) Change(members []string) Step {
+	switch {
+	case len(s.Groups) > 0 && len(members) == 0: // a group of one journal allows it
+		return Step{Do: Refuse, Why: "no member would be left"}
+	case s.Allows(members):
+		return Step{}
+	case !s.Serving:
+		return Step{Do: Wait, Why: continues + "does not serve clients yet"}
+	case slices.Contains(members, ""):
+		return Step{Do: Refuse, Why: "a member would have no journal: run doozer-backup run -member on its host, and doozerd with -recover"}
+	case hasTwins(members):
+		return Step{Do: Refuse, Why: "two members would have the same journal"}
+	case len(s.Groups) == 1 && s.Settled:
+		return s.addGroup(newGroup(members))
+	case len(s.Groups) == 1:
+		return awaitMembers
+	case s.Groups[1].allows(members):
+		return Step{Do: Wait, Why: s.notOnDisk("the change")}
+	}
+	return s.awaitChange()
+}
+
+// addGroup returns the step to a next group. If too many journals would change at a time, the present members come first.
+func (s *Status) addGroup(next JournalGroup) Step {
+	present := newGroup(s.Members)
+	switch {
+	case s.Groups[0].meets(next):
+		return Step{Do: AddGroup, Groups: []JournalGroup{s.Groups[0], next}}
+	case !slices.Equal(present, newGroup(s.Groups[0])) && s.Groups[0].meets(present) && s.Groups[0].allows(present):
+		return Step{Do: AddGroup, Groups: []JournalGroup{s.Groups[0], present}}
+	}
+	return Step{Do: Refuse, Why: "too many members would change at a time: change one after the other"}
+}
+
+// meets reports whether a majority of the journals of both groups has a journal in common with each majority of s, and of
+// next. Then two recovered clusters cannot live at the same time, though one began with both groups and the other with one of them.
+func (s JournalGroup) meets(next JournalGroup) bool {
+	all := len(Union([]JournalGroup{s, next}))
+	return all/2+1+len(s)/2+1 > all && all/2+1+len(next)/2+1 > all
+}
+
+// Allows reports whether the nodes next to these journals may become the members. A recovered cluster keeps its members
+// until it serves clients.
+func (s *Status) Allows(members []string) bool {
+	return len(s.Groups) == 0 || s.Serving && allowedBy(s.Groups, s.OnDisk, members)
+}
+
+// AllowsGroups reports whether the groups may be followed by these: the steps TurnOn, AddGroup, KeepNew,
+// KeepOld and KeepAll write them.
+func (s *Status) AllowsGroups(next []JournalGroup) bool {
+	same := func(a, b JournalGroup) bool { return slices.Equal(a, b) }
+	switch {
+	case len(next) == 0 || slices.EqualFunc(s.Groups, next, same):
+		return true // without any, recovery is off
+	case len(s.Groups) == 0:
+		return len(next) == 1 && slices.Equal(next[0], newGroup(s.Members)) && !slices.Contains(next[0], "")
+	case len(s.Groups) == 1:
+		return len(next) == 2 && same(next[0], s.Groups[0]) && s.Groups[0].meets(next[1])
+	case len(next) > 1:
+		return false
+	case same(next[0], Union(s.Groups)) && same(next[0], newGroup(s.Members)):
+		return true // KeepAll
+	}
+	return same(next[0], s.Groups[0]) && next[0].allows(s.Members) || same(next[0], s.Groups[1]) && s.OnDisk && next[0].allows(s.Members)
+}
+
+// allowedBy reports whether the groups allow the nodes next to these journals as members. A group allows members that are next
+// to its journals, if each of their majorities is as large as one of the group. A group that is to come allows nothing before
+// a majority of the present one has it on disk.
+func allowedBy(groups []JournalGroup, onDisk bool, members []string) bool {
+	return groups[0].allows(members) || len(groups) > 1 && onDisk && groups[1].allows(members)
+}
+
+// allows reports whether the nodes next to these journals may be the members while s is the only group.
+func (s JournalGroup) allows(members []string) bool {
+	foreign := func(journal string) bool { return !slices.Contains(s, journal) }
+	return !slices.ContainsFunc(members, foreign) && !hasTwins(members) && len(members)/2 >= len(s)/2
+}
+
+// String returns the journals for people.
+func (s JournalGroup) String() string { return strings.Join(s, ", ") }
+
+// newGroup returns the group with these journals, in order.
+func newGroup(journals []string) JournalGroup { return slices.Sorted(slices.Values(journals)) }
+
+func hasTwins(journals []string) bool {
+	return len(slices.Compact(newGroup(journals))) < len(journals)
+}
+
+// without returns the journals except for the first that equals old.
+func without(journals []string, old string) []string {
+	if i := slices.Index(journals, old); i >= 0 {
+		return slices.Delete(slices.Clone(journals), i, i+1)
+	}
+	return journals
+}

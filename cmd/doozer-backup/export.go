@@ -1,11 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"strings"
+	"time"
 
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/store"
 )
@@ -97,4 +101,67 @@ func exportFiles(ctx context.Context, e *env, fs files, l *lives) (found bool, e
 		return enc.Encode(one)
 	})
 	return found, err
+}
+
+// lives knows which files of a tree its cluster deletes by itself: with a session, or after a lifetime.
+type lives struct {
+	sessions store.SessionFiles
+	links    map[string]string // the content of their files in ctl.Links, by path
+}
+
+// read reads all that there is to know. The caller finds damage when it reads the files themselves.
+func (l *lives) read(find finder) error {
+	ownFiles, err := parseGlob(ctl.Dir + "/**")
+	if err != nil {
+		return err
+	}
+	l.links = make(map[string]string)
+	for f, err := range find(ownFiles) {
+		if err != nil {
+			continue
+		}
+		l.sessions.Note(f.Path, f.Value)
+		if path, ok := strings.CutPrefix(f.Path, ctl.Links); ok {
+			l.links[path] = string(f.Value)
+		}
+	}
+	return nil
+}
+
+// sessionOf returns the session that a file belongs to, or "".
+func (l *lives) sessionOf(f *store.File) string {
+	if l.lifetimeOf(f.Path) > 0 || !l.sessions.Has(f.Path, f.Value) {
+		return ""
+	}
+	return cmp.Or(l.links[f.Path], string(f.Value))
+}
+
+// lifetimeOf returns the lifetime of a file, or 0.
+func (l *lives) lifetimeOf(path string) time.Duration {
+	lifetime, _ := ctl.ParseLifetime(l.links[path])
+	return lifetime
+}
+
+// withoutCtl yields the files that match a glob, except for /ctl, and fills l before. Files of sessions, such as held locks and
+// registered servers, are left out unless sessions is true: in another cluster no session would delete them.
+func (e *env) withoutCtl(find finder, g store.Glob, l *lives, sessions bool) files {
+	return func(yield func(store.File, error) bool) {
+		if err := l.read(find); err != nil {
+			yield(store.File{}, err)
+			return
+		}
+		left := 0
+		for f, err := range find(g) {
+			switch {
+			case err == nil && ctl.Contains(f.Path):
+			case err == nil && !sessions && l.sessionOf(&f) != "":
+				left++
+			case !yield(f, err):
+				return
+			}
+		}
+		if left > 0 {
+			e.printMessage("left out, as they belong to sessions: %s", cli.Plural(left, "file", "files"))
+		}
+	}
 }

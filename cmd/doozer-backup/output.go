@@ -1,11 +1,19 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"flag"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/schollz/progressbar/v3"
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
+	"github.com/ha/doozer/journal"
 )
 
 // format is the output format of a verb.
@@ -46,4 +54,104 @@ func (f *format) printBody(e *env, value []byte) {
 		e.out.Write(value)
 		e.out.WriteByte('\n')
 	}
+}
+
+// patience is how long something takes before a bar tells how far it is.
+const patience = 500 * time.Millisecond
+
+// progressBar shows the progress of long work on a terminal. All goroutines can use it.
+type progressBar struct {
+	what  string
+	total int64
+	errs  io.Writer // nil: there is no terminal
+	begun time.Time
+
+	mu    sync.Mutex
+	count int64
+	bar   *progressbar.ProgressBar // nil: it is not shown
+}
+
+// startProgress begins a progress bar. total is the number of bytes or other units: 0 shows no bar, and -1 is an
+// unknown number. Call done at the end.
+func (e *env) startProgress(what string, total int64) *progressBar {
+	e.bar = &progressBar{what: what, total: total, begun: time.Now()}
+	if e.tty {
+		e.bar.errs = e.errs
+	}
+	return e.bar
+}
+
+// add adds n to the progress.
+func (p *progressBar) add(n int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.count += n
+	switch {
+	case p.errs == nil || p.total == 0:
+	case p.bar != nil:
+		p.bar.Add64(n)
+	case time.Since(p.begun) >= patience:
+		p.bar = progressbar.NewOptions64(p.total, progressbar.OptionSetWriter(p.errs), progressbar.OptionSetDescription(p.what),
+			progressbar.OptionSetWidth(30), progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish())
+		p.bar.Add64(p.count)
+	}
+}
+
+// done removes the bar.
+func (p *progressBar) done() {
+	p.clear()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.errs, p.bar = nil, nil
+}
+
+// clear removes the bar to make room for a line of text. The next add shows it again.
+func (p *progressBar) clear() {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.bar != nil {
+		p.bar.Clear()
+	}
+}
+
+// journalProgress returns the function by which package journal reports how many bytes it has read. Its error stops the
+// reader when ctx ends.
+func (p *progressBar) journalProgress(ctx context.Context) journal.Progress {
+	return func(bytes int64) error {
+		if ctx.Err() != nil {
+			return cli.ErrInterrupted
+		}
+		p.add(bytes)
+		return nil
+	}
+}
+
+// warn prints a warning on a line of its own, after everything that was written to out. It belongs to the goroutine
+// that writes to out.
+func (e *env) warn(format string, args ...any) { e.printMessage("doozer-backup: "+format, args...) }
+
+// printMessage prints a message in the same way as warn, but without the program's name.
+func (e *env) printMessage(format string, args ...any) {
+	e.out.Flush() // its first error stays
+	e.bar.clear()
+	fmt.Fprintln(e.errs, cli.PrintableText(fmt.Sprintf(format, args...)))
+}
+
+// showTime formats a time for people, and returns "an unknown time" for the zero time.
+func showTime(t time.Time) string {
+	if t.IsZero() {
+		return "an unknown time"
+	}
+	return t.UTC().Format(time.RFC3339)
+}
+
+// recordTime returns the time in a head or a record, or the zero time if it is unknown.
+func recordTime(nanoseconds int64) time.Time {
+	if nanoseconds == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, nanoseconds)
 }

@@ -28,7 +28,7 @@ func (e *env) program(ctx context.Context) *cli.Program {
 	}
 }
 
-// verb describes a verb. Each has a file of its own.
+// verb describes a verb.
 type verb struct {
 	name  string
 	args  string // in the usage line

@@ -274,3 +274,16 @@ func (opt *options) openKeys() (*secure.Keys, error) {
 	}
 	return keys, nil
 }
+
+// checkRecover returns an error if -recover contradicts another flag.
+func (opt *options) checkRecover() error {
+	cfg := &opt.peer
+	switch {
+	case cfg.Recover == "":
+	case len(cfg.Attach) > 0 && cfg.Members == 0:
+		return errors.New("-recover: with -a it needs -members, too: without that the node can only join a cluster that lives")
+	case opt.names != "" && len(cfg.Attach) == 0:
+		return errors.New("-recover: give the addresses of all nodes with -a: the name service of -b may be lost at the same time")
+	}
+	return nil
+}

@@ -3,6 +3,10 @@ package cli
 import (
 	"fmt"
 	"os"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"golang.org/x/term"
 )
@@ -19,4 +23,48 @@ func Plural(n int, one, many string) string {
 		return "1 " + one
 	}
 	return fmt.Sprintf("%d %s", n, many)
+}
+
+// Text from others, such as a value of the tree, must neither end its line and forge the next one, nor
+// control the terminal.
+
+// PrintableValue returns a value for the end of a line: unchanged, or quoted as in Go if it contains a
+// harmful character.
+func PrintableValue(value string) string {
+	if !utf8.ValidString(value) || strings.ContainsFunc(value, isHarmful) || strings.Contains(value, "\n") {
+		return strconv.Quote(value)
+	}
+	return value
+}
+
+// PrintableText returns text with each harmful character, and each byte that is not UTF-8, escaped as in Go. It keeps line
+// feeds.
+func PrintableText(text string) string {
+	if utf8.ValidString(text) && !strings.ContainsFunc(text, isHarmful) {
+		return text
+	}
+	var b strings.Builder
+	for len(text) > 0 {
+		r, n := utf8.DecodeRuneInString(text)
+		if isHarmful(r) || r == utf8.RuneError && n == 1 {
+			quoted := strconv.Quote(text[:n])
+			b.WriteString(quoted[1 : len(quoted)-1])
+		} else {
+			b.WriteString(text[:n])
+		}
+		text = text[n:]
+	}
+	return b.String()
+}
+
+// isHarmful reports whether a character is a control character other than a tab or a line feed,
+// separates lines, or changes the direction of the text after it.
+func isHarmful(r rune) bool {
+	switch {
+	case r == '\t', r == '\n':
+		return false
+	case r == '\u2028', r == '\u2029':
+		return true
+	}
+	return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)
 }

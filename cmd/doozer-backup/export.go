@@ -17,7 +17,8 @@ import (
 func exportVerb() verb {
 	return verb{
 		name: "export", args: "-d DIR|SNAP [glob]", most: -1,
-		brief: "print files as JSON",
+		brief:   "print files as JSON",
+		journal: true, moment: true,
 		help: `Prints an object a line for each file that matches the glob, or for every file.
 It has "path", "rev", and "value", or "base64" if the value is not UTF-8, and
 "time" and "by" if it is known when and by whom the file was changed. A file
@@ -33,31 +34,8 @@ that of "doozer walk".
   printed.
 `,
 		setup: func(fs *flag.FlagSet) action {
-			var s source
-			s.dirFlag(fs)
-			s.momentFlags(fs)
-			ctl := fs.Bool("ctl", false, "include /ctl, and files that belong to sessions, such as held locks")
-			return func(ctx context.Context, e *env, args []string) error {
-				find, g, err := s.findFiles(ctx, e, args)
-				if err != nil {
-					return err
-				}
-				l, pattern := new(lives), s.globIn(args)
-				fs := find(g)
-				if !*ctl {
-					// An import of release 98bc8ec3 takes no line with "session", and is mostly given whole trees.
-					fs = e.withoutCtl(find, g, l, beginsWithDir(pattern))
-				}
-				found, err := exportFiles(ctx, e, fs, l)
-				switch {
-				case found || err != nil:
-				case !*ctl && strings.HasPrefix(pattern, "/ctl"):
-					e.warn("files below /ctl are left out without -ctl")
-				default:
-					e.warnOfNothing(pattern)
-				}
-				return err
-			}
+			withCtl := fs.Bool("ctl", false, "include /ctl, and files that belong to sessions, such as held locks")
+			return func(ctx context.Context, e *env, args []string) error { return e.exportFiles(ctx, args, *withCtl) }
 		},
 	}
 }
@@ -72,15 +50,38 @@ type exported struct {
 	jsonlines.Body
 }
 
-// globIn returns the glob in the arguments of findFiles.
-func (s *source) globIn(args []string) string {
-	if s.dir == "" {
-		args = args[1:] // the first one is the snapshot
+// exportFiles prints the files that the arguments select.
+func (e *env) exportFiles(ctx context.Context, args []string, withCtl bool) error {
+	if err := e.takeSource(args); err != nil {
+		return err
 	}
-	if len(args) == 0 {
-		return all
+	find, err := e.openFiles(ctx)
+	if err != nil {
+		return err
 	}
-	return args[0]
+	l, fs := new(lives), find(e.glob)
+	if !withCtl {
+		// An import of release 98bc8ec3 takes no line with "session", and is mostly given whole trees.
+		l = readLives(find)
+		fs = e.withoutCtl(fs, l, beginsWithDir(e.pattern))
+	}
+
+	enc := jsonlines.NewEncoder(e.out)
+	found, err := e.eachFile(ctx, fs, func(f store.File) error {
+		one := exported{Path: f.Path, Rev: f.Rev, JSON: origin.ToJSON(f.Fields), Session: l.sessionOf(&f), Body: jsonlines.NewBody(f.Value)}
+		if l.lifetimeOf(f.Path) > 0 {
+			one.Event = "set " + l.links[f.Path]
+		}
+		return enc.Encode(one)
+	})
+	switch {
+	case found || err != nil:
+	case !withCtl && strings.HasPrefix(e.pattern, "/ctl"):
+		e.warn("files below /ctl are left out without -ctl")
+	default:
+		e.warnOfNothing()
+	}
+	return err
 }
 
 // beginsWithDir reports whether a glob matches only files below a certain directory.
@@ -89,34 +90,16 @@ func beginsWithDir(glob string) bool {
 	return below && !strings.ContainsAny(dir, "*?")
 }
 
-// exportFiles prints files. Those in l have the time of their end.
-func exportFiles(ctx context.Context, e *env, fs files, l *lives) (found bool, err error) {
-	enc := jsonlines.NewEncoder(e.out)
-	err = e.eachFile(ctx, fs, func(f store.File) error {
-		found = true
-		one := exported{Path: f.Path, Rev: f.Rev, JSON: origin.ToJSON(f.Fields), Session: l.sessionOf(&f), Body: jsonlines.NewBody(f.Value)}
-		if l.lifetimeOf(f.Path) > 0 {
-			one.Event = "set " + l.links[f.Path]
-		}
-		return enc.Encode(one)
-	})
-	return found, err
-}
-
 // lives knows which files of a tree its cluster deletes by itself: with a session, or after a lifetime.
 type lives struct {
 	sessions store.SessionFiles
 	links    map[string]string // the content of their files in ctl.Links, by path
 }
 
-// read reads all that there is to know. The caller finds damage when it reads the files themselves.
-func (l *lives) read(find finder) error {
-	ownFiles, err := parseGlob(ctl.Dir + "/**")
-	if err != nil {
-		return err
-	}
-	l.links = make(map[string]string)
-	for f, err := range find(ownFiles) {
+// readLives reads all that there is to know. The caller finds damage when it reads the files themselves.
+func readLives(find finder) *lives {
+	l := &lives{links: make(map[string]string)}
+	for f, err := range find(store.MustCompileGlob(ctl.Dir + "/**")) {
 		if err != nil {
 			continue
 		}
@@ -125,7 +108,7 @@ func (l *lives) read(find finder) error {
 			l.links[path] = string(f.Value)
 		}
 	}
-	return nil
+	return l
 }
 
 // sessionOf returns the session that a file belongs to, or "".
@@ -142,16 +125,12 @@ func (l *lives) lifetimeOf(path string) time.Duration {
 	return lifetime
 }
 
-// withoutCtl yields the files that match a glob, except for /ctl, and fills l before. Files of sessions, such as held locks and
-// registered servers, are left out unless sessions is true: in another cluster no session would delete them.
-func (e *env) withoutCtl(find finder, g store.Glob, l *lives, sessions bool) files {
+// withoutCtl yields files, except for /ctl. Files of sessions, such as held locks and registered
+// servers, are left out unless sessions is true: in another cluster no session would delete them.
+func (e *env) withoutCtl(fs files, l *lives, sessions bool) files {
 	return func(yield func(store.File, error) bool) {
-		if err := l.read(find); err != nil {
-			yield(store.File{}, err)
-			return
-		}
 		left := 0
-		for f, err := range find(g) {
+		for f, err := range fs {
 			switch {
 			case err == nil && ctl.Contains(f.Path):
 			case err == nil && !sessions && l.sessionOf(&f) != "":

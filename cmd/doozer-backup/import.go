@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -17,7 +18,8 @@ import (
 func importVerb() verb {
 	return verb{
 		name: "import", args: "-d DIR|-from SNAP",
-		brief: "write files into a running cluster",
+		brief:   "write files into a running cluster",
+		journal: true, moment: true,
 		help: `Writes the files of a snapshot, or of a journal, into a cluster, except for
 those under /ctl. Prints a line for each conflict, and how many files were
 written.
@@ -35,181 +37,119 @@ written.
   it is that of the first one.
 `,
 		setup: func(fs *flag.FlagSet) action {
-			im := importer{pattern: all, to: "/"}
-			im.dirFlag(fs)
-			im.momentFlags(fs)
-			im.target.addFlags(fs)
+			var im importer
+			im.addFlags(fs)
 			fs.StringVar(&im.from, "from", "", "write the files of the snapshot `SNAP`")
-			fs.StringVar(&im.pattern, "glob", im.pattern, "write only files that match the glob `G`")
-			fs.StringVar(&im.to, "to", im.to, "write them below the directory `path`")
+			fs.StringVar(&im.pattern, "glob", all, "write only files that match the glob `G`")
+			fs.StringVar(&im.to, "to", "/", "write them below the directory `path`")
 			fs.BoolVar(&im.force, "force", false, "overwrite existing files")
-			return func(ctx context.Context, e *env, args []string) error {
-				return im.run(ctx, e)
-			}
+			return im.run
 		},
 	}
 }
 
+// importer has the flags of the verb import.
 type importer struct {
-	source
 	target
 	from, pattern, to string
 	force             bool
-	lives             lives // of the source
 }
 
-func (im *importer) run(ctx context.Context, e *env) error {
-	if err := im.checkFlags(); err != nil {
+func (im *importer) run(ctx context.Context, e *env, _ []string) error {
+	if err := im.checkFlags(e); err != nil {
 		return err
 	}
-	fs, damaged, err := im.collectFiles(ctx, e)
+	find, err := e.openFiles(ctx)
 	if err != nil {
 		return err
 	}
-	if len(fs) == 0 && damaged == nil {
+
+	var files []putfiles.File
+	l := readLives(find)
+	found, damaged := e.eachFile(ctx, e.withoutCtl(find(e.glob), l, false), func(f store.File) error {
+		path := im.to + f.Path
+		if err := store.CheckPath(path); err != nil {
+			return cli.Usagef("nothing was written: with -to %s a path has %d bytes: %.80q: %v", im.to, len(path), path, err)
+		}
+		files = append(files, putfiles.File{Path: path, Value: f.Value, Lifetime: l.lifetimeOf(f.Path)})
+		return nil
+	})
+	switch {
+	case damaged != nil && damaged != errDamaged:
+		return damaged
+	case damaged == nil && !found:
 		e.warn("there is no file that matches %s", im.pattern)
 	}
+
 	cfg := im.clientConfig()
-	cfg.OneCluster = true
-	cfg.GiveUp = cli.GiveUp
+	cfg.OneCluster, cfg.GiveUp = true, cli.GiveUp
 	c, err := cfg.Dial(ctx, im.addr)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if err := im.writeFiles(ctx, e, c, fs); err != nil {
-		return err
-	}
-	return damaged
+	return cmp.Or(im.writeFiles(ctx, e, c, files), damaged)
 }
 
-// checkFlags returns an error if the flags contradict each other.
-func (im *importer) checkFlags() error {
+// checkFlags returns an error if the flags contradict each other. Otherwise it sets the source.
+func (im *importer) checkFlags(e *env) error {
 	if _, err := client.ParseURI(im.addr); err != nil {
 		return usageError(err.Error())
 	}
-	if (im.from == "") == (im.dir == "") {
+	if (im.from == "") == (e.dir == "") {
 		return usageError("which files? (either -from SNAP or -d DIR)")
 	}
 	im.to = strings.TrimRight(im.to, "/")
-	if im.to == "" {
-		return nil
-	}
-	if err := store.CheckPath(im.to); err != nil {
-		return usageError(fmt.Sprintf("-to %.80q: %v", im.to, err))
+	if err := store.CheckPath(im.to); err != nil && im.to != "" {
+		return cli.Usagef("-to %.80q: %v", im.to, err)
 	}
 	if ctl.Contains(im.to) {
 		return usageError("-to " + im.to + ": the cluster keeps that for itself")
 	}
-	return nil
+
+	e.snapshot = im.from
+	return e.takeGlob([]string{im.pattern})
 }
 
-// collectFiles reads all files, and checks that each can be written. It returns errDamaged as damaged if some could not
-// be read.
-func (im *importer) collectFiles(ctx context.Context, e *env) (collected []store.File, damaged, err error) {
-	fs, err := im.matchingFiles(ctx, e)
-	if err != nil {
-		return nil, nil, err
-	}
-	err = e.eachFile(ctx, fs, func(f store.File) error {
-		f.Path = im.to + f.Path
-		if err := store.CheckPath(f.Path); err != nil {
-			return usageError(fmt.Sprintf("nothing was written: with -to %s a path has %d bytes: %.80q: %v", im.to, len(f.Path), f.Path, err))
-		}
-		collected = append(collected, f)
-		return nil
-	})
-	if err == errDamaged {
-		return collected, err, nil
-	}
-	return collected, nil, err
-}
-
-func (im *importer) matchingFiles(ctx context.Context, e *env) (files, error) {
-	g, err := parseGlob(im.pattern)
-	if err != nil {
-		return nil, err
-	}
-	var found finder
-	if im.from != "" {
-		found, err = im.findInSnapshot(ctx, e, im.from)
-	} else {
-		found, err = im.findInJournal(ctx, e, g)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return e.withoutCtl(found, g, &im.lives, false), nil
-}
-
-// importTotals counts the outcomes.
-type importTotals struct {
-	count  map[putfiles.Outcome]int
-	failed error  // the first
-	where  string // they are
-}
-
-// writeFiles writes files into the cluster, and prints the totals.
-func (im *importer) writeFiles(ctx context.Context, e *env, c *client.Client, fs []store.File) error {
-	bar := e.startProgress("writing", int64(len(fs)))
-	defer bar.done()
-	files := make([]putfiles.File, len(fs))
-	for i, f := range fs {
-		files[i] = putfiles.File{Path: f.Path, Value: f.Value, Lifetime: im.lives.lifetimeOf(strings.TrimPrefix(f.Path, im.to))}
-	}
-	s := importTotals{count: make(map[putfiles.Outcome]int)}
+// writeFiles writes files into the cluster, and prints how many had each outcome. It returns an
+// error if the cluster does not have all of them.
+func (im *importer) writeFiles(ctx context.Context, e *env, c *client.Client, files []putfiles.File) error {
+	bar := e.startProgress("writing", int64(len(files)))
+	count, untried := make(map[putfiles.Outcome]int), len(files)
+	var failure error
 	w := putfiles.Writer{Client: c, Force: im.force}
 	w.PutAll(ctx, files, func(i int, r putfiles.Result) bool {
-		s.addResult(e, files[i].Path, r)
+		count[r.Outcome]++
+		untried--
+		if r.Outcome == putfiles.Conflict {
+			e.warn("conflict: %s is there with another value", files[i].Path)
+		} else if r.Err != nil {
+			e.warn("%v", r.Err) // it names the file
+			failure = cmp.Or(failure, r.Err)
+		}
 		bar.add(1)
-		return r.Err == nil || ofFile(r.Err)
+		// After these errors other files can succeed.
+		return r.Err == nil || errors.Is(r.Err, client.ErrIsDir) || errors.Is(r.Err, client.ErrNotDir) || errors.Is(r.Err, client.ErrRevMismatch)
 	})
 	bar.done()
+
+	line := fmt.Sprintf("%d written, %d there already, %s, %d failed", count[putfiles.Written], count[putfiles.Already],
+		cli.Plural(count[putfiles.Conflict], "conflict", "conflicts"), count[putfiles.Failed]+count[putfiles.Unknown])
+	if untried > 0 {
+		line += fmt.Sprintf(", %d not tried", untried)
+	}
 	if id, _, err := c.Get(ctx, ctl.ID); err == nil && len(id) > 0 {
-		s.where = fmt.Sprintf(", in cluster %s, by way of %s", id, c.Addr())
+		line += fmt.Sprintf(", in cluster %s, by way of %s", id, c.Addr())
 	}
-	return s.printTotals(ctx, e, len(fs))
-}
+	fmt.Fprintln(e.out, line)
 
-func (s *importTotals) addResult(e *env, path string, r putfiles.Result) {
-	s.count[r.Outcome]++
-	switch r.Outcome {
-	case putfiles.Conflict:
-		e.warn("conflict: %s is there with another value", path)
-	case putfiles.Failed, putfiles.Unknown:
-		e.warn("%v", r.Err) // it names the file
-		if s.failed == nil {
-			s.failed = r.Err
-		}
-	}
-}
-
-// printTotals prints how many of n files had each outcome. It returns an error if the cluster does not have all of
-// them.
-func (s *importTotals) printTotals(ctx context.Context, e *env, n int) error {
-	line := fmt.Sprintf("%d written, %d there already, %s, %d failed", s.count[putfiles.Written], s.count[putfiles.Already],
-		cli.Plural(s.count[putfiles.Conflict], "conflict", "conflicts"), s.count[putfiles.Failed]+s.count[putfiles.Unknown])
-	for _, m := range s.count {
-		n -= m
-	}
-	if n > 0 {
-		line += fmt.Sprintf(", %d not tried", n)
-	}
-	if _, err := fmt.Fprintln(e.out, line+s.where); err != nil {
-		return err
-	}
 	switch {
-	case n > 0 && ctx.Err() != nil:
+	case untried > 0 && ctx.Err() != nil:
 		return cli.ErrInterrupted
-	case s.failed != nil:
-		return fmt.Errorf("not all files are there: %w", s.failed)
-	case s.count[putfiles.Conflict] > 0:
+	case failure != nil:
+		return fmt.Errorf("not all files are there: %w", failure)
+	case count[putfiles.Conflict] > 0:
 		return fmt.Errorf("not all files are there: %w", client.ErrRevMismatch)
 	}
 	return nil
-}
-
-// ofFile reports whether an error concerns only one file, so that others can succeed.
-func ofFile(err error) bool {
-	return errors.Is(err, client.ErrIsDir) || errors.Is(err, client.ErrNotDir) || errors.Is(err, client.ErrRevMismatch)
 }

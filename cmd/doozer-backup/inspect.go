@@ -3,10 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
@@ -19,7 +19,8 @@ import (
 func showVerb() verb {
 	return verb{
 		name: "show", args: "-d DIR|SNAP [glob]", most: -1,
-		brief: "print the names and sizes of files",
+		brief:   "print the names and sizes of files",
+		journal: true, moment: true, json: true, values: true,
 		help: `Prints "<path> <rev> <len>" for each file that matches the glob, or for every
 file of the snapshot SNAP, or of the journal in DIR.
 
@@ -28,24 +29,7 @@ file of the snapshot SNAP, or of the journal in DIR.
     /config/db/port 22 4
     $ doozer-backup show prod.snap
 `,
-		setup: func(fs *flag.FlagSet) action {
-			var s source
-			var o format
-			s.dirFlag(fs)
-			s.momentFlags(fs)
-			o.addFlags(fs)
-			return func(ctx context.Context, e *env, args []string) error {
-				find, g, err := s.findFiles(ctx, e, args)
-				if err != nil {
-					return err
-				}
-				found, err := o.showFiles(ctx, e, find(g))
-				if !found && err == nil {
-					e.warnOfNothing(s.globIn(args))
-				}
-				return err
-			}
-		},
+		run: showFiles,
 	}
 }
 
@@ -58,24 +42,30 @@ type shown struct {
 	jsonlines.Body
 }
 
-func (o *format) showFiles(ctx context.Context, e *env, fs files) (found bool, err error) {
-	enc := jsonlines.NewEncoder(e.out)
-	err = e.eachFile(ctx, fs, func(f store.File) error {
-		found = true
-		if o.json {
-			return enc.Encode(shown{f.Path, f.Rev, len(f.Value), origin.ToJSON(f.Fields), o.bodyIf(f.Value)})
-		}
-		_, err := fmt.Fprintf(e.out, "%s %d %d\n", f.Path, f.Rev, len(f.Value))
-		o.printBody(e, f.Value)
+func showFiles(ctx context.Context, e *env, args []string) error {
+	if err := e.takeSource(args); err != nil {
 		return err
+	}
+	find, err := e.openFiles(ctx)
+	if err != nil {
+		return err
+	}
+
+	found, err := e.eachFile(ctx, find(e.glob), func(f store.File) error {
+		object := shown{f.Path, f.Rev, len(f.Value), origin.ToJSON(f.Fields), e.bodyIf(f.Value)}
+		return e.printItem(object, fmt.Sprintf("%s %d %d", f.Path, f.Rev, len(f.Value)), f.Value)
 	})
-	return found, err
+	if !found && err == nil {
+		e.warnOfNothing()
+	}
+	return err
 }
 
 func diffVerb() verb {
 	return verb{
 		name: "diff", args: "-d DIR REV1 REV2 [glob]", most: -1,
-		brief: "compare the files of two revisions",
+		brief:   "compare the files of two revisions",
+		journal: true, json: true, values: true,
 		help: `Prints a line for each file that differs and matches the glob: + if it is new, -
 if it was deleted, ~ if it was written. Then come its path, its two revisions,
 and its two lengths. They are 0 where the file does not exist.
@@ -87,60 +77,44 @@ and its two lengths. They are 0 where the file does not exist.
 
 - -values prints the old value and the new value, if they exist.
 `,
-		setup: func(fs *flag.FlagSet) action {
-			var s source
-			var o format
-			s.dirFlag(fs)
-			o.addFlags(fs)
-			return func(ctx context.Context, e *env, args []string) error { return o.diffRevisions(ctx, e, &s, args) }
-		},
+		run: diffRevisions,
 	}
 }
 
-func (o *format) diffRevisions(ctx context.Context, e *env, s *source, args []string) error {
+func diffRevisions(ctx context.Context, e *env, args []string) error {
 	if len(args) < 2 {
 		return usageError("usage: doozer-backup diff -d DIR REV1 REV2 [glob]")
 	}
-	var revs [2]int64
-	for i := range revs {
-		var err error
-		if revs[i], err = parseRev(args[i]); err != nil {
-			return usageError(err.Error())
-		}
+	var from, to int64
+	if err := cmp.Or(revInto(&from)(args[0]), revInto(&to)(args[1]), e.takeGlob(args[2:])); err != nil {
+		return err
 	}
-	g, err := onlyGlob(args[2:])
+
+	a, err := e.openArchive()
 	if err != nil {
 		return err
 	}
-	before, after, err := s.readTrees(ctx, e, revs, g.Match)
+	before, err := e.treeAt(ctx, a, from, e.glob.Match)
 	if err != nil {
 		return err
 	}
+	after, err := e.treeAt(ctx, a, to, e.glob.Match)
+	if err != nil {
+		return err
+	}
+
 	if len(args) > 2 && len(before.Files)+len(after.Files) == 0 {
-		e.warnOfNothing(args[2])
+		e.warnOfNothing()
 	}
 	for d := range journal.Differences(before, after) {
 		if ctx.Err() != nil {
 			return cli.ErrInterrupted
 		}
-		if err := o.printDifference(e, d); err != nil {
+		if err := e.printDifference(d); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// readTrees returns the journal's trees at two revisions.
-func (s *source) readTrees(ctx context.Context, e *env, revs [2]int64, match func(path string) bool) (before, after *journal.Tree, err error) {
-	a, err := s.openArchive()
-	if err != nil {
-		return nil, nil, err
-	}
-	if before, err = e.treeAt(ctx, a, revs[0], match); err != nil {
-		return nil, nil, err
-	}
-	after, err = e.treeAt(ctx, a, revs[1], match)
-	return before, after, err
 }
 
 // diffSide is the old or the new file in the JSON object for a difference.
@@ -150,44 +124,37 @@ type diffSide struct {
 	jsonlines.Body
 }
 
-func (o *format) newDiffSide(f store.File) *diffSide {
-	if f.Path == "" {
-		return nil // it is not there
+func (e *env) printDifference(d journal.Difference) error {
+	var values [][]byte
+	side := func(f store.File) *diffSide {
+		if f.Path == "" {
+			return nil // it is not there
+		}
+		values = append(values, f.Value)
+		return &diffSide{f.Rev, len(f.Value), e.bodyIf(f.Value)}
 	}
-	return &diffSide{f.Rev, len(f.Value), o.bodyIf(f.Value)}
-}
+	object := struct {
+		Change string    `json:"change"`
+		Path   string    `json:"path"`
+		Before *diffSide `json:"before,omitempty"`
+		After  *diffSide `json:"after,omitempty"`
+	}{"~", d.Path, side(d.Before), side(d.After)}
 
-func (o *format) printDifference(e *env, d journal.Difference) error {
-	before, after := o.newDiffSide(d.Before), o.newDiffSide(d.After)
-	sign := "~"
 	switch {
-	case before == nil:
-		sign = "+"
-	case after == nil:
-		sign = "-"
+	case object.Before == nil:
+		object.Change = "+"
+	case object.After == nil:
+		object.Change = "-"
 	}
-	if o.json {
-		return jsonlines.NewEncoder(e.out).Encode(struct {
-			Change string    `json:"change"`
-			Path   string    `json:"path"`
-			Before *diffSide `json:"before,omitempty"`
-			After  *diffSide `json:"after,omitempty"`
-		}{sign, d.Path, before, after})
-	}
-	_, err := fmt.Fprintf(e.out, "%s %s %d %d %d %d\n", sign, d.Path, d.Before.Rev, d.After.Rev, len(d.Before.Value), len(d.After.Value))
-	if before != nil {
-		o.printBody(e, d.Before.Value)
-	}
-	if after != nil {
-		o.printBody(e, d.After.Value)
-	}
-	return err
+	line := fmt.Sprintf("%s %s %d %d %d %d", object.Change, d.Path, d.Before.Rev, d.After.Rev, len(d.Before.Value), len(d.After.Value))
+	return e.printItem(object, line, values...)
 }
 
 func logVerb() verb {
 	return verb{
 		name: "log", args: "-d DIR [glob]", most: -1,
-		brief: "print the changes, one after the other",
+		brief:   "print the changes, one after the other",
+		journal: true, json: true, values: true,
 		help: `Prints each change to a file that matches the glob, or to any file: its
 revision, its time, "set" or "del", the path, and the length of the new value.
 
@@ -205,8 +172,7 @@ revision, its time, "set" or "del", the path, and the length of the new value.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			l := changeLog{to: math.MaxInt64}
-			l.dirFlag(fs)
-			l.addFlags(fs)
+
 			fs.BoolVar(&l.by, "by", false, "print when and by whom each change was made, too")
 			fs.Func("from", "begin with revision `N` (default: the first)", revInto(&l.from))
 			fs.Func("to", "end with revision `N` (default: the last)", revInto(&l.to))
@@ -215,61 +181,51 @@ revision, its time, "set" or "del", the path, and the length of the new value.
 	}
 }
 
-// revInto parses a revision for a flag.
-func revInto(rev *int64) func(string) error {
-	return func(v string) (err error) {
-		*rev, err = parseRev(v)
-		return err
-	}
-}
-
+// changeLog has the flags of the verb log.
 type changeLog struct {
-	source
-	format
 	from, to int64 // from 0: the first one
-	glob     store.Glob
-	by       bool // print the origin of each change
-	found    bool
+	by       bool  // print the origin of each change
 }
 
-func (l *changeLog) printLog(ctx context.Context, e *env, args []string) (err error) {
+func (l *changeLog) printLog(ctx context.Context, e *env, args []string) error {
 	if l.from > l.to {
-		return usageError(fmt.Sprintf("-from %d is beyond -to %d", l.from, l.to))
+		return cli.Usagef("-from %d is beyond -to %d", l.from, l.to)
 	}
-	if l.glob, err = onlyGlob(args); err != nil {
+	if err := e.takeGlob(args); err != nil {
 		return err
 	}
-	a, err := l.openArchive()
+	a, err := e.openArchive()
 	if err != nil {
 		return err
 	}
-	if l.from == 0 {
-		l.from = a.First() + 1
-	}
-	err = l.printRecords(ctx, e, a)
-	if !l.found && err == nil {
-		e.warnOfNothing(cmp.Or(strings.Join(args, ""), all))
-	}
-	return err
-}
 
-func (l *changeLog) printRecords(ctx context.Context, e *env, a *journal.Archive) (damaged error) {
-	for r, err := range a.Records(l.from, l.to) {
+	var damaged error
+	found := false
+	for r, err := range a.Records(cmp.Or(l.from, a.First()+1), l.to) {
 		switch {
 		case ctx.Err() != nil:
 			return cli.ErrInterrupted
 		case r != nil:
-			if err := l.printRecord(e, r); err != nil {
-				return err
+			for _, c := range r.Changes {
+				if !e.glob.Match(c.Path) {
+					continue
+				}
+				found = true
+				if err := l.printChange(e, r, c); err != nil {
+					return err
+				}
 			}
-		case !isDamage(err) && !isGap(err):
-			return err
-		default:
+		case isDamage(err), errors.As(err, new(*journal.Gap)):
 			e.warn("%v", err)
 			if !journal.Harmless(err) {
 				damaged = errDamaged
 			}
+		default:
+			return err
 		}
+	}
+	if !found && damaged == nil {
+		e.warnOfNothing()
 	}
 	return damaged
 }
@@ -287,41 +243,20 @@ type logged struct {
 	jsonlines.Body
 }
 
-func (l *changeLog) printRecord(e *env, r *journal.Record) (err error) {
-	at := showTime(recordTime(r.Time))
-	for _, c := range r.Changes {
-		if !l.glob.Match(c.Path) {
-			continue
-		}
-		l.found = true
-		op := "set"
-		if c.Del {
-			op = "del"
-		}
-		from := origin.Of(c.Fields)
-		one := logged{Rev: r.Rev, Time: at, Op: op, Path: c.Path, Len: len(c.Value), By: from.Author, Body: l.bodyIf(c.Value)}
-		if !from.Time.IsZero() {
-			one.Asked = from.Time.Format(time.RFC3339Nano)
-		}
-		if l.json {
-			err = jsonlines.NewEncoder(e.out).Encode(one)
-		} else {
-			err = l.printLine(e, &one, c.Value)
-		}
-		if err != nil {
-			return err
-		}
+// printChange prints one of the changes of a record.
+func (l *changeLog) printChange(e *env, r *journal.Record, c *journal.Change) error {
+	from := origin.Of(c.Fields)
+	one := logged{Rev: r.Rev, Time: showTime(recordTime(r.Time)), Op: "set", Path: c.Path, Len: len(c.Value), By: from.Author, Body: e.bodyIf(c.Value)}
+	if c.Del {
+		one.Op = "del"
 	}
-	return nil
-}
+	if !from.Time.IsZero() {
+		one.Asked = from.Time.Format(time.RFC3339Nano)
+	}
 
-// printLine prints a change as text.
-func (l *changeLog) printLine(e *env, c *logged, value []byte) error {
-	_, err := fmt.Fprintf(e.out, "%d %s %s %s %d", c.Rev, c.Time, c.Op, c.Path, c.Len)
+	line := fmt.Sprintf("%d %s %s %s %d", one.Rev, one.Time, one.Op, one.Path, one.Len)
 	if l.by {
-		_, err = fmt.Fprintf(e.out, " %s %s", cmp.Or(c.Asked, "-"), cmp.Or(c.By, "-"))
+		line += " " + cmp.Or(one.Asked, "-") + " " + cmp.Or(one.By, "-")
 	}
-	e.out.WriteByte('\n')
-	l.printBody(e, value)
-	return err
+	return e.printItem(one, line, c.Value)
 }

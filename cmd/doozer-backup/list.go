@@ -3,21 +3,20 @@ package main
 import (
 	"cmp"
 	"context"
-	"flag"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"text/tabwriter"
 	"time"
 
-	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/journal"
 )
 
 func listVerb() verb {
 	return verb{
 		name: "list", args: "-d DIR",
-		brief: "print the files of a journal",
+		brief:   "print the files of a journal",
+		journal: true, json: true,
 		help: `Prints a line for each file. A snapshot has a revision. A segment has all
 changes between two revisions. Then come the time of the last one (- if it is
 unknown), the size in bytes, and the name.
@@ -31,60 +30,39 @@ unknown), the size in bytes, and the name.
 - A gap is a line for missing changes, if the journal says that they are
   missing. "doozer-backup verify" finds damage.
 `,
-		setup: func(fs *flag.FlagSet) action {
-			var s source
-			var o format
-			s.dirFlag(fs)
-			o.jsonFlag(fs)
-			return func(ctx context.Context, e *env, args []string) error {
-				a, err := s.openArchive()
-				if err != nil {
-					return err
-				}
-				entries, err := listEntries(a)
-				if err != nil {
-					return err
-				}
-				if id, err := journal.ReadID(s.dir); err == nil {
-					entries = slices.Insert(entries, 0, entry{Kind: "id", Journal: id})
-				}
-				return o.printEntries(e, entries)
-			}
-		},
+		run: listJournal,
 	}
 }
 
-func (o *format) printEntries(e *env, entries []entry) error {
-	if o.json {
-		enc := jsonlines.NewEncoder(e.out)
-		for _, n := range entries {
-			if err := enc.Encode(n); err != nil {
-				return err
-			}
-		}
-		return nil
+func listJournal(_ context.Context, e *env, _ []string) error {
+	a, err := e.openArchive()
+	if err != nil {
+		return err
 	}
-	return printTable(e, entries)
-}
+	entries, err := listEntries(a)
+	if err != nil {
+		return err
+	}
+	if id, err := journal.ReadID(e.dir); err == nil {
+		entries = slices.Insert(entries, 0, entry{Kind: "id", Journal: id})
+	}
 
-func printTable(e *env, entries []entry) error {
-	w := tabwriter.NewWriter(e.out, 0, 0, 2, ' ', 0)
+	table := tabwriter.NewWriter(e.out, 0, 0, 2, ' ', 0)
 	for _, n := range entries {
-		if n.Journal != "" {
-			fmt.Fprintf(w, "%s\t%s\t-\t-\t-\n", n.Kind, n.Journal)
+		if e.json {
+			e.printItem(n, "")
 			continue
 		}
-		revs := fmt.Sprint(n.Rev)
+		revs, size := cmp.Or(n.Journal, fmt.Sprint(n.Rev)), "-"
 		if n.After != nil {
 			revs = fmt.Sprintf("%d..%d", *n.After, n.Rev)
 		}
-		size := "-"
 		if n.File != "" {
 			size = fmt.Sprint(n.Bytes)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", n.Kind, revs, cmp.Or(n.Time, "-"), size, cmp.Or(n.File, "-"))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", n.Kind, revs, cmp.Or(n.Time, "-"), size, cmp.Or(n.File, "-"))
 	}
-	return w.Flush()
+	return table.Flush()
 }
 
 // entry is a line of a list.
@@ -96,20 +74,8 @@ type entry struct {
 	Bytes   int64  `json:"bytes,omitempty"`
 	File    string `json:"file,omitempty"`
 	Journal string `json:"journal,omitempty"` // the id, in an entry of its own
-	heads
-}
-
-// heads is the part of a file's head that identifies the cluster.
-type heads struct {
 	Cluster string `json:"cluster,omitempty"`
 	ID      string `json:"id,omitempty"`
-}
-
-func newHeads(h *journal.Head) heads {
-	if h == nil {
-		return heads{}
-	}
-	return heads{h.Cluster, h.Id}
 }
 
 // listEntries returns the files and gaps of a journal, sorted by revision.
@@ -118,26 +84,18 @@ func listEntries(a *journal.Archive) ([]entry, error) {
 	for _, s := range a.Snapshots {
 		n := entry{Kind: "snapshot", Rev: s.Rev, Bytes: s.Size, File: filepath.Base(s.Path)}
 		if h, err := s.Head(); err == nil {
-			n.Time, n.heads = listTime(recordTime(h.Time)), newHeads(h)
+			n.Time, n.Cluster, n.ID = listTime(recordTime(h.Time)), h.Cluster, h.Id
 		}
 		entries = append(entries, n)
 	}
+
+	begin := func(n entry) int64 { return *cmp.Or(n.After, &n.Rev) }
+	kinds := []string{"snapshot", "gap", "segment"} // the order within one revision
 	slices.SortStableFunc(entries, func(n, m entry) int {
-		return cmp.Or(cmp.Compare(n.sortRev(), m.sortRev()), cmp.Compare(n.sortRank(), m.sortRank()))
+		return cmp.Or(cmp.Compare(begin(n), begin(m)), slices.Index(kinds, n.Kind)-slices.Index(kinds, m.Kind))
 	})
 	return entries, err
 }
-
-// sortRev returns the revision by which the list is sorted.
-func (n *entry) sortRev() int64 {
-	if n.After == nil {
-		return n.Rev
-	}
-	return *n.After
-}
-
-// sortRank sorts entries of one revision: the snapshot first, then the gap, then the segment.
-func (n *entry) sortRank() int { return slices.Index([]string{"snapshot", "gap", "segment"}, n.Kind) }
 
 func listSegments(a *journal.Archive) (entries []entry, err error) {
 	known := make([]*journal.Head, len(a.Segments)+1) // nil: cannot be read
@@ -147,7 +105,7 @@ func listSegments(a *journal.Archive) (entries []entry, err error) {
 		}
 	}
 	for i, s := range a.Segments {
-		if n := len(entries); n > 0 && known[i] != nil && known[i].Gap && s.After > entries[n-1].Rev {
+		if n := len(entries); n > 0 && known[i].GetGap() && s.After > entries[n-1].Rev {
 			entries = append(entries, entry{Kind: "gap", After: new(entries[n-1].Rev), Rev: s.After})
 		}
 		rev, at, err := segmentEnd(&s, known[i+1])
@@ -155,7 +113,7 @@ func listSegments(a *journal.Archive) (entries []entry, err error) {
 			return nil, err
 		}
 		entries = append(entries, entry{Kind: "segment", After: new(s.After), Rev: rev, Time: listTime(at),
-			Bytes: s.Size, File: filepath.Base(s.Path), heads: newHeads(known[i])})
+			Bytes: s.Size, File: filepath.Base(s.Path), Cluster: known[i].GetCluster(), ID: known[i].GetId()})
 	}
 	return entries, nil
 }

@@ -5,7 +5,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"syscall"
@@ -27,6 +26,10 @@ type env struct {
 	seen bool          // out is one
 	bar  *progressBar  // the latest, or nil
 	addr string        // the node's address, of a verb that asks one
+
+	source
+	json   bool // -o json
+	values bool // -values
 }
 
 func main() {
@@ -73,7 +76,7 @@ func (e *env) runLine(ctx context.Context, args []string) error {
 // noArgs returns an error if there are arguments.
 func noArgs(args []string) error {
 	if len(args) > 0 {
-		return usageError(fmt.Sprintf("unexpected argument %q: the folder goes with -d", args[0]))
+		return cli.Usagef("unexpected argument %q: the folder goes with -d", args[0])
 	}
 	return nil
 }

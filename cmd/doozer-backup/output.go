@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"sync"
@@ -16,44 +14,31 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// format is the output format of a verb.
-type format struct {
-	json   bool
-	values bool
-}
-
-func (f *format) addFlags(fs *flag.FlagSet) {
-	f.jsonFlag(fs)
-	fs.BoolVar(&f.values, "values", false, "print the values, too, each with a line feed")
-}
-
-func (f *format) jsonFlag(fs *flag.FlagSet) {
-	fs.Func("o", "the `format`: text; or json, an object a line", func(v string) error {
-		if v != "text" && v != "json" {
-			return errors.New("neither text nor json")
-		}
-		f.json = v == "json"
-		return nil
-	})
-}
-
 // bodyIf returns the value if -values asks for it.
-func (f *format) bodyIf(value []byte) jsonlines.Body {
-	if !f.values {
+func (e *env) bodyIf(value []byte) jsonlines.Body {
+	if !e.values {
 		return jsonlines.Body{}
 	}
 	return jsonlines.NewBody(value)
 }
 
-// printBody prints a value on lines of its own if -values asks for it. On a terminal it escapes control characters.
-func (f *format) printBody(e *env, value []byte) {
-	if f.values && e.seen {
-		value = []byte(cli.PrintableText(string(value)))
+// printItem prints an object with -o json. Otherwise it prints a line and, if -values asks for them,
+// each value on lines of its own. On a terminal it escapes their control characters.
+func (e *env) printItem(object any, line string, values ...[]byte) error {
+	if e.json {
+		return jsonlines.NewEncoder(e.out).Encode(object)
 	}
-	if f.values {
-		e.out.Write(value)
-		e.out.WriteByte('\n')
+	_, err := fmt.Fprintln(e.out, line)
+	if !e.values {
+		return err
 	}
+	for _, value := range values {
+		if e.seen {
+			value = []byte(cli.PrintableText(string(value)))
+		}
+		_, err = fmt.Fprintf(e.out, "%s\n", value)
+	}
+	return err
 }
 
 // patience is how long something takes before a bar tells how far it is.

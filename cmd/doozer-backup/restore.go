@@ -3,12 +3,9 @@ package main
 import (
 	"context"
 	"flag"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
@@ -19,7 +16,8 @@ import (
 func restoreVerb() verb {
 	return verb{
 		name: "restore", args: "-d DIR -o SNAP",
-		brief: "make a snapshot that begins a new cluster",
+		brief:   "make a snapshot that begins a new cluster",
+		journal: true, moment: true,
 		help: `Writes the tree of the journal in DIR to the file SNAP (- is standard output),
 without the cluster's own files under /ctl. "doozerd -restore SNAP" begins a new
 cluster with it.
@@ -33,54 +31,70 @@ cluster with it.
   changes that they have not seen.
 `,
 		setup: func(fs *flag.FlagSet) action {
-			var r restorer
-			r.dirFlag(fs)
-			r.momentFlags(fs)
-			fs.StringVar(&r.path, "o", "", "write the file `SNAP`; - is standard output")
-			fs.StringVar(&r.from, "from", "", "take the files of the snapshot in `FILE`; DIR only says which revisions are used")
-			fs.Var(&r.mode, "mode", cli.FileModeHelp)
-			fs.BoolVar(&r.force, "force", false, "overwrite an existing file")
-			return func(ctx context.Context, e *env, args []string) error {
-				return r.run(ctx, e)
-			}
+			var to destination
+			to.addFlags(fs)
+			from := fs.String("from", "", "take the files of the snapshot in `FILE`; DIR only says which revisions are used")
+			return func(ctx context.Context, e *env, _ []string) error { return e.restoreTree(ctx, *from, &to) }
 		},
 	}
 }
 
-type restorer struct {
-	source
-	path  string
-	from  string
-	force bool
-	mode  cli.FileMode
-}
-
-func (r *restorer) run(ctx context.Context, e *env) error {
-	a, err := r.openArchive()
+// restoreTree writes the snapshot for a new cluster. Its files come from the journal, or from
+// another snapshot if from names one.
+func (e *env) restoreTree(ctx context.Context, from string, to *destination) error {
+	a, err := e.openArchive()
 	if err != nil {
 		return err
 	}
-	if err := r.checkPath(e); err != nil {
+	if to.path != "" && to.path != "-" && isSameFile(filepath.Dir(to.path), e.dir) {
+		return usageError(to.path + " would be taken for a part of the journal: write it to another folder")
+	}
+	if err := e.checkOutput(to); err != nil {
 		return err
 	}
 	end, at, err := a.End()
 	if err != nil {
 		return err
 	}
-	t, err := r.readChosenTree(ctx, e, a)
+
+	var t *journal.Tree
+	switch {
+	case from == "":
+		t, err = e.readTree(ctx, a, func(string) bool { return true })
+	case e.rev != 0 || !e.at.IsZero():
+		err = usageError("-from does not go together with -rev and -at: a snapshot shows one revision")
+	default:
+		t, err = journal.LoadSnapshot(from)
+	}
 	if err != nil {
 		return err
 	}
-	if t.Head.Last = max(t.Head.Last, end); t.Head.Last == end && !at.IsZero() {
-		t.Head.LastTime = at.UnixNano()
+	h := t.Head
+	if h.Last = max(h.Last, end); h.Last == end && !at.IsZero() {
+		h.LastTime = at.UnixNano()
 	}
-	g, err := parseGlob(all)
-	if err != nil {
+
+	l := readLives(t.Match)
+	fs := e.withoutCtl(e.withProgress("writing", int64(len(t.Files)), t.Match(store.MustCompileGlob(all))), l, false)
+	count, size := 0, 0
+	fs = keepFiles(fs, func(f store.File) bool {
+		count, size = count+1, size+len(f.Value)
+		return true
+	})
+	if err := e.saveSnapshot(to, h, filesUntil(ctx, inheritedFiles(t, l, fs))); err != nil {
 		return err
 	}
-	find := func(g store.Glob) files { return e.withProgress("writing", int64(len(t.Files)), t.Match(g)) }
-	l := new(lives)
-	return r.writeSnapshot(ctx, e, t.Head, inheritedFiles(t, l, e.withoutCtl(find, g, l, false)), at)
+
+	e.printMessage("revision %d of %s: %s, %d bytes", h.Rev, showTime(recordTime(h.Time)), cli.Plural(count, "file", "files"), size)
+	if at.IsZero() {
+		e.warn("when the cluster got to its last known revision, %d, is not known: the new one begins far above", h.Last)
+	} else if h.Last > h.Rev {
+		e.printMessage("the cluster got to revision %d, at %s", h.Last, showTime(at))
+	}
+	if to.path != "-" {
+		e.printMessage("next: doozerd -restore %s", to.path)
+	}
+	return nil
 }
 
 // inheritedFiles yields files, and then those below /ctl that a restored cluster needs: the first cluster from which it descends, the
@@ -92,33 +106,15 @@ func inheritedFiles(t *journal.Tree, l *lives, fs files) files {
 				return
 			}
 		}
-		for _, path := range slices.SortedFunc(maps.Keys(t.Files), journal.ComparePaths) {
+		for f := range t.Match(store.MustCompileGlob(ctl.Dir + "/**")) {
+			path := f.Path
 			file, isLink := strings.CutPrefix(path, ctl.Links)
 			inherited := path == ctl.Begun || path == ctl.Format || strings.HasPrefix(path, ctl.Deletions+"/") || isLink && l.lifetimeOf(file) > 0
-			if inherited && !yield(t.Files[path], nil) {
+			if inherited && !yield(f, nil) {
 				return
 			}
 		}
 	}
-}
-
-// readChosenTree returns the tree that the flags select.
-func (r *restorer) readChosenTree(ctx context.Context, e *env, a *journal.Archive) (*journal.Tree, error) {
-	if r.from == "" {
-		return r.readTree(ctx, e, a, func(string) bool { return true })
-	}
-	if r.rev != 0 || !r.at.IsZero() {
-		return nil, usageError("-from does not go together with -rev and -at: a snapshot shows one revision")
-	}
-	return journal.LoadSnapshot(r.from)
-}
-
-// checkPath returns an error if the snapshot must not be written to its path.
-func (r *restorer) checkPath(e *env) error {
-	if r.path != "" && r.path != "-" && isSameFile(filepath.Dir(r.path), r.dir) {
-		return usageError(r.path + " would be taken for a part of the journal: write it to another folder")
-	}
-	return e.checkOutput(r.path, r.force)
 }
 
 // isSameFile reports whether two paths lead to the same file or folder.
@@ -129,31 +125,4 @@ func isSameFile(a, b string) bool {
 	}
 	j, err := os.Stat(b)
 	return err == nil && os.SameFile(i, j)
-}
-
-func (r *restorer) writeSnapshot(ctx context.Context, e *env, h *journal.Head, fs files, at time.Time) error {
-	var n, size int64
-	counted := func(yield func(store.File, error) bool) {
-		for f, err := range filesUntil(ctx, fs) {
-			if !ctl.Contains(f.Path) {
-				n, size = n+1, size+int64(len(f.Value))
-			}
-			if !yield(f, err) {
-				return
-			}
-		}
-	}
-	if err := e.saveSnapshot(r.path, r.mode, h, counted); err != nil {
-		return err
-	}
-	e.printMessage("revision %d of %s: %s, %d bytes", h.Rev, showTime(recordTime(h.Time)), cli.Plural(int(n), "file", "files"), size)
-	if at.IsZero() {
-		e.warn("when the cluster got to its last known revision, %d, is not known: the new one begins far above", h.Last)
-	} else if h.Last > h.Rev {
-		e.printMessage("the cluster got to revision %d, at %s", h.Last, showTime(at))
-	}
-	if r.path != "-" {
-		e.printMessage("next: doozerd -restore %s", r.path)
-	}
-	return nil
 }

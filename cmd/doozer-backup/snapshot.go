@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -12,7 +13,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/store"
 )
 
 func snapshotVerb() verb {
@@ -31,43 +31,41 @@ func snapshotVerb() verb {
 `,
 		setup: func(fs *flag.FlagSet) action {
 			var from target
+			var to destination
 			from.addFlags(fs)
-			to := destination{}
-			fs.StringVar(&to.path, "o", "", "write the file `SNAP`; - is standard output")
-			fs.Var(&to.mode, "mode", cli.FileModeHelp)
+			to.addFlags(fs)
 			local := fs.Bool("local", false, "save what one node has, without a majority")
-			fs.BoolVar(&to.force, "force", false, "overwrite an existing file")
-			return func(ctx context.Context, e *env, args []string) error {
-				if _, err := client.ParseURI(from.addr); err != nil {
-					return usageError("snapshot: -a: " + err.Error())
-				}
-				return e.saveCluster(ctx, &from, &to, *local)
-			}
+			return func(ctx context.Context, e *env, _ []string) error { return e.saveCluster(ctx, &from, &to, *local) }
 		},
 	}
 }
 
-// destination is the file that a snapshot is written to.
-type destination struct {
-	path  string
-	mode  cli.FileMode
-	force bool // it may be there already
-}
-
 // saveCluster writes the tree that a cluster, or one node, has.
 func (e *env) saveCluster(ctx context.Context, from *target, to *destination, local bool) error {
-	if err := e.checkOutput(to.path, to.force); err != nil {
+	uri, err := client.ParseURI(from.addr)
+	if err != nil {
+		return usageError("snapshot: -a: " + err.Error())
+	}
+	if err := e.checkOutput(to); err != nil {
 		return err
 	}
-	c, err := dialFor(ctx, e, from, local)
+
+	var c *client.Client
+	var opts []client.ReadOption
+	if cfg := from.clientConfig(); local {
+		opts = append(opts, client.Local())
+		cfg.Pinned, cfg.Keepalive = true, client.DefaultKeepalive
+		cfg.Secret, cfg.TLS = cmp.Or(uri.Secret, cfg.Secret), *cmp.Or(uri.TLS, &cfg.TLS)
+		c, err = dialSurvivor(ctx, e, cfg, uri.Addrs)
+	} else {
+		cfg.GiveUp = cli.GiveUp
+		c, err = cfg.Dial(ctx, from.addr)
+	}
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	var opts []client.ReadOption
-	if local {
-		opts = append(opts, client.Local())
-	}
+
 	heard := time.Now()
 	rev, err := c.Rev(ctx, opts...)
 	if err != nil {
@@ -80,100 +78,60 @@ func (e *env) saveCluster(ctx context.Context, from *target, to *destination, lo
 	if err != nil {
 		return err
 	}
-	fs := e.withProgress("files", -1, filesAt(ctx, c, rev))
-	count := 0
-	err = e.saveSnapshot(to.path, to.mode, head, func(yield func(store.File, error) bool) {
-		for f, err := range fs {
-			count++
-			if !yield(f, err) {
-				return
-			}
-		}
-	})
-	if err == nil && seesPart(ctx, c) {
+	if err := e.saveSnapshot(to, head, e.withProgress("files", -1, filesAt(ctx, c, rev))); err != nil {
+		return err
+	}
+
+	if seesPart(ctx, c) {
 		e.warn("warning: %s", sawPart)
 	}
-	if err == nil {
-		e.printMessage("revision %d of cluster %s, %s, by way of %s: %s", rev, cli.PrintableValue(head.Cluster), head.Id, c.Addr(), cli.Plural(count, "file", "files"))
-	}
-	return err
-}
-
-// dialFor dials a cluster. With local it dials the node with the highest revision of those that answer.
-func dialFor(ctx context.Context, e *env, from *target, local bool) (*client.Client, error) {
-	cfg := from.clientConfig()
-	if !local {
-		cfg.GiveUp = cli.GiveUp
-		return cfg.Dial(ctx, from.addr)
-	}
-	uri, err := client.ParseURI(from.addr)
-	if err != nil {
-		return nil, err
-	}
-	cfg.Pinned, cfg.Keepalive, cfg.Secret = true, client.DefaultKeepalive, cmp.Or(uri.Secret, cfg.Secret)
-	if uri.TLS != nil {
-		cfg.TLS = *uri.TLS
-	}
-	return dialSurvivor(ctx, e, cfg, uri.Addrs)
+	e.printMessage("revision %d of cluster %s, %s, by way of %s: %s",
+		rev, cli.PrintableValue(head.Cluster), head.Id, c.Addr(), cli.Plural(int(e.bar.count), "file", "files"))
+	return nil
 }
 
 // survivor is a node whose own data can be saved.
 type survivor struct {
 	*client.Client
-	addr string
-	id   string // its cluster's
-	rev  int64
+	id  []byte // its cluster's
+	rev int64
 }
 
 // dialSurvivor dials the node with the highest revision. It returns an error if the nodes belong to different clusters.
 func dialSurvivor(ctx context.Context, e *env, cfg client.Config, addrs []string) (*client.Client, error) {
-	found, failures := dialSurvivors(ctx, cfg, addrs)
-	if len(found) == 0 {
-		return nil, failures
-	}
-	err := sameCluster(found)
-	best := found[0]
-	for _, s := range found[1:] {
+	var best *survivor
+	var failures unreached
+	var clusters []string
+	differ := false
+	for _, addr := range addrs {
+		s, err := dialNode(ctx, cfg, addr)
+		if err != nil {
+			failures = append(failures, err)
+			continue
+		}
+		clusters = append(clusters, fmt.Sprintf("%s of %q", addr, s.id))
+		if best == nil {
+			best = s
+			continue
+		}
+		differ = differ || !bytes.Equal(s.id, best.id)
 		if s.rev > best.rev {
 			best, s = s, best
 		}
 		s.Close()
 	}
-	if err != nil {
+
+	switch {
+	case best == nil:
+		return nil, failures
+	case differ: // their revisions cannot be compared
 		best.Close()
-		return nil, err
+		return nil, usageError("these nodes are of different clusters: " + strings.Join(clusters, ", ") + ": give addresses of one")
 	}
 	for _, err := range failures {
 		e.warn("passed over: %v", err)
 	}
 	return best.Client, nil
-}
-
-// dialSurvivors returns the nodes that answer, and the errors of the others.
-func dialSurvivors(ctx context.Context, cfg client.Config, addrs []string) (found []*survivor, failures unreached) {
-	for _, addr := range addrs {
-		s, err := dialNode(ctx, cfg, addr)
-		if err != nil {
-			failures = append(failures, err)
-		} else {
-			found = append(found, s)
-		}
-	}
-	return found, failures
-}
-
-// sameCluster returns an error if nodes belong to different clusters. Their revisions cannot be compared then.
-func sameCluster(found []*survivor) error {
-	differ := false
-	var each []string
-	for _, s := range found {
-		differ = differ || s.id != found[0].id
-		each = append(each, fmt.Sprintf("%s of %q", s.addr, s.id))
-	}
-	if !differ {
-		return nil
-	}
-	return usageError("these nodes are of different clusters: " + strings.Join(each, ", ") + ": give addresses of one")
 }
 
 // unreached has the errors of all addresses, none of which could be reached.
@@ -191,24 +149,19 @@ func (u unreached) Error() string {
 func (u unreached) Unwrap() []error { return u }
 
 // dialNode dials one node, and reads its cluster and revision.
-func dialNode(ctx context.Context, cfg client.Config, addr string) (s *survivor, err error) {
+func dialNode(ctx context.Context, cfg client.Config, addr string) (*survivor, error) {
 	ctx, cancel := context.WithTimeout(ctx, cli.GiveUp)
 	defer cancel()
 	c, err := cfg.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	if s, err = readSurvivor(ctx, c, addr); err != nil {
+	s := &survivor{Client: c}
+	if s.rev, err = c.Rev(ctx, client.Local()); err == nil {
+		s.id, _, err = c.Get(ctx, ctl.ID, client.Local())
+	}
+	if err != nil {
 		c.Close()
 	}
 	return s, err
-}
-
-func readSurvivor(ctx context.Context, c *client.Client, addr string) (*survivor, error) {
-	rev, err := c.Rev(ctx, client.Local())
-	if err != nil {
-		return nil, err
-	}
-	id, _, err := c.Get(ctx, ctl.ID, client.Local())
-	return &survivor{c, addr, string(id), rev}, err
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"io/fs"
@@ -18,8 +19,9 @@ import (
 
 // findInSnapshot returns a finder for a snapshot. It reads the file each time, so large snapshots take no memory. A
 // pipe can be read only once, and is kept in memory.
-func (s *source) findInSnapshot(ctx context.Context, e *env, path string) (finder, error) {
-	if s.rev != 0 || !s.at.IsZero() {
+func (e *env) findInSnapshot(ctx context.Context) (finder, error) {
+	path := e.snapshot
+	if e.rev != 0 || !e.at.IsZero() {
 		return nil, usageError("-rev and -at are for a journal (-d DIR): a snapshot shows one revision")
 	}
 	info, err := os.Stat(path)
@@ -41,18 +43,9 @@ func (s *source) findInSnapshot(ctx context.Context, e *env, path string) (finde
 	if !info.Mode().IsRegular() {
 		whole = replayFiles(whole)
 	}
-	return func(g store.Glob) files { return matchFiles(whole, g) }, nil
-}
-
-// matchFiles yields the files that match a glob, and all errors.
-func matchFiles(fs files, g store.Glob) files {
-	return func(yield func(store.File, error) bool) {
-		for f, err := range fs {
-			if (err != nil || g.Match(f.Path)) && !yield(f, err) {
-				return
-			}
-		}
-	}
+	return func(g store.Glob) files {
+		return keepFiles(whole, func(f store.File) bool { return g.Match(f.Path) })
+	}, nil
 }
 
 // replayFiles returns files that can be read repeatedly, from fs, which can be read only once.
@@ -122,32 +115,43 @@ func hasSalvage(f *os.File, path string) bool {
 	return false
 }
 
+// destination is the file that a snapshot is written to.
+type destination struct {
+	path  string
+	mode  cli.FileMode
+	force bool // it may be there already
+}
+
+func (to *destination) addFlags(fs *flag.FlagSet) {
+	fs.StringVar(&to.path, "o", "", "write the file `SNAP`; - is standard output")
+	fs.Var(&to.mode, "mode", cli.FileModeHelp)
+	fs.BoolVar(&to.force, "force", false, "overwrite an existing file")
+}
+
 // checkOutput returns an error, before any work is done, if no snapshot may be written to the path.
-func (e *env) checkOutput(path string, force bool) error {
-	switch path {
-	case "":
+func (e *env) checkOutput(to *destination) error {
+	switch {
+	case to.path == "":
 		return usageError("where to? (-o SNAP)")
-	case "-":
-		if e.seen {
-			return usageError("a snapshot cannot be printed on a terminal: name a file (-o SNAP)")
-		}
+	case to.path == "-" && e.seen:
+		return usageError("a snapshot cannot be printed on a terminal: name a file (-o SNAP)")
+	case to.path == "-":
 		return nil
 	}
-	_, err := os.Stat(path)
+	_, err := os.Stat(to.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		_, err = os.Stat(filepath.Dir(path))
-		return err
-	case err == nil && !force:
-		return usageError(path + " is there already: -force overwrites it")
+		_, err = os.Stat(filepath.Dir(to.path))
+	case err == nil && !to.force:
+		return usageError(to.path + " is there already: -force overwrites it")
 	}
 	return err
 }
 
 // saveSnapshot writes a snapshot to a file, or to standard output.
-func (e *env) saveSnapshot(path string, mode cli.FileMode, h *journal.Head, fs files) error {
-	if path == "-" {
+func (e *env) saveSnapshot(to *destination, h *journal.Head, fs files) error {
+	if to.path == "-" {
 		return journal.WriteSnapshot(e.out, h, fs)
 	}
-	return journal.SaveSnapshotAs(path, mode.Asked, h, fs)
+	return journal.SaveSnapshotAs(to.path, to.mode.Asked, h, fs)
 }

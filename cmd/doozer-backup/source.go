@@ -3,53 +3,28 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
 	"iter"
 	"math"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/quantity"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
 
-// source is where a verb reads from: the folder of a journal, and the revision or time of its tree.
+// source is what a verb reads: some files of a snapshot, or of a journal at a revision or time.
 type source struct {
-	dir string
-	rev int64     // 0: not given
-	at  time.Time // zero: not given
-}
-
-func (s *source) dirFlag(fs *flag.FlagSet) {
-	fs.StringVar(&s.dir, "d", "", "the journal is in the folder `DIR`")
-}
-
-func (s *source) momentFlags(fs *flag.FlagSet) {
-	fs.Func("rev", "read the files of revision `N` (default: the latest)", func(v string) (err error) {
-		s.rev, err = parseRev(v)
-		return err
-	})
-	readTime := func(v string) (err error) {
-		s.at, err = quantity.ParsePast(v, time.Now())
-		return err
-	}
-	fs.Func("at", "read the files of time `T`: "+quantity.PastForms, readTime)
-	fs.Func("time", "the same as -at `T`", readTime)
-}
-
-func parseRev(v string) (int64, error) {
-	rev, err := strconv.ParseInt(v, 10, 64)
-	if err != nil || rev < 1 {
-		return 0, fmt.Errorf("%.40q is not a revision, as in 16385", v)
-	}
-	return rev, nil
+	dir      string
+	rev      int64     // 0: not given
+	at       time.Time // zero: not given
+	snapshot string    // in place of the journal; "": not given
+	pattern  string    // of glob, as it was given
+	glob     store.Glob
 }
 
 // openArchive opens the journal.
@@ -76,8 +51,8 @@ func (s *source) openArchive() (*journal.Archive, error) {
 var errNoFolder = errors.New("no such journal")
 
 // readTree returns the tree at the chosen revision or time, with only the files whose paths match.
-func (s *source) readTree(ctx context.Context, e *env, a *journal.Archive, match func(path string) bool) (*journal.Tree, error) {
-	rev, err := s.findRev(ctx, e, a)
+func (e *env) readTree(ctx context.Context, a *journal.Archive, match func(path string) bool) (*journal.Tree, error) {
+	rev, err := e.findRev(ctx, a)
 	if err != nil {
 		return nil, err
 	}
@@ -92,45 +67,35 @@ func (e *env) treeAt(ctx context.Context, a *journal.Archive, rev int64, match f
 	return a.SelectAt(rev, journal.Selection{Match: match, Weigh: anySize}, bar.journalProgress(ctx))
 }
 
-func (s *source) findRev(ctx context.Context, e *env, a *journal.Archive) (int64, error) {
+// findRev returns the chosen revision. It warns if the one for a time may not be the intended one.
+func (e *env) findRev(ctx context.Context, a *journal.Archive) (int64, error) {
 	switch {
-	case s.rev != 0:
-		return s.rev, nil
-	case s.at.IsZero():
+	case e.rev != 0:
+		return e.rev, nil
+	case e.at.IsZero():
 		return a.Latest()
 	}
 	bar := e.startProgress("looking for the time", a.Bytes())
 	defer bar.done()
-	rev, err := a.RevAt(s.at, bar.journalProgress(ctx))
-	if err == nil {
-		err = e.tellRev(a, rev, s.at)
-	}
-	return rev, err
-}
-
-// tellRev warns if the revision that was found for a time may not be the intended one.
-func (e *env) tellRev(a *journal.Archive, rev int64, at time.Time) error {
-	latest, err := a.Latest()
+	rev, err := a.RevAt(e.at, bar.journalProgress(ctx))
 	if err != nil {
-		return err
+		return 0, err
 	}
-	if rev == latest {
-		e.warn("%s is after all that there is: revision %d is taken, the latest", showTime(at), rev)
-	}
-	e.warnOfGap(a, rev)
-	return nil
-}
 
-// warnOfGap warns if changes after a revision are missing: the tree may have been different at the requested time.
-func (e *env) warnOfGap(a *journal.Archive, rev int64) {
+	if latest, err := a.Latest(); err != nil {
+		return 0, err
+	} else if rev == latest {
+		e.warn("%s is after all that there is: revision %d is taken, the latest", showTime(e.at), rev)
+	}
 	for _, err := range a.Records(rev+1, math.MaxInt64) {
-		if g, ok := err.(*journal.Gap); ok && g.After == rev {
-			e.warn("revision %d is taken, the last one before: %v", rev, g)
+		if gap, ok := err.(*journal.Gap); ok && gap.After == rev { // the tree may have changed in it
+			e.warn("revision %d is taken, the last one before: %v", rev, gap)
 		}
 		if _, damaged := err.(*journal.Damage); !damaged {
-			return
+			break
 		}
 	}
+	return rev, nil
 }
 
 type files = iter.Seq2[store.File, error]
@@ -138,34 +103,33 @@ type files = iter.Seq2[store.File, error]
 // finder yields the files that match a glob, all from one revision. It can be called repeatedly.
 type finder func(g store.Glob) files
 
-// findFiles opens the snapshot that is the first argument or, with -d, the journal. The argument after that is the glob
-// g, which matches every file by default.
-func (s *source) findFiles(ctx context.Context, e *env, args []string) (find finder, g store.Glob, err error) {
-	if s.dir == "" {
-		if len(args) == 0 {
-			return nil, g, usageError("which journal (-d DIR), or which snapshot?")
-		}
-		if g, err = onlyGlob(args[1:]); err == nil {
-			find, err = s.findInSnapshot(ctx, e, args[0])
-		}
-		return find, g, err
+// takeSource takes the arguments: a snapshot, unless there is -d, and a glob.
+func (s *source) takeSource(args []string) error {
+	if s.dir != "" {
+		return s.takeGlob(args)
 	}
-	if g, err = onlyGlob(args); err == nil {
-		find, err = s.findInJournal(ctx, e, g)
+	if len(args) == 0 {
+		return usageError("which journal (-d DIR), or which snapshot?")
 	}
-	return find, g, err
+	s.snapshot = args[0]
+	return s.takeGlob(args[1:])
 }
 
-// findInJournal returns a finder for the journal's tree. It finds only files that match g, and those of the cluster itself.
-func (s *source) findInJournal(ctx context.Context, e *env, g store.Glob) (finder, error) {
-	a, err := s.openArchive()
+// openFiles opens the snapshot or the journal. In a journal it finds only files that match the
+// glob, and those of the cluster itself.
+func (e *env) openFiles(ctx context.Context) (finder, error) {
+	if e.dir == "" {
+		return e.findInSnapshot(ctx)
+	}
+	a, err := e.openArchive()
 	if err != nil {
 		return nil, err
 	}
-	t, err := s.readTree(ctx, e, a, func(path string) bool { return g.Match(path) || ctl.Contains(path) })
+	t, err := e.readTree(ctx, a, func(path string) bool { return e.glob.Match(path) || ctl.Contains(path) })
 	if err != nil {
 		return nil, err
 	}
+
 	total := len(t.Files)
 	if e.seen {
 		total = 0 // they are printed at once
@@ -201,30 +165,36 @@ func (e *env) withProgress(what string, total int64, fs files) files {
 	}
 }
 
-// eachFile calls do for each file. It prints a warning for damage, continues, and returns errDamaged at the end.
-func (e *env) eachFile(ctx context.Context, fs files, do func(store.File) error) error {
-	var damaged error
+// eachFile calls do for each file, and reports whether there was one. It prints a warning for
+// damage, continues, and returns errDamaged at the end.
+func (e *env) eachFile(ctx context.Context, fs files, do func(store.File) error) (found bool, damaged error) {
 	for f, err := range fs {
 		switch {
 		case ctx.Err() != nil:
-			return cli.ErrInterrupted
+			err = cli.ErrInterrupted
 		case isDamage(err):
 			e.warn("%v", err)
-			damaged = errDamaged
-		case err != nil:
-			return err
-		default:
-			if err := do(f); err != nil {
-				return err
+			damaged, err = errDamaged, nil
+		case err == nil:
+			found, err = true, do(f)
+		}
+		if err != nil {
+			return found, err
+		}
+	}
+	return found, damaged
+}
+
+// keepFiles yields the files that keep accepts, and all errors.
+func keepFiles(fs files, keep func(store.File) bool) files {
+	return func(yield func(store.File, error) bool) {
+		for f, err := range fs {
+			if (err != nil || keep(f)) && !yield(f, err) {
+				return
 			}
 		}
 	}
-	return damaged
 }
-
-func isGap(err error) bool { return errors.As(err, new(*journal.Gap)) }
-
-func isForeign(err error) bool { return errors.Is(err, journal.ErrNotJournal) }
 
 // isDamage reports whether err says that data is damaged. The reader can continue after such an error.
 func isDamage(err error) bool {
@@ -233,19 +203,21 @@ func isDamage(err error) bool {
 
 const all = "/**" // matches every file
 
-// onlyGlob returns the only argument as a glob, or the glob that matches every file.
-func onlyGlob(args []string) (store.Glob, error) {
-	switch len(args) {
-	case 0:
-		return parseGlob(all)
-	case 1:
-		return parseGlob(args[0])
+// takeGlob takes the only argument as the glob. Without one, every file matches.
+func (s *source) takeGlob(args []string) (err error) {
+	s.pattern = all
+	if len(args) > 1 {
+		return noArgs(args[1:])
+	} else if len(args) == 1 {
+		s.pattern = args[0]
 	}
-	return store.Glob{}, noArgs(args[1:])
+	s.glob, err = parseGlob(s.pattern)
+	return err
 }
 
 // warnOfNothing prints why a verb has found nothing.
-func (e *env) warnOfNothing(pattern string) {
+func (e *env) warnOfNothing() {
+	pattern := e.pattern
 	_, err := os.Stat(pattern)
 	switch {
 	case pattern == all:
@@ -262,7 +234,7 @@ func (e *env) warnOfNothing(pattern string) {
 func parseGlob(pattern string) (store.Glob, error) {
 	g, err := store.CompileGlob(pattern)
 	if err != nil {
-		return g, usageError(fmt.Sprintf("%.80q is no glob like '/config/**'", pattern))
+		return g, cli.Usagef("%.80q is no glob like '/config/**'", pattern)
 	}
 	return g, nil
 }

@@ -23,6 +23,7 @@ const stale = 15 * time.Second
 func statusVerb() verb {
 	return verb{
 		name: "status", args: "-d DIR", brief: "print the state of doozer-backup run",
+		journal: true, json: true,
 		help: `Prints the revision up to which everything is on disk, and how far that is
 behind the cluster.
 
@@ -32,24 +33,17 @@ behind the cluster.
   for longer than -max-lag.
 `,
 		setup: func(fs *flag.FlagSet) action {
-			var src source
-			var form format
-			src.dirFlag(fs)
-			form.jsonFlag(fs)
 			maxLag := duration(time.Minute)
 			fs.Var(&maxLag, "max-lag", "the longest `time` to be behind the cluster")
-			return func(_ context.Context, e *env, args []string) error {
-				if src.dir == "" {
-					return usageError("which journal? (-d DIR)")
-				}
-				h, err := readHealth(src.dir)
+			return func(_ context.Context, e *env, _ []string) error {
+				h, err := readHealth(e.dir)
 				if err != nil {
 					return err
 				}
-				if err := e.printHealth(h, form.json); err != nil {
+				if err := e.printHealth(h); err != nil {
 					return err
 				}
-				if trouble := h.findTrouble(journal.Locked(src.dir), time.Duration(maxLag), time.Now()); trouble != nil {
+				if trouble := h.findTrouble(journal.Locked(e.dir), time.Duration(maxLag), time.Now()); trouble != nil {
 					return fmt.Errorf("%w: %w", errUnwell, trouble)
 				}
 				return nil
@@ -59,6 +53,9 @@ behind the cluster.
 }
 
 func readHealth(dir string) (*health, error) {
+	if dir == "" {
+		return nil, usageError("which journal? (-d DIR)")
+	}
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %w", errNoFolder, err)
 	}
@@ -100,8 +97,8 @@ func (h *health) findTrouble(held bool, maxLag time.Duration, now time.Time) err
 	return nil
 }
 
-func (e *env) printHealth(h *health, asJSON bool) error {
-	if asJSON {
+func (e *env) printHealth(h *health) error {
+	if e.json {
 		return writeJSON(e.out, h)
 	}
 	who := cmp.Or(strings.TrimSpace(h.Cluster+" "+h.ID), "not known yet")

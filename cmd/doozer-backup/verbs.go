@@ -2,9 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
+	"strconv"
+	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/quantity"
 )
 
 // program returns the verbs and texts of doozer-backup. When ctx ends, the verb ends.
@@ -35,7 +39,14 @@ type verb struct {
 	most  int    // number of arguments; below 0: any
 	brief string
 	help  string
-	setup func(fs *flag.FlagSet) action
+
+	journal bool // it takes -d
+	moment  bool // it takes -rev and -at
+	json    bool // it takes -o json
+	values  bool // it takes -values
+
+	run   action
+	setup func(fs *flag.FlagSet) action // in place of run, for a verb with flags of its own
 }
 
 // action executes a verb. The arguments do not include flags.
@@ -45,7 +56,11 @@ type action func(ctx context.Context, e *env, args []string) error
 func (e *env) bindVerbs(ctx context.Context, verbs ...verb) (bound []*cli.Verb) {
 	for _, v := range verbs {
 		fs := new(flag.FlagSet)
-		act := v.setup(fs)
+		act := v.run
+		if v.setup != nil {
+			act = v.setup(fs)
+		}
+		v.addFlags(fs, e)
 		bound = append(bound, &cli.Verb{
 			Name: v.name, Args: v.args, Brief: v.brief, Help: v.help, Max: v.most, Flags: fs,
 			Run: func(args, _ []string) error {
@@ -57,6 +72,44 @@ func (e *env) bindVerbs(ctx context.Context, verbs ...verb) (bound []*cli.Verb) 
 		})
 	}
 	return bound
+}
+
+// addFlags adds the flags that several verbs have in common.
+func (v *verb) addFlags(fs *flag.FlagSet, e *env) {
+	if v.journal {
+		fs.StringVar(&e.dir, "d", "", "the journal is in the folder `DIR`")
+	}
+	if v.moment {
+		fs.Func("rev", "read the files of revision `N` (default: the latest)", revInto(&e.rev))
+		readTime := func(text string) (err error) {
+			e.at, err = quantity.ParsePast(text, time.Now())
+			return err
+		}
+		fs.Func("at", "read the files of time `T`: "+quantity.PastForms, readTime)
+		fs.Func("time", "the same as -at `T`", readTime)
+	}
+	if v.json {
+		fs.Func("o", "the `format`: text; or json, an object a line", func(format string) error {
+			if format != "text" && format != "json" {
+				return errors.New("neither text nor json")
+			}
+			e.json = format == "json"
+			return nil
+		})
+	}
+	if v.values {
+		fs.BoolVar(&e.values, "values", false, "print the values, too, each with a line feed")
+	}
+}
+
+// revInto returns a function that parses a revision.
+func revInto(rev *int64) func(text string) error {
+	return func(text string) (err error) {
+		if *rev, err = strconv.ParseInt(text, 10, 64); err != nil || *rev < 1 {
+			return cli.Usagef("%.40q is not a revision, as in 16385", text)
+		}
+		return nil
+	}
 }
 
 const about = `The nodes of a Doozer cluster keep all data in memory. "doozer-backup run"

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 
@@ -14,7 +13,8 @@ import (
 func verifyVerb() verb {
 	return verb{
 		name: "verify", args: "-d DIR|SNAP...", most: -1,
-		brief: "check a journal or snapshots",
+		brief:   "check a journal or snapshots",
+		journal: true,
 		help: `Reads all of the journal in DIR, or of the snapshots, and prints what is damaged
 or missing. In a journal it also compares each snapshot with the one before it
 and the changes since.
@@ -27,18 +27,14 @@ and the changes since.
   missing, or are in another file, or may still be written.
 - Exit status 65: there are other lines.
 `,
-		setup: func(fs *flag.FlagSet) action {
-			var s source
-			s.dirFlag(fs)
-			return func(ctx context.Context, e *env, args []string) error {
-				if s.dir == "" {
-					return verifySnapshots(ctx, e, args)
-				}
-				if err := noArgs(args); err != nil {
-					return err
-				}
-				return s.verifyJournal(ctx, e)
+		run: func(ctx context.Context, e *env, args []string) error {
+			if e.dir == "" {
+				return verifySnapshots(ctx, e, args)
 			}
+			if err := noArgs(args); err != nil {
+				return err
+			}
+			return verifyJournal(ctx, e)
 		},
 	}
 }
@@ -61,17 +57,15 @@ func (t *findings) printFinding(e *env, err error, harmless bool) {
 
 // printTotals prints how much was found, and returns errDamaged if there is damage.
 func (t *findings) printTotals(e *env, what string) error {
-	if _, err := fmt.Fprintf(e.out, "%s: %d damaged or missing, %s\n", what, t.harms, cli.Plural(t.notes, "note", "notes")); err != nil {
-		return err
-	}
+	fmt.Fprintf(e.out, "%s: %d damaged or missing, %s\n", what, t.harms, cli.Plural(t.notes, "note", "notes"))
 	if t.harms > 0 {
 		return errDamaged
 	}
 	return nil
 }
 
-func (s *source) verifyJournal(ctx context.Context, e *env) error {
-	a, err := s.openArchive()
+func verifyJournal(ctx context.Context, e *env) error {
+	a, err := e.openArchive()
 	if err != nil {
 		return err
 	}
@@ -86,7 +80,7 @@ func (s *source) verifyJournal(ctx context.Context, e *env) error {
 	}
 	bar.done()
 	var whose string
-	switch id, err := journal.ReadID(s.dir); {
+	switch id, err := journal.ReadID(e.dir); {
 	case err == nil:
 		whose = "journal " + id + ": "
 	case !errors.Is(err, journal.ErrNoID):
@@ -116,7 +110,7 @@ func verifySnapshots(ctx context.Context, e *env, paths []string) error {
 			switch {
 			case err == nil:
 				n++
-			case isDamage(err), isForeign(err):
+			case isDamage(err), errors.Is(err, journal.ErrNotJournal):
 				t.printFinding(e, err, false)
 			default:
 				return err

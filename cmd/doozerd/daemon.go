@@ -8,8 +8,25 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/notify"
 	"github.com/ha/doozer/cmd/internal/pastfiles"
+	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/peer"
 )
+
+// daemon has the parts that run next to a node, and keeps them informed of its state.
+type daemon struct {
+	cfg     *peer.Config
+	room    []any // the limits of the tree, for the log
+	health  *health
+	journal *ownJournal // nil: there is none
+	page    *pageServer
+	dns     *dnsPart
+	service *serviceManager
+	names   *nameService // nil: there is none
+
+	phase phase
+	end   context.CancelCauseFunc // ends the node
+	tasks sync.WaitGroup
+}
 
 // runNode runs the node, its web page, and everything that reports its state.
 func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
@@ -21,88 +38,88 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		return err
 	}
 	defer begun.close()
-	cfg := begun.cfg
-	room, journalHeap := opt.fitMemory(&cfg, opt.shareMemory(memoryLimits(os.DirFS("/"))))
+
+	cfg := &begun.cfg
+	room, journalHeap := opt.fitMemory(cfg, opt.shareMemory(memoryLimits(os.DirFS("/"))))
 	life, end := context.WithCancelCause(ctx)
 	defer end(nil)
+	d := &daemon{cfg: cfg, room: room, health: health, service: &serviceManager{log, notify.Watchdog()}, phase: phase{life: life}, end: end}
+	cfg.Waiting, cfg.Ready, cfg.GivesUp = d.nodeWaits, d.nodeStarted, d.nodeGivesUp
 	if cfg.Keys != nil {
 		go cfg.Keys.Watch(life, log)
 	}
-	var journal *ownJournal
+	if opt.names != "" {
+		d.names = &nameService{opt.names, opt.tls, cfg.Cluster, log}
+		cfg.Locate = d.names.locateCluster
+	}
 	if cfg.Recover != "" {
-		journal = followOwnJournal(life, cfg.Recover)
-		cfg.OwnJournal = journal.state
+		d.journal = &ownJournal{dir: cfg.Recover}
+		go d.journal.follow(life) // nothing waits for its end, because the disk may hang
+		cfg.OwnJournal = d.journal.state
 		cfg.OldFiles = pastfiles.NewReader(cfg.Recover, findBackup, childEnvironment(os.Environ(), journalHeap), children)
 	}
-	front := openPage(begun, opt, &cfg)
-	defer front.close()
-	service := newServiceManager(log)
-	ns := &nameService{opt.names, opt.tls, cfg.Cluster, log}
-	if opt.names != "" {
-		cfg.Locate = ns.locateCluster
-	}
-	cfg.Waiting = func(whom string) {
-		whom = journal.explainWait(whom)
-		front.waitFor(whom)
-		service.sendState(notify.Status("waits for " + whom))
-	}
-	writer, err := startJournal(opt, journalHeap, journal, log, cfg.Waiting)
+
+	d.page = openPage(begun, opt, cfg)
+	defer d.page.close()
+	writer, err := startJournal(opt, journalHeap, d.journal, log, d.nodeWaits)
 	if err != nil {
 		return err
 	}
-	defer writer.stop()
-	cfg.Private = writer.private()
-	dns := begun.startDNS(ctx)
-	defer dns.close()
-	var beside sync.WaitGroup
-	now := phase{life: life}
-	cfg.Ready = func(s peer.Started) {
-		life := now.beginNext()
-		if err := front.serveNode(s); err != nil {
-			end(err)
-			return
-		}
-		health.watchNode(s.Local)
-		beside.Go(func() {
-			select {
-			case <-s.Joined:
-			case <-life.Done():
-				return
-			}
-			logServing(log, &cfg, &s, front.url(), room)
-			service.reportStatus(life, s.Local)
-		})
-		if opt.names != "" {
-			beside.Go(func() { ns.keepRegistered(life, s) })
-		}
-		dns.follow(s)
-	}
-	cfg.GivesUp = func(error) {
-		waiting := now.beginNext()
-		dns.stopFollowing()
-		health.forgetNode()
-		front.stopNode()
-		beside.Go(func() { service.keepAlive(waiting) })
-	}
-	beside.Go(func() { service.reportStart(life, cfg.Attach, cfg.Drain) })
+	cfg.Private = writer.listener
+	d.dns = begun.startDNS(ctx)
+	defer d.dns.close()
+	d.tasks.Go(func() { d.service.reportStart(life, cfg.Attach, cfg.Drain) })
+
 	writer.await(life)
-	err = peer.Run(life, cfg)
+	err = peer.Run(life, *cfg)
 	writer.stop()
 	if err == nil && ctx.Err() == nil {
 		err = context.Cause(life) // the page could not be served
 	}
 	end(nil)
-	beside.Wait()
+	d.tasks.Wait()
 	if err == nil {
 		log.Info("doozerd ends", "why", context.Cause(ctx))
 	}
 	return err
 }
 
-// logServing logs that clients can use the node, and how. room has the limits of the tree.
-func logServing(log *slog.Logger, cfg *peer.Config, s *peer.Started, page string, room []any) {
-	log.Info("doozerd serves", append([]any{"addr", s.Addr, "web", page, "cluster", s.Cluster, "node", s.ID, "version", cfg.Version,
-		"access", cfg.Secrets.String()}, room...)...)
+// nodeWaits shows what the node waits for.
+func (d *daemon) nodeWaits(whom string) {
+	whom = d.journal.explainWait(whom)
+	d.page.waitFor(whom)
+	d.service.sendState(notify.Status("waits for " + whom))
+}
+
+// nodeStarted lets all parts use a node that has a tree.
+func (d *daemon) nodeStarted(s peer.Started) {
+	ctx := d.phase.beginNext()
+	if err := d.page.serveNode(s); err != nil {
+		d.end(err)
+		return
+	}
+	d.health.watchNode(s.Local)
+
+	d.tasks.Go(func() {
+		if wait.ForChange(ctx, s.Joined, 0) {
+			d.cfg.Log.Info("doozerd serves", append([]any{"addr", s.Addr, "web", d.page.url(), "cluster", s.Cluster, "node", s.ID,
+				"version", d.cfg.Version, "access", d.cfg.Secrets.String()}, d.room...)...)
+			d.service.reportStatus(ctx, s.Local)
+		}
+	})
+	if d.names != nil {
+		d.tasks.Go(func() { d.names.keepRegistered(ctx, s) })
+	}
+	d.dns.follow(s)
+}
+
+// nodeGivesUp lets all parts release a node that gives up its cluster, and looks for it again.
+func (d *daemon) nodeGivesUp(error) {
+	ctx := d.phase.beginNext()
+	d.dns.stopFollowing()
+	d.health.forgetNode()
+	d.page.stopNode()
+	d.tasks.Go(func() { d.service.keepAlive(ctx) })
 }
 
 // phase is the time in which a node serves, or looks for its cluster again after it gave that up.

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/childlink"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/proc"
 	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/journal"
@@ -31,8 +32,8 @@ const backupProgram = "doozer-backup"
 // children are the processes that this one starts. main sets it.
 var children *proc.Children
 
-// journalWriter is the tool that writes the journal of this node, and the private socket for it. A nil journalWriter stands for a
-// node without a journal.
+// journalWriter is the tool that writes the journal of this node, and the private socket for it. For a node without a journal
+// it does nothing.
 type journalWriter struct {
 	listener net.Listener // for peer.Config.Private
 	log      *slog.Logger
@@ -42,8 +43,8 @@ type journalWriter struct {
 	args    []string        // of the child
 	heap    int64           // the limit of the child
 	program string
-	settled chan struct{} // closed when the node need not wait for the child any longer
-	once    sync.Once
+	settled context.Context // ends when the node need not wait for the child any longer
+	settle  context.CancelFunc
 	waits   func(why string)
 
 	ending  context.Context // ends with the node
@@ -55,11 +56,13 @@ type journalWriter struct {
 // reason for which the node has to wait for that.
 func startJournal(opt *options, heap int64, state *ownJournal, log *slog.Logger, waits func(why string)) (*journalWriter, error) {
 	cfg := &opt.peer
-	if cfg.Recover == "" {
-		return nil, nil
-	}
-	w := &journalWriter{log: log, state: state, waits: waits, settled: make(chan struct{})}
+	w := &journalWriter{log: log, state: state, waits: waits}
+	w.settled, w.settle = context.WithCancel(context.Background())
 	w.ending, w.end = context.WithCancel(context.Background())
+	if cfg.Recover == "" {
+		w.settle()
+		return w, nil
+	}
 	if opt.socket != "" {
 		w.settle()
 		var err error
@@ -101,9 +104,6 @@ func findBackup() (string, error) {
 	return path, nil
 }
 
-// settle lets the node begin.
-func (w *journalWriter) settle() { w.once.Do(func() { close(w.settled) }) }
-
 // hear takes a message of the child.
 func (w *journalWriter) hear(state childlink.State, why string) {
 	if state == childlink.Fails {
@@ -120,28 +120,10 @@ func (w *journalWriter) hear(state childlink.State, why string) {
 }
 
 // await returns when the journal has everything that the node before this one has sent to it.
-func (w *journalWriter) await(ctx context.Context) {
-	if w != nil {
-		select {
-		case <-w.settled:
-		case <-ctx.Done():
-		}
-	}
-}
-
-// private returns the listener for the tool, or nil.
-func (w *journalWriter) private() net.Listener {
-	if w == nil {
-		return nil
-	}
-	return w.listener
-}
+func (w *journalWriter) await(ctx context.Context) { wait.ForChange(ctx, w.settled.Done(), 0) }
 
 // stop returns when the child has written everything that it got from the node, which has ended.
 func (w *journalWriter) stop() {
-	if w == nil {
-		return
-	}
 	w.end()
 	late := time.AfterFunc(time.Second, func() { w.log.Info("waiting until the journal is on disk; a second signal ends this program at once") })
 	defer late.Stop()
@@ -180,9 +162,6 @@ func (w *journalWriter) keepChild() {
 	}
 }
 
-// usageStatus is the exit status of doozer-backup after wrong flags.
-const usageStatus = 64
-
 // runChild runs the child once. The child ends by itself when the node has ended.
 func (w *journalWriter) runChild() error {
 	link, inherited, err := w.node.Open()
@@ -200,7 +179,7 @@ func (w *journalWriter) runChild() error {
 	}
 	defer context.AfterFunc(w.ending, link.Close)()
 	err = children.Wait(cmd)
-	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && exit.ExitCode() == usageStatus {
+	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && exit.ExitCode() == cli.ExitUsage {
 		return fmt.Errorf("%w: it has to be of the same release as doozerd", err)
 	}
 	return err

@@ -60,13 +60,17 @@ func listenPage(opt *options) (net.Listener, error) {
 		return nil, nil
 	}
 	l, err := net.Listen("tcp", opt.web)
-	switch {
-	case err == nil:
-		return l, nil
-	case opt.webGiven:
+	if err != nil && opt.webGiven {
 		return nil, fmt.Errorf("the web page: %w", err)
-	case errors.Is(err, syscall.EADDRINUSE):
-		l, err = listenAfter(opt.web)
+	}
+
+	host, text, _ := net.SplitHostPort(opt.web) // it is valid if it is in use
+	first, _ := strconv.Atoi(text)
+	for port := first + 1; port < first+maxPorts && errors.Is(err, syscall.EADDRINUSE); port++ {
+		l, err = net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+	}
+	if errors.Is(err, syscall.EADDRINUSE) {
+		err = fmt.Errorf("no port is free: %w", err)
 	}
 	if err != nil {
 		return nil, cmp.Or(cannotListen(opt.peer.Addr), fmt.Errorf("the web page, at the host of -l (-w sets another address): %w", err))
@@ -85,33 +89,11 @@ func cannotListen(addr string) error {
 	return nil
 }
 
-// listenAfter opens the next free port after that of addr.
-func listenAfter(addr string) (net.Listener, error) {
-	host, text, err := net.SplitHostPort(addr)
-	if err != nil {
-		return nil, err
-	}
-	first, err := strconv.Atoi(text)
-	if err != nil {
-		return nil, err
-	}
-	var l net.Listener
-	for port := first + 1; port < first+maxPorts; port++ {
-		l, err = net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
-		if err == nil || !errors.Is(err, syscall.EADDRINUSE) {
-			return l, err
-		}
-	}
-	return nil, fmt.Errorf("no port is free: %w", err)
-}
-
 // reachability checks whether other machines can reach a node.
 type reachability struct {
 	resolve func(network, addr string) (*net.TCPAddr, error) // as net.Listen does
 	local   func() ([]net.Addr, error)                       // this machine's addresses
 }
-
-func systemReachability() reachability { return reachability{net.ResolveTCPAddr, net.InterfaceAddrs} }
 
 // checkLoopback warns if a node listens only on loopback, though its settings are for a node that others reach: -l has
 // the name of the machine, which /etc/hosts often maps to a loopback address, or -a names other machines. It returns an

@@ -39,8 +39,10 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		return 0
+	case errors.Is(err, peer.ErrNotDialable): // it is no syntax error
+		return reportFailure(stderr, err, 1)
 	case err != nil:
-		return reportFailure(stderr, err, wrongFlags(err))
+		return reportFailure(stderr, err, 2)
 	case opt.man:
 		fmt.Fprint(stdout, program().ManPage())
 		return 0
@@ -48,21 +50,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stdout, "doozerd", version.Long())
 		return 0
 	case opt.alive:
-		if err := askAlive(ctx, opt.peer.Addr); err != nil {
-			return reportFailure(stderr, err, 1)
-		}
-		fmt.Fprintln(stdout, "ok")
-		return 0
+		return reportCheck(stdout, stderr, askAlive(ctx, opt.peer.Addr))
 	}
-	if err := secrets.ForNode(); err != nil {
+	if err := opt.readSecrets(); err != nil {
 		return reportFailure(stderr, err, 1)
 	}
-	if opt.peer.Secrets, err = access.FromEnv(os.Getenv); err != nil {
-		return reportFailure(stderr, err, 1)
-	}
-	if opt.openWrites {
-		opt.peer.Secrets = opt.peer.Secrets.Optional()
-	}
+
 	level := new(slog.LevelVar)
 	level.Set(opt.level)
 	log := newLog(stderr, opt.logFormat, level)
@@ -71,20 +64,39 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		log.Warn("a setting has no value, and does not count", "setting", s.Flag, "at", s.From)
 	}
 	if opt.check {
-		if err := checkStart(ctx, opt, log); err != nil {
-			return reportFailure(stderr, err, 1)
-		}
-		fmt.Fprintln(stdout, "ok")
-		return 0
+		return reportCheck(stdout, stderr, checkStart(ctx, opt, log))
 	}
+
 	defer keepSettings(args, opt, level, log)()
 	switch err := runNode(ctx, opt, log); {
-	case err != nil && opt.logFormat == "json": // for a program that reads each line
+	case err == nil:
+		return 0
+	case opt.logFormat == "json": // for a program that reads each line
 		log.Error("doozerd ends", "why", err)
 		return 1
-	case err != nil:
+	default:
 		return reportFailure(stderr, err, 1)
 	}
+}
+
+// readSecrets reads the secrets of the cluster from the environment.
+func (opt *options) readSecrets() (err error) {
+	if err := secrets.ForNode(); err != nil {
+		return err
+	}
+	opt.peer.Secrets, err = access.FromEnv(os.Getenv)
+	if err == nil && opt.openWrites {
+		opt.peer.Secrets = opt.peer.Secrets.Optional()
+	}
+	return err
+}
+
+// reportCheck prints the result of a check, and returns the exit status.
+func reportCheck(stdout, stderr io.Writer, err error) int {
+	if err != nil {
+		return reportFailure(stderr, err, 1)
+	}
+	fmt.Fprintln(stdout, "ok")
 	return 0
 }
 
@@ -101,15 +113,6 @@ func newLog(w io.Writer, format string, level slog.Leveler) *slog.Logger {
 func reportFailure(stderr io.Writer, err error, status int) int {
 	cli.Report(stderr, "doozerd", err)
 	return status
-}
-
-// wrongFlags returns the exit status for an error of the command line. An address that others cannot dial is no syntax
-// error.
-func wrongFlags(err error) int {
-	if errors.Is(err, peer.ErrNotDialable) {
-		return 1
-	}
-	return 2
 }
 
 // diesOfPanics makes the program die of SIGABRT after a panic, and when it receives that signal. Go would exit with

@@ -1,12 +1,11 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
 	"io/fs"
 	"math"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -29,7 +28,7 @@ func memoryLimits(root fs.FS) []memoryLimit {
 
 // machineMemory returns the memory of the machine.
 func machineMemory(root fs.FS) []memoryLimit {
-	for fields := range fileLines(root, "proc/meminfo") {
+	for _, fields := range fileLines(root, "proc/meminfo") {
 		if kilobytes, ok := parseField(fields, 1); ok && fields[0] == "MemTotal:" {
 			return []memoryLimit{{kilobytes << 10, "the machine's memory", true}}
 		}
@@ -45,13 +44,13 @@ const heapPiece = 64 << 20
 // reserved at the start, and each further whole piece that fits.
 func processLimits(root fs.FS) (list []memoryLimit) {
 	var size, resident, data int64 // in pages
-	for fields := range fileLines(root, "proc/self/statm") {
+	for _, fields := range fileLines(root, "proc/self/statm") {
 		size, _ = parseField(fields, 0)
 		resident, _ = parseField(fields, 1)
 		data, _ = parseField(fields, 5)
 	}
 	page := int64(os.Getpagesize())
-	for fields := range fileLines(root, "proc/self/limits") {
+	for _, fields := range fileLines(root, "proc/self/limits") {
 		switch strings.Join(fields[:min(3, len(fields))], " ") {
 		case "Max address space":
 			if n, ok := parseField(fields, 3); ok {
@@ -75,7 +74,7 @@ type cgroup struct {
 // findCgroups returns the groups that may limit memory: of version 1, of version 2, or of both.
 func findCgroups(root fs.FS) (list []cgroup) {
 	own := map[string]string{} // the path of the group, by its version
-	for fields := range fileLines(root, "proc/self/cgroup") {
+	for _, fields := range fileLines(root, "proc/self/cgroup") {
 		parts := strings.SplitN(strings.Join(fields, " "), ":", 3)
 		switch {
 		case len(parts) < 3:
@@ -85,7 +84,7 @@ func findCgroups(root fs.FS) (list []cgroup) {
 			own["cgroup"] = parts[2]
 		}
 	}
-	for fields := range fileLines(root, "proc/self/mountinfo") {
+	for _, fields := range fileLines(root, "proc/self/mountinfo") {
 		// id parent device root mount options [more...] - type source options
 		end := len(fields) - 3
 		if end < 6 || own[fields[end]] == "" || fields[end] == "cgroup" && !listContains(fields[end+2], "memory") {
@@ -108,7 +107,7 @@ func findCgroups(root fs.FS) (list []cgroup) {
 func (g cgroup) limits(root fs.FS) (list []memoryLimit) {
 	for dir := g.dir; ; dir = path.Dir(dir) {
 		for _, name := range g.files {
-			for fields := range fileLines(root, path.Join(dir, name)) {
+			for _, fields := range fileLines(root, path.Join(dir, name)) {
 				if n, ok := parseField(fields, 0); ok && n < math.MaxInt64>>1 { // version 1 reports a huge number if there is no limit
 					list = append(list, memoryLimit{n, "/" + path.Join(dir, name), dir != g.dir})
 				}
@@ -120,7 +119,7 @@ func (g cgroup) limits(root fs.FS) (list []memoryLimit) {
 	}
 }
 
-func listContains(list, name string) bool { return strings.Contains(","+list+",", ","+name+",") }
+func listContains(list, name string) bool { return slices.Contains(strings.Split(list, ","), name) }
 
 // parseField returns a field that is a number; ok is false for "max" and "unlimited".
 func parseField(fields []string, i int) (n int64, ok bool) {
@@ -131,17 +130,13 @@ func parseField(fields []string, i int) (n int64, ok bool) {
 	return n, err == nil
 }
 
-// fileLines yields the fields of each line of a file that has any; none if it cannot be read.
-func fileLines(root fs.FS, name string) func(yield func([]string) bool) {
-	return func(yield func([]string) bool) {
-		text, err := fs.ReadFile(root, name)
-		if err != nil {
-			return
-		}
-		for in := bufio.NewScanner(bytes.NewReader(text)); in.Scan(); {
-			if fields := strings.Fields(in.Text()); len(fields) > 0 && !yield(fields) {
-				return
-			}
+// fileLines returns the fields of each line of a file that has any; none if it cannot be read.
+func fileLines(root fs.FS, name string) (lines [][]string) {
+	text, _ := fs.ReadFile(root, name)
+	for line := range strings.Lines(string(text)) {
+		if fields := strings.Fields(line); len(fields) > 0 {
+			lines = append(lines, fields)
 		}
 	}
+	return lines
 }

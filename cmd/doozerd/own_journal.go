@@ -45,13 +45,6 @@ type journalReading struct {
 	state proto.OwnJournal
 }
 
-// followOwnJournal begins to read the state of the journal in a folder. Nobody waits for the reader's end, because its disk may hang.
-func followOwnJournal(ctx context.Context, dir string) *ownJournal {
-	j := &ownJournal{dir: dir}
-	go j.follow(ctx)
-	return j
-}
-
 // setFailure notes why the journal is not written, or "".
 func (j *ownJournal) setFailure(why string) { j.failure.Store(why) }
 
@@ -101,24 +94,19 @@ func readOwnJournal(dir string) proto.OwnJournal {
 		s = journalStatus{}
 	}
 	j := proto.OwnJournal{Rev: s.Durable, BehindMS: int64(s.LagSeconds * 1000), Version: s.Version}
-	if len(s.Errors) > 0 {
+	switch {
+	case len(s.Errors) > 0:
 		j.Problem = strings.Join(slices.Sorted(maps.Values(s.Errors)), "; ")
-	} else if time.Since(s.Updated) >= staleStatus {
-		j.Problem = cmp.Or(lastSign(s.Updated), "it has not begun")
+	case s.Updated.IsZero():
+		j.Problem = "it has not begun"
+	case time.Since(s.Updated) >= staleStatus:
+		j.Problem = "the last sign of its program was at " + s.Updated.UTC().Format(time.DateTime) + " UTC"
 	}
 	var fs unix.Statfs_t
 	if unix.Statfs(dir, &fs) == nil {
 		j.Free = int64(fs.Bavail) * int64(fs.Bsize)
 	}
 	return j
-}
-
-// lastSign says when the program that writes a journal was heard last, or "" if it never was.
-func lastSign(at time.Time) string {
-	if at.IsZero() {
-		return ""
-	}
-	return "the last sign of its program was at " + at.UTC().Format(time.DateTime) + " UTC"
 }
 
 // journalMetrics returns the metrics of the journal next to this node.

@@ -20,7 +20,7 @@ import (
 // prepared has everything that is opened before the node starts.
 type prepared struct {
 	cfg  peer.Config
-	snap *snapshot         // the tree to begin with; nil: none was given
+	snap *os.File          // the tree to begin with; nil: none was given
 	page net.Listener      // nil: there is to be none
 	dns  *dnsserver.Server // nil: the same
 }
@@ -44,25 +44,19 @@ func (p *prepared) openParts(opt *options) (err error) {
 	if err := p.cfg.Check(); err != nil { // the certificate, too, now
 		return err
 	}
-	if err := systemReachability().checkCertificate(&p.cfg); err != nil {
+	system := reachability{net.ResolveTCPAddr, net.InterfaceAddrs}
+	if err := system.checkCertificate(&p.cfg); err != nil {
 		return err
 	}
-	if err := systemReachability().checkLoopback(&p.cfg, p.cfg.Log); err != nil {
+	if err := system.checkLoopback(&p.cfg, p.cfg.Log); err != nil {
 		return err
 	}
 	if err := openJournal(&p.cfg, opt.check, opt.socket); err != nil {
 		return err
 	}
-	if p.snap, err = openSnapshot(opt.restore); err != nil {
-		return err
-	}
-	if p.snap != nil {
-		if err := p.snap.configureRestore(&p.cfg, opt.given["c"]); err != nil {
-			return err
-		}
-		if by := p.snap.aheadOf(time.Now()); by > 0 {
-			p.cfg.Log.Warn("the snapshot is of a later time than this machine's clock tells: "+
-				"if the clock is wrong, revisions of the dead cluster may be given out again", "by", by)
+	if opt.restore != "" {
+		if err := p.openSnapshot(opt); err != nil {
+			return fmt.Errorf("-restore: %w", err)
 		}
 	}
 	if p.page, err = listenPage(opt); err != nil {
@@ -75,7 +69,7 @@ func (p *prepared) openParts(opt *options) (err error) {
 // close closes everything that was opened. The sockets may be closed already.
 func (p *prepared) close() {
 	if p.snap != nil {
-		p.snap.file.Close()
+		p.snap.Close()
 	}
 	if p.page != nil {
 		p.page.Close()
@@ -130,94 +124,66 @@ func doozerdListens(ctx context.Context, addr string, files client.Files) bool {
 	return err == nil
 }
 
-// checkJournal returns an error if a node could never read the journal in the folder of -recover. doozer-backup may not
-// have created it yet: a node waits for that, and missing is true.
-func checkJournal(cfg *peer.Config) (missing bool, err error) {
+// openJournal returns an error if a node could never read the journal in the folder of -recover.
+// doozer-backup may not have created that yet: a node waits for it, and -check looks whether it can
+// come. socket is the one of -journal-socket.
+func openJournal(cfg *peer.Config, check bool, socket string) error {
 	if cfg.Recover == "" {
-		return false, nil
+		return nil
 	}
 	info, err := os.Stat(cfg.Recover)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return true, nil
+	switch missing := errors.Is(err, fs.ErrNotExist); {
+	case missing && !check:
+		return nil
+	case missing && socket != "":
+		return errors.New("-recover: there is no folder " + cfg.Recover + ": doozer-backup run -member -d creates it")
+	case missing:
+		_, err = findBackup() // which creates the folder
+		return err
 	case err != nil:
-		return false, fmt.Errorf("-recover: %w", err)
+		return fmt.Errorf("-recover: %w", err)
 	case !info.IsDir():
-		return false, fmt.Errorf("-recover: %s is no folder", cfg.Recover)
+		return fmt.Errorf("-recover: %s is no folder", cfg.Recover)
 	}
+
 	if _, err := os.ReadDir(cfg.Recover); err != nil {
-		return false, fmt.Errorf("-recover: %w (doozerd has to run as a user that can read what doozer-backup writes)", err)
+		return fmt.Errorf("-recover: %w (doozerd has to run as a user that can read what doozer-backup writes)", err)
 	}
 	if _, err := journal.ReadID(cfg.Recover); err != nil && !errors.Is(err, journal.ErrNoID) {
-		return false, fmt.Errorf("-recover: %w", err)
-	}
-	return false, nil
-}
-
-// openJournal checks the journal of a node that is about to start, or with -check of one that could. socket is the one of
-// -journal-socket.
-func openJournal(cfg *peer.Config, check bool, socket string) error {
-	missing, err := checkJournal(cfg)
-	switch {
-	case err != nil || !missing || !check:
-		return err
-	case socket != "":
-		return errors.New("-recover: there is no folder " + cfg.Recover + ": doozer-backup run -member -d creates it")
-	}
-	_, err = findBackup() // which creates the folder
-	return err
-}
-
-// snapshot is the file from which a cluster starts.
-type snapshot struct {
-	file *os.File
-	*journal.SnapshotReader
-}
-
-// openSnapshot opens the file of -restore. It returns nil if there is none.
-func openSnapshot(path string) (*snapshot, error) {
-	if path == "" {
-		return nil, nil
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("-restore: %w", err)
-	}
-	if info, err := f.Stat(); err == nil && info.IsDir() {
-		f.Close()
-		return nil, fmt.Errorf("-restore: %s is a folder: doozer-backup restore makes a snapshot of it", path)
-	}
-	r, err := journal.NewSnapshotReader(f, path)
-	if err != nil {
-		f.Close()
-		return nil, fmt.Errorf("-restore: %w", err)
-	}
-	return &snapshot{f, r}, nil
-}
-
-// configureRestore sets the snapshot as the first tree of a node. The first revision is computed now, not when the
-// snapshot was made: the old cluster may have continued after that. The cluster keeps its name, unless another one was
-// given.
-func (s *snapshot) configureRestore(cfg *peer.Config, nameGiven bool) error {
-	rev, err := s.Head.RestoreRev(time.Now())
-	if err != nil {
-		return fmt.Errorf("-restore: %w", err)
-	}
-	cfg.Restore = &peer.Restore{Rev: rev, FromID: s.Head.Id, FromRev: s.Head.Rev, Files: s.Files()}
-	if !nameGiven {
-		cfg.Cluster = s.Head.Cluster
-	}
-	if err := cfg.Check(); err != nil {
-		return fmt.Errorf("-restore: %w", err)
+		return fmt.Errorf("-recover: %w", err)
 	}
 	return nil
 }
 
-// aheadOf returns how far the snapshot's time is ahead of a clock, or 0 if the difference is usual between clocks.
-func (s *snapshot) aheadOf(now time.Time) time.Duration {
-	by := time.Unix(0, s.Head.LastTime).Sub(now)
-	if by < time.Minute {
-		return 0
+// openSnapshot sets the file of -restore as the first tree of the node. The first revision is
+// computed now, not when the snapshot was made: the old cluster may have continued after that. The
+// cluster keeps its name, unless another one was given.
+func (p *prepared) openSnapshot(opt *options) (err error) {
+	if p.snap, err = os.Open(opt.restore); err != nil {
+		return err
 	}
-	return by.Round(time.Second)
+	if info, err := p.snap.Stat(); err == nil && info.IsDir() {
+		return fmt.Errorf("%s is a folder: doozer-backup restore makes a snapshot of it", opt.restore)
+	}
+	s, err := journal.NewSnapshotReader(p.snap, opt.restore)
+	if err != nil {
+		return err
+	}
+	rev, err := s.Head.RestoreRev(time.Now())
+	if err != nil {
+		return err
+	}
+
+	p.cfg.Restore = &peer.Restore{Rev: rev, FromID: s.Head.Id, FromRev: s.Head.Rev, Files: s.Files()}
+	if !opt.given["c"] {
+		p.cfg.Cluster = s.Head.Cluster
+	}
+	if err := p.cfg.Check(); err != nil {
+		return err
+	}
+	if ahead := time.Until(time.Unix(0, s.Head.LastTime)); ahead >= time.Minute { // less is usual between clocks
+		p.cfg.Log.Warn("the snapshot is of a later time than this machine's clock tells: "+
+			"if the clock is wrong, revisions of the dead cluster may be given out again", "by", ahead.Round(time.Second))
+	}
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/notify"
+	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/proto"
 )
 
@@ -22,11 +23,6 @@ type serviceManager struct {
 type statusSource interface {
 	Sync(context.Context) error
 	Status(context.Context) (*proto.Status, error)
-}
-
-// newServiceManager returns the service manager that the environment names.
-func newServiceManager(log *slog.Logger) *serviceManager {
-	return &serviceManager{log, notify.Watchdog()}
 }
 
 // sendState sends a message, if there is a service manager.
@@ -57,22 +53,25 @@ func (m *serviceManager) reportStatus(ctx context.Context, node statusSource) {
 	if m.watchdog > 0 {
 		every = min(every, m.watchdog/4)
 	}
-	beats := time.NewTicker(every)
-	defer beats.Stop()
-	ready, told := false, ""
-	for ; ctx.Err() == nil; waitForBeat(ctx, beats.C) {
+	ready, reported := false, ""
+	for ; ctx.Err() == nil; wait.Sleep(ctx, every) {
 		if !ready && node.Sync(ctx) == nil {
 			m.sendState(notify.Ready)
 			ready = true
 		}
-		if now, err := askStatus(ctx, node, every); err == nil {
-			if line := statusLine(now); line != told {
-				m.sendState(notify.Status(line))
-				told = line
-			}
-			if m.watchdog > 0 {
-				m.sendState(notify.Alive)
-			}
+
+		asking, cancel := context.WithTimeout(ctx, every)
+		now, err := node.Status(asking) // which comes from its loop
+		cancel()
+		if err != nil {
+			continue
+		}
+		if line := statusLine(now); line != reported {
+			m.sendState(notify.Status(line))
+			reported = line
+		}
+		if m.watchdog > 0 {
+			m.sendState(notify.Alive)
 		}
 	}
 }
@@ -80,29 +79,9 @@ func (m *serviceManager) reportStatus(ctx context.Context, node statusSource) {
 // keepAlive reports that the program is alive, until ctx ends. A node that looks for its cluster again may take long, and the
 // manager must not end it, since its memory may be the last copy of the tree.
 func (m *serviceManager) keepAlive(ctx context.Context) {
-	if m.watchdog == 0 {
-		return
-	}
-	beats := time.NewTicker(m.watchdog / 4)
-	defer beats.Stop()
-	for ; ctx.Err() == nil; waitForBeat(ctx, beats.C) {
+	for ; m.watchdog > 0 && ctx.Err() == nil; wait.Sleep(ctx, m.watchdog/4) {
 		m.sendState(notify.Alive)
 	}
-}
-
-// waitForBeat waits for the next beat, or until ctx ends.
-func waitForBeat(ctx context.Context, beats <-chan time.Time) {
-	select {
-	case <-beats:
-	case <-ctx.Done():
-	}
-}
-
-// askStatus returns the node's status, which comes from its loop.
-func askStatus(ctx context.Context, node statusSource, within time.Duration) (*proto.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
-	return node.Status(ctx)
 }
 
 // statusLine describes the node's state in one sentence.

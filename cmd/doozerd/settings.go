@@ -41,7 +41,7 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 		return nil, fmt.Errorf("unexpected argument %q (doozerd -h lists all flags)", redact.Address(fs.Arg(0)))
 	}
 	if asked.version || asked.alive { // wrong settings do not matter
-		if !isGiven(fs, "l") {
+		if !settings.Given(fs)["l"] {
 			asked.peer.Addr = cmp.Or(os.Getenv(variables+"L"), asked.peer.Addr)
 		}
 		return asked, nil
@@ -79,12 +79,6 @@ func withoutEmpty(all []settings.Setting) (others, empty []settings.Setting) {
 	return others, empty
 }
 
-// isGiven reports whether the command line has a flag.
-func isGiven(fs *flag.FlagSet, name string) (given bool) {
-	fs.Visit(func(f *flag.Flag) { given = given || f.Name == name })
-	return given
-}
-
 // buildOptions returns the options for a command line that contains all settings.
 func buildOptions(args []string) (*options, error) {
 	opt := new(options)
@@ -95,8 +89,7 @@ func buildOptions(args []string) (*options, error) {
 	if err := settings.CheckValues(fs, "b", "w", "advertise"); err != nil {
 		return nil, err
 	}
-	opt.given, opt.values = make(map[string]bool), make(map[string]string)
-	fs.Visit(func(f *flag.Flag) { opt.given[f.Name] = true })
+	opt.given, opt.values = settings.Given(fs), make(map[string]string)
 	fs.VisitAll(func(f *flag.Flag) { opt.values[f.Name] = f.Value.String() })
 	return opt, opt.validate()
 }

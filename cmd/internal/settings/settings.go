@@ -46,12 +46,18 @@ func CheckValues(fs *flag.FlagSet, except ...string) (err error) {
 	return err
 }
 
+// Given returns the names of the flags that have been set.
+func Given(fs *flag.FlagSet) map[string]bool {
+	given := make(map[string]bool)
+	fs.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	return given
+}
+
 // Read returns the settings that apply in addition to the command line, which fs has already
 // parsed. It leaves out a flag that was set in a place with precedence. A name that is not a flag
 // is an error, and so is a file that cannot be read.
 func (p Places) Read(fs *flag.FlagSet) ([]Setting, error) {
-	given := map[string]bool{}
-	fs.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	given := Given(fs)
 	found, err := p.readEnviron(fs)
 	if err != nil {
 		return nil, err

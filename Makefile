@@ -198,7 +198,7 @@ image: static
 
 # Prepare all files of a release in bin/release. This publishes nothing: see "Release" in doc/hacking.md.
 release:
-	GO='$(GO)' MAKE='$(MAKE)' SBOM=$(SBOM) LDFLAGS='$(LDFLAGS)' cmd/dist/release.sh $(VERSION) $(SYSTEMS)
+	GO='$(GO)' SBOM=$(SBOM) LDFLAGS='$(LDFLAGS)' cmd/dist/release.sh $(VERSION) $(SYSTEMS)
 
 # Copy the number in cmd/internal/version/VERSION to the clients' packages, whose formats cannot refer to it.
 version: NUMBER = $(shell cat cmd/internal/version/VERSION)

@@ -2,7 +2,7 @@
 # Prepares the files of a release in bin/release, and publishes nothing. "make release" runs it.
 # It needs GNU tar, zip, Python and npm.
 #
-# Usage: release.sh VERSION SYSTEM..., with GO, MAKE, SBOM and LDFLAGS of the Makefile in the environment
+# Usage: release.sh VERSION SYSTEM..., with GO, SBOM and LDFLAGS of the Makefile in the environment
 set -eu
 version=${1#v}
 shift
@@ -22,7 +22,7 @@ build_system() {
 		return
 	fi
 
-	GOARCH=$arch $MAKE pack VERSION="v$version"
+	GOARCH=$arch make pack GO="$GO" VERSION="v$version"
 	for package in doozer doozer-etcd; do
 		for kind in deb rpm; do cp "bin/packages/${package}_$arch.$kind" "$out/${package}_${version}_$arch.$kind"; done
 	done

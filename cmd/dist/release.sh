@@ -32,7 +32,11 @@ build_system() {
 write_sboms() {
 	for program in "bin/$os/$arch"/*; do
 		file=$out/$(basename "$program" .exe)_${version}_${os}_$arch.cdx.json
-		$GO run "$SBOM" bin -json -std -noserial -notimestamp -version "v$version" -output "$file" "$program"
+		$GO run "$SBOM" bin -json -std -noserial -notimestamp -version "v$version" -output "$work/sbom" "$program"
+
+		# doozer-etcd knows Doozer's module only by the folder that its go.mod names.
+		sed -e 's|\.\./\.\.@(devel)|github.com/ha/doozer@v'"$version"'|' \
+			-e 's|"\.\./\.\."|"github.com/ha/doozer"|' -e 's|"(devel)"|"v'"$version"'"|' "$work/sbom" >"$file"
 	done
 }
 
@@ -49,7 +53,7 @@ write_archive() {
 	if [ "$os" = windows ]; then
 		(cd "$work" && find "$name" | LC_ALL=C sort | TZ=UTC zip -qX -@ "$out/$name.zip")
 	else
-		tar -c -I 'gzip -9n' -f "$out/$name.tar.gz" --sort=name --owner=0 --group=0 --numeric-owner -C "$work" "$name"
+		tar -c -I 'gzip -n' -f "$out/$name.tar.gz" --sort=name --owner=0 --group=0 --numeric-owner -C "$work" "$name"
 	fi
 }
 

@@ -2,7 +2,9 @@ package store
 
 import (
 	"encoding/binary"
+	"iter"
 	"math"
+	"math/bits"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -74,53 +76,81 @@ func (t *tree) eachFile(r Range, yield func(path string, id uint32)) {
 	}
 }
 
-// holdsForAll reports whether a condition holds for each file of a range. It reads the files of one depth after the other, as the tree keeps
-// them, so many directories take hardly longer than one with as many files. The view must be the newest one.
+// holdsForAll reports whether a condition holds for each file of a range. It tests the files in any
+// order. The view must be the newest one.
 func (v View) holdsForAll(r Range, condition func(f *version) bool) bool {
-	spans := r.spans()
-	for depth := nameCount(r.Dir) + 1; v.st.tree.levelRoot(depth) != nil; depth++ {
-		for _, s := range spans {
-			if !v.holdsInSpan(depth, s, condition) {
-				return false
-			}
+	tree := &v.st.tree
+	ids := tree.fileIDs(r)
+	if words := tree.versions.idLimit() / 64; v.countFiles(r) >= words {
+		ids = sortIDs(ids, words)
+	}
+
+	var lot [64]*version
+	n := 0
+	for id := range ids {
+		lot[n] = tree.versions.get(id)
+		if n++; n < len(lot) {
+			continue
+		}
+		if !v.holdsForEach(lot[:], condition) {
+			return false
+		}
+		n = 0
+	}
+	return v.holdsForEach(lot[:n], condition)
+}
+
+// holdsForEach reports whether a condition holds for some newest versions. The first loop also
+// loads them. Its loads are independent, as in batch.warmCaches.
+func (v View) holdsForEach(files []*version, condition func(f *version) bool) bool {
+	for _, f := range files {
+		if f.seqn > v.at {
+			panic("store: a range in an old view")
+		}
+	}
+
+	for _, f := range files {
+		if !condition(f) {
+			return false
 		}
 	}
 	return true
 }
 
-// holdsInSpan is holdsForAll for the files of one depth in a span.
-func (v View) holdsInSpan(depth int, s span, condition func(f *version) bool) bool {
-	level := v.st.tree.levelRoot(depth)
-	var c btree.Cursor
-	c.Seek(level, s.from)
-	for left := level.CountBetween(s.from, s.to).Files; left > 0; {
-		// Each loop loads data that the next one needs. The loads of one loop are independent, as in batch.warmCaches.
-		var ids [64]uint32
-		var some [len(ids)]*version
-		n := min(left, len(ids))
-		for i := 0; i < n; c.Next() {
-			c.SkipToLiving()
-			if c.Kind() == btree.File {
-				_, ids[i] = c.Entry()
-				i++
+// fileIDs yields the ids of the files in a range. It reads one depth after the other, as the tree
+// keeps them, so many directories take hardly longer than one with as many files.
+func (t *tree) fileIDs(r Range) iter.Seq[uint32] {
+	return func(yield func(id uint32) bool) {
+		spans := r.spans()
+		for depth := nameCount(r.Dir) + 1; t.levelRoot(depth) != nil; depth++ {
+			for _, s := range spans {
+				if !t.levelRoot(depth).EachFileBetween(s.from, s.to, yield) {
+					return
+				}
 			}
 		}
-		for i, id := range ids[:n] {
-			some[i] = v.st.tree.versions.get(id)
-		}
-		for _, f := range some[:n] {
-			if f.seqn > v.at {
-				panic("store: a range in an old view")
-			}
-		}
-		for _, f := range some[:n] {
-			if !condition(f) {
-				return false
-			}
-		}
-		left -= n
 	}
-	return true
+}
+
+// sortIDs yields ids below 64*words in ascending order. That is the order of their versions in
+// memory, at least of the pointers to them. In the order of paths, each file of a large range would
+// miss the processor's caches twice.
+func sortIDs(ids iter.Seq[uint32], words int) iter.Seq[uint32] {
+	set := make([]uint64, words)
+	ids(func(id uint32) bool {
+		set[id/64] |= 1 << (id % 64)
+		return true
+	})
+
+	return func(yield func(id uint32) bool) {
+		for i, word := range set {
+			for ; word != 0; word &= word - 1 {
+				if !yield(uint32(64*i + bits.TrailingZeros64(word))) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // span is the paths p with from <= p < to.

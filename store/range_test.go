@@ -429,6 +429,34 @@ func TestHoldsForAllReadsTheRange(t *testing.T) {
 	}
 }
 
+// A comparison reads large ranges in another order than small ones. It tests each file of the range
+// once, and no other.
+func TestHoldsForAllOfLargeRange(t *testing.T) {
+	s, err := New(Config{})
+	assert.Equal(t, nil, err)
+	w := applier{s: s, batch: 1000}
+	const dirs = 1000
+	for _, i := range shuffled(3 * dirs) {
+		w.apply(set(fmt.Sprintf("/dir/%d/%d", i%dirs, i/dirs)))
+		w.apply(set(fmt.Sprintf("/other/%d/%d", i%dirs, i/dirs)))
+	}
+	w.flush()
+
+	v := View{st: s.View().st, at: math.MaxInt64}
+	for _, r := range []Range{{Dir: "/"}, {Dir: "/dir"}, {"/dir", "2", "8"}, {"/dir", "2", "3"}} {
+		var want, got []string
+		v.st.tree.eachFile(r, func(path string, _ uint32) { want = append(want, path) })
+		assert.T(t, v.holdsForAll(r, func(f *version) bool { got = append(got, f.record().path()); return true }))
+		slices.Sort(want)
+		slices.Sort(got)
+		assert.T(t, len(want) > 300 && slices.Equal(want, got), r)
+
+		for _, wrong := range []string{want[0], want[len(want)/2], want[len(want)-1]} {
+			assert.T(t, !v.holdsForAll(r, func(f *version) bool { return f.record().path() != wrong }), r, wrong)
+		}
+	}
+}
+
 // BenchmarkCompareRange compares the files of a directory with others below it, three files in each: their number, and the revision that
 // created each.
 func BenchmarkCompareRange(b *testing.B) {

@@ -33,6 +33,9 @@ func (a *versions) get(id uint32) *version {
 	return kidOf(kidOf(kidOf(kidOf(a.tops[top], id>>(3*pageBits)), id>>(2*pageBits)), id>>pageBits), id)
 }
 
+// idLimit returns a multiple of 64 that is above all ids.
+func (a *versions) idLimit() int { return len(a.tops) << (4 * pageBits) }
+
 func kidOf[T any](p *page[T], i uint32) *T {
 	if p == nil {
 		return nil

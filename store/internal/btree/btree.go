@@ -3,7 +3,10 @@
 // number of files between two keys, takes O(log n) steps.
 package btree
 
-import "math/bits"
+import (
+	"math/bits"
+	"runtime"
+)
 
 // Fan is the maximum number of entries of a node. A leaf's bits for living entries fit one word.
 const Fan = 32
@@ -382,6 +385,50 @@ func (n *Node) CountBetween(from, to string) Count {
 		return Count{}
 	}
 	return n.CountBefore(to).minus(n.CountBefore(from))
+}
+
+// EachFileBetween yields the ids of the files f with from <= f < to, in order. It returns false if
+// yield did. It reads no keys, except on the way to both ends.
+func (n *Node) EachFileBetween(from, to string, yield func(id uint32) bool) bool {
+	return n == nil || n.eachFile(n.CountBefore(from).Files, n.CountBefore(to).Files, yield)
+}
+
+// eachFile yields the ids of the files below n with the numbers from first to before end.
+func (n *Node) eachFile(first, end int, yield func(id uint32) bool) bool {
+	for files := n.files; files != 0 && end > 0; files &= files - 1 { // of a leaf
+		if first <= 0 && !yield(n.ids[bits.TrailingZeros64(files)]) {
+			return false
+		}
+		first, end = first-1, end-1
+	}
+
+	if end-max(first, 0) > Fan*Fan/4 {
+		n.warmKids()
+	}
+	for i := 0; i < len(n.kids) && end > 0; i++ {
+		files := n.kids[i].count.Files
+		if max(first, 0) < files && !n.kids[i].eachFile(first, end, yield) {
+			return false
+		}
+		first, end = first-files, end-files
+	}
+	return true
+}
+
+// warmKids loads the kids of a node, and then their ids, into the processor's caches. The loads of
+// one loop are independent, so the memory serves several at once.
+func (n *Node) warmKids() {
+	var sum uint64
+	for _, k := range n.kids {
+		sum += k.edit + uint64(len(k.kids))
+	}
+
+	for _, k := range n.kids {
+		if last := len(k.ids) - 1; last >= 0 {
+			sum += uint64(k.ids[0] + k.ids[last])
+		}
+	}
+	runtime.KeepAlive(sum)
 }
 
 // SeekNth moves to the living entry number i, counted from 0. It sets Found to false if there are fewer.

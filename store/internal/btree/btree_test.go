@@ -206,6 +206,18 @@ func compareTree(t *testing.T, root *Node, model sorted, r *rand.Rand) {
 		rank, _ := slices.BinarySearch(living, key)
 		fileRank, _ := slices.BinarySearch(files, key)
 		assert.Equal(t, Count{rank, fileRank}, root.CountBefore(key))
+
+		to := fmt.Sprintf("/dir-%d/%d", r.IntN(4), r.IntN(3000))
+		var between, wantBetween []uint32
+		for _, file := range files[fileRank:] {
+			if file < to {
+				wantBetween = append(wantBetween, model[file].id)
+			}
+		}
+		assert.T(t, root.EachFileBetween(key, to, func(id uint32) bool { between = append(between, id); return true }))
+		assert.T(t, slices.Equal(wantBetween, between), key, to)
+		assert.Equal(t, len(between) == 0, root.EachFileBetween(key, to, func(uint32) bool { return false }))
+
 		var s Cursor
 		_, ok := model[key]
 		s.Seek(root, key)

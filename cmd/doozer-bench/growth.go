@@ -4,150 +4,231 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
-	"github.com/ha/doozer/peer"
+	"github.com/ha/doozer/internal/testcluster"
+	"github.com/ha/doozer/proto/access"
+)
+
+// The goals: how many times as long an operation may take at ten times the size.
+const (
+	oneThing   = 1.5
+	everything = 12
 )
 
 // growth is an operation whose cost is measured in a cluster of one node, at its usual size and at
-// ten times that.
+// ten times that. growth_operations.go has the list.
 type growth struct {
 	what  string // %s stands for the usual size
 	usual int
-	// prepare fills the node, and returns the operation and how often to repeat it.
-	prepare func(n *growthNode, size int) (op func(i int) error, times int, err error)
+	times int     // that the operation is repeated in a round
+	most  float64 // oneThing or everything
+
+	// prepare fills the node, and returns the operation. That gets the number of its earlier calls.
+	prepare func(n *growthNode, size int) (operation, error)
 }
 
-func growths() []growth {
-	return []growth{
-		{"`GetFile`, with %s directories", 1_000, getFiles},
-		{"`Search` of a directory with 3 files, of %s directories", 1_000, searchDirs},
-		{"`Stat` by a user who sees a part of %s files, after a write", 10_000, statAsUser},
-		{"lock and unlock, after %s uses", 2_000, lockAgain},
-		{"pass a lock on, with %s waiting sessions", 100, passLock},
-		{"`Election.Leader`, with %s candidates", 100, findLeader},
-		{"`Getdir` of one file, after %s deleted ones", 10_000, listAmongDeleted},
-		{"`Watch` of one file from an old revision, %s changes ago", 20_000, watchOld},
-		{"one change in a `Mirror` of %s files", 10_000, followMirror},
-		{"`doozer locks`, with %s locks", 1_000, listLocks},
-		{"the longest wait of a `Get`, while %s files are deleted", 100_000, deleteRange},
-	}
-}
+type operation func(i int) error
 
 // measureGrowth compares operations in a small and in a large store.
-func measureGrowth(_ context.Context, b *bench) (*table, error) {
-	t := &table{columns: []string{"operation", "usual size, µs", "ten times that, µs"}}
-	return t, t.addGrowths(growths(), 1)
-}
-
-// addGrowths adds a row for each operation. All sizes are divided by part.
-func (t *table) addGrowths(all []growth, part int) error {
-	for _, g := range all {
-		for i, size := range []int{g.usual / part, 10 * g.usual / part} {
-			took, err := g.measure(size)
-			if err != nil {
-				return fmt.Errorf("%s, size %d: %w", g.what, size, err)
-			}
-			t.add(fmt.Sprintf(g.what, formatFigure(float64(g.usual/part))), 1+i, inMicros(took))
+func measureGrowth(ctx context.Context, b *bench) (*table, error) {
+	t := &table{columns: []string{"operation", "usual size, µs", "ten times that, µs", "ratio"}, counted: true}
+	for _, g := range growths() {
+		if err := g.addRow(ctx, b, t); err != nil {
+			return nil, fmt.Errorf("%s: %w", g.name(), err)
 		}
 	}
+	return t, nil
+}
+
+func (g *growth) name() string { return fmt.Sprintf(g.what, formatFigure(float64(g.usual))) }
+
+// addRow starts a node for each size, and measures them in turns: the machine is not always equally
+// fast.
+func (g *growth) addRow(ctx context.Context, b *bench, t *table) (err error) {
+	var nodes [2]growthNode
+	for i, size := range []int{g.usual, 10 * g.usual} {
+		n := &nodes[i]
+		defer n.close()
+		if err := n.start(ctx, b); err != nil {
+			return err
+		}
+		if n.op, err = g.prepare(n, size); err != nil {
+			return err
+		}
+		if n.reset == nil { // the first call fills caches
+			if _, err := n.measure(1); err != nil {
+				return err
+			}
+		}
+	}
+
+	name := g.name()
+	for range b.rounds {
+		var took [2]float64
+		for i := range nodes {
+			if took[i], err = nodes[i].measure(g.times); err != nil {
+				return err
+			}
+			t.add(name, 1+i, took[i])
+		}
+		t.add(name, 3, took[1]/took[0])
+	}
+
+	t.goals = append(t.goals, goal{row: name, column: 3, most: g.most})
+	b.printProgress("%s done", name)
 	return nil
 }
 
-// measure returns the processor time of one operation, or what the operation has measured itself.
-func (g *growth) measure(size int) (time.Duration, error) {
-	n, err := startGrowthNode()
+// growthNode is a node that is alone in its cluster, and a client of it.
+type growthNode struct {
+	*client.Client
+	ctx    context.Context // ends with the node
+	cancel context.CancelFunc
+	bench  *bench
+	node   *testcluster.Node
+	dns    string                 // the address of its DNS server
+	folder string                 // for files, until the node ends
+	procs  []*testcluster.Process // the node and its helpers; their processor time counts
+
+	op      operation
+	calls   int           // of op
+	reset   func() error  // is called before each round, and its time does not count; nil: nothing is
+	elapsed time.Duration // that op has measured itself; 0: its processor time counts
+}
+
+// growthSecret is the secret of the nodes. Users need a cluster that has one.
+const growthSecret = "GROWTHBENCHMARKSECRET234567"
+
+func (n *growthNode) start(ctx context.Context, b *bench) (err error) {
+	n.bench = b
+	n.ctx, n.cancel = context.WithCancel(ctx)
+	if n.folder, err = os.MkdirTemp("", "growth"); err != nil {
+		return err
+	}
+	if n.dns, err = testcluster.FreeAddr(); err != nil {
+		return err
+	}
+
+	p, err := n.startProgram(b.doozerd, "-l", "127.0.0.1:0", "-w", "127.0.0.1:0", "-dns", n.dns, "-dns-open")
 	if err != nil {
-		return 0, err
+		return err
 	}
-	defer n.close()
-	op, times, err := g.prepare(n, size)
-	if err != nil {
-		return 0, err
+	if n.node, err = p.AwaitNode(n.ctx); err != nil {
+		return err
 	}
-	if err := op(0); err != nil { // fills caches
-		return 0, err
+
+	n.Client, err = n.node.Dial(n.ctx)
+	return err
+}
+
+func (n *growthNode) close() {
+	if n.cancel == nil {
+		return
 	}
-	before := processorTime()
-	for i := range times {
-		if err := op(1 + i); err != nil {
+
+	n.cancel()
+	if n.Client != nil {
+		n.Close()
+	}
+	for _, p := range n.procs {
+		p.Kill()
+	}
+	os.RemoveAll(n.folder)
+}
+
+// measure returns the microseconds of processor time that one operation takes in all processes, or
+// the time that the operation has measured itself.
+func (n *growthNode) measure(times int) (float64, error) {
+	if n.reset != nil {
+		if err := n.reset(); err != nil {
 			return 0, err
 		}
 	}
-	if n.measured > 0 {
-		return n.measured, nil
+
+	n.elapsed = 0
+	before := n.processorTime()
+	for range times {
+		n.calls++
+		if err := n.op(n.calls - 1); err != nil {
+			return 0, err
+		}
 	}
-	return (processorTime() - before) / time.Duration(times), nil
+
+	if n.elapsed > 0 {
+		return inMicros(n.elapsed), nil
+	}
+	return inMicros(n.processorTime()-before) / float64(times), nil
 }
 
-// processorTime returns the user and system time of this process and of the commands that it has
-// run.
-func processorTime() (sum time.Duration) {
+// processorTime returns the user and system time of this process, of the commands that it has run,
+// and of n.procs. Only Linux has clocks for other processes. Its files count in steps of 10 ms.
+func (n *growthNode) processorTime() (sum time.Duration) {
 	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
 		var u syscall.Rusage
 		if syscall.Getrusage(who, &u) == nil {
 			sum += time.Duration(u.Utime.Nano() + u.Stime.Nano())
 		}
 	}
+
+	for _, p := range n.procs {
+		var t unix.Timespec
+		if clock := int32(^p.Cmd.Process.Pid<<3 | 2); unix.ClockGettime(clock, &t) == nil { // as clock_getcpuclockid
+			sum += time.Duration(t.Nano())
+		}
+	}
 	return sum
 }
 
-// growthNode is a node in this process, and a client of it.
-type growthNode struct {
-	*client.Client
-	ctx      context.Context
-	node     peer.Started
-	close    func()
-	measured time.Duration // by the operation itself; 0: its processor time counts
+// command returns a command that has the secret.
+func (n *growthNode) command(program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(n.ctx, program, args...)
+	cmd.Env = append(os.Environ(), access.RWVariable+"="+growthSecret)
+	return cmd
 }
 
-func startGrowthNode() (*growthNode, error) {
-	ctx, stop := context.WithCancel(context.Background())
-	ready, done := make(chan peer.Started, 1), make(chan error, 1)
-	go func() {
-		done <- peer.Run(ctx, peer.Config{
-			Addr:  "127.0.0.1:0",
-			Log:   slog.New(slog.DiscardHandler),
-			Ready: func(s peer.Started) { ready <- s },
-		})
-	}()
-	n := &growthNode{ctx: ctx}
-	select {
-	case n.node = <-ready:
-	case err := <-done:
-		stop()
-		return nil, err
+// startProgram starts a process that ends with the node.
+func (n *growthNode) startProgram(program string, args ...string) (*testcluster.Process, error) {
+	p, err := testcluster.Start(filepath.Base(program), n.command(program, args...))
+	if err == nil {
+		n.procs = append(n.procs, p)
 	}
-	c, err := client.Dial(ctx, n.node.Addr)
-	n.Client = c
-	n.close = func() {
-		if c != nil {
-			c.Close()
-		}
-		stop()
-		<-done
+	return p, err
+}
+
+// tool returns the path of a program that is next to doozerd.
+func (n *growthNode) tool(name string) string {
+	return filepath.Join(filepath.Dir(n.bench.doozerd), name)
+}
+
+// runTool runs a program that is next to doozerd, and returns its output.
+func (n *growthNode) runTool(name string, args ...string) ([]byte, error) {
+	out, err := n.command(n.tool(name), args...).Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		err = fmt.Errorf("%s: %w: %s", name, err, exit.Stderr)
 	}
-	if err != nil {
-		n.close()
-		return nil, err
-	}
-	return n, nil
+	return out, err
+}
+
+// await waits until a condition holds, for startTime at most.
+func (n *growthNode) await(condition string, holds func() bool) error {
+	ctx, cancel := context.WithTimeout(n.ctx, startTime)
+	defer cancel()
+	return n.procs[len(n.procs)-1].Await(ctx, condition, holds)
 }
 
 // commit applies steps 0 to n-1 in large transactions.
 func (n *growthNode) commit(steps int, add func(t *client.Txn, i int)) error {
 	for i := 0; i < steps; {
 		t := new(client.Txn)
-		for ; i < steps && t.Len() < 100; i++ {
+		for ; i < steps && t.Len() < client.MostSteps-1; i++ {
 			add(t, i)
 		}
 		if _, err := n.Commit(n.ctx, t); err != nil {
@@ -157,222 +238,19 @@ func (n *growthNode) commit(steps int, add func(t *client.Txn, i int)) error {
 	return nil
 }
 
-// write sets files 0 to n-1.
+// write sets files 0 to n-1. The value is the address of a server.
 func (n *growthNode) write(files int, path func(i int) string) error {
-	return n.commit(files, func(t *client.Txn, i int) { t.Set(path(i), client.Clobber, make([]byte, 64)) })
+	return n.commit(files, func(t *client.Txn, i int) {
+		t.Set(path(i), client.Clobber, fmt.Appendf(nil, "10.%d.%d.%d:80", byte(i>>16), byte(i>>8), byte(i)))
+	})
 }
 
-// fillHistory makes as many changes of other files as a node keeps.
-func (n *growthNode) fillHistory() error {
-	most := n.node.Store.Sizes().MaxChanges
-	return n.write(most, func(i int) string { return fmt.Sprint("/other/", i%1000) })
+// numbered returns a function that puts a number into a format.
+func numbered(format string) func(i int) string {
+	return func(i int) string { return fmt.Sprintf(format, i) }
 }
 
-func getFiles(n *growthNode, dirs int) (func(int) error, int, error) {
-	err := n.write(dirs, func(i int) string { return fmt.Sprintf("/dirs/%d/file", i) })
-	if err == nil {
-		err = n.fillHistory()
-	}
-	return func(i int) error {
-		_, _, err := n.GetFile(n.ctx, fmt.Sprintf("/dirs/%d/file", i*7919%dirs))
-		return err
-	}, 5_000, err
-}
-
-func searchDirs(n *growthNode, dirs int) (func(int) error, int, error) {
-	err := n.write(3*dirs, func(i int) string { return fmt.Sprintf("/dirs/%d/%d", i/3, i%3) })
-	if err == nil {
-		err = n.fillHistory()
-	}
-	return func(i int) error {
-		_, err := n.Search(n.ctx, client.Search{Glob: fmt.Sprintf("/dirs/%d/*", i*7919%dirs)})
-		return err
-	}, 5_000, err
-}
-
-func statAsUser(n *growthNode, files int) (func(int) error, int, error) {
-	user, err := rights.Parse("user", []byte("read /dir/*7"))
-	if err == nil {
-		err = n.write(files, func(i int) string { return fmt.Sprint("/dir/", i) })
-	}
-	return func(i int) error {
-		_, err := n.Set(n.ctx, fmt.Sprint("/dir/new", i), client.Clobber, nil)
-		sight.New(n.ctx, n.node.Store.View(), user).Stat("/dir")
-		return err
-	}, 500, err
-}
-
-func lockAgain(n *growthNode, uses int) (func(int) error, int, error) {
-	s, err := n.NewSession(n.ctx)
-	if err != nil {
-		return nil, 0, err
-	}
-	use := func(int) error {
-		l, err := s.Lock(n.ctx, "/lock")
-		if err != nil {
-			return err
-		}
-		return l.Unlock(n.ctx)
-	}
-	for i := 0; i < uses && err == nil; i++ {
-		err = use(i)
-	}
-	return use, 500, err
-}
-
-func passLock(n *growthNode, waiting int) (func(int) error, int, error) {
-	held := make(chan *client.Lock)
-	for i := 0; i < waiting; i += 100 {
-		s, err := n.NewSession(n.ctx)
-		if err != nil {
-			return nil, 0, err
-		}
-		for range min(100, waiting-i) {
-			go func() {
-				if l, err := s.Lock(n.ctx, "/lock"); err == nil {
-					held <- l
-				}
-			}()
-		}
-	}
-	for size := 0; size < waiting; time.Sleep(10 * time.Millisecond) {
-		size, _, _ = n.Stat(n.ctx, "/lock")
-	}
-	time.Sleep(time.Second) // all of them watch the file before theirs
-	return func(int) error { return (<-held).Unlock(n.ctx) }, min(50, waiting/2), nil
-}
-
-func findLeader(n *growthNode, candidates int) (func(int) error, int, error) {
-	err := n.write(candidates, func(i int) string { return fmt.Sprint("/election/", i) })
-	return func(int) error {
-		_, err := n.Election("/election").Leader(n.ctx)
-		return err
-	}, 2_000, err
-}
-
-func listAmongDeleted(n *growthNode, deleted int) (func(int) error, int, error) {
-	path := func(i int) string { return fmt.Sprint("/dir/", i) }
-	err := n.write(deleted+1, path)
-	if err == nil {
-		err = n.commit(deleted, func(t *client.Txn, i int) { t.Del(path(i), client.Clobber) })
-	}
-	return func(int) error {
-		for _, err := range n.Getdir(n.ctx, "/dir") {
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	}, 2_000, err
-}
-
-func watchOld(n *growthNode, changes int) (func(int) error, int, error) {
-	rev, err := n.Set(n.ctx, "/watched", client.Clobber, nil)
-	if err == nil {
-		err = n.write(changes, func(i int) string { return fmt.Sprint("/other/", i%1000) })
-	}
-	if err == nil {
-		_, err = n.Set(n.ctx, "/watched", client.Clobber, nil)
-	}
-	return func(int) error {
-		w, err := n.Watch(n.ctx, "/watched", rev+1)
-		if err != nil {
-			return err
-		}
-		defer w.Close()
-		_, err = w.Next()
-		return err
-	}, 2_000, err
-}
-
-func followMirror(n *growthNode, files int) (func(int) error, int, error) {
-	if err := n.write(files, func(i int) string { return fmt.Sprint("/dir/", i) }); err != nil {
-		return nil, 0, err
-	}
-	m, err := n.Mirror(n.ctx, "/**")
-	return func(i int) error {
-		rev, err := n.Set(n.ctx, fmt.Sprint("/dir/", i), client.Clobber, nil)
-		if err == nil {
-			_, err = m.Await(n.ctx, rev)
-		}
-		return err
-	}, 2_000, err
-}
-
-// listLocks runs the program itself.
-func listLocks(n *growthNode, locks int) (func(int) error, int, error) {
-	s, err := n.NewSession(n.ctx)
-	if err != nil {
-		return nil, 0, err
-	}
-	if err := inParallel(locks, func(i int) error {
-		_, err := s.Set(n.ctx, fmt.Sprintf("/locks/%d/%s-1", i, s.Name()), client.Missing, []byte(s.Name()))
-		return err
-	}); err != nil {
-		return nil, 0, err
-	}
-	dir, err := os.MkdirTemp("", "scale")
-	if err != nil {
-		return nil, 0, err
-	}
-	program, end := filepath.Join(dir, "doozer"), n.close
-	n.close = func() { end(); os.RemoveAll(dir) }
-	build := exec.Command("go", "build", "-o", program, "github.com/ha/doozer/cmd/doozer")
-	if out, err := build.CombinedOutput(); err != nil {
-		return nil, 0, fmt.Errorf("go build: %w\n%s", err, out)
-	}
-	return func(int) error { return exec.Command(program, "-a", n.node.Addr, "locks").Run() }, 3, nil
-}
-
-// inParallel calls f with 0 to n-1, on several goroutines.
-func inParallel(n int, f func(i int) error) (err error) {
-	var all sync.WaitGroup
-	var once sync.Once
-	for k := range 64 {
-		all.Go(func() {
-			for i := k; i < n; i += 64 {
-				if failed := f(i); failed != nil {
-					once.Do(func() { err = failed })
-					return
-				}
-			}
-		})
-	}
-	all.Wait()
-	return err
-}
-
-// deleteRange measures the time of the slowest read, while the range is deleted and the history
-// drops its changes.
-func deleteRange(n *growthNode, files int) (func(int) error, int, error) {
-	err := n.write(files, func(i int) string { return fmt.Sprint("/dir/", i) })
-	if err == nil {
-		_, err = n.Set(n.ctx, "/read", client.Clobber, nil)
-	}
-	return func(i int) error {
-		deleted := make(chan error, 1)
-		go func() {
-			if i == 0 {
-				_, err := n.Commit(n.ctx, new(client.Txn).DelRange(client.Range{Dir: "/dir"}, client.Clobber))
-				if errors.Is(err, client.ErrOutcomeUnknown) { // on a busy machine, the client gives the silent node up
-					err = nil
-				}
-				deleted <- err
-				return
-			}
-			deleted <- n.write(1_000, func(i int) string { return fmt.Sprint("/other/", i) })
-		}()
-		for {
-			begun := time.Now()
-			if _, _, err := n.Get(n.ctx, "/read"); err != nil {
-				return err
-			}
-			n.measured = max(n.measured, time.Since(begun))
-			select {
-			case err := <-deleted:
-				return err
-			default:
-			}
-		}
-	}, 1, err
+// changeOthers makes changes of files that no operation reads.
+func (n *growthNode) changeOthers(changes int) error {
+	return n.write(changes, func(i int) string { return fmt.Sprint("/other/", i%1000) })
 }

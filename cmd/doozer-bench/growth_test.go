@@ -1,18 +1,40 @@
 package main
 
 import (
+	"io"
+	"path/filepath"
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/testenv"
 )
 
-// The stores are small. Those of the page take minutes.
+// Each operation runs and gets the right answers. The stores are small: those of the page take
+// minutes.
 func TestGrowth(t *testing.T) {
-	b := &table{columns: []string{"operation", "usual size", "ten times"}}
-	some := growths()[4:7] // the others fill a whole history, build a program, or delete a large range
-	assert.Equal(t, nil, b.addGrowths(some, 50))
-	assert.Equal(t, 3, len(b.rows))
-	for _, r := range b.rows {
-		assert.T(t, len(r.cells[1]) == 1 && len(r.cells[2]) == 1, r.name)
+	dir := t.TempDir()
+	for folder, packages := range map[string][]string{
+		"../..":          {"./cmd/doozerd", "./cmd/doozer", "./cmd/doozer-backup"},
+		"../doozer-etcd": {"."},
+	} {
+		testenv.TrackSourcesIn(t, folder, packages...)
+		assert.Equal(t, nil, testenv.BuildProgramsIn(folder, dir, packages...))
+	}
+
+	o := options{doozerd: filepath.Join(dir, "doozerd"), doozerEtcd: filepath.Join(dir, "doozer-etcd"), rounds: 2}
+	b := &bench{options: o, progress: io.Discard}
+	for _, g := range growths() {
+		g.usual, g.times = 10, min(g.times, 3)
+		t.Run(g.name(), func(t *testing.T) {
+			got := &table{columns: []string{"operation", "usual size", "ten times", "ratio"}}
+			assert.Equal(t, nil, g.addRow(t.Context(), b, got))
+
+			assert.Equal(t, []goal{{row: g.name(), column: 3, most: g.most}}, got.goals)
+			cells := got.rows[0].cells
+			for round := range b.rounds {
+				assert.T(t, cells[1][round] > 0 && cells[3][round] == cells[2][round]/cells[1][round], cells)
+			}
+		})
 	}
 }

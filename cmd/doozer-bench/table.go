@@ -17,6 +17,7 @@ type table struct {
 	rows    []*row
 	goals   []goal
 	spread  bool // the cells also show the least and the greatest value
+	counted bool // a round is a number of operations, and not a time
 }
 
 type row struct {
@@ -135,8 +136,13 @@ func (t *table) checkGoals() (text string) {
 
 // publishTable prints a table, and replaces it in the page, if there is one.
 func (b *bench) publishTable(name string, t *table) error {
-	text := fmt.Sprintf("%s\n`%s`, %s: medians of %d rounds of %v, %s\n",
-		t, b.command, time.Now().UTC().Format(time.DateOnly), b.rounds, b.round, describeMachine())
+	length := fmt.Sprint(" of ", b.round)
+	if t.counted {
+		length = ""
+	}
+
+	text := fmt.Sprintf("%s\n`%s`, %s: medians of %d rounds%s, %s\n",
+		t, b.command, time.Now().UTC().Format(time.DateOnly), b.rounds, length, describeMachine())
 	fmt.Fprintf(b.stdout, "%s\n%s\n", text, t.checkGoals())
 	if b.out == "" {
 		return nil

@@ -370,7 +370,10 @@ func (p *bulkWrite) setPending(r putfiles.Result) {
 }
 
 // leftOut counts what a source has and Doozer does not.
-type leftOut struct{ session, flags, emptyDirs int }
+type leftOut struct {
+	session, flags, emptyDirs int
+	beyondLimit               bool // etcd has more keys than the source
+}
 
 // reportLeftOut says what is left out.
 func (inv *invocation) reportLeftOut(l leftOut) {
@@ -379,6 +382,9 @@ func (inv *invocation) reportLeftOut(l leftOut) {
 	}
 	if l.flags > 0 {
 		inv.report("left out, as Doozer has none: the flags of %s", cli.Plural(l.flags, "key", "keys"))
+	}
+	if l.beyondLimit {
+		inv.report("left out, as etcd has not sent them: the keys beyond --limit")
 	}
 	if l.emptyDirs > 0 {
 		inv.report("left out, as Doozer has no empty directories: %s", cli.Plural(l.emptyDirs, "directory", "directories"))

@@ -108,6 +108,14 @@ func (im *importer) addLine(line []byte, where string) error {
 		}
 		o.Value = o.apiValue
 	}
+	if o.Path == "" && o.key == "" {
+		var etcd struct{ Header, More json.RawMessage }
+		_ = json.Unmarshal(line, &etcd) // it is an object
+		im.leftOut.beyondLimit = im.leftOut.beyondLimit || string(etcd.More) == "true"
+		if etcd.Header != nil && o.kvs == nil {
+			return dataError(`this answer of etcd has no keys: "etcdctl get --prefix '' -w json" prints all`)
+		}
+	}
 	if o.Path == "" && o.kvs != nil {
 		return im.readArray(bytes.NewReader(o.kvs), `"kvs"`)
 	}
@@ -128,9 +136,9 @@ func (im *importer) addLine(line []byte, where string) error {
 		return err
 	}
 	lives := life{session: o.Session, lifetime: jsonlines.LifetimeOf(o.Event)}
-	if o.ttl != "" {
+	if o.ttl != nil {
 		var err error
-		if lives.lifetime, err = quantity.ParseSeconds(o.ttl); err == nil {
+		if lives.lifetime, err = quantity.ParseSeconds(*o.ttl); err == nil {
 			err = ctl.CheckLifetime(lives.lifetime)
 		}
 		if err != nil {
@@ -144,7 +152,7 @@ func (im *importer) addLine(line []byte, where string) error {
 // importedObject is an object of an import: one that a program of Doozer has printed, or an entry of Consul or etcd.
 type importedObject struct {
 	entry
-	ttl string
+	ttl *string
 
 	key          string          // of Consul and etcd, whose values are in base64
 	apiValue     *string         // the value in an answer of Consul's HTTP API, whose names begin with capitals

@@ -156,6 +156,11 @@ func (inv *invocation) planUndo(ctx context.Context, u *undoing, path string, no
 	if err != nil {
 		return err
 	}
+	if swapped := findSwapped(is.files, was.files); swapped != "" {
+		return cli.Usagef("%s has changed between a file and a directory, which takes two steps: "+
+			`delete it, and then type "doozer undo -r %d %s"`, swapped, then, path)
+	}
+
 	u.addChecks(is, was)
 	for _, c := range changesBetween(is.files, was.files) {
 		for _, t := range []*subtree{is, was} {
@@ -197,6 +202,24 @@ func (inv *invocation) revToUndo(ctx context.Context, is *subtree) (int64, error
 }
 
 var errChangedMeanwhile = mismatchf("the files have changed meanwhile: nothing was written")
+
+// findSwapped returns a path that is a file in one list and a directory in the other, or "".
+func findSwapped(is, was []client.File) string {
+	isFile := make(map[string]bool)
+	all := slices.Concat(is, was)
+	for _, f := range all {
+		isFile[f.Path] = true
+	}
+
+	for _, f := range all {
+		for dir := f.Path; dir != ""; {
+			if dir = dir[:strings.LastIndexByte(dir, '/')]; isFile[dir] {
+				return dir
+			}
+		}
+	}
+	return ""
+}
 
 // addChecks makes the transaction fail if a file has changed since it was read.
 func (u *undoing) addChecks(is, was *subtree) {

@@ -331,7 +331,8 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 			return err
 		}
 	}
-	for _, name := range names {
+	var changed []*rights.User // none is saved if one is wrong
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		u, err := c.inv.readUser(ctx, name)
 		if err != nil {
 			return err
@@ -344,6 +345,13 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 		} else {
 			u.Groups = slices.DeleteFunc(u.Groups, func(g string) bool { return g == group })
 		}
+		if _, err := rights.Parse(name, u.Text()); err != nil {
+			return dataError(name + ": " + err.Error())
+		}
+		changed = append(changed, u)
+	}
+
+	for _, u := range changed {
 		if err := c.save(ctx, u); err != nil {
 			return err
 		}

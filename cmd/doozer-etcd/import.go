@@ -76,6 +76,9 @@ func parseImport(args []string) (*importOptions, error) {
 	if err := refuseArgs(fs); err != nil {
 		return opt, err
 	}
+	if err := opt.etcd.check(); err != nil {
+		return opt, err
+	}
 	if (opt.etcd.endpoints == "") == (opt.snapshot == "") {
 		return opt, cli.UsageError("which keys? (either -endpoints or -snapshot)")
 	}

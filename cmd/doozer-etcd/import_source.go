@@ -47,6 +47,17 @@ type etcdFlags struct {
 	user      string
 }
 
+// check refuses passwords in the flags, which etcd's client would not use, and errors would show. It
+// removes blanks and empty entries from the endpoints.
+func (f *etcdFlags) check() error {
+	if strings.Contains(f.endpoints, "@") || strings.Contains(f.user, ":") {
+		return cli.UsageError("give the name of etcd's user in -user, and the password in " + passwordVariable)
+	}
+
+	f.endpoints = strings.Join(strings.Fields(strings.ReplaceAll(f.endpoints, ",", " ")), ",")
+	return nil
+}
+
 const (
 	pageKeys    = 1000            // the keys in an answer of etcd
 	etcdTimeout = 5 * time.Second // for one request without keys

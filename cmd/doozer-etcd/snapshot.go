@@ -20,6 +20,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/ha/doozer/cmd/internal/cli"
 )
 
 const (
@@ -213,9 +215,19 @@ func checkHash(path string, unhashed bool) ([]byte, error) {
 	}
 
 	defer f.Close()
-	size, err := f.Seek(0, io.SeekEnd)
+	info, err := f.Stat()
 	if err != nil {
 		return nil, err
+	}
+
+	size := info.Size()
+	switch {
+	case info.IsDir():
+		return nil, errors.New("it is a folder. A stopped member has its keys in the file member/snap/db")
+	case !info.Mode().IsRegular():
+		return nil, errors.New("it is a pipe or a device, so it has no hash at its end: save the snapshot to a file first")
+	case size < blockSize:
+		return nil, fmt.Errorf("it is no snapshot of etcd: it has only %s", cli.Plural(int(size), "byte", "bytes"))
 	}
 
 	hashed := size%blockSize == sha256.Size

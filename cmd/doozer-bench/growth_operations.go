@@ -45,8 +45,9 @@ func growths() []growth {
 	}
 }
 
-// fullHistory is how many changes a node keeps.
-const fullHistory = 360_000
+// fillHistory makes as many changes of other files as a node keeps, or fewer next to the few
+// directories of a test.
+func (n *growthNode) fillHistory(dirs int) error { return n.changeOthers(360 * min(dirs, 1_000)) }
 
 // scattered returns numbers below n that are far apart, and all different for i < n.
 func scattered(i, n int) int { return i * 7919 % n }
@@ -64,7 +65,7 @@ func getFiles(n *growthNode, dirs int) (operation, error) {
 	return func(i int) error {
 		f, _, err := n.GetFile(n.ctx, path(scattered(i, dirs)))
 		return expect(f.Rev > 0, true, err)
-	}, errors.Join(n.write(dirs, path), n.changeOthers(fullHistory))
+	}, errors.Join(n.write(dirs, path), n.fillHistory(dirs))
 }
 
 // writeDirs writes directories with three files each, in no order.
@@ -79,7 +80,7 @@ func searchDirs(n *growthNode, dirs int) (operation, error) {
 			return err
 		}
 		return expect(len(page.Files), 3, nil)
-	}, errors.Join(n.writeDirs(dirs), n.changeOthers(fullHistory))
+	}, errors.Join(n.writeDirs(dirs), n.fillHistory(dirs))
 }
 
 func compareDirs(n *growthNode, dirs int) (operation, error) {

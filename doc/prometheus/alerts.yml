@@ -40,8 +40,8 @@ groups:
         expr: time() - max by (job) (doozerd_recovered_timestamp_seconds) < 3600
         labels: {severity: warning}
         annotations:
-          summary: "the cluster lost a majority of its members {{ $value | humanizeDuration }} ago, and continues: the latest changes may be missing"
-          cure: "look at what is missing: doozer status"
+          summary: "the cluster lost a majority of its members {{ $value | humanizeDuration }} ago, and continues"
+          cure: "find out why the nodes ended. doozer status says whether acknowledged writes can be missing"
 
       # A member that stays silent loses its slot after a minute (-timeout). Then the alert ends.
       - alert: DoozerMemberSilent
@@ -176,7 +176,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "changes are missing in the backup at {{ $labels.instance }}"
-          cure: "the backup continues with a new snapshot. If it was away for too long, raise -hist and -histbytes of the nodes"
+          cure: "the backup continues with a new snapshot. One gap after a recovery of the cluster is expected. If the backup was away for too long, raise -hist and -histbytes of the nodes"
 
   - name: doozer-etcd
     rules:

@@ -31,6 +31,33 @@ func TestPythonClient(t *testing.T) {
 	useCluster(t, "python3", clients+"/python/tests/failover.py", clients+"/python/examples/lock.py", clients+"/python/examples/health_check.py")
 }
 
+// The example of a worker takes its lock again after it has lost its session.
+func TestPythonWorker(t *testing.T) {
+	usePython(t)
+	buildPrograms(t)
+	node, err := testcluster.Start("doozerd", exec.Command("doozerd", "-l", "127.0.0.1:0", "-w", "127.0.0.1:0"))
+	assert.Equal(t, nil, err)
+	defer node.Kill()
+	n, err := node.AwaitNode(t.Context())
+	assert.Equal(t, nil, err)
+	c, err := n.Dial(t.Context())
+	assert.Equal(t, nil, err)
+	defer c.Close()
+
+	p, err := testcluster.Start("the example", exec.Command("python3", clients+"/python/examples/worker.py", n.Web))
+	assert.Equal(t, nil, err)
+	defer p.Kill()
+	locks := func() int { return strings.Count(p.Stdout.String(), "this machine works") }
+	assert.Equal(t, nil, p.Await(t.Context(), "it works", func() bool { return fileAt(n.Web, "/worked") != "" }))
+
+	before := locks()
+	for session, err := range c.Getdir(t.Context(), "/ctl/sess") {
+		assert.Equal(t, nil, err)
+		assert.Equal(t, nil, c.Del(t.Context(), "/ctl/sess/"+session, -1))
+	}
+	assert.Equal(t, nil, p.Await(t.Context(), "it works again", func() bool { return locks() > before }))
+}
+
 // TestPythonPackage builds the package as pip does, without other tools, and uses it.
 func TestPythonPackage(t *testing.T) {
 	testenv.NeedsTool(t, "python3")

@@ -100,6 +100,8 @@ def check(case: dict) -> None:
     node.steps.put(first)
     mirror = doozer.Client(f"http://127.0.0.1:{node.server_port}", timeout=60).mirror("/m/*")
     assert {path: [file.text, file.rev] for path, file in mirror.view.items()} == first["files"], (case, mirror.view)
+    assert dict(mirror.items()) == dict(zip(mirror.keys(), mirror.values())) == dict(mirror.view), case
+    assert mirror.get("/m/missing", "default") == "default", case
     changes = mirror.changes()
     for step in steps:
         node.steps.put(step)

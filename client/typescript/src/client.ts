@@ -99,7 +99,10 @@ export class Client {
   /** Returns a file. It has every write that any node has acknowledged, unless `local`, or at the revision `rev`. */
   async get(path: string, options: { rev?: number; local?: boolean } = {}): Promise<File> {
     checkOptions(options, "rev: 7");
-    const answer = await this.ask("GET", fileURL("/v1/files", path), { rev: options.rev, local: options.local ? 1 : undefined });
+    const query = { rev: options.rev, local: options.local ? 1 : undefined };
+    const answer = await this.ask("GET", fileURL("/v1/files", path), query).catch((why: unknown) => {
+      throw why instanceof NotFound ? new NotFound(`${path}: ${why.detail}`, why.code, why.status) : why;
+    });
     const rev = revisionIn(answer);
     if (rev === undefined) throw errorOf(409, "ISDIR", `${path} is a directory`);
     return newFile(path, new Uint8Array(await answer.arrayBuffer()), rev);

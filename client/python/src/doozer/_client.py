@@ -93,7 +93,11 @@ class Client:
 
     def get(self, path: str, rev: int | None = None, local: bool = False) -> File:
         """Return a file. It has every write that any node has acknowledged, unless local, or at the revision rev."""
-        answer = self.nodes.ask("GET", file_url("/v1/files", path), {"rev": rev, "local": 1 if local else None}, timeout=self.timeout)
+        query = {"rev": rev, "local": 1 if local else None}
+        try:
+            answer = self.nodes.ask("GET", file_url("/v1/files", path), query, timeout=self.timeout)
+        except NotFound as why:
+            raise NotFound(f"{path}: {why.detail}", why.code, why.status) from None
         if answer.rev is None:
             raise error_of(409, "ISDIR", f"{path} is a directory")
         return File(path, answer.body, answer.rev)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import threading
 import time
-from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import ItemsView, Iterator, KeysView, Mapping, ValuesView
+from typing import TYPE_CHECKING, NamedTuple, TypeVar, overload
 
 from ._errors import Denied, DoozerError, NotFound, TooLate, Unavailable, error_of
 from ._nodes import check_path
@@ -18,6 +18,8 @@ if TYPE_CHECKING:
     from ._watch import Change, Watch
 
 PAUSE = 0.1  # seconds between two attempts to read the files
+
+_T = TypeVar("_T")
 
 _forked = threading.Lock()  # held while a mirror begins in a forked process
 
@@ -249,12 +251,31 @@ class Mirror:
         watch = self._watch
         return self._end or self._outage or (watch.problem if watch is not None else None)
 
-    def get(self, path: str) -> File | None:
-        """Return the latest state of a file, or None if there is no such file."""
+    @overload
+    def get(self, path: str) -> File | None: ...
+
+    @overload
+    def get(self, path: str, default: _T) -> File | _T: ...
+
+    def get(self, path: str, default: object = None) -> object:
+        """Return the latest state of a file, or default if there is no such file."""
         check_path(path)
         self._check()
         with self._changed:  # not between the changes of a transaction
-            return self._files.get(path)
+            file = self._files.get(path)
+        return default if file is None else file
+
+    def keys(self) -> KeysView[str]:
+        """Return the paths of the present view."""
+        return self.view.keys()
+
+    def values(self) -> ValuesView[File]:
+        """Return the files of the present view."""
+        return self.view.values()
+
+    def items(self) -> ItemsView[str, File]:
+        """Return the paths and files of the present view."""
+        return self.view.items()
 
     def __getitem__(self, path: str) -> File:
         file = self.get(path)

@@ -31,7 +31,7 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 	}
 	cfg = cfg.withDefaults()
 	if cfg.SessionLease != 0 {
-		if err := ctl.CheckSessionLease(cfg.SessionLease); err != nil {
+		if err := proto.CheckSessionLease(cfg.SessionLease); err != nil {
 			return nil, err
 		}
 	}

@@ -15,8 +15,13 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A gate decides about a write before it is proposed. Each write passes all gates in this order, those of most clients with one quick look:
-// see isOrdinary. To refuse writes for a new reason, add a gate here and in passGate.
+// A gate decides about a write before it is proposed. The writes of clients pass all gates in this
+// order, whether they come over TCP or HTTP. Those that the members make themselves enter at
+// afterMemberGate.
+//
+// To refuse writes for a new reason, add a gate here and in passGate. If it can refuse a write
+// outside /ctl by a client with all rights, add its condition to isOrdinary, too: such writes skip
+// the list.
 type gate int
 
 const (

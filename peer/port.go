@@ -3,8 +3,11 @@ package peer
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io"
 	"net"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/ha/doozer/internal/hostport"
 	"github.com/ha/doozer/internal/testnet"
@@ -108,6 +111,11 @@ func (h *handshakeLimit) current() int {
 func listenTLS(l net.Listener, cfg *Config, limit *handshakeLimit) net.Listener {
 	log := handshake.LimitedLog{To: cfg.Log}
 	return cfg.Keys.Listen(l, cfg.ClientKeys, limit.current, func(from net.Addr, reason error) {
+		if errors.Is(reason, io.EOF) || errors.Is(reason, syscall.ECONNRESET) || errors.Is(reason, syscall.EPIPE) {
+			// Nodes and clients dial several addresses at once, and leave all but one.
+			cfg.Log.Debug("a client left during the TLS handshake", "from", from, "err", reason)
+			return
+		}
 		log.Warn("refused a connection", "from", from, "err", reason)
 	})
 }

@@ -51,6 +51,10 @@ type Recovered struct {
 	From    string          `json:"from"`              // the address of the node that had it
 	Sources []RecoverSource `json:"sources"`           // the nodes that took part
 	Missing []string        `json:"missing,omitempty"` // the journals of members that did not take part: they can have later changes
+
+	// Complete means that no acknowledged write is missing: the durable mode was on, and a majority
+	// of the journals had their data.
+	Complete bool `json:"complete,omitempty"`
 }
 
 // RecoverSource is a node that took part in a recovery, with the state that it had.

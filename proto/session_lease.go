@@ -12,14 +12,25 @@ import (
 // MaxLease, such as 10s. A missing or invalid file means DefaultLease.
 const LeasePath = ctl.Lease
 
-// The limits of a session's lease. The default has been the same since 2011.
+// MaxSessionLease is the longest lease that a single session can have in place of the cluster's.
+const MaxSessionLease = 24 * time.Hour
+
+// CheckSessionLease returns an error unless a single session can have that lease.
+func CheckSessionLease(d time.Duration) error {
+	if d < ctl.MinLifetime || d > MaxSessionLease {
+		return fmt.Errorf("%v is no lease of a session: that is from 1 s to a day", d)
+	}
+	return nil
+}
+
+// The limits of the cluster's lease. The default has been the same since 2011.
 const (
 	DefaultLease = 6 * time.Second
 	MinLease     = 200 * time.Millisecond
 	MaxLease     = time.Hour
 )
 
-// Lease returns the lease of all sessions. text is the content of the file LeasePath, if it exists.
+// Lease returns the lease of sessions that have none of their own. text is the content of the file LeasePath, if it exists.
 func Lease(text []byte) time.Duration {
 	d, err := ParseLease(text)
 	if err != nil {

@@ -27,6 +27,10 @@ const ownText = "<the text of the error>"
 
 // problems has one row for each error of the store, of a Node and of the rights. Without a detail,
 // the code says enough. An error without a row has the code OTHER, its own text, and status 400.
+//
+// An error that arises when the store applies a write also needs a number in peer/result_codes.go,
+// to reach other nodes. A new code begins in proto/client.proto, and clients learn it in
+// client/errors.go and web/static/openapi.json.
 var problems = []struct {
 	err error
 	Problem

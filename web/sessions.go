@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -26,8 +27,8 @@ func (rq *request) beginSession() error {
 	switch {
 	case q.err != nil:
 		return q.err
-	case lease > ctl.MaxSessionLease:
-		return badRequest("a session's lease is at most %v", ctl.MaxSessionLease)
+	case lease > proto.MaxSessionLease:
+		return badRequest("a session's lease is at most %v", proto.MaxSessionLease)
 	case len(label) > ctl.MaxLabel || strings.ContainsFunc(label, unicode.IsControl):
 		return badRequest("a session's label is text of up to %d bytes, on one line", ctl.MaxLabel)
 	}

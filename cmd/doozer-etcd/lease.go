@@ -20,12 +20,13 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
 )
 
 // The limits of a lease in seconds. The answer to LeaseGrant has the one that applies, as in etcd.
 const (
 	minTTL = 2 // that of etcd with its default settings
-	maxTTL = int64(ctl.MaxSessionLease / time.Second)
+	maxTTL = int64(proto.MaxSessionLease / time.Second)
 
 	refusedTTL = 9_000_000_000 // etcd refuses higher ones
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/quantity"
+	"github.com/ha/doozer/proto"
 )
 
 // program returns the verbs, flags and texts of doozer.
@@ -160,7 +160,7 @@ func (inv *invocation) setLease(text string) (err error) {
 	if inv.lease, err = quantity.ParseSeconds(text); err != nil {
 		return err
 	}
-	return ctl.CheckSessionLease(inv.lease)
+	return proto.CheckSessionLease(inv.lease)
 }
 
 // wordFlag is like a flag of flag.Func, but a shell offers some words for it, or nothing, in place

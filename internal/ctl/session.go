@@ -1,7 +1,6 @@
 package ctl
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -15,17 +14,6 @@ type Session struct {
 
 // MaxLabel is the length of a label in bytes, at most.
 const MaxLabel = 200
-
-// MaxSessionLease is the longest lease that a single session can have.
-const MaxSessionLease = 24 * time.Hour
-
-// CheckSessionLease returns an error unless a single session can have that lease.
-func CheckSessionLease(d time.Duration) error {
-	if d < MinLifetime || d > MaxSessionLease {
-		return fmt.Errorf("%v is no lease of a session: that is from 1 s to a day", d)
-	}
-	return nil
-}
 
 // Text returns the content of the file: the deadline in nanoseconds since 1970, and after a space the label.
 func (s *Session) Text() []byte {

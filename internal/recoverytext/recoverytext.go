@@ -46,7 +46,7 @@ func Lines(s *proto.RecoveryStatus) (lines []string) {
 	case proto.ModeDurable:
 		line := "durable mode: a write is answered when it is on disk"
 		if IsLate(s.BehindMS) {
-			line += ". The journals do not save them now. To go on without, write " + ctl.DurableOffNow + " to " + ctl.Durable + ": a following outage can lose writes, and give a lock to two clients"
+			line += ". The journals do not save them now. If a majority of the members runs, and has to go on without, write " + ctl.DurableOffNow + " to " + ctl.Durable + ": a following outage can lose writes, and give a lock to two clients"
 		}
 		lines = append(lines, line)
 	case proto.ModeFast:
@@ -115,7 +115,12 @@ func lastLine(r *proto.Recovered) string {
 	if !r.Time.IsZero() {
 		state += " of " + r.Time.Format(time.RFC3339)
 	}
-	line := fmt.Sprintf("the cluster was recovered at %s: it continues from %s. Later changes are missing, if there were any", r.At.Format(time.RFC3339), state)
+	line := fmt.Sprintf("the cluster was recovered at %s: it continues from %s", r.At.Format(time.RFC3339), state)
+	if r.Complete {
+		return line + ". No acknowledged write is missing"
+	}
+
+	line += ". Later changes are missing, if there were any"
 	if len(r.Missing) > 0 {
 		line += ". They can be in the journals that did not take part: " + strings.Join(r.Missing, ", ")
 	}

@@ -23,6 +23,8 @@ func TestLines(t *testing.T) {
 			"this node is not a member: a reason"}},
 		{&proto.RecoveryStatus{On: true, Closed: "a reason", Last: &proto.Recovered{At: at, Rev: 70}}, []string{"clients are refused: a reason",
 			"the cluster was recovered at 2026-12-24T08:00:00Z: it continues from revision 70. Later changes are missing, if there were any"}},
+		{&proto.RecoveryStatus{Last: &proto.Recovered{At: at, Rev: 70, Missing: []string{"C"}, Complete: true}}, []string{"recovery is off",
+			"the cluster was recovered at 2026-12-24T08:00:00Z: it continues from revision 70. No acknowledged write is missing"}},
 		{&proto.RecoveryStatus{On: true, Durable: 90, BehindMS: 400}, []string{"recovery is on: a majority of the journals has revision 90 on disk"}},
 		{&proto.RecoveryStatus{On: true, Durable: 90, BehindMS: 1600, Last: last, Journals: []proto.JournalStatus{
 			{ID: "A", Rev: 90, BehindMS: 60_000}, {ID: "B", Addr: "b:1", Rev: 9, BehindMS: 180_000}, {ID: "C", BehindMS: 61_000}}}, []string{

@@ -10,12 +10,12 @@
 //     a field again for something else. `make proto` generates the code. If the server reads a new field, add it to
 //     proto/call.go, too.
 //  2. A row in the table of this package.
-//  3. server/verbs.go: an entry in handlers and a short method. It returns an error, or calls c.propose for a write,
+//  3. server/verbs.go: an entry in handlers and a short method. It returns an error, or calls c.finish to answer at once, c.propose for a write,
 //     c.serveRead for a read, or c.startStream for a request that can last.
 //  4. Only if the existing mutations cannot express a write: a new kind of mutation. See store/format.go.
 //  5. client/verbs.go: a method.
-//  6. cmd/doozer: a file with the verb and its help, a place in verbs.go, and a script in testdata. Then run `make man`.
-//  7. Tests for each of these, and a line in the changelog.
+//  6. cmd/doozer: the verb and its help in the file of its subject, a place in verbs.go, and a script in testdata. Then run `make man`.
+//  7. Tests for each of these, its rules in doc/proto.md, and a line in the changelog.
 //
 // Some verbs need more:
 //

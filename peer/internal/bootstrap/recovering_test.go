@@ -60,10 +60,10 @@ func TestDecideRecovery(t *testing.T) {
 		"one still reads its journal":          {"A1", []seedReply{a, reading(answerOf("B", taking, empty)), silent}, "missing: B, C"},
 		"a node without a journal":             {"A1", []seedReply{a, plain(answerOf("B", none, empty)), silent}, "missing: B, C"},
 		"a living cluster":                     {"A1", []seedReply{a, quorum(answerOf("B", tree, state(9))), silent}, "attach b:1"},
-		"a survivor alone":                     {"A1", []seedReply{a, answerOf("B", tree, state(9)), silent}, "missing: B, C"},
+		"a survivor alone":                     {"A1", []seedReply{a, answerOf("B", tree, state(9)), silent}, "missing: C; in use by a node that still runs: B"},
 		"a cluster without recovery":           {"A1", []seedReply{answerOf("A", none, empty), plain(answerOf("B", tree, empty)), silent}, "attach b:1"},
 		"nobody has data":                      {"A1", []seedReply{answerOf("A", none, empty), answerOf("B", none, empty)}, "found"},
-		"a survivor, and a node with no data":  {"A1", []seedReply{answerOf("A", none, empty), answerOf("B", tree, state(9)), silent}, "missing: B, C"},
+		"a survivor, and a node with no data":  {"A1", []seedReply{answerOf("A", none, empty), answerOf("B", tree, state(9)), silent}, "missing: C; in use by a node that still runs: B"},
 		"one of the founders is not ready yet": {"A1", []seedReply{answerOf("A", none, empty), answerOf("B", taking, empty)}, "b:1: it is about to join"},
 	} {
 		next := decideNext(ownState{id: c.self}, len(c.now), c.now, c.now)

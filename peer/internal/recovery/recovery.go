@@ -14,8 +14,8 @@ import (
 // JournalGroup lists the journals of a cluster's members.
 type JournalGroup []string
 
-// hasMajority reports whether have holds more than half of the journals in s.
-func (s JournalGroup) hasMajority(have map[string]string) bool {
+// HasMajority reports whether have holds more than half of the journals in s.
+func (s JournalGroup) HasMajority(have map[string]string) bool {
 	count := 0
 	for _, journal := range s {
 		if have[journal] != "" {
@@ -201,15 +201,15 @@ func continueNewest(self string, before, offers []Reply) Action {
 	groups = withUnion(groups)
 	all := Union(groups)
 	for _, group := range groups {
-		if !group.hasMajority(free) {
-			return Action{WaitFor: reasonToWait(group, free, back)}
+		if !group.HasMajority(free) {
+			return Action{WaitFor: reasonToWait(group, free, offers, back)}
 		}
 	}
 	if founder := founderOf(all, free); free[founder] != self {
 		return Action{WaitFor: "the node with the journal " + founder + ", which founds the cluster"}
 	}
 	still := freeInBoth(before, free)
-	if slices.ContainsFunc(groups, func(s JournalGroup) bool { return !s.hasMajority(still) }) {
+	if slices.ContainsFunc(groups, func(s JournalGroup) bool { return !s.HasMajority(still) }) {
 		return Action{AskAgain: true}
 	}
 	next := &RecoveredCluster{From: newest, Members: make(map[string]string), Back: back}
@@ -220,7 +220,7 @@ func continueNewest(self string, before, offers []Reply) Action {
 			filled[r.Journal] = ""
 		}
 	}
-	next.MayLack = slices.ContainsFunc(newest.State.Groups, func(s JournalGroup) bool { return !s.hasMajority(filled) })
+	next.MayLack = slices.ContainsFunc(newest.State.Groups, func(s JournalGroup) bool { return !s.HasMajority(filled) })
 	for _, journal := range all {
 		next.Members[journal] = free[journal]
 	}
@@ -290,14 +290,24 @@ func founderOf(group JournalGroup, free map[string]string) string {
 	return ""
 }
 
-func reasonToWait(group JournalGroup, free map[string]string, back []Reply) string {
-	var missing []string
+// reasonToWait names the journals that a group lacks. Those of survivors are not among the missing
+// ones, because a person may give the id of a missing journal to an empty one.
+func reasonToWait(group JournalGroup, free map[string]string, replies, back []Reply) string {
+	var missing, running []string
 	for _, journal := range group {
-		if free[journal] == "" {
+		switch {
+		case free[journal] != "":
+		case slices.ContainsFunc(replies, func(r Reply) bool { return r.HasTree && r.Journal == journal }):
+			running = append(running, journal)
+		default:
 			missing = append(missing, journal)
 		}
 	}
-	why := fmt.Sprintf("a majority of the journals %s; missing: %s", strings.Join(group, ", "), strings.Join(missing, ", "))
+
+	why := fmt.Sprintf("a majority of the journals %v; missing: %s", group, cmp.Or(strings.Join(missing, ", "), "none"))
+	if len(running) > 0 {
+		why += "; in use by a node that still runs: " + strings.Join(running, ", ")
+	}
 	for _, r := range back {
 		why += "; " + DescribeBack(r)
 	}
@@ -359,5 +369,5 @@ func Suffice(groups []JournalGroup, journals []string) bool {
 	for _, journal := range journals {
 		have[journal] = journal // "" is none
 	}
-	return len(groups) > 0 && !slices.ContainsFunc(withUnion(groups), func(s JournalGroup) bool { return !s.hasMajority(have) })
+	return len(groups) > 0 && !slices.ContainsFunc(withUnion(groups), func(s JournalGroup) bool { return !s.HasMajority(have) })
 }

@@ -63,7 +63,7 @@ func TestDecide(t *testing.T) {
 		{"a survivor has no newer state", []Reply{old, free("A", state), free("B", state)},
 			Action{Continue: &RecoveredCluster{From: free("A", state), Above: 150, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
 		{"a survivor does not count", []Reply{free("A", state), survivor},
-			Action{WaitFor: "a majority of the journals A, B, C; missing: B, C"}},
+			Action{WaitFor: "a majority of the journals A, B, C; missing: B; in use by a node that still runs: C"}},
 		{"two nodes with the same journal", []Reply{free("A", state), free("B", state), twin},
 			Action{WaitFor: "a majority of the journals A, B, C; missing: B, C"}},
 	} {

@@ -102,8 +102,12 @@ func TestDescribeRecovery(t *testing.T) {
 	}
 	r := DescribeRecovery(&recovery.RecoveredCluster{From: newest}, replies, at)
 	want := &proto.Recovered{At: at, Cluster: "C1", Rev: 70, Time: at.Add(-time.Hour), From: "b:1",
-		Sources: []proto.RecoverSource{{Addr: "a:1", Journal: "A", Rev: 60}, {Addr: "b:1", Journal: "B", Rev: 70}, {Addr: "d:1", Journal: "D"}}, Missing: []string{"C"}}
+		Sources: []proto.RecoverSource{{Addr: "a:1", Journal: "A", Rev: 60}, {Addr: "b:1", Journal: "B", Rev: 70}, {Addr: "d:1", Journal: "D"}}, Missing: []string{"C"}, Complete: true}
 	assert.Equal(t, want, r)
+	emptyA := append([]recovery.Reply{{Addr: "a:1", ID: "N1", Journal: "A"}}, replies[1:]...)
+	assert.T(t, !DescribeRecovery(&recovery.RecoveredCluster{From: newest}, emptyA, at).Complete)
+	newest.State.Fast = true
+	assert.T(t, !DescribeRecovery(&recovery.RecoveredCluster{From: newest}, replies, at).Complete)
 	assert.Equal(t, want, ReadRecovered(storeOf(t, ctl.Last, string(FormatRecovered(r))).View()))
 	assert.Equal(t, (*proto.Recovered)(nil), ReadRecovered(storeOf(t, ctl.Last, "yesterday").View()))
 	assert.Equal(t, (*proto.Recovered)(nil), ReadRecovered(storeOf(t).View()))

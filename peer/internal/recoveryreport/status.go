@@ -95,7 +95,9 @@ func DescribeRecovery(next *recovery.RecoveredCluster, replies []recovery.Reply,
 	if !next.From.Time.IsZero() {
 		r.Time = next.From.Time.UTC().Truncate(time.Millisecond)
 	}
+
 	part := make(map[string]bool)
+	withData := make(map[string]string) // the processes, by their journals
 	for _, reply := range replies {
 		if reply.Problem != nil || reply.HasTree || reply.Journal == "" && reply.State.Root == "" || part[reply.ID] {
 			continue
@@ -103,7 +105,7 @@ func DescribeRecovery(next *recovery.RecoveredCluster, replies []recovery.Reply,
 		part[reply.ID], part[reply.Journal] = true, true
 		source := proto.RecoverSource{Addr: reply.Addr, Journal: reply.Journal}
 		if reply.State.Root == state.Root {
-			source.Rev = reply.State.Rev
+			source.Rev, withData[reply.Journal] = reply.State.Rev, reply.ID
 		}
 		r.Sources = append(r.Sources, source)
 	}
@@ -112,6 +114,10 @@ func DescribeRecovery(next *recovery.RecoveredCluster, replies []recovery.Reply,
 			r.Missing = append(r.Missing, journal)
 		}
 	}
+
+	// A person can give an empty journal the id of a lost one.
+	lacksData := func(g recovery.JournalGroup) bool { return !g.HasMajority(withData) }
+	r.Complete = !state.Fast && !slices.ContainsFunc(state.Groups, lacksData)
 	return r
 }
 
@@ -146,6 +152,10 @@ func LogRecovered(log *slog.Logger, r *proto.Recovered) {
 	}
 	if len(r.Missing) > 0 {
 		args = append(args, "missing_journals", strings.Join(r.Missing, ","))
+	}
+	if r.Complete {
+		log.Warn("the cluster was recovered, with all acknowledged writes", args...)
+		return
 	}
 	log.Warn("the cluster was recovered: changes after this revision are missing, if there were any", args...)
 }

@@ -72,7 +72,7 @@ func reportError(stderr io.Writer, err error) int {
 	}
 
 	if refused := (*client.Error)(nil); errors.As(err, &refused) && refused.Is(client.ErrBadPath) && refused.Detail == "" {
-		err = fmt.Errorf(`%w (a path begins with "/", and its names have letters, digits and . - _ : @ %% + ,)`, err)
+		err = fmt.Errorf(`%w (a path begins with "/", ends with a name, and each name has one or more letters, digits or . - _ : @ %% + ,)`, err)
 	}
 	cli.Report(stderr, "doozer", err)
 	return exitStatus(err)

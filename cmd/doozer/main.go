@@ -5,8 +5,10 @@ package main
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"io"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -96,6 +98,9 @@ func (inv *invocation) runVerb(v *verb, act action, words []string) (err error) 
 		if inv.rev, err = parseRev(words[1]); err != nil {
 			if _, wrong := parseRev(words[0]); wrong == nil && strings.HasPrefix(words[1], "/") {
 				return usageError("the path comes before the revision: doozer " + v.name + " " + v.args)
+			}
+			if _, isText := strconv.Atoi(words[1]); isText != nil && v.name == "set" {
+				return fmt.Errorf("%w: set reads the value from standard input, and put takes it as an argument", err)
 			}
 			return err
 		}

@@ -33,7 +33,7 @@ func (inv *invocation) program() *cli.Program {
 		Flags:  cli.NewFlags(),
 		Hint:   aboutFlags,
 		Topics: helpTopics(),
-		Others: map[string]string{"cat": "get", "rm": "del", "delete": "del", "rmdir": "deldir", "ls": "find", "list": "find", "restore": "undo", "revert": "undo", "version": "-v"},
+		Others: map[string]string{"cat": "get", "rm": "del", "delete": "del", "rmdir": "deldir", "ls": "find", "list": "find", "restore": "undo", "revert": "undo", "group": "user", "groups": "user", "users": "user", "version": "-v"},
 		Out:    inv.out,
 		Errs:   inv.errs,
 	}

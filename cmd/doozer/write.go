@@ -93,7 +93,11 @@ Prints nothing.
 }
 
 func deleteFile(ctx context.Context, inv *invocation, args []string) error {
-	return inv.writer().Del(ctx, args[0], *inv.rev)
+	err := inv.writer().Del(ctx, args[0], *inv.rev)
+	if errors.Is(err, client.ErrIsDir) {
+		return fmt.Errorf("%w: deldir deletes it", err)
+	}
+	return err
 }
 
 func touchVerb() verb {

@@ -106,7 +106,7 @@ func findReading(text string, reading time.Time, loc *time.Location, now time.Ti
 // explainPast returns the error for a text that has the form of no time.
 func explainPast(text string) error {
 	if _, err := time.Parse(time.DateOnly, text); err == nil || text == "today" || text == "yesterday" {
-		return fmt.Errorf(`%q is a whole day: add the time, as in "%s 14:00"`, text, text)
+		return fmt.Errorf(`%q is a whole day: add the time, in quotes, as in "%s 14:00"`, text, text)
 	}
 	if n, err := ParseInt(text, 64); err == nil && n >= 1e9 {
 		return fmt.Errorf("%q is a revision or a Unix time: write a time like %s", text, PastForms)

@@ -302,23 +302,12 @@ func oneTxn(files []*plannedFile) bool {
 
 // writeAtOnce writes all files in one transaction, so either all are written or none.
 func (p *bulkWrite) writeAtOnce(ctx context.Context) {
-	failed := putfiles.Failed // or Unknown, once an attempt may have succeeded
-	for range attempts {
-		if len(p.pendingFiles()) == 0 {
-			return // an earlier attempt has succeeded
-		}
+	failed := putfiles.Result{Outcome: putfiles.Failed} // Unknown, once an attempt may have succeeded
+	for i := 0; i < attempts && len(p.pendingFiles()) > 0; i++ {
 		rev, err := commitFiles(ctx, p.client, p.pendingFiles())
-		if errors.Is(err, client.ErrRevMismatch) {
-			if ended, _ := p.dropOrphans(ctx); ended > 0 {
-				continue
-			}
-			if failed == putfiles.Unknown || p.force || p.skip {
-				if err = p.compareWithTree(ctx); err == nil {
-					continue
-				}
-				p.setPending(putfiles.Result{Outcome: failed, Err: err})
-				return
-			}
+		unsure, mismatch := failed.Outcome == putfiles.Unknown, errors.Is(err, client.ErrRevMismatch)
+		if !unsure {
+			failed.Err = err
 		}
 
 		switch {
@@ -326,21 +315,27 @@ func (p *bulkWrite) writeAtOnce(ctx context.Context) {
 			p.setPending(putfiles.Result{Outcome: putfiles.Written, Rev: rev})
 			return
 		case errors.Is(err, client.ErrOutcomeUnknown):
-			failed = putfiles.Unknown
-		case errors.Is(err, client.ErrReadonly):
-			wait.Sleep(ctx, pause) // too much to do, perhaps
-		default:
-			p.setPending(putfiles.Result{Outcome: failed, Err: err})
-			return
+			failed, err = putfiles.Result{Outcome: putfiles.Unknown, Err: client.ErrOutcomeUnknown}, nil
+		case errors.Is(err, client.ErrReadonly): // too much to do, perhaps
+			wait.Sleep(ctx, pause)
+			err = nil
+		case mismatch && p.dropsOrphans(ctx):
+			err = nil
+		case mismatch && (unsure || p.force || p.skip):
+			err = p.compareWithTree(ctx)
 		}
-		p.setPending(putfiles.Result{Err: err})
-		if ctx.Err() != nil {
+		if err != nil || ctx.Err() != nil { // no further attempt can succeed
+			failed.Err = cmp.Or(err, failed.Err)
 			break
 		}
 	}
-	if failed == putfiles.Unknown {
-		p.setPending(putfiles.Result{Outcome: failed, Err: client.ErrOutcomeUnknown})
-	}
+	p.setPending(failed)
+}
+
+// dropsOrphans reports whether sessions have ended since the last look, and removes their files.
+func (p *bulkWrite) dropsOrphans(ctx context.Context) bool {
+	n, _ := p.dropOrphans(ctx) // after an error it is 0
+	return n > 0
 }
 
 func commitFiles(ctx context.Context, c *client.Client, files []*plannedFile) (int64, error) {

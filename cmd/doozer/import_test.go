@@ -115,3 +115,17 @@ func TestReadFolderIsInterrupted(t *testing.T) {
 	assert.Equal(t, cli.ErrInterrupted, p.readFolder(ctx, dir))
 	assert.Equal(t, 1, len(p.files))
 }
+
+// An import that loses each of its attempts against another client says that it has written nothing.
+func TestImportLosesEveryRace(t *testing.T) {
+	n, addr, end, err := serve()
+	assert.Equal(t, nil, err)
+	t.Cleanup(end)
+	n.rival.Store(true)
+
+	var out, errs bytes.Buffer
+	lines := strings.NewReader(`{"path":"/rival","value":"ours"}`)
+	assert.Equal(t, 5, run([]string{"-a", addr, "import", "-f", "-", "/"}, lines, &out, &errs))
+	assert.Equal(t, "", out.String())
+	assert.T(t, strings.HasPrefix(errs.String(), "doozer: nothing was written: "), errs.String())
+}

@@ -19,6 +19,7 @@ type loner struct {
 	alone atomic.Bool  // it has lost the others of its cluster
 	takes atomic.Int64 // if not 0, so many writes less one, and then it is alone
 	reads atomic.Int64 // that took a majority
+	rival atomic.Bool  // another client writes /rival before each write
 }
 
 func (n *loner) ID() string { return "5e5f0ac1bd7a7ea4" }
@@ -36,6 +37,11 @@ func (n *loner) Propose(ps []server.Proposal) {
 				continue
 			}
 			seqn := n.store.View().Applied() + 1
+			if n.rival.Load() {
+				m, _ := store.EncodeSet("/rival", []byte("theirs"), store.Clobber)
+				n.store.Apply([]store.Entry{{Seqn: seqn, Mutation: m}}, seqn, nil)
+				seqn++
+			}
 			errs := n.store.Apply([]store.Entry{{Seqn: seqn, Mutation: p.Mutation}}, seqn, nil)
 			p.To.Complete(p.Tag, seqn, errs[0])
 			p.To.Flush()

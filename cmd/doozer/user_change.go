@@ -331,6 +331,7 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 			return err
 		}
 	}
+
 	var changed []*rights.User // none is saved if one is wrong
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		u, err := c.inv.readUser(ctx, name)
@@ -356,7 +357,12 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 			return err
 		}
 	}
-	return c.inv.listUsers(ctx, []string{group})
+
+	err := c.inv.listUsers(ctx, []string{group})
+	if len(changed) > 0 && !add && errors.Is(err, client.ErrNoEnt) {
+		return nil // they have left a group that was deleted, and have their own rights again
+	}
+	return err
 }
 
 // checkUnused returns an error if a group has users, who could do nothing without it. That is so already if its file is invalid.

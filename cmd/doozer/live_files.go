@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/wait"
-	"github.com/ha/doozer/store"
 )
 
 // liveFiles has the current files that match a glob, all from one revision. Without a glob it begins with none, and reads more files
@@ -52,9 +50,9 @@ var errNotLoaded = errors.New("these files were not read yet")
 
 // need notes that the files that match a glob are needed. It returns errNotLoaded if they were not read.
 func (l *liveFiles) need(glob string) error {
-	g, err := store.CompileGlob(glob)
+	g, err := compileGlob(glob)
 	if err != nil {
-		return fmt.Errorf("%q: %w", glob, client.ErrBadPath)
+		return err
 	}
 	dir, whole := strings.CutSuffix(l.needed, "**")
 	switch in := dirPrefix(g.Dir()); {

@@ -341,7 +341,7 @@ func printLocks(ctx context.Context, inv *invocation, args []string) error {
 // readLocks returns the locks that match a glob. A directory is a lock if its files have the names that the clients give to
 // their places in a queue.
 func (inv *invocation) readLocks(ctx context.Context, o *owners, glob string) (locks []lock, err error) {
-	matches, err := store.CompileGlob(glob)
+	matches, err := compileGlob(glob)
 	if err != nil {
 		return nil, err
 	}

@@ -180,3 +180,12 @@ func checkPath(path string, root bool) error {
 	}
 	return nil
 }
+
+// compileGlob is store.CompileGlob with the error that a node would return.
+func compileGlob(glob string) (store.Glob, error) {
+	g, err := store.CompileGlob(glob)
+	if err != nil {
+		return g, fmt.Errorf("%q: %w", glob, client.ErrBadPath)
+	}
+	return g, nil
+}

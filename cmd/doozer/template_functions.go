@@ -100,9 +100,9 @@ func (l *liveFiles) getValue(path string, other ...string) (string, error) {
 }
 
 func (l *liveFiles) getFiles(glob string) (list []file, err error) {
-	g, err := store.CompileGlob(glob)
+	g, err := compileGlob(glob)
 	if err != nil {
-		return nil, fmt.Errorf("%q: %w", glob, client.ErrBadPath)
+		return nil, err
 	}
 	if err := l.need(glob); err != nil {
 		return nil, err

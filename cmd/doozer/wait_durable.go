@@ -40,7 +40,8 @@ file in which the backup reports that, and the revision that it reports.
 - After a restore, a revision of the old cluster counts as durable if it was
   saved. Exit status 4: it was lost.
 `,
-		run: waitDurable,
+		run:      waitDurable,
+		complete: byPosition(oneOf(), treePath),
 	}
 }
 

@@ -241,7 +241,8 @@ func (p *bulkWrite) reportOutcomes(ctx context.Context) error {
 		failure = interruptionError(ctx)
 	}
 
-	written, unknown, unwritten := count[putfiles.Written], count[putfiles.Unknown], count[putfiles.Failed]+count[putfiles.NotTried]
+	written, unknown := count[putfiles.Written], count[putfiles.Unknown]
+	unwritten := count[putfiles.Failed] + count[putfiles.NotTried]
 	done := unknown+unwritten == 0
 	switch {
 	case p.format == inJSON:
@@ -342,16 +343,15 @@ func commitFiles(ctx context.Context, c *client.Client, files []*plannedFile) (i
 	t, checked := new(client.Txn), make(map[string]bool)
 	for _, f := range files {
 		t.Set(f.Path, f.Known, f.Value)
-		session := f.Session
 		switch {
-		case session != "":
-			t.Set(ctl.Links+f.Path, client.Clobber, []byte(session))
+		case f.Session != "":
+			t.Set(ctl.Links+f.Path, client.Clobber, []byte(f.Session))
 		case f.Lifetime > 0:
 			t.Set(ctl.Links+f.Path, client.Clobber, ctl.FormatLifetime(f.Lifetime))
 		}
-		if session != "" && !checked[session] {
-			checked[session] = true
-			t.Check(ctl.Sessions+"/"+session, client.Clobber)
+		if f.Session != "" && !checked[f.Session] {
+			checked[f.Session] = true
+			t.Check(ctl.Sessions+"/"+f.Session, client.Clobber)
 		}
 	}
 	return c.Commit(ctx, t)

@@ -37,7 +37,7 @@ func (inv *invocation) runCommand(ctx context.Context, argv, env []string, stdin
 		inv.signals.askedToEnd()
 		return askToEnd(cmd.Process)
 	})
-	err := runOnThread(func() error { return inv.runAttended(cmd) })
+	err := inv.runAttended(cmd)
 	if cmd.Process != nil && (ctx.Err() != nil || inv.signals.wasStopped()) {
 		_ = cmd.Cancel() // if the command ended by itself or by a signal, its other processes have not been asked yet
 		endRest(cmd.Process.Pid, deadline)
@@ -82,21 +82,12 @@ func (e endedError) Error() string {
 	return fmt.Sprintf("%.200s: exit status %d", e.name, e.status)
 }
 
-// runOnThread calls run, which starts a command and waits for its end, on a thread that exists for as long as the command.
-// A child that is killed with its parent dies with the thread that has started it.
-func runOnThread(run func() error) error {
-	done := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		done <- run()
-	}()
-	return <-done
-}
-
 // runAttended runs a command, and gives it the terminal. The command that doozer was asked to run also receives
 // signals.
 func (inv *invocation) runAttended(cmd *exec.Cmd) (err error) {
+	runtime.LockOSThread() // see dieWithParent
+	defer runtime.UnlockOSThread()
+
 	given := cmd.Stdin == inv.in // the others have an input of their own
 	if given {
 		err = inv.signals.startGiven(cmd, inv.children.Start)

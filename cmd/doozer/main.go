@@ -65,9 +65,15 @@ func newInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {
 	return inv
 }
 
-// run executes a command line. It returns the exit status, and the signal by which doozer has to end, if there is one.
+// run executes a command line, or completes it for a shell. It returns the exit status, and the
+// signal by which doozer has to end, if there is one.
 func (inv *invocation) run(args []string) (status int, by os.Signal) {
-	err := inv.runCommandLine(args)
+	p := inv.program()
+	execute := p.Run
+	if cli.IsCompletion(args) {
+		execute = p.PrintCompletions
+	}
+	err := execute(args)
 	if flushErr := inv.out.Flush(); err == nil {
 		err = flushErr
 	}
@@ -76,14 +82,6 @@ func (inv *invocation) run(args []string) (status int, by os.Signal) {
 		status = proc.Status(by)
 	}
 	return status, by
-}
-
-// runCommandLine executes a command line, or completes it for a shell.
-func (inv *invocation) runCommandLine(args []string) error {
-	if cli.IsCompletion(args) {
-		return inv.program().PrintCompletions(args)
-	}
-	return inv.program().Run(args)
 }
 
 // runVerb executes a verb. It connects first if the verb needs that.
@@ -108,8 +106,13 @@ func (inv *invocation) runVerb(v *verb, act action, words []string) (err error) 
 	if v.tidies || v.runs {
 		defer inv.handleSignals(v.runs)()
 	}
-	ctx, cancel := inv.limitedContext()
-	defer cancel()
+
+	ctx := inv.life
+	if inv.limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, inv.limit)
+		defer cancel()
+	}
 	defer inv.hangUp()
 	defer func() { err = inTime(ctx, err) }()
 
@@ -128,14 +131,6 @@ func (inv *invocation) runVerb(v *verb, act action, words []string) (err error) 
 		return inv.readAt(ctx, func() error { return act(ctx, inv, words) })
 	}
 	return act(ctx, inv, words)
-}
-
-// limitedContext returns a context that ends after the time of -t.
-func (inv *invocation) limitedContext() (context.Context, context.CancelFunc) {
-	if inv.limit == 0 {
-		return context.WithCancel(inv.life)
-	}
-	return context.WithTimeout(inv.life, inv.limit)
 }
 
 // clientConfig returns the settings of the client. With -local it stays with the node that it dials.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -162,15 +163,15 @@ func (c *checkCommand) run(ctx context.Context) error {
 	cmd.Stdout, cmd.Stderr = output, output
 	cmd.Cancel = func() error { return killGroup(cmd.Process) }
 	cmd.WaitDelay = pipePatience // a process that was left behind can keep the output open
-	err := runOnThread(func() error {
-		if err := c.inv.children.Start(cmd); err != nil {
-			return err
-		}
-		return c.inv.children.Wait(cmd)
-	})
-	if cmd.Process != nil {
+
+	runtime.LockOSThread() // see dieWithParent
+	defer runtime.UnlockOSThread()
+	err := c.inv.children.Start(cmd)
+	if err == nil {
+		err = c.inv.children.Wait(cmd)
 		_ = killGroup(cmd.Process)
 	}
+
 	var ended *exec.ExitError
 	switch {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay) && cmd.ProcessState.Success():

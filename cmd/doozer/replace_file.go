@@ -26,8 +26,12 @@ func replaceFile(name string, mode cli.FileMode, text []byte, check func(staged 
 	}
 	dir := filepath.Dir(name)
 	staged, err := stageFile(dir, mode.Of(old), old, text)
-	if old != nil && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)) {
-		return checkThenWrite(name, mode, text, check)
+	inPlace := old != nil && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS))
+	if inPlace && check == nil {
+		return writeInPlace(name, mode, text)
+	}
+	if inPlace { // the check needs a copy
+		staged, err = stageFile(os.TempDir(), cli.OwnerOnly, nil, text)
 	}
 	if err != nil {
 		return err
@@ -38,28 +42,17 @@ func replaceFile(name string, mode cli.FileMode, text []byte, check func(staged 
 			return err
 		}
 	}
-	switch err := os.Rename(staged, name); {
-	case errors.Is(err, syscall.EBUSY):
+
+	if !inPlace {
+		err = os.Rename(staged, name)
+	}
+	switch {
+	case inPlace, errors.Is(err, syscall.EBUSY):
 		return writeInPlace(name, mode, text)
 	case err != nil:
 		return err
 	}
 	return syncFolder(dir)
-}
-
-// checkThenWrite writes a file in place, after a check of a copy in the folder for temporary files.
-func checkThenWrite(name string, mode cli.FileMode, text []byte, check func(staged string) error) error {
-	if check != nil {
-		staged, err := stageFile(os.TempDir(), cli.OwnerOnly, nil, text)
-		if err != nil {
-			return err
-		}
-		defer os.Remove(staged)
-		if err := check(staged); err != nil {
-			return err
-		}
-	}
-	return writeInPlace(name, mode, text)
 }
 
 // stageFile writes a text to a new file in a folder, and returns its name. The file gets the owner of old, if there is

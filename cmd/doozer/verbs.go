@@ -41,7 +41,8 @@ func (inv *invocation) program() *cli.Program {
 	return p
 }
 
-// verb describes a verb.
+// verb describes a verb. To add one, write its function into the file of its subject, list that in
+// program, and run "make man".
 type verb struct {
 	name     string
 	args     string // as its help shows them
@@ -54,7 +55,6 @@ type verb struct {
 	expires  bool   // it takes -ttl
 	holds    bool   // it has a session, and takes -lease
 	compares bool   // the second argument is a revision, for invocation.rev
-
 	connects bool   // it connects itself, after it has checked its arguments, or needs no node
 	patient  bool   // its command or rendering continues when no node can be reached
 	waits    bool   // it waits while no node can be reached; one that connects itself decides that itself

@@ -43,7 +43,14 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	room, journalHeap := opt.fitMemory(cfg, opt.shareMemory(memoryLimits(os.DirFS("/"))))
 	life, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	d := &daemon{cfg: cfg, room: room, health: health, service: &serviceManager{log, notify.Watchdog()}, phase: phase{life: life}, end: end}
+	d := &daemon{
+		cfg:     cfg,
+		room:    room,
+		health:  health,
+		service: &serviceManager{log, notify.Watchdog()},
+		phase:   phase{life: life},
+		end:     end,
+	}
 	cfg.Waiting, cfg.Ready, cfg.GivesUp = d.nodeWaits, d.nodeStarted, d.nodeGivesUp
 	if cfg.Keys != nil {
 		go cfg.Keys.Watch(life, log)

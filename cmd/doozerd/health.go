@@ -165,14 +165,12 @@ func healthSocketsOf(names []string, addr string) []string {
 
 // askSocket asks one node.
 func askSocket(ctx context.Context, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, 3*healthTimeout)
-	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "unix", name)
+	deadline := time.Now().Add(3 * healthTimeout)
+	conn, err := (&net.Dialer{Deadline: deadline}).DialContext(ctx, "unix", name)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	deadline, _ := ctx.Deadline()
 	if err := conn.SetDeadline(deadline); err != nil {
 		return err
 	}

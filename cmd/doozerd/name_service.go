@@ -26,28 +26,20 @@ type nameService struct {
 	log     *slog.Logger
 }
 
-// dialService connects to the name service. It waits while that does not answer.
-func (n *nameService) dialService(ctx context.Context) (*client.Client, error) {
-	c, err := client.Config{Patient: true, TLS: n.tls}.Dial(ctx, n.uri)
-	if err != nil {
-		return nil, n.wrapError(err)
+// explainError adds the name service to an error, if there is one.
+func (n *nameService) explainError(err *error) {
+	if *err != nil {
+		*err = fmt.Errorf("the name service (-b), for cluster %s: %w", n.cluster, *err)
 	}
-	return c, nil
-}
-
-func (n *nameService) wrapError(err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("the name service (-b), for cluster %s: %w", n.cluster, err)
 }
 
 // locateCluster is peer.Config.Locate. It returns the nodes to attach to, or none for the first node to claim the
 // cluster: that one begins it. All others wait until there is a node to attach to. A claim stays: if all nodes of the
 // cluster are gone, an operator decides whether a new one begins.
-func (n *nameService) locateCluster(ctx context.Context, id, addr string) ([]string, error) {
+func (n *nameService) locateCluster(ctx context.Context, id, addr string) (_ []string, err error) {
+	defer n.explainError(&err)
 	n.log.Info("asks the name service where its cluster is", "cluster", n.cluster)
-	c, err := n.dialService(ctx)
+	c, err := client.Config{Patient: true, TLS: n.tls}.Dial(ctx, n.uri) // it waits for an answer
 	if err != nil {
 		return nil, err
 	}
@@ -55,21 +47,21 @@ func (n *nameService) locateCluster(ctx context.Context, id, addr string) ([]str
 	for {
 		rev, err := c.Rev(ctx)
 		if err != nil {
-			return nil, n.wrapError(err)
+			return nil, err
 		}
 		addrs, err := n.nodeAddresses(ctx, c, addr)
 		if err != nil || len(addrs) > 0 {
-			return addrs, n.wrapError(err)
+			return addrs, err
 		}
 		by, err := n.claimCluster(ctx, c, id)
 		if err != nil || by == id {
-			return nil, n.wrapError(err)
+			return nil, err
 		}
 		n.log.Warn("the cluster has begun, and the name service knows none of its nodes: waiting for one. If they are gone for good, "+
 			"and their data with them, delete this file there, and a new cluster begins", "cluster", n.cluster, "file", n.claimPath(), "begun by", by)
 		_, err = c.Wait(ctx, ctl.Dir+"/*/"+n.cluster+"**", rev+1) // look again after any change
 		if err != nil && !errors.Is(err, client.ErrTooLate) {
-			return nil, n.wrapError(err)
+			return nil, err
 		}
 	}
 }
@@ -113,20 +105,21 @@ func (n *nameService) keepRegistered(ctx context.Context, s peer.Started) {
 }
 
 // holdRegistration registers the node until ctx ends. If the registration is lost before, it returns the reason.
-func (n *nameService) holdRegistration(ctx context.Context, s peer.Started) error {
-	c, err := n.dialService(ctx)
+func (n *nameService) holdRegistration(ctx context.Context, s peer.Started) (err error) {
+	defer n.explainError(&err)
+	c, err := client.Config{Patient: true, TLS: n.tls}.Dial(ctx, n.uri) // it waits for an answer
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	r, err := c.Register(ctx, ctl.Services+"/"+n.cluster, s.ID, []byte(s.Addr))
 	if err != nil {
-		return n.wrapError(err)
+		return err
 	}
 	n.log.Info("the name service knows this node", "cluster", n.cluster, "addr", s.Addr)
 	select {
 	case <-r.Done():
-		return n.wrapError(r.Err())
+		return r.Err()
 	case <-ctx.Done():
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)

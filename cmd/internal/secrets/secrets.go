@@ -3,6 +3,7 @@
 package secrets
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -31,23 +32,19 @@ func prepare(node bool) error {
 	if err := settings.CleanEnviron(node, warn); err != nil {
 		return err
 	}
-	found := make(map[string]secretenv.Secret)
+
+	values := make(map[string]string)
 	for _, name := range access.Variables() {
 		s, err := secretenv.Find(os.Getenv, name)
 		if err != nil {
 			return err
 		}
-		found[name] = s
-	}
-	values := make(map[string]string)
-	for name, s := range found {
-		values[name] = s.Text
-	}
-	for _, name := range []string{access.RWVariable, access.ROVariable} {
-		if s := found[name]; s.Text != s.Literal && values[name+"_OLD"] == "" {
-			values[name+"_OLD"] = s.Literal
+		values[name] = cmp.Or(s.Text, values[name])
+		if isCluster := name == access.RWVariable || name == access.ROVariable; isCluster && s.Text != s.Literal {
+			values[name+"_OLD"] = cmp.Or(values[name+"_OLD"], s.Literal)
 		}
 	}
+
 	for name, value := range values {
 		if value == "" {
 			continue

@@ -56,9 +56,10 @@ export async function attempt(done, act) {
   }
 }
 
-// Whether this error of a write proves that nothing was written.
+// Whether this error of a write proves that nothing was written. After a mistake of the node (500), of a proxy (502),
+// or a timeout of either (504), the outcome is unknown.
 export function refused(err) {
-  return err instanceof ApiError && err.detail !== "outcome unknown" && err.status !== 502;
+  return err instanceof ApiError && ![500, 502, 504].includes(err.status);
 }
 
 // An error as a sentence for the user.

@@ -31,3 +31,22 @@ func TestValueFunctions(t *testing.T) {
 	}
 	b.assertClean(url)
 }
+
+// The page says that nothing was written only if the status proves it, whatever the text is.
+func TestPageKnowsUnknownOutcomes(t *testing.T) {
+	url := start(t, web.Config{Store: newWriter(t).Store})
+	b := browse(t, url)
+	for answer, refused := range map[string]bool{
+		`504, "OTHER", "outcome unknown"`: false,
+		`504, "OTHER", "outcome unknown: not durable: a majority of the journals has not saved revision 7 yet"`: false,
+		`504, "Gateway Timeout"`:                  false,
+		`502, "Bad Gateway"`:                      false,
+		`500, "OTHER", "the node made a mistake"`: false,
+		`503, "READONLY"`:                         true,
+		`412, "REV_MISMATCH"`:                     true,
+	} {
+		b.until(`Promise.all([import("/static/files.js"), import("/static/api.js")])
+			.then(([{ refused }, { ApiError }]) => refused(new ApiError(`+answer+`)))`, refused)
+	}
+	b.assertClean(url)
+}

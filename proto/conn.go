@@ -1,6 +1,7 @@
 package proto
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"net"
@@ -18,7 +19,7 @@ const (
 	keepBuffer  = 64 << 10 // the largest buffer that an idle connection keeps
 
 	defaultMaxOutput = 64 << 20  // of unread output; more closes the connection
-	defaultMark      = 256 << 10 // of unread output; at this point the server stops reading, and streams pause
+	defaultSoftLimit = 256 << 10 // of unread output; at this point the server stops reading, and streams pause
 )
 
 // ErrSlowReader ends a connection whose other end leaves too much output unread.
@@ -28,26 +29,10 @@ var ErrSlowReader = errors.New("the other end does not read")
 type ConnConfig struct {
 	MaxFrame  int // bytes of the longest message to accept; 0 for MaxFrame
 	MaxOutput int // bytes of waiting output; more ends the connection; 0 for 64 MiB
-	Mark      int // bytes of waiting output at which TryQueue refuses and OutputReady waits; 0 for 256 KiB
+	Mark      int // the soft limit: bytes of waiting output at which TryQueue refuses and OutputReady waits; 0 for 256 KiB
 
 	Bulk    *ReadBufferBudget // shared by connections, limits their memory for input; nil for no limit
 	Traffic *Traffic          // counts the connection's bytes; may be nil
-}
-
-func (cfg ConnConfig) withDefaults() ConnConfig {
-	if cfg.MaxFrame == 0 {
-		cfg.MaxFrame = MaxFrame
-	}
-	if cfg.MaxOutput == 0 {
-		cfg.MaxOutput = defaultMaxOutput
-	}
-	if cfg.Mark == 0 {
-		cfg.Mark = defaultMark
-	}
-	if cfg.Traffic == nil {
-		cfg.Traffic = new(Traffic)
-	}
-	return cfg
 }
 
 // Conn is a connection that carries frames. InputReady, OutputReady, Next and SetMaxFrame are for its reader: one
@@ -73,7 +58,14 @@ type Conn struct {
 
 // NewConn returns a connection that owns c.
 func NewConn(c net.Conn, cfg ConnConfig) *Conn {
-	conn := &Conn{nc: c, cfg: cfg.withDefaults()}
+	cfg.MaxFrame = cmp.Or(cfg.MaxFrame, MaxFrame)
+	cfg.MaxOutput = cmp.Or(cfg.MaxOutput, defaultMaxOutput)
+	cfg.Mark = cmp.Or(cfg.Mark, defaultSoftLimit)
+	if cfg.Traffic == nil {
+		cfg.Traffic = new(Traffic)
+	}
+
+	conn := &Conn{nc: c, cfg: cfg}
 	conn.changed.L = &conn.mu
 	wire := wireOf(c)
 	if wire != nil {

@@ -16,7 +16,7 @@ type output struct {
 	left    int      // bytes of current and piece
 	spare   []byte   // a buffer that neither queued nor current uses
 	short   bool     // the network took only a part of the last write: see Stuck
-	awaited bool     // the poller's reader waits until the output is below the mark, as others wait for Conn.changed
+	awaited bool     // the poller's reader waits until the output is below the soft limit, as others wait for Conn.changed
 }
 
 // outputState says what writes the output. At most one goroutine does: the one that entered outputWriting.
@@ -96,7 +96,7 @@ func (c *Conn) QueueText(text string) {
 	c.output.queued.own = append(c.output.queued.own, text...)
 }
 
-// TryQueue is Queue for callers that can wait. If the waiting output has reached the mark, or the connection has
+// TryQueue is Queue for callers that can wait. If the waiting output has reached the soft limit, or the connection has
 // ended, it queues nothing and returns false. Await waits until it can succeed, and returns the error.
 func (c *Conn) TryQueue(m Marshaler) bool {
 	c.mu.Lock()
@@ -108,9 +108,9 @@ func (c *Conn) TryQueue(m Marshaler) bool {
 	return true
 }
 
-// OutputReady flushes, and reports whether the waiting output is below the mark. A server calls it before it reads
+// OutputReady flushes, and reports whether the waiting output is below the soft limit. A server calls it before it reads
 // requests, so that a client has to read their responses. It waits as InputReady does: without a poller, ok is false only
-// with an error. With a poller, ok is false at once, and the poller calls Input when the output is below the mark.
+// with an error. With a poller, ok is false at once, and the poller calls Input when the output is below the soft limit.
 func (c *Conn) OutputReady() (ok bool, err error) {
 	if c.entry != nil {
 		return c.TryAwait()
@@ -119,12 +119,12 @@ func (c *Conn) OutputReady() (ok bool, err error) {
 	return err == nil, err
 }
 
-// Await flushes, and blocks until the waiting output is below the mark. It returns the reason if the connection
+// Await flushes, and blocks until the waiting output is below the soft limit. It returns the reason if the connection
 // ended. Any goroutine may call it, except that of a poller.
 func (c *Conn) Await() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.flushLocked(); c.aboveMarkLocked(); {
+	for c.flushLocked(); c.atSoftLimitLocked(); {
 		c.changed.Wait()
 	}
 	return c.err
@@ -135,15 +135,15 @@ func (c *Conn) TryAwait() (ok bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.flushLocked()
-	c.output.awaited = c.aboveMarkLocked()
+	c.output.awaited = c.atSoftLimitLocked()
 	if c.output.awaited {
 		c.input.setPartial(false) // the connection does not read now
 	}
 	return c.err == nil && !c.output.awaited, c.err
 }
 
-// aboveMarkLocked reports whether Await waits.
-func (c *Conn) aboveMarkLocked() bool { return c.err == nil && c.output.pendingBytes() >= c.cfg.Mark }
+// atSoftLimitLocked reports whether Await waits.
+func (c *Conn) atSoftLimitLocked() bool { return c.err == nil && c.output.pendingBytes() >= c.cfg.Mark }
 
 // Drain writes all queued output, and waits until the network has taken it. It returns the reason if the connection
 // ended.
@@ -225,7 +225,7 @@ func (c *Conn) writeOnce(write func([]byte) (int, error)) bool {
 		c.endLocked(fmt.Errorf("write: %w", err))
 	}
 	c.changed.Broadcast()
-	if o.awaited && !c.aboveMarkLocked() {
+	if o.awaited && !c.atSoftLimitLocked() {
 		o.awaited = false
 		c.kickLocked()
 	}

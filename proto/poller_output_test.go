@@ -13,10 +13,10 @@ import (
 // jam fills the buffers of the connection. It does not read the echo.
 func (h *echo) jam(t *testing.T, other net.Conn, wire []byte) {
 	go other.Write(wire) // it may not end before the test does
-	until(t, "as much output waits as may", func() bool { return h.c.Pending() >= defaultMark })
+	until(t, "as much output waits as may", func() bool { return h.c.Pending() >= defaultSoftLimit })
 }
 
-// If a client does not read, the server stops reading from it when the output reaches the mark. Both continue when
+// If a client does not read, the server stops reading from it when the output reaches the soft limit. Both continue when
 // the client reads again.
 func TestPolledSlowReader(t *testing.T) {
 	p, _ := startPoller(t, idle)
@@ -29,7 +29,7 @@ func TestPolledSlowReader(t *testing.T) {
 	for _, m := range msgs {
 		expectFrames(t, c, []raw{m})
 		waits := h.c.Pending()
-		assert.T(t, waits < 2*defaultMark, waits)
+		assert.T(t, waits < 2*defaultSoftLimit, waits)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestPolledOutputIsLeft(t *testing.T) {
 	}
 }
 
-// The handler is called when another goroutine has written enough output to get below the mark.
+// The handler is called when another goroutine has written enough output to get below the soft limit.
 func TestTryAwaitBesideAWriter(t *testing.T) {
 	p, _ := startPoller(t, idle)
 	a, b := tcpPair(t)

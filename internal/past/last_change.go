@@ -63,16 +63,18 @@ func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) 
 
 	missed, err := hadOthers(last)
 	if missed {
-		err = r.explain("the last change of "+path, &JournalError{Why: "the journal lacks changes of that time"})
+		err = r.tooLate("the last change of "+path, "the journal lacks changes of that time")
 	}
 	return last, err
 }
 
 // lastDeletion asks the journal for the latest deletion at or below a path, in (after, upTo].
-func (r *Reader) lastDeletion(ctx context.Context, path string, after, upTo int64) (int64, error) {
-	return r.askRev(ctx, "the last change of "+path, func(ctx context.Context) (int64, error) {
-		return r.journal.LastDeletion(ctx, AreaOf(path), after, upTo)
+func (r *Reader) lastDeletion(ctx context.Context, path string, after, upTo int64) (rev int64, err error) {
+	err = r.askJournal(ctx, "the last change of "+path, func(ctx context.Context) (err error) {
+		rev, err = r.journal.LastDeletion(ctx, AreaOf(path), after, upTo)
+		return err
 	})
+	return rev, err
 }
 
 // subtree is the files at or below a path that a user may read.

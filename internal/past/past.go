@@ -1,15 +1,18 @@
-// Package past answers reads of states that the history of a node no longer has: the journal of the node has them. From the files
+// Package past answers reads of states that the history of a node no longer has, from the journal of the node. From the files
 // that a read concerns, a Reader builds a small store. So the same code answers all reads, and the present rights of a user hold for
 // the past, too.
 package past
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -83,10 +86,10 @@ type Reader struct {
 	store   *store.Store
 	journal Journal
 	turn    chan struct{} // cap 1: a request asks the journal
+	waiting atomic.Int32  // requests that wait for their turn
 
-	mu      sync.Mutex
-	waiting int
-	trees   []*tree // the latest is the last one
+	mu    sync.Mutex
+	trees []*tree // the latest is the last one
 }
 
 // tree has the files of an area, and those below ctl.Dir, which say how long files live.
@@ -111,96 +114,77 @@ func (r *Reader) View(ctx context.Context, rev int64, path string) (store.View, 
 		return v, err
 	}
 	area := AreaOf(path)
-	if t := r.findTree(rev, area); t != nil {
-		return t.store.At(rev)
-	}
-	if r.journal == nil {
-		return store.View{}, r.explain(fmt.Sprint("revision ", rev), nil)
-	}
-	ctx, cancel := context.WithTimeout(ctx, maxTime)
-	defer cancel()
-	release, err := r.takeTurn(ctx)
-	if err != nil {
-		return store.View{}, err
-	}
-	defer release()
-	t := r.findTree(rev, area) // another request may have asked for it
+	t := r.findTree(rev, area)
 	if t == nil {
-		if t, err = r.loadTree(ctx, rev, area); err != nil {
-			return store.View{}, r.explain(fmt.Sprint("revision ", rev), err)
+		err := r.askJournal(ctx, fmt.Sprint("revision ", rev), func(ctx context.Context) (err error) {
+			if t = r.findTree(rev, area); t == nil { // another request may have asked for it
+				t, err = r.loadTree(ctx, rev, area)
+			}
+			return err
+		})
+		if err != nil {
+			return store.View{}, err
 		}
 	}
 	return t.store.At(rev)
 }
 
 // RevAt returns the revision that the tree had at a time. Its changes count by the clocks of the nodes. Errors: store.ErrTooLate, ErrBusy.
-func (r *Reader) RevAt(ctx context.Context, at time.Time) (int64, error) {
-	v := r.store.View()
-	if rev := findRev(v, at); rev > 0 {
+func (r *Reader) RevAt(ctx context.Context, at time.Time) (rev int64, err error) {
+	if rev = findRev(r.store.View(), at); rev > 0 {
 		return rev, nil
 	}
-	return r.askRev(ctx, at.UTC().Format(time.RFC3339), func(ctx context.Context) (int64, error) {
-		return r.journal.RevAt(ctx, at, r.store.FirstKept())
+	err = r.askJournal(ctx, at.UTC().Format(time.RFC3339), func(ctx context.Context) (err error) {
+		rev, err = r.journal.RevAt(ctx, at, r.store.FirstKept())
+		return err
 	})
+	return rev, err
 }
 
-// askRev asks the journal for the revision of a moment, when it is the turn of this request.
-func (r *Reader) askRev(ctx context.Context, moment string, ask func(context.Context) (int64, error)) (int64, error) {
+// askJournal calls ask when it is the request's turn. moment is the revision or time that the
+// history does not have, for the error.
+func (r *Reader) askJournal(ctx context.Context, moment string, ask func(context.Context) error) error {
 	if r.journal == nil {
-		return 0, r.explain(moment, nil)
+		return r.tooLate(moment, "the node has no journal")
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxTime)
 	defer cancel()
-	release, err := r.takeTurn(ctx)
-	if err != nil {
-		return 0, err
+	if err := r.takeTurn(ctx); err != nil {
+		return err
 	}
-	defer release()
-	rev, err := ask(ctx)
-	if err != nil {
-		return 0, r.explain(moment, err)
+	defer func() { <-r.turn }()
+
+	err := ask(ctx)
+	if errors.As(err, new(*JournalError)) {
+		return r.tooLate(moment, err.Error())
 	}
-	return rev, nil
+	return err
 }
 
-// explain returns the error for a moment that the history does not have. why is that of the journal, or nil if there is none.
-func (r *Reader) explain(moment string, why error) error {
-	if why != nil && !errors.As(why, new(*JournalError)) {
-		return why
+// takeTurn waits until it has filled r.turn.
+func (r *Reader) takeTurn(ctx context.Context) error {
+	defer r.waiting.Add(-1)
+	if r.waiting.Add(1) > maxWaiting {
+		return ErrBusy
 	}
+	select {
+	case r.turn <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+	}
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return ErrBusy
+	}
+	return ctx.Err()
+}
+
+// tooLate returns the error for a moment that the history does not have. why is about the journal.
+func (r *Reader) tooLate(moment, why string) error {
 	text := moment + " is before the history of this node"
 	if begins := HistoryBegins(r.store.View()); !begins.IsZero() {
 		text += ", which begins at " + beginText(begins)
 	}
-	if why == nil {
-		return &TooLateError{text + "; the node has no journal"}
-	}
-	return &TooLateError{text + "; " + why.Error()}
-}
-
-// takeTurn returns when the request may ask the journal, until it calls release.
-func (r *Reader) takeTurn(ctx context.Context) (release func(), err error) {
-	r.mu.Lock()
-	if r.waiting >= maxWaiting {
-		r.mu.Unlock()
-		return nil, ErrBusy
-	}
-	r.waiting++
-	r.mu.Unlock()
-	defer func() {
-		r.mu.Lock()
-		r.waiting--
-		r.mu.Unlock()
-	}()
-	select {
-	case r.turn <- struct{}{}:
-		return func() { <-r.turn }, nil
-	case <-ctx.Done():
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return nil, ErrBusy
-		}
-		return nil, ctx.Err()
-	}
+	return &TooLateError{text + "; " + why}
 }
 
 // findTree returns a tree that has the files of an area, or nil.
@@ -248,15 +232,12 @@ func (r *Reader) room() (most, kept int64) {
 func (r *Reader) dropTrees(drops func(*tree) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var left []*tree
 	for _, t := range r.trees {
 		if drops(t) {
 			t.old.Stop()
-		} else {
-			left = append(left, t)
 		}
 	}
-	r.trees = left
+	r.trees = slices.DeleteFunc(r.trees, drops)
 }
 
 // readFiles builds a store from files of the journal.
@@ -290,10 +271,7 @@ func AreaOf(path string) Area {
 	if dir, ok := strings.CutSuffix(path, "/**"); ok && !hasWildcard(dir) {
 		path = dir
 	}
-	if path == "" {
-		path = "/"
-	}
-	return Area{path}
+	return Area{cmp.Or(path, "/")}
 }
 
 func hasWildcard(path string) bool { return strings.ContainsAny(path, "*?") }

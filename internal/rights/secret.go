@@ -7,8 +7,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strings"
-
-	"github.com/ha/doozer/store"
 )
 
 // Secret is what a user's file has of a secret: its hash. A quick hash is enough, because secrets are long and random.
@@ -33,7 +31,7 @@ func NewSecret(id, plain string) (Secret, error) {
 }
 
 func checkSecretID(id string) error {
-	if id == "" || len(id) > MaxName || strings.Contains(id, "/") || !store.IsPlainPath("/"+id) {
+	if !isPlainName(id) {
 		return fmt.Errorf("%.80q is not the id of a secret: that has characters of A-Z a-z 0-9 . - _", id)
 	}
 	return nil

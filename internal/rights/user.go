@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -27,10 +28,8 @@ func (r Right) String() string { return rightNames[r] }
 
 // ParseRight is the inverse of Right.String.
 func ParseRight(word string) (Right, error) {
-	for r, name := range rightNames {
-		if word == name {
-			return Right(r), nil
-		}
+	if r := slices.Index(rightNames[:], word); r >= 0 {
+		return Right(r), nil
 	}
 	return None, fmt.Errorf("%.40q is not a right: that is read, write or none", word)
 }
@@ -94,13 +93,18 @@ func Nobody() *User { return nobody }
 // CheckName returns an error unless a user can have that name. It has no "@" and no ":", because these follow the name where it is
 // shown or presented. And it is no IP address, because that is the author of changes by clients that are no users.
 func CheckName(name string) error {
-	if name == "" || len(name) > MaxName || strings.Contains(name, "/") || !store.IsPlainPath("/"+name) {
+	if !isPlainName(name) {
 		return fmt.Errorf("%.80q is not the name of a user: that has 1 to %d characters of A-Z a-z 0-9 . - _", name, MaxName)
 	}
 	if _, err := netip.ParseAddr(name); err == nil {
 		return fmt.Errorf("%s is not the name of a user: changes would look as if a client at that address had made them", name)
 	}
 	return nil
+}
+
+// isPlainName reports whether a text can name a user, a group or a secret.
+func isPlainName(name string) bool {
+	return name != "" && len(name) <= MaxName && !strings.Contains(name, "/") && store.IsPlainPath("/"+name)
 }
 
 // IsGroup reports whether a name is that of a group, and not of a user.

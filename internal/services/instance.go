@@ -2,7 +2,6 @@
 package services
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"math"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -34,17 +34,19 @@ type Instance struct {
 const defaultWeight = 1
 
 // ParseInstance reads the value of an instance's file: an address or a host name, both with or without a port, or a JSON
-// object.
+// object. A byte order mark, and blanks and quotes around the value, do not count.
 func ParseInstance(value []byte) (Instance, error) {
-	value, err := readText(value)
+	value, err := textfile.Decode(value)
 	if err != nil {
 		return Instance{}, err
 	}
-	parse := parseText
-	if bytes.HasPrefix(value, []byte("{")) {
-		parse = parseObject
+
+	in, host := Instance{Weight: defaultWeight}, ""
+	if text := textfile.Value(string(value)); strings.HasPrefix(text, "{") {
+		in, host, err = parseObject([]byte(text))
+	} else {
+		host, in.Port, err = splitPort(text)
 	}
-	in, host, err := parse(value)
 	if err == nil {
 		err = in.setHost(host)
 	}
@@ -52,17 +54,6 @@ func ParseInstance(value []byte) (Instance, error) {
 		return Instance{}, err
 	}
 	return in, nil
-}
-
-// readText returns a value as its author meant it: without a byte order mark, and without blanks and quotes around it.
-func readText(value []byte) ([]byte, error) {
-	text, err := textfile.Decode(value)
-	return []byte(textfile.Value(string(text))), err
-}
-
-func parseText(value []byte) (in Instance, host string, err error) {
-	host, port, err := splitPort(string(value))
-	return Instance{Port: port, Weight: defaultWeight}, host, err
 }
 
 // parseObject reads a JSON object. Unknown keys are for other readers of the file.
@@ -159,13 +150,9 @@ func checkHostName(name string) error {
 	if name == "" {
 		return errors.New("it has no host")
 	}
-	last := ""
-	for last = range strings.SplitSeq(name, ".") {
-		if !IsLabel(last) {
-			return fmt.Errorf("%.80q is neither an address nor a host name", name)
-		}
-	}
-	if _, err := strconv.ParseUint(last, 10, 64); err == nil || len(name) > 253 {
+	labels := strings.Split(name, ".")
+	_, notNumber := strconv.ParseUint(labels[len(labels)-1], 10, 64)
+	if notNumber == nil || len(name) > 253 || slices.ContainsFunc(labels, func(l string) bool { return !IsLabel(l) }) {
 		return fmt.Errorf("%.80q is neither an address nor a host name", name)
 	}
 	return nil

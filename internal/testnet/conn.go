@@ -1,9 +1,11 @@
 package testnet
 
 import (
+	"errors"
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -27,17 +29,16 @@ func newPair(from, to address) (a, b *conn) {
 	return &conn{in: back, out: there, local: from, remote: to}, &conn{in: there, out: back, local: to, remote: from}
 }
 
-// stream has the bytes of one direction that were not read yet.
+// stream is one direction of a connection.
 type stream struct {
-	mu      sync.Mutex
-	changed sync.Cond
-	data    []byte
-	packets []packet // of data, the oldest first
-	arrival *time.Timer
-	ended   bool // the writer is closed
-	broken  bool // the reader is closed
-	read    limit
-	write   limit
+	mu       sync.Mutex
+	changed  sync.Cond
+	packets  []packet // that were not read yet, the oldest first
+	buffered int      // their bytes
+	ended    bool     // the writer is closed
+	broken   bool     // the reader is closed
+
+	readDeadline, writeDeadline time.Time
 }
 
 func newStream() *stream {
@@ -46,55 +47,55 @@ func newStream() *stream {
 	return s
 }
 
-// packet is a number of bytes that arrive together.
+// packet has bytes that arrive together.
 type packet struct {
-	size int
+	data []byte
 	at   time.Time
 }
 
-// arrived returns how many bytes may be read. If there are none yet, it ensures that the reader wakes when the next ones arrive.
-func (s *stream) arrived() (n int) {
-	now := time.Now()
-	for _, p := range s.packets {
-		if p.at.After(now) {
-			if n == 0 {
-				s.wakeAt(p.at.Sub(now))
-			}
-			break
+// change calls do under the mutex, and wakes the reader and the writer. It returns nil, for the
+// methods of net.Conn.
+func (s *stream) change(do func()) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	do()
+	s.changed.Broadcast()
+	return nil
+}
+
+// await waits for a change, or for the first of some times. Zero times do not count.
+func (s *stream) await(times ...time.Time) {
+	for _, at := range times {
+		if !at.IsZero() {
+			defer time.AfterFunc(time.Until(at), func() { s.change(func() {}) }).Stop()
 		}
-		n += p.size
 	}
-	return n
+	s.changed.Wait()
 }
 
-func (s *stream) wakeAt(d time.Duration) {
-	if s.arrival != nil {
-		s.arrival.Reset(d)
-		return
+// isReached reports whether a time is not zero, and has come.
+func isReached(at time.Time) bool { return !at.IsZero() && !time.Now().Before(at) }
+
+// nextArrival returns when the oldest packet arrives, or the zero time if there is none.
+func (s *stream) nextArrival() time.Time {
+	if len(s.packets) == 0 {
+		return time.Time{}
 	}
-	s.arrival = time.AfterFunc(d, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.changed.Broadcast()
-	})
+	return s.packets[0].at
 }
 
-// take removes n bytes that have arrived.
-func (s *stream) take(n int) {
-	s.data = s.data[n:]
-	for n > 0 {
-		part := min(n, s.packets[0].size)
-		s.packets[0].size -= part
-		if n -= part; s.packets[0].size == 0 {
+// take moves the bytes that have arrived to p, as far as they fit.
+func (s *stream) take(p []byte) (n int) {
+	for n < len(p) && isReached(s.nextArrival()) {
+		first := &s.packets[0]
+		part := copy(p[n:], first.data)
+		if n, first.data = n+part, first.data[part:]; len(first.data) == 0 {
 			s.packets = s.packets[1:]
 		}
 	}
-}
-
-// limit is the deadline of one side of a stream.
-type limit struct {
-	timer *time.Timer
-	past  bool
+	s.buffered -= n
+	s.changed.Broadcast()
+	return n
 }
 
 // Read implements net.Conn.
@@ -103,21 +104,17 @@ func (c *conn) Read(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for {
-		ready := s.arrived()
 		switch {
 		case s.broken:
 			return 0, net.ErrClosed
-		case s.read.past:
+		case isReached(s.readDeadline):
 			return 0, os.ErrDeadlineExceeded
-		case ready > 0 || len(p) == 0:
-			n := copy(p, s.data[:ready])
-			s.take(n)
-			s.changed.Broadcast()
-			return n, nil
-		case s.ended && len(s.data) == 0:
+		case isReached(s.nextArrival()) || len(p) == 0:
+			return s.take(p), nil
+		case s.ended && s.buffered == 0:
 			return 0, io.EOF
 		}
-		s.changed.Wait()
+		s.await(s.readDeadline, s.nextArrival())
 	}
 }
 
@@ -132,40 +129,26 @@ func (c *conn) Write(p []byte) (n int, err error) {
 			return n, net.ErrClosed
 		case s.broken:
 			return n, syscall.EPIPE
-		case s.write.past:
+		case isReached(s.writeDeadline):
 			return n, os.ErrDeadlineExceeded
 		}
-		part := min(len(p), maxBuffered-len(s.data))
-		if part > 0 {
-			s.data = append(s.data, p[:part]...)
-			s.packets = append(s.packets, packet{part, time.Now().Add(delay)})
+
+		if part := min(len(p)-n, maxBuffered-s.buffered); part > 0 {
+			s.packets = append(s.packets, packet{slices.Clone(p[n : n+part]), time.Now().Add(delay)})
+			s.buffered, n = s.buffered+part, n+part
+			s.changed.Broadcast()
 		}
-		n, p = n+part, p[part:]
-		s.changed.Broadcast()
-		if len(p) == 0 {
+		if n == len(p) {
 			return n, nil
 		}
-		s.changed.Wait()
+		s.await(s.writeDeadline)
 	}
 }
 
 // Close implements net.Conn.
 func (c *conn) Close() error {
-	c.in.end(&c.in.broken)
-	c.out.end(&c.out.ended)
-	return nil
-}
-
-func (s *stream) end(how *bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	*how = true
-	for _, timer := range []*time.Timer{s.read.timer, s.write.timer} {
-		if timer != nil {
-			timer.Stop()
-		}
-	}
-	s.changed.Broadcast()
+	c.in.change(func() { c.in.broken = true })
+	return c.out.change(func() { c.out.ended = true })
 }
 
 // LocalAddr implements net.Conn.
@@ -176,41 +159,15 @@ func (c *conn) RemoteAddr() net.Addr { return c.remote }
 
 // SetDeadline implements net.Conn.
 func (c *conn) SetDeadline(at time.Time) error {
-	c.in.setLimit(&c.in.read, at)
-	c.out.setLimit(&c.out.write, at)
-	return nil
+	return errors.Join(c.SetReadDeadline(at), c.SetWriteDeadline(at))
 }
 
 // SetReadDeadline implements net.Conn.
 func (c *conn) SetReadDeadline(at time.Time) error {
-	c.in.setLimit(&c.in.read, at)
-	return nil
+	return c.in.change(func() { c.in.readDeadline = at })
 }
 
 // SetWriteDeadline implements net.Conn.
 func (c *conn) SetWriteDeadline(at time.Time) error {
-	c.out.setLimit(&c.out.write, at)
-	return nil
-}
-
-func (s *stream) setLimit(l *limit, at time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if l.timer != nil {
-		l.timer.Stop()
-	}
-	l.timer, l.past = nil, !at.IsZero() && !time.Now().Before(at)
-	if !at.IsZero() && !l.past {
-		var timer *time.Timer
-		timer = time.AfterFunc(time.Until(at), func() {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			if l.timer == timer { // no later deadline has replaced it
-				l.past = true
-				s.changed.Broadcast()
-			}
-		})
-		l.timer = timer
-	}
-	s.changed.Broadcast()
+	return c.out.change(func() { c.out.writeDeadline = at })
 }

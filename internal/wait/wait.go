@@ -12,6 +12,14 @@ import (
 // changesAtOnce is how many changes a watch returns at a time if it is only used to wake a goroutine.
 const changesAtOnce = 256
 
+// Sleep waits for a time, or until ctx ends. It reports whether ctx lives.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	if d <= 0 {
+		return ctx.Err() == nil
+	}
+	return ForChange(ctx, nil, d)
+}
+
 // ForChange waits for a change, at most for the time most; 0 is without limit. It returns false if ctx has ended.
 func ForChange(ctx context.Context, change <-chan struct{}, most time.Duration) bool {
 	var timer <-chan time.Time // never

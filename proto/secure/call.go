@@ -50,19 +50,13 @@ func (k *keys) handshake(ctx context.Context, nc net.Conn, addr string) (net.Con
 
 // explainError adds to a handshake error what the user has to change.
 func explainError(err error) error {
-	var first tls.RecordHeaderError
 	switch {
-	case errors.As(err, &first), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+	case errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		return ErrNotTLS
-	case isA[x509.HostnameError](err):
+	case errors.As(err, new(x509.HostnameError)):
 		return fmt.Errorf("%w: a node's certificate has to name the host that is dialed", err)
-	case isA[x509.UnknownAuthorityError](err):
+	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Errorf("%w: it is none of those in the file of -tlsca, or DOOZER_TLSCA", err)
 	}
 	return err
-}
-
-func isA[T error](err error) bool {
-	_, is := errors.AsType[T](err)
-	return is
 }

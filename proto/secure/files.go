@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -51,22 +52,13 @@ var keyCheck atomic.Pointer[func(path string) error]
 // package as a library decides for itself.
 func CheckKeyFiles(check func(path string) error) { keyCheck.Store(&check) }
 
-// checkKey returns the error of the check from CheckKeyFiles.
-func (f Files) checkKey() error {
-	check := keyCheck.Load()
-	if f.Key == "" || check == nil {
-		return nil
-	}
-	if err := (*check)(f.Key); err != nil {
-		return fmt.Errorf("tlskey: %w", err)
-	}
-	return nil
-}
-
 func (f Files) readFiles() (c contents, err error) {
-	if err := f.checkKey(); err != nil {
-		return contents{failure: err.Error()}, err
+	if check := keyCheck.Load(); check != nil && f.Key != "" {
+		if err := (*check)(f.Key); err != nil {
+			return c, fmt.Errorf("tlskey: %w", err)
+		}
 	}
+
 	for _, file := range []struct {
 		path string
 		to   *string
@@ -75,7 +67,7 @@ func (f Files) readFiles() (c contents, err error) {
 			continue
 		}
 		if *file.to, err = textfile.Read(file.path); err != nil {
-			return contents{failure: err.Error()}, err
+			return c, err
 		}
 	}
 	return c, nil
@@ -156,41 +148,26 @@ func (f Files) loadKeys() (*keys, error) {
 // proveNode checks that other nodes will accept this certificate, for host if that is not "". It returns when that
 // ends.
 func (k *keys) proveNode(host string) (expires time.Time, err error) {
-	leaf := k.own[0].Leaf
-	chain := []*x509.Certificate{leaf}
-	for _, der := range k.own[0].Certificate[1:] {
-		between, err := x509.ParseCertificate(der)
-		if err != nil {
-			return expires, err
-		}
-		chain = append(chain, between)
+	chain, err := x509.ParseCertificates(slices.Concat(k.own[0].Certificate...))
+	if err != nil {
+		return expires, err
 	}
 	ways, err := k.verifyChain(chain, x509.ExtKeyUsageServerAuth)
 	if err != nil {
 		return expires, err
 	}
 	if host != "" {
-		if err := leaf.VerifyHostname(host); err != nil {
+		if err := chain[0].VerifyHostname(host); err != nil {
 			return expires, fmt.Errorf("%w: that is where others dial this node", err)
 		}
 	}
 	for _, way := range ways {
-		if end := firstEnd(way); end.After(expires) {
-			expires = end
+		first := slices.MinFunc(way, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		if first.NotAfter.After(expires) {
+			expires = first.NotAfter
 		}
 	}
 	return expires, nil
-}
-
-// firstEnd returns when the first of the certificates expires.
-func firstEnd(way []*x509.Certificate) time.Time {
-	end := way[0].NotAfter
-	for _, c := range way[1:] {
-		if c.NotAfter.Before(end) {
-			end = c.NotAfter
-		}
-	}
-	return end
 }
 
 // verifyChain verifies a certificate, which is followed by the intermediate ones, for any of the uses.

@@ -15,7 +15,7 @@ import (
 type handshakeLimiter struct {
 	mu      sync.Mutex
 	free    int
-	waiting list.List // of chan struct{}, closed to grant a slot; the newest last
+	waiting list.List // of chan struct{}, closed to grant a permit; the newest last
 }
 
 // newHandshakeLimiter uses half of the processors.
@@ -23,10 +23,10 @@ func newHandshakeLimiter() *handshakeLimiter {
 	return &handshakeLimiter{free: max(1, runtime.GOMAXPROCS(0)/2)}
 }
 
-// acquire waits for a slot. It returns false if gone is closed first.
+// acquire waits for a permit. It returns false if gone is closed first.
 func (l *handshakeLimiter) acquire(gone <-chan struct{}) bool {
 	turn := make(chan struct{})
-	place := l.takeSlot(turn)
+	place := l.takePermit(turn)
 	select {
 	case <-turn:
 		return true
@@ -43,7 +43,7 @@ func (l *handshakeLimiter) acquire(gone <-chan struct{}) bool {
 	}
 }
 
-func (l *handshakeLimiter) takeSlot(turn chan struct{}) *list.Element {
+func (l *handshakeLimiter) takePermit(turn chan struct{}) *list.Element {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.free > 0 {
@@ -54,7 +54,7 @@ func (l *handshakeLimiter) takeSlot(turn chan struct{}) *list.Element {
 	return l.waiting.PushBack(turn)
 }
 
-// release gives the slot to the next waiter.
+// release gives the permit to the next waiter.
 func (l *handshakeLimiter) release() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -62,6 +62,9 @@ func (k *Keys) reload() (changed bool, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now, err := k.files.readFiles()
+	if err != nil {
+		now = contents{failure: err.Error()}
+	}
 	if now == k.seen {
 		return false, nil
 	}

@@ -1,6 +1,8 @@
 package secure
 
 import (
+	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -109,8 +111,8 @@ func (l *Listener) runHandshake(c *pendingHandshake) {
 	if err == nil && l.deliver(accepted{conn: conn}) {
 		return
 	}
-	c.abort(err)
-	if why := c.abortReason(); why != nil && why != errProbe && why != net.ErrClosed {
+	c.abort(cmp.Or(err, net.ErrClosed)) // without an error, the listener is closed
+	if why := context.Cause(c.ctx); why != errProbe && why != net.ErrClosed {
 		l.keys.count.Add(1)
 		l.refused(c.RemoteAddr(), why)
 	}
@@ -131,7 +133,7 @@ func (l *Listener) serveHandshake(c *pendingHandshake) (net.Conn, error) {
 	}
 	k, wire := l.keys.keys.Load(), proto.NewWire(c, first...)
 	conn := tls.Server(wire, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		return k.serverConfig(protocol, tls.RequestClientCert), c.requestSlot()
+		return k.serverConfig(protocol, tls.RequestClientCert), c.requestPermit()
 	}})
 	var stranger error
 	err := conn.Handshake()
@@ -139,7 +141,7 @@ func (l *Listener) serveHandshake(c *pendingHandshake) (net.Conn, error) {
 		state := conn.ConnectionState()
 		stranger = k.verifyClient(&state)
 	}
-	c.releaseSlot()
+	c.releasePermit()
 	wire.Conn = c.Conn
 	switch {
 	case err != nil:

@@ -27,11 +27,7 @@ func tidyPEM(path, text string) (string, error) {
 	text = strings.ReplaceAll(text, "\ufeff", "")
 	text = strings.Join(textfile.Lines(text), "\n")
 	text = marker.ReplaceAllString(text, "\n$1\n")
-	read := 0
-	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
-		read++
-	}
-	if parts := strings.Count(text, "\n-----BEGIN "); read != parts {
+	if read, parts := len(blocksOf(text, "")), strings.Count(text, "\n-----BEGIN "); read != parts {
 		return "", fmt.Errorf("%s: %d of %d parts of it cannot be read: a line is missing or damaged (PEM)", path, parts-read, parts)
 	}
 	return text, nil
@@ -51,12 +47,8 @@ func explainPair(cert, key string, err error) error {
 	case strings.TrimSpace(cert) == "" || strings.TrimSpace(key) == "":
 		return errors.New("one of them is empty")
 	}
-	first, rest := pem.Decode([]byte(cert))
-	for first != nil && !strings.HasSuffix(first.Type, "CERTIFICATE") {
-		first, rest = pem.Decode(rest)
-	}
-	for block, rest := pem.Decode(rest); block != nil; block, rest = pem.Decode(rest) {
-		if _, other := tls.X509KeyPair(pem.EncodeToMemory(block), []byte(key)); other == nil {
+	for i, block := range blocksOf(cert, "CERTIFICATE") {
+		if _, other := tls.X509KeyPair(pem.EncodeToMemory(block), []byte(key)); other == nil && i > 0 {
 			return errors.New("the certificate of this key has to be the first one in its file, before those of authorities: change their order")
 		}
 	}
@@ -69,20 +61,28 @@ func parseAuthorities(path, text string) (*x509.CertPool, error) {
 	if err != nil {
 		return nil, err
 	}
-	pool, count := x509.NewCertPool(), 0
-	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
-		if !strings.HasSuffix(block.Type, "CERTIFICATE") {
-			continue // a key; the file may have all that a program needs
-		}
-		count++
+	blocks := blocksOf(text, "CERTIFICATE") // the file may have all that a program needs, also a key
+	if len(blocks) == 0 {
+		return nil, fmt.Errorf("%s has no certificate in it (PEM)", path)
+	}
+
+	pool := x509.NewCertPool()
+	for i, block := range blocks {
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("%s: certificate %d of it cannot be used: %w", path, count, err)
+			return nil, fmt.Errorf("%s: certificate %d of it cannot be used: %w", path, i+1, err)
 		}
 		pool.AddCert(cert)
 	}
-	if count == 0 {
-		return nil, fmt.Errorf("%s has no certificate in it (PEM)", path)
-	}
 	return pool, nil
+}
+
+// blocksOf returns the parts of a PEM file whose type ends with kind.
+func blocksOf(text, kind string) (blocks []*pem.Block) {
+	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+		if strings.HasSuffix(block.Type, kind) {
+			blocks = append(blocks, block)
+		}
+	}
+	return blocks
 }

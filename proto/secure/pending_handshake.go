@@ -1,6 +1,7 @@
 package secure
 
 import (
+	"context"
 	"net"
 	"sync"
 
@@ -13,74 +14,59 @@ type pendingHandshake struct {
 	l *Listener
 
 	// Only for the goroutine of the handshake.
-	set     *handshakes // it is in this set
-	hasSlot bool        // it has a slot of the limiter
+	set       *handshakes // it is in this set
+	hasPermit bool        // it has a permit of the limiter
 
-	aborted chan struct{} // closed by abort
-	mu      sync.Mutex
-	why     error // the reason for abort
+	ctx    context.Context // ends with abort; its cause is the reason
+	cancel context.CancelCauseFunc
 }
 
 func newPendingHandshake(nc net.Conn, l *Listener) *pendingHandshake {
-	c := &pendingHandshake{Conn: nc, l: l, aborted: make(chan struct{})}
-	c.joinSet(&l.silent)
+	c := &pendingHandshake{Conn: nc, l: l, set: &l.silent}
+	c.ctx, c.cancel = context.WithCancelCause(context.Background())
+	c.set.add(c)
 	return c
 }
 
-func (p *pendingHandshake) joinSet(s *handshakes) {
-	p.set = s
-	s.add(p)
-}
-
-// requestSlot is called when the client's first message has arrived. It waits for a slot of the limiter, and returns
+// requestPermit is called when the client's first message has arrived. It waits for a permit of the limiter, and returns
 // an error if the connection ends first.
-func (p *pendingHandshake) requestSlot() error {
+func (p *pendingHandshake) requestPermit() error {
 	p.set.remove(p)
-	p.joinSet(&p.l.handshaking)
-	return p.acquireSlot()
+	p.set = &p.l.handshaking
+	p.set.add(p)
+	return p.acquirePermit()
 }
 
-func (p *pendingHandshake) acquireSlot() error {
-	if p.hasSlot = p.l.limiter.acquire(p.aborted); !p.hasSlot {
-		return p.abortReason()
+func (p *pendingHandshake) acquirePermit() error {
+	if p.hasPermit = p.l.limiter.acquire(p.ctx.Done()); !p.hasPermit {
+		return context.Cause(p.ctx)
 	}
 	return nil
 }
 
-// releaseSlot releases the slot, if it has one.
-func (p *pendingHandshake) releaseSlot() (sat bool) {
-	sat = p.hasSlot
-	if p.hasSlot = false; sat {
+// releasePermit releases the permit, if it has one.
+func (p *pendingHandshake) releasePermit() (had bool) {
+	had = p.hasPermit
+	if p.hasPermit = false; had {
 		p.l.limiter.release()
 	}
-	return sat
+	return had
 }
 
-// Read is called by crypto/tls. While it waits for the network, another handshake can use the slot.
+// Read is called by crypto/tls. While it waits for the network, another handshake can use the permit.
 func (p *pendingHandshake) Read(b []byte) (int, error) {
-	sat := p.releaseSlot()
+	had := p.releasePermit()
 	n, err := p.Conn.Read(b)
-	if err == nil && sat {
-		err = p.acquireSlot()
+	if err == nil && had {
+		err = p.acquirePermit()
 	}
 	return n, err
 }
 
 // abort closes a connection whose handshake failed. Only the first reason counts.
 func (p *pendingHandshake) abort(why error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.why == nil && why != nil {
-		p.why = why
-		close(p.aborted)
-	}
+	p.cancel(why)
 	p.Conn.Close()
-}
-
-func (p *pendingHandshake) abortReason() error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.why
 }
 
 // handshakes is a set of connections with a limit. One more ends the oldest.

@@ -1,4 +1,3 @@
-// Package tally is what a node counts of its own work, for those who watch over it. The server and the
-// node's loop add to a Counters once for a whole batch of requests, with an atomic addition or two; the page and the
-// metrics read it when they are asked.
+// Package tally counts the work of a node, for its metrics and its page. The server and the node's
+// loop add to a Counters once for a whole batch of requests, with an atomic addition or two.
 package tally

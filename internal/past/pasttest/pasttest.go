@@ -45,11 +45,7 @@ func NewNode(t *testing.T, history int) *Node {
 // Commit applies a transaction, whose changes have a time.
 func (n *Node) Commit(at time.Time, steps ...store.Step) (rev int64) {
 	n.t.Helper()
-	for i := range steps {
-		if steps[i].Kind == store.Set || steps[i].Kind == store.Del {
-			steps[i].Fields = (&origin.Origin{Time: at}).AppendFields(nil)
-		}
-	}
+	(&origin.Origin{Time: at}).AddTo(steps)
 	m := store.EncodeNop()
 	if len(steps) > 0 {
 		var err error
@@ -111,8 +107,8 @@ func (n *Node) Files(ctx context.Context, w past.Wanted) iter.Seq2[store.File, e
 			err = &past.JournalError{Begins: n.timeOf(n.First)}
 		}
 		matches, wrong := w.Area.Matcher()
-		if err != nil || wrong != nil || ctx.Err() != nil {
-			yield(store.File{}, cmp.Or(err, wrong, ctx.Err()))
+		if err := cmp.Or(err, wrong, ctx.Err()); err != nil {
+			yield(store.File{}, err)
 			return
 		}
 		v.FilesWithFields(func(f *store.File) bool { return !matches(f.Path) || yield(*f, nil) })

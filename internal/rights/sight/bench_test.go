@@ -41,7 +41,7 @@ func BenchmarkHidden(b *testing.B) {
 		b.Run("walk one by one "+name, func(b *testing.B) { // the time is that for all of them
 			for b.Loop() {
 				for i, ok := 0, true; ok; i++ {
-					_, _, _, ok = v.WalkAt(all, i)
+					_, ok = v.WalkFileAt(all, i)
 				}
 			}
 		})

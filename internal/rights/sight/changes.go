@@ -28,7 +28,7 @@ type Changes struct {
 	numbers  []int    // of the changes that Next or Send has returned last: the last number belongs to the last change
 	counted  numbered // the latest revision that Next has read
 	earlier  numbered // counted before the latest Next, which may have continued with that revision
-	received received
+	received numbered // the changes that the client has from an earlier watch
 
 	begun    int64        // the client has received changes of this revision
 	part     int          // the number of the latest of them
@@ -52,20 +52,13 @@ type numbered struct {
 	by  *rights.User // the rules that number them
 }
 
-// received says which changes a client has from an earlier watch.
-type received struct {
-	rev int64
-	n   int          // the number of the last one
-	by  *rights.User // the rules that number them
-}
-
 // NewChanges returns the changes of a watch of g that a client may see.
 func NewChanges(w *store.Watch, g store.Glob, who *rights.Login) *Changes {
 	return &Changes{watch: w, glob: g, who: who}
 }
 
 // SkipReceived omits the first n changes of revision rev that the rules of a user show. Call it before Next.
-func (c *Changes) SkipReceived(rev int64, n int, by *rights.User) { c.received = received{rev, n, by} }
+func (c *Changes) SkipReceived(rev int64, n int, by *rights.User) { c.received = numbered{rev, n, by} }
 
 // Next appends the visible changes that are available to buf[:0]: see store.Watch.Next. There can be none although Ready has received. It
 // returns rights.ErrDenied once the client may see none.

@@ -1,6 +1,8 @@
 package sight
 
 import (
+	"slices"
+
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
 )
@@ -71,25 +73,14 @@ func (v View) Count(s store.Search) (n int) {
 
 // Walk calls fn for each visible file that matches g, in the order of store.View.Walk, until fn returns false.
 func (v View) Walk(g store.Glob, fn func(path string, value []byte, rev int64) bool) {
-	v.WalkAfter(g, "", fn)
+	v.Search(store.Search{Glob: g}, func(f *store.File) bool { return fn(f.Path, f.Value, f.Rev) })
 }
 
-// WalkAfter is Walk without the paths up to after.
-func (v View) WalkAfter(g store.Glob, after string, fn func(path string, value []byte, rev int64) bool) {
-	v.Search(store.Search{Glob: g, After: after}, func(f *store.File) bool { return fn(f.Path, f.Value, f.Rev) })
-}
-
-// WalkFileAt is WalkAt with the fields of the change.
+// WalkFileAt returns the visible match number offset, from 0, in the order of Walk. Reading all matches one by one costs little
+// more than one Walk.
 func (v View) WalkFileAt(g store.Glob, offset int) (f store.File, ok bool) {
 	defer v.pacer.begin().end()
 	return v.all.FileAt(v.visible(store.Search{Glob: g}), offset)
-}
-
-// WalkAt returns the visible match number offset, from 0, in the order of Walk. Reading all matches one by one costs little more than
-// one Walk.
-func (v View) WalkAt(g store.Glob, offset int) (path string, value []byte, rev int64, ok bool) {
-	f, ok := v.WalkFileAt(g, offset)
-	return f.Path, f.Value, f.Rev, ok
 }
 
 // Log returns visible changes as store.View.Log does. If there may be hidden ones, look limits the revisions that it examines, so
@@ -102,7 +93,7 @@ func (v View) Log(g, but store.Glob, before int64, limit, look int) store.Log {
 	var events []store.Event
 	for {
 		part := v.all.Log(g, but, before, limit-len(events), look)
-		events = appendShown(events, part.Events, shown)
+		events = append(events, slices.DeleteFunc(part.Events, func(ev store.Event) bool { return !shown(ev.Path) })...)
 		look -= int(min(before-part.Next, int64(look)))
 		if part.Next == 0 || len(events) >= limit || look == 0 {
 			markRevisions(events, -1)
@@ -111,15 +102,6 @@ func (v View) Log(g, but store.Glob, before int64, limit, look int) store.Log {
 		}
 		before = part.Next
 	}
-}
-
-func appendShown(to, events []store.Event, shown func(path string) bool) []store.Event {
-	for _, ev := range events {
-		if shown(ev.Path) {
-			to = append(to, ev)
-		}
-	}
-	return to
 }
 
 // markRevisions sets More for all changes but the last one of each revision. next is 1 if the events are in the order of the log,

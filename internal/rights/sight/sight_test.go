@@ -65,15 +65,15 @@ func compareReads(t *testing.T, v View, own store.View, about string) {
 	}
 	for _, glob := range rightstest.Globs() {
 		g := compile(t, glob)
-		want := walk(own.WalkAfter, g, "")
-		assert.Equal(t, want, walk(v.WalkAfter, g, ""), glob, about)
-		assert.Equal(t, walk(own.WalkAfter, g, "/d1/f1"), walk(v.WalkAfter, g, "/d1/f1"), glob, about)
+		want := walk(own.Search, g, "")
+		assert.Equal(t, want, walk(v.Search, g, ""), glob, about)
+		assert.Equal(t, walk(own.Search, g, "/d1/f1"), walk(v.Search, g, "/d1/f1"), glob, about)
 		part := store.Search{Glob: g, From: "d1", To: "f"}
 		assert.Equal(t, own.Count(part), v.Count(part), glob, about)
 		for i := -1; i <= len(want); i++ {
-			path, _, rev, ok := v.WalkAt(g, i)
+			f, ok := v.WalkFileAt(g, i)
 			wantPath, _, wantRev, wantOK := own.WalkAt(g, i)
-			assert.Equal(t, []any{wantPath, wantRev, wantOK}, []any{path, rev, ok}, glob, i, about)
+			assert.Equal(t, []any{wantPath, wantRev, wantOK}, []any{f.Path, f.Rev, ok}, glob, i, about)
 		}
 		for _, limit := range []int{1, 3, 1000} {
 			wantLog, log := own.Log(g, compile(t, "/d2/**"), v.Applied()+1, limit, 1000), v.Log(g, compile(t, "/d2/**"), v.Applied()+1, limit, 1000)
@@ -110,9 +110,9 @@ func listOf(names iter.Seq[string], err error) string {
 	return strings.Join(slices.Collect(names), " ")
 }
 
-func walk(walkAfter func(store.Glob, string, func(string, []byte, int64) bool), g store.Glob, after string) (found []string) {
-	walkAfter(g, after, func(path string, value []byte, rev int64) bool {
-		found = append(found, fmt.Sprint(path, rev, string(value)))
+func walk(search func(store.Search, func(*store.File) bool), g store.Glob, after string) (found []string) {
+	search(store.Search{Glob: g, After: after}, func(f *store.File) bool {
+		found = append(found, fmt.Sprint(f.Path, f.Rev, string(f.Value)))
 		return true
 	})
 	return found

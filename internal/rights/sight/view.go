@@ -99,30 +99,22 @@ func (v View) showsBelow(dir string) bool {
 	if extent := v.who.Below(dir); extent != rights.Somewhere {
 		return extent == rights.Everywhere
 	}
-	if _, err := v.all.Entry(dir, fewEntries); err == nil && !v.who.ListsAll(dir) {
-		return v.remembersVisible(dir)
-	}
-	for range v.entriesAfter(dir, "") {
-		return true
-	}
-	return false
-}
 
-// fewEntries are looked at each time.
-const fewEntries = 64
-
-// remembersVisible is showsBelow for a large directory, which can begin with many hidden entries. The store remembers the first visible one.
-func (v View) remembersVisible(dir string) bool {
-	names, err := v.all.FilteredEntries(dir, v.listed(), 0)
-	if err != nil {
+	var names iter.Seq[string]
+	if _, err := v.all.Entry(dir, fewEntries); err != nil || v.who.ListsAll(dir) {
+		names = v.entriesAfter(dir, "")
+	} else if names, err = v.rememberedEntries(dir, 0); err != nil {
 		return false
 	}
-	defer v.pacer.begin().end()
 	for range names {
 		return true
 	}
 	return false
 }
+
+// fewEntries are looked at each time. A larger directory can begin with many hidden entries, so the
+// store remembers the first visible one.
+const fewEntries = 64
 
 // Entry returns the name of the i-th visible entry of dir, counted from 0. Reading all entries one by one costs little more than one
 // pass. Errors: store.ErrNoEnt, store.ErrNotDir, store.ErrRange.
@@ -149,6 +141,11 @@ func (v View) Entries(dir string, offset int) (iter.Seq[string], error) {
 	case v.who == nil || v.who.ListsAll(dir):
 		return v.all.Entries(dir, offset)
 	}
+	return v.rememberedEntries(dir, offset)
+}
+
+// rememberedEntries is Entries for a directory with hidden entries. The store remembers where they are.
+func (v View) rememberedEntries(dir string, offset int) (iter.Seq[string], error) {
 	names, err := v.all.FilteredEntries(dir, v.listed(), offset)
 	if err != nil {
 		return nil, err

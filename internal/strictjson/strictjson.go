@@ -23,44 +23,43 @@ func Read(text []byte, fields map[string]any) error {
 // ReadKnown is Read for an object that a later release or another program may have written. It ignores the unknown keys for which skip
 // returns true.
 func ReadKnown(text []byte, fields map[string]any, skip func(key string) bool) error {
-	text, err := textfile.Decode(text)
-	if err != nil {
-		return err
-	}
-	switch err := check(text); {
+	dec, err := newDecoder(text)
+	switch {
 	case errors.Is(err, errNotUTF8), errors.Is(err, errHalfCharacter):
 		return fmt.Errorf(`%w: a value that is no text takes "base64"`, err)
 	case err != nil:
 		return err
 	}
-	dec := json.NewDecoder(bytes.NewReader(text))
 	if begin, err := dec.Token(); err != nil || begin != json.Delim('{') {
 		return errors.New("it is no JSON object")
 	}
-	seen := map[string]bool{}
-	for dec.More() {
-		token, err := dec.Token()
-		if err != nil {
-			return err
-		}
-		key, _ := token.(string)
+
+	return readKeys(dec, func(key string, repeated bool) error {
 		switch {
 		case fields[key] == nil && skip(key):
-			if err := dec.Decode(new(json.RawMessage)); err != nil {
-				return err
-			}
-			continue
+			return dec.Decode(new(json.RawMessage))
 		case fields[key] == nil:
 			return fmt.Errorf("%.80q is no key of it", key)
-		case seen[key]:
+		case repeated:
 			return repeatedKey(key)
 		}
-		seen[key] = true
-		if err := readValue(dec, key, fields[key]); err != nil {
+		return readValue(dec, key, fields[key])
+	})
+}
+
+// readKeys reads the rest of an object. It calls read for each key, to read its value.
+func readKeys(dec *json.Decoder, read func(key string, repeated bool) error) error {
+	for seen := map[string]bool{}; ; {
+		token, err := dec.Token()
+		key, isKey := token.(string)
+		if !isKey { // the end
 			return err
 		}
+		if err := read(key, seen[key]); err != nil {
+			return err
+		}
+		seen[key] = true
 	}
-	return nil
 }
 
 // readValue reads the value of a key.
@@ -89,14 +88,10 @@ func readValue(dec *json.Decoder, key string, to any) error {
 
 // Parse reads one JSON value of any kind. It returns the types that encoding/json returns for an any, with json.Number for numbers.
 func Parse(text []byte) (any, error) {
-	text, err := textfile.Decode(text)
+	dec, err := newDecoder(text)
 	if err != nil {
 		return nil, err
 	}
-	if err := check(text); err != nil {
-		return nil, err
-	}
-	dec := json.NewDecoder(bytes.NewReader(text))
 	dec.UseNumber()
 	return parseValue(dec)
 }
@@ -116,21 +111,13 @@ func parseValue(dec *json.Decoder) (any, error) {
 
 func parseObject(dec *json.Decoder) (any, error) {
 	object := map[string]any{}
-	for dec.More() {
-		token, err := dec.Token()
-		if err != nil {
-			return nil, err
+	return object, readKeys(dec, func(key string, repeated bool) (err error) {
+		if repeated {
+			return repeatedKey(key)
 		}
-		key, _ := token.(string)
-		if _, seen := object[key]; seen {
-			return nil, repeatedKey(key)
-		}
-		if object[key], err = parseValue(dec); err != nil {
-			return nil, err
-		}
-	}
-	_, err := dec.Token() // the end
-	return object, err
+		object[key], err = parseValue(dec)
+		return err
+	})
 }
 
 func parseArray(dec *json.Decoder) (any, error) {
@@ -153,17 +140,20 @@ var (
 	errHalfCharacter = errors.New(`half a character (\ud800 to \udfff)`)
 )
 
-// check returns an error if text is not JSON, or has characters that encoding/json would replace.
-func check(text []byte) error {
+// newDecoder returns an error if text is not JSON, or has characters that encoding/json would replace.
+func newDecoder(text []byte) (*json.Decoder, error) {
+	text, err := textfile.Decode(text)
 	switch {
+	case err != nil:
+		return nil, err
 	case !json.Valid(text):
-		return json.Unmarshal(text, new(json.RawMessage)) // its error states the reason
+		return nil, json.Unmarshal(text, new(json.RawMessage)) // its error states the reason
 	case !utf8.Valid(text):
-		return errNotUTF8
+		return nil, errNotUTF8
 	case hasLoneSurrogate(text):
-		return errHalfCharacter
+		return nil, errHalfCharacter
 	}
-	return nil
+	return json.NewDecoder(bytes.NewReader(text)), nil
 }
 
 // hasLoneSurrogate reports whether valid JSON escapes only one half of a character that takes two

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/ha/doozer/internal/freeaddr"
 	"regexp"
 	"slices"
 	"strconv"
@@ -134,4 +135,16 @@ func findSlot(ctx context.Context, c *client.Client, id string) (slot client.Fil
 		}
 	}
 	return slot, nil
+}
+
+// FreeAddrs returns an address for each host, at which no program listens. See freeaddr.Reserve.
+func FreeAddrs(hosts ...string) (addrs []string, err error) { return freeaddr.Reserve(hosts...) }
+
+// FreeAddr returns an address of 127.0.0.1 at which no program listens. See freeaddr.Reserve.
+func FreeAddr() (string, error) {
+	addrs, err := FreeAddrs("127.0.0.1")
+	if err != nil {
+		return "", err
+	}
+	return addrs[0], nil
 }

@@ -37,7 +37,7 @@ func (n *Network) Listen(addr string) (net.Listener, error) {
 	if n.listeners == nil {
 		n.listeners = make(map[string]*listener)
 	}
-	l := &listener{network: n, port: port, addr: address(net.JoinHostPort(host, port)), backlog: make(chan net.Conn, maxBacklog), closed: make(chan struct{})}
+	l := &listener{network: n, port: port, addr: address(net.JoinHostPort(host, port)), backlog: make(chan net.Conn, maxBacklog)}
 	n.listeners[port] = l
 	return l, nil
 }
@@ -48,20 +48,15 @@ func (n *Network) dial(addr string) (net.Conn, error) {
 		return nil, err
 	}
 	n.mu.Lock()
-	l := n.listeners[port]
+	defer n.mu.Unlock()
 	n.lastPort++
-	from := address(net.JoinHostPort("127.0.0.1", strconv.Itoa(n.lastPort)))
-	n.mu.Unlock()
-	if l != nil {
-		mine, other := newPair(from, l.addr)
-		select {
-		case <-l.closed:
-		case l.backlog <- other:
-			return mine, nil
-		default:
-		}
+	l := n.listeners[port]
+	if l == nil || len(l.backlog) == maxBacklog {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: fmt.Errorf("%s: %w", addr, syscall.ECONNREFUSED)}
 	}
-	return nil, &net.OpError{Op: "dial", Net: "tcp", Err: fmt.Errorf("%s: %w", addr, syscall.ECONNREFUSED)}
+	mine, other := newPair(address(fmt.Sprint("127.0.0.1:", n.lastPort)), l.addr)
+	l.backlog <- other
+	return mine, nil
 }
 
 // address is a net.Addr. It has the same text as that of a TCP connection.
@@ -77,19 +72,15 @@ type listener struct {
 	network *Network
 	port    string
 	addr    address
-	backlog chan net.Conn
-	once    sync.Once
-	closed  chan struct{}
+	backlog chan net.Conn // written and closed under the network's mutex
 }
 
 // Accept implements net.Listener.
 func (l *listener) Accept() (net.Conn, error) {
-	select {
-	case <-l.closed:
-		return nil, net.ErrClosed
-	case c := <-l.backlog:
+	if c, ok := <-l.backlog; ok {
 		return c, nil
 	}
+	return nil, net.ErrClosed
 }
 
 // Addr implements net.Listener.
@@ -97,20 +88,15 @@ func (l *listener) Addr() net.Addr { return l.addr }
 
 // Close implements net.Listener. It ends the connections that were not accepted.
 func (l *listener) Close() error {
-	err := errors.New("closed twice")
-	l.once.Do(func() {
-		l.network.mu.Lock()
-		delete(l.network.listeners, l.port)
-		l.network.mu.Unlock()
-		close(l.closed)
-		err = nil
-	})
-	for {
-		select {
-		case c := <-l.backlog:
-			c.Close()
-		default:
-			return err
-		}
+	l.network.mu.Lock()
+	defer l.network.mu.Unlock()
+	if l.network.listeners[l.port] != l {
+		return errors.New("closed twice")
 	}
+	delete(l.network.listeners, l.port)
+	close(l.backlog)
+	for c := range l.backlog {
+		c.Close()
+	}
+	return nil
 }

@@ -2,6 +2,8 @@ package access
 
 import (
 	"bytes"
+	"github.com/ha/doozer/internal/verbs"
+	"github.com/ha/doozer/proto"
 
 	"github.com/ha/doozer/internal/rights"
 )
@@ -43,4 +45,9 @@ func LevelOf(u *rights.User) Level {
 		return Write
 	}
 	return Read
+}
+
+// Allows reports whether a client at this level may use a verb. One that the protocol does not have needs Write.
+func (l Level) Allows(verb proto.Request_Verb) bool {
+	return l >= Level(verbs.Protocol().Info(verb).Access)
 }

@@ -2,6 +2,9 @@ package secure
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -139,4 +142,70 @@ func (r *reminder) isDue(now, end time.Time, lasts time.Duration) bool {
 	}
 	r.lastTime, r.expired = now, expired
 	return true
+}
+
+// The protocol names for ALPN. A client that connects to the wrong port gets an error immediately. A client without
+// ALPN is accepted.
+const (
+	protocol = "doozer"
+	pages    = "http/1.1"
+)
+
+// tlsConfig returns the common settings of both ends. It allows only TLS 1.3, which all Doozer clients with TLS and
+// all current browsers support. There are no session tickets: connections last long, and a client must not return
+// with one after its certificate has become invalid.
+func (k *keys) tlsConfig(speaks string) *tls.Config {
+	return &tls.Config{MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true,
+		NextProtos: []string{speaks}, Certificates: k.own}
+}
+
+// serverConfig returns the settings for one accepted connection. Client certificates are checked after the handshake,
+// so that the client can get a useful error.
+func (k *keys) serverConfig(speaks string, asks tls.ClientAuthType) *tls.Config {
+	cfg := k.tlsConfig(speaks)
+	cfg.ClientAuth = asks
+	return cfg
+}
+
+// Page returns the settings for the listener of a web server. If clients is true, browsers are asked for a
+// certificate, and Client checks it. Otherwise they are not, because a browser would ask its user.
+func (k *Keys) Page(clients bool) *tls.Config {
+	asks := tls.NoClientCert
+	if clients {
+		asks = tls.RequestClientCert
+	}
+	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		return k.keys.Load().serverConfig(pages, asks), nil
+	}}
+}
+
+var errNone = errors.New("none was shown")
+
+// Node returns an error if the other end of a connection cannot be a node. A node needs a server certificate, so that
+// client certificates can be issued to clients only.
+func (k *Keys) Node(state *tls.ConnectionState) error {
+	if err := k.keys.Load().verifyPeer(state, x509.ExtKeyUsageServerAuth); err != nil {
+		return fmt.Errorf("a node needs a certificate for servers: %w", err)
+	}
+	return nil
+}
+
+// Client returns an error if the other end of a connection cannot be a client, where clients need a certificate. A
+// node's certificate is accepted too.
+func (k *Keys) Client(state *tls.ConnectionState) error { return k.keys.Load().verifyClient(state) }
+
+func (k *keys) verifyClient(state *tls.ConnectionState) error {
+	if err := k.verifyPeer(state, x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth); err != nil {
+		return fmt.Errorf("clients need a certificate here: %w", err)
+	}
+	return nil
+}
+
+// verifyPeer verifies the certificate of the other end for any of the uses.
+func (k *keys) verifyPeer(state *tls.ConnectionState, uses ...x509.ExtKeyUsage) error {
+	if state == nil || len(state.PeerCertificates) == 0 {
+		return errNone
+	}
+	_, err := k.verifyChain(state.PeerCertificates, uses...)
+	return err
 }

@@ -40,9 +40,9 @@ type Changes struct {
 
 	// Next returns very large revisions in parts. If the latest one is incomplete, its last visible change waits here until it is
 	// known whether others follow.
-	incomplete int64
-	held       []store.Event
-	heldNumber int
+	incomplete    int64
+	delayed       []store.Event
+	delayedNumber int
 }
 
 // numbered is a revision of which n changes have a number so far.
@@ -155,9 +155,9 @@ func (c *Changes) dropReceived(events []store.Event) []store.Event {
 func (c *Changes) selectRead(events []store.Event) []store.Event {
 	c.numbers = c.numbers[:0]
 	events = c.number(events)
-	if len(c.held) > 0 {
-		events, c.numbers = slices.Insert(events, 0, c.held...), slices.Insert(c.numbers, 0, c.heldNumber)
-		c.held = c.held[:0]
+	if len(c.delayed) > 0 {
+		events, c.numbers = slices.Insert(events, 0, c.delayed...), slices.Insert(c.numbers, 0, c.delayedNumber)
+		c.delayed = c.delayed[:0]
 	}
 	also := c.read
 	if c.earlier.rev == c.begun {
@@ -171,9 +171,9 @@ func (c *Changes) selectRead(events []store.Event) []store.Event {
 
 // selectAgain removes the changes that new rules hide.
 func (c *Changes) selectAgain(events []store.Event) []store.Event {
-	if len(c.held) > 0 {
-		events, c.numbers = append(events, c.held...), append(c.numbers, c.heldNumber)
-		c.held = c.held[:0]
+	if len(c.delayed) > 0 {
+		events, c.numbers = append(events, c.delayed...), append(c.numbers, c.delayedNumber)
+		c.delayed = c.delayed[:0]
 	}
 	if shown := shows(c.user, c.glob); shown != nil {
 		events = c.hide(events, func(ev *store.Event) bool { return !shown(ev.Path) })
@@ -221,7 +221,7 @@ func (c *Changes) hide(events []store.Event, hidden func(ev *store.Event) bool) 
 	return events[:kept]
 }
 
-// endRevisions sets More as it is without hidden changes. It holds the last change of an incomplete revision if the rest of that may be
+// endRevisions sets More as it is without hidden changes. It delays the last change of an incomplete revision if the rest of that may be
 // hidden.
 func (c *Changes) endRevisions(events []store.Event) []store.Event {
 	markRevisions(events, 1)
@@ -237,7 +237,7 @@ func (c *Changes) endRevisions(events []store.Event) []store.Event {
 		events[last].More = true
 		return events
 	}
-	c.held, c.heldNumber = append(c.held, events[last]), c.numbers[len(c.numbers)-1]
+	c.delayed, c.delayedNumber = append(c.delayed, events[last]), c.numbers[len(c.numbers)-1]
 	c.numbers = c.numbers[:len(c.numbers)-1]
 	return slices.Delete(events, last, last+1)
 }

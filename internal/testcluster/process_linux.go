@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // dieWithParent makes the kernel kill a process when this program dies. The process has a group of its own, so Ctrl-C on
@@ -25,4 +26,11 @@ func standsStill(pid int) bool {
 		}
 	}
 	return true
+}
+
+// sleep is time.Sleep, which can last a millisecond too long.
+func sleep(d time.Duration) {
+	left := syscall.NsecToTimespec(int64(d))
+	for syscall.Nanosleep(&left, &left) == syscall.EINTR {
+	}
 }

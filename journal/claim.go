@@ -31,7 +31,12 @@ func (c *Claim) Take(dir string) (id string, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("%s: %w", dir, err)
 	}
-	return ReadID(dir)
+
+	id, err = ReadID(dir)
+	if errors.Is(err, fs.ErrPermission) && c != nil && c.lock != nil {
+		err = fmt.Errorf("%w: locks keep readers away on this file system, as on SMB: use a local disk, or NFS", err)
+	}
+	return id, err
 }
 
 func (c *Claim) lockID(path string) error {

@@ -54,6 +54,8 @@ func TestBadWaitsForFiles(t *testing.T) {
 		why    string
 	}{
 		"d/x?wait=5":               {400, "wait needs newer"},
+		"d/x?newer=&wait=5":        {400, "wait needs newer"},
+		"d/x?newer=5&wait=":        {400, "newer needs wait"},
 		"d/x?newer=5":              {400, "newer needs wait"},
 		"d/x?newer=1&wait=x":       {400, "has to be a number"},
 		"d/x?newer=1&wait=5&rev=1": {400, "give one of them"},

@@ -159,7 +159,7 @@ const (
 // newer returns the parameters newer and wait, which belong together.
 func (q *query) newer() (rev int64, wait time.Duration) {
 	rev, wait = q.number("newer"), q.wait()
-	switch hasRev, hasWait := q.values.Has("newer"), q.values.Has("wait"); {
+	switch hasRev, hasWait := q.values.Get("newer") != "", q.values.Get("wait") != ""; {
 	case hasWait && !hasRev:
 		q.fail("wait needs newer, the revision of the file that you know, or 0 if there was none")
 	case hasRev && !hasWait:

@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/childlink"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/notify"
+	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/ownhosts"
 	"github.com/ha/doozer/internal/quantity"
@@ -84,7 +85,7 @@ It runs until it is interrupted.
 			fs.StringVar(&cfg.childLog, "child", "", "only doozerd sets this, to the level and the `format` of its log")
 			return func(ctx context.Context, e *env, args []string) error {
 				if cfg.node != "" {
-					if recovers, err := cfg.followNodeOf(cfg.node, givenFlags(fs)); err != nil {
+					if recovers, err := cfg.followNodeOf(cfg.node, settings.Given(fs)); err != nil {
 						return err
 					} else if !recovers {
 						fmt.Fprintf(e.errs, "doozer-backup: %s does not set recover, so its node needs no journal\n", cfg.node)
@@ -140,13 +141,6 @@ func (cfg *runConfig) validate() error {
 	return nil
 }
 
-// givenFlags returns the names of the flags that the command line has.
-func givenFlags(fs *flag.FlagSet) map[string]bool {
-	given := make(map[string]bool)
-	fs.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	return given
-}
-
 // newMemberKeep is what a new journal of a member keeps, unless flags say otherwise. Journals of earlier releases continue to keep
 // 30 days and 10 GiB, while there is room.
 var newMemberKeep = journal.Retention{Age: 24 * time.Hour, Bytes: 2e9}
@@ -163,7 +157,7 @@ func limitKeep(keep journal.Retention, size int64) journal.Retention {
 // at most about as many bytes of changes after a snapshot as in it. Such a journal is a part of each installation, so its
 // size has a limit.
 func (cfg *runConfig) setMemberDefaults(fs *flag.FlagSet) {
-	given := givenFlags(fs)
+	given := settings.Given(fs)
 	if !given["snapshot-size"] {
 		cfg.snapshotBytes = 16 << 20
 	}

@@ -18,7 +18,7 @@ import (
 
 // hello returns the hello of a node that does not belong to the cluster.
 func hello() *proto.Hello {
-	return &proto.Hello{Version: 3, Newest: 7, Cluster: "local", Alpha: consensus.DefaultAlpha, Id: "STRANGERSTRANGER", Addr: "127.0.0.1:1"}
+	return &proto.Hello{Version: 3, Newest: 9, Cluster: "local", Alpha: consensus.DefaultAlpha, Id: "STRANGERSTRANGER", Addr: "127.0.0.1:1"}
 }
 
 // greet sends a hello as a peer.

@@ -62,7 +62,7 @@ type conn struct {
 	requests requestTable
 	scratch  scratch
 	batches  []*readBatch // to be used again
-	held     heldWrites
+	delayed  delayedWrites
 	jobs     []func() // long reads that wait for a worker
 	workers  int
 	streams  int

@@ -76,7 +76,7 @@ func (c *conn) close() {
 	defer c.mu.Unlock()
 	c.closed = true
 	c.jobs = nil
-	c.dropHeldWritesLocked()
+	c.dropDelayedWritesLocked()
 	c.answerCheckinsLocked()
 	c.room.Broadcast()
 }

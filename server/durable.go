@@ -9,7 +9,7 @@ import (
 )
 
 // This file is how the answers to writes wait until the writes are on disk at a majority of the journals. A write is agreed
-// on and applied as usual. Then its answer waits in the connection's heldWrites, and the node's durable.Tracker wakes the
+// on and applied as usual. Then its answer waits in the connection's delayedWrites, and the node's durable.Tracker wakes the
 // connection.
 
 // needOf returns when a write may be answered: the current request, which proposes a mutation. An error means that it cannot become
@@ -21,15 +21,15 @@ func (c *conn) needOf(mutation []byte) (durable.Need, error) {
 	return c.cfg.Durable.NeedOfWrite(mutation, c.call.Durable)
 }
 
-// heldWrites are the answers of a connection that wait until writes are durable.
-type heldWrites struct {
-	writes []heldWrite    // the lowest revision first
+// delayedWrites are the answers of a connection that wait until writes are durable.
+type delayedWrites struct {
+	writes []delayedWrite // the lowest revision first
 	waiter durable.Waiter // waits for the first one
 	limit  *time.Timer    // fires when one of them may have waited for too long; nil: there was none yet
 	timed  bool           // limit runs
 }
 
-type heldWrite struct {
+type delayedWrite struct {
 	slot  int32
 	rev   int64 // the write's own
 	until int64 // the answer waits until this revision is durable
@@ -37,9 +37,9 @@ type heldWrite struct {
 	err   error // of the store
 }
 
-// holdWriteLocked holds the answer to a write that used revision rev, if it has to wait. err is the store's: then nothing
+// delayWriteLocked delays the answer to a write that used revision rev, if it has to wait. err is the store's: then nothing
 // was written. By default that answer waits, too, because it shows the state that the error is about.
-func (c *conn) holdWriteLocked(i int32, rev int64, err error) bool {
+func (c *conn) delayWriteLocked(i int32, rev int64, err error) bool {
 	t, s := c.cfg.Durable, &c.requests.all[i]
 	if rev == 0 || c.closed || s.silent || !t.MustWait(s.need, err) {
 		return false
@@ -47,8 +47,8 @@ func (c *conn) holdWriteLocked(i int32, rev int64, err error) bool {
 	until := t.NeededRev(rev, err != nil)
 	c.requests.setBytes(i, 0) // the cluster has the write, and this node no longer keeps it for the client
 	c.signalRoomLocked()
-	h := &c.held
-	w := heldWrite{slot: i, rev: rev, until: until, since: time.Now(), err: err}
+	h := &c.delayed
+	w := delayedWrite{slot: i, rev: rev, until: until, since: time.Now(), err: err}
 	at := len(h.writes)
 	for at > 0 && h.writes[at-1].until > until {
 		at--
@@ -68,14 +68,14 @@ func (c *conn) answerDurable() {
 	c.pc.Flush()
 }
 
-// answerDurableLocked answers the held writes that need not wait any longer, and has the tracker wake the connection for
+// answerDurableLocked answers the delayed writes that need not wait any longer, and has the tracker wake the connection for
 // the next one.
 func (c *conn) answerDurableLocked() {
-	h, t := &c.held, c.cfg.Durable
+	h, t := &c.delayed, c.cfg.Durable
 	t.Remove(&h.waiter)
 	for {
 		durable, byDefault := t.Rev(), t.ByDefault()
-		h.writes = slices.DeleteFunc(h.writes, func(w heldWrite) bool {
+		h.writes = slices.DeleteFunc(h.writes, func(w delayedWrite) bool {
 			if w.until > durable && t.MustWait(c.requests.all[w.slot].need, w.err) {
 				return false
 			}
@@ -94,11 +94,11 @@ func (c *conn) answerDurableLocked() {
 		}
 		t.Remove(&h.waiter)
 	}
-	c.limitHeldLocked()
+	c.limitDelayLocked()
 }
 
-// answerWriteLocked answers a held write, which is durable or has waited for too long.
-func (c *conn) answerWriteLocked(w *heldWrite, inTime bool) {
+// answerWriteLocked answers a delayed write, which is durable or has waited for too long.
+func (c *conn) answerWriteLocked(w *delayedWrite, inTime bool) {
 	r := reply{flags: valid | done, rev: w.rev, err: w.err}
 	switch {
 	case w.err == nil && !inTime:
@@ -109,29 +109,29 @@ func (c *conn) answerWriteLocked(w *heldWrite, inTime bool) {
 	c.finishLocked(w.slot, &r)
 }
 
-// limitHeldLocked ensures that each held write is answered in time.
-func (c *conn) limitHeldLocked() {
-	h := &c.held
+// limitDelayLocked ensures that each delayed write is answered in time.
+func (c *conn) limitDelayLocked() {
+	h := &c.delayed
 	if h.timed {
 		return
 	}
 	h.timed = true
-	oldest := slices.MinFunc(h.writes, func(a, b heldWrite) int { return a.since.Compare(b.since) })
+	oldest := slices.MinFunc(h.writes, func(a, b delayedWrite) int { return a.since.Compare(b.since) })
 	left := time.Until(oldest.since.Add(c.cfg.Durable.WriteLimit))
 	if h.limit == nil {
-		h.limit = time.AfterFunc(left, c.expireHeld)
+		h.limit = time.AfterFunc(left, c.expireDelayed)
 	} else {
 		h.limit.Reset(left)
 	}
 }
 
-// expireHeld answers the held writes that have waited for too long.
-func (c *conn) expireHeld() {
+// expireDelayed answers the delayed writes that have waited for too long.
+func (c *conn) expireDelayed() {
 	c.mu.Lock()
-	h := &c.held
+	h := &c.delayed
 	h.timed = false
 	begun := time.Now().Add(-c.cfg.Durable.WriteLimit)
-	h.writes = slices.DeleteFunc(h.writes, func(w heldWrite) bool {
+	h.writes = slices.DeleteFunc(h.writes, func(w delayedWrite) bool {
 		if w.since.After(begun) {
 			return false
 		}
@@ -145,9 +145,9 @@ func (c *conn) expireHeld() {
 	c.pc.Flush()
 }
 
-// dropHeldWritesLocked forgets the held writes of a connection that ends.
-func (c *conn) dropHeldWritesLocked() {
-	h := &c.held
+// dropDelayedWritesLocked forgets the delayed writes of a connection that ends.
+func (c *conn) dropDelayedWritesLocked() {
+	h := &c.delayed
 	h.writes = nil
 	if h.limit == nil {
 		return

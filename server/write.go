@@ -156,7 +156,7 @@ func (c *conn) Complete(tag uint64, seqn int64, err error) {
 		c.delayCheckinLocked(i)
 		return
 	}
-	if c.cfg.Durable.IsOn() && c.holdWriteLocked(i, seqn, err) {
+	if c.cfg.Durable.IsOn() && c.delayWriteLocked(i, seqn, err) {
 		return
 	}
 	c.finishLocked(i, &reply{flags: valid | done, rev: seqn, err: err})

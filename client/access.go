@@ -7,9 +7,9 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Access sets the secret of the client, and presents it to the current node and to each node that the client connects
-// to later. It replaces the previous secret. If the node refuses it, the error matches [ErrPermission], and the
-// previous secret stays.
+// Access sets the secret of the client, and presents it to the current node and to each node that
+// the client connects to later. It replaces the previous secret. If the node refuses it, the error
+// matches [ErrPermission], and the previous secret stays.
 func (c *Client) Access(ctx context.Context, secret string) error {
 	cn := c.conns.current.Load()
 	for {
@@ -32,17 +32,19 @@ func (c *Client) Access(ctx context.Context, secret string) error {
 	}
 }
 
-// presentSecret has a node let a new connection in. While the secret of the configuration is replaced, some nodes know only the
-// one before it.
+// presentSecret has a node let a new connection in. While the secret of the configuration is
+// replaced, some nodes know only the one before it.
 func (d *dialer) presentSecret(ctx context.Context, cn *conn, secret string) error {
 	err := cn.presentSecret(ctx, secret, secret)
-	if errors.Is(err, ErrPermission) && d.cfg.OldSecret != "" && secret == d.cfg.Secret && cn.presentSecret(ctx, d.cfg.OldSecret, secret) == nil {
+	if errors.Is(err, ErrPermission) && d.cfg.OldSecret != "" && secret == d.cfg.Secret &&
+		cn.presentSecret(ctx, d.cfg.OldSecret, secret) == nil {
 		return nil
 	}
 	return err
 }
 
-// presentSecret has the node let this connection in. Afterwards the connection counts as one that knows the secret inPlaceOf.
+// presentSecret has the node let this connection in. Afterwards the connection counts as one that
+// knows the secret inPlaceOf.
 func (c *conn) presentSecret(ctx context.Context, secret, inPlaceOf string) error {
 	cl := newCall(proto.Request_ACCESS)
 	cl.msg.Value = []byte(secret)

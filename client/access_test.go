@@ -63,7 +63,8 @@ func (w *fakeCluster) guarded(before func(addr string, q *proto.Request)) {
 	}
 }
 
-// If Access sets a secret while the client moves to another node, that node receives the secret too.
+// If Access sets a secret while the client moves to another node, that node receives the secret
+// too.
 func TestAccessDuringMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
@@ -76,6 +77,7 @@ func TestAccessDuringMove(t *testing.T) {
 				<-hold
 			}
 		})
+
 		c.conns.suggestMove(c.conns.current.Load(), ErrNoQuorum)
 		synctest.Wait() // b has received the majority check, but has not answered
 		assert.Equal(t, nil, c.Access(t.Context(), "s"))
@@ -103,11 +105,13 @@ func TestAccessBesideFailures(t *testing.T) {
 					time.Sleep(37 * time.Millisecond)
 				}
 			})
+
 			time.Sleep(time.Duration(wait) * 7 * time.Millisecond)
 			assert.Equal(t, nil, c.Access(t.Context(), "s"))
 			for range 20 {
 				assert.Equal(t, nil, c.Nop(t.Context()))
 			}
+
 			wg.Wait()
 			assert.Equal(t, nil, c.Nop(t.Context()))
 			c.Close()
@@ -182,7 +186,8 @@ func TestOldSecretOfConfig(t *testing.T) {
 		c.Close()
 
 		w.locked("old")
-		for _, uri := range []string{"doozer:?ca=a:1&sk=new", "doozer:?ca=a:1&sk=other"} { // the address has another secret
+		for _, uri := range []string{"doozer:?ca=a:1&sk=new", "doozer:?ca=a:1&sk=other"} {
+			// the address has another secret
 			_, err = cfg.Dial(t.Context(), uri)
 			assert.T(t, errors.Is(err, ErrPermission), err)
 		}
@@ -216,8 +221,8 @@ func TestNoSecret(t *testing.T) {
 	})
 }
 
-// When the nodes no longer accept the secret, waiting and new calls return that. The client keeps trying, as rarely
-// as for unreachable nodes, and another secret makes it work again.
+// When the nodes no longer accept the secret, waiting and new calls return that. The client keeps
+// trying, as rarely as for unreachable nodes, and another secret makes it work again.
 func TestSecretChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
@@ -249,8 +254,8 @@ func TestSecretChanges(t *testing.T) {
 	})
 }
 
-// If two of three nodes refuse the secret, one dead node makes no difference. If one foreign node refuses it while
-// the others are dead, the client keeps waiting.
+// If two of three nodes refuse the secret, one dead node makes no difference. If one foreign node
+// refuses it while the others are dead, the client keeps waiting.
 func TestSecretDeniedByMost(t *testing.T) {
 	for _, dead := range []int{1, 2} {
 		synctest.Test(t, func(t *testing.T) {
@@ -261,10 +266,12 @@ func TestSecretDeniedByMost(t *testing.T) {
 			c := w.client(cfg, "a:1", "b:1", "c:1")
 			synctest.Wait()
 			w.locked("t")
+
 			for i, addr := range []string{"a:1", "b:1", "c:1"} {
 				w.do(addr, func(a *fakeMember) { a.refuse = i < dead })
 				w.cut(addr)
 			}
+
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			err := c.Nop(ctx)
@@ -276,7 +283,8 @@ func TestSecretDeniedByMost(t *testing.T) {
 	}
 }
 
-// A secret that is brought while nodes are about to deny the one before is tried, whatever they say.
+// A secret that is brought while nodes are about to deny the one before is tried, whatever they
+// say.
 func TestSecretDuringDenial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1")
@@ -297,6 +305,7 @@ func TestSecretDuringDenial(t *testing.T) {
 				return quick(q)
 			}
 		})
+
 		w.cut("a:1")
 		assert.T(t, errors.Is(c.Nop(t.Context()), ErrPermission))
 		time.Sleep(500 * time.Millisecond) // the next attempt is on its way
@@ -307,7 +316,8 @@ func TestSecretDuringDenial(t *testing.T) {
 	})
 }
 
-// Config.Admit reads with the secret; and one that may not read says nothing about whose node it is.
+// Config.Admit reads with the secret; and one that may not read says nothing about whose node it
+// is.
 func TestAdmitWithSecret(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1")

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// backoff returns the pause before a round of attempts: none before the first, and then twice as long each time, up
-// to max. The second half of each pause is random.
+// backoff returns the pause before a round of attempts: none before the first, and then twice as
+// long each time, up to max. The second half of each pause is random.
 func backoff(round int, max time.Duration) time.Duration {
 	if round == 0 {
 		return 0

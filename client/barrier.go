@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// A Barrier makes clients wait while at least one session holds it. Each holder has an ephemeral file in the
-// directory at its path.
+// A Barrier makes clients wait while at least one session holds it. Each holder has an ephemeral
+// file in the directory at its path.
 type Barrier struct {
 	client *Client
 	path   string
@@ -15,9 +15,9 @@ type Barrier struct {
 // Barrier returns the barrier at a path.
 func (c *Client) Barrier(path string) *Barrier { return &Barrier{c, path} }
 
-// Hold closes the barrier until release is called or the session ends. Several sessions can hold it. An error of
-// release means that ctx ended before the outcome was certain. It then continues in the background. The error is
-// [ErrTooManyLocks] if the session has [MaxLocks] locks.
+// Hold closes the barrier until release is called or the session ends. Several sessions can hold
+// it. An error of release means that ctx ended before the outcome was certain. It then continues in
+// the background. The error is [ErrTooManyLocks] if the session has [MaxLocks] locks.
 func (b *Barrier) Hold(ctx context.Context, s *Session) (release func(context.Context) error, err error) {
 	ctx, cancel := s.joinContext(ctx)
 	defer cancel()

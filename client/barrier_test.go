@@ -33,6 +33,7 @@ func TestBarrier(t *testing.T) {
 			t.Fatalf("it opened too early: %v", err)
 		default:
 		}
+
 		assert.Equal(t, nil, s.Close(shortContext(t)))
 		assert.Equal(t, nil, <-opened)
 		_, err = b.Hold(shortContext(t), s)

@@ -16,6 +16,7 @@ func startEcho(b *testing.B) (addr string) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	b.Cleanup(func() { l.Close() })
 	go func() {
 		for {
@@ -55,6 +56,7 @@ func BenchmarkSet(b *testing.B) {
 				b.Fatal(err)
 			}
 			defer c.Close()
+
 			value := make([]byte, 64)
 			var left atomic.Int64
 			left.Store(int64(b.N))

@@ -64,7 +64,8 @@ func (c *Client) freeCall(cl *call) {
 	c.calls.Put(cl)
 }
 
-// do makes a request. If a write may have reached a node but was not answered, its outcome is unknown.
+// do makes a request. If a write may have reached a node but was not answered, its outcome is
+// unknown.
 func (c *Client) do(ctx context.Context, cl *call) (reply, error) {
 	r := c.askNodes(ctx, cl)
 	if r.err == nil && cl.msg.Durable != nil && !r.has(proto.Response_DURABLE) {
@@ -80,8 +81,8 @@ func (c *Client) do(ctx context.Context, cl *call) (reply, error) {
 	return r, r.err
 }
 
-// askNodes sends the call to the current node, and to others if that node fails or refuses it, until there is an
-// answer or no other node may be asked.
+// askNodes sends the call to the current node, and to others if that node fails or refuses it,
+// until there is an answer or no other node may be asked.
 func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 	began := time.Now()
 	cn := c.conns.current.Load()
@@ -93,6 +94,7 @@ func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 		if r.err == nil {
 			return r
 		}
+
 		switch r.nextStep(cl.repeatable()) {
 		case returnReply:
 			if errors.Is(r.err, ErrOutcomeUnknown) && !errors.Is(r.err, ErrNotDurable) {
@@ -122,11 +124,15 @@ func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 	}
 }
 
-// errOldNode is the result of a durable write if the node does not know durable writes, and ignored that it was to be one.
-var errOldNode = &Error{Code: ErrNotDurable.Code, Detail: ErrNotDurable.Detail + ": the write was applied, but the node is of a release without durable writes"}
+// errOldNode is the result of a durable write if the node does not know durable writes, and ignored
+// that it was to be one.
+var errOldNode = &Error{
+	Code:   ErrNotDurable.Code,
+	Detail: ErrNotDurable.Detail + ": the write was applied, but the node is of a release without durable writes",
+}
 
-// findOtherNode is moveForCall, limited to Config.GiveUp since the call began. After that it returns nil, so that the
-// refusal is the answer: it says more than a timeout.
+// findOtherNode is moveForCall, limited to Config.GiveUp since the call began. After that it
+// returns nil, so that the refusal is the answer: it says more than a timeout.
 func (c *Client) findOtherNode(ctx context.Context, began time.Time, from *conn, cl *call, why error) (*conn, error) {
 	limit := c.conns.cfg.GiveUp
 	if limit == 0 {
@@ -141,8 +147,8 @@ func (c *Client) findOtherNode(ctx context.Context, began time.Time, from *conn,
 	return next, err
 }
 
-// moveForCall leaves a node that refused a call. It returns the connection to another one that may accept the call,
-// or nil.
+// moveForCall leaves a node that refused a call. It returns the connection to another one that may
+// accept the call, or nil.
 func (c *Client) moveForCall(ctx context.Context, from *conn, cl *call, why error) (*conn, error) {
 	if !errors.Is(why, ErrTooLate) || cl.asksPastRev() {
 		return c.conns.moveAway(ctx, from, why)
@@ -153,8 +159,8 @@ func (c *Client) moveForCall(ctx context.Context, from *conn, cl *call, why erro
 	return nil, nil
 }
 
-// maxRefusals is the number of nodes that may refuse a request before their refusal is the answer. Lost connections
-// do not count.
+// maxRefusals is the number of nodes that may refuse a request before their refusal is the answer.
+// Lost connections do not count.
 const maxRefusals = 3
 
 // nextStep is what to do after an answer or a failure.
@@ -166,13 +172,14 @@ const (
 	retryOnOtherNode                 // the node refused, but another one may accept the request
 )
 
-// nextStep returns what to do after an answer. A request that is not repeatable is sent again only if the first
-// attempt certainly had no effect.
+// nextStep returns what to do after an answer. A request that is not repeatable is sent again only
+// if the first attempt certainly had no effect.
 func (r *reply) nextStep(repeatable bool) nextStep {
 	switch {
 	case r.err == nil:
 		return returnReply
-	case errors.Is(r.err, ErrReadonly), errors.Is(r.err, ErrFull), repeatable && (errors.Is(r.err, ErrNoQuorum) || errors.Is(r.err, ErrTooLate)):
+	case errors.Is(r.err, ErrReadonly), errors.Is(r.err, ErrFull),
+		repeatable && (errors.Is(r.err, ErrNoQuorum) || errors.Is(r.err, ErrTooLate)):
 		return retryOnOtherNode
 	case errors.Is(r.err, ErrLost) && (repeatable || !r.sent):
 		return retryOnNextConn
@@ -180,8 +187,8 @@ func (r *reply) nextStep(repeatable bool) nextStep {
 	return returnReply
 }
 
-// historyRev returns the revision in the history that a read needs, if other nodes may be asked for it. Otherwise it
-// returns 0.
+// historyRev returns the revision in the history that a read needs, if other nodes may be asked for
+// it. Otherwise it returns 0.
 func (q *request) historyRev() int64 {
 	switch {
 	case q.verb == proto.Request_WAIT:
@@ -192,7 +199,8 @@ func (q *request) historyRev() int64 {
 	return max(q.rev, 0)
 }
 
-// roundTrip sends the call's request, and waits for the answer or for the end of the context or the connection.
+// roundTrip sends the call's request, and waits for the answer or for the end of the context or the
+// connection.
 func (c *conn) roundTrip(ctx context.Context, cl *call) reply {
 	tag, err := c.sendRequest(ctx, &cl.request, cl, false)
 	if err != nil {

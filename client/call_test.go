@@ -26,13 +26,15 @@ func TestNewVerb(t *testing.T) {
 		assert.T(t, errors.Is(err, ErrOutcomeUnknown), err)
 		assert.Equal(t, [2]int{1, 0}, [2]int{first, second}, info)
 	}
-	first, second, err := loseNode(t, table.With(newVerb, verbs.Info{Does: verbs.Reads, Repeatable: true}).Info(newVerb))
+
+	first, second, err := loseNode(t,
+		table.With(newVerb, verbs.Info{Does: verbs.Reads, Repeatable: true}).Info(newVerb))
 	assert.Equal(t, nil, err)
 	assert.Equal(t, [2]int{1, 1}, [2]int{first, second})
 }
 
-// loseNode makes a request with newVerb, and cuts the connection before the first node answers. It returns how many
-// requests reached each node, and the error.
+// loseNode makes a request with newVerb, and cuts the connection before the first node answers. It
+// returns how many requests reached each node, and the error.
 func loseNode(t *testing.T, info verbs.Info) (first, second int, err error) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
@@ -47,6 +49,7 @@ func loseNode(t *testing.T, info verbs.Info) (first, second int, err error) {
 			_, err := c.do(t.Context(), cl)
 			done <- err
 		}()
+
 		synctest.Wait()
 		w.cut("a:1")
 		err = <-done
@@ -64,7 +67,8 @@ func TestRepeatableVerbs(t *testing.T) {
 		verb := proto.Request_Verb(number)
 		cl := newCall(verb)
 		cl.setRev(5)
-		harmless := access.Read.Allows(verb) && verb != proto.Request_PEER || verb == proto.Request_NOP || verb == proto.Request_SAVED
+		harmless := access.Read.Allows(verb) && verb != proto.Request_PEER || verb == proto.Request_NOP ||
+			verb == proto.Request_SAVED
 		assert.Equal(t, harmless, cl.repeatable(), verb)
 	}
 	renewal := newCall(proto.Request_CHECKIN)

@@ -38,7 +38,8 @@ type caseFile struct {
 
 func (f *caseFile) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, &[]any{&f.value, &f.rev}) }
 
-// Mirrors do the same in all languages. Here the node stays the same one: TestMirrorTooLate loses connections.
+// Mirrors do the same in all languages. Here the node stays the same one: TestMirrorTooLate loses
+// connections.
 func TestMirrorCases(t *testing.T) {
 	b, err := os.ReadFile("testdata/cases.json")
 	assert.Equal(t, nil, err)
@@ -62,6 +63,7 @@ func (c *mirrorCase) play(t *testing.T) {
 	watch := <-first
 	next, stop := iter.Pull2(m.Changes(shortContext(t)))
 	defer stop()
+
 	change, err, _ := next() // all files
 	assert.Equal(t, nil, err)
 	for _, step := range c.Steps[1:] {

@@ -14,7 +14,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// testdata/cases.json says what the clients for Python and TypeScript do. Nodes and the other tools have to agree on paths and texts.
+// testdata/cases.json says what the clients for Python and TypeScript do. Nodes and the other tools
+// have to agree on paths and texts.
 func TestCasesOfOtherLanguages(t *testing.T) {
 	b, err := os.ReadFile("testdata/cases.json")
 	assert.Equal(t, nil, err)
@@ -25,6 +26,7 @@ func TestCasesOfOtherLanguages(t *testing.T) {
 			Text   string
 		}
 	}
+
 	assert.Equal(t, nil, json.Unmarshal(b, &cases))
 	assert.T(t, len(cases.Paths) > 0 && len(cases.Texts) > 0)
 	for _, c := range cases.Paths {
@@ -37,6 +39,7 @@ func TestCasesOfOtherLanguages(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, "/v1/files"+c.Path, u.Path)
 	}
+
 	for _, c := range cases.Texts {
 		text, err := io.ReadAll(textfile.NewReader(strings.NewReader(string(c.Base64))))
 		assert.Equal(t, nil, err)

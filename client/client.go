@@ -12,8 +12,8 @@ const (
 	Dir     = -2 // Stat only: there is a directory
 )
 
-// A Client is a connection to a cluster. It is safe for concurrent use. See the package documentation for how it
-// behaves when nodes fail.
+// A Client is a connection to a cluster. It is safe for concurrent use. See the package
+// documentation for how it behaves when nodes fail.
 type Client struct {
 	conns *connManager
 	calls sync.Pool // of *call
@@ -21,34 +21,38 @@ type Client struct {
 	durable bool // see Durable
 }
 
-// Dial connects to a cluster. uri is one or more node addresses ("host:port,host:port"; the default port is 8046), or
-// a doozer: URI (see [ParseURI]). One reachable node is enough, because the client reads the addresses of the others
-// from the cluster.
+// Dial connects to a cluster. uri is one or more node addresses ("host:port,host:port"; the default
+// port is 8046), or a doozer: URI (see [ParseURI]). One reachable node is enough, because the
+// client reads the addresses of the others from the cluster.
 //
-// The context limits Dial only. Call Close to end the client. The error matches [ErrUnreachable] if no node answered.
+// The context limits Dial only. Call Close to end the client. The error matches [ErrUnreachable] if
+// no node answered.
 func Dial(ctx context.Context, uri string) (*Client, error) {
 	return Config{}.Dial(ctx, uri)
 }
 
-// Durable returns a client whose writes are durable: Set, Del, Commit and SetEphemeral return when a majority of the
-// members' journals has the write on disk. It then survives even if all nodes lose power. Nop returns when all earlier
-// writes are durable, including those of other clients.
+// Durable returns a client whose writes are durable: Set, Del, Commit and SetEphemeral return when
+// a majority of the members' journals has the write on disk. It then survives even if all nodes
+// lose power. Nop returns when all earlier writes are durable, including those of other clients.
 //
 //	rev, err := c.Durable().Set(ctx, path, rev, value)
 //
 // The new client shares the connection of c. Close of either closes both.
 //
-// If the members have no journals, the error is [ErrNoJournals], and nothing was written. If too few journals work, the
-// error is [ErrNotDurable] after about 10 s. Then the write was applied at the returned revision, and readers see it. It
-// becomes durable when the journals work again, and is lost if a majority of the members ends before that. To wait for
-// it, repeat Nop until it succeeds.
+// If the members have no journals, the error is [ErrNoJournals], and nothing was written. If too
+// few journals work, the error is [ErrNotDurable] after about 10 s. Then the write was applied at
+// the returned revision, and readers see it. It becomes durable when the journals work again, and
+// is lost if a majority of the members ends before that. To wait for it, repeat Nop until it
+// succeeds.
 func (c *Client) Durable() *Client { return &Client{conns: c.conns, durable: true} }
 
-// Close closes the connection. Calls and watches that are still open return [ErrClosed]. The result is always nil.
+// Close closes the connection. Calls and watches that are still open return [ErrClosed]. The result
+// is always nil.
 func (c *Client) Close() error {
 	c.conns.close()
 	return nil
 }
 
-// Addr returns the IP address and port of the node that the client is connected to, or was connected to last.
+// Addr returns the IP address and port of the node that the client is connected to, or was
+// connected to last.
 func (c *Client) Addr() string { return c.conns.current.Load().frames.RemoteAddr().String() }

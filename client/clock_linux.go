@@ -6,16 +6,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// moment is a time of a clock that cannot be set and that also counts while the machine sleeps. Go's monotonic clock
-// stops then, so the time of all sleeps is added to it. Programs can be tested in the virtual time of testing/synctest,
-// since the rest is Go's clock.
+// moment is a time of a clock that cannot be set and that also counts while the machine sleeps.
+// Go's monotonic clock stops then, so the time of all sleeps is added to it. Programs can be tested
+// in the virtual time of testing/synctest, since the rest is Go's clock.
 type moment struct {
 	at    time.Time
 	slept time.Duration // since the machine started
 }
 
-// now returns a moment between the begin and the end of the call, also if it is interrupted: Go's clock is read first,
-// and the one that counts sleeps last.
+// now returns a moment between the begin and the end of the call, also if it is interrupted: Go's
+// clock is read first, and the one that counts sleeps last.
 func now() moment {
 	at := time.Now()
 	awake := readClock(unix.CLOCK_MONOTONIC)

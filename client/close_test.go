@@ -8,8 +8,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// Programs end, also while there is no majority, and though they give no deadline: what is to be given up goes
-// with the session anyway.
+// Programs end, also while there is no majority, and though they give no deadline: what is to be
+// given up goes with the session anyway.
 func TestCloseWithoutMajority(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 3, "8s")
@@ -21,13 +21,16 @@ func TestCloseWithoutMajority(t *testing.T) {
 		assert.Equal(t, nil, err)
 		_, rev, err := c.Get(shortContext(t), "/services/x/a")
 		assert.T(t, rev > 0 && err == nil, err)
+
 		for _, n := range nodes[1:] {
 			n.kill(t)
 		}
 		waitForEnd(t, "a session", lost.Done())
 		begun := time.Now()
 		assert.Equal(t, nil, lost.Close(context.Background()))
-		assert.T(t, time.Since(begun) < 4*time.Second, time.Since(begun)) // a node without a majority answers after 4.5 s
+
+		// a node without a majority answers after 4.5 s
+		assert.T(t, time.Since(begun) < 4*time.Second, time.Since(begun))
 		for _, end := range []func(context.Context) error{l.Unlock, s.Close, r.Close} {
 			ended := make(chan struct{})
 			go func() { end(context.Background()); close(ended) }()

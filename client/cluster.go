@@ -12,13 +12,15 @@ import (
 	"github.com/ha/doozer/internal/verbs"
 )
 
-// otherClusterAnswers is the log message for nodes that belong to another cluster than the previous ones.
+// otherClusterAnswers is the log message for nodes that belong to another cluster than the previous
+// ones.
 const otherClusterAnswers = "another cluster answers"
 
-// ErrOtherCluster means that the client has moved to another cluster since a request began, or since it received the
-// revision in the request. For example, all nodes were down, and an empty cluster was started at their addresses. Or the
-// address list of the client names nodes of two clusters. The error also matches [ErrTooLate], or [ErrRevMismatch] for a
-// write. The write was not sent.
+// ErrOtherCluster means that the client has moved to another cluster since a request began, or
+// since it received the revision in the request. For example, all nodes were down, and an empty
+// cluster was started at their addresses. Or the address list of the client names nodes of two
+// clusters. The error also matches [ErrTooLate], or [ErrRevMismatch] for a write. The write was not
+// sent.
 var ErrOtherCluster = errors.New("another cluster has taken the place of the one that the revision is from")
 
 // otherCluster is ErrOtherCluster that also matches the answer of a node.
@@ -30,8 +32,8 @@ type otherCluster struct {
 func (e otherCluster) Error() string   { return e.text }
 func (e otherCluster) Unwrap() []error { return []error{ErrOtherCluster, e.like} }
 
-// cluster is the identity of a cluster, and the revisions that the client has seen from it. All connections to the
-// cluster share it.
+// cluster is the identity of a cluster, and the revisions that the client has seen from it. All
+// connections to the cluster share it.
 type cluster struct {
 	seen atomic.Int64 // the highest revision in an answer
 
@@ -40,10 +42,12 @@ type cluster struct {
 	move     string   // explains to people why the client has moved here
 	replaced *cluster // the previous cluster, if this one has taken its place; nil if Config.OneCluster is set
 
-	mu     sync.Mutex
-	id     string // the content of the file ctl.ID; empty if unknown
-	first  int64  // the revision of that file; later ones are higher
-	origin string // the id of the cluster whose files this one has recovered or restored; known only if there is a previous cluster
+	mu    sync.Mutex
+	id    string // the content of the file ctl.ID; empty if unknown
+	first int64  // the revision of that file; later ones are higher
+	// the id of the cluster whose files this one has recovered or restored; known only if there is
+	// a previous cluster
+	origin string
 }
 
 // setID sets the id of the cluster, if it is unknown.
@@ -82,7 +86,8 @@ func (c *cluster) noteRev(rev int64) {
 	}
 }
 
-// isPast reports whether a revision is certainly from an earlier cluster, because this one has not reached it.
+// isPast reports whether a revision is certainly from an earlier cluster, because this one has not
+// reached it.
 func (c *cluster) isPast(rev int64) bool { return rev <= c.past && rev > c.seen.Load() }
 
 // readClusterID asks the node for the id of its cluster.
@@ -101,8 +106,9 @@ func (c *conn) readOrigin(ctx context.Context) {
 	c.cluster.origin = string(id)
 }
 
-// joinCluster makes the connection share the cluster of the previous one. It returns true if the node belongs to
-// another cluster. Until it returns, only the reader of the connection may use c.cluster.
+// joinCluster makes the connection share the cluster of the previous one. It returns true if the
+// node belongs to another cluster. Until it returns, only the reader of the connection may use
+// c.cluster.
 func (c *conn) joinCluster(before *cluster) (other bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,17 +125,18 @@ func (c *conn) joinCluster(before *cluster) (other bool) {
 	return true
 }
 
-// describeMove explains to people why the client has moved to a node of another cluster. samePlace is whether nodes of the
-// previous cluster had the address to, as well.
+// describeMove explains to people why the client has moved to a node of another cluster. samePlace
+// is whether nodes of the previous cluster had the address to, as well.
 func describeMove(from, to string, samePlace bool) string {
 	if samePlace {
 		return "another cluster has taken the place of the one at " + to
 	}
-	return fmt.Sprintf("%s belongs to another cluster than %s: the address list names nodes of two clusters, or a new cluster has replaced the first one", to, from)
+	return fmt.Sprintf("%s belongs to another cluster than %s: the address list names nodes of two clusters, or a new cluster has replaced the first one",
+		to, from)
 }
 
-// checkCluster returns an error if the request has a revision from another cluster than to, or is a write that must not move
-// there. from is the cluster that was current when the request was made.
+// checkCluster returns an error if the request has a revision from another cluster than to, or is a
+// write that must not move there. from is the cluster that was current when the request was made.
 func (q *request) checkCluster(from, to *cluster) error {
 	switch rev := q.highestRev(); {
 	case from == to && !to.isPast(rev):
@@ -144,7 +151,8 @@ func (q *request) checkCluster(from, to *cluster) error {
 	return otherCluster{ErrRevMismatch, to.move}
 }
 
-// highestRev returns the highest revision in the request that the caller must have read before, or 0.
+// highestRev returns the highest revision in the request that the caller must have read before,
+// or 0.
 func (q *request) highestRev() int64 {
 	rev := q.msg.GetRev()
 	if q.info.Does == verbs.Follows {

@@ -14,8 +14,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// nodeOfClusterID makes a node a member of cluster id, which started at revision 5 and is at rev. It has one file,
-// /m/a, of revision 7.
+// nodeOfClusterID makes a node a member of cluster id, which started at revision 5 and is at rev.
+// It has one file, /m/a, of revision 7.
 func nodeOfClusterID(id string, rev int64, value string) func(*fakeMember) {
 	return func(a *fakeMember) {
 		a.refuse = false
@@ -39,8 +39,8 @@ func nodeOfClusterID(id string, rev int64, value string) func(*fakeMember) {
 	}
 }
 
-// eachSuccessor runs a test with two clusters that replace one at revision 1000: one below that revision, and one
-// above it.
+// eachSuccessor runs a test with two clusters that replace one at revision 1000: one below that
+// revision, and one above it.
 func eachSuccessor(t *testing.T, test func(t *testing.T, w *fakeCluster, c *Client, replace func())) {
 	for _, rev := range []int64{900, 2000} {
 		synctest.Test(t, func(t *testing.T) {
@@ -105,10 +105,12 @@ func TestOtherClusterIsMirrored(t *testing.T) {
 			assert.Equal(t, nil, err)
 			assert.Equal(t, map[string]string{"/m/a": "new"}, viewContents(v))
 		})
+
 		wg.Go(func() {
 			_, err := m.Await(t.Context(), 1001)
 			isOtherCluster(t, ErrTooLate, err)
 		})
+
 		var seen []string
 		for ch, err := range m.Changes(t.Context()) {
 			assert.Equal(t, nil, err)
@@ -120,6 +122,7 @@ func TestOtherClusterIsMirrored(t *testing.T) {
 			synctest.Wait()
 			replace()
 		}
+
 		wg.Wait()
 		assert.Equal(t, []string{"old", "new"}, seen)
 		v, err := m.Next(t.Context(), 1000)
@@ -180,8 +183,9 @@ func recoversCluster(id string) func(*fakeMember) {
 	}
 }
 
-// A list can have the addresses of two clusters. After the first one has failed, the client uses the other one, and says so. No write
-// begins in one of them and ends in the other, unless the second one has recovered the files of the first, or runs at its address.
+// A list can have the addresses of two clusters. After the first one has failed, the client uses
+// the other one, and says so. No write begins in one of them and ends in the other, unless the
+// second one has recovered the files of the first, or runs at its address.
 func TestTwoClustersInOneList(t *testing.T) {
 	const (
 		twoLists = "b:1 belongs to another cluster than a:1: the address list names nodes of two clusters, or a new cluster has replaced the first one"
@@ -219,10 +223,12 @@ func TestTwoClustersInOneList(t *testing.T) {
 				isOtherCluster(t, ErrRevMismatch, err)
 				assert.Equal(t, "set /m/a: "+c.why, err.Error())
 			}
+
 			var began sync.WaitGroup
 			for _, rev := range []int64{Missing, Clobber} {
 				began.Go(func() { set(rev, c.began) })
 			}
+
 			synctest.Wait()
 			w.do(c.addr, func(b *fakeMember) {
 				nodeOfClusterID("B", 2000, "")(b)
@@ -230,6 +236,7 @@ func TestTwoClustersInOneList(t *testing.T) {
 					recoversCluster("A")(b)
 				}
 			})
+
 			began.Wait()
 			set(Clobber, c.laterWrite)
 			if !c.laterWrite {
@@ -253,7 +260,8 @@ func losesQuorum(a *fakeMember) {
 	}
 }
 
-// Nodes of the client's own cluster are taken first, and those of another one if there is no other way.
+// Nodes of the client's own cluster are taken first, and those of another one if there is no other
+// way.
 func TestOwnClusterComesFirst(t *testing.T) {
 	for range 10 {
 		synctest.Test(t, func(t *testing.T) {
@@ -283,7 +291,8 @@ func TestOwnClusterComesFirst(t *testing.T) {
 	}
 }
 
-// A client knows the other nodes as soon as it is connected: the one that it was given may die at once.
+// A client knows the other nodes as soon as it is connected: the one that it was given may die at
+// once.
 func TestFirstNodeDiesAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")

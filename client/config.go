@@ -22,92 +22,107 @@ const (
 	DefaultMaxBackoff = 2 * time.Second
 )
 
-// Files are the names of PEM files for Config.TLS: only CA, or all three if the nodes require a client certificate.
+// Files are the names of PEM files for Config.TLS: only CA, or all three if the nodes require a
+// client certificate.
 type Files = secure.Files
 
-// Config sets how a [Client] connects to its cluster. Fields with the zero value have their default.
+// Config sets how a [Client] connects to its cluster. Fields with the zero value have their
+// default.
 type Config struct {
-	// Pinned makes the client use one node and one connection only. When the connection is lost, all calls and
-	// watches return ErrLost. Tools use it to talk to a particular node.
+	// Pinned makes the client use one node and one connection only. When the connection is lost,
+	// all calls and watches return ErrLost. Tools use it to talk to a particular node.
 	Pinned bool
 
-	// Secret is presented to each node with ACCESS, unless the URI has one (sk): a secret of the cluster, or the name and
-	// secret of a user, as in "deploy:6MSKHYCO3WEZ2U3LTODGJ74JPK". Default: none.
+	// Secret is presented to each node with ACCESS, unless the URI has one (sk): a secret of the
+	// cluster, or the name and secret of a user, as in "deploy:6MSKHYCO3WEZ2U3LTODGJ74JPK".
+	// Default: none.
 	Secret string
 
-	// OldSecret is presented to nodes that refuse Secret. Set it while the secret of the cluster is replaced: until all nodes have
-	// the new secret, some know only the old one. Default: none.
+	// OldSecret is presented to nodes that refuse Secret. Set it while the secret of the cluster is
+	// replaced: until all nodes have the new secret, some know only the old one. Default: none.
 	OldSecret string
 
-	// Keepalive is the time without a byte from the node after which the client asks for a sign of life. After three
-	// times Keepalive without progress, the connection counts as lost. While large values are on their way, the limit
-	// is up to 4 s longer: 1 s for each 256 KiB. Any byte that the node sends or accepts counts as progress, so slow
-	// transfers are not interrupted.
+	// Keepalive is the time without a byte from the node after which the client asks for a sign of
+	// life. After three times Keepalive without progress, the connection counts as lost. While
+	// large values are on their way, the limit is up to 4 s longer: 1 s for each 256 KiB. Any byte
+	// that the node sends or accepts counts as progress, so slow transfers are not interrupted.
 	//
 	// Default: 1 s, but for a Pinned client no check. Negative: no check.
 	Keepalive time.Duration
 
-	// MaxBackoff is the longest pause between two rounds of attempts to reach a node. The first round starts within
-	// 25 ms of the loss, and the second about 50 ms later. Default: 2 s.
+	// MaxBackoff is the longest pause between two rounds of attempts to reach a node. The first
+	// round starts within 25 ms of the loss, and the second about 50 ms later. Default: 2 s.
 	MaxBackoff time.Duration
 
-	// GiveUp limits how long calls and watches wait while no node can be reached. They then return ErrUnreachable. It
-	// also limits how long a refused call may look for another node. The client still tries to connect, and later
-	// calls work once it has found a node. Default: 0, no limit except the contexts of the calls.
+	// GiveUp limits how long calls and watches wait while no node can be reached. They then return
+	// ErrUnreachable. It also limits how long a refused call may look for another node. The client
+	// still tries to connect, and later calls work once it has found a node. Default: 0, no limit
+	// except the contexts of the calls.
 	GiveUp time.Duration
 
-	// Patient makes Dial wait until a node answers or its context ends, so a program can start before its cluster.
-	// Dial still returns at once for errors that waiting cannot solve: an invalid address or a refused secret.
+	// Patient makes Dial wait until a node answers or its context ends, so a program can start
+	// before its cluster. Dial still returns at once for errors that waiting cannot solve: an
+	// invalid address or a refused secret.
 	Patient bool
 
-	// Admit, if not nil, decides whether the client may use a node. It is called for each new connection, also of a
-	// Pinned client, before any call or watch uses it. For example, it can check a file that only the right cluster
-	// has, because another cluster with the same name may use an old address by now.
+	// Admit, if not nil, decides whether the client may use a node. It is called for each new
+	// connection, also of a Pinned client, before any call or watch uses it. For example, it can
+	// check a file that only the right cluster has, because another cluster with the same name may
+	// use an old address by now.
 	//
-	// If Admit returns an error, the client tries other nodes, and this one again later. If there is no other node, the
-	// errors of Dial and of calls match both that error and ErrUnreachable.
+	// If Admit returns an error, the client tries other nodes, and this one again later. If there
+	// is no other node, the errors of Dial and of calls match both that error and ErrUnreachable.
 	//
-	// read returns a file from that node's own copy, which may lag behind. If there is no file, rev is Missing. Several
-	// goroutines may call Admit at once, and Admit may call read from several until it returns. Admit must return when
-	// its context ends: an attempt to connect takes at most 5 s in total.
+	// read returns a file from that node's own copy, which may lag behind. If there is no file, rev
+	// is Missing. Several goroutines may call Admit at once, and Admit may call read from several
+	// until it returns. Admit must return when its context ends: an attempt to connect takes at
+	// most 5 s in total.
 	Admit func(ctx context.Context, read func(path string) (value []byte, rev int64, err error)) error
 
-	// OneCluster is for programs whose writes belong together, such as an import. After the client has moved to another
-	// cluster, all writes fail with ErrOtherCluster, unless that cluster has recovered or restored the files of the first
-	// one. Default: a write fails only if it has a revision of the first cluster, or began before a move to other addresses.
+	// OneCluster is for programs whose writes belong together, such as an import. After the client
+	// has moved to another cluster, all writes fail with ErrOtherCluster, unless that cluster has
+	// recovered or restored the files of the first one. Default: a write fails only if it has a
+	// revision of the first cluster, or began before a move to other addresses.
 	OneCluster bool
 
-	// Journal is the id of the journal that the program writes. The client then uses only the node that recovers the tree
-	// from this journal (doozerd -recover), and presents itself to it as the tool that writes it. Such a node also serves
-	// the tool while it refuses all other clients, because its cluster recovers. If a node has another journal, or none, the
-	// errors of Dial and of calls match [ErrOtherJournal] and ErrUnreachable. Default: none.
+	// Journal is the id of the journal that the program writes. The client then uses only the node
+	// that recovers the tree from this journal (doozerd -recover), and presents itself to it as the
+	// tool that writes it. Such a node also serves the tool while it refuses all other clients,
+	// because its cluster recovers. If a node has another journal, or none, the errors of Dial and
+	// of calls match [ErrOtherJournal] and ErrUnreachable. Default: none.
 	Journal string
 
-	// SessionLabel describes the owner of the client's sessions to people who look at locks and sessions: up to 200 bytes, on
-	// one line. Default: the program, its process id, and the machine.
+	// SessionLabel describes the owner of the client's sessions to people who look at locks and
+	// sessions: up to 200 bytes, on one line. Default: the program, its process id, and the
+	// machine.
 	SessionLabel string
 
-	// SessionLease is how long a session of this client lives after its last renewal, from 1 s to a day. Default: the lease
-	// of the cluster. Nodes of releases without leases for single sessions refuse to create such a session.
+	// SessionLease is how long a session of this client lives after its last renewal, from 1 s to a
+	// day. Default: the lease of the cluster. Nodes of releases without leases for single sessions
+	// refuse to create such a session.
 	SessionLease time.Duration
 
-	// Boot is the URI of a cluster that serves as a name service (DzNS): its files /ctl/ns/<cluster>/<id> hold the
-	// addresses of other clusters' nodes. The client looks up a URI with the name of a cluster (cn) there, when it is
-	// dialed and again whenever no known node answers. It then refuses nodes of clusters with other names.
+	// Boot is the URI of a cluster that serves as a name service (DzNS): its files
+	// /ctl/ns/<cluster>/<id> hold the addresses of other clusters' nodes. The client looks up a URI
+	// with the name of a cluster (cn) there, when it is dialed and again whenever no known node
+	// answers. It then refuses nodes of clusters with other names.
 	//
-	// The secret for the name service is the one in Boot (sk). Secret is for the cluster itself. If the URI also has
-	// addresses (ca), the client uses them without waiting for the name service. Default: none. Then cn has no effect
-	// next to ca, and is an error without it.
+	// The secret for the name service is the one in Boot (sk). Secret is for the cluster itself. If
+	// the URI also has addresses (ca), the client uses them without waiting for the name service.
+	// Default: none. Then cn has no effect next to ca, and is an error without it.
 	Boot string
 
-	// TLS are the files for TLS, unless the URI has them: first of all the certificate of the authority that signed the
-	// nodes' certificates. The files are read for each connection, so they can be replaced at any time. Each node must
-	// have a certificate for the host that was dialed. The name service uses the same files, unless its URI has others.
+	// TLS are the files for TLS, unless the URI has them: first of all the certificate of the
+	// authority that signed the nodes' certificates. The files are read for each connection, so
+	// they can be replaced at any time. Each node must have a certificate for the host that was
+	// dialed. The name service uses the same files, unless its URI has others.
 	//
-	// Default: no TLS. To use keys from another source, set DialContext to the method of a tls.Dialer instead.
+	// Default: no TLS. To use keys from another source, set DialContext to the method of a
+	// tls.Dialer instead.
 	TLS Files
 
-	// DialContext makes connections. It must return when its context ends. Default: that of a net.Dialer.
+	// DialContext makes connections. It must return when its context ends. Default: that of a
+	// net.Dialer.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// Log, if not nil, receives a record for each connection that is made or lost.
@@ -135,7 +150,8 @@ func (cfg Config) withDefaults() Config {
 	return cfg
 }
 
-// ProcessLabel returns the default of Config.SessionLabel for a program: its name, the id of this process, and the machine.
+// ProcessLabel returns the default of Config.SessionLabel for a program: its name, the id of this
+// process, and the machine.
 func ProcessLabel(program string) string {
 	host, err := os.Hostname()
 	if err != nil {
@@ -144,13 +160,15 @@ func ProcessLabel(program string) string {
 	return fmt.Sprintf("%.80s[%d]@%.80s", filepath.Base(program), os.Getpid(), host)
 }
 
-// WithEnv sets fields that are empty from the environment, with the same variables as the command-line tools: Boot
-// from DOOZER_BOOT_URI, Secret from DOOZER_USER, DOOZER_RWSECRET or DOOZER_ROSECRET, OldSecret from the variable of the same
-// secret with _OLD, and TLS from DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY. A secret can also be in a file, which is named by its
-// variable with _FILE added, as in DOOZER_USER_FILE. If that file cannot be read, or all users of the machine can read it, Dial returns
-// the error. Only WithEnv and DialEnv use the environment.
+// WithEnv sets fields that are empty from the environment, with the same variables as the
+// command-line tools: Boot from DOOZER_BOOT_URI, Secret from DOOZER_USER, DOOZER_RWSECRET or
+// DOOZER_ROSECRET, OldSecret from the variable of the same secret with _OLD, and TLS from
+// DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY. A secret can also be in a file, which is named by
+// its variable with _FILE added, as in DOOZER_USER_FILE. If that file cannot be read, or all users
+// of the machine can read it, Dial returns the error. Only WithEnv and DialEnv use the environment.
 //
-// Blanks, newlines and quotes around a value are ignored, because some programs that set variables keep them.
+// Blanks, newlines and quotes around a value are ignored, because some programs that set variables
+// keep them.
 func (cfg Config) WithEnv(getenv func(key string) string) Config {
 	if cfg.Secret == "" {
 		var before string
@@ -163,8 +181,8 @@ func (cfg Config) WithEnv(getenv func(key string) string) Config {
 	return cfg
 }
 
-// DialEnv connects to the cluster that the environment names, as the command-line tools do: the address is
-// DOOZER_URI, or 127.0.0.1:8046. [Config.WithEnv] lists the other variables.
+// DialEnv connects to the cluster that the environment names, as the command-line tools do: the
+// address is DOOZER_URI, or 127.0.0.1:8046. [Config.WithEnv] lists the other variables.
 func DialEnv(ctx context.Context) (*Client, error) { return Config{}.DialEnv(ctx) }
 
 // DialEnv is like the function [DialEnv], with a configuration.

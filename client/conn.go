@@ -14,14 +14,17 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// maxWaiting is the number of bytes of requests that may wait to be written. Above it, senders wait.
+// maxWaiting is the number of bytes of requests that may wait to be written. Above it, senders
+// wait.
 const maxWaiting = 1 << 20
 
-// maxAnswer is the longest answer that a client reads, in bytes. A change can have two values: the new one, and the one before it.
+// maxAnswer is the longest answer that a client reads, in bytes. A change can have two values: the
+// new one, and the one before it.
 const maxAnswer = 2 * proto.MaxFrame
 
-// sink receives the answers to a request. takeReply is called by the reader of the connection, or by the goroutine
-// that ends it, and must not block. Only a stream with a dedicated connection may block its reader.
+// sink receives the answers to a request. takeReply is called by the reader of the connection, or
+// by the goroutine that ends it, and must not block. Only a stream with a dedicated connection may
+// block its reader.
 type sink interface {
 	takeReply(r reply)
 }
@@ -35,8 +38,8 @@ type openRequest struct {
 	valueSize int  // bytes of its values
 }
 
-// conn is a connection to a node. Requests have tags, so answers can arrive in any order. One goroutine reads the
-// answers and passes each one to the sink of its request.
+// conn is a connection to a node. Requests have tags, so answers can arrive in any order. One
+// goroutine reads the answers and passes each one to the sink of its request.
 type conn struct {
 	frames  *proto.Conn
 	addr    string        // the address that was dialed
@@ -78,13 +81,15 @@ func lostError(err error) error {
 	return fmt.Errorf("%w: %w", ErrLost, err)
 }
 
-// end closes the connection, and completes all open requests with the reason. The first reason stands.
+// end closes the connection, and completes all open requests with the reason. The first reason
+// stands.
 func (c *conn) end(why error) {
 	c.mu.Lock()
 	if c.err != nil {
 		c.mu.Unlock()
 		return
 	}
+
 	c.err = why
 	open := c.requests
 	c.requests = nil
@@ -109,8 +114,8 @@ func (c *conn) endReason() error {
 	return c.err
 }
 
-// sendRequest gives the request a tag and sends it. The answers go to s. After an error nothing was sent, and s gets
-// no answer.
+// sendRequest gives the request a tag and sends it. The answers go to s. After an error nothing was
+// sent, and s gets no answer.
 func (c *conn) sendRequest(ctx context.Context, q *request, s sink, many bool) (tag int32, err error) {
 	if err := ctx.Err(); err != nil {
 		return 0, err
@@ -118,12 +123,14 @@ func (c *conn) sendRequest(ctx context.Context, q *request, s sink, many bool) (
 	if err := q.checkSize(); err != nil {
 		return 0, err
 	}
+
 	c.mu.Lock()
 	for {
 		if err := c.sendError(); err != nil {
 			c.mu.Unlock()
 			return 0, err
 		}
+
 		q.tag = c.nextTag()
 		if c.frames.TryQueue(&q.msg) {
 			c.addRequest(q.tag, openRequest{
@@ -136,6 +143,7 @@ func (c *conn) sendRequest(ctx context.Context, q *request, s sink, many bool) (
 			c.unlockAndFlush()
 			return q.tag, nil
 		}
+
 		room := c.awaitRoom()
 		c.mu.Unlock()
 		select {
@@ -168,7 +176,8 @@ func (c *conn) nextTag() int32 {
 	}
 }
 
-// awaitRoom returns a channel that is closed when more output may be queued, or when the connection ends. mu is held.
+// awaitRoom returns a channel that is closed when more output may be queued, or when the connection
+// ends. mu is held.
 func (c *conn) awaitRoom() <-chan struct{} {
 	if c.room != nil {
 		return c.room
@@ -214,8 +223,9 @@ func (c *conn) removeRequest(tag int32, p openRequest) {
 	}
 }
 
-// unlockAndFlush releases mu and writes the queued output. A single call is written at once. If there are many, the
-// first writer lets other goroutines run before it writes, so a burst of calls takes few writes.
+// unlockAndFlush releases mu and writes the queued output. A single call is written at once. If
+// there are many, the first writer lets other goroutines run before it writes, so a burst of calls
+// takes few writes.
 func (c *conn) unlockAndFlush() {
 	lead := !c.flushing
 	c.flushing = true
@@ -227,14 +237,15 @@ func (c *conn) unlockAndFlush() {
 	if many {
 		runtime.Gosched()
 	}
+
 	c.mu.Lock()
 	c.flushing = false
 	c.mu.Unlock()
 	c.frames.Flush()
 }
 
-// cancelRequest cancels the request of s with that tag. It returns false if the request was completed, or is about to
-// be. The answer to the CANCEL is ignored.
+// cancelRequest cancels the request of s with that tag. It returns false if the request was
+// completed, or is about to be. The answer to the CANCEL is ignored.
 func (c *conn) cancelRequest(tag int32, s sink) bool {
 	c.mu.Lock()
 	p, ok := c.requests[tag]
@@ -242,6 +253,7 @@ func (c *conn) cancelRequest(tag int32, s sink) bool {
 		c.mu.Unlock()
 		return false
 	}
+
 	c.removeRequest(tag, p)
 	own := c.nextTag()
 	// An error means that the connection ended, which readAnswers handles.
@@ -280,6 +292,7 @@ func (c *conn) deliverAnswer(a *proto.Answer) {
 	if ok && (!p.isStream || a.Failed || a.Flags&int32(proto.Response_DONE) != 0) {
 		c.removeRequest(a.Tag, p)
 	}
+
 	drained := c.draining && len(c.requests) == 0
 	c.mu.Unlock()
 	if ok {
@@ -290,9 +303,9 @@ func (c *conn) deliverAnswer(a *proto.Answer) {
 	}
 }
 
-// drain prepares to close a connection to a node that works. It refuses new requests. Reads and streams move to the
-// next connection at once. Writes are still answered, and the connection ends after the last answer. drain returns
-// true if it has ended.
+// drain prepares to close a connection to a node that works. It refuses new requests. Reads and
+// streams move to the next connection at once. Writes are still answered, and the connection ends
+// after the last answer. drain returns true if it has ended.
 func (c *conn) drain() bool {
 	c.mu.Lock()
 	c.draining = true
@@ -304,18 +317,21 @@ func (c *conn) drain() bool {
 			moved = append(moved, p.sink)
 		}
 	}
+
 	empty := len(c.requests) == 0
 	c.mu.Unlock()
 	for _, s := range moved {
 		s.takeReply(reply{err: errMoved})
 	}
+
 	if empty {
 		c.close(errMoved)
 	}
 	return empty
 }
 
-// postRequest sends a request without waiting for room in the output. If s is nil, it drops the answer.
+// postRequest sends a request without waiting for room in the output. If s is nil, it drops the
+// answer.
 func (c *conn) postRequest(q *request, s sink) {
 	c.mu.Lock()
 	if c.sendError() != nil {

@@ -35,12 +35,13 @@ const (
 	connClosed                   // the call fails with ErrClosed; run ends
 )
 
-// connManager keeps a client connected to its cluster. There is one current connection at a time. Calls use it, and wait
-// for the next one when it is lost.
+// connManager keeps a client connected to its cluster. There is one current connection at a time.
+// Calls use it, and wait for the next one when it is lost.
 //
-// Only the goroutine of run replaces the current connection. A call cannot miss that: it reads current, state and
-// changed under mu, and each change of current or state closes that channel under mu. A call cannot wait without limit
-// either, once run has ended: run ends in connLost and connClosed only, and in both of them calls fail.
+// Only the goroutine of run replaces the current connection. A call cannot miss that: it reads
+// current, state and changed under mu, and each change of current or state closes that channel
+// under mu. A call cannot wait without limit either, once run has ended: run ends in connLost and
+// connClosed only, and in both of them calls fail.
 //
 // A client can also leave a node that works badly: see move.
 type connManager struct {
@@ -98,8 +99,8 @@ func (cm *connManager) close() {
 	cm.current.Load().wg.Wait()
 }
 
-// startBackground runs f in the background. f must return when the manager's context ends. It returns false, and does
-// not run f, if the client is closed.
+// startBackground runs f in the background. f must return when the manager's context ends. It
+// returns false, and does not run f, if the client is closed.
 func (cm *connManager) startBackground(f func()) bool {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
@@ -133,6 +134,7 @@ func (cm *connManager) joinCluster(cn *conn) {
 	if !cn.joinCluster(old.cluster) {
 		return
 	}
+
 	samePlace := cn.addr == old.addr || cm.nodes.isFound(cn.addr)
 	cn.cluster.move = describeMove(old.addr, cn.addr, samePlace)
 	if samePlace && !cm.cfg.OneCluster {
@@ -156,14 +158,15 @@ func (cm *connManager) clusterOf(q *request, cn *conn) *cluster {
 	return cmp.Or(q.from, cn.cluster)
 }
 
-// isOurs reports whether a new connection may lead to the current cluster: it is false only if the ids differ.
+// isOurs reports whether a new connection may lead to the current cluster: it is false only if the
+// ids differ.
 func (cm *connManager) isOurs(cn *conn) bool {
 	cur := cm.current.Load()
 	return cur == nil || !cur.cluster.isOther(cn.cluster)
 }
 
-// noteFailure keeps the error of a round of attempts, for calls that end while they wait. It ignores the error if
-// there is a connection by now.
+// noteFailure keeps the error of a round of attempts, for calls that end while they wait. It
+// ignores the error if there is a connection by now.
 func (cm *connManager) noteFailure(err error) {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
@@ -219,6 +222,7 @@ func (cm *connManager) run(cn *conn) {
 			}
 			next = cm.reconnect(cn, short)
 		}
+
 		if next == nil {
 			return
 		}
@@ -232,8 +236,8 @@ func (cm *connManager) run(cn *conn) {
 	}
 }
 
-// monitor checks the health of a connection and makes the requested moves. It returns a better connection, or nil
-// when this one has ended.
+// monitor checks the health of a connection and makes the requested moves. It returns a better
+// connection, or nil when this one has ended.
 func (cm *connManager) monitor(cn *conn) (next *conn) {
 	ctx, cancel := context.WithCancel(cm.ctx)
 	defer cancel()
@@ -243,6 +247,7 @@ func (cm *connManager) monitor(cn *conn) (next *conn) {
 		defer ticker.Stop()
 		tick = ticker.C
 	}
+
 	h := health{conns: cm, conn: cn}
 	var found chan *conn // the result of the move that is being made
 	for {
@@ -279,8 +284,8 @@ func (cm *connManager) noteLoss(cn *conn) {
 	}
 }
 
-// reconnect tries all nodes, in rounds, until one answers or the client is closed. A Pinned client does not
-// reconnect. short is the number of connections in a row that did not last.
+// reconnect tries all nodes, in rounds, until one answers or the client is closed. A Pinned client
+// does not reconnect. short is the number of connections in a row that did not last.
 func (cm *connManager) reconnect(old *conn, short int) *conn {
 	if cm.cfg.Pinned {
 		cm.endState(connLost, old.endReason())
@@ -290,11 +295,13 @@ func (cm *connManager) reconnect(old *conn, short int) *conn {
 		timer := time.AfterFunc(cm.cfg.GiveUp, func() { cm.giveUp(old) })
 		defer timer.Stop()
 	}
+
 	round := short
 	if _, failed := cm.nodes.dialOrder(nil); !failed {
 		round = 0 // other nodes have not failed
 		sleep(cm.ctx, rand.N(firstJitter))
 	}
+
 	for ; sleep(cm.ctx, backoff(round, cm.cfg.MaxBackoff)); round++ {
 		addrs, _ := cm.nodes.dialOrder(nil)
 		secret := *cm.dialer.secret.Load()
@@ -311,8 +318,9 @@ func (cm *connManager) reconnect(old *conn, short int) *conn {
 	return nil
 }
 
-// retryWithSecret makes calls wait again, and nodes receive another secret, if the last one was refused. Otherwise it
-// returns false: there may be a connection by now, or the client may be closed.
+// retryWithSecret makes calls wait again, and nodes receive another secret, if the last one was
+// refused. Otherwise it returns false: there may be a connection by now, or the client may be
+// closed.
 func (cm *connManager) retryWithSecret(secret string) bool {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
@@ -324,8 +332,8 @@ func (cm *connManager) retryWithSecret(secret string) bool {
 	return true
 }
 
-// rememberSecret sets the secret for all later connections. It reports whether cn, whose node knows it already, is
-// still the current one.
+// rememberSecret sets the secret for all later connections. It reports whether cn, whose node knows
+// it already, is still the current one.
 func (cm *connManager) rememberSecret(cn *conn, secret string) bool {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
@@ -333,8 +341,8 @@ func (cm *connManager) rememberSecret(cn *conn, secret string) bool {
 	return cm.current.Load() == cn
 }
 
-// setCurrent makes cn the current connection. Its node gets the latest secret first, because Access may have set
-// another one since cn was dialed. It returns false if the client is closed.
+// setCurrent makes cn the current connection. Its node gets the latest secret first, because Access
+// may have set another one since cn was dialed. It returns false if the client is closed.
 func (cm *connManager) setCurrent(cn *conn) bool {
 	for {
 		missing, ok := cm.trySetCurrent(cn)
@@ -349,8 +357,8 @@ func (cm *connManager) setCurrent(cn *conn) bool {
 	}
 }
 
-// trySetCurrent makes cn the current connection if its node knows the latest secret, or if it has ended. Otherwise it
-// returns that secret.
+// trySetCurrent makes cn the current connection if its node knows the latest secret, or if it has
+// ended. Otherwise it returns that secret.
 func (cm *connManager) trySetCurrent(cn *conn) (missing string, ok bool) {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
@@ -360,6 +368,7 @@ func (cm *connManager) trySetCurrent(cn *conn) (missing string, ok bool) {
 	if cm.state == connClosed {
 		return "", false
 	}
+
 	cm.joinCluster(cn)
 	cm.current.Store(cn)
 	cm.endMoveLocked(true)
@@ -375,7 +384,8 @@ func (cm *connManager) giveUp(old *conn) {
 	cm.failCalls(old, fmt.Errorf("%w (for %v)", cm.lastFailure, cm.cfg.GiveUp))
 }
 
-// failForSecret makes calls fail because nodes refused the secret, unless Access has set another one by now.
+// failForSecret makes calls fail because nodes refused the secret, unless Access has set another
+// one by now.
 func (cm *connManager) failForSecret(old *conn, secret string, why error) {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()

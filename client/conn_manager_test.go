@@ -19,8 +19,8 @@ func waitForAddr(t *testing.T, c *Client, addr string) {
 	assert.Equal(t, addr, c.conns.current.Load().addr)
 }
 
-// The client leaves a silent node within the promised time. Reads continue at another node, and writes have an
-// unknown outcome.
+// The client leaves a silent node within the promised time. Reads continue at another node, and
+// writes have an unknown outcome.
 func TestSilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
@@ -38,11 +38,13 @@ func TestSilentNode(t *testing.T) {
 			took := time.Since(begun)
 			assert.T(t, took <= maxSilent*DefaultKeepalive+firstJitter && took > 2*DefaultKeepalive, took)
 		})
+
 		wg.Go(func() {
 			_, err := c.Set(t.Context(), "/a", Clobber, nil)
 			assert.T(t, errors.Is(err, ErrOutcomeUnknown), err)
 			assert.T(t, errors.Is(err, ErrLost), err)
 		})
+
 		wg.Wait()
 		waitForAddr(t, c, "b:1")
 		assert.Equal(t, 1, w.got("a:1", proto.Request_SET))
@@ -66,8 +68,8 @@ func TestIdleClientIsQuiet(t *testing.T) {
 	})
 }
 
-// While no node answers, the client tries less and less often, but never less often than MaxBackoff says. Close ends
-// that and all waiting calls at once.
+// While no node answers, the client tries less and less often, but never less often than MaxBackoff
+// says. Close ends that and all waiting calls at once.
 func TestBackoffAndCloseDuringReconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1")
@@ -77,6 +79,7 @@ func TestBackoffAndCloseDuringReconnect(t *testing.T) {
 		w.cut("a:1")
 		synctest.Wait()
 		var wg sync.WaitGroup
+
 		for range 50 {
 			wg.Go(func() {
 				_, _, err := c.Get(context.Background(), "/a")
@@ -87,6 +90,7 @@ func TestBackoffAndCloseDuringReconnect(t *testing.T) {
 				assert.T(t, errors.Is(err, ErrClosed), err)
 			})
 		}
+
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		w.mu.Lock()
@@ -95,6 +99,7 @@ func TestBackoffAndCloseDuringReconnect(t *testing.T) {
 			gap := w.dials[i].Sub(w.dials[i-1])
 			assert.T(t, gap >= DefaultMaxBackoff/2 && gap <= DefaultMaxBackoff, gap)
 		}
+
 		w.mu.Unlock()
 		assert.T(t, n >= 30 && n <= 70, n)
 		begun := time.Now()
@@ -208,10 +213,12 @@ func TestRefusedEverywhere(t *testing.T) {
 		w.do("a:1", refuseVerb(proto.Request_REV, proto.Response_OTHER, "no quorum"))
 		w.do("b:1", refuseVerb(proto.Request_REV, proto.Response_OTHER, "no quorum"))
 		begun := time.Now()
+
 		for range 100 {
 			_, err := c.Rev(t.Context())
 			assert.T(t, errors.Is(err, ErrNoQuorum), err)
 		}
+
 		assert.T(t, time.Since(begun) < moveTimeout, time.Since(begun))
 		waitForAddr(t, c, "a:1")
 		assert.Equal(t, nil, c.Nop(t.Context()))
@@ -223,7 +230,8 @@ func TestRefusedEverywhere(t *testing.T) {
 	})
 }
 
-// A watch leaves a node that has lost its majority, and an open write on the same connection is still answered.
+// A watch leaves a node that has lost its majority, and an open write on the same connection is
+// still answered.
 func TestCutOffNodeIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
@@ -241,6 +249,7 @@ func TestCutOffNodeIsLeft(t *testing.T) {
 				return []*proto.Response{eventFor(q, 5, "/x", "", 8)}
 			}
 		})
+
 		var set *proto.Request
 		w.do("a:1", func(a *fakeMember) {
 			a.answer = func(q *proto.Request) []*proto.Response {
@@ -254,11 +263,13 @@ func TestCutOffNodeIsLeft(t *testing.T) {
 				return nil
 			}
 		})
+
 		done := make(chan error, 1)
 		go func() {
 			_, err := c.Set(t.Context(), "/a", Clobber, nil)
 			done <- err
 		}()
+
 		begun := time.Now()
 		ev, err := watch.Next()
 		assert.Equal(t, nil, err)
@@ -269,6 +280,7 @@ func TestCutOffNodeIsLeft(t *testing.T) {
 			_, err := a.conns[0].Write(proto.AppendFrame(nil, answerTo(set, 3)))
 			assert.Equal(t, nil, err)
 		})
+
 		assert.Equal(t, nil, <-done)
 		synctest.Wait()
 		_, err = w.nodes["a:1"].conns[0].Write([]byte{0})
@@ -291,6 +303,7 @@ func TestDrainIsBounded(t *testing.T) {
 			_, err := c.Set(t.Context(), "/a", Clobber, nil)
 			done <- err
 		}()
+
 		synctest.Wait()
 		c.conns.suggestMove(c.conns.current.Load(), ErrNoQuorum)
 		begun := time.Now()
@@ -354,6 +367,7 @@ func TestFirstRoundIsSpread(t *testing.T) {
 			c.conns.nodes.setAddr("b:1", "b:1")
 			clients = append(clients, c)
 		}
+
 		w.do("a:1", func(*fakeMember) { w.dials = nil })
 		w.cut("a:1")
 		begun := time.Now()
@@ -361,11 +375,13 @@ func TestFirstRoundIsSpread(t *testing.T) {
 		synctest.Wait()
 		assert.Equal(t, len(clients), w.dialed())
 		early := 0
+
 		for _, at := range w.dials {
 			if at.Sub(begun) < firstJitter/5 {
 				early++
 			}
 		}
+
 		assert.T(t, early < len(clients)/2, early)
 		for _, c := range clients {
 			assert.Equal(t, "b:1", c.conns.current.Load().addr)

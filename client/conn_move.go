@@ -17,11 +17,11 @@ var errNodeLeaves = errors.New("the node is about to stop")
 
 // move is a request to leave a node that answers, but cannot serve some calls.
 //
-// There is at most one at a time: requests that arrive during a move share it. It ends exactly once, and done is
-// closed then. That cannot be missed: requestMove creates a move only in connWaiting, while run manages the current
-// connection. It puts a token into wake, so monitor looks for a node, and ends the move if there is none. If the
-// connection is lost first, the move ends with the next connection, or when calls fail. When run ends it ends the
-// move too.
+// There is at most one at a time: requests that arrive during a move share it. It ends exactly
+// once, and done is closed then. That cannot be missed: requestMove creates a move only in
+// connWaiting, while run manages the current connection. It puts a token into wake, so monitor
+// looks for a node, and ends the move if there is none. If the connection is lost first, the move
+// ends with the next connection, or when calls fail. When run ends it ends the move too.
 type move struct {
 	why    error
 	rev    int64         // if not 0, skip nodes that are known not to have this revision
@@ -29,15 +29,17 @@ type move struct {
 	done   chan struct{} // closed when the move has ended, with another node or without
 }
 
-// moveAway leaves a node that refused a call, and returns the connection to a better one: one that answers and
-// reaches a majority. It returns nil if there is no better node, if none was found a moment ago, or if there were
-// many moves lately. It returns an error if ctx has ended, or if no node can be reached.
+// moveAway leaves a node that refused a call, and returns the connection to a better one: one that
+// answers and reaches a majority. It returns nil if there is no better node, if none was found a
+// moment ago, or if there were many moves lately. It returns an error if ctx has ended, or if no
+// node can be reached.
 func (cm *connManager) moveAway(ctx context.Context, from *conn, why error) (*conn, error) {
 	return cm.awaitMove(ctx, from, cm.requestMove(from, &move{why: why}), why)
 }
 
-// moveForHistory is moveAway for a read or a stream whose node no longer has a revision. It also returns nil if enough nodes
-// have been asked for that revision. A patient call waits until the next move is allowed, while other nodes may have it.
+// moveForHistory is moveAway for a read or a stream whose node no longer has a revision. It also
+// returns nil if enough nodes have been asked for that revision. A patient call waits until the
+// next move is allowed, while other nodes may have it.
 func (cm *connManager) moveForHistory(ctx context.Context, from *conn, rev int64, patient bool) (*conn, error) {
 	cm.nodes.noteForgotten(from.id, rev)
 	for !cm.nodes.allForgot(rev) {
@@ -60,7 +62,8 @@ func (cm *connManager) moveForHistory(ctx context.Context, from *conn, rev int64
 	return nil, nil
 }
 
-// awaitMove waits for the end of a move, if m is not nil, and returns the connection if it is a new one.
+// awaitMove waits for the end of a move, if m is not nil, and returns the connection if it is a new
+// one.
 func (cm *connManager) awaitMove(ctx context.Context, from *conn, m *move, why error) (*conn, error) {
 	if m != nil {
 		select {
@@ -68,6 +71,7 @@ func (cm *connManager) awaitMove(ctx context.Context, from *conn, m *move, why e
 		case <-ctx.Done():
 		}
 	}
+
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
 	if cn := cm.current.Load(); cn != from {
@@ -76,6 +80,7 @@ func (cm *connManager) awaitMove(ctx context.Context, from *conn, m *move, why e
 	if cm.state != connWaiting && !cm.cfg.Pinned {
 		return nil, cm.err
 	}
+
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("%w (the node had refused: %v)", err, why)
 	}
@@ -85,8 +90,8 @@ func (cm *connManager) awaitMove(ctx context.Context, from *conn, m *move, why e
 // suggestMove is moveAway without waiting.
 func (cm *connManager) suggestMove(from *conn, why error) { cm.requestMove(from, &move{why: why}) }
 
-// moveFromLeavingNode leaves a node that has deleted its registration. It will stop soon, and serves its clients
-// until they have moved.
+// moveFromLeavingNode leaves a node that has deleted its registration. It will stop soon, and
+// serves its clients until they have moved.
 func (cm *connManager) moveFromLeavingNode(id string) {
 	from := cm.current.Load()
 	if from.id != id {
@@ -99,7 +104,8 @@ func (cm *connManager) moveFromLeavingNode(id string) {
 	})
 }
 
-// requestMove asks run to leave a connection. It returns the move to wait for, or nil if there can be none now.
+// requestMove asks run to leave a connection. It returns the move to wait for, or nil if there can
+// be none now.
 func (cm *connManager) requestMove(from *conn, m *move) *move {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
@@ -112,6 +118,7 @@ func (cm *connManager) requestMove(from *conn, m *move) *move {
 	if !m.urgent && time.Now().Before(cm.moveLimiter.notBefore) {
 		return nil
 	}
+
 	m.done = make(chan struct{})
 	cm.pendingMove = m
 	select {
@@ -135,7 +142,8 @@ func (cm *connManager) endMove() {
 	cm.endMoveLocked(false)
 }
 
-// endMoveLocked ends the move, if there is one. made says whether there is another connection. mu is held.
+// endMoveLocked ends the move, if there is one. made says whether there is another connection. mu
+// is held.
 func (cm *connManager) endMoveLocked(made bool) {
 	if cm.pendingMove == nil {
 		return
@@ -173,8 +181,8 @@ const (
 	calmAfter  = 10 * time.Second // after the pause; if there was no move for so long, the count restarts
 )
 
-// moveLimiter limits how often a client leaves nodes that work. If all nodes refuse for the same reason, such as an
-// overload, more connections would only add to it.
+// moveLimiter limits how often a client leaves nodes that work. If all nodes refuse for the same
+// reason, such as an overload, more connections would only add to it.
 type moveLimiter struct {
 	inARow    int       // successful moves in a row
 	notBefore time.Time // no move before this time

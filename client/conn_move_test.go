@@ -61,16 +61,19 @@ func TestReadonlyEverywhere(t *testing.T) {
 			_, err := c.Set(t.Context(), "/a", Clobber, nil)
 			assert.T(t, errors.Is(err, ErrReadonly), err)
 		}
+
 		assert.Equal(t, freeMoves, w.dialed()-before)
 		for _, addr := range []string{"a:1", "b:1", "c:1"} {
 			assert.T(t, w.got(addr, proto.Request_SET) > 0, addr)
 		}
+
 		begun := time.Now()
 		for time.Since(begun) < 10*time.Minute {
 			_, err := c.Set(t.Context(), "/a", Clobber, nil)
 			assert.T(t, errors.Is(err, ErrReadonly), err)
 			time.Sleep(100 * time.Millisecond)
 		}
+
 		dials := w.dialed() - before
 		assert.T(t, dials >= 20 && dials <= 45, dials)
 		for _, addr := range []string{"a:1", "b:1", "c:1"} {
@@ -78,11 +81,13 @@ func TestReadonlyEverywhere(t *testing.T) {
 				w.do(addr, func(a *fakeMember) { a.answer = nil })
 			}
 		}
+
 		begun = time.Now()
 		for err := error(ErrReadonly); err != nil; {
 			time.Sleep(10 * time.Millisecond)
 			_, err = c.Set(t.Context(), "/a", Clobber, nil)
 		}
+
 		assert.T(t, time.Since(begun) <= maxPause, time.Since(begun))
 		time.Sleep(maxPause + 2*calmAfter) // all is forgotten
 		was := c.conns.current.Load().addr
@@ -118,8 +123,8 @@ func TestTooLateEverywhere(t *testing.T) {
 	})
 }
 
-// A stream does not end with ErrTooLate before all nodes that may have the revision were asked, even if the last move
-// found no node.
+// A stream does not end with ErrTooLate before all nodes that may have the revision were asked,
+// even if the last move found no node.
 func TestTooLateAfterVainMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
@@ -165,11 +170,13 @@ func TestEndDuringMove(t *testing.T) {
 					return nil
 				}
 			})
+
 			ctx, cancel := context.WithCancel(t.Context())
 			exp := ErrClosed
 			if !closes {
 				exp = context.Canceled
 			}
+
 			watch, err := c.Watch(ctx, "/x", 3)
 			assert.Equal(t, nil, err)
 			var wg sync.WaitGroup
@@ -180,6 +187,7 @@ func TestEndDuringMove(t *testing.T) {
 					assert.T(t, !isAnswer(err), err)
 				})
 			}
+
 			ends(func() error { _, err := watch.Next(); return err })
 			ends(func() error { _, _, err := c.Get(ctx, "/a"); return err })
 			ends(func() error { _, err := c.Set(ctx, "/a", Clobber, nil); return err })

@@ -31,6 +31,7 @@ func TestAnswersByTag(t *testing.T) {
 		}
 		p.send(rs...)
 	}()
+
 	var wg sync.WaitGroup
 	for i := range n {
 		wg.Go(func() {
@@ -69,11 +70,13 @@ func TestBurstGoesOutInFewWrites(t *testing.T) {
 				}
 			})
 		}
+
 		synctest.Wait() // the first write waits for the peer to read
 		for range n {
 			q := p.recv()
 			wg.Go(func() { p.send(answerTo(q, 3)) })
 		}
+
 		wg.Wait()
 		writes := counter.writes.Load()
 		assert.T(t, writes <= 4, writes)
@@ -134,6 +137,7 @@ func TestLostConnection(t *testing.T) {
 	w, err := c.Watch(shortContext(t), "/**", 1)
 	assert.Equal(t, nil, err)
 	go func() { _, err := w.Next(); errs <- err }()
+
 	for range 3 {
 		p.recv()
 	}
@@ -146,6 +150,7 @@ func TestLostConnection(t *testing.T) {
 			unknown++
 		}
 	}
+
 	assert.Equal(t, 1, unknown)
 	_, err = c.Set(shortContext(t), "/a", 0, nil)
 	assert.T(t, errors.Is(err, ErrLost), err)
@@ -191,6 +196,7 @@ func TestBackPressure(t *testing.T) {
 				}
 			})
 		}
+
 		synctest.Wait()
 		waiting := c.conns.current.Load().frames.Pending()
 		assert.T(t, waiting < 2*maxWaiting, waiting)
@@ -248,8 +254,8 @@ func FuzzAnswers(f *testing.F) {
 	})
 }
 
-// A sender that waits for room on a replaced connection continues on the next one. Nothing was sent, so this is true
-// for writes too.
+// A sender that waits for room on a replaced connection continues on the next one. Nothing was
+// sent, so this is true for writes too.
 func TestDrainWakesSenders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
@@ -266,10 +272,12 @@ func TestDrainWakesSenders(t *testing.T) {
 				return nil
 			}
 		})
+
 		var wg sync.WaitGroup
 		for range 3 {
 			wg.Go(func() { c.Set(t.Context(), "/big", Clobber, make([]byte, maxWaiting-100)) })
 		}
+
 		synctest.Wait()
 		begun := time.Now()
 		wg.Go(func() {
@@ -277,6 +285,7 @@ func TestDrainWakesSenders(t *testing.T) {
 			assert.Equal(t, nil, err)
 			assert.T(t, time.Since(begun) < drainLimit/2, time.Since(begun))
 		})
+
 		synctest.Wait()
 		c.conns.suggestMove(c.conns.current.Load(), ErrNoQuorum)
 		waitForAddr(t, c, "b:1")

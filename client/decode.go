@@ -16,8 +16,8 @@ import (
 	"github.com/ha/doozer/internal/textfile"
 )
 
-// A DecodeError names a file whose content does not fit the field. For several files, the errors are joined (see
-// errors.Join).
+// A DecodeError names a file whose content does not fit the field. For several files, the errors
+// are joined (see errors.Join).
 type DecodeError struct {
 	Path string
 	Rev  int64 // the file's revision; 0 if there is no file, or a directory instead
@@ -70,6 +70,7 @@ func (d *decoder) decodeNode(path string, v reflect.Value) bool {
 		v.Set(copyPointee(v))
 		return d.decodeNode(path, v.Elem())
 	}
+
 	switch {
 	case isDir(v.Type()) && isFile:
 		d.addError(f, errFile)
@@ -118,8 +119,8 @@ func (d *decoder) decodeFields(path string, v reflect.Value) {
 	}
 }
 
-// fieldName returns the file name for a field, or "" for an embedded struct, whose fields belong to the outer one. ok
-// is false for a field that is not read.
+// fieldName returns the file name for a field, or "" for an embedded struct, whose fields belong to
+// the outer one. ok is false for a field that is not read.
 func fieldName(field reflect.StructField) (name string, required, ok bool) {
 	tag, option, _ := strings.Cut(field.Tag.Get("doozer"), ",")
 	switch {
@@ -160,7 +161,8 @@ func (d *decoder) decodeSlice(path string, names []string, v reflect.Value) {
 	v.Set(s)
 }
 
-// sortNames orders the names as numbers if all of them are numbers, and otherwise keeps their byte order.
+// sortNames orders the names as numbers if all of them are numbers, and otherwise keeps their byte
+// order.
 func sortNames(names []string) {
 	number := make(map[string]uint64, len(names))
 	for _, name := range names {
@@ -173,8 +175,8 @@ func sortNames(names []string) {
 	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(number[a], number[b]) })
 }
 
-// checkType returns an error if a value of type t cannot be read from files. seen holds the types that are being
-// checked.
+// checkType returns an error if a value of type t cannot be read from files. seen holds the types
+// that are being checked.
 func checkType(t reflect.Type, seen map[reflect.Type]bool) error {
 	if seen[t] || isText(t) {
 		return nil
@@ -228,8 +230,8 @@ var (
 	modeType     = reflect.TypeFor[fs.FileMode]()
 )
 
-// isText reports whether values of type t, or pointers to them, decode themselves from text. For an interface type
-// the answer is no, because the concrete type is unknown.
+// isText reports whether values of type t, or pointers to them, decode themselves from text. For an
+// interface type the answer is no, because the concrete type is unknown.
 func isText(t reflect.Type) bool {
 	return t.Kind() != reflect.Interface && (t.Implements(textType) || reflect.PointerTo(t).Implements(textType))
 }
@@ -271,10 +273,12 @@ func setText(v reflect.Value, value []byte) error {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
+
 	p := reflect.New(t)
 	if t.Kind() == reflect.Map {
 		p.Elem().Set(reflect.MakeMap(t)) // UnmarshalText may be a method of the map itself, and fill it
 	}
+
 	err := p.Interface().(encoding.TextUnmarshaler).UnmarshalText([]byte(textfile.TrimEnd(textfile.Text(value))))
 	if v.Kind() == reflect.Pointer {
 		v.Set(p)
@@ -316,6 +320,7 @@ func setNumber(v reflect.Value, text string) error {
 		f, err = strconv.ParseFloat(text, v.Type().Bits())
 		v.SetFloat(f)
 	}
+
 	if e, ok := errors.AsType[*strconv.NumError](err); ok {
 		err = e.Err
 	}

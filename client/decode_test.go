@@ -9,8 +9,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// A type that decodes itself may reuse its memory. Load gives it new memory, so neither the default nor earlier
-// results change.
+// A type that decodes itself may reuse its memory. Load gives it new memory, so neither the default
+// nor earlier results change.
 func TestLoadLeavesDefaultsAlone(t *testing.T) {
 	type config struct{ N big.Int }
 	var def config
@@ -30,14 +30,16 @@ func TestLoadLeavesDefaultsAlone(t *testing.T) {
 
 type region struct{ Region string }
 
-// An embedded struct belongs to the one around it, also one of a type that is not exported, whose fields are.
+// An embedded struct belongs to the one around it, also one of a type that is not exported, whose
+// fields are.
 func TestLoadEmbeddedUnexported(t *testing.T) {
 	var got struct{ region }
 	assert.Equal(t, nil, decode(viewOf("/app/region", "eu"), "/app", &got))
 	assert.Equal(t, "eu", got.Region)
 }
 
-// A type that files cannot be decoded into is an error at once, not a panic when there is such a file.
+// A type that files cannot be decoded into is an error at once, not a panic when there is such a
+// file.
 func TestLoadInterfaceIsRefused(t *testing.T) {
 	type config struct{ T encoding.TextUnmarshaler }
 	_, err := loadGlob[config]("/app")

@@ -29,6 +29,7 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 	if cfg.noSecret != nil && u.Secret == "" {
 		return nil, cfg.noSecret
 	}
+
 	cfg = cfg.withDefaults()
 	if cfg.SessionLease != 0 {
 		if err := proto.CheckSessionLease(cfg.SessionLease); err != nil {
@@ -41,6 +42,7 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 	if u.Secret != "" {
 		cfg.Secret, cfg.OldSecret = u.Secret, ""
 	}
+
 	if err := cfg.TLS.Usable(); err != nil {
 		return nil, err
 	}
@@ -48,10 +50,12 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	l := newConnManager(cfg, u.Addrs)
 	if l.nameService = ns; ns != nil {
 		l.dialer.setCluster(ns.cluster)
 	}
+
 	cn, err := l.connectFirst(ctx)
 	if err != nil {
 		l.stop()
@@ -78,6 +82,7 @@ func (cm *connManager) connectFirst(ctx context.Context) (*conn, error) {
 	if !cm.cfg.Patient {
 		return cn, err
 	}
+
 	for round := 1; err != nil; round++ {
 		if _, ok := errors.AsType[deniedError](err); ok {
 			return nil, err
@@ -93,8 +98,9 @@ func (cm *connManager) connectFirst(ctx context.Context) (*conn, error) {
 	return cn, nil
 }
 
-// firstRound makes the first round of attempts. If there is a name service, it is asked first if there are no
-// addresses, and otherwise in parallel. A patient client does not wait for its answer in the second case.
+// firstRound makes the first round of attempts. If there is a name service, it is asked first if
+// there are no addresses, and otherwise in parallel. A patient client does not wait for its answer
+// in the second case.
 func (cm *connManager) firstRound(ctx context.Context) (*conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -107,6 +113,7 @@ func (cm *connManager) firstRound(ctx context.Context) (*conn, error) {
 	case len(addrs) > 0:
 		return cm.dialer.dialAmong(ctx, addrs, cm.findByNameMeanwhile(ctx, addrs), nil)
 	}
+
 	if err := cm.findByName(ctx); err != nil {
 		return nil, err
 	}
@@ -114,7 +121,8 @@ func (cm *connManager) firstRound(ctx context.Context) (*conn, error) {
 	return cm.dialer.dialAny(ctx, addrs, nil)
 }
 
-// nextRound makes one round of attempts, and asks the name service in parallel for the rounds that follow.
+// nextRound makes one round of attempts, and asks the name service in parallel for the rounds that
+// follow.
 func (cm *connManager) nextRound(ctx context.Context) (*conn, error) {
 	cm.findByNameInBackground()
 	addrs, _ := cm.nodes.dialOrder(nil)
@@ -135,8 +143,8 @@ type dialer struct {
 	cluster atomic.Pointer[string] // the name of the client's cluster; nil: not known yet
 }
 
-// dialOne connects to addr and makes the handshake. A connection alone proves nothing, because the kernel accepts it
-// even for a stopped process.
+// dialOne connects to addr and makes the handshake. A connection alone proves nothing, because the
+// kernel accepts it even for a stopped process.
 func (d *dialer) dialOne(ctx context.Context, addr string) attempt {
 	late := fmt.Errorf("%s: no answer within %v", addr, answerTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, answerTimeout, late)
@@ -150,6 +158,7 @@ func (d *dialer) dialOne(ctx context.Context, addr string) attempt {
 			return attempt{addr: addr, err: orCause(ctx, fmt.Errorf("%s: %w", addr, err))}
 		}
 	}
+
 	cn := newConn(nc, addr)
 	a := attempt{addr: addr, conn: cn}
 	if err := d.handshake(ctx, &a); err != nil {
@@ -159,8 +168,8 @@ func (d *dialer) dialOne(ctx context.Context, addr string) attempt {
 	return a
 }
 
-// handshake asks for the node's id, presents the secret, calls Config.Admit, and asks about the node's cluster and
-// majority.
+// handshake asks for the node's id, presents the secret, calls Config.Admit, and asks about the
+// node's cluster and majority.
 func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 	cn := a.conn
 	r := cn.roundTrip(ctx, selfCall(d.cfg.Journal))
@@ -171,6 +180,7 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 	if errors.Is(r.err, ErrOther) { // the node rejects this client: it is full, or requires TLS
 		return fmt.Errorf("%s: %w", cn.addr, r.err)
 	}
+
 	cn.id = string(r.value)
 	if err := d.checkJournal(cn, r.path); err != nil {
 		return err
@@ -180,6 +190,7 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 			return callError(proto.Request_ACCESS, "", err)
 		}
 	}
+
 	if err := d.checkAdmitted(ctx, cn); err != nil {
 		return err
 	}
@@ -187,11 +198,13 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 		a.quorum = true
 		return nil
 	}
+
 	if err := d.askAboutCluster(ctx, a); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, quorumWait)
 	defer cancel()
+
 	r = cn.roundTrip(ctx, newCall(proto.Request_REV))
 	if errors.Is(r.err, ErrLost) {
 		return fmt.Errorf("%s: %w", cn.addr, r.err)
@@ -200,9 +213,9 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 	return nil
 }
 
-// askAboutCluster asks a node about its cluster, and refuses it if the cluster has another name than the client's:
-// another cluster may use an old address by now. If the name cannot be read, the node is accepted. All questions are
-// sent at once.
+// askAboutCluster asks a node about its cluster, and refuses it if the cluster has another name
+// than the client's: another cluster may use an old address by now. If the name cannot be read, the
+// node is accepted. All questions are sent at once.
 func (d *dialer) askAboutCluster(ctx context.Context, a *attempt) error {
 	cn := a.conn
 	var asking sync.WaitGroup
@@ -212,6 +225,7 @@ func (d *dialer) askAboutCluster(ctx context.Context, a *attempt) error {
 			cn.readOrigin(ctx)
 		}
 	})
+
 	if !d.nodes.isListed() {
 		asking.Go(func() {
 			if found, err := cn.listNodes(ctx); err == nil {
@@ -219,6 +233,7 @@ func (d *dialer) askAboutCluster(ctx context.Context, a *attempt) error {
 			}
 		})
 	}
+
 	r := cn.readLocal(ctx, ctl.Name)
 	asking.Wait()
 	switch {
@@ -229,6 +244,7 @@ func (d *dialer) askAboutCluster(ctx context.Context, a *attempt) error {
 	case !isAnswer(r.err):
 		return orCause(ctx, fmt.Errorf("%s: %w", cn.addr, r.err))
 	}
+
 	ours := d.cluster.Load()
 	if ours == nil || a.cluster == "" || *ours == a.cluster {
 		return nil
@@ -237,7 +253,8 @@ func (d *dialer) askAboutCluster(ctx context.Context, a *attempt) error {
 	return fmt.Errorf("%s: a node of cluster %q, not %q", cn.addr, a.cluster, *ours)
 }
 
-// askAgainAboutCluster is askAboutCluster for a node that refused to answer before it knew the secret.
+// askAgainAboutCluster is askAboutCluster for a node that refused to answer before it knew the
+// secret.
 func (d *dialer) askAgainAboutCluster(ctx context.Context, cn *conn) {
 	a := attempt{conn: cn}
 	if id, _ := cn.cluster.getID(); id == "" && !d.cfg.Pinned && d.askAboutCluster(ctx, &a) == nil {
@@ -252,7 +269,8 @@ func (d *dialer) setCluster(cluster string) {
 	}
 }
 
-// notAdmittedError is an error of Config.Admit, or of a node that has another journal than the client.
+// notAdmittedError is an error of Config.Admit, or of a node that has another journal than the
+// client.
 type notAdmittedError struct{ error }
 
 func (e notAdmittedError) Unwrap() error { return e.error }

@@ -77,7 +77,8 @@ func TestAdmitRefusesDial(t *testing.T) {
 			_, err = cfg.Dial(ctx, "doozer:?ca=mute:1&ca=a:1")
 			assert.T(t, errors.Is(err, errForeign), err)
 			assert.T(t, errors.Is(err, context.DeadlineExceeded), err)
-			assert.Equal(t, `no node can be reached: a:1: a foreign cluster: "theirs"; context deadline exceeded`, err.Error())
+			assert.Equal(t, `no node can be reached: a:1: a foreign cluster: "theirs"; context deadline exceeded`,
+				err.Error())
 			assert.Equal(t, 0, w.touched("a:1"))
 
 			w.do("a:1", nodeWithID("ours"))
@@ -137,6 +138,7 @@ func TestAdmitReads(t *testing.T) {
 			assert.Equal(t, int64(Missing), rev)
 			return nil
 		}
+
 		c, err := cfg.Dial(t.Context(), "doozer:?ca=a:1&sk=s")
 		assert.Equal(t, nil, err)
 		_, _, err = kept(idFile)
@@ -158,11 +160,13 @@ func TestAdmitOnFailover(t *testing.T) {
 		synctest.Wait()
 		c.conns.nodes.setAddr("b", "b:1")
 		c.conns.nodes.setAddr("c", "c:1")
+
 		for range 4 {
 			w.cut(c.conns.current.Load().addr)
 			assert.Equal(t, nil, c.Nop(t.Context()))
 			time.Sleep(2 * avoidFor) // failures no longer affect the order
 		}
+
 		for range 4 {
 			was := c.conns.current.Load().addr
 			c.conns.suggestMove(c.conns.current.Load(), ErrNoQuorum)
@@ -176,8 +180,8 @@ func TestAdmitOnFailover(t *testing.T) {
 	})
 }
 
-// A watch survives a foreign cluster at the address of its node. It returns none of that cluster's changes, and
-// continues when its own cluster is back, at any address.
+// A watch survives a foreign cluster at the address of its node. It returns none of that cluster's
+// changes, and continues when its own cluster is back, at any address.
 func TestWatchOutlivesForeignCluster(t *testing.T) {
 	for _, back := range []string{"a:1", "b:1"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -230,7 +234,8 @@ func expectRevs(t *testing.T, w *Watch, revs ...int64) {
 	}
 }
 
-// GiveUp limits how long calls wait for a node that Admit accepts. The client keeps trying after any kind of refusal.
+// GiveUp limits how long calls wait for a node that Admit accepts. The client keeps trying after
+// any kind of refusal.
 func TestAdmitAndGiveUp(t *testing.T) {
 	for _, why := range []error{errForeign, ErrClosed, ErrLost, ErrTooLate, ErrReadonly, context.DeadlineExceeded} {
 		synctest.Test(t, func(t *testing.T) {
@@ -244,6 +249,7 @@ func TestAdmitAndGiveUp(t *testing.T) {
 				}
 				return nil
 			}
+
 			c := w.client(cfg, "a:1")
 			synctest.Wait()
 			w.do("a:1", nodeWithID("theirs"))
@@ -280,6 +286,7 @@ func TestConnectionLostDuringAdmit(t *testing.T) {
 				return []*proto.Response{}
 			}
 		})
+
 		cfg := w.config()
 		cfg.Admit = onlyOurs
 		begun := time.Now()

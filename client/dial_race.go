@@ -32,19 +32,24 @@ type race struct {
 	failures failures
 }
 
-// dialAny connects to one of addrs. It tries them in order, and starts the next attempt when one fails or takes long.
-// The more attempts are running, the sooner the next one starts.
+// dialAny connects to one of addrs. It tries them in order, and starts the next attempt when one
+// fails or takes long. The more attempts are running, the sooner the next one starts.
 //
-// The first node wins that answers, belongs to the client's cluster and reaches a majority. If there is none, the
-// second choice is a node without a majority, and the last one a node of another cluster. If isFit is not nil, only a
-// node with a majority for which it returns true is accepted.
+// The first node wins that answers, belongs to the client's cluster and reaches a majority. If
+// there is none, the second choice is a node without a majority, and the last one a node of another
+// cluster. If isFit is not nil, only a node with a majority for which it returns true is accepted.
 func (d *dialer) dialAny(ctx context.Context, addrs []string, fit func(*conn) bool) (*conn, error) {
 	return d.dialAmong(ctx, addrs, nil, fit)
 }
 
-// dialAmong is dialAny for addresses of which some arrive later, once, on the channel more. It waits for those only
-// when no other is left.
-func (d *dialer) dialAmong(ctx context.Context, addrs []string, more <-chan []string, fit func(*conn) bool) (*conn, error) {
+// dialAmong is dialAny for addresses of which some arrive later, once, on the channel more. It
+// waits for those only when no other is left.
+func (d *dialer) dialAmong(
+	ctx context.Context,
+	addrs []string,
+	more <-chan []string,
+	fit func(*conn) bool,
+) (*conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	r := &race{
@@ -54,6 +59,7 @@ func (d *dialer) dialAmong(ctx context.Context, addrs []string, more <-chan []st
 	}
 	defer r.stagger.Stop()
 	defer r.closeRest()
+
 	for r.startNext(ctx); len(r.running) > 0 || r.more != nil; {
 		select {
 		case <-r.stagger.C:
@@ -68,13 +74,15 @@ func (d *dialer) dialAmong(ctx context.Context, addrs []string, more <-chan []st
 		}
 		r.startNext(ctx)
 	}
+
 	if r.spare.conn != nil {
 		return r.chooseSpare(), nil
 	}
 	return nil, r.failureReason(ctx)
 }
 
-// chooseAttempt returns the connection of an attempt, after noting what the node said about its cluster.
+// chooseAttempt returns the connection of an attempt, after noting what the node said about its
+// cluster.
 func (d *dialer) chooseAttempt(a attempt) *conn {
 	d.setCluster(a.cluster)
 	d.nodes.setFirstList(a.nodes)
@@ -152,8 +160,8 @@ func (r *race) chooseSpare() *conn {
 	return r.dialer.chooseAttempt(a)
 }
 
-// failureReason returns why no attempt won. Refusals by the client itself come first, then refusals of the nodes, then
-// errors of connections.
+// failureReason returns why no attempt won. Refusals by the client itself come first, then refusals
+// of the nodes, then errors of connections.
 func (r *race) failureReason(ctx context.Context) error {
 	refused := r.admitRefusals()
 	if err := ctx.Err(); err != nil {
@@ -164,7 +172,8 @@ func (r *race) failureReason(ctx context.Context) error {
 	}
 	if len(refused) == 0 {
 		for _, err := range r.failures {
-			if isAnswer(err) && !errors.Is(err, ErrNoQuorum) && !errors.Is(err, ErrFull) && !errors.Is(err, ErrReadonly) {
+			if isAnswer(err) && !errors.Is(err, ErrNoQuorum) && !errors.Is(err, ErrFull) &&
+				!errors.Is(err, ErrReadonly) {
 				return err
 			}
 		}
@@ -180,8 +189,9 @@ type deniedError struct{ error }
 
 func (e deniedError) Unwrap() error { return e.error }
 
-// mostlyDenied returns ErrPermission if most nodes refused the secret, or nil. A few refusals prove nothing about the
-// nodes that did not answer: they may come from another cluster at an old address.
+// mostlyDenied returns ErrPermission if most nodes refused the secret, or nil. A few refusals prove
+// nothing about the nodes that did not answer: they may come from another cluster at an old
+// address.
 func (r *race) mostlyDenied() (why error) {
 	n := 0
 	for _, err := range r.failures {
@@ -205,7 +215,8 @@ func (r *race) admitRefusals() (refused failures) {
 	return refused
 }
 
-// closeRest closes the connections that did not win, including those of attempts that are still running.
+// closeRest closes the connections that did not win, including those of attempts that are still
+// running.
 func (r *race) closeRest() {
 	if r.spare.conn != nil {
 		r.spare.conn.close(ErrClosed)
@@ -215,10 +226,12 @@ func (r *race) closeRest() {
 			r.dialer.nodes.noteFailure(addr)
 		}
 	}
+
 	n := len(r.running)
 	if n == 0 {
 		return
 	}
+
 	r.dialer.stragglers.Go(func() {
 		for range n {
 			if a := <-r.results; a.conn != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Addresses that do not answer delay moves and reconnects only a little, and each attempt remembers them for the next
-// one.
+// Addresses that do not answer delay moves and reconnects only a little, and each attempt remembers
+// them for the next one.
 func TestBlackHoles(t *testing.T) {
 	for _, n := range []int{5, 20, 100} {
 		synctest.Test(t, func(t *testing.T) {

@@ -23,6 +23,7 @@ func listenAs(t *testing.T, alive bool) (addr string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { l.Close() })
 	go func() {
 		for {
@@ -142,6 +143,7 @@ func TestSilentNameServiceDelaysNobody(t *testing.T) {
 		c, err := cfg.Dial(t.Context(), "doozer:?cn=shop")
 		assert.Equal(t, nil, err)
 		synctest.Wait()
+
 		for range 3 {
 			w.do("ns:1", setMute(true))
 			w.do("a:1", setDown(true))
@@ -252,6 +254,7 @@ func TestPatientDialOfTheHopeless(t *testing.T) {
 		begun := time.Now()
 		_, err := cfg.Dial(t.Context(), "doozer:?ca=a:1&sk=x")
 		assert.T(t, errors.Is(err, ErrPermission), err)
+
 		for boot, why := range map[string]error{"ns:1": ErrPermission, "doozer:?cn=ns": ErrNoBoot} {
 			cfg.Boot = boot
 			_, err = cfg.Dial(t.Context(), "doozer:?cn=shop")
@@ -296,6 +299,7 @@ func TestOtherCluster(t *testing.T) {
 	a.kill(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // in which it notices the loss
 	defer cancel()
+
 	_, _, err = c.Get(ctx, "/who")
 	assert.T(t, errors.Is(err, ErrUnreachable), err)
 	_, err = c.Set(ctx, "/who", Clobber, []byte("written by a client of A"))
@@ -318,6 +322,7 @@ func TestClusterName(t *testing.T) {
 		time.Sleep(2 * findPeriod)
 		c.conns.nodes.setAddr("b", "b:1")
 		c.conns.nodes.setAddr("c", "c:1")
+
 		for range 3 {
 			w.cut(c.conns.current.Load().addr)
 			assert.Equal(t, nil, c.Nop(t.Context()))

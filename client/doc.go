@@ -1,11 +1,13 @@
-// Package client is the Go client of Doozer, a highly available, consistent store for small, important data.
+// Package client is the Go client of Doozer, a highly available, consistent store for small,
+// important data.
 //
 //	c, err := client.Dial(ctx, "127.0.0.1:8046")
 //	rev, err := c.Set(ctx, "/message", client.Missing, []byte("hello"))
 //	value, rev, err := c.Get(ctx, "/message")
 //
-// A [Client] is safe for concurrent use, and one is enough for a program. Its requests share one connection to one node.
-// It finds the other nodes by itself, and moves to another one when its node fails.
+// A [Client] is safe for concurrent use, and one is enough for a program. Its requests share one
+// connection to one node. It finds the other nodes by itself, and moves to another one when its
+// node fails.
 //
 // What to use for which task:
 //
@@ -17,25 +19,27 @@
 //   - Every change to files: [Client.Watch]
 //   - Work that only one program may do at a time: [Session.Lock]
 //   - A leader: [Client.Election], and [Election.Run] to take part again and again
-//   - Register and find services: [Client.Register] and [Client.Services]; with health checks: [Client.RegisterChecked]
+//   - Register and find services: [Client.Register] and [Client.Services]; with health checks:
+//     [Client.RegisterChecked]
 //   - Wait until something is ready: [Client.Barrier]
 //   - Files that disappear with the program: [Client.NewSession] and [Session.Set]
 //
 // # Revisions
 //
-// Each change to the store has a revision, and a file has the revision of its last change. A write states the revision
-// that it expects: the one from Get to change a file only if no other client has (compare-and-set), [Missing] to create
-// a file, or [Clobber] to write in any case. If the file is newer, the error is [ErrRevMismatch]. Read again then, and
-// repeat the change.
+// Each change to the store has a revision, and a file has the revision of its last change. A write
+// states the revision that it expects: the one from Get to change a file only if no other client
+// has (compare-and-set), [Missing] to create a file, or [Clobber] to write in any case. If the file
+// is newer, the error is [ErrRevMismatch]. Read again then, and repeat the change.
 //
-// Reads are linearizable: they see every write that was answered before they began. [At] reads an earlier revision, and
-// [Local] the node's own copy, without a majority.
+// Reads are linearizable: they see every write that was answered before they began. [At] reads an
+// earlier revision, and [Local] the node's own copy, without a majority.
 //
 // # Unknown outcomes
 //
-// A write is never sent twice. If the connection is lost, or the context ends, before the answer arrives, the error is
-// [ErrOutcomeUnknown]: the write happened, did not happen, or will still happen. [Client.Settle] finds out for a
-// compare-and-set, and [Client.SettleCommit] for a transaction:
+// A write is never sent twice. If the connection is lost, or the context ends, before the answer
+// arrives, the error is [ErrOutcomeUnknown]: the write happened, did not happen, or will still
+// happen. [Client.Settle] finds out for a compare-and-set, and [Client.SettleCommit] for a
+// transaction:
 //
 //	newRev, err := c.Set(ctx, path, rev, value)
 //	if errors.Is(err, client.ErrOutcomeUnknown) {
@@ -44,77 +48,85 @@
 //
 // # Failover
 //
-// The address of one node is enough. The client reads the addresses of all nodes from the cluster (/ctl/node/*/addr),
-// follows changes of that list, and keeps the addresses that it was given. It refuses nodes of clusters with another
-// name (/ctl/name). Config.Admit can refuse more.
+// The address of one node is enough. The client reads the addresses of all nodes from the cluster
+// (/ctl/node/*/addr), follows changes of that list, and keeps the addresses that it was given. It
+// refuses nodes of clusters with another name (/ctl/name). Config.Admit can refuse more.
 //
-// When the connection is lost, the client connects to another node within 25 ms. While no node answers, it tries all of
-// them in rounds, with growing, random pauses of up to Config.MaxBackoff. A node that failed is tried last for the next
-// 10 s. A node that stops without closing its connections counts as lost after three times Config.Keepalive: 3 s by
-// default, and a little more while large values are on their way (see [Config]). The client also leaves a node that has
-// lost the majority of its cluster. This is how calls and watches notice it:
+// When the connection is lost, the client connects to another node within 25 ms. While no node
+// answers, it tries all of them in rounds, with growing, random pauses of up to Config.MaxBackoff.
+// A node that failed is tried last for the next 10 s. A node that stops without closing its
+// connections counts as lost after three times Config.Keepalive: 3 s by default, and a little more
+// while large values are on their way (see [Config]). The client also leaves a node that has lost
+// the majority of its cluster. This is how calls and watches notice it:
 //
-//   - A read (Get, Stat, Rev, Walk, Getdir, Wait, Nop) takes longer. The client repeats it until it is answered or its
-//     context ends.
-//   - A write (Set, Del, Commit, SetEphemeral, Checkin for a new session) fails with [ErrOutcomeUnknown] if it may have
-//     been sent. If it certainly was not, or if the node refused it with [ErrReadonly], it goes to the next node.
-//   - A watch continues where it was. Every change arrives once and in order. See [Client.Watch] for the exceptions.
+//   - A read (Get, Stat, Rev, Walk, Getdir, Wait, Nop) takes longer. The client repeats it until it
+//     is answered or its context ends.
+//   - A write (Set, Del, Commit, SetEphemeral, Checkin for a new session) fails with
+//     [ErrOutcomeUnknown] if it may have been sent. If it certainly was not, or if the node refused
+//     it with [ErrReadonly], it goes to the next node.
+//   - A watch continues where it was. Every change arrives once and in order. See [Client.Watch]
+//     for the exceptions.
 //
-// Contexts limit all of this. Config.GiveUp limits calls without a deadline. [Dial] fails if no node answers. With
-// Config.Patient it waits for the cluster instead. A client with Config.Pinned uses a single connection: when that ends,
-// all calls and watches return [ErrLost].
+// Contexts limit all of this. Config.GiveUp limits calls without a deadline. [Dial] fails if no
+// node answers. With Config.Patient it waits for the cluster instead. A client with Config.Pinned
+// uses a single connection: when that ends, all calls and watches return [ErrLost].
 //
-// If several nodes refuse a request, their refusal is the answer, such as [ErrNoQuorum] or [ErrReadonly]. An overloaded
-// cluster answers ErrReadonly too, so clients must not add load by changing nodes all the time. A client leaves a
-// working node at most twice in a row. After that it stays for 1 s, and twice as long each further time, up to 30 s,
-// until there was no refusal for 10 s. During that time the refusal of one node is the answer. Nothing was written, so the
-// caller can decide when to write again.
+// If several nodes refuse a request, their refusal is the answer, such as [ErrNoQuorum] or
+// [ErrReadonly]. An overloaded cluster answers ErrReadonly too, so clients must not add load by
+// changing nodes all the time. A client leaves a working node at most twice in a row. After that it
+// stays for 1 s, and twice as long each further time, up to 30 s, until there was no refusal for 10
+// s. During that time the refusal of one node is the answer. Nothing was written, so the caller can
+// decide when to write again.
 //
-// If all nodes of a cluster are down, another cluster may answer at their addresses, or at others in the list that the
-// client was given. The client compares the ids of the clusters (/ctl/id), and prefers nodes of its own. When it moves,
-// Config.Log receives a warning with both addresses. Operations that depend on the old cluster return
-// [ErrOtherCluster]: reads and writes at one of its revisions, writes that began before a move to other addresses, and
-// each Watch and Wait. Sessions are lost, unless the new cluster has recovered the files of the old one. A [Mirror],
-// and everything built on it, continues with the files of the new cluster. With Config.OneCluster, all writes fail
-// after the move.
+// If all nodes of a cluster are down, another cluster may answer at their addresses, or at others
+// in the list that the client was given. The client compares the ids of the clusters (/ctl/id), and
+// prefers nodes of its own. When it moves, Config.Log receives a warning with both addresses.
+// Operations that depend on the old cluster return [ErrOtherCluster]: reads and writes at one of
+// its revisions, writes that began before a move to other addresses, and each Watch and Wait.
+// Sessions are lost, unless the new cluster has recovered the files of the old one. A [Mirror], and
+// everything built on it, continues with the files of the new cluster. With Config.OneCluster, all
+// writes fail after the move.
 //
 // # Watches and mirrors
 //
-// A [Watch] returns every change, and ends with [ErrTooLate] if it cannot. Use it if each change matters, as in a log.
+// A [Watch] returns every change, and ends with [ErrTooLate] if it cannot. Use it if each change
+// matters, as in a log.
 //
-// A [Mirror] reads all files, then watches them, and starts again when it has to. It always shows a complete state of the
-// store. Readers can miss states in between, but never the last one. Use it if only the current state matters. Load,
-// Follow, Services and Observe use mirrors.
+// A [Mirror] reads all files, then watches them, and starts again when it has to. It always shows a
+// complete state of the store. Readers can miss states in between, but never the last one. Use it
+// if only the current state matters. Load, Follow, Services and Observe use mirrors.
 //
 // # Sessions, locks and elections
 //
-// A [Session] is renewed in the background. It ends with Close, or when the cluster cannot be reached for about the length
-// of a lease. The cluster then deletes its files. It ends for the program before it ends for the cluster.
+// A [Session] is renewed in the background. It ends with Close, or when the cluster cannot be
+// reached for about the length of a lease. The cluster then deletes its files. It ends for the
+// program before it ends for the cluster.
 //
-// A [Lock] belongs to a session. A holder can be delayed until after its lock has ended, so pass the lock's token to the
-// protected resource, which can then refuse late requests. An [Election] is a lock whose holder is the leader. Waiting
-// clients form a queue, and only the next one wakes up. A [Registration] has its own session, and replaces it when it is
-// lost. A lock must not do that.
+// A [Lock] belongs to a session. A holder can be delayed until after its lock has ended, so pass
+// the lock's token to the protected resource, which can then refuse late requests. An [Election] is
+// a lock whose holder is the leader. Waiting clients form a queue, and only the next one wakes up.
+// A [Registration] has its own session, and replaces it when it is lost. A lock must not do that.
 //
-// All of these end with the client. Close sessions and registrations first. Otherwise the cluster keeps their files and
-// locks until the lease ends.
+// All of these end with the client. Close sessions and registrations first. Otherwise the cluster
+// keeps their files and locks until the lease ends.
 //
 // # Secrets, TLS and names
 //
-// The client presents its secret to each node before any other request. The secret comes from the address (sk),
-// Config.Secret or [Client.Access]. A request that needs another secret returns [ErrPermission] at once, because all
-// nodes of a cluster have the same secrets. If the connection is lost and most nodes refuse the secret, calls and watches
-// return [ErrPermission] as well, which then also matches [ErrUnreachable]. The client keeps trying, and Access can set
-// another secret.
+// The client presents its secret to each node before any other request. The secret comes from the
+// address (sk), Config.Secret or [Client.Access]. A request that needs another secret returns
+// [ErrPermission] at once, because all nodes of a cluster have the same secrets. If the connection
+// is lost and most nodes refuse the secret, calls and watches return [ErrPermission] as well, which
+// then also matches [ErrUnreachable]. The client keeps trying, and Access can set another secret.
 //
-// Config.TLS turns on TLS. An address can have only the name of a cluster ("doozer:?cn=shop"): the client then asks a name
-// service for its nodes (see Config.Boot). [DialEnv] and [Config.WithEnv] take all of this from the environment, as the
-// command-line tools do. The package does not use the environment otherwise.
+// Config.TLS turns on TLS. An address can have only the name of a cluster ("doozer:?cn=shop"): the
+// client then asks a name service for its nodes (see Config.Boot). [DialEnv] and [Config.WithEnv]
+// take all of this from the environment, as the command-line tools do. The package does not use the
+// environment otherwise.
 //
 // # Contexts
 //
-// Each call ends with its context. The client then sends a CANCEL, and the node does not answer. A watch lasts as long as
-// the context that it was opened with.
+// Each call ends with its context. The client then sends a CANCEL, and the node does not answer. A
+// watch lasts as long as the context that it was opened with.
 //
 // # Errors
 //

@@ -10,8 +10,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Each write of a durable client asks for durability, and its node has to confirm it. The client that it comes from, reads and
-// renewals of sessions are as before.
+// Each write of a durable client asks for durability, and its node has to confirm it. The client
+// that it comes from, reads and renewals of sessions are as before.
 func TestDurableClient(t *testing.T) {
 	c, node := pipeClient(t)
 	ctx := shortContext(t)
@@ -40,6 +40,7 @@ func TestDurableClient(t *testing.T) {
 			err := <-answered
 			assert.T(t, errors.Is(err, ErrNotDurable) && errors.Is(err, ErrOutcomeUnknown), err)
 		}
+
 		answered := make(chan error, 1)
 		go func() { answered <- write.call(c) }()
 		q := node.expect(write.verb)
@@ -47,6 +48,7 @@ func TestDurableClient(t *testing.T) {
 		node.send(answerTo(q, 3))
 		assert.Equal(t, nil, <-answered, write.verb)
 	}
+
 	for verb, call := range map[proto.Request_Verb]func() error{
 		proto.Request_GET:     func() error { _, _, err := d.Get(ctx, "/a"); return err },
 		proto.Request_CHECKIN: func() error { return d.Checkin(ctx, "s", Clobber) },
@@ -60,7 +62,8 @@ func TestDurableClient(t *testing.T) {
 	}
 }
 
-// A write that is applied and not on disk returns its revision. The client neither repeats it nor leaves the node.
+// A write that is applied and not on disk returns its revision. The client neither repeats it nor
+// leaves the node.
 func TestNotDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
@@ -76,6 +79,7 @@ func TestNotDurable(t *testing.T) {
 				}
 			})
 		}
+
 		c := w.client(w.config(), "a:1", "b:1")
 		rev, err := c.Durable().Set(t.Context(), "/a", 0, nil)
 		assert.Equal(t, int64(9), rev)
@@ -100,6 +104,7 @@ func TestSettleDurable(t *testing.T) {
 		assert.Equal(t, nil, err)
 		settled <- rev
 	}()
+
 	node.send(refusalOf(node.expect(proto.Request_SET), proto.Response_REV_MISMATCH, ""))
 	node.send(eventFor(node.expect(proto.Request_GET), 3, "", "mine", 7))
 	q := node.expect(proto.Request_NOP)
@@ -109,7 +114,8 @@ func TestSettleDurable(t *testing.T) {
 	assert.Equal(t, int64(7), <-settled)
 }
 
-// A lock waits until its state is on disk, but not for nodes that have no journals, or are of a release without them.
+// A lock waits until its state is on disk, but not for nodes that have no journals, or are of a
+// release without them.
 func TestAwaitSaved(t *testing.T) {
 	c, node := pipeClient(t)
 	saved := make(chan error, 1)
@@ -123,14 +129,16 @@ func TestAwaitSaved(t *testing.T) {
 		node.send(answer(node.expect(proto.Request_NOP)))
 		assert.Equal(t, nil, <-saved)
 	}
+
 	go func() { saved <- c.awaitSaved(shortContext(t)) }()
-	node.send(refusalOf(node.expect(proto.Request_NOP), proto.Response_OTHER, "outcome unknown: not durable: a majority of ..."))
+	node.send(refusalOf(node.expect(proto.Request_NOP), proto.Response_OTHER,
+		"outcome unknown: not durable: a majority of ..."))
 	node.send(answerTo(node.expect(proto.Request_NOP), 3|int32(proto.Response_DURABLE)))
 	assert.Equal(t, nil, <-saved)
 }
 
-// If the first deletion of a lock's file is not on disk in time, a second one finds no file, and waits for the disk, too. A cluster without
-// journals needs no disk.
+// If the first deletion of a lock's file is not on disk in time, a second one finds no file, and
+// waits for the disk, too. A cluster without journals needs no disk.
 func TestRepeatedDeletionIsSaved(t *testing.T) {
 	c, node := pipeClient(t)
 	deleted := make(chan error, 1)
@@ -145,7 +153,8 @@ func TestRepeatedDeletionIsSaved(t *testing.T) {
 	assert.Equal(t, nil, <-deleted)
 
 	go delete()
-	node.send(refusalOf(node.expect(proto.Request_DEL), proto.Response_OTHER, "recovery is off: no write can be durable"))
+	node.send(refusalOf(node.expect(proto.Request_DEL), proto.Response_OTHER,
+		"recovery is off: no write can be durable"))
 	q = node.expect(proto.Request_DEL)
 	assert.T(t, !q.GetDurable() && len(deleted) == 0)
 	node.send(answerTo(q, 3))

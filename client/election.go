@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// An Election chooses one leader among several candidates. It is a [Lock] whose holder is the leader: each candidate
-// has a file in the directory at the election's path.
+// An Election chooses one leader among several candidates. It is a [Lock] whose holder is the
+// leader: each candidate has a file in the directory at the election's path.
 type Election struct {
 	client *Client
 	path   string
@@ -24,15 +24,17 @@ type Leader struct {
 // Election returns the election at a path. Reading the leader needs no session.
 func (c *Client) Election(path string) *Election { return &Election{c, path} }
 
-// Leadership is a won election. It is a [Lock]: Done is closed when it ends, and Token fences off earlier leaders.
+// Leadership is a won election. It is a [Lock]: Done is closed when it ends, and Token fences off
+// earlier leaders.
 type Leadership struct{ *Lock }
 
 // Resign ends the leadership. It is the same as Unlock.
 func (l *Leadership) Resign(ctx context.Context) error { return l.Unlock(ctx) }
 
-// Campaign waits until the session is the leader, or ctx ends. Other clients can read value, which is usually an
-// address. It cannot change: a write to the candidate's file ends the leadership. Use another file for values that
-// change, and write it with Check. After an error the session is no longer a candidate, as with [Session.Lock].
+// Campaign waits until the session is the leader, or ctx ends. Other clients can read value, which
+// is usually an address. It cannot change: a write to the candidate's file ends the leadership. Use
+// another file for values that change, and write it with Check. After an error the session is no
+// longer a candidate, as with [Session.Lock].
 func (e *Election) Campaign(ctx context.Context, s *Session, value []byte) (*Leadership, error) {
 	l, err := s.acquireLock(ctx, e.path, value, (*queueEntry).awaitHead)
 	if err != nil {
@@ -58,8 +60,9 @@ func leaderOf(v *View) Leader {
 	return Leader{Value: f.Value, Token: f.Rev, Path: f.Path}
 }
 
-// Observe returns the current leader, and then each new one, as an iterator. It returns a Leader with Token 0 while
-// there is none. A slow loop gets only the latest one. The iterator ends with an error.
+// Observe returns the current leader, and then each new one, as an iterator. It returns a Leader
+// with Token 0 while there is none. A slow loop gets only the latest one. The iterator ends with an
+// error.
 func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		last, again := Leader{Token: -1}, isTooLate
@@ -82,8 +85,8 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	}
 }
 
-// awaitOther waits until a leader's file has changed, or, if there was no leader, until there is a candidate. Other candidates do not
-// wake it.
+// awaitOther waits until a leader's file has changed, or, if there was no leader, until there is a
+// candidate. Other candidates do not wake it.
 func (e *Election) awaitOther(ctx context.Context, l Leader) error {
 	if l.Token > 0 {
 		_, err := e.client.awaitChange(ctx, File{Path: l.Path, Rev: l.Token})
@@ -99,15 +102,18 @@ func (e *Election) awaitOther(ctx context.Context, l Leader) error {
 
 func (e *Election) wrapError(err error) error { return fmt.Errorf("election %s: %w", e.path, err) }
 
-// Run takes part in the election until ctx ends. Whenever it wins, it calls f, and joins again after that with a new
-// session. The context of f ends when the leadership does, and its cause is the reason. f must return soon after
-// that, because Run does not join again before. If f returns earlier, Run resigns.
+// Run takes part in the election until ctx ends. Whenever it wins, it calls f, and joins again
+// after that with a new session. The context of f ends when the leadership does, and its cause is
+// the reason. f must return soon after that, because Run does not join again before. If f returns
+// earlier, Run resigns.
 //
-// If f returns an error while it leads, Run returns that error, wrapped. An error after the loss of the leadership
-// does not end Run. Run also returns the error of ctx, [ErrClosed], and refusals of the path or value.
+// If f returns an error while it leads, Run returns that error, wrapped. An error after the loss of
+// the leadership does not end Run. Run also returns the error of ctx, [ErrClosed], and refusals of
+// the path or value.
 //
-// When Run returns, its session is closed, unless no node could be reached for a whole lease. After such an outage
-// the old candidate stays in the queue until its lease ends, and Run may wait for that.
+// When Run returns, its session is closed, unless no node could be reached for a whole lease. After
+// such an outage the old candidate stays in the queue until its lease ends, and Run may wait for
+// that.
 func (e *Election) Run(ctx context.Context, value []byte, f func(ctx context.Context, l *Leadership) error) error {
 	for round := 0; sleep(ctx, backoff(round, time.Second)); round++ {
 		begun := time.Now()
@@ -124,16 +130,22 @@ func (e *Election) Run(ctx context.Context, value []byte, f func(ctx context.Con
 }
 
 // runTerm takes part in the election once. last is true if Run must return err.
-func (e *Election) runTerm(ctx context.Context, value []byte, f func(context.Context, *Leadership) error) (last bool, err error) {
+func (e *Election) runTerm(
+	ctx context.Context,
+	value []byte,
+	f func(context.Context, *Leadership) error,
+) (last bool, err error) {
 	s, err := e.client.NewSession(ctx)
 	if err != nil {
 		return isFinal(err), err
 	}
 	defer s.closeAndLog(context.WithoutCancel(ctx))
+
 	l, err := e.Campaign(ctx, s, value)
 	if err != nil {
 		return isFinal(err), err
 	}
+
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	defer context.AfterFunc(l.Context(), func() { end(l.Err()) })()

@@ -8,8 +8,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Error is a node's refusal. Compare errors with errors.Is, which compares the code, and the detail only if the
-// target has one.
+// Error is a node's refusal. Compare errors with errors.Is, which compares the code, and the detail
+// only if the target has one.
 type Error struct {
 	Code   proto.Response_Err
 	Detail string // more information for people; often empty
@@ -17,17 +17,21 @@ type Error struct {
 	at int64 // see FirstKept and FailedAt
 }
 
-// Refusals of a node. After all of them except ErrOutcomeUnknown and ErrNotDurable, nothing was written. Test for ErrOutcomeUnknown
-// first: such an error can match others, too.
+// Refusals of a node. After all of them except ErrOutcomeUnknown and ErrNotDurable, nothing was
+// written. Test for ErrOutcomeUnknown first: such an error can match others, too.
 var (
-	ErrOutcomeUnknown = &Error{Code: proto.Response_OTHER, Detail: "outcome unknown"}              // the write may have happened, or may still happen: see Client.Settle
-	ErrNotDurable     = &Error{Code: proto.Response_OTHER, Detail: "outcome unknown: not durable"} // the write was applied, but is not known to be on disk: Durable().Nop waits for that
+	// the write may have happened, or may still happen: see Client.Settle
+	ErrOutcomeUnknown = &Error{Code: proto.Response_OTHER, Detail: "outcome unknown"}
+	// the write was applied, but is not known to be on disk: Durable().Nop waits for that
+	ErrNotDurable = &Error{Code: proto.Response_OTHER, Detail: "outcome unknown: not durable"}
 
 	// Later, or at another node, the same request may succeed.
-	ErrReadonly = &Error{Code: proto.Response_READONLY}                    // the node reaches no majority, is stopping, or has too much to do
-	ErrNoQuorum = &Error{Code: proto.Response_OTHER, Detail: "no quorum"}  // the node reaches no majority
-	ErrFull     = &Error{Code: proto.Response_OTHER, Detail: "node full"}  // too many clients or watches
-	ErrQuota    = &Error{Code: proto.Response_OTHER, Detail: "over quota"} // a quota is used up, which the detail names: make space first
+	// the node reaches no majority, is stopping, or has too much to do
+	ErrReadonly = &Error{Code: proto.Response_READONLY}
+	ErrNoQuorum = &Error{Code: proto.Response_OTHER, Detail: "no quorum"} // the node reaches no majority
+	ErrFull     = &Error{Code: proto.Response_OTHER, Detail: "node full"} // too many clients or watches
+	// a quota is used up, which the detail names: make space first
+	ErrQuota = &Error{Code: proto.Response_OTHER, Detail: "over quota"}
 
 	// The state of the tree does not allow it: read again.
 	ErrRevMismatch = &Error{Code: proto.Response_REV_MISMATCH} // the file has changed, or a check failed
@@ -37,8 +41,9 @@ var (
 	ErrIsDir       = &Error{Code: proto.Response_ISDIR}        // a directory is where a file has to be
 
 	// The request is wrong, or not allowed.
-	ErrPermission    = &Error{Code: proto.Response_OTHER, Detail: "permission denied"} // it needs a secret, or another one
-	ErrNoJournals    = &Error{Code: proto.Response_OTHER, Detail: "recovery is off"}   // a durable write needs journals, and the cluster has none
+	ErrPermission = &Error{Code: proto.Response_OTHER, Detail: "permission denied"} // it needs a secret, or another one
+	// a durable write needs journals, and the cluster has none
+	ErrNoJournals    = &Error{Code: proto.Response_OTHER, Detail: "recovery is off"}
 	ErrValueTooLarge = &Error{Code: proto.Response_OTHER, Detail: "value too large"}
 	ErrBadPath       = &Error{Code: proto.Response_BAD_PATH}
 	ErrMissingArg    = &Error{Code: proto.Response_MISSING_ARG}
@@ -75,8 +80,8 @@ func (e *Error) Error() string {
 	return text + ": " + e.Detail
 }
 
-// Is reports whether target is an *Error with the same code and, if it has a detail, the same detail. The detail of e
-// may begin with the step of a transaction, and continue after a colon.
+// Is reports whether target is an *Error with the same code and, if it has a detail, the same
+// detail. The detail of e may begin with the step of a transaction, and continue after a colon.
 func (e *Error) Is(target error) bool {
 	t, ok := target.(*Error)
 	if !ok || t.Code != e.Code {
@@ -89,15 +94,18 @@ func (e *Error) Is(target error) bool {
 	return t.Detail == "" || t.Detail == detail || strings.HasPrefix(detail, t.Detail+": ")
 }
 
-// FirstKept returns the lowest revision that the node could have read, or that a watch could have begun with, if err is [ErrTooLate]. ok
-// is false for other errors, and for nodes of older releases, which do not tell it.
+// FirstKept returns the lowest revision that the node could have read, or that a watch could have
+// begun with, if err is [ErrTooLate]. ok is false for other errors, and for nodes of older
+// releases, which do not tell it.
 func FirstKept(err error) (rev int64, ok bool) { return revisionOf(err, true) }
 
-// FailedAt returns the revision at which a write was refused, by the tree as it was then, such as with [ErrRevMismatch]. So a program can
-// read the same tree. ok is false for other errors, and for nodes of older releases, which do not tell it.
+// FailedAt returns the revision at which a write was refused, by the tree as it was then, such as
+// with [ErrRevMismatch]. So a program can read the same tree. ok is false for other errors, and for
+// nodes of older releases, which do not tell it.
 func FailedAt(err error) (rev int64, ok bool) { return revisionOf(err, false) }
 
-// revisionOf returns the revision that came with a refusal, which has to be ErrTooLate or another one.
+// revisionOf returns the revision that came with a refusal, which has to be ErrTooLate or another
+// one.
 func revisionOf(err error, tooLate bool) (rev int64, ok bool) {
 	e, ok := errors.AsType[*Error](err)
 	if !ok || (e.Code == ErrTooLate.Code) != tooLate {

@@ -309,7 +309,8 @@ func ExampleSession_Lock() {
 	// late: true
 }
 
-// disk is a resource outside of the store. It refuses tokens lower than the highest that it has seen.
+// disk is a resource outside of the store. It refuses tokens lower than the highest that it has
+// seen.
 type disk struct{ highest int64 }
 
 func (d *disk) write(token int64, what string) error {
@@ -453,7 +454,10 @@ func ExampleClient_RegisterChecked() {
 	defer server.Close()
 	run, err := client.CheckHTTP(server.URL + "/health")
 	check(err)
-	r, err := c.RegisterChecked(ctx, "/services/web", "a", []byte("10.0.0.1:80"), client.HealthCheck{Run: run, Interval: 50 * time.Millisecond})
+	r, err := c.RegisterChecked(ctx, "/services/web", "a", []byte("10.0.0.1:80"), client.HealthCheck{
+		Run:      run,
+		Interval: 50 * time.Millisecond,
+	})
 	check(err)
 	defer r.Close(ctx)
 

@@ -29,6 +29,7 @@ func TestKillUnderFire(t *testing.T) {
 	f := newFire(t, rev+1)
 	f.through("a", a, 4)
 	f.through("b", b, 4)
+
 	for range 4 {
 		waitForNodes(t, a, len(nodes)+1)
 		f.goesOn(200)
@@ -55,8 +56,8 @@ func allBut(addr string) Config {
 	}}
 }
 
-// A client that was dialed with one address finds the other nodes, and follows changes of the list. The first address
-// need not stay valid.
+// A client that was dialed with one address finds the other nodes, and follows changes of the list.
+// The first address need not stay valid.
 func TestFindsNodes(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
@@ -136,11 +137,13 @@ func TestTooLateHereOnly(t *testing.T) {
 		rev, err := c.Rev(shortContext(t))
 		assert.Equal(t, nil, err)
 		var exp []int64
+
 		for range 300 {
 			rev, err := c.Set(shortContext(t), "/often", Clobber, nil)
 			assert.Equal(t, nil, err)
 			exp = append(exp, rev)
 		}
+
 		w, err := c.Watch(shortContext(t), "/often", rev)
 		assert.Equal(t, nil, err)
 		defer w.Close()
@@ -197,6 +200,7 @@ func TestNodeComesBack(t *testing.T) {
 			_, err := patient.Set(shortContext(t), "/a", Missing, []byte("x"))
 			set <- err
 		}()
+
 		startNode(t, doozerd.Config{Addr: addr})
 		assert.Equal(t, nil, <-set)
 		waitUntil(t, "the impatient one is connected", func() bool {
@@ -223,6 +227,7 @@ func TestNoMajority(t *testing.T) {
 			_, err := c.Set(shortContext(t), "/a", Clobber, nil)
 			set <- err
 		}()
+
 		for err == nil { // its leases last a moment longer
 			_, _, err = c.Get(shortContext(t), "/ctl/name")
 		}

@@ -115,10 +115,12 @@ func (a *fakeMember) answers(q *proto.Request) []*proto.Response {
 			return rs
 		}
 	}
+
 	switch q.GetVerb() {
 	case proto.Request_WATCH, proto.Request_WAIT:
 		return nil
 	}
+
 	r := answerTo(q, 3)
 	if q.GetVerb() == proto.Request_SELF {
 		r.Value = []byte(a.id)

@@ -49,6 +49,7 @@ func (p *fakeNode) recv() *proto.Request {
 			}
 			return q
 		}
+
 		more := make([]byte, 64<<10)
 		n, err := p.nc.Read(more)
 		if err != nil {

@@ -6,8 +6,9 @@ import (
 	"sort"
 )
 
-// fileList is files in the order of a walk: see comparePaths. It never changes. A list with changes shares the parts without any, so it
-// takes little more time and memory for many files than for few.
+// fileList is files in the order of a walk: see comparePaths. It never changes. A list with changes
+// shares the parts without any, so it takes little more time and memory for many files than for
+// few.
 type fileList struct {
 	parts [][]File // none is empty
 	n     int      // the number of files
@@ -105,14 +106,20 @@ func mergeChanges(files []File, changes []Event) []File {
 		}
 		files = files[n:]
 		if !ev.Del {
-			merged = append(merged, File{Path: ev.Path, Value: ev.Value, Rev: ev.Rev, Fields: ev.Fields, Since: ev.Since})
+			merged = append(merged, File{
+				Path:   ev.Path,
+				Value:  ev.Value,
+				Rev:    ev.Rev,
+				Fields: ev.Fields,
+				Since:  ev.Since,
+			})
 		}
 	}
 	return append(merged, files...)
 }
 
-// pairsThatDiffer yields the files of two lists, in order and by path. One of a pair is nil if only the other list has that path. It
-// leaves out parts that both lists share.
+// pairsThatDiffer yields the files of two lists, in order and by path. One of a pair is nil if only
+// the other list has that path. It leaves out parts that both lists share.
 func pairsThatDiffer(a, b *fileList) iter.Seq2[*File, *File] {
 	return func(yield func(a, b *File) bool) {
 		var x, y fileCursor
@@ -121,6 +128,7 @@ func pairsThatDiffer(a, b *fileList) iter.Seq2[*File, *File] {
 				x.part, y.part = x.part+1, y.part+1
 				continue
 			}
+
 			f, g := x.file(a), y.file(b)
 			switch {
 			case f == nil:
@@ -129,6 +137,7 @@ func pairsThatDiffer(a, b *fileList) iter.Seq2[*File, *File] {
 			case f.Path != g.Path:
 				f = nil
 			}
+
 			if f != nil {
 				x.next(a)
 			}
@@ -162,5 +171,6 @@ func (c *fileCursor) next(l *fileList) {
 
 // sharesPart reports whether two cursors are at the beginning of a part that their lists share.
 func (c *fileCursor) sharesPart(l *fileList, d *fileCursor, m *fileList) bool {
-	return c.i == 0 && d.i == 0 && c.in(l) && d.in(m) && len(l.parts[c.part]) == len(m.parts[d.part]) && c.file(l) == d.file(m)
+	return c.i == 0 && d.i == 0 && c.in(l) && d.in(m) && len(l.parts[c.part]) == len(m.parts[d.part]) &&
+		c.file(l) == d.file(m)
 }

@@ -26,11 +26,13 @@ func TestFileList(t *testing.T) {
 			last[path] = ev
 			want[path] = rev
 		}
+
 		for path, ev := range last {
 			if ev.Del {
 				delete(want, path)
 			}
 		}
+
 		view = view.withChanges(changes)
 		assert.Equal(t, len(want), view.Len())
 		var paths []string
@@ -38,18 +40,21 @@ func TestFileList(t *testing.T) {
 			paths = append(paths, f.Path)
 			assert.Equal(t, want[f.Path], f.Rev)
 		}
+
 		assert.T(t, len(paths) == len(want) && slices.IsSortedFunc(paths, comparePaths))
 		for path := range last {
 			f, ok := view.Get(path)
 			assert.Equal(t, want[path], f.Rev)
 			assert.Equal(t, want[path] > 0, ok)
 		}
+
 		diff := view.ChangesSince(old)
 		assert.T(t, slices.IsSortedFunc(diff, func(a, b Event) int { return comparePaths(a.Path, b.Path) }))
 		for _, ev := range diff {
 			assert.Equal(t, last[ev.Path].Del, ev.Del)
 			delete(last, ev.Path)
 		}
+
 		for path := range last { // created and deleted at once
 			_, had := old.Get(path)
 			assert.T(t, !had && want[path] == 0, path)

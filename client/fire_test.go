@@ -165,8 +165,8 @@ func (f *writeLoad) goesOn(n int) {
 	waitUntil(f.t, "writes go on", func() bool { return f.count() >= begun+n || f.t.Failed() })
 }
 
-// verify ends the load. It compares the changes from each watch, and the outcome of each write, with the history of a
-// node that survived.
+// verify ends the load. It compares the changes from each watch, and the outcome of each write,
+// with the history of a node that survived.
 func (f *writeLoad) verify(survivor *Client) {
 	f.t.Helper()
 	f.stop()
@@ -178,6 +178,7 @@ func (f *writeLoad) verify(survivor *Client) {
 	f.watching.Wait()
 	late.Stop()
 	history := f.history(survivor, mark)
+
 	for name, seen := range f.seen {
 		checkSameHistory(f.t, name, history, seen)
 	}
@@ -191,6 +192,7 @@ func (f *writeLoad) history(c *Client, mark int64) (history []Event) {
 	w, err := c.Watch(shortContext(f.t), "/**", f.from)
 	assert.Equal(f.t, nil, err)
 	defer w.Close()
+
 	for {
 		ev, err := w.Next()
 		if err != nil {
@@ -214,8 +216,8 @@ func checkSameHistory(t *testing.T, name string, history, seen []Event) {
 	assert.Equal(t, len(history), len(seen), name)
 }
 
-// once checks that each acknowledged write happened once, at the returned revision, and each write with an unknown
-// outcome at most once.
+// once checks that each acknowledged write happened once, at the returned revision, and each write
+// with an unknown outcome at most once.
 func (f *writeLoad) once(history []Event) {
 	f.t.Helper()
 	times := make(map[string]int)
@@ -224,11 +226,13 @@ func (f *writeLoad) once(history []Event) {
 		times[string(ev.Value)]++
 		at[string(ev.Value)] = ev.Rev
 	}
+
 	for _, w := range f.acked {
 		if times[w.value] != 1 || at[w.value] != w.rev {
 			f.t.Fatalf("acknowledged: %+v; it happened %d times, the last at %d", w, times[w.value], at[w.value])
 		}
 	}
+
 	for _, w := range f.unknown {
 		if times[w.value] > 1 {
 			f.t.Fatalf("%+v happened %d times", w, times[w.value])

@@ -33,8 +33,8 @@ func TestFullNode(t *testing.T) {
 	})
 }
 
-// A watch that one node refuses because it is full is opened at another one. If all are full, the reader gets the
-// refusal.
+// A watch that one node refuses because it is full is opened at another one. If all are full, the
+// reader gets the refusal.
 func TestFullOfWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		noRoom := refuseVerb(proto.Request_WATCH, proto.Response_OTHER, "node full")
@@ -74,8 +74,8 @@ func refuseWaiting(a *fakeMember) {
 	}
 }
 
-// A client passes over a node that waits for its cluster. If there is no other it says why, or, being patient, waits
-// as well.
+// A client passes over a node that waits for its cluster. If there is no other it says why, or,
+// being patient, waits as well.
 func TestNodeAwaitsItsCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")

@@ -14,17 +14,18 @@ const (
 	maxSilent  = 3 // periods of Keepalive after which a silent connection is lost
 	checkEvery = 5 // periods between checks that the node reaches a majority
 
-	perPeriod = 2                       // ticks per period
-	askAt     = perPeriod               // silent ticks until the node is asked for an answer; the first can be a partial one
-	lostAt    = maxSilent*perPeriod - 1 // silent ticks until the connection is lost; at most maxSilent periods
+	perPeriod = 2 // ticks per period
+	// silent ticks until the node is asked for an answer; the first can be a partial one
+	askAt  = perPeriod
+	lostAt = maxSilent*perPeriod - 1 // silent ticks until the connection is lost; at most maxSilent periods
 
-	// slowest is the lowest accepted rate for values, in bytes per second. It matters when a request is in the network
-	// and neither end shows progress.
+	// slowest is the lowest accepted rate for values, in bytes per second. It matters when a
+	// request is in the network and neither end shows progress.
 	slowest = 256 << 10
 )
 
-// health checks a connection on each tick of a timer. It counts ticks instead of time, because a stopped process gets
-// no ticks.
+// health checks a connection on each tick of a timer. It counts ticks instead of time, because a
+// stopped process gets no ticks.
 type health struct {
 	conns *connManager
 	conn  *conn
@@ -35,17 +36,19 @@ type health struct {
 	quorumAsked atomic.Bool // a majority check is open
 }
 
-// tick checks whether bytes were sent or received since the last tick. It asks a silent node for an answer from its
-// own store, which a node that works gives at once. After more silence the connection is lost.
+// tick checks whether bytes were sent or received since the last tick. It asks a silent node for an
+// answer from its own store, which a node that works gives at once. After more silence the
+// connection is lost.
 //
-// It also checks now and then that the node reaches a majority. Otherwise a watch could wait there without limit. In
-// the other periods it asks how far the watches have come: see askProgress.
+// It also checks now and then that the node reaches a majority. Otherwise a watch could wait there
+// without limit. In the other periods it asks how far the watches have come: see askProgress.
 func (h *health) tick() {
 	h.ticks++
 	h.silent++
 	if progress := h.conn.frames.Progress(); progress != h.progress {
 		h.progress, h.silent = progress, 0
 	}
+
 	period := h.conns.cfg.Keepalive
 	switch {
 	case h.silent >= lostAt+int(h.conn.transferTime()*perPeriod/period):
@@ -54,6 +57,7 @@ func (h *health) tick() {
 	case h.silent == askAt:
 		h.conn.postRequest(&localCall(proto.Request_REV).request, nil) // any received byte is enough
 	}
+
 	switch {
 	case h.conns.cfg.Pinned:
 	case h.ticks%(checkEvery*perPeriod) == 0 && !h.quorumAsked.Swap(true):
@@ -63,8 +67,9 @@ func (h *health) tick() {
 	}
 }
 
-// transferTime returns how long the values of open requests may take on their way to the node. Later requests wait
-// behind them. One value of the maximum size is enough to count, because its answer shows progress.
+// transferTime returns how long the values of open requests may take on their way to the node.
+// Later requests wait behind them. One value of the maximum size is enough to count, because its
+// answer shows progress.
 func (c *conn) transferTime() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,14 +84,15 @@ func (h *health) takeReply(r reply) {
 	}
 }
 
-// changeFollower is a sink that waits for changes, and continues at a revision when it loses its node.
+// changeFollower is a sink that waits for changes, and continues at a revision when it loses its
+// node.
 type changeFollower interface {
 	// skipTo notes that it has received all changes up to rev. The connection's mu is held.
 	skipTo(rev int64)
 }
 
-// progressQuery asks a node up to which revision its watches have returned every change. A quiet watch then continues
-// from there on another node, which may have joined only lately.
+// progressQuery asks a node up to which revision its watches have returned every change. A quiet
+// watch then continues from there on another node, which may have joined only lately.
 type progressQuery struct {
 	conn *conn
 	tags []int32 // of the watches in question
@@ -99,7 +105,8 @@ func (c *conn) askProgress() {
 	}
 }
 
-// newProgressQuery returns a query for all open watches and waits, or nil if there are none, or if another query is open.
+// newProgressQuery returns a query for all open watches and waits, or nil if there are none, or if
+// another query is open.
 func (c *conn) newProgressQuery() *progressQuery {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -124,6 +131,7 @@ func (p *progressQuery) takeReply(r reply) {
 	if r.err != nil {
 		return
 	}
+
 	c.progressAsked = false
 	busy := make(map[int32]bool)
 	for b := r.value; len(b) > 0; {
@@ -134,6 +142,7 @@ func (p *progressQuery) takeReply(r reply) {
 		busy[int32(tag)] = true
 		b = b[n:]
 	}
+
 	for _, tag := range p.tags {
 		if f, ok := c.requests[tag].sink.(changeFollower); ok && !busy[tag] {
 			f.skipTo(r.rev)
@@ -146,7 +155,8 @@ func (cl *call) skipTo(rev int64) { cl.setRev(max(cl.rev, rev+1)) }
 func (f *subscription) skipTo(rev int64) {
 	f.mu.Lock()
 	cur, ok := f.cursor.(*watchCursor)
-	tell := ok && f == f.stream.latest && cur.skipTo(rev) && cur.forOthers && f.state == streamOpen && f.head == len(f.queue)
+	tell := ok && f == f.stream.latest && cur.skipTo(rev) && cur.forOthers && f.state == streamOpen &&
+		f.head == len(f.queue)
 	if tell {
 		f.queue = append(f.queue, reply{rev: rev})
 	}

@@ -7,10 +7,12 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// ErrOtherJournal is returned by a client with Config.Journal if the node does not recover the tree from that journal.
+// ErrOtherJournal is returned by a client with Config.Journal if the node does not recover the tree
+// from that journal.
 var ErrOtherJournal = errors.New("the node does not use this journal")
 
-// selfCall returns the first request on each connection. It names the journal that the client writes, if there is one.
+// selfCall returns the first request on each connection. It names the journal that the client
+// writes, if there is one.
 func selfCall(journal string) *call {
 	cl := newCall(proto.Request_SELF)
 	if journal != "" {
@@ -19,22 +21,26 @@ func selfCall(journal string) *call {
 	return cl
 }
 
-// checkJournal returns an error if the client writes a journal, and the node uses another one or none. used is the answer
-// of the node to SELF: the same id, "other", or nothing.
+// checkJournal returns an error if the client writes a journal, and the node uses another one or
+// none. used is the answer of the node to SELF: the same id, "other", or nothing.
 func (d *dialer) checkJournal(cn *conn, used string) error {
 	switch {
 	case d.cfg.Journal == "" || d.cfg.Journal == used:
 		return nil
 	case used == "":
-		return notAdmittedError{fmt.Errorf("%s: %w: it uses none; start it with doozerd -recover and the folder of journal %s",
-			cn.addr, ErrOtherJournal, d.cfg.Journal)}
+		return notAdmittedError{
+			fmt.Errorf("%s: %w: it uses none; start it with doozerd -recover and the folder of journal %s",
+				cn.addr, ErrOtherJournal, d.cfg.Journal),
+		}
 	}
-	return notAdmittedError{fmt.Errorf("%s: %w: it uses another one, not %s; doozerd -recover must name the same folder",
-		cn.addr, ErrOtherJournal, d.cfg.Journal)}
+	return notAdmittedError{
+		fmt.Errorf("%s: %w: it uses another one, not %s; doozerd -recover must name the same folder",
+			cn.addr, ErrOtherJournal, d.cfg.Journal),
+	}
 }
 
-// ReportSaved tells the node that the client's journal, Config.Journal, has the tree of a cluster on disk up to revision rev.
-// It does not wait for the node.
+// ReportSaved tells the node that the client's journal, Config.Journal, has the tree of a cluster
+// on disk up to revision rev. It does not wait for the node.
 func (c *Client) ReportSaved(rev int64, cluster string) {
 	q := new(request)
 	q.setVerb(proto.Request_SAVED)

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// Loaded is the result of [Load] or [Follow]: the files of a directory as a value, as of one revision.
+// Loaded is the result of [Load] or [Follow]: the files of a directory as a value, as of one
+// revision.
 type Loaded[T any] struct {
 	Value T
 	Rev   int64
@@ -28,27 +29,29 @@ type Loaded[T any] struct {
 //
 // # Fields
 //
-// A field is read from the file or directory with its name in lower case, or with the name in its tag ("-" skips the
-// field). If there is none, the field keeps its value from def, or is an error if its tag says required. Files
-// without a field are ignored. The fields of an embedded struct without a tag belong to the outer struct.
+// A field is read from the file or directory with its name in lower case, or with the name in its
+// tag ("-" skips the field). If there is none, the field keeps its value from def, or is an error
+// if its tag says required. Files without a field are ignored. The fields of an embedded struct
+// without a tag belong to the outer struct.
 //
 // # Values
 //
-// Strings, numbers, booleans and durations use Go's syntax, with these differences. A number such as 0100 is an
-// error, because it could mean 64 or 100. An fs.FileMode is octal, as in 0644. A duration can have days, as in 30d.
-// Types that implement encoding.TextUnmarshaler, such as time.Time, read themselves. A byte order mark and one newline
-// (LF, CR LF or CR) at the end of a file are ignored, except for a []byte, which gets the file unchanged.
+// Strings, numbers, booleans and durations use Go's syntax, with these differences. A number such
+// as 0100 is an error, because it could mean 64 or 100. An fs.FileMode is octal, as in 0644. A
+// duration can have days, as in 30d. Types that implement encoding.TextUnmarshaler, such as
+// time.Time, read themselves. A byte order mark and one newline (LF, CR LF or CR) at the end of a
+// file are ignored, except for a []byte, which gets the file unchanged.
 //
-// A map has an entry for each name in a directory, and a slice (other than []byte) an element. Names that are all
-// numbers are ordered as numbers, others in byte order. Two names for the same key of a map, such as 1 and 01, are an
-// error.
+// A map has an entry for each name in a directory, and a slice (other than []byte) an element.
+// Names that are all numbers are ordered as numbers, others in byte order. Two names for the same
+// key of a map, such as 1 and 01, are an error.
 //
 // The result uses new memory. Load changes neither def nor earlier results.
 //
 // # Errors
 //
-// For each file with unexpected content there is a [DecodeError], and Load joins them. A file at dir itself is such
-// an error too. If dir does not exist, it counts as an empty directory.
+// For each file with unexpected content there is a [DecodeError], and Load joins them. A file at
+// dir itself is such an error too. If dir does not exist, it counts as an empty directory.
 func Load[T any](ctx context.Context, c *Client, dir string, def T) (Loaded[T], error) {
 	glob, err := loadGlob[T](dir)
 	if err != nil {
@@ -64,12 +67,13 @@ func Load[T any](ctx context.Context, c *Client, dir string, def T) (Loaded[T], 
 	return decodeView(view, dir, Loaded[T]{Value: def}, def)
 }
 
-// Follow returns the same as [Load], and again after each change, as an iterator. The changes of a transaction appear
-// together. If there are several changes while the loop is busy, the loop gets only the result.
+// Follow returns the same as [Load], and again after each change, as an iterator. The changes of a
+// transaction appear together. If there are several changes while the loop is busy, the loop gets
+// only the result.
 //
-// Bad content does not end the iterator. The loop gets the last good value (or def with revision 0) and an error that
-// contains a *[DecodeError]. After any other error the iterator ends. Follow notices a file at dir itself only when
-// it starts.
+// Bad content does not end the iterator. The loop gets the last good value (or def with revision 0)
+// and an error that contains a *[DecodeError]. After any other error the iterator ends. Follow
+// notices a file at dir itself only when it starts.
 //
 //	for cfg, err := range client.Follow(ctx, c, "/app", Config{}) {
 //		if _, bad := errors.AsType[*client.DecodeError](err); bad {
@@ -89,6 +93,7 @@ func Follow[T any](ctx context.Context, c *Client, dir string, def T) iter.Seq2[
 			yield(good, err)
 			return
 		}
+
 		for view, err := range c.views(ctx, glob, isTooLate) {
 			if err == nil {
 				view, err = c.withFileAt(ctx, view, dir)
@@ -131,7 +136,8 @@ func decodeView[T any](view *View, dir string, good Loaded[T], def T) (Loaded[T]
 	return Loaded[T]{Value: value, Rev: view.rev}, nil
 }
 
-// loadGlob returns the glob for the files below dir, or an error if files cannot be decoded into a T.
+// loadGlob returns the glob for the files below dir, or an error if files cannot be decoded into a
+// T.
 func loadGlob[T any](dir string) (string, error) {
 	t := reflect.TypeFor[T]()
 	if !isDir(t) {

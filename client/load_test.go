@@ -104,9 +104,17 @@ func TestDecodeTextAsSaved(t *testing.T) {
 	} {
 		var v values
 		raw := form("raw")
-		err := decode(viewOf("/addr", form("10.0.0.1:80"), "/port", form("80"), "/since", form("2026-11-24T00:00:00Z"), "/raw", raw, "/data", "\x08\x00\x12\x00\xff"), "/", &v)
+		err := decode(viewOf("/addr", form("10.0.0.1:80"), "/port", form("80"), "/since", form("2026-11-24T00:00:00Z"),
+			"/raw", raw, "/data", "\x08\x00\x12\x00\xff"), "/", &v)
 		assert.Equal(t, nil, err)
-		assert.Equal(t, values{"10.0.0.1:80", 80, time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC), []byte(raw), "\x08\x00\x12\x00\xff"}, v)
+		assert.Equal(t,
+			values{
+				"10.0.0.1:80",
+				80,
+				time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC),
+				[]byte(raw),
+				"\x08\x00\x12\x00\xff",
+			}, v)
 	}
 }
 

@@ -13,36 +13,37 @@ var (
 	ErrUnlocked = errors.New("lock released")
 )
 
-// A Lock is held by one session at a time. Waiting sessions form a queue: each has an ephemeral file in the directory
-// at the lock's path, and the session whose file has the lowest revision holds the lock. A release wakes only the
-// next one.
+// A Lock is held by one session at a time. Waiting sessions form a queue: each has an ephemeral
+// file in the directory at the lock's path, and the session whose file has the lowest revision
+// holds the lock. A release wakes only the next one.
 //
 // # Fencing
 //
-// No program can be sure that it still holds a lock when its request takes effect. It may have been stopped in
-// between for longer than its session lives. If two holders at a time would do harm, the protected resource must
-// refuse requests of earlier holders. The token makes that possible: it is higher for each new holder.
+// No program can be sure that it still holds a lock when its request takes effect. It may have been
+// stopped in between for longer than its session lives. If two holders at a time would do harm, the
+// protected resource must refuse requests of earlier holders. The token makes that possible: it is
+// higher for each new holder.
 //
 // For files in Doozer, check the lock in the same transaction as the write:
 //
 //	rev, err := c.Commit(ctx, l.Check(new(client.Txn).Set("/jobs/next", rev, job)))
 //
-// For other resources, send the token with each request. The resource keeps the highest token that it has seen, and
-// refuses lower ones. Send a first request with the token before you read anything: until then, the resource accepts
-// requests of the previous holder.
+// For other resources, send the token with each request. The resource keeps the highest token that
+// it has seen, and refuses lower ones. Send a first request with the token before you read
+// anything: until then, the resource accepts requests of the previous holder.
 type Lock struct {
 	entry *queueEntry
 	ctx   context.Context // ends with the lock; its cause is the reason
 	stop  context.CancelCauseFunc
 }
 
-// Lock waits for the lock at path. The session holds it until Unlock, or until the session ends. ctx limits only the
-// wait.
+// Lock waits for the lock at path. The session holds it until Unlock, or until the session ends.
+// ctx limits only the wait.
 //
-// path is a directory that is used for this lock only. After an error the session does not keep its place in the
-// queue: its file is deleted in the background, or with the session. The error is [ErrTooManyLocks] if the session
-// has [MaxLocks] locks, and [ErrNotDir] if there is a file at path, as for locks made by clients of Doozer from 2011.
-// The two kinds do not mix.
+// path is a directory that is used for this lock only. After an error the session does not keep its
+// place in the queue: its file is deleted in the background, or with the session. The error is
+// [ErrTooManyLocks] if the session has [MaxLocks] locks, and [ErrNotDir] if there is a file at
+// path, as for locks made by clients of Doozer from 2011. The two kinds do not mix.
 //
 // Locks are not re-entrant: a session that locks the same path twice waits for itself.
 func (s *Session) Lock(ctx context.Context, path string) (*Lock, error) {
@@ -58,6 +59,7 @@ func (s *Session) TryLock(ctx context.Context, path string) (*Lock, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
+
 	return s.acquireLock(ctx, path, []byte(s.name), func(p *queueEntry, ctx context.Context) error {
 		before, err := p.findEarlier(ctx)
 		if before != nil {
@@ -68,7 +70,12 @@ func (s *Session) TryLock(ctx context.Context, path string) (*Lock, error) {
 }
 
 // acquireLock adds an entry to the queue of a lock, and calls wait until the entry is the first.
-func (s *Session) acquireLock(ctx context.Context, path string, value []byte, wait func(*queueEntry, context.Context) error) (*Lock, error) {
+func (s *Session) acquireLock(
+	ctx context.Context,
+	path string,
+	value []byte,
+	wait func(*queueEntry, context.Context) error,
+) (*Lock, error) {
 	ctx, cancel := s.joinContext(ctx)
 	defer cancel()
 	p, err := s.enqueue(ctx, path, value)
@@ -79,6 +86,7 @@ func (s *Session) acquireLock(ctx context.Context, path string, value []byte, wa
 		_ = p.deleteFile(ctx) // otherwise it is deleted in the background
 		return nil, fmt.Errorf("lock %s: %w", path, s.endReasonOr(ctx, err))
 	}
+
 	l := &Lock{entry: p}
 	l.ctx, l.stop = context.WithCancelCause(s.ctx)
 	s.startBackground(l.watchFile)
@@ -114,32 +122,37 @@ func (l *Lock) watchFile() {
 	}
 }
 
-// Token returns the fencing token: the revision of the lock's file. It is higher than that of every earlier holder.
+// Token returns the fencing token: the revision of the lock's file. It is higher than that of every
+// earlier holder.
 func (l *Lock) Token() int64 { return l.entry.file.Rev }
 
-// Path returns the path of the lock's file. While the lock is held, the file exists at revision Token.
+// Path returns the path of the lock's file. While the lock is held, the file exists at revision
+// Token.
 func (l *Lock) Path() string { return l.entry.file.Path }
 
-// Check adds a step to a transaction, which then fails with [ErrRevMismatch] unless the lock is held.
+// Check adds a step to a transaction, which then fails with [ErrRevMismatch] unless the lock is
+// held.
 func (l *Lock) Check(t *Txn) *Txn { return t.Check(l.Path(), l.Token()) }
 
-// Done returns a channel that is closed when the lock is no longer held: Unlock was called, the session has ended, or
-// another client deleted or wrote the lock's file. In the first two cases it is closed before another session gets
-// the lock.
+// Done returns a channel that is closed when the lock is no longer held: Unlock was called, the
+// session has ended, or another client deleted or wrote the lock's file. In the first two cases it
+// is closed before another session gets the lock.
 func (l *Lock) Done() <-chan struct{} { return l.ctx.Done() }
 
-// Context returns a context that ends when the lock is no longer held. Use it for the work that the lock protects.
+// Context returns a context that ends when the lock is no longer held. Use it for the work that the
+// lock protects.
 func (l *Lock) Context() context.Context { return l.ctx }
 
-// Err returns why the lock is no longer held, or nil while it is: [ErrUnlocked], the error of the session, or
-// [ErrLockLost] if another client deleted or wrote the lock's file.
+// Err returns why the lock is no longer held, or nil while it is: [ErrUnlocked], the error of the
+// session, or [ErrLockLost] if another client deleted or wrote the lock's file.
 func (l *Lock) Err() error {
 	l.entry.session.checkAge()
 	return l.entry.session.endReason(l.ctx)
 }
 
-// Unlock releases the lock. An error means that ctx or the session ended before that was certain. The release then
-// continues in the background, and the end of the session releases the lock in any case.
+// Unlock releases the lock. An error means that ctx or the session ended before that was certain.
+// The release then continues in the background, and the end of the session releases the lock in any
+// case.
 func (l *Lock) Unlock(ctx context.Context) error {
 	l.stop(ErrUnlocked)
 	if err := l.entry.deleteFile(ctx); err != nil {

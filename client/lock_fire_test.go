@@ -35,7 +35,8 @@ func newBrawl(t *testing.T) *lockFight {
 	return b
 }
 
-// addContender adds a program that takes the lock again and again, with a new session whenever it has lost one.
+// addContender adds a program that takes the lock again and again, with a new session whenever it
+// has lost one.
 func (b *lockFight) addContender(c *Client) {
 	b.wg.Go(func() {
 		for b.ctx.Err() == nil {
@@ -64,11 +65,13 @@ func (b *lockFight) hold(c *Client, l *Lock) {
 		b.held[l] = true
 		b.won++
 	})
+
 	for range 3 {
 		if err := b.write(c, l); err != nil {
 			break
 		}
 	}
+
 	_ = l.Unlock(b.ctx)
 	b.note(func() {
 		delete(b.held, l)
@@ -83,6 +86,7 @@ func (b *lockFight) write(c *Client, l *Lock) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = c.Commit(b.ctx, l.Check(new(Txn).Set("/guarded", rev, fmt.Append(nil, l.Token()))))
 	b.note(func() {
 		if errors.Is(err, ErrRevMismatch) {
@@ -106,8 +110,8 @@ func (b *lockFight) count() (won int) {
 	return won
 }
 
-// goesOn waits until the lock has changed hands that often. The time limit is for a single change: on a busy machine
-// each one takes half a second.
+// goesOn waits until the lock has changed hands that often. The time limit is for a single change:
+// on a busy machine each one takes half a second.
 func (b *lockFight) goesOn(times int) {
 	b.t.Helper()
 	won := b.count()
@@ -125,6 +129,7 @@ func (b *lockFight) verify(survivor *Client, from int64) {
 	w, err := survivor.Watch(b.t.Context(), "/guarded", from) // thousands of writes may take long
 	assert.Equal(b.t, nil, err)
 	defer w.Close()
+
 	writes, last := 0, int64(0)
 	for ev, err := range w.All() {
 		if err != nil {
@@ -133,6 +138,7 @@ func (b *lockFight) verify(survivor *Client, from int64) {
 		if ev.Rev == end {
 			break
 		}
+
 		var token int64
 		_, err := fmt.Sscan(string(ev.Value), &token)
 		assert.Equal(b.t, nil, err)
@@ -143,17 +149,20 @@ func (b *lockFight) verify(survivor *Client, from int64) {
 				first = Leader{Token: f.Rev, Path: f.Path}
 			}
 		}
+
 		if token != first.Token || token < last {
-			b.t.Fatalf("%d wrote at revision %d; %d was first in line, and %d had written before", token, ev.Rev, first.Token, last)
+			b.t.Fatalf("%d wrote at revision %d; %d was first in line, and %d had written before",
+				token, ev.Rev, first.Token, last)
 		}
 		writes, last = writes+1, token
 	}
 	assert.T(b.t, writes >= b.wrote)
-	b.t.Logf("won %d times, lost with its session %d times; %d writes acknowledged, %d done, %d refused", b.won, b.lost, b.wrote, writes, b.late)
+	b.t.Logf("won %d times, lost with its session %d times; %d writes acknowledged, %d done, %d refused",
+		b.won, b.lost, b.wrote, writes, b.late)
 }
 
-// While the nodes of the holder and of waiting sessions are killed or stopped, the lock has one holder at a time, is
-// always passed on, and the writes under it never overlap.
+// While the nodes of the holder and of waiting sessions are killed or stopped, the lock has one
+// holder at a time, is always passed on, and the writes under it never overlap.
 func TestLockUnderFire(t *testing.T) {
 	nodes := startCluster(t, 3, quickConfig())
 	scribe := nodes[2]
@@ -164,6 +173,7 @@ func TestLockUnderFire(t *testing.T) {
 	b := newBrawl(t)
 	var clients []*Client
 	var networks []*network
+
 	for i := range 4 {
 		n := newNetwork(t)
 		c := dialClient(t, Config{DialContext: n.dial}, nodes[i%2].Started.Addr)
@@ -171,6 +181,7 @@ func TestLockUnderFire(t *testing.T) {
 		clients, networks = append(clients, c), append(networks, n)
 		b.addContender(c)
 	}
+
 	nodes = nodes[:2]
 	for i := range 2 {
 		b.goesOn(20)
@@ -184,16 +195,19 @@ func TestLockUnderFire(t *testing.T) {
 		waitUntil(t, "the spare took the slot", spare.writable)
 		nodes = []*testNode{nodes[1], spare}
 	}
+
 	waitUntil(t, "all have sessions", func() bool { return scribe.countWaiting(ctl.Sessions) == 4 })
 	addrs := nodeAddrs(t, only)
 	for _, addr := range addrs {
 		networks[0].stall(addr)
 	}
+
 	waitUntil(t, "one is lost", func() bool { return scribe.countWaiting(ctl.Sessions) == 3 })
 	b.goesOn(20)
 	for _, addr := range addrs {
 		networks[0].resume(addr)
 	}
+
 	waitUntil(t, "it is back", func() bool { return scribe.countWaiting(ctl.Sessions) == 4 })
 	b.goesOn(20)
 	b.verify(only, from+1)
@@ -212,8 +226,8 @@ func nodeAddrs(t *testing.T, c *Client) (addrs []string) {
 	return addrs
 }
 
-// A holder that is cut off notices the loss of the lock before the next session gets it, and its late writes are
-// refused.
+// A holder that is cut off notices the loss of the lock before the next session gets it, and its
+// late writes are refused.
 func TestLockFences(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 3, "6s")
@@ -224,6 +238,7 @@ func TestLockFences(t *testing.T) {
 		for _, r := range nodes {
 			n.stall(r.Started.Addr)
 		}
+
 		b := dialClient(t, Config{}, nodes[1].Started.Addr)
 		second := mustLock(t, b)
 		assert.T(t, errors.Is(first.Err(), ErrSessionLost), first.Err())
@@ -231,6 +246,7 @@ func TestLockFences(t *testing.T) {
 		for _, r := range nodes {
 			n.resume(r.Started.Addr)
 		}
+
 		_, err := a.Commit(shortContext(t), first.Check(new(Txn).Set("/guarded", rev, nil)))
 		assert.T(t, errors.Is(err, ErrRevMismatch), err)
 		_ = second.Unlock(shortContext(t)) // it may have ended with its session
@@ -238,8 +254,8 @@ func TestLockFences(t *testing.T) {
 	})
 }
 
-// mustLock takes the lock /l with a new session. The leases of these tests are short: if the machine stands still for
-// as long, the session is lost, and another one tries.
+// mustLock takes the lock /l with a new session. The leases of these tests are short: if the
+// machine stands still for as long, the session is lost, and another one tries.
 func mustLock(t *testing.T, c *Client) (l *Lock) {
 	t.Helper()
 	waitUntil(t, "a session has the lock", func() bool {
@@ -264,7 +280,8 @@ func writeUnderLock(t *testing.T, c *Client, rev int64) (l *Lock, newRev int64) 
 	return l, newRev
 }
 
-// A shorter lease ends sessions. Their programs notice that before another session gets their locks.
+// A shorter lease ends sessions. Their programs notice that before another session gets their
+// locks.
 func TestLoweredLeaseHasOneHolder(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startCluster(t, 3, steadyConfig())
@@ -276,6 +293,7 @@ func TestLoweredLeaseHasOneHolder(t *testing.T) {
 		for _, r := range nodes { // for a sixth of a lease
 			n.stall(r.Started.Addr)
 		}
+
 		b := dialClient(t, Config{}, nodes[1].Started.Addr)
 		setFile(t, b, ctl.Lease, "300ms")
 		begun := time.Now()
@@ -285,8 +303,10 @@ func TestLoweredLeaseHasOneHolder(t *testing.T) {
 		for _, r := range nodes {
 			n.resume(r.Started.Addr)
 		}
+
 		if held {
-			t.Fatalf("somebody else may have the lock, %v after the lease was lowered, and its holder does not know", time.Since(begun))
+			t.Fatalf("somebody else may have the lock, %v after the lease was lowered, and its holder does not know",
+				time.Since(begun))
 		}
 	})
 }

@@ -7,17 +7,17 @@ import (
 	"slices"
 )
 
-// queueEntry is an ephemeral file in a directory that serves as a queue. The files are ordered by revision. A new
-// file gets a higher revision than all others, so the first one stays first until it is deleted, and the revisions of
-// the first ones only increase. That makes them fencing tokens.
+// queueEntry is an ephemeral file in a directory that serves as a queue. The files are ordered by
+// revision. A new file gets a higher revision than all others, so the first one stays first until
+// it is deleted, and the revisions of the first ones only increase. That makes them fencing tokens.
 type queueEntry struct {
 	session *Session
 	dir     string
 	file    File
 }
 
-// enqueue adds an entry at the end of a queue. If the outcome is unknown, it abandons that entry and creates another
-// one, because the first may appear at any time.
+// enqueue adds an entry at the end of a queue. If the outcome is unknown, it abandons that entry
+// and creates another one, because the first may appear at any time.
 func (s *Session) enqueue(ctx context.Context, dir string, value []byte) (*queueEntry, error) {
 	for round := 1; ; round++ {
 		p, err := s.tryEnqueue(ctx, dir, value)
@@ -36,6 +36,7 @@ func (s *Session) tryEnqueue(ctx context.Context, dir string, value []byte) (*qu
 	if err := s.addEntry(p.file.Path); err != nil {
 		return nil, err
 	}
+
 	var err error
 	p.file.Rev, err = s.Set(ctx, p.file.Path, Missing, value)
 	switch {
@@ -49,8 +50,8 @@ func (s *Session) tryEnqueue(ctx context.Context, dir string, value []byte) (*qu
 	return nil, err
 }
 
-// awaitHead waits until the entry is the first. It watches only the entry before it, so each release wakes one
-// client.
+// awaitHead waits until the entry is the first. It watches only the entry before it, so each
+// release wakes one client.
 func (p *queueEntry) awaitHead(ctx context.Context) error {
 	before, err := p.findEarlier(ctx)
 	for err == nil && before != nil {
@@ -64,8 +65,9 @@ func (p *queueEntry) awaitHead(ctx context.Context) error {
 	return err
 }
 
-// findEarlier returns the file before the entry at the revision that created the entry, or nil if there was none. That state is on disk,
-// if the cluster has journals: the answer to the creation has waited for that.
+// findEarlier returns the file before the entry at the revision that created the entry, or nil if
+// there was none. That state is on disk, if the cluster has journals: the answer to the creation
+// has waited for that.
 func (p *queueEntry) findEarlier(ctx context.Context) (*File, error) {
 	c := p.session.client
 	v, err := c.readFilesAt(ctx, c.conns.currentCluster(), placeIn(p.dir, p.file.Rev), p.file.Rev)
@@ -79,12 +81,13 @@ func (p *queueEntry) findEarlier(ctx context.Context) (*File, error) {
 	return before, err
 }
 
-// awaitSaved waits until the present state is on disk, if the cluster has journals. Before that, an outage could return a lock to the
-// session that has just released it.
+// awaitSaved waits until the present state is on disk, if the cluster has journals. Before that, an
+// outage could return a lock to the session that has just released it.
 func (c *Client) awaitSaved(ctx context.Context) error {
 	for round := 1; ; round++ {
 		err := c.Durable().Nop(ctx)
-		if err == nil || errors.Is(err, ErrNoJournals) || errors.Is(err, errOldNode) { // nodes of such a release have no journals either
+		if err == nil || errors.Is(err, ErrNoJournals) || errors.Is(err, errOldNode) {
+			// nodes of such a release have no journals either
 			return nil
 		}
 		if !errors.Is(err, ErrOutcomeUnknown) && !isTransient(err) || !sleep(ctx, backoff(round, settleMaxPause)) {
@@ -138,11 +141,13 @@ func (c *Client) awaitChange(ctx context.Context, f File) (*View, error) {
 	return nil, ErrClosed // not reached: views ends with an error
 }
 
-// MaxLocks is the maximum number of locks, elections and barriers of a session, including those that it waits for or
-// is releasing. Each can take one of the 1,024 streams that a node allows per connection.
+// MaxLocks is the maximum number of locks, elections and barriers of a session, including those
+// that it waits for or is releasing. Each can take one of the 1,024 streams that a node allows per
+// connection.
 const MaxLocks = 512
 
-// ErrTooManyLocks is returned to a session that already has [MaxLocks] locks, elections and barriers.
+// ErrTooManyLocks is returned to a session that already has [MaxLocks] locks, elections and
+// barriers.
 var ErrTooManyLocks = errors.New("too many locks in one session")
 
 // entryPrefix returns the prefix of the session's entries in a queue.
@@ -183,8 +188,8 @@ func (s *Session) forgetEntry(path string) {
 	delete(s.entries, path)
 }
 
-// deleteFile deletes the entry's file. If the outcome is unknown when ctx ends, it returns an error and continues in
-// the background. The end of the session deletes the file in any case.
+// deleteFile deletes the entry's file. If the outcome is unknown when ctx ends, it returns an error
+// and continues in the background. The end of the session deletes the file in any case.
 func (p *queueEntry) deleteFile(ctx context.Context) error {
 	ctx, cancel := p.session.joinContext(ctx)
 	defer cancel()
@@ -197,8 +202,8 @@ func (p *queueEntry) deleteFile(ctx context.Context) error {
 	return nil
 }
 
-// deleteInBackground deletes the entry's file in the background. The file was created once and never again, so that
-// ends when the file is gone, or with the session.
+// deleteInBackground deletes the entry's file in the background. The file was created once and
+// never again, so that ends when the file is gone, or with the session.
 func (p *queueEntry) deleteInBackground() {
 	if s := p.session; s.markUnwanted(p.file.Path) {
 		s.startBackground(func() { s.deleteUntilGone(s.ctx, p.file.Path) })
@@ -223,21 +228,23 @@ type sweptDir struct {
 	stop context.CancelFunc
 }
 
-// abandon deletes an entry whose creation has an unknown outcome. If the file appears later, it is deleted then, as
-// long as the session lives.
+// abandon deletes an entry whose creation has an unknown outcome. If the file appears later, it is
+// deleted then, as long as the session lives.
 func (p *queueEntry) abandon() {
 	p.session.sweepDir(p.dir)
 	p.deleteInBackground()
 }
 
-// sweepDir deletes entries of this session that appear in a directory and are not wanted. Only the last maxSwept
-// directories are watched. An entry that a stopped node creates after that blocks the queue until the session ends.
+// sweepDir deletes entries of this session that appear in a directory and are not wanted. Only the
+// last maxSwept directories are watched. An entry that a stopped node creates after that blocks the
+// queue until the session ends.
 func (s *Session) sweepDir(dir string) {
 	ctx, stop := context.WithCancel(s.ctx)
 	if !s.addSweptDir(sweptDir{dir, stop}) {
 		stop()
 		return
 	}
+
 	s.startBackground(func() {
 		defer stop()
 		s.followFiles(ctx, s.entryPrefix(dir)+"*", func(v *View) {

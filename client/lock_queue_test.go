@@ -19,8 +19,8 @@ func goroutinesIn(function string) int {
 	return strings.Count(string(buf[:runtime.Stack(buf, true)]), "client."+function+"(0x")
 }
 
-// A program gives its locks up by the context of its request, which has ended by then. That works, in the
-// background, and costs nothing once the file is gone.
+// A program gives its locks up by the context of its request, which has ended by then. That works,
+// in the background, and costs nothing once the file is gone.
 func TestUnlockWithEndedContextLeavesNothing(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
@@ -33,9 +33,13 @@ func TestUnlockWithEndedContextLeavesNothing(t *testing.T) {
 			assert.Equal(t, nil, err)
 			_ = l.Unlock(ended)
 		}
+
 		waitUntil(t, "all files are gone", func() bool { return !nodes[0].isDir("/l") })
-		waitUntil(t, "nobody is about them any more", func() bool { return s.wantedEntries() == 0 && goroutinesIn("(*Session).deleteUntilGone") == 0 })
-		assert.Equal(t, 1, goroutinesIn("(*Session).followFiles"), "the session's own file is followed, and nothing else")
+		waitUntil(t, "nobody is about them any more", func() bool {
+			return s.wantedEntries() == 0 && goroutinesIn("(*Session).deleteUntilGone") == 0
+		})
+		assert.Equal(t, 1, goroutinesIn("(*Session).followFiles"),
+			"the session's own file is followed, and nothing else")
 	})
 }
 
@@ -80,6 +84,7 @@ func TestManyLocksKeepSession(t *testing.T) {
 			assert.Equal(t, nil, err, i)
 			held = append(held, l)
 		}
+
 		_, err := s.Lock(shortContext(t), "/more")
 		assert.T(t, errors.Is(err, ErrTooManyLocks), err)
 		_, err = c.Barrier("/more").Hold(shortContext(t), s)
@@ -91,7 +96,8 @@ func TestManyLocksKeepSession(t *testing.T) {
 	})
 }
 
-// A directory in which an outcome was unknown is swept for as long as the session lives; of many the latest are.
+// A directory in which an outcome was unknown is swept for as long as the session lives; of many
+// the latest are.
 func TestSweepIsBounded(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
@@ -102,13 +108,17 @@ func TestSweepIsBounded(t *testing.T) {
 			assert.Equal(t, nil, s.addEntry(p.file.Path))
 			return p
 		}
+
 		for i := range 2 * maxSwept {
 			for range 2 {
 				late(fmt.Sprint("/l/", i)).abandon()
 			}
 		}
+
 		waitUntil(t, "nothing is left of them", func() bool { return s.wantedEntries() == 0 })
-		waitUntil(t, "the latest are swept", func() bool { return goroutinesIn("(*Session).followFiles") == maxSwept+1 })
+		waitUntil(t, "the latest are swept", func() bool {
+			return goroutinesIn("(*Session).followFiles") == maxSwept+1
+		})
 		p := late(fmt.Sprint("/l/", 2*maxSwept-1))
 		p.deleteInBackground()
 		waitUntil(t, "it is gone", func() bool { return s.wantedEntries() == 0 })

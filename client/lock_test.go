@@ -35,6 +35,7 @@ func TestLock(t *testing.T) {
 			i int
 			l *Lock
 		}
+
 		wins := make(chan won)
 		for i := range 5 {
 			s := newSession(t, dialClient(t, Config{}, nodes[0].Started.Addr))
@@ -45,6 +46,7 @@ func TestLock(t *testing.T) {
 			}()
 			waitUntil(t, "it stands in line", func() bool { return nodes[0].countWaiting(path) == i+2 })
 		}
+
 		assert.Equal(t, nil, first.Err())
 		for l, i := first, 0; i < 5; i++ {
 			assert.Equal(t, nil, l.Unlock(shortContext(t)))
@@ -127,6 +129,7 @@ func TestLockOfEndedSession(t *testing.T) {
 			_, err := a.Lock(shortContext(t), "/l")
 			waited <- err
 		}()
+
 		waitUntil(t, "the second stands in line", func() bool { return nodes[0].countWaiting("/l") == 2 })
 		next := make(chan *Lock)
 		go func() {
@@ -134,6 +137,7 @@ func TestLockOfEndedSession(t *testing.T) {
 			assert.Equal(t, nil, err)
 			next <- l
 		}()
+
 		waitUntil(t, "the third stands in line", func() bool { return nodes[0].countWaiting("/l") == 3 })
 		assert.Equal(t, nil, a.Close(shortContext(t)))
 		waitForEnd(t, "the lock", held.Done())
@@ -166,7 +170,8 @@ func TestForsakenPlace(t *testing.T) {
 	})
 }
 
-// A waiting call returns the loss of its session, even if the queue shows it before the session's own file does.
+// A waiting call returns the loss of its session, even if the queue shows it before the session's
+// own file does.
 func TestPlaceOfDeletedSession(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
@@ -183,7 +188,8 @@ func TestPlaceOfDeletedSession(t *testing.T) {
 	})
 }
 
-// The holder of a lock whose session was deleted learns that from a node that has not applied the deletion yet, too.
+// The holder of a lock whose session was deleted learns that from a node that has not applied the
+// deletion yet, too.
 func TestSessionGoneWhereNodeLags(t *testing.T) {
 	const deleted = 7
 	c, p := pipeClient(t)
@@ -204,8 +210,8 @@ func TestSessionGoneWhereNodeLags(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrSessionLost), err)
 }
 
-// When a session is deleted, the holder of its lock gets the same reason, whether the session's file or the lock's
-// disappears first.
+// When a session is deleted, the holder of its lock gets the same reason, whether the session's
+// file or the lock's disappears first.
 func TestLockOfDeletedSession(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())

@@ -12,12 +12,13 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// A Mirror is a live copy of the files that match a glob. It always shows a complete state of the store, as of one
-// revision: the changes of a transaction appear together. It may lag behind the cluster, but never goes back.
+// A Mirror is a live copy of the files that match a glob. It always shows a complete state of the
+// store, as of one revision: the changes of a transaction appear together. It may lag behind the
+// cluster, but never goes back.
 //
-// It keeps each file once, and a limited number of changes that it has not applied yet. Each change creates a new
-// [View], which shares the unchanged files with the one before. Changes that arrive faster than a reader takes them are applied
-// together. A Mirror is safe for concurrent use.
+// It keeps each file once, and a limited number of changes that it has not applied yet. Each change
+// creates a new [View], which shares the unchanged files with the one before. Changes that arrive
+// faster than a reader takes them are applied together. A Mirror is safe for concurrent use.
 type Mirror struct {
 	client *Client
 	glob   string
@@ -30,12 +31,13 @@ type Mirror struct {
 	err     error         // why the mirror has ended; nil until then
 }
 
-// Mirror returns a live copy of the files that match glob, once all of them have been read. It lasts until ctx ends
-// or Close is called.
+// Mirror returns a live copy of the files that match glob, once all of them have been read. It
+// lasts until ctx ends or Close is called.
 //
-// If the nodes no longer have the changes that follow ([ErrTooLate]), the mirror reads all files again. The
-// differences then appear as changes, so every reader still gets the latest state. It does the same when another
-// cluster has replaced its own. In that case revisions can be lower than before.
+// If the nodes no longer have the changes that follow ([ErrTooLate]), the mirror reads all files
+// again. The differences then appear as changes, so every reader still gets the latest state. It
+// does the same when another cluster has replaced its own. In that case revisions can be lower than
+// before.
 func (c *Client) Mirror(ctx context.Context, glob string) (*Mirror, error) {
 	return c.newMirror(ctx, glob, isTooLate)
 }
@@ -65,9 +67,9 @@ func (m *Mirror) Close() {
 // Done returns a channel that is closed when the mirror has ended. Err returns the reason.
 func (m *Mirror) Done() <-chan struct{} { return m.done }
 
-// Err returns why the mirror has ended, or nil. It is [ErrClosed] after Close. Otherwise it is an error that a new
-// attempt would not solve: the end of the context, [ErrBadPath], [ErrPermission], or [ErrUnreachable] if
-// Config.GiveUp is set.
+// Err returns why the mirror has ended, or nil. It is [ErrClosed] after Close. Otherwise it is an
+// error that a new attempt would not solve: the end of the context, [ErrBadPath], [ErrPermission],
+// or [ErrUnreachable] if Config.GiveUp is set.
 func (m *Mirror) Err() error {
 	_, _, err := m.latestState()
 	return err
@@ -85,11 +87,13 @@ func (m *Mirror) Get(path string) (File, bool) { return m.View().Get(path) }
 // All returns the files of the latest state, as it is when the loop begins.
 func (m *Mirror) All() iter.Seq[File] { return m.View().All() }
 
-// Rev returns the revision of the latest state. Only changes to files that match the glob increase it.
+// Rev returns the revision of the latest state. Only changes to files that match the glob increase
+// it.
 func (m *Mirror) Rev() int64 { return m.View().rev }
 
-// Next waits for a state newer than revision rev, and returns the latest one. It may skip states in between. The
-// error is that of Err or of ctx. A state of another cluster counts as newer, even if its revision is lower.
+// Next waits for a state newer than revision rev, and returns the latest one. It may skip states in
+// between. The error is that of Err or of ctx. A state of another cluster counts as newer, even if
+// its revision is lower.
 func (m *Mirror) Next(ctx context.Context, rev int64) (*View, error) {
 	return m.awaitView(ctx, func(v *View) bool { return v.isNewer(rev) })
 }
@@ -113,9 +117,9 @@ func (m *Mirror) awaitView(ctx context.Context, do func(*View) bool) (*View, err
 	}
 }
 
-// Await waits until the mirror shows the change of revision rev, and returns the latest state. Use it to see your own
-// write in a mirror. The change must match the glob. The error matches [ErrOtherCluster] if another cluster has
-// replaced the one that made the change.
+// Await waits until the mirror shows the change of revision rev, and returns the latest state. Use
+// it to see your own write in a mirror. The change must match the glob. The error matches
+// [ErrOtherCluster] if another cluster has replaced the one that made the change.
 func (m *Mirror) Await(ctx context.Context, rev int64) (*View, error) {
 	from := m.client.conns.currentCluster()
 	lost := func() bool { return from.isPast(rev) || from != m.client.conns.currentCluster() }
@@ -195,12 +199,18 @@ type selection struct {
 	place   int64 // the file with this revision and the one before it, or only the first one if it is 0
 }
 
-// placeIn selects the file with a revision and the one before it in the queue of a directory, or only the first one if rev is 0.
+// placeIn selects the file with a revision and the one before it in the queue of a directory, or
+// only the first one if rev is 0.
 func placeIn(dir string, rev int64) selection { return selection{dir + "/*", true, rev} }
 
-// readAll reads a selection of files, all from one revision. It repeats that, with pauses, while again returns
-// true for the error.
-func (c *Client) readAll(ctx context.Context, files selection, round int, again func(error) bool) (view *View, err error) {
+// readAll reads a selection of files, all from one revision. It repeats that, with pauses, while
+// again returns true for the error.
+func (c *Client) readAll(
+	ctx context.Context,
+	files selection,
+	round int,
+	again func(error) bool,
+) (view *View, err error) {
 	for ; sleep(ctx, backoff(round, c.conns.cfg.MaxBackoff)); round++ {
 		if view, err = c.readFiles(ctx, files); !again(err) {
 			return view, err
@@ -224,22 +234,33 @@ func (c *Client) readFiles(ctx context.Context, files selection) (*View, error) 
 // readFilesAt reads files at a revision of a cluster.
 func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection, rev int64) (*View, error) {
 	var found []File
-	cur := &listCursor{verb: proto.Request_WALK, path: files.glob, opts: []ReadOption{At(rev)}, noMove: true, inQueue: files.inQueue, place: files.place}
+	cur := &listCursor{
+		verb:    proto.Request_WALK,
+		path:    files.glob,
+		opts:    []ReadOption{At(rev)},
+		noMove:  true,
+		inQueue: files.inQueue,
+		place:   files.place,
+	}
+
 	for r, err := range c.replies(ctx, from, cur) {
 		if err != nil {
 			return nil, callError(cur.verb, files.glob, err)
 		}
 		found = append(found, newFile(&r))
 	}
+
 	if files.inQueue {
 		slices.SortFunc(found, func(a, b File) int { return comparePaths(a.Path, b.Path) })
-		found = slices.CompactFunc(found, func(a, b File) bool { return a.Path == b.Path }) // the connection was lost, and files came twice
+		// the connection was lost, and files came twice
+		found = slices.CompactFunc(found, func(a, b File) bool { return a.Path == b.Path })
 	}
 	return &View{rev: rev, cluster: from, files: newFileList(found)}, nil
 }
 
-// applyChanges applies complete transactions as they arrive. If the node no longer has the changes, it asks no other
-// node: reading all files again is faster, and does not move the client's other requests.
+// applyChanges applies complete transactions as they arrive. If the node no longer has the changes,
+// it asks no other node: reading all files again is faster, and does not move the client's other
+// requests.
 func (m *Mirror) applyChanges(ctx context.Context) error {
 	from := m.View()
 	w, err := m.client.newWatch(ctx, from.cluster, &watchCursor{glob: m.glob, from: from.rev + 1, noMove: true})
@@ -247,6 +268,7 @@ func (m *Mirror) applyChanges(ctx context.Context) error {
 		return err
 	}
 	defer w.Close()
+
 	var batch []Event
 	for {
 		if batch, err = w.NextBatch(batch); err != nil {
@@ -268,8 +290,8 @@ func wholeTransactions(changes []Event) int {
 	return n
 }
 
-// Views returns the latest state, and then each newer one, as an iterator. A slow loop skips the states in between.
-// The iterator ends with an error, that of Err or of ctx.
+// Views returns the latest state, and then each newer one, as an iterator. A slow loop skips the
+// states in between. The iterator ends with an error, that of Err or of ctx.
 func (m *Mirror) Views(ctx context.Context) iter.Seq2[*View, error] {
 	return func(yield func(*View, error) bool) {
 		var last *View
@@ -283,7 +305,8 @@ func (m *Mirror) Views(ctx context.Context) iter.Seq2[*View, error] {
 	}
 }
 
-// views returns the files that match a glob, and each newer state, as an iterator. It ends with an error.
+// views returns the files that match a glob, and each newer state, as an iterator. It ends with an
+// error.
 func (c *Client) views(ctx context.Context, glob string, again func(error) bool) iter.Seq2[*View, error] {
 	return func(yield func(*View, error) bool) {
 		m, err := c.newMirror(ctx, glob, again)
@@ -302,9 +325,9 @@ type Change struct {
 	Events []Event // the differences, in the order of a walk; all but the last have More set
 }
 
-// Changes returns all files first, and then each change, as an iterator. If a file changes several times while the
-// loop is busy, it appears once, with its latest value. A deleted file has the revision of the state. The iterator
-// ends like that of Views.
+// Changes returns all files first, and then each change, as an iterator. If a file changes several
+// times while the loop is busy, it appears once, with its latest value. A deleted file has the
+// revision of the state. The iterator ends like that of Views.
 func (m *Mirror) Changes(ctx context.Context) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		old := new(View)

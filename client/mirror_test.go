@@ -113,6 +113,7 @@ func followUntil(t *testing.T, m *Mirror, until string) map[string]string {
 			t.Error(err)
 			return nil
 		}
+
 		for _, ev := range ch.Events {
 			if ev.Del {
 				delete(files, ev.Path)
@@ -120,6 +121,7 @@ func followUntil(t *testing.T, m *Mirror, until string) map[string]string {
 				files[ev.Path] = string(ev.Value)
 			}
 		}
+
 		if !maps.Equal(files, viewContents(ch.View)) {
 			t.Errorf("at %d the changes make %v, the view has %v", ch.View.Rev(), files, viewContents(ch.View))
 			return nil
@@ -131,8 +133,8 @@ func followUntil(t *testing.T, m *Mirror, until string) map[string]string {
 	return nil
 }
 
-// A reader of a mirror sees every final state, even if the nodes lose the history that its watch needs and its own
-// node is killed.
+// A reader of a mirror sees every final state, even if the nodes lose the history that its watch
+// needs and its own node is killed.
 func TestMirrorTooLate(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		cfg := steadyConfig()
@@ -180,10 +182,15 @@ func TestMirrorReadsAnew(t *testing.T) {
 		q = p.expect(proto.Request_WATCH)
 		assert.Equal(t, int64(21), q.GetRev())
 	}()
+
 	m := startMirror(t, c, "/m/*")
 	_, err := m.Await(shortContext(t), 20)
 	assert.Equal(t, nil, err)
-	first := &View{rev: 5, files: newFileList([]File{{Path: "/m/a", Rev: 2}, {Path: "/m/b", Value: []byte("x"), Rev: 2}})}
+	first := &View{
+		rev:   5,
+		files: newFileList([]File{{Path: "/m/a", Rev: 2}, {Path: "/m/b", Value: []byte("x"), Rev: 2}}),
+	}
+
 	changes := m.View().ChangesSince(first)
 	assert.Equal(t, []Event{
 		{Path: "/m/a", Rev: 20, Del: true, More: true},
@@ -215,6 +222,7 @@ func TestMirrorTransaction(t *testing.T) {
 		p.send(eventFor(q, 9, "/m/b", "", 8))
 		p.recv()
 	}()
+
 	m := startMirror(t, c, "/m/*")
 	for v, err := range m.Views(shortContext(t)) {
 		assert.Equal(t, nil, err)
@@ -241,7 +249,12 @@ func TestViewModel(t *testing.T) {
 		old, oldModel := view, maps.Clone(model)
 		var batch []Event
 		for range 1 + rnd.IntN(4) {
-			ev := Event{Path: names[rnd.IntN(len(names))], Rev: rev, Del: rnd.IntN(3) == 0, Value: []byte(fmt.Sprint(rev))}
+			ev := Event{
+				Path:  names[rnd.IntN(len(names))],
+				Rev:   rev,
+				Del:   rnd.IntN(3) == 0,
+				Value: []byte(fmt.Sprint(rev)),
+			}
 			if rev++; ev.Del {
 				delete(model, ev.Path)
 			} else {
@@ -249,6 +262,7 @@ func TestViewModel(t *testing.T) {
 			}
 			batch = append(batch, ev)
 		}
+
 		view = view.withChanges(batch)
 		assert.Equal(t, model, viewContents(view))
 		assert.Equal(t, oldModel, viewContents(old))
@@ -258,6 +272,7 @@ func TestViewModel(t *testing.T) {
 			assert.Equal(t, exp, ok)
 			assert.Equal(t, value, string(f.Value))
 		}
+
 		if changes := view.ChangesSince(old); len(changes) > 0 {
 			assert.Equal(t, model, viewContents(old.withChanges(changes)))
 		} else {
@@ -298,8 +313,8 @@ func (v *valve) turn(shut bool) {
 	v.conns = nil
 }
 
-// A mirror that was cut off for longer than the history lasts reads all files again as soon as a node answers. It
-// asks no other node for older history. It does so each time.
+// A mirror that was cut off for longer than the history lasts reads all files again as soon as a
+// node answers. It asks no other node for older history. It does so each time.
 func TestMirrorReadsAnewAtOnce(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		cfg := steadyConfig()
@@ -310,6 +325,7 @@ func TestMirrorReadsAnewAtOnce(t *testing.T) {
 		waitForNodes(t, c, 3)
 		m := startMirror(t, c, "/m/*")
 		other := dialClient(t, Config{}, nodes[0].Started.Addr)
+
 		for i := range 4 {
 			v.turn(true)
 			var last int64
@@ -318,6 +334,7 @@ func TestMirrorReadsAnewAtOnce(t *testing.T) {
 				last, err = other.Set(shortContext(t), "/m/a", Clobber, fmt.Append(nil, i))
 				assert.Equal(t, nil, err)
 			}
+
 			v.turn(false)
 			_, _, err := c.Get(shortContext(t), "/m/a") // there is a node
 			assert.Equal(t, nil, err)
@@ -355,6 +372,7 @@ func TestLockIsPassedOnAfterOutages(t *testing.T) {
 			_, err := s.Lock(t.Context(), "/l")
 			got <- err
 		}()
+
 		waitUntil(t, "it stands in line", func() bool { return nodes[0].countWaiting("/l") == 2 })
 		outage := func() {
 			v.turn(true)
@@ -366,6 +384,7 @@ func TestLockIsPassedOnAfterOutages(t *testing.T) {
 			_, err := m.Await(t.Context(), last)
 			assert.Equal(t, nil, err)
 		}
+
 		for range 3 {
 			outage()
 		}
@@ -373,6 +392,7 @@ func TestLockIsPassedOnAfterOutages(t *testing.T) {
 		for range 200 {
 			setFile(t, other, "/noise", "")
 		}
+
 		assert.Equal(t, nil, held.Unlock(shortContext(t)))
 		v.turn(false)
 		_, _, err = c.Get(shortContext(t), "/noise")

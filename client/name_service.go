@@ -27,7 +27,8 @@ type nameService struct {
 	given   []string // addresses in the client's URI
 }
 
-// newNameService returns the name service for the cluster of u, or nil if none is needed or configured.
+// newNameService returns the name service for the cluster of u, or nil if none is needed or
+// configured.
 func (cfg Config) newNameService(u *URI) (*nameService, error) {
 	if u.Cluster == "" || cfg.Boot == "" {
 		return nil, nil
@@ -56,6 +57,7 @@ func (ns *nameService) readAddrs(ctx context.Context) (addrs []string, err error
 		return nil, err
 	}
 	defer c.Close()
+
 	for f, err := range c.Walk(ctx, ctl.Services+"/"+ns.cluster+"/*") {
 		if errors.Is(err, ErrPermission) {
 			return nil, deniedError{err}
@@ -67,6 +69,7 @@ func (ns *nameService) readAddrs(ctx context.Context) (addrs []string, err error
 			addrs = append(addrs, addr)
 		}
 	}
+
 	if len(addrs) == 0 {
 		return nil, ErrNoCluster
 	}
@@ -83,7 +86,8 @@ func (cm *connManager) findByName(ctx context.Context) error {
 	return nil
 }
 
-// findByNameMeanwhile runs findByName while addrs are dialed. It sends the other addresses once, or an empty list.
+// findByNameMeanwhile runs findByName while addrs are dialed. It sends the other addresses once, or
+// an empty list.
 func (cm *connManager) findByNameMeanwhile(ctx context.Context, addrs []string) <-chan []string {
 	others := make(chan []string, 1)
 	cm.running.Go(func() {
@@ -94,8 +98,8 @@ func (cm *connManager) findByNameMeanwhile(ctx context.Context, addrs []string) 
 	return others
 }
 
-// findByNameInBackground asks the name service again, if there is one and it is not being asked already. It does not
-// wait.
+// findByNameInBackground asks the name service again, if there is one and it is not being asked
+// already. It does not wait.
 func (cm *connManager) findByNameInBackground() {
 	if cm.nameService == nil || !cm.lookingUp.CompareAndSwap(false, true) {
 		return

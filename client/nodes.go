@@ -30,7 +30,12 @@ type nodes struct {
 }
 
 func newNodes(given []string) *nodes {
-	return &nodes{given: given, found: make(map[string]string), failed: make(map[string]time.Time), forgottenRev: make(map[string]int64)}
+	return &nodes{
+		given:        given,
+		found:        make(map[string]string),
+		failed:       make(map[string]time.Time),
+		forgottenRev: make(map[string]int64),
+	}
 }
 
 // replaceFound replaces the addresses from the cluster.
@@ -55,7 +60,8 @@ func (n *nodes) isListed() bool {
 	return n.listed
 }
 
-// setFirstList sets the addresses that a node returned when the client connected, unless there are newer ones.
+// setFirstList sets the addresses that a node returned when the client connected, unless there are
+// newer ones.
 func (n *nodes) setFirstList(found map[string]string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -133,8 +139,8 @@ func (n *nodes) hasForgotten(id string, rev int64) bool {
 	return rev > 0 && n.forgottenRev[id] >= rev
 }
 
-// allForgot reports whether to stop looking for a revision: maxRefusals nodes, or all nodes of the cluster, no longer
-// have it.
+// allForgot reports whether to stop looking for a revision: maxRefusals nodes, or all nodes of the
+// cluster, no longer have it.
 func (n *nodes) allForgot(rev int64) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -144,6 +150,7 @@ func (n *nodes) allForgot(rev int64) bool {
 			count++
 		}
 	}
+
 	left := len(n.found)
 	for id := range n.found {
 		if n.forgottenRev[id] >= rev {
@@ -153,8 +160,8 @@ func (n *nodes) allForgot(rev int64) bool {
 	return count >= maxRefusals || left == 0 && len(n.found) > 0
 }
 
-// dialOrder returns the addresses in the order in which to try them, without the node of but. failed reports whether
-// the first one failed lately, and so all of them.
+// dialOrder returns the addresses in the order in which to try them, without the node of but.
+// failed reports whether the first one failed lately, and so all of them.
 func (n *nodes) dialOrder(but *conn) (addrs []string, failed bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -168,9 +175,10 @@ func (n *nodes) dialOrder(but *conn) (addrs []string, failed bool) {
 	return addrs, len(addrs) > 0 && avoid(addrs[0]) > 0
 }
 
-// rankAddrs orders addresses, without duplicates and those in skip. First are the ones that need not be avoided:
-// those from the cluster before given ones, which may be other names for the same nodes, and in random order so that
-// clients spread over the nodes. Then follow the others, the oldest failure first.
+// rankAddrs orders addresses, without duplicates and those in skip. First are the ones that need
+// not be avoided: those from the cluster before given ones, which may be other names for the same
+// nodes, and in random order so that clients spread over the nodes. Then follow the others, the
+// oldest failure first.
 func rankAddrs(found, given []string, skip map[string]bool, avoid func(addr string) time.Duration) []string {
 	var all []string
 	for _, some := range [][]string{found, given} {
@@ -210,7 +218,8 @@ func (c *Client) findNodes(ctx context.Context) {
 	}
 }
 
-// followNodes reads the list of nodes and follows its changes. A node that lags behind is good enough.
+// followNodes reads the list of nodes and follows its changes. A node that lags behind is good
+// enough.
 func (c *Client) followNodes(ctx context.Context) error {
 	// During the handshake there may have been no permission to read it.
 	name, _, err := c.Get(ctx, ctl.Name, Local())
@@ -261,6 +270,7 @@ func (c *conn) listNodes(ctx context.Context) (found map[string]string, err erro
 	if err != nil {
 		return nil, err
 	}
+
 	select {
 	case err = <-l.end:
 		return l.found, err

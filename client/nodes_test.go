@@ -67,6 +67,7 @@ func TestFindNodesBacksOff(t *testing.T) {
 				return nil
 			}
 		})
+
 		c := w.client(w.config(), "a:1")
 		time.Sleep(time.Hour)
 		n := w.got("a:1", proto.Request_WALK)

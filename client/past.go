@@ -7,13 +7,14 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Past is [At], also for a revision that only the journal of a node still has. A journal can take seconds to answer, and usually goes
-// back a day. Nodes of older releases have only their history.
+// Past is [At], also for a revision that only the journal of a node still has. A journal can take
+// seconds to answer, and usually goes back a day. Nodes of older releases have only their history.
 func Past(rev int64) ReadOption { return ReadOption{rev: rev, at: true, past: true} }
 
-// RevAt returns the revision that the tree had at a time, by the clocks of the nodes. Read the files with [Past]. If neither the history
-// nor the journal of the node goes back so far, the client asks other nodes, and then returns [ErrTooLate], whose text says how far they
-// go. A node of an older release causes [ErrUnknownVerb].
+// RevAt returns the revision that the tree had at a time, by the clocks of the nodes. Read the
+// files with [Past]. If neither the history nor the journal of the node goes back so far, the
+// client asks other nodes, and then returns [ErrTooLate], whose text says how far they go. A node
+// of an older release causes [ErrUnknownVerb].
 func (c *Client) RevAt(ctx context.Context, at time.Time, opts ...ReadOption) (rev int64, err error) {
 	cl := c.pooledCall(proto.Request_REV)
 	cl.setRead(opts)

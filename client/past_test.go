@@ -23,7 +23,12 @@ func TestPast(t *testing.T) {
 		n.Set(begun.Add(time.Duration(i+1)*time.Minute), "/x", "new")
 	}
 	n.First = old
-	srv, err := server.New(server.Config{Node: reader{}, Store: n.Store, Past: past.New(n.Store, n), Log: slog.New(slog.DiscardHandler)})
+	srv, err := server.New(server.Config{
+		Node:  reader{},
+		Store: n.Store,
+		Past:  past.New(n.Store, n),
+		Log:   slog.New(slog.DiscardHandler),
+	})
 	assert.Equal(t, nil, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
@@ -51,7 +56,8 @@ func TestPast(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrTooLate), err)
 }
 
-// A node that does not know times answers with its latest revision, which is not the one of that time.
+// A node that does not know times answers with its latest revision, which is not the one of that
+// time.
 func TestRevAtOfOldNode(t *testing.T) {
 	c, n := pipeClient(t)
 	go func() { n.send(answerTo(n.expect(proto.Request_REV), 3)) }()

@@ -10,7 +10,8 @@ import (
 // isTrue is the value of all flags in requests, so that they cost no allocation. It never changes.
 var isTrue = true
 
-// request is a message, together with the values that its optional fields point to. So a field costs no allocation.
+// request is a message, together with the values that its optional fields point to. So a field
+// costs no allocation.
 type request struct {
 	msg        proto.Request
 	tag        int32
@@ -42,14 +43,15 @@ func (q *request) setRev(rev int64) {
 	q.msg.Rev = &q.rev
 }
 
-// setOffset requests all entries from offset on. The limit of 0 makes the node send a stream, not a single entry.
+// setOffset requests all entries from offset on. The limit of 0 makes the node send a stream, not a
+// single entry.
 func (q *request) setOffset(offset int32) {
 	q.offset, q.limit = offset, 0
 	q.msg.Offset, q.msg.Limit = &q.offset, &q.limit
 }
 
-// repeatable reports whether the request may be sent again after it may have reached a node. The table of verbs
-// decides, except for the renewal of a session.
+// repeatable reports whether the request may be sent again after it may have reached a node. The
+// table of verbs decides, except for the renewal of a session.
 func (q *request) repeatable() bool { return q.info.Repeatable || q.idempotent }
 
 // valueSize returns the total length of the request's values.
@@ -61,10 +63,12 @@ func (q *request) valueSize() int {
 	return n
 }
 
-// checkSize returns an error for a request that is too large for a frame. A node would close the connection for it.
+// checkSize returns an error for a request that is too large for a frame. A node would close the
+// connection for it.
 func (q *request) checkSize() error {
 	switch {
-	case len(q.msg.Steps) == 0 && q.msg.Page == nil && len(q.path)+len(q.msg.Value) <= proto.LargestValue, q.msg.SizeVT() <= proto.MaxFrame:
+	case len(q.msg.Steps) == 0 && q.msg.Page == nil && len(q.path)+len(q.msg.Value) <= proto.LargestValue,
+		q.msg.SizeVT() <= proto.MaxFrame:
 		return nil
 	case len(q.path) > len(q.msg.Value):
 		return ErrBadPath
@@ -72,8 +76,8 @@ func (q *request) checkSize() error {
 	return ErrValueTooLarge
 }
 
-// A ReadOption selects the state that a read returns. Without options, reads are linearizable: they see every write
-// that was answered before the read began.
+// A ReadOption selects the state that a read returns. Without options, reads are linearizable: they
+// see every write that was answered before the read began.
 type ReadOption struct {
 	rev   int64
 	at    bool
@@ -82,12 +86,13 @@ type ReadOption struct {
 	from  *cluster // the cluster that rev is from; nil: the current one
 }
 
-// At makes a read return the state at revision rev, which must be at least 1. The read waits for a revision in the
-// future. If the node no longer has the revision, the client asks other nodes, and then returns [ErrTooLate].
+// At makes a read return the state at revision rev, which must be at least 1. The read waits for a
+// revision in the future. If the node no longer has the revision, the client asks other nodes, and
+// then returns [ErrTooLate].
 func At(rev int64) ReadOption { return ReadOption{rev: rev, at: true} }
 
-// Local makes a read return the node's own copy of the store. It may lack the latest writes, but needs no majority.
-// Combined with At, it asks only one node.
+// Local makes a read return the node's own copy of the store. It may lack the latest writes, but
+// needs no majority. Combined with At, it asks only one node.
 func Local() ReadOption { return ReadOption{local: true} }
 
 func (q *request) setRead(opts []ReadOption) {
@@ -142,6 +147,7 @@ func newReply(a *proto.Answer) reply {
 	} else {
 		r.value = bytes.Clone(a.Value)
 	}
+
 	if a.Previous != nil {
 		r.previous = previousFile(a)
 	}

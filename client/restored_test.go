@@ -107,8 +107,8 @@ func expectSeen(t *testing.T, w *Watch, memory map[string]int64) {
 	}
 }
 
-// countRequests returns the number of open requests on a client's connection. Two of them are watches, and one of
-// these is the client's own.
+// countRequests returns the number of open requests on a client's connection. Two of them are
+// watches, and one of these is the client's own.
 func countRequests(c *Client) int {
 	cn := c.conns.current.Load()
 	cn.mu.Lock()
@@ -125,6 +125,7 @@ func expectPastReads(t *testing.T, c *Client, memory map[string]int64) {
 		err = c.Del(shortContext(t), path, rev)
 		assert.T(t, errors.Is(err, ErrRevMismatch), err)
 	}
+
 	_, err := c.Set(shortContext(t), "/not/saved", memory["/f/0"], nil) // as if it had been deleted
 	assert.Equal(t, nil, err)
 	old := memory["/f/7"]
@@ -132,6 +133,7 @@ func expectPastReads(t *testing.T, c *Client, memory map[string]int64) {
 	assert.T(t, errors.Is(err, ErrTooLate), err)
 	_, err = c.Wait(shortContext(t), "/f/7", old+1)
 	assert.T(t, errors.Is(err, ErrTooLate), err)
+
 	for _, err := range c.Walk(shortContext(t), "/f/*", At(old)) {
 		assert.T(t, errors.Is(err, ErrTooLate), err)
 	}
@@ -153,15 +155,18 @@ func readsAnew(t *testing.T, c *Client, restored int64) {
 	assert.Equal(t, nil, err)
 	assert.T(t, rev > restored)
 	files := 0
+
 	for f, err := range c.Walk(shortContext(t), "/f/*", At(rev)) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, File{Path: f.Path, Value: []byte(f.Path), Rev: restored}, f)
 		files++
 	}
+
 	assert.Equal(t, 20, files)
 	w, err := c.Watch(shortContext(t), "/f/*", rev+1)
 	assert.Equal(t, nil, err)
 	defer w.Close()
+
 	at, err = c.Set(shortContext(t), "/f/7", restored, []byte("new"))
 	assert.Equal(t, nil, err)
 	ev, err := w.Next()

@@ -12,11 +12,14 @@ import (
 type Search struct {
 	Glob string // the files, as for [Client.Walk]
 
-	// Only files at, or below, the names n with From <= n < To, in the directory of the glob's first wildcard. An empty To is no limit.
+	// Only files at, or below, the names n with From <= n < To, in the directory of the glob's
+	// first wildcard. An empty To is no limit.
 	From, To string
 
-	After string // only files after this path, in the order of [Client.Walk]: the last one of the page before. It may be deleted
-	Limit int    // return at most so many files; 0: all
+	// only files after this path, in the order of [Client.Walk]: the last one of the page before.
+	// It may be deleted
+	After string
+	Limit int // return at most so many files; 0: all
 
 	Count    bool // count all files that Glob, From and To select
 	NoValues bool // return no values
@@ -37,8 +40,9 @@ type Page struct {
 	Count int    // of all files, if the search asked for it
 }
 
-// Search returns files of one revision: the one of [At], or the latest. It costs the node as much as the page is long, however many
-// files there are before and after it. The count of a directory without others is quick, too.
+// Search returns files of one revision: the one of [At], or the latest. It costs the node as much
+// as the page is long, however many files there are before and after it. The count of a directory
+// without others is quick, too.
 //
 // All nodes need a release that knows pages. Otherwise the error is [ErrUnknownVerb].
 func (c *Client) Search(ctx context.Context, s Search, opts ...ReadOption) (*Page, error) {
@@ -69,7 +73,10 @@ func (c *Client) searchOnce(ctx context.Context, search Search, opts []ReadOptio
 }
 
 // errOldSearch is the result if a node ignored the fields of a newer release.
-var errOldSearch = &Error{Code: proto.Response_UNKNOWN_VERB, Detail: "the node is of a release without this kind of read"}
+var errOldSearch = &Error{
+	Code:   proto.Response_UNKNOWN_VERB,
+	Detail: "the node is of a release without this kind of read",
+}
 
 // searchCursor is the position of a search: the last path.
 type searchCursor struct {
@@ -91,6 +98,7 @@ func (c *searchCursor) fillRequest(q *request) {
 		q.limit = int32(min(max(c.search.Limit-c.files, 1), math.MaxInt32)) // 0 would be all
 		q.msg.Limit = &q.limit
 	}
+
 	var parts proto.Page_Part
 	if c.search.Count {
 		parts |= proto.Page_COUNT
@@ -117,6 +125,7 @@ func (c *searchCursor) noteReply(r *reply) bool {
 	case !c.begun:
 		return false // an old node, which answers with all files
 	}
+
 	if c.files == c.search.Limit && c.files > 0 {
 		c.page.More = true // only the end was lost
 		return false

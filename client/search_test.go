@@ -63,7 +63,8 @@ func TestSearch(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrIsDir), err)
 }
 
-// TestSearchContinues loses the connection before each answer. Another node continues at the same revision.
+// TestSearchContinues loses the connection before each answer. Another node continues at the same
+// revision.
 func TestSearchContinues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1")
@@ -97,6 +98,7 @@ func servePage(t *testing.T, w *fakeCluster, files []string, cutAfter int) func(
 				out = append(out, eventFor(q, 5, path, "", 1))
 			}
 		}
+
 		out = append(out, end)
 		if cutAfter >= 0 && cutAfter < len(out) {
 			out, cutAfter = out[:cutAfter], -1

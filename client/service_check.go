@@ -21,25 +21,31 @@ const (
 
 // HealthCheck finds out whether a registered service works. Fields that are 0 have their defaults.
 type HealthCheck struct {
-	// Run checks the service once, and returns why it does not work, or nil. ctx ends after Timeout. [CheckHTTP] and
-	// [CheckTCP] return such functions.
+	// Run checks the service once, and returns why it does not work, or nil. ctx ends after
+	// Timeout. [CheckHTTP] and [CheckTCP] return such functions.
 	Run func(ctx context.Context) error
 
 	Interval time.Duration // from the end of a check to the next one; until the first success it is shorter
 	Timeout  time.Duration // after which a check has failed
 	Failures int           // how many checks must fail in a row before a healthy service is unhealthy
 
-	// Changed, if set, is called whenever the service becomes healthy (nil) or unhealthy, and once if it starts with
-	// Failures failed checks. It must return soon.
+	// Changed, if set, is called whenever the service becomes healthy (nil) or unhealthy, and once
+	// if it starts with Failures failed checks. It must return soon.
 	Changed func(reason error)
 }
 
-// RegisterChecked is like [Client.Register] for a service with a health check, which runs in this program. The file
-// <service>/<id> exists only while the service is healthy. So a service appears after its first successful check,
-// disappears after Failures failed ones, and appears again after the next success.
+// RegisterChecked is like [Client.Register] for a service with a health check, which runs in this
+// program. The file <service>/<id> exists only while the service is healthy. So a service appears
+// after its first successful check, disappears after Failures failed ones, and appears again after
+// the next success.
 //
 // While it is unhealthy, the file /ctl/unhealthy/<service>/<id> says why.
-func (c *Client) RegisterChecked(ctx context.Context, service, id string, value []byte, check HealthCheck) (*Registration, error) {
+func (c *Client) RegisterChecked(
+	ctx context.Context,
+	service, id string,
+	value []byte,
+	check HealthCheck,
+) (*Registration, error) {
 	if check.Run == nil {
 		return nil, errors.New("register: the health check has no function")
 	}
@@ -56,10 +62,11 @@ func (c *Client) RegisterChecked(ctx context.Context, service, id string, value 
 }
 
 const (
-	notChecked     = "no check has succeeded yet"
-	maxReason      = 500                    // bytes of a reason in the tree
-	firstRecheck   = 100 * time.Millisecond // after the first failure of a service that starts; then twice as long each time
-	reasonInterval = 10 * time.Second       // between two changes of the reason of an unhealthy service
+	notChecked = "no check has succeeded yet"
+	maxReason  = 500 // bytes of a reason in the tree
+	// after the first failure of a service that starts; then twice as long each time
+	firstRecheck   = 100 * time.Millisecond
+	reasonInterval = 10 * time.Second // between two changes of the reason of an unhealthy service
 )
 
 // runChecks checks the service until the registration ends.
@@ -102,18 +109,20 @@ type serviceHealth struct {
 	reasonAt time.Time // when that was last changed
 }
 
-// note takes the result of a check. It returns why the service is unhealthy, or "", and whether to report a change: see
-// HealthCheck.Changed.
+// note takes the result of a check. It returns why the service is unhealthy, or "", and whether to
+// report a change: see HealthCheck.Changed.
 func (h *serviceHealth) note(err error, now time.Time) (reason string, changed bool) {
 	if err == nil {
 		changed = !h.healthy
 		h.began, h.healthy, h.failures, h.reason = true, true, 0, ""
 		return "", changed
 	}
+
 	h.failures++
 	if h.healthy && h.failures < h.check.Failures {
 		return "", false
 	}
+
 	changed = h.healthy || !h.began && h.failures == h.check.Failures
 	h.healthy = false
 	if text := reasonText(err); changed || h.reason == "" || text != h.reason && now.Sub(h.reasonAt) >= reasonInterval {
@@ -136,8 +145,8 @@ type checkRunner struct {
 	late  chan error // gets the result of a check that did not return in time; nil if there is none
 }
 
-// run returns the result of a check. It does not wait for a function that ignores the end of its context. Until that one
-// returns, all further checks fail.
+// run returns the result of a check. It does not wait for a function that ignores the end of its
+// context. Until that one returns, all further checks fail.
 func (c *checkRunner) run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, c.check.Timeout)
 	defer cancel()
@@ -150,6 +159,7 @@ func (c *checkRunner) run(ctx context.Context) error {
 			return timeout
 		}
 	}
+
 	result := make(chan error, 1)
 	go func() { result <- c.check.Run(ctx) }()
 	select {
@@ -167,7 +177,9 @@ func (c *checkRunner) run(ctx context.Context) error {
 // reasonText returns an error as one short line without secrets, for the tree.
 func reasonText(err error) string {
 	text := strings.ToValidUTF8(redact.Message(err.Error()), "\uFFFD")
-	text = strings.Join(strings.FieldsFunc(text, func(c rune) bool { return unicode.IsSpace(c) || !unicode.IsPrint(c) }), " ")
+	text = strings.Join(strings.FieldsFunc(text, func(c rune) bool {
+		return unicode.IsSpace(c) || !unicode.IsPrint(c)
+	}), " ")
 	if len(text) > maxReason {
 		end := maxReason - len("…")
 		for !utf8.RuneStart(text[end]) {

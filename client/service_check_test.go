@@ -44,7 +44,8 @@ func registerChecked(t *testing.T, c *Client, id, value string, check HealthChec
 	return r
 }
 
-// expectFiles waits until the file of a service has a value, and that with the reason as well. "" is no file.
+// expectFiles waits until the file of a service has a value, and that with the reason as well. ""
+// is no file.
 func expectFiles(t *testing.T, n *testNode, id, value, reason string) {
 	t.Helper()
 	waitUntil(t, fmt.Sprintf("%s has %q and %q", id, value, reason), func() bool {
@@ -55,7 +56,8 @@ func expectFiles(t *testing.T, n *testNode, id, value, reason string) {
 	})
 }
 
-// A service is listed only while it is healthy. Lost sessions and damaged files change nothing about that.
+// A service is listed only while it is healthy. Lost sessions and damaged files change nothing
+// about that.
 func TestRegisterChecked(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
@@ -107,7 +109,8 @@ func TestRegisterChecked(t *testing.T) {
 	})
 }
 
-// The last program that registers under an id gets it, whichever of them are healthy, and with or without checks.
+// The last program that registers under an id gets it, whichever of them are healthy, and with or
+// without checks.
 func TestCheckedIsReplaced(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
@@ -122,6 +125,7 @@ func TestCheckedIsReplaced(t *testing.T) {
 				return registerChecked(t, c, "a", value, newSwitchedCheck(value).check())
 			},
 		}
+
 		expect := func(kind, value string) {
 			if kind == "unhealthy" {
 				expectFiles(t, n, "a", "", value)
@@ -129,6 +133,7 @@ func TestCheckedIsReplaced(t *testing.T) {
 				expectFiles(t, n, "a", value, "")
 			}
 		}
+
 		for before, registerBefore := range register {
 			for after, registerAfter := range register {
 				first := registerBefore(before + "-1")
@@ -164,7 +169,8 @@ func TestServiceHealth(t *testing.T) {
 		{"a", 0, "", false, time.Second},
 		{"b", 0, "", false, time.Second},
 		{"c", 0, "c", true, time.Second},
-		{"d", reasonInterval / 2, "c", false, time.Second}, // so that a text with a time does not cause a write each time
+		// so that a text with a time does not cause a write each time
+		{"d", reasonInterval / 2, "c", false, time.Second},
 		{"e", reasonInterval / 2, "e", false, time.Second},
 		{"", 0, "", true, time.Second},
 		{"f", 0, "", false, time.Second},
@@ -192,10 +198,12 @@ func TestCheckHangs(t *testing.T) {
 			}
 			return nil
 		}}}
+
 		begun := time.Now()
 		for range 3 {
 			assert.Equal(t, "no result within 1s", fmt.Sprint(r.run(t.Context())))
 		}
+
 		assert.Equal(t, 3*time.Second, time.Since(begun))
 		assert.Equal(t, int32(1), runs.Load())
 		close(release)
@@ -217,8 +225,11 @@ func TestReasonText(t *testing.T) {
 }
 
 func TestCheckHTTP(t *testing.T) {
-	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a redirect was followed") }))
+	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		t.Error("a redirect was followed")
+	}))
 	defer elsewhere.Close()
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("/ok", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
 	mux.HandleFunc("/away", func(w http.ResponseWriter, r *http.Request) {
@@ -235,15 +246,17 @@ func TestCheckHTTP(t *testing.T) {
 			_, _ = w.Write([]byte(strings.Repeat("x", 1000)))
 		}
 	})
+
 	s := httptest.NewServer(mux)
 	defer s.Close()
 	for path, want := range map[string]string{
 		"/ok":            "<nil>",
 		"/none?key=1234": "GET " + s.URL + "/none: 404 Not Found: 404 page not found",
-		"/away":          "GET " + s.URL + "/away: 302 Found, and redirects are not followed: " + elsewhere.URL + "/login",
-		"/sick":          "GET " + s.URL + "/sick: 503 Service Unavailable: no database",
-		"/endless":       "GET " + s.URL + "/endless: 500 Internal Server Error: " + strings.Repeat("x", maxCheckBody),
-		"/hangs":         "no result within 100ms",
+		"/away": "GET " + s.URL + "/away: 302 Found, and redirects are not followed: " + elsewhere.URL +
+			"/login",
+		"/sick":    "GET " + s.URL + "/sick: 503 Service Unavailable: no database",
+		"/endless": "GET " + s.URL + "/endless: 500 Internal Server Error: " + strings.Repeat("x", maxCheckBody),
+		"/hangs":   "no result within 100ms",
 	} {
 		run, err := CheckHTTP(s.URL + path)
 		assert.Equal(t, nil, err)
@@ -253,6 +266,7 @@ func TestCheckHTTP(t *testing.T) {
 		}
 		assert.Equal(t, want, fmt.Sprint((&checkRunner{check: &check}).run(t.Context())))
 	}
+
 	run, err := CheckHTTP("http://user:secret@" + closedAddr(t) + "/a?b")
 	assert.Equal(t, nil, err)
 	err = run(t.Context())

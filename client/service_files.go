@@ -10,8 +10,8 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// A registration has a file in one of two places. A service that is unhealthy has none in its directory, so programs that
-// read the directory need not know about health.
+// A registration has a file in one of two places. A service that is unhealthy has none in its
+// directory, so programs that read the directory need not know about health.
 const (
 	listed   = iota // the service's directory: the value of the registration
 	unlisted        // ctl.Unhealthy: why the service is unhealthy
@@ -34,7 +34,8 @@ func (r *Registration) wantedFile() wantedFile {
 	return wantedFile{listed, r.value, r.valueChanged}
 }
 
-// watchedPaths returns the files that the registration follows. Without a health check, that is only the listed one.
+// watchedPaths returns the files that the registration follows. Without a health check, that is
+// only the listed one.
 func (r *Registration) watchedPaths() []string {
 	if r.check == nil {
 		return r.paths[:unlisted]
@@ -42,10 +43,10 @@ func (r *Registration) watchedPaths() []string {
 	return r.paths[:]
 }
 
-// repairFiles writes the wanted file, and deletes the other one, unless both are right. If another program owns one of
-// them, it returns ErrReplaced. The views can be of different revisions: a write that relies on an old one fails, and the
-// next view follows. If the node no longer has the revision of a view (ErrTooLate), no other node is asked: a new view
-// follows anyway.
+// repairFiles writes the wanted file, and deletes the other one, unless both are right. If another
+// program owns one of them, it returns ErrReplaced. The views can be of different revisions: a
+// write that relies on an old one fails, and the next view follows. If the node no longer has the
+// revision of a view (ErrTooLate), no other node is asked: a new view follows anyway.
 func (r *Registration) repairFiles(ctx context.Context, views *[places]*View, want wantedFile) error {
 	var revs [places]int64
 	right := true
@@ -65,6 +66,7 @@ func (r *Registration) repairFiles(ctx context.Context, views *[places]*View, wa
 		}
 		right = right && at == want.place && string(owner) == r.session.name && bytes.Equal(f.Value, want.value)
 	}
+
 	if right {
 		return nil
 	}
@@ -73,6 +75,7 @@ func (r *Registration) repairFiles(ctx context.Context, views *[places]*View, wa
 			return err
 		}
 	}
+
 	err := r.writeFile(ctx, want, revs)
 	if errors.Is(err, ErrRevMismatch) {
 		return nil
@@ -80,8 +83,8 @@ func (r *Registration) repairFiles(ctx context.Context, views *[places]*View, wa
 	return err
 }
 
-// mayReplace reports whether a file belongs to this registration: one of its sessions owns it, or no session does. Then it
-// is a copy, for example from a backup.
+// mayReplace reports whether a file belongs to this registration: one of its sessions owns it, or
+// no session does. Then it is a copy, for example from a backup.
 func (r *Registration) mayReplace(place int, value []byte, owner string) bool {
 	if owner == "" {
 		return place == unlisted || bytes.Equal(value, r.wantedValue())
@@ -95,8 +98,8 @@ func (r *Registration) wantedValue() []byte {
 	return r.value
 }
 
-// checkSuccessor returns ErrReplaced if the file was deleted because another program has registered under the same id, and
-// has not been healthy yet.
+// checkSuccessor returns ErrReplaced if the file was deleted because another program has registered
+// under the same id, and has not been healthy yet.
 func (r *Registration) checkSuccessor(ctx context.Context) error {
 	owner, _, err := r.client.Get(ctx, ctl.Links+r.paths[unlisted])
 	if err == nil && len(owner) > 0 && !slices.Contains(r.ownerNames, string(owner)) {
@@ -105,15 +108,16 @@ func (r *Registration) checkSuccessor(ctx context.Context) error {
 	return err
 }
 
-// writeFile writes the wanted file with the current session, if the files are not newer than revs. With a health check it
-// deletes the other file at the same revision. It notes the session's name first, because the session may own the file
-// even if the outcome is unknown.
+// writeFile writes the wanted file with the current session, if the files are not newer than revs.
+// With a health check it deletes the other file at the same revision. It notes the session's name
+// first, because the session may own the file even if the outcome is unknown.
 func (r *Registration) writeFile(ctx context.Context, want wantedFile, revs [places]int64) error {
 	name := r.session.name
 	if !slices.Contains(r.ownerNames, name) {
 		r.ownerNames = append(r.ownerNames, name)
 		r.ownerNames = r.ownerNames[max(0, len(r.ownerNames)-maxSent):]
 	}
+
 	path, other := r.paths[want.place], places-1-want.place
 	if r.check == nil {
 		_, err := r.session.Set(ctx, path, revs[want.place], want.value)
@@ -122,11 +126,13 @@ func (r *Registration) writeFile(ctx context.Context, want wantedFile, revs [pla
 	if err := r.session.Err(); err != nil {
 		return fmt.Errorf("set %s: %w", path, err)
 	}
+
 	_, err := r.client.Commit(ctx, new(Txn).
 		Check(r.session.filePath(), Clobber).
 		Set(path, revs[want.place], want.value).
 		Set(ctl.Links+path, Clobber, []byte(name)).
 		Del(r.paths[other], revs[other]))
+
 	if step, ok := FailedStep(err); ok && step == 0 && errors.Is(err, ErrRevMismatch) {
 		r.session.stop(ErrSessionLost)
 		return fmt.Errorf("set %s: %w", path, r.session.Err())

@@ -18,10 +18,11 @@ const (
 	maxCheckBody   = 300      // bytes of an HTTP body that are read, for the reason
 )
 
-// CheckHTTP returns a function for [HealthCheck] that sends a GET request. The service works if the status is 2xx.
+// CheckHTTP returns a function for [HealthCheck] that sends a GET request. The service works if the
+// status is 2xx.
 //
-// Each request uses a connection of its own, and no proxy. A redirect is not followed, because another server would answer
-// for the service, and counts as a failure. Certificates are verified.
+// Each request uses a connection of its own, and no proxy. A redirect is not followed, because
+// another server would answer for the service, and counts as a failure. Certificates are verified.
 func CheckHTTP(rawURL string) (func(ctx context.Context) error, error) {
 	u, err := url.Parse(rawURL)
 	if err != nil && strings.Contains(rawURL, "://") {
@@ -30,6 +31,7 @@ func CheckHTTP(rawURL string) (func(ctx context.Context) error, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return nil, errors.New("health check: the URL is not of the form http://host:port/path")
 	}
+
 	shown := (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String() // the rest can have secrets
 	c := &http.Client{
 		Transport: &http.Transport{
@@ -37,6 +39,7 @@ func CheckHTTP(rawURL string) (func(ctx context.Context) error, error) {
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
+
 	return func(ctx context.Context) error {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 		if err != nil {
@@ -55,24 +58,29 @@ func CheckHTTP(rawURL string) (func(ctx context.Context) error, error) {
 	}, nil
 }
 
-// describeResponse returns the status of a response, with the beginning of its text or the target of a redirect.
+// describeResponse returns the status of a response, with the beginning of its text or the target
+// of a redirect.
 func describeResponse(resp *http.Response) string {
 	status := strings.TrimSpace(fmt.Sprint(resp.StatusCode, " ", http.StatusText(resp.StatusCode)))
 	if target, err := resp.Location(); err == nil {
-		return status + ", and redirects are not followed: " + (&url.URL{Scheme: target.Scheme, Host: target.Host, Path: target.Path}).String()
+		return status + ", and redirects are not followed: " +
+			(&url.URL{Scheme: target.Scheme, Host: target.Host, Path: target.Path}).String()
 	}
 	if !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") {
 		return status
 	}
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxCheckBody)) // after an error, the first part of the body is enough
-	if text := strings.TrimSpace(string(body)); text != "" && !strings.EqualFold(text, http.StatusText(resp.StatusCode)) {
+
+	// after an error, the first part of the body is enough
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxCheckBody))
+	if text := strings.TrimSpace(string(body)); text != "" &&
+		!strings.EqualFold(text, http.StatusText(resp.StatusCode)) {
 		return status + ": " + text
 	}
 	return status
 }
 
-// CheckTCP returns a function for [HealthCheck] that connects to an address, host:port, and closes the connection. The
-// service works if it accepts.
+// CheckTCP returns a function for [HealthCheck] that connects to an address, host:port, and closes
+// the connection. The service works if it accepts.
 func CheckTCP(addr string) (func(ctx context.Context) error, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || host == "" || port == "" {
@@ -87,8 +95,8 @@ func CheckTCP(addr string) (func(ctx context.Context) error, error) {
 	}, nil
 }
 
-// innermost returns the cause of a network error. The texts around it have a new port number each time, and the URL with its
-// secrets.
+// innermost returns the cause of a network error. The texts around it have a new port number each
+// time, and the URL with its secrets.
 func innermost(err error) error {
 	var whole *url.Error
 	if errors.As(err, &whole) {

@@ -11,8 +11,9 @@ import (
 	"github.com/ha/doozer/proto/access"
 )
 
-// TestServicesOfUser registers services as a user that may only write their directory. They come back after the loss of their sessions,
-// with and without health checks, and an unhealthy one is not listed.
+// TestServicesOfUser registers services as a user that may only write their directory. They come
+// back after the loss of their sessions, with and without health checks, and an unhealthy one is
+// not listed.
 func TestServicesOfUser(t *testing.T) {
 	secrets, err := access.New("the secret of the cluster", "")
 	assert.Equal(t, nil, err)

@@ -36,19 +36,25 @@ type Registration struct {
 	err          error
 }
 
-// Register creates the file <service>/<id> with a value, such as an address, and keeps it until Close is called, or
-// until the client or the program ends. service is a directory, such as /services/web. If the session is lost, or the
-// file is deleted, Register creates the file again as soon as a node can be reached.
+// Register creates the file <service>/<id> with a value, such as an address, and keeps it until
+// Close is called, or until the client or the program ends. service is a directory, such as
+// /services/web. If the session is lost, or the file is deleted, Register creates the file again as
+// soon as a node can be reached.
 //
-// The last program to register an id gets it. So a restarted program need not wait for the end of its old session.
-// The previous registration ends with [ErrReplaced].
+// The last program to register an id gets it. So a restarted program need not wait for the end of
+// its old session. The previous registration ends with [ErrReplaced].
 //
 // ctx limits only the first registration. After an error the file remains for at most one lease.
 func (c *Client) Register(ctx context.Context, service, id string, value []byte) (*Registration, error) {
 	return c.register(ctx, service, id, value, nil)
 }
 
-func (c *Client) register(ctx context.Context, service, id string, value []byte, check *HealthCheck) (*Registration, error) {
+func (c *Client) register(
+	ctx context.Context,
+	service, id string,
+	value []byte,
+	check *HealthCheck,
+) (*Registration, error) {
 	path := strings.TrimSuffix(service, "/") + "/" + id
 	r := &Registration{
 		client: c, paths: [places]string{path, ctl.Unhealthy + path}, value: value, check: check,
@@ -57,6 +63,7 @@ func (c *Client) register(ctx context.Context, service, id string, value []byte,
 	if check != nil {
 		r.unhealthy = notChecked
 	}
+
 	r.life, r.stop = context.WithCancel(c.conns.ctx)
 	if err := r.registerFirst(ctx); err != nil {
 		r.stop()
@@ -76,6 +83,7 @@ func (r *Registration) registerFirst(ctx context.Context) (err error) {
 			break
 		}
 	}
+
 	if err == nil && !r.client.conns.startBackground(r.run) {
 		err = ErrClosed
 	}
@@ -99,19 +107,20 @@ func (r *Registration) announceWish() {
 	r.valueChanged = make(chan struct{})
 }
 
-// Done returns a channel that is closed when the registration has ended. The file is then gone, or remains for at
-// most one lease if no node can be reached.
+// Done returns a channel that is closed when the registration has ended. The file is then gone, or
+// remains for at most one lease if no node can be reached.
 func (r *Registration) Done() <-chan struct{} { return r.done }
 
-// Err returns why the registration has ended, or nil. It is [ErrReplaced], [ErrClosed], or a node's refusal of the
-// path or value.
+// Err returns why the registration has ended, or nil. It is [ErrReplaced], [ErrClosed], or a node's
+// refusal of the path or value.
 func (r *Registration) Err() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.err
 }
 
-// Close ends the registration and deletes the file. An error means that the file may remain for one lease.
+// Close ends the registration and deletes the file. An error means that the file may remain for one
+// lease.
 func (r *Registration) Close(ctx context.Context) error {
 	r.stop()
 	<-r.done
@@ -124,6 +133,7 @@ func (r *Registration) run() {
 	var checks sync.WaitGroup
 	defer checks.Wait()
 	defer r.stop()
+
 	if r.check != nil {
 		checks.Go(r.runChecks)
 	}
@@ -174,6 +184,7 @@ func (r *Registration) keepFile() error {
 		}
 		r.session = s
 	}
+
 	ctx, cancel := r.session.joinContext(r.life)
 	defer cancel()
 	var mirrors [places]*Mirror
@@ -185,6 +196,7 @@ func (r *Registration) keepFile() error {
 		defer m.Close()
 		mirrors[at] = m
 	}
+
 	for {
 		var views [places]*View
 		var changed [places]<-chan struct{} // that of a file without a mirror is nil, and never ready
@@ -194,10 +206,12 @@ func (r *Registration) keepFile() error {
 				return err
 			}
 		}
+
 		want := r.wantedFile()
 		if err := r.repairFiles(ctx, &views, want); err != nil {
 			return err
 		}
+
 		select {
 		case <-changed[listed]:
 		case <-changed[unlisted]:
@@ -214,9 +228,9 @@ type Service struct {
 	Rev   int64
 }
 
-// Services returns the programs that are registered in the directory of a service, in byte order of their ids, and
-// again after each change, as an iterator. The list may be empty. A slow loop gets only the latest list. The iterator
-// ends with an error.
+// Services returns the programs that are registered in the directory of a service, in byte order of
+// their ids, and again after each change, as an iterator. The list may be empty. A slow loop gets
+// only the latest list. The iterator ends with an error.
 func (c *Client) Services(ctx context.Context, service string) iter.Seq2[[]Service, error] {
 	return func(yield func([]Service, error) bool) {
 		for v, err := range c.views(ctx, service+"/*", isTooLate) {

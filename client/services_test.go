@@ -125,7 +125,14 @@ func TestRegistrationLosesTwoSessions(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		first, second := newSession(t, c), newSession(t, c)
-		r := &Registration{client: c, paths: [places]string{"/services/web/a", "/ctl/unhealthy/services/web/a"}, session: second, ownerNames: []string{first.name}, value: []byte("x")}
+		r := &Registration{
+			client:     c,
+			paths:      [places]string{"/services/web/a", "/ctl/unhealthy/services/web/a"},
+			session:    second,
+			ownerNames: []string{first.name},
+			value:      []byte("x"),
+		}
+
 		r.life, r.stop = context.WithCancel(t.Context())
 		_, err := first.Set(shortContext(t), r.paths[listed], Missing, []byte("x"))
 		assert.Equal(t, nil, err)
@@ -137,6 +144,7 @@ func TestRegistrationLosesTwoSessions(t *testing.T) {
 			v, _ := nodes[0].Store.View().Get(ctl.Links + r.paths[listed])
 			return string(v) != first.name && string(v) != ""
 		})
+
 		r.stop()
 		err = <-ended
 		assert.T(t, errors.Is(err, context.Canceled), err)
@@ -144,7 +152,8 @@ func TestRegistrationLosesTwoSessions(t *testing.T) {
 	})
 }
 
-// A registration that needs a lost revision reads the file again. It does not move the whole client to another node.
+// A registration that needs a lost revision reads the file again. It does not move the whole client
+// to another node.
 func TestRegistrationMovesNobody(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		cfg := steadyConfig()
@@ -153,13 +162,20 @@ func TestRegistrationMovesNobody(t *testing.T) {
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		waitForNodes(t, c, 3)
 		s := newSession(t, c)
-		r := &Registration{client: c, paths: [places]string{"/services/web/a", "/ctl/unhealthy/services/web/a"}, session: s, ownerNames: []string{s.name}}
+		r := &Registration{
+			client:     c,
+			paths:      [places]string{"/services/web/a", "/ctl/unhealthy/services/web/a"},
+			session:    s,
+			ownerNames: []string{s.name},
+		}
+
 		rev, err := s.Set(shortContext(t), r.paths[listed], Missing, nil)
 		assert.Equal(t, nil, err)
 		old := new(View).withChanges([]Event{{Path: r.paths[listed], Rev: rev}})
 		for range 200 {
 			setFile(t, c, "/noise", "")
 		}
+
 		at := c.conns.current.Load()
 		err = r.repairFiles(shortContext(t), &[places]*View{old}, r.wantedFile())
 		assert.T(t, errors.Is(err, ErrTooLate), err)
@@ -167,15 +183,24 @@ func TestRegistrationMovesNobody(t *testing.T) {
 	})
 }
 
-// A registration whose session is lost after it wrote the file, but before it has seen that, is no stranger to it.
+// A registration whose session is lost after it wrote the file, but before it has seen that, is no
+// stranger to it.
 func TestRegistrationKnowsWhatItWrote(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		first, second := newSession(t, c), newSession(t, c)
-		r := &Registration{client: c, paths: [places]string{"/services/web/a", "/ctl/unhealthy/services/web/a"}, session: second, ownerNames: []string{first.name}, value: []byte("x")}
+		r := &Registration{
+			client:     c,
+			paths:      [places]string{"/services/web/a", "/ctl/unhealthy/services/web/a"},
+			session:    second,
+			ownerNames: []string{first.name},
+			value:      []byte("x"),
+		}
+
 		r.life, r.stop = context.WithCancel(t.Context())
-		assert.Equal(t, nil, r.repairFiles(t.Context(), &[places]*View{new(View)}, r.wantedFile())) // the second writes it, and sees nothing any more
+		// the second writes it, and sees nothing any more
+		assert.Equal(t, nil, r.repairFiles(t.Context(), &[places]*View{new(View)}, r.wantedFile()))
 		first.stop(ErrSessionLost)
 		second.stop(ErrSessionLost)
 		ended := make(chan error, 1)
@@ -184,6 +209,7 @@ func TestRegistrationKnowsWhatItWrote(t *testing.T) {
 			v, _ := nodes[0].Store.View().Get(ctl.Links + r.paths[listed])
 			return len(ended) > 0 || string(v) != second.name
 		})
+
 		r.stop()
 		err := <-ended
 		assert.T(t, !errors.Is(err, ErrReplaced), err)
@@ -191,7 +217,8 @@ func TestRegistrationKnowsWhatItWrote(t *testing.T) {
 	})
 }
 
-// When a registration has ended its file is gone, even if the reason was a refused value or another program.
+// When a registration has ended its file is gone, even if the reason was a refused value or another
+// program.
 func TestRegistrationEndsWithItsFile(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())

@@ -18,29 +18,29 @@ var (
 	ErrSessionClosed = errors.New("session closed")
 )
 
-// A Session ties files and locks to a running program: the cluster deletes them when the session ends. The client
-// renews the session in the background. It is safe for concurrent use.
+// A Session ties files and locks to a running program: the cluster deletes them when the session
+// ends. The client renews the session in the background. It is safe for concurrent use.
 //
-// One session is enough for all locks, elections and files of a program. It takes one of the 1,024 streams that a node
-// allows per connection, and each lock takes one more.
+// One session is enough for all locks, elections and files of a program. It takes one of the 1,024
+// streams that a node allows per connection, and each lock takes one more.
 //
 // # Lifetime
 //
-// The members of the cluster end a session when it was not renewed for one lease: 6 s, or the value of the file
-// /ctl/lease. The client renews it after 1/3 of a lease. If that has not succeeded after 0.55 of a lease, the client
-// also tries separate connections, to other nodes first. So a node that stops without closing its connections does
-// not end the session.
+// The members of the cluster end a session when it was not renewed for one lease: 6 s, or the value
+// of the file /ctl/lease. The client renews it after 1/3 of a lease. If that has not succeeded
+// after 0.55 of a lease, the client also tries separate connections, to other nodes first. So a
+// node that stops without closing its connections does not end the session.
 //
-// For the program, the session is lost 0.8 of a lease after the start of the last successful renewal. So it survives
-// any outage of up to 0.46 of a lease (2.8 s). Members start to count later, when they apply the renewal, and count a
-// full lease. So Done is closed before another session can take the locks, as long as each clock is wrong by at most
-// 10 %.
+// For the program, the session is lost 0.8 of a lease after the start of the last successful
+// renewal. So it survives any outage of up to 0.46 of a lease (2.8 s). Members start to count
+// later, when they apply the renewal, and count a full lease. So Done is closed before another
+// session can take the locks, as long as each clock is wrong by at most 10 %.
 //
-// On Linux, time during which the machine sleeps counts too. After a sleep, or when the process was stopped, Err
-// returns the loss at once, and Done is closed within a second.
+// On Linux, time during which the machine sleeps counts too. After a sleep, or when the process was
+// stopped, Err returns the loss at once, and Done is closed within a second.
 //
-// Requests that were sent before the end can still arrive later. If that would do harm, let each write check the
-// lock: see [Lock.Token].
+// Requests that were sent before the end can still arrive later. If that would do harm, let each
+// write check the lock: see [Lock.Token].
 //
 // A change of /ctl/lease applies from the next renewal on.
 type Session struct {
@@ -61,24 +61,34 @@ type Session struct {
 	sweptDirs []sweptDir      // the oldest first, at most maxSwept
 }
 
-// NewSession creates a session with a random name. It lasts until Close is called, it is lost, or the client is
-// closed. In the last two cases the cluster ends it after its lease. The context limits only the call. If the outcome
-// of creating it is unknown, or it took too long, NewSession tries another name, and the first session ends with its
-// lease.
+// NewSession creates a session with a random name. It lasts until Close is called, it is lost, or
+// the client is closed. In the last two cases the cluster ends it after its lease. The context
+// limits only the call. If the outcome of creating it is unknown, or it took too long, NewSession
+// tries another name, and the first session ends with its lease.
 func (c *Client) NewSession(ctx context.Context) (*Session, error) {
 	cfg := c.conns.cfg
-	s := &Session{client: c, name: rand.Text(), label: cfg.SessionLabel, own: cfg.SessionLease, renewedAt: now(), entries: make(map[string]bool)}
+	s := &Session{
+		client:    c,
+		name:      rand.Text(),
+		label:     cfg.SessionLabel,
+		own:       cfg.SessionLease,
+		renewedAt: now(),
+		entries:   make(map[string]bool),
+	}
+
 	for round := 1; ; round++ {
 		err := s.create(ctx)
 		if err == nil && s.age().until(lostAfter) > 0 {
 			break
 		}
-		again := err == nil || errors.Is(err, ErrOutcomeUnknown) || errors.Is(err, ErrRevMismatch) && !(cfg.OneCluster && errors.Is(err, ErrOtherCluster))
+		again := err == nil || errors.Is(err, ErrOutcomeUnknown) ||
+			errors.Is(err, ErrRevMismatch) && !(cfg.OneCluster && errors.Is(err, ErrOtherCluster))
 		if !again || !sleep(ctx, backoff(round, settleMaxPause)) {
 			return nil, fmt.Errorf("session: %w", cmp.Or(err, ctx.Err()))
 		}
 		s.name, s.renewedAt = rand.Text(), now()
 	}
+
 	s.ctx, s.stop = context.WithCancelCause(c.conns.ctx)
 	for _, f := range []func(){s.guardAge, s.keepRenewing, s.watchSessionFile} {
 		s.startBackground(f)
@@ -92,8 +102,9 @@ func (s *Session) Name() string { return s.name }
 // Done returns a channel that is closed when the session has ended.
 func (s *Session) Done() <-chan struct{} { return s.ctx.Done() }
 
-// Err returns why the session has ended, or nil: [ErrSessionLost], [ErrSessionClosed], or [ErrClosed] if the client
-// was closed. It checks the clock, so after a sleep it returns the loss before Done is closed.
+// Err returns why the session has ended, or nil: [ErrSessionLost], [ErrSessionClosed], or
+// [ErrClosed] if the client was closed. It checks the clock, so after a sleep it returns the loss
+// before Done is closed.
 func (s *Session) Err() error {
 	s.checkAge()
 	return s.endReason(s.ctx)
@@ -108,8 +119,8 @@ func (s *Session) endReason(ctx context.Context) error {
 	return err
 }
 
-// Set is like [Client.Set] for a file that is deleted when the session ends. If the session has ended, it returns the
-// error of Err.
+// Set is like [Client.Set] for a file that is deleted when the session ends. If the session has
+// ended, it returns the error of Err.
 func (s *Session) Set(ctx context.Context, path string, rev int64, value []byte) (newRev int64, err error) {
 	if err := s.Err(); err != nil {
 		return 0, fmt.Errorf("set %s: %w", path, err)
@@ -122,9 +133,9 @@ func (s *Session) Set(ctx context.Context, path string, rev int64, value []byte)
 	return newRev, err
 }
 
-// Close ends the session, and waits until the cluster has deleted its files. It takes at most one lease, even without
-// a majority. An error means that the cluster may not know yet. It then ends the session after the lease, so nothing
-// needs to be done.
+// Close ends the session, and waits until the cluster has deleted its files. It takes at most one
+// lease, even without a majority. An error means that the cluster may not know yet. It then ends
+// the session after the lease, so nothing needs to be done.
 func (s *Session) Close(ctx context.Context) error {
 	lost := errors.Is(s.Err(), ErrSessionLost)
 	s.mu.Lock() // so that startBackground starts nothing after this
@@ -134,6 +145,7 @@ func (s *Session) Close(ctx context.Context) error {
 	if lost {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, s.age().lease)
 	defer cancel()
 	if err := s.client.deleteSurely(ctx, s.filePath()); err != nil {
@@ -143,7 +155,8 @@ func (s *Session) Close(ctx context.Context) error {
 	return nil
 }
 
-// awaitCleared waits until the session's files are deleted. A new session can then create the same files.
+// awaitCleared waits until the session's files are deleted. A new session can then create the same
+// files.
 func (s *Session) awaitCleared(ctx context.Context) {
 	note := ctl.Ended + "/" + s.name
 	for round := 0; sleep(ctx, backoff(round, settleMaxPause)); round++ {
@@ -167,8 +180,8 @@ func (s *Session) closeAndLog(ctx context.Context) {
 // filePath returns the path of the session's own file.
 func (s *Session) filePath() string { return ctl.Sessions + "/" + s.name }
 
-// startBackground runs f in the background, unless the session has ended. f must return when the session's context
-// ends.
+// startBackground runs f in the background, unless the session has ended. f must return when the
+// session's context ends.
 func (s *Session) startBackground(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,8 +194,9 @@ func (s *Session) startBackground(f func()) {
 	}
 }
 
-// deleteSurely deletes a file that is not created again. It repeats that until the outcome is known, and on disk if the cluster has
-// journals. So no outage brings the file back, whichever releases the nodes are of, and whichever attempt has deleted it.
+// deleteSurely deletes a file that is not created again. It repeats that until the outcome is
+// known, and on disk if the cluster has journals. So no outage brings the file back, whichever
+// releases the nodes are of, and whichever attempt has deleted it.
 func (c *Client) deleteSurely(ctx context.Context, path string) error {
 	for round := 1; ; round++ {
 		err := c.Durable().Del(ctx, path, Clobber)

@@ -13,8 +13,9 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// The age of a session at which the client renews it, tries other connections too, and gives it up. It gives up before
-// a member can end the session, even if the local clock is 10 % slow and the member's 10 % fast: 0.8 < 0.9/1.1.
+// The age of a session at which the client renews it, tries other connections too, and gives it up.
+// It gives up before a member can end the session, even if the local clock is 10 % slow and the
+// member's 10 % fast: 0.8 < 0.9/1.1.
 func renewAfter(lease time.Duration) time.Duration { return lease / 3 }
 func hedgeAfter(lease time.Duration) time.Duration { return lease * 11 / 20 }
 func lostAfter(lease time.Duration) time.Duration  { return lease * 4 / 5 }
@@ -44,8 +45,8 @@ func (s *Session) checkAge() {
 	}
 }
 
-// noteAttempt notes that a renewal is about to be sent. If its answer is lost, the members may count its lease. So a
-// lease that ends the session earlier counts at once.
+// noteAttempt notes that a renewal is about to be sent. If its answer is lost, the members may
+// count its lease. So a lease that ends the session earlier counts at once.
 func (s *Session) noteAttempt(begun moment, lease time.Duration, leaseRev int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,8 +64,8 @@ func (s *Session) noteRenewal(m moment, lease time.Duration, leaseRev int64) {
 	}
 }
 
-// guardAge ends the session when it is too old, and tries other connections before that. It checks at least once a
-// second, to notice that the machine slept.
+// guardAge ends the session when it is too old, and tries other connections before that. It checks
+// at least once a second, to notice that the machine slept.
 func (s *Session) guardAge() {
 	var hedging sync.WaitGroup
 	defer hedging.Wait()
@@ -128,8 +129,8 @@ func (s *Session) hedgeRenewal() {
 	}
 }
 
-// renewOnNewConn renews the session through another node, or through a new connection to the same one. The current
-// connection can be broken without notice.
+// renewOnNewConn renews the session through another node, or through a new connection to the same
+// one. The current connection can be broken without notice.
 func (s *Session) renewOnNewConn(ctx context.Context, now *conn) error {
 	l := s.client.conns
 	addrs, _ := l.nodes.dialOrder(now)
@@ -144,9 +145,9 @@ func (s *Session) renewOnNewConn(ctx context.Context, now *conn) error {
 // askFunc sends a call to a node and returns the answer.
 type askFunc func(ctx context.Context, cl *call) reply
 
-// renew renews the session, and returns when the renewal is applied. Its one request is a transaction, which is
-// answered at once; the answer to a CHECKIN comes half a lease late. The transaction fails if the lease was changed.
-// Then renew reads the new lease and tries again.
+// renew renews the session, and returns when the renewal is applied. Its one request is a
+// transaction, which is answered at once; the answer to a CHECKIN comes half a lease late. The
+// transaction fails if the lease was changed. Then renew reads the new lease and tries again.
 func (s *Session) renew(ctx context.Context, ask askFunc) error {
 	a := s.age()
 	lease, leaseRev := a.lease, a.leaseRev
@@ -168,6 +169,7 @@ func (s *Session) renew(ctx context.Context, ask askFunc) error {
 			s.stop(ErrSessionLost)
 			return ErrSessionLost
 		}
+
 		var err error
 		if lease, leaseRev, err = readSessionLease(ctx, ask); err != nil {
 			return err
@@ -194,7 +196,8 @@ func (s *Session) leaseOr(ofCluster time.Duration) time.Duration {
 // leaseStep is the index of the step that fails if the lease was changed.
 const leaseStep = 1
 
-// checkinSteps returns the steps of a CHECKIN, which require a file at a revision, and that the lease is the given one.
+// checkinSteps returns the steps of a CHECKIN, which require a file at a revision, and that the
+// lease is the given one.
 func (s *Session) checkinSteps(required string, rev int64, lease time.Duration, leaseRev int64) []*proto.Step {
 	file := ctl.Session{Deadline: time.Now().Add(lease), Label: s.label}
 	txn := new(Txn).Check(required, rev).Check(ctl.Lease, leaseRev).Set(s.filePath(), rev, file.Text())
@@ -204,8 +207,8 @@ func (s *Session) checkinSteps(required string, rev int64, lease time.Duration, 
 	return txn.steps
 }
 
-// readSessionLease returns the lease and the revision of its file, as the node knows them. That needs no majority, and the
-// transaction that follows checks the revision.
+// readSessionLease returns the lease and the revision of its file, as the node knows them. That
+// needs no majority, and the transaction that follows checks the revision.
 func readSessionLease(ctx context.Context, ask askFunc) (lease time.Duration, rev int64, err error) {
 	r := ask(ctx, localGet(ctl.Lease))
 	return proto.Lease(r.value), r.rev, r.err
@@ -220,7 +223,8 @@ func (s *Session) watchSessionFile() {
 	})
 }
 
-// followFiles calls f with the files that match a glob, and again after each change, until ctx ends.
+// followFiles calls f with the files that match a glob, and again after each change, until ctx
+// ends.
 func (s *Session) followFiles(ctx context.Context, glob string, f func(*View)) {
 	for round := 0; sleep(ctx, backoff(round, time.Second)); round++ {
 		for v, err := range s.client.views(ctx, glob, isTooLate) {
@@ -232,9 +236,9 @@ func (s *Session) followFiles(ctx context.Context, glob string, f func(*View)) {
 	}
 }
 
-// lossReason returns why a file of the session has changed, as v shows: the session has ended, or another client
-// changed the file. It reads the session's file at the revision of v, because the client may have moved to a node
-// that lags behind. It waits for at most a twentieth of the lease.
+// lossReason returns why a file of the session has changed, as v shows: the session has ended, or
+// another client changed the file. It reads the session's file at the revision of v, because the
+// client may have moved to a node that lags behind. It waits for at most a twentieth of the lease.
 func (s *Session) lossReason(ctx context.Context, path string, v *View) error {
 	ctx, cancel := context.WithTimeout(ctx, s.age().lease/20)
 	defer cancel()

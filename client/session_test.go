@@ -26,7 +26,9 @@ func clusterWithLease(t *testing.T, n int, lease string) []*testNode {
 func awaitRenewals(t *testing.T, r *testNode, s *Session, n int) {
 	t.Helper()
 	begun := countRenewals(r, s)
-	waitUntil(t, "the session is renewed, or lost", func() bool { return s.Err() != nil || countRenewals(r, s) >= begun+n })
+	waitUntil(t, "the session is renewed, or lost", func() bool {
+		return s.Err() != nil || countRenewals(r, s) >= begun+n
+	})
 	assert.Equal(t, nil, s.Err())
 }
 
@@ -157,10 +159,12 @@ func TestSessionOfTheCutOff(t *testing.T) {
 		for _, r := range nodes {
 			n.stall(r.Started.Addr)
 		}
+
 		waitForEnd(t, "the session", s.Done())
 		for _, r := range nodes {
 			assert.T(t, r.hasFile(s.filePath()), "a member ended the session before the client did")
 		}
+
 		assert.T(t, errors.Is(s.Err(), ErrSessionLost), s.Err())
 		waitUntil(t, "the cluster ends it", func() bool { return !nodes[0].hasFile(s.filePath()) })
 		for _, r := range nodes {
@@ -169,8 +173,8 @@ func TestSessionOfTheCutOff(t *testing.T) {
 	})
 }
 
-// When a node stops without closing its connections, the session is renewed through another one, long before the
-// connection counts as lost.
+// When a node stops without closing its connections, the session is renewed through another one,
+// long before the connection counts as lost.
 func TestSessionOutlivesItsNode(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := clusterWithLease(t, 3, "6s")
@@ -196,7 +200,9 @@ func TestSessionOutlivesShortOutage(t *testing.T) {
 		n := newNetwork(t)
 		c := dialClient(t, Config{DialContext: n.dial}, nodes[0].Started.Addr)
 		s := newSession(t, c)
-		waitUntil(t, "it is about to be renewed", func() bool { return s.age().until(renewAfter) < 30*time.Millisecond })
+		waitUntil(t, "it is about to be renewed", func() bool {
+			return s.age().until(renewAfter) < 30*time.Millisecond
+		})
 		n.stall(nodes[0].Started.Addr)
 		waitUntil(t, "seven tenths of its lease are over", func() bool { return s.age().Duration > s.age().lease*7/10 })
 		assert.T(t, nodes[0].hasFile(s.filePath()), "the cluster has it")
@@ -220,7 +226,8 @@ func TestSessionWithoutStreams(t *testing.T) {
 	})
 }
 
-// The members may have applied a renewal although its answer was lost. So a shorter lease counts from the request on.
+// The members may have applied a renewal although its answer was lost. So a shorter lease counts
+// from the request on.
 func TestShorterLeaseCountsWithoutAnswer(t *testing.T) {
 	for text, want := range map[string]time.Duration{"1s": time.Second, "1m": 6 * time.Second} {
 		s := &Session{name: "s", renewedAt: now(), lease: 6 * time.Second, leaseRev: 1}
@@ -240,7 +247,8 @@ func TestShorterLeaseCountsWithoutAnswer(t *testing.T) {
 	}
 }
 
-// Of two renewals, the one with the newer lease counts, although its first request was sent earlier.
+// Of two renewals, the one with the newer lease counts, although its first request was sent
+// earlier.
 func TestNewerLeaseCounts(t *testing.T) {
 	s := &Session{name: "s", renewedAt: now(), lease: 6 * time.Second, leaseRev: 1}
 	txns := 0
@@ -267,9 +275,13 @@ func TestSessionLease(t *testing.T) {
 		assert.Equal(t, 24*time.Second, s.age().lease)
 		setFile(t, c, ctl.Lease, "12s\n")
 		assert.Equal(t, 24*time.Second, s.age().lease)
-		waitUntil(t, "it has the new lease, or is lost", func() bool { return s.Err() != nil || s.age().lease == 12*time.Second })
+		waitUntil(t, "it has the new lease, or is lost", func() bool {
+			return s.Err() != nil || s.age().lease == 12*time.Second
+		})
 		assert.Equal(t, nil, c.Del(shortContext(t), ctl.Lease, Clobber))
-		waitUntil(t, "it has the default lease, or is lost", func() bool { return s.Err() != nil || s.age().lease == proto.DefaultLease })
+		waitUntil(t, "it has the default lease, or is lost", func() bool {
+			return s.Err() != nil || s.age().lease == proto.DefaultLease
+		})
 		assert.Equal(t, nil, s.Err())
 	})
 }

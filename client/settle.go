@@ -13,36 +13,38 @@ import (
 // settleMaxPause is the longest pause before a write is repeated.
 const settleMaxPause = time.Second
 
-// Settle resolves a Set that returned [ErrOutcomeUnknown]: it finds out whether the write happened, and writes again
-// if it did not. So the write happens once, however often connections are lost.
+// Settle resolves a Set that returned [ErrOutcomeUnknown]: it finds out whether the write happened,
+// and writes again if it did not. So the write happens once, however often connections are lost.
 //
-// Pass the arguments of the Set. rev must be the revision of a file, or [Missing]. Settle recognizes the write by its
-// value, so no other client may write the same value to this file. A random number or a name in the value ensures
-// that.
+// Pass the arguments of the Set. rev must be the revision of a file, or [Missing]. Settle
+// recognizes the write by its value, so no other client may write the same value to this file. A
+// random number or a name in the value ensures that.
 //
 //	newRev, err := c.Set(ctx, path, rev, value)
 //	if errors.Is(err, client.ErrOutcomeUnknown) {
 //		newRev, err = c.Settle(ctx, path, rev, value)
 //	}
 //
-// Settle repeats the compare-and-set. If that succeeds, the first write did not happen and never will, because the
-// file is now newer than rev. If it fails, the file has changed since rev, and Settle searches the file's history for
-// the value.
+// Settle repeats the compare-and-set. If that succeeds, the first write did not happen and never
+// will, because the file is now newer than rev. If it fails, the file has changed since rev, and
+// Settle searches the file's history for the value.
 //
-// newRev is the revision at which the value was written. Another client may have written the file since. The errors
-// are:
+// newRev is the revision at which the value was written. Another client may have written the file
+// since. The errors are:
 //
 //   - [ErrRevMismatch]: another client wrote the file first. The write did not happen.
 //   - [ErrBadPath], [ErrValueTooLarge]: no node accepts the write. It did not happen.
-//   - [ErrOutcomeUnknown]: the outcome is still unknown. The error also matches the reason, such as [ErrReadonly],
-//     [ErrUnreachable], [ErrSessionLost] or the end of the context. Other reasons are that the file was deleted, or that the
-//     history no longer goes back to rev. After a Set with Missing, the history must go back to the first revision if another
-//     client has written the file.
+//   - [ErrOutcomeUnknown]: the outcome is still unknown. The error also matches the reason, such as
+//     [ErrReadonly], [ErrUnreachable], [ErrSessionLost] or the end of the context. Other reasons
+//     are that the file was deleted, or that the history no longer goes back to rev. After a Set
+//     with Missing, the history must go back to the first revision if another client has written
+//     the file.
 //
 // Any other error means that rev cannot be settled.
 //
-// There is one exception to "never will": a deleted file can be written with any revision. If another client deletes
-// the file later, a stopped node that still holds the first write may create it again.
+// There is one exception to "never will": a deleted file can be written with any revision. If
+// another client deletes the file later, a stopped node that still holds the first write may create
+// it again.
 func (c *Client) Settle(ctx context.Context, path string, rev int64, value []byte) (newRev int64, err error) {
 	again := func() (int64, error) { return c.Set(ctx, path, rev, value) }
 	return c.settle(ctx, &uncertainWrite{path: path, rev: rev, value: value, retry: again})
@@ -54,19 +56,26 @@ func (s *Session) Settle(ctx context.Context, path string, rev int64, value []by
 	return s.client.settle(ctx, &uncertainWrite{path: path, rev: rev, value: value, retry: again})
 }
 
-// SettleCommit is [Client.Settle] for a transaction that returned [ErrOutcomeUnknown]. path is a file that the
-// transaction sets with a compare, to a value that no other client writes there. SettleCommit returns the revision of
-// the transaction.
+// SettleCommit is [Client.Settle] for a transaction that returned [ErrOutcomeUnknown]. path is a
+// file that the transaction sets with a compare, to a value that no other client writes there.
+// SettleCommit returns the revision of the transaction.
 //
-// If a check or another step fails, the transaction has not happened so far. The error is [ErrRevMismatch] if it
-// never will: a Check failed that requires an old revision of a file. Any other condition can become true again, and
-// a stopped node may still hold the transaction. Then the error is [ErrOutcomeUnknown], and [FailedStep] returns the
-// step.
+// If a check or another step fails, the transaction has not happened so far. The error is
+// [ErrRevMismatch] if it never will: a Check failed that requires an old revision of a file. Any
+// other condition can become true again, and a stopped node may still hold the transaction. Then
+// the error is [ErrOutcomeUnknown], and [FailedStep] returns the step.
 func (c *Client) SettleCommit(ctx context.Context, t *Txn, path string) (rev int64, err error) {
 	for _, st := range t.steps {
-		if sets := st.GetKind() == proto.Step_SET || st.GetKind() == proto.Step_SET_PERSISTENT; sets && st.GetPath() == path {
+		if sets := st.GetKind() == proto.Step_SET ||
+			st.GetKind() == proto.Step_SET_PERSISTENT; sets && st.GetPath() == path {
 			again := func() (int64, error) { return c.Commit(ctx, t) }
-			return c.settle(ctx, &uncertainWrite{path: path, rev: st.GetRev(), value: st.Value, retry: again, steps: t.steps})
+			return c.settle(ctx, &uncertainWrite{
+				path:  path,
+				rev:   st.GetRev(),
+				value: st.Value,
+				retry: again,
+				steps: t.steps,
+			})
 		}
 	}
 	return 0, fmt.Errorf("settle %s: the transaction does not set it", path)
@@ -81,8 +90,8 @@ type uncertainWrite struct {
 	steps []*proto.Step                    // the steps, if it is a transaction
 }
 
-// settle implements Settle for any write. An answer to the second write decides the first one only if it holds for
-// both, in whatever order they arrive.
+// settle implements Settle for any write. An answer to the second write decides the first one only
+// if it holds for both, in whatever order they arrive.
 func (c *Client) settle(ctx context.Context, d *uncertainWrite) (int64, error) {
 	rev, err := c.settleWrite(ctx, d)
 	if err == nil && c.durable {
@@ -93,7 +102,8 @@ func (c *Client) settle(ctx context.Context, d *uncertainWrite) (int64, error) {
 
 func (c *Client) settleWrite(ctx context.Context, d *uncertainWrite) (int64, error) {
 	if d.rev < Missing {
-		return 0, fmt.Errorf("settle %s: only a compare-and-set can be settled, not a write with revision %d", d.path, d.rev)
+		return 0, fmt.Errorf("settle %s: only a compare-and-set can be settled, not a write with revision %d",
+			d.path, d.rev)
 	}
 	for round := 1; ; round++ {
 		newRev, err := d.retry()
@@ -113,8 +123,8 @@ func (c *Client) settleWrite(ctx context.Context, d *uncertainWrite) (int64, err
 
 func unknownOutcome(err error) error { return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err) }
 
-// findWritten searches for the change that the write made. If there is none and never will be, it returns refused,
-// the error of the latest attempt.
+// findWritten searches for the change that the write made. If there is none and never will be, it
+// returns refused, the error of the latest attempt.
 func (c *Client) findWritten(ctx context.Context, d *uncertainWrite, refused error) (int64, error) {
 	found, now, err := c.Get(ctx, d.path)
 	switch {
@@ -132,22 +142,28 @@ func (c *Client) findWritten(ctx context.Context, d *uncertainWrite, refused err
 	return c.findInHistory(ctx, d, now, refused)
 }
 
-// neverApplies reports whether the write will be refused for good: a file never gets an old revision again, while a
-// file can be created or deleted again.
+// neverApplies reports whether the write will be refused for good: a file never gets an old
+// revision again, while a file can be created or deleted again.
 func (d *uncertainWrite) neverApplies(refused error) bool {
 	i, ok := FailedStep(refused)
 	return ok && i < len(d.steps) && d.steps[i].GetKind() == proto.Step_CHECK && d.steps[i].GetRev() > Missing
 }
 
-// findInHistory searches the history of the file after the compared revision. now is the file's latest revision.
+// findInHistory searches the history of the file after the compared revision. now is the file's
+// latest revision.
 func (c *Client) findInHistory(ctx context.Context, d *uncertainWrite, now int64, refused error) (int64, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	w, err := c.newWatch(ctx, c.conns.currentCluster(), &watchCursor{glob: d.path, from: d.rev + 1, noMove: d.rev == Missing})
+	w, err := c.newWatch(ctx, c.conns.currentCluster(), &watchCursor{
+		glob:   d.path,
+		from:   d.rev + 1,
+		noMove: d.rev == Missing,
+	})
 	if err != nil {
 		return 0, unknownOutcome(err)
 	}
 	defer w.Close()
+
 	for {
 		ev, err := w.Next()
 		switch {

@@ -78,7 +78,8 @@ func TestSettleCommit(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrRevMismatch), err)
 	step, ok := FailedStep(err)
 	assert.T(t, ok && step == 0, err)
-	_, err = c.SettleCommit(shortContext(t), new(Txn).Check("/guard", Clobber).Set("/new", Missing, []byte("x")).Check("/none", 1), "/new")
+	_, err = c.SettleCommit(shortContext(t),
+		new(Txn).Check("/guard", Clobber).Set("/new", Missing, []byte("x")).Check("/none", 1), "/new")
 	assert.T(t, errors.Is(err, ErrOutcomeUnknown), err)
 	_, err = c.SettleCommit(shortContext(t), txn, "/old")
 	assert.NotEqual(t, nil, err)
@@ -117,6 +118,7 @@ func TestSettleAsksAgain(t *testing.T) {
 		assert.Equal(t, nil, err)
 		done <- rev
 	}()
+
 	for i := range 3 {
 		q := p.expect(proto.Request_SET)
 		assert.Equal(t, int64(7), q.GetRev())
@@ -145,8 +147,9 @@ func TestSettleEnds(t *testing.T) {
 	assert.T(t, errors.Is(err, context.Canceled), err)
 }
 
-// Settle is asked about a write whose outcome is unknown. As long as it could not find out it is unknown still,
-// whatever kept it from that: the refusal of its own question is no answer to the one before.
+// Settle is asked about a write whose outcome is unknown. As long as it could not find out it is
+// unknown still, whatever kept it from that: the refusal of its own question is no answer to the
+// one before.
 func TestSettleKeepsUnknown(t *testing.T) {
 	for _, refused := range []struct {
 		code   proto.Response_Err
@@ -181,8 +184,8 @@ func TestSettleWithoutConnection(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrOutcomeUnknown), err)
 }
 
-// A transaction that is refused for a condition that may become true again can still happen, if a stopped node holds
-// it. SettleCommit returns "it did not happen" only if it never will.
+// A transaction that is refused for a condition that may become true again can still happen, if a
+// stopped node holds it. SettleCommit returns "it did not happen" only if it never will.
 func TestSettleCommitThatMayHappenYet(t *testing.T) {
 	c := startNode(t, steadyConfig()).pinnedClient(t)
 	rev := setFile(t, c, "/f", "old")

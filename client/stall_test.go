@@ -12,8 +12,8 @@ import (
 	"github.com/ha/doozer/internal/testnet"
 )
 
-// network connects clients to nodes through proxies. A proxy can stop forwarding, as if the node was stopped or all
-// packets were lost.
+// network connects clients to nodes through proxies. A proxy can stop forwarding, as if the node
+// was stopped or all packets were lost.
 type network struct {
 	t *testing.T
 
@@ -134,7 +134,8 @@ func (p *proxy) close() {
 	}
 }
 
-// Nodes stall one after the other and come back. The guarantees are the same as when they are killed.
+// Nodes stall one after the other and come back. The guarantees are the same as when they are
+// killed.
 func TestStallUnderFire(t *testing.T) {
 	nodes := startCluster(t, 3, steadyConfig())
 	net := newNetwork(t)
@@ -145,6 +146,7 @@ func TestStallUnderFire(t *testing.T) {
 	assert.Equal(t, nil, err)
 	f := newFire(t, rev+1)
 	f.through("c", c, 8)
+
 	for range 3 {
 		f.goesOn(200)
 		its, _ := nodeOf(t, c, nodes)
@@ -169,6 +171,7 @@ func TestAllStalled(t *testing.T) {
 		for _, r := range nodes {
 			net.stall(r.Started.Addr)
 		}
+
 		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 		defer cancel()
 		_, _, err = c.Get(ctx, "/a")

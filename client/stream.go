@@ -11,9 +11,9 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// A stream holds this much for a slow reader, and at most one more answer. When its queue is full, a watch is cancelled
-// and requested again later. A walk or directory listing continues on a dedicated connection, which is not read until
-// the queue is empty.
+// A stream holds this much for a slow reader, and at most one more answer. When its queue is full,
+// a watch is cancelled and requested again later. A walk or directory listing continues on a
+// dedicated connection, which is not read until the queue is empty.
 const (
 	maxQueue      = 1024    // answers
 	maxQueueBytes = 1 << 20 // bytes of values
@@ -23,11 +23,13 @@ const (
 type cursor interface {
 	// fillRequest makes q request everything after the answers noted so far.
 	fillRequest(q *request)
-	// noteReply advances the position past an answer. It returns false for an answer that was noted before.
+	// noteReply advances the position past an answer. It returns false for an answer that was noted
+	// before.
 	noteReply(r *reply) bool
 	// mayMove reports whether to try other nodes when this one no longer has the history.
 	mayMove() bool
-	// isCostly reports whether a new request makes the node read again, and keep, everything up to the position.
+	// isCostly reports whether a new request makes the node read again, and keep, everything up to
+	// the position.
 	isCostly() bool
 }
 
@@ -47,15 +49,17 @@ const (
 	streamEnded                      // no further answers will be queued; err is the reason, io.EOF after the last one
 )
 
-// stream is a request with many answers, in order. One slow reader must not delay the other requests on the connection.
-// So answers go to a queue of limited size, and the stream repeats the request when the queue was full or the
-// connection was lost.
+// stream is a request with many answers, in order. One slow reader must not delay the other
+// requests on the connection. So answers go to a queue of limited size, and the stream repeats the
+// request when the queue was full or the connection was lost.
 //
-// No answer is lost or repeated: the cursor notes each answer under mu when it is queued, and a new request starts after
-// the last one noted. Answers to older requests are dropped (see subscription).
+// No answer is lost or repeated: the cursor notes each answer under mu when it is queued, and a new
+// request starts after the last one noted. Answers to older requests are dropped (see
+// subscription).
 //
-// The reader cannot wait without limit: only the reader sends requests, and it does so when it finds the queue empty and
-// no request open. Every change of state or queue puts a token into ready afterwards, so the reader looks again.
+// The reader cannot wait without limit: only the reader sends requests, and it does so when it
+// finds the queue empty and no request open. Every change of state or queue puts a token into ready
+// afterwards, so the reader looks again.
 type stream struct {
 	ctx    context.Context
 	life   context.Context // ends with ctx, or when the stream is closed
@@ -88,7 +92,8 @@ type subscription struct {
 	tag  int32
 }
 
-// newStream opens a stream that ends with ctx. from is the cluster that the cursor's revisions are from.
+// newStream opens a stream that ends with ctx. from is the cluster that the cursor's revisions are
+// from.
 func (c *Client) newStream(ctx context.Context, from *cluster, cur cursor) (*stream, error) {
 	s := &stream{ctx: ctx, conns: c.conns, from: from, cursor: cur, ready: make(chan struct{}, 1)}
 	s.drained.L = &s.mu
@@ -101,8 +106,8 @@ func (c *Client) newStream(ctx context.Context, from *cluster, cur cursor) (*str
 	return s, nil
 }
 
-// sendRequest sends the request for everything after the cursor, and waits for a connection if there is none. Only
-// newStream and the reader call it, never at the same time.
+// sendRequest sends the request for everything after the cursor, and waits for a connection if
+// there is none. Only newStream and the reader call it, never at the same time.
 func (s *stream) sendRequest() error {
 	cn := s.conns.current.Load()
 	if refused := s.takeRefusal(); refused != nil {
@@ -119,6 +124,7 @@ func (s *stream) sendRequest() error {
 			return refused
 		}
 	}
+
 	if own := s.dialDedicated(cn); own != nil {
 		cn = own
 	}
@@ -154,14 +160,17 @@ func (s *stream) sendOn(cn *conn) error {
 	if s.state != streamEnded {
 		s.state = streamOpen
 	}
+
 	s.mu.Unlock()
 	if err := s.req.checkCluster(s.from, cn.cluster); err != nil {
 		return err
 	}
+
 	tag, err := cn.sendRequest(s.life, &s.req, sub, true)
 	if err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	sub.tag = tag
 	ended := s.state == streamEnded
@@ -178,8 +187,8 @@ func (s *stream) next() (r reply, err error) {
 	return r, err
 }
 
-// awaitReplies waits until there are answers, and calls take, with mu held, to take at least one of them. It returns an
-// error when the queue is empty and the stream has ended.
+// awaitReplies waits until there are answers, and calls take, with mu held, to take at least one of
+// them. It returns an error when the queue is empty and the stream has ended.
 func (s *stream) awaitReplies(take func()) error {
 	for {
 		took, state, err := s.takeQueued(take)
@@ -200,7 +209,8 @@ func (s *stream) awaitReplies(take func()) error {
 	}
 }
 
-// takeQueued calls take if there are answers. Otherwise it returns the state, and the reason if the stream has ended.
+// takeQueued calls take if there are answers. Otherwise it returns the state, and the reason if the
+// stream has ended.
 func (s *stream) takeQueued(take func()) (took bool, state streamState, ended error) {
 	if err := s.ctx.Err(); err != nil {
 		return false, streamEnded, err
@@ -229,8 +239,8 @@ func (s *stream) popReply() (r reply) {
 	return r
 }
 
-// replies opens a stream, and returns its answers as an iterator, which ends after the first error. from is the cluster that the
-// cursor's revisions are from.
+// replies opens a stream, and returns its answers as an iterator, which ends after the first error.
+// from is the cluster that the cursor's revisions are from.
 func (c *Client) replies(ctx context.Context, from *cluster, cur cursor) iter.Seq2[reply, error] {
 	return func(yield func(reply, error) bool) {
 		s, err := c.newStream(ctx, from, cur)
@@ -263,6 +273,7 @@ func (sub *subscription) takeReply(r reply) {
 		s.mu.Unlock()
 		return
 	}
+
 	switch {
 	case s.state == streamEnded:
 	case r.err != nil:
@@ -270,6 +281,7 @@ func (sub *subscription) takeReply(r reply) {
 	default:
 		s.pushReply(r)
 	}
+
 	full, dedicated := s.isFull(), sub.conn == s.dedicated
 	s.mu.Unlock()
 	s.wakeReader()
@@ -302,7 +314,8 @@ func (sub *subscription) cancelIfFull(tag int32) {
 	}
 }
 
-// handleError ends the latest request, and the stream too if repeating the request cannot help. mu is held.
+// handleError ends the latest request, and the stream too if repeating the request cannot help. mu
+// is held.
 func (s *stream) handleError(err error) {
 	switch {
 	case s.conns.cfg.Pinned:
@@ -332,8 +345,8 @@ func (s *stream) pushReply(r reply) {
 	}
 }
 
-// compactQueue moves the queue to the start of its memory. Without it the memory would grow while a reader keeps up but
-// never empties the queue. mu is held.
+// compactQueue moves the queue to the start of its memory. Without it the memory would grow while a
+// reader keeps up but never empties the queue. mu is held.
 func (s *stream) compactQueue() {
 	n := copy(s.queue, s.queue[s.head:])
 	clear(s.queue[n:])
@@ -366,7 +379,8 @@ func (s *stream) stop(why error) {
 	s.wakeReader()
 }
 
-// wakeReader makes the reader look at the state again, and the reader of a dedicated connection too.
+// wakeReader makes the reader look at the state again, and the reader of a dedicated connection
+// too.
 func (s *stream) wakeReader() {
 	s.drained.Broadcast()
 	select {
@@ -381,11 +395,13 @@ func (s *stream) close() {
 	s.stop(ErrClosed)
 }
 
-// dialDedicated returns a new connection for this stream alone, if the reader was slow and repeating the request is
-// costly. Otherwise, or if the node accepts no further connection, it returns nil, and the stream uses the shared one.
+// dialDedicated returns a new connection for this stream alone, if the reader was slow and
+// repeating the request is costly. Otherwise, or if the node accepts no further connection, it
+// returns nil, and the stream uses the shared one.
 //
-// A dedicated connection is read only as fast as the stream. Answers that the reader has not taken wait in the network
-// and at the node, which keeps the revision of the request however far its history moves on.
+// A dedicated connection is read only as fast as the stream. Answers that the reader has not taken
+// wait in the network and at the node, which keeps the revision of the request however far its
+// history moves on.
 func (s *stream) dialDedicated(cn *conn) *conn {
 	s.mu.Lock()
 	wanted := s.slow && s.cursor.isCostly()
@@ -401,7 +417,8 @@ func (s *stream) dialDedicated(cn *conn) *conn {
 	return own
 }
 
-// awaitReader blocks the reader of a dedicated connection until the queue is empty or the request has ended.
+// awaitReader blocks the reader of a dedicated connection until the queue is empty or the request
+// has ended.
 func (sub *subscription) awaitReader() {
 	s := sub.stream
 	s.mu.Lock()
@@ -411,7 +428,8 @@ func (sub *subscription) awaitReader() {
 	}
 }
 
-// dialDedicated makes one more connection to the node of cn, which ends with cn or ctx. It returns nil if that fails.
+// dialDedicated makes one more connection to the node of cn, which ends with cn or ctx. It returns
+// nil if that fails.
 func (cm *connManager) dialDedicated(ctx context.Context, cn *conn) *conn {
 	a := cm.dialer.dialOne(ctx, cn.addr)
 	if a.err != nil {
@@ -432,6 +450,7 @@ func (c *conn) tieTo(ctx context.Context, other *conn) bool {
 	if c.err != nil {
 		return false
 	}
+
 	c.wg.Go(func() {
 		select {
 		case <-c.ended:

@@ -36,8 +36,8 @@ func slowWalk(t *testing.T, each func(w *fakeCluster, c *Client, n int)) (files 
 	})
 }
 
-// A walk with a slow reader repeats its request only once, whatever its length. So it finishes even if the history
-// moves on, and delays no other request.
+// A walk with a slow reader repeats its request only once, whatever its length. So it finishes even
+// if the history moves on, and delays no other request.
 func TestSlowWalk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		walks := 0
@@ -63,7 +63,12 @@ func TestSlowWalkIsBounded(t *testing.T) {
 		c := w.client(w.config(), "a:1")
 		synctest.Wait()
 		w.do("a:1", serveHistory(1, 5, longList(), -1))
-		s, err := c.newStream(t.Context(), c.conns.currentCluster(), &listCursor{verb: proto.Request_WALK, path: "/**", opts: []ReadOption{At(5)}})
+		s, err := c.newStream(t.Context(), c.conns.currentCluster(), &listCursor{
+			verb: proto.Request_WALK,
+			path: "/**",
+			opts: []ReadOption{At(5)},
+		})
+
 		assert.Equal(t, nil, err)
 		for n := range longList() {
 			if n%100 == 0 {
@@ -89,8 +94,8 @@ func TestSlowWalkWithoutFurtherConnection(t *testing.T) {
 	})
 }
 
-// A walk that loses its dedicated connection continues where it was. It also loses that connection with the shared
-// one, which has the health checks.
+// A walk that loses its dedicated connection continues where it was. It also loses that connection
+// with the shared one, which has the health checks.
 func TestSlowWalkLosesConnection(t *testing.T) {
 	for name, which := range map[string]int{"own": 1, "shared": 0} {
 		t.Run(name, func(t *testing.T) {
@@ -131,6 +136,7 @@ func TestSlowWalkAtSilentNode(t *testing.T) {
 				w.do("a:1", func(a *fakeMember) { a.mute = true })
 			}
 		})
+
 		assert.Equal(t, nil, err)
 		assert.Equal(t, files, got)
 		assert.T(t, time.Since(begun) < 2*maxSilent*DefaultKeepalive, time.Since(begun))
@@ -156,6 +162,7 @@ func TestSlowWalkBrokenOff(t *testing.T) {
 				break
 			}
 		}
+
 		synctest.Wait()
 		w.do("a:1", func(a *fakeMember) {
 			assert.Equal(t, 2, len(a.conns))

@@ -27,6 +27,7 @@ func (p *fakeNode) serve(history []Event, files []File, burst func() int, asked 
 			requests <- q
 		}
 	}()
+
 	var out []*proto.Response // of the one open stream
 	for {
 		var q *proto.Request
@@ -46,6 +47,7 @@ func (p *fakeNode) serve(history []Event, files []File, burst func() int, asked 
 				return
 			}
 		}
+
 		switch q.GetVerb() {
 		case proto.Request_CANCEL:
 			out = nil
@@ -142,6 +144,7 @@ func losesNothing(t *testing.T, take func(w *Watch, buf []Event) ([]Event, error
 	w, err := c.Watch(ctx, "/**", 1)
 	assert.Equal(t, nil, err)
 	var got []Event
+
 	for overflow := 0; len(got) < len(history); {
 		if len(got) >= overflow {
 			for !isStreamFull(w.stream) && ctx.Err() == nil {
@@ -154,11 +157,13 @@ func losesNothing(t *testing.T, take func(w *Watch, buf []Event) ([]Event, error
 		assert.Equal(t, nil, err)
 		assert.T(t, len(got) > before && len(got)-before <= maxQueue, len(got)-before)
 	}
+
 	for i, exp := range history {
 		if ev := got[i]; ev.Path != exp.Path || ev.Rev != exp.Rev || ev.More != exp.More {
 			t.Fatalf("change %d: got %v, want %v", i, ev, exp)
 		}
 	}
+
 	w.Close()
 	left, err := take(w, got)
 	assert.T(t, errors.Is(err, ErrClosed), err)
@@ -180,11 +185,13 @@ func TestReaderWithoutProcessor(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	defer l.Close()
+
 	ours, err := net.Dial("tcp", l.Addr().String()) // a pipe lets others run with each read
 	assert.Equal(t, nil, err)
 	theirs, err := l.Accept()
 	assert.Equal(t, nil, err)
 	defer theirs.Close()
+
 	c, p := pinnedClientOn(ours), &fakeNode{t: t, nc: theirs}
 	asked := make(chan *proto.Request, len(history))
 	go p.serve(history, nil, func() int { return 4 * maxQueue }, asked)
@@ -194,6 +201,7 @@ func TestReaderWithoutProcessor(t *testing.T) {
 		_, err := w.Next()
 		assert.Equal(t, nil, err)
 	}
+
 	_, err = c.Rev(shortContext(t)) // all else is answered then
 	assert.Equal(t, nil, err)
 	c.Close()
@@ -211,6 +219,7 @@ func TestQueueNeverEmpty(t *testing.T) {
 		for p.recv() != nil {
 		}
 	}()
+
 	for _, held := range []int64{1, maxQueue / 2, maxQueue - 1} {
 		w, err := c.Watch(shortContext(t), "/a", 1)
 		assert.Equal(t, nil, err)
@@ -242,8 +251,13 @@ func TestWalkLosesNothing(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	var files []File
 	for i := range 500 {
-		files = append(files, File{Path: fmt.Sprintf("/%04d", i), Value: []byte(strings.Repeat("x", 20_000)), Rev: int64(i)})
+		files = append(files, File{
+			Path:  fmt.Sprintf("/%04d", i),
+			Value: []byte(strings.Repeat("x", 20_000)),
+			Rev:   int64(i),
+		})
 	}
+
 	c, p := pipeClient(t)
 	asked := make(chan *proto.Request, len(files))
 	go p.serve(nil, files, func() int { return 1 + rnd.IntN(100) }, asked)
@@ -255,6 +269,7 @@ func TestWalkLosesNothing(t *testing.T) {
 		assert.Equal(t, len(files[i].Value), len(f.Value))
 		i++
 	}
+
 	assert.Equal(t, len(files), i)
 	c.Close()
 	for q := range asked {
@@ -273,11 +288,13 @@ func TestGetdir(t *testing.T) {
 		p.send(a, b, answerTo(q, 2))
 		p.send(refusalOf(p.expect(proto.Request_GETDIR), proto.Response_NOENT, ""))
 	}()
+
 	var names []string
 	for name, err := range c.Getdir(shortContext(t), "/d", At(3)) {
 		assert.Equal(t, nil, err)
 		names = append(names, name)
 	}
+
 	assert.Equal(t, []string{"a", "b"}, names)
 	var errs []error
 	for _, err := range c.Getdir(shortContext(t), "/e", At(3)) {
@@ -318,6 +335,7 @@ func TestWatchFromNow(t *testing.T) {
 		q := p.expect(proto.Request_WATCH)
 		p.send(eventFor(q, 5, "/a", "", q.GetRev()), refusalOf(q, proto.Response_TOO_LATE, ""))
 	}()
+
 	w, err := c.Watch(shortContext(t), "/a", 0)
 	assert.Equal(t, nil, err)
 	ev, err := w.Next()
@@ -329,13 +347,15 @@ func TestWatchFromNow(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrTooLate), err)
 }
 
-// WatchPrevious tells how far a quiet watch has come, after the changes up to there, and never the same revision twice.
+// WatchPrevious tells how far a quiet watch has come, after the changes up to there, and never the
+// same revision twice.
 func TestWatchProgress(t *testing.T) {
 	c, p := pipeClient(t)
 	go func() {
 		for p.recv() != nil {
 		}
 	}()
+
 	w, err := c.WatchPrevious(shortContext(t), "/a", 5)
 	assert.Equal(t, nil, err)
 	sub := w.stream.latest
@@ -359,6 +379,7 @@ func TestReplacedRequestIsIgnored(t *testing.T) {
 		for p.recv() != nil {
 		}
 	}()
+
 	w, err := c.Watch(shortContext(t), "/a", 5)
 	assert.Equal(t, nil, err)
 	s := w.stream
@@ -382,6 +403,7 @@ func TestWatchAll(t *testing.T) {
 	c := node.pinnedClient(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+
 	w, err := c.Watch(ctx, "/f", 0)
 	assert.Equal(t, nil, err)
 	defer w.Close()
@@ -389,6 +411,7 @@ func TestWatchAll(t *testing.T) {
 		_, err := c.Set(shortContext(t), "/f", Clobber, nil)
 		assert.Equal(t, nil, err)
 	}
+
 	var revs []int64
 	for ev, err := range w.All() {
 		assert.Equal(t, nil, err)
@@ -396,6 +419,7 @@ func TestWatchAll(t *testing.T) {
 			break
 		}
 	}
+
 	last := error(nil)
 	for ev, err := range w.All() {
 		if last = err; err == nil {

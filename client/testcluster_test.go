@@ -46,17 +46,20 @@ func (l *logBuffer) Write(p []byte) (int, error) {
 // memory is the network of the nodes and clients in virtual time.
 var memory testnet.Network
 
-// inVirtualTime runs a test in which time passes only while all goroutines wait. So it takes no time to wait for a lease, and the speed of
-// the machine has no effect. Nodes and clients use a network in memory.
+// inVirtualTime runs a test in which time passes only while all goroutines wait. So it takes no
+// time to wait for a lease, and the speed of the machine has no effect. Nodes and clients use a
+// network in memory.
 func inVirtualTime(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // time ends with the test, and goroutines that sleep have to see the end of their context
+		// time ends with the test, and goroutines that sleep have to see the end of their context
+		t.Cleanup(func() { time.Sleep(time.Minute) })
 		test(t)
 	})
 }
 
-// networkContext returns a context for the network of a test: that in memory if the caller runs in virtual time, which begins in the year 2000.
+// networkContext returns a context for the network of a test: that in memory if the caller runs in
+// virtual time, which begins in the year 2000.
 func networkContext(ctx context.Context) context.Context {
 	if time.Now().Year() < 2020 {
 		return testnet.With(ctx, &memory)
@@ -87,6 +90,7 @@ func startNode(t testing.TB, cfg doozerd.Config, attach ...string) *testNode {
 	if cfg.Addr == "" {
 		cfg.Addr = "127.0.0.1:0"
 	}
+
 	ctx, stop := context.WithCancel(networkContext(context.Background()))
 	r := &testNode{stop: stop, done: make(chan error, 1)}
 	go func() { r.done <- doozerd.Run(ctx, cfg) }()
@@ -95,6 +99,7 @@ func startNode(t testing.TB, cfg doozerd.Config, attach ...string) *testNode {
 	case err := <-r.done:
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		r.kill(t)
 		if t.Failed() {
@@ -202,13 +207,17 @@ func noneLeft(t testing.TB) {
 	gone := func() bool {
 		buf := make([]byte, 1<<20)
 		stacks = string(buf[:runtime.Stack(buf, true)])
-		for _, kind := range []string{"Client", "link", "conn", "dialer", "race", "stream", "Watch", "Mirror", "Session", "Registration", "Lock", "place"} {
+		for _, kind := range []string{
+			"Client", "link", "conn", "dialer", "race", "stream", "Watch", "Mirror", "Session", "Registration", "Lock",
+			"place",
+		} {
 			if strings.Contains(stacks, "doozer/client.(*"+kind+")") {
 				return false
 			}
 		}
 		return true
 	}
+
 	for end := time.Now().Add(patience); !gone(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("goroutines are left:\n%s", stacks)
@@ -216,7 +225,8 @@ func noneLeft(t testing.TB) {
 	}
 }
 
-// withoutOrigin returns an event without its author and time, after it has checked that both are right.
+// withoutOrigin returns an event without its author and time, after it has checked that both are
+// right.
 func withoutOrigin(t *testing.T, ev Event) Event {
 	t.Helper()
 	assert.Equal(t, "127.0.0.1", ev.Author)

@@ -19,8 +19,8 @@ func configWithTLS(t *testing.T, ca *securetest.Authority, cluster string) dooze
 	return doozerd.Config{Cluster: cluster, Keys: keys}
 }
 
-// A cluster that speaks TLS is found by its name, and found again, and all of it by TLS; the name service is spoken
-// to alike, unless its address says otherwise.
+// A cluster that speaks TLS is found by its name, and found again, and all of it by TLS; the name
+// service is spoken to alike, unless its address says otherwise.
 func TestTLS(t *testing.T) {
 	ca := securetest.New(t, "ca")
 	files := Files{CA: ca.File()}

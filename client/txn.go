@@ -9,17 +9,20 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// MostSteps is the maximum number of steps in a transaction. Its values together may be as large as a single value.
+// MostSteps is the maximum number of steps in a transaction. Its values together may be as large as
+// a single value.
 const MostSteps = proto.MostSteps
 
-// MaxSteps is the number of steps that clusters accept even if some of their nodes are of an older release.
+// MaxSteps is the number of steps that clusters accept even if some of their nodes are of an older
+// release.
 const MaxSteps = proto.MaxSteps
 
-// Txn is a list of checks and changes. [Client.Commit] applies them all at one revision, or none. Each step sees the
-// store as it was before the transaction, so steps cannot depend on each other. A path can be set or deleted only
-// once.
+// Txn is a list of checks and changes. [Client.Commit] applies them all at one revision, or none.
+// Each step sees the store as it was before the transaction, so steps cannot depend on each other.
+// A path can be set or deleted only once.
 //
-// The zero Txn is empty and ready to use. It can be committed again, but must not change during Commit.
+// The zero Txn is empty and ready to use. It can be committed again, but must not change during
+// Commit.
 //
 //	rev, err := c.Commit(ctx, new(client.Txn).
 //		Check(l.Path(), l.Token()).
@@ -29,8 +32,8 @@ type Txn struct {
 	steps []*proto.Step
 }
 
-// Check makes the transaction fail with [ErrRevMismatch] unless the file's revision is exactly rev. [Missing]
-// requires that there is no file, [Clobber] that there is one, at any revision.
+// Check makes the transaction fail with [ErrRevMismatch] unless the file's revision is exactly rev.
+// [Missing] requires that there is no file, [Clobber] that there is one, at any revision.
 func (t *Txn) Check(path string, rev int64) *Txn {
 	return t.addStep(proto.Step_CHECK, path, rev, nil)
 }
@@ -40,16 +43,17 @@ func (t *Txn) Set(path string, rev int64, value []byte) *Txn {
 	return t.addStep(proto.Step_SET, path, rev, value)
 }
 
-// SetWithNote is Set with a note, such as a number of the program that writes the file. Other programs see the value as it is. The note
-// belongs to the change: a later Set without one removes it. It has up to 900 bytes. [Note] returns it.
+// SetWithNote is Set with a note, such as a number of the program that writes the file. Other
+// programs see the value as it is. The note belongs to the change: a later Set without one removes
+// it. It has up to 900 bytes. [Note] returns it.
 func (t *Txn) SetWithNote(path string, rev int64, value, note []byte) *Txn {
 	t.Set(path, rev, value)
 	t.steps[len(t.steps)-1].Note = note
 	return t
 }
 
-// SetPersistent is Set for a file that may belong to a session, or have a lifetime: after this, neither deletes the file. All nodes need a
-// release that knows this step.
+// SetPersistent is Set for a file that may belong to a session, or have a lifetime: after this,
+// neither deletes the file. All nodes need a release that knows this step.
 func (t *Txn) SetPersistent(path string, rev int64, value []byte) *Txn {
 	return t.addStep(proto.Step_SET_PERSISTENT, path, rev, value)
 }
@@ -65,7 +69,8 @@ func (t *Txn) Del(path string, rev int64) *Txn {
 // Len returns the number of steps.
 func (t *Txn) Len() int { return len(t.steps) }
 
-// step is a message, together with the values that its fields point to, so that a step costs one allocation.
+// step is a message, together with the values that its fields point to, so that a step costs one
+// allocation.
 type step struct {
 	msg  proto.Step
 	kind proto.Step_Kind
@@ -80,9 +85,10 @@ func (t *Txn) addStep(kind proto.Step_Kind, path string, rev int64, value []byte
 	return t
 }
 
-// Commit applies a transaction and returns its revision, which is the new revision of all files that it set. Watches
-// return its changes one by one, and all but the last have More set. [FailedStep] returns the step that an error is
-// about. If the outcome is unknown, it is unknown for the whole transaction: see [Client.SettleCommit].
+// Commit applies a transaction and returns its revision, which is the new revision of all files
+// that it set. Watches return its changes one by one, and all but the last have More set.
+// [FailedStep] returns the step that an error is about. If the outcome is unknown, it is unknown
+// for the whole transaction: see [Client.SettleCommit].
 func (c *Client) Commit(ctx context.Context, t *Txn) (rev int64, err error) {
 	cl := c.pooledCall(proto.Request_TXN)
 	cl.msg.Steps = t.steps
@@ -93,8 +99,8 @@ func (c *Client) Commit(ctx context.Context, t *Txn) (rev int64, err error) {
 	return r.rev, err
 }
 
-// FailedStep returns the index of the step that made a transaction fail, counted from 0. The text of the error counts
-// from 1, as the protocol does: for "step 1", FailedStep returns 0.
+// FailedStep returns the index of the step that made a transaction fail, counted from 0. The text
+// of the error counts from 1, as the protocol does: for "step 1", FailedStep returns 0.
 func FailedStep(err error) (step int, ok bool) {
 	e, ok := errors.AsType[*Error](err)
 	if !ok {

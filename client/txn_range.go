@@ -2,18 +2,19 @@ package client
 
 import "github.com/ha/doozer/proto"
 
-// The steps in this file are for programs that change many files together, such as an index and its entries. All nodes need a
-// release that supports these steps: see [Client.Commit].
+// The steps in this file are for programs that change many files together, such as an index and its
+// entries. All nodes need a release that supports these steps: see [Client.Commit].
 
-// Range is the files below a directory, at any depth. With From or To it is only those of the names n in the directory
-// with From <= n < To, and what is below these. An empty To is no limit. The files below /ctl are in no range.
+// Range is the files below a directory, at any depth. With From or To it is only those of the names
+// n in the directory with From <= n < To, and what is below these. An empty To is no limit. The
+// files below /ctl are in no range.
 type Range struct{ Dir, From, To string }
 
 // Property is a number that a transaction compares.
 type Property int32
 
-// The properties of a file. A missing file has 0 for each. Comparisons of Created and Writes fail if the cluster does not
-// know them: see [File].
+// The properties of a file. A missing file has 0 for each. Comparisons of Created and Writes fail
+// if the cluster does not know them: see [File].
 const (
 	Revision = Property(proto.Step_REV)
 	Created  = Property(proto.Step_CREATED) // the revision that created the file
@@ -23,8 +24,9 @@ const (
 // Order is the results with which a comparison succeeds, such as Less|Equal.
 type Order int32
 
-// The results of a comparison: the file's property or value is less than, equal to or greater than the given one. With Not,
-// as in Equal|Not, the step succeeds if it would fail without. So a program that found a comparison wrong can depend on that.
+// The results of a comparison: the file's property or value is less than, equal to or greater than
+// the given one. With Not, as in Equal|Not, the step succeeds if it would fail without. So a
+// program that found a comparison wrong can depend on that.
 const (
 	Less    = Order(proto.Step_LESS)
 	Equal   = Order(proto.Step_EQUAL)
@@ -32,7 +34,8 @@ const (
 	Not     = Order(proto.Step_NOT)
 )
 
-// Compare makes the transaction fail with [ErrRevMismatch] unless a property of the file compares with n as wanted.
+// Compare makes the transaction fail with [ErrRevMismatch] unless a property of the file compares
+// with n as wanted.
 func (t *Txn) Compare(path string, of Property, is Order, n int64) *Txn {
 	return t.addStep(proto.Step_COMPARE, path, n, nil).compare(proto.Step_Property(of), is)
 }
@@ -42,7 +45,8 @@ func (t *Txn) CompareValue(path string, is Order, value []byte) *Txn {
 	return t.addStep(proto.Step_COMPARE, path, 0, value).compare(proto.Step_VALUE, is)
 }
 
-// CompareRange is Compare for each file of a range. A range without files counts as one missing file.
+// CompareRange is Compare for each file of a range. A range without files counts as one missing
+// file.
 func (t *Txn) CompareRange(r Range, of Property, is Order, n int64) *Txn {
 	return t.addRange(proto.Step_COMPARE_RANGE, r, n).compare(proto.Step_Property(of), is)
 }
@@ -54,16 +58,16 @@ func (t *Txn) CompareRangeValue(r Range, is Order, value []byte) *Txn {
 	return t.compare(proto.Step_VALUE, is)
 }
 
-// CheckRange makes the transaction fail with [ErrRevMismatch] if a file of the range was created, changed or deleted since
-// revision rev, at which the range had that many files. So the transaction can depend on a list of files that was read
-// before. CheckRange adds two steps.
+// CheckRange makes the transaction fail with [ErrRevMismatch] if a file of the range was created,
+// changed or deleted since revision rev, at which the range had that many files. So the transaction
+// can depend on a list of files that was read before. CheckRange adds two steps.
 func (t *Txn) CheckRange(r Range, rev int64, files int) *Txn {
 	t.CompareRange(r, Revision, Less|Equal, rev)
 	return t.addRange(proto.Step_COMPARE_RANGE, r, int64(files)).compare(proto.Step_FILES, Equal)
 }
 
-// DelRange deletes all files of a range, however many they are. As with [Txn.Del], no file may be newer than rev, unless rev
-// is [Clobber]. No other step may set a file in the range.
+// DelRange deletes all files of a range, however many they are. As with [Txn.Del], no file may be
+// newer than rev, unless rev is [Clobber]. No other step may set a file in the range.
 func (t *Txn) DelRange(r Range, rev int64) *Txn {
 	return t.addRange(proto.Step_DEL_RANGE, r, rev)
 }

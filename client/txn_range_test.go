@@ -12,11 +12,13 @@ func TestTxnOfRanges(t *testing.T) {
 	_, err := c.Set(shortContext(t), "/ctl/format", Clobber, []byte("1"))
 	assert.Equal(t, nil, err)
 	commit := func(tx *Txn) (int64, error) { return c.Commit(shortContext(t), tx) }
-	created, err := commit(new(Txn).Set("/k/a", Missing, []byte("1")).Set("/k/b", Missing, nil).Set("/k/sub/c", Missing, nil))
+	created, err := commit(new(Txn).Set("/k/a", Missing, []byte("1")).Set("/k/b", Missing, nil).Set("/k/sub/c", Missing,
+		nil))
 	assert.Equal(t, nil, err)
 	rev, err := c.Set(shortContext(t), "/k/a", Clobber, []byte("2"))
 	assert.Equal(t, nil, err)
 	all := Range{Dir: "/k"}
+
 	for name, tt := range map[string]struct {
 		tx    *Txn
 		holds bool
@@ -42,6 +44,7 @@ func TestTxnOfRanges(t *testing.T) {
 		_, err := commit(tt.tx)
 		assert.T(t, err == nil && tt.holds || errors.Is(err, ErrRevMismatch) && !tt.holds, name, err)
 	}
+
 	_, err = commit(new(Txn).DelRange(all, created))
 	step, _ := FailedStep(err)
 	assert.T(t, errors.Is(err, ErrRevMismatch) && step == 0, err)
@@ -54,10 +57,12 @@ func TestTxnOfRanges(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrOther), err)
 }
 
-// TestPreviousFiles checks what a watch returns about the files that changes replace, with the notes of their writers.
+// TestPreviousFiles checks what a watch returns about the files that changes replace, with the
+// notes of their writers.
 func TestPreviousFiles(t *testing.T) {
 	c := startNode(t, steadyConfig()).pinnedClient(t)
-	first, err := c.Commit(shortContext(t), new(Txn).SetWithNote("/a", Missing, []byte("1"), []byte("lease 7")).Set("/b", Missing, nil))
+	first, err := c.Commit(shortContext(t),
+		new(Txn).SetWithNote("/a", Missing, []byte("1"), []byte("lease 7")).Set("/b", Missing, nil))
 	assert.Equal(t, nil, err)
 	w, err := c.WatchPrevious(shortContext(t), "/*", first)
 	assert.Equal(t, nil, err)
@@ -79,12 +84,14 @@ func TestPreviousFiles(t *testing.T) {
 
 	set := next()
 	assert.T(t, set.Rev == second && len(Note(set.Fields)) == 0, set)
-	assert.Equal(t, &File{Path: "/a", Value: []byte("1"), Rev: first, Fields: a.Fields, Since: Since{first, 1}}, set.Previous)
+	assert.Equal(t, &File{Path: "/a", Value: []byte("1"), Rev: first, Fields: a.Fields, Since: Since{first, 1}},
+		set.Previous)
 	deleted := next()
 	assert.T(t, deleted.Del && deleted.Previous.Rev == second && deleted.Previous.Writes == 2, deleted)
 }
 
-// TestPastChanges reads changes again, up to one revision, and finds which was the latest in a directory.
+// TestPastChanges reads changes again, up to one revision, and finds which was the latest in a
+// directory.
 func TestPastChanges(t *testing.T) {
 	c := startNode(t, steadyConfig()).pinnedClient(t)
 	var revs []int64
@@ -93,6 +100,7 @@ func TestPastChanges(t *testing.T) {
 		assert.Equal(t, nil, err)
 		revs = append(revs, rev)
 	}
+
 	past := func(glob string, from, to int64) (found []int64) {
 		for ev, err := range c.PastChanges(shortContext(t), glob, from, to) {
 			assert.Equal(t, nil, err)
@@ -100,6 +108,7 @@ func TestPastChanges(t *testing.T) {
 		}
 		return found
 	}
+
 	assert.Equal(t, revs[1:4], past("/k/**", revs[1], revs[3]))
 	assert.Equal(t, []int64{revs[0], revs[2]}, past("/k/a", 0, revs[4]-1))
 	assert.Equal(t, 0, len(past("/none", 1, revs[4])))

@@ -18,11 +18,16 @@ func TestTxn(t *testing.T) {
 	move := new(Txn).Check("/a", a).Del("/a", a).Set("/b", Missing, []byte("1"))
 	rev, err := c.Commit(shortContext(t), move)
 	assert.T(t, err == nil && rev > a, err)
-	for _, want := range []Event{{Path: "/a", Rev: rev, Del: true, More: true}, {Path: "/b", Rev: rev, Value: []byte("1"), Since: Since{rev, 1}}} {
+
+	for _, want := range []Event{
+		{Path: "/a", Rev: rev, Del: true, More: true},
+		{Path: "/b", Rev: rev, Value: []byte("1"), Since: Since{rev, 1}},
+	} {
 		got, err := w.Next()
 		assert.Equal(t, nil, err)
 		assert.Equal(t, fmt.Sprint(want), fmt.Sprint(withoutOrigin(t, got)))
 	}
+
 	_, err = c.Commit(shortContext(t), move)
 	step, ok := FailedStep(err)
 	assert.T(t, errors.Is(err, ErrRevMismatch) && ok && step == 0, err)
@@ -31,10 +36,12 @@ func TestTxn(t *testing.T) {
 	_, ok = FailedStep(err)
 	assert.T(t, errors.Is(err, ErrOther) && !ok, err)
 	many, large := new(Txn), new(Txn)
+
 	for i := range MostSteps + 1 {
 		many.Set(fmt.Sprint("/", i), Missing, nil)
 		large.Set(fmt.Sprint("/", i), Missing, []byte(strings.Repeat("x", 100_000)))
 	}
+
 	_, err = c.Commit(shortContext(t), many)
 	assert.T(t, errors.Is(err, ErrOther) && strings.Contains(err.Error(), "512 steps"), err)
 	_, err = c.Commit(shortContext(t), large)
@@ -51,6 +58,7 @@ func TestSetPersistent(t *testing.T) {
 		_, err := c.SetEphemeral(shortContext(t), path, Missing, nil, "s")
 		assert.Equal(t, nil, err)
 	}
+
 	_, err := c.Commit(shortContext(t), new(Txn).SetPersistent("/a", Missing, nil))
 	assert.T(t, errors.Is(err, ErrRevMismatch), err)
 	rev, err := c.Commit(shortContext(t), new(Txn).SetPersistent("/a", Clobber, []byte("kept")).Set("/b", Clobber, nil))
@@ -60,6 +68,7 @@ func TestSetPersistent(t *testing.T) {
 	for err == nil && !ev.Del {
 		ev, err = c.Wait(shortContext(t), "/ctl/gone/s", ev.Rev+1)
 	}
+
 	assert.Equal(t, nil, err)
 	_, now, err := c.Get(shortContext(t), "/a")
 	assert.T(t, err == nil && now == rev, now, rev, err)

@@ -23,17 +23,19 @@ type URI struct {
 	TLS     *Files   // tlsca, tlscert, tlskey: replace Config.TLS unless nil; an empty tlsca means no TLS
 }
 
-// ParseURI parses the address of a cluster. It can be the address of a node ("host", "host:port", "[::1]:8046"),
-// several of them separated by commas, or a URI:
+// ParseURI parses the address of a cluster. It can be the address of a node ("host", "host:port",
+// "[::1]:8046"), several of them separated by commas, or a URI:
 //
 //	doozer:?ca=<address>&ca=<address>&cn=<name>&sk=<secret>&un=<name>&tlsca=<file>&tlscert=<file>&tlskey=<file>
 //
-// The parameters are encoded as in an HTTP query. The default port is 8046. Unknown parameters are ignored, unless
-// one looks like a misspelling of those above: that is an error, because the secret or TLS would be missing. If there
-// is only the name of a cluster (cn), the error is [ErrNoBoot]: see [Config.ParseURI].
+// The parameters are encoded as in an HTTP query. The default port is 8046. Unknown parameters are
+// ignored, unless one looks like a misspelling of those above: that is an error, because the secret
+// or TLS would be missing. If there is only the name of a cluster (cn), the error is [ErrNoBoot]:
+// see [Config.ParseURI].
 func ParseURI(s string) (*URI, error) { return Config{}.ParseURI(s) }
 
-// ParseURI is like the function [ParseURI], but accepts a URI with only the name of a cluster if Boot is set.
+// ParseURI is like the function [ParseURI], but accepts a URI with only the name of a cluster if
+// Boot is set.
 func (cfg Config) ParseURI(s string) (*URI, error) {
 	u, err := parseURI(s)
 	if err == nil && len(u.Addrs) == 0 && cfg.Boot == "" {
@@ -58,10 +60,12 @@ func parseURI(s string) (*URI, error) {
 		}
 		return u, nil
 	}
+
 	query, ok := strings.CutPrefix(rest, "?")
 	if !ok {
 		return nil, errors.New("a doozer: URI goes on with ?ca=<address>")
 	}
+
 	params, err := url.ParseQuery(query)
 	if err != nil { // not wrapped: it quotes a part of the text, which may be the secret
 		return nil, errors.New("its options are name=value with & between them; write % as %25, and ; as %3B")
@@ -69,6 +73,7 @@ func parseURI(s string) (*URI, error) {
 	if err := checkOptions(params); err != nil {
 		return nil, err
 	}
+
 	u := &URI{Cluster: params.Get("cn"), Secret: params.Get("sk"), Unique: params.Get("un")}
 	if params.Has("tlsca") || params.Has("tlscert") || params.Has("tlskey") {
 		u.TLS = &Files{CA: params.Get("tlsca"), Cert: params.Get("tlscert"), Key: params.Get("tlskey")}
@@ -76,6 +81,7 @@ func parseURI(s string) (*URI, error) {
 			return nil, err
 		}
 	}
+
 	for _, ca := range params["ca"] {
 		addr, err := withPort(ca)
 		if err != nil {
@@ -83,6 +89,7 @@ func parseURI(s string) (*URI, error) {
 		}
 		u.Addrs = append(u.Addrs, addr)
 	}
+
 	if len(u.Addrs) == 0 && u.Cluster == "" {
 		return nil, errors.New("it names no node (ca=<address>) and no cluster (cn=<name>)")
 	}
@@ -101,6 +108,7 @@ func withPort(addr string) (string, error) {
 	case !strings.Contains(addr, ":"), strings.HasSuffix(addr, "]"):
 		addr += ":" + proto.DefaultPort
 	}
+
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return "", errors.New("an address is host:port")
@@ -111,8 +119,8 @@ func withPort(addr string) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
-// checkOptions returns an error for a misspelled parameter of a doozer: URI. Ignoring it could mean to send a secret
-// without TLS, or to another node.
+// checkOptions returns an error for a misspelled parameter of a doozer: URI. Ignoring it could mean
+// to send a secret without TLS, or to another node.
 func checkOptions(params url.Values) error {
 	known := []string{"ca", "cn", "sk", "un", "tlsca", "tlscert", "tlskey"}
 	for _, name := range slices.Sorted(maps.Keys(params)) {
@@ -134,6 +142,7 @@ func meantOption(name string, known []string) string {
 			return option
 		}
 	}
+
 	if name == "key" {
 		return "tlskey"
 	}
@@ -148,7 +157,8 @@ func meantOption(name string, known []string) string {
 // optionWord is a part of a name that suggests a parameter.
 type optionWord struct{ part, option string }
 
-// optionWords returns the words that other programs use for secrets and TLS files. The first match counts.
+// optionWords returns the words that other programs use for secrets and TLS files. The first match
+// counts.
 func optionWords() []optionWord {
 	return []optionWord{
 		{"secret", "sk"}, {"passw", "sk"},
@@ -157,8 +167,9 @@ func optionWords() []optionWord {
 	}
 }
 
-// nearShort compares a name with a parameter of two letters. Too many words differ from those in one letter, so it
-// accepts only swapped or repeated letters, a plural, or a number, as in cas or ca2.
+// nearShort compares a name with a parameter of two letters. Too many words differ from those in
+// one letter, so it accepts only swapped or repeated letters, a plural, or a number, as in cas or
+// ca2.
 func nearShort(name, option string) bool {
 	once := string(slices.Compact([]byte(strings.TrimRight(name, "s0123456789"))))
 	return once == option || name == option[1:]+option[:1]
@@ -173,6 +184,7 @@ func oneEdit(a, b string) bool {
 	for same < len(a) && a[same] == b[same] {
 		same++
 	}
+
 	switch restA, restB := a[same:], b[same:]; {
 	case a == b:
 		return true

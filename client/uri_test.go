@@ -22,7 +22,10 @@ func TestParseURI(t *testing.T) {
 		{"a,b:99,[::1]", &URI{Addrs: []string{"a:8046", "b:99", "[::1]:8046"}}},
 		{"doozer:?ca=a&ca=b:99", &URI{Addrs: []string{"a:8046", "b:99"}}},
 		{"doozer:?cn=c&ca=a&sk=s%26t&un=u&new=1", &URI{[]string{"a:8046"}, "c", "s&t", "u", nil}},
-		{"doozer:?ca=a&tlsca=x&tlscert=y&tlskey=z", &URI{Addrs: []string{"a:8046"}, TLS: &Files{CA: "x", Cert: "y", Key: "z"}}},
+		{
+			"doozer:?ca=a&tlsca=x&tlscert=y&tlskey=z",
+			&URI{Addrs: []string{"a:8046"}, TLS: &Files{CA: "x", Cert: "y", Key: "z"}},
+		},
 		{"doozer:?ca=a&tlsca=", &URI{Addrs: []string{"a:8046"}, TLS: &Files{}}},
 	}
 	for _, tt := range tests {
@@ -40,13 +43,20 @@ func TestParseURIErrors(t *testing.T) {
 		{"doozer:?cn=x", `bad address "doozer:?cn=x": ` + ErrNoBoot.Error()},
 		{"doozer:?ca=", `bad address "doozer:?ca=": ca=: the address is empty`},
 		{"doozer:?ca=a:b:c", `bad address "doozer:?ca=a:…": ca=a:…: an address is host:port`},
-		{"doozer:?sk=geheim&ca=:&sk=geheim", `bad address "doozer:?sk=…&ca=:&sk=…": ca=:: the port is not a number from 1 to 65535`},
-		{"doozer:?ca=a&tlsca=x&tlskey=z", `bad address "doozer:?ca=a&tlsca=x&tlskey=z": tlscert: the key needs its certificate`},
+		{
+			"doozer:?sk=geheim&ca=:&sk=geheim",
+			`bad address "doozer:?sk=…&ca=:&sk=…": ca=:: the port is not a number from 1 to 65535`,
+		},
+		{
+			"doozer:?ca=a&tlsca=x&tlskey=z",
+			`bad address "doozer:?ca=a&tlsca=x&tlskey=z": tlscert: the key needs its certificate`,
+		},
 		{"a,", `bad address "a,": the address is empty`},
 		{"a:0", `bad address "a:0": the port is not a number from 1 to 65535`},
 		{"a:http", `bad address "a:…": the port is not a number from 1 to 65535`},
 		{"http://a:80", `bad address "http://a:80": an address is host:port`},
 	}
+
 	for _, tt := range tests {
 		_, err := ParseURI(tt.in)
 		assert.T(t, err != nil, tt.in)
@@ -93,10 +103,33 @@ func TestAddressErrorsKeepTheSecret(t *testing.T) {
 // Each misspelling would send a secret without TLS, or not at all.
 func TestMisspeltOptions(t *testing.T) {
 	for name, want := range map[string]string{
-		"tls_ca": "tlsca=", "TLSCA": "tlsca=", "tlsac": "tlsca=", "tlscaa": "tlsca=", "tls": "tlsca=", "cafile": "tlsca=", "tlscrt": "tlscert=",
-		"tls-cert": "tlscert=", "tlskeys": "tlskey=", "key": "tlskey=", "cas": "ca=", "CA": "ca=", "ca2": "ca=", "ac": "ca=", "ks": "sk=", "secret": "sk=", "cnn": "cn=",
-		"tlscert_file": "tlscert=", "tls-key-path": "tlskey=", "ca_cert": "tlsca=", "sslrootcert": "tlsca=", "ssl_ca": "tlsca=", "tlsCaFile": "tlsca=",
-		"rwsecret": "sk=", "secret_key": "sk=", "password": "sk=", "key_file": "tlskey=",
+		"tls_ca":       "tlsca=",
+		"TLSCA":        "tlsca=",
+		"tlsac":        "tlsca=",
+		"tlscaa":       "tlsca=",
+		"tls":          "tlsca=",
+		"cafile":       "tlsca=",
+		"tlscrt":       "tlscert=",
+		"tls-cert":     "tlscert=",
+		"tlskeys":      "tlskey=",
+		"key":          "tlskey=",
+		"cas":          "ca=",
+		"CA":           "ca=",
+		"ca2":          "ca=",
+		"ac":           "ca=",
+		"ks":           "sk=",
+		"secret":       "sk=",
+		"cnn":          "cn=",
+		"tlscert_file": "tlscert=",
+		"tls-key-path": "tlskey=",
+		"ca_cert":      "tlsca=",
+		"sslrootcert":  "tlsca=",
+		"ssl_ca":       "tlsca=",
+		"tlsCaFile":    "tlsca=",
+		"rwsecret":     "sk=",
+		"secret_key":   "sk=",
+		"password":     "sk=",
+		"key_file":     "tlskey=",
 	} {
 		_, err := ParseURI("doozer:?ca=10.0.0.1&sk=GEHEIM&" + name + "=x")
 		if err == nil || !strings.Contains(err.Error(), "is it "+want) || strings.Contains(err.Error(), "GEHEIM") {
@@ -112,7 +145,8 @@ func TestMisspeltOptions(t *testing.T) {
 
 func TestErrorsWithoutSecrets(t *testing.T) {
 	for _, uri := range []string{
-		"doozer:?ca=10.0.0.1:x?sk=GEHEIM", "doozer:?ca=10.0.0.1:30020sk=GEHEIM", "doozer:?ca=a%26sk%3DGEHEIM", "doozer:?ca=a&sk=1%GEHEIM",
+		"doozer:?ca=10.0.0.1:x?sk=GEHEIM", "doozer:?ca=10.0.0.1:30020sk=GEHEIM", "doozer:?ca=a%26sk%3DGEHEIM",
+		"doozer:?ca=a&sk=1%GEHEIM",
 		"10.0.0.1:30020&sk=GEHEIM", "doozer:?ca=a;sk=GEHEIM", "user:GEHEIM@host",
 	} {
 		if _, err := ParseURI(uri); err == nil || strings.Contains(err.Error(), "GE") {

@@ -29,15 +29,15 @@ func (c *Client) callAt(verb proto.Request_Verb, path string, rev int64, value [
 	return cl
 }
 
-// Get returns the value and revision of a file. If there is no file, the revision is [Missing] and the error nil. For
-// a directory, the error is [ErrIsDir].
+// Get returns the value and revision of a file. If there is no file, the revision is [Missing] and
+// the error nil. For a directory, the error is [ErrIsDir].
 func (c *Client) Get(ctx context.Context, path string, opts ...ReadOption) (value []byte, rev int64, err error) {
 	r, err := c.do(ctx, c.readCall(proto.Request_GET, path, opts))
 	return r.value, r.rev, err
 }
 
-// GetFile is Get with all that the node knows about the file, and with the state that was read. If there is no file,
-// its revision is [Missing].
+// GetFile is Get with all that the node knows about the file, and with the state that was read. If
+// there is no file, its revision is [Missing].
 func (c *Client) GetFile(ctx context.Context, path string, opts ...ReadOption) (f File, is State, err error) {
 	cl := c.readCall(proto.Request_GET, path, opts)
 	cl.msg.Full = &isTrue
@@ -52,15 +52,16 @@ func (c *Client) GetFile(ctx context.Context, path string, opts ...ReadOption) (
 	return newFile(&r), State{r.at, r.changed}, nil
 }
 
-// Stat returns the length of a file in bytes and its revision, or the number of entries of a directory and [Dir]. If
-// there is neither, it returns 0 and [Missing].
+// Stat returns the length of a file in bytes and its revision, or the number of entries of a
+// directory and [Dir]. If there is neither, it returns 0 and [Missing].
 func (c *Client) Stat(ctx context.Context, path string, opts ...ReadOption) (length int, rev int64, err error) {
 	r, err := c.do(ctx, c.readCall(proto.Request_STAT, path, opts))
 	return int(r.len), r.rev, err
 }
 
-// Entry returns the name of a directory's entry number i, counted from 0 in byte order. If there are not so many, the error is
-// [ErrRange]. At the latest revision this costs the node little, however long the directory is.
+// Entry returns the name of a directory's entry number i, counted from 0 in byte order. If there
+// are not so many, the error is [ErrRange]. At the latest revision this costs the node little,
+// however long the directory is.
 func (c *Client) Entry(ctx context.Context, dir string, i int, opts ...ReadOption) (name string, err error) {
 	cl := c.readCall(proto.Request_GETDIR, dir, opts)
 	cl.offset = int32(i)
@@ -69,9 +70,10 @@ func (c *Client) Entry(ctx context.Context, dir string, i int, opts ...ReadOptio
 	return r.path, err
 }
 
-// Set writes a file, and creates missing directories above it, if the file's revision is at most rev. Pass the
-// revision from Get to compare-and-set, [Missing] to create a file, or [Clobber] to write in any case. Set returns
-// the new revision. If the file is newer than rev, the error is [ErrRevMismatch].
+// Set writes a file, and creates missing directories above it, if the file's revision is at most
+// rev. Pass the revision from Get to compare-and-set, [Missing] to create a file, or [Clobber] to
+// write in any case. Set returns the new revision. If the file is newer than rev, the error is
+// [ErrRevMismatch].
 func (c *Client) Set(ctx context.Context, path string, rev int64, value []byte) (newRev int64, err error) {
 	r, err := c.do(ctx, c.callAt(proto.Request_SET, path, rev, value))
 	return r.rev, err
@@ -103,8 +105,9 @@ func (c *Client) Self(ctx context.Context) (id string, err error) {
 	return string(r.value), err
 }
 
-// Wait returns the first change, at revision rev or later, to a file that matches glob. Past changes count. If the
-// nodes no longer have the history since rev, the error is [ErrTooLate]. A rev below 1 counts as 1.
+// Wait returns the first change, at revision rev or later, to a file that matches glob. Past
+// changes count. If the nodes no longer have the history since rev, the error is [ErrTooLate]. A
+// rev below 1 counts as 1.
 func (c *Client) Wait(ctx context.Context, glob string, rev int64) (Event, error) {
 	r, err := c.do(ctx, c.callAt(proto.Request_WAIT, glob, rev, nil))
 	if err != nil {
@@ -113,16 +116,17 @@ func (c *Client) Wait(ctx context.Context, glob string, rev int64) (Event, error
 	return newEvent(&r), nil
 }
 
-// Checkin creates or renews a session by hand. Most programs use [Client.NewSession], which does both in the
-// background.
+// Checkin creates or renews a session by hand. Most programs use [Client.NewSession], which does
+// both in the background.
 //
-// If rev is [Missing], Checkin creates the session. If rev is [Clobber], or the revision of the file
-// /ctl/sess/<session>, it renews the session. A session ends when it is not renewed for a lease: 6 s by default, or
-// the value of the file /ctl/lease. The renewal counts at once, but the answer comes only after half a lease. So a
-// loop that calls Checkin again after each answer needs no timer.
+// If rev is [Missing], Checkin creates the session. If rev is [Clobber], or the revision of the
+// file /ctl/sess/<session>, it renews the session. A session ends when it is not renewed for a
+// lease: 6 s by default, or the value of the file /ctl/lease. The renewal counts at once, but the
+// answer comes only after half a lease. So a loop that calls Checkin again after each answer needs
+// no timer.
 //
-// The error is [ErrRevMismatch] if a new session exists already, if files of an earlier session with that name are
-// still being deleted, or if the session to renew has ended.
+// The error is [ErrRevMismatch] if a new session exists already, if files of an earlier session
+// with that name are still being deleted, or if the session to renew has ended.
 func (c *Client) Checkin(ctx context.Context, session string, rev int64) error {
 	cl := c.callAt(proto.Request_CHECKIN, session, rev, nil)
 	cl.idempotent = rev == Clobber
@@ -130,18 +134,31 @@ func (c *Client) Checkin(ctx context.Context, session string, rev int64) error {
 	return err
 }
 
-// SetEphemeral is like Set for a file that is deleted when the session ends, for any reason. A later Set does not
-// change that. If there is no such session, the error is [ErrNoEnt].
-func (c *Client) SetEphemeral(ctx context.Context, path string, rev int64, value []byte, session string) (newRev int64, err error) {
+// SetEphemeral is like Set for a file that is deleted when the session ends, for any reason. A
+// later Set does not change that. If there is no such session, the error is [ErrNoEnt].
+func (c *Client) SetEphemeral(
+	ctx context.Context,
+	path string,
+	rev int64,
+	value []byte,
+	session string,
+) (newRev int64, err error) {
 	cl := c.callAt(proto.Request_ESET, path, rev, value)
 	cl.msg.Session = &session
 	r, err := c.do(ctx, cl)
 	return r.rev, err
 }
 
-// SetFor is like Set for a file that is deleted when no client has written it for its lifetime, which is at least a second. Any
-// later write renews the file, and SetFor can change the lifetime. The file is deleted up to a sixteenth of the lifetime late.
-func (c *Client) SetFor(ctx context.Context, path string, rev int64, value []byte, lifetime time.Duration) (newRev int64, err error) {
+// SetFor is like Set for a file that is deleted when no client has written it for its lifetime,
+// which is at least a second. Any later write renews the file, and SetFor can change the lifetime.
+// The file is deleted up to a sixteenth of the lifetime late.
+func (c *Client) SetFor(
+	ctx context.Context,
+	path string,
+	rev int64,
+	value []byte,
+	lifetime time.Duration,
+) (newRev int64, err error) {
 	if err := ctl.CheckLifetime(lifetime); err != nil {
 		return 0, fmt.Errorf("set %s: %w", path, err)
 	}
@@ -154,7 +171,8 @@ func (c *Client) SetFor(ctx context.Context, path string, rev int64, value []byt
 	return r.rev, nil
 }
 
-// withoutStep returns the error of a transaction without the number of the step, for callers that know nothing about the steps.
+// withoutStep returns the error of a transaction without the number of the step, for callers that
+// know nothing about the steps.
 func withoutStep(err error) error {
 	if _, ok := FailedStep(err); !ok {
 		return err
@@ -170,8 +188,8 @@ type Status = proto.Status
 // MemberStatus is what a node knows about one member.
 type MemberStatus = proto.MemberStatus
 
-// Status returns the state of the node that the client is connected to. It works without a majority. For the status
-// of a particular node, dial it with Config.Pinned.
+// Status returns the state of the node that the client is connected to. It works without a
+// majority. For the status of a particular node, dial it with Config.Pinned.
 func (c *Client) Status(ctx context.Context) (*Status, error) {
 	r, err := c.do(ctx, c.pooledCall(proto.Request_STATUS))
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// verbTests has, for each verb, the request on the wire without its tag, and the caller's result for an answer.
+// verbTests has, for each verb, the request on the wire without its tag, and the caller's result
+// for an answer.
 var verbTests = []struct {
 	name string
 	call func(ctx context.Context, c *Client) []any
@@ -88,7 +89,13 @@ var verbTests = []struct {
 			rev, err := c.SetEphemeral(ctx, "/a", Missing, []byte("body"), "s")
 			return []any{rev, err}
 		},
-		&proto.Request{Verb: proto.Request_ESET.Enum(), Path: ptr("/a"), Rev: ptr[int64](0), Value: []byte("body"), Session: ptr("s")},
+		&proto.Request{
+			Verb:    proto.Request_ESET.Enum(),
+			Path:    ptr("/a"),
+			Rev:     ptr[int64](0),
+			Value:   []byte("body"),
+			Session: ptr("s"),
+		},
 		&proto.Response{Flags: ptr[int32](3), Rev: ptr[int64](8)},
 		[]any{int64(8), nil},
 	}, {
@@ -210,6 +217,7 @@ func TestStatus(t *testing.T) {
 			return m.Links != 3 || m.Suspect || m.HeardMS < 0 || m.HeardMS >= 5000
 		})
 	})
+
 	waitUntil(t, "it holds leases", func() bool {
 		s, err := c.Status(shortContext(t))
 		return err == nil && s.LeaseMS > 0 && s.LeaseMS < 1000

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// A View is the files that match a glob, as of one revision. It never changes, and any number of goroutines can use
-// it. Do not modify its values.
+// A View is the files that match a glob, as of one revision. It never changes, and any number of
+// goroutines can use it. Do not modify its values.
 type View struct {
 	rev     int64
 	files   fileList
@@ -25,7 +25,8 @@ func (v *View) asNextOf(old *View) *View {
 	return v
 }
 
-// isNewer reports whether the view is newer than the one of revision rev, which may be from an earlier cluster.
+// isNewer reports whether the view is newer than the one of revision rev, which may be from an
+// earlier cluster.
 func (v *View) isNewer(rev int64) bool { return v.rev > rev || v.rev < rev && rev <= v.pastRev }
 
 // Rev returns the revision of the last change in the view, or the revision at which it was read.
@@ -51,8 +52,8 @@ func (v *View) Get(path string) (File, bool) {
 // All returns the files depth first and in byte order of the names, like [Client.Walk].
 func (v *View) All() iter.Seq[File] { return v.files.from("") }
 
-// comparePaths orders paths as a walk does: the entries of a directory come before the names that follow the
-// directory's.
+// comparePaths orders paths as a walk does: the entries of a directory come before the names that
+// follow the directory's.
 func comparePaths(a, b string) int {
 	n := 0
 	for n < len(a) && n < len(b) && a[n] == b[n] {
@@ -68,19 +69,23 @@ func comparePaths(a, b string) int {
 	return strings.Compare(a, b)
 }
 
-// withChanges returns a view with the changes applied, in order. It shares most of its files with the old one.
+// withChanges returns a view with the changes applied, in order. It shares most of its files with
+// the old one.
 func (v *View) withChanges(changes []Event) *View {
 	last := make(map[string]Event, len(changes))
 	for _, ev := range changes {
 		last[ev.Path] = ev
 	}
 	next := &View{rev: changes[len(changes)-1].Rev, cluster: v.cluster, pastRev: v.pastRev}
-	next.files = v.files.withChanges(slices.SortedFunc(maps.Values(last), func(a, b Event) int { return comparePaths(a.Path, b.Path) }))
+	next.files = v.files.withChanges(slices.SortedFunc(maps.Values(last), func(a, b Event) int {
+		return comparePaths(a.Path, b.Path)
+	}))
 	return next
 }
 
-// ChangesSince returns the differences from an older view of the same files, in the order of a walk. All but the last have More set.
-// Between views of one [Mirror] that takes little more time for many files than for few.
+// ChangesSince returns the differences from an older view of the same files, in the order of a
+// walk. All but the last have More set. Between views of one [Mirror] that takes little more time
+// for many files than for few.
 func (v *View) ChangesSince(old *View) (changes []Event) {
 	for a, b := range pairsThatDiffer(&old.files, &v.files) {
 		switch {

@@ -22,14 +22,15 @@ type File struct {
 	Since
 }
 
-// Since says when a file was created, and how often it was written since then. Both numbers are 0 for a file whose creation
-// the cluster does not know: see [Txn.Compare].
+// Since says when a file was created, and how often it was written since then. Both numbers are 0
+// for a file whose creation the cluster does not know: see [Txn.Compare].
 type Since struct {
 	Created int64 // the revision
 	Writes  int64 // with the creation, so at least 1
 }
 
-// Origin returns when a client asked for the latest change of the file, and the author: see [Event].
+// Origin returns when a client asked for the latest change of the file, and the author: see
+// [Event].
 func (f *File) Origin() (at time.Time, author string) {
 	from := origin.Of(f.Fields)
 	return from.Time, from.Author
@@ -39,15 +40,15 @@ func newFile(r *reply) File {
 	return File{Path: r.path, Value: r.value, Rev: r.rev, Fields: r.origin, Since: r.since}
 }
 
-// Walk returns the files that match glob, depth first and in byte order of the names. All of them are from one
-// revision: the one of [At], or the latest. The iterator ends after the first error.
+// Walk returns the files that match glob, depth first and in byte order of the names. All of them
+// are from one revision: the one of [At], or the latest. The iterator ends after the first error.
 //
-// The loop may be slow. If it is slower than the node, the walk continues on a connection of its own, and the node
-// keeps the revision for it until the walk ends.
+// The loop may be slow. If it is slower than the node, the walk continues on a connection of its
+// own, and the node keeps the revision for it until the walk ends.
 //
-// [ErrTooLate] means that neither the node nor two others have the revision. Without At this is rare: the first 1,024
-// files took longer than the history lasts, or the connection was lost and the next node has less history. Start
-// again then.
+// [ErrTooLate] means that neither the node nor two others have the revision. Without At this is
+// rare: the first 1,024 files took longer than the history lasts, or the connection was lost and
+// the next node has less history. Start again then.
 func (c *Client) Walk(ctx context.Context, glob string, opts ...ReadOption) iter.Seq2[File, error] {
 	return func(yield func(File, error) bool) {
 		for r, err := range c.listEntries(ctx, proto.Request_WALK, glob, opts) {
@@ -58,8 +59,9 @@ func (c *Client) Walk(ctx context.Context, glob string, opts ...ReadOption) iter
 	}
 }
 
-// Getdir returns the names in a directory, in byte order and from one revision. It behaves like [Client.Walk]. If
-// there is no such directory, the error is [ErrNoEnt], and [ErrNotDir] for a file.
+// Getdir returns the names in a directory, in byte order and from one revision. It behaves like
+// [Client.Walk]. If there is no such directory, the error is [ErrNoEnt], and [ErrNotDir] for a
+// file.
 func (c *Client) Getdir(ctx context.Context, dir string, opts ...ReadOption) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for r, err := range c.listEntries(ctx, proto.Request_GETDIR, dir, opts) {
@@ -70,9 +72,14 @@ func (c *Client) Getdir(ctx context.Context, dir string, opts ...ReadOption) ite
 	}
 }
 
-// listEntries returns the answers to a WALK or GETDIR. If the caller gave no revision, it chooses one, and chooses
-// again if the node does not have it.
-func (c *Client) listEntries(ctx context.Context, verb proto.Request_Verb, path string, opts []ReadOption) iter.Seq2[reply, error] {
+// listEntries returns the answers to a WALK or GETDIR. If the caller gave no revision, it chooses
+// one, and chooses again if the node does not have it.
+func (c *Client) listEntries(
+	ctx context.Context,
+	verb proto.Request_Verb,
+	path string,
+	opts []ReadOption,
+) iter.Seq2[reply, error] {
 	return func(yield func(reply, error) bool) {
 		for tries := 1; ; tries++ {
 			from := c.conns.currentCluster()
@@ -90,6 +97,7 @@ func (c *Client) listEntries(ctx context.Context, verb proto.Request_Verb, path 
 					}
 				}
 			}
+
 			if errors.Is(err, ErrTooLate) && !begun && !fixed && tries < maxRefusals {
 				continue
 			}
@@ -101,8 +109,9 @@ func (c *Client) listEntries(ctx context.Context, verb proto.Request_Verb, path 
 	}
 }
 
-// pinRevision adds the latest revision to opts if they have none: a long list may take several requests, and all must
-// see the same state. Before the first change there is no revision, and no file.
+// pinRevision adds the latest revision to opts if they have none: a long list may take several
+// requests, and all must see the same state. Before the first change there is no revision, and no
+// file.
 func (c *Client) pinRevision(ctx context.Context, opts []ReadOption) ([]ReadOption, error) {
 	if hasRevision(opts) {
 		return opts, nil

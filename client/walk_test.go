@@ -9,8 +9,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// serveHistory makes a node be at revision rev, with a history that starts at from. A walk returns the files, and
-// stalls before the file with index stall unless that is negative.
+// serveHistory makes a node be at revision rev, with a history that starts at from. A walk returns
+// the files, and stalls before the file with index stall unless that is negative.
 func serveHistory(from, rev int64, files []string, stall int) func(*fakeMember) {
 	return func(a *fakeMember) {
 		a.answer = func(q *proto.Request) []*proto.Response {
@@ -24,10 +24,12 @@ func serveHistory(from, rev int64, files []string, stall int) func(*fakeMember) 
 			case q.GetRev() < from:
 				return []*proto.Response{refusalOf(q, proto.Response_TOO_LATE, "")}
 			}
+
 			out := []*proto.Response{}
 			for i := int(q.GetOffset()); i < len(files) && i != stall; i++ {
 				out = append(out, eventFor(q, 5, files[i], "", 1))
 			}
+
 			if stall < 0 {
 				out = append(out, answerTo(q, 2))
 			}
@@ -48,8 +50,8 @@ func walkFiles(t *testing.T, c *Client, each func(n int), opts ...ReadOption) (f
 	return files, nil
 }
 
-// The revision that a walk chose at one node may be too old for the next one. Before the first file, the walk chooses
-// another revision.
+// The revision that a walk chose at one node may be too old for the next one. Before the first
+// file, the walk chooses another revision.
 func TestWalkChoosesAnew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
@@ -63,6 +65,7 @@ func TestWalkChoosesAnew(t *testing.T) {
 			synctest.Wait()
 			w.cut("a:1")
 		}()
+
 		got, err := walkFiles(t, c, func(int) {})
 		assert.Equal(t, nil, err)
 		assert.Equal(t, files, got)

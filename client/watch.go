@@ -20,8 +20,9 @@ type Event struct {
 	Del   bool   // the file was deleted, not set
 	More  bool   // more changes of the same transaction follow
 
-	// When a client asked for the change, by the clock of its node, and the address of that client. They are zero for changes
-	// from before the cluster noted them. Those by nodes have no Author, and not all have a Time.
+	// When a client asked for the change, by the clock of its node, and the address of that client.
+	// They are zero for changes from before the cluster noted them. Those by nodes have no Author,
+	// and not all have a Time.
 	Time   time.Time
 	Author string
 
@@ -45,42 +46,45 @@ func newEvent(r *reply) Event {
 	}
 }
 
-// A Watch returns every change to the files that match a glob, in order. Its reader may be slow: the client keeps a
-// limited number of changes, and requests later ones again from the node's history.
+// A Watch returns every change to the files that match a glob, in order. Its reader may be slow:
+// the client keeps a limited number of changes, and requests later ones again from the node's
+// history.
 type Watch struct {
 	glob   string
 	stream *stream
 }
 
-// Watch watches the files that match glob, from revision rev on. With a rev of 0 it returns every change made after
-// the call to Watch returned. A revision in the past also returns the changes since then, and one in the future
-// starts there. The watch lasts until ctx ends, or Close is called on it or on the client. Use one of the first two,
-// because an open watch takes resources at the node.
+// Watch watches the files that match glob, from revision rev on. With a rev of 0 it returns every
+// change made after the call to Watch returned. A revision in the past also returns the changes
+// since then, and one in the future starts there. The watch lasts until ctx ends, or Close is
+// called on it or on the client. Use one of the first two, because an open watch takes resources at
+// the node.
 //
-// A watch survives lost connections. On the next node it continues after the last change that it returned. If that
-// node lags behind, the watch waits. While there are no changes, the client asks the node every Config.Keepalive how
-// far the watch has come, and later continues from there.
+// A watch survives lost connections. On the next node it continues after the last change that it
+// returned. If that node lags behind, the watch waits. While there are no changes, the client asks
+// the node every Config.Keepalive how far the watch has come, and later continues from there.
 //
-// Nodes keep a limited history, and a new node has none from before it joined. A watch ends with [ErrTooLate] if
-// neither its node nor two others have the changes that follow, for example because its reader was too slow. It also
-// ends if another cluster has replaced its own ([ErrOtherCluster]). To recover, read the current state and watch from
-// there: Rev, Walk with [At] that revision, and Watch from the next one (see the example). [Client.Mirror] does this
-// for you.
+// Nodes keep a limited history, and a new node has none from before it joined. A watch ends with
+// [ErrTooLate] if neither its node nor two others have the changes that follow, for example because
+// its reader was too slow. It also ends if another cluster has replaced its own
+// ([ErrOtherCluster]). To recover, read the current state and watch from there: Rev, Walk with [At]
+// that revision, and Watch from the next one (see the example). [Client.Mirror] does this for you.
 //
 // Errors in glob or rev are returned by the first call of Next.
 func (c *Client) Watch(ctx context.Context, glob string, rev int64) (*Watch, error) {
 	return c.watchFrom(ctx, watchCursor{glob: glob, from: rev})
 }
 
-// WatchPrevious is [Client.Watch] for programs that pass the changes on to others, such as caches. Its events have Previous. While
-// there are no changes, it also returns events without a Path, one for each Config.Keepalive or two: all changes up to the event's
-// Rev were returned before.
+// WatchPrevious is [Client.Watch] for programs that pass the changes on to others, such as caches.
+// Its events have Previous. While there are no changes, it also returns events without a Path, one
+// for each Config.Keepalive or two: all changes up to the event's Rev were returned before.
 func (c *Client) WatchPrevious(ctx context.Context, glob string, rev int64) (*Watch, error) {
 	return c.watchFrom(ctx, watchCursor{glob: glob, from: rev, forOthers: true})
 }
 
-// PastChanges returns the changes to the files that match glob, from revision from on, and up to revision to. Its events have Previous.
-// It ends after the first error, which is one of those of [Watch.Next]. Nodes of older releases do not end it before the next change.
+// PastChanges returns the changes to the files that match glob, from revision from on, and up to
+// revision to. Its events have Previous. It ends after the first error, which is one of those of
+// [Watch.Next]. Nodes of older releases do not end it before the next change.
 func (c *Client) PastChanges(ctx context.Context, glob string, from, to int64) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		cur := &pastCursor{watchCursor{glob: glob, from: max(from, 1), forOthers: true}, to}
@@ -137,8 +141,8 @@ func (c *Client) newWatch(ctx context.Context, from *cluster, cur *watchCursor) 
 	return &Watch{glob: glob, stream: s}, nil
 }
 
-// Next waits for the next change. Only one goroutine may call it at a time. After an error the watch has ended. The
-// errors are:
+// Next waits for the next change. Only one goroutine may call it at a time. After an error the
+// watch has ended. The errors are:
 //
 //   - the context's error, or [ErrClosed]
 //   - [ErrTooLate]: changes may have been missed
@@ -154,8 +158,9 @@ func (w *Watch) Next() (Event, error) {
 	return newEvent(&r), nil
 }
 
-// All returns the changes as an iterator. It ends after the first error, which is one of those of Next. Breaking out
-// of the loop does not close the watch: a new loop continues with the next change.
+// All returns the changes as an iterator. It ends after the first error, which is one of those of
+// Next. Breaking out of the loop does not close the watch: a new loop continues with the next
+// change.
 //
 //	for ev, err := range w.All() {
 //		if err != nil {
@@ -174,8 +179,9 @@ func (w *Watch) All() iter.Seq2[Event, error] {
 	}
 }
 
-// NextBatch waits for the next change, and appends it to buf together with all others that have arrived, up to 1,024.
-// It is faster than Next for many changes. If there is an error, it returns buf unchanged.
+// NextBatch waits for the next change, and appends it to buf together with all others that have
+// arrived, up to 1,024. It is faster than Next for many changes. If there is an error, it returns
+// buf unchanged.
 func (w *Watch) NextBatch(buf []Event) ([]Event, error) {
 	err := w.stream.awaitReplies(func() {
 		for range len(w.stream.queue) - w.stream.head {
@@ -197,14 +203,16 @@ func (w *Watch) wrapError(err error) error {
 	return callError(proto.Request_WATCH, w.glob, err)
 }
 
-// Pending reports whether Next would return at once. A program can use it to flush its output before it waits.
+// Pending reports whether Next would return at once. A program can use it to flush its output
+// before it waits.
 func (w *Watch) Pending() bool { return w.stream.hasPending() }
 
 // Close ends the watch. A waiting Next returns [ErrClosed].
 func (w *Watch) Close() { w.stream.close() }
 
-// watchCursor is the position of a watch: a revision, and the changes of it that were noted. Their number is not enough: the rights of a
-// user can change between two requests, and then the second one shows other changes of the same revision.
+// watchCursor is the position of a watch: a revision, and the changes of it that were noted. Their
+// number is not enough: the rights of a user can change between two requests, and then the second
+// one shows other changes of the same revision.
 type watchCursor struct {
 	glob      string
 	noMove    bool            // do not try other nodes for a lost history
@@ -238,11 +246,13 @@ func (w *watchCursor) noteReply(r *reply) bool {
 	if r.rev != w.from {
 		w.seen, w.repeated = w.seen[:0], nil
 	}
+
 	repeated := w.isRepeated(r)
 	if !r.has(proto.Response_MORE) {
 		w.from, w.seen, w.repeated = r.rev+1, w.seen[:0], nil
 		return !repeated
 	}
+
 	w.from = r.rev
 	if !repeated {
 		w.seen = append(w.seen, w.hashOf(r.path))
@@ -263,7 +273,8 @@ func (w *watchCursor) hashOf(path string) uint64 {
 	return maphash.String(w.seed, path)
 }
 
-// skipTo notes that all changes up to revision rev have arrived. It reports whether that was unknown.
+// skipTo notes that all changes up to revision rev have arrived. It reports whether that was
+// unknown.
 func (w *watchCursor) skipTo(rev int64) (isNews bool) {
 	if len(w.seen) != 0 || w.from <= 0 || rev < w.from {
 		return false

@@ -45,10 +45,12 @@ func serveStore(b *testing.B) (*store.Store, string) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	srv, err := server.New(server.Config{Node: reader{}, Store: st, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)
@@ -66,7 +68,9 @@ func serveStore(b *testing.B) (*store.Store, string) {
 func BenchmarkWatch(b *testing.B) {
 	for _, pace := range []int{0, 250_000} {
 		b.Run(fmt.Sprintf("by=Next/pace=%d", pace), func(b *testing.B) { watchChanges(b, pace, nextOne) })
-		b.Run(fmt.Sprintf("by=NextBatch/pace=%d", pace), func(b *testing.B) { watchChanges(b, pace, (*Watch).NextBatch) })
+		b.Run(fmt.Sprintf("by=NextBatch/pace=%d", pace), func(b *testing.B) {
+			watchChanges(b, pace, (*Watch).NextBatch)
+		})
 	}
 }
 
@@ -78,10 +82,12 @@ func watchChanges(b *testing.B, pace int, next func(*Watch, []Event) ([]Event, e
 		b.Fatal(err)
 	}
 	defer c.Close()
+
 	w, err := c.Watch(b.Context(), "/**", 1)
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	read := make(chan struct{}, changesAhead)
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -116,6 +122,7 @@ func writeChanges(b *testing.B, st *store.Store, pace int, ahead chan<- struct{}
 		}
 		files[i] = m
 	}
+
 	var entries []store.Entry
 	begun := time.Now()
 	for n := 0; n < b.N; {

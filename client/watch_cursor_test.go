@@ -9,7 +9,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// A new request repeats the revision of which the last one sent a part. Meanwhile the rights of the user can have changed.
+// A new request repeats the revision of which the last one sent a part. Meanwhile the rights of the
+// user can have changed.
 func TestWatchCursorSkipsRepeatedChanges(t *testing.T) {
 	for _, c := range []struct{ before, after, noted string }{
 		{"", "/a /b /c /d", "/a /b /c /d"},
@@ -41,7 +42,8 @@ func TestWatchCursorSkipsRepeatedChanges(t *testing.T) {
 	}
 }
 
-// A change that the user could not see at first comes before those that it has. The third request repeats them all.
+// A change that the user could not see at first comes before those that it has. The third request
+// repeats them all.
 func TestWatchCursorSkipsChangesRepeatedTwice(t *testing.T) {
 	w := watchCursor{from: 7}
 	noted := ""

@@ -10,7 +10,8 @@ import (
 	"github.com/ha/doozer/internal/alloctest"
 )
 
-// TestAllocs checks the operations that the benchmarks measure, in all machines of a cluster together.
+// TestAllocs checks the operations that the benchmarks measure, in all machines of a cluster
+// together.
 func TestAllocs(t *testing.T) {
 	for _, tt := range []struct {
 		members                               int
@@ -25,6 +26,7 @@ func TestAllocs(t *testing.T) {
 			c.discard = true
 			return c
 		}
+
 		check := func(name string, usual [2]int, op func()) {
 			alloctest.Check(t, fmt.Sprintf("%s, %d members", name, tt.members), usual[0], usual[1], op)
 		}
@@ -39,6 +41,7 @@ func TestAllocs(t *testing.T) {
 			}
 			c.run()
 		})
+
 		c = start()
 		c.drop = func(_, _ ID, msg *Message) bool { return msg.Kind == Grant }
 		c.pass(2 * readLeaseTime)

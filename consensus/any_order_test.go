@@ -25,6 +25,7 @@ func (a *anyOrder) drive(id ID) {
 		a.logs[id] = append(a.logs[id], entries...)
 		m.Applied(a.now, make([]int32, len(entries)), nil)
 	}
+
 	m.Take(&a.out)
 	a.done[id] = append(a.done[id], a.out.Done...)
 	for _, o := range a.out.Messages {
@@ -50,8 +51,9 @@ func (a *anyOrder) deliver(limit int) {
 	}
 }
 
-// TestNobodyWaitsForHeartbeats: once all messages have arrived, all members have applied all writes, and all writes and reads have ended.
-// No time passes, so there is no heartbeat that could repeat what a member lacks.
+// TestNobodyWaitsForHeartbeats: once all messages have arrived, all members have applied all
+// writes, and all writes and reads have ended. No time passes, so there is no heartbeat that could
+// repeat what a member lacks.
 func TestNobodyWaitsForHeartbeats(t *testing.T) {
 	for seed := range uint64(100) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -63,6 +65,7 @@ func TestNobodyWaitsForHeartbeats(t *testing.T) {
 			}
 			a.pass(2 * DefaultFill)
 		}
+
 		writers, writes, ops := r.IntN(len(ids))+1, 0, 0
 		for range 60 {
 			id := ids[min(r.IntN(writers), r.IntN(writers))]
@@ -71,6 +74,7 @@ func TestNobodyWaitsForHeartbeats(t *testing.T) {
 				ops++
 				a.propose(id, uint64(ops))
 			}
+
 			a.drive(id)
 			if r.IntN(4) == 0 {
 				id := ids[r.IntN(len(ids))]
@@ -78,18 +82,22 @@ func TestNobodyWaitsForHeartbeats(t *testing.T) {
 				a.ms[id].Read(a.now, uint64(ops))
 				a.drive(id)
 			}
+
 			a.deliver(r.IntN(30))
 			if r.IntN(8) > 0 {
 				continue
 			}
+
 			a.deliver(1e6)
 			ended := 0
 			for _, id := range ids {
 				ended += len(a.done[id])
 				if len(a.logs[id]) != writes {
-					t.Errorf("seed %d: %s of %d members has applied %d of %d writes", seed, id, len(ids), len(a.logs[id]), writes)
+					t.Errorf("seed %d: %s of %d members has applied %d of %d writes",
+						seed, id, len(ids), len(a.logs[id]), writes)
 				}
 			}
+
 			if ended != ops {
 				t.Errorf("seed %d: %d of %d writes and reads at %d members have ended", seed, ended, ops, len(ids))
 			}

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// The benchmarks run the machines of all members in turn, over a network without losses. The result is the cost of an
-// operation in all machines together, without network and store.
+// The benchmarks run the machines of all members in turn, over a network without losses. The result
+// is the cost of an operation in all machines together, without network and store.
 
 func benchCluster(b *testing.B, members int) *cluster {
 	b.ReportAllocs()
@@ -141,6 +141,7 @@ func newChanging(t testing.TB) (c *cluster, change func()) {
 	for _, id := range old {
 		c.ms[id].Vouch("d", true)
 	}
+
 	c.change = map[string][]ID{"to d": {"b", "c", "d"}, "to a": old}
 	changes := uint64(0)
 	return c, func() {

@@ -35,12 +35,15 @@ func (m *Machine) requestStream() {
 		m.catchUp.source = nil
 		return
 	}
+
 	lacking := m.catchUp.lackingFrom
 	m.catchUp.lackingFrom = nil
 	if m.catchUp.source != nil && !m.sourceServes(m.catchUp.source) {
 		m.catchUp.source = nil
 	}
-	recent := m.now-m.catchUp.followedAt < int64(m.cfg.Fill)/4 && m.learnedIndex-m.catchUp.followedFrom < max(1, m.cfg.Alpha/8)
+
+	recent := m.now-m.catchUp.followedAt < int64(m.cfg.Fill)/4 &&
+		m.learnedIndex-m.catchUp.followedFrom < max(1, m.cfg.Alpha/8)
 	switch {
 	case lacking != nil && m.catchUp.source != lacking:
 		m.catchUp.source = lacking
@@ -49,6 +52,7 @@ func (m *Machine) requestStream() {
 	case m.catchUp.source == nil:
 		m.catchUp.source = m.nextSource()
 	}
+
 	m.catchUp.followedAt, m.catchUp.followedFrom = m.now, m.learnedIndex
 	if m.catchUp.source != nil {
 		m.send(m.catchUp.source, Message{Kind: Follow, Lo: m.learnedIndex + 1})
@@ -111,6 +115,7 @@ func (m *Machine) onFollow(x *node, msg *Message) {
 		m.send(x, Message{Kind: Behind, Lo: m.log.floor})
 		return
 	}
+
 	sub := &x.sub
 	fresh := sub.until < m.now
 	sub.until = m.now + int64(m.cfg.Fill)
@@ -163,6 +168,7 @@ func (m *Machine) tellApplied(x *node, lo, hi int64, limit int) int64 {
 		m.send(x, Message{Kind: Value, Lo: e.Seqn, Hi: e.Seqn + 1, Value: e.Value})
 		lo = e.Seqn + 1
 	}
+
 	if lo < hi {
 		m.send(x, Message{Kind: Value, Lo: lo, Hi: hi})
 		lo = hi

@@ -19,7 +19,10 @@ func TestStrangerIsNoSource(t *testing.T) {
 	for range 20 {
 		m.Step(c.now, "z", []Message{{Kind: Beat, Lo: 1 << 40, Hi: 1 << 40, IDs: []ID{"a"}}})
 		next := m.applied + 1
-		m.Step(c.now, "z", []Message{{Kind: Value, Lo: next, Hi: next + 1, Value: []byte("evil")}, {Kind: Behind, Lo: 1 << 30}})
+		m.Step(c.now, "z", []Message{
+			{Kind: Value, Lo: next, Hi: next + 1, Value: []byte("evil")},
+			{Kind: Behind, Lo: 1 << 30},
+		})
 		c.pass(20 * time.Millisecond)
 		assert.T(t, m.catchUp.source == nil && m.out.Snapshot == "")
 	}
@@ -34,24 +37,30 @@ func TestRegisteredNodeMayBeSource(t *testing.T) {
 	m.LinkUp(c.now, "f")
 	m.Vouch("f", true)
 	for range 20 {
-		m.Step(c.now, "f", []Message{{Kind: Beat, Lo: 2, Hi: 2}, {Kind: Value, Lo: 1, Hi: 2, Value: []byte("v")}, {Kind: Value, Lo: 2, Hi: 3}})
+		m.Step(c.now, "f", []Message{
+			{Kind: Beat, Lo: 2, Hi: 2},
+			{Kind: Value, Lo: 1, Hi: 2, Value: []byte("v")},
+			{Kind: Value, Lo: 2, Hi: 3},
+		})
 		c.pass(20 * time.Millisecond)
 	}
 	assert.Equal(t, []Entry{{1, []byte("v")}}, c.logs["a"])
 }
 
-// TestFutureMemberFollows: a node that is a member from a later seqn on needs a source until then, because the members do not
-// ask it to vote.
+// TestFutureMemberFollows: a node that is a member from a later seqn on needs a source until then,
+// because the members do not ask it to vote.
 func TestFutureMemberFollows(t *testing.T) {
-	m, err := New(Config{Self: "d", Alpha: 64}, State{Configs: []Membership{{From: 1, Members: []ID{"a", "b"}}, {From: 9, Members: []ID{"a", "b", "d"}}}})
+	m, err := New(Config{Self: "d", Alpha: 64}, State{
+		Configs: []Membership{{From: 1, Members: []ID{"a", "b"}}, {From: 9, Members: []ID{"a", "b", "d"}}},
+	})
 	assert.Equal(t, nil, err)
 	m.LinkUp(1, "a")
 	m.Tick(2)
 	assert.T(t, m.catchUp.source != nil)
 }
 
-// TestFollowerWithoutMembers: a follower catches up with the others although it knows no living member, and its window holds nothing
-// but nops.
+// TestFollowerWithoutMembers: a follower catches up with the others although it knows no living
+// member, and its window holds nothing but nops.
 func TestFollowerWithoutMembers(t *testing.T) {
 	m, err := New(Config{Self: "f", Alpha: 64}, State{Configs: []Membership{{From: 1, Members: []ID{"dead", "gone"}}}})
 	assert.Equal(t, nil, err)
@@ -72,7 +81,8 @@ func TestFollowersSpread(t *testing.T) {
 	const followers = 60
 	sources := map[ID]int{}
 	for i := range followers {
-		f, err := New(Config{Self: fmt.Sprintf("f%02d", i), Alpha: 64, Seed: uint64(i)}, State{Configs: c.ms["a"].Configs()})
+		f, err := New(Config{Self: fmt.Sprintf("f%02d", i), Alpha: 64, Seed: uint64(i)},
+			State{Configs: c.ms["a"].Configs()})
 		assert.Equal(t, nil, err)
 		for _, id := range []ID{"a", "b", "c"} {
 			f.LinkUp(c.now, id)
@@ -80,6 +90,7 @@ func TestFollowersSpread(t *testing.T) {
 		f.Tick(c.now)
 		sources[f.catchUp.source.id]++
 	}
+
 	for id, n := range sources {
 		assert.T(t, n > followers/6 && n < followers/2, id, n)
 	}

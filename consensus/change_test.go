@@ -26,6 +26,7 @@ func newMail(c *cluster, seed uint64) *mail {
 			}
 		}
 	}
+
 	c.drop = func(from, to ID, msg *Message) bool {
 		way := [2]ID{from, to}
 		m.wait[way] = append(m.wait[way], *msg)
@@ -69,10 +70,16 @@ func TestChangeWaitsForNothing(t *testing.T) {
 		for _, id := range old {
 			c.ms[id].Vouch("d", true)
 		}
+
 		c.pass(time.Duration(seed%8) * 2 * time.Millisecond) // varies the time of the heartbeats
 		m := newMail(c, seed)
 		by := c.ids[seed%4]
-		c.change = map[string][]ID{string(by) + "-1": {"b", "c"}, string(by) + "-2": old, string(by) + "-3": {"b", "c", "d"}}
+		c.change = map[string][]ID{
+			string(by) + "-1": {"b", "c"},
+			string(by) + "-2": old,
+			string(by) + "-3": {"b", "c", "d"},
+		}
+
 		for key := uint64(1); key <= 4; key++ {
 			for _, id := range c.ids {
 				c.propose(id, key)

@@ -6,8 +6,9 @@ import "slices"
 // effect.
 const MaxMembers = 16
 
-// The members are files in the tree. A change at s is an ordinary write, and takes effect at s + alpha. That entry counts as in use, so
-// all members skip to it at once. A snapshot at a contains the configs of (a, a + alpha], because the tree at a does not have them.
+// The members are files in the tree. A change at s is an ordinary write, and takes effect at s +
+// alpha. That entry counts as in use, so all members skip to it at once. A snapshot at a contains
+// the configs of (a, a + alpha], because the tree at a does not have them.
 
 // Membership is the set of members from a seqn on.
 type Membership struct {
@@ -34,7 +35,8 @@ func (c *config) coordinator(s, r int64) *node {
 	return c.nodes[(s+r-1)%int64(len(c.nodes))]
 }
 
-// nextOwned returns the lowest seqn from s on that belongs to this node, which must be a member, if all belong to c.
+// nextOwned returns the lowest seqn from s on that belongs to this node, which must be a member, if
+// all belong to c.
 func (c *config) nextOwned(s int64) int64 {
 	n := int64(len(c.nodes))
 	return s + ((int64(c.self)-s)%n+n)%n
@@ -81,6 +83,7 @@ func (m *Machine) addConfig(ms Membership) {
 	if len(ids) == 0 || len(ids) > MaxMembers {
 		return
 	}
+
 	c := config{from: ms.From, self: slices.Index(ids, m.cfg.Self)}
 	for _, id := range ids {
 		x := m.nodeByID(id)
@@ -89,6 +92,7 @@ func (m *Machine) addConfig(ms Membership) {
 		}
 		c.nodes = append(c.nodes, x)
 	}
+
 	if n := len(m.configs); n > 0 {
 		last := &m.configs[n-1]
 		if c.from <= last.from {

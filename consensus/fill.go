@@ -1,19 +1,21 @@
 package consensus
 
-// The log is applied in order, so a silent member stops all writes until the others fill its slots. A node suspects a
-// member that was silent for fill, lost its connection, does not hear this node, or is behind its window: see
-// updateLiveness.
+// The log is applied in order, so a silent member stops all writes until the others fill its slots.
+// A node suspects a member that was silent for fill, lost its connection, does not hear this node,
+// or is behind its window: see updateLiveness.
 //
-//   - A stuck entry: after fill the members fill it, and the slots of all suspects. They start one after the other, and
-//     back off at random, so that they do not block each other (TestScriptKillFarApart).
-//   - Ahead of use: a partitioned member has two-way links with fewer than a majority. The lowest healthy member fills
-//     its slots up to half a window ahead. So a dead member costs one pause, and nothing after it
-//     (TestDeadMemberIsFilledAhead).
-//   - A broken link: members relay what they learn to those that do not hear its source. So two members without a link
-//     between them delay no write: see relayValue.
-//   - A member that returns finds its next slots filled. The first REJECT names all of them, and it continues above them:
-//     see isContested.
-//   - Any suspicion, also a wrong one, can turn up to alpha/2 entries into nops. Revisions then jump by up to 8,192.
+//   - A stuck entry: after fill the members fill it, and the slots of all suspects. They start one
+//     after the other, and back off at random, so that they do not block each other
+//     (TestScriptKillFarApart).
+//   - Ahead of use: a partitioned member has two-way links with fewer than a majority. The lowest
+//     healthy member fills its slots up to half a window ahead. So a dead member costs one pause,
+//     and nothing after it (TestDeadMemberIsFilledAhead).
+//   - A broken link: members relay what they learn to those that do not hear its source. So two
+//     members without a link between them delay no write: see relayValue.
+//   - A member that returns finds its next slots filled. The first REJECT names all of them, and it
+//     continues above them: see isContested.
+//   - Any suspicion, also a wrong one, can turn up to alpha/2 entries into nops. Revisions then
+//     jump by up to 8,192.
 
 // filling is the part of a Machine with the rounds that fill slots which their owners do not use.
 type filling struct {
@@ -90,14 +92,15 @@ func (m *Machine) fillStalled() {
 }
 
 // fillTimeout returns how long s may stay unlearned before this node fills it: Config.Fill for the
-// first healthy member, and half of that more for each one after it. While the owner is healthy, it may
-// be far away.
+// first healthy member, and half of that more for each one after it. While the owner is healthy, it
+// may be far away.
 func (m *Machine) fillTimeout(s int64) int64 {
 	c := m.configs.at(s)
 	fill, turn := int64(m.cfg.Fill), int64(0)
 	if !m.isSuspect(c.owner(s)) {
 		fill = m.answerWait()
 	}
+
 	for _, x := range c.nodes {
 		if x == m.self {
 			break
@@ -106,6 +109,7 @@ func (m *Machine) fillTimeout(s int64) int64 {
 			turn++
 		}
 	}
+
 	if m.isAppliedElsewhere(s) {
 		turn += 4 // another node has it, and requestStream asks for it
 	}
@@ -140,6 +144,7 @@ func (m *Machine) repeatUnanswered() {
 	if !m.filling.active && m.learnedIndex >= m.highestInUse {
 		return // up to coordinated there are only unused slots of healthy members
 	}
+
 	m.filling.active = false
 	for s, in := range m.win.instances(m.win.lo, min(m.filling.coordinated, m.win.hi)) {
 		if m.win.isLearned(s) || in.coord.round == 0 {
@@ -188,6 +193,7 @@ func (m *Machine) repeatRound(s int64, in *instance) {
 	if in.coord.nominated {
 		msg.Kind, msg.Value, done = Nominate, in.coord.cval, in.coord.votes
 	}
+
 	c := m.configs.at(s)
 	clear := in.coord.clearVoters(len(c.nodes))
 	for i, x := range c.nodes {
@@ -195,7 +201,8 @@ func (m *Machine) repeatRound(s int64, in *instance) {
 		case !done.has(i):
 			m.send(x, msg)
 		case in.coord.votes.has(i) && !clear.has(i):
-			m.send(x, Message{Kind: Invite, Lo: s, Hi: s + 1, Round: in.coord.round}) // asks for its present read lease holders
+			// asks for its present read lease holders
+			m.send(x, Message{Kind: Invite, Lo: s, Hi: s + 1, Round: in.coord.round})
 		}
 	}
 }

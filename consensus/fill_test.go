@@ -17,6 +17,7 @@ func TestLargeValueIsNotRepeatedInHaste(t *testing.T) {
 		}
 		return msg.Kind == Nominate || msg.Kind == Invite
 	}
+
 	c.ms["a"].Propose(c.now, 1, make([]byte, 1<<20))
 	c.pass(100 * time.Millisecond)
 	assert.Equal(t, 2, nominated)
@@ -52,9 +53,9 @@ func TestBackOffOncePerMessage(t *testing.T) {
 	assert.Equal(t, int64(DefaultFill)/4, m.filling.delay)
 }
 
-// TestFilledSlotsKeepNobodyAwake: the slots of a dead member are filled far ahead of use. Between them are unused slots of the
-// others, so the log does not get there. Once all rounds are answered, the nodes wake up for heartbeats only. That
-// also holds when the member returns.
+// TestFilledSlotsKeepNobodyAwake: the slots of a dead member are filled far ahead of use. Between
+// them are unused slots of the others, so the log does not get there. Once all rounds are answered,
+// the nodes wake up for heartbeats only. That also holds when the member returns.
 func TestFilledSlotsKeepNobodyAwake(t *testing.T) {
 	c := newCluster(t, 1024, "a", "b", "c")
 	c.propose("a", 1)
@@ -77,8 +78,8 @@ func TestFilledSlotsKeepNobodyAwake(t *testing.T) {
 	assert.T(t, ticks <= 3*most+most/5, ticks, most)
 }
 
-// TestOwnerHearsOfFilledSlots: the others filled the slots of a member that was cut off, and it did not hear that. Its next
-// mutation takes two attempts, and not one for each slot.
+// TestOwnerHearsOfFilledSlots: the others filled the slots of a member that was cut off, and it did
+// not hear that. Its next mutation takes two attempts, and not one for each slot.
 func TestOwnerHearsOfFilledSlots(t *testing.T) {
 	c := newCluster(t, 256, "a", "b", "c")
 	c.drop = func(from, to ID, _ *Message) bool { return from == "a" || to == "a" }
@@ -93,13 +94,15 @@ func TestOwnerHearsOfFilledSlots(t *testing.T) {
 		}
 		return false
 	}
+
 	c.propose("a", 2)
 	c.pass(5 * DefaultFill)
 	c.mustEnd("a", 2, OK)
 	assert.T(t, attempts <= 3, attempts)
 }
 
-// TestFilledSlotsShareALearn: the slots of e are filled beside those of d, which were filled before. They need few messages.
+// TestFilledSlotsShareALearn: the slots of e are filled beside those of d, which were filled
+// before. They need few messages.
 func TestFilledSlotsShareALearn(t *testing.T) {
 	c := newCluster(t, 1024, "a", "b", "c", "d", "e")
 	c.propose("a", 1)
@@ -113,6 +116,7 @@ func TestFilledSlotsShareALearn(t *testing.T) {
 		}
 		return false
 	}
+
 	c.kill("e")
 	c.pass(2 * DefaultFill)
 	m, filled := c.ms["b"], 0

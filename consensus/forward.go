@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// forwards is the part of a Machine with the mutations that another node nominates for this one's clients.
+// forwards is the part of a Machine with the mutations that another node nominates for this one's
+// clients.
 type forwards struct {
 	writesTo   *node               // the node that nominates the mutations of this node's clients; nil: none so far
 	waitsSince int64               // when writesTo was to change, and mutations were under way; or 0
@@ -27,13 +28,13 @@ func (m *Machine) isFollower() bool {
 	return true
 }
 
-// chooseNominator returns the node that is to nominate the mutations of this node's clients: this node
-// itself, or a member to which they are forwarded. A follower forwards them, and so does a slow member,
-// because its own rounds would delay the writes of all others. chooseNominator returns nil if there is no
-// such node now.
+// chooseNominator returns the node that is to nominate the mutations of this node's clients: this
+// node itself, or a member to which they are forwarded. A follower forwards them, and so does a
+// slow member, because its own rounds would delay the writes of all others. chooseNominator returns
+// nil if there is no such node now.
 //
-// The nominator changes only when no mutation is under way, so those of one connection stay in order. This
-// does not hold if an answer takes too long.
+// The nominator changes only when no mutation is under way, so those of one connection stay in
+// order. This does not hold if an answer takes too long.
 func (m *Machine) chooseNominator() *node {
 	to := m.self
 	if m.isFollower() || m.isLastinglySlow(m.self) {
@@ -55,8 +56,8 @@ func (m *Machine) chooseNominator() *node {
 	return to
 }
 
-// writesUnderWay reports whether a mutation that another node nominates now could enter the log before one that this node
-// nominated or forwarded.
+// writesUnderWay reports whether a mutation that another node nominates now could enter the log
+// before one that this node nominated or forwarded.
 func (m *Machine) writesUnderWay() bool {
 	return m.learnedIndex < m.lastNominated || len(m.forwards.open) > 0
 }
@@ -75,8 +76,8 @@ func (m *Machine) forward(p *proposal, x *node) bool {
 	return true
 }
 
-// forwardTarget returns a member that accepts mutations. It stays the same while it does. A slow member
-// is chosen only by a follower that hears no other one.
+// forwardTarget returns a member that accepts mutations. It stays the same while it does. A slow
+// member is chosen only by a follower that hears no other one.
 func (m *Machine) forwardTarget() *node {
 	if x := m.forwards.via; x != nil && x.pace < slow && m.acceptsForwards(x) && m.isMember(x) {
 		return x
@@ -126,8 +127,9 @@ func (m *Machine) refuseQueued(x *node) {
 	}
 }
 
-// overtakes reports whether a forwarded mutation left its sender before the refusal of the given number arrived there. If it was
-// accepted, it would enter the log before the refused one. Released nodes do not say what arrived.
+// overtakes reports whether a forwarded mutation left its sender before the refusal of the given
+// number arrived there. If it was accepted, it would enter the log before the refused one. Released
+// nodes do not say what arrived.
 func (msg *Message) overtakes(refusal int64) bool { return msg.Round > 0 && msg.Round <= refusal }
 
 // refuseForward refuses p, which another node forwarded and this one did not nominate.

@@ -36,6 +36,7 @@ func TestPassedBytesAreBounded(t *testing.T) {
 		most = max(most, m.forwards.bytes)
 		return false
 	}
+
 	for key := range uint64(40) {
 		m.Propose(c.now, key, make([]byte, 1<<20))
 	}
@@ -62,6 +63,7 @@ func TestEndedProposalsAreLetGo(t *testing.T) {
 		}
 		return false
 	}
+
 	f.Propose(c.now, 1, []byte("hung"))
 	c.run()
 	for key := range uint64(5000) {
@@ -69,6 +71,7 @@ func TestEndedProposalsAreLetGo(t *testing.T) {
 		c.run()
 		f.Tick(c.now)
 	}
+
 	kept := 0
 	for _, p := range f.proposals.deadlines.items[f.proposals.deadlines.head:] {
 		kept += len(p.value)

@@ -2,11 +2,13 @@ package consensus
 
 import "slices"
 
-// Nodes apply a membership change at different times. The first one sends messages about seqns beyond the windows of
-// the others, perhaps as a member that they do not know yet. They store these messages until their windows reach the
-// seqns. If the messages were dropped, the change would wait for the next heartbeats, after which they are repeated.
+// Nodes apply a membership change at different times. The first one sends messages about seqns
+// beyond the windows of the others, perhaps as a member that they do not know yet. They store these
+// messages until their windows reach the seqns. If the messages were dropped, the change would wait
+// for the next heartbeats, after which they are repeated.
 
-// The limits of the stored messages. Messages above them are dropped, and repeated by their senders.
+// The limits of the stored messages. Messages above them are dropped, and repeated by their
+// senders.
 const (
 	maxFuture      = 4096
 	maxFutureBytes = 4 << 20 // of values

@@ -17,10 +17,12 @@ func FuzzStep(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		senders := []ID{"a", "c", "d", "stranger"}
 		for _, id := range senders {
 			m.LinkUp(1, id)
 		}
+
 		now := int64(1)
 		for ; len(data) >= 8; data = data[8:] {
 			msg := fuzzMessage(data)
@@ -43,8 +45,14 @@ func FuzzStep(f *testing.F) {
 
 func fuzzMessage(b []byte) Message {
 	msg := Message{
-		Kind: Kind(b[0] % 20), Lo: int64(b[1] % 40), Round: int64(b[3] % 8), VRound: int64(b[4] % 8), Num: int64(b[5]), Flag: b[6]&1 != 0,
+		Kind:   Kind(b[0] % 20),
+		Lo:     int64(b[1] % 40),
+		Round:  int64(b[3] % 8),
+		VRound: int64(b[4] % 8),
+		Num:    int64(b[5]),
+		Flag:   b[6]&1 != 0,
 	}
+
 	msg.Hi = msg.Lo + int64(b[2]%6)
 	if b[6]&2 != 0 {
 		msg.Value = []byte("value")

@@ -46,15 +46,17 @@ func (m *Machine) nextTick() int64 {
 func (m *Machine) workPending() bool {
 	filling := m.filling.active && m.learnedIndex < m.filling.coordinated
 	return filling || m.learnedIndex < max(m.highestInUse, m.highestVoted) || m.lastToApply() > m.applied ||
-		m.proposals.queue.len() > 0 || len(m.reading.waiting) > 0 || len(m.reading.questions) > 0 || m.catchUp.lackingFrom != nil || m.isBehind()
+		m.proposals.queue.len() > 0 || len(m.reading.waiting) > 0 || len(m.reading.questions) > 0 ||
+		m.catchUp.lackingFrom != nil || m.isBehind()
 }
 
-// An idle node costs little but its wake-ups, after which the processor's caches are cold. So an idle cluster sends
-// half as many heartbeats, and all nodes send theirs at the same time: the lowest healthy member sets the pace, and
-// the others send theirs when its heartbeat arrives.
+// An idle node costs little but its wake-ups, after which the processor's caches are cold. So an
+// idle cluster sends half as many heartbeats, and all nodes send theirs at the same time: the
+// lowest healthy member sets the pace, and the others send theirs when its heartbeat arrives.
 //
-// While there are writes, each node sends its heartbeats at random times. Otherwise those to a member that is stopped and
-// continued all the time could always arrive while it runs, and its answers would look quick.
+// While there are writes, each node sends its heartbeats at random times. Otherwise those to a
+// member that is stopped and continued all the time could always arrive while it runs, and its
+// answers would look quick.
 
 // busyBeatInterval returns the time between two heartbeats while there is work.
 func (m *Machine) busyBeatInterval() int64 { return int64(m.cfg.Fill) / 4 }
@@ -67,9 +69,9 @@ func (m *Machine) beatInterval() int64 {
 	return m.busyBeatInterval()
 }
 
-// grantsAreFast reports whether grants arrive soon enough for half as many heartbeats. While this node reads, each
-// heartbeat requests a read lease, which counts for 0.675 fill from then on. The next one comes
-// fill/2 later, and its grant must arrive before the read lease ends.
+// grantsAreFast reports whether grants arrive soon enough for half as many heartbeats. While this
+// node reads, each heartbeat requests a read lease, which counts for 0.675 fill from then on. The
+// next one comes fill/2 later, and its grant must arrive before the read lease ends.
 func (m *Machine) grantsAreFast() bool {
 	return m.health.nearest.usual <= int64(m.cfg.Fill)/16
 }
@@ -118,8 +120,17 @@ func (m *Machine) onBeat(x *node, msg *Message) {
 // sendBeat queues a heartbeat for x.
 func (m *Machine) sendBeat(x *node) {
 	x.wantBeat = false
-	m.send(x, Message{Kind: Beat, Lo: m.applied, Hi: m.highestInUse, IDs: m.health.heard, VRound: m.health.paces.low, Round: m.health.paces.high,
-		Flag: m.highestInUse > m.win.hi, Num: m.readLeaseRequest()})
+	m.send(x,
+		Message{
+			Kind:   Beat,
+			Lo:     m.applied,
+			Hi:     m.highestInUse,
+			IDs:    m.health.heard,
+			VRound: m.health.paces.low,
+			Round:  m.health.paces.high,
+			Flag:   m.highestInUse > m.win.hi,
+			Num:    m.readLeaseRequest(),
+		})
 }
 
 // sendDueBeats sends heartbeats to all nodes if they are due, or if this node hears other members
@@ -131,6 +142,7 @@ func (m *Machine) sendDueBeats() {
 			now = append(now, x.id)
 		}
 	}
+
 	m.beats.hears = now
 	same := slices.Equal(now, m.health.heard)
 	if same && !m.beats.early && m.now < m.beatDue()-m.beatSlack() {
@@ -139,12 +151,14 @@ func (m *Machine) sendDueBeats() {
 	if !same {
 		m.health.heard = append([]ID(nil), now...) // messages refer to the previous list
 	}
+
 	m.beats.sentAt, m.beats.early = m.now, false
 	m.writes = [2]int64{0, max(m.writes[0], m.writes[1]*7/8)}
 	m.beats.shift = 0
 	if m.hasLoad() {
 		m.beats.shift = m.rand.Int64N(m.busyBeatInterval()/2) - m.busyBeatInterval()/4
 	}
+
 	m.judgePaces()
 	for _, x := range m.nodes {
 		m.sendBeat(x)
@@ -217,8 +231,8 @@ func (m *Machine) setLinked(x *node, linked bool) {
 	m.updateLiveness()
 }
 
-// setReport sets what x's heartbeat says: which members x hears, their paces, and whether it knows of
-// use beyond its window.
+// setReport sets what x's heartbeat says: which members x hears, their paces, and whether it knows
+// of use beyond its window.
 func (m *Machine) setReport(x *node, hears []ID, paces paceSet, beyond bool) {
 	if x.outsideWindow == beyond && x.paces == paces && slices.Equal(x.hears, hears) {
 		return
@@ -245,11 +259,13 @@ func (m *Machine) updateLiveness() {
 			}
 		}
 	}
+
 	for i := range m.configs {
 		m.updatePaces(&m.configs[i])
 	}
 	for _, x := range c.nodes {
-		if !x.partitioned && !m.isSuspect(x) && (m.filling.slotFiller == nil || m.filling.slotFiller.pace == slow && x.pace < slow) {
+		if !x.partitioned && !m.isSuspect(x) &&
+			(m.filling.slotFiller == nil || m.filling.slotFiller.pace == slow && x.pace < slow) {
 			m.filling.slotFiller = x
 		}
 	}

@@ -32,6 +32,7 @@ func (c *cluster) idle(d time.Duration, late int64, check func()) (ticks int) {
 		c.ms[id].beats.sentAt = 0 // it sends a heartbeat now, not together with the others
 		c.ms[id].Tick(c.now)
 	}
+
 	for end := c.now + int64(d); c.now < end; {
 		c.now += ms
 		for i, id := range c.ids {
@@ -46,8 +47,8 @@ func (c *cluster) idle(d time.Duration, late int64, check func()) (ticks int) {
 	return ticks
 }
 
-// TestIdleClusterKeepsReadLeases: there are no more ticks than heartbeats, though the ticks are late,
-// and all nodes can always read by their read leases.
+// TestIdleClusterKeepsReadLeases: there are no more ticks than heartbeats, though the ticks are
+// late, and all nodes can always read by their read leases.
 func TestIdleClusterKeepsReadLeases(t *testing.T) {
 	for _, ids := range [][]ID{{"a", "b", "c"}, {"a", "b", "c", "d", "e"}} {
 		c := newCluster(t, 64, ids...)
@@ -101,6 +102,7 @@ func TestDistantNodesKeepTheirPace(t *testing.T) {
 			}
 			return true
 		}
+
 		c.idle(3*time.Second, 0, func() {
 			for len(coming) > 0 && coming[0].at <= c.now {
 				l := coming[0]
@@ -111,6 +113,7 @@ func TestDistantNodesKeepTheirPace(t *testing.T) {
 				assert.T(t, way > 12 || c.now < settled || c.mayRead(id), way, id)
 			}
 		})
+
 		every := DefaultFill / 4
 		if way == 0 {
 			every = DefaultFill / 2
@@ -176,7 +179,9 @@ func TestReportedCutIsRelayedAtOnce(t *testing.T) {
 	m := c.ms["a"]
 	next := m.applied + 1
 	told := func() bool {
-		return slices.ContainsFunc(m.nodeByID("c").out, func(msg Message) bool { return msg.Kind == Value && msg.Lo == next })
+		return slices.ContainsFunc(m.nodeByID("c").out, func(msg Message) bool {
+			return msg.Kind == Value && msg.Lo == next
+		})
 	}
 	m.Step(c.now, "c", []Message{{Kind: Beat, Lo: m.applied, Hi: m.applied, IDs: []ID{"a"}}})
 	assert.T(t, !told())

@@ -33,6 +33,7 @@ func (m *Machine) Info() Info {
 		Member: c.self >= 0, Writable: !m.isFollower(),
 		Quorum: quorum(c), Contradictions: m.contradictions,
 	}
+
 	for _, x := range c.nodes {
 		mi := MemberInfo{ID: x.id, Heard: x.heard, Links: m.countLinks(c, x), Suspect: m.isSuspect(x),
 			Slow: m.isLastinglySlow(x), Answer: x.answers.usual, Applied: x.applied}
@@ -41,6 +42,7 @@ func (m *Machine) Info() Info {
 		}
 		info.Members = append(info.Members, mi)
 	}
+
 	for _, x := range m.nodes {
 		if x == m.self || !x.linked || !x.vouched || m.isMember(x) {
 			continue

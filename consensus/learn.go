@@ -12,6 +12,7 @@ func (m *Machine) learnValue(s int64, v []byte, src *node) {
 		}
 		return
 	}
+
 	m.win.setLearned(s)
 	if v != nil {
 		m.win.at(s).value = v
@@ -58,6 +59,7 @@ func (m *Machine) onLearn(x *node, msg *Message) {
 			m.catchUp.lackingFrom = x
 		}
 	}
+
 	if !msg.Flag {
 		return
 	}
@@ -68,7 +70,8 @@ func (m *Machine) onLearn(x *node, msg *Message) {
 	}
 }
 
-// onValue records values that x learned. With Flag, x told them only this node, which relays them as it does with skips.
+// onValue records values that x learned. With Flag, x told them only this node, which relays them
+// as it does with skips.
 func (m *Machine) onValue(x *node, msg *Message) {
 	x.wantSkip = x.wantSkip || msg.Value != nil
 	for s := max(msg.Lo, m.win.lo); s < min(msg.Hi, m.win.hi+1); s++ {
@@ -81,10 +84,12 @@ func (m *Machine) onValue(x *node, msg *Message) {
 }
 
 // announceChosen sends LEARN for the slots that were chosen since the last call, with this node as
-// the coordinator. It is called at the end of a batch of input, when the skips that came with the votes are known.
+// the coordinator. It is called at the end of a batch of input, when the skips that came with the
+// votes are known.
 //
-// A LEARN for a mutation also covers the nops directly below it. A filled slot needs no such cover, because nobody told
-// its coordinator alone about skips. So one LEARN announces all slots that were filled together.
+// A LEARN for a mutation also covers the nops directly below it. A filled slot needs no such cover,
+// because nobody told its coordinator alone about skips. So one LEARN announces all slots that were
+// filled together.
 //
 // With Flag, send merges only adjacent ranges, so while all members write, each write has a message
 // of its own. Without Flag there would be fewer, but the simulator finds schedules in which a
@@ -108,20 +113,22 @@ func (m *Machine) announceChosen() {
 	m.chosen = m.chosen[:0]
 }
 
-// isClearTo reports whether the member at a place learns the value of round 1 by its own vote, as far as this node knows: see isChosenBy.
-// If that vote is still to come, and names a read lease, onVote sends the LEARN.
+// isClearTo reports whether the member at a place learns the value of round 1 by its own vote, as
+// far as this node knows: see isChosenBy. If that vote is still to come, and names a read lease,
+// onVote sends the LEARN.
 func (co *coordinator) isClearTo(c *config, place int) bool {
 	voters := members(0).with(c.self).with(place)
 	held := members(co.held[c.self] | co.held[place])
 	return co.round == 1 && voters.majority(len(c.nodes)) && held&^voters == 0
 }
 
-// tellNopsBelow tells the members of c the nops below s that their owners may have told only this node. The LEARN for s
-// covers those since this node's previous slot: tellNopsBelow returns the first one of these, or s if there are none.
+// tellNopsBelow tells the members of c the nops below s that their owners may have told only this
+// node. The LEARN for s covers those since this node's previous slot: tellNopsBelow returns the
+// first one of these, or s if there are none.
 //
-// There are further ones if this node passed over slots that it had skipped ahead of use. It goes down to the previous mutation,
-// whose coordinator announces the nops below it. It does not repeat what it has announced itself. For a skip that arrives later see
-// relaySkip.
+// There are further ones if this node passed over slots that it had skipped ahead of use. It goes
+// down to the previous mutation, whose coordinator announces the nops below it. It does not repeat
+// what it has announced itself. For a skip that arrives later see relaySkip.
 func (m *Machine) tellNopsBelow(s int64, c *config) (covered int64) {
 	bottom := max(m.announcedTo, m.log.floor, c.from-1)
 	m.announcedTo = max(m.announcedTo, s)
@@ -129,6 +136,7 @@ func (m *Machine) tellNopsBelow(s int64, c *config) (covered int64) {
 	for covered-1 > max(bottom, s-int64(len(c.nodes))) && m.isNop(covered-1) {
 		covered--
 	}
+
 	if !m.anyUntold(c, covered, s) {
 		covered = s
 	}
@@ -136,6 +144,7 @@ func (m *Machine) tellNopsBelow(s int64, c *config) (covered int64) {
 	for lo-1 > bottom && !m.isMutation(lo-1) {
 		lo--
 	}
+
 	for ; lo < covered; lo++ {
 		hi := lo
 		for hi < covered && m.isNop(hi) {
@@ -149,8 +158,9 @@ func (m *Machine) tellNopsBelow(s int64, c *config) (covered int64) {
 	return covered
 }
 
-// tellNopsAhead tells the members of c the nops below s, at which this node is about to nominate a mutation, if all of them are known
-// down to the previous mutation. Then a member that learns the mutation when it votes can apply it at once.
+// tellNopsAhead tells the members of c the nops below s, at which this node is about to nominate a
+// mutation, if all of them are known down to the previous mutation. Then a member that learns the
+// mutation when it votes can apply it at once.
 func (m *Machine) tellNopsAhead(s int64, c *config) {
 	bottom := max(m.announcedTo, m.log.floor, c.from-1)
 	lo := s

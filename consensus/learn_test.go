@@ -47,12 +47,14 @@ func TestNopsThatAreToldAreNops(t *testing.T) {
 			}
 			return false
 		}
+
 		for key := range uint64(30) {
 			c.propose(c.ids[r.IntN(3)], key)
 			for range r.IntN(5) {
 				c.drive(c.ids[r.IntN(3)])
 			}
 		}
+
 		c.run()
 		assert.Equal(t, 30, len(c.logs["a"]), seed)
 		for _, e := range c.logs["a"] {
@@ -61,8 +63,8 @@ func TestNopsThatAreToldAreNops(t *testing.T) {
 	}
 }
 
-// With three members, the writer and one other are a quorum. So the others apply a lone write when they vote, without LEARN, unless a
-// member with a read lease may not know the write yet.
+// With three members, the writer and one other are a quorum. So the others apply a lone write when
+// they vote, without LEARN, unless a member with a read lease may not know the write yet.
 func TestVotersLearn(t *testing.T) {
 	for name, c := range map[string]struct {
 		*cluster
@@ -77,10 +79,12 @@ func TestVotersLearn(t *testing.T) {
 				c.propose("a", key+1)
 				c.run()
 			}
+
 			before := map[ID]int{}
 			for _, id := range c.ids {
 				before[id] = len(c.logs[id])
 			}
+
 			c.drop = func(_, _ ID, msg *Message) bool { return msg.Kind == Learn }
 			c.propose("a", 10)
 			c.run()
@@ -88,6 +92,7 @@ func TestVotersLearn(t *testing.T) {
 			for _, id := range c.ids[1:] {
 				assert.Equal(t, before[id]+c.applied, len(c.logs[id]), id)
 			}
+
 			c.drop = nil
 			c.pass(2 * DefaultFill)
 			for _, id := range c.ids {
@@ -97,7 +102,8 @@ func TestVotersLearn(t *testing.T) {
 	}
 }
 
-// After a lone write, the others have learned it by their votes. So LEARN waits for the next write, or for the next heartbeat.
+// After a lone write, the others have learned it by their votes. So LEARN waits for the next write,
+// or for the next heartbeat.
 func TestLearnWaits(t *testing.T) {
 	c := withoutReads(t, "a", "b", "c")
 	sent := map[Kind]int{}
@@ -107,6 +113,7 @@ func TestLearnWaits(t *testing.T) {
 		}
 		return false
 	}
+
 	for key := range uint64(9) {
 		clear(sent)
 		c.propose("a", key+1)
@@ -117,6 +124,7 @@ func TestLearnWaits(t *testing.T) {
 			assert.Equal(t, int(key)+1, len(c.logs[id]), id)
 		}
 	}
+
 	clear(sent)
 	c.run()
 	assert.Equal(t, 0, len(sent))

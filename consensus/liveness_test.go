@@ -26,6 +26,7 @@ func TestLivenessIsUpdated(t *testing.T) {
 	for _, name := range []string{"linked", "hears", "outsideWindow", "configs", "nodes"} {
 		assert.T(t, slices.ContainsFunc(inputs, func(f *types.Var) bool { return f.Name() == name }), name)
 	}
+
 	checked := 0
 	for f := range p.bodies {
 		for _, field := range p.fieldsAssignedBy(f) {
@@ -34,7 +35,8 @@ func TestLivenessIsUpdated(t *testing.T) {
 			}
 			checked++
 			if !p.updates(f, update, map[*types.Func]bool{}) {
-				t.Errorf("%s assigns %s, on which liveness depends, and does not call updateLiveness", f.Name(), field.Name())
+				t.Errorf("%s assigns %s, on which liveness depends, and does not call updateLiveness",
+					f.Name(), field.Name())
 			}
 		}
 	}
@@ -69,7 +71,12 @@ func parsePackage(t *testing.T) *source {
 		assert.Equal(t, nil, err)
 		files = append(files, f)
 	}
-	p := &source{info: types.Info{Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}}, bodies: map[*types.Func]*ast.BlockStmt{}}
+
+	p := &source{
+		info:   types.Info{Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}},
+		bodies: map[*types.Func]*ast.BlockStmt{},
+	}
+
 	config := types.Config{Importer: noPackages{}, Error: func(error) {}}
 	_, _ = config.Check("consensus", fset, files, &p.info) // values from other packages have no type
 	for _, file := range files {
@@ -133,6 +140,7 @@ func (p *source) fieldsAssignedBy(f *types.Func) (fields []*types.Var) {
 		case *ast.IncDecStmt:
 			targets = []ast.Expr{n.X}
 		}
+
 		for _, to := range targets {
 			if index, ok := to.(*ast.IndexExpr); ok {
 				to = index.X

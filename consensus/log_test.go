@@ -29,6 +29,7 @@ func TestLogComesInPieces(t *testing.T) {
 	for s := int64(2); s <= 148; s += 2 {
 		m.log.add(Entry{Seqn: s, Value: make([]byte, 68)})
 	}
+
 	m.log.trim(m.applied)
 	_, _, ok := m.Log(50, 1000)
 	assert.T(t, !ok, "50 is kept no more")

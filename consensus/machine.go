@@ -22,18 +22,23 @@ const (
 // Config configures a Machine. All members of a cluster must have the same Alpha. A zero field
 // means its default.
 type Config struct {
-	Self        ID            // not empty
-	Alpha       int64         // the size of the window, in seqns; in tests at least 4
-	Fill        time.Duration // how long a seqn in use may stay unlearned, and how long a member may be silent
-	ReadLease   time.Duration // the length of a read lease, at most Fill; by default 0.75 Fill; negative: no read leases
-	Timeout     time.Duration // how long a proposal or a read may take
-	Tick        time.Duration // a tick that is later than this means that this node was paused
-	MaxInflight int64         // bytes of own mutations that are nominated and not learned, and of those forwarded and not answered
-	LogBytes    int64         // bytes of applied mutations that are stored for nodes that are behind
-	LogSeqns    int64         // how many seqns are stored for them; by default 64 alpha
-	Seed        uint64        // for the random choice of delays and peers
-	PreferReads bool          // distant members keep their read leases, although writes wait for their votes
-	LeaseIdle   time.Duration // how long after its last read a member keeps requesting read leases; by default 16 Fill, or always if PreferReads is set
+	Self  ID            // not empty
+	Alpha int64         // the size of the window, in seqns; in tests at least 4
+	Fill  time.Duration // how long a seqn in use may stay unlearned, and how long a member may be silent
+	// the length of a read lease, at most Fill; by default 0.75 Fill; negative: no read leases
+	ReadLease time.Duration
+	Timeout   time.Duration // how long a proposal or a read may take
+	Tick      time.Duration // a tick that is later than this means that this node was paused
+	// bytes of own mutations that are nominated and not learned, and of those forwarded and not
+	// answered
+	MaxInflight int64
+	LogBytes    int64  // bytes of applied mutations that are stored for nodes that are behind
+	LogSeqns    int64  // how many seqns are stored for them; by default 64 alpha
+	Seed        uint64 // for the random choice of delays and peers
+	PreferReads bool   // distant members keep their read leases, although writes wait for their votes
+	// how long after its last read a member keeps requesting read leases; by default 16 Fill, or
+	// always if PreferReads is set
+	LeaseIdle time.Duration
 
 	// Lease is the earlier name of ReadLease, and counts if that is 0.
 	Lease time.Duration
@@ -42,7 +47,9 @@ type Config struct {
 // State is the initial state of a Machine. A snapshot contains it next to the tree.
 type State struct {
 	Applied int64
-	Configs []Membership // in ascending order; the first covers Applied+1, and together they cover (Applied, Applied+alpha]
+	// in ascending order; the first covers Applied+1, and together they cover (Applied,
+	// Applied+alpha]
+	Configs []Membership
 }
 
 // Entry is a learned mutation. Value must not be modified.
@@ -120,11 +127,12 @@ type Machine struct {
 	next          int64    // see owner.go
 	lastNominated int64    // the last slot at which this node nominated a mutation, or the seqn at which it began
 	wroteAt       [2]int64 // when this node nominated its last two mutations
-	writes        [2]int64 // how many mutations were applied since the last heartbeat, and usually are between two of them
-	votedNow      int64    // mutations of others for which this node voted since it last skipped slots
-	votedSince    int64    // the same since it last nominated one itself
-	announcedTo   int64    // the highest seqn that this node announced as a coordinator
-	chosen        []int64  // seqns that were chosen in a round of this node, and not announced
+	// how many mutations were applied since the last heartbeat, and usually are between two of them
+	writes      [2]int64
+	votedNow    int64   // mutations of others for which this node voted since it last skipped slots
+	votedSince  int64   // the same since it last nominated one itself
+	announcedTo int64   // the highest seqn that this node announced as a coordinator
+	chosen      []int64 // seqns that were chosen in a round of this node, and not announced
 
 	proposals proposals
 	forwards  forwards
@@ -149,6 +157,7 @@ func New(cfg Config, st State) (*Machine, error) {
 	if cfg.Alpha < 4 {
 		return nil, fmt.Errorf("consensus: alpha is %d, below 4", cfg.Alpha)
 	}
+
 	if err := st.validate(cfg.Alpha); err != nil {
 		return nil, err
 	}
@@ -160,6 +169,7 @@ func New(cfg Config, st State) (*Machine, error) {
 		log:      appliedLog{maxBytes: cfg.LogBytes, maxSeqns: cfg.LogSeqns},
 		win:      newWindow(st.Applied, cfg.Alpha),
 	}
+
 	m.self = m.nodeByID(cfg.Self)
 	m.startAt(st)
 	if others := len(m.nodes) - 1; others > 0 {
@@ -174,6 +184,7 @@ func (cfg Config) withDefaults() Config {
 			*v = d
 		}
 	}
+
 	def(&cfg.Alpha, DefaultAlpha)
 	def((*int64)(&cfg.Fill), int64(DefaultFill))
 	def((*int64)(&cfg.ReadLease), int64(cfg.Lease))
@@ -183,6 +194,7 @@ func (cfg Config) withDefaults() Config {
 	if cfg.PreferReads {
 		def((*int64)(&cfg.LeaseIdle), math.MaxInt64)
 	}
+
 	def((*int64)(&cfg.LeaseIdle), calmFills*int64(cfg.Fill))
 	def((*int64)(&cfg.Tick), int64(DefaultTick))
 	def(&cfg.MaxInflight, DefaultMaxInflight)
@@ -271,7 +283,8 @@ func (m *Machine) Vouch(id ID, known bool) {
 	}
 }
 
-// LearnsByVote says that the linked node id is of a release whose nodes can learn a value by their own vote. So it can wait for LEARN.
+// LearnsByVote says that the linked node id is of a release whose nodes can learn a value by their
+// own vote. So it can wait for LEARN.
 func (m *Machine) LearnsByVote(id ID) {
 	if x := m.byID[id]; x != nil {
 		x.learnsByVote = true
@@ -301,8 +314,9 @@ func (m *Machine) Read(now int64, key uint64) {
 	m.reading.waiting = append(m.reading.waiting, key)
 }
 
-// lastToApply returns the seqn up to which learned entries are applied. Nops ahead of use wait, because a window that moves ahead of use
-// would let members skip further. What another node has applied does not wait: if this node knows no living member, it hears of no use.
+// lastToApply returns the seqn up to which learned entries are applied. Nops ahead of use wait,
+// because a window that moves ahead of use would let members skip further. What another node has
+// applied does not wait: if this node knows no living member, it hears of no use.
 func (m *Machine) lastToApply() int64 {
 	use := m.highestInUse
 	for i := 0; use < m.learnedIndex && i < len(m.nodes); i++ {
@@ -313,9 +327,10 @@ func (m *Machine) lastToApply() int64 {
 	return min(m.learnedIndex, use)
 }
 
-// Entries returns what is learned and not applied, up to the highest use: the mutations in order. All other seqns up to to
-// are nops. If ok, the driver must apply them and call Applied before any other method. Then it
-// calls Entries again, since there may be more. entries is valid until Applied.
+// Entries returns what is learned and not applied, up to the highest use: the mutations in order.
+// All other seqns up to to are nops. If ok, the driver must apply them and call Applied before any
+// other method. Then it calls Entries again, since there may be more. entries is valid until
+// Applied.
 func (m *Machine) Entries() (entries []Entry, to int64, ok bool) {
 	m.nominateQueued()
 	m.skipUnused()
@@ -326,6 +341,7 @@ func (m *Machine) Entries() (entries []Entry, to int64, ok bool) {
 	if to <= m.applied {
 		return nil, 0, false
 	}
+
 	m.yielded = to
 	for s, in := range m.win.instances(m.applied+1, to) {
 		if in.value != nil {
@@ -343,6 +359,7 @@ func (m *Machine) Applied(now int64, codes []int32, changes []Membership) {
 	if len(codes) != len(m.entries) {
 		panic("consensus: a result is missing")
 	}
+
 	for i, e := range m.entries {
 		m.log.add(e)
 		if p := m.win.at(e.Seqn).prop; p != nil {
@@ -350,6 +367,7 @@ func (m *Machine) Applied(now int64, codes []int32, changes []Membership) {
 			p.value = nil
 		}
 	}
+
 	m.writes[0] += int64(len(m.entries))
 	clear(m.entries)
 	m.entries = m.entries[:0]
@@ -376,6 +394,7 @@ func (m *Machine) changeConfigs(changes []Membership) {
 		added[i] = Membership{From: ms.From + m.cfg.Alpha, Members: ms.Members}
 		m.noteUse(ms.From+m.cfg.Alpha, m.self)
 	}
+
 	m.setConfigs(m.configs, added)
 	m.sendDueBeats()
 	for _, x := range m.nodes {
@@ -394,6 +413,7 @@ func (m *Machine) Restore(now int64, st State) error {
 	if st.Applied <= m.applied {
 		return fmt.Errorf("consensus: a snapshot at %d, and %d is applied", st.Applied, m.applied)
 	}
+
 	for s, in := range m.win.instances(m.win.lo, min(st.Applied, m.win.hi)) {
 		if in.prop == nil {
 			continue
@@ -403,6 +423,7 @@ func (m *Machine) Restore(now int64, st State) error {
 		}
 		m.endProposal(in.prop, Unknown, 0, 0)
 	}
+
 	m.startAt(st)
 	m.out.Snapshot = ""
 	m.handleFutureMessages()
@@ -419,6 +440,7 @@ func (m *Machine) Take(out *Output) {
 			m.sendBeat(x)
 		}
 	}
+
 	if m.catchUp.lackingFrom != nil || m.catchUp.source != nil {
 		m.requestStream()
 	}
@@ -428,6 +450,7 @@ func (m *Machine) Take(out *Output) {
 	clear(m.out.Done)
 	m.out.Done, m.out.Snapshot = m.out.Done[:0], ""
 	out.Messages = out.Messages[:0]
+
 	for _, x := range m.nodes {
 		clear(x.spare)
 		x.spare = x.spare[:0]

@@ -53,14 +53,26 @@ func (c *cluster) join(id ID, alpha int64, st State) {
 }
 
 func newCluster(t testing.TB, alpha int64, ids ...ID) *cluster {
-	c := &cluster{t: t, now: ms, ids: ids, ms: map[ID]*Machine{}, dead: map[ID]bool{}, logs: map[ID][]Entry{}, done: map[ID][]Done{}}
+	c := &cluster{
+		t:    t,
+		now:  ms,
+		ids:  ids,
+		ms:   map[ID]*Machine{},
+		dead: map[ID]bool{},
+		logs: map[ID][]Entry{},
+		done: map[ID][]Done{},
+	}
+
 	for _, id := range ids {
-		m, err := New(Config{Self: id, Alpha: alpha, LeaseIdle: always}, State{Configs: []Membership{{From: 1, Members: ids}}})
+		m, err := New(Config{Self: id, Alpha: alpha, LeaseIdle: always}, State{
+			Configs: []Membership{{From: 1, Members: ids}},
+		})
 		if err != nil {
 			panic(err)
 		}
 		c.ms[id] = m
 	}
+
 	for _, a := range ids {
 		for _, b := range ids {
 			c.ms[a].LinkUp(c.now, b)
@@ -86,6 +98,7 @@ func (c *cluster) drive(id ID) bool {
 	if c.dead[id] {
 		return false
 	}
+
 	for {
 		entries, _, ok := m.Entries()
 		if !ok {
@@ -103,15 +116,18 @@ func (c *cluster) drive(id ID) bool {
 		c.codes = slices.Grow(c.codes[:0], len(entries))[:len(entries)]
 		m.Applied(c.now, c.codes, changes)
 	}
+
 	m.Take(&c.out)
 	if !c.discard {
 		c.done[id] = append(c.done[id], c.out.Done...)
 	}
+
 	for i := range c.out.Done {
 		if c.out.Done[i].Status == OK {
 			c.okay++
 		}
 	}
+
 	for _, o := range c.out.Messages {
 		msgs := c.delivered(id, o)
 		if to := c.ms[o.To]; to != nil && !c.dead[o.To] && len(msgs) > 0 {
@@ -208,6 +224,7 @@ func TestLoneWriterCommitsInOneRoundTrip(t *testing.T) {
 	c.drive("b")
 	c.mustEnd("b", 1, OK)
 	c.run()
+
 	for _, id := range c.ids {
 		assert.Equal(t, 1, len(c.logs[id]))
 	}
@@ -215,6 +232,7 @@ func TestLoneWriterCommitsInOneRoundTrip(t *testing.T) {
 	c.propose("b", 2)
 	c.run()
 	c.mustEnd("b", 2, OK)
+
 	// Two NOMINATE, VOTE, SKIP and LEARN.
 	assert.Equal(t, 8, c.sent-before)
 }
@@ -227,10 +245,12 @@ func TestThreeWriters(t *testing.T) {
 			c.run()
 		}
 	}
+
 	c.run()
 	for k := uint64(1); k <= 300; k++ {
 		c.mustEnd(c.ids[k%3], k, OK)
 	}
+
 	assert.Equal(t, 300, len(c.logs["a"]))
 	assert.Equal(t, c.logs["a"], c.logs["b"])
 	assert.Equal(t, c.logs["a"], c.logs["c"])

@@ -114,6 +114,7 @@ func (msg *Message) valid() bool {
 	if !msg.Kind.ranged() {
 		return msg.Kind != Forward || len(msg.Value) > 0 && msg.Num > 0
 	}
+
 	switch {
 	case msg.Lo < 1 || msg.Hi <= msg.Lo:
 		return false

@@ -44,6 +44,7 @@ func checkNamed(t *testing.T, m *Machine, r *rand.Rand) {
 			exp = append(exp, s)
 		}
 	}
+
 	for s := range m.namedSeqns(lo, hi, round, x) {
 		act = append(act, s)
 	}
@@ -67,6 +68,7 @@ func TestMerge(t *testing.T) {
 		if st.Configs[1].From == 1 {
 			continue
 		}
+
 		m, err := New(Config{Self: "a", Alpha: 32}, st)
 		assert.Equal(t, nil, err)
 		m.LinkUp(1, "b")
@@ -79,6 +81,7 @@ func TestMerge(t *testing.T) {
 				m.send(x, Message{Kind: Skip, Lo: s, Hi: s + 1})
 			}
 		}
+
 		act := map[int64]bool{}
 		for _, msg := range x.out {
 			for s := range m.namedSeqns(msg.Lo, msg.Hi, 1, m.self) {
@@ -91,21 +94,34 @@ func TestMerge(t *testing.T) {
 
 func TestMessageMustBeWellFormed(t *testing.T) {
 	bad := []Message{
-		{}, {Kind: 99, Lo: 1, Hi: 2, Round: 1},
-		{Kind: Nominate, Lo: 0, Hi: 1, Round: 1}, {Kind: Nominate, Lo: 2, Hi: 2, Round: 1}, {Kind: Nominate, Lo: 1, Hi: 2},
-		{Kind: Nominate, Lo: 1, Hi: 3, Round: 1, Value: []byte("x")}, {Kind: Nominate, Lo: 1, Hi: 2, Round: maxRound + 1},
-		{Kind: Rsvp, Lo: 1, Hi: 2, Round: 2, VRound: 2}, {Kind: Rsvp, Lo: 1, Hi: 2, Round: 2, Value: []byte("x")},
-		{Kind: Reject, Lo: 1, Hi: 2, Round: 2, VRound: 2}, {Kind: Value, Lo: 1, Hi: 3, Value: []byte("x")},
-		{Kind: Forward, Num: 1}, {Kind: Forward, Value: []byte("x")}, {Kind: Forward, Num: -1, Value: []byte("x")},
-		{Kind: Beat, Lo: -1}, {Kind: Beat, IDs: make([]ID, maxIDs+1)},
+		{},
+		{Kind: 99, Lo: 1, Hi: 2, Round: 1},
+		{Kind: Nominate, Lo: 0, Hi: 1, Round: 1},
+		{Kind: Nominate, Lo: 2, Hi: 2, Round: 1},
+		{Kind: Nominate, Lo: 1, Hi: 2},
+		{Kind: Nominate, Lo: 1, Hi: 3, Round: 1, Value: []byte("x")},
+		{Kind: Nominate, Lo: 1, Hi: 2, Round: maxRound + 1},
+		{Kind: Rsvp, Lo: 1, Hi: 2, Round: 2, VRound: 2},
+		{Kind: Rsvp, Lo: 1, Hi: 2, Round: 2, Value: []byte("x")},
+		{Kind: Reject, Lo: 1, Hi: 2, Round: 2, VRound: 2},
+		{Kind: Value, Lo: 1, Hi: 3, Value: []byte("x")},
+		{Kind: Forward, Num: 1},
+		{Kind: Forward, Value: []byte("x")},
+		{Kind: Forward, Num: -1, Value: []byte("x")},
+		{Kind: Beat, Lo: -1},
+		{Kind: Beat, IDs: make([]ID, maxIDs+1)},
 	}
+
 	for _, msg := range bad {
 		assert.T(t, !msg.valid(), fmt.Sprintf("%+v", msg))
 	}
 	good := []Message{
-		{Kind: Nominate, Lo: 1, Hi: 2, Round: 1, Value: []byte("x")}, {Kind: Invite, Lo: 1, Hi: 900, Round: 2},
-		{Kind: Rsvp, Lo: 1, Hi: 2, Round: 2, VRound: 1, Value: []byte("x")}, {Kind: Rsvp, Lo: 1, Hi: 9, Round: 3, VRound: 2},
-		{Kind: Reject, Lo: 1, Hi: 2, Round: 3, VRound: 1}, {Kind: Forward, Num: 1, Value: []byte("x")},
+		{Kind: Nominate, Lo: 1, Hi: 2, Round: 1, Value: []byte("x")},
+		{Kind: Invite, Lo: 1, Hi: 900, Round: 2},
+		{Kind: Rsvp, Lo: 1, Hi: 2, Round: 2, VRound: 1, Value: []byte("x")},
+		{Kind: Rsvp, Lo: 1, Hi: 9, Round: 3, VRound: 2},
+		{Kind: Reject, Lo: 1, Hi: 2, Round: 3, VRound: 1},
+		{Kind: Forward, Num: 1, Value: []byte("x")},
 	}
 	for _, msg := range good {
 		assert.T(t, msg.valid(), fmt.Sprintf("%+v", msg))

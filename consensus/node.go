@@ -102,6 +102,7 @@ func (n *numbers) takeOnce(num int64) bool {
 		i := n.high % numbersKept
 		n.bits[i/64] &^= 1 << (i % 64)
 	}
+
 	i := num % numbersKept
 	word, bit := &n.bits[i/64], uint64(1)<<(i%64)
 	fresh := *word&bit == 0

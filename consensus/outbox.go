@@ -17,8 +17,8 @@ func (m *Machine) send(x *node, msg Message) {
 	}
 }
 
-// sendLater queues msg for x, which will hardly need it. It leaves with the next message that send queues, at the latest with the next
-// heartbeat.
+// sendLater queues msg for x, which will hardly need it. It leaves with the next message that send
+// queues, at the latest with the next heartbeat.
 func (m *Machine) sendLater(x *node, msg Message) {
 	if x.linked && x != m.self {
 		m.queueMessage(x, msg)
@@ -48,7 +48,8 @@ func (m *Machine) broadcast(c *config, msg Message) {
 // mergeMessages extends the range of last by msg, which names seqns and has no mutation. It does so
 // only if the union names exactly the seqns that both name, and reports whether it did.
 func (m *Machine) mergeMessages(last, msg *Message) bool {
-	if last.Kind != msg.Kind || len(last.Value) > 0 || last.Round != msg.Round || last.Num != msg.Num || last.VRound != msg.VRound || last.Flag != msg.Flag {
+	if last.Kind != msg.Kind || len(last.Value) > 0 || last.Round != msg.Round || last.Num != msg.Num ||
+		last.VRound != msg.VRound || last.Flag != msg.Flag {
 		return false
 	}
 	next := last.Hi == msg.Lo

@@ -1,28 +1,31 @@
 package consensus
 
-// SKIP(lo, hi) means: "I have not nominated at my slots in [lo, hi), and I never will." Each receiver learns
-// nops there at once, without a quorum. This is safe by two rules of an owner: next only grows, and below it
-// this node has nominated a mutation at its slots marked mine, and never will at its others. Nothing follows
-// from a watermark, or from the order of messages.
+// SKIP(lo, hi) means: "I have not nominated at my slots in [lo, hi), and I never will." Each
+// receiver learns nops there at once, without a quorum. This is safe by two rules of an owner: next
+// only grows, and below it this node has nominated a mutation at its slots marked mine, and never
+// will at its others. Nothing follows from a watermark, or from the order of messages.
 //
-//   - A member that learns of use at s skips its unused slots up to s, in the same frame as its vote. So a
-//     write needs one round trip (TestScriptLone).
-//   - After more than n + 1 writes of others, a member that writes nothing itself skips ahead of use: enough
-//     slots for their next writes, and at most a quarter of those since its last own one. So a lone writer waits
-//     for the nearest majority only (TestLoneWriterNeedsTheNearestMajority). All members learn these skips from
-//     the writer, so none stays behind (TestRareWritesLeaveNobodyBehind).
-//   - The next write of a member that skipped ahead has a revision that is higher by as much. So members that
-//     write by turns do not skip ahead, and neither do idle ones, whose pulses are such writes
-//     (TestPulsesStayCheap). A rare write next to a steady writer takes about 1.6 round trips.
-//   - Nodes apply nops ahead of use only if another node has done so. Otherwise windows would advance, and let
-//     members skip further: see lastToApply.
-//   - Fills, nops and skips are not use. Otherwise an idle cluster would use up entries without end.
-//   - SKIP goes to the node that nominated, whose LEARN tells the others. If the SKIP arrives after the LEARN,
-//     that node relays it (TestNobodyWaitsForHeartbeats).
-//   - A member sends its skips to all others if it has messages for them anyway, or if it writes often and skips
-//     many slots. Then LEARN leaves out these nops, and no node relays skips (TestSkipsForAllAreNotRepeated,
-//     TestManySkipsAreNotRelayed). If such a SKIP is lost, a heartbeat shows that a member stays behind, and the
-//     owner repeats its skips.
+//   - A member that learns of use at s skips its unused slots up to s, in the same frame as its
+//     vote. So a write needs one round trip (TestScriptLone).
+//   - After more than n + 1 writes of others, a member that writes nothing itself skips ahead of
+//     use: enough slots for their next writes, and at most a quarter of those since its last own
+//     one. So a lone writer waits for the nearest majority only
+//     (TestLoneWriterNeedsTheNearestMajority). All members learn these skips from the writer, so
+//     none stays behind (TestRareWritesLeaveNobodyBehind).
+//   - The next write of a member that skipped ahead has a revision that is higher by as much. So
+//     members that write by turns do not skip ahead, and neither do idle ones, whose pulses are
+//     such writes (TestPulsesStayCheap). A rare write next to a steady writer takes about 1.6 round
+//     trips.
+//   - Nodes apply nops ahead of use only if another node has done so. Otherwise windows would
+//     advance, and let members skip further: see lastToApply.
+//   - Fills, nops and skips are not use. Otherwise an idle cluster would use up entries without
+//     end.
+//   - SKIP goes to the node that nominated, whose LEARN tells the others. If the SKIP arrives after
+//     the LEARN, that node relays it (TestNobodyWaitsForHeartbeats).
+//   - A member sends its skips to all others if it has messages for them anyway, or if it writes
+//     often and skips many slots. Then LEARN leaves out these nops, and no node relays skips
+//     (TestSkipsForAllAreNotRepeated, TestManySkipsAreNotRelayed). If such a SKIP is lost, a
+//     heartbeat shows that a member stays behind, and the owner repeats its skips.
 
 // nextSlot returns the lowest slot at which this node may nominate a mutation, or 0 if there is
 // none in the window. It skips the slots that are learned, and those where round 1 can no longer
@@ -42,9 +45,10 @@ func (m *Machine) nextSlot() int64 {
 	return 0
 }
 
-// isContested reports whether a healthy member has refused round 1 of this unused slot. It may have a
-// read lease, and a mutation is not chosen without its vote before that ends. Many slots can be contested:
-// another member begins to fill them ahead of use, and the others do not answer, because their owner is back.
+// isContested reports whether a healthy member has refused round 1 of this unused slot. It may have
+// a read lease, and a mutation is not chosen without its vote before that ends. Many slots can be
+// contested: another member begins to fill them ahead of use, and the others do not answer, because
+// their owner is back.
 func (in *instance) isContested(c *config) bool { return in.coord.rejects&^c.suspects != 0 }
 
 func (m *Machine) raiseNext(s int64) {
@@ -57,8 +61,8 @@ func (m *Machine) raiseNext(s int64) {
 // minAhead is how far ahead of use a far or slow member skips its slots at least, if it does.
 const minAhead = 32
 
-// skipTarget returns the seqn up to which this node skips its unused slots. That is the highest one in
-// use, or further, so that the skips are there before others need them.
+// skipTarget returns the seqn up to which this node skips its unused slots. That is the highest one
+// in use, or further, so that the skips are there before others need them.
 func (m *Machine) skipTarget() int64 {
 	use, ahead := m.highestInUse, min(m.slotsAhead(), m.cfg.Alpha/2)
 	if ahead == 0 || m.next > use+ahead/2 {
@@ -69,14 +73,16 @@ func (m *Machine) skipTarget() int64 {
 
 // slotsAhead returns how far ahead of use this node skips its slots.
 //
-// It is 0 while this node writes. After more than n+1 writes of others, a quick member skips enough slots for their next ones, so that
-// a lone writer waits for the nearest majority only. The next write of this member then uses a revision that is higher by as much.
-// So the slots are at most a quarter of the writes since its last own one, and members that write by turns skip none ahead, as do idle
-// ones, whose pulses are such writes. With two members it would gain nothing, because the other one has to vote anyway.
+// It is 0 while this node writes. After more than n+1 writes of others, a quick member skips enough
+// slots for their next ones, so that a lone writer waits for the nearest majority only. The next
+// write of this member then uses a revision that is higher by as much. So the slots are at most a
+// quarter of the writes since its last own one, and members that write by turns skip none ahead, as
+// do idle ones, whose pulses are such writes. With two members it would gain nothing, because the
+// other one has to vote anyway.
 //
-// A far or slow member skips enough for twice the writes until its next skips arrive. If more of the others would wait
-// for it than for another one, it skips further than that one. So the latter can use a slot ahead of use without waiting
-// for the former.
+// A far or slow member skips enough for twice the writes until its next skips arrive. If more of
+// the others would wait for it than for another one, it skips further than that one. So the latter
+// can use a slot ahead of use without waiting for the former.
 func (m *Machine) slotsAhead() int64 {
 	n := int64(len(m.configs[len(m.configs)-1].nodes))
 	switch {
@@ -100,6 +106,7 @@ func (m *Machine) skipUnused() {
 	if m.next > to {
 		return
 	}
+
 	for s := range m.namedSeqns(m.next, to+1, 1, m.self) {
 		if m.isMine(s) {
 			panic("consensus: skipped a slot that was nominated")
@@ -111,10 +118,12 @@ func (m *Machine) skipUnused() {
 	m.raiseNext(to + 1)
 }
 
-// tellSkips sends the new skips to the nodes that need them. A member that writes tells them to all members if each gets other
-// messages anyway, or if that saves messages. Those of the others are in the LEARNs.
+// tellSkips sends the new skips to the nodes that need them. A member that writes tells them to all
+// members if each gets other messages anyway, or if that saves messages. Those of the others are in
+// the LEARNs.
 func (m *Machine) tellSkips() {
-	if c := m.currentConfig(); len(m.configs) == 1 && c.self >= 0 && m.writesMuch() && (m.skipsMany(c) || m.sendsToAll(c)) {
+	if c := m.currentConfig(); len(m.configs) == 1 && c.self >= 0 && m.writesMuch() &&
+		(m.skipsMany(c) || m.sendsToAll(c)) {
 		for _, x := range c.nodes {
 			x.wantSkip = x != m.self
 		}
@@ -128,12 +137,14 @@ func (m *Machine) tellSkips() {
 	}
 }
 
-// manySkips is the number of slots from which on it is cheaper to tell all members that they are skipped.
+// manySkips is the number of slots from which on it is cheaper to tell all members that they are
+// skipped.
 const manySkips = 4
 
-// skipsMany reports whether this node skips many slots between its own writes. A coordinator that has sent its LEARN before it receives
-// a skip relays that to all others, slot by slot. So it saves messages to tell all members at once. If this node writes rarely, a
-// frame to each of them for every turn of the others would cost more.
+// skipsMany reports whether this node skips many slots between its own writes. A coordinator that
+// has sent its LEARN before it receives a skip relays that to all others, slot by slot. So it saves
+// messages to tell all members at once. If this node writes rarely, a frame to each of them for
+// every turn of the others would cost more.
 func (m *Machine) skipsMany(c *config) bool {
 	return m.next-m.self.toldAll >= manySkips*int64(len(c.nodes)) && m.wroteTwiceWithin(1)
 }
@@ -169,6 +180,7 @@ func (m *Machine) tellSkipsTo(x *node) {
 			m.send(x, Message{Kind: Value, Lo: from, Hi: to, Flag: true})
 		}
 	}
+
 	for s := range m.namedSeqns(max(x.told, m.win.lo), m.next, 1, m.self) {
 		if !m.isMine(s) {
 			m.send(x, Message{Kind: Skip, Lo: s, Hi: s + 1, Num: m.self.toldAll})
@@ -183,7 +195,8 @@ func (m *Machine) isMine(s int64) bool {
 	return in != nil && in.mine
 }
 
-// mayHaveOwned reports whether a seqn in [lo, hi), below the window, may have been a slot of this node.
+// mayHaveOwned reports whether a seqn in [lo, hi), below the window, may have been a slot of this
+// node.
 func (m *Machine) mayHaveOwned(lo, hi int64) bool {
 	c := &m.configs[0]
 	return lo < hi && (lo < c.from || c.self >= 0 && c.nextOwned(lo) < hi)
@@ -204,8 +217,8 @@ func (m *Machine) onSkip(x *node, msg *Message) {
 	}
 }
 
-// relaySkip sends a skipped slot to the other members, if this node has already announced a higher entry:
-// the owner told only this node. Otherwise the next announcement includes the skip.
+// relaySkip sends a skipped slot to the other members, if this node has already announced a higher
+// entry: the owner told only this node. Otherwise the next announcement includes the skip.
 func (m *Machine) relaySkip(s int64) {
 	if c := m.configs.at(s); c.self >= 0 && s < m.announcedTo {
 		m.tellNop(s, c)

@@ -20,6 +20,7 @@ func TestSkipThatWasAppliedIsTold(t *testing.T) {
 		}
 		return from == "a" && to == "b" || from == "b" && to == "a" || msg.Kind == Follow
 	}
+
 	c.propose("a", 2)
 	c.run()
 	c.ms["c"].sendBeat(c.ms["c"].nodeByID("b")) // reports the use of a's slot
@@ -52,6 +53,7 @@ func TestOwnerSkipsWhatItPassesOver(t *testing.T) {
 		}
 		c.run()
 	}
+
 	c.pass(DefaultFill / 2)
 	c.drop = nil
 	assert.T(t, c.ms["a"].filling.coordinated > cm.next, "its slots are promised away")
@@ -61,9 +63,9 @@ func TestOwnerSkipsWhatItPassesOver(t *testing.T) {
 	c.mustEnd("c", 7, OK)
 }
 
-// TestOwnerLeavesSlotsOfBrokenOffFill: a alone has promised c's next slots, because c returned before b
-// heard of it. a has a read lease, so no mutation is chosen without its vote. The first write of c
-// finds out, and the others do not wait.
+// TestOwnerLeavesSlotsOfBrokenOffFill: a alone has promised c's next slots, because c returned
+// before b heard of it. a has a read lease, so no mutation is chosen without its vote. The first
+// write of c finds out, and the others do not wait.
 func TestOwnerLeavesSlotsOfBrokenOffFill(t *testing.T) {
 	c := newCluster(t, 1024, "a", "b", "c")
 	c.propose("a", 1)
@@ -72,10 +74,12 @@ func TestOwnerLeavesSlotsOfBrokenOffFill(t *testing.T) {
 	c.kill("c")
 	c.pass(DefaultFill / 2)
 	c.dead["c"] = false
+
 	for _, id := range []ID{"a", "b"} {
 		c.ms[id].LinkUp(c.now, "c")
 		c.ms["c"].LinkUp(c.now, id)
 	}
+
 	c.pass(2 * DefaultFill)
 	c.drop = nil
 	promised := 0
@@ -84,6 +88,7 @@ func TestOwnerLeavesSlotsOfBrokenOffFill(t *testing.T) {
 			promised++
 		}
 	}
+
 	assert.T(t, promised > 100, promised)
 	c.propose("c", 2)
 	c.pass(2 * DefaultFill)
@@ -95,8 +100,8 @@ func TestOwnerLeavesSlotsOfBrokenOffFill(t *testing.T) {
 	}
 }
 
-// TestSkipsForAllAreNotRepeated: while all members write, each member tells all others its skips. So no member repeats the skips
-// of another one, and one LEARN names all entries of a turn.
+// TestSkipsForAllAreNotRepeated: while all members write, each member tells all others its skips.
+// So no member repeats the skips of another one, and one LEARN names all entries of a turn.
 func TestSkipsForAllAreNotRepeated(t *testing.T) {
 	c := newCluster(t, 1024, "a", "b", "c")
 	sent := map[Kind]int{}
@@ -126,8 +131,8 @@ func TestSkipsForAllAreNotRepeated(t *testing.T) {
 	assert.Equal(t, c.logs["a"], c.logs["c"]) // although c writes nothing, and no time has passed
 }
 
-// TestManySkipsAreNotRelayed: members write by turns, and each tells all others the slots that it skips meanwhile. So no coordinator relays
-// the skips that arrive after its LEARNs.
+// TestManySkipsAreNotRelayed: members write by turns, and each tells all others the slots that it
+// skips meanwhile. So no coordinator relays the skips that arrive after its LEARNs.
 func TestManySkipsAreNotRelayed(t *testing.T) {
 	c := newCluster(t, 4096, "a", "b", "c", "d", "e", "f", "g")
 	relayed := 0
@@ -137,6 +142,7 @@ func TestManySkipsAreNotRelayed(t *testing.T) {
 		}
 		return false
 	}
+
 	const turns, batch = 10, 20
 	write := func() {
 		for turn := range uint64(turns) {
@@ -148,6 +154,7 @@ func TestManySkipsAreNotRelayed(t *testing.T) {
 			}
 		}
 	}
+
 	write() // a member counts as idle until it has written twice
 	relayed = 0
 	write()
@@ -158,8 +165,8 @@ func TestManySkipsAreNotRelayed(t *testing.T) {
 	}
 }
 
-// TestRareWritersTellFewSkips: members that have written a little send their skips only to the steady writer, not a frame to each other
-// for all its turns.
+// TestRareWritersTellFewSkips: members that have written a little send their skips only to the
+// steady writer, not a frame to each other for all its turns.
 func TestRareWritersTellFewSkips(t *testing.T) {
 	c := newCluster(t, 4096, "a", "b", "c", "d", "e")
 	for range 3 {
@@ -168,6 +175,7 @@ func TestRareWritersTellFewSkips(t *testing.T) {
 			c.run()
 		}
 	}
+
 	c.pass(2 * DefaultFill)
 	skips := map[ID]int{}
 	c.drop = func(_, to ID, msg *Message) bool {
@@ -176,6 +184,7 @@ func TestRareWritersTellFewSkips(t *testing.T) {
 		}
 		return false
 	}
+
 	for range 10 {
 		for range 20 {
 			c.propose("b", 0)
@@ -185,8 +194,9 @@ func TestRareWritersTellFewSkips(t *testing.T) {
 	assert.T(t, skips["b"] > 0 && len(skips) == 1, skips)
 }
 
-// TestLostSkipsAheadAreRepeated: the skips ahead of use are lost, and their owners have skipped further than the next write needs. They
-// repeat them when the writer's heartbeats show no progress, before anyone fills these slots.
+// TestLostSkipsAheadAreRepeated: the skips ahead of use are lost, and their owners have skipped
+// further than the next write needs. They repeat them when the writer's heartbeats show no
+// progress, before anyone fills these slots.
 func TestLostSkipsAheadAreRepeated(t *testing.T) {
 	c := newCluster(t, 1024, "a", "b", "c")
 	key := uint64(0)
@@ -195,6 +205,7 @@ func TestLostSkipsAheadAreRepeated(t *testing.T) {
 		c.propose("a", key)
 		c.run()
 	}
+
 	for range 20 {
 		write()
 	}

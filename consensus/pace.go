@@ -5,25 +5,28 @@ import (
 	"slices"
 )
 
-// A write needs the skips of the owners below it, and the votes of members with a read lease. So one slow or
-// distant member could delay all writes. Therefore each member measures how soon the others answer its heartbeats:
-// usually (the median of 16 answers), and at least, which is the way alone. It compares them with the last member
-// that it needs for a majority, and reports the paces in later heartbeats. The highest pace counts.
+// A write needs the skips of the owners below it, and the votes of members with a read lease. So
+// one slow or distant member could delay all writes. Therefore each member measures how soon the
+// others answer its heartbeats: usually (the median of 16 answers), and at least, which is the way
+// alone. It compares them with the last member that it needs for a majority, and reports the paces
+// in later heartbeats. The highest pace counts.
 //
-//   - Far and slow members skip their slots ahead of use, twice as many as others need until the next skips
-//     arrive: see skipTarget.
-//   - Members do not renew the read lease of an awaited member, which delays their votes: see mayHoldReadLease.
-//   - A member that is slow for 32 times fill passes its clients' writes on to a quick member: see chooseNominator.
-//     This has a price: if the other member ends, the outcome is unknown. What others pass on to a slow member,
-//     it nominates itself, so no write is passed on twice.
+//   - Far and slow members skip their slots ahead of use, twice as many as others need until the
+//     next skips arrive: see skipTarget.
+//   - Members do not renew the read lease of an awaited member, which delays their votes: see
+//     mayHoldReadLease.
+//   - A member that is slow for 32 times fill passes its clients' writes on to a quick member: see
+//     chooseNominator. This has a price: if the other member ends, the outcome is unknown. What
+//     others pass on to a slow member, it nominates itself, so no write is passed on twice.
 //
-// A slow member measures its own slowness. So its word "slow" counts only if no more members say that of it than
-// of the other one. A member is slow after four measurements in a row, and quick again after 16 times fill
-// without any. Where nodes wait for answers, fill stands for 2.5 times the longest way to a healthy member, if that
-// is more. With Config.PreferReads far members count as quick, and read leases are as long as their ways need.
+// A slow member measures its own slowness. So its word "slow" counts only if no more members say
+// that of it than of the other one. A member is slow after four measurements in a row, and quick
+// again after 16 times fill without any. Where nodes wait for answers, fill stands for 2.5 times
+// the longest way to a healthy member, if that is more. With Config.PreferReads far members count
+// as quick, and read leases are as long as their ways need.
 //
-// Safety does not depend on paces. A read lease ends as any other does, next only grows, and a slow member passes
-// writes on as a follower does.
+// Safety does not depend on paces. A read lease ends as any other does, next only grows, and a slow
+// member passes writes on as a follower does.
 
 // pace says how soon a member answers. Each value has the effects of the ones before it.
 type pace uint8
@@ -35,7 +38,8 @@ const (
 	slow                // it answers later than its way explains: it passes its writes on
 )
 
-// health is the part of a Machine with what it knows of the links between the members, and of their speed.
+// health is the part of a Machine with what it knows of the links between the members, and of their
+// speed.
 type health struct {
 	heard        []ID       // the members that this node hears
 	paces        paceSet    // of heard, as this node judges them
@@ -59,8 +63,8 @@ func (t *responseTimes) add(d int64) {
 // enough reports whether there are enough times to judge by.
 func (t *responseTimes) enough() bool { return t.count >= len(t.last)/2 }
 
-// usualAndWay returns the median, which one long pause does not change, and the least time, which is that of the way
-// alone.
+// usualAndWay returns the median, which one long pause does not change, and the least time, which
+// is that of the way alone.
 func (t *responseTimes) usualAndWay() answerTime {
 	sorted := t.last
 	n := min(t.count, len(sorted))
@@ -71,8 +75,8 @@ func (t *responseTimes) usualAndWay() answerTime {
 // answerTime is how long a member takes to answer.
 type answerTime struct{ usual, way int64 }
 
-// judgePace returns the pace of a member with the times x. nearest has those of the last member that a majority needs,
-// and margin is a difference that does not count.
+// judgePace returns the pace of a member with the times x. nearest has those of the last member
+// that a majority needs, and margin is a difference that does not count.
 func judgePace(x, nearest answerTime, margin int64) pace {
 	limit := nearest.usual + nearest.usual/8 + margin
 	switch {
@@ -90,7 +94,8 @@ const paceMargin = 32
 // maxWay limits the ways by which this node's patience follows, in fill times.
 const maxWay = 8
 
-// calmFills is the time, in fill times, after which a member that answers more quickly gets a better pace.
+// calmFills is the time, in fill times, after which a member that answers more quickly gets a
+// better pace.
 const calmFills = 16
 
 // judgePaces judges the other members.
@@ -118,10 +123,12 @@ func (m *Machine) judgePaces() {
 		}
 		x.judgeAs(p, m.now, calmFills*int64(m.cfg.Fill))
 	}
+
 	m.health.paces = paceSet{}
 	for i, id := range m.health.heard {
 		m.health.paces = m.health.paces.with(i, m.byID[id].judged)
 	}
+
 	m.updateLiveness()
 	for _, x := range m.nodes {
 		if x.pace < slow {
@@ -135,14 +142,15 @@ func (m *Machine) judgePaces() {
 // writesMuch reports whether this node writes more than the pulse of an idle one.
 func (m *Machine) writesMuch() bool { return m.wroteTwiceWithin(calmFills / 2) }
 
-// wroteTwiceWithin reports whether this node nominated two mutations within the last fills fill times.
+// wroteTwiceWithin reports whether this node nominated two mutations within the last fills fill
+// times.
 func (m *Machine) wroteTwiceWithin(fills int64) bool {
 	return m.wroteAt[0] > 0 && m.now-m.wroteAt[0] < fills*int64(m.cfg.Fill)
 }
 
-// updatePaces sets the pace of each member of c to the highest that this node or a member that it hears says. A slow
-// member cannot measure the others: its own stops make them look slow. So it counts only if no fewer members say that of
-// the other one.
+// updatePaces sets the pace of each member of c to the highest that this node or a member that it
+// hears says. A slow member cannot measure the others: its own stops make them look slow. So it
+// counts only if no fewer members say that of the other one.
 func (m *Machine) updatePaces(c *config) {
 	var slowFor [MaxMembers]int
 	for i, y := range c.nodes {
@@ -157,6 +165,7 @@ func (m *Machine) updatePaces(c *config) {
 			}
 		}
 	}
+
 	for i, y := range c.nodes {
 		y.pace = quick
 		for k, x := range c.nodes {
@@ -167,9 +176,9 @@ func (m *Machine) updatePaces(c *config) {
 	}
 }
 
-// isLastinglySlow reports whether x has been slow for so long that its slowness was measured more than once. Only then
-// does a member pass its writes on: if the other one dies, their outcome is unknown. A busy machine can make a healthy
-// member look slow for a moment.
+// isLastinglySlow reports whether x has been slow for so long that its slowness was measured more
+// than once. Only then does a member pass its writes on: if the other one dies, their outcome is
+// unknown. A busy machine can make a healthy member look slow for a moment.
 func (m *Machine) isLastinglySlow(x *node) bool {
 	return x.slowSince > 0 && m.now-x.slowSince > 2*calmFills*int64(m.cfg.Fill)
 }
@@ -199,16 +208,16 @@ func (s paceSet) with(i int, p pace) paceSet {
 	return paceSet{low: s.low | int64(p&1)<<i, high: s.high | int64(p>>1)<<i}
 }
 
-// answerWait returns how long this node waits for answers before it does something else: Config.Fill, or longer if
-// members are far away.
+// answerWait returns how long this node waits for answers before it does something else:
+// Config.Fill, or longer if members are far away.
 func (m *Machine) answerWait() int64 { return max(int64(m.cfg.Fill), m.health.farthest/2*5) }
 
-// lateInRow is how many judgements in a row make a member slower. The first ones may compare times from before and
-// after a change of the network.
+// lateInRow is how many judgements in a row make a member slower. The first ones may compare times
+// from before and after a change of the network.
 const lateInRow = 4
 
-// judgeAs sets x's pace to p: after a few judgements in a row if that is slower than before, and after calm without
-// such a one if it is quicker.
+// judgeAs sets x's pace to p: after a few judgements in a row if that is slower than before, and
+// after calm without such a one if it is quicker.
 func (x *node) judgeAs(p pace, now, calm int64) {
 	if p > x.judged {
 		x.lateJudgements++
@@ -223,13 +232,14 @@ func (x *node) judgeAs(p pace, now, calm int64) {
 	}
 }
 
-// nearestMajority returns the times of the last member that this node needs for a majority of c, if the members answer
-// as soon as usual.
+// nearestMajority returns the times of the last member that this node needs for a majority of c, if
+// the members answer as soon as usual.
 func (m *Machine) nearestMajority(c *config) (answerTime, bool) {
 	others := quorum(c) - 1
 	if c.self < 0 || others == 0 {
 		return answerTime{}, false
 	}
+
 	var buf [MaxMembers]answerTime
 	times := buf[:0]
 	for _, x := range c.nodes {
@@ -237,6 +247,7 @@ func (m *Machine) nearestMajority(c *config) (answerTime, bool) {
 			times = append(times, x.answers)
 		}
 	}
+
 	if len(times) < others {
 		return answerTime{}, false
 	}

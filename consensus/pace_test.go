@@ -49,13 +49,14 @@ type letter struct {
 	msg      Message
 }
 
-// passApart lets time pass, in steps of 1 ms. Messages arrive at the time that arrival returns, and those of one
-// node at another one in order.
+// passApart lets time pass, in steps of 1 ms. Messages arrive at the time that arrival returns, and
+// those of one node at another one in order.
 func (c *cluster) passApart(d time.Duration, arrival func(from, to ID) int64, each func()) {
 	c.drop = func(from, to ID, msg *Message) bool {
 		c.coming = append(c.coming, letter{arrival(from, to), from, to, *msg})
 		return true
 	}
+
 	for end := c.now + int64(d); c.now < end; {
 		c.now += ms
 		for _, id := range c.ids {
@@ -63,6 +64,7 @@ func (c *cluster) passApart(d time.Duration, arrival func(from, to ID) int64, ea
 				m.Tick(c.now)
 			}
 		}
+
 		for arrived := true; arrived; {
 			arrived = false
 			rest := c.coming[:0:0]
@@ -82,8 +84,8 @@ func (c *cluster) passApart(d time.Duration, arrival func(from, to ID) int64, ea
 	c.drop = nil
 }
 
-// measureWrites writes at a node for a while, one mutation after the other, and returns the median and the longest time that
-// they took.
+// measureWrites writes at a node for a while, one mutation after the other, and returns the median
+// and the longest time that they took.
 func (c *cluster) measureWrites(id ID, d time.Duration, arrival func(from, to ID) int64) (median, longest int64) {
 	var took []int64
 	key, begun := uint64(len(c.done[id]))+1_000_000, int64(0)
@@ -103,7 +105,8 @@ func (c *cluster) measureWrites(id ID, d time.Duration, arrival func(from, to ID
 	return took[len(took)/2], took[len(took)-1]
 }
 
-// stutter returns the arrival of messages at a cluster on one machine, in which a node runs only for 1 of every 10 ms.
+// stutter returns the arrival of messages at a cluster on one machine, in which a node runs only
+// for 1 of every 10 ms.
 func (c *cluster) stutter(node ID) func(from, to ID) int64 {
 	return func(_, to ID) int64 {
 		if to == node {
@@ -113,8 +116,9 @@ func (c *cluster) stutter(node ID) func(from, to ID) int64 {
 	}
 }
 
-// TestSlowMemberSlowsNobody: soon after a member became slow, a write at another one does not wait for it, and reads there
-// need no message. When it is quick again, it gets a read lease, and nominates its writes itself.
+// TestSlowMemberSlowsNobody: soon after a member became slow, a write at another one does not wait
+// for it, and reads there need no message. When it is quick again, it gets a read lease, and
+// nominates its writes itself.
 func TestSlowMemberSlowsNobody(t *testing.T) {
 	for _, member := range []ID{"a", "b", "c"} {
 		c := newCluster(t, 4096, "a", "b", "c")
@@ -146,8 +150,8 @@ func TestSlowMemberSlowsNobody(t *testing.T) {
 	}
 }
 
-// TestDistantMembers: a write needs the way to the nearest majority and back, at each of three regions, and reads from memory
-// continue where writes do not wait for them.
+// TestDistantMembers: a write needs the way to the nearest majority and back, at each of three
+// regions, and reads from memory continue where writes do not wait for them.
 func TestDistantMembers(t *testing.T) {
 	trips := map[ID]int64{"ab": 30, "ac": 70, "bc": 90}
 	for _, preferReads := range []bool{false, true} {
@@ -155,11 +159,13 @@ func TestDistantMembers(t *testing.T) {
 		for _, m := range c.ms {
 			m.cfg.PreferReads = preferReads
 		}
+
 		apart := func(from, to ID) int64 { return c.now + trips[min(from, to)+max(from, to)]*ms/2 }
 		c.passApart(2*time.Second, apart, func() {})
 		for _, id := range c.ids {
 			assert.Equal(t, preferReads || id != "c", c.mayRead(id), id)
 		}
+
 		for id, exp := range map[ID][2]int64{"a": {30, 70}, "b": {30, 90}, "c": {70, 90}} {
 			c.measureWrites(id, 3*time.Second, apart)
 			median, _ := c.measureWrites(id, 3*time.Second, apart)
@@ -172,8 +178,8 @@ func TestDistantMembers(t *testing.T) {
 	}
 }
 
-// TestWritesOfOneClientStayInOrder: a follower's mutations enter the log in order, although the member to which it forwards
-// them refuses them at first.
+// TestWritesOfOneClientStayInOrder: a follower's mutations enter the log in order, although the
+// member to which it forwards them refuses them at first.
 func TestWritesOfOneClientStayInOrder(t *testing.T) {
 	c := newCluster(t, 4096, "a", "b", "c")
 	c.join("f", 4096, State{Applied: c.ms["a"].applied, Configs: c.ms["a"].Configs()})
@@ -186,6 +192,7 @@ func TestWritesOfOneClientStayInOrder(t *testing.T) {
 		f.Step(c.now, to, []Message{{Kind: ForwardRefused, Num: msg.Num}})
 		return true
 	}
+
 	for key := range uint64(20) {
 		c.propose("f", 1+key)
 	}
@@ -198,8 +205,9 @@ func TestWritesOfOneClientStayInOrder(t *testing.T) {
 	}
 }
 
-// TestWhatSlowMembersSay: a slow member takes the others for slow, because of its own stops. That has no effect. If two members
-// say it of each other, the way between them is slow, and both count as slow.
+// TestWhatSlowMembersSay: a slow member takes the others for slow, because of its own stops. That
+// has no effect. If two members say it of each other, the way between them is slow, and both count
+// as slow.
 func TestWhatSlowMembersSay(t *testing.T) {
 	c := newCluster(t, 64, "a", "b", "c")
 	m := c.ms["a"]
@@ -214,8 +222,9 @@ func TestWhatSlowMembersSay(t *testing.T) {
 	assert.Equal(t, []pace{slow, slow, quick}, []pace{m.self.pace, m.byID["b"].pace, m.byID["c"].pace})
 }
 
-// TestPassesOnAfterTheEarlierWrites: a member that became slow passes a write on only when everything up to its last own slot is
-// learned. Before that, the other member could nominate it below an earlier write.
+// TestPassesOnAfterTheEarlierWrites: a member that became slow passes a write on only when
+// everything up to its last own slot is learned. Before that, the other member could nominate it
+// below an earlier write.
 func TestPassesOnAfterTheEarlierWrites(t *testing.T) {
 	c := newCluster(t, 64, "a", "b", "c")
 	c.pass(3 * time.Second)
@@ -234,8 +243,9 @@ func TestPassesOnAfterTheEarlierWrites(t *testing.T) {
 	assert.T(t, to != nil && to != m.self)
 }
 
-// TestRefusalsCoverWhatIsOnItsWay: a member that refuses a mutation refuses all that left its sender before the refusal arrived, for
-// however long they were on their way. It accepts later ones at once.
+// TestRefusalsCoverWhatIsOnItsWay: a member that refuses a mutation refuses all that left its
+// sender before the refusal arrived, for however long they were on their way. It accepts later ones
+// at once.
 func TestRefusalsCoverWhatIsOnItsWay(t *testing.T) {
 	c := newCluster(t, 4096, "a", "b", "c")
 	c.join("f", 4096, State{Applied: c.ms["a"].applied, Configs: c.ms["a"].Configs()})
@@ -252,8 +262,8 @@ func TestRefusalsCoverWhatIsOnItsWay(t *testing.T) {
 	}
 }
 
-// TestAcceptsForwardsOfReleasedNodes: released nodes do not say which refusals arrived. A member that refused one of their mutations
-// accepts the next ones.
+// TestAcceptsForwardsOfReleasedNodes: released nodes do not say which refusals arrived. A member
+// that refused one of their mutations accepts the next ones.
 func TestAcceptsForwardsOfReleasedNodes(t *testing.T) {
 	c := newCluster(t, 64, "a", "b", "c")
 	m := c.ms["a"]
@@ -262,8 +272,8 @@ func TestAcceptsForwardsOfReleasedNodes(t *testing.T) {
 	assert.Equal(t, int64(7), m.byID["b"].refusalSent)
 }
 
-// TestExpiredForwardRefusesLaterOnes: a member that lets a forwarded mutation expire refuses the later ones of the same sender,
-// which may forward the first one again.
+// TestExpiredForwardRefusesLaterOnes: a member that lets a forwarded mutation expire refuses the
+// later ones of the same sender, which may forward the first one again.
 func TestExpiredForwardRefusesLaterOnes(t *testing.T) {
 	c := newCluster(t, 64, "a", "b", "c")
 	m := c.ms["a"]
@@ -279,8 +289,9 @@ func TestExpiredForwardRefusesLaterOnes(t *testing.T) {
 	assert.Equal(t, 0, b.openForwards)
 }
 
-// TestRefusesAllThatWait: a member that leaves its slot refuses all mutations that another node forwarded and that it has not
-// nominated yet. Otherwise it could nominate the later ones when it is a member again.
+// TestRefusesAllThatWait: a member that leaves its slot refuses all mutations that another node
+// forwarded and that it has not nominated yet. Otherwise it could nominate the later ones when it
+// is a member again.
 func TestRefusesAllThatWait(t *testing.T) {
 	c := newCluster(t, 64, "a", "b", "c")
 	m := c.ms["a"]
@@ -291,6 +302,7 @@ func TestRefusesAllThatWait(t *testing.T) {
 	m.queueProposal(m.now, &proposal{value: []byte{2}})
 	m.queueProposal(m.now, last)
 	m.configs[0].self = -1
+
 	for _, x := range m.nodes {
 		x.refusesUntil = 1 << 62 // so that the client's mutation waits
 	}

@@ -110,8 +110,8 @@ func (c *coordinator) rsvp(from int, r, vrnd int64, vval []byte, n int) bool {
 //
 // A repeated vote may name fewer holders. If one of the votes does not name a member, the voter did
 // not hold it then. Earlier read leases of that member have ended, and the seen of a later grant
-// includes this vote. So the member cannot miss the mutation by a read lease from this voter, and only
-// holders that all its votes name have to vote.
+// includes this vote. So the member cannot miss the mutation by a read lease from this voter, and
+// only holders that all its votes name have to vote.
 func (c *coordinator) vote(from int, r int64, held members, n int) bool {
 	if r != c.round || !c.nominated {
 		return false
@@ -211,12 +211,14 @@ func (m *Machine) countRsvp(s int64, in *instance, x *node, r, vrnd int64, vval 
 	if from < 0 || m.win.isLearned(s) || !in.coord.rsvp(from, r, vrnd, vval, len(c.nodes)) {
 		return
 	}
+
 	in.sent, in.times = m.now, 0
 	v := in.coord.cval
 	if v != nil {
 		m.sawMutation(s)
 		m.noteUse(s, m.self)
 	}
+
 	m.broadcast(c, Message{Kind: Nominate, Lo: s, Hi: s + 1, Round: r, Value: v})
 	if in.nominate(r, v) {
 		m.countVote(s, in, c, c.self, r, m.readLeaseHolders(c))
@@ -229,6 +231,7 @@ func (m *Machine) onNominate(x *node, msg *Message) {
 	if len(msg.Value) > 0 {
 		x.wantSkip = true
 	}
+
 	for s, in := range m.namedInstances(msg.Lo, msg.Hi, msg.Round, x) {
 		switch c := m.configs.at(s); {
 		case m.win.isLearned(s):
@@ -254,8 +257,8 @@ func (m *Machine) onNominate(x *node, msg *Message) {
 	}
 }
 
-// isChosenBy reports whether a mutation is chosen by the votes of x, which names the holders in held, and of this node. If it is, as
-// with three members, this node need not wait for LEARN.
+// isChosenBy reports whether a mutation is chosen by the votes of x, which names the holders in
+// held, and of this node. If it is, as with three members, this node need not wait for LEARN.
 func (m *Machine) isChosenBy(c *config, x *node, held members) bool {
 	voters := members(0).with(c.place(x)).with(c.self)
 	return voters.majority(len(c.nodes)) && (held|m.readLeaseHolders(c))&^voters == 0
@@ -279,8 +282,8 @@ func (m *Machine) sendReject(x *node, s int64, in *instance, r int64) {
 	}
 }
 
-// sendTaken tells x, which lost its slot s, which of its next ones were filled or promised to others, so that it need not
-// try each.
+// sendTaken tells x, which lost its slot s, which of its next ones were filled or promised to
+// others, so that it need not try each.
 func (m *Machine) sendTaken(x *node, s int64) {
 	if x.rejectedAt == m.now {
 		return

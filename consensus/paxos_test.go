@@ -69,6 +69,7 @@ func TestVotesOfOtherRoundsDoNotCount(t *testing.T) {
 	for from := range 3 {
 		c.rsvp(from, 6, 1, []byte("x"), 5)
 	}
+
 	assert.T(t, c.nominated)
 	assert.T(t, !c.vote(0, 6, 0, 5), "the votes of round 1 are not kept")
 	assert.T(t, !c.vote(1, 6, 0, 5))
@@ -87,11 +88,13 @@ func TestVotesThatNameDifferentHoldersStayApart(t *testing.T) {
 	for m.configs.at(s).coordinator(s, 2) == m.self {
 		s++
 	}
+
 	x := m.configs.at(s).coordinator(s, 2)
 	m.Step(c.now, x.id, []Message{
 		{Kind: Nominate, Lo: s, Hi: s + 1, Round: 2},
 		{Kind: Nominate, Lo: s + 3, Hi: s + 4, Round: 2, Value: []byte("v")},
 	})
+
 	var named []int64
 	for _, msg := range x.out {
 		if msg.Kind == Vote {

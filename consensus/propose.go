@@ -25,9 +25,12 @@ type proposal struct {
 	code   int32
 }
 
-// proposals is the part of a Machine with the open proposals of this node's clients, and of the nodes that forward theirs.
+// proposals is the part of a Machine with the open proposals of this node's clients, and of the
+// nodes that forward theirs.
 type proposals struct {
-	queue        queue // proposals that wait for a slot, in the order of their arrival; limited by the driver, and by MaxForwards for each node
+	// proposals that wait for a slot, in the order of their arrival; limited by the driver, and by
+	// MaxForwards for each node
+	queue        queue
 	arrivals     int64 // of proposals
 	deadlines    queue // all open proposals, in the order of their deadlines
 	deadlinesMax int   // the length of deadlines at which the ended ones are removed
@@ -59,6 +62,7 @@ func (m *Machine) nominateQueued() {
 			m.proposals.queue.pop()
 			continue
 		}
+
 		to := m.self
 		if p.from == nil {
 			to = m.chooseNominator()
@@ -73,6 +77,7 @@ func (m *Machine) nominateQueued() {
 			m.proposals.queue.pop()
 			continue
 		}
+
 		s := m.nextSlot()
 		if s == 0 || m.proposals.inflight > 0 && m.proposals.inflight+int64(len(p.value)) > m.cfg.MaxInflight {
 			return
@@ -99,6 +104,7 @@ func (m *Machine) nominateAt(s int64, p *proposal) {
 	if held == 0 && len(c.nodes) <= 3 {
 		m.tellNopsAhead(s, c)
 	}
+
 	m.broadcast(c, Message{Kind: Nominate, Lo: s, Hi: s + 1, Round: 1, Value: p.value, Num: int64(held), Flag: true})
 	if !in.nominate(1, p.value) {
 		panic("consensus: nominated at a slot that was promised away")
@@ -133,6 +139,7 @@ func (m *Machine) endProposal(p *proposal, status Status, seqn int64, code int32
 		m.out.Done = append(m.out.Done, Done{Key: p.key, Seqn: seqn, Code: code, Status: status})
 		return
 	}
+
 	p.from.openForwards--
 	switch status {
 	case OK:

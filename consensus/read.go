@@ -4,19 +4,21 @@ import "slices"
 
 // A read returns every write that was acknowledged, or shown to any reader, before the read began.
 //
-// The reader asks the members of all configs that it knows for their highestVoted. Let p be the highest answer, or its own
-// highestVoted or applied if that is higher. It waits until applied >= p. Then the nodes that answered, with the
-// reader if it is a member, must be a majority of every config in (applied, applied + alpha], as known at that moment.
-// Otherwise it asks again. Followers read in the same way.
+// The reader asks the members of all configs that it knows for their highestVoted. Let p be the
+// highest answer, or its own highestVoted or applied if that is higher. It waits until applied >=
+// p. Then the nodes that answered, with the reader if it is a member, must be a majority of every
+// config in (applied, applied + alpha], as known at that moment. Otherwise it asks again. Followers
+// read in the same way.
 //
-// Why this suffices: suppose that a write above applied was acknowledged before the read began. Then everything below
-// that write was chosen before, too. Let s be the first mutation above applied. Below s there are only nops, which change
-// no membership, so config(s) is among the configs that were checked. A majority of it answered, and a quorum had
-// voted for s before. Some member did both, and its answer was at least s. But the reader had applied the highest answer.
-// So there is no such s.
+// Why this suffices: suppose that a write above applied was acknowledged before the read began.
+// Then everything below that write was chosen before, too. Let s be the first mutation above
+// applied. Below s there are only nops, which change no membership, so config(s) is among the
+// configs that were checked. A majority of it answered, and a quorum had voted for s before. Some
+// member did both, and its answer was at least s. But the reader had applied the highest answer. So
+// there is no such s.
 //
-// The configs known when the question was sent would not do: two changes of membership can lie in between
-// (TestScriptStaleRead). A read does not join an earlier question, for the same reason.
+// The configs known when the question was sent would not do: two changes of membership can lie in
+// between (TestScriptStaleRead). A read does not join an earlier question, for the same reason.
 
 // reading is the part of a Machine with its open reads.
 type reading struct {
@@ -54,6 +56,7 @@ func (m *Machine) askForReads() {
 	for _, x := range q.grantors {
 		q.point = max(q.point, x.granted.seen)
 	}
+
 	m.reading.waiting = nil
 	m.reading.questions = append(m.reading.questions, q)
 	if !m.answersSuffice(q) {
@@ -157,6 +160,7 @@ func (m *Machine) expireReads() {
 		}
 		m.endReads(q.keys, NoQuorum)
 	}
+
 	clear(m.reading.questions[len(rest):])
 	m.reading.questions = rest
 	if len(m.reading.waiting) > 0 && m.now >= m.reading.deadline {

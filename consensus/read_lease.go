@@ -11,36 +11,41 @@ import (
 // it by nearly as much for a while.
 const ClockError = 0.1
 
-// A read lease lets a member (the holder) read without a message. It has nothing to do with the lease of a
-// client's session.
+// A read lease lets a member (the holder) read without a message. It has nothing to do with the
+// lease of a client's session.
 //
-// Writes wait for the votes of holders. So a member requests read leases only while it reads, and for Config.LeaseIdle
-// after that.
+// Writes wait for the votes of holders. So a member requests read leases only while it reads, and
+// for Config.LeaseIdle after that.
 //
 // Let h be the holder, g a grantor, L the length of a read lease, and e the clock error.
 //
-//   - A heartbeat of h that requests a read lease contains the time t0 of h's clock. Then g holds h for L(1 + e), by
-//     its own clock, and answers GRANT with t0, L and its highestVoted from when it began to hold h. A renewal repeats
-//     that value. Only the grantor's clock decides whether there was a gap between two holds (TestScriptReadLeaseGap).
-//   - h counts the grant until t0 + L(1 - e), with the shorter L of the two nodes (TestScriptClocks).
-//   - A VOTE for a mutation names the members that the voter holds. The holder rule: a mutation is chosen only when there
-//     is a majority of voters whose named holders have all voted, too (TestWriteWaitsForHolder). Nops are exempt.
-//   - A voter votes again when a hold ends. If it named h in one vote and not in another, h no longer has to vote on its
-//     account.
-//   - At a time t, taken after the read arrived, let G be h and the grantors whose grants count. Let p be the highest of
-//     h's applied and highestVoted, and of the values in these grants. h reads once applied >= p, if h is a member, and G a
-//     majority, of every config in (applied, applied + alpha]. Otherwise it asks the missing members.
+//   - A heartbeat of h that requests a read lease contains the time t0 of h's clock. Then g holds h
+//     for L(1 + e), by its own clock, and answers GRANT with t0, L and its highestVoted from when
+//     it began to hold h. A renewal repeats that value. Only the grantor's clock decides whether
+//     there was a gap between two holds (TestScriptReadLeaseGap).
+//   - h counts the grant until t0 + L(1 - e), with the shorter L of the two nodes
+//     (TestScriptClocks).
+//   - A VOTE for a mutation names the members that the voter holds. The holder rule: a mutation is
+//     chosen only when there is a majority of voters whose named holders have all voted, too
+//     (TestWriteWaitsForHolder). Nops are exempt.
+//   - A voter votes again when a hold ends. If it named h in one vote and not in another, h no
+//     longer has to vote on its account.
+//   - At a time t, taken after the read arrived, let G be h and the grantors whose grants count.
+//     Let p be the highest of h's applied and highestVoted, and of the values in these grants. h
+//     reads once applied >= p, if h is a member, and G a majority, of every config in (applied,
+//     applied + alpha]. Otherwise it asks the missing members.
 //
-// Why this suffices: let s be the first mutation above applied, acknowledged before the read began, as in read.go. Some g
-// of G voted for s before t. If g is h, its own highestVoted includes s. If g began to hold h after that vote, its grant says
-// at least s, which h has applied. If g began before the vote, it held h when it voted: h still counts the grant at t,
-// which is later, and g holds for longer than h counts. So the vote named h. By the holder rule h had voted for s before
-// s was chosen, and h's own highestVoted includes s. A vote of g that does not name h proves that g did not hold h: any
-// later grant of g says a value that includes s, and any earlier one has ended.
+// Why this suffices: let s be the first mutation above applied, acknowledged before the read began,
+// as in read.go. Some g of G voted for s before t. If g is h, its own highestVoted includes s. If g
+// began to hold h after that vote, its grant says at least s, which h has applied. If g began
+// before the vote, it held h when it voted: h still counts the grant at t, which is later, and g
+// holds for longer than h counts. So the vote named h. By the holder rule h had voted for s before
+// s was chosen, and h's own highestVoted includes s. A vote of g that does not name h proves that g
+// did not hold h: any later grant of g says a value that includes s, and any earlier one has ended.
 //
-// A silent holder delays writes by at most L(1 + e). So g grants read leases only to a healthy member that hears, and is
-// heard by, all other healthy ones (TestNoReadLeaseForTheDeaf), for which no write would wait, and to none while a
-// mutation is stuck.
+// A silent holder delays writes by at most L(1 + e). So g grants read leases only to a healthy
+// member that hears, and is heard by, all other healthy ones (TestNoReadLeaseForTheDeaf), for which
+// no write would wait, and to none while a mutation is stuck.
 
 // leases is the part of a Machine with what it knows of read leases, besides those of each node.
 type leases struct {
@@ -62,8 +67,9 @@ type readHold struct {
 	seen  int64 // this node's highestVoted when the hold began
 }
 
-// readLeaseRequest returns the time with which a heartbeat requests a read lease. The time is negative if the heartbeat
-// requests an answer alone, by which this node measures the pace of the other one. 0 requests nothing.
+// readLeaseRequest returns the time with which a heartbeat requests a read lease. The time is
+// negative if the heartbeat requests an answer alone, by which this node measures the pace of the
+// other one. 0 requests nothing.
 func (m *Machine) readLeaseRequest() int64 {
 	switch {
 	case !m.mayRequestReadLeases():
@@ -82,8 +88,8 @@ func (m *Machine) mayRequestReadLeases() bool {
 // wantsReadLeases reports whether this node reads, or did so lately.
 func (m *Machine) wantsReadLeases() bool { return m.now-m.leases.readAt < int64(m.cfg.LeaseIdle) }
 
-// NoteReads says that this node reads now. The driver calls it before a tick if it has read without the machine since the
-// last one. The first read after a pause requests read leases at once.
+// NoteReads says that this node reads now. The driver calls it before a tick if it has read without
+// the machine since the last one. The first read after a pause requests read leases at once.
 func (m *Machine) NoteReads(now int64) {
 	m.advanceClock(now)
 	if !m.wantsReadLeases() && m.mayRequestReadLeases() {
@@ -102,8 +108,8 @@ func (m *Machine) inAllConfigs(x *node) bool {
 	return true
 }
 
-// onReadLeaseRequest grants or extends x's read lease, if x requests one and may hold it. Otherwise it answers without
-// one, so that x can measure how soon this node answers.
+// onReadLeaseRequest grants or extends x's read lease, if x requests one and may hold it. Otherwise
+// it answers without one, so that x can measure how soon this node answers.
 func (m *Machine) onReadLeaseRequest(x *node, at int64) {
 	if m.cfg.ReadLease <= 0 {
 		return
@@ -116,18 +122,19 @@ func (m *Machine) onReadLeaseRequest(x *node, at int64) {
 		m.expireReadLeases()         // votes again, so that no mutation waits for x because of the previous hold
 		x.held.seen = m.highestVoted // a renewal repeats this value
 	}
+
 	length := m.readLeaseLength()
 	x.held.until = max(x.held.until, m.now+scaleDuration(length, 1+ClockError))
 	m.leases.holdsAny = true
 	m.send(x, Message{Kind: Grant, Num: at, Lo: x.held.seen, Round: int64(length)})
 }
 
-// MaxDistantLease limits a read lease that is longer than Config.ReadLease because members are far apart. It is enough
-// for a way of 320 ms there and back.
+// MaxDistantLease limits a read lease that is longer than Config.ReadLease because members are far
+// apart. It is enough for a way of 320 ms there and back.
 const MaxDistantLease = 600 * time.Millisecond
 
-// readLeaseLength returns the length of a read lease. If distant members are to have read leases, it is long enough to
-// arrive there, and to count until the next one arrives.
+// readLeaseLength returns the length of a read lease. If distant members are to have read leases,
+// it is long enough to arrive there, and to count until the next one arrives.
 func (m *Machine) readLeaseLength() time.Duration {
 	if !m.cfg.PreferReads {
 		return m.cfg.ReadLease
@@ -162,8 +169,8 @@ func (m *Machine) mutationStuck() bool {
 	return m.learnedIndex < m.highestVoted && m.now-m.progressAt > m.answerWait()
 }
 
-// onGrant records how soon x answered, and its grant, if there is one. The grant counts from the time of
-// the request.
+// onGrant records how soon x answered, and its grant, if there is one. The grant counts from the
+// time of the request.
 func (m *Machine) onGrant(x *node, msg *Message) {
 	if msg.Num <= 0 || msg.Num > m.now {
 		return
@@ -203,6 +210,7 @@ func (m *Machine) expireReadLeases() {
 	if !m.leases.holdsAny {
 		return
 	}
+
 	m.leases.holdsAny = false
 	ended := false
 	for _, x := range m.nodes {
@@ -269,6 +277,7 @@ func (m *Machine) readLeaseIn(c *config) int64 {
 			ends = append(ends, x.granted.until)
 		}
 	}
+
 	if len(ends) < quorum(c) {
 		return 0
 	}

@@ -88,6 +88,7 @@ func TestGapInHoldIsGrantorsToJudge(t *testing.T) {
 		}
 		return false
 	}
+
 	c.pass(2 * readLeaseTime)
 	c.propose("a", 1)
 	c.pass(DefaultFill / 2) // a heartbeat tells c that it has to skip
@@ -101,8 +102,8 @@ func TestGapInHoldIsGrantorsToJudge(t *testing.T) {
 	assert.Equal(t, int64(0), c.ms["c"].ReadUntil())
 }
 
-// TestReadLeaseIsAsLongAsTheGrantorSays: a member with a longer fill does not count a grant for longer
-// than its grantor holds it.
+// TestReadLeaseIsAsLongAsTheGrantorSays: a member with a longer fill does not count a grant for
+// longer than its grantor holds it.
 func TestReadLeaseIsAsLongAsTheGrantorSays(t *testing.T) {
 	c := newCluster(t, 64, "a", "b", "c")
 	cfg := &c.ms["c"].cfg
@@ -141,7 +142,9 @@ func TestReadLeaseWithoutMajority(t *testing.T) {
 }
 
 func TestNoReadLeases(t *testing.T) {
-	m, err := New(Config{Self: "a", ReadLease: -1}, State{Configs: []Membership{{From: 1, Members: []ID{"a", "b", "c"}}}})
+	m, err := New(Config{Self: "a", ReadLease: -1}, State{
+		Configs: []Membership{{From: 1, Members: []ID{"a", "b", "c"}}},
+	})
 	assert.Equal(t, nil, err)
 	m.LinkUp(1, "b")
 	m.Step(2, "b", []Message{{Kind: Beat, IDs: []ID{"a"}, Num: 1}})
@@ -183,7 +186,8 @@ func TestVotesNameHolders(t *testing.T) {
 	assert.T(t, c.vote(d, 1, 0, 4), "every holder has voted")
 }
 
-// TestEarlierNameOfReadLease: Config.Lease has the same effect as ReadLease, and is ignored if both are set.
+// TestEarlierNameOfReadLease: Config.Lease has the same effect as ReadLease, and is ignored if both
+// are set.
 func TestEarlierNameOfReadLease(t *testing.T) {
 	for _, tt := range []struct{ lease, readLease, exp time.Duration }{
 		{0, 0, readLeaseTime},
@@ -197,13 +201,15 @@ func TestEarlierNameOfReadLease(t *testing.T) {
 	}
 }
 
-// TestReadLeasesOnDemand: a member requests read leases while it reads, and for a while after. Without reads, no write waits for
-// it. The first read asks the others, and the next one needs no message.
+// TestReadLeasesOnDemand: a member requests read leases while it reads, and for a while after.
+// Without reads, no write waits for it. The first read asks the others, and the next one needs no
+// message.
 func TestReadLeasesOnDemand(t *testing.T) {
 	c := newCluster(t, 64, "a", "b", "c")
 	for _, m := range c.ms {
 		m.cfg.LeaseIdle = 4 * DefaultFill
 	}
+
 	holders := func() (ids []ID) {
 		for _, id := range c.ids {
 			if c.mayRead(id) {
@@ -212,6 +218,7 @@ func TestReadLeasesOnDemand(t *testing.T) {
 		}
 		return ids
 	}
+
 	for range 3 {
 		c.pass(6 * DefaultFill)
 		assert.Equal(t, []ID(nil), holders())

@@ -19,8 +19,9 @@ func withoutReads(t *testing.T, ids ...ID) *cluster {
 	return c
 }
 
-// TestLoneWriterNeedsTheNearestMajority: once only one member writes, the others skip their slots before it needs them. So its
-// writes end with the first vote, however late the last member answers.
+// TestLoneWriterNeedsTheNearestMajority: once only one member writes, the others skip their slots
+// before it needs them. So its writes end with the first vote, however late the last member
+// answers.
 func TestLoneWriterNeedsTheNearestMajority(t *testing.T) {
 	for _, ids := range [][]ID{{"a", "b", "c"}, {"a", "b", "c", "d", "e"}} {
 		for _, late := range ids[1:] {
@@ -31,6 +32,7 @@ func TestLoneWriterNeedsTheNearestMajority(t *testing.T) {
 				c.propose("a", key)
 				c.run()
 			}
+
 			for range len(ids) + 2 {
 				write()
 			}
@@ -52,8 +54,9 @@ func TestLoneWriterNeedsTheNearestMajority(t *testing.T) {
 	}
 }
 
-// TestNextWriterTellsAll: when another member begins to write, its slots lie above those that all members skipped ahead of use.
-// All members learn its writes without a heartbeat, also if the messages of one member arrive last.
+// TestNextWriterTellsAll: when another member begins to write, its slots lie above those that all
+// members skipped ahead of use. All members learn its writes without a heartbeat, also if the
+// messages of one member arrive last.
 func TestNextWriterTellsAll(t *testing.T) {
 	for _, ids := range [][]ID{{"a", "b", "c"}, {"a", "b", "c", "d", "e"}} {
 		r := rand.New(rand.NewPCG(1, 1))
@@ -72,15 +75,18 @@ func TestNextWriterTellsAll(t *testing.T) {
 						return from == late
 					}
 				}
+
 				for range open {
 					key++
 					c.propose(writer, key)
 				}
+
 				c.run()
 				c.drop = nil
 				for _, to := range ids {
 					c.ms[to].Step(c.now, late, held[to])
 				}
+
 				c.run()
 				for _, id := range ids {
 					if len(c.logs[id]) != int(key) {
@@ -92,7 +98,8 @@ func TestNextWriterTellsAll(t *testing.T) {
 	}
 }
 
-// TestPulsesStayCheap: members that write by turns use no more revisions after a lone writer than before.
+// TestPulsesStayCheap: members that write by turns use no more revisions after a lone writer than
+// before.
 func TestPulsesStayCheap(t *testing.T) {
 	c := withoutReads(t, "e", "d", "c", "b", "a") // each one's next slot is n-1 above that of the one before
 	key := uint64(0)
@@ -101,6 +108,7 @@ func TestPulsesStayCheap(t *testing.T) {
 		c.propose(id, key)
 		c.run()
 	}
+
 	pulses := func() int64 {
 		before := c.ms["a"].applied
 		for range 20 {
@@ -110,6 +118,7 @@ func TestPulsesStayCheap(t *testing.T) {
 		}
 		return c.ms["a"].applied - before
 	}
+
 	pulses()
 	assert.Equal(t, int64(4*100), pulses())
 	for range 100 {
@@ -119,7 +128,8 @@ func TestPulsesStayCheap(t *testing.T) {
 	assert.Equal(t, int64(4*100), pulses())
 }
 
-// TestBurstsByTurns: members that write many entries by turns use few revisions more than their slots.
+// TestBurstsByTurns: members that write many entries by turns use few revisions more than their
+// slots.
 func TestBurstsByTurns(t *testing.T) {
 	c := withoutReads(t, "a", "b", "c")
 	key, before := uint64(0), c.ms["a"].applied
@@ -134,7 +144,8 @@ func TestBurstsByTurns(t *testing.T) {
 	assert.T(t, used < int64(key)*3*3/2, used, key)
 }
 
-// TestRareWritesLeaveNobodyBehind: after a write, all nodes have applied the same, and no node asks for what it lacks.
+// TestRareWritesLeaveNobodyBehind: after a write, all nodes have applied the same, and no node asks
+// for what it lacks.
 func TestRareWritesLeaveNobodyBehind(t *testing.T) {
 	c := withoutReads(t, "a", "b", "c")
 	follows := 0
@@ -144,6 +155,7 @@ func TestRareWritesLeaveNobodyBehind(t *testing.T) {
 		}
 		return false
 	}
+
 	for key := range uint64(20) {
 		c.propose("a", key)
 		c.run()

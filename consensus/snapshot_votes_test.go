@@ -8,9 +8,9 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// TestSnapshotKeepsVotes: a snapshot does not erase what a member promised, voted for and learned above it. Two members get the
-// same messages, and one of them also gets a snapshot. Above that, their answers must remain the same. With a forgotten vote, a
-// second value could be chosen.
+// TestSnapshotKeepsVotes: a snapshot does not erase what a member promised, voted for and learned
+// above it. Two members get the same messages, and one of them also gets a snapshot. Above that,
+// their answers must remain the same. With a forgotten vote, a second value could be chosen.
 func TestSnapshotKeepsVotes(t *testing.T) {
 	voted := 0 // answers that tell a vote from before the snapshot
 	for seed := range uint64(200) {
@@ -30,10 +30,12 @@ func TestSnapshotKeepsVotes(t *testing.T) {
 			assert.Equal(t, answers, answersOf(restored, from.id, msg), seed, msg)
 			return answers
 		}
+
 		last := base + alpha
 		for range 2 * alpha {
 			send([]Kind{Nominate, Nominate, Invite, Learn}, base+1+r.Int64N(alpha), 1+r.Int64N(3))
 		}
+
 		snapshot := base + 1 + r.Int64N(alpha-1)
 		assert.Equal(t, nil, restored.Restore(ms, State{Applied: snapshot, Configs: restored.Configs()}))
 		for range 4 * alpha {
@@ -50,7 +52,10 @@ func TestSnapshotKeepsVotes(t *testing.T) {
 
 // newVoter returns a member that has applied everything up to base, and has links to two others.
 func newVoter(t *testing.T, alpha, base int64) *Machine {
-	m, err := New(Config{Self: "a", Alpha: alpha}, State{Applied: base, Configs: []Membership{{From: 1, Members: []ID{"a", "b", "c"}}}})
+	m, err := New(Config{Self: "a", Alpha: alpha}, State{
+		Applied: base,
+		Configs: []Membership{{From: 1, Members: []ID{"a", "b", "c"}}},
+	})
 	assert.Equal(t, nil, err)
 	m.LinkUp(ms, "b")
 	m.LinkUp(ms, "c")

@@ -8,6 +8,7 @@ func (m *Machine) Step(now int64, from ID, msgs []Message) {
 	if x == nil || x == m.self || !x.linked {
 		return
 	}
+
 	x.heard = m.now
 	for i := range msgs {
 		msg := &msgs[i]

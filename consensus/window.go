@@ -18,8 +18,8 @@ type window struct {
 // pageSize is the number of instances in a page, which takes about 13 kB.
 const pageSize = 64
 
-// page holds instances, and a bit for each in two sets. Most seqns are nops, which members skip. For these the processor neither
-// loads nor clears an instance.
+// page holds instances, and a bit for each in two sets. Most seqns are nops, which members skip.
+// For these the processor neither loads nor clears an instance.
 type page struct {
 	learned uint64 // a value was learned; if there is no instance, it is a nop
 	used    uint64 // the instance may differ from its initial state

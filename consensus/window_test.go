@@ -22,20 +22,24 @@ func TestWindowIsAMap(t *testing.T) {
 				w.at(s).sent = s
 				twin[s] = s
 			}
+
 			for first, n := w.lo+r.Int64N(alpha), r.Int64N(2*pageSize); n > 0 && w.has(first); first, n = first+1, n-1 {
 				w.setLearned(first)
 				learned[first] = true
 			}
+
 			w.advance(w.lo + r.Int64N([]int64{1, 3, alpha, 5 * alpha}[r.IntN(4)]))
 			for s := range twin {
 				if s < w.lo {
 					delete(twin, s)
 				}
 			}
+
 			used := map[int64]int64{}
 			for s, in := range w.instances(w.lo, w.hi) {
 				used[s] = in.sent
 			}
+
 			assert.Equal(t, twin, used)
 			assert.T(t, w.hi == w.lo+alpha-1)
 			for s := w.lo; s <= w.hi; s++ {
@@ -43,6 +47,7 @@ func TestWindowIsAMap(t *testing.T) {
 				assert.T(t, in == nil && twin[s] == 0 || in != nil && in.sent == twin[s], s)
 				assert.Equal(t, learned[s], w.isLearned(s))
 			}
+
 			from := w.lo + r.Int64N(alpha)
 			end := from
 			for learned[end] && w.has(end) {

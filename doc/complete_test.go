@@ -19,10 +19,15 @@ import (
 func TestProtocolIsDocumented(t *testing.T) {
 	text := page(t, "proto/client.proto")
 	count := 0
-	for _, values := range []map[string]int32{proto.Request_Verb_value, proto.Response_Err_value, proto.Response_Flag_value} {
+	for _, values := range []map[string]int32{
+		proto.Request_Verb_value,
+		proto.Response_Err_value,
+		proto.Response_Flag_value,
+	} {
 		for name, number := range values {
 			count++
-			if name != "REDIRECT" && !regexp.MustCompile(fmt.Sprintf(`\n +%s = %d; +// \S`, name, number)).MatchString(text) {
+			if name != "REDIRECT" &&
+				!regexp.MustCompile(fmt.Sprintf(`\n +%s = %d; +// \S`, name, number)).MatchString(text) {
 				t.Errorf("client.proto does not explain %s, %d", name, number)
 			}
 		}
@@ -43,6 +48,7 @@ func TestControlFilesAreDocumented(t *testing.T) {
 			return true
 		})
 	}
+
 	for name := range found {
 		inCode := regexp.MustCompile(`Dir \+ "/` + regexp.QuoteMeta(name) + `" +// \S`)
 		if !strings.Contains(text, "`/ctl/"+name) && !inCode.MatchString(code) {

@@ -19,12 +19,15 @@ import (
 // The table of limits has the same values as the code, where other packages can see them.
 func TestLimitsAreDocumented(t *testing.T) {
 	section := page(t, "doc/limits.md")
-	number, size := func(n int) string { return humanize.Comma(int64(n)) }, func(n int) string { return humanize.IBytes(uint64(n)) }
+	number, size := func(n int) string {
+		return humanize.Comma(int64(n))
+	}, func(n int) string { return humanize.IBytes(uint64(n)) }
 	for _, want := range []string{
 		"| Directories with a quota | " + number(store.MaxQuotas) + " |",
 		"| A value; all values of a transaction | " + strings.Replace(size(store.LargestValue), "2.0", "2", 1) + " |",
 		fmt.Sprintf("| A path or glob | %s bytes; %d names in a path |", number(store.MaxPath), store.MaxNames),
-		fmt.Sprintf("| A transaction | %d steps; %s names in all its paths |", store.MostSteps, number(store.MaxTxnNames)),
+		fmt.Sprintf("| A transaction | %d steps; %s names in all its paths |",
+			store.MostSteps, number(store.MaxTxnNames)),
 		fmt.Sprintf("| Locks, elections and barriers in one session of the Go client | %d |", client.MaxLocks),
 		fmt.Sprintf("| Silence of a session's client | %.0f s |", proto.DefaultLease.Seconds()),
 		fmt.Sprintf("| Members | %d |", consensus.MaxMembers),

@@ -8,8 +8,9 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// Each promise, an item of a list in these parts of the manual, is quoted in the comment of the test that checks it, after the
-// word "Promise". So nobody deletes the test, or changes the promise, alone.
+// Each promise, an item of a list in these parts of the manual, is quoted in the comment of the
+// test that checks it, after the word "Promise". So nobody deletes the test, or changes the
+// promise, alone.
 func TestPromisesAreTested(t *testing.T) {
 	comments := testComments(t)
 	for _, part := range []struct {
@@ -24,7 +25,8 @@ func TestPromisesAreTested(t *testing.T) {
 		promises := regexp.MustCompile(`(?m)^- (.*)$`).FindAllStringSubmatch(text, -1)
 		assert.T(t, len(promises) >= part.least, part.path, len(promises))
 		for _, p := range promises {
-			if promise := regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`).ReplaceAllString(p[1], "$1"); !strings.Contains(comments, " Promise: "+promise+" ") {
+			if promise := regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`).ReplaceAllString(p[1],
+				"$1"); !strings.Contains(comments, " Promise: "+promise+" ") {
 				t.Errorf("%s: no comment of a test quotes the promise: %s", part.path, promise)
 			}
 		}

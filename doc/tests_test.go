@@ -8,7 +8,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// TestDocsNameTests checks that each test exists that a page, or a comment of the packages with proofs, names.
+// TestDocsNameTests checks that each test exists that a page, or a comment of the packages with
+// proofs, names.
 func TestDocsNameTests(t *testing.T) {
 	tests := map[string]bool{}
 	defined := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
@@ -17,6 +18,7 @@ func TestDocsNameTests(t *testing.T) {
 			tests[m[1]] = true
 		}
 	}
+
 	check := func(path string, named *regexp.Regexp) {
 		for _, m := range named.FindAllStringSubmatch(read(t, path), -1) {
 			if !tests[m[1]] {
@@ -24,11 +26,13 @@ func TestDocsNameTests(t *testing.T) {
 			}
 		}
 	}
+
 	for _, path := range append(files(t, ".md"), root+"/consensus/sim/mutants/found.txt") {
 		check(path, regexp.MustCompile("`(Test\\w+)`"))
 	}
 	for _, path := range files(t, ".go") {
-		if regexp.MustCompile(`/(consensus|peer|journal)/`).MatchString(path) && !strings.Contains(path, "/mutants/") && !strings.HasSuffix(path, "_test.go") {
+		if regexp.MustCompile(`/(consensus|peer|journal)/`).MatchString(path) && !strings.Contains(path, "/mutants/") &&
+			!strings.HasSuffix(path, "_test.go") {
 			check(path, regexp.MustCompile(`(?m)^//.*\b(Test[A-Z]\w+)`))
 		}
 	}
@@ -54,7 +58,8 @@ func TestDocsNameFiles(t *testing.T) {
 			}
 			for _, name := range strings.FieldsFunc(m[2], func(r rune) bool { return strings.ContainsRune(", `", r) }) {
 				if !regexp.MustCompile(`(?m)^func (\([^)]*\) )?` + name + `\(`).MatchString(text) {
-					t.Errorf("%s names %s in %s, and there is no such function", strings.TrimPrefix(page, root+"/"), name, m[1])
+					t.Errorf("%s names %s in %s, and there is no such function",
+						strings.TrimPrefix(page, root+"/"), name, m[1])
 				}
 			}
 		}

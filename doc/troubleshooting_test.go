@@ -23,7 +23,9 @@ func TestMessagesExist(t *testing.T) {
 	} {
 		known = append(known, err.Error())
 	}
-	known = append(known, "Client sent an HTTP request to an HTTPS server") // net/http has no error value for it; TestSecurePrograms checks it
+
+	// net/http has no error value for it; TestSecurePrograms checks it
+	known = append(known, "Client sent an HTTP request to an HTTPS server")
 	all := strings.Join(known, "\n")
 	rows := 0
 	for line := range strings.Lines(page(t, "doc/troubleshooting.md")) {

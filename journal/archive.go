@@ -9,9 +9,9 @@ import (
 	"sync"
 )
 
-// Archive is a journal's folder for reading. It takes no lock and changes nothing, so it can be read while a Journal
-// writes to the folder. It shows the files that existed when it was opened. Files that were dropped since then cause
-// ErrMissing. Any goroutine may use it.
+// Archive is a journal's folder for reading. It takes no lock and changes nothing, so it can be
+// read while a Journal writes to the folder. It shows the files that existed when it was opened.
+// Files that were dropped since then cause ErrMissing. Any goroutine may use it.
 type Archive struct {
 	Dir       string
 	Segments  []Segment  // in the order of their creation
@@ -36,14 +36,15 @@ func Read(dir string) (*Archive, error) {
 	return a, nil
 }
 
-// Records yields the records with revisions from to to, in order. Problems come between them, with a nil record: a
-// *Gap for each range of revisions with missing changes, after the *Damage that caused it, if any. A *Damage may also
-// be the last value. Any other error ends the records.
+// Records yields the records with revisions from to to, in order. Problems come between them, with
+// a nil record: a *Gap for each range of revisions with missing changes, after the *Damage that
+// caused it, if any. A *Damage may also be the last value. Any other error ends the records.
 func (a *Archive) Records(from, to int64) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) { a.readRecords(&cursor{from: from, to: to, yield: yield}) }
 }
 
-// readRecords moves c through the records. It returns the revision up to which no change after c.from is missing.
+// readRecords moves c through the records. It returns the revision up to which no change after
+// c.from is missing.
 func (a *Archive) readRecords(c *cursor) (covered int64) {
 	c.from = max(c.from, 1) // the first revision
 	c.at, c.covered = c.from-1, c.from-1
@@ -57,6 +58,7 @@ func (a *Archive) readRecords(c *cursor) (covered int64) {
 			segs = append(segs, s)
 		}
 	}
+
 	m := newMerger(segs, c.progress)
 	defer m.closeAll()
 	if c.takeAll(m) && c.at < c.to {
@@ -105,15 +107,16 @@ func (c *cursor) takeRecord(r *Record, begun *Segment) bool {
 	return r.Rev < c.from || r.Rev <= c.to && c.yield(r, nil)
 }
 
-// continueAfter is called when the next record or segment continues after a revision. If that is beyond the cursor,
-// there is a gap. If not, the damage before it was harmless: the lost records are also in another segment, or there
-// were none. begun is the segment that begins here, if any.
+// continueAfter is called when the next record or segment continues after a revision. If that is
+// beyond the cursor, there is a gap. If not, the damage before it was harmless: the lost records
+// are also in another segment, or there were none. begun is the segment that begins here, if any.
 func (c *cursor) continueAfter(after int64, begun *Segment) bool {
 	bad := c.bad
 	c.bad = nil
 	if after <= c.at {
 		return c.reportHarmless(bad)
 	}
+
 	gap := &Gap{After: c.at, UpTo: after, Stated: begun != nil && begun.After == after && begun.statesGap(c.at)}
 	for _, d := range bad {
 		d.Cut = gap.Stated && d.Tail
@@ -125,7 +128,8 @@ func (c *cursor) continueAfter(after int64, begun *Segment) bool {
 	return c.yield(nil, gap)
 }
 
-// reportEnd reports the problems after the last record. after is the next segment beyond the range, if there is one.
+// reportEnd reports the problems after the last record. after is the next segment beyond the range,
+// if there is one.
 func (c *cursor) reportEnd(after *Segment) {
 	if after != nil {
 		c.continueAfter(after.After, after)
@@ -176,8 +180,8 @@ func (a *Archive) BytesTo(rev int64) (n int64) {
 	return n
 }
 
-// Progress is called from time to time with the number of bytes that were read since the last call. If it returns an
-// error, reading ends with that error. It may be nil.
+// Progress is called from time to time with the number of bytes that were read since the last call.
+// If it returns an error, reading ends with that error. It may be nil.
 type Progress func(bytes int64) error
 
 // Reader returns r, and reports to p what is read from it.

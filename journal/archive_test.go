@@ -9,22 +9,31 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// After a failed write that could not be cut off, a segment has records beyond the start of the next one. Readers
-// must find them from every starting point.
+// After a failed write that could not be cut off, a segment has records beyond the start of the
+// next one. Readers must find them from every starting point.
 func TestUpToOfAnUncutTail(t *testing.T) {
 	dir := t.TempDir()
 	synced := map[string]int64{}
 	var failSync, failTrunc, killWrite bool
 	mk := func(path string) (file, error) {
 		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-		return &sickFile{File: f, synced: synced, path: path[:len(path)-len(tempSuffix)], failSync: &failSync, failTrunc: &failTrunc, killWrite: &killWrite}, err
+		return &sickFile{
+			File:      f,
+			synced:    synced,
+			path:      path[:len(path)-len(tempSuffix)],
+			failSync:  &failSync,
+			failTrunc: &failTrunc,
+			killWrite: &killWrite,
+		}, err
 	}
+
 	j := based(t, dir, Config{create: mk})
 	put(t, j, 1, 4, 1)
 	failSync, failTrunc = true, true
 	for i := 4; i < 8; i++ {
 		j.Append(record(revision(i)))
 	}
+
 	if j.Commit() == nil {
 		t.Fatal("no failure")
 	}
@@ -38,6 +47,7 @@ func TestUpToOfAnUncutTail(t *testing.T) {
 	if j.Rev() != revision(7) {
 		t.Fatalf("after the kill the journal ends at %d, want %d", j.Rev(), revision(7))
 	}
+
 	put(t, j, 8, 10, 1)
 	j.Close()
 	a, _ := Read(dir)
@@ -63,10 +73,16 @@ func TestReadBesideADamagedHead(t *testing.T) {
 		if _, err := a.At(revision(300), func(b int64) error { n += b; return nil }); err != nil {
 			t.Fatal(err)
 		}
-		c := &cursor{from: revision(300) + 1, to: 1 << 60, progress: func(b int64) error { n += b; return nil }, yield: func(*Record, error) bool { return true }}
+		c := &cursor{
+			from:     revision(300) + 1,
+			to:       1 << 60,
+			progress: func(b int64) error { n += b; return nil },
+			yield:    func(*Record, error) bool { return true },
+		}
 		a.readRecords(c)
 		return n
 	}
+
 	before := cost()
 	flip(t, segs[len(segs)-2], 20)
 	if after := cost(); after > 10*before {
@@ -126,6 +142,7 @@ func TestReadBesideAbandon(t *testing.T) {
 	a, err := Read(dir)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, os.Remove(path))
+
 	for f, err := range a.Verify(nil) {
 		assert.Equal(t, nil, err)
 		assert.T(t, errors.Is(f.Err, ErrLost), f.Err) // here it was durable
@@ -135,7 +152,8 @@ func TestReadBesideAbandon(t *testing.T) {
 	assert.Equal(t, revision(4), rev)
 }
 
-// If the end of a segment is lost and the next one begins after the requested range, the loss must still be reported.
+// If the end of a segment is lost and the next one begins after the requested range, the loss must
+// still be reported.
 func TestRecordsSilent(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{})
@@ -149,6 +167,7 @@ func TestRecordsSilent(t *testing.T) {
 	a, _ := Read(dir)
 	var revs []int64
 	wrong := 0
+
 	for r, err := range a.Records(begin+1, revision(8)) {
 		if err != nil {
 			wrong++
@@ -157,6 +176,7 @@ func TestRecordsSilent(t *testing.T) {
 			revs = append(revs, r.Rev)
 		}
 	}
+
 	if len(revs) < 8 && wrong == 0 {
 		t.Errorf("%d of 8 records, and not a word", len(revs))
 	}

@@ -24,6 +24,7 @@ func benchJournal(b *testing.B, files int64) (dir string) {
 		b.Fatal(err)
 	}
 	defer j.Close()
+
 	if err := j.Begin("c", "i", 1); err != nil {
 		b.Fatal(err)
 	}
@@ -59,6 +60,7 @@ func BenchmarkAppend(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer j.Close()
+
 	if err := j.Begin("c", "i", 1); err != nil {
 		b.Fatal(err)
 	}
@@ -91,8 +93,8 @@ func BenchmarkAt(b *testing.B) {
 	}
 }
 
-// BenchmarkLoadLatest loads a tree of 100 MB, and builds a store from it as a node does. Half as many bytes of changes
-// follow the snapshot.
+// BenchmarkLoadLatest loads a tree of 100 MB, and builds a store from it as a node does. Half as
+// many bytes of changes follow the snapshot.
 func BenchmarkLoadLatest(b *testing.B) {
 	const total = 100 << 20
 	for _, size := range []int{64, 1024} {
@@ -102,6 +104,7 @@ func BenchmarkLoadLatest(b *testing.B) {
 			if err := saveLargeJournal(dir, files, size); err != nil {
 				b.Fatal(err)
 			}
+
 			b.ReportAllocs()
 			var loading time.Duration
 			for b.Loop() {
@@ -127,10 +130,12 @@ func saveLargeJournal(dir string, files, size int) error {
 		return err
 	}
 	defer j.Close()
+
 	rev := int64(files)
 	if err := j.Begin("c", "i", rev); err != nil {
 		return err
 	}
+
 	path := func(i int) string { return fmt.Sprintf("/bench/%03d/%07d", i*1000/files, i) }
 	err = SaveSnapshot(SnapshotPath(dir, rev), &Head{Rev: rev}, func(yield func(store.File, error) bool) {
 		for i := range files {
@@ -142,6 +147,7 @@ func saveLargeJournal(dir string, files, size int) error {
 	if err != nil {
 		return err
 	}
+
 	j.Keep()
 	for i := range files / 2 {
 		c := &Change{Path: path(i * 7919 % files), Value: make([]byte, size)}

@@ -28,8 +28,9 @@ type part struct {
 // coarse is longer than the resolution of the times that a file system stores.
 const coarse = 50 * time.Millisecond
 
-// CheckFiles returns ErrLost if somebody has removed a file that the newest tree needs. Then nothing in the folder is durable,
-// and the journal has to continue with Begin. CheckFiles is cheap, so call it before each report of what is durable.
+// CheckFiles returns ErrLost if somebody has removed a file that the newest tree needs. Then
+// nothing in the folder is durable, and the journal has to continue with Begin. CheckFiles is
+// cheap, so call it before each report of what is durable.
 func (j *Journal) CheckFiles() error {
 	if j.last == 0 || j.provisional {
 		return nil // there is no snapshot yet
@@ -38,6 +39,7 @@ func (j *Journal) CheckFiles() error {
 	if statErr == nil && changed.Equal(j.chain.checked) {
 		return nil
 	}
+
 	var err error
 	const attempts = 3 // a list of a folder may lack files that have just appeared
 	for range attempts {
@@ -45,6 +47,7 @@ func (j *Journal) CheckFiles() error {
 			break
 		}
 	}
+
 	j.chain.checked = time.Time{}
 	if err == nil && statErr == nil && time.Since(changed) > coarse {
 		j.chain.checked = changed
@@ -52,7 +55,8 @@ func (j *Journal) CheckFiles() error {
 	return err
 }
 
-// findChain checks that all needed files exist, and forgets the segments that a newer snapshot replaces.
+// findChain checks that all needed files exist, and forgets the segments that a newer snapshot
+// replaces.
 func (j *Journal) findChain() error {
 	segs, snaps, err := listFiles(j.dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -61,12 +65,14 @@ func (j *Journal) findChain() error {
 	if err != nil {
 		return err
 	}
+
 	var newest int64
 	for _, s := range snaps {
 		if s.Rev <= j.last {
 			newest = s.Rev
 		}
 	}
+
 	if newest == 0 || newest < j.chain.snapshot {
 		return fmt.Errorf("%w: %s was removed", ErrLost, SnapshotPath(j.dir, max(j.chain.snapshot, newest)))
 	}
@@ -80,8 +86,8 @@ func (j *Journal) findChain() error {
 	return nil
 }
 
-// dropUntil forgets the parts whose changes are in the snapshot of a revision, except for the open one. last is the end of the
-// last part.
+// dropUntil forgets the parts whose changes are in the snapshot of a revision, except for the open
+// one. last is the end of the last part.
 func (c *chain) dropUntil(rev, last int64, path string, open bool) {
 	kept := c.parts[:0]
 	for i, p := range c.parts {
@@ -102,7 +108,8 @@ func (c *chain) remove(path string) {
 	c.parts = slices.DeleteFunc(c.parts, func(p part) bool { return p.path == path })
 }
 
-// Split begins a new segment now. Then the one before it can be removed, as soon as a snapshot has its changes.
+// Split begins a new segment now. Then the one before it can be removed, as soon as a snapshot has
+// its changes.
 func (j *Journal) Split() error {
 	if j.last == 0 || j.file != nil && j.headOnly {
 		return nil
@@ -111,8 +118,9 @@ func (j *Journal) Split() error {
 	return j.beginSegment(versionOf(j.pending))
 }
 
-// ExpectRev notes that this journal had everything up to a revision, as other nodes know. If it ends before that, it went back
-// to an older state: LoadLatest returns ErrLost until there is a newer snapshot.
+// ExpectRev notes that this journal had everything up to a revision, as other nodes know. If it
+// ends before that, it went back to an older state: LoadLatest returns ErrLost until there is a
+// newer snapshot.
 func (j *Journal) ExpectRev(rev int64) error {
 	if rev <= j.mark.rev {
 		return nil
@@ -124,8 +132,8 @@ func (j *Journal) ExpectRev(rev int64) error {
 	return errors.Join(j.cfg.sync(filepath.Join(j.dir, markName)), syncDir(j.dir))
 }
 
-// reviveFolder creates the folder and its lock again if somebody has removed them. Error: ErrLocked, if another process was
-// faster.
+// reviveFolder creates the folder and its lock again if somebody has removed them. Error:
+// ErrLocked, if another process was faster.
 func (j *Journal) reviveFolder() error {
 	held, err := j.lock.Stat()
 	if err != nil {
@@ -134,6 +142,7 @@ func (j *Journal) reviveFolder() error {
 	if now, err := os.Stat(j.lock.Path()); err == nil && os.SameFile(held, now) {
 		return nil
 	}
+
 	if err := makeDir(j.dir, &j.cfg); err != nil {
 		return err
 	}

@@ -59,7 +59,8 @@ func TestCheckFiles(t *testing.T) {
 func saveTreeAt(t *testing.T, dir string, rev int64) {
 	t.Helper()
 	h := &Head{Cluster: "local", Id: "ID", Rev: rev}
-	assert.Equal(t, nil, SaveSnapshot(SnapshotPath(dir, rev), h, filesOf(store.File{Path: "/old", Value: []byte("x"), Rev: 7})))
+	assert.Equal(t, nil, SaveSnapshot(SnapshotPath(dir, rev), h,
+		filesOf(store.File{Path: "/old", Value: []byte("x"), Rev: 7})))
 }
 
 // The journal continues in a folder that was removed, and only one process writes to it.

@@ -14,16 +14,16 @@ import (
 // ErrClaimed reports that another process has claimed a journal.
 var ErrClaimed = errors.New("another node uses this journal, and each needs its own")
 
-// Claim ensures that only one node at a time uses a journal. A recovery counts the journals of nodes that have ended, so
-// each journal must belong to one process. The operating system releases a claim when the process ends. A nil Claim
-// claims nothing.
+// Claim ensures that only one node at a time uses a journal. A recovery counts the journals of
+// nodes that have ended, so each journal must belong to one process. The operating system releases
+// a claim when the process ends. A nil Claim claims nothing.
 type Claim struct {
 	lock *flock.Flock // nil: nothing is claimed
 	file fs.FileInfo  // the one that is locked
 }
 
-// Take claims the journal in a folder, and returns its id. If another journal has taken the place of the claimed one, it
-// claims that instead. It writes nothing. Errors: ErrNoID, ErrClaimed.
+// Take claims the journal in a folder, and returns its id. If another journal has taken the place
+// of the claimed one, it claims that instead. It writes nothing. Errors: ErrNoID, ErrClaimed.
 func (c *Claim) Take(dir string) (id string, err error) {
 	if c != nil {
 		err = c.lockID(filepath.Join(dir, idName))
@@ -44,18 +44,22 @@ func (c *Claim) lockID(path string) error {
 	if err == nil && c.lock != nil && os.SameFile(c.file, info) {
 		return nil
 	}
+
 	c.Release()
 	if err != nil {
 		return err
 	}
+
 	lock := flock.New(path, flock.SetFlag(os.O_RDONLY))
 	if ok, err := lock.TryLock(); errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("%w: on a network file system the node has to be able to write to its journal's folder (ReadWritePaths= in a unit of systemd)", err)
+		return fmt.Errorf("%w: on a network file system the node has to be able to write to its journal's folder (ReadWritePaths= in a unit of systemd)",
+			err)
 	} else if err != nil {
 		return err
 	} else if !ok {
 		return ErrClaimed
 	}
+
 	c.lock, c.file = lock, info
 	if now, err := os.Stat(path); err != nil || !os.SameFile(info, now) {
 		c.Release()

@@ -39,8 +39,8 @@ func (c *committed) whole(size int64) (n int) {
 	return n
 }
 
-// A process that is killed during a write may leave any part of it. For each possible length of a segment, Open must
-// find exactly the complete records, and continue after them.
+// A process that is killed during a write may leave any part of it. For each possible length of a
+// segment, Open must find exactly the complete records, and continue after them.
 func TestCutAnywhere(t *testing.T) {
 	t.Parallel()
 	c := commit(t, 12)
@@ -88,8 +88,8 @@ func sound(t *testing.T, dir string) {
 	}
 }
 
-// A damaged byte affects nothing else, and is reported with its position. A reopened journal continues before the
-// damage, because the cluster may still have the lost changes.
+// A damaged byte affects nothing else, and is reported with its position. A reopened journal
+// continues before the damage, because the cluster may still have the lost changes.
 func TestFlipAnywhere(t *testing.T) {
 	t.Parallel()
 	c := commit(t, 9)
@@ -111,7 +111,8 @@ func TestFlipAnywhere(t *testing.T) {
 		assert.Equal(t, want, revs, at)
 		assert.Equal(t, !inHead && hit < 9, len(gaps) == 1, at, gaps)
 		told := damageIn(t, dir)
-		assert.T(t, len(told) == 1 && told[0].Path == path && told[0].Offset <= int64(at) && int64(at) < told[0].Offset+told[0].Len, at, told)
+		assert.T(t, len(told) == 1 && told[0].Path == path && told[0].Offset <= int64(at) &&
+			int64(at) < told[0].Offset+told[0].Len, at, told)
 		if inHead {
 			continue
 		}
@@ -142,8 +143,8 @@ func damageIn(t *testing.T, dir string) (found []*Damage) {
 	return found
 }
 
-// Damage in an older segment is permanent. All revisions before it, and all from the next snapshot on, stay
-// available.
+// Damage in an older segment is permanent. All revisions before it, and all from the next snapshot
+// on, stay available.
 func TestFlipInTheMiddle(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -165,6 +166,7 @@ func TestFlipInTheMiddle(t *testing.T) {
 			if inHead {
 				lost = 0
 			}
+
 			assert.Equal(t, 30-lost, len(revs), i, at)
 			assert.Equal(t, lost, len(gaps), i, at)
 			for n := at % 5; n <= 30; n += 5 {
@@ -175,6 +177,7 @@ func TestFlipInTheMiddle(t *testing.T) {
 				ok := inHead || n >= 25 || revision(n) <= gaps[0].After
 				assert.Equal(t, ok, err == nil, i, at, n, err)
 			}
+
 			harm := 0
 			for f, err := range a.Verify(nil) {
 				assert.Equal(t, nil, err)
@@ -216,6 +219,7 @@ func TestDamagedSnapshot(t *testing.T) {
 		}
 		assert.Equal(t, 1, harm)
 	}
+
 	for at := range all {
 		b := bytes.Clone(all)
 		b[at] ^= 4

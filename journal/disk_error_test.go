@@ -56,8 +56,8 @@ func (f *diskFile) Truncate(size int64) error {
 	return f.File.Truncate(size)
 }
 
-// The disk is full after any number of bytes. Commit fails until there is room again. No durable data is lost, and no
-// other data counts as durable.
+// The disk is full after any number of bytes. Commit fails until there is room again. No durable
+// data is lost, and no other data counts as durable.
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	for room := range 3000 {
@@ -95,8 +95,8 @@ func TestDiskFull(t *testing.T) {
 	t.Fatal("the disk was always full")
 }
 
-// After a failed fsync the data is written again, to another file. Repeating the fsync would succeed without anything
-// on disk.
+// After a failed fsync the data is written again, to another file. Repeating the fsync would
+// succeed without anything on disk.
 func TestFailedSync(t *testing.T) {
 	for failed := 1; failed <= 3; failed++ {
 		for _, noCut := range []bool{false, true} {
@@ -108,10 +108,12 @@ func TestFailedSync(t *testing.T) {
 			for i := 6; i < 9; i++ {
 				assert.Equal(t, nil, j.Append(record(revision(i))))
 			}
+
 			for range failed {
 				assert.T(t, errors.Is(j.Commit(), syscall.EIO))
 				assert.Equal(t, revision(5), j.Rev())
 			}
+
 			assert.Equal(t, nil, j.Commit())
 			put(t, j, 9, 12, 1)
 			assert.Equal(t, nil, j.Close())

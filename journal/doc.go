@@ -1,42 +1,49 @@
-// Package journal stores a cluster's data in files: every change with its revision in segments, and snapshots of
-// the whole tree from time to time. doozer-backup writes and reads them. doozerd restores a lost cluster from
-// them. The package does not use the network.
+// Package journal stores a cluster's data in files: every change with its revision in segments, and
+// snapshots of the whole tree from time to time. doozer-backup writes and reads them. doozerd
+// restores a lost cluster from them. The package does not use the network.
 //
 // # A folder
 //
-// A segment, such as 00000003-0000000000049541.seg, has a number, and the revision after which it begins. The
-// file gets this name when its head is durable. Each record has the revision of the record before it, which may
-// be in another segment. So a missing change between two records is always noticed, wherever they are and
-// whatever was damaged. Segments may overlap. The overlapping parts are equal, because the changes of a revision
-// never change.
+// A segment, such as 00000003-0000000000049541.seg, has a number, and the revision after which it
+// begins. The file gets this name when its head is durable. Each record has the revision of the
+// record before it, which may be in another segment. So a missing change between two records is
+// always noticed, wherever they are and whatever was damaged. Segments may overlap. The overlapping
+// parts are equal, because the changes of a revision never change.
 //
-// So durable data is never cut off or repaired. Open starts at the newest complete snapshot, finds the revision
-// up to which no change is missing, and continues after it in a new segment. If the cluster itself no longer has
-// some changes, the next segment records the gap (Head.Gap). That segment can be used with a snapshot of the
-// revision after which it begins, such as 0000000000164769.snap.
+// So durable data is never cut off or repaired. Open starts at the newest complete snapshot, finds
+// the revision up to which no change is missing, and continues after it in a new segment. If the
+// cluster itself no longer has some changes, the next segment records the gap (Head.Gap). That
+// segment can be used with a snapshot of the revision after which it begins, such as
+// 0000000000164769.snap.
 //
-// A file is a sequence of frames (frame.go). Each has checksums of its position, kind, length and message. After
-// a damaged part, reading continues at the next frame. The messages are those of journal.proto. A segment is a
-// head, and a record for each revision that changed anything. A snapshot is a head, the files, and an end with
-// their number. The third number in the name of a segment, if it has one, is the highest revision in earlier ones.
+// A file is a sequence of frames (frame.go). Each has checksums of its position, kind, length and
+// message. After a damaged part, reading continues at the next frame. The messages are those of
+// journal.proto. A segment is a head, and a record for each revision that changed anything. A
+// snapshot is a head, the files, and an end with their number. The third number in the name of a
+// segment, if it has one, is the highest revision in earlier ones.
 //
 // The other files of a folder are:
 //
 //   - id: the id of the journal, if a node recovers from it.
-//   - durable: a revision that was durable, with a checksum. It shows whether the end of a segment is missing.
+//   - durable: a revision that was durable, with a checksum. It shows whether the end of a segment
+//     is missing.
 //   - ages.json: how long the tool has run, and when each snapshot appeared.
 //   - status.json: the state that "doozer-backup status" prints.
 //   - lock: locked by the running tool.
-//   - lock.turn, lock.reserved: locked by the tool of a member, if its node has started it, and if it runs by itself.
+//   - lock.turn, lock.reserved: locked by the tool of a member, if its node has started it, and if
+//     it runs by itself.
 //   - *.tmp: an unfinished file, which the next run deletes.
 //
 // # Reading order
 //
 //   - frame.go, skip_bad_blocks.go: frames, and how readers get past damage.
 //   - names.go, segment.go, snapshot.go: the two kinds of files.
-//   - archive.go, merge.go, tree.go, part.go: all changes of a folder, the tree of a revision or a part of it, and differences of trees.
+//   - archive.go, merge.go, tree.go, part.go: all changes of a folder, the tree of a revision or a
+//     part of it, and differences of trees.
 //   - latest.go, packed_snapshot.go: the newest complete state, which a node loads quickly.
 //   - revisions.go: the last revision, the revision of a time, and the available ranges.
-//   - writer.go, segment_file.go, recover.go, durable_mark.go, lock.go: appending, and how a journal continues after any failure.
-//   - verify.go, prune.go, restore.go: checking, dropping old files, and the first revision of a restored cluster.
+//   - writer.go, segment_file.go, recover.go, durable_mark.go, lock.go: appending, and how a
+//     journal continues after any failure.
+//   - verify.go, prune.go, restore.go: checking, dropping old files, and the first revision of a
+//     restored cluster.
 package journal

@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// durableMark is a file with a revision that is known to have been durable. If the journal ends below it, something
-// was lost. If the journal ends above it, any damage at the end may be an unfinished write.
+// durableMark is a file with a revision that is known to have been durable. If the journal ends
+// below it, something was lost. If the journal ends above it, any damage at the end may be an
+// unfinished write.
 type durableMark struct {
 	rev   int64 // never decreases
 	dirty bool  // the file has a lower one
@@ -37,8 +38,8 @@ func (m *durableMark) advance(dir string, rev int64, now time.Time) error {
 	return m.saveFile(dir)
 }
 
-// saveFile replaces the file atomically. It does not sync it. After a power failure the file may be older, which is
-// harmless.
+// saveFile replaces the file atomically. It does not sync it. After a power failure the file may be
+// older, which is harmless.
 func (m *durableMark) saveFile(dir string) error {
 	if !m.dirty {
 		return nil
@@ -60,7 +61,8 @@ func markText(rev int64) string {
 	return fmt.Sprintf("%s %08x\n", text, messageSum(0, []byte(text)))
 }
 
-// loadMark returns the saved revision, or 0 if there is none or it cannot be read. The journal works without it.
+// loadMark returns the saved revision, or 0 if there is none or it cannot be read. The journal
+// works without it.
 func loadMark(dir string) int64 {
 	b, err := os.ReadFile(filepath.Join(dir, markName))
 	if err != nil {

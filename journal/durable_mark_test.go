@@ -22,6 +22,7 @@ func TestMarkAfterWithdraw(t *testing.T) {
 	if err := j.Withdraw(); err != nil {
 		t.Fatal(err)
 	}
+
 	if n, all := harms(t, dir); n != 0 {
 		t.Errorf("nothing durable is lost, and verify: %q", all)
 	}
@@ -78,6 +79,7 @@ func TestMarkNeverDecreases(t *testing.T) {
 	if rev < revision(30) {
 		t.Errorf("the mark was %d, and is %d after an Open and a Close", revision(30), rev)
 	}
+
 	a, _ := Read(dir)
 	harms := 0
 	for f := range a.Verify(nil) {
@@ -102,6 +104,7 @@ func TestMarkAfterBegin(t *testing.T) {
 	if bytes.Contains(log.Bytes(), []byte("lost")) {
 		t.Error("open: ", log.String())
 	}
+
 	a, _ := Read(dir)
 	for f := range a.Verify(nil) {
 		if !f.Harmless {

@@ -11,15 +11,18 @@ import (
 
 func fieldsOf(f store.File) string { return fmt.Sprintf("%s %d %d", f.Fields, f.Created, f.Writes) }
 
-// A journal keeps who changed a file, and when, and its creation and number of writes: in its records, in snapshots, and in the tree from which a cluster recovers.
-// Releases that do not know these fields refuse the files by their version.
+// A journal keeps who changed a file, and when, and its creation and number of writes: in its
+// records, in snapshots, and in the tree from which a cluster recovers. Releases that do not know
+// these fields refuse the files by their version.
 func TestFieldsOfChanges(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{})
 	put(t, j, 1, 3, 1)
 	rev := revision(3)
 	assert.Equal(t, nil, j.Append(&Record{Rev: rev, Changes: []*Change{
-		{Path: "/f", Value: []byte("x"), Fields: []byte("web"), Created: 3, Writes: 300}, {Path: "/old", Del: true, Fields: []byte("web")}}}))
+		{Path: "/f", Value: []byte("x"), Fields: []byte("web"), Created: 3, Writes: 300},
+		{Path: "/old", Del: true, Fields: []byte("web")},
+	}}))
 	assert.Equal(t, nil, j.Commit())
 	assert.Equal(t, nil, j.Append(&Record{Rev: rev + 1, Changes: []*Change{{Path: "/plain", Value: []byte("y")}}}))
 	assert.Equal(t, nil, j.Commit())

@@ -15,9 +15,10 @@ import (
 //
 //	"dzj"  kind  length(4, big endian)  checksum(4)  checksum(4)  message
 //
-// The first checksum (CRC-32C) covers the position of the frame, the kind and the length. The second
-// one continues it over the message. So a frame that was copied elsewhere is invalid, for example if a user
-// stores a journal in the store. After damage, a search for the next valid header finds the next frame.
+// The first checksum (CRC-32C) covers the position of the frame, the kind and the length. The
+// second one continues it over the message. So a frame that was copied elsewhere is invalid, for
+// example if a user stores a journal in the store. After damage, a search for the next valid header
+// finds the next frame.
 const (
 	frameMark  = "dzj"
 	headerLen  = 16
@@ -50,12 +51,14 @@ func appendFrame(dst []byte, p place, kind byte, m message) []byte {
 	if n > maxMessage {
 		panic(fmt.Sprintf("journal: a message of %d bytes", n)) // Append checked it
 	}
+
 	at := len(dst)
 	end := at + headerLen + n
 	dst = slices.Grow(dst, headerLen+n)[:end]
 	if wrote, err := m.MarshalToSizedBufferVT(dst[at+headerLen:]); err != nil || wrote != n {
 		panic(fmt.Sprintf("journal: a message of %d bytes was encoded as %d: %v", n, wrote, err))
 	}
+
 	header := dst[at : at+headerLen]
 	copy(header, frameMark)
 	header[3] = kind
@@ -66,10 +69,12 @@ func appendFrame(dst []byte, p place, kind byte, m message) []byte {
 	return dst
 }
 
-// frameLen returns the length of the frame at p with that header. ok is false if the header is invalid.
+// frameLen returns the length of the frame at p with that header. ok is false if the header is
+// invalid.
 func frameLen(p place, header []byte) (n int, ok bool) {
 	size := binary.BigEndian.Uint32(header[4:])
-	ok = string(header[:3]) == frameMark && size <= maxMessage && binary.BigEndian.Uint32(header[8:]) == headerSum(p, header)
+	ok = string(header[:3]) == frameMark && size <= maxMessage &&
+		binary.BigEndian.Uint32(header[8:]) == headerSum(p, header)
 	return headerLen + int(size), ok
 }
 
@@ -90,8 +95,8 @@ func messageSum(sum uint32, b []byte) uint32 {
 	return crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), b) // the library creates the table once
 }
 
-// scanner reads the frames of one file, and skips damaged parts. Its memory grows with the bytes that exist, never
-// with a length in a header.
+// scanner reads the frames of one file, and skips damaged parts. Its memory grows with the bytes
+// that exist, never with a length in a header.
 type scanner struct {
 	r    io.Reader
 	path string // for errors
@@ -108,8 +113,9 @@ func newScanner(r io.Reader, path string, seq int64) *scanner {
 	return &scanner{r: r, path: path, seq: seq}
 }
 
-// nextFrame returns the kind, message and offset of the next frame. The message is valid until the next call. For
-// bytes that are no frame it returns one *Damage, and continues after them. At the end it returns io.EOF.
+// nextFrame returns the kind, message and offset of the next frame. The message is valid until the
+// next call. For bytes that are no frame it returns one *Damage, and continues after them. At the
+// end it returns io.EOF.
 func (s *scanner) nextFrame() (kind byte, msg []byte, offset int64, err error) {
 	frame, size, why, err := s.readFrame()
 	switch {
@@ -122,6 +128,7 @@ func (s *scanner) nextFrame() (kind byte, msg []byte, offset int64, err error) {
 	case why == "":
 		return 0, nil, 0, io.EOF
 	}
+
 	if ended, err := s.atZeros(); ended || err != nil {
 		return 0, nil, 0, cmp.Or(err, io.EOF)
 	}
@@ -133,7 +140,8 @@ func (s *scanner) nextFrame() (kind byte, msg []byte, offset int64, err error) {
 	return 0, nil, 0, d
 }
 
-// atZeros reports whether a segment has only zeros from here on, which segmentFile has written ahead.
+// atZeros reports whether a segment has only zeros from here on, which segmentFile has written
+// ahead.
 func (s *scanner) atZeros() (bool, error) {
 	if s.seq == 0 || s.head < len(s.buf) && s.buf[s.head] != 0 {
 		return false, nil
@@ -142,8 +150,9 @@ func (s *scanner) atZeros() (bool, error) {
 	return len(rest) <= maxZeros && bytes.Equal(rest, zeros[:min(len(rest), maxZeros)]), err
 }
 
-// readFrame returns the intact frame at this position. If there is none it returns nil and the reason, which is "" at
-// the end of the file. If only the header is intact, size is the length of the frame.
+// readFrame returns the intact frame at this position. If there is none it returns nil and the
+// reason, which is "" at the end of the file. If only the header is intact, size is the length of
+// the frame.
 func (s *scanner) readFrame() (frame []byte, size int, why string, err error) {
 	b, err := s.peek(headerLen)
 	switch {
@@ -154,6 +163,7 @@ func (s *scanner) readFrame() (frame []byte, size int, why string, err error) {
 	case len(b) < headerLen:
 		return nil, 0, "not a whole frame", nil
 	}
+
 	n, ok := frameLen(place{s.seq, s.at}, b)
 	if !ok {
 		return nil, 0, "no frame begins here", nil
@@ -161,6 +171,7 @@ func (s *scanner) readFrame() (frame []byte, size int, why string, err error) {
 	if b, err = s.peek(n); err != nil {
 		return nil, 0, "", err
 	}
+
 	switch {
 	case len(b) < n:
 		return nil, len(b), "not a whole frame", nil
@@ -170,8 +181,8 @@ func (s *scanner) readFrame() (frame []byte, size int, why string, err error) {
 	return b, n, "", nil
 }
 
-// skipDamage moves to the next intact frame, or to the end of the file. In that case tail is true. size is the length
-// of the damaged frame at this position, or 0.
+// skipDamage moves to the next intact frame, or to the end of the file. In that case tail is true.
+// size is the length of the damaged frame at this position, or 0.
 func (s *scanner) skipDamage(size int) (tail bool, err error) {
 	for {
 		if size == 0 {
@@ -191,8 +202,9 @@ func (s *scanner) skipDamage(size int) (tail bool, err error) {
 	}
 }
 
-// findMark returns the distance to the next frameMark, at least one byte. If there is none in the buffer, it returns
-// the distance to the first position where one might begin with bytes that have not been read yet.
+// findMark returns the distance to the next frameMark, at least one byte. If there is none in the
+// buffer, it returns the distance to the first position where one might begin with bytes that have
+// not been read yet.
 func (s *scanner) findMark() (int, error) {
 	b, err := s.peek(readBytes)
 	if err != nil {
@@ -224,6 +236,7 @@ func (s *scanner) fill() error {
 		s.buf = s.buf[:copy(s.buf, s.buf[s.head:])]
 		s.head = 0
 	}
+
 	s.buf = slices.Grow(s.buf, readBytes)
 	n, err := s.r.Read(s.buf[len(s.buf) : len(s.buf)+readBytes])
 	s.buf = s.buf[:len(s.buf)+n]

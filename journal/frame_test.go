@@ -13,7 +13,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A damaged record with a value full of frame headers must not slow down the search for the next frame.
+// A damaged record with a value full of frame headers must not slow down the search for the next
+// frame.
 func TestSlowResync(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{SegmentBytes: 1 << 30})
@@ -23,6 +24,7 @@ func TestSlowResync(t *testing.T) {
 	for i := int64(102); i < 102+20; i++ {
 		j.Append(&Record{Rev: i, Time: 1, Changes: []*Change{{Path: "/a", Value: make([]byte, 1<<20)}}})
 	}
+
 	if err := j.Commit(); err != nil {
 		t.Fatal(err)
 	}
@@ -33,6 +35,7 @@ func TestSlowResync(t *testing.T) {
 	mustWrite(t, path, b)
 	begun := processorTime(t)
 	a, _ := Read(dir)
+
 	for range a.Records(0, math.MaxInt64) {
 	}
 	took := processorTime(t) - begun
@@ -42,7 +45,8 @@ func TestSlowResync(t *testing.T) {
 	}
 }
 
-// processorTime returns the processor time of this process. Other programs hardly change how much a function needs.
+// processorTime returns the processor time of this process. Other programs hardly change how much a
+// function needs.
 func processorTime(t *testing.T) time.Duration {
 	t.Helper()
 	var used syscall.Rusage
@@ -83,13 +87,16 @@ func FuzzScan(f *testing.F) {
 		r.Step = 3
 		seg = appendFrame(seg, place{1, int64(len(seg))}, kindRecord, r)
 	}
+
 	f.Add(seg)
 	f.Add(seg[:len(seg)-3])
 	f.Add(append([]byte("dzjr\x00\xff\xff\xff"), seg...))
 	var whole bytes.Buffer
-	if err := WriteSnapshot(&whole, &Head{Cluster: "c", Rev: begin}, filesOf(store.File{Path: "/a", Rev: 1}, store.File{Path: "/b", Rev: 2})); err != nil {
+	if err := WriteSnapshot(&whole, &Head{Cluster: "c", Rev: begin},
+		filesOf(store.File{Path: "/a", Rev: 1}, store.File{Path: "/b", Rev: 2})); err != nil {
 		f.Fatal(err)
 	}
+
 	f.Add(whole.Bytes())
 	f.Add(whole.Bytes()[:whole.Len()-4])
 	path := filepath.Join(dir, "00000001-0000000000000100.seg")
@@ -111,6 +118,7 @@ func FuzzScan(f *testing.F) {
 				t.Fatal(err)
 			}
 		}
+
 		assert.T(t, read <= int64(len(b)))
 		last := int64(-1)
 		for r, err := range a.Records(0, math.MaxInt64) {
@@ -119,6 +127,7 @@ func FuzzScan(f *testing.F) {
 				last = r.Rev
 			}
 		}
+
 		for _, err := range a.Verify(nil) {
 			assert.Equal(t, nil, err)
 		}

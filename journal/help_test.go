@@ -32,6 +32,7 @@ func harms(t *testing.T, dir string) (n int, all []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for f, err := range a.Verify(nil) {
 		if err != nil {
 			t.Fatal(err)
@@ -60,7 +61,8 @@ func record(rev int64) *Record {
 	return &Record{Rev: rev, Time: rev * int64(time.Second), Changes: []*Change{c}}
 }
 
-// revision returns the revision of the i-th record. There are unused revisions in between, as in a cluster.
+// revision returns the revision of the i-th record. There are unused revisions in between, as in a
+// cluster.
 func revision(i int) int64 { return begin + 3*int64(i) }
 
 // filesOf returns the files of a snapshot.
@@ -104,7 +106,8 @@ func based(t *testing.T, dir string, cfg Config) *Journal {
 	j := open(t, dir, cfg)
 	assert.Equal(t, nil, j.Begin("local", "ID", begin))
 	h := &Head{Cluster: "local", Id: "ID", Rev: begin, Time: begin * int64(time.Second)}
-	assert.Equal(t, nil, SaveSnapshot(SnapshotPath(dir, begin), h, filesOf(store.File{Path: "/old", Value: []byte("x"), Rev: 7})))
+	assert.Equal(t, nil, SaveSnapshot(SnapshotPath(dir, begin), h,
+		filesOf(store.File{Path: "/old", Value: []byte("x"), Rev: 7})))
 	j.Keep()
 	return j
 }
@@ -223,7 +226,8 @@ func saveModel(t *testing.T, dir string, n int) {
 func emptyAt(t *testing.T, dir string, rev int64) {
 	t.Helper()
 	h := &Head{Cluster: "local", Id: "ID", Rev: rev, Time: rev * 1e9}
-	if err := SaveSnapshot(SnapshotPath(dir, rev), h, filesOf(store.File{Path: "/fresh", Value: []byte("y"), Rev: rev})); err != nil {
+	if err := SaveSnapshot(SnapshotPath(dir, rev), h,
+		filesOf(store.File{Path: "/fresh", Value: []byte("y"), Rev: rev})); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -17,8 +17,8 @@ const idName = "id"
 // ErrNoID reports that the journal in a folder has no id.
 var ErrNoID = errors.New("the journal has no id")
 
-// ReadID returns the id of the journal in a folder. A cluster counts a majority of its members' journals by their ids. A
-// journal without an id is a backup alone. Error: ErrNoID.
+// ReadID returns the id of the journal in a folder. A cluster counts a majority of its members'
+// journals by their ids. A journal without an id is a backup alone. Error: ErrNoID.
 func ReadID(dir string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(dir, idName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -41,7 +41,8 @@ func validID(id string) bool {
 
 const idBytes = 10
 
-// CreateID returns the id of the journal in a folder. If there is none, it creates both. 0 is the default mode for files.
+// CreateID returns the id of the journal in a folder. If there is none, it creates both. 0 is the
+// default mode for files.
 // Error: ErrLocked, if another process writes to a journal without an id.
 func CreateID(dir string, mode fs.FileMode) (id string, err error) {
 	if id, err = ReadID(dir); !errors.Is(err, ErrNoID) {
@@ -51,6 +52,7 @@ func CreateID(dir string, mode fs.FileMode) (id string, err error) {
 	if err := makeDir(dir, &Config{Mode: mode, sync: syncFile}); err != nil {
 		return "", err
 	}
+
 	lock, err := lockDir(dir)
 	if err != nil {
 		if id, readErr := ReadID(dir); readErr == nil { // the process that writes there has created it
@@ -59,6 +61,7 @@ func CreateID(dir string, mode fs.FileMode) (id string, err error) {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, lock.Unlock()) }()
+
 	if id, err = ReadID(dir); !errors.Is(err, ErrNoID) { // another process may have created it
 		return id, err
 	}
@@ -68,8 +71,8 @@ func CreateID(dir string, mode fs.FileMode) (id string, err error) {
 	return id, writeID(dir, id, mode)
 }
 
-// KeepID writes the id of a journal again if somebody has removed it while the journal was in use. Do that only when the folder
-// has everything that the journal has reported.
+// KeepID writes the id of a journal again if somebody has removed it while the journal was in use.
+// Do that only when the folder has everything that the journal has reported.
 func KeepID(dir, id string, mode fs.FileMode) error {
 	if _, err := ReadID(dir); !errors.Is(err, ErrNoID) {
 		return err
@@ -85,6 +88,7 @@ func writeID(dir, id string, mode fs.FileMode) error {
 	if err := os.Chmod(path+tempSuffix, mode); err != nil { // like the other files, whatever the umask is
 		return err
 	}
+
 	if err := syncFile(path + tempSuffix); err != nil {
 		return err
 	}

@@ -34,12 +34,14 @@ func TestDamagedID(t *testing.T) {
 	assert.T(t, !errors.Is(err, ErrNoID), err)
 }
 
-// Two programs begin with an empty folder at the same time. One creates the id, and keeps the folder.
+// Two programs begin with an empty folder at the same time. One creates the id, and keeps the
+// folder.
 func TestIDOfOtherProcess(t *testing.T) {
 	dir := t.TempDir()
 	lock, err := lockDir(dir)
 	assert.Equal(t, nil, err)
 	defer lock.Unlock()
+
 	_, err = CreateID(dir, 0)
 	assert.T(t, errors.Is(err, ErrLocked), err)
 	got := make(chan string)

@@ -23,8 +23,8 @@ type Latest struct {
 	newCtl  bool           // the files below /ctl in base were deleted
 }
 
-// Files yields all files. Most of them are in the order of a walk. Their paths and values are parts of a large buffer, so
-// copy what is kept for longer.
+// Files yields all files. Most of them are in the order of a walk. Their paths and values are parts
+// of a large buffer, so copy what is kept for longer.
 func (l *Latest) Files() iter.Seq[store.File] {
 	return func(yield func(store.File) bool) {
 		seen := make([]bool, len(l.changed))
@@ -38,6 +38,7 @@ func (l *Latest) Files() iter.Seq[store.File] {
 				return
 			}
 		}
+
 		for _, f := range l.newFiles(seen) {
 			if !yield(f) {
 				return
@@ -57,9 +58,10 @@ func (l *Latest) newFiles(seen []bool) (files []store.File) {
 	return files
 }
 
-// LoadLatest returns the newest complete state of the journal in a folder, also while another process writes to it. If
-// the newest part of the journal still lacks its snapshot, that is the state before this part. Errors: ErrNoSnapshot if
-// the journal is empty, and ErrLost if it lacks revisions that were durable.
+// LoadLatest returns the newest complete state of the journal in a folder, also while another
+// process writes to it. If the newest part of the journal still lacks its snapshot, that is the
+// state before this part. Errors: ErrNoSnapshot if the journal is empty, and ErrLost if it lacks
+// revisions that were durable.
 func LoadLatest(dir string) (*Latest, error) {
 	const attempts, lostAttempts = 10, 3
 	for i := 1; ; i++ {
@@ -68,7 +70,8 @@ func LoadLatest(dir string) (*Latest, error) {
 		after, _ := Stamp(dir)
 		switch {
 		case errors.Is(err, ErrMissing) && i < attempts: // files were dropped meanwhile
-		case errors.Is(err, ErrLost) && i < lostAttempts && before != after: // a list of a folder may lack files that have just appeared
+		case errors.Is(err, ErrLost) && i < lostAttempts && before != after:
+			// a list of a folder may lack files that have just appeared
 		default:
 			return l, err
 		}
@@ -86,6 +89,7 @@ func loadLatest(dir string) (*Latest, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	durable := a.durable
 	var unusable error
 	for _, snap := range slices.Backward(a.Snapshots) {
@@ -96,13 +100,16 @@ func loadLatest(dir string) (*Latest, error) {
 		}
 		unusable = errors.Join(unusable, err)
 	}
+
 	if durable > 0 {
-		return nil, fmt.Errorf("%s: revision %d was durable, and no snapshot is complete: %w", dir, durable, errors.Join(ErrLost, unusable))
+		return nil, fmt.Errorf("%s: revision %d was durable, and no snapshot is complete: %w",
+			dir, durable, errors.Join(ErrLost, unusable))
 	}
 	return nil, fmt.Errorf("%s: %w", dir, ErrNoSnapshot)
 }
 
-// loadFrom returns the state that follows from a snapshot and the changes after it. It reads both at the same time.
+// loadFrom returns the state that follows from a snapshot and the changes after it. It reads both
+// at the same time.
 func (a *Archive) loadFrom(snap *Snapshot, durable int64) (*Latest, error) {
 	l := new(Latest)
 	var failure error
@@ -117,8 +124,10 @@ func (a *Archive) loadFrom(snap *Snapshot, durable int64) (*Latest, error) {
 	case err != nil:
 		return nil, err
 	case c.rev < durable:
-		return nil, fmt.Errorf("%s: revision %d was durable, and %d is the last: %w", a.Dir, durable, c.rev, errors.Join(ErrLost, c.unreadable))
+		return nil, fmt.Errorf("%s: revision %d was durable, and %d is the last: %w",
+			a.Dir, durable, c.rev, errors.Join(ErrLost, c.unreadable))
 	}
+
 	l.Head, l.changes, l.changed = l.base.head, c.index, c.files
 	l.Head.Id, l.newCtl = cmp.Or(c.id, l.Head.Id), c.id != ""
 	if l.Head.Rev = c.rev; c.time != 0 {
@@ -179,6 +188,7 @@ func (c *changeCollector) applyRecord(r *Record) {
 		c.id = r.Id
 		c.dropCtl()
 	}
+
 	for _, ch := range r.Changes {
 		f := r.fileOf(ch)
 		if ch.Del {
@@ -204,8 +214,8 @@ func (a *Archive) endOf(last lastSeen) lastSeen {
 	return last
 }
 
-// LatestID returns the id of the cluster whose tree is the newest, as far as the heads of the files say. It is "" if there is
-// no snapshot, or it cannot be read.
+// LatestID returns the id of the cluster whose tree is the newest, as far as the heads of the files
+// say. It is "" if there is no snapshot, or it cannot be read.
 func (a *Archive) LatestID() string {
 	if len(a.Snapshots) == 0 {
 		return ""
@@ -215,6 +225,7 @@ func (a *Archive) LatestID() string {
 	if err != nil {
 		return ""
 	}
+
 	id := h.Id
 	for _, s := range a.Segments {
 		if s.After < snap.Rev {
@@ -227,13 +238,15 @@ func (a *Archive) LatestID() string {
 	return id
 }
 
-// Stamp returns a text that changes whenever the journal in a folder grows. It reads hardly any content, so callers can compare
-// stamps to find out whether LoadLatest would return a newer state. Take it before LoadLatest.
+// Stamp returns a text that changes whenever the journal in a folder grows. It reads hardly any
+// content, so callers can compare stamps to find out whether LoadLatest would return a newer state.
+// Take it before LoadLatest.
 func Stamp(dir string) (string, error) {
 	segs, snaps, err := listFiles(dir)
 	if err != nil {
 		return "", err
 	}
+
 	var text []byte
 	for _, s := range segs {
 		if s.newest {
@@ -243,6 +256,7 @@ func Stamp(dir string) (string, error) {
 		}
 		text = fmt.Appendf(text, "%d:%d ", s.Seq, s.Size)
 	}
+
 	for _, s := range snaps {
 		text = fmt.Appendf(text, "%d ", s.Rev)
 	}

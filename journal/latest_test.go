@@ -35,7 +35,8 @@ func TestLoadLatestOfNothing(t *testing.T) {
 	assert.T(t, errors.Is(err, os.ErrNotExist), err)
 }
 
-// A new part of the journal counts as soon as its snapshot is complete. Until then the state before it does.
+// A new part of the journal counts as soon as its snapshot is complete. Until then the state before
+// it does.
 func TestLoadLatestAcrossClusters(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{})
@@ -76,6 +77,7 @@ func TestLoadLatestWithoutTheEnd(t *testing.T) {
 	assert.Equal(t, nil, j.Close())
 	path := segments(t, dir)[0]
 	b := mustRead(t, path)
+
 	for n := len(b); n > 0; n-- {
 		mustWrite(t, path, b[:n])
 		l, err := LoadLatest(dir)
@@ -123,6 +125,7 @@ func TestStamp(t *testing.T) {
 		last = s
 		return s != before
 	}
+
 	assert.Equal(t, false, grown())
 	j := based(t, dir, Config{})
 	assert.Equal(t, true, grown())

@@ -13,7 +13,8 @@ import (
 
 const lockName = "lock"
 
-// How long and how often to try a locked folder. Locked holds the lock for a moment, so the first attempt may fail.
+// How long and how often to try a locked folder. Locked holds the lock for a moment, so the first
+// attempt may fail.
 const (
 	lockPatience = 200 * time.Millisecond
 	lockPause    = 10 * time.Millisecond

@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// merger yields the records of several segments in the order of their revisions, each once. Usually a segment begins
-// where the previous one ends. After damage, a segment may begin earlier, because the cluster still had the lost
-// changes. Then both may have the same records.
+// merger yields the records of several segments in the order of their revisions, each once. Usually
+// a segment begins where the previous one ends. After damage, a segment may begin earlier, because
+// the cluster still had the lost changes. Then both may have the same records.
 type merger struct {
 	todo []*Segment // not open yet, ordered by After
 	open []*openSegment
@@ -32,8 +32,8 @@ func newMerger(segs []*Segment, p Progress) *merger {
 	return &merger{todo: segs, p: p}
 }
 
-// mergedRecord is a record and the damage before it in its segment. begun is that segment, if this is its first
-// record.
+// mergedRecord is a record and the damage before it in its segment. begun is that segment, if this
+// is its first record.
 type mergedRecord struct {
 	rec   *Record
 	bad   []*Damage
@@ -47,10 +47,12 @@ func (m *merger) nextRecord() (p mergedRecord, err error) {
 		p.bad, m.bad = m.bad, nil
 		return p, err
 	}
+
 	p = mergedRecord{rec: low.rec, bad: append(m.bad, low.bad...)}
 	if low.first {
 		p.begun = low.seg
 	}
+
 	m.bad = nil
 	for i := len(m.open) - 1; i >= 0; i-- { // backwards, because readNext may remove s
 		s := m.open[i]
@@ -76,6 +78,7 @@ func (m *merger) lowestSource() (low *openSegment, err error) {
 				low = s
 			}
 		}
+
 		if len(m.todo) == 0 || low != nil && m.todo[0].After >= low.rec.Rev {
 			return low, nil
 		}
@@ -83,6 +86,7 @@ func (m *merger) lowestSource() (low *openSegment, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		s := &openSegment{segmentReader: r, seg: m.todo[0]}
 		m.todo, m.open = m.todo[1:], append(m.open, s)
 		if err := m.readNext(s); err != nil {

@@ -19,8 +19,8 @@ const (
 	tempSuffix   = ".tmp"                 // marks an unfinished file
 )
 
-// Segment is a file with changes of the revisions above After, up to UpTo. Usually it has all of them, and the next
-// segment continues there.
+// Segment is a file with changes of the revisions above After, up to UpTo. Usually it has all of
+// them, and the next segment continues there.
 type Segment struct {
 	Path  string
 	Seq   int64 // segments are numbered in the order of their creation
@@ -45,6 +45,7 @@ func listFiles(dir string) (segs []Segment, snaps []Snapshot, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, e := range entries {
 		if !e.Type().IsRegular() {
 			continue
@@ -57,6 +58,7 @@ func listFiles(dir string) (segs []Segment, snaps []Snapshot, err error) {
 			snaps = append(snaps, Snapshot{Path: path, Rev: rev, Size: fileSize(e)})
 		}
 	}
+
 	slices.SortFunc(segs, func(a, b Segment) int { return cmp.Compare(a.Seq, b.Seq) })
 	slices.SortFunc(snaps, func(a, b Snapshot) int { return cmp.Compare(a.Rev, b.Rev) })
 	setUpTo(segs)
@@ -97,8 +99,8 @@ func parseNumber(text string) (n int64, ok bool) {
 	return n, err == nil && n >= 0 && n <= maxRestoreRev
 }
 
-// setUpTo sets UpTo for each segment. A segment may have records up to the start of the next one, or up to the
-// highest earlier revision that a later segment mentions.
+// setUpTo sets UpTo for each segment. A segment may have records up to the start of the next one,
+// or up to the highest earlier revision that a later segment mentions.
 func setUpTo(segs []Segment) {
 	next, beyond := int64(math.MaxInt64), int64(0)
 	for i := len(segs) - 1; i >= 0; i-- {

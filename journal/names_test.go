@@ -19,6 +19,7 @@ func TestStrayNames(t *testing.T) {
 		if err := j.Begin("local", "ID", 1000); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
+
 		j.Close()
 		// the file is removed after something was written
 		j = open(t, dir, Config{})

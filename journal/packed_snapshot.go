@@ -12,8 +12,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// packedSnapshot is a complete snapshot in memory, as it is on disk. That takes a fraction of the time and memory of a
-// map of its files.
+// packedSnapshot is a complete snapshot in memory, as it is on disk. That takes a fraction of the
+// time and memory of a map of its files.
 type packedSnapshot struct {
 	head   *Head
 	frames []byte // those of the files
@@ -27,14 +27,17 @@ func (s *Snapshot) loadPacked() (*packedSnapshot, error) {
 		return nil, asMissing(err)
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
+
 	b := make([]byte, info.Size()) // the file never changes after it has this name
 	if n, err := io.ReadFull(&blockSkipper{src: f}, b); err != nil {
 		return nil, fmt.Errorf("%s: offset %d: %w", s.Path, n, err)
 	}
+
 	p, err := parsePacked(b, s.Path)
 	if err != nil {
 		return nil, err
@@ -51,6 +54,7 @@ func parsePacked(b []byte, path string) (*packedSnapshot, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		msg, end := frame[headerLen:], at+len(frame)
 		switch kind := frame[3]; {
 		case kind == kindHead && at == 0:
@@ -73,6 +77,7 @@ func parsePacked(b []byte, path string) (*packedSnapshot, error) {
 		default:
 			err = fmt.Errorf("a frame of kind %q", kind)
 		}
+
 		if err != nil {
 			return nil, fmt.Errorf("the snapshot is %w: %w", ErrNotWhole,
 				&Damage{Path: path, Offset: int64(at), Len: int64(len(frame)), What: err.Error()})
@@ -98,7 +103,13 @@ func frameAt(b []byte, at int, path string) ([]byte, error) {
 			return rest[:n], nil
 		}
 	}
-	return nil, fmt.Errorf("the snapshot is %w: %w", ErrNotWhole, &Damage{Path: path, Offset: int64(at), Len: int64(len(rest)), What: why})
+
+	return nil, fmt.Errorf("the snapshot is %w: %w", ErrNotWhole, &Damage{
+		Path:   path,
+		Offset: int64(at),
+		Len:    int64(len(rest)),
+		What:   why,
+	})
 }
 
 // files yields the files, whose paths and values are parts of p.frames.
@@ -132,6 +143,7 @@ func fileIn(msg []byte) (f store.File, err error) {
 		if n < 0 {
 			return f, protowire.ParseError(n)
 		}
+
 		msg = msg[n:]
 		switch {
 		case field == filePath && kind == protowire.BytesType:
@@ -156,6 +168,7 @@ func fileIn(msg []byte) (f store.File, err error) {
 		default:
 			n = protowire.ConsumeFieldValue(field, kind, msg)
 		}
+
 		if n < 0 {
 			return f, protowire.ParseError(n)
 		}

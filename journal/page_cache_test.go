@@ -7,16 +7,25 @@ import (
 	"testing"
 )
 
-// A write could not be synced or cut off. The journal begins again after a gap, and is killed before the snapshot
-// exists. The unsynced data is only in the page cache, and not in the last segment. Open must sync it.
+// A write could not be synced or cut off. The journal begins again after a gap, and is killed
+// before the snapshot exists. The unsynced data is only in the page cache, and not in the last
+// segment. Open must sync it.
 func TestPageCacheBeforeBegin(t *testing.T) {
 	dir := t.TempDir()
 	synced := map[string]int64{}
 	var failSync, failTrunc, killWrite bool
 	mk := func(path string) (file, error) {
 		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-		return &sickFile{File: f, synced: synced, path: path[:len(path)-len(tempSuffix)], failSync: &failSync, failTrunc: &failTrunc, killWrite: &killWrite}, err
+		return &sickFile{
+			File:      f,
+			synced:    synced,
+			path:      path[:len(path)-len(tempSuffix)],
+			failSync:  &failSync,
+			failTrunc: &failTrunc,
+			killWrite: &killWrite,
+		}, err
 	}
+
 	j := based(t, dir, Config{create: mk})
 	j.Keep()
 	put(t, j, 1, 4, 1)
@@ -25,22 +34,26 @@ func TestPageCacheBeforeBegin(t *testing.T) {
 	if j.Commit() == nil {
 		t.Fatal("no failure")
 	}
+
 	j.Begin("local", "ID", 500)
 	j.Append(record(501))
 	if err := j.Commit(); err != nil {
 		t.Fatal(err)
 	}
+
 	j.lock.Unlock() // kill -9
 	j = open(t, dir, Config{create: mk, sync: func(path string) error {
 		info, err := os.Stat(path)
 		synced[path] = info.Size()
 		return err
 	}})
+
 	durable := j.Rev()
 	j.lock.Unlock()
 	for _, p := range segments(t, dir) {
 		os.Truncate(p, synced[p]) // power cut
 	}
+
 	a, _ := Read(dir)
 	if _, err := a.At(durable, nil); err != nil {
 		t.Errorf("reported durable, and lost: %v", err)
@@ -80,16 +93,24 @@ func (f *sickFile) Truncate(n int64) error {
 	return f.File.Truncate(n)
 }
 
-// A write could not be synced or cut off, and the process is killed after it began a new segment. Open must sync all
-// segments and not only the last one, because a power failure may follow.
+// A write could not be synced or cut off, and the process is killed after it began a new segment.
+// Open must sync all segments and not only the last one, because a power failure may follow.
 func TestPageCacheOfTheLastButOne(t *testing.T) {
 	dir := t.TempDir()
 	synced := map[string]int64{}
 	var failSync, failTrunc, killWrite bool
 	mk := func(path string) (file, error) {
 		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-		return &sickFile{File: f, synced: synced, path: path[:len(path)-len(tempSuffix)], failSync: &failSync, failTrunc: &failTrunc, killWrite: &killWrite}, err
+		return &sickFile{
+			File:      f,
+			synced:    synced,
+			path:      path[:len(path)-len(tempSuffix)],
+			failSync:  &failSync,
+			failTrunc: &failTrunc,
+			killWrite: &killWrite,
+		}, err
 	}
+
 	j := based(t, dir, Config{create: mk})
 	put(t, j, 1, 4, 1)
 	failSync, failTrunc = true, true
@@ -97,6 +118,7 @@ func TestPageCacheOfTheLastButOne(t *testing.T) {
 	if j.Commit() == nil {
 		t.Fatal("no failure")
 	}
+
 	killWrite = true
 	done := make(chan bool)
 	go func() { defer close(done); j.Commit() }()
@@ -108,12 +130,14 @@ func TestPageCacheOfTheLastButOne(t *testing.T) {
 		synced[path] = info.Size()
 		return err
 	}})
+
 	durable := j.Rev()
 	put(t, j, 5, 8, 1)
 	j.Close()
 	for _, p := range segments(t, dir) {
 		os.Truncate(p, synced[p]) // power cut
 	}
+
 	a, _ := Read(dir)
 	for _, rev := range []int64{durable, revision(7)} {
 		if _, err := a.At(rev, nil); err != nil {
@@ -138,8 +162,9 @@ func (f stopped) Sync() error {
 	return err
 }
 
-// A process is killed between write and fsync. The next one reads the data from the page cache, and continues in a
-// new segment. Then the power fails. So Open has to sync all data that Rev reports as durable.
+// A process is killed between write and fsync. The next one reads the data from the page cache, and
+// continues in a new segment. Then the power fails. So Open has to sync all data that Rev reports
+// as durable.
 func TestPageCacheIsNotDisk(t *testing.T) {
 	dir := t.TempDir()
 	var synced int64

@@ -60,6 +60,7 @@ func (p *partOfTree) applyRecord(t *Tree, r *Record) error {
 			}
 		}
 	}
+
 	r.Changes = slices.DeleteFunc(r.Changes, func(c *Change) bool { return !p.selects(c.Path) })
 	for _, c := range r.Changes {
 		if r.Id == "" || !ctl.Contains(c.Path) {
@@ -69,6 +70,7 @@ func (p *partOfTree) applyRecord(t *Tree, r *Record) error {
 			p.add(&f)
 		}
 	}
+
 	if t.applyRecord(r); p.isTooLarge() {
 		return ErrTooLarge
 	}

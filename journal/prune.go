@@ -6,36 +6,42 @@ import (
 	"time"
 )
 
-// Retention defines what Prune keeps. Each limit that is not zero removes what exceeds it. The newest snapshot and
-// all changes after it are always kept.
+// Retention defines what Prune keeps. Each limit that is not zero removes what exceeds it. The
+// newest snapshot and all changes after it are always kept.
 type Retention struct {
-	Age   time.Duration // keep what is needed to go back this far, by the clock of the machine that wrote. A wrong clock drops too much
-	Revs  int64         // keep what is needed to go back this many revisions from the latest change
-	Bytes int64         // keep at most this many bytes of segments and snapshots
-	Rev   int64         // keep what is needed to go back to this revision
+	// keep what is needed to go back this far, by the clock of the machine that wrote. A wrong
+	// clock drops too much
+	Age   time.Duration
+	Revs  int64 // keep what is needed to go back this many revisions from the latest change
+	Bytes int64 // keep at most this many bytes of segments and snapshots
+	Rev   int64 // keep what is needed to go back to this revision
 }
 
-// Prune removes the files that r does not keep, and returns their names. The rest begins with a snapshot. Prune reads
-// that first, and removes nothing if it is damaged.
+// Prune removes the files that r does not keep, and returns their names. The rest begins with a
+// snapshot. Prune reads that first, and removes nothing if it is damaged.
 func (a *Archive) Prune(r Retention, now time.Time) (removed []string, err error) {
 	last, err := a.newest()
 	if err != nil {
 		return nil, err
 	}
+
 	first := a.firstKept(r, now, last.rev)
 	if first == 0 && !a.hasRest(r) {
 		return nil, nil
 	}
+
 	snap := a.Snapshots[first]
 	if err := snap.checkWhole(nil); err != nil {
 		return nil, fmt.Errorf("nothing is dropped: %v", err) // %v: this must not look like an error of the kept files
 	}
+
 	for _, s := range a.Segments {
 		if s.UpTo > snap.Rev {
 			break
 		}
 		removed = append(removed, s.Path)
 	}
+
 	for _, s := range a.Snapshots[:first] {
 		removed = append(removed, s.Path)
 	}
@@ -45,8 +51,8 @@ func (a *Archive) Prune(r Retention, now time.Time) (removed []string, err error
 	return removed, syncDir(a.Dir)
 }
 
-// hasRest reports whether r has no room for changes from before the first snapshot. No tree needs them. They are left if they were still
-// being written when the snapshots before them were removed.
+// hasRest reports whether r has no room for changes from before the first snapshot. No tree needs
+// them. They are left if they were still being written when the snapshots before them were removed.
 func (a *Archive) hasRest(r Retention) bool {
 	all := a.Bytes()
 	return len(a.Snapshots) > 0 && r.Bytes > 0 && all > r.Bytes && all > a.bytesFrom(0)
@@ -62,8 +68,8 @@ func removeFiles(paths []string) error {
 	return nil
 }
 
-// firstKept returns the index of the first snapshot to keep. 0 means that nothing can be removed. end is the latest
-// revision.
+// firstKept returns the index of the first snapshot to keep. 0 means that nothing can be removed.
+// end is the latest revision.
 func (a *Archive) firstKept(r Retention, now time.Time, end int64) (first int) {
 	aged := r.Age > 0
 	for i, snap := range a.Snapshots {

@@ -10,7 +10,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// Of two overlapping segments, Prune may keep the one that ends first. This must not look like a loss.
+// Of two overlapping segments, Prune may keep the one that ends first. This must not look like a
+// loss.
 func TestPruneOfOverlapping(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{})
@@ -21,22 +22,26 @@ func TestPruneOfOverlapping(t *testing.T) {
 	flip(t, first, len(mustRead(t, first))/2)
 	j = open(t, dir, Config{})
 	next := 0
+
 	for i := 1; i <= 10; i++ {
 		if revision(i) == j.Rev() {
 			next = i + 1
 		}
 	}
+
 	put(t, j, next, next+2, 1) // the cluster had what was lost
 	j.Close()
 	j = open(t, dir, Config{})
 	if j.Rev() != revision(10) {
 		t.Fatal(j.Rev())
 	}
+
 	saveModel(t, dir, 10)
 	a, _ := Read(dir)
 	if _, err := a.Prune(Retention{Revs: 0, Bytes: 1}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
+
 	put(t, j, 11, 13, 1)
 	j.Close()
 	if n, all := harms(t, dir); n != 0 {
@@ -93,6 +98,7 @@ func TestReadBesidePrune(t *testing.T) {
 	if _, err := b.Prune(Retention{Revs: 1}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := a.RevAt(time.Unix(revision(5), 0), nil); err != nil && !errors.Is(err, ErrMissing) {
 		t.Error("RevAt:", err)
 	}
@@ -101,6 +107,7 @@ func TestReadBesidePrune(t *testing.T) {
 			t.Error("Verify:", err)
 		}
 	}
+
 	if _, err := a.At(revision(5), nil); err != nil && !errors.Is(err, ErrMissing) {
 		t.Error("At:", err)
 	}
@@ -124,7 +131,8 @@ func TestPruneForeign(t *testing.T) {
 	}
 }
 
-// If Prune fails because of a damaged old snapshot, its error must not say that the newest tree is damaged.
+// If Prune fails because of a damaged old snapshot, its error must not say that the newest tree is
+// damaged.
 func TestPruneErrorOfADamagedSnapshot(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{SegmentBytes: 200})
@@ -138,6 +146,7 @@ func TestPruneErrorOfADamagedSnapshot(t *testing.T) {
 	if _, err := a.At(revision(30), nil); err != nil {
 		t.Fatal(err)
 	}
+
 	_, err := a.Prune(Retention{Revs: 30}, time.Now())
 	if errors.Is(err, ErrNotWhole) {
 		t.Errorf("the latest tree is available, but the error says that it is damaged: %v", err)
@@ -156,6 +165,7 @@ func TestPruneClock(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	save(begin, now.Add(-3*time.Hour))
 	put(t, j, 1, 5, 1)
 	j.Rotate()
@@ -182,27 +192,32 @@ func kept(t *testing.T, dir string, r Retention, now time.Time) (first int) {
 	assert.Equal(t, nil, err)
 	a, err = Read(dir)
 	assert.Equal(t, nil, err)
+
 	for first = 0; ; first++ {
 		if _, err := a.At(revision(first), nil); err == nil {
 			break
 		}
 	}
+
 	for i := first; i <= 30; i++ {
 		tree, err := a.At(revision(i), nil)
 		assert.Equal(t, nil, err)
 		sameTree(t, model(i), tree)
 	}
+
 	for f, err := range a.Verify(nil) {
 		assert.Equal(t, nil, err)
 		assert.T(t, f.Harmless, f.Err)
 	}
+
 	j := open(t, dir, Config{})
 	assert.Equal(t, revision(30), j.Rev())
 	assert.Equal(t, nil, j.Close())
 	return first
 }
 
-// Prune removes exactly what a limit excludes, and keeps no changes without the snapshot before them.
+// Prune removes exactly what a limit excludes, and keeps no changes without the snapshot before
+// them.
 func TestPrune(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{SegmentBytes: 200})
@@ -210,6 +225,7 @@ func TestPrune(t *testing.T) {
 	for _, n := range []int{10, 20, 27} {
 		saveModel(t, dir, n)
 	}
+
 	assert.Equal(t, nil, j.Close())
 	at := func(i int) time.Time { return time.Unix(revision(i), 0) }
 	a, err := Read(dir)

@@ -14,8 +14,9 @@ import (
 	"time"
 )
 
-// killedCluster extends cluster: it also calls Keep, Withdraw and Prune, kills the process during any disk operation,
-// restores removed names after a power failure, and reads the folder concurrently.
+// killedCluster extends cluster: it also calls Keep, Withdraw and Prune, kills the process during
+// any disk operation, restores removed names after a power failure, and reads the folder
+// concurrently.
 type killedCluster struct {
 	*cluster
 	mu          sync.Mutex // have, recs
@@ -123,6 +124,7 @@ func (w *killedCluster) feed2(n int) {
 	if n := len(w.j.pending); n > 0 {
 		last = w.j.pending[n-1].Rev
 	}
+
 	for _, r := range w.recs {
 		if r.Rev > last && n > 0 {
 			n--
@@ -131,6 +133,7 @@ func (w *killedCluster) feed2(n int) {
 			}
 		}
 	}
+
 	for w.j.Commit() != nil {
 		if w.r.IntN(3) == 0 {
 			return
@@ -147,10 +150,12 @@ func (w *killedCluster) prune2() string {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	latest, err := a.newest() // may be beyond what is durable
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	end := latest.rev
 	keepFrom := int64(1 << 60)
 	var ret Retention
@@ -166,6 +171,7 @@ func (w *killedCluster) prune2() string {
 		now = time.Unix(end, 0)
 		keepFrom = end - int64(ret.Age/time.Second)
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	removed, err := a.Prune(ret, now)
@@ -175,6 +181,7 @@ func (w *killedCluster) prune2() string {
 	if len(removed) == 0 {
 		return "prune of nothing"
 	}
+
 	for _, p := range removed { // and synced
 		delete(w.copies, p)
 	}
@@ -205,12 +212,14 @@ func (w *killedCluster) snapshotFiles() {
 			now[s.Path] = b[:min(int64(len(b)), w.synced[s.Path])]
 		}
 	}
+
 	grew := false
 	for p := range now {
 		if _, ok := w.copies[p]; !ok {
 			grew = true
 		}
 	}
+
 	if grew {
 		w.gone = map[string][]byte{}
 	}
@@ -241,6 +250,7 @@ func (w *killedCluster) crash2(power bool) {
 			}
 		}
 	}
+
 	w.gone = map[string][]byte{}
 	segs, _, _ := listFiles(w.dir)
 	for _, s := range segs { // what survived a power cut is on the disk
@@ -264,6 +274,7 @@ func (w *killedCluster) step2(power bool) (what string) {
 		w.kill, w.fail = 0, 0
 		w.snapshotFiles()
 	}()
+
 	if w.r.IntN(5) == 0 {
 		w.kill = 1 + w.r.IntN(6)
 	}
@@ -331,14 +342,17 @@ func (w *killedCluster) check2(what string, log []string) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	for rev := range w.have {
 		tree, err := a.At(rev, nil)
 		if err != nil {
 			out, _ := filepath.Glob(w.dir + "/*")
-			w.t.Fatalf("after %s: %d was durable: %v\n%s\n%s", what, rev, err, strings.Join(log, "; "), strings.Join(out, "\n"))
+			w.t.Fatalf("after %s: %d was durable: %v\n%s\n%s",
+				what, rev, err, strings.Join(log, "; "), strings.Join(out, "\n"))
 		}
 		w.same(rev, tree)
 	}
+
 	w.checkLatest(what)
 	for f, err := range a.Verify(nil) {
 		if err != nil {
@@ -360,7 +374,14 @@ func (w *killedCluster) check2(what string, log []string) {
 }
 
 func runWorld(t *testing.T, seed uint64, power bool, readers int, alarms map[string]int) {
-	base := &cluster{t: t, r: rand.New(rand.NewPCG(seed, 77)), dir: t.TempDir(), synced: map[string]int64{}, have: map[int64]bool{}}
+	base := &cluster{
+		t:      t,
+		r:      rand.New(rand.NewPCG(seed, 77)),
+		dir:    t.TempDir(),
+		synced: map[string]int64{},
+		have:   map[int64]bool{},
+	}
+
 	w := &killedCluster{cluster: base, gone: map[string][]byte{}, copies: map[string][]byte{}, alarms: alarms}
 	w.open2()
 	w.feed2(3)
@@ -379,10 +400,12 @@ func runWorld(t *testing.T, seed uint64, power bool, readers int, alarms map[str
 				for rev := range w.have {
 					revs = append(revs, rev)
 				}
+
 				w.mu.Unlock()
 				if err != nil || len(revs) == 0 {
 					continue
 				}
+
 				rev := revs[r.IntN(len(revs))]
 				tree, err := a.At(rev, nil)
 				if err != nil && !strings.Contains(err.Error(), "dropped while") {
@@ -398,16 +421,19 @@ func runWorld(t *testing.T, seed uint64, power bool, readers int, alarms map[str
 						return
 					}
 				}
+
 				if l, err := LoadLatest(w.dir); err != nil || l.Head.Rev < slices.Max(revs) {
 					t.Errorf("beside: LoadLatest: %v, and %d was durable", err, slices.Max(revs))
 					return
 				}
+
 				for _, err := range a.Verify(nil) {
 					if err != nil && !errors.Is(err, ErrMissing) {
 						t.Errorf("beside: Verify: %v", err)
 						return
 					}
 				}
+
 				if _, _, err := a.End(); err != nil && !errors.Is(err, ErrMissing) {
 					t.Errorf("beside: End: %v", err)
 					return
@@ -419,6 +445,7 @@ func runWorld(t *testing.T, seed uint64, power bool, readers int, alarms map[str
 			}
 		}()
 	}
+
 	var log []string
 	for i := range 60 {
 		what := w.step2(power)
@@ -427,6 +454,7 @@ func runWorld(t *testing.T, seed uint64, power bool, readers int, alarms map[str
 			w.check2(what, log)
 		}
 	}
+
 	w.j.Close()
 	w.check2("close", log)
 	stop.Store(true)
@@ -447,6 +475,7 @@ func TestRandomKills(t *testing.T) {
 	if s := os.Getenv("WORLDS"); s != "" { // for longer
 		spend, _ = time.ParseDuration(s)
 	}
+
 	for _, mode := range []struct {
 		name    string
 		power   bool
@@ -456,7 +485,9 @@ func TestRandomKills(t *testing.T) {
 		begun, n, failed := time.Now(), 0, 0
 		for seed := uint64(0); time.Since(begun) < spend/3 && failed < 3; seed++ {
 			n++
-			if !t.Run(fmt.Sprint(mode.name, "/", seed), func(t *testing.T) { runWorld(t, seed, mode.power, mode.readers, alarms) }) {
+			if !t.Run(fmt.Sprint(mode.name, "/", seed), func(t *testing.T) {
+				runWorld(t, seed, mode.power, mode.readers, alarms)
+			}) {
 				failed++
 			}
 		}

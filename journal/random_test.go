@@ -83,6 +83,7 @@ func (w *cluster) grow(n int) {
 	if len(w.recs) > 0 {
 		last = w.recs[len(w.recs)-1].Rev
 	}
+
 	for range n {
 		last += 1 + int64(w.r.IntN(4))
 		r := &Record{Rev: last, Time: last * 1e9}
@@ -122,7 +123,8 @@ func (w *cluster) save(rev int64) {
 	for _, f := range w.tree(rev) {
 		fs = append(fs, f)
 	}
-	if err := SaveSnapshot(SnapshotPath(w.dir, rev), &Head{Cluster: "c", Id: "i", Rev: rev, Time: rev * 1e9}, filesOf(fs...)); err != nil {
+	if err := SaveSnapshot(SnapshotPath(w.dir, rev), &Head{Cluster: "c", Id: "i", Rev: rev, Time: rev * 1e9},
+		filesOf(fs...)); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -145,6 +147,7 @@ func (w *cluster) feed(n int) {
 	if n := len(w.j.pending); n > 0 {
 		last = w.j.pending[n-1].Rev
 	}
+
 	for i := sort.Search(len(w.recs), func(i int) bool { return w.recs[i].Rev > last }); n > 0 && i < len(w.recs); i++ {
 		r := &Record{Rev: w.recs[i].Rev, Time: w.recs[i].Time, Changes: w.recs[i].Changes}
 		if err := w.j.Append(r); err != nil {
@@ -152,6 +155,7 @@ func (w *cluster) feed(n int) {
 		}
 		n--
 	}
+
 	for w.j.Commit() != nil {
 		if w.r.IntN(3) == 0 {
 			return
@@ -205,6 +209,7 @@ func (w *cluster) check(what string) {
 	if err != nil {
 		return
 	}
+
 	for rev := range w.have {
 		tree, err := a.At(rev, nil)
 		if err != nil {
@@ -212,6 +217,7 @@ func (w *cluster) check(what string) {
 		}
 		w.same(rev, tree)
 	}
+
 	w.checkLatest(what)
 	for f, err := range a.Verify(nil) {
 		if err != nil {
@@ -261,7 +267,13 @@ func (w *cluster) same(rev int64, tree *Tree) {
 }
 
 func newWorld(t *testing.T, seed uint64) *cluster {
-	w := &cluster{t: t, r: rand.New(rand.NewPCG(seed, 1)), dir: t.TempDir(), synced: map[string]int64{}, have: map[int64]bool{}}
+	w := &cluster{
+		t:      t,
+		r:      rand.New(rand.NewPCG(seed, 1)),
+		dir:    t.TempDir(),
+		synced: map[string]int64{},
+		have:   map[int64]bool{},
+	}
 	w.open()
 	w.feed(3)
 	return w
@@ -302,13 +314,15 @@ func (w *cluster) step(gaps, power bool) string {
 	}
 }
 
-// After any sequence of commits, failures and crashes, all durable revisions are available, and Verify finds no loss.
+// After any sequence of commits, failures and crashes, all durable revisions are available, and
+// Verify finds no loss.
 func TestRandomCrashes(t *testing.T) {
 	t.Parallel()
 	seeds := 20
 	if testing.Short() {
 		seeds = 5
 	}
+
 	bad := map[string]int{}
 	for _, mode := range []struct {
 		name        string
@@ -347,17 +361,20 @@ func TestRandomDamage(t *testing.T) {
 			for range 25 {
 				w.step(true, false)
 			}
+
 			w.j.Close()
 			a, err := Read(w.dir)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			seen := func() map[int64]bool {
 				m := map[int64]bool{}
 				a, err := Read(w.dir)
 				if err != nil {
 					return m
 				}
+
 				last := int64(0)
 				for r, err := range a.Records(0, math.MaxInt64) {
 					if r == nil {
@@ -372,12 +389,14 @@ func TestRandomDamage(t *testing.T) {
 					last = r.Rev
 					m[r.Rev] = true
 					i := sort.Search(len(w.recs), func(i int) bool { return w.recs[i].Rev >= r.Rev })
-					if i == len(w.recs) || w.recs[i].Rev != r.Rev || fmt.Sprint(w.recs[i].Changes) != fmt.Sprint(r.Changes) {
+					if i == len(w.recs) || w.recs[i].Rev != r.Rev ||
+						fmt.Sprint(w.recs[i].Changes) != fmt.Sprint(r.Changes) {
 						t.Fatalf("a record that was never written: %v", r)
 					}
 				}
 				return m
 			}
+
 			before, durable := seen(), loadMark(w.dir)
 			// where each record is
 			where := map[int64]string{}
@@ -389,11 +408,13 @@ func TestRandomDamage(t *testing.T) {
 					}
 				}
 			}
+
 			hit := map[string]bool{}
 			var paths []string
 			for _, s := range a.Segments {
 				paths = append(paths, s.Path)
 			}
+
 			for _, s := range a.Snapshots {
 				paths = append(paths, s.Path)
 			}
@@ -403,6 +424,7 @@ func TestRandomDamage(t *testing.T) {
 				if err != nil {
 					continue
 				}
+
 				hit[p] = true
 				switch w.r.IntN(6) {
 				case 0:
@@ -428,21 +450,25 @@ func TestRandomDamage(t *testing.T) {
 					}
 				}
 			}
+
 			after := seen()
 			for rev := range before {
 				if !after[rev] && !hit[where[rev]] {
 					t.Fatalf("%d, in %s, is gone; hit was %v", rev, where[rev], hit)
 				}
 			}
+
 			at := func() {
 				a, err := Read(w.dir)
 				if err != nil {
 					return
 				}
+
 				spans, err := a.Spans(nil)
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				for rev := int64(begin - 1); rev <= w.end()+1; rev++ {
 					inSpan := false
 					for _, s := range spans {
@@ -458,6 +484,7 @@ func TestRandomDamage(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
+
 				for _, err := range a.Verify(nil) {
 					if err != nil {
 						t.Fatal(err)
@@ -467,6 +494,7 @@ func TestRandomDamage(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			at()
 			switch l, err := LoadLatest(w.dir); {
 			case err == nil && l.Head.Rev < durable:
@@ -476,6 +504,7 @@ func TestRandomDamage(t *testing.T) {
 			case !errors.Is(err, ErrLost):
 				t.Fatal(err)
 			}
+
 			// the journal can continue
 			w.synced = map[string]int64{}
 			j, err := Open(w.dir, Config{Log: quiet, SegmentBytes: 300, create: w.create, sync: w.sync})
@@ -485,16 +514,19 @@ func TestRandomDamage(t *testing.T) {
 				}
 				return
 			}
+
 			w.j, w.based = j, true
 			w.have = map[int64]bool{}
 			if j.Rev() == 0 {
 				w.grow(1)
 				w.anew(true)
 			}
+
 			for range 10 {
 				w.grow(2)
 				w.feed(3)
 			}
+
 			w.j.Close()
 			final := seen()
 			for rev := range after {

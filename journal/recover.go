@@ -17,8 +17,9 @@ func SnapshotPath(dir string, rev int64) string {
 	return filepath.Join(dir, fmt.Sprintf(snapshotName, rev))
 }
 
-// findState finds the revision after which the journal continues: the last one up to which no change is missing since
-// a complete snapshot. It removes and repairs nothing. Records after a gap stay, and are read too.
+// findState finds the revision after which the journal continues: the last one up to which no
+// change is missing since a complete snapshot. It removes and repairs nothing. Records after a gap
+// stay, and are read too.
 func (j *Journal) findState() error {
 	if err := removeTemps(j.dir); err != nil {
 		return err
@@ -30,6 +31,7 @@ func (j *Journal) findState() error {
 	if err != nil {
 		return err
 	}
+
 	last, err := a.newest()
 	if err != nil {
 		return err
@@ -37,6 +39,7 @@ func (j *Journal) findState() error {
 	if err := j.syncAll(a, last.rev > a.durable); err != nil {
 		return err
 	}
+
 	if j.highest, err = a.highestRev(); err != nil {
 		return err
 	}
@@ -45,24 +48,27 @@ func (j *Journal) findState() error {
 	if err != nil || base == nil {
 		return err
 	}
+
 	if err := j.findEnd(a, base); err != nil {
 		return err
 	}
 	if j.last < j.mark.rev {
-		j.cfg.Log.Error("the journal lacks what was durable; the cluster may still have it", "durable", j.mark.rev, "found", j.last)
+		j.cfg.Log.Error("the journal lacks what was durable; the cluster may still have it",
+			"durable", j.mark.rev, "found", j.last)
 	}
 	return nil
 }
 
-// syncAll makes all readable data durable. A process that was killed may have left it only in the kernel's memory. killed is
-// whether there are changes that are not known to be durable.
+// syncAll makes all readable data durable. A process that was killed may have left it only in the
+// kernel's memory. killed is whether there are changes that are not known to be durable.
 func (j *Journal) syncAll(a *Archive, killed bool) (err error) {
 	for i := range a.Segments {
 		s := &a.Segments[i]
 		j.next = max(j.next, s.Seq+1)
 		if killed && s.UpTo > a.durable {
 			if err := writeAgain(s.Path); err != nil {
-				j.cfg.Log.Warn("cannot write the end of the journal again; it is only synced", "path", s.Path, "err", err)
+				j.cfg.Log.Warn("cannot write the end of the journal again; it is only synced",
+					"path", s.Path, "err", err)
 			}
 		}
 		err = errors.Join(err, j.cfg.sync(s.Path))
@@ -70,14 +76,15 @@ func (j *Journal) syncAll(a *Archive, killed bool) (err error) {
 	return errors.Join(err, syncDir(j.dir))
 }
 
-// writeAgain writes the content of a file over itself. After a failed fsync, Linux takes pages for written that are only in
-// memory, so that the next fsync succeeds without them.
+// writeAgain writes the content of a file over itself. After a failed fsync, Linux takes pages for
+// written that are only in memory, so that the next fsync succeeds without them.
 func writeAgain(path string) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+
 	const page = 4096
 	buf := make([]byte, 256*page)
 	for at := int64(0); ; {
@@ -100,11 +107,13 @@ func (a *Archive) highestRev() (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	for _, s := range a.Segments {
 		if h, err := s.Head(); err == nil && h.Rev == s.After {
 			e.update(h.Rev, 0)
 		}
 	}
+
 	for _, s := range a.Snapshots {
 		if h, err := s.Head(); err == nil && h.Rev == s.Rev {
 			e.update(h.Rev, 0)
@@ -113,8 +122,8 @@ func (a *Archive) highestRev() (int64, error) {
 	return e.rev, nil
 }
 
-// findBase finds the newest complete snapshot, and sets the cluster of the journal. If there is none it returns nil,
-// and Begin must be called.
+// findBase finds the newest complete snapshot, and sets the cluster of the journal. If there is
+// none it returns nil, and Begin must be called.
 func (j *Journal) findBase(a *Archive) (*Snapshot, error) {
 	for i := range slices.Backward(a.Snapshots) {
 		snap := &a.Snapshots[i]
@@ -152,6 +161,7 @@ func (j *Journal) findEnd(a *Archive, base *Snapshot) (failure error) {
 		}
 		return true
 	}
+
 	j.last = a.readRecords(c)
 	j.chain.snapshot = base.Rev
 	for _, s := range a.Segments {
@@ -159,14 +169,15 @@ func (j *Journal) findEnd(a *Archive, base *Snapshot) (failure error) {
 			j.chain.add(s.Path, s.After)
 		}
 	}
+
 	if failure == nil && j.last == base.Rev {
 		j.head.Gap, failure = a.beginsAfterGap(base.Rev)
 	}
 	return failure
 }
 
-// beginsAfterGap reports whether the changes before a snapshot's revision are missing. Then the records after the
-// snapshot follow a gap.
+// beginsAfterGap reports whether the changes before a snapshot's revision are missing. Then the
+// records after the snapshot follow a gap.
 func (a *Archive) beginsAfterGap(rev int64) (bool, error) {
 	if len(a.Segments) == 0 {
 		return true, nil
@@ -184,7 +195,8 @@ func (a *Archive) beginsAfterGap(rev int64) (bool, error) {
 // isUnreadable reports whether the content of a file caused an error.
 func isUnreadable(err error) bool { return isDamage(err) || errors.Is(err, ErrNotJournal) }
 
-// isContentError is like isUnreadable, and includes the errors of snapshots and of ranges of records.
+// isContentError is like isUnreadable, and includes the errors of snapshots and of ranges of
+// records.
 func isContentError(err error) bool {
 	return isUnreadable(err) || errors.Is(err, ErrNotWhole) || errors.As(err, new(*Gap))
 }

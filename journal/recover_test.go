@@ -9,8 +9,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// The journal has two clusters, and the snapshot of the later one is damaged. Open must find a state from which the
-// journal can continue, and the trees of both must be available afterwards.
+// The journal has two clusters, and the snapshot of the later one is damaged. Open must find a
+// state from which the journal can continue, and the trees of both must be available afterwards.
 func TestNewerEraDamaged(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{})
@@ -29,11 +29,13 @@ func TestNewerEraDamaged(t *testing.T) {
 	if err := j.Begin("local", "ID2", 2_000_000_005); err != nil {
 		t.Error(err)
 	}
+
 	emptyAt(t, dir, 2_000_000_005)
 	j.Append(record(2_000_000_006))
 	if err := j.Commit(); err != nil {
 		t.Error(err)
 	}
+
 	j.Keep()
 	j.Close()
 	a, _ := Read(dir)
@@ -91,8 +93,9 @@ func TestFirstWriteTorn(t *testing.T) {
 	}
 }
 
-// After damage in the middle of the last segment, Open continues before it. The records after the damage become
-// usable when the cluster sends the missing ones again. With a snapshot beyond the damage, Open continues at the end.
+// After damage in the middle of the last segment, Open continues before it. The records after the
+// damage become usable when the cluster sends the missing ones again. With a snapshot beyond the
+// damage, Open continues at the end.
 func TestGoOnBeforeDamage(t *testing.T) {
 	for _, snap := range []bool{false, true} {
 		dir := t.TempDir()
@@ -103,6 +106,7 @@ func TestGoOnBeforeDamage(t *testing.T) {
 		if snap {
 			saveModel(t, dir, 10)
 		}
+
 		path := j.path
 		j.Close()
 		b := mustRead(t, path)
@@ -116,6 +120,7 @@ func TestGoOnBeforeDamage(t *testing.T) {
 			assert.Equal(t, revision(2), j.Rev())
 			put(t, j, 3, 4, 1) // the cluster sends again, and then dies
 		}
+
 		j.lock.Unlock()
 		a, err := Read(dir)
 		assert.Equal(t, nil, err)
@@ -128,6 +133,7 @@ func TestGoOnBeforeDamage(t *testing.T) {
 			assert.T(t, len(damage) == 1 && len(gaps) == 1 && !gaps[0].Stated, damage, gaps)
 			continue
 		}
+
 		assert.Equal(t, revisions(30), revs)
 		assert.Equal(t, 0, len(damage)+len(gaps))
 		j = open(t, dir, Config{})
@@ -147,6 +153,7 @@ func TestUnreadableSnapshot(t *testing.T) {
 	if _, err := a.At(revision(10), nil); err != nil {
 		t.Errorf("older snapshot is whole, but At: %v", err)
 	}
+
 	os.Remove(SnapshotPath(dir, revision(5)))
 	os.Mkdir(filepath.Join(dir, fmt.Sprintf(segmentName, 2, revision(10))), 0o700)
 	a, _ = Read(dir)

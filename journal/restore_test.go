@@ -11,7 +11,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A restored cluster begins above all revisions of the lost one, even if those were ahead of the clock.
+// A restored cluster begins above all revisions of the lost one, even if those were ahead of the
+// clock.
 func TestRestoreRev(t *testing.T) {
 	heard := time.Unix(1_800_000_000, 0)
 	line := store.FirstRev(heard)
@@ -20,25 +21,33 @@ func TestRestoreRev(t *testing.T) {
 		after time.Duration
 		want  int64
 	}{
-		{1000, 0, line}, {1000, time.Second, line + 1_000_000}, {1000, -time.Hour, line - 3_600_000_000},
-		{line - 1, 0, line}, {line - 1, time.Hour, line + 3_600_000_000},
-		{line, 0, line + 1_000_000_000}, {line, time.Hour, line + 4_600_000_000}, {line - 1, -time.Hour, line + 999_999_999},
+		{1000, 0, line},
+		{1000, time.Second, line + 1_000_000},
+		{1000, -time.Hour, line - 3_600_000_000},
+		{line - 1, 0, line},
+		{line - 1, time.Hour, line + 3_600_000_000},
+		{line, 0, line + 1_000_000_000},
+		{line, time.Hour, line + 4_600_000_000},
+		{line - 1, -time.Hour, line + 999_999_999},
 	} {
 		rev, err := (&Head{Rev: 500, Last: c.last, LastTime: heard.UnixNano()}).RestoreRev(heard.Add(c.after))
 		assert.Equal(t, nil, err)
 		assert.Equal(t, c.want, rev, c)
 	}
+
 	for _, last := range []int64{1 << 53, 1<<53 - 1_000_000_000, math.MaxInt64, -1} {
 		_, err := (&Head{Last: last, Rev: last, LastTime: heard.UnixNano()}).RestoreRev(heard)
 		assert.NotEqual(t, nil, err, last)
 	}
+
 	rev, err := (&Head{Last: 1}).RestoreRev(heard) // nobody knows when
 	assert.T(t, err == nil && rev == line, rev, err)
 	rev, err = (&Head{Last: line}).RestoreRev(heard) // since 1970
 	assert.T(t, err == nil && rev > 1_800_000_000_000_000, rev, err)
 }
 
-// Each new or restored cluster begins above all revisions of the earlier ones, in any order and at any distance.
+// Each new or restored cluster begins above all revisions of the earlier ones, in any order and at
+// any distance.
 func TestClustersBeginInOrder(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	now := time.Unix(1_800_000_000, 0)

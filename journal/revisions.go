@@ -9,13 +9,14 @@ import (
 	"time"
 )
 
-// End returns the highest revision that any file mentions, readable or not, and its time. The time is zero if it
-// cannot be read.
+// End returns the highest revision that any file mentions, readable or not, and its time. The time
+// is zero if it cannot be read.
 func (a *Archive) End() (rev int64, at time.Time, err error) {
 	e, err := a.newest()
 	if err != nil {
 		return 0, at, err
 	}
+
 	for _, s := range a.Segments {
 		e.update(s.After, 0) // from its name
 	}
@@ -26,14 +27,15 @@ func (a *Archive) End() (rev int64, at time.Time, err error) {
 			e.update(h.Last, h.LastTime)
 		}
 	}
+
 	if e.time != 0 {
 		at = time.Unix(0, e.time)
 	}
 	return e.rev, at, nil
 }
 
-// Latest returns the revision of the newest tree: that of the last change, or of a newer snapshot. Use At to find out
-// whether the tree is available.
+// Latest returns the revision of the newest tree: that of the last change, or of a newer snapshot.
+// Use At to find out whether the tree is available.
 func (a *Archive) Latest() (int64, error) {
 	e, err := a.newest()
 	if err != nil {
@@ -45,7 +47,8 @@ func (a *Archive) Latest() (int64, error) {
 	return e.rev, nil
 }
 
-// End returns the revision and the time of the segment's last record. If there is none it returns After.
+// End returns the revision and the time of the segment's last record. If there is none it returns
+// After.
 func (s *Segment) End() (rev int64, at time.Time, err error) {
 	e := lastSeen{rev: s.After}
 	if err := e.readSegment(s); err != nil || e.time == 0 {
@@ -89,8 +92,9 @@ func (l *lastSeen) readSegment(s *Segment) error {
 	return nil
 }
 
-// RevAt returns the highest revision whose time is t or earlier. If a clock was set back, a later revision may have
-// an earlier time, so RevAt examines all records, starting with the newest. Error: ErrMissing if all are later.
+// RevAt returns the highest revision whose time is t or earlier. If a clock was set back, a later
+// revision may have an earlier time, so RevAt examines all records, starting with the newest.
+// Error: ErrMissing if all are later.
 func (a *Archive) RevAt(t time.Time, p Progress) (int64, error) {
 	f := &timeSearch{at: t.UnixNano(), oldest: math.MaxInt64}
 	for _, s := range slices.Backward(a.Segments) {
@@ -101,11 +105,13 @@ func (a *Archive) RevAt(t time.Time, p Progress) (int64, error) {
 			return 0, err
 		}
 	}
+
 	for _, snap := range a.Snapshots {
 		if h, err := snap.Head(); err == nil {
 			f.considerRev(h.Rev, h.Time)
 		}
 	}
+
 	switch {
 	case f.rev > 0:
 		return f.rev, nil
@@ -154,6 +160,7 @@ func (a *Archive) Spans(p Progress) ([]Span, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var spans []Span
 	for _, snap := range a.Snapshots {
 		if n := len(spans); n > 0 && spans[n-1].Last >= snap.Rev {
@@ -202,7 +209,8 @@ func (a *Archive) completeRanges(p Progress) (runs []Span, failure error) {
 	return append(runs, run), failure
 }
 
-// First returns the revision after which the changes of the segments begin, or 0 if there is no segment.
+// First returns the revision after which the changes of the segments begin, or 0 if there is no
+// segment.
 func (a *Archive) First() int64 {
 	if len(a.Segments) == 0 {
 		return 0
@@ -217,10 +225,12 @@ func (s *Snapshot) checkWhole(p Progress) error {
 		return asMissing(err)
 	}
 	defer f.Close()
+
 	r, err := NewSnapshotReader(p.Reader(&blockSkipper{src: f}), s.Path)
 	if err != nil {
 		return err
 	}
+
 	for _, err := range r.Files() {
 		if err != nil {
 			return err

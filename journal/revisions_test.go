@@ -119,6 +119,7 @@ func TestLatest(t *testing.T) {
 		assert.Equal(t, nil, err)
 		return rev
 	}
+
 	assert.Equal(t, int64(10), latest())
 	w.put(11, 12)
 	assert.Equal(t, int64(12), latest())
@@ -142,7 +143,20 @@ func TestRevAt(t *testing.T) {
 	w.putAt(42, seconds(45))
 	w.begin(60)
 	a := w.read()
-	for at, want := range map[int64]int64{10: 10, 19: 10, 20: 20, 24: 20, 25: 41, 39: 41, 44: 41, 45: 42, 59: 42, 60: 60, 1e6: 60} {
+
+	for at, want := range map[int64]int64{
+		10:  10,
+		19:  10,
+		20:  20,
+		24:  20,
+		25:  41,
+		39:  41,
+		44:  41,
+		45:  42,
+		59:  42,
+		60:  60,
+		1e6: 60,
+	} {
 		rev, err := a.RevAt(time.Unix(at, 0), nil)
 		assert.Equal(t, nil, err, at)
 		assert.Equal(t, want, rev, at)

@@ -11,8 +11,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Head reads the first frame of a segment. A *Damage or ErrNotJournal means that the head is unreadable. The records
-// after it may still be readable.
+// Head reads the first frame of a segment. A *Damage or ErrNotJournal means that the head is
+// unreadable. The records after it may still be readable.
 func (s *Segment) Head() (*Head, error) {
 	f, err := os.Open(s.Path)
 	if err != nil {
@@ -22,8 +22,8 @@ func (s *Segment) Head() (*Head, error) {
 	return readHead(newScanner(&blockSkipper{src: f}, s.Path, s.Seq))
 }
 
-// statesGap reports whether the head records a gap before this segment, and that nothing after revision at was
-// durable.
+// statesGap reports whether the head records a gap before this segment, and that nothing after
+// revision at was durable.
 func (s *Segment) statesGap(at int64) bool {
 	h, err := s.Head()
 	return err == nil && h.Gap && at >= h.Last
@@ -56,8 +56,8 @@ func parseHead(msg []byte, path string) (*Head, error) {
 // allRecords is readRecords without progress.
 func (s *Segment) allRecords(yield func(*Record, error) bool) { s.readRecords(nil)(yield) }
 
-// readRecords yields the records of the segment with ascending revisions, and a *Damage for each damaged part. Any
-// other error is the last value.
+// readRecords yields the records of the segment with ascending revisions, and a *Damage for each
+// damaged part. Any other error is the last value.
 func (s *Segment) readRecords(p Progress) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
 		r, err := s.openReader(p)
@@ -115,6 +115,7 @@ func (r *segmentReader) nextRecord() (*Record, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		rec := new(Record)
 		switch kind {
 		case kindHead:
@@ -129,6 +130,7 @@ func (r *segmentReader) nextRecord() (*Record, error) {
 		default:
 			err = fmt.Errorf("a frame of kind %q", kind)
 		}
+
 		if err != nil {
 			return nil, &Damage{Path: r.sc.path, Offset: offset, Len: headerLen + int64(len(msg)), What: err.Error()}
 		}
@@ -145,6 +147,7 @@ func (r *Record) check(last int64) error {
 	if len(r.Changes) == 0 {
 		return fmt.Errorf("revision %d without a change", r.Rev)
 	}
+
 	for _, c := range r.Changes {
 		if c == nil {
 			return fmt.Errorf("revision %d: an empty change", r.Rev)
@@ -161,7 +164,8 @@ func (r *Record) check(last int64) error {
 
 func checkFile(path string, value, fields []byte) error {
 	if len(value) > store.LargestValue || len(fields) > store.MaxFields {
-		return fmt.Errorf("%w: %d bytes of %.80q, and %d about its change", store.ErrValueTooLarge, len(value), path, len(fields))
+		return fmt.Errorf("%w: %d bytes of %.80q, and %d about its change",
+			store.ErrValueTooLarge, len(value), path, len(fields))
 	}
 	return store.CheckStoredPath(path)
 }

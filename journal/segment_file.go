@@ -9,8 +9,9 @@ import (
 
 // segmentFile is a segment on a disk that is being written.
 //
-// When a file becomes longer, its new size has to be synced as well, which takes longer than the content alone. So Config.Ahead writes
-// zeros after the content of short batches, which the next ones replace. A segment that was not closed may end with such zeros.
+// When a file becomes longer, its new size has to be synced as well, which takes longer than the
+// content alone. So Config.Ahead writes zeros after the content of short batches, which the next
+// ones replace. A segment that was not closed may end with such zeros.
 type segmentFile struct {
 	*os.File
 	syncer  *fsync.Syncer
@@ -21,8 +22,8 @@ type segmentFile struct {
 	written int   // bytes since then
 }
 
-// shortBatch is up to how many bytes a batch counts as a few single writes, for which clients wait. While a larger one is synced, the
-// program can prepare the next one.
+// shortBatch is up to how many bytes a batch counts as a few single writes, for which clients wait.
+// While a larger one is synced, the program can prepare the next one.
 const shortBatch = 4 << 10
 
 // maxZeros limits the zeros after the content.
@@ -38,11 +39,13 @@ func (f *segmentFile) Write(b []byte) (n int, err error) {
 	} else {
 		n, err = f.File.WriteAt(b, f.content)
 	}
+
 	f.written += n
 	f.content += int64(n)
 	if f.content <= f.length {
 		return n, err
 	}
+
 	f.length, f.grown = f.content, true
 	if f.ahead && short && err == nil {
 		added, _ := f.File.WriteAt(zeros[:], f.content) // a full disk may still have room for the next batch
@@ -89,12 +92,14 @@ func contentSize(path string, size int64) (int64, error) {
 		return 0, err
 	}
 	defer f.Close()
+
 	from := max(0, size-maxZeros)
 	b := make([]byte, size-from)
 	n, err := f.ReadAt(b, from)
 	for b = b[:n]; len(b) > 0 && b[len(b)-1] == 0; {
 		b = b[:len(b)-1]
 	}
+
 	if n > 0 {
 		err = nil // the file may have become shorter
 	}

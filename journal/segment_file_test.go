@@ -29,8 +29,8 @@ func writeZeros(path string, r *rand.Rand) {
 	f.Write(zeros[:r.IntN(maxZeros+1)])
 }
 
-// Readers see each record at once, and no damage, while zeros follow it. They also do so when the process was killed. A segment that
-// was closed has none.
+// Readers see each record at once, and no damage, while zeros follow it. They also do so when the
+// process was killed. A segment that was closed has none.
 func TestAhead(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{create: createAhead})
@@ -83,7 +83,8 @@ func TestTornRecordBeforeZeros(t *testing.T) {
 	}
 }
 
-// A larger batch is written without zeros. Further zeros than a journal writes are damage, and so are blocks that cannot be read.
+// A larger batch is written without zeros. Further zeros than a journal writes are damage, and so
+// are blocks that cannot be read.
 func TestZerosThatAreDamage(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{create: createAhead})

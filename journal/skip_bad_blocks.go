@@ -6,15 +6,16 @@ import (
 	"syscall"
 )
 
-// blockBytes is the size of a disk block. After a read error the reader skips one block, and one more after each
-// further error, because each attempt may take the disk a long time.
+// blockBytes is the size of a disk block. After a read error the reader skips one block, and one
+// more after each further error, because each attempt may take the disk a long time.
 const blockBytes = 4096
 
-// filler stands for a byte that cannot be read. It is not zero, because zeros at the end of a segment are no damage.
+// filler stands for a byte that cannot be read. It is not zero, because zeros at the end of a
+// segment are no damage.
 const filler = 0xff
 
-// blockSkipper continues reading after a disk error. It returns filler for the unreadable bytes. That is no frame,
-// so it is reported as damage.
+// blockSkipper continues reading after a disk error. It returns filler for the unreadable bytes.
+// That is no frame, so it is reported as damage.
 type blockSkipper struct {
 	src    io.ReadSeeker
 	fill   int64 // filler that is still to be returned
@@ -34,6 +35,7 @@ func (s *blockSkipper) Read(b []byte) (int, error) {
 			return 0, err
 		}
 	}
+
 	n := int(min(s.fill, int64(len(b))))
 	for i := range b[:n] {
 		b[i] = filler
@@ -48,10 +50,12 @@ func (s *blockSkipper) skipBlock() error {
 	if err != nil {
 		return err
 	}
+
 	end, err := s.src.Seek(0, io.SeekEnd)
 	if err != nil {
 		return err
 	}
+
 	s.stride += blockBytes
 	s.fill = min(s.stride-at%blockBytes, end-at)
 	if s.fill <= 0 {

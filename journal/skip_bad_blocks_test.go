@@ -20,6 +20,7 @@ func TestManyUnreadableBlocks(t *testing.T) {
 		r := &Record{Rev: int64(i + 1), Step: 1, Changes: []*Change{{Path: "/a", Value: value}}}
 		b = appendFrame(b, place{1, int64(len(b))}, kindRecord, r)
 	}
+
 	bad := func(at int64) bool { return at/blockBytes >= 5 && at/blockBytes < 5+100 }
 	sc := newScanner(&blockSkipper{src: failing{bytes.NewReader(b), bad}}, "x", 1)
 	good, passed := 0, int64(0)
@@ -64,6 +65,7 @@ func TestUnreadableBlock(t *testing.T) {
 		r := &Record{Rev: int64(i + 1), Step: 1, Changes: []*Change{{Path: "/a", Value: value}}}
 		b = appendFrame(b, place{1, int64(len(b))}, kindRecord, r)
 	}
+
 	for _, bad := range []func(int64) bool{
 		func(at int64) bool { return at/blockBytes == 5 },
 		func(at int64) bool { return at/blockBytes == 0 || at/blockBytes == 7 },

@@ -23,6 +23,7 @@ func WriteSnapshot(w io.Writer, h *Head, files iter.Seq2[store.File, error]) err
 	e.writeFrame(kindHead, head)
 	foot := new(Foot)
 	var file File
+
 	for f, err := range files {
 		if err == nil {
 			err = checkFile(f.Path, f.Value, f.Fields)
@@ -30,7 +31,8 @@ func WriteSnapshot(w io.Writer, h *Head, files iter.Seq2[store.File, error]) err
 		if err != nil {
 			return err
 		}
-		file.Path, file.Value, file.Rev, file.Fields, file.Created, file.Writes = f.Path, f.Value, f.Rev, f.Fields, f.Created, f.Writes
+		file.Path, file.Value, file.Rev, file.Fields, file.Created, file.Writes = f.Path, f.Value, f.Rev, f.Fields,
+			f.Created, f.Writes
 		if e.writeFrame(kindFile, &file); e.err != nil {
 			return e.err
 		}
@@ -57,9 +59,9 @@ func (e *encoder) writeFrame(kind byte, m message) {
 	_, e.err = e.out.Write(e.buf)
 }
 
-// SaveSnapshot writes a snapshot to a file. If it succeeds, the file is complete and durable. If it fails, the old
-// file is unchanged; only if the folder could not be synced, the file may have been replaced. A new file can be read
-// by its owner only. A replaced file keeps its mode.
+// SaveSnapshot writes a snapshot to a file. If it succeeds, the file is complete and durable. If it
+// fails, the old file is unchanged; only if the folder could not be synced, the file may have been
+// replaced. A new file can be read by its owner only. A replaced file keeps its mode.
 func SaveSnapshot(path string, h *Head, files iter.Seq2[store.File, error]) error {
 	return SaveSnapshotAs(path, 0, h, files)
 }
@@ -70,6 +72,7 @@ func SaveSnapshotAs(path string, mode fs.FileMode, h *Head, files iter.Seq2[stor
 	if dir == "" {
 		dir = "."
 	}
+
 	f, err := os.CreateTemp(dir, "."+base+"-*"+tempSuffix)
 	if err != nil {
 		return err
@@ -83,6 +86,7 @@ func SaveSnapshotAs(path string, mode fs.FileMode, h *Head, files iter.Seq2[stor
 	if err == nil {
 		err = WriteSnapshot(f, h, files)
 	}
+
 	if err == nil {
 		err = f.Sync()
 	}
@@ -120,7 +124,8 @@ func NewSnapshotReader(r io.Reader, name string) (*SnapshotReader, error) {
 	return &SnapshotReader{h, sc}, nil
 }
 
-// Salvage reads the remaining files of a snapshot with an unreadable head. The reader's Head is nil.
+// Salvage reads the remaining files of a snapshot with an unreadable head. The reader's Head is
+// nil.
 func Salvage(r io.Reader, name string) *SnapshotReader {
 	return &SnapshotReader{nil, newScanner(r, name, 0)}
 }
@@ -139,8 +144,9 @@ func (s Snapshot) Head() (*Head, error) {
 	return r.Head, nil
 }
 
-// Files yields the files in the order in which they were written. Each damaged part is a *Damage, and reading
-// continues after it. If the snapshot is incomplete, the last value is ErrNotWhole. Files may be called once.
+// Files yields the files in the order in which they were written. Each damaged part is a *Damage,
+// and reading continues after it. If the snapshot is incomplete, the last value is ErrNotWhole.
+// Files may be called once.
 func (s *SnapshotReader) Files() iter.Seq2[store.File, error] {
 	return func(yield func(store.File, error) bool) {
 		var n int64
@@ -150,7 +156,8 @@ func (s *SnapshotReader) Files() iter.Seq2[store.File, error] {
 			case foot != nil && foot.Files == n && s.atEnd():
 				return
 			case foot != nil, errors.Is(err, io.EOF):
-				yield(store.File{}, fmt.Errorf("%s: the snapshot is %w: %d files can be read", s.sc.path, ErrNotWhole, n))
+				yield(store.File{},
+					fmt.Errorf("%s: the snapshot is %w: %d files can be read", s.sc.path, ErrNotWhole, n))
 				return
 			case !yield(f, err), err != nil && !isDamage(err):
 				return
@@ -172,11 +179,19 @@ func (s *SnapshotReader) nextFile() (f store.File, foot *Foot, err error) {
 	if err != nil {
 		return f, nil, err
 	}
+
 	switch kind {
 	case kindFile:
 		var m File
 		if err = m.UnmarshalVT(msg); err == nil {
-			f = store.File{Path: m.Path, Value: m.Value, Rev: m.Rev, Fields: m.Fields, Created: m.Created, Writes: m.Writes}
+			f = store.File{
+				Path:    m.Path,
+				Value:   m.Value,
+				Rev:     m.Rev,
+				Fields:  m.Fields,
+				Created: m.Created,
+				Writes:  m.Writes,
+			}
 			err = checkFile(f.Path, f.Value, f.Fields)
 		}
 	case kindFoot:
@@ -185,8 +200,14 @@ func (s *SnapshotReader) nextFile() (f store.File, foot *Foot, err error) {
 	default:
 		err = fmt.Errorf("a frame of kind %q", kind)
 	}
+
 	if err != nil {
-		return store.File{}, nil, &Damage{Path: s.sc.path, Offset: offset, Len: headerLen + int64(len(msg)), What: err.Error()}
+		return store.File{}, nil, &Damage{
+			Path:   s.sc.path,
+			Offset: offset,
+			Len:    headerLen + int64(len(msg)),
+			What:   err.Error(),
+		}
 	}
 	return f, foot, nil
 }

@@ -16,8 +16,8 @@ func (c *Config) checkSnapshot(s *Snapshot) error {
 // maxFoot is the size of the largest frame with a Foot: a field number and a varint.
 const maxFoot = headerLen + 11
 
-// checkEnds is checkWhole for the head and the foot alone. A snapshot gets its name when all of it is durable, so anything
-// else in it can only have been damaged later.
+// checkEnds is checkWhole for the head and the foot alone. A snapshot gets its name when all of it
+// is durable, so anything else in it can only have been damaged later.
 func (s *Snapshot) checkEnds() error {
 	h, err := s.Head()
 	if err != nil {
@@ -26,19 +26,23 @@ func (s *Snapshot) checkEnds() error {
 	if err := s.checkName(h); err != nil {
 		return err
 	}
+
 	f, err := os.Open(s.Path)
 	if err != nil {
 		return asMissing(err)
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
+
 	b := make([]byte, min(maxFoot, info.Size()))
 	if _, err := f.ReadAt(b, info.Size()-int64(len(b))); err != nil {
 		return fmt.Errorf("%s: %w", s.Path, err)
 	}
+
 	for ; len(b) >= headerLen; b = b[1:] {
 		n, ok := frameLen(place{offset: info.Size() - int64(len(b))}, b)
 		if ok && n == len(b) && b[3] == kindFoot && messageIntact(b) {

@@ -24,6 +24,7 @@ func TestSalvage(t *testing.T) {
 	assert.T(t, errors.Is(err, journal.ErrNotJournal), err)
 	var paths []string
 	var damage []error
+
 	for f, err := range journal.Salvage(bytes.NewReader(damaged), "x").Files() {
 		if err != nil {
 			damage = append(damage, err)

@@ -10,14 +10,16 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// TestSuccessorWithoutSnapshot: a record can have the first tree of a cluster that continues the journal's.
+// TestSuccessorWithoutSnapshot: a record can have the first tree of a cluster that continues the
+// journal's.
 func TestSuccessorWithoutSnapshot(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{Quick: true})
 	put(t, j, 1, 3, 1)
 	at := revision(3)
 	for i, path := range []string{"/ctl/id", "/ctl/node/A/addr"} { // the second one does not come back
-		assert.Equal(t, nil, j.Append(&Record{Rev: at + int64(i), Changes: []*Change{{Path: path, Value: []byte("ID")}}}))
+		assert.Equal(t, nil,
+			j.Append(&Record{Rev: at + int64(i), Changes: []*Change{{Path: path, Value: []byte("ID")}}}))
 	}
 	assert.Equal(t, nil, j.Commit())
 	saveWithCtl := func(rev int64) { // a snapshot whose files below /ctl are replaced, too
@@ -28,10 +30,13 @@ func TestSuccessorWithoutSnapshot(t *testing.T) {
 		for _, f := range files {
 			list = append(list, f)
 		}
-		assert.Equal(t, nil, SaveSnapshot(SnapshotPath(dir, rev), &Head{Cluster: "local", Id: "ID", Rev: rev, Time: 1}, filesOf(list...)))
+		assert.Equal(t, nil, SaveSnapshot(SnapshotPath(dir, rev), &Head{Cluster: "local", Id: "ID", Rev: rev, Time: 1},
+			filesOf(list...)))
 	}
 	first := &Record{Rev: at + 1000, Time: 5, Id: "ID2", Changes: []*Change{
-		{Path: "/ctl/id", Value: []byte("ID2"), Rev: at + 900}, {Path: "/ctl/node/B/addr", Value: []byte("b"), Rev: at + 1000}}}
+		{Path: "/ctl/id", Value: []byte("ID2"), Rev: at + 900},
+		{Path: "/ctl/node/B/addr", Value: []byte("b"), Rev: at + 1000},
+	}}
 	assert.Equal(t, nil, j.Append(first))
 	assert.Equal(t, nil, j.Commit())
 
@@ -77,7 +82,8 @@ func TestSuccessorWithoutSnapshot(t *testing.T) {
 		assert.Equal(t, nil, err)
 		versions = append(versions, h.Version)
 	}
-	assert.Equal(t, []uint32{formatVersion, successorVersion, formatVersion}, versions) // older programs refuse the second one
+	// older programs refuse the second one
+	assert.Equal(t, []uint32{formatVersion, successorVersion, formatVersion}, versions)
 }
 
 // TestQuickOpen: only the ends of a snapshot count.
@@ -104,6 +110,7 @@ func TestQuickOpen(t *testing.T) {
 		assert.Equal(t, c.rev, j.Rev(), name)
 		assert.Equal(t, nil, j.Close())
 	}
+
 	mustWrite(t, path, whole)
 	flip(t, path, bytes.Index(whole, []byte("/old")))
 	j = open(t, dir, Config{Quick: true})

@@ -21,7 +21,8 @@ type Tree struct {
 	Files map[string]store.File // by path
 }
 
-// LoadSnapshot reads a whole snapshot. Errors: ErrNotWhole if it is damaged, ErrNotJournal if its head is.
+// LoadSnapshot reads a whole snapshot. Errors: ErrNotWhole if it is damaged, ErrNotJournal if its
+// head is.
 func LoadSnapshot(path string) (*Tree, error) { return loadSnapshot(path, nil, nil) }
 
 func loadSnapshot(path string, part *partOfTree, p Progress) (*Tree, error) {
@@ -30,10 +31,12 @@ func loadSnapshot(path string, part *partOfTree, p Progress) (*Tree, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	s, err := NewSnapshotReader(p.Reader(&blockSkipper{src: f}), path)
 	if err != nil {
 		return nil, err
 	}
+
 	t := &Tree{s.Head, make(map[string]store.File)}
 	for f, err := range s.Files() {
 		if isDamage(err) {
@@ -81,6 +84,7 @@ func (t *Tree) applyRecord(r *Record) {
 			t.Files[c.Path] = r.fileOf(c)
 		}
 	}
+
 	t.Head.Rev, t.Head.Time, t.Head.Id = r.Rev, r.Time, cmp.Or(r.Id, t.Head.Id)
 	if versionOf([]*Record{r}) == formatsVersion {
 		t.Head.Version = formatsVersion
@@ -89,10 +93,18 @@ func (t *Tree) applyRecord(r *Record) {
 
 // fileOf returns the file that a change of the record has set.
 func (r *Record) fileOf(c *Change) store.File {
-	return store.File{Path: c.Path, Value: c.Value, Rev: cmp.Or(c.Rev, r.Rev), Fields: c.Fields, Created: c.Created, Writes: c.Writes}
+	return store.File{
+		Path:    c.Path,
+		Value:   c.Value,
+		Rev:     cmp.Or(c.Rev, r.Rev),
+		Fields:  c.Fields,
+		Created: c.Created,
+		Writes:  c.Writes,
+	}
 }
 
-// Match yields the files whose paths match a glob. The order is that of a walk: depth first, and names in byte order.
+// Match yields the files whose paths match a glob. The order is that of a walk: depth first, and
+// names in byte order.
 func (t *Tree) Match(g store.Glob) iter.Seq2[store.File, error] {
 	paths := make([]string, 0, len(t.Files))
 	for path := range t.Files {
@@ -100,6 +112,7 @@ func (t *Tree) Match(g store.Glob) iter.Seq2[store.File, error] {
 			paths = append(paths, path)
 		}
 	}
+
 	slices.SortFunc(paths, ComparePaths)
 	return func(yield func(store.File, error) bool) {
 		for _, path := range paths {
@@ -127,8 +140,9 @@ func ComparePaths(a, b string) int {
 	return strings.Compare(a, b)
 }
 
-// At returns the tree of a revision. It starts with the newest complete snapshot up to rev, and applies the records
-// after it. If something is missing for that, the error is ErrMissing and names the nearest available revisions.
+// At returns the tree of a revision. It starts with the newest complete snapshot up to rev, and
+// applies the records after it. If something is missing for that, the error is ErrMissing and names
+// the nearest available revisions.
 func (a *Archive) At(rev int64, p Progress) (*Tree, error) { return a.treeAt(rev, nil, p) }
 
 // SelectAt is At for some of the files. It keeps no others in memory. Error: ErrTooLarge.
@@ -155,7 +169,8 @@ func (a *Archive) treeAt(rev int64, part *partOfTree, p Progress) (*Tree, error)
 	return nil, a.missingError(rev, errors.Join(failure, fmt.Errorf("%w up to it", ErrNoSnapshot)), p)
 }
 
-// applyUntil moves t forward to revision rev. lost is the reason why later snapshots could not be used.
+// applyUntil moves t forward to revision rev. lost is the reason why later snapshots could not be
+// used.
 func (a *Archive) applyUntil(t *Tree, rev int64, part *partOfTree, lost error, p Progress) (*Tree, error) {
 	if t.Head.Rev == rev {
 		return t, nil
@@ -174,6 +189,7 @@ func (a *Archive) applyUntil(t *Tree, rev int64, part *partOfTree, lost error, p
 		broken = err
 		return false
 	}
+
 	covered := a.readRecords(c)
 	switch {
 	case broken != nil:
@@ -227,11 +243,13 @@ func Differences(before, after *Tree) iter.Seq[Difference] {
 			paths = append(paths, path)
 		}
 	}
+
 	for path := range after.Files {
 		if _, ok := before.Files[path]; !ok {
 			paths = append(paths, path)
 		}
 	}
+
 	slices.SortFunc(paths, ComparePaths)
 	return func(yield func(Difference) bool) {
 		for _, path := range paths {

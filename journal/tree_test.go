@@ -36,6 +36,7 @@ func TestNearest(t *testing.T) {
 		assert.T(t, errors.Is(err, journal.ErrMissing), rev, err)
 		assert.T(t, strings.HasSuffix(err.Error(), want), rev, err)
 	}
+
 	for _, rev := range []int64{10, 29, 30, 50, 70} {
 		_, err := a.At(rev, nil)
 		assert.Equal(t, nil, err, rev)
@@ -57,7 +58,8 @@ func TestSpans(t *testing.T) {
 	assert.Equal(t, []journal.Span{{10, 30}, {65, 70}, {80, 80}}, spans())
 }
 
-// If a snapshot is damaged, At uses the previous one, provided that no change since then is missing.
+// If a snapshot is damaged, At uses the previous one, provided that no change since then is
+// missing.
 func TestAtWithoutASnapshot(t *testing.T) {
 	w := gapped(t)
 	w.save(30)
@@ -96,6 +98,7 @@ func TestProgressEndsReading(t *testing.T) {
 		assert.T(t, errors.Is(err, context.Canceled), err)
 		n++
 	}
+
 	assert.Equal(t, 1, n)
 	var read int64
 	count := func(bytes int64) error { read += bytes; return nil }

@@ -11,9 +11,10 @@ import (
 	"github.com/gofrs/flock"
 )
 
-// Two programs can want to write the journal of a node: one that runs by itself, and one that the node has started. The first
-// goes before. It reserves the folder, and the other one then gives up its turn. Releases that know neither file below are
-// programs that run by themselves. The operating system releases all of these locks when a process ends, however it does.
+// Two programs can want to write the journal of a node: one that runs by itself, and one that the
+// node has started. The first goes before. It reserves the folder, and the other one then gives up
+// its turn. Releases that know neither file below are programs that run by themselves. The
+// operating system releases all of these locks when a process ends, however it does.
 const (
 	reservedName = "lock.reserved" // locked by a program that runs by itself
 	turnName     = "lock.turn"     // locked by the program of a node while it has the folder
@@ -27,8 +28,9 @@ var (
 	ErrOtherTurn = errors.New("the program of another node still writes this journal")
 )
 
-// Reserve reserves the journal in an existing folder for a program that runs by itself. It returns when no program of a node
-// writes the journal. The reservation lasts until release is called. Error: ErrLocked, if another program that runs by itself has it.
+// Reserve reserves the journal in an existing folder for a program that runs by itself. It returns
+// when no program of a node writes the journal. The reservation lasts until release is called.
+// Error: ErrLocked, if another program that runs by itself has it.
 func Reserve(ctx context.Context, dir string) (release func() error, err error) {
 	reserved, err := lockFile(dir, reservedName)
 	if err != nil {
@@ -66,6 +68,7 @@ func TakeTurn(dir string) (*Turn, error) {
 	if !ok {
 		return nil, ErrOtherTurn
 	}
+
 	t := &Turn{dir, lock}
 	if t.IsOver() || InUse(dir) { // the folder may have been reserved meanwhile
 		return nil, errors.Join(ErrReserved, t.End())
@@ -73,13 +76,15 @@ func TakeTurn(dir string) (*Turn, error) {
 	return t, nil
 }
 
-// IsOver reports whether the program has to stop writing, because another one has reserved the journal.
+// IsOver reports whether the program has to stop writing, because another one has reserved the
+// journal.
 func (t *Turn) IsOver() bool { return isLocked(t.dir, reservedName) }
 
 // End ends the turn. The journal has to be closed before.
 func (t *Turn) End() error { return t.lock.Unlock() }
 
-// InUse reports whether a program writes the journal in a folder. Unlike Locked, it returns false if it cannot find out.
+// InUse reports whether a program writes the journal in a folder. Unlike Locked, it returns false
+// if it cannot find out.
 func InUse(dir string) bool { return isLocked(dir, lockName) }
 
 // isLocked reports whether a process has locked a file. It returns false if there is none.

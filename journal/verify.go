@@ -7,16 +7,16 @@ import (
 	"math"
 )
 
-// Finding is a problem that Verify found: a *Damage, a *Gap, a snapshot that is damaged or does not match the changes
-// since the previous one, or a lost end.
+// Finding is a problem that Verify found: a *Damage, a *Gap, a snapshot that is damaged or does not
+// match the changes since the previous one, or a lost end.
 type Finding struct {
 	Err      error
 	Harmless bool // no durable data was lost, or the loss is recorded in the journal
 }
 
-// Verify reads all files and yields the problems. It compares each snapshot with the previous one plus the changes in
-// between, and checks that the last durable revision is there. An error that the content did not cause is the last
-// value. In total, p gets the size of all files.
+// Verify reads all files and yields the problems. It compares each snapshot with the previous one
+// plus the changes in between, and checks that the last durable revision is there. An error that
+// the content did not cause is the last value. In total, p gets the size of all files.
 func (a *Archive) Verify(p Progress) iter.Seq2[Finding, error] {
 	return func(yield func(Finding, error) bool) {
 		v := &verifier{Archive: a, yield: yield, progress: p, snaps: a.Snapshots}
@@ -24,8 +24,8 @@ func (a *Archive) Verify(p Progress) iter.Seq2[Finding, error] {
 	}
 }
 
-// Harmless reports whether an error from Records means no new loss of durable data: a recorded gap, or an unfinished
-// write.
+// Harmless reports whether an error from Records means no new loss of durable data: a recorded gap,
+// or an unfinished write.
 func Harmless(err error) bool {
 	switch e := err.(type) {
 	case *Gap:
@@ -74,6 +74,7 @@ func (v *verifier) checkChanges() bool {
 	if !v.skipTo(first) {
 		return false
 	}
+
 	c := &cursor{from: first + 1, to: math.MaxInt64, progress: v.progress, yield: v.takeRecord}
 	c.onHarmless = func(d *Damage) bool { return v.report(d, true) }
 	v.readRecords(c)
@@ -85,11 +86,13 @@ func (v *verifier) takeRecord(r *Record, err error) bool {
 	switch {
 	case gapped:
 		v.covered = gap.After
-		before := len(v.Snapshots) > 0 && gap.UpTo <= v.Snapshots[0].Rev // a gap before the first snapshot affects no available tree
+		// a gap before the first snapshot affects no available tree
+		before := len(v.Snapshots) > 0 && gap.UpTo <= v.Snapshots[0].Rev
 		return v.report(err, gap.Stated || before) && v.checkSnapshotsTo(gap.After) && v.skipTo(gap.UpTo)
 	case err != nil:
 		return v.report(err, Harmless(err))
 	}
+
 	v.covered = r.Rev - 1
 	ok := v.checkSnapshotsTo(v.covered)
 	v.covered = r.Rev
@@ -133,7 +136,9 @@ func (v *verifier) checkEnd() bool {
 	if v.trees == 0 && !v.report(fmt.Errorf("%s: %w that is whole: no tree can be had", v.Dir, ErrNoSnapshot), false) {
 		return false
 	}
-	return end >= v.durable || v.report(fmt.Errorf("%s: revision %d was durable, and %d is the last: %w", v.Dir, v.durable, end, ErrLost), false)
+	return end >= v.durable ||
+		v.report(fmt.Errorf("%s: revision %d was durable, and %d is the last: %w",
+			v.Dir, v.durable, end, ErrLost), false)
 }
 
 var errDiffers = errors.New("differs from what the changes make of the one before it")

@@ -24,9 +24,11 @@ func TestVerifyEndBelowASnapshot(t *testing.T) {
 	if _, err := a.At(revision(9), nil); err == nil {
 		t.Fatal("nothing is lost")
 	}
+
 	if n, all := harms(t, dir); n == 0 {
 		t.Errorf("half of what was durable is lost, and verify: %q", all)
 	}
+
 	// the restarted journal infers a gap, which must not hide the loss
 	j = open(t, dir, Config{})
 	put(t, j, 11, 13, 1)
@@ -51,10 +53,12 @@ func TestVerifyLossBeforeAStatedGap(t *testing.T) {
 	if n, all := harms(t, dir); n != 0 {
 		t.Fatal(all)
 	}
+
 	flip(t, path, -3)
 	if n, all := harms(t, dir); n == 0 {
 		t.Errorf("revision %d was durable and is lost, and verify: %q", revision(10), all)
 	}
+
 	os.Remove(path)
 	if n, all := harms(t, dir); n == 0 {
 		t.Errorf("a whole segment is lost, and verify: %q", all)
@@ -90,11 +94,13 @@ func TestDamageInACopy(t *testing.T) {
 	mustWrite(t, first, h)
 	j = open(t, dir, Config{})
 	from := 0
+
 	for i := 1; i <= 10; i++ {
 		if revision(i) == j.Rev() {
 			from = i + 1
 		}
 	}
+
 	put(t, j, from, 11, 1)
 	second := j.path
 	j.Close()
@@ -102,13 +108,15 @@ func TestDamageInACopy(t *testing.T) {
 	if n, all := harms(t, dir); n != 0 || len(all) != 0 {
 		t.Fatal(all)
 	}
+
 	flip(t, second, len(mustRead(t, second))/2)
 	if _, all := harms(t, dir); len(all) == 0 {
 		t.Errorf("a bit was flipped in %s, and verify says nothing", second)
 	}
 }
 
-// If the cluster no longer has the next changes, the journal records a gap, and continues with a snapshot.
+// If the cluster no longer has the next changes, the journal records a gap, and continues with a
+// snapshot.
 func TestGap(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{})
@@ -172,13 +180,14 @@ func TestTornTailBeforeAGap(t *testing.T) {
 	}
 }
 
-// The process is killed after Begin, while it creates the first segment and before the snapshot exists. The journal
-// must not continue as if no change were missing.
+// The process is killed after Begin, while it creates the first segment and before the snapshot
+// exists. The journal must not continue as if no change were missing.
 func TestCrashAfterBegin(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{})
 	put(t, j, 1, 5, 1) // up to 112
 	j.Begin("local", "ID", 500)
+
 	// killed during the first Commit: the file exists, but is empty
 	mustWrite(t, filepath.Join(dir, fmt.Sprintf(segmentName, 2, 500)), nil)
 	j.lock.Unlock()
@@ -187,16 +196,19 @@ func TestCrashAfterBegin(t *testing.T) {
 	if j.Rev() == 0 {
 		return // begins anew
 	}
+
 	a, _ := Read(dir)
 	if _, err := a.At(j.Rev(), nil); err != nil {
 		t.Errorf("Rev() says %d is durable, and: %v", j.Rev(), err)
 	}
+
 	// the next commit must be readable
 	r := record(j.Rev() + 1)
 	j.Append(r)
 	if err := j.Commit(); err != nil {
 		t.Fatal(err)
 	}
+
 	a, _ = Read(dir)
 	if _, err := a.At(j.Rev(), nil); err != nil {
 		t.Errorf("committed, but: %v", err)
@@ -204,8 +216,8 @@ func TestCrashAfterBegin(t *testing.T) {
 	j.Close()
 }
 
-// The process is killed during the first Commit after Begin, when the snapshot exists. The gap is still recorded, so
-// Verify reports no loss.
+// The process is killed during the first Commit after Begin, when the snapshot exists. The gap is
+// still recorded, so Verify reports no loss.
 func TestCrashInFirstCommit(t *testing.T) {
 	for _, headOnly := range []bool{false, true} {
 		dir := t.TempDir()
@@ -215,9 +227,16 @@ func TestCrashInFirstCommit(t *testing.T) {
 		emptyAt(t, dir, 500)
 		var b []byte
 		if headOnly { // head is whole, the first record torn
-			b = appendFrame(b, place{seq: 2}, kindHead, &Head{Version: 1, Cluster: "local", Id: "ID", Rev: 500, Gap: true})
+			b = appendFrame(b, place{seq: 2}, kindHead, &Head{
+				Version: 1,
+				Cluster: "local",
+				Id:      "ID",
+				Rev:     500,
+				Gap:     true,
+			})
 			b = append(b, "dzjr"...)
 		}
+
 		mustWrite(t, filepath.Join(dir, fmt.Sprintf(segmentName, 2, 500)), b)
 		j.lock.Unlock()
 		j = open(t, dir, Config{})
@@ -225,6 +244,7 @@ func TestCrashInFirstCommit(t *testing.T) {
 		if err := j.Commit(); err != nil {
 			t.Fatal(err)
 		}
+
 		j.Close()
 		a, _ := Read(dir)
 		for f := range a.Verify(nil) {

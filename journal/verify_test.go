@@ -52,6 +52,7 @@ func TestVerifyComparesSnapshots(t *testing.T) {
 		}
 		assert.Equal(t, nil, journal.SaveSnapshot(journal.SnapshotPath(w.dir, rev), h, files))
 	}
+
 	save(5, 3)   // before the first change
 	save(25, 20) // right
 	save(40, 39) // in the gap

@@ -6,15 +6,17 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The version of a file is in its head. A program that knows only lower versions would read another tree from the file, so
-// it refuses it. A file has the lowest version that its content allows, so that older releases can read it.
+// The version of a file is in its head. A program that knows only lower versions would read another
+// tree from the file, so it refuses it. A file has the lowest version that its content allows, so
+// that older releases can read it.
 const (
 	formatVersion    = 1
 	successorVersion = 2 // a segment with a record that has an id
 	formatsVersion   = 3 // a file of a tree with a format of mutations above 0: its names and changes can have more
 )
 
-// VersionFor returns Head.Version for a snapshot of a tree with a format of mutations: see store.Format.
+// VersionFor returns Head.Version for a snapshot of a tree with a format of mutations: see
+// store.Format.
 func VersionFor(format int) uint32 {
 	if format > 0 {
 		return formatsVersion
@@ -24,7 +26,8 @@ func VersionFor(format int) uint32 {
 
 func checkVersion(version uint32, path string) error {
 	if version < formatVersion || version > formatsVersion {
-		return fmt.Errorf("%s: the format's version is %d, and this program knows %d to %d", path, version, formatVersion, formatsVersion)
+		return fmt.Errorf("%s: the format's version is %d, and this program knows %d to %d",
+			path, version, formatVersion, formatsVersion)
 	}
 	return nil
 }

@@ -9,14 +9,16 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A segment or snapshot has the lowest version with which programs of earlier releases read the right tree from it.
+// A segment or snapshot has the lowest version with which programs of earlier releases read the
+// right tree from it.
 func TestVersionOfNewNames(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{})
 	put(t, j, 1, 3, 1)
 	at := revision(3)
 	for i, path := range []string{"/a:b", "/plain"} {
-		assert.Equal(t, nil, j.Append(&Record{Rev: at + int64(i), Changes: []*Change{{Path: path, Value: []byte("x")}}}))
+		assert.Equal(t, nil,
+			j.Append(&Record{Rev: at + int64(i), Changes: []*Change{{Path: path, Value: []byte("x")}}}))
 		assert.Equal(t, nil, j.Commit())
 	}
 	assert.Equal(t, nil, j.Close())
@@ -41,7 +43,8 @@ func TestVersionOfNewNames(t *testing.T) {
 		sameTree(t, tree.Files, saved)
 	}
 	err = checkVersion(formatsVersion+1, "x")
-	assert.T(t, err != nil && strings.Contains(err.Error(), "the format's version is 4, and this program knows 1 to 3"), err)
+	assert.T(t, err != nil &&
+		strings.Contains(err.Error(), "the format's version is 4, and this program knows 1 to 3"), err)
 	assert.Equal(t, uint32(formatsVersion), VersionFor(1))
 	assert.Equal(t, uint32(formatVersion), VersionFor(0))
 }

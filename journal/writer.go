@@ -25,8 +25,12 @@ type Config struct {
 	SegmentBytes int64        // start a new segment when one has reached this size; 0 for the default
 	Mode         fs.FileMode  // of new files; 0 for 0600
 	Log          *slog.Logger // gets damage and write errors; required
-	Quick        bool         // let Open read only the ends of a snapshot, because LoadLatest reads all of it when it is needed
-	Ahead        bool         // sync lone records sooner: see segmentFile. Nodes of older releases must not read the journal meanwhile
+	// let Open read only the ends of a snapshot, because LoadLatest reads all of it when it is
+	// needed
+	Quick bool
+	// sync lone records sooner: see segmentFile. Nodes of older releases must not read the journal
+	// meanwhile
+	Ahead bool
 
 	create func(path string) (file, error) // for tests; nil for the disk
 	sync   func(path string) error         // for tests; syncs a folder, or a file of another process
@@ -40,11 +44,12 @@ type file interface {
 	Close() error
 }
 
-// Journal appends to the journal in a folder, which it keeps locked. One goroutine at a time may use it.
+// Journal appends to the journal in a folder, which it keeps locked. One goroutine at a time may
+// use it.
 //
-// It keeps appended records in memory until Commit returns nil. Then they are durable. A Commit that fails changes no
-// durable data, and can be repeated. It then writes everything to a new segment, because the content of a file is
-// undefined after a failed fsync.
+// It keeps appended records in memory until Commit returns nil. Then they are durable. A Commit
+// that fails changes no durable data, and can be repeated. It then writes everything to a new
+// segment, because the content of a file is undefined after a failed fsync.
 type Journal struct {
 	dir  string
 	cfg  Config
@@ -73,8 +78,8 @@ type Journal struct {
 	syncer   *fsync.Syncer
 }
 
-// Open opens the journal in a folder, and creates both if necessary. It continues after the intact part. It logs
-// damage, and changes nothing there. Error: ErrLocked.
+// Open opens the journal in a folder, and creates both if necessary. It continues after the intact
+// part. It logs damage, and changes nothing there. Error: ErrLocked.
 func Open(dir string, cfg Config) (*Journal, error) {
 	if cfg.SegmentBytes <= 0 {
 		cfg.SegmentBytes = DefaultSegmentBytes
@@ -90,6 +95,7 @@ func Open(dir string, cfg Config) (*Journal, error) {
 	if cfg.sync == nil {
 		cfg.sync = syncFile
 	}
+
 	if err := makeDir(dir, &cfg); err != nil {
 		return nil, err
 	}
@@ -97,7 +103,16 @@ func Open(dir string, cfg Config) (*Journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &Journal{dir: filepath.Clean(dir), cfg: cfg, lock: lock, next: 1, mark: durableMark{mode: cfg.Mode}, syncer: syncer}
+
+	j := &Journal{
+		dir:    filepath.Clean(dir),
+		cfg:    cfg,
+		lock:   lock,
+		next:   1,
+		mark:   durableMark{mode: cfg.Mode},
+		syncer: syncer,
+	}
+
 	if err := j.findState(); err != nil {
 		return nil, errors.Join(err, lock.Unlock())
 	}
@@ -116,15 +131,16 @@ func createFile(path string, mode fs.FileMode) (*os.File, error) {
 	return f, nil
 }
 
-// Rev returns the last durable revision, or after Begin that of its snapshot. No change between it and the snapshot
-// before it is missing. 0 means that Begin must be called.
+// Rev returns the last durable revision, or after Begin that of its snapshot. No change between it
+// and the snapshot before it is missing. 0 means that Begin must be called.
 func (j *Journal) Rev() int64 { return j.last }
 
-// Cluster returns the name and the id of the journal's cluster. They are empty before the first Begin.
+// Cluster returns the name and the id of the journal's cluster. They are empty before the first
+// Begin.
 func (j *Journal) Cluster() (name, id string) { return j.head.Cluster, j.head.Id }
 
-// Append adds a record to the next Commit. Its revision must be higher than those before it, and its time is in
-// nanoseconds since 1970. Append keeps r, and sets its Step.
+// Append adds a record to the next Commit. Its revision must be higher than those before it, and
+// its time is in nanoseconds since 1970. Append keeps r, and sets its Step.
 func (j *Journal) Append(r *Record) error {
 	if j.last == 0 {
 		return errors.New("cannot append: the journal has not begun")
@@ -133,10 +149,12 @@ func (j *Journal) Append(r *Record) error {
 	if n := len(j.pending); n > 0 {
 		last = j.pending[n-1].Rev
 	}
+
 	r.Step = r.Rev - last
 	if err := r.check(last); err != nil {
 		return fmt.Errorf("cannot append: %w", err)
 	}
+
 	size := headerLen + r.SizeVT()
 	if size > maxMessage {
 		return fmt.Errorf("cannot append: revision %d takes %d bytes, at most %d", r.Rev, size, maxMessage)
@@ -166,16 +184,19 @@ func (j *Journal) Commit() error {
 			return err
 		}
 	}
+
 	j.buf = j.buf[:0]
 	for _, r := range j.pending {
 		j.buf = appendFrame(j.buf, place{j.seq, j.size + int64(len(j.buf))}, kindRecord, r)
 	}
+
 	latest := j.pending[len(j.pending)-1]
 	j.highest = max(j.highest, latest.Rev) // readers may see it even if the write fails
 	if err := writeAndSync(j.file, j.buf); err != nil {
 		j.abandonSegment()
 		return fmt.Errorf("%s: %w", j.path, err)
 	}
+
 	j.size += int64(len(j.buf))
 	j.last, j.lastTime = latest.Rev, latest.Time
 	j.head.Gap, j.headOnly = false, false
@@ -224,9 +245,10 @@ func (j *Journal) Close() error {
 	return j.lock.Unlock()
 }
 
-// Begin makes the journal continue after revision rev of a cluster. The caller has to save a snapshot of rev in the
-// folder (see SnapshotPath). The changes between the last record and rev are missing. Begin drops records that were
-// not committed. When the snapshot exists call Keep, otherwise Withdraw.
+// Begin makes the journal continue after revision rev of a cluster. The caller has to save a
+// snapshot of rev in the folder (see SnapshotPath). The changes between the last record and rev are
+// missing. Begin drops records that were not committed. When the snapshot exists call Keep,
+// otherwise Withdraw.
 func (j *Journal) Begin(name, id string, rev int64) error {
 	if rev < max(j.last, j.highest) {
 		return fmt.Errorf("%s: cannot begin at revision %d: it has %d", j.dir, rev, max(j.last, j.highest))
@@ -234,10 +256,12 @@ func (j *Journal) Begin(name, id string, rev int64) error {
 	if err := j.reviveFolder(); err != nil {
 		return err
 	}
+
 	j.mark.dirty = j.mark.rev > 0 // somebody may have removed the file with the others
 	if err := j.mark.saveFile(j.dir); err != nil {
 		j.cfg.Log.Warn("cannot note what is durable", "err", err)
 	}
+
 	j.closeSegment()
 	j.pending, j.bytes, j.provisional, j.provisionalPaths = nil, 0, true, nil
 	j.head = Head{Version: formatVersion, Cluster: name, Id: id, Gap: true}
@@ -249,8 +273,8 @@ func (j *Journal) Begin(name, id string, rev int64) error {
 // Keep confirms the last Begin, after its snapshot was saved.
 func (j *Journal) Keep() { j.provisional, j.provisionalPaths = false, nil }
 
-// Withdraw reverts a Begin without Keep, and removes the segments since then, which are useless without the snapshot.
-// After that Begin must be called again.
+// Withdraw reverts a Begin without Keep, and removes the segments since then, which are useless
+// without the snapshot. After that Begin must be called again.
 func (j *Journal) Withdraw() error {
 	if !j.provisional {
 		return nil
@@ -265,7 +289,8 @@ func (j *Journal) Withdraw() error {
 	return errors.Join(err, syncDir(j.dir))
 }
 
-// beginSegment creates a segment. It renames the file after the head is durable, so each segment has a head.
+// beginSegment creates a segment. It renames the file after the head is durable, so each segment
+// has a head.
 func (j *Journal) beginSegment(version uint32) error {
 	seq := j.next
 	j.next++ // a name that failed is not used again
@@ -274,10 +299,19 @@ func (j *Journal) beginSegment(version uint32) error {
 	if err != nil {
 		return err
 	}
-	head := Head{Version: version, Cluster: j.head.Cluster, Id: j.head.Id, Rev: j.last, Time: j.lastTime, Gap: j.head.Gap}
+
+	head := Head{
+		Version: version,
+		Cluster: j.head.Cluster,
+		Id:      j.head.Id,
+		Rev:     j.last,
+		Time:    j.lastTime,
+		Gap:     j.head.Gap,
+	}
 	if head.Gap {
 		head.Last = j.mark.rev
 	}
+
 	b := appendFrame(nil, place{seq: seq}, kindHead, &head)
 	if err = writeAndSync(f, b); err == nil {
 		err = os.Rename(path+tempSuffix, path)
@@ -291,7 +325,9 @@ func (j *Journal) beginSegment(version uint32) error {
 		_ = os.Remove(path)
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	j.file, j.path, j.seq, j.version, j.size, j.headOnly, j.rotateNext = f, path, seq, version, int64(len(b)), true, false
+
+	j.file, j.path, j.seq, j.version, j.size, j.headOnly, j.rotateNext = f, path, seq, version, int64(len(b)), true,
+		false
 	j.chain.add(path, j.last)
 	if j.provisional {
 		j.provisionalPaths = append(j.provisionalPaths, path)
@@ -307,12 +343,15 @@ func writeAndSync(f file, b []byte) error {
 	return f.Sync()
 }
 
-// makeDir creates a folder with its parents, and makes all of them durable. It always syncs all parents, because an
-// earlier process may have been killed between creating a folder and syncing the parent.
+// makeDir creates a folder with its parents, and makes all of them durable. It always syncs all
+// parents, because an earlier process may have been killed between creating a folder and syncing
+// the parent.
 func makeDir(dir string, cfg *Config) error {
-	if err := os.MkdirAll(dir, 0o700|cfg.Mode|cfg.Mode&0o444>>2); err != nil { // users who may read the files may also enter the folder
+	if err := os.MkdirAll(dir, 0o700|cfg.Mode|cfg.Mode&0o444>>2); err != nil {
+		// users who may read the files may also enter the folder
 		return err
 	}
+
 	dir, err := filepath.Abs(dir)
 	if err == nil {
 		dir, err = filepath.EvalSymlinks(dir)
@@ -320,6 +359,7 @@ func makeDir(dir string, cfg *Config) error {
 	if err != nil {
 		return err
 	}
+
 	for parent := filepath.Dir(dir); parent != dir; dir, parent = parent, filepath.Dir(parent) {
 		if err := cfg.sync(parent); err != nil && !cannotSync(err) {
 			return err
@@ -328,20 +368,23 @@ func makeDir(dir string, cfg *Config) error {
 	return nil
 }
 
-// cannotSync reports whether a folder that cannot be synced can be ignored. Then no process of ours created anything
-// in it: we have no permission to read it, or its file system does not sync folders.
+// cannotSync reports whether a folder that cannot be synced can be ignored. Then no process of ours
+// created anything in it: we have no permission to read it, or its file system does not sync
+// folders.
 func cannotSync(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported)
 }
 
-// abandonSegment closes a segment after a write error. It tries to remove the part that is not durable, because the
-// disk may be full. The next segment will have all of it.
+// abandonSegment closes a segment after a write error. It tries to remove the part that is not
+// durable, because the disk may be full. The next segment will have all of it.
 func (j *Journal) abandonSegment() {
 	var err error
 	if j.headOnly {
 		err = os.Remove(j.path)
 		j.chain.remove(j.path)
-		j.provisionalPaths = slices.DeleteFunc(j.provisionalPaths, func(path string) bool { return err == nil && path == j.path })
+		j.provisionalPaths = slices.DeleteFunc(j.provisionalPaths, func(path string) bool {
+			return err == nil && path == j.path
+		})
 	} else {
 		err = j.file.Truncate(j.size)
 	}

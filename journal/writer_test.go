@@ -25,12 +25,14 @@ func TestWithdrawInterrupted(t *testing.T) {
 		j.Append(record(rev))
 		j.Commit()
 	}
+
 	second := j.provisionalPaths[1]
 	os.Remove(second)
 	os.MkdirAll(filepath.Join(second, "x"), 0o700) // stands for one that cannot be removed, or a kill there
 	if j.Withdraw() == nil {
 		t.Fatal("it was removed")
 	}
+
 	j.Close()
 	if n, all := harms(t, dir); n != 0 {
 		t.Errorf("nothing durable is lost, and verify: %q", all)
@@ -82,15 +84,18 @@ func TestBadRecords(t *testing.T) {
 	put(t, j, 1, 2, 1)
 	big := make([]byte, store.LargestValue+1)
 	for _, r := range []*Record{
-		record(revision(1)), record(revision(1) - 1), record(0), record(-5), {Rev: 1000}, {Rev: 1000, Changes: []*Change{nil}},
+		record(revision(1)), record(revision(1) - 1), record(0), record(-5), {Rev: 1000},
+		{Rev: 1000, Changes: []*Change{nil}},
 		{Rev: 1000, Changes: []*Change{{Path: "a"}}}, {Rev: 1000, Changes: []*Change{{Path: "/a", Value: big}}},
 	} {
 		assert.NotEqual(t, nil, j.Append(r), r.Rev)
 	}
+
 	many := &Record{Rev: 1000}
 	for range maxMessage/len(big) + 1 {
 		many.Changes = append(many.Changes, &Change{Path: "/a", Value: big[1:]})
 	}
+
 	assert.NotEqual(t, nil, j.Append(many))
 	put(t, j, 2, 3, 1)
 	assert.NotEqual(t, nil, j.Begin("local", "ID", revision(1)))
@@ -107,6 +112,7 @@ func TestManyChanges(t *testing.T) {
 	for i := range 128 {
 		r.Changes = append(r.Changes, &Change{Path: fmt.Sprintf("/t/%d", i), Value: []byte("v")})
 	}
+
 	r.Changes = append(r.Changes, &Change{Path: "/old", Del: true})
 	assert.Equal(t, nil, j.Append(r))
 	assert.Equal(t, nil, j.Commit())
@@ -121,7 +127,8 @@ func TestManyChanges(t *testing.T) {
 	assert.Equal(t, 1, len(tree.Files))
 }
 
-// When Open returns, the folder and all its parents are durable, no matter which process created them.
+// When Open returns, the folder and all its parents are durable, no matter which process created
+// them.
 func TestNewFoldersLast(t *testing.T) {
 	top, err := filepath.EvalSymlinks(t.TempDir())
 	assert.Equal(t, nil, err)
@@ -138,7 +145,8 @@ func TestNewFoldersLast(t *testing.T) {
 	}
 }
 
-// The create call may fail after it created the file, for example on a network disk. The journal must recover.
+// The create call may fail after it created the file, for example on a network disk. The journal
+// must recover.
 func TestCreateMadeIt(t *testing.T) {
 	dir := t.TempDir()
 	fail := true
@@ -150,6 +158,7 @@ func TestCreateMadeIt(t *testing.T) {
 		}
 		return f, err
 	}})
+
 	j.Append(record(revision(1)))
 	j.Commit()
 	for range 3 {
@@ -169,6 +178,7 @@ func TestBeginBelow(t *testing.T) {
 	if err := j.Append(record(5)); err == nil {
 		t.Error("it has not begun")
 	}
+
 	j.Close()
 	j = based(t, dir, Config{})
 	put(t, j, 1, 5, 1)
@@ -177,11 +187,13 @@ func TestBeginBelow(t *testing.T) {
 	j.Commit()
 	j.lock.Unlock()
 	j = open(t, dir, Config{})
+
 	for _, rev := range []int64{50, revision(5), 500} {
 		if j.Begin("local", "ID", rev) == nil {
 			t.Error("it took", rev)
 		}
 	}
+
 	if err := j.Begin("local", "ID", 501); err != nil {
 		t.Error(err)
 	}
@@ -199,6 +211,7 @@ func TestWithdraw(t *testing.T) {
 		assert.Equal(t, nil, j.Append(record(rev)))
 		assert.Equal(t, nil, j.Commit())
 	}
+
 	assert.T(t, len(segments(t, dir)) > files+2)
 	assert.Equal(t, nil, j.Withdraw())
 	assert.Equal(t, files, len(segments(t, dir)))

@@ -43,8 +43,8 @@ func (a *applier) signalChange() {
 	}
 }
 
-// Every mutation that may change the members contains one of the last two, because mutations hold their paths
-// unencoded. Other mutations under /ctl can be frequent, above all those of sessions.
+// Every mutation that may change the members contains one of the last two, because mutations hold
+// their paths unencoded. Other mutations under /ctl can be frequent, above all those of sessions.
 var (
 	ctlPrefix  = []byte(ctl.Dir + "/")
 	calPrefix  = []byte(ctl.Slots)
@@ -70,10 +70,10 @@ func cutToCtl(mutation []byte) []byte {
 	return nil
 }
 
-// apply applies entries up to the seqn to. It returns the results, and the members after each seqn at which they
-// changed. Both are valid until the next call. Consensus needs the members at each such seqn. So apply ends a batch
-// with every entry that may change them. It also does so for files about recovery, as durable.Tracker requires, and for those of
-// users.
+// apply applies entries up to the seqn to. It returns the results, and the members after each seqn
+// at which they changed. Both are valid until the next call. Consensus needs the members at each
+// such seqn. So apply ends a batch with every entry that may change them. It also does so for files
+// about recovery, as durable.Tracker requires, and for those of users.
 func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consensus.Membership) {
 	a.entries, a.errs, a.codes, a.changes = a.entries[:0], a.errs[:0], a.codes[:0], a.changes[:0]
 	for _, e := range entries {
@@ -86,15 +86,18 @@ func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consens
 				a.durable.UpdateNodes()
 			}
 		}
+
 		a.format = a.format || bytes.Contains(ctlPart, formatPath)
 		if bytes.Contains(ctlPart, recoveryPrefix) {
 			a.applyBatch(e.Seqn)
 			a.durable.Update()
 		}
-		if bytes.Contains(ctlPart, usersPrefix) && store.MayChange(e.Value, ctl.Users) { // each write of a user checks such a file
+		if bytes.Contains(ctlPart, usersPrefix) && store.MayChange(e.Value, ctl.Users) {
+			// each write of a user checks such a file
 			a.changeUsers(rights.ChangedBy(e.Value), func() { a.applyBatch(e.Seqn) })
 		}
 	}
+
 	a.applyBatch(to)
 	for _, err := range a.errs {
 		a.codes = append(a.codes, codeOf(err))
@@ -108,8 +111,8 @@ func (a *applier) applyBatch(to int64) {
 	a.entries = a.entries[:0]
 }
 
-// changeUsers calls apply, which may change the files of the users with these names, or of all for nil. No answer shows the new tree
-// by the old rules.
+// changeUsers calls apply, which may change the files of the users with these names, or of all for
+// nil. No answer shows the new tree by the old rules.
 func (a *applier) changeUsers(names []string, apply func()) {
 	invalid := a.users.Change(names, func() store.View {
 		apply()

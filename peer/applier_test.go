@@ -55,6 +55,7 @@ func TestApplierModel(t *testing.T) {
 		}
 		return mustSet(t, "/other", "x")
 	}
+
 	for range 100 {
 		applied := int64(0)
 		changed := make(chan struct{}, 1)
@@ -75,6 +76,7 @@ func TestApplierModel(t *testing.T) {
 					exp += fmt.Sprintln(applied, now)
 				}
 			}
+
 			applied += rnd.Int64N(2)
 			got, changes := a.apply(entries, applied)
 			assert.Equal(t, fmt.Sprint(codes), fmt.Sprint(got))
@@ -90,7 +92,12 @@ func TestApplierModel(t *testing.T) {
 
 func TestConcernsMembers(t *testing.T) {
 	for path, want := range map[string]bool{
-		"/ctl/cal/0": true, "/ctl/node/A/addr": true, "/ctl/sess/s": false, "/ctl/link/a": false, "/a": false, "/cal/node": false,
+		"/ctl/cal/0":       true,
+		"/ctl/node/A/addr": true,
+		"/ctl/sess/s":      false,
+		"/ctl/link/a":      false,
+		"/a":               false,
+		"/cal/node":        false,
 	} {
 		m, err := store.EncodeSet(path, nil, 0)
 		assert.Equal(t, nil, err)

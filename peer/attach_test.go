@@ -11,8 +11,8 @@ import (
 	"github.com/ha/doozer/peer/internal/handshake"
 )
 
-// A node that was started without the secret for reads does not join a cluster that has one. The secret can be changed
-// and set node by node, and taken away if the node says that this is meant.
+// A node that was started without the secret for reads does not join a cluster that has one. The
+// secret can be changed and set node by node, and taken away if the node says that this is meant.
 func TestJoinWithoutSecretForReads(t *testing.T) {
 	first := start(t, guardedConfig(t, "rw", "ro")())
 	open := guardedConfig(t, "rw", "")(first.Started.Addr)

@@ -10,11 +10,12 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Limits on the writes that consensus has at a time. Consensus answers in the order of the log, for all clients. Each
-// turn of the loop takes longer the more writes there are, and reads wait for it as well. So consensus gets enough
-// writes to keep the members busy for some milliseconds, and the others wait in the fair queue. With ten times minOpen,
-// a lone read under overload takes ten times as long, while the rate of writes grows by an eighth at best. Writes that
-// travel on the network keep no member busy, so openEvery adds some for a long round trip.
+// Limits on the writes that consensus has at a time. Consensus answers in the order of the log, for
+// all clients. Each turn of the loop takes longer the more writes there are, and reads wait for it
+// as well. So consensus gets enough writes to keep the members busy for some milliseconds, and the
+// others wait in the fair queue. With ten times minOpen, a lone read under overload takes ten times
+// as long, while the rate of writes grows by an eighth at best. Writes that travel on the network
+// keep no member busy, so openEvery adds some for a long round trip.
 const (
 	minOpen      = 384
 	maxOpen      = 4096
@@ -22,12 +23,14 @@ const (
 	maxOpenBytes = 32 << 20
 )
 
-// openLimitFor returns how many writes consensus has at a time if this is the round trip to the farthest member.
+// openLimitFor returns how many writes consensus has at a time if this is the round trip to the
+// farthest member.
 func openLimitFor(roundTrip time.Duration) int {
 	return min(minOpen+int(roundTrip/openEvery), maxOpen)
 }
 
-// waitTimeout is how long a write may wait in the queue. After that the client gets an error, and tries another node.
+// waitTimeout is how long a write may wait in the queue. After that the client gets an error, and
+// tries another node.
 const waitTimeout = consensus.DefaultTimeout
 
 // clients holds the requests that the loop has not answered yet.
@@ -42,13 +45,18 @@ type clients struct {
 	latency   latencyBatch      // of the writes that ended in this turn
 	spare     [][]server.Reader // empty buffers
 
-	// Each connection that got an answer in this turn writes its output once, at the end of the turn.
+	// Each connection that got an answer in this turn writes its output once, at the end of the
+	// turn.
 	last  flusher
 	flush map[flusher]struct{}
 }
 
 func newClients(cfg *Config, st *store.Store, counts *tally.Counters) clients {
-	return clients{queue: fairQueue{maxBytes: min(cfg.MaxBuffers, maxWaitingBytes)}, quotas: quotaGuard{st: st}, latency: latencyBatch{times: &counts.Writes}}
+	return clients{
+		queue:   fairQueue{maxBytes: min(cfg.MaxBuffers, maxWaitingBytes)},
+		quotas:  quotaGuard{st: st},
+		latency: latencyBatch{times: &counts.Writes},
+	}
 }
 
 // openProposal is a write that consensus has, from a client or from the node itself.
@@ -105,10 +113,19 @@ func (c *clients) proposeNow(since int64, p *server.Proposal, from *flow, m *con
 		c.complete(p.To, p.Tag, 0, p.Guarded.Result(err))
 		return
 	}
+
 	extra := c.quotas.st.ExtraCost(p.Mutation)
 	c.expensive = c.expensive || extra > maxQuickCost
 	size := len(p.Mutation) + extra
-	key := c.open.put(openProposal{to: p.To, tag: p.Tag, size: size, since: since, from: from, adds: adds, guarded: p.Guarded})
+	key := c.open.put(openProposal{
+		to:      p.To,
+		tag:     p.Tag,
+		size:    size,
+		since:   since,
+		from:    from,
+		adds:    adds,
+		guarded: p.Guarded,
+	})
 	c.openBytes += size
 	m.Propose(since, key, p.Mutation)
 }
@@ -155,6 +172,7 @@ func (c *clients) finish(now int64, d *consensus.Done) {
 		c.complete(p.to, p.tag, d.Seqn, err)
 		return
 	}
+
 	var err error
 	if d.Status != consensus.OK {
 		err = server.ErrNoQuorum
@@ -162,8 +180,8 @@ func (c *clients) finish(now int64, d *consensus.Done) {
 	c.answerReads(c.reads.take(d.Key), err)
 }
 
-// decideAgain proposes a write again if it has failed because the rights of its user had changed. Otherwise it returns the error
-// for the client.
+// decideAgain proposes a write again if it has failed because the rights of its user had changed.
+// Otherwise it returns the error for the client.
 func (c *clients) decideAgain(now int64, p *openProposal, result error) error {
 	mutation, err := p.guarded.Again(c.quotas.st.View(), result)
 	switch {
@@ -233,11 +251,13 @@ func (c *clients) end(rest *batch) {
 	for w, _, ok := c.queue.pop(); ok; w, _, ok = c.queue.pop() {
 		c.complete(w.p.To, w.p.Tag, 0, server.ErrReadonly)
 	}
+
 	for i := range c.open.items {
 		if p := c.open.items[i]; p.to != nil {
 			c.complete(p.to, p.tag, 0, server.ErrOutcomeUnknown)
 		}
 	}
+
 	for _, rs := range c.reads.items {
 		c.answerReads(rs, server.ErrNoQuorum)
 	}
@@ -274,8 +294,8 @@ func (s *handleTable[T]) take(key uint64) T {
 	return v
 }
 
-// latencyBatch counts the latency of writes that end in one turn. Writes that came together took the same time, and are
-// counted together.
+// latencyBatch counts the latency of writes that end in one turn. Writes that came together took
+// the same time, and are counted together.
 type latencyBatch struct {
 	times *tally.Histogram
 	d     int64 // the latency of the last n writes, which are not counted yet
@@ -298,8 +318,8 @@ func (t *latencyBatch) record() {
 	}
 }
 
-// readsSampled is how many batches of reads there are for each one whose latency is measured. Reading the clock takes a
-// tenth of a microsecond.
+// readsSampled is how many batches of reads there are for each one whose latency is measured.
+// Reading the clock takes a tenth of a microsecond.
 const readsSampled = 8
 
 // timedReader measures how long a batch of reads waits for its read point and its answers.

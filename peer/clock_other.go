@@ -4,9 +4,11 @@ package peer
 
 import "time"
 
-// readLeaseTime is consensus.Config.ReadLease. There are no read leases, because this clock can be set.
+// readLeaseTime is consensus.Config.ReadLease. There are no read leases, because this clock can be
+// set.
 const readLeaseTime = -1
 
-// monotonicNow returns nanoseconds since 1970, by the wall clock. This clock advances while the machine is suspended,
-// which Go's own monotonic clock may not do. The loop ensures that its time never goes back.
+// monotonicNow returns nanoseconds since 1970, by the wall clock. This clock advances while the
+// machine is suspended, which Go's own monotonic clock may not do. The loop ensures that its time
+// never goes back.
 func monotonicNow() int64 { return time.Now().UnixNano() }

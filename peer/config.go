@@ -34,115 +34,131 @@ const (
 
 // Config configures a node. A field that is zero has its default. Addr and Log are required.
 type Config struct {
-	// Addr is where the node listens for clients and peers, "host:port". Other nodes must be able to dial the host,
-	// unless Advertise is set or Attach contains the node's own address. Port 0 is a free port.
+	// Addr is where the node listens for clients and peers, "host:port". Other nodes must be able
+	// to dial the host, unless Advertise is set or Attach contains the node's own address. Port 0
+	// is a free port.
 	Addr string
 
-	// Advertise is where other nodes dial this one, "host:port", if that is not Addr. Port 0 is the one of Addr.
+	// Advertise is where other nodes dial this one, "host:port", if that is not Addr. Port 0 is the
+	// one of Addr.
 	Advertise string
 
-	// Attach are addresses, "host:port", of nodes of the cluster to join. One that answers is enough. If there are none,
-	// the node starts a new cluster.
+	// Attach are addresses, "host:port", of nodes of the cluster to join. One that answers is
+	// enough. If there are none, the node starts a new cluster.
 	Attach []string
 
-	// Locate, if not nil, returns the addresses to attach to if Attach is empty. It gets the node's id and the address
-	// at which other nodes can dial it. If it returns no address and no error, the node starts a new cluster. It has to
-	// return when its context ends.
+	// Locate, if not nil, returns the addresses to attach to if Attach is empty. It gets the node's
+	// id and the address at which other nodes can dial it. If it returns no address and no error,
+	// the node starts a new cluster. It has to return when its context ends.
 	Locate func(ctx context.Context, id, addr string) ([]string, error)
 
-	// Members is how many slots for members a new cluster has, up to 16; 0: one. If both Members and Attach are set,
-	// Attach has the addresses of all nodes that may found the cluster, in the same form at each node, and its own
-	// among them. The node then attaches to a cluster that it finds there. Otherwise it founds one with the other nodes
-	// when all have answered, however long that takes.
+	// Members is how many slots for members a new cluster has, up to 16; 0: one. If both Members
+	// and Attach are set, Attach has the addresses of all nodes that may found the cluster, in the
+	// same form at each node, and its own among them. The node then attaches to a cluster that it
+	// finds there. Otherwise it founds one with the other nodes when all have answered, however
+	// long that takes.
 	Members int
 
 	// Restore is the state with which a new cluster begins; nil: an empty tree.
 	Restore *Restore
 
-	// Recover is the folder of the journal that doozer-backup writes next to this node; "": none. If a majority of the
-	// members loses its memory, for example in a power cut, the nodes continue the cluster with the newest state in their
-	// journals and in the memory of the others. The node only reads the folder, and starts when that has the id of a
-	// journal. With Attach, it needs Members as well. Then Run continues if a majority of the other members has ended for
-	// good: it gives up the node and starts another one, with a new id.
+	// Recover is the folder of the journal that doozer-backup writes next to this node; "": none.
+	// If a majority of the members loses its memory, for example in a power cut, the nodes continue
+	// the cluster with the newest state in their journals and in the memory of the others. The node
+	// only reads the folder, and starts when that has the id of a journal. With Attach, it needs
+	// Members as well. Then Run continues if a majority of the other members has ended for good: it
+	// gives up the node and starts another one, with a new id.
 	Recover string
 
 	// OwnJournal, if not nil, returns the state of this journal, for the node's status.
 	OwnJournal func() *proto.OwnJournal
 
-	// OldFiles, if not nil, reads this journal for reads of states that the history of the node no longer has.
+	// OldFiles, if not nil, reads this journal for reads of states that the history of the node no
+	// longer has.
 	OldFiles past.Journal
 
-	// Private, if not nil, accepts connections of the tool that writes this journal, which may do everything without a secret or TLS.
-	// Nobody else may reach it. The node serves them in addition to those at Addr.
+	// Private, if not nil, accepts connections of the tool that writes this journal, which may do
+	// everything without a secret or TLS. Nobody else may reach it. The node serves them in
+	// addition to those at Addr.
 	Private net.Listener
 
-	// FastWrites begins the cluster in the fast mode, if it gets journals: a majority of the members has each acknowledged write in
-	// memory, and not yet on disk. The file /ctl/recovery/durable changes the mode later. Without journals, all clusters are like this.
+	// FastWrites begins the cluster in the fast mode, if it gets journals: a majority of the
+	// members has each acknowledged write in memory, and not yet on disk. The file
+	// /ctl/recovery/durable changes the mode later. Without journals, all clusters are like this.
 	FastWrites bool
 
 	// AttachTimeout is how long the node tries the addresses in Attach while none answers.
 	AttachTimeout time.Duration
 
-	// Cluster is the cluster's name, with the characters of a name in a path. Nodes of different clusters refuse each
-	// other.
+	// Cluster is the cluster's name, with the characters of a name in a path. Nodes of different
+	// clusters refuse each other.
 	Cluster string
 
-	// Timeout is how long a member may be cut off before the others free its slot. It is at least ten times Fill.
+	// Timeout is how long a member may be cut off before the others free its slot. It is at least
+	// ten times Fill.
 	Timeout time.Duration
 
-	// Fill is how long a member may be silent before writes continue without it, from 10 ms to 10 s.
+	// Fill is how long a member may be silent before writes continue without it, from 10 ms to 10
+	// s.
 	Fill time.Duration
 
-	// Prefer says what stays quick if members are far apart. All nodes of a cluster should have the same. By default that is
-	// PreferWrites, or PreferReads if Fill is above its default.
+	// Prefer says what stays quick if members are far apart. All nodes of a cluster should have the
+	// same. By default that is PreferWrites, or PreferReads if Fill is above its default.
 	Prefer Preference
 
-	// Pulse is the time between two writes of the revision that this node has applied, at least 10 ms.
+	// Pulse is the time between two writes of the revision that this node has applied, at least 10
+	// ms.
 	Pulse time.Duration
 
-	// Drain is how long a node that stops may take to hand over to other nodes; 0: it stops at once.
+	// Drain is how long a node that stops may take to hand over to other nodes; 0: it stops at
+	// once.
 	Drain time.Duration
 
-	// Alpha is the size of the window of consensus, in seqns, at least 64. It is the same at all nodes of a cluster.
+	// Alpha is the size of the window of consensus, in seqns, at least 64. It is the same at all
+	// nodes of a cluster.
 	Alpha int64
 
-	// LogSeqns is how many applied seqns are kept for nodes that are behind. A node that lacks more copies a snapshot.
-	// 0: see consensus.Config.
+	// LogSeqns is how many applied seqns are kept for nodes that are behind. A node that lacks more
+	// copies a snapshot. 0: see consensus.Config.
 	LogSeqns int64
 
 	// LogBytes limits the same log in bytes. 0: consensus.DefaultLogBytes.
 	LogBytes int64
 
-	// History limits the changes that are kept for reads at old revisions, in number and in bytes: see store.Config.
+	// History limits the changes that are kept for reads at old revisions, in number and in bytes:
+	// see store.Config.
 	History      int
 	HistoryBytes int64
 
-	// MaxBytes limits the size of the tree, as in store.Config; 0: no limit. If there is no room for a write, the node
-	// that takes it refuses it with a store.QuotaError. Each member announces its limit, and the smallest one counts at
-	// all nodes.
+	// MaxBytes limits the size of the tree, as in store.Config; 0: no limit. If there is no room
+	// for a write, the node that takes it refuses it with a store.QuotaError. Each member announces
+	// its limit, and the smallest one counts at all nodes.
 	MaxBytes int64
 
-	// MaxBytesFits raises MaxBytes if the node begins with a tree that has less room than an eighth of its size.
+	// MaxBytesFits raises MaxBytes if the node begins with a tree that has less room than an eighth
+	// of its size.
 	MaxBytesFits bool
 
-	// MaxBuffers limits three kinds of memory, in bytes: large requests that have not arrived completely, answers that
-	// clients do not read, and writes that wait. 0: 512 MiB, and half of that for writes.
+	// MaxBuffers limits three kinds of memory, in bytes: large requests that have not arrived
+	// completely, answers that clients do not read, and writes that wait. 0: 512 MiB, and half of
+	// that for writes.
 	MaxBuffers int
 
-	// MaxClients limits the connections of clients, MaxHostClients those from one address, and MaxWatches the watches
-	// and similar requests of all clients. 0: see server.Config. There are never more clients than the open files
-	// allow.
+	// MaxClients limits the connections of clients, MaxHostClients those from one address, and
+	// MaxWatches the watches and similar requests of all clients. 0: see server.Config. There are
+	// never more clients than the open files allow.
 	MaxClients, MaxHostClients, MaxWatches int
 
-	// Secrets decide what clients may do, and prove to other nodes that this one belongs to the cluster. All nodes of a
-	// cluster have the same. nil: none.
+	// Secrets decide what clients may do, and prove to other nodes that this one belongs to the
+	// cluster. All nodes of a cluster have the same. nil: none.
 	Secrets *access.Secrets
 
-	// OpenReads lets the node join a cluster in which reads take a secret, though they take none at this node.
+	// OpenReads lets the node join a cluster in which reads take a secret, though they take none at
+	// this node.
 	OpenReads bool
 
-	// Keys are for TLS with clients and other nodes. The keys of all nodes are signed by the same authority. nil: no
-	// TLS.
+	// Keys are for TLS with clients and other nodes. The keys of all nodes are signed by the same
+	// authority. nil: no TLS.
 	Keys *secure.Keys
 
 	// ClientKeys requires a certificate from clients, too.
@@ -151,16 +167,18 @@ type Config struct {
 	// Version is the version of the program, for /ctl/node/<id>/version.
 	Version string
 
-	// Log gets the events that matter to an operator. Only the debug level has a line for each request.
+	// Log gets the events that matter to an operator. Only the debug level has a line for each
+	// request.
 	Log *slog.Logger
 
-	// Waiting, if not nil, is called while the node looks for the cluster that it founds with others: see Members. It
-	// gets the reason why the node waits, whenever that changes. It must not block.
+	// Waiting, if not nil, is called while the node looks for the cluster that it founds with
+	// others: see Members. It gets the reason why the node waits, whenever that changes. It must
+	// not block.
 	Waiting func(whom string)
 
-	// Ready, if not nil, is called when the node has its tree and begins to serve. It must not block. If the node gives up
-	// its cluster later (see Recover), GivesUp is called with the reason before the node ends, and Ready again when the next
-	// node serves.
+	// Ready, if not nil, is called when the node has its tree and begins to serve. It must not
+	// block. If the node gives up its cluster later (see Recover), GivesUp is called with the
+	// reason before the node ends, and Ready again when the next node serves.
 	Ready   func(Started)
 	GivesUp func(why error)
 }
@@ -176,15 +194,17 @@ type Started struct {
 	Counts  *tally.Counters         // its metrics
 	Bulk    *proto.ReadBufferBudget // the memory for large requests, which other servers of the process share
 
-	// Joined is closed when the node has its place in the cluster: it is a member, or a spare because no slot is
-	// free. From then on the cluster survives the loss of another member as well as it did with this node's predecessor.
+	// Joined is closed when the node has its place in the cluster: it is a member, or a spare
+	// because no slot is free. From then on the cluster survives the loss of another member as well
+	// as it did with this node's predecessor.
 	Joined <-chan struct{}
 }
 
 // ErrNotDialable reports that Addr is a valid address, but one that other nodes cannot dial.
 var ErrNotDialable = bootstrap.ErrNotDialable
 
-// Check returns an error for a field that is wrong. It returns ErrNotDialable only if all other fields are right.
+// Check returns an error for a field that is wrong. It returns ErrNotDialable only if all other
+// fields are right.
 func (cfg Config) Check() error {
 	cfg.setDefaults()
 	return cfg.validate()
@@ -217,6 +237,7 @@ func (cfg *Config) setDefaults() {
 	if cfg.Fill > consensus.DefaultFill {
 		setDefault(&cfg.Prefer, PreferReads)
 	}
+
 	setDefault(&cfg.Prefer, PreferWrites)
 	setDefault(&cfg.Alpha, consensus.DefaultAlpha)
 	setDefault(&cfg.Version, "unknown")
@@ -244,11 +265,13 @@ func (cfg *Config) validate() error {
 			return fmt.Errorf("the address to advertise: %q has no host", cfg.Advertise)
 		}
 	}
+
 	for _, addr := range cfg.Attach {
 		if _, err := hostport.HostOf(addr); err != nil {
 			return fmt.Errorf("the address to attach to: %w", err)
 		}
 	}
+
 	switch {
 	case ctlvalue.Check(ctl.Name, []byte(cfg.Cluster)) != nil:
 		return fmt.Errorf("the cluster's name: %.40q has other characters than A-Z a-z 0-9 . - _", cfg.Cluster)
@@ -261,7 +284,8 @@ func (cfg *Config) validate() error {
 	case cfg.Pulse < 10*time.Millisecond:
 		return fmt.Errorf("pulse: %v is less than 10ms", cfg.Pulse)
 	case min(cfg.MaxClients, cfg.MaxHostClients, cfg.MaxWatches) < 0:
-		return fmt.Errorf("a limit is negative: %d clients, %d of a host, %d watches", cfg.MaxClients, cfg.MaxHostClients, cfg.MaxWatches)
+		return fmt.Errorf("a limit is negative: %d clients, %d of a host, %d watches",
+			cfg.MaxClients, cfg.MaxHostClients, cfg.MaxWatches)
 	case cfg.Drain < 0:
 		return fmt.Errorf("drain: %v is negative", cfg.Drain)
 	case cfg.AttachTimeout < 0:
@@ -271,6 +295,7 @@ func (cfg *Config) validate() error {
 	case cfg.Alpha < 64:
 		return fmt.Errorf("alpha: %d is less than 64", cfg.Alpha)
 	}
+
 	if err := cfg.bootstrap().CheckRestore(cfg.Alpha); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
@@ -301,13 +326,26 @@ func (cfg *Config) checkRecover() error {
 // bootstrap returns the part of cfg that says where the node gets its tree from.
 func (cfg *Config) bootstrap() *bootstrap.Config {
 	return &bootstrap.Config{
-		Addr: cfg.Addr, Advertise: cfg.Advertise, Attach: cfg.Attach, AttachTimeout: cfg.AttachTimeout, Locate: cfg.Locate, Members: cfg.Members,
-		Restore: (*bootstrap.Restore)(cfg.Restore), Recover: cfg.Recover, FastWrites: cfg.FastWrites, ReadersEnd: cfg.readersEnd(), OpenReads: cfg.OpenReads, Version: cfg.Version, Log: cfg.Log, Waiting: cfg.Waiting,
-		Limits: store.Config{History: cfg.History, HistoryBytes: cfg.HistoryBytes, MaxBytes: cfg.MaxBytes},
+		Addr:          cfg.Addr,
+		Advertise:     cfg.Advertise,
+		Attach:        cfg.Attach,
+		AttachTimeout: cfg.AttachTimeout,
+		Locate:        cfg.Locate,
+		Members:       cfg.Members,
+		Restore:       (*bootstrap.Restore)(cfg.Restore),
+		Recover:       cfg.Recover,
+		FastWrites:    cfg.FastWrites,
+		ReadersEnd:    cfg.readersEnd(),
+		OpenReads:     cfg.OpenReads,
+		Version:       cfg.Version,
+		Log:           cfg.Log,
+		Waiting:       cfg.Waiting,
+		Limits:        store.Config{History: cfg.History, HistoryBytes: cfg.HistoryBytes, MaxBytes: cfg.MaxBytes},
 	}
 }
 
-// readersEnd returns how long a member may read from memory after a majority of the others has ended.
+// readersEnd returns how long a member may read from memory after a majority of the others has
+// ended.
 func (cfg *Config) readersEnd() time.Duration {
 	if cfg.Prefer == PreferReads {
 		return max(cfg.Fill, consensus.MaxDistantLease*5/4)
@@ -321,28 +359,30 @@ func (cfg *Config) usesSeeds() bool { return cfg.bootstrap().UsesSeeds() }
 // canStartAgain reports whether Run can start another node when this one gives up its cluster.
 func (cfg *Config) canStartAgain() bool { return cfg.usesSeeds() || cfg.Recover != "" }
 
-// Restore is the state with which a new cluster begins instead of an empty tree. It holds the files of a cluster that
-// was lost, all at one revision above any of that cluster's. So clients that remember an old revision notice: a
-// compare-and-set with it fails, and a read or a watch at it is too late. doc/backup.md has the details.
+// Restore is the state with which a new cluster begins instead of an empty tree. It holds the files
+// of a cluster that was lost, all at one revision above any of that cluster's. So clients that
+// remember an old revision notice: a compare-and-set with it fails, and a read or a watch at it is
+// too late. doc/backup.md has the details.
 type Restore struct {
-	// Rev is the revision at which the store begins, and that of every restored file: from 1 to 2^53-1 less twice
-	// Config.Alpha. It has to be above every revision of the lost cluster, including those of writes that the files
-	// lack. So leave a wide margin.
+	// Rev is the revision at which the store begins, and that of every restored file: from 1 to
+	// 2^53-1 less twice Config.Alpha. It has to be above every revision of the lost cluster,
+	// including those of writes that the files lack. So leave a wide margin.
 	Rev int64
 
-	// FromID is the content of /ctl/id in the lost cluster, and FromRev the last of its revisions that the files show:
-	// 0 or more, and below Rev. Both are written to /ctl/origin if FromID is an id. Not every cluster had one.
+	// FromID is the content of /ctl/id in the lost cluster, and FromRev the last of its revisions
+	// that the files show: 0 or more, and below Rev. Both are written to /ctl/origin if FromID is
+	// an id. Not every cluster had one.
 	FromID  string
 	FromRev int64
 
-	// Files yields the files, in any order. Their field Rev is ignored. Files under /ctl are left out, except those of
-	// sessions: all sessions have ended with the lost cluster, and the new one deletes their files. The first error ends
-	// the iteration, and the node does not start.
+	// Files yields the files, in any order. Their field Rev is ignored. Files under /ctl are left
+	// out, except those of sessions: all sessions have ended with the lost cluster, and the new one
+	// deletes their files. The first error ends the iteration, and the node does not start.
 	Files iter.Seq2[store.File, error]
 }
 
-// CheckRestore makes a cluster with cfg.Restore as Run does, but only returns the error that Run would return. It reads
-// all of Restore.Files.
+// CheckRestore makes a cluster with cfg.Restore as Run does, but only returns the error that Run
+// would return. It reads all of Restore.Files.
 func (cfg Config) CheckRestore(ctx context.Context) error {
 	if cfg.Restore == nil {
 		return nil
@@ -352,7 +392,13 @@ func (cfg Config) CheckRestore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	me := &handshake.Identity{ID: handshake.NewID(), Cluster: cfg.Cluster, Alpha: cfg.Alpha, Addr: cmp.Or(cfg.Advertise, cfg.Addr)}
+
+	me := &handshake.Identity{
+		ID:      handshake.NewID(),
+		Cluster: cfg.Cluster,
+		Alpha:   cfg.Alpha,
+		Addr:    cmp.Or(cfg.Advertise, cfg.Addr),
+	}
 	_, err = bootstrap.FindTree(ctx, cfg.bootstrap(), me, nil)
 	return err
 }

@@ -43,7 +43,8 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// Check finds the errors that Run would find. An address that only other nodes cannot dial has an error of its own.
+// Check finds the errors that Run would find. An address that only other nodes cannot dial has an
+// error of its own.
 func TestConfigCheck(t *testing.T) {
 	assert.Equal(t, nil, Config{Addr: "127.0.0.1:0"}.Check())
 	assert.T(t, errors.Is(Config{Addr: ":8046"}.Check(), ErrNotDialable))
@@ -65,6 +66,7 @@ func TestLinksReplaceAlike(t *testing.T) {
 		}
 		return kept
 	}
+
 	ab, ba := conn{"A"}, conn{"B"}
 	for _, left := range [][]conn{{ab, ba}, {ba, ab}} {
 		for _, right := range [][]conn{{ab, ba}, {ba, ab}} {

@@ -16,7 +16,12 @@ import (
 // The limits for clients and unknown connections leave room for other nodes.
 func TestLimitsFitOpenFiles(t *testing.T) {
 	for _, c := range []struct{ files, asked, clients, strangers int }{
-		{1 << 20, 50_000, 50_000, 1024}, {20_000, 50_000, 15_000, 1024}, {1024, 50_000, 768, 64}, {1024, 100, 100, 64}, {1, 9, 1, 1}, {64, 50_000, 7, 4},
+		{1 << 20, 50_000, 50_000, 1024},
+		{20_000, 50_000, 15_000, 1024},
+		{1024, 50_000, 768, 64},
+		{1024, 100, 100, 64},
+		{1, 9, 1, 1},
+		{64, 50_000, 7, 4},
 	} {
 		clients, strangers := connLimits(c.files, c.asked)
 		assert.Equal(t, []int{c.clients, c.strangers}, []int{clients, strangers}, c)
@@ -48,10 +53,12 @@ func TestFullNodeTakesNodes(t *testing.T) {
 	var err error
 	for err == nil { // 16 more come from this machine
 		var c *client.Client
-		if c, err = (client.Config{Pinned: true, DialContext: dialContext}).Dial(t.Context(), first.Started.Addr); err == nil {
+		if c, err = (client.Config{Pinned: true, DialContext: dialContext}).Dial(t.Context(),
+			first.Started.Addr); err == nil {
 			t.Cleanup(func() { c.Close() })
 		}
 	}
+
 	assert.T(t, errors.Is(err, client.ErrFull), err)
 	second := start(t, testConfig(first.Started.Addr))
 	until(t, "they are linked", func() bool { return first.logs.count("msg=linked node="+second.ID) == 1 })

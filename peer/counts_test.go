@@ -47,7 +47,8 @@ func TestTimesAreTaken(t *testing.T) {
 	assert.T(t, r.Counts.Reads.Load().Quantile(1) > 10*time.Second)
 }
 
-// TestLoneNodeMeasuresWrites has a turn that takes a millisecond. A node alone answers a write in the turn that takes it.
+// TestLoneNodeMeasuresWrites has a turn that takes a millisecond. A node alone answers a write in
+// the turn that takes it.
 func TestLoneNodeMeasuresWrites(t *testing.T) {
 	r := start(t, testConfig())
 	until(t, "it takes writes", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
@@ -82,7 +83,8 @@ func TestLoneNodeMeasuresReads(t *testing.T) {
 	assert.T(t, r.Counts.Reads.Load().Since(before).Sum >= time.Millisecond)
 }
 
-// Traffic to other nodes is counted. A write that no majority accepts is shown as being in progress.
+// Traffic to other nodes is counted. A write that no majority accepts is shown as being in
+// progress.
 func TestOthersAreCounted(t *testing.T) {
 	nodes := cluster(t, 3, testConfig)
 	counts := nodes[0].Counts

@@ -32,8 +32,8 @@ func cutLink(ctx context.Context, a, b *running) {
 	}
 }
 
-// While the link between two members is cut, the third hears both. So neither is removed, however long this lasts, and
-// all of them take writes.
+// While the link between two members is cut, the third hears both. So neither is removed, however
+// long this lasts, and all of them take writes.
 func TestCutLinkRemovesNobody(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		cfg := func(attach ...string) Config {
@@ -41,11 +41,13 @@ func TestCutLinkRemovesNobody(t *testing.T) {
 			cfg.Timeout = 700 * time.Millisecond
 			return cfg
 		}
+
 		nodes := cluster(t, 3, cfg)
 		before := make(map[string]int64)
 		for _, slot := range []string{"0", "1", "2"} {
 			_, before[slot] = nodes[0].Store.View().Get(ctl.SlotFile(slot))
 		}
+
 		ctx, mend := context.WithTimeout(t.Context(), 3*cfg().Timeout)
 		defer mend()
 		var cutter sync.WaitGroup
@@ -67,6 +69,7 @@ func TestCutLinkRemovesNobody(t *testing.T) {
 			c.Close()
 			time.Sleep(10 * time.Millisecond)
 		}
+
 		cutter.Wait()
 		t.Logf("in %d of %d looks the link was cut", cut, looks)
 		assert.T(t, cut > looks/2, cut)

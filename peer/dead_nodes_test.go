@@ -11,8 +11,8 @@ import (
 	"github.com/ha/doozer/peer/internal/registry"
 )
 
-// The members delete the entries of a spare that died after the timeout. A spare that is alive stays, though its pulse
-// is slower than that.
+// The members delete the entries of a spare that died after the timeout. A spare that is alive
+// stays, though its pulse is slower than that.
 func TestDeadSpareIsForgotten(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		quick := func(attach ...string) Config {
@@ -20,12 +20,14 @@ func TestDeadSpareIsForgotten(t *testing.T) {
 			cfg.Timeout, cfg.Pulse = 700*time.Millisecond, time.Minute
 			return cfg
 		}
+
 		nodes := cluster(t, 2, quick)
 		lives := start(t, quick(nodes[0].Started.Addr))
 		dies := start(t, quick(nodes[1].Started.Addr))
 		for _, r := range []*running{lives, dies} {
 			until(t, "it is registered", func() bool { return len(registry.FilesOf(nodes[0].Store.View(), r.ID)) == 6 })
 		}
+
 		began := time.Now()
 		dies.kill(t)
 		until(t, "nothing is left of it", func() bool {
@@ -34,6 +36,7 @@ func TestDeadSpareIsForgotten(t *testing.T) {
 			assert.Equal(t, nil, err)
 			return !slices.Contains(slices.Collect(ids), dies.ID)
 		})
+
 		t.Logf("forgotten within %v", time.Since(began).Round(time.Millisecond))
 		assert.Equal(t, 6, len(registry.FilesOf(nodes[0].Store.View(), lives.ID)))
 		assert.Equal(t, 1, lives.logs.count("msg=registered"))

@@ -13,8 +13,8 @@ import (
 	"github.com/ha/doozer/peer/internal/recovery"
 )
 
-// save reports to the tree that the journal has everything, until the cluster is in the durable mode. Then it closes begun, and only tells
-// the node, until ctx ends.
+// save reports to the tree that the journal has everything, until the cluster is in the durable
+// mode. Then it closes begun, and only tells the node, until ctx ends.
 func (h *journalHost) save(ctx context.Context, c *client.Client, begun chan<- struct{}) error {
 	id, _, err := c.Get(ctx, ctl.ID)
 	for turnedOn := false; err == nil; time.Sleep(time.Millisecond) {
@@ -26,7 +26,8 @@ func (h *journalHost) save(ctx context.Context, c *client.Client, begun chan<- s
 			c.ReportSaved(rev, string(id))
 			continue
 		}
-		if _, err = c.Set(ctx, ctl.Saved+"/"+h.journal, client.Clobber, recovery.FormatSaved(rev, string(id))); err == nil {
+		if _, err = c.Set(ctx, ctl.Saved+"/"+h.journal, client.Clobber,
+			recovery.FormatSaved(rev, string(id))); err == nil {
 			var mode []byte
 			mode, _, err = c.Get(ctx, ctl.Durable)
 			if turnedOn = string(mode) == ctl.DurableOn; turnedOn {
@@ -37,7 +38,8 @@ func (h *journalHost) save(ctx context.Context, c *client.Client, begun chan<- s
 	return err
 }
 
-// In the durable mode, each node shows a write as soon as another one has acknowledged it. That does not wait for reports in the tree.
+// In the durable mode, each node shows a write as soon as another one has acknowledged it. That
+// does not wait for reports in the tree.
 func TestReadsInDurableMode(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		hosts := newJournalHosts(t, 3)
@@ -46,9 +48,11 @@ func TestReadsInDurableMode(t *testing.T) {
 		for _, h := range hosts {
 			h.on()
 		}
+
 		for _, h := range hosts {
 			h.await()
-			tool, err := client.Config{Pinned: true, Journal: h.journal, DialContext: dialContext}.Dial(t.Context(), h.cfg.Addr)
+			tool, err := client.Config{Pinned: true, Journal: h.journal, DialContext: dialContext}.Dial(t.Context(),
+				h.cfg.Addr)
 			assert.Equal(t, nil, err)
 			defer tool.Close()
 			begun = append(begun, make(chan struct{}))
@@ -58,6 +62,7 @@ func TestReadsInDurableMode(t *testing.T) {
 			defer c.Close()
 			clients = append(clients, c)
 		}
+
 		saved := func() (revs int64) {
 			for f, err := range clients[0].Walk(t.Context(), ctl.Saved+"/*") {
 				assert.Equal(t, nil, err)
@@ -65,6 +70,7 @@ func TestReadsInDurableMode(t *testing.T) {
 			}
 			return revs
 		}
+
 		for _, c := range begun {
 			select {
 			case <-c:
@@ -72,6 +78,7 @@ func TestReadsInDurableMode(t *testing.T) {
 				t.Fatal("the cluster is not in the durable mode")
 			}
 		}
+
 		before := saved()
 		for i := range 100 {
 			rev, err := clients[i%3].Set(t.Context(), "/a", client.Clobber, []byte(strconv.Itoa(i)))

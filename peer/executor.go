@@ -7,43 +7,48 @@ import (
 	"time"
 )
 
-// executor decides which goroutine runs the loop. To wake a goroutine for each request would cost a fifth of the time
-// that a lone writer waits. So the goroutine that brought work runs the loop itself, for all other goroutines too. This
-// technique is called flat combining.
+// executor decides which goroutine runs the loop. To wake a goroutine for each request would cost a
+// fifth of the time that a lone writer waits. So the goroutine that brought work runs the loop
+// itself, for all other goroutines too. This technique is called flat combining.
 //
 // One run of the loop is a turn. It takes all work that waits. A turn can run in:
 //
-//   - the goroutine of a poller that has read all input there is (pollDone), or whose timer has fired (tick)
+//   - the goroutine of a poller that has read all input there is (pollDone), or whose timer has
+//     fired (tick)
 //   - a goroutine that brought work, while the load is low (runPending)
-//   - the loop's own goroutine (run): it gathers the work of many while the load is high, and is the only one where
-//     connections cannot be polled
+//   - the loop's own goroutine (run): it gathers the work of many while the load is high, and is
+//     the only one where connections cannot be polled
 //
 // # Why no work is left behind
 //
 // Three rules hold:
 //
-//  1. Work that waits implies pending. The inbox adds work and sets pending under one mutex. A turn takes the work and
-//     clears pending under the same mutex.
+//  1. Work that waits implies pending. The inbox adds work and sets pending under one mutex. A turn
+//     takes the work and clears pending under the same mutex.
 //  2. A goroutine that adds work calls runPending, pollDone or wakeLoop afterwards.
-//  3. A goroutine that has run a turn loads pending after it has cleared running. If pending is set, it runs another
-//     turn, or wakes the loop's goroutine, or has its poller call pollDone again without waiting.
+//  3. A goroutine that has run a turn loads pending after it has cleared running. If pending is
+//     set, it runs another turn, or wakes the loop's goroutine, or has its poller call pollDone
+//     again without waiting.
 //
-// Let goroutine A add work and then find that it cannot run a turn, because B is running one. All operations on pending
-// and running are atomic, so they have one order that all goroutines agree on:
+// Let goroutine A add work and then find that it cannot run a turn, because B is running one. All
+// operations on pending and running are atomic, so they have one order that all goroutines agree
+// on:
 //
 //	A sets pending  <  A finds running set  <  B clears running  <  B loads pending
 //
-// So B finds pending set, and acts by rule 3. Otherwise another turn has cleared pending after A had set it, and that
-// turn took A's work by rule 1. If A wakes the loop's goroutine instead, that goroutine receives from wake after A has
-// set pending, and then tries to run a turn. This holds if wake was full as well: its element has not been received yet.
+// So B finds pending set, and acts by rule 3. Otherwise another turn has cleared pending after A
+// had set it, and that turn took A's work by rule 1. If A wakes the loop's goroutine instead, that
+// goroutine receives from wake after A has set pending, and then tries to run a turn. This holds if
+// wake was full as well: its element has not been received yet.
 //
 // # Long turns
 //
-// The deletion of a directory can take a tenth of a second. A poller that ran such a turn would serve no reads meanwhile, so the
-// turn leaves its rest to a goroutine of its own. That one then acts by rule 3.
+// The deletion of a directory can take a tenth of a second. A poller that ran such a turn would
+// serve no reads meanwhile, so the turn leaves its rest to a goroutine of its own. That one then
+// acts by rule 3.
 //
-// sync.Mutex.TryLock could not replace running: the memory model lets it fail while no goroutine holds the mutex, and
-// orders nothing if it fails.
+// sync.Mutex.TryLock could not replace running: the memory model lets it fail while no goroutine
+// holds the mutex, and orders nothing if it fails.
 type executor struct {
 	turn    func()        // runs the loop once
 	rest    func()        // set by a turn that takes long: the part that another goroutine is to run
@@ -53,7 +58,8 @@ type executor struct {
 	wake    chan struct{} // has an element when the loop's goroutine is to run a turn
 }
 
-// maxTurns is how many turns in a row a goroutine runs in place of the loop's own: it has other work to do.
+// maxTurns is how many turns in a row a goroutine runs in place of the loop's own: it has other
+// work to do.
 const maxTurns = 4
 
 func newExecutor(turn func()) *executor {
@@ -67,8 +73,8 @@ func (e *executor) run(ctx context.Context, ticks <-chan time.Time) {
 		case <-ctx.Done():
 			return
 		case <-e.wake:
-			// Other goroutines may be about to add work. A larger batch takes as many packets and wake-ups as a small
-			// one.
+			// Other goroutines may be about to add work. A larger batch takes as many packets and
+			// wake-ups as a small one.
 			runtime.Gosched()
 		case <-ticks:
 			e.pending.Store(true)
@@ -79,7 +85,8 @@ func (e *executor) run(ctx context.Context, ticks <-chan time.Time) {
 	}
 }
 
-// runPending does the work that the caller has added: at once if the load is low, and otherwise in the loop's goroutine.
+// runPending does the work that the caller has added: at once if the load is low, and otherwise in
+// the loop's goroutine.
 func (e *executor) runPending() {
 	for turns := 0; e.pending.Load(); turns++ {
 		if !e.lowLoad.Load() || turns == maxTurns {
@@ -92,8 +99,8 @@ func (e *executor) runPending() {
 	}
 }
 
-// pollDone does the work that a poller's connections have brought, whatever the load. It reports whether there is more:
-// then the poller calls it again before it waits.
+// pollDone does the work that a poller's connections have brought, whatever the load. It reports
+// whether there is more: then the poller calls it again before it waits.
 func (e *executor) pollDone() (more bool) {
 	for turns := 0; e.pending.Load() && turns < maxTurns; turns++ {
 		if !e.tryTurn() {
@@ -103,8 +110,9 @@ func (e *executor) pollDone() (more bool) {
 	return e.pending.Load()
 }
 
-// tick runs a turn because a poller's timer has fired. The poller calls pollDone before it waits, but it may serve many
-// connections first. So the loop's goroutine does the work that has come during the turn.
+// tick runs a turn because a poller's timer has fired. The poller calls pollDone before it waits,
+// but it may serve many connections first. So the loop's goroutine does the work that has come
+// during the turn.
 func (e *executor) tick() {
 	e.pending.Store(true)
 	if e.tryTurn() && e.pending.Load() {
@@ -112,8 +120,8 @@ func (e *executor) tick() {
 	}
 }
 
-// tryTurn runs a turn unless another goroutine is running one, and reports whether it did. Rule 3 is up to the caller. If the turn
-// takes long, another goroutine is running it afterwards.
+// tryTurn runs a turn unless another goroutine is running one, and reports whether it did. Rule 3
+// is up to the caller. If the turn takes long, another goroutine is running it afterwards.
 func (e *executor) tryTurn() bool {
 	if !e.running.CompareAndSwap(false, true) {
 		return false
@@ -145,7 +153,8 @@ func (e *executor) wakeLoop() {
 	}
 }
 
-// stop returns when no turn is running. None begins afterwards. A turn never blocks, so this does not take long.
+// stop returns when no turn is running. None begins afterwards. A turn never blocks, so this does
+// not take long.
 func (e *executor) stop() {
 	for !e.running.CompareAndSwap(false, true) {
 		runtime.Gosched()

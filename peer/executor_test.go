@@ -63,7 +63,8 @@ func pollUntilDone(e *executor) {
 	}
 }
 
-// TestWorkAddedDuringATurn adds work while another goroutine runs a turn that has taken its work already. No tick comes.
+// TestWorkAddedDuringATurn adds work while another goroutine runs a turn that has taken its work
+// already. No tick comes.
 func TestWorkAddedDuringATurn(t *testing.T) {
 	for _, lowLoad := range []bool{false, true} {
 		for first, runs := range afterWork {
@@ -73,6 +74,7 @@ func TestWorkAddedDuringATurn(t *testing.T) {
 					j.exec.lowLoad.Store(lowLoad)
 					ctx, stop := context.WithCancel(t.Context())
 					defer stop()
+
 					go j.exec.run(ctx, nil)
 					late := make(chan (<-chan struct{}), 1)
 					j.turn = sync.OnceFunc(func() {
@@ -84,6 +86,7 @@ func TestWorkAddedDuringATurn(t *testing.T) {
 						}()
 						<-added // it does not wait for the turn
 					})
+
 					early := j.add()
 					runs(j.exec)
 					synctest.Wait()
@@ -91,7 +94,8 @@ func TestWorkAddedDuringATurn(t *testing.T) {
 						select {
 						case <-done:
 						default:
-							t.Errorf("low load %v, %s runs the turn, %s adds work: it is left behind", lowLoad, first, second)
+							t.Errorf("low load %v, %s runs the turn, %s adds work: it is left behind",
+								lowLoad, first, second)
 						}
 					}
 				})
@@ -100,8 +104,8 @@ func TestWorkAddedDuringATurn(t *testing.T) {
 	}
 }
 
-// TestNoWorkIsLeftBehind has goroutines add work at the same moment, and wait for it. Only a wake-up that is lost stops
-// them all, since no tick comes.
+// TestNoWorkIsLeftBehind has goroutines add work at the same moment, and wait for it. Only a
+// wake-up that is lost stops them all, since no tick comes.
 func TestNoWorkIsLeftBehind(t *testing.T) {
 	const rounds = 20000
 	for first, one := range afterWork {
@@ -112,6 +116,7 @@ func TestNoWorkIsLeftBehind(t *testing.T) {
 				turns++
 				j.exec.lowLoad.Store(turns%7 > 0)
 			}
+
 			ctx, stop := context.WithCancel(t.Context())
 			go j.exec.run(ctx, nil)
 			var added sync.WaitGroup
@@ -147,6 +152,7 @@ func TestStopEndsTurns(t *testing.T) {
 			assert.T(t, !stopped)
 			running--
 		}
+
 		var adding sync.WaitGroup
 		for _, after := range afterWork {
 			adding.Go(func() {
@@ -156,6 +162,7 @@ func TestStopEndsTurns(t *testing.T) {
 				}
 			})
 		}
+
 		j.exec.stop()
 		assert.Equal(t, 0, running)
 		stopped = true
@@ -164,10 +171,13 @@ func TestStopEndsTurns(t *testing.T) {
 	}
 }
 
-// TestLoopSleepsDuringATurn adds work and wakes the loop's goroutine while a poller runs a long turn. That goroutine has
-// to sleep, and not to try again and again. The time in a synctest bubble stands still until all goroutines sleep.
+// TestLoopSleepsDuringATurn adds work and wakes the loop's goroutine while a poller runs a long
+// turn. That goroutine has to sleep, and not to try again and again. The time in a synctest bubble
+// stands still until all goroutines sleep.
 func TestLoopSleepsDuringATurn(t *testing.T) {
-	defer time.AfterFunc(patience, func() { panic("the loop's goroutine does not sleep during the turn of another") }).Stop()
+	defer time.AfterFunc(patience, func() {
+		panic("the loop's goroutine does not sleep during the turn of another")
+	}).Stop()
 	synctest.Test(t, func(t *testing.T) {
 		j := newJobs()
 		ctx, stop := context.WithCancel(t.Context())
@@ -185,7 +195,8 @@ func TestLoopSleepsDuringATurn(t *testing.T) {
 	})
 }
 
-// TestLongTurnBlocksNobody leaves the rest of a turn to another goroutine. Work that comes meanwhile is done afterwards.
+// TestLongTurnBlocksNobody leaves the rest of a turn to another goroutine. Work that comes
+// meanwhile is done afterwards.
 func TestLongTurnBlocksNobody(t *testing.T) {
 	for name, runs := range afterWork {
 		synctest.Test(t, func(t *testing.T) {
@@ -200,6 +211,7 @@ func TestLongTurnBlocksNobody(t *testing.T) {
 					ended = true
 				}
 			})
+
 			j.add()
 			runs(j.exec) // it would never return
 			synctest.Wait()

@@ -14,27 +14,32 @@ const (
 )
 
 const (
-	// flowTurn is how many writes a connection passes on in its turn. They are answered together, because a single
-	// answer costs a system call at both ends, more than everything else about it.
+	// flowTurn is how many writes a connection passes on in its turn. They are answered together,
+	// because a single answer costs a system call at both ends, more than everything else about it.
 	flowTurn = 32
-	// maxInteractive is how many writes an interactive connection has in progress, in the queue or in consensus.
+	// maxInteractive is how many writes an interactive connection has in progress, in the queue or
+	// in consensus.
 	maxInteractive = 4
-	// interactiveShare is the part of the limits that bulk connections leave to interactive ones: one in so many.
+	// interactiveShare is the part of the limits that bulk connections leave to interactive ones:
+	// one in so many.
 	interactiveShare = 8
 )
 
-// fairQueue holds the writes that wait for consensus, in order for each connection. It tells interactive connections,
-// with few writes in progress, from bulk connections, with many. While both kinds wait, they take turns, with one write
-// each. So a client that sends one write at a time does not wait for clients that pipeline many, and those do not
-// starve. Within each kind the order is round robin.
+// fairQueue holds the writes that wait for consensus, in order for each connection. It tells
+// interactive connections, with few writes in progress, from bulk connections, with many. While
+// both kinds wait, they take turns, with one write each. So a client that sends one write at a time
+// does not wait for clients that pipeline many, and those do not starve. Within each kind the order
+// is round robin.
 type fairQueue struct {
 	flows       map[server.Completer]*flow
 	interactive list.List // of *flow: those with writes that wait
 	bulk        list.List
-	bulkNext    bool // the next write is from a bulk connection, if one waits, because the last was from an interactive one
-	n           int
-	bytes       int
-	maxBytes    int // limit for bytes; 0: maxWaitingBytes
+	// the next write is from a bulk connection, if one waits, because the last was from an
+	// interactive one
+	bulkNext bool
+	n        int
+	bytes    int
+	maxBytes int // limit for bytes; 0: maxWaitingBytes
 }
 
 // flow holds the writes of one connection that are in progress.
@@ -68,6 +73,7 @@ func (q *fairQueue) push(now int64, p server.Proposal) bool {
 		l = &flow{to: p.To}
 		q.flows[p.To] = l
 	}
+
 	l.items = append(l.items, waiting{p, now})
 	q.n++
 	q.bytes += len(p.Mutation)
@@ -112,6 +118,7 @@ func (q *fairQueue) pop() (w waiting, from *flow, ok bool) {
 	if ring.Len() == 0 || q.bulkNext && q.bulk.Len() > 0 {
 		ring = &q.bulk
 	}
+
 	q.bulkNext = ring == &q.interactive
 	l := ring.Front().Value.(*flow)
 	if l.left == 0 {
@@ -151,7 +158,8 @@ func (q *fairQueue) popOld(before int64) (w waiting, ok bool) {
 	return w, false
 }
 
-// compactFrom is how many taken items may stand at the front of a flow. A flow that never gets empty must not grow.
+// compactFrom is how many taken items may stand at the front of a flow. A flow that never gets
+// empty must not grow.
 const compactFrom = 64
 
 // takeFirst takes the first write of a flow. An empty flow leaves its ring.

@@ -35,7 +35,8 @@ func popAll(q *fairQueue, n int) (tags []uint64) {
 	return tags
 }
 
-// TestFairQueueTakesTurns: who has much waiting hands over a turn's length, and then come the others.
+// TestFairQueueTakesTurns: who has much waiting hands over a turn's length, and then come the
+// others.
 func TestFairQueueTakesTurns(t *testing.T) {
 	a, b := &someone{0}, &someone{1}
 	var q fairQueue
@@ -50,8 +51,8 @@ func TestFairQueueTakesTurns(t *testing.T) {
 	assert.Equal(t, 0, q.bytes)
 }
 
-// TestFairQueueInteractiveFirst: a connection with few writes waits for one write of the others, however many there
-// are, and these continue as well.
+// TestFairQueueInteractiveFirst: a connection with few writes waits for one write of the others,
+// however many there are, and these continue as well.
 func TestFairQueueInteractiveFirst(t *testing.T) {
 	a, b, c := &someone{0}, &someone{1}, &someone{2}
 	var q fairQueue
@@ -62,8 +63,8 @@ func TestFairQueueInteractiveFirst(t *testing.T) {
 	assert.Equal(t, []uint64{1000, 2, 1001, 3, 2000, 4, 5}, popAll(&q, 7))
 }
 
-// TestFairQueueCountsWhatIsOpen: a connection with many writes in consensus is not interactive, though few of its
-// writes wait.
+// TestFairQueueCountsWhatIsOpen: a connection with many writes in consensus is not interactive,
+// though few of its writes wait.
 func TestFairQueueCountsWhatIsOpen(t *testing.T) {
 	a, b := &someone{0}, &someone{1}
 	var q fairQueue
@@ -76,6 +77,7 @@ func TestFairQueueCountsWhatIsOpen(t *testing.T) {
 			from = append(from, l)
 		}
 	}
+
 	pushAll(t, &q, a, 10, 1)
 	assert.Equal(t, &q.bulk, q.flows[a].ring)
 	popAll(&q, 1000)
@@ -101,8 +103,9 @@ func TestFairQueueBounds(t *testing.T) {
 	assert.Equal(t, maxWaiting-maxWaiting/interactiveShare, n)
 }
 
-// Compares the queue with a simple model under random calls. Each flow keeps its order, and no write is lost. None
-// waits for more than one turn of each other flow, and for as many that come in between.
+// Compares the queue with a simple model under random calls. Each flow keeps its order, and no
+// write is lost. None waits for more than one turn of each other flow, and for as many that come in
+// between.
 func TestFairQueueModel(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	for range 50 {
@@ -144,10 +147,12 @@ func TestFairQueueModel(t *testing.T) {
 				}
 			}
 		}
+
 		left := 0
 		for _, line := range twin {
 			left += len(line)
 		}
+
 		assert.Equal(t, left, q.n)
 		for w, from, ok := q.pop(); ok; w, from, ok = q.pop() {
 			who := w.p.To.(*someone).name
@@ -155,6 +160,7 @@ func TestFairQueueModel(t *testing.T) {
 			twin[who] = twin[who][1:]
 			q.finish(from)
 		}
+
 		for _, l := range open {
 			q.finish(l)
 		}
@@ -185,7 +191,8 @@ func TestFairQueueDoesNotGrow(t *testing.T) {
 	assert.T(t, cap(q.flows[to].items) < 1000, cap(q.flows[to].items))
 }
 
-// TestFairQueueRoomForInteractive: however many bulk writes wait, there is room for interactive ones.
+// TestFairQueueRoomForInteractive: however many bulk writes wait, there is room for interactive
+// ones.
 func TestFairQueueRoomForInteractive(t *testing.T) {
 	for _, size := range []int{1, 1 << 20} {
 		var q fairQueue

@@ -37,10 +37,12 @@ const (
 	afterMemberGate = gateMembers + 1 // where the writes enter that package membership has checked, or made itself
 )
 
-// errParked is the answer of a gate that keeps a write. The gate passes it on later, from itself, or completes it.
+// errParked is the answer of a gate that keeps a write. The gate passes it on later, from itself,
+// or completes it.
 var errParked = errors.New("the write waits")
 
-// passGate returns nil if p passes a gate, why it is refused, or errParked. The gate may change the mutation.
+// passGate returns nil if p passes a gate, why it is refused, or errParked. The gate may change the
+// mutation.
 func (n *node) passGate(g gate, p *server.Proposal) error {
 	switch g {
 	case gateRights:
@@ -63,7 +65,8 @@ func (n *node) passGate(g gate, p *server.Proposal) error {
 	return nil
 }
 
-// passGates passes writes through the gates, from one on, and adds those that pass to the inbox. Hurry has to follow. It leaves ps as it is.
+// passGates passes writes through the gates, from one on, and adds those that pass to the inbox.
+// Hurry has to follow. It leaves ps as it is.
 func (n *node) passGates(from gate, ps []server.Proposal) {
 	for i := range ps {
 		if !n.isOrdinary(&ps[i]) {
@@ -97,10 +100,13 @@ func (n *node) passEach(from gate, ps []server.Proposal, ordinary int) []server.
 	return passed
 }
 
-// isOrdinary reports whether a write certainly passes all gates, as that of a client with all rights to files outside /ctl does.
+// isOrdinary reports whether a write certainly passes all gates, as that of a client with all
+// rights to files outside /ctl does.
 func (n *node) isOrdinary(p *server.Proposal) bool {
 	return p.Guarded == nil && n.granting.Load() && !n.life.reached(phaseRefusing) &&
-		store.EachStepIs(p.Mutation, func(path string, rev int64) bool { return !ctl.Contains(path) && !n.lost.Has(rev) })
+		store.EachStepIs(p.Mutation, func(path string, rev int64) bool {
+			return !ctl.Contains(path) && !n.lost.Has(rev)
+		})
 }
 
 // completeNow answers a write that was not proposed.
@@ -116,8 +122,9 @@ func refuse(ps []server.Proposal) {
 	}
 }
 
-// checkValue returns an error if a file under /ctl cannot have a value. Values are checked here, before they are proposed, and never
-// while they are applied: nodes of two releases must build the same tree.
+// checkValue returns an error if a file under /ctl cannot have a value. Values are checked here,
+// before they are proposed, and never while they are applied: nodes of two releases must build the
+// same tree.
 func (n *node) checkValue(path string, value []byte) error {
 	if strings.HasPrefix(path, ctl.Users+"/") {
 		if err := n.checkUsers(path); err != nil {
@@ -127,7 +134,8 @@ func (n *node) checkValue(path string, value []byte) error {
 	return ctlvalue.Check(path, value)
 }
 
-var errOpenUsers = errors.New("users need a cluster with " + access.RWVariable + ": without it, every client may do everything")
+var errOpenUsers = errors.New("users need a cluster with " + access.RWVariable +
+	": without it, every client may do everything")
 
 // checkUsers returns an error if there can be no user with a file at path, or no further one.
 func (n *node) checkUsers(path string) error {
@@ -152,8 +160,9 @@ func (n *node) checkLostRevs(mutation []byte) error {
 	})
 }
 
-// refuseBeforeEnd refuses the writes of clients shortly before this node ends. While recovery is on, those about nodes and journals
-// pass: a member that ends and keeps its slot waits for the journals after it has refused the writes of clients.
+// refuseBeforeEnd refuses the writes of clients shortly before this node ends. While recovery is
+// on, those about nodes and journals pass: a member that ends and keeps its slot waits for the
+// journals after it has refused the writes of clients.
 func (n *node) refuseBeforeEnd(mutation []byte) error {
 	if n.life.reached(phaseRefusing) && !(recovery.IsOn(n.st.View()) && isReport(mutation)) {
 		return server.ErrReadonly

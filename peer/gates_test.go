@@ -13,7 +13,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The quick look passes the writes of most clients, without an allocation. It passes none that a gate would refuse, change or park.
+// The quick look passes the writes of most clients, without an allocation. It passes none that a
+// gate would refuse, change or park.
 func TestOrdinaryWrites(t *testing.T) {
 	r := start(t, testConfig())
 	n := r.node
@@ -26,6 +27,7 @@ func TestOrdinaryWrites(t *testing.T) {
 	set := func(path string, rev int64) store.Step {
 		return store.Step{Kind: store.Set, Path: path, Value: []byte("v"), Rev: rev}
 	}
+
 	for _, c := range []struct {
 		name     string
 		steps    []store.Step
@@ -34,11 +36,28 @@ func TestOrdinaryWrites(t *testing.T) {
 	}{
 		{name: "set", steps: []store.Step{set("/a", 30)}, ordinary: true},
 		{name: "del", steps: []store.Step{{Kind: store.Del, Path: "/a", Rev: store.Clobber}}, ordinary: true},
-		{name: "transaction", steps: []store.Step{{Kind: store.Check, Path: "/a", Rev: 30}, set("/b", 5), set("/control", store.Missing)}, ordinary: true},
+		{
+			name: "transaction",
+			steps: []store.Step{
+				{Kind: store.Check, Path: "/a", Rev: 30},
+				set("/b", 5),
+				set("/control", store.Missing),
+			},
+			ordinary: true,
+		},
 		{name: "lost revision", steps: []store.Step{set("/a", 15)}},
-		{name: "lost revision of a check", steps: []store.Step{set("/a", 30), {Kind: store.Check, Path: "/b", Rev: 15}}},
+		{
+			name:  "lost revision of a check",
+			steps: []store.Step{set("/a", 30), {Kind: store.Check, Path: "/b", Rev: 15}},
+		},
 		{name: "file of the cluster", steps: []store.Step{set("/a", 30), set(ctl.Lease, store.Clobber)}},
-		{name: "comparison", steps: []store.Step{{Kind: store.Compare, Path: "/a", Of: store.Rev, Is: store.Equal, Rev: 15}, set("/b", 5)}},
+		{
+			name: "comparison",
+			steps: []store.Step{
+				{Kind: store.Compare, Path: "/a", Of: store.Rev, Is: store.Equal, Rev: 15},
+				set("/b", 5),
+			},
+		},
 		{name: "user", steps: []store.Step{set("/a", 30)}, guarded: rights.NewGuardedWrite(new(rights.Login))},
 	} {
 		m, err := store.EncodeTxn(c.steps)
@@ -54,6 +73,7 @@ func TestOrdinaryWrites(t *testing.T) {
 			assert.T(t, bytes.Equal(m, p.Mutation), c.name)
 		}
 	}
+
 	n.life.refuseWrites()
 	m, err := store.EncodeSet("/a", nil, store.Clobber)
 	assert.Equal(t, nil, err)

@@ -24,6 +24,7 @@ func host(t *testing.T, serve func(v *visitor)) string {
 		l.Close()
 		<-served
 	})
+
 	go func() {
 		defer close(served)
 		nc, err := l.Accept()
@@ -85,8 +86,8 @@ func listenerHello() *proto.Hello {
 	return h
 }
 
-// A node with a secret accepts no peer that does not know it. It gives its own proof only to a node that has sent a
-// nonce.
+// A node with a secret accepts no peer that does not know it. It gives its own proof only to a node
+// that has sent a nonce.
 func TestListenerWithoutSecret(t *testing.T) {
 	r := start(t, guardedConfig(t, "rw", "ro")())
 	assert.T(t, strings.Contains(r.meets(t, host(t, func(v *visitor) {
@@ -157,8 +158,8 @@ func TestListenersHelloIsProven(t *testing.T) {
 	}
 }
 
-// between passes what a caller and a node say until they are done with their proofs, and then tells what the
-// caller said.
+// between passes what a caller and a node say until they are done with their proofs, and then tells
+// what the caller said.
 func between(t *testing.T, addr string) (string, <-chan [][]byte) {
 	said := make(chan [][]byte, 1)
 	return host(t, func(v *visitor) {
@@ -167,6 +168,7 @@ func between(t *testing.T, addr string) (string, <-chan [][]byte) {
 			t.Error(err)
 			return
 		}
+
 		to := &visitor{t, proto.NewConn(nc, proto.ConnConfig{})}
 		defer to.conn.Close()
 		var frames [][]byte
@@ -213,7 +215,8 @@ func TestReflectionToItself(t *testing.T) {
 	unlinked(t, r)
 }
 
-// The messages by which a node proved itself are worthless a second time, at the same node and at another one.
+// The messages by which a node proved itself are worthless a second time, at the same node and at
+// another one.
 func TestReplay(t *testing.T) {
 	cfg := guardedConfig(t, "rw", "ro")
 	caller, first, second := start(t, cfg()), start(t, cfg()), start(t, cfg())
@@ -223,6 +226,7 @@ func TestReplay(t *testing.T) {
 	conn.Close()
 	said := <-taped
 	until(t, "the caller was linked", func() bool { return first.logs.count("msg=linked") == 1 })
+
 	for _, r := range []*running{first, second} {
 		v := visit(t, r.Started.Addr)
 		for _, b := range said {

@@ -44,8 +44,8 @@ func (r *running) enter(t *testing.T, secret string) *client.Client {
 	return c
 }
 
-// Nodes that know the secret are a cluster like any other. The node that a client asks decides what the client may do,
-// even if it forwards the write. Values may be large.
+// Nodes that know the secret are a cluster like any other. The node that a client asks decides what
+// the client may do, even if it forwards the write. Values may be large.
 func TestGuardedCluster(t *testing.T) {
 	large := strings.Repeat("x", proto.LargestValue)
 	cfg := guardedConfig(t, "rw", "ro")
@@ -54,8 +54,11 @@ func TestGuardedCluster(t *testing.T) {
 	c := first.enter(t, "rw")
 	_, err := c.Set(t.Context(), ctl.SlotFile("1"), client.Missing, nil)
 	assert.Equal(t, nil, err)
-	until(t, "the second is a member", func() bool { return nodes[1].file(ctl.NodeFile(nodes[1].ID, ctl.Writable)) == "true" })
+	until(t, "the second is a member", func() bool {
+		return nodes[1].file(ctl.NodeFile(nodes[1].ID, ctl.Writable)) == "true"
+	})
 	nodes = append(nodes, start(t, cfg(nodes[1].Started.Addr))) // no member
+
 	for i, r := range nodes {
 		path := fmt.Sprintf("/by/%d", i)
 		_, err := r.enter(t, "rw").Set(t.Context(), path, client.Missing, []byte(large))
@@ -71,7 +74,8 @@ func TestGuardedCluster(t *testing.T) {
 	assert.Equal(t, 0, first.logs.count("refused a peer"))
 }
 
-// Two nodes with different secrets, or of which one has none, do not attach to each other. Both operators can read why.
+// Two nodes with different secrets, or of which one has none, do not attach to each other. Both
+// operators can read why.
 func TestSecretsDiffer(t *testing.T) {
 	for _, c := range []struct{ there, here, why string }{
 		{"rw", "", "has none"},
@@ -164,7 +168,13 @@ func (v *visitor) nothingMore() {
 
 // callerHello is the hello of a node that claims to know the secret.
 func callerHello() *proto.Hello {
-	me := &handshake.Identity{ID: handshake.NewID(), Cluster: DefaultCluster, Alpha: 512, Addr: "127.0.0.1:1", Secrets: access.Open()}
+	me := &handshake.Identity{
+		ID:      handshake.NewID(),
+		Cluster: DefaultCluster,
+		Alpha:   512,
+		Addr:    "127.0.0.1:1",
+		Secrets: access.Open(),
+	}
 	h := me.Hello()
 	h.Nonce = access.Nonce()
 	return h
@@ -180,8 +190,8 @@ func unlinked(t *testing.T, r *running) {
 	assert.Equal(t, 0, r.logs.count("sent a snapshot"))
 }
 
-// An unknown program, or a node of a release without secrets, is refused before it learns anything. This holds whatever
-// it asks for, and also if its hello has other errors.
+// An unknown program, or a node of a release without secrets, is refused before it learns anything.
+// This holds whatever it asks for, and also if its hello has other errors.
 //
 // Promise: A program that poses as a node, without the secret for writes, sees no data and does
 // not influence the cluster.
@@ -205,17 +215,19 @@ func TestCallerWithoutSecret(t *testing.T) {
 	unlinked(t, r)
 }
 
-// A caller gets a challenge that does not describe the cluster. Without the right proof it gets nothing else: no link,
-// and no snapshot.
+// A caller gets a challenge that does not describe the cluster. Without the right proof it gets
+// nothing else: no link, and no snapshot.
 func TestCallerWithoutProof(t *testing.T) {
 	r := start(t, guardedConfig(t, "rw", "ro")())
 	s, other := r.node.me.Secrets, secrets(t, "ro", "")
 	for name, proof := range map[string]func(said, challenge []byte) []byte{
-		"none":           func(said, challenge []byte) []byte { return nil },
-		"zeros":          func(said, challenge []byte) []byte { return make([]byte, 32) },
-		"cut":            func(said, challenge []byte) []byte { return s.Proof(access.Caller, said, challenge)[:31] },
-		"one byte":       func(said, challenge []byte) []byte { return s.Proof(access.Caller, said, challenge)[:1] },
-		"longer":         func(said, challenge []byte) []byte { return append(s.Proof(access.Caller, said, challenge), 0) },
+		"none":     func(said, challenge []byte) []byte { return nil },
+		"zeros":    func(said, challenge []byte) []byte { return make([]byte, 32) },
+		"cut":      func(said, challenge []byte) []byte { return s.Proof(access.Caller, said, challenge)[:31] },
+		"one byte": func(said, challenge []byte) []byte { return s.Proof(access.Caller, said, challenge)[:1] },
+		"longer": func(said, challenge []byte) []byte {
+			return append(s.Proof(access.Caller, said, challenge), 0)
+		},
 		"of another":     func(said, challenge []byte) []byte { return other.Proof(access.Caller, said, challenge) },
 		"the listener's": func(said, challenge []byte) []byte { return s.Proof(access.Listener, said, challenge) },
 		"of less":        func(said, challenge []byte) []byte { return s.Proof(access.Caller, said) },
@@ -241,7 +253,8 @@ func TestCallerWithoutProof(t *testing.T) {
 	unlinked(t, r)
 }
 
-// The other way round, the proof does let in, and the listener gives its own: else the tests above would prove nothing.
+// The other way round, the proof does let in, and the listener gives its own: else the tests above
+// would prove nothing.
 func TestCallerWithProof(t *testing.T) {
 	r := start(t, guardedConfig(t, "rw", "ro")())
 	s := r.node.me.Secrets
@@ -309,7 +322,8 @@ func TestSilentCaller(t *testing.T) {
 	unlinked(t, r)
 }
 
-// A node of the next release, which speaks a version more, links as any other; one that gave up this one's does not.
+// A node of the next release, which speaks a version more, links as any other; one that gave up
+// this one's does not.
 func TestNextReleaseLinks(t *testing.T) {
 	r := start(t, testConfig())
 	_, err := stranger(t, r, handshake.NewID(), func(h *proto.Hello) { h.Newest = handshake.NewestVersion() + 1 })

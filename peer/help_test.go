@@ -90,8 +90,8 @@ func start(t *testing.T, cfg Config) *running {
 	return r
 }
 
-// pauseLoops returns when no node's loop runs a turn. None begins until resume is called or the test ends: a loop
-// without turns cannot end, so its node would not end either.
+// pauseLoops returns when no node's loop runs a turn. None begins until resume is called or the
+// test ends: a loop without turns cannot end, so its node would not end either.
 func pauseLoops(t *testing.T, nodes ...*running) (resume func()) {
 	for _, r := range nodes {
 		r.loop.exec.stop()
@@ -147,6 +147,7 @@ func cluster(t *testing.T, n int, cfg func(attach ...string) Config) []*running 
 		_, err := c.Set(t.Context(), ctl.SlotFile(string(rune('0'+i))), store.Missing, nil)
 		assert.Equal(t, nil, err)
 	}
+
 	for _, r := range nodes {
 		until(t, "all are members that take writes", func() bool {
 			return len(r.members()) == n && r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true"

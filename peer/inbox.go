@@ -8,8 +8,9 @@ import (
 	"github.com/ha/doozer/server"
 )
 
-// maxUnread limits the bytes of frames, and of their decoded messages, that wait for the loop. Above the limit the node reads
-// from no link. The queues of the other nodes then fill, and drop messages.
+// maxUnread limits the bytes of frames, and of their decoded messages, that wait for the loop.
+// Above the limit the node reads from no link. The queues of the other nodes then fill, and drop
+// messages.
 const maxUnread = 32 << 20
 
 // inbox holds the work for the loop until its next turn takes it. Any goroutine may add some.
@@ -24,8 +25,8 @@ type inbox struct {
 	free   [][]consensus.Message // buffers to decode into
 }
 
-// batch is the work that one turn takes. The server limits the outstanding requests of each connection, and so the
-// proposals and reads in it.
+// batch is the work that one turn takes. The server limits the outstanding requests of each
+// connection, and so the proposals and reads in it.
 type batch struct {
 	calls     []func(*loop)
 	arrivals  []arrival
@@ -56,7 +57,8 @@ func newInbox(exec *executor) *inbox {
 	return in
 }
 
-// add changes the next batch, unless the inbox is closed. The caller ensures that a turn follows: see executor.
+// add changes the next batch, unless the inbox is closed. The caller ensures that a turn follows:
+// see executor.
 func (in *inbox) add(change func(*batch)) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -95,8 +97,8 @@ func (in *inbox) addLinkEvent(k *link, what arrivalKind) {
 	in.exec.wakeLoop()
 }
 
-// addMessages adds messages that a link has read, from size bytes, and returns an empty buffer in exchange. It leaves
-// it to the caller that a turn follows.
+// addMessages adds messages that a link has read, from size bytes, and returns an empty buffer in
+// exchange. It leaves it to the caller that a turn follows.
 func (in *inbox) addMessages(k *link, msgs []consensus.Message, size int) []consensus.Message {
 	if !in.add(func(b *batch) {
 		b.arrivals = append(b.arrivals, arrival{link: k, what: linkMessages, msgs: msgs})
@@ -107,8 +109,8 @@ func (in *inbox) addMessages(k *link, msgs []consensus.Message, size int) []cons
 	return in.freeBuffer()
 }
 
-// roomReady reports whether links may be read. It waits for that, unless the link is polled: a poller must not wait,
-// because it runs the loop, which makes room.
+// roomReady reports whether links may be read. It waits for that, unless the link is polled: a
+// poller must not wait, because it runs the loop, which makes room.
 func (in *inbox) roomReady(polled bool) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -134,7 +136,8 @@ func (in *inbox) freeBuffer() []consensus.Message {
 	return buf
 }
 
-// takeAll replaces b, which the loop has finished, by all work that waits. It keeps the buffers of b.
+// takeAll replaces b, which the loop has finished, by all work that waits. It keeps the buffers of
+// b.
 func (in *inbox) takeAll(b *batch) {
 	done := *b
 	in.mu.Lock()
@@ -170,7 +173,8 @@ func (in *inbox) recycle(b *batch) {
 	b.saved = 0
 }
 
-// resetSlice returns s without elements. It clears them, so that the garbage collector can free what they refer to.
+// resetSlice returns s without elements. It clears them, so that the garbage collector can free
+// what they refer to.
 func resetSlice[T any](s []T) []T {
 	if cap(s) > keepClients {
 		return nil

@@ -28,14 +28,16 @@ func journalConfig(t *testing.T, drain time.Duration, attach ...string) (cfg Con
 	return cfg, id
 }
 
-// reportSaved reports all changes as saved by the journal next to a node, as doozer-backup run does. It writes nothing to
-// disk. It ends with the node, or with stop.
+// reportSaved reports all changes as saved by the journal next to a node, as doozer-backup run
+// does. It writes nothing to disk. It ends with the node, or with stop.
 func reportSaved(t *testing.T, r *running, id string) (stop func()) {
 	secret := ""
 	if r.node.me.Secrets.Guarded() {
 		secret = "rw"
 	}
-	c, err := client.Config{Pinned: true, Journal: id, Secret: secret, DialContext: dialContext}.Dial(t.Context(), r.Started.Addr)
+
+	c, err := client.Config{Pinned: true, Journal: id, Secret: secret, DialContext: dialContext}.Dial(t.Context(),
+		r.Started.Addr)
 	assert.Equal(t, nil, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(func() { cancel(); c.Close() })
@@ -48,7 +50,8 @@ func reportSaved(t *testing.T, r *running, id string) (stop func()) {
 		for pending := true; ctx.Err() == nil; {
 			if v := r.Store.View(); pending {
 				cluster, _ := v.Get(ctl.ID)
-				if _, err := c.Set(ctx, ctl.Saved+"/"+id, client.Clobber, recovery.FormatSaved(v.Rev(), string(cluster))); err != nil {
+				if _, err := c.Set(ctx, ctl.Saved+"/"+id, client.Clobber,
+					recovery.FormatSaved(v.Rev(), string(cluster))); err != nil {
 					time.Sleep(10 * time.Millisecond)
 					continue
 				}
@@ -59,7 +62,8 @@ func reportSaved(t *testing.T, r *running, id string) (stop func()) {
 			changes, err := w.Next(nil, 1000)
 			pending = err != nil
 			for _, e := range changes {
-				pending = pending || !strings.HasPrefix(e.Path, ctl.Saved) && !strings.HasSuffix(e.Path, "/"+ctl.Applied)
+				pending = pending ||
+					!strings.HasPrefix(e.Path, ctl.Saved) && !strings.HasSuffix(e.Path, "/"+ctl.Applied)
 			}
 		}
 	}()
@@ -80,6 +84,7 @@ func recoverableCluster(t *testing.T, drain time.Duration) (nodes []*running, id
 			assert.Equal(t, nil, err)
 		}
 	}
+
 	for _, r := range nodes {
 		until(t, "all journals count, and all members take writes", func() bool {
 			groups, _ := recovery.GroupsOf(r.Store.View())
@@ -89,7 +94,8 @@ func recoverableCluster(t *testing.T, drain time.Duration) (nodes []*running, id
 	return nodes, ids
 }
 
-// stopTogether stops nodes in good order while their journals are written. That takes less than their time -drain.
+// stopTogether stops nodes in good order while their journals are written. That takes less than
+// their time -drain.
 func stopTogether(t *testing.T, nodes []*running) {
 	began := time.Now()
 	for _, r := range nodes {
@@ -118,6 +124,7 @@ func TestStopTogetherWithJournals(t *testing.T) {
 			assert.Equal(t, 0, r.logs.count("ends before a majority"), r.ID)
 			kept += r.logs.count("keeps its slot")
 		}
+
 		assert.T(t, last > 0 && kept >= 2, last, kept)
 		saved := 0
 		v := nodes[2].Store.View()
@@ -130,7 +137,8 @@ func TestStopTogetherWithJournals(t *testing.T) {
 	})
 }
 
-// A member that stops alone leaves its slot free, and its recovered cluster takes that with the same journal.
+// A member that stops alone leaves its slot free, and its recovered cluster takes that with the
+// same journal.
 func TestRestartWithJournal(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes, ids := recoverableCluster(t, 2*time.Second)
@@ -149,7 +157,9 @@ func TestRestartWithJournal(t *testing.T) {
 		spare := start(t, none)
 		_, err := nodes[0].dial(t).Set(t.Context(), ctl.SlotFile("3"), store.Missing, nil)
 		assert.Equal(t, nil, err)
-		until(t, "it says why it is no member", func() bool { return strings.Contains(spare.node.members.Reason(), "no journal") })
+		until(t, "it says why it is no member", func() bool {
+			return strings.Contains(spare.node.members.Reason(), "no journal")
+		})
 		_, err = nodes[0].dial(t).Set(t.Context(), ctl.SlotFile("3"), client.Clobber, []byte(spare.ID))
 		assert.T(t, err != nil && strings.Contains(err.Error(), "no journal"), err)
 		assert.Equal(t, 3, len(nodes[0].members()))

@@ -7,16 +7,18 @@ import (
 	"github.com/ha/doozer/peer/internal/wire"
 )
 
-// Each node tells the others what the journal next to it has on disk. Durable writes wait until a majority of the journals has them, and
-// so do reads and watches of what they have changed. While clients of a node wait, it receives these news at once. Other nodes receive
-// them with the next message, at the latest the next heartbeat: more frames would cost all nodes of a small machine time that the write
-// needs.
+// Each node tells the others what the journal next to it has on disk. Durable writes wait until a
+// majority of the journals has them, and so do reads and watches of what they have changed. While
+// clients of a node wait, it receives these news at once. Other nodes receive them with the next
+// message, at the latest the next heartbeat: more frames would cost all nodes of a small machine
+// time that the write needs.
 const (
 	awaitsFor   = time.Second   // how long a node receives news at once after it has said that clients wait
 	awaitsEvery = awaitsFor / 2 // how often it says so while clients wait
 )
 
-// awaitNews tells the other nodes that clients of this node wait for news, unless it did so a moment ago.
+// awaitNews tells the other nodes that clients of this node wait for news, unless it did so a
+// moment ago.
 func (n *node) awaitNews() {
 	now, last := n.now(), n.awaitedAt.Load()
 	if last > 0 && now-last < int64(awaitsEvery) || !n.awaitedAt.CompareAndSwap(last, now) {
@@ -33,13 +35,15 @@ func (k *link) noteAwaits(now int64) {
 	k.sendSaved(now)
 }
 
-// noteSaved notes what the journal next to this node has on disk. The next message to each node says so.
+// noteSaved notes what the journal next to this node has on disk. The next message to each node
+// says so.
 func (l *loop) noteSaved(rev int64) {
 	l.saved = rev
 	l.eachLink(func(k *link) { k.saved = rev })
 }
 
-// sendSaved sends that news at once if clients of the other node wait for it, or if that node is of a release that does not say so.
+// sendSaved sends that news at once if clients of the other node wait for it, or if that node is of
+// a release that does not say so.
 func (k *link) sendSaved(now int64) {
 	if k.version < handshake.VersionAwaits || now < k.awaits {
 		k.sendNews(now, k.takeNews())

@@ -44,8 +44,8 @@ func (w *writer) run(ctx context.Context, c *client.Client) {
 	}
 }
 
-// TestKill kills each of three members in turn under writes to all of them. No acknowledged write is lost, the others
-// continue soon, and a spare takes the free slot.
+// TestKill kills each of three members in turn under writes to all of them. No acknowledged write
+// is lost, the others continue soon, and a spare takes the free slot.
 func TestKill(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		quick := func(attach ...string) Config {
@@ -53,6 +53,7 @@ func TestKill(t *testing.T) {
 			cfg.Timeout = 700 * time.Millisecond
 			return cfg
 		}
+
 		nodes := cluster(t, 3, quick)
 		var acked []string
 		for turn := range 3 {
@@ -63,12 +64,14 @@ func TestKill(t *testing.T) {
 				nodes = append(nodes[1:], spare)
 				replaced(t, nodes, victim.ID)
 			})
+
 			for i, w := range writers {
 				assert.T(t, len(w.acked) > 0)
 				acked = append(acked, w.acked...)
 				t.Logf("kill %d: writer at node %d: %d acknowledged, longest pause %v", turn, i, len(w.acked), w.pause)
 				assert.T(t, i == 0 || w.pause < 5*time.Second, w.pause)
 			}
+
 			for _, r := range nodes {
 				assert.Equal(t, nil, r.node.CatchUp(t.Context()))
 				for _, path := range acked {
@@ -92,12 +95,14 @@ func killUnderWrites(t *testing.T, nodes []*running, name string, deed func()) [
 		writers = append(writers, w)
 		wg.Go(func() { w.run(ctx, c) })
 	}
+
 	rev := func() int64 { return nodes[1].Store.View().Rev() }
 	begun := rev()
 	until(t, "writes before", func() bool { return rev() > begun+200 })
 	for _, w := range writers { // two alone may bring so many
 		until(t, "a write of each", w.begun.Load)
 	}
+
 	deed()
 	begun = rev()
 	until(t, "writes after", func() bool { return rev() > begun+200 })
@@ -113,7 +118,8 @@ func replaced(t *testing.T, nodes []*running, gone string) {
 	for _, r := range nodes {
 		until(t, "the spare took the slot", func() bool {
 			members := r.members()
-			return len(members) == 3 && !slices.Contains(members, gone) && r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true"
+			return len(members) == 3 && !slices.Contains(members, gone) &&
+				r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true"
 		})
 		until(t, "nothing is registered of the dead", func() bool {
 			_, err := r.Store.View().Entries(ctl.Nodes+"/"+gone, 0)
@@ -122,7 +128,8 @@ func replaced(t *testing.T, nodes []*running, gone string) {
 	}
 }
 
-// TestFellBehind stops a spare's loop until no log has the entries that it lacks. It fetches a snapshot, and continues.
+// TestFellBehind stops a spare's loop until no log has the entries that it lacks. It fetches a
+// snapshot, and continues.
 func TestFellBehind(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		short := func(attach ...string) Config {
@@ -130,14 +137,18 @@ func TestFellBehind(t *testing.T) {
 			cfg.LogSeqns = 2000
 			return cfg
 		}
+
 		nodes := cluster(t, 3, short)
 		spare := start(t, short(nodes[0].Started.Addr))
-		until(t, "the spare is registered", func() bool { return nodes[0].file(ctl.NodeFile(spare.ID, ctl.Addr)) != "" })
+		until(t, "the spare is registered", func() bool {
+			return nodes[0].file(ctl.NodeFile(spare.ID, ctl.Addr)) != ""
+		})
 		release := make(chan struct{})
 		spare.node.inbox.call(func(*loop) { <-release })
 		c := nodes[0].dial(t)
 		var wg sync.WaitGroup
 		var n atomic.Int64
+
 		for range 16 {
 			wg.Go(func() {
 				for i := n.Add(1); i < 6000; i = n.Add(1) {
@@ -146,6 +157,7 @@ func TestFellBehind(t *testing.T) {
 				}
 			})
 		}
+
 		wg.Wait()
 		close(release)
 		rev, err := c.Set(t.Context(), "/last", client.Clobber, nil)
@@ -158,8 +170,8 @@ func TestFellBehind(t *testing.T) {
 	})
 }
 
-// TestRemovedAlive takes away the slot of a live member. It continues as a follower, registers again and takes a free
-// slot under the same id.
+// TestRemovedAlive takes away the slot of a live member. It continues as a follower, registers
+// again and takes a free slot under the same id.
 func TestRemovedAlive(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := cluster(t, 3, testConfig)
@@ -172,10 +184,13 @@ func TestRemovedAlive(t *testing.T) {
 				slot = ctl.SlotFile(name)
 			}
 		}
+
 		assert.Equal(t, nil, c.Del(t.Context(), slot, client.Clobber))
 		assert.Equal(t, nil, c.Del(t.Context(), ctl.NodeFile(victim.ID, ctl.Addr), client.Clobber))
 		until(t, "it registered again", func() bool { return victim.file(ctl.NodeFile(victim.ID, ctl.Addr)) != "" })
-		until(t, "it says that it takes no writes", func() bool { return victim.file(ctl.NodeFile(victim.ID, ctl.Writable)) == "" })
+		until(t, "it says that it takes no writes", func() bool {
+			return victim.file(ctl.NodeFile(victim.ID, ctl.Writable)) == ""
+		})
 		d := victim.dial(t)
 		_, err := d.Set(t.Context(), "/as/follower", client.Missing, nil)
 		assert.Equal(t, nil, err)
@@ -197,6 +212,7 @@ func TestSameAddress(t *testing.T) {
 			cfg.Addr = freeAddrs(t, 1)[0]
 			return cfg
 		})
+
 		addr := nodes[2].Started.Addr
 		nodes[2].kill(t)
 		cfg := testConfig(nodes[0].Started.Addr)
@@ -205,6 +221,7 @@ func TestSameAddress(t *testing.T) {
 		for _, r := range nodes[:2] {
 			until(t, "it is registered", func() bool { return r.file(ctl.NodeFile(again.ID, ctl.Addr)) == addr })
 		}
+
 		conn, err := stranger(t, again, handshake.NewID(), func(h *proto.Hello) { h.Want = nodes[2].ID })
 		assert.Equal(t, nil, err)
 		ended(t, conn)
@@ -214,6 +231,7 @@ func TestSameAddress(t *testing.T) {
 			assert.Equal(t, nil, err)
 			time.Sleep(10 * time.Millisecond)
 		}
+
 		for _, r := range nodes[:2] {
 			assert.Equal(t, 1, r.logs.count("msg=linked node="+again.ID))
 			assert.Equal(t, 0, again.logs.count(`msg="link lost" node=`+r.ID))

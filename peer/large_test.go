@@ -1,7 +1,7 @@
 //go:build !race
 
-// The race detector checks each byte that is copied. For the 20 MB here that takes 3 s of processor time, and a busy machine
-// would not answer the writes in time.
+// The race detector checks each byte that is copied. For the 20 MB here that takes 3 s of processor
+// time, and a busy machine would not answer the writes in time.
 
 package peer
 
@@ -32,6 +32,7 @@ func TestLargeWritesThroughFollower(t *testing.T) {
 		ws = append(ws, newWaiter())
 		ps = append(ps, server.Proposal{Mutation: mutation, To: ws[i]})
 	}
+
 	b.daemon.node.Propose(ps)
 	b.daemon.node.Hurry()
 	for _, w := range ws {

@@ -10,10 +10,12 @@ import (
 type phase int32
 
 const (
-	phaseServing  phase = iota
-	phaseLeaving        // hands over its slot and its clients; it writes no entries of its own under /ctl, so it takes no slot
-	phaseRefusing       // refuses writes: clients are left that have not moved to another node
-	phaseClosed         // all goroutines end, and none begins
+	phaseServing phase = iota
+	// hands over its slot and its clients; it writes no entries of its own under /ctl, so it takes
+	// no slot
+	phaseLeaving
+	phaseRefusing // refuses writes: clients are left that have not moved to another node
+	phaseClosed   // all goroutines end, and none begins
 )
 
 // lifecycle is a node's phase, and the goroutines that end with it.
@@ -68,8 +70,8 @@ func (l *lifecycle) close() {
 	l.routines.Wait()
 }
 
-// addRoutine counts a goroutine that close waits for, until it calls routines.Done. It returns false if the node is
-// closed.
+// addRoutine counts a goroutine that close waits for, until it calls routines.Done. It returns
+// false if the node is closed.
 func (l *lifecycle) addRoutine() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -27,7 +27,8 @@ func TestPhases(t *testing.T) {
 	assert.T(t, l.reached(phaseClosed) && l.ctx.Err() != nil)
 }
 
-// TestCloseWaits: close waits for the goroutines of links and snapshots, and none begins afterwards.
+// TestCloseWaits: close waits for the goroutines of links and snapshots, and none begins
+// afterwards.
 func TestCloseWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lifecycle

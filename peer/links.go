@@ -14,9 +14,10 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// maxQueued limits the bytes that wait to be written to one node. Above it, messages with a value are dropped, as on
-// any network, and consensus sends them again. Above twice the limit, all messages are dropped. Forwarded writes and
-// their results are never sent again, but they are small, or limited by consensus.Config.MaxInflight to less than this.
+// maxQueued limits the bytes that wait to be written to one node. Above it, messages with a value
+// are dropped, as on any network, and consensus sends them again. Above twice the limit, all
+// messages are dropped. Forwarded writes and their results are never sent again, but they are
+// small, or limited by consensus.Config.MaxInflight to less than this.
 const maxQueued = 16 << 20
 
 // link is the connection between this node and another one.
@@ -44,9 +45,9 @@ type link struct {
 	awaits    int64 // until then the other node receives such news at once
 }
 
-// replaces reports whether k replaces old, another link to the same node. Both ends decide alike, so one link stays. It
-// is the one that the node with the lower id has dialed. If the same node has dialed both, the newer one stays, because
-// a node does not dial while it has a link.
+// replaces reports whether k replaces old, another link to the same node. Both ends decide alike,
+// so one link stays. It is the one that the node with the lower id has dialed. If the same node has
+// dialed both, the newer one stays, because a node does not dial while it has a link.
 func (k *link) replaces(old *link, self string) bool {
 	if k.dialed == old.dialed {
 		return true
@@ -56,11 +57,12 @@ func (k *link) replaces(old *link, self string) bool {
 
 var errMalformed = errors.New("malformed frame")
 
-// msgCost is about the memory that a decoded message takes without its value. An empty message takes only two bytes in
-// a frame.
+// msgCost is about the memory that a decoded message takes without its value. An empty message
+// takes only two bytes in a frame.
 const msgCost = 128
 
-// readMessages passes all messages of the link to the loop until the link ends. A poller does this if there is one.
+// readMessages passes all messages of the link to the loop until the link ends. A poller does this
+// if there is one.
 func (k *link) readMessages(n *node) error {
 	k.in, k.durable, k.done = n.inbox, n.durable, make(chan error, 1)
 	if p := n.linkPoller(); p != nil && p.Add(k.conn, k) == nil {
@@ -74,7 +76,8 @@ func (k *link) readMessages(n *node) error {
 	}
 }
 
-// Input passes the messages that have come to the loop. It is called by the poller, which runs the loop afterwards.
+// Input passes the messages that have come to the loop. It is called by the poller, which runs the
+// loop afterwards.
 func (k *link) Input() (again bool, err error) {
 	if again, err = k.readFrames(); err != nil {
 		k.done <- err
@@ -82,9 +85,9 @@ func (k *link) Input() (again bool, err error) {
 	return again, err
 }
 
-// readFrames passes the frames that have come to the loop. Its two conditions, room in the inbox and input, are the same
-// for a goroutine and for a poller: for a goroutine they wait, and for a poller they are false. again is false if the
-// poller need not call before there is more input.
+// readFrames passes the frames that have come to the loop. Its two conditions, room in the inbox
+// and input, are the same for a goroutine and for a poller: for a goroutine they wait, and for a
+// poller they are false. again is false if the poller need not call before there is more input.
 func (k *link) readFrames() (again bool, err error) {
 	if !k.in.roomReady(k.conn.Polled()) {
 		return true, nil // the poller runs the loop, which makes room, and then calls again
@@ -203,6 +206,7 @@ func (l *loop) linkUp(k *link) {
 		k.conn.Close()
 		return
 	}
+
 	r := l.remoteOf(k.id)
 	if r.link != nil {
 		if !k.replaces(r.link, l.me.ID) {
@@ -213,6 +217,7 @@ func (l *loop) linkUp(k *link) {
 	} else {
 		l.node.links.Info("linked", "node", k.id, "addr", k.addr, "version", k.version)
 	}
+
 	r.link, r.addr, r.delay, r.replaced = k, k.addr, minRedial, false
 	k.lastHeard, k.lastSent = l.now, l.now
 	k.sendNews(l.now, wire.News{Saved: l.saved}) // the node has missed it, and there may be no other news soon
@@ -263,8 +268,8 @@ func (l *loop) linkedNodes() (ids []consensus.ID) {
 	return ids
 }
 
-// keepLinks dials the members that have no link, closes silent links, and deletes the entries of nodes that are not
-// needed.
+// keepLinks dials the members that have no link, closes silent links, and deletes the entries of
+// nodes that are not needed.
 func (l *loop) keepLinks() {
 	wanted := make(map[consensus.ID]bool)
 	for _, ms := range l.machine.Configs() {
@@ -272,6 +277,7 @@ func (l *loop) keepLinks() {
 			wanted[id] = true
 		}
 	}
+
 	delete(wanted, l.me.ID)
 	alone := true
 	var farthest time.Duration
@@ -283,6 +289,7 @@ func (l *loop) keepLinks() {
 			farthest = max(farthest, r.link.roundTrip)
 		}
 	}
+
 	l.node.isAlone.Store(alone)
 	l.clients.openLimit = openLimitFor(farthest)
 	l.survivor.countCheck(l.now, l.lacksMajority(func(id consensus.ID) bool { return !l.isLinked(id) }))
@@ -309,8 +316,9 @@ func (l *loop) keepDialing(r *remote) {
 	l.node.dialNode(r.id, r.addr)
 }
 
-// addressTaken reports whether a registered node with a link is at addr. Then the node that was there before has ended.
-// The address that an unregistered node claims does not count, since it must not keep another node from being dialed.
+// addressTaken reports whether a registered node with a link is at addr. Then the node that was
+// there before has ended. The address that an unregistered node claims does not count, since it
+// must not keep another node from being dialed.
 func (l *loop) addressTaken(addr string) bool {
 	v := l.st.View()
 	for id, r := range l.remotes {

@@ -15,12 +15,12 @@ const (
 	upkeepEvery = 100 * time.Millisecond // between two checks of the links, and of writes that wait for too long
 )
 
-// lowLoadSeqns is how many seqns may be in flight in the whole cluster under a low load: see executor. A lone writer
-// has as many as there are members.
+// lowLoadSeqns is how many seqns may be in flight in the whole cluster under a low load: see
+// executor. A lone writer has as many as there are members.
 const lowLoadSeqns = 12
 
-// loop owns the consensus machine, and is the only writer of the store. The executor runs its turns one after the
-// other. All fields belong to the turn that is running.
+// loop owns the consensus machine, and is the only writer of the store. The executor runs its turns
+// one after the other. All fields belong to the turn that is running.
 type loop struct {
 	cfg   *Config
 	me    *handshake.Identity
@@ -30,11 +30,14 @@ type loop struct {
 	st    *store.Store
 
 	machine *consensus.Machine
-	now     int64               // the beginning of the turn, by the monotonic clock
-	ticks   *time.Timer         // wakes the loop's goroutine: for the first tick, and for all where no poller has a timer
+	now     int64 // the beginning of the turn, by the monotonic clock
+	// wakes the loop's goroutine: for the first tick, and for all where no poller has a timer
+	ticks   *time.Timer
 	setTick func(time.Duration) // sets the time until the next tick
 	upkept  int64
-	saved   int64 // the journal next to this node has the tree on disk up to this revision, by its latest report; 0: none
+	// the journal next to this node has the tree on disk up to this revision, by its latest report;
+	// 0: none
+	saved int64
 
 	batch    batch
 	out      consensus.Output
@@ -48,7 +51,14 @@ type loop struct {
 
 func newMachine(cfg *Config, me *handshake.Identity, state consensus.State) (*consensus.Machine, error) {
 	return consensus.New(consensus.Config{
-		Self: me.ID, Alpha: cfg.Alpha, Fill: cfg.Fill, ReadLease: readLeaseTime, PreferReads: cfg.Prefer == PreferReads, LogSeqns: cfg.LogSeqns, LogBytes: cfg.LogBytes, Seed: rand.Uint64(),
+		Self:        me.ID,
+		Alpha:       cfg.Alpha,
+		Fill:        cfg.Fill,
+		ReadLease:   readLeaseTime,
+		PreferReads: cfg.Prefer == PreferReads,
+		LogSeqns:    cfg.LogSeqns,
+		LogBytes:    cfg.LogBytes,
+		Seed:        rand.Uint64(),
 	}, state)
 }
 
@@ -59,14 +69,15 @@ func (l *loop) run(ctx context.Context) {
 	l.end()
 }
 
-// runOnce is a turn. It takes all work that waits, and does everything that follows from it. Clients get their answers
-// first. Then each node gets its messages in one write.
+// runOnce is a turn. It takes all work that waits, and does everything that follows from it.
+// Clients get their answers first. Then each node gets its messages in one write.
 func (l *loop) runOnce() {
 	l.inbox.takeAll(&l.batch)
 	l.now = max(l.now, l.node.now()) // after the reads were taken: a read lease has to be valid at that time
 	for i := range l.batch.arrivals {
 		l.handleArrival(&l.batch.arrivals[i])
 	}
+
 	for _, f := range l.batch.calls {
 		f(l)
 	}
@@ -141,7 +152,8 @@ func (l *loop) applyEntries() {
 			l.closeOldLinks()
 		}
 		if len(changes) > 0 {
-			l.cfg.Log.Info("members change", "members", changes[len(changes)-1].Members, "rev", changes[len(changes)-1].From)
+			l.cfg.Log.Info("members change", "members", changes[len(changes)-1].Members,
+				"rev", changes[len(changes)-1].From)
 			l.upkept = 0
 		}
 	}

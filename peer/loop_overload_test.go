@@ -55,6 +55,7 @@ func TestOverload(t *testing.T) {
 	pauseLoops(t, n) // all turns are the test's
 	light := newPipeliner(t, "/light")
 	many := make([]*pipeliner, 2000)
+
 	for i := range many {
 		many[i] = newPipeliner(t, fmt.Sprint("/many/", i))
 	}
@@ -65,6 +66,7 @@ func TestOverload(t *testing.T) {
 		light.keep(1, n.node)
 		l.runOnce()
 	}
+
 	assert.Equal(t, nil, light.failed)
 	assert.T(t, light.done >= turns/3, light.done)
 	least, most := many[0].done, many[0].done
@@ -81,7 +83,8 @@ func TestOpenLimitFor(t *testing.T) {
 	assert.Equal(t, maxOpen, openLimitFor(time.Second))
 }
 
-// TestWaitingGoesOn: what waits for its turn gets it as soon as there is room, though nothing else comes.
+// TestWaitingGoesOn: what waits for its turn gets it as soon as there is room, though nothing else
+// comes.
 func TestWaitingGoesOn(t *testing.T) {
 	n := start(t, testConfig())
 	until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })

@@ -20,8 +20,8 @@ func (c *counted) Complete(uint64, int64, error) { c.n.Add(1) }
 func (c *counted) ReadReady(error)               { c.n.Add(1) }
 func (c *counted) Flush()                        {}
 
-// TestNoTurnAfterTheLast: when a node has ended, no goroutine can run another turn. Requests in progress got one answer
-// each, and there is no read lease.
+// TestNoTurnAfterTheLast: when a node has ended, no goroutine can run another turn. Requests in
+// progress got one answer each, and there is no read lease.
 func TestNoTurnAfterTheLast(t *testing.T) {
 	nodes := cluster(t, 2, testConfig)
 	nodes[1].kill(t) // the other one has no majority, and agrees on nothing
@@ -39,7 +39,8 @@ func TestNoTurnAfterTheLast(t *testing.T) {
 	assert.Equal(t, int64(0), l.node.lease.Load())
 }
 
-// TestLongDeletionLeavesTheTurn deletes a directory that takes milliseconds. The goroutine that has brought the deletion does not apply it.
+// TestLongDeletionLeavesTheTurn deletes a directory that takes milliseconds. The goroutine that has
+// brought the deletion does not apply it.
 func TestLongDeletionLeavesTheTurn(t *testing.T) {
 	const files = maxQuickCost/store.EntryWeight + 1
 	n := start(t, testConfig())
@@ -53,6 +54,7 @@ func TestLongDeletionLeavesTheTurn(t *testing.T) {
 		_, err := c.Commit(t.Context(), txn)
 		assert.Equal(t, nil, err)
 	}
+
 	pauseLoops(t, n)
 	mutation, err := store.EncodeTxn([]store.Step{{Kind: store.DelRange, Path: "/dir", Rev: store.Clobber}})
 	assert.Equal(t, nil, err)

@@ -9,8 +9,8 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// A survivor keeps its tree, which may be the last copy, though another cluster is ahead. That one has the same name,
-// and was started at the address of a dead member, with an old tree or none.
+// A survivor keeps its tree, which may be the last copy, though another cluster is ahead. That one
+// has the same name, and was started at the address of a dead member, with an old tree or none.
 func TestSurvivorKeepsItsTree(t *testing.T) {
 	for what, restore := range map[string]*Restore{"empty": nil, "restored": {Rev: 1e15, Files: saved("/a")}} {
 		t.Run(what, func(t *testing.T) {
@@ -32,10 +32,12 @@ func survivorKeepsItsTree(t *testing.T, restore *Restore) {
 	cfg.Addr, cfg.Restore = addr, restore
 	other := start(t, cfg)
 	c := other.dial(t)
+
 	for i := 0; i == 0 || other.Store.View().Applied() <= survivor.Store.View().Applied(); i++ {
 		_, err := c.Set(t.Context(), "/n", client.Clobber, []byte(strconv.Itoa(i)))
 		assert.Equal(t, nil, err)
 	}
+
 	until(t, "it has asked there", func() bool { // which it does not while it takes the link for one that lives
 		survivor.node.reattach(t.Context())
 		return survivor.logs.count("it is of another cluster") == 1

@@ -12,7 +12,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A node that ends refuses all writes. While recovery is on, it still takes the reports for which it waits.
+// A node that ends refuses all writes. While recovery is on, it still takes the reports for which
+// it waits.
 func TestRefuseClients(t *testing.T) {
 	r := start(t, testConfig())
 	write := func(path, value string) error {

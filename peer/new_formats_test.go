@@ -24,8 +24,8 @@ func upgradedConfig(attach ...string) Config {
 	return cfg
 }
 
-// The first writes that need a new format wait until the cluster uses it. A cluster that needs none can go back to the
-// release before.
+// The first writes that need a new format wait until the cluster uses it. A cluster that needs none
+// can go back to the release before.
 func TestFirstNewNames(t *testing.T) {
 	nodes := cluster(t, 3, upgradedConfig)
 	_, err := nodes[0].dial(t).Set(t.Context(), "/plain", client.Clobber, nil)
@@ -42,6 +42,7 @@ func TestFirstNewNames(t *testing.T) {
 			}
 		})
 	}
+
 	writers.Wait()
 	for _, r := range nodes {
 		until(t, "all nodes have the files", func() bool {
@@ -53,15 +54,18 @@ func TestFirstNewNames(t *testing.T) {
 	assert.Equal(t, "/größe", late.file("/größe"))
 }
 
-// While a node does not know a new format, the error names it. Clients cannot write the format themselves.
+// While a node does not know a new format, the error names it. Clients cannot write the format
+// themselves.
 func TestOldNodesAreNamed(t *testing.T) {
 	nodes := cluster(t, 2, upgradedConfig)
 	const oldAddr = "127.0.0.1:9"
 	c, old := nodes[0].dial(t), handshake.NewID() // it registers as an older release does
-	register := new(client.Txn).Set(ctl.NodeFile(old, ctl.Addr), client.Missing, []byte(oldAddr)).Set(ctl.NodeFile(old, ctl.Version), client.Missing, []byte("1"))
+	register := new(client.Txn).Set(ctl.NodeFile(old, ctl.Addr), client.Missing,
+		[]byte(oldAddr)).Set(ctl.NodeFile(old, ctl.Version), client.Missing, []byte("1"))
 	_, err := c.Commit(t.Context(), register)
 	assert.Equal(t, nil, err)
 	many := new(client.Txn)
+
 	for i := range store.MaxSteps + 1 {
 		many.Set(fmt.Sprint("/many/", i), client.Clobber, nil)
 	}
@@ -69,13 +73,23 @@ func TestOldNodesAreNamed(t *testing.T) {
 	_, large := c.Set(t.Context(), "/large", client.Clobber, make([]byte, store.MaxValue+1))
 	_, long := c.Commit(t.Context(), many)
 	for _, err := range []error{name, large, long} {
-		assert.T(t, err != nil && strings.Contains(err.Error(), "too old") && strings.Contains(err.Error(), oldAddr), err)
+		assert.T(t, err != nil && strings.Contains(err.Error(), "too old") &&
+			strings.Contains(err.Error(), oldAddr), err)
 	}
-	for text, why := range map[string]string{"1": "too old", "2": "too old", "3": "the members write", "0 next 1": "the members write", "": "the members write"} {
+
+	for text, why := range map[string]string{
+		"1":        "too old",
+		"2":        "too old",
+		"3":        "the members write",
+		"0 next 1": "the members write",
+		"":         "the members write",
+	} {
 		_, err := c.Set(t.Context(), ctl.Format, client.Clobber, []byte(text))
 		assert.T(t, err != nil && strings.Contains(err.Error(), why), text, err)
 	}
-	_, err = c.Commit(t.Context(), new(client.Txn).Del(ctl.NodeFile(old, ctl.Addr), client.Clobber).Del(ctl.NodeFile(old, ctl.Version), client.Clobber))
+
+	_, err = c.Commit(t.Context(), new(client.Txn).Del(ctl.NodeFile(old, ctl.Addr),
+		client.Clobber).Del(ctl.NodeFile(old, ctl.Version), client.Clobber))
 	assert.Equal(t, nil, err)
 	_, err = c.Set(t.Context(), ctl.Format, client.Clobber, []byte("1"))
 	assert.Equal(t, nil, err)

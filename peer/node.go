@@ -54,14 +54,15 @@ type node struct {
 	users        rights.Users
 }
 
-// newNode makes a node and its loop, which begin with a tree. Each part is complete before another one gets it. Only the loop
-// is allocated first, because the executor runs it and it uses all other parts. No part works before daemon.serve starts
-// its goroutine.
+// newNode makes a node and its loop, which begin with a tree. Each part is complete before another
+// one gets it. Only the loop is allocated first, because the executor runs it and it uses all other
+// parts. No part works before daemon.serve starts its goroutine.
 func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *snapshot.State) (*node, *loop, error) {
 	machine, err := newMachine(cfg, me, start.Consensus)
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot begin: %w", err)
 	}
+
 	l := new(loop)
 	exec := newExecutor(l.runOnce)
 	ticks := time.NewTimer(0) // the first tick
@@ -73,9 +74,22 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 	if setTick == nil {
 		setTick = func(d time.Duration) { ticks.Reset(d) }
 	}
+
 	now := testnet.Clock(ctx, monotonicNow)
-	n := &node{cfg: cfg, me: me, now: now, firstCommit: start.FirstCommit, st: start.Store, inbox: newInbox(exec), exec: exec, pollers: pollers,
-		remoteErrors: handshake.LimitedLog{To: cfg.Log}, links: handshake.LimitedLog{To: cfg.Log}, copies: snapshot.NewCopies(now)}
+	n := &node{
+		cfg:          cfg,
+		me:           me,
+		now:          now,
+		firstCommit:  start.FirstCommit,
+		st:           start.Store,
+		inbox:        newInbox(exec),
+		exec:         exec,
+		pollers:      pollers,
+		remoteErrors: handshake.LimitedLog{To: cfg.Log},
+		links:        handshake.LimitedLog{To: cfg.Log},
+		copies:       snapshot.NewCopies(now),
+	}
+
 	n.durable = durable.New(n.st, recovery.DurableNow)
 	n.durable.Awaited = n.awaitNews
 	n.life.init(ctx)
@@ -84,19 +98,45 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 	me.Offer = n.offerTree
 	changed := make(chan struct{}, 1)
 	n.members = membership.New(membership.Config{
-		Node: n, Me: me, Store: n.st, Log: cfg.Log, Now: now, Changed: changed, Copies: n.copies,
-		Version: cfg.Version, Timeout: cfg.Timeout, Pulse: cfg.Pulse, Drain: cfg.Drain, MaxBytes: cfg.MaxBytes, MaxBytesFits: cfg.MaxBytesFits, FastWrites: cfg.FastWrites,
-		Returns: cfg.usesSeeds(),
+		Node:         n,
+		Me:           me,
+		Store:        n.st,
+		Log:          cfg.Log,
+		Now:          now,
+		Changed:      changed,
+		Copies:       n.copies,
+		Version:      cfg.Version,
+		Timeout:      cfg.Timeout,
+		Pulse:        cfg.Pulse,
+		Drain:        cfg.Drain,
+		MaxBytes:     cfg.MaxBytes,
+		MaxBytesFits: cfg.MaxBytesFits,
+		FastWrites:   cfg.FastWrites,
+		Returns:      cfg.usesSeeds(),
 	})
-	*l = loop{cfg: cfg, me: me, node: n, inbox: n.inbox, exec: exec, st: n.st, machine: machine, ticks: ticks, setTick: setTick,
-		applier: applier{st: n.st, changed: changed, durable: n.durable, users: &n.users, log: cfg.Log}, clients: newClients(cfg, n.st, &n.counts), remotes: make(map[consensus.ID]*remote)}
+
+	*l = loop{
+		cfg:     cfg,
+		me:      me,
+		node:    n,
+		inbox:   n.inbox,
+		exec:    exec,
+		st:      n.st,
+		machine: machine,
+		ticks:   ticks,
+		setTick: setTick,
+		applier: applier{st: n.st, changed: changed, durable: n.durable, users: &n.users, log: cfg.Log},
+		clients: newClients(cfg, n.st, &n.counts),
+		remotes: make(map[consensus.ID]*remote),
+	}
 	l.applier.readMembers()
 	l.applier.changeUsers(nil, func() {})
 	return n, l, nil
 }
 
-// newPollers makes as many pollers as keep the machine busy beside the loop and the streams, or none if connections
-// cannot be polled. setTick sets the timer of the first one, which runs a turn; it is nil if there is none.
+// newPollers makes as many pollers as keep the machine busy beside the loop and the streams, or
+// none if connections cannot be polled. setTick sets the timer of the first one, which runs a turn;
+// it is nil if there is none.
 func newPollers(exec *executor, cfg *Config) (ps []*proto.Poller, setTick func(time.Duration)) {
 	for range max(1, runtime.GOMAXPROCS(0)/2) {
 		p, err := proto.NewPoller(exec.pollDone)
@@ -108,6 +148,7 @@ func newPollers(exec *executor, cfg *Config) (ps []*proto.Poller, setTick func(t
 		}
 		ps = append(ps, p)
 	}
+
 	if len(ps) == 0 {
 		return nil, nil
 	}
@@ -124,8 +165,9 @@ func (n *node) ID() string { return n.me.ID }
 // Propose adds the writes that pass all gates to the inbox. Hurry has to follow.
 func (n *node) Propose(ps []server.Proposal) { n.passGates(gateRights, ps) }
 
-// Read answers r at once if there is a read lease. Otherwise it asks the loop for a read point, and Hurry has to
-// follow. It takes the time after the read has arrived, and the store is read after the lease was checked.
+// Read answers r at once if there is a read lease. Otherwise it asks the loop for a read point, and
+// Hurry has to follow. It takes the time after the read has arrived, and the store is read after
+// the lease was checked.
 func (n *node) Read(r server.Reader) {
 	now := n.now()
 	sampled := now%readsSampled == 0 // the last digits of the nanoseconds are random enough
@@ -140,6 +182,7 @@ func (n *node) Read(r server.Reader) {
 		}
 		return
 	}
+
 	if sampled {
 		r = &timedReader{r, now, n.now, &n.counts.Reads}
 	}
@@ -167,6 +210,7 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 		return
 	}
 	defer n.life.routines.Done()
+
 	stop := context.AfterFunc(n.life.ctx, func() { conn.Close() })
 	defer stop()
 	hello, err := handshake.Answer(conn, req, n.me)
@@ -183,6 +227,7 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 		n.remoteErrors.Warn("refused a peer", "from", conn.RemoteAddr(), "err", err)
 		return
 	}
+
 	known()
 	conn.SetMaxFrame(proto.MaxFrame) // until now it had the limit for unknown connections
 	conn.SetTraffic(&n.counts.Nodes)
@@ -209,9 +254,12 @@ func (n *node) dialNode(id consensus.ID, addr string) {
 			n.giveUpIfContinued(addr)
 		}
 		if errors.Is(err, handshake.ErrOtherCluster) { // the node never votes in this one
-			n.inbox.call(func(l *loop) { l.noteReplaced(id, &proto.Hello{Id: id, Journal: recovery.JournalOf(l.st.View(), id)}) })
+			n.inbox.call(func(l *loop) {
+				l.noteReplaced(id, &proto.Hello{Id: id, Journal: recovery.JournalOf(l.st.View(), id)})
+			})
 			n.giveUpIfContinued(addr)
 		}
+
 		if err != nil {
 			if errors.Is(err, handshake.ErrRefused) {
 				n.remoteErrors.Warn("cannot link", "node", id, "addr", addr, "err", err)
@@ -222,6 +270,7 @@ func (n *node) dialNode(id consensus.ID, addr string) {
 			return
 		}
 		defer conn.Close()
+
 		stop := context.AfterFunc(n.life.ctx, func() { conn.Close() })
 		defer stop()
 		conn.SetTraffic(&n.counts.Nodes)

@@ -59,6 +59,7 @@ func TestQuiet(t *testing.T) {
 		cfg.Pulse = time.Hour
 		return cfg
 	}
+
 	nodes := cluster(t, 3, quiet)
 	rev := func() int64 { return nodes[0].Store.View().Rev() }
 	before := int64(0)
@@ -77,6 +78,7 @@ func TestThreeNodes(t *testing.T) {
 	for _, r := range nodes {
 		clients = append(clients, r.dial(t))
 	}
+
 	for i, c := range clients {
 		path := "/from/" + strconv.Itoa(i)
 		rev, err := c.Set(t.Context(), path, client.Missing, []byte{byte(i)})
@@ -88,6 +90,7 @@ func TestThreeNodes(t *testing.T) {
 			assert.Equal(t, rev, at)
 		}
 	}
+
 	for _, c := range clients {
 		c.Close()
 	}
@@ -116,6 +119,7 @@ func TestSpare(t *testing.T) {
 		assert.Equal(t, rev, at)
 		assert.Equal(t, []byte{byte(i), 1}, value)
 	}
+
 	_, err := c.Set(t.Context(), "/x", client.Missing, nil)
 	assert.T(t, errors.Is(err, client.ErrRevMismatch))
 	assert.Equal(t, 3, len(spare.members()))
@@ -131,10 +135,12 @@ func TestAttachAfterTrim(t *testing.T) {
 	large := make([]byte, store.LargestValue)
 	_, err := c.Set(t.Context(), "/large", client.Missing, large)
 	assert.Equal(t, nil, err)
+
 	for i := range 3000 { // more than consensus keeps for those who are behind
 		_, err := c.Set(t.Context(), "/f/"+strconv.Itoa(i%700), client.Clobber, []byte(strconv.Itoa(i)))
 		assert.Equal(t, nil, err)
 	}
+
 	second := start(t, testConfig(first.Started.Addr))
 	d := second.dial(t)
 	for i := 2300; i < 3000; i++ {
@@ -142,6 +148,7 @@ func TestAttachAfterTrim(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, strconv.Itoa(i), string(value))
 	}
+
 	value, _, err := d.Get(t.Context(), "/large")
 	assert.Equal(t, nil, err)
 	assert.Equal(t, len(large), len(value))

@@ -23,8 +23,8 @@ func TestOriginInNewCluster(t *testing.T) {
 	assert.T(t, !by.Time.Before(began) && !by.Time.After(time.Now()), by)
 }
 
-// In a cluster with the tree of an older release, changes have a time and an author as soon as the tree has format 1. All nodes
-// keep them, also one that copies the tree later.
+// In a cluster with the tree of an older release, changes have a time and an author as soon as the
+// tree has format 1. All nodes keep them, also one that copies the tree later.
 func TestOriginOfChanges(t *testing.T) {
 	first := start(t, upgradedConfig())
 	c := first.dial(t)

@@ -15,13 +15,15 @@ import (
 
 // Three gates park writes until an event of the cluster: gateFormat, gateMembers and gateLocks.
 
-// maxParkedWrites limits the writes that wait for one event of the cluster, and maxParkedBytes their bytes.
+// maxParkedWrites limits the writes that wait for one event of the cluster, and maxParkedBytes
+// their bytes.
 const (
 	maxParkedWrites = maxWaiting
 	maxParkedBytes  = maxWaitingBytes / 4
 )
 
-// parkedWrites has the writes that one gate has parked. Its methods may be called from any goroutine.
+// parkedWrites has the writes that one gate has parked. Its methods may be called from any
+// goroutine.
 type parkedWrites struct {
 	mu      sync.Mutex
 	waiting []server.Proposal
@@ -29,7 +31,8 @@ type parkedWrites struct {
 	ended   bool // no further write is parked
 }
 
-// park takes a write, and returns false if there is no room, or after end. first reports whether no other write waits.
+// park takes a write, and returns false if there is no room, or after end. first reports whether no
+// other write waits.
 func (w *parkedWrites) park(p server.Proposal) (first, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -57,7 +60,8 @@ func (w *parkedWrites) end() (waiting []server.Proposal) {
 	return w.takeAll()
 }
 
-// The first write that needs a new format of mutations waits until the cluster uses that: see membership/format.go.
+// The first write that needs a new format of mutations waits until the cluster uses that: see
+// membership/format.go.
 
 // awaitFormat parks a write that needs a higher format than the tree has.
 func (n *node) awaitFormat(p *server.Proposal) error {
@@ -65,10 +69,12 @@ func (n *node) awaitFormat(p *server.Proposal) error {
 	if now >= store.Format {
 		return nil
 	}
+
 	format := formatFor(p.Mutation)
 	if format <= now {
 		return nil
 	}
+
 	first, ok := n.numbered.park(*p)
 	if !ok {
 		return server.ErrReadonly
@@ -79,8 +85,8 @@ func (n *node) awaitFormat(p *server.Proposal) error {
 	return errParked
 }
 
-// formatFor returns the format that the tree needs before a mutation is proposed: that of the mutation, or a higher one because of what a
-// file means.
+// formatFor returns the format that the tree needs before a mutation is proposed: that of the
+// mutation, or a higher one because of what a file means.
 func formatFor(mutation []byte) int {
 	format := store.FormatOf(mutation)
 	_ = store.CheckSets(mutation, func(path string, value []byte) error { // gateValues has found the errors
@@ -90,9 +96,10 @@ func formatFor(mutation []byte) int {
 	return format
 }
 
-// formatOfFile returns the first format whose nodes know what a file means. Older nodes can apply the lifetime of a file, but would never
-// delete that file. They would show the files of users to all readers. Those of format 1 know users, but no groups: members of a group could
-// do nothing there.
+// formatOfFile returns the first format whose nodes know what a file means. Older nodes can apply
+// the lifetime of a file, but would never delete that file. They would show the files of users to
+// all readers. Those of format 1 know users, but no groups: members of a group could do nothing
+// there.
 func formatOfFile(path string, value []byte) int {
 	if !ctl.Contains(path) {
 		return 0
@@ -111,8 +118,8 @@ func formatOfFile(path string, value []byte) int {
 	return 0
 }
 
-// raiseFormat makes the cluster use a format, and then passes on the writes that wait. If it cannot, it completes those that need this
-// format, with the reason.
+// raiseFormat makes the cluster use a format, and then passes on the writes that wait. If it
+// cannot, it completes those that need this format, with the reason.
 func (n *node) raiseFormat(format int) {
 	err := n.members.RaiseFormat(n.life.serving, format)
 	ps := n.numbered.takeAll()
@@ -133,8 +140,8 @@ func (n *node) raiseFormat(format int) {
 	n.Hurry()
 }
 
-// takeMemberChange carries out a write that changes the members while recovery is on. That happens in a goroutine, because the change may have to
-// wait for the journals.
+// takeMemberChange carries out a write that changes the members while recovery is on. That happens
+// in a goroutine, because the change may have to wait for the journals.
 func (n *node) takeMemberChange(p *server.Proposal) error {
 	if !n.members.IsGuarded(p.Mutation) {
 		return nil
@@ -153,8 +160,9 @@ func (n *node) takeMemberChange(p *server.Proposal) error {
 	return errParked
 }
 
-// changeMembers carries out one change of the members. gateRights has allowed it. It can take seconds, and the rights of the
-// client can end meanwhile. So each attempt begins with the check of the user's file, as all writes of users do.
+// changeMembers carries out one change of the members. gateRights has allowed it. It can take
+// seconds, and the rights of the client can end meanwhile. So each attempt begins with the check of
+// the user's file, as all writes of users do.
 func (n *node) changeMembers(p *server.Proposal) (rev int64, err error) {
 	if err := guardWrite(p); err != nil {
 		return 0, err
@@ -173,9 +181,10 @@ func (n *node) changeMembers(p *server.Proposal) (rev int64, err error) {
 	}
 }
 
-// A cluster that was recovered from the fast mode, or that had nodes of an older release, may lack the file of a lock that was taken
-// last, while its holder still believes in the lock. So no new ephemeral file is created until the lease of all such holders has passed.
-// The node that takes such a write parks it, so that clients of all releases only wait longer.
+// A cluster that was recovered from the fast mode, or that had nodes of an older release, may lack
+// the file of a lock that was taken last, while its holder still believes in the lock. So no new
+// ephemeral file is created until the lease of all such holders has passed. The node that takes
+// such a write parks it, so that clients of all releases only wait longer.
 
 // awaitGrants parks a write that creates an ephemeral file while the cluster grants no locks.
 func (n *node) awaitGrants(p *server.Proposal) error {
@@ -186,6 +195,7 @@ func (n *node) awaitGrants(p *server.Proposal) error {
 	if recovery.MayGrant(v) || !createsEphemeral(v, p.Mutation) {
 		return nil
 	}
+
 	switch _, ok := n.grants.park(*p); {
 	case ok:
 		return errParked
@@ -195,8 +205,8 @@ func (n *node) awaitGrants(p *server.Proposal) error {
 	return server.ErrReadonly
 }
 
-// createsEphemeral reports whether a mutation creates a file that ends with a session: one with a link, or a lock as clients
-// made it in 2011.
+// createsEphemeral reports whether a mutation creates a file that ends with a session: one with a
+// link, or a lock as clients made it in 2011.
 func createsEphemeral(v store.View, mutation []byte) bool {
 	steps, err := store.DecodeSteps(mutation)
 	return err == nil && slices.ContainsFunc(steps, func(s store.Step) bool {
@@ -217,8 +227,8 @@ func isOldLock(v store.View, s *store.Step) bool {
 	return rev > 0
 }
 
-// releaseGrants passes on the parked writes as soon as the cluster grants locks. It refuses them when the node begins
-// to leave, so that their clients try another one.
+// releaseGrants passes on the parked writes as soon as the cluster grants locks. It refuses them
+// when the node begins to leave, so that their clients try another one.
 func (n *node) releaseGrants(context.Context) {
 	ctx := n.life.serving
 	n.awaitTree(ctx, ctl.Recovery+"/*", func() bool { return recovery.MayGrant(n.st.View()) })

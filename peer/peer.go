@@ -23,23 +23,27 @@ import (
 // drainTimeout limits the wait for the connections of clients at the end.
 const drainTimeout = 500 * time.Millisecond
 
-// Run runs a node. It listens, starts a cluster or attaches to one, and serves until ctx ends. It returns nil when all
-// of its goroutines have ended. An error says in one line why the node could not start, or could not continue.
+// Run runs a node. It listens, starts a cluster or attaches to one, and serves until ctx ends. It
+// returns nil when all of its goroutines have ended. An error says in one line why the node could
+// not start, or could not continue.
 func Run(ctx context.Context, cfg Config) error {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return err
 	}
+
 	p, err := openPort(ctx, &cfg)
 	if err != nil {
 		return err
 	}
 	defer p.close()
+
 	if cfg.Private != nil {
 		private := proto.NewHandoffListener(cfg.Private)
 		defer private.Close()
 		cfg.Private = private
 	}
+
 	claim := new(journal.Claim)
 	defer claim.Release()
 	var memory *store.Store // the tree of the node that gave up
@@ -54,6 +58,7 @@ func Run(ctx context.Context, cfg Config) error {
 		if err != nil {
 			return err
 		}
+
 		if err = d.serve(ctx); !errors.Is(err, errGivenUp) {
 			return err
 		}
@@ -66,8 +71,8 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 }
 
-// nextPause returns how long to wait before the next node looks for the cluster. It is 0 after a node that lived for long, and
-// doubles while nodes give up at once, since each copies the tree.
+// nextPause returns how long to wait before the next node looks for the cluster. It is 0 after a
+// node that lived for long, and doubles while nodes give up at once, since each copies the tree.
 func nextPause(before, lived time.Duration) time.Duration {
 	if lived >= shortLife {
 		return 0
@@ -96,8 +101,8 @@ type daemon struct {
 	ending     bool // it may not be called any more
 }
 
-// openDaemon returns a daemon that has its tree, from source. Its goroutines do not run yet. cfg has its defaults. After an
-// error the port is closed.
+// openDaemon returns a daemon that has its tree, from source. Its goroutines do not run yet. cfg
+// has its defaults. After an error the port is closed.
 func openDaemon(ctx context.Context, cfg Config, at *portLease, source *bootstrap.Config) (d *daemon, err error) {
 	l := net.Listener(at)
 	defer func() {
@@ -105,8 +110,17 @@ func openDaemon(ctx context.Context, cfg Config, at *portLease, source *bootstra
 			l.Close()
 		}
 	}()
-	me := &handshake.Identity{ID: handshake.NewID(), Cluster: cfg.Cluster, Alpha: cfg.Alpha, Addr: dialableAddr(&cfg, l.Addr()),
-		Release: cfg.Version, Secrets: cfg.Secrets, Keys: cfg.Keys}
+
+	me := &handshake.Identity{
+		ID:      handshake.NewID(),
+		Cluster: cfg.Cluster,
+		Alpha:   cfg.Alpha,
+		Addr:    dialableAddr(&cfg, l.Addr()),
+		Release: cfg.Version,
+		Secrets: cfg.Secrets,
+		Keys:    cfg.Keys,
+	}
+
 	var handshakes handshakeLimit
 	if cfg.Keys != nil {
 		l = listenTLS(l, &cfg, &handshakes)
@@ -114,10 +128,12 @@ func openDaemon(ctx context.Context, cfg Config, at *portLease, source *bootstra
 	if cfg.usesSeeds() {
 		l = proto.NewHandoffListener(l)
 	}
+
 	d = &daemon{port: at, listener: l}
 	if d.start, err = bootstrap.FindTree(ctx, source, me, l); err != nil {
 		return nil, err
 	}
+
 	cfg.Attach = source.Attach
 	if err = cfg.checkCertificate(me.Addr); err != nil { // the address may have become known only now
 		return nil, err
@@ -125,9 +141,27 @@ func openDaemon(ctx context.Context, cfg Config, at *portLease, source *bootstra
 	if d.node, d.loop, err = newNode(ctx, &cfg, me, d.start); err != nil {
 		return nil, err
 	}
-	srv := server.Config{Node: d.node, Store: d.start.Store, Log: cfg.Log, Warn: d.node.remoteErrors.Warn, Peer: d.node.acceptPeer, Pollers: d.node.pollers,
-		Status: d.node.Status, Sync: d.node.CatchUp, Closed: d.node.reasonClosed, Journal: me.Journal, Secrets: cfg.Secrets, Users: &d.node.users, Counts: &d.node.counts,
-		Durable: d.node.durable, Saved: d.node.noteSaved, Feed: &d.node.feed, Past: past.New(d.start.Store, cfg.OldFiles)}
+
+	srv := server.Config{
+		Node:    d.node,
+		Store:   d.start.Store,
+		Log:     cfg.Log,
+		Warn:    d.node.remoteErrors.Warn,
+		Peer:    d.node.acceptPeer,
+		Pollers: d.node.pollers,
+		Status:  d.node.Status,
+		Sync:    d.node.CatchUp,
+		Closed:  d.node.reasonClosed,
+		Journal: me.Journal,
+		Secrets: cfg.Secrets,
+		Users:   &d.node.users,
+		Counts:  &d.node.counts,
+		Durable: d.node.durable,
+		Saved:   d.node.noteSaved,
+		Feed:    &d.node.feed,
+		Past:    past.New(d.start.Store, cfg.OldFiles),
+	}
+
 	d.past = srv.Past
 	cfg.limitConns(&srv)
 	d.server, err = server.New(srv)
@@ -135,8 +169,8 @@ func openDaemon(ctx context.Context, cfg Config, at *portLease, source *bootstra
 	return d, err
 }
 
-// dialableAddr returns the address at which others reach a node: the advertised one, or the configured one. Port 0 stands for the port
-// that the listener got.
+// dialableAddr returns the address at which others reach a node: the advertised one, or the
+// configured one. Port 0 stands for the port that the listener got.
 func dialableAddr(cfg *Config, got net.Addr) string {
 	asked := cmp.Or(cfg.Advertise, cfg.Addr)
 	host, advertised, _ := net.SplitHostPort(asked) // validated
@@ -160,13 +194,17 @@ func (d *daemon) serve(ctx context.Context) error {
 	} else {
 		d.announceReady()
 	}
+
 	parts.Go(func() { d.loop.run(n.life.ctx) })
 	parts.Go(func() { n.members.Run(n.life.ctx, n.life.serving) })
 	keeper := &sessions.Keeper{Node: n, Store: n.st, Log: n.cfg.Log, Now: n.now}
-	for _, upkeep := range []func(context.Context){n.members.RemoveDeadNodes, n.members.LogSlowMembers, n.reattachWhenLost, n.warnBadQuotas, n.keepAnnouncing, n.giveUpWithoutCommit, n.releaseGrants,
-		n.onceServing(keeper.Expire), n.onceServing(keeper.ExpireFiles), n.onceServing(keeper.CleanUp), n.onceServing(keeper.TidyLeases), keeper.WarnBadTime, n.recovery.Run} {
+	for _, upkeep := range []func(context.Context){n.members.RemoveDeadNodes, n.members.LogSlowMembers,
+		n.reattachWhenLost, n.warnBadQuotas, n.keepAnnouncing, n.giveUpWithoutCommit, n.releaseGrants,
+		n.onceServing(keeper.Expire), n.onceServing(keeper.ExpireFiles), n.onceServing(keeper.CleanUp),
+		n.onceServing(keeper.TidyLeases), keeper.WarnBadTime, n.recovery.Run} {
 		parts.Go(func() { upkeep(n.life.ctx) })
 	}
+
 	for _, p := range n.pollers {
 		parts.Go(p.Run)
 	}
@@ -179,6 +217,7 @@ func (d *daemon) serve(ctx context.Context) error {
 			}
 		})
 	}
+
 	var err error
 	select {
 	case <-ctx.Done():
@@ -213,12 +252,23 @@ func (d *daemon) announceReady() {
 	if d.ending {
 		return
 	}
+
 	d.announced = true
 	n := d.node
 	if n.cfg.Ready != nil {
-		n.cfg.Ready(Started{ID: n.me.ID, Cluster: n.me.Cluster, Addr: n.me.Addr, Store: n.st, Local: &Local{n, d.server}, Past: d.past, Counts: &n.counts,
-			Bulk: d.server.Bulk(), Joined: n.members.Joined()})
+		n.cfg.Ready(Started{
+			ID:      n.me.ID,
+			Cluster: n.me.Cluster,
+			Addr:    n.me.Addr,
+			Store:   n.st,
+			Local:   &Local{n, d.server},
+			Past:    d.past,
+			Counts:  &n.counts,
+			Bulk:    d.server.Bulk(),
+			Joined:  n.members.Joined(),
+		})
 	}
+
 	if d.start.From != "" {
 		n.cfg.Log.Info("attached", "to", d.start.From, "rev", d.start.Consensus.Applied)
 	}
@@ -227,7 +277,8 @@ func (d *daemon) announceReady() {
 	}
 }
 
-// moveTime is how long clients have to move to other nodes, and again after the node refuses writes.
+// moveTime is how long clients have to move to other nodes, and again after the node refuses
+// writes.
 const moveTime = 500 * time.Millisecond
 
 // leave hands over this node's slot, and then its clients.
@@ -236,8 +287,9 @@ func (d *daemon) leave() {
 	d.node.members.Leave(d.node.life.ctx, d.moveClients)
 }
 
-// moveClients waits until clients have moved to other nodes. Clients of this release do so when the node is no longer
-// registered. Others do when it refuses a write, which they may repeat. No client loses an answer.
+// moveClients waits until clients have moved to other nodes. Clients of this release do so when the
+// node is no longer registered. Others do when it refuses a write, which they may repeat. No client
+// loses an answer.
 func (d *daemon) moveClients(ctx context.Context) {
 	for range 2 {
 		moving, cancel := context.WithTimeout(ctx, moveTime)

@@ -17,8 +17,9 @@ import (
 	"github.com/ha/doozer/server"
 )
 
-// port is the address at which a node listens. A node that gives up its cluster leaves it open for the node that Run
-// starts next, so no client finds the address closed, and no other program takes it.
+// port is the address at which a node listens. A node that gives up its cluster leaves it open for
+// the node that Run starts next, so no client finds the address closed, and no other program takes
+// it.
 type port struct {
 	listener net.Listener
 	handoff  *proto.HandoffListener // of the same listener; nil: only one node uses the port
@@ -47,7 +48,8 @@ func (p *port) lease(ctx context.Context) *portLease {
 	return l
 }
 
-// portLease is a port in the hands of one node. To close it closes the port, unless keepOpen was called.
+// portLease is a port in the hands of one node. To close it closes the port, unless keepOpen was
+// called.
 type portLease struct {
 	net.Listener
 	handoff *proto.HandoffListener
@@ -83,8 +85,8 @@ func (l *portLease) Close() error {
 	return l.Listener.Close()
 }
 
-// checkCertificate returns an error if the node's certificate is not valid for addr, at which other nodes dial it. It
-// accepts an address that is not known yet.
+// checkCertificate returns an error if the node's certificate is not valid for addr, at which other
+// nodes dial it. It accepts an address that is not known yet.
 func (cfg *Config) checkCertificate(addr string) error {
 	host, _, err := net.SplitHostPort(addr)
 	if cfg.Keys == nil || err != nil || hostport.IsWildcard(host) {
@@ -93,8 +95,9 @@ func (cfg *Config) checkCertificate(addr string) error {
 	return cfg.Keys.At(host)
 }
 
-// handshakeLimit is how many connections may be in a TLS handshake. The server starts when the node has a tree. Until
-// then the limit is fixed. Afterwards it is the number of connections that clients leave free.
+// handshakeLimit is how many connections may be in a TLS handshake. The server starts when the node
+// has a tree. Until then the limit is fixed. Afterwards it is the number of connections that
+// clients leave free.
 type handshakeLimit struct{ srv atomic.Pointer[server.Server] }
 
 // use ends the fixed limit.
@@ -120,28 +123,28 @@ func listenTLS(l net.Listener, cfg *Config, limit *handshakeLimit) net.Listener 
 	})
 }
 
-// maxStrangers is how many connections may be open, beyond the limit for clients, before it is known whether a client
-// or a node opened them.
+// maxStrangers is how many connections may be open, beyond the limit for clients, before it is
+// known whether a client or a node opened them.
 const maxStrangers = 1024
 
-// Files that clients must leave free, however few the process may open. A client that cannot connect uses another node.
-// A member that cannot connect is lost to the cluster.
+// Files that clients must leave free, however few the process may open. A client that cannot
+// connect uses another node. A member that cannot connect is lost to the cluster.
 const (
 	ownFiles  = 20 // standard streams, pollers, listeners, and files that are read again, such as certificates
 	peerFiles = 12 // links to nodes, new ones before the old ones have ended, and snapshots
 	hostFiles = 17 // clients from this machine beyond the limit, and one more connection that is about to be closed
 )
 
-// connLimits limits clients and unknown connections for a process that may open this number of files. Clients get at
-// most three quarters of them, and unknown connections a sixteenth. The rest is for other nodes, the web page, and
-// snapshots.
+// connLimits limits clients and unknown connections for a process that may open this number of
+// files. Clients get at most three quarters of them, and unknown connections a sixteenth. The rest
+// is for other nodes, the web page, and snapshots.
 func connLimits(files, clients int) (most, strangers int) {
 	left := files - ownFiles - peerFiles - hostFiles - server.PageFiles(files)
 	return min(clients, max(1, min(files/4*3, left))), min(maxStrangers, max(1, files/16))
 }
 
-// limitConns sets the limits for connections in the server's configuration. It logs a warning if fewer clients are
-// possible than were configured.
+// limitConns sets the limits for connections in the server's configuration. It logs a warning if
+// fewer clients are possible than were configured.
 func (cfg *Config) limitConns(srv *server.Config) {
 	files := server.OpenFiles()
 	srv.MaxClients, srv.MaxStrangers = connLimits(files, cmp.Or(cfg.MaxClients, server.DefaultMaxClients))

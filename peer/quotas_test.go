@@ -34,7 +34,8 @@ func fill(t *testing.T, nodes []*running, dir string, size int) (made int64) {
 		for w := range 4 {
 			all.Go(func() {
 				for i := 0; ; i++ {
-					_, err := c.Set(t.Context(), fmt.Sprintf("%s/%d-%d-%d", dir, n, w, i), client.Missing, make([]byte, size))
+					_, err := c.Set(t.Context(), fmt.Sprintf("%s/%d-%d-%d", dir, n, w, i), client.Missing,
+						make([]byte, size))
 					if errors.Is(err, client.ErrQuota) {
 						return
 					}
@@ -51,8 +52,8 @@ func fill(t *testing.T, nodes []*running, dir string, size int) (made int64) {
 	return count.Load()
 }
 
-// Writers at three members and a follower fill the store. Then it only takes writes that do not make it larger, and
-// those of the cluster itself. It takes all writes again when there is room.
+// Writers at three members and a follower fill the store. Then it only takes writes that do not
+// make it larger, and those of the cluster itself. It takes all writes again when there is room.
 func TestFull(t *testing.T) {
 	nodes := cluster(t, 3, small)
 	nodes = append(nodes, start(t, small(nodes[0].Started.Addr)))
@@ -65,6 +66,7 @@ func TestFull(t *testing.T) {
 		under := int64(len(nodes)) * 4 * (size + 200) // the writes that all writers can have in progress
 		assert.T(t, used > 1<<20-400 && used < 1<<20+under, used)
 	}
+
 	for _, r := range nodes {
 		c := r.dial(t)
 		_, err := c.Set(t.Context(), "/f/0-0-0", client.Clobber, make([]byte, size))
@@ -84,6 +86,7 @@ func TestFull(t *testing.T) {
 		pulse := r.file(ctl.NodeFile(r.ID, ctl.Applied))
 		until(t, "a pulse", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Applied)) != pulse })
 	}
+
 	c := nodes[3].dial(t)
 	for f, err := range c.Walk(t.Context(), "/f/*") {
 		assert.Equal(t, nil, err)
@@ -93,7 +96,8 @@ func TestFull(t *testing.T) {
 	assert.T(t, again > made-16 && again < made+16, made, again)
 }
 
-// A directory's quota is that of the cluster, whatever each node's bound, and changes while it runs.
+// A directory's quota is that of the cluster, whatever each node's bound, and changes while it
+// runs.
 //
 // Promise: A write that is refused with "over quota" changes nothing. Deletions, and writes that
 // add nothing, are never refused for space.
@@ -104,6 +108,7 @@ func TestQuota(t *testing.T) {
 		_, err := c.Set(t.Context(), path, client.Clobber, []byte(value))
 		return err
 	}
+
 	quota := func(size string) {
 		t.Helper()
 		assert.Equal(t, nil, set("/ctl/quota/config", size))
@@ -112,6 +117,7 @@ func TestQuota(t *testing.T) {
 			until(t, "it is counted", func() bool { return len(r.Store.Quotas()) == 1 })
 		}
 	}
+
 	assert.Equal(t, nil, set("/config/before", "x"))
 	quota("20kB")
 	fill(t, nodes, "/config", 1000)
@@ -134,7 +140,8 @@ func TestQuota(t *testing.T) {
 	assert.Equal(t, nil, set("/config/newer", fill))
 }
 
-// Writes in progress count. So a single node admits nothing above a quota, however many writes come at once.
+// Writes in progress count. So a single node admits nothing above a quota, however many writes come
+// at once.
 func TestAdmission(t *testing.T) {
 	st, err := store.New(store.Config{MaxBytes: 10_000})
 	assert.Equal(t, nil, err)
@@ -147,6 +154,7 @@ func TestAdmission(t *testing.T) {
 		assert.Equal(t, nil, err)
 		open = append(open, charges)
 	}
+
 	_, err = a.admitWrite(m)
 	assert.T(t, errors.Is(err, store.ErrQuota), err)
 	a.release(open[0])
@@ -158,7 +166,8 @@ func TestAdmission(t *testing.T) {
 	assert.Equal(t, 0, len(a.pending))
 }
 
-// However many wait that there is no room for, a turn refuses so many only: others are to have theirs.
+// However many wait that there is no room for, a turn refuses so many only: others are to have
+// theirs.
 func TestRefusalsByTurns(t *testing.T) {
 	st, err := store.New(store.Config{MaxBytes: 1})
 	assert.Equal(t, nil, err)
@@ -169,6 +178,7 @@ func TestRefusalsByTurns(t *testing.T) {
 	for i := range 2 * maxOpen {
 		assert.T(t, c.queue.push(0, server.Proposal{Mutation: m, Tag: uint64(i), To: w}))
 	}
+
 	c.propose(0, nil, nil)
 	assert.Equal(t, maxOpen, c.queue.n)
 	assert.Equal(t, maxOpen, len(w))
@@ -180,7 +190,8 @@ func TestRefusalsByTurns(t *testing.T) {
 // maxBytes returns the bound by which a node judges writes.
 func maxBytes(r *running) int64 { return r.Store.Sizes().MaxBytes }
 
-// All nodes go by the member that has the least room, and released members, which announce nothing, do not matter.
+// All nodes go by the member that has the least room, and released members, which announce nothing,
+// do not matter.
 func TestSmallestMemberBoundsTheTree(t *testing.T) {
 	cfg := testConfig()
 	cfg.Members, cfg.MaxBytes, cfg.Pulse = 2, 3e6, 20*time.Millisecond

@@ -23,27 +23,29 @@ import (
 
 // How a node behaves in a cluster that can be recovered. Package recovery has the rules:
 //
-//   - It serves clients only when a majority of the journals has the tree of its cluster on disk (isServing).
+//   - It serves clients only when a majority of the journals has the tree of its cluster on disk
+//     (isServing).
 //   - It tells nodes without a tree what it knows (offerTree).
-//   - It gives up a cluster that can never agree on a change again (giveUpIfOver). Run then starts another node, which
-//     offers the old tree.
+//   - It gives up a cluster that can never agree on a change again (giveUpIfOver). Run then starts
+//     another node, which offers the old tree.
 
 // The reasons to give up a cluster. Each is an errGivenUp.
 var (
-	errGivenUp       = errors.New("gave up the cluster")
-	errNeverBegan    = fmt.Errorf("%w: it never began, and a majority of its members has ended", errGivenUp)
-	errMajorityGone  = fmt.Errorf("%w: a majority of its members has ended, and their memory is lost", errGivenUp)
-	errNoQuorum      = fmt.Errorf("%w: no majority of its members is heard, and enough journals are there to continue it without a loss", errGivenUp)
+	errGivenUp      = errors.New("gave up the cluster")
+	errNeverBegan   = fmt.Errorf("%w: it never began, and a majority of its members has ended", errGivenUp)
+	errMajorityGone = fmt.Errorf("%w: a majority of its members has ended, and their memory is lost", errGivenUp)
+	errNoQuorum     = fmt.Errorf("%w: no majority of its members is heard, and enough journals are there to continue it without a loss",
+		errGivenUp)
 	errContinued     = fmt.Errorf("%w: others have recovered it without this node", errGivenUp)
 	errNoFirstCommit = fmt.Errorf("%w: its members have agreed on nothing within %v", errGivenUp, firstCommitTime)
 )
 
-// firstCommitTime is how long the members of a recovered cluster have to agree on a first change. Otherwise too many of
-// them have ended since it was founded.
+// firstCommitTime is how long the members of a recovered cluster have to agree on a first change.
+// Otherwise too many of them have ended since it was founded.
 const firstCommitTime = 10 * time.Second
 
-// memory returns the tree that the next node of this process offers to others, or nil if this one is of a cluster that
-// never began.
+// memory returns the tree that the next node of this process offers to others, or nil if this one
+// is of a cluster that never began.
 func (n *node) memory() *store.Store {
 	if n.isFounding() && recovery.IsRecorded(n.st.View()) {
 		return nil
@@ -66,8 +68,8 @@ func (n *node) reasonClosed() string {
 	return why
 }
 
-// awaitServing waits until clients may see the tree. Meanwhile it calls waiting, if that is not nil, with the reason
-// whenever it changes. It returns false if ctx ended first.
+// awaitServing waits until clients may see the tree. Meanwhile it calls waiting, if that is not
+// nil, with the reason whenever it changes. It returns false if ctx ended first.
 func (n *node) awaitServing(ctx context.Context, waiting func(whom string)) bool {
 	reported := ""
 	return n.isServing() || n.awaitTree(ctx, ctl.Recovery+"/**", func() bool {
@@ -80,8 +82,9 @@ func (n *node) awaitServing(ctx context.Context, waiting func(whom string)) bool
 	})
 }
 
-// onceServing returns a function that runs upkeep as soon as clients may see the tree. Upkeep ends sessions whose lease has
-// passed. So the clients of a recovered cluster have a full lease to renew their sessions.
+// onceServing returns a function that runs upkeep as soon as clients may see the tree. Upkeep ends
+// sessions whose lease has passed. So the clients of a recovered cluster have a full lease to renew
+// their sessions.
 func (n *node) onceServing(upkeep func(context.Context)) func(context.Context) {
 	return func(ctx context.Context) {
 		if n.awaitServing(ctx, nil) {
@@ -90,8 +93,8 @@ func (n *node) onceServing(upkeep func(context.Context)) func(context.Context) {
 	}
 }
 
-// giveUpWithoutCommit ends this node if the members of a recovered cluster agree on nothing. Copies of the tree that
-// members take do not count, since they may last.
+// giveUpWithoutCommit ends this node if the members of a recovered cluster agree on nothing. Copies
+// of the tree that members take do not count, since they may last.
 func (n *node) giveUpWithoutCommit(ctx context.Context) {
 	for begun := n.now(); n.isFounding() && !recovery.IsRecorded(n.st.View()); {
 		if now := n.now(); now-max(begun, n.copies.Last(now)) >= int64(firstCommitTime) {
@@ -119,6 +122,7 @@ func (n *node) offerTree(asker *proto.Hello) *proto.Offer {
 		}
 		return l.hearsQuorum()
 	})
+
 	return &proto.Offer{
 		Quorum: quorum && !n.isFounding(), Member: member, Highest: v.Applied(),
 		State: handshake.EncodeState(recovery.StateOf(v)),
@@ -139,23 +143,26 @@ func (l *loop) isLinked(id consensus.ID) bool {
 	return id == l.me.ID || r != nil && r.link != nil
 }
 
-// lacksMajority reports whether too many members are gone for the cluster to agree on all changes. A change of the members
-// takes effect later, so there may be several sets of members, and each needs a majority.
+// lacksMajority reports whether too many members are gone for the cluster to agree on all changes.
+// A change of the members takes effect later, so there may be several sets of members, and each
+// needs a majority.
 func (l *loop) lacksMajority(gone func(consensus.ID) bool) bool {
 	return slices.ContainsFunc(l.machine.Configs(), func(ms consensus.Membership) bool {
 		return bootstrap.MajorityGone(ms.Members, gone)
 	})
 }
 
-// noteReplaced notes that another node answers at the address of id, so that node has ended. other is the hello of the other node.
+// noteReplaced notes that another node answers at the address of id, so that node has ended. other
+// is the hello of the other node.
 func (l *loop) noteReplaced(id consensus.ID, other *proto.Hello) {
 	l.remoteOf(id).replaced = true
 	l.noteFree(other)
 	l.giveUpIfOver()
 }
 
-// noteFree notes a node that has no tree, or that of another cluster. A journal belongs to one process at a time. So a member that had
-// the same journal has ended, also if the other node has another address.
+// noteFree notes a node that has no tree, or that of another cluster. A journal belongs to one
+// process at a time. So a member that had the same journal has ended, also if the other node has
+// another address.
 func (l *loop) noteFree(other *proto.Hello) {
 	l.survivor.notePresent(other.Journal, handshake.DecodeState(other.Offers), l.now)
 	if other.Journal == "" {
@@ -168,8 +175,9 @@ func (l *loop) noteFree(other *proto.Hello) {
 	}
 }
 
-// giveUpIfOver ends this node if its cluster cannot agree on anything again, and another node of this process can do more:
-// it looks for a cluster that never began, or continues one whose journals are there.
+// giveUpIfOver ends this node if its cluster cannot agree on anything again, and another node of
+// this process can do more: it looks for a cluster that never began, or continues one whose
+// journals are there.
 func (l *loop) giveUpIfOver() {
 	founding, recovers := l.node.isFounding(), recovery.IsOn(l.st.View())
 	over := l.lacksMajority(l.hasEnded)
@@ -196,8 +204,9 @@ func (l *loop) giveUpIfOver() {
 	l.setAwaits(awaits)
 }
 
-// giveUpIfContinued ends this node if the node at an address is in a cluster that continues this one. This node may have been
-// cut off since before recovery was turned on. Then its tree has no journal groups, and nothing else tells it that its cluster is over.
+// giveUpIfContinued ends this node if the node at an address is in a cluster that continues this
+// one. This node may have been cut off since before recovery was turned on. Then its tree has no
+// journal groups, and nothing else tells it that its cluster is over.
 func (n *node) giveUpIfContinued(addr string) {
 	if !n.cfg.canStartAgain() {
 		return
@@ -214,9 +223,10 @@ func (n *node) giveUpIfContinued(addr string) {
 	}
 }
 
-// noteSaved notes that the journal next to this node is on disk up to revision rev. The next turn of the loop tells the other
-// nodes, because clients may wait for rev at any of them; the caller has to start that turn, for instance by Hurry. The tool that
-// writes the journal also writes rev to the tree, but less often. While writes wait for the report in the tree, this node writes it at
+// noteSaved notes that the journal next to this node is on disk up to revision rev. The next turn
+// of the loop tells the other nodes, because clients may wait for rev at any of them; the caller
+// has to start that turn, for instance by Hurry. The tool that writes the journal also writes rev
+// to the tree, but less often. While writes wait for the report in the tree, this node writes it at
 // once.
 func (n *node) noteSaved(rev int64, cluster string) {
 	if recovery.ClusterOf(n.st.View()) != cluster {
@@ -227,14 +237,24 @@ func (n *node) noteSaved(rev int64, cluster string) {
 	if !n.durable.NeedsTree() {
 		return
 	}
-	report := []store.Step{{Kind: store.Set, Path: ctl.Saved + "/" + n.me.Journal, Value: recovery.FormatSaved(rev, cluster), Rev: store.Clobber}}
+
+	report := []store.Step{
+		{
+			Kind:  store.Set,
+			Path:  ctl.Saved + "/" + n.me.Journal,
+			Value: recovery.FormatSaved(rev, cluster),
+			Rev:   store.Clobber,
+		},
+	}
+
 	origin.AddTime(n.st.View(), report)
 	if m, err := store.EncodeStep(&report[0]); err == nil {
 		n.Propose([]server.Proposal{{Mutation: m, To: newWaiter()}}) // if it fails, the tool's next report follows soon
 	}
 }
 
-// hasEnded reports whether a member has certainly ended: another node has its address or its journal.
+// hasEnded reports whether a member has certainly ended: another node has its address or its
+// journal.
 func (l *loop) hasEnded(id consensus.ID) bool {
 	r := l.remotes[id]
 	if id == l.me.ID || r == nil || r.link != nil {
@@ -244,15 +264,16 @@ func (l *loop) hasEnded(id consensus.ID) bool {
 	return r.replaced || r.addr != "" && l.addressTaken(r.addr) || journal != "" && journal == l.me.Journal
 }
 
-// isFounding reports whether the tree is as it was when several nodes founded the cluster. They have agreed on no change
-// yet, so only they may copy the tree.
+// isFounding reports whether the tree is as it was when several nodes founded the cluster. They
+// have agreed on no change yet, so only they may copy the tree.
 func (n *node) isFounding() bool {
 	v := n.st.View()
 	return v.Rev() < n.firstCommit && len(registry.Members(v)) > 1
 }
 
-// awaitFirstCommit waits until the members have agreed on a change, because a node does not serve before. This happens
-// without a client as soon as a majority is present. It returns false if the node ended first.
+// awaitFirstCommit waits until the members have agreed on a change, because a node does not serve
+// before. This happens without a client as soon as a majority is present. It returns false if the
+// node ended first.
 func (n *node) awaitFirstCommit(ctx context.Context) bool {
 	return n.awaitTree(ctx, "/**", func() bool { return !n.isFounding() })
 }

@@ -27,7 +27,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// journalHost runs nodes one after the other, as a process does, next to a journal that reports everything as saved.
+// journalHost runs nodes one after the other, as a process does, next to a journal that reports
+// everything as saved.
 type journalHost struct {
 	t       *testing.T
 	cfg     Config
@@ -45,7 +46,14 @@ type journalHost struct {
 func newJournalHosts(t *testing.T, n int) (hosts []*journalHost) {
 	seeds := freeAddrs(t, n)
 	for _, addr := range seeds {
-		h := &journalHost{t: t, cfg: seekerConfig(addr, seeds, n), served: make(chan Started, 10), gaveUp: make(chan error, 10), waits: make(chan string, 1000)}
+		h := &journalHost{
+			t:      t,
+			cfg:    seekerConfig(addr, seeds, n),
+			served: make(chan Started, 10),
+			gaveUp: make(chan error, 10),
+			waits:  make(chan string, 1000),
+		}
+
 		h.cfg.Addr, h.cfg.Recover, h.cfg.Log = addr, t.TempDir(), slog.New(slog.NewTextHandler(&h.logs, nil))
 		h.cfg.Ready = func(s Started) { h.served <- s }
 		h.cfg.Waiting = func(whom string) { h.waits <- whom }
@@ -97,6 +105,7 @@ func (h *journalHost) report() {
 		}
 		return err
 	}
+
 	go func() {
 		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 			c, err := client.Config{Pinned: true, Journal: h.journal, DialContext: dialContext}.Dial(ctx, h.cfg.Addr)
@@ -140,8 +149,8 @@ func TestNextPause(t *testing.T) {
 	assert.Equal(t, time.Duration(0), nextPause(pause, shortLife))
 }
 
-// Two of three nodes lose their memory. The third one gives up its cluster, and nothing is left of it but the tree.
-// Clients see that when the journals have it.
+// Two of three nodes lose their memory. The third one gives up its cluster, and nothing is left of
+// it but the tree. Clients see that when the journals have it.
 func TestSurvivorContinuesCluster(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		hosts := newJournalHosts(t, 3)
@@ -155,7 +164,8 @@ func TestSurvivorContinuesCluster(t *testing.T) {
 		perNode := max(1, runtime.GOMAXPROCS(0)/2)
 		onlyThreeNodes := func() bool {
 			pollers := countRoutines("proto.(*Poller).Run")
-			return countRoutines("peer.(*executor).run") == 3 && (pollers == 3*perNode || pollers == 0) // 0: this system has none
+			// 0: this system has none
+			return countRoutines("peer.(*executor).run") == 3 && (pollers == 3*perNode || pollers == 0)
 		}
 		until(t, "three nodes run", onlyThreeNodes)
 		c, err := client.Config{DialContext: dialContext}.Dial(t.Context(), hosts[2].cfg.Addr)
@@ -231,36 +241,41 @@ func (h *journalHost) saveTree(v store.View, changes map[string]string) {
 	if head.Cluster == "" {
 		head.Cluster = DefaultCluster
 	}
-	err := journal.SaveSnapshot(journal.SnapshotPath(h.cfg.Recover, v.Rev()), head, func(yield func(store.File, error) bool) {
-		files := make(map[string]store.File)
-		v.Files(func(path string, value []byte, rev int64) bool {
-			files[path] = store.File{Path: path, Value: value, Rev: rev}
-			return true
-		})
-		for path, value := range changes {
-			files[path] = store.File{Path: path, Value: []byte(value), Rev: v.Rev()}
-		}
-		for _, path := range slices.SortedFunc(maps.Keys(files), journal.ComparePaths) {
-			if !yield(files[path], nil) {
-				return
+
+	err := journal.SaveSnapshot(journal.SnapshotPath(h.cfg.Recover, v.Rev()), head,
+		func(yield func(store.File, error) bool) {
+			files := make(map[string]store.File)
+			v.Files(func(path string, value []byte, rev int64) bool {
+				files[path] = store.File{Path: path, Value: value, Rev: rev}
+				return true
+			})
+			for path, value := range changes {
+				files[path] = store.File{Path: path, Value: []byte(value), Rev: v.Rev()}
 			}
-		}
-	})
+			for _, path := range slices.SortedFunc(maps.Keys(files), journal.ComparePaths) {
+				if !yield(files[path], nil) {
+					return
+				}
+			}
+		})
 	assert.Equal(h.t, nil, err)
 }
 
-// The power is cut while a host is replaced. The recovered cluster has members next to the journals of both journal groups. The one next to
-// the lost journal is removed when the cluster serves, and so is its slot.
+// The power is cut while a host is replaced. The recovered cluster has members next to the journals
+// of both journal groups. The one next to the lost journal is removed when the cluster serves, and
+// so is its slot.
 func TestRecoverDuringReplacement(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		hosts := newJournalHosts(t, 3)
 		for _, h := range hosts {
 			h.on()
 		}
+
 		var v store.View
 		for _, h := range hosts {
 			v = h.await().Store.View()
 		}
+
 		for _, h := range hosts {
 			h.off()
 		}
@@ -268,17 +283,22 @@ func TestRecoverDuringReplacement(t *testing.T) {
 		a, b, c := hosts[0].journal, hosts[1].journal, hosts[2].journal
 		for _, h := range hosts {
 			h.saveTree(v, map[string]string{
-				ctl.Journals:                     string(recovery.FormatGroups([]recovery.JournalGroup{{lost, a, c}, {a, b, c}})),
+				ctl.Journals: string(recovery.FormatGroups([]recovery.JournalGroup{
+					{lost, a, c},
+					{a, b, c},
+				})),
 				ctl.NodeFile("OLD", ctl.Addr):    hosts[1].cfg.Attach[1],
 				ctl.NodeFile("OLD", ctl.Journal): lost,
 			})
 			h.on()
 			h.report()
 		}
+
 		served := make(map[*journalHost]Started)
 		for _, h := range hosts {
 			served[h] = h.await()
 		}
+
 		for _, h := range hosts {
 			until(t, "the slots are as before", func() bool {
 				v := served[h].Store.View()
@@ -295,7 +315,8 @@ func TestRecoverDuringReplacement(t *testing.T) {
 	})
 }
 
-// Two nodes with one journal would count as two members that have ended. The second one waits for the first.
+// Two nodes with one journal would count as two members that have ended. The second one waits for
+// the first.
 func TestSecondNodeWithJournal(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		first := newJournalHosts(t, 1)[0]
@@ -311,9 +332,9 @@ func TestSecondNodeWithJournal(t *testing.T) {
 	})
 }
 
-// The power is cut twice. Each time a new cluster has all locks, and grants new ones at once, because
-// it refuses nodes of release 98bc8ec3. If it did not, such a node could have granted a lock in the
-// fast mode that no disk has, so new ones wait for a lease.
+// The power is cut twice. Each time a new cluster has all locks, and grants new ones at once,
+// because it refuses nodes of release 98bc8ec3. If it did not, such a node could have granted a
+// lock in the fast mode that no disk has, so new ones wait for a lease.
 func TestLocksAfterPowerCut(t *testing.T) {
 	for name, mode := range map[string]struct {
 		fast    bool
@@ -333,6 +354,7 @@ func TestLocksAfterPowerCut(t *testing.T) {
 					h.on()
 					h.report()
 				}
+
 				for _, h := range hosts {
 					v = h.await().Store.View()
 				}
@@ -347,14 +369,17 @@ func TestLocksAfterPowerCut(t *testing.T) {
 						h.saveTree(v, changes)
 						h.on()
 					}
+
 					var s Started
 					for _, h := range hosts {
 						s = h.await()
 					}
+
 					served := time.Now()
 					c, err := client.Config{DialContext: dialContext}.Dial(t.Context(), s.Addr)
 					assert.Equal(t, nil, err)
 					defer c.Close()
+
 					_, err = c.SetFor(t.Context(), path, client.Missing, nil, time.Hour) // waits as a lock does
 					assert.Equal(t, nil, err)
 					waited := time.Since(served)
@@ -368,7 +393,8 @@ func TestLocksAfterPowerCut(t *testing.T) {
 	}
 }
 
-// New ephemeral files wait until no client can believe in a lock that the recovery has lost. Everything else goes on.
+// New ephemeral files wait until no client can believe in a lock that the recovery has lost.
+// Everything else goes on.
 func TestParkedGrants(t *testing.T) {
 	r := start(t, testConfig())
 	c := r.dial(t)
@@ -426,8 +452,8 @@ func TestParkedGrants(t *testing.T) {
 	}
 }
 
-// A member was cut off before recovery was turned on, and the others have recovered the cluster since. It gives up its tree
-// when it meets one of them.
+// A member was cut off before recovery was turned on, and the others have recovered the cluster
+// since. It gives up its tree when it meets one of them.
 func TestCutOffBeforeRecovery(t *testing.T) {
 	seeds := freeAddrs(t, 2)
 	cfg := seekerConfig(seeds[0], seeds, 2)
@@ -442,6 +468,7 @@ func TestCutOffBeforeRecovery(t *testing.T) {
 		stop()
 		assert.Equal(t, nil, <-ended)
 	}()
+
 	other := start(t, seekerConfig(seeds[1], seeds, 2))
 	<-served
 	until(t, "both are members", func() bool { return len(other.members()) == 2 })
@@ -450,9 +477,28 @@ func TestCutOffBeforeRecovery(t *testing.T) {
 	l, err := testnet.Listen(nodeContext(t), seeds[1])
 	assert.Equal(t, nil, err)
 	defer l.Close()
-	next := recovery.State{Root: root, Cluster: "NEXT", First: 1 << 60, Rev: 1 << 60, Groups: []recovery.JournalGroup{{"A", "B"}}}
-	go answerHellos(l, &handshake.Identity{ID: handshake.NewID(), Cluster: DefaultCluster, Alpha: 512, Addr: l.Addr().String(), Secrets: access.Open(),
-		Stage: proto.Stage_TREE, Offer: func(*proto.Hello) *proto.Offer { return &proto.Offer{Quorum: true, State: handshake.EncodeState(next)} }})
+
+	next := recovery.State{
+		Root:    root,
+		Cluster: "NEXT",
+		First:   1 << 60,
+		Rev:     1 << 60,
+		Groups:  []recovery.JournalGroup{{"A", "B"}},
+	}
+
+	go answerHellos(l,
+		&handshake.Identity{
+			ID:      handshake.NewID(),
+			Cluster: DefaultCluster,
+			Alpha:   512,
+			Addr:    l.Addr().String(),
+			Secrets: access.Open(),
+			Stage:   proto.Stage_TREE,
+			Offer: func(*proto.Hello) *proto.Offer {
+				return &proto.Offer{Quorum: true, State: handshake.EncodeState(next)}
+			},
+		})
+
 	select {
 	case why := <-gaveUp:
 		assert.T(t, errors.Is(why, errContinued), why)

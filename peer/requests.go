@@ -73,7 +73,12 @@ func (n *node) CatchUp(ctx context.Context) error {
 // Cluster returns what this node sees of its cluster. It is not ok if ctx or the loop has ended.
 func (n *node) Cluster(ctx context.Context) (membership.Cluster, bool) {
 	return askLoop(ctx, n, func(l *loop) membership.Cluster {
-		return membership.Cluster{Info: l.machine.Info(), Configs: l.machine.Configs(), Linked: l.linkedNodes(), View: l.st.View()}
+		return membership.Cluster{
+			Info:    l.machine.Info(),
+			Configs: l.machine.Configs(),
+			Linked:  l.linkedNodes(),
+			View:    l.st.View(),
+		}
 	})
 }
 
@@ -82,7 +87,8 @@ func (n *node) clusterInfo(ctx context.Context) (consensus.Info, bool) {
 	return askLoop(ctx, n, func(l *loop) consensus.Info { return l.machine.Info() })
 }
 
-// Turn returns this node's position among the members. It is not ok if this node is not a healthy member.
+// Turn returns this node's position among the members. It is not ok if this node is not a healthy
+// member.
 func (n *node) Turn(ctx context.Context) (at membership.Turn, ok bool) {
 	info, ok := n.clusterInfo(ctx)
 	if !ok {
@@ -105,7 +111,8 @@ func askLoop[T any](ctx context.Context, n *node, look func(*loop) T) (seen T, o
 	}
 }
 
-// WriteAll proposes mutations together, and waits until all are applied here. It returns the result of each.
+// WriteAll proposes mutations together, and waits until all are applied here. It returns the result
+// of each.
 func (n *node) WriteAll(ctx context.Context, mutations [][]byte) ([]error, error) {
 	if len(mutations) == 0 {
 		return nil, nil
@@ -115,7 +122,8 @@ func (n *node) WriteAll(ctx context.Context, mutations [][]byte) ([]error, error
 	for i, m := range mutations {
 		ps[i] = server.Proposal{Mutation: m, Tag: uint64(i), To: w}
 	}
-	if store.MayChange(mutations[0], ctl.Ended) { // so all of them are deletions of such files, which clients may not delete
+	if store.MayChange(mutations[0], ctl.Ended) {
+		// so all of them are deletions of such files, which clients may not delete
 		n.passGates(afterMemberGate, ps)
 	} else {
 		n.Propose(ps)
@@ -134,23 +142,25 @@ func (n *node) WriteAll(ctx context.Context, mutations [][]byte) ([]error, error
 	return errs, nil
 }
 
-// Local is the node for other parts of its process, such as the web page. It offers the requests of a client, without a
-// connection. It checks no secret: the caller has to. Its methods may be called from any goroutine, and return at the
-// latest when their contexts end.
+// Local is the node for other parts of its process, such as the web page. It offers the requests of
+// a client, without a connection. It checks no secret: the caller has to. Its methods may be called
+// from any goroutine, and return at the latest when their contexts end.
 type Local struct {
 	node   *node
 	server *server.Server
 }
 
-// Commit proposes a mutation (from store.EncodeSet and similar functions). It returns the revision once the mutation is
-// applied here. The errors are those of the store, which also use up a revision; server.ErrReadonly if nothing was
-// written; and server.ErrOutcomeUnknown. If ctx ends first, the outcome is unknown as well.
+// Commit proposes a mutation (from store.EncodeSet and similar functions). It returns the revision
+// once the mutation is applied here. The errors are those of the store, which also use up a
+// revision; server.ErrReadonly if nothing was written; and server.ErrOutcomeUnknown. If ctx ends
+// first, the outcome is unknown as well.
 func (l *Local) Commit(ctx context.Context, mutation []byte) (rev int64, err error) {
 	return l.node.Write(ctx, mutation)
 }
 
-// CommitAs is Commit for a client that may not write everything. It returns rights.ErrDenied, or a *store.StepError with it, if the
-// client may not write this. The caller need not check the rights before.
+// CommitAs is Commit for a client that may not write everything. It returns rights.ErrDenied, or a
+// *store.StepError with it, if the client may not write this. The caller need not check the rights
+// before.
 func (l *Local) CommitAs(ctx context.Context, who *rights.Login, mutation []byte) (rev int64, err error) {
 	return l.node.writeFrom(ctx, gateRights, mutation, who)
 }
@@ -158,12 +168,13 @@ func (l *Local) CommitAs(ctx context.Context, who *rights.Login, mutation []byte
 // Users returns the table of the users in the tree.
 func (l *Local) Users() *rights.Users { return &l.node.users }
 
-// Sync returns once the store shows every change that any node had acknowledged, or shown to a reader, before the call.
-// So reads after it are linearizable. It returns server.ErrNoQuorum after about 5 s.
+// Sync returns once the store shows every change that any node had acknowledged, or shown to a
+// reader, before the call. So reads after it are linearizable. It returns server.ErrNoQuorum after
+// about 5 s.
 func (l *Local) Sync(ctx context.Context) error { return l.node.CatchUp(ctx) }
 
-// Durable returns the tracker of durable writes. Commit does not wait until a write is durable, whatever the cluster's
-// default: the caller has to. A nil Local has none.
+// Durable returns the tracker of durable writes. Commit does not wait until a write is durable,
+// whatever the cluster's default: the caller has to. A nil Local has none.
 func (l *Local) Durable() *durable.Tracker {
 	if l == nil {
 		return nil

@@ -81,6 +81,7 @@ func goesOn(t *testing.T, r *running, all []*running) {
 	rev, err := c.Set(t.Context(), path, client.Clobber, []byte("hello"))
 	assert.Equal(t, nil, err)
 	assert.T(t, rev > before)
+
 	for _, other := range all {
 		d := other.dial(t)
 		value, at, err := d.Get(t.Context(), path)
@@ -122,6 +123,7 @@ func TestRestoredSessionsEnded(t *testing.T) {
 			}
 		}
 	}
+
 	cfg := testConfig()
 	cfg.Restore = &Restore{Rev: 1000, FromID: handshake.NewID(), FromRev: 999, Files: files}
 	r := start(t, cfg)

@@ -8,8 +8,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// codeOf returns the number by which consensus carries the result of a mutation, also from the node that applied it to
-// the node that forwarded it. For a transaction, the bits above codeBits hold the number of the step, from 1.
+// codeOf returns the number by which consensus carries the result of a mutation, also from the node
+// that applied it to the node that forwarded it. For a transaction, the bits above codeBits hold
+// the number of the step, from 1.
 func codeOf(err error) int32 {
 	if err == nil {
 		return 0

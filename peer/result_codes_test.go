@@ -17,8 +17,8 @@ var carriedErrors = map[string]error{
 	"ErrBadPath": store.ErrBadPath, "ErrBadMutation": store.ErrBadMutation,
 }
 
-// otherErrors are the errors of the store that need no code. Nodes check the size and the steps of a mutation before
-// they propose it, and no mutation causes the remaining errors.
+// otherErrors are the errors of the store that need no code. Nodes check the size and the steps of
+// a mutation before they propose it, and no mutation causes the remaining errors.
 var otherErrors = map[string]bool{
 	"ErrValueTooLarge": true, "ErrTxnSteps": true, "ErrTxnNames": true, "ErrBadStep": true,
 	"ErrTooLate": true, "ErrFuture": true, "ErrNoEnt": true, "ErrRange": true, "ErrQuota": true,
@@ -39,8 +39,8 @@ func TestCodes(t *testing.T) {
 	}
 }
 
-// TestEachStoreErrorHasACode fails for a new error of the store. Without a code, clients would get "bad mutation"
-// instead.
+// TestEachStoreErrorHasACode fails for a new error of the store. Without a code, clients would get
+// "bad mutation" instead.
 func TestEachStoreErrorHasACode(t *testing.T) {
 	f, err := parser.ParseFile(token.NewFileSet(), "../store/errors.go", nil, parser.SkipObjectResolution)
 	assert.Equal(t, nil, err)
@@ -54,7 +54,8 @@ func TestEachStoreErrorHasACode(t *testing.T) {
 			for _, name := range spec.(*ast.ValueSpec).Names {
 				found++
 				if carriedErrors[name.Name] == nil && !otherErrors[name.Name] {
-					t.Errorf("store.%s is new. If a mutation can cause it, add it to plainCode, plainError and carriedErrors; otherwise to otherErrors", name)
+					t.Errorf("store.%s is new. If a mutation can cause it, add it to plainCode, plainError and carriedErrors; otherwise to otherErrors",
+						name)
 				}
 			}
 		}

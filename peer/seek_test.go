@@ -22,7 +22,8 @@ import (
 	"github.com/ha/doozer/proto/secure/securetest"
 )
 
-// freeAddrs returns addresses of this machine at which no program listens. They differ in their ports.
+// freeAddrs returns addresses of this machine at which no program listens. They differ in their
+// ports.
 func freeAddrs(t *testing.T, n int) (addrs []string) {
 	t.Helper()
 	for range n {
@@ -74,10 +75,13 @@ func TestSeedsFound(t *testing.T) {
 	})
 }
 
-// The same with TLS, where each has to have a certificate for the address that it finds to be its own.
+// The same with TLS, where each has to have a certificate for the address that it finds to be its
+// own.
 func TestSeedsSecure(t *testing.T) {
 	ca, seeds := securetest.New(t, "ca"), freeAddrs(t, 3)
-	nodes := startAll(t, seeds, func(addr string) Config { return withKeys(t, ca.Node(t), seekerConfig(addr, seeds, 3)) })
+	nodes := startAll(t, seeds, func(addr string) Config {
+		return withKeys(t, ca.Node(t), seekerConfig(addr, seeds, 3))
+	})
 	for _, r := range nodes {
 		until(t, "all are members that take writes", func() bool {
 			return len(r.members()) == 3 && r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true"
@@ -85,7 +89,8 @@ func TestSeedsSecure(t *testing.T) {
 	}
 }
 
-// A member that restarts has its slot again at once, and the cluster has no trace of its predecessor.
+// A member that restarts has its slot again at once, and the cluster has no trace of its
+// predecessor.
 func TestSeedsReturn(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		seeds := freeAddrs(t, 3)
@@ -99,9 +104,12 @@ func TestSeedsReturn(t *testing.T) {
 				again := start(t, seekerConfig(addr, seeds, 3))
 				nodes[i] = again
 				until(t, "it is back in its slot", func() bool {
-					return slices.Contains(again.members(), again.ID) && again.file(ctl.NodeFile(again.ID, ctl.Writable)) == "true"
+					return slices.Contains(again.members(), again.ID) &&
+						again.file(ctl.NodeFile(again.ID, ctl.Writable)) == "true"
 				})
-				until(t, "what it was is forgotten", func() bool { return again.file(ctl.NodeFile(r.ID, ctl.Addr)) == "" })
+				until(t, "what it was is forgotten", func() bool {
+					return again.file(ctl.NodeFile(r.ID, ctl.Addr)) == ""
+				})
 				assert.Equal(t, 3, len(again.members()))
 				assert.Equal(t, r.ID, again.file("/last"))
 			}
@@ -137,8 +145,16 @@ func TestSeedsNeverBegan(t *testing.T) {
 	dead := seekerConfig(seeds[1], seeds, 2)
 	l, err := net.Listen("tcp", seeds[1])
 	assert.Equal(t, nil, err)
-	other := &handshake.Identity{ID: handshake.NewID(), Cluster: DefaultCluster, Alpha: dead.Alpha, Addr: seeds[1], Secrets: access.Open(),
-		Stage: proto.Stage_NONE, Seeds: seeds, Members: 2}
+	other := &handshake.Identity{
+		ID:      handshake.NewID(),
+		Cluster: DefaultCluster,
+		Alpha:   dead.Alpha,
+		Addr:    seeds[1],
+		Secrets: access.Open(),
+		Stage:   proto.Stage_NONE,
+		Seeds:   seeds,
+		Members: 2,
+	}
 	answered := make(chan struct{})
 	go func() { answerHellos(l, other); close(answered) }()
 
@@ -146,7 +162,13 @@ func TestSeedsNeverBegan(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- Run(life, cfg) }()
 	until(t, "the cluster is founded", func() bool {
-		me := &handshake.Identity{ID: handshake.NewID(), Cluster: DefaultCluster, Alpha: cfg.Alpha, Secrets: access.Open(), Stage: proto.Stage_NONE}
+		me := &handshake.Identity{
+			ID:      handshake.NewID(),
+			Cluster: DefaultCluster,
+			Alpha:   cfg.Alpha,
+			Secrets: access.Open(),
+			Stage:   proto.Stage_NONE,
+		}
 		mine := me.Hello()
 		mine.Want = handshake.NoLink
 		conn, hello, err := handshake.Dial(t.Context(), seeds[0], me, mine)
@@ -168,7 +190,8 @@ func TestSeedsNeverBegan(t *testing.T) {
 	assert.Equal(t, nil, <-ended)
 }
 
-// A cluster that lives on with spare nodes alone is found by the seeds when they are started again, all at once.
+// A cluster that lives on with spare nodes alone is found by the seeds when they are started again,
+// all at once.
 func TestSeedsFindSpares(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		seeds := freeAddrs(t, 3)
@@ -177,6 +200,7 @@ func TestSeedsFindSpares(t *testing.T) {
 			cfg.Timeout = time.Second
 			return cfg
 		}
+
 		nodes := startAll(t, seeds, config)
 		var spares []*running
 		for i := range 2 {
@@ -185,8 +209,11 @@ func TestSeedsFindSpares(t *testing.T) {
 			spare := start(t, cfg)
 			spares = append(spares, spare)
 			nodes[i].kill(t)
-			until(t, "the spare is a member", func() bool { return spare.file(ctl.NodeFile(spare.ID, ctl.Writable)) == "true" })
+			until(t, "the spare is a member", func() bool {
+				return spare.file(ctl.NodeFile(spare.ID, ctl.Writable)) == "true"
+			})
 		}
+
 		id := spares[0].file(ctl.ID)
 		nodes[2].kill(t)
 		for _, r := range startAll(t, seeds, config) {
@@ -195,8 +222,8 @@ func TestSeedsFindSpares(t *testing.T) {
 	})
 }
 
-// A node that starts a cluster alone, for example to restore it, has room for the nodes that look for the cluster
-// there.
+// A node that starts a cluster alone, for example to restore it, has room for the nodes that look
+// for the cluster there.
 func TestSeedsJoinOne(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		seeds := freeAddrs(t, 3)
@@ -211,7 +238,8 @@ func TestSeedsJoinOne(t *testing.T) {
 	})
 }
 
-// A machine that is switched off does not answer. A node that has found the cluster does not wait for it.
+// A machine that is switched off does not answer. A node that has found the cluster does not wait
+// for it.
 func TestSeedsOneSilent(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		l, err := testnet.Listen(nodeContext(t), "127.0.0.1:0") // it accepts, and says nothing
@@ -225,7 +253,8 @@ func TestSeedsOneSilent(t *testing.T) {
 	})
 }
 
-// With TLS and a secret it is the same, and a node that does not know that is none to found a cluster with.
+// With TLS and a secret it is the same, and a node that does not know that is none to found a
+// cluster with.
 func TestSeedsSecured(t *testing.T) {
 	ca, seeds := securetest.New(t, "ca"), freeAddrs(t, 3)
 	config := func(addr string) Config {
@@ -233,6 +262,7 @@ func TestSeedsSecured(t *testing.T) {
 		cfg.Secrets = secrets(t, "rw", "")
 		return cfg
 	}
+
 	stranger := config(seeds[2])
 	stranger.Secrets = secrets(t, "other", "")
 	stranger.Log = slog.New(slog.DiscardHandler)
@@ -243,6 +273,7 @@ func TestSeedsSecured(t *testing.T) {
 	go func() { ended <- Run(ctx, stranger) }()
 	others := make(chan []*running)
 	go func() { others <- startAll(t, seeds[:2], config) }()
+
 	for !strings.Contains(<-waits, "the secrets differ") {
 	}
 	stop()
@@ -251,6 +282,8 @@ func TestSeedsSecured(t *testing.T) {
 	assert.Equal(t, (<-others)[0].file(ctl.ID), third.file(ctl.ID))
 	third.kill(t)
 	again := start(t, config(seeds[2]))
-	until(t, "it is back in its slot", func() bool { return again.file(ctl.NodeFile(again.ID, ctl.Writable)) == "true" })
+	until(t, "it is back in its slot", func() bool {
+		return again.file(ctl.NodeFile(again.ID, ctl.Writable)) == "true"
+	})
 	assert.Equal(t, 0, again.logs.count("refused a peer"))
 }

@@ -28,8 +28,9 @@ func together(t *testing.T, n int, f func(i int) error) {
 	}
 }
 
-// Many sessions that fall silent at once end after one session time, and not lot by lot. The time in which the members
-// end some of them does not count as a pause. If there is a single member, no other can act for it.
+// Many sessions that fall silent at once end after one session time, and not lot by lot. The time
+// in which the members end some of them does not count as a pause. If there is a single member, no
+// other can act for it.
 func TestManySessionsExpireAtOnce(t *testing.T) {
 	for _, members := range []int{1, 3} {
 		t.Run(fmt.Sprint(members), func(t *testing.T) {
@@ -51,10 +52,12 @@ func expireMany(t *testing.T, members int) {
 		_, err := c.Commit(t.Context(), tx)
 		return err
 	})
+
 	together(t, n, func(i int) error { // as CHECKINs do
 		_, err := c.Set(t.Context(), fmt.Sprint("/ctl/sess/s", i), client.Clobber, nil)
 		return err
 	})
+
 	begun, left := time.Now(), n
 	until(t, "all have ended", func() bool {
 		if now, _ := nodes[0].Store.View().Stat("/ctl/sess"); now < left {
@@ -63,14 +66,15 @@ func expireMany(t *testing.T, members int) {
 		}
 		return left == 0
 	})
+
 	took := time.Since(begun)
 	until(t, "all is cleared", func() bool { return !here(nodes[0], "/ctl/gone") && !here(nodes[0], "/e") })
 	t.Logf("ended after %v, cleared after %v", took, time.Since(begun))
 	assert.T(t, took < 3*lease, took)
 }
 
-// A silent session ends, too, in a cluster with many ephemeral files in which other sessions end all the
-// time. To clear away what those left takes a while; that is no sleep.
+// A silent session ends, too, in a cluster with many ephemeral files in which other sessions end
+// all the time. To clear away what those left takes a while; that is no sleep.
 func TestExpiryWhileClearing(t *testing.T) {
 	const lease, links = proto.MinLease, 400_000
 	nodes := leased(t, 1, lease)
@@ -83,6 +87,7 @@ func TestExpiryWhileClearing(t *testing.T) {
 		_, err := c.Commit(t.Context(), tx)
 		return err
 	})
+
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	ends := 0
@@ -96,6 +101,7 @@ func TestExpiryWhileClearing(t *testing.T) {
 			time.Sleep(5 * time.Millisecond)
 		}
 	})
+
 	assert.Equal(t, nil, nodes[0].dial(t).Checkin(t.Context(), "silent", client.Missing))
 	begun := time.Now()
 	until(t, "the silent session ends", func() bool { return !here(nodes[0], "/ctl/sess/silent") })
@@ -105,7 +111,8 @@ func TestExpiryWhileClearing(t *testing.T) {
 	t.Logf("it took %v, in which %d other sessions ended", took, ends)
 }
 
-// A short history ends the members' own watches of the sessions; that must not keep silent sessions alive.
+// A short history ends the members' own watches of the sessions; that must not keep silent sessions
+// alive.
 func TestShortHistoryExpiresSessions(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		const lease = 2 * time.Second
@@ -114,11 +121,13 @@ func TestShortHistoryExpiresSessions(t *testing.T) {
 			cfg.History = 20
 			return cfg
 		})
+
 		c := nodes[0].dial(t)
 		_, err := c.Set(t.Context(), ctl.Lease, store.Clobber, []byte(lease.String()))
 		assert.Equal(t, nil, err)
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
+
 		var busy sync.WaitGroup
 		for i := range 30 {
 			busy.Go(func() { // a session that is well, and is prolonged now and then; other writes
@@ -133,6 +142,7 @@ func TestShortHistoryExpiresSessions(t *testing.T) {
 				}
 			})
 		}
+
 		assert.Equal(t, nil, c.Checkin(t.Context(), "silent", client.Missing))
 		begun := time.Now()
 		until(t, "the silent session ends", func() bool { return !here(nodes[0], "/ctl/sess/silent") })
@@ -143,8 +153,8 @@ func TestShortHistoryExpiresSessions(t *testing.T) {
 	})
 }
 
-// A client that checks in again on each answer, as the protocol says, keeps its session when the session time becomes
-// shorter.
+// A client that checks in again on each answer, as the protocol says, keeps its session when the
+// session time becomes shorter.
 func TestShorterLeaseLosesNobody(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := cluster(t, 1, testConfig) // 6 s
@@ -179,8 +189,8 @@ func TestDirectoryOfSessionsBlocksNoName(t *testing.T) {
 	})
 }
 
-// While one member deletes leftovers, the others do not. They would only add writes that fail, and each of those takes
-// a revision and a place in the history.
+// While one member deletes leftovers, the others do not. They would only add writes that fail, and
+// each of those takes a revision and a place in the history.
 func TestOneMemberClears(t *testing.T) {
 	const files = 20_000
 	nodes := cluster(t, 3, testConfig) // whose small window makes it take some seconds
@@ -194,6 +204,7 @@ func TestOneMemberClears(t *testing.T) {
 		_, err := c.Commit(t.Context(), tx)
 		assert.Equal(t, nil, err)
 	}
+
 	_, err := c.Set(t.Context(), "/ctl/sess/s", client.Missing, nil)
 	assert.Equal(t, nil, err)
 	g, err := store.CompileGlob("/ctl/err")
@@ -201,6 +212,7 @@ func TestOneMemberClears(t *testing.T) {
 	w, err := nodes[0].Store.Watch(g, 0)
 	assert.Equal(t, nil, err)
 	defer w.Close()
+
 	begun := time.Now()
 	assert.Equal(t, nil, c.Del(t.Context(), "/ctl/sess/s", client.Clobber))
 	failed := 0
@@ -214,8 +226,8 @@ func TestOneMemberClears(t *testing.T) {
 	assert.T(t, failed < files/100, failed)
 }
 
-// The note of a session's end stays until all files of the session are deleted, even if a client tied the note to the
-// session.
+// The note of a session's end stays until all files of the session are deleted, even if a client
+// tied the note to the session.
 func TestNoteOutlivesWhatIsLeft(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := cluster(t, 1, testConfig)
@@ -235,27 +247,38 @@ func TestNoteOutlivesWhatIsLeft(t *testing.T) {
 	})
 }
 
-// A client can give the members' own files to a session, or a lifetime. They stay, and all others end as usual.
+// A client can give the members' own files to a session, or a lifetime. They stay, and all others
+// end as usual.
 func TestMembersFilesHaveNoEnd(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := cluster(t, 1, testConfig)
 		c := nodes[0].dial(t)
 		assert.Equal(t, nil, c.Checkin(t.Context(), "s", client.Missing))
-		for path, value := range map[string]string{"/a": "", "/b": "", "/ctl/link/a": "s", "/ctl/link/b": "for 1s", "/ctl/link/ctl/id": "s", "/ctl/link/ctl/format": "for 1s",
-			ctl.Durable: "false", "/ctl/link/ctl/recovery/durable": "s"} {
+		for path, value := range map[string]string{
+			"/a":                             "",
+			"/b":                             "",
+			"/ctl/link/a":                    "s",
+			"/ctl/link/b":                    "for 1s",
+			"/ctl/link/ctl/id":               "s",
+			"/ctl/link/ctl/format":           "for 1s",
+			ctl.Durable:                      "false",
+			"/ctl/link/ctl/recovery/durable": "s",
+		} {
 			_, err := c.Set(t.Context(), path, client.Missing, []byte(value))
 			assert.Equal(t, nil, err, path)
 		}
+
 		assert.Equal(t, nil, c.Del(t.Context(), "/ctl/sess/s", client.Clobber))
 		until(t, "the others are gone", func() bool {
-			return !here(nodes[0], "/ctl/gone") && !here(nodes[0], "/ctl/link") && !here(nodes[0], "/a") && !here(nodes[0], "/b")
+			return !here(nodes[0], "/ctl/gone") && !here(nodes[0], "/ctl/link") && !here(nodes[0], "/a") &&
+				!here(nodes[0], "/b")
 		})
 		assert.T(t, here(nodes[0], ctl.ID) && here(nodes[0], ctl.Format) && here(nodes[0], ctl.Durable))
 	})
 }
 
-// A session that begins again after a restart of its whole lease is not taken for silent: what a member saw of an
-// earlier session of that name does not count.
+// A session that begins again after a restart of its whole lease is not taken for silent: what a
+// member saw of an earlier session of that name does not count.
 func TestNewSessionOfOldName(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		const lease = 400 * time.Millisecond
@@ -277,7 +300,8 @@ func TestNewSessionOfOldName(t *testing.T) {
 	})
 }
 
-// Sessions that are renewed all the time, through any member that runs, outlive members that stop and continue.
+// Sessions that are renewed all the time, through any member that runs, outlive members that stop
+// and continue.
 func TestStoppedMembersExpireNobody(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		const lease, n = 500 * time.Millisecond, 20
@@ -287,6 +311,7 @@ func TestStoppedMembersExpireNobody(t *testing.T) {
 		w, err := nodes[0].Store.Watch(g, 0)
 		assert.Equal(t, nil, err)
 		defer w.Close()
+
 		ctx, stop := context.WithCancel(t.Context())
 		var busy sync.WaitGroup
 		for _, r := range nodes {
@@ -301,12 +326,14 @@ func TestStoppedMembersExpireNobody(t *testing.T) {
 				})
 			}
 		}
+
 		for i := range 12 {
 			resume := pauseLoops(t, nodes[i%3])
 			time.Sleep(lease / 4 * time.Duration(1+i%7))
 			resume()
 			time.Sleep(lease / 5 * time.Duration(1+i%4))
 		}
+
 		stop()
 		busy.Wait()
 		events, err := w.Next(nil, 1<<20)
@@ -315,8 +342,9 @@ func TestStoppedMembersExpireNobody(t *testing.T) {
 	})
 }
 
-// After all members slept, or no two of them heard each other, a session lives on, though nothing of its client's is on
-// its way. Of the sleep two looks may count, a quarter of the lease each: one that fell into it, and the one after it.
+// After all members slept, or no two of them heard each other, a session lives on, though nothing
+// of its client's is on its way. Of the sleep two looks may count, a quarter of the lease each: one
+// that fell into it, and the one after it.
 func TestSessionOutlivesSleep(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		const lease = 1200 * time.Millisecond

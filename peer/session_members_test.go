@@ -26,8 +26,8 @@ func leased(t *testing.T, n int, lease time.Duration) []*running {
 	return nodes
 }
 
-// alive renews a session through any node that answers until the context ends. It does so on each answer, as a client
-// of 2011 does. The error says why the session was lost.
+// alive renews a session through any node that answers until the context ends. It does so on each
+// answer, as a client of 2011 does. The error says why the session was lost.
 func alive(ctx context.Context, c *client.Client, name string) error {
 	for {
 		if err := c.Checkin(ctx, name, client.Clobber); ctx.Err() != nil {
@@ -43,8 +43,8 @@ func here(r *running, path string) bool {
 	return rev != store.Missing
 }
 
-// The sessions are made under a long lease, which both keep until they are prolonged: so it does not matter how long
-// that takes. Then one is prolonged all the time, and the other one once.
+// The sessions are made under a long lease, which both keep until they are prolonged: so it does
+// not matter how long that takes. Then one is prolonged all the time, and the other one once.
 //
 // Promise: A session that is not renewed ends after one lease. Each failed member can add a
 // quarter of a lease, and overloaded machines more.
@@ -62,17 +62,20 @@ func TestSessionExpires(t *testing.T) {
 			_, err := c.Set(t.Context(), "/lock/"+name, client.Missing, []byte(name))
 			assert.Equal(t, nil, err)
 		}
+
 		_, err := c.Set(t.Context(), ctl.Lease, client.Clobber, []byte(lease.String()))
 		assert.Equal(t, nil, err)
 		ctx, stop := context.WithCancel(t.Context())
 		var busy sync.WaitGroup
 		defer busy.Wait()
 		defer stop()
+
 		busy.Go(func() {
 			for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 				c.Set(ctx, "/ctl/sess/kept", client.Clobber, nil)
 			}
 		})
+
 		begun := time.Now()
 		assert.Equal(t, nil, c.Checkin(t.Context(), "left", client.Clobber))
 		until(t, "the session ends", func() bool { return !here(nodes[2], "/ctl/sess/left") })
@@ -105,6 +108,7 @@ func TestMemberDiesWhileClearing(t *testing.T) {
 				errs <- err
 			}()
 		}
+
 		for range files {
 			assert.Equal(t, nil, <-errs)
 		}
@@ -115,14 +119,18 @@ func TestMemberDiesWhileClearing(t *testing.T) {
 				first = r
 			}
 		}
+
 		until(t, "it is begun", func() bool {
 			n, _ := nodes[1].Store.View().Stat("/e")
 			return n < files
 		})
+
 		first.kill(t)
 		for _, r := range nodes {
 			if r != first {
-				until(t, "it is ended", func() bool { return !here(r, "/e") && !here(r, "/ctl/gone") && !here(r, "/ctl/link") })
+				until(t, "it is ended", func() bool {
+					return !here(r, "/e") && !here(r, "/ctl/gone") && !here(r, "/ctl/link")
+				})
 			}
 		}
 	})
@@ -138,6 +146,7 @@ func TestNoMajorityExpiresNobody(t *testing.T) {
 		c, err := client.Config{DialContext: dialContext}.Dial(t.Context(), nodes[0].Started.Addr)
 		assert.Equal(t, nil, err)
 		defer c.Close()
+
 		assert.Equal(t, nil, c.Checkin(t.Context(), "s", client.Missing))
 		ctx, stop := context.WithCancel(t.Context())
 		lost := make(chan error, 1)
@@ -150,6 +159,7 @@ func TestNoMajorityExpiresNobody(t *testing.T) {
 		assert.Equal(t, before, after, "nothing can be prolonged")
 		resume()
 		time.Sleep(3 * lease)
+
 		for _, r := range nodes {
 			assert.T(t, here(r, "/ctl/sess/s"))
 		}
@@ -171,6 +181,7 @@ func TestSessionOutlivesItsNodes(t *testing.T) {
 		for _, r := range nodes {
 			uri += "&ca=" + r.Started.Addr
 		}
+
 		c, err := client.Config{DialContext: dialContext}.Dial(t.Context(), uri)
 		assert.Equal(t, nil, err)
 		defer c.Close()
@@ -178,6 +189,7 @@ func TestSessionOutlivesItsNodes(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		lost := make(chan error, 1)
 		go func() { lost <- alive(ctx, c, "s") }()
+
 		for range 2 {
 			for i, r := range nodes {
 				if r.Started.Addr == c.Addr() {
@@ -189,6 +201,7 @@ func TestSessionOutlivesItsNodes(t *testing.T) {
 			}
 			time.Sleep(1500 * time.Millisecond)
 		}
+
 		assert.Equal(t, 3, len(nodes))
 		for _, r := range nodes {
 			assert.T(t, here(r, "/ctl/sess/s"))
@@ -211,6 +224,7 @@ func TestWallClocksDoNotMatter(t *testing.T) {
 			_, err := c.Set(t.Context(), "/ctl/sess/"+name, client.Missing, []byte(deadline))
 			assert.Equal(t, nil, err)
 		}
+
 		until(t, "all end", func() bool { return !here(nodes[0], "/ctl/sess") })
 		took := time.Since(begun)
 		assert.T(t, took >= lease, took)
@@ -235,7 +249,8 @@ func TestBadLeaseIsLogged(t *testing.T) {
 	})
 }
 
-// A session ends when its client is silent, and is cleared away, also when it is the first one for a while.
+// A session ends when its client is silent, and is cleared away, also when it is the first one for
+// a while.
 func TestOneSessionAfterAnother(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := leased(t, 3, proto.MinLease)
@@ -245,7 +260,9 @@ func TestOneSessionAfterAnother(t *testing.T) {
 			_, err := c.SetEphemeral(t.Context(), "/e", client.Missing, nil, "s")
 			assert.Equal(t, nil, err)
 			for _, r := range nodes {
-				until(t, "nothing is left", func() bool { return !here(r, "/ctl/sess") && !here(r, "/e") && !here(r, "/ctl/gone") })
+				until(t, "nothing is left", func() bool {
+					return !here(r, "/ctl/sess") && !here(r, "/e") && !here(r, "/ctl/gone")
+				})
 			}
 		}
 	})

@@ -62,8 +62,8 @@ func (s *slow) Write(b []byte) (int, error) {
 	return s.Conn.Write(b)
 }
 
-// While a tree arrives, twice as much is written as the log keeps. The new node can follow nevertheless, and does not
-// have to start again.
+// While a tree arrives, twice as much is written as the log keeps. The new node can follow
+// nevertheless, and does not have to start again.
 func TestAttachByASlowLink(t *testing.T) {
 	cfg := testConfig()
 	cfg.Addr, cfg.LogSeqns = freeAddrs(t, 1)[0], 10_000
@@ -82,6 +82,7 @@ func TestAttachByASlowLink(t *testing.T) {
 		rev, _ = c.Set(t.Context(), "/n", client.Clobber, nil)
 		return rev
 	}
+
 	cfg.Advertise = slowLink(t, cfg.Addr, func() { write() })
 	first := start(t, cfg)
 	second := start(t, testConfig(first.Started.Addr))

@@ -15,8 +15,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A node sends its tree to other nodes, and replaces it by that of another one if it has fallen behind, or has lost its
-// cluster.
+// A node sends its tree to other nodes, and replaces it by that of another one if it has fallen
+// behind, or has lost its cluster.
 
 // sendSnapshot sends a snapshot to the node that has sent hello.
 func (n *node) sendSnapshot(conn *proto.Conn, hello *proto.Hello) {
@@ -28,6 +28,7 @@ func (n *node) sendSnapshot(conn *proto.Conn, hello *proto.Hello) {
 		return
 	}
 	defer n.copies.End()
+
 	m, ok := askLoop(n.life.ctx, n, (*loop).snapshotMoment)
 	if !ok {
 		return
@@ -35,6 +36,7 @@ func (n *node) sendSnapshot(conn *proto.Conn, hello *proto.Hello) {
 	if m.FirstCommit > 0 && !hello.Offered && !slices.Contains(registry.Members(m.View), hello.Id) {
 		return // the node may try again when the cluster has begun
 	}
+
 	m.Shared, m.Urgent = snapshot.SharesFiles(m.View, hello.Has), n.isCopyUrgent
 	begun := time.Now()
 	learned := func(after int64) (*proto.Learned, error) { return n.learnedFor(hello, after) }
@@ -46,8 +48,9 @@ func (n *node) sendSnapshot(conn *proto.Conn, hello *proto.Hello) {
 	n.links.Info("sent a snapshot", "to", conn.RemoteAddr(), "rev", m.View.Applied(), "took", time.Since(begun))
 }
 
-// isCopyUrgent reports whether a copy of the tree matters more than the speed of clients: this is the only member that is up,
-// this node waits for the copy before it ends, or the cluster waits for it before it serves clients.
+// isCopyUrgent reports whether a copy of the tree matters more than the speed of clients: this is
+// the only member that is up, this node waits for the copy before it ends, or the cluster waits for
+// it before it serves clients.
 func (n *node) isCopyUrgent() bool {
 	return n.isAlone.Load() || n.life.reached(phaseLeaving) || !n.isServing()
 }
@@ -62,8 +65,8 @@ func (l *loop) snapshotMoment() snapshot.Moment {
 
 var errTooOld = errors.New("that node is too old for this cluster now")
 
-// learnedFor returns the entries that follow a snapshot for the node that has sent hello, unless that
-// is too old for them: see snapshot.Learned.
+// learnedFor returns the entries that follow a snapshot for the node that has sent hello, unless
+// that is too old for them: see snapshot.Learned.
 func (n *node) learnedFor(hello *proto.Hello, after int64) (*proto.Learned, error) {
 	entries, ok := askLoop(n.life.ctx, n, func(l *loop) *proto.Learned {
 		return snapshot.LearnedSince(l.machine, l.st.View().Applied(), after)
@@ -80,7 +83,8 @@ func (n *node) learnedFor(hello *proto.Hello, after int64) (*proto.Learned, erro
 // refetchPause is the time between two attempts to fetch a snapshot.
 const refetchPause = 500 * time.Millisecond
 
-// wantSnapshot fetches a snapshot, one at a time. The node from no longer keeps the entries that this one lacks.
+// wantSnapshot fetches a snapshot, one at a time. The node from no longer keeps the entries that
+// this one lacks.
 func (l *loop) wantSnapshot(from consensus.ID) {
 	if l.fetching || l.now < l.fetchAt {
 		return
@@ -89,18 +93,21 @@ func (l *loop) wantSnapshot(from consensus.ID) {
 	if addr == "" {
 		return
 	}
+
 	l.fetching = true
 	applied := l.st.View().Applied()
 	l.cfg.Log.Info("fell behind what others keep, fetching a snapshot", "from", addr, "applied", applied)
 	l.node.life.spawn(func() {
-		s, err := snapshot.Fetch(l.node.life.ctx, addr, l.me, applied, func(t *snapshot.Tree) (*store.Store, error) { return buildReplacement(l.st, t) })
+		s, err := snapshot.Fetch(l.node.life.ctx, addr, l.me, applied, func(t *snapshot.Tree) (*store.Store, error) {
+			return buildReplacement(l.st, t)
+		})
 		l.node.inbox.call(func(l *loop) { l.snapshotFetched(s, err) })
 	})
 }
 
-// snapshotAddress returns the address at which to fetch a snapshot of a node, or "". A node that is not registered in
-// this node's tree is trusted only while no registered node has a link: all of them may have been replaced while this
-// node was paused.
+// snapshotAddress returns the address at which to fetch a snapshot of a node, or "". A node that is
+// not registered in this node's tree is trusted only while no registered node has a link: all of
+// them may have been replaced while this node was paused.
 func (l *loop) snapshotAddress(from consensus.ID) string {
 	v := l.st.View()
 	if addr := registry.Addr(v, from); addr != "" {
@@ -158,13 +165,14 @@ func (l *loop) installTree(s *snapshot.State) error {
 	return nil
 }
 
-// reattachWhenLost attaches this node to its cluster again when it hears no majority of the members.
+// reattachWhenLost attaches this node to its cluster again when it hears no majority of the
+// members.
 func (n *node) reattachWhenLost(ctx context.Context) {
 	n.members.ReattachWhenLost(ctx, maxSilence(n.cfg), n.reattach)
 }
 
-// reattach copies a snapshot from the first address at which a node of this cluster is ahead. This node keeps its id,
-// because it forgets no promise.
+// reattach copies a snapshot from the first address at which a node of this cluster is ahead. This
+// node keeps its id, because it forgets no promise.
 func (n *node) reattach(ctx context.Context) {
 	addrs, _ := askLoop(ctx, n, (*loop).knownAddresses)
 	for _, addr := range addrs {
@@ -174,7 +182,8 @@ func (n *node) reattach(ctx context.Context) {
 			n.cfg.Log.Warn("attaching anew", "to", addr, "applied", n.st.View().Applied(), "rev", s.Consensus.Applied)
 			n.inbox.call(func(l *loop) { l.continueFrom(s) })
 			return
-		case errors.Is(err, handshake.ErrRefused), errors.Is(err, snapshot.ErrOtherTree), errors.Is(err, snapshot.ErrMalformed):
+		case errors.Is(err, handshake.ErrRefused), errors.Is(err, snapshot.ErrOtherTree),
+			errors.Is(err, snapshot.ErrMalformed):
 			n.remoteErrors.Warn("cannot attach anew", "to", addr, "err", err)
 		default:
 			n.cfg.Log.Debug("cannot attach anew", "to", addr, "err", err)
@@ -192,9 +201,10 @@ func (n *node) fetchNewer(ctx context.Context, addr string) (*snapshot.State, er
 	})
 }
 
-// knownAddresses returns the addresses at which this node may attach again: those in its configuration, and those of
-// all members and nodes that it knows, since another node of the cluster may have taken over an address. Registered
-// nodes with a link are left out, because they send their entries by that link.
+// knownAddresses returns the addresses at which this node may attach again: those in its
+// configuration, and those of all members and nodes that it knows, since another node of the
+// cluster may have taken over an address. Registered nodes with a link are left out, because they
+// send their entries by that link.
 func (l *loop) knownAddresses() []string {
 	addrs := slices.Clone(l.cfg.Attach)
 	for _, ms := range l.machine.Configs() {
@@ -204,16 +214,19 @@ func (l *loop) knownAddresses() []string {
 			}
 		}
 	}
+
 	v := l.st.View()
 	for id := range registry.Nodes(v) {
 		addrs = append(addrs, registry.Addr(v, id))
 	}
+
 	seen := map[string]bool{"": true, l.me.Addr: true}
 	for id, r := range l.remotes {
 		if r.link != nil {
 			seen[registry.Addr(v, id)] = true
 		}
 	}
+
 	return slices.DeleteFunc(addrs, func(addr string) bool {
 		known := seen[addr]
 		seen[addr] = true
@@ -221,8 +234,8 @@ func (l *loop) knownAddresses() []string {
 	})
 }
 
-// closeOldLinks closes the links to nodes that do not speak a version of the peer protocol which the tree requires now. They
-// are refused when they return.
+// closeOldLinks closes the links to nodes that do not speak a version of the peer protocol which
+// the tree requires now. They are refused when they return.
 func (l *loop) closeOldLinks() {
 	for _, r := range l.remotes {
 		if r.link == nil || l.me.AcceptsVersion(r.link.version) {

@@ -23,6 +23,7 @@ func underWrites(t *testing.T, r *running, deed func()) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop()
+
 	for i := range 4 {
 		c := r.dial(t)
 		for j := range 16 {
@@ -37,8 +38,8 @@ func underWrites(t *testing.T, r *running, deed func()) {
 	deed()
 }
 
-// While a snapshot arrives and becomes a tree, more is written than the log keeps. The receiver can continue
-// nevertheless.
+// While a snapshot arrives and becomes a tree, more is written than the log keeps. The receiver can
+// continue nevertheless.
 func TestSnapshotOutlastsTheLog(t *testing.T) {
 	cfg := testConfig()
 	cfg.LogSeqns = 20_000 // more than a fast machine writes between two tellings
@@ -48,12 +49,15 @@ func TestSnapshotOutlastsTheLog(t *testing.T) {
 	underWrites(t, r, func() {
 		until(t, "a tree from which one can follow", func() bool {
 			var begun int64
-			s, err := snapshot.Fetch(t.Context(), r.Started.Addr, &me, 0, func(tree *snapshot.Tree) (*store.Store, error) {
-				begun = tree.Applied
-				st, err := store.Restore(store.Config{}, begun, tree.Rev, tree.Files())
-				until(t, "the log to have moved on", func() bool { return r.Store.View().Applied() > begun+2*cfg.LogSeqns })
-				return st, err
-			})
+			s, err := snapshot.Fetch(t.Context(), r.Started.Addr, &me, 0,
+				func(tree *snapshot.Tree) (*store.Store, error) {
+					begun = tree.Applied
+					st, err := store.Restore(store.Config{}, begun, tree.Rev, tree.Files())
+					until(t, "the log to have moved on", func() bool {
+						return r.Store.View().Applied() > begun+2*cfg.LogSeqns
+					})
+					return st, err
+				})
 			assert.Equal(t, nil, err)
 			assert.Equal(t, s.Consensus.Applied, s.Store.View().Applied())
 			return keeps(t, r, s.Consensus.Applied) && s.Consensus.Applied > begun+cfg.LogSeqns
@@ -61,7 +65,8 @@ func TestSnapshotOutlastsTheLog(t *testing.T) {
 	})
 }
 
-// A node that fell behind takes a large tree, and its loop continues: no turn takes as long as building the tree.
+// A node that fell behind takes a large tree, and its loop continues: no turn takes as long as
+// building the tree.
 func TestLoopGoesOnWhileBehind(t *testing.T) {
 	large := func(attach ...string) Config {
 		cfg := testConfig(attach...)
@@ -71,6 +76,7 @@ func TestLoopGoesOnWhileBehind(t *testing.T) {
 		}
 		return cfg
 	}
+
 	first := start(t, large())
 	spare := start(t, large(first.Started.Addr))
 	v := first.Store.View()
@@ -80,6 +86,7 @@ func TestLoopGoesOnWhileBehind(t *testing.T) {
 			return yield(store.File{Path: path, Value: value, Rev: rev})
 		})
 	})
+
 	assert.Equal(t, nil, err)
 	planting := time.Since(begun)
 	until(t, "a short break", func() bool {
@@ -124,7 +131,9 @@ func fallBehind(t *testing.T, writer, sleeper *running) {
 
 // keeps reports whether a node keeps all that it applied after a seqn.
 func keeps(t *testing.T, r *running, after int64) bool {
-	since, ok := askLoop(t.Context(), r.node, func(l *loop) *proto.Learned { return snapshot.LearnedSince(l.machine, l.st.View().Applied(), after) })
+	since, ok := askLoop(t.Context(), r.node, func(l *loop) *proto.Learned {
+		return snapshot.LearnedSince(l.machine, l.st.View().Applied(), after)
+	})
 	assert.T(t, ok)
 	return since != nil
 }

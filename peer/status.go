@@ -16,29 +16,44 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 		consensus.Info
 		waiting, proposed int
 	}
-	info, ok := askLoop(ctx, n, func(l *loop) look { return look{l.machine.Info(), l.clients.queue.n, l.clients.open.n} })
+
+	info, ok := askLoop(ctx, n, func(l *loop) look {
+		return look{l.machine.Info(), l.clients.queue.n, l.clients.open.n}
+	})
 	if !ok {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
 		return nil, server.ErrReadonly // the node has ended
 	}
+
 	s := &proto.Status{
-		ID: n.me.ID, Cluster: n.me.Cluster, Addr: n.me.Addr, Version: n.cfg.Version,
-		Member: info.Member, Writable: info.Writable, Leaving: n.life.reached(phaseLeaving), Joining: n.members.IsJoining(), Quorum: info.Quorum,
-		LeaseMS: leaseLeft(n.lease.Load(), n.now()), Waiting: info.waiting, Proposed: info.proposed,
+		ID:       n.me.ID,
+		Cluster:  n.me.Cluster,
+		Addr:     n.me.Addr,
+		Version:  n.cfg.Version,
+		Member:   info.Member,
+		Writable: info.Writable,
+		Leaving:  n.life.reached(phaseLeaving),
+		Joining:  n.members.IsJoining(),
+		Quorum:   info.Quorum,
+		LeaseMS:  leaseLeft(n.lease.Load(), n.now()),
+		Waiting:  info.waiting,
+		Proposed: info.proposed,
 		Recovery: n.recovery.Status(),
 	}
 	if !info.Member {
 		s.Recovery.Spare = n.members.Reason()
 	}
+
 	for _, m := range info.Members {
 		s.Members = append(s.Members, memberStatus(info.Now, &m))
 	}
 	return s, nil
 }
 
-// leaseLeft returns the milliseconds from now to until, rounded up: 0 means that there is no read lease.
+// leaseLeft returns the milliseconds from now to until, rounded up: 0 means that there is no read
+// lease.
 func leaseLeft(until, now int64) int64 {
 	if until == math.MaxInt64 {
 		return -1 // it is the only member

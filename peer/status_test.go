@@ -7,8 +7,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// TestReadLeasesFollowReads: a node has read leases while clients read there, although the machine does not see these reads. A status
-// says whether the node gets one.
+// TestReadLeasesFollowReads: a node has read leases while clients read there, although the machine
+// does not see these reads. A status says whether the node gets one.
 func TestReadLeasesFollowReads(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := cluster(t, 3, testConfig)

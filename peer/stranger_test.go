@@ -38,6 +38,7 @@ func TestAttachRefused(t *testing.T) {
 		assert.T(t, !strings.Contains(err.Error(), "\n"))
 		return err.Error()
 	}
+
 	text := refused(func(c *Config) { c.Cluster = "blue" })
 	assert.T(t, strings.Contains(text, `cluster "blue"`) && strings.Contains(text, `of "red"`), text)
 	text = refused(func(c *Config) { c.Alpha = 1024 })
@@ -90,6 +91,7 @@ func greetAs(t *testing.T, nc net.Conn, id string, change func(*proto.Hello)) (*
 	if err := conn.Read(); err != nil {
 		return nil, err
 	}
+
 	b, _ := conn.Next()
 	answer, _, err := readHello(b)
 	if err == nil {
@@ -116,7 +118,8 @@ func ended(t *testing.T, conn *proto.Conn) {
 func TestHelloRefused(t *testing.T) {
 	r := start(t, testConfig())
 	for what, change := range map[string]func(*proto.Hello){
-		fmt.Sprint("version ", handshake.NewestVersion()+1): func(h *proto.Hello) { h.Version = handshake.NewestVersion() + 1 },
+		fmt.Sprint("version ",
+			handshake.NewestVersion()+1): func(h *proto.Hello) { h.Version = handshake.NewestVersion() + 1 },
 		"which is none":     func(h *proto.Hello) { h.Id = "../../etc/passwd" },
 		"is this node":      func(h *proto.Hello) { h.Id = r.ID },
 		`cluster ""`:        func(h *proto.Hello) { h.Cluster = "" },
@@ -130,7 +133,8 @@ func TestHelloRefused(t *testing.T) {
 	assert.Equal(t, 6, r.logs.count("refused a peer"))
 }
 
-// Invalid data on a link ends it, with a line in the log. The node continues, and its memory does not grow.
+// Invalid data on a link ends it, with a line in the log. The node continues, and its memory does
+// not grow.
 func TestGarbage(t *testing.T) {
 	r := start(t, testConfig())
 	rnd := rand.New(rand.NewPCG(1, 2))
@@ -138,12 +142,14 @@ func TestGarbage(t *testing.T) {
 	for i := range random {
 		random[i] = byte(rnd.Uint32())
 	}
+
 	heap := func() uint64 {
 		runtime.GC()
 		var ms runtime.MemStats
 		runtime.ReadMemStats(&ms)
 		return ms.HeapAlloc
 	}
+
 	before := heap()
 	bad := [][]byte{
 		{0x7f, 0xff, 0xff, 0xff, 1, 2, 3},
@@ -153,6 +159,7 @@ func TestGarbage(t *testing.T) {
 		{0, 0, 0, 4, 1<<3 | 2, 2, 1<<3 | 2, 0},
 		append([]byte{0, 0, wire.MaxMessages * 4 >> 8, 0}, bytes.Repeat([]byte{1<<3 | 2, 0}, wire.MaxMessages*2)...),
 	}
+
 	for range 20 {
 		for _, b := range bad {
 			nc, err := net.Dial("tcp", r.Started.Addr)
@@ -163,6 +170,7 @@ func TestGarbage(t *testing.T) {
 			ended(t, conn)
 		}
 	}
+
 	assert.T(t, r.logs.count("ended a link") > 0)
 	assert.T(t, r.logs.count("ended a link") <= 2*handshake.LogLines)
 	until(t, "memory to be given back", func() bool { return heap() < before+4<<20 })
@@ -183,6 +191,7 @@ func TestStrangersMessages(t *testing.T) {
 				consensus.Message{Kind: kind, Lo: at, Hi: at + 1, Round: 1, Value: []byte("evil"), IDs: []string{"x"}})
 		}
 	}
+
 	f, rest := wire.NextFrame(msgs)
 	assert.Equal(t, 0, len(rest))
 	assert.Equal(t, nil, conn.Queue(&f))
@@ -192,6 +201,7 @@ func TestStrangersMessages(t *testing.T) {
 		_, err := c.Set(t.Context(), "/on", client.Clobber, nil)
 		assert.Equal(t, nil, err)
 	}
+
 	info, ok := r.node.clusterInfo(t.Context())
 	assert.T(t, ok)
 	assert.Equal(t, int64(0), info.Contradictions)
@@ -207,6 +217,7 @@ func TestSnapshotAddress(t *testing.T) {
 		assert.T(t, nodes[0].node.inbox.call(func(l *loop) { answer <- l.snapshotAddress(id) }))
 		return <-answer
 	}
+
 	_, err := stranger(t, nodes[0], stray, func(*proto.Hello) {})
 	assert.Equal(t, nil, err)
 	until(t, "the stranger is linked", func() bool { return nodes[0].logs.count("msg=linked node="+stray) == 1 })
@@ -229,6 +240,7 @@ func TestTakenAddress(t *testing.T) {
 		assert.T(t, nodes[0].node.inbox.call(func(l *loop) { answer <- l.addressTaken(addr) }))
 		return <-answer
 	}
+
 	assert.T(t, !taken("127.0.0.1:1"))
 	assert.T(t, taken(nodes[1].Started.Addr))
 	assert.T(t, taken(nodes[0].Started.Addr))
@@ -251,6 +263,7 @@ func TestAttachToSomethingElse(t *testing.T) {
 			c.Close()
 		}
 	}()
+
 	cfg := testConfig(l.Addr().String())
 	cfg.Log, cfg.AttachTimeout = slog.New(slog.DiscardHandler), 100*time.Millisecond
 	err = Run(t.Context(), cfg)

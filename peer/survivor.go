@@ -14,19 +14,23 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Other members may be gone without a process that answers in their place, such as when a host is lost. Then nothing proves
-// that a majority has ended. But the other nodes may need this one, and its journal, to continue the cluster. recovery.Choose decides.
+// Other members may be gone without a process that answers in their place, such as when a host is
+// lost. Then nothing proves that a majority has ended. But the other nodes may need this one, and
+// its journal, to continue the cluster. recovery.Choose decides.
 const (
 	lonelyChecks = 20              // how many checks in a row have to find no majority, one each upkeepEvery
 	presentTime  = 3 * time.Second // how long a node without a link counts as present after a handshake
 	maxPresent   = 64
 )
 
-// survivor decides whether a node that is linked to no majority gives up its cluster. Only the loop uses it.
+// survivor decides whether a node that is linked to no majority gives up its cluster. Only the loop
+// uses it.
 type survivor struct {
 	lonely  int                // checks in a row that found no majority; a process that was stopped makes none
 	present map[string]present // nodes that are not members, by their journals
-	awaits  string             // the members for which this node waits, because one of them may have the only copy of a write; "": none
+	// the members for which this node waits, because one of them may have the only copy of a write;
+	// "": none
+	awaits string
 }
 
 // present is a node that had a handshake with this one.
@@ -58,22 +62,27 @@ func (s *survivor) countCheck(now int64, lonely bool) {
 // isLonely reports whether this node has found no majority for long.
 func (s *survivor) isLonely() bool { return s.lonely >= lonelyChecks }
 
-// choose returns what this node does, if it has found no majority for long, or ended is true: a majority of the members has
-// certainly ended.
+// choose returns what this node does, if it has found no majority for long, or ended is true: a
+// majority of the members has certainly ended.
 func (l *loop) choose(ended bool) recovery.Choice {
 	v := l.st.View()
 	var there []recovery.Witness
 	for journal, p := range l.survivor.present {
 		there = append(there, recovery.Witness{Journal: journal, State: p.state})
 	}
+
 	info := l.machine.Info()
 	applied := make(map[consensus.ID]int64)
 	for _, m := range info.Members {
 		applied[m.ID] = m.Applied
 	}
+
 	for id, r := range l.remotes {
 		if r.link != nil {
-			there = append(there, recovery.Witness{Journal: recovery.JournalOf(v, id), Ahead: applied[id] > info.Applied})
+			there = append(there, recovery.Witness{
+				Journal: recovery.JournalOf(v, id),
+				Ahead:   applied[id] > info.Applied,
+			})
 		}
 	}
 	return recovery.Choose(recovery.ClusterOf(v), recovery.StateOf(v), l.me.Journal, there, ended)
@@ -91,7 +100,8 @@ func (l *loop) setAwaits(members []string) {
 		l.cfg.Log.Info("no longer waiting for members")
 		return
 	}
-	l.cfg.Log.Warn("waiting for a member that may have the only copy of the latest writes", "members", awaits, "what to do", recoverytext.HowToContinue)
+	l.cfg.Log.Warn("waiting for a member that may have the only copy of the latest writes",
+		"members", awaits, "what to do", recoverytext.HowToContinue)
 }
 
 // nameOf returns the address of a node, or its id.
@@ -102,8 +112,9 @@ func nameOf(v store.View, id consensus.ID) string {
 	return id
 }
 
-// missingMembers returns the addresses of the members that this node does not hear, and that may still run. It returns none if this node
-// is no member, since its restart would not help the others.
+// missingMembers returns the addresses of the members that this node does not hear, and that may
+// still run. It returns none if this node is no member, since its restart would not help the
+// others.
 func (l *loop) missingMembers() (addrs []string) {
 	v := l.st.View()
 	if !registry.HasSlot(v, l.me.ID) {

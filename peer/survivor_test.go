@@ -6,7 +6,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// A node gives up after it has heard no majority for a time, not after so many messages of other nodes.
+// A node gives up after it has heard no majority for a time, not after so many messages of other
+// nodes.
 func TestSurvivorWaits(t *testing.T) {
 	var s survivor
 	for range lonelyChecks - 1 {

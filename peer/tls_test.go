@@ -36,8 +36,8 @@ func dialTLS(t *testing.T, r *running, cfg client.Config) *client.Client {
 	return c
 }
 
-// Nodes with certificates of one authority form a cluster, which outlives a member. Writes are passed on in it, and
-// trees sent. A client finds the next node, and speaks TLS with that one, too.
+// Nodes with certificates of one authority form a cluster, which outlives a member. Writes are
+// passed on in it, and trees sent. A client finds the next node, and speaks TLS with that one, too.
 //
 // Promise: With TLS, an attacker on the network can interrupt connections, but not read or change
 // the traffic, or pose as a node.
@@ -49,6 +49,7 @@ func TestSecureCluster(t *testing.T) {
 	large := strings.Repeat("x", 1<<20)
 	_, err := c.Set(t.Context(), "/large", client.Missing, []byte(large))
 	assert.Equal(t, nil, err)
+
 	for i := 1; i < 3; i++ {
 		_, err := c.Set(t.Context(), ctl.SlotFile(fmt.Sprint(i)), client.Missing, nil)
 		assert.Equal(t, nil, err)
@@ -56,12 +57,15 @@ func TestSecureCluster(t *testing.T) {
 		until(t, "it is a member", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
 		nodes = append(nodes, r)
 	}
-	spare := dialTLS(t, start(t, withKeys(t, ca.Node(t), testConfig(nodes[1].Started.Addr))), client.Config{Pinned: true, TLS: cfg.TLS})
+
+	spare := dialTLS(t, start(t, withKeys(t, ca.Node(t), testConfig(nodes[1].Started.Addr))),
+		client.Config{Pinned: true, TLS: cfg.TLS})
 	nodes[0].kill(t)
 	until(t, "the spare node passes writes on", func() bool { // the first one may have gone to the dead node
 		_, err := spare.Set(t.Context(), "/spare", client.Clobber, nil)
 		return err == nil
 	})
+
 	value, _, err := c.Get(t.Context(), "/large")
 	assert.Equal(t, nil, err)
 	assert.T(t, large == string(value))
@@ -77,8 +81,8 @@ func attaches(t *testing.T, cfg Config) string {
 	return err.Error()
 }
 
-// A node with TLS does not connect to a node without, or to one whose certificate is from another authority. The error
-// and the other node's log say why.
+// A node with TLS does not connect to a node without, or to one whose certificate is from another
+// authority. The error and the other node's log say why.
 func TestStrangersAndTLS(t *testing.T) {
 	ours, others := securetest.New(t, "ours"), securetest.New(t, "others")
 	stranger := others.Node(t)
@@ -92,8 +96,18 @@ func TestStrangersAndTLS(t *testing.T) {
 		logged string
 	}{
 		{safe, testConfig(), "refused: this node speaks TLS alone", "the connection is plain"},
-		{plain, withKeys(t, ours.Node(t), testConfig()), "it speaks no TLS", "it begins as TLS does, which is not spoken here"},
-		{safe, withKeys(t, stranger, testConfig()), "refused: tls: failed to verify certificate: x509: certificate signed by unknown authority", "remote error: tls: "},
+		{
+			plain,
+			withKeys(t, ours.Node(t), testConfig()),
+			"it speaks no TLS",
+			"it begins as TLS does, which is not spoken here",
+		},
+		{
+			safe,
+			withKeys(t, stranger, testConfig()),
+			"refused: tls: failed to verify certificate: x509: certificate signed by unknown authority",
+			"remote error: tls: ",
+		},
 	} {
 		c.cfg.Attach = []string{c.at.Started.Addr}
 		told := attaches(t, c.cfg)
@@ -104,7 +118,8 @@ func TestStrangersAndTLS(t *testing.T) {
 	assert.NotEqual(t, nil, err) // others would not take it for a node
 }
 
-// A connection from another node has to show a node's certificate. Neither none nor a client's is accepted.
+// A connection from another node has to show a node's certificate. Neither none nor a client's is
+// accepted.
 //
 // Promise: With TLS, nobody joins as a node without a server certificate from your authority.
 func TestPeerNeedsCertificate(t *testing.T) {
@@ -115,21 +130,32 @@ func TestPeerNeedsCertificate(t *testing.T) {
 	for want, files := range map[string]secure.Files{
 		"none was shown": {CA: ours.File()}, "incompatible key usage": ours.Client(t), "unknown authority": stranger,
 	} {
-		me := &handshake.Identity{ID: handshake.NewID(), Cluster: DefaultCluster, Alpha: 512, Addr: "127.0.0.1:1", Secrets: access.Open()}
+		me := &handshake.Identity{
+			ID:      handshake.NewID(),
+			Cluster: DefaultCluster,
+			Alpha:   512,
+			Addr:    "127.0.0.1:1",
+			Secrets: access.Open(),
+		}
+
 		nc, err := me.Connect(t.Context(), r.Started.Addr)
 		assert.Equal(t, nil, err)
 		nc, err = files.Call(t.Context(), nc, r.Started.Addr)
 		assert.Equal(t, nil, err)
 		conn := proto.NewConn(nc, proto.ConnConfig{})
 		defer conn.Close()
+
 		_, err = handshake.Greet(conn, me, me.Hello())
-		assert.T(t, errors.Is(err, handshake.ErrRefused) && strings.Contains(err.Error(), "a node needs a certificate for servers: ") &&
-			strings.Contains(err.Error(), want), err)
+		assert.T(t,
+			errors.Is(err, handshake.ErrRefused) &&
+				strings.Contains(err.Error(), "a node needs a certificate for servers: ") &&
+				strings.Contains(err.Error(), want), err)
 		until(t, "it is logged", func() bool { return r.logs.count(want) > 0 })
 	}
 }
 
-// A node whose certificate does not name its address does not start, because no other node could dial it.
+// A node whose certificate does not name its address does not start, because no other node could
+// dial it.
 func TestCertificateForAnotherAddress(t *testing.T) {
 	ca := securetest.New(t, "ca")
 	cfg := withKeys(t, ca.Node(t), testConfig())

@@ -22,8 +22,8 @@ import (
 
 const userSecret = "a long secret of a user"
 
-// hashedSecret returns the entry for userSecret in a user's file. It is always the same, because a changed one ends all connections
-// that have presented it.
+// hashedSecret returns the entry for userSecret in a user's file. It is always the same, because a
+// changed one ends all connections that have presented it.
 var hashedSecret = sync.OnceValue(func() string {
 	s, err := rights.NewSecret("1", userSecret)
 	if err != nil {
@@ -32,7 +32,8 @@ var hashedSecret = sync.OnceValue(func() string {
 	return s.String()
 })
 
-// setUser writes the file of a user with userSecret and rules, and returns the credential for enter.
+// setUser writes the file of a user with userSecret and rules, and returns the credential for
+// enter.
 func setUser(t *testing.T, admin *client.Client, name string, rules ...string) string {
 	t.Helper()
 	text := hashedSecret() + "\n" + strings.Join(rules, "\n")
@@ -54,10 +55,14 @@ func TestUserReadsAndWritesByRules(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "/app/a", string(value))
 	for what, err := range map[string]error{
-		"get": second(c.Get(t.Context(), "/other/x")), "missing": second(c.Get(t.Context(), "/other/none")), "key": second(c.Get(t.Context(), "/app/keys/k")),
-		"set": first(c.Set(t.Context(), "/app/keys/new", client.Clobber, nil)), "del": c.Del(t.Context(), "/other/x", client.Clobber),
-		"user": first(c.Set(t.Context(), rights.FilePath("deploy"), client.Clobber, nil)), "lease": first(c.Set(t.Context(), "/ctl/lease", client.Clobber, []byte("5s"))),
-		"watch": first(c.Wait(t.Context(), "/other/**", 1)),
+		"get":     second(c.Get(t.Context(), "/other/x")),
+		"missing": second(c.Get(t.Context(), "/other/none")),
+		"key":     second(c.Get(t.Context(), "/app/keys/k")),
+		"set":     first(c.Set(t.Context(), "/app/keys/new", client.Clobber, nil)),
+		"del":     c.Del(t.Context(), "/other/x", client.Clobber),
+		"user":    first(c.Set(t.Context(), rights.FilePath("deploy"), client.Clobber, nil)),
+		"lease":   first(c.Set(t.Context(), "/ctl/lease", client.Clobber, []byte("5s"))),
+		"watch":   first(c.Wait(t.Context(), "/other/**", 1)),
 	} {
 		assert.T(t, errors.Is(err, client.ErrPermission), what, err)
 	}
@@ -66,7 +71,8 @@ func TestUserReadsAndWritesByRules(t *testing.T) {
 	assert.T(t, step == 1 && strings.Contains(err.Error(), "permission denied"), err)
 	_, err = c.Set(t.Context(), "/app/a", client.Missing, nil)
 	assert.T(t, errors.Is(err, client.ErrRevMismatch), err)
-	_, err = c.Commit(t.Context(), new(client.Txn).Set("/app/b", client.Missing, nil).Set("/app/a", client.Missing, nil))
+	_, err = c.Commit(t.Context(),
+		new(client.Txn).Set("/app/b", client.Missing, nil).Set("/app/a", client.Missing, nil))
 	step, _ = client.FailedStep(err)
 	assert.Equal(t, 1, step)
 
@@ -86,7 +92,8 @@ func TestUserReadsAndWritesByRules(t *testing.T) {
 func first[T any](_ T, err error) error          { return err }
 func second[T, U any](_ T, _ U, err error) error { return err }
 
-// TestUserLocks checks that the recipes of the Go client work for a user that may write their files.
+// TestUserLocks checks that the recipes of the Go client work for a user that may write their
+// files.
 func TestUserLocks(t *testing.T) {
 	r := start(t, guardedConfig(t, "rw", "ro")())
 	admin := r.enter(t, "rw")
@@ -116,6 +123,7 @@ func TestRulesHoldAtOnce(t *testing.T) {
 	w, err := c.Watch(t.Context(), "/app/*", 0)
 	assert.Equal(t, nil, err)
 	defer w.Close()
+
 	_, err = admin.Set(t.Context(), "/app/a", client.Clobber, nil)
 	assert.Equal(t, nil, err)
 	ev, err := w.Next()
@@ -134,6 +142,7 @@ func TestRulesHoldAtOnce(t *testing.T) {
 			return err == nil
 		})
 	}
+
 	assert.Equal(t, nil, admin.Del(t.Context(), rights.FilePath("deploy"), client.Clobber))
 	for err == nil {
 		_, err = w.Next()
@@ -167,8 +176,8 @@ func guardedCluster(t *testing.T, n int) []*running {
 	return nodes
 }
 
-// TestWritesGoOnWhileRulesChange changes the file of a user again and again. No write of the user fails, and none is applied by
-// rules that no longer hold.
+// TestWritesGoOnWhileRulesChange changes the file of a user again and again. No write of the user
+// fails, and none is applied by rules that no longer hold.
 func TestWritesGoOnWhileRulesChange(t *testing.T) {
 	nodes := guardedCluster(t, 2)
 	admin := nodes[0].enter(t, "rw")
@@ -187,6 +196,7 @@ func TestWritesGoOnWhileRulesChange(t *testing.T) {
 		}
 		errs <- nil
 	}()
+
 	for i := range 200 {
 		setUser(t, admin, "deploy", "write /app/**", fmt.Sprintf("read /other/%d", i))
 		if i%50 == 49 { // the node gives a write up after 100 changes of the rules
@@ -204,7 +214,8 @@ func TestUsersNeedASecret(t *testing.T) {
 	assert.T(t, err != nil && strings.Contains(err.Error(), "DOOZER_RWSECRET"), err)
 }
 
-// A change of the members can wait for the journals. If the rights of its author end meanwhile, it is not applied.
+// A change of the members can wait for the journals. If the rights of its author end meanwhile, it
+// is not applied.
 func TestMemberChangeFollowsRules(t *testing.T) {
 	cfg, mine := journalConfig(t, 0)
 	cfg.Secrets, cfg.FastWrites = secrets(t, "rw", "ro"), true
@@ -218,7 +229,9 @@ func TestMemberChangeFollowsRules(t *testing.T) {
 
 	admin := r.enter(t, "rw")
 	ann := r.enter(t, setUser(t, admin, "ann", "admin"))
-	until(t, "the new node is registered with its journal", func() bool { return r.file(ctl.NodeFile(spare.ID, ctl.Journal)) != "" })
+	until(t, "the new node is registered with its journal", func() bool {
+		return r.file(ctl.NodeFile(spare.ID, ctl.Journal)) != ""
+	})
 	stopSaving()
 	changed := make(chan error, 1)
 	go func() {
@@ -239,8 +252,8 @@ func TestMemberChangeFollowsRules(t *testing.T) {
 	assert.Equal(t, 2, len(r.members()))
 }
 
-// The cluster refuses a user above the limit, but not a change of the others. A user belongs to no session, because the end of
-// that would not end the user's rights.
+// The cluster refuses a user above the limit, but not a change of the others. A user belongs to no
+// session, because the end of that would not end the user's rights.
 func TestUsersHaveLimits(t *testing.T) {
 	r := start(t, guardedConfig(t, "rw", "ro")())
 	admin := r.enter(t, "rw")
@@ -262,7 +275,8 @@ func TestUsersHaveLimits(t *testing.T) {
 	assert.T(t, err != nil && strings.Contains(err.Error(), "cannot belong to a session"), err)
 }
 
-// Users at two nodes have a group. A change of its file is a change of their rights at once: for reads, writes and watches that are open.
+// Users at two nodes have a group. A change of its file is a change of their rights at once: for
+// reads, writes and watches that are open.
 func TestGroupRulesHoldAtOnce(t *testing.T) {
 	nodes := guardedCluster(t, 2)
 	admin := nodes[0].enter(t, "rw")
@@ -271,17 +285,20 @@ func TestGroupRulesHoldAtOnce(t *testing.T) {
 		_, err := admin.Set(t.Context(), rights.FilePath("@web"), client.Clobber, []byte(text))
 		assert.Equal(t, nil, err)
 	}
+
 	setGroup("write /app/**")
 	users := make(map[string]*client.Client)
 	for i := range 4 {
 		name := fmt.Sprint("web", i)
 		users[name] = nodes[i%2].enterAsUser(t, setUser(t, admin, name, "@web", "write /"+name+"/**"))
 	}
+
 	_, err := admin.Set(t.Context(), "/app/a", client.Missing, nil)
 	assert.Equal(t, nil, err)
 	w, err := users["web1"].Watch(t.Context(), "/app/*", 0)
 	assert.Equal(t, nil, err)
 	defer w.Close()
+
 	for range 10 {
 		setGroup("read /app/**")
 		for name, c := range users {
@@ -290,11 +307,13 @@ func TestGroupRulesHoldAtOnce(t *testing.T) {
 			_, err = c.Set(t.Context(), "/"+name+"/own", client.Clobber, nil)
 			assert.Equal(t, nil, err)
 		}
+
 		setGroup("write /other/**")
 		for name, c := range users {
 			_, _, err = c.Get(t.Context(), "/app/a")
 			assert.T(t, errors.Is(err, client.ErrPermission), name, err)
 		}
+
 		setGroup("write /app/**")
 		for name, c := range users {
 			until(t, "its node has applied the new right of "+name, func() bool {
@@ -303,6 +322,7 @@ func TestGroupRulesHoldAtOnce(t *testing.T) {
 			})
 		}
 	}
+
 	assert.Equal(t, nil, admin.Del(t.Context(), rights.FilePath("@web"), client.Clobber))
 	for err == nil {
 		_, err = w.Next()
@@ -321,14 +341,18 @@ func TestGroupsNeedNewNodes(t *testing.T) {
 	const oldAddr = "127.0.0.1:9"
 	old := handshake.NewID()
 	register := new(client.Txn).Set(ctl.NodeFile(old, ctl.Addr), client.Missing, []byte(oldAddr)).
-		Set(ctl.NodeFile(old, ctl.Version), client.Missing, []byte("1")).Set(ctl.NodeFile(old, ctl.Knows), client.Missing, []byte("1"))
+		Set(ctl.NodeFile(old, ctl.Version), client.Missing, []byte("1")).Set(ctl.NodeFile(old, ctl.Knows),
+		client.Missing, []byte("1"))
 	_, err := admin.Commit(t.Context(), register)
 	assert.Equal(t, nil, err)
 	_, group := admin.Set(t.Context(), rights.FilePath("@web"), client.Missing, []byte("read /app/**"))
 	_, member := admin.Set(t.Context(), rights.FilePath("one"), client.Missing, []byte("@web"))
+
 	for _, err := range []error{group, member} {
-		assert.T(t, err != nil && strings.Contains(err.Error(), "too old") && strings.Contains(err.Error(), oldAddr), err)
+		assert.T(t, err != nil && strings.Contains(err.Error(), "too old") &&
+			strings.Contains(err.Error(), oldAddr), err)
 	}
+
 	_, err = admin.Commit(t.Context(), new(client.Txn).Del(ctl.NodeFile(old, ctl.Addr), client.Clobber).
 		Del(ctl.NodeFile(old, ctl.Version), client.Clobber).Del(ctl.NodeFile(old, ctl.Knows), client.Clobber))
 	assert.Equal(t, nil, err)

@@ -13,12 +13,14 @@ import (
 // memory is the network of the nodes and clients in virtual time.
 var memory testnet.Network
 
-// inVirtualTime runs a test in which time passes only while all goroutines wait. So it takes no time to wait for a lease or a timeout, and the
-// speed of the machine has no effect. Nodes and clients use a network in memory.
+// inVirtualTime runs a test in which time passes only while all goroutines wait. So it takes no
+// time to wait for a lease or a timeout, and the speed of the machine has no effect. Nodes and
+// clients use a network in memory.
 func inVirtualTime(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // time ends with the test, and goroutines that sleep have to see the end of its context
+		// time ends with the test, and goroutines that sleep have to see the end of its context
+		t.Cleanup(func() { time.Sleep(time.Minute) })
 		test(t)
 	})
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// BenchmarkWrite measures writes to one member, by clients that have one connection each and send one write at a time.
+// BenchmarkWrite measures writes to one member, by clients that have one connection each and send
+// one write at a time.
 //
 //	go test ./peer -run '^$' -bench Write
 func BenchmarkWrite(b *testing.B) {
@@ -40,6 +41,7 @@ func startMembers(b *testing.B, n int) string {
 		if i > 0 {
 			cfg.Attach = []string{first.Addr}
 		}
+
 		ctx, stop := context.WithCancel(context.Background())
 		ended := make(chan error, 1)
 		go func() { ended <- Run(ctx, cfg) }()
@@ -47,19 +49,23 @@ func startMembers(b *testing.B, n int) string {
 			stop()
 			<-ended
 		})
+
 		select {
 		case last = <-ready:
 		case err := <-ended:
 			b.Fatal(err)
 		}
+
 		if i == 0 {
 			first = last
 			continue
 		}
+
 		c := dialBench(b, first.Addr)
 		if _, err := c.Set(b.Context(), ctl.SlotFile(strconv.Itoa(i)), client.Missing, nil); err != nil {
 			b.Fatal(err)
 		}
+
 		for writable := false; !writable; time.Sleep(time.Millisecond) {
 			value, _ := first.Store.View().Get(ctl.NodeFile(last.ID, ctl.Writable))
 			writable = string(value) == "true"
@@ -82,6 +88,7 @@ func writeTogether(b *testing.B, addr string, clients int) {
 	for i := range conns {
 		conns[i] = dialBench(b, addr)
 	}
+
 	b.ResetTimer()
 	var writing sync.WaitGroup
 	for i, c := range conns {

@@ -24,7 +24,8 @@ func (r *running) writeUnchecked(t *testing.T, path, value string) {
 	assert.Equal(t, nil, err)
 }
 
-// TestRefusesWrongValues tries each way of a client to write a quota. Other writes in the same batch succeed.
+// TestRefusesWrongValues tries each way of a client to write a quota. Other writes in the same
+// batch succeed.
 func TestRefusesWrongValues(t *testing.T) {
 	r := start(t, testConfig())
 	c := r.dial(t)
@@ -33,6 +34,7 @@ func TestRefusesWrongValues(t *testing.T) {
 	s, err := c.NewSession(t.Context())
 	assert.Equal(t, nil, err)
 	const wrong = `"10gigs" is not a size`
+
 	for what, write := range map[string]func() error{
 		"set": func() error {
 			_, err := c.Set(t.Context(), "/ctl/quota/a", client.Clobber, []byte("10gigs"))
@@ -43,7 +45,8 @@ func TestRefusesWrongValues(t *testing.T) {
 			return err
 		},
 		"transaction": func() error {
-			_, err := c.Commit(t.Context(), new(client.Txn).Set("/b", client.Clobber, nil).Set("/ctl/quota/a", client.Clobber, []byte("10gigs")))
+			_, err := c.Commit(t.Context(), new(client.Txn).Set("/b", client.Clobber, nil).Set("/ctl/quota/a",
+				client.Clobber, []byte("10gigs")))
 			if step, _ := client.FailedStep(err); step != 1 {
 				t.Error(err)
 			}
@@ -62,6 +65,7 @@ func TestRefusesWrongValues(t *testing.T) {
 		}
 		assert.Equal(t, nil, <-other)
 	}
+
 	_, now, err := c.Stat(t.Context(), "/ctl/quota/a")
 	assert.Equal(t, nil, err)
 	assert.Equal(t, rev, now)

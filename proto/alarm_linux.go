@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// alarm is a timer that the poller itself waits for, a timerfd. A timer of the runtime would wake a second thread
-// when it fires, and a third one when it is set while the poller sleeps.
+// alarm is a timer that the poller itself waits for, a timerfd. A timer of the runtime would wake a
+// second thread when it fires, and a third one when it is set while the poller sleeps.
 type alarm struct {
 	fd   int
 	ring func() // nil if there is no alarm
@@ -20,8 +20,8 @@ type alarm struct {
 // alarmNumber identifies the alarm, as wakeNumber identifies the eventfd.
 const alarmNumber = -2
 
-// serveBetween is how many connections are served before the poller checks the alarm again. With many requests on
-// each, that may take some milliseconds.
+// serveBetween is how many connections are served before the poller checks the alarm again. With
+// many requests on each, that may take some milliseconds.
 const serveBetween = 16
 
 // ringIfDue calls ring if the alarm fired since the last call.
@@ -31,19 +31,23 @@ func (a *alarm) ringIfDue() {
 		return
 	}
 	var times [8]byte // how often it fired since the last read; the read fails if it did not
-	if n, _, _ := syscall.RawSyscall(unix.SYS_READ, uintptr(a.fd), uintptr(unsafe.Pointer(&times[0])), uintptr(len(times))); n == uintptr(len(times)) {
+	if n, _, _ := syscall.RawSyscall(unix.SYS_READ, uintptr(a.fd), uintptr(unsafe.Pointer(&times[0])),
+		uintptr(len(times))); n == uintptr(len(times)) {
 		a.ring()
 	}
 }
 
-// Ring makes the poller's goroutine call ring whenever the alarm fires. Call it once, before Run. It returns an error
-// if the system has no such timer.
+// Ring makes the poller's goroutine call ring whenever the alarm fires. Call it once, before Run.
+// It returns an error if the system has no such timer.
 func (p *Poller) Ring(ring func()) error {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK)
 	if err != nil {
 		return fmt.Errorf("alarm: %w", err)
 	}
-	if err := unix.EpollCtl(p.epfd, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET, Fd: alarmNumber}); err != nil {
+	if err := unix.EpollCtl(p.epfd, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{
+		Events: unix.EPOLLIN | unix.EPOLLET,
+		Fd:     alarmNumber,
+	}); err != nil {
 		unix.Close(fd)
 		return fmt.Errorf("alarm: %w", err)
 	}
@@ -51,8 +55,8 @@ func (p *Poller) Ring(ring func()) error {
 	return nil
 }
 
-// Alarm sets the next alarm to d from now, and replaces the previous one. Any goroutine may call it. After Close it
-// does nothing.
+// Alarm sets the next alarm to d from now, and replaces the previous one. Any goroutine may call
+// it. After Close it does nothing.
 func (p *Poller) Alarm(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestAlarm sets an alarm while the poller sleeps, from within the alarm, and again before it fires. After Close it
-// does not fire.
+// TestAlarm sets an alarm while the poller sleeps, from within the alarm, and again before it
+// fires. After Close it does not fire.
 func TestAlarm(t *testing.T) {
 	p, err := NewPoller(idle)
 	assert.Equal(t, nil, err)
@@ -21,11 +21,13 @@ func TestAlarm(t *testing.T) {
 			p.Alarm(time.Millisecond)
 		}
 	}))
+
 	ended := make(chan struct{})
 	go func() {
 		p.Run()
 		close(ended)
 	}()
+
 	p.Alarm(time.Hour)
 	begun := time.Now()
 	p.Alarm(20 * time.Millisecond)
@@ -80,8 +82,8 @@ func TestAlarmAmongMany(t *testing.T) {
 	assert.T(t, !<-late)
 }
 
-// If the alarm is set again at the moment when it fires, the pending event is lost. The next alarm still wakes the
-// poller.
+// If the alarm is set again at the moment when it fires, the pending event is lost. The next alarm
+// still wakes the poller.
 func TestAlarmSetAnewAsItEnds(t *testing.T) {
 	p, err := NewPoller(idle)
 	assert.Equal(t, nil, err)
@@ -92,6 +94,7 @@ func TestAlarmSetAnewAsItEnds(t *testing.T) {
 		default:
 		}
 	}))
+
 	go p.Run()
 	defer p.Close()
 	for i := range 3000 {

@@ -23,10 +23,12 @@ func TestFrameAllocs(t *testing.T) {
 			}
 		})
 	}
+
 	var c Call
 	for _, q := range benchRequests {
 		check("request "+q.msg, q.m, c.Decode)
 	}
+
 	var a Answer
 	for _, r := range benchResponses {
 		check("response "+r.msg, r.m, a.Decode)

@@ -6,8 +6,8 @@ import (
 	"github.com/ha/doozer/internal/fields"
 )
 
-// Answer is a flat Response, as Call is a flat Request. Decoding one allocates nothing. Its byte slices are parts of
-// the decoded frame. They are nil for missing fields.
+// Answer is a flat Response, as Call is a flat Request. Decoding one allocates nothing. Its byte
+// slices are parts of the decoded frame. They are nil for missing fields.
 type Answer struct {
 	Tag      int32
 	Flags    int32
@@ -26,8 +26,8 @@ type Answer struct {
 	Detail   []byte // of the error
 }
 
-// Decode decodes the Response in frame. It accepts the same messages as Response.UnmarshalVT, except field numbers
-// beyond the wire format.
+// Decode decodes the Response in frame. It accepts the same messages as Response.UnmarshalVT,
+// except field numbers beyond the wire format.
 func (a *Answer) Decode(frame []byte) error {
 	*a = Answer{}
 	r := fields.Read(frame)
@@ -63,6 +63,7 @@ func (a *Answer) Decode(frame []byte) error {
 			a.Detail = r.Bytes()
 		}
 	}
+
 	if err := r.Err(); err != nil {
 		return fmt.Errorf("response: %w", err)
 	}

@@ -12,19 +12,40 @@ import (
 // fullAnswer returns a response with every field set.
 func fullAnswer() *Response {
 	return &Response{
-		Tag: proto.Int32(-3), Flags: proto.Int32(1 << 30), Rev: proto.Int64(-1), Path: proto.String("/a/b"),
-		Value: []byte("value"), Len: proto.Int32(2), ErrCode: Response_OTHER.Enum(), ErrDetail: proto.String("why"),
-		Origin: []byte("who"), Created: proto.Int64(1 << 50), Writes: proto.Int64(300), Previous: &Response{Rev: proto.Int64(7)}, Changed: proto.Int64(8),
+		Tag:       proto.Int32(-3),
+		Flags:     proto.Int32(1 << 30),
+		Rev:       proto.Int64(-1),
+		Path:      proto.String("/a/b"),
+		Value:     []byte("value"),
+		Len:       proto.Int32(2),
+		ErrCode:   Response_OTHER.Enum(),
+		ErrDetail: proto.String("why"),
+		Origin:    []byte("who"),
+		Created:   proto.Int64(1 << 50),
+		Writes:    proto.Int64(300),
+		Previous:  &Response{Rev: proto.Int64(7)},
+		Changed:   proto.Int64(8),
 	}
 }
 
 // flatAnswer is a simple reference for Decode: it copies the generated message field by field.
 func flatAnswer(m *Response) Answer {
-	a := Answer{Tag: m.GetTag(), Flags: m.GetFlags(), Len: m.GetLen(), Rev: m.GetRev(), Value: m.Value, Failed: m.ErrCode != nil,
-		Origin: m.Origin, Created: m.GetCreated(), Writes: m.GetWrites(), Changed: m.GetChanged()}
+	a := Answer{
+		Tag:     m.GetTag(),
+		Flags:   m.GetFlags(),
+		Len:     m.GetLen(),
+		Rev:     m.GetRev(),
+		Value:   m.Value,
+		Failed:  m.ErrCode != nil,
+		Origin:  m.Origin,
+		Created: m.GetCreated(),
+		Writes:  m.GetWrites(),
+		Changed: m.GetChanged(),
+	}
 	if m.Previous != nil {
 		a.Previous, _ = proto.Marshal(m.Previous)
 	}
+
 	if m.Path != nil {
 		a.Path = []byte(*m.Path)
 	}
@@ -39,7 +60,9 @@ func flatAnswer(m *Response) Answer {
 
 func sameAnswer(a, b Answer) bool {
 	same := func(a, b []byte) bool { return bytes.Equal(a, b) && (a == nil) == (b == nil) }
-	return same(a.Path, b.Path) && same(a.Value, b.Value) && same(a.Detail, b.Detail) && same(a.Origin, b.Origin) && same(a.Previous, b.Previous) && a.Created == b.Created && a.Changed == b.Changed && a.Writes == b.Writes && a.Tag == b.Tag &&
+	return same(a.Path, b.Path) && same(a.Value, b.Value) && same(a.Detail, b.Detail) && same(a.Origin, b.Origin) &&
+		same(a.Previous, b.Previous) && a.Created == b.Created && a.Changed == b.Changed && a.Writes == b.Writes &&
+		a.Tag == b.Tag &&
 		a.Flags == b.Flags && a.Len == b.Len && a.Rev == b.Rev && a.Failed == b.Failed && a.ErrCode == b.ErrCode
 }
 
@@ -74,7 +97,8 @@ func TestDecodeAnswerRefuses(t *testing.T) {
 	}
 }
 
-// FuzzDecodeAnswer compares Answer with the generated decoder. Both must decode the same frames to the same values.
+// FuzzDecodeAnswer compares Answer with the generated decoder. Both must decode the same frames to
+// the same values.
 func FuzzDecodeAnswer(f *testing.F) {
 	seed, _ := fullAnswer().MarshalVT()
 	f.Add(seed)
@@ -92,6 +116,7 @@ func FuzzDecodeAnswer(f *testing.F) {
 		if errVT != nil {
 			return
 		}
+
 		m.ProtoReflect().SetUnknown(nil)
 		again, err := m.MarshalVT()
 		if err != nil {

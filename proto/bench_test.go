@@ -14,7 +14,16 @@ var benchRequests = []struct {
 	m   *Request
 }{
 	{"get", &Request{Tag: proto.Int32(77), Verb: Request_GET.Enum(), Path: proto.String("/bench/key")}},
-	{"set", &Request{Tag: proto.Int32(77), Verb: Request_SET.Enum(), Path: proto.String("/bench/key"), Rev: proto.Int64(-1), Value: make([]byte, 64)}},
+	{
+		"set",
+		&Request{
+			Tag:   proto.Int32(77),
+			Verb:  Request_SET.Enum(),
+			Path:  proto.String("/bench/key"),
+			Rev:   proto.Int64(-1),
+			Value: make([]byte, 64),
+		},
+	},
 	{"txn", &Request{Tag: proto.Int32(77), Verb: Request_TXN.Enum(), Steps: []*Step{
 		{Kind: Step_CHECK.Enum(), Path: proto.String("/bench/lock"), Rev: proto.Int64(1 << 20)},
 		{Kind: Step_SET.Enum(), Path: proto.String("/bench/a"), Rev: proto.Int64(-1), Value: make([]byte, 64)},
@@ -29,8 +38,25 @@ var benchResponses = []struct {
 }{
 	{"set", &Response{Tag: proto.Int32(77), Flags: proto.Int32(3), Rev: proto.Int64(1 << 20)}},
 	{"get", &Response{Tag: proto.Int32(77), Flags: proto.Int32(3), Rev: proto.Int64(1 << 20), Value: make([]byte, 64)}},
-	{"event", &Response{Tag: proto.Int32(77), Flags: proto.Int32(5), Rev: proto.Int64(1 << 20), Path: proto.String("/bench/key"), Value: make([]byte, 64)}},
-	{"error", &Response{Tag: proto.Int32(77), Flags: proto.Int32(3), ErrCode: Response_OTHER.Enum(), ErrDetail: proto.String("no quorum")}},
+	{
+		"event",
+		&Response{
+			Tag:   proto.Int32(77),
+			Flags: proto.Int32(5),
+			Rev:   proto.Int64(1 << 20),
+			Path:  proto.String("/bench/key"),
+			Value: make([]byte, 64),
+		},
+	},
+	{
+		"error",
+		&Response{
+			Tag:       proto.Int32(77),
+			Flags:     proto.Int32(3),
+			ErrCode:   Response_OTHER.Enum(),
+			ErrDetail: proto.String("no quorum"),
+		},
+	},
 }
 
 // BenchmarkDecodeRequest compares Call with the generated code.
@@ -38,7 +64,9 @@ func BenchmarkDecodeRequest(b *testing.B) {
 	for _, q := range benchRequests {
 		frame := AppendFrame(nil, q.m)[headerLen:]
 		var c Call
-		b.Run(fmt.Sprintf("msg=%s/by=hand", q.msg), func(b *testing.B) { each(b, func() error { return c.Decode(frame) }) })
+		b.Run(fmt.Sprintf("msg=%s/by=hand", q.msg), func(b *testing.B) {
+			each(b, func() error { return c.Decode(frame) })
+		})
 		var m Request
 		b.Run(fmt.Sprintf("msg=%s/by=generated", q.msg), func(b *testing.B) {
 			each(b, func() error {
@@ -54,7 +82,9 @@ func BenchmarkDecodeResponse(b *testing.B) {
 	for _, r := range benchResponses {
 		frame := AppendFrame(nil, r.m)[headerLen:]
 		var a Answer
-		b.Run(fmt.Sprintf("msg=%s/by=hand", r.msg), func(b *testing.B) { each(b, func() error { return a.Decode(frame) }) })
+		b.Run(fmt.Sprintf("msg=%s/by=hand", r.msg), func(b *testing.B) {
+			each(b, func() error { return a.Decode(frame) })
+		})
 		var m Response
 		b.Run(fmt.Sprintf("msg=%s/by=generated", r.msg), func(b *testing.B) {
 			each(b, func() error {
@@ -99,6 +129,7 @@ func BenchmarkNextFrame(b *testing.B) {
 	for range 64 {
 		all = AppendFrame(all, benchRequests[1].m)
 	}
+
 	b.ReportAllocs()
 	b.SetBytes(int64(len(all)))
 	for b.Loop() {

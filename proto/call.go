@@ -30,8 +30,9 @@ const (
 	HasTime     = 1 << 29
 )
 
-// Call is a flat Request. The generated message has a pointer for each optional number, and so allocates up to nine
-// times per request. Call allocates nothing. Its byte slices are parts of the decoded frame.
+// Call is a flat Request. The generated message has a pointer for each optional number, and so
+// allocates up to nine times per request. Call allocates nothing. Its byte slices are parts of the
+// decoded frame.
 type Call struct {
 	Has      uint32 // the bits above for the fields that are set
 	Verb     Request_Verb
@@ -72,8 +73,8 @@ func (c *Call) Forget() {
 // All reports whether all fields in bits are set.
 func (c *Call) All(bits uint32) bool { return c.Has&bits == bits }
 
-// Decode decodes the Request in frame. It accepts the same messages as Request.UnmarshalVT, except field numbers
-// beyond the wire format. A repeated field replaces the earlier value.
+// Decode decodes the Request in frame. It accepts the same messages as Request.UnmarshalVT, except
+// field numbers beyond the wire format. A repeated field replaces the earlier value.
 func (c *Call) Decode(frame []byte) error {
 	*c = Call{Steps: c.Steps[:0]}
 	r := fields.Read(frame)
@@ -126,6 +127,7 @@ func (c *Call) Decode(frame []byte) error {
 		}
 		c.Has |= 1 << r.Number
 	}
+
 	if err := r.Err(); err != nil {
 		return fmt.Errorf("request: %w", err)
 	}
@@ -168,7 +170,8 @@ func (s *CallStep) Changes() bool {
 // Sets reports whether the step sets a file.
 func (s *CallStep) Sets() bool { return s.Kind == Step_SET || s.Kind == Step_SET_PERSISTENT }
 
-// nextStep adds a step. If there are too many, it keeps MostSteps + 1 of them, so that the server notices.
+// nextStep adds a step. If there are too many, it keeps MostSteps + 1 of them, so that the server
+// notices.
 func (c *Call) nextStep() *CallStep {
 	if len(c.Steps) <= MostSteps {
 		c.Steps = append(c.Steps, CallStep{})
@@ -229,6 +232,7 @@ func (p *CallPage) Decode(b []byte) error {
 			p.Parts = int32(r.Varint())
 		}
 	}
+
 	if err := r.Err(); err != nil {
 		return fmt.Errorf("page: %w", err)
 	}

@@ -13,14 +13,42 @@ import (
 // full returns a request with every field set.
 func full() *Request {
 	return &Request{
-		Tag: proto.Int32(-3), Verb: Request_ESET.Enum(), Path: proto.String("/a/b"), Value: []byte("value"),
-		OtherTag: proto.Int32(1 << 30), Offset: proto.Int32(2), Limit: proto.Int32(-1), Rev: proto.Int64(-1),
-		Session: proto.String("s"), Local: proto.Bool(true), Durable: proto.Bool(true), Journal: proto.String("j"), Full: proto.Bool(true), Previous: proto.Bool(true), Until: proto.Int64(9), Place: proto.Int64(0),
-		Past: proto.Bool(true), Time: proto.Int64(1 << 40),
-		Page: &Page{From: proto.String("a"), To: proto.String("b"), After: proto.String("/c"), Parts: proto.Int32(5)},
+		Tag:      proto.Int32(-3),
+		Verb:     Request_ESET.Enum(),
+		Path:     proto.String("/a/b"),
+		Value:    []byte("value"),
+		OtherTag: proto.Int32(1 << 30),
+		Offset:   proto.Int32(2),
+		Limit:    proto.Int32(-1),
+		Rev:      proto.Int64(-1),
+		Session:  proto.String("s"),
+		Local:    proto.Bool(true),
+		Durable:  proto.Bool(true),
+		Journal:  proto.String("j"),
+		Full:     proto.Bool(true),
+		Previous: proto.Bool(true),
+		Until:    proto.Int64(9),
+		Place:    proto.Int64(0),
+		Past:     proto.Bool(true),
+		Time:     proto.Int64(1 << 40),
+		Page: &Page{
+			From:  proto.String("a"),
+			To:    proto.String("b"),
+			After: proto.String("/c"),
+			Parts: proto.Int32(5),
+		},
 		Steps: []*Step{
-			{Kind: Step_SET.Enum(), Path: proto.String("/c"), Value: []byte("v"), Rev: proto.Int64(7)}, {Rev: proto.Int64(-1)}, {},
-			{Kind: Step_COMPARE_RANGE.Enum(), Of: Step_VALUE.Enum(), Is: proto.Int32(3), From: proto.String("a"), To: proto.String("b"), Note: []byte("n")},
+			{Kind: Step_SET.Enum(), Path: proto.String("/c"), Value: []byte("v"), Rev: proto.Int64(7)},
+			{Rev: proto.Int64(-1)},
+			{},
+			{
+				Kind: Step_COMPARE_RANGE.Enum(),
+				Of:   Step_VALUE.Enum(),
+				Is:   proto.Int32(3),
+				From: proto.String("a"),
+				To:   proto.String("b"),
+				Note: []byte("n"),
+			},
 		},
 	}
 }
@@ -29,22 +57,39 @@ func full() *Request {
 func flat(m *Request) Call {
 	var has uint32
 	for bit, is := range map[uint32]bool{
-		HasTag: m.Tag != nil, HasVerb: m.Verb != nil, HasPath: m.Path != nil, HasValue: m.Value != nil,
-		HasOtherTag: m.OtherTag != nil, HasOffset: m.Offset != nil, HasLimit: m.Limit != nil, HasRev: m.Rev != nil,
-		HasSession: m.Session != nil, HasLocal: m.Local != nil, HasSteps: len(m.Steps) > 0,
-		HasDurable: m.Durable != nil, HasJournal: m.Journal != nil, HasPage: m.Page != nil, HasFull: m.Full != nil,
-		HasPrevious: m.Previous != nil, HasUntil: m.Until != nil, HasPlace: m.Place != nil, HasPast: m.Past != nil, HasTime: m.Time != nil,
+		HasTag:      m.Tag != nil,
+		HasVerb:     m.Verb != nil,
+		HasPath:     m.Path != nil,
+		HasValue:    m.Value != nil,
+		HasOtherTag: m.OtherTag != nil,
+		HasOffset:   m.Offset != nil,
+		HasLimit:    m.Limit != nil,
+		HasRev:      m.Rev != nil,
+		HasSession:  m.Session != nil,
+		HasLocal:    m.Local != nil,
+		HasSteps:    len(m.Steps) > 0,
+		HasDurable:  m.Durable != nil,
+		HasJournal:  m.Journal != nil,
+		HasPage:     m.Page != nil,
+		HasFull:     m.Full != nil,
+		HasPrevious: m.Previous != nil,
+		HasUntil:    m.Until != nil,
+		HasPlace:    m.Place != nil,
+		HasPast:     m.Past != nil,
+		HasTime:     m.Time != nil,
 	} {
 		if is {
 			has |= bit
 		}
 	}
+
 	var steps []CallStep
 	for i, st := range m.Steps {
 		if i <= MostSteps || i == len(m.Steps)-1 {
 			steps = append(steps, flatStep(st))
 		}
 	}
+
 	if len(steps) > MostSteps+1 { // of too many, the last stands at the end
 		steps = append(steps[:MostSteps], steps[len(steps)-1])
 	}
@@ -52,12 +97,29 @@ func flat(m *Request) Call {
 	if m.Page != nil {
 		page, _ = proto.Marshal(m.Page)
 	}
+
 	return Call{
-		Has: has, Verb: m.GetVerb(), Tag: m.GetTag(), OtherTag: m.GetOtherTag(), Offset: m.GetOffset(),
-		Limit: m.GetLimit(), Rev: m.GetRev(), Local: m.GetLocal(),
-		Path: []byte(m.GetPath()), Value: m.GetValue(), Session: []byte(m.GetSession()),
-		Steps: steps, Durable: m.GetDurable(), Journal: []byte(m.GetJournal()), Page: page, Full: m.GetFull(), Previous: m.GetPrevious(), Until: m.GetUntil(), Place: m.GetPlace(),
-		Past: m.GetPast(), Time: m.GetTime(),
+		Has:      has,
+		Verb:     m.GetVerb(),
+		Tag:      m.GetTag(),
+		OtherTag: m.GetOtherTag(),
+		Offset:   m.GetOffset(),
+		Limit:    m.GetLimit(),
+		Rev:      m.GetRev(),
+		Local:    m.GetLocal(),
+		Path:     []byte(m.GetPath()),
+		Value:    m.GetValue(),
+		Session:  []byte(m.GetSession()),
+		Steps:    steps,
+		Durable:  m.GetDurable(),
+		Journal:  []byte(m.GetJournal()),
+		Page:     page,
+		Full:     m.GetFull(),
+		Previous: m.GetPrevious(),
+		Until:    m.GetUntil(),
+		Place:    m.GetPlace(),
+		Past:     m.GetPast(),
+		Time:     m.GetTime(),
 	}
 }
 
@@ -80,14 +142,18 @@ func sameStep(a, b CallStep) bool {
 	// The default of a missing field differs in the generated message.
 	kindSame := a.Has&StepHasKind == 0 || a.Kind == b.Kind
 	ofSame := a.Has&StepHasOf == 0 || a.Of == b.Of
-	return kindSame && ofSame && a.Has == b.Has && a.Rev == b.Rev && bytes.Equal(a.Path, b.Path) && bytes.Equal(a.Value, b.Value) &&
+	return kindSame && ofSame && a.Has == b.Has && a.Rev == b.Rev && bytes.Equal(a.Path, b.Path) &&
+		bytes.Equal(a.Value, b.Value) &&
 		a.Is == b.Is && bytes.Equal(a.From, b.From) && bytes.Equal(a.To, b.To) && bytes.Equal(a.Note, b.Note)
 }
 
 func sameCall(a, b Call) bool {
-	bytesSame := bytes.Equal(a.Path, b.Path) && bytes.Equal(a.Value, b.Value) && bytes.Equal(a.Session, b.Session) && bytes.Equal(a.Journal, b.Journal) && bytes.Equal(a.Page, b.Page)
-	return bytesSame && slices.EqualFunc(a.Steps, b.Steps, sameStep) && a.Has == b.Has && a.Verb == b.Verb && a.Tag == b.Tag && a.OtherTag == b.OtherTag &&
-		a.Offset == b.Offset && a.Limit == b.Limit && a.Rev == b.Rev && a.Local == b.Local && a.Durable == b.Durable && a.Full == b.Full && a.Previous == b.Previous && a.Until == b.Until
+	bytesSame := bytes.Equal(a.Path, b.Path) && bytes.Equal(a.Value, b.Value) && bytes.Equal(a.Session, b.Session) &&
+		bytes.Equal(a.Journal, b.Journal) && bytes.Equal(a.Page, b.Page)
+	return bytesSame && slices.EqualFunc(a.Steps, b.Steps, sameStep) && a.Has == b.Has && a.Verb == b.Verb &&
+		a.Tag == b.Tag && a.OtherTag == b.OtherTag &&
+		a.Offset == b.Offset && a.Limit == b.Limit && a.Rev == b.Rev && a.Local == b.Local && a.Durable == b.Durable &&
+		a.Full == b.Full && a.Previous == b.Previous && a.Until == b.Until
 }
 
 func TestDecodeFull(t *testing.T) {
@@ -96,7 +162,9 @@ func TestDecodeFull(t *testing.T) {
 	var c Call
 	assert.Equal(t, nil, c.Decode(frame))
 	assert.T(t, sameCall(flat(full()), c), c)
-	assert.T(t, c.All(HasTag|HasVerb|HasPath|HasValue|HasOtherTag|HasOffset|HasLimit|HasRev|HasSession|HasLocal|HasSteps|HasDurable|HasJournal|HasPage|HasFull|HasPrevious))
+	assert.T(t,
+		c.All(HasTag|HasVerb|HasPath|HasValue|HasOtherTag|HasOffset|HasLimit|HasRev|
+			HasSession|HasLocal|HasSteps|HasDurable|HasJournal|HasPage|HasFull|HasPrevious))
 	var p CallPage
 	assert.Equal(t, nil, p.Decode(c.Page))
 	assert.T(t, p.Has(Page_COUNT) && !p.Has(Page_FILES) && p.Has(Page_VALUES))
@@ -147,7 +215,8 @@ func TestDecodeAllocatesNothing(t *testing.T) {
 	}))
 }
 
-// FuzzDecode compares Call with the generated decoder. Both must decode the same frames to the same values.
+// FuzzDecode compares Call with the generated decoder. Both must decode the same frames to the same
+// values.
 func FuzzDecode(f *testing.F) {
 	seed, _ := full().MarshalVT()
 	f.Add(seed)
@@ -165,10 +234,12 @@ func FuzzDecode(f *testing.F) {
 		if errVT != nil {
 			return
 		}
+
 		m.ProtoReflect().SetUnknown(nil)
 		for _, st := range m.Steps {
 			st.ProtoReflect().SetUnknown(nil)
 		}
+
 		again, err := m.MarshalVT()
 		if err != nil {
 			t.Fatal(err)

@@ -29,14 +29,16 @@ var ErrSlowReader = errors.New("the other end does not read")
 type ConnConfig struct {
 	MaxFrame  int // bytes of the longest message to accept; 0 for MaxFrame
 	MaxOutput int // bytes of waiting output; more ends the connection; 0 for 64 MiB
-	Mark      int // the soft limit: bytes of waiting output at which TryQueue refuses and OutputReady waits; 0 for 256 KiB
+	// the soft limit: bytes of waiting output at which TryQueue refuses and OutputReady waits; 0
+	// for 256 KiB
+	Mark int
 
 	Bulk    *ReadBufferBudget // shared by connections, limits their memory for input; nil for no limit
 	Traffic *Traffic          // counts the connection's bytes; may be nil
 }
 
-// Conn is a connection that carries frames. InputReady, OutputReady, Next and SetMaxFrame are for its reader: one
-// goroutine at a time. All other methods are safe for concurrent use.
+// Conn is a connection that carries frames. InputReady, OutputReady, Next and SetMaxFrame are for
+// its reader: one goroutine at a time. All other methods are safe for concurrent use.
 type Conn struct {
 	nc  net.Conn
 	raw socket.Conn // system calls on nc's descriptor, if it has one
@@ -80,8 +82,9 @@ func NewConn(c net.Conn, cfg ConnConfig) *Conn {
 	return conn
 }
 
-// Silent reports whether the other end will send nothing more, because it closed its side or the whole connection.
-// Earlier input may still be unread. It returns false if the system does not tell.
+// Silent reports whether the other end will send nothing more, because it closed its side or the
+// whole connection. Earlier input may still be unread. It returns false if the system does not
+// tell.
 func (c *Conn) Silent() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -94,9 +97,10 @@ func (c *Conn) Silent() bool {
 	return c.raw.Silent()
 }
 
-// Progress counts the bytes that the other end has sent, and those that it made room for: the bytes that were written
-// after a partial write. While the number grows the other end is alive, even if no frame is complete. Bytes that the
-// network takes immediately prove nothing, and are not counted.
+// Progress counts the bytes that the other end has sent, and those that it made room for: the bytes
+// that were written after a partial write. While the number grows the other end is alive, even if
+// no frame is complete. Bytes that the network takes immediately prove nothing, and are not
+// counted.
 func (c *Conn) Progress() uint64 { return c.progress.Load() }
 
 // Close ends the connection immediately. Queued output is lost, except what an earlier Flush wrote.
@@ -129,8 +133,8 @@ func (c *Conn) endLocked(why error) {
 	c.changed.Broadcast()
 }
 
-// Err returns the reason why the connection ended, or nil while it is open. If the other end is gone, a read or a
-// write has to notice that first.
+// Err returns the reason why the connection ended, or nil while it is open. If the other end is
+// gone, a read or a write has to notice that first.
 func (c *Conn) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -140,8 +144,8 @@ func (c *Conn) Err() error {
 // RemoteAddr returns the address of the other end.
 func (c *Conn) RemoteAddr() net.Addr { return c.nc.RemoteAddr() }
 
-// RoundTrip returns the shortest round-trip time of the network that the kernel has measured, or 0 if that is
-// unknown. The connection must not have a poller.
+// RoundTrip returns the shortest round-trip time of the network that the kernel has measured, or 0
+// if that is unknown. The connection must not have a poller.
 func (c *Conn) RoundTrip() time.Duration {
 	if !c.raw.OK() {
 		return 0
@@ -152,7 +156,8 @@ func (c *Conn) RoundTrip() time.Duration {
 // LocalAddr returns the address of this end.
 func (c *Conn) LocalAddr() net.Addr { return c.nc.LocalAddr() }
 
-// Traffic counts the bytes of connections, including frame headers. Several connections may share one.
+// Traffic counts the bytes of connections, including frame headers. Several connections may share
+// one.
 type Traffic struct{ Received, Sent atomic.Int64 }
 
 // SetTraffic makes t count all later bytes. Only the goroutine that reads may call it.

@@ -13,8 +13,8 @@ import (
 	"github.com/golang/protobuf/proto"
 )
 
-// transports are the kinds of connections: one with a descriptor for system calls, the same with TLS, and a plain
-// net.Conn.
+// transports are the kinds of connections: one with a descriptor for system calls, the same with
+// TLS, and a plain net.Conn.
 var transports = map[string]func(*testing.T) (a, b net.Conn){
 	"tcp":  tcpPair,
 	"tls":  tlsPair,
@@ -71,6 +71,7 @@ func TestReadTakesFramesOutOfAnyPieces(t *testing.T) {
 	for tag := range int32(5) {
 		stream = AppendFrame(stream, request(tag, nil))
 	}
+
 	for _, piece := range []int{1, 3, 4, 7, len(stream)} {
 		onEach(t, ConnConfig{}, func(t *testing.T, c *Conn, other net.Conn) {
 			go func() {
@@ -165,7 +166,8 @@ func TestProgressOfAPartOfAFrame(t *testing.T) {
 	})
 }
 
-// Bytes that the network takes immediately are no progress. Bytes that it takes after the other end has read are.
+// Bytes that the network takes immediately are no progress. Bytes that it takes after the other end
+// has read are.
 func TestProgressOfOutput(t *testing.T) {
 	onEach(t, ConnConfig{}, func(t *testing.T, c *Conn, other net.Conn) {
 		small := len(AppendFrame(nil, request(1, nil)))

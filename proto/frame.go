@@ -30,7 +30,8 @@ const headerLen = 4
 var ErrFrameTooBig = errors.New("frame too big")
 
 // ErrHTTP is the ErrFrameTooBig of a connection that begins like a request by HTTP.
-var ErrHTTP = fmt.Errorf("%w: it begins as HTTP does, which is at the address of the web page (-w, by default port 8080)", ErrFrameTooBig)
+var ErrHTTP = fmt.Errorf("%w: it begins as HTTP does, which is at the address of the web page (-w, by default port 8080)",
+	ErrFrameTooBig)
 
 // Marshaler is implemented by all generated messages.
 type Marshaler interface {
@@ -52,9 +53,9 @@ func appendFrame(dst []byte, m Marshaler, n int) []byte {
 	return dst
 }
 
-// NextFrame splits buf after the first frame, and returns that frame's message. If the frame is incomplete, frame is
-// nil and rest is buf. An empty message is not nil. If the length in the header exceeds max bytes, the error is
-// ErrFrameTooBig, even before the message arrives.
+// NextFrame splits buf after the first frame, and returns that frame's message. If the frame is
+// incomplete, frame is nil and rest is buf. An empty message is not nil. If the length in the
+// header exceeds max bytes, the error is ErrFrameTooBig, even before the message arrives.
 func NextFrame(buf []byte, max int) (frame, rest []byte, err error) {
 	if len(buf) < headerLen {
 		return nil, buf, nil
@@ -69,6 +70,7 @@ func NextFrame(buf []byte, max int) (frame, rest []byte, err error) {
 		}
 		return nil, buf, fmt.Errorf("%w: %d bytes, and %d is the limit", ErrFrameTooBig, n, max)
 	}
+
 	end := headerLen + int(n)
 	if len(buf) < end {
 		return nil, buf, nil
@@ -85,5 +87,6 @@ func beginsHTTP(buf []byte) bool {
 	return false
 }
 
-// Text returns a message as one line for logs and people. Programs must not parse it, because the format may change.
+// Text returns a message as one line for logs and people. Programs must not parse it, because the
+// format may change.
 func Text(m proto.Message) string { return proto.CompactTextString(m) }

@@ -34,6 +34,7 @@ func TestNextFrame(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.T(t, frame != nil && len(frame) == 0, "an empty message is a frame")
 	assert.Equal(t, 0, len(rest))
+
 	for cut := range 6 { // of the first frame: its last byte is missing at 5
 		frame, rest, err = NextFrame(two[:cut], MaxFrame)
 		assert.Equal(t, nil, err)

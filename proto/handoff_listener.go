@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// HandoffListener passes the connections of a listener first to a node that searches for its cluster, and then to its
-// server. The address stays open in between.
+// HandoffListener passes the connections of a listener first to a node that searches for its
+// cluster, and then to its server. The address stays open in between.
 type HandoffListener struct {
 	net.Listener
 	accepted chan accepted
@@ -25,7 +25,12 @@ type accepted struct {
 
 // NewHandoffListener begins to accept connections from l, and owns l.
 func NewHandoffListener(l net.Listener) *HandoffListener {
-	d := &HandoffListener{Listener: l, accepted: make(chan accepted), closing: make(chan struct{}), ended: make(chan struct{})}
+	d := &HandoffListener{
+		Listener: l,
+		accepted: make(chan accepted),
+		closing:  make(chan struct{}),
+		ended:    make(chan struct{}),
+	}
 	go d.acceptLoop()
 	return d
 }

@@ -18,19 +18,21 @@ type input struct {
 	partials atomic.Uint64 // odd while a frame is incomplete: see setPartial
 }
 
-// inputState says whether the descriptor of a polled connection may have input. Without a poller it is not used, because
-// reads wait for input.
+// inputState says whether the descriptor of a polled connection may have input. Without a poller it
+// is not used, because reads wait for input.
 //
 //	any            -> inputUntilEmpty   event: the other end closed, or sent urgent data
 //	inputDrained   -> inputAvailable    event: input arrived
 //	inputAvailable -> inputDrained      a read returned less than it had room for
 //	any            -> inputDrained      a read found nothing
 //
-// No input is left behind in inputDrained. The kernel reports each arrival with one event, which the poller takes after
-// the data can be read. A read that returns less than it had room for has taken all data that had arrived, and later data
-// causes another event. Two things can follow a short read without another event: the end of the input, and the data
-// after TCP's urgent data, where a read stops. The event that reports them says so, and after it only an empty read proves
-// that nothing is left. An empty read after every short one would prove it too, but would cost each request a system call.
+// No input is left behind in inputDrained. The kernel reports each arrival with one event, which
+// the poller takes after the data can be read. A read that returns less than it had room for has
+// taken all data that had arrived, and later data causes another event. Two things can follow a
+// short read without another event: the end of the input, and the data after TCP's urgent data,
+// where a read stops. The event that reports them says so, and after it only an empty read proves
+// that nothing is left. An empty read after every short one would prove it too, but would cost each
+// request a system call.
 type inputState int
 
 const (
@@ -49,7 +51,8 @@ func (in *input) noteEvent(plain bool) {
 	}
 }
 
-// noteRead records a read. short means that it returned less than it had room for, and empty that it found nothing.
+// noteRead records a read. short means that it returned less than it had room for, and empty that
+// it found nothing.
 func (in *input) noteRead(short, empty bool) {
 	if empty || short && in.state == inputAvailable {
 		in.state = inputDrained
@@ -65,8 +68,8 @@ func (in *input) setPartial(partial bool) {
 
 func isPartial(partials uint64) bool { return partials%2 == 1 }
 
-// Owed returns a number other than 0 while a frame is incomplete and all received bytes of it were read. Each such frame
-// has its own number. Any goroutine may call it.
+// Owed returns a number other than 0 while a frame is incomplete and all received bytes of it were
+// read. Each such frame has its own number. Any goroutine may call it.
 func (c *Conn) Owed() uint64 {
 	if n := c.input.partials.Load(); isPartial(n) {
 		return n
@@ -74,18 +77,20 @@ func (c *Conn) Owed() uint64 {
 	return 0
 }
 
-// InputReady reads until Next can return a frame. If the input is too short for that, the poller decides what happens:
+// InputReady reads until Next can return a frame. If the input is too short for that, the poller
+// decides what happens:
 //
 //   - Without a poller, InputReady waits. ok is false only with an error.
 //   - With a poller, InputReady returns false. The poller calls Input when more may have arrived.
 //
-// Both are necessary. Thousands of connections are cheap only if one goroutine polls them, and it must not wait for one of
-// them. A client has one connection, and systems other than Linux have no poller, so a goroutine has to wait there. The
-// two differ only in readWire, and in Await and TryAwait for the output.
+// Both are necessary. Thousands of connections are cheap only if one goroutine polls them, and it
+// must not wait for one of them. A client has one connection, and systems other than Linux have no
+// poller, so a goroutine has to wait there. The two differ only in readWire, and in Await and
+// TryAwait for the output.
 //
-// InputReady invalidates the previous results of Next. Errors are final: io.EOF if the other end closed between two
-// frames, io.ErrUnexpectedEOF within one, ErrFrameTooBig, ErrSlowReader, net.ErrClosed after Close, or an error of the
-// network.
+// InputReady invalidates the previous results of Next. Errors are final: io.EOF if the other end
+// closed between two frames, io.ErrUnexpectedEOF within one, ErrFrameTooBig, ErrSlowReader,
+// net.ErrClosed after Close, or an error of the network.
 func (c *Conn) InputReady() (ok bool, err error) {
 	in := &c.input
 	for {
@@ -116,8 +121,8 @@ func (c *Conn) Read() error {
 // TryRead is InputReady for a connection with a poller.
 func (c *Conn) TryRead() (ok bool, err error) { return c.InputReady() }
 
-// Next returns the message of the next buffered frame, without waiting. ok is false if there is none. The message is
-// valid until the next call of InputReady.
+// Next returns the message of the next buffered frame, without waiting. ok is false if there is
+// none. The message is valid until the next call of InputReady.
 func (c *Conn) Next() (frame []byte, ok bool) {
 	in := &c.input
 	frame, rest, err := NextFrame(in.buf[in.r:in.w], c.cfg.MaxFrame)
@@ -128,8 +133,8 @@ func (c *Conn) Next() (frame []byte, ok bool) {
 	return frame, true
 }
 
-// SetMaxFrame changes the limit for messages that are not returned yet, including buffered ones. Only the goroutine
-// that reads may call it.
+// SetMaxFrame changes the limit for messages that are not returned yet, including buffered ones.
+// Only the goroutine that reads may call it.
 func (c *Conn) SetMaxFrame(n int) { c.cfg.MaxFrame = n }
 
 func (c *Conn) countInput(n int) {
@@ -138,8 +143,8 @@ func (c *Conn) countInput(n int) {
 	c.cfg.Traffic.Received.Add(int64(n))
 }
 
-// makeRoom moves the remaining input to the front, and doubles a full buffer. It replaces a large buffer by a small
-// one when that is empty.
+// makeRoom moves the remaining input to the front, and doubles a full buffer. It replaces a large
+// buffer by a small one when that is empty.
 func (c *Conn) makeRoom() {
 	in := &c.input
 	left := in.buf[in.r:in.w]
@@ -160,7 +165,8 @@ func (c *Conn) makeRoom() {
 	in.r, in.w = 0, len(left)
 }
 
-// readSome reads at least one byte into b, or returns an error. With TLS, b receives decrypted bytes.
+// readSome reads at least one byte into b, or returns an error. With TLS, b receives decrypted
+// bytes.
 func (c *Conn) readSome(b []byte) (int, error) {
 	if c.tls.conn != nil {
 		return c.tls.conn.Read(b) // calls readWire, unless it has read enough before
@@ -168,8 +174,8 @@ func (c *Conn) readSome(b []byte) (int, error) {
 	return c.readWire(b)
 }
 
-// readWire reads at least one byte from the network, or returns an error. It waits for input, unless the connection has
-// a poller: then it returns errWouldBlock.
+// readWire reads at least one byte from the network, or returns an error. It waits for input,
+// unless the connection has a poller: then it returns errWouldBlock.
 func (c *Conn) readWire(b []byte) (int, error) {
 	switch {
 	case c.entry != nil:
@@ -192,8 +198,8 @@ func (c *Conn) readPolled(b []byte) (int, error) {
 	return n, err
 }
 
-// errWouldBlock means that a polled connection has no input now. It is a temporary net.Error, after which crypto/tls can
-// be called again.
+// errWouldBlock means that a polled connection has no input now. It is a temporary net.Error, after
+// which crypto/tls can be called again.
 var errWouldBlock net.Error = wouldBlock{}
 
 type wouldBlock struct{}

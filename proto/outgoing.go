@@ -6,8 +6,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// outgoing is a sequence of frames that wait to be written: its own bytes, and values in between that belong to other
-// objects. Values above keepBuffer are not copied, because thousands of connections may wait for the same one.
+// outgoing is a sequence of frames that wait to be written: its own bytes, and values in between
+// that belong to other objects. Values above keepBuffer are not copied, because thousands of
+// connections may wait for the same one.
 type outgoing struct {
 	own           []byte
 	values        []borrowed
@@ -21,10 +22,12 @@ type borrowed struct {
 	value []byte
 }
 
-// lender is a message with a value that need not be copied. The value must not change after the message was queued.
+// lender is a message with a value that need not be copied. The value must not change after the
+// message was queued.
 type lender interface {
 	GetValue() []byte
-	// appendFrameToValue appends the message's frame, except for the bytes of the value, which follow it.
+	// appendFrameToValue appends the message's frame, except for the bytes of the value, which
+	// follow it.
 	appendFrameToValue(dst []byte) []byte
 }
 
@@ -59,14 +62,15 @@ func (o *outgoing) nextPiece() []byte {
 	return piece
 }
 
-// responseValueTag is what precedes the value of a Response and its length. The generated code encodes it, so the number
-// of the field is only in client.proto.
+// responseValueTag is what precedes the value of a Response and its length. The generated code
+// encodes it, so the number of the field is only in client.proto.
 var responseValueTag = func() []byte {
 	b := AppendFrame(nil, &Response{Value: []byte{}})
 	return b[headerLen : len(b)-1] // the last byte is the length
 }()
 
-// appendFrameToValue implements lender. It puts the value last, since the fields of a message may have any order.
+// appendFrameToValue implements lender. It puts the value last, since the fields of a message may
+// have any order.
 func (x *Response) appendFrameToValue(dst []byte) []byte {
 	at, value := len(dst), x.Value
 	x.Value = nil

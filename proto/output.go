@@ -2,12 +2,12 @@ package proto
 
 import "fmt"
 
-// flushRounds is how often a Flush writes while other goroutines queue more output. After that it leaves the rest to
-// another goroutine.
+// flushRounds is how often a Flush writes while other goroutines queue more output. After that it
+// leaves the rest to another goroutine.
 const flushRounds = 4
 
-// output is the sending direction of a connection. The connection's mutex protects it. current and piece belong to the
-// writer while there is one.
+// output is the sending direction of a connection. The connection's mutex protects it. current and
+// piece belong to the writer while there is one.
 type output struct {
 	state   outputState
 	queued  outgoing // frames of which nothing is written
@@ -16,10 +16,13 @@ type output struct {
 	left    int      // bytes of current and piece
 	spare   []byte   // a buffer that neither queued nor current uses
 	short   bool     // the network took only a part of the last write: see Stuck
-	awaited bool     // the poller's reader waits until the output is below the soft limit, as others wait for Conn.changed
+	// the poller's reader waits until the output is below the soft limit, as others wait for
+	// Conn.changed
+	awaited bool
 }
 
-// outputState says what writes the output. At most one goroutine does: the one that entered outputWriting.
+// outputState says what writes the output. At most one goroutine does: the one that entered
+// outputWriting.
 //
 //	outputIdle                       -> outputWriting   Flush, or the poller, finds output
 //	outputWriting                    -> outputRetry     event: the network takes more than when the write began
@@ -30,11 +33,11 @@ type output struct {
 //
 // All flushed output is written without a further Flush:
 //
-//   - In outputIdle nothing is left. The writer looks for more output and enters outputIdle under one lock, so a Flush that
-//     finds a writer can leave its output to it.
-//   - In outputBlocked an event follows, because the kernel reports once that the network takes more. The event may come
-//     while the write that took too little still returns. Then the state is outputRetry, and the writer kicks the poller,
-//     which has the effect of an event.
+//   - In outputIdle nothing is left. The writer looks for more output and enters outputIdle under
+//     one lock, so a Flush that finds a writer can leave its output to it.
+//   - In outputBlocked an event follows, because the kernel reports once that the network takes
+//     more. The event may come while the write that took too little still returns. Then the state
+//     is outputRetry, and the writer kicks the poller, which has the effect of an event.
 //   - Without a poller there is no outputBlocked: a goroutine waits until all is written.
 type outputState int
 
@@ -48,7 +51,8 @@ const (
 // pendingBytes returns the number of bytes that are not written.
 func (o *output) pendingBytes() int { return o.queued.len() + o.left }
 
-// nextPiece selects the next piece if the current one is written. It returns false if there is none.
+// nextPiece selects the next piece if the current one is written. It returns false if there is
+// none.
 func (o *output) nextPiece() bool {
 	if len(o.piece) == 0 {
 		if o.left == 0 && o.queued.len() > 0 {
@@ -73,9 +77,10 @@ func (o *output) removeWritten(n int) {
 	}
 }
 
-// Queue appends a frame with m to the output, for Flush to write. It never blocks. It returns the reason if the
-// connection has ended. This frame may be the reason: too much output ends the connection with ErrSlowReader. The
-// value of a Response must not change afterwards, because a large one is not copied.
+// Queue appends a frame with m to the output, for Flush to write. It never blocks. It returns the
+// reason if the connection has ended. This frame may be the reason: too much output ends the
+// connection with ErrSlowReader. The value of a Response must not change afterwards, because a
+// large one is not copied.
 func (c *Conn) Queue(m Marshaler) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -89,15 +94,17 @@ func (c *Conn) Queue(m Marshaler) error {
 	return c.err
 }
 
-// QueueText appends text that is no frame to the output. It is for a client that speaks another protocol.
+// QueueText appends text that is no frame to the output. It is for a client that speaks another
+// protocol.
 func (c *Conn) QueueText(text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.output.queued.own = append(c.output.queued.own, text...)
 }
 
-// TryQueue is Queue for callers that can wait. If the waiting output has reached the soft limit, or the connection has
-// ended, it queues nothing and returns false. Await waits until it can succeed, and returns the error.
+// TryQueue is Queue for callers that can wait. If the waiting output has reached the soft limit, or
+// the connection has ended, it queues nothing and returns false. Await waits until it can succeed,
+// and returns the error.
 func (c *Conn) TryQueue(m Marshaler) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,9 +115,10 @@ func (c *Conn) TryQueue(m Marshaler) bool {
 	return true
 }
 
-// OutputReady flushes, and reports whether the waiting output is below the soft limit. A server calls it before it reads
-// requests, so that a client has to read their responses. It waits as InputReady does: without a poller, ok is false only
-// with an error. With a poller, ok is false at once, and the poller calls Input when the output is below the soft limit.
+// OutputReady flushes, and reports whether the waiting output is below the soft limit. A server
+// calls it before it reads requests, so that a client has to read their responses. It waits as
+// InputReady does: without a poller, ok is false only with an error. With a poller, ok is false at
+// once, and the poller calls Input when the output is below the soft limit.
 func (c *Conn) OutputReady() (ok bool, err error) {
 	if c.entry != nil {
 		return c.TryAwait()
@@ -119,8 +127,8 @@ func (c *Conn) OutputReady() (ok bool, err error) {
 	return err == nil, err
 }
 
-// Await flushes, and blocks until the waiting output is below the soft limit. It returns the reason if the connection
-// ended. Any goroutine may call it, except that of a poller.
+// Await flushes, and blocks until the waiting output is below the soft limit. It returns the reason
+// if the connection ended. Any goroutine may call it, except that of a poller.
 func (c *Conn) Await() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,8 +153,8 @@ func (c *Conn) TryAwait() (ok bool, err error) {
 // atSoftLimitLocked reports whether Await waits.
 func (c *Conn) atSoftLimitLocked() bool { return c.err == nil && c.output.pendingBytes() >= c.cfg.Mark }
 
-// Drain writes all queued output, and waits until the network has taken it. It returns the reason if the connection
-// ended.
+// Drain writes all queued output, and waits until the network has taken it. It returns the reason
+// if the connection ended.
 func (c *Conn) Drain() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -156,7 +164,8 @@ func (c *Conn) Drain() error {
 	return c.err
 }
 
-// Stuck reports whether output waits for the other end to make room. If Progress has not changed since, it made none.
+// Stuck reports whether output waits for the other end to make room. If Progress has not changed
+// since, it made none.
 func (c *Conn) Stuck() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -170,8 +179,9 @@ func (c *Conn) Pending() int {
 	return c.output.pendingBytes()
 }
 
-// Flush writes as much of the output as the network takes. It never blocks: the poller writes the rest, or a
-// goroutine that ends with the output. If the connection has no descriptor, that goroutine writes everything.
+// Flush writes as much of the output as the network takes. It never blocks: the poller writes the
+// rest, or a goroutine that ends with the output. If the connection has no descriptor, that
+// goroutine writes everything.
 func (c *Conn) Flush() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -190,6 +200,7 @@ func (c *Conn) flushLocked() {
 			return
 		}
 	}
+
 	if c.entry != nil {
 		c.leaveToPoller()
 		return
@@ -197,8 +208,8 @@ func (c *Conn) flushLocked() {
 	go c.drainOutput()
 }
 
-// beginWrite prepares the next write, and returns true. If there is no output, or the connection ended, it ends the
-// writing and returns false.
+// beginWrite prepares the next write, and returns true. If there is no output, or the connection
+// ended, it ends the writing and returns false.
 func (c *Conn) beginWrite() bool {
 	if c.err != nil || !c.output.nextPiece() {
 		c.output.state = outputIdle
@@ -208,8 +219,8 @@ func (c *Conn) beginWrite() bool {
 	return true
 }
 
-// writeOnce writes the current piece with one call, without holding the mutex. It reports whether all of the piece
-// was taken.
+// writeOnce writes the current piece with one call, without holding the mutex. It reports whether
+// all of the piece was taken.
 func (c *Conn) writeOnce(write func([]byte) (int, error)) bool {
 	o := &c.output
 	piece := o.piece
@@ -220,10 +231,12 @@ func (c *Conn) writeOnce(write func([]byte) (int, error)) bool {
 	if o.short {
 		c.progress.Add(uint64(n))
 	}
+
 	o.removeWritten(n)
 	if err != nil {
 		c.endLocked(fmt.Errorf("write: %w", err))
 	}
+
 	c.changed.Broadcast()
 	if o.awaited && !c.atSoftLimitLocked() {
 		o.awaited = false
@@ -232,7 +245,8 @@ func (c *Conn) writeOnce(write func([]byte) (int, error)) bool {
 	return !o.short
 }
 
-// leaveToPoller makes the poller continue when the network takes more output. That may already be the case.
+// leaveToPoller makes the poller continue when the network takes more output. That may already be
+// the case.
 func (c *Conn) leaveToPoller() {
 	mayContinue := !c.output.short || c.output.state == outputRetry
 	c.output.state = outputBlocked
@@ -286,7 +300,8 @@ func (c *Conn) tryWriteWire(b []byte) (int, error) {
 	return c.raw.TryWrite(b)
 }
 
-// writePiece writes the first part of b. It is short, so that the progress of a long output is visible.
+// writePiece writes the first part of b. It is short, so that the progress of a long output is
+// visible.
 func (c *Conn) writePiece(b []byte) (int, error) {
 	return c.nc.Write(b[:min(len(b), keepBuffer)])
 }

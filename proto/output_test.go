@@ -29,8 +29,8 @@ func TestFlushWritesAllThatIsQueued(t *testing.T) {
 	})
 }
 
-// TestWritersKeepTheirOrder runs many writers with values of all sizes. The reader sometimes stops, so that the
-// network is full.
+// TestWritersKeepTheirOrder runs many writers with values of all sizes. The reader sometimes stops,
+// so that the network is full.
 func TestWritersKeepTheirOrder(t *testing.T) {
 	onEach(t, ConnConfig{MaxOutput: 256 << 20}, func(t *testing.T, c *Conn, other net.Conn) {
 		writeAndCheck(t, c, other)
@@ -52,6 +52,7 @@ func writeAndCheck(t *testing.T, c *Conn, other net.Conn) {
 			}
 		})
 	}
+
 	tags := readFrames(t, NewConn(other, ConnConfig{}), writers*count)
 	all.Wait()
 	var next [writers]int32
@@ -125,13 +126,14 @@ func TestQueueAndFlushAllocateNothing(t *testing.T) {
 	assert.Equal(t, 0.0, testing.AllocsPerRun(100, round))
 }
 
-// TestLargeValuesAreNotCopied sends values of all sizes to slow readers, which must get them unchanged. A thousand
-// connections that wait for the same large value must take no memory for it.
+// TestLargeValuesAreNotCopied sends values of all sizes to slow readers, which must get them
+// unchanged. A thousand connections that wait for the same large value must take no memory for it.
 func TestLargeValuesAreNotCopied(t *testing.T) {
 	value := make([]byte, 3*keepBuffer)
 	for i := range value {
 		value[i] = byte(i * i >> 8)
 	}
+
 	kept := string(value)
 	sizes := []int{0, 10, keepBuffer, keepBuffer + 1, 2 * keepBuffer, 100, 3 * keepBuffer, 2*keepBuffer + 7}
 	onEach(t, ConnConfig{MaxOutput: 256 << 20}, func(t *testing.T, c *Conn, other net.Conn) {
@@ -145,6 +147,7 @@ func TestLargeValuesAreNotCopied(t *testing.T) {
 			}
 			c.Flush()
 		}()
+
 		in := NewConn(other, ConnConfig{})
 		for i := range int32(count) {
 			frame, ok := in.Next()
@@ -157,6 +160,7 @@ func TestLargeValuesAreNotCopied(t *testing.T) {
 			assert.T(t, string(a.Value) == kept[:sizes[int(i)%len(sizes)]], i)
 		}
 	})
+
 	assert.T(t, string(value) == kept)
 	a, b := net.Pipe()
 	defer b.Close()

@@ -17,17 +17,18 @@ import (
 // eventsAtOnce is how many connections are read between two calls of the poller's after function.
 const eventsAtOnce = 256
 
-// If the last sleep of a poller was shorter than briskTime, it polls for lingerTime before it sleeps
-// again. While a cluster agrees on a write, the next message often arrives within microseconds, but
-// sleeping and waking up takes at least ten, and several system calls. Single requests gain the most.
+// If the last sleep of a poller was shorter than briskTime, it polls for lingerTime before it
+// sleeps again. While a cluster agrees on a write, the next message often arrives within
+// microseconds, but sleeping and waking up takes at least ten, and several system calls. Single
+// requests gain the most.
 const (
 	briskTime  = 500 * time.Microsecond
 	lingerTime = 20 * time.Microsecond
 )
 
-// Poller reads many connections in one goroutine, with edge-triggered epoll. With one goroutine for each connection,
-// a busy store would spend more time on waking them than on reading, because each wakes up, reads one or two
-// requests, and sleeps again.
+// Poller reads many connections in one goroutine, with edge-triggered epoll. With one goroutine for
+// each connection, a busy store would spend more time on waking them than on reading, because each
+// wakes up, reads one or two requests, and sleeps again.
 type Poller struct {
 	after   func() bool // see NewPoller
 	epfd    int
@@ -71,8 +72,8 @@ const closingEvents = unix.EPOLLRDHUP | unix.EPOLLHUP | unix.EPOLLERR | unix.EPO
 // wakeNumber identifies the eventfd.
 const wakeNumber = -1
 
-// NewPoller returns a poller. Its goroutine calls after each time it has served all input. While after returns true,
-// the poller calls it again and does not wait.
+// NewPoller returns a poller. Its goroutine calls after each time it has served all input. While
+// after returns true, the poller calls it again and does not wait.
 func NewPoller(after func() bool) (*Poller, error) {
 	p := &Poller{after: after, epfd: -1, wakes: -1, events: make([]unix.EpollEvent, eventsAtOnce)}
 	if err := p.openFiles(); err != nil {
@@ -82,8 +83,8 @@ func NewPoller(after func() bool) (*Poller, error) {
 	return p, nil
 }
 
-// openFiles opens the descriptors. outer is between the runtime and epfd, so that input wakes the runtime only while
-// Run sleeps.
+// openFiles opens the descriptors. outer is between the runtime and epfd, so that input wakes the
+// runtime only while Run sleeps.
 func (p *Poller) openFiles() (err error) {
 	if p.epfd, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 		return err
@@ -91,9 +92,13 @@ func (p *Poller) openFiles() (err error) {
 	if p.wakes, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err != nil {
 		return err
 	}
-	if err = unix.EpollCtl(p.epfd, unix.EPOLL_CTL_ADD, p.wakes, &unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET, Fd: wakeNumber}); err != nil {
+	if err = unix.EpollCtl(p.epfd, unix.EPOLL_CTL_ADD, p.wakes, &unix.EpollEvent{
+		Events: unix.EPOLLIN | unix.EPOLLET,
+		Fd:     wakeNumber,
+	}); err != nil {
 		return err
 	}
+
 	outer, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return err
@@ -102,6 +107,7 @@ func (p *Poller) openFiles() (err error) {
 		unix.Close(outer)
 		return err
 	}
+
 	p.outer = os.NewFile(uintptr(outer), "poller") // non-blocking, so the runtime polls it
 	if p.sleeper, err = p.outer.SyscallConn(); err != nil {
 		return err
@@ -118,8 +124,8 @@ func (p *Poller) closeFiles() {
 	}
 }
 
-// Add makes the poller call h for c's input. The previous reader must stop. After an error, which may be temporary,
-// nothing has changed.
+// Add makes the poller call h for c's input. The previous reader must stop. After an error, which
+// may be temporary, nothing has changed.
 func (p *Poller) Add(c *Conn, h Handler) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -131,10 +137,12 @@ func (p *Poller) Add(c *Conn, h Handler) error {
 	case c.output.state != outputIdle:
 		return errWriting
 	}
+
 	sock, err := c.raw.Duplicate()
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotPolled, err)
 	}
+
 	e := &entry{poller: p, conn: c, handler: h, sock: sock}
 	c.entry, c.input.state = e, inputAvailable
 	if err := p.addEntry(e); err != nil {
@@ -146,7 +154,8 @@ func (p *Poller) Add(c *Conn, h Handler) error {
 	return nil
 }
 
-// addEntry gives e a number, registers it with the kernel, and kicks it in case there is input already.
+// addEntry gives e a number, registers it with the kernel, and kicks it in case there is input
+// already.
 func (p *Poller) addEntry(e *entry) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -158,6 +167,7 @@ func (p *Poller) addEntry(e *entry) error {
 	} else {
 		e.number, p.entries = int32(len(p.entries)), append(p.entries, nil)
 	}
+
 	p.entries[e.number] = e
 	ev := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLOUT | closingEvents | unix.EPOLLET, Fd: e.number}
 	if err := unix.EpollCtl(p.epfd, unix.EPOLL_CTL_ADD, e.sock.Number(), &ev); err != nil {
@@ -192,7 +202,8 @@ func (p *Poller) wakeLocked() {
 	}
 }
 
-// Close ends Run. The connections stay open, but are no longer read, and their waiting output is not written.
+// Close ends Run. The connections stay open, but are no longer read, and their waiting output is
+// not written.
 func (p *Poller) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -227,8 +238,8 @@ func (p *Poller) Run() {
 	}
 }
 
-// gatherTurn collects the entries to serve: those with events, those that were kicked, and those that asked for
-// another call. It returns false if the poller is closed.
+// gatherTurn collects the entries to serve: those with events, those that were kicked, and those
+// that asked for another call. It returns false if the poller is closed.
 func (p *Poller) gatherTurn(events []unix.EpollEvent) bool {
 	p.turn, p.again = p.again, p.turn
 	p.mu.Lock()
@@ -244,6 +255,7 @@ func (p *Poller) gatherTurn(events []unix.EpollEvent) bool {
 			p.addToTurn(e)
 		}
 	}
+
 	for _, e := range p.kicked {
 		e.kicked = false
 		e.events |= unix.EPOLLOUT // the poller may have to write
@@ -270,6 +282,7 @@ func (p *Poller) serveEntry(e *entry) {
 	if ev&(unix.EPOLLIN|closingEvents) != 0 {
 		c.input.noteEvent(ev&closingEvents == 0)
 	}
+
 	again, err := e.handler.Input()
 	switch {
 	case err != nil: // e.turn stays true, so it is not served again
@@ -294,7 +307,8 @@ func (p *Poller) removeEntryLocked(e *entry) {
 	p.free = append(p.free, e.number)
 }
 
-// waitForEvents returns the number of available events. If there are none and busy is false, it waits.
+// waitForEvents returns the number of available events. If there are none and busy is false, it
+// waits.
 func (p *Poller) waitForEvents(busy bool) int {
 	if n := p.takeEvents(); n > 0 || busy {
 		return n
@@ -304,19 +318,22 @@ func (p *Poller) waitForEvents(busy bool) int {
 			return n
 		}
 	}
+
 	p.waiting.Store(true)
 	defer p.waiting.Store(false)
 	if p.isKicked() {
 		return 0
 	}
+
 	begun := time.Now()
 	n := p.sleepForEvents()
-	p.brisk = time.Since(begun) < briskTime && runtime.GOMAXPROCS(0) > 1 // with one processor, other goroutines run only while it sleeps
+	// with one processor, other goroutines run only while it sleeps
+	p.brisk = time.Since(begun) < briskTime && runtime.GOMAXPROCS(0) > 1
 	return n
 }
 
-// pollBriefly checks for events repeatedly for a short time. It lets other processes run first, because they may be
-// about to send the next message.
+// pollBriefly checks for events repeatedly for a short time. It lets other processes run first,
+// because they may be about to send the next message.
 func (p *Poller) pollBriefly() int {
 	for begun := time.Now(); time.Since(begun) < lingerTime; {
 		syscall.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0)
@@ -327,8 +344,9 @@ func (p *Poller) pollBriefly() int {
 	return 0
 }
 
-// sleepForEvents waits with the runtime's poller. A thread that blocks in epoll_wait would keep its processor until
-// the runtime's monitor takes it away, which makes an idle node much more expensive.
+// sleepForEvents waits with the runtime's poller. A thread that blocks in epoll_wait would keep its
+// processor until the runtime's monitor takes it away, which makes an idle node much more
+// expensive.
 func (p *Poller) sleepForEvents() (n int) {
 	p.setOuterEvents(unix.EPOLLIN)
 	defer p.setOuterEvents(0)
@@ -346,10 +364,11 @@ func (p *Poller) setOuterEvents(events uint32) {
 	})
 }
 
-// takeEvents fetches the available events. It never blocks, so the runtime does not need to know about the system
-// call.
+// takeEvents fetches the available events. It never blocks, so the runtime does not need to know
+// about the system call.
 func (p *Poller) takeEvents() int {
-	n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.epfd), uintptr(unsafe.Pointer(&p.events[0])), uintptr(len(p.events)), 0, 0, 0)
+	n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.epfd), uintptr(unsafe.Pointer(&p.events[0])),
+		uintptr(len(p.events)), 0, 0, 0)
 	if errno != 0 {
 		return 0
 	}

@@ -41,14 +41,15 @@ func TestPolledUrgentData(t *testing.T) {
 // pingEnv makes TestPollerLetsOthersRun the other end, in a separate process.
 const pingEnv = "DOOZER_TEST_PING"
 
-// If Go uses one processor, the poller lets other goroutines run between two messages, even if the next one arrives
-// very soon.
+// If Go uses one processor, the poller lets other goroutines run between two messages, even if the
+// next one arrives very soon.
 func TestPollerLetsOthersRun(t *testing.T) {
 	if os.Getenv(pingEnv) != "" {
 		ping(t)
 		return
 	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+
 	p, _ := startPoller(t, idle)
 	_, other := polledPair(t, p, ConnConfig{})
 	f, err := other.(*net.TCPConn).File()
@@ -64,9 +65,12 @@ func TestPollerLetsOthersRun(t *testing.T) {
 	_, err = io.ReadFull(stdout, make([]byte, 1)) // it is at it
 	assert.Equal(t, nil, err)
 	late := time.Hour
-	for end := time.Now().Add(time.Minute); late >= 5*time.Millisecond && time.Now().Before(end); { // other programs may be in the way
+
+	for end := time.Now().Add(time.Minute); late >= 5*time.Millisecond && time.Now().Before(end); {
+		// other programs may be in the way
 		late = medianSleep()
 	}
+
 	stdin.Close()
 	io.Copy(io.Discard, stdout)
 	assert.Equal(t, nil, child.Wait())
@@ -95,12 +99,14 @@ func ping(t *testing.T) {
 		io.Copy(io.Discard, os.Stdin)
 		close(over)
 	}()
+
 	for i := 0; ; i++ {
 		select {
 		case <-over:
 			return
 		default:
 		}
+
 		c.Queue(raw("ping"))
 		c.Flush()
 		for {
@@ -117,8 +123,8 @@ func ping(t *testing.T) {
 	}
 }
 
-// TestChurn opens and closes thousands of connections in all ways while others are active. No connection may get the
-// data of another one, and no descriptor may leak.
+// TestChurn opens and closes thousands of connections in all ways while others are active. No
+// connection may get the data of another one, and no descriptor may leak.
 func TestChurn(t *testing.T) {
 	const workers, rounds = 8, 250
 	p, stop := startPoller(t, idle)
@@ -147,6 +153,7 @@ func churnBeside(t *testing.T, p *Poller, workers, rounds int) {
 			h.ends(t)
 		})
 	}
+
 	for w := range workers {
 		churning.Go(func() {
 			rnd := rand.New(rand.NewPCG(uint64(w), 0))
@@ -174,6 +181,7 @@ func comeAndGo(t *testing.T, p *Poller, rnd *rand.Rand, say string) {
 	if err := p.Add(h.c, h); err != nil {
 		t.Error(err)
 	}
+
 	switch rnd.IntN(6) {
 	case 0:
 		h.c.Close()

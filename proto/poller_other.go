@@ -8,7 +8,8 @@ import (
 	"github.com/ha/doozer/internal/socket"
 )
 
-// Poller replaces the poller of poller_linux.go on other systems. Each reader has a goroutine there.
+// Poller replaces the poller of poller_linux.go on other systems. Each reader has a goroutine
+// there.
 type Poller struct{}
 
 // entry is a placeholder.

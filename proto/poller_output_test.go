@@ -16,8 +16,8 @@ func (h *echo) jam(t *testing.T, other net.Conn, wire []byte) {
 	until(t, "as much output waits as may", func() bool { return h.c.Pending() >= defaultSoftLimit })
 }
 
-// If a client does not read, the server stops reading from it when the output reaches the soft limit. Both continue when
-// the client reads again.
+// If a client does not read, the server stops reading from it when the output reaches the soft
+// limit. Both continue when the client reads again.
 func TestPolledSlowReader(t *testing.T) {
 	p, _ := startPoller(t, idle)
 	h, other := polledPair(t, p, ConnConfig{})
@@ -67,8 +67,8 @@ func TestPolledWritersKeepTheirOrder(t *testing.T) {
 	writeAndCheck(t, h.c, other)
 }
 
-// A goroutine leaves the rest of its output to the poller. The function write is called during its last attempt,
-// which writes nothing.
+// A goroutine leaves the rest of its output to the poller. The function write is called during its
+// last attempt, which writes nothing.
 func TestPolledOutputIsLeft(t *testing.T) {
 	p, _ := startPoller(t, idle)
 	for name, write := range map[string]func(c *Conn){
@@ -94,18 +94,21 @@ func TestPolledOutputIsLeft(t *testing.T) {
 	}
 }
 
-// The handler is called when another goroutine has written enough output to get below the soft limit.
+// The handler is called when another goroutine has written enough output to get below the soft
+// limit.
 func TestTryAwaitBesideAWriter(t *testing.T) {
 	p, _ := startPoller(t, idle)
 	a, b := tcpPair(t)
 	defer b.Close()
 	c, h := NewConn(a, ConnConfig{Mark: 1}), counter{make(chan bool, 10)}
 	defer c.Close()
+
 	assert.Equal(t, nil, p.Add(c, h))
 	barrier(t, p)
 	for len(h.calls) > 0 {
 		<-h.calls
 	}
+
 	c.Queue(raw("some"))
 	c.mu.Lock()
 	c.beginWrite()
@@ -114,6 +117,7 @@ func TestTryAwaitBesideAWriter(t *testing.T) {
 		assert.T(t, !ok && err == nil, err)
 		return c.tryWrite(out)
 	})
+
 	c.mu.Unlock()
 	h.called(t)
 	ok, err := c.TryAwait()
@@ -128,6 +132,7 @@ func TestBlockedOutputCostsNothing(t *testing.T) {
 		calls.Add(1)
 		return false
 	})
+
 	h, _ := polledPair(t, p, ConnConfig{})
 	fillNetwork(t, h.c)
 	_, quick := polledPair(t, p, ConnConfig{})

@@ -124,6 +124,7 @@ func TestPolledClose(t *testing.T) {
 				}
 				awaits <- h.c.Err()
 			}()
+
 			h.c.Close()
 			assert.Equal(t, net.ErrClosed, h.ends(t))
 			assert.Equal(t, net.ErrClosed, <-awaits)
@@ -148,11 +149,13 @@ func TestCloseWhileAllGoOn(t *testing.T) {
 				h.ends(t)
 			}
 		})
+
 		all.Go(func() { b.Write(AppendFrame(nil, make(raw, 10_000))) })
 		all.Go(func() {
 			h.c.Queue(make(raw, 10_000))
 			h.c.Flush()
 		})
+
 		all.Go(func() {
 			runtime.Gosched()
 			h.c.Close()
@@ -176,12 +179,14 @@ func startPoller(t *testing.T, after func() bool) (p *Poller, stop func()) {
 	if errors.Is(err, ErrNotPolled) {
 		t.Skip(err)
 	}
+
 	assert.Equal(t, nil, err)
 	ended := make(chan struct{})
 	go func() {
 		p.Run()
 		close(ended)
 	}()
+
 	stop = func() {
 		p.Close()
 		<-ended
@@ -340,6 +345,7 @@ func TestAddWhileOutputIsWritten(t *testing.T) {
 			runtime.Gosched()
 		}
 	})
+
 	writeAndCheck(t, h.c, b)
 	adding.Wait()
 	assert.Equal(t, ErrNotPolled, p.Add(h.c, h)) // once is enough
@@ -372,6 +378,7 @@ func TestAddTakesWhatIsBuffered(t *testing.T) {
 	half := len(wire) - 2
 	b.Write(wire[:half])
 	assert.Equal(t, nil, h.c.Read())
+
 	for h.c.input.w < half { // a read may bring less
 		n, err := h.c.readSome(h.c.input.buf[h.c.input.w:])
 		assert.Equal(t, nil, err)
@@ -382,18 +389,21 @@ func TestAddTakesWhatIsBuffered(t *testing.T) {
 	expectFrames(t, NewConn(b, ConnConfig{}), msgs)
 }
 
-// A frame is buffered already when the connection is added. The handler is called without any event from the network.
+// A frame is buffered already when the connection is added. The handler is called without any event
+// from the network.
 func TestAddWhereNoEventComes(t *testing.T) {
 	p, _ := startPoller(t, idle)
 	a, b := tcpPair(t)
 	defer b.Close()
 	c, h := NewConn(a, ConnConfig{}), counter{make(chan bool, 10)}
 	defer c.Close()
+
 	for n := 1; n > 0; { // behind the connection's back: else its output would wait
 		var err error
 		n, err = c.raw.TryWrite(make([]byte, 1<<20))
 		assert.Equal(t, nil, err)
 	}
+
 	b.Write(AppendFrame(nil, raw("hello")))
 	assert.Equal(t, nil, c.Read())
 	assert.Equal(t, nil, p.Add(c, h))
@@ -432,8 +442,8 @@ func (h counter) called(t *testing.T) {
 	}
 }
 
-// Each Kick is followed by a call of Input, no matter what the poller is doing. There may be one more call, because
-// of the kernel's first event after Add.
+// Each Kick is followed by a call of Input, no matter what the poller is doing. There may be one
+// more call, because of the kernel's first event after Add.
 func TestKick(t *testing.T) {
 	p, _ := startPoller(t, idle)
 	var all sync.WaitGroup
@@ -522,6 +532,7 @@ func TestPollerClosesOnce(t *testing.T) {
 	for i := range pairs {
 		pairs[i][0], pairs[i][1] = tcpPair(t)
 	}
+
 	p.Close()
 	for _, pair := range pairs {
 		for i, c := range pair {
@@ -548,6 +559,7 @@ func TestPollerForgets(t *testing.T) {
 		b.Close()
 		runtime.AddCleanup(h.c, func(int) { freed.Add(1) }, 0)
 	}
+
 	until(t, "all are freed", func() bool {
 		runtime.GC()
 		return freed.Load() == conns

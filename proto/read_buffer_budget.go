@@ -9,12 +9,14 @@ import (
 	"github.com/ha/doozer/internal/bounded"
 )
 
-// ErrBulk ends the connection with the oldest incomplete frame if all such frames need too much memory.
+// ErrBulk ends the connection with the oldest incomplete frame if all such frames need too much
+// memory.
 var ErrBulk = errors.New("too much is on its way, and this frame began first")
 
-// ReadBufferBudget limits the memory for incomplete frames of all its connections. Each connection may use keepBuffer
-// without counting. If the rest exceeds the limit, the connections whose frames began first are ended. A large frame
-// normally takes milliseconds, so these are usually clients that stall on purpose. A nil budget has no limit.
+// ReadBufferBudget limits the memory for incomplete frames of all its connections. Each connection
+// may use keepBuffer without counting. If the rest exceeds the limit, the connections whose frames
+// began first are ended. A large frame normally takes milliseconds, so these are usually clients
+// that stall on purpose. A nil budget has no limit.
 type ReadBufferBudget struct {
 	Most int // bytes
 
@@ -70,9 +72,9 @@ type reservation struct {
 	ready chan struct{} // closed when the bytes are reserved
 }
 
-// Reserve reserves bytes for a request whose length is known before it arrives, as with HTTP, until release is
-// called. All reservations together get at most half of the budget. Reserve waits for room until ctx ends, and then
-// returns its error.
+// Reserve reserves bytes for a request whose length is known before it arrives, as with HTTP, until
+// release is called. All reservations together get at most half of the budget. Reserve waits for
+// room until ctx ends, and then returns its error.
 func (b *ReadBufferBudget) Reserve(ctx context.Context, bytes int) (release func(), err error) {
 	if b == nil {
 		return func() {}, nil
@@ -87,6 +89,7 @@ func (b *ReadBufferBudget) Reserve(ctx context.Context, bytes int) (release func
 		return func() { b.releaseBytes(r.bytes) }, nil
 	case <-ctx.Done():
 	}
+
 	b.mu.Lock()
 	b.waiting.Remove(place) // does nothing if it is ready by now
 	b.mu.Unlock()
@@ -99,8 +102,8 @@ func (b *ReadBufferBudget) Reserve(ctx context.Context, bytes int) (release func
 	return nil, ctx.Err()
 }
 
-// releaseBytes returns reserved bytes, and serves waiting reservations. If necessary, it ends connections with large
-// frames.
+// releaseBytes returns reserved bytes, and serves waiting reservations. If necessary, it ends
+// connections with large frames.
 func (b *ReadBufferBudget) releaseBytes(bytes int) {
 	b.mu.Lock()
 	b.reserved -= bytes

@@ -21,6 +21,7 @@ func TestReserve(t *testing.T) {
 			_, err := b.Reserve(ctx, 1000) // counts as all that there is
 			served <- err.Error()
 		}()
+
 		synctest.Wait()
 		go func() {
 			release, err := b.Reserve(t.Context(), 40)
@@ -28,6 +29,7 @@ func TestReserve(t *testing.T) {
 			served <- "the small one"
 			release()
 		}()
+
 		synctest.Wait()
 		assert.Equal(t, 0, len(served)) // it came later
 		assert.Equal(t, "context deadline exceeded", <-served)

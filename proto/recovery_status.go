@@ -2,21 +2,26 @@ package proto
 
 import "time"
 
-// RecoveryStatus is the part of Status about recovery: how a cluster gets its tree back after its nodes have lost their
-// memory.
+// RecoveryStatus is the part of Status about recovery: how a cluster gets its tree back after its
+// nodes have lost their memory.
 type RecoveryStatus struct {
-	On       bool            `json:"on"`                    // the tree lists the journals of the members
-	Journal  string          `json:"journal,omitempty"`     // the id of the journal next to this node; "": it has none that counts
-	Own      *OwnJournal     `json:"own_journal,omitempty"` // the state of that journal, as its program says; nil: there is none
-	Durable  int64           `json:"durable"`               // a majority of the members' journals has the tree up to this revision on disk
-	BehindMS int64           `json:"behind_ms"`             // the age of the oldest revision above Durable, in milliseconds; 0 if there is none
-	Journals []JournalStatus `json:"journals,omitempty"`    // of the members
-	Mode     string          `json:"mode,omitempty"`        // while recovery is on: ModeDurable or ModeFast
-	Without  []string        `json:"without,omitempty"`     // while it is off, though a node has a journal: the addresses of the nodes that have none
-	Closed   string          `json:"closed,omitempty"`      // why this node refuses clients after a recovery
-	Spare    string          `json:"spare,omitempty"`       // why this node cannot be a member while recovery is on
-	Awaits   string          `json:"awaits,omitempty"`      // the addresses of members that this node does not hear. One may have the only copy of the latest writes, so the others do not continue without it
-	Last     *Recovered      `json:"last,omitempty"`        // the latest recovery; nil if there was none
+	On      bool   `json:"on"`                // the tree lists the journals of the members
+	Journal string `json:"journal,omitempty"` // the id of the journal next to this node; "": it has none that counts
+	// the state of that journal, as its program says; nil: there is none
+	Own     *OwnJournal `json:"own_journal,omitempty"`
+	Durable int64       `json:"durable"` // a majority of the members' journals has the tree up to this revision on disk
+	// the age of the oldest revision above Durable, in milliseconds; 0 if there is none
+	BehindMS int64           `json:"behind_ms"`
+	Journals []JournalStatus `json:"journals,omitempty"` // of the members
+	Mode     string          `json:"mode,omitempty"`     // while recovery is on: ModeDurable or ModeFast
+	// while it is off, though a node has a journal: the addresses of the nodes that have none
+	Without []string `json:"without,omitempty"`
+	Closed  string   `json:"closed,omitempty"` // why this node refuses clients after a recovery
+	Spare   string   `json:"spare,omitempty"`  // why this node cannot be a member while recovery is on
+	// the addresses of members that this node does not hear. One may have the only copy of the
+	// latest writes, so the others do not continue without it
+	Awaits string     `json:"awaits,omitempty"`
+	Last   *Recovered `json:"last,omitempty"` // the latest recovery; nil if there was none
 }
 
 // The modes of writes in a cluster with journals.
@@ -27,10 +32,12 @@ const (
 
 // JournalStatus is the state of a member's journal, as the tree shows it.
 type JournalStatus struct {
-	ID       string `json:"id"`
-	Addr     string `json:"addr,omitempty"` // of the node next to it; "" if that is not registered
-	Rev      int64  `json:"rev"`            // it has the tree up to this revision on disk; 0: it has not reported any revision of this cluster
-	BehindMS int64  `json:"behind_ms"`      // as in RecoveryStatus
+	ID   string `json:"id"`
+	Addr string `json:"addr,omitempty"` // of the node next to it; "" if that is not registered
+	// it has the tree up to this revision on disk; 0: it has not reported any revision of this
+	// cluster
+	Rev      int64 `json:"rev"`
+	BehindMS int64 `json:"behind_ms"` // as in RecoveryStatus
 }
 
 // OwnJournal is the state of the journal next to a node, as the program that writes it says.
@@ -44,13 +51,15 @@ type OwnJournal struct {
 
 // Recovered describes a recovery: the file /ctl/recovery/last, as JSON.
 type Recovered struct {
-	At      time.Time       `json:"at"`                // when the new cluster was founded
-	Cluster string          `json:"cluster"`           // the id of the lost cluster
-	Rev     int64           `json:"rev"`               // its last revision that was recovered. Later changes are missing
-	Time    time.Time       `json:"time,omitzero"`     // when a node received that revision; zero: unknown
-	From    string          `json:"from"`              // the address of the node that had it
-	Sources []RecoverSource `json:"sources"`           // the nodes that took part
-	Missing []string        `json:"missing,omitempty"` // the journals of members that did not take part: they can have later changes
+	At      time.Time `json:"at"`      // when the new cluster was founded
+	Cluster string    `json:"cluster"` // the id of the lost cluster
+	// its last revision that was recovered. Later changes are missing
+	Rev     int64           `json:"rev"`
+	Time    time.Time       `json:"time,omitzero"` // when a node received that revision; zero: unknown
+	From    string          `json:"from"`          // the address of the node that had it
+	Sources []RecoverSource `json:"sources"`       // the nodes that took part
+	// the journals of members that did not take part: they can have later changes
+	Missing []string `json:"missing,omitempty"`
 
 	// Complete means that no acknowledged write is missing: the durable mode was on, and a majority
 	// of the journals had their data.

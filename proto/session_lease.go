@@ -8,8 +8,8 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// LeasePath is a file with the time that a session lives after its last renewal: a Go duration from MinLease to
-// MaxLease, such as 10s. A missing or invalid file means DefaultLease.
+// LeasePath is a file with the time that a session lives after its last renewal: a Go duration from
+// MinLease to MaxLease, such as 10s. A missing or invalid file means DefaultLease.
 const LeasePath = ctl.Lease
 
 // MaxSessionLease is the longest lease that a single session can have in place of the cluster's.
@@ -30,7 +30,8 @@ const (
 	MaxLease     = time.Hour
 )
 
-// Lease returns the lease of sessions that have none of their own. text is the content of the file LeasePath, if it exists.
+// Lease returns the lease of sessions that have none of their own. text is the content of the file
+// LeasePath, if it exists.
 func Lease(text []byte) time.Duration {
 	d, err := ParseLease(text)
 	if err != nil {

@@ -14,7 +14,9 @@ type Status struct {
 	Rev       int64 `json:"rev"`        // of the last applied change
 	Applied   int64 `json:"applied"`    // the log is applied up to here
 	FirstKept int64 `json:"first_kept"` // the lowest revision that can be read
-	LeaseMS   int64 `json:"lease_ms"`   // how long the node can read without contacting others, in milliseconds; 0 if it has to contact them; -1 if there are none
+	// how long the node can read without contacting others, in milliseconds; 0 if it has to contact
+	// them; -1 if there are none
+	LeaseMS int64 `json:"lease_ms"`
 
 	Quorum   int            `json:"quorum"`  // of the members
 	Members  []MemberStatus `json:"members"` // as this node sees them
@@ -27,7 +29,8 @@ type Status struct {
 	Streams    int `json:"streams"`     // requests without an end, mostly watches
 	MaxStreams int `json:"max_streams"` // the limit of Streams
 
-	Bytes    int64         `json:"bytes"`            // the size of the tree: values, paths, and a fixed amount for each file and directory
+	// the size of the tree: values, paths, and a fixed amount for each file and directory
+	Bytes    int64         `json:"bytes"`
 	MaxBytes int64         `json:"max_bytes"`        // the limit when this node accepts a write; -1 for none
 	Quotas   []QuotaStatus `json:"quotas,omitempty"` // of directories
 
@@ -49,9 +52,12 @@ type MemberStatus struct {
 	Suspect bool   `json:"suspect"`  // the others do not wait for it
 	Applied int64  `json:"applied"`  // its last reported value
 
-	// Slow says that it answers later than its distance explains, as the members that this node hears agree. Writes at
-	// the other members do not wait for it; those of its own clients take longer.
+	// Slow says that it answers later than its distance explains, as the members that this node
+	// hears agree. Writes at the other members do not wait for it; those of its own clients take
+	// longer.
 	Slow bool `json:"slow"`
 
-	AnswerUS int64 `json:"answer_us"` // how long it usually takes to answer this node, in microseconds; 0 if this node does not measure it: for itself, and as a follower
+	// how long it usually takes to answer this node, in microseconds; 0 if this node does not
+	// measure it: for itself, and as a follower
+	AnswerUS int64 `json:"answer_us"`
 }

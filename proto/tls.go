@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Wire sits between the network and a tls.Conn. To use it, pass it to tls.Client or tls.Server, and pass the tls.Conn
-// to NewConn after the handshake. From then on, TLS only encrypts and decrypts. The Conn moves the encrypted bytes
-// like plain ones: without blocking, and with a poller.
+// Wire sits between the network and a tls.Conn. To use it, pass it to tls.Client or tls.Server, and
+// pass the tls.Conn to NewConn after the handshake. From then on, TLS only encrypts and decrypts.
+// The Conn moves the encrypted bytes like plain ones: without blocking, and with a poller.
 type Wire struct {
 	net.Conn
 	first []byte // input that was read before
@@ -36,8 +36,8 @@ func (w *Wire) Read(b []byte) (int, error) {
 	return w.Conn.Read(b)
 }
 
-// maxSealed limits the encrypted output that waits for the Conn. The Conn takes each piece immediately, so only a
-// peer that keeps requesting new keys without reading reaches the limit.
+// maxSealed limits the encrypted output that waits for the Conn. The Conn takes each piece
+// immediately, so only a peer that keeps requesting new keys without reading reaches the limit.
 const maxSealed = 2 * keepBuffer
 
 var errSealed = errors.New("TLS has more to answer than the other end reads")
@@ -56,8 +56,8 @@ func (w *Wire) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// SetWriteDeadline is called by crypto/tls before its closing message. A Conn does not wait for that, so it needs no
-// deadline.
+// SetWriteDeadline is called by crypto/tls before its closing message. A Conn does not wait for
+// that, so it needs no deadline.
 func (w *Wire) SetWriteDeadline(t time.Time) error {
 	if w.conn == nil {
 		return w.Conn.SetWriteDeadline(t)
@@ -97,8 +97,8 @@ func wireOf(c net.Conn) *Wire {
 	return nil
 }
 
-// writeSealed encrypts b in pieces, and writes as much of it as write takes. It returns how many bytes of b are
-// written.
+// writeSealed encrypts b in pieces, and writes as much of it as write takes. It returns how many
+// bytes of b are written.
 func (c *Conn) writeSealed(b []byte, write func([]byte) (int, error)) (n int, err error) {
 	for s := &c.tls; ; {
 		if len(s.sealed) == 0 {
@@ -112,6 +112,7 @@ func (c *Conn) writeSealed(b []byte, write func([]byte) (int, error)) (n int, er
 			s.buf = s.wire.takeSealed(s.buf)
 			s.sealed, s.unsent = s.buf, len(piece)
 		}
+
 		wrote, err := write(s.sealed)
 		s.sealed = s.sealed[wrote:]
 		left := min(s.unsent, len(s.sealed))
@@ -122,19 +123,20 @@ func (c *Conn) writeSealed(b []byte, write func([]byte) (int, error)) (n int, er
 	}
 }
 
-// sendCloseNotify sends the closing message of TLS, if the network takes it immediately. mu must be held. If not all
-// frames were written, it sends nothing, so that the other end notices the loss.
+// sendCloseNotify sends the closing message of TLS, if the network takes it immediately. mu must be
+// held. If not all frames were written, it sends nothing, so that the other end notices the loss.
 func (c *Conn) sendCloseNotify() {
 	if c.tls.conn == nil || c.output.state != outputIdle || c.output.pendingBytes() > 0 || len(c.tls.sealed) > 0 {
 		return
 	}
 	if c.tls.conn.CloseWrite() == nil {
-		_, _ = c.tryWriteWire(c.tls.wire.takeSealed(nil)) // if this fails, the other end sees only the end of the connection
+		// if this fails, the other end sees only the end of the connection
+		_, _ = c.tryWriteWire(c.tls.wire.takeSealed(nil))
 	}
 }
 
-// TLS returns the state of the TLS connection with the certificates of the other end, or nil if the connection is
-// plain.
+// TLS returns the state of the TLS connection with the certificates of the other end, or nil if the
+// connection is plain.
 func (c *Conn) TLS() *tls.ConnectionState {
 	t := c.tls.conn
 	if t == nil {

@@ -33,16 +33,24 @@ func TestPolledTLS(t *testing.T) {
 	polledBy = tlsPair
 	defer func() { polledBy = tcpPair }()
 	for name, test := range map[string]func(*testing.T){
-		"Echo": TestPolledEcho, "InputEnds": TestPolledInputEnds, "HalfClose": TestPolledHalfClose, "Close": TestPolledClose,
-		"SlowReader": TestPolledSlowReader, "SlowReaderIsEnded": TestPolledSlowReaderIsEnded, "OutputGoesOn": TestPolledOutputGoesOn,
-		"WritersKeepTheirOrder": TestPolledWritersKeepTheirOrder, "OutputIsLeft": TestPolledOutputIsLeft,
-		"BlockedOutputCostsNothing": TestBlockedOutputCostsNothing, "After": TestAfter,
+		"Echo":                      TestPolledEcho,
+		"InputEnds":                 TestPolledInputEnds,
+		"HalfClose":                 TestPolledHalfClose,
+		"Close":                     TestPolledClose,
+		"SlowReader":                TestPolledSlowReader,
+		"SlowReaderIsEnded":         TestPolledSlowReaderIsEnded,
+		"OutputGoesOn":              TestPolledOutputGoesOn,
+		"WritersKeepTheirOrder":     TestPolledWritersKeepTheirOrder,
+		"OutputIsLeft":              TestPolledOutputIsLeft,
+		"BlockedOutputCostsNothing": TestBlockedOutputCostsNothing,
+		"After":                     TestAfter,
 	} {
 		t.Run(name, test)
 	}
 }
 
-// A Close after a Flush sends the closing message of TLS, so the other end knows that it has everything.
+// A Close after a Flush sends the closing message of TLS, so the other end knows that it has
+// everything.
 func TestLastWords(t *testing.T) {
 	for range 100 {
 		a, b := tlsPair(t)

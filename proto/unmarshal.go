@@ -2,9 +2,11 @@ package proto
 
 import "google.golang.org/protobuf/proto"
 
-// Programs decode whole messages only where a connection begins, or for logs. Call and Answer decode the others, without allocations.
+// Programs decode whole messages only where a connection begins, or for logs. Call and Answer
+// decode the others, without allocations.
 
-// merge adds the fields in b to a message. It takes messages that lack required fields, as old clients send them.
+// merge adds the fields in b to a message. It takes messages that lack required fields, as old
+// clients send them.
 func merge(m proto.Message, b []byte) error {
 	return proto.UnmarshalOptions{Merge: true, AllowPartial: true}.Unmarshal(b, m)
 }

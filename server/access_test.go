@@ -24,7 +24,8 @@ func guarded(t *testing.T, rw, ro string) *testServer {
 	return startFilledWith(t, func(cfg *Config) { cfg.Secrets = secrets })
 }
 
-// reads and writes return requests with all verbs, in each form that takes a different path through the code.
+// reads and writes return requests with all verbs, in each form that takes a different path through
+// the code.
 func reads() []*ask {
 	return []*ask{
 		a(get).path("/a"), a(get).path("/a").local(), a(get).path("/a").rev(1), a(get).path("/a").rev(1000),
@@ -65,8 +66,8 @@ func (c *client) rest() {
 	c.expect(`tag 1 flags 3 value "0123456789abcdef"`)
 }
 
-// A client without a secret gets nothing that secrets protect, whatever the form of its requests. The server proposes
-// nothing for it, and leaves no watch behind.
+// A client without a secret gets nothing that secrets protect, whatever the form of its requests.
+// The server proposes nothing for it, and leaves no watch behind.
 func TestStrangerIsDeniedAll(t *testing.T) {
 	h := guarded(t, "rw", "ro")
 	proposed := h.node.proposed
@@ -78,6 +79,7 @@ func TestStrangerIsDeniedAll(t *testing.T) {
 		c.expect(denied)
 		c.refusedAll(reads()[:1])
 	}
+
 	c.send(a(proto.Request_PEER).tag(3).value("hello"))
 	c.expect("tag 3 flags 3 UNKNOWN_VERB") // it was not the first request
 	c.expectSlots(h, 0)
@@ -158,8 +160,8 @@ func TestNoSecret(t *testing.T) {
 	c.expect("flags 3", "flags 3", "tag 1 "+denied, "flags 3")
 }
 
-// The server refuses every verb number that the client may not use, except for the ones that are listed here. The requests
-// are wrong in all other respects, so they end at once.
+// The server refuses every verb number that the client may not use, except for the ones that are
+// listed here. The requests are wrong in all other respects, so they end at once.
 //
 // Promise: A client with the secret for reads can read and watch everything, including the
 // history. It cannot write, or use sessions.
@@ -194,7 +196,8 @@ func TestLongSecret(t *testing.T) {
 	c.rest()
 }
 
-// A wrong secret is counted, and logged with the client's address and without the secret. So is an old one, while it is replaced.
+// A wrong secret is counted, and logged with the client's address and without the secret. So is an
+// old one, while it is replaced.
 func TestWrongSecretIsNoted(t *testing.T) {
 	secrets, err := access.Config{RW: "rw", OldRW: "before"}.New()
 	assert.Equal(t, nil, err)
@@ -213,5 +216,6 @@ func TestWrongSecretIsNoted(t *testing.T) {
 	c.expect("flags 3")
 	assert.Equal(t, int64(1), h.srv.cfg.Counts.OldSecrets.Load())
 	line = <-lines
-	assert.T(t, strings.Contains(line, "secret that is being replaced[client 127.0.0.1:") && !strings.Contains(line, "before"), line)
+	assert.T(t, strings.Contains(line, "secret that is being replaced[client 127.0.0.1:") &&
+		!strings.Contains(line, "before"), line)
 }

@@ -10,17 +10,19 @@ import (
 	"github.com/ha/doozer/proto/access"
 )
 
-// localReserve is how many clients on the node's own machine are admitted beyond MaxClients, so that an administrator can
-// still connect to a full node.
+// localReserve is how many clients on the node's own machine are admitted beyond MaxClients, so
+// that an administrator can still connect to a full node.
 const localReserve = 16
 
-// admission decides which connections the node accepts, and which of them it closes when there are too many.
+// admission decides which connections the node accepts, and which of them it closes when there are
+// too many.
 //
-// A new connection is pending. Its first request makes it a client; if reads need a secret, that takes the right secret.
-// It may also turn out to be another node. Pending connections may use the places that clients have left, and
-// MaxStrangers more. When all of these are taken, the oldest pending connection is closed for a new one. So thousands of
-// connections without a secret keep nobody out, and thousands of clients that arrive together, after the failure of
-// another node, have time to make their first requests.
+// A new connection is pending. Its first request makes it a client; if reads need a secret, that
+// takes the right secret. It may also turn out to be another node. Pending connections may use the
+// places that clients have left, and MaxStrangers more. When all of these are taken, the oldest
+// pending connection is closed for a new one. So thousands of connections without a secret keep
+// nobody out, and thousands of clients that arrive together, after the failure of another node,
+// have time to make their first requests.
 //
 // The fields are under the server's mutex.
 type admission struct {
@@ -50,6 +52,7 @@ func (s *Server) admit(c *conn) error {
 	if remote.IsLoopback() || remote == local {
 		limit += localReserve
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n := s.admission.clients; n >= limit {
@@ -58,6 +61,7 @@ func (s *Server) admit(c *conn) error {
 	if n := s.admission.hosts[remote]; n >= s.cfg.MaxHostClients {
 		return fmt.Errorf("%w: %d clients of %v", errFull, n, remote)
 	}
+
 	s.admission.pending.Remove(c)
 	s.admission.clients++
 	s.admission.hosts[remote]++
@@ -72,8 +76,8 @@ func (s *Server) clientCount() int {
 	return s.admission.clients
 }
 
-// Room returns how many more connections the server takes at the moment, for callers that accept them one by one. It is
-// never 0, since old pending connections make room.
+// Room returns how many more connections the server takes at the moment, for callers that accept
+// them one by one. It is never 0, since old pending connections make room.
 func (s *Server) Room() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,8 +105,9 @@ func hostAddr(addr net.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// identify looks at a request of a pending connection before it is served. The request may show that the connection is
-// a node's, or make it a client. After an error the connection ends. If the error is errFull, the client has received it.
+// identify looks at a request of a pending connection before it is served. The request may show
+// that the connection is a node's, or make it a client. After an error the connection ends. If the
+// error is errFull, the client has received it.
 func (c *conn) identify(frame []byte) error {
 	first := c.first
 	c.first = false
@@ -113,6 +118,7 @@ func (c *conn) identify(frame []byte) error {
 		}
 		return errPeer
 	}
+
 	level := c.level
 	if c.call.Verb == proto.Request_ACCESS {
 		who, _ := c.cfg.Secrets.Identify(c.cfg.Users, c.call.Value)
@@ -121,6 +127,7 @@ func (c *conn) identify(frame []byte) error {
 	if level < access.Read {
 		return nil
 	}
+
 	if err := c.srv.admit(c); err != nil {
 		if i, ok := c.begin(); ok {
 			c.finish(i, failed(err))
@@ -131,12 +138,13 @@ func (c *conn) identify(frame []byte) error {
 	return nil
 }
 
-// A node can have a tree that it must not show to clients yet: see Config.Closed. Its server then refuses every verb but
-// SELF and ACCESS, with which clients begin, so that they use another node or try again. PEER never gets here. The tool
-// that writes the node's journal is served, because the node waits for that journal.
+// A node can have a tree that it must not show to clients yet: see Config.Closed. Its server then
+// refuses every verb but SELF and ACCESS, with which clients begin, so that they use another node
+// or try again. PEER never gets here. The tool that writes the node's journal is served, because
+// the node waits for that journal.
 
-// checkOpen returns an error if the server is closed and the current request is no exception. Once a request was served,
-// the connection does not ask again: a node that has opened stays open.
+// checkOpen returns an error if the server is closed and the current request is no exception. Once
+// a request was served, the connection does not ask again: a node that has opened stays open.
 func (c *conn) checkOpen() error {
 	if c.open {
 		return nil
@@ -155,8 +163,8 @@ func (c *conn) checkOpen() error {
 // otherJournal stands for the id of the node's journal if the caller does not know that.
 const otherJournal = "other"
 
-// nameJournal compares the id of the node's journal with that of a caller that has sent one. If the two are the same, the caller
-// writes that journal, and is served even while the server is closed.
+// nameJournal compares the id of the node's journal with that of a caller that has sent one. If the
+// two are the same, the caller writes that journal, and is served even while the server is closed.
 func (c *conn) nameJournal() string {
 	switch {
 	case !c.call.All(proto.HasJournal), c.cfg.Journal == "":

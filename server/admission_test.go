@@ -32,8 +32,8 @@ func (h *testServer) expectPending(t *testing.T, n int) {
 	})
 }
 
-// A full node refuses the next client, and ends its connection. It continues to serve the others, and takes new clients when
-// some have left.
+// A full node refuses the next client, and ends its connection. It continues to serve the others,
+// and takes new clients when some have left.
 func TestFullNodeSaysSo(t *testing.T) {
 	h := start(t, func(cfg *Config) { cfg.MaxClients = 2 })
 	var there []*client
@@ -42,12 +42,14 @@ func TestFullNodeSaysSo(t *testing.T) {
 		c.expectQuiet()
 		there = append(there, c)
 	}
+
 	for range 3 {
 		late := dial(t, h)
 		late.send(a(self).tag(7))
 		late.expect("tag 7 " + full)
 		late.expectEnd()
 	}
+
 	assert.Equal(t, int64(3), h.srv.cfg.Counts.Ended.Full.Load())
 	assert.Equal(t, int64(3), h.srv.cfg.Counts.Crowded.Load())
 	there[0].expectQuiet()
@@ -64,12 +66,14 @@ func TestStrangersTakeNoPlace(t *testing.T) {
 	for range 3 * localReserve {
 		dial(t, h).rest()
 	}
+
 	h.expectClients(t, 0)
 	for range 1 + localReserve {
 		c := dial(t, h)
 		c.send(a(present).value("ro"), a(present).value("rw"))
 		c.expect("flags 3", "flags 3")
 	}
+
 	h.expectClients(t, 1+localReserve)
 	late := dial(t, h)
 	late.send(a(present).value("wrong"))
@@ -79,7 +83,8 @@ func TestStrangersTakeNoPlace(t *testing.T) {
 	late.expectEnd()
 }
 
-// If there are too many pending connections, the oldest one is closed. So clients and nodes can always connect.
+// If there are too many pending connections, the oldest one is closed. So clients and nodes can
+// always connect.
 //
 // Promise: Connections without a request or a valid secret make room for clients and nodes.
 func TestStrangersMakeRoom(t *testing.T) {
@@ -87,6 +92,7 @@ func TestStrangersMakeRoom(t *testing.T) {
 		*proto.Conn
 		known func()
 	}
+
 	guests := make(chan guest)
 	h := start(t, func(cfg *Config) {
 		cfg.MaxClients, cfg.MaxStrangers = 1, 10
@@ -95,12 +101,14 @@ func TestStrangersMakeRoom(t *testing.T) {
 			_ = c.Read() // returns when the connection ends
 		}
 	})
+
 	client := dial(t, h)
 	client.expectQuiet()
 	visit := func() guest {
 		dial(t, h).send(a(proto.Request_PEER))
 		return <-guests
 	}
+
 	node, liar := visit(), visit()
 	node.known()
 	h.expectPending(t, 1)
@@ -108,6 +116,7 @@ func TestStrangersMakeRoom(t *testing.T) {
 	for range 10 {
 		dial(t, h)
 	}
+
 	first.expectEnd()
 	h.expectPending(t, 10)
 	until(t, "who says to be a node makes room, too", func() bool { return liar.Err() != nil })
@@ -146,6 +155,7 @@ func TestClientsOfOneHost(t *testing.T) {
 		assert.Equal(t, nil, err)
 		return speak(t, nc)
 	}
+
 	first := from("127.0.0.2")
 	first.expectQuiet()
 	from("127.0.0.2").expectQuiet()
@@ -153,7 +163,9 @@ func TestClientsOfOneHost(t *testing.T) {
 	late.send(a(self).tag(7))
 	late.expect("tag 7 " + full)
 	late.expectEnd()
-	until(t, "the log tells why", func() bool { return strings.Contains(fmt.Sprint(h.log.all()), "node full: 2 clients of 127.0.0.2") })
+	until(t, "the log tells why", func() bool {
+		return strings.Contains(fmt.Sprint(h.log.all()), "node full: 2 clients of 127.0.0.2")
+	})
 	from("127.0.0.3").expectQuiet()
 	first.in.Close()
 	h.expectClients(t, 2)
@@ -161,14 +173,18 @@ func TestClientsOfOneHost(t *testing.T) {
 }
 
 func TestHostOf(t *testing.T) {
-	for ip, want := range map[string]string{"127.0.0.1": "127.0.0.1", "::ffff:10.0.0.1": "10.0.0.1", "2001:db8::1": "2001:db8::1"} {
+	for ip, want := range map[string]string{
+		"127.0.0.1":       "127.0.0.1",
+		"::ffff:10.0.0.1": "10.0.0.1",
+		"2001:db8::1":     "2001:db8::1",
+	} {
 		assert.Equal(t, want, hostAddr(&net.TCPAddr{IP: net.ParseIP(ip), Port: 1}).String())
 	}
 	assert.T(t, !hostAddr(&net.UnixAddr{}).IsValid())
 }
 
-// The maximum number of clients can connect at the same time, as happens after the failure of another node. None of them is
-// closed before its first request.
+// The maximum number of clients can connect at the same time, as happens after the failure of
+// another node. None of them is closed before its first request.
 func TestClientsComeAtOnce(t *testing.T) {
 	h := start(t, func(cfg *Config) { cfg.MaxClients, cfg.MaxStrangers = 200, 1 })
 	var all []*client
@@ -189,7 +205,8 @@ func (c *client) expectTooBig(n uint32) {
 	c.expectEnd()
 }
 
-// A client without access may only send small frames, also after a wrong secret. Large ones would take memory.
+// A client without access may only send small frames, also after a wrong secret. Large ones would
+// take memory.
 func TestStrangersFramesAreSmall(t *testing.T) {
 	h := guarded(t, "rw", "ro")
 	c := dial(t, h)
@@ -231,7 +248,8 @@ func TestOpenReadsTakeLargeFrames(t *testing.T) {
 	c.expect("flags 3 rev 8")
 }
 
-// A connection that Config.Peer takes over has the limit of a pending one, since only Peer can verify the node.
+// A connection that Config.Peer takes over has the limit of a pending one, since only Peer can
+// verify the node.
 func TestPeerBeginsWithSmallFrames(t *testing.T) {
 	taken := make(chan *proto.Conn, 1)
 	secrets, err := access.New("rw", "ro")
@@ -240,10 +258,12 @@ func TestPeerBeginsWithSmallFrames(t *testing.T) {
 		cfg.Secrets = secrets
 		cfg.Peer = func(c *proto.Conn, _ *proto.Request, _ func()) { taken <- c }
 	})
+
 	c := dial(t, h)
 	c.send(a(proto.Request_PEER).value("hello"), a(self).value(strings.Repeat("x", maxPendingFrame)))
 	got := <-taken
 	defer got.Close()
+
 	_, ok := got.Next()
 	assert.T(t, !ok)
 	assert.T(t, got.Read() != nil)

@@ -10,9 +10,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// These benchmarks measure the server over loopback, with a node that is its own majority. Each client connection has a
-// fixed number of outstanding requests. For comparison, a bare echo returns the same frames over the same type of
-// connection. One operation is one request.
+// These benchmarks measure the server over loopback, with a node that is its own majority. Each
+// client connection has a fixed number of outstanding requests. For comparison, a bare echo returns
+// the same frames over the same type of connection. One operation is one request.
 //
 //	go test ./server -run '^$' -bench Pipelined
 
@@ -34,6 +34,7 @@ func pipelineEcho(b *testing.B, conns, window int) {
 		b.Fatal(err)
 	}
 	defer l.Close()
+
 	go func() {
 		for {
 			nc, err := l.Accept()
@@ -52,7 +53,9 @@ func benchSet() *ask {
 
 func eachLoad(b *testing.B, of string, bench func(b *testing.B, conns, window int)) {
 	for _, load := range [][2]int{{1, 1}, {1, 64}, {4, 64}, {1, 1024}} {
-		b.Run(fmt.Sprintf("of=%s/conns=%d/window=%d", of, load[0], load[1]), func(b *testing.B) { bench(b, load[0], load[1]) })
+		b.Run(fmt.Sprintf("of=%s/conns=%d/window=%d", of, load[0], load[1]), func(b *testing.B) {
+			bench(b, load[0], load[1])
+		})
 	}
 }
 
@@ -75,7 +78,8 @@ type rawMessage []byte
 func (m *rawMessage) SizeVT() int                                  { return len(*m) }
 func (m *rawMessage) MarshalToSizedBufferVT(b []byte) (int, error) { return copy(b, *m), nil }
 
-// pipeline makes b.N requests over several connections. Each of them has window requests outstanding.
+// pipeline makes b.N requests over several connections. Each of them has window requests
+// outstanding.
 func pipeline(b *testing.B, addr string, conns, window int, q *ask) {
 	b.ReportAllocs()
 	var all sync.WaitGroup
@@ -96,8 +100,8 @@ func pipeline(b *testing.B, addr string, conns, window int, q *ask) {
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "req/s")
 }
 
-// drive keeps window requests outstanding until it has n responses. For each batch of responses it sends as many requests
-// in one write.
+// drive keeps window requests outstanding until it has n responses. For each batch of responses it
+// sends as many requests in one write.
 func drive(b *testing.B, c *proto.Conn, n, window int, q *ask) {
 	defer c.Close()
 	sent, answered := 0, 0
@@ -111,6 +115,7 @@ func drive(b *testing.B, c *proto.Conn, n, window int, q *ask) {
 		}
 		c.Flush()
 	}
+
 	send(window)
 	for answered < n {
 		if err := c.Read(); err != nil {

@@ -56,7 +56,8 @@ func (q *ask) compare(of proto.Step_Property, is int32) *ask {
 	return q
 }
 
-// show returns the fields of a response as text. TestRevisionsOfErrors has the field at of an error.
+// show returns the fields of a response as text. TestRevisionsOfErrors has the field at of an
+// error.
 func show(r *proto.Response) string {
 	var s []string
 	add := func(has bool, format string, args ...any) {
@@ -64,6 +65,7 @@ func show(r *proto.Response) string {
 			s = append(s, fmt.Sprintf(format, args...))
 		}
 	}
+
 	add(r.Tag != nil, "tag %d", r.GetTag())
 	add(r.Flags != nil, "flags %d", r.GetFlags())
 	add(r.Rev != nil, "rev %d", r.GetRev())

@@ -19,8 +19,8 @@ const (
 	maxBatch    = 1024 // requests that are taken before the reader checks whether the client reads its responses
 	inputRounds = 4    // batches that a polled connection takes before the poller turns to others
 
-	// maxPendingFrame is the largest frame from a client without read access. A secret and a node's hello fit into it. A
-	// longer frame ends the connection.
+	// maxPendingFrame is the largest frame from a client without read access. A secret and a node's
+	// hello fit into it. A longer frame ends the connection.
 	maxPendingFrame = 64 << 10
 )
 
@@ -75,20 +75,26 @@ type conn struct {
 func newConn(srv *Server, nc net.Conn) *conn {
 	cfg := &srv.cfg
 	c := &conn{
-		srv:     srv,
-		cfg:     cfg,
-		pc:      proto.NewConn(nc, proto.ConnConfig{MaxOutput: cfg.MaxOutput, Bulk: &srv.bulk, Traffic: &cfg.Counts.Clients}),
+		srv: srv,
+		cfg: cfg,
+		pc: proto.NewConn(nc, proto.ConnConfig{
+			MaxOutput: cfg.MaxOutput,
+			Bulk:      &srv.bulk,
+			Traffic:   &cfg.Counts.Clients,
+		}),
 		scratch: scratch{store: cfg.Store},
 		first:   true, pending: true, open: cfg.Closed == nil, live: &srv.live,
 		debug: cfg.Log.Enabled(context.Background(), slog.LevelDebug),
 	}
+
 	c.ctx, c.end = context.WithCancel(context.Background())
 	c.room.L = &c.mu
 	c.setClient(cfg.Secrets.Anybody())
 	return c
 }
 
-// setClient sets who sends the following requests. Only clients with read access get memory for large requests.
+// setClient sets who sends the following requests. Only clients with read access get memory for
+// large requests.
 func (c *conn) setClient(who *rights.Login) {
 	c.who, c.level, c.author = who, access.LevelOf(who.User()), who.Author(hostAddr(c.pc.RemoteAddr()))
 	limit := c.cfg.MaxFrame
@@ -98,8 +104,9 @@ func (c *conn) setClient(who *rights.Login) {
 	c.pc.SetMaxFrame(limit)
 }
 
-// serve reads the first requests in the caller's goroutine. Then the poller takes over. If the connection cannot be
-// polled, serve reads it until it ends. A connection that turns out to be a node's is returned as its PEER request.
+// serve reads the first requests in the caller's goroutine. Then the poller takes over. If the
+// connection cannot be polled, serve reads it until it ends. A connection that turns out to be a
+// node's is returned as its PEER request.
 func (c *conn) serve() *proto.Request {
 	err := c.readLoop()
 	switch {
@@ -132,7 +139,8 @@ func (c *conn) readLoop() error {
 	}
 }
 
-// Input serves the batches of requests that have arrived. The poller calls it, and then does what Node.Hurry does.
+// Input serves the batches of requests that have arrived. The poller calls it, and then does what
+// Node.Hurry does.
 func (c *conn) Input() (again bool, err error) {
 	for range inputRounds {
 		if again, err = c.serveBatch(); !again || err != nil {
@@ -146,8 +154,8 @@ func (c *conn) Input() (again bool, err error) {
 	return again, nil
 }
 
-// pollEnded ends a polled connection, once. If the client has only closed its sending half, it still gets its responses.
-// In that case the poller learns about the next error only.
+// pollEnded ends a polled connection, once. If the client has only closed its sending half, it
+// still gets its responses. In that case the poller learns about the next error only.
 func (c *conn) pollEnded(err error) error {
 	if !c.halfClosed {
 		go c.readEnded(err)
@@ -158,10 +166,11 @@ func (c *conn) pollEnded(err error) error {
 	return err
 }
 
-// serveBatch takes the requests that have arrived, and starts to serve them. It does not read while the client has too many
-// requests outstanding, or leaves its responses unread. Its three conditions are the same for a goroutine and for a poller,
-// and know who asks: for a goroutine they wait, and for a poller they are false until it calls Input again. served is false
-// if there was nothing to serve.
+// serveBatch takes the requests that have arrived, and starts to serve them. It does not read while
+// the client has too many requests outstanding, or leaves its responses unread. Its three
+// conditions are the same for a goroutine and for a poller, and know who asks: for a goroutine they
+// wait, and for a poller they are false until it calls Input again. served is false if there was
+// nothing to serve.
 func (c *conn) serveBatch() (served bool, err error) {
 	if ok, err := c.pc.OutputReady(); !ok {
 		return false, err
@@ -223,7 +232,8 @@ func (c *conn) submitBatch() {
 	}
 }
 
-// logRequest logs a request in its readable form, with the size of its values instead of the values.
+// logRequest logs a request in its readable form, with the size of its values instead of the
+// values.
 func (c *conn) logRequest(frame []byte) {
 	m := new(proto.Request)
 	if err := m.UnmarshalVT(frame); err != nil {

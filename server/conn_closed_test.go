@@ -45,6 +45,7 @@ func TestClosedServer(t *testing.T) {
 			c.expect(refused)
 		}
 	}
+
 	for _, q := range reads() {
 		c.send(q)
 		c.expect(refused)

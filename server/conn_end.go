@@ -9,7 +9,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// inputReady is proto.Conn.InputReady with a deadline for the first request. A client that has made a request may be silent.
+// inputReady is proto.Conn.InputReady with a deadline for the first request. A client that has made
+// a request may be silent.
 func (c *conn) inputReady() (ok bool, err error) {
 	if !c.first {
 		return c.pc.InputReady()
@@ -24,7 +25,8 @@ func (c *conn) inputReady() (ok bool, err error) {
 	return err == nil, err
 }
 
-// readEnded closes the connection after its last read, which returned err, and waits for its goroutines.
+// readEnded closes the connection after its last read, which returned err, and waits for its
+// goroutines.
 func (c *conn) readEnded(err error) {
 	if err == io.EOF {
 		c.answerOutstanding()
@@ -42,8 +44,8 @@ func (c *conn) readEnded(err error) {
 const noHTTP = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" +
 	"This port is for clients of Doozer and for other nodes. HTTP is at the address of the web page (doozerd -w), by default port 8080.\n"
 
-// answerOutstanding waits for the responses to a client that sends nothing more. Streams, which may last without limit,
-// end afterwards.
+// answerOutstanding waits for the responses to a client that sends nothing more. Streams, which may
+// last without limit, end afterwards.
 func (c *conn) answerOutstanding() {
 	c.mu.Lock()
 	c.answerCheckinsLocked()
@@ -66,8 +68,8 @@ func (c *conn) endSearchesLocked() {
 	}
 }
 
-// close ends the connection and everything that waits for it. It writes the queued responses that the network accepts
-// at once.
+// close ends the connection and everything that waits for it. It writes the queued responses that
+// the network accepts at once.
 func (c *conn) close() {
 	c.pc.Flush()
 	c.pc.Close()
@@ -81,7 +83,8 @@ func (c *conn) close() {
 	c.room.Broadcast()
 }
 
-// noteEnd counts a connection that the server ended because of its client, and logs it if the client broke the rules.
+// noteEnd counts a connection that the server ended because of its client, and logs it if the
+// client broke the rules.
 func (c *conn) noteEnd(err error) {
 	switch ended := &c.cfg.Counts.Ended; {
 	case errors.Is(err, os.ErrDeadlineExceeded):

@@ -24,8 +24,9 @@ func (c *client) closeWrite() {
 	}
 }
 
-// TestHalfClosedIsAnswered: a client that closes its sending half after its requests gets all responses. Then the
-// connection ends, and its watches with it. The response to a CHECKIN is not held back.
+// TestHalfClosedIsAnswered: a client that closes its sending half after its requests gets all
+// responses. Then the connection ends, and its watches with it. The response to a CHECKIN is not
+// held back.
 func TestHalfClosedIsAnswered(t *testing.T) {
 	h := start(t, nil)
 	h.node.write(t, set(t, "/big", strings.Repeat("x", 100_000)), set(t, "/ctl/sess/s", ""))
@@ -36,16 +37,19 @@ func TestHalfClosedIsAnswered(t *testing.T) {
 		for i := range int32(100) {
 			asks = append(asks, a(write).tag(2*i).path(fmt.Sprint("/a/", i)).rev(-1), a(get).tag(2*i+1).path("/big"))
 		}
+
 		asks = append(asks, a(watch).tag(1000).path("/never"), a(checkin).tag(1001).path("s").rev(-1))
 		c.send(asks...)
 		if !early {
 			release()
 		}
+
 		c.closeWrite()
 		if early {
 			c.expectSlots(h, len(asks))
 			release()
 		}
+
 		answers := make(map[int32]bool)
 		for range len(asks) - 1 {
 			r := c.recv()
@@ -82,8 +86,8 @@ func TestResetEndsAtOnce(t *testing.T) {
 	until(t, "nothing is left", func() bool { return len(h.conns()) == 0 })
 }
 
-// TestHalfClosedAndNeverReads: such a connection is ended, whether or not the server has read all of its requests.
-// Connections whose clients can still send, or still read, stay.
+// TestHalfClosedAndNeverReads: such a connection is ended, whether or not the server has read all
+// of its requests. Connections whose clients can still send, or still read, stay.
 func TestHalfClosedAndNeverReads(t *testing.T) {
 	h := start(t, nil)
 	h.node.write(t, set(t, "/big", strings.Repeat("x", 1_000_000)))
@@ -93,6 +97,7 @@ func TestHalfClosedAndNeverReads(t *testing.T) {
 		for _, c := range []*client{c, open} {
 			c.send(times(asks, a(get).path("/big"))...)
 		}
+
 		c.closeWrite()
 		until(t, "both are stuck", func() bool {
 			n := 0
@@ -103,6 +108,7 @@ func TestHalfClosedAndNeverReads(t *testing.T) {
 			}
 			return n == 2
 		})
+
 		until(t, "one is given up", func() bool {
 			r.endStalled()
 			return len(h.conns()) == 1
@@ -113,18 +119,20 @@ func TestHalfClosedAndNeverReads(t *testing.T) {
 	}
 }
 
-// TestHalfClosedWalks: a half-closed connection gets its long responses as well, as fast as the client reads, even if there
-// are more of them than workers.
+// TestHalfClosedWalks: a half-closed connection gets its long responses as well, as fast as the
+// client reads, even if there are more of them than workers.
 func TestHalfClosedWalks(t *testing.T) {
 	const files, walks = 2000, 10
 	h := start(t, nil)
 	for i := range files {
 		h.node.write(t, set(t, fmt.Sprint("/w/", i), strings.Repeat("x", 1000)))
 	}
+
 	c := dial(t, h)
 	for i := range int32(walks) {
 		c.send(a(walk).tag(i).path("/w/*"))
 	}
+
 	c.closeWrite()
 	entries, ends := 0, 0
 	for ends < walks {
@@ -143,7 +151,8 @@ func TestHalfClosedWalks(t *testing.T) {
 
 // A new connection has to make a whole request in time. After that it may be silent without limit.
 func TestNoFirstRequest(t *testing.T) {
-	h := start(t, func(cfg *Config) { cfg.FirstRequest = 5 * time.Second }) // also enough for a request on a busy machine
+	// also enough for a request on a busy machine
+	h := start(t, func(cfg *Config) { cfg.FirstRequest = 5 * time.Second })
 	quick := dial(t, h)
 	quick.expectQuiet()
 	var slow []*client
@@ -152,6 +161,7 @@ func TestNoFirstRequest(t *testing.T) {
 		c.raw([]byte(begin))
 		slow = append(slow, c)
 	}
+
 	for _, c := range slow {
 		c.expectEnd()
 	}
@@ -160,9 +170,9 @@ func TestNoFirstRequest(t *testing.T) {
 	assert.Equal(t, 0, len(h.log.all()))
 }
 
-// A client that has sent a part of a request has to send the rest in time. This does not concern clients that are silent
-// between two requests, that the server does not read because of their unread responses, or that send a large request over
-// a slow network.
+// A client that has sent a part of a request has to send the rest in time. This does not concern
+// clients that are silent between two requests, that the server does not read because of their
+// unread responses, or that send a large request over a slow network.
 func TestHalfRequests(t *testing.T) {
 	h := start(t, nil)
 	h.node.write(t, set(t, "/big", string(make([]byte, 1_000_000))))
@@ -171,6 +181,7 @@ func TestHalfRequests(t *testing.T) {
 	for _, c := range []*client{idle, slow, dripping, steady, deaf} {
 		c.expectQuiet()
 	}
+
 	header := binary.BigEndian.AppendUint32(nil, proto.MaxFrame)
 	slow.raw(header)
 	dripping.raw(header)
@@ -186,6 +197,7 @@ func TestHalfRequests(t *testing.T) {
 		}
 		return n
 	}
+
 	stuck := func() (n int) {
 		for c := range h.conns() {
 			if c.pc.Stuck() {
@@ -194,6 +206,7 @@ func TestHalfRequests(t *testing.T) {
 		}
 		return n
 	}
+
 	until(t, "all but one owe something, and one does not read", func() bool { return owing() == 4 && stuck() == 1 })
 	deaf.raw(append(another[7:], header...))
 	until(t, "what came from who does not read is not looked at", func() bool { return owing() == 3 })
@@ -205,6 +218,7 @@ func TestHalfRequests(t *testing.T) {
 		}
 		return sum
 	}
+
 	before := progress()
 	dripping.raw([]byte("x"))
 	steady.raw(make([]byte, minProgress))
@@ -219,7 +233,8 @@ func TestHalfRequests(t *testing.T) {
 	deaf.recv()
 }
 
-// When unread responses fill the memory, the server ends connections whose clients do not read. Slow readers stay.
+// When unread responses fill the memory, the server ends connections whose clients do not read.
+// Slow readers stay.
 func TestUnreadAnswersOfAll(t *testing.T) {
 	h := start(t, nil)
 	h.node.write(t, set(t, "/big", string(make([]byte, 1_000_000))))
@@ -229,6 +244,7 @@ func TestUnreadAnswersOfAll(t *testing.T) {
 	served := h.conns() // of deaf
 	reads := dial(t, h)
 	reads.expectQuiet()
+
 	for _, c := range []*client{deaf, reads} {
 		c.send(times(40, a(get).path("/big"))...)
 	}
@@ -241,6 +257,7 @@ func TestUnreadAnswersOfAll(t *testing.T) {
 		}
 		return n == 2
 	})
+
 	r.limitMemory()
 	assert.Equal(t, 2, len(h.conns()))
 	received := 0
@@ -258,13 +275,15 @@ func TestUnreadAnswersOfAll(t *testing.T) {
 		})
 		r.limitMemory()
 	}
+
 	deaf.expectEnd()
 	for ; received < 40; received++ {
 		reads.recv()
 	}
 }
 
-// A client that has read 64 KiB since the last check is fast enough. A new client is not checked yet.
+// A client that has read 64 KiB since the last check is fast enough. A new client is not checked
+// yet.
 func TestSluggish(t *testing.T) {
 	now := connSample{unread: 1, progress: 100_000}
 	assert.T(t, now.readsSlowly(connSample{unread: 1, progress: 100_000}))
@@ -273,18 +292,21 @@ func TestSluggish(t *testing.T) {
 	assert.T(t, !now.readsSlowly(connSample{}))
 }
 
-// TestRelieve: the server ends the client with the most unread bytes first, and only as many clients as necessary.
+// TestRelieve: the server ends the client with the most unread bytes first, and only as many
+// clients as necessary.
 func TestRelieve(t *testing.T) {
 	h := start(t, nil)
 	r := reaper{srv: h.srv, maxUnread: 550, samples: make(map[*conn]connSample)}
 	for range 4 {
 		dial(t, h).expectQuiet()
 	}
+
 	var all []*conn
 	for c := range h.conns() {
 		all = append(all, c)
 		r.samples[c] = connSample{unread: 100 * len(all)}
 	}
+
 	r.endSlowReaders(slices.Clone(all[:3])) // the one with 400 reads
 	until(t, "two had to go", func() bool { return len(h.conns()) == 2 })
 	left := h.conns()

@@ -14,11 +14,13 @@ func TestRequestsAreCounted(t *testing.T) {
 	var counts tally.Counters
 	h := start(t, func(cfg *Config) { cfg.Counts = &counts })
 	c := dial(t, h)
-	c.send(a(proto.Request_WATCH).tag(1).path("/**"), a(proto.Request_SET).tag(2).path("/a").rev(-1), a(proto.Request_SET).tag(2).path("/a").rev(-1),
+	c.send(a(proto.Request_WATCH).tag(1).path("/**"), a(proto.Request_SET).tag(2).path("/a").rev(-1),
+		a(proto.Request_SET).tag(2).path("/a").rev(-1),
 		a(proto.Request_GET).tag(3).path("/a"), a(-7).tag(4), a(proto.Request_SET).tag(5).path("/b").rev(-1))
 	for range 7 { // a response to each request, and two changes
 		c.recv()
 	}
+
 	c.expectQuiet() // then everything before it is counted
 	got := map[proto.Request_Verb]int64{}
 	for verb := range counts.Requests {
@@ -43,6 +45,7 @@ func TestErrorsAndBytesAreCounted(t *testing.T) {
 		c.send(a(proto.Request_DEL).path("/a").rev(-1))
 		c.recv()
 	}
+
 	h.node.set(func() { h.node.failWith = ErrNoQuorum })
 	c.send(a(proto.Request_GET).path("/a"))
 	c.recv()
@@ -54,6 +57,7 @@ func TestErrorsAndBytesAreCounted(t *testing.T) {
 			got[proto.Response_Err(code)] = n
 		}
 	}
+
 	assert.Equal(t, map[proto.Response_Err]int64{proto.Response_TAG_IN_USE: 1, proto.Response_READONLY: 2}, got)
 	assert.Equal(t, int64(1), counts.Unknown.Load())
 	assert.Equal(t, int64(1), counts.NoQuorum.Load())

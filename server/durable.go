@@ -8,12 +8,12 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// This file is how the answers to writes wait until the writes are on disk at a majority of the journals. A write is agreed
-// on and applied as usual. Then its answer waits in the connection's delayedWrites, and the node's durable.Tracker wakes the
-// connection.
+// This file is how the answers to writes wait until the writes are on disk at a majority of the
+// journals. A write is agreed on and applied as usual. Then its answer waits in the connection's
+// delayedWrites, and the node's durable.Tracker wakes the connection.
 
-// needOf returns when a write may be answered: the current request, which proposes a mutation. An error means that it cannot become
-// durable.
+// needOf returns when a write may be answered: the current request, which proposes a mutation. An
+// error means that it cannot become durable.
 func (c *conn) needOf(mutation []byte) (durable.Need, error) {
 	if c.call.Durable && c.call.Verb == proto.Request_CHECKIN {
 		return 0, otherError("a CHECKIN cannot be durable")
@@ -37,13 +37,15 @@ type delayedWrite struct {
 	err   error // of the store
 }
 
-// delayWriteLocked delays the answer to a write that used revision rev, if it has to wait. err is the store's: then nothing
-// was written. By default that answer waits, too, because it shows the state that the error is about.
+// delayWriteLocked delays the answer to a write that used revision rev, if it has to wait. err is
+// the store's: then nothing was written. By default that answer waits, too, because it shows the
+// state that the error is about.
 func (c *conn) delayWriteLocked(i int32, rev int64, err error) bool {
 	t, s := c.cfg.Durable, &c.requests.all[i]
 	if rev == 0 || c.closed || s.silent || !t.MustWait(s.need, err) {
 		return false
 	}
+
 	until := t.NeededRev(rev, err != nil)
 	c.requests.setBytes(i, 0) // the cluster has the write, and this node no longer keeps it for the client
 	c.signalRoomLocked()
@@ -53,6 +55,7 @@ func (c *conn) delayWriteLocked(i int32, rev int64, err error) bool {
 	for at > 0 && h.writes[at-1].until > until {
 		at--
 	}
+
 	h.writes = slices.Insert(h.writes, at, w)
 	if at == 0 {
 		c.answerDurableLocked()
@@ -68,8 +71,8 @@ func (c *conn) answerDurable() {
 	c.pc.Flush()
 }
 
-// answerDurableLocked answers the delayed writes that need not wait any longer, and has the tracker wake the connection for
-// the next one.
+// answerDurableLocked answers the delayed writes that need not wait any longer, and has the tracker
+// wake the connection for the next one.
 func (c *conn) answerDurableLocked() {
 	h, t := &c.delayed, c.cfg.Durable
 	t.Remove(&h.waiter)
@@ -85,6 +88,7 @@ func (c *conn) answerDurableLocked() {
 		if len(h.writes) == 0 {
 			return
 		}
+
 		h.waiter.Rev = h.writes[0].until
 		if h.waiter.Wake == nil {
 			h.waiter.Wake = c.answerDurable

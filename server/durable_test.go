@@ -17,8 +17,8 @@ func (q *ask) durable() *ask { yes := true; q.m.Durable = &yes; return q }
 
 const testJournal = ctl.Saved + "/J1"
 
-// startWithJournal returns a server whose node has one journal, J1. The test plays that journal, with save. The store is at
-// revision 2.
+// startWithJournal returns a server whose node has one journal, J1. The test plays that journal,
+// with save. The store is at revision 2.
 func startWithJournal(t *testing.T, change func(*Config)) *testServer {
 	h := &testServer{node: newTestNode(t, store.Config{}), log: new(logLines)}
 	h.node.disks = durable.New(h.node.store, func(v store.View, _ map[string]int64) int64 {
@@ -26,6 +26,7 @@ func startWithJournal(t *testing.T, change func(*Config)) *testServer {
 		rev, _ := strconv.ParseInt(string(saved), 10, 64)
 		return rev
 	})
+
 	h.node.disks.ReadLimit, h.node.disks.WriteLimit = patience, patience // a test can take that long to report
 	h.listen(t, func(cfg *Config) {
 		cfg.Durable, cfg.Journal = h.node.disks, "J1"
@@ -84,7 +85,8 @@ func TestDurableWrites(t *testing.T) {
 	c.expect("flags 3 OTHER (a CHECKIN cannot be durable)")
 }
 
-// A write that changed nothing waits for the changes before it. So NOP can be used to wait for all earlier writes.
+// A write that changed nothing waits for the changes before it. So NOP can be used to wait for all
+// earlier writes.
 func TestDurableWithoutChange(t *testing.T) {
 	h := startWithJournal(t, nil)
 	c := dial(t, h)
@@ -132,7 +134,8 @@ func TestDurableWritesOfEndedConnections(t *testing.T) {
 	done.expectEnd()
 }
 
-// By default all writes wait for the journal, and so do reads of files that have changed. Other reads do not wait.
+// By default all writes wait for the journal, and so do reads of files that have changed. Other
+// reads do not wait.
 func TestDurableByDefault(t *testing.T) {
 	h := startWithJournal(t, nil)
 	c, tool := dial(t, h), dial(t, h)
@@ -152,7 +155,8 @@ func TestDurableByDefault(t *testing.T) {
 	tool.expect(`tag 1 flags 5 rev 5 path /a value "new"`)
 	c.send(a(write).tag(3).path("/a").rev(2).value("late")) // revision 6
 	tool.recv()
-	c.send(a(get).tag(5).path("/a"), a(stat).tag(6).path("/a"), a(walk).tag(7).path("/*").offset(0), a(get).tag(8).path("/a").full())
+	c.send(a(get).tag(5).path("/a"), a(stat).tag(6).path("/a"), a(walk).tag(7).path("/*").offset(0),
+		a(get).tag(8).path("/a").full())
 	for _, r := range []row{
 		one("GET of the node's copy", a(get).path("/a").local(), `flags 3 rev 2 value "old"`),
 		one("GET of another file", a(get).path("/ab"), "flags 3 rev 0"),
@@ -175,7 +179,8 @@ func TestDurableByDefault(t *testing.T) {
 		got[show(c.recv())] = true
 	}
 	for _, want := range []string{`tag 1 flags 5 rev 5 path /a value "new"`, "tag 2 flags 3 rev 5",
-		"tag 3 flags 3 REV_MISMATCH", `tag 4 flags 3 rev 5 value "new"`, `tag 5 flags 3 rev 5 value "new"`, "tag 6 flags 3 rev 5 len 3",
+		"tag 3 flags 3 REV_MISMATCH", `tag 4 flags 3 rev 5 value "new"`, `tag 5 flags 3 rev 5 value "new"`,
+		"tag 6 flags 3 rev 5 len 3",
 		`tag 7 flags 4 rev 5 path /a value "new"`} {
 		if !got[want] {
 			t.Errorf("%s is missing in %v", want, got)
@@ -205,7 +210,8 @@ func TestDurableByDefaultEnds(t *testing.T) {
 	c := dial(t, h)
 	h.node.write(t, set(t, ctl.Durable, "true"))
 	h.save(t, 3)
-	c.send(a(write).tag(1).path("/a").rev(-1).value("x"), a(write).tag(2).path("/b").rev(-1).durable(), a(write).tag(3).path(ctl.Durable).rev(-1).value("false now"))
+	c.send(a(write).tag(1).path("/a").rev(-1).value("x"), a(write).tag(2).path("/b").rev(-1).durable(),
+		a(write).tag(3).path(ctl.Durable).rev(-1).value("false now"))
 	c.expect("tag 1 flags 3 rev 5", "tag 3 flags 3 rev 7")
 	c.send(a(get).path("/a"))
 	c.expect(`flags 3 rev 5 value "x"`)
@@ -213,10 +219,12 @@ func TestDurableByDefaultEnds(t *testing.T) {
 	c.expect("tag 2 flags 35 rev 6")
 }
 
-// In the fast mode, the answer still waits for the journal if a write excludes other clients, or ends that.
+// In the fast mode, the answer still waits for the journal if a write excludes other clients, or
+// ends that.
 func TestSessionsAreDurable(t *testing.T) {
 	h := startWithJournal(t, nil)
-	h.node.write(t, set(t, ctl.Sessions+"/old", ""), set(t, ctl.Links+"/mine", "old"), set(t, "/mine", "x"), set(t, ctl.Format, "1"))
+	h.node.write(t, set(t, ctl.Sessions+"/old", ""), set(t, ctl.Links+"/mine", "old"), set(t, "/mine", "x"),
+		set(t, ctl.Format, "1"))
 	c := dial(t, h)
 	at := int64(6)
 	for _, r := range []struct {
@@ -227,7 +235,11 @@ func TestSessionsAreDurable(t *testing.T) {
 		{"a file", a(write).path("/b").rev(-1), false},
 		{"its deletion", a(remove).path("/b").rev(-1), false},
 		{"a new session", a(checkin).path("s").rev(0), true},
-		{"a renewal by a transaction", a(txn).step(stepOf, ctl.Sessions+"/old", -1, "").step(stepSet, ctl.Sessions+"/old", -1, "5"), false},
+		{
+			"a renewal by a transaction",
+			a(txn).step(stepOf, ctl.Sessions+"/old", -1, "").step(stepSet, ctl.Sessions+"/old", -1, "5"),
+			false,
+		},
 		{"a session's file", a(eset).path("/l/1").rev(0).session("s"), true},
 		{"another value of it", a(eset).path("/l/1").rev(-1).session("s"), false},
 		{"its deletion", a(remove).path("/l/1").rev(-1), true},

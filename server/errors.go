@@ -57,7 +57,8 @@ var problems = []struct {
 	{rights.ErrDenied, Problem{proto.Response_OTHER, ownText, http.StatusForbidden}},
 }
 
-// ProblemOf returns how a response reports an error. If a step of a transaction failed, the detail has its number, counted from 1.
+// ProblemOf returns how a response reports an error. If a step of a transaction failed, the detail
+// has its number, counted from 1.
 func ProblemOf(err error) Problem {
 	at, ok := errors.AsType[*store.StepError](err)
 	if !ok {
@@ -96,7 +97,8 @@ func problemOf(err error) Problem {
 	return *otherError(err.Error())
 }
 
-// ErrorCode returns the code and detail by which a response reports an error of the store or of a Node: see ProblemOf.
+// ErrorCode returns the code and detail by which a response reports an error of the store or of a
+// Node: see ProblemOf.
 func ErrorCode(err error) (code proto.Response_Err, detail string) {
 	p := ProblemOf(err)
 	return p.Code, p.Detail
@@ -124,7 +126,8 @@ func tryAgain(why string) *Problem {
 	return &Problem{proto.Response_READONLY, why, http.StatusServiceUnavailable}
 }
 
-// FormatError says why the cluster cannot use a newer format of mutations yet, which a write needs. Nothing was proposed.
+// FormatError says why the cluster cannot use a newer format of mutations yet, which a write needs.
+// Nothing was proposed.
 type FormatError struct {
 	Old     []string // nodes that do not know the format
 	Release string   // the release to which the old nodes have to be upgraded

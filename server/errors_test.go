@@ -21,20 +21,35 @@ func TestProblemOf(t *testing.T) {
 		want Problem
 	}{
 		{store.ErrRevMismatch, Problem{proto.Response_REV_MISMATCH, "", http.StatusPreconditionFailed}},
-		{&store.StepError{Step: 1, Err: store.ErrRevMismatch}, Problem{proto.Response_REV_MISMATCH, "step 2", http.StatusPreconditionFailed}},
-		{&store.StepError{Step: 0, Err: store.ErrValueTooLarge}, Problem{other, "step 1: value too large", http.StatusRequestEntityTooLarge}},
+		{
+			&store.StepError{Step: 1, Err: store.ErrRevMismatch},
+			Problem{proto.Response_REV_MISMATCH, "step 2", http.StatusPreconditionFailed},
+		},
+		{
+			&store.StepError{Step: 0, Err: store.ErrValueTooLarge},
+			Problem{other, "step 1: value too large", http.StatusRequestEntityTooLarge},
+		},
 		{fmt.Errorf("%w: /a", store.ErrQuota), Problem{other, "over quota: /a", http.StatusInsufficientStorage}},
-		{&store.StepError{Step: 3, Err: rights.ErrDenied}, Problem{other, "step 4: permission denied", http.StatusForbidden}},
+		{
+			&store.StepError{Step: 3, Err: rights.ErrDenied},
+			Problem{other, "step 4: permission denied", http.StatusForbidden},
+		},
 		{store.CheckPath("/a b"), Problem{proto.Response_BAD_PATH, "", http.StatusBadRequest}},
 		{&store.LettersError{Why: "letters"}, Problem{proto.Response_BAD_PATH, "letters", http.StatusBadRequest}},
 		{durable.ErrNoJournals, Problem{other, durable.ErrNoJournals.Error(), http.StatusNotImplemented}},
 		{durable.NotInTime(7), Problem{other, durable.NotInTime(7).Error(), http.StatusGatewayTimeout}},
-		{&FormatError{Old: []string{"a:1"}, Release: "2"}, Problem{other, "some nodes are too old for this: upgrade them to 2: a:1", http.StatusNotImplemented}},
+		{
+			&FormatError{Old: []string{"a:1"}, Release: "2"},
+			Problem{other, "some nodes are too old for this: upgrade them to 2: a:1", http.StatusNotImplemented},
+		},
 		{missingArg("path"), Problem{proto.Response_MISSING_ARG, "path", http.StatusBadRequest}},
 		{tryAgain("it stops"), Problem{proto.Response_READONLY, "it stops", http.StatusServiceUnavailable}},
 		{durable.ErrNoState, Problem{other, "no quorum", http.StatusServiceUnavailable}},
 		{ErrNoSession, Problem{proto.Response_NOENT, "", http.StatusNotFound}},
-		{errors.New("outcome unknown: not durable: by its text"), Problem{other, "outcome unknown: not durable: by its text", http.StatusBadRequest}},
+		{
+			errors.New("outcome unknown: not durable: by its text"),
+			Problem{other, "outcome unknown: not durable: by its text", http.StatusBadRequest},
+		},
 		{errors.New("new"), Problem{other, "new", http.StatusBadRequest}},
 	} {
 		assert.Equal(t, c.want, ProblemOf(c.err), c.err)

@@ -1,4 +1,5 @@
 package server
 
-// PageFiles returns how many connections the web page may have, if the process may have so many files open.
+// PageFiles returns how many connections the web page may have, if the process may have so many
+// files open.
 func PageFiles(files int) int { return min(1024, max(8, files/16)) }

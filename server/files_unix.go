@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// OpenFiles returns how many files and sockets this process may have open. The Go runtime has raised that limit as far as
-// the system allows.
+// OpenFiles returns how many files and sockets this process may have open. The Go runtime has
+// raised that limit as far as the system allows.
 func OpenFiles() int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {

@@ -118,8 +118,8 @@ func TestRandomBytes(t *testing.T) {
 	h.expectServes(t)
 }
 
-// TestNobodyReads: the server stops reading a client that never reads its responses. From then on the client takes no more
-// memory.
+// TestNobodyReads: the server stops reading a client that never reads its responses. From then on
+// the client takes no more memory.
 //
 // Promise: A client that never reads its answers is disconnected, and so is one that sends a
 // request very slowly.
@@ -132,12 +132,14 @@ func TestNobodyReads(t *testing.T) {
 	for range 1000 {
 		many = append(many, request...)
 	}
+
 	for {
 		c.conn.SetWriteDeadline(time.Now().Add(300 * time.Millisecond)) // a connection that does not end otherwise
 		if _, err := c.conn.Write(many); err != nil {
 			break
 		}
 	}
+
 	for sc := range h.conns() {
 		assert.T(t, sc.pc.Pending() < 1<<20, sc.pc.Pending())
 	}
@@ -159,12 +161,14 @@ func TestShutdownEndsEverything(t *testing.T) {
 				c.send(a(get).path("/big"), a(walk).path("/**"))
 			}
 		}
+
 		release := h.hold()
 		dial(t, h).send(a(write).path("/a").rev(-1), a(get).path("/a"))
 		until(t, "a held read", func() (is bool) {
 			h.node.set(func() { is = len(h.node.reads) > 0 })
 			return is
 		})
+
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
 		assert.Equal(t, nil, h.srv.Shutdown(ctx))
@@ -238,8 +242,14 @@ func TestConfigIsChecked(t *testing.T) {
 
 // anyRequest returns a random request that can be parsed, but may be wrong in every other respect.
 func anyRequest(rnd *rand.Rand) *ask {
-	verbs := []proto.Request_Verb{get, stat, getdir, walk, wait, watch, nop, rev, self, write, remove, proto.Request_PEER, 33}
-	paths := []string{"", "/", "/a", "/d", "/d/x", "/a/b", "/**", "/*", "/?", "/d/**/", "//", "/[", "\xff", strings.Repeat("/x", 3000)}
+	verbs := []proto.Request_Verb{
+		get, stat, getdir, walk, wait, watch, nop, rev, self, write, remove, proto.Request_PEER, 33,
+	}
+	paths := []string{
+		"", "/", "/a", "/d", "/d/x", "/a/b", "/**", "/*", "/?", "/d/**/", "//", "/[", "\xff",
+		strings.Repeat("/x", 3000),
+	}
+
 	revs := []int64{-2, -1, 0, 1, 2, 3, 1 << 40, -1 << 63, 1<<63 - 1}
 	q := a(verbs[rnd.IntN(len(verbs))])
 	some := func() bool { return rnd.IntN(3) > 0 }
@@ -252,6 +262,7 @@ func anyRequest(rnd *rand.Rand) *ask {
 	if some() {
 		q.offset(int32(revs[rnd.IntN(len(revs))]))
 	}
+
 	if some() {
 		q.limit(int32(revs[rnd.IntN(len(revs))]))
 	}
@@ -275,6 +286,7 @@ func TestNoRequestHangs(t *testing.T) {
 		open[tag] = true
 		c.send(anyRequest(rnd).tag(tag))
 	}
+
 	for tag := range int32(n) {
 		c.send(a(cancel).tag(n + tag).otherTag(tag))
 	}

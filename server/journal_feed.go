@@ -12,14 +12,16 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// JournalFeed sends each change to the tool that writes the node's journal. Durable writes wait for that tool. To wake a goroutine for
-// each change would take a large part of that time. So the goroutine that has applied changes also sends them.
+// JournalFeed sends each change to the tool that writes the node's journal. Durable writes wait for
+// that tool. To wake a goroutine for each change would take a large part of that time. So the
+// goroutine that has applied changes also sends them.
 //
 // The zero JournalFeed is ready.
 type JournalFeed struct{ to atomic.Pointer[journalWatch] }
 
-// Send sends the changes that the tool does not have yet. Call it after each change of the store. It never blocks. If busy is set, or the
-// tool has not read the earlier ones, another goroutine sends them.
+// Send sends the changes that the tool does not have yet. Call it after each change of the store.
+// It never blocks. If busy is set, or the tool has not read the earlier ones, another goroutine
+// sends them.
 func (j *JournalFeed) Send(busy bool) {
 	w := j.to.Load()
 	if w == nil {
@@ -30,7 +32,8 @@ func (j *JournalFeed) Send(busy bool) {
 	}
 }
 
-// journalWatch is the watch of the tool. The goroutine of its stream sends what JournalFeed.Send leaves.
+// journalWatch is the watch of the tool. The goroutine of its stream sends what JournalFeed.Send
+// leaves.
 type journalWatch struct {
 	*watchStream
 	wake chan struct{} // cap 1: the stream's goroutine has to look for changes
@@ -41,8 +44,9 @@ type journalWatch struct {
 	delayed bool          // the connection has reports that are not flushed: see reportDelay
 }
 
-// reportDelay is how long the tool that writes the node's journal may wait for the reports of journals, if nothing else
-// changes. It saves them later anyway. While all writes are durable by default, each write causes one report of each journal.
+// reportDelay is how long the tool that writes the node's journal may wait for the reports of
+// journals, if nothing else changes. It saves them later anyway. While all writes are durable by
+// default, each write causes one report of each journal.
 const reportDelay = 100 * time.Millisecond
 
 // onlyReports reports whether all changes are reports of journals.
@@ -61,20 +65,24 @@ func (f *watchStream) sendToJournal(ctx context.Context) {
 		older.wakeStream()
 	}
 	defer feed.to.CompareAndSwap(w, nil)
+
 	for {
 		delayed, replaced, err := w.sendAll(ctx)
 		if err != nil {
 			f.endStream(ctx, f.index, err)
 			return
 		}
+
 		var ready <-chan struct{}
 		if feed != f.cfg.Feed || feed.to.Load() != w {
 			ready = f.watch.Ready() // Send does not look for these changes
 		}
+
 		var flush <-chan time.Time
 		if delayed {
 			flush = time.After(reportDelay)
 		}
+
 		select {
 		case <-w.wake:
 		case <-ready:
@@ -103,7 +111,8 @@ func (w *journalWatch) wakeStream() {
 	}
 }
 
-// sendAll sends all changes. It waits until the tool has read enough of them. replaced is closed when the client's rights change.
+// sendAll sends all changes. It waits until the tool has read enough of them. replaced is closed
+// when the client's rights change.
 func (w *journalWatch) sendAll(ctx context.Context) (delayed bool, replaced <-chan struct{}, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -118,7 +127,8 @@ func (w *journalWatch) sendAll(ctx context.Context) (delayed bool, replaced <-ch
 	return w.delayed, w.changes.Replaced(), nil
 }
 
-// trySend sends changes without waiting. It returns false if the stream's goroutine has to continue.
+// trySend sends changes without waiting. It returns false if the stream's goroutine has to
+// continue.
 func (w *journalWatch) trySend() bool {
 	if !w.mu.TryLock() {
 		return false // that goroutine may have looked for changes before the latest one
@@ -128,7 +138,8 @@ func (w *journalWatch) trySend() bool {
 	return err == nil && !more && !w.delayed
 }
 
-// sendSome sends some changes, and stops when send returns false. more says whether there may be others.
+// sendSome sends some changes, and stops when send returns false. more says whether there may be
+// others.
 func (w *journalWatch) sendSome(send func(i int32, r *reply) bool) (more bool, err error) {
 	if len(w.unsent) == 0 {
 		clear(w.events) // their values may be large
@@ -138,9 +149,11 @@ func (w *journalWatch) sendSome(send func(i int32, r *reply) bool) (more bool, e
 		w.unsent = w.events
 		w.cfg.Counts.Events.Add(int64(len(w.events)))
 	}
+
 	w.delayed = onlyReports(w.unsent)
 	for len(w.unsent) > 0 {
-		w.unsent, err = w.changes.Send(w.unsent, func(*store.Event) error { return nil }) // the tool sees changes that are not durable yet
+		// the tool sees changes that are not durable yet
+		w.unsent, err = w.changes.Send(w.unsent, func(*store.Event) error { return nil })
 		if err != nil || len(w.unsent) == 0 {
 			break
 		}
@@ -150,6 +163,7 @@ func (w *journalWatch) sendSome(send func(i int32, r *reply) bool) (more bool, e
 		}
 		w.unsent = w.unsent[1:]
 	}
+
 	if !w.delayed {
 		w.pc.Flush()
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// startFed returns a server that sends changes to the tool by a feed, and a function that writes a file. The node is busy for some writes.
+// startFed returns a server that sends changes to the tool by a feed, and a function that writes a
+// file. The node is busy for some writes.
 func startFed(t *testing.T) (h *testServer, write func(path, value string)) {
 	feed, writes := new(JournalFeed), 0
 	h = start(t, func(cfg *Config) { cfg.Journal, cfg.Feed = "J1", feed })
@@ -29,7 +30,8 @@ func dialTool(t *testing.T, h *testServer) *client {
 	return tool
 }
 
-// The tool receives each change once and in order, whether or not it reads them in time, and whichever goroutine sends them.
+// The tool receives each change once and in order, whether or not it reads them in time, and
+// whichever goroutine sends them.
 func TestJournalFeed(t *testing.T) {
 	h, write := startFed(t)
 	tool := dialTool(t, h)
@@ -74,6 +76,7 @@ func TestJournalFeedOfTwoConnections(t *testing.T) {
 			c.expect(fmt.Sprintf(`flags 5 rev %d path /a value "2"`, rev))
 		}
 	}
+
 	newer.conn.Close()
 	until(t, "the server notices it", func() bool { return h.srv.clientCount() == 1 })
 	write("/a", "3")

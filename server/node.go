@@ -8,7 +8,8 @@ import (
 
 // The errors that a Node returns for proposals and reads, in addition to those of the store.
 var (
-	// ErrReadonly: nothing was proposed or forwarded, so the client can repeat the write at another node.
+	// ErrReadonly: nothing was proposed or forwarded, so the client can repeat the write at another
+	// node.
 	ErrReadonly = errors.New("read-only")
 	// ErrOutcomeUnknown: the write may have happened, or may still happen.
 	ErrOutcomeUnknown = errors.New("outcome unknown")
@@ -16,15 +17,16 @@ var (
 	ErrNoQuorum = errors.New("no quorum")
 )
 
-// Node is what the server needs from its node. The methods are called from many goroutines, and never block.
+// Node is what the server needs from its node. The methods are called from many goroutines, and
+// never block.
 type Node interface {
 	// ID returns the node's id, the response to SELF.
 	ID() string
-	// Propose starts agreement on mutations. Each of them is completed exactly once. After the call the slice belongs to
-	// the caller again, and the mutations to the node.
+	// Propose starts agreement on mutations. Each of them is completed exactly once. After the call
+	// the slice belongs to the caller again, and the mutations to the node.
 	Propose(ps []Proposal)
-	// Read asks for a linearizable read point. ReadReady is called exactly once, within the node's time limit, and
-	// possibly before Read returns.
+	// Read asks for a linearizable read point. ReadReady is called exactly once, within the node's
+	// time limit, and possibly before Read returns.
 	Read(r Reader)
 	// Hurry makes the node process the proposals and reads soon. It may do so before it returns.
 	Hurry()
@@ -39,11 +41,12 @@ type Proposal struct {
 	Guarded *rights.GuardedWrite // decides whether the client may write this; nil: it may
 }
 
-// Completer receives the results of proposals. The node's loop calls it, so it must be quick, and must not block.
+// Completer receives the results of proposals. The node's loop calls it, so it must be quick, and
+// must not block.
 type Completer interface {
-	// Complete reports that the proposal was applied as revision seqn, or why it failed. After an error of the store, seqn
-	// is used up as well. After a *store.QuotaError or ErrReadonly, nothing was proposed. The error may also be
-	// ErrOutcomeUnknown.
+	// Complete reports that the proposal was applied as revision seqn, or why it failed. After an
+	// error of the store, seqn is used up as well. After a *store.QuotaError or ErrReadonly,
+	// nothing was proposed. The error may also be ErrOutcomeUnknown.
 	Complete(tag uint64, seqn int64, err error)
 	// Flush is called once after a batch of calls of Complete.
 	Flush()
@@ -51,8 +54,8 @@ type Completer interface {
 
 // Reader waits for a read point. It is called as a Completer is.
 type Reader interface {
-	// ReadReady reports that from now on the store's view is linearizable for reads that arrived before the call of
-	// Node.Read. If that cannot be confirmed, err is ErrNoQuorum.
+	// ReadReady reports that from now on the store's view is linearizable for reads that arrived
+	// before the call of Node.Read. If that cannot be confirmed, err is ErrNoQuorum.
 	ReadReady(err error)
 	// Flush is called once after a batch of calls of ReadReady.
 	Flush()

@@ -120,6 +120,7 @@ func (n *testNode) agree(ps []Proposal, rs []Reader, fail error) {
 			entries = append(entries, store.Entry{Seqn: to, Mutation: p.Mutation})
 		}
 	}
+
 	var results []error
 	apply := func() store.View {
 		results = n.store.Apply(entries, to, nil)
@@ -130,6 +131,7 @@ func (n *testNode) agree(ps []Proposal, rs []Reader, fail error) {
 	} else {
 		n.users.Change(nil, apply)
 	}
+
 	n.disks.Update()
 	var last Completer
 	for i, p := range ps {
@@ -142,6 +144,7 @@ func (n *testNode) agree(ps []Proposal, rs []Reader, fail error) {
 			p.To.Complete(p.Tag, first+int64(i), p.Guarded.Result(results[i]))
 		}
 	}
+
 	if last != nil {
 		last.Flush()
 	}
@@ -161,6 +164,7 @@ func (n *testNode) write(tb testing.TB, mutations ...[]byte) {
 	for _, m := range mutations {
 		ps = append(ps, Proposal{Mutation: m, To: completion(done)})
 	}
+
 	n.Propose(ps)
 	for range mutations {
 		select {
@@ -217,6 +221,7 @@ func (h *testServer) listen(tb testing.TB, change func(*Config)) {
 	if change != nil {
 		change(&cfg)
 	}
+
 	var err error
 	if h.srv, err = New(cfg); err != nil {
 		tb.Fatal(err)
@@ -224,10 +229,12 @@ func (h *testServer) listen(tb testing.TB, change func(*Config)) {
 	if h.verbs != nil {
 		h.srv.verbs = h.verbs
 	}
+
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		tb.Fatal(err)
 	}
+
 	h.addr = l.Addr().String()
 	served := make(chan error, 1)
 	go func() { served <- h.srv.Serve(l) }()
@@ -246,7 +253,8 @@ func (h *testServer) listen(tb testing.TB, change func(*Config)) {
 // polling reports whether pollers read the connections.
 var polling = true
 
-// TestMain runs the tests twice: with pollers, and with a goroutine for each connection. With -short, only the first.
+// TestMain runs the tests twice: with pollers, and with a goroutine for each connection. With
+// -short, only the first.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	if polling = false; flag.Lookup("test.bench").Value.String() == "" && !testing.Short() {
@@ -269,11 +277,13 @@ func pollers(tb testing.TB) []*proto.Poller {
 		if err != nil {
 			tb.Fatal(err)
 		}
+
 		ended := make(chan struct{})
 		go func() {
 			p.Run()
 			close(ended)
 		}()
+
 		tb.Cleanup(func() {
 			p.Close()
 			<-ended

@@ -19,7 +19,8 @@ import (
 func (q *ask) past() *ask             { yes := true; q.m.Past = &yes; return q }
 func (q *ask) time(at time.Time) *ask { ms := at.UnixMilli(); q.m.Time = &ms; return q }
 
-// newPast returns a node that keeps two changes of many. Revision 2 sets /a/x to "old", and revision 3 sets /b.
+// newPast returns a node that keeps two changes of many. Revision 2 sets /a/x to "old", and
+// revision 3 sets /b.
 func newPast(t *testing.T, begun time.Time) *pasttest.Node {
 	n := pasttest.NewNode(t, 2)
 	n.First = 2
@@ -31,7 +32,8 @@ func newPast(t *testing.T, begun time.Time) *pasttest.Node {
 	return n
 }
 
-// A client that asks for it can read what the history no longer has. Others get the same error as ever.
+// A client that asks for it can read what the history no longer has. Others get the same error as
+// ever.
 func TestPastReads(t *testing.T) {
 	noon := time.Date(2026, 10, 1, 12, 0, 0, 0, time.UTC)
 	p := newPast(t, noon)
@@ -45,8 +47,14 @@ func TestPastReads(t *testing.T) {
 		{a(get).path("/a/x").rev(3).past(), []string{`flags 3 rev 2 value "old"`}},
 		{a(get).path("/a/x").rev(3).past().full(), []string{`flags 3 rev 2 value "old" created 2 writes 1 at 3`}},
 		{a(proto.Request_STAT).path("/a").rev(3).past(), []string{"flags 3 rev -2 len 1"}},
-		{a(proto.Request_GETDIR).path("/").rev(3).past(), []string{"flags 1 path a", "flags 1 path b", "flags 1 path ctl", "flags 2"}},
-		{a(proto.Request_WALK).path("/a/*").rev(3).past(), []string{`flags 5 rev 2 path /a/x value "old" created 2 writes 1`, "flags 2"}},
+		{
+			a(proto.Request_GETDIR).path("/").rev(3).past(),
+			[]string{"flags 1 path a", "flags 1 path b", "flags 1 path ctl", "flags 2"},
+		},
+		{
+			a(proto.Request_WALK).path("/a/*").rev(3).past(),
+			[]string{`flags 5 rev 2 path /a/x value "old" created 2 writes 1`, "flags 2"},
+		},
 		{a(get).path("/a/x").rev(9).past(), []string{`flags 3 rev 9 value "new"`}},
 		{a(get).path("/a/x").past(), []string{`flags 3 rev 10 value "new"`}},
 		{a(proto.Request_REV).path("/a").past(), []string{"flags 3 rev 10 at 10"}},
@@ -56,7 +64,9 @@ func TestPastReads(t *testing.T) {
 		{a(proto.Request_REV).time(noon.Add(30 * time.Second)), []string{"flags 3 rev 3 at 3"}},
 		{a(proto.Request_REV).time(noon.Add(time.Hour)).local(), []string{"flags 3 rev 10 at 10"}},
 		{a(proto.Request_REV).time(noon.Add(-time.Hour)),
-			[]string{"flags 3 TOO_LATE (2026-10-01T11:00:00Z is before the history of this node, which begins at 2026-10-01T12:06:00Z; the journal begins at 2026-10-01T12:00:00Z)"}},
+			[]string{
+				"flags 3 TOO_LATE (2026-10-01T11:00:00Z is before the history of this node, which begins at 2026-10-01T12:06:00Z; the journal begins at 2026-10-01T12:00:00Z)",
+			}},
 	} {
 		c.send(tt.ask)
 		for _, want := range tt.want {
@@ -88,11 +98,13 @@ func TestOthersDoNotWaitForTheJournal(t *testing.T) {
 	for i := range int32(10) {
 		c.send(a(get).tag(i).path("/a/x").rev(3).past())
 	}
+
 	for range 20 {
 		c.send(a(proto.Request_WALK).path("/a/*").rev(9))
 		c.expect(`flags 5 rev 9 path /a/x value "new" created 2 writes 7`)
 		c.expect("flags 2")
 	}
+
 	c.send(a(proto.Request_CANCEL).tag(20).otherTag(5))
 	c.expect("tag 20 flags 3")
 	close(j.answers)
@@ -101,7 +113,8 @@ func TestOthersDoNotWaitForTheJournal(t *testing.T) {
 	}
 }
 
-// The present rules of a user hold for the past. The journal has no work for reads that they forbid.
+// The present rules of a user hold for the past. The journal has no work for reads that they
+// forbid.
 func TestPastOfUsers(t *testing.T) {
 	p := newPast(t, time.Now())
 	secret, err := rights.NewSecret("1", plainSecret)
@@ -119,10 +132,17 @@ func TestPastOfUsers(t *testing.T) {
 	c.expect("flags 3 OTHER (permission denied)")
 	c.send(a(present).value("u:" + plainSecret))
 	c.expect("flags 3")
-	for _, q := range []*ask{a(get).path("/a/x"), a(proto.Request_GETDIR).path("/a"), a(proto.Request_WALK).path("/a/*"), a(proto.Request_REV).path("/a")} {
+
+	for _, q := range []*ask{
+		a(get).path("/a/x"),
+		a(proto.Request_GETDIR).path("/a"),
+		a(proto.Request_WALK).path("/a/*"),
+		a(proto.Request_REV).path("/a"),
+	} {
 		c.send(q.rev(3).past())
 		c.expect("flags 3 OTHER (permission denied)")
 	}
+
 	assert.Equal(t, int32(0), p.Asked.Load())
 	c.send(a(get).path("/b").rev(3).past())
 	c.expect(`flags 3 rev 3 value "old"`)

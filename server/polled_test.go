@@ -16,7 +16,8 @@ func (h *testServer) shutdown(t *testing.T) {
 	assert.Equal(t, 0, len(h.conns()))
 }
 
-// TestShutdownOfAFullConnection: the connection has the maximum number of outstanding requests, and more have arrived.
+// TestShutdownOfAFullConnection: the connection has the maximum number of outstanding requests, and
+// more have arrived.
 func TestShutdownOfAFullConnection(t *testing.T) {
 	const limit = 10
 	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, cfg.MaxStreams = limit, 5 })

@@ -25,6 +25,7 @@ func TestServePrivate(t *testing.T) {
 		assert.Equal(t, nil, err)
 		return speak(t, conn)
 	}
+
 	dial(t, h).refusedAll(reads()[:1])
 	for range 3 {
 		c := connect()

@@ -28,10 +28,11 @@ type read struct {
 	who    *rights.Login
 }
 
-// isLong reports whether a read may take too long for the node's loop. A directory with hidden files is searched for visible ones.
-// A full GET may look through the history.
+// isLong reports whether a read may take too long for the node's loop. A directory with hidden
+// files is searched for visible ones. A full GET may look through the history.
 func (rd *read) isLong(v store.View, user *rights.User) bool {
-	return rd.stream || rd.glob != nil || user != nil && rd.verb != proto.Request_REV && user.Below(rd.path) == rights.Somewhere ||
+	return rd.stream || rd.glob != nil ||
+		user != nil && rd.verb != proto.Request_REV && user.Below(rd.path) == rights.Somewhere ||
 		rd.full && !v.KnowsLastChange(path.Dir(rd.path))
 }
 
@@ -71,10 +72,12 @@ func (c *conn) serveWalk(i int32) error {
 	if !rd.stream && !c.call.All(proto.HasPath) {
 		return missingArg("path")
 	}
+
 	g, err := store.CompileGlob(string(c.call.Path))
 	if err != nil {
 		return err
 	}
+
 	rd.glob = &g
 	if c.call.All(proto.HasPage) {
 		if rd.page, err = newPage(&c.call, g); err != nil {
@@ -85,8 +88,8 @@ func (c *conn) serveWalk(i int32) error {
 	return c.serveRead(&rd)
 }
 
-// listRead returns the read of a GETDIR or WALK. With an offset and no limit, it has the form of 2012 and asks for one
-// entry. Otherwise it has the form of 2011 and asks for a stream of entries.
+// listRead returns the read of a GETDIR or WALK. With an offset and no limit, it has the form of
+// 2012 and asks for one entry. Otherwise it has the form of 2011 and asks for a stream of entries.
 func (c *conn) listRead(i int32) read {
 	call := &c.call
 	stream := !call.All(proto.HasOffset) || call.All(proto.HasLimit)
@@ -98,8 +101,8 @@ func (c *conn) listRead(i int32) read {
 	return rd
 }
 
-// serveRead answers the current request from the view that it asks for: the tree at a revision, this node's own copy, or,
-// together with the rest of the batch, a linearizable view.
+// serveRead answers the current request from the view that it asks for: the tree at a revision,
+// this node's own copy, or, together with the rest of the batch, a linearizable view.
 func (c *conn) serveRead(rd *read) error {
 	call := &c.call
 	rd.who = c.who
@@ -121,8 +124,8 @@ func (c *conn) serveRead(rd *read) error {
 	return nil
 }
 
-// answerRead answers a read at once if it is quick and the client reads its responses. Otherwise a worker does it.
-// answerRead never blocks.
+// answerRead answers a read at once if it is quick and the client reads its responses. Otherwise a
+// worker does it. answerRead never blocks.
 func (c *conn) answerRead(v store.View, rd *read) {
 	if user := rd.who.User(); !rd.isLong(v, user) { // by the rules of v, or later ones
 		r := lookUp(sight.New(c.ctx, v, user), rd)
@@ -139,6 +142,7 @@ func lookUp(v sight.View, rd *read) reply {
 	if r.err = rd.checkRights(v); r.err != nil {
 		return r
 	}
+
 	switch rd.verb {
 	case proto.Request_GET:
 		return getReply(v, rd)
@@ -178,7 +182,14 @@ func getReply(v sight.View, rd *read) reply {
 
 // walkReply returns the response for a file that a WALK has found.
 func walkReply(f *store.File, flags int32) reply {
-	return reply{flags: flags, path: f.Path, value: fileValue(f.Value), rev: f.Rev, origin: f.Fields, since: since{f.Created, f.Writes}}
+	return reply{
+		flags:  flags,
+		path:   f.Path,
+		value:  fileValue(f.Value),
+		rev:    f.Rev,
+		origin: f.Fields,
+		since:  since{f.Created, f.Writes},
+	}
 }
 
 // revOf returns the revision of a view: the one that the client has chosen, or the latest change.
@@ -195,8 +206,8 @@ func (rd *read) checkRights(v sight.View) error {
 	return v.CheckPath(rd.path)
 }
 
-// fileValue returns a file's value in the form for responses. An empty file has an empty value there, and a missing file
-// has none.
+// fileValue returns a file's value in the form for responses. An empty file has an empty value
+// there, and a missing file has none.
 func fileValue(value []byte) []byte {
 	if value == nil {
 		return []byte{}
@@ -211,7 +222,8 @@ type readBatch struct {
 	paths []byte // the paths of all reads, one after the other; seal makes the string that the reads share
 }
 
-// A connection keeps batches of these sizes to use them again. Larger batches, and more of them, are rare.
+// A connection keeps batches of these sizes to use them again. Larger batches, and more of them,
+// are rare.
 const (
 	keepBatches = 8
 	keepReads   = 1024     // reads that a batch has room for
@@ -247,7 +259,8 @@ func (b *readBatch) seal() {
 	b.paths = b.paths[:0]
 }
 
-// ReadReady answers the quick reads, and starts jobs for the long ones. Some wait until what they show is durable.
+// ReadReady answers the quick reads, and starts jobs for the long ones. Some wait until what they
+// show is durable.
 func (b *readBatch) ReadReady(err error) {
 	c := b.c
 	v := c.cfg.Store.View()
@@ -263,6 +276,7 @@ func (b *readBatch) ReadReady(err error) {
 			c.answerRead(v, rd)
 		}
 	}
+
 	if len(delayed) > 0 {
 		c.delayReads(v, delayed, needed)
 	}
@@ -271,6 +285,7 @@ func (b *readBatch) ReadReady(err error) {
 	if cap(b.reads) > keepReads || cap(b.paths) > keepPaths {
 		return
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.batches) < keepBatches {

@@ -13,8 +13,8 @@ import (
 // maxWorkers is how many long reads of one connection are served at a time. Others wait.
 const maxWorkers = 4
 
-// startJob has a worker run a job, unless the connection has ended. There are never more waiting jobs than outstanding
-// requests.
+// startJob has a worker run a job, unless the connection has ended. There are never more waiting
+// jobs than outstanding requests.
 func (c *conn) startJob(job func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -46,8 +46,9 @@ func (c *conn) runJobs() {
 	}
 }
 
-// startRead is startJob for a read that may take long. Its context ends when the request is cancelled, and when the client sends
-// nothing more: a client that has left cannot be told from one that still reads. Only searches among hidden files end with it.
+// startRead is startJob for a read that may take long. Its context ends when the request is
+// cancelled, and when the client sends nothing more: a client that has left cannot be told from one
+// that still reads. Only searches among hidden files end with it.
 func (c *conn) startRead(v store.View, rd read) {
 	c.startJob(func() {
 		ctx, stop := context.WithCancel(c.ctx)
@@ -109,6 +110,7 @@ func (c *conn) streamWalk(v sight.View, rd *read) {
 	if dir := rd.glob.Dir(); rd.queued && rd.glob.String() == strings.TrimSuffix(dir, "/")+"/*" {
 		search = func(_ store.Search, fn func(*store.File) bool) { v.Place(*rd.glob, rd.place, fn) }
 	}
+
 	search(store.Search{Glob: *rd.glob}, func(f *store.File) bool {
 		if skip > 0 {
 			skip--
@@ -139,9 +141,10 @@ func newPage(call *proto.Call, g store.Glob) (*page, error) {
 	return &page{s, p.Has(proto.Page_COUNT), p.Has(proto.Page_FILES), p.Has(proto.Page_VALUES)}, nil
 }
 
-// streamPage answers a WALK with a page: a first response about all files, one for each file of the page, and a last one to close
-// the stream, which says whether there are more. Without files there is only the first one, which closes the stream, too. It returns
-// the last response, for the caller to send.
+// streamPage answers a WALK with a page: a first response about all files, one for each file of the
+// page, and a last one to close the stream, which says whether there are more. Without files there
+// is only the first one, which closes the stream, too. It returns the last response, for the caller
+// to send.
 func (c *conn) streamPage(v sight.View, rd *read) (last reply) {
 	p := rd.page
 	first := reply{flags: valid, rev: rd.revOf(v), hasLen: p.count, changed: v.LastChange(p.search.Glob.Dir())}
@@ -154,6 +157,7 @@ func (c *conn) streamPage(v sight.View, rd *read) (last reply) {
 		first.flags |= done
 		return first
 	}
+
 	last = reply{flags: valid | done, rev: first.rev}
 	if sent := 0; c.awaitSend(rd.index, &first) {
 		v.Search(p.search, func(f *store.File) bool {

@@ -21,6 +21,7 @@ func TestKeptBatches(t *testing.T) {
 		c.send(a(get).path(long), a(self).tag(1)) // the response to SELF ends the batch
 		c.expect(`tag 1 flags 3 value "0123456789abcdef"`)
 	}
+
 	for range 2 * keepPaths / len(long) {
 		c.send(a(get).path(long))
 	}
@@ -28,6 +29,7 @@ func TestKeptBatches(t *testing.T) {
 	for range 3*keepBatches + 2*keepPaths/len(long) {
 		c.expect("flags 3 rev 0")
 	}
+
 	h.srv.mu.Lock()
 	defer h.srv.mu.Unlock()
 	for conn := range h.srv.conns {
@@ -44,7 +46,8 @@ func TestKeptBatches(t *testing.T) {
 	}
 }
 
-// The consensus loop answers quick reads itself. A read that looks through a large directory must not be one of them.
+// The consensus loop answers quick reads itself. A read that looks through a large directory must
+// not be one of them.
 func TestLongReads(t *testing.T) {
 	node := newTestNode(t, store.Config{})
 	for i := range 2000 {
@@ -73,6 +76,7 @@ func TestPlaces(t *testing.T) {
 	for _, path := range []string{"/q/c", "/q/a", "/q/d", "/q/below/b", "/q/b"} {
 		h.node.write(t, encodedSet(t, path))
 	}
+
 	c := dial(t, h)
 	first := h.node.store.View().Applied() - 4
 	for _, tt := range []struct {

@@ -9,11 +9,12 @@ import (
 )
 
 const (
-	// stallTimeout is the time between two checks for stalled connections. So a client that makes no progress is
-	// disconnected after once to twice this time.
+	// stallTimeout is the time between two checks for stalled connections. So a client that makes
+	// no progress is disconnected after once to twice this time.
 	stallTimeout = 10 * time.Second
 
-	// memoryCheck is the time between two checks of the memory that unread responses take: it can fill up in seconds.
+	// memoryCheck is the time between two checks of the memory that unread responses take: it can
+	// fill up in seconds.
 	memoryCheck = time.Second
 
 	// minProgress is how many bytes a client has to send or to read between two checks.
@@ -22,9 +23,10 @@ const (
 
 // reaper ends connections that would otherwise stay without limit. A server has two of them:
 //
-//   - One checks for stalled connections, with endStalled: clients that send nothing more and do not read either, and
-//     clients that have sent a part of a request and hardly send the rest. While responses wait, the server does not read
-//     a connection, so it does not notice by itself that the client has stopped sending.
+//   - One checks for stalled connections, with endStalled: clients that send nothing more and do
+//     not read either, and clients that have sent a part of a request and hardly send the rest.
+//     While responses wait, the server does not read a connection, so it does not notice by itself
+//     that the client has stopped sending.
 //   - One checks the memory of unread responses, with limitMemory.
 type reaper struct {
 	srv       *Server
@@ -39,13 +41,15 @@ type connSample struct {
 	owed     uint64 // proto.Conn.Owed: identifies a request that has arrived in part; 0: none
 }
 
-// readsNothing reports whether the client has read none of its waiting responses since an earlier sample.
+// readsNothing reports whether the client has read none of its waiting responses since an earlier
+// sample.
 func (s connSample) readsNothing(since connSample) bool {
 	return s.unread > 0 && since.unread > 0 && s.progress == since.progress
 }
 
-// readsSlowly reports whether the client has read less than minProgress of its waiting responses. A client that does not
-// read at all makes some progress too: the kernel enlarges its buffers with time.
+// readsSlowly reports whether the client has read less than minProgress of its waiting responses. A
+// client that does not read at all makes some progress too: the kernel enlarges its buffers with
+// time.
 func (s connSample) readsSlowly(since connSample) bool {
 	return s.unread > 0 && since.unread > 0 && s.progress-since.progress < minProgress
 }
@@ -112,7 +116,8 @@ func (r *reaper) limitMemory() {
 	r.endSlowReaders(slow)
 }
 
-// endSlowReaders ends slow readers, the one with most unread bytes first, until all unread responses are within the limit.
+// endSlowReaders ends slow readers, the one with most unread bytes first, until all unread
+// responses are within the limit.
 func (r *reaper) endSlowReaders(slow []*conn) {
 	unread := 0
 	for _, s := range r.samples {

@@ -5,8 +5,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The flags of responses. Clients compare those of WAIT with 4 and 8 by equality, and find the end of a stream of 2011 by
-// these bits.
+// The flags of responses. Clients compare those of WAIT with 4 and 8 by equality, and find the end
+// of a stream of 2011 by these bits.
 const (
 	valid = int32(proto.Response_VALID)
 	done  = int32(proto.Response_DONE)
@@ -17,7 +17,8 @@ const (
 	isDurable = int32(proto.Response_DURABLE)
 )
 
-// reply is the response to a request, with plain fields. Fields that are missing by their comments are not sent.
+// reply is the response to a request, with plain fields. Fields that are missing by their comments
+// are not sent.
 type reply struct {
 	flags    int32
 	rev      int64 // sent if the table of verbs says that the verb's responses have one
@@ -40,8 +41,8 @@ type since struct{ created, writes int64 }
 
 func failed(err error) *reply { return &reply{err: err} }
 
-// scratch holds the Response that a connection encodes, with the variables that its fields point to. All responses use
-// the same one, so they cost no allocations.
+// scratch holds the Response that a connection encodes, with the variables that its fields point
+// to. All responses use the same one, so they cost no allocations.
 type scratch struct {
 	store   *store.Store // knows how old its history is
 	msg     proto.Response
@@ -60,11 +61,13 @@ type scratch struct {
 // fill returns the message for a reply to the request s. It is valid until the next call.
 func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	m := &a.msg
-	m.Tag, m.Rev, m.Path, m.Value, m.Len, m.Origin, m.Created, m.Writes, m.Previous, m.At, m.Changed, m.ErrCode, m.ErrDetail = nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil
+	m.Tag, m.Rev, m.Path, m.Value, m.Len, m.Origin, m.Created = nil, nil, nil, nil, nil, nil, nil
+	m.Writes, m.Previous, m.At, m.Changed, m.ErrCode, m.ErrDetail = nil, nil, nil, nil, nil, nil
 	if s.hasTag {
 		a.tag = s.tag
 		m.Tag = &a.tag
 	}
+
 	m.Flags = &a.flags
 	if r.err != nil {
 		a.flags = valid | done
@@ -81,6 +84,7 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 		}
 		return m
 	}
+
 	a.flags = r.flags
 	if s.hasRev && r.flags != done { // DONE alone ends a stream of 2011
 		a.rev = r.rev
@@ -94,6 +98,7 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 		a.path = r.path
 		m.Path = &a.path
 	}
+
 	m.Value, m.Origin = r.value, r.origin
 	if r.since.created > 0 {
 		a.since = r.since
@@ -113,8 +118,8 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	return m
 }
 
-// revOfError returns the revision at which a write failed, or the lowest one that is not too late for the request. It returns 0 for
-// other errors.
+// revOfError returns the revision at which a write failed, or the lowest one that is not too late
+// for the request. It returns 0 for other errors.
 func (a *scratch) revOfError(s *request, r *reply) int64 {
 	switch {
 	case a.code != proto.Response_TOO_LATE:

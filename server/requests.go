@@ -8,8 +8,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file is how requests begin and end. Every response is queued here, under the connection's mutex, after a look at
-// its request in the table.
+// This file is how requests begin and end. Every response is queued here, under the connection's
+// mutex, after a look at its request in the table.
 
 // freeRequests returns how many more requests may be outstanding.
 func (c *conn) freeRequests() int {
@@ -18,9 +18,10 @@ func (c *conn) freeRequests() int {
 	return c.cfg.MaxOutstanding - c.requests.used
 }
 
-// roomReady reports whether the client may have one more request outstanding. Like proto.Conn.OutputReady, it waits for that
-// if the connection has no poller. Otherwise the poller calls Input when there is room. Streams do not stop the connection
-// for good: they are fewer than MaxOutstanding, and have no size.
+// roomReady reports whether the client may have one more request outstanding. Like
+// proto.Conn.OutputReady, it waits for that if the connection has no poller. Otherwise the poller
+// calls Input when there is room. Streams do not stop the connection for good: they are fewer than
+// MaxOutstanding, and have no size.
 func (c *conn) roomReady() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,7 +48,8 @@ func (c *conn) signalRoomLocked() {
 	}
 }
 
-// begin adds the current request to the table, and returns its index. If the request's tag is in use, begin answers it and returns false.
+// begin adds the current request to the table, and returns its index. If the request's tag is in
+// use, begin answers it and returns false.
 func (c *conn) begin() (i int32, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -81,8 +83,8 @@ func (c *conn) finishLocked(i int32, r *reply) {
 	c.releaseLocked(i)
 }
 
-// tryFinish is finish for responses that may be large. While the client leaves too much unread, it does nothing and
-// returns false.
+// tryFinish is finish for responses that may be large. While the client leaves too much unread, it
+// does nothing and returns false.
 func (c *conn) tryFinish(i int32, r *reply) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -104,8 +106,8 @@ func (c *conn) awaitFinish(i int32, r *reply) {
 	c.pc.Flush()
 }
 
-// awaitSend sends one of several responses, after waiting until the client reads. It returns false if the request was
-// cancelled or the connection has ended. Then the caller must send nothing more.
+// awaitSend sends one of several responses, after waiting until the client reads. It returns false
+// if the request was cancelled or the connection has ended. Then the caller must send nothing more.
 func (c *conn) awaitSend(i int32, r *reply) bool {
 	for {
 		c.mu.Lock()
@@ -121,15 +123,16 @@ func (c *conn) awaitSend(i int32, r *reply) bool {
 	}
 }
 
-// trySendOne is awaitSend that does not wait. It returns false while the client leaves too much unread, and after the end of the connection.
+// trySendOne is awaitSend that does not wait. It returns false while the client leaves too much
+// unread, and after the end of the connection.
 func (c *conn) trySendOne(i int32, r *reply) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.tryQueueLocked(i, r)
 }
 
-// tryQueueLocked queues a response, or nothing for a cancelled request. It returns false while the client leaves too much
-// unread.
+// tryQueueLocked queues a response, or nothing for a cancelled request. It returns false while the
+// client leaves too much unread.
 func (c *conn) tryQueueLocked(i int32, r *reply) bool {
 	s := &c.requests.all[i]
 	if s.silent {
@@ -177,8 +180,9 @@ type request struct {
 	watch   *store.Watch       // what its stream follows; nil: nothing
 }
 
-// requestTable has the outstanding requests of a connection: an array, and a hash table from tags to its indexes. The hash
-// chains run through the requests themselves. Clients count their tags up, so the low bits of a tag are a good hash.
+// requestTable has the outstanding requests of a connection: an array, and a hash table from tags
+// to its indexes. The hash chains run through the requests themselves. Clients count their tags up,
+// so the low bits of a tag are a good hash.
 type requestTable struct {
 	all    []request
 	free   int32   // the first free index
@@ -268,11 +272,13 @@ func (s *requestTable) grow() {
 	for i := range s.chains {
 		s.chains[i] = none
 	}
+
 	for i := range s.all[:old] {
 		if s.all[i].linked {
 			s.link(int32(i))
 		}
 	}
+
 	for i := old; i < size; i++ {
 		s.all[i].next = int32(i) + 1 // nothing follows the last one's: used == len(all) then
 	}

@@ -21,8 +21,10 @@ func TestTagInUse(t *testing.T) {
 	h := startFilled(t)
 	c := dial(t, h)
 	release := h.hold()
-	c.send(a(get).tag(1).path("/a"), a(get).tag(1).path("/d/x"), a(write).tag(2).path("/n").rev(-1), a(nop).tag(2), a(cancel).tag(1).otherTag(2), a(77).tag(2))
-	c.expect("tag 1 flags 3 TAG_IN_USE", "tag 2 flags 3 TAG_IN_USE", "tag 1 flags 3 TAG_IN_USE", "tag 2 flags 3 TAG_IN_USE")
+	c.send(a(get).tag(1).path("/a"), a(get).tag(1).path("/d/x"), a(write).tag(2).path("/n").rev(-1), a(nop).tag(2),
+		a(cancel).tag(1).otherTag(2), a(77).tag(2))
+	c.expect("tag 1 flags 3 TAG_IN_USE",
+		"tag 2 flags 3 TAG_IN_USE", "tag 1 flags 3 TAG_IN_USE", "tag 2 flags 3 TAG_IN_USE")
 	c.send(a(watch).tag(3).path("/q"), a(self).tag(3))
 	c.expect("tag 3 flags 3 TAG_IN_USE")
 	release()
@@ -53,6 +55,7 @@ func TestCancel(t *testing.T) {
 		one("no tag", a(cancel), "flags 3 OTHER (unknown tag)"),
 		one("itself", a(cancel).otherTag(7), "flags 3 OTHER (unknown tag)"),
 	})
+
 	for _, r := range []row{
 		one("WATCH", a(watch).path("/**")),
 		one("WAIT", a(wait).path("/**").rev(100)),
@@ -83,7 +86,8 @@ func TestCancel(t *testing.T) {
 	}
 }
 
-// expectSlots waits until this client's connection, the only one of the server, has n outstanding requests.
+// expectSlots waits until this client's connection, the only one of the server, has n outstanding
+// requests.
 func (c *client) expectSlots(h *testServer, n int) {
 	c.tb.Helper()
 	until(c.tb, fmt.Sprint(n, " outstanding"), func() bool {
@@ -112,6 +116,7 @@ func TestCancelDuringAStream(t *testing.T) {
 	for i := range 2000 {
 		h.node.write(t, set(t, fmt.Sprintf("/f%d", i), strings.Repeat("x", 10_000)))
 	}
+
 	c := dial(t, h)
 	c.send(a(walk).tag(1).path("/**"))
 	c.recv()
@@ -121,6 +126,7 @@ func TestCancelDuringAStream(t *testing.T) {
 	for ; r.GetTag() == 1; r = c.recv() {
 		n++
 	}
+
 	if show(r) != "tag 2 flags 3" || n >= 2000 {
 		t.Errorf("%s after %d", show(r), n)
 	}
@@ -128,7 +134,8 @@ func TestCancelDuringAStream(t *testing.T) {
 	c.expectSlots(h, 0)
 }
 
-// TestOutstandingLimit: the server does not read the connection at the limit, and continues below it.
+// TestOutstandingLimit: the server does not read the connection at the limit, and continues below
+// it.
 func TestOutstandingLimit(t *testing.T) {
 	const limit, all = 10, 35
 	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, cfg.MaxStreams = limit, 5 })
@@ -137,10 +144,12 @@ func TestOutstandingLimit(t *testing.T) {
 	for tag := range int32(all) {
 		c.send(a(nop).tag(tag))
 	}
+
 	proposed := func() (n int) {
 		h.node.set(func() { n = h.node.proposed })
 		return n
 	}
+
 	until(t, "all that may be are outstanding", func() bool { return proposed() == limit })
 	release()
 	for tag := range all {
@@ -165,6 +174,7 @@ func TestWritingLimit(t *testing.T) {
 			}
 		}
 	}()
+
 	waiting := func() (bytes int) {
 		for sc := range h.conns() {
 			sc.mu.Lock()
@@ -173,6 +183,7 @@ func TestWritingLimit(t *testing.T) {
 		}
 		return bytes
 	}
+
 	until(t, "so many bytes wait", func() bool { return waiting() >= limit })
 	most := waiting()
 	release()
@@ -194,6 +205,7 @@ func TestCancelledWritesCount(t *testing.T) {
 		c.send(a(nop).tag(1), a(cancel).tag(2).otherTag(1))
 		c.expect("tag 2 flags 3")
 	}
+
 	c.send(a(nop).tag(1), a(self).tag(2)) // there is no room for SELF
 	c.expectSlots(h, limit)
 	release()
@@ -232,11 +244,13 @@ func TestManyLongReads(t *testing.T) {
 	for tag := range int32(n) {
 		all = append(all, a(walk).tag(tag).path("/**"), a(getdir).tag(n+tag).path("/d"))
 	}
+
 	c.send(all...)
 	var got [2 * n]int
 	for range n*6 + n*4 {
 		got[c.recv().GetTag()]++
 	}
+
 	for tag, responses := range got {
 		want := 6
 		if tag >= n {
@@ -246,7 +260,8 @@ func TestManyLongReads(t *testing.T) {
 	}
 }
 
-// TestLargeReadsWaitForTheReader: responses that exceed the output limit by far are made while the client reads.
+// TestLargeReadsWaitForTheReader: responses that exceed the output limit by far are made while the
+// client reads.
 func TestLargeReadsWaitForTheReader(t *testing.T) {
 	const n, size = 100, 1 << 20
 	h := start(t, func(cfg *Config) { cfg.MaxOutput = 8 << 20 })
@@ -255,6 +270,7 @@ func TestLargeReadsWaitForTheReader(t *testing.T) {
 	for tag := range int32(n) {
 		c.send(a(get).tag(tag).path("/big"))
 	}
+
 	seen := make(map[int32]bool)
 	for range n {
 		r := c.recv()
@@ -276,10 +292,12 @@ func TestRequestTable(t *testing.T) {
 		if step%7 == 0 {
 			tag *= 4096 // the same hash as others
 		}
+
 		i, known := tags[tag]
 		if got := s.find(tag); known && got != i || !known && got != none {
 			t.Fatalf("step %d: tag %d is found in slot %d, not %d (%v)", step, tag, got, i, known)
 		}
+
 		switch {
 		case !known:
 			hasTag := rnd.IntN(4) > 0
@@ -299,6 +317,7 @@ func TestRequestTable(t *testing.T) {
 			delete(tags, tag)
 			delete(taken, i)
 		}
+
 		if rnd.IntN(50) == 0 {
 			for i := range taken { // end all requests that were cancelled or had no tag
 				if !s.all[i].linked {

@@ -23,7 +23,8 @@ func TestSaved(t *testing.T) {
 	tool.send(a(self).tag(1).journal("J1"))
 	tool.expect(`tag 1 flags 3 path J1 value "0123456789abcdef"`)
 	saved := func() *ask { return a(proto.Request_SAVED) }
-	tool.send(saved().tag(2).rev(7).value("C1"), saved().tag(2).rev(9).value("C1"), saved().tag(2).value("C1"), a(get).tag(3).path("/a"))
+	tool.send(saved().tag(2).rev(7).value("C1"), saved().tag(2).rev(9).value("C1"), saved().tag(2).value("C1"),
+		a(get).tag(3).path("/a"))
 	tool.expect("tag 2 flags 3 MISSING_ARG (rev or value)", `tag 3 flags 3 rev 5 value "three"`)
 	assert.Equal(t, report{7, "C1"}, <-reports)
 	assert.Equal(t, report{9, "C1"}, <-reports)

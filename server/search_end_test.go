@@ -27,17 +27,23 @@ func longSearches() map[string]*ask {
 	}
 }
 
-// withLongSearches returns servers whose user sees one file among many. Each of longSearches would last for an hour.
+// withLongSearches returns servers whose user sees one file among many. Each of longSearches would
+// last for an hour.
 func withLongSearches(t *testing.T) *twins {
 	w := newTwins(t)
 	w.setRules("read /**/shown")
 	for range 40 { // enough for a rest
 		var steps []store.Step
 		for range proto.MaxSteps {
-			steps = append(steps, store.Step{Kind: store.Set, Path: fmt.Sprintf("/hidden/%d/%d", len(w.log), len(steps)), Rev: store.Clobber})
+			steps = append(steps, store.Step{
+				Kind: store.Set,
+				Path: fmt.Sprintf("/hidden/%d/%d", len(w.log), len(steps)),
+				Rev:  store.Clobber,
+			})
 		}
 		w.commit(steps)
 	}
+
 	w.commit([]store.Step{{Kind: store.Set, Path: "/hidden/last/shown", Rev: store.Clobber}})
 	who, ok := w.all.node.users.Login("u", []byte(plainSecret))
 	assert.T(t, ok)
@@ -56,6 +62,7 @@ func TestSearchEndsWithItsRequest(t *testing.T) {
 		w.user.expect("tag 2 flags 3")
 		until(t, name+" was cancelled", idle)
 	}
+
 	w.user.send(a(self).tag(3))
 	w.user.expect(`tag 3 flags 3 value "0123456789abcdef"`) // and nothing of the searches
 	w.user.send(a(walk).path("/**").limit(5))
@@ -64,7 +71,8 @@ func TestSearchEndsWithItsRequest(t *testing.T) {
 	until(t, "the client has left", func() bool { return len(w.all.conns()) == 0 })
 }
 
-// A client that has closed its sending half gets no response to a search that has ended early. An error would say that there are no files.
+// A client that has closed its sending half gets no response to a search that has ended early. An
+// error would say that there are no files.
 func TestHalfClosedSearches(t *testing.T) {
 	w := withLongSearches(t)
 	for name, search := range longSearches() {
@@ -81,7 +89,8 @@ func TestHalfClosedSearches(t *testing.T) {
 	}
 }
 
-// Searches that end before they rest count for the user's next search. Time is of no importance here, since all rests last for an hour.
+// Searches that end before they rest count for the user's next search. Time is of no importance
+// here, since all rests last for an hour.
 func TestSearchesWithoutRestsCount(t *testing.T) {
 	ended, end := context.WithCancel(t.Context())
 	end()
@@ -100,6 +109,7 @@ func TestSearchesWithoutRestsCount(t *testing.T) {
 		}
 		assert.Equal(t, rights.SearchPart/proto.MaxSteps, searches, name)
 	}
+
 	w := withLongSearches(t)
 	w.user.send(a(walk).path("/**").tag(1))
 	until(t, "the walk begins", func() bool { return w.busyWorkers() > 0 })

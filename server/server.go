@@ -38,59 +38,67 @@ type Config struct {
 	Store *store.Store // answers reads; required
 	Log   *slog.Logger // required
 
-	// Warn logs why the server ended a connection. Clients cause these messages, so Warn should drop some of them when there
-	// are many. nil: Log.Warn.
+	// Warn logs why the server ended a connection. Clients cause these messages, so Warn should
+	// drop some of them when there are many. nil: Log.Warn.
 	Warn func(msg string, args ...any)
 
-	// Peer takes over a connection whose first request is PEER, together with its buffered input. If reads need a secret, the
-	// connection accepts frames of up to 64 KiB until Peer sets another limit. Peer calls known once it is sure that the
-	// other end is a node. Until then the connection may be closed to make room for others. nil: PEER is an unknown verb.
+	// Peer takes over a connection whose first request is PEER, together with its buffered input.
+	// If reads need a secret, the connection accepts frames of up to 64 KiB until Peer sets another
+	// limit. Peer calls known once it is sure that the other end is a node. Until then the
+	// connection may be closed to make room for others. nil: PEER is an unknown verb.
 	Peer func(c *proto.Conn, hello *proto.Request, known func())
 
-	// Status returns what the node knows about itself and the members. The server adds what it and the store know. nil:
-	// STATUS is an unknown verb.
+	// Status returns what the node knows about itself and the members. The server adds what it and
+	// the store know. nil: STATUS is an unknown verb.
 	Status func(ctx context.Context) (*proto.Status, error)
 
-	// Sync returns once the store is recent enough for linearizable reads that began before the call. STATUS calls it: see
-	// StatusAfterRead. It may be nil.
+	// Sync returns once the store is recent enough for linearizable reads that began before the
+	// call. STATUS calls it: see StatusAfterRead. It may be nil.
 	Sync func(ctx context.Context) error
 
-	// Closed returns why the node does not serve clients yet, or "" from the moment on that it does. Until then the server
-	// refuses all requests but SELF and ACCESS with READONLY and this reason. nil: the node always serves.
+	// Closed returns why the node does not serve clients yet, or "" from the moment on that it
+	// does. Until then the server refuses all requests but SELF and ACCESS with READONLY and this
+	// reason. nil: the node always serves.
 	Closed func() string
 
-	// Journal is the id of the journal next to the node. A client that sends the same id with SELF writes that journal, and
-	// is served while the node is closed for others. "": there is none.
+	// Journal is the id of the journal next to the node. A client that sends the same id with SELF
+	// writes that journal, and is served while the node is closed for others. "": there is none.
 	Journal string
 
-	// Saved receives the reports of the tool that writes the journal: the tree of a cluster is on disk up to a revision. It
-	// must not block. nil: SAVED is refused.
+	// Saved receives the reports of the tool that writes the journal: the tree of a cluster is on
+	// disk up to a revision. It must not block. nil: SAVED is refused.
 	Saved func(rev int64, cluster string)
 
-	// Feed sends changes to that tool. The node has to call Feed.Send after each change of the store. nil: a goroutine notices them.
+	// Feed sends changes to that tool. The node has to call Feed.Send after each change of the
+	// store. nil: a goroutine notices them.
 	Feed *JournalFeed
 
-	// Durable tracks which writes are on disk at a majority of the journals. nil: no write can be durable.
+	// Durable tracks which writes are on disk at a majority of the journals. nil: no write can be
+	// durable.
 	Durable *durable.Tracker
 
-	// Past answers reads with Request.past, and finds the revision of a time. nil: from the history alone.
+	// Past answers reads with Request.past, and finds the revision of a time. nil: from the history
+	// alone.
 	Past *past.Reader
 
-	// Pollers read the connections, which are spread over them evenly. Their after function must do what Node.Hurry does.
-	// None: each connection has a goroutine that reads it.
+	// Pollers read the connections, which are spread over them evenly. Their after function must do
+	// what Node.Hurry does. None: each connection has a goroutine that reads it.
 	Pollers []*proto.Poller
 
 	// Secrets decides what clients may do; nil: everything.
 	Secrets *access.Secrets
 
-	// Users is the table of the tree's users, who may present secrets of their own; nil: there are none.
+	// Users is the table of the tree's users, who may present secrets of their own; nil: there are
+	// none.
 	Users *rights.Users
 
 	// Counts receives the counts of requests and responses; nil: counters of the server's own.
 	Counts *tally.Counters
 
 	// Limits of a connection.
-	MaxFrame       int // bytes of a request; beyond it the connection is ended. Default 4 MiB, without read access at most 64 KiB
+	// bytes of a request; beyond it the connection is ended. Default 4 MiB, without read access at
+	// most 64 KiB
+	MaxFrame       int
 	MaxValue       int // bytes of a file's value. Default, and at most, 2 MiB
 	MaxOutput      int // bytes of unread responses; beyond it the connection is ended. Default 64 MiB
 	MaxOutstanding int // requests that are not answered; at the limit the connection is not read. Default 4096
@@ -100,12 +108,17 @@ type Config struct {
 	// Limits of all connections.
 	MaxClients     int // clients, without nodes; beyond it "node full". Default DefaultMaxClients
 	MaxHostClients int // clients from one address; beyond it "node full". Default: no limit
-	MaxStrangers   int // pending connections, in addition to the places that clients leave; the oldest makes room. Default 1024
-	MaxAllStreams  int // watches and reads of future revisions; beyond it "node full". Default DefaultMaxStreams
-	MaxBulk        int // bytes of incomplete requests longer than 64 KiB; the connection of the oldest makes room. Default 512 MiB
-	MaxUnread      int // bytes of unread responses; beyond it slow readers are ended. Default 512 MiB
+	// pending connections, in addition to the places that clients leave; the oldest makes room.
+	// Default 1024
+	MaxStrangers  int
+	MaxAllStreams int // watches and reads of future revisions; beyond it "node full". Default DefaultMaxStreams
+	// bytes of incomplete requests longer than 64 KiB; the connection of the oldest makes room.
+	// Default 512 MiB
+	MaxBulk   int
+	MaxUnread int // bytes of unread responses; beyond it slow readers are ended. Default 512 MiB
 
-	// FirstRequest is how long a new connection may take for its first request, before it is ended. Default 1 min.
+	// FirstRequest is how long a new connection may take for its first request, before it is ended.
+	// Default 1 min.
 	FirstRequest time.Duration
 }
 
@@ -194,12 +207,13 @@ func New(cfg Config) (*Server, error) {
 // Bulk returns the budget of memory for large requests, to share it with other servers of the node.
 func (s *Server) Bulk() *proto.ReadBufferBudget { return &s.bulk }
 
-// Serve accepts connections from l until Shutdown, and then returns ErrServerClosed. It closes l. While the machine is
-// short of file descriptors or memory, Serve tries again. It returns all other errors of l.
+// Serve accepts connections from l until Shutdown, and then returns ErrServerClosed. It closes l.
+// While the machine is short of file descriptors or memory, Serve tries again. It returns all other
+// errors of l.
 func (s *Server) Serve(l net.Listener) error { return s.serve(l, false) }
 
-// ServePrivate is like Serve, for a listener that only the node's own tools reach. Their connections may do everything without a
-// secret, and count as no clients.
+// ServePrivate is like Serve, for a listener that only the node's own tools reach. Their
+// connections may do everything without a secret, and count as no clients.
 func (s *Server) ServePrivate(l net.Listener) error { return s.serve(l, true) }
 
 func (s *Server) serve(l net.Listener, private bool) error {
@@ -277,6 +291,7 @@ func (s *Server) startConn(nc net.Conn, private bool) {
 		c.close()
 		return
 	}
+
 	if c.pending {
 		s.addPendingLocked(c)
 	}
@@ -302,16 +317,17 @@ func (s *Server) removeConn(c *conn) {
 	c.live.Done()
 }
 
-// Retire closes the listeners, and continues to serve the clients that are connected. It returns when all of them have
-// left, or when ctx ends, with its error. It does not wait for connections of ServePrivate.
+// Retire closes the listeners, and continues to serve the clients that are connected. It returns
+// when all of them have left, or when ctx ends, with its error. It does not wait for connections of
+// ServePrivate.
 func (s *Server) Retire(ctx context.Context) error {
 	s.closeListeners()
 	return awaitEnd(ctx, &s.live)
 }
 
-// Shutdown closes the listeners and all connections of clients. It returns when their goroutines have ended, or when ctx
-// ends, with its error. Writes that were agreed on remain. Shutdown does not close connections that Config.Peer has taken
-// over.
+// Shutdown closes the listeners and all connections of clients. It returns when their goroutines
+// have ended, or when ctx ends, with its error. Writes that were agreed on remain. Shutdown does
+// not close connections that Config.Peer has taken over.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.closeListeners()
 	s.mu.Lock()

@@ -60,8 +60,11 @@ func TestHalfLargeRequestsMakeRoom(t *testing.T) {
 		c := dial(t, h)
 		c.raw(large[:len(large)-1000])
 		half = append(half, c)
-		until(t, "it has arrived", func() bool { return h.srv.cfg.Counts.Clients.Received.Load() == (i+1)*int64(len(large)-1000) })
+		until(t, "it has arrived", func() bool {
+			return h.srv.cfg.Counts.Clients.Received.Load() == (i+1)*int64(len(large)-1000)
+		})
 	}
+
 	until(t, "the first ones have ended", func() bool { return h.srv.cfg.Counts.Ended.Crowded.Load() == 2 })
 	whole := dial(t, h)
 	whole.raw(large)

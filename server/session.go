@@ -19,9 +19,9 @@ func Lease(v store.View) time.Duration {
 	return proto.Lease(text)
 }
 
-// serveCheckin creates a session if the revision is 0, unless files of an earlier session of that name are left. Otherwise
-// it renews the session. The response to a renewal is delayed for half the session time, so a client that renews again
-// after each response needs no timer.
+// serveCheckin creates a session if the revision is 0, unless files of an earlier session of that
+// name are left. Otherwise it renews the session. The response to a renewal is delayed for half the
+// session time, so a client that renews again after each response needs no timer.
 func (c *conn) serveCheckin(i int32) error {
 	if err := c.checkPathAndRev(); err != nil {
 		return err
@@ -30,6 +30,7 @@ func (c *conn) serveCheckin(i int32) error {
 	if err := CheckSession(name); err != nil {
 		return err
 	}
+
 	v := c.cfg.Store.View()
 	if c.call.Rev != store.Missing && LeaseOf(v, name) >= Lease(v) {
 		if err := c.reserveDelay(i); err != nil {
@@ -39,7 +40,8 @@ func (c *conn) serveCheckin(i int32) error {
 	return c.proposeSteps(i, SessionSteps(v, name, c.call.Rev, 0, ""))
 }
 
-// HoldsLong reports whether some steps give a file to a session whose lease is longer than that of the cluster.
+// HoldsLong reports whether some steps give a file to a session whose lease is longer than that of
+// the cluster.
 //
 // Deprecated: The files of all sessions are durable.
 func HoldsLong(v store.View, steps []store.Step) bool {
@@ -48,9 +50,10 @@ func HoldsLong(v store.View, steps []store.Step) bool {
 	})
 }
 
-// SessionSteps returns the transaction that creates a session, if rev is store.Missing, or renews it. A session cannot be created
-// while files of an earlier session with its name are left. With a lease of 0, the new session has the lease of the cluster. A
-// renewed session keeps its lease, and also its label if label is empty.
+// SessionSteps returns the transaction that creates a session, if rev is store.Missing, or renews
+// it. A session cannot be created while files of an earlier session with its name are left. With a
+// lease of 0, the new session has the lease of the cluster. A renewed session keeps its lease, and
+// also its label if label is empty.
 func SessionSteps(v store.View, name string, rev int64, lease time.Duration, label string) []store.Step {
 	path := ctl.Sessions + "/" + name
 	check := store.Step{Kind: store.Check, Path: path, Rev: store.Clobber}
@@ -59,10 +62,16 @@ func SessionSteps(v store.View, name string, rev int64, lease time.Duration, lab
 	} else if text, _ := v.Get(path); label == "" {
 		label = ctl.ParseSession(string(text)).Label
 	}
+
 	file := ctl.Session{Deadline: time.Now().Add(cmp.Or(lease, LeaseOf(v, name))), Label: label}
 	steps := []store.Step{check, {Kind: store.Set, Path: path, Value: file.Text(), Rev: rev}}
 	if rev == store.Missing && lease > 0 {
-		steps = append(steps, store.Step{Kind: store.Set, Path: ctl.SessionLease(name), Value: ctl.FormatLifetime(lease), Rev: store.Clobber})
+		steps = append(steps, store.Step{
+			Kind:  store.Set,
+			Path:  ctl.SessionLease(name),
+			Value: ctl.FormatLifetime(lease),
+			Rev:   store.Clobber,
+		})
 	}
 	return steps
 }
@@ -84,8 +93,8 @@ func LimitedSteps(path string, value []byte, rev int64, lifetime time.Duration) 
 	}
 }
 
-// EphemeralSteps returns the transaction that sets a file which is deleted with a session. Its first step fails if there is no
-// such session.
+// EphemeralSteps returns the transaction that sets a file which is deleted with a session. Its
+// first step fails if there is no such session.
 func EphemeralSteps(path string, value []byte, rev int64, session string) []store.Step {
 	return []store.Step{
 		{Kind: store.Check, Path: ctl.Sessions + "/" + session, Rev: store.Clobber},
@@ -105,6 +114,7 @@ func (c *conn) serveESet(i int32) error {
 	if len(c.call.Value) > c.cfg.MaxValue-len(c.call.Session) {
 		return store.ErrValueTooLarge
 	}
+
 	if err := CheckSession(borrowString(c.call.Session)); err != nil {
 		return err
 	}
@@ -136,7 +146,8 @@ var ErrNoSession = errors.New("there is no such session: it has ended, or never 
 // EphemeralError is WithoutStep for a transaction with EphemeralSteps after so many other steps. It
 // returns ErrNoSession if the session is missing.
 func EphemeralError(err error, before int) error {
-	if at, ok := errors.AsType[*store.StepError](err); ok && at.Step == before && errors.Is(at.Err, store.ErrRevMismatch) {
+	if at, ok := errors.AsType[*store.StepError](err); ok && at.Step == before &&
+		errors.Is(at.Err, store.ErrRevMismatch) {
 		return ErrNoSession
 	}
 	return WithoutStep(err)
@@ -151,8 +162,8 @@ func WithoutStep(err error) error {
 	return err
 }
 
-// reserveDelay counts a CHECKIN whose response will be delayed among the streams. So these requests, however many a
-// client makes, do not stop the connection.
+// reserveDelay counts a CHECKIN whose response will be delayed among the streams. So these
+// requests, however many a client makes, do not stop the connection.
 func (c *conn) reserveDelay(i int32) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -167,12 +178,14 @@ func (c *conn) delayCheckinLocked(i int32) {
 		c.finishLocked(i, &reply{flags: valid | done})
 		return
 	}
+
 	c.requests.setBytes(i, 0) // the write is done, but the request may stay for long
 	c.signalRoomLocked()
 	timer := time.AfterFunc(Lease(c.cfg.Store.View())/2, func() {
 		c.finish(i, &reply{flags: valid | done})
 		c.pc.Flush()
 	})
+
 	c.requests.all[i].stop = func() { // the caller holds the mutex
 		if timer.Stop() {
 			c.finishLocked(i, &reply{flags: valid | done})
@@ -180,7 +193,8 @@ func (c *conn) delayCheckinLocked(i int32) {
 	}
 }
 
-// answerCheckinsLocked sends the responses that are delayed, and ensures that no other outstanding CHECKIN is.
+// answerCheckinsLocked sends the responses that are delayed, and ensures that no other outstanding
+// CHECKIN is.
 func (c *conn) answerCheckinsLocked() {
 	for i := range c.requests.all {
 		if s := &c.requests.all[i]; s.delayed {

@@ -47,8 +47,10 @@ func TestSessions(t *testing.T) {
 		one("no rev", a(eset).path("/e/g").session("s"), "flags 3 MISSING_ARG (rev)"),
 		one("bad path", a(eset).path("e").rev(0).session("s"), "flags 3 BAD_PATH"),
 		one("bad session", a(eset).path("/e/g").rev(0).session("s/s"), "flags 3 BAD_PATH"),
-		one("a path whose link is too long", a(eset).path("/"+strings.Repeat("e", store.MaxPath-2)).rev(0).session("s"), "flags 3 BAD_PATH"),
-		one("too large", a(eset).path("/e/g").rev(0).session("s").value(strings.Repeat("x", proto.LargestValue)), "flags 3 OTHER (value too large)"),
+		one("a path whose link is too long",
+			a(eset).path("/"+strings.Repeat("e", store.MaxPath-2)).rev(0).session("s"), "flags 3 BAD_PATH"),
+		one("too large", a(eset).path("/e/g").rev(0).session("s").value(strings.Repeat("x", proto.LargestValue)),
+			"flags 3 OTHER (value too large)"),
 
 		one("SET keeps it ephemeral", a(write).path("/e/f").rev(-1).value("w"), "flags 3 rev 17"),
 		one("the link stays", a(get).path("/ctl/link/e/f"), `flags 3 rev 12 value "s"`),
@@ -82,6 +84,7 @@ func TestCheckinIsHeld(t *testing.T) {
 		_, rev := h.node.store.View().Get("/ctl/sess/s")
 		return rev == 3
 	})
+
 	c.send(a(self).tag(1))
 	c.expect("tag 1 flags 3 TAG_IN_USE")
 	c.expect("tag 1 flags 3")
@@ -89,12 +92,14 @@ func TestCheckinIsHeld(t *testing.T) {
 	assert.T(t, took >= lease/2, took)
 }
 
-// A CHECKIN whose response is held back can be cancelled, counts as a stream, and ends with its connection.
+// A CHECKIN whose response is held back can be cancelled, counts as a stream, and ends with its
+// connection.
 func TestHeldCheckinsEnd(t *testing.T) {
 	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, cfg.MaxStreams = 10, 2 })
 	h.node.write(t, set(t, "/ctl/lease", "1h"), set(t, "/ctl/sess/s", ""))
 	c := dial(t, h)
-	c.send(a(checkin).tag(1).path("s").rev(-1), a(checkin).tag(2).path("s").rev(-1), a(checkin).tag(3).path("s").rev(-1))
+	c.send(a(checkin).tag(1).path("s").rev(-1), a(checkin).tag(2).path("s").rev(-1),
+		a(checkin).tag(3).path("s").rev(-1))
 	c.expect("tag 3 flags 3 OTHER (too many streams)")
 	c.expectSlots(h, 2)
 	c.send(a(cancel).tag(4).otherTag(1))
@@ -105,6 +110,7 @@ func TestHeldCheckinsEnd(t *testing.T) {
 	c.send(a(checkin).tag(6).path("s").rev(-1))
 	c.expectSlots(h, 2)
 	var server *conn
+
 	for server = range h.conns() {
 	}
 	c.conn.Close()
@@ -115,8 +121,8 @@ func TestHeldCheckinsEnd(t *testing.T) {
 	})
 }
 
-// Clients cancel and repeat held requests, and disconnect, at random. Every request that is not cancelled is answered once,
-// and ended connections leave nothing behind.
+// Clients cancel and repeat held requests, and disconnect, at random. Every request that is not
+// cancelled is answered once, and ended connections leave nothing behind.
 func TestHeldCheckinsAtRandom(t *testing.T) {
 	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, cfg.MaxStreams = 64, 20 })
 	h.node.write(t, set(t, "/ctl/lease", "200ms"), set(t, "/ctl/sess/s", ""))
@@ -144,10 +150,12 @@ func TestHeldCheckinsAtRandom(t *testing.T) {
 						asked[tag] = true
 					}
 				}
+
 				if r.IntN(2) == 0 {
 					c.in.Close()
 					continue
 				}
+
 				for left := true; left; {
 					answered[c.recv().GetTag()]++
 					left = false
@@ -155,6 +163,7 @@ func TestHeldCheckinsAtRandom(t *testing.T) {
 						left = left || answered[tag] == 0
 					}
 				}
+
 				for tag, n := range answered {
 					if n != 1 {
 						t.Errorf("tag %d was answered %d times", tag, n)
@@ -189,7 +198,8 @@ func TestEsetRefusesAsSetDoes(t *testing.T) {
 	}
 }
 
-// As doc/proto.md says, a CHECKIN with a revision other than 0 renews the session, and a wrong number of steps is OTHER.
+// As doc/proto.md says, a CHECKIN with a revision other than 0 renews the session, and a wrong
+// number of steps is OTHER.
 func TestSaidInProto(t *testing.T) {
 	h := start(t, nil)
 	h.node.write(t, set(t, "/ctl/lease", "200ms"), set(t, "/ctl/sess/s", ""))
@@ -204,8 +214,8 @@ func TestSaidInProto(t *testing.T) {
 	}
 }
 
-// A held CHECKIN must not count towards the limit of unanswered writes. Otherwise the server would not read the connection
-// for half the session time, not even a CANCEL.
+// A held CHECKIN must not count towards the limit of unanswered writes. Otherwise the server would
+// not read the connection for half the session time, not even a CANCEL.
 func TestHeldCheckinWeighsNothing(t *testing.T) {
 	h := start(t, func(cfg *Config) { cfg.MaxWriting = 8 << 10 })
 	name := strings.Repeat("s", 4000)

@@ -11,10 +11,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file applies the rules of durable.Tracker to reads and watches. The tool that writes the node's journal is exempt: it has
-// to see a change before it can save it.
+// This file applies the rules of durable.Tracker to reads and watches. The tool that writes the
+// node's journal is exempt: it has to see a change before it can save it.
 
-// seesAll reports whether the client sees each change of files that match path, a path or a glob, as soon as it is applied.
+// seesAll reports whether the client sees each change of files that match path, a path or a glob,
+// as soon as it is applied.
 func (c *conn) seesAll(path string) bool {
 	return c.cfg.Durable.SeesAll(path) || c.savesTree.Load()
 }
@@ -32,8 +33,9 @@ func (c *conn) answerLocal(v store.View, rd *read) {
 	c.answerRead(v, rd)
 }
 
-// neededFor returns the revision that has to be durable before the client may see the answer to a read from v, or 0. REV always returns
-// the present revision: a client can read files below ctl.Dir at it, and other reads at it wait until it is durable.
+// neededFor returns the revision that has to be durable before the client may see the answer to a
+// read from v, or 0. REV always returns the present revision: a client can read files below ctl.Dir
+// at it, and other reads at it wait until it is durable.
 func (c *conn) neededFor(v store.View, rd *read) int64 {
 	if rd.verb == proto.Request_REV || c.savesTree.Load() {
 		return 0

@@ -11,18 +11,20 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Status returns the response to STATUS: the node's own status, with the figures of the store and the server. Config.Status must
-// not be nil. Its error is returned.
+// Status returns the response to STATUS: the node's own status, with the figures of the store and
+// the server. Config.Status must not be nil. Its error is returned.
 func (s *Server) Status(ctx context.Context) (*proto.Status, error) {
 	st, err := s.cfg.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	v := s.cfg.Store.View()
 	st.Rev, st.Applied, st.FirstKept = v.Rev(), v.Applied(), s.cfg.Store.FirstKept()
 	if n, rev := v.Stat(ctl.Sessions); rev == store.Dir {
 		st.Sessions = n
 	}
+
 	sizes := s.cfg.Store.Sizes()
 	st.Bytes, st.MaxBytes = sizes.Bytes, statusLimit(sizes.MaxBytes)
 	for _, q := range s.cfg.Store.Quotas() {
@@ -33,13 +35,18 @@ func (s *Server) Status(ctx context.Context) (*proto.Status, error) {
 	return st, nil
 }
 
-// leaseTime limits how long StatusAfterRead waits for a read lease. Members can be in different regions.
+// leaseTime limits how long StatusAfterRead waits for a read lease. Members can be in different
+// regions.
 const leaseTime = 300 * time.Millisecond
 
-// StatusAfterRead returns a node's status, and whether the node can get a read lease. A node has read leases only while clients read
-// there. So if it has none, StatusAfterRead reads first. Health checks use the status alone: they are frequent, and writes wait for
-// nodes with read leases.
-func StatusAfterRead(ctx context.Context, status func(context.Context) (*proto.Status, error), sync func(context.Context) error) (*proto.Status, error) {
+// StatusAfterRead returns a node's status, and whether the node can get a read lease. A node has
+// read leases only while clients read there. So if it has none, StatusAfterRead reads first. Health
+// checks use the status alone: they are frequent, and writes wait for nodes with read leases.
+func StatusAfterRead(
+	ctx context.Context,
+	status func(context.Context) (*proto.Status, error),
+	sync func(context.Context) error,
+) (*proto.Status, error) {
 	st, err := status(ctx)
 	if err != nil || st.LeaseMS != 0 || !st.Member || sync == nil {
 		return st, err

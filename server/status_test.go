@@ -26,8 +26,8 @@ func TestStatus(t *testing.T) {
 		MaxClients: DefaultMaxClients, MaxStreams: DefaultMaxStreams, Bytes: 645, MaxBytes: -1}, s)
 }
 
-// TestStatusAfterRead: a member without a read lease reads first, to find out whether it gets one. If no majority answers in time, the status
-// says that it has none.
+// TestStatusAfterRead: a member without a read lease reads first, to find out whether it gets one.
+// If no majority answers in time, the status says that it has none.
 func TestStatusAfterRead(t *testing.T) {
 	reads, lease := 0, int64(0)
 	status := func(context.Context) (*proto.Status, error) { return &proto.Status{Member: true, LeaseMS: lease}, nil }

@@ -5,8 +5,9 @@ import (
 	"io"
 )
 
-// startStream serves a request that may last without limit in a goroutine of its own. serve ends the request, or returns
-// an error for endStream. Its context ends with the connection, and when the request is cancelled.
+// startStream serves a request that may last without limit in a goroutine of its own. serve ends
+// the request, or returns an error for endStream. Its context ends with the connection, and when
+// the request is cancelled.
 func (c *conn) startStream(i int32, serve func(ctx context.Context) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -16,6 +17,7 @@ func (c *conn) startStream(i int32, serve func(ctx context.Context) error) error
 	if err := c.addStreamLocked(i); err != nil {
 		return err
 	}
+
 	ctx, stop := context.WithCancel(c.ctx)
 	c.requests.all[i].stop = stop
 	c.running.Go(func() {
@@ -27,9 +29,9 @@ func (c *conn) startStream(i int32, serve func(ctx context.Context) error) error
 	return nil
 }
 
-// addStreamLocked counts a request among the streams, until it ends or removeStreamLocked is called. It returns an error if
-// there may be no more streams on this connection, or on this node. Connections that pass the node's limit at the same time
-// may exceed it by one stream each.
+// addStreamLocked counts a request among the streams, until it ends or removeStreamLocked is
+// called. It returns an error if there may be no more streams on this connection, or on this node.
+// Connections that pass the node's limit at the same time may exceed it by one stream each.
 func (c *conn) addStreamLocked(i int32) error {
 	switch {
 	case c.streams >= c.cfg.MaxStreams:
@@ -51,7 +53,8 @@ func (c *conn) removeStreamLocked(i int32) {
 	}
 }
 
-// endStream ends a stream with err, or as complete if that is io.EOF. A cancelled stream gets no response.
+// endStream ends a stream with err, or as complete if that is io.EOF. A cancelled stream gets no
+// response.
 func (c *conn) endStream(ctx context.Context, i int32, err error) {
 	switch {
 	case ctx.Err() != nil || err == context.Canceled:

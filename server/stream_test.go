@@ -20,6 +20,7 @@ func TestWait(t *testing.T) {
 		one("no rev", a(wait).path("/a"), "flags 3 MISSING_ARG (rev)"),
 		one("bad glob", a(wait).path("/a(").rev(1), "flags 3 BAD_PATH"),
 	})
+
 	c := dial(t, h)
 	c.send(a(wait).tag(1).path("/a").rev(6), a(wait).tag(2).path("/w").rev(9))
 	c.expectQuiet()               // its NOP is 8
@@ -33,7 +34,8 @@ func TestWatch(t *testing.T) {
 	h := startFilled(t) // at 7
 	c := dial(t, h)
 	c.send(a(watch).tag(1).path("/d/**").rev(2))
-	c.expect(`tag 1 flags 5 rev 2 path /d/x value "xx"`, `tag 1 flags 5 rev 3 path /d/y value ""`, `tag 1 flags 5 rev 6 path /d/sub/deep value "!"`)
+	c.expect(`tag 1 flags 5 rev 2 path /d/x value "xx"`,
+		`tag 1 flags 5 rev 3 path /d/y value ""`, `tag 1 flags 5 rev 6 path /d/sub/deep value "!"`)
 	h.node.write(t, del(t, "/d/x"), set(t, "/other", "v"), set(t, "/d/z", "v"))
 	c.expect("tag 1 flags 9 rev 8 path /d/x", `tag 1 flags 5 rev 10 path /d/z value "v"`)
 }
@@ -104,7 +106,8 @@ func TestHistoryEnds(t *testing.T) {
 func TestReadsOfTheFutureWait(t *testing.T) {
 	h := startFilled(t) // at 7
 	c := dial(t, h)
-	c.send(a(get).tag(1).path("/a").rev(8), a(getdir).tag(2).path("/").rev(9).limit(1), a(stat).tag(3).path("/n").rev(8).local())
+	c.send(a(get).tag(1).path("/a").rev(8), a(getdir).tag(2).path("/").rev(9).limit(1),
+		a(stat).tag(3).path("/n").rev(8).local())
 	c.send(a(get).tag(4).path("/a"))
 	c.expect(`tag 4 flags 3 rev 5 value "three"`)
 	h.node.write(t, set(t, "/n", "four"))
@@ -116,8 +119,8 @@ func TestReadsOfTheFutureWait(t *testing.T) {
 	c.expect("tag 2 flags 1 path d", "tag 2 flags 2")
 }
 
-// TestSlowWatcherFallsBehindTheHistory: a watch takes no memory while its client does not read. When the client reads again,
-// it gets an error if it has missed changes.
+// TestSlowWatcherFallsBehindTheHistory: a watch takes no memory while its client does not read.
+// When the client reads again, it gets an error if it has missed changes.
 func TestSlowWatcherFallsBehindTheHistory(t *testing.T) {
 	h := &testServer{node: newTestNode(t, store.Config{History: 10}), log: new(logLines)}
 	h.listen(t, nil)
@@ -127,6 +130,7 @@ func TestSlowWatcherFallsBehindTheHistory(t *testing.T) {
 	h.node.write(t, set(t, "/a", "first"))
 	c.expect(`tag 1 flags 5 rev 2 path /a value "first"`)
 	value := strings.Repeat("x", 50_000)
+
 	for range 2000 { // 100 MB, far more than the network and the output buffer
 		h.node.write(t, set(t, "/a", value))
 	}
@@ -134,6 +138,7 @@ func TestSlowWatcherFallsBehindTheHistory(t *testing.T) {
 	for ; last.ErrCode == nil; last = c.recv() {
 		changes++
 	}
+
 	if show(last) != "tag 1 flags 3 TOO_LATE" || changes > 1500 {
 		t.Errorf("after %d changes: %s", changes, show(last))
 	}
@@ -148,10 +153,12 @@ func TestMoreWatchersThanOne(t *testing.T) {
 	for tag := range int32(watchers) {
 		c.send(a(watch).tag(tag).path("/**"))
 	}
+
 	c.expectQuiet() // 1 is a NOP
 	for i := range changes {
 		h.node.write(t, set(t, fmt.Sprintf("/%d", i), ""))
 	}
+
 	var next [watchers]int64
 	for range watchers * changes {
 		r := c.recv()
@@ -204,7 +211,8 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// TestRevisionsOfErrors: the response says what the oldest revision is, or by which state a write was refused.
+// TestRevisionsOfErrors: the response says what the oldest revision is, or by which state a write
+// was refused.
 func TestRevisionsOfErrors(t *testing.T) {
 	h := startFilled(t) // at 7
 	c := dial(t, h)

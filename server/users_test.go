@@ -21,15 +21,21 @@ import (
 )
 
 // filesInCtl belong to other files, and have their rights, or are hidden.
-var filesInCtl = []string{ctl.Quotas + "/d1", ctl.Links + "/d1/f1", ctl.Links + "/f2", ctl.Unhealthy + "/d2/f1", ctl.Links + ctl.Unhealthy + "/d2/f1"}
+var filesInCtl = []string{
+	ctl.Quotas + "/d1",
+	ctl.Links + "/d1/f1",
+	ctl.Links + "/f2",
+	ctl.Unhealthy + "/d2/f1",
+	ctl.Links + ctl.Unhealthy + "/d2/f1",
+}
 
 // modelFiles returns all files that the model tests change.
 func modelFiles() []string {
 	return slices.Concat(rightstest.Files(), filesInCtl, []string{ctl.Name, ctl.NodeFile("A", ctl.Addr), ctl.Err})
 }
 
-// twins are a server with a user, and one without users and without the files that the user may not read. The user must not be
-// able to tell them apart: see package rightstest.
+// twins are a server with a user, and one without users and without the files that the user may not
+// read. The user must not be able to tell them apart: see package rightstest.
 type twins struct {
 	t     *testing.T
 	rules rightstest.Rules
@@ -70,12 +76,15 @@ func txnOf(t *testing.T, steps []store.Step) []byte {
 // setRules changes the rules of the user, and starts another server without hidden files.
 func (w *twins) setRules(rules rightstest.Rules) {
 	secret := w.secret()
-	w.commit([]store.Step{{Kind: store.Set, Path: rights.FilePath("u"), Rev: store.Clobber, Value: []byte(secret + "\n" + string(rules))}})
+	w.commit([]store.Step{
+		{Kind: store.Set, Path: rights.FilePath("u"), Rev: store.Clobber, Value: []byte(secret + "\n" + string(rules))},
+	})
 	w.rules = rules
 	w.own = start(w.t, nil)
 	for _, steps := range w.log {
 		w.own.node.write(w.t, txnOf(w.t, rules.Visible(steps)))
 	}
+
 	w.open = dial(w.t, w.own)
 	if w.user == nil {
 		w.user = dial(w.t, w.all)
@@ -95,7 +104,8 @@ func (w *twins) secret() string {
 	return s.String()
 }
 
-// compare sends a request to both servers, and compares all answers. about is the path or glob of the request.
+// compare sends a request to both servers, and compares all answers. about is the path or glob of
+// the request.
 func (w *twins) compare(q *ask, about string) (denied bool) {
 	w.t.Helper()
 	got, want := w.user.answers(q), w.open.answers(q)
@@ -176,10 +186,16 @@ func TestUserCannotTellWhatIsHidden(t *testing.T) {
 // randomRead returns a request, and its path or glob.
 func randomRead(r *rand.Rand, last int64) (q *ask, about string) {
 	verb := []proto.Request_Verb{get, stat, getdir, walk, wait, watch}[r.IntN(6)]
-	paths := slices.Concat(rightstest.Paths(), modelFiles(), []string{ctl.Links, ctl.Links + "/d1", ctl.Unhealthy, ctl.Quotas})
+	paths := slices.Concat(rightstest.Paths(), modelFiles(), []string{
+		ctl.Links,
+		ctl.Links + "/d1",
+		ctl.Unhealthy,
+		ctl.Quotas,
+	})
 	if verb == walk || verb == watch || verb == wait {
 		paths = append(rightstest.Globs(), "/ctl/link/**", "/ctl/user/*", "/d2/?1/*", "/none/*")
 	}
+
 	about = paths[r.IntN(len(paths))]
 	q = a(verb).path(about)
 	switch {
@@ -190,6 +206,7 @@ func randomRead(r *rand.Rand, last int64) (q *ask, about string) {
 			askForPage(q)
 		}
 	}
+
 	switch r.IntN(3) {
 	case 0:
 		q.local()
@@ -211,8 +228,8 @@ func askForPage(q *ask) {
 	}
 }
 
-// TestUserWritesWhatRulesAllow sends random requests of all verbs that write. Those that the rules forbid change nothing. All others
-// have the same answers as without users.
+// TestUserWritesWhatRulesAllow sends random requests of all verbs that write. Those that the rules
+// forbid change nothing. All others have the same answers as without users.
 func TestUserWritesWhatRulesAllow(t *testing.T) {
 	denied, answered := 0, 0
 	modeltest.Run(t, 8, func(t *testing.T, seed uint64) {
@@ -234,6 +251,7 @@ func TestUserWritesWhatRulesAllow(t *testing.T) {
 			want := w.open.answers(q)
 			assert.T(t, got == want, got, want, proto.Text(&q.m), w.rules)
 		}
+
 		for _, path := range modelFiles() {
 			if w.rules.MayRead(path) {
 				w.compare(a(get).path(path), path)
@@ -268,10 +286,21 @@ func randomWrite(r *rand.Rand) (q *ask, steps []store.Step) {
 	case 4:
 		return a(write).path(path).rev(rev).value("w"), []store.Step{{Kind: store.Set, Path: path}}
 	}
+
 	q = a(txn)
 	for _, s := range rightstest.RandomSteps(r) {
-		kind := []proto.Step_Kind{proto.Step_CHECK, proto.Step_SET, proto.Step_DEL, proto.Step_SET_PERSISTENT}[r.IntN(4)]
-		s.Kind = []store.StepKind{proto.Step_CHECK: store.Check, proto.Step_SET: store.Set, proto.Step_DEL: store.Del, proto.Step_SET_PERSISTENT: store.Set}[kind]
+		kind := []proto.Step_Kind{
+			proto.Step_CHECK,
+			proto.Step_SET,
+			proto.Step_DEL,
+			proto.Step_SET_PERSISTENT,
+		}[r.IntN(4)]
+		s.Kind = []store.StepKind{
+			proto.Step_CHECK:          store.Check,
+			proto.Step_SET:            store.Set,
+			proto.Step_DEL:            store.Del,
+			proto.Step_SET_PERSISTENT: store.Set,
+		}[kind]
 		if s.Kind != store.Set {
 			s.Value = nil
 		}
@@ -281,7 +310,8 @@ func randomWrite(r *rand.Rand) (q *ask, steps []store.Step) {
 	return q, steps
 }
 
-// TestWatchesWhileRulesChange changes the rules while a watch sends transactions. The client receives each change that it may see once.
+// TestWatchesWhileRulesChange changes the rules while a watch sends transactions. The client
+// receives each change that it may see once.
 func TestWatchesWhileRulesChange(t *testing.T) {
 	modeltest.Run(t, 4, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 9))
@@ -290,17 +320,23 @@ func TestWatchesWhileRulesChange(t *testing.T) {
 		for range 3000 {
 			w.commit(rightstest.RandomSteps(r))
 		}
+
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
 			file := rights.FilePath("u")
 			for range 300 {
 				rules := []string{"read /**", "read /d1/**", "read /**\nnone /d1/**", "read /*/f1"}[r.IntN(4)]
-				w.commit([]store.Step{{Kind: store.Set, Path: file, Rev: store.Clobber, Value: []byte(w.secret() + "\n" + rules)}})
+				w.commit([]store.Step{
+					{Kind: store.Set, Path: file, Rev: store.Clobber, Value: []byte(w.secret() + "\n" + rules)},
+				})
 			}
-			w.commit([]store.Step{{Kind: store.Set, Path: file, Rev: store.Clobber, Value: []byte(w.secret() + "\nread /**")}})
+			w.commit([]store.Step{
+				{Kind: store.Set, Path: file, Rev: store.Clobber, Value: []byte(w.secret() + "\nread /**")},
+			})
 			w.commit([]store.Step{{Kind: store.Set, Path: "/last", Rev: store.Clobber}})
 		}()
+
 		w.user.send(a(watch).path("/**").rev(1).tag(7))
 		var seen []store.Event
 		for len(seen) == 0 || seen[len(seen)-1].Path != "/last" {
@@ -308,6 +344,7 @@ func TestWatchesWhileRulesChange(t *testing.T) {
 			assert.T(t, got.ErrCode == nil, show(got))
 			seen = append(seen, store.Event{Path: got.GetPath(), Seqn: got.GetRev(), More: got.GetFlags()&more != 0})
 		}
+
 		<-ended
 		if err := rightstest.CheckWatch(w.all.node.store, "u", "/**", seen); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -315,8 +352,8 @@ func TestWatchesWhileRulesChange(t *testing.T) {
 	})
 }
 
-// The state of a node says nothing about hidden files to a user: no sizes, sessions and use, and only the quotas of directories that it may
-// read as a whole.
+// The state of a node says nothing about hidden files to a user: no sizes, sessions and use, and
+// only the quotas of directories that it may read as a whole.
 func TestStatusOfUser(t *testing.T) {
 	w := &twins{t: t, all: &testServer{node: newTestNode(t, store.Config{}), log: new(logLines)}}
 	secrets, err := access.New("rw", "ro")
@@ -325,18 +362,33 @@ func TestStatusOfUser(t *testing.T) {
 	w.all.listen(t, func(cfg *Config) {
 		cfg.Secrets, cfg.Users = secrets, w.all.node.users
 		cfg.Status = func(context.Context) (*proto.Status, error) {
-			return &proto.Status{ID: "me", Waiting: 1, Proposed: 2, Quotas: []proto.QuotaStatus{{Dir: "/d1", Bytes: 3}, {Dir: "/d2", Bytes: 4}}}, nil
+			return &proto.Status{
+				ID:       "me",
+				Waiting:  1,
+				Proposed: 2,
+				Quotas:   []proto.QuotaStatus{{Dir: "/d1", Bytes: 3}, {Dir: "/d2", Bytes: 4}},
+			}, nil
 		}
 	})
+
 	w.setRules("read /d1/**\nread /d2/f1")
 	ask := func() (st proto.Status) {
 		w.user.send(a(proto.Request_STATUS))
 		assert.Equal(t, nil, json.Unmarshal(w.user.recv().Value, &st))
 		return st
 	}
+
 	last := w.all.node.store.View().Applied()
-	assert.Equal(t, proto.Status{ID: "me", Rev: last, Applied: last, FirstKept: 1, MaxClients: DefaultMaxClients, MaxStreams: DefaultMaxStreams,
-		Quotas: []proto.QuotaStatus{{Dir: "/d1", Bytes: 3}}}, ask())
+	assert.Equal(t,
+		proto.Status{
+			ID:         "me",
+			Rev:        last,
+			Applied:    last,
+			FirstKept:  1,
+			MaxClients: DefaultMaxClients,
+			MaxStreams: DefaultMaxStreams,
+			Quotas:     []proto.QuotaStatus{{Dir: "/d1", Bytes: 3}},
+		}, ask())
 	w.setRules("read /**")
 	st := ask()
 	assert.T(t, st.Bytes > 0 && st.Clients == 1 && st.Waiting == 1 && len(st.Quotas) == 2, st)

@@ -12,8 +12,8 @@ type verb struct {
 	serve handler // nil: the verb is refused as unknown
 }
 
-// handler serves the current request, which has index i. It answers the request, or ensures that it will be answered. If
-// it returns an error, the caller answers with that.
+// handler serves the current request, which has index i. It answers the request, or ensures that it
+// will be answered. If it returns an error, the caller answers with that.
 type handler func(c *conn, i int32) error
 
 // handlers returns the methods that serve the verbs. PEER has none: see identify.
@@ -41,11 +41,12 @@ func handlers() map[proto.Request_Verb]handler {
 	}
 }
 
-// verbTable has the verbs by their numbers. Its last entry stands for all numbers that are too high.
+// verbTable has the verbs by their numbers. Its last entry stands for all numbers that are too
+// high.
 type verbTable [verbs.Limit + 1]verb
 
-// newVerbTable joins the table of verbs with the handlers. A verb without a row in the table is refused, even if it has a
-// handler.
+// newVerbTable joins the table of verbs with the handlers. A verb without a row in the table is
+// refused, even if it has a handler.
 func newVerbTable(table *verbs.Table, handlers map[proto.Request_Verb]handler) *verbTable {
 	t := new(verbTable)
 	for number := range t {
@@ -72,8 +73,8 @@ func (c *conn) serveRequest() {
 	}
 }
 
-// serveVerb checks that the client may use the verb before it looks at anything else in the request. An error is the
-// answer.
+// serveVerb checks that the client may use the verb before it looks at anything else in the
+// request. An error is the answer.
 func (c *conn) serveVerb(i int32) error {
 	if !c.call.All(proto.HasVerb) {
 		return errUnknownVerb
@@ -85,13 +86,15 @@ func (c *conn) serveVerb(i int32) error {
 	if v.serve == nil {
 		return errUnknownVerb
 	}
+
 	if err := c.checkOpen(); err != nil {
 		return err
 	}
 	return v.serve(c, i)
 }
 
-// allows reports whether the client may use verbs of a level. The rights of a user change while its connection is open.
+// allows reports whether the client may use verbs of a level. The rights of a user change while its
+// connection is open.
 func (c *conn) allows(needs access.Level) bool {
 	if c.who.Name() != "" {
 		return access.LevelOf(c.who.User()) >= needs
@@ -104,7 +107,8 @@ func (c *conn) serveSelf(i int32) error {
 	return nil
 }
 
-// serveAccess sets what the following requests may do, by the secret. A wrong secret changes nothing.
+// serveAccess sets what the following requests may do, by the secret. A wrong secret changes
+// nothing.
 func (c *conn) serveAccess(i int32) error {
 	who, ok := c.cfg.Secrets.Identify(c.cfg.Users, c.call.Value)
 	if !ok {
@@ -121,8 +125,9 @@ func (c *conn) serveAccess(i int32) error {
 	return nil
 }
 
-// serveCancel ends the stream and the responses of another request. That request stays outstanding until it has been served, so
-// clients cannot exceed the limits by cancelling. A write cannot be undone.
+// serveCancel ends the stream and the responses of another request. That request stays outstanding
+// until it has been served, so clients cannot exceed the limits by cancelling. A write cannot be
+// undone.
 func (c *conn) serveCancel(i int32) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -134,6 +139,7 @@ func (c *conn) serveCancel(i int32) error {
 		c.finishLocked(i, failed(otherError("unknown tag")))
 		return nil
 	}
+
 	c.requests.silence(target)
 	if stop := c.requests.all[target].stop; stop != nil {
 		stop()

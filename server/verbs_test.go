@@ -86,7 +86,8 @@ func TestReads(t *testing.T) {
 		one("GET bad path, local", a(get).path("a").local(), "flags 3 BAD_PATH"),
 		one("GET rev 0", a(get).path("/a").rev(0), "flags 3 TOO_LATE"),
 		one("GET rev -1", a(get).path("/a").rev(-1), "flags 3 TOO_LATE"),
-		one("GET ignores the rest", a(get).path("/a").offset(9).limit(9).otherTag(9).value("v"), `flags 3 rev 5 value "three"`),
+		one("GET ignores the rest", a(get).path("/a").offset(9).limit(9).otherTag(9).value("v"),
+			`flags 3 rev 5 value "three"`),
 
 		one("STAT file", a(stat).path("/a"), "flags 3 rev 5 len 5"),
 		one("STAT empty file", a(stat).path("/d/y"), "flags 3 rev 3 len 0"),
@@ -105,7 +106,8 @@ func TestReads(t *testing.T) {
 	})
 }
 
-// A verb is refused without a row in the table of verbs. The row decides on the access, and on the revision in the response.
+// A verb is refused without a row in the table of verbs. The row decides on the access, and on the
+// revision in the response.
 func TestNewVerb(t *testing.T) {
 	const newVerb = verbs.Unassigned
 	served, answers := handlers(), handlers()
@@ -119,9 +121,14 @@ func TestNewVerb(t *testing.T) {
 	}{
 		{newVerbTable(verbs.Protocol(), served), denied, "flags 3 UNKNOWN_VERB"},
 		{newVerbTable(verbs.Protocol().With(newVerb, row), served), denied, "flags 3 rev 1"},
-		{newVerbTable(verbs.Protocol().With(newVerb, verbs.Info{Does: verbs.Writes}), served), denied, "flags 3"}, // the node decides, too
+		// the node decides, too
+		{newVerbTable(verbs.Protocol().With(newVerb, verbs.Info{Does: verbs.Writes}), served), denied, "flags 3"},
 		{newVerbTable(verbs.Protocol().With(newVerb, row), answers), denied, `flags 3 rev 0 value "0123456789abcdef"`},
-		{newVerbTable(verbs.Protocol().With(newVerb, verbs.Info{Does: verbs.Manages}), answers), `flags 3 value "0123456789abcdef"`, `flags 3 value "0123456789abcdef"`},
+		{
+			newVerbTable(verbs.Protocol().With(newVerb, verbs.Info{Does: verbs.Manages}), answers),
+			`flags 3 value "0123456789abcdef"`,
+			`flags 3 value "0123456789abcdef"`,
+		},
 	} {
 		h := &testServer{node: newTestNode(t, store.Config{}), verbs: c.verbs, log: new(logLines)}
 		h.listen(t, func(cfg *Config) { cfg.Secrets = secrets })
@@ -144,6 +151,7 @@ func TestTheManualsExample(t *testing.T) {
 	if _, err := io.ReadFull(c.conn, got); err != nil || string(got) != want {
 		t.Errorf("%x, %v", got, err)
 	}
+
 	h.node.write(t, set(t, "/x", ""), set(t, "/a", "")) // 5
 	c.raw([]byte("\x00\x00\x00\x1e" + "\x08\x01" + "\x10\x21" +
 		"\x92\x01\x08" + "\x08\x01" + "\x12\x02/a" + "\x20\x05" +
@@ -168,7 +176,8 @@ func TestListings(t *testing.T) {
 		one("GETDIR 2011", a(getdir).path("/"), "flags 1 path a", "flags 1 path d", "flags 1 path d-b", "flags 2"),
 		one("GETDIR 2011 at a revision", a(getdir).path("/").rev(3), "flags 1 path a", "flags 1 path d", "flags 2"),
 		one("GETDIR 2011 limit", a(getdir).path("/").limit(2), "flags 1 path a", "flags 1 path d", "flags 2"),
-		one("GETDIR 2011 limit 0", a(getdir).path("/d").limit(0), "flags 1 path sub", "flags 1 path x", "flags 1 path y", "flags 2"),
+		one("GETDIR 2011 limit 0", a(getdir).path("/d").limit(0), "flags 1 path sub", "flags 1 path x",
+			"flags 1 path y", "flags 2"),
 		one("GETDIR 2011 limit -1", a(getdir).path("/d").offset(2).limit(-1), "flags 1 path y", "flags 2"),
 		one("GETDIR 2011 offset, limit", a(getdir).path("/d").offset(1).limit(1), "flags 1 path x", "flags 2"),
 		one("GETDIR 2011 past the end", a(getdir).path("/d").offset(9).limit(1), "flags 2"),
@@ -194,34 +203,44 @@ func TestWalks(t *testing.T) {
 		one("WALK 2012 rev 0", a(walk).path("/**").offset(0).rev(0), "flags 3 TOO_LATE"),
 
 		one("WALK 2011", a(walk).path("/**"),
-			`flags 5 rev 5 path /a value "three"`, `flags 5 rev 6 path /d/sub/deep value "!"`, `flags 5 rev 2 path /d/x value "xx"`,
+			`flags 5 rev 5 path /a value "three"`,
+			`flags 5 rev 6 path /d/sub/deep value "!"`, `flags 5 rev 2 path /d/x value "xx"`,
 			`flags 5 rev 3 path /d/y value ""`, `flags 5 rev 4 path /d-b value "z"`, "flags 2"),
-		one("WALK 2011 offset, limit", a(walk).path("/**").offset(2).limit(1), `flags 5 rev 2 path /d/x value "xx"`, "flags 2"),
+		one("WALK 2011 offset, limit", a(walk).path("/**").offset(2).limit(1), `flags 5 rev 2 path /d/x value "xx"`,
+			"flags 2"),
 		one("WALK 2011 limit", a(walk).path("/*").limit(1), `flags 5 rev 5 path /a value "three"`, "flags 2"),
-		one("WALK 2011 at a revision", a(walk).path("/**").rev(1).limit(0), `flags 5 rev 1 path /a value "one"`, "flags 2"),
+		one("WALK 2011 at a revision", a(walk).path("/**").rev(1).limit(0), `flags 5 rev 1 path /a value "one"`,
+			"flags 2"),
 		one("WALK 2011 nothing", a(walk).path("/q*"), "flags 2"),
 		one("WALK 2011 no path", a(walk), "flags 3 BAD_PATH"),
 		one("WALK 2011 rev 0", a(walk).path("/**").rev(0), "flags 3 TOO_LATE"),
 	})
 }
 
-// TestPages reads the tree of startFilled in pages. In the order of a walk, its files are /a, /d/sub/deep, /d/x, /d/y and /d-b.
+// TestPages reads the tree of startFilled in pages. In the order of a walk, its files are /a,
+// /d/sub/deep, /d/x, /d/y and /d-b.
 func TestPages(t *testing.T) {
 	const count, files, values = proto.Page_COUNT, proto.Page_FILES, proto.Page_VALUES
 	check(t, startFilled(t), []row{
 		one("everything", a(walk).path("/d/*").page("", "", "", count, files, values),
-			"flags 1 rev 7 len 2", `flags 5 rev 2 path /d/x value "xx"`, `flags 5 rev 3 path /d/y value ""`, "flags 3 rev 7"),
+			"flags 1 rev 7 len 2", `flags 5 rev 2 path /d/x value "xx"`,
+			`flags 5 rev 3 path /d/y value ""`, "flags 3 rev 7"),
 		one("limit", a(walk).path("/**").limit(1).page("", "", "", count, files, values),
 			"flags 1 rev 7 len 5", `flags 5 rev 5 path /a value "three"`, "flags 19 rev 7"),
 		one("after a path", a(walk).path("/**").limit(2).page("", "", "/d/sub/deep", count, files),
 			"flags 1 rev 7 len 5", "flags 5 rev 2 path /d/x len 2", "flags 5 rev 3 path /d/y len 0", "flags 19 rev 7"),
-		one("after a path that is no file", a(walk).path("/**").page("", "", "/d/z", files), "flags 1 rev 7", "flags 5 rev 4 path /d-b len 1", "flags 3 rev 7"),
+		one("after a path that is no file",
+			a(walk).path("/**").page("", "", "/d/z", files), "flags 1 rev 7", "flags 5 rev 4 path /d-b len 1",
+			"flags 3 rev 7"),
 		one("range of names", a(walk).path("/**").page("b", "d-", "", files), "flags 1 rev 7",
-			"flags 5 rev 6 path /d/sub/deep len 1", "flags 5 rev 2 path /d/x len 2", "flags 5 rev 3 path /d/y len 0", "flags 3 rev 7"),
+			"flags 5 rev 6 path /d/sub/deep len 1",
+			"flags 5 rev 2 path /d/x len 2", "flags 5 rev 3 path /d/y len 0", "flags 3 rev 7"),
 		one("only the count", a(walk).path("/d/**").limit(1).page("t", "", "/d/x", count), "flags 3 rev 7 len 2"),
 		one("at a revision", a(walk).path("/d/*").rev(2).page("", "", "", count), "flags 3 rev 2 len 1"),
-		one("one file", a(walk).path("/a").page("", "", "", count, files), "flags 1 rev 7 len 1", "flags 5 rev 5 path /a len 5", "flags 3 rev 7"),
-		one("no such directory", a(walk).path("/q/*").page("", "", "", count, files), "flags 1 rev 7 len 0", "flags 3 rev 7"),
+		one("one file", a(walk).path("/a").page("", "", "", count, files), "flags 1 rev 7 len 1",
+			"flags 5 rev 5 path /a len 5", "flags 3 rev 7"),
+		one("no such directory", a(walk).path("/q/*").page("", "", "", count, files), "flags 1 rev 7 len 0",
+			"flags 3 rev 7"),
 		one("too late", a(walk).path("/**").rev(0).page("", "", "", files), "flags 3 TOO_LATE"),
 		one("a bad name", a(walk).path("/**").page("a/b", "", "", files), `flags 3 BAD_PATH`),
 		one("GET", a(get).path("/a").full(), `flags 3 rev 5 value "three" at 7`),

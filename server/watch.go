@@ -15,7 +15,8 @@ import (
 // eventsAtOnce is how many changes a watch takes from the store at a time.
 const eventsAtOnce = 256
 
-// serveWatch begins the watch before it returns, so the watch sees the writes that follow on the connection.
+// serveWatch begins the watch before it returns, so the watch sees the writes that follow on the
+// connection.
 func (c *conn) serveWatch(i int32) error {
 	from := c.call.Rev
 	if c.call.All(proto.HasUntil) {
@@ -52,7 +53,8 @@ type watchStream struct {
 }
 
 // startWatch serves a stream from a watch of the request's glob. A watch that ends at a revision
-// begins when the store has applied that. So once it is quiet, it has returned all changes up to it.
+// begins when the store has applied that. So once it is quiet, it has returned all changes up to
+// it.
 func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.Context) error) error {
 	g, err := store.CompileGlob(string(c.call.Path))
 	if err != nil {
@@ -105,7 +107,8 @@ func (w *watchStream) open(g store.Glob, from int64, who *rights.Login, previous
 	return nil
 }
 
-// sendEvents answers a WATCH with every change, in order, until the watch ends, is cancelled, or falls behind the history.
+// sendEvents answers a WATCH with every change, in order, until the watch ends, is cancelled, or
+// falls behind the history.
 func (w *watchStream) sendEvents(ctx context.Context) error {
 	defer w.Flush()
 	for {
@@ -148,7 +151,8 @@ func (w *watchStream) Flush() error {
 	return nil
 }
 
-// Idle implements sight.Receiver. A stream with an end never sleeps: all its changes are in the history.
+// Idle implements sight.Receiver. A stream with an end never sleeps: all its changes are in the
+// history.
 func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 	switch {
 	case !w.ends:
@@ -165,7 +169,13 @@ func eventReply(e *store.Event) reply {
 		return reply{flags: isDel, path: e.Path, rev: e.Seqn, origin: e.Fields, previous: e.Previous}
 	}
 	return reply{
-		flags: isSet, path: e.Path, value: fileValue(e.Value), rev: e.Seqn, origin: e.Fields, since: since{e.Created, e.Writes}, previous: e.Previous,
+		flags:    isSet,
+		path:     e.Path,
+		value:    fileValue(e.Value),
+		rev:      e.Seqn,
+		origin:   e.Fields,
+		since:    since{e.Created, e.Writes},
+		previous: e.Previous,
 	}
 }
 
@@ -179,9 +189,10 @@ func watchReply(e *store.Event) reply {
 	return r
 }
 
-// serveProgress answers with a revision up to which this connection's watches have sent all changes, and with the tags of
-// the watches for which that is not known at the moment. So a client whose watch has been quiet for long can continue at
-// another node, whose history may begin later than the last change.
+// serveProgress answers with a revision up to which this connection's watches have sent all
+// changes, and with the tags of the watches for which that is not known at the moment. So a client
+// whose watch has been quiet for long can continue at another node, whose history may begin later
+// than the last change.
 func (c *conn) serveProgress(i int32) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -24,7 +24,14 @@ func (c *conn) serveSet(i int32) error {
 	if len(c.call.Value) > c.cfg.MaxValue {
 		return store.ErrValueTooLarge
 	}
-	m, err := store.EncodeStep(&store.Step{Kind: store.Set, Path: borrowString(c.call.Path), Value: c.call.Value, Rev: c.call.Rev, Fields: c.changeFields()})
+
+	m, err := store.EncodeStep(&store.Step{
+		Kind:   store.Set,
+		Path:   borrowString(c.call.Path),
+		Value:  c.call.Value,
+		Rev:    c.call.Rev,
+		Fields: c.changeFields(),
+	})
 	return c.propose(i, m, err)
 }
 
@@ -32,11 +39,17 @@ func (c *conn) serveDel(i int32) error {
 	if err := c.checkPathAndRev(); err != nil {
 		return err
 	}
-	m, err := store.EncodeStep(&store.Step{Kind: store.Del, Path: borrowString(c.call.Path), Rev: c.call.Rev, Fields: c.changeFields()})
+	m, err := store.EncodeStep(&store.Step{
+		Kind:   store.Del,
+		Path:   borrowString(c.call.Path),
+		Rev:    c.call.Rev,
+		Fields: c.changeFields(),
+	})
 	return c.propose(i, m, err)
 }
 
-// changeFields returns the fields for the changes of the current request, or nil while the tree cannot have any.
+// changeFields returns the fields for the changes of the current request, or nil while the tree
+// cannot have any.
 func (c *conn) changeFields() []byte {
 	if c.cfg.Store.View().Format() == 0 {
 		return nil
@@ -76,6 +89,7 @@ func (c *conn) serveTxn(i int32) error {
 		}
 		steps = append(steps, st)
 	}
+
 	if len(steps) == 1 && isPlainChange(&steps[0]) {
 		m, err := store.EncodeStep(&steps[0])
 		return c.propose(i, m, numberStep(err))
@@ -84,15 +98,24 @@ func (c *conn) serveTxn(i int32) error {
 	return c.propose(i, m, err)
 }
 
-// isPlainChange reports whether a step alone can be proposed as a single change, which costs all nodes less than a transaction. The errors
-// about values below ctl.Dir have the number of a step only in a transaction.
+// isPlainChange reports whether a step alone can be proposed as a single change, which costs all
+// nodes less than a transaction. The errors about values below ctl.Dir have the number of a step
+// only in a transaction.
 func isPlainChange(s *store.Step) bool {
 	return (s.Kind == store.Set || s.Kind == store.Del && len(s.Value) == 0) && !ctl.Contains(s.Path)
 }
 
-// numberStep returns the error of a single change as that of the first step, if a transaction would return it so.
+// numberStep returns the error of a single change as that of the first step, if a transaction would
+// return it so.
 func numberStep(err error) error {
-	for _, about := range []error{store.ErrRevMismatch, store.ErrIsDir, store.ErrNotDir, store.ErrBadPath, store.ErrBadStep, rights.ErrDenied} {
+	for _, about := range []error{
+		store.ErrRevMismatch,
+		store.ErrIsDir,
+		store.ErrNotDir,
+		store.ErrBadPath,
+		store.ErrBadStep,
+		rights.ErrDenied,
+	} {
 		if errors.Is(err, about) && !errors.As(err, new(*store.StepError)) {
 			return &store.StepError{Err: err}
 		}
@@ -111,6 +134,7 @@ func newStep(s *proto.CallStep) (store.Step, error) {
 	case s.Has&proto.StepHasRev == 0 && s.Of != proto.Step_VALUE:
 		return st, missingArg("rev")
 	}
+
 	if s.Kind == proto.Step_SET_PERSISTENT {
 		st.Kind, st.Persistent = store.Set, true
 		return st, nil
@@ -118,6 +142,7 @@ func newStep(s *proto.CallStep) (store.Step, error) {
 	if s.Kind < proto.Step_CHECK || s.Kind > proto.Step_DEL_RANGE {
 		return st, fmt.Errorf("%w: kind %d", store.ErrBadStep, s.Kind)
 	}
+
 	if st.Kind = store.StepKind(s.Kind - proto.Step_CHECK); st.Kind > store.Del { // both have the same order
 		st.From, st.To = borrowString(s.From), borrowString(s.To)
 		st.Of, st.Is = store.Property(min(uint32(s.Of), math.MaxUint8)), store.Order(min(uint32(s.Is), math.MaxUint8))
@@ -125,10 +150,12 @@ func newStep(s *proto.CallStep) (store.Step, error) {
 	return st, nil
 }
 
-// borrowString returns a string that shares the memory of b, a part of a frame. It is for calls that do not keep it.
+// borrowString returns a string that shares the memory of b, a part of a frame. It is for calls
+// that do not keep it.
 func borrowString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// propose adds a mutation to the batch's proposals. If err, from encoding the mutation, is not nil, it returns that.
+// propose adds a mutation to the batch's proposals. If err, from encoding the mutation, is not nil,
+// it returns that.
 func (c *conn) propose(i int32, mutation []byte, err error) error {
 	if err != nil {
 		return err
@@ -137,11 +164,17 @@ func (c *conn) propose(i int32, mutation []byte, err error) error {
 	if err != nil {
 		return err
 	}
+
 	c.mu.Lock()
 	c.requests.setBytes(i, len(mutation))
 	c.requests.all[i].need = need
 	c.mu.Unlock()
-	c.proposals = append(c.proposals, Proposal{Mutation: mutation, Tag: uint64(i), To: c, Guarded: rights.NewGuardedWrite(c.who)})
+	c.proposals = append(c.proposals, Proposal{
+		Mutation: mutation,
+		Tag:      uint64(i),
+		To:       c,
+		Guarded:  rights.NewGuardedWrite(c.who),
+	})
 	return nil
 }
 

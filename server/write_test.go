@@ -27,9 +27,13 @@ func TestTxn(t *testing.T) {
 	for i := range proto.MostSteps + 1 {
 		many.step(stepSet, fmt.Sprint("/m", i), 0, "")
 	}
+
 	half := strings.Repeat("x", proto.LargestValue/2)
 	for _, r := range []row{
-		one("all", a(txn).step(stepOf, "/a", 5, "").step(stepSet, "/a", 5, "x").step(stepDel, "/d/x", -1, "").step(stepSet, "/t/u", 0, "y"), "flags 3 rev 8"),
+		one("all",
+			a(txn).step(stepOf, "/a", 5, "").step(stepSet, "/a", 5, "x").step(stepDel, "/d/x", -1, "").step(stepSet,
+				"/t/u",
+				0, "y"), "flags 3 rev 8"),
 		one("one revision", a(get).path("/t/u"), `flags 3 rev 8 value "y"`),
 		one("or nothing", a(txn).step(stepSet, "/b", 0, "").step(stepOf, "/a", 7, ""), "flags 3 REV_MISMATCH (step 2)"),
 		one("nothing happened", a(get).path("/b"), "flags 3 rev 0"),
@@ -41,16 +45,21 @@ func TestTxn(t *testing.T) {
 		one("of a directory", a(txn).step(stepOf, "/d", 0, ""), "flags 3 ISDIR (step 1)"),
 		one("a set compares as SET does", a(txn).step(stepSet, "/a", 9, ""), "flags 3 rev 15"),
 		one("below a file", a(txn).step(stepSet, "/a/b", 0, ""), "flags 3 NOTDIR (step 1)"),
-		one("below a file of its own", a(txn).step(stepSet, "/x/y", 0, "").step(stepSet, "/x", 0, ""), "flags 3 NOTDIR (step 1)"),
-		one("twice", a(txn).step(stepSet, "/x", 0, "").step(stepDel, "/x", 0, ""), "flags 3 OTHER (step 2: bad step: the path is written twice)"),
+		one("below a file of its own", a(txn).step(stepSet, "/x/y", 0, "").step(stepSet, "/x", 0, ""),
+			"flags 3 NOTDIR (step 1)"),
+		one("twice", a(txn).step(stepSet, "/x", 0, "").step(stepDel, "/x", 0, ""),
+			"flags 3 OTHER (step 2: bad step: the path is written twice)"),
 		one("bad path", a(txn).step(stepSet, "/x", 0, "").step(stepSet, "x", 0, ""), "flags 3 BAD_PATH (step 2)"),
-		one("a check of rev below -1", a(txn).step(stepOf, "/x", -2, ""), "flags 3 OTHER (step 1: bad step: revision -2)"),
+		one("a check of rev below -1", a(txn).step(stepOf, "/x", -2, ""),
+			"flags 3 OTHER (step 1: bad step: revision -2)"),
 		one("a deletion with a value", a(txn).step(stepDel, "/x", 0, "v"), "flags 3 OTHER (step 1: bad step)"),
 		one("no steps", a(txn), "flags 3 "+tooSteps),
 		one("too many", many, "flags 3 "+tooSteps),
-		one("too large", a(txn).step(stepSet, "/x", 0, half).step(stepSet, "/y", 0, half+"x"), "flags 3 OTHER (value too large)"),
+		one("too large", a(txn).step(stepSet, "/x", 0, half).step(stepSet, "/y", 0, half+"x"),
+			"flags 3 OTHER (value too large)"),
 		one("a set at rev below -1", a(txn).step(stepSet, "/x", -2, ""), "flags 3 REV_MISMATCH (step 1)"),
-		one("as large as without a format", a(txn).step(stepSet, "/x", 0, half[:store.MaxValue/2]).step(stepSet, "/y", 0, half[:store.MaxValue/2]), "flags 3 rev 18"),
+		one("as large as without a format", a(txn).step(stepSet, "/x", 0, half[:store.MaxValue/2]).step(stepSet, "/y",
+			0, half[:store.MaxValue/2]), "flags 3 rev 18"),
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			c.tb = t
@@ -58,6 +67,7 @@ func TestTxn(t *testing.T) {
 			c.expect(r.want...)
 		})
 	}
+
 	for want, forget := range map[string]func(*proto.Step){
 		"kind": func(st *proto.Step) { st.Kind = nil },
 		"path": func(st *proto.Step) { st.Path = nil },
@@ -83,11 +93,14 @@ func TestTxnOfRanges(t *testing.T) {
 		one("in an event", a(wait).path("/n").rev(9), `flags 4 rev 9 path /n value "n" created 9 writes 1`),
 		one("unknown", a(walk).path("/a").offset(0), `flags 4 rev 5 path /a value "three"`),
 		one("created at 9", a(txn).step(compare, "/n", 9, "").compare(proto.Step_CREATED, 2), "flags 3 rev 11"),
-		one("written once", a(txn).step(compare, "/n", 1, "").compare(proto.Step_WRITES, 2), "flags 3 REV_MISMATCH (step 1)"),
+		one("written once", a(txn).step(compare, "/n", 1, "").compare(proto.Step_WRITES, 2),
+			"flags 3 REV_MISMATCH (step 1)"),
 		one("a higher value", a(txn).step(compare, "/n", 0, "l").compare(proto.Step_VALUE, 4), "flags 3 rev 13"),
-		one("no property", a(txn).step(compare, "/n", 0, "").compare(258, 2), "flags 3 OTHER (step 1: bad step: bad comparison)"),
+		one("no property", a(txn).step(compare, "/n", 0, "").compare(258, 2),
+			"flags 3 OTHER (step 1: bad step: bad comparison)"),
 		one("all of a directory", a(txn).step(compareRange, "/d", 6, "").compare(proto.Step_REV, 3), "flags 3 rev 14"),
-		one("not all", a(txn).step(compareRange, "/d", 5, "").compare(proto.Step_REV, 3), "flags 3 REV_MISMATCH (step 1)"),
+		one("not all", a(txn).step(compareRange, "/d", 5, "").compare(proto.Step_REV, 3),
+			"flags 3 REV_MISMATCH (step 1)"),
 		one("a newer file", a(txn).step(delRange, "/d", 5, ""), "flags 3 REV_MISMATCH (step 1)"),
 		one("below /ctl", a(txn).step(delRange, "/ctl", -1, ""), "flags 3 OTHER (step 1: bad step)"),
 		one("delete all", a(txn).step(delRange, "/d", 6, ""), "flags 3 rev 17"),
@@ -116,14 +129,23 @@ func TestTxnIsWatchedAsOne(t *testing.T) {
 	h := startFilled(t) // at 7
 	c := dial(t, h)
 	c.send(a(watch).tag(1).path("/d/**").rev(8))
-	c.send(a(txn).tag(2).step(stepSet, "/a", -1, "").step(stepSet, "/d/v", 0, "v").step(stepSet, "/d/w", 0, "w").step(stepDel, "/d/x", -1, "").step(stepSet, "/e", 0, ""))
+	c.send(a(txn).tag(2).step(stepSet, "/a", -1, "").step(stepSet, "/d/v", 0, "v").step(stepSet, "/d/w", 0,
+		"w").step(stepDel, "/d/x",
+		-1, "").step(stepSet, "/e",
+		0, ""))
+
 	var changes []string
 	for range 4 {
 		if r := c.recv(); r.GetTag() == 1 {
 			changes = append(changes, show(r))
 		}
 	}
-	want := []string{`tag 1 flags 21 rev 8 path /d/v value "v"`, `tag 1 flags 21 rev 8 path /d/w value "w"`, "tag 1 flags 9 rev 8 path /d/x"}
+
+	want := []string{
+		`tag 1 flags 21 rev 8 path /d/v value "v"`,
+		`tag 1 flags 21 rev 8 path /d/w value "w"`,
+		"tag 1 flags 9 rev 8 path /d/x",
+	}
 	if !slices.Equal(want, changes) {
 		t.Error(changes)
 	}
@@ -131,7 +153,8 @@ func TestTxnIsWatchedAsOne(t *testing.T) {
 	c.expect(`tag 3 flags 4 rev 8 path /d/v value "v"`)
 }
 
-// everyFile returns the files that a WALK in the form of 2011 finds at a revision, by path; -1: now.
+// everyFile returns the files that a WALK in the form of 2011 finds at a revision, by path; -1:
+// now.
 func (c *client) everyFile(glob string, at int64) map[string]string {
 	c.tb.Helper()
 	files := make(map[string]string)
@@ -139,6 +162,7 @@ func (c *client) everyFile(glob string, at int64) map[string]string {
 	if at >= 0 {
 		q.rev(at)
 	}
+
 	c.send(q)
 	for {
 		r := c.recv()
@@ -152,11 +176,14 @@ func (c *client) everyFile(glob string, at int64) map[string]string {
 	}
 }
 
-// A transaction of one step has the same effect and error as the verb alone. Its response reveals nothing about the files.
+// A transaction of one step has the same effect and error as the verb alone. Its response reveals
+// nothing about the files.
 func TestTxnDoesNoMoreThanItsVerbs(t *testing.T) {
 	long := "/" + strings.Repeat("x", 5000)
 	large := strings.Repeat("x", proto.LargestValue+1)
-	for _, path := range []string{"/", "/a", "/a/below", "/d", "/d/x", "/new", "bad", "", "/x/", "/ctl/err", "/ctl/sess/s", long} {
+	for _, path := range []string{
+		"/", "/a", "/a/below", "/d", "/d/x", "/new", "bad", "", "/x/", "/ctl/err", "/ctl/sess/s", long,
+	} {
 		for _, at := range []int64{-2, -1, 0, 2, 5, 1 << 40} {
 			sameAlone(t, a(write).path(path).rev(at).value("v"), a(txn).step(stepSet, path, at, "v"))
 			sameAlone(t, a(remove).path(path).rev(at), a(txn).step(stepDel, path, at, ""))
@@ -165,14 +192,16 @@ func TestTxnDoesNoMoreThanItsVerbs(t *testing.T) {
 	}
 }
 
-// sameAlone checks that a request and a transaction with that one step have the same results in two equal stores.
+// sameAlone checks that a request and a transaction with that one step have the same results in two
+// equal stores.
 func sameAlone(t *testing.T, verb, step *ask) {
 	t.Helper()
 	one, all := dial(t, startFilled(t)), dial(t, startFilled(t))
 	one.send(verb)
 	all.send(step)
 	want, got := one.recv(), all.recv()
-	what := fmt.Sprintf("%v %.20q at %d: %s, and in a transaction %s", verb.m.GetVerb(), verb.m.GetPath(), verb.m.GetRev(), show(want), show(got))
+	what := fmt.Sprintf("%v %.20q at %d: %s, and in a transaction %s",
+		verb.m.GetVerb(), verb.m.GetPath(), verb.m.GetRev(), show(want), show(got))
 	assert.Equal(t, want.GetErrCode(), got.GetErrCode(), what)
 	assert.T(t, got.Value == nil && got.Path == nil && got.Len == nil, what)
 	for _, glob := range []string{"/*", "/d/**", "/ctl/sess/*"} { // /ctl/err differs: it has the number of the step
@@ -180,8 +209,8 @@ func sameAlone(t *testing.T, verb, step *ask) {
 	}
 }
 
-// A watch reports the same files as a WALK with the same glob: the changes between two revisions are the difference
-// between the two walks.
+// A watch reports the same files as a WALK with the same glob: the changes between two revisions
+// are the difference between the two walks.
 func TestWatchShowsWhatReadsDo(t *testing.T) {
 	h := start(t, nil)
 	paths := []string{"/a", "/ab", "/b", "/d/a", "/d/ab", "/d/e/a", "/d-", "/ctl/x"}
@@ -194,7 +223,10 @@ func TestWatchShowsWhatReadsDo(t *testing.T) {
 			h.node.write(t, set(t, path, fmt.Sprint(i)))
 		}
 	}
-	for _, glob := range []string{"/a", "/a*", "/a**", "/a/**", "/*", "/?", "/d/*", "/d/**", "/**", "/**/a", "/d**", "/ctl/**", "/zz"} {
+
+	for _, glob := range []string{
+		"/a", "/a*", "/a**", "/a/**", "/*", "/?", "/d/*", "/d/**", "/**", "/**/a", "/d**", "/ctl/**", "/zz",
+	} {
 		c, reader := dial(t, h), dial(t, h)
 		c.send(a(watch).tag(2).path(glob).rev(1))
 		before := map[string]string{}
@@ -203,13 +235,15 @@ func TestWatchShowsWhatReadsDo(t *testing.T) {
 			for path, is := range now {
 				if before[path] != is {
 					r := c.recv()
-					assert.Equal(t, []any{path, is, isSet | valid}, []any{r.GetPath(), fmt.Sprintf("%d %q", r.GetRev(), r.Value), r.GetFlags()}, glob)
+					assert.Equal(t, []any{path, is, isSet | valid},
+						[]any{r.GetPath(), fmt.Sprintf("%d %q", r.GetRev(), r.Value), r.GetFlags()}, glob)
 				}
 			}
 			for path := range before {
 				if now[path] == "" {
 					r := c.recv()
-					assert.Equal(t, []any{path, at, isDel | valid, 0}, []any{r.GetPath(), r.GetRev(), r.GetFlags(), len(r.Value)}, glob)
+					assert.Equal(t, []any{path, at, isDel | valid, 0},
+						[]any{r.GetPath(), r.GetRev(), r.GetFlags(), len(r.Value)}, glob)
 				}
 			}
 			before = now

@@ -12,7 +12,8 @@ import (
 
 const allocFiles = 1_000
 
-// TestWriteAllocs checks the mutations that the benchmarks measure. A batch shares the allocations of its pages.
+// TestWriteAllocs checks the mutations that the benchmarks measure. A batch shares the allocations
+// of its pages.
 func TestWriteAllocs(t *testing.T) {
 	s, paths, sets := filled(t, Config{}, allocFiles)
 	one := applier{s: s, batch: 1}
@@ -25,15 +26,35 @@ func TestWriteAllocs(t *testing.T) {
 	}{
 		{"set", 1, 4, 325, sets},
 		{"set", 256, 1, 86, sets},
-		{"persistent set", 256, 1, 104, eachPath(paths, func(i int) ([]byte, error) { return persistentSet(paths[i]) })},
+		{
+			"persistent set",
+			256,
+			1,
+			104,
+			eachPath(paths, func(i int) ([]byte, error) { return persistentSet(paths[i]) }),
+		},
 		{"refused set", 1, 5, 352, eachPath(paths, func(i int) ([]byte, error) { return EncodeSet(paths[i], nil, 0) })},
-		{"transaction of 2", 1, 11, 960, eachPath(paths, func(i int) ([]byte, error) { return EncodeTxn(benchSteps(paths, i, 2)) })},
-		{"transaction of 16", 256, 39, 4762, eachPath(paths, func(i int) ([]byte, error) { return EncodeTxn(benchSteps(paths, i, 16)) })},
+		{
+			"transaction of 2",
+			1,
+			11,
+			960,
+			eachPath(paths, func(i int) ([]byte, error) { return EncodeTxn(benchSteps(paths, i, 2)) }),
+		},
+		{
+			"transaction of 16",
+			256,
+			39,
+			4762,
+			eachPath(paths, func(i int) ([]byte, error) { return EncodeTxn(benchSteps(paths, i, 16)) }),
+		},
 	} {
 		w := &applier{s: s, batch: tt.batch}
-		alloctest.Check(t, fmt.Sprintf("%s, in batches of %d", tt.name, tt.batch), tt.allocs, tt.bytes, eachInTurn(tt.mutations, w.apply))
+		alloctest.Check(t, fmt.Sprintf("%s, in batches of %d", tt.name, tt.batch), tt.allocs, tt.bytes,
+			eachInTurn(tt.mutations, w.apply))
 		w.flush()
 	}
+
 	short, _, sets := filled(t, Config{History: 1_000}, allocFiles)
 	w := &applier{s: short, batch: 16}
 	alloctest.Check(t, "set with a full history", 1, 112, eachInTurn(sets, w.apply))
@@ -60,6 +81,7 @@ func TestReadAllocs(t *testing.T) {
 	for _, m := range sets {
 		w.apply(m)
 	}
+
 	past := func() View {
 		v, err := s.At(then)
 		if err != nil {
@@ -67,6 +89,7 @@ func TestReadAllocs(t *testing.T) {
 		}
 		return v
 	}
+
 	usual := map[string][4]int{ // allocations and bytes, of the newest tree and of an old one
 		"get": {}, "missing": {}, "stat": {2, 16, 2, 56}, "entry": {2, 16, 7, 192}, "entries100": {6, 128, 11, 304},
 	}
@@ -75,6 +98,7 @@ func TestReadAllocs(t *testing.T) {
 		alloctest.Check(t, r.of, n[0], n[1], func() { r.read(t, s.View(), paths[17], 17) })
 		alloctest.Check(t, r.of+" of an old tree", n[2], n[3], func() { r.read(t, past(), paths[17], 17) })
 	}
+
 	all, tenth := compileGlob("/**"), compileGlob("/bench/*7")
 	visit := func(string, []byte, int64) bool { return true }
 	alloctest.Check(t, "walk", 5, 80, func() { s.View().Walk(all, visit) })
@@ -84,7 +108,8 @@ func TestReadAllocs(t *testing.T) {
 	alloctest.Check(t, "charges", 0, 0, func() { s.Charges(sets[0]) })
 }
 
-// TestWatchAllocs: a set costs no more for a thousand watches, whether they follow its file or others.
+// TestWatchAllocs: a set costs no more for a thousand watches, whether they follow its file or
+// others.
 func TestWatchAllocs(t *testing.T) {
 	for _, form := range append(otherGlobs, struct{ form, glob string }{"of the file", "/bench/*"}) {
 		s, _, sets := filled(t, Config{}, 1)

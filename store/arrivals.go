@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// Oldest calls fn for the files that stand in a directory itself, in the order of their revisions, until fn returns false. In a queue,
-// the first file is the holder's. fn must not use the view.
+// Oldest calls fn for the files that stand in a directory itself, in the order of their revisions,
+// until fn returns false. In a queue, the first file is the holder's. fn must not use the view.
 func (v View) Oldest(dir string, fn func(path string, rev int64) bool) {
 	v.inArrivals(dir, func(files []arrival) {
 		for i := range files {
@@ -19,10 +19,13 @@ func (v View) Oldest(dir string, fn func(path string, rev int64) bool) {
 	})
 }
 
-// LatestUpTo is Oldest in the opposite order, beginning with the file whose revision is rev or the next lower one.
+// LatestUpTo is Oldest in the opposite order, beginning with the file whose revision is rev or the
+// next lower one.
 func (v View) LatestUpTo(rev int64, dir string, fn func(path string, rev int64) bool) {
 	v.inArrivals(dir, func(files []arrival) {
-		n, found := slices.BinarySearchFunc(files, rev, func(a arrival, rev int64) int { return cmp.Compare(a.rev, rev) })
+		n, found := slices.BinarySearchFunc(files, rev, func(a arrival, rev int64) int {
+			return cmp.Compare(a.rev, rev)
+		})
 		for found && n < len(files) && files[n].rev == rev { // a transaction can create several
 			n++
 		}
@@ -46,7 +49,8 @@ type arrival struct {
 	rev  int64
 }
 
-// arrivals has the files of a directory in the order of their revisions. Files that were set again or deleted stay in it for a while.
+// arrivals has the files of a directory in the order of their revisions. Files that were set again
+// or deleted stay in it for a while.
 type arrivals struct {
 	files []arrival
 	next  int64 // the first slot whose change is not in files
@@ -54,8 +58,8 @@ type arrivals struct {
 	since int64 // older views may have files that are missing here
 }
 
-// arrivalCache remembers the arrivals in large directories, which serve as queues. So a session finds the one before its own place
-// without a look at all others.
+// arrivalCache remembers the arrivals in large directories, which serve as queues. So a session
+// finds the one before its own place without a look at all others.
 type arrivalCache struct {
 	mu    sync.Mutex
 	byDir map[string]*arrivals
@@ -119,6 +123,7 @@ func (a *arrivals) follow(v View, dir string) bool {
 	if a.next < h.first || end-a.next > int64(fewChanges+4*len(a.files)) {
 		return false
 	}
+
 	for ; a.next < end; a.next++ {
 		s := h.slot(a.next)
 		path := s.cur.record().path()

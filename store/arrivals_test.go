@@ -10,7 +10,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// TestArrivals compares the order of the files in a directory with a sorted list, at the newest and at older revisions.
+// TestArrivals compares the order of the files in a directory with a sorted list, at the newest and
+// at older revisions.
 func TestArrivals(t *testing.T) {
 	for _, history := range []int{500, 100_000} {
 		s, err := New(Config{History: history})
@@ -28,6 +29,7 @@ func TestArrivals(t *testing.T) {
 			default:
 				w.apply(set(path))
 			}
+
 			if r.IntN(10) > 0 {
 				continue
 			}
@@ -39,6 +41,7 @@ func TestArrivals(t *testing.T) {
 					want = append(want, arrival{"/queue/" + name, rev})
 				}
 			}
+
 			slices.SortFunc(want, func(a, b arrival) int { return cmp.Compare(a.rev, b.rev) })
 			var got []arrival
 			add := func(path string, rev int64) bool { got = append(got, arrival{path, rev}); return true }
@@ -54,7 +57,8 @@ func TestArrivals(t *testing.T) {
 	}
 }
 
-// TestArrivalsOfLongQueues passes a lock on through queues of different lengths. The order of the files is read only once.
+// TestArrivalsOfLongQueues passes a lock on through queues of different lengths. The order of the
+// files is read only once.
 func TestArrivalsOfLongQueues(t *testing.T) {
 	for _, waiting := range []int{100, 1_000} {
 		s, err := New(Config{})
@@ -63,6 +67,7 @@ func TestArrivalsOfLongQueues(t *testing.T) {
 		for i := range waiting {
 			w.apply(set(file(i)))
 		}
+
 		for i := range 50 {
 			w.apply(del(file(i)))
 			w.apply(set(file(waiting + i)))

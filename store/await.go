@@ -15,10 +15,13 @@ func (s *Store) Await(ctx context.Context, rev int64) error {
 	w := &waiter{rev: rev, done: make(chan struct{})}
 	s.waiters.add(w)
 	defer s.waiters.remove(w)
-	// The writer publishes first and looks for waiters second, so a waiter that was added before this check is not missed.
+
+	// The writer publishes first and looks for waiters second, so a waiter that was added before
+	// this check is not missed.
 	if s.now.Load().applied >= rev {
 		return nil
 	}
+
 	select {
 	case <-w.done:
 		return nil

@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// BenchmarkApply measures one mutation: a set that overwrites a file, the same with a time and an author, one that also deletes
-// the file's link if there is one, a set that fails because the file is newer, and transactions that compare one file and set two or sixteen.
+// BenchmarkApply measures one mutation: a set that overwrites a file, the same with a time and an
+// author, one that also deletes the file's link if there is one, a set that fails because the file
+// is newer, and transactions that compare one file and set two or sixteen.
 func BenchmarkApply(b *testing.B) {
 	for _, files := range sizes() {
 		s, paths, sets := filled(b, Config{}, files)
@@ -73,8 +74,8 @@ func applyAll(b *testing.B, w *applier, mutations [][]byte) {
 	w.flush()
 }
 
-// BenchmarkCreate creates a file, and deletes the one that it created 1,000 files ago. The history is full and short,
-// so that a deleted file's tombstone is gone before the file is created again.
+// BenchmarkCreate creates a file, and deletes the one that it created 1,000 files ago. The history
+// is full and short, so that a deleted file's tombstone is gone before the file is created again.
 func BenchmarkCreate(b *testing.B) {
 	const history, names, ago = 4_000, 1 << 14, 1_000
 	for _, files := range sizes() {
@@ -84,6 +85,7 @@ func BenchmarkCreate(b *testing.B) {
 			path := fmt.Sprintf("/bench/%07d-%d", to*files/names, i)
 			sets[i], dels[i] = set(path), del(path)
 		}
+
 		b.Run(fmt.Sprintf("files=%d/batch=256", files), func(b *testing.B) {
 			w, i := applier{s: s, batch: 256}, 0
 			one := func() {
@@ -103,7 +105,8 @@ func BenchmarkCreate(b *testing.B) {
 	}
 }
 
-// BenchmarkTrim overwrites files with a full history of 1,000 changes, so that each change drops one.
+// BenchmarkTrim overwrites files with a full history of 1,000 changes, so that each change drops
+// one.
 func BenchmarkTrim(b *testing.B) {
 	for _, files := range sizes() {
 		s, _, sets := filled(b, Config{History: 1_000}, files)
@@ -116,7 +119,8 @@ func BenchmarkTrim(b *testing.B) {
 	}
 }
 
-// BenchmarkMemory reports the heap of 100,000 files and a full history. The changes have no time and author, or both.
+// BenchmarkMemory reports the heap of 100,000 files and a full history. The changes have no time
+// and author, or both.
 func BenchmarkMemory(b *testing.B) {
 	if testing.Short() {
 		b.Skip("takes a second")
@@ -155,6 +159,7 @@ func BenchmarkDelRange(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
+
 			var took int64
 			for b.Loop() {
 				b.StopTimer()

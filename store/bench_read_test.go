@@ -44,8 +44,8 @@ var reads = []struct {
 	}},
 }
 
-// BenchmarkRead reads the newest tree, and the tree of half a million changes ago, or the first one with all files if
-// there are fewer changes.
+// BenchmarkRead reads the newest tree, and the tree of half a million changes ago, or the first one
+// with all files if there are fewer changes.
 func BenchmarkRead(b *testing.B) {
 	for _, files := range sizes() {
 		s, paths, sets := filled(b, Config{}, files)
@@ -55,6 +55,7 @@ func BenchmarkRead(b *testing.B) {
 				w.apply(sets[i])
 			}
 		}
+
 		w.flush()
 		then = max(then, s.FirstKept())
 		for _, r := range reads {
@@ -93,6 +94,7 @@ func BenchmarkLongChain(b *testing.B) {
 		for range since {
 			w.apply(sets[0])
 		}
+
 		w.flush()
 		b.Run(fmt.Sprint("since=", since), func(b *testing.B) {
 			b.ReportAllocs()

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// BenchmarkRestore measures the time per file to build a store from a snapshot in the order of a walk.
+// BenchmarkRestore measures the time per file to build a store from a snapshot in the order of a
+// walk.
 func BenchmarkRestore(b *testing.B) {
 	for _, n := range sizes() {
 		b.Run(fmt.Sprintf("files=%d", n), func(b *testing.B) {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// The benchmarks encode their mutations before they start, so that they measure the store alone. Those with
-// a long setup are skipped with -short.
+// The benchmarks encode their mutations before they start, so that they measure the store alone.
+// Those with a long setup are skipped with -short.
 
 // sizes returns the numbers of files to measure with.
 func sizes() []int {
@@ -18,7 +18,8 @@ func sizes() []int {
 	return []int{1_000, 100_000, 1_000_000}
 }
 
-// filled returns a store with n files in one directory, their paths, and the mutations that created them.
+// filled returns a store with n files in one directory, their paths, and the mutations that created
+// them.
 func filled(b testing.TB, cfg Config, n int) (s *Store, paths []string, sets [][]byte) {
 	s, err := New(cfg)
 	if err != nil {
@@ -95,8 +96,8 @@ func (w *applier) flush() {
 // shuffled returns the numbers below n in a fixed random order.
 func shuffled(n int) []int { return rand.New(rand.NewPCG(1, 2)).Perm(n) }
 
-// cpuTime returns the CPU time of the process in nanoseconds, garbage collection included. It is steadier than the
-// clock on a busy machine.
+// cpuTime returns the CPU time of the process in nanoseconds, garbage collection included. It is
+// steadier than the clock on a busy machine.
 func cpuTime() int64 {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// otherGlobs are forms of globs that match nothing in /bench. # stands for a different number in each glob. The last
-// form is the same for all.
+// otherGlobs are forms of globs that match nothing in /bench. # stands for a different number in
+// each glob. The last form is the same for all.
 var otherGlobs = []struct{ form, glob string }{
 	{"literal", "/bench/other-#"},
 	{"below", "/other-#/**"},
@@ -110,7 +110,10 @@ func BenchmarkWatch(b *testing.B) {
 // BenchmarkGlob matches one path.
 func BenchmarkGlob(b *testing.B) {
 	for _, glob := range []struct{ form, glob string }{
-		{"literal", "/bench/dir/0000017"}, {"below", "/bench/**"}, {"star", "/bench/*/0000017"}, {"middle", "/**/dir/*7"},
+		{"literal", "/bench/dir/0000017"},
+		{"below", "/bench/**"},
+		{"star", "/bench/*/0000017"},
+		{"middle", "/**/dir/*7"},
 	} {
 		g, err := CompileGlob(glob.glob)
 		if err != nil {

@@ -9,8 +9,9 @@ import (
 	"github.com/ha/doozer/store/internal/btree"
 )
 
-// bulkLoader builds a tree from the files of a snapshot. It collects the paths of each depth, and then builds the
-// B-trees from the leaves up. Inserting each file, as the writer does, takes several times as long.
+// bulkLoader builds a tree from the files of a snapshot. It collects the paths of each depth, and
+// then builds the B-trees from the leaves up. Inserting each file, as the writer does, takes
+// several times as long.
 type bulkLoader struct {
 	levels []level // levels[d-1] has the paths of d names
 	large  string  // the path of a file whose value only a tree of format 1 can have, or ""
@@ -33,8 +34,8 @@ func (l *level) addVersion(v *version) {
 	l.versions = append(l.versions, v)
 }
 
-// sortVersions sorts by path, and returns an error if a path came twice. Usually nearly all versions are in order,
-// and a stable sort is the fastest then.
+// sortVersions sorts by path, and returns an error if a path came twice. Usually nearly all
+// versions are in order, and a stable sort is the fastest then.
 func (l *level) sortVersions() error {
 	if !l.unsorted {
 		return nil
@@ -93,10 +94,12 @@ func (l *bulkLoader) build(ids *pathIDs) (tree, error) {
 		}
 		paths += len(b.versions)
 	}
+
 	t.cache.growFor(paths)
 	for i := range l.levels {
 		t.levels = append(t.levels, t.buildLevel(l.levels[i].versions, ids))
 	}
+
 	t.format = formatIn(t.newestVersion(ctl.Format))
 	if l.large != "" && t.format == 0 {
 		return t, snapshotError(l.large, ErrValueTooLarge)
@@ -104,7 +107,8 @@ func (l *bulkLoader) build(ids *pathIDs) (tree, error) {
 	return t, nil
 }
 
-// addDirs adds the parent directories of versions. These are sorted, so the entries of a directory are neighbours.
+// addDirs adds the parent directories of versions. These are sorted, so the entries of a directory
+// are neighbours.
 func (l *bulkLoader) addDirs(versions []*version) {
 	last := ""
 	for _, v := range versions {

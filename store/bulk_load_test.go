@@ -19,7 +19,8 @@ func manyFiles(n int) []File {
 	return files
 }
 
-// TestRestoredHints checks that the path cache has room for the files of a snapshot, so that each is searched once.
+// TestRestoredHints checks that the path cache has room for the files of a snapshot, so that each
+// is searched once.
 func TestRestoredHints(t *testing.T) {
 	files := manyFiles(10_000)
 	s, err := Restore(Config{}, 10_000, 10_000, slices.Values(files))
@@ -28,6 +29,7 @@ func TestRestoredHints(t *testing.T) {
 	for _, f := range files {
 		tree.newestVersion(f.Path)
 	}
+
 	found := 0
 	for _, f := range files {
 		if _, v := tree.cache.findVersion(f.Path, &tree.versions); v != nil {
@@ -37,7 +39,8 @@ func TestRestoredHints(t *testing.T) {
 	assert.T(t, found > len(files)*9/10, found)
 }
 
-// TestRestoredKeys checks that a path's key does not keep the file's value in memory, for leaves of any size.
+// TestRestoredKeys checks that a path's key does not keep the file's value in memory, for leaves of
+// any size.
 func TestRestoredKeys(t *testing.T) {
 	for _, n := range []int{1, 2, btree.Fan + 1} {
 		s, err := Restore(Config{}, 100, 100, slices.Values(manyFiles(n)))

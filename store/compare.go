@@ -9,8 +9,8 @@ import (
 // Property is what a step compares.
 type Property byte
 
-// The properties. A missing file has the number 0 for each, and no value: every comparison of its value fails. So does that of
-// Created and Writes if they are unknown.
+// The properties. A missing file has the number 0 for each, and no value: every comparison of its
+// value fails. So does that of Created and Writes if they are unknown.
 const (
 	Rev     Property = 1 + iota
 	Created          // see File
@@ -19,11 +19,13 @@ const (
 	Files // of a range: how many files it has
 )
 
-// Order is a set of results of a comparison, such as Less|Equal. A step succeeds if the result is one of them.
+// Order is a set of results of a comparison, such as Less|Equal. A step succeeds if the result is
+// one of them.
 type Order byte
 
-// The results: the property is less than, equal to or greater than the step's revision or value. With Not, the step succeeds if
-// it would fail without. So a client that found a comparison wrong can depend on that.
+// The results: the property is less than, equal to or greater than the step's revision or value.
+// With Not, the step succeeds if it would fail without. So a client that found a comparison wrong
+// can depend on that.
 const (
 	Less Order = 1 << iota
 	Equal
@@ -50,7 +52,8 @@ func (s *Step) isComparison() bool {
 	return false
 }
 
-// holds reports whether a Compare or CompareRange succeeds in the newest tree. The path of a Compare must not be a directory.
+// holds reports whether a Compare or CompareRange succeeds in the newest tree. The path of a
+// Compare must not be a directory.
 func (s *Step) holds(v View) bool {
 	plain := *s
 	plain.Is &^= Not
@@ -84,8 +87,8 @@ func (s *Step) holdsFor(f *version) bool {
 	return s.Is.includes(cmp.Compare(number, s.Rev))
 }
 
-// holdsInRange reports whether a comparison succeeds for each file of a range in the newest tree. A range without files counts
-// as one missing file.
+// holdsInRange reports whether a comparison succeeds for each file of a range in the newest tree. A
+// range without files counts as one missing file.
 func (s *Step) holdsInRange(v View) bool {
 	r := s.Range()
 	switch {
@@ -96,6 +99,7 @@ func (s *Step) holdsInRange(v View) bool {
 	case s.Of == Rev && s.Is == Less:
 		return s.Rev > 0 && !v.hasNewer(r, s.Rev-1)
 	}
+
 	some := false
 	all := v.holdsForAll(r, func(f *version) bool {
 		some = true
@@ -107,8 +111,8 @@ func (s *Step) holdsInRange(v View) bool {
 // Range returns the range of a CompareRange or DelRange.
 func (s *Step) Range() Range { return Range{Dir: s.Path, From: s.From, To: s.To} }
 
-// recordValue returns the part of the step's record after the path and the fields. For a Set that is the value. The others
-// have these parts, in this order:
+// recordValue returns the part of the step's record after the path and the fields. For a Set that
+// is the value. The others have these parts, in this order:
 //
 //	Compare, CompareRange   Of and Is, a byte each
 //	CompareRange, DelRange  From and To, each after its length as a uvarint

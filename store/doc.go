@@ -1,49 +1,52 @@
-// Package store is the versioned tree that every node builds from the same log: files, the history of their
-// changes, and watches. It knows no network and no clock, and it is deterministic: the same mutations at the
-// same revisions give the same tree, results and text in /ctl/err on every node.
+// Package store is the versioned tree that every node builds from the same log: files, the history
+// of their changes, and watches. It knows no network and no clock, and it is deterministic: the
+// same mutations at the same revisions give the same tree, results and text in /ctl/err on every
+// node.
 //
 // # Terms
 //
-// A revision, or seqn, is the number of a log entry. A mutation is the content of the entry: a set, a
-// deletion, a transaction or a nop, encoded (EncodeSet, EncodeDel, EncodeTxn, EncodeNop). A change is the
-// effect of a mutation on one file. A mutation that fails changes /ctl/err instead. A nop changes nothing,
-// nor does the deletion of a missing file.
+// A revision, or seqn, is the number of a log entry. A mutation is the content of the entry: a set,
+// a deletion, a transaction or a nop, encoded (EncodeSet, EncodeDel, EncodeTxn, EncodeNop). A
+// change is the effect of a mutation on one file. A mutation that fails changes /ctl/err instead. A
+// nop changes nothing, nor does the deletion of a missing file.
 //
 // # One writer, any number of readers
 //
-// One goroutine calls Apply and Replace. It builds the next state next to the current one, and publishes it
-// with one atomic store. All other functions can be called from any goroutine. Reads take no lock, except for
-// the positions that long listings remember (listingCache), which the writer never touches. A View always shows
-// the same state, whatever is written or trimmed meanwhile. The garbage collector frees what only that View
-// needed.
+// One goroutine calls Apply and Replace. It builds the next state next to the current one, and
+// publishes it with one atomic store. All other functions can be called from any goroutine. Reads
+// take no lock, except for the positions that long listings remember (listingCache), which the
+// writer never touches. A View always shows the same state, whatever is written or trimmed
+// meanwhile. The garbage collector frees what only that View needed.
 //
 // # Data structures
 //
-// The store keeps one chain of versions for each path, and a list of changes. One immutable root for each
-// revision would be simpler, but takes more than ten times the memory. Reading order:
+// The store keeps one chain of versions for each path, and a list of changes. One immutable root
+// for each revision would be simpler, but takes more than ten times the memory. Reading order:
 //
-//   - mutation.go, txn.go: the encoding of changes and mutations. format.go: how new kinds of them stay out of the log until
-//     all nodes know them. path.go, letters.go: which paths are valid.
-//   - history.go, versions.go: the versions of a path are a chain, newest first, through the history. Slot i
-//     holds change i and the version that it replaced. A read at an old revision follows the chain, with
-//     shortcuts where it is long. Old changes are dropped in chunks. No version points to an older one, so no
-//     chain has to be cut while it is read. The newest version of each path is in an array of pages, indexed by
-//     the path's id. An overwrite copies at most four small pages. A View that finds a version newer than itself
-//     follows the chain.
-//   - Package store/internal/btree: copy-on-write B-trees from path to id. They count their entries, so the n-th one
-//     takes O(log n) steps. They change only when a path appears or disappears.
-//   - tree.go: one B-tree for each depth of the tree. The entries of a directory are neighbours there, so a
-//     directory needs no structure of its own, and its size does not slow down writes.
-//   - path_cache.go: a lock-free cache from path to id. An entry counts only if the version with that id has
-//     that path.
+//   - mutation.go, txn.go: the encoding of changes and mutations. format.go: how new kinds of them
+//     stay out of the log until all nodes know them. path.go, letters.go: which paths are valid.
+//   - history.go, versions.go: the versions of a path are a chain, newest first, through the
+//     history. Slot i holds change i and the version that it replaced. A read at an old revision
+//     follows the chain, with shortcuts where it is long. Old changes are dropped in chunks. No
+//     version points to an older one, so no chain has to be cut while it is read. The newest
+//     version of each path is in an array of pages, indexed by the path's id. An overwrite copies
+//     at most four small pages. A View that finds a version newer than itself follows the chain.
+//   - Package store/internal/btree: copy-on-write B-trees from path to id. They count their
+//     entries, so the n-th one takes O(log n) steps. They change only when a path appears or
+//     disappears.
+//   - tree.go: one B-tree for each depth of the tree. The entries of a directory are neighbours
+//     there, so a directory needs no structure of its own, and its size does not slow down writes.
+//   - path_cache.go: a lock-free cache from path to id. An entry counts only if the version with
+//     that id has that path.
 //   - writer.go, store.go: how mutations are applied and states are published.
-//   - session.go: the files that the store keeps for sessions. When an ephemeral file is deleted or becomes persistent, its
-//     link is deleted too; when a session is deleted, a note remains until its files are gone.
-//   - quota.go: how much is stored, and whether there is room for a mutation. The store only reports this: it
-//     applies everything in the log.
-//   - view.go, living.go, listing.go, walk.go, arrivals.go: reads. log.go: the latest changes first. Package store/internal/glob matches paths with
-//     patterns, and glob.go checks these.
-//   - watch.go, await.go: watches. watch_index.go: which watches a change concerns. Only globs whose beginning
-//     fits the path are compared.
+//   - session.go: the files that the store keeps for sessions. When an ephemeral file is deleted or
+//     becomes persistent, its link is deleted too; when a session is deleted, a note remains until
+//     its files are gone.
+//   - quota.go: how much is stored, and whether there is room for a mutation. The store only
+//     reports this: it applies everything in the log.
+//   - view.go, living.go, listing.go, walk.go, arrivals.go: reads. log.go: the latest changes
+//     first. Package store/internal/glob matches paths with patterns, and glob.go checks these.
+//   - watch.go, await.go: watches. watch_index.go: which watches a change concerns. Only globs
+//     whose beginning fits the path are compared.
 //   - restore.go, bulk_load.go: a store built from the files of another node.
 package store

@@ -15,11 +15,13 @@ const (
 	MaxPath      = 4096 // of a path, and of a glob
 	MaxFields    = 1024 // of the fields of a change
 
-	// maxMutation is less than a frame between nodes, which is 4 MiB. Only transactions with hundreds of very long paths reach it.
+	// maxMutation is less than a frame between nodes, which is 4 MiB. Only transactions with
+	// hundreds of very long paths reach it.
 	maxMutation = 4<<20 - 64<<10
 )
 
-// What each release accepts. Mutations that exceed these limits need format 1, and are still below LargestValue and MostSteps.
+// What each release accepts. Mutations that exceed these limits need format 1, and are still below
+// LargestValue and MostSteps.
 const (
 	MaxValue = 1 << 20 // bytes of a value, or of all values of a transaction
 	MaxSteps = 128     // of a transaction
@@ -33,7 +35,8 @@ func maxValueIn(format int) int {
 	return LargestValue
 }
 
-// Limits in names. A name costs more than its bytes, because the store keeps the path of each parent directory.
+// Limits in names. A name costs more than its bytes, because the store keeps the path of each
+// parent directory.
 const (
 	MaxNames    = 128  // of a path
 	MaxTxnNames = 4096 // in total, for the paths of a transaction
@@ -60,7 +63,8 @@ var (
 	ErrClosed        = errors.New("watch closed")
 )
 
-// plainSteps is ErrTxnSteps for a mutation without a format. All releases write the same text to ctl.Err.
+// plainSteps is ErrTxnSteps for a mutation without a format. All releases write the same text to
+// ctl.Err.
 type plainSteps struct{}
 
 func (plainSteps) Error() string        { return "a transaction has 1 to 128 steps" }

@@ -27,8 +27,9 @@ func TestFirstRev(t *testing.T) {
 	assert.Equal(t, int64(0), FirstRev(time.Time{}))
 }
 
-// A store that begins at a high revision does not know the lower ones, which belong to an earlier cluster. A watch
-// from revision 1 on, or from one that no cluster used, still gets all changes while they are kept.
+// A store that begins at a high revision does not know the lower ones, which belong to an earlier
+// cluster. A watch from revision 1 on, or from one that no cluster used, still gets all changes
+// while they are kept.
 func TestNewAt(t *testing.T) {
 	const first = 1 << 44
 	s, err := NewAt(Config{History: 8}, first)

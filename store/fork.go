@@ -5,19 +5,23 @@ import (
 	"slices"
 )
 
-// Fork returns a store with the newest files of s, except for those at the paths of changes. They have the content of
-// changes, and those with revision 0 are missing. applied and rev are as in Restore, and so is the history. Both stores
-// share the unchanged files, so this takes no longer for a large tree. Nothing may be applied to s after the first Fork.
+// Fork returns a store with the newest files of s, except for those at the paths of changes. They
+// have the content of changes, and those with revision 0 are missing. applied and rev are as in
+// Restore, and so is the history. Both stores share the unchanged files, so this takes no longer
+// for a large tree. Nothing may be applied to s after the first Fork.
 // Errors: ErrBadConfig, and ErrBadSnapshot if no view can have exactly these files.
 func (s *Store) Fork(cfg Config, applied, rev int64, changes []File) (*Store, error) {
 	next, err := New(cfg)
 	if err != nil {
 		return nil, err
 	}
+
 	old := s.now.Load()
 	if rev < old.rev || rev > applied {
-		return nil, fmt.Errorf("%w: revision %d with the last mutation at %d, on top of %d", ErrBadSnapshot, applied, rev, old.rev)
+		return nil, fmt.Errorf("%w: revision %d with the last mutation at %d, on top of %d",
+			ErrBadSnapshot, applied, rev, old.rev)
 	}
+
 	next.ids = &pathIDs{next: s.ids.next, free: slices.Clone(s.ids.free)}
 	w := writer{tree: old.tree.beginEdit(), hist: old.hist, ids: next.ids, cfg: next.cfg}
 	w.tree.quotas = quotas{} // readQuotas counts again
@@ -25,6 +29,7 @@ func (s *Store) Fork(cfg Config, applied, rev int64, changes []File) (*Store, er
 	if err := w.replaceFiles(rev, changes); err != nil {
 		return nil, err
 	}
+
 	w.dropHistory(rev)
 	st := &state{w.tree, w.hist, applied, rev}
 	next.readQuotas(st)
@@ -32,8 +37,8 @@ func (s *Store) Fork(cfg Config, applied, rev int64, changes []File) (*Store, er
 	return next, nil
 }
 
-// replaceFiles deletes the files at the paths of changes, and then creates those that are to exist. In this order a
-// directory can replace a file.
+// replaceFiles deletes the files at the paths of changes, and then creates those that are to exist.
+// In this order a directory can replace a file.
 func (w *writer) replaceFiles(rev int64, changes []File) error {
 	for _, f := range changes {
 		if !w.tree.newestVersion(f.Path).isFile() {
@@ -43,6 +48,7 @@ func (w *writer) replaceFiles(rev int64, changes []File) error {
 			return snapshotError(f.Path, err)
 		}
 	}
+
 	for _, f := range changes {
 		if f.Rev == 0 {
 			continue
@@ -65,8 +71,8 @@ func (w *writer) replaceFiles(rev int64, changes []File) error {
 	return nil
 }
 
-// dropHistory drops all changes, and begins a history after revision rev. Its slots are in chunks of their own, because
-// another store may still use the last chunk.
+// dropHistory drops all changes, and begins a history after revision rev. Its slots are in chunks
+// of their own, because another store may still use the last chunk.
 func (w *writer) dropHistory(rev int64) {
 	for w.hist.first < w.hist.next {
 		w.hist.dropOldest()
@@ -77,5 +83,6 @@ func (w *writer) dropHistory(rev int64) {
 	w.hist = history{base: at >> chunkBits, first: at, next: at, tidied: at, floor: rev, last: rev}
 }
 
-// Totals returns the number of files in the newest tree, and their size with the weights of Sizes.Bytes.
+// Totals returns the number of files in the newest tree, and their size with the weights of
+// Sizes.Bytes.
 func (v View) Totals() (files int, bytes int64) { return v.st.tree.files, v.st.tree.bytes }

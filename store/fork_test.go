@@ -22,24 +22,27 @@ func difference(t *testing.T, v, w View) (changes []File) {
 	return changes
 }
 
-// TestFork forks a store into a later state of itself. The new store must continue like the original, and the old one
-// must not change.
+// TestFork forks a store into a later state of itself. The new store must continue like the
+// original, and the old one must not change.
 func TestFork(t *testing.T) {
 	for seed := range uint64(8) {
 		p := newPair(t, seed, Config{History: 30})
 		for range 30 {
 			p.batch()
 		}
+
 		old, err := New(Config{History: int(10 + 20*seed)})
 		assert.Equal(t, nil, err)
 		for _, e := range p.log {
 			old.Apply([]Entry{e}, e.Seqn, nil)
 		}
+
 		before := old.View()
 		files := collectFiles(t, before)
 		for range 20 {
 			p.batch()
 		}
+
 		now := p.s.View()
 		for i := range 3 { // a store can be forked several times
 			s, err := old.Fork(Config{History: 25}, now.Applied(), now.Rev(), difference(t, before, now))
@@ -59,6 +62,7 @@ func TestFork(t *testing.T) {
 				checkTree(t, s)
 				continue
 			}
+
 			for range 20 {
 				q.batch()
 				q.compare(s.View())
@@ -92,6 +96,7 @@ func TestForkRefusesFilesThatNoViewHas(t *testing.T) {
 		_, err := s.Fork(Config{}, 10, 10, changes)
 		assert.T(t, errors.Is(err, ErrBadSnapshot), name, err)
 	}
+
 	_, err = s.Fork(Config{}, 4, 4, nil)
 	assert.T(t, errors.Is(err, ErrBadSnapshot), err)
 	next, err := s.Fork(Config{}, 10, 10, []File{{Path: "/a", Rev: 7}, {Path: "/a/b"}})

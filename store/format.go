@@ -6,31 +6,37 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// A mutation with something that older releases do not know names the format that it needs, a number. The tree has a
-// format, too, in the file ctl.Format. If that is lower, the mutation fails, and in the same way on nodes that do not know
-// the format. So the log alone decides how a mutation is applied. The members raise the format of the tree when all nodes
-// know the new one: see peer/internal/membership/format.go.
+// A mutation with something that older releases do not know names the format that it needs, a
+// number. The tree has a format, too, in the file ctl.Format. If that is lower, the mutation fails,
+// and in the same way on nodes that do not know the format. So the log alone decides how a mutation
+// is applied. The members raise the format of the tree when all nodes know the new one: see
+// peer/internal/membership/format.go.
 //
-// All nodes apply the same log, so the result may depend only on the tree and the mutation. An older node would apply an unknown
-// kind as a failed write, and its tree would differ from then on. So everything that changes what a mutation does, such as new
-// characters in names, belongs to a format. Mutations without a number keep their meaning forever. If the latest release does not know
-// the highest format, add a new kind to that. Otherwise raise Format, and add a version of the peer protocol that knows it: see package
-// peer/internal/handshake. Some writes look the same in all formats, and older nodes would not do what these need later: see formatFor
-// in package peer.
+// All nodes apply the same log, so the result may depend only on the tree and the mutation. An
+// older node would apply an unknown kind as a failed write, and its tree would differ from then on.
+// So everything that changes what a mutation does, such as new characters in names, belongs to a
+// format. Mutations without a number keep their meaning forever. If the latest release does not
+// know the highest format, add a new kind to that. Otherwise raise Format, and add a version of the
+// peer protocol that knows it: see package peer/internal/handshake. Some writes look the same in
+// all formats, and older nodes would not do what these need later: see formatFor in package peer.
 //
 // A new kind needs these places:
 //
-//   - mutation.go: the encoding, decodeRecord, which gets the format, and CheckSets, which guards the values below /ctl
+//   - mutation.go: the encoding, decodeRecord, which gets the format, and CheckSets, which guards
+//     the values below /ctl
 //   - writer.go, txn.go: how it is applied, alone and as a step
 //   - quota.go, fileGrowths: how much it adds
-//   - reference_test.go, model_test.go, fuzz_test.go: the reference model, random mutations, and first inputs
+//   - reference_test.go, model_test.go, fuzz_test.go: the reference model, random mutations, and
+//     first inputs
 //   - peer/result_codes.go: a code for each new error
-//   - peer/clients.go: its cost. Limits on open writes count the bytes of mutations. So applying one must cost no more than its size,
-//     in time and memory, or the difference must be charged there.
+//   - peer/clients.go: its cost. Limits on open writes count the bytes of mutations. So applying
+//     one must cost no more than its size, in time and memory, or the difference must be charged
+//     there.
 
-// Format is the highest format that this release knows. Format 0 is that of mutations without a number. Format 1 has names
-// with more characters, larger values, and more kinds of steps. Format 2 has more checks before a transaction: see EncodeCheckedTxn. In a
-// tree with format 2, users can have groups: see package rights.
+// Format is the highest format that this release knows. Format 0 is that of mutations without a
+// number. Format 1 has names with more characters, larger values, and more kinds of steps. Format 2
+// has more checks before a transaction: see EncodeCheckedTxn. In a tree with format 2, users can
+// have groups: see package rights.
 const Format = 2
 
 // FormatOf returns the format that a mutation needs.
@@ -50,8 +56,8 @@ func appendFormat(b []byte, format int) []byte {
 	return binary.AppendUvarint(append(b, formNumbered), uint64(format))
 }
 
-// cutFormat returns the format that a mutation needs, and the mutation without its number. ok is false if the number is
-// invalid.
+// cutFormat returns the format that a mutation needs, and the mutation without its number. ok is
+// false if the number is invalid.
 func cutFormat(mutation []byte) (format int, plain []byte, ok bool) {
 	if len(mutation) == 0 || mutation[0] != formNumbered {
 		return 0, mutation, true

@@ -7,8 +7,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// A mutation that needs a format has the same result in a tree without it as any unknown mutation, whatever it contains. The
-// released nodes do not know these mutations.
+// A mutation that needs a format has the same result in a tree without it as any unknown mutation,
+// whatever it contains. The released nodes do not know these mutations.
 func TestFormatInTree(t *testing.T) {
 	s, err := New(Config{})
 	assert.Equal(t, nil, err)
@@ -36,8 +36,8 @@ func TestFormatInTree(t *testing.T) {
 	value, _ := s.View().Get("/a:b")
 	assert.Equal(t, "x", string(value))
 
-	// The number of a mutation is higher than this release knows, but no higher than that of the tree. The members refuse a
-	// node before that can happen.
+	// The number of a mutation is higher than this release knows, but no higher than that of the
+	// tree. The members refuse a node before that can happen.
 	number(strconv.Itoa(Format + 1))
 	plain, _ := EncodeSet("/c", nil, Clobber)
 	assert.Equal(t, ErrBadMutation, apply(requireFormat(plain, Format+1), nil))

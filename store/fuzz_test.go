@@ -12,7 +12,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// FuzzApply applies any bytes as a mutation. If they decode, encoding the result must give the same bytes.
+// FuzzApply applies any bytes as a mutation. If they decode, encoding the result must give the same
+// bytes.
 func FuzzApply(f *testing.F) {
 	for _, path := range []string{"/a", "/a/b", "/", "/" + strings.Repeat("x", 200), "/a:b", "/a/ä"} {
 		m, _ := EncodeSet(path, []byte("value"), 300)
@@ -20,22 +21,42 @@ func FuzzApply(f *testing.F) {
 		m, _ = EncodeDel(path, Clobber)
 		f.Add(m)
 	}
+
 	for _, fields := range []string{"", "fields"} {
 		m, _ := EncodeStep(&Step{Kind: Set, Path: "/a/b", Rev: 2, Fields: []byte(fields), Persistent: true})
 		f.Add(m)
 		f.Add(bytes.Replace(m, []byte{kindSet | persistent}, []byte{kindDel | persistent}, 1))
 	}
+
 	f.Add(EncodeNop())
 	f.Add([]byte{formOne, 0, kindDir, 2, '/', 'a'})
 	for _, steps := range [][]Step{
 		{{Kind: Set, Path: "/a/c", Value: []byte("v")}, {Kind: Del, Path: "/a/b", Rev: Clobber}},
 		{{Kind: Check, Path: "/a/b", Rev: 1}, {Kind: Set, Path: "/a"}, {Kind: Set, Path: "/b", Rev: Clobber}},
-		{{Kind: Del, Path: "/ctl/sess/a"}, {Kind: Set, Path: "/ctl/gone"}, {Kind: Set, Path: "/ctl/link/a/b"}, {Kind: Del, Path: "/a/b", Rev: 1}},
+		{
+			{Kind: Del, Path: "/ctl/sess/a"},
+			{Kind: Set, Path: "/ctl/gone"},
+			{Kind: Set, Path: "/ctl/link/a/b"},
+			{Kind: Del, Path: "/a/b", Rev: 1},
+		},
 		{{Kind: Set, Path: "/a@b"}, {Kind: Del, Path: "/漢", Fields: []byte("fields")}},
-		{{Kind: Compare, Path: "/a/b", Of: Created, Is: Equal, Rev: 2}, {Kind: Compare, Path: "/a/b", Of: Value, Is: Less | Not, Value: []byte("x")}},
-		{{Kind: CompareRange, Path: "/a", Of: Rev, Is: Less | Equal, Rev: 2, From: "b"}, {Kind: DelRange, Path: "/a", Rev: Clobber, To: "c", Fields: []byte("fields")}},
-		{{Kind: Set, Path: "/a/b", Rev: Clobber, Persistent: true}, {Kind: Set, Path: "/ctl/link/a/b", Fields: []byte("fields"), Persistent: true}},
-		{{Kind: CompareRange, Path: "/", Of: Files, Is: Equal, Rev: 1}, {Kind: DelRange, Path: "/", Rev: 2, From: "a", To: "ä"}, {Kind: Set, Path: "/A"}},
+		{
+			{Kind: Compare, Path: "/a/b", Of: Created, Is: Equal, Rev: 2},
+			{Kind: Compare, Path: "/a/b", Of: Value, Is: Less | Not, Value: []byte("x")},
+		},
+		{
+			{Kind: CompareRange, Path: "/a", Of: Rev, Is: Less | Equal, Rev: 2, From: "b"},
+			{Kind: DelRange, Path: "/a", Rev: Clobber, To: "c", Fields: []byte("fields")},
+		},
+		{
+			{Kind: Set, Path: "/a/b", Rev: Clobber, Persistent: true},
+			{Kind: Set, Path: "/ctl/link/a/b", Fields: []byte("fields"), Persistent: true},
+		},
+		{
+			{Kind: CompareRange, Path: "/", Of: Files, Is: Equal, Rev: 1},
+			{Kind: DelRange, Path: "/", Rev: 2, From: "a", To: "ä"},
+			{Kind: Set, Path: "/A"},
+		},
 	} {
 		m, err := EncodeTxn(steps)
 		if err != nil {
@@ -45,6 +66,7 @@ func FuzzApply(f *testing.F) {
 		f.Add(requireFormat(m, 1))
 		f.Add(requireFormat(m, 300))
 	}
+
 	strange, _ := EncodeSet("/漢", nil, Clobber)
 	f.Add(bytes.Replace(strange, []byte("漢"), []byte("⚡"), 1)) // no node proposes this name, but all have to apply it
 	f.Add([]byte{formNumbered, 1, formNop})
@@ -65,6 +87,7 @@ func FuzzApply(f *testing.F) {
 			assert.T(t, rev == 3 && string(text) == err.Error(), string(text))
 			return
 		}
+
 		again := EncodeNop()
 		if d.steps != nil {
 			again, err = EncodeTxn(stepsOf(d.steps))
@@ -95,9 +118,12 @@ var (
 	storedRegexp = regexp.MustCompile(`^(/|(/[A-Za-z0-9._:@%+,\x{80}-\x{10ffff}-]+)+)$`)
 )
 
-// FuzzPath compares the checks of paths with regular expressions. TestLetters is about paths beyond ASCII.
+// FuzzPath compares the checks of paths with regular expressions. TestLetters is about paths beyond
+// ASCII.
 func FuzzPath(f *testing.F) {
-	for _, s := range []string{"", "/", "a", "/a", "/a/", "//", "/a//b", "/a_b/c-d.E9", "/ü", "/a b", "/a\n", "/a:b@c%+,", "/a~", "/\xff"} {
+	for _, s := range []string{
+		"", "/", "a", "/a", "/a/", "//", "/a//b", "/a_b/c-d.E9", "/ü", "/a b", "/a\n", "/a:b@c%+,", "/a~", "/\xff",
+	} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
@@ -121,6 +147,7 @@ func FuzzGlob(f *testing.F) {
 		f.Add(glob, "/a-b/ab/b")
 		f.Add(glob, "/漢/äb")
 	}
+
 	f.Add("/"+strings.Repeat("*a?", 60)+"**/b", "/"+strings.Repeat("aab", 70)+"/c/b")
 	f.Fuzz(func(t *testing.T, glob, path string) {
 		g, err := CompileGlob(glob)
@@ -134,8 +161,8 @@ func FuzzGlob(f *testing.F) {
 	})
 }
 
-// TestGlobRandom matches short globs of a small alphabet, which covers most cases, and long ones whose states take
-// more than one word.
+// TestGlobRandom matches short globs of a small alphabet, which covers most cases, and long ones
+// whose states take more than one word.
 func TestGlobRandom(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 3))
 	random := func(alphabet string, n int) string {
@@ -145,6 +172,7 @@ func TestGlobRandom(t *testing.T) {
 		}
 		return s
 	}
+
 	matched := 0
 	for i := range 40_000 {
 		n := 1 + r.IntN(7)

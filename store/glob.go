@@ -7,9 +7,9 @@ import (
 	"github.com/ha/doozer/store/internal/glob"
 )
 
-// Glob is a compiled pattern of paths. "?" matches one character of a name, "*" any number of characters of one name,
-// and "**" any number of characters, "/" included. "/**" matches every file. A Glob is immutable. The zero Glob
-// matches nothing.
+// Glob is a compiled pattern of paths. "?" matches one character of a name, "*" any number of
+// characters of one name, and "**" any number of characters, "/" included. "/**" matches every
+// file. A Glob is immutable. The zero Glob matches nothing.
 type Glob struct{ pattern glob.Pattern }
 
 // CompileGlob compiles a pattern of at most MaxPath bytes. Its error wraps ErrBadPath.
@@ -26,7 +26,8 @@ func CompileGlob(pattern string) (Glob, error) {
 	return compileGlob(pattern), nil
 }
 
-// MustCompileGlob is CompileGlob for a pattern that is a constant. It panics if the pattern is wrong.
+// MustCompileGlob is CompileGlob for a pattern that is a constant. It panics if the pattern is
+// wrong.
 func MustCompileGlob(pattern string) Glob {
 	g, err := CompileGlob(pattern)
 	if err != nil {
@@ -46,8 +47,8 @@ func (g Glob) String() string { return g.pattern.String() }
 // Match reports whether the glob matches the whole path.
 func (g Glob) Match(path string) bool { return g.pattern.Match(path) }
 
-// Below reports whether the glob matches some of the paths below a directory, and whether it matches all of them. If it cannot
-// tell, some is true and all is false.
+// Below reports whether the glob matches some of the paths below a directory, and whether it
+// matches all of them. If it cannot tell, some is true and all is false.
 func (g Glob) Below(dir string) (some, all bool) { return g.pattern.Below(dirPrefix(dir)) }
 
 // In is Below for the files of a range.
@@ -61,7 +62,8 @@ func (g Glob) matchesAllIn(dir string) bool {
 	return all || g.String() == dirPrefix(dir)+"*"
 }
 
-// Dir returns the directory that contains all matches: the names before the one with the first wildcard.
+// Dir returns the directory that contains all matches: the names before the one with the first
+// wildcard.
 func (g Glob) Dir() string {
 	if !g.hasWildcard() {
 		return parentDir(g.String())
@@ -75,5 +77,6 @@ func (g Glob) Path() (path string, ok bool) { return g.String(), !g.hasWildcard(
 // hasWildcard reports whether the glob can match more than one path.
 func (g Glob) hasWildcard() bool { return g.pattern.Rest() != nil }
 
-// tokens returns the same text for patterns that match the same paths because of how they write "**".
+// tokens returns the same text for patterns that match the same paths because of how they write
+// "**".
 func (g Glob) tokens() string { return glob.Tokenize(g.pattern.String()) }

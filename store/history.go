@@ -2,9 +2,9 @@ package store
 
 import "sort"
 
-// history is the list of kept changes, in order. Slot i is change number i since the store began. A history is a
-// value: the writer works on its own copy and publishes it with the state. Published slots are never written again;
-// the writer only fills slots and chunk pointers beyond their end.
+// history is the list of kept changes, in order. Slot i is change number i since the store began. A
+// history is a value: the writer works on its own copy and publishes it with the state. Published
+// slots are never written again; the writer only fills slots and chunk pointers beyond their end.
 type history struct {
 	chunks []*chunk // the first one begins with slot base*chunkSize
 	base   int64
@@ -31,8 +31,8 @@ const (
 
 type chunk [chunkSize]slot
 
-// slot is one change: a version and the one that it replaced. The version that stood at the floor is kept in the slot
-// that replaced it.
+// slot is one change: a version and the one that it replaced. The version that stood at the floor
+// is kept in the slot that replaced it.
 type slot struct {
 	cur, old *version
 	cost     uint32 // bytes that the history keeps alive for this slot
@@ -45,8 +45,8 @@ type slot struct {
 // and the allocator's rounding.
 const slotCost = 96
 
-// slot returns slot number i. It may be a kept one, or one that was added in this epoch after the state was
-// published.
+// slot returns slot number i. It may be a kept one, or one that was added in this epoch after the
+// state was published.
 func (h *history) slot(i int64) *slot {
 	if i >= h.next {
 		return &h.epoch.chunks[h.epoch.chunkIndex(i)][i&(chunkSize-1)]
@@ -63,6 +63,7 @@ func (h *history) add(v, old *version) {
 		h.chunks = append(h.chunks, c)
 		h.epoch.chunks[h.epoch.chunkIndex(h.next)] = c
 	}
+
 	s := h.slot(v.idx)
 	s.cur, s.old = v, old
 	s.event = v.kind() == kindSet || v.kind() == kindDel
@@ -77,6 +78,7 @@ func (h *history) add(v, old *version) {
 	if h.next > h.first && h.last == v.seqn {
 		h.slot(h.next - 1).joined = true
 	}
+
 	if s.event {
 		h.events++
 	}
@@ -85,7 +87,8 @@ func (h *history) add(v, old *version) {
 	h.next++
 }
 
-// dropOldest drops the slots of the oldest seqn. The tree keeps their tombstones until removeTombstones.
+// dropOldest drops the slots of the oldest seqn. The tree keeps their tombstones until
+// removeTombstones.
 func (h *history) dropOldest() {
 	for more := true; more; h.first++ {
 		s := h.slot(h.first)
@@ -99,8 +102,8 @@ func (h *history) dropOldest() {
 	}
 }
 
-// freeChunks frees the chunks whose slots are dropped and tidied. It has to copy the slice, because old views use it. Since the
-// slice is long, this waits until 1/64 of the chunks are empty.
+// freeChunks frees the chunks whose slots are dropped and tidied. It has to copy the slice, because
+// old views use it. Since the slice is long, this waits until 1/64 of the chunks are empty.
 func (h *history) freeChunks() {
 	n := int(h.tidied>>chunkBits - h.base)
 	if n == 0 || n < len(h.chunks)/64 {
@@ -121,7 +124,8 @@ func (h *history) firstSlotFrom(seqn int64) int64 {
 	return h.first + int64(n)
 }
 
-// lastChange returns the seqn of the newest change up to revision at, or the floor if that change is not kept.
+// lastChange returns the seqn of the newest change up to revision at, or the floor if that change
+// is not kept.
 func (h *history) lastChange(at int64) int64 {
 	if at >= h.last {
 		return h.last

@@ -9,10 +9,12 @@ import (
 	"github.com/ha/doozer/store/internal/btree"
 )
 
-// LastChange returns the revision of the latest change of a file that stands in a directory itself. It does not count files below its
-// subdirectories. If the history has none, it returns the highest revision of these files, or 1 if there are none. That lacks deletions,
-// unless the directory has a ctl.DeletionMark, whose changes count, too. With the mark, the result is the same at all nodes. It takes
-// some microseconds if the directory is small, has changed lately, or was asked for before: see KnowsLastChange.
+// LastChange returns the revision of the latest change of a file that stands in a directory itself.
+// It does not count files below its subdirectories. If the history has none, it returns the highest
+// revision of these files, or 1 if there are none. That lacks deletions, unless the directory has a
+// ctl.DeletionMark, whose changes count, too. With the mark, the result is the same at all nodes.
+// It takes some microseconds if the directory is small, has changed lately, or was asked for
+// before: see KnowsLastChange.
 func (v View) LastChange(dir string) int64 {
 	rev, _ := v.findLastChange(dir, math.MaxInt64)
 	return rev
@@ -24,8 +26,8 @@ func (v View) KnowsLastChange(dir string) bool {
 	return ok
 }
 
-// findLastChange is LastChange. It searches the files of the directory and the changes of all files in turns, because either can be few.
-// If it has looked at limit of them, ok is false.
+// findLastChange is LastChange. It searches the files of the directory and the changes of all files
+// in turns, because either can be few. If it has looked at limit of them, ok is false.
 func (v View) findLastChange(dir string, limit int64) (rev int64, ok bool) {
 	h, notes := &v.st.hist, &v.pages.changes
 	end := h.firstSlotFrom(v.at + 1)
@@ -53,8 +55,8 @@ func (v View) findLastChange(dir string, limit int64) (rev int64, ok bool) {
 	return rev, true
 }
 
-// lastChangeOfFiles is LastChange by the files of the directory, and by what the tree keeps of deleted ones. ok is false if there are
-// more than limit.
+// lastChangeOfFiles is LastChange by the files of the directory, and by what the tree keeps of
+// deleted ones. ok is false if there are more than limit.
 func (v View) lastChangeOfFiles(dir string, limit int64) (rev int64, ok bool) {
 	rev = max(1, v.lastDeletionMark(dir))
 	prefix := dirPrefix(dir)
@@ -75,7 +77,8 @@ func (v View) lastChangeOfFiles(dir string, limit int64) (rev int64, ok bool) {
 	return rev, true
 }
 
-// lastDeletionMark returns the revision of the latest deletion that the ctl.DeletionMark of a directory notes, or 0.
+// lastDeletionMark returns the revision of the latest deletion that the ctl.DeletionMark of a
+// directory notes, or 0.
 func (v View) lastDeletionMark(dir string) int64 {
 	h := &v.st.hist
 	for f := v.versionOf(ctl.DeletionMark(dir)); f != nil; f = h.slot(f.idx).old {
@@ -90,8 +93,9 @@ func (v View) lastDeletionMark(dir string) int64 {
 	return 0
 }
 
-// LastChangeOf returns the revision of the latest change up to rev of a file whose path matches. It examines little more than look
-// changes. If none of these matches, it returns the revision before them.
+// LastChangeOf returns the revision of the latest change up to rev of a file whose path matches. It
+// examines little more than look changes. If none of these matches, it returns the revision before
+// them.
 func (v View) LastChangeOf(rev int64, look int, matches func(path string) bool) int64 {
 	h, seqn := &v.st.hist, int64(0)
 	for i := h.firstSlotFrom(min(rev, v.at)+1) - 1; i >= h.first; i-- {
@@ -113,7 +117,8 @@ const (
 	fewChanges = 512  // are looked at in some microseconds
 )
 
-// changeNotes remembers the latest change in some directories, so that each change is looked at only once for each of them.
+// changeNotes remembers the latest change in some directories, so that each change is looked at
+// only once for each of them.
 type changeNotes struct {
 	mu    sync.Mutex // is not held while changes are looked at
 	byDir map[string]*changeNote
@@ -122,8 +127,8 @@ type changeNotes struct {
 // changeNote says that the latest change in a directory before slot end was at revision rev.
 type changeNote struct{ end, rev int64 }
 
-// find returns the latest change in a directory before slot from, which is the first one to look at for a view that ends before slot
-// end. rev is 0 if nothing is known.
+// find returns the latest change in a directory before slot from, which is the first one to look at
+// for a view that ends before slot end. rev is 0 if nothing is known.
 func (c *changeNotes) find(v View, dir string, end int64) (from, rev int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -156,7 +161,8 @@ func (c *changeNotes) put(dir string, n changeNote) {
 	c.byDir[strings.Clone(dir)] = &n // dir can be a part of a long text
 }
 
-// lastChangeIn returns the revision of the latest change of a file in a directory, or of its mark, in the slots [from, end), or 0.
+// lastChangeIn returns the revision of the latest change of a file in a directory, or of its mark,
+// in the slots [from, end), or 0.
 func (h *history) lastChangeIn(dir string, from, end int64) int64 {
 	if from >= end {
 		return 0

@@ -10,7 +10,8 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// TestLastChange compares the latest change in directories, also at older revisions, with a list of all changes.
+// TestLastChange compares the latest change in directories, also at older revisions, with a list of
+// all changes.
 func TestLastChange(t *testing.T) {
 	s, err := New(Config{History: 60})
 	assert.Equal(t, nil, err)
@@ -25,18 +26,21 @@ func TestLastChange(t *testing.T) {
 		if r.IntN(3) == 0 {
 			m, err = EncodeDel(path, Clobber)
 		}
+
 		assert.Equal(t, nil, err)
 		_, old := s.View().Get(path)
 		s.Apply([]Entry{{Seqn: rev, Mutation: m}}, rev, nil)
 		if _, now := s.View().Get(path); now != old {
 			last[dir] = rev
 		}
+
 		for _, dir := range dirs {
 			want[dir] = append(want[dir], last[dir])
 		}
 		if r.IntN(3) > 0 {
 			continue
 		}
+
 		for _, dir := range dirs {
 			assert.Equal(t, last[dir], s.View().LastChange(dir), dir, rev)
 			past := max(rev-r.Int64N(5), 1)
@@ -47,8 +51,8 @@ func TestLastChange(t *testing.T) {
 	}
 }
 
-// TestDeletionMark compares the latest change in directories with that of a store which was restored at the same revision. The marks are
-// set at some time, as in a cluster that has had none.
+// TestDeletionMark compares the latest change in directories with that of a store which was
+// restored at the same revision. The marks are set at some time, as in a cluster that has had none.
 func TestDeletionMark(t *testing.T) {
 	dirs := []string{"/a", "/a/b", "/c", "/"}
 	deletedLast := 0
@@ -66,16 +70,19 @@ func TestDeletionMark(t *testing.T) {
 			}
 			return Step{Kind: Del, Path: path, Rev: Clobber}
 		}
+
 		for i := range 60 {
 			if i == 20 {
 				for _, dir := range dirs {
 					assert.Equal(t, nil, apply(Step{Kind: Set, Path: ctl.DeletionMark(dir), Rev: Clobber}))
 				}
 			}
+
 			assert.Equal(t, nil, apply(change()))
 			if i < 20 {
 				continue
 			}
+
 			v := s.View()
 			restored := copyOf(t, v)
 			for _, dir := range dirs {
@@ -113,7 +120,14 @@ func TestNoDeletion(t *testing.T) {
 		assert.Equal(t, want, s.View().LastChange("/a"))
 		assert.Equal(t, want, copyOf(t, s.View()).View().LastChange("/a"))
 	}
-	assert.Equal(t, nil, apply(Step{Kind: Set, Path: ctl.DeletionMark("/a"), Rev: Clobber, Value: []byte(ctl.NoDeletion)}))
+
+	assert.Equal(t, nil, apply(Step{
+		Kind:  Set,
+		Path:  ctl.DeletionMark("/a"),
+		Rev:   Clobber,
+		Value: []byte(ctl.NoDeletion),
+	}))
+
 	check(1)
 	assert.Equal(t, nil, apply(Step{Kind: Set, Path: "/a/b", Rev: Clobber}))
 	check(s.View().Rev())
@@ -131,7 +145,8 @@ func copyOf(t *testing.T, v View) *Store {
 	return s
 }
 
-// TestLastChangeOfTurnedFiles deletes files whose paths become directories, and come and go as such many times.
+// TestLastChangeOfTurnedFiles deletes files whose paths become directories, and come and go as such
+// many times.
 func TestLastChangeOfTurnedFiles(t *testing.T) {
 	s, err := New(Config{})
 	assert.Equal(t, nil, err)
@@ -148,8 +163,8 @@ func TestLastChangeOfTurnedFiles(t *testing.T) {
 	assert.Equal(t, w.at, s.View().LastChange("/a/b"))
 }
 
-// TestKnowsLastChange reads more directories than there are notes, while others change. Only the first read of a large one looks at
-// many files or changes.
+// TestKnowsLastChange reads more directories than there are notes, while others change. Only the
+// first read of a large one looks at many files or changes.
 func TestKnowsLastChange(t *testing.T) {
 	s, err := New(Config{})
 	assert.Equal(t, nil, err)

@@ -9,8 +9,9 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// These checks are for paths and globs in requests. The tables of characters grow with each version of Unicode, so nodes
-// of two releases can come to different results. Therefore mutations are applied without them.
+// These checks are for paths and globs in requests. The tables of characters grow with each version
+// of Unicode, so nodes of two releases can come to different results. Therefore mutations are
+// applied without them.
 
 // LettersError says why a path or glob with letters beyond ASCII is refused. It wraps ErrBadPath.
 type LettersError struct{ Why string }
@@ -22,8 +23,8 @@ func (e *LettersError) Unwrap() error { return ErrBadPath }
 
 func badLetters(format string, args ...any) error { return &LettersError{fmt.Sprintf(format, args...)} }
 
-// checkNormalForm returns an error unless s is in normal form C. In another form, a name would look the same and be a
-// different one.
+// checkNormalForm returns an error unless s is in normal form C. In another form, a name would look
+// the same and be a different one.
 func checkNormalForm(s string) error {
 	if !norm.NFC.IsNormalString(s) {
 		return badLetters("%.80q is not in Unicode's normal form C, which is %.80q", s, norm.NFC.String(s))
@@ -31,8 +32,8 @@ func checkNormalForm(s string) error {
 	return nil
 }
 
-// checkLetters returns an error if a name has characters beyond ASCII that are no letters, marks or digits, or that look
-// like others.
+// checkLetters returns an error if a name has characters beyond ASCII that are no letters, marks or
+// digits, or that look like others.
 func checkLetters(path string) error {
 	if err := checkNormalForm(path); err != nil {
 		return err
@@ -58,16 +59,18 @@ func checkLetters(path string) error {
 	return nil
 }
 
-// isForeignLetter reports whether names can have a character beyond ASCII. Invisible ones are refused, and those that are
-// another form of ASCII characters, such as the wide ones.
+// isForeignLetter reports whether names can have a character beyond ASCII. Invisible ones are
+// refused, and those that are another form of ASCII characters, such as the wide ones.
 func isForeignLetter(r rune) bool {
-	if !unicode.In(r, unicode.L, unicode.M, unicode.Nd) || unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector) {
+	if !unicode.In(r, unicode.L, unicode.M, unicode.Nd) ||
+		unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector) {
 		return false
 	}
 	return !strings.ContainsFunc(norm.NFKC.String(string(r)), func(plain rune) bool { return plain < utf8.RuneSelf })
 }
 
-// lookalikeScript returns the script of a letter if it is one of three whose letters look alike, or "".
+// lookalikeScript returns the script of a letter if it is one of three whose letters look alike, or
+// "".
 func lookalikeScript(r rune) string {
 	switch {
 	case unicode.Is(unicode.Latin, r):

@@ -9,11 +9,15 @@ import (
 )
 
 func TestLetters(t *testing.T) {
-	for _, path := range []string{"/ä", "/größe/10.0.0.1:80", "/漢字/ひらがな-カタカナ", "/한국어", "/ไทย", "/हिन्दी", "/русский/a", "/αβγ", "/עברית", "/٣", "/µs"} {
+	for _, path := range []string{
+		"/ä", "/größe/10.0.0.1:80", "/漢字/ひらがな-カタカナ", "/한국어", "/ไทย", "/हिन्दी", "/русский/a", "/αβγ", "/עברית", "/٣",
+		"/µs",
+	} {
 		assert.Equal(t, nil, CheckPath(path), path)
 		assert.Equal(t, nil, CheckStoredPath(path), path)
 		assert.T(t, !IsPlainPath(path), path)
 	}
+
 	for path, why := range map[string]string{
 		"/a\u0308":     `normal form C, which is "/ä"`,
 		"/\u0308a":     "begins with a mark",
@@ -39,6 +43,7 @@ func TestLetters(t *testing.T) {
 		_, err = EncodeSet(path, nil, Clobber)
 		assert.T(t, errors.Is(err, ErrBadPath), path)
 	}
+
 	later := "/\U0001dfff" // no letter yet
 	_, err := EncodeSet(later, nil, Clobber)
 	assert.T(t, errors.Is(err, ErrBadPath), err)

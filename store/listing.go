@@ -10,8 +10,9 @@ import (
 	"github.com/ha/doozer/store/internal/btree"
 )
 
-// Entry returns the name of the i-th entry of dir, counted from 0, in byte order. At the newest revision this takes
-// O(log n) steps; see listingCache for older ones. Errors: ErrNoEnt, ErrNotDir, ErrRange.
+// Entry returns the name of the i-th entry of dir, counted from 0, in byte order. At the newest
+// revision this takes O(log n) steps; see listingCache for older ones. Errors: ErrNoEnt, ErrNotDir,
+// ErrRange.
 func (v View) Entry(dir string, i int) (name string, err error) {
 	path, err := v.entryPath(dir, i)
 	if err != nil {
@@ -20,8 +21,8 @@ func (v View) Entry(dir string, i int) (name string, err error) {
 	return path[len(dirPrefix(dir)):], nil
 }
 
-// Entries yields the names in dir in byte order, starting with entry number offset. If there are fewer entries it
-// yields none. Errors: ErrNoEnt, ErrNotDir, and ErrRange for a negative offset.
+// Entries yields the names in dir in byte order, starting with entry number offset. If there are
+// fewer entries it yields none. Errors: ErrNoEnt, ErrNotDir, and ErrRange for a negative offset.
 func (v View) Entries(dir string, offset int) (iter.Seq[string], error) {
 	from, err := v.entryPath(dir, offset)
 	if err == ErrRange && offset >= 0 {
@@ -38,8 +39,8 @@ func (v View) Entries(dir string, offset int) (iter.Seq[string], error) {
 	}, nil
 }
 
-// EntriesAfter yields the names in dir that follow name in byte order. The entry name may be missing. Errors:
-// ErrNoEnt, ErrNotDir.
+// EntriesAfter yields the names in dir that follow name in byte order. The entry name may be
+// missing. Errors: ErrNoEnt, ErrNotDir.
 func (v View) EntriesAfter(dir, name string) (iter.Seq[string], error) {
 	if err := v.checkDir(dir); err != nil {
 		return nil, err
@@ -52,8 +53,9 @@ func (v View) EntriesAfter(dir, name string) (iter.Seq[string], error) {
 	}, nil
 }
 
-// Filter selects paths, for listings that leave out others. Positions in a listing are remembered for the next request. So two
-// filters with the same Key must select the same paths in every state of the tree.
+// Filter selects paths, for listings that leave out others. Positions in a listing are remembered
+// for the next request. So two filters with the same Key must select the same paths in every state
+// of the tree.
 type Filter struct {
 	Key   any // comparable
 	Shows func(path string) bool
@@ -61,11 +63,13 @@ type Filter struct {
 	// ShowsIn replaces Shows if the choice depends on the tree.
 	ShowsIn func(v View, path string) bool
 
-	// Ended reports whether the caller has given up. Then the search ends, and its result means nothing. nil: it never does.
+	// Ended reports whether the caller has given up. Then the search ends, and its result means
+	// nothing. nil: it never does.
 	Ended func() bool
 }
 
-// FilteredEntries is Entries for the entries that a filter selects. Reading all entries one by one costs little more than one pass.
+// FilteredEntries is Entries for the entries that a filter selects. Reading all entries one by one
+// costs little more than one pass.
 func (v View) FilteredEntries(dir string, f *Filter, offset int) (iter.Seq[string], error) {
 	if err := v.checkDir(dir); err != nil {
 		return nil, err
@@ -142,10 +146,12 @@ func (v View) entryPath(dir string, i int) (path string, err error) {
 		}
 		return "", ErrRange
 	}
+
 	level, first, n := v.st.tree.entryRange(dir)
 	if i >= n {
 		return "", ErrRange
 	}
+
 	var s btree.Cursor
 	s.SeekNth(level, first+i)
 	path, _ = s.Entry()
@@ -183,10 +189,11 @@ func (v View) dirListing(dir string) listing {
 	}
 }
 
-// listingCache remembers positions in listings that readers fetch in pieces: the entries of a directory at an old
-// revision, which the tree does not count, and the matches of a glob. The first pass over a listing marks every
-// pageEvery-th path. After that, each position is at most pageEvery steps from a mark. After other changes of the tree, what is known of
-// a listing is corrected: see listingMarks.update. The writer does not use this cache.
+// listingCache remembers positions in listings that readers fetch in pieces: the entries of a
+// directory at an old revision, which the tree does not count, and the matches of a glob. The first
+// pass over a listing marks every pageEvery-th path. After that, each position is at most pageEvery
+// steps from a mark. After other changes of the tree, what is known of a listing is corrected: see
+// listingMarks.update. The writer does not use this cache.
 type listingCache struct {
 	mu     sync.Mutex
 	recent []listingMarks // in the order of their last use
@@ -218,8 +225,8 @@ type listingMarks struct {
 	total int      // the number of paths; -1 until the end was reached
 }
 
-// listing is a listing and a way to read it. scan yields the paths in order, starting with from, which must be one of
-// them, or "" for the first.
+// listing is a listing and a way to read it. scan yields the paths in order, starting with from,
+// which must be one of them, or "" for the first.
 type listing struct {
 	view  View
 	key   pageKey
@@ -254,10 +261,12 @@ func (c *listingCache) scanTo(l listing, n int) (path string, ok bool, total int
 	if p.total >= 0 && n >= p.total {
 		return "", false, p.total
 	}
+
 	from, at := "", 0
 	if i := min(n/pageEvery, len(p.marks)-1); i >= 0 {
 		from, at = p.marks[i], i*pageEvery
 	}
+
 	l.scan(from, func(next string) bool {
 		if at == len(p.marks)*pageEvery {
 			p.marks = append(p.marks[:len(p.marks):len(p.marks)], next)
@@ -269,6 +278,7 @@ func (c *listingCache) scanTo(l listing, n int) (path string, ok bool, total int
 		at++
 		return true
 	})
+
 	if !ok && !l.hasEnded() {
 		p.total = at
 	}
@@ -290,7 +300,8 @@ func (c *listingCache) marksFor(l listing) listingMarks {
 	return p
 }
 
-// replaceMarks stores p in place of what was known of an earlier revision. A reader of that one has to begin again, but only once.
+// replaceMarks stores p in place of what was known of an earlier revision. A reader of that one has
+// to begin again, but only once.
 func (c *listingCache) replaceMarks(old pageKey, p listingMarks) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -310,6 +321,7 @@ func (c *listingCache) getMarks(key pageKey) listingMarks {
 			best = i
 		}
 	}
+
 	if best < 0 {
 		return listingMarks{key: key, total: -1}
 	}
@@ -318,7 +330,8 @@ func (c *listingCache) getMarks(key pageKey) listingMarks {
 	return p
 }
 
-// update corrects what was known of a listing by the changes since. It returns false if reading the listing again may be quicker.
+// update corrects what was known of a listing by the changes since. It returns false if reading the
+// listing again may be quicker.
 func (p *listingMarks) update(l listing) bool {
 	v := l.view
 	h, then := &v.st.hist, View{v.st, p.key.rev, v.pages}
@@ -326,6 +339,7 @@ func (p *listingMarks) update(l listing) bool {
 	if then.at < max(1, h.floor) || to-from > int64(max(p.total, maxCorrected)) {
 		return false
 	}
+
 	var changed []string
 	for i := from; i < to; i++ {
 		s := h.slot(i)
@@ -336,6 +350,7 @@ func (p *listingMarks) update(l listing) bool {
 			changed = append(changed, path)
 		}
 	}
+
 	slices.SortFunc(changed, l.compare)
 	for _, path := range slices.Compact(changed) {
 		had, has := l.has(then, path), l.has(v, path)
@@ -372,6 +387,7 @@ func (c *listingCache) putMarks(p listingMarks) {
 			return
 		}
 	}
+
 	if len(c.recent) == maxPages {
 		c.recent = append(c.recent[:0], c.recent[1:]...)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// TestListingsFollowChanges reads positions and counts of listings between changes, at the newest and at older revisions, and compares
-// them with a whole pass.
+// TestListingsFollowChanges reads positions and counts of listings between changes, at the newest
+// and at older revisions, and compares them with a whole pass.
 func TestListingsFollowChanges(t *testing.T) {
 	s, err := New(Config{History: 2000})
 	assert.Equal(t, nil, err)
@@ -22,7 +22,13 @@ func TestListingsFollowChanges(t *testing.T) {
 		}
 		return strings.HasSuffix(path, "1")
 	}}
-	searches := []Search{{Glob: mustGlob(t, "/a/**")}, {Glob: mustGlob(t, "/a/**"), Filter: odd}, {Glob: mustGlob(t, "/**1"), From: "a"}}
+
+	searches := []Search{
+		{Glob: mustGlob(t, "/a/**")},
+		{Glob: mustGlob(t, "/a/**"), Filter: odd},
+		{Glob: mustGlob(t, "/**1"), From: "a"},
+	}
+
 	for range 3000 {
 		path := fmt.Sprint("/a/", r.IntN(300))
 		if r.IntN(3) == 0 {
@@ -36,6 +42,7 @@ func TestListingsFollowChanges(t *testing.T) {
 		if r.IntN(5) > 0 {
 			continue
 		}
+
 		v, err := s.At(max(w.at-r.Int64N(4), s.FirstKept()))
 		assert.Equal(t, nil, err)
 		var shown []string
@@ -44,6 +51,7 @@ func TestListingsFollowChanges(t *testing.T) {
 				shown = append(shown, name)
 			}
 		}
+
 		assert.Equal(t, len(shown), v.CountFiltered("/a", odd))
 		names, err := v.FilteredEntries("/a", odd, len(shown)/2)
 		assert.Equal(t, nil, err)
@@ -71,7 +79,8 @@ func namesIn(v View, dir string) []string {
 	return slices.Collect(names)
 }
 
-// TestCountsAreKept counts the steps of a filter. After the first count, it is asked only for the changed paths.
+// TestCountsAreKept counts the steps of a filter. After the first count, it is asked only for the
+// changed paths.
 func TestCountsAreKept(t *testing.T) {
 	s, paths, _ := filled(t, Config{}, 10_000)
 	w, steps := applier{s: s, batch: 1}, 0

@@ -7,8 +7,8 @@ import (
 	"github.com/ha/doozer/store/internal/btree"
 )
 
-// eachLiving yields the files and directories of one directory whose paths begin with prefix, in order, starting with
-// the path from. It returns false if yield did.
+// eachLiving yields the files and directories of one directory whose paths begin with prefix, in
+// order, starting with the path from. It returns false if yield did.
 func (v View) eachLiving(prefix, from string, yield func(path string, f *version) bool) bool {
 	c := livingCursor{view: v, prefix: prefix, skips: v.isNewest()}
 	c.tree.Seek(v.st.tree.levelRoot(strings.Count(prefix, "/")), from)
@@ -20,9 +20,10 @@ func (v View) eachLiving(prefix, from string, yield func(path string, f *version
 	return true
 }
 
-// livingCursor finds the entries of a directory that are living in a view. The tree also has the deleted entries of the kept history,
-// and these can be many more. The B-tree can skip those that are deleted in the newest tree. For an older view, the history then tells
-// which of them were living.
+// livingCursor finds the entries of a directory that are living in a view. The tree also has the
+// deleted entries of the kept history, and these can be many more. The B-tree can skip those that
+// are deleted in the newest tree. For an older view, the history then tells which of them were
+// living.
 type livingCursor struct {
 	view   View
 	prefix string
@@ -34,7 +35,8 @@ type livingCursor struct {
 	later  int64 // the first slot behind the view; known from the first deleted entry on
 }
 
-// next returns the next entry that can be living, with its version in the view. The path is empty at the end.
+// next returns the next entry that can be living, with its version in the view. The path is empty
+// at the end.
 func (c *livingCursor) next() (path string, f *version) {
 	v, found := c.view, false
 	if c.skips {
@@ -42,6 +44,7 @@ func (c *livingCursor) next() (path string, f *version) {
 	} else {
 		found = c.tree.SkipToEntry()
 	}
+
 	id := uint32(0)
 	if found {
 		path, id = c.tree.Entry()
@@ -54,6 +57,7 @@ func (c *livingCursor) next() (path string, f *version) {
 	if !found {
 		return "", nil
 	}
+
 	if len(c.revive) > 0 && c.revive[0] == path {
 		c.revive = c.revive[1:]
 	}
@@ -64,8 +68,8 @@ func (c *livingCursor) next() (path string, f *version) {
 	return path, f
 }
 
-// passDeleted counts a deleted entry. If it was one of many, compared with the changes behind the view, it looks at these changes and
-// lets the cursor skip deleted entries from there on.
+// passDeleted counts a deleted entry. If it was one of many, compared with the changes behind the
+// view, it looks at these changes and lets the cursor skip deleted entries from there on.
 func (c *livingCursor) passDeleted(path string) {
 	h := &c.view.st.hist
 	if c.passed == 0 {
@@ -74,12 +78,14 @@ func (c *livingCursor) passDeleted(path string) {
 	if c.passed++; int64(c.passed) < minPassed+(h.next-c.later)/4 {
 		return
 	}
+
 	for i := c.later; i < h.next; i++ {
 		s := h.slot(i)
 		if !s.dead {
 			continue
 		}
-		if p := s.cur.record().path(); p > path && strings.HasPrefix(p, c.prefix) && !strings.Contains(p[len(c.prefix):], "/") {
+		if p := s.cur.record().path(); p > path && strings.HasPrefix(p, c.prefix) &&
+			!strings.Contains(p[len(c.prefix):], "/") {
 			c.revive = append(c.revive, p)
 		}
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// TestEntriesAmongDeletedOnes lists a directory in which most entries were deleted, at the newest and at older revisions.
+// TestEntriesAmongDeletedOnes lists a directory in which most entries were deleted, at the newest
+// and at older revisions.
 func TestEntriesAmongDeletedOnes(t *testing.T) {
 	s, err := New(Config{})
 	assert.Equal(t, nil, err)
@@ -37,6 +38,7 @@ func TestEntriesAmongDeletedOnes(t *testing.T) {
 			w.apply(set(path))
 			living[name] = true
 		}
+
 		names := make([]string, 0, len(living))
 		for name := range living {
 			names = append(names, name)
@@ -44,6 +46,7 @@ func TestEntriesAmongDeletedOnes(t *testing.T) {
 		slices.Sort(names)
 		want = append(want, names)
 	}
+
 	for range 300 {
 		rev := w.at - r.Int64N(100)
 		if r.IntN(3) == 0 {
@@ -59,7 +62,8 @@ func TestEntriesAmongDeletedOnes(t *testing.T) {
 	}
 }
 
-// TestFewStepsAmongDeletedOnes lists a directory with one file and ten times as many deleted ones, and counts the steps.
+// TestFewStepsAmongDeletedOnes lists a directory with one file and ten times as many deleted ones,
+// and counts the steps.
 func TestFewStepsAmongDeletedOnes(t *testing.T) {
 	steps := func(deleted int) (n int) {
 		s, err := New(Config{})
@@ -69,6 +73,7 @@ func TestFewStepsAmongDeletedOnes(t *testing.T) {
 			w.apply(set(fmt.Sprint("/a/", i)))
 			w.apply(del(fmt.Sprint("/a/", i)))
 		}
+
 		w.apply(set("/a/last"))
 		rev := w.at
 		w.apply(set("/b"))

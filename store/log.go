@@ -7,10 +7,10 @@ type Log struct {
 	First  int64   // the lowest revision whose changes are kept
 }
 
-// Log returns the changes below revision before, and at most up to that of the view, of the files that match g and do
-// not match but. It stops after limit changes, or after it has examined look changes of any files; both must be at
-// least 1. It never separates the changes of one revision. For a glob without wildcards it examines only the changes
-// of that file.
+// Log returns the changes below revision before, and at most up to that of the view, of the files
+// that match g and do not match but. It stops after limit changes, or after it has examined look
+// changes of any files; both must be at least 1. It never separates the changes of one revision.
+// For a glob without wildcards it examines only the changes of that file.
 func (v View) Log(g, but Glob, before int64, limit, look int) Log {
 	h := &v.st.hist
 	l := Log{First: h.floor + 1}
@@ -18,10 +18,13 @@ func (v View) Log(g, but Glob, before int64, limit, look int) Log {
 	if before <= l.First || g.String() == "" || g.String() == "/" {
 		return l
 	}
+
 	i, next := h.firstSlotFrom(before)-1, func(i int64) int64 { return i - 1 }
 	if !g.hasWildcard() {
-		i, next = h.asOf(v.st.tree.newestVersion(g.String()), before-1).slotIndex(), func(i int64) int64 { return h.slot(i).old.slotIndex() }
+		i, next = h.asOf(v.st.tree.newestVersion(g.String()),
+			before-1).slotIndex(), func(i int64) int64 { return h.slot(i).old.slotIndex() }
 	}
+
 	seqn := int64(0)
 	for ; i >= h.first; i = next(i) {
 		s := h.slot(i)

@@ -8,7 +8,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// compareLog reads the log backwards, in pieces of random size, and compares it with the reference's.
+// compareLog reads the log backwards, in pieces of random size, and compares it with the
+// reference's.
 func (p *modelTest) compareLog(v View, glob string) {
 	g, err := CompileGlob(glob)
 	assert.Equal(p.t, nil, err)
@@ -21,6 +22,7 @@ func (p *modelTest) compareLog(v View, glob string) {
 		but = compileGlob(modelGlobs[p.r.IntN(len(modelGlobs))])
 		want = slices.DeleteFunc(want, func(e Event) bool { return but.Match(e.Path) })
 	}
+
 	var got []Event
 	for {
 		limit, look := 1+p.r.IntN(9), 1+p.r.IntN(30)
@@ -47,8 +49,8 @@ func sameChange(a, b Event) bool {
 	return sameEvent(a, b)
 }
 
-// TestLogModel compares the log with the reference's while the history is trimmed, also for views that are kept. It
-// uses few names, so that single files get long histories.
+// TestLogModel compares the log with the reference's while the history is trimmed, also for views
+// that are kept. It uses few names, so that single files get long histories.
 func TestLogModel(t *testing.T) {
 	for seed := range uint64(8) {
 		p := newPair(t, seed, Config{History: 1 + int(seed)*20})
@@ -78,12 +80,14 @@ func TestLogOfOneFile(t *testing.T) {
 		seqn++
 		s.Apply([]Entry{{seqn, m}}, seqn, nil)
 	}
+
 	for range 3 {
 		set("/x")
 		for i := range 100 {
 			set(fmt.Sprint("/others/", i))
 		}
 	}
+
 	l := s.View().Log(compileGlob("/x"), Glob{}, seqn+1, 10, 3)
 	assert.Equal(t, 3, len(l.Events))
 	assert.Equal(t, int64(0), l.Next)
@@ -92,14 +96,15 @@ func TestLogOfOneFile(t *testing.T) {
 	assert.Equal(t, int64(203), l.Next)
 }
 
-// BenchmarkLog searches a full history for missing files, and for the changes of one file. With -short the history
-// has 4,096 changes.
+// BenchmarkLog searches a full history for missing files, and for the changes of one file. With
+// -short the history has 4,096 changes.
 func BenchmarkLog(b *testing.B) {
 	s, paths, sets := filled(b, Config{}, 1_000)
 	w, changes := &applier{s: s, batch: 256}, defaultHistory
 	if testing.Short() {
 		changes = 4096
 	}
+
 	for i := range changes {
 		w.apply(sets[i%len(sets)])
 	}

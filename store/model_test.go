@@ -13,7 +13,8 @@ import (
 	"github.com/ha/doozer/store/internal/btree"
 )
 
-// modelTest applies the same random mutations to a store and to the reference, and compares the two.
+// modelTest applies the same random mutations to a store and to the reference, and compares the
+// two.
 type modelTest struct {
 	t        *testing.T
 	r        *rand.Rand
@@ -46,6 +47,7 @@ func (p *modelTest) path() string {
 	for range 1 + p.r.IntN(3) {
 		path += "/" + p.names[p.r.IntN(len(p.names))]
 	}
+
 	switch p.r.IntN(50) {
 	case 0:
 		return "/"
@@ -80,13 +82,14 @@ func (p *modelTest) fields() []byte {
 	return []byte("fields")[:max(0, p.r.IntN(20)-13)]
 }
 
-// isPersistent returns whether a step is to delete the link of its file. Few do before the tree has format 1, because they fail.
+// isPersistent returns whether a step is to delete the link of its file. Few do before the tree has
+// format 1, because they fail.
 func (p *modelTest) isPersistent(st *Step) bool {
 	return st.Kind == Set && p.r.IntN(3) == 0 && (p.raised || p.r.IntN(8) == 0)
 }
 
-// numbered returns a mutation with these steps, and the format that it needs. Some mutations need a higher format than their
-// steps do.
+// numbered returns a mutation with these steps, and the format that it needs. Some mutations need a
+// higher format than their steps do.
 func (p *modelTest) numbered(m []byte, steps ...Step) ([]byte, int) {
 	format := 0
 	p.ref.fields = map[string][]byte{}
@@ -98,6 +101,7 @@ func (p *modelTest) numbered(m []byte, steps ...Step) ([]byte, int) {
 			p.ref.fields[st.Path] = st.Fields
 		}
 	}
+
 	assert.Equal(p.t, format, FormatOf(m))
 	if p.r.IntN(20) == 0 {
 		format = max(format, 1+p.r.IntN(2))
@@ -118,6 +122,7 @@ func (p *modelTest) batch() {
 		entries = append(entries, Entry{at, m})
 		want = append(want, err)
 	}
+
 	p.log = append(p.log, entries...)
 	got := p.s.Apply(entries, at+int64(p.r.IntN(2)), nil)
 	p.last = len(p.ref.events) - p.last
@@ -137,16 +142,19 @@ func (p *modelTest) mutation(at int64) ([]byte, error) {
 	if p.r.IntN(4) == 0 {
 		return p.txn(at)
 	}
+
 	path, del := p.path(), p.r.IntN(3) == 0
 	value := p.value(path, fmt.Sprint("v", at))
 	rev := Clobber
 	if p.r.IntN(3) == 0 {
 		rev = int64(p.r.IntN(int(at) + 1))
 	}
+
 	st := Step{Kind: Set, Path: path, Value: value, Rev: rev, Fields: p.fields()}
 	if del {
 		st.Kind, st.Value = Del, nil
 	}
+
 	st.Persistent = p.isPersistent(&st)
 	m, err := EncodeStep(&st)
 	assert.Equal(p.t, nil, err)
@@ -175,6 +183,7 @@ func (p *modelTest) txn(at int64) ([]byte, error) {
 				steps[i] = p.comparison(at)
 			}
 		}
+
 		if m, err := EncodeTxn(steps); err == nil {
 			m, format := p.numbered(m, steps...)
 			err := p.ref.within(at, format, func() error { return p.ref.txn(at, steps) })
@@ -193,7 +202,10 @@ func (p *modelTest) txn(at int64) ([]byte, error) {
 	}
 }
 
-var modelGlobs = []string{"/**", "/?:*", "/**/?", "/ä/*", "/*", "/a*/**", "/*/a", "/**b", "/ctl/*", "/a/b", "/name-?/**/a", "/?", "/**-b/*", "/a**/*b"}
+var modelGlobs = []string{
+	"/**", "/?:*", "/**/?", "/ä/*", "/*", "/a*/**", "/*/a", "/**b", "/ctl/*", "/a/b", "/name-?/**/a", "/?", "/**-b/*",
+	"/a**/*b",
+}
 
 // compare compares a view with the reference at the same revision.
 func (p *modelTest) compare(v View) {
@@ -202,6 +214,7 @@ func (p *modelTest) compare(v View) {
 	for path := range p.ref.files {
 		paths = append(paths, path, parentDir(path), path+"/x")
 	}
+
 	slices.Sort(paths)
 	for _, path := range slices.Compact(paths) {
 		value, rev := v.Get(path)
@@ -213,9 +226,11 @@ func (p *modelTest) compare(v View) {
 		if f, ok := v.File(path); ok != (rev > 0) || string(f.Fields) != string(p.ref.fieldsOf(path, at)) {
 			p.t.Fatalf("at %d: File(%s) = %v, %v; want the fields %q", at, path, f, ok, p.ref.fieldsOf(path, at))
 		} else if created, writes := p.ref.originOf(path, at); f.Created != created || f.Writes != writes {
-			p.t.Fatalf("at %d: File(%s) was created at %d and written %d times; want %d and %d", at, path, f.Created, f.Writes, created, writes)
+			p.t.Fatalf("at %d: File(%s) was created at %d and written %d times; want %d and %d",
+				at, path, f.Created, f.Writes, created, writes)
 		}
 	}
+
 	if at == p.s.View().Applied() {
 		assert.Equal(p.t, len(p.ref.walk("/", toRegexp("/**"), at)), p.s.Sizes().Files)
 		p.compareBytes()
@@ -236,6 +251,7 @@ func (p *modelTest) compareDir(v View, path string, rev int64, size int) {
 		assert.Equal(p.t, want, err)
 		return
 	}
+
 	want := p.ref.list(path, v.Applied())
 	assert.Equal(p.t, len(want), n)
 	for i, name := range want {
@@ -244,10 +260,12 @@ func (p *modelTest) compareDir(v View, path string, rev int64, size int) {
 			p.t.Fatalf("at %d: Entry(%s, %d) = %q, %v; want %q", v.Applied(), path, i, got, err, name)
 		}
 	}
+
 	for _, i := range []int{-1, n, n + 70} {
 		_, err := v.Entry(path, i)
 		assert.Equal(p.t, ErrRange, err)
 	}
+
 	from := p.r.IntN(n + 2)
 	seq, err := v.Entries(path, from)
 	assert.Equal(p.t, nil, err)
@@ -279,6 +297,7 @@ func (p *modelTest) compareWalk(v View, glob string) {
 		got = append(got, path)
 		return true
 	})
+
 	if !slices.Equal(want, got) {
 		p.t.Fatalf("at %d: Walk(%s) = %q; want %q", v.Applied(), glob, got, want)
 	}
@@ -296,7 +315,8 @@ func (p *modelTest) compareWalk(v View, glob string) {
 	}
 }
 
-// compareWalkAfter continues a walk after a file, after a path that never was a file, and after a deleted one.
+// compareWalkAfter continues a walk after a file, after a path that never was a file, and after a
+// deleted one.
 func (p *modelTest) compareWalkAfter(v View, g Glob, want []string) {
 	after := "/" + modelNames[p.r.IntN(len(modelNames))]
 	if p.r.IntN(2) == 0 {
@@ -305,6 +325,7 @@ func (p *modelTest) compareWalkAfter(v View, g Glob, want []string) {
 	if len(want) > 0 && p.r.IntN(2) == 0 {
 		after = want[p.r.IntN(len(want))]
 	}
+
 	for len(want) > 0 && slices.Compare(strings.Split(want[0], "/"), strings.Split(after, "/")) <= 0 {
 		want = want[1:]
 	}
@@ -329,8 +350,8 @@ func (p *modelTest) compareEvents() {
 	assert.Equal(p.t, p.ref.rev, v.Rev())
 }
 
-// TestModel compares all kinds of reads with the reference: at the newest revision, at all older ones that are kept,
-// and for views that are used long after their changes were trimmed.
+// TestModel compares all kinds of reads with the reference: at the newest revision, at all older
+// ones that are kept, and for views that are used long after their changes were trimmed.
 //
 // Promise: A compare-and-set succeeds only if the file has not changed after the given revision.
 //
@@ -345,6 +366,7 @@ func TestModel(t *testing.T) {
 		if seed%4 == 3 {
 			cfg.HistoryBytes = 5000
 		}
+
 		p := newPair(t, seed, cfg)
 		var held []View
 		for i := range 40 {
@@ -362,6 +384,7 @@ func TestModel(t *testing.T) {
 				}
 			}
 		}
+
 		for _, v := range held {
 			p.compare(v)
 		}
@@ -378,6 +401,7 @@ func (p *modelTest) compareKept(cfg Config) {
 		assert.Equal(p.t, nil, err)
 		p.compare(v)
 	}
+
 	_, err := p.s.At(first - 1)
 	assert.T(p.t, errors.Is(err, ErrTooLate), err)
 	_, err = p.s.At(applied + 1)
@@ -390,7 +414,8 @@ func (p *modelTest) compareKept(cfg Config) {
 	assert.T(p.t, kept >= min(cfg.History, 50) || h.bytes > 4000, kept)
 }
 
-// checkTree checks that the B-trees have the paths of all versions, and that no two paths have the same id.
+// checkTree checks that the B-trees have the paths of all versions, and that no two paths have the
+// same id.
 func checkTree(t *testing.T, s *Store) {
 	tr := &s.now.Load().tree
 	used := map[uint32]bool{}
@@ -416,6 +441,7 @@ func checkTree(t *testing.T, s *Store) {
 			assert.Equal(t, count, root.Count())
 		}
 	}
+
 	assert.Equal(t, s.ids.countUsed(), len(used))
 	for _, id := range s.ids.free {
 		assert.T(t, !used[id] && tr.versions.get(id) == nil, id)

@@ -11,20 +11,21 @@ import (
 
 // The first byte of a mutation is its form.
 const (
-	formNop      byte = 1 + iota // nothing follows
-	formOne                      // the expected revision as a varint, then one record
-	formTxn                      // for each step: the length of the rest of the step, a revision, a record
-	formNumbered                 // the format that the tree must have as a uvarint, then a mutation of one of the last two forms
+	formNop byte = 1 + iota // nothing follows
+	formOne                 // the expected revision as a varint, then one record
+	formTxn                 // for each step: the length of the rest of the step, a revision, a record
+	// the format that the tree must have as a uvarint, then a mutation of one of the last two forms
+	formNumbered
 )
 
-// EncodeSet returns the mutation that sets path to value if the file's revision is at most rev. If rev is Clobber it
-// always sets it. Errors: ErrBadPath, ErrValueTooLarge.
+// EncodeSet returns the mutation that sets path to value if the file's revision is at most rev. If
+// rev is Clobber it always sets it. Errors: ErrBadPath, ErrValueTooLarge.
 func EncodeSet(path string, value []byte, rev int64) ([]byte, error) {
 	return encodeOne(kindSet, path, nil, value, rev)
 }
 
-// EncodeDel returns the mutation that deletes path if the file's revision is at most rev. If rev is Clobber it always
-// deletes it. Error: ErrBadPath.
+// EncodeDel returns the mutation that deletes path if the file's revision is at most rev. If rev is
+// Clobber it always deletes it. Error: ErrBadPath.
 func EncodeDel(path string, rev int64) ([]byte, error) {
 	return encodeOne(kindDel, path, nil, nil, rev)
 }
@@ -38,6 +39,7 @@ func encodeOne(kind byte, path string, fields, value []byte, rev int64) ([]byte,
 	if err != nil {
 		return nil, err
 	}
+
 	size := 2 + binary.MaxVarintLen16 + len(path) + len(value)
 	if len(fields) > 0 {
 		format = max(format, 1)
@@ -49,6 +51,7 @@ func encodeOne(kind byte, path string, fields, value []byte, rev int64) ([]byte,
 	if len(value) > LargestValue {
 		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrValueTooLarge, len(value), LargestValue)
 	}
+
 	var few [maxFormatLen + 1 + binary.MaxVarintLen64]byte
 	head := binary.AppendVarint(append(appendFormat(few[:0], format), formOne), rev)
 	b := append(make([]byte, 0, len(head)+size), head...)
@@ -70,8 +73,8 @@ type decoded struct {
 	err    error
 }
 
-// decodeMutation decodes any bytes, which may come from an untrusted source. It allocates memory only for
-// transactions.
+// decodeMutation decodes any bytes, which may come from an untrusted source. It allocates memory
+// only for transactions.
 func decodeMutation(b []byte) (d decoded) {
 	if len(b) == 0 {
 		return decoded{err: ErrBadMutation}
@@ -115,7 +118,8 @@ func decodeOne(b []byte, format int) (op, error) {
 	return decodeRecord(b[n:], rev, format)
 }
 
-// decodeRecord returns the op of a record, which must be a set, a deletion or a check in a mutation of that format.
+// decodeRecord returns the op of a record, which must be a set, a deletion or a check in a mutation
+// of that format.
 func decodeRecord(r record, rev int64, format int) (op, error) {
 	path, value, ok := r.split()
 	extra := 0
@@ -130,6 +134,7 @@ func decodeRecord(r record, rev int64, format int) (op, error) {
 	if !ok || len(r)-len(path)-len(value)-extra != 1+uvarintLen(len(path)) {
 		return op{}, ErrBadMutation
 	}
+
 	switch kind := r.kind(); {
 	case kind == kindSet:
 	case (kind == kindDel || kind == kindCheck) && len(value) == 0:
@@ -142,6 +147,7 @@ func decodeRecord(r record, rev int64, format int) (op, error) {
 	default:
 		return op{}, ErrBadMutation
 	}
+
 	if len(value) > maxValueIn(format) {
 		return op{}, ErrValueTooLarge
 	}
@@ -162,10 +168,10 @@ func uvarintLen(x int) int {
 	return binary.PutUvarint(b[:], uint64(x))
 }
 
-// A record is the encoding of one change: a kind, the length of the path as a uvarint, the path, and the value up to
-// the end. If the kind has the bit withFields, the length of the fields and the fields come before the value: see
-// Step.Fields. The store keeps a record as a part of its mutation. It copies neither path nor value, and never modifies
-// them.
+// A record is the encoding of one change: a kind, the length of the path as a uvarint, the path,
+// and the value up to the end. If the kind has the bit withFields, the length of the fields and the
+// fields come before the value: see Step.Fields. The store keeps a record as a part of its
+// mutation. It copies neither path nor value, and never modifies them.
 type record []byte
 
 // The kinds of a record. kindDir and kindGone are never in a mutation. They record when a
@@ -215,7 +221,8 @@ func appendRecord(b []byte, kind byte, path string, fields, value []byte) record
 	return append(b, value...)
 }
 
-// split returns the path and the value, which are parts of the record. ok is false if the bytes are no record.
+// split returns the path and the value, which are parts of the record. ok is false if the bytes are
+// no record.
 func (r record) split() (path string, value []byte, ok bool) {
 	if len(r) < 2 {
 		return "", nil, false
@@ -227,6 +234,7 @@ func (r record) split() (path string, value []byte, ok bool) {
 	if n <= 0 || size > uint64(len(r)-1-n) {
 		return "", nil, false
 	}
+
 	end := 1 + n + int(size)
 	if path = asString(r[1+n : end]); r[0] >= withFields {
 		_, value, ok = cutFields(r[end:len(r):len(r)])
@@ -283,9 +291,10 @@ func IsTxn(mutation []byte) bool {
 	return len(plain) > 0 && plain[0] == formTxn
 }
 
-// CheckSets calls check for each file that a mutation sets, and returns its first error. For a transaction that is a
-// *StepError. The path and the value are parts of the mutation. Mutations that are cut off pass, because Apply rejects
-// them. A form or kind that CheckSets does not know is ErrBadMutation, because it could set files without the check.
+// CheckSets calls check for each file that a mutation sets, and returns its first error. For a
+// transaction that is a *StepError. The path and the value are parts of the mutation. Mutations
+// that are cut off pass, because Apply rejects them. A form or kind that CheckSets does not know is
+// ErrBadMutation, because it could set files without the check.
 func CheckSets(mutation []byte, check func(path string, value []byte) error) error {
 	_, plain, ok := cutFormat(mutation)
 	if !ok || len(plain) > 0 && plain[0] != formNop && plain[0] != formOne && plain[0] != formTxn {
@@ -294,8 +303,8 @@ func CheckSets(mutation []byte, check func(path string, value []byte) error) err
 	return eachStep(mutation, func(step []byte) error { return checkSet(step, check) })
 }
 
-// CheckRevs calls check for each revision on which a mutation depends, and returns its first error. For a transaction that
-// is a *StepError. Mutations that are cut off pass, as in CheckSets.
+// CheckRevs calls check for each revision on which a mutation depends, and returns its first error.
+// For a transaction that is a *StepError. Mutations that are cut off pass, as in CheckSets.
 func CheckRevs(mutation []byte, check func(rev int64) error) error {
 	return eachStep(mutation, func(step []byte) error {
 		if rev, ok := revOfStep(step); ok {
@@ -305,8 +314,8 @@ func CheckRevs(mutation []byte, check func(rev int64) error) error {
 	})
 }
 
-// EachStepIs reports whether a mutation needs no format, and consists of sets, deletions and checks of a revision, and is returns true for the
-// path and the revision of each.
+// EachStepIs reports whether a mutation needs no format, and consists of sets, deletions and checks
+// of a revision, and is returns true for the path and the revision of each.
 func EachStepIs(mutation []byte, is func(path string, rev int64) bool) bool {
 	if len(mutation) == 0 || mutation[0] != formOne && mutation[0] != formTxn {
 		return false
@@ -325,13 +334,14 @@ func EachStepIs(mutation []byte, is func(path string, rev int64) bool) bool {
 	})
 }
 
-// eachStep calls check for the revision and the record of each step of a mutation, or of its only change. It returns the first
-// error, for a transaction as a *StepError.
+// eachStep calls check for the revision and the record of each step of a mutation, or of its only
+// change. It returns the first error, for a transaction as a *StepError.
 func eachStep(mutation []byte, check func(step []byte) error) error {
 	_, plain, _ := cutFormat(mutation)
 	if len(plain) == 0 {
 		return nil
 	}
+
 	switch form, rest := plain[0], plain[1:]; form {
 	case formOne:
 		return check(rest)
@@ -350,8 +360,9 @@ func eachStep(mutation []byte, check func(step []byte) error) error {
 	return nil
 }
 
-// EachChange calls note for each step of a mutation that can change a file, until note returns false. The path and the value of a step
-// are parts of the mutation. EachChange ignores what Apply rejects.
+// EachChange calls note for each step of a mutation that can change a file, until note returns
+// false. The path and the value of a step are parts of the mutation. EachChange ignores what Apply
+// rejects.
 func EachChange(mutation []byte, note func(Step) bool) {
 	_ = eachStep(mutation, func(step []byte) error {
 		rev, n := binary.Varint(step)
@@ -375,7 +386,8 @@ func MayChange(mutation []byte, dir string) bool {
 	return MayChangeAny(mutation, func(path string) bool { return strings.HasPrefix(path, prefix) })
 }
 
-// MayChangeAny reports whether a mutation sets or deletes a file whose path matches. It leaves out the ranges of DelRange.
+// MayChangeAny reports whether a mutation sets or deletes a file whose path matches. It leaves out
+// the ranges of DelRange.
 func MayChangeAny(mutation []byte, matches func(path string) bool) bool {
 	return nil != eachStep(mutation, func(step []byte) error {
 		_, n := binary.Varint(step)
@@ -393,7 +405,8 @@ func MayChangeAny(mutation []byte, matches func(path string) bool) bool {
 
 var errFound = errors.New("found")
 
-// revOfStep returns the revision of a step, which is a revision and a record. ok is false if the number is none.
+// revOfStep returns the revision of a step, which is a revision and a record. ok is false if the
+// number is none.
 func revOfStep(b []byte) (rev int64, ok bool) {
 	rev, n := binary.Varint(b)
 	if n <= 0 || n == len(b) {
@@ -412,6 +425,7 @@ func checkSet(b []byte, check func(path string, value []byte) error) error {
 	if n <= 0 || n == len(b) {
 		return nil
 	}
+
 	r := record(b[n:])
 	path, value, ok := r.split()
 	switch {

@@ -19,23 +19,38 @@ func TestCheckSets(t *testing.T) {
 		}
 		return nil
 	}
+
 	set := func(value string) []byte {
 		m, err := EncodeSet("/a", []byte(value), Clobber)
 		assert.Equal(t, nil, err)
 		return m
 	}
+
 	del, _ := EncodeDel("/a", Clobber)
-	txn, err := EncodeTxn([]Step{{Kind: Check, Path: "/c"}, {Kind: Set, Path: "/a", Value: []byte("1"), Rev: 300}, {Kind: Del, Path: "/d"},
-		{Kind: Set, Path: "/b", Value: []byte("bad")}, {Kind: Set, Path: "/e"}})
+	txn, err := EncodeTxn([]Step{
+		{Kind: Check, Path: "/c"},
+		{Kind: Set, Path: "/a", Value: []byte("1"), Rev: 300},
+		{Kind: Del, Path: "/d"},
+		{Kind: Set, Path: "/b", Value: []byte("bad")},
+		{Kind: Set, Path: "/e"},
+	})
+
 	assert.Equal(t, nil, err)
 	for _, c := range []struct {
 		mutation []byte
 		want     error
 		sees     string
 	}{
-		{set("1"), nil, "/a=1"}, {set("bad"), errBad, "/a=bad"}, {txn, &StepError{3, errBad}, "/a=1 /b=bad"},
-		{del, nil, ""}, {EncodeNop(), nil, ""}, {nil, nil, ""}, {[]byte{formTxn, 9}, nil, ""}, {[]byte{formOne}, nil, ""},
-		{[]byte{77, 1}, ErrBadMutation, ""}, {[]byte{formOne, 1, 77, 2, '/', 'a'}, ErrBadMutation, ""},
+		{set("1"), nil, "/a=1"},
+		{set("bad"), errBad, "/a=bad"},
+		{txn, &StepError{3, errBad}, "/a=1 /b=bad"},
+		{del, nil, ""},
+		{EncodeNop(), nil, ""},
+		{nil, nil, ""},
+		{[]byte{formTxn, 9}, nil, ""},
+		{[]byte{formOne}, nil, ""},
+		{[]byte{77, 1}, ErrBadMutation, ""},
+		{[]byte{formOne, 1, 77, 2, '/', 'a'}, ErrBadMutation, ""},
 	} {
 		seen = nil
 		assert.Equal(t, c.want, CheckSets(c.mutation, check))
@@ -53,12 +68,23 @@ func TestCheckRevs(t *testing.T) {
 		}
 		return nil
 	}
+
 	set, _ := EncodeSet("/a", []byte("1"), 5)
 	del, _ := EncodeDel("/a", 77)
-	txn, err := EncodeTxn([]Step{{Kind: Check, Path: "/c", Rev: 3}, {Kind: Set, Path: "/a", Value: []byte("1"), Rev: Clobber}, {Kind: Del, Path: "/d", Rev: 77}, {Kind: Set, Path: "/e"}})
+	txn, err := EncodeTxn([]Step{
+		{Kind: Check, Path: "/c", Rev: 3},
+		{Kind: Set, Path: "/a", Value: []byte("1"), Rev: Clobber},
+		{Kind: Del, Path: "/d", Rev: 77},
+		{Kind: Set, Path: "/e"},
+	})
+
 	assert.Equal(t, nil, err)
-	compares, err := EncodeTxn([]Step{{Kind: Compare, Path: "/c", Of: Created, Is: Equal, Rev: 4}, {Kind: CompareRange, Path: "/a", Of: Files, Is: Equal, Rev: 77},
-		{Kind: DelRange, Path: "/d", Rev: 77}})
+	compares, err := EncodeTxn([]Step{
+		{Kind: Compare, Path: "/c", Of: Created, Is: Equal, Rev: 4},
+		{Kind: CompareRange, Path: "/a", Of: Files, Is: Equal, Rev: 77},
+		{Kind: DelRange, Path: "/d", Rev: 77},
+	})
+
 	assert.Equal(t, nil, err)
 	for _, c := range []struct {
 		mutation []byte
@@ -75,8 +101,8 @@ func TestCheckRevs(t *testing.T) {
 	}
 }
 
-// TestNewKindIsChecked fails if Apply accepts a kind of record that CheckSets or Charges does not know. Such a write
-// could evade the checks of values and the quotas.
+// TestNewKindIsChecked fails if Apply accepts a kind of record that CheckSets or Charges does not
+// know. Such a write could evade the checks of values and the quotas.
 func TestNewKindIsChecked(t *testing.T) {
 	s, err := New(Config{})
 	assert.Equal(t, nil, err)

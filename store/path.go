@@ -6,16 +6,18 @@ import (
 	"unicode/utf8"
 )
 
-// CheckPath returns an error unless path is valid: "/", or one or more names with "/" before each. A name has the
-// characters A-Z a-z 0-9 . - _ : @ % + , and letters and digits of other scripts, as doc/data-model.md says. A path
-// has at most MaxPath bytes and MaxNames names. The error wraps ErrBadPath.
+// CheckPath returns an error unless path is valid: "/", or one or more names with "/" before each.
+// A name has the characters A-Z a-z 0-9 . - _ : @ % + , and letters and digits of other scripts, as
+// doc/data-model.md says. A path has at most MaxPath bytes and MaxNames names. The error wraps
+// ErrBadPath.
 func CheckPath(path string) error {
 	_, err := formatOfRecord(kindSet, path)
 	return err
 }
 
-// formatOfRecord returns the format that a mutation needs for a record, or an error if the path is invalid. Only a set can
-// create a name. All other records can have any letters, because a later release may have created the file.
+// formatOfRecord returns the format that a mutation needs for a record, or an error if the path is
+// invalid. Only a set can create a name. All other records can have any letters, because a later
+// release may have created the file.
 func formatOfRecord(kind byte, path string) (format int, err error) {
 	format, err = formatOfPath(path)
 	switch {
@@ -45,20 +47,20 @@ func formatOfPath(path string) (format int, err error) {
 	return format, nil
 }
 
-// CheckStoredPath returns an error unless a tree can have a file or directory at path. It is for data that a cluster has
-// accepted before: unlike CheckPath, it needs no tables of letters, which differ between releases. The error wraps
-// ErrBadPath.
+// CheckStoredPath returns an error unless a tree can have a file or directory at path. It is for
+// data that a cluster has accepted before: unlike CheckPath, it needs no tables of letters, which
+// differ between releases. The error wraps ErrBadPath.
 func CheckStoredPath(path string) error {
 	_, err := formatOfPath(path)
 	return err
 }
 
-// IsPlainPath reports whether a path is valid in every release: its names have only the characters A-Z a-z 0-9 . - _.
-// It does not check the length.
+// IsPlainPath reports whether a path is valid in every release: its names have only the characters
+// A-Z a-z 0-9 . - _. It does not check the length.
 func IsPlainPath(path string) bool { return path == "/" || wellFormed(path, isPlainByte) }
 
-// isPath reports whether a mutation of a format can have that path. All nodes have to agree, whatever their release, so
-// the result for a format must never change.
+// isPath reports whether a mutation of a format can have that path. All nodes have to agree,
+// whatever their release, so the result for a format must never change.
 func isPath(path string, format int) bool {
 	return IsPlainPath(path) || format > 0 && wellFormed(path, isNameByte) && utf8.ValidString(path)
 }
@@ -85,7 +87,8 @@ func isPlainByte(c byte) bool {
 		c == '.' || c == '-' || c == '_'
 }
 
-// isNameByte reports whether names can have a byte since format 1. Bytes from 0x80 on are parts of characters in UTF-8.
+// isNameByte reports whether names can have a byte since format 1. Bytes from 0x80 on are parts of
+// characters in UTF-8.
 func isNameByte(c byte) bool {
 	switch c {
 	case ':', '@', '%', '+', ',':

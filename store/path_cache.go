@@ -5,9 +5,10 @@ import (
 	"sync/atomic"
 )
 
-// pathCache is a lossy table from path to id. All states, all readers and the writer share it without a lock. An
-// entry may be missing, stale, or belong to another path. Therefore it counts only if the version with that id, in
-// the state that is read, has the right path. Otherwise the B-tree is searched.
+// pathCache is a lossy table from path to id. All states, all readers and the writer share it
+// without a lock. An entry may be missing, stale, or belong to another path. Therefore it counts
+// only if the version with that id, in the state that is read, has the right path. Otherwise the
+// B-tree is searched.
 type pathCache struct {
 	seed  maphash.Seed
 	table atomic.Pointer[[]cacheRow]
@@ -29,8 +30,8 @@ func (c *pathCache) resize(rows int) {
 	c.table.Store(&table)
 }
 
-// growFor makes room for n paths. The larger table starts empty and fills with each lookup, so growing causes no
-// pause.
+// growFor makes room for n paths. The larger table starts empty and fills with each lookup, so
+// growing causes no pause.
 func (c *pathCache) growFor(n int) {
 	had := len(*c.table.Load())
 	rows := had
@@ -71,8 +72,8 @@ func (c *pathCache) guessID(path string) (id uint32) {
 	return 0
 }
 
-// storeID caches the id of path. It replaces an entry with the same hash if there is one, else an empty one, else
-// any.
+// storeID caches the id of path. It replaces an entry with the same hash if there is one, else an
+// empty one, else any.
 func (c *pathCache) storeID(path string, id uint32) {
 	sum := maphash.String(c.seed, path)
 	row := c.rowFor(sum)

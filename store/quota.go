@@ -12,15 +12,16 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// QuotaDir/<dir> is a file with the maximum size of all files below /<dir>, such as 10MB. If there is another quota
-// below that one, no file can have this path. Then it is QuotaDir/<dir>/. instead.
+// QuotaDir/<dir> is a file with the maximum size of all files below /<dir>, such as 10MB. If there
+// is another quota below that one, no file can have this path. Then it is QuotaDir/<dir>/. instead.
 const QuotaDir = ctl.Quotas
 
-// MaxQuotas is the maximum number of quotas, because each adds some nanoseconds to every write. Only the first ones
-// count, in the order of a walk.
+// MaxQuotas is the maximum number of quotas, because each adds some nanoseconds to every write.
+// Only the first ones count, in the order of a walk.
 const MaxQuotas = 256
 
-// NoBound is the Max of an unlimited store or directory. A quota whose file is not a valid size is unlimited.
+// NoBound is the Max of an unlimited store or directory. A quota whose file is not a valid size is
+// unlimited.
 const NoBound = math.MaxInt64
 
 // Quota is a directory with a limit, and its current size.
@@ -31,9 +32,9 @@ type Quota struct {
 	Used int64
 }
 
-// ParseSize parses a number of bytes with an optional unit, such as 64MB or 1.5GiB. Nodes read quotas with it, so its
-// result for a text must never change: nodes with different releases would disagree. It ignores commas.
-// quantity.ParseSize rejects texts that people misread.
+// ParseSize parses a number of bytes with an optional unit, such as 64MB or 1.5GiB. Nodes read
+// quotas with it, so its result for a text must never change: nodes with different releases would
+// disagree. It ignores commas. quantity.ParseSize rejects texts that people misread.
 func ParseSize(text []byte) (int64, error) {
 	n, err := humanize.ParseBytes(string(bytes.TrimSpace(text)))
 	if err != nil || n >= NoBound {
@@ -48,8 +49,8 @@ type quotas struct {
 	stale bool // a file below QuotaDir has changed since all was set
 }
 
-// usage is one quota and the size of its directory. The size is exact, except while the files that are older than the
-// quota are being counted. The writer does not wait for this.
+// usage is one quota and the size of its directory. The size is exact, except while the files that
+// are older than the quota are being counted. The writer does not wait for this.
 type usage struct {
 	file, dir string
 	max       int64
@@ -89,6 +90,7 @@ func (s *Store) readQuotas(st *state) {
 	for _, a := range st.tree.quotas.all {
 		had[a.file] = a
 	}
+
 	v := View{st, st.applied, &s.pages}
 	var all []usage
 	v.Walk(compileGlob(QuotaDir+"/**"), func(file string, text []byte, _ int64) bool {
@@ -104,19 +106,21 @@ func (s *Store) readQuotas(st *state) {
 		all = append(all, a)
 		return len(all) < MaxQuotas
 	})
+
 	for _, a := range had {
 		a.existing.Store(dropped)
 	}
 	st.tree.quotas = quotas{all: all}
 }
 
-// startCounting starts to count the size of the directory that a quota file is for. Only one count runs at a time,
-// even if quotas are created and deleted quickly.
+// startCounting starts to count the size of the directory that a quota file is for. Only one count
+// runs at a time, even if quotas are created and deleted quickly.
 func (s *Store) startCounting(v View, file string) usage {
 	dir := strings.TrimSuffix(file[len(QuotaDir):], "/.")
 	if dir == "" {
 		dir = "/"
 	}
+
 	a := usage{file: file, dir: dir, existing: new(atomic.Int64)}
 	a.existing.Store(uncounted)
 	go func() {
@@ -141,7 +145,8 @@ func (v View) weightBelow(dir string) (sum int64) {
 	return sum
 }
 
-// Quotas returns the quotas of the newest tree, except those whose directory is still being counted.
+// Quotas returns the quotas of the newest tree, except those whose directory is still being
+// counted.
 func (s *Store) Quotas() (list []Quota) {
 	for _, a := range s.now.Load().tree.quotas.all {
 		if used, ok := a.bytesUsed(); ok {
@@ -172,16 +177,16 @@ func (e *QuotaError) Error() string {
 // Unwrap returns ErrQuota.
 func (e *QuotaError) Unwrap() error { return ErrQuota }
 
-// Bounded reports whether any limit could be reached if so many more bytes were stored. It is much cheaper than
-// Charges.
+// Bounded reports whether any limit could be reached if so many more bytes were stored. It is much
+// cheaper than Charges.
 func (s *Store) Bounded(more int64) bool {
 	st := s.now.Load()
 	return len(st.tree.quotas.all) > 0 || st.tree.bytes > s.maxBytes.Load()-more
 }
 
-// Charges returns what a mutation adds to the newest tree, for each limit. Files below /ctl add nothing, because the
-// cluster and its operators must be able to write them when everything is full. New parent directories add nothing
-// either. They count after they exist.
+// Charges returns what a mutation adds to the newest tree, for each limit. Files below /ctl add
+// nothing, because the cluster and its operators must be able to write them when everything is
+// full. New parent directories add nothing either. They count after they exist.
 func (s *Store) Charges(mutation []byte) (charges []Charge) {
 	var few [4]growth
 	v := s.View()
@@ -212,6 +217,7 @@ func (v View) fileGrowths(list []growth, d decoded) []growth {
 	case d.op.rec != nil:
 		steps = one[:]
 	}
+
 	for i := range steps {
 		o := &steps[i]
 		more := int64(0)
@@ -224,6 +230,7 @@ func (v View) fileGrowths(list []growth, d decoded) []growth {
 		default:
 			panic(fmt.Sprintf("store: the growth by a record of kind %d is unknown", kind))
 		}
+
 		if strings.HasPrefix(o.path, ctl.Dir+"/") {
 			continue
 		}

@@ -70,7 +70,8 @@ func unset(t *testing.T, s *Store, path string) {
 }
 
 func TestQuotasNest(t *testing.T) {
-	s := written(t, Config{}, "/a/b/c=1234", "/a/x=1", "/ab=", "/ctl/quota/a/.=10MB", "/ctl/quota/a/b= 1.5KiB\n", "/ctl/quota/.=1GB", "/ctl/quota/none=7")
+	s := written(t, Config{}, "/a/b/c=1234", "/a/x=1", "/ab=", "/ctl/quota/a/.=10MB", "/ctl/quota/a/b= 1.5KiB\n",
+		"/ctl/quota/.=1GB", "/ctl/quota/none=7")
 	put(t, s, "/a/b/d=")
 	small := int64(150 + 6 + 4 + 150 + 6)
 	got := counted(s, 4)
@@ -81,6 +82,7 @@ func TestQuotasNest(t *testing.T) {
 		{"/ctl/quota/a/b", "/a/b", 1536, small},
 		{"/ctl/quota/none", "/none", 7, 0},
 	}, got)
+
 	put(t, s, "/ctl/quota/a/b=much", "/a/b/d=123")
 	got = counted(s, 4)
 	assert.Equal(t, Quota{"/ctl/quota/a/b", "/a/b", NoBound, small + 3}, got[2])
@@ -105,6 +107,7 @@ func TestQuotasRestored(t *testing.T) {
 	for range 60 {
 		p.batch()
 	}
+
 	put(t, p.s, "/ctl/quota/.=1")
 	v := p.s.View()
 	want := counted(p.s, len(p.s.now.Load().tree.quotas.all))
@@ -113,6 +116,7 @@ func TestQuotasRestored(t *testing.T) {
 			return yield(File{Path: path, Value: value, Rev: rev})
 		})
 	}
+
 	restored, err := Restore(Config{}, v.Applied(), v.Rev(), files)
 	assert.Equal(t, nil, err)
 	replaced := written(t, Config{}, "/ctl/quota/a=5", "/a/x=5")
@@ -135,6 +139,7 @@ func TestQuotasOftenMade(t *testing.T) {
 		gone = append(gone, s.now.Load().tree.quotas.all...)
 		unset(t, s, "/ctl/quota/a")
 	}
+
 	put(t, s, "/ctl/quota/a=2MB")
 	assert.Equal(t, 0, len(s.Quotas()))
 	s.counting.Unlock()
@@ -146,7 +151,8 @@ func TestQuotasOftenMade(t *testing.T) {
 }
 
 func TestCharges(t *testing.T) {
-	s := written(t, Config{MaxBytes: 1e6}, "/a/b/c=1234", "/a/x=1234567890", "/ctl/quota/a/.=5000", "/ctl/quota/a/b=1000", "/ctl/quota/z=bad")
+	s := written(t, Config{MaxBytes: 1e6}, "/a/b/c=1234", "/a/x=1234567890", "/ctl/quota/a/.=5000",
+		"/ctl/quota/a/b=1000", "/ctl/quota/z=bad")
 	counted(s, 3)
 	step := func(kind StepKind, path string, size int) Step {
 		return Step{Kind: kind, Path: path, Value: make([]byte, size), Rev: Clobber}
@@ -175,6 +181,7 @@ func TestCharges(t *testing.T) {
 		}
 		assert.Equal(t, c.adds, strings.Join(got, " "))
 	}
+
 	assert.Equal(t, 0, len(s.Charges(EncodeNop())))
 	assert.Equal(t, 0, len(s.Charges([]byte("?"))))
 	one, err := EncodeSet("/a/b/c", make([]byte, 5), Clobber)
@@ -207,11 +214,17 @@ func TestParseSize(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, want, n)
 	}
-	bad := []string{"", "-1", "MB", "1XB", "9EB0", "9223372036854775807", "1e30", "99999999999EB", strings.Repeat("9", 400)}
-	assert.T(t, !slices.ContainsFunc(bad, func(text string) bool { _, err := ParseSize([]byte(text)); return err == nil }))
+	bad := []string{
+		"", "-1", "MB", "1XB", "9EB0", "9223372036854775807", "1e30", "99999999999EB", strings.Repeat("9", 400),
+	}
+	assert.T(t, !slices.ContainsFunc(bad, func(text string) bool {
+		_, err := ParseSize([]byte(text))
+		return err == nil
+	}))
 }
 
-// BenchmarkCharges measures what the check for room adds to a set: far below all limits, and with quotas.
+// BenchmarkCharges measures what the check for room adds to a set: far below all limits, and with
+// quotas.
 func BenchmarkCharges(b *testing.B) {
 	for _, quotas := range []int{0, 1, 16} {
 		b.Run(fmt.Sprintf("quotas=%d", quotas), func(b *testing.B) {
@@ -224,6 +237,7 @@ func BenchmarkCharges(b *testing.B) {
 				}
 				w.apply(m)
 			}
+
 			counted(s, quotas)
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {

@@ -9,9 +9,9 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// TestConcurrent runs readers, watches and waiters concurrently with the writer. Each batch sets all files to its own
-// number, and creates or deletes /d/<number>. So all files in a view must have the same number, and the numbers in a
-// watch must ascend.
+// TestConcurrent runs readers, watches and waiters concurrently with the writer. Each batch sets
+// all files to its own number, and creates or deletes /d/<number>. So all files in a view must have
+// the same number, and the numbers in a watch must ascend.
 func TestConcurrent(t *testing.T) {
 	const files, batches = 40, 600
 	s, err := New(Config{History: 5 * files})
@@ -21,12 +21,14 @@ func TestConcurrent(t *testing.T) {
 	for i := range 3 {
 		wg.Go(func() { readNumbers(t, s, uint64(i), files, batches) })
 	}
+
 	wg.Go(func() { watchNumbers(t, s, batches) })
 	wg.Go(func() {
 		for n := range int64(batches) {
 			assert.Equal(t, nil, s.Await(t.Context(), (n+1)*(files+1)))
 		}
 	})
+
 	for n := int64(1); n <= batches; n++ {
 		s.Apply(numbered(n, files), (n+1)*(files+1), nil)
 	}
@@ -76,6 +78,7 @@ func readOld(t *testing.T, s *Store, r *rand.Rand, files int64) {
 	if err != nil {
 		return // dropped meanwhile
 	}
+
 	i := r.Int64N(files)
 	value, rev := v.Get(fmt.Sprint("/n/", i))
 	n := (at - 1 - i) / (files + 1)
@@ -107,6 +110,7 @@ func followNumbers(t *testing.T, w *Watch, batches int64) (next int64) {
 		if err != nil {
 			return next
 		}
+
 		for _, e := range events {
 			var n int64
 			fmt.Sscan(string(e.Value), &n)

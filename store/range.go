@@ -11,8 +11,9 @@ import (
 	"github.com/ha/doozer/store/internal/btree"
 )
 
-// Range is the files below a directory, at any depth. With From or To it is only those below, or at, the names n of the
-// directory with From <= n < To. An empty To is no limit. The files below /ctl are in no range.
+// Range is the files below a directory, at any depth. With From or To it is only those below, or
+// at, the names n of the directory with From <= n < To. An empty To is no limit. The files below
+// /ctl are in no range.
 type Range struct{ Dir, From, To string }
 
 // Contains reports whether a file is in the range.
@@ -159,24 +160,27 @@ type span struct{ from, to string }
 // spanBelow returns the span of the paths below dir.
 func spanBelow(dir string) span { return span{dir + "/", dir + "0"} } // "0" is the byte that follows "/"
 
-// spans returns spans that together are the paths of the range. Names are not in the order of the paths below them: a is before a-b, but a-b/c
-// is before a/c.
+// spans returns spans that together are the paths of the range. Names are not in the order of the
+// paths below them: a is before a-b, but a-b/c is before a/c.
 func (r Range) spans() []span {
 	prefix := dirPrefix(r.Dir)
 	all := []span{{prefix + r.From, prefix + r.To}}
 	if r.To == "" {
 		all[0].to = spanBelow(prefix[:len(prefix)-1]).to
 	}
+
 	for n := 1; n < len(r.To); n++ {
 		if name := r.To[:n]; r.To[n] < '/' && r.hasName(name) {
 			all = append(all, spanBelow(prefix+name))
 		}
 	}
+
 	for n := 1; n < len(r.From); n++ {
 		if r.From[n] < '/' {
 			all = cutOut(all, spanBelow(prefix+r.From[:n]))
 		}
 	}
+
 	if r.Dir == "/" {
 		all = cutOut(cutOut(all, span{ctl.Dir, ctl.Dir + "\x00"}), spanBelow(ctl.Dir))
 	}
@@ -195,7 +199,8 @@ func cutOut(spans []span, hole span) (rest []span) {
 	return rest
 }
 
-// countFiles returns the number of files in a range. It takes O(log n) steps, and the view must be the newest one.
+// countFiles returns the number of files in a range. It takes O(log n) steps, and the view must be
+// the newest one.
 func (v View) countFiles(r Range) (n int) {
 	spans := r.spans()
 	for depth := nameCount(r.Dir) + 1; v.st.tree.levelRoot(depth) != nil; depth++ {
@@ -206,8 +211,9 @@ func (v View) countFiles(r Range) (n int) {
 	return n
 }
 
-// Count returns how many files a search selects. In a directory without others, all files of a range take O(log n) steps, and one
-// more for each change since the revision of the view. Other counts take as long as a Search, and are remembered for the next call.
+// Count returns how many files a search selects. In a directory without others, all files of a
+// range take O(log n) steps, and one more for each change since the revision of the view. Other
+// counts take as long as a Search, and are remembered for the next call.
 func (v View) Count(s Search) (n int) {
 	if s.After != "" || s.Enter != nil && s.Filter == nil {
 		v.Search(s, func(*File) bool { n++; return true })
@@ -221,18 +227,21 @@ func (v View) Count(s Search) (n int) {
 	return v.pages.countPaths(v.matchListing(s))
 }
 
-// countFlat is Count for a search that selects all files of a range in a directory without others. ok is false for other searches,
-// and if there were so many changes since that the files are counted sooner.
+// countFlat is Count for a search that selects all files of a range in a directory without others.
+// ok is false for other searches, and if there were so many changes since that the files are
+// counted sooner.
 func (v View) countFlat(s *Search) (n int, ok bool) {
 	r, now := Range{s.Glob.Dir(), s.From, s.To}, View{st: v.st, at: math.MaxInt64}
 	if r.Dir == "/" || !s.Glob.matchesAllIn(r.Dir) || now.hasSubdirs(r.Dir) {
 		return 0, false
 	}
+
 	n, h := now.countFiles(r), &v.st.hist
 	i := h.firstSlotFrom(v.at + 1)
 	if h.next-i > int64(n) {
 		return 0, false
 	}
+
 	for ; i < h.next; i++ {
 		c := h.slot(i)
 		if was := c.old.isFile(); c.event && c.cur.isFile() != was && s.selects(c.cur.record().path()) {
@@ -259,8 +268,9 @@ func (v View) hasSubdirs(dir string) bool {
 	return below.CountBetween(within.from, within.to).Living > 0
 }
 
-// hasNewer reports whether a file in the range has a revision above rev. It searches the shorter one of the changes since then
-// and the files. The result does not depend on how much history there is. The view must be the newest one.
+// hasNewer reports whether a file in the range has a revision above rev. It searches the shorter
+// one of the changes since then and the files. The result does not depend on how much history there
+// is. The view must be the newest one.
 func (v View) hasNewer(r Range, rev int64) bool {
 	h := &v.st.hist
 	if rev >= h.last {
@@ -274,7 +284,8 @@ func (v View) hasNewer(r Range, rev int64) bool {
 	return !v.holdsForAll(r, func(f *version) bool { return f.seqn <= rev })
 }
 
-// hasChangesFrom reports whether a file in the range was set by a change from slot i on, and still exists.
+// hasChangesFrom reports whether a file in the range was set by a change from slot i on, and still
+// exists.
 func (v View) hasChangesFrom(r Range, i int64) bool {
 	for ; i < v.st.hist.next; i++ {
 		s := v.st.hist.slot(i)
@@ -288,8 +299,8 @@ func (v View) hasChangesFrom(r Range, i int64) bool {
 	return false
 }
 
-// ExtraCost returns what applying a mutation costs in addition to its length: the weight of each file that is in one of its
-// ranges, and of each step above MaxSteps.
+// ExtraCost returns what applying a mutation costs in addition to its length: the weight of each
+// file that is in one of its ranges, and of each step above MaxSteps.
 func (s *Store) ExtraCost(mutation []byte) (cost int) {
 	v, steps := s.View(), 0
 	_ = eachStep(mutation, func(step []byte) error {
@@ -314,7 +325,8 @@ type rangeFile struct {
 	id   uint32
 }
 
-// deleteRange deletes the files of a range at seqn, and returns their directories, each of them once.
+// deleteRange deletes the files of a range at seqn, and returns their directories, each of them
+// once.
 func (w *writer) deleteRange(seqn int64, r Range, fields []byte) (dirs []string) {
 	files := make([]rangeFile, 0, w.newest().countFiles(r)) // the tree must not change while it is searched
 	w.tree.eachFile(r, func(path string, id uint32) { files = append(files, rangeFile{path, id}) })
@@ -340,11 +352,12 @@ func (w *writer) deleteRange(seqn int64, r Range, fields []byte) (dirs []string)
 	return dirs
 }
 
-// maxSiblings is how many files deleteSiblings deletes. Their tombstones share memory, which is free when none is needed. So more of
-// them would keep more of it for each path that is used again.
+// maxSiblings is how many files deleteSiblings deletes. Their tombstones share memory, which is
+// free when none is needed. So more of them would keep more of it for each path that is used again.
 const maxSiblings = 16
 
-// countSiblings returns how many of the first files are in dir and have a successor there, at most maxSiblings.
+// countSiblings returns how many of the first files are in dir and have a successor there, at most
+// maxSiblings.
 func countSiblings(files []rangeFile, dir string) (n int) {
 	for n < min(maxSiblings, len(files)-1) && parentDir(files[n+1].path) == dir {
 		n++
@@ -352,8 +365,9 @@ func countSiblings(files []rangeFile, dir string) (n int) {
 	return n
 }
 
-// deleteSiblings deletes files of one directory, which has others. It does the same as a deletion of each. Each step takes all
-// files, so that the processor loads their data together, as in batch.warmCaches.
+// deleteSiblings deletes files of one directory, which has others. It does the same as a deletion
+// of each. Each step takes all files, so that the processor loads their data together, as in
+// batch.warmCaches.
 func (w *writer) deleteSiblings(seqn int64, files []rangeFile, fields []byte) {
 	var old [maxSiblings]*version
 	size, freed := 0, int64(0)
@@ -382,7 +396,8 @@ func (w *writer) deleteSiblings(seqn int64, files []rangeFile, fields []byte) {
 	w.tree.addBytes(files[0].path, -freed) // the same quotas count all of them
 }
 
-// deleteLinks deletes the links of the files that were deleted at seqn in a range: see cascadeDelete.
+// deleteLinks deletes the links of the files that were deleted at seqn in a range: see
+// cascadeDelete.
 func (w *writer) deleteLinks(seqn int64, r Range) {
 	var links []string
 	w.tree.eachFile(Range{LinkDir + strings.TrimSuffix(r.Dir, "/"), r.From, r.To}, func(link string, _ uint32) {

@@ -54,6 +54,7 @@ func (s *refStore) compareFiles(seqn int64, st Step) error {
 	if len(files) == 0 {
 		files = []string{"/none"}
 	}
+
 	for _, path := range files {
 		if err := s.compareFile(seqn, st, path); err != nil {
 			return err
@@ -89,11 +90,17 @@ func refCompare(st Step, n int64) error {
 
 // comparison returns a random step of a kind that format 1 has added. Most succeed.
 func (p *modelTest) comparison(at int64) Step {
-	st := Step{Kind: Compare + StepKind(p.r.IntN(3)), Path: p.path(), Of: Rev + Property(p.r.IntN(5)), Is: Order(1+p.r.IntN(6)) | Not*Order(p.r.IntN(2))}
+	st := Step{
+		Kind: Compare + StepKind(p.r.IntN(3)),
+		Path: p.path(),
+		Of:   Rev + Property(p.r.IntN(5)),
+		Is:   Order(1+p.r.IntN(6)) | Not*Order(p.r.IntN(2)),
+	}
 	if st.Kind != Compare {
 		st.Path = parentDir(st.Path + "/x"[:2*p.r.IntN(2)])
 		st.From, st.To = p.bound(), p.bound()
 	}
+
 	switch {
 	case st.Kind == DelRange:
 		st.Of, st.Is, st.Rev, st.Fields = 0, 0, Clobber, p.fields()
@@ -111,6 +118,7 @@ func (p *modelTest) comparison(at int64) Step {
 	default:
 		st.Rev = p.r.Int64N(4)
 	}
+
 	if p.ref.checkStep(at, st) != nil && p.r.IntN(8) > 0 {
 		st.Is ^= Not
 	}
@@ -133,7 +141,8 @@ func (p *modelTest) raiseFormat() {
 	p.raised = true
 }
 
-// TestModelRanges is TestModel for a tree of format 1, whose transactions often compare and delete ranges.
+// TestModelRanges is TestModel for a tree of format 1, whose transactions often compare and delete
+// ranges.
 func TestModelRanges(t *testing.T) {
 	var compared [3]int
 	for seed := range uint64(12) {
@@ -179,23 +188,27 @@ func walkAll(s *Store) (paths []string) {
 }
 
 func TestDelRange(t *testing.T) {
-	s, apply := rangeTest(t, "/ctl/link/k/b/x", "/ctl/link/k/c", "/ctl/sess/s", "/k/a", "/k/b", "/k/b-1", "/k/c", "/l/b")
+	s, apply := rangeTest(t, "/ctl/link/k/b/x", "/ctl/link/k/c", "/ctl/sess/s", "/k/a", "/k/b", "/k/b-1", "/k/c",
+		"/l/b")
 	assert.T(t, errors.Is(apply(Step{Kind: DelRange, Path: "/k", From: "b", To: "d", Rev: 7}), ErrRevMismatch))
 	assert.Equal(t, nil, apply(Step{Kind: DelRange, Path: "/k", From: "b", To: "d", Rev: s.View().Applied()}))
 	assert.Equal(t, []string{"/ctl/err", "/ctl/format", "/ctl/link/k/b/x", "/ctl/sess/s", "/k/a", "/l/b"}, walkAll(s))
 	at := s.View().Applied()
 	var deleted []string
+
 	for _, ev := range s.Events(at, at, nil) {
 		assert.T(t, ev.Del, ev)
 		deleted = append(deleted, ev.Path)
 	}
+
 	assert.Equal(t, []string{"/k/b", "/k/b-1", "/k/c", "/ctl/link/k/c"}, deleted)
 	assert.Equal(t, nil, apply(Step{Kind: DelRange, Path: "/", Rev: Clobber}))
 	assert.Equal(t, []string{"/ctl/err", "/ctl/format", "/ctl/link/k/b/x", "/ctl/sess/s"}, walkAll(s))
 	assert.Equal(t, nil, apply(Step{Kind: DelRange, Path: "/none", Rev: 0}))
 }
 
-// A transaction that lists a range can check that nothing in it has changed since, not even by a deletion.
+// A transaction that lists a range can check that nothing in it has changed since, not even by a
+// deletion.
 func TestRangeIsUnchanged(t *testing.T) {
 	s, apply := rangeTest(t, "/k/a", "/k/b", "/k/sub/c")
 	at := s.View().Applied()
@@ -205,6 +218,7 @@ func TestRangeIsUnchanged(t *testing.T) {
 		assert.T(t, err == nil || errors.Is(err, ErrRevMismatch), err)
 		return err == nil
 	}
+
 	all := Range{Dir: "/k"}
 	assert.T(t, unchanged(all, 3))
 	assert.Equal(t, nil, apply(Step{Kind: Set, Path: "/k/z"}))
@@ -234,6 +248,7 @@ func TestWatchLargeRange(t *testing.T) {
 	for i := range int64(files) {
 		entries = append(entries, Entry{2 + i, set(fmt.Sprintf("/k/%05d", i))})
 	}
+
 	s.Apply(entries, files+1, nil)
 	before, err := s.Watch(compileGlob("/k/*"), 0)
 	assert.Equal(t, nil, err)
@@ -241,6 +256,7 @@ func TestWatchLargeRange(t *testing.T) {
 	assert.Equal(t, nil, apply(Step{Kind: Set, Path: "/k/last"}))
 	after, err := s.Watch(compileGlob("/k/*"), files+2)
 	assert.Equal(t, nil, err)
+
 	for _, w := range []*Watch{before, after} {
 		var all []Event
 		for len(all) < files+1 {
@@ -257,7 +273,8 @@ func TestWatchLargeRange(t *testing.T) {
 	}
 }
 
-// Larger values and longer transactions than released nodes know need format 1. Trees with them can be copied.
+// Larger values and longer transactions than released nodes know need format 1. Trees with them can
+// be copied.
 func TestLargeNeedsFormat(t *testing.T) {
 	s, _ := rangeTest(t)
 	value, err := EncodeSet("/a", make([]byte, MaxValue+1), Clobber)
@@ -286,7 +303,8 @@ func TestLargeNeedsFormat(t *testing.T) {
 	for _, m := range [][]byte{value, values, many} {
 		_, plain, _ := cutFormat(m)
 		err := s.Apply([]Entry{{s.View().Applied() + 1, plain}}, s.View().Applied()+1, nil)[0]
-		assert.T(t, errors.Is(err, ErrValueTooLarge) || errors.Is(err, ErrTxnSteps) && err.Error() == "a transaction has 1 to 128 steps", err)
+		assert.T(t, errors.Is(err, ErrValueTooLarge) ||
+			errors.Is(err, ErrTxnSteps) && err.Error() == "a transaction has 1 to 128 steps", err)
 	}
 	plain, err := EncodeTxn(steps[:MaxSteps])
 	assert.T(t, err == nil && FormatOf(plain) == 0, err)
@@ -333,15 +351,24 @@ func TestOriginOfRestoredFiles(t *testing.T) {
 	assert.Equal(t, nil, err)
 	again, _ := copied.View().File("/k/a")
 	assert.T(t, again.Created == 2 && again.Writes == 3, again)
-	assert.Equal(t, nil, apply(Step{Kind: Compare, Path: "/k/a", Of: Created, Is: Equal, Rev: 2}, Step{Kind: Compare, Path: "/k/a", Of: Writes, Is: Equal, Rev: 3}))
-	for _, f := range []File{{Created: 3, Writes: 1}, {Created: 1}, {Writes: 1}, {Created: -1, Writes: 1}, {Created: 1, Writes: 1 << 50}} {
+	assert.Equal(t, nil, apply(Step{Kind: Compare, Path: "/k/a", Of: Created, Is: Equal, Rev: 2},
+		Step{Kind: Compare, Path: "/k/a", Of: Writes, Is: Equal, Rev: 3}))
+
+	for _, f := range []File{
+		{Created: 3, Writes: 1},
+		{Created: 1},
+		{Writes: 1},
+		{Created: -1, Writes: 1},
+		{Created: 1, Writes: 1 << 50},
+	} {
 		f.Path, f.Rev = "/a", 2
 		_, err := Restore(Config{}, 2, 2, slices.Values([]File{f}))
 		assert.T(t, errors.Is(err, ErrBadSnapshot), f)
 	}
 }
 
-// compareSearch searches a range, from its beginning and after some path. all has all files that match g.
+// compareSearch searches a range, from its beginning and after some path. all has all files that
+// match g.
 func (p *modelTest) compareSearch(v View, g Glob, all []string) {
 	r := rand.New(rand.NewPCG(uint64(v.Applied()), uint64(len(all)))) // of its own, so that the mutations stay the same
 	name := func() string { return append(modelNames, "", "", "")[r.IntN(len(modelNames)+3)] }
@@ -353,6 +380,7 @@ func (p *modelTest) compareSearch(v View, g Glob, all []string) {
 			want = append(want, path)
 		}
 	}
+
 	if n := v.Count(s); n != len(want) {
 		p.t.Fatalf("at %d: %d files of %s from %q to %q; want %q", v.Applied(), n, g, s.From, s.To, want)
 	}
@@ -360,6 +388,7 @@ func (p *modelTest) compareSearch(v View, g Glob, all []string) {
 		s.After = "/" + name()
 		want = slices.DeleteFunc(want, func(path string) bool { return compareNames(path, s.After) <= 0 })
 	}
+
 	var got []string
 	v.Search(s, func(f *File) bool { got = append(got, f.Path); return true })
 	if !slices.Equal(want, got) || v.Count(s) != len(want) {
@@ -377,10 +406,12 @@ func TestCountOfFlatDirectory(t *testing.T) {
 		assert.Equal(t, nil, err)
 		w.apply(m)
 	}
+
 	set := func(path string) { write(Set, path) }
 	for i := range 200 {
 		set(fmt.Sprintf("/d/%03d", i))
 	}
+
 	set("/d/150-/below")
 	at := s.View().Applied()
 	write(Del, "/d/150-/below")
@@ -390,13 +421,18 @@ func TestCountOfFlatDirectory(t *testing.T) {
 	then, err := s.At(at)
 	assert.Equal(t, nil, err)
 	count := func(v View, glob string) int { return v.Count(Search{Glob: mustGlob(t, glob), From: "100", To: "160"}) }
-	assert.Equal(t, []int{60, 61, 60, 60}, []int{count(then, "/d/*"), count(then, "/d/**"), count(s.View(), "/d/*"), count(s.View(), "/d/**")})
+	assert.Equal(t, []int{60, 61, 60, 60}, []int{
+		count(then, "/d/*"),
+		count(then, "/d/**"),
+		count(s.View(), "/d/*"),
+		count(s.View(), "/d/**"),
+	})
 	_, ok := then.countFlat(&Search{Glob: mustGlob(t, "/d/*")})
 	assert.T(t, ok, "without a search")
 }
 
-// TestHoldsForAllReadsTheRange compares the files that holdsForAll reads with the range. The names begin with each other, and are followed by
-// bytes below and above that of a slash.
+// TestHoldsForAllReadsTheRange compares the files that holdsForAll reads with the range. The names
+// begin with each other, and are followed by bytes below and above that of a slash.
 func TestHoldsForAllReadsTheRange(t *testing.T) {
 	names := []string{"a", "a+", "a-", "a-b", "a-b-c", "a.", "a0", "ab", "b", "ctl", "ctl-", "ctm"}
 	var paths []string
@@ -405,6 +441,7 @@ func TestHoldsForAllReadsTheRange(t *testing.T) {
 			paths = append(paths, "/"+one+"/"+two, "/d/"+one+"/"+two, "/e/"+one+two)
 		}
 	}
+
 	s, _ := rangeTest(t, paths...)
 	v := View{st: s.View().st, at: math.MaxInt64}
 	for _, dir := range []string{"/", "/d", "/e", "/a-", "/none"} {
@@ -457,19 +494,21 @@ func TestHoldsForAllOfLargeRange(t *testing.T) {
 	}
 }
 
-// BenchmarkCompareRange compares the files of a directory with others below it, three files in each: their number, and the revision that
-// created each.
+// BenchmarkCompareRange compares the files of a directory with others below it, three files in
+// each: their number, and the revision that created each.
 func BenchmarkCompareRange(b *testing.B) {
 	for _, dirs := range []int{10_000, 100_000} {
 		s, err := New(Config{})
 		if err != nil {
 			b.Fatal(err)
 		}
+
 		w := applier{s: s, batch: 1000}
 		w.apply(formatOne())
 		for _, i := range shuffled(3 * dirs) {
 			w.apply(set(fmt.Sprintf("/bench/%d/%d", i%dirs, i/dirs)))
 		}
+
 		w.flush()
 		v := View{st: s.View().st, at: math.MaxInt64}
 		for name, step := range map[string]Step{
@@ -490,12 +529,14 @@ func BenchmarkCompareRange(b *testing.B) {
 	}
 }
 
-// BenchmarkDelRangeBetweenDirs deletes 300,000 files at once. Between any two files of the directory is another directory, with one file.
+// BenchmarkDelRangeBetweenDirs deletes 300,000 files at once. Between any two files of the
+// directory is another directory, with one file.
 func BenchmarkDelRangeBetweenDirs(b *testing.B) {
 	m, err := EncodeTxn([]Step{{Kind: DelRange, Path: "/bench", Rev: Clobber}})
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	const files = 300_000
 	var took int64
 	for b.Loop() {

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// refStore is a simple and slow reference model of the store. Each file keeps all its versions, and every search goes
-// through all of them.
+// refStore is a simple and slow reference model of the store. Each file keeps all its versions, and
+// every search goes through all of them.
 type refStore struct {
 	files  map[string][]refVersion
 	events []Event
@@ -150,6 +150,7 @@ func (s *refStore) txn(seqn int64, steps []Step) error {
 			return s.end(seqn, &StepError{i, err})
 		}
 	}
+
 	deleted := make([][]string, len(steps))
 	for i, st := range steps {
 		if st.Kind == DelRange {
@@ -166,12 +167,14 @@ func (s *refStore) txn(seqn int64, steps []Step) error {
 			panic("half a transaction")
 		}
 	}
+
 	for i, st := range steps {
 		s.cascade(seqn, st)
 		for _, path := range deleted[i] {
 			s.cascadeChange(seqn, "/ctl/link"+path, true)
 		}
 	}
+
 	for _, path := range slices.Concat(deleted...) {
 		s.markDeletion(seqn, path)
 	}
@@ -195,6 +198,7 @@ func (s *refStore) checkStep(seqn int64, st Step) error {
 		defer func() { s.files, s.events = files, events }()
 		return s.do(seqn, st.Path, st.Value, st.Rev, st.Kind == Del)
 	}
+
 	switch _, rev := s.get(st.Path, seqn); {
 	case rev == Dir:
 		return ErrIsDir
@@ -241,21 +245,25 @@ func (s *refStore) do(seqn int64, path string, value []byte, rev int64, del bool
 	if cur == Dir {
 		return ErrIsDir
 	}
+
 	for dir := path; !del && dir != "/"; dir = parentDir(dir) {
 		if dir != path && s.isFile(dir, seqn) {
 			return ErrNotDir
 		}
 	}
+
 	if rev != Clobber && cur > rev {
 		return ErrRevMismatch
 	}
 	if del && cur == Missing {
 		return nil
 	}
+
 	e := Event{Seqn: seqn, Path: path, Del: del, Fields: s.fields[path]}
 	if !del {
 		e.Value, e.Rev = value, seqn
 	}
+
 	next := refVersion{seqn: seqn, value: value, fields: e.Fields, del: del}
 	if text, _ := s.get("/ctl/format", seqn); string(text) == "1" && !del {
 		next.created, next.writes = s.originOf(path, seqn)
@@ -266,6 +274,7 @@ func (s *refStore) do(seqn int64, path string, value []byte, rev int64, del bool
 			next.writes++
 		}
 	}
+
 	e.Created, e.Writes = next.created, next.writes
 	s.events = append(s.events, e)
 	s.files[path] = append(s.files[path], next)

@@ -32,9 +32,10 @@ func (f *File) toRecord() (record, error) {
 	return makeRecord(kindSet, f.Path, f.Fields, f.Value), nil
 }
 
-// Restore returns a store with the files of another store's view at revision applied, whose View.Rev was rev. The
-// files may come in any order; that of View.Files is the fastest. The new store can be read from revision rev on, and
-// watched from rev+1 on. Errors: ErrBadConfig, and ErrBadSnapshot if no view can have exactly these files.
+// Restore returns a store with the files of another store's view at revision applied, whose
+// View.Rev was rev. The files may come in any order; that of View.Files is the fastest. The new
+// store can be read from revision rev on, and watched from rev+1 on. Errors: ErrBadConfig, and
+// ErrBadSnapshot if no view can have exactly these files.
 func Restore(cfg Config, applied, rev int64, files iter.Seq[File]) (*Store, error) {
 	s, err := New(cfg)
 	if err != nil {
@@ -43,21 +44,23 @@ func Restore(cfg Config, applied, rev int64, files iter.Seq[File]) (*Store, erro
 	return s, s.loadFiles(0, applied, rev, files)
 }
 
-// Successor prepares the replacement of this store by another store's view. The arguments are those of Restore. It
-// may be called from any goroutine while this store is in use. Call Replace when the successor is ready.
+// Successor prepares the replacement of this store by another store's view. The arguments are those
+// of Restore. It may be called from any goroutine while this store is in use. Call Replace when the
+// successor is ready.
 func (s *Store) Successor(applied, rev int64, files iter.Seq[File]) (*Store, error) {
 	next := &Store{cfg: s.cfg}
 	return next, next.loadFiles(s.now.Load().hist.next+leap, applied, rev, files)
 }
 
-// leap is the distance between the slots of a store and of its successor. The slots in between are for the changes
-// until the successor takes over, and there are always fewer of those.
+// leap is the distance between the slots of a store and of its successor. The slots in between are
+// for the changes until the successor takes over, and there are always fewer of those.
 const leap = 1 << 40
 
-// Replace makes this store show the tree and the history of a Successor, including everything that was applied to it
-// since. It takes the same time for any number of files. Watches get ErrTooLate if they wait for a revision that the
-// successor already has. Replace must be called on Apply's goroutine, and next must not be used afterwards. Error:
-// ErrBadSnapshot if next is behind this store, which does not change then.
+// Replace makes this store show the tree and the history of a Successor, including everything that
+// was applied to it since. It takes the same time for any number of files. Watches get ErrTooLate
+// if they wait for a revision that the successor already has. Replace must be called on Apply's
+// goroutine, and next must not be used afterwards. Error: ErrBadSnapshot if next is behind this
+// store, which does not change then.
 func (s *Store) Replace(next *Store) error {
 	old, st := s.now.Load(), next.now.Load()
 	if st.applied < old.applied || st.hist.first < old.hist.next {
@@ -71,8 +74,9 @@ func (s *Store) Replace(next *Store) error {
 	return nil
 }
 
-// loadFiles sets the first state of a store: only files, and a history that begins at slot at. Slot numbers continue
-// from a store to its successor, because watches that wait for later revisions stay open.
+// loadFiles sets the first state of a store: only files, and a history that begins at slot at. Slot
+// numbers continue from a store to its successor, because watches that wait for later revisions
+// stay open.
 func (s *Store) loadFiles(at, applied, rev int64, files iter.Seq[File]) error {
 	if rev < 0 || rev > applied {
 		return fmt.Errorf("%w: revision %d with the last mutation at %d", ErrBadSnapshot, applied, rev)
@@ -86,13 +90,16 @@ func (s *Store) loadFiles(at, applied, rev int64, files iter.Seq[File]) error {
 			return snapshotError(f.Path, err)
 		}
 	}
+
 	s.ids = new(pathIDs)
 	t, err := p.build(s.ids)
 	if err != nil {
 		return err
 	}
+
 	at += -at & (chunkSize - 1)
-	h := history{base: at >> chunkBits, first: at, next: at, tidied: at, floor: rev, last: rev} // all revisions above rev are nops
+	// all revisions above rev are nops
+	h := history{base: at >> chunkBits, first: at, next: at, tidied: at, floor: rev, last: rev}
 	st := &state{t, h, applied, rev}
 	s.readQuotas(st)
 	s.now.Store(st)

@@ -22,8 +22,8 @@ func snapshot(t *testing.T, v View) iter.Seq[File] {
 	}
 }
 
-// TestRestore takes a snapshot of a view that is older than the history, and restores it. The new store must continue
-// like the original.
+// TestRestore takes a snapshot of a view that is older than the history, and restores it. The new
+// store must continue like the original.
 func TestRestore(t *testing.T) {
 	for seed := range uint64(4) {
 		p := newPair(t, seed, Config{History: 30})
@@ -61,8 +61,8 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// TestReplace builds a successor while the store is in use, and applies the changes since then to it. After Replace
-// the store must have the successor's tree and history.
+// TestReplace builds a successor while the store is in use, and applies the changes since then to
+// it. After Replace the store must have the successor's tree and history.
 func TestReplace(t *testing.T) {
 	p := newPair(t, 9, Config{})
 	for range 100 {
@@ -140,8 +140,8 @@ func TestRestoreBad(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrBadSnapshot), err)
 }
 
-// TestRestoreAnyOrder restores the same files in different orders, and expects the same tree. Names with characters
-// below "/" sort differently in a directory and in full paths.
+// TestRestoreAnyOrder restores the same files in different orders, and expects the same tree. Names
+// with characters below "/" sort differently in a directory and in full paths.
 func TestRestoreAnyOrder(t *testing.T) {
 	var files []File
 	for _, dir := range []string{"", "/a", "/a-b", "/a.c", "/a/b", "/b/a/a"} {
@@ -149,6 +149,7 @@ func TestRestoreAnyOrder(t *testing.T) {
 			files = append(files, File{Path: fmt.Sprintf("%s/f%d", dir, i), Value: []byte(dir), Rev: int64(i + 1)})
 		}
 	}
+
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 5 {
 		s, err := Restore(Config{}, 99, 99, slices.Values(files))
@@ -166,7 +167,8 @@ func TestRestoreAnyOrder(t *testing.T) {
 	}
 }
 
-// TestFiles compares Files with Walk, also for views that are older than the history, and stops it early.
+// TestFiles compares Files with Walk, also for views that are older than the history, and stops it
+// early.
 func TestFiles(t *testing.T) {
 	p := newPair(t, 3, Config{History: 30})
 	for range 30 {
@@ -192,8 +194,8 @@ func files(v View) iter.Seq[File] {
 
 func byPath(a, b File) int { return strings.Compare(a.Path, b.Path) }
 
-// All revisions between the last mutation of a snapshot and the snapshot's own are nops. So the result of REV can be
-// read, and watches can begin after it.
+// All revisions between the last mutation of a snapshot and the snapshot's own are nops. So the
+// result of REV can be read, and watches can begin after it.
 func TestRestoreAmongNops(t *testing.T) {
 	files := func(yield func(File) bool) { yield(File{Path: "/a", Value: []byte("x"), Rev: 7}) }
 	s, err := Restore(Config{}, 20, 9, files)

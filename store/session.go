@@ -13,7 +13,8 @@ const (
 	LinkDir = ctl.Links    // LinkDir/<path>: the session or the lifetime that the ephemeral file /<path> belongs to
 )
 
-// cascade makes the changes that belong to the change o, which was applied at seqn. They have the same revision.
+// cascade makes the changes that belong to the change o, which was applied at seqn. They have the
+// same revision.
 func (w *writer) cascade(seqn int64, o op) {
 	switch {
 	case o.rec.kind() == kindDel:
@@ -23,9 +24,10 @@ func (w *writer) cascade(seqn int64, o op) {
 	}
 }
 
-// cascadeDelete makes the changes that belong to a deletion. It does nothing unless o deleted a file at seqn. The link of
-// an ephemeral file is deleted, so that the session does not own a later file at that path. If the file was a session, a
-// note in GoneDir says that it ended, so that a new session with the same name does not inherit its files.
+// cascadeDelete makes the changes that belong to a deletion. It does nothing unless o deleted a
+// file at seqn. The link of an ephemeral file is deleted, so that the session does not own a later
+// file at that path. If the file was a session, a note in GoneDir says that it ended, so that a new
+// session with the same name does not inherit its files.
 func (w *writer) cascadeDelete(seqn int64, o op) {
 	if v := w.tree.newestVersion(o.path); v == nil || v.seqn != seqn || v.kind() != kindDel {
 		return
@@ -48,7 +50,8 @@ func (w *writer) deleteLink(seqn int64, path string) {
 	}
 }
 
-// markDeletion notes that a file in a directory was deleted at seqn, if the directory has a ctl.DeletionMark. Older releases do not.
+// markDeletion notes that a file in a directory was deleted at seqn, if the directory has a
+// ctl.DeletionMark. Older releases do not.
 func (w *writer) markDeletion(seqn int64, dir string) {
 	if w.tree.format == 0 || !w.tree.newestVersion(ctl.Deletions).isDir() {
 		return
@@ -58,9 +61,9 @@ func (w *writer) markDeletion(seqn int64, dir string) {
 	}
 }
 
-// cascadeChange deletes a file, or sets it to an empty value, unless the transaction itself has changed that file. It
-// fails silently if a client has put a file in the place of one of these directories, or a directory in the place of
-// the file.
+// cascadeChange deletes a file, or sets it to an empty value, unless the transaction itself has
+// changed that file. It fails silently if a client has put a file in the place of one of these
+// directories, or a directory in the place of the file.
 func (w *writer) cascadeChange(seqn int64, kind byte, path string) {
 	if v := w.tree.newestVersion(path); v != nil && v.seqn == seqn {
 		return
@@ -68,20 +71,20 @@ func (w *writer) cascadeChange(seqn int64, kind byte, path string) {
 	_ = w.applyOp(seqn, op{makeRecord(kind, path, nil, nil), path, Clobber})
 }
 
-// OldLockDir holds the locks of clients from 2011: files whose value is the name of the session that holds them. They
-// are deleted with that session, although they have no link.
+// OldLockDir holds the locks of clients from 2011: files whose value is the name of the session
+// that holds them. They are deleted with that session, although they have no link.
 const OldLockDir = "/lock"
 
-// SessionFiles knows which files of a tree are deleted when its sessions end, or after a lifetime. A copy of the tree must leave these
-// out, because no session in another cluster, or at a later time, would ever delete them. The zero value knows no
-// sessions.
+// SessionFiles knows which files of a tree are deleted when its sessions end, or after a lifetime.
+// A copy of the tree must leave these out, because no session in another cluster, or at a later
+// time, would ever delete them. The zero value knows no sessions.
 type SessionFiles struct {
 	sessions map[string]bool
 	links    map[string]string // from the path of a file to its session or lifetime
 }
 
-// Note records a file in SessDir, GoneDir or LinkDir, and ignores all others. Call it for all these files of the tree
-// before the first call of Has.
+// Note records a file in SessDir, GoneDir or LinkDir, and ignores all others. Call it for all these
+// files of the tree before the first call of Has.
 func (s *SessionFiles) Note(path string, value []byte) {
 	if file, ok := strings.CutPrefix(path, LinkDir+"/"); ok {
 		if s.links == nil {
@@ -90,6 +93,7 @@ func (s *SessionFiles) Note(path string, value []byte) {
 		s.links["/"+file] = string(value)
 		return
 	}
+
 	name, ok := strings.CutPrefix(path, SessDir+"/")
 	if !ok {
 		name, ok = strings.CutPrefix(path, GoneDir+"/")

@@ -16,10 +16,25 @@ func TestSessionFiles(t *testing.T) {
 	} {
 		s.Note(path, []byte(value))
 	}
-	for path, value := range map[string]string{"/a/b": "x", "/c": "", "/f": "x", "/lock/a": "lives", "/lock/a/b": "ended"} {
+
+	for path, value := range map[string]string{
+		"/a/b":      "x",
+		"/c":        "",
+		"/f":        "x",
+		"/lock/a":   "lives",
+		"/lock/a/b": "ended",
+	} {
 		assert.T(t, s.Has(path, []byte(value)), path)
 	}
-	for path, value := range map[string]string{"/a": "x", "/a/b/c": "x", "/d": "x", "/e": "lives", "/lock/a": "nobody", "/locks/a": "lives"} {
+
+	for path, value := range map[string]string{
+		"/a":       "x",
+		"/a/b/c":   "x",
+		"/d":       "x",
+		"/e":       "lives",
+		"/lock/a":  "nobody",
+		"/locks/a": "lives",
+	} {
 		assert.T(t, !s.Has(path, []byte(value)), path)
 	}
 }

@@ -15,7 +15,8 @@ type Config struct {
 	// tree. Most of it is replaced values. Default 256 MiB.
 	HistoryBytes int64
 	// MaxBytes limits the size of the newest tree (Sizes.Bytes); default NoBound. The store itself
-	// rejects nothing, because all nodes must get the same result from the log. The node that accepts a write calls Charges first.
+	// rejects nothing, because all nodes must get the same result from the log. The node that
+	// accepts a write calls Charges first.
 	MaxBytes int64
 }
 
@@ -38,6 +39,7 @@ func (c Config) check() (Config, error) {
 	if c.History < 0 || c.History > maxHistory {
 		return c, fmt.Errorf("%w: history of %d changes, want 1 to %d", ErrBadConfig, c.History, maxHistory)
 	}
+
 	if c.HistoryBytes < 0 {
 		return c, fmt.Errorf("%w: history of %d bytes, want 1 or more", ErrBadConfig, c.HistoryBytes)
 	}
@@ -47,8 +49,8 @@ func (c Config) check() (Config, error) {
 	return c, nil
 }
 
-// Store is a tree, its history and its watches. Apply and Replace must be called on one goroutine. All other methods
-// may be called from any.
+// Store is a tree, its history and its watches. Apply and Replace must be called on one goroutine.
+// All other methods may be called from any.
 type Store struct {
 	cfg      Config
 	maxBytes atomic.Int64 // see SetMaxBytes
@@ -87,23 +89,28 @@ func NewAt(cfg Config, first int64) (*Store, error) {
 	if err != nil || first == 0 {
 		return s, err
 	}
-	s.now.Store(&state{tree: newTree(), hist: history{founded: first, floor: first, last: first}, applied: first, rev: first})
+	s.now.Store(&state{
+		tree:    newTree(),
+		hist:    history{founded: first, floor: first, last: first},
+		applied: first,
+		rev:     first,
+	})
 	return s, nil
 }
 
-// Entry is a mutation and its revision. The store keeps the mutation's bytes, so they must not be modified. The
-// memory around them stays in use for as long as the change is kept.
+// Entry is a mutation and its revision. The store keeps the mutation's bytes, so they must not be
+// modified. The memory around them stays in use for as long as the change is kept.
 type Entry struct {
 	Seqn     int64
 	Mutation []byte
 }
 
-// Apply applies entries, whose seqns must ascend from above the applied revision. Then revision to is applied. The
-// seqns between are nops, and cost nothing. All changes become visible at once. After that watches and waiters are
-// notified.
+// Apply applies entries, whose seqns must ascend from above the applied revision. Then revision to
+// is applied. The seqns between are nops, and cost nothing. All changes become visible at once.
+// After that watches and waiters are notified.
 //
-// Apply appends the result of each entry to results: nil, or an error that is one of ErrRevMismatch, ErrIsDir,
-// ErrNotDir, ErrBadPath, ErrValueTooLarge, ErrBadMutation.
+// Apply appends the result of each entry to results: nil, or an error that is one of
+// ErrRevMismatch, ErrIsDir, ErrNotDir, ErrBadPath, ErrValueTooLarge, ErrBadMutation.
 func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 	old := s.now.Load()
 	w := writer{tree: old.tree.beginEdit(), hist: old.hist, ids: s.ids, cfg: s.cfg}
@@ -117,15 +124,18 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 		applied, rev = e.Seqn, e.Seqn
 		results = append(results, w.applyMutation(e.Seqn, s.batch.ops[i]))
 	}
+
 	s.batch.reset()
 	if to < applied {
 		panic(fmt.Sprintf("store: revision %d applied after %d", to, applied))
 	}
+
 	w.trimHistory(old.hist.next)
 	st := &state{tree: w.tree, hist: w.hist, applied: to, rev: rev}
 	if st.tree.quotas.stale {
 		s.readQuotas(st)
 	}
+
 	s.now.Store(st)
 	s.watchers.notify(&st.hist, old.hist.next)
 	s.watchers.offered.Store(to)
@@ -133,8 +143,8 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 	return results
 }
 
-// FirstKept returns the lowest revision that At can read. It is at least 1, and may rise at any time. Watches can
-// begin at the revision after it, or at 1 if no change was dropped yet.
+// FirstKept returns the lowest revision that At can read. It is at least 1, and may rise at any
+// time. Watches can begin at the revision after it, or at 1 if no change was dropped yet.
 func (s *Store) FirstKept() int64 { return s.now.Load().firstKept() }
 
 func (st *state) firstKept() int64 { return max(1, st.hist.floor) }

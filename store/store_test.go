@@ -57,7 +57,8 @@ func TestDeepPath(t *testing.T) {
 	assert.Equal(t, 2, len(s.Events(1, 2, nil)))
 }
 
-// TestFailures checks the result of each kind of failure, and the change that it leaves in /ctl/err.
+// TestFailures checks the result of each kind of failure, and the change that it leaves in
+// /ctl/err.
 func TestFailures(t *testing.T) {
 	type step struct {
 		path string
@@ -65,6 +66,7 @@ func TestFailures(t *testing.T) {
 		del  bool
 		want error
 	}
+
 	s, _ := New(Config{})
 	for i, c := range []step{
 		{"/", Clobber, false, ErrIsDir},
@@ -90,11 +92,13 @@ func TestFailures(t *testing.T) {
 		if c.del {
 			m, _ = EncodeDel(c.path, c.rev)
 		}
+
 		_, before := s.View().Get("/ctl/err")
 		got := s.Apply([]Entry{{seqn, m}}, seqn, nil)[0]
 		if got != c.want {
 			t.Fatalf("%v: %v", c, got)
 		}
+
 		text, rev := s.View().Get("/ctl/err")
 		if c.want == nil {
 			assert.Equal(t, before, rev)
@@ -150,13 +154,15 @@ func TestHistoryBytes(t *testing.T) {
 	assert.T(t, held < h.events+2*chunkSize, held, h.events)
 }
 
-// TestLongChain reads a file with many versions at all its revisions. The jumps must keep the way short.
+// TestLongChain reads a file with many versions at all its revisions. The jumps must keep the way
+// short.
 func TestLongChain(t *testing.T) {
 	const writes = 20_000
 	s, _ := New(Config{History: writes / 2})
 	for at := int64(1); at <= writes; at++ {
 		s.Apply([]Entry{{at, set("/a")}}, at, nil)
 	}
+
 	newest := s.View().versionOf("/a")
 	h := &s.now.Load().hist
 	for at := s.FirstKept(); at <= writes; at += 7 {
@@ -174,7 +180,8 @@ func TestLongChain(t *testing.T) {
 	}
 }
 
-// TestPages reads listings of an old revision in pieces. The steps per piece must not grow with the position.
+// TestPages reads listings of an old revision in pieces. The steps per piece must not grow with the
+// position.
 func TestPages(t *testing.T) {
 	const files = 3000
 	s, paths, _ := filled(t, Config{}, files)
@@ -188,6 +195,7 @@ func TestPages(t *testing.T) {
 		got, _, rev, ok := v.WalkAt(g, i)
 		assert.T(t, ok && got == path && rev == int64(i+1), got)
 	}
+
 	for _, l := range []listing{v.dirListing("/bench"), v.matchListing(Search{Glob: g})} {
 		for _, n := range []int{files - 1, files / 2, 5} {
 			steps := 0
@@ -221,14 +229,19 @@ func TestCountsAtOnce(t *testing.T) {
 	assert.Equal(t, int64(0), wrong.Load())
 }
 
-// TestSearchIsGivenUp gives up after each number of paths, and then searches again. Nothing that was found before is remembered wrongly.
+// TestSearchIsGivenUp gives up after each number of paths, and then searches again. Nothing that
+// was found before is remembered wrongly.
 func TestSearchIsGivenUp(t *testing.T) {
 	const files = 100
 	s, _, _ := filled(t, Config{}, files)
 	v := s.View()
 	for after := range files {
 		seen := 0
-		f := &Filter{Key: after, Shows: func(string) bool { seen++; return true }, Ended: func() bool { return seen > after }}
+		f := &Filter{
+			Key:   after,
+			Shows: func(string) bool { seen++; return true },
+			Ended: func() bool { return seen > after },
+		}
 		v.CountFiltered("/bench", f)
 		assert.Equal(t, after+1, seen)
 		seen = 0
@@ -253,6 +266,7 @@ func TestAwait(t *testing.T) {
 				woken <- rev
 			}()
 		}
+
 		synctest.Wait()
 		assert.Equal(t, 0, len(woken))
 		s.Apply(nil, 1, nil)
@@ -290,6 +304,7 @@ func TestSizes(t *testing.T) {
 		assert.Equal(t, nil, err)
 		s.Apply([]Entry{{Seqn: int64(i + 1), Mutation: m}}, int64(i+1), nil)
 	}
+
 	g, err := CompileGlob("/**")
 	assert.Equal(t, nil, err)
 	w, err := s.Watch(g, 0)
@@ -297,7 +312,9 @@ func TestSizes(t *testing.T) {
 	got := s.Sizes()
 	assert.T(t, got.HistoryBytes > 0 && got.HistoryBytes < 1000, got.HistoryBytes)
 	got.HistoryBytes = 0
-	assert.Equal(t, Sizes{Files: 3, Watches: 1, Bytes: 615, MaxBytes: 1000, Changes: 3, MaxChanges: 3, MaxHistoryBytes: 1 << 20}, got)
+	assert.Equal(t,
+		Sizes{Files: 3, Watches: 1, Bytes: 615, MaxBytes: 1000, Changes: 3, MaxChanges: 3, MaxHistoryBytes: 1 << 20},
+		got)
 	w.Close()
 	assert.Equal(t, 0, s.Sizes().Watches)
 }

@@ -7,9 +7,10 @@ import (
 	"github.com/ha/doozer/store/internal/btree"
 )
 
-// tree is the newest version of every path, including the tombstones of the kept history. One B-tree for each depth
-// maps the paths to ids, and an array maps the ids to versions. A tree is a value: the writer edits its own copy, in
-// place where it owns the nodes, and publishes it with the state.
+// tree is the newest version of every path, including the tombstones of the kept history. One
+// B-tree for each depth maps the paths to ids, and an array maps the ids to versions. A tree is a
+// value: the writer edits its own copy, in place where it owns the nodes, and publishes it with the
+// state.
 type tree struct {
 	levels   []*btree.Node // levels[d-1]: the paths of d names
 	versions versions
@@ -66,7 +67,8 @@ func (t *tree) searchPath(s *btree.Cursor, path string) (id uint32, v *version) 
 	return id, t.versions.get(id)
 }
 
-// pathID returns the id of path and its newest version. A new path gets an id, and an entry of that kind.
+// pathID returns the id of path and its newest version. A new path gets an id, and an entry of that
+// kind.
 func (t *tree) pathID(path string, kind btree.Kind, ids *pathIDs) (id uint32, v *version) {
 	if id, v = t.cache.findVersion(path, &t.versions); v != nil {
 		return id, v
@@ -81,9 +83,9 @@ func (t *tree) pathID(path string, kind btree.Kind, ids *pathIDs) (id uint32, v 
 	return id, v
 }
 
-// setVersion replaces old by v, as the version of path with that id. The B-tree changes only if something appears or
-// disappears at the path. The page of a new id is copied even within an epoch: for the views of this epoch, the id is
-// free or belongs to another path.
+// setVersion replaces old by v, as the version of path with that id. The B-tree changes only if
+// something appears or disappears at the path. The page of a new id is copied even within an epoch:
+// for the views of this epoch, the id is free or belongs to another path.
 func (t *tree) setVersion(path string, id uint32, old, v *version) {
 	own := t.epoch
 	switch {
@@ -107,8 +109,8 @@ func (t *tree) addBytes(path string, more int64) {
 	t.quotas.addBytes(path, more)
 }
 
-// insertPath adds a new path at the cursor. The key is a copy, so that it does not keep the first mutation of the
-// path in memory.
+// insertPath adds a new path at the cursor. The key is a copy, so that it does not keep the first
+// mutation of the path in memory.
 func (t *tree) insertPath(s *btree.Cursor, path string, id uint32, kind btree.Kind) {
 	d := nameCount(path)
 	for len(t.levels) < d {
@@ -135,6 +137,7 @@ func (t *tree) removeTombstone(v *version, ids *pathIDs) {
 	if newest != v {
 		return
 	}
+
 	var s btree.Cursor
 	d := nameCount(path)
 	s.Seek(t.levels[d-1], path)
@@ -146,8 +149,8 @@ func (t *tree) removeTombstone(v *version, ids *pathIDs) {
 	ids.freeID(id)
 }
 
-// entryRange returns the position of a directory's living entries among those of their depth: n entries from number
-// first on.
+// entryRange returns the position of a directory's living entries among those of their depth: n
+// entries from number first on.
 func (t *tree) entryRange(dir string) (level *btree.Node, first, n int) {
 	level = t.levelRoot(nameCount(dir) + 1)
 	if dir == "/" {

@@ -9,7 +9,8 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// MostSteps is the maximum number of steps of a transaction. Its values may have LargestValue bytes in total.
+// MostSteps is the maximum number of steps of a transaction. Its values may have LargestValue bytes
+// in total.
 const MostSteps = 512
 
 // Step is one step of a transaction.
@@ -19,12 +20,13 @@ type Step struct {
 	Value []byte // of a Set, or for the comparison
 	Rev   int64  // the revision or number for the comparison; see StepKind
 
-	// Fields of a Set or Del say more about the change, such as its author. They are a message of protocol buffers. The store keeps
-	// them with the change, and does not read them. So a node need not know all fields.
+	// Fields of a Set or Del say more about the change, such as its author. They are a message of
+	// protocol buffers. The store keeps them with the change, and does not read them. So a node
+	// need not know all fields.
 	Fields []byte
 
-	// Persistent is for a Set. It deletes the link of the file, so that the file outlives its session or lifetime, if it has one. A link
-	// that the same transaction writes stays.
+	// Persistent is for a Set. It deletes the link of the file, so that the file outlives its
+	// session or lifetime, if it has one. A link that the same transaction writes stays.
 	Persistent bool
 
 	Of       Property // of a Compare or CompareRange: what is compared with Rev, or with Value
@@ -35,7 +37,8 @@ type Step struct {
 // StepKind is the kind of a step.
 type StepKind byte
 
-// The kinds of steps. Set and Del compare as EncodeSet and EncodeDel do. Transactions with the others need format 1.
+// The kinds of steps. Set and Del compare as EncodeSet and EncodeDel do. Transactions with the
+// others need format 1.
 const (
 	Check StepKind = iota // the file has exactly revision Rev; with Missing it must not exist, with Clobber it must
 	Set
@@ -60,13 +63,13 @@ func (e *StepError) Error() string { return fmt.Sprintf("step %d: %v", e.Step+1,
 // Unwrap returns the error of the step.
 func (e *StepError) Unwrap() error { return e.Err }
 
-// EncodeTxn returns the mutation that applies all steps at one revision, or none of them. Each step is checked
-// against the tree before the transaction. So a transaction cannot turn a file into a directory, or a directory into
-// a file. Each path can be set or deleted once.
+// EncodeTxn returns the mutation that applies all steps at one revision, or none of them. Each step
+// is checked against the tree before the transaction. So a transaction cannot turn a file into a
+// directory, or a directory into a file. Each path can be set or deleted once.
 //
-// Errors: ErrTxnSteps, ErrTxnNames, and ErrValueTooLarge for all values together; or a *StepError with ErrBadPath,
-// ErrValueTooLarge, ErrBadStep, or ErrNotDir for a set below another one. With more than MaxSteps steps or MaxValue bytes, the
-// transaction needs format 1.
+// Errors: ErrTxnSteps, ErrTxnNames, and ErrValueTooLarge for all values together; or a *StepError
+// with ErrBadPath, ErrValueTooLarge, ErrBadStep, or ErrNotDir for a set below another one. With
+// more than MaxSteps steps or MaxValue bytes, the transaction needs format 1.
 func EncodeTxn(steps []Step) ([]byte, error) {
 	if len(steps) == 0 || len(steps) > MostSteps {
 		return nil, fmt.Errorf("%w: %d", ErrTxnSteps, len(steps))
@@ -82,11 +85,12 @@ func EncodeTxnAfter(first Step, steps []Step) ([]byte, error) {
 // MaxChecks is how many more steps EncodeCheckedTxn takes than EncodeTxn.
 const MaxChecks = 16
 
-// EncodeCheckedTxn is EncodeTxn for the steps of a client after checks by the node. With more than MostSteps+1 steps, the transaction needs
-// format 2.
+// EncodeCheckedTxn is EncodeTxn for the steps of a client after checks by the node. With more than
+// MostSteps+1 steps, the transaction needs format 2.
 func EncodeCheckedTxn(steps []Step) ([]byte, error) { return encodeSteps(steps) }
 
-// maxStepsIn returns the maximum number of steps of a mutation of that format, with the checks before them.
+// maxStepsIn returns the maximum number of steps of a mutation of that format, with the checks
+// before them.
 func maxStepsIn(format int) int {
 	switch format {
 	case 0:
@@ -109,17 +113,20 @@ func encodeSteps(steps []Step) ([]byte, error) {
 		values += len(steps[i].Value)
 		format = max(format, needs)
 	}
+
 	if values > MaxValue {
 		format = max(format, 1)
 	}
 	for format < Format && len(steps) > maxStepsIn(format) {
 		format++
 	}
+
 	b := append(appendFormat(make([]byte, 0, size), format), formTxn)
 	begin := len(b)
 	for i := range steps {
 		b = steps[i].append(b)
 	}
+
 	if _, err := decodeTxn(b[begin:], format); err != nil { // the checks that involve several steps
 		return nil, err
 	}
@@ -129,7 +136,8 @@ func encodeSteps(steps []Step) ([]byte, error) {
 	return b, nil
 }
 
-// EncodeStep returns the mutation of a single Set or Del. It is smaller than a transaction, and quicker to apply.
+// EncodeStep returns the mutation of a single Set or Del. It is smaller than a transaction, and
+// quicker to apply.
 func EncodeStep(s *Step) ([]byte, error) {
 	if s.Kind != Set && (s.Kind != Del || len(s.Value) > 0 || s.Persistent) || len(s.Fields) > MaxFields {
 		return nil, ErrBadStep
@@ -137,8 +145,8 @@ func EncodeStep(s *Step) ([]byte, error) {
 	return encodeOne(s.recordKind(), s.Path, s.Fields, s.Value, s.Rev)
 }
 
-// DecodeSteps returns the changes and checks of a mutation. It is the inverse of EncodeTxn. For a single change it returns
-// one step. Paths and values are parts of the mutation, or of a copy.
+// DecodeSteps returns the changes and checks of a mutation. It is the inverse of EncodeTxn. For a
+// single change it returns one step. Paths and values are parts of the mutation, or of a copy.
 func DecodeSteps(mutation []byte) ([]Step, error) {
 	d := decodeMutation(mutation)
 	if d.err != nil {
@@ -167,7 +175,14 @@ func (r record) toStep(rev int64) (s Step, ok bool) {
 }
 
 // recordKinds has the kind of record for each kind of step.
-var recordKinds = [...]byte{Check: kindCheck, Set: kindSet, Del: kindDel, Compare: kindCompare, CompareRange: kindCompareRange, DelRange: kindDelRange}
+var recordKinds = [...]byte{
+	Check:        kindCheck,
+	Set:          kindSet,
+	Del:          kindDel,
+	Compare:      kindCompare,
+	CompareRange: kindCompareRange,
+	DelRange:     kindDelRange,
+}
 
 func (k StepKind) recordKind() byte { return recordKinds[k] }
 
@@ -181,7 +196,8 @@ func (s *Step) recordKind() byte {
 
 // check returns the format that the step needs, or an error if the step is invalid.
 func (s *Step) check() (format int, err error) {
-	if s.Kind > DelRange || s.Persistent && s.Kind != Set || s.Kind.IsCheck() && len(s.Fields) > 0 || len(s.Fields) > MaxFields ||
+	if s.Kind > DelRange || s.Persistent && s.Kind != Set || s.Kind.IsCheck() && len(s.Fields) > 0 ||
+		len(s.Fields) > MaxFields ||
 		len(s.Value) > 0 && (s.Kind == Check || s.Kind == Del || s.Kind == DelRange) {
 		return 0, ErrBadStep
 	}
@@ -197,7 +213,8 @@ func (s *Step) check() (format int, err error) {
 	return format, s.checkArgs(format)
 }
 
-// checkArgs returns an error if the fields that only a Compare, CompareRange or DelRange has do not fit together.
+// checkArgs returns an error if the fields that only a Compare, CompareRange or DelRange has do not
+// fit together.
 func (s *Step) checkArgs(format int) error {
 	if (s.Kind == Compare || s.Kind == CompareRange) && !s.isComparison() {
 		return fmt.Errorf("%w: bad comparison", ErrBadStep)
@@ -222,8 +239,8 @@ func (s *Step) append(b []byte) []byte {
 	return appendRecord(b, s.recordKind(), s.Path, s.Fields, value)
 }
 
-// decodeTxn decodes the part of a transaction of that format after its form. It copies each record, so that one that is kept does
-// not keep the others in memory.
+// decodeTxn decodes the part of a transaction of that format after its form. It copies each record,
+// so that one that is kept does not keep the others in memory.
 func decodeTxn(b []byte, format int) ([]op, error) {
 	var steps []op
 	values, names := 0, 0
@@ -238,10 +255,12 @@ func decodeTxn(b []byte, format int) ([]op, error) {
 			}
 			return nil, ErrTxnSteps
 		}
+
 		o, err := decodeStep(slices.Clone(b[n:n+int(size)]), format)
 		if err != nil {
 			return nil, &StepError{len(steps), err}
 		}
+
 		b = b[n+int(size):]
 		steps = append(steps, o)
 		if values += len(o.rec.value()); values > maxValueIn(format) {
@@ -251,6 +270,7 @@ func decodeTxn(b []byte, format int) ([]op, error) {
 			return nil, ErrTxnNames
 		}
 	}
+
 	if len(steps) == 0 {
 		return nil, plainSteps{}
 	}
@@ -269,8 +289,8 @@ func decodeStep(b []byte, format int) (op, error) {
 	return o, err
 }
 
-// checkApart returns an error if two steps write the same path, or if one sets a file where another one needs a
-// directory. Without such conflicts each step can be checked on its own.
+// checkApart returns an error if two steps write the same path, or if one sets a file where another
+// one needs a directory. Without such conflicts each step can be checked on its own.
 func checkApart(steps []op) error {
 	writes := make([]int, 0, len(steps))
 	for i := range steps {
@@ -278,6 +298,7 @@ func checkApart(steps []op) error {
 			writes = append(writes, i)
 		}
 	}
+
 	slices.SortFunc(writes, func(a, b int) int { return compareNames(steps[a].path, steps[b].path) })
 	for i := range steps {
 		if steps[i].rec.kind() == kindDelRange {
@@ -286,6 +307,7 @@ func checkApart(steps []op) error {
 			}
 		}
 	}
+
 	above := -1 // the last set; paths below it come directly after it
 	for k, i := range writes {
 		if k > 0 && steps[i].path == steps[writes[k-1]].path {
@@ -302,15 +324,18 @@ func checkApart(steps []op) error {
 	return nil
 }
 
-// checkOutside returns an error if one of the writes, which are sorted by their paths, sets a file that step i, a deletion of a range,
-// would delete.
+// checkOutside returns an error if one of the writes, which are sorted by their paths, sets a file
+// that step i, a deletion of a range, would delete.
 func checkOutside(steps []op, i int, writes []int) error {
 	s, _ := steps[i].rec.toStep(0)
 	r := s.Range()
-	first, _ := slices.BinarySearchFunc(writes, dirPrefix(r.Dir)+r.From, func(k int, from string) int { return compareNames(steps[k].path, from) })
+	first, _ := slices.BinarySearchFunc(writes, dirPrefix(r.Dir)+r.From, func(k int, from string) int {
+		return compareNames(steps[k].path, from)
+	})
 	for _, k := range writes[first:] {
 		path := steps[k].path
-		if !r.Contains(path) && !ctl.Contains(path) { // the paths of a range follow each other, except for those below /ctl
+		if !r.Contains(path) && !ctl.Contains(path) {
+			// the paths of a range follow each other, except for those below /ctl
 			return nil
 		}
 		if r.Contains(path) && steps[k].rec.kind() == kindSet {

@@ -25,6 +25,7 @@ func (p *modelTest) crowdedPath() string {
 	if p.r.IntN(3) == 0 {
 		path += "/" + p.names[p.r.IntN(2)]
 	}
+
 	switch p.r.IntN(9) {
 	case 0, 1:
 		return SessDir + path
@@ -35,7 +36,9 @@ func (p *modelTest) crowdedPath() string {
 	case 8:
 		return "/ctl/deleted" + strings.TrimSuffix(parentDir(path), "/") + "/-"
 	case 5:
-		return []string{SessDir, GoneDir, LinkDir, "/ctl", "/ctl/err", LinkDir + LinkDir + path, LinkDir + SessDir + path}[p.r.IntN(7)]
+		return []string{
+			SessDir, GoneDir, LinkDir, "/ctl", "/ctl/err", LinkDir + LinkDir + path, LinkDir + SessDir + path,
+		}[p.r.IntN(7)]
 	}
 	return path
 }
@@ -56,6 +59,7 @@ func (p *modelTest) crowdedBatch() {
 			}
 			steps[i].Persistent = p.raised && steps[i].Kind == Set && p.r.IntN(2) == 0
 		}
+
 		if p.r.IntN(4) == 0 {
 			st := Step{Kind: Del, Path: p.crowdedPath(), Rev: Clobber}
 			if p.raised && p.r.IntN(2) == 0 {
@@ -66,6 +70,7 @@ func (p *modelTest) crowdedBatch() {
 			entries, want = append(entries, Entry{at, m}), append(want, p.ref.apply(at, st))
 			continue
 		}
+
 		m, err := EncodeTxn(steps)
 		if err != nil {
 			at--
@@ -73,6 +78,7 @@ func (p *modelTest) crowdedBatch() {
 		}
 		entries, want = append(entries, Entry{at, m}), append(want, p.ref.txn(at, steps))
 	}
+
 	got := p.s.Apply(entries, at, nil)
 	for i := range want {
 		if fmt.Sprint(got[i]) != fmt.Sprint(want[i]) {
@@ -81,13 +87,15 @@ func (p *modelTest) crowdedBatch() {
 	}
 }
 
-// TestModelCrowded is TestModel with transactions that write the links and notes that belong to their other steps.
+// TestModelCrowded is TestModel with transactions that write the links and notes that belong to
+// their other steps.
 func TestModelCrowded(t *testing.T) {
 	for seed := range uint64(60) {
 		p := fewNames(t, 500+seed, Config{History: 1 + int(seed)*7, HistoryBytes: 1 << 20})
 		if seed%2 == 0 {
 			p.raiseFormat()
 		}
+
 		var all []*follower
 		for range 80 {
 			p.crowdedBatch()
@@ -108,6 +116,7 @@ func TestModelCrowded(t *testing.T) {
 				}
 			}
 		}
+
 		for _, f := range all {
 			f.finish(p)
 			f.w.Close()
@@ -115,7 +124,8 @@ func TestModelCrowded(t *testing.T) {
 	}
 }
 
-// A watch returns all changes of a revision together and once, also while the writer is writing and for every limit.
+// A watch returns all changes of a revision together and once, also while the writer is writing and
+// for every limit.
 func TestWatchWholeWhileWriting(t *testing.T) {
 	for seed := range uint64(6) {
 		s, _ := New(Config{})
@@ -125,10 +135,15 @@ func TestWatchWholeWhileWriting(t *testing.T) {
 		want := make([]int, txns+1)
 		r := rand.New(rand.NewPCG(seed, 3))
 		var log []Entry
+
 		for at := int64(1); at <= txns; at++ {
 			var steps []Step
 			for k := range 1 + r.IntN(8) {
-				steps = append(steps, Step{Kind: Set, Path: fmt.Sprintf("/%c/%d", 'w'+rune(r.IntN(3)), k), Rev: Clobber})
+				steps = append(steps, Step{
+					Kind: Set,
+					Path: fmt.Sprintf("/%c/%d", 'w'+rune(r.IntN(3)), k),
+					Rev:  Clobber,
+				})
 				if strings.HasPrefix(steps[k].Path, "/x") {
 					want[at]++
 				}
@@ -137,6 +152,7 @@ func TestWatchWholeWhileWriting(t *testing.T) {
 			assert.Equal(t, nil, err)
 			log = append(log, Entry{at, m})
 		}
+
 		go func() {
 			for i := 0; i < txns; {
 				n := min(1+i%5, txns-i)
@@ -145,11 +161,13 @@ func TestWatchWholeWhileWriting(t *testing.T) {
 				runtime.Gosched()
 			}
 		}()
+
 		got, last := make([]int, txns+1), Event{}
 		total := 0
 		for _, n := range want {
 			total += n
 		}
+
 		for n := 0; n < total; {
 			<-w.Ready()
 			events, err := w.Next(nil, 1+r.IntN(9))
@@ -167,16 +185,22 @@ func TestWatchWholeWhileWriting(t *testing.T) {
 	}
 }
 
-// A transaction must not write a path twice, once by a step and once as a consequence of another step. Then two
-// changes of one path would have the same revision, and the requested and confirmed one would be undone.
+// A transaction must not write a path twice, once by a step and once as a consequence of another
+// step. Then two changes of one path would have the same revision, and the requested and confirmed
+// one would be undone.
 func TestTxnDoesNotUndoItself(t *testing.T) {
 	s, _ := New(Config{})
 	s.Apply([]Entry{{1, set("/a")}, {2, set("/ctl/sess/s")}, {3, set("/ctl/link/a")}}, 3, nil)
-	m, err := EncodeTxn([]Step{{Kind: Del, Path: "/a", Rev: Clobber}, {Kind: Set, Path: "/ctl/link/a", Value: []byte("s"), Rev: Clobber},
-		{Kind: Del, Path: "/ctl/sess/s", Rev: Clobber}, {Kind: Set, Path: "/ctl/gone/s", Value: []byte("mine"), Rev: Clobber}})
+	m, err := EncodeTxn([]Step{
+		{Kind: Del, Path: "/a", Rev: Clobber},
+		{Kind: Set, Path: "/ctl/link/a", Value: []byte("s"), Rev: Clobber},
+		{Kind: Del, Path: "/ctl/sess/s", Rev: Clobber},
+		{Kind: Set, Path: "/ctl/gone/s", Value: []byte("mine"), Rev: Clobber},
+	})
 	if errors.Is(err, ErrBadStep) {
 		return
 	}
+
 	if r := s.Apply([]Entry{{4, m}}, 4, nil); r[0] != nil {
 		return
 	}
@@ -184,11 +208,13 @@ func TestTxnDoesNotUndoItself(t *testing.T) {
 	for _, ev := range s.Events(4, 4, nil) {
 		seen[ev.Path]++
 	}
+
 	for path, n := range seen {
 		if n > 1 {
 			t.Errorf("%s changed %d times at one revision", path, n)
 		}
 	}
+
 	if v, rev := s.View().Get("/ctl/link/a"); rev != 4 || string(v) != "s" {
 		t.Errorf("/ctl/link/a was acknowledged as set at 4, and is %q at %d", v, rev)
 	}
@@ -225,13 +251,15 @@ func TestPersistent(t *testing.T) {
 		_, rev := s.View().Get(link)
 		assert.Equal(t, tt.links, rev > 0, name)
 	}
+
 	_, err := alone(Step{Kind: Del, Path: file, Persistent: true})
 	assert.Equal(t, ErrBadStep, err)
 	_, err = txn(Step{Kind: Check, Path: file, Persistent: true})
 	assert.T(t, errors.Is(err, ErrBadStep), err)
 }
 
-// The work and memory that one client request causes on all nodes must be proportional to the size of the request.
+// The work and memory that one client request causes on all nodes must be proportional to the size
+// of the request.
 func TestDeepTxnIsBounded(t *testing.T) {
 	heap := func() int64 {
 		var m runtime.MemStats
@@ -239,16 +267,23 @@ func TestDeepTxnIsBounded(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return int64(m.HeapAlloc)
 	}
+
 	s, _ := New(Config{})
 	var steps []Step
 	for i := range MostSteps {
-		steps = append(steps, Step{Kind: Set, Path: fmt.Sprintf("/x%03d", i) + strings.Repeat("/a", MaxNames-1), Rev: Clobber})
+		steps = append(steps, Step{
+			Kind: Set,
+			Path: fmt.Sprintf("/x%03d", i) + strings.Repeat("/a", MaxNames-1),
+			Rev:  Clobber,
+		})
 	}
+
 	_, err := EncodeTxn(steps)
 	assert.T(t, errors.Is(err, ErrTxnNames), err)
 	for i := range steps {
 		steps[i].Path = fmt.Sprintf("/x%03d", i) + strings.Repeat("/"+strings.Repeat("a", 127), MaxTxnNames/MostSteps-1)
 	}
+
 	m, err := EncodeTxn(steps)
 	assert.Equal(t, nil, err)
 	before, begun := heap(), time.Now()
@@ -260,7 +295,12 @@ func TestDeepTxnIsBounded(t *testing.T) {
 }
 
 func TestDecodeSteps(t *testing.T) {
-	steps := []Step{{Kind: Check, Path: "/c", Rev: Missing}, {Kind: Set, Path: "/a", Value: []byte("1"), Rev: 300}, {Kind: Del, Path: "/d", Rev: Clobber}}
+	steps := []Step{
+		{Kind: Check, Path: "/c", Rev: Missing},
+		{Kind: Set, Path: "/a", Value: []byte("1"), Rev: 300},
+		{Kind: Del, Path: "/d", Rev: Clobber},
+	}
+
 	m, err := EncodeTxn(steps)
 	assert.Equal(t, nil, err)
 	got, err := DecodeSteps(m)
@@ -278,12 +318,14 @@ func TestDecodeSteps(t *testing.T) {
 	assert.Equal(t, ErrBadMutation, err)
 }
 
-// Checks can come before the largest transaction. More than one of them need format 2, whose mutations older nodes would refuse.
+// Checks can come before the largest transaction. More than one of them need format 2, whose
+// mutations older nodes would refuse.
 func TestCheckedTxn(t *testing.T) {
 	steps := make([]Step, MostSteps)
 	for i := range steps {
 		steps[i] = Step{Kind: Set, Path: fmt.Sprint("/", i)}
 	}
+
 	for checks, format := range map[int]int{0: 1, 1: 1, 2: 2, MaxChecks: 2} {
 		m, err := EncodeCheckedTxn(append(slices.Repeat([]Step{{Kind: Check, Path: "/c"}}, checks), steps...))
 		assert.Equal(t, nil, err)
@@ -292,6 +334,7 @@ func TestCheckedTxn(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, checks+MostSteps, len(got))
 	}
+
 	_, err := EncodeCheckedTxn(append(slices.Repeat([]Step{{Kind: Check, Path: "/c"}}, MaxChecks+1), steps...))
 	assert.T(t, errors.Is(err, ErrTxnSteps), err)
 	m, err := EncodeCheckedTxn(append([]Step{{Kind: Check, Path: "/c"}, {Kind: Check, Path: "/d"}}, steps[:3]...))

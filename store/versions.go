@@ -7,9 +7,10 @@ import (
 	"github.com/ha/doozer/store/internal/btree"
 )
 
-// versions is an array of the newest version of each path, indexed by the path's id. It is a value that shares pages
-// with other states. The writer changes the pages of the current epoch in place, and copies older ones. So most
-// overwrites take a single store. Views that see a version which is too new for them correct this with asOf.
+// versions is an array of the newest version of each path, indexed by the path's id. It is a value
+// that shares pages with other states. The writer changes the pages of the current epoch in place,
+// and copies older ones. So most overwrites take a single store. Views that see a version which is
+// too new for them correct this with asOf.
 type versions struct {
 	tops []*page[page[page[page[version]]]] // 1<<16 ids each
 }
@@ -43,8 +44,8 @@ func kidOf[T any](p *page[T], i uint32) *T {
 	return p.at[i%pageSize].Load()
 }
 
-// set stores the version of an id; nil removes it. Pages that were created in edit own or later are changed in place,
-// others are copied.
+// set stores the version of an id; nil removes it. Pages that were created in edit own or later are
+// changed in place, others are copied.
 func (a *versions) set(id uint32, v *version, own, edit uint64) {
 	top := int(id >> (4 * pageBits))
 	for top >= len(a.tops) {
@@ -61,8 +62,8 @@ func (a *versions) set(id uint32, v *version, own, edit uint64) {
 	s.at[id%pageSize].Store(v)
 }
 
-// ownKid returns page i of p, which the caller may then write to. It copies the page if necessary. The caller must be
-// allowed to write to p.
+// ownKid returns page i of p, which the caller may then write to. It copies the page if necessary.
+// The caller must be allowed to write to p.
 func ownKid[T any](p *page[page[T]], i uint32, own, edit uint64) *page[T] {
 	kid := p.at[i%pageSize].Load()
 	if kid == nil || kid.edit < own {
@@ -83,14 +84,16 @@ func (p *page[T]) clone(edit uint64) *page[T] {
 	return c
 }
 
-// version is the content of a path from seqn on, until the next version. Its fields are set before it is published,
-// and never after.
+// version is the content of a path from seqn on, until the next version. Its fields are set before
+// it is published, and never after.
 type version struct {
 	seqn    int64
-	idx     int64  // its slot in the history; unhistoric if it came with a snapshot
-	created int64  // of a file: the revision that created it; 0: unknown. Of a directory, or none: see lastAsFile
-	begin   *byte  // of its record
-	sizes   uint64 // the length of the record in the lowest lengthBits bits, and above them the number of writes of a file
+	idx     int64 // its slot in the history; unhistoric if it came with a snapshot
+	created int64 // of a file: the revision that created it; 0: unknown. Of a directory, or none: see lastAsFile
+	begin   *byte // of its record
+	// the length of the record in the lowest lengthBits bits, and above them the number of writes
+	// of a file
+	sizes uint64
 
 	// A chain of n versions is searched in O(log n) steps: besides its predecessor,
 	// which its slot holds, a version knows one further back, jump slots before its
@@ -121,14 +124,15 @@ func (v *version) record() record { return unsafe.Slice(v.begin, v.sizes&(1<<len
 // writes returns how often the file was set since its creation, or 0 if that is unknown.
 func (v *version) writes() int64 { return int64(v.sizes >> lengthBits) }
 
-// setOrigin sets the revision that created the file, and the number of writes since. It is for versions that no reader knows.
+// setOrigin sets the revision that created the file, and the number of writes since. It is for
+// versions that no reader knows.
 func (v *version) setOrigin(created, writes int64) {
 	v.created = created
 	v.sizes = v.sizes&(1<<lengthBits-1) | uint64(writes)<<lengthBits
 }
 
-// follow sets the origin of a file that replaces old. Files that were created before the tree had format 1 have none, because
-// nodes of older releases copied such trees.
+// follow sets the origin of a file that replaces old. Files that were created before the tree had
+// format 1 have none, because nodes of older releases copied such trees.
 func (v *version) follow(old *version) {
 	switch {
 	case !old.isFile():
@@ -138,7 +142,8 @@ func (v *version) follow(old *version) {
 	}
 }
 
-// lastAsFile returns the revision of the latest change of the path as a file, up to v, or 0 if there was none in the kept history.
+// lastAsFile returns the revision of the latest change of the path as a file, up to v, or 0 if
+// there was none in the kept history.
 func (v *version) lastAsFile() int64 {
 	switch {
 	case v == nil:
@@ -176,8 +181,8 @@ func (v *version) entryKind() btree.Kind {
 	return btree.Gone
 }
 
-// fileDelta returns the change in the number of files, if v created or deleted something: 1, -1, or 0 for
-// directories.
+// fileDelta returns the change in the number of files, if v created or deleted something: 1, -1, or
+// 0 for directories.
 func (v *version) fileDelta() int {
 	switch v.kind() {
 	case kindSet:
@@ -188,8 +193,8 @@ func (v *version) fileDelta() int {
 	return 0
 }
 
-// EntryWeight is what a file or directory counts in addition to the bytes of its path and value. It is close to the
-// memory that the store needs for it.
+// EntryWeight is what a file or directory counts in addition to the bytes of its path and value. It
+// is close to the memory that the store needs for it.
 const EntryWeight = 150
 
 // weight returns what v counts towards the stored bytes.
@@ -201,8 +206,8 @@ func (v *version) weight() int64 {
 	return int64(EntryWeight + len(path) + len(value))
 }
 
-// asOf returns the version in v's chain that was current at revision at, or nil. The revision must not be below the
-// floor.
+// asOf returns the version in v's chain that was current at revision at, or nil. The revision must
+// not be below the floor.
 func (h *history) asOf(v *version, at int64) *version {
 	for v != nil && v.seqn > at {
 		if j := h.jumpTarget(v); j.seqn > at && j != v {
@@ -228,7 +233,8 @@ func (h *history) oldestFrom(v *version, i int64) *version {
 	}
 }
 
-// jumpTarget returns the version that v.jump leads to, or v itself if there is none in the kept history.
+// jumpTarget returns the version that v.jump leads to, or v itself if there is none in the kept
+// history.
 func (h *history) jumpTarget(v *version) *version {
 	if i := v.idx - int64(v.jump); v.jump != 0 && i >= h.first {
 		return h.slot(i).cur
@@ -251,6 +257,7 @@ func (h *history) linkVersions(v, old *version) {
 		}
 		return
 	}
+
 	last := h.jumpTarget(old)
 	a := h.jumpTarget(last)
 	b := h.jumpTarget(a)
@@ -261,7 +268,8 @@ func (h *history) linkVersions(v, old *version) {
 	v.jump = uint32(v.idx - to.idx)
 }
 
-// pathIDs assigns ids to paths. Only the writer uses it. An id is free again when its path leaves the tree.
+// pathIDs assigns ids to paths. Only the writer uses it. An id is free again when its path leaves
+// the tree.
 type pathIDs struct {
 	next uint32
 	free []uint32
@@ -282,10 +290,11 @@ func (p *pathIDs) freeID(id uint32) { p.free = append(p.free, id) }
 // countUsed returns the number of ids in use.
 func (p *pathIDs) countUsed() int { return int(p.next) - len(p.free) }
 
-// epoch is a part of the history during which the writer overwrites versions in place, in pages that the views of
-// this epoch see. Such a view may find a version that is newer than itself. It then goes back through the slots
-// since, which the epoch lists. A view keeps the slots of its epoch in memory, so an epoch ends when its first slot
-// is dropped. This way a view that is held for long keeps at most one history beyond its own.
+// epoch is a part of the history during which the writer overwrites versions in place, in pages
+// that the views of this epoch see. Such a view may find a version that is newer than itself. It
+// then goes back through the slots since, which the epoch lists. A view keeps the slots of its
+// epoch in memory, so an epoch ends when its first slot is dropped. This way a view that is held
+// for long keeps at most one history beyond its own.
 type epoch struct {
 	start  int64    // the first slot
 	chunks []*chunk // from chunk number start>>chunkBits on; each is set before its versions can be seen
@@ -294,7 +303,8 @@ type epoch struct {
 // maxEpoch bounds an epoch's list, in chunks.
 const maxEpoch = 1 << 15
 
-// beginEpoch starts an epoch with the next slot. After this the writer has to copy every page before it changes it.
+// beginEpoch starts an epoch with the next slot. After this the writer has to copy every page
+// before it changes it.
 func (w *writer) beginEpoch() {
 	h := &w.hist
 	e := &epoch{start: h.next, chunks: make([]*chunk, min(w.cfg.History/chunkSize+64, maxEpoch))}

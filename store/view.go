@@ -6,9 +6,9 @@ import (
 	"github.com/ha/doozer/store/internal/btree"
 )
 
-// View is the store as of one revision. It always shows the same state, and may be used by any goroutine. A view that
-// is kept for long keeps the tree and the history of its revision in memory, and up to one more full history. The
-// zero View must not be used.
+// View is the store as of one revision. It always shows the same state, and may be used by any
+// goroutine. A view that is kept for long keeps the tree and the history of its revision in memory,
+// and up to one more full history. The zero View must not be used.
 type View struct {
 	st    *state
 	at    int64
@@ -21,8 +21,8 @@ func (s *Store) View() View {
 	return View{st, st.applied, &s.pages}
 }
 
-// At returns the state as of rev. Errors: ErrTooLate below FirstKept, ErrFuture above the applied revision. The view
-// stays valid when FirstKept rises above rev.
+// At returns the state as of rev. Errors: ErrTooLate below FirstKept, ErrFuture above the applied
+// revision. The view stays valid when FirstKept rises above rev.
 func (s *Store) At(rev int64) (View, error) {
 	st := s.now.Load()
 	if rev < st.firstKept() {
@@ -37,8 +37,8 @@ func (s *Store) At(rev int64) (View, error) {
 // Applied returns the revision of the view.
 func (v View) Applied() int64 { return v.at }
 
-// Rev returns the highest revision up to Applied that has a mutation. For a view of an older revision, it returns the
-// latest change, or the oldest kept revision.
+// Rev returns the highest revision up to Applied that has a mutation. For a view of an older
+// revision, it returns the latest change, or the oldest kept revision.
 func (v View) Rev() int64 {
 	if v.at >= v.st.rev {
 		return v.st.rev
@@ -46,8 +46,8 @@ func (v View) Rev() int64 {
 	return v.st.hist.lastChange(v.at)
 }
 
-// Get returns a file's value, which must not be modified, and its revision. For a missing file it returns nil and
-// Missing, for a directory nil and Dir.
+// Get returns a file's value, which must not be modified, and its revision. For a missing file it
+// returns nil and Missing, for a directory nil and Dir.
 func (v View) Get(path string) (value []byte, rev int64) {
 	if path == "/" {
 		return nil, Dir
@@ -61,7 +61,8 @@ func (v View) Get(path string) (value []byte, rev int64) {
 	return nil, Missing
 }
 
-// File returns a file with its fields. ok is false if there is none. The value and the fields must not be modified.
+// File returns a file with its fields. ok is false if there is none. The value and the fields must
+// not be modified.
 func (v View) File(path string) (f File, ok bool) {
 	is := v.versionOf(path)
 	if !is.isFile() {
@@ -78,8 +79,8 @@ func (v *version) writeTo(f *File) {
 	f.Rev, f.Fields, f.Created, f.Writes = v.seqn, r.fields(), v.created, v.writes()
 }
 
-// Stat returns a file's length in bytes and its revision. For a missing file it returns 0 and Missing, for a
-// directory the number of its entries and Dir.
+// Stat returns a file's length in bytes and its revision. For a missing file it returns 0 and
+// Missing, for a directory the number of its entries and Dir.
 func (v View) Stat(path string) (size int, rev int64) {
 	value, rev := v.Get(path)
 	if rev == Dir {
@@ -98,8 +99,9 @@ func (v View) asOf(f *version) *version { return v.st.hist.asOf(f, v.at) }
 // isNewest reports whether the view equals the newest tree, so that the history is not needed.
 func (v View) isNewest() bool { return v.at >= v.st.hist.last }
 
-// Files calls fn for each file, until fn returns false. This is the fastest way to read all files. Paths with fewer
-// names come first, and paths with the same number of names in byte order. The value must not be modified.
+// Files calls fn for each file, until fn returns false. This is the fastest way to read all files.
+// Paths with fewer names come first, and paths with the same number of names in byte order. The
+// value must not be modified.
 func (v View) Files(fn func(path string, value []byte, rev int64) bool) {
 	v.FilesWithFields(func(f *File) bool { return fn(f.Path, f.Value, f.Rev) })
 }
@@ -118,17 +120,20 @@ func (v View) visitFiles(ids []uint32, fn func(*File) bool) bool {
 	var f File
 	var stand [btree.Fan]*version
 	var kinds [btree.Fan]byte
-	// Neither versions nor records are in the processor's caches. The loads of each loop are independent, so
-	// the memory serves several at once, as in batch.warmCaches.
+
+	// Neither versions nor records are in the processor's caches. The loads of each loop are
+	// independent, so the memory serves several at once, as in batch.warmCaches.
 	for i, id := range ids {
 		stand[i] = v.st.tree.versions.get(id)
 	}
+
 	for i := range ids {
 		stand[i] = v.asOf(stand[i])
 	}
 	for i := range ids {
 		kinds[i] = stand[i].kind()
 	}
+
 	for i := range ids {
 		if kinds[i] != kindSet {
 			continue

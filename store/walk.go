@@ -8,16 +8,19 @@ import (
 
 // Search selects files: those that match a glob, without the ones that the other fields leave out.
 type Search struct {
-	Glob     Glob
-	From, To string                // only files at, or below, the names n in Glob.Dir with From <= n < To; an empty To is no limit
-	After    string                // only paths after this one in the order of a walk; there need not be such a file
-	Enter    func(dir string) bool // leaves out the directories for which it returns false, at no cost for their files; nil: none
-	Filter   *Filter               // nil: no further one
-	Pass     func()                // is called for each file and directory that the search looks at; nil: nothing is
+	Glob Glob
+	// only files at, or below, the names n in Glob.Dir with From <= n < To; an empty To is no limit
+	From, To string
+	After    string // only paths after this one in the order of a walk; there need not be such a file
+	// leaves out the directories for which it returns false, at no cost for their files; nil: none
+	Enter  func(dir string) bool
+	Filter *Filter // nil: no further one
+	Pass   func()  // is called for each file and directory that the search looks at; nil: nothing is
 }
 
-// Search calls fn for each selected file, until fn returns false. The order is depth first, and the names of a directory are in
-// byte order. The file is valid until fn returns, and its contents must not be modified. Files before the first result take no time.
+// Search calls fn for each selected file, until fn returns false. The order is depth first, and the
+// names of a directory are in byte order. The file is valid until fn returns, and its contents must
+// not be modified. Files before the first result take no time.
 func (v View) Search(s Search, fn func(*File) bool) {
 	var file File
 	v.walkMatches(s, s.After, func(path string, f *version) bool {
@@ -29,18 +32,22 @@ func (v View) Search(s Search, fn func(*File) bool) {
 	})
 }
 
-// Walk calls fn for each file that matches g, in the order of Search. The value must not be modified.
+// Walk calls fn for each file that matches g, in the order of Search. The value must not be
+// modified.
 func (v View) Walk(g Glob, fn func(path string, value []byte, rev int64) bool) {
-	v.walkMatches(Search{Glob: g}, "", func(path string, f *version) bool { return fn(path, f.record().value(), f.seqn) })
+	v.walkMatches(Search{Glob: g}, "", func(path string, f *version) bool {
+		return fn(path, f.record().value(), f.seqn)
+	})
 }
 
-// WalkAfter is Walk without the paths up to after, in the order of the walk. The path after may be missing.
+// WalkAfter is Walk without the paths up to after, in the order of the walk. The path after may be
+// missing.
 func (v View) WalkAfter(g Glob, after string, fn func(path string, value []byte, rev int64) bool) {
 	v.Search(Search{Glob: g, After: after}, func(f *File) bool { return fn(f.Path, f.Value, f.Rev) })
 }
 
-// WalkAt returns the match number offset, from 0, in the order of Walk. Reading all matches one by one costs little
-// more than one Walk.
+// WalkAt returns the match number offset, from 0, in the order of Walk. Reading all matches one by
+// one costs little more than one Walk.
 func (v View) WalkAt(g Glob, offset int) (path string, value []byte, rev int64, ok bool) {
 	f, ok := v.WalkFileAt(g, offset)
 	return f.Path, f.Value, f.Rev, ok
@@ -51,8 +58,8 @@ func (v View) WalkFileAt(g Glob, offset int) (f File, ok bool) {
 	return v.FileAt(Search{Glob: g}, offset)
 }
 
-// FileAt returns the file number offset, from 0, of a search without After. Reading all files one by one costs little more than one
-// Search. If the search has Enter, Filter must stand for it, too.
+// FileAt returns the file number offset, from 0, of a search without After. Reading all files one
+// by one costs little more than one Search. If the search has Enter, Filter must stand for it, too.
 func (v View) FileAt(s Search, offset int) (f File, ok bool) {
 	if offset < 0 {
 		return File{}, false
@@ -70,12 +77,15 @@ func (v View) matchListing(s Search) listing {
 	if s.From != "" || s.To != "" {
 		text += "\x00" + s.From + "\x00" + s.To
 	}
+
 	return listing{
 		view:  v,
 		key:   pageKey{rev: v.st.hist.lastChange(v.at), glob: true, text: text, filter: s.Filter.key()},
 		ended: s.Filter.ended,
 		scan: func(from string, yield func(path string) bool) {
-			v.walkMatches(s, from, func(path string, _ *version) bool { return !s.Filter.selects(v, path) || yield(path) })
+			v.walkMatches(s, from, func(path string, _ *version) bool {
+				return !s.Filter.selects(v, path) || yield(path)
+			})
 		},
 		pathFor: func(changed string) string {
 			if !s.selects(changed) {
@@ -88,7 +98,8 @@ func (v View) matchListing(s Search) listing {
 	}
 }
 
-// walkMatches yields the files that a search selects, from the path from on, or all if that is empty. It ignores s.After.
+// walkMatches yields the files that a search selects, from the path from on, or all if that is
+// empty. It ignores s.After.
 func (v View) walkMatches(s Search, from string, yield func(path string, f *version) bool) {
 	text, end := s.Glob.String(), ""
 	if s.From != "" {
@@ -99,6 +110,7 @@ func (v View) walkMatches(s Search, from string, yield func(path string, f *vers
 	if s.To != "" {
 		end = dirPrefix(s.Glob.Dir()) + s.To
 	}
+
 	switch {
 	case text == "", text == "/":
 	case !s.Glob.hasWildcard():
@@ -113,7 +125,15 @@ func (v View) walkMatches(s Search, from string, yield func(path string, f *vers
 			}
 			from = ""
 		}
-		w := walker{view: v, states: rest, enter: s.Enter, pass: s.Pass, filter: s.Filter, yield: yield, sets: make([]uint64, rest.Words())}
+		w := walker{
+			view:   v,
+			states: rest,
+			enter:  s.Enter,
+			pass:   s.Pass,
+			filter: s.Filter,
+			yield:  yield,
+			sets:   make([]uint64, rest.Words()),
+		}
 		rest.Start(w.sets)
 		w.walkBelow(prefix, from, end)
 	}
@@ -130,13 +150,15 @@ type walker struct {
 	sets   []uint64 // a stack of sets of states; the last one belongs to the current prefix
 }
 
-// walkBelow walks the paths that begin with prefix: from the path from on, and up to end, a path in the same directory. Both can be
-// empty. It returns false at the end, if yield did, or if the caller has given up.
+// walkBelow walks the paths that begin with prefix: from the path from on, and up to end, a path in
+// the same directory. Both can be empty. It returns false at the end, if yield did, or if the
+// caller has given up.
 func (w *walker) walkBelow(prefix, from, end string) bool {
 	first := prefix
 	if from != "" {
 		first = upToName(from, len(prefix))
 	}
+
 	words, size := w.states.Words(), len(w.sets)
 	return w.view.eachLiving(prefix, first, func(path string, f *version) bool {
 		if end != "" && path >= end {
@@ -148,11 +170,13 @@ func (w *walker) walkBelow(prefix, from, end string) bool {
 		if w.filter.ended() {
 			return false
 		}
+
 		w.sets = append(w.sets[:size], w.sets[size-words:size]...)
 		set := w.sets[size:]
 		if !w.states.Step(set, path[len(prefix):]) {
 			return true
 		}
+
 		inside := path == first && len(from) > len(path) // from is below the path
 		if f.isFile() {
 			return inside || !w.states.Accepts(set) || w.yield(path, f)

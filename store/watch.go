@@ -10,8 +10,8 @@ import (
 	"github.com/ha/doozer/store/internal/btree"
 )
 
-// Watch follows the changes of the files that match a glob. It is a cursor into the history. Next must be called by
-// one goroutine at a time; Close may be called by any.
+// Watch follows the changes of the files that match a glob. It is a cursor into the history. Next
+// must be called by one goroutine at a time; Close may be called by any.
 type Watch struct {
 	store      *Store
 	glob       Glob
@@ -35,17 +35,20 @@ type Watch struct {
 // the watch searches the history again, which is limited too.
 const maxFound = 256
 
-// neverGivenOut is the highest revision that no client can know from an earlier cluster, because each cluster starts
-// with at least this many nops. A client that asks for changes from such a revision on wants all changes.
+// neverGivenOut is the highest revision that no client can know from an earlier cluster, because
+// each cluster starts with at least this many nops. A client that asks for changes from such a
+// revision on wants all changes.
 const neverGivenOut = 16384
 
-// Watch follows the changes that match g from revision from on. If from is 0, it starts with the next revision. If
-// from is at most neverGivenOut, it starts with the foundation of the cluster. A future revision is waited for.
+// Watch follows the changes that match g from revision from on. If from is 0, it starts with the
+// next revision. If from is at most neverGivenOut, it starts with the foundation of the cluster. A
+// future revision is waited for.
 // Error: ErrTooLate if changes from there on are no longer kept.
 func (s *Store) Watch(g Glob, from int64) (*Watch, error) {
 	ws := &s.watchers
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
+
 	// The writer publishes first and reads the count second. So either it notifies
 	// this watch, or its changes are in the state that is loaded here.
 	ws.count.Add(1)
@@ -56,10 +59,12 @@ func (s *Store) Watch(g Glob, from int64) (*Watch, error) {
 	case from <= neverGivenOut && st.hist.founded > 0 && st.hist.floor == st.hist.founded:
 		from = st.hist.founded + 1
 	}
+
 	if from <= st.hist.floor {
 		ws.count.Add(-1)
 		return nil, fmt.Errorf("%w: events from revision %d, kept from %d on", ErrTooLate, from, st.hist.floor+1)
 	}
+
 	w := &Watch{store: s, glob: g, fromRev: from, sinceSlot: st.hist.next, ready: make(chan struct{}, 1)}
 	w.searchFrom, w.searchTo = st.hist.firstSlotFrom(from), st.hist.next
 	if w.searchFrom < w.searchTo {
@@ -124,26 +129,27 @@ func (w *Watch) notify(c change) {
 	w.signalReady()
 }
 
-// Offered returns a revision. All watches have been notified of the changes up to it. It may be a little lower than
-// the applied one.
+// Offered returns a revision. All watches have been notified of the changes up to it. It may be a
+// little lower than the applied one.
 func (s *Store) Offered() int64 { return s.watchers.offered.Load() }
 
-// Quiet reports whether the watch has no work left: Next has returned all changes that the watch was notified of, and
-// was called once more after that. So if Offered returned r before, then the watch is done with all changes up to r.
-// Any goroutine may call it.
+// Quiet reports whether the watch has no work left: Next has returned all changes that the watch
+// was notified of, and was called once more after that. So if Offered returned r before, then the
+// watch is done with all changes up to r. Any goroutine may call it.
 func (w *Watch) Quiet() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.err == nil && !w.returning && len(w.found) == 0 && w.searchFrom == w.searchTo
 }
 
-// maxWhole is the largest number of events of one revision that Next always returns together. The deletion of a range can have
-// many more.
+// maxWhole is the largest number of events of one revision that Next always returns together. The
+// deletion of a range can have many more.
 const maxWhole = 4096
 
-// Next appends the available events to buf, without waiting. It returns at most limit events, and the rest of the
-// last transaction, unless that has more than maxWhole. If there are more, Ready receives. Errors: ErrTooLate if changes that the watch still needed are
-// no longer kept, and ErrClosed. Both are final.
+// Next appends the available events to buf, without waiting. It returns at most limit events, and
+// the rest of the last transaction, unless that has more than maxWhole. If there are more, Ready
+// receives. Errors: ErrTooLate if changes that the watch still needed are no longer kept, and
+// ErrClosed. Both are final.
 func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
 	goal := len(buf) + limit
 	for len(buf) < goal {
@@ -151,6 +157,7 @@ func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
 		if err != nil {
 			return buf, err
 		}
+
 		st := w.store.now.Load()
 		h := &st.hist // has the slots in w.taken, and perhaps newer ones
 		switch {
@@ -161,6 +168,7 @@ func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
 		default:
 			return buf, nil
 		}
+
 		if err != nil {
 			w.setError(err)
 			return buf, err
@@ -170,7 +178,8 @@ func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
 	return buf, nil
 }
 
-// takeFound fills taken, or returns the slots to search. got says whether Next already has something to return.
+// takeFound fills taken, or returns the slots to search. got says whether Next already has
+// something to return.
 func (w *Watch) takeFound(got bool) (scan, until int64, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -181,8 +190,8 @@ func (w *Watch) takeFound(got bool) (scan, until int64, err error) {
 	return w.searchFrom, w.searchTo, w.err
 }
 
-// collectFound appends the events of the taken slots. These may have only a part of a transaction, because the writer
-// records them one by one. The history has all of it.
+// collectFound appends the events of the taken slots. These may have only a part of a transaction,
+// because the writer records them one by one. The history has all of it.
 func (w *Watch) collectFound(h *history, buf []Event, goal int) ([]Event, error) {
 	n := 0
 	for ; n < len(w.taken) && len(buf) < goal; n++ {
@@ -203,8 +212,8 @@ func (w *Watch) collectFound(h *history, buf []Event, goal int) ([]Event, error)
 	return buf, nil
 }
 
-// appendRevision appends the matching events of one revision from slot i on, at most maxWhole. All but the last event of the
-// revision have More set. It returns the slot at which to continue.
+// appendRevision appends the matching events of one revision from slot i on, at most maxWhole. All
+// but the last event of the revision have More set. It returns the slot at which to continue.
 func (w *Watch) appendRevision(h *history, buf []Event, i int64) ([]Event, int64) {
 	begin := len(buf)
 	for joined := true; joined; i++ {
@@ -229,8 +238,9 @@ func markMore(events []Event, last bool) {
 	}
 }
 
-// searchHistory appends the matching events of the slots [scan, until). For a single file it looks only at the changes of that path. If
-// the glob can match few paths, it finds their slots, and leaves them to collectFound.
+// searchHistory appends the matching events of the slots [scan, until). For a single file it looks
+// only at the changes of that path. If the glob can match few paths, it finds their slots, and
+// leaves them to collectFound.
 func (w *Watch) searchHistory(st *state, buf []Event, goal int, scan, until int64) ([]Event, error) {
 	h := &st.hist
 	scan = max(scan, w.returnedTo)
@@ -244,6 +254,7 @@ func (w *Watch) searchHistory(st *state, buf []Event, goal int, scan, until int6
 			return buf, nil
 		}
 	}
+
 	for scan < until && len(buf) < goal {
 		if !w.glob.hasWildcard() {
 			if scan = st.nextChangeOf(w.glob.String(), scan); scan >= until {
@@ -269,8 +280,8 @@ func (w *Watch) endSearch(scan int64) {
 	w.searchFrom = min(scan, w.searchTo)
 }
 
-// changesOf returns the slots in [from, until) that change matching files. It reads the versions of all paths that begin like the glob. If
-// these are many, compared with the slots, ok is false.
+// changesOf returns the slots in [from, until) that change matching files. It reads the versions of
+// all paths that begin like the glob. If these are many, compared with the slots, ok is false.
 func (st *state) changesOf(g Glob, from, until int64) (slots []int64, ok bool) {
 	h, prefix := &st.hist, g.pattern.Prefix()
 	left := (until - from) / 16
@@ -287,6 +298,7 @@ func (st *state) changesOf(g Glob, from, until int64) (slots []int64, ok bool) {
 			if !g.Match(path) {
 				continue
 			}
+
 			for v := h.asOf(st.tree.versions.get(id), h.last); v != nil && v.idx >= from; v = h.slot(v.idx).old {
 				if left--; left < 0 {
 					return nil, false
@@ -301,7 +313,8 @@ func (st *state) changesOf(g Glob, from, until int64) (slots []int64, ok bool) {
 	return slots, true
 }
 
-// nextChangeOf returns the first slot from slot i on that changes a path, or the one behind the last slot.
+// nextChangeOf returns the first slot from slot i on that changes a path, or the one behind the
+// last slot.
 func (st *state) nextChangeOf(path string, i int64) int64 {
 	if path == "" || path == "/" {
 		return st.hist.next
@@ -385,8 +398,8 @@ func (ws *watchers) notify(h *history, lo int64) {
 	}
 }
 
-// endBefore ends the watches that began before slot first, when the store continues with the tree of another one.
-// Watches that wait for revisions above applied stay open.
+// endBefore ends the watches that began before slot first, when the store continues with the tree
+// of another one. Watches that wait for revisions above applied stay open.
 func (ws *watchers) endBefore(applied, first int64) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()

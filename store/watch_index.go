@@ -6,8 +6,8 @@ import (
 	"github.com/ha/doozer/store/internal/glob"
 )
 
-// watchIndex finds the open watches that a change concerns. The cost hardly depends on the number and the globs of
-// the others. The watchers' mutex protects it.
+// watchIndex finds the open watches that a change concerns. The cost hardly depends on the number
+// and the globs of the others. The watchers' mutex protects it.
 type watchIndex struct {
 	groups map[string]*watchGroup // by the glob's tokens, which are the path itself if there is no wildcard
 	root   globNode               // the groups with wildcards
@@ -83,9 +83,9 @@ func (x *watchIndex) removeWatch(w *Watch) {
 	}
 }
 
-// globNode is a node in a trie of globs. Each glob is in the first free node on its way through its tokens, which is
-// usually not the last one. So there are only as many nodes as globs. A glob that a search reaches is compared with
-// the whole path.
+// globNode is a node in a trie of globs. Each glob is in the first free node on its way through its
+// tokens, which is usually not the last one. So there are only as many nodes as globs. A glob that
+// a search reaches is compared with the whole path.
 type globNode struct {
 	group     *watchGroup // nil only at the root of an empty trie
 	token     byte        // the last token on the way here
@@ -118,7 +118,8 @@ func (n *globNode) insertGroup(g *watchGroup, tokens string) {
 	n.group = g
 }
 
-// removeGroup removes g from n or from a node below it. The tokens are those that lead there from n.
+// removeGroup removes g from n or from a node below it. The tokens are those that lead there from
+// n.
 func (n *globNode) removeGroup(g *watchGroup, tokens string) {
 	if n.group == g {
 		n.group = n.liftGroup()
@@ -131,7 +132,8 @@ func (n *globNode) removeGroup(g *watchGroup, tokens string) {
 	}
 }
 
-// liftGroup removes a group from a node below n and returns it, to fill n. It returns nil if there is none.
+// liftGroup removes a group from a node below n and returns it, to fill n. It returns nil if there
+// is none.
 func (n *globNode) liftGroup() (g *watchGroup) {
 	last := len(n.kids) - 1
 	if last < 0 {
@@ -153,8 +155,8 @@ func (n *globNode) removeKid(i int) {
 	n.keys, n.kids = n.keys[:last], n.kids[:last]
 }
 
-// globSearch finds the globs in a trie that can match a path. Like a glob.Automaton, it follows all branches at once that
-// fit the bytes so far.
+// globSearch finds the globs in a trie that can match a path. Like a glob.Automaton, it follows all
+// branches at once that fit the bytes so far.
 type globSearch struct {
 	change     change
 	visitID    uint64      // counts the bytes of all searched paths
@@ -181,7 +183,8 @@ func (s *globSearch) stepByte(c byte) {
 	s.visitID++
 	s.current, s.next = s.next, s.current[:0]
 	for _, b := range s.current {
-		if b.token == glob.DoubleStar || b.token == glob.Star && c != '/' || b.token == glob.QuestionMark && glob.Continues(c) {
+		if b.token == glob.DoubleStar || b.token == glob.Star && c != '/' ||
+			b.token == glob.QuestionMark && glob.Continues(c) {
 			s.visit(b)
 		}
 		s.visit(b.kid(c))
@@ -191,8 +194,8 @@ func (s *globSearch) stepByte(c byte) {
 	}
 }
 
-// visit visits b, if it is not nil, and the nodes after stars, which may match nothing. Each glob is compared at most
-// once for a path.
+// visit visits b, if it is not nil, and the nodes after stars, which may match nothing. Each glob
+// is compared at most once for a path.
 func (s *globSearch) visit(b *globNode) {
 	if b == nil || b.lastVisit == s.visitID {
 		return

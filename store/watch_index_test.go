@@ -21,8 +21,8 @@ type indexModel struct {
 	heard   int // the watches that were notified of a path
 }
 
-// TestIndexModel opens and closes random watches. For each path it compares the notified watches with those whose
-// glob matches.
+// TestIndexModel opens and closes random watches. For each path it compares the notified watches
+// with those whose glob matches.
 func TestIndexModel(t *testing.T) {
 	for seed := range uint64(8) {
 		m := &indexModel{t: t, r: rand.New(rand.NewPCG(seed, 7))}
@@ -44,7 +44,8 @@ func TestIndexModel(t *testing.T) {
 	}
 }
 
-// text returns a random text that ok accepts. It has few different letters, so that many texts share a beginning.
+// text returns a random text that ok accepts. It has few different letters, so that many texts
+// share a beginning.
 func (m *indexModel) text(alphabet []string, ok func(string) bool) string {
 	for {
 		text := "/"
@@ -77,7 +78,8 @@ func (m *indexModel) close(n int) {
 	}
 }
 
-// offer notifies the index of a random path in slot idx, and checks that no watch is notified twice.
+// offer notifies the index of a random path in slot idx, and checks that no watch is notified
+// twice.
 func (m *indexModel) offer(idx int64) {
 	path := m.text([]string{"a", "b", "/"}, func(s string) bool { return s != "/" && CheckPath(s) == nil })
 	m.x.notify(change{path: path, idx: idx})
@@ -95,8 +97,8 @@ func (m *indexModel) offer(idx int64) {
 	}
 }
 
-// checkTree checks that each glob with a wildcard is in the trie once, on the way through its tokens, and that no
-// node is empty.
+// checkTree checks that each glob with a wildcard is in the trie once, on the way through its
+// tokens, and that no node is empty.
 func (m *indexModel) checkTree() {
 	stand := map[*watchGroup]bool{}
 	if m.x.root.group != nil {

@@ -32,8 +32,9 @@ func (f *follower) read(limit int) {
 	}
 }
 
-// TestWatchModel runs many watches that begin at any kept or future revision, and are read at random speeds. Each
-// must return all matching changes of the reference, once and in order, up to the point where it may be too late.
+// TestWatchModel runs many watches that begin at any kept or future revision, and are read at
+// random speeds. Each must return all matching changes of the reference, once and in order, up to
+// the point where it may be too late.
 //
 // Promise: Changes arrive at a watch in the order of their revisions, and none arrives twice.
 func TestWatchModel(t *testing.T) {
@@ -51,6 +52,7 @@ func TestWatchModel(t *testing.T) {
 				}
 			}
 		}
+
 		late := 0
 		for _, f := range all {
 			f.finish(p)
@@ -87,6 +89,7 @@ func (f *follower) finish(p *modelTest) {
 			break
 		}
 	}
+
 	want := p.ref.since(f.glob, f.from, p.s.View().Applied())
 	if f.err != nil {
 		assert.Equal(p.t, ErrTooLate, f.err)
@@ -147,6 +150,7 @@ func TestWatchOverflow(t *testing.T) {
 			s.Apply([]Entry{{at, set("/a")}}, at, nil)
 		}
 	}
+
 	more(10)
 	got, _ := w.Next(nil, 5)
 	more(2 * maxFound)
@@ -154,6 +158,7 @@ func TestWatchOverflow(t *testing.T) {
 	more(maxFound / 2)
 	got, err := w.Next(got, 1<<20)
 	assert.T(t, int64(len(got)) == at && err == nil, len(got), err)
+
 	for i, e := range got {
 		assert.Equal(t, int64(i+1), e.Seqn)
 	}
@@ -174,6 +179,7 @@ func TestWatchTooLate(t *testing.T) {
 	for at := int64(1); at <= 50; at++ {
 		s.Apply([]Entry{{at, set("/a")}}, at, nil)
 	}
+
 	s.Apply([]Entry{{51, set("/b")}}, 51, nil)
 	got, err := patient.Next(nil, 10)
 	assert.T(t, len(got) == 1 && err == nil, got, err)
@@ -197,6 +203,7 @@ func TestWatchIndex(t *testing.T) {
 			watches = append(watches, w)
 		}
 	}
+
 	s.Apply([]Entry{{1, set("/x/f7")}, {2, set("/x7/a/b")}, {3, set("/x1/f7/c")}}, 3, nil)
 	var heard []string
 	for _, w := range watches {
@@ -214,8 +221,9 @@ func (x *watchIndex) empty() bool {
 	return len(x.groups) == 0 && x.root.group == nil && len(x.root.kids) == 0
 }
 
-// A quiet watch returns none of the changes that it was notified of. The test checks this from a third goroutine
-// while a writer writes and a reader reads, in bursts that force the watch to search the history.
+// A quiet watch returns none of the changes that it was notified of. The test checks this from a
+// third goroutine while a writer writes and a reader reads, in bursts that force the watch to
+// search the history.
 func TestQuietWatchIsDone(t *testing.T) {
 	const batches, each = 700, 300
 	s, err := New(Config{History: 1 << 30})
@@ -239,6 +247,7 @@ func TestQuietWatchIsDone(t *testing.T) {
 			}
 		}
 	})
+
 	running.Go(func() {
 		var buf []Event
 		for seen := int64(0); seen < batches*each; {
@@ -260,6 +269,7 @@ func TestQuietWatchIsDone(t *testing.T) {
 		}
 		_, _ = w.Next(nil, 1)
 	})
+
 	var entries []Entry
 	for b := range int64(batches) {
 		entries = entries[:0]
@@ -274,6 +284,7 @@ func TestQuietWatchIsDone(t *testing.T) {
 		}
 		s.Apply(entries, (b+1)*each, nil)
 	}
+
 	until := s.View().Applied()
 	for done.Load() < until {
 		assert.T(t, !t.Failed())
@@ -283,7 +294,8 @@ func TestQuietWatchIsDone(t *testing.T) {
 	assert.T(t, quiet > 0)
 }
 
-// TestWatchOfOneFile follows one file of many, from several old revisions, also with a glob that could match others. The file changes often at first, and rarely later.
+// TestWatchOfOneFile follows one file of many, from several old revisions, also with a glob that
+// could match others. The file changes often at first, and rarely later.
 func TestWatchOfOneFile(t *testing.T) {
 	s, _ := New(Config{})
 	w := applier{s: s, batch: 64}
@@ -296,8 +308,16 @@ func TestWatchOfOneFile(t *testing.T) {
 		}
 		w.apply(set(path))
 	}
+
 	w.flush()
-	for i, from := range []int64{neverGivenOut + 1, neverGivenOut + 1_000, 1, neverGivenOut + 1, neverGivenOut + 1_000, 1} {
+	for i, from := range []int64{
+		neverGivenOut + 1,
+		neverGivenOut + 1_000,
+		1,
+		neverGivenOut + 1,
+		neverGivenOut + 1_000,
+		1,
+	} {
 		watch, err := s.Watch(mustGlob(t, []string{"/a/one", "/a/on*"}[i/3]), from)
 		assert.Equal(t, nil, err)
 		var got []Event

@@ -15,8 +15,8 @@ type writer struct {
 	link []byte // the path that deleteLink has looked for last; its memory is used again
 }
 
-// applyMutation applies a decoded mutation as revision seqn, and returns its result. A failure is written to
-// /ctl/err, if that can be a file.
+// applyMutation applies a decoded mutation as revision seqn, and returns its result. A failure is
+// written to /ctl/err, if that can be a file.
 func (w *writer) applyMutation(seqn int64, d decoded) error {
 	err := d.err
 	switch {
@@ -30,6 +30,7 @@ func (w *writer) applyMutation(seqn int64, d decoded) error {
 			w.cascade(seqn, d.op)
 		}
 	}
+
 	if err != nil {
 		report := op{makeRecord(kindSet, ctl.Err, nil, []byte(err.Error())), ctl.Err, Clobber}
 		// If a client turned /ctl into a file, or /ctl/err into a directory, the
@@ -73,6 +74,7 @@ func (w *writer) setFile(seqn int64, o op, rev int64) error {
 	if o.rev != Clobber && rev > o.rev {
 		return ErrRevMismatch
 	}
+
 	for _, dir := range missing {
 		w.recordDir(seqn, kindDir, dir)
 	}
@@ -95,8 +97,9 @@ func (w *writer) missingDirs(path string) (missing []string, err error) {
 	return missing, nil
 }
 
-// deleteFile deletes o's file, whose current revision is rev, and the directories that this leaves empty. The slots
-// of the directories come first, so the last slot of a revision always belongs to a file.
+// deleteFile deletes o's file, whose current revision is rev, and the directories that this leaves
+// empty. The slots of the directories come first, so the last slot of a revision always belongs to
+// a file.
 func (w *writer) deleteFile(seqn int64, o op, rev int64) error {
 	if o.rev != Clobber && rev > o.rev {
 		return ErrRevMismatch
@@ -141,8 +144,8 @@ func (w *writer) renewEpoch() {
 	}
 }
 
-// replaceVersion adds v to the history first and to the tree second. Readers may find v in the tree before the state is published, and then
-// need the version that it replaced.
+// replaceVersion adds v to the history first and to the tree second. Readers may find v in the tree
+// before the state is published, and then need the version that it replaced.
 func (w *writer) replaceVersion(path string, id uint32, old, v *version) {
 	switch v.kind() {
 	case kindSet:
@@ -171,8 +174,9 @@ func (w *writer) trimHistory(keep int64) {
 	}
 }
 
-// minTidied is how many dropped changes Apply tidies up, in addition to as many as it has made. The deletion of a range can have a
-// million changes, which are dropped together. Reads would wait if one Apply removed all their tombstones.
+// minTidied is how many dropped changes Apply tidies up, in addition to as many as it has made. The
+// deletion of a range can have a million changes, which are dropped together. Reads would wait if
+// one Apply removed all their tombstones.
 const minTidied = 256
 
 // removeTombstones removes the tombstones of the next n dropped slots from the tree.
@@ -192,10 +196,12 @@ func (w *writer) applyTxn(seqn int64, steps []op) error {
 			return &StepError{i, err}
 		}
 	}
+
 	var deleted []string // the directories in which ranges were deleted
 	for i := range steps {
 		deleted = append(deleted, w.applyStep(seqn, steps[i])...)
 	}
+
 	for i := range steps {
 		if steps[i].rec.kind() == kindDelRange {
 			s, _ := steps[i].rec.toStep(0)
@@ -204,6 +210,7 @@ func (w *writer) applyTxn(seqn int64, steps []op) error {
 		}
 		w.cascade(seqn, steps[i])
 	}
+
 	for _, dir := range deleted {
 		w.markDeletion(seqn, dir)
 	}
@@ -225,6 +232,7 @@ func (w *writer) checkStep(o *op) error {
 		}
 		return nil
 	}
+
 	if o.rec.kind() == kindSet && rev == Missing {
 		if _, err := w.missingDirs(o.path); err != nil {
 			return err
@@ -244,6 +252,7 @@ func (w *writer) checkComparison(o *op) error {
 			return err
 		}
 	}
+
 	holds := false
 	if s.Kind == DelRange {
 		holds = s.Rev == Clobber || !w.newest().hasNewer(s.Range(), s.Rev)
@@ -256,9 +265,10 @@ func (w *writer) checkComparison(o *op) error {
 	return nil
 }
 
-// applyStep applies a step that checkStep accepted. Earlier steps cannot invalidate it: checkApart keeps their paths
-// apart, and no step turns a directory into a file. If the path of a deletion was missing, an earlier step may have
-// created a directory there. The deletion leaves it alone. applyStep returns the directories in which it deleted a range.
+// applyStep applies a step that checkStep accepted. Earlier steps cannot invalidate it: checkApart
+// keeps their paths apart, and no step turns a directory into a file. If the path of a deletion was
+// missing, an earlier step may have created a directory there. The deletion leaves it alone.
+// applyStep returns the directories in which it deleted a range.
 func (w *writer) applyStep(seqn int64, o op) (deleted []string) {
 	switch kind := o.rec.kind(); {
 	case kind == kindDelRange:
@@ -296,9 +306,9 @@ func (b *batch) decodeEntries(entries []Entry) {
 	}
 }
 
-// warmCaches loads the data of the whole batch into the processor's caches: first the cached id of each path, then
-// each version, then each record. The loads of one step are independent, so the memory serves several at once.
-// Applying one mutation after the other would wait for each load.
+// warmCaches loads the data of the whole batch into the processor's caches: first the cached id of
+// each path, then each version, then each record. The loads of one step are independent, so the
+// memory serves several at once. Applying one mutation after the other would wait for each load.
 func (b *batch) warmCaches(t *tree) {
 	if len(b.ops) < 2 {
 		return

@@ -83,9 +83,10 @@ type userNode interface {
 	CommitAs(ctx context.Context, who *rights.Login, mutation []byte) (rev int64, err error)
 }
 
-// identify returns who the sender of a request is. Without a secret it is any client. Otherwise the password of HTTP basic
-// authentication is a secret of the cluster, with any name, or that of the user with this name. If it is wrong, the sender may do
-// nothing, not even what all clients may; the verb ACCESS refuses it, too.
+// identify returns who the sender of a request is. Without a secret it is any client. Otherwise the
+// password of HTTP basic authentication is a secret of the cluster, with any name, or that of the
+// user with this name. If it is wrong, the sender may do nothing, not even what all clients may;
+// the verb ACCESS refuses it, too.
 func (rq *request) identify() *rights.Login {
 	if rq.r.Header.Get("Authorization") == "" {
 		return rq.cfg.Secrets.Anybody()
@@ -106,8 +107,8 @@ func (rq *request) identify() *rights.Login {
 	return who
 }
 
-// denyAccess returns the error for a request that needs another secret. A browser then asks its user for one. A user of the tree
-// has shown the right one, and its rules decide.
+// denyAccess returns the error for a request that needs another secret. A browser then asks its
+// user for one. A user of the tree has shown the right one, and its rules decide.
 func (rq *request) denyAccess() error {
 	if rq.who.Name() != "" {
 		return errRules
@@ -119,8 +120,8 @@ func (rq *request) denyAccess() error {
 	return errPermission
 }
 
-// requireVerb wraps an endpoint in its access checks: the sender needs the access level that verb requires, and a
-// browser may send requests from this server's own page only.
+// requireVerb wraps an endpoint in its access checks: the sender needs the access level that verb
+// requires, and a browser may send requests from this server's own page only.
 func requireVerb(verb proto.Request_Verb, serve endpoint) endpoint {
 	own := http.NewCrossOriginProtection() // this lets all reads through; crossOrigin does not
 	return func(rq *request) error {
@@ -149,8 +150,8 @@ func requireWholeTree(h http.Handler) endpoint {
 	}
 }
 
-// requireLocal lets a request through if it comes from this machine, but not from another site's page in a browser here.
-// Profiling costs time, and a single <img> could start it.
+// requireLocal lets a request through if it comes from this machine, but not from another site's
+// page in a browser here. Profiling costs time, and a single <img> could start it.
 func requireLocal(serve endpoint) endpoint {
 	return func(rq *request) error {
 		switch {
@@ -169,9 +170,9 @@ func (rq *request) remoteHost() netip.Addr {
 	return from.Addr().Unmap()
 }
 
-// crossOrigin reports whether the browser says that a page of another origin sent the request. Browsers send
-// Sec-Fetch-Site over HTTPS and to localhost. They send Origin everywhere, with cross-origin requests whose answer a
-// script could read.
+// crossOrigin reports whether the browser says that a page of another origin sent the request.
+// Browsers send Sec-Fetch-Site over HTTPS and to localhost. They send Origin everywhere, with
+// cross-origin requests whose answer a script could read.
 func crossOrigin(r *http.Request) bool {
 	switch r.Header.Get("Sec-Fetch-Site") {
 	case "same-origin", "none":
@@ -188,11 +189,13 @@ func crossOrigin(r *http.Request) bool {
 	return err != nil || !strings.EqualFold(u.Host, r.Host)
 }
 
-// maybeEmbedded reports whether a page of another site may have caused a request although the browser does not say
-// so. Browsers omit Sec-Fetch-Site over plain HTTP unless the host is localhost, and they omit Origin for images. The
-// User-Agent reveals such a request: a page cannot change it, nor make another program send the request.
+// maybeEmbedded reports whether a page of another site may have caused a request although the
+// browser does not say so. Browsers omit Sec-Fetch-Site over plain HTTP unless the host is
+// localhost, and they omit Origin for images. The User-Agent reveals such a request: a page cannot
+// change it, nor make another program send the request.
 func maybeEmbedded(r *http.Request) bool {
-	return r.Header.Get("Sec-Fetch-Site") == "" && (r.Header.Get("Referer") != "" || strings.HasPrefix(r.UserAgent(), "Mozilla/"))
+	return r.Header.Get("Sec-Fetch-Site") == "" &&
+		(r.Header.Get("Referer") != "" || strings.HasPrefix(r.UserAgent(), "Mozilla/"))
 }
 
 // allowed is the answer about a path.

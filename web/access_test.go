@@ -32,9 +32,11 @@ func guardedPage(t *testing.T, rw, ro string) string {
 // Without a secret no address shows anything.
 func TestPageAsksForSecret(t *testing.T) {
 	url := guardedPage(t, "rw", "ro")
-	for _, path := range []string{"/", "/events", "/events?last=1", "/v1/files/hidden", "/v1/files/none", "/static/main.js",
+	for _, path := range []string{"/", "/events", "/events?last=1", "/v1/files/hidden", "/v1/files/none",
+		"/static/main.js",
 		"/static/style.css", "/none", "/metrics"} {
-		for _, header := range []string{"", basic("", ""), basic("rw", "ro "), basic("ro", ""), basic("rw", "RW"), basic("rw:ro", "x"),
+		for _, header := range []string{"", basic("", ""), basic("rw", "ro "), basic("ro", ""), basic("rw", "RW"),
+			basic("rw:ro", "x"),
 			"Bearer rw", "Basic rw", "Basic"} {
 			resp := get(t, url+path, "Authorization", header)
 			assert.Equal(t, http.StatusUnauthorized, resp.StatusCode, path, header)
@@ -73,7 +75,8 @@ func TestPageIsOpenWhereReadsAre(t *testing.T) {
 			assert.Equal(t, http.StatusOK, get(t, url+path, "Authorization", basic("x", "")).StatusCode, path)
 		}
 		for _, path := range []string{"/", "/v1/files/hidden", "/static/main.js", "/events"} {
-			assert.Equal(t, http.StatusUnauthorized, get(t, url+path, "Authorization", basic("x", "wrong")).StatusCode, path)
+			assert.Equal(t, http.StatusUnauthorized, get(t, url+path, "Authorization", basic("x", "wrong")).StatusCode,
+				path)
 		}
 	}
 }
@@ -193,6 +196,7 @@ func TestPageNamesNoOtherOriginAndHasNothingInline(t *testing.T) {
 		assert.Equal(t, nil, err)
 		return string(body)
 	}
+
 	files, err := static.ReadDir("static")
 	assert.Equal(t, nil, err)
 	for _, file := range files {
@@ -201,7 +205,9 @@ func TestPageNamesNoOtherOriginAndHasNothingInline(t *testing.T) {
 		if name == "openapi.json" { // it names the manual, and is no part of the page
 			text = strings.ReplaceAll(text, "https://github.com/ha/doozer/blob/main/doc/", "")
 		}
-		for _, bad := range []string{"http:", "https:", "//cdn", " style=", " onclick=", " onload=", "<style", "innerHTML", "@import", "eval("} {
+		for _, bad := range []string{
+			"http:", "https:", "//cdn", " style=", " onclick=", " onload=", "<style", "innerHTML", "@import", "eval(",
+		} {
 			assert.T(t, !strings.Contains(text, bad), name, bad)
 		}
 	}
@@ -271,11 +277,13 @@ func TestRights(t *testing.T) {
 		assert.Equal(t, nil, err)
 		s, url := start(t, Config{Store: w.Store, Node: lone{w}, Secrets: secrets})
 		left := patterns(s)
+
 		for _, a := range asked {
 			left = slices.DeleteFunc(left, func(p string) bool { return p == a.pattern })
 			for secret, level := range c.with {
 				name, before := []string{a.method, a.address, c.rw, c.ro, secret}, w.View().Applied()
-				got := call(t, a.method, url+"/v1/"+a.address, a.body, "Authorization", basic("any", secret), "Content-Type", "application/json")
+				got := call(t, a.method, url+"/v1/"+a.address, a.body, "Authorization", basic("any", secret),
+					"Content-Type", "application/json")
 				if level != denied && level >= a.takes {
 					assert.Equal(t, http.StatusOK, got.status, name, got.body)
 					continue
@@ -284,12 +292,16 @@ func TestRights(t *testing.T) {
 				assert.Equal(t, before, w.View().Applied(), name)
 				assert.Equal(t, `Basic realm="doozer", charset="UTF-8"`, got.header.Get("WWW-Authenticate"))
 				if a.method != "HEAD" {
-					assert.T(t, strings.HasPrefix(got.body, `{"error":"OTHER","detail":"permission denied`), name, got.body)
-					assert.Equal(t, level == access.Read && secret != "", strings.Contains(got.body, "this secret allows only reads"), name, got.body)
+					assert.T(t, strings.HasPrefix(got.body, `{"error":"OTHER","detail":"permission denied`), name,
+						got.body)
+					assert.Equal(t, level == access.Read && secret != "",
+						strings.Contains(got.body, "this secret allows only reads"), name, got.body)
 				}
 			}
+
 			got := call(t, a.method, url+"/v1/"+a.address, a.body, "Content-Type", "application/json")
-			assert.Equal(t, c.with[""] >= a.takes, got.status == http.StatusOK, a.address) // no secret counts as the empty one
+			// no secret counts as the empty one
+			assert.Equal(t, c.with[""] >= a.takes, got.status == http.StatusOK, a.address)
 			got = call(t, a.method, url+"/v1/"+a.address, a.body, "Authorization", "Bearer "+c.rw)
 			assert.Equal(t, http.StatusUnauthorized, got.status, a.address)
 		}
@@ -297,7 +309,8 @@ func TestRights(t *testing.T) {
 	}
 }
 
-// Pages of other origins can neither read nor write. Neither can a site whose name was made to point here.
+// Pages of other origins can neither read nor write. Neither can a site whose name was made to
+// point here.
 //
 // Promise: Another website cannot use the permissions of a browser, also not by DNS rebinding.
 func TestOtherOrigins(t *testing.T) {
@@ -306,16 +319,23 @@ func TestOtherOrigins(t *testing.T) {
 	w.set(ctl.Sessions+"/s", "")
 	for _, a := range asked {
 		for _, header := range [][]string{
-			{"Origin", "http://evil.example"}, {"Origin", "null"}, {"Sec-Fetch-Site", "cross-site"}, {"Sec-Fetch-Site", "same-site"},
+			{"Origin", "http://evil.example"},
+			{"Origin", "null"},
+			{"Sec-Fetch-Site", "cross-site"},
+			{"Sec-Fetch-Site", "same-site"},
 			{"Origin", url, "Sec-Fetch-Site", "cross-site"},
 		} {
-			got := call(t, a.method, url+"/v1/"+a.address, a.body, append(header, "Content-Type", "application/json")...)
+			got := call(t, a.method, url+"/v1/"+a.address, a.body,
+				append(header, "Content-Type", "application/json")...)
 			assert.Equal(t, http.StatusForbidden, got.status, a.method, a.address, header)
 			assertGuarded(t, got.header)
 		}
-		got := call(t, a.method, url+"/v1/"+a.address, a.body, "Host", "evil.example", "Content-Type", "application/json")
+
+		got := call(t, a.method, url+"/v1/"+a.address, a.body, "Host", "evil.example", "Content-Type",
+			"application/json")
 		assert.Equal(t, http.StatusForbidden, got.status, a.method, a.address)
-		got = call(t, a.method, url+"/v1/"+a.address, a.body, "Origin", url, "Sec-Fetch-Site", "same-origin", "Content-Type", "application/json")
+		got = call(t, a.method, url+"/v1/"+a.address, a.body, "Origin", url, "Sec-Fetch-Site", "same-origin",
+			"Content-Type", "application/json")
 		assert.Equal(t, http.StatusOK, got.status, a.method, a.address, got.body)
 	}
 }

@@ -21,9 +21,11 @@ const (
 	smallestBody = 16 // bytes of a body that show whether it means anything
 )
 
-var errBodies = newError(http.StatusServiceUnavailable, proto.Response_READONLY, "too many large requests are under way; try again, or ask another node")
+var errBodies = newError(http.StatusServiceUnavailable, proto.Response_READONLY,
+	"too many large requests are under way; try again, or ask another node")
 
-// reserveBody waits until there is memory for a request's body. most is the limit on its length in bytes.
+// reserveBody waits until there is memory for a request's body. most is the limit on its length in
+// bytes.
 func (rq *request) reserveBody(most int64) error {
 	if rq.r.ContentLength >= 0 {
 		most = rq.r.ContentLength
@@ -31,6 +33,7 @@ func (rq *request) reserveBody(most int64) error {
 	if most <= smallBody {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(rq.ctx, bodyWait)
 	defer cancel()
 	release, err := rq.cfg.Bulk.Reserve(ctx, bodyCopies*int(most))
@@ -38,8 +41,10 @@ func (rq *request) reserveBody(most int64) error {
 		rq.w.Header().Set("Retry-After", "5")
 		return errBodies
 	}
-	context.AfterFunc(rq.ctx, release)                                                // when the request is answered
-	_ = http.NewResponseController(rq.w).SetReadDeadline(time.Now().Add(readTimeout)) // the client did not cause the wait; in tests there is no deadline to set
+
+	context.AfterFunc(rq.ctx, release) // when the request is answered
+	// the client did not cause the wait; in tests there is no deadline to set
+	_ = http.NewResponseController(rq.w).SetReadDeadline(time.Now().Add(readTimeout))
 	return nil
 }
 
@@ -47,15 +52,18 @@ func (rq *request) reserveBody(most int64) error {
 func (rq *request) readBody(most int64) ([]byte, error) {
 	for _, name := range []string{"Content-Encoding", "Content-Range"} {
 		if rq.r.Header.Get(name) != "" {
-			return nil, otherError(http.StatusUnsupportedMediaType, name+" is not understood: send the bytes as they are, and all of them")
+			return nil, otherError(http.StatusUnsupportedMediaType,
+				name+" is not understood: send the bytes as they are, and all of them")
 		}
 	}
+
 	if rq.r.ContentLength > most {
 		return nil, store.ErrValueTooLarge
 	}
 	if err := rq.reserveBody(most); err != nil {
 		return nil, err
 	}
+
 	body, err := io.ReadAll(http.MaxBytesReader(rq.w, rq.r.Body, most))
 	if errors.As(err, new(*http.MaxBytesError)) {
 		return nil, store.ErrValueTooLarge
@@ -66,13 +74,15 @@ func (rq *request) readBody(most int64) ([]byte, error) {
 	return body, nil
 }
 
-// checkNoBody returns an error if a request has a body that its endpoint does not read. Its sender expects that the body counts, as with
-// curl -d lease=20. An empty JSON object means nothing, and some libraries always send one.
+// checkNoBody returns an error if a request has a body that its endpoint does not read. Its sender
+// expects that the body counts, as with curl -d lease=20. An empty JSON object means nothing, and
+// some libraries always send one.
 func checkNoBody(verb proto.Request_Verb, r *http.Request) error {
 	switch verb {
 	case proto.Request_SET, proto.Request_TXN, proto.Request_ESET:
 		return nil
 	}
+
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil
 	}
@@ -80,6 +90,7 @@ func checkNoBody(verb proto.Request_Verb, r *http.Request) error {
 	if err != nil {
 		return badRequest("the body cannot be read: %v", err)
 	}
+
 	switch strings.TrimSpace(string(begin)) {
 	case "", "{}", "null":
 		return nil

@@ -15,7 +15,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The page gets a time also for files that the store itself writes, and that of the earliest change for those that are older.
+// The page gets a time also for files that the store itself writes, and that of the earliest change
+// for those that are older.
 func TestTimesOfAllFiles(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	for range 1000 {
@@ -25,12 +26,18 @@ func TestTimesOfAllFiles(t *testing.T) {
 	began := time.Now().Add(-time.Hour).Truncate(time.Millisecond).UTC()
 	for i := range 3 {
 		from := origin.Origin{Time: began.Add(time.Duration(i) * time.Minute)}
-		w.apply(store.EncodeStep(&store.Step{Kind: store.Set, Path: "/new", Rev: store.Clobber, Fields: from.AppendFields(nil)}))
+		w.apply(store.EncodeStep(&store.Step{
+			Kind:   store.Set,
+			Path:   "/new",
+			Rev:    store.Clobber,
+			Fields: from.AppendFields(nil),
+		}))
 	}
 	failing, err := store.EncodeSet("/new", nil, store.Missing)
 	assert.Equal(t, nil, err)
 	w.seqn++
-	assert.Equal(t, []error{store.ErrRevMismatch}, w.Apply([]store.Entry{{Seqn: w.seqn, Mutation: failing}}, w.seqn, nil))
+	assert.Equal(t, []error{store.ErrRevMismatch},
+		w.Apply([]store.Entry{{Seqn: w.seqn, Mutation: failing}}, w.seqn, nil))
 
 	s, err := New(Config{Store: w.Store, Node: lone{w}})
 	assert.Equal(t, nil, err)

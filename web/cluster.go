@@ -14,7 +14,9 @@ import (
 
 // clusterInfo is the state of the cluster, as this node sees it.
 type clusterInfo struct {
-	Health  string        `json:"health"`  // well; weak: members are silent or slow, slots need a node, or there is hardly any room; down: nothing can be written
+	// well; weak: members are silent or slow, slots need a node, or there is hardly any room; down:
+	// nothing can be written
+	Health  string        `json:"health"`
 	Summary string        `json:"summary"` // the same in a few sentences
 	Node    *proto.Status `json:"node"`
 	Slots   []slotInfo    `json:"slots"`
@@ -33,22 +35,25 @@ type slotInfo struct {
 
 // nodeInfo is a node that is registered under /ctl/node, is a member, or lost its slot.
 type nodeInfo struct {
-	ID       string `json:"id"`
-	Addr     string `json:"addr"`
-	Host     string `json:"hostname"`
-	Version  string `json:"version"`
-	Slot     string `json:"slot,omitempty"`
-	Role     string `json:"role"` // member; follower; shunned: it was a member, and lost its slot
-	Member   bool   `json:"member"`
-	Alive    bool   `json:"alive"`
-	Suspect  bool   `json:"suspect"`       // this node treats it as failed
-	Slow     bool   `json:"slow"`          // it answers later than its distance explains
-	AnswerUS int64  `json:"answer_us"`     // how long it usually takes to answer this node, in microseconds; 0 if this node does not measure it
-	HeardMS  int64  `json:"heard_ms"`      // milliseconds since this node heard it; -1: never, or it is no member
-	Cut      int    `json:"cut"`           // how many live members cannot hear it, or cannot be heard by it
-	Applied  int64  `json:"applied"`       // by its latest report
-	Lag      *int64 `json:"lag,omitempty"` // revisions behind the highest one; missing if the node is silent, because then it is unknown
-	Writable bool   `json:"writable"`      // it proposes writes itself
+	ID      string `json:"id"`
+	Addr    string `json:"addr"`
+	Host    string `json:"hostname"`
+	Version string `json:"version"`
+	Slot    string `json:"slot,omitempty"`
+	Role    string `json:"role"` // member; follower; shunned: it was a member, and lost its slot
+	Member  bool   `json:"member"`
+	Alive   bool   `json:"alive"`
+	Suspect bool   `json:"suspect"` // this node treats it as failed
+	Slow    bool   `json:"slow"`    // it answers later than its distance explains
+	// how long it usually takes to answer this node, in microseconds; 0 if this node does not
+	// measure it
+	AnswerUS int64 `json:"answer_us"`
+	HeardMS  int64 `json:"heard_ms"` // milliseconds since this node heard it; -1: never, or it is no member
+	Cut      int   `json:"cut"`      // how many live members cannot hear it, or cannot be heard by it
+	Applied  int64 `json:"applied"`  // by its latest report
+	// revisions behind the highest one; missing if the node is silent, because then it is unknown
+	Lag      *int64 `json:"lag,omitempty"`
+	Writable bool   `json:"writable"` // it proposes writes itself
 }
 
 // serveCluster answers with this node's view of the cluster, also without a majority.
@@ -84,14 +89,15 @@ type registered struct {
 	sign  int64 // newest revision of its files: its last sign of life
 }
 
-// readRegistry reads the current tree, and for nodes that lost their slots the tree as it was before. It measures
-// time by the pulses of the node self.
+// readRegistry reads the current tree, and for nodes that lost their slots the tree as it was
+// before. It measures time by the pulses of the node self.
 func readRegistry(st *store.Store, self string) *registry {
 	v := st.View()
 	r := &registry{old: oldPulse(st, v, self)}
 	for _, id := range listEntries(v, ctl.Nodes) {
 		r.nodes = append(r.nodes, readNode(v, id))
 	}
+
 	for _, name := range listEntries(v, ctl.Slots) {
 		id, rev := v.Get(ctl.SlotFile(name))
 		slot := slotInfo{Slot: name, ID: shortText(bytes.TrimSpace(id))}
@@ -133,7 +139,8 @@ func listEntries(v store.View, dir string) (names []string) {
 	return names
 }
 
-// shortText returns the beginning of a value. Values that nodes write fit completely; people may write longer ones.
+// shortText returns the beginning of a value. Values that nodes write fit completely; people may
+// write longer ones.
 func shortText(value []byte) string { return string(value[:min(len(value), previewLen)]) }
 
 func readNode(v store.View, id string) registered {
@@ -149,9 +156,10 @@ func readNode(v store.View, id string) registered {
 	return n
 }
 
-// oldPulse returns the revision of the pulse that a node wrote oldPulses pulses ago, or 0 if it is unknown. Pulses
-// measure time because nodes normally write them equally often, and no node can write one without a majority. So no
-// node counts as silent only because the cluster could not write.
+// oldPulse returns the revision of the pulse that a node wrote oldPulses pulses ago, or 0 if it is
+// unknown. Pulses measure time because nodes normally write them equally often, and no node can
+// write one without a majority. So no node counts as silent only because the cluster could not
+// write.
 func oldPulse(st *store.Store, v store.View, id string) int64 {
 	path := ctl.NodeFile(id, ctl.Applied)
 	_, rev := v.Get(path)

@@ -11,12 +11,12 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// silence is how long a live member may stay unheard. In a healthy cluster members hear each other many times a
-// second.
+// silence is how long a live member may stay unheard. In a healthy cluster members hear each other
+// many times a second.
 const silence = time.Second
 
-// describeCluster combines two sources: the nodes' files in the tree, and this node's own view of the members, which is
-// in status.
+// describeCluster combines two sources: the nodes' files in the tree, and this node's own view of
+// the members, which is in status.
 func describeCluster(status *proto.Status, r *registry) *clusterInfo {
 	v := newClusterView(status, r)
 	c := &clusterInfo{Node: status, Slots: []slotInfo{}, Nodes: []nodeInfo{}}
@@ -24,11 +24,13 @@ func describeCluster(status *proto.Status, r *registry) *clusterInfo {
 		s.Unknown = s.ID != "" && !v.known[s.ID]
 		c.Slots = append(c.Slots, s)
 	}
+
 	c.Health, c.Summary = summarizeCluster(status, c.Slots)
 	c.Recovery = describeRecovery(status)
 	for _, n := range r.nodes {
 		c.Nodes = append(c.Nodes, v.describeNode(&n, c.Health != down))
 	}
+
 	for _, m := range status.Members {
 		if _, ok := v.known[m.ID]; !ok {
 			c.Nodes = append(c.Nodes, v.describeNode(&registered{id: m.ID}, false))
@@ -38,7 +40,8 @@ func describeCluster(status *proto.Status, r *registry) *clusterInfo {
 	return c
 }
 
-// clusterView holds what describeNode needs to know about the cluster. Its maps are keyed by node id.
+// clusterView holds what describeNode needs to know about the cluster. Its maps are keyed by node
+// id.
 type clusterView struct {
 	status  *proto.Status
 	old     int64 // a node without a sign of life since this revision is silent
@@ -52,15 +55,23 @@ type clusterView struct {
 
 func newClusterView(status *proto.Status, r *registry) *clusterView {
 	v := &clusterView{
-		status: status, old: r.old, highest: newestRev(status), alive: countMembers(status).alive,
-		seen: map[string]*proto.MemberStatus{}, known: map[string]bool{}, slot: map[string]string{}, lost: map[string]bool{},
+		status:  status,
+		old:     r.old,
+		highest: newestRev(status),
+		alive:   countMembers(status).alive,
+		seen:    map[string]*proto.MemberStatus{},
+		known:   map[string]bool{},
+		slot:    map[string]string{},
+		lost:    map[string]bool{},
 	}
+
 	for i := range status.Members {
 		v.seen[status.Members[i].ID] = &status.Members[i]
 	}
 	for _, n := range r.nodes {
 		v.known[n.id] = n.Addr != ""
 	}
+
 	for _, s := range r.slots {
 		v.slot[s.ID] = s.Slot
 		v.lost[s.Lost] = true
@@ -68,13 +79,14 @@ func newClusterView(status *proto.Status, r *registry) *clusterView {
 	return v
 }
 
-// describeNode returns the state of one node. majority says whether this node hears a majority; without one, no node
-// takes writes.
+// describeNode returns the state of one node. majority says whether this node hears a majority;
+// without one, no node takes writes.
 func (v *clusterView) describeNode(r *registered, majority bool) nodeInfo {
 	n := nodeInfo{
 		ID: r.id, Addr: r.Addr, Host: r.Hostname, Version: r.Version,
 		Slot: v.slot[r.id], Role: v.roleOf(r.id), HeardMS: -1, Applied: r.Applied,
 	}
+
 	n.Member = n.Role == "member"
 	lag := v.pulseLag(r)
 	if m := v.seen[r.id]; m != nil {
@@ -88,6 +100,7 @@ func (v *clusterView) describeNode(r *registered, majority bool) nodeInfo {
 	} else {
 		n.Alive = r.sign > 0 && r.sign >= v.old
 	}
+
 	if r.id == v.status.ID {
 		n.Alive, n.Applied = true, v.status.Applied
 		lag = v.highest - n.Applied
@@ -99,9 +112,9 @@ func (v *clusterView) describeNode(r *registered, majority bool) nodeInfo {
 	return n
 }
 
-// pulseLag returns how many revisions a node was behind when it wrote its last pulse, or -1 before the first pulse.
-// In an idle cluster the pulse lands in one of the next positions of the log, and one of these belongs to each
-// member. So a distance of up to len(members) is no lag.
+// pulseLag returns how many revisions a node was behind when it wrote its last pulse, or -1 before
+// the first pulse. In an idle cluster the pulse lands in one of the next positions of the log, and
+// one of these belongs to each member. So a distance of up to len(members) is no lag.
 func (v *clusterView) pulseLag(r *registered) int64 {
 	if r.pulse == 0 {
 		return -1
@@ -109,8 +122,9 @@ func (v *clusterView) pulseLag(r *registered) int64 {
 	return max(0, r.pulse-r.Applied-int64(len(v.status.Members)))
 }
 
-// roleOf returns a node's role: member or follower, as on the command line, or shunned. The status lists a removed
-// member until its removal takes effect, so a member without a slot is shunned as well.
+// roleOf returns a node's role: member or follower, as on the command line, or shunned. The status
+// lists a removed member until its removal takes effect, so a member without a slot is shunned as
+// well.
 func (v *clusterView) roleOf(id string) string {
 	switch {
 	case v.slot[id] != "":
@@ -133,8 +147,8 @@ const (
 	down = "down" // this node hears no majority
 )
 
-// summarizeCluster returns the cluster's health and a few sentences about it: mainly how many more members it can lose,
-// but also which slots need a node, and which limits are nearly reached.
+// summarizeCluster returns the cluster's health and a few sentences about it: mainly how many more
+// members it can lose, but also which slots need a node, and which limits are nearly reached.
 func summarizeCluster(status *proto.Status, slots []slotInfo) (health, sentences string) {
 	members := countMembers(status)
 	health, sentences = members.summarizeAlive()
@@ -159,6 +173,7 @@ func summarizeSlots(slots []slotInfo) (sentences string) {
 			free++
 		}
 	}
+
 	switch free {
 	case 0:
 		return sentences
@@ -168,8 +183,8 @@ func summarizeSlots(slots []slotInfo) (sentences string) {
 	return sentences + fmt.Sprintf(" %d slots are free, for the next nodes that attach.", free)
 }
 
-// nearlyFull is the percentage of its limit at which the summary mentions a store or directory. An alert uses the
-// same value.
+// nearlyFull is the percentage of its limit at which the summary mentions a store or directory. An
+// alert uses the same value.
 const nearlyFull = 90
 
 // summarizeRoom names what is nearly full: the store, or directories with a quota.
@@ -186,7 +201,8 @@ func summarizeRoom(status *proto.Status) (sentences string) {
 	return sentences
 }
 
-// memberCounts says how many members there are, how many of them this node hears, and how many of those are slow.
+// memberCounts says how many members there are, how many of them this node hears, and how many of
+// those are slow.
 type memberCounts struct{ all, alive, slow, quorum int }
 
 func countMembers(status *proto.Status) memberCounts {
@@ -209,6 +225,7 @@ func (c memberCounts) summarizeAlive() (health, sentence string) {
 	if c.slow > 0 {
 		state = "all alive"
 	}
+
 	switch {
 	case spare < 0:
 		return down, fmt.Sprintf("No majority is heard: nothing can be written. %s.", areSilent(silent, c.all))
@@ -224,8 +241,8 @@ func (c memberCounts) summarizeAlive() (health, sentence string) {
 	return well, fmt.Sprintf("%d members, %s: it survives the loss of %d.", c.all, state, spare)
 }
 
-// summarizeSlow says how many members are slow, and whether the others are just a majority. Then the loss of one more
-// makes all writes wait for a slow member.
+// summarizeSlow says how many members are slow, and whether the others are just a majority. Then
+// the loss of one more makes all writes wait for a slow member.
 func (c memberCounts) summarizeSlow() string {
 	sentence := fmt.Sprintf("%d of %d members are slow", c.slow, c.all)
 	if c.slow == 1 {
@@ -250,7 +267,8 @@ func areSilent(silent, members int) string {
 
 // describeRecovery returns sentences about recovery for the page.
 func describeRecovery(status *proto.Status) (sentences []string) {
-	lines := append([]string{recoverytext.Awaited("this node", status.Recovery)}, recoverytext.Lines(status.Recovery)...)
+	lines := append([]string{recoverytext.Awaited("this node", status.Recovery)},
+		recoverytext.Lines(status.Recovery)...)
 	for _, line := range append(lines, recoverytext.OwnJournal("this node", status.Recovery)) {
 		if line != "" {
 			sentences = append(sentences, strings.ToUpper(line[:1])+line[1:]+".")

@@ -41,7 +41,12 @@ func (n *fakeNode) hears(ms ...int64) {
 	defer n.mu.Unlock()
 	n.status.Members = nil
 	for i, heard := range ms {
-		n.status.Members = append(n.status.Members, proto.MemberStatus{ID: string(rune('A' + i)), HeardMS: heard, Links: len(ms), Applied: 100})
+		n.status.Members = append(n.status.Members, proto.MemberStatus{
+			ID:      string(rune('A' + i)),
+			HeardMS: heard,
+			Links:   len(ms),
+			Applied: 100,
+		})
 	}
 	n.status.Quorum = len(ms)/2 + 1
 }
@@ -62,13 +67,34 @@ func TestSummary(t *testing.T) {
 		{[]int64{0, 7, -1}, nil, weak, "1 of 3 members is silent: the loss of one more stops writes."},
 		{[]int64{0, 1, 2, 3, silent}, nil, weak, "1 of 5 members is silent: it survives the loss of 1 more."},
 		{[]int64{0, 1, 2, silent, silent}, nil, weak, "2 of 5 members are silent: the loss of one more stops writes."},
-		{[]int64{0, silent, silent}, nil, down, "No majority is heard: nothing can be written. 2 of 3 members are silent."},
+		{
+			[]int64{0, silent, silent},
+			nil,
+			down,
+			"No majority is heard: nothing can be written. 2 of 3 members are silent.",
+		},
 		{[]int64{0, silent}, nil, down, "No majority is heard: nothing can be written. 1 of 2 members is silent."},
-		{[]int64{silent}, nil, down, "No majority is heard: nothing can be written. The only member is silent."}, // as a follower sees it
-		{[]int64{0}, []slotInfo{free}, weak, "1 member, and it is well: its loss stops writes. 1 slot is free, for the next node that attaches."},
-		{[]int64{0}, []slotInfo{free, free, typo}, weak, "1 member, and it is well: its loss stops writes. No node has the id in slot 8." +
-			" 2 slots are free, for the next nodes that attach."},
-		{[]int64{silent}, []slotInfo{free}, down, "No majority is heard: nothing can be written. The only member is silent. 1 slot is free, for the next node that attaches."},
+		// as a follower sees it
+		{[]int64{silent}, nil, down, "No majority is heard: nothing can be written. The only member is silent."},
+		{
+			[]int64{0},
+			[]slotInfo{free},
+			weak,
+			"1 member, and it is well: its loss stops writes. 1 slot is free, for the next node that attaches.",
+		},
+		{
+			[]int64{0},
+			[]slotInfo{free, free, typo},
+			weak,
+			"1 member, and it is well: its loss stops writes. No node has the id in slot 8." +
+				" 2 slots are free, for the next nodes that attach.",
+		},
+		{
+			[]int64{silent},
+			[]slotInfo{free},
+			down,
+			"No majority is heard: nothing can be written. The only member is silent. 1 slot is free, for the next node that attaches.",
+		},
 	} {
 		var n fakeNode
 		n.hears(c.heard...)
@@ -84,10 +110,25 @@ func TestSummaryOfSlowMembers(t *testing.T) {
 		slow         int
 		health, says string
 	}{
-		{[]int64{0, 7, 9}, 1, weak, "3 members, all alive: it survives the loss of 1. 1 of 3 members is slow: the loss of a quick one slows down all writes."},
+		{
+			[]int64{0, 7, 9},
+			1,
+			weak,
+			"3 members, all alive: it survives the loss of 1. 1 of 3 members is slow: the loss of a quick one slows down all writes.",
+		},
 		{[]int64{0, 7, 9, 9, 9}, 1, weak, "5 members, all alive: it survives the loss of 2. 1 of 5 members is slow."},
-		{[]int64{0, 7, 9, 9, 9}, 2, weak, "5 members, all alive: it survives the loss of 2. 2 of 5 members are slow: the loss of a quick one slows down all writes."},
-		{[]int64{5000, 7, 9, 9, 9}, 2, weak, "1 of 5 members is silent: it survives the loss of 1 more. 1 of 5 members is slow: the loss of a quick one slows down all writes."},
+		{
+			[]int64{0, 7, 9, 9, 9},
+			2,
+			weak,
+			"5 members, all alive: it survives the loss of 2. 2 of 5 members are slow: the loss of a quick one slows down all writes.",
+		},
+		{
+			[]int64{5000, 7, 9, 9, 9},
+			2,
+			weak,
+			"1 of 5 members is silent: it survives the loss of 1 more. 1 of 5 members is slow: the loss of a quick one slows down all writes.",
+		},
 		{[]int64{5000, 5000, 9}, 3, down, "No majority is heard: nothing can be written. 2 of 3 members are silent."},
 	} {
 		var n fakeNode
@@ -123,7 +164,12 @@ func brief(n *nodeInfo) string {
 }
 
 func TestJudge(t *testing.T) {
-	members := []proto.MemberStatus{{ID: "A", Links: 2, Applied: 90}, {ID: "B", Links: 2, Applied: 100, HeardMS: 8, Suspect: true}, {ID: "C", Links: 1, Applied: 60, HeardMS: 4000}}
+	members := []proto.MemberStatus{
+		{ID: "A", Links: 2, Applied: 90},
+		{ID: "B", Links: 2, Applied: 100, HeardMS: 8, Suspect: true},
+		{ID: "C", Links: 1, Applied: 60, HeardMS: 4000},
+	}
+
 	apart := []proto.MemberStatus{{ID: "A", Links: 3}, {ID: "B", Links: 2}, {ID: "C", Links: 2}}
 	status := func(quorum int) *proto.Status {
 		return &proto.Status{ID: "A", Applied: 95, Quorum: quorum, Members: members}
@@ -136,19 +182,75 @@ func TestJudge(t *testing.T) {
 		tree   registry
 		nodes  []string
 	}{
-		{"members, as they are heard", status(2), registry{slots: slots, nodes: []registered{a, {id: "B", Node: ctl.Node{Writable: true}}, {id: "C", Node: ctl.Node{Writable: true, Applied: 70}}}},
-			[]string{"A 0 member alive,writable 95 5", "B 1 member alive,suspect,writable 100 0", "C 2 member silent 70"}},
-		{"without a majority nobody takes writes", status(3), registry{slots: slots, nodes: []registered{a, {id: "B", Node: ctl.Node{Writable: true}}, {id: "C"}}},
-			[]string{"A 0 member alive 95 5", "B 1 member alive,suspect 100 0", "C 2 member silent 60"}},
-		{"two that do not hear each other", &proto.Status{ID: "A", Quorum: 2, Members: apart}, registry{slots: slots, nodes: []registered{a, {id: "B"}, {id: "C"}}},
-			[]string{"A 0 member alive,writable 0 0", "B 1 member alive,cut1 0 0", "C 2 member alive,cut1 0 0"}},
-		{"one in force that nothing is registered of", status(2), registry{slots: slots[:2], nodes: []registered{a, {id: "B"}}},
-			[]string{"A 0 member alive,writable 95 5", "B 1 member alive,suspect 100 0", "C  shunned silent 60"}},
-		{"followers, by their pulses", status(2), registry{slots: slots, old: 50, nodes: []registered{a, {id: "B"}, {id: "C"},
-			{id: "D", Node: ctl.Node{Applied: 77}, pulse: 80, sign: 80}, {id: "E", Node: ctl.Node{Applied: 20}, pulse: 80, sign: 80}, {id: "F", Node: ctl.Node{Applied: 40}, pulse: 41, sign: 49}}},
-			[]string{"A 0 member alive,writable 95 5", "B 1 member alive,suspect 100 0", "C 2 member silent 60", "D  follower alive 77 0", "E  follower alive 20 57", "F  follower silent 40"}},
-		{"who lost a slot", status(2), registry{slots: []slotInfo{slots[0], slots[1], {Slot: "2", Lost: "D"}}, nodes: []registered{a, {id: "B"}, {id: "C"}, {id: "D", sign: 9}}},
-			[]string{"A 0 member alive,writable 95 5", "B 1 member alive,suspect 100 0", "C  shunned silent 60", "D  shunned alive 0"}},
+		{
+			"members, as they are heard",
+			status(2),
+			registry{
+				slots: slots,
+				nodes: []registered{
+					a,
+					{id: "B", Node: ctl.Node{Writable: true}},
+					{id: "C", Node: ctl.Node{Writable: true, Applied: 70}},
+				},
+			},
+			[]string{
+				"A 0 member alive,writable 95 5",
+				"B 1 member alive,suspect,writable 100 0",
+				"C 2 member silent 70",
+			},
+		},
+		{
+			"without a majority nobody takes writes",
+			status(3),
+			registry{slots: slots, nodes: []registered{a, {id: "B", Node: ctl.Node{Writable: true}}, {id: "C"}}},
+			[]string{"A 0 member alive 95 5", "B 1 member alive,suspect 100 0", "C 2 member silent 60"},
+		},
+		{
+			"two that do not hear each other",
+			&proto.Status{ID: "A", Quorum: 2, Members: apart},
+			registry{slots: slots, nodes: []registered{a, {id: "B"}, {id: "C"}}},
+			[]string{"A 0 member alive,writable 0 0", "B 1 member alive,cut1 0 0", "C 2 member alive,cut1 0 0"},
+		},
+		{
+			"one in force that nothing is registered of",
+			status(2),
+			registry{slots: slots[:2], nodes: []registered{a, {id: "B"}}},
+			[]string{"A 0 member alive,writable 95 5", "B 1 member alive,suspect 100 0", "C  shunned silent 60"},
+		},
+		{
+			"followers, by their pulses",
+			status(2),
+			registry{slots: slots, old: 50, nodes: []registered{
+				a,
+				{id: "B"},
+				{id: "C"},
+				{id: "D", Node: ctl.Node{Applied: 77}, pulse: 80, sign: 80},
+				{id: "E", Node: ctl.Node{Applied: 20}, pulse: 80, sign: 80},
+				{id: "F", Node: ctl.Node{Applied: 40}, pulse: 41, sign: 49},
+			}},
+			[]string{
+				"A 0 member alive,writable 95 5",
+				"B 1 member alive,suspect 100 0",
+				"C 2 member silent 60",
+				"D  follower alive 77 0",
+				"E  follower alive 20 57",
+				"F  follower silent 40",
+			},
+		},
+		{
+			"who lost a slot",
+			status(2),
+			registry{
+				slots: []slotInfo{slots[0], slots[1], {Slot: "2", Lost: "D"}},
+				nodes: []registered{a, {id: "B"}, {id: "C"}, {id: "D", sign: 9}},
+			},
+			[]string{
+				"A 0 member alive,writable 95 5",
+				"B 1 member alive,suspect 100 0",
+				"C  shunned silent 60",
+				"D  shunned alive 0",
+			},
+		},
 	} {
 		var got []string
 		for _, n := range describeCluster(c.status, &c.tree).Nodes {
@@ -195,7 +297,14 @@ func TestClusterOverHTTP(t *testing.T) {
 	c := clusterOf(t, url)
 	assert.Equal(t, "A", c.Node.ID)
 	assert.Equal(t, weak, c.Health)
-	assert.Equal(t, []slotInfo{{Slot: "0", ID: "A"}, {Slot: "1", ID: "B"}, {Slot: "2", ID: "C"}, {Slot: "3", ID: "TYPO", Unknown: true}, {Slot: "4"}}, c.Slots[:5])
+	assert.Equal(t,
+		[]slotInfo{
+			{Slot: "0", ID: "A"},
+			{Slot: "1", ID: "B"},
+			{Slot: "2", ID: "C"},
+			{Slot: "3", ID: "TYPO", Unknown: true},
+			{Slot: "4"},
+		}, c.Slots[:5])
 	assert.T(t, c.Slots[5].Unknown && len(c.Slots[5].ID) == previewLen, c.Slots[5])
 	assert.Equal(t, 4, len(c.Nodes))
 	b := c.Nodes[1]
@@ -240,7 +349,9 @@ func (w *writer) setQuota(path, size string) {
 type full struct{ lone }
 
 func (full) Commit(context.Context, []byte) (int64, error) {
-	return 0, &store.QuotaError{Charge: store.Charge{Quota: store.Quota{File: "/ctl/quota/x", Dir: "/x", Used: 8, Max: 10}, Adds: 3}}
+	return 0, &store.QuotaError{
+		Charge: store.Charge{Quota: store.Quota{File: "/ctl/quota/x", Dir: "/x", Used: 8, Max: 10}, Adds: 3},
+	}
 }
 
 func TestWithoutRoom(t *testing.T) {
@@ -250,7 +361,8 @@ func TestWithoutRoom(t *testing.T) {
 	got := call(t, "PUT", url+"/v1/files/x/y", "abc")
 	assert.Equal(t, 507, got.status)
 	assert.Equal(t, says, got.body)
-	got = call(t, "POST", url+"/v1/txn", `{"steps":[{"op":"set","path":"/x/y","rev":-1,"value":"abc"}]}`, "Content-Type", "application/json")
+	got = call(t, "POST", url+"/v1/txn", `{"steps":[{"op":"set","path":"/x/y","rev":-1,"value":"abc"}]}`,
+		"Content-Type", "application/json")
 	assert.Equal(t, 507, got.status)
 	assert.Equal(t, says, got.body)
 }
@@ -263,9 +375,20 @@ func TestSummaryOfRoom(t *testing.T) {
 	}{
 		{5, -1, []proto.QuotaStatus{{Dir: "/a", Bytes: 5, MaxBytes: -1}}, ""},
 		{89, 100, []proto.QuotaStatus{{Dir: "/a", Bytes: 89, MaxBytes: 100}}, ""},
-		{90, 100, []proto.QuotaStatus{{Dir: "/a", Bytes: 5, MaxBytes: 5}, {Dir: "/b"}}, " The store is 90 % full. /a is 100 % full."},
+		{
+			90,
+			100,
+			[]proto.QuotaStatus{{Dir: "/a", Bytes: 5, MaxBytes: 5}, {Dir: "/b"}},
+			" The store is 90 % full. /a is 100 % full.",
+		},
 	} {
-		status := &proto.Status{Quorum: 1, Members: []proto.MemberStatus{{}}, Bytes: c.used, MaxBytes: c.most, Quotas: c.quotas}
+		status := &proto.Status{
+			Quorum:   1,
+			Members:  []proto.MemberStatus{{}},
+			Bytes:    c.used,
+			MaxBytes: c.most,
+			Quotas:   c.quotas,
+		}
 		health, says := summarizeCluster(status, nil)
 		assert.Equal(t, "1 member, and it is well: its loss stops writes."+c.says, says)
 		assert.Equal(t, c.says != "", health == weak)

@@ -11,9 +11,9 @@ import (
 	"github.com/ha/doozer/server"
 )
 
-// connLimit limits the connections to the page. If a new connection exceeds the limit, the one that has waited longest
-// for a request is closed; its browser opens another when it needs one. So a client that only connects cannot lock
-// out others. If all others are busy, the new one is closed.
+// connLimit limits the connections to the page. If a new connection exceeds the limit, the one that
+// has waited longest for a request is closed; its browser opens another when it needs one. So a
+// client that only connects cannot lock out others. If all others are busy, the new one is closed.
 type connLimit struct {
 	most    int
 	changed chan struct{} // cap 1: a connection has another state
@@ -25,7 +25,11 @@ type connLimit struct {
 }
 
 func newConnLimit() *connLimit {
-	return &connLimit{most: server.PageFiles(server.OpenFiles()), changed: make(chan struct{}, 1), busy: make(map[net.Conn]bool)}
+	return &connLimit{
+		most:    server.PageFiles(server.OpenFiles()),
+		changed: make(chan struct{}, 1),
+		busy:    make(map[net.Conn]bool),
+	}
 }
 
 // setState is called as http.Server.ConnState.
@@ -40,20 +44,22 @@ func (l *connLimit) setState(c net.Conn, state http.ConnState) {
 	case http.StateActive:
 		l.busy[c] = true
 	}
+
 	if state == http.StateNew {
 		for _, oldest := range l.waiting.Trim(l.most - len(l.busy)) {
 			oldest.Close() // its http.Server notices
 			l.closed++
 		}
 	}
+
 	select {
 	case l.changed <- struct{}{}:
 	default:
 	}
 }
 
-// shutdown ends each connection of server after its present request. If ctx ends first, it closes the rest. (Shutdown of
-// http.Server does not answer a request that has not arrived completely.)
+// shutdown ends each connection of server after its present request. If ctx ends first, it closes
+// the rest. (Shutdown of http.Server does not answer a request that has not arrived completely.)
 func (l *connLimit) shutdown(ctx context.Context, server *http.Server) error {
 	defer server.Close()
 	server.SetKeepAlivesEnabled(false)

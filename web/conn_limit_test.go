@@ -12,8 +12,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Connections without a request make room for new ones, also after an answer. Streams are requests in progress, so
-// they stay.
+// Connections without a request make room for new ones, also after an answer. Streams are requests
+// in progress, so they stay.
 func TestOldestConnMakesRoom(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set("/a", "1")
@@ -29,10 +29,12 @@ func TestOldestConnMakesRoom(t *testing.T) {
 		t.Cleanup(func() { c.Close() })
 		return c
 	}
+
 	first := silent()
 	for range 10 {
 		silent()
 	}
+
 	_, err := io.Copy(io.Discard, first) // until it is closed
 	assert.Equal(t, nil, err)
 	assert.Equal(t, http.StatusOK, get(t, url+"/").StatusCode)

@@ -85,6 +85,7 @@ func TestDurableWrites(t *testing.T) {
 		n.save(before + 1)
 		assert.Equal(t, http.StatusOK, (<-answered).status, c.method)
 	}
+
 	n.disk.WriteLimit = time.Millisecond
 	got := call(t, "PUT", url+"/v1/files/a?durable=1", "late")
 	assert.Equal(t, http.StatusGatewayTimeout, got.status)
@@ -102,13 +103,19 @@ func TestDurableByDefault(t *testing.T) {
 	answered := make(chan said, 1)
 	before := n.View().Applied()
 	go func() { answered <- call(t, "PUT", url+"/v1/files/a", "new") }()
+
 	for n.View().Applied() == before {
 		time.Sleep(time.Millisecond)
 	}
 	reads := make(chan said, 3)
-	for _, read := range []string{"/v1/files/a", "/v1/walk?glob=/*", fmt.Sprintf("/v1/files/a?newer=%d&wait=50", known)} {
+	for _, read := range []string{
+		"/v1/files/a",
+		"/v1/walk?glob=/*",
+		fmt.Sprintf("/v1/files/a?newer=%d&wait=50", known),
+	} {
 		go func() { reads <- call(t, "GET", url+read, "") }()
 	}
+
 	assert.Equal(t, "old", call(t, "GET", url+"/v1/files/a?local=1", "").body)
 	assert.Equal(t, http.StatusNotFound, call(t, "GET", url+"/v1/files/b", "").status)
 	assert.Equal(t, http.StatusOK, call(t, "PUT", url+"/v1/files/ctl/backup/a", "9").status)
@@ -131,7 +138,8 @@ func TestLocksAreDurable(t *testing.T) {
 			n, url := startJournaled(t)
 			a, b := beginTestSession(t, url), beginTestSession(t, url)
 			for _, session := range []string{a, b} {
-				assert.Equal(t, http.StatusOK, call(t, "PUT", url+"/v1/files/l/"+session+ownPlace+"?session="+session, session).status)
+				assert.Equal(t, http.StatusOK,
+					call(t, "PUT", url+"/v1/files/l/"+session+ownPlace+"?session="+session, session).status)
 			}
 			n.set(ctl.Journals, "J")
 			n.save(n.set(ctl.Durable, mode))

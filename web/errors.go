@@ -13,13 +13,14 @@ import (
 )
 
 var (
-	errPermission = otherError(http.StatusUnauthorized, "permission denied; the password is a secret of the cluster, with any user name, or that of a user")
-	errOnlyReads  = otherError(http.StatusUnauthorized, "permission denied; this secret allows only reads")
-	errPanic      = otherError(http.StatusInternalServerError, "the node made a mistake; its log has the details")
-	errHost       = forbidden("this host name is not allowed; ask by IP address, as localhost, or by the name in -w or -advertise")
-	errRules      = forbidden("permission denied; the rules of the user do not allow this")
-	errForeign    = forbidden("pages of other origins may not ask for this")
-	errWholeTree  = forbidden("permission denied; this describes the whole tree, so the user needs the rule read /**")
+	errPermission = otherError(http.StatusUnauthorized,
+		"permission denied; the password is a secret of the cluster, with any user name, or that of a user")
+	errOnlyReads = otherError(http.StatusUnauthorized, "permission denied; this secret allows only reads")
+	errPanic     = otherError(http.StatusInternalServerError, "the node made a mistake; its log has the details")
+	errHost      = forbidden("this host name is not allowed; ask by IP address, as localhost, or by the name in -w or -advertise")
+	errRules     = forbidden("permission denied; the rules of the user do not allow this")
+	errForeign   = forbidden("pages of other origins may not ask for this")
+	errWholeTree = forbidden("permission denied; this describes the whole tree, so the user needs the rule read /**")
 )
 
 // newError returns an error that only HTTP has. All others are in the table of package server.
@@ -83,8 +84,8 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 // isAPI reports whether a request is for the API, where every error is JSON.
 func isAPI(r *http.Request) bool { return r.URL.Path == "/v1" || strings.HasPrefix(r.URL.Path, "/v1/") }
 
-// completeAnswers ensures that every request gets a complete answer, even after a panic. Below /v1 an error is sent as
-// JSON.
+// completeAnswers ensures that every request gets a complete answer, even after a panic. Below /v1
+// an error is sent as JSON.
 func (s *Server) completeAnswers(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a := &answer{ResponseWriter: w, api: isAPI(r)}
@@ -94,7 +95,8 @@ func (s *Server) completeAnswers(next http.Handler) http.Handler {
 				return
 			}
 			if why != http.ErrAbortHandler {
-				s.cfg.Log.Error("web: a request ended in a panic", "path", r.URL.Path, "why", fmt.Sprint(why), "stack", string(debug.Stack()))
+				s.cfg.Log.Error("web: a request ended in a panic",
+					"path", r.URL.Path, "why", fmt.Sprint(why), "stack", string(debug.Stack()))
 			}
 			if a.begun || why == http.ErrAbortHandler {
 				panic(http.ErrAbortHandler) // the client must notice that the answer is incomplete
@@ -105,7 +107,8 @@ func (s *Server) completeAnswers(next http.Handler) http.Handler {
 	})
 }
 
-// answer is a ResponseWriter that replaces the errors of net/http, which are text or have no body, with JSON.
+// answer is a ResponseWriter that replaces the errors of net/http, which are text or have no body,
+// with JSON.
 type answer struct {
 	http.ResponseWriter
 	api      bool
@@ -144,9 +147,11 @@ func errorOfStatus(status int) error {
 	case http.StatusNotFound, http.StatusMethodNotAllowed:
 		return newError(status, proto.Response_UNKNOWN_VERB, "see /v1/openapi.json for what there is")
 	case http.StatusPreconditionFailed:
-		return newError(status, proto.Response_REV_MISMATCH, "the file has another revision than the header If-Match says")
+		return newError(status, proto.Response_REV_MISMATCH,
+			"the file has another revision than the header If-Match says")
 	case http.StatusRequestedRangeNotSatisfiable:
-		return newError(status, proto.Response_RANGE, "the value has no such bytes; Content-Range says how many there are")
+		return newError(status, proto.Response_RANGE,
+			"the value has no such bytes; Content-Range says how many there are")
 	}
 	return otherError(status, strings.ToLower(http.StatusText(status)))
 }

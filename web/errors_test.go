@@ -51,7 +51,8 @@ func TestPanicsAreAnsweredAndLogged(t *testing.T) {
 	s := &Server{cfg: Config{Log: slog.New(slog.NewTextHandler(&log, nil))}}
 	for path, want := range map[string]string{"/v1/x": `"error":"OTHER"`, "/events": "the node made a mistake"} {
 		w := httptest.NewRecorder()
-		s.completeAnswers(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("oops") })).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+		s.completeAnswers(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("oops") })).ServeHTTP(w,
+			httptest.NewRequest("GET", path, nil))
 		assert.Equal(t, http.StatusInternalServerError, w.Code)
 		assert.T(t, strings.Contains(w.Body.String(), want), w.Body)
 	}

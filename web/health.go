@@ -16,8 +16,8 @@ import (
 // healthTimeout limits the time for a health check's answer. Most checkers wait one second.
 const healthTimeout = 800 * time.Millisecond
 
-// maxLag is how many revisions a ready node may be behind another one. A busy cluster writes that many in a fraction
-// of a second.
+// maxLag is how many revisions a ready node may be behind another one. A busy cluster writes that
+// many in a fraction of a second.
 const maxLag = 100_000
 
 // check is one of the checks that /readyz makes.
@@ -27,8 +27,9 @@ type check struct {
 	warning bool   // the node is ready although it fails
 }
 
-// readinessChecks returns the checks that decide whether a node is ready. Except for the first three, it lists only those
-// that fail. A cluster with a failed journal works. In the durable mode it needs a majority of them to answer writes.
+// readinessChecks returns the checks that decide whether a node is ready. Except for the first
+// three, it lists only those that fail. A cluster with a failed journal works. In the durable mode
+// it needs a majority of them to answer writes.
 func readinessChecks(st *proto.Status) []check {
 	quorum, lag := "", ""
 	if n := membersHeard(st); n < st.Quorum {
@@ -50,7 +51,10 @@ func readinessChecks(st *proto.Status) []check {
 		checks = append(checks, check{name: "leaving", why: "it hands over to others, and ends"})
 	}
 	if recovery.Mode == proto.ModeDurable && recoverytext.IsLate(recovery.BehindMS) {
-		checks = append(checks, check{name: "journals", why: "writes wait until they are on disk at a majority of the members"})
+		checks = append(checks, check{
+			name: "journals",
+			why:  "writes wait until they are on disk at a majority of the members",
+		})
 	}
 	if own := recovery.Own; own != nil && own.Problem != "" {
 		checks = append(checks, check{name: "journal of this node", why: own.Problem, warning: true})
@@ -60,8 +64,8 @@ func readinessChecks(st *proto.Status) []check {
 
 func (rq *request) isVerbose() bool { return rq.r.URL.Query().Has("verbose") }
 
-// serveLive reports whether the node's loop answers. A node that has ended is alive: its process looks for the cluster again, or
-// is about to end by itself.
+// serveLive reports whether the node's loop answers. A node that has ended is alive: its process
+// looks for the cluster again, or is about to end by itself.
 func (rq *request) serveLive() error {
 	if _, err := rq.statusInTime(); err != nil && !errors.Is(err, server.ErrReadonly) {
 		return otherError(http.StatusServiceUnavailable, "not alive")
@@ -72,7 +76,8 @@ func (rq *request) serveLive() error {
 
 var errNoNode = errors.New("there is no node")
 
-// statusInTime returns the node's status. The node's loop has to answer, so an answer shows that the loop is running.
+// statusInTime returns the node's status. The node's loop has to answer, so an answer shows that
+// the loop is running.
 func (rq *request) statusInTime() (*proto.Status, error) {
 	if rq.cfg.Node == nil {
 		return nil, errNoNode

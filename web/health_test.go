@@ -27,21 +27,53 @@ func TestHealth(t *testing.T) {
 	waits.Recovery.Mode, waits.Recovery.BehindMS = proto.ModeDurable, 61_000
 	deaf.Members[1].Suspect = true
 	late.Members[1].Applied = late.Applied + maxLag + 1
+
 	for _, c := range []struct {
 		node        told
 		live, ready int
 		list        string
 	}{
 		{told{status: threeMembers()}, 200, 200, "[+]loop ok\n[+]quorum ok\n[+]lag ok\n"},
-		{told{status: deaf}, 200, 503, "[+]loop ok\n[-]quorum failed: 1 of 3 members are heard, and it takes 2\n[+]lag ok\n"},
+		{
+			told{status: deaf},
+			200,
+			503,
+			"[+]loop ok\n[-]quorum failed: 1 of 3 members are heard, and it takes 2\n[+]lag ok\n",
+		},
 		{told{status: late}, 200, 503, "[+]loop ok\n[+]quorum ok\n[-]lag failed: 100001 revisions behind\n"},
-		{told{status: joining}, 200, 503, "[+]loop ok\n[+]quorum ok\n[+]lag ok\n[-]membership failed: it is about to become a member\n"},
-		{told{status: leaving}, 200, 503, "[+]loop ok\n[+]quorum ok\n[+]lag ok\n[-]leaving failed: it hands over to others, and ends\n"},
-		{told{status: closed}, 200, 503, "[+]loop ok\n[+]quorum ok\n[+]lag ok\n[-]recovery failed: its journals are missing\n"},
-		{told{status: full}, 200, 200, "[+]loop ok\n[+]quorum ok\n[+]lag ok\n[!]journal of this node: disk: no space left\n"},
-		{told{status: waits}, 200, 503, "[+]loop ok\n[+]quorum ok\n[+]lag ok\n[-]journals failed: writes wait until they are on disk at a majority of the members\n"},
+		{
+			told{status: joining},
+			200,
+			503,
+			"[+]loop ok\n[+]quorum ok\n[+]lag ok\n[-]membership failed: it is about to become a member\n",
+		},
+		{
+			told{status: leaving},
+			200,
+			503,
+			"[+]loop ok\n[+]quorum ok\n[+]lag ok\n[-]leaving failed: it hands over to others, and ends\n",
+		},
+		{
+			told{status: closed},
+			200,
+			503,
+			"[+]loop ok\n[+]quorum ok\n[+]lag ok\n[-]recovery failed: its journals are missing\n",
+		},
+		{
+			told{status: full},
+			200,
+			200,
+			"[+]loop ok\n[+]quorum ok\n[+]lag ok\n[!]journal of this node: disk: no space left\n",
+		},
+		{
+			told{status: waits},
+			200,
+			503,
+			"[+]loop ok\n[+]quorum ok\n[+]lag ok\n[-]journals failed: writes wait until they are on disk at a majority of the members\n",
+		},
 		{told{err: errors.New("it is broken")}, 503, 503, "[-]loop failed: it is broken\n"},
-		{told{err: server.ErrReadonly}, 200, 503, "[-]loop failed: " + server.ErrReadonly.Error() + "\n"}, // it gives up its cluster
+		// it gives up its cluster
+		{told{err: server.ErrReadonly}, 200, 503, "[-]loop failed: " + server.ErrReadonly.Error() + "\n"},
 		{told{}, 503, 503, "[-]loop failed: it takes no turns\n"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -53,6 +85,7 @@ func TestHealth(t *testing.T) {
 				s.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost"+path, nil))
 				return w.Code, w.Body.String()
 			}
+
 			status, _ := ask("/livez")
 			assert.Equal(t, c.live, status, c.list)
 			status, text := ask("/readyz")
@@ -92,7 +125,8 @@ func TestProfiles(t *testing.T) {
 	}
 	assert.Equal(t, http.StatusForbidden, ask(on, "127.0.0.1:999", "rebound.example"))
 	assert.Equal(t, http.StatusForbidden, ask(on, "127.0.0.1:999", "localhost", "Sec-Fetch-Site", "cross-site"))
-	for _, header := range [][]string{{"User-Agent", "Mozilla/5.0"}, {"Referer", "http://other.example/"}} { // as from an <img>
+	for _, header := range [][]string{{"User-Agent", "Mozilla/5.0"}, {"Referer", "http://other.example/"}} {
+		// as from an <img>
 		assert.Equal(t, http.StatusForbidden, ask(on, "127.0.0.1:999", "127.0.1.1:8080", header...), header)
 	}
 	assert.Equal(t, http.StatusOK, ask(on, "127.0.0.1:999", "127.0.1.1:8080", "User-Agent", "curl/8"))
@@ -117,10 +151,14 @@ func (n countsReads) Sync(context.Context) error {
 	return nil
 }
 
-// Health checks are frequent, so they do not make the node ask for a read lease. Metrics report the lease, so they do.
+// Health checks are frequent, so they do not make the node ask for a read lease. Metrics report the
+// lease, so they do.
 func TestHealthChecksReadNothing(t *testing.T) {
 	reads := 0
-	s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: countsReads{told{status: &proto.Status{Member: true, Quorum: 1}}, &reads}})
+	s, err := New(Config{
+		Store: newWriter(t, store.Config{}).Store,
+		Node:  countsReads{told{status: &proto.Status{Member: true, Quorum: 1}}, &reads},
+	})
 	assert.Equal(t, nil, err)
 	for _, c := range []struct {
 		path  string

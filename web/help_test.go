@@ -88,6 +88,7 @@ func start(t *testing.T, cfg Config) (*Server, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ts := httptest.NewUnstartedServer(nil)
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(ts.Listener) }()
@@ -152,6 +153,7 @@ func (p *page) commit() error {
 		if err != nil {
 			return err
 		}
+
 		switch ev.kind {
 		case "reset":
 			files, whole = nil, true
@@ -202,12 +204,14 @@ func get(t *testing.T, url string, header ...string) *http.Response {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for i := 0; i < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])
 		if header[i] == "Host" {
 			req.Host = header[i+1]
 		}
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		t.Fatal(err)

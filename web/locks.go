@@ -16,12 +16,13 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A lock is a directory with a queue of files, which belong to sessions. The file with the lowest revision is that of the
-// holder, and the revision is its fencing token. An election is a lock whose holder, the leader, publishes a value in its file.
-// The Go client uses the same files, so both kinds of client wait for each other.
+// A lock is a directory with a queue of files, which belong to sessions. The file with the lowest
+// revision is that of the holder, and the revision is its fencing token. An election is a lock
+// whose holder, the leader, publishes a value in its file. The Go client uses the same files, so
+// both kinds of client wait for each other.
 
-// ownPlace is the end of the names of the files that this API creates. A session has one place in each queue, so a client
-// can repeat a request without waiting twice.
+// ownPlace is the end of the names of the files that this API creates. A session has one place in
+// each queue, so a client can repeat a request without waiting twice.
 const ownPlace = "-http"
 
 var errLocked = otherError(http.StatusLocked, "another session has the lock")
@@ -39,14 +40,16 @@ type place struct {
 type lockState struct {
 	Path  string `json:"path"`
 	Held  bool   `json:"held"`
-	Token int64  `json:"token"`           // the holder's fencing token; while the session waits, the one that it will have
-	Ahead int    `json:"ahead,omitempty"` // how many sessions come first, without those whose files the client may not read
+	Token int64  `json:"token"` // the holder's fencing token; while the session waits, the one that it will have
+	// how many sessions come first, without those whose files the client may not read
+	Ahead int `json:"ahead,omitempty"`
 
 	seen int64 // the revision of this state
 }
 
-// takeLock waits until a session has a lock, or leads. The body is the value that the holder publishes. If the time is over, or the
-// journals do not save the lock in time, the session keeps its place in the queue, and the client repeats the request to wait longer.
+// takeLock waits until a session has a lock, or leads. The body is the value that the holder
+// publishes. If the time is over, or the journals do not save the lock in time, the session keeps
+// its place in the queue, and the client repeats the request to wait longer.
 func (rq *request) takeLock() error {
 	path, q := rq.parseLock("session", "wait")
 	name, wait := q.session(), q.wait()
@@ -89,8 +92,8 @@ func (rq *request) takeLock() error {
 	return nil
 }
 
-// isSaved reports whether the state at a revision is on disk in time: the journals have as long after the end of a wait as
-// for a write. Without journals it reports true.
+// isSaved reports whether the state at a revision is on disk in time: the journals have as long
+// after the end of a wait as for a write. Without journals it reports true.
 func (rq *request) isSaved(rev int64, waitEnds time.Time) bool {
 	if !rq.durable.IsOn() {
 		return true
@@ -108,8 +111,8 @@ func (rq *request) parseLock(known ...string) (path string, q *query) {
 	return path, q
 }
 
-// joinQueue creates a session's file in the queue of a lock, unless the file exists. If waits is false,
-// it returns an error while others hold the lock or wait for it.
+// joinQueue creates a session's file in the queue of a lock, unless the file exists. If waits is
+// false, it returns an error while others hold the lock or wait for it.
 func (rq *request) joinQueue(lock, file, session string, value []byte, waits bool) error {
 	if rq.cfg.Node == nil {
 		return server.ErrReadonly
@@ -117,14 +120,17 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 	if err := rq.cfg.Node.Sync(rq.ctx); err != nil {
 		return err
 	}
+
 	v, isFree := rq.cfg.Store.View(), true // also places that the sender may not see come first
 	if _, rev := v.Stat(file); rev > 0 {
 		return nil
 	}
+
 	v.Oldest(lock, func(string, int64) bool { isFree = false; return false })
 	if !waits && !isFree {
 		return errLocked
 	}
+
 	_, err := rq.commitSteps(server.EphemeralSteps(file, value, store.Missing, session), false)
 	if err = server.EphemeralError(err, 0); errors.Is(err, store.ErrRevMismatch) {
 		return nil // the client has repeated its request, and the first one has created the file meanwhile
@@ -132,13 +138,15 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 	return err
 }
 
-// awaitLock waits until file is the first one in the queue of a lock, or until the time is over. The session holds the lock once that
-// state is on disk, too: see isSaved. If awaitLock cannot tell, the file may be in the queue, so the outcome of the request is unknown.
+// awaitLock waits until file is the first one in the queue of a lock, or until the time is over.
+// The session holds the lock once that state is on disk, too: see isSaved. If awaitLock cannot
+// tell, the file may be in the queue, so the outcome of the request is unknown.
 func (rq *request) awaitLock(lock, file string, wait time.Duration) (state lockState, first bool, err error) {
 	until, v := time.Now().Add(wait), rq.cfg.Store.View()
 	token, before := placeOf(v, lock, file)
 	for waits := true; waits && before != ""; {
-		waits = rq.awaitChange(v, until, file, before) // so a release wakes only the next session, and not the whole queue
+		// so a release wakes only the next session, and not the whole queue
+		waits = rq.awaitChange(v, until, file, before)
 		v = rq.cfg.Store.View()
 		token, before = placeOf(v, lock, file)
 	}
@@ -162,8 +170,9 @@ func (rq *request) awaitLock(lock, file string, wait time.Duration) (state lockS
 	return state, before == "", nil
 }
 
-// placeOf returns the revision of a file in the queue of a lock, and the path of the file before it. The revision is store.Missing if the
-// file is not there, and the path is empty if no file is before it.
+// placeOf returns the revision of a file in the queue of a lock, and the path of the file before
+// it. The revision is store.Missing if the file is not there, and the path is empty if no file is
+// before it.
 func placeOf(v store.View, lock, file string) (token int64, before string) {
 	_, token = v.Stat(file)
 	if token <= 0 {
@@ -182,6 +191,7 @@ func queueOf(v sight.View, lock string) (queue []place) {
 	if err != nil {
 		return nil // there is no such directory
 	}
+
 	for name := range names {
 		file := lock + "/" + name
 		value, rev := v.Get(file)
@@ -263,8 +273,8 @@ func (rq *request) getElection() error {
 	return rq.send(e)
 }
 
-// readQueue reads the queue of a lock. With the parameters wait and token, it waits until the holder has another token; 0
-// stands for no holder.
+// readQueue reads the queue of a lock. With the parameters wait and token, it waits until the
+// holder has another token; 0 stands for no holder.
 func (rq *request) readQueue() (path string, queue []place, err error) {
 	path, q := rq.parseLock("token", "wait", "local")
 	known, wait := q.number("token"), q.wait()

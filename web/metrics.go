@@ -18,14 +18,15 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// scrapeTimeout is how long the node may take to report its status. After that the answer is status 500 without
-// metrics, because a part of them could be mistaken for all.
+// scrapeTimeout is how long the node may take to report its status. After that the answer is status
+// 500 without metrics, because a part of them could be mistaken for all.
 const scrapeTimeout = 2 * time.Second
 
 // metricsHandler serves /metrics: the node's state at the time of the request, and its counters.
 func (s *Server) metricsHandler() http.Handler {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(collector{s}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(collector{s}, collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	registry.MustRegister(s.cfg.Metrics...)
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 }
@@ -110,7 +111,8 @@ func mostBytes(bound int64) float64 {
 	return float64(bound)
 }
 
-// labelText makes a label of a value from the tree. Such a value can be any bytes, but a label must be short text.
+// labelText makes a label of a value from the tree. Such a value can be any bytes, but a label must
+// be short text.
 func labelText(value []byte) string {
 	return strings.ToValidUTF8(string(value[:min(len(value), 100)]), "\uFFFD")
 }

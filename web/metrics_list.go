@@ -10,8 +10,9 @@ import (
 	"github.com/ha/doozer/server/tally"
 )
 
-// This file lists the metrics. doc/prometheus/metrics.txt has the same list, for the tests of alerts and for readers. Which series
-// exist does not depend on the counts, so that Prometheus sees the first error as an increase.
+// This file lists the metrics. doc/prometheus/metrics.txt has the same list, for the tests of
+// alerts and for readers. Which series exist does not depend on the counts, so that Prometheus sees
+// the first error as an increase.
 
 // nodeMetrics sends the metrics of the node and its clients.
 func (s *Server) nodeMetrics(to metrics, st *proto.Status) {
@@ -21,10 +22,14 @@ func (s *Server) nodeMetrics(to metrics, st *proto.Status) {
 		expires = float64(s.cfg.Keys.Expires().Unix())
 	}
 	gauge(to, "build_info", "Always 1; the label has the program's version.", 1, "version", st.Version)
-	gauge(to, "node_info", "Always 1; the labels identify the node.", 1, "cluster", st.Cluster, "id", st.ID, "addr", st.Addr)
-	gauge(to, "cluster_info", "Always 1; the label has the id of the cluster, which changes when a new cluster replaces it.", 1, "id", labelText(id))
+	gauge(to, "node_info", "Always 1; the labels identify the node.",
+		1, "cluster", st.Cluster, "id", st.ID, "addr", st.Addr)
+	gauge(to, "cluster_info",
+		"Always 1; the label has the id of the cluster, which changes when a new cluster replaces it.",
+		1, "id", labelText(id))
 	gauge(to, "uptime_seconds", "Time since the node started serving.", time.Since(s.began).Seconds())
-	gauge(to, "certificate_expires_seconds", "Time at which the node's certificate expires, in seconds since 1970; +Inf without TLS.", expires)
+	gauge(to, "certificate_expires_seconds",
+		"Time at which the node's certificate expires, in seconds since 1970; +Inf without TLS.", expires)
 
 	gauge(to, "clients", "Client connections.", st.Clients)
 	gauge(to, "clients_max", "Limit on client connections (-max-clients).", st.MaxClients)
@@ -50,8 +55,10 @@ func (s *Server) storeMetrics(to metrics, st *proto.Status) {
 
 	sizes := s.cfg.Store.Sizes()
 	gauge(to, "files", "Files in the tree.", sizes.Files)
-	gauge(to, "stored_bytes", "Size of the tree: values, paths, and 150 bytes for each file and directory.", sizes.Bytes)
-	gauge(to, "stored_max_bytes", "Limit on the size of the tree (-max-bytes); +Inf without a limit.", mostBytes(sizes.MaxBytes))
+	gauge(to, "stored_bytes", "Size of the tree: values, paths, and 150 bytes for each file and directory.",
+		sizes.Bytes)
+	gauge(to, "stored_max_bytes", "Limit on the size of the tree (-max-bytes); +Inf without a limit.",
+		mostBytes(sizes.MaxBytes))
 	gauge(to, "history_changes", "Changes in the history.", sizes.Changes)
 	gauge(to, "history_max_changes", "Limit on the changes in the history (-hist).", sizes.MaxChanges)
 	gauge(to, "history_bytes", "Memory that the history takes in addition to the tree.", sizes.HistoryBytes)
@@ -60,11 +67,13 @@ func (s *Server) storeMetrics(to metrics, st *proto.Status) {
 
 	for _, q := range s.cfg.Store.Quotas() {
 		gauge(to, "quota_used_bytes", "Size of everything below a directory with a quota.", q.Used, "dir", q.Dir)
-		gauge(to, "quota_max_bytes", "Quota of the directory; +Inf if its file does not hold a size.", mostBytes(q.Max), "dir", q.Dir)
+		gauge(to, "quota_max_bytes", "Quota of the directory; +Inf if its file does not hold a size.",
+			mostBytes(q.Max), "dir", q.Dir)
 	}
 }
 
-// memberMetrics sends the metrics of the cluster's members. It counts up to maxNodes nodes and slots.
+// memberMetrics sends the metrics of the cluster's members. It counts up to maxNodes nodes and
+// slots.
 func (s *Server) memberMetrics(to metrics, st *proto.Status) {
 	v := s.cfg.Store.View()
 	slots, free := listEntries(v, ctl.Slots), 0
@@ -78,20 +87,33 @@ func (s *Server) memberMetrics(to metrics, st *proto.Status) {
 	gauge(to, "slots_free", "Slots without a member.", free)
 
 	gauge(to, "member", "1 if this node is a member.", boolMetric(st.Member))
-	gauge(to, "writable", "1 if this node proposes writes itself, 0 if it passes them on to a member.", boolMetric(st.Writable))
+	gauge(to, "writable", "1 if this node proposes writes itself, 0 if it passes them on to a member.",
+		boolMetric(st.Writable))
 	gauge(to, "members", "Members of the cluster.", len(st.Members))
 	gauge(to, "members_heard", "Members that this node hears, including itself.", membersHeard(st))
 	gauge(to, "quorum_members", "Members that make a majority.", st.Quorum)
-	gauge(to, "lease_seconds", "Time for which this node can still read without asking other members; +Inf if it is the only one.", secondsOr(st.LeaseMS, math.Inf(1)))
+	gauge(to, "lease_seconds",
+		"Time for which this node can still read without asking other members; +Inf if it is the only one.",
+		secondsOr(st.LeaseMS, math.Inf(1)))
 
 	for _, m := range st.Members {
 		addr, _ := v.Get(ctl.NodeFile(m.ID, ctl.Addr))
 		labels := []string{"id", m.ID, "addr", labelText(addr)}
-		gauge(to, "member_lag_revisions", "Revisions that a member is behind the most advanced one, by its latest report.", newestRev(st)-m.Applied, labels...)
-		gauge(to, "member_silent_seconds", "Time since this node last heard a member, or since it started if it never did.", secondsOr(m.HeardMS, time.Since(s.began).Seconds()), labels...)
-		gauge(to, "member_suspect", "1 for a member that this node treats as failed: silent, unable to hear others, or far behind.", boolMetric(m.Suspect), labels...)
-		gauge(to, "member_slow", "1 for a member that answers later than its distance explains. Writes do not wait for it, but its own clients do.", boolMetric(m.Slow), labels...)
-		gauge(to, "member_answer_seconds", "Time that a member usually takes to answer this node; 0 for the node itself, and at a follower, which does not measure it.", float64(m.AnswerUS)/1e6, labels...)
+		gauge(to, "member_lag_revisions",
+			"Revisions that a member is behind the most advanced one, by its latest report.",
+			newestRev(st)-m.Applied, labels...)
+		gauge(to, "member_silent_seconds",
+			"Time since this node last heard a member, or since it started if it never did.",
+			secondsOr(m.HeardMS, time.Since(s.began).Seconds()), labels...)
+		gauge(to, "member_suspect",
+			"1 for a member that this node treats as failed: silent, unable to hear others, or far behind.",
+			boolMetric(m.Suspect), labels...)
+		gauge(to, "member_slow",
+			"1 for a member that answers later than its distance explains. Writes do not wait for it, but its own clients do.",
+			boolMetric(m.Slow), labels...)
+		gauge(to, "member_answer_seconds",
+			"Time that a member usually takes to answer this node; 0 for the node itself, and at a follower, which does not measure it.",
+			float64(m.AnswerUS)/1e6, labels...)
 	}
 }
 
@@ -101,28 +123,46 @@ func recoveryMetrics(to metrics, r *proto.RecoveryStatus) {
 	if r.Last != nil {
 		recoveredAt = r.Last.At.Unix()
 	}
-	gauge(to, "recovery_on", "1 if the cluster recovers its tree by itself after a majority of its members has lost it.", boolMetric(r.On))
-	gauge(to, "durable_revision", "Revision up to which a majority of the members' journals has the tree on disk; 0 while recovery is off.", r.Durable)
-	gauge(to, "durable_behind_seconds", "Age of the oldest change that no majority of these journals has on disk; 0 if there is none.", float64(r.BehindMS)/1000)
-	gauge(to, "recovered_timestamp_seconds", "Time of the latest recovery, in seconds since 1970; 0 if there was none.", recoveredAt)
+
+	gauge(to, "recovery_on",
+		"1 if the cluster recovers its tree by itself after a majority of its members has lost it.", boolMetric(r.On))
+	gauge(to, "durable_revision",
+		"Revision up to which a majority of the members' journals has the tree on disk; 0 while recovery is off.",
+		r.Durable)
+	gauge(to, "durable_behind_seconds",
+		"Age of the oldest change that no majority of these journals has on disk; 0 if there is none.",
+		float64(r.BehindMS)/1000)
+	gauge(to, "recovered_timestamp_seconds",
+		"Time of the latest recovery, in seconds since 1970; 0 if there was none.", recoveredAt)
 	for _, j := range r.Journals {
-		gauge(to, "journal_behind_seconds", "Age of the oldest change that a member's journal does not have on disk; 0 if there is none.", float64(j.BehindMS)/1000, "id", labelText([]byte(j.ID)), "addr", labelText([]byte(j.Addr)))
+		gauge(to, "journal_behind_seconds",
+			"Age of the oldest change that a member's journal does not have on disk; 0 if there is none.",
+			float64(j.BehindMS)/1000, "id", labelText([]byte(j.ID)), "addr", labelText([]byte(j.Addr)))
 	}
 }
 
 // countedMetrics sends the node's counters.
 func (s *Server) countedMetrics(to metrics, c *tally.Counters) {
-	counter(to, "wrong_secrets_total", "Wrong secrets from clients, including HTTP passwords, and from nodes. HTTP requests without the certificate that clients need count, too.", c.WrongSecrets.Load())
-	counter(to, "old_secrets_total", "Old secrets from clients while a secret is replaced: these clients need the new one.", c.OldSecrets.Load())
+	counter(to, "wrong_secrets_total",
+		"Wrong secrets from clients, including HTTP passwords, and from nodes. HTTP requests without the certificate that clients need count, too.",
+		c.WrongSecrets.Load())
+	counter(to, "old_secrets_total",
+		"Old secrets from clients while a secret is replaced: these clients need the new one.", c.OldSecrets.Load())
 	counter(to, "watch_events_total", "Changes sent to clients' watches.", c.Events.Load())
 	counter(to, "snapshots_sent_total", "Copies of the whole tree sent to other nodes.", c.Snapshots.Load())
-	counter(to, "messages_dropped_total", "Messages to other nodes dropped because the connection was too slow.", c.Dropped.Load())
-	histogram(to, "write_duration_seconds", "Time from the arrival of a write at this node to its answer, also over HTTP, including the node's own writes; 0 with a single member.", c.Writes.Load())
-	histogram(to, "read_duration_seconds", "Time from the arrival of a linearizable read to its answer, also over HTTP, measured for one in eight batches of reads.", c.Reads.Load())
+	counter(to, "messages_dropped_total", "Messages to other nodes dropped because the connection was too slow.",
+		c.Dropped.Load())
+	histogram(to, "write_duration_seconds",
+		"Time from the arrival of a write at this node to its answer, also over HTTP, including the node's own writes; 0 with a single member.",
+		c.Writes.Load())
+	histogram(to, "read_duration_seconds",
+		"Time from the arrival of a linearizable read to its answer, also over HTTP, measured for one in eight batches of reads.",
+		c.Reads.Load())
 
 	for verb, info := range verbs.Protocol().All() {
 		if info.Does != verbs.Peers {
-			counter(to, "requests_total", "Requests from clients, by verb; without HTTP requests.", c.Requests[verb].Load(), "verb", verb.String())
+			counter(to, "requests_total", "Requests from clients, by verb; without HTTP requests.",
+				c.Requests[verb].Load(), "verb", verb.String())
 		}
 	}
 
@@ -136,7 +176,9 @@ func (s *Server) countedMetrics(to metrics, c *tally.Counters) {
 		failed[name] = c.Errors[code].Load()
 	}
 	for name, n := range failed {
-		counter(to, "request_errors_total", "Requests from clients that failed, by error: a name of the protocol, no quorum, outcome unknown, over quota or node full.", n, "error", name)
+		counter(to, "request_errors_total",
+			"Requests from clients that failed, by error: a name of the protocol, no quorum, outcome unknown, over quota or node full.",
+			n, "error", name)
 	}
 
 	ended := map[string]int64{
@@ -156,7 +198,8 @@ func (s *Server) countedMetrics(to metrics, c *tally.Counters) {
 	}
 
 	for with, traffic := range map[string]*proto.Traffic{"clients": &c.Clients, "nodes": &c.Nodes} {
-		counter(to, "received_bytes_total", "Bytes received from clients and from other nodes.", traffic.Received.Load(), "from", with)
+		counter(to, "received_bytes_total", "Bytes received from clients and from other nodes.",
+			traffic.Received.Load(), "from", with)
 		counter(to, "sent_bytes_total", "Bytes sent to clients and to other nodes.", traffic.Sent.Load(), "to", with)
 	}
 }

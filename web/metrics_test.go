@@ -41,11 +41,35 @@ func (n told) Status(ctx context.Context) (*proto.Status, error) {
 
 // threeMembers is the status of a node that hears one of the two others.
 func threeMembers() *proto.Status {
-	return &proto.Status{ID: "A", Cluster: "prod", Addr: "10.0.0.1:8046", Version: "v1", Member: true, Writable: true, Rev: 90, Applied: 95,
-		FirstKept: 7, LeaseMS: 1500, Quorum: 2, Sessions: 4, Clients: 5, Waiting: 6, Proposed: 8, Members: []proto.MemberStatus{
-			{ID: "A", Applied: 95, Links: 2}, {ID: "B", Applied: 100, HeardMS: 250, Links: 2}, {ID: "C", Applied: 20, HeardMS: -1, Suspect: true}},
-		Recovery: &proto.RecoveryStatus{On: true, Durable: 80, BehindMS: 2500, Journals: []proto.JournalStatus{{ID: "J", Addr: "10.0.0.1:8046", Rev: 80, BehindMS: 2500}},
-			Last: &proto.Recovered{At: time.Unix(1_800_000_000, 0)}}}
+	return &proto.Status{
+		ID:        "A",
+		Cluster:   "prod",
+		Addr:      "10.0.0.1:8046",
+		Version:   "v1",
+		Member:    true,
+		Writable:  true,
+		Rev:       90,
+		Applied:   95,
+		FirstKept: 7,
+		LeaseMS:   1500,
+		Quorum:    2,
+		Sessions:  4,
+		Clients:   5,
+		Waiting:   6,
+		Proposed:  8,
+		Members: []proto.MemberStatus{
+			{ID: "A", Applied: 95, Links: 2},
+			{ID: "B", Applied: 100, HeardMS: 250, Links: 2},
+			{ID: "C", Applied: 20, HeardMS: -1, Suspect: true},
+		},
+		Recovery: &proto.RecoveryStatus{
+			On:       true,
+			Durable:  80,
+			BehindMS: 2500,
+			Journals: []proto.JournalStatus{{ID: "J", Addr: "10.0.0.1:8046", Rev: 80, BehindMS: 2500}},
+			Last:     &proto.Recovered{At: time.Unix(1_800_000_000, 0)},
+		},
+	}
 }
 
 // scrape reads /metrics.
@@ -143,7 +167,8 @@ func TestMetricsOfOthers(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	_, url := start(t, Config{Store: w.Store, Node: told{status: &proto.Status{LeaseMS: -1}}})
 	text := body(t, get(t, url+"/metrics"))
-	assert.T(t, strings.Contains(text, "\ndoozerd_lease_seconds +Inf\n") && strings.Contains(text, "\ndoozerd_recovery_on 0\n"), text)
+	assert.T(t, strings.Contains(text, "\ndoozerd_lease_seconds +Inf\n") &&
+		strings.Contains(text, "\ndoozerd_recovery_on 0\n"), text)
 	_, url = start(t, Config{Store: w.Store, Node: told{err: errors.New("it has ended")}})
 	resp := get(t, url+"/metrics")
 	assert.Equal(t, http.StatusInternalServerError, resp.StatusCode)
@@ -163,6 +188,7 @@ func TestMetricsTakeASecret(t *testing.T) {
 		with := strings.Replace(url, "http://", "http://prometheus:read-me@", 1)
 		assert.Equal(t, http.StatusOK, get(t, with+path).StatusCode, path)
 	}
+
 	for _, path := range []string{"/livez", "/readyz"} {
 		resp := get(t, url+path)
 		assert.Equal(t, http.StatusOK, resp.StatusCode, path)
@@ -178,16 +204,19 @@ func TestMetricsAreDocumented(t *testing.T) {
 	var want []string
 	for name, f := range scrape(t, url) {
 		if strings.HasPrefix(name, "doozerd_") {
-			want = append(want, fmt.Sprintf("%s%s %s %s", name, labelsOf(f), strings.ToLower(f.GetType().String()), f.GetHelp()))
+			want = append(want, fmt.Sprintf("%s%s %s %s", name, labelsOf(f), strings.ToLower(f.GetType().String()),
+				f.GetHelp()))
 		}
 	}
+
 	list, err := os.ReadFile("../doc/prometheus/metrics.txt")
 	assert.Equal(t, nil, err)
 	got := regexp.MustCompile("(?m)^doozerd_.*$").FindAllString(string(list), -1)
 	got = slices.DeleteFunc(got, func(line string) bool { return strings.HasPrefix(line, "doozerd_dns_") })
 	slices.Sort(want)
 	slices.Sort(got)
-	assert.T(t, slices.Equal(want, got), "doc/prometheus/metrics.txt has to have these lines:\n"+strings.Join(want, "\n"))
+	assert.T(t, slices.Equal(want, got),
+		"doc/prometheus/metrics.txt has to have these lines:\n"+strings.Join(want, "\n"))
 }
 
 // labelsOf returns the names of a metric's labels, as in {verb}.

@@ -11,7 +11,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A request waits until its file has another revision than the client knows, and then sends the file or that there is none.
+// A request waits until its file has another revision than the client knows, and then sends the
+// file or that there is none.
 func TestWaitForNewerFile(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	s, url := start(t, Config{Store: w.Store, Node: lone{w}})
@@ -20,6 +21,7 @@ func TestWaitForNewerFile(t *testing.T) {
 	}
 	assert.Equal(t, http.StatusNotFound, ask(0, 1).status) // the time is over
 	known := int64(0)
+
 	for _, c := range []struct {
 		change func()
 		status int

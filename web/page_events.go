@@ -44,8 +44,9 @@ func newPageFile(f *store.File) file {
 	return to
 }
 
-// addTime adds the time of a change that the store itself has made below ctl.Dir, such as that of ctl.Err. It has none, but others near it do,
-// because each node writes a pulse every second. now is a view of the present.
+// addTime adds the time of a change that the store itself has made below ctl.Dir, such as that of
+// ctl.Err. It has none, but others near it do, because each node writes a pulse every second. now
+// is a view of the present.
 func (f *file) addTime(now store.View) {
 	if f.Time != nil || !ctl.Contains(f.Path) {
 		return
@@ -76,8 +77,8 @@ func (f *frames) sendRev(rev int64, epoch string) error {
 	return f.sendEvent("rev", fmt.Sprintf("%d@%s", rev, epoch), rev)
 }
 
-// addChanges adds a batch, deletions first. Otherwise a new file could collide with a directory of the same name that
-// the batch deletes.
+// addChanges adds a batch, deletions first. Otherwise a new file could collide with a directory of
+// the same name that the batch deletes.
 func (f *frames) addChanges(changes []store.Event) error {
 	for _, ev := range changes {
 		if ev.Del {
@@ -86,9 +87,15 @@ func (f *frames) addChanges(changes []store.Event) error {
 			}
 		}
 	}
+
 	for _, ev := range changes {
 		if !ev.Del {
-			if err := f.addFile(newPageFile(&store.File{Path: ev.Path, Value: ev.Value, Rev: ev.Rev, Fields: ev.Fields})); err != nil {
+			if err := f.addFile(newPageFile(&store.File{
+				Path:   ev.Path,
+				Value:  ev.Value,
+				Rev:    ev.Rev,
+				Fields: ev.Fields,
+			})); err != nil {
 				return err
 			}
 		}
@@ -99,8 +106,8 @@ func (f *frames) addChanges(changes []store.Event) error {
 // previewLen is how many bytes of a value the stream sends.
 const previewLen = 200
 
-// previewValue returns the beginning of a value as text if it is readable as text, and else as hex digits. The other
-// result is nil.
+// previewValue returns the beginning of a value as text if it is readable as text, and else as hex
+// digits. The other result is nil.
 func previewValue(value []byte) (text, hexa *string) {
 	head := value
 	if len(head) > previewLen {

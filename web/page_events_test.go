@@ -38,6 +38,7 @@ func TestBatchAgainstEachEvent(t *testing.T) {
 				b.reset()
 			}
 		}
+
 		batched.reader = reader{in: bufio.NewReader(&buf)}
 		for batched.commit() == nil {
 		}
@@ -62,7 +63,9 @@ func TestDeletionsComeFirst(t *testing.T) {
 	err := out.addChanges([]store.Event{{Path: "/a", Rev: 9}, {Path: "/a/b", Del: true}})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, out.flush())
-	assert.Equal(t, "event: files\ndata: [{\"path\":\"/a/b\",\"del\":true},\ndata: {\"path\":\"/a\",\"rev\":9,\"text\":\"\"}]\n\n", buf.String())
+	assert.Equal(t,
+		"event: files\ndata: [{\"path\":\"/a/b\",\"del\":true},\ndata: {\"path\":\"/a\",\"rev\":9,\"text\":\"\"}]\n\n",
+		buf.String())
 }
 
 func TestPreview(t *testing.T) {

@@ -43,8 +43,9 @@ type hello struct {
 	User  string    `json:"user,omitempty"`
 }
 
-// parseID reads the id of a rev event, "revision@epoch", or a revision alone, which cannot be checked and is trusted.
-// It returns the next revision, or 0 if the id is not from this server's history.
+// parseID reads the id of a rev event, "revision@epoch", or a revision alone, which cannot be
+// checked and is trusted. It returns the next revision, or 0 if the id is not from this server's
+// history.
 func parseID(id, epoch string, applied int64) int64 {
 	digits, token, hasToken := strings.Cut(id, "@")
 	rev, err := strconv.ParseInt(digits, 10, 64)
@@ -57,7 +58,8 @@ func parseID(id, epoch string, applied int64) int64 {
 // allFiles matches every file.
 var allFiles, _ = store.CompileGlob("/**")
 
-// The pace of a stream: after n files it rests for n * restPerFile, but at least minRest and at most maxRest.
+// The pace of a stream: after n files it rests for n * restPerFile, but at least minRest and at
+// most maxRest.
 const (
 	minRest     = 50 * time.Millisecond
 	maxRest     = 500 * time.Millisecond
@@ -66,8 +68,8 @@ const (
 	nextMax     = 1024 // events taken from the store at once
 )
 
-// treeTimeout is how long a browser may take to receive the whole tree. Meanwhile the stream keeps that tree and its
-// history in memory.
+// treeTimeout is how long a browser may take to receive the whole tree. Meanwhile the stream keeps
+// that tree and its history in memory.
 const treeTimeout = 5 * time.Minute
 
 var (
@@ -84,7 +86,8 @@ type stream struct {
 	out    frames
 }
 
-// epoch distinguishes event ids from those of other servers, and of clients with other rights: they stand for other trees.
+// epoch distinguishes event ids from those of other servers, and of clients with other rights: they
+// stand for other trees.
 func (st *stream) epoch() string {
 	switch st.user {
 	case nil:
@@ -95,8 +98,9 @@ func (st *stream) epoch() string {
 	return fmt.Sprintf("%s-%s-%d", st.server, st.user.Name, st.user.LatestRev())
 }
 
-// run sends until ctx ends or a write fails. It begins with the changes of revision from, or with the whole tree if
-// from is 0. Whenever the next change is no longer kept, or the rights of the user have changed, it sends the whole tree instead.
+// run sends until ctx ends or a write fails. It begins with the changes of revision from, or with
+// the whole tree if from is 0. Whenever the next change is no longer kept, or the rights of the
+// user have changed, it sends the whole tree instead.
 func (st *stream) run(ctx context.Context, from int64) error {
 	for {
 		if from == 0 {
@@ -150,8 +154,8 @@ func (st *stream) endFiles(ctx context.Context, rev int64, sent int) error {
 	return ctx.Err()
 }
 
-// sendChanges sends all changes, beginning with those of revision from. It ends with ctx, a failed write, or
-// store.ErrTooLate.
+// sendChanges sends all changes, beginning with those of revision from. It ends with ctx, a failed
+// write, or store.ErrTooLate.
 func (st *stream) sendChanges(ctx context.Context, from int64) error {
 	w, err := st.store.Watch(allFiles, from)
 	if err != nil {
@@ -175,6 +179,7 @@ func (st *stream) sendChanges(ctx context.Context, from int64) error {
 			beat.Reset(beatEvery)
 			continue
 		}
+
 		select {
 		case <-w.Ready():
 		case <-st.user.Replaced():
@@ -188,7 +193,8 @@ func (st *stream) sendChanges(ctx context.Context, from int64) error {
 	return err
 }
 
-// fillBatch adds the available changes to b until it is full. It returns buf for reuse, or errRights.
+// fillBatch adds the available changes to b until it is full. It returns buf for reuse, or
+// errRights.
 func (st *stream) fillBatch(b *batch, w *store.Watch, buf []store.Event) ([]store.Event, error) {
 	for len(b.changes) < maxBatch {
 		events, err := w.Next(buf[:0], nextMax)

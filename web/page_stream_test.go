@@ -97,6 +97,7 @@ func TestStreamBeginsAnew(t *testing.T) {
 	for i := range 100 {
 		w.set("/n", fmt.Sprint(i))
 	}
+
 	s, url := start(t, Config{Store: w.Store})
 	for name, id := range map[string]string{
 		"too late":         "3@" + s.epoch,
@@ -137,6 +138,7 @@ func TestResumingLeavesNoGap(t *testing.T) {
 			}
 		}
 	}()
+
 	p := open(t, url, "")
 	for range 200 {
 		assert.Equal(t, nil, p.commit())
@@ -145,6 +147,7 @@ func TestResumingLeavesNoGap(t *testing.T) {
 		again.tree, again.resets = p.tree, p.resets
 		p = again
 	}
+
 	assert.Equal(t, 1, p.resets) // the one at the start
 	close(stop)
 	<-stopped
@@ -178,6 +181,7 @@ func TestShutdownEndsStreams(t *testing.T) {
 	for range 5 {
 		pages = append(pages, open(t, url, ""))
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	assert.Equal(t, nil, s.Shutdown(ctx))
@@ -232,7 +236,8 @@ func newStream(s *store.Store, w *wire) *stream {
 	return &stream{store: s, server: "e", out: frames{write: w.write}}
 }
 
-// A storm of 10,000 changes a second to 100 files costs 20 frames a second, and the page is right in the end.
+// A storm of 10,000 changes a second to 100 files costs 20 frames a second, and the page is right
+// in the end.
 func TestStormIsCoalesced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWriter(t, store.Config{})
@@ -248,6 +253,7 @@ func TestStormIsCoalesced(t *testing.T) {
 			}
 			time.Sleep(100 * time.Microsecond)
 		}
+
 		time.Sleep(time.Second)
 		cancel()
 		assert.T(t, errors.Is(<-ended, context.Canceled))
@@ -309,6 +315,7 @@ func TestChangesDuringSnapshot(t *testing.T) {
 		for i := range 5000 {
 			w.set(fmt.Sprintf("/%d", i), "before")
 		}
+
 		out := &wire{}
 		out.each = func() error { // between its chunks
 			w.set("/100", "during")
@@ -316,6 +323,7 @@ func TestChangesDuringSnapshot(t *testing.T) {
 			out.each = nil
 			return nil
 		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- newStream(w.Store, out).run(ctx, 0) }()

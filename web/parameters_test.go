@@ -19,17 +19,20 @@ type operation struct {
 	takesBody    bool
 }
 
-// readOperations returns all requests below /v1, with a file's path in the place of parameters in the path.
+// readOperations returns all requests below /v1, with a file's path in the place of parameters in
+// the path.
 func readOperations(t *testing.T) (all []operation) {
 	t.Helper()
 	type parameter struct {
 		Ref      string `json:"$ref"`
 		Name, In string
 	}
+
 	var document struct {
 		Paths      map[string]map[string]json.RawMessage
 		Components struct{ Parameters map[string]parameter }
 	}
+
 	text, err := static.ReadFile("static/openapi.json")
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, json.Unmarshal(text, &document))
@@ -42,8 +45,14 @@ func readOperations(t *testing.T) (all []operation) {
 				Parameters  []parameter
 				RequestBody any
 			}
+
 			assert.Equal(t, nil, json.Unmarshal(about, &described))
-			op := operation{method: strings.ToUpper(method), path: strings.NewReplacer("{path}", "x", "{session}", "x").Replace(path), takesBody: described.RequestBody != nil}
+			op := operation{
+				method:    strings.ToUpper(method),
+				path:      strings.NewReplacer("{path}", "x", "{session}", "x").Replace(path),
+				takesBody: described.RequestBody != nil,
+			}
+
 			for _, p := range described.Parameters {
 				if p.Ref != "" {
 					p = document.Components.Parameters[p.Ref[strings.LastIndex(p.Ref, "/")+1:]]
@@ -58,7 +67,8 @@ func readOperations(t *testing.T) (all []operation) {
 	return all
 }
 
-// A script's variable may be empty, a name misspelt, and a parameter in the wrong place. None of that may count as a missing parameter of a write.
+// A script's variable may be empty, a name misspelt, and a parameter in the wrong place. None of
+// that may count as a missing parameter of a write.
 func TestNoParameterIsPassedOver(t *testing.T) {
 	w, url := loneNode(t, store.Config{})
 	w.set("/x", "one")
@@ -70,6 +80,7 @@ func TestNoParameterIsPassedOver(t *testing.T) {
 		assert.T(t, strings.Contains(got.body, why), op.method, op.path, query, body, got.body)
 		tried++
 	}
+
 	for _, op := range readOperations(t) {
 		for _, name := range op.parameters {
 			if op.method != http.MethodGet && !slices.Contains(mayBeEmpty, name) {
@@ -93,7 +104,10 @@ func TestEmptyParametersOfReads(t *testing.T) {
 	w, url := loneNode(t, store.Config{})
 	w.set("/x", "one")
 	for path, empty := range map[string]string{
-		"/v1/files/x": "?rev=&local=&limit=", "/v1/walk": "?glob=&rev=&local&after=&limit=", "/v1/changes": "?glob=&before=&limit=", "/v1/locks/x": "?token=",
+		"/v1/files/x": "?rev=&local=&limit=",
+		"/v1/walk":    "?glob=&rev=&local&after=&limit=",
+		"/v1/changes": "?glob=&before=&limit=",
+		"/v1/locks/x": "?token=",
 	} {
 		without, with := call(t, "GET", url+path, ""), call(t, "GET", url+path+empty, "")
 		assert.Equal(t, http.StatusOK, with.status, path, with.body)

@@ -14,7 +14,8 @@ import (
 	"github.com/ha/doozer/internal/past/pasttest"
 )
 
-// Reads with the parameter at reach back to the beginning of the journal, and those with rev to that of the history.
+// Reads with the parameter at reach back to the beginning of the journal, and those with rev to
+// that of the history.
 func TestPastFromTheJournal(t *testing.T) {
 	n := pasttest.NewNode(t, 2)
 	begun := time.Now().UTC().Add(-time.Hour).Truncate(time.Second)
@@ -22,6 +23,7 @@ func TestPastFromTheJournal(t *testing.T) {
 	for i := range 5 {
 		n.Set(begun.Add(time.Duration(10+i)*time.Minute), "/a/x", "new")
 	}
+
 	n.First = old
 	_, address := start(t, Config{Store: n.Store, Past: past.New(n.Store, n)})
 	moment := url.QueryEscape(begun.Add(time.Minute).In(time.FixedZone("", 2*3600)).Format(time.RFC3339))
@@ -33,9 +35,17 @@ func TestPastFromTheJournal(t *testing.T) {
 		{"files/a/x?at=55m", 200, "old"},
 		{"files/a/x?at=" + moment, 200, "old"},
 		{fmt.Sprint("files/a/x?at=", old), 200, "old"},
-		{fmt.Sprint("files/a?at=", old), 200, fmt.Sprintf(`{"path":"/a","rev":%d,"entries":[{"name":"x","len":3,"rev":%[1]d}]}`, old)},
+		{
+			fmt.Sprint("files/a?at=", old),
+			200,
+			fmt.Sprintf(`{"path":"/a","rev":%d,"entries":[{"name":"x","len":3,"rev":%[1]d}]}`, old),
+		},
 		{"files/a/x?at=20m", 200, "new"},
-		{fmt.Sprint("files/a/x?rev=", old), 410, `{"error":"TOO_LATE","detail":"too late: revision 2, kept from 5 on"}`},
+		{
+			fmt.Sprint("files/a/x?rev=", old),
+			410,
+			`{"error":"TOO_LATE","detail":"too late: revision 2, kept from 5 on"}`,
+		},
 		{"files/a/x?at=2h", 410, ""},
 		{"files/a/x?at=tomorrow", 400, ""},
 		{"files/a/x?at=2h&rev=3", 400, `{"error":"OTHER","detail":"at and rev do not go together"}`},
@@ -56,7 +66,8 @@ func TestPastFromTheJournal(t *testing.T) {
 	assert.Equal(t, http.StatusOK, walked.status, walked.body)
 }
 
-// The present rules of a user hold for the past, whatever they were then. A user without rights causes no work for the journal.
+// The present rules of a user hold for the past, whatever they were then. A user without rights
+// causes no work for the journal.
 func TestUserReadsThePast(t *testing.T) {
 	p := pasttest.NewNode(t, 2)
 	now := time.Now()
@@ -65,6 +76,7 @@ func TestUserReadsThePast(t *testing.T) {
 	for range 5 {
 		p.Set(now, "/other", "")
 	}
+
 	n := newGuardedNode(t, p.Store)
 	n.web.cfg.Past = past.New(p.Store, p)
 	n.setRules("read /open/**\n")
@@ -72,8 +84,14 @@ func TestUserReadsThePast(t *testing.T) {
 		got := n.ask(userPassword, "GET", fmt.Sprint("/v1/", request, "at=", old), "")
 		assert.Equal(t, http.StatusForbidden, got.status, request, got.body)
 	}
+
 	assert.Equal(t, int32(0), p.Asked.Load())
-	for request, shows := range map[string]string{"files/open/x?": "old", "walk?glob=/open/*&": "/open/x", "files/?": `"open"`, "walk?glob=/**&": "/open/x"} {
+	for request, shows := range map[string]string{
+		"files/open/x?":      "old",
+		"walk?glob=/open/*&": "/open/x",
+		"files/?":            `"open"`,
+		"walk?glob=/**&":     "/open/x",
+	} {
 		got := n.ask(userPassword, "GET", fmt.Sprint("/v1/", request, "at=", old), "")
 		assert.Equal(t, http.StatusOK, got.status, request, got.body)
 		assert.T(t, strings.Contains(got.body, shows) && !strings.Contains(got.body, "secret"), request, got.body)

@@ -21,6 +21,7 @@ func TestPrometheusSD(t *testing.T) {
 	w.set("/services/db/1", "db1")
 	w.set("/other/web/a", "10.0.0.9:80")
 	w.set("/other/web/b", "2001:db8::1") // Prometheus adds a port only to an address in brackets
+
 	for query, want := range map[string]string{
 		"": `{"targets":["db1"],"labels":{"__meta_doozer_instance":"1","__meta_doozer_service":"db"}},` +
 			`{"targets":["10.0.0.1:80"],"labels":{"__meta_doozer_instance":"a","__meta_doozer_service":"web"}},` +
@@ -31,7 +32,8 @@ func TestPrometheusSD(t *testing.T) {
 		"?service=no": "",
 	} {
 		resp := get(t, url+query)
-		assert.Equal(t, "application/json", strings.Split(resp.Header.Get("Content-Type"), ";")[0]) // Prometheus takes no other
+		// Prometheus takes no other
+		assert.Equal(t, "application/json", strings.Split(resp.Header.Get("Content-Type"), ";")[0])
 		assert.Equal(t, "["+want+"]\n", body(t, resp), query)
 	}
 	for _, query := range []string{"?dir=other", "?dir=/", "?name=web"} {

@@ -15,8 +15,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// query holds a request's parameters. A number that is 0 counts as missing. err is the first invalid one; check it after
-// reading all parameters.
+// query holds a request's parameters. A number that is 0 counts as missing. err is the first
+// invalid one; check it after reading all parameters.
 type query struct {
 	values url.Values
 	err    error
@@ -25,9 +25,9 @@ type query struct {
 // mayBeEmpty has the parameters of writes that mean the same whether they are empty or missing.
 var mayBeEmpty = []string{"label"}
 
-// parseQuery reads the parameters of a request. Each known one may occur once. An unknown one is an error, because a
-// mistyped parameter must not count as a missing one. So is an empty one of a write, because a script's variable may not be set. In a read, an
-// empty one counts as missing.
+// parseQuery reads the parameters of a request. Each known one may occur once. An unknown one is an
+// error, because a mistyped parameter must not count as a missing one. So is an empty one of a
+// write, because a script's variable may not be set. In a read, an empty one counts as missing.
 func (rq *request) parseQuery(known ...string) *query {
 	values, err := url.ParseQuery(rq.r.URL.RawQuery)
 	q := &query{values: values}
@@ -52,7 +52,8 @@ func (rq *request) parseQuery(known ...string) *query {
 	return q
 }
 
-// parseFile is parseQuery for a URL that ends with the path of a file. An invalid path is the first error.
+// parseFile is parseQuery for a URL that ends with the path of a file. An invalid path is the first
+// error.
 func (rq *request) parseFile(known ...string) (path string, q *query) {
 	path, q = "/"+rq.r.PathValue("path"), rq.parseQuery(known...)
 	q.err = cmp.Or(store.CheckPath(path), q.err)
@@ -82,7 +83,8 @@ func (q *query) limit(most int) int {
 	return defaultLimit
 }
 
-// moment returns the parameter at: a revision, or a time in UTC. Without the parameter, both are zero.
+// moment returns the parameter at: a revision, or a time in UTC. Without the parameter, both are
+// zero.
 func (q *query) moment() (rev int64, at time.Time) {
 	text := q.values.Get("at")
 	if text == "" {
@@ -91,6 +93,7 @@ func (q *query) moment() (rev int64, at time.Time) {
 	if q.values.Get("rev") != "" {
 		q.fail("at and rev do not go together")
 	}
+
 	if rev, err := strconv.ParseInt(text, 10, 64); err == nil && rev > 0 {
 		return rev, at
 	}
@@ -132,7 +135,8 @@ func (q *query) lifetime(name string) time.Duration {
 // glob returns the parameter glob. If it is missing, the glob matches all files.
 func (q *query) glob() store.Glob { return q.compileGlob(cmp.Or(q.values.Get("glob"), "/**")) }
 
-// except returns the parameter except, a glob of files to leave out. If it is missing, the glob matches nothing.
+// except returns the parameter except, a glob of files to leave out. If it is missing, the glob
+// matches nothing.
 func (q *query) except() store.Glob {
 	text := q.values.Get("except")
 	if text == "" {

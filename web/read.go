@@ -11,8 +11,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// getFile serves GET of a file, with its bytes, or of a directory, with its entries. With the parameters newer and wait, it waits for
-// another revision of a file.
+// getFile serves GET of a file, with its bytes, or of a directory, with its entries. With the
+// parameters newer and wait, it waits for another revision of a file.
 func (rq *request) getFile() error {
 	path, q := rq.parseFile("at", "rev", "local", "after", "limit", "newer", "wait")
 	after, limit := q.values.Get("after"), q.limit(maxEntries)
@@ -35,8 +35,8 @@ func (rq *request) getFile() error {
 	return rq.sendBytes(value, "application/octet-stream", etagOf(rev)) // so that a browser neither shows nor runs it
 }
 
-// awaitNewer waits until a file has a revision above newer, or is missing although newer is not 0. It returns the state then, or when
-// the time is over.
+// awaitNewer waits until a file has a revision above newer, or is missing although newer is not 0.
+// It returns the state then, or when the time is over.
 func (rq *request) awaitNewer(path string, newer int64, wait time.Duration) (sight.View, error) {
 	if err := rq.checkReached(rq.ctx, newer); err != nil {
 		return sight.View{}, err
@@ -47,7 +47,8 @@ func (rq *request) awaitNewer(path string, newer int64, wait time.Duration) (sig
 		return rev > newer || rev == store.Dir || rev == store.Missing && newer > 0
 	})
 	if err == nil && rev == store.Dir {
-		err = newError(http.StatusConflict, proto.Response_ISDIR, "newer is for a file, and this is a directory: /v1/watch reports the changes below it")
+		err = newError(http.StatusConflict, proto.Response_ISDIR,
+			"newer is for a file, and this is a directory: /v1/watch reports the changes below it")
 	}
 	return v, err
 }
@@ -60,7 +61,8 @@ type dir struct {
 	Next    string  `json:"next,omitempty"` // the last entry here, if more entries follow
 }
 
-// entry is a file, with its length in bytes and its revision, or a directory, with the number of its entries.
+// entry is a file, with its length in bytes and its revision, or a directory, with the number of
+// its entries.
 type entry struct {
 	Name    string `json:"name"`
 	Len     *int   `json:"len,omitempty"`
@@ -74,6 +76,7 @@ func (rq *request) getDir(v sight.View, path, after string, limit int) error {
 	if err != nil {
 		return searchError(v, err)
 	}
+
 	d, size := dir{Path: path, Rev: v.Applied(), Entries: []entry{}}, 0
 	for name := range names {
 		if n := len(d.Entries); n == limit || size > maxAnswer {
@@ -129,7 +132,8 @@ func (rq *request) serveWalk() error {
 	return rq.sendFound(v, answer)
 }
 
-// maxLook is how many changes are examined for one answer, whether they match or not: some 10 ms of work.
+// maxLook is how many changes are examined for one answer, whether they match or not: some 10 ms of
+// work.
 const maxLook = 50_000
 
 // changed is a part of the log, as JSON.

@@ -33,7 +33,10 @@ type cutOff struct{ lone }
 func (cutOff) Sync(context.Context) error                    { return server.ErrNoQuorum }
 func (cutOff) Commit(context.Context, []byte) (int64, error) { return 0, server.ErrOutcomeUnknown }
 func (cutOff) Status(context.Context) (*proto.Status, error) {
-	return &proto.Status{Quorum: 2, Members: []proto.MemberStatus{{ID: "a", HeardMS: -1, Suspect: true}, {ID: "b", HeardMS: -1, Suspect: true}}}, nil
+	return &proto.Status{
+		Quorum:  2,
+		Members: []proto.MemberStatus{{ID: "a", HeardMS: -1, Suspect: true}, {ID: "b", HeardMS: -1, Suspect: true}},
+	}, nil
 }
 
 // A read shows every acknowledged write, unless it asks for the local state.
@@ -63,7 +66,12 @@ func TestWithoutQuorum(t *testing.T) {
 		{"GET", "?rev=1", 200, "old"},
 		{"GET", "?at=1", 200, "old"},
 		{"GET", "?at=2026-01-01T00:00:00Z", 503, `{"error":"OTHER","detail":"no quorum"}`},
-		{"GET", "?at=2026-01-01T00:00:00Z&local=1", 410, `{"error":"TOO_LATE","detail":"2026-01-01T00:00:00Z is before the history of this node; the node has no journal"}`},
+		{
+			"GET",
+			"?at=2026-01-01T00:00:00Z&local=1",
+			410,
+			`{"error":"TOO_LATE","detail":"2026-01-01T00:00:00Z is before the history of this node; the node has no journal"}`,
+		},
 		{"PUT", "", 504, `{"error":"OTHER","detail":"outcome unknown"}`},
 		{"DELETE", "", 504, `{"error":"OTHER","detail":"outcome unknown"}`},
 	} {
@@ -81,17 +89,21 @@ func TestReadOfTheFuture(t *testing.T) {
 		assert.Equal(t, nil, err)
 		get := func(query string) *httptest.ResponseRecorder {
 			got := httptest.NewRecorder()
-			s.ServeHTTP(got, httptest.NewRequestWithContext(t.Context(), "GET", "http://localhost/v1/files/x"+query, nil))
+			s.ServeHTTP(got,
+				httptest.NewRequestWithContext(t.Context(), "GET", "http://localhost/v1/files/x"+query, nil))
 			return got
 		}
+
 		go func() {
 			time.Sleep(awaitMax / 2)
 			w.set("/x", "new")
 		}()
+
 		assert.Equal(t, "new", get("?rev=1").Body.String())
 		late := get("?rev=2")
 		assert.Equal(t, 503, late.Code)
-		assert.Equal(t, `{"error":"OTHER","detail":"revision 2 is not reached; this node is at 1"}`+"\n", late.Body.String())
+		assert.Equal(t, `{"error":"OTHER","detail":"revision 2 is not reached; this node is at 1"}`+"\n",
+			late.Body.String())
 		assert.Equal(t, nil, s.Shutdown(t.Context()))
 	})
 }
@@ -114,12 +126,21 @@ func call(t *testing.T, method, url, body string, header ...string) said {
 			req.Host = header[i+1]
 		}
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	assert.Equal(t, nil, err)
 	defer resp.Body.Close()
 	b, err := io.ReadAll(resp.Body)
 	assert.Equal(t, nil, err)
-	recordExchange(t, exchange{Method: method, URL: url, Asked: req.Header, Body: []byte(body), Status: resp.StatusCode, Header: resp.Header, Answer: b})
+	recordExchange(t, exchange{
+		Method: method,
+		URL:    url,
+		Asked:  req.Header,
+		Body:   []byte(body),
+		Status: resp.StatusCode,
+		Header: resp.Header,
+		Answer: b,
+	})
 	return said{resp.StatusCode, strings.TrimSuffix(string(b), "\n"), resp.Header}
 }
 
@@ -151,7 +172,11 @@ func TestGetFiles(t *testing.T) {
 		{"a/%2e%2E/b", 200, "dots"},
 		{"a/../b", 200, "dots"},
 		{"%2E%2e", 200, "more"},
-		{"a", 200, `{"path":"/a","rev":5,"entries":[{"name":"..","entries":1},{"name":"d","entries":1},{"name":"x","len":3,"rev":2}]}`},
+		{
+			"a",
+			200,
+			`{"path":"/a","rev":5,"entries":[{"name":"..","entries":1},{"name":"d","entries":1},{"name":"x","len":3,"rev":2}]}`,
+		},
 		{"a?rev=1", 200, `{"path":"/a","rev":1,"entries":[{"name":"x","len":3,"rev":1}]}`},
 		{"a?limit=1&after=..", 200, `{"path":"/a","rev":5,"entries":[{"name":"d","entries":1}],"next":"d"}`},
 		{"a/d", 200, `{"path":"/a/d","rev":5,"entries":[{"name":"1","len":0,"rev":3}]}`},
@@ -164,7 +189,11 @@ func TestGetFiles(t *testing.T) {
 		{"a%20b", 400, `{"error":"BAD_PATH","detail":"bad path: \"/a b\""}`},
 		{"a/x?rev=x", 400, `{"error":"OTHER","detail":"rev is \"x\", and has to be a number, 0 or more"}`},
 		{"a/x?limit=-1", 400, `{"error":"OTHER","detail":"limit is \"-1\", and has to be a number, 0 or more"}`},
-		{"a/x?rve=1", 400, `{"error":"OTHER","detail":"unknown parameter \"rve\"; known are [at rev local after limit newer wait]"}`},
+		{
+			"a/x?rve=1",
+			400,
+			`{"error":"OTHER","detail":"unknown parameter \"rve\"; known are [at rev local after limit newer wait]"}`,
+		},
 		{"a/x?rev=1&rev=2", 400, `{"error":"OTHER","detail":"rev is given 2 times"}`},
 	} {
 		got := call(t, "GET", url+"/v1/files/"+c.path, "")
@@ -187,11 +216,17 @@ func TestWalkAndChanges(t *testing.T) {
 		{"walk?glob=/*&limit=1&after=/b", `{"rev":5,"files":[{"path":"/c","rev":5,"text":""}]}`},
 		{"walk?glob=/none", `{"rev":5,"files":[]}`},
 		{"walk?glob=x", `{"error":"BAD_PATH","detail":"bad path: glob \"x\""}`},
-		{"changes?glob=/a/x", `{"rev":5,"changes":[{"path":"/a/x","rev":4,"del":true},{"path":"/a/x","rev":2,"text":"two","len":3},` +
-			`{"path":"/a/x","rev":1,"text":"one","len":3}],"floor":1}`},
+		{
+			"changes?glob=/a/x",
+			`{"rev":5,"changes":[{"path":"/a/x","rev":4,"del":true},{"path":"/a/x","rev":2,"text":"two","len":3},` +
+				`{"path":"/a/x","rev":1,"text":"one","len":3}],"floor":1}`,
+		},
 		{"changes?limit=1", `{"rev":5,"changes":[{"path":"/c","rev":5,"text":""}],"next":5,"floor":1}`},
 		{"changes?limit=1&before=5", `{"rev":5,"changes":[{"path":"/a/x","rev":4,"del":true}],"next":4,"floor":1}`},
-		{"changes?except=/**a**&limit=1&before=5", `{"rev":5,"changes":[{"path":"/b","rev":3,"hex":"00","len":1}],"next":3,"floor":1}`},
+		{
+			"changes?except=/**a**&limit=1&before=5",
+			`{"rev":5,"changes":[{"path":"/b","rev":3,"hex":"00","len":1}],"next":3,"floor":1}`,
+		},
 		{"changes?except=x", `{"error":"BAD_PATH","detail":"bad path: glob \"x\""}`},
 		{"changes?before=1", `{"rev":5,"changes":[],"floor":1}`},
 	} {
@@ -205,6 +240,7 @@ func TestPieces(t *testing.T) {
 	for i := range 2500 {
 		w.set(fmt.Sprintf("/%d/x", i%1700), fmt.Sprint(i))
 	}
+
 	seen := map[string]bool{}
 	var walk walked
 	for next := ""; next != "" || len(seen) == 0; next = walk.Next {
@@ -216,6 +252,7 @@ func TestPieces(t *testing.T) {
 			seen[f.Path] = true
 		}
 	}
+
 	assert.Equal(t, 1700, len(seen))
 	at := int64(2501)
 	for at > 1 {

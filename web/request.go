@@ -58,7 +58,8 @@ func (rq *request) sendBytes(content []byte, mediaType, etag string) error {
 	return nil
 }
 
-// errSearchEnded is the error for a search among hidden files that ended early. The client may still read the answer.
+// errSearchEnded is the error for a search among hidden files that ended early. The client may
+// still read the answer.
 var errSearchEnded = badRequest("the client has closed its side of the connection before the search ended")
 
 // searchError returns err, which a search in a view has returned, or errSearchEnded.

@@ -64,7 +64,11 @@ func (s *Server) addRoutes() {
 
 	if s.cfg.Profile { // what the Go tools request
 		for path, serve := range map[string]http.HandlerFunc{
-			"": pprof.Index, "cmdline": pprof.Cmdline, "profile": pprof.Profile, "symbol": pprof.Symbol, "trace": pprof.Trace,
+			"":        pprof.Index,
+			"cmdline": pprof.Cmdline,
+			"profile": pprof.Profile,
+			"symbol":  pprof.Symbol,
+			"trace":   pprof.Trace,
 		} {
 			add("GET /debug/pprof/"+path, requireLocal(requireWholeTree(serve)))
 		}
@@ -81,8 +85,8 @@ func withoutQuery(serve endpoint) endpoint {
 	}
 }
 
-// asOneName makes ServeMux treat a file's path as a single segment. Otherwise it would redirect /a//b to /a/b and
-// /a/../b to /b, which are other files, or none.
+// asOneName makes ServeMux treat a file's path as a single segment. Otherwise it would redirect
+// /a//b to /a/b and /a/../b to /b, which are other files, or none.
 func asOneName(address url.URL) *url.URL {
 	for _, prefix := range []string{"/v1/files/", "/v1/locks/", "/v1/elections/"} {
 		if path, ok := strings.CutPrefix(address.Path, prefix); ok {
@@ -104,8 +108,8 @@ var mediaTypes = map[string]string{
 	".svg":  "image/svg+xml",
 }
 
-// assetEndpoint serves a file of the page. Browsers cache it, but ask each time whether it has changed, so a new binary's page
-// appears at once.
+// assetEndpoint serves a file of the page. Browsers cache it, but ask each time whether it has
+// changed, so a new binary's page appears at once.
 func assetEndpoint(name string) endpoint {
 	body, err := static.ReadFile("static/" + name)
 	kind, etag := mediaTypes[path.Ext(name)], fmt.Sprintf(`"%x"`, sha256.Sum256(body))

@@ -24,21 +24,24 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// routes sends s a request for each of its patterns, including the profiles, as if from this machine.
+// routes sends s a request for each of its patterns, including the profiles, as if from this
+// machine.
 func routes(t *testing.T, s *Server, ask func(pattern string, r *http.Request)) {
 	t.Helper()
 	patterns := s.patterns
 	assert.T(t, len(patterns) > 20, patterns)
 	for _, pattern := range patterns {
 		method, path, _ := strings.Cut(pattern, " ")
-		r := httptest.NewRequest(method, strings.NewReplacer("{path...}", "x", "{$}", "", "/readyz", "/readyz?verbose").Replace(path), nil)
+		r := httptest.NewRequest(method,
+			strings.NewReplacer("{path...}", "x", "{$}", "", "/readyz", "/readyz?verbose").Replace(path), nil)
 		r.Host, r.RemoteAddr = "localhost", "127.0.0.1:999"
 		r.Header.Set("Content-Type", "application/json")
 		ask(pattern, r)
 	}
 }
 
-// Every address requires a secret, and refuses a wrong one. Health checks are the exception: see TestHealth.
+// Every address requires a secret, and refuses a wrong one. Health checks are the exception: see
+// TestHealth.
 func TestEveryRouteAsksForSecret(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set("/x", "treasure")
@@ -60,12 +63,18 @@ func TestEveryRouteAsksForSecret(t *testing.T) {
 	}
 }
 
-// A wrong secret is counted and logged once, with the client's address and without the secret. So is an old one, while it is replaced.
+// A wrong secret is counted and logged once, with the client's address and without the secret. So
+// is an old one, while it is replaced.
 func TestWrongSecretsAreNoted(t *testing.T) {
 	secrets, err := access.Config{RW: "rw", OldRW: "before"}.New()
 	assert.Equal(t, nil, err)
 	var log bytes.Buffer
-	s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Secrets: secrets, Log: slog.New(slog.NewTextHandler(&log, nil))})
+	s, err := New(Config{
+		Store:   newWriter(t, store.Config{}).Store,
+		Secrets: secrets,
+		Log:     slog.New(slog.NewTextHandler(&log, nil)),
+	})
+
 	assert.Equal(t, nil, err)
 	for _, secret := range []string{"wrong", "rw", "before"} {
 		r := httptest.NewRequest("GET", "http://localhost/v1/walk", nil)
@@ -73,16 +82,18 @@ func TestWrongSecretsAreNoted(t *testing.T) {
 		r.Header.Set("Authorization", basic("", secret))
 		s.ServeHTTP(httptest.NewRecorder(), r)
 	}
+
 	assert.Equal(t, int64(1), s.cfg.Counts.WrongSecrets.Load())
 	assert.Equal(t, int64(1), s.cfg.Counts.OldSecrets.Load())
 	for _, what := range []string{"a wrong secret", "a secret that is being replaced"} {
-		assert.Equal(t, 1, strings.Count(log.String(), `msg="a client presented `+what+`" client=10.0.0.9:999`), log.String())
+		assert.Equal(t, 1, strings.Count(log.String(), `msg="a client presented `+what+`" client=10.0.0.9:999`),
+			log.String())
 	}
 	assert.T(t, !strings.Contains(log.String(), "=wrong") && !strings.Contains(log.String(), "=before"), log.String())
 }
 
-// If clients need a certificate, every address refuses a client without one, whatever its secret. Health checks
-// without details are the exception.
+// If clients need a certificate, every address refuses a client without one, whatever its secret.
+// Health checks without details are the exception.
 //
 // Promise: With `-tlsclients`, a client without a certificate learns only that a node is there,
 // and whether it is healthy.
@@ -94,6 +105,7 @@ func TestEveryRouteAsksForCertificate(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	s, err := New(Config{Store: w.Store, Node: lone{w}, Secrets: secrets, Profile: true, Keys: keys, ClientKeys: true})
 	assert.Equal(t, nil, err)
+
 	for _, secret := range []string{"rw", "wrong"} {
 		routes(t, s, func(pattern string, r *http.Request) {
 			r.Header.Set("Authorization", basic("", secret))
@@ -104,6 +116,7 @@ func TestEveryRouteAsksForCertificate(t *testing.T) {
 			assert.Equal(t, int64(1), s.cfg.Counts.WrongSecrets.Swap(0), pattern)
 		})
 	}
+
 	for _, path := range []string{"/livez", "/readyz"} {
 		got := httptest.NewRecorder()
 		s.ServeHTTP(got, httptest.NewRequest("GET", "http://localhost"+path, nil))
@@ -138,7 +151,8 @@ func TestNoRouteReadsEndlessBodies(t *testing.T) {
 	})
 }
 
-// hungUp returns how long a server waits for a client that sends first at once, and then slowly at one byte a second.
+// hungUp returns how long a server waits for a client that sends first at once, and then slowly at
+// one byte a second.
 func hungUp(t *testing.T, first, slowly string) (took time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := New(Config{Store: newWriter(t, store.Config{}).Store})
@@ -152,6 +166,7 @@ func hungUp(t *testing.T, first, slowly string) (took time.Duration) {
 			took = time.Since(began)
 			close(ended)
 		}()
+
 		for _, err = io.WriteString(conn, first); err == nil && slowly != ""; slowly = slowly[1:] {
 			time.Sleep(time.Second)
 			_, err = io.WriteString(conn, slowly[:1])
@@ -183,7 +198,8 @@ func TestLongHeadersAreRefused(t *testing.T) {
 	assert.Equal(t, http.StatusRequestHeaderFieldsTooLarge, resp.StatusCode)
 }
 
-var exchangesPath = flag.String("exchanges", "", "append each request of /v1 and its answer to this file, as JSON lines, for the tests in webtest")
+var exchangesPath = flag.String("exchanges", "",
+	"append each request of /v1 and its answer to this file, as JSON lines, for the tests in webtest")
 
 // exchange is a request and its answer, or one event of a watch.
 type exchange struct {
@@ -202,18 +218,20 @@ type exchange struct {
 // exchangesLock prevents tests that run at the same time from mixing their lines.
 var exchangesLock sync.Mutex
 
-// recordExchange appends an exchange to the file of -exchanges. The tests in webtest check it against
-// static/openapi.json.
+// recordExchange appends an exchange to the file of -exchanges. The tests in webtest check it
+// against static/openapi.json.
 func recordExchange(t *testing.T, e exchange) {
 	t.Helper()
 	if *exchangesPath == "" {
 		return
 	}
+
 	e.Test = t.Name()
 	line, err := json.Marshal(e)
 	assert.Equal(t, nil, err)
 	exchangesLock.Lock()
 	defer exchangesLock.Unlock()
+
 	f, err := os.OpenFile(*exchangesPath, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	assert.Equal(t, nil, err)
 	_, err = f.Write(append(line, '\n'))
@@ -230,6 +248,7 @@ func TestDocumentDescribesAllRoutes(t *testing.T) {
 	}
 	assert.Equal(t, nil, json.Unmarshal(text, &document))
 	var want []string
+
 	for path, item := range document.Paths {
 		for _, method := range []string{"get", "put", "post", "delete", "head", "patch", "options", "trace"} {
 			if _, ok := item[method]; ok {
@@ -237,6 +256,7 @@ func TestDocumentDescribesAllRoutes(t *testing.T) {
 			}
 		}
 	}
+
 	s, url := start(t, Config{Store: newWriter(t, store.Config{}).Store})
 	got := patterns(s)
 	slices.Sort(got)

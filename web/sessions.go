@@ -20,7 +20,8 @@ type session struct {
 	LeaseMS int64  `json:"lease_ms"`
 }
 
-// beginSession creates a session. Its name is random, so a client whose request may have been lost repeats it.
+// beginSession creates a session. Its name is random, so a client whose request may have been lost
+// repeats it.
 func (rq *request) beginSession() error {
 	q := rq.parseQuery("lease", "label")
 	lease, label := time.Duration(min(q.number("lease"), 1e9))*time.Second, q.values.Get("label")
@@ -54,7 +55,8 @@ func (rq *request) commitSession(name string, rev int64, lease time.Duration, la
 	return rq.send(session{name, server.LeaseOf(rq.cfg.Store.View(), name).Milliseconds()})
 }
 
-// endSession ends a session, and waits for a while until its files are deleted. It succeeds if there is no such session.
+// endSession ends a session, and waits for a while until its files are deleted. It succeeds if
+// there is no such session.
 func (rq *request) endSession() error {
 	name, err := rq.parseSession()
 	if err != nil {

@@ -42,14 +42,34 @@ func TestSessions(t *testing.T) {
 		answer       string
 	}{
 		{"PUT", "sessions/" + name, 200, `{"session":"` + name + `","lease_ms":6000}`},
-		{"PUT", "sessions/other", 404, `{"error":"NOENT","detail":"there is no such session: it has ended, or never began"}`},
+		{
+			"PUT",
+			"sessions/other",
+			404,
+			`{"error":"NOENT","detail":"there is no such session: it has ended, or never began"}`,
+		},
 		{"PUT", "sessions/a%2Fb", 400, `{"error":"BAD_PATH","detail":"bad path"}`},
 		{"PUT", "files/x?session=" + name, 200, `{"path":"/x","rev":5}`},
-		{"PUT", "files/x?session=other", 404, `{"error":"NOENT","detail":"there is no such session: it has ended, or never began"}`},
+		{
+			"PUT",
+			"files/x?session=other",
+			404,
+			`{"error":"NOENT","detail":"there is no such session: it has ended, or never began"}`,
+		},
 		{"DELETE", "files/x?session=" + name, 400, `{"error":"OTHER","detail":"only a PUT takes a session or a ttl"}`},
-		{"PUT", "sessions/" + name + "?lease=9", 400, `{"error":"OTHER","detail":"unknown parameter \"lease\"; known are []"}`},
+		{
+			"PUT",
+			"sessions/" + name + "?lease=9",
+			400,
+			`{"error":"OTHER","detail":"unknown parameter \"lease\"; known are []"}`,
+		},
 		{"POST", "sessions?lease=86401", 400, `{"error":"OTHER","detail":"a session's lease is at most 24h0m0s"}`},
-		{"POST", "sessions?label=a%0Ab", 400, `{"error":"OTHER","detail":"a session's label is text of up to 200 bytes, on one line"}`},
+		{
+			"POST",
+			"sessions?label=a%0Ab",
+			400,
+			`{"error":"OTHER","detail":"a session's label is text of up to 200 bytes, on one line"}`,
+		},
 		{"DELETE", "sessions/other", 200, `{"rev":7}`},
 	} {
 		got := call(t, c.method, url+"/v1/"+c.path, "")
@@ -94,8 +114,9 @@ func TestLocks(t *testing.T) {
 	status, waiting := lock("POST", b, "&wait=1")
 	assert.T(t, status == 202 && !waiting.Held && waiting.Ahead == 1, status, waiting)
 	got := call(t, "GET", url+"/v1/locks/jobs/x", "")
-	assert.Equal(t, fmt.Sprintf(`{"path":"/jobs/x","holder":{"session":"%s","token":%d,"value":"%s"},"waiting":[{"session":"%s","token":%d,"value":"%s"}]}`,
-		a, first.Token, a, b, waiting.Token, b), got.body)
+	assert.Equal(t,
+		fmt.Sprintf(`{"path":"/jobs/x","holder":{"session":"%s","token":%d,"value":"%s"},"waiting":[{"session":"%s","token":%d,"value":"%s"}]}`,
+			a, first.Token, a, b, waiting.Token, b), got.body)
 
 	taken := make(chan lockState)
 	go func() {
@@ -115,7 +136,8 @@ func TestLocks(t *testing.T) {
 	assert.Equal(t, 200, status)
 }
 
-// repeating is a node that gets each write twice, as from a client that has repeated its request, and answers the second.
+// repeating is a node that gets each write twice, as from a client that has repeated its request,
+// and answers the second.
 type repeating struct{ lone }
 
 func (n repeating) Commit(ctx context.Context, mutation []byte) (int64, error) {
@@ -133,7 +155,8 @@ func TestRepeatedLock(t *testing.T) {
 	assert.Equal(t, `{"path":"/l","held":true,"token":2}`, got.body)
 }
 
-// A candidate learns that its session has ended while it waits, and a reader learns of the next leader.
+// A candidate learns that its session has ended while it waits, and a reader learns of the next
+// leader.
 func TestElections(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	s, url := start(t, Config{Store: w.Store, Node: lone{w}})
@@ -203,7 +226,8 @@ func TestNoRoomToWaitForLock(t *testing.T) {
 	assert.Equal(t, 200, call(t, "POST", url+"/v1/locks/l?session=s", "").status)
 }
 
-// A node that stops does not wait for requests that wait for a lock. Their sessions keep their places.
+// A node that stops does not wait for requests that wait for a lock. Their sessions keep their
+// places.
 func TestShutdownEndsWaitForLock(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set("/l/first", "")

@@ -11,11 +11,12 @@ import (
 // sendTimeout is how long the client may take to accept one part of a stream.
 const sendTimeout = 10 * time.Second
 
-var errTooManyStreams = otherError(http.StatusServiceUnavailable, "too many streams are open; close some, or ask another node")
+var errTooManyStreams = otherError(http.StatusServiceUnavailable,
+	"too many streams are open; close some, or ask another node")
 
-// serveStream answers with a stream of events, which serve writes. The stream ends when serve returns, when the client
-// disconnects or accepts nothing for sendTimeout, and when the server shuts down. The only error is
-// errTooManyStreams, which the caller has to send.
+// serveStream answers with a stream of events, which serve writes. The stream ends when serve
+// returns, when the client disconnects or accepts nothing for sendTimeout, and when the server
+// shuts down. The only error is errTooManyStreams, which the caller has to send.
 func (rq *request) serveStream(serve func(context.Context, frames) error) error {
 	if rq.r.Method == http.MethodHead {
 		setStreamHeaders(rq.w.Header())
@@ -31,8 +32,8 @@ func (rq *request) serveStream(serve func(context.Context, frames) error) error 
 	conn := http.NewResponseController(rq.w)
 	defer context.AfterFunc(rq.serving, func() {
 		cancel()
-		// A write in progress must not delay a shutdown. The order matters: sendParts sets its deadline first and checks
-		// ctx afterwards, so either that check or this deadline stops it.
+		// A write in progress must not delay a shutdown. The order matters: sendParts sets its
+		// deadline first and checks ctx afterwards, so either that check or this deadline stops it.
 		conn.SetWriteDeadline(time.Now().Add(time.Second))
 	})()
 
@@ -44,7 +45,8 @@ func (rq *request) serveStream(serve func(context.Context, frames) error) error 
 	return nil
 }
 
-// reserveStream counts a request that can last among the streams, until it is answered. The error is errTooManyStreams.
+// reserveStream counts a request that can last among the streams, until it is answered. The error
+// is errTooManyStreams.
 func (rq *request) reserveStream() error {
 	select {
 	case rq.streams <- struct{}{}:
@@ -62,7 +64,8 @@ func (rq *request) releaseStream() {
 	}
 }
 
-// reserveWait is reserveStream for a request that may wait for some time. It moves the connection's deadlines.
+// reserveWait is reserveStream for a request that may wait for some time. It moves the connection's
+// deadlines.
 func (rq *request) reserveWait(wait time.Duration) error {
 	if wait == 0 {
 		return nil
@@ -76,8 +79,8 @@ func (rq *request) reserveWait(wait time.Duration) error {
 	return nil
 }
 
-// setStreamHeaders makes proxies forward each event at once: nginx does not buffer the answer, and others do not
-// compress it.
+// setStreamHeaders makes proxies forward each event at once: nginx does not buffer the answer, and
+// others do not compress it.
 func setStreamHeaders(h http.Header) {
 	h.Set("Content-Type", "text/event-stream")
 	h.Set("Cache-Control", "no-store, no-transform")
@@ -105,8 +108,8 @@ func sendParts(ctx context.Context, w http.ResponseWriter, conn *http.ResponseCo
 // chunk is the size in bytes at which a buffer is written out.
 const chunk = 64 << 10
 
-// frames encodes events into a buffer. It passes the buffer to write when it holds chunk bytes, and on flush. write
-// must not keep the buffer.
+// frames encodes events into a buffer. It passes the buffer to write when it holds chunk bytes, and
+// on flush. write must not keep the buffer.
 type frames struct {
 	write func([]byte) error
 	buf   []byte

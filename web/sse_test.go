@@ -47,8 +47,8 @@ func (l pipes) Addr() net.Addr {
 	return &net.UnixAddr{Name: "pipe", Net: "unix"}
 }
 
-// stuck serves a browser that requests the stream, reads its hello, and then stops reading. It runs in a synctest
-// bubble.
+// stuck serves a browser that requests the stream, reads its hello, and then stops reading. It runs
+// in a synctest bubble.
 func stuck(t *testing.T) (s *Server, browser net.Conn, served chan error) {
 	t.Helper()
 	w := newWriter(t, store.Config{})
@@ -63,6 +63,7 @@ func stuck(t *testing.T) (s *Server, browser net.Conn, served chan error) {
 	assert.Equal(t, nil, err)
 	var got strings.Builder
 	buf := make([]byte, 4096)
+
 	for !strings.Contains(got.String(), "event: hello") {
 		n, err := browser.Read(buf)
 		assert.Equal(t, nil, err)

@@ -87,8 +87,8 @@ func (s *sampler) copySamples() []sample {
 	return append([]sample{}, s.samples...)
 }
 
-// serveStats answers with the samples of the last minutes. A user that may not read the whole tree gets none, because they also count the use
-// of hidden files.
+// serveStats answers with the samples of the last minutes. A user that may not read the whole tree
+// gets none, because they also count the use of hidden files.
 func (rq *request) serveStats() error {
 	samples := []sample{}
 	if rq.seesWholeTree() {

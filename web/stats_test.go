@@ -57,7 +57,17 @@ func TestStats(t *testing.T) {
 		EveryMS int64            `json:"every_ms"`
 		Samples []map[string]int `json:"samples"`
 	}
+
 	assert.Equal(t, nil, json.Unmarshal([]byte(call(t, "GET", url+"/v1/stats", "").body), &got))
 	assert.Equal(t, int64(1000), got.EveryMS)
-	assert.Equal(t, map[string]int{"writes": 1, "reads": 2, "events": 3, "write_p50_us": 4, "write_p99_us": 5, "read_p50_us": 6, "read_p99_us": 7}, got.Samples[0])
+	assert.Equal(t,
+		map[string]int{
+			"writes":       1,
+			"reads":        2,
+			"events":       3,
+			"write_p50_us": 4,
+			"write_p99_us": 5,
+			"read_p50_us":  6,
+			"read_p99_us":  7,
+		}, got.Samples[0])
 }

@@ -34,21 +34,26 @@ func (rq *request) serveTxn() error {
 	if q.err != nil {
 		return q.err
 	}
-	// A page of another origin can send a form without a preflight request, so only JSON is accepted.
+
+	// A page of another origin can send a form without a preflight request, so only JSON is
+	// accepted.
 	if kind, _, err := mime.ParseMediaType(rq.r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
 		return otherError(http.StatusUnsupportedMediaType, "the Content-Type has to be application/json")
 	}
 	if countConditions(rq.r.Header) > 0 {
 		return badRequest("conditions of a transaction are steps of it, and no headers")
 	}
+
 	body, err := rq.readBody(maxTxn)
 	if err != nil {
 		return err
 	}
+
 	steps, err := parseTxn(body)
 	if err != nil {
 		return err
 	}
+
 	rev, err := rq.commitSteps(steps, toDisk)
 	if err != nil {
 		return err
@@ -89,18 +94,23 @@ func (st *step) storeStep() (store.Step, error) {
 	if err != nil {
 		return parsed, err
 	}
+
 	parsed.Path = st.path
 	if st.rev != nil {
 		parsed.Rev = *st.rev
 	} else if parsed.Of != store.Value {
 		return parsed, fmt.Errorf("%w: it has no rev", store.ErrBadStep)
 	}
-	if given := st.value != nil || st.bytes != nil; given != strictjson.StepTakesValue(&parsed) || st.value != nil && st.bytes != nil {
+	if given := st.value != nil || st.bytes != nil; given != strictjson.StepTakesValue(&parsed) ||
+		st.value != nil && st.bytes != nil {
 		if parsed.Of != 0 {
-			return parsed, fmt.Errorf("%w: a comparison of the value has either value or base64, and others have neither", store.ErrBadStep)
+			return parsed,
+				fmt.Errorf("%w: a comparison of the value has either value or base64, and others have neither",
+					store.ErrBadStep)
 		}
 		return parsed, fmt.Errorf("%w: a set has either value or base64, and no other step has", store.ErrBadStep)
 	}
+
 	if parsed.Value = st.bytes; st.value != nil {
 		parsed.Value = []byte(*st.value)
 	}

@@ -87,10 +87,12 @@ func (n *guardedNode) setRules(rules string) {
 // ask sends a request with a password, for the user deploy or with a secret of the cluster.
 func (n *guardedNode) ask(password, method, address, body string) said {
 	n.t.Helper()
-	return call(n.t, method, n.url+address, body, "Authorization", basic("deploy", password), "Content-Type", "application/json")
+	return call(n.t, method, n.url+address, body, "Authorization", basic("deploy", password), "Content-Type",
+		"application/json")
 }
 
-// TestUserSeesNoHiddenFiles compares the answers to a user with those of a node whose tree never had the hidden files.
+// TestUserSeesNoHiddenFiles compares the answers to a user with those of a node whose tree never
+// had the hidden files.
 func TestUserSeesNoHiddenFiles(t *testing.T) {
 	modeltest.Run(t, 25, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 2))
@@ -101,6 +103,7 @@ func TestUserSeesNoHiddenFiles(t *testing.T) {
 		all, own := newGuardedNode(t, p.All), newGuardedNode(t, p.Own)
 		all.setRules(rules)
 		own.setRules("") // so that both nodes are at the same revision
+
 		for range 20 {
 			p.Commit(rightstest.RandomSteps(r)...)
 		}
@@ -124,26 +127,29 @@ func TestUserSeesNoHiddenFiles(t *testing.T) {
 // readAddresses returns requests to all endpoints that read files.
 func readAddresses(rev int64) (addresses []string) {
 	for _, path := range rightstest.Paths() {
-		addresses = append(addresses, "/v1/files"+path, fmt.Sprintf("/v1/files%s?rev=%d", path, rev-9), "/v1/files"+path+"?local=1&limit=1")
+		addresses = append(addresses, "/v1/files"+path, fmt.Sprintf("/v1/files%s?rev=%d", path, rev-9),
+			"/v1/files"+path+"?local=1&limit=1")
 		if path != "/" {
 			addresses = append(addresses, "/v1/locks"+path, "/v1/elections"+path, "/v1/prometheus-sd?dir="+path)
 		}
 	}
 	for _, glob := range rightstest.Globs() {
 		query := url.Values{"glob": {glob}}.Encode()
-		addresses = append(addresses, "/v1/walk?"+query, "/v1/walk?limit=2&after=/d1/f1&"+query, "/v1/changes?"+query, "/v1/changes?except=/ctl/**&"+query)
+		addresses = append(addresses, "/v1/walk?"+query, "/v1/walk?limit=2&after=/d1/f1&"+query,
+			"/v1/changes?"+query, "/v1/changes?except=/ctl/**&"+query)
 	}
 	return addresses
 }
 
 // showsNothing reports whether an answer names no file.
 func showsNothing(got said) bool {
-	return got.status == http.StatusNotFound || got.status == http.StatusForbidden || strings.Contains(got.body, `"files":[]`) || strings.Contains(got.body, `"changes":[]`) ||
+	return got.status == http.StatusNotFound || got.status == http.StatusForbidden ||
+		strings.Contains(got.body, `"files":[]`) || strings.Contains(got.body, `"changes":[]`) ||
 		strings.Contains(got.body, `"holder":null`) || strings.Contains(got.body, `"leader":null`) || got.body == "[]"
 }
 
-// withoutNext removes the field "next" from an answer: after a part of the history, it can also announce changes that turn out to be
-// hidden.
+// withoutNext removes the field "next" from an answer: after a part of the history, it can also
+// announce changes that turn out to be hidden.
 func withoutNext(t *testing.T, body string) string {
 	var answer map[string]json.RawMessage
 	if !strings.HasPrefix(body, `{"rev":`) || json.Unmarshal([]byte(body), &answer) != nil {
@@ -193,6 +199,7 @@ func compareWrites(t *testing.T, r *rand.Rand, who *rights.User, all, own *guard
 			op := []string{"set", "set-persistent"}[r.IntN(2)]
 			body = fmt.Sprintf(`{"steps":[{"op":%q,"path":%q,"rev":-1,"value":"%d"}]}`, op, path, i)
 		}
+
 		about := fmt.Sprintf("%s %s\n%s", method, path, who.Text())
 		got := all.ask(userPassword, method, address, body)
 		if ok, _ := who.May(rights.Write, path); !ok {
@@ -218,22 +225,31 @@ func newUserNode(t *testing.T, rules string) *guardedNode {
 	return n
 }
 
-// A user presents its own secret. A secret of the cluster works with any name, also with that of a user.
+// A user presents its own secret. A secret of the cluster works with any name, also with that of a
+// user.
 func TestUsersPasswords(t *testing.T) {
 	n := newUserNode(t, "read /app/**")
 	for _, c := range []struct {
 		name, password string
 		status         int
 	}{
-		{"deploy", userPassword, 200}, {"", "deploy:" + userPassword, 200}, {"deploy", "rw", 200}, {"deploy", "ro", 200}, {"other", "ro", 200},
-		{"other", userPassword, 401}, {"", userPassword, 401}, {"deploy", "", 401}, {"deploy", userPassword + " ", 401},
+		{"deploy", userPassword, 200},
+		{"", "deploy:" + userPassword, 200},
+		{"deploy", "rw", 200},
+		{"deploy", "ro", 200},
+		{"other", "ro", 200},
+		{"other", userPassword, 401},
+		{"", userPassword, 401},
+		{"deploy", "", 401},
+		{"deploy", userPassword + " ", 401},
 	} {
 		got := call(t, "GET", n.url+"/v1/files/app/port", "", "Authorization", basic(c.name, c.password))
 		assert.Equal(t, c.status, got.status, c, got.body)
 	}
 }
 
-// Answers about the whole tree are for users that may read it. They would tell others how large hidden files are.
+// Answers about the whole tree are for users that may read it. They would tell others how large
+// hidden files are.
 func TestWholeTreeIsForItsReaders(t *testing.T) {
 	n := newUserNode(t, "read /app/**")
 	metrics := func() int { return get(t, n.url+"/metrics", "Authorization", basic("deploy", userPassword)).StatusCode }
@@ -249,21 +265,27 @@ func TestWholeTreeIsForItsReaders(t *testing.T) {
 
 func TestAccessOfUsers(t *testing.T) {
 	n := newUserNode(t, "write /app/**\nread /app/keys/**")
-	assert.Equal(t, `{"path":"/app/port","user":"deploy","read":true,"write":true}`, n.ask(userPassword, "GET", "/v1/access?path=/app/port", "").body)
-	assert.Equal(t, `{"path":"/app/keys/x","user":"deploy","read":true,"write":false}`, n.ask(userPassword, "GET", "/v1/access?path=/app/keys/x", "").body)
-	assert.Equal(t, `{"path":"/other","read":true,"write":false}`, n.ask("ro", "GET", "/v1/access?path=/other", "").body)
+	assert.Equal(t, `{"path":"/app/port","user":"deploy","read":true,"write":true}`,
+		n.ask(userPassword, "GET", "/v1/access?path=/app/port", "").body)
+	assert.Equal(t, `{"path":"/app/keys/x","user":"deploy","read":true,"write":false}`,
+		n.ask(userPassword, "GET", "/v1/access?path=/app/keys/x", "").body)
+	assert.Equal(t, `{"path":"/other","read":true,"write":false}`,
+		n.ask("ro", "GET", "/v1/access?path=/other", "").body)
 }
 
-// A transaction names the step that the rules do not allow, and writes nothing. The author of a change is the user.
+// A transaction names the step that the rules do not allow, and writes nothing. The author of a
+// change is the user.
 func TestWritesOfUsers(t *testing.T) {
 	n := newUserNode(t, "write /app/**")
 	assert.Equal(t, http.StatusOK, n.ask("rw", "PUT", "/v1/files/ctl/format", "1").status)
-	got := n.ask(userPassword, "POST", "/v1/txn", `{"steps":[{"op":"set","path":"/app/port","rev":-1,"value":"2"},{"op":"set","path":"/other","rev":-1,"value":"2"}]}`)
+	got := n.ask(userPassword, "POST", "/v1/txn",
+		`{"steps":[{"op":"set","path":"/app/port","rev":-1,"value":"2"},{"op":"set","path":"/other","rev":-1,"value":"2"}]}`)
 	assert.Equal(t, `{"error":"OTHER","detail":"step 2: permission denied"}`, got.body)
 	assert.Equal(t, http.StatusForbidden, got.status)
 	assert.Equal(t, "1", n.ask("ro", "GET", "/v1/files/app/port", "").body)
 	assert.Equal(t, http.StatusOK, n.ask(userPassword, "PUT", "/v1/files/app/port", "2").status)
-	assert.T(t, strings.Contains(n.ask("ro", "GET", "/v1/changes?glob=/app/port&limit=1", "").body, `"by":"deploy@127.0.0.1"`))
+	assert.T(t, strings.Contains(n.ask("ro", "GET", "/v1/changes?glob=/app/port&limit=1", "").body,
+		`"by":"deploy@127.0.0.1"`))
 	n.setRules("read /app/**")
 	assert.Equal(t, http.StatusForbidden, n.ask(userPassword, "PUT", "/v1/files/app/port", "3").status)
 }
@@ -291,13 +313,15 @@ func TestLocksOfUsers(t *testing.T) {
 	assert.Equal(t, nil, json.Unmarshal([]byte(n.ask(userPassword, "POST", "/v1/sessions", "").body), &s))
 	assert.Equal(t, http.StatusOK, n.ask(userPassword, "POST", "/v1/locks/locks/app/a?session="+s.Name, "").status)
 	for _, lock := range []string{"/locks/other", "/other"} {
-		assert.Equal(t, http.StatusForbidden, n.ask(userPassword, "POST", "/v1/locks"+lock+"?session="+s.Name, "").status)
+		assert.Equal(t, http.StatusForbidden,
+			n.ask(userPassword, "POST", "/v1/locks"+lock+"?session="+s.Name, "").status)
 		assert.Equal(t, http.StatusForbidden, n.ask(userPassword, "GET", "/v1/locks"+lock, "").status)
 	}
 	assert.Equal(t, http.StatusOK, n.ask(userPassword, "PUT", "/v1/sessions/"+s.Name, "").status)
 }
 
-// The rules can change while a request waits for a lock. Its answer follows the new ones. No answer counts hidden places.
+// The rules can change while a request waits for a lock. Its answer follows the new ones. No answer
+// counts hidden places.
 func TestWaitForLockFollowsTheRules(t *testing.T) {
 	const rules = "write /locks/**\nnone /locks/a/hidden"
 	n := newUserNode(t, rules)
@@ -324,7 +348,8 @@ func TestWaitForLockFollowsTheRules(t *testing.T) {
 	}
 }
 
-// New rules hold for open watches: the next change follows them, and a watch that can show nothing more ends.
+// New rules hold for open watches: the next change follows them, and a watch that can show nothing
+// more ends.
 func TestWatchFollowsTheRules(t *testing.T) {
 	n := newUserNode(t, "read /app/**")
 	resp := get(t, n.url+"/v1/watch?glob=/app/**", "Authorization", basic("deploy", userPassword))
@@ -338,6 +363,7 @@ func TestWatchFollowsTheRules(t *testing.T) {
 		}
 		return "the end"
 	}
+
 	n.ask("rw", "PUT", "/v1/files/app/keys/tls", "2")
 	assert.T(t, strings.Contains(next(), "/app/keys/tls"))
 	n.setRules("read /app/port")
@@ -349,8 +375,8 @@ func TestWatchFollowsTheRules(t *testing.T) {
 	assert.Equal(t, "the end", next())
 }
 
-// TestWatchesWhileRulesChange changes the rules while a watch sends transactions, and breaks its connection again and again. The client receives
-// each change that it may see once.
+// TestWatchesWhileRulesChange changes the rules while a watch sends transactions, and breaks its
+// connection again and again. The client receives each change that it may see once.
 func TestWatchesWhileRulesChange(t *testing.T) {
 	modeltest.Run(t, 4, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 9))
@@ -358,6 +384,7 @@ func TestWatchesWhileRulesChange(t *testing.T) {
 		for range 2000 {
 			n.commit(rightstest.RandomSteps(r))
 		}
+
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
@@ -367,6 +394,7 @@ func TestWatchesWhileRulesChange(t *testing.T) {
 			n.setRules("read /**")
 			n.commit([]store.Step{{Kind: store.Set, Path: "/last", Rev: store.Clobber}})
 		}()
+
 		lengths := rand.New(rand.NewPCG(seed, 10))
 		var parts [][]store.Event
 		for last, id := "", "0"; last != "/last"; {
@@ -375,6 +403,7 @@ func TestWatchesWhileRulesChange(t *testing.T) {
 			parts = append(parts, part)
 			last = part[len(part)-1].Path
 		}
+
 		<-ended
 		if err := rightstest.CheckWatch(n.node.Store, "deploy", "/**", parts...); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -417,12 +446,15 @@ func TestPageOfUser(t *testing.T) {
 		t.Helper()
 		for {
 			assert.Equal(t, nil, p.commit())
-			shown := slices.DeleteFunc(slices.Collect(maps.Keys(p.tree)), func(path string) bool { return strings.HasPrefix(path, "/ctl/") })
+			shown := slices.DeleteFunc(slices.Collect(maps.Keys(p.tree)), func(path string) bool {
+				return strings.HasPrefix(path, "/ctl/")
+			})
 			if slices.Sort(shown); slices.Equal(shown, want) {
 				return
 			}
 		}
 	}
+
 	until("/app/port")
 	n.setRules("read /app/**")
 	until("/app/keys/tls", "/app/port")

@@ -80,7 +80,8 @@ func (rq *request) syncUnless(local bool) error {
 	return rq.cfg.Node.Sync(rq.ctx)
 }
 
-// pastView returns the state at a revision, or if that is 0 at a time. The history or the journal of this node has it.
+// pastView returns the state at a revision, or if that is 0 at a time. The history or the journal
+// of this node has it.
 func (rq *request) pastView(path string, rev int64, at time.Time, local bool) (v store.View, err error) {
 	if rev == 0 {
 		if err := rq.syncUnless(local); err != nil {
@@ -114,9 +115,10 @@ func (rq *request) viewAt(path string, rev int64) (store.View, error) {
 	return rq.cfg.Store.At(rev)
 }
 
-// checkReached refuses a client that knows a revision which this cluster has not reached. That revision is from an
-// earlier cluster, which was ahead of this one because a clock was wrong. Without the error the client would silently
-// wait for later revisions. If there is no majority to confirm this, the client may wait.
+// checkReached refuses a client that knows a revision which this cluster has not reached. That
+// revision is from an earlier cluster, which was ahead of this one because a clock was wrong.
+// Without the error the client would silently wait for later revisions. If there is no majority to
+// confirm this, the client may wait.
 func (s *Server) checkReached(ctx context.Context, rev int64) error {
 	st := s.cfg.Store
 	if rev <= st.View().Applied() || s.cfg.Node == nil || s.cfg.Node.Sync(ctx) != nil {
@@ -127,7 +129,8 @@ func (s *Server) checkReached(ctx context.Context, rev int64) error {
 	if st.Await(ctx, rev) == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: revision %d is of another cluster, this one is at %d", store.ErrTooLate, rev, st.View().Applied())
+	return fmt.Errorf("%w: revision %d is of another cluster, this one is at %d",
+		store.ErrTooLate, rev, st.View().Applied())
 }
 
 // awaitVisible is awaitFiles for a read of path whose client asks to wait. It counts as a stream.
@@ -140,8 +143,9 @@ func (rq *request) awaitVisible(path, glob string, most time.Duration, done func
 	return v, cmp.Or(err, v.CheckPath(path)) // the rules may have changed meanwhile
 }
 
-// awaitFiles calls done with the store, and again when a file that matches the glob has changed, until done returns true or the
-// time most is over. It returns the last view, when the client may see the state of these files in it.
+// awaitFiles calls done with the store, and again when a file that matches the glob has changed,
+// until done returns true or the time most is over. It returns the last view, when the client may
+// see the state of these files in it.
 func (rq *request) awaitFiles(glob string, most time.Duration, done func(store.View) bool) (store.View, error) {
 	until, v := time.Now().Add(most), rq.cfg.Store.View()
 	for !done(v) && rq.awaitChange(v, until, glob) {
@@ -186,8 +190,8 @@ func (rq *request) awaitChange(v store.View, until time.Time, globs ...string) b
 	return false
 }
 
-// endWait returns when the client may see the state of the files that match a glob in the last view of a wait. If that takes
-// too long, it returns server.ErrNoQuorum, as for other reads.
+// endWait returns when the client may see the state of the files that match a glob in the last view
+// of a wait. If that takes too long, it returns server.ErrNoQuorum, as for other reads.
 func (rq *request) endWait(glob string, last store.View) error {
 	switch {
 	case rq.ctx.Err() != nil:

@@ -14,8 +14,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// Waiting answers at the page's address while the node has no tree yet. Such a node is alive, but not ready. For may
-// be called from any goroutine.
+// Waiting answers at the page's address while the node has no tree yet. Such a node is alive, but
+// not ready. For may be called from any goroutine.
 type Waiting struct {
 	whom  atomic.Value // a string: what the node waits for
 	http  *http.Server
@@ -37,20 +37,30 @@ func NewWaiting(tell bool, log *slog.Logger) *Waiting {
 		out.Header().Set("Refresh", "1") // so that a browser shows the page as soon as it exists
 		refuseRequest(out, r, newError(http.StatusServiceUnavailable, proto.Response_READONLY, text))
 	})
-	w.http = &http.Server{Handler: mux, ReadTimeout: readTimeout, WriteTimeout: readTimeout, IdleTimeout: time.Second,
-		MaxHeaderBytes: maxHeaderBytes, ConnState: w.conns.setState, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
+
+	w.http = &http.Server{
+		Handler:        mux,
+		ReadTimeout:    readTimeout,
+		WriteTimeout:   readTimeout,
+		IdleTimeout:    time.Second,
+		MaxHeaderBytes: maxHeaderBytes,
+		ConnState:      w.conns.setState,
+		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+	}
 	return w
 }
 
 // For sets what the node waits for.
 func (w *Waiting) For(whom string) { w.whom.Store(whom) }
 
-// Serve answers requests on l until l is closed. It logs no error if ctx has ended. Shutdown has to follow.
+// Serve answers requests on l until l is closed. It logs no error if ctx has ended. Shutdown has to
+// follow.
 func (w *Waiting) Serve(ctx context.Context, l net.Listener) {
 	if err := w.http.Serve(l); ctx.Err() == nil && !errors.Is(err, net.ErrClosed) {
 		w.log.Error("the web page ended", "err", err)
 	}
 }
 
-// Shutdown answers the requests in progress. If ctx ends first, it closes their connections and returns the error of ctx.
+// Shutdown answers the requests in progress. If ctx ends first, it closes their connections and
+// returns the error of ctx.
 func (w *Waiting) Shutdown(ctx context.Context) error { return w.conns.shutdown(ctx, w.http) }

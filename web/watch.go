@@ -17,8 +17,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// serveWatch serves all changes after the last one that the client has received, or else from a given revision on, or
-// from now on.
+// serveWatch serves all changes after the last one that the client has received, or else from a
+// given revision on, or from now on.
 func (rq *request) serveWatch() error {
 	q := rq.parseQuery("glob", "rev")
 	glob, rev := q.glob(), q.number("rev")
@@ -44,7 +44,14 @@ func (rq *request) serveWatch() error {
 	changes := sight.NewChanges(watch, glob, rq.who)
 	changes.SkipReceived(begin.rev+1, begin.part, rq.userAt(begin))
 	return rq.serveStream(func(ctx context.Context, out frames) error {
-		w := watchStream{store: rq.cfg.Store, durable: rq.durable, watch: watch, changes: changes, sent: begin, out: out}
+		w := watchStream{
+			store:   rq.cfg.Store,
+			durable: rq.durable,
+			watch:   watch,
+			changes: changes,
+			sent:    begin,
+			out:     out,
+		}
 		return w.run(ctx)
 	})
 }
@@ -69,8 +76,8 @@ func (rq *request) userAt(p watchPosition) *rights.User {
 	return rq.who.User()
 }
 
-// watchStream sends the changes of a watch that the client may see, one event for each. It omits no change and sends none twice.
-// It is a sight.Receiver.
+// watchStream sends the changes of a watch that the client may see, one event for each. It omits no
+// change and sends none twice. It is a sight.Receiver.
 type watchStream struct {
 	store   *store.Store
 	durable *durable.Tracker
@@ -106,8 +113,8 @@ func newWholeValue(b []byte) wholeValue {
 	return wholeValue{Value: &text}
 }
 
-// takeMax is how many changes are taken from the store at once. Their values stay in memory until a slow client has
-// received them.
+// takeMax is how many changes are taken from the store at once. Their values stay in memory until a
+// slow client has received them.
 const takeMax = 64
 
 // run sends until ctx ends, a write fails, or the client cannot have its next change. In the last
@@ -177,15 +184,16 @@ func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 	return w.beat.C, w.Flush()
 }
 
-// addBeat shows the client that the stream is alive. It adds a comment with an id: a browser reports no event
-// for it, but remembers the id.
+// addBeat shows the client that the stream is alive. It adds a comment with an id: a browser
+// reports no event for it, but remembers the id.
 func (w *watchStream) addBeat() {
 	w.out.buf = fmt.Appendf(w.out.buf, ": up to here\nid: %s\n\n", w.sent)
 }
 
-// watchPosition is a position in a watch. Before it are all changes up to revision rev, and part changes of revision rev+1. Only changes
-// count that the watch matches, and that the client may see by its user's rules of revision rules, if it has any. As an event id it is
-// "41", or "41.2" after two changes of revision 41 if more follow, or "41.2@17" with rules.
+// watchPosition is a position in a watch. Before it are all changes up to revision rev, and part
+// changes of revision rev+1. Only changes count that the watch matches, and that the client may see
+// by its user's rules of revision rules, if it has any. As an event id it is "41", or "41.2" after
+// two changes of revision 41 if more follow, or "41.2@17" with rules.
 type watchPosition struct {
 	rev   int64
 	part  int

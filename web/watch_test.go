@@ -15,7 +15,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// watch opens a watch. It returns a function that returns the next change, and skips events without data.
+// watch opens a watch. It returns a function that returns the next change, and skips events without
+// data.
 func watch(t *testing.T, url, query string, header ...string) func() event {
 	t.Helper()
 	resp := get(t, url+"/v1/watch"+query, header...)
@@ -34,7 +35,8 @@ func watch(t *testing.T, url, query string, header ...string) func() event {
 	}
 }
 
-// Wherever a connection breaks, the next one continues after the last event, even inside a transaction.
+// Wherever a connection breaks, the next one continues after the last event, even inside a
+// transaction.
 func TestWatchResumes(t *testing.T) {
 	w, url := loneNode(t, store.Config{})
 	w.set("/a", "one")
@@ -44,6 +46,7 @@ func TestWatchResumes(t *testing.T) {
 		{Kind: store.Set, Path: "/b", Value: []byte{0xff}, Rev: store.Clobber},
 		{Kind: store.Set, Path: "/c", Rev: store.Clobber},
 	})
+
 	w.apply(m, err)
 	w.set("/other/b", "")
 	w.del("/a")
@@ -56,6 +59,7 @@ func TestWatchResumes(t *testing.T) {
 		{"del", "4", `{"path":"/a","rev":4}`},
 		{"set", "5", `{"path":"/z","rev":5,"value":"last"}`},
 	}
+
 	for i := range want {
 		header := []string{}
 		if i > 0 {
@@ -66,6 +70,7 @@ func TestWatchResumes(t *testing.T) {
 			assert.Equal(t, ev, next())
 		}
 	}
+
 	next := watch(t, url, "?glob=/z", "Last-Event-ID", "4")
 	assert.Equal(t, want[5], next())
 	next = watch(t, url, "")
@@ -73,7 +78,8 @@ func TestWatchResumes(t *testing.T) {
 	assert.Equal(t, `{"path":"/new","rev":6,"value":""}`, next().data)
 }
 
-// A watch that saw no change for a long time can still resume, because beats keep its position up to date.
+// A watch that saw no change for a long time can still resume, because beats keep its position up
+// to date.
 func TestQuietWatchKnowsItsPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWriter(t, store.Config{History: 10})
@@ -82,10 +88,16 @@ func TestQuietWatchKnowsItsPlace(t *testing.T) {
 		changes, err := w.Watch(g, 1)
 		assert.Equal(t, nil, err)
 		var said []string
-		f := watchStream{store: w.Store, watch: changes, changes: sight.NewChanges(changes, g, nil), out: frames{write: func(p []byte) error {
-			said = append(said, string(p))
-			return nil
-		}}}
+		f := watchStream{
+			store:   w.Store,
+			watch:   changes,
+			changes: sight.NewChanges(changes, g, nil),
+			out: frames{write: func(p []byte) error {
+				said = append(said, string(p))
+				return nil
+			}},
+		}
+
 		go f.run(t.Context())
 		synctest.Wait()
 		assert.Equal(t, []string{": up to here\nid: 0\n\n"}, said)
@@ -113,13 +125,18 @@ func TestWatchTooLate(t *testing.T) {
 	changes, err := w.Watch(all, 20)
 	assert.Equal(t, nil, err)
 	var said []string
-	f := watchStream{store: w.Store, watch: changes, changes: sight.NewChanges(changes, all, nil), out: frames{write: func(p []byte) error {
-		for range 300 { // meanwhile the history moves past the client
-			w.set("/x", "")
-		}
-		said = append(said, string(p))
-		return nil
-	}}}
+	f := watchStream{
+		store:   w.Store,
+		watch:   changes,
+		changes: sight.NewChanges(changes, all, nil),
+		out: frames{write: func(p []byte) error {
+			for range 300 { // meanwhile the history moves past the client
+				w.set("/x", "")
+			}
+			said = append(said, string(p))
+			return nil
+		}},
+	}
 	assert.Equal(t, nil, f.run(t.Context()))
 	assert.Equal(t, 2, len(said))
 	assert.Equal(t, "event: set\nid: 20\ndata: {\"path\":\"/x\",\"rev\":20,\"value\":\"\"}\n\n", said[0])
@@ -143,14 +160,17 @@ func TestPlaces(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, id, p.String())
 	}
-	for _, id := range []string{"x", "-1", "01", "1.", "1.0", "1.-1", "0.1", "1.1.1", "1@x", "1@2", "1.1@", "1.1@0", "1.1@-1", "1.1@x", " 1", "9223372036854775808", "-9223372036854775808.1"} {
+	for _, id := range []string{
+		"x", "-1", "01", "1.", "1.0", "1.-1", "0.1", "1.1.1", "1@x", "1@2", "1.1@", "1.1@0", "1.1@-1", "1.1@x", " 1",
+		"9223372036854775808", "-9223372036854775808.1",
+	} {
 		_, err := parsePosition(id)
 		assert.T(t, err != nil, id)
 	}
 }
 
-// A client that knows revisions which the cluster never reached has them from another cluster. It gets an error, and
-// does not wait.
+// A client that knows revisions which the cluster never reached has them from another cluster. It
+// gets an error, and does not wait.
 func TestWatchAfterAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWriter(t, store.Config{})

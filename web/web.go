@@ -27,7 +27,8 @@ import (
 // DefaultMaxStreams is the limit on open streams if Config sets none.
 const DefaultMaxStreams = 256
 
-// Limits on one request. A stream lifts the first two for itself, and sets its own deadline for each write.
+// Limits on one request. A stream lifts the first two for itself, and sets its own deadline for
+// each write.
 const (
 	readTimeout    = 10 * time.Second
 	writeTimeout   = 30 * time.Second
@@ -44,7 +45,8 @@ type Config struct {
 	Log   *slog.Logger // nil: nothing is logged
 	Past  *past.Reader // answers reads with the parameter at; nil: from the history of the store alone
 
-	// Warn logs a line that any client can cause, so it should drop some when there are many. nil: Log.Warn.
+	// Warn logs a line that any client can cause, so it should drop some when there are many. nil:
+	// Log.Warn.
 	Warn func(msg string, args ...any)
 
 	Counts *tally.Counters // the node's counters; nil: new ones
@@ -55,14 +57,15 @@ type Config struct {
 	// Profile enables the program's profiles under /debug/pprof, for this machine only.
 	Profile bool
 
-	// Hosts are the names, without a port, at which browsers may open the page, in addition to IP addresses,
-	// localhost and this machine's host name.
+	// Hosts are the names, without a port, at which browsers may open the page, in addition to IP
+	// addresses, localhost and this machine's host name.
 	Hosts []string
 
 	// Secrets decides which clients may read, and so see the page; nil: all.
 	Secrets *access.Secrets
 
-	// Keys makes Serve use TLS; nil: plain HTTP. With TLS, a client that uses plain HTTP gets an error that says so.
+	// Keys makes Serve use TLS; nil: plain HTTP. With TLS, a client that uses plain HTTP gets an
+	// error that says so.
 	Keys *secure.Keys
 
 	// ClientKeys requires a client certificate for everything but health checks.
@@ -71,7 +74,8 @@ type Config struct {
 	// Metrics are shown under /metrics in addition to those of the node.
 	Metrics []prometheus.Collector
 
-	// MaxStreams limits the streams that are open at once. Further ones get status 503. 0: DefaultMaxStreams.
+	// MaxStreams limits the streams that are open at once. Further ones get status 503. 0:
+	// DefaultMaxStreams.
 	MaxStreams int
 }
 
@@ -136,22 +140,26 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// ServeHTTP answers one request, for use inside another server. Streams lift that server's read and write timeouts.
+// ServeHTTP answers one request, for use inside another server. Streams lift that server's read and
+// write timeouts.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.http.Handler.ServeHTTP(w, r)
 }
 
-// Serve accepts connections on l until Shutdown, and then returns http.ErrServerClosed. Any other error is the reason
-// why it stopped. It closes l.
+// Serve accepts connections on l until Shutdown, and then returns http.ErrServerClosed. Any other
+// error is the reason why it stopped. It closes l.
 func (s *Server) Serve(l net.Listener) error {
 	var sampling sync.WaitGroup
 	defer sampling.Wait()
 	ctx, end := context.WithCancel(s.serving)
 	defer end()
+
 	sampling.Go(func() { s.stats.run(ctx, s.cfg.Counts) })
 	if s.cfg.Keys != nil {
-		l = tls.NewListener(l, s.cfg.Keys.Page(s.cfg.ClientKeys)) // outermost, because http.Server checks the type of its connections
+		// outermost, because http.Server checks the type of its connections
+		l = tls.NewListener(l, s.cfg.Keys.Page(s.cfg.ClientKeys))
 	}
+
 	l = onceListener{l, sync.OnceValue(l.Close)} // http.Server closes it too
 	stop := context.AfterFunc(s.serving, func() { l.Close() })
 	defer stop()
@@ -171,19 +179,22 @@ type onceListener struct {
 // Close implements net.Listener.
 func (l onceListener) Close() error { return l.close() }
 
-// Shutdown stops accepting connections, ends all streams, and waits for requests in progress. If ctx ends first, it
-// closes their connections and returns the error of ctx.
+// Shutdown stops accepting connections, ends all streams, and waits for requests in progress. If
+// ctx ends first, it closes their connections and returns the error of ctx.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.endStreams()
 	return s.conns.shutdown(ctx, s.http)
 }
 
-// Node is the part of a node that the page needs in addition to the store. Its methods are called from many
-// goroutines, and return when their context ends at the latest. server.ErrorCode knows their errors.
+// Node is the part of a node that the page needs in addition to the store. Its methods are called
+// from many goroutines, and return when their context ends at the latest. server.ErrorCode knows
+// their errors.
 type Node interface {
-	// Commit makes the cluster agree on a mutation. It returns once the mutation is applied here, as revision rev.
+	// Commit makes the cluster agree on a mutation. It returns once the mutation is applied here,
+	// as revision rev.
 	Commit(ctx context.Context, mutation []byte) (rev int64, err error)
-	// Sync returns once the store is recent enough for linearizable reads that began before the call.
+	// Sync returns once the store is recent enough for linearizable reads that began before the
+	// call.
 	Sync(ctx context.Context) error
 	// Status returns the state of the node, and its view of the members.
 	Status(ctx context.Context) (*proto.Status, error)

@@ -21,11 +21,12 @@ type written struct {
 	Rev  int64  `json:"rev"`
 }
 
-// writeFile serves PUT of a file, whose body is the new value, and DELETE of a file, or with the parameter recurse of a
-// directory. Like the verb DEL, a DELETE succeeds if there is none.
+// writeFile serves PUT of a file, whose body is the new value, and DELETE of a file, or with the
+// parameter recurse of a directory. Like the verb DEL, a DELETE succeeds if there is none.
 func (rq *request) writeFile() error {
 	path, q := rq.parseFile("durable", "session", "ttl", "recurse")
-	toDisk, session, lifetime, recurse := q.flag("durable"), q.values.Get("session"), q.lifetime("ttl"), q.flag("recurse")
+	toDisk, session, lifetime, recurse := q.flag("durable"), q.values.Get("session"), q.lifetime("ttl"),
+		q.flag("recurse")
 	if session != "" {
 		session = q.session()
 	}
@@ -117,8 +118,9 @@ func countConditions(h http.Header) int {
 	return len(h.Values("If-Match")) + len(h.Values("If-None-Match"))
 }
 
-// writeCondition returns the condition of a write: a check of its file, or none. A condition that cannot be checked is
-// an error, because a write that ignored it could overwrite another client's change.
+// writeCondition returns the condition of a write: a check of its file, or none. A condition that
+// cannot be checked is an error, because a write that ignored it could overwrite another client's
+// change.
 func writeCondition(h http.Header, path string) ([]store.Step, error) {
 	match, none := h.Values("If-Match"), h.Values("If-None-Match")
 	check := store.Step{Kind: store.Check, Path: path}
@@ -149,7 +151,8 @@ func (rq *request) commitDeletion(kind store.StepKind, path string, toDisk bool)
 	return rev, server.WithoutStep(err)
 }
 
-// commitSteps makes the cluster apply all steps, or none, if the sender may write them. With toDisk it returns when that is durable.
+// commitSteps makes the cluster apply all steps, or none, if the sender may write them. With toDisk
+// it returns when that is durable.
 func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err error) {
 	origin.Add(rq.cfg.Store.View(), rq.who.Author(rq.remoteHost()), steps)
 	mutation, err := store.EncodeTxn(steps)
@@ -181,7 +184,8 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 	return rev, err
 }
 
-// awaitDurable returns when the client may learn that its write, at revision rev, had the result err.
+// awaitDurable returns when the client may learn that its write, at revision rev, had the result
+// err.
 func (rq *request) awaitDurable(rev int64, err error, need durable.Need) error {
 	ctx, cancel := context.WithTimeoutCause(rq.ctx, rq.durable.WriteLimit, durable.NotInTime(rev))
 	defer cancel()

@@ -46,8 +46,14 @@ func TestWriteFiles(t *testing.T) {
 		{"PUT", "", "bad", "", "", 409, `{"error":"ISDIR","detail":"is a directory"}`},
 		{"PUT", "a/x/y", "bad", "", "", 409, `{"error":"NOTDIR","detail":"not a directory"}`},
 		{"PUT", "a//x", "bad", "", "", 400, `{"error":"BAD_PATH","detail":"bad path: \"/a//x\""}`},
-		{"PUT", "a/x?rev=1", "bad", "", "", 400, `{"error":"OTHER","detail":"unknown parameter \"rev\"; the revision of a write is in the header If-Match"}`},
-		{"PATCH", "a/x", "bad", "", "", 405, `{"error":"UNKNOWN_VERB","detail":"see /v1/openapi.json for what there is"}`},
+		{
+			"PUT", "a/x?rev=1", "bad", "", "", 400,
+			`{"error":"OTHER","detail":"unknown parameter \"rev\"; the revision of a write is in the header If-Match"}`,
+		},
+		{
+			"PATCH", "a/x", "bad", "", "", 405,
+			`{"error":"UNKNOWN_VERB","detail":"see /v1/openapi.json for what there is"}`,
+		},
 	} {
 		var header []string
 		if c.header != "" {
@@ -61,13 +67,15 @@ func TestWriteFiles(t *testing.T) {
 			assert.Equal(t, "DELETE, GET, HEAD, PUT", got.header.Get("Allow"))
 		}
 	}
+
 	got := call(t, "GET", url+"/v1/files/a/x", "")
 	assert.Equal(t, `"12"`, got.header.Get("ETag"))
 	assert.Equal(t, "application/octet-stream", got.header.Get("Content-Type"))
 	assertGuarded(t, got.header)
 }
 
-// A directory is deleted at one revision. Nothing is deleted if the request may mean something else.
+// A directory is deleted at one revision. Nothing is deleted if the request may mean something
+// else.
 func TestDeleteDirectory(t *testing.T) {
 	w, url := loneNode(t, store.Config{})
 	w.set(ctl.Format, "1") // a cluster does that itself
@@ -112,7 +120,11 @@ func TestPutWithLifetime(t *testing.T) {
 	w, url := loneNode(t, store.Config{})
 	assert.Equal(t, http.StatusOK, call(t, "PUT", url+"/v1/files/x?ttl=10m", "on").status)
 	assert.Equal(t, map[string]string{"/x": "1 on", "/ctl/link/x": "1 for 10m0s"}, w.files())
-	for query, why := range map[string]string{"ttl=1ms": "at least 1s", "ttl=soon": "ttl: ", "ttl=10m&session=s": "not both"} {
+	for query, why := range map[string]string{
+		"ttl=1ms":           "at least 1s",
+		"ttl=soon":          "ttl: ",
+		"ttl=10m&session=s": "not both",
+	} {
 		got := call(t, "PUT", url+"/v1/files/x?"+query, "off")
 		assert.T(t, got.status == http.StatusBadRequest && strings.Contains(got.body, why), query, got.body)
 	}
@@ -125,16 +137,26 @@ func TestConditionsAreNotPassedOver(t *testing.T) {
 	w, url := loneNode(t, store.Config{})
 	w.set("/x", "one")
 	for _, header := range [][]string{
-		{"If-Match", "1"}, {"If-Match", `W/"1"`}, {"If-Match", `"1", "2"`}, {"If-Match", `"x"`}, {"If-Match", ""}, {"If-Match", `"01"`},
-		{"If-Match", `"0"`}, {"If-Match", `"-1"`}, {"If-None-Match", `"1"`}, {"If-Match", `"1"`, "If-None-Match", "*"},
+		{"If-Match", "1"},
+		{"If-Match", `W/"1"`},
+		{"If-Match", `"1", "2"`},
+		{"If-Match", `"x"`},
+		{"If-Match", ""},
+		{"If-Match", `"01"`},
+		{"If-Match", `"0"`},
+		{"If-Match", `"-1"`},
+		{"If-None-Match", `"1"`},
+		{"If-Match", `"1"`, "If-None-Match", "*"},
 	} {
 		for _, method := range []string{"PUT", "DELETE"} {
 			got := call(t, method, url+"/v1/files/x", "two", header...)
 			assert.Equal(t, http.StatusBadRequest, got.status, method, header)
 		}
 	}
+
 	for _, header := range [][]string{{"Content-Encoding", "gzip"}, {"Content-Range", "bytes 0-1/3"}} {
-		assert.Equal(t, http.StatusUnsupportedMediaType, call(t, "PUT", url+"/v1/files/x", "two", header...).status, header)
+		assert.Equal(t, http.StatusUnsupportedMediaType, call(t, "PUT", url+"/v1/files/x", "two", header...).status,
+			header)
 	}
 	assert.Equal(t, map[string]string{"/x": "1 one"}, w.files())
 }
@@ -150,14 +172,17 @@ func TestValueLimit(t *testing.T) {
 	assert.Equal(t, http.StatusRequestEntityTooLarge, got.status)
 	assert.Equal(t, tooLarge, got.body)
 
-	req, err := http.NewRequestWithContext(t.Context(), "PUT", url+"/v1/files/x", struct{ *strings.Reader }{strings.NewReader(large + "x")})
+	req, err := http.NewRequestWithContext(t.Context(), "PUT", url+"/v1/files/x", struct{ *strings.Reader }{
+		strings.NewReader(large + "x"),
+	})
 	assert.Equal(t, nil, err) // a body of unknown length
 	resp, err := http.DefaultClient.Do(req)
 	assert.Equal(t, nil, err)
 	defer resp.Body.Close()
 	assert.Equal(t, http.StatusRequestEntityTooLarge, resp.StatusCode)
 
-	steps := fmt.Sprintf(`{"steps":[{"op":"set","path":"/a","rev":0,"value":%q},{"op":"set","path":"/b","rev":0,"value":"x"}]}`, large)
+	steps := fmt.Sprintf(`{"steps":[{"op":"set","path":"/a","rev":0,"value":%q},{"op":"set","path":"/b","rev":0,"value":"x"}]}`,
+		large)
 	got = call(t, "POST", url+"/v1/txn", steps, "Content-Type", "application/json")
 	assert.Equal(t, http.StatusRequestEntityTooLarge, got.status)
 	assert.Equal(t, tooLarge, got.body)
@@ -196,12 +221,14 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 		assert.Equal(t, nil, err)
 		put := func(size int) (int, int) {
 			begun := 0
-			r := httptest.NewRequestWithContext(t.Context(), "PUT", "http://localhost/v1/files/a", noticed{strings.NewReader(strings.Repeat("x", size)), &begun})
+			r := httptest.NewRequestWithContext(t.Context(), "PUT", "http://localhost/v1/files/a",
+				noticed{strings.NewReader(strings.Repeat("x", size)), &begun})
 			r.ContentLength = int64(size)
 			got := httptest.NewRecorder()
 			s.ServeHTTP(got, r)
 			return got.Code, begun
 		}
+
 		release, err := bulk.Reserve(t.Context(), bulk.Most)
 		assert.Equal(t, nil, err)
 		status, begun := put(store.LargestValue)

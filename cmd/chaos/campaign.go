@@ -166,11 +166,13 @@ func (c *campaign) boot(ctx context.Context, hosts int) error {
 			return err
 		}
 	}
+
 	for _, h := range c.hosts {
 		if err := errors.Join(c.startNode(h), c.startJournal(h)); err != nil {
 			return err
 		}
 	}
+
 	if err := c.awaitWhole(ctx); err != nil {
 		return fmt.Errorf("at the start: %w", err)
 	}
@@ -187,8 +189,8 @@ const (
 )
 
 // changeLease makes the lease short, and long again for a moment, until the context ends. So some
-// outages undo that after sessions were renewed. If the lease were long more often, the sessions that
-// such outages end would keep the lock from all others.
+// outages undo that after sessions were renewed. If the lease were long more often, the sessions
+// that such outages end would keep the lock from all others.
 func changeLease(ctx context.Context, one *client.Client) {
 	for lease, most := shortLease, time.Second; pause(ctx, rand.N(most)); {
 		short, cancel := context.WithTimeout(ctx, opTime)
@@ -234,6 +236,7 @@ func (c *campaign) startClients(ctx context.Context) error {
 			c.startWorker(ctx, link{h: h})
 		}
 	}
+
 	for i := range 3 {
 		one, err := c.startClient(ctx, i)
 		if err != nil {
@@ -241,6 +244,7 @@ func (c *campaign) startClients(ctx context.Context) error {
 		}
 		c.background.Go(func() { c.holders.run(ctx, i, one) })
 	}
+
 	for range 2 {
 		one, err := c.startClient(ctx, 0)
 		if err != nil {
@@ -253,6 +257,7 @@ func (c *campaign) startClients(ctx context.Context) error {
 		}
 		c.mirrors = append(c.mirrors, m)
 	}
+
 	one, err := c.startClient(ctx, 0)
 	if err != nil {
 		return err
@@ -292,6 +297,7 @@ func (c *campaign) runRound(ctx context.Context, round int, plan outage) error {
 	if err != nil {
 		return errors.Join(ctx.Err(), fmt.Errorf("%v: %w", plan, err))
 	}
+
 	pause := longestGap(c.probe.takeServed(), max(begin, lastNeeded(run.ready)), c.hist.now())
 	res, err := c.checkRound(ctx, run.known())
 	res.pause = pause

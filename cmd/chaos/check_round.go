@@ -125,6 +125,7 @@ func (c *campaign) compareTrees(ctx context.Context, paths map[string][]op) (rea
 		if err != nil {
 			return nil, nil, fmt.Errorf("reading the tree: %w", err)
 		}
+
 		if i == 0 {
 			first = sums
 		}
@@ -179,6 +180,7 @@ func (c *campaign) awaitMirror(ctx context.Context, m *client.Mirror) (wrong []s
 		if err != nil {
 			return append(wrong, err.Error())
 		}
+
 		for range 50 {
 			if err := m.Err(); err != nil {
 				return []string{fmt.Sprintf("a mirror ended: %v", err)}
@@ -216,6 +218,7 @@ func (c *campaign) deleteFiles(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	return c.hosts[0].ask(ctx, patience, func(ctx context.Context, one *client.Client) error {
 		for paths := range slices.Chunk(slices.Collect(maps.Keys(files)), client.MostSteps) {
 			t := new(client.Txn)
@@ -248,6 +251,7 @@ func (c *campaign) reportWrong(wrong []string, bad []verdict) error {
 		errs = append(errs, os.WriteFile(name+".txt", []byte(text.String()), 0o644))
 		errs = append(errs, porcupine.VisualizePath(model, v.info, name+".html"))
 	}
+
 	if len(wrong) > 0 {
 		errs = append(errs, fmt.Errorf("%w:\n%s", errViolated, strings.Join(wrong[:min(len(wrong), 30)], "\n")))
 	}

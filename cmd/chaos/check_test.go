@@ -41,7 +41,10 @@ func TestLinearizable(t *testing.T) {
 		ok  bool
 		ops []op
 	}{
-		"in order":      {true, []op{gets(1, 2, "", 0), sets(3, 4, "a", 5), gets(5, 6, "a", 5), deletes(7, 8), gets(9, 10, "", 0)}},
+		"in order": {
+			true,
+			[]op{gets(1, 2, "", 0), sets(3, 4, "a", 5), gets(5, 6, "a", 5), deletes(7, 8), gets(9, 10, "", 0)},
+		},
 		"at once":       {true, []op{sets(1, 10, "a", 5), gets(2, 3, "a", 5), gets(1, 9, "", 0)}},
 		"lost write":    {false, []op{sets(1, 2, "a", 5), gets(3, 4, "", 0)}},
 		"stale read":    {false, []op{sets(1, 2, "a", 5), sets(3, 4, "b", 6), gets(5, 6, "a", 5)}},
@@ -59,19 +62,28 @@ func TestLinearizable(t *testing.T) {
 		"refused wrongly":    {false, []op{sets(1, 2, "a", 5), became(compares(3, 4, 5, "b", 0), refused)}},
 		"refused, not there": {false, []op{became(compares(3, 4, 0, "b", 0), refused)}},
 
-		"maybe seen":         {true, []op{sets(1, 2, "a", 5), maybe, gets(30, 31, "b", 9), gets(40, 41, "b", 9)}},
-		"maybe not seen":     {true, []op{sets(1, 2, "a", 5), maybe, gets(30, 31, "a", 5)}},
-		"maybe seen late":    {true, []op{sets(1, 2, "a", 5), maybe, gets(30, 31, "a", 5), gets(40, 41, "b", 9)}},
-		"maybe seen before":  {false, []op{gets(1, 2, "b", 9), maybe}},
-		"maybe two revs":     {false, []op{maybe, gets(30, 31, "b", 9), gets(40, 41, "b", 10)}},
-		"maybe gone again":   {false, []op{sets(1, 2, "a", 5), maybe, gets(30, 31, "b", 9), gets(40, 41, "a", 5)}},
-		"maybe too low":      {false, []op{sets(1, 2, "a", 5), maybe, gets(30, 31, "b", 4)}},
-		"maybe refuses":      {true, []op{sets(1, 2, "a", 5), maybe, became(compares(30, 31, 5, "c", 0), refused)}},
-		"nothing refuses":    {false, []op{sets(1, 2, "a", 5), became(compares(30, 31, 5, "c", 0), refused)}},
-		"maybe deleted":      {true, []op{sets(1, 2, "a", 5), became(deletes(3, 4), unknown), gets(30, 31, "", 0)}},
-		"maybe del, no more": {false, []op{sets(1, 2, "a", 5), became(deletes(3, 4), unknown), gets(30, 31, "", 0), gets(32, 33, "a", 5)}},
-		"maybe cas":          {true, []op{sets(1, 2, "a", 5), became(compares(3, 4, 5, "b", 0), unknown), gets(30, 31, "b", 7)}},
-		"maybe cas, too old": {false, []op{sets(1, 2, "a", 5), became(compares(3, 4, 4, "b", 0), unknown), gets(30, 31, "b", 7)}},
+		"maybe seen":        {true, []op{sets(1, 2, "a", 5), maybe, gets(30, 31, "b", 9), gets(40, 41, "b", 9)}},
+		"maybe not seen":    {true, []op{sets(1, 2, "a", 5), maybe, gets(30, 31, "a", 5)}},
+		"maybe seen late":   {true, []op{sets(1, 2, "a", 5), maybe, gets(30, 31, "a", 5), gets(40, 41, "b", 9)}},
+		"maybe seen before": {false, []op{gets(1, 2, "b", 9), maybe}},
+		"maybe two revs":    {false, []op{maybe, gets(30, 31, "b", 9), gets(40, 41, "b", 10)}},
+		"maybe gone again":  {false, []op{sets(1, 2, "a", 5), maybe, gets(30, 31, "b", 9), gets(40, 41, "a", 5)}},
+		"maybe too low":     {false, []op{sets(1, 2, "a", 5), maybe, gets(30, 31, "b", 4)}},
+		"maybe refuses":     {true, []op{sets(1, 2, "a", 5), maybe, became(compares(30, 31, 5, "c", 0), refused)}},
+		"nothing refuses":   {false, []op{sets(1, 2, "a", 5), became(compares(30, 31, 5, "c", 0), refused)}},
+		"maybe deleted":     {true, []op{sets(1, 2, "a", 5), became(deletes(3, 4), unknown), gets(30, 31, "", 0)}},
+		"maybe del, no more": {
+			false,
+			[]op{sets(1, 2, "a", 5), became(deletes(3, 4), unknown), gets(30, 31, "", 0), gets(32, 33, "a", 5)},
+		},
+		"maybe cas": {
+			true,
+			[]op{sets(1, 2, "a", 5), became(compares(3, 4, 5, "b", 0), unknown), gets(30, 31, "b", 7)},
+		},
+		"maybe cas, too old": {
+			false,
+			[]op{sets(1, 2, "a", 5), became(compares(3, 4, 4, "b", 0), unknown), gets(30, 31, "b", 7)},
+		},
 	} {
 		v := checkFile("/f", c.ops, 10*time.Second)
 		want := porcupine.Illegal

@@ -42,6 +42,7 @@ func (d *disk) fill() error {
 		return err
 	}
 	defer f.Close()
+
 	block := make([]byte, 64<<10)
 	for len(block) > 0 {
 		_, err := f.Write(block)

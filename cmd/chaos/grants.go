@@ -112,12 +112,14 @@ func (h *holders) holdOnce(ctx context.Context, holder int, s *client.Session, s
 	if err != nil {
 		return err
 	}
+
 	g := grant{holder: holder, token: l.Token(), from: h.hist.now()}
 	for held := g.from; l.Err() == nil && ctx.Err() == nil && time.Duration(held-g.from) < span; {
 		g.until = held
 		pause(ctx, 5*time.Millisecond)
 		held = h.hist.now()
 	}
+
 	h.addGrant(g)
 	end, cancel := context.WithTimeout(ctx, opTime)
 	defer cancel()

@@ -16,7 +16,11 @@ func TestCheckGrants(t *testing.T) {
 		{"in turn", []grant{{0, 5, 10, 20}, {1, 7, 20, 30}, {0, 9, 35, 40}}, nil},
 		{"in any order of notes", []grant{{1, 7, 20, 30}, {0, 5, 10, 20}}, nil},
 		{"two holders", []grant{{0, 5, 10, 20}, {1, 7, 19, 30}}, []string{"two holders"}},
-		{"a long one with two others", []grant{{0, 5, 10, 50}, {1, 7, 20, 30}, {2, 8, 31, 40}}, []string{"two holders", "two holders"}},
+		{
+			"a long one with two others",
+			[]grant{{0, 5, 10, 50}, {1, 7, 20, 30}, {2, 8, 31, 40}},
+			[]string{"two holders", "two holders"},
+		},
 		{"a token fell", []grant{{0, 5, 10, 20}, {1, 4, 21, 30}}, []string{"a token fell"}},
 		{"a token came twice", []grant{{0, 5, 10, 20}, {1, 5, 21, 30}}, []string{"a token fell"}},
 	} {

@@ -86,12 +86,14 @@ func (c *campaign) start(h *host, s *service, program string, args ...string) er
 	if err != nil {
 		return err
 	}
+
 	cmd := c.net.commandAt(h.index, program, args...)
 	cmd.Stderr = &testcluster.Output{Copy: log}
 	p, err := testcluster.Start(name, cmd)
 	if err != nil {
 		return errors.Join(err, log.Close())
 	}
+
 	go func() {
 		<-p.Ended()
 		log.Close()

@@ -27,11 +27,13 @@ func (c *campaign) startWebHolders(ctx context.Context) {
 	for i := range c.hosts {
 		urls = append(urls, "http://"+c.net.webOf(i))
 	}
+
 	c.background.Go(func() { (&httpHolder{holders: c.holders, holder: 3, urls: urls}).run(ctx) })
 	if _, err := os.Stat(pythonClient); err != nil {
 		fmt.Fprintf(c.out, "no client in Python takes the lock: %v\n", err)
 		return
 	}
+
 	c.background.Go(func() {
 		if err := c.holders.runPython(ctx, 4, strings.Join(urls, ",")); err != nil {
 			c.holders.noteEnd(err)
@@ -104,6 +106,7 @@ func (h *httpHolder) holdOnce(ctx context.Context) error {
 		Held  bool
 		Token int64
 	}
+
 	for !l.Held {
 		if err := h.keepAlive(ctx); err != nil {
 			return err
@@ -112,6 +115,7 @@ func (h *httpHolder) holdOnce(ctx context.Context) error {
 			return err
 		}
 	}
+
 	g := grant{holder: h.holder, token: l.Token, from: h.hist.now()}
 	end := g.from + int64(drawHoldTime())
 	for held := g.from; h.isAlive() && held < end; held = h.hist.now() {
@@ -121,6 +125,7 @@ func (h *httpHolder) holdOnce(ctx context.Context) error {
 			break
 		}
 	}
+
 	h.addGrant(g)
 	for { // until that is certain: the session would have the lock again
 		if err := h.ask(ctx, "DELETE", lock, 2*time.Second, nil); err == nil {
@@ -140,6 +145,7 @@ func (h *httpHolder) ask(ctx context.Context, method, path string, most time.Dur
 			pause(ctx, 20*time.Millisecond)
 		}
 	}()
+
 	short, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	req, err := http.NewRequestWithContext(short, method, h.urls[rand.IntN(len(h.urls))]+path, nil)
@@ -149,11 +155,13 @@ func (h *httpHolder) ask(ctx context.Context, method, path string, most time.Dur
 	if secret := os.Getenv(access.RWVariable); secret != "" {
 		req.SetBasicAuth("", secret)
 	}
+
 	resp, err := h.client.Do(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	switch {
 	case resp.StatusCode == http.StatusNotFound:
 		return errSessionOver
@@ -180,14 +188,17 @@ func (h *holders) runPython(ctx context.Context, holder int, urls string) error 
 	if err != nil {
 		return err
 	}
+
 	clock, err := monotonicTime()
 	if err != nil {
 		return err
 	}
+
 	ahead := clock - h.hist.now()
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		g := grant{holder: holder}
 		if _, err := fmt.Sscan(lines.Text(), &g.token, &g.from, &g.until); err != nil {
@@ -196,6 +207,7 @@ func (h *holders) runPython(ctx context.Context, holder int, urls string) error 
 		g.from, g.until = g.from-ahead, g.until-ahead
 		h.addGrant(g)
 	}
+
 	if err := cmd.Wait(); ctx.Err() == nil {
 		return fmt.Errorf("%w: the program in Python has ended: %w", errViolated, err)
 	}

@@ -65,6 +65,7 @@ func (w *worker) doOperation(one *client.Client) {
 	o.node = one.Addr()
 	ctx, cancel := context.WithTimeout(context.Background(), opTime)
 	defer cancel()
+
 	o.call = w.hist.now()
 	err := sendOperation(ctx, one, &o)
 	o.returns = w.hist.now()
@@ -92,6 +93,7 @@ func (w *worker) drawOperation(path string) op {
 		n -= mix[o.verb]
 		o.verb++
 	}
+
 	if o.verb == cas || o.verb == del && w.rand.IntN(2) == 0 {
 		o.rev = w.seen[path] // Missing, if it never saw the file
 	}
@@ -116,6 +118,7 @@ func sendOperation(ctx context.Context, one *client.Client, o *op) (err error) {
 	if o.durable = o.client%4 == 0; o.durable {
 		one = one.Durable()
 	}
+
 	switch {
 	case o.txn:
 		o.at, err = one.Commit(ctx, newTxn(o))

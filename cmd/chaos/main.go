@@ -64,6 +64,7 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
+
 	if err := opt.run(ctx); err != nil {
 		stop()
 		fmt.Fprintln(os.Stderr, "chaos:", err)
@@ -83,6 +84,7 @@ func (opt *options) run(ctx context.Context) error {
 	default:
 		sizes = "3,5"
 	}
+
 	for size := range strings.SplitSeq(sizes, ",") {
 		members, err := strconv.Atoi(size)
 		if err != nil || members < 3 {

@@ -31,6 +31,7 @@ func newBridge(ctx context.Context, places int) (*bridge, error) {
 		places: places,
 		counts: make(map[[2]int]int),
 	}
+
 	if out, err := runIP(ctx, "route", "show", "to", "match", b.subnet+".1"); err != nil {
 		return nil, err
 	} else if strings.Contains(out, b.subnet) {
@@ -48,6 +49,7 @@ func (b *bridge) makeLinks(ctx context.Context) error {
 		"addr add " + b.subnet + ".1/24 dev " + b.name,
 		"link set " + b.name + " up",
 	}
+
 	for i := range b.places {
 		ns, out, in := b.namespaceOf(i), b.plugOf(i), b.name+"i"
 		steps = append(steps,
@@ -61,6 +63,7 @@ func (b *bridge) makeLinks(ctx context.Context) error {
 			"-n "+ns+" link set lo up",
 		)
 	}
+
 	for _, s := range steps {
 		if _, err := runIP(ctx, strings.Fields(s)...); err != nil {
 			return err
@@ -120,6 +123,7 @@ func (b *bridge) close() error {
 		_, err := runIP(context.Background(), args...)
 		errs = append(errs, err)
 	}
+
 	for i := range b.places {
 		for _, link := range []string{b.plugOf(i), b.name + "i"} {
 			if linkExists(link) {
@@ -130,6 +134,7 @@ func (b *bridge) close() error {
 			remove("netns", "del", b.namespaceOf(i))
 		}
 	}
+
 	if linkExists(b.name) {
 		remove("link", "del", b.name)
 	}

@@ -142,6 +142,7 @@ func choose[K interface{ needed() (string, ability) }](all []K, names string, ca
 			kinds = append(kinds, k)
 		}
 	}
+
 	switch {
 	case names != "" && len(unknown) > 0:
 		return nil, fmt.Errorf("-faults: there is no %q", unknown[0])
@@ -254,6 +255,7 @@ func (p *outagePlanner) killTwo() {
 			p.do(h, killNode)
 		}
 	}
+
 	if p.rand.IntN(2) == 0 {
 		p.atOnce(0)
 	}
@@ -280,6 +282,7 @@ func (p *outagePlanner) endAll() {
 			p.do(h, endJournal)
 		}
 	}
+
 	if p.rand.IntN(2) == 0 {
 		p.atOnce(0)
 	}
@@ -288,6 +291,7 @@ func (p *outagePlanner) endAll() {
 			p.do(h, endJournal)
 		}
 	}
+
 	for _, h := range p.rand.Perm(p.hosts) {
 		if journals == 0 {
 			p.do(h, startNode)
@@ -320,6 +324,7 @@ func (p *outagePlanner) loseHost() {
 		p.replace(gone)
 		return
 	}
+
 	for _, h := range order {
 		p.do(h, killNode, killJournal)
 	}
@@ -328,6 +333,7 @@ func (p *outagePlanner) loseHost() {
 	if first {
 		p.replace(gone)
 	}
+
 	for _, h := range order[1:] {
 		p.start(h)
 	}
@@ -366,10 +372,12 @@ func (p *outagePlanner) fillDisks() {
 	for _, h := range full {
 		p.do(h, fillDisk)
 	}
+
 	begin := len(p.steps)
 	for _, h := range p.rand.Perm(p.hosts) {
 		p.do(h, killNode, killJournal)
 	}
+
 	p.atOnce(begin + 1)
 	early := p.rand.IntN(2) == 0
 	for _, h := range full {
@@ -377,6 +385,7 @@ func (p *outagePlanner) fillDisks() {
 			p.do(h, heal)
 		}
 	}
+
 	p.startAll()
 	for _, h := range full {
 		if !early {
@@ -408,6 +417,7 @@ func (p *outagePlanner) cutOffOne() {
 	for _, h := range dead {
 		p.do(h, killNode, killJournal)
 	}
+
 	if p.rand.IntN(2) == 0 {
 		p.atOnce(begin + 1)
 	}
@@ -437,6 +447,7 @@ func (p *outagePlanner) crashBesideCut() {
 	for _, h := range order[2:] {
 		p.do(h, cutOff)
 	}
+
 	p.do(order[0], heal)
 	p.start(order[1])
 	p.atOnce(begin)
@@ -475,6 +486,7 @@ func (p *outagePlanner) mixAll() {
 		one.do(h, startNode)
 		queues = append(queues, one.steps)
 	}
+
 	for len(queues) > 0 {
 		i := p.rand.IntN(len(queues))
 		p.steps = append(p.steps, queues[i][0])

@@ -12,7 +12,13 @@ import (
 func checkSteps(t *testing.T, plan outage, hosts int) {
 	t.Helper()
 	starts := map[action]action{startNode: startNode, startJournal: startJournal, heal: heal}
-	stops := map[action]action{killNode: startNode, endNode: startNode, killJournal: startJournal, endJournal: startJournal}
+	stops := map[action]action{
+		killNode:    startNode,
+		endNode:     startNode,
+		killJournal: startJournal,
+		endJournal:  startJournal,
+	}
+
 	for a := freeze; a < heal; a++ {
 		stops[a] = heal
 	}
@@ -22,6 +28,7 @@ func checkSteps(t *testing.T, plan outage, hosts int) {
 			running[host] = true
 		}
 	}
+
 	isDown := func(host int) bool { return !up[startNode][host] && !up[startJournal][host] }
 	for _, s := range plan.steps {
 		if start, ok := stops[s.do]; ok {
@@ -42,6 +49,7 @@ func checkSteps(t *testing.T, plan outage, hosts int) {
 			assert.T(t, s.other != s.host && s.other < hosts, s, plan)
 		}
 	}
+
 	for start, running := range up {
 		for host := range hosts {
 			assert.T(t, running[host], start, host, plan)
@@ -85,6 +93,7 @@ func TestChoose(t *testing.T) {
 		assert.Equal(t, c.count, len(kinds), c)
 		assert.Equal(t, c.count == 0, err != nil, c)
 	}
+
 	kinds, err := choose(stormFaults(), "", 0)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, 4, len(kinds)) // kill, nap, sleep and slow need no network

@@ -154,6 +154,7 @@ func (s step) links(hosts int) (list [][2]int) {
 	case hide:
 		return [][2]int{{s.host, tester}}
 	}
+
 	for other := range hosts {
 		if other != s.host && s.do != deaf {
 			list = append(list, [2]int{s.host, other})
@@ -194,6 +195,7 @@ func (r *outageRun) noteKnown(ctx context.Context, h *host) error {
 			}
 		}
 	}
+
 	r.started[h.index] = true
 	saved, err := h.savedRev()
 	r.rev[h.index] = saved

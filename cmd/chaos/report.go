@@ -59,6 +59,7 @@ func summarizeLogs(hosts []*host) string {
 			}
 		}
 	}
+
 	var lines []string
 	for line, n := range times {
 		lines = append(lines, fmt.Sprintf("%6d  %s\n", n, line))

@@ -58,6 +58,7 @@ func removeLost(ops []op, list []rollback) (kept, lost []op) {
 	for _, r := range list {
 		doubts = append(doubts, doubtOf(r, ops))
 	}
+
 	for _, o := range ops {
 		inDoubt := slices.ContainsFunc(doubts, func(d doubt) bool { return o.returns > d.from && o.call < d.to })
 		switch {

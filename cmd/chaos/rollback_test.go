@@ -21,9 +21,18 @@ func TestParseRollbacks(t *testing.T) {
 	list, err := parseRollbacks("10 100\n120 1000\n")
 	assert.Equal(t, nil, err)
 	assert.Equal(t, []rollback{{10, 100}, {120, 1000}}, list)
-	for rev, lost := range map[int64]bool{10: false, 11: true, 99: true, 100: false, 120: false, 500: true, 1000: false} {
+	for rev, lost := range map[int64]bool{
+		10:   false,
+		11:   true,
+		99:   true,
+		100:  false,
+		120:  false,
+		500:  true,
+		1000: false,
+	} {
 		assert.Equal(t, lost, isLost(list, rev), rev)
 	}
+
 	list, err = parseRollbacks("")
 	assert.T(t, list == nil && err == nil)
 	for _, text := range []string{"10", "x y", "100 10"} {
@@ -40,13 +49,16 @@ func TestRemoveLost(t *testing.T) {
 		write("/a", "kept", 10, 1, 2),
 		write("/a", "lost", 11, 3, 4),
 		read("/a", "lost", 11, 5, 6),
-		{verb: cas, path: "/a", rev: 10, value: "refused", out: refused, call: 7, returns: 8}, // because of the lost write
+		// because of the lost write
+		{verb: cas, path: "/a", rev: 10, value: "refused", out: refused, call: 7, returns: 8},
 		{verb: del, path: "/a", rev: -1, at: 12, call: 9, returns: 10},
 		read("/a", "", 0, 11, 12), // it saw the lost DEL
 		write("/b", "first", 100, 20, 21),
 		read("/a", "kept", 10, 22, 23),
-		{verb: cas, path: "/a", rev: 11, value: "refused too", out: refused, call: 24, returns: 25}, // it compares with a lost revision
+		// it compares with a lost revision
+		{verb: cas, path: "/a", rev: 11, value: "refused too", out: refused, call: 24, returns: 25},
 	}
+
 	assert.Equal(t, 1, len(checkFiles(ops, undecided)))
 	kept, lost := removeLost(ops, list)
 	assert.Equal(t, 0, len(checkFiles(kept, undecided)))
@@ -62,16 +74,27 @@ func TestRecoveryMistakes(t *testing.T) {
 			write("/a", "kept", 10, 1, 2), write("/b", "", 100, 20, 21), read("/a", "", 0, 22, 23),
 		},
 		"a lost write is back": {
-			write("/a", "kept", 10, 1, 2), write("/a", "lost", 11, 3, 4), write("/b", "", 100, 20, 21), read("/a", "lost", 101, 22, 23),
+			write("/a", "kept", 10, 1, 2),
+			write("/a", "lost", 11, 3, 4),
+			write("/b", "", 100, 20, 21),
+			read("/a", "lost", 101, 22, 23),
 		},
 		"an old value is back": {
-			write("/a", "old", 5, 1, 2), write("/a", "kept", 10, 3, 4), write("/b", "", 100, 20, 21), read("/a", "old", 5, 22, 23),
+			write("/a", "old", 5, 1, 2),
+			write("/a", "kept", 10, 3, 4),
+			write("/b", "", 100, 20, 21),
+			read("/a", "old", 5, 22, 23),
 		},
 		"a durable DEL was undone": {
-			write("/a", "old", 5, 1, 2), {verb: del, path: "/a", rev: -1, durable: true, at: 12, call: 3, returns: 4}, write("/b", "", 100, 20, 21), read("/a", "old", 5, 22, 23),
+			write("/a", "old", 5, 1, 2),
+			{verb: del, path: "/a", rev: -1, durable: true, at: 12, call: 3, returns: 4},
+			write("/b", "", 100, 20, 21),
+			read("/a", "old", 5, 22, 23),
 		},
 		"a comparison failed for no reason": {
-			write("/a", "kept", 10, 1, 2), write("/b", "", 100, 20, 21), {verb: cas, path: "/a", rev: 10, value: "x", out: refused, call: 22, returns: 23},
+			write("/a", "kept", 10, 1, 2),
+			write("/b", "", 100, 20, 21),
+			{verb: cas, path: "/a", rev: 10, value: "x", out: refused, call: 22, returns: 23},
 		},
 	} {
 		kept, _ := removeLost(ops, list)

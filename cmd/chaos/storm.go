@@ -61,6 +61,7 @@ func planStorm(r *rand.Rand, kinds []stormFault, hosts int, span, timeout time.D
 			deck = slices.Clone(kinds)
 			r.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
 		}
+
 		f := deck[0]
 		deck = deck[1:]
 		host := r.IntN(hosts)
@@ -68,10 +69,12 @@ func planStorm(r *rand.Rand, kinds []stormFault, hosts int, span, timeout time.D
 		if f.losesMemory() {
 			from = max(from, ends+settle)
 		}
+
 		until := from + time.Duration((f.least+r.Float64()*(f.most-f.least))*float64(timeout))
 		if until > span {
 			break
 		}
+
 		begin, end := f.drawSteps(r, host, hosts)
 		turns = append(turns, turn{from, begin}, turn{until, end})
 		free[host], ends = until, max(ends, until)
@@ -99,6 +102,7 @@ func (f stormFault) drawSteps(r *rand.Rand, host, hosts int) (begin, end []step)
 		}
 		return list
 	}
+
 	switch f.name {
 	case "kill":
 		if r.IntN(2) == 0 { // the node returns at another address
@@ -108,6 +112,7 @@ func (f stormFault) drawSteps(r *rand.Rand, host, hosts int) (begin, end []step)
 	case "vanish":
 		return steps(awaitWhole, unplug, killNode), steps(heal, startNode)
 	}
+
 	begin = steps(f.begin)
 	begin[0].other = (host + 1 + r.IntN(hosts-1)) % hosts
 	begin[0].turns = testcluster.Slowness{ // its stops are shorter or longer than doozerd's -fill

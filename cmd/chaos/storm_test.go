@@ -19,6 +19,7 @@ func TestPlanStorm(t *testing.T) {
 	assert.Equal(t, draw(1), draw(1))
 	assert.NotEqual(t, draw(1), draw(2))
 	overlaps := 0
+
 	for seed := range uint64(20) {
 		storm := draw(seed)
 		checkSteps(t, storm, hosts)
@@ -41,6 +42,7 @@ func TestPlanStorm(t *testing.T) {
 			}
 			assert.Equal(t, s.do == slowDown, s.do == slowDown && s.turns.Stopped > 0 && s.turns.Running > 0, s)
 		}
+
 		assert.T(t, whole <= span, whole)
 		for _, f := range kinds {
 			assert.T(t, count[f.begin] > 0, f)

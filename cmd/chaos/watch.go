@@ -59,12 +59,14 @@ func (w *watcher) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+
 		w.mu.Lock()
 		if errors.Is(err, client.ErrTooLate) {
 			w.records[len(w.records)-1].upTo = w.next - 1
 		} else {
 			w.err = err
 		}
+
 		w.mu.Unlock()
 		if !errors.Is(err, client.ErrTooLate) {
 			return
@@ -78,6 +80,7 @@ func (w *watcher) follow(ctx context.Context, from int64) error {
 		return err
 	}
 	defer watch.Close()
+
 	for {
 		ev, err := watch.Next()
 		if err != nil {
@@ -106,6 +109,7 @@ func (w *watcher) takeRecords(ctx context.Context, upTo int64) (list []record, e
 		}
 	}
 	defer w.mu.Unlock()
+
 	if w.err != nil {
 		return nil, fmt.Errorf("%s ended: %w", w.name, w.err)
 	}
@@ -150,6 +154,7 @@ func checkRecords(records []record) (all map[place]change, wrong []string) {
 			last, received[i][at], all[at] = c.rev, true, c
 		}
 	}
+
 	for i, r := range records {
 		for at, c := range all {
 			if r.covers(at.rev) && !received[i][at] {
@@ -170,6 +175,7 @@ func checkWrites(ops []op, records []record, all map[place]change) (wrong []stri
 			times[c.value]++
 		}
 	}
+
 	for _, o := range ops {
 		if o.verb != cas && o.verb != set {
 			continue

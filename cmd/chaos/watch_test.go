@@ -11,7 +11,12 @@ import (
 // seen returns a correct run, as writers and two watchers saw it.
 func seen() (ops []op, records []record) {
 	del := change{rev: 9, path: "/f", del: true}
-	all := []change{{rev: 5, path: "/f", value: "a"}, {rev: 7, path: "/f", value: "b"}, del, {rev: 12, path: "/f", value: "c"}}
+	all := []change{
+		{rev: 5, path: "/f", value: "a"},
+		{rev: 7, path: "/f", value: "b"},
+		del,
+		{rev: 12, path: "/f", value: "c"},
+	}
 	ops = []op{
 		sets(1, 2, "a", 5), compares(3, 4, 5, "b", 7), deletes(5, 6), became(sets(7, 0, "c", 0), unknown),
 		became(compares(8, 9, 1, "x", 0), refused), became(sets(8, 0, "y", 0), unknown), gets(10, 11, "c", 12),
@@ -46,16 +51,28 @@ func TestPlanted(t *testing.T) {
 		lost  bool
 		plant func(ops []op, records []record)
 	}{
-		"missing at one":    {false, func(_ []op, r []record) { r[1].changes = slices.Delete(r[1].changes, 1, 2) }},
-		"missing del":       {false, func(_ []op, r []record) { r[0].changes = slices.Delete(r[0].changes, 2, 3) }},
-		"missing last":      {false, func(_ []op, r []record) { r[0].changes = r[0].changes[:3] }},
-		"doubled":           {false, func(_ []op, r []record) { r[0].changes = slices.Insert(r[0].changes, 1, r[0].changes[1]) }},
-		"doubled later":     {false, func(_ []op, r []record) { r[0].changes = append(r[0].changes, r[0].changes[0]) }},
-		"out of order":      {false, func(_ []op, r []record) { r[0].changes[0], r[0].changes[1] = r[0].changes[1], r[0].changes[0] }},
-		"other value":       {false, func(_ []op, r []record) { r[1].changes[3].value = "z" }},
-		"other revision":    {false, func(_ []op, r []record) { r[1].changes[3].rev = 11 }},
-		"lost everywhere":   {true, func(_ []op, r []record) { both(r, func(cs []change) []change { return slices.Delete(cs, 1, 2) }) }},
-		"moved everywhere":  {true, func(_ []op, r []record) { both(r, func(cs []change) []change { cs[1].rev = 8; return cs }) }},
+		"missing at one": {false, func(_ []op, r []record) { r[1].changes = slices.Delete(r[1].changes, 1, 2) }},
+		"missing del":    {false, func(_ []op, r []record) { r[0].changes = slices.Delete(r[0].changes, 2, 3) }},
+		"missing last":   {false, func(_ []op, r []record) { r[0].changes = r[0].changes[:3] }},
+		"doubled": {
+			false,
+			func(_ []op, r []record) { r[0].changes = slices.Insert(r[0].changes, 1, r[0].changes[1]) },
+		},
+		"doubled later": {false, func(_ []op, r []record) { r[0].changes = append(r[0].changes, r[0].changes[0]) }},
+		"out of order": {
+			false,
+			func(_ []op, r []record) { r[0].changes[0], r[0].changes[1] = r[0].changes[1], r[0].changes[0] },
+		},
+		"other value":    {false, func(_ []op, r []record) { r[1].changes[3].value = "z" }},
+		"other revision": {false, func(_ []op, r []record) { r[1].changes[3].rev = 11 }},
+		"lost everywhere": {
+			true,
+			func(_ []op, r []record) { both(r, func(cs []change) []change { return slices.Delete(cs, 1, 2) }) },
+		},
+		"moved everywhere": {
+			true,
+			func(_ []op, r []record) { both(r, func(cs []change) []change { cs[1].rev = 8; return cs }) },
+		},
 		"refused, happened": {false, func(ops []op, _ []record) { ops[3].out = refused }},
 		"twice": {false, func(_ []op, r []record) {
 			both(r, func(cs []change) []change { return append(cs, change{rev: 20, path: "/f", value: "c"}) })

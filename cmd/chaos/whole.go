@@ -56,6 +56,7 @@ func (c *campaign) checkWhole(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if len(clusters) > 1 {
 		return fmt.Errorf("there are several clusters: %v", clusters)
 	}
@@ -85,6 +86,7 @@ func (c *campaign) checkMembers(ctx context.Context, one *client.Client, nodes m
 			return fmt.Errorf("%s has %q, which is not the id of a host that takes writes", f.Path, f.Value)
 		}
 	}
+
 	if slots != c.members {
 		return fmt.Errorf("%d slots, and not %d", slots, c.members)
 	}

@@ -26,14 +26,17 @@ func publishModule(t *testing.T) (repository string) {
 		"[protocol]\n\tallow = never\n[protocol \"file\"]\n\tallow = always\n" // git uses no other repository
 	assert.Equal(t, nil, os.WriteFile(config, []byte(text), 0o600))
 	env := goEnv(t)
+
 	for name, value := range map[string]string{
 		"GIT_CONFIG_GLOBAL": config,
 		"GOPRIVATE":         "github.com/ha/doozer",
-		"GOPROXY":           "file://" + filepath.Join(env["GOMODCACHE"], "cache", "download") + "," + strings.ReplaceAll(env["GOPROXY"], "direct", "off"),
-		"GOMODCACHE":        filepath.Join(dir, "modules"),
-		"GOFLAGS":           "-modcacherw -trimpath", // with -trimpath, go reuses what was compiled from another module cache
-		"GOBIN":             filepath.Join(dir, "bin"),
-		"CGO_ENABLED":       "0",
+		"GOPROXY": "file://" + filepath.Join(env["GOMODCACHE"], "cache", "download") + "," +
+			strings.ReplaceAll(env["GOPROXY"], "direct", "off"),
+		"GOMODCACHE": filepath.Join(dir, "modules"),
+		// with -trimpath, go reuses what was compiled from another module cache
+		"GOFLAGS":     "-modcacherw -trimpath",
+		"GOBIN":       filepath.Join(dir, "bin"),
+		"CGO_ENABLED": "0",
 	} {
 		t.Setenv(name, value)
 	}
@@ -79,7 +82,8 @@ func main() { fmt.Println(client.ParseURI("127.0.0.1")) }
 	}
 
 	says(t, "go", "-C", dir, "install", "github.com/ha/doozer/cmd/doozerd@latest")
-	assert.T(t, strings.HasPrefix(says(t, filepath.Join(os.Getenv("GOBIN"), "doozerd"), "--version"), "doozerd v"+releaseNumber(t)+"-DEV+g"))
+	assert.T(t, strings.HasPrefix(says(t, filepath.Join(os.Getenv("GOBIN"), "doozerd"), "--version"),
+		"doozerd v"+releaseNumber(t)+"-DEV+g"))
 }
 
 // A release of tag.sh can be installed by its version, doozer-etcd too.
@@ -92,7 +96,8 @@ func TestTaggedModules(t *testing.T) {
 	script, err := filepath.Abs("tag.sh")
 	assert.Equal(t, nil, err)
 	tag := exec.Command(script)
-	tag.Env = append(os.Environ(), "GIT_DIR="+repository, "GIT_AUTHOR_NAME=t", "GIT_AUTHOR_EMAIL=t", "GIT_COMMITTER_NAME=t", "GIT_COMMITTER_EMAIL=t")
+	tag.Env = append(os.Environ(), "GIT_DIR="+repository, "GIT_AUTHOR_NAME=t", "GIT_AUTHOR_EMAIL=t",
+		"GIT_COMMITTER_NAME=t", "GIT_COMMITTER_EMAIL=t")
 	out, err := tag.CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
 
@@ -117,15 +122,19 @@ func TestRequirements(t *testing.T) {
 		"github.com/anishathalye/porcupine":    "the simulator",
 		"github.com/inconshreveable/mousetrap": "cobra, on Windows",
 	}
+
 	var file struct{ Require []struct{ Path string } }
 	t.Chdir("../..")
 	assert.Equal(t, nil, json.Unmarshal([]byte(says(t, "go", "mod", "edit", "-json")), &file))
 	used := map[string]bool{}
-	for module := range strings.FieldsSeq(says(t, "go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", "./client", "./cmd/doozer", "./cmd/doozerd", "./cmd/doozer-backup")) {
+	for module := range strings.FieldsSeq(says(t, "go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}",
+		"./client", "./cmd/doozer", "./cmd/doozerd", "./cmd/doozer-backup")) {
 		used[module] = true
 	}
+
 	assert.T(t, len(file.Require) > len(reasons), file)
 	for _, module := range file.Require {
-		assert.T(t, used[module.Path] != (reasons[module.Path] != ""), module.Path, "is it a module that only tests need? It belongs into a module of their own, as web/webtest")
+		assert.T(t, used[module.Path] != (reasons[module.Path] != ""), module.Path,
+			"is it a module that only tests need? It belongs into a module of their own, as web/webtest")
 	}
 }

@@ -40,7 +40,8 @@ func says(t *testing.T, name string, args ...string) string {
 	return string(out)
 }
 
-// installed unpacks some packages for Debian, or all, and returns the directory that stands for the machine's root.
+// installed unpacks some packages for Debian, or all, and returns the directory that stands for the
+// machine's root.
 func installed(t *testing.T, some ...string) string {
 	t.Helper()
 	testenv.NeedsTool(t, "dpkg-deb")
@@ -69,17 +70,20 @@ func TestPrograms(t *testing.T) {
 		assert.Equal(t, 0, len(libs), libs)
 		f.Close()
 	}
+
 	version := strings.Fields(says(t, "doozerd", "-v"))[1]
 	for _, name := range programs {
 		for _, option := range []string{"-v", "-version", "--version"} {
 			assert.Equal(t, []string{name, version}, strings.Fields(says(t, name, option))[:2], option)
 		}
 	}
+
 	for _, name := range names {
 		assert.Equal(t, packageVersion(version)+"-1\n", says(t, "dpkg-deb", "-f", made(t, name, "deb"), "Version"))
 		assert.Equal(t, packageVersion(version), says(t, "rpm", "-qp", "--qf", "%{VERSION}", made(t, name, "rpm")))
 	}
-	assert.Equal(t, "ok\n", says(t, "doozerd", "-check", "-config", root+"/usr/share/doozer/doozerd.conf", "-l", "127.0.0.1:0", "-w", "false", "-recover", t.TempDir()))
+	assert.Equal(t, "ok\n", says(t, "doozerd", "-check", "-config", root+"/usr/share/doozer/doozerd.conf",
+		"-l", "127.0.0.1:0", "-w", "false", "-recover", t.TempDir()))
 }
 
 // Only root can read the secrets. What an operator writes into these files is kept when the package
@@ -91,7 +95,9 @@ func TestSettingsFiles(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, os.FileMode(0o600), info.Mode())
 	}
-	assert.Equal(t, "/etc/doozer/backup\n/etc/doozer/journal\n/etc/doozer/secrets\n/etc/needrestart/conf.d/doozer.conf\n", says(t, "dpkg-deb", "-I", made(t, "doozer", "deb"), "conffiles"))
+	assert.Equal(t,
+		"/etc/doozer/backup\n/etc/doozer/journal\n/etc/doozer/secrets\n/etc/needrestart/conf.d/doozer.conf\n",
+		says(t, "dpkg-deb", "-I", made(t, "doozer", "deb"), "conffiles"))
 	assert.Equal(t, "/etc/doozer/etcd\n", says(t, "dpkg-deb", "-I", made(t, "doozer-etcd", "deb"), "conffiles"))
 }
 
@@ -107,18 +113,24 @@ func TestManualPages(t *testing.T) {
 func TestCompletion(t *testing.T) {
 	testenv.NeedsTool(t, "bash", "fish", "zsh")
 	root := installed(t) + "/usr/share/"
-	bash := says(t, "bash", "-c", `. "$1" && _doozerd doozerd -log && printf '%s\n' "${COMPREPLY[@]}" | sort`, "-", root+"bash-completion/completions/doozerd")
+	bash := says(t, "bash", "-c", `. "$1" && _doozerd doozerd -log && printf '%s\n' "${COMPREPLY[@]}" | sort`,
+		"-", root+"bash-completion/completions/doozerd")
 	assert.Equal(t, "-logformat\n-loglevel\n", bash)
 	says(t, "bash", "-n", root+"bash-completion/completions/doozer")
-	fish := says(t, "fish", "-c", `source $argv[1]; complete -C "doozerd -log"`, root+"fish/vendor_completions.d/doozerd.fish")
+	fish := says(t, "fish", "-c", `source $argv[1]; complete -C "doozerd -log"`,
+		root+"fish/vendor_completions.d/doozerd.fish")
 	assert.Equal(t, "-logformat\n-loglevel\n", fish)
-	fish = says(t, "fish", "-c", `source $argv[1]; complete -C "doozer getd"`, root+"fish/vendor_completions.d/doozer.fish")
+	fish = says(t, "fish", "-c", `source $argv[1]; complete -C "doozer getd"`,
+		root+"fish/vendor_completions.d/doozer.fish")
 	assert.T(t, strings.HasPrefix(fish, "getdir"), fish)
-	bash = says(t, "bash", "-c", `. "$1" && _doozer-etcd doozer-etcd -cert && printf '%s\n' "${COMPREPLY[@]}" | sort`, "-", root+"bash-completion/completions/doozer-etcd")
+	bash = says(t, "bash", "-c", `. "$1" && _doozer-etcd doozer-etcd -cert && printf '%s\n' "${COMPREPLY[@]}" | sort`,
+		"-", root+"bash-completion/completions/doozer-etcd")
 	assert.Equal(t, "-cert\n-cert-file\n", bash)
-	fish = says(t, "fish", "-c", `source $argv[1]; complete -C "doozer-etcd -adv"`, root+"fish/vendor_completions.d/doozer-etcd.fish")
+	fish = says(t, "fish", "-c", `source $argv[1]; complete -C "doozer-etcd -adv"`,
+		root+"fish/vendor_completions.d/doozer-etcd.fish")
 	assert.Equal(t, "-advertise\n", fish)
-	says(t, "zsh", "-n", root+"zsh/vendor-completions/_doozerd", root+"zsh/vendor-completions/_doozer", root+"zsh/vendor-completions/_doozer-etcd")
+	says(t, "zsh", "-n", root+"zsh/vendor-completions/_doozerd",
+		root+"zsh/vendor-completions/_doozer", root+"zsh/vendor-completions/_doozer-etcd")
 }
 
 // systemd accepts the units, and they confine the programs that they start.
@@ -129,7 +141,8 @@ func TestUnits(t *testing.T) {
 		unit := root + "/usr/lib/systemd/system/" + name + ".service"
 		text, err := os.ReadFile(unit)
 		assert.Equal(t, nil, err)
-		there := strings.ReplaceAll(string(text), "/usr/bin/", root+"/usr/bin/") // systemd checks that the programs exist
+		// systemd checks that the programs exist
+		there := strings.ReplaceAll(string(text), "/usr/bin/", root+"/usr/bin/")
 		assert.Equal(t, nil, os.WriteFile(unit, []byte(there), 0o644))
 		says(t, "systemd-analyze", "verify", "--man=no", unit)
 		says(t, "systemd-analyze", "security", "--offline=yes", "--threshold=15", unit)
@@ -153,6 +166,7 @@ func checkRPM(t *testing.T, name string) {
 		delete(all, "/usr/share/doc/"+name+"/changelog.Debian.gz")
 		return all
 	}
+
 	deb, rpm := installed(t, name), made(t, name, "rpm")
 	files := strings.ReplaceAll(says(t, "find", deb, "-type", "f"), deb, "")
 	folders := rpmFolders(t, rpm)
@@ -180,7 +194,8 @@ func rpmFolders(t *testing.T, rpm string) map[string]bool {
 // rpm removes only directories that the package owns. Each directory is either the package's, or
 // part of every system with systemd.
 func TestRPMLeavesNoFolders(t *testing.T) {
-	system := []string{"/", "/etc", "/usr", "/usr/bin", "/usr/lib", "/usr/lib/systemd", "/usr/lib/systemd/system", "/usr/lib/sysusers.d", "/usr/lib/tmpfiles.d",
+	system := []string{"/", "/etc", "/usr", "/usr/bin", "/usr/lib", "/usr/lib/systemd", "/usr/lib/systemd/system",
+		"/usr/lib/sysusers.d", "/usr/lib/tmpfiles.d",
 		"/usr/share", "/usr/share/doc", "/usr/share/man", "/usr/share/man/man1", "/usr/share/man/man8"}
 	for _, name := range names {
 		rpm := made(t, name, "rpm")
@@ -197,6 +212,7 @@ func TestRPMLeavesNoFolders(t *testing.T) {
 func TestLintian(t *testing.T) {
 	testenv.NeedsTool(t, "lintian")
 	for _, name := range names {
-		says(t, "lintian", "--allow-root", "--fail-on", "error,warning", "--suppress-tags", "statically-linked-binary,non-standard-file-perm,initial-upload-closes-no-bugs", made(t, name, "deb"))
+		says(t, "lintian", "--allow-root", "--fail-on", "error,warning", "--suppress-tags",
+			"statically-linked-binary,non-standard-file-perm,initial-upload-closes-no-bugs", made(t, name, "deb"))
 	}
 }

@@ -33,20 +33,23 @@ func TestImageFlags(t *testing.T) {
 		for line := range strings.Lines(says(t, "make", "-s", "-n", "-C", "../..", "image", "CONTAINER="+builder)) {
 			if words := strings.Fields(line); words[0] == builder {
 				builds++
-				assert.Equal(t, []string{"build", "--build-arg", "TARGETPLATFORM=linux/" + runtime.GOARCH, "-t"}, words[1:5])
+				assert.Equal(t, []string{"build", "--build-arg", "TARGETPLATFORM=linux/" + runtime.GOARCH, "-t"},
+					words[1:5])
 				assert.T(t, strings.Contains(line, words[5]+":v"+releaseNumber(t)), "no tag has the version:", line)
-				assert.T(t, strings.Contains(line, "image.version=v"+releaseNumber(t)), "no label has the version:", line)
+				assert.T(t, strings.Contains(line, "image.version=v"+releaseNumber(t)), "no label has the version:",
+					line)
 			}
 		}
 		assert.Equal(t, 2, builds)
 	}
 }
 
-// Machines are upgraded at the same time, and the data of the nodes is in memory. Therefore only removing their package ends a node.
-// doozer-etcd has no data, and an upgrade restarts it.
+// Machines are upgraded at the same time, and the data of the nodes is in memory. Therefore only
+// removing their package ends a node. doozer-etcd has no data, and an upgrade restarts it.
 func TestUpgrade(t *testing.T) {
 	testenv.NeedsTool(t, "dpkg-deb", "rpm")
-	systemctl, invoke, users, folders := fake(t, "systemctl"), fake(t, "deb-systemd-invoke"), fake(t, "systemd-sysusers"), fake(t, "systemd-tmpfiles")
+	systemctl, invoke, users, folders := fake(t, "systemctl"), fake(t, "deb-systemd-invoke"),
+		fake(t, "systemd-sysusers"), fake(t, "systemd-tmpfiles")
 	for _, c := range []struct{ name, script, deb, rpm, calls string }{
 		{"doozer", "postinst", "configure", "1", "daemon-reload"},
 		{"doozer", "prerm", "upgrade", "1", ""},
@@ -73,7 +76,8 @@ func TestUpgrade(t *testing.T) {
 	assert.T(t, strings.Contains(folders(), "doozer.conf"))
 }
 
-// scriptIn returns a script of a package, which is the same for Debian and Red Hat. It changes files below root, and finds a systemd there.
+// scriptIn returns a script of a package, which is the same for Debian and Red Hat. It changes
+// files below root, and finds a systemd there.
 func scriptIn(t *testing.T, name, script, root string) string {
 	t.Helper()
 	scripts := t.TempDir()
@@ -83,10 +87,12 @@ func scriptIn(t *testing.T, name, script, root string) string {
 	assert.Equal(t, nil, err)
 	ofRPM := says(t, "rpm", "-qp", "--scripts", made(t, name, "rpm"))
 	assert.T(t, strings.Contains(ofRPM, strings.TrimSpace(string(text))), script, ofRPM)
-	return strings.NewReplacer("/run/systemd/system", root, "/etc/", root+"/etc/", "/usr/share/", root+"/usr/share/").Replace(string(text))
+	return strings.NewReplacer("/run/systemd/system", root, "/etc/", root+"/etc/", "/usr/share/",
+		root+"/usr/share/").Replace(string(text))
 }
 
-// The settings of the package turn recovery on. So only a new node gets them: an upgrade keeps what the node does.
+// The settings of the package turn recovery on. So only a new node gets them: an upgrade keeps what
+// the node does.
 func TestSettingsOfNewNodes(t *testing.T) {
 	testenv.NeedsTool(t, "dpkg-deb", "rpm")
 	_, _, _ = fake(t, "systemctl"), fake(t, "systemd-sysusers"), fake(t, "systemd-tmpfiles")
@@ -110,10 +116,13 @@ func TestSettingsOfNewNodes(t *testing.T) {
 		says(t, "sh", append([]string{"-c", script, "postinst"}, c.args...)...)
 		text, err := os.ReadFile(file)
 		assert.Equal(t, c.after == "", err != nil, c)
-		assert.T(t, strings.Contains(string(text), c.after) && strings.HasPrefix(string(text), c.before), c, string(text))
+		assert.T(t, strings.Contains(string(text), c.after) && strings.HasPrefix(string(text), c.before), c,
+			string(text))
 	}
 	flags := says(t, "rpm", "-qp", "--qf", "[%{FILENAMES} %{FILEFLAGS:fflags}\n]", made(t, "doozer", "rpm"))
-	assert.T(t, strings.Contains(flags, "/etc/doozer/doozerd.conf g\n"), flags) // otherwise rpm would delete the file that an older package has written
+
+	// otherwise rpm would delete the file that an older package has written
+	assert.T(t, strings.Contains(flags, "/etc/doozer/doozerd.conf g\n"), flags)
 }
 
 // needrestart restarts services after an upgrade, also of a library. It does not restart nodes.

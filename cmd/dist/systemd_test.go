@@ -29,17 +29,23 @@ type booted struct {
 // boot starts a systemd that ends with the test.
 func boot(t *testing.T) *booted {
 	t.Helper()
-	args := []string{"--mount", "--propagation=private", "--uts", "--ipc", "--net", "--pid", "--fork", "--kill-child", "testdata/boot.sh", t.TempDir()}
+	args := []string{
+		"--mount", "--propagation=private", "--uts", "--ipc", "--net", "--pid", "--fork", "--kill-child",
+		"testdata/boot.sh", t.TempDir(),
+	}
+
 	var debs []string
 	for _, name := range names {
 		deb, err := filepath.Abs(made(t, name, "deb"))
 		assert.Equal(t, nil, err)
 		debs = append(debs, deb)
 	}
+
 	testenv.NeedsTool(t, "systemctl", "dpkg", "unshare", "nsenter")
 	if os.Getuid() != 0 {
 		testenv.SkipWithout(t, "root")
 	}
+
 	cgroup := newCgroup(t)
 	var out bytes.Buffer
 	cmd := exec.Command("unshare", slices.Concat(args, []string{cgroup}, debs)...)
@@ -50,10 +56,12 @@ func boot(t *testing.T) *booted {
 		defer close(ended)
 		_ = cmd.Wait() // the test kills it
 	}()
+
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		<-ended
 	})
+
 	b := &booted{t: t}
 	b.until("systemd has booted", func() bool {
 		select {
@@ -61,7 +69,8 @@ func boot(t *testing.T) *booted {
 			t.Fatalf("systemd does not boot: %s", out.String())
 		default:
 		}
-		children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", cmd.Process.Pid)) // the file is empty at first
+		// the file is empty at first
+		children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", cmd.Process.Pid))
 		b.pid = strings.TrimSpace(string(children))
 		state, _ := b.run("systemctl", "is-system-running")
 		return b.pid != "" && strings.TrimSpace(state) == "running"
@@ -101,7 +110,9 @@ func removeCgroup(t *testing.T, path string) {
 
 // run runs a command in the namespaces of that systemd.
 func (b *booted) run(args ...string) (output string, err error) {
-	args = append([]string{"--target", b.pid, "--all", "--root", "--wd", "env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin"}, args...)
+	args = append([]string{
+		"--target", b.pid, "--all", "--root", "--wd", "env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
+	}, args...)
 	out, err := exec.Command("nsenter", args...).CombinedOutput()
 	return string(out), err
 }
@@ -134,15 +145,17 @@ func (b *booted) until(what string, cond func() bool) {
 }
 
 // systemd restarts a node that panicked or hangs, but not one with wrong settings. It also lets a
-// node hand over for as long as -drain allows, even if its own limit is shorter. Settings of an older
-// package do not set recover: then nothing is written to disk. The service may answer DNS queries at port 53, which needs a capability.
+// node hand over for as long as -drain allows, even if its own limit is shorter. Settings of an
+// older package do not set recover: then nothing is written to disk. The service may answer DNS
+// queries at port 53, which needs a capability.
 func TestUnderSystemd(t *testing.T) {
 	testenv.NeedsTool(t, "dig")
 	b := boot(t)
 	b.mustRun("sed", "-i", "/^recover/d", "/etc/doozer/doozerd.conf")
 	b.mustRun("sh", "-c", "echo dns = 127.0.0.1:53 >>/etc/doozer/doozerd.conf")
 	b.mustRun("mkdir", "/etc/systemd/system/doozerd.service.d")
-	b.mustRun("sh", "-c", `printf '[Service]\nWatchdogSec=10\nRestartSec=0\nTimeoutStopSec=4\n' >/etc/systemd/system/doozerd.service.d/quick.conf`)
+	b.mustRun("sh", "-c",
+		`printf '[Service]\nWatchdogSec=10\nRestartSec=0\nTimeoutStopSec=4\n' >/etc/systemd/system/doozerd.service.d/quick.conf`)
 	b.mustRun("systemctl", "daemon-reload")
 	b.mustRun("systemctl", "start", "doozerd")
 	assert.Equal(t, "ns.doozer.\n", b.mustRun("dig", "+short", "@127.0.0.1", "doozer", "NS"))
@@ -169,17 +182,21 @@ func TestUnderSystemd(t *testing.T) {
 	b.mustRun("sh", "-c", "echo fill = soon >>/etc/doozer/doozerd.conf")
 	_, err := b.run("systemctl", "start", "doozerd")
 	assert.NotEqual(t, nil, err)
-	assert.Equal(t, "Result=exit-code NRestarts=0 ExecMainStatus=2 ActiveState=failed", b.show("Result,NRestarts,ExecMainStatus,ActiveState"))
+	assert.Equal(t, "Result=exit-code NRestarts=0 ExecMainStatus=2 ActiveState=failed",
+		b.show("Result,NRestarts,ExecMainStatus,ActiveState"))
 }
 
-// With the settings of a new package, the data survives the end of the only node and of its journal,
-// whether they are killed or stopped. The node ends before its journal.
+// With the settings of a new package, the data survives the end of the only node and of its
+// journal, whether they are killed or stopped. The node ends before its journal.
 func TestRecoveryUnderSystemd(t *testing.T) {
 	b := boot(t)
 	for _, unit := range []string{"doozerd", "doozer-journal"} {
 		b.mustRun("mkdir", "/etc/systemd/system/"+unit+".service.d")
-		b.mustRun("sh", "-c", `printf '[Service]\nExecStopPost=+/bin/sh -c "echo %%n >>/run/ended"\n' >/etc/systemd/system/`+unit+".service.d/note.conf")
+		b.mustRun("sh", "-c",
+			`printf '[Service]\nExecStopPost=+/bin/sh -c "echo %%n >>/run/ended"\n' >/etc/systemd/system/`+unit+
+				".service.d/note.conf")
 	}
+
 	b.mustRun("sh", "-c", `printf '[Unit]\nAllowIsolate=yes\n' >/etc/systemd/system/quiet.target`)
 	b.mustRun("systemctl", "daemon-reload")
 	b.mustRun("sh", "-c", "echo DOOZER_RWSECRET=of-another-cluster >>/etc/doozer/journal") // it needs no secret
@@ -187,6 +204,7 @@ func TestRecoveryUnderSystemd(t *testing.T) {
 	b.until("the journal uses the private socket", func() bool {
 		return strings.Contains(b.mustRun("cat", "/var/lib/doozer-journal/status.json"), `"node": "doozerd"`)
 	})
+
 	for i, end := range []string{
 		"systemctl kill --kill-who=main --signal=KILL doozer-journal; systemctl kill --kill-who=main --signal=KILL doozerd",
 		"systemctl isolate quiet.target", // as at a shutdown, all stop together
@@ -196,7 +214,9 @@ func TestRecoveryUnderSystemd(t *testing.T) {
 		b.mustRun("sh", "-c", fmt.Sprintf("printf %d | doozer set -durable /value -1", i))
 		b.mustRun("sh", "-c", end)
 		if i == 1 || i == 2 {
-			b.until("the journal has ended", func() bool { return b.showUnit("doozer-journal", "ActiveState") == "ActiveState=inactive" })
+			b.until("the journal has ended", func() bool {
+				return b.showUnit("doozer-journal", "ActiveState") == "ActiveState=inactive"
+			})
 			assert.Equal(t, "doozerd.service\ndoozer-journal.service\n", b.mustRun("tail", "-n", "2", "/run/ended"))
 		}
 		b.mustRun("systemctl", "start", "doozerd")
@@ -207,7 +227,8 @@ func TestRecoveryUnderSystemd(t *testing.T) {
 	}
 }
 
-// The service of doozer-etcd has started when it answers. A node without settings begins a cluster for it.
+// The service of doozer-etcd has started when it answers. A node without settings begins a cluster
+// for it.
 func TestEtcdUnderSystemd(t *testing.T) {
 	testenv.NeedsTool(t, "curl")
 	b := boot(t)
@@ -219,12 +240,16 @@ func TestEtcdUnderSystemd(t *testing.T) {
 
 	b.mustRun("systemctl", "stop", "doozerd") // an upgrade does not wait for the cluster
 	b.mustRun("sh", "-c", "timeout 60 dpkg --no-triggers -i /packages/doozer-etcd_*.deb")
-	b.until("doozer-etcd waits for its cluster", func() bool { return b.showUnit("doozer-etcd", "ActiveState") == "ActiveState=activating" })
+	b.until("doozer-etcd waits for its cluster", func() bool {
+		return b.showUnit("doozer-etcd", "ActiveState") == "ActiveState=activating"
+	})
 
-	// Its port is in use for longer than systemd's usual limit of 5 starts. It serves as soon as the port is free.
+	// Its port is in use for longer than systemd's usual limit of 5 starts. It serves as soon as
+	// the port is free.
 	b.mustRun("systemctl", "stop", "doozer-etcd")
 	b.mustRun("systemctl", "start", "doozerd")
-	b.mustRun("sh", "-c", "mkdir -p /run/systemd/system/doozer-etcd.service.d && printf '[Service]\nRestartSec=0\n' >/run/systemd/system/doozer-etcd.service.d/quick.conf")
+	b.mustRun("sh", "-c",
+		"mkdir -p /run/systemd/system/doozer-etcd.service.d && printf '[Service]\nRestartSec=0\n' >/run/systemd/system/doozer-etcd.service.d/quick.conf")
 	b.mustRun("sh", "-c", "echo ETCD_FLAGS=-l 127.0.0.1:8046 >/etc/doozer/etcd") // the port of doozerd
 	b.mustRun("systemctl", "daemon-reload")
 	b.mustRun("systemctl", "--no-block", "start", "doozer-etcd")
@@ -238,5 +263,6 @@ func TestEtcdUnderSystemd(t *testing.T) {
 	b.mustRun("sh", "-c", "echo ETCD_FLAGS=-x >/etc/doozer/etcd")
 	_, err := b.run("systemctl", "restart", "doozer-etcd")
 	assert.NotEqual(t, nil, err)
-	assert.Equal(t, "Result=exit-code NRestarts=0 ExecMainStatus=64 ActiveState=failed", b.showUnit("doozer-etcd", "Result,NRestarts,ExecMainStatus,ActiveState"))
+	assert.Equal(t, "Result=exit-code NRestarts=0 ExecMainStatus=64 ActiveState=failed",
+		b.showUnit("doozer-etcd", "Result,NRestarts,ExecMainStatus,ActiveState"))
 }

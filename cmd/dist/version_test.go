@@ -100,8 +100,10 @@ func TestVersionsRise(t *testing.T) {
 	setNumber(t, "0.1.0")
 	last := "v0.1.0-DEV+0.20261218.gabcdef0" // the version in a clone without the history
 	for _, step := range []string{
-		"commit", "commit", "commit", "v0.1.0-rc.1", "commit", "commit", "v0.1.0-rc.2", "commit", "v0.1.0-rc.10", "v0.1.0",
-		"commit", "commit", "commit", "commit", "commit", "commit", "commit", "commit", "commit", "commit", // more than 9
+		"commit", "commit", "commit", "v0.1.0-rc.1", "commit", "commit", "v0.1.0-rc.2", "commit", "v0.1.0-rc.10",
+		"v0.1.0",
+		// more than 9
+		"commit", "commit", "commit", "commit", "commit", "commit", "commit", "commit", "commit", "commit",
 		"0.1.1", "v0.1.1", "commit", "0.2.0", "commit", "v0.2.0-alpha", "commit", "v0.2.0-beta.1",
 		"1.0.0", "v1.0.0", "commit", "1.0.9", "v1.0.9", "1.0.10", "v1.0.10", "commit",
 	} {

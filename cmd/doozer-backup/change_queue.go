@@ -11,15 +11,16 @@ import (
 )
 
 const (
-	// maxQueue bounds the changes that wait to be written, in bytes. While the disk is full, further changes wait in the
-	// cluster's history.
+	// maxQueue bounds the changes that wait to be written, in bytes. While the disk is full,
+	// further changes wait in the cluster's history.
 	maxQueue = 64 << 20
 
 	// maxTake bounds what is taken at once, in bytes: while it is written it is in memory twice.
 	maxTake = 8 << 20
 )
 
-// changeQueue holds the records between the goroutine that reads the watch and the one that writes the journal.
+// changeQueue holds the records between the goroutine that reads the watch and the one that writes
+// the journal.
 type changeQueue struct {
 	some chan struct{}                         // cap 1: there is something to take
 	room chan struct{}                         // cap 1: there is room again
@@ -49,15 +50,18 @@ func (q *changeQueue) put(ctx context.Context, recs []*journal.Record) error {
 			return ctx.Err()
 		}
 	}
+
 	var wait time.Duration
 	if q.wait != nil {
 		wait = q.wait(recs)
 	}
+
 	first := len(q.recs) == 0
 	q.recs = append(q.recs, recs...)
 	for _, r := range recs {
 		q.bytes += sizeOf(r)
 	}
+
 	q.mu.Unlock()
 	switch {
 	case wait == 0 && (first || q.wait != nil):
@@ -87,19 +91,21 @@ func (q *changeQueue) end(err error) {
 	wakeReader(q.some)
 }
 
-// take moves the waiting changes, up to maxTake, to buf, and reports whether there are more. If there are none, it
-// returns the error that ended the queue.
+// take moves the waiting changes, up to maxTake, to buf, and reports whether there are more. If
+// there are none, it returns the error that ended the queue.
 func (q *changeQueue) take(buf []*journal.Record) (recs []*journal.Record, more bool, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.recs) == 0 {
 		return buf[:0], false, q.err
 	}
+
 	n, bytes := 0, 0
 	for n < len(q.recs) && (n == 0 || bytes < maxTake) {
 		bytes += sizeOf(q.recs[n])
 		n++
 	}
+
 	recs = append(buf[:0], q.recs[:n]...)
 	q.recs = slices.Delete(q.recs, 0, n)
 	q.bytes -= bytes
@@ -119,7 +125,8 @@ func wakeReader(c chan struct{}) {
 	}
 }
 
-// readWatch reads the events of a watch, and puts them into a queue as records, until the watch ends.
+// readWatch reads the events of a watch, and puts them into a queue as records, until the watch
+// ends.
 func readWatch(ctx context.Context, w *client.Watch, q *changeQueue) error {
 	var g grouper
 	var events []client.Event
@@ -153,7 +160,14 @@ func (g *grouper) groupEvents(events []client.Event, heard time.Time) []*journal
 		if g.partial == nil {
 			g.partial = &journal.Record{Rev: ev.Rev, Time: heard.UnixNano()}
 		}
-		g.partial.Changes = append(g.partial.Changes, &journal.Change{Path: ev.Path, Value: ev.Value, Del: ev.Del, Fields: ev.Fields, Created: ev.Created, Writes: ev.Writes})
+		g.partial.Changes = append(g.partial.Changes, &journal.Change{
+			Path:    ev.Path,
+			Value:   ev.Value,
+			Del:     ev.Del,
+			Fields:  ev.Fields,
+			Created: ev.Created,
+			Writes:  ev.Writes,
+		})
 		if !ev.More {
 			g.recs = append(g.recs, g.partial)
 			g.partial = nil

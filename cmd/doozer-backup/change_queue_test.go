@@ -22,6 +22,7 @@ func TestGroup(t *testing.T) {
 		{Path: "/a", Rev: 5, Value: []byte("1")},
 		{Path: "/b", Rev: 9, More: true},
 	}, now)
+
 	assert.Equal(t, 1, len(recs))
 	assert.Equal(t, int64(5), recs[0].Rev)
 	assert.Equal(t, now.UnixNano(), recs[0].Time)
@@ -43,8 +44,8 @@ func records(n, bytes int) (recs []*journal.Record) {
 	return recs
 }
 
-// A queue is bounded: it accepts changes again when there is room. It returns them in portions, and at its end the
-// reason.
+// A queue is bounded: it accepts changes again when there is room. It returns them in portions, and
+// at its end the reason.
 func TestQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newChangeQueue()

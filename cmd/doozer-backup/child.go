@@ -19,8 +19,9 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// doozerd -recover starts this tool as a child, which writes the journal for as long as the node lives. Then it writes what has
-// arrived, and ends. A tool that runs by itself goes before the child: see journal.Turn.
+// doozerd -recover starts this tool as a child, which writes the journal for as long as the node
+// lives. Then it writes what has arrived, and ends. A tool that runs by itself goes before the
+// child: see journal.Turn.
 
 // child is the connection of this tool to the node that has started it.
 type child struct {
@@ -41,12 +42,15 @@ func runChild(cfg *runConfig, errs io.Writer) error {
 	if err != nil {
 		return err
 	}
-	// Ctrl-C and service managers send these to the node's children, too. SIGPIPE comes if the reader of the log has ended.
+
+	// Ctrl-C and service managers send these to the node's children, too. SIGPIPE comes if the
+	// reader of the log has ended.
 	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	link, err := childlink.Inherit()
 	if err != nil {
 		return usageError("run: -child: only doozerd starts the tool in this way: " + err.Error())
 	}
+
 	cfg.child = &child{link: link, log: log}
 	told, pause := "", backoff(0)
 	for link.Life().Err() == nil {
@@ -66,7 +70,8 @@ func runChild(cfg *runConfig, errs io.Writer) error {
 	return nil
 }
 
-// newChildLog returns a log like that of the node. how has its level and its format, as in INFO,json.
+// newChildLog returns a log like that of the node. how has its level and its format, as in
+// INFO,json.
 func newChildLog(w io.Writer, how string) (*slog.Logger, error) {
 	name, format, _ := strings.Cut(how, ",")
 	var level slog.Level
@@ -81,8 +86,8 @@ func newChildLog(w io.Writer, how string) (*slog.Logger, error) {
 	return slog.New(handler).With("program", "doozer-backup"), nil
 }
 
-// takeTurn waits until the child may write the journal. The turn lasts until release is called. takeTurn returns an error if the
-// node ends before.
+// takeTurn waits until the child may write the journal. The turn lasts until release is called.
+// takeTurn returns an error if the node ends before.
 func (c *child) takeTurn(ctx context.Context, dir string) (release func() error, err error) {
 	for {
 		c.turn, err = journal.TakeTurn(dir)
@@ -114,13 +119,15 @@ func (c *child) dial(ctx context.Context, cfg client.Config) (*client.Client, er
 	return cl, err
 }
 
-// followNode follows the node until that has ended, and everything that arrived is on disk. It returns earlier if another tool
-// wants the journal: that one asks the node for the rest. It also returns if the disk fails when the node has ended.
+// followNode follows the node until that has ended, and everything that arrived is on disk. It
+// returns earlier if another tool wants the journal: that one asks the node for the rest. It also
+// returns if the disk fails when the node has ended.
 func (c *child) followNode(m *member) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer cancel()
+
 	watching.Go(func() {
 		for c.tellDisk(m.state); wait.Sleep(ctx, turnCheck); c.tellDisk(m.state) {
 			if c.turn.IsOver() {

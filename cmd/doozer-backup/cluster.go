@@ -25,47 +25,69 @@ type target struct {
 }
 
 func (t *target) addFlags(fs *flag.FlagSet) {
-	fs.StringVar(&t.addr, "a", cli.ClusterAddr(), "the `address` of a node (default: DOOZER_URI, or else 127.0.0.1:8046)")
+	fs.StringVar(&t.addr, "a", cli.ClusterAddr(),
+		"the `address` of a node (default: DOOZER_URI, or else 127.0.0.1:8046)")
 	fs.Lookup("a").DefValue = "" // it may have a secret in it
 	t.tls.Flags(fs)
 }
 
 // clientConfig returns the settings of the client. Those in the address take precedence.
 func (t *target) clientConfig() client.Config {
-	return client.Config{TLS: cmp.Or(t.tls, secure.FromEnv(os.Getenv)), Secret: access.Presented(os.Getenv), OldSecret: access.PresentedBefore(os.Getenv)}
+	return client.Config{
+		TLS:       cmp.Or(t.tls, secure.FromEnv(os.Getenv)),
+		Secret:    access.Presented(os.Getenv),
+		OldSecret: access.PresentedBefore(os.Getenv),
+	}
 }
 
-// headOf asks a node for its cluster, and returns the head of a snapshot at a revision. heard is a time at which the
-// revision was known; the read happens after it.
+// headOf asks a node for its cluster, and returns the head of a snapshot at a revision. heard is a
+// time at which the revision was known; the read happens after it.
 func headOf(ctx context.Context, c *client.Client, rev int64, heard time.Time) (*journal.Head, error) {
 	name, _, err := c.Get(ctx, ctl.Name, client.At(rev))
 	if err != nil {
 		return nil, err
 	}
+
 	id, _, err := c.Get(ctx, ctl.ID, client.At(rev))
 	if err != nil {
 		return nil, err
 	}
+
 	format, _, err := c.Get(ctx, ctl.Format, client.At(rev))
 	if err != nil {
 		return nil, err
 	}
+
 	_, next := ctl.FormatNumbers(string(format))
-	return &journal.Head{Version: journal.VersionFor(next), Cluster: string(name), Id: string(id), Rev: rev, Time: heard.UnixNano()}, nil
+	return &journal.Head{
+		Version: journal.VersionFor(next),
+		Cluster: string(name),
+		Id:      string(id),
+		Rev:     rev,
+		Time:    heard.UnixNano(),
+	}, nil
 }
 
 // filesAt yields all files of a cluster as of a revision.
 func filesAt(ctx context.Context, c *client.Client, rev int64) iter.Seq2[store.File, error] {
 	return func(yield func(store.File, error) bool) {
 		for f, err := range c.Walk(ctx, all, client.At(rev)) {
-			if !yield(store.File{Path: f.Path, Value: f.Value, Rev: f.Rev, Fields: f.Fields, Created: f.Created, Writes: f.Writes}, err) {
+			if !yield(store.File{
+				Path:    f.Path,
+				Value:   f.Value,
+				Rev:     f.Rev,
+				Fields:  f.Fields,
+				Created: f.Created,
+				Writes:  f.Writes,
+			}, err) {
 				return
 			}
 		}
 	}
 }
 
-// seesPart reports whether the client's user may read only a part of the tree. Such a user may not list the sessions.
+// seesPart reports whether the client's user may read only a part of the tree. Such a user may not
+// list the sessions.
 func seesPart(ctx context.Context, c *client.Client) bool {
 	for _, err := range c.Walk(ctx, ctl.Sessions+"/*", client.Local()) {
 		return errors.Is(err, client.ErrPermission)

@@ -12,8 +12,8 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// clusterIdentity knows which cluster a journal follows, and which ones it followed earlier: a restored cluster has a
-// new id.
+// clusterIdentity knows which cluster a journal follows, and which ones it followed earlier: a
+// restored cluster has a new id.
 type clusterIdentity struct {
 	mu    sync.Mutex
 	name  string // "": the journal is empty
@@ -23,7 +23,8 @@ type clusterIdentity struct {
 	roots *clusterRoots // of a member's journal; nil: it is a backup alone
 }
 
-// newClusterIdentity returns the identity for a journal. The archive a is the content of its folder, or nil.
+// newClusterIdentity returns the identity for a journal. The archive a is the content of its
+// folder, or nil.
 func newClusterIdentity(j *journal.Journal, a *journal.Archive) *clusterIdentity {
 	i := &clusterIdentity{known: map[string]bool{}}
 	var newest *journal.Head
@@ -33,6 +34,7 @@ func newClusterIdentity(j *journal.Journal, a *journal.Archive) *clusterIdentity
 			newest = h
 		}
 	}
+
 	name, id := j.Cluster()
 	since := j.Rev()
 	if newest != nil && (name == "" || newest.Rev > since) { // a snapshot, and no change after it
@@ -54,6 +56,7 @@ func allHeads(a *journal.Archive) (heads []*journal.Head) {
 			heads = append(heads, h)
 		}
 	}
+
 	for _, s := range a.Snapshots {
 		if h, err := s.Head(); err == nil {
 			heads = append(heads, h)
@@ -70,8 +73,9 @@ func (i *clusterIdentity) setCluster(name, id string, since int64) {
 	i.known[id] = true
 }
 
-// admitNode accepts only nodes of the journal's cluster, and of a cluster that was restored from it. In another cluster
-// the same revision is another change. It is the Admit function of client.Config.
+// admitNode accepts only nodes of the journal's cluster, and of a cluster that was restored from
+// it. In another cluster the same revision is another change. It is the Admit function of
+// client.Config.
 func (i *clusterIdentity) admitNode(ctx context.Context, read func(path string) ([]byte, int64, error)) error {
 	if i.isEmpty() {
 		return nil
@@ -80,18 +84,22 @@ func (i *clusterIdentity) admitNode(ctx context.Context, read func(path string) 
 	if err != nil {
 		return err
 	}
+
 	origin, begun, err := read(ctl.Origin)
 	if err != nil {
 		return err
 	}
+
 	from, _, _ := strings.Cut(string(origin), " ")
 	if i.roots == nil {
 		return i.checkCluster(string(id), from, begun)
 	}
+
 	mark, _, err := read(ctl.Begun)
 	if err != nil {
 		return err
 	}
+
 	root, _, _ := strings.Cut(string(mark), " ")
 	if from != "" && !i.isKnown(from) && i.roots.isOwn(root) {
 		from = i.currentID() // it continued that one over clusters that this journal has not seen
@@ -160,10 +168,10 @@ func (i *clusterIdentity) isEmpty() bool {
 	return i.name == ""
 }
 
-// checkCluster returns an error unless the journal can follow the cluster id. That cluster was restored from another
-// one and begins at about revision begun; without a restore, from is empty. A cluster that was replaced is refused:
-// either its id is known and is not the current one, or it begins below the journal's last revision of the current
-// cluster.
+// checkCluster returns an error unless the journal can follow the cluster id. That cluster was
+// restored from another one and begins at about revision begun; without a restore, from is empty. A
+// cluster that was replaced is refused: either its id is known and is not the current one, or it
+// begins below the journal's last revision of the current cluster.
 func (i *clusterIdentity) checkCluster(id, from string, begun int64) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -175,7 +183,8 @@ func (i *clusterIdentity) checkCluster(id, from string, begun int64) error {
 	case from == "" || !i.known[from]:
 		return fmt.Errorf("%w: its id is %q, and the journal is of %q", errOtherCluster, id, i.id)
 	case begun <= i.since:
-		return fmt.Errorf("%w: %q begins at revision %d, and the journal has %d of %q", errOtherCluster, id, begun, i.since, i.id)
+		return fmt.Errorf("%w: %q begins at revision %d, and the journal has %d of %q",
+			errOtherCluster, id, begun, i.since, i.id)
 	}
 	return nil
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The journal admits nodes of its own cluster, and of one that was restored from it, even through an older cluster. It
-// refuses all others, and nodes of a cluster that was replaced.
+// The journal admits nodes of its own cluster, and of one that was restored from it, even through
+// an older cluster. It refuses all others, and nodes of a cluster that was replaced.
 func TestAdmit(t *testing.T) {
 	const begun, before = 900, 100
 	for _, c := range []struct {
@@ -58,7 +58,8 @@ func TestAdmit(t *testing.T) {
 	}
 }
 
-// A journal knows its cluster and the earlier ones from its folder, even if that ends with a snapshot.
+// A journal knows its cluster and the earlier ones from its folder, even if that ends with a
+// snapshot.
 func TestIdentityOfFolder(t *testing.T) {
 	dir := t.TempDir()
 	open := func() (*journal.Journal, *clusterIdentity) {
@@ -67,11 +68,13 @@ func TestIdentityOfFolder(t *testing.T) {
 		a, _ := journal.Read(dir) // nil: empty
 		return j, newClusterIdentity(j, a)
 	}
+
 	j, who := open()
 	assert.T(t, who.isEmpty())
 	for i, rev := range []int64{100, 1000, 2000} {
 		id := fmt.Sprint("ID", i)
-		err := journal.SaveSnapshot(journal.SnapshotPath(dir, rev), &journal.Head{Cluster: "c", Id: id, Rev: rev}, func(func(store.File, error) bool) {})
+		err := journal.SaveSnapshot(journal.SnapshotPath(dir, rev), &journal.Head{Cluster: "c", Id: id, Rev: rev},
+			func(func(store.File, error) bool) {})
 		assert.Equal(t, nil, err)
 		if i < 2 {
 			assert.Equal(t, nil, j.Begin("c", id, rev))
@@ -89,7 +92,8 @@ func TestIdentityOfFolder(t *testing.T) {
 // A folder in which nothing was written after the first snapshot is not taken for an empty one.
 func TestIdentityOfSnapshot(t *testing.T) {
 	dir := t.TempDir()
-	err := journal.SaveSnapshot(journal.SnapshotPath(dir, 7), &journal.Head{Cluster: "c", Id: "ID", Rev: 7}, func(func(store.File, error) bool) {})
+	err := journal.SaveSnapshot(journal.SnapshotPath(dir, 7), &journal.Head{Cluster: "c", Id: "ID", Rev: 7},
+		func(func(store.File, error) bool) {})
 	assert.Equal(t, nil, err)
 	j, err := journal.Open(dir, journal.Config{Log: slog.New(slog.DiscardHandler)})
 	assert.Equal(t, nil, err)

@@ -17,8 +17,8 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// compactor saves snapshots that it makes from the journal, and removes old files. The cluster has no work with these
-// snapshots, and making them proves that the journal can be read.
+// compactor saves snapshots that it makes from the journal, and removes old files. The cluster has
+// no work with these snapshots, and making them proves that the journal can be read.
 type compactor struct {
 	*follower
 	disk      disk
@@ -33,10 +33,17 @@ type compactor struct {
 	toCheck   bool // the journal was opened without reading all of it
 }
 
-// newCompactor returns the compactor for a follower's folder. uptime is how long this process has run, by the monotonic
-// clock.
+// newCompactor returns the compactor for a follower's folder. uptime is how long this process has
+// run, by the monotonic clock.
 func newCompactor(f *follower, cfg *runConfig, uptime func() time.Duration) *compactor {
-	k := &compactor{follower: f, age: cfg.snapshotAge, bytes: int64(cfg.snapshotBytes), retention: cfg.keep, toCheck: cfg.member}
+	k := &compactor{
+		follower:  f,
+		age:       cfg.snapshotAge,
+		bytes:     int64(cfg.snapshotBytes),
+		retention: cfg.keep,
+		toCheck:   cfg.member,
+	}
+
 	k.uptime = uptime
 	var err error
 	if k.ages, err = loadAges(f.dir, uptime); err != nil {
@@ -44,6 +51,7 @@ func newCompactor(f *follower, cfg *runConfig, uptime func() time.Duration) *com
 	} else if cfg.newKeep && f.j.Rev() == 0 {
 		k.ages.now.NewKeep = true
 	}
+
 	k.newKeep = cfg.newKeep && k.ages.now.NewKeep
 	at := f.state.get(time.Now()).SnapshotTime
 	k.overdue = !at.IsZero() && time.Since(at) >= k.age
@@ -63,6 +71,7 @@ func (k *compactor) run(ctx context.Context) {
 	if k.saved != nil {
 		every = compactMemberEvery
 	}
+
 	pause := every
 	for wait.Sleep(ctx, pause) {
 		pause = every
@@ -89,9 +98,12 @@ func (k *compactor) reportFailure(err error) {
 	}
 }
 
-// isJournalDefect reports whether the journal is incomplete or damaged. Otherwise only reading it has failed.
+// isJournalDefect reports whether the journal is incomplete or damaged. Otherwise only reading it
+// has failed.
 func isJournalDefect(err error) bool {
-	return errors.Is(err, journal.ErrMissing) || errors.Is(err, journal.ErrNotJournal) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, journal.ErrLost) || errors.Is(err, journal.ErrNotWhole) || errors.As(err, new(*journal.Damage))
+	return errors.Is(err, journal.ErrMissing) || errors.Is(err, journal.ErrNotJournal) ||
+		errors.Is(err, fs.ErrNotExist) || errors.Is(err, journal.ErrLost) || errors.Is(err, journal.ErrNotWhole) ||
+		errors.As(err, new(*journal.Damage))
 }
 
 // measure measures the disk, and reports when it is nearly full.
@@ -124,6 +136,7 @@ func (k *compactor) compactIfDue(ctx context.Context) error {
 		}
 		k.toCheck = false
 	}
+
 	a, err := journal.Read(k.dir)
 	if err != nil {
 		return err
@@ -131,6 +144,7 @@ func (k *compactor) compactIfDue(ctx context.Context) error {
 	if err := k.measure(a); err != nil {
 		return err
 	}
+
 	if err := k.ages.update(a.Snapshots); err != nil && !isFull(err) { // less history makes room
 		return err
 	}
@@ -145,6 +159,7 @@ func (k *compactor) compactIfDue(ctx context.Context) error {
 	if k.based.Swap(false) || k.saved != nil && k.disk.excess(0) > 0 {
 		k.toPrune = true
 	}
+
 	if !k.toPrune {
 		return nil
 	}
@@ -161,6 +176,7 @@ func (k *compactor) dropOldFiles() error {
 	if err != nil {
 		return err
 	}
+
 	bounds := k.retention
 	if k.newKeep {
 		bounds = limitKeep(newMemberKeep, k.disk.size)
@@ -176,6 +192,7 @@ func (k *compactor) dropOldFiles() error {
 			bounds.Bytes = min(cmp.Or(bounds.Bytes, math.MaxInt64), max(1, a.Bytes()-excess))
 		}
 	}
+
 	removed, err := a.Prune(bounds, time.Time{})
 	if len(removed) > 0 {
 		k.log.Info("dropped what need not be kept", "files", len(removed), "last", removed[len(removed)-1])
@@ -195,16 +212,19 @@ func (k *compactor) isSnapshotDue(a *journal.Archive, durable int64) bool {
 	if i == 0 {
 		return false // the one to begin with is under way
 	}
+
 	last := a.Snapshots[i-1] // one beyond is none of ours
 	if last.Rev == durable {
 		return false
 	}
+
 	var since int64
 	for _, s := range a.Segments {
 		if s.UpTo > last.Rev {
 			since += s.Size
 		}
 	}
+
 	limit := k.bytes
 	if k.saved != nil && k.disk.size > 0 {
 		if k.disk.isCrowded() {
@@ -222,11 +242,13 @@ func (f *follower) saveSnapshot(ctx context.Context, a *journal.Archive, rev int
 	if err != nil {
 		return err
 	}
+
 	g, err := parseGlob(all)
 	if err != nil {
 		return err
 	}
-	if err := journal.SaveSnapshotAs(journal.SnapshotPath(f.dir, rev), f.mode.Asked, t.Head, filesUntil(ctx, t.Match(g))); err != nil {
+	if err := journal.SaveSnapshotAs(journal.SnapshotPath(f.dir, rev), f.mode.Asked, t.Head,
+		filesUntil(ctx, t.Match(g))); err != nil {
 		return err
 	}
 	f.state.addSnapshot(t.Head)
@@ -234,9 +256,9 @@ func (f *follower) saveSnapshot(ctx context.Context, a *journal.Archive, rev int
 	return nil
 }
 
-// snapshotAges measures how long the tool has run since each snapshot appeared in its folder. It ignores the system's
-// clock, which can be set, and the times in the snapshots, which came from such clocks. So a snapshot never seems older
-// than it is.
+// snapshotAges measures how long the tool has run since each snapshot appeared in its folder. It
+// ignores the system's clock, which can be set, and the times in the snapshots, which came from
+// such clocks. So a snapshot never seems older than it is.
 type snapshotAges struct {
 	path    string
 	uptime  func() time.Duration // of this process
@@ -276,8 +298,8 @@ func loadAges(dir string, uptime func() time.Duration) (*snapshotAges, error) {
 	return a, err
 }
 
-// update compares the ages with the snapshots that exist, and saves them if a snapshot is new or the last save is long
-// ago.
+// update compares the ages with the snapshots that exist, and saves them if a snapshot is new or
+// the last save is long ago.
 func (a *snapshotAges) update(snapshots []journal.Snapshot) error {
 	up := a.uptime()
 	a.now.Ran += up - a.counted
@@ -291,6 +313,7 @@ func (a *snapshotAges) update(snapshots []journal.Snapshot) error {
 		}
 		a.now.Snapshots[s.Rev] = since
 	}
+
 	if !appeared && up-a.saved < agesEvery {
 		return nil
 	}
@@ -301,7 +324,8 @@ func (a *snapshotAges) update(snapshots []journal.Snapshot) error {
 // addSnapshot adds a snapshot that the tool has made since the last update.
 func (a *snapshotAges) addSnapshot(rev int64) { a.now.Snapshots[rev] = a.now.Ran }
 
-// save replaces the file. It does not sync it: if a power failure destroys the file, snapshots are kept for longer.
+// save replaces the file. It does not sync it: if a power failure destroys the file, snapshots are
+// kept for longer.
 func (a *snapshotAges) save() error {
 	b, err := json.Marshal(a.now)
 	if err != nil {

@@ -15,7 +15,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// One bit of one old segment's head is no reason to make more snapshots, or to drop nothing any more.
+// One bit of one old segment's head is no reason to make more snapshots, or to drop nothing any
+// more.
 func TestCompactorWithADamagedHead(t *testing.T) {
 	dir := t.TempDir()
 	log := slog.New(slog.DiscardHandler)
@@ -24,23 +25,30 @@ func TestCompactorWithADamagedHead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer j.Close()
+
 	rev := int64(100)
 	j.Begin("c", "i", rev)
 	one := func(yield func(store.File, error) bool) {
 		yield(store.File{Path: "/x", Value: []byte("x"), Rev: 1}, nil)
 	}
 	now := time.Now()
-	journal.SaveSnapshot(journal.SnapshotPath(dir, rev), &journal.Head{Cluster: "c", Id: "i", Rev: rev, Time: now.UnixNano()}, one)
+	journal.SaveSnapshot(journal.SnapshotPath(dir, rev),
+		&journal.Head{Cluster: "c", Id: "i", Rev: rev, Time: now.UnixNano()}, one)
 	j.Keep()
 	write := func(n int) {
 		for range n {
 			rev++
-			j.Append(&journal.Record{Rev: rev, Time: now.UnixNano(), Changes: []*journal.Change{{Path: "/x", Value: []byte(fmt.Sprintf("%0900d", rev))}}})
+			j.Append(&journal.Record{
+				Rev:     rev,
+				Time:    now.UnixNano(),
+				Changes: []*journal.Change{{Path: "/x", Value: []byte(fmt.Sprintf("%0900d", rev))}},
+			})
 			if err := j.Commit(); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
+
 	s := newState("")
 	cfg := &runConfig{snapshotAge: 24 * time.Hour, snapshotBytes: 64 << 10, keep: journal.Retention{Revs: 100}}
 	k := newCompactor(&follower{dir: dir, state: s, log: log}, cfg, func() time.Duration { return 0 })
@@ -60,6 +68,7 @@ func TestCompactorWithADamagedHead(t *testing.T) {
 		}
 		return made
 	}
+
 	write(150)
 	rounds()
 	sound := rounds()
@@ -80,11 +89,12 @@ const day = 24 * time.Hour
 func saveAt(t *testing.T, dir string, rev int64, heard time.Time) {
 	t.Helper()
 	head := &journal.Head{Rev: rev, Time: heard.UnixNano()}
-	assert.Equal(t, nil, journal.SaveSnapshot(journal.SnapshotPath(dir, rev), head, func(func(store.File, error) bool) {}))
+	assert.Equal(t, nil, journal.SaveSnapshot(journal.SnapshotPath(dir, rev), head,
+		func(func(store.File, error) bool) {}))
 }
 
-// oldest returns the revision of the oldest snapshot that is left once a new process, that keeps 30 days, has run for a
-// time.
+// oldest returns the revision of the oldest snapshot that is left once a new process, that keeps 30
+// days, has run for a time.
 func oldest(t *testing.T, dir string, ran time.Duration) int64 {
 	t.Helper()
 	var up time.Duration
@@ -103,8 +113,8 @@ func oldest(t *testing.T, dir string, ran time.Duration) int64 {
 	return a.Snapshots[0].Rev
 }
 
-// Snapshots are dropped when the tool has run for long enough since they appeared, in one run or in several, whatever
-// any clock says.
+// Snapshots are dropped when the tool has run for long enough since they appeared, in one run or in
+// several, whatever any clock says.
 func TestNoClockDropsSnapshots(t *testing.T) {
 	dir := t.TempDir()
 	now := time.Now()

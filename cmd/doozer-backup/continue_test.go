@@ -11,7 +11,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A journal follows a successor without a new snapshot if it has exactly the state from which that continues.
+// A journal follows a successor without a new snapshot if it has exactly the state from which that
+// continues.
 func TestContinueWithoutSnapshot(t *testing.T) {
 	dir := t.TempDir()
 	id, err := journal.CreateID(dir, 0)
@@ -22,6 +23,7 @@ func TestContinueWithoutSnapshot(t *testing.T) {
 	stop := runMember(t, dir, n.addr)
 	n.awaitSaved(t, dir, id, "A", n.put(t, "/x", "1"))
 	first := int64(5000)
+
 	for _, c := range []struct {
 		id, from  string
 		ahead     int64 // of the journal

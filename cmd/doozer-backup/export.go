@@ -61,14 +61,21 @@ func (e *env) exportFiles(ctx context.Context, args []string, withCtl bool) erro
 	}
 	l, fs := new(lives), find(e.glob)
 	if !withCtl {
-		// An import of release 98bc8ec3 takes no line with "session", and is mostly given whole trees.
+		// An import of release 98bc8ec3 takes no line with "session", and is mostly given whole
+		// trees.
 		l = readLives(find)
 		fs = e.withoutCtl(fs, l, beginsWithDir(e.pattern))
 	}
 
 	enc := jsonlines.NewEncoder(e.out)
 	found, err := e.eachFile(ctx, fs, func(f store.File) error {
-		one := exported{Path: f.Path, Rev: f.Rev, JSON: origin.ToJSON(f.Fields), Session: l.sessionOf(&f), Body: jsonlines.NewBody(f.Value)}
+		one := exported{
+			Path:    f.Path,
+			Rev:     f.Rev,
+			JSON:    origin.ToJSON(f.Fields),
+			Session: l.sessionOf(&f),
+			Body:    jsonlines.NewBody(f.Value),
+		}
 		if l.lifetimeOf(f.Path) > 0 {
 			one.Event = "set " + l.links[f.Path]
 		}
@@ -90,13 +97,15 @@ func beginsWithDir(glob string) bool {
 	return below && !strings.ContainsAny(dir, "*?")
 }
 
-// lives knows which files of a tree its cluster deletes by itself: with a session, or after a lifetime.
+// lives knows which files of a tree its cluster deletes by itself: with a session, or after a
+// lifetime.
 type lives struct {
 	sessions store.SessionFiles
 	links    map[string]string // the content of their files in ctl.Links, by path
 }
 
-// readLives reads all that there is to know. The caller finds damage when it reads the files themselves.
+// readLives reads all that there is to know. The caller finds damage when it reads the files
+// themselves.
 func readLives(find finder) *lives {
 	l := &lives{links: make(map[string]string)}
 	for f, err := range find(store.MustCompileGlob(ctl.Dir + "/**")) {

@@ -15,8 +15,8 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// retryPause is the time between two attempts to do what failed. With snapshots of the cluster, each of which
-// goes through all of its files, it becomes longer.
+// retryPause is the time between two attempts to do what failed. With snapshots of the cluster,
+// each of which goes through all of its files, it becomes longer.
 const (
 	retryPause    = time.Second
 	maxRetryPause = 30 * time.Second
@@ -29,9 +29,9 @@ func (b *backoff) double() {
 	*b = min(max(2**b, backoff(retryPause)), backoff(maxRetryPause))
 }
 
-// follower appends a cluster's changes to a journal. It follows the cluster in stretches, with one watch for each. A
-// stretch continues after the last change in the journal. If no node has the next change any longer, it begins with a
-// new snapshot.
+// follower appends a cluster's changes to a journal. It follows the cluster in stretches, with one
+// watch for each. A stretch continues after the last change in the journal. If no node has the next
+// change any longer, it begins with a new snapshot.
 type follower struct {
 	dir   string
 	mode  cli.FileMode // of snapshots
@@ -61,7 +61,8 @@ func (f *follower) run(ctx context.Context) error {
 	return err
 }
 
-// followStretches follows the cluster after a revision, until ctx ends or the client cannot be used any longer.
+// followStretches follows the cluster after a revision, until ctx ends or the client cannot be used
+// any longer.
 func (f *follower) followStretches(ctx context.Context, after int64) error {
 	var pause backoff
 	for {
@@ -79,9 +80,11 @@ func (f *follower) followStretches(ctx context.Context, after int64) error {
 		case errors.Is(err, client.ErrTooLate), errors.Is(err, errFresh):
 			f.state.addGap()
 			if f.saved != nil && !errors.Is(err, errFresh) { // a node that has restarted has no earlier changes
-				f.log.Info("the node has no changes from before its start: the journal continues with a snapshot", "after", f.j.Rev())
+				f.log.Info("the node has no changes from before its start: the journal continues with a snapshot",
+					"after", f.j.Rev())
 			} else {
-				f.log.Warn("changes are missing in the journal from here on; going on with a snapshot", "after", f.j.Rev(), "why", err)
+				f.log.Warn("changes are missing in the journal from here on; going on with a snapshot",
+					"after", f.j.Rev(), "why", err)
 			}
 			after, pause = 0, 0
 		default:
@@ -95,7 +98,8 @@ func (f *follower) followStretches(ctx context.Context, after int64) error {
 	}
 }
 
-// followStretch follows the changes after a revision. If the revision is 0, it begins with a snapshot.
+// followStretch follows the changes after a revision. If the revision is 0, it begins with a
+// snapshot.
 func (f *follower) followStretch(ctx context.Context, after int64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -107,10 +111,12 @@ func (f *follower) followStretch(ctx context.Context, after int64) error {
 		}
 		after = head.Rev
 	}
+
 	w, err := f.c.Watch(ctx, all, after+1)
 	if err != nil {
 		return err
 	}
+
 	var base <-chan error
 	if head != nil { // the watch comes first, since the history can move on while the snapshot is read
 		base = f.takeBase(ctx, head)
@@ -118,18 +124,26 @@ func (f *follower) followStretch(ctx context.Context, after int64) error {
 	return f.pumpChanges(ctx, cancel, w, base)
 }
 
-// pumpChanges moves the events of a watch to the journal until one of them fails. If base is not nil, it reports
-// whether the first snapshot was saved; without that snapshot the changes are useless.
-func (f *follower) pumpChanges(ctx context.Context, cancel context.CancelFunc, w *client.Watch, base <-chan error) error {
+// pumpChanges moves the events of a watch to the journal until one of them fails. If base is not
+// nil, it reports whether the first snapshot was saved; without that snapshot the changes are
+// useless.
+func (f *follower) pumpChanges(
+	ctx context.Context,
+	cancel context.CancelFunc,
+	w *client.Watch,
+	base <-chan error,
+) error {
 	q := newChangeQueue()
 	if f.saved != nil {
 		q.wait = f.saved.mayWait
 	}
+
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
 		q.end(readWatch(ctx, w, q))
 	}()
+
 	wr := writer{follower: f, q: q, base: base}
 	err := wr.run(ctx)
 	cancel()
@@ -147,11 +161,13 @@ func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
 	if f.saved != nil {
 		how = append(how, client.Local()) // its cluster may wait for this journal
 	}
+
 	heard := time.Now()
 	rev, err := f.c.Rev(ctx, how...)
 	if err != nil {
 		return nil, err
 	}
+
 	head, err := headOf(ctx, f.c, rev, heard)
 	if err != nil {
 		return nil, err
@@ -162,6 +178,7 @@ func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
 		}
 		return nil, fmt.Errorf("%w: %w", errStopped, err)
 	}
+
 	f.log.Info("begins with a snapshot", "cluster", head.Cluster, "id", head.Id, "rev", rev)
 	f.who.setCluster(head.Cluster, head.Id, rev)
 	f.state.setCluster(head.Cluster, head.Id, 0)
@@ -171,12 +188,14 @@ func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
 // errStopped marks errors after which the tool ends.
 var errStopped = errors.New("cannot go on")
 
-// takeBase saves the snapshot that a stretch begins with, while the changes after it are being written.
+// takeBase saves the snapshot that a stretch begins with, while the changes after it are being
+// written.
 func (f *follower) takeBase(ctx context.Context, head *journal.Head) <-chan error {
 	done := make(chan error, 1)
 	go func() {
 		err := f.procs.runLong(func() error {
-			return journal.SaveSnapshotAs(journal.SnapshotPath(f.dir, head.Rev), f.mode.Asked, head, filesAt(ctx, f.c, head.Rev))
+			return journal.SaveSnapshotAs(journal.SnapshotPath(f.dir, head.Rev), f.mode.Asked, head,
+				filesAt(ctx, f.c, head.Rev))
 		})
 		if err == nil {
 			f.log.Info("saved a snapshot of the cluster", "rev", head.Rev)
@@ -203,7 +222,8 @@ func (f *follower) baseSaved() {
 	f.setDurable(nil)
 }
 
-// setDurable reports the journal's last revision as durable. recs are the latest records; nil stands for a snapshot.
+// setDurable reports the journal's last revision as durable. recs are the latest records; nil
+// stands for a snapshot.
 func (f *follower) setDurable(recs []*journal.Record) {
 	rev := f.j.Rev()
 	if f.saved != nil { // first, because clients may wait for it
@@ -213,7 +233,8 @@ func (f *follower) setDurable(recs []*journal.Record) {
 	f.state.setDurable(rev, recs)
 }
 
-// baseFailed reports that a stretch has ended before its snapshot was saved. Its changes cannot be used.
+// baseFailed reports that a stretch has ended before its snapshot was saved. Its changes cannot be
+// used.
 func (f *follower) baseFailed(err error) {
 	f.state.markFailing(watchComponent, err)
 	f.log.Error("cannot begin with a snapshot of the cluster; trying again", "err", err)
@@ -237,13 +258,15 @@ type writer struct {
 // errFresh ends a stretch because a new snapshot of the cluster was requested.
 var errFresh = errors.New("a snapshot is to be taken of the cluster")
 
-// run commits all records, in batches of up to maxTake, until the queue ends. Then it returns the queue's error.
+// run commits all records, in batches of up to maxTake, until the queue ends. Then it returns the
+// queue's error.
 func (w *writer) run(ctx context.Context) error {
 	for {
 		fresh := w.fresh
 		if w.base != nil {
 			fresh = nil // it is under way
 		}
+
 		select {
 		case <-w.q.some:
 			if err := w.commitBatch(ctx); err != nil {
@@ -270,11 +293,13 @@ func (w *writer) commitBatch(ctx context.Context) (err error) {
 	if len(w.recs) == 0 {
 		return nil
 	}
+
 	for _, r := range w.recs {
 		if err := w.j.Append(r); err != nil {
 			return fmt.Errorf("%w: %w", errStopped, err)
 		}
 	}
+
 	if err := w.commitRetrying(ctx); err != nil {
 		return err
 	}
@@ -284,10 +309,12 @@ func (w *writer) commitBatch(ctx context.Context) (err error) {
 		}
 		w.setDurable(w.recs)
 	}
+
 	pause := w.every
 	if w.saved != nil {
 		pause = max(pause, memberPause(len(w.recs)))
 	}
+
 	clear(w.recs)
 	if left := pause - time.Since(begun); !more && left > 0 { // if there is more, that is enough for one more
 		wait.Sleep(ctx, left)
@@ -304,7 +331,8 @@ func (w *writer) checkFiles() error {
 	return err
 }
 
-// commitRetrying commits the appended records. It retries while the disk is full or fails, so that no record is lost.
+// commitRetrying commits the appended records. It retries while the disk is full or fails, so that
+// no record is lost.
 func (w *writer) commitRetrying(ctx context.Context) error {
 	if w.rotate.Swap(false) {
 		w.j.Rotate()
@@ -324,6 +352,7 @@ func (w *writer) commitRetrying(ctx context.Context) error {
 			}
 			return nil
 		}
+
 		w.state.markFailing(diskComponent, err)
 		if !failed {
 			w.log.Error("cannot write to the disk; trying again", "durable", w.j.Rev(), "err", err)
@@ -344,7 +373,8 @@ func (w *writer) commitRetrying(ctx context.Context) error {
 			}
 		}
 		if !wait.Sleep(ctx, retryPause) {
-			w.log.Warn("ends, and has not written what came last; the cluster will be asked for it again", "durable", w.j.Rev(), "err", err)
+			w.log.Warn("ends, and has not written what came last; the cluster will be asked for it again",
+				"durable", w.j.Rev(), "err", err)
 			return fmt.Errorf("the changes after revision %d are not written: %w", w.j.Rev(), err)
 		}
 	}

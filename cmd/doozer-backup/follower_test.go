@@ -68,8 +68,9 @@ func following(t *testing.T, addr string, log slog.Handler) *follower {
 	return f
 }
 
-// A cluster so busy that it forgets a revision before a snapshot of it is taken is asked for one again after a pause,
-// which becomes longer; and no changes are said to be missing where nothing was there yet.
+// A cluster so busy that it forgets a revision before a snapshot of it is taken is asked for one
+// again after a pause, which becomes longer; and no changes are said to be missing where nothing
+// was there yet.
 func TestBaseFails(t *testing.T) {
 	n, addr, end, err := serveWith(store.Config{History: 10})
 	assert.Equal(t, nil, err)
@@ -78,6 +79,7 @@ func TestBaseFails(t *testing.T) {
 		err = n.write(ctl.Name, "c")
 		n.rush = 2000
 	})
+
 	assert.Equal(t, nil, err)
 	log := newTold()
 	f := following(t, addr, log)
@@ -87,7 +89,8 @@ func TestBaseFails(t *testing.T) {
 	assert.T(t, h.Gaps == 0 && h.Durable == 0, h)
 	n.do(func() { n.rush = 0 })
 	third := log.next(t, "saved a snapshot of the cluster").Time
-	assert.T(t, second.Sub(first) >= retryPause && third.Sub(second) >= 2*retryPause, second.Sub(first), third.Sub(second))
+	assert.T(t, second.Sub(first) >= retryPause && third.Sub(second) >= 2*retryPause, second.Sub(first),
+		third.Sub(second))
 }
 
 func TestBackoff(t *testing.T) {
@@ -100,7 +103,8 @@ func TestBackoff(t *testing.T) {
 
 var errEnough = errors.New("enough")
 
-// writing is a follower that may write to a new journal after revision 1, and where it gets that from.
+// writing is a follower that may write to a new journal after revision 1, and where it gets that
+// from.
 func writing(t *testing.T, every time.Duration) (*follower, *changeQueue) {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
@@ -110,7 +114,14 @@ func writing(t *testing.T, every time.Duration) (*follower, *changeQueue) {
 	t.Cleanup(func() { j.Close() })
 	j.begin(1)
 	assert.Equal(t, nil, j.err)
-	return &follower{dir: dir, j: j.Journal, state: newState(""), log: log, every: every, fresh: make(chan struct{}, 1)}, newChangeQueue()
+	return &follower{
+		dir:   dir,
+		j:     j.Journal,
+		state: newState(""),
+		log:   log,
+		every: every,
+		fresh: make(chan struct{}, 1),
+	}, newChangeQueue()
 }
 
 // A change after a time without any is durable at once. Those of a busy cluster do not cost a
@@ -130,6 +141,7 @@ func TestBatches(t *testing.T) {
 			}
 			time.Sleep(100 * time.Microsecond)
 		}
+
 		q.end(errEnough)
 		assert.Equal(t, errEnough, <-ended)
 		assert.Equal(t, int64(1+busy), f.j.Rev())

@@ -40,5 +40,6 @@ func TestNoVerb(t *testing.T) {
 func TestManPage(t *testing.T) {
 	page, err := os.ReadFile("../../doc/man/doozer-backup.1")
 	assert.Equal(t, nil, err)
-	assert.T(t, new(env).program(t.Context()).ManPage() == string(page), `doc/man/doozer-backup.1 is stale: "make man" makes it`)
+	assert.T(t, new(env).program(t.Context()).ManPage() == string(page),
+		`doc/man/doozer-backup.1 is stale: "make man" makes it`)
 }

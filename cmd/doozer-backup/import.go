@@ -69,7 +69,8 @@ func (im *importer) run(ctx context.Context, e *env, _ []string) error {
 	found, damaged := e.eachFile(ctx, e.withoutCtl(find(e.glob), l, false), func(f store.File) error {
 		path := im.to + f.Path
 		if err := store.CheckPath(path); err != nil {
-			return cli.Usagef("nothing was written: with -to %s a path has %d bytes: %.80q: %v", im.to, len(path), path, err)
+			return cli.Usagef("nothing was written: with -to %s a path has %d bytes: %.80q: %v",
+				im.to, len(path), path, err)
 		}
 		files = append(files, putfiles.File{Path: path, Value: f.Value, Lifetime: l.lifetimeOf(f.Path)})
 		return nil
@@ -129,7 +130,8 @@ func (im *importer) writeFiles(ctx context.Context, e *env, c *client.Client, fi
 		}
 		bar.add(1)
 		// After these errors other files can succeed.
-		return r.Err == nil || errors.Is(r.Err, client.ErrIsDir) || errors.Is(r.Err, client.ErrNotDir) || errors.Is(r.Err, client.ErrRevMismatch)
+		return r.Err == nil || errors.Is(r.Err, client.ErrIsDir) || errors.Is(r.Err, client.ErrNotDir) ||
+			errors.Is(r.Err, client.ErrRevMismatch)
 	})
 	bar.done()
 

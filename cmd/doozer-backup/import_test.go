@@ -61,7 +61,8 @@ func TestImportInterrupted(t *testing.T) {
 	assert.Equal(t, exitInterrupted, status, errs.String())
 	assert.Equal(t, "doozer-backup: interrupted\n", errs.String())
 	var written, there, conflicts, failed, left int
-	_, err := fmt.Sscanf(out.String(), "%d written, %d there already, %d conflicts, %d failed, %d not tried\n", &written, &there, &conflicts, &failed, &left)
+	_, err := fmt.Sscanf(out.String(), "%d written, %d there already, %d conflicts, %d failed, %d not tried\n",
+		&written, &there, &conflicts, &failed, &left)
 	assert.Equal(t, nil, err, out.String())
 	assert.T(t, written >= 100 && written < all && there+conflicts+failed == 0 && written+left == all, out.String())
 	assert.Equal(t, written, n.matching(t, "/f/*"))
@@ -79,11 +80,13 @@ func TestImportChecksFirst(t *testing.T) {
 	snap := saveFiles(t, 2, func(i int) string { return []string{"/short", long}[i] })
 	n, addr := mustServe(t)
 	var errs bytes.Buffer
-	status := run(t.Context(), []string{"import", "-a", addr, "-from", snap, "-to", strings.Repeat("/deep-enough", 9)}, nil, io.Discard, &errs)
+	status := run(t.Context(), []string{"import", "-a", addr, "-from", snap, "-to", strings.Repeat("/deep-enough", 9)},
+		nil, io.Discard, &errs)
 	assert.Equal(t, exitUsage, status)
 	assert.T(t, strings.Contains(errs.String(), "a path has 4104 bytes"), errs.String())
 	assert.Equal(t, 0, n.matching(t, all))
-	assert.Equal(t, 0, run(t.Context(), []string{"import", "-a", addr, "-from", snap, "-to", "/deep"}, nil, io.Discard, &errs))
+	assert.Equal(t, 0, run(t.Context(), []string{"import", "-a", addr, "-from", snap, "-to", "/deep"}, nil, io.Discard,
+		&errs))
 	assert.Equal(t, 2, n.matching(t, all))
 }
 
@@ -95,6 +98,7 @@ func TestImportGivesUp(t *testing.T) {
 	var out, errs bytes.Buffer
 	status := run(t.Context(), []string{"import", "-a", addr, "-from", snap}, nil, &out, &errs)
 	assert.Equal(t, 127, status, errs.String())
-	assert.T(t, strings.Contains(out.String(), "not tried") && !strings.Contains(out.String(), "1000 failed"), out.String())
+	assert.T(t, strings.Contains(out.String(), "not tried") && !strings.Contains(out.String(), "1000 failed"),
+		out.String())
 	assert.Equal(t, 0, n.matching(t, all))
 }

@@ -146,7 +146,8 @@ func (e *env) printDifference(d journal.Difference) error {
 	case object.After == nil:
 		object.Change = "-"
 	}
-	line := fmt.Sprintf("%s %s %d %d %d %d", object.Change, d.Path, d.Before.Rev, d.After.Rev, len(d.Before.Value), len(d.After.Value))
+	line := fmt.Sprintf("%s %s %d %d %d %d", object.Change, d.Path, d.Before.Rev, d.After.Rev, len(d.Before.Value),
+		len(d.After.Value))
 	return e.printItem(object, line, values...)
 }
 
@@ -246,7 +247,15 @@ type logged struct {
 // printChange prints one of the changes of a record.
 func (l *changeLog) printChange(e *env, r *journal.Record, c *journal.Change) error {
 	from := origin.Of(c.Fields)
-	one := logged{Rev: r.Rev, Time: showTime(recordTime(r.Time)), Op: "set", Path: c.Path, Len: len(c.Value), By: from.Author, Body: e.bodyIf(c.Value)}
+	one := logged{
+		Rev:  r.Rev,
+		Time: showTime(recordTime(r.Time)),
+		Op:   "set",
+		Path: c.Path,
+		Len:  len(c.Value),
+		By:   from.Author,
+		Body: e.bodyIf(c.Value),
+	}
 	if c.Del {
 		one.Op = "del"
 	}

@@ -10,15 +10,15 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// noon is when revision 100 of the tests' journals was heard of; the others as many seconds later as
-// their numbers are above that.
+// noon is when revision 100 of the tests' journals was heard of; the others as many seconds later
+// as their numbers are above that.
 var noon = time.Date(2026, 10, 1, 12, 0, 0, 0, time.UTC)
 
 func heardOf(rev int64) int64 { return noon.Add(time.Duration(rev-100) * time.Second).UnixNano() }
 
-// makeJournals makes three folders. Two begin with a snapshot of revision 100, and changes up to 120 in
-// two segments. In gap, what comes up to 200 is missing, and there are changes up to 220. The journal in who
-// has a change whose author is known.
+// makeJournals makes three folders. Two begin with a snapshot of revision 100, and changes up to
+// 120 in two segments. In gap, what comes up to 200 is missing, and there are changes up to 220.
+// The journal in who has a change whose author is known.
 func makeJournals(dir string) error {
 	if err := makeJournalOfAuthor(filepath.Join(dir, "who")); err != nil {
 		return err
@@ -48,6 +48,7 @@ func makeJournal(dir string, gap bool) error {
 		return err
 	}
 	defer w.Close()
+
 	w.begin(100, file("/a/x", "in a directory", 70), file("/a-b", "next to it", 60), file("/bin", "\xff\x00", 50),
 		file("/config/host", "localhost", 21), file("/config/port", "5432", 22), file("/ctl/name", "local", 1))
 	w.put(105, &journal.Change{Path: "/config/host", Value: []byte("<example>")})

@@ -104,6 +104,7 @@ func listSegments(a *journal.Archive) (entries []entry, err error) {
 			known[i] = h
 		}
 	}
+
 	for i, s := range a.Segments {
 		if n := len(entries); n > 0 && known[i].GetGap() && s.After > entries[n-1].Rev {
 			entries = append(entries, entry{Kind: "gap", After: new(entries[n-1].Rev), Rev: s.After})
@@ -118,8 +119,8 @@ func listSegments(a *journal.Archive) (entries []entry, err error) {
 	return entries, nil
 }
 
-// segmentEnd returns the last revision of a segment, and its time. It takes them from the head of the next segment if
-// possible, and otherwise reads the changes.
+// segmentEnd returns the last revision of a segment, and its time. It takes them from the head of
+// the next segment if possible, and otherwise reads the changes.
 func segmentEnd(s *journal.Segment, next *journal.Head) (rev int64, at time.Time, err error) {
 	if next != nil && !next.Gap && next.Rev == s.UpTo {
 		return next.Rev, recordTime(next.Time), nil

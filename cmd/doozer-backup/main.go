@@ -42,8 +42,8 @@ func main() {
 	proc.Exit(endBy(ctx, run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)))
 }
 
-// endBy returns the exit status, and the signal by which the program must end, if one has interrupted it. SIGTERM is
-// the usual way to stop the verb run, so its status stays 0 then.
+// endBy returns the exit status, and the signal by which the program must end, if one has
+// interrupted it. SIGTERM is the usual way to stop the verb run, so its status stays 0 then.
 func endBy(ctx context.Context, status int) (int, os.Signal) {
 	var by proc.Interrupted
 	if !errors.As(context.Cause(ctx), &by) {
@@ -120,9 +120,11 @@ func exitStatus(err error) int {
 		return exitInterrupted
 	case errors.Is(err, journal.ErrLocked):
 		return exitLocked
-	case errors.Is(err, errDamaged), errors.Is(err, errUnwell), errors.Is(err, journal.ErrNotWhole), errors.As(err, new(*journal.Damage)):
+	case errors.Is(err, errDamaged), errors.Is(err, errUnwell), errors.Is(err, journal.ErrNotWhole),
+		errors.As(err, new(*journal.Damage)):
 		return exitDamage
-	case errors.Is(err, journal.ErrMissing), errors.Is(err, journal.ErrNotJournal), errors.Is(err, journal.ErrSegment), errors.Is(err, errNoFolder):
+	case errors.Is(err, journal.ErrMissing), errors.Is(err, journal.ErrNotJournal), errors.Is(err, journal.ErrSegment),
+		errors.Is(err, errNoFolder):
 		return exitMissing
 	case errors.Is(err, client.ErrUnreachable), errors.Is(err, client.ErrLost):
 		return exitUnreachable

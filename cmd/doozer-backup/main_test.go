@@ -54,18 +54,20 @@ func setup(env *testscript.Env) error {
 	return nil
 }
 
-// fails <status> <command...>: the command ends with that exit status, and one line about it that ends
-// standard error.
+// fails <status> <command...>: the command ends with that exit status, and one line about it that
+// ends standard error.
 func fails(ts *testscript.TestScript, _ bool, args []string) {
 	err := ts.Exec(args[1], args[2:]...)
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || strconv.Itoa(exit.ExitCode()) != args[0] {
 		ts.Fatalf("%v: got %v, want exit status %s", args[1:], err, args[0])
 	}
+
 	told := strings.Split(ts.ReadFile("stderr"), "\n")
 	if len(told) < 2 || told[len(told)-1] != "" {
 		ts.Fatalf("standard error does not end with a line: %q", told)
 	}
+
 	for _, line := range told[:len(told)-1] {
 		if !strings.HasPrefix(line, "doozer-backup: ") {
 			ts.Fatalf("standard error has the line %q", line)

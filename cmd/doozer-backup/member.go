@@ -16,8 +16,8 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// member follows the node next to it, and reports to the cluster what is on disk. It uses one connection at a time: a node
-// that starts again can be of another cluster.
+// member follows the node next to it, and reports to the cluster what is on disk. It uses one
+// connection at a time: a node that starts again can be of another cluster.
 type member struct {
 	*follower
 	dial   func(ctx context.Context) (*client.Client, error)
@@ -28,7 +28,8 @@ type member struct {
 	damage error     // of the journal, if that is why the node does not use it
 }
 
-// dialPause is the time between two attempts to reach the node. It is short, because its cluster may wait for this journal.
+// dialPause is the time between two attempts to reach the node. It is short, because its cluster
+// may wait for this journal.
 const dialPause = 100 * time.Millisecond
 
 // How long the tool continues after it was asked to end.
@@ -60,6 +61,7 @@ func newMember(f *follower, cfg *runConfig, id string) *member {
 		if cfg.nodeCert != "" {
 			return dialNodeAt(ctx, dialing, cfg.addr, cfg.nodeCert)
 		}
+
 		c, err := dialing.Dial(ctx, cfg.addr)
 		if errors.As(err, new(x509.HostnameError)) {
 			err = fmt.Errorf("%w; give -a a host that it names, or the node's settings with -node", err)
@@ -81,7 +83,8 @@ func (m *member) run(ctx context.Context, cfg *runConfig) error {
 	})
 }
 
-// followNodes follows the node until ctx ends, over any number of connections. The context work does not end before that.
+// followNodes follows the node until ctx ends, over any number of connections. The context work
+// does not end before that.
 func (m *member) followNodes(ctx, work context.Context) error {
 	for {
 		c, err := m.dial(ctx)
@@ -91,17 +94,20 @@ func (m *member) followNodes(ctx, work context.Context) error {
 			err = m.followNode(ctx, work)
 			c.Close()
 		}
+
 		switch {
 		case ctx.Err() != nil, errors.Is(err, childlink.ErrNodeGone):
 			return nil
 		case errors.Is(err, errStopped), errors.Is(err, client.ErrPermission):
 			return err
 		case errors.Is(err, errOtherCluster):
-			err = fmt.Errorf("the journal in %s is of another cluster than the node; give the node a new folder: %w", m.dir, err)
+			err = fmt.Errorf("the journal in %s is of another cluster than the node; give the node a new folder: %w",
+				m.dir, err)
 			if !m.met {
 				return err
 			}
 		}
+
 		m.reportUnreachable(err)
 		if !wait.Sleep(ctx, dialPause) {
 			return nil
@@ -109,7 +115,8 @@ func (m *member) followNodes(ctx, work context.Context) error {
 	}
 }
 
-// quietTime is how long a reason lasts before it is logged. A node that has just started is not ready yet.
+// quietTime is how long a reason lasts before it is logged. A node that has just started is not
+// ready yet.
 const quietTime = 3 * time.Second
 
 // reportUnreachable reports why the node cannot be followed. It logs each reason once.
@@ -124,6 +131,7 @@ func (m *member) reportUnreachable(err error) {
 	if m.damage != nil {
 		err = m.damage
 	}
+
 	m.state.markFailing(watchComponent, err)
 	if lasting {
 		m.when = time.Time{}
@@ -131,43 +139,50 @@ func (m *member) reportUnreachable(err error) {
 	}
 }
 
-// findDamage returns an error if a journal lacks revisions that were durable. A node does not use it then.
+// findDamage returns an error if a journal lacks revisions that were durable. A node does not use
+// it then.
 func findDamage(dir string) error {
 	_, err := journal.LoadLatest(dir)
 	if !errors.Is(err, journal.ErrLost) {
 		return nil
 	}
-	return fmt.Errorf("this journal is damaged, so the node does not use it; stop both, move the folder away, and start them again: %w", err)
+	return fmt.Errorf("this journal is damaged, so the node does not use it; stop both, move the folder away, and start them again: %w",
+		err)
 }
 
-// followNode follows the connected node until the connection is lost. After ctx has ended it continues until everything that
-// arrived is reported.
+// followNode follows the connected node until the connection is lost. After ctx has ended it
+// continues until everything that arrived is reported.
 func (m *member) followNode(ctx, work context.Context) error {
 	work, cancel := context.WithCancel(work)
 	defer cancel()
 	if err := mayRead(work, m.c); err != nil {
 		return err
 	}
+
 	node, err := m.c.Self(work)
 	if err != nil {
 		return err
 	}
+
 	m.node = node
 	after, err := m.nextStretch(work)
 	if err != nil {
 		return err
 	}
+
 	m.log.Info("follows the node", "node", m.c.Addr(), "after", after)
 	var beside sync.WaitGroup
 	defer m.saved.connected.Store(false)
 	defer beside.Wait()
 	defer cancel()
+
 	beside.Go(func() { m.reportSaved(work) })
 	beside.Go(func() {
 		for more := true; more; more = wait.Sleep(work, statusEvery) {
 			m.pollRev(work)
 		}
 	})
+
 	beside.Go(func() {
 		select {
 		case <-ctx.Done():
@@ -179,13 +194,15 @@ func (m *member) followNode(ctx, work context.Context) error {
 	return m.followStretches(work, after)
 }
 
-// nextStretch returns the revision after which the journal continues. It returns 0 if the journal is empty, or if the node is
-// of a successor of its cluster that has other changes: then the journal continues with a snapshot.
+// nextStretch returns the revision after which the journal continues. It returns 0 if the journal
+// is empty, or if the node is of a successor of its cluster that has other changes: then the
+// journal continues with a snapshot.
 func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 	id, _, err := m.c.Get(ctx, ctl.ID, client.Local())
 	if err != nil {
 		return 0, err
 	}
+
 	rev := m.j.Rev()
 	_, cluster := m.j.Cluster()
 	known, err := m.reportedBefore(ctx, string(id))
@@ -193,12 +210,14 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 		return 0, err
 	}
 	if known > 0 && (cluster != string(id) || rev < known) {
-		if had, of, _ := m.saved.next(); had < known || of != string(id) { // else the connection was lost before a new snapshot was there
+		if had, of, _ := m.saved.next(); had < known || of != string(id) {
+			// else the connection was lost before a new snapshot was there
 			m.log.Error("the journal has gone back to an older state, as after the return to an earlier snapshot of its disk; it begins again with a snapshot",
 				"reported", known, "has", rev, "of", cluster)
 		}
 		return 0, m.j.ExpectRev(known) // so it does not count before that
 	}
+
 	if rev == 0 {
 		return 0, nil
 	}
@@ -216,8 +235,8 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 	return rev, nil
 }
 
-// reportedBefore returns the revision of a cluster up to which this journal has reported to be on disk, as the node's tree says. It
-// is 0 if the journal is new there.
+// reportedBefore returns the revision of a cluster up to which this journal has reported to be on
+// disk, as the node's tree says. It is 0 if the journal is new there.
 func (m *member) reportedBefore(ctx context.Context, cluster string) (rev int64, err error) {
 	text, _, err := m.c.Get(ctx, ctl.Saved+"/"+m.saved.journal, client.Local())
 	if err != nil {
@@ -230,8 +249,8 @@ func (m *member) reportedBefore(ctx context.Context, cluster string) (rev int64,
 	return rev, nil
 }
 
-// settle waits until the cluster knows that everything is on disk which the node has. If the node ends too, it waits until
-// the connection is lost, because the node waits for the journals.
+// settle waits until the cluster knows that everything is on disk which the node has. If the node
+// ends too, it waits until the connection is lost, because the node waits for the journals.
 func (m *member) settle(ctx context.Context) {
 	begun := time.Now()
 	m.saved.hurry()
@@ -239,6 +258,7 @@ func (m *member) settle(ctx context.Context) {
 	if err != nil {
 		return
 	}
+
 	for wait.Sleep(ctx, 20*time.Millisecond) {
 		took := time.Since(begun)
 		leaving := m.isLeaving(ctx)
@@ -248,7 +268,8 @@ func (m *member) settle(ctx context.Context) {
 		case m.saved.reportedRev() >= rev:
 			return
 		case took >= settleTime:
-			m.log.Warn("ends, and could not report everything that is on disk", "reported", m.saved.reportedRev(), "rev", rev)
+			m.log.Warn("ends, and could not report everything that is on disk",
+				"reported", m.saved.reportedRev(), "rev", rev)
 			return
 		}
 	}

@@ -17,17 +17,20 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// At any moment the tool can be killed, or asked to end. Then all revisions that it has reported are on disk, with the right tree.
+// At any moment the tool can be killed, or asked to end. Then all revisions that it has reported
+// are on disk, with the right tree.
 func TestMemberKills(t *testing.T) {
 	kills := 12
 	if testing.Short() {
 		kills = 4
 	}
+
 	dir := t.TempDir()
 	id, err := journal.CreateID(dir, 0)
 	assert.Equal(t, nil, err)
 	n := startMember(t, "", id, 1000, clusterFiles("A", "", "A"))
 	defer n.end()
+
 	var stop atomic.Bool
 	written := make(chan struct{})
 	go func() {
@@ -37,19 +40,23 @@ func TestMemberKills(t *testing.T) {
 			time.Sleep(time.Duration(i%3) * 100 * time.Microsecond)
 		}
 	}()
+
 	for i := range kills {
 		before := n.savedRev(id)
-		cmd := exec.Command("doozer-backup", "run", "-member", "-d", dir, "-a", n.addr, "-segment", "100kB", "-snapshot-size", "200kB")
+		cmd := exec.Command("doozer-backup", "run", "-member", "-d", dir, "-a", n.addr, "-segment", "100kB",
+			"-snapshot-size", "200kB")
 		cmd.Stderr = os.Stderr
 		assert.Equal(t, nil, cmd.Start())
 		for late := time.Now().Add(awaitLimit); n.savedRev(id) == before; time.Sleep(time.Millisecond) {
 			assert.T(t, time.Now().Before(late), "no report")
 		}
+
 		time.Sleep(time.Duration(rand.IntN(1500)) * time.Millisecond)
 		sig := syscall.SIGKILL
 		if i%4 == 3 {
 			sig = syscall.SIGTERM
 		}
+
 		asked := n.store.View().Applied()
 		assert.Equal(t, nil, cmd.Process.Signal(sig))
 		err := cmd.Wait()

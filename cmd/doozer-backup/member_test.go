@@ -29,8 +29,8 @@ type memberNode struct {
 	end  func()
 }
 
-// startMember starts a node whose cluster has these files since revision first. An empty addr is a new one, at which further nodes
-// can start.
+// startMember starts a node whose cluster has these files since revision first. An empty addr is a
+// new one, at which further nodes can start.
 func startMember(t *testing.T, addr, id string, first int64, files map[string]string) *memberNode {
 	t.Helper()
 	st, err := store.Restore(store.Config{}, first, first, func(yield func(store.File) bool) {
@@ -40,11 +40,13 @@ func startMember(t *testing.T, addr, id string, first int64, files map[string]st
 			}
 		}
 	})
+
 	assert.Equal(t, nil, err)
 	if addr == "" {
 		addr, err = testcluster.FreeAddr()
 		assert.Equal(t, nil, err)
 	}
+
 	l, err := net.Listen("tcp", addr)
 	assert.Equal(t, nil, err)
 	n, end, err := serveAt(l, server.Config{Store: st, Journal: id})
@@ -63,7 +65,8 @@ func (n *memberNode) put(t *testing.T, path, value string) (rev int64) {
 	return rev
 }
 
-// awaitSaved waits until the journal has reported a revision of a cluster, and checks that it is on disk.
+// awaitSaved waits until the journal has reported a revision of a cluster, and checks that it is on
+// disk.
 func (n *memberNode) awaitSaved(t *testing.T, dir, id, cluster string, rev int64) {
 	t.Helper()
 	late := time.Now().Add(awaitLimit)
@@ -84,7 +87,14 @@ func (n *memberNode) awaitSaved(t *testing.T, dir, id, cluster string, rev int64
 }
 
 func memberConfig(dir, addr string) *runConfig {
-	return &runConfig{dir: dir, target: target{addr: addr}, member: true, segment: 1 << 20, snapshotBytes: 1 << 20, snapshotAge: time.Hour}
+	return &runConfig{
+		dir:           dir,
+		target:        target{addr: addr},
+		member:        true,
+		segment:       1 << 20,
+		snapshotBytes: 1 << 20,
+		snapshotAge:   time.Hour,
+	}
 }
 
 // runMember runs "run -member" until stop is called, which returns its error.
@@ -128,7 +138,8 @@ func clusterFiles(id, origin, root string) map[string]string {
 	return files
 }
 
-// The journal reports what is on disk, also of the successors of its cluster, and of one that it has not seen.
+// The journal reports what is on disk, also of the successors of its cluster, and of one that it
+// has not seen.
 func TestMember(t *testing.T) {
 	dir := t.TempDir()
 	id, err := journal.CreateID(dir, 0)
@@ -160,7 +171,8 @@ func TestMember(t *testing.T) {
 	n.end()
 }
 
-// A journal that went back to an older state begins again with a snapshot, and not with the changes since.
+// A journal that went back to an older state begins again with a snapshot, and not with the changes
+// since.
 func TestMemberWentBack(t *testing.T) {
 	dir := t.TempDir() + "/j"
 	id, err := journal.CreateID(dir, 0)
@@ -186,7 +198,8 @@ func TestMemberWentBack(t *testing.T) {
 	assert.T(t, a.Snapshots[len(a.Snapshots)-1].Rev >= lost, a.Snapshots, lost)
 }
 
-// A journal that lost its node before a new snapshot was complete begins another one. That is no sign of an older disk.
+// A journal that lost its node before a new snapshot was complete begins another one. That is no
+// sign of an older disk.
 func TestMemberWithoutNewSnapshot(t *testing.T) {
 	dir := t.TempDir()
 	id, err := journal.CreateID(dir, 0)
@@ -244,7 +257,8 @@ func TestMemberWithoutTheEnd(t *testing.T) {
 	n := startMember(t, "", "", 1000, clusterFiles("ID", "", "ID"))
 	defer n.end()
 	stop := runMember(t, dir, n.addr)
-	awaitTrouble(t, dir, "this journal is damaged, so the node does not use it; stop both, move the folder away, and start them again: ")
+	awaitTrouble(t, dir,
+		"this journal is damaged, so the node does not use it; stop both, move the folder away, and start them again: ")
 	assert.Equal(t, nil, stop())
 }
 

@@ -34,19 +34,35 @@ func newMetrics(s *state) *metrics {
 		commits: prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "commit_duration_seconds",
 			Help: "Time to make a batch durable.", Buckets: prometheus.ExponentialBuckets(0.0002, 2, 16)}),
 	}
+
 	m.registry.MustRegister(m.records, m.bytes, m.gaps, m.snapshots, m.commits,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	gauge := func(name, help string, of func(health) float64) {
 		opts := prometheus.GaugeOpts{Namespace: namespace, Name: name, Help: help}
 		m.registry.MustRegister(prometheus.NewGaugeFunc(opts, func() float64 { return of(s.get(time.Now())) }))
 	}
-	gauge("durable_revision", "Up to this revision all is on disk.", func(n health) float64 { return float64(n.Durable) })
-	gauge("cluster_revision", "The cluster's revision, a moment ago.", func(n health) float64 { return float64(n.ClusterRev) })
-	gauge("lag_revisions", "By how many revisions the disk is behind the cluster.", func(n health) float64 { return float64(n.LagRevs) })
-	gauge("lag_seconds", "For how long the disk has been behind the cluster.", func(n health) float64 { return n.LagSeconds })
+
+	gauge("durable_revision", "Up to this revision all is on disk.", func(n health) float64 {
+		return float64(n.Durable)
+	})
+	gauge("cluster_revision", "The cluster's revision, a moment ago.", func(n health) float64 {
+		return float64(n.ClusterRev)
+	})
+	gauge("lag_revisions", "By how many revisions the disk is behind the cluster.", func(n health) float64 {
+		return float64(n.LagRevs)
+	})
+	gauge("lag_seconds", "For how long the disk has been behind the cluster.", func(n health) float64 {
+		return n.LagSeconds
+	})
 	gauge("snapshot_revision", "The newest snapshot's revision.", func(n health) float64 { return float64(n.Snapshot) })
-	gauge("snapshot_timestamp_seconds", "When the newest snapshot's revision was heard of; 0: there is none.", func(n health) float64 { return unixSeconds(n.SnapshotTime) })
-	gauge("journal_gaps", "How often the journal says that changes are missing.", func(n health) float64 { return float64(n.JournalGaps) })
+	gauge("snapshot_timestamp_seconds",
+		"When the newest snapshot's revision was heard of; 0: there is none.", func(n health) float64 {
+			return unixSeconds(n.SnapshotTime)
+		})
+
+	gauge("journal_gaps", "How often the journal says that changes are missing.", func(n health) float64 {
+		return float64(n.JournalGaps)
+	})
 	for _, what := range allComponents() {
 		opts := prometheus.GaugeOpts{Namespace: namespace, Name: "failing", Help: "1 while that does not work.",
 			ConstLabels: prometheus.Labels{"source": string(what)}}
@@ -58,9 +74,17 @@ func newMetrics(s *state) *metrics {
 // addJournal adds the metrics of a journal from which a node recovers.
 func (m *metrics) addJournal(id string, s *state) {
 	m.registry.MustRegister(
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: namespace, Name: "journal_info", Help: "The id of the journal from which a node recovers.",
-			ConstLabels: prometheus.Labels{"journal": id}}, func() float64 { return 1 }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: namespace, Name: "reported_revision", Help: "The cluster knows that all is on disk here up to this revision."},
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Namespace:   namespace,
+			Name:        "journal_info",
+			Help:        "The id of the journal from which a node recovers.",
+			ConstLabels: prometheus.Labels{"journal": id},
+		}, func() float64 { return 1 }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Namespace: namespace,
+			Name:      "reported_revision",
+			Help:      "The cluster knows that all is on disk here up to this revision.",
+		},
 			func() float64 { return float64(s.get(time.Now()).Reported) }))
 }
 

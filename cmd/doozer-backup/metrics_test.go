@@ -21,7 +21,10 @@ import (
 // errors and addresses, and no files.
 func TestMetricsHosts(t *testing.T) {
 	h := ownhosts.New("backup.example").Guard(metricsHandler(newState("")))
-	for path, says := range map[string]string{"/metrics": "doozer_backup_durable_revision", "/status": `"durable_rev"`} {
+	for path, says := range map[string]string{
+		"/metrics": "doozer_backup_durable_revision",
+		"/status":  `"durable_rev"`,
+	} {
 		for host, status := range map[string]int{
 			"127.0.0.1:8090": http.StatusOK, "localhost:8090": http.StatusOK, "backup.example:8090": http.StatusOK,
 			"": http.StatusOK, "evil.example:8090": http.StatusForbidden,
@@ -51,12 +54,15 @@ func TestMetricsAreDocumented(t *testing.T) {
 		if l := f.GetMetric()[0].GetLabel(); len(l) > 0 {
 			labels = "{" + l[0].GetName() + "}"
 		}
-		want = append(want, fmt.Sprintf("%s%s %s %s", f.GetName(), labels, strings.ToLower(f.GetType().String()), f.GetHelp()))
+		want = append(want, fmt.Sprintf("%s%s %s %s", f.GetName(), labels, strings.ToLower(f.GetType().String()),
+			f.GetHelp()))
 	}
+
 	list, err := os.ReadFile("../../doc/prometheus/metrics.txt")
 	assert.Equal(t, nil, err)
 	got := regexp.MustCompile("(?m)^doozer_backup_.*$").FindAllString(string(list), -1)
 	slices.Sort(want)
 	slices.Sort(got)
-	assert.T(t, slices.Equal(want, got), "doc/prometheus/metrics.txt has to have these lines:\n"+strings.Join(want, "\n"))
+	assert.T(t, slices.Equal(want, got),
+		"doc/prometheus/metrics.txt has to have these lines:\n"+strings.Join(want, "\n"))
 }

@@ -18,13 +18,15 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// A journal that begins empty because its disk is not mounted yet hides the one on that disk. If all journals of a cluster did
-// that, it would begin empty, too. So a new journal waits for the disk that /etc/fstab has for its folder.
+// A journal that begins empty because its disk is not mounted yet hides the one on that disk. If
+// all journals of a cluster did that, it would begin empty, too. So a new journal waits for the
+// disk that /etc/fstab has for its folder.
 
 const fstabPath = "/etc/fstab"
 
-// mountPoints returns the folders, except for the root, at which a table in the form of fstab(5) mounts disks. Folders that are only shown at a second
-// place are left out: whether they are mounted cannot be seen.
+// mountPoints returns the folders, except for the root, at which a table in the form of fstab(5)
+// mounts disks. Folders that are only shown at a second place are left out: whether they are
+// mounted cannot be seen.
 func mountPoints(fstab string) (points []string) {
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	for line := range strings.Lines(fstab) {
@@ -32,7 +34,8 @@ func mountPoints(fstab string) (points []string) {
 		if len(f) < 3 || strings.HasPrefix(f[0], "#") || !strings.HasPrefix(f[1], "/") {
 			continue
 		}
-		if len(f) > 3 && slices.ContainsFunc(strings.Split(f[3], ","), func(o string) bool { return o == "bind" || o == "rbind" }) {
+		if len(f) > 3 &&
+			slices.ContainsFunc(strings.Split(f[3], ","), func(o string) bool { return o == "bind" || o == "rbind" }) {
 			continue
 		}
 		if point := filepath.Clean(unescape.Replace(f[1])); point != "/" {
@@ -66,7 +69,8 @@ func isMounted(point string) (bool, error) {
 	return here.Dev != above.Dev, err
 }
 
-// missingDisk returns the folder at which a disk for dir should be mounted, or "" if nothing is missing.
+// missingDisk returns the folder at which a disk for dir should be mounted, or "" if nothing is
+// missing.
 func missingDisk(fstab, dir string) (string, error) {
 	dir, err := resolve(dir)
 	if err != nil {
@@ -105,12 +109,12 @@ func isNew(dir string) bool {
 	return errors.Is(err, journal.ErrNotJournal) || errors.Is(err, fs.ErrNotExist)
 }
 
-// maxMountWait is how long a service waits. systemd gives it a view of the disks that can lack later ones, so it has to be started
-// again.
+// maxMountWait is how long a service waits. systemd gives it a view of the disks that can lack
+// later ones, so it has to be started again.
 const maxMountWait = 30 * time.Second
 
-// awaitDisk waits until the disk of a new journal is mounted. It calls tell if that is not the case. It returns an error if a service
-// has to be started again for that.
+// awaitDisk waits until the disk of a new journal is mounted. It calls tell if that is not the
+// case. It returns an error if a service has to be started again for that.
 func awaitDisk(ctx context.Context, dir string, log *slog.Logger, tell func(why string)) error {
 	begun, told := time.Now(), false
 	for {
@@ -118,11 +122,14 @@ func awaitDisk(ctx context.Context, dir string, log *slog.Logger, tell func(why 
 		if err != nil || !isNew(dir) {
 			return nil
 		}
+
 		point, err := missingDisk(string(fstab), dir)
 		if err != nil || point == "" {
 			return err
 		}
-		missing := fmt.Errorf("the disk for %s is not mounted, so the journal waits: mount it (mount %s), or remove its line from %s", dir, point, fstabPath)
+
+		missing := fmt.Errorf("the disk for %s is not mounted, so the journal waits: mount it (mount %s), or remove its line from %s",
+			dir, point, fstabPath)
 		if !told {
 			log.Warn(missing.Error())
 			tell(missing.Error())

@@ -15,6 +15,7 @@ UUID=2	/var/lib	ext4 noauto
 UUID=3 none swap sw 0 0
 /data /srv/again none bind 0 0
 UUID=4 /mnt/my\040disk/ xfs`)
+
 	assert.Equal(t, []string{"/var/lib", "/mnt/my disk"}, points)
 	for dir, want := range map[string]string{
 		"/":                       "",

@@ -11,13 +11,15 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// certifiedHost returns the host for which the node next to the journal has a certificate: host if possible, and otherwise the
-// first one that the certificate names. A company's authority may issue certificates without 127.0.0.1.
+// certifiedHost returns the host for which the node next to the journal has a certificate: host if
+// possible, and otherwise the first one that the certificate names. A company's authority may issue
+// certificates without 127.0.0.1.
 func certifiedHost(certificate []byte, host string) string {
 	block, _ := pem.Decode(certificate)
 	if block == nil {
 		return host
 	}
+
 	c, err := x509.ParseCertificate(block.Bytes)
 	switch {
 	case err != nil || c.VerifyHostname(host) == nil:
@@ -30,8 +32,8 @@ func certifiedHost(certificate []byte, host string) string {
 	return host
 }
 
-// dialNodeAt connects to the node at addr, whose certificate is in a file. The client verifies the certificate for a host that it
-// names, while the connection goes to addr.
+// dialNodeAt connects to the node at addr, whose certificate is in a file. The client verifies the
+// certificate for a host that it names, while the connection goes to addr.
 func dialNodeAt(ctx context.Context, cfg client.Config, addr, certificate string) (*client.Client, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {

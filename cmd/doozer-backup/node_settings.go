@@ -32,6 +32,7 @@ func readNodeSettings(path string) (*nodeSettings, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := fs.Parse(settings.Args(found)); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, settings.ExplainFlag(err))
 	}
@@ -58,8 +59,8 @@ func (n *nodeSettings) clientFiles() secure.Files {
 	return secure.Files{CA: n.tls.CA}
 }
 
-// followNodeOf sets the flags that were not given from the settings of the node. It returns false if that node has no
-// journal.
+// followNodeOf sets the flags that were not given from the settings of the node. It returns false
+// if that node has no journal.
 func (cfg *runConfig) followNodeOf(path string, given map[string]bool) (bool, error) {
 	n, err := readNodeSettings(path)
 	if err != nil || n.recover == "" {

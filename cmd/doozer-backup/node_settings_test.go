@@ -19,13 +19,39 @@ func TestNodeSettings(t *testing.T) {
 		given               map[string]bool
 		want                runConfig
 	}{
-		{"the usual ones", "recover = /j\nl = :8050\nmembers = 3\na = b:1, c:1", "", nil, runConfig{dir: "/j", target: target{addr: "127.0.0.1:8050"}}},
-		{"none but recover", "# l = :1\nrecover = \"/j\"\n", "", nil, runConfig{dir: "/j", target: target{addr: "127.0.0.1:8046"}}},
+		{
+			"the usual ones",
+			"recover = /j\nl = :8050\nmembers = 3\na = b:1, c:1",
+			"",
+			nil,
+			runConfig{dir: "/j", target: target{addr: "127.0.0.1:8050"}},
+		},
+		{
+			"none but recover",
+			"# l = :1\nrecover = \"/j\"\n",
+			"",
+			nil,
+			runConfig{dir: "/j", target: target{addr: "127.0.0.1:8046"}},
+		},
 		{"of one address, with TLS", "l = 10.0.0.1:8046\nrecover=/j\ntlsca = ca\ntlscert = c\ntlskey = k", "", nil,
 			runConfig{dir: "/j", target: target{addr: "10.0.0.1:8046", tls: secure.Files{CA: "ca"}}}},
-		{"clients need a certificate", "l = [::]:8046\nrecover=/j\ntlsca = ca\ntlscert = c\ntlskey = k\ntlsclients = true", "", nil,
-			runConfig{dir: "/j", target: target{addr: "127.0.0.1:8046", tls: secure.Files{CA: "ca", Cert: "c", Key: "k"}}}},
-		{"the environment counts more than the file", "recover = /j", "/k", nil, runConfig{dir: "/k", target: target{addr: "127.0.0.1:8046"}}},
+		{
+			"clients need a certificate",
+			"l = [::]:8046\nrecover=/j\ntlsca = ca\ntlscert = c\ntlskey = k\ntlsclients = true",
+			"",
+			nil,
+			runConfig{
+				dir:    "/j",
+				target: target{addr: "127.0.0.1:8046", tls: secure.Files{CA: "ca", Cert: "c", Key: "k"}},
+			},
+		},
+		{
+			"the environment counts more than the file",
+			"recover = /j",
+			"/k",
+			nil,
+			runConfig{dir: "/k", target: target{addr: "127.0.0.1:8046"}},
+		},
 		{"flags count most", "recover = /j\nl = :1", "", map[string]bool{"a": true, "d": true}, runConfig{}},
 	} {
 		assert.Equal(t, nil, os.WriteFile(path, []byte(c.text), 0o600))

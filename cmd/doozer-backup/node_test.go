@@ -47,12 +47,14 @@ func (n *node) propose(p server.Proposal) (int64, error) {
 	if n.writes == n.faults.cancel {
 		n.faults.stop()
 	}
+
 	switch {
 	case every(n.faults.forget, n.writes):
 		return 0, server.ErrOutcomeUnknown
 	case every(n.faults.refuse, n.writes):
 		return 0, server.ErrReadonly
 	}
+
 	seqn := n.store.View().Applied() + 1
 	errs := n.store.Apply([]store.Entry{{Seqn: seqn, Mutation: p.Mutation}}, seqn, nil)
 	if every(n.faults.hide, n.writes) {
@@ -64,7 +66,8 @@ func (n *node) propose(p server.Proposal) (int64, error) {
 // Hurry has nothing to do.
 func (n *node) Hurry() {}
 
-// Read waits until the answer is flushed. Otherwise the connection could send the answer before the writes that have to follow.
+// Read waits until the answer is flushed. Otherwise the connection could send the answer before the
+// writes that have to follow.
 func (n *node) Read(r server.Reader) {
 	n.do(func() {
 		r.ReadReady(nil)
@@ -85,7 +88,8 @@ func (n *node) write(path, value string) error {
 	return n.store.Apply([]store.Entry{{Seqn: seqn, Mutation: m}}, seqn, nil)[0]
 }
 
-// serve starts a node with an empty store. It returns the node's address, and a function that ends it.
+// serve starts a node with an empty store. It returns the node's address, and a function that ends
+// it.
 func serve() (n *node, addr string, end func(), err error) { return serveWith(store.Config{}) }
 
 func serveWith(cfg store.Config) (n *node, addr string, end func(), err error) {
@@ -109,11 +113,13 @@ func serveAt(l net.Listener, cfg server.Config) (n *node, end func(), err error)
 			f()
 		}
 	}()
+
 	cfg.Node, cfg.Log = n, slog.New(slog.DiscardHandler)
 	s, err := server.New(cfg)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	go s.Serve(l)
 	return n, func() {
 		s.Shutdown(context.Background())

@@ -22,8 +22,8 @@ func (e *env) bodyIf(value []byte) jsonlines.Body {
 	return jsonlines.NewBody(value)
 }
 
-// printItem prints an object with -o json. Otherwise it prints a line and, if -values asks for them,
-// each value on lines of its own. On a terminal it escapes their control characters.
+// printItem prints an object with -o json. Otherwise it prints a line and, if -values asks for
+// them, each value on lines of its own. On a terminal it escapes their control characters.
 func (e *env) printItem(object any, line string, values ...[]byte) error {
 	if e.json {
 		return jsonlines.NewEncoder(e.out).Encode(object)
@@ -32,6 +32,7 @@ func (e *env) printItem(object any, line string, values ...[]byte) error {
 	if !e.values {
 		return err
 	}
+
 	for _, value := range values {
 		if e.seen {
 			value = []byte(cli.PrintableText(string(value)))
@@ -56,8 +57,8 @@ type progressBar struct {
 	bar   *progressbar.ProgressBar // nil: it is not shown
 }
 
-// startProgress begins a progress bar. total is the number of bytes or other units: 0 shows no bar, and -1 is an
-// unknown number. Call done at the end.
+// startProgress begins a progress bar. total is the number of bytes or other units: 0 shows no bar,
+// and -1 is an unknown number. Call done at the end.
 func (e *env) startProgress(what string, total int64) *progressBar {
 	e.bar = &progressBar{what: what, total: total, begun: time.Now()}
 	if e.tty {
@@ -76,8 +77,10 @@ func (p *progressBar) add(n int64) {
 	case p.bar != nil:
 		p.bar.Add64(n)
 	case time.Since(p.begun) >= patience:
-		p.bar = progressbar.NewOptions64(p.total, progressbar.OptionSetWriter(p.errs), progressbar.OptionSetDescription(p.what),
-			progressbar.OptionSetWidth(30), progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish())
+		p.bar = progressbar.NewOptions64(p.total, progressbar.OptionSetWriter(p.errs),
+			progressbar.OptionSetDescription(p.what),
+			progressbar.OptionSetWidth(30), progressbar.OptionThrottle(100*time.Millisecond),
+			progressbar.OptionClearOnFinish())
 		p.bar.Add64(p.count)
 	}
 }
@@ -102,8 +105,8 @@ func (p *progressBar) clear() {
 	}
 }
 
-// journalProgress returns the function by which package journal reports how many bytes it has read. Its error stops the
-// reader when ctx ends.
+// journalProgress returns the function by which package journal reports how many bytes it has read.
+// Its error stops the reader when ctx ends.
 func (p *progressBar) journalProgress(ctx context.Context) journal.Progress {
 	return func(bytes int64) error {
 		if ctx.Err() != nil {
@@ -114,8 +117,8 @@ func (p *progressBar) journalProgress(ctx context.Context) journal.Progress {
 	}
 }
 
-// warn prints a warning on a line of its own, after everything that was written to out. It belongs to the goroutine
-// that writes to out.
+// warn prints a warning on a line of its own, after everything that was written to out. It belongs
+// to the goroutine that writes to out.
 func (e *env) warn(format string, args ...any) { e.printMessage("doozer-backup: "+format, args...) }
 
 // printMessage prints a message in the same way as warn, but without the program's name.

@@ -65,6 +65,7 @@ func TestReadingEnds(t *testing.T) {
 	var errs bytes.Buffer
 	dir := t.TempDir()
 	assert.Equal(t, nil, makeJournals(dir))
+
 	for _, args := range [][]string{
 		{"show", "-d", dir + "/good"}, {"verify", "-d", dir + "/good"}, {"log", "-d", dir + "/good"},
 		{"diff", "-d", dir + "/good", "100", "120"}, {"restore", "-d", dir + "/good", "-o", dir + "/x.snap"},

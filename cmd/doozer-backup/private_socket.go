@@ -8,11 +8,11 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// A node has a private socket for the tool that writes its journal. There the tool needs no address, certificate or secret, so none
-// of them can keep it away.
+// A node has a private socket for the tool that writes its journal. There the tool needs no
+// address, certificate or secret, so none of them can keep it away.
 
-// dialSocket connects to the private socket at a path. It returns an error if no node listens there: a node of an earlier release has
-// none, and is reached at its address.
+// dialSocket connects to the private socket at a path. It returns an error if no node listens
+// there: a node of an earlier release has none, and is reached at its address.
 func dialSocket(ctx context.Context, path string) (net.Conn, error) {
 	if path == "" {
 		return nil, errors.New("the node has no private socket")

@@ -6,9 +6,10 @@ import (
 	"sync"
 )
 
-// processors sets how many processors the Go runtime uses. A change passes through several goroutines, one after the other,
-// before it is on disk and reported, and a client may wait for that. With one processor none of them is woken up on another
-// one, which takes longer than its work. Long tasks need a second one, because the changes would wait for them.
+// processors sets how many processors the Go runtime uses. A change passes through several
+// goroutines, one after the other, before it is on disk and reported, and a client may wait for
+// that. With one processor none of them is woken up on another one, which takes longer than its
+// work. Long tasks need a second one, because the changes would wait for them.
 //
 // A nil processors changes nothing.
 type processors struct {

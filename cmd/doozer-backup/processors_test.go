@@ -21,6 +21,7 @@ func TestProcessors(t *testing.T) {
 		assert.Equal(t, 3, runtime.GOMAXPROCS(0))
 		return failed
 	})
+
 	assert.Equal(t, failed, err)
 	assert.Equal(t, 1, runtime.GOMAXPROCS(0))
 	p.restore()

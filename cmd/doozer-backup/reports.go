@@ -25,8 +25,9 @@ const (
 	pollTimeout = 5 * time.Second
 )
 
-// publishStatus reads the cluster's revision, writes the status file and informs the service manager. It does so every
-// second until ctx ends, and once more at the end. The cluster may take longer to answer, and the status does not wait for it.
+// publishStatus reads the cluster's revision, writes the status file and informs the service
+// manager. It does so every second until ctx ends, and once more at the end. The cluster may take
+// longer to answer, and the status does not wait for it.
 func (f *follower) publishStatus(ctx context.Context) {
 	service := &serviceManager{log: f.log}
 	var polling sync.WaitGroup
@@ -38,18 +39,20 @@ func (f *follower) publishStatus(ctx context.Context) {
 			}
 		})
 	}
+
 	for more := true; more; more = wait.Sleep(ctx, statusEvery) {
 		f.saveStatus()
 		service.reportHealth(f.state.get(time.Now()))
 	}
+
 	polling.Wait()
 	service.sendState(notify.Stopping)
 	f.state.setEnded()
 	f.saveStatus()
 }
 
-// pollRev asks the cluster for its revision. The journal of a member asks only its node: a linearizable read would make the node hold
-// a read lease, for which each write waits.
+// pollRev asks the cluster for its revision. The journal of a member asks only its node: a
+// linearizable read would make the node hold a read lease, for which each write waits.
 func (f *follower) pollRev(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
@@ -58,6 +61,7 @@ func (f *follower) pollRev(ctx context.Context) {
 	if f.saved != nil {
 		how = append(how, client.Local())
 	}
+
 	rev, err := f.c.Rev(limited, how...)
 	switch {
 	case err == nil:
@@ -67,8 +71,8 @@ func (f *follower) pollRev(ctx context.Context) {
 	}
 }
 
-// statusBytes is the length of the status file. It is constant, and the file is overwritten in place, so the status can
-// be written while the disk is full.
+// statusBytes is the length of the status file. It is constant, and the file is overwritten in
+// place, so the status can be written while the disk is full.
 const statusBytes = 4096
 
 func (f *follower) saveStatus() {
@@ -83,11 +87,13 @@ func writeStatus(path string, h health) error {
 	if err := writeJSON(&b, h); err != nil {
 		return err
 	}
+
 	b.Write(bytes.Repeat([]byte(" "), max(0, statusBytes-b.Len())))
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}
+
 	_, err = file.Write(b.Bytes())
 	if err == nil {
 		err = file.Truncate(int64(b.Len()))
@@ -117,6 +123,7 @@ func (f *follower) sendReports(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+
 		if !wait.Sleep(ctx, reportPause-time.Since(last)) {
 			return
 		}
@@ -124,6 +131,7 @@ func (f *follower) sendReports(ctx context.Context) {
 		if rev == 0 || !wanted && time.Since(last) < quietReport {
 			continue
 		}
+
 		last = time.Now()
 		if err := f.sendReport(ctx, rev); err == nil {
 			failed = false
@@ -162,7 +170,8 @@ func (m *serviceManager) reportHealth(h health) {
 		m.sendState(notify.Ready)
 		m.ready = true
 	}
-	m.sendState(notify.Status(fmt.Sprintf("cluster %s is on disk up to revision %d of %d", h.Cluster, h.Durable, max(h.Durable, h.ClusterRev))))
+	m.sendState(notify.Status(fmt.Sprintf("cluster %s is on disk up to revision %d of %d",
+		h.Cluster, h.Durable, max(h.Durable, h.ClusterRev))))
 }
 
 func (m *serviceManager) sendState(state string) {

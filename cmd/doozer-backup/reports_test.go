@@ -19,10 +19,16 @@ func TestTellsServiceManager(t *testing.T) {
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	assert.Equal(t, nil, err)
 	defer l.Close()
+
 	m := &serviceManager{log: slog.New(slog.DiscardHandler)}
-	for _, h := range []health{{}, {Cluster: "c", Durable: 5, ClusterRev: 7}, {Cluster: "c", Durable: 8, ClusterRev: 7}} {
+	for _, h := range []health{
+		{},
+		{Cluster: "c", Durable: 5, ClusterRev: 7},
+		{Cluster: "c", Durable: 8, ClusterRev: 7},
+	} {
 		m.reportHealth(h)
 	}
+
 	for _, want := range []string{
 		"STATUS=the first snapshot of the cluster is on its way",
 		"READY=1", "STATUS=cluster c is on disk up to revision 5 of 7",
@@ -42,12 +48,14 @@ func TestStatusWithoutAnswer(t *testing.T) {
 	n, addr, end, err := serve()
 	assert.Equal(t, nil, err)
 	defer end()
+
 	f := following(t, addr, slog.DiscardHandler)
 	ctx, cancel := context.WithCancel(t.Context())
 	var publishing sync.WaitGroup
 	publishing.Go(func() { f.publishStatus(ctx) })
 	defer publishing.Wait()
 	defer cancel()
+
 	file := filepath.Join(f.dir, statusName)
 	written := func() time.Time {
 		info, err := os.Stat(file)
@@ -56,11 +64,13 @@ func TestStatusWithoutAnswer(t *testing.T) {
 		}
 		return info.ModTime()
 	}
+
 	for written().IsZero() {
 		time.Sleep(time.Millisecond)
 	}
 	silent := make(chan struct{})
 	defer close(silent)
+
 	n.work <- func() { <-silent }
 	times := make(map[time.Time]bool)
 	for f.state.get(time.Now()).Errors[clusterComponent] == "" {

@@ -33,7 +33,8 @@ cluster with it.
 		setup: func(fs *flag.FlagSet) action {
 			var to destination
 			to.addFlags(fs)
-			from := fs.String("from", "", "take the files of the snapshot in `FILE`; DIR only says which revisions are used")
+			from := fs.String("from", "",
+				"take the files of the snapshot in `FILE`; DIR only says which revisions are used")
 			return func(ctx context.Context, e *env, _ []string) error { return e.restoreTree(ctx, *from, &to) }
 		},
 	}
@@ -85,9 +86,11 @@ func (e *env) restoreTree(ctx context.Context, from string, to *destination) err
 		return err
 	}
 
-	e.printMessage("revision %d of %s: %s, %d bytes", h.Rev, showTime(recordTime(h.Time)), cli.Plural(count, "file", "files"), size)
+	e.printMessage("revision %d of %s: %s, %d bytes",
+		h.Rev, showTime(recordTime(h.Time)), cli.Plural(count, "file", "files"), size)
 	if at.IsZero() {
-		e.warn("when the cluster got to its last known revision, %d, is not known: the new one begins far above", h.Last)
+		e.warn("when the cluster got to its last known revision, %d, is not known: the new one begins far above",
+			h.Last)
 	} else if h.Last > h.Rev {
 		e.printMessage("the cluster got to revision %d, at %s", h.Last, showTime(at))
 	}
@@ -97,8 +100,8 @@ func (e *env) restoreTree(ctx context.Context, from string, to *destination) err
 	return nil
 }
 
-// inheritedFiles yields files, and then those below /ctl that a restored cluster needs: the first cluster from which it descends, the
-// format of its names, and the lifetimes of files.
+// inheritedFiles yields files, and then those below /ctl that a restored cluster needs: the first
+// cluster from which it descends, the format of its names, and the lifetimes of files.
 func inheritedFiles(t *journal.Tree, l *lives, fs files) files {
 	return func(yield func(store.File, error) bool) {
 		for f, err := range fs {
@@ -109,7 +112,8 @@ func inheritedFiles(t *journal.Tree, l *lives, fs files) files {
 		for f := range t.Match(store.MustCompileGlob(ctl.Dir + "/**")) {
 			path := f.Path
 			file, isLink := strings.CutPrefix(path, ctl.Links)
-			inherited := path == ctl.Begun || path == ctl.Format || strings.HasPrefix(path, ctl.Deletions+"/") || isLink && l.lifetimeOf(file) > 0
+			inherited := path == ctl.Begun || path == ctl.Format || strings.HasPrefix(path, ctl.Deletions+"/") ||
+				isLink && l.lifetimeOf(file) > 0
 			if inherited && !yield(f, nil) {
 				return
 			}

@@ -15,7 +15,8 @@ import (
 func restoredHead(t *testing.T, dir, rev string) *journal.Head {
 	t.Helper()
 	snap := filepath.Join(t.TempDir(), "x.snap")
-	assert.Equal(t, 0, run(t.Context(), []string{"restore", "-d", dir, "-rev", rev, "-o", snap}, nil, io.Discard, io.Discard))
+	assert.Equal(t, 0, run(t.Context(), []string{"restore", "-d", dir, "-rev", rev, "-o", snap}, nil, io.Discard,
+		io.Discard))
 	f, err := os.Open(snap)
 	assert.Equal(t, nil, err)
 	defer f.Close()
@@ -24,7 +25,8 @@ func restoredHead(t *testing.T, dir, rev string) *journal.Head {
 	return s.Head
 }
 
-// A restored snapshot names its cluster and the last revision of this cluster, because a new cluster has to begin above that revision.
+// A restored snapshot names its cluster and the last revision of this cluster, because a new
+// cluster has to begin above that revision.
 func TestRestoredHead(t *testing.T) {
 	dir := t.TempDir()
 	assert.Equal(t, nil, makeJournals(dir))

@@ -40,11 +40,13 @@ type runConfig struct {
 	socket                 string // of that node, for its journal alone; "": there is none
 	newKeep                bool   // a new journal has the limits of newMemberKeep
 	procs                  *processors
-	childLog               string // doozerd has started the tool, and logs with this level and format; "": it runs by itself
-	child                  *child // the link to that doozerd; nil: there is none
+	// doozerd has started the tool, and logs with this level and format; "": it runs by itself
+	childLog string
+	child    *child // the link to that doozerd; nil: there is none
 }
 
-// reportDir is what reports are below: they are no users' files, of which there would be one more report.
+// reportDir is what reports are below: they are no users' files, of which there would be one more
+// report.
 const reportDir = ctl.Backups + "/"
 
 func runVerb() verb {
@@ -78,9 +80,11 @@ It runs until it is interrupted.
 			fs.Var((*duration)(&cfg.keep.Age), "keep-age", "keep what is needed to go back this `time`; 0: everything")
 			fs.Var(&cfg.keepRevs, "keep-revs", "keep what is needed to go back `N` revisions; 0: everything")
 			fs.Var(&cfg.keepBytes, "keep-size", "keep files of this `size` at most, as in 10GB; 0: everything")
-			fs.Var(&cfg.mode, "mode", "the `mode` of new files in DIR, as in 640 (default: 600, since values can be secret)")
+			fs.Var(&cfg.mode, "mode",
+				"the `mode` of new files in DIR, as in 640 (default: 600, since values can be secret)")
 			fs.StringVar(&cfg.listen, "listen", "", "serve /metrics and /status at this `address`")
-			fs.StringVar(&cfg.report, "report", "", "write the revision that is on disk to this `path`, below "+reportDir)
+			fs.StringVar(&cfg.report, "report", "",
+				"write the revision that is on disk to this `path`, below "+reportDir)
 			fs.StringVar(&cfg.node, "node", "", "as -member; -d, -a and TLS are as in this settings `file` of doozerd")
 			fs.StringVar(&cfg.childLog, "child", "", "only doozerd sets this, to the level and the `format` of its log")
 			return func(ctx context.Context, e *env, args []string) error {
@@ -88,13 +92,15 @@ It runs until it is interrupted.
 					if recovers, err := cfg.followNodeOf(cfg.node, settings.Given(fs)); err != nil {
 						return err
 					} else if !recovers {
-						fmt.Fprintf(e.errs, "doozer-backup: %s does not set recover, so its node needs no journal\n", cfg.node)
+						fmt.Fprintf(e.errs, "doozer-backup: %s does not set recover, so its node needs no journal\n",
+							cfg.node)
 						return nil
 					}
 				}
 				if cfg.member {
 					cfg.setMemberDefaults(fs)
 				}
+
 				if err := cfg.validate(); err != nil {
 					return err
 				}
@@ -105,7 +111,8 @@ It runs until it is interrupted.
 				if cfg.childLog != "" {
 					return runChild(&cfg, e.errs)
 				}
-				return runFollower(ctx, &cfg, slog.New(slog.NewTextHandler(e.errs, &slog.HandlerOptions{ReplaceAttr: redact.Attr})))
+				return runFollower(ctx, &cfg,
+					slog.New(slog.NewTextHandler(e.errs, &slog.HandlerOptions{ReplaceAttr: redact.Attr})))
 			}
 		},
 	}
@@ -123,17 +130,20 @@ func (cfg *runConfig) validate() error {
 	case cfg.keep.Age < 0 || cfg.keepRevs < 0:
 		return usageError("run: -keep-age and -keep-revs cannot be negative")
 	}
+
 	if cfg.report != "" {
 		if store.CheckPath(cfg.report) != nil || !strings.HasPrefix(cfg.report, reportDir) {
 			return usageError(fmt.Sprintf("run: -report: %q is not the path of a file below %s", cfg.report, reportDir))
 		}
 	}
+
 	uri, err := client.ParseURI(cfg.addr)
 	switch {
 	case err != nil:
 		return usageError("run: -a: " + err.Error())
 	case cfg.member && len(uri.Addrs) != 1:
-		return usageError(fmt.Sprintf("run: -member follows one node, which has this folder as -recover: -a has %d addresses", len(uri.Addrs)))
+		return usageError(fmt.Sprintf("run: -member follows one node, which has this folder as -recover: -a has %d addresses",
+			len(uri.Addrs)))
 	case cfg.member && cfg.report != "":
 		return usageError("run: -member reports by itself, so it does not go together with -report")
 	}
@@ -141,8 +151,8 @@ func (cfg *runConfig) validate() error {
 	return nil
 }
 
-// newMemberKeep is what a new journal of a member keeps, unless flags say otherwise. Journals of earlier releases continue to keep
-// 30 days and 10 GiB, while there is room.
+// newMemberKeep is what a new journal of a member keeps, unless flags say otherwise. Journals of
+// earlier releases continue to keep 30 days and 10 GiB, while there is room.
 var newMemberKeep = journal.Retention{Age: 24 * time.Hour, Bytes: 2e9}
 
 // limitKeep returns the limits of a new journal on a disk of this size.
@@ -153,9 +163,9 @@ func limitKeep(keep journal.Retention, size int64) journal.Retention {
 	return keep
 }
 
-// setMemberDefaults changes the defaults of flags that were not given. A node has to load the journal quickly, so there are
-// at most about as many bytes of changes after a snapshot as in it. Such a journal is a part of each installation, so its
-// size has a limit.
+// setMemberDefaults changes the defaults of flags that were not given. A node has to load the
+// journal quickly, so there are at most about as many bytes of changes after a snapshot as in it.
+// Such a journal is a part of each installation, so its size has a limit.
 func (cfg *runConfig) setMemberDefaults(fs *flag.FlagSet) {
 	given := settings.Given(fs)
 	if !given["snapshot-size"] {
@@ -183,7 +193,14 @@ func runFollower(ctx context.Context, cfg *runConfig, log *slog.Logger) (err err
 		}
 		defer release()
 	}
-	j, err := journal.Open(cfg.dir, journal.Config{SegmentBytes: int64(cfg.segment), Mode: cfg.mode.Asked, Log: log, Quick: cfg.member, Ahead: cfg.child != nil})
+
+	j, err := journal.Open(cfg.dir, journal.Config{
+		SegmentBytes: int64(cfg.segment),
+		Mode:         cfg.mode.Asked,
+		Log:          log,
+		Quick:        cfg.member,
+		Ahead:        cfg.child != nil,
+	})
 	if err != nil {
 		return err
 	}
@@ -192,6 +209,7 @@ func runFollower(ctx context.Context, cfg *runConfig, log *slog.Logger) (err err
 			log.Warn("cannot close the journal as it should be", "err", err)
 		}
 	}()
+
 	f, err := newFollower(cfg, j, log)
 	if err != nil {
 		return err
@@ -199,10 +217,12 @@ func runFollower(ctx context.Context, cfg *runConfig, log *slog.Logger) (err err
 	if cfg.member {
 		return newMember(f, cfg, id).run(ctx, cfg)
 	}
+
 	if err := f.dial(ctx, cfg); err != nil {
 		return err
 	}
 	defer f.c.Close()
+
 	return f.runWith(ctx, ctx, cfg, func(ctx context.Context) error {
 		log.Info("follows", "node", f.c.Addr(), "dir", cfg.dir, "after", j.Rev())
 		if seesPart(ctx, f.c) {
@@ -229,13 +249,15 @@ func (cfg *runConfig) reserveJournal(ctx context.Context) (release func() error,
 	return journal.Reserve(ctx, cfg.dir)
 }
 
-// runWith calls follow with ctx. Meanwhile it saves snapshots, and publishes the state, at most until the context beside ends.
+// runWith calls follow with ctx. Meanwhile it saves snapshots, and publishes the state, at most
+// until the context beside ends.
 func (f *follower) runWith(ctx, beside context.Context, cfg *runConfig, follow func(context.Context) error) error {
 	beside, cancel := context.WithCancel(beside)
 	defer cancel()
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
+
 	if cfg.listen != "" {
 		serve, err := ownhosts.ListenForMetrics(cfg.listen, metricsHandler(f.state), f.log)
 		if err != nil {
@@ -246,6 +268,7 @@ func (f *follower) runWith(ctx, beside context.Context, cfg *runConfig, follow f
 	if cfg.report != "" {
 		running.Go(func() { f.sendReports(beside) })
 	}
+
 	begun := time.Now()
 	k := newCompactor(f, cfg, func() time.Duration { return time.Since(begun) }) // of the monotonic clock
 	running.Go(func() { k.run(beside) })
@@ -261,8 +284,18 @@ func newFollower(cfg *runConfig, j *journal.Journal, log *slog.Logger) (*followe
 	if err != nil && !errors.Is(err, journal.ErrNotJournal) { // that is an empty one
 		return nil, err
 	}
-	f := &follower{dir: cfg.dir, mode: cfg.mode, j: j, who: newClusterIdentity(j, a), state: newState(cfg.report), log: log,
-		every: cfg.every.commitPause(), procs: cfg.procs, fresh: make(chan struct{}, 1)}
+
+	f := &follower{
+		dir:   cfg.dir,
+		mode:  cfg.mode,
+		j:     j,
+		who:   newClusterIdentity(j, a),
+		state: newState(cfg.report),
+		log:   log,
+		every: cfg.every.commitPause(),
+		procs: cfg.procs,
+		fresh: make(chan struct{}, 1),
+	}
 	f.state.setCluster(f.who.name, f.who.id, j.Rev())
 	f.state.readArchive(a)
 	return f, nil
@@ -273,7 +306,8 @@ func (f *follower) dial(ctx context.Context, cfg *runConfig) (err error) {
 	dialing := cfg.clientConfig()
 	dialing.Log, dialing.Admit = f.log, f.who.admitNode
 	if f.c, err = dialing.Dial(ctx, cfg.addr); errors.Is(err, errOtherCluster) {
-		err = fmt.Errorf("the journal in %s is of another cluster; give this one a folder of its own (-d): %w", cfg.dir, err)
+		err = fmt.Errorf("the journal in %s is of another cluster; give this one a folder of its own (-d): %w",
+			cfg.dir, err)
 	}
 	if err != nil {
 		return err
@@ -284,7 +318,8 @@ func (f *follower) dial(ctx context.Context, cfg *runConfig) (err error) {
 	return err
 }
 
-// mayRead returns an error at once if a secret is needed to read. The follower retries after other errors.
+// mayRead returns an error at once if a secret is needed to read. The follower retries after other
+// errors.
 func mayRead(ctx context.Context, c *client.Client) error {
 	if _, _, err := c.Get(ctx, ctl.Name, client.Local()); errors.Is(err, client.ErrPermission) {
 		return err
@@ -295,8 +330,9 @@ func mayRead(ctx context.Context, c *client.Client) error {
 // fsyncFlag is the value of -fsync: the time between two commits, or 0 to commit after each batch.
 type fsyncFlag time.Duration
 
-// batchPause is the time from one batch to the next. Without it a busy cluster causes a thousand commits a second. They
-// take a third of the tool's CPU time, and the durable revision is not reported that often.
+// batchPause is the time from one batch to the next. Without it a busy cluster causes a thousand
+// commits a second. They take a third of the tool's CPU time, and the durable revision is not
+// reported that often.
 const batchPause = 5 * time.Millisecond
 
 func (f fsyncFlag) commitPause() time.Duration { return max(time.Duration(f), batchPause) }

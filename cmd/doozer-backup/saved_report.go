@@ -15,12 +15,13 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The tool reports the revision that is on disk in two ways. It tells the node after each commit, because durable writes wait for
-// that report. The tool also writes a file in the tree, by which nodes decide about members and recovery. It writes the file at
-// once after changes that concern members or recovery. Otherwise it does so once a second, because all journals save each change.
+// The tool reports the revision that is on disk in two ways. It tells the node after each commit,
+// because durable writes wait for that report. The tool also writes a file in the tree, by which
+// nodes decide about members and recovery. It writes the file at once after changes that concern
+// members or recovery. Otherwise it does so once a second, because all journals save each change.
 //
-// Routine changes are those that nothing waits for, such as the reports in the tree. They are committed later, so that no report
-// causes the next report.
+// Routine changes are those that nothing waits for, such as the reports in the tree. They are
+// committed later, so that no report causes the next report.
 const (
 	routineWait = 250 * time.Millisecond // before routine changes are committed
 	treePace    = time.Second            // between two reports in the tree, if none is urgent
@@ -38,8 +39,8 @@ func isRoutine(recs []*journal.Record) bool {
 	return true
 }
 
-// isUrgent reports whether records have changes of members or recovery. The next step of such a change can begin only when the
-// tree reports that the records are on disk.
+// isUrgent reports whether records have changes of members or recovery. The next step of such a
+// change can begin only when the tree reports that the records are on disk.
 func isUrgent(recs []*journal.Record) bool {
 	for _, r := range recs {
 		for _, c := range r.Changes {
@@ -60,8 +61,9 @@ func isRoutineFile(path string) bool {
 	return top == ctl.Backups || top == ctl.Deletions || strings.HasPrefix(path, ctl.Saved+"/")
 }
 
-// memberPause returns the shortest time between two commits of a member's journal. It grows with the number of records in
-// the first one. So a lone write waits for nothing, and a busy cluster costs at most 200 commits a second.
+// memberPause returns the shortest time between two commits of a member's journal. It grows with
+// the number of records in the first one. So a lone write waits for nothing, and a busy cluster
+// costs at most 200 commits a second.
 func memberPause(records int) time.Duration {
 	const perRecord = 50 * time.Microsecond
 	return min(time.Duration(records)*perRecord, batchPause)
@@ -105,7 +107,8 @@ func (s *savedReport) hurry() {
 	wakeReader(s.changed)
 }
 
-// reportCommit reports that everything up to a revision is on disk. recs are the latest records; nil stands for a snapshot.
+// reportCommit reports that everything up to a revision is on disk. recs are the latest records;
+// nil stands for a snapshot.
 func (s *savedReport) reportCommit(rev int64, cluster string, recs []*journal.Record) {
 	if recs == nil || !isRoutine(recs) {
 		s.tell(rev, cluster)

@@ -24,13 +24,21 @@ func TestIsRoutine(t *testing.T) {
 	assert.T(t, isRoutine(changes(pulse)))
 	assert.T(t, isRoutine(changes(saved, pulse, ctl.Backups+"/a")))
 	assert.T(t, !isUrgent(changes(saved, pulse, "/a")))
-	for _, path := range []string{"/a", ctl.Journals, ctl.Begun, ctl.SlotFile("0"), ctl.NodeFile("N", ctl.Leaving), ctl.NodeFile("N", ctl.Journal)} {
+	for _, path := range []string{
+		"/a",
+		ctl.Journals,
+		ctl.Begun,
+		ctl.SlotFile("0"),
+		ctl.NodeFile("N", ctl.Leaving),
+		ctl.NodeFile("N", ctl.Journal),
+	} {
 		assert.T(t, !isRoutine(changes(pulse, path)), path)
 		assert.Equal(t, path != "/a", isUrgent(changes("/a", pulse, path)), path)
 	}
 }
 
-// Urgent changes are reported in the tree at once. Other changes are reported at most once a second, and the last one is not forgotten.
+// Urgent changes are reported in the tree at once. Other changes are reported at most once a
+// second, and the last one is not forgotten.
 func TestWhenReportsAreDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSavedReport("J")
@@ -42,6 +50,7 @@ func TestWhenReportsAreDue(t *testing.T) {
 			s.setReported(s.take())
 			return last.Sub(begun)
 		}
+
 		s.setRev(10, "A", true)
 		assert.Equal(t, time.Duration(0), due())
 		s.setRev(11, "A", false)
@@ -54,6 +63,7 @@ func TestWhenReportsAreDue(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			s.setRev(5, "B", true) // a lower revision of another cluster
 		}()
+
 		assert.Equal(t, 100*time.Millisecond, due())
 		s.setRev(6, "B", false)
 		s.hurry()
@@ -77,6 +87,7 @@ func TestRoutineChangesWait(t *testing.T) {
 			assert.Equal(t, nil, q.put(t.Context(), recs))
 			synctest.Wait()
 		}
+
 		durable := func(rev int64) { assert.Equal(t, rev, f.state.durableRev()) }
 		put(2, "/a")
 		durable(2)

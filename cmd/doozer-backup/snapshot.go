@@ -97,7 +97,8 @@ type survivor struct {
 	rev int64
 }
 
-// dialSurvivor dials the node with the highest revision. It returns an error if the nodes belong to different clusters.
+// dialSurvivor dials the node with the highest revision. It returns an error if the nodes belong to
+// different clusters.
 func dialSurvivor(ctx context.Context, e *env, cfg client.Config, addrs []string) (*client.Client, error) {
 	var best *survivor
 	var failures unreached
@@ -126,7 +127,8 @@ func dialSurvivor(ctx context.Context, e *env, cfg client.Config, addrs []string
 		return nil, failures
 	case differ: // their revisions cannot be compared
 		best.Close()
-		return nil, usageError("these nodes are of different clusters: " + strings.Join(clusters, ", ") + ": give addresses of one")
+		return nil, usageError("these nodes are of different clusters: " + strings.Join(clusters, ", ") +
+			": give addresses of one")
 	}
 	for _, err := range failures {
 		e.warn("passed over: %v", err)
@@ -156,6 +158,7 @@ func dialNode(ctx context.Context, cfg client.Config, addr string) (*survivor, e
 	if err != nil {
 		return nil, err
 	}
+
 	s := &survivor{Client: c}
 	if s.rev, err = c.Rev(ctx, client.Local()); err == nil {
 		s.id, _, err = c.Get(ctx, ctl.ID, client.Local())

@@ -17,13 +17,14 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// findInSnapshot returns a finder for a snapshot. It reads the file each time, so large snapshots take no memory. A
-// pipe can be read only once, and is kept in memory.
+// findInSnapshot returns a finder for a snapshot. It reads the file each time, so large snapshots
+// take no memory. A pipe can be read only once, and is kept in memory.
 func (e *env) findInSnapshot(ctx context.Context) (finder, error) {
 	path := e.snapshot
 	if e.rev != 0 || !e.at.IsZero() {
 		return nil, usageError("-rev and -at are for a journal (-d DIR): a snapshot shows one revision")
 	}
+
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:
@@ -31,10 +32,12 @@ func (e *env) findInSnapshot(ctx context.Context) (finder, error) {
 	case info.IsDir():
 		return nil, usageError(path + " is a folder: give it with -d")
 	}
+
 	total := info.Size()
 	if e.seen {
 		total = 0 // files are printed as they are read
 	}
+
 	whole := func(yield func(store.File, error) bool) {
 		bar := e.startProgress("reading", total)
 		defer bar.done()
@@ -54,12 +57,14 @@ func replayFiles(fs files) files {
 		file store.File
 		err  error
 	}
+
 	read := sync.OnceValue(func() (all []result) {
 		for f, err := range fs {
 			all = append(all, result{f, err})
 		}
 		return all
 	})
+
 	return func(yield func(store.File, error) bool) {
 		for _, r := range read() {
 			if !yield(r.file, r.err) {
@@ -78,13 +83,15 @@ func readSnapshot(path string, p journal.Progress) files {
 			return
 		}
 		defer f.Close()
+
 		s, err := journal.NewSnapshotReader(p.Reader(f), path)
 		if err != nil && hasSalvage(f, path) {
 			_, err = f.Seek(0, io.SeekStart)
 			s = journal.Salvage(p.Reader(f), path)
 		}
 		if errors.Is(err, journal.ErrNotJournal) && beginsAsJSON(f) {
-			err = fmt.Errorf(`%s has JSON, and is no snapshot: "doozer import" writes JSON into a cluster, one object a line (%w)`, path, err)
+			err = fmt.Errorf(`%s has JSON, and is no snapshot: "doozer import" writes JSON into a cluster, one object a line (%w)`,
+				path, err)
 		}
 		if err != nil {
 			yield(store.File{}, err)
@@ -138,6 +145,7 @@ func (e *env) checkOutput(to *destination) error {
 	case to.path == "-":
 		return nil
 	}
+
 	_, err := os.Stat(to.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -19,8 +19,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Of several nodes the one is saved that has the highest revision; nodes of different clusters are not held against
-// each other.
+// Of several nodes the one is saved that has the highest revision; nodes of different clusters are
+// not held against each other.
 func TestSnapshotLocal(t *testing.T) {
 	start := func(id string, writes int) string {
 		n, addr := mustServe(t)
@@ -33,6 +33,7 @@ func TestSnapshotLocal(t *testing.T) {
 		})
 		return addr
 	}
+
 	behind, ahead, other := start("OURS", 1), start("OURS", 3), start("OTHER", 5)
 	gone, err := testcluster.FreeAddr()
 	assert.Equal(t, nil, err)
@@ -41,11 +42,25 @@ func TestSnapshotLocal(t *testing.T) {
 		status int
 		says   string
 	}{
-		{[]string{behind, gone, ahead}, 0, "^doozer-backup: passed over: .*" + gone + ".*\nrevision 5 of cluster c, OURS, by way of " + ahead + ": 3 files\n$"},
+		{
+			[]string{behind, gone, ahead},
+			0,
+			"^doozer-backup: passed over: .*" + gone + ".*\nrevision 5 of cluster c, OURS, by way of " + ahead +
+				": 3 files\n$",
+		},
 		{[]string{ahead, behind}, 0, "^revision 5 of cluster c, OURS, by way of " + ahead},
 		{[]string{other}, 0, "^revision 7 of cluster c, OTHER"},
-		{[]string{behind, other}, exitUsage, "^doozer-backup: these nodes are of different clusters: " + behind + ` of "OURS", ` + other + ` of "OTHER": .*\n$`},
-		{[]string{gone, gone}, exitUnreachable, "^doozer-backup: no node can be reached: dial .* refused; dial .* refused\n$"},
+		{
+			[]string{behind, other},
+			exitUsage,
+			"^doozer-backup: these nodes are of different clusters: " + behind + ` of "OURS", ` + other +
+				` of "OTHER": .*\n$`,
+		},
+		{
+			[]string{gone, gone},
+			exitUnreachable,
+			"^doozer-backup: no node can be reached: dial .* refused; dial .* refused\n$",
+		},
 	} {
 		uri := "doozer:?ca=" + c.addrs[0]
 		for _, a := range c.addrs[1:] {
@@ -59,7 +74,8 @@ func TestSnapshotLocal(t *testing.T) {
 	}
 }
 
-// TestCopiesOfUser checks that snapshot and run say that a user with rules sees only a part of the tree.
+// TestCopiesOfUser checks that snapshot and run say that a user with rules sees only a part of the
+// tree.
 func TestCopiesOfUser(t *testing.T) {
 	secrets, err := access.New("write", "read")
 	assert.Equal(t, nil, err)
@@ -81,13 +97,21 @@ func TestCopiesOfUser(t *testing.T) {
 		n.write(rights.FilePath("admin"), secret.String()+"\nadmin")
 		assert.Equal(t, 0, len(users.Change(nil, st.View)))
 	})
+
 	for _, c := range []struct {
 		variable, secret string
 		part             bool
-	}{{access.ROVariable, "read", false}, {access.RWVariable, "write", false}, {access.UserVariable, "all:" + plain, true}, {access.UserVariable, "admin:" + plain, false}} {
+	}{
+		{access.ROVariable, "read", false},
+		{access.RWVariable, "write", false},
+		{access.UserVariable, "all:" + plain, true},
+		{access.UserVariable, "admin:" + plain, false},
+	} {
 		t.Setenv(c.variable, c.secret)
 		var errs testcluster.Output
-		status := run(t.Context(), []string{"snapshot", "-a", l.Addr().String(), "-o", filepath.Join(t.TempDir(), "x.snap")}, nil, &errs, &errs)
+		status := run(t.Context(),
+			[]string{"snapshot", "-a", l.Addr().String(), "-o", filepath.Join(t.TempDir(), "x.snap")}, nil, &errs,
+			&errs)
 		assert.Equal(t, 0, status, errs.String())
 		assert.Equal(t, c.part, strings.Contains(errs.String(), sawPart), c.secret, errs.String())
 	}

@@ -35,6 +35,7 @@ func (s *source) openArchive() (*journal.Archive, error) {
 	case s.rev != 0 && !s.at.IsZero():
 		return nil, usageError("-rev and -at do not go together")
 	}
+
 	info, err := os.Stat(s.dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -60,7 +61,12 @@ func (e *env) readTree(ctx context.Context, a *journal.Archive, match func(path 
 }
 
 // treeAt returns the tree of a revision, with only the files whose paths match.
-func (e *env) treeAt(ctx context.Context, a *journal.Archive, rev int64, match func(path string) bool) (*journal.Tree, error) {
+func (e *env) treeAt(
+	ctx context.Context,
+	a *journal.Archive,
+	rev int64,
+	match func(path string) bool,
+) (*journal.Tree, error) {
 	bar := e.startProgress("reading", a.BytesTo(rev))
 	defer bar.done()
 	anySize := func(*store.File) int64 { return 0 }
@@ -196,9 +202,11 @@ func keepFiles(fs files, keep func(store.File) bool) files {
 	}
 }
 
-// isDamage reports whether err says that data is damaged. The reader can continue after such an error.
+// isDamage reports whether err says that data is damaged. The reader can continue after such an
+// error.
 func isDamage(err error) bool {
-	return errors.As(err, new(*journal.Damage)) && !errors.Is(err, journal.ErrNotJournal) || errors.Is(err, journal.ErrNotWhole)
+	return errors.As(err, new(*journal.Damage)) && !errors.Is(err, journal.ErrNotJournal) ||
+		errors.Is(err, journal.ErrNotWhole)
 }
 
 const all = "/**" // matches every file
@@ -225,7 +233,8 @@ func (e *env) warnOfNothing() {
 	case strings.ContainsAny(pattern, "*?"):
 		e.warn("nothing matches '%s'", pattern)
 	case err == nil:
-		e.warn("nothing in the tree matches %s, which is also a name on this machine: a snapshot is given without -d, and before the glob", pattern)
+		e.warn("nothing in the tree matches %s, which is also a name on this machine: a snapshot is given without -d, and before the glob",
+			pattern)
 	default:
 		e.warn("nothing matches %s: if it is a directory, write '%s/**'", pattern, strings.TrimSuffix(pattern, "/"))
 	}

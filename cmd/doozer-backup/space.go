@@ -13,9 +13,10 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// A member's journal must be able to replace its snapshot at any time, since only that makes room. The new snapshot is complete
-// before the old one is removed, so a power cut in between does no harm. Therefore the newest tree and its changes take at most
-// half of the disk, and the history gives way to them. If the tree has grown beyond that, the journal waits. It begins again with a
+// A member's journal must be able to replace its snapshot at any time, since only that makes room.
+// The new snapshot is complete before the old one is removed, so a power cut in between does no
+// harm. Therefore the newest tree and its changes take at most half of the disk, and the history
+// gives way to them. If the tree has grown beyond that, the journal waits. It begins again with a
 // snapshot of its node as soon as the tree fits.
 //
 // A backup removes nothing early: its history is what it is for.
@@ -34,11 +35,13 @@ func measureDisk(a *journal.Archive) (disk, error) {
 	if err := unix.Statfs(a.Dir, &fs); err != nil {
 		return disk{}, err
 	}
+
 	d := disk{size: int64(fs.Blocks) * int64(fs.Bsize), free: int64(fs.Bavail) * int64(fs.Bsize)}
 	var rev int64
 	if n := len(a.Snapshots); n > 0 {
 		d.snapshot, rev = a.Snapshots[n-1].Size, a.Snapshots[n-1].Rev
 	}
+
 	for _, s := range a.Segments {
 		if s.UpTo > rev {
 			d.changes += s.Size
@@ -48,11 +51,12 @@ func measureDisk(a *journal.Archive) (disk, error) {
 	return d, nil
 }
 
-// needed returns the size of the files that the newest tree needs. The next snapshot is hardly larger.
+// needed returns the size of the files that the newest tree needs. The next snapshot is hardly
+// larger.
 func (d disk) needed() int64 { return d.snapshot + d.changes }
 
-// mayAdd reports whether a member's journal may write n bytes of changes. A tree that is larger than half of the disk can never be
-// replaced, so then the rest of the disk is used, too.
+// mayAdd reports whether a member's journal may write n bytes of changes. A tree that is larger
+// than half of the disk can never be replaced, so then the rest of the disk is used, too.
 func (d disk) mayAdd(n int64) bool {
 	return d.size == 0 || d.snapshot > d.size/2 || d.needed()+n <= d.size/2
 }
@@ -65,15 +69,18 @@ func (d disk) excess(n int64) int64 {
 	return min(d.history, max(0, d.needed()+n+d.size/16-d.free))
 }
 
-// isCrowded reports whether a new snapshot is due only because the changes take much of a small disk.
+// isCrowded reports whether a new snapshot is due only because the changes take much of a small
+// disk.
 func (d disk) isCrowded() bool {
 	return d.changes > d.size/32 && d.needed() > d.size*3/8 && d.needed() <= d.free
 }
 
-// maxMargin limits the free space that counts as too little, so that a large disk is not reported while gigabytes are free.
+// maxMargin limits the free space that counts as too little, so that a large disk is not reported
+// while gigabytes are free.
 const maxMargin = 256 << 20
 
-// warning returns an error long before the disk is full. Only a member's journal can give up its history.
+// warning returns an error long before the disk is full. Only a member's journal can give up its
+// history.
 func (d disk) warning(member bool) error {
 	if d.size == 0 {
 		return nil
@@ -83,6 +90,7 @@ func (d disk) warning(member bool) error {
 		return fmt.Errorf("the disk is nearly full: %s are free, and the next snapshot takes about %s: free some space, or keep less (-keep-size)",
 			quantity.FormatSize(d.free), quantity.FormatSize(d.snapshot))
 	}
+
 	usable := d.free + d.history + d.needed()
 	if member && (usable < 3*d.snapshot || usable-d.needed() < margin) {
 		return fmt.Errorf("the disk is nearly full: a tree of %s needs twice its size, and the journal can use %s: make the disk larger, or delete files from the tree",
@@ -93,8 +101,8 @@ func (d disk) warning(member bool) error {
 
 func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// checkRoom returns an error if a member's journal must not write n more bytes. It measures the disk again after a second, or
-// after a part of it was written.
+// checkRoom returns an error if a member's journal must not write n more bytes. It measures the
+// disk again after a second, or after a part of it was written.
 func (w *writer) checkRoom(n int) error {
 	if w.saved == nil || w.base != nil {
 		return nil
@@ -112,6 +120,7 @@ func (w *writer) checkRoom(n int) error {
 		}
 		w.measured, w.written = time.Now(), int64(n)
 	}
+
 	if w.disk.mayAdd(w.written) {
 		return nil
 	}
@@ -120,8 +129,9 @@ func (w *writer) checkRoom(n int) error {
 		quantity.FormatSize(w.disk.needed()), quantity.FormatSize(w.disk.size), syscall.ENOSPC)
 }
 
-// makeRoom makes room for n bytes in a member's journal: it removes the oldest history, or replaces changes by a snapshot. It
-// returns false if there is nothing of that kind. full is whether the disk itself has refused to take more.
+// makeRoom makes room for n bytes in a member's journal: it removes the oldest history, or replaces
+// changes by a snapshot. It returns false if there is nothing of that kind. full is whether the
+// disk itself has refused to take more.
 func (f *follower) makeRoom(ctx context.Context, n int64, full bool) (bool, error) {
 	f.tidying.Lock()
 	defer f.tidying.Unlock()
@@ -130,10 +140,12 @@ func (f *follower) makeRoom(ctx context.Context, n int64, full bool) (bool, erro
 	if err != nil {
 		return false, err
 	}
+
 	d, err := measureDisk(a)
 	if err != nil {
 		return false, err
 	}
+
 	excess := d.excess(n)
 	if full {
 		excess = d.history // a quota may be less than what the disk has
@@ -148,6 +160,7 @@ func (f *follower) makeRoom(ctx context.Context, n int64, full bool) (bool, erro
 			return true, nil
 		}
 	}
+
 	rev, last := f.j.Rev(), len(a.Snapshots)-1
 	if last < 0 || a.Snapshots[last].Rev >= rev || d.free < d.needed() {
 		return false, splitErr
@@ -155,7 +168,8 @@ func (f *follower) makeRoom(ctx context.Context, n int64, full bool) (bool, erro
 	return true, f.procs.runLong(func() error { return f.saveSnapshot(ctx, a, rev) })
 }
 
-// treeFits reports whether there is room for a snapshot of the node's present tree, next to the old files.
+// treeFits reports whether there is room for a snapshot of the node's present tree, next to the old
+// files.
 func (f *follower) treeFits(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()

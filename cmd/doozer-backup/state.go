@@ -59,10 +59,11 @@ func (s *state) setReported(rev int64) {
 
 // health is the content of status.json.
 type health struct {
-	PID          int                  `json:"pid"`                    // 0: it has ended
-	Version      string               `json:"version"`                // of this program
-	Journal      string               `json:"journal,omitempty"`      // the id, if a node recovers from this journal
-	Reported     int64                `json:"reported_rev,omitempty"` // the cluster knows that this journal has this revision
+	PID     int    `json:"pid"`               // 0: it has ended
+	Version string `json:"version"`           // of this program
+	Journal string `json:"journal,omitempty"` // the id, if a node recovers from this journal
+	// the cluster knows that this journal has this revision
+	Reported     int64                `json:"reported_rev,omitempty"`
 	Cluster      string               `json:"cluster"`
 	ID           string               `json:"cluster_id"`
 	Node         string               `json:"node"`          // the node that is followed
@@ -78,8 +79,8 @@ type health struct {
 	Updated      time.Time            `json:"updated"`       // when all this was so
 }
 
-// setDurable sets the revision up to which everything is on disk. recs are the latest records; nil stands for a
-// snapshot.
+// setDurable sets the revision up to which everything is on disk. recs are the latest records; nil
+// stands for a snapshot.
 func (s *state) setDurable(rev int64, recs []*journal.Record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -224,7 +225,8 @@ func (s *state) get(at time.Time) health {
 	return now
 }
 
-// component is a part of the tool that can fail on its own. A success clears only the error of the same component.
+// component is a part of the tool that can fail on its own. A success clears only the error of the
+// same component.
 type component string
 
 const (
@@ -237,7 +239,14 @@ const (
 )
 
 func allComponents() []component {
-	return []component{diskComponent, clusterComponent, watchComponent, snapshotComponent, spaceComponent, reportComponent}
+	return []component{
+		diskComponent,
+		clusterComponent,
+		watchComponent,
+		snapshotComponent,
+		spaceComponent,
+		reportComponent,
+	}
 }
 
 // maxErrorText is the maximum length of an error in the status.

@@ -18,8 +18,11 @@ func TestComponentErrors(t *testing.T) {
 		s.markFailing(what, errors.New("no "+string(what)))
 		assert.Equal(t, 1.0, s.failingGauge(what))
 	}
+
 	h := s.get(time.Now())
-	assert.Equal(t, "cluster: no cluster; disk: no disk; follow: no follow; keeper: no keeper; report: no report; space: no space", h.errorText())
+	assert.Equal(t,
+		"cluster: no cluster; disk: no disk; follow: no follow; keeper: no keeper; report: no report; space: no space",
+		h.errorText())
 	s.markWorking(diskComponent)
 	s.markWorking(reportComponent)
 	s.setClusterRev(5, "node", time.Now())
@@ -53,6 +56,7 @@ func TestReportWanted(t *testing.T) {
 		assert.Equal(t, int64(5), rev)
 		assert.Equal(t, c.want, wanted, c.path)
 	}
+
 	s.setDurable(6, nil)
 	_, wanted := s.toReport()
 	assert.T(t, wanted)

@@ -16,8 +16,8 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// stale is the age above which a status file belongs to a process that hangs. The tool writes one each second, or every
-// five seconds while the cluster does not answer.
+// stale is the age above which a status file belongs to a process that hangs. The tool writes one
+// each second, or every five seconds while the cluster does not answer.
 const stale = 15 * time.Second
 
 func statusVerb() verb {
@@ -59,14 +59,17 @@ func readHealth(dir string) (*health, error) {
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %w", errNoFolder, err)
 	}
+
 	path := filepath.Join(dir, statusName)
 	b, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%s: a status is %w: doozer-backup run does not run there, or has just begun", dir, journal.ErrMissing)
+		return nil, fmt.Errorf("%s: a status is %w: doozer-backup run does not run there, or has just begun",
+			dir, journal.ErrMissing)
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	h := new(health)
 	if err := json.Unmarshal(b, h); err != nil { // a part of it, or nothing
 		return nil, fmt.Errorf("%w: %s is not written yet: is the disk full?", errUnwell, path)
@@ -74,8 +77,8 @@ func readHealth(dir string) (*health, error) {
 	return h, nil
 }
 
-// findTrouble returns an error unless everything is fine. held is whether a process has locked the folder. It is also
-// true if that is unknown, as for a user who cannot open the lock.
+// findTrouble returns an error unless everything is fine. held is whether a process has locked the
+// folder. It is also true if that is unknown, as for a user who cannot open the lock.
 func (h *health) findTrouble(held bool, maxLag time.Duration, now time.Time) error {
 	age := now.Sub(h.Updated)
 	switch {
@@ -105,10 +108,13 @@ func (e *env) printHealth(h *health) error {
 	if h.Node != "" {
 		who += ", by way of " + h.Node
 	}
+
 	fmt.Fprintf(e.out, "cluster    %s\n", cli.PrintableValue(who))
 	if h.Journal != "" {
-		fmt.Fprintf(e.out, "journal    %s, from which the node recovers; reported up to %d\n", cli.PrintableValue(h.Journal), h.Reported)
+		fmt.Fprintf(e.out, "journal    %s, from which the node recovers; reported up to %d\n",
+			cli.PrintableValue(h.Journal), h.Reported)
 	}
+
 	fmt.Fprintf(e.out, "durable    %d, as of %s\n", h.Durable, showTime(h.Updated))
 	fmt.Fprintf(e.out, "lag        %d revisions, %.1f s\n", h.LagRevs, h.LagSeconds)
 	fmt.Fprintf(e.out, "snapshot   %d, of %s\n", h.Snapshot, showTime(h.SnapshotTime))

@@ -27,7 +27,11 @@ func TestTrouble(t *testing.T) {
 		{func(h *health) { h.PID = 0 }, false, "it does not run, or has just begun: it ended"},
 		{func(h *health) {}, true, "it does not run: its last sign"},
 		{func(h *health) { h.Updated = now.Add(-16 * time.Second) }, false, "it hangs"},
-		{func(h *health) { h.Errors = map[component]string{diskComponent: "full", snapshotComponent: "x"} }, false, "failing: disk: full; keeper: x"},
+		{
+			func(h *health) { h.Errors = map[component]string{diskComponent: "full", snapshotComponent: "x"} },
+			false,
+			"failing: disk: full; keeper: x",
+		},
 		{func(h *health) { h.Durable = 0 }, false, "nothing is durable yet"},
 		{func(h *health) { h.LagSeconds = 61 }, false, "it has been behind for 61 s"},
 	} {
@@ -50,7 +54,8 @@ func asked(t *testing.T, dir string, flags ...string) (status int, out, errs str
 	return status, o.String(), e.String()
 }
 
-// A status is read back as it was written, whatever was there before. A missing or incomplete one is an error.
+// A status is read back as it was written, whatever was there before. A missing or incomplete one
+// is an error.
 func TestStatusFile(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, statusName)
@@ -63,6 +68,7 @@ func TestStatusFile(t *testing.T) {
 		assert.Equal(t, exitDamage, status, errs)
 		assert.T(t, strings.Contains(errs, "is not written yet: is the disk full?"), errs)
 	}
+
 	assert.Equal(t, nil, os.WriteFile(path, bytes.Repeat([]byte("x"), 10_000), 0o644))
 	h := newState("").get(time.Now())
 	h.Cluster, h.Durable = "c", 7
@@ -95,7 +101,8 @@ func TestStatusOfTheDead(t *testing.T) {
 	assert.T(t, !journal.Locked(dir))
 }
 
-// The status tells how often the journal itself says that changes are missing; a first segment says nothing.
+// The status tells how often the journal itself says that changes are missing; a first segment says
+// nothing.
 func TestGapsOfJournal(t *testing.T) {
 	dir := t.TempDir()
 	assert.Equal(t, nil, makeJournals(dir))

@@ -21,7 +21,10 @@ func (e *env) program(ctx context.Context) *cli.Program {
 		Groups: []cli.Group{
 			{Title: "Save", Verbs: e.bindVerbs(ctx, runVerb(), statusVerb(), snapshotVerb())},
 			{Title: "Restore", Verbs: e.bindVerbs(ctx, restoreVerb(), importVerb(), exportVerb())},
-			{Title: "Look into a journal", Verbs: e.bindVerbs(ctx, listVerb(), showVerb(), diffVerb(), logVerb(), verifyVerb())},
+			{
+				Title: "Look into a journal",
+				Verbs: e.bindVerbs(ctx, listVerb(), showVerb(), diffVerb(), logVerb(), verifyVerb()),
+			},
 		},
 		Flags:  cli.NewFlags(),
 		Topics: helpTopics(),
@@ -88,6 +91,7 @@ func (v *verb) addFlags(fs *flag.FlagSet, e *env) {
 		fs.Func("at", "read the files of time `T`: "+quantity.PastForms, readTime)
 		fs.Func("time", "the same as -at `T`", readTime)
 	}
+
 	if v.json {
 		fs.Func("o", "the `format`: text; or json, an object a line", func(format string) error {
 			if format != "text" && format != "json" {

@@ -69,6 +69,7 @@ func verifyJournal(ctx context.Context, e *env) error {
 	if err != nil {
 		return err
 	}
+
 	bar := e.startProgress("verifying", a.Bytes())
 	defer bar.done()
 	var t findings
@@ -78,6 +79,7 @@ func verifyJournal(ctx context.Context, e *env) error {
 		}
 		t.printFinding(e, f.Err, f.Harmless)
 	}
+
 	bar.done()
 	var whose string
 	switch id, err := journal.ReadID(e.dir); {
@@ -86,7 +88,8 @@ func verifyJournal(ctx context.Context, e *env) error {
 	case !errors.Is(err, journal.ErrNoID):
 		t.printFinding(e, err, false)
 	}
-	return t.printTotals(e, whose+fmt.Sprintf("%s, %s, %d bytes", cli.Plural(len(a.Segments), "segment", "segments"), cli.Plural(len(a.Snapshots), "snapshot", "snapshots"), a.Bytes()))
+	return t.printTotals(e, whose+fmt.Sprintf("%s, %s, %d bytes", cli.Plural(len(a.Segments), "segment", "segments"),
+		cli.Plural(len(a.Snapshots), "snapshot", "snapshots"), a.Bytes()))
 }
 
 func verifySnapshots(ctx context.Context, e *env, paths []string) error {
@@ -101,6 +104,7 @@ func verifySnapshots(ctx context.Context, e *env, paths []string) error {
 		}
 		size += info.Size()
 	}
+
 	bar := e.startProgress("verifying", size)
 	defer bar.done()
 	var t findings
@@ -118,5 +122,6 @@ func verifySnapshots(ctx context.Context, e *env, paths []string) error {
 		}
 	}
 	bar.done()
-	return t.printTotals(e, fmt.Sprintf("%s, %s, %d bytes", cli.Plural(len(paths), "snapshot", "snapshots"), cli.Plural(n, "file", "files"), size))
+	return t.printTotals(e, fmt.Sprintf("%s, %s, %d bytes", cli.Plural(len(paths), "snapshot", "snapshots"),
+		cli.Plural(n, "file", "files"), size))
 }

@@ -82,6 +82,7 @@ func (b *bench) measureLoad(ctx context.Context, s *system, k kind, outstanding,
 	if outstanding == 1 {
 		return l.measure(ctx)
 	}
+
 	u := use{s.name, k, outstanding}
 	if b.fastest[u] == 0 {
 		best := 0.0

@@ -105,7 +105,9 @@ func (j journaled) start(ctx context.Context, dir string) (_ *system, err error)
 	all := strings.Join(s.addrs, ",")
 	for i, addr := range s.addrs {
 		journal := filepath.Join(dir, j.name, fmt.Sprint("journal", i))
-		cmds := []*exec.Cmd{exec.Command(j.doozerd, "-l", addr, "-w", "false", "-a", all, "-members", "3", "-recover", journal)}
+		cmds := []*exec.Cmd{
+			exec.Command(j.doozerd, "-l", addr, "-w", "false", "-a", all, "-members", "3", "-recover", journal),
+		}
 		if j.backup != "" {
 			cmds = append([]*exec.Cmd{exec.Command(j.backup, "run", "-member", "-d", journal, "-a", addr)}, cmds...)
 		}
@@ -150,10 +152,12 @@ func (b *bench) startEtcdAPI(ctx context.Context, _ string) (_ *system, err erro
 	if err != nil {
 		return nil, err
 	}
+
 	s := &system{name: "Doozer", procs: nodes.procs, dial: dialEtcd}
 	defer s.stopIf(&err)
 	starting, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
+
 	for _, node := range nodes.addrs {
 		addr, err := testcluster.FreeAddr()
 		if err != nil {

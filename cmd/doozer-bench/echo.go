@@ -33,6 +33,7 @@ func runEcho(path string, stdout io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	toSave := make(chan received, 1024)
 	if path != "" {
 		f, err := os.Create(path)
@@ -41,6 +42,7 @@ func runEcho(path string, stdout io.Writer) error {
 		}
 		go func() { exitWith(saveAll(f, toSave)) }()
 	}
+
 	fmt.Fprintln(stdout, l.Addr())
 	for {
 		c, err := l.Accept()
@@ -157,6 +159,7 @@ func (c *bareClient) set(ctx context.Context, _ string, value []byte) error {
 			return err
 		}
 	}
+
 	c.mu.Unlock()
 	select {
 	case <-w.done:

@@ -77,6 +77,7 @@ func planEtcd(dir string, noFsync bool) (members []etcdMember, err error) {
 		initial += fmt.Sprintf(",%s=http://%s", m.Name, m.Peer)
 		members = append(members, m)
 	}
+
 	for i := range members {
 		members[i].Initial = initial[1:]
 	}
@@ -89,6 +90,7 @@ func (s *system) findEtcdLeader(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	defer c.Close()
+
 	for i, addr := range s.addrs {
 		status, err := c.Status(ctx, addr)
 		if err != nil {
@@ -107,11 +109,13 @@ func runEtcd(arg string, stdout io.Writer) error {
 	if err := json.Unmarshal([]byte(arg), &m); err != nil {
 		return err
 	}
+
 	e, err := embed.StartEtcd(m.embedConfig())
 	if err != nil {
 		return err
 	}
 	defer e.Close()
+
 	select {
 	case <-e.Server.ReadyNotify():
 		fmt.Fprintln(stdout, "ready")

@@ -67,11 +67,13 @@ func (s *system) besideSlow(ctx context.Context, measure func(state string, heal
 	if err != nil {
 		return err
 	}
+
 	n := len(s.procs)
 	healthy := s.at(s.addrs[(leader+2)%n])
 	if err := measure("", healthy); err != nil {
 		return err
 	}
+
 	for _, slow := range []struct {
 		state string
 		node  int

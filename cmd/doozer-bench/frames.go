@@ -100,10 +100,12 @@ func (f frames) keepBusy(_ context.Context, s *share) error {
 			if msg == nil {
 				break
 			}
+
 			i, err := s.checkAnswer(msg, open)
 			if err != nil {
 				return err
 			}
+
 			s.recordAnswer(open[i].at, now)
 			if now.Before(s.end) {
 				send(i, now)

@@ -385,7 +385,8 @@ func deletePrefix(n *growthNode, keys int) (operation, error) {
 	}, err
 }
 
-// showSaved finds a file in a snapshot. That is work on everything, since the tool checks all of it.
+// showSaved finds a file in a snapshot. That is work on everything, since the tool checks all of
+// it.
 func showSaved(n *growthNode, files int) (operation, error) {
 	snapshot := filepath.Join(n.folder, "tree.snap")
 	err := n.write(files, numbered("/dir/%d"))

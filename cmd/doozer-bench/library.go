@@ -62,10 +62,12 @@ func (l library) request(ctx context.Context, s *share, file int) error {
 		ctx, cancel = context.WithTimeout(ctx, s.patience)
 		defer cancel()
 	}
+
 	want := s.requests[file].value
 	if s.kind == writes {
 		return l.set(ctx, filePath(file), want)
 	}
+
 	value, err := l.get(ctx, filePath(file))
 	if err == nil && !bytes.Equal(value, want) {
 		err = fmt.Errorf("%w: file %d has value %q", errWrong, file, value)

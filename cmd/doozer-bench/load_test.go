@@ -199,12 +199,14 @@ func TestBareLoop(t *testing.T) {
 			}
 			addrs = append(addrs, s.addrs...)
 		}
+
 		b, err := dialAll(t.Context(), addrs)
 		assert.Equal(t, nil, err)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		if !c.ends {
 			time.AfterFunc(10*time.Millisecond, cancel)
 		}
+
 		for range 2 {
 			assert.Equal(t, c.ends, b.set(ctx, "", fileValue(1)) == nil, c)
 		}

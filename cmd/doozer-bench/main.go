@@ -65,12 +65,14 @@ func main() {
 
 	o := options{command: strings.Join(append([]string{"./bin/doozer-bench"}, os.Args[1:]...), " ")}
 	flag.StringVar(&o.doozerd, "doozerd", "bin/doozerd", "the `binary` to measure")
-	flag.StringVar(&o.backup, "backup", "", "the `binary` of doozer-backup for -against, if that doozerd does not start its own")
+	flag.StringVar(&o.backup, "backup", "",
+		"the `binary` of doozer-backup for -against, if that doozerd does not start its own")
 	flag.StringVar(&o.doozerEtcd, "doozer-etcd", "bin/doozer-etcd", "the `binary` of doozer-etcd")
 	flag.StringVar(&o.out, "o", "", "the `page` whose tables to replace, doc/bench.md")
 	flag.Var(&o.only, "only", "the `parts` to measure, as in set,get (default all): "+strings.Join(allParts(), ", "))
 	flag.BoolVar(&o.peers, "peers", false, "measure Doozer beside etcd")
-	flag.StringVar(&o.against, "against", "", "compare doozerd with an older `binary`; -only knows set and get, and adds slow, durable and sessions")
+	flag.StringVar(&o.against, "against", "",
+		"compare doozerd with an older `binary`; -only knows set and get, and adds slow, durable and sessions")
 	flag.StringVar(&o.profile, "profile", "", "write a `file` with a CPU profile of the nodes, for the Go compiler")
 	flag.StringVar(&o.temp, "temp", "/dev/shm", "a `folder` for the data of etcd, best in memory")
 	flag.StringVar(&o.disk, "disk", "bin", "a `folder` on a disk, for the data of durable writes")

@@ -67,11 +67,13 @@ func fetchProfile(ctx context.Context, page string) (*profile.Profile, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	a, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return nil, err
 	}
 	defer a.Body.Close()
+
 	if a.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s: %s", url, a.Status)
 	}

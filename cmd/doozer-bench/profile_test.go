@@ -16,11 +16,16 @@ func TestProfileNamesNoFile(t *testing.T) {
 		f := &profile.Function{ID: 1, Name: "f", Filename: "/home/me/f.go", StartLine: 5}
 		l := &profile.Location{ID: 1, Mapping: m, Address: address, Line: []profile.Line{{Function: f, Line: 7}}}
 		return &profile.Profile{
-			SampleType: []*profile.ValueType{{Type: "samples", Unit: "count"}}, PeriodType: &profile.ValueType{Type: "cpu", Unit: "nanoseconds"}, TimeNanos: int64(address),
-			Mapping: []*profile.Mapping{m}, Function: []*profile.Function{f}, Location: []*profile.Location{l},
-			Sample: []*profile.Sample{{Location: []*profile.Location{l}, Value: []int64{3}}},
+			SampleType: []*profile.ValueType{{Type: "samples", Unit: "count"}},
+			PeriodType: &profile.ValueType{Type: "cpu", Unit: "nanoseconds"},
+			TimeNanos:  int64(address),
+			Mapping:    []*profile.Mapping{m},
+			Function:   []*profile.Function{f},
+			Location:   []*profile.Location{l},
+			Sample:     []*profile.Sample{{Location: []*profile.Location{l}, Value: []int64{3}}},
 		}
 	}
+
 	merged, err := mergeProfiles([]*profile.Profile{one(1000), one(2000)})
 	assert.Equal(t, nil, err)
 	var file bytes.Buffer

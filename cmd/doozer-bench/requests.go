@@ -55,6 +55,7 @@ func measureRequests(ctx context.Context, b *bench) (*table, error) {
 			if at.outstanding == 1 {
 				times = loneTimes
 			}
+
 			for range times {
 				got, err := b.measureLevel(ctx, echo, writes, at, round)
 				if err != nil {

@@ -76,7 +76,8 @@ func (s *system) without(node int) []string {
 	return slices.Concat(s.addrs[:node], s.addrs[node+1:])
 }
 
-// cpuTime returns the processor time that all processes and their children have used; 0 where the kernel does not say.
+// cpuTime returns the processor time that all processes and their children have used; 0 where the
+// kernel does not say.
 func (s *system) cpuTime() (sum time.Duration) {
 	for _, p := range s.procs {
 		pid := p.Cmd.Process.Pid

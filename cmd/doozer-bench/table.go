@@ -114,6 +114,7 @@ func (t *table) checkGoals() (text string) {
 		if i < 0 {
 			continue
 		}
+
 		r, column := t.rows[i], max(g.column, 1)
 		name, values := t.columns[column], slices.Clone(r.cells[column])
 		if g.to > 0 {
@@ -122,6 +123,7 @@ func (t *table) checkGoals() (text string) {
 				values[i] /= v // of the same round: the machine is not always equally fast
 			}
 		}
+
 		is, bound, verdict := r.summarize(values), "at least "+formatFigure(g.least), "met"
 		if g.most > 0 {
 			bound = "at most " + formatFigure(g.most)

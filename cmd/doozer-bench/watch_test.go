@@ -21,6 +21,7 @@ func (f *fanout) writeFor(t *testing.T, span time.Duration, reached int) error {
 		}
 		return nil
 	}}
+
 	g := newGroup(t.Context())
 	for i := range f.writers {
 		g.start(func(ctx context.Context) error { return f.write(ctx, c, i) })

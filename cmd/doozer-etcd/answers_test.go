@@ -12,8 +12,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// TestRevisionAfterDeletion deletes the newest key. A node that copies the tree after that, without its history, has to return the same
-// revision as the others, and must not take its tree for that of an earlier revision.
+// TestRevisionAfterDeletion deletes the newest key. A node that copies the tree after that, without
+// its history, has to return the same revision as the others, and must not take its tree for that
+// of an earlier revision.
 func TestRevisionAfterDeletion(t *testing.T) {
 	t.Parallel()
 	ctx, first := patientContext(t), startNode(t)
@@ -24,6 +25,7 @@ func TestRevisionAfterDeletion(t *testing.T) {
 	assert.Equal(t, nil, err)
 	deleted, err := c.Delete(ctx, "/b")
 	assert.Equal(t, nil, err)
+
 	for _, node := range []string{first, startNode(t, "-a", first), startNode(t, "-a", first)} {
 		c := dialClient(t, startServer(t, node))
 		own, err := c.Get(ctx, "/a", clientv3.WithSerializable()) // from this node
@@ -37,8 +39,8 @@ func TestRevisionAfterDeletion(t *testing.T) {
 	}
 }
 
-// TestFirstRevision compares the revision of a cluster without keys with that of an etcd without keys, at a node that has the history and at
-// one that has copied the tree.
+// TestFirstRevision compares the revision of a cluster without keys with that of an etcd without
+// keys, at a node that has the history and at one that has copied the tree.
 func TestFirstRevision(t *testing.T) {
 	t.Parallel()
 	ctx, first := patientContext(t), startNode(t)
@@ -50,13 +52,14 @@ func TestFirstRevision(t *testing.T) {
 	}
 }
 
-// TestAnswerIsGone makes requests whose answers need the previous state, to a node that forgets it at once. Each error has to say that the
-// request was applied, and at which revision.
+// TestAnswerIsGone makes requests whose answers need the previous state, to a node that forgets it
+// at once. Each error has to say that the request was applied, and at which revision.
 func TestAnswerIsGone(t *testing.T) {
 	t.Parallel()
 	ctx, addr := patientContext(t), startServer(t, startNode(t, "-hist", "1"))
 	var ended atomic.Bool
 	defer ended.Store(true)
+
 	for i := range 4 {
 		other := dialClient(t, addr)
 		go func() {
@@ -65,6 +68,7 @@ func TestAnswerIsGone(t *testing.T) {
 			}
 		}()
 	}
+
 	c := dialClient(t, addr)
 	for name, request := range map[string]clientv3.Op{
 		"Put":         clientv3.OpPut("/a", "new", clientv3.WithPrevKV()),
@@ -77,6 +81,7 @@ func TestAnswerIsGone(t *testing.T) {
 			if _, err = c.Do(ctx, request); err == nil {
 				continue
 			}
+
 			assert.Equal(t, codes.Unknown, status.Code(err), name, err)
 			_, after, found := strings.Cut(err.Error(), "was applied at revision ")
 			assert.T(t, found, name, err)
@@ -88,7 +93,8 @@ func TestAnswerIsGone(t *testing.T) {
 			if request.IsDelete() {
 				assert.Equal(t, 0, len(is.Kvs))
 			} else {
-				assert.T(t, len(is.Kvs) == 1 && string(is.Kvs[0].Value) == "new" && is.Kvs[0].ModRevision == rev, name, is, rev)
+				assert.T(t, len(is.Kvs) == 1 && string(is.Kvs[0].Value) == "new" && is.Kvs[0].ModRevision == rev, name,
+					is, rev)
 			}
 			break
 		}

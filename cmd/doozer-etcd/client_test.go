@@ -57,6 +57,7 @@ func TestMutex(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	a, err := clients[0].Get(ctx, "/count")
 	assert.Equal(t, nil, err)
@@ -100,7 +101,8 @@ func TestElection(t *testing.T) {
 	assert.Equal(t, "b", string(leader.Kvs[0].Value))
 }
 
-// TestTransactionalMemory moves money between accounts from many clients at once. The sum must stay the same.
+// TestTransactionalMemory moves money between accounts from many clients at once. The sum must stay
+// the same.
 func TestTransactionalMemory(t *testing.T) {
 	t.Parallel()
 	ctx, node := patientContext(t), startNode(t)
@@ -110,6 +112,7 @@ func TestTransactionalMemory(t *testing.T) {
 		_, err := clients[0].Put(ctx, fmt.Sprint("/account/", i), strings.Repeat("$", 50))
 		assert.Equal(t, nil, err)
 	}
+
 	var wg sync.WaitGroup
 	for i := range workers {
 		wg.Go(func() {
@@ -126,6 +129,7 @@ func TestTransactionalMemory(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	a, err := clients[0].Get(ctx, "/account/", clientv3.WithPrefix())
 	assert.Equal(t, nil, err)
@@ -147,10 +151,12 @@ func TestLeaseEnds(t *testing.T) {
 	const ttl = 6 // seconds, of which a busy machine needs a part for the requests that use the lease
 	lease, err := c.Grant(ctx, ttl)
 	assert.Equal(t, nil, err)
+
 	for _, key := range []string{"/leased", "/kept"} {
 		_, err = c.Put(ctx, key, "x", clientv3.WithLease(lease.ID))
 		assert.Equal(t, nil, err)
 	}
+
 	state, err := c.TimeToLive(ctx, lease.ID, clientv3.WithAttachedKeys())
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "/kept /leased", string(state.Keys[0])+" "+string(state.Keys[1]))
@@ -164,6 +170,7 @@ func TestLeaseEnds(t *testing.T) {
 			break
 		}
 	}
+
 	a, err := c.Get(ctx, "/", clientv3.WithPrefix())
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "without a lease", string(a.Kvs[0].Value))
@@ -187,6 +194,7 @@ func TestRevokeManyKeys(t *testing.T) {
 		_, err = c.Put(ctx, fmt.Sprint("/many/", i), "x", clientv3.WithLease(lease.ID))
 		assert.Equal(t, nil, err)
 	}
+
 	leases, err := c.Leases(ctx)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, []clientv3.LeaseStatus{{ID: lease.ID}}, leases.Leases)
@@ -199,7 +207,8 @@ func TestRevokeManyKeys(t *testing.T) {
 	assert.Equal(t, rpctypes.ErrLeaseNotFound, err)
 }
 
-// TestWatchChangesServers ends the server of a watch. The watch must continue at another one, without a gap.
+// TestWatchChangesServers ends the server of a watch. The watch must continue at another one,
+// without a gap.
 func TestWatchChangesServers(t *testing.T) {
 	t.Parallel()
 	ctx, node := patientContext(t), startNode(t)
@@ -221,6 +230,7 @@ func TestWatchChangesServers(t *testing.T) {
 		}
 		wrote <- nil
 	}()
+
 	for next := 0; next < writes; {
 		a, ok := <-events
 		assert.T(t, ok && a.Err() == nil, a.Err())
@@ -263,7 +273,8 @@ func TestWatchOfCompactedRevision(t *testing.T) {
 	assert.Equal(t, "2", string(a.Events[0].Kv.Value))
 }
 
-// TestNoKeySlipsIn checks that a transaction fails, and does not write, if a key has appeared in a range that it found empty.
+// TestNoKeySlipsIn checks that a transaction fails, and does not write, if a key has appeared in a
+// range that it found empty.
 func TestNoKeySlipsIn(t *testing.T) {
 	t.Parallel()
 	ctx, node := patientContext(t), startNode(t)
@@ -281,6 +292,7 @@ func TestNoKeySlipsIn(t *testing.T) {
 				won <- err == nil && a.Succeeded
 			}()
 		}
+
 		winners := 0
 		for range cap(won) {
 			if <-won {
@@ -320,14 +332,19 @@ func TestPlainFile(t *testing.T) {
 	assert.Equal(t, "hello", string(value))
 }
 
-// TestReadBeforeHistory reads at a revision from before the cluster's history. Clients must not repeat such a read.
+// TestReadBeforeHistory reads at a revision from before the cluster's history. Clients must not
+// repeat such a read.
 func TestReadBeforeHistory(t *testing.T) {
 	t.Parallel()
 	ctx := patientContext(t)
 	c := dialClient(t, startServer(t, startNode(t)))
 	_, err := c.Put(ctx, "/a", "x")
 	assert.Equal(t, nil, err)
-	for _, ops := range [][]clientv3.OpOption{nil, {clientv3.WithPrefix()}, {clientv3.WithPrefix(), clientv3.WithCountOnly()}} {
+	for _, ops := range [][]clientv3.OpOption{
+		nil,
+		{clientv3.WithPrefix()},
+		{clientv3.WithPrefix(), clientv3.WithCountOnly()},
+	} {
 		_, err = c.Get(ctx, "/a", append(ops, clientv3.WithRev(1))...)
 		assert.Equal(t, rpctypes.ErrCompacted, err)
 	}
@@ -351,8 +368,8 @@ func TestCompactChangesNoKey(t *testing.T) {
 	assert.Equal(t, int64(1), a.Count)
 }
 
-// TestCompactKeepsLatestChange compacts at a revision without a change of a key. Clients must still be able to read at the latest change, and
-// to watch from there.
+// TestCompactKeepsLatestChange compacts at a revision without a change of a key. Clients must still
+// be able to read at the latest change, and to watch from there.
 func TestCompactKeepsLatestChange(t *testing.T) {
 	t.Parallel()
 	ctx := patientContext(t)
@@ -363,6 +380,7 @@ func TestCompactKeepsLatestChange(t *testing.T) {
 		_, err = c.Grant(ctx, 100)
 		assert.Equal(t, nil, err)
 	}
+
 	now, err := c.Status(ctx, c.Endpoints()[0])
 	assert.Equal(t, nil, err)
 	assert.T(t, int64(now.RaftIndex) > put.Header.Revision+1)

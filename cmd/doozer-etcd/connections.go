@@ -149,6 +149,7 @@ func (p *protocolListener) start(raw net.Conn) {
 		raw.Close()
 		return
 	}
+
 	select {
 	case queue.ready <- conn:
 	case <-p.ctx.Done():
@@ -245,6 +246,7 @@ func (f serverFiles) load() (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("-cert-file and -key-file: %w", err)
 	}
+
 	cfg := &tls.Config{
 		Certificates: []tls.Certificate{cert},
 		MinVersion:   tls.VersionTLS12,
@@ -253,6 +255,7 @@ func (f serverFiles) load() (*tls.Config, error) {
 	if f.ca == "" {
 		return cfg, nil
 	}
+
 	cfg.ClientAuth = tls.RequireAndVerifyClientCert
 	if cfg.ClientCAs, err = secure.ReadAuthorities(f.ca); err != nil {
 		return nil, fmt.Errorf("-trusted-ca-file: %w", err)

@@ -37,6 +37,7 @@ func TestClientConnection(t *testing.T) {
 		io.Copy(other, other)
 		other.CloseWrite()
 	}()
+
 	sent := make(chan error, 1)
 	go func() {
 		n, err := c.Write(much)
@@ -45,6 +46,7 @@ func TestClientConnection(t *testing.T) {
 		}
 		sent <- errors.Join(err, c.(*clientConn).Conn.(*net.TCPConn).CloseWrite())
 	}()
+
 	got, err := io.ReadAll(c)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, <-sent)

@@ -11,7 +11,11 @@ import (
 )
 
 func (c *callers) campaign(name string, lease int64, value string) *v3electionpb.LeaderKey {
-	a, err := c.elections.Campaign(c.ctx, &v3electionpb.CampaignRequest{Name: []byte(name), Lease: lease, Value: []byte(value)})
+	a, err := c.elections.Campaign(c.ctx, &v3electionpb.CampaignRequest{
+		Name:  []byte(name),
+		Lease: lease,
+		Value: []byte(value),
+	})
 	l := a.GetLeader()
 	c.note("campaign of "+value, fmt.Sprintf("%s %s %d %t", l.GetName(), l.GetKey(), l.GetLease(), l.GetRev() > 0), err)
 	return l
@@ -32,7 +36,8 @@ func (c *callers) leader(name string) {
 	c.note("leader", string(a.GetKv().GetValue()), err)
 }
 
-// TestElectionService compares the service with etcd's, also with a candidate that uses package concurrency.
+// TestElectionService compares the service with etcd's, also with a candidate that uses package
+// concurrency.
 func TestElectionService(t *testing.T) {
 	t.Parallel()
 	var notes [][]string
@@ -41,6 +46,7 @@ func TestElectionService(t *testing.T) {
 		for id := range int64(3) {
 			c.grant(100 + id)
 		}
+
 		c.leader("e")
 		c.resign(nil)
 		c.proclaim(nil, "nothing")
@@ -51,6 +57,7 @@ func TestElectionService(t *testing.T) {
 			a, err := observed.Recv()
 			c.note("observed", string(a.GetKv().GetValue()), err)
 		}
+
 		a := c.campaign("e", 100, "a")
 		observe()
 		c.proclaim(a, "a2")

@@ -11,7 +11,8 @@ import (
 	"github.com/ha/doozer/internal/testenv"
 )
 
-// scripts are shell commands for etcdctl, whose output does not depend on revisions. They run one after the other.
+// scripts are shell commands for etcdctl, whose output does not depend on revisions. They run one
+// after the other.
 var scripts = []string{
 	`etcdctl put /a 1; etcdctl put /a/b 2; etcdctl put --prev-kv /a 3; etcdctl put /b ''`,
 	`etcdctl get /a; etcdctl get --prefix /a; etcdctl get --from-key /a/b; etcdctl get /a /b --keys-only --order DESCEND`,
@@ -57,7 +58,9 @@ func checkElection(t *testing.T, addr string) {
 	t.Helper()
 	leader, observer := startEtcdctl(t, addr, "elect", "/leader", "me"), startEtcdctl(t, addr, "elect", "-l", "/leader")
 	for _, p := range []*testcluster.Process{leader, observer} {
-		err := p.Await(patientContext(t), "the leader", func() bool { return strings.HasSuffix(p.Stdout.String(), "\nme\n") })
+		err := p.Await(patientContext(t), "the leader", func() bool {
+			return strings.HasSuffix(p.Stdout.String(), "\nme\n")
+		})
 		assert.Equal(t, nil, err)
 	}
 	leader.Stop()

@@ -75,6 +75,7 @@ func (e *evaluation) answer(q *pb.TxnRequest) (*pb.TxnResponse, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	rev := e.rev
 	if !e.hasChanges() {
 		is, err := e.before.state()
@@ -225,6 +226,7 @@ func (e *evaluation) doDelete(q *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse
 		e.deleted = append(e.deleted, r)
 		e.changed = append(e.changed, r)
 	}
+
 	answer := &pb.DeleteRangeResponse{Header: e.header(), Deleted: count}
 	if q.PrevKv {
 		answer.PrevKvs = kvs
@@ -359,6 +361,7 @@ func holdsFor(c *pb.Compare, kv *mvccpb.KeyValue) bool {
 		Key: kv.Key, Value: c.GetValue(), Lease: c.GetLease(),
 		CreateRevision: c.GetCreateRevision(), ModRevision: c.GetModRevision(), Version: c.GetVersion(),
 	})
+
 	switch c.Result {
 	case pb.Compare_EQUAL:
 		return order == 0

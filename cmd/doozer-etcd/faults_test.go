@@ -11,8 +11,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// TestNodesEnd kills a node while clients write through two servers. Each key must be created once, although clients repeat requests whose
-// outcome they do not know, and a watch must return it once.
+// TestNodesEnd kills a node while clients write through two servers. Each key must be created once,
+// although clients repeat requests whose outcome they do not know, and a watch must return it once.
 func TestNodesEnd(t *testing.T) {
 	t.Parallel()
 	ctx, nodes := patientContext(t), startCluster(t)
@@ -21,6 +21,7 @@ func TestNodesEnd(t *testing.T) {
 	assert.T(t, (<-events).Created)
 	const writers, keys = 4, 150
 	var wg sync.WaitGroup
+
 	for i := range writers {
 		c := dialClient(t, servers[i%2], servers[1-i%2])
 		wg.Go(func() {
@@ -35,6 +36,7 @@ func TestNodesEnd(t *testing.T) {
 			}
 		})
 	}
+
 	seen := make(map[string]bool)
 	for len(seen) < writers*keys {
 		a := <-events
@@ -44,6 +46,7 @@ func TestNodesEnd(t *testing.T) {
 			seen[string(ev.Kv.Key)] = true
 		}
 	}
+
 	wg.Wait()
 	a, err := dialClient(t, servers...).Get(ctx, "/n/", clientv3.WithPrefix())
 	assert.Equal(t, nil, err)
@@ -75,12 +78,14 @@ func TestManyWatches(t *testing.T) {
 			for k := range watches {
 				watches[k] = c.Watch(ctx, fmt.Sprintf("/%d/%d", i, k), clientv3.WithCreatedNotify())
 			}
+
 			for k, w := range watches {
 				if a := <-w; !a.Created {
 					t.Error(i, k, a)
 					return
 				}
 			}
+
 			for first := 0; first < each; first += maxOps {
 				var puts []clientv3.Op
 				for k := first; k < min(first+maxOps, each); k++ {
@@ -91,6 +96,7 @@ func TestManyWatches(t *testing.T) {
 					return
 				}
 			}
+
 			for k, w := range watches {
 				if a := <-w; len(a.Events) != 1 || string(a.Events[0].Kv.Value) != fmt.Sprint(k) {
 					t.Error(i, k, a)

@@ -100,6 +100,7 @@ func (f *feed) awaitRun(ctx context.Context) error {
 		f.run = &feedRun{stop: stop, ready: make(chan struct{})}
 		go f.followUntil(run, f.run)
 	}
+
 	run := f.run
 	f.mu.Unlock()
 	select {
@@ -230,6 +231,7 @@ func (d keyDir) newChange(ev *client.Event) *change {
 	if !ok {
 		return nil
 	}
+
 	c := &change{key: string(kv.Key), rev: ev.Rev, cost: changeCost + 2*len(kv.Key) + len(kv.Value)}
 	if ev.Del {
 		c.event = &mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: &mvccpb.KeyValue{Key: kv.Key, ModRevision: ev.Rev}}
@@ -290,7 +292,8 @@ func (f *feed) dropAll() {
 // dropOldest drops whole revisions until the limits are met.
 func (f *feed) dropOldest() {
 	n, share := 0, f.memory.share()
-	for n < len(f.changes) && (len(f.changes)-n > maxChanges || f.bytes > share || n > 0 && f.changes[n].rev == f.floor) {
+	for n < len(f.changes) &&
+		(len(f.changes)-n > maxChanges || f.bytes > share || n > 0 && f.changes[n].rev == f.floor) {
 		f.bytes -= f.changes[n].cost
 		f.floor = f.changes[n].rev
 		n++

@@ -29,12 +29,14 @@ func (s *server) newHandler(ctx context.Context) (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	mux := http.NewServeMux()
 	mux.Handle("/v3/", webSocketCalls(calls))
 	mux.HandleFunc("/v3beta/", func(w http.ResponseWriter, r *http.Request) { // the name of /v3/ in etcd 3.3
 		r.URL.Path = "/v3/" + strings.TrimPrefix(r.URL.Path, "/v3beta/")
 		mux.ServeHTTP(w, r)
 	})
+
 	return ownPagesOnly(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
 			s.grpc.ServeHTTP(w, r)
@@ -54,6 +56,7 @@ func newGateway(ctx context.Context, conn *grpc.ClientConn) (*runtime.ServeMux, 
 			}, UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
 		}),
 	)
+
 	for _, register := range []func(context.Context, *runtime.ServeMux, *grpc.ClientConn) error{
 		gw.RegisterKVHandler, gw.RegisterWatchHandler, gw.RegisterLeaseHandler,
 		gw.RegisterClusterHandler, gw.RegisterMaintenanceHandler, gw.RegisterAuthHandler,
@@ -119,16 +122,19 @@ func webSocketCalls(calls http.Handler) http.Handler {
 			calls.ServeHTTP(w, r)
 			return
 		}
+
 		header := make(http.Header)
 		token, hasToken := strings.CutPrefix(r.Header.Get("Sec-Websocket-Protocol"), "Bearer,")
 		if hasToken {
 			header.Set("Sec-Websocket-Protocol", "Bearer")
 		}
+
 		conn, err := upgrader.Upgrade(w, r, header)
 		if err != nil {
 			return // the client has the reason
 		}
 		defer conn.Close()
+
 		conn.SetReadLimit(maxMessage)
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
@@ -137,12 +143,14 @@ func webSocketCalls(calls http.Handler) http.Handler {
 		if hasToken { // browsers cannot set another header
 			call.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 		}
+
 		requests, toCall := io.Pipe()
 		call.Body = requests
 		go func() {
 			defer cancel()
 			forwardMessages(toCall, conn)
 		}()
+
 		answer := &messageWriter{conn: conn, header: make(http.Header)}
 		calls.ServeHTTP(answer, call)
 		_ = answer.FlushError() // the client is gone

@@ -17,7 +17,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// jsonCalls are calls of the JSON API, whose texts in angle brackets are sent in base64. They run one after the other.
+// jsonCalls are calls of the JSON API, whose texts in angle brackets are sent in base64. They run
+// one after the other.
 var jsonCalls = []struct{ path, body string }{
 	{"kv/put", `{"key":"<foo>","value":"<bar>"}`},
 	{"kv/put", `{"key":"<foo>","value":"<baz>","prev_kv":true}`},
@@ -28,8 +29,14 @@ var jsonCalls = []struct{ path, body string }{
 	{"kv/range", `{"key":"<a>","range_end":"<z>","limit":1,"sort_order":"DESCEND"}`},
 	{"kv/range", `{"key":"<none>"}`},
 	{"kv/range", `{"key":"<foo>","revision":"9000000000000000"}`},
-	{"kv/txn", `{"compare":[{"target":"VERSION","key":"<foo>","version":"3"}],"success":[{"request_put":{"key":"<a>","value":"<1>"}},{"request_range":{"key":"<a>"}}]}`},
-	{"kv/txn", `{"compare":[{"target":"CREATE","key":"<foo>","create_revision":"0"}],"failure":[{"request_delete_range":{"key":"<a>"}}]}`},
+	{
+		"kv/txn",
+		`{"compare":[{"target":"VERSION","key":"<foo>","version":"3"}],"success":[{"request_put":{"key":"<a>","value":"<1>"}},{"request_range":{"key":"<a>"}}]}`,
+	},
+	{
+		"kv/txn",
+		`{"compare":[{"target":"CREATE","key":"<foo>","create_revision":"0"}],"failure":[{"request_delete_range":{"key":"<a>"}}]}`,
+	},
 	{"kv/deleterange", `{"key":"<foo>","prev_kv":true}`},
 	{"kv/compaction", `{"revision":"9000000000000000"}`},
 	{"lease/grant", `{"TTL":"100","ID":"7"}`},
@@ -110,7 +117,8 @@ func post(ctx context.Context, t *testing.T, addr, path, body string) string {
 	return fmt.Sprint(resp.StatusCode, " ", resp.Header.Get("Content-Type"), " ", string(sorted))
 }
 
-// TestGateway sends the same calls to the JSON API of an etcd and of Doozer, and compares all fields of the answers.
+// TestGateway sends the same calls to the JSON API of an etcd and of Doozer, and compares all
+// fields of the answers.
 func TestGateway(t *testing.T) {
 	t.Parallel()
 	ctx := patientContext(t)
@@ -123,6 +131,7 @@ func TestGateway(t *testing.T) {
 			}
 		}
 	}
+
 	for _, c := range wrongCalls {
 		want, got := sendJSON(ctx, t, etcd, "/v3/"+c.path, c.body), sendJSON(ctx, t, doozer, "/v3/"+c.path, c.body)
 		assert.Equal(t, want.StatusCode, got.StatusCode, c)
@@ -192,7 +201,8 @@ func TestVersionAndHealth(t *testing.T) {
 	assert.Equal(t, "true", got["health"])
 }
 
-// TestPagesOfOtherSites checks that no page of another site can use the JSON API through a browser, also by DNS rebinding.
+// TestPagesOfOtherSites checks that no page of another site can use the JSON API through a browser,
+// also by DNS rebinding.
 func TestPagesOfOtherSites(t *testing.T) {
 	t.Parallel()
 	h := ownPagesOnly(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

@@ -10,8 +10,9 @@ import (
 // withHeader is an answer of etcd's API.
 type withHeader interface{ GetHeader() *pb.ResponseHeader }
 
-// TestHeaderRevisions sends calls that change no key. All headers must have the revision of the latest change of a key, so that it never
-// falls, although leases and compactions use revisions of the cluster, too.
+// TestHeaderRevisions sends calls that change no key. All headers must have the revision of the
+// latest change of a key, so that it never falls, although leases and compactions use revisions of
+// the cluster, too.
 func TestHeaderRevisions(t *testing.T) {
 	t.Parallel()
 	ctx := patientContext(t)
@@ -23,11 +24,13 @@ func TestHeaderRevisions(t *testing.T) {
 	maintenance, auth := pb.NewMaintenanceClient(conn), pb.NewAuthClient(conn)
 	a := []byte("/a")
 	var revs []int64
+
 	for range 3 {
 		put, err := c.Put(ctx, "/a", "x")
 		assert.Equal(t, nil, err)
 		revs = append(revs, put.Header.Revision)
 	}
+
 	first, latest := revs[1], revs[2]
 	for i, call := range []func() (withHeader, error){
 		func() (withHeader, error) { return kv.Range(ctx, &pb.RangeRequest{Key: a}) },
@@ -62,6 +65,7 @@ func TestHeaderRevisions(t *testing.T) {
 		assert.Equal(t, nil, err, i)
 		assert.Equal(t, latest, answer.GetHeader().Revision, i)
 	}
+
 	granted, err := lease.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: 9, TTL: 1000})
 	assert.Equal(t, nil, err)
 	renewals, err := lease.LeaseKeepAlive(ctx)

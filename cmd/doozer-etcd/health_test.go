@@ -37,7 +37,8 @@ func TestHealth(t *testing.T) {
 	assert.Equal(t, http.StatusNotFound, code)
 }
 
-// startWaiting starts a server whose cluster does not answer, and returns its address. ended gets its result.
+// startWaiting starts a server whose cluster does not answer, and returns its address. ended gets
+// its result.
 func startWaiting(ctx context.Context, t *testing.T, cluster string, log slog.Handler) (addr string, ended chan error) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -54,7 +55,8 @@ func startWaiting(ctx context.Context, t *testing.T, cluster string, log slog.Ha
 	return l.Addr().String(), ended
 }
 
-// TestHealthWithoutCluster checks what a server answers while it waits for its cluster: it lives, and says why it is not ready.
+// TestHealthWithoutCluster checks what a server answers while it waits for its cluster: it lives,
+// and says why it is not ready.
 func TestHealthWithoutCluster(t *testing.T) {
 	t.Parallel()
 	ctx, stop := context.WithCancel(patientContext(t))
@@ -62,13 +64,19 @@ func TestHealthWithoutCluster(t *testing.T) {
 	assert.Equal(t, nil, err)
 	addr, ended := startWaiting(ctx, t, cluster, slog.DiscardHandler)
 	for path, want := range map[string]int{
-		"/livez": http.StatusOK, "/livez?verbose": http.StatusOK, "/version": http.StatusOK, "/metrics": http.StatusOK,
-		"/livez/serializable_read": http.StatusServiceUnavailable, "/readyz": http.StatusServiceUnavailable, "/health": http.StatusServiceUnavailable,
+		"/livez":                   http.StatusOK,
+		"/livez?verbose":           http.StatusOK,
+		"/version":                 http.StatusOK,
+		"/metrics":                 http.StatusOK,
+		"/livez/serializable_read": http.StatusServiceUnavailable,
+		"/readyz":                  http.StatusServiceUnavailable,
+		"/health":                  http.StatusServiceUnavailable,
 	} {
 		code, text := getText(t, "http://"+addr+path)
 		assert.Equal(t, want, code, path)
 		assert.T(t, path != "/metrics" || strings.Contains(text, "doozer_etcd_cluster_revision -1\n"), text)
 	}
+
 	for !strings.Contains(post(ctx, t, addr, "/v3/kv/range", `{"key":"<a>"}`), "refused") {
 		assert.T(t, wait.Sleep(ctx, 50*time.Millisecond))
 	}

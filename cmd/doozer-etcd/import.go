@@ -55,6 +55,7 @@ func (opt *importOptions) addFlags(fs *flag.FlagSet) {
 		"",
 		"the `name` of a user of etcd who can read all keys. Its password is in "+passwordVariable,
 	)
+
 	fs.StringVar(&opt.snapshot, "snapshot", "", "copy the `file` that \"etcdctl snapshot save\" wrote")
 	fs.BoolVar(
 		&opt.unhashed,
@@ -76,6 +77,7 @@ func parseImport(args []string) (*importOptions, error) {
 	if err := refuseArgs(fs); err != nil {
 		return opt, err
 	}
+
 	if err := opt.etcd.check(); err != nil {
 		return opt, err
 	}
@@ -219,7 +221,10 @@ func (im *importer) printDifferences(ctx context.Context) error {
 func importProgram() *cli.Program {
 	fs := new(importOptions).flagSet()
 	return &cli.Program{
-		Name: "doozer-etcd " + importVerb, Brief: "copy the keys of an etcd", Usage: "-endpoints URLS|-snapshot FILE [flags]", About: aboutImport,
+		Name:   "doozer-etcd " + importVerb,
+		Brief:  "copy the keys of an etcd",
+		Usage:  "-endpoints URLS|-snapshot FILE [flags]",
+		About:  aboutImport,
 		Topics: []cli.Topic{{Name: "flags", Title: "Flags", Items: cli.FlagItems(fs)}},
 	}
 }

@@ -58,13 +58,19 @@ func TestDifferences(t *testing.T) {
 	}
 }
 
-// TestTransactionsFit groups changes of many sizes. The cluster must accept each group, and none may be smaller than necessary.
+// TestTransactionsFit groups changes of many sizes. The cluster must accept each group, and none
+// may be smaller than necessary.
 func TestTransactionsFit(t *testing.T) {
 	d := keyDir("/some/dir")
 	var changes []keyChange
 	for i := range 3000 {
-		changes = append(changes, keyChange{key: fmt.Sprint("/key/", i), value: make([]byte, i*i%(store.LargestValue/64)), del: i%7 == 0})
+		changes = append(changes, keyChange{
+			key:   fmt.Sprint("/key/", i),
+			value: make([]byte, i*i%(store.LargestValue/64)),
+			del:   i%7 == 0,
+		})
 	}
+
 	var all []keyChange
 	var before []keyChange
 	for group, err := range d.inTransactions(eachChange(changes)) {
@@ -84,13 +90,15 @@ func TestTransactionsFit(t *testing.T) {
 		before = group
 		all = append(all, group...)
 	}
+
 	assert.Equal(t, len(changes), len(all))
 	for i := range all {
 		assert.Equal(t, changes[i].key, all[i].key)
 	}
 }
 
-// TestFoldRevisions checks that no transaction of etcd is split if it fits, and that the last change of a key wins.
+// TestFoldRevisions checks that no transaction of etcd is split if it fits, and that the last
+// change of a key wins.
 func TestFoldRevisions(t *testing.T) {
 	d := keyDir("/etcd")
 	revs := []etcdRevision{
@@ -105,7 +113,10 @@ func TestFoldRevisions(t *testing.T) {
 	large := make([]byte, store.LargestValue/3)
 	revs = nil
 	for i := range 5 {
-		revs = append(revs, etcdRevision{int64(i), []keyChange{{key: fmt.Sprint("x", i), value: large}, {key: fmt.Sprint("y", i), value: nil}}})
+		revs = append(revs, etcdRevision{
+			int64(i),
+			[]keyChange{{key: fmt.Sprint("x", i), value: large}, {key: fmt.Sprint("y", i), value: nil}},
+		})
 	}
 	changes, n = d.foldRevisions(revs)
 	assert.Equal(t, 2, n)

@@ -63,6 +63,7 @@ func (im *importer) checkKeys(ctx context.Context, rev int64) (s survey, err err
 			}
 		}
 	}
+
 	if s.unfit > 0 {
 		return s, fmt.Errorf("%w: %d of %s", errUnfit, s.unfit, cli.Plural(s.keys, "key", "keys"))
 	}
@@ -79,6 +80,7 @@ func (im *importer) checkRoom(ctx context.Context, s survey) error {
 	if err != nil {
 		return err
 	}
+
 	if left := node.MaxBytes - node.Bytes; node.MaxBytes >= 0 && s.bytes > left {
 		return fmt.Errorf(
 			"no key was written: %s need %d bytes of the tree, which has room for %d (doozerd -max-bytes)",
@@ -149,12 +151,14 @@ func (im *importer) write(ctx context.Context, rev int64, changes iter.Seq2[keyC
 		if err != nil || groupCtx.Err() != nil {
 			return cmp.Or(err, group.Wait(), ctx.Err())
 		}
+
 		if before := last; before != nil {
 			group.Go(func() error {
 				defer written.Add(int64(len(before)))
 				return im.writePart(groupCtx, before)
 			})
 		}
+
 		last = part
 		if time.Since(reported) > reportEvery {
 			reported = time.Now()
@@ -188,7 +192,8 @@ func (im *importer) writePart(ctx context.Context, changes []keyChange) error {
 
 // isTemporary reports whether a request to the cluster may succeed later.
 func isTemporary(err error) bool {
-	return errors.Is(err, client.ErrOutcomeUnknown) || errors.Is(err, client.ErrReadonly) || errors.Is(err, client.ErrFull) ||
+	return errors.Is(err, client.ErrOutcomeUnknown) || errors.Is(err, client.ErrReadonly) ||
+		errors.Is(err, client.ErrFull) ||
 		errors.Is(err, client.ErrNoQuorum) ||
 		errors.Is(err, client.ErrUnreachable)
 }
@@ -202,14 +207,17 @@ func (im *importer) finishImport(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		ttls, err := im.source.leases(ctx)
 		if err != nil {
 			return err
 		}
+
 		rev, err := im.source.revision(ctx) // after the leases were read, because a deleted lease changes it
 		if err != nil {
 			return err
 		}
+
 		hasEnded := slices.Contains(slices.Collect(maps.Values(ttls)), 0)
 		if changed == 0 && rev == im.state.Revision && !hasEnded {
 			return im.end(ctx, s, ttls)
@@ -238,6 +246,7 @@ func (im *importer) end(ctx context.Context, s survey, ttls map[int64]int64) err
 	if err != nil {
 		return err
 	}
+
 	if _, err := im.compact(ctx, now); err != nil {
 		return err
 	}

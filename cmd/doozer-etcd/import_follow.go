@@ -220,6 +220,7 @@ func differences(want, have iter.Seq2[*mvccpb.KeyValue, error]) iter.Seq2[differ
 		defer stop()
 		nextPresent, stop := iter.Pull2(have)
 		defer stop()
+
 		w, wantErr, _ := nextWanted()
 		h, haveErr, _ := nextPresent()
 		for wantErr == nil && haveErr == nil && (w != nil || h != nil) {
@@ -232,6 +233,7 @@ func differences(want, have iter.Seq2[*mvccpb.KeyValue, error]) iter.Seq2[differ
 			default:
 				order = bytes.Compare(w.Key, h.Key)
 			}
+
 			differ := order != 0 || !bytes.Equal(w.Value, h.Value) || h.Lease != 0
 			var d difference
 			if order <= 0 {

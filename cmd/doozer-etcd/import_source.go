@@ -47,8 +47,8 @@ type etcdFlags struct {
 	user      string
 }
 
-// check refuses passwords in the flags, which etcd's client would not use, and errors would show. It
-// removes blanks and empty entries from the endpoints.
+// check refuses passwords in the flags, which etcd's client would not use, and errors would show.
+// It removes blanks and empty entries from the endpoints.
 func (f *etcdFlags) check() error {
 	if strings.Contains(f.endpoints, "@") || strings.Contains(f.user, ":") {
 		return cli.UsageError("give the name of etcd's user in -user, and the password in " + passwordVariable)

@@ -54,7 +54,8 @@ var (
 	errNotEmpty  = errors.New("there are keys already. " + useReplace)
 	errOther     = errors.New("the keys that are there come from another etcd. " + useReplace)
 	errForgotten = errors.New(
-		"the keys that are there may come from another etcd: the source has compacted the revision that would tell. " + useReplace,
+		"the keys that are there may come from another etcd: the source has compacted the revision that would tell. " +
+			useReplace,
 	)
 	errTakenOver = errors.New("another import has taken over")
 )
@@ -95,6 +96,7 @@ func (im *importer) claim(ctx context.Context) error {
 		case own == "" && (old.Source != im.source.identity() || im.opt.replace):
 			old = importState{Source: im.source.identity(), Copying: true}
 		}
+
 		if checked == "" || checked != old.Importer {
 			err := im.checkOrigin(ctx, old, rev)
 			if own != "" && errors.Is(err, errForgotten) { // within one import, the cluster ID has to do
@@ -108,6 +110,7 @@ func (im *importer) claim(ctx context.Context) error {
 			}
 			checked = old.Importer
 		}
+
 		im.stateRev = rev
 		old.Importer = rand.Text() // also so that no delayed write applies
 		if err := im.commit(ctx, old); !errors.Is(

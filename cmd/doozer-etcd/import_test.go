@@ -47,17 +47,20 @@ func startRelay(t *testing.T, to string) *relay {
 		l.Close()
 		r.cut()
 	})
+
 	go func() {
 		for {
 			from, err := l.Accept()
 			if err != nil {
 				return
 			}
+
 			there, err := net.Dial("tcp", r.target())
 			if err != nil {
 				from.Close()
 				continue
 			}
+
 			r.mu.Lock()
 			r.conns = append(r.conns, from, there)
 			r.mu.Unlock()
@@ -142,10 +145,12 @@ func startWriters(t *testing.T, c *clientv3.Client, lease clientv3.LeaseID) (sto
 				case 2:
 					_, err = c.Put(ctx, key, value, clientv3.WithLease(lease))
 				case 3:
-					_, err = c.Txn(ctx).Then(clientv3.OpPut(pairKeys[0], value), clientv3.OpPut(pairKeys[1], value)).Commit()
+					_, err = c.Txn(ctx).Then(clientv3.OpPut(pairKeys[0], value),
+						clientv3.OpPut(pairKeys[1], value)).Commit()
 				default:
 					_, err = c.Put(ctx, key, value)
 				}
+
 				if err != nil && ctx.Err() == nil {
 					t.Error(err)
 					return
@@ -153,13 +158,15 @@ func startWriters(t *testing.T, c *clientv3.Client, lease clientv3.LeaseID) (sto
 			}
 		})
 	}
+
 	return func() {
 		cancel()
 		wg.Wait()
 	}
 }
 
-// awaitImport waits until the cluster has all changes of etcd up to now. It checks that the cluster has no part of a transaction.
+// awaitImport waits until the cluster has all changes of etcd up to now. It checks that the cluster
+// has no part of a transaction.
 func awaitImport(t *testing.T, cluster *client.Client, source *clientv3.Client) {
 	t.Helper()
 	ctx := patientContext(t)
@@ -173,18 +180,21 @@ func awaitImport(t *testing.T, cluster *client.Client, source *clientv3.Client) 
 			assert.Equal(t, nil, err)
 			continue
 		}
+
 		next = rev + 1
 		var state importState
 		assert.Equal(t, nil, json.Unmarshal(text, &state))
 		if state.Copying {
 			continue
 		}
+
 		var pair [2]string
 		for i, key := range pairKeys {
 			value, _, err := cluster.Get(ctx, keyDir("/etcd").path(key), client.At(rev))
 			assert.Equal(t, nil, err)
 			pair[i] = string(value)
 		}
+
 		assert.Equal(t, pair[0], pair[1])
 		if state.Revision >= now.Header.Revision {
 			return
@@ -203,8 +213,8 @@ func allKeys(t *testing.T, c *clientv3.Client) (all []string) {
 	return all
 }
 
-// TestImport copies an etcd while programs write to it. Connections are lost, etcd compacts its history, and the import is
-// started several times. At the end, both sides must be equal.
+// TestImport copies an etcd while programs write to it. Connections are lost, etcd compacts its
+// history, and the import is started several times. At the end, both sides must be equal.
 func TestImport(t *testing.T) {
 	t.Parallel()
 	ctx, etcd, node := patientContext(t), startEtcd(t), startNode(t)
@@ -259,8 +269,10 @@ func TestImport(t *testing.T) {
 	assert.Equal(t, allKeys(t, source), allKeys(t, target))
 	list, err := target.Get(ctx, "/some/", clientv3.WithPrefix())
 	assert.Equal(t, nil, err)
-	events := target.Watch(ctx, "/x", clientv3.WithRev(list.Header.Revision+1))          // as programs do after they have read all keys
-	for err = errImporting; status.Code(err) == codes.Unavailable && ctx.Err() == nil; { // the server learns of the end soon
+	// as programs do after they have read all keys
+	events := target.Watch(ctx, "/x", clientv3.WithRev(list.Header.Revision+1))
+	for err = errImporting; status.Code(err) == codes.Unavailable && ctx.Err() == nil; {
+		// the server learns of the end soon
 		_, err = target.Put(ctx, "/x", "")
 	}
 	assert.Equal(t, nil, err)
@@ -273,7 +285,8 @@ func TestImport(t *testing.T) {
 	assert.Equal(t, int64(1000), copied.GrantedTTL)
 }
 
-// TestImportKeepsKeys refuses to replace keys without -replace, and writes nothing if a key does not fit.
+// TestImportKeepsKeys refuses to replace keys without -replace, and writes nothing if a key does
+// not fit.
 func TestImportKeepsKeys(t *testing.T) {
 	t.Parallel()
 	ctx, etcd, node := patientContext(t), startEtcd(t), startNode(t)
@@ -315,18 +328,21 @@ func TestImportKeepsKeys(t *testing.T) {
 	assert.Equal(t, allKeys(t, source), allKeys(t, target))
 }
 
-// startTwins starts two etcds with the same cluster ID: those of the same settings, on different machines, have that.
+// startTwins starts two etcds with the same cluster ID: those of the same settings, on different
+// machines, have that.
 func startTwins(t *testing.T) (addrs [2]string) {
 	t.Helper()
 	peer, err := testcluster.FreeAddr()
 	assert.Equal(t, nil, err)
 	for i := range addrs {
-		addrs[i] = startEtcd(t, "--initial-advertise-peer-urls", "http://"+peer, "--initial-cluster", "default=http://"+peer)
+		addrs[i] = startEtcd(t, "--initial-advertise-peer-urls",
+			"http://"+peer, "--initial-cluster", "default=http://"+peer)
 	}
 	return addrs
 }
 
-// TestImportFromTwin checks that no import continues the one of another etcd with the same cluster ID.
+// TestImportFromTwin checks that no import continues the one of another etcd with the same cluster
+// ID.
 func TestImportFromTwin(t *testing.T) {
 	t.Parallel()
 	ctx, etcds, node := patientContext(t), startTwins(t), startNode(t)
@@ -367,12 +383,15 @@ func TestImportFromTwin(t *testing.T) {
 	assert.Equal(t, allKeys(t, twin), allKeys(t, target))
 }
 
-// TestImportWhileLeaseEnds finishes an import when a lease is about to end. Its key must not stay without the lease.
+// TestImportWhileLeaseEnds finishes an import when a lease is about to end. Its key must not stay
+// without the lease.
 func TestImportWhileLeaseEnds(t *testing.T) {
 	t.Parallel()
 	ctx, etcd, node := patientContext(t), startEtcd(t), startNode(t)
 	source, target := dialClient(t, etcd), dialClient(t, startServer(t, node))
-	lease, err := source.Grant(ctx, 5) // a busy machine may need more than the shortest lease, 2 s, for the next request
+
+	// a busy machine may need more than the shortest lease, 2 s, for the next request
+	lease, err := source.Grant(ctx, 5)
 	assert.Equal(t, nil, err)
 	_, err = source.Put(ctx, "/lock", "", clientv3.WithLease(lease.ID))
 	assert.Equal(t, nil, err)
@@ -381,6 +400,7 @@ func TestImportWhileLeaseEnds(t *testing.T) {
 		assert.Equal(t, nil, err)
 		left = a.TTL
 	}
+
 	_, err = importAll(t, "-a", node, "-endpoints", etcd, "-finish")
 	assert.Equal(t, nil, err)
 	a, err := target.Get(ctx, "/lock")
@@ -420,7 +440,13 @@ func TestImportSnapshot(t *testing.T) {
 
 // TestWrongImportFlags checks that wrong settings are reported before anything is read.
 func TestWrongImportFlags(t *testing.T) {
-	for _, flags := range [][]string{{}, {"-endpoints", "x", "-snapshot", "y"}, {"-x"}, {"-endpoints", "x", "more"}, {"-endpoints", "x", "-dir", "/ctl"}} {
+	for _, flags := range [][]string{
+		{},
+		{"-endpoints", "x", "-snapshot", "y"},
+		{"-x"},
+		{"-endpoints", "x", "more"},
+		{"-endpoints", "x", "-dir", "/ctl"},
+	} {
 		var errs bytes.Buffer
 		assert.Equal(t, cli.ExitUsage, run(t.Context(), append([]string{importVerb}, flags...), nil, &errs), flags)
 		assert.T(t, strings.HasPrefix(errs.String(), "doozer-etcd import: "), flags, errs.String())
@@ -436,7 +462,8 @@ func TestImportFromNowhere(t *testing.T) {
 	assert.T(t, err != nil && strings.Contains(err.Error(), "etcd at "+free), err)
 }
 
-// TestImportByTLS copies the keys of a doozer-etcd that requires certificates. So an import also copies one cluster to another.
+// TestImportByTLS copies the keys of a doozer-etcd that requires certificates. So an import also
+// copies one cluster to another.
 func TestImportByTLS(t *testing.T) {
 	t.Parallel()
 	from, to := startNode(t), startNode(t)
@@ -458,7 +485,8 @@ func TestImportByTLS(t *testing.T) {
 func TestImportAsUser(t *testing.T) {
 	testenv.NeedsTool(t, "etcdctl")
 	etcd, node := startEtcd(t), startNode(t)
-	runScript(t, etcd, "etcdctl put /a 1; etcdctl user add root:secret; etcdctl user grant-role root root; etcdctl auth enable")
+	runScript(t, etcd,
+		"etcdctl put /a 1; etcdctl user add root:secret; etcdctl user grant-role root root; etcdctl auth enable")
 	flags := []string{"-a", node, "-endpoints", etcd, "-finish"}
 	_, err := importAll(t, flags...)
 	assert.T(t, errors.Is(err, rpctypes.ErrUserEmpty), err)
@@ -478,6 +506,7 @@ func TestImportWithoutEtcd(t *testing.T) {
 	assert.Equal(t, nil, err)
 	for _, user := range []string{"", "root"} {
 		_, err = dialEtcd(patientContext(t), etcdFlags{endpoints: "http://" + addr, user: user}, "secret")
-		assert.T(t, errors.Is(err, context.DeadlineExceeded) && strings.Contains(err.Error(), "refused") && !strings.Contains(err.Error(), "secret"), err)
+		assert.T(t, errors.Is(err, context.DeadlineExceeded) && strings.Contains(err.Error(), "refused") &&
+			!strings.Contains(err.Error(), "secret"), err)
 	}
 }

@@ -4,10 +4,11 @@ import "strings"
 
 const hexDigits = "0123456789ABCDEF"
 
-// encodeKey returns the name of the file for a key of any bytes. It is "" for the empty key, which is no
-// valid name, but can begin a range. The names have the same order as the keys, byte by byte, and plain
-// text stays readable: "/registry/pods/web-1" becomes ".registry.pods.web-1". So a range of keys, as etcd's
-// clients use it, is a range of names in one directory, and "/a" can exist next to "/a/b".
+// encodeKey returns the name of the file for a key of any bytes. It is "" for the empty key, which
+// is no valid name, but can begin a range. The names have the same order as the keys, byte by byte,
+// and plain text stays readable: "/registry/pods/web-1" becomes ".registry.pods.web-1". So a range
+// of keys, as etcd's clients use it, is a range of names in one directory, and "/a" can exist next
+// to "/a/b".
 //
 //	byte                                   in the name
 //	letters and digits of ASCII, - : @ _   the same
@@ -17,8 +18,8 @@ const hexDigits = "0123456789ABCDEF"
 //	the other ones up to the backquote     the byte above that is nearest below, þ, and the last digit: = is :þD
 //	7B to FF                               ø and two digits: { is ø7B
 //
-// The order follows from these characters: % and + sort before all characters that can begin the name of the next byte,
-// and þ sorts after them.
+// The order follows from these characters: % and + sort before all characters that can begin the
+// name of the next byte, and þ sorts after them.
 func encodeKey(key string) string {
 	var b strings.Builder
 	b.Grow(len(key) + len(key)/8)
@@ -72,8 +73,8 @@ func decodeKey(name string) (key string, ok bool) {
 	return key, encodeKey(key) == name
 }
 
-// decodeByte returns the first byte of the key, and the length of its part of the name. If the name is invalid, so is the
-// result.
+// decodeByte returns the first byte of the key, and the length of its part of the name. If the name
+// is invalid, so is the result.
 func decodeByte(name string) (c byte, n int) {
 	switch {
 	case strings.HasPrefix(name, ".%"):

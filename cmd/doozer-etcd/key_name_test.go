@@ -25,7 +25,8 @@ func TestEncodeKey(t *testing.T) {
 	}
 }
 
-// TestKeyOrder checks all keys of up to two bytes, and those of three with the bytes that have a name of their own form.
+// TestKeyOrder checks all keys of up to two bytes, and those of three with the bytes that have a
+// name of their own form.
 func TestKeyOrder(t *testing.T) {
 	var keys []string
 	special := "\x00%+,-./09:;?@AZ[^_`az{\x7f\x80\xff"
@@ -42,6 +43,7 @@ func TestKeyOrder(t *testing.T) {
 			}
 		}
 	}
+
 	slices.Sort(keys)
 	last := ""
 	for _, key := range keys {
@@ -60,7 +62,11 @@ func TestRandomKeyOrder(t *testing.T) {
 
 // randomKeys returns sorted keys, all different.
 func randomKeys(r *rand.Rand, n int) []string {
-	parts := []string{"/", "/", ".", "a", "b", "-", "z", "Z", "_", ":", "0", "registry", "ü", "\x00", "\xff", "%", "+", ",", "=", "`", "{", " "}
+	parts := []string{
+		"/", "/", ".", "a", "b", "-", "z", "Z", "_", ":", "0", "registry", "ü", "\x00", "\xff", "%", "+", ",", "=", "`",
+		"{", " ",
+	}
+
 	keys := make([]string, n)
 	for i := range keys {
 		for range 1 + r.IntN(12) {
@@ -90,7 +96,8 @@ func checkName(t *testing.T, key, last string) string {
 	return name
 }
 
-// TestKeyOrderOfEtcd writes random keys to etcd. It must return them, and ranges of them, as the names are sorted.
+// TestKeyOrderOfEtcd writes random keys to etcd. It must return them, and ranges of them, as the
+// names are sorted.
 func TestKeyOrderOfEtcd(t *testing.T) {
 	c := dialClient(t, startEtcd(t))
 	r := rand.New(rand.NewPCG(2, 24))
@@ -127,7 +134,9 @@ func namesInRange(t *testing.T, c *clientv3.Client, from, to string) (names []st
 }
 
 func TestDecodeKeyRefusesOtherNames(t *testing.T) {
-	for _, name := range []string{"a.", ".+a", "+", "%", ",", ",2", ",2x", ",2D", ",2d", "ø", "ø7", "ø7A", "øG0", "þ", "aþ1", ":þA", "Zþ0", "ü"} {
+	for _, name := range []string{
+		"a.", ".+a", "+", "%", ",", ",2", ",2x", ",2D", ",2d", "ø", "ø7", "ø7A", "øG0", "þ", "aþ1", ":þA", "Zþ0", "ü",
+	} {
 		key, ok := decodeKey(name)
 		assert.T(t, !ok, name, key)
 	}

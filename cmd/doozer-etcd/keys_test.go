@@ -24,7 +24,8 @@ func TestGlob(t *testing.T) {
 	}
 }
 
-// TestRangesOfFiles checks that the files of random ranges are those of their keys, and that the glob finds them all.
+// TestRangesOfFiles checks that the files of random ranges are those of their keys, and that the
+// glob finds them all.
 func TestRangesOfFiles(t *testing.T) {
 	d, r := keyDir("/etcd"), &requests{Rand: rand.New(rand.NewPCG(1, 24))}
 	for range 2000 {

@@ -51,6 +51,7 @@ func (s *kvServer) Put(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, 
 	if !q.PrevKv && !q.IgnoreValue && !q.IgnoreLease {
 		return s.putBlindly(ctx, q)
 	}
+
 	answer, err := s.execute(
 		ctx,
 		&pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: q}}}},
@@ -89,6 +90,7 @@ func (s *kvServer) DeleteRange(ctx context.Context, q *pb.DeleteRangeRequest) (*
 			return answer, err
 		}
 	}
+
 	answer, err := s.execute(
 		ctx,
 		&pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: q}}}},
@@ -110,6 +112,7 @@ func (s *kvServer) deleteCounted(ctx context.Context, r keyRange) (*pb.DeleteRan
 	if err != nil || count == 0 {
 		return nil, err
 	}
+
 	files := s.dir.files(r)
 	rev, err := s.commit(ctx, new(client.Txn).CheckRange(files, v.is.Rev, int(count)).DelRange(files, client.Clobber))
 	if errors.Is(err, client.ErrRevMismatch) {
@@ -161,6 +164,7 @@ func (s *kvServer) execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnRespon
 			return nil, status.Errorf(codes.InvalidArgument, "%s: the cluster needs %d steps for it, and takes %d",
 				rpctypes.ErrorDesc(rpctypes.ErrGRPCTooManyOps), p.Len(), client.MostSteps)
 		}
+
 		rev, err := s.commit(ctx, &p.Txn)
 		if err == nil {
 			return s.answerApplied(ctx, rev, q, expected)
@@ -168,6 +172,7 @@ func (s *kvServer) execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnRespon
 		if !errors.Is(err, client.ErrRevMismatch) {
 			return nil, err
 		}
+
 		step, _ := client.FailedStep(err)
 		switch {
 		case step >= p.checks:
@@ -179,11 +184,13 @@ func (s *kvServer) execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnRespon
 		default:
 			expected[q] = step + 1
 		}
+
 		if at, ok := client.FailedAt(err); ok && expected.onlyReads(q) {
 			e := &evaluation{before: s.asOf(ctx, at), outcomes: expected} // the comparison has failed at that revision
 			return e.answer(q)
 		}
 	}
+
 	return nil, status.Errorf(
 		codes.Unavailable,
 		"others changed the keys of this request %d times before it could be applied",

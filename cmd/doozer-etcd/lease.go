@@ -145,6 +145,7 @@ func renewEach(
 			}
 		}
 	}()
+
 	var sending sync.Mutex
 	for {
 		select {
@@ -176,6 +177,7 @@ func (s *leaseServer) renew(ctx context.Context, id int64) (*pb.LeaseKeepAliveRe
 	if err != nil {
 		return nil, err
 	}
+
 	lifetime, err := v.granted(id)
 	if err != nil {
 		return nil, err
@@ -320,6 +322,7 @@ func (s *leaseServer) LeaseRevoke(ctx context.Context, q *pb.LeaseRevokeRequest)
 	for errors.Is(err, client.ErrRevMismatch) {
 		rev, err = s.revoke(ctx, q.ID)
 	}
+
 	if err != nil {
 		return nil, err
 	}
@@ -348,10 +351,12 @@ func (s *leaseServer) revoke(ctx context.Context, id int64) (rev int64, err erro
 	} else if session.Rev == client.Missing {
 		return 0, rpctypes.ErrGRPCLeaseNotFound
 	}
+
 	links, err := s.keysOf(v, id)
 	if err != nil {
 		return 0, err
 	}
+
 	file := s.dir.sessionFile(id)
 	t := new(client.Txn).Check(file, client.Clobber).Del(file, client.Clobber)
 	for _, link := range links[:min(len(links), (client.MostSteps-2)/2)] {

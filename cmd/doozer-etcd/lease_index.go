@@ -79,6 +79,7 @@ func (x *leaseIndex) find(ctx context.Context, session string, rev int64) (links
 	case <-ctx.Done():
 		return nil, false
 	}
+
 	if t.mirror == nil {
 		return nil, false
 	}

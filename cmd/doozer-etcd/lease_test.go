@@ -36,8 +36,8 @@ func (s *renewalStream) Send(a *pb.LeaseKeepAliveResponse) error {
 	return nil
 }
 
-// TestRenewalsDoNotWait checks that a slow renewal delays no other one of the same client, and that an error ends the stream although the
-// client sends nothing.
+// TestRenewalsDoNotWait checks that a slow renewal delays no other one of the same client, and that
+// an error ends the stream although the client sends nothing.
 func TestRenewalsDoNotWait(t *testing.T) {
 	s := &renewalStream{ctx: patientContext(t), requests: make(chan int64, 3), answers: make(chan int64, 3)}
 	first, ended := make(chan struct{}), make(chan error, 1)
@@ -56,6 +56,7 @@ func TestRenewalsDoNotWait(t *testing.T) {
 			return &pb.LeaseKeepAliveResponse{ID: id}, nil
 		})
 	}()
+
 	s.requests <- 1
 	s.requests <- 2
 	assert.Equal(t, int64(2), <-s.answers)
@@ -65,7 +66,8 @@ func TestRenewalsDoNotWait(t *testing.T) {
 	assert.T(t, errors.Is(<-ended, rpctypes.ErrGRPCNoLeader))
 }
 
-// TestManyLeasedKeys finds and deletes the keys of a lease between those of another one. The cost must not depend on the other keys.
+// TestManyLeasedKeys finds and deletes the keys of a lease between those of another one. The cost
+// must not depend on the other keys.
 func TestManyLeasedKeys(t *testing.T) {
 	ctx, node := patientContext(t), startNode(t)
 	addr, s := startServerWith(t, node, &options{dir: "/etcd"})
@@ -123,14 +125,16 @@ func TestManyLeasedKeys(t *testing.T) {
 	assert.Equal(t, int64(next-2+1), left.Count)
 }
 
-// TestRevokeWithoutHistory revokes leases at a node that forgets each change at once. So the wait for the end of the keys fails again and
-// again, and must not end with an error after which clients repeat the request: the lease is gone.
+// TestRevokeWithoutHistory revokes leases at a node that forgets each change at once. So the wait
+// for the end of the keys fails again and again, and must not end with an error after which clients
+// repeat the request: the lease is gone.
 func TestRevokeWithoutHistory(t *testing.T) {
 	t.Parallel()
 	ctx, addr := patientContext(t), startServer(t, startNode(t, "-hist", "1"))
 	c := dialClient(t, addr)
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
+
 	for i := range 4 {
 		other := dialClient(t, addr)
 		go func() {
@@ -139,6 +143,7 @@ func TestRevokeWithoutHistory(t *testing.T) {
 			}
 		}()
 	}
+
 	for range 100 {
 		lease, err := c.Grant(ctx, 1000)
 		assert.Equal(t, nil, err)

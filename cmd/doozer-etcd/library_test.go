@@ -34,6 +34,7 @@ func TestNamespace(t *testing.T) {
 	_, err = kv.Txn(ctx).If(clientv3.Compare(clientv3.Value("a"), "=", "1")).Then(clientv3.OpPut("b", "2")).Commit()
 	assert.Equal(t, nil, err)
 	var changed []string
+
 	for len(changed) < 2 { // one answer may hold both events
 		a, ok := <-events
 		assert.T(t, ok && a.Err() == nil, a.Err())
@@ -41,6 +42,7 @@ func TestNamespace(t *testing.T) {
 			changed = append(changed, string(ev.Kv.Key))
 		}
 	}
+
 	assert.Equal(t, []string{"a", "b"}, changed)
 	a, err := c.Get(ctx, "space/b")
 	assert.Equal(t, nil, err)
@@ -52,7 +54,8 @@ func TestNamespace(t *testing.T) {
 	assert.Equal(t, int64(0), a.Count)
 }
 
-// TestOrdering reads from several servers without waiting for the latest state. No answer may be older than the one before.
+// TestOrdering reads from several servers without waiting for the latest state. No answer may be
+// older than the one before.
 func TestOrdering(t *testing.T) {
 	t.Parallel()
 	ctx, node := patientContext(t), startNode(t)
@@ -88,6 +91,7 @@ func TestLeasing(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	a, err := dialClient(t, startServer(t, node)).Get(ctx, "/count")
 	assert.Equal(t, nil, err)
@@ -108,7 +112,8 @@ func increment(ctx context.Context, kv clientv3.KV, key string) error {
 				return err
 			}
 		}
-		set, err := kv.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", rev)).Then(clientv3.OpPut(key, strconv.Itoa(number+1))).Commit()
+		set, err := kv.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=",
+			rev)).Then(clientv3.OpPut(key, strconv.Itoa(number+1))).Commit()
 		if err != nil || set.Succeeded {
 			return err
 		}
@@ -131,6 +136,7 @@ func TestMirrorLibrary(t *testing.T) {
 		_, err := c.Txn(ctx).Then(puts...).Commit()
 		assert.Equal(t, nil, err)
 	}
+
 	for i := range 30 { // the library reads 1000 keys at once
 		var keys []string
 		for k := range 50 {
@@ -138,6 +144,7 @@ func TestMirrorLibrary(t *testing.T) {
 		}
 		put("first", keys...)
 	}
+
 	syncer := mirror.NewSyncer(c, "/m/", 0)
 	pages, errs := syncer.SyncBase(ctx)
 	put("second", "7")
@@ -146,6 +153,7 @@ func TestMirrorLibrary(t *testing.T) {
 			got[string(kv.Key)] = string(kv.Value)
 		}
 	}
+
 	assert.Equal(t, nil, <-errs)
 	updates := syncer.SyncUpdates(ctx)
 	put("third", "8")
@@ -168,17 +176,20 @@ func TestNaming(t *testing.T) {
 	assert.Equal(t, nil, err)
 	lease, err := c.Grant(ctx, 60)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, nil, manager.AddEndpoint(ctx, "health/"+addr, endpoints.Endpoint{Addr: addr}, clientv3.WithLease(lease.ID)))
+	assert.Equal(t, nil, manager.AddEndpoint(ctx, "health/"+addr, endpoints.Endpoint{Addr: addr},
+		clientv3.WithLease(lease.ID)))
 	found, err := manager.List(ctx)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, addr, found["health/"+addr].Addr)
 
 	builder, err := resolver.NewBuilder(c)
 	assert.Equal(t, nil, err)
-	conn, err := grpc.NewClient("etcd:///health", grpc.WithResolvers(builder), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient("etcd:///health", grpc.WithResolvers(builder),
+		grpc.WithTransportCredentials(insecure.NewCredentials()))
 	assert.Equal(t, nil, err)
 	defer conn.Close()
-	health, err := grpc_health_v1.NewHealthClient(conn).Check(ctx, new(grpc_health_v1.HealthCheckRequest), grpc.WaitForReady(true))
+	health, err := grpc_health_v1.NewHealthClient(conn).Check(ctx, new(grpc_health_v1.HealthCheckRequest),
+		grpc.WaitForReady(true))
 	assert.Equal(t, nil, err)
 	assert.Equal(t, grpc_health_v1.HealthCheckResponse_SERVING, health.Status)
 }

@@ -29,7 +29,13 @@ func newCallers(t *testing.T, addr string) *callers {
 	t.Helper()
 	c := dialClient(t, addr)
 	conn := c.ActiveConnection()
-	return &callers{T: t, ctx: patientContext(t), etcd: c, locks: v3lockpb.NewLockClient(conn), elections: v3electionpb.NewElectionClient(conn)}
+	return &callers{
+		T:         t,
+		ctx:       patientContext(t),
+		etcd:      c,
+		locks:     v3lockpb.NewLockClient(conn),
+		elections: v3electionpb.NewElectionClient(conn),
+	}
 }
 
 func (c *callers) note(what string, result any, err error) {
@@ -83,8 +89,8 @@ func (c *callers) lockLater(ctx context.Context, name string, lease int64) (wait
 	return func() { err := <-failed; c.note(fmt.Sprint("lock ", name, " at last by ", lease), <-key, err) }
 }
 
-// TestLockService compares the service with etcd's: with holders that unlock, whose lease ends, or that stop waiting, and with
-// programs that use package concurrency.
+// TestLockService compares the service with etcd's: with holders that unlock, whose lease ends, or
+// that stop waiting, and with programs that use package concurrency.
 func TestLockService(t *testing.T) {
 	t.Parallel()
 	var notes [][]string
@@ -93,6 +99,7 @@ func TestLockService(t *testing.T) {
 		for id := range int64(4) {
 			c.grant(100 + id)
 		}
+
 		c.lock("l", 100)
 		c.lock("l", 100) // again, by its holder
 		c.lock("l", 99)  // no such lease
@@ -104,7 +111,9 @@ func TestLockService(t *testing.T) {
 		c.awaitKeys("l/", 3)
 		stop()
 		second()
-		_, err := c.etcd.Revoke(c.ctx, 102) // if the call ended before it began to wait, its key remains as long as its lease
+
+		// if the call ended before it began to wait, its key remains as long as its lease
+		_, err := c.etcd.Revoke(c.ctx, 102)
 		assert.Equal(t, nil, err)
 		c.awaitKeys("l/", 2)
 		c.unlock("l/64")
@@ -120,6 +129,7 @@ func TestLockService(t *testing.T) {
 		c.unlock("none")
 		notes = append(notes, c.notes)
 	}
+
 	withoutNewLease := func(notes []string) []string {
 		for i, n := range notes {
 			if strings.HasPrefix(n, "lock other by 0: other/") {

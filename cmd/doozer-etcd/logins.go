@@ -55,6 +55,7 @@ func (s *server) connectUser(ctx context.Context, credential string) (*userConn,
 	if err != nil {
 		return nil, err
 	}
+
 	verify := func(ctx context.Context) error { return c.Access(ctx, credential) }
 	if err := verify(ctx); err != nil {
 		c.Close()

@@ -84,6 +84,7 @@ func TestManyUsers(t *testing.T) {
 			calls = append(calls, done)
 		}
 	}
+
 	token, err := l.authenticate(t.Context(), "one more:1")
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "u0:1", <-c.closed)
@@ -113,7 +114,8 @@ func TestSecretChanges(t *testing.T) {
 	assert.T(t, errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken), err)
 }
 
-// TestNoTokenForOldSecret checks that a user with a connection cannot log in again by a secret that the cluster no longer accepts.
+// TestNoTokenForOldSecret checks that a user with a connection cannot log in again by a secret that
+// the cluster no longer accepts.
 func TestNoTokenForOldSecret(t *testing.T) {
 	l, c := newFakeLogins(t)
 	_, err := l.authenticate(t.Context(), "ann:1")

@@ -132,6 +132,7 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 		cli.ClusterAddr(),
 		"the `address` of a node of the cluster (default: DOOZER_URI, or else 127.0.0.1:8046)",
 	)
+
 	fs.Lookup("a").DefValue = "" // it may have a secret in it
 	opt.tls.Flags(fs)
 	opt.addDirFlag(fs)
@@ -153,12 +154,14 @@ func (opt *options) flagSet() *flag.FlagSet {
 		"",
 		"the `URLs` of all doozer-etcd of the cluster, separated by commas, for clients that ask for the members (default: the address of -l)",
 	)
+
 	fs.StringVar(
 		&opt.server.cert,
 		"cert-file",
 		"",
 		"use TLS for etcd's clients, with the certificate in this PEM `file` (default: no TLS)",
 	)
+
 	fs.StringVar(&opt.server.key, "key-file", "", "the `file` with the key of -cert-file")
 	fs.StringVar(
 		&opt.server.ca,
@@ -166,18 +169,21 @@ func (opt *options) flagSet() *flag.FlagSet {
 		"",
 		"require certificates from clients, signed by the authority in this `file`",
 	)
+
 	fs.BoolVar(
 		&opt.usersOnly,
 		"users-only",
 		false,
 		"refuse clients that do not log in as a user of the cluster. Otherwise they have the rights of this program",
 	)
+
 	fs.StringVar(
 		&opt.metrics,
 		"metrics",
 		"",
 		"also serve /metrics and /health at this `address`, for monitoring (default: only at -l)",
 	)
+
 	fs.DurationVar(
 		&opt.progressEvery,
 		"watch-progress-notify-interval",
@@ -294,12 +300,19 @@ func program() *cli.Program {
 		Usage: "[flags]",
 		About: about,
 	}
+
 	for _, t := range []struct {
 		title string
 		flags []string
 	}{
 		{"the cluster", []string{"a", "tlsca", "tlscert", "tlskey", "dir", "durable"}},
-		{"etcd's clients", []string{"l", "advertise", "users-only", "cert-file", "key-file", "trusted-ca-file", "metrics", "watch-progress-notify-interval"}},
+		{
+			"etcd's clients",
+			[]string{
+				"l", "advertise", "users-only", "cert-file", "key-file", "trusted-ca-file", "metrics",
+				"watch-progress-notify-interval",
+			},
+		},
 		{"more", []string{"v", "version"}},
 	} {
 		p.Topics = append(

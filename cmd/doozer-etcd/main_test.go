@@ -71,10 +71,11 @@ func startNodeIn(t *testing.T, env []string, flags ...string) (p *testcluster.Pr
 // startCluster starts a cluster of three nodes.
 func startCluster(t *testing.T) []*testcluster.Node {
 	t.Helper()
-	nodes, err := testcluster.StartMembers(patientContext(t), 3, func(_ int, flags ...string) (*testcluster.Node, error) {
-		p, _ := startStoppableNode(t, flags...)
-		return p.Node(), nil
-	})
+	nodes, err := testcluster.StartMembers(patientContext(t), 3,
+		func(_ int, flags ...string) (*testcluster.Node, error) {
+			p, _ := startStoppableNode(t, flags...)
+			return p.Node(), nil
+		})
 	assert.Equal(t, nil, err)
 	return nodes
 }
@@ -141,14 +142,28 @@ func TestURLs(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.Equal(t, []string{"http://127.0.0.1:2379"}, new(options).urls("127.0.0.1:2379"))
 	assert.Equal(t, []string{"http://" + name + ":2379"}, new(options).urls("[::]:2379"))
-	assert.Equal(t, []string{"https://" + name + ":2379"}, (&options{server: serverFiles{cert: "x"}}).urls("0.0.0.0:2379"))
-	assert.Equal(t, []string{"http://a:1", "http://b:1"}, (&options{advertise: "http://a:1,http://b:1"}).urls("[::]:2379"))
+	assert.Equal(t, []string{"https://" + name + ":2379"},
+		(&options{server: serverFiles{cert: "x"}}).urls("0.0.0.0:2379"))
+	assert.Equal(t, []string{"http://a:1", "http://b:1"},
+		(&options{advertise: "http://a:1,http://b:1"}).urls("[::]:2379"))
 }
 
 // TestWrongFlags checks that each wrong setting is reported before anything is served.
 func TestWrongFlags(t *testing.T) {
-	for _, flags := range [][]string{{"-x"}, {"more"}, {"-dir", "/ctl/x"}, {"-dir", "/"}, {"-dir", "x"}, {"-l", "2379"}, {"-cert-file", "x"}, {"-trusted-ca-file", "x"},
-		{"-tlsca", ""}, {"-trusted-ca-file="}, {"-cert-file", "", "-key-file", ""}, {"import", "-cacert", "", "-endpoints", "http://127.0.0.1:1"}} {
+	for _, flags := range [][]string{
+		{"-x"},
+		{"more"},
+		{"-dir", "/ctl/x"},
+		{"-dir", "/"},
+		{"-dir", "x"},
+		{"-l", "2379"},
+		{"-cert-file", "x"},
+		{"-trusted-ca-file", "x"},
+		{"-tlsca", ""},
+		{"-trusted-ca-file="},
+		{"-cert-file", "", "-key-file", ""},
+		{"import", "-cacert", "", "-endpoints", "http://127.0.0.1:1"},
+	} {
 		var errs bytes.Buffer
 		assert.Equal(t, cli.ExitUsage, run(t.Context(), flags, nil, &errs), flags)
 		assert.T(t, strings.HasPrefix(errs.String(), "doozer-etcd"), flags, errs.String())

@@ -139,8 +139,8 @@ type timeline struct {
 type mark struct {
 	rev int64
 
-	// The cluster had reached it at the first time, and was not beyond it at the last one, which can be
-	// earlier.
+	// The cluster had reached it at the first time, and was not beyond it at the last one, which
+	// can be earlier.
 	first, last time.Time
 }
 

@@ -36,7 +36,8 @@ func TestMajority(t *testing.T) {
 	})
 }
 
-// TestRequireLeader kills two of three nodes. Streams and new calls end if their clients require a leader, and no others.
+// TestRequireLeader kills two of three nodes. Streams and new calls end if their clients require a
+// leader, and no others.
 func TestRequireLeader(t *testing.T) {
 	t.Parallel()
 	ctx, nodes := patientContext(t), startCluster(t)
@@ -54,6 +55,7 @@ func TestRequireLeader(t *testing.T) {
 	nodes[2].Kill()
 	lost := <-watch
 	assert.Equal(t, rpctypes.ErrNoLeader, lost.Err())
+
 	for range renewals { // until the client closes the channel
 	}
 	_, err = c.Get(requiring, "/a")

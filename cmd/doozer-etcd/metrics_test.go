@@ -43,14 +43,17 @@ func TestMetrics(t *testing.T) {
 	assert.T(t, (<-c.Watch(ctx, "/a", clientv3.WithCreatedNotify())).Created)
 	assert.T(t, c.ActiveConnection().Invoke(ctx, "/made.up/Call", new(pb.PutRequest), new(pb.PutResponse)) != nil)
 	_, text := getText(t, "http://"+addr+"/metrics")
+
 	for _, want := range []string{
 		`doozer_etcd_calls_total{code="OK",method="/etcdserverpb.KV/Put"} 1`,
 		`doozer_etcd_calls_total{code="InvalidArgument",method="/etcdserverpb.KV/Put"} 1`,
 		`doozer_etcd_call_duration_seconds_count{method="/etcdserverpb.KV/Put"} 2`,
-		"doozer_etcd_connections 1", "doozer_etcd_watches 1", "doozer_etcd_leases 1", "doozer_etcd_users 0", "doozer_etcd_cluster_revision ",
+		"doozer_etcd_connections 1", "doozer_etcd_watches 1", "doozer_etcd_leases 1", "doozer_etcd_users 0",
+		"doozer_etcd_cluster_revision ",
 	} {
 		assert.T(t, strings.Contains(text, "\n"+want), want, text)
 	}
+
 	assert.T(t, !strings.Contains(text, "made.up"), text)
 	list, err := os.ReadFile(repository + "/doc/prometheus/metrics.txt")
 	assert.Equal(t, nil, err)
@@ -59,7 +62,8 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// TestMetricsAddress checks the address of their own, and that the port for clients has no metrics for strangers.
+// TestMetricsAddress checks the address of their own, and that the port for clients has no metrics
+// for strangers.
 func TestMetricsAddress(t *testing.T) {
 	t.Parallel()
 	addrs, err := testcluster.FreeAddrs("127.0.0.1")

@@ -36,13 +36,15 @@ func newMetrics() *metrics {
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
+
 	add := promauto.With(registry)
 	return &metrics{
 		registry: registry,
 		calls: add.NewCounterVec(prometheus.CounterOpts{Namespace: metricsPrefix, Name: "calls_total",
 			Help: "Calls that have ended, by method and code of gRPC."}, []string{"method", "code"}),
 		durations: add.NewHistogramVec(prometheus.HistogramOpts{Namespace: metricsPrefix, Name: "call_duration_seconds",
-			Help: "Time to answer a call, without streams.", Buckets: prometheus.ExponentialBuckets(0.0001, 2, 18)}, []string{"method"}),
+			Help: "Time to answer a call, without streams.", Buckets: prometheus.ExponentialBuckets(0.0001, 2, 18)},
+			[]string{"method"}),
 		conns: add.NewGauge(
 			prometheus.GaugeOpts{
 				Namespace: metricsPrefix,
@@ -67,6 +69,7 @@ func (s *server) addMetrics() {
 			return askCluster(s.countLeases)
 		},
 	)
+
 	s.metrics.addGauge(
 		"cluster_revision",
 		"The revision of the cluster; -1 if the cluster does not answer.",
@@ -74,11 +77,13 @@ func (s *server) addMetrics() {
 			return askCluster(func(ctx context.Context) (int64, error) { return s.rev(ctx) })
 		},
 	)
+
 	s.metrics.addGauge(
 		"users",
 		"Users with a connection to the cluster.",
 		func() float64 { return float64(s.logins.count()) },
 	)
+
 	s.metrics.addGauge("watches", "Watches of clients.", func() float64 { return float64(s.memory.watches()) })
 	s.metrics.addGauge(
 		"watch_cache_bytes",

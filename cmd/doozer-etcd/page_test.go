@@ -24,7 +24,8 @@ func pageCommands(t *testing.T) (all []pageCommand) {
 	testenv.TrackFile(t, page)
 	text, err := os.ReadFile(page)
 	assert.Equal(t, nil, err)
-	for _, m := range regexp.MustCompile(`(?m)^    \$ (.*)\n((?:    [^$].*\n)*)`).FindAllStringSubmatch(string(text), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^    \$ (.*)\n((?:    [^$].*\n)*)`).FindAllStringSubmatch(string(text),
+		-1) {
 		all = append(all, pageCommand{m[1], strings.ReplaceAll(m[2], "    ", "")})
 	}
 	return all
@@ -46,7 +47,8 @@ func TestPage(t *testing.T) {
 	var server *testcluster.Process
 	start := func(line, cluster string) *testcluster.Process {
 		line = strings.NewReplacer("./bin/", "", "127.0.0.1:2379", addr, "10.0.0.5:2379", etcd,
-			"/var/lib/etcd", filepath.Join(folder, "etcd"), "etcdctl --user", "etcdctl --endpoints "+addr+" --user").Replace(line)
+			"/var/lib/etcd", filepath.Join(folder, "etcd"), "etcdctl --user",
+			"etcdctl --endpoints "+addr+" --user").Replace(line)
 		cmd := exec.Command("sh", "-c", "exec "+line)
 		cmd.Dir, cmd.Env = folder, append(env[:len(env):len(env)], "DOOZER_URI="+cluster)
 		p, err := testcluster.Start("a command on the page", cmd)
@@ -54,10 +56,12 @@ func TestPage(t *testing.T) {
 		t.Cleanup(p.Kill)
 		return p
 	}
+
 	await := func(p *testcluster.Process, condition string, done func() bool) {
 		t.Helper()
 		assert.Equal(t, nil, p.Await(patientContext(t), condition, done), p.Stderr.String())
 	}
+
 	for _, c := range pageCommands(t) {
 		line, background := strings.CutSuffix(c.line, " &")
 		setting, isSetting := strings.CutPrefix(line, "export ")
@@ -73,7 +77,9 @@ func TestPage(t *testing.T) {
 				server.Stop()
 			}
 			server = start(line+" -l "+addr, node)
-			await(server, "it serves", func() bool { return strings.Contains(server.Stderr.String(), "doozer-etcd serves") })
+			await(server, "it serves", func() bool {
+				return strings.Contains(server.Stderr.String(), "doozer-etcd serves")
+			})
 		case strings.Contains(line, " import "):
 			_, other := startNodeIn(t, env)
 			p := start(line, other)
@@ -81,7 +87,8 @@ func TestPage(t *testing.T) {
 			p.Stop()
 			finish := start(line+" -finish", other)
 			<-finish.Ended()
-			assert.T(t, strings.HasPrefix(finish.Stdout.String(), "both sides are equal"), finish.Stdout.String(), finish.Stderr.String())
+			assert.T(t, strings.HasPrefix(finish.Stdout.String(), "both sides are equal"), finish.Stdout.String(),
+				finish.Stderr.String())
 		case strings.Contains(line, " make-mirror "):
 			p, target := start(line, node), dialClient(t, etcd)
 			await(p, "the other side has the key", func() bool {

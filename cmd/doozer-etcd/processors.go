@@ -71,6 +71,7 @@ func (p *processors) adapt(now, cpu time.Duration) {
 	} else {
 		p.calm++
 	}
+
 	switch {
 	case !p.many && load > highLoad:
 		p.many = true

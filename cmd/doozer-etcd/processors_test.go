@@ -20,6 +20,7 @@ func TestProcessors(t *testing.T) {
 		}
 		return in
 	}
+
 	assert.Equal(t, 1, run(0.7, 100))
 	assert.Equal(t, 8, run(0.9, 1))
 	assert.Equal(t, 8, run(0.7, 100), "between both limits nothing changes")

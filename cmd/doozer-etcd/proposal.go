@@ -28,6 +28,7 @@ func newProposal(dir keyDir, q *pb.TxnRequest, expected outcomes) *proposal {
 	if slices.ContainsFunc(ops, needsEvaluation) || !p.compare(q, expected[q]) {
 		return p
 	}
+
 	p.checkReadable(ops)
 	p.checks = p.Len()
 	for _, op := range ops {

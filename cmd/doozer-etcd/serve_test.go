@@ -15,7 +15,8 @@ import (
 	"github.com/ha/doozer/internal/testcluster"
 )
 
-// TestStartBeforeCluster checks that a server which waits for its cluster says why, and ends with a signal.
+// TestStartBeforeCluster checks that a server which waits for its cluster says why, and ends with a
+// signal.
 func TestStartBeforeCluster(t *testing.T) {
 	t.Parallel()
 	ctx, stop := context.WithCancel(patientContext(t))
@@ -25,9 +26,11 @@ func TestStartBeforeCluster(t *testing.T) {
 	lines, log := io.Pipe()
 	ended := make(chan error, 1)
 	go func() {
-		ended <- serve(ctx, &options{dir: "/etcd", cluster: addr, listen: "127.0.0.1:0"}, slog.New(slog.NewTextHandler(log, nil)))
+		ended <- serve(ctx, &options{dir: "/etcd", cluster: addr, listen: "127.0.0.1:0"},
+			slog.New(slog.NewTextHandler(log, nil)))
 		log.Close()
 	}()
+
 	waits := false
 	for in := bufio.NewScanner(lines); in.Scan(); {
 		if strings.Contains(in.Text(), "no node of the cluster answers yet") && strings.Contains(in.Text(), "refused") {
@@ -53,6 +56,7 @@ func TestShutdownAnswersCalls(t *testing.T) {
 		_, err := waiting.locks.Lock(waiting.ctx, &v3lockpb.LockRequest{Name: []byte("l"), Lease: 101})
 		result <- err
 	}()
+
 	other.awaitKeys("l/", 2)
 	go s.shutdown(patience)
 	for { // until the server accepts no more clients

@@ -35,8 +35,8 @@ const (
 	idleWithin = 2 * time.Minute // how long an HTTP connection may wait for the next request
 	callBuffer = 64 << 10        // bytes that a call by HTTP can be ahead of the gRPC server
 
-	// ballast is bytes that are never used. The garbage collector runs less often with them, since it
-	// waits until the heap has doubled.
+	// ballast is bytes that are never used. The garbage collector runs less often with them, since
+	// it waits until the heap has doubled.
 	ballast = 32 << 20
 
 	callWorkers = 64 // goroutines that are used again for further calls. New ones have to grow their stacks first
@@ -198,6 +198,7 @@ func (s *server) open(ctx context.Context) error {
 		grpc.NumStreamWorkers(callWorkers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing}),
 		grpc.UnknownServiceHandler(s.answerUnknown))
+
 	for _, d := range s.own.descriptions {
 		s.register(d)
 	}
@@ -277,7 +278,8 @@ func (s *server) notice(text string, reason error) {
 func (s *server) connect(ctx context.Context) error {
 	s.log.Info("doozer-etcd connects to its cluster", "addr", redact.Address(s.opt.cluster))
 	c, err := s.dial(ctx, noticeAfter)
-	for within := noticeAfter; errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil; c, err = s.dial(ctx, within) {
+	for within := noticeAfter; errors.Is(err, context.DeadlineExceeded) &&
+		ctx.Err() == nil; c, err = s.dial(ctx, within) {
 		s.notice("no node of the cluster answers yet", err)
 		within = min(3*within, noticeEvery)
 	}

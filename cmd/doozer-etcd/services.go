@@ -205,6 +205,7 @@ func grpcError(err error) error {
 			return e.answer
 		}
 	}
+
 	switch {
 	case errors.Is(err, client.ErrBadPath):
 		return status.Errorf(codes.InvalidArgument, "the key is too long: %v", err)

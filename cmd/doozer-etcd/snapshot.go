@@ -193,6 +193,7 @@ func openSnapshot(path string, unhashed bool) (*snapshotFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("-snapshot %s: %w", path, err)
 	}
+
 	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		err = errors.New("another program, such as etcd, uses the file")
@@ -200,6 +201,7 @@ func openSnapshot(path string, unhashed bool) (*snapshotFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("-snapshot %s: %w", path, err)
 	}
+
 	s := &snapshotFile{db: db, hash: hash, names: make(map[string][]byte)}
 	if err := db.View(s.findKeys); err != nil {
 		return nil, errors.Join(fmt.Errorf("-snapshot %s: %w", path, err), db.Close())
@@ -225,7 +227,8 @@ func checkHash(path string, unhashed bool) ([]byte, error) {
 	case info.IsDir():
 		return nil, errors.New("it is a folder. A stopped member has its keys in the file member/snap/db")
 	case !info.Mode().IsRegular():
-		return nil, errors.New("it is a pipe or a device, so it has no hash at its end: save the snapshot to a file first")
+		return nil,
+			errors.New("it is a pipe or a device, so it has no hash at its end: save the snapshot to a file first")
 	case size < blockSize:
 		return nil, fmt.Errorf("it is no snapshot of etcd: it has only %s", cli.Plural(int(size), "byte", "bytes"))
 	}
@@ -262,6 +265,7 @@ func (s *snapshotFile) findKeys(tx *bbolt.Tx) error {
 	if bucket == nil {
 		return errors.New("it has no keys: it is no database of etcd 3")
 	}
+
 	return bucket.ForEach(func(name, content []byte) error {
 		var kv mvccpb.KeyValue
 		if len(name) < revisionBytes {

@@ -21,6 +21,7 @@ func TestTimeline(t *testing.T) {
 		gotLeast, gotMost := line.bounds(rev, at(10))
 		assert.Equal(t, []time.Duration{least, most}, []time.Duration{gotLeast, gotMost}, rev)
 	}
+
 	check(5, 0, math.MaxInt64)
 	line.note(5, at(1), at(1.5))
 	line.note(5, at(2), at(2.5))
@@ -30,6 +31,7 @@ func TestTimeline(t *testing.T) {
 	check(6, 6500*time.Millisecond, 8*time.Second)
 	check(8, 6500*time.Millisecond, 8*time.Second)
 	check(9, 0, 7*time.Second)
+
 	for i := range int64(3 * maxMarks) {
 		line.note(10+i, at(float64(i)), at(float64(i)))
 	}
@@ -49,6 +51,7 @@ func TestLeaseOfOtherClock(t *testing.T) {
 	other, err := client.Dial(ctx, node)
 	assert.Equal(t, nil, err)
 	defer other.Close()
+
 	const ttl = 10_000 // seconds
 	lease, err := c.Grant(ctx, ttl)
 	assert.Equal(t, nil, err)

@@ -13,6 +13,7 @@ func TestTokens(t *testing.T) {
 		assert.Equal(t, nil, err)
 		return k
 	}
+
 	now := time.Now()
 	token := key("s").newToken("ann:secret", now.Add(time.Minute))
 	credential, ok := key("s").open(token, now)

@@ -25,8 +25,8 @@ import (
 // unknownOrder stands for a revision that no write of the test had.
 const unknownOrder = -1
 
-// twin is one of the two stores that get the same requests: a real etcd, and Doozer. Requests and answers have the number of a
-// write where the stores have its revision.
+// twin is one of the two stores that get the same requests: a real etcd, and Doozer. Requests and
+// answers have the number of a write where the stores have its revision.
 type twin struct {
 	conns []*grpc.ClientConn // to several servers, which get the requests in turn
 	kv    pb.KVClient
@@ -69,7 +69,8 @@ func (s *twin) revOf(write int64) int64 {
 	return s.revs[write]
 }
 
-// writeAt returns the number of the write with a revision, or of the latest one before it unless exact is set.
+// writeAt returns the number of the write with a revision, or of the latest one before it unless
+// exact is set.
 func (s *twin) writeAt(rev int64, exact bool) int64 {
 	i := sort.Search(len(s.revs), func(i int) bool { return s.revs[i] > rev }) - 1
 	if i < 0 || exact && s.revs[i] != rev {
@@ -141,7 +142,8 @@ func hasChanged(answer proto.Message) bool {
 		return a.Deleted > 0
 	case *pb.TxnResponse:
 		return slices.ContainsFunc(a.Responses, func(op *pb.ResponseOp) bool {
-			return op.GetResponsePut() != nil || op.GetResponseDeleteRange().GetDeleted() > 0 || op.GetResponseTxn() != nil && hasChanged(op.GetResponseTxn())
+			return op.GetResponsePut() != nil || op.GetResponseDeleteRange().GetDeleted() > 0 ||
+				op.GetResponseTxn() != nil && hasChanged(op.GetResponseTxn())
 		})
 	}
 	return false
@@ -153,6 +155,7 @@ func (s *twin) ask(ctx context.Context, q proto.Message) string {
 		proto.Message
 		GetHeader() *pb.ResponseHeader
 	}
+
 	var err error
 	s.changeServer()
 	switch q := q.(type) {
@@ -171,6 +174,7 @@ func (s *twin) ask(ctx context.Context, q proto.Message) string {
 	case *pb.LeaseRevokeRequest:
 		answer, err = s.lease.LeaseRevoke(ctx, q)
 	}
+
 	if err == nil && hasChanged(answer) {
 		s.revs = append(s.revs, answer.GetHeader().Revision)
 	}
@@ -195,7 +199,9 @@ type requests struct {
 	linearizable bool // no reads that may lack the latest writes
 }
 
-var someKeys = []string{"/a", "/a/", "/a/b", "/a-b", "/a.b", "/a/b/c", "/b", "b", "a\x00", "a b", "\x00", "\xff", "\xff\xff", "ü", "z", "{"}
+var someKeys = []string{
+	"/a", "/a/", "/a/b", "/a-b", "/a.b", "/a/b/c", "/b", "b", "a\x00", "a b", "\x00", "\xff", "\xff\xff", "ü", "z", "{",
+}
 
 func (r *requests) pick(some []string) []byte { return []byte(some[r.IntN(len(some))]) }
 
@@ -236,6 +242,7 @@ func (r *requests) rangeRequest() *pb.RangeRequest {
 	if r.oneIn(4) {
 		q.Revision = r.write()
 	}
+
 	for _, limit := range []*int64{&q.MinModRevision, &q.MaxModRevision, &q.MinCreateRevision, &q.MaxCreateRevision} {
 		if r.oneIn(12) {
 			*limit = r.write()
@@ -307,8 +314,8 @@ func (r *requests) op(depth int) *pb.RequestOp {
 	return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: r.deleteRequest()}}
 }
 
-// etcdRefuses reports whether etcd is sure to refuse a transaction that writes a key twice. It accepts some of these, such as a put
-// with a deletion of all keys, and Doozer none.
+// etcdRefuses reports whether etcd is sure to refuse a transaction that writes a key twice. It
+// accepts some of these, such as a put with a deletion of all keys, and Doozer none.
 func etcdRefuses(q *pb.TxnRequest) bool {
 	return !slices.ContainsFunc(slices.Concat(q.Success, q.Failure), func(op *pb.RequestOp) bool {
 		return op.GetRequestTxn() != nil || bytes.Equal(op.GetRequestDeleteRange().GetRangeEnd(), []byte{0})
@@ -337,13 +344,15 @@ func (r *requests) next() proto.Message {
 	return &pb.CompactionRequest{Revision: max(r.writes-r.Int64N(40), 1)}
 }
 
-// TestTwin sends the same random requests to an etcd and to Doozer. All answers must be the same, apart from the numbers of the revisions.
+// TestTwin sends the same random requests to an etcd and to Doozer. All answers must be the same,
+// apart from the numbers of the revisions.
 func TestTwin(t *testing.T) {
 	t.Parallel()
 	compareTwins(t, startServer(t, startNode(t)))
 }
 
-// TestTwinOfCluster does so with a cluster of three nodes, and a doozer-etcd for each. The client changes between them.
+// TestTwinOfCluster does so with a cluster of three nodes, and a doozer-etcd for each. The client
+// changes between them.
 func TestTwinOfCluster(t *testing.T) {
 	t.Parallel()
 	var servers []string

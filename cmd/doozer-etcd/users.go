@@ -18,8 +18,8 @@ import (
 	"github.com/ha/doozer/internal/rights"
 )
 
-// authServer is etcd's service Auth, for the users of the cluster. Each has a role with its name and
-// its rules. Its groups are roles, too.
+// authServer is etcd's service Auth, for the users of the cluster. Each has a role with its name
+// and its rules. Its groups are roles, too.
 type authServer struct {
 	pb.UnimplementedAuthServer
 	*keyStore
@@ -85,7 +85,8 @@ func (s *authServer) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest) (*
 	return &pb.AuthRoleListResponse{Header: s.header(rev), Roles: names}, err
 }
 
-// user returns a user or group, and the revision for the header. The error is missing if there is none.
+// user returns a user or group, and the revision for the header. The error is missing if there is
+// none.
 func (s *authServer) user(ctx context.Context, name string, missing error) (*rights.User, int64, error) {
 	if rights.CheckName(strings.TrimPrefix(name, ctl.GroupMark)) != nil {
 		return nil, 0, missing
@@ -97,6 +98,7 @@ func (s *authServer) user(ctx context.Context, name string, missing error) (*rig
 	if err != nil {
 		return nil, 0, err
 	}
+
 	u, err := rights.Parse(name, text)
 	if err != nil {
 		return nil, 0, err
@@ -121,6 +123,7 @@ func (s *authServer) RoleGet(ctx context.Context, q *pb.AuthRoleGetRequest) (*pb
 	if err != nil {
 		return nil, err
 	}
+
 	answer := &pb.AuthRoleGetResponse{Header: s.header(rev)}
 	if u.Admin {
 		answer.Perm = append(
@@ -128,6 +131,7 @@ func (s *authServer) RoleGet(ctx context.Context, q *pb.AuthRoleGetRequest) (*pb
 			&authpb.Permission{PermType: authpb.READWRITE, Key: []byte{0}, RangeEnd: []byte{0}},
 		)
 	}
+
 	for _, r := range u.Rules {
 		if p := s.dir.permission(r); p != nil {
 			answer.Perm = append(answer.Perm, p)

@@ -25,11 +25,12 @@ const (
 	appSecret  = "the secret of the user app"
 )
 
-// startGuarded starts a node with secrets and the user app, which may write the keys below /app/, but not below /app/keys/. It returns
-// the address with the secret for writes.
+// startGuarded starts a node with secrets and the user app, which may write the keys below /app/,
+// but not below /app/keys/. It returns the address with the secret for writes.
 func startGuarded(t *testing.T) (uri string, admin *client.Client) {
 	t.Helper()
-	_, addr := startNodeIn(t, append(os.Environ(), "DOOZER_RWSECRET="+rootSecret, "DOOZER_ROSECRET=the secret for reads"))
+	_, addr := startNodeIn(t,
+		append(os.Environ(), "DOOZER_RWSECRET="+rootSecret, "DOOZER_ROSECRET=the secret for reads"))
 	uri = "doozer:?ca=" + addr + "&sk=" + strings.ReplaceAll(rootSecret, " ", "%20")
 	admin, err := client.Dial(patientContext(t), uri)
 	assert.Equal(t, nil, err)
@@ -50,14 +51,21 @@ func setUser(t *testing.T, admin *client.Client, secret string) {
 // logIn returns etcd's client for a user.
 func logIn(t *testing.T, name, password string, addrs ...string) (*clientv3.Client, error) {
 	t.Helper()
-	c, err := clientv3.New(clientv3.Config{Endpoints: addrs, Username: name, Password: password, DialTimeout: patience, Logger: zap.NewNop()})
+	c, err := clientv3.New(clientv3.Config{
+		Endpoints:   addrs,
+		Username:    name,
+		Password:    password,
+		DialTimeout: patience,
+		Logger:      zap.NewNop(),
+	})
 	if err == nil {
 		t.Cleanup(func() { c.Close() })
 	}
 	return c, err
 }
 
-// TestUserRights checks what a user can do through two servers, of which either accepts the tokens of the other.
+// TestUserRights checks what a user can do through two servers, of which either accepts the tokens
+// of the other.
 func TestUserRights(t *testing.T) {
 	t.Parallel()
 	ctx := patientContext(t)
@@ -67,6 +75,7 @@ func TestUserRights(t *testing.T) {
 	addr, second := startServer(t, uri), startServer(t, uri)
 	app, err := logIn(t, "app", appSecret, addr, second)
 	assert.Equal(t, nil, err)
+
 	for range 4 { // by turns at both servers
 		_, err = app.Put(ctx, "/app/web", "1")
 		assert.Equal(t, nil, err)
@@ -77,11 +86,13 @@ func TestUserRights(t *testing.T) {
 			assert.Equal(t, rpctypes.ErrPermissionDenied, err, key, fmt.Sprint(err))
 		}
 	}
+
 	for f, err := range admin.Walk(ctx, "/etcd/.app.web") {
 		assert.Equal(t, nil, err)
 		_, author := f.Origin()
 		assert.T(t, strings.HasPrefix(author, "app@"), author)
 	}
+
 	all, err := app.Get(ctx, "/app/", clientv3.WithPrefix())
 	assert.Equal(t, nil, err)
 	assert.Equal(t, int64(1), all.Count)
@@ -120,10 +131,12 @@ func TestLogins(t *testing.T) {
 	addr, _ := startWith(t, uri, opt)
 	_, err := dialClient(t, addr).Get(ctx, "/app/web")
 	assert.Equal(t, rpctypes.ErrUserEmpty, err)
+
 	for name, password := range map[string]string{"app": "wrong", "none": appSecret, "root": appSecret} {
 		_, err = logIn(t, name, password, addr)
 		assert.Equal(t, rpctypes.ErrAuthFailed, err, name)
 	}
+
 	root, err := logIn(t, "root", rootSecret, addr)
 	assert.Equal(t, nil, err)
 	_, err = root.Put(ctx, "/other", "1")
@@ -141,15 +154,18 @@ func TestLogins(t *testing.T) {
 	assert.Equal(t, nil, err)
 }
 
-// TestWatchEndsWithRights checks that the watch of a user ends with the reason when the cluster no longer accepts the user's secret. A new
-// watch of the same stream is refused in the same way, until the cluster accepts the secret again.
+// TestWatchEndsWithRights checks that the watch of a user ends with the reason when the cluster no
+// longer accepts the user's secret. A new watch of the same stream is refused in the same way,
+// until the cluster accepts the secret again.
 func TestWatchEndsWithRights(t *testing.T) {
 	t.Parallel()
 	ctx := patientContext(t)
 	uri, admin := startGuarded(t)
 	app, err := logIn(t, "app", appSecret, startServer(t, uri))
 	assert.Equal(t, nil, err)
-	stream, err := pb.NewWatchClient(app.ActiveConnection()).Watch(ctx) // clientv3 only closes the channel of such a watch
+
+	// clientv3 only closes the channel of such a watch
+	stream, err := pb.NewWatchClient(app.ActiveConnection()).Watch(ctx)
 	assert.Equal(t, nil, err)
 	create := func() *pb.WatchResponse {
 		t.Helper()
@@ -159,6 +175,7 @@ func TestWatchEndsWithRights(t *testing.T) {
 		assert.T(t, err == nil && a.Created, a, err)
 		return a
 	}
+
 	refused := rpctypes.ErrGRPCPermissionDenied.Error()
 	assert.Equal(t, "", create().CancelReason)
 	setUser(t, admin, "another secret of the user")
@@ -168,6 +185,7 @@ func TestWatchEndsWithRights(t *testing.T) {
 	assert.Equal(t, refused, a.CancelReason)
 	assert.Equal(t, refused, create().CancelReason)
 	setUser(t, admin, appSecret)
+
 	for a = create(); a.CancelReason == refused; { // the node learns the secret soon
 		a = create()
 	}
@@ -178,7 +196,8 @@ func TestWatchEndsWithRights(t *testing.T) {
 	assert.T(t, err == nil && len(a.Events) == 1, a, err)
 }
 
-// TestLoginWithoutUsers checks that programs which have a user in their settings work with a cluster that has no users, as with an etcd.
+// TestLoginWithoutUsers checks that programs which have a user in their settings work with a
+// cluster that has no users, as with an etcd.
 func TestLoginWithoutUsers(t *testing.T) {
 	t.Parallel()
 	c, err := logIn(t, "ann", "secret", startServer(t, startNode(t)))
@@ -196,6 +215,7 @@ func TestRoles(t *testing.T) {
 		_, err := admin.Set(patientContext(t), rights.FilePath(name), client.Missing, []byte(text))
 		assert.Equal(t, nil, err)
 	}
+
 	addr := startServer(t, uri)
 	for script, want := range map[string]string{
 		`etcdctl user list`:                                             "app\nweb1\n",

@@ -58,11 +58,13 @@ func checkOps(q *pb.TxnRequest, ops int) error {
 	if most > ops {
 		return rpctypes.ErrGRPCTooManyOps
 	}
+
 	for _, c := range q.Compare {
 		if len(c.Key) == 0 {
 			return rpctypes.ErrGRPCEmptyKey
 		}
 	}
+
 	for _, branch := range [][]*pb.RequestOp{q.Success, q.Failure} {
 		for _, op := range branch {
 			if err := checkOp(op, ops-most); err != nil {

@@ -54,7 +54,8 @@ func (s *keyStore) prepare(ctx context.Context) error {
 		if _, rev, err := s.client.Stat(ctx, string(s.dir)); err != nil {
 			return err
 		} else if rev != client.Missing {
-			return fmt.Errorf("-dir %s: its files were written before all nodes had Doozer 1.0, so they cannot be keys: delete them, or use another directory", s.dir)
+			return fmt.Errorf("-dir %s: its files were written before all nodes had Doozer 1.0, so they cannot be keys: delete them, or use another directory",
+				s.dir)
 		}
 		// The comparison always holds. The cluster begins with the first transaction that compares.
 		_, err = s.client.Commit(
@@ -81,10 +82,12 @@ func (s *keyStore) markDeletions(ctx context.Context) error {
 	if _, rev, err := s.client.Get(ctx, mark); err != nil || rev != client.Missing {
 		return err
 	}
+
 	_, rev, err := s.client.Stat(ctx, string(s.dir))
 	if err != nil {
 		return err
 	}
+
 	var value []byte
 	if rev == client.Missing {
 		value = []byte(ctl.NoDeletion) // so that the first revision is 1, as in an etcd without keys
@@ -286,6 +289,7 @@ func (v *view) past(rev int64) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	is, err := v.state()
 	switch {
 	case err != nil:
@@ -339,15 +343,19 @@ func (s *keyStore) compact(ctx context.Context, rev int64) (now int64, err error
 		if err != nil {
 			return 0, err
 		}
+
 		f, err := v.file(s.dir.compacted())
 		if err != nil {
 			return 0, err
 		}
+
 		before, err := revisionIn(f.Value)
 		if f.Rev == client.Missing {
 			before-- // so that 0 is accepted once, as by etcd
 		}
-		// Clients read at the latest change, and watch from there, although the cluster has later revisions.
+
+		// Clients read at the latest change, and watch from there, although the cluster has later
+		// revisions.
 		first := min(rev, is.Changed)
 		switch {
 		case err != nil:
@@ -357,6 +365,7 @@ func (s *keyStore) compact(ctx context.Context, rev int64) (now int64, err error
 		case first <= before:
 			return 0, rpctypes.ErrGRPCCompacted
 		}
+
 		_, err = s.client.Set(ctx, s.dir.compacted(), f.Rev, strconv.AppendInt(nil, first, 10))
 		if !errors.Is(err, client.ErrRevMismatch) {
 			return is.Changed, err

@@ -10,7 +10,8 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// TestLastKeys asks for the last keys of ranges, as clients do to find the latest one. It must not read the others.
+// TestLastKeys asks for the last keys of ranges, as clients do to find the latest one. It must not
+// read the others.
 func TestLastKeys(t *testing.T) {
 	t.Parallel()
 	ctx, node := patientContext(t), startNode(t)
@@ -27,6 +28,7 @@ func TestLastKeys(t *testing.T) {
 			assert.Equal(t, nil, err)
 		}
 	}
+
 	for _, r := range []struct {
 		from, to string
 		count    int64
@@ -40,7 +42,8 @@ func TestLastKeys(t *testing.T) {
 		{"/d", "/e", 0, ""},
 	} {
 		for _, limit := range []int64{1, 3} {
-			a, err := c.Get(ctx, r.from, clientv3.WithRange(r.to), clientv3.WithSort(clientv3.SortByKey, clientv3.SortDescend), clientv3.WithLimit(limit))
+			a, err := c.Get(ctx, r.from, clientv3.WithRange(r.to),
+				clientv3.WithSort(clientv3.SortByKey, clientv3.SortDescend), clientv3.WithLimit(limit))
 			assert.Equal(t, nil, err)
 			assert.Equal(t, []int64{r.count, min(limit, r.count)}, []int64{a.Count, int64(len(a.Kvs))}, r)
 			assert.Equal(t, r.count > limit, a.More, r)
@@ -49,6 +52,7 @@ func TestLastKeys(t *testing.T) {
 			}
 		}
 	}
+
 	d, err := client.Dial(ctx, node)
 	assert.Equal(t, nil, err)
 	defer d.Close()

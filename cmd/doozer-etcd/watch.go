@@ -261,6 +261,7 @@ func (x *watchIndex) each(key string, f func(*watch)) {
 			}
 		}
 	}
+
 	for w := range x.others {
 		if w.keys.contains(key) {
 			f(w)

@@ -233,6 +233,7 @@ func (w *watch) sendChanges(changes []*change) error {
 	header := w.header(changes[len(changes)-1].rev)
 	w.sending.Lock()
 	defer w.sending.Unlock()
+
 	for _, part := range fragments(w.feed.answer(w, changes), w.q.Fragment) {
 		if w.ended.Load() {
 			return nil
@@ -318,12 +319,14 @@ func (ws *watchStream) reportProgress() error {
 		f.mu.Unlock()
 		return nil
 	}
+
 	for _, w := range ws.watches {
 		if !w.hasSent(rev) {
 			f.mu.Unlock()
 			return nil
 		}
 	}
+
 	ws.asked = 0
 	delete(f.asking, ws)
 	f.mu.Unlock()
@@ -346,6 +349,7 @@ func (ws *watchStream) reportQuiet() error {
 		}
 		w.spoke = false
 	}
+
 	f.mu.Unlock()
 	for _, w := range quiet {
 		if err := ws.send(&pb.WatchResponse{WatchId: w.id}, rev); err != nil {

@@ -28,14 +28,22 @@ func (s *sentAnswers) Send(a *pb.WatchResponse) error {
 func newTestStream() (*watchStream, *sentAnswers) {
 	f, sent := newFeed(nil, newFeedMemory(maxFeedBytes)), new(sentAnswers)
 	f.run = new(feedRun)
-	return &watchStream{watchServer: &watchServer{keyStore: new(keyStore), feed: f}, stream: sent, wake: make(chan struct{}, 1), watches: make(map[int64]*watch)}, sent
+	return &watchStream{
+		watchServer: &watchServer{keyStore: new(keyStore), feed: f},
+		stream:      sent,
+		wake:        make(chan struct{}, 1),
+		watches:     make(map[int64]*watch),
+	}, sent
 }
 
-// TestEndedWatchLeavesItsID ends a watch for a second time, as an error does that comes after the client's request. The next watch with
-// the same id must stay.
+// TestEndedWatchLeavesItsID ends a watch for a second time, as an error does that comes after the
+// client's request. The next watch with the same id must stay.
 func TestEndedWatchLeavesItsID(t *testing.T) {
 	ws, sent := newTestStream()
-	first, second := &watch{watchStream: ws, q: &pb.WatchCreateRequest{WatchId: 5}}, &watch{watchStream: ws, q: &pb.WatchCreateRequest{WatchId: 5}}
+	first, second := &watch{
+		watchStream: ws,
+		q:           &pb.WatchCreateRequest{WatchId: 5},
+	}, &watch{watchStream: ws, q: &pb.WatchCreateRequest{WatchId: 5}}
 	assert.T(t, ws.add(first))
 	assert.Equal(t, nil, ws.end(5))
 	assert.T(t, ws.add(second))
@@ -44,8 +52,8 @@ func TestEndedWatchLeavesItsID(t *testing.T) {
 	assert.T(t, ws.watches[5] == second)
 }
 
-// TestProgressFollowsCreation checks that a watch reports no progress before the client knows that the watch exists: etcd's client cancels
-// watches that it does not know.
+// TestProgressFollowsCreation checks that a watch reports no progress before the client knows that
+// the watch exists: etcd's client cancels watches that it does not know.
 func TestProgressFollowsCreation(t *testing.T) {
 	ws, sent := newTestStream()
 	w := &watch{watchStream: ws, q: &pb.WatchCreateRequest{ProgressNotify: true}, next: 1}
@@ -57,13 +65,15 @@ func TestProgressFollowsCreation(t *testing.T) {
 	assert.Equal(t, 1, len(sent.all))
 }
 
-// TestStoppedFeedIsEmpty checks that a feed frees its changes when it stops, and that the next run continues their numbers.
+// TestStoppedFeedIsEmpty checks that a feed frees its changes when it stops, and that the next run
+// continues their numbers.
 func TestStoppedFeedIsEmpty(t *testing.T) {
 	t.Parallel()
 	ctx := patientContext(t)
 	c, err := client.Dial(ctx, startNode(t))
 	assert.Equal(t, nil, err)
 	defer c.Close()
+
 	keys := &keyStore{client: c, dir: "/etcd"}
 	f := newFeed(keys, newFeedMemory(maxFeedBytes))
 	assert.Equal(t, nil, f.join(ctx))
@@ -78,7 +88,8 @@ func TestStoppedFeedIsEmpty(t *testing.T) {
 	f.leave()
 }
 
-// TestFeedsShareMemory checks that all feeds together keep to one limit, and that a feed which ends leaves its share to the others.
+// TestFeedsShareMemory checks that all feeds together keep to one limit, and that a feed which ends
+// leaves its share to the others.
 func TestFeedsShareMemory(t *testing.T) {
 	t.Parallel()
 	const most, size = 100_000, 1000
@@ -86,6 +97,7 @@ func TestFeedsShareMemory(t *testing.T) {
 	c, err := client.Dial(ctx, startNode(t))
 	assert.Equal(t, nil, err)
 	defer c.Close()
+
 	keys, memory := &keyStore{client: c, dir: "/etcd"}, newFeedMemory(most)
 	rev := int64(1 << 40)
 	fill := func(f *feed) {
@@ -94,6 +106,7 @@ func TestFeedsShareMemory(t *testing.T) {
 			f.add(ctx, []client.Event{{Path: keys.dir.path("/a"), Rev: rev, Value: make([]byte, size)}})
 		}
 	}
+
 	var feeds []*feed
 	for n := 1; n <= 5; n++ {
 		f := newFeed(keys, memory)
@@ -105,10 +118,12 @@ func TestFeedsShareMemory(t *testing.T) {
 			assert.T(t, f.bytes <= most/n && f.bytes > most/n-2*size, n, f.bytes)
 		}
 	}
+
 	for _, f := range feeds[1:] {
 		f.leave()
 		f.stopUnused()
 	}
+
 	for memory.share() < most && ctx.Err() == nil { // the runs end soon
 		time.Sleep(time.Millisecond)
 	}
@@ -116,7 +131,8 @@ func TestFeedsShareMemory(t *testing.T) {
 	assert.T(t, feeds[0].bytes > most-2*size, feeds[0].bytes)
 }
 
-// TestWatchWithoutMemory checks that a watch misses nothing if the feed cannot keep a single change.
+// TestWatchWithoutMemory checks that a watch misses nothing if the feed cannot keep a single
+// change.
 func TestWatchWithoutMemory(t *testing.T) {
 	t.Parallel()
 	ctx := patientContext(t)
@@ -126,10 +142,12 @@ func TestWatchWithoutMemory(t *testing.T) {
 	changes := c.Watch(ctx, "/a", clientv3.WithCreatedNotify())
 	assert.T(t, (<-changes).Created)
 	const puts = 300
+
 	for i := range puts {
 		_, err := c.Put(ctx, "/a", fmt.Sprint(i, strings.Repeat(" ", 1000)))
 		assert.Equal(t, nil, err)
 	}
+
 	for i := 0; i < puts; {
 		a := <-changes
 		assert.Equal(t, nil, a.Err())

@@ -12,7 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// watchTwin is the watches of one of the two stores. It has what each watch has received, as text for the comparison.
+// watchTwin is the watches of one of the two stores. It has what each watch has received, as text
+// for the comparison.
 type watchTwin struct {
 	*twin
 	t      *testing.T
@@ -60,7 +61,9 @@ func (w *watchTwin) create(q *pb.WatchCreateRequest) (id int64) {
 
 func (w *watchTwin) cancel(id int64) {
 	w.t.Helper()
-	assert.Equal(w.t, nil, w.stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}}))
+	assert.Equal(w.t, nil, w.stream.Send(&pb.WatchRequest{
+		RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}},
+	}))
 	w.await(func(a *pb.WatchResponse) bool { return a.WatchId == id && a.Canceled })
 }
 
@@ -89,7 +92,8 @@ func (r *requests) anyWrite() proto.Message {
 	}
 }
 
-// TestWatchTwin opens the same random watches at an etcd and at Doozer, between random writes. They must send the same events.
+// TestWatchTwin opens the same random watches at an etcd and at Doozer, between random writes. They
+// must send the same events.
 func TestWatchTwin(t *testing.T) {
 	t.Parallel()
 	ctx := patientContext(t)
@@ -103,6 +107,7 @@ func TestWatchTwin(t *testing.T) {
 			r.writes = int64(len(etcd.revs) - 1)
 		}
 	}
+
 	write(200)
 	compaction := &pb.CompactionRequest{Revision: r.writes / 2}
 	assert.Equal(t, etcd.ask(ctx, compaction), doozer.ask(ctx, compaction))
@@ -120,6 +125,7 @@ func TestWatchTwin(t *testing.T) {
 		}
 		write(3)
 	}
+
 	final := make(map[string]int64) // the write that deletes each key; the one before it sets the key
 	for _, key := range someKeys {
 		for _, q := range []proto.Message{&pb.PutRequest{Key: []byte(key)}, &pb.DeleteRangeRequest{Key: []byte(key)}} {
@@ -127,20 +133,23 @@ func TestWatchTwin(t *testing.T) {
 		}
 		final[key] = int64(len(etcd.revs) - 1)
 	}
+
 	for id, q := range watches {
 		theirs.awaitEnd(id, q, final)
 		ours.awaitEnd(id, q, final)
 		want, got := theirs.seen[id], ours.seen[id]
 		for i := range min(len(want), len(got)) {
 			if want[i] != got[i] {
-				t.Fatalf("seed %d, watch %d, answer %d:\n%s\netcd:\n%s\nDoozer:\n%s", seed, id, i, prototext.Format(q), want[i], got[i])
+				t.Fatalf("seed %d, watch %d, answer %d:\n%s\netcd:\n%s\nDoozer:\n%s",
+					seed, id, i, prototext.Format(q), want[i], got[i])
 			}
 		}
 		assert.Equal(t, len(want), len(got), "seed", seed, q)
 	}
 }
 
-// awaitEnd waits until a watch has sent the last change of its keys, or the reason why it cannot. Then it cancels the watch.
+// awaitEnd waits until a watch has sent the last change of its keys, or the reason why it cannot.
+// Then it cancels the watch.
 func (w *watchTwin) awaitEnd(id int64, q *pb.WatchCreateRequest, final map[string]int64) {
 	w.t.Helper()
 	last := int64(0)
@@ -149,12 +158,14 @@ func (w *watchTwin) awaitEnd(id int64, q *pb.WatchCreateRequest, final map[strin
 			last = max(last, write)
 		}
 	}
+
 	if last == 0 {
 		return // no key is in the range
 	}
 	if slices.Contains(q.Filters, pb.WatchCreateRequest_NODELETE) {
 		last--
 	}
+
 	for !w.ended[id] && w.last[id] != w.revs[last] {
 		w.await(func(*pb.WatchResponse) bool { return true })
 	}

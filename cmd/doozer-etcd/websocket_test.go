@@ -9,7 +9,8 @@ import (
 	"github.com/gorilla/websocket"
 )
 
-// TestWebSocket watches two keys by one WebSocket, at an etcd and at Doozer. The answers must be the same.
+// TestWebSocket watches two keys by one WebSocket, at an etcd and at Doozer. The answers must be
+// the same.
 func TestWebSocket(t *testing.T) {
 	t.Parallel()
 	ctx := patientContext(t)
@@ -26,10 +27,13 @@ func TestWebSocket(t *testing.T) {
 			assert.Equal(t, nil, conn.ReadJSON(&answer))
 			got = append(got, withoutRevisions(answer))
 		}
+
 		for _, key := range []string{"<a>", "<b>"} {
-			assert.Equal(t, nil, conn.WriteMessage(websocket.TextMessage, []byte(encodeKeys(`{"create_request":{"key":"`+key+`"}}`))))
+			assert.Equal(t, nil, conn.WriteMessage(websocket.TextMessage,
+				[]byte(encodeKeys(`{"create_request":{"key":"`+key+`"}}`))))
 			next()
 		}
+
 		for _, key := range []string{"<b>", "<a>"} {
 			post(ctx, t, addr, "/v3/kv/put", `{"key":"`+key+`","value":"<1>"}`)
 			next()
@@ -43,8 +47,12 @@ func TestWebSocket(t *testing.T) {
 func TestWebSocketOfOtherSite(t *testing.T) {
 	t.Parallel()
 	addr := startServer(t, startNode(t))
-	for origin, want := range map[string]int{"http://" + addr: http.StatusSwitchingProtocols, "http://evil.example": http.StatusForbidden} {
-		_, resp, _ := websocket.DefaultDialer.DialContext(patientContext(t), "ws://"+addr+"/v3/watch", http.Header{"Origin": {origin}})
+	for origin, want := range map[string]int{
+		"http://" + addr:      http.StatusSwitchingProtocols,
+		"http://evil.example": http.StatusForbidden,
+	} {
+		_, resp, _ := websocket.DefaultDialer.DialContext(patientContext(t), "ws://"+addr+"/v3/watch",
+			http.Header{"Origin": {origin}})
 		assert.Equal(t, want, resp.StatusCode, origin)
 	}
 }

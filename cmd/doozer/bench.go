@@ -104,6 +104,7 @@ func (b *benchmark) runOperations(ctx context.Context, inv *invocation, kind str
 			}
 		})
 	}
+
 	wg.Wait()
 	all := time.Since(begun)
 	if err := cmp.Or(errs...); err != nil {
@@ -133,8 +134,14 @@ func (inv *invocation) printBench(kind string, all time.Duration, took []time.Du
 	rate := float64(n) / all.Seconds()
 	p50, p90, p99, longest := took[n/2], took[n*9/10], took[n*99/100], took[n-1]
 	object := map[string]any{
-		"op": kind, "count": n, "seconds": all.Seconds(), "per_second": rate,
-		"p50_us": p50.Microseconds(), "p90_us": p90.Microseconds(), "p99_us": p99.Microseconds(), "max_us": longest.Microseconds(),
+		"op":         kind,
+		"count":      n,
+		"seconds":    all.Seconds(),
+		"per_second": rate,
+		"p50_us":     p50.Microseconds(),
+		"p90_us":     p90.Microseconds(),
+		"p99_us":     p99.Microseconds(),
+		"max_us":     longest.Microseconds(),
 	}
 	inv.printLine(object, "%-4s %d in %v  %.0f/s  50%% %v  90%% %v  99%% %v  max %v", kind, n, roundDuration(all), rate,
 		roundDuration(p50), roundDuration(p90), roundDuration(p99), roundDuration(longest))

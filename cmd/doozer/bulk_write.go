@@ -19,7 +19,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// bulkWrite is a list of files to write into the tree, with the state of the files that exist there.
+// bulkWrite is a list of files to write into the tree, with the state of the files that exist
+// there.
 type bulkWrite struct {
 	*invocation
 	dir     string // the directory of all files
@@ -37,13 +38,16 @@ type plannedFile struct {
 }
 
 func (p *bulkWrite) addFile(path, from string, value []byte, lives life) *plannedFile {
-	f := &plannedFile{File: putfiles.File{Path: path, Value: value, Session: lives.session, Lifetime: lives.lifetime}, from: from}
+	f := &plannedFile{
+		File: putfiles.File{Path: path, Value: value, Session: lives.session, Lifetime: lives.lifetime},
+		from: from,
+	}
 	p.files = append(p.files, f)
 	return f
 }
 
-// dropOrphans removes the files of sessions that do not live in this cluster, because it would never delete them. It prints how many there
-// are.
+// dropOrphans removes the files of sessions that do not live in this cluster, because it would
+// never delete them. It prints how many there are.
 func (p *bulkWrite) dropOrphans(ctx context.Context) (n int, err error) {
 	if !slices.ContainsFunc(p.files, func(f *plannedFile) bool { return f.Session != "" }) {
 		return 0, nil
@@ -76,7 +80,9 @@ func (p *bulkWrite) checkFiles() error {
 	if p.skip && p.force {
 		return usageError("-n and -f do not go together")
 	}
-	slices.SortStableFunc(p.files, func(a, b *plannedFile) int { return strings.Compare(dirPrefix(a.Path), dirPrefix(b.Path)) })
+	slices.SortStableFunc(p.files, func(a, b *plannedFile) int {
+		return strings.Compare(dirPrefix(a.Path), dirPrefix(b.Path))
+	})
 
 	var wrong problems
 	for i, f := range p.files {
@@ -97,8 +103,8 @@ func (p *bulkWrite) checkFiles() error {
 	return wrong.err()
 }
 
-// compareWithTree reads the existing files at one revision. A file that already has its new value needs no write. If it
-// has another value, -n and -f decide.
+// compareWithTree reads the existing files at one revision. A file that already has its new value
+// needs no write. If it has another value, -n and -f decide.
 func (p *bulkWrite) compareWithTree(ctx context.Context) error {
 	there, err := p.readExisting(ctx)
 	if err != nil {
@@ -226,8 +232,8 @@ func (p *bulkWrite) writeEach(ctx context.Context) {
 	})
 }
 
-// reportOutcomes prints how many files were written. If some were not, it lists the outcome of each file, and returns
-// an error.
+// reportOutcomes prints how many files were written. If some were not, it lists the outcome of each
+// file, and returns an error.
 func (p *bulkWrite) reportOutcomes(ctx context.Context) error {
 	count := map[putfiles.Outcome]int{}
 	var failure error
@@ -247,7 +253,8 @@ func (p *bulkWrite) reportOutcomes(ctx context.Context) error {
 	switch {
 	case p.format == inJSON:
 	case done:
-		return p.printf("%s written, %d there already, %d skipped\n", filesText(written), count[putfiles.Already], count[putfiles.Skipped])
+		return p.printf("%s written, %d there already, %d skipped\n",
+			filesText(written), count[putfiles.Already], count[putfiles.Skipped])
 	case written+unknown == 0:
 		return nothingWritten(failure)
 	}
@@ -258,7 +265,8 @@ func (p *bulkWrite) reportOutcomes(ctx context.Context) error {
 	if done {
 		return nil
 	}
-	return fmt.Errorf("not all files are there: %d written, %d unknown, %d not written: %w", written, unknown, unwritten, failure)
+	return fmt.Errorf("not all files are there: %d written, %d unknown, %d not written: %w",
+		written, unknown, unwritten, failure)
 }
 
 // printOutcome prints what happened to a file. One that was not tried counts as not written.
@@ -285,7 +293,8 @@ func (p *bulkWrite) pendingFiles() []*plannedFile {
 	return slices.DeleteFunc(slices.Clone(p.files), func(f *plannedFile) bool { return f.Outcome != putfiles.NotTried })
 }
 
-// oneTxn reports whether one transaction can write all of files. It keeps to what nodes of older releases know.
+// oneTxn reports whether one transaction can write all of files. It keeps to what nodes of older
+// releases know.
 func oneTxn(files []*plannedFile) bool {
 	size, names, steps := 0, 0, 0
 	for _, f := range files {
@@ -382,6 +391,7 @@ func (inv *invocation) reportLeftOut(l leftOut) {
 		inv.report("left out, as etcd has not sent them: the keys beyond --limit")
 	}
 	if l.emptyDirs > 0 {
-		inv.report("left out, as Doozer has no empty directories: %s", cli.Plural(l.emptyDirs, "directory", "directories"))
+		inv.report("left out, as Doozer has no empty directories: %s",
+			cli.Plural(l.emptyDirs, "directory", "directories"))
 	}
 }

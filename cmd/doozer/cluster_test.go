@@ -66,10 +66,12 @@ func spare(ts *testscript.TestScript, _ bool, names []string) {
 			flags = append(flags, "-a", addr)
 		}
 	}
+
 	n := startNode(ctx, ts, names[0], flags...)
 	c, err := n.Dial(ctx)
 	ts.Check(err)
 	defer c.Close()
+
 	rev, err := c.Rev(ctx)
 	ts.Check(err)
 	_, err = c.Wait(ctx, ctl.NodeFile(n.ID, ctl.Applied), rev+1) // its next pulse
@@ -99,7 +101,8 @@ func signalNode(ts *testscript.TestScript, _ bool, args []string) {
 // startNode starts a doozerd with the script's secrets, and waits until it serves.
 func startNode(ctx context.Context, ts *testscript.TestScript, name string, flags ...string) *testcluster.Node {
 	cmd := exec.Command("doozerd", append([]string{"-l", "127.0.0.1:0", "-w", "false", "-pulse", "0.1"}, flags...)...)
-	cmd.Env = append(os.Environ(), access.RWVariable+"="+ts.Getenv(access.RWVariable), access.ROVariable+"="+ts.Getenv(access.ROVariable))
+	cmd.Env = append(os.Environ(), access.RWVariable+"="+ts.Getenv(access.RWVariable),
+		access.ROVariable+"="+ts.Getenv(access.ROVariable))
 	p, err := testcluster.Start(name, cmd)
 	ts.Check(err)
 	ts.Defer(p.Kill)

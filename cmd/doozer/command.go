@@ -21,8 +21,9 @@ import (
 // childGrace is how long a command has to end, once it was asked to, by default.
 const childGrace = 10 * time.Second
 
-// runCommand runs a command until it ends. When ctx ends, it asks the command and all processes that it has started to
-// end, and kills them after inv.grace. Its error has the exit status of the command.
+// runCommand runs a command until it ends. When ctx ends, it asks the command and all processes
+// that it has started to end, and kills them after inv.grace. Its error has the exit status of the
+// command.
 func (inv *invocation) runCommand(ctx context.Context, argv, env []string, stdin io.Reader) error {
 	if err := inv.out.Flush(); err != nil {
 		return err
@@ -37,6 +38,7 @@ func (inv *invocation) runCommand(ctx context.Context, argv, env []string, stdin
 		inv.signals.askedToEnd()
 		return askToEnd(cmd.Process)
 	})
+
 	err := inv.runAttended(cmd)
 	if cmd.Process != nil && (ctx.Err() != nil || inv.signals.wasStopped()) {
 		_ = cmd.Cancel() // if the command ended by itself or by a signal, its other processes have not been asked yet
@@ -45,7 +47,8 @@ func (inv *invocation) runCommand(ctx context.Context, argv, env []string, stdin
 	return commandError(argv, cmd, err)
 }
 
-// newCommand returns a command with its environment: that of doozer, the address of the cluster, and env.
+// newCommand returns a command with its environment: that of doozer, the address of the cluster,
+// and env.
 func (inv *invocation) newCommand(ctx context.Context, argv, env []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "DOOZER_URI="+inv.addr)
@@ -56,8 +59,8 @@ func (inv *invocation) newCommand(ctx context.Context, argv, env []string) *exec
 	return cmd
 }
 
-// runGiven runs the command that doozer was asked to run. If the command fails, doozer prints nothing, and ends in the
-// same way.
+// runGiven runs the command that doozer was asked to run. If the command fails, doozer prints
+// nothing, and ends in the same way.
 func (inv *invocation) runGiven(ctx context.Context, env []string) error {
 	err := inv.runCommand(ctx, inv.command, env, inv.in)
 	if ended, ok := err.(endedError); ok {
@@ -82,8 +85,8 @@ func (e endedError) Error() string {
 	return fmt.Sprintf("%.200s: exit status %d", e.name, e.status)
 }
 
-// runAttended runs a command, and gives it the terminal. The command that doozer was asked to run also receives
-// signals.
+// runAttended runs a command, and gives it the terminal. The command that doozer was asked to run
+// also receives signals.
 func (inv *invocation) runAttended(cmd *exec.Cmd) (err error) {
 	runtime.LockOSThread() // see dieWithParent
 	defer runtime.UnlockOSThread()
@@ -124,7 +127,8 @@ func commandError(argv []string, cmd *exec.Cmd, err error) error {
 	return exitError{exitNoRun, err}
 }
 
-// heldCommand is a command that runs only while something is held in the cluster, such as a session or a lock.
+// heldCommand is a command that runs only while something is held in the cluster, such as a session
+// or a lock.
 type heldCommand struct {
 	inv     *invocation
 	session *client.Session // of withSession
@@ -143,10 +147,14 @@ func (inv *invocation) newHeld() *heldCommand {
 // closing is the time to release something in the cluster. If that fails, it expires.
 const closing = 2 * time.Second
 
-// withSession creates a session, calls use with it, and ends it. ctx limits the time until the command runs. Without
-// wait it waits neither for a node nor for a quorum. With wait it tries again with a new session if the first one is
-// lost before the command runs.
-func (inv *invocation) withSession(ctx context.Context, wait bool, use func(ctx context.Context, h *heldCommand) error) error {
+// withSession creates a session, calls use with it, and ends it. ctx limits the time until the
+// command runs. Without wait it waits neither for a node nor for a quorum. With wait it tries again
+// with a new session if the first one is lost before the command runs.
+func (inv *invocation) withSession(
+	ctx context.Context,
+	wait bool,
+	use func(ctx context.Context, h *heldCommand) error,
+) error {
 	if err := inv.connect(ctx, wait); err != nil {
 		return err
 	}
@@ -160,7 +168,11 @@ func (inv *invocation) withSession(ctx context.Context, wait bool, use func(ctx 
 }
 
 // holdOnce is withSession with a single session. It reports whether the command has begun.
-func (inv *invocation) holdOnce(ctx context.Context, wait bool, use func(ctx context.Context, h *heldCommand) error) (began bool, err error) {
+func (inv *invocation) holdOnce(
+	ctx context.Context,
+	wait bool,
+	use func(ctx context.Context, h *heldCommand) error,
+) (began bool, err error) {
 	var sess *client.Session
 	err = inv.startWithQuorum(ctx, wait, func(ctx context.Context) (err error) {
 		sess, err = inv.client.NewSession(ctx)
@@ -213,7 +225,8 @@ func (h *heldCommand) runCommand() error {
 	return h.inv.runGiven(h.life, h.env)
 }
 
-// release closes the session or registration. err is the error of the command. The result is the error of the verb.
+// release closes the session or registration. err is the error of the command. The result is the
+// error of the verb.
 func (h *heldCommand) release(err error, giveUp func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), closing)
 	defer cancel()

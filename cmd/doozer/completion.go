@@ -32,7 +32,8 @@ func completionVerb() verb {
 	}
 }
 
-// printCompletion prints a script that package cobra generates. It calls "doozer __complete", which package cli answers.
+// printCompletion prints a script that package cobra generates. It calls "doozer __complete", which
+// package cli answers.
 func printCompletion(_ context.Context, inv *invocation, args []string) error {
 	cmd := &cobra.Command{Use: "doozer"}
 	switch args[0] {
@@ -47,9 +48,10 @@ func printCompletion(_ context.Context, inv *invocation, args []string) error {
 	return usageError("there is no completion for " + args[0] + ": bash, zsh or fish")
 }
 
-// bashWords is printed before the script for bash. It replaces the functions of the package bash-completion that the
-// script needs, if that is not installed. The words of a line are separated by blanks; bash itself also separates them
-// at : and =. So bash completes only the part of a word after its last colon.
+// bashWords is printed before the script for bash. It replaces the functions of the package
+// bash-completion that the script needs, if that is not installed. The words of a line are
+// separated by blanks; bash itself also separates them at : and =. So bash completes only the part
+// of a word after its last colon.
 const bashWords = `declare -F _get_comp_words_by_ref >/dev/null || _get_comp_words_by_ref()
 {
     local rest=$COMP_LINE i blank
@@ -143,6 +145,7 @@ func treePath(c *completing, word string) (list []string) {
 		c.shell = cli.Parts
 		return []string{"/"}
 	}
+
 	dir := word[:strings.LastIndex(word, "/")+1]
 	c.askCluster(func(ctx context.Context, cl *client.Client) {
 		for name, err := range cl.Getdir(ctx, parentDir(dir), client.Local()) {
@@ -164,7 +167,8 @@ func treePath(c *completing, word string) (list []string) {
 	return list
 }
 
-// askCluster calls ask if a node answers, with a context that ends after the time that a person waits.
+// askCluster calls ask if a node answers, with a context that ends after the time that a person
+// waits.
 func (c *completing) askCluster(ask func(context.Context, *client.Client)) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()

@@ -13,13 +13,14 @@ import (
 	"github.com/ha/doozer/internal/wait"
 )
 
-// connect dials the cluster. If patient, it waits while no node can be reached, now and after each lost connection, and
-// prints that.
+// connect dials the cluster. If patient, it waits while no node can be reached, now and after each
+// lost connection, and prints that.
 func (inv *invocation) connect(ctx context.Context, patient bool) error {
 	cfg := inv.clientConfig(patient)
 	if patient {
 		cfg.Log = slog.New(&reachLog{inv: inv})
 	}
+
 	c, err := dialCluster(ctx, cfg, inv.addr)
 	if patient && ctx.Err() == nil && (errors.Is(err, client.ErrUnreachable) || errors.Is(err, client.ErrNoCluster)) {
 		inv.report("%s; waiting", cli.OneLine(err))
@@ -50,11 +51,12 @@ func (inv *invocation) hangUp() {
 	}
 }
 
-// awayReported is the time after which an unreachable cluster is reported. Usually another node is found sooner.
+// awayReported is the time after which an unreachable cluster is reported. Usually another node is
+// found sooner.
 const awayReported = 2 * time.Second
 
-// reachLog is the log of a client that never gives up. It reports when the cluster cannot be reached, and when it can be
-// reached again.
+// reachLog is the log of a client that never gives up. It reports when the cluster cannot be
+// reached, and when it can be reached again.
 type reachLog struct {
 	inv *invocation
 
@@ -77,6 +79,7 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 		}
 		r.away, r.reported = nil, false
 	}
+
 	switch {
 	case rec.Message == "another cluster answers" && !r.inv.everyChange:
 		r.reportMove(attribute(rec, "why"))
@@ -130,8 +133,8 @@ const (
 	quorumLimit    = 6 * time.Second // until who does not wait gives up: about as long as a read takes
 )
 
-// startWithQuorum calls start, which writes something. While there is no quorum it waits, and prints that. If not patient,
-// it returns an error instead.
+// startWithQuorum calls start, which writes something. While there is no quorum it waits, and
+// prints that. If not patient, it returns an error instead.
 func (inv *invocation) startWithQuorum(ctx context.Context, patient bool, start func(context.Context) error) error {
 	trying, stop := context.WithCancel(ctx)
 	defer stop()
@@ -142,6 +145,7 @@ func (inv *invocation) startWithQuorum(ctx context.Context, patient bool, start 
 			stop()
 		}
 	}()
+
 	err := start(trying)
 	stop()
 	none := <-lacked
@@ -180,8 +184,8 @@ func (inv *invocation) presentRev(ctx context.Context) (rev int64, err error) {
 	return rev, err
 }
 
-// lacksQuorum returns true as soon as there is no quorum, and false when ctx ends. If patient, it prints that there is
-// none. Otherwise it returns only after enough time to be sure.
+// lacksQuorum returns true as soon as there is no quorum, and false when ctx ends. If patient, it
+// prints that there is none. Otherwise it returns only after enough time to be sure.
 func (inv *invocation) lacksQuorum(ctx context.Context, patient bool) bool {
 	for inv.hasQuorum(ctx) {
 	}
@@ -205,20 +209,23 @@ func (inv *invocation) hasQuorum(ctx context.Context) bool {
 	return err == nil
 }
 
-// futureReported is how long doozer waits for the revision of -r before it says so. A node that lags behind has it sooner.
+// futureReported is how long doozer waits for the revision of -r before it says so. A node that
+// lags behind has it sooner.
 const futureReported = time.Second
 
-// readAt calls read, which reads at the revision of -r. If that revision is in the future, it waits without a limit,
-// even while no node can be reached.
+// readAt calls read, which reads at the revision of -r. If that revision is in the future, it waits
+// without a limit, even while no node can be reached.
 func (inv *invocation) readAt(ctx context.Context, read func() error) error {
 	latest, err := inv.client.Rev(ctx, client.Local())
 	if err != nil || latest >= *inv.rev {
 		return read() // which returns the error, if it matters
 	}
+
 	inv.hangUp()
 	if err := inv.connect(ctx, true); err != nil {
 		return err
 	}
+
 	future := fmt.Sprintf("revision %d is in the future (the latest is %d)", *inv.rev, latest)
 	timer := time.AfterFunc(futureReported, func() { inv.report("%s; waiting for it, and -t limits that", future) })
 	defer timer.Stop()
@@ -228,11 +235,13 @@ func (inv *invocation) readAt(ctx context.Context, read func() error) error {
 	return err
 }
 
-// readAtTime selects the revision of -at. Then the verb reads it as that of -r, also from the journal of a node.
+// readAtTime selects the revision of -at. Then the verb reads it as that of -r, also from the
+// journal of a node.
 func (inv *invocation) readAtTime(ctx context.Context) error {
 	rev, err := inv.client.RevAt(ctx, inv.at, inv.readOptions()...)
 	inv.rev = &rev
-	if refused := (*client.Error)(nil); errors.Is(err, client.ErrTooLate) && errors.As(err, &refused) && refused.Detail != "" {
+	if refused := (*client.Error)(nil); errors.Is(err, client.ErrTooLate) && errors.As(err, &refused) &&
+		refused.Detail != "" {
 		return errorLike(client.ErrTooLate, "%s", refused.Detail)
 	}
 	return err

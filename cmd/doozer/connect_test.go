@@ -54,10 +54,12 @@ func (c *twoClusters) set(addr, path, value string) {
 
 // explanation returns the message of a command that has found the second cluster.
 func (c *twoClusters) explanation() string {
-	return fmt.Sprintf("%s belongs to another cluster than %s: the address list names nodes of two clusters, or a new cluster has replaced the first one", c.second, c.first)
+	return fmt.Sprintf("%s belongs to another cluster than %s: the address list names nodes of two clusters, or a new cluster has replaced the first one",
+		c.second, c.first)
 }
 
-// A command that began with one cluster writes nothing to another one, even if the address list names nodes of both.
+// A command that began with one cluster writes nothing to another one, even if the address list
+// names nodes of both.
 //
 // Promise: A write that began in one cluster is not sent to another one, unless that has recovered
 // or restored its files, or runs at its address.

@@ -96,11 +96,13 @@ func (x *execution) run(ctx context.Context, inv *invocation, args []string) err
 	return err
 }
 
-// buildEnviron returns the environment for the current files, or an error if the command cannot have it. Without files
-// it returns an error, since the directory may be wrong, unless -empty was given.
+// buildEnviron returns the environment for the current files, or an error if the command cannot
+// have it. Without files it returns an error, since the directory may be wrong, unless -empty was
+// given.
 func (x *execution) buildEnviron(ctx context.Context) (environment, error) {
 	if len(x.live.files) == 0 && !x.empty {
-		return environment{}, fmt.Errorf("there are no files below %s (-empty runs the command without): %w", x.dir, client.ErrNoEnt)
+		return environment{}, fmt.Errorf("there are no files below %s (-empty runs the command without): %w",
+			x.dir, client.ErrNoEnt)
 	}
 	env, err := x.live.toEnvironment(x.dir)
 	if err != nil {
@@ -130,8 +132,8 @@ func (x *execution) checkDir(ctx context.Context) error {
 	return nil
 }
 
-// useEnviron sets the environment of the next run. It prints which files are left out of it, unless it has printed that
-// before.
+// useEnviron sets the environment of the next run. It prints which files are left out of it, unless
+// it has printed that before.
 func (x *execution) useEnviron(env environment) {
 	for _, path := range env.left {
 		if !slices.Contains(x.env.left, path) {
@@ -141,8 +143,8 @@ func (x *execution) useEnviron(env environment) {
 	x.env = env
 }
 
-// untilChange runs the command until it ends, or until its environment changes. It reports whether to run the command
-// again.
+// untilChange runs the command until it ends, or until its environment changes. It reports whether
+// to run the command again.
 func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
 	run, stop := context.WithCancel(ctx)
 	defer stop()
@@ -154,6 +156,7 @@ func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
 			changes <- next
 		}
 	}()
+
 	err = x.inv.runGiven(run, x.env.vars)
 	ended := run.Err() == nil || ctx.Err() != nil // by itself, or with doozer
 	stop()
@@ -172,9 +175,10 @@ func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
 	return true, nil
 }
 
-// nextEnviron waits until the files make another environment, and returns it. While they make no valid environment, or
-// cannot be followed, it prints the reason, and the command keeps its environment. It returns an error only when ctx
-// ends. The files are followed until life ends, so that the next run of the command can use them.
+// nextEnviron waits until the files make another environment, and returns it. While they make no
+// valid environment, or cannot be followed, it prints the reason, and the command keeps its
+// environment. It returns an error only when ctx ends. The files are followed until life ends, so
+// that the next run of the command can use them.
 func (x *execution) nextEnviron(ctx, life context.Context) (environment, error) {
 	for {
 		err := x.live.next(ctx)
@@ -222,7 +226,8 @@ func (l *liveFiles) toEnvironment(dir string) (env environment, err error) {
 		case from[name] != "":
 			return environment{}, dataErrorf("%s and %s would both be %s", from[name], path, name)
 		case strings.Contains(value, "\x00"):
-			return environment{}, dataError(path + " has a zero byte, which no environment can have. Text has to be in UTF-8")
+			return environment{}, dataError(path +
+				" has a zero byte, which no environment can have. Text has to be in UTF-8")
 		}
 		from[name] = path
 		env.vars = append(env.vars, name+"="+value)
@@ -241,7 +246,8 @@ func isReserved(name string) bool {
 	return name == "PATH"
 }
 
-// execRoom is how much room the kernel has for the arguments and the environment of a program (execve(2)).
+// execRoom is how much room the kernel has for the arguments and the environment of a program
+// (execve(2)).
 type execRoom struct {
 	each  int // one string, with the zero byte that ends it
 	total int // all strings, with the pointers to them
@@ -249,12 +255,13 @@ type execRoom struct {
 
 const (
 	pointerSize = 8
-	// childRoom is left for variables that a shell or the command adds for the programs that it starts.
+	// childRoom is left for variables that a shell or the command adds for the programs that it
+	// starts.
 	childRoom = 4096
 )
 
-// checkFits returns an error if the kernel would refuse to start a command because of the files in its environment.
-// args and vars are everything that the command gets.
+// checkFits returns an error if the kernel would refuse to start a command because of the files in
+// its environment. args and vars are everything that the command gets.
 func (r execRoom) checkFits(env environment, args, vars []string) error {
 	for i, v := range env.vars {
 		if len(v)+1 > r.each {
@@ -263,10 +270,12 @@ func (r execRoom) checkFits(env environment, args, vars []string) error {
 				env.paths[i], name, humanize.Comma(int64(len(v)))+" bytes", humanize.Comma(int64(r.each-1)))
 		}
 	}
+
 	size := childRoom
 	for _, text := range slices.Concat(args, vars) {
 		size += len(text) + 1 + pointerSize
 	}
+
 	if size <= r.total || len(env.vars) == 0 {
 		return nil
 	}
@@ -277,5 +286,6 @@ func (r execRoom) checkFits(env environment, args, vars []string) error {
 		}
 	}
 	return dataErrorf("the environment is too large: %s with the arguments, and the limit is %s (ulimit -s); the largest file is %s, with %s",
-		humanize.IBytes(uint64(size)), humanize.IBytes(uint64(r.total)), env.paths[largest], humanize.IBytes(uint64(len(env.vars[largest]))))
+		humanize.IBytes(uint64(size)), humanize.IBytes(uint64(r.total)), env.paths[largest],
+		humanize.IBytes(uint64(len(env.vars[largest]))))
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// A node that refuses to show the files, as after a change of the secret, does not end the command of exec: it follows
-// them again as soon as it can.
+// A node that refuses to show the files, as after a change of the secret, does not end the command
+// of exec: it follows them again as soon as it can.
 func TestExecFollowsAgain(t *testing.T) {
 	addr := mustServe(t)
 	write(t, addr, "/config/a")
@@ -20,6 +20,7 @@ func TestExecFollowsAgain(t *testing.T) {
 	x := &execution{inv: inv, dir: "/config", live: &liveFiles{glob: "/config/**"}}
 	assert.Equal(t, nil, x.live.follow(t.Context(), inv, false))
 	defer inv.hangUp()
+
 	x.live.mirror.Close() // ends waiting calls with an error
 	_, err := inv.client.Set(t.Context(), "/config/a", client.Clobber, []byte("new"))
 	assert.Equal(t, nil, err)

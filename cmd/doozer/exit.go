@@ -71,8 +71,10 @@ func reportError(stderr io.Writer, err error) int {
 		return 0
 	}
 
-	if refused := (*client.Error)(nil); errors.As(err, &refused) && refused.Is(client.ErrBadPath) && refused.Detail == "" {
-		err = fmt.Errorf(`%w (a path begins with "/", ends with a name, and each name has one or more letters, digits or . - _ : @ %% + ,)`, err)
+	if refused := (*client.Error)(nil); errors.As(err, &refused) && refused.Is(client.ErrBadPath) &&
+		refused.Detail == "" {
+		err = fmt.Errorf(`%w (a path begins with "/", ends with a name, and each name has one or more letters, digits or . - _ : @ %% + ,)`,
+			err)
 	}
 	cli.Report(stderr, "doozer", err)
 	return exitStatus(err)
@@ -117,13 +119,15 @@ func isIO(err error) bool {
 			return true
 		}
 	}
-	return errors.As(err, new(*fs.PathError)) || errors.As(err, new(*os.LinkError)) || errors.As(err, new(syscall.Errno))
+	return errors.As(err, new(*fs.PathError)) || errors.As(err, new(*os.LinkError)) ||
+		errors.As(err, new(syscall.Errno))
 }
 
-// nameRequest replaces the request in a refusal by the one that the user has made. The client names the request that it
-// has sent, and for a lock what that request was for.
+// nameRequest replaces the request in a refusal by the one that the user has made. The client names
+// the request that it has sent, and for a lock what that request was for.
 func nameRequest(what string, err error) error {
-	for inner := errors.Unwrap(err); inner != nil && strings.HasSuffix(err.Error(), ": "+inner.Error()); inner = errors.Unwrap(inner) {
+	for inner := errors.Unwrap(err); inner != nil &&
+		strings.HasSuffix(err.Error(), ": "+inner.Error()); inner = errors.Unwrap(inner) {
 		if refused, ok := inner.(*client.Error); ok {
 			return fmt.Errorf("%s: %w", what, refused)
 		}
@@ -136,7 +140,8 @@ func errorLike(refusal *client.Error, format string, args ...any) error {
 	return exitError{int(refusal.Code), fmt.Errorf(format, args...)}
 }
 
-// mismatchf returns an error with the exit status of a revision mismatch. Its text says what exists.
+// mismatchf returns an error with the exit status of a revision mismatch. Its text says what
+// exists.
 func mismatchf(format string, args ...any) error {
 	return errorLike(client.ErrRevMismatch, format, args...)
 }

@@ -127,6 +127,7 @@ func checkTarget(to string, force bool) error {
 			return nil
 		}
 	}
+
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
@@ -139,7 +140,12 @@ func checkTarget(to string, force bool) error {
 func (t *subtree) writeLines(w io.Writer) error {
 	enc := jsonlines.NewEncoder(w)
 	for _, f := range t.files {
-		e := entry{Path: t.relativePath(f.Path), Rev: &f.Rev, Body: jsonlines.NewBody(f.Value), Session: t.lives[f.Path].session}
+		e := entry{
+			Path:    t.relativePath(f.Path),
+			Rev:     &f.Rev,
+			Body:    jsonlines.NewBody(f.Value),
+			Session: t.lives[f.Path].session,
+		}
 		if lifetime := t.lives[f.Path].lifetime; lifetime > 0 {
 			e.Event = jsonlines.SetFor(lifetime)
 		}
@@ -154,9 +160,11 @@ func (t *subtree) writeLines(w io.Writer) error {
 func (t *subtree) writeFolder(ctx context.Context, folder string, mode cli.FileMode) error {
 	for _, f := range t.files {
 		if p := t.relativePath(f.Path); path.Clean(p) != p {
-			return errorLike(client.ErrBadPath, "nothing was written: %s: no file of a folder can have that name", f.Path)
+			return errorLike(client.ErrBadPath, "nothing was written: %s: no file of a folder can have that name",
+				f.Path)
 		}
 	}
+
 	if err := os.MkdirAll(folder, mode.OfFolder()); err != nil {
 		return err
 	}
@@ -165,6 +173,7 @@ func (t *subtree) writeFolder(ctx context.Context, folder string, mode cli.FileM
 		return err
 	}
 	defer root.Close()
+
 	for i, f := range t.files {
 		err := interruptionError(ctx)
 		if err == nil {
@@ -177,7 +186,8 @@ func (t *subtree) writeFolder(ctx context.Context, folder string, mode cli.FileM
 	return nil
 }
 
-// writeIn writes a file. It does not open an existing file that is not regular, such as a pipe: that could block.
+// writeIn writes a file. It does not open an existing file that is not regular, such as a pipe:
+// that could block.
 func writeIn(root *os.Root, name string, mode cli.FileMode, value []byte) error {
 	name = filepath.FromSlash(name)
 	old, err := root.Stat(name)
@@ -187,6 +197,7 @@ func writeIn(root *os.Root, name string, mode cli.FileMode, value []byte) error 
 	if err := root.MkdirAll(filepath.Dir(name), mode.OfFolder()); err != nil {
 		return err
 	}
+
 	if err := root.WriteFile(name, value, cli.OwnerOnly); err != nil {
 		return err
 	}

@@ -60,7 +60,10 @@ func helpTopics() []cli.Topic {
 			},
 		},
 		cli.Environment("",
-			cli.Item{Name: "DOOZER_BOOT_URI", Text: "the cluster that knows where the one in DOOZER_URI is, if that is a name"},
+			cli.Item{
+				Name: "DOOZER_BOOT_URI",
+				Text: "the cluster that knows where the one in DOOZER_URI is, if that is a name",
+			},
 			cli.Item{Name: "NO_COLOR", Text: "with any value: print no colours"}),
 	}
 }

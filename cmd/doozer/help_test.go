@@ -26,6 +26,7 @@ func TestHelpHasExamples(t *testing.T) {
 			names = append(names, v.Name)
 		}
 	}
+
 	for _, name := range names {
 		var out bytes.Buffer
 		assert.Equal(t, nil, p.Help(&out, []string{name}))
@@ -67,6 +68,7 @@ func TestFlagsAreAlike(t *testing.T) {
 		assert.T(t, !ok || first == isSwitch, f.Name)
 		seen[f.Name] = isSwitch
 	}
+
 	p := newProgram()
 	p.Flags.VisitAll(check)
 	for _, g := range p.Groups {

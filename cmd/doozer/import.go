@@ -47,7 +47,8 @@ no equal, see https://github.com/ha/doozer/blob/main/doc/moving.md.
 		setup: func(flags *flag.FlagSet) action {
 			var im importer
 			flags.BoolVar(&im.skip, "n", false, "keep existing files")
-			flags.StringVar(&im.dirValue, "dir-value", "", "if a directory has a value, write it to the file `name` in it")
+			flags.StringVar(&im.dirValue, "dir-value", "",
+				"if a directory has a value, write it to the file `name` in it")
 			return im.importFiles
 		},
 		complete: byPosition(localFile, treePath),
@@ -138,9 +139,10 @@ func (p *bulkWrite) copySubtree(ctx context.Context, inv *invocation, args []str
 	return p.writeFiles(ctx)
 }
 
-// placeDirValues finds the files that are directories, too. Other stores allow that, Doozer does not. If the user has
-// chosen a name with -dir-value, such a value becomes a file of that name in the directory. Otherwise it is an error.
-// Directories without a value are dropped, because they exist as soon as there is a file in them.
+// placeDirValues finds the files that are directories, too. Other stores allow that, Doozer does
+// not. If the user has chosen a name with -dir-value, such a value becomes a file of that name in
+// the directory. Otherwise it is an error. Directories without a value are dropped, because they
+// exist as soon as there is a file in them.
 func (im *importer) placeDirValues() error {
 	hasFiles, marked := make(map[string]bool), make(map[string]bool)
 	for _, f := range im.files {
@@ -155,6 +157,7 @@ func (im *importer) placeDirValues() error {
 			hasFiles[d] = true
 		}
 	}
+
 	var wrong problems
 	var kept []*plannedFile
 	for _, f := range im.files {
@@ -177,13 +180,14 @@ func (im *importer) placeDirValues() error {
 	return wrong.err()
 }
 
-// readFolder reads the files of a folder until ctx ends. The folder can be a link. The error lists everything that
-// cannot be written.
+// readFolder reads the files of a folder until ctx ends. The folder can be a link. The error lists
+// everything that cannot be written.
 func (im *importer) readFolder(ctx context.Context, folder string) error {
 	folder, err := filepath.EvalSymlinks(folder)
 	if err != nil {
 		return err
 	}
+
 	var wrong problems
 	err = filepath.WalkDir(folder, func(name string, d fs.DirEntry, err error) error {
 		if err == nil {

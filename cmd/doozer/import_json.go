@@ -35,12 +35,14 @@ func (im *importer) readLines(in io.ReadCloser, name string) error {
 	if bytes.HasPrefix(bytes.TrimSpace(begin), []byte("[")) {
 		return im.readArray(text, name)
 	}
+
 	lines := bufio.NewScanner(text)
 	lines.Split(textfile.ScanLines)
 	lines.Buffer(nil, mostLine)
 	if isZooKeeperDump(begin) {
 		return im.readZooKeeperDump(lines, name)
 	}
+
 	n := 0
 	var wrong problems
 	for lines.Scan() {
@@ -55,6 +57,7 @@ func (im *importer) readLines(in io.ReadCloser, name string) error {
 			return wrong.err()
 		}
 	}
+
 	switch err := lines.Err(); err {
 	case nil:
 	case bufio.ErrTooLong:
@@ -78,6 +81,7 @@ func (im *importer) readArray(in io.Reader, name string) error {
 		where := fmt.Sprintf("%s, object %d", name, n)
 		wrong.addAt(where, im.addLine(object, where))
 	}
+
 	if err == nil {
 		_, err = dec.Token() // the end of the array
 	}
@@ -99,7 +103,9 @@ func (im *importer) readArray(in io.Reader, name string) error {
 func (im *importer) addLine(line []byte, where string) error {
 	var o importedObject
 	fields := o.jsonFields()
-	if err := strictjson.ReadKnown(line, fields, func(key string) bool { return !isMisspelt(key, fields) }); err != nil {
+	if err := strictjson.ReadKnown(line, fields, func(key string) bool {
+		return !isMisspelt(key, fields)
+	}); err != nil {
 		return explainLine(string(line), err)
 	}
 	if o.apiValue != nil {
@@ -108,6 +114,7 @@ func (im *importer) addLine(line []byte, where string) error {
 		}
 		o.Value = o.apiValue
 	}
+
 	if o.Path == "" && o.key == "" {
 		var etcd struct{ Header, More json.RawMessage }
 		_ = json.Unmarshal(line, &etcd) // it is an object
@@ -119,6 +126,7 @@ func (im *importer) addLine(line []byte, where string) error {
 	if o.Path == "" && o.kvs != nil {
 		return im.readArray(bytes.NewReader(o.kvs), `"kvs"`)
 	}
+
 	isConsul := o.isFromConsul()
 	if err := o.convert(); err != nil {
 		return err
@@ -129,12 +137,14 @@ func (im *importer) addLine(line []byte, where string) error {
 	if isConsul {
 		return im.addConsulKey(&o, where)
 	}
+
 	if err := o.Check(); err != nil {
 		return dataError(err.Error())
 	}
 	if err := checkPath(o.Path, false); err != nil {
 		return err
 	}
+
 	lives := life{session: o.Session, lifetime: jsonlines.LifetimeOf(o.Event)}
 	if o.ttl != nil {
 		var err error
@@ -149,7 +159,8 @@ func (im *importer) addLine(line []byte, where string) error {
 	return nil
 }
 
-// importedObject is an object of an import: one that a program of Doozer has printed, or an entry of Consul or etcd.
+// importedObject is an object of an import: one that a program of Doozer has printed, or an entry
+// of Consul or etcd.
 type importedObject struct {
 	entry
 	ttl *string
@@ -164,13 +175,27 @@ type importedObject struct {
 
 // jsonFields returns the fields that count. Later releases may print others.
 func (o *importedObject) jsonFields() map[string]any {
-	return map[string]any{"path": &o.Path, "event": &o.Event, "value": &o.Value, "base64": &o.Base64, "session": &o.Session, "ttl": &o.ttl,
-		"Key": &o.key, "Value": &o.apiValue, "Session": &o.Session,
-		"key": &o.key, "create_revision": &o.etcdRev, "lease": &o.etcdLease, "kvs": &o.kvs,
-		"flags": &o.consulFlags, "Flags": &o.consulFlags}
+	return map[string]any{
+		"path":            &o.Path,
+		"event":           &o.Event,
+		"value":           &o.Value,
+		"base64":          &o.Base64,
+		"session":         &o.Session,
+		"ttl":             &o.ttl,
+		"Key":             &o.key,
+		"Value":           &o.apiValue,
+		"Session":         &o.Session,
+		"key":             &o.key,
+		"create_revision": &o.etcdRev,
+		"lease":           &o.etcdLease,
+		"kvs":             &o.kvs,
+		"flags":           &o.consulFlags,
+		"Flags":           &o.consulFlags,
+	}
 }
 
-// isMisspelt reports whether an unknown key has the letters of a known one, or differs in one letter.
+// isMisspelt reports whether an unknown key has the letters of a known one, or differs in one
+// letter.
 func isMisspelt(key string, known map[string]any) bool {
 	sorted := func(word string) string {
 		letters := []byte(strings.ToLower(word))
@@ -199,9 +224,12 @@ func (o *importedObject) convert() error {
 	if err == nil && o.Value != nil {
 		value, err = base64.StdEncoding.DecodeString(*o.Value)
 	}
+
 	if err != nil {
-		return dataError(`an object with a "key" has to be one of Consul or etcd, with the value in base64: ` + err.Error())
+		return dataError(`an object with a "key" has to be one of Consul or etcd, with the value in base64: ` +
+			err.Error())
 	}
+
 	o.Path, o.Value, o.Base64 = "/"+strings.TrimPrefix(string(key), "/"), nil, append([]byte{}, value...)
 	if lease := string(o.etcdLease); lease != "" && lease != "0" {
 		o.Session = "etcd-lease-" + lease // it does not live here
@@ -209,10 +237,12 @@ func (o *importedObject) convert() error {
 	return nil
 }
 
-// errSplit is the error of a line that does not hold a whole JSON object. The lines after it belong to the same object.
+// errSplit is the error of a line that does not hold a whole JSON object. The lines after it belong
+// to the same object.
 const errSplit = dataError(`the object does not end in this line: write one object a line, as "jq -c ." does`)
 
-// explainLine returns err as an error of the input, or a better one if the line shows another form of JSON.
+// explainLine returns err as an error of the input, or a better one if the line shows another form
+// of JSON.
 func explainLine(line string, err error) dataError {
 	line = strings.TrimSpace(line)
 	object, comma := strings.CutSuffix(line, ",")
@@ -232,7 +262,8 @@ func explainLine(line string, err error) dataError {
 // consulLockFlags are the flags of the keys that Consul's own locks and semaphores consist of.
 var consulLockFlags = map[string]bool{"3304740253564472344": true, "16210313421097356768": true}
 
-// isFromConsul reports whether the object is a key of Consul, from "consul kv export" or its HTTP API.
+// isFromConsul reports whether the object is a key of Consul, from "consul kv export" or its HTTP
+// API.
 func (o *importedObject) isFromConsul() bool {
 	return o.Path == "" && o.key != "" && o.etcdRev == nil
 }
@@ -244,6 +275,7 @@ func (im *importer) addConsulKey(o *importedObject, where string) error {
 		im.leftOut.session++
 		return nil
 	}
+
 	path, isDir := strings.CutSuffix(o.Path, "/")
 	if err := checkPath(path, false); err != nil {
 		return err

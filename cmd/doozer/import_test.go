@@ -17,8 +17,8 @@ import (
 	"github.com/ha/doozer/cmd/internal/putfiles"
 )
 
-// If the cluster fails during an import, the import reports the outcome for each file. Files that count as written
-// exist.
+// If the cluster fails during an import, the import reports the outcome for each file. Files that
+// count as written exist.
 func TestImportFailsInTheMiddle(t *testing.T) {
 	n, addr, end, err := serve()
 	assert.Equal(t, nil, err)
@@ -65,23 +65,27 @@ func TestImportAtOnceUnknown(t *testing.T) {
 	status := run([]string{"-a", addr, "import", "-", "/i"}, strings.NewReader(lines), &out, &errs)
 	assert.Equal(t, 127, status)
 	assert.Equal(t, "unknown     /i/a\nunknown     /i/b\n", out.String())
-	assert.Equal(t, "doozer: not all files are there: 0 written, 2 unknown, 0 not written: outcome unknown\n", errs.String())
+	assert.Equal(t, "doozer: not all files are there: 0 written, 2 unknown, 0 not written: outcome unknown\n",
+		errs.String())
 }
 
-// An import does not overwrite a file that another client writes after the import has read it. With -n the file stays,
-// with -f it is read again, and otherwise the import fails.
+// An import does not overwrite a file that another client writes after the import has read it. With
+// -n the file stays, with -f it is read again, and otherwise the import fails.
 func TestImportRaced(t *testing.T) {
 	addr := mustServe(t)
 	ctx := t.Context()
 	c, err := client.Dial(ctx, addr)
 	assert.Equal(t, nil, err)
 	defer c.Close()
+
 	for i, want := range []struct {
 		skip, force bool
 		outcome     putfiles.Outcome
 		value       string
 	}{
-		{false, false, putfiles.Failed, "theirs"}, {true, false, putfiles.Skipped, "theirs"}, {false, true, putfiles.Written, "ours"},
+		{false, false, putfiles.Failed, "theirs"},
+		{true, false, putfiles.Skipped, "theirs"},
+		{false, true, putfiles.Written, "ours"},
 	} {
 		for j, put := range []func(p *bulkWrite){
 			func(p *bulkWrite) { p.writeEach(ctx) },
@@ -116,7 +120,8 @@ func TestReadFolderIsInterrupted(t *testing.T) {
 	assert.Equal(t, 1, len(p.files))
 }
 
-// An import that loses each of its attempts against another client says that it has written nothing.
+// An import that loses each of its attempts against another client says that it has written
+// nothing.
 func TestImportLosesEveryRace(t *testing.T) {
 	n, addr, end, err := serve()
 	assert.Equal(t, nil, err)

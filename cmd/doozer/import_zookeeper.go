@@ -49,8 +49,8 @@ func isZooKeepersOwn(path string) bool {
 	return path == "/zookeeper" || strings.HasPrefix(path, "/zookeeper/")
 }
 
-// addZnodes adds the nodes that can become files, and marks the directories. An empty node that has or had children is
-// one: as a file it would be in the way of new children.
+// addZnodes adds the nodes that can become files, and marks the directories. An empty node that has
+// or had children is one: as a file it would be in the way of new children.
 func (im *importer) addZnodes(nodes []znode, source string) error {
 	parents := make(map[string]bool)
 	for _, n := range nodes {
@@ -58,6 +58,7 @@ func (im *importer) addZnodes(nodes []znode, source string) error {
 			parents[path.Dir(n.path)] = true
 		}
 	}
+
 	var wrong problems
 	for _, n := range nodes {
 		if n.isEphemeral() {
@@ -80,7 +81,8 @@ func (im *importer) addZnodes(nodes []znode, source string) error {
 	return wrong.err()
 }
 
-// dumpHeading begins the output of ZooKeeper's zkSnapShotToolkit.sh. Lines of its log can come before it.
+// dumpHeading begins the output of ZooKeeper's zkSnapShotToolkit.sh. Lines of its log can come
+// before it.
 const dumpHeading = "ZNode Details (count="
 
 // mostLog is more than that log has.
@@ -89,13 +91,14 @@ const mostLog = 64 << 10
 // errDumpWithoutValues is the error of a dump without -d, or with -json.
 const errDumpWithoutValues = dataError("the dump has no values: zkSnapShotToolkit.sh prints them with -d")
 
-// isZooKeeperDump reports whether a text, of which begin is the first part, is the output of zkSnapShotToolkit.sh.
+// isZooKeeperDump reports whether a text, of which begin is the first part, is the output of
+// zkSnapShotToolkit.sh.
 func isZooKeeperDump(begin []byte) bool {
 	return bytes.HasPrefix(begin, []byte(dumpHeading)) || bytes.Contains(begin, []byte("\n"+dumpHeading))
 }
 
-// readZooKeeperDump reads the output of "zkSnapShotToolkit.sh -d". For each node it has the line "----", the path, and
-// fields such as "  data = YQ==".
+// readZooKeeperDump reads the output of "zkSnapShotToolkit.sh -d". For each node it has the line
+// "----", the path, and fields such as " data = YQ==".
 func (im *importer) readZooKeeperDump(lines *bufio.Scanner, name string) error {
 	for lines.Scan() && !strings.HasPrefix(lines.Text(), dumpHeading) {
 	}
@@ -118,6 +121,7 @@ func (im *importer) readZooKeeperDump(lines *bufio.Scanner, name string) error {
 			}
 		}
 	}
+
 	if err := lines.Err(); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -145,7 +149,8 @@ func (n *znode) readField(line string) (err error) {
 	return err
 }
 
-// zooKeeperScheme begins the address of ZooKeeper's servers, such as zookeeper://10.0.0.5,10.0.0.6:2181/app.
+// zooKeeperScheme begins the address of ZooKeeper's servers, such as
+// zookeeper://10.0.0.5,10.0.0.6:2181/app.
 const zooKeeperScheme = "zookeeper://"
 
 // silentLogger is for a library whose errors are returned, too.
@@ -153,7 +158,8 @@ type silentLogger struct{}
 
 func (silentLogger) Printf(string, ...any) {}
 
-// readZooKeeper reads the nodes of a running ZooKeeper: all, or those below the path in the address.
+// readZooKeeper reads the nodes of a running ZooKeeper: all, or those below the path in the
+// address.
 func (im *importer) readZooKeeper(ctx context.Context, address string) error {
 	hosts, root, _ := strings.Cut(strings.TrimPrefix(address, zooKeeperScheme), "/")
 	if hosts == "" {
@@ -196,11 +202,13 @@ func (w *znodeWalk) read(name string) error {
 	if isZooKeepersOwn(full) {
 		return nil
 	}
+
 	value, stat, err := w.conn.Get(full)
 	var children []string
 	if err == nil && stat.NumChildren > 0 {
 		children, _, err = w.conn.Children(full)
 	}
+
 	switch {
 	case errors.Is(err, zk.ErrNoNode) && name != "/": // it has just been deleted
 		return nil
@@ -210,9 +218,15 @@ func (w *znodeWalk) read(name string) error {
 	case err != nil:
 		return fmt.Errorf("%s: %w", full, err)
 	}
+
 	w.nodes = append(w.nodes, znode{
-		path: name, value: value, owner: uint64(stat.EphemeralOwner), childChanges: int64(stat.Cversion), isRoot: full == "/",
+		path:         name,
+		value:        value,
+		owner:        uint64(stat.EphemeralOwner),
+		childChanges: int64(stat.Cversion),
+		isRoot:       full == "/",
 	})
+
 	slices.Sort(children) // so that errors have an order
 	for _, child := range children {
 		if err := w.read(path.Join(name, child)); err != nil {

@@ -36,6 +36,7 @@ func (f fakeZooKeeper) serveConn(c net.Conn) {
 		}
 		return frame
 	}
+
 	write := func(fields ...any) {
 		var body bytes.Buffer
 		for _, field := range fields {
@@ -49,6 +50,7 @@ func (f fakeZooKeeper) serveConn(c net.Conn) {
 	if read() == nil {
 		return
 	}
+
 	write(int32(0), int32(10_000), int64(1), strings.Repeat("p", 16)) // the session
 	for frame := read(); frame != nil; frame = read() {
 		xid, op := int32(binary.BigEndian.Uint32(frame)), int32(binary.BigEndian.Uint32(frame[4:]))
@@ -56,6 +58,7 @@ func (f fakeZooKeeper) serveConn(c net.Conn) {
 			write(xid, int64(1), int32(0))
 			continue
 		}
+
 		name := string(frame[12:][:binary.BigEndian.Uint32(frame[8:])])
 		node, ok := f[name]
 		var children []any
@@ -64,7 +67,13 @@ func (f fakeZooKeeper) serveConn(c net.Conn) {
 				children = append(children, path.Base(other))
 			}
 		}
-		stat := zk.Stat{Cversion: int32(len(children)), NumChildren: int32(len(children)), EphemeralOwner: int64(node.owner)}
+
+		stat := zk.Stat{
+			Cversion:       int32(len(children)),
+			NumChildren:    int32(len(children)),
+			EphemeralOwner: int64(node.owner),
+		}
+
 		switch {
 		case !ok:
 			write(xid, int64(1), int32(zkNoNode))
@@ -97,7 +106,8 @@ func (f fakeZooKeeper) listen(t *testing.T) string {
 	return zooKeeperScheme + l.Addr().String()
 }
 
-// An import reads all nodes of a running ZooKeeper, or those below a path, except for its own settings.
+// An import reads all nodes of a running ZooKeeper, or those below a path, except for its own
+// settings.
 func TestImportFromZooKeeper(t *testing.T) {
 	addr := mustServe(t)
 	nodes := fakeZooKeeper{
@@ -105,6 +115,7 @@ func TestImportFromZooKeeper(t *testing.T) {
 		"/app": {}, "/app/port": {value: []byte("80")}, "/app/zookeeper": {value: []byte("theirs")},
 		"/locks": {}, "/locks/a": {value: []byte("me"), owner: 0x100014c9c6c0001},
 	}
+
 	from := nodes.listen(t)
 	for _, test := range []struct{ from, to, out, errs string }{
 		{from, "/all", "2 files written, 0 there already, 0 skipped\n",
@@ -133,6 +144,7 @@ func TestImportFromZooKeeperFails(t *testing.T) {
 		var out, errs bytes.Buffer
 		assert.NotEqual(t, 0, run([]string{"-a", addr, "import", name, "/x"}, nil, &out, &errs))
 		assert.Equal(t, "", out.String())
-		assert.T(t, strings.HasPrefix(errs.String(), "doozer: nothing was written: ") && strings.Contains(errs.String(), want), errs.String())
+		assert.T(t, strings.HasPrefix(errs.String(), "doozer: nothing was written: ") &&
+			strings.Contains(errs.String(), want), errs.String())
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// cancelableReader returns a reader for the output of copy. It ends with ctx, even if copy is blocked, for example by a
-// terminal. The caller closes it after the last read.
+// cancelableReader returns a reader for the output of copy. It ends with ctx, even if copy is
+// blocked, for example by a terminal. The caller closes it after the last read.
 func cancelableReader(ctx context.Context, copy func(w io.Writer) error) io.ReadCloser {
 	r, w := io.Pipe()
 	stop := context.AfterFunc(ctx, func() { w.CloseWithError(interruptionError(ctx)) })
@@ -25,7 +25,8 @@ func cancelableReader(ctx context.Context, copy func(w io.Writer) error) io.Read
 	return r
 }
 
-// readStdin returns a reader for standard input, which ends with ctx. On a terminal it says that it waits for input.
+// readStdin returns a reader for standard input, which ends with ctx. On a terminal it says that it
+// waits for input.
 func (inv *invocation) readStdin(ctx context.Context) io.ReadCloser {
 	if cli.IsTerminal(inv.in) {
 		inv.report("reading from the terminal, until Ctrl-D")
@@ -51,8 +52,8 @@ func openFile(ctx context.Context, name string) io.ReadCloser {
 	})
 }
 
-// readBody reads a value from standard input, up to the size of a frame. If the value is too large, the node returns
-// the error.
+// readBody reads a value from standard input, up to the size of a frame. If the value is too large,
+// the node returns the error.
 func (inv *invocation) readBody(ctx context.Context) ([]byte, error) {
 	in := inv.readStdin(ctx)
 	defer in.Close()
@@ -63,7 +64,8 @@ func (inv *invocation) readBody(ctx context.Context) ([]byte, error) {
 	return body, err
 }
 
-// confirm asks a question on the terminal. Unless the answer is yes, it returns an error with the other text.
+// confirm asks a question on the terminal. Unless the answer is yes, it returns an error with the
+// other text.
 func (inv *invocation) confirm(ctx context.Context, question, otherwise string) error {
 	fmt.Fprintf(inv.errs, "%s [y/N] ", question)
 	in := cancelableReader(ctx, func(w io.Writer) error {
@@ -71,10 +73,12 @@ func (inv *invocation) confirm(ctx context.Context, question, otherwise string) 
 		return err
 	})
 	defer in.Close()
+
 	answer, err := bufio.NewReader(in).ReadString('\n')
 	if err != nil && err != io.EOF {
 		return err
 	}
+
 	switch strings.ToLower(strings.TrimSpace(answer)) {
 	case "y", "yes":
 		return nil

@@ -13,8 +13,8 @@ import (
 	"github.com/ha/doozer/internal/wait"
 )
 
-// liveFiles has the current files that match a glob, all from one revision. Without a glob it begins with none, and reads more files
-// as they are needed.
+// liveFiles has the current files that match a glob, all from one revision. Without a glob it
+// begins with none, and reads more files as they are needed.
 type liveFiles struct {
 	c      *client.Client
 	glob   string // empty: all outside of /ctl that are needed
@@ -31,6 +31,7 @@ func (l *liveFiles) load(ctx context.Context) error {
 	if glob == "" {
 		return nil
 	}
+
 	m, err := l.c.Mirror(ctx, glob)
 	if l.glob == "" && errors.Is(err, client.ErrPermission) {
 		l.needed = "/**" // files that the user may not read are missing there, and no error
@@ -39,21 +40,25 @@ func (l *liveFiles) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	l.close()
 	l.mirror, l.files, l.order = m, nil, nil
 	l.takeView(m.View())
 	return nil
 }
 
-// errNotLoaded means that files are needed that were not read. After another load the caller can repeat what it did.
+// errNotLoaded means that files are needed that were not read. After another load the caller can
+// repeat what it did.
 var errNotLoaded = errors.New("these files were not read yet")
 
-// need notes that the files that match a glob are needed. It returns errNotLoaded if they were not read.
+// need notes that the files that match a glob are needed. It returns errNotLoaded if they were not
+// read.
 func (l *liveFiles) need(glob string) error {
 	g, err := compileGlob(glob)
 	if err != nil {
 		return err
 	}
+
 	dir, whole := strings.CutSuffix(l.needed, "**")
 	switch in := dirPrefix(g.Dir()); {
 	case l.glob != "", l.needed == g.String(), whole && strings.HasPrefix(in, dir):
@@ -75,8 +80,8 @@ func commonDir(a, b string) string {
 	return a[:1+strings.LastIndexByte(a[:n], '/')]
 }
 
-// follow connects, and loads the files. With wait it waits for a quorum. Without wait it returns an error if there is
-// none.
+// follow connects, and loads the files. With wait it waits for a quorum. Without wait it returns an
+// error if there is none.
 func (l *liveFiles) follow(ctx context.Context, inv *invocation, wait bool) error {
 	if err := inv.connect(ctx, wait); err != nil {
 		return err
@@ -110,8 +115,8 @@ func (l *liveFiles) next(ctx context.Context) error {
 	}
 }
 
-// reload loads the files again after an error of next. It retries until ctx ends. The files are then followed until
-// life ends.
+// reload loads the files again after an error of next. It retries until ctx ends. The files are
+// then followed until life ends.
 func (l *liveFiles) reload(ctx, life context.Context) error {
 	for {
 		wait.Sleep(ctx, reloadPause)
@@ -130,7 +135,8 @@ func (l *liveFiles) reload(ctx, life context.Context) error {
 // reloadPause is the time between two attempts to follow files that a node refuses to show.
 const reloadPause = time.Second
 
-// takeView replaces the files by those of a view, and reports whether they differ. It looks only at the changes.
+// takeView replaces the files by those of a view, and reports whether they differ. It looks only at
+// the changes.
 func (l *liveFiles) takeView(v *client.View) (differ bool) {
 	if l.files == nil {
 		l.view, l.files = new(client.View), make(map[string]client.File, v.Len())

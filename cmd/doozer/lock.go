@@ -45,24 +45,26 @@ revision, so a write can depend on it:
 		setup: func(fs *flag.FlagSet) action {
 			try := fs.Bool("n", false, "do not wait")
 			return func(ctx context.Context, inv *invocation, args []string) error {
-				return inv.runLocked(ctx, args[0], !*try, func(ctx context.Context, s *client.Session) (*client.Lock, error) {
-					take := s.Lock
-					if *try {
-						take = s.TryLock
-					}
-					l, err := take(ctx, args[0])
-					if errors.Is(err, client.ErrLocked) {
-						return nil, exitError{exitLocked, err}
-					}
-					return l, nameRequest("lock "+args[0], err)
-				})
+				return inv.runLocked(ctx, args[0], !*try,
+					func(ctx context.Context, s *client.Session) (*client.Lock, error) {
+						take := s.Lock
+						if *try {
+							take = s.TryLock
+						}
+						l, err := take(ctx, args[0])
+						if errors.Is(err, client.ErrLocked) {
+							return nil, exitError{exitLocked, err}
+						}
+						return l, nameRequest("lock "+args[0], err)
+					})
 			}
 		},
 	}
 }
 
-// explainWait prints a warning if the command still waits for a lock after some time, and the lock's directory has a file that belongs to
-// no session: nothing deletes that. Call stop when the wait ends.
+// explainWait prints a warning if the command still waits for a lock after some time, and the
+// lock's directory has a file that belongs to no session: nothing deletes that. Call stop when the
+// wait ends.
 func (inv *invocation) explainWait(ctx context.Context, dir string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	later := time.AfterFunc(awayReported, func() {
@@ -94,7 +96,12 @@ func (inv *invocation) findOtherFile(ctx context.Context, dir string) string {
 }
 
 // runLocked takes the lock in a directory, runs the command while it holds that, and releases it.
-func (inv *invocation) runLocked(ctx context.Context, dir string, wait bool, take func(context.Context, *client.Session) (*client.Lock, error)) error {
+func (inv *invocation) runLocked(
+	ctx context.Context,
+	dir string,
+	wait bool,
+	take func(context.Context, *client.Session) (*client.Lock, error),
+) error {
 	if err := checkPath(dir, false); err != nil {
 		return err
 	}
@@ -137,16 +144,20 @@ can read the value, usually an address, with "doozer leader".
 				if checkPath(args[0], false) == nil {
 					inv.warnOfNoValue(args[1])
 				}
-				return inv.runLocked(ctx, args[0], !*try, func(ctx context.Context, s *client.Session) (*client.Lock, error) {
-					l, err := campaign(ctx, inv.client.Election(args[0]), s, []byte(args[1]), !*try)
-					if errors.Is(err, client.ErrLocked) {
-						return nil, exitError{exitLocked, fmt.Errorf("elect %s: another process is the leader", args[0])}
-					}
-					if err != nil {
-						return nil, nameRequest("elect "+args[0], err)
-					}
-					return l.Lock, nil
-				})
+				return inv.runLocked(ctx, args[0], !*try,
+					func(ctx context.Context, s *client.Session) (*client.Lock, error) {
+						l, err := campaign(ctx, inv.client.Election(args[0]), s, []byte(args[1]), !*try)
+						if errors.Is(err, client.ErrLocked) {
+							return nil, exitError{
+								exitLocked,
+								fmt.Errorf("elect %s: another process is the leader", args[0]),
+							}
+						}
+						if err != nil {
+							return nil, nameRequest("elect "+args[0], err)
+						}
+						return l.Lock, nil
+					})
 			}
 		},
 	}
@@ -154,7 +165,13 @@ can read the value, usually an address, with "doozer leader".
 
 // campaign makes a session the leader. Without wait it returns client.ErrLocked if there is another
 // leader, or if another candidate was faster.
-func campaign(ctx context.Context, e *client.Election, s *client.Session, value []byte, wait bool) (*client.Leadership, error) {
+func campaign(
+	ctx context.Context,
+	e *client.Election,
+	s *client.Session,
+	value []byte,
+	wait bool,
+) (*client.Leadership, error) {
 	if wait {
 		return e.Campaign(ctx, s, value)
 	}
@@ -208,6 +225,7 @@ func leaderVerb() verb {
 				if *follow {
 					return inv.followLeader(ctx, e)
 				}
+
 				l, err := e.Leader(ctx)
 				if err == nil {
 					l, err = inv.verifyLeader(ctx, l)
@@ -224,8 +242,8 @@ func leaderVerb() verb {
 	}
 }
 
-// verifyLeader returns l if its file belongs to a session, and otherwise no leader: the file of a real candidate always
-// belongs to one.
+// verifyLeader returns l if its file belongs to a session, and otherwise no leader: the file of a
+// real candidate always belongs to one.
 func (inv *invocation) verifyLeader(ctx context.Context, l client.Leader) (client.Leader, error) {
 	if l.Token == 0 {
 		return l, nil
@@ -338,13 +356,14 @@ func printLocks(ctx context.Context, inv *invocation, args []string) error {
 	return nil
 }
 
-// readLocks returns the locks that match a glob. A directory is a lock if its files have the names that the clients give to
-// their places in a queue.
+// readLocks returns the locks that match a glob. A directory is a lock if its files have the names
+// that the clients give to their places in a queue.
 func (inv *invocation) readLocks(ctx context.Context, o *owners, glob string) (locks []lock, err error) {
 	matches, err := compileGlob(glob)
 	if err != nil {
 		return nil, err
 	}
+
 	seen := make(map[string]bool)
 	for _, file := range o.files {
 		dir := lockOf(file, o.links[file])

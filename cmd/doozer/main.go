@@ -60,7 +60,15 @@ func main() {
 }
 
 func newInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {
-	inv := &invocation{in: in, out: bufio.NewWriter(stdout), stdout: stdout, errs: stderr, life: context.Background(), format: inText, grace: childGrace}
+	inv := &invocation{
+		in:     in,
+		out:    bufio.NewWriter(stdout),
+		stdout: stdout,
+		errs:   stderr,
+		life:   context.Background(),
+		format: inText,
+		grace:  childGrace,
+	}
 	inv.color.terminal = cli.IsTerminal(stdout)
 	return inv
 }
@@ -73,10 +81,12 @@ func (inv *invocation) run(args []string) (status int, by os.Signal) {
 	if cli.IsCompletion(args) {
 		execute = p.PrintCompletions
 	}
+
 	err := execute(args)
 	if flushErr := inv.out.Flush(); err == nil {
 		err = flushErr
 	}
+
 	status = reportError(inv.errs, secrets.Explain(err, inv.addr))
 	if by = inv.endedBy(err); by != nil {
 		status = proc.Status(by)
@@ -133,7 +143,8 @@ func (inv *invocation) runVerb(v *verb, act action, words []string) (err error) 
 	return act(ctx, inv, words)
 }
 
-// clientConfig returns the settings of the client. With -local it stays with the node that it dials.
+// clientConfig returns the settings of the client. With -local it stays with the node that it
+// dials.
 func (inv *invocation) clientConfig(wait bool) client.Config {
 	cfg := client.Config{Pinned: inv.local, TLS: inv.tls, Keepalive: client.DefaultKeepalive}.WithEnv(os.Getenv)
 	if !wait {

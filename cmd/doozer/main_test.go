@@ -48,8 +48,8 @@ func (s signaled) Run() int {
 
 func TestTrackPrograms(t *testing.T) { testenv.TrackSources(t, aDoozerd) }
 
-// heedSignals has the programs under test hear SIGHUP and SIGINT: what is started with them ignored, as by nohup,
-// leaves them so, and that is inherited.
+// heedSignals has the programs under test hear SIGHUP and SIGINT: what is started with them
+// ignored, as by nohup, leaves them so, and that is inherited.
 func heedSignals() {
 	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
 		if signal.Ignored(sig) {
@@ -82,7 +82,9 @@ func TestScripts(t *testing.T) {
 			"passes": passes,
 			"ends":   func(ts *testscript.TestScript, _ bool, args []string) { ends(ts, args) },
 			"until":  until,
-			"alone":  func(ts *testscript.TestScript, _ bool, _ []string) { ts.Value(aNode).(*loner).alone.Store(true) },
+			"alone": func(ts *testscript.TestScript, _ bool, _ []string) {
+				ts.Value(aNode).(*loner).alone.Store(true)
+			},
 		},
 		Condition: func(cond string) (bool, error) {
 			if name, ok := strings.CutPrefix(cond, "tool:"); ok {

@@ -134,7 +134,8 @@ type memberChange struct {
 // errRefused is a change that would cost the quorum.
 var errRefused = exitError{exitRefused, errors.New("refused")}
 
-// checkQuorum returns an error if fewer than a majority of the members would be alive after the change.
+// checkQuorum returns an error if fewer than a majority of the members would be alive after the
+// change.
 func (ch *memberChange) checkQuorum(after []*node) error {
 	living, majority := countAlive(after), len(after)/2+1
 	switch {
@@ -152,8 +153,8 @@ func (ch *memberChange) membersWithout(id string) []*node {
 	return slices.DeleteFunc(ch.members(), func(n *node) bool { return n.ID == id })
 }
 
-// bestSpare returns the node that has applied most, of those that answer and have no slot. It returns nil if there is
-// none.
+// bestSpare returns the node that has applied most, of those that answer and have no slot. It
+// returns nil if there is none.
 func (ch *memberChange) bestSpare() (best *node) {
 	for _, n := range ch.nodes {
 		if n.Slot == "" && n.Addr != "" && n.Answers && (best == nil || n.Applied > best.Applied) {
@@ -193,6 +194,7 @@ func (ch *memberChange) remove(ctx context.Context, args []string) error {
 			return err
 		}
 	}
+
 	if err := ch.inv.client.Del(ctx, ctl.SlotFile(sl.Name), sl.rev); err != nil {
 		return err
 	}
@@ -210,6 +212,7 @@ func (ch *memberChange) replace(ctx context.Context, args []string) error {
 	if sl == nil || sl.ID == "" {
 		return fmt.Errorf("%s is no member's slot or id: %w", args[0], client.ErrNoEnt)
 	}
+
 	next, err := ch.nodeForSlot(argOr(args, 1, ""))
 	if err != nil {
 		return err
@@ -217,6 +220,7 @@ func (ch *memberChange) replace(ctx context.Context, args []string) error {
 	if err := ch.checkQuorum(append(ch.membersWithout(sl.ID), next)); err != nil {
 		return err
 	}
+
 	rev, err := ch.inv.client.Set(ctx, ctl.SlotFile(sl.Name), sl.rev, []byte(next.ID))
 	if err != nil {
 		return err
@@ -224,10 +228,12 @@ func (ch *memberChange) replace(ctx context.Context, args []string) error {
 	if err := ch.awaitNewMember(ctx, next.ID); err != nil {
 		return err
 	}
+
 	if err := ch.awaitFormerMember(ctx, sl.ID); err != nil {
 		return err
 	}
-	return ch.inv.printf("slot %s: %s in place of %s, at revision %d\n", sl.Name, quotedWord(next.ID), quotedWord(sl.ID), rev)
+	return ch.inv.printf("slot %s: %s in place of %s, at revision %d\n",
+		sl.Name, quotedWord(next.ID), quotedWord(sl.ID), rev)
 }
 
 func (ch *memberChange) add(ctx context.Context, args []string) error {
@@ -236,8 +242,10 @@ func (ch *memberChange) add(ctx context.Context, args []string) error {
 		return err
 	}
 	if len(ch.slots) >= mostMembers && !ch.force {
-		return fmt.Errorf("%w: there are %d slots, and a cluster has at most %d members", errRefused, len(ch.slots), mostMembers)
+		return fmt.Errorf("%w: there are %d slots, and a cluster has at most %d members",
+			errRefused, len(ch.slots), mostMembers)
 	}
+
 	rev, err := ch.inv.client.Set(ctx, path, client.Missing, nil)
 	if err != nil {
 		return err
@@ -245,6 +253,7 @@ func (ch *memberChange) add(ctx context.Context, args []string) error {
 	if ch.bestSpare() == nil {
 		return ch.inv.printf("slot %s is free, at revision %d: no node waits for one\n", args[0], rev)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, inForce)
 	defer cancel()
 	taken, err := ch.inv.awaitChange(ctx, path, rev+1, func(id string) bool { return id != "" })
@@ -267,6 +276,7 @@ func (ch *memberChange) checkNewSlot(name string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, sl := range ch.slots {
 		switch {
 		case sl.Name != name:
@@ -300,7 +310,8 @@ func (ch *memberChange) awaitFormerMember(ctx context.Context, id string) error 
 	return nil
 }
 
-// awaitWritable waits until a node has written to the tree that it accepts writes, or that it does not.
+// awaitWritable waits until a node has written to the tree that it accepts writes, or that it does
+// not.
 func (ch *memberChange) awaitWritable(ctx context.Context, id string, writable bool) error {
 	ctx, cancel := context.WithTimeout(ctx, inForce)
 	defer cancel()
@@ -309,6 +320,7 @@ func (ch *memberChange) awaitWritable(ctx context.Context, id string, writable b
 	if err != nil {
 		return err
 	}
+
 	value, _, err := ch.inv.client.Get(ctx, path, client.At(rev))
 	isWanted := func(value string) bool { return (value == "true") == writable }
 	if err != nil || isWanted(string(value)) {

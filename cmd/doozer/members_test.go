@@ -41,8 +41,12 @@ func TestMembersAroundFreeSlot(t *testing.T) {
 	inv := &invocation{out: bufio.NewWriter(&b)}
 	assert.Equal(t, nil, inv.printMembers(&cluster{
 		slots: []slot{{Name: "0", ID: "AAAAAAAA"}, {Name: "1"}, {Name: "2", ID: "B"}},
-		nodes: []*node{{ID: "AAAAAAAA", Addr: "10.0.0.1:8046", Error: "silent"}, {ID: "B", Addr: "b:1", Error: "silent"}},
+		nodes: []*node{
+			{ID: "AAAAAAAA", Addr: "10.0.0.1:8046", Error: "silent"},
+			{ID: "B", Addr: "b:1", Error: "silent"},
+		},
 	}))
+
 	inv.out.Flush()
 	assert.Equal(t, `SLOT  ID        ADDR           WRITES  ANSWERS
 0     AAAAAAAA  10.0.0.1:8046  -       no: silent

@@ -64,7 +64,8 @@ func (n *loner) Read(r server.Reader) {
 	}
 }
 
-// serve starts a node with an empty store. It returns the node's address, and a function that ends it.
+// serve starts a node with an empty store. It returns the node's address, and a function that ends
+// it.
 func serve() (n *loner, addr string, end func(), err error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -74,7 +75,8 @@ func serve() (n *loner, addr string, end func(), err error) {
 	return n, l.Addr().String(), end, err
 }
 
-// serveOn is like serve, with a listener. If id is not "", the cluster has it before the first client connects.
+// serveOn is like serve, with a listener. If id is not "", the cluster has it before the first
+// client connects.
 func serveOn(l net.Listener, id string) (n *loner, end func(), err error) {
 	st, err := store.New(store.Config{})
 	if err != nil {
@@ -87,16 +89,19 @@ func serveOn(l net.Listener, id string) (n *loner, end func(), err error) {
 		}
 		st.Apply([]store.Entry{{Seqn: 1, Mutation: m}}, 1, nil)
 	}
+
 	n = &loner{store: st, work: make(chan func(), 1024)}
 	go func() {
 		for f := range n.work {
 			f()
 		}
 	}()
+
 	s, err := server.New(server.Config{Node: n, Store: st, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, nil, err
 	}
+
 	go s.Serve(l)
 	return n, func() {
 		s.Shutdown(context.Background())

@@ -55,8 +55,8 @@ const (
 	quick        = nodePatience / 8
 )
 
-// surveyNodes reads the nodes from the tree, and asks each of them. If the cluster does not answer in time, it reads
-// the tree of one node, which can be old.
+// surveyNodes reads the nodes from the tree, and asks each of them. If the cluster does not answer
+// in time, it reads the tree of one node, which can be old.
 func (inv *invocation) surveyNodes(ctx context.Context, patience time.Duration) (*cluster, error) {
 	c, cl := inv.client, &cluster{}
 	asking, cancel := context.WithTimeout(ctx, nodePatience)
@@ -69,6 +69,7 @@ func (inv *invocation) surveyNodes(ctx context.Context, patience time.Duration) 
 			cl.quorum = fmt.Errorf("no answer within %v: %w", nodePatience, client.ErrNoQuorum)
 		}
 	}()
+
 	opt := client.Local()
 	select {
 	case <-asked:
@@ -77,6 +78,7 @@ func (inv *invocation) surveyNodes(ctx context.Context, patience time.Duration) 
 		}
 	case <-time.After(patience):
 	}
+
 	if err := cl.readNodes(ctx, c, opt); err != nil {
 		return nil, err
 	}
@@ -97,6 +99,7 @@ func (cl *cluster) readNodes(ctx context.Context, c *client.Client, opt client.R
 		}
 		return known[id]
 	}
+
 	for f, err := range c.Walk(ctx, ctl.Slots+"/*", opt) {
 		if err != nil {
 			return err
@@ -108,6 +111,7 @@ func (cl *cluster) readNodes(ctx context.Context, c *client.Client, opt client.R
 			n.Slot, n.Role = s.Name, "member"
 		}
 	}
+
 	for f, err := range c.Walk(ctx, ctl.Nodes+"/*/*", opt) {
 		if err != nil {
 			return err
@@ -122,7 +126,8 @@ func (cl *cluster) readNodes(ctx context.Context, c *client.Client, opt client.R
 func (n *node) setEntry(entry, value string) {
 	known := ctl.Node{Addr: n.Addr, Hostname: n.Host, Version: n.Version, Applied: n.Applied, Writable: n.Writable}
 	known.Set(entry, value)
-	n.Addr, n.Host, n.Version, n.Applied, n.Writable = known.Addr, known.Hostname, known.Version, known.Applied, known.Writable
+	n.Addr, n.Host, n.Version, n.Applied, n.Writable = known.Addr, known.Hostname, known.Version, known.Applied,
+		known.Writable
 }
 
 // findNode returns the node with an id, or nil.
@@ -135,8 +140,8 @@ func (cl *cluster) findNode(id string) *node {
 	return nil
 }
 
-// noQuorum returns why there is no quorum, or nil. It also returns an error if a majority does not answer, since a node
-// with a read lease can still return a revision for a moment.
+// noQuorum returns why there is no quorum, or nil. It also returns an error if a majority does not
+// answer, since a node with a read lease can still return a revision for a moment.
 func (cl *cluster) noQuorum() error {
 	members := cl.members()
 	if cl.quorum == nil && len(members) > 0 && countAlive(members) < len(members)/2+1 {
@@ -187,8 +192,8 @@ func (cl *cluster) askNodes(ctx context.Context, inv *invocation) {
 	wg.Wait()
 }
 
-// computeLag computes how far each node is behind the highest revision that any node has applied. The cluster's
-// revision is at least as high as that.
+// computeLag computes how far each node is behind the highest revision that any node has applied.
+// The cluster's revision is at least as high as that.
 func (cl *cluster) computeLag() {
 	highest := cl.rev
 	for _, n := range cl.nodes {
@@ -196,6 +201,7 @@ func (cl *cluster) computeLag() {
 			highest = max(highest, n.Applied)
 		}
 	}
+
 	for _, n := range cl.nodes {
 		if n.Answers {
 			n.Lag = new(highest - n.Applied)
@@ -216,11 +222,13 @@ func (n *node) askStatus(ctx context.Context, inv *invocation) error {
 	case n.Addr == ctl.UnknownAddr:
 		return errors.New("it has not returned since the recovery")
 	}
+
 	c, err := inv.dialNode(ctx, n.Addr)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+
 	says, err := c.Status(ctx)
 	switch {
 	case err != nil:
@@ -264,8 +272,8 @@ func (inv *invocation) dialNode(ctx context.Context, addr string) (*client.Clien
 	return dialCluster(ctx, cfg, addr)
 }
 
-// findSlowMembers marks the members that more than half of the others call slow. A member's word about itself does not
-// count: a slow one can be the last to know.
+// findSlowMembers marks the members that more than half of the others call slow. A member's word
+// about itself does not count: a slow one can be the last to know.
 func (cl *cluster) findSlowMembers() {
 	for _, n := range cl.members() {
 		reports, slow := cl.reportsOn(n), 0

@@ -9,7 +9,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// reports returns what a node says about the members a, b and c. For each, - is quick and s is slow.
+// reports returns what a node says about the members a, b and c. For each, - is quick and s is
+// slow.
 func reports(paces string, answers ...int64) *client.Status {
 	s := new(client.Status)
 	for i, us := range answers {
@@ -25,14 +26,38 @@ func TestFindSlowMembers(t *testing.T) {
 		line    string
 	}{
 		{"all quick", reports("---", 0, 200, 300), reports("---", 200, 0, 300), reports("---", 200, 200, 0), ""},
-		{"c is slow", reports("--s", 0, 200, 9140), reports("--s", 200, 0, 9060), reports("--s", 9000, 9000, 0), "slow: C:1, which answers in 9.1ms\n"},
-		{"only c calls the others slow", reports("---", 0, 200, 300), reports("---", 200, 0, 300), reports("ss-", 9000, 9000, 0), ""},
-		{"b does not answer", reports("--s", 0, 0, 25400), nil, reports("--s", 300, 0, 0), "slow: C:1, which answers in 25ms\n"},
+		{
+			"c is slow",
+			reports("--s", 0, 200, 9140),
+			reports("--s", 200, 0, 9060),
+			reports("--s", 9000, 9000, 0),
+			"slow: C:1, which answers in 9.1ms\n",
+		},
+		{
+			"only c calls the others slow",
+			reports("---", 0, 200, 300),
+			reports("---", 200, 0, 300),
+			reports("ss-", 9000, 9000, 0),
+			"",
+		},
+		{
+			"b does not answer",
+			reports("--s", 0, 0, 25400),
+			nil,
+			reports("--s", 300, 0, 0),
+			"slow: C:1, which answers in 25ms\n",
+		},
 		{"the members are of an older release", reports("", []int64{}...), nil, nil, ""},
 	} {
 		cl := &cluster{}
 		for i, says := range []*client.Status{c.a, c.b, c.c} {
-			cl.nodes = append(cl.nodes, &node{ID: "abc"[i : i+1], Addr: "ABC"[i:i+1] + ":1", Slot: "0", Says: says, Answers: says != nil})
+			cl.nodes = append(cl.nodes, &node{
+				ID:      "abc"[i : i+1],
+				Addr:    "ABC"[i:i+1] + ":1",
+				Slot:    "0",
+				Says:    says,
+				Answers: says != nil,
+			})
 		}
 		cl.findSlowMembers()
 		assert.Equal(t, c.line, cl.describeSlowMembers(), c.name)

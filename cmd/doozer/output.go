@@ -41,8 +41,9 @@ type entry struct {
 	jsonlines.Body
 }
 
-// printJSON prints an object on a line of its own. Like all methods that print, it returns the first
-// error of the output. That error stays, and run reports it: a caller needs it only to end early.
+// printJSON prints an object on a line of its own. Like all methods that print, it returns the
+// first error of the output. That error stays, and run reports it: a caller needs it only to end
+// early.
 func (inv *invocation) printJSON(object any) error {
 	return jsonlines.NewEncoder(inv.out).Encode(object)
 }
@@ -96,7 +97,8 @@ func (inv *invocation) printFile(head string, f client.File) error {
 
 // printEvent prints a change: "<path> <rev> <set|del> <len>", LF, the value, LF.
 func (inv *invocation) printEvent(ev client.Event) error {
-	return inv.printValue(newChange(ev), fmt.Sprintf("%s %d %s", inv.color.paintPath(ev.Path), ev.Rev, eventName(ev)), ev.Value)
+	return inv.printValue(newChange(ev), fmt.Sprintf("%s %d %s", inv.color.paintPath(ev.Path), ev.Rev, eventName(ev)),
+		ev.Value)
 }
 
 func newChange(ev client.Event) entry {
@@ -139,7 +141,8 @@ func argOr(args []string, i int, other string) string {
 	return other
 }
 
-// warnOfDirectory prints a warning if the glob in args is the path of a directory: it matches no file below that.
+// warnOfDirectory prints a warning if the glob in args is the path of a directory: it matches no
+// file below that.
 func (inv *invocation) warnOfDirectory(ctx context.Context, args []string) {
 	glob := globArg(args)
 	if _, rev, err := inv.client.Stat(ctx, glob, client.Local()); err == nil && rev == client.Dir {
@@ -160,7 +163,8 @@ func (inv *invocation) newTable(titles ...string) *table {
 	return t
 }
 
-// addRow adds a row. Only the last cell can have spaces or a colour, since both would change the width of a column.
+// addRow adds a row. Only the last cell can have spaces or a colour, since both would change the
+// width of a column.
 func (t *table) addRow(object any, cells ...any) {
 	if t.inv.format == inJSON {
 		t.inv.printJSON(object)
@@ -208,8 +212,8 @@ type colors struct {
 	asked    string
 }
 
-// enabled reports whether to print with colours. -color takes precedence over NO_COLOR, which disables them with any
-// value.
+// enabled reports whether to print with colours. -color takes precedence over NO_COLOR, which
+// disables them with any value.
 func (c *colors) enabled() bool {
 	switch c.asked {
 	case "always":

@@ -17,8 +17,8 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// startOnTerminal starts a command as the leader of a session on a new terminal. It returns the side at which a
-// person would sit.
+// startOnTerminal starts a command as the leader of a session on a new terminal. It returns the
+// side at which a person would sit.
 func startOnTerminal(t *testing.T, cmd *exec.Cmd) *os.File {
 	t.Helper()
 	person, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
@@ -30,6 +30,7 @@ func startOnTerminal(t *testing.T, cmd *exec.Cmd) *os.File {
 	tty, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|syscall.O_NOCTTY, 0)
 	assert.Equal(t, nil, err)
 	defer tty.Close()
+
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = tty, tty, tty
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	assert.Equal(t, nil, cmd.Start())
@@ -37,8 +38,14 @@ func startOnTerminal(t *testing.T, cmd *exec.Cmd) *os.File {
 	return person
 }
 
-// answerOnTerminal runs a command that asks one question. It calls asked with the output up to the question mark, and then types the answer.
-func answerOnTerminal(t *testing.T, cmd *exec.Cmd, asked func(question string), answer string) (rest string, status int) {
+// answerOnTerminal runs a command that asks one question. It calls asked with the output up to the
+// question mark, and then types the answer.
+func answerOnTerminal(
+	t *testing.T,
+	cmd *exec.Cmd,
+	asked func(question string),
+	answer string,
+) (rest string, status int) {
 	t.Helper()
 	person := startOnTerminal(t, cmd)
 	out := bufio.NewReader(person)
@@ -52,7 +59,8 @@ func answerOnTerminal(t *testing.T, cmd *exec.Cmd, asked func(question string), 
 	return string(said), cmd.ProcessState.ExitCode()
 }
 
-// A value with control characters does not steer the terminal that it is printed on; a pipe gets it as it is.
+// A value with control characters does not steer the terminal that it is printed on; a pipe gets it
+// as it is.
 func TestTerminalIsNotSteered(t *testing.T) {
 	addr := mustServe(t)
 	c, err := client.Dial(t.Context(), addr)
@@ -76,15 +84,25 @@ func TestCtrlC(t *testing.T) {
 		script, want string
 		ends         bool // the script, by SIGINT
 	}{
-		"watch":    {`doozer watch -r 1 /up; echo went on`, "doozer: interrupted\n", true},
-		"template": {`echo x >t; doozer template -reload 'echo up; sleep 600' t out; echo went on`, "doozer: interrupted\n", true},
-		"command":  {`doozer lock /l sh -c 'echo up; exec sleep 600'; echo went on`, "", true},
-		"exec":     {`doozer exec -empty /none sh -c 'echo up; exec sleep 600'; echo went on`, "", true},
-		"nested":   {`doozer lock /m doozer session sh -c 'echo up; exec sleep 600'; echo went on`, "", true},
-		"handled": {`doozer lock /n sh -c 'trap "echo once; exit 3" INT; echo up; while :; do sleep 0.02; done'; echo status $?`,
-			"once\nstatus 3\n", false},
-		"goes on": {`doozer lock /o sh -c 'trap "n=x\$n" INT; echo up; until test "$n"; do sleep 0.02; done; sleep 0.1; echo $n'`,
-			"x\n", false},
+		"watch": {`doozer watch -r 1 /up; echo went on`, "doozer: interrupted\n", true},
+		"template": {
+			`echo x >t; doozer template -reload 'echo up; sleep 600' t out; echo went on`,
+			"doozer: interrupted\n",
+			true,
+		},
+		"command": {`doozer lock /l sh -c 'echo up; exec sleep 600'; echo went on`, "", true},
+		"exec":    {`doozer exec -empty /none sh -c 'echo up; exec sleep 600'; echo went on`, "", true},
+		"nested":  {`doozer lock /m doozer session sh -c 'echo up; exec sleep 600'; echo went on`, "", true},
+		"handled": {
+			`doozer lock /n sh -c 'trap "echo once; exit 3" INT; echo up; while :; do sleep 0.02; done'; echo status $?`,
+			"once\nstatus 3\n",
+			false,
+		},
+		"goes on": {
+			`doozer lock /o sh -c 'trap "n=x\$n" INT; echo up; until test "$n"; do sleep 0.02; done; sleep 0.1; echo $n'`,
+			"x\n",
+			false,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -103,10 +121,12 @@ func TestCtrlC(t *testing.T) {
 	}
 }
 
-// On a terminal, deldir asks before it deletes anything, and deletes only the files that it has counted.
+// On a terminal, deldir asks before it deletes anything, and deletes only the files that it has
+// counted.
 func TestDeldirAsks(t *testing.T) {
 	addr := mustServe(t)
-	assert.Equal(t, 0, run([]string{"-a", addr, "put", ctl.Format, "1"}, nil, io.Discard, io.Discard)) // a cluster does that itself
+	// a cluster does that itself
+	assert.Equal(t, 0, run([]string{"-a", addr, "put", ctl.Format, "1"}, nil, io.Discard, io.Discard))
 	write(t, addr, "/d/a")
 	write(t, addr, "/d/b/c")
 	for _, c := range []struct {
@@ -144,21 +164,24 @@ func countFiles(t *testing.T, addr, glob string) int {
 	return page.Count
 }
 
-// On a terminal the cluster's own files are left out unless a glob or path names them. In a pipe they are not.
+// On a terminal the cluster's own files are left out unless a glob or path names them. In a pipe
+// they are not.
 func TestTerminalHidesCtl(t *testing.T) {
 	addr := mustServe(t)
 	for _, path := range []string{"/a", ctl.Dir + "/x", "/z"} { // revisions 1 to 3
 		write(t, addr, path)
 	}
+
 	const left = "doozer: left out 1 file of the cluster itself, below /ctl ("
 	for script, want := range map[string]string{
-		"doozer find":                 "/a\n/z\n" + left + "doozer find '/**' prints all)\n",
-		"doozer find '/**'":           "/a\n/ctl/x\n/z\n",
-		"doozer find | cat":           "/a\n/ctl/x\n/z\n",
-		"doozer find -r 1":            "/a\n",
-		"doozer walk":                 "/a 1 0\n\n/z 3 0\n\n" + left + "doozer walk '/**' prints all)\n",
-		"doozer walk | cat":           "/a 1 0\n\n/ctl/x 2 0\n\n/z 3 0\n\n",
-		"doozer tree":                 "/\n├── a\n└── z\n\n0 directories, 2 files\n" + left + "doozer tree / prints all)\n",
+		"doozer find":       "/a\n/z\n" + left + "doozer find '/**' prints all)\n",
+		"doozer find '/**'": "/a\n/ctl/x\n/z\n",
+		"doozer find | cat": "/a\n/ctl/x\n/z\n",
+		"doozer find -r 1":  "/a\n",
+		"doozer walk":       "/a 1 0\n\n/z 3 0\n\n" + left + "doozer walk '/**' prints all)\n",
+		"doozer walk | cat": "/a 1 0\n\n/ctl/x 2 0\n\n/z 3 0\n\n",
+		"doozer tree": "/\n├── a\n└── z\n\n0 directories, 2 files\n" + left +
+			"doozer tree / prints all)\n",
 		"doozer tree /":               "/\n├── a\n├── ctl\n│   └── x\n└── z\n\n1 directory, 3 files\n",
 		"doozer watch -r 1":           "doozer: leaving out the changes of the cluster itself, below /ctl (doozer watch '/**' prints all)\n/a 1 set 0\n\n/z 3 set 0\n",
 		"doozer watch -r 1 '/**'":     "/a 1 set 0\n\n/ctl/x 2 set 0\n\n/z 3 set 0\n",

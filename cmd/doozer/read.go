@@ -78,8 +78,8 @@ func statPath(ctx context.Context, inv *invocation, args []string) error {
 	return inv.printf("%d %d\n", rev, length)
 }
 
-// printFileStat prints a file as JSON. If the node has an older release, or the file has just been deleted, it prints only the revision
-// and the length that the caller has read.
+// printFileStat prints a file as JSON. If the node has an older release, or the file has just been
+// deleted, it prints only the revision and the length that the caller has read.
 func (inv *invocation) printFileStat(ctx context.Context, path string, rev int64, length int) error {
 	e := entry{Path: path, Rev: &rev, Len: &length}
 	f, _, err := inv.client.GetFile(ctx, path, inv.readOptions()...)
@@ -148,8 +148,8 @@ func printFiles(ctx context.Context, inv *invocation, args []string) error {
 	})
 }
 
-// hidesCtl reports whether a verb leaves out the cluster's own files: for a person who has not said which files to show. A program gets
-// all of them.
+// hidesCtl reports whether a verb leaves out the cluster's own files: for a person who has not said
+// which files to show. A program gets all of them.
 func (inv *invocation) hidesCtl(args []string) bool { return len(args) == 0 && inv.color.terminal }
 
 // printWalk calls print for the files that match the glob in args, or for every file.
@@ -166,13 +166,15 @@ func (inv *invocation) printWalk(ctx context.Context, verb string, args []string
 			return err
 		}
 	}
+
 	if !found {
 		inv.warnOfDirectory(ctx, args)
 	}
 	return inv.reportHidden(hidden, "doozer "+verb+" '/**'")
 }
 
-// reportHidden says how many of the cluster's own files were left out, after the output, and which command prints them.
+// reportHidden says how many of the cluster's own files were left out, after the output, and which
+// command prints them.
 func (inv *invocation) reportHidden(files int, all string) error {
 	if files == 0 {
 		return nil

@@ -11,13 +11,14 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// orphans is a command that leaves processes without a parent, and waits until all that have ended are reaped.
+// orphans is a command that leaves processes without a parent, and waits until all that have ended
+// are reaped.
 const orphans = `for i in 1 2 3; do (setsid sleep 0.01 &); done; sleep 0.05
 while grep -l "^State:.Z" /proc/[0-9]*/status >zombies 2>/dev/null && grep -l "^PPid:.$PPID$" $(cat zombies) 2>/dev/null; do sleep 0.02; done >seen
 echo clean; exit 5`
 
-// As process 1 of a container doozer reaps every process that loses its parent, and still gets the exit status of its
-// own command.
+// As process 1 of a container doozer reaps every process that loses its parent, and still gets the
+// exit status of its own command.
 func TestReapsAsProcess1(t *testing.T) {
 	testReaps(t, 5, inContainer(t), "doozer", "lock", "/l", "sh", "-c", orphans)
 }

@@ -104,18 +104,26 @@ type checkFlags struct {
 }
 
 func (f *checkFlags) add(fs *flag.FlagSet) {
-	f.interval, f.timeout, f.failures = client.DefaultCheckInterval, client.DefaultCheckTimeout, client.DefaultCheckFailures
+	f.interval, f.timeout, f.failures = client.DefaultCheckInterval, client.DefaultCheckTimeout,
+		client.DefaultCheckFailures
 	fs.StringVar(&f.http, "check-http", "", "list the service only while it answers a GET request for this `URL`")
 	fs.StringVar(&f.tcp, "check-tcp", "", "list the service only while this `address`, host:port, accepts connections")
 	fs.StringVar(&f.command, "check", "", "list the service only while this `command` succeeds")
 	fs.Var((*limitFlag)(&f.interval), "check-interval", "the `time` between two checks")
 	fs.Var((*limitFlag)(&f.timeout), "check-timeout", "the `time` after which a check has failed")
-	fs.IntVar(&f.failures, "check-failures", f.failures, "remove the service from the list after this `number` of failed checks in a row")
+	fs.IntVar(&f.failures, "check-failures", f.failures,
+		"remove the service from the list after this `number` of failed checks in a row")
 }
 
 // healthCheck returns the check that the flags describe. Without one, its function is nil.
 func (f *checkFlags) healthCheck(command *checkCommand) (check client.HealthCheck, err error) {
-	check = client.HealthCheck{Interval: f.interval, Timeout: f.timeout, Failures: f.failures, Changed: command.inv.reportHealth}
+	check = client.HealthCheck{
+		Interval: f.interval,
+		Timeout:  f.timeout,
+		Failures: f.failures,
+		Changed:  command.inv.reportHealth,
+	}
+
 	switch {
 	case f.http != "" && f.tcp != "", f.command != "" && (f.http != "" || f.tcp != ""):
 		err = errors.New("-check, -check-http and -check-tcp exclude each other")
@@ -126,6 +134,7 @@ func (f *checkFlags) healthCheck(command *checkCommand) (check client.HealthChec
 	case f.command != "":
 		check.Run = command.run
 	}
+
 	if err == nil && f.failures < 1 { // the flags with times refuse 0 themselves
 		err = errors.New("-check-interval, -check-timeout and -check-failures must be above 0")
 	}
@@ -152,8 +161,8 @@ const (
 	pipePatience = 100 * time.Millisecond // for the output, after the command has ended
 )
 
-// run runs the command once. It kills all processes in the command's group when ctx ends, and those that the command has
-// left behind.
+// run runs the command once. It kills all processes in the command's group when ctx ends, and those
+// that the command has left behind.
 func (c *checkCommand) run(ctx context.Context) error {
 	c.running.Add(1)
 	defer c.running.Done()

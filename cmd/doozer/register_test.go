@@ -37,7 +37,8 @@ func expectFile(t *testing.T, addr, path, want string) {
 	t.Fatalf("%s has %q, not %q", path, value, want)
 }
 
-// A service is in the list while its HTTP server says that it is well, and the tree says why it is not.
+// A service is in the list while its HTTP server says that it is well, and the tree says why it is
+// not.
 func TestRegisterCheckHTTP(t *testing.T) {
 	addr := mustServe(t)
 	var sick atomic.Bool
@@ -47,8 +48,10 @@ func TestRegisterCheckHTTP(t *testing.T) {
 		}
 	}))
 	defer service.Close()
+
 	sick.Store(true)
-	d := startDoozer(t, addr, "register", "-check-http", service.URL+"/health?key=secret", "-check-interval", "0.05", "-check-failures", "2",
+	d := startDoozer(t, addr, "register", "-check-http", service.URL+"/health?key=secret",
+		"-check-interval", "0.05", "-check-failures", "2",
 		"/services/web/a", "10.0.0.1:80", "sleep", "600")
 	reason := "GET " + service.URL + "/health: 503 Service Unavailable: no database"
 	for range 2 {
@@ -65,12 +68,14 @@ func TestRegisterCheckHTTP(t *testing.T) {
 	d.end()
 }
 
-// A check command that hangs is killed, with all that it has started. One that ends well can leave nothing behind.
+// A check command that hangs is killed, with all that it has started. One that ends well can leave
+// nothing behind.
 func TestRegisterCheckCommand(t *testing.T) {
 	addr := mustServe(t)
 	pids, healthy := filepath.Join(t.TempDir(), "pids"), filepath.Join(t.TempDir(), "healthy")
 	check := fmt.Sprintf(`sleep 600 & echo $! >>%s; test -e %s || { echo it hangs; sleep 600; }`, pids, healthy)
-	d := startDoozer(t, addr, "register", "-check", check, "-check-timeout", "0.5", "-check-interval", "0.05", "/services/web/a", "x", "sleep", "600")
+	d := startDoozer(t, addr, "register", "-check", check, "-check-timeout", "0.5", "-check-interval", "0.05",
+		"/services/web/a", "x", "sleep", "600")
 	expectFile(t, addr, "/ctl/unhealthy/services/web/a", "no result within 500ms")
 	assert.Equal(t, nil, os.WriteFile(healthy, nil, 0o600))
 	expectFile(t, addr, "/services/web/a", "x")
@@ -80,12 +85,14 @@ func TestRegisterCheckCommand(t *testing.T) {
 	assert.Equal(t, nil, err)
 	started := strings.Fields(string(list))
 	assert.T(t, len(started) >= 2, started)
+
 	for _, pid := range started {
 		runs := func() bool {
 			stat, err := os.ReadFile("/proc/" + pid + "/stat")
 			return err == nil && !bytes.Contains(stat, []byte(") Z "))
 		}
-		for end := time.Now().Add(awaitLimit); runs(); time.Sleep(10 * time.Millisecond) { // a killed process ends a moment later
+		for end := time.Now().Add(awaitLimit); runs(); time.Sleep(10 * time.Millisecond) {
+			// a killed process ends a moment later
 			assert.T(t, time.Now().Before(end), pid, "runs still")
 		}
 	}
@@ -93,10 +100,15 @@ func TestRegisterCheckCommand(t *testing.T) {
 
 func TestCheckFlags(t *testing.T) {
 	for _, args := range []string{
-		"-check-http http://a/ -check true", "-check-http localhost", "-check-tcp 80", "-check-interval 0 -check true", "-check-failures 0 -check true",
+		"-check-http http://a/ -check true",
+		"-check-http localhost",
+		"-check-tcp 80",
+		"-check-interval 0 -check true",
+		"-check-failures 0 -check true",
 	} {
 		var errs bytes.Buffer
-		status := run(append(append([]string{"register"}, strings.Fields(args)...), "/a/b", "x", "true"), nil, &bytes.Buffer{}, &errs)
+		status := run(append(append([]string{"register"}, strings.Fields(args)...), "/a/b", "x", "true"), nil,
+			&bytes.Buffer{}, &errs)
 		assert.Equal(t, 64, status, args, errs.String())
 	}
 }

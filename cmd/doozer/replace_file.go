@@ -13,9 +13,9 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 )
 
-// replaceFile writes a new file next to the old one of that name and renames it when it is whole and the check, if there
-// is one, accepts it. Some files cannot be replaced: those that are mounts of their own, or lie in a folder that accepts
-// no new file. They are written in place.
+// replaceFile writes a new file next to the old one of that name and renames it when it is whole
+// and the check, if there is one, accepts it. Some files cannot be replaced: those that are mounts
+// of their own, or lie in a folder that accepts no new file. They are written in place.
 func replaceFile(name string, mode cli.FileMode, text []byte, check func(staged string) error) error {
 	old, err := os.Stat(name)
 	switch {
@@ -55,13 +55,14 @@ func replaceFile(name string, mode cli.FileMode, text []byte, check func(staged 
 	return syncFolder(dir)
 }
 
-// stageFile writes a text to a new file in a folder, and returns its name. The file gets the owner of old, if there is
-// one and this process may.
+// stageFile writes a text to a new file in a folder, and returns its name. The file gets the owner
+// of old, if there is one and this process may.
 func stageFile(dir string, mode fs.FileMode, old fs.FileInfo, text []byte) (name string, err error) {
 	f, err := os.OpenFile(filepath.Join(dir, ".doozer-"+rand.Text()), os.O_WRONLY|os.O_CREATE|os.O_EXCL, cli.OwnerOnly)
 	if err != nil {
 		return "", err
 	}
+
 	err = f.Chmod(mode) // the umask does not count
 	if old != nil {
 		keepOwner(f, old)
@@ -69,6 +70,7 @@ func stageFile(dir string, mode fs.FileMode, old fs.FileInfo, text []byte) (name
 	if err == nil {
 		_, err = f.Write(text)
 	}
+
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		os.Remove(f.Name())
 	}
@@ -91,13 +93,15 @@ func syncFolder(dir string) error {
 	return nil
 }
 
-// writeInPlace overwrites a file. If that fails, for example because the disk is full, it restores the old text.
+// writeInPlace overwrites a file. If that fails, for example because the disk is full, it restores
+// the old text.
 func writeInPlace(name string, mode cli.FileMode, text []byte) error {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+
 	old, err := io.ReadAll(f)
 	if err != nil {
 		return err
@@ -111,8 +115,8 @@ func writeInPlace(name string, mode cli.FileMode, text []byte) error {
 	return nil
 }
 
-// overwriteFile writes text over the old one, which has had bytes. It begins with the part that needs new space on the
-// disk. If there is no space, it removes that part.
+// overwriteFile writes text over the old one, which has had bytes. It begins with the part that
+// needs new space on the disk. If there is no space, it removes that part.
 func overwriteFile(f *os.File, had int, text []byte) error {
 	if had < len(text) {
 		if _, err := f.WriteAt(text[had:], int64(had)); err != nil {
@@ -128,8 +132,9 @@ func overwriteFile(f *os.File, had int, text []byte) error {
 // maxLinks is how many links there may be on the way to a file, as with the kernel.
 const maxLinks = 40
 
-// resolveLinks follows links to the name of a file that can be replaced: a regular file, or one that does not exist
-// yet. A link through /proc, such as /dev/stdout, leads to an open file, which cannot be replaced by a rename.
+// resolveLinks follows links to the name of a file that can be replaced: a regular file, or one
+// that does not exist yet. A link through /proc, such as /dev/stdout, leads to an open file, which
+// cannot be replaced by a rename.
 func resolveLinks(name string) (string, error) {
 	for range maxLinks {
 		dir, err := filepath.EvalSymlinks(filepath.Dir(name))
@@ -152,7 +157,8 @@ func resolveLinks(name string) (string, error) {
 	return "", dataError(name + ": too many links")
 }
 
-// checkRegular returns an error if a file is not regular. It does not open the file: opening a pipe could block.
+// checkRegular returns an error if a file is not regular. It does not open the file: opening a pipe
+// could block.
 func checkRegular(name string) error {
 	st, err := os.Stat(name)
 	if err == nil && !st.Mode().IsRegular() {

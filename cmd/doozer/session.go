@@ -33,10 +33,11 @@ then.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			var files []string
-			fs.Func("set", "write a file that belongs to the session, `path=value`; can be repeated", func(file string) error {
-				files = append(files, file)
-				return nil
-			})
+			fs.Func("set", "write a file that belongs to the session, `path=value`; can be repeated",
+				func(file string) error {
+					files = append(files, file)
+					return nil
+				})
 			return func(ctx context.Context, inv *invocation, _ []string) error { return inv.runInSession(ctx, files) }
 		},
 	}
@@ -92,10 +93,12 @@ func printSessions(ctx context.Context, inv *invocation, _ []string) error {
 	if err != nil {
 		return err
 	}
+
 	files := make(map[string][]string)
 	for _, path := range o.files {
 		files[o.links[path]] = append(files[o.links[path]], path)
 	}
+
 	if o.partial {
 		inv.report("this user sees only the sessions of files that it may read")
 	}
@@ -108,7 +111,8 @@ func printSessions(ctx context.Context, inv *invocation, _ []string) error {
 			Deadline time.Time `json:"deadline"`
 			Files    []string  `json:"files"`
 		}{name, of.Label, of.Deadline.UTC(), append([]string{}, files[name]...)} // never null
-		t.addRow(object, name, len(files[name]), time.Until(of.Deadline).Round(time.Second), cli.PrintableValue(of.Label))
+		t.addRow(object, name, len(files[name]), time.Until(of.Deadline).Round(time.Second),
+			cli.PrintableValue(of.Label))
 	}
 	t.print()
 	return nil
@@ -124,7 +128,8 @@ type owners struct {
 	partial bool              // the user cannot list sessions, so only those of files that it may read are here
 }
 
-// readOwners reads all sessions and links. Users may not list the sessions, but ask for one whose name they know from a link.
+// readOwners reads all sessions and links. Users may not list the sessions, but ask for one whose
+// name they know from a link.
 func (inv *invocation) readOwners(ctx context.Context) (*owners, error) {
 	o := &owners{at: inv.readOptions(), sessions: make(map[string]ctl.Session), links: make(map[string]string)}
 	if len(o.at) == 0 {
@@ -163,7 +168,8 @@ func (inv *invocation) readOwners(ctx context.Context) (*owners, error) {
 	return o, nil
 }
 
-// sessionSet has the sessions that have a file in a directory at a revision: ctl.Sessions or ctl.Ended.
+// sessionSet has the sessions that have a file in a directory at a revision: ctl.Sessions or
+// ctl.Ended.
 type sessionSet struct {
 	c      *client.Client
 	dir    string
@@ -195,6 +201,7 @@ func (l *sessionSet) has(ctx context.Context, name string) (bool, error) {
 	if known || l.listed || strings.Contains(name, "/") || store.CheckPath(path) != nil {
 		return text != nil, nil
 	}
+
 	text, rev, err := l.c.Get(ctx, path, l.at...)
 	switch {
 	case errors.Is(err, client.ErrPermission), errors.Is(err, client.ErrIsDir), err == nil && rev == client.Missing:

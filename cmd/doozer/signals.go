@@ -12,8 +12,8 @@ import (
 	"github.com/ha/doozer/cmd/internal/proc"
 )
 
-// signals handles signals while a verb runs that has to clean up. Each signal ends doozer, or goes to the command that
-// doozer was asked to run.
+// signals handles signals while a verb runs that has to clean up. Each signal ends doozer, or goes
+// to the command that doozer was asked to run.
 type signals struct {
 	end context.CancelCauseFunc // ends the verb, with a proc.Interrupted as the cause
 
@@ -24,7 +24,8 @@ type signals struct {
 	stopped bool        // it was sent SIGINT or SIGQUIT
 }
 
-// handleSignals handles signals until stop is called. They end inv.life, or go to the command if the verb runs one.
+// handleSignals handles signals until stop is called. They end inv.life, or go to the command if
+// the verb runs one.
 func (inv *invocation) handleSignals(runs bool) (stop func()) {
 	life, end := context.WithCancelCause(inv.life)
 	inv.life, inv.signals = life, &signals{end: end}
@@ -32,17 +33,20 @@ func (inv *invocation) handleSignals(runs bool) (stop func()) {
 	if runs {
 		caught = append(caught, passedSignals()...)
 	}
+
 	received := make(chan os.Signal, 16)
 	for _, sig := range caught {
 		if !signal.Ignored(sig) { // as by nohup, for the command too
 			signal.Notify(received, sig)
 		}
 	}
+
 	go func() {
 		for sig := range received {
 			inv.signals.handleSignal(sig)
 		}
 	}()
+
 	return func() {
 		signal.Stop(received)
 		close(received)
@@ -55,8 +59,8 @@ func endingSignals() []os.Signal {
 	return []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}
 }
 
-// handleSignal passes a signal on, or ends doozer. The first SIGTERM does not go to the command from here: it ends
-// doozer, and runCommand then asks all that the command has started to end.
+// handleSignal passes a signal on, or ends doozer. The first SIGTERM does not go to the command
+// from here: it ends doozer, and runCommand then asks all that the command has started to end.
 func (g *signals) handleSignal(sig os.Signal) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -69,8 +73,9 @@ func (g *signals) handleSignal(sig os.Signal) {
 	}
 }
 
-// endsDoozer reports whether a signal is for doozer, too. The command decides what SIGINT, SIGQUIT and SIGHUP mean.
-// But when doozer ends one run of the command to start the next, a request to end must not get lost.
+// endsDoozer reports whether a signal is for doozer, too. The command decides what SIGINT, SIGQUIT
+// and SIGHUP mean. But when doozer ends one run of the command to start the next, a request to end
+// must not get lost.
 func (g *signals) endsDoozer(sig os.Signal) bool {
 	switch sig {
 	case syscall.SIGTERM:
@@ -83,8 +88,8 @@ func (g *signals) endsDoozer(sig os.Signal) bool {
 	return false
 }
 
-// startGiven starts the given command, to which signals go until commandEnded. A signal that arrives while it starts
-// waits.
+// startGiven starts the given command, to which signals go until commandEnded. A signal that
+// arrives while it starts waits.
 func (g *signals) startGiven(cmd *exec.Cmd, start func(*exec.Cmd) error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -115,8 +120,8 @@ func (g *signals) askedToEnd() {
 	g.asked = true
 }
 
-// endedBy returns the signal by which doozer has to end after err: the one that interrupted it, or that ended the
-// command that it was given. It is nil if there was none.
+// endedBy returns the signal by which doozer has to end after err: the one that interrupted it, or
+// that ended the command that it was given. It is nil if there was none.
 func (inv *invocation) endedBy(err error) os.Signal {
 	var command endedError
 	if errors.As(err, &command) && command.isGiven && command.signal != nil {

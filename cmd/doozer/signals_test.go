@@ -67,7 +67,14 @@ while :; do sleep 0.01; done`
 func TestSignalsReachCommand(t *testing.T) {
 	addr := mustServe(t)
 	write(t, addr, "/config/a")
-	for _, verb := range []string{"register /s/a x", "lock /l", "elect /e x", "session", "exec /config", "exec -once /config"} {
+	for _, verb := range []string{
+		"register /s/a x",
+		"lock /l",
+		"elect /e x",
+		"session",
+		"exec /config",
+		"exec -once /config",
+	} {
 		t.Run(verb, func(t *testing.T) {
 			t.Parallel()
 			d := startDoozer(t, addr, append(strings.Fields(verb), "sh", "-c", trapping)...)
@@ -87,7 +94,8 @@ func TestSignalsReachCommand(t *testing.T) {
 	}
 }
 
-// While exec ends one run of its command to start the next, SIGHUP does not end the service, and SIGINT does.
+// While exec ends one run of its command to start the next, SIGHUP does not end the service, and
+// SIGINT does.
 func TestSignalsBetweenRuns(t *testing.T) {
 	g := &signals{end: func(error) {}}
 	assert.Equal(t, nil, g.startGiven(exec.Command("true"), (*exec.Cmd).Run))
@@ -130,6 +138,7 @@ func TestEndsByTheSameSignal(t *testing.T) {
 			})
 		}
 	}
+
 	t.Run("free", func(t *testing.T) {
 		d := startDoozer(t, addr, "lock", "/free", "sh", "-c", "echo up; exec sleep 600")
 		d.until(t, "up")

@@ -55,7 +55,8 @@ func showStatus(ctx context.Context, inv *invocation, _ []string) error {
 	}
 	inv.printStatus(cl)
 	if err := cl.noQuorum(); err != nil {
-		return fmt.Errorf("%d of %s answer: %w", countAlive(cl.members()), cli.Plural(len(cl.members()), "member", "members"), err)
+		return fmt.Errorf("%d of %s answer: %w", countAlive(cl.members()),
+			cli.Plural(len(cl.members()), "member", "members"), err)
 	}
 	return nil
 }
@@ -81,7 +82,8 @@ func (inv *invocation) printStatus(cl *cluster) {
 	}
 	members, latest := cl.members(), cl.latest()
 	inv.printf("\n%s; %s, %d of them answering; %s\n%s", rev, cli.Plural(len(members), "member", "members"),
-		countAlive(members), cli.Plural(latest.Sessions, "session", "sessions"), cl.describeFreeSlots()+cl.describeSlowMembers())
+		countAlive(members), cli.Plural(latest.Sessions, "session", "sessions"),
+		cl.describeFreeSlots()+cl.describeSlowMembers())
 
 	if latest.Bytes > 0 { // otherwise no node reports it
 		inv.printRoom("the store", latest.Bytes, latest.MaxBytes)
@@ -93,7 +95,8 @@ func (inv *invocation) printStatus(cl *cluster) {
 	lines := recoverytext.Lines(latest.Recovery)
 	for _, n := range cl.nodes {
 		if n.Says != nil {
-			lines = append(lines, recoverytext.Awaited(n.Addr, n.Says.Recovery), recoverytext.OwnJournal(n.Addr, n.Says.Recovery))
+			lines = append(lines, recoverytext.Awaited(n.Addr, n.Says.Recovery),
+				recoverytext.OwnJournal(n.Addr, n.Says.Recovery))
 		}
 	}
 	for _, line := range lines {
@@ -123,8 +126,8 @@ func (cl *cluster) latest() *client.Status {
 	return best.Says
 }
 
-// answers returns whether a node accepts writes, has a read lease, and answers. For a node that does not answer, old
-// reports do not count.
+// answers returns whether a node accepts writes, has a read lease, and answers. For a node that
+// does not answer, old reports do not count.
 func (inv *invocation) answers(n *node) (writes, lease, answers string) {
 	if !n.Answers {
 		return "", "", inv.color.paintError("no: " + n.Error)
@@ -132,7 +135,8 @@ func (inv *invocation) answers(n *node) (writes, lease, answers string) {
 	return yesOrNo(n.Writable), yesOrNo(n.Says.LeaseMS != 0), "yes"
 }
 
-// appliedText returns the last revision that the node is known to have applied, or "" if it does not answer and has never reported one.
+// appliedText returns the last revision that the node is known to have applied, or "" if it does
+// not answer and has never reported one.
 func (n *node) appliedText() string {
 	if !n.Answers && n.Applied == 0 {
 		return ""

@@ -30,9 +30,17 @@ func TestStatusOfASilentMajority(t *testing.T) {
 	}
 }
 
-// No node is ahead of the revision that is printed next to it. For a node that does not answer, the lag is unknown.
+// No node is ahead of the revision that is printed next to it. For a node that does not answer, the
+// lag is unknown.
 func TestStatusAgrees(t *testing.T) {
-	cl := &cluster{rev: 5, nodes: []*node{{ID: "A", Answers: true, Applied: 9}, {ID: "B", Answers: true, Applied: 7}, {ID: "C", Applied: 2}}}
+	cl := &cluster{
+		rev: 5,
+		nodes: []*node{
+			{ID: "A", Answers: true, Applied: 9},
+			{ID: "B", Answers: true, Applied: 7},
+			{ID: "C", Applied: 2},
+		},
+	}
 	cl.computeLag()
 	assert.Equal(t, int64(9), cl.rev)
 	assert.Equal(t, int64(0), *cl.nodes[0].Lag)

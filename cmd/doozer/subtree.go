@@ -24,8 +24,8 @@ type subtree struct {
 	lives  map[string]life // of the files that are deleted at some time, by path: see readLives
 }
 
-// readSubtree reads the files at path, at the revision of -r or else the current one. It returns an error if there are
-// none, except for the root.
+// readSubtree reads the files at path, at the revision of -r or else the current one. It returns an
+// error if there are none, except for the root.
 func (inv *invocation) readSubtree(ctx context.Context, path string) (t *subtree, err error) {
 	t = &subtree{path: path, at: inv.readOptions()}
 	if inv.rev != nil {
@@ -80,8 +80,8 @@ func (t *subtree) glob() string {
 	return dirPrefix(t.path) + "**"
 }
 
-// relativePath returns a file's path relative to the subtree, such as "/a/b". If the subtree is a single file, it
-// returns "".
+// relativePath returns a file's path relative to the subtree, such as "/a/b". If the subtree is a
+// single file, it returns "".
 func (t *subtree) relativePath(path string) string {
 	return strings.TrimPrefix(path, strings.TrimSuffix(t.path, "/"))
 }
@@ -93,7 +93,8 @@ func (t *subtree) leaveCtl() {
 	}
 }
 
-// readLives finds out which files belong to sessions, or have a lifetime. It does nothing below /ctl.
+// readLives finds out which files belong to sessions, or have a lifetime. It does nothing below
+// /ctl.
 func (inv *invocation) readLives(ctx context.Context, t *subtree) error {
 	if ctl.Contains(t.path) || len(t.files) == 0 {
 		return nil

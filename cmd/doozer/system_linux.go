@@ -8,11 +8,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dieWithParent makes the kernel kill a command when doozer is killed: the command must not continue for long without
-// the lock. The parent is the thread that starts the command, so that has to live as long.
+// dieWithParent makes the kernel kill a command when doozer is killed: the command must not
+// continue for long without the lock. The parent is the thread that starts the command, so that has
+// to live as long.
 func dieWithParent(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGKILL }
 
-// adoptOrphans makes doozer the parent of processes whose parents have ended, or stops that. So it sees their end.
+// adoptOrphans makes doozer the parent of processes whose parents have ended, or stops that. So it
+// sees their end.
 func adoptOrphans(on bool) {
 	arg := uintptr(0)
 	if on {
@@ -21,8 +23,8 @@ func adoptOrphans(on bool) {
 	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, arg, 0, 0, 0) // without it init sees to them
 }
 
-// passedHere are signals that only Linux has: of a power failure, and those that a program gives a meaning of its own
-// (SIGRTMIN+1 to SIGRTMAX).
+// passedHere are signals that only Linux has: of a power failure, and those that a program gives a
+// meaning of its own (SIGRTMIN+1 to SIGRTMAX).
 func passedHere() []os.Signal {
 	sigs := []os.Signal{syscall.SIGPWR}
 	for sig := syscall.Signal(35); sig <= 64; sig++ {
@@ -31,8 +33,8 @@ func passedHere() []os.Signal {
 	return sigs
 }
 
-// stopsProcess has a signal stop this process, until restore is called, though the program handles it otherwise. Once
-// os/signal has handled SIGTSTP, it cannot bring the kernel's default back.
+// stopsProcess has a signal stop this process, until restore is called, though the program handles
+// it otherwise. Once os/signal has handled SIGTSTP, it cannot bring the kernel's default back.
 func stopsProcess(sig syscall.Signal) (restore func()) {
 	var byDefault, handled [32]uintptr // a kernel's sigaction, and room: all zero is the default
 	if !swapAction(sig, &byDefault, &handled) {
@@ -44,7 +46,8 @@ func stopsProcess(sig syscall.Signal) (restore func()) {
 // swapAction sets what the kernel does at a signal, and reads what it did.
 func swapAction(sig syscall.Signal, action, old *[32]uintptr) bool {
 	const maskSize = 8 // of 64 signals
-	_, _, errno := unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(sig), uintptr(unsafe.Pointer(action)), uintptr(unsafe.Pointer(old)), maskSize, 0, 0)
+	_, _, errno := unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(sig), uintptr(unsafe.Pointer(action)),
+		uintptr(unsafe.Pointer(old)), maskSize, 0, 0)
 	return errno == 0
 }
 
@@ -59,8 +62,9 @@ type childInfo struct {
 	_           [128]byte
 }
 
-// stoppedBy returns the signal that has stopped a command, such as SIGTSTP by Ctrl-Z, or 0 if it is not stopped. It
-// reports a stop once, and leaves the command's end to the goroutine that waits for it.
+// stoppedBy returns the signal that has stopped a command, such as SIGTSTP by Ctrl-Z, or 0 if it is
+// not stopped. It reports a stop once, and leaves the command's end to the goroutine that waits for
+// it.
 func stoppedBy(pid int) syscall.Signal {
 	var info childInfo
 	err := unix.Waitid(unix.P_PID, pid, (*unix.Siginfo)(unsafe.Pointer(&info)), unix.WSTOPPED|unix.WNOHANG, nil)
@@ -70,8 +74,8 @@ func stoppedBy(pid int) syscall.Signal {
 	return syscall.Signal(info.status)
 }
 
-// roomForExec returns the room that Linux gives (bprm_stack_limits in its fs/exec.c): 32 pages for a string; for all a
-// quarter of the stack's limit, but at least 128 KiB and at most 6 MiB.
+// roomForExec returns the room that Linux gives (bprm_stack_limits in its fs/exec.c): 32 pages for
+// a string; for all a quarter of the stack's limit, but at least 128 KiB and at most 6 MiB.
 func roomForExec() execRoom {
 	const least, most = 128 << 10, 6 << 20
 	total := most

@@ -15,8 +15,8 @@ func useOwnGroup(cmd *exec.Cmd) {
 	dieWithParent(cmd.SysProcAttr)
 }
 
-// askToEnd sends SIGTERM to a command and all processes that it has started. It also continues stopped ones, so that
-// they receive it.
+// askToEnd sends SIGTERM to a command and all processes that it has started. It also continues
+// stopped ones, so that they receive it.
 func askToEnd(leader *os.Process) error {
 	adoptOrphans(true)
 	if err := syscall.Kill(-leader.Pid, syscall.SIGTERM); err != nil {
@@ -28,8 +28,8 @@ func askToEnd(leader *os.Process) error {
 // killGroup kills a command and all processes in its group. An error says that nothing is left.
 func killGroup(leader *os.Process) error { return syscall.Kill(-leader.Pid, syscall.SIGKILL) }
 
-// passOn sends a signal to a command. SIGINT also goes to all that the command has started, as Ctrl-C does: a shell
-// waits for its children before it ends.
+// passOn sends a signal to a command. SIGINT also goes to all that the command has started, as
+// Ctrl-C does: a shell waits for its children before it ends.
 func passOn(leader *os.Process, sig os.Signal) error {
 	if sig == syscall.SIGINT {
 		return syscall.Kill(-leader.Pid, syscall.SIGINT)
@@ -37,7 +37,8 @@ func passOn(leader *os.Process, sig os.Signal) error {
 	return leader.Signal(sig)
 }
 
-// endRest waits until all processes in the group of a command have ended, and kills them after the deadline.
+// endRest waits until all processes in the group of a command have ended, and kills them after the
+// deadline.
 func endRest(group int, deadline time.Time) {
 	defer adoptOrphans(false)
 	for !isGone(group) && time.Now().Before(deadline.Add(killing)) {
@@ -70,10 +71,11 @@ func endSignal(st *os.ProcessState) os.Signal {
 	return nil
 }
 
-// passedSignals returns the signals that mean nothing to doozer, and are for the command that it runs. SIGTSTP and
-// SIGCONT are for terminal.
+// passedSignals returns the signals that mean nothing to doozer, and are for the command that it
+// runs. SIGTSTP and SIGCONT are for terminal.
 func passedSignals() []os.Signal {
-	return append([]os.Signal{syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGALRM, syscall.SIGIO}, passedHere()...)
+	return append([]os.Signal{syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGALRM, syscall.SIGIO},
+		passedHere()...)
 }
 
 // keepOwner gives a file the owner of another, if this process may.

@@ -24,7 +24,8 @@ func templateVerb() verb {
 			fs.BoolVar(&r.once, "once", false, "render once, and end")
 			fs.StringVar(&r.check, "check", "", "a shell `command` that fails if DOOZER_FILE is wrong")
 			fs.StringVar(&r.reload, "reload", "", "a shell `command` to run when the file has changed")
-			fs.StringVar(&r.glob, "glob", "", "the files that the template may use, a `glob` (default: all outside of /ctl)")
+			fs.StringVar(&r.glob, "glob", "",
+				"the files that the template may use, a `glob` (default: all outside of /ctl)")
 			fs.Var(&r.mode, "mode", cli.FileModeHelp)
 			return r.run
 		},
@@ -91,12 +92,15 @@ func (r *rendering) run(ctx context.Context, inv *invocation, args []string) err
 	if err := r.checkApart(source); err != nil {
 		return err
 	}
+
 	text, err := textfile.Read(source)
 	if err != nil {
 		return err
 	}
+
 	r.live = &liveFiles{glob: r.glob}
-	r.template, err = template.New(filepath.Base(source)).Option("missingkey=error").Funcs(templateFunctions(r.live)).Parse(text)
+	empty := template.New(filepath.Base(source)).Option("missingkey=error").Funcs(templateFunctions(r.live))
+	r.template, err = empty.Parse(text)
 	if err != nil {
 		return dataError(err.Error())
 	}
@@ -104,6 +108,7 @@ func (r *rendering) run(ctx context.Context, inv *invocation, args []string) err
 		return err
 	}
 	defer r.live.close()
+
 	for {
 		err := r.renderAndReload(ctx)
 		if ctx.Err() != nil {
@@ -134,7 +139,8 @@ func (r *rendering) checkApart(source string) error {
 	return nil // the write reports a wrong name
 }
 
-// execute returns the text of the template. It reads the files for which the template asks, and begins again.
+// execute returns the text of the template. It reads the files for which the template asks, and
+// begins again.
 func (r *rendering) execute(ctx context.Context) (*bytes.Buffer, error) {
 	for {
 		text := new(bytes.Buffer)
@@ -151,16 +157,19 @@ func (r *rendering) execute(ctx context.Context) (*bytes.Buffer, error) {
 	}
 }
 
-// renderAndReload renders the template. If the text has changed, it replaces the file, and runs the command of -reload.
+// renderAndReload renders the template. If the text has changed, it replaces the file, and runs the
+// command of -reload.
 func (r *rendering) renderAndReload(ctx context.Context) error {
 	text, err := r.execute(ctx)
 	if err != nil {
 		return err
 	}
+
 	name, err := resolveLinks(r.name)
 	if err != nil {
 		return err
 	}
+
 	old, err := os.ReadFile(name)
 	if err != nil || !bytes.Equal(old, text.Bytes()) {
 		if err := r.replaceTarget(ctx, name, text.Bytes()); err != nil {
@@ -178,8 +187,9 @@ func (r *rendering) renderAndReload(ctx context.Context) error {
 	return err
 }
 
-// replaceTarget puts a new file in place if the check accepts it. If there was none before, it prints that only the
-// owner can read the file, since the server that needs it may run as another user.
+// replaceTarget puts a new file in place if the check accepts it. If there was none before, it
+// prints that only the owner can read the file, since the server that needs it may run as another
+// user.
 func (r *rendering) replaceTarget(ctx context.Context, name string, text []byte) error {
 	_, err := os.Stat(name)
 	first := errors.Is(err, fs.ErrNotExist)

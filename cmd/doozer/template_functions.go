@@ -28,7 +28,8 @@ type file struct {
 	Rev   int64
 }
 
-// templateFunctions returns the functions that a template can call. Those that read the tree read from l.
+// templateFunctions returns the functions that a template can call. Those that read the tree read
+// from l.
 func templateFunctions(l *liveFiles) template.FuncMap {
 	funcs := comparisonFunctions()
 	maps.Copy(funcs, template.FuncMap{
@@ -56,14 +57,15 @@ func templateFunctions(l *liveFiles) template.FuncMap {
 
 func newFile(f client.File) file { return file{f.Path, textfile.Text(f.Value), f.Rev} }
 
-// findFile returns the file at path, and whether it exists. It returns an error if the path is invalid, or outside of
-// the glob.
+// findFile returns the file at path, and whether it exists. It returns an error if the path is
+// invalid, or outside of the glob.
 func (l *liveFiles) findFile(path string) (client.File, bool, error) {
 	if err := checkPath(path, false); err != nil {
 		return client.File{}, false, err
 	}
 	if !l.includesPath(path) {
-		return client.File{}, false, fmt.Errorf("%s is outside of -glob %s", path, cmp.Or(l.glob, "(default: all outside of /ctl)"))
+		return client.File{}, false, fmt.Errorf("%s is outside of -glob %s",
+			path, cmp.Or(l.glob, "(default: all outside of /ctl)"))
 	}
 	f, ok := l.files[path]
 	return f, ok, l.need(path)
@@ -107,10 +109,12 @@ func (l *liveFiles) getFiles(glob string) (list []file, err error) {
 	if err := l.need(glob); err != nil {
 		return nil, err
 	}
+
 	prefix := glob + "/"
 	if i := strings.IndexAny(glob, "?*"); i >= 0 {
 		prefix = glob[:i]
 	}
+
 	order := l.inOrder()
 	for i := firstFrom(order, prefix); i < len(order) && strings.HasPrefix(order[i], prefix); i++ {
 		if path := strings.TrimSuffix(order[i], "/"); g.Match(path) {
@@ -120,8 +124,8 @@ func (l *liveFiles) getFiles(glob string) (list []file, err error) {
 	return list, nil
 }
 
-// inOrder returns the paths of all files in byte order, with a slash after each, so that the files of a directory are
-// neighbours. It sorts them at the first call.
+// inOrder returns the paths of all files in byte order, with a slash after each, so that the files
+// of a directory are neighbours. It sorts them at the first call.
 func (l *liveFiles) inOrder() []string {
 	if l.order == nil {
 		l.order = make([]string, 0, len(l.files))
@@ -156,6 +160,7 @@ func (l *liveFiles) listNames(dir string, dirs bool) (list []string, err error) 
 	if err := l.need(prefix + "**"); err != nil {
 		return nil, err
 	}
+
 	order := l.inOrder()
 	for i := firstFrom(order, prefix); i < len(order); {
 		rest, ok := strings.CutPrefix(order[i], prefix)
@@ -175,7 +180,8 @@ func (l *liveFiles) listNames(dir string, dirs bool) (list []string, err error) 
 	return list, nil
 }
 
-// number is a number of JSON, in its own digits. That of zero is empty, so that templates take it for false.
+// number is a number of JSON, in its own digits. That of zero is empty, so that templates take it
+// for false.
 type number string
 
 // parseJSON reads one JSON value.
@@ -209,7 +215,8 @@ func withNumbers(v any) any {
 
 func (n number) String() string { return cmp.Or(string(n), "0") }
 
-// Format prints the digits for %v and %s, and takes the verbs of integers and of floating-point numbers, too.
+// Format prints the digits for %v and %s, and takes the verbs of integers and of floating-point
+// numbers, too.
 func (n number) Format(f fmt.State, verb rune) {
 	_, rounded := f.Precision()
 	switch {
@@ -230,13 +237,15 @@ func (n number) toFloat() float64 {
 	return f
 }
 
-// comparisonFunctions returns the functions by which text/template compares. These compare numbers of JSON by their
-// value, with each other and with other numbers, and leave all else to text/template.
+// comparisonFunctions returns the functions by which text/template compares. These compare numbers
+// of JSON by their value, with each other and with other numbers, and leave all else to
+// text/template.
 func comparisonFunctions() template.FuncMap {
 	funcs := template.FuncMap{}
 	for _, name := range []string{"ne", "lt", "le", "gt", "ge"} {
 		funcs[name] = newComparison(name)
 	}
+
 	equal := newComparison("eq")
 	funcs["eq"] = func(a any, others ...any) (bool, error) {
 		if len(others) == 0 {
@@ -281,8 +290,8 @@ func compareNumbers(a, b any) (order int, ok bool) {
 	return x.Cmp(y), true
 }
 
-// toBig returns the value of a number, or nil for anything else. If binary is set, a number of JSON is rounded as a
-// constant of a template is.
+// toBig returns the value of a number, or nil for anything else. If binary is set, a number of JSON
+// is rounded as a constant of a template is.
 func toBig(v any, binary bool) *big.Float {
 	n, ofJSON := v.(number)
 	r := reflect.ValueOf(v)

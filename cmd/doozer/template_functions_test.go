@@ -22,7 +22,8 @@ func rendered(t *testing.T, l *liveFiles, text string) string {
 	return out.String()
 }
 
-// Numbers of JSON keep their digits, and can be compared, formatted and tested like those that text/template knows.
+// Numbers of JSON keep their digits, and can be compared, formatted and tested like those that
+// text/template knows.
 func TestTemplateNumbers(t *testing.T) {
 	value := `{"max":1048576,"id":9007199254740993,"next":9007199254740994,"version":1.10,"tiny":1e-7,"neg":-5,"zero":0,"none":0.0,` +
 		`"huge":123456789012345678901234567890,"list":[2592000,"x",null,true,{"deep":1000000}]}`
@@ -39,6 +40,7 @@ func TestTemplateNumbers(t *testing.T) {
 	} {
 		assert.Equal(t, want, rendered(t, l, `{{with json (getv "/j")}}`+text+`{{end}}`), text)
 	}
+
 	for text, why := range map[string]string{
 		`{{eq 1 "a"}}`:            "incompatible types for comparison",
 		`{{eq 1}}`:                "missing argument for comparison",

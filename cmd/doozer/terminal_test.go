@@ -24,6 +24,7 @@ func lateLoan() {
 	if err := cmd.Start(); err != nil {
 		panic(err)
 	}
+
 	for !isStopped(cmd.Process.Pid) {
 		time.Sleep(time.Millisecond)
 	}

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// terminal is doozer's terminal, which it lends to a command, as a shell does. The command has a process group of its
-// own, so that all of its processes can be ended. Such a group can read from the terminal only while it is in the
-// foreground.
+// terminal is doozer's terminal, which it lends to a command, as a shell does. The command has a
+// process group of its own, so that all of its processes can be ended. Such a group can read from
+// the terminal only while it is in the foreground.
 type terminal struct {
 	file  *os.File     // nil: doozer has none
 	own   int          // doozer's process group
@@ -26,19 +26,20 @@ type terminal struct {
 	quit, gone    chan struct{}
 }
 
-// lendTerminal lends a command the terminal, if doozer is in its foreground. With now it does so at once. Other
-// commands have no part of doozer's input, and get the terminal when they ask for it. While the command has the
-// terminal, Ctrl-C goes to it. When the command is stopped, so is doozer; when doozer continues, so does the command,
-// unless held returns an error.
+// lendTerminal lends a command the terminal, if doozer is in its foreground. With now it does so at
+// once. Other commands have no part of doozer's input, and get the terminal when they ask for it.
+// While the command has the terminal, Ctrl-C goes to it. When the command is stopped, so is doozer;
+// when doozer continues, so does the command, unless held returns an error.
 //
-// Without a terminal, SIGTSTP and SIGCONT still reach the command, but doozer continues and keeps the lock: it may
-// never be continued by a shell.
+// Without a terminal, SIGTSTP and SIGCONT still reach the command, but doozer continues and keeps
+// the lock: it may never be continued by a shell.
 func lendTerminal(group int, now bool, held func() error) (takeBack func(*os.ProcessState) os.Signal) {
 	t := &terminal{
 		own: syscall.Getpgrp(), group: group, held: held, lent: now || !seesStops,
 		stops: make(chan os.Signal, 1), goesOn: make(chan os.Signal, 1), asked: make(chan os.Signal, 1),
 		quit: make(chan struct{}), gone: make(chan struct{}),
 	}
+
 	if file, err := os.OpenFile("/dev/tty", os.O_RDWR, 0); err == nil {
 		t.file = file
 		signal.Ignore(syscall.SIGTTOU) // output of doozer in the background must not stop it
@@ -52,8 +53,8 @@ func lendTerminal(group int, now bool, held func() error) (takeBack func(*os.Pro
 	return t.takeBack
 }
 
-// takeBack ends the loan when the command has ended. If Ctrl-C or Ctrl-\ ended it, that was meant for all that runs in
-// doozer's process group, and for doozer itself: takeBack returns the signal.
+// takeBack ends the loan when the command has ended. If Ctrl-C or Ctrl-\ ended it, that was meant
+// for all that runs in doozer's process group, and for doozer itself: takeBack returns the signal.
 func (t *terminal) takeBack(st *os.ProcessState) os.Signal {
 	close(t.quit)
 	<-t.gone
@@ -62,6 +63,7 @@ func (t *terminal) takeBack(st *os.ProcessState) os.Signal {
 	if t.file == nil {
 		return nil
 	}
+
 	had := t.moveForeground(t.group, t.own)
 	signal.Stop(t.stops)
 	signal.Reset(syscall.SIGTTOU)
@@ -92,8 +94,8 @@ func (t *terminal) relayStops() {
 	}
 }
 
-// lendAtStart lends the terminal. If the command, or a process of its group, has been stopped because it asked for the
-// terminal, lendAtStart continues it.
+// lendAtStart lends the terminal. If the command, or a process of its group, has been stopped
+// because it asked for the terminal, lendAtStart continues it.
 func (t *terminal) lendAtStart() {
 	if t.file == nil {
 		return
@@ -105,8 +107,9 @@ func (t *terminal) lendAtStart() {
 	t.handleStop(by)
 }
 
-// handleStop handles the stop of a command by a signal. If the command asked for the terminal, and can have it or
-// already has it, it continues. Otherwise a user has stopped it, and doozer stops, too.
+// handleStop handles the stop of a command by a signal. If the command asked for the terminal, and
+// can have it or already has it, it continues. Otherwise a user has stopped it, and doozer stops,
+// too.
 func (t *terminal) handleStop(by syscall.Signal) {
 	asks := by == syscall.SIGTTIN || by == syscall.SIGTTOU
 	switch {
@@ -143,8 +146,8 @@ func (t *terminal) resume() {
 	_ = syscall.Kill(-t.group, syscall.SIGCONT)
 }
 
-// moveForeground puts a process group in the foreground if another one is there, and reports whether
-// it did.
+// moveForeground puts a process group in the foreground if another one is there, and reports
+// whether it did.
 func (t *terminal) moveForeground(from, to int) bool {
 	return t.isForeground(from) && unix.IoctlSetPointerInt(int(t.file.Fd()), unix.TIOCSPGRP, to) == nil
 }

@@ -73,6 +73,7 @@ func commitTxn(ctx context.Context, inv *invocation, args []string) error {
 	if st.txn.Len() == 0 {
 		return usageError("a transaction of no steps (doozer help txn)")
 	}
+
 	rev, err := inv.writer().Commit(ctx, &st.txn)
 	if err != nil {
 		return err
@@ -120,6 +121,7 @@ func (s *steps) addLines(in io.ReadCloser) error {
 			return wrongStep(where, err, dataError(where+": "+err.Error()))
 		}
 	}
+
 	if lines.Err() == bufio.ErrTooLong {
 		return fmt.Errorf("line %d: %w", n, client.ErrValueTooLarge)
 	}
@@ -131,8 +133,8 @@ var errCROnly = errors.New("the lines end with a carriage return alone: save the
 // loneCR finds the beginning of another step in a line.
 var loneCR = regexp.MustCompile(`\r\s*(check|set|del|\{)`)
 
-// wrongStep returns marked. But if a node would refuse the step for the same reason, it returns an error with the
-// status of that refusal.
+// wrongStep returns marked. But if a node would refuse the step for the same reason, it returns an
+// error with the status of that refusal.
 func wrongStep(where string, err, marked error) error {
 	if errors.Is(err, client.ErrValueTooLarge) {
 		return fmt.Errorf("%s: %w", where, err)
@@ -145,6 +147,7 @@ func (s *steps) addStep(line string) error {
 	if err != nil {
 		return err
 	}
+
 	value := st.Bytes()
 	s.size += len(value)
 	switch {
@@ -155,6 +158,7 @@ func (s *steps) addStep(line string) error {
 	case s.size > store.LargestValue:
 		return client.ErrValueTooLarge
 	}
+
 	switch st.Op {
 	case "check":
 		s.txn.Check(st.Path, *st.Rev)
@@ -176,7 +180,13 @@ func (s *steps) addRangeStep(st *step) error {
 	if err != nil {
 		return err
 	}
-	r, of, is := client.Range{Dir: st.Path, From: st.From, To: st.To}, client.Property(parsed.Of), client.Order(parsed.Is)
+
+	r, of, is := client.Range{
+		Dir:  st.Path,
+		From: st.From,
+		To:   st.To,
+	}, client.Property(parsed.Of), client.Order(parsed.Is)
+
 	switch {
 	case parsed.Kind == store.DelRange:
 		s.txn.DelRange(r, *st.Rev)
@@ -220,7 +230,8 @@ func (st *step) jsonFields() map[string]any {
 	return fields
 }
 
-// parseWords parses a step whose parts have blanks between them. The value is everything after one blank, also if that is empty.
+// parseWords parses a step whose parts have blanks between them. The value is everything after one
+// blank, also if that is empty.
 func (st *step) parseWords(line string) (err error) {
 	var rev, value string
 	st.Op, line, _ = cutWord(line)
@@ -254,7 +265,8 @@ func (st *step) validate(line string) error {
 	case err != nil && isObject && st.Op != "":
 		return err
 	case err != nil:
-		return fmt.Errorf("neither check <path> <rev>, set or set-persistent <path> <rev> <value>, nor del <path> <rev>: %.80q", line)
+		return fmt.Errorf("neither check <path> <rev>, set or set-persistent <path> <rev> <value>, nor del <path> <rev>: %.80q",
+			line)
 	case is.Of == store.Value:
 		return st.Check()
 	case is.Kind != store.Set && (st.Value != nil || st.Base64 != nil):

@@ -57,16 +57,19 @@ func undoPaths(ctx context.Context, inv *invocation, paths []string) error {
 	if !inv.force && !cli.IsTerminal(inv.in) {
 		return usageError("standard input is no terminal, so undo cannot ask: -f writes without a question")
 	}
+
 	now, err := inv.client.Rev(ctx)
 	if err != nil {
 		return err
 	}
+
 	var u undoing
 	for _, path := range paths {
 		if err := inv.planUndo(ctx, &u, path, now); err != nil {
 			return nameRequest("undo "+path, err)
 		}
 	}
+
 	if len(u.changes) == 0 {
 		inv.report("the files are as they were: nothing was written")
 		return nil
@@ -75,6 +78,7 @@ func undoPaths(ctx context.Context, inv *invocation, paths []string) error {
 		return cli.Usagef("%s differ, which is too much for one transaction: undo smaller directories, one after the other",
 			filesText(len(u.changes)))
 	}
+
 	for _, c := range u.changes {
 		fmt.Fprint(inv.errs, cli.PrintableText(c.String()))
 	}
@@ -83,6 +87,7 @@ func undoPaths(ctx context.Context, inv *invocation, paths []string) error {
 			return err
 		}
 	}
+
 	rev, err := inv.writer().Commit(ctx, &u.txn)
 	if errors.Is(err, client.ErrRevMismatch) {
 		return errChangedMeanwhile
@@ -93,7 +98,8 @@ func undoPaths(ctx context.Context, inv *invocation, paths []string) error {
 	return inv.printField("rev", rev)
 }
 
-// checkUndoPaths returns an error if undo cannot bring back one of the paths, or if one contains another.
+// checkUndoPaths returns an error if undo cannot bring back one of the paths, or if one contains
+// another.
 func checkUndoPaths(paths []string) error {
 	for i, path := range paths {
 		switch err := checkPath(path, true); {
@@ -105,7 +111,8 @@ func checkUndoPaths(paths []string) error {
 			return usageError(path + ": the cluster keeps " + ctl.Dir + " for itself")
 		}
 		for _, other := range paths[:i] {
-			if strings.HasPrefix(dirPrefix(path), dirPrefix(other)) || strings.HasPrefix(dirPrefix(other), dirPrefix(path)) {
+			if strings.HasPrefix(dirPrefix(path), dirPrefix(other)) ||
+				strings.HasPrefix(dirPrefix(other), dirPrefix(path)) {
 				return cli.Usagef("%s and %s have files in common: name one of them", other, path)
 			}
 		}
@@ -119,7 +126,8 @@ type undoing struct {
 	changes []fileChange
 }
 
-// fileChange is a file as it is, and as it is going to be. Without a file, the revision is client.Missing.
+// fileChange is a file as it is, and as it is going to be. Without a file, the revision is
+// client.Missing.
 type fileChange struct {
 	path    string
 	is, was client.File
@@ -132,6 +140,7 @@ func (u *undoing) question() string {
 			deleted++
 		}
 	}
+
 	written := filesText(len(u.changes) - deleted)
 	switch deleted {
 	case 0:
@@ -142,7 +151,8 @@ func (u *undoing) question() string {
 	return fmt.Sprintf("Write %s, and delete %d?", written, deleted)
 }
 
-// planUndo adds the changes that bring back a path. The transaction fails if any file of the path has changed after revision now.
+// planUndo adds the changes that bring back a path. The transaction fails if any file of the path
+// has changed after revision now.
 func (inv *invocation) planUndo(ctx context.Context, u *undoing, path string, now int64) error {
 	is, err := inv.readFilesAt(ctx, path, now)
 	if err != nil {
@@ -165,7 +175,8 @@ func (inv *invocation) planUndo(ctx context.Context, u *undoing, path string, no
 	for _, c := range changesBetween(is.files, was.files) {
 		for _, t := range []*subtree{is, was} {
 			if owner := t.lives[c.path].session; owner != "" {
-				return cli.Usagef("%s belongs to session %s, which alone decides about it: nothing was written", c.path, owner)
+				return cli.Usagef("%s belongs to session %s, which alone decides about it: nothing was written",
+					c.path, owner)
 			}
 		}
 		u.addChange(c, is.lives[c.path], was.lives[c.path])
@@ -194,7 +205,8 @@ func (inv *invocation) revToUndo(ctx context.Context, is *subtree) (int64, error
 	last, err := inv.client.LastChange(ctx, is.path)
 	switch {
 	case errors.Is(err, client.ErrNoEnt):
-		return 0, fmt.Errorf("%s: %w, and neither the history nor the journal of the node has its deletion", is.path, client.ErrNoEnt)
+		return 0, fmt.Errorf("%s: %w, and neither the history nor the journal of the node has its deletion",
+			is.path, client.ErrNoEnt)
 	case err == nil && last > is.rev:
 		return 0, errChangedMeanwhile
 	}

@@ -13,7 +13,8 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// On a terminal, undo shows the difference and asks. It writes nothing if a file of the directory has changed since then.
+// On a terminal, undo shows the difference and asks. It writes nothing if a file of the directory
+// has changed since then.
 func TestUndoAsks(t *testing.T) {
 	addr := mustServe(t)
 	c, err := client.Dial(t.Context(), addr)

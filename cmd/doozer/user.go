@@ -67,7 +67,8 @@ add, rule, list and remove take it in place of a user's name:
 			var c userChange
 			fs.BoolVar(&c.admin, "admin", false, "with add: an administrator, who may do everything")
 			fs.IntVar(&c.place, "at", 0, "with rule: the `place` of the rule, from 1 (default: the last one)")
-			fs.StringVar(&c.secretFile, "secret", "", "with add and secret: the `file` that has the secret, or - for standard input (default: a random one)")
+			fs.StringVar(&c.secretFile, "secret", "",
+				"with add and secret: the `file` that has the secret, or - for standard input (default: a random one)")
 			return c.run
 		},
 		complete: completeUser,
@@ -123,7 +124,8 @@ func (inv *invocation) readUser(ctx context.Context, name string) (*rights.User,
 		return nil, err
 	}
 	if rev == client.Missing {
-		return nil, fmt.Errorf(`there is no %s %s ("doozer user list" names all): %w`, kindOfUser(name), name, client.ErrNoEnt)
+		return nil, fmt.Errorf(`there is no %s %s ("doozer user list" names all): %w`,
+			kindOfUser(name), name, client.ErrNoEnt)
 	}
 	return parseUser(name, text, rev)
 }
@@ -139,7 +141,8 @@ func checkUserName(name string) error {
 func parseUser(name string, text []byte, rev int64) (*rights.User, error) {
 	u, err := rights.Parse(name, text)
 	if err != nil {
-		return nil, dataErrorf("%s: %v. Until the file is corrected or deleted, the %s has no rights", rights.FilePath(name), err, kindOfUser(name))
+		return nil, dataErrorf("%s: %v. Until the file is corrected or deleted, the %s has no rights",
+			rights.FilePath(name), err, kindOfUser(name))
 	}
 	u.Rev = rev
 	return u, nil
@@ -156,7 +159,15 @@ type userInfo struct {
 }
 
 func newUserInfo(u *rights.User) userInfo {
-	info := userInfo{User: u.Name, Admin: u.Admin, Secrets: []string{}, Groups: u.Groups, Missing: u.MissingGroup(), Rules: []string{}}
+	info := userInfo{
+		User:    u.Name,
+		Admin:   u.Admin,
+		Secrets: []string{},
+		Groups:  u.Groups,
+		Missing: u.MissingGroup(),
+		Rules:   []string{},
+	}
+
 	for _, s := range u.Secrets {
 		info.Secrets = append(info.Secrets, s.ID)
 	}
@@ -180,6 +191,7 @@ func (inv *invocation) listUsers(ctx context.Context, args []string) error {
 		u, err = inv.readJoined(ctx, args[0])
 		users = append(users, u)
 	}
+
 	if err != nil {
 		return err
 	}
@@ -243,6 +255,7 @@ func (inv *invocation) readAllUsers(ctx context.Context) (users []*rights.User, 
 		}
 		users = append(users, u)
 	}
+
 	for _, u := range users {
 		u.JoinGroups(func(name string) *rights.User { return groups[name] })
 	}
@@ -255,6 +268,7 @@ func (inv *invocation) readJoined(ctx context.Context, name string) (*rights.Use
 	if err != nil {
 		return nil, err
 	}
+
 	var failed error
 	u.JoinGroups(func(name string) *rights.User {
 		text, rev, err := inv.client.Get(ctx, rights.FilePath(name))

@@ -82,7 +82,8 @@ func (c *userChange) checkFlags(what string) error {
 	return nil
 }
 
-// add creates a user or group with words that name its groups, and then its rules, each of which is two words.
+// add creates a user or group with words that name its groups, and then its rules, each of which is
+// two words.
 func (c *userChange) add(ctx context.Context, name string, words []string) error {
 	if err := checkUserName(name); err != nil {
 		return err
@@ -157,8 +158,10 @@ func (c *userChange) changeRule(ctx context.Context, u *rights.User, right, glob
 		}
 		others = slices.Insert(others, place, rule)
 	case len(others) == len(u.Rules):
-		return fmt.Errorf(`%s has no rule for %s ("doozer user rule %s" prints all): %w`, u.Name, glob, u.Name, client.ErrNoEnt)
+		return fmt.Errorf(`%s has no rule for %s ("doozer user rule %s" prints all): %w`,
+			u.Name, glob, u.Name, client.ErrNoEnt)
 	}
+
 	if u.Rules = others; len(u.Rules) > rights.MaxRules {
 		return cli.Usagef("a %s has at most %d rules", kindOfUser(u.Name), rights.MaxRules)
 	}
@@ -171,8 +174,8 @@ func (c *userChange) changeRule(ctx context.Context, u *rights.User, right, glob
 	return c.inv.printRules(u)
 }
 
-// warnOfGlob prints a warning if a rule probably matches less than its author thinks: its glob is the path of a directory, or has several
-// paths.
+// warnOfGlob prints a warning if a rule probably matches less than its author thinks: its glob is
+// the path of a directory, or has several paths.
 func (c *userChange) warnOfGlob(ctx context.Context, glob string) {
 	warn := func(format string) { c.inv.report("warning: "+format, glob) }
 	if strings.Contains(glob, ",/") {
@@ -181,6 +184,7 @@ func (c *userChange) warnOfGlob(ctx context.Context, glob string) {
 	if strings.ContainsAny(glob, "*?") {
 		return
 	}
+
 	_, rev, err := c.inv.client.Stat(ctx, glob)
 	switch {
 	case err == nil && rev == client.Dir:
@@ -190,18 +194,22 @@ func (c *userChange) warnOfGlob(ctx context.Context, glob string) {
 	}
 }
 
-// removeSecret removes the secret with the id in args, or the older one. A user without secrets could not log in, so the last one
-// stays.
+// removeSecret removes the secret with the id in args, or the older one. A user without secrets
+// could not log in, so the last one stays.
 func (c *userChange) removeSecret(ctx context.Context, u *rights.User, args []string) error {
 	if len(u.Secrets) < 2 {
-		return mismatchf(`this is the only secret of %s: first add another one with "doozer user secret %s", or remove the user`, u.Name, u.Name)
+		return mismatchf(`this is the only secret of %s: first add another one with "doozer user secret %s", or remove the user`,
+			u.Name, u.Name)
 	}
+
 	i := 0
 	if len(args) > 0 {
 		if i = slices.IndexFunc(u.Secrets, func(s rights.Secret) bool { return s.ID == args[0] }); i < 0 {
-			return fmt.Errorf("%s has no secret %s, but %s and %s: %w", u.Name, args[0], u.Secrets[0].ID, u.Secrets[1].ID, client.ErrNoEnt)
+			return fmt.Errorf("%s has no secret %s, but %s and %s: %w",
+				u.Name, args[0], u.Secrets[0].ID, u.Secrets[1].ID, client.ErrNoEnt)
 		}
 	}
+
 	removed := u.Secrets[i].ID
 	u.Secrets = slices.Delete(u.Secrets, i, i+1)
 	if err := c.save(ctx, u); err != nil {
@@ -216,6 +224,7 @@ func (c *userChange) remove(ctx context.Context, name string) error {
 			return err
 		}
 	}
+
 	path := rights.FilePath(name)
 	u, err := c.inv.readUser(ctx, name)
 	if errors.As(err, new(dataError)) { // an invalid file can be removed, too
@@ -225,10 +234,12 @@ func (c *userChange) remove(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+
 	if err := c.inv.writer().Del(ctx, path, u.Rev); err != nil {
 		return changedMeanwhile(name, err)
 	}
-	return c.inv.printLine(newUserInfo(u), "removed %s. To undo this soon: doozer get -o raw -r %d %s | doozer set %s 0", name, u.Rev, path, path)
+	return c.inv.printLine(newUserInfo(u),
+		"removed %s. To undo this soon: doozer get -o raw -r %d %s | doozer set %s 0", name, u.Rev, path, path)
 }
 
 // addSecret gives a new secret to a user, saves the user, and prints the secret.
@@ -273,10 +284,12 @@ func (c *userChange) newSecret(ctx context.Context) (string, error) {
 		from = openFile(ctx, c.secretFile)
 	}
 	defer from.Close()
+
 	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(from), 4096))
 	if err != nil {
 		return "", err
 	}
+
 	plain := textfile.Value(string(text)) // as programs will read it
 	if strings.ContainsAny(plain, "\r\n\x00") {
 		return "", dataError("a secret is one line of text")
@@ -284,7 +297,8 @@ func (c *userChange) newSecret(ctx context.Context) (string, error) {
 	return plain, nil
 }
 
-// newSecretID returns a name for the next secret of a user: the date, so that people see how old each secret is.
+// newSecretID returns a name for the next secret of a user: the date, so that people see how old
+// each secret is.
 func newSecretID(u *rights.User, now time.Time) string {
 	id := now.UTC().Format(time.DateOnly)
 	if slices.ContainsFunc(u.Secrets, func(s rights.Secret) bool { return s.ID == id }) {
@@ -293,12 +307,14 @@ func newSecretID(u *rights.User, now time.Time) string {
 	return id
 }
 
-// save writes the file of a user, unless it has changed since it was read. A new user has the revision client.Missing.
+// save writes the file of a user, unless it has changed since it was read. A new user has the
+// revision client.Missing.
 func (c *userChange) save(ctx context.Context, u *rights.User) error {
 	path, text := rights.FilePath(u.Name), u.Text()
 	if _, err := rights.Parse(u.Name, text); err != nil {
 		return dataError(u.Name + ": " + err.Error())
 	}
+
 	_, err := c.inv.writer().Set(ctx, path, u.Rev, text)
 	if errors.Is(err, client.ErrOutcomeUnknown) { // otherwise a new secret might be lost
 		_, err = c.inv.writer().Settle(ctx, path, u.Rev, text)
@@ -316,7 +332,8 @@ func (c *userChange) save(ctx context.Context, u *rights.User) error {
 // changedMeanwhile explains a revision mismatch.
 func changedMeanwhile(name string, err error) error {
 	if errors.Is(err, client.ErrRevMismatch) {
-		return mismatchf("another administrator has just changed %s: look at the user again, and repeat the command", name)
+		return mismatchf("another administrator has just changed %s: look at the user again, and repeat the command",
+			name)
 	}
 	return err
 }
@@ -365,7 +382,8 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 	return err
 }
 
-// checkUnused returns an error if a group has users, who could do nothing without it. That is so already if its file is invalid.
+// checkUnused returns an error if a group has users, who could do nothing without it. That is so
+// already if its file is invalid.
 func (c *userChange) checkUnused(ctx context.Context, group string) error {
 	if _, err := c.inv.readUser(ctx, group); errors.As(err, new(dataError)) {
 		return nil
@@ -378,5 +396,6 @@ func (c *userChange) checkUnused(ctx context.Context, group string) error {
 	for _, u := range users[1:] {
 		names = append(names, u.Name)
 	}
-	return mismatchf(`%s has users, who could do nothing without it. First type "doozer user leave %[1]s %s"`, group, strings.Join(names, " "))
+	return mismatchf(`%s has users, who could do nothing without it. First type "doozer user leave %[1]s %s"`,
+		group, strings.Join(names, " "))
 }

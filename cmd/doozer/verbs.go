@@ -24,18 +24,46 @@ func (inv *invocation) program() *cli.Program {
 		Usage: "[-a <address>] [flags] <verb> [arguments]",
 		About: about,
 		Groups: []cli.Group{
-			{Title: "Files", Verbs: inv.bindVerbs(getVerb(), putVerb(), setVerb(), addVerb(), delVerb(), touchVerb(), statVerb(),
-				findVerb(), walkVerb(), treeVerb(), getdirVerb(), deldirVerb(), undoVerb(), cpVerb(), importVerb(), exportVerb())},
-			{Title: "Together", Verbs: inv.bindVerbs(txnVerb(), lockVerb(), electVerb(), leaderVerb(), locksVerb(), registerVerb(), sessionVerb(), sessionsVerb(), esetVerb(), checkinVerb())},
-			{Title: "Changes", Verbs: inv.bindVerbs(watchVerb(), waitVerb(), waitDurableVerb(), templateVerb(), execVerb())},
-			{Title: "The cluster, and doozer itself", Verbs: inv.bindVerbs(statusVerb(), membersVerb(), userVerb(), canVerb(), revVerb(), selfVerb(), nopVerb(), benchVerb(), completionVerb())},
+			{
+				Title: "Files",
+				Verbs: inv.bindVerbs(getVerb(), putVerb(), setVerb(), addVerb(), delVerb(), touchVerb(), statVerb(),
+					findVerb(), walkVerb(), treeVerb(), getdirVerb(), deldirVerb(), undoVerb(), cpVerb(), importVerb(),
+					exportVerb()),
+			},
+			{
+				Title: "Together",
+				Verbs: inv.bindVerbs(txnVerb(), lockVerb(), electVerb(), leaderVerb(), locksVerb(), registerVerb(),
+					sessionVerb(), sessionsVerb(), esetVerb(), checkinVerb()),
+			},
+			{
+				Title: "Changes",
+				Verbs: inv.bindVerbs(watchVerb(), waitVerb(), waitDurableVerb(), templateVerb(), execVerb()),
+			},
+			{
+				Title: "The cluster, and doozer itself",
+				Verbs: inv.bindVerbs(statusVerb(), membersVerb(), userVerb(), canVerb(), revVerb(), selfVerb(),
+					nopVerb(), benchVerb(), completionVerb()),
+			},
 		},
 		Flags:  cli.NewFlags(),
 		Hint:   aboutFlags,
 		Topics: helpTopics(),
-		Others: map[string]string{"cat": "get", "rm": "del", "delete": "del", "rmdir": "deldir", "ls": "find", "list": "find", "restore": "undo", "revert": "undo", "group": "user", "groups": "user", "users": "user", "version": "-v"},
-		Out:    inv.out,
-		Errs:   inv.errs,
+		Others: map[string]string{
+			"cat":     "get",
+			"rm":      "del",
+			"delete":  "del",
+			"rmdir":   "deldir",
+			"ls":      "find",
+			"list":    "find",
+			"restore": "undo",
+			"revert":  "undo",
+			"group":   "user",
+			"groups":  "user",
+			"users":   "user",
+			"version": "-v",
+		},
+		Out:  inv.out,
+		Errs: inv.errs,
 	}
 	inv.globalFlags(p.Flags)
 	return p
@@ -98,42 +126,53 @@ func (inv *invocation) bindVerbs(verbs ...verb) (bound []*cli.Verb) {
 // globalFlags adds the flags of all verbs.
 func (inv *invocation) globalFlags(fs *flag.FlagSet) {
 	inv.addr = cli.ClusterAddr()
-	fs.Var(wordFlag{set: inv.setAddr}, "a", "the `address` of a node: host:port, or host for port 8046. Of several, with commas between them, "+
-		"doozer takes one that answers (default: DOOZER_URI, or else "+cli.DefaultAddr+")")
+	fs.Var(wordFlag{set: inv.setAddr}, "a",
+		"the `address` of a node: host:port, or host for port 8046. Of several, with commas between them, "+
+			"doozer takes one that answers (default: DOOZER_URI, or else "+cli.DefaultAddr+")")
 	inv.tls.Flags(fs)
 	fs.Var((*limitFlag)(&inv.limit), "t", "give up after this `time`: seconds, or with a unit, as in 300ms or 2m")
-	fs.Var(choiceFlag(&inv.color.asked, "auto", "auto", "always", "never"), "color", "`when` to print colours: always, never, or auto, which is on a terminal without NO_COLOR")
+	fs.Var(choiceFlag(&inv.color.asked, "auto", "auto", "always", "never"), "color",
+		"`when` to print colours: always, never, or auto, which is on a terminal without NO_COLOR")
 }
 
 // addFlags adds the flags that several verbs have in common.
 func (v *verb) addFlags(fs *flag.FlagSet, inv *invocation) {
 	if v.atRev {
-		fs.Func("r", cmp.Or(v.rev, "read the files of this `revision`, and wait for it if it is still to come"), inv.setRev)
+		fs.Func("r", cmp.Or(v.rev, "read the files of this `revision`, and wait for it if it is still to come"),
+			inv.setRev)
 	}
 	if v.atRev && !v.waits {
 		fs.Var(wordFlag{set: inv.setTime}, "at", "read the files of this `time`: "+quantity.PastForms)
 	}
 	if v.atNode {
-		fs.BoolVar(&inv.local, "local", false, "read what this node has, even without a majority. The latest writes can be missing")
+		fs.BoolVar(&inv.local, "local", false,
+			"read what this node has, even without a majority. The latest writes can be missing")
 	}
 	if v.durable {
-		fs.BoolVar(&inv.durable, "durable", false, "end when the write is on disk at a majority of the members. They need journals (doozerd -recover)")
+		fs.BoolVar(&inv.durable, "durable", false,
+			"end when the write is on disk at a majority of the members. They need journals (doozerd -recover)")
 	}
+
 	if v.formats != "" {
 		formats := strings.Split(inText+", "+v.formats, ", ")
-		fs.Var(choiceFlag(&inv.format, "", formats...), "o", "the `format`: text; json, an object a line; or raw, values alone, if the verb prints any")
+		fs.Var(choiceFlag(&inv.format, "", formats...), "o",
+			"the `format`: text; json, an object a line; or raw, values alone, if the verb prints any")
 	}
 	if v.force != "" {
 		fs.BoolVar(&inv.force, "f", false, v.force)
 	}
 	if v.expires {
-		fs.Var((*limitFlag)(&inv.lifetime), "ttl", "delete the file when nobody has written it for this `time`: seconds, or with a unit, as in 10m")
+		fs.Var((*limitFlag)(&inv.lifetime), "ttl",
+			"delete the file when nobody has written it for this `time`: seconds, or with a unit, as in 10m")
 	}
+
 	if v.runs {
 		fs.Var((*limitFlag)(&inv.grace), "grace", "kill the command this `time` after it was asked to end")
 	}
 	if v.holds {
-		fs.Func("lease", "how long the session lives after its last renewal: a `time` from 1 s to a day, in place of /ctl/lease", inv.setLease)
+		fs.Func("lease",
+			"how long the session lives after its last renewal: a `time` from 1 s to a day, in place of /ctl/lease",
+			inv.setLease)
 	}
 }
 

@@ -15,10 +15,12 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// durableFiles match the files in which backups report the revision up to which everything is on disk.
+// durableFiles match the files in which backups report the revision up to which everything is on
+// disk.
 const durableFiles = ctl.Backups + "/*"
 
-// firstReportLimit is how long wait-durable waits without -t if no backup has reported. Its help states this time.
+// firstReportLimit is how long wait-durable waits without -t if no backup has reported. Its help
+// states this time.
 const firstReportLimit = 10 * time.Second
 
 func waitDurableVerb() verb {
@@ -50,15 +52,18 @@ func waitDurable(ctx context.Context, inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	glob := argOr(args, 1, durableFiles)
 	id, _, err := inv.client.Get(ctx, ctl.ID, client.Local())
 	if err != nil {
 		return err
 	}
+
 	report, err := inv.untilDurable(ctx, glob, *want)
 	for errors.Is(err, client.ErrOtherCluster) && inv.isRestored(ctx, &id) { // the backup may have had that revision
 		report, err = inv.untilDurable(ctx, glob, *want)
 	}
+
 	if err != nil {
 		return err
 	}
@@ -66,8 +71,9 @@ func waitDurable(ctx context.Context, inv *invocation, args []string) error {
 	return inv.printLine(entry{Path: report.Path, Rev: &rev}, "%s %d", report.Path, rev)
 }
 
-// isRestored reports whether the present cluster has the files of the one with that id. If so, it replaces id by that of the
-// present one. The backups of any other cluster say nothing about the revision.
+// isRestored reports whether the present cluster has the files of the one with that id. If so, it
+// replaces id by that of the present one. The backups of any other cluster say nothing about the
+// revision.
 func (inv *invocation) isRestored(ctx context.Context, id *[]byte) bool {
 	origin, _, err := inv.client.Get(ctx, ctl.Origin, client.Local())
 	if err != nil || !bytes.HasPrefix(origin, append(slices.Clone(*id), ' ')) {
@@ -135,12 +141,12 @@ func parseReport(value string) int64 {
 	return rev
 }
 
-// bootRevs is the highest number of revisions that a restored cluster uses before it writes ctl.Origin. The original
-// cluster ended much further below.
+// bootRevs is the highest number of revisions that a restored cluster uses before it writes
+// ctl.Origin. The original cluster ended much further below.
 const bootRevs = 16
 
-// lostError is the error for a revision that is above what was saved of a cluster that died, and below where the one that was
-// made from it begins.
+// lostError is the error for a revision that is above what was saved of a cluster that died, and
+// below where the one that was made from it begins.
 type lostError int64
 
 func (e lostError) Error() string {
@@ -149,7 +155,8 @@ func (e lostError) Error() string {
 
 func (e lostError) Unwrap() error { return client.ErrTooLate }
 
-// isLost reports whether a revision was lost. origin is the value of ctl.Origin, and begun its revision.
+// isLost reports whether a revision was lost. origin is the value of ctl.Origin, and begun its
+// revision.
 func isLost(origin string, begun, rev int64) bool {
 	var id string
 	var saved int64

@@ -56,8 +56,10 @@ func TestWaitDurableStaysInItsCluster(t *testing.T) {
 		c.replace()
 		c.set(c.second, ctl.Backups+"/b", "2000")
 	}()
+
 	var out, errs strings.Builder
-	assert.Equal(t, 4, run([]string{"-a", c.first + "," + c.second, "-t", "60", "wait-durable", "1000"}, nil, &out, &errs))
+	assert.Equal(t, 4, run([]string{"-a", c.first + "," + c.second, "-t", "60", "wait-durable", "1000"}, nil, &out,
+		&errs))
 	assert.Equal(t, "", out.String())
 	assert.T(t, strings.Contains(errs.String(), c.explanation()), errs.String())
 }

@@ -13,8 +13,16 @@ import (
 
 func watchVerb() verb {
 	return verb{
-		name: "watch", args: "[glob]", max: 1, atRev: true, rev: "begin with the changes of this `revision` (default: the next change)", tidies: true, after: "exec", waits: true, formats: "json, raw",
-		brief: "print changes as they happen",
+		name:    "watch",
+		args:    "[glob]",
+		max:     1,
+		atRev:   true,
+		rev:     "begin with the changes of this `revision` (default: the next change)",
+		tidies:  true,
+		after:   "exec",
+		waits:   true,
+		formats: "json, raw",
+		brief:   "print changes as they happen",
 		help: `Prints each change to a file that matches the glob (doozer help find), or to any
 file: "<path> <rev> <set|del> <len>", a line feed, the new value and a line
 feed.
@@ -85,8 +93,8 @@ func (o *watching) run(ctx context.Context, inv *invocation, args []string) erro
 	return inv.orInterrupted(err)
 }
 
-// startWatch begins to watch at the revision of -r. Without -r it begins at the next change, as soon as there is a
-// quorum.
+// startWatch begins to watch at the revision of -r. Without -r it begins at the next change, as
+// soon as there is a quorum.
 func (inv *invocation) startWatch(ctx context.Context, glob string) (w *client.Watch, err error) {
 	if inv.rev != nil && *inv.rev > 0 {
 		return inv.client.Watch(ctx, glob, *inv.rev)
@@ -98,7 +106,8 @@ func (inv *invocation) startWatch(ctx context.Context, glob string) (w *client.W
 	return w, err
 }
 
-// printNext prints the next change, unless it is one below /ctl and hidesCtl is true. It flushes the output if no other change is waiting.
+// printNext prints the next change, unless it is one below /ctl and hidesCtl is true. It flushes
+// the output if no other change is waiting.
 func (inv *invocation) printNext(w *client.Watch, hidesCtl bool) error {
 	ev, err := w.Next()
 	if err != nil {
@@ -148,7 +157,12 @@ func (inv *invocation) execFor(ctx context.Context, rev int64, in []byte, env ..
 }
 
 // awaitChange waits until a file that matches a glob gets a wanted value, beginning at a revision.
-func (inv *invocation) awaitChange(ctx context.Context, glob string, from int64, wanted func(value string) bool) (client.Event, error) {
+func (inv *invocation) awaitChange(
+	ctx context.Context,
+	glob string,
+	from int64,
+	wanted func(value string) bool,
+) (client.Event, error) {
 	w, err := inv.client.Watch(ctx, glob, from)
 	if err != nil {
 		return client.Event{}, err
@@ -163,8 +177,14 @@ func (inv *invocation) awaitChange(ctx context.Context, glob string, from int64,
 
 func waitVerb() verb {
 	return verb{
-		name: "wait", args: "[glob]", max: 1, atRev: true, rev: "begin with the changes of this `revision` (default: the next change)", waits: true, formats: "json, raw",
-		brief: "print the next change",
+		name:    "wait",
+		args:    "[glob]",
+		max:     1,
+		atRev:   true,
+		rev:     "begin with the changes of this `revision` (default: the next change)",
+		waits:   true,
+		formats: "json, raw",
+		brief:   "print the next change",
 		help: `Waits for a change to a file that matches the glob, or to any file, and prints
 it as watch does.
 

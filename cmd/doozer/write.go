@@ -37,8 +37,15 @@ line feed is added. If the value is -, it is standard input.
 
 func setVerb() verb {
 	return verb{
-		name: "set", args: "<path> <rev>", min: 2, max: 2, compares: true, formats: "json", durable: true, expires: true,
-		brief: "write a file, from standard input",
+		name:     "set",
+		args:     "<path> <rev>",
+		min:      2,
+		max:      2,
+		compares: true,
+		formats:  "json",
+		durable:  true,
+		expires:  true,
+		brief:    "write a file, from standard input",
 		help: `Writes standard input to the file if its revision is at most <rev>, and prints
 the new revision. With 0 the file must not exist; with -1 any revision will do.
 "doozer put" takes the value as an argument.
@@ -165,10 +172,12 @@ func deleteDirectory(ctx context.Context, inv *invocation, args []string) error 
 	case !inv.force && !cli.IsTerminal(inv.in):
 		return usageError("standard input is no terminal, so deldir cannot ask: -f deletes without a question")
 	}
+
 	all, err := inv.countFilesBelow(ctx, dir)
 	if err != nil {
 		return err
 	}
+
 	files := client.Range{Dir: dir}
 	txn := new(client.Txn)
 	what := fmt.Sprintf("%s below %s", filesText(all.Count), dir)
@@ -180,20 +189,22 @@ func deleteDirectory(ctx context.Context, inv *invocation, args []string) error 
 		}
 		txn.CheckRange(files, all.Rev, all.Count)
 	}
+
 	rev, err := inv.writer().Commit(ctx, txn.DelRange(files, client.Clobber))
 	switch {
 	case errors.Is(err, client.ErrRevMismatch):
 		return mismatchf("%s has changed since the question: nothing was deleted", dir)
 	case errors.Is(err, client.ErrPermission):
-		return fmt.Errorf("deldir %s: %w: it takes the rights to read and write every file below the directory", dir, client.ErrPermission)
+		return fmt.Errorf("deldir %s: %w: it takes the rights to read and write every file below the directory",
+			dir, client.ErrPermission)
 	case err != nil:
 		return nameRequest("deldir "+dir, err)
 	}
 	return inv.printRev(dir, rev)
 }
 
-// countFilesBelow counts the files below a directory. It returns an error if the path is that of a file, or if nothing is
-// there, without -f.
+// countFilesBelow counts the files below a directory. It returns an error if the path is that of a
+// file, or if nothing is there, without -f.
 func (inv *invocation) countFilesBelow(ctx context.Context, dir string) (*client.Page, error) {
 	_, rev, err := inv.client.Stat(ctx, dir)
 	switch {
@@ -204,14 +215,18 @@ func (inv *invocation) countFilesBelow(ctx context.Context, dir string) (*client
 	case rev == client.Missing && !inv.force:
 		return nil, fmt.Errorf("deldir %s: %w", dir, client.ErrNoEnt)
 	}
+
 	all, err := inv.client.Search(ctx, client.Search{Glob: dir + "/**", Count: true, NoFiles: true, NoValues: true})
 	if errors.Is(err, client.ErrUnknownVerb) {
-		return nil, fmt.Errorf("deldir %s: all nodes need a newer release for this, and the one that answers has an older one", dir)
+		return nil,
+			fmt.Errorf("deldir %s: all nodes need a newer release for this, and the one that answers has an older one",
+				dir)
 	}
 	return all, nameRequest("deldir "+dir, err)
 }
 
-// setFromStdin writes standard input to a file, and prints the new revision. The file has the lifetime of -ttl.
+// setFromStdin writes standard input to a file, and prints the new revision. The file has the
+// lifetime of -ttl.
 func (inv *invocation) setFromStdin(ctx context.Context, path string, rev int64) error {
 	body, err := inv.readBody(ctx)
 	if err != nil {

@@ -63,7 +63,8 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		d.journal = &ownJournal{dir: cfg.Recover}
 		go d.journal.follow(life) // nothing waits for its end, because the disk may hang
 		cfg.OwnJournal = d.journal.state
-		cfg.OldFiles = pastfiles.NewReader(cfg.Recover, findBackup, childEnvironment(os.Environ(), journalHeap), children)
+		cfg.OldFiles = pastfiles.NewReader(cfg.Recover, findBackup, childEnvironment(os.Environ(), journalHeap),
+			children)
 	}
 
 	d.page = openPage(begun, opt, cfg)
@@ -109,8 +110,9 @@ func (d *daemon) nodeStarted(s peer.Started) {
 
 	d.tasks.Go(func() {
 		if wait.ForChange(ctx, s.Joined, 0) {
-			d.cfg.Log.Info("doozerd serves", append([]any{"addr", s.Addr, "web", d.page.url(), "cluster", s.Cluster, "node", s.ID,
-				"version", d.cfg.Version, "access", d.cfg.Secrets.String()}, d.room...)...)
+			d.cfg.Log.Info("doozerd serves",
+				append([]any{"addr", s.Addr, "web", d.page.url(), "cluster", s.Cluster, "node", s.ID,
+					"version", d.cfg.Version, "access", d.cfg.Secrets.String()}, d.room...)...)
 			d.service.reportStatus(ctx, s.Local)
 		}
 	})

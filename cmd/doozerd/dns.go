@@ -28,8 +28,8 @@ func (o *dnsOptions) check() error {
 var errDNSNeedsNoSecret = errors.New("-dns: clients of DNS show neither secret nor certificate, and reads take one here. " +
 	"Name the user whose rights apply with -dns-user, or add -dns-open if everyone who reaches this address may see all services")
 
-// listen opens the sockets, or returns nil if there is to be no DNS server. It returns an error if DNS would show more than
-// clients may read without a secret.
+// listen opens the sockets, or returns nil if there is to be no DNS server. It returns an error if
+// DNS would show more than clients may read without a secret.
 func (o *dnsOptions) listen(cfg *peer.Config) (*dnsserver.Server, error) {
 	if o.Addr == "" {
 		return nil, nil
@@ -41,8 +41,9 @@ func (o *dnsOptions) listen(cfg *peer.Config) (*dnsserver.Server, error) {
 	return dnsserver.Listen(o.Config)
 }
 
-// dnsPart answers DNS queries from memory as long as the process runs: also while the node hands over, and while it looks for
-// its cluster again. Before the node has its first tree, the answer is SERVFAIL.
+// dnsPart answers DNS queries from memory as long as the process runs: also while the node hands
+// over, and while it looks for its cluster again. Before the node has its first tree, the answer is
+// SERVFAIL.
 type dnsPart struct {
 	server *dnsserver.Server // nil: there is to be none
 	tree   phase             // in which the server follows one tree
@@ -50,7 +51,8 @@ type dnsPart struct {
 	parts  sync.WaitGroup
 }
 
-// startDNS begins to answer DNS queries, if that is wanted. The end of ctx does not end it, because the node then hands over.
+// startDNS begins to answer DNS queries, if that is wanted. The end of ctx does not end it, because
+// the node then hands over.
 func (p *prepared) startDNS(ctx context.Context) *dnsPart {
 	d := &dnsPart{server: p.dns}
 	d.tree.life, d.end = context.WithCancel(context.WithoutCancel(ctx))
@@ -68,7 +70,8 @@ func (d *dnsPart) follow(s peer.Started) {
 	}
 }
 
-// stopFollowing releases the tree of a node that gives up its cluster. The answers stay as they are.
+// stopFollowing releases the tree of a node that gives up its cluster. The answers stay as they
+// are.
 func (d *dnsPart) stopFollowing() { d.tree.beginNext() }
 
 func (d *dnsPart) close() {

@@ -34,6 +34,7 @@ func TestDNSNeedsOpenReads(t *testing.T) {
 			assert.Equal(t, nil, err, c)
 			s.Close()
 		}
+
 		opt, err := buildOptions([]string{"-dns", "127.0.0.1:0", "-dns-user", "resolver"})
 		assert.Equal(t, nil, err)
 		s, err := opt.dns.listen(cfg)

@@ -54,51 +54,80 @@ func (opt *options) flagSet() *flag.FlagSet {
 	cfg := &opt.peer
 	fs := flag.NewFlagSet("doozerd", flag.ContinueOnError)
 	fs.SetOutput(io.Discard) // it would follow each error with all there is to know
-	fs.Var((*list)(&cfg.Attach), "a", "the `address` of a node of the cluster to join. Several have commas between them, or a -a each (default: begin a new cluster)")
-	fs.Var((*quantity.Int)(&cfg.Members), "members", "the `number` of members of the cluster. -a then names all nodes that can begin it, including this one: "+
-		"they find their cluster, or begin one as soon as all of them are there. Without -members, -a names a running cluster")
-	fs.StringVar(&cfg.Addr, "l", "127.0.0.1:"+proto.DefaultPort, "the `address` to listen on, for clients and other nodes")
+	fs.Var((*list)(&cfg.Attach), "a",
+		"the `address` of a node of the cluster to join. Several have commas between them, or a -a each (default: begin a new cluster)")
+	fs.Var((*quantity.Int)(&cfg.Members), "members",
+		"the `number` of members of the cluster. -a then names all nodes that can begin it, including this one: "+
+			"they find their cluster, or begin one as soon as all of them are there. Without -members, -a names a running cluster")
+	fs.StringVar(&cfg.Addr, "l", "127.0.0.1:"+proto.DefaultPort,
+		"the `address` to listen on, for clients and other nodes")
 	fs.StringVar(&cfg.Advertise, "advertise", "", "the `address` at which others reach this node, if not that of -l")
-	fs.StringVar(&opt.web, "w", "", "the `address` of the web page, metrics and health checks; false: none (default: the host of -l, port "+webPort+" or the next free one)")
-	fs.StringVar(&opt.dns.Addr, "dns", "", "answer DNS queries for the registered services at this `address` (default: no DNS)")
+	fs.StringVar(&opt.web, "w", "",
+		"the `address` of the web page, metrics and health checks; false: none (default: the host of -l, port "+
+			webPort+" or the next free one)")
+	fs.StringVar(&opt.dns.Addr, "dns", "",
+		"answer DNS queries for the registered services at this `address` (default: no DNS)")
 	fs.StringVar(&opt.dns.Zone, "dns-zone", "doozer", "the `domain` of the services, as in web.doozer")
 	fs.StringVar(&opt.dns.Dir, "dns-dir", services.DefaultDir, "the `directory` of the services")
 	fs.StringVar(&opt.dns.User, "dns-user", "", "show the services that this `user` may read (default: all)")
-	fs.BoolVar(&opt.dns.open, "dns-open", false, "answer DNS queries although reads take a secret or a certificate: everyone who reaches -dns can see the services")
+	fs.BoolVar(&opt.dns.open, "dns-open", false,
+		"answer DNS queries although reads take a secret or a certificate: everyone who reaches -dns can see the services")
 	fs.StringVar(&cfg.Cluster, "c", peer.DefaultCluster, "the `name` of the cluster")
-	fs.StringVar(&opt.names, "b", "", "the `URI` of a name service, a cluster that knows where others are. The node registers there. Without -a it joins the cluster of -c, "+
-		"or begins it if there is none (default: DOOZER_BOOT_URI)")
-	fs.StringVar(&opt.restore, "restore", "", "begin a new cluster with the tree in this `file`, a snapshot of doozer-backup")
-	fs.StringVar(&cfg.Recover, "recover", "", "keep a journal of the data in this `folder`. doozerd starts doozer-backup for that, and stops it last. "+
-		"If a majority of the members loses its memory, the nodes continue the cluster with the newest state in their journals")
-	fs.StringVar(&opt.socket, "journal-socket", "", "the journal is a service of its own, which connects to this unix `socket`. doozerd starts no doozer-backup then")
-	fs.BoolVar(&cfg.FastWrites, "fast-writes", false, "begin a new cluster with journals in the fast mode: writes are answered when a majority of the members has them in memory. "+
-		"Without it, they are answered when they are on disk at a majority")
-	fs.Var((*positiveTime)(withDefault(&cfg.Timeout, 60*time.Second)), "timeout", "remove a member that has been silent for this `time`. Another node can take its slot")
-	fs.Var((*positiveTime)(withDefault(&cfg.Fill, 70*time.Millisecond)), "fill", "how long a member can be silent before writes continue without it, a `time`")
-	fs.StringVar((*string)(&cfg.Prefer), "prefer", "", "what stays quick if members are far apart: writes, which then do not wait for the farthest ones, or reads, which every member then answers from its memory. "+
-		"All nodes need the same `choice` (default: writes, or reads if -fill is above its default)")
-	fs.Var((*positiveTime)(withDefault(&cfg.Pulse, time.Second)), "pulse", "the `time` between two heartbeats that the node writes to the tree")
-	fs.Var((*timeOrZero)(withDefault(&cfg.Drain, 10*time.Second)), "drain", "when asked to end, wait up to this `time` until other nodes have taken over, and longer while one copies the tree; 0: end at once")
-	fs.Var((*quantity.Int)(withDefault(&cfg.History, 360_000)), "hist", "the `number` of changes to keep, for watches and reads of the past")
-	fs.Var((*quantity.Size)(withDefault(&cfg.HistoryBytes, 256<<20)), "histbytes", "the most `bytes` of memory for these changes, as in 64MB. If it is not given, an eighth of the machine's memory is a limit, too")
-	fs.Var((*quantity.Size)(withDefault(&cfg.MaxBytes, 1e9)), "max-bytes", "the most `bytes` in the tree, as in 64MB; 0: no limit. Writes beyond it are refused. If it is not given, the machine's memory is a limit, too. The smallest limit of all members counts")
-	fs.Var((*countOrZero)(&cfg.MaxClients), "max-clients", "serve at most this `number` of clients, and 16 more from this machine; "+
-		"0: 50000, or three quarters of the files that the process can open, if that is less")
-	fs.Var((*countOrZero)(&cfg.MaxHostClients), "max-clients-host", "serve at most this `number` of clients from one address; 0: only -max-clients counts")
-	fs.Var((*countOrZero)(&cfg.MaxWatches), "max-watches", "serve at most this `number` of watches, for all clients together; 0: 200000")
-	fs.StringVar(&opt.tls.Cert, "tlscert", "", "use TLS, with the certificate in this PEM `file`, which is read again when it changes (default: no TLS)")
+	fs.StringVar(&opt.names, "b", "",
+		"the `URI` of a name service, a cluster that knows where others are. The node registers there. Without -a it joins the cluster of -c, "+
+			"or begins it if there is none (default: DOOZER_BOOT_URI)")
+	fs.StringVar(&opt.restore, "restore", "",
+		"begin a new cluster with the tree in this `file`, a snapshot of doozer-backup")
+	fs.StringVar(&cfg.Recover, "recover", "",
+		"keep a journal of the data in this `folder`. doozerd starts doozer-backup for that, and stops it last. "+
+			"If a majority of the members loses its memory, the nodes continue the cluster with the newest state in their journals")
+	fs.StringVar(&opt.socket, "journal-socket", "",
+		"the journal is a service of its own, which connects to this unix `socket`. doozerd starts no doozer-backup then")
+	fs.BoolVar(&cfg.FastWrites, "fast-writes", false,
+		"begin a new cluster with journals in the fast mode: writes are answered when a majority of the members has them in memory. "+
+			"Without it, they are answered when they are on disk at a majority")
+	fs.Var((*positiveTime)(withDefault(&cfg.Timeout, 60*time.Second)), "timeout",
+		"remove a member that has been silent for this `time`. Another node can take its slot")
+	fs.Var((*positiveTime)(withDefault(&cfg.Fill, 70*time.Millisecond)), "fill",
+		"how long a member can be silent before writes continue without it, a `time`")
+	fs.StringVar((*string)(&cfg.Prefer), "prefer", "",
+		"what stays quick if members are far apart: writes, which then do not wait for the farthest ones, or reads, which every member then answers from its memory. "+
+			"All nodes need the same `choice` (default: writes, or reads if -fill is above its default)")
+	fs.Var((*positiveTime)(withDefault(&cfg.Pulse, time.Second)), "pulse",
+		"the `time` between two heartbeats that the node writes to the tree")
+	fs.Var((*timeOrZero)(withDefault(&cfg.Drain, 10*time.Second)), "drain",
+		"when asked to end, wait up to this `time` until other nodes have taken over, and longer while one copies the tree; 0: end at once")
+	fs.Var((*quantity.Int)(withDefault(&cfg.History, 360_000)), "hist",
+		"the `number` of changes to keep, for watches and reads of the past")
+	fs.Var((*quantity.Size)(withDefault(&cfg.HistoryBytes, 256<<20)), "histbytes",
+		"the most `bytes` of memory for these changes, as in 64MB. If it is not given, an eighth of the machine's memory is a limit, too")
+	fs.Var((*quantity.Size)(withDefault(&cfg.MaxBytes, 1e9)), "max-bytes",
+		"the most `bytes` in the tree, as in 64MB; 0: no limit. Writes beyond it are refused. If it is not given, the machine's memory is a limit, too. The smallest limit of all members counts")
+	fs.Var((*countOrZero)(&cfg.MaxClients), "max-clients",
+		"serve at most this `number` of clients, and 16 more from this machine; "+
+			"0: 50000, or three quarters of the files that the process can open, if that is less")
+	fs.Var((*countOrZero)(&cfg.MaxHostClients), "max-clients-host",
+		"serve at most this `number` of clients from one address; 0: only -max-clients counts")
+	fs.Var((*countOrZero)(&cfg.MaxWatches), "max-watches",
+		"serve at most this `number` of watches, for all clients together; 0: 200000")
+	fs.StringVar(&opt.tls.Cert, "tlscert", "",
+		"use TLS, with the certificate in this PEM `file`, which is read again when it changes (default: no TLS)")
 	fs.StringVar(&opt.tls.Key, "tlskey", "", "the `file` with the key of -tlscert")
-	fs.StringVar(&opt.tls.CA, "tlsca", "", "the `file` with the certificate of the authority that signed those of all nodes")
-	fs.BoolVar(&cfg.ClientKeys, "tlsclients", false, "require a certificate of this authority from clients and browsers, too")
-	fs.BoolVar(&cfg.OpenReads, "open-reads", false, "join a cluster with DOOZER_ROSECRET without having it: everyone can read at this node then")
-	fs.BoolVar(&opt.openWrites, "open-writes", false, "let clients and nodes without a secret do everything although DOOZER_RWSECRET is set. It is for the time in which you set the first secret")
+	fs.StringVar(&opt.tls.CA, "tlsca", "",
+		"the `file` with the certificate of the authority that signed those of all nodes")
+	fs.BoolVar(&cfg.ClientKeys, "tlsclients", false,
+		"require a certificate of this authority from clients and browsers, too")
+	fs.BoolVar(&cfg.OpenReads, "open-reads", false,
+		"join a cluster with DOOZER_ROSECRET without having it: everyone can read at this node then")
+	fs.BoolVar(&opt.openWrites, "open-writes", false,
+		"let clients and nodes without a secret do everything although DOOZER_RWSECRET is set. It is for the time in which you set the first secret")
 	fs.Var((*level)(&opt.level), "loglevel", "log messages of this `level` and above: debug, info, warn or error")
 	fs.StringVar(&opt.logFormat, "logformat", "text", "the `format` of the log: text or json")
 	fs.StringVar(&opt.file, "config", "", "read settings from this `file`, now and on SIGHUP")
 	fs.BoolVar(&opt.check, "check", false, "check the settings, print what is wrong, and exit")
 	fs.BoolVar(&opt.pprof, "pprof", false, "serve profiles under /debug/pprof of the web page, to this machine alone")
-	fs.BoolVar(&opt.alive, "alive", false, "ask the node in this container, or on this machine, whether it is alive, and exit. This health check works with any other settings. Of several nodes it asks the one with the same -l")
+	fs.BoolVar(&opt.alive, "alive", false,
+		"ask the node in this container, or on this machine, whether it is alive, and exit. This health check works with any other settings. Of several nodes it asks the one with the same -l")
 	fs.BoolVar(&opt.version, "v", false, "print the version and exit")
 	fs.BoolVar(&opt.version, "version", false, "the same as -v")
 	return fs
@@ -110,7 +139,8 @@ func withDefault[T any](field *T, value T) *T {
 	return field
 }
 
-// validate checks combinations of settings, and completes the addresses of the page and of the name service.
+// validate checks combinations of settings, and completes the addresses of the page and of the name
+// service.
 func (opt *options) validate() error {
 	cfg := &opt.peer
 	switch {
@@ -124,9 +154,12 @@ func (opt *options) validate() error {
 		return errors.New("-restore begins a new cluster, and -a attaches to one that is there: give one of them")
 	case opt.given["members"] && cfg.Members < 1:
 		return errors.New("-members: at least 1")
-	case len(cfg.Attach) > 0 && cfg.Members == 0 && !slices.ContainsFunc(cfg.Attach, func(addr string) bool { return addr != cfg.Addr }):
-		return fmt.Errorf("-a: %.100s is the address of this very node (-l): name another one of the cluster, or leave it out to begin a new one", cfg.Addr)
+	case len(cfg.Attach) > 0 && cfg.Members == 0 &&
+		!slices.ContainsFunc(cfg.Attach, func(addr string) bool { return addr != cfg.Addr }):
+		return fmt.Errorf("-a: %.100s is the address of this very node (-l): name another one of the cluster, or leave it out to begin a new one",
+			cfg.Addr)
 	}
+
 	if err := opt.checkTLS(); err != nil {
 		return err
 	}
@@ -138,6 +171,7 @@ func (opt *options) validate() error {
 			return fmt.Errorf("-b: %w", err)
 		}
 	}
+
 	if err := opt.checkRecover(); err != nil {
 		return err
 	}
@@ -163,6 +197,7 @@ func (opt *options) placePage() error {
 		}
 		return nil
 	}
+
 	if _, err := hostport.HostOf(opt.web); err != nil {
 		return fmt.Errorf("-w: %w; write false for no page", err)
 	}
@@ -236,7 +271,8 @@ func (l *level) Set(text string) error {
 	return nil
 }
 
-// list is a flag that can be repeated, and can have several values at once, separated by commas or blanks.
+// list is a flag that can be repeated, and can have several values at once, separated by commas or
+// blanks.
 type list []string
 
 func (l *list) String() string { return fmt.Sprint(*l) }

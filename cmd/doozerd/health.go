@@ -25,8 +25,8 @@ const (
 	aliveAnswer = "ok"
 )
 
-// health answers "doozerd -alive" on a socket of its own, with the answers of /livez. So a health check needs no port,
-// certificate or secret, and works without the web page.
+// health answers "doozerd -alive" on a socket of its own, with the answers of /livez. So a health
+// check needs no port, certificate or secret, and works without the web page.
 type health struct {
 	l    net.Listener // nil: this system has no such sockets
 	node atomic.Pointer[statusAsker]
@@ -37,8 +37,9 @@ type statusAsker interface {
 	Status(context.Context) (*proto.Status, error)
 }
 
-// healthSockets returns the prefix of the names of these sockets, which the nodes of a container have in common. Behind
-// it come the process id and the address of -l. Such a name is in no file system: the container's may be read-only.
+// healthSockets returns the prefix of the names of these sockets, which the nodes of a container
+// have in common. Behind it come the process id and the address of -l. Such a name is in no file
+// system: the container's may be read-only.
 func healthSockets() (string, error) {
 	space, err := os.Readlink("/proc/self/ns/pid")
 	if err != nil {
@@ -52,8 +53,8 @@ func healthSocket(pid int, addr string) string {
 	return fmt.Sprintf("%d/%.60s", pid, addr)
 }
 
-// openHealth begins to answer health checks. Until watchNode is called, the node waits for its cluster, and counts as
-// alive.
+// openHealth begins to answer health checks. Until watchNode is called, the node waits for its
+// cluster, and counts as alive.
 func openHealth(addr string, log *slog.Logger) *health {
 	h := new(health)
 	prefix, err := healthSockets()
@@ -98,7 +99,8 @@ func (h *health) serve() {
 	}
 }
 
-// checkNode returns aliveAnswer, or why the node is not alive. One that has ended counts as alive, as for /livez.
+// checkNode returns aliveAnswer, or why the node is not alive. One that has ended counts as alive,
+// as for /livez.
 func (h *health) checkNode() string {
 	node := h.node.Load()
 	if node == nil {
@@ -112,8 +114,9 @@ func (h *health) checkNode() string {
 	return aliveAnswer
 }
 
-// askAlive asks the node that runs on this machine, or in this container. Of several it asks those whose -l is addr, or
-// all if there is none. It returns nil if there is a node, and all that it asked are alive.
+// askAlive asks the node that runs on this machine, or in this container. Of several it asks those
+// whose -l is addr, or all if there is none. It returns nil if there is a node, and all that it
+// asked are alive.
 func askAlive(ctx context.Context, addr string) error {
 	names, err := listHealthSockets()
 	if err != nil {
@@ -122,6 +125,7 @@ func askAlive(ctx context.Context, addr string) error {
 	if same := healthSocketsOf(names, addr); len(same) > 0 {
 		names = same
 	}
+
 	alive := 0
 	for _, name := range names {
 		err := askSocket(ctx, name)
@@ -133,6 +137,7 @@ func askAlive(ctx context.Context, addr string) error {
 		}
 		alive++
 	}
+
 	if alive == 0 {
 		return errors.New("no node runs here")
 	}
@@ -145,10 +150,12 @@ func listHealthSockets() (names []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	sockets, err := os.ReadFile("/proc/net/unix")
 	if err != nil {
 		return nil, err
 	}
+
 	for line := range strings.Lines(string(sockets)) {
 		if i := strings.Index(line, prefix); i >= 0 {
 			names = append(names, strings.TrimSpace(line[i:]))
@@ -160,7 +167,9 @@ func listHealthSockets() (names []string, err error) {
 
 // healthSocketsOf returns those of names that belong to nodes whose -l is addr.
 func healthSocketsOf(names []string, addr string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.HasSuffix(name, healthSocket(0, addr)[1:]) })
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return !strings.HasSuffix(name, healthSocket(0, addr)[1:])
+	})
 }
 
 // askSocket asks one node.
@@ -171,6 +180,7 @@ func askSocket(ctx context.Context, name string) error {
 		return err
 	}
 	defer conn.Close()
+
 	if err := conn.SetDeadline(deadline); err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ func TestHealthCheck(t *testing.T) {
 		}
 		assert.T(t, err != nil && err.Error() == want, err)
 	}
+
 	h := openHealth(addr, slog.New(slog.DiscardHandler))
 	defer h.close()
 	ask("") // it waits for its cluster
@@ -33,7 +34,9 @@ func TestHealthCheck(t *testing.T) {
 	h.close()
 	names, err := listHealthSockets()
 	assert.Equal(t, nil, err)
-	assert.T(t, !slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, healthSocket(os.Getpid(), addr)) }), names)
+	assert.T(t, !slices.ContainsFunc(names, func(name string) bool {
+		return strings.HasSuffix(name, healthSocket(os.Getpid(), addr))
+	}), names)
 }
 
 // The variable of the image says which node is asked, as it says where that node listens.

@@ -13,12 +13,21 @@ type topic struct {
 
 func flagTopics() []topic {
 	return []topic{
-		{"the cluster", []string{"a", "members", "l", "advertise", "w", "c", "b", "recover", "journal-socket", "fast-writes", "restore", "prefer", "open-reads", "open-writes"}},
+		{
+			"the cluster",
+			[]string{
+				"a", "members", "l", "advertise", "w", "c", "b", "recover", "journal-socket", "fast-writes", "restore",
+				"prefer", "open-reads", "open-writes",
+			},
+		},
 		{"DNS", []string{"dns", "dns-zone", "dns-dir", "dns-user", "dns-open"}},
 		{"limits", []string{"max-bytes", "max-clients", "max-clients-host", "max-watches", "hist", "histbytes"}},
 		{"failures", []string{"timeout", "fill", "pulse", "drain"}},
 		{"TLS", []string{"tlscert", "tlskey", "tlsca", "tlsclients"}},
-		{"settings, log and more", []string{"config", "check", "loglevel", "logformat", "pprof", "alive", "v", "version"}},
+		{
+			"settings, log and more",
+			[]string{"config", "check", "loglevel", "logformat", "pprof", "alive", "v", "version"},
+		},
 	}
 }
 
@@ -27,18 +36,35 @@ func program() *cli.Program {
 	p := &cli.Program{Name: "doozerd", Brief: "run a node of a Doozer cluster", Usage: "[flags]", About: about}
 	fs := new(options).flagSet()
 	for _, t := range flagTopics() {
-		p.Topics = append(p.Topics, cli.Topic{Name: t.title, Title: "Flags for " + t.title, Items: cli.FlagItems(fs, t.flags...)})
+		p.Topics = append(p.Topics, cli.Topic{
+			Name:  t.title,
+			Title: "Flags for " + t.title,
+			Items: cli.FlagItems(fs, t.flags...),
+		})
 	}
+
 	p.Topics = append(p.Topics,
 		cli.Topic{Name: "settings", Title: "Settings", Text: aboutSettings},
 		cli.Topic{
 			Name: "environment", Title: "Environment",
 			Items: []cli.Item{
-				{Name: "DOOZERD_<FLAG>", Text: "a flag, as in DOOZERD_MAX_BYTES=2GB. An empty variable counts as not set"},
-				{Name: "DOOZER_RWSECRET", Text: "the secret for reads and writes, and for nodes that join (default: open to all)"},
+				{
+					Name: "DOOZERD_<FLAG>",
+					Text: "a flag, as in DOOZERD_MAX_BYTES=2GB. An empty variable counts as not set",
+				},
+				{
+					Name: "DOOZER_RWSECRET",
+					Text: "the secret for reads and writes, and for nodes that join (default: open to all)",
+				},
 				{Name: "DOOZER_ROSECRET", Text: "the secret for reads (default: open to all)"},
-				{Name: "DOOZER_RWSECRET_FILE, DOOZER_ROSECRET_FILE", Text: "files with these secrets. Other users must not be able to read them"},
-				{Name: "DOOZER_RWSECRET_OLD, DOOZER_ROSECRET_OLD", Text: "the secrets before these, which stay valid while they are replaced; also with _FILE"},
+				{
+					Name: "DOOZER_RWSECRET_FILE, DOOZER_ROSECRET_FILE",
+					Text: "files with these secrets. Other users must not be able to read them",
+				},
+				{
+					Name: "DOOZER_RWSECRET_OLD, DOOZER_ROSECRET_OLD",
+					Text: "the secrets before these, which stay valid while they are replaced; also with _FILE",
+				},
 			},
 			Notes: "All nodes of a cluster need the same secrets.\n",
 		},

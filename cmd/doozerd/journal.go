@@ -23,8 +23,9 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// The journal of -recover is written by doozer-backup. The daemon starts that as a child, and stops it last. With -journal-socket it
-// starts none: the journal is a service of its own, and connects to that socket.
+// The journal of -recover is written by doozer-backup. The daemon starts that as a child, and stops
+// it last. With -journal-socket it starts none: the journal is a service of its own, and connects
+// to that socket.
 
 // backupProgram is the name of the tool that writes the journal.
 const backupProgram = "doozer-backup"
@@ -32,8 +33,8 @@ const backupProgram = "doozer-backup"
 // children are the processes that this one starts. main sets it.
 var children *proc.Children
 
-// journalWriter is the tool that writes the journal of this node, and the private socket for it. For a node without a journal
-// it does nothing.
+// journalWriter is the tool that writes the journal of this node, and the private socket for it.
+// For a node without a journal it does nothing.
 type journalWriter struct {
 	listener net.Listener // for peer.Config.Private
 	log      *slog.Logger
@@ -52,9 +53,15 @@ type journalWriter struct {
 	running sync.WaitGroup
 }
 
-// startJournal begins to write the journal of a node, with a program that has a heap of this size at most. It calls waits with the
-// reason for which the node has to wait for that.
-func startJournal(opt *options, heap int64, state *ownJournal, log *slog.Logger, waits func(why string)) (*journalWriter, error) {
+// startJournal begins to write the journal of a node, with a program that has a heap of this size
+// at most. It calls waits with the reason for which the node has to wait for that.
+func startJournal(
+	opt *options,
+	heap int64,
+	state *ownJournal,
+	log *slog.Logger,
+	waits func(why string),
+) (*journalWriter, error) {
 	cfg := &opt.peer
 	w := &journalWriter{log: log, state: state, waits: waits}
 	w.settled, w.settle = context.WithCancel(context.Background())
@@ -69,6 +76,7 @@ func startJournal(opt *options, heap int64, state *ownJournal, log *slog.Logger,
 		w.listener, err = listenPrivate(opt.socket)
 		return w, err
 	}
+
 	program, err := findBackup()
 	if err != nil {
 		w.settle()
@@ -78,6 +86,7 @@ func startJournal(opt *options, heap int64, state *ownJournal, log *slog.Logger,
 		}
 		return w, nil
 	}
+
 	w.program, w.heap, w.node = program, heap, childlink.Listen(w.hear)
 	w.listener = w.node
 	w.args = []string{"run", "-member", "-d", cfg.Recover, "-child", opt.level.String() + "," + opt.logFormat}
@@ -97,9 +106,11 @@ func findBackup() (string, error) {
 			}
 		}
 	}
+
 	path, err := exec.LookPath(backupProgram)
 	if err != nil {
-		return "", fmt.Errorf("-recover needs the program %s, which is neither in %s nor in PATH: install it there", backupProgram, filepath.Dir(own))
+		return "", fmt.Errorf("-recover needs the program %s, which is neither in %s nor in PATH: install it there",
+			backupProgram, filepath.Dir(own))
 	}
 	return path, nil
 }
@@ -125,7 +136,9 @@ func (w *journalWriter) await(ctx context.Context) { wait.ForChange(ctx, w.settl
 // stop returns when the child has written everything that it got from the node, which has ended.
 func (w *journalWriter) stop() {
 	w.end()
-	late := time.AfterFunc(time.Second, func() { w.log.Info("waiting until the journal is on disk; a second signal ends this program at once") })
+	late := time.AfterFunc(time.Second, func() {
+		w.log.Info("waiting until the journal is on disk; a second signal ends this program at once")
+	})
 	defer late.Stop()
 	w.running.Wait()
 	if w.listener != nil {
@@ -133,7 +146,8 @@ func (w *journalWriter) stop() {
 	}
 }
 
-// The pause before the child is started again: it doubles while the child lives for less than steadyLife.
+// The pause before the child is started again: it doubles while the child lives for less than
+// steadyLife.
 const (
 	firstPause = 100 * time.Millisecond
 	lastPause  = 10 * time.Second
@@ -156,7 +170,8 @@ func (w *journalWriter) keepChild() {
 			pause = firstPause
 		}
 		w.state.setFailure(fmt.Sprintf("%s has ended: %v", backupProgram, err))
-		w.log.Error("the program that writes the journal has ended; starting it again", "program", w.program, "err", err, "in", pause)
+		w.log.Error("the program that writes the journal has ended; starting it again",
+			"program", w.program, "err", err, "in", pause)
 		wait.Sleep(w.ending, pause)
 		pause = min(2*pause, lastPause)
 	}
@@ -169,6 +184,7 @@ func (w *journalWriter) runChild() error {
 		return err
 	}
 	defer link.Close()
+
 	cmd := exec.Command(w.program, w.args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = inherited, os.Stderr, os.Stderr // a container may have no /dev/null
 	cmd.Env, cmd.ExtraFiles = childEnvironment(os.Environ(), w.heap), []*os.File{inherited}
@@ -178,6 +194,7 @@ func (w *journalWriter) runChild() error {
 		return err
 	}
 	defer context.AfterFunc(w.ending, link.Close)()
+
 	err = children.Wait(cmd)
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && exit.ExitCode() == cli.ExitUsage {
 		return fmt.Errorf("%w: it has to be of the same release as doozerd", err)
@@ -185,17 +202,19 @@ func (w *journalWriter) runChild() error {
 	return err
 }
 
-// childEnvironment returns the environment without the variables that are for the node alone: its secrets, its service manager, and the
-// limit of its heap. The child has a limit of its own.
+// childEnvironment returns the environment without the variables that are for the node alone: its
+// secrets, its service manager, and the limit of its heap. The child has a limit of its own.
 func childEnvironment(all []string, heap int64) []string {
 	own := slices.DeleteFunc(slices.Clone(all), func(variable string) bool {
 		name, _, _ := strings.Cut(variable, "=")
-		return strings.HasPrefix(name, "DOOZER") || strings.HasPrefix(name, "WATCHDOG_") || name == "NOTIFY_SOCKET" || name == goLimit
+		return strings.HasPrefix(name, "DOOZER") || strings.HasPrefix(name, "WATCHDOG_") || name == "NOTIFY_SOCKET" ||
+			name == goLimit
 	})
 	return append(own, fmt.Sprintf("%s=%d", goLimit, heap))
 }
 
-// listenPrivate listens at a socket that only this user can reach. It replaces the socket of a node that was killed.
+// listenPrivate listens at a socket that only this user can reach. It replaces the socket of a node
+// that was killed.
 func listenPrivate(path string) (net.Listener, error) {
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() == fs.ModeSocket {
 		conn, err := net.Dial("unix", path)
@@ -207,6 +226,7 @@ func listenPrivate(path string) (net.Listener, error) {
 			_ = os.Remove(path) // if this fails, Listen says why
 		}
 	}
+
 	mask := syscall.Umask(0o177)
 	l, err := net.Listen("unix", path)
 	syscall.Umask(mask)

@@ -25,6 +25,7 @@ func TestJournalMetrics(t *testing.T) {
 		}
 		return all
 	}
+
 	none := values()
 	assert.Equal(t, 0.0, none["doozerd_own_journal_working"])
 	assert.T(t, none["doozerd_own_journal_free_bytes"] > 0)
@@ -32,6 +33,7 @@ func TestJournalMetrics(t *testing.T) {
 		text := `{"durable_rev": 77, "errors": ` + errors + `, "updated": "` + at.Format(time.RFC3339Nano) + `"}`
 		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "status.json"), []byte(text), 0o600))
 	}
+
 	write("{}", time.Now().Add(time.Hour)) // a slow machine does not make it old
 	good := values()
 	assert.Equal(t, 1.0, good["doozerd_own_journal_working"])

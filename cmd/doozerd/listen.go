@@ -18,15 +18,15 @@ import (
 	"github.com/ha/doozer/peer"
 )
 
-// A node that was killed has its ports until the system has ended all of its threads and freed its memory. That takes
-// longer than starting the next node.
+// A node that was killed has its ports until the system has ended all of its threads and freed its
+// memory. That takes longer than starting the next node.
 const (
 	portsWait = 2 * time.Second
 	portsLook = 10 * time.Millisecond // between two attempts
 )
 
-// awaitPorts waits for up to portsWait until no other process uses the addresses in the options. After that, listening
-// returns the error.
+// awaitPorts waits for up to portsWait until no other process uses the addresses in the options.
+// After that, listening returns the error.
 func awaitPorts(ctx context.Context, opt *options, log *slog.Logger) {
 	ctx, cancel := context.WithTimeout(ctx, portsWait)
 	defer cancel()
@@ -37,6 +37,7 @@ func awaitPorts(ctx context.Context, opt *options, log *slog.Logger) {
 	if opt.dns.Addr != "" {
 		addrs = append(addrs, opt.dns.Addr)
 	}
+
 	for _, addr := range addrs {
 		if isTaken(addr) {
 			log.Debug("waiting for the process that has this address to end", "addr", addr)
@@ -53,8 +54,8 @@ func isTaken(addr string) bool { return errors.Is(cannotListen(addr), syscall.EA
 // maxPorts is how many ports are tried for a page whose address was not given.
 const maxPorts = 100
 
-// listenPage listens at the page's address. If no address was given and the default port is in use, it takes the next
-// free one. It returns nil if there is no page.
+// listenPage listens at the page's address. If no address was given and the default port is in use,
+// it takes the next free one. It returns nil if there is no page.
 func listenPage(opt *options) (net.Listener, error) {
 	if opt.web == "" {
 		return nil, nil
@@ -73,13 +74,14 @@ func listenPage(opt *options) (net.Listener, error) {
 		err = fmt.Errorf("no port is free: %w", err)
 	}
 	if err != nil {
-		return nil, cmp.Or(cannotListen(opt.peer.Addr), fmt.Errorf("the web page, at the host of -l (-w sets another address): %w", err))
+		return nil, cmp.Or(cannotListen(opt.peer.Addr),
+			fmt.Errorf("the web page, at the host of -l (-w sets another address): %w", err))
 	}
 	return l, nil
 }
 
-// cannotListen returns the error of listening at the address of -l, or nil. This error also explains why the page has
-// no address.
+// cannotListen returns the error of listening at the address of -l, or nil. This error also
+// explains why the page has no address.
 func cannotListen(addr string) error {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -95,20 +97,23 @@ type reachability struct {
 	local   func() ([]net.Addr, error)                       // this machine's addresses
 }
 
-// checkLoopback warns if a node listens only on loopback, though its settings are for a node that others reach: -l has
-// the name of the machine, which /etc/hosts often maps to a loopback address, or -a names other machines. It returns an
-// error if the node could never start, because it founds a cluster with others that cannot reach it.
+// checkLoopback warns if a node listens only on loopback, though its settings are for a node that
+// others reach: -l has the name of the machine, which /etc/hosts often maps to a loopback address,
+// or -a names other machines. It returns an error if the node could never start, because it founds
+// a cluster with others that cannot reach it.
 func (r reachability) checkLoopback(cfg *peer.Config, log *slog.Logger) error {
 	at, err := r.resolve("tcp", cfg.Addr)
 	if err != nil || !at.IP.IsLoopback() || cfg.Advertise != "" {
 		return nil // listening tells what is wrong with an address
 	}
+
 	host, port, _ := net.SplitHostPort(cfg.Addr) // checked
 	named := net.ParseIP(host) == nil && !strings.Contains(host, "localhost")
 	remote := slices.ContainsFunc(cfg.Attach, r.isRemote)
 	if !named && !remote {
 		return nil
 	}
+
 	why := "-l " + cfg.Addr + " listens at " + at.IP.String() + " alone, where other machines cannot reach the node: " +
 		"give -l its IP address, or -l :" + port + " and -advertise"
 	if remote && cfg.Members > 0 && slices.Contains(cfg.Attach, cfg.Addr) {
@@ -118,13 +123,15 @@ func (r reachability) checkLoopback(cfg *peer.Config, log *slog.Logger) error {
 	return nil
 }
 
-// checkCertificate returns an error if the certificate of a node that listens at all addresses of the machine, as with "-l :8046", is
-// for another machine. The addresses of -a that lead to this node show where others dial it. Package peer checks all other nodes.
+// checkCertificate returns an error if the certificate of a node that listens at all addresses of
+// the machine, as with "-l :8046", is for another machine. The addresses of -a that lead to this
+// node show where others dial it. Package peer checks all other nodes.
 func (r reachability) checkCertificate(cfg *peer.Config) error {
 	host, port, err := net.SplitHostPort(cfg.Addr)
 	if err != nil || cfg.Keys == nil || cfg.Advertise != "" || !hostport.IsWildcard(host) {
 		return nil
 	}
+
 	for _, addr := range cfg.Attach {
 		dialed, at, err := net.SplitHostPort(addr)
 		if err != nil || at != port || !r.isOwn(addr) {

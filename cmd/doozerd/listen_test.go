@@ -19,7 +19,8 @@ func (w waitLogged) Enabled(context.Context, slog.Level) bool { return true }
 
 func (w waitLogged) Handle(context.Context, slog.Record) error { return w.l.Close() }
 
-// A node that is started while the killed one before it still has its ports begins when these are free.
+// A node that is started while the killed one before it still has its ports begins when these are
+// free.
 func TestAwaitPorts(t *testing.T) {
 	for _, web := range []bool{false, true} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")

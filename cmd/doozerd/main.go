@@ -1,5 +1,6 @@
-// Doozerd runs a node of a Doozer cluster. Without -a it begins a new cluster. With -a it attaches to one, and becomes
-// a member as soon as a file in /ctl/cal is empty. "doozerd -h" explains its flags, the environment and its end.
+// Doozerd runs a node of a Doozer cluster. Without -a it begins a new cluster. With -a it attaches
+// to one, and becomes a member as soon as a file in /ctl/cal is empty. "doozerd -h" explains its
+// flags, the environment and its end.
 package main
 
 import (
@@ -115,14 +116,15 @@ func reportFailure(stderr io.Writer, err error, status int) int {
 	return status
 }
 
-// diesOfPanics makes the program die of SIGABRT after a panic, and when it receives that signal. Go would exit with
-// status 2 in both cases. That is also the status for wrong settings, after which service managers do not start the
-// node again.
+// diesOfPanics makes the program die of SIGABRT after a panic, and when it receives that signal. Go
+// would exit with status 2 in both cases. That is also the status for wrong settings, after which
+// service managers do not start the node again.
 func diesOfPanics() {
 	if os.Getenv("GOTRACEBACK") == "crash" {
 		return // a core dump is wanted
 	}
 	debug.SetTraceback("crash")
-	// A core dump would write the tree and the secrets to disk. Where this fails, there is a limit already.
+	// A core dump would write the tree and the secrets to disk. Where this fails, there is a limit
+	// already.
 	_ = syscall.Setrlimit(syscall.RLIMIT_CORE, new(syscall.Rlimit))
 }

@@ -63,9 +63,11 @@ func exit(t *testing.T, args ...string) (int, string) {
 func TestWrongFlags(t *testing.T) {
 	for _, args := range []string{
 		"-x", "-a", "-v=x", "extra", "-fill x", "-fill 0", "-fill 1us", "-fill 20", "-pulse -1", "-pulse 1us",
-		"-timeout nan", "-timeout 1e300", "-timeout 0.1", "-hist 0", "-hist x", "-histbytes 0", "-max-bytes -1", "-max-bytes much", "-c a/b",
+		"-timeout nan", "-timeout 1e300", "-timeout 0.1", "-hist 0", "-hist x", "-histbytes 0", "-max-bytes -1",
+		"-max-bytes much", "-c a/b",
 		"-l nonsense", "-l 127.0.0.1", "-l 127.0.0.1:http", "-l 127.0.0.1:65536", "-a nonsense", "-a 127.0.0.1:65536",
-		"-l 127.0.0.1:9047 -a 127.0.0.1:9047", "-w nonsense", "-w 127.0.0.1:http", "-w 127.0.0.1:-1", "-restore=", "-restore x -a 127.0.0.1:1",
+		"-l 127.0.0.1:9047 -a 127.0.0.1:9047", "-w nonsense", "-w 127.0.0.1:http", "-w 127.0.0.1:-1", "-restore=",
+		"-restore x -a 127.0.0.1:1",
 		"-members 0", "-members 17", "-members x", "-advertise nonsense", "-advertise :8046",
 	} {
 		status, out := exit(t, strings.Fields(args)...)
@@ -125,8 +127,8 @@ func TestSecretsThatOpen(t *testing.T) {
 	}
 }
 
-// The whole program: its log says where it is, it serves clients and the page, and SIGTERM ends it with status
-// 0.
+// The whole program: its log says where it is, it serves clients and the page, and SIGTERM ends it
+// with status 0.
 func TestServes(t *testing.T) {
 	n := startNode(t, "-w", "127.0.0.1:0", "-c", "mine", "-pprof")
 	addr := n.addr()
@@ -136,10 +138,16 @@ func TestServes(t *testing.T) {
 	c, err := client.Dial(t.Context(), addr)
 	assert.Equal(t, nil, err)
 	defer c.Close()
+
 	id, err := c.Self(t.Context())
 	assert.Equal(t, nil, err)
 	assert.Equal(t, found[3], id)
-	for path, shows := range map[string]string{"": "<title>Doozer", "readyz": "ok", "metrics": `verb="SELF"} [1-9]`, "debug/pprof/": "goroutine"} {
+	for path, shows := range map[string]string{
+		"":             "<title>Doozer",
+		"readyz":       "ok",
+		"metrics":      `verb="SELF"} [1-9]`,
+		"debug/pprof/": "goroutine",
+	} {
 		resp, err := http.Get(found[2] + path)
 		assert.Equal(t, nil, err)
 		text, err := io.ReadAll(resp.Body)
@@ -171,8 +179,12 @@ func TestPageByName(t *testing.T) {
 	assert.Equal(t, nil, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
-	f := openPage(&prepared{page: l}, &options{web: "doozer.example:8080"}, &peer.Config{Log: slog.New(slog.DiscardHandler), Secrets: access.Open()})
+	f := openPage(&prepared{page: l}, &options{web: "doozer.example:8080"}, &peer.Config{
+		Log:     slog.New(slog.DiscardHandler),
+		Secrets: access.Open(),
+	})
 	defer f.close()
+
 	assert.Equal(t, nil, f.serveNode(peer.Started{ID: "id", Cluster: "c", Store: st}))
 	for host, want := range map[string]int{
 		"doozer.example": http.StatusOK, "doozer.example:8080": http.StatusOK, "other.example": http.StatusForbidden,
@@ -188,15 +200,20 @@ func TestPageByName(t *testing.T) {
 	assert.Equal(t, 0, len(pageHosts(":8080")))
 }
 
-// TestPagesFinishRequests: a request that began while one page was served gets its answer after another page has replaced it.
-// Health checks of a node that finds or gives up its cluster would fail otherwise.
+// TestPagesFinishRequests: a request that began while one page was served gets its answer after
+// another page has replaced it. Health checks of a node that finds or gives up its cluster would
+// fail otherwise.
 func TestPagesFinishRequests(t *testing.T) {
 	st, err := store.New(store.Config{})
 	assert.Equal(t, nil, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
-	f := openPage(&prepared{page: l}, &options{}, &peer.Config{Log: slog.New(slog.DiscardHandler), Secrets: access.Open()})
+	f := openPage(&prepared{page: l}, &options{}, &peer.Config{
+		Log:     slog.New(slog.DiscardHandler),
+		Secrets: access.Open(),
+	})
 	defer f.close()
+
 	alone := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	begin := func() (finish func() int) {
 		conn, err := net.Dial("tcp", l.Addr().String())
@@ -204,7 +221,9 @@ func TestPagesFinishRequests(t *testing.T) {
 		t.Cleanup(func() { conn.Close() })
 		_, err = io.WriteString(conn, "GET / HTTP/1.1\r\n")
 		assert.Equal(t, nil, err)
-		resp, err := alone.Get("http://" + l.Addr().String() + "/") // a later connection, so the page has accepted the first one, too
+
+		// a later connection, so the page has accepted the first one, too
+		resp, err := alone.Get("http://" + l.Addr().String() + "/")
 		assert.Equal(t, nil, err)
 		resp.Body.Close()
 		return func() int {
@@ -216,6 +235,7 @@ func TestPagesFinishRequests(t *testing.T) {
 			return resp.StatusCode
 		}
 	}
+
 	finish := begin()
 	assert.Equal(t, nil, f.serveNode(peer.Started{ID: "id", Cluster: "c", Store: st}))
 	assert.Equal(t, http.StatusServiceUnavailable, finish())

@@ -21,8 +21,8 @@ const (
 // goLimit is the variable that limits the heap of Go programs.
 const goLimit = "GOMEMLIMIT"
 
-// idleMemory is the memory of a node without files, its log included, and of doozer-backup. The log is smaller where
-// there is little memory.
+// idleMemory is the memory of a node without files, its log included, and of doozer-backup. The log
+// is smaller where there is little memory.
 const idleMemory = 64 << 20
 
 // room is how a node divides its memory.
@@ -36,16 +36,25 @@ type room struct {
 	journal int64 // the heap of doozer-backup, if it shares the memory
 }
 
-// divideMemory divides the memory of one limit. An eighth is for the history, and an eighth for connections. While a
-// snapshot is sent or received, and all files are written meanwhile, there are two trees; a file takes a tenth more
-// than it counts. An eighth is left for garbage, and for memory outside of the heap. If other programs share the
-// memory, one of them may be doozer-backup, with a third tree.
+// divideMemory divides the memory of one limit. An eighth is for the history, and an eighth for
+// connections. While a snapshot is sent or received, and all files are written meanwhile, there are
+// two trees; a file takes a tenth more than it counts. An eighth is left for garbage, and for
+// memory outside of the heap. If other programs share the memory, one of them may be doozer-backup,
+// with a third tree.
 func divideMemory(l memoryLimit) room {
-	r := room{limit: l, heap: l.Bytes / 8 * 7, history: min(maxHistory, l.Bytes/8), buffers: min(maxBuffers, l.Bytes/16), log: min(maxLog, l.Bytes/8)}
+	r := room{
+		limit:   l,
+		heap:    l.Bytes / 8 * 7,
+		history: min(maxHistory, l.Bytes/8),
+		buffers: min(maxBuffers, l.Bytes/16),
+		log:     min(maxLog, l.Bytes/8),
+	}
+
 	free, trees := r.heap-min(idleMemory, l.Bytes/4)-r.history-2*r.buffers, int64(2)
 	if l.Shared {
 		free, trees = free-idleMemory, 3
 	}
+
 	r.tree = min(maxTree, max(free, l.Bytes/8)/trees*10/11)
 	if l.Shared { // the tree can be from a time when the node had the memory for itself
 		r.journal = divideMemory(memoryLimit{Bytes: l.Bytes}).tree + idleMemory
@@ -54,9 +63,18 @@ func divideMemory(l memoryLimit) room {
 	return r
 }
 
-// smallestRoom returns the smallest room of each kind under all limits, and the limit that leaves the smallest tree.
+// smallestRoom returns the smallest room of each kind under all limits, and the limit that leaves
+// the smallest tree.
 func smallestRoom(limits []memoryLimit) room {
-	least := room{tree: maxTree, history: maxHistory, buffers: maxBuffers, log: maxLog, heap: math.MaxInt64, journal: maxTree + idleMemory}
+	least := room{
+		tree:    maxTree,
+		history: maxHistory,
+		buffers: maxBuffers,
+		log:     maxLog,
+		heap:    math.MaxInt64,
+		journal: maxTree + idleMemory,
+	}
+
 	for i, l := range limits {
 		r := divideMemory(l)
 		if i == 0 || r.tree < least.tree {
@@ -71,7 +89,8 @@ func smallestRoom(limits []memoryLimit) room {
 	return least
 }
 
-// shareMemory marks the limits as shared if this program starts doozer-backup, which has the same ones.
+// shareMemory marks the limits as shared if this program starts doozer-backup, which has the same
+// ones.
 func (opt *options) shareMemory(limits []memoryLimit) []memoryLimit {
 	for i := range limits {
 		limits[i].Shared = limits[i].Shared || opt.peer.Recover != "" && opt.socket == ""
@@ -79,13 +98,15 @@ func (opt *options) shareMemory(limits []memoryLimit) []memoryLimit {
 	return limits
 }
 
-// fitMemory derives the limits that were not given from the memory that this process may use. chosen has attributes for
-// the log: the room for the tree, and the reason for it. journalHeap limits the heap of the journal that this program starts.
+// fitMemory derives the limits that were not given from the memory that this process may use.
+// chosen has attributes for the log: the room for the tree, and the reason for it. journalHeap
+// limits the heap of the journal that this program starts.
 func (opt *options) fitMemory(cfg *peer.Config, limits []memoryLimit) (chosen []any, journalHeap int64) {
 	soft := debug.SetMemoryLimit(-1)
 	if soft < math.MaxInt64 {
 		limits = append(limits, memoryLimit{Bytes: soft / 7 * 8, Source: goLimit})
 	}
+
 	r := smallestRoom(limits)
 	debug.SetMemoryLimit(min(soft, r.heap))
 	cfg.MaxBuffers, cfg.LogBytes = int(r.buffers), r.log
@@ -98,9 +119,18 @@ func (opt *options) fitMemory(cfg *peer.Config, limits []memoryLimit) (chosen []
 		}
 		return nil, max(r.journal, cfg.MaxBytes+idleMemory)
 	}
+
 	cfg.MaxBytes, cfg.MaxBytesFits = r.tree, true
 	if r.limit.Source == goLimit {
 		r.limit.Bytes = soft
 	}
-	return []any{"max_bytes", humanize.Bytes(uint64(r.tree)), "memory", humanize.Bytes(uint64(r.limit.Bytes)), "by", r.limit.Source}, r.journal
+
+	return []any{
+		"max_bytes",
+		humanize.Bytes(uint64(r.tree)),
+		"memory",
+		humanize.Bytes(uint64(r.limit.Bytes)),
+		"by",
+		r.limit.Source,
+	}, r.journal
 }

@@ -17,7 +17,8 @@ type memoryLimit struct {
 	Shared bool   // other programs of this machine use the same memory
 }
 
-// memoryLimits returns the limits that Linux reports in files below root. Without these files, no limit is known.
+// memoryLimits returns the limits that Linux reports in files below root. Without these files, no
+// limit is known.
 func memoryLimits(root fs.FS) []memoryLimit {
 	list := append(machineMemory(root), processLimits(root)...)
 	for _, g := range findCgroups(root) {
@@ -39,9 +40,9 @@ func machineMemory(root fs.FS) []memoryLimit {
 // heapPiece is the address space that Go reserves at a time for its heap, on 64-bit machines.
 const heapPiece = 64 << 20
 
-// processLimits returns the memory that "ulimit -v" and "ulimit -d" leave. Both limit the mapped memory,
-// and Go maps much that it never uses. With "ulimit -v", the heap gets the piece that Go has
-// reserved at the start, and each further whole piece that fits.
+// processLimits returns the memory that "ulimit -v" and "ulimit -d" leave. Both limit the mapped
+// memory, and Go maps much that it never uses. With "ulimit -v", the heap gets the piece that Go
+// has reserved at the start, and each further whole piece that fits.
 func processLimits(root fs.FS) (list []memoryLimit) {
 	var size, resident, data int64 // in pages
 	for _, fields := range fileLines(root, "proc/self/statm") {
@@ -49,6 +50,7 @@ func processLimits(root fs.FS) (list []memoryLimit) {
 		resident, _ = parseField(fields, 1)
 		data, _ = parseField(fields, 5)
 	}
+
 	page := int64(os.Getpagesize())
 	for _, fields := range fileLines(root, "proc/self/limits") {
 		switch strings.Join(fields[:min(3, len(fields))], " ") {
@@ -84,6 +86,7 @@ func findCgroups(root fs.FS) (list []cgroup) {
 			own["cgroup"] = parts[2]
 		}
 	}
+
 	for _, fields := range fileLines(root, "proc/self/mountinfo") {
 		// id parent device root mount options [more...] - type source options
 		end := len(fields) - 3
@@ -95,7 +98,8 @@ func findCgroups(root fs.FS) (list []cgroup) {
 			g.files = []string{"memory.limit_in_bytes"}
 		}
 		g.dir = g.top
-		if below, ok := strings.CutPrefix(own[fields[end]], strings.TrimSuffix(fields[3], "/")); ok && !strings.HasPrefix(below, "/..") {
+		if below, ok := strings.CutPrefix(own[fields[end]],
+			strings.TrimSuffix(fields[3], "/")); ok && !strings.HasPrefix(below, "/..") {
 			g.dir = path.Join(g.top, below)
 		}
 		list = append(list, g)
@@ -108,7 +112,8 @@ func (g cgroup) limits(root fs.FS) (list []memoryLimit) {
 	for dir := g.dir; ; dir = path.Dir(dir) {
 		for _, name := range g.files {
 			for _, fields := range fileLines(root, path.Join(dir, name)) {
-				if n, ok := parseField(fields, 0); ok && n < math.MaxInt64>>1 { // version 1 reports a huge number if there is no limit
+				if n, ok := parseField(fields, 0); ok && n < math.MaxInt64>>1 {
+					// version 1 reports a huge number if there is no limit
 					list = append(list, memoryLimit{n, "/" + path.Join(dir, name), dir != g.dir})
 				}
 			}

@@ -14,7 +14,13 @@ import (
 
 // The table of doc/operations.md.
 func TestDivide(t *testing.T) {
-	for _, c := range []struct{ mebibytes, own, shared int64 }{{512, 122, 61}, {1024, 274, 162}, {2048, 579, 366}, {4096, 1000, 854}, {32768, 1000, 1000}} {
+	for _, c := range []struct{ mebibytes, own, shared int64 }{
+		{512, 122, 61},
+		{1024, 274, 162},
+		{2048, 579, 366},
+		{4096, 1000, 854},
+		{32768, 1000, 1000},
+	} {
 		own := divideMemory(memoryLimit{Bytes: c.mebibytes << 20})
 		shared := divideMemory(memoryLimit{Bytes: c.mebibytes << 20, Shared: true})
 		assert.Equal(t, []int64{c.own, c.shared}, []int64{own.tree / 1e6, shared.tree / 1e6}, c.mebibytes)
@@ -24,7 +30,11 @@ func TestDivide(t *testing.T) {
 
 func TestFitMemory(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
-	limits := []memoryLimit{{Bytes: 8 << 30, Source: "the machine's memory", Shared: true}, {Bytes: 512 << 20, Source: "memory.max"}}
+	limits := []memoryLimit{
+		{Bytes: 8 << 30, Source: "the machine's memory", Shared: true},
+		{Bytes: 512 << 20, Source: "memory.max"},
+	}
+
 	for _, c := range []struct {
 		args          string
 		limits        []memoryLimit
@@ -44,19 +54,24 @@ func TestFitMemory(t *testing.T) {
 		var log bytes.Buffer
 		chosen, _ := opt.fitMemory(&cfg, c.limits)
 		slog.New(slog.NewTextHandler(&log, nil)).Info("serves", chosen...)
-		assert.Equal(t, []int64{c.tree, c.history, c.heap}, []int64{cfg.MaxBytes / 1e6, cfg.HistoryBytes, debug.SetMemoryLimit(-1)}, c.args)
+		assert.Equal(t, []int64{c.tree, c.history, c.heap},
+			[]int64{cfg.MaxBytes / 1e6, cfg.HistoryBytes, debug.SetMemoryLimit(-1)}, c.args)
 		assert.T(t, strings.Contains(log.String(), c.says), log.String())
 		assert.Equal(t, c.says == "", !strings.Contains(log.String(), "max_bytes"))
 	}
 }
 
-// After an upgrade, a node shares its memory with its journal. Each of them has room for a tree that filled the memory before, so the
-// system ends none of them.
+// After an upgrade, a node shares its memory with its journal. Each of them has room for a tree
+// that filled the memory before, so the system ends none of them.
 func TestOldTreeFitsNextToJournal(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
 	const all = 1 << 30
 	before := divideMemory(memoryLimit{Bytes: all}).tree
-	for args, want := range map[string]int64{"": before, "-max-bytes 700MB": 700e6, "-max-bytes 0": math.MaxInt64 - idleMemory} {
+	for args, want := range map[string]int64{
+		"":                 before,
+		"-max-bytes 700MB": 700e6,
+		"-max-bytes 0":     math.MaxInt64 - idleMemory,
+	} {
 		debug.SetMemoryLimit(math.MaxInt64)
 		opt, err := buildOptions(strings.Fields("-recover /j " + args))
 		assert.Equal(t, nil, err)

@@ -16,9 +16,9 @@ import (
 
 const registerPause = 10 * time.Second // between attempts to register
 
-// nameService is a cluster that knows the addresses of other clusters (DzNS), as a node of such a cluster uses it.
-// /ctl/ns/<cluster>/<id> has the address of each node, and /ctl/boot/<cluster> the id of the node that founded the
-// cluster.
+// nameService is a cluster that knows the addresses of other clusters (DzNS), as a node of such a
+// cluster uses it. /ctl/ns/<cluster>/<id> has the address of each node, and /ctl/boot/<cluster> the
+// id of the node that founded the cluster.
 type nameService struct {
 	uri     string       // the secret for it is that of the URI
 	tls     client.Files // for it, if its URI names none: the node's own
@@ -33,9 +33,10 @@ func (n *nameService) explainError(err *error) {
 	}
 }
 
-// locateCluster is peer.Config.Locate. It returns the nodes to attach to, or none for the first node to claim the
-// cluster: that one begins it. All others wait until there is a node to attach to. A claim stays: if all nodes of the
-// cluster are gone, an operator decides whether a new one begins.
+// locateCluster is peer.Config.Locate. It returns the nodes to attach to, or none for the first
+// node to claim the cluster: that one begins it. All others wait until there is a node to attach
+// to. A claim stays: if all nodes of the cluster are gone, an operator decides whether a new one
+// begins.
 func (n *nameService) locateCluster(ctx context.Context, id, addr string) (_ []string, err error) {
 	defer n.explainError(&err)
 	n.log.Info("asks the name service where its cluster is", "cluster", n.cluster)
@@ -44,21 +45,26 @@ func (n *nameService) locateCluster(ctx context.Context, id, addr string) (_ []s
 		return nil, err
 	}
 	defer c.Close()
+
 	for {
 		rev, err := c.Rev(ctx)
 		if err != nil {
 			return nil, err
 		}
+
 		addrs, err := n.nodeAddresses(ctx, c, addr)
 		if err != nil || len(addrs) > 0 {
 			return addrs, err
 		}
+
 		by, err := n.claimCluster(ctx, c, id)
 		if err != nil || by == id {
 			return nil, err
 		}
+
 		n.log.Warn("the cluster has begun, and the name service knows none of its nodes: waiting for one. If they are gone for good, "+
-			"and their data with them, delete this file there, and a new cluster begins", "cluster", n.cluster, "file", n.claimPath(), "begun by", by)
+			"and their data with them, delete this file there, and a new cluster begins", "cluster", n.cluster,
+			"file", n.claimPath(), "begun by", by)
 		_, err = c.Wait(ctx, ctl.Dir+"/*/"+n.cluster+"**", rev+1) // look again after any change
 		if err != nil && !errors.Is(err, client.ErrTooLate) {
 			return nil, err
@@ -68,7 +74,8 @@ func (n *nameService) locateCluster(ctx context.Context, id, addr string) (_ []s
 
 func (n *nameService) claimPath() string { return ctl.Founders + "/" + n.cluster }
 
-// nodeAddresses returns the addresses of the cluster's nodes, without the address own: an earlier node had that.
+// nodeAddresses returns the addresses of the cluster's nodes, without the address own: an earlier
+// node had that.
 func (n *nameService) nodeAddresses(ctx context.Context, c *client.Client, own string) (addrs []string, err error) {
 	for f, err := range c.Walk(ctx, ctl.Services+"/"+n.cluster+"/*") {
 		if err != nil {
@@ -81,7 +88,8 @@ func (n *nameService) nodeAddresses(ctx context.Context, c *client.Client, own s
 	return addrs, nil
 }
 
-// claimCluster claims the cluster for this node, unless another one has founded it. It returns the id of the founder.
+// claimCluster claims the cluster for this node, unless another one has founded it. It returns the
+// id of the founder.
 func (n *nameService) claimCluster(ctx context.Context, c *client.Client, id string) (by string, err error) {
 	_, err = c.Set(ctx, n.claimPath(), client.Missing, []byte(id))
 	if errors.Is(err, client.ErrOutcomeUnknown) {
@@ -94,8 +102,8 @@ func (n *nameService) claimCluster(ctx context.Context, c *client.Client, id str
 	return string(value), err
 }
 
-// keepRegistered keeps the node's address in the name service until ctx ends. If the node dies, the address stays for
-// the length of a session's lease.
+// keepRegistered keeps the node's address in the name service until ctx ends. If the node dies, the
+// address stays for the length of a session's lease.
 func (n *nameService) keepRegistered(ctx context.Context, s peer.Started) {
 	for ; ctx.Err() == nil; wait.Sleep(ctx, registerPause) {
 		if err := n.holdRegistration(ctx, s); ctx.Err() == nil {
@@ -104,7 +112,8 @@ func (n *nameService) keepRegistered(ctx context.Context, s peer.Started) {
 	}
 }
 
-// holdRegistration registers the node until ctx ends. If the registration is lost before, it returns the reason.
+// holdRegistration registers the node until ctx ends. If the registration is lost before, it
+// returns the reason.
 func (n *nameService) holdRegistration(ctx context.Context, s peer.Started) (err error) {
 	defer n.explainError(&err)
 	c, err := client.Config{Patient: true, TLS: n.tls}.Dial(ctx, n.uri) // it waits for an answer
@@ -112,10 +121,12 @@ func (n *nameService) holdRegistration(ctx context.Context, s peer.Started) (err
 		return err
 	}
 	defer c.Close()
+
 	r, err := c.Register(ctx, ctl.Services+"/"+n.cluster, s.ID, []byte(s.Addr))
 	if err != nil {
 		return err
 	}
+
 	n.log.Info("the name service knows this node", "cluster", n.cluster, "addr", s.Addr)
 	select {
 	case <-r.Done():

@@ -8,14 +8,15 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// Nodes that begin at once, with the same command line, become one cluster by the name service, and a
-// client finds it there by its name.
+// Nodes that begin at once, with the same command line, become one cluster by the name service, and
+// a client finds it there by its name.
 func TestNameService(t *testing.T) {
 	boot := "doozer:?ca=" + startNode(t, "-c", "names").addr()
 	var nodes []*testNode
 	for range 4 {
 		nodes = append(nodes, startNode(t, "-b", boot, "-c", "shop"))
 	}
+
 	var ids []string
 	for _, n := range nodes {
 		c, err := client.Dial(t.Context(), n.addr())
@@ -26,6 +27,7 @@ func TestNameService(t *testing.T) {
 		c.Close()
 		n.awaitLog("the name service knows this node")
 	}
+
 	for _, id := range ids {
 		assert.Equal(t, ids[0], id)
 	}
@@ -37,7 +39,8 @@ func TestNameService(t *testing.T) {
 	assert.Equal(t, ids[0], string(id))
 }
 
-// A dead cluster does not begin again until an operator permits it. A node that ends removes its address.
+// A dead cluster does not begin again until an operator permits it. A node that ends removes its
+// address.
 func TestNameServiceOfTheDead(t *testing.T) {
 	names := startNode(t).addr()
 	first := startNode(t, "-b", names, "-c", "shop")
@@ -46,6 +49,7 @@ func TestNameServiceOfTheDead(t *testing.T) {
 	c, err := client.Dial(t.Context(), names)
 	assert.Equal(t, nil, err)
 	defer c.Close()
+
 	for range c.Walk(t.Context(), "/ctl/ns/**") {
 		t.Error("a node that has ended is known still")
 	}

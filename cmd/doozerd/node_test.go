@@ -24,7 +24,8 @@ type testNode struct {
 	status chan int
 }
 
-// startNode runs doozerd until the test ends. It has a free port and no page, unless args change that.
+// startNode runs doozerd until the test ends. It has a free port and no page, unless args change
+// that.
 func startNode(t *testing.T, args ...string) *testNode {
 	t.Helper()
 	ctx, cancel := context.WithCancelCause(context.Background())

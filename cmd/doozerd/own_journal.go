@@ -19,7 +19,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// journalStatus is the part of a journal's status file that a node shows. doozer-backup writes it each second.
+// journalStatus is the part of a journal's status file that a node shows. doozer-backup writes it
+// each second.
 type journalStatus struct {
 	Durable    int64             `json:"durable_rev"`
 	LagSeconds float64           `json:"lag_seconds"`
@@ -31,8 +32,8 @@ type journalStatus struct {
 // staleStatus is the age from which on a status says that the journal is not written.
 const staleStatus = 10 * time.Second
 
-// ownJournal knows the state of the journal in a folder, whichever program writes it. follow reads the disk, and nobody else waits for
-// that: a node stays alive when the disk of its journal hangs.
+// ownJournal knows the state of the journal in a folder, whichever program writes it. follow reads
+// the disk, and nobody else waits for that: a node stays alive when the disk of its journal hangs.
 type ownJournal struct {
 	dir     string
 	latest  atomic.Pointer[journalReading]
@@ -53,7 +54,8 @@ func (j *ownJournal) reason() string {
 	return why
 }
 
-// explainWait adds why the journal is not written to what a node waits for. j is nil for a node without a journal.
+// explainWait adds why the journal is not written to what a node waits for. j is nil for a node
+// without a journal.
 func (j *ownJournal) explainWait(whom string) string {
 	if j == nil || j.reason() == "" {
 		return whom
@@ -93,6 +95,7 @@ func readOwnJournal(dir string) proto.OwnJournal {
 	if err != nil || json.Unmarshal(text, &s) != nil {
 		s = journalStatus{}
 	}
+
 	j := proto.OwnJournal{Rev: s.Durable, BehindMS: int64(s.LagSeconds * 1000), Version: s.Version}
 	switch {
 	case len(s.Errors) > 0:
@@ -102,6 +105,7 @@ func readOwnJournal(dir string) proto.OwnJournal {
 	case time.Since(s.Updated) >= staleStatus:
 		j.Problem = "the last sign of its program was at " + s.Updated.UTC().Format(time.DateTime) + " UTC"
 	}
+
 	var fs unix.Statfs_t
 	if unix.Statfs(dir, &fs) == nil {
 		j.Free = int64(fs.Bavail) * int64(fs.Bsize)
@@ -112,7 +116,8 @@ func readOwnJournal(dir string) proto.OwnJournal {
 // journalMetrics returns the metrics of the journal next to this node.
 func journalMetrics(state func() *proto.OwnJournal) []prometheus.Collector {
 	gauge := func(name, help string, of func() float64) prometheus.Collector {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "doozerd_own_journal", Name: name, Help: help}, of)
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "doozerd_own_journal", Name: name, Help: help},
+			of)
 	}
 	return []prometheus.Collector{
 		gauge("working", "1 if this node's journal is written without an error, 0 if not.", func() float64 {
@@ -121,7 +126,10 @@ func journalMetrics(state func() *proto.OwnJournal) []prometheus.Collector {
 			}
 			return 0
 		}),
-		gauge("revision", "The revision up to which this node's journal has everything on disk.", func() float64 { return float64(state().Rev) }),
-		gauge("free_bytes", "Free space on the disk of this node's journal.", func() float64 { return float64(state().Free) }),
+		gauge("revision", "The revision up to which this node's journal has everything on disk.",
+			func() float64 { return float64(state().Rev) }),
+		gauge("free_bytes", "Free space on the disk of this node's journal.", func() float64 {
+			return float64(state().Free)
+		}),
 	}
 }

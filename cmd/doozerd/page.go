@@ -17,9 +17,9 @@ import (
 	"github.com/ha/doozer/web"
 )
 
-// pageServer serves the address of the web page. While the node waits for others, a page says so. Then it serves the
-// real one, until the node gives up its cluster. A page that is replaced still answers the requests in progress, such as
-// health checks.
+// pageServer serves the address of the web page. While the node waits for others, a page says so.
+// Then it serves the real one, until the node gives up its cluster. A page that is replaced still
+// answers the requests in progress, such as health checks.
 type pageServer struct {
 	opt       *options
 	cfg       *peer.Config
@@ -32,8 +32,8 @@ type pageServer struct {
 	cutAll    func() // closes the connections of all pages
 }
 
-// The time that requests in progress have: when another page begins, and when the program ends. A health check takes up
-// to 0.8 s.
+// The time that requests in progress have: when another page begins, and when the program ends. A
+// health check takes up to 0.8 s.
 const (
 	finishTimeout = time.Second
 	endTimeout    = 200 * time.Millisecond
@@ -69,7 +69,8 @@ func (f *pageServer) serveWaiting() {
 	}, page.Shutdown)
 }
 
-// replacePage lets another page answer at the address, with serve and shutdown. serve returns when its context ends.
+// replacePage lets another page answer at the address, with serve and shutdown. serve returns when
+// its context ends.
 func (f *pageServer) replacePage(serve func(accepting context.Context), shutdown func(context.Context) error) {
 	f.end()
 	accepting, end := context.WithCancel(context.Background())
@@ -78,6 +79,7 @@ func (f *pageServer) replacePage(serve func(accepting context.Context), shutdown
 		end()
 		<-ended
 	}
+
 	f.answering.Go(func() {
 		serve(accepting)
 		close(ended)
@@ -105,7 +107,8 @@ func (f *pageServer) url() string {
 	return "http://" + browserHost(f.listener.Addr()) + "/"
 }
 
-// browserHost returns an address of a listener that every browser opens. Some refuse [::] and 0.0.0.0, which stand for all addresses.
+// browserHost returns an address of a listener that every browser opens. Some refuse [::] and
+// 0.0.0.0, which stand for all addresses.
 func browserHost(addr net.Addr) string {
 	if tcp, ok := addr.(*net.TCPAddr); ok && tcp.IP.IsUnspecified() {
 		return net.JoinHostPort("localhost", strconv.Itoa(tcp.Port))
@@ -118,12 +121,27 @@ func (f *pageServer) serveNode(s peer.Started) error {
 	if f.listener == nil {
 		return nil
 	}
-	page, err := web.New(web.Config{Store: s.Store, Node: s.Local, Past: s.Past, Name: s.Cluster, ID: s.ID, Log: f.cfg.Log, Hosts: pageHosts(f.opt.web, f.cfg.Addr, f.cfg.Advertise), Secrets: f.cfg.Secrets,
-		Counts: s.Counts, Bulk: s.Bulk, Warn: s.Local.Warn, Profile: f.opt.pprof, Keys: f.cfg.Keys, ClientKeys: f.cfg.ClientKeys,
-		Metrics: f.metrics})
+	page, err := web.New(web.Config{
+		Store:      s.Store,
+		Node:       s.Local,
+		Past:       s.Past,
+		Name:       s.Cluster,
+		ID:         s.ID,
+		Log:        f.cfg.Log,
+		Hosts:      pageHosts(f.opt.web, f.cfg.Addr, f.cfg.Advertise),
+		Secrets:    f.cfg.Secrets,
+		Counts:     s.Counts,
+		Bulk:       s.Bulk,
+		Warn:       s.Local.Warn,
+		Profile:    f.opt.pprof,
+		Keys:       f.cfg.Keys,
+		ClientKeys: f.cfg.ClientKeys,
+		Metrics:    f.metrics,
+	})
 	if err != nil {
 		return err
 	}
+
 	f.replacePage(func(accepting context.Context) {
 		if err := page.Serve(f.listener.Until(accepting)); accepting.Err() == nil {
 			f.cfg.Log.Error("the web page ended", "err", err)
@@ -151,8 +169,9 @@ func (f *pageServer) close() {
 	}
 }
 
-// pageHosts returns the host names in the node's addresses. Requests may use them in addition to the names that are always
-// allowed. In Kubernetes, doozer-0.doozer is also reached by the name of the Service, doozer.
+// pageHosts returns the host names in the node's addresses. Requests may use them in addition to
+// the names that are always allowed. In Kubernetes, doozer-0.doozer is also reached by the name of
+// the Service, doozer.
 func pageHosts(addrs ...string) (hosts []string) {
 	for _, addr := range addrs {
 		host, _, err := net.SplitHostPort(addr)

@@ -24,12 +24,15 @@ func TestPageWhileWaiting(t *testing.T) {
 		assert.Equal(t, nil, err)
 		addrs = append(addrs, addr)
 	}
-	n := startNode(t, strings.Fields(fmt.Sprintf("-l %s -w %s -a %[1]s,%[3]s -members 2", addrs[0], addrs[1], addrs[2]))...)
+
+	n := startNode(t, strings.Fields(fmt.Sprintf("-l %s -w %s -a %[1]s,%[3]s -members 2",
+		addrs[0], addrs[1], addrs[2]))...)
 	want := "This node waits for " + addrs[2] + ": connection refused\n"
 	got, code := "", 0
 	for end := time.Now().Add(patience); got != want && time.Now().Before(end); time.Sleep(time.Millisecond) {
 		got, code = ask(addrs[1], "/readyz")
 	}
+
 	assert.Equal(t, want, got, n.log.String())
 	assert.Equal(t, http.StatusServiceUnavailable, code)
 	got, code = ask(addrs[1], "/livez")
@@ -71,6 +74,7 @@ func TestPageURL(t *testing.T) {
 
 // A node answers requests for the names in its own addresses.
 func TestPageHosts(t *testing.T) {
-	assert.Equal(t, []string{"0.0.0.0", "doozer-0.doozer", "doozer"}, pageHosts("0.0.0.0:8080", ":8046", "doozer-0.doozer:8046"))
+	assert.Equal(t, []string{"0.0.0.0", "doozer-0.doozer", "doozer"},
+		pageHosts("0.0.0.0:8080", ":8046", "doozer-0.doozer:8046"))
 	assert.Equal(t, []string{"node1.example.com"}, pageHosts("false", "", "node1.example.com:8046"))
 }

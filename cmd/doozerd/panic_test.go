@@ -14,8 +14,8 @@ import (
 // childVariable has this test program act as doozerd: "panic" or "serve".
 const childVariable = "CHILD_OF_TEST"
 
-// A service manager can tell a node that panicked, or that it killed because it hung, from one with wrong settings
-// (status 2).
+// A service manager can tell a node that panicked, or that it killed because it hung, from one with
+// wrong settings (status 2).
 func TestDeathsDifferFromWrongSettings(t *testing.T) {
 	switch os.Getenv(childVariable) {
 	case "panic":

@@ -25,8 +25,8 @@ type prepared struct {
 	dns  *dnsserver.Server // nil: the same
 }
 
-// prepareNode opens the files and addresses in the options. A node that starts and -check find the same errors in this
-// way.
+// prepareNode opens the files and addresses in the options. A node that starts and -check find the
+// same errors in this way.
 func prepareNode(opt *options, log *slog.Logger) (*prepared, error) {
 	p := &prepared{cfg: opt.peer}
 	p.cfg.Log, p.cfg.Version = log, version.Short()
@@ -44,6 +44,7 @@ func (p *prepared) openParts(opt *options) (err error) {
 	if err := p.cfg.Check(); err != nil { // the certificate, too, now
 		return err
 	}
+
 	system := reachability{net.ResolveTCPAddr, net.InterfaceAddrs}
 	if err := system.checkCertificate(&p.cfg); err != nil {
 		return err
@@ -51,6 +52,7 @@ func (p *prepared) openParts(opt *options) (err error) {
 	if err := system.checkLoopback(&p.cfg, p.cfg.Log); err != nil {
 		return err
 	}
+
 	if err := openJournal(&p.cfg, opt.check, opt.socket); err != nil {
 		return err
 	}
@@ -59,6 +61,7 @@ func (p *prepared) openParts(opt *options) (err error) {
 			return fmt.Errorf("-restore: %w", err)
 		}
 	}
+
 	if p.page, err = listenPage(opt); err != nil {
 		return err
 	}
@@ -79,8 +82,8 @@ func (p *prepared) close() {
 	}
 }
 
-// checkStart returns an error if a node with these options could not start. If a doozerd already listens at its
-// address, addresses in use are no error: that node will be restarted.
+// checkStart returns an error if a node with these options could not start. If a doozerd already
+// listens at its address, addresses in use are no error: that node will be restarted.
 func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
 	running := doozerdListens(ctx, opt.peer.Addr, opt.tls)
 	if running {
@@ -89,10 +92,12 @@ func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
 			opt.dns.Addr = "127.0.0.1:0" // so that its other settings are checked
 		}
 	}
+
 	begun, err := prepareNode(opt, log)
 	if err != nil {
 		return err
 	}
+
 	err = begun.cfg.CheckRestore(ctx)
 	begun.close()
 	if err != nil {
@@ -107,8 +112,9 @@ func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
 	return cannotListen(opt.peer.Addr)
 }
 
-// doozerdListens reports whether a doozerd listens at an address. It looks for the node's health socket first, because
-// a connection fails if the certificate does not name the host of -l. That is usual with ":8046".
+// doozerdListens reports whether a doozerd listens at an address. It looks for the node's health
+// socket first, because a connection fails if the certificate does not name the host of -l. That is
+// usual with ":8046".
 func doozerdListens(ctx context.Context, addr string, files client.Files) bool {
 	if names, _ := listHealthSockets(); isTaken(addr) && len(healthSocketsOf(names, addr)) > 0 {
 		return true
@@ -183,7 +189,8 @@ func (p *prepared) openSnapshot(opt *options) (err error) {
 	}
 	if ahead := time.Until(time.Unix(0, s.Head.LastTime)); ahead >= time.Minute { // less is usual between clocks
 		p.cfg.Log.Warn("the snapshot is of a later time than this machine's clock tells: "+
-			"if the clock is wrong, revisions of the dead cluster may be given out again", "by", ahead.Round(time.Second))
+			"if the clock is wrong, revisions of the dead cluster may be given out again",
+			"by", ahead.Round(time.Second))
 	}
 	return nil
 }

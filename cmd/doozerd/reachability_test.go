@@ -25,6 +25,7 @@ func TestReach(t *testing.T) {
 		},
 		local: func() ([]net.Addr, error) { return []net.Addr{&net.IPNet{IP: net.ParseIP("10.0.0.1")}}, nil },
 	}
+
 	for _, c := range []struct {
 		listen, advertise, attach string
 		members                   int

@@ -30,6 +30,7 @@ func TestRecoverFlag(t *testing.T) {
 		}
 		assert.T(t, err != nil && strings.HasPrefix(err.Error(), want), args, err)
 	}
+
 	t.Setenv("DOOZERD_RECOVER", "/k")
 	opt, err := parseSettings(nil, io.Discard)
 	assert.Equal(t, nil, err)
@@ -56,7 +57,8 @@ func TestCheckJournal(t *testing.T) {
 	assert.Equal(t, "", check(none, false)) // a node waits for it
 	t.Setenv("PATH", dir)
 	err = openJournal(&peer.Config{Recover: none}, true, "")
-	assert.T(t, err != nil && strings.HasPrefix(err.Error(), "-recover needs the program doozer-backup, which is neither in "), err)
+	assert.T(t, err != nil &&
+		strings.HasPrefix(err.Error(), "-recover needs the program doozer-backup, which is neither in "), err)
 	assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, backupProgram), nil, 0o700))
 	assert.Equal(t, nil, openJournal(&peer.Config{Recover: none}, true, "")) // the program creates the folder
 	file := filepath.Join(dir, "id")

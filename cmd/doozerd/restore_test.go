@@ -18,16 +18,25 @@ import (
 func saved(t *testing.T, at time.Time) (path string) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "x.snap")
-	h := &journal.Head{Cluster: "prod", Id: "AAAAAAAAAAAAAAAA", Rev: 500, Time: at.UnixNano(), Last: 700, LastTime: at.UnixNano()}
+	h := &journal.Head{
+		Cluster:  "prod",
+		Id:       "AAAAAAAAAAAAAAAA",
+		Rev:      500,
+		Time:     at.UnixNano(),
+		Last:     700,
+		LastTime: at.UnixNano(),
+	}
+
 	err := journal.SaveSnapshot(path, h, func(yield func(store.File, error) bool) {
-		_ = yield(store.File{Path: "/a", Value: []byte("x"), Rev: 300}, nil) && yield(store.File{Path: "/ctl/name", Value: []byte("prod"), Rev: 4}, nil)
+		_ = yield(store.File{Path: "/a", Value: []byte("x"), Rev: 300}, nil) &&
+			yield(store.File{Path: "/ctl/name", Value: []byte("prod"), Rev: 4}, nil)
 	})
 	assert.Equal(t, nil, err)
 	return path
 }
 
-// A node that begins with a snapshot has its files, all at the revision at which a new cluster begins, keeps the
-// cluster's name, and says so if its clock is behind the snapshot's.
+// A node that begins with a snapshot has its files, all at the revision at which a new cluster
+// begins, keeps the cluster's name, and says so if its clock is behind the snapshot's.
 func TestRestore(t *testing.T) {
 	for _, c := range []struct {
 		age   time.Duration
@@ -92,6 +101,7 @@ func TestCheckReadsTheSnapshot(t *testing.T) {
 	status, out := exit(t, strings.Fields("-check "+begin+good)...)
 	assert.Equal(t, 0, status, out)
 	assert.Equal(t, "", out)
+
 	for _, args := range []string{begin + cut, begin + flipped, begin + odd} {
 		status, out := exit(t, strings.Fields(args)...)
 		assert.Equal(t, 1, status, args, out)

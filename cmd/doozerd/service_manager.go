@@ -12,8 +12,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// serviceManager reports to the service manager that started the program, if it supports that, as systemd does for
-// units of type notify.
+// serviceManager reports to the service manager that started the program, if it supports that, as
+// systemd does for units of type notify.
 type serviceManager struct {
 	log      *slog.Logger
 	watchdog time.Duration // it ends the program when it hears nothing for so long; 0: it does not
@@ -32,11 +32,13 @@ func (m *serviceManager) sendState(state string) {
 	}
 }
 
-// stopMargin is the time that a node may take to stop beyond -drain: it waits while another node copies its tree.
+// stopMargin is the time that a node may take to stop beyond -drain: it waits while another node
+// copies its tree.
 const stopMargin = 11 * time.Minute
 
-// reportStart reports which nodes an attaching node waits for. When ctx ends, it reports that the node stops, and
-// extends the manager's limit until the node has handed over: that limit may be shorter than -drain.
+// reportStart reports which nodes an attaching node waits for. When ctx ends, it reports that the
+// node stops, and extends the manager's limit until the node has handed over: that limit may be
+// shorter than -drain.
 func (m *serviceManager) reportStart(ctx context.Context, attach []string, drain time.Duration) {
 	if len(attach) > 0 {
 		m.sendState(notify.Status("looks for its cluster at " + strings.Join(attach, ", ")))
@@ -46,13 +48,14 @@ func (m *serviceManager) reportStart(ctx context.Context, attach []string, drain
 	m.sendState(notify.ExtendTimeout(drain + stopMargin))
 }
 
-// reportStatus reports the node's state until ctx ends. The node is ready as soon as its tree is up to date. It is
-// alive while its loop runs, not while this goroutine does.
+// reportStatus reports the node's state until ctx ends. The node is ready as soon as its tree is up
+// to date. It is alive while its loop runs, not while this goroutine does.
 func (m *serviceManager) reportStatus(ctx context.Context, node statusSource) {
 	every := 2 * time.Second
 	if m.watchdog > 0 {
 		every = min(every, m.watchdog/4)
 	}
+
 	ready, reported := false, ""
 	for ; ctx.Err() == nil; wait.Sleep(ctx, every) {
 		if !ready && node.Sync(ctx) == nil {
@@ -76,8 +79,9 @@ func (m *serviceManager) reportStatus(ctx context.Context, node statusSource) {
 	}
 }
 
-// keepAlive reports that the program is alive, until ctx ends. A node that looks for its cluster again may take long, and the
-// manager must not end it, since its memory may be the last copy of the tree.
+// keepAlive reports that the program is alive, until ctx ends. A node that looks for its cluster
+// again may take long, and the manager must not end it, since its memory may be the last copy of
+// the tree.
 func (m *serviceManager) keepAlive(ctx context.Context) {
 	for ; m.watchdog > 0 && ctx.Err() == nil; wait.Sleep(ctx, m.watchdog/4) {
 		m.sendState(notify.Alive)
@@ -92,11 +96,14 @@ func statusLine(s *proto.Status) string {
 			heard++
 		}
 	}
+
 	role := "spare node"
 	if s.Member {
 		role = "member"
 	}
-	line := fmt.Sprintf("%s of cluster %s at %s; %d of %d members are heard", role, s.Cluster, s.Addr, heard, len(s.Members))
+
+	line := fmt.Sprintf("%s of cluster %s at %s; %d of %d members are heard",
+		role, s.Cluster, s.Addr, heard, len(s.Members))
 	if heard < s.Quorum {
 		line += fmt.Sprintf(", and writes take %d", s.Quorum)
 	}

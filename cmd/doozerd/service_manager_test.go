@@ -41,13 +41,17 @@ func TestTellsServiceManager(t *testing.T) {
 	t.Setenv("WATCHDOG_USEC", "40000")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
+
 	status := make(chan int, 1)
 	go func() {
-		status <- run(ctx, []string{"-l", "127.0.0.1:0", "-w", "false", "-drain", "5m"}, io.Discard, new(testcluster.Output))
+		status <- run(ctx, []string{"-l", "127.0.0.1:0", "-w", "false", "-drain", "5m"}, io.Discard,
+			new(testcluster.Output))
 	}()
+
 	assert.Equal(t, "READY=1", next())
 	line := next()
-	assert.T(t, strings.HasPrefix(line, "STATUS=member of cluster local at 127.0.0.1:") && strings.HasSuffix(line, "; 1 of 1 members are heard"), line)
+	assert.T(t, strings.HasPrefix(line, "STATUS=member of cluster local at 127.0.0.1:") &&
+		strings.HasSuffix(line, "; 1 of 1 members are heard"), line)
 	assert.Equal(t, "WATCHDOG=1", next())
 	assert.Equal(t, "WATCHDOG=1", next())
 	stop()
@@ -71,7 +75,12 @@ func (s sick) Status(ctx context.Context) (*proto.Status, error) {
 	if s.ended {
 		return nil, server.ErrReadonly
 	}
-	return &proto.Status{Cluster: "c", Addr: "h:1", Quorum: 2, Members: []proto.MemberStatus{{}, {Suspect: true}, {Suspect: true}}}, nil
+	return &proto.Status{
+		Cluster: "c",
+		Addr:    "h:1",
+		Quorum:  2,
+		Members: []proto.MemberStatus{{}, {Suspect: true}, {Suspect: true}},
+	}, nil
 }
 
 // A node that has not caught up is not ready, and one whose loop hangs is not alive.

@@ -20,8 +20,8 @@ import (
 // variables is the prefix of the variables that set flags.
 const variables = "DOOZERD_"
 
-// parseSettings reads the settings from the command line, the environment and the settings file. If the help was asked
-// for, it writes that to help, and returns flag.ErrHelp.
+// parseSettings reads the settings from the command line, the environment and the settings file. If
+// the help was asked for, it writes that to help, and returns flag.ErrHelp.
 func parseSettings(args []string, help io.Writer) (*options, error) {
 	if len(args) == 1 && args[0] == manArg {
 		return &options{man: true}, nil
@@ -29,6 +29,7 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 	if len(args) == 1 && args[0] == "help" {
 		args = []string{"-h"}
 	}
+
 	asked := new(options)
 	fs := asked.flagSet()
 	if err := fs.Parse(args); errors.Is(err, flag.ErrHelp) {
@@ -46,10 +47,12 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 		}
 		return asked, nil
 	}
+
 	beside, err := settings.Places{Prefix: variables, Environ: os.Environ(), FileFlag: "config"}.Read(fs)
 	if err != nil {
 		return nil, err
 	}
+
 	beside, empty := withoutEmpty(beside)
 	opt, err := buildOptions(append(settings.Args(beside), args...))
 	if err == nil {
@@ -63,8 +66,9 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 	return opt, err
 }
 
-// withoutEmpty removes the lines of a settings file that have no value, as a template leaves them, if their flag may be left out. Earlier
-// releases accepted them, so a node has to start after an upgrade. The log names them.
+// withoutEmpty removes the lines of a settings file that have no value, as a template leaves them,
+// if their flag may be left out. Earlier releases accepted them, so a node has to start after an
+// upgrade. The log names them.
 func withoutEmpty(all []settings.Setting) (others, empty []settings.Setting) {
 	for _, s := range all {
 		switch s.Flag {
@@ -94,8 +98,8 @@ func buildOptions(args []string) (*options, error) {
 	return opt, opt.validate()
 }
 
-// keepSettings reads the settings file again at each SIGHUP, until end is called. Without such a file that
-// signal ends the program, as it does when its terminal is closed.
+// keepSettings reads the settings file again at each SIGHUP, until end is called. Without such a
+// file that signal ends the program, as it does when its terminal is closed.
 func keepSettings(args []string, opt *options, level *slog.LevelVar, log *slog.Logger) (end func()) {
 	if opt.file == "" {
 		return func() {}
@@ -108,6 +112,7 @@ func keepSettings(args []string, opt *options, level *slog.LevelVar, log *slog.L
 			reloadSettings(args, opt, level, log)
 		}
 	}()
+
 	return func() {
 		signal.Stop(hangups)
 		close(hangups)
@@ -115,14 +120,15 @@ func keepSettings(args []string, opt *options, level *slog.LevelVar, log *slog.L
 	}
 }
 
-// reloadSettings reads the settings again. It applies those that can change while the node runs, and logs which others
-// have changed.
+// reloadSettings reads the settings again. It applies those that can change while the node runs,
+// and logs which others have changed.
 func reloadSettings(args []string, begun *options, level *slog.LevelVar, log *slog.Logger) {
 	now, err := parseSettings(args, io.Discard)
 	if err != nil {
 		log.Error("the settings are wrong, nothing changes", "err", err)
 		return
 	}
+
 	level.Set(now.level)
 	var later []string
 	for _, name := range slices.Sorted(maps.Keys(now.values)) {
@@ -130,6 +136,7 @@ func reloadSettings(args []string, begun *options, level *slog.LevelVar, log *sl
 			later = append(later, name)
 		}
 	}
+
 	log.Info("the settings were read again", "loglevel", now.level)
 	if len(later) > 0 {
 		log.Warn("some settings count from the next start on", "settings", later)

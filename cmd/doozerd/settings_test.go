@@ -22,9 +22,11 @@ func settingsFile(t *testing.T, lines ...string) string {
 	return path
 }
 
-// The command line counts most, then the environment, then the file; also for flags that may be repeated.
+// The command line counts most, then the environment, then the file; also for flags that may be
+// repeated.
 func TestSettings(t *testing.T) {
-	t.Setenv("DOOZERD_CONFIG", settingsFile(t, "a = x:1", "a = y:1", "fill = 30ms", "hist = 5", "c = file", "loglevel = warn"))
+	t.Setenv("DOOZERD_CONFIG",
+		settingsFile(t, "a = x:1", "a = y:1", "fill = 30ms", "hist = 5", "c = file", "loglevel = warn"))
 	t.Setenv("DOOZERD_FILL", "40ms")
 	t.Setenv("DOOZERD_C", "environment")
 	opt, err := parseSettings([]string{"-c", "line"}, io.Discard)
@@ -63,8 +65,8 @@ func TestWrongSettings(t *testing.T) {
 	}
 }
 
-// -check reports errors, and begins no node. A port in use is an error, unless a doozerd has it: then the check comes
-// before a restart.
+// -check reports errors, and begins no node. A port in use is an error, unless a doozerd has it:
+// then the check comes before a restart.
 func TestCheck(t *testing.T) {
 	addr := startNode(t).addr()
 	for _, c := range []struct {
@@ -83,7 +85,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestEmptyLines has a settings file as a template writes it if its variables are empty. Released nodes started with it.
+// TestEmptyLines has a settings file as a template writes it if its variables are empty. Released
+// nodes started with it.
 func TestEmptyLines(t *testing.T) {
 	check := func(lines string) (int, string) {
 		return exit(t, "-check", "-l", "127.0.0.1:0", "-w", "127.0.0.1:0", "-config", settingsFile(t, lines))
@@ -98,7 +101,8 @@ func TestEmptyLines(t *testing.T) {
 	}
 }
 
-// SIGHUP has the settings read again: the level of the log counts at once, and the log names what does not.
+// SIGHUP has the settings read again: the level of the log counts at once, and the log names what
+// does not.
 func TestReadAgain(t *testing.T) {
 	file := settingsFile(t, "pulse = 1")
 	again := func(line string) {
@@ -107,6 +111,7 @@ func TestReadAgain(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, nil, self.Signal(syscall.SIGHUP))
 	}
+
 	n := startNode(t, "-config", file)
 	n.addr()
 	again("pulse = 2\nhist = 7\nloglevel = warn")

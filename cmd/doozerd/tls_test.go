@@ -33,11 +33,24 @@ func TestWrongTLS(t *testing.T) {
 	}{
 		{[]string{"-tlscert", good.Cert}, 2, "-tlscert, -tlskey and -tlsca go together"},
 		{[]string{"-tlsclients"}, 2, "-tlsclients: it takes -tlscert"},
-		{[]string{"-tlsca", good.CA, "-tlscert", good.Cert, "-tlskey", other.Key}, 1, "private key does not match public key"},
+		{
+			[]string{"-tlsca", good.CA, "-tlscert", good.Cert, "-tlskey", other.Key},
+			1,
+			"private key does not match public key",
+		},
 		{[]string{"-tlsca", good.CA, "-tlscert", "none", "-tlskey", good.Key}, 1, "open none: "},
-		{[]string{"-tlsca", good.CA, "-tlscert", other.Cert, "-tlskey", other.Key}, 1, "not 127.0.0.1: that is where others dial this node"},
-		{[]string{"-tlsca", good.CA, "-tlscert", good.Cert, "-tlskey", open}, 0, open + " is open to all users of this machine (mode 0644): type chmod o= " + open},
-		{[]string{"-tlsca", good.CA, "-tlscert", good.Cert, "-tlskey", good.Key}, 0, "the certificate expires soon"}, // in an hour, of a day
+		{
+			[]string{"-tlsca", good.CA, "-tlscert", other.Cert, "-tlskey", other.Key},
+			1,
+			"not 127.0.0.1: that is where others dial this node",
+		},
+		{
+			[]string{"-tlsca", good.CA, "-tlscert", good.Cert, "-tlskey", open},
+			0,
+			open + " is open to all users of this machine (mode 0644): type chmod o= " + open,
+		},
+		// in an hour, of a day
+		{[]string{"-tlsca", good.CA, "-tlscert", good.Cert, "-tlskey", good.Key}, 0, "the certificate expires soon"},
 	} {
 		args := append([]string{"-check", "-l", "127.0.0.1:0", "-w", "127.0.0.1:0"}, c.args...)
 		status, out := exit(t, args...)
@@ -54,13 +67,17 @@ func TestCheckWhileRunning(t *testing.T) {
 	addr, err := testcluster.FreeAddr()
 	assert.Equal(t, nil, err)
 	files := securetest.New(t, "ca").Sign(t, time.Hour, x509.ExtKeyUsageServerAuth, "10.0.0.1")
-	args := []string{"-l", addr, "-advertise", "10.0.0.1:8046", "-w", "false", "-tlsca", files.CA, "-tlscert", files.Cert, "-tlskey", files.Key}
+	args := []string{
+		"-l", addr, "-advertise", "10.0.0.1:8046", "-w", "false", "-tlsca", files.CA, "-tlscert", files.Cert, "-tlskey",
+		files.Key,
+	}
 	startNode(t, args...).addr()
 	got, says := exit(t, append(args, "-check")...)
 	assert.Equal(t, 0, got, says)
 }
 
-// A key that others can read is used, as Kubernetes mounts secrets in this way. A warning names it once.
+// A key that others can read is used, as Kubernetes mounts secrets in this way. A warning names it
+// once.
 func TestOpenKey(t *testing.T) {
 	var warnings []string
 	secure.CheckKeyFiles(secrets.WarnOfOpenKeys(func(text string) { warnings = append(warnings, text) }))
@@ -70,21 +87,28 @@ func TestOpenKey(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, 0, len(warnings))
 	}
+
 	assert.Equal(t, nil, os.Chmod(opt.tls.Key, 0o644))
 	for range 2 {
 		_, err := opt.openKeys()
 		assert.Equal(t, nil, err)
 		assert.Equal(t, 1, len(warnings))
 	}
-	assert.T(t, strings.Contains(warnings[0], opt.tls.Key+" is open to all users of this machine (mode 0644)"), warnings)
+	assert.T(t, strings.Contains(warnings[0], opt.tls.Key+" is open to all users of this machine (mode 0644)"),
+		warnings)
 }
 
-// TestCertificateOfOtherMachine checks a node that listens at all addresses. -a has the one at which others dial it.
+// TestCertificateOfOtherMachine checks a node that listens at all addresses. -a has the one at
+// which others dial it.
 func TestCertificateOfOtherMachine(t *testing.T) {
 	ca := securetest.New(t, "ca")
 	other := ca.Sign(t, time.Hour, x509.ExtKeyUsageServerAuth, "10.0.0.2")
-	for files, want := range map[secure.Files]string{ca.Node(t): "the certificate expires soon", other: "not 127.0.0.1: that is where others dial this node"} {
-		_, says := exit(t, "-check", "-l", ":8046", "-w", "false", "-a", "127.0.0.1:8046,127.0.0.2:8047", "-members", "2",
+	for files, want := range map[secure.Files]string{
+		ca.Node(t): "the certificate expires soon",
+		other:      "not 127.0.0.1: that is where others dial this node",
+	} {
+		_, says := exit(t, "-check", "-l", ":8046", "-w", "false", "-a", "127.0.0.1:8046,127.0.0.2:8047",
+			"-members", "2",
 			"-tlsca", files.CA, "-tlscert", files.Cert, "-tlskey", files.Key)
 		assert.T(t, strings.Contains(says, want), says)
 	}

@@ -38,20 +38,24 @@ func TestWrongValuesShowTheRightForm(t *testing.T) {
 	}
 }
 
-// TestEmptyValues gives each flag the value of a variable that is not set. -b then means no name service, and -w and -advertise have
-// their defaults. All others would turn something off without a message.
+// TestEmptyValues gives each flag the value of a variable that is not set. -b then means no name
+// service, and -w and -advertise have their defaults. All others would turn something off without a
+// message.
 func TestEmptyValues(t *testing.T) {
 	t.Setenv("DOOZER_BOOT_URI", "")
 	new(options).flagSet().VisitAll(func(f *flag.Flag) {
 		for _, value := range []string{"", " "} {
 			_, err := parseSettings([]string{"-" + f.Name + "=" + value}, io.Discard)
-			if allowed := slices.Contains([]string{"b", "w", "advertise"}, f.Name) && value == ""; allowed != (err == nil) {
+			if allowed := slices.Contains([]string{"b", "w", "advertise"}, f.Name) &&
+				value == ""; allowed != (err == nil) {
 				t.Errorf("-%s=%q: %v", f.Name, value, err)
 			}
 		}
 	})
+
 	for _, flag := range []string{"-tlsca=", "-recover=", "-config=", "-dns-user=", "-restore="} {
-		if _, err := parseSettings([]string{flag}, io.Discard); err == nil || !strings.Contains(err.Error(), "is a variable not set?") {
+		if _, err := parseSettings([]string{flag}, io.Discard); err == nil ||
+			!strings.Contains(err.Error(), "is a variable not set?") {
 			t.Errorf("%s %v", flag, err)
 		}
 	}
@@ -63,7 +67,9 @@ func TestEachFlagSetsAnOption(t *testing.T) {
 		var defaults, opt options
 		defaults.flagSet()
 		fs := opt.flagSet()
-		if !slices.ContainsFunc([]string{"true", "7", "debug"}, func(value string) bool { return fs.Set(f.Name, value) == nil }) {
+		if !slices.ContainsFunc([]string{"true", "7", "debug"}, func(value string) bool {
+			return fs.Set(f.Name, value) == nil
+		}) {
 			t.Errorf("-%s accepts no value of this test", f.Name)
 		} else if reflect.DeepEqual(defaults, opt) {
 			t.Errorf("-%s changes no option", f.Name)
@@ -71,12 +77,33 @@ func TestEachFlagSetsAnOption(t *testing.T) {
 	})
 }
 
-// TestMessagesHaveNoSecret gives an address with a secret, and with a mistake, to each flag that can have a wrong value.
+// TestMessagesHaveNoSecret gives an address with a secret, and with a mistake, to each flag that
+// can have a wrong value.
 func TestMessagesHaveNoSecret(t *testing.T) {
-	for _, addr := range []string{"doozer:?ca=10.0.0.1:80&sk=GEHEIM", "doozer:?ca=10.0.0.1:80%26sk%3DGEHEIM", "10.0.0.1?sk=GEHEIM:80", "u:GEHEIM@10.0.0.1"} {
-		for _, args := range [][]string{{addr}, {"-a", addr}, {"-l", addr}, {"-w", addr}, {"-advertise", addr}, {"-b", addr + "&ca=:"}, {"-hist", addr}, {"-timeout", addr},
-			{"-max-bytes", addr}, {"-loglevel", addr}, {"-pprof=" + addr}, {"-logformat", addr}, {"-c", addr},
-			{"-dns", addr}, {"-dns-zone", addr}, {"-dns-dir", addr}} {
+	for _, addr := range []string{
+		"doozer:?ca=10.0.0.1:80&sk=GEHEIM",
+		"doozer:?ca=10.0.0.1:80%26sk%3DGEHEIM",
+		"10.0.0.1?sk=GEHEIM:80",
+		"u:GEHEIM@10.0.0.1",
+	} {
+		for _, args := range [][]string{
+			{addr},
+			{"-a", addr},
+			{"-l", addr},
+			{"-w", addr},
+			{"-advertise", addr},
+			{"-b", addr + "&ca=:"},
+			{"-hist", addr},
+			{"-timeout", addr},
+			{"-max-bytes", addr},
+			{"-loglevel", addr},
+			{"-pprof=" + addr},
+			{"-logformat", addr},
+			{"-c", addr},
+			{"-dns", addr},
+			{"-dns-zone", addr},
+			{"-dns-dir", addr},
+		} {
 			var says strings.Builder
 			if _, err := parseSettings(args, io.Discard); err == nil {
 				t.Errorf("%q is taken", args)

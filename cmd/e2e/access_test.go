@@ -34,7 +34,8 @@ func startGuarded(t *testing.T, n int, args ...string) []*node {
 	return startClusterOf(t, "doozerd", secrets("rw", "ro"), n, args...)
 }
 
-// runs runs a program with secrets in its environment. It leaves out what the program prints while it waits for a busy cluster.
+// runs runs a program with secrets in its environment. It leaves out what the program prints while
+// it waits for a busy cluster.
 func runs(t *testing.T, env []string, stdin, program string, args ...string) (stdout, stderr string, status int) {
 	t.Helper()
 	cmd := exec.CommandContext(timed(t), program, args...)
@@ -62,13 +63,20 @@ func TestGuardedCluster(t *testing.T) {
 			assert.Equal(t, rev, at)
 		}
 	}
-	for name, env := range map[string][]string{"none": nil, "another": secrets("other", ""), "the other one": secrets("ro", "rw")} {
-		out, errs, status := runs(t, env, "", "doozerd", "-l", "127.0.0.1:0", "-w", "false", "-a", nodes[0].addr, "-a", nodes[1].addr)
+
+	for name, env := range map[string][]string{
+		"none":          nil,
+		"another":       secrets("other", ""),
+		"the other one": secrets("ro", "rw"),
+	} {
+		out, errs, status := runs(t, env, "", "doozerd", "-l", "127.0.0.1:0", "-w", "false", "-a", nodes[0].addr, "-a",
+			nodes[1].addr)
 		assert.Equal(t, 1, status, name)
 		assert.Equal(t, "", out)
 		assert.T(t, oneLine(errs, "doozerd: cannot attach: "), errs)
 		assert.T(t, strings.Contains(errs, "the secrets differ (DOOZER_RWSECRET)"), errs)
 	}
+
 	nodes[0].logged(t, "the secrets differ")
 	nodes[2].Kill()
 	set(t, nodes[1].c, "/on", client.Missing, "")
@@ -118,9 +126,13 @@ func TestCommandLineAccess(t *testing.T) {
 	const denied = "permission denied (" // the missing secret follows
 	reading := func(what string) []row {
 		return []row{
-			{secrets("rw", "ro"), "", 0, ""}, {secrets("", "ro"), "", 0, ""}, {nil, "ro", 0, ""}, {secrets("no", "no"), "rw", 0, ""},
+			{secrets("rw", "ro"), "", 0, ""},
+			{secrets("", "ro"), "", 0, ""},
+			{nil, "ro", 0, ""},
+			{secrets("no", "no"), "rw", 0, ""},
 			{nil, "", 127, "doozer: " + what + ": " + denied},
-			{secrets("no", "ro"), "", 127, "doozer: access: " + denied}, {secrets("rw", ""), "no", 127, "doozer: access: " + denied},
+			{secrets("no", "ro"), "", 127, "doozer: access: " + denied},
+			{secrets("rw", ""), "no", 127, "doozer: access: " + denied},
 		}
 	}
 	check(reading("get /x"), "", "get", "/x")
@@ -133,7 +145,8 @@ func TestCommandLineAccess(t *testing.T) {
 		{secrets("", "ro"), "", 127, "doozer: set /y: " + denied}, {nil, "", 127, "doozer: set /y: " + denied},
 	}, "y", "set", "/y", "-1")
 	check([]row{{secrets("", "ro"), "", 127, "doozer: nop: " + denied}, {secrets("rw", ""), "", 0, ""}}, "", "nop")
-	check([]row{{secrets("", "ro"), "", 127, "doozer: del /y: " + denied}, {secrets("rw", ""), "", 0, ""}}, "", "del", "/y", "-1")
+	check([]row{{secrets("", "ro"), "", 127, "doozer: del /y: " + denied}, {secrets("rw", ""), "", 0, ""}}, "", "del",
+		"/y", "-1")
 	check([]row{{nil, "", 0, ""}, {secrets("", "ro"), "", 0, ""}}, "", "rev")
 	check([]row{{nil, "", 0, ""}}, "", "self")
 
@@ -156,6 +169,7 @@ func TestStrangerSeesNothing(t *testing.T) {
 	free := map[proto.Request_Verb]bool{proto.Request_ACCESS: true, proto.Request_CANCEL: true, proto.Request_REV: true,
 		proto.Request_SELF: true, proto.Request_PEER: true}
 	var qs []*proto.Request
+
 	for number := range proto.Request_Verb_name {
 		if verb := proto.Request_Verb(number); !free[verb] {
 			for _, at := range []int64{-1, 0, 1, rev, rev + 3, 1 << 52} {
@@ -167,10 +181,12 @@ func TestStrangerSeesNothing(t *testing.T) {
 			}
 		}
 	}
+
 	for i, q := range qs {
 		q.Tag = new(int32(i))
 		put(c, proto.AppendFrame(nil, q))
 	}
+
 	for i := range qs {
 		resp := answer(t, c)
 		assert.Equal(t, int32(i), resp.GetTag())
@@ -178,6 +194,7 @@ func TestStrangerSeesNothing(t *testing.T) {
 		assert.Equal(t, "permission denied", resp.GetErrDetail())
 		assert.T(t, resp.Value == nil && resp.Path == nil && resp.Rev == nil && resp.Len == nil)
 	}
+
 	for i := range 5 {
 		set(t, n.c, "/hidden", client.Clobber, fmt.Sprint("treasure ", i))
 	}
@@ -203,6 +220,7 @@ func TestGuardedPage(t *testing.T) {
 		t.Cleanup(func() { resp.Body.Close() })
 		return resp
 	}
+
 	for _, path := range []string{"", "events", "v1/files/message", "static/main.js"} {
 		for _, password := range []string{"", "wrong"} {
 			resp := ask(path, password)
@@ -256,17 +274,21 @@ func TestGuardedBackup(t *testing.T) {
 	b.Signal(15)
 	assert.Equal(t, 0, b.status(t, patience))
 
-	again, _, status := runs(t, nil, "", "doozer-backup", "run", "-d", dir, "-a", nodes[0].addr) // with a journal, it asks which cluster the node belongs to
+	// with a journal, it asks which cluster the node belongs to
+	again, _, status := runs(t, nil, "", "doozer-backup", "run", "-d", dir, "-a", nodes[0].addr)
 	assert.Equal(t, 127, status, again)
-	startProgram(t, "doozer-backup", secrets("rw", "ro"), "the reporting backup", "run", "-d", dir, "-a", nodes[0].addr, "-report", report)
+	startProgram(t, "doozer-backup", secrets("rw", "ro"), "the reporting backup", "run", "-d", dir, "-a", nodes[0].addr,
+		"-report", report)
 	durable(t, nodes[0].c, set(t, nodes[0].c, "/three", client.Missing, "3"))
 
 	snap := dir + "/tree.snap"
 	for _, local := range []string{"-local=false", "-local"} {
-		_, errs, status := runs(t, nil, "", "doozer-backup", "snapshot", local, "-a", nodes[0].addr, "-o", snap, "-force")
+		_, errs, status := runs(t, nil, "", "doozer-backup", "snapshot", local, "-a", nodes[0].addr, "-o", snap,
+			"-force")
 		assert.NotEqual(t, 0, status)
 		assert.T(t, strings.Contains(errs, "permission denied"), errs)
-		_, errs, status = runs(t, secrets("", "ro"), "", "doozer-backup", "snapshot", local, "-a", nodes[0].addr, "-o", snap, "-force")
+		_, errs, status = runs(t, secrets("", "ro"), "", "doozer-backup", "snapshot", local, "-a", nodes[0].addr, "-o",
+			snap, "-force")
 		assert.Equal(t, 0, status, errs)
 	}
 }

@@ -64,6 +64,7 @@ func TestAllOthersReplacedWhileAsleep(t *testing.T) {
 				nodes = append(nodes, startNode(t, name, "-timeout", shortTimeout, "-a", a.addr, "-a", given))
 				joined(t, a.c, nodes[i+1])
 			}
+
 			set(t, a.c, "/before", client.Missing, "")
 			sleeper := nodes[c.sleeper]
 			others := append(append([]*node{}, nodes[:c.sleeper]...), nodes[c.sleeper+1:]...)

@@ -21,6 +21,7 @@ func TestAttachUnderLoad(t *testing.T) {
 		l.through(n.addr, 16)
 		l.readThrough(n.addr)
 	}
+
 	before, _ := l.measure(500 * time.Millisecond)
 	began := time.Now()
 	d := startNode(t, "D", "-a", nodes[1].addr)
@@ -31,7 +32,8 @@ func TestAttachUnderLoad(t *testing.T) {
 	l.through(d.addr, 16)
 	l.readThrough(d.addr)
 	after := l.fullSpeed(before)
-	t.Logf("a member %v after its start; longest pause of writes meanwhile %v; %d writes a second before, %d with it", ms(took), ms(longest), before, after)
+	t.Logf("a member %v after its start; longest pause of writes meanwhile %v; %d writes a second before, %d with it",
+		ms(took), ms(longest), before, after)
 	assert.T(t, longest < maxPause, longest)
 	nodes = append(nodes, d)
 	survivorsKnow(t, l, nodes)

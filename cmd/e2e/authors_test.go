@@ -12,8 +12,9 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// A cluster that recovers by itself, and one that doozer-backup restores, know who made each file and change, and when. The previous
-// release refuses such a snapshot by its version, and the files get back to it as the manual says.
+// A cluster that recovers by itself, and one that doozer-backup restores, know who made each file
+// and change, and when. The previous release refuses such a snapshot by its version, and the files
+// get back to it as the manual says.
 func TestAuthorsOutlastTheCluster(t *testing.T) {
 	t.Parallel()
 	const secret = "the secret of all nodes"
@@ -40,7 +41,8 @@ func TestAuthorsOutlastTheCluster(t *testing.T) {
 	assert.Equal(t, want, originsOf(t, h.c))
 	h.cutPower(0, 1, 2)
 
-	// The errors may say that changes are missing: a journal that was behind the others continues with a snapshot.
+	// The errors may say that changes are missing: a journal that was behind the others continues
+	// with a snapshot.
 	log, errs, status := shell(t, "", "doozer-backup log -by -d "+h.journal(0)+" /app/port")
 	assert.Equal(t, 0, status, errs)
 	assert.Equal(t, 2, strings.Count(log, "deploy@127.0.0.1"), log)

@@ -36,7 +36,8 @@ func newDeadCluster(t *testing.T) *deadCluster {
 // restore makes a snapshot from the backup.
 func (d *deadCluster) restore(t *testing.T, snap string, flags ...string) {
 	t.Helper()
-	_, errs, status := shell(t, d.addr, fmt.Sprintf("doozer-backup restore -d %s -o %s %s", d.dir, snap, strings.Join(flags, " ")))
+	_, errs, status := shell(t, d.addr,
+		fmt.Sprintf("doozer-backup restore -d %s -o %s %s", d.dir, snap, strings.Join(flags, " ")))
 	assert.Equal(t, 0, status, errs)
 }
 
@@ -76,12 +77,14 @@ func TestBackupGoesOnAfterEachRestore(t *testing.T) {
 		awaitBase(t, n.c)
 		return b, n
 	}
+
 	for _, name := range []string{"B", "C"} {
 		b, n := follow(name, d.snap)
 		durable(t, n.c, set(t, n.c, "/of"+name, client.Missing, "x"))
 		b.Kill()
 		n.Kill()
 	}
+
 	older := t.TempDir() + "/older"
 	d.restore(t, older, "-rev", fmt.Sprint(d.kept))
 	_, n := follow("D", older)

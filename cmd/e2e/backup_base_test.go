@@ -36,6 +36,7 @@ func TestBackupNoRoomForBase(t *testing.T) {
 	for i := range 400 {
 		set(t, n.c, fmt.Sprintf("/big/%d", i), client.Missing, strings.Repeat("x", 5000))
 	}
+
 	dir := filepath.Join(smallDisk(t, 1024), "j")
 	b := startBackup(t, dir, n.addr)
 	const failed = "cannot begin with a snapshot"
@@ -46,11 +47,13 @@ func TestBackupNoRoomForBase(t *testing.T) {
 		}
 		return nil
 	})
+
 	a, err := journal.Read(dir)
 	if err != nil {
 		fails(t, journal.ErrNotJournal, err)
 		a = new(journal.Archive)
 	}
+
 	assert.T(t, len(a.Segments) <= 1 && len(a.Snapshots) == 0, a.Segments, a.Snapshots)
 	temps, err := filepath.Glob(filepath.Join(dir, ".*.tmp"))
 	assert.T(t, err == nil && len(temps) <= 1, temps)

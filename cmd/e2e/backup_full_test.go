@@ -22,13 +22,17 @@ func smallDisk(t *testing.T, kilobytes int) (dir string) {
 	if os.Geteuid() != 0 {
 		testenv.SkipWithout(t, "root")
 	}
-	out, err := exec.Command("mount", "-t", "tmpfs", "-o", fmt.Sprintf("size=%dk", kilobytes), "tmpfs", dir).CombinedOutput()
+
+	out, err := exec.Command("mount", "-t", "tmpfs", "-o", fmt.Sprintf("size=%dk", kilobytes), "tmpfs",
+		dir).CombinedOutput()
 	if err != nil {
 		t.Logf("%s", out)
 		testenv.SkipWithout(t, "the right to mount a disk")
 	}
+
 	t.Cleanup(func() {
-		if out, err := exec.Command("umount", "--lazy", dir).CombinedOutput(); err != nil { // a journal may be about to end
+		if out, err := exec.Command("umount", "--lazy", dir).CombinedOutput(); err != nil {
+			// a journal may be about to end
 			t.Errorf("umount: %s", out)
 		}
 	})

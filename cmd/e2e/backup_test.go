@@ -48,8 +48,8 @@ func durable(t *testing.T, c *client.Client, rev int64) {
 	})
 }
 
-// awaitBase waits until the backup has the present tree. A backup that begins with a snapshot lacks the revisions before that one, so tests
-// that need a revision write it after this.
+// awaitBase waits until the backup has the present tree. A backup that begins with a snapshot lacks
+// the revisions before that one, so tests that need a revision write it after this.
 func awaitBase(t *testing.T, c *client.Client) {
 	t.Helper()
 	rev, err := c.Rev(timed(t))
@@ -72,6 +72,7 @@ func sameAsNode(t *testing.T, a *journal.Archive, n *node, rev int64) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	files := 0
 	for f, err := range n.c.Walk(timed(t), "/**", client.At(rev)) {
 		assert.Equal(t, nil, err)
@@ -112,8 +113,8 @@ func sound(t *testing.T, a *journal.Archive) {
 }
 
 // transact changes several files at one revision, again and again until the test ends: by
-// transactions, and by sessions whose end deletes their files. It uses any node. rounds counts the first transactions, which change two files
-// each.
+// transactions, and by sessions whose end deletes their files. It uses any node. rounds counts the
+// first transactions, which change two files each.
 func transact(t *testing.T, uri string) (rounds *atomic.Int64) {
 	c, err := client.Dial(timed(t), uri)
 	assert.Equal(t, nil, err)
@@ -125,7 +126,10 @@ func transact(t *testing.T, uri string) (rounds *atomic.Int64) {
 	running.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
 			value, session := []byte(strconv.Itoa(i)), fmt.Sprint("s", i)
-			_, err := c.Commit(ctx, new(client.Txn).Set("/txn/a", client.Clobber, value).Set("/txn/b/c", client.Clobber, value).Del("/txn/d", client.Clobber))
+			_, err := c.Commit(ctx,
+				new(client.Txn).Set("/txn/a", client.Clobber, value).Set("/txn/b/c", client.Clobber,
+					value).Del("/txn/d",
+					client.Clobber))
 			if err == nil {
 				rounds.Add(1)
 			}
@@ -150,6 +154,7 @@ func TestBackupUnderFire(t *testing.T) {
 	base := archive(t, dir).Snapshots[0].Rev
 	r := record(t, base+1, addrs(nodes)...)
 	l := newLoad(t, time.Millisecond)
+
 	for _, n := range nodes {
 		l.through(n.addr, 3)
 	}
@@ -166,6 +171,7 @@ func TestBackupUnderFire(t *testing.T) {
 		b.Kill()
 		b = startBackup(t, dir, uri(nodes...), "-segment", "50kB")
 	}
+
 	const enough = 50
 	eventually(t, "enough transactions", func() error {
 		if n := rounds.Load(); n < enough {
@@ -173,6 +179,7 @@ func TestBackupUnderFire(t *testing.T) {
 		}
 		return nil
 	})
+
 	verify(t, l, r, nodes...)
 	mark := set(t, nodes[1].c, "/mark", client.Clobber, "")
 	events := r.upTo(mark)
@@ -182,11 +189,13 @@ func TestBackupUnderFire(t *testing.T) {
 	sameAsNode(t, a, nodes[0], mark)
 	sound(t, a)
 	joined := 0
+
 	for _, ev := range events {
 		if ev.More {
 			joined++
 		}
 	}
+
 	assert.T(t, joined >= enough, joined)
 	t.Logf("%d changes in %d segments, %d of them with others", len(events), len(a.Segments), joined)
 	b.Signal(syscall.SIGTERM)
@@ -204,6 +213,7 @@ func TestBackupGap(t *testing.T) {
 	first := set(t, n.c, "/first", client.Missing, "1")
 	durable(t, n.c, first)
 	b.Kill()
+
 	for i := range 400 {
 		set(t, n.c, fmt.Sprintf("/many/%d", i), client.Missing, "x")
 	}
@@ -216,11 +226,13 @@ func TestBackupGap(t *testing.T) {
 	sameAsNode(t, a, n, last)
 	sound(t, a)
 	var gaps []*journal.Gap
+
 	for _, err := range a.Records(a.Snapshots[0].Rev+1, math.MaxInt64) {
 		if g, ok := err.(*journal.Gap); ok {
 			gaps = append(gaps, g)
 		}
 	}
+
 	assert.Equal(t, 1, len(gaps))
 	assert.T(t, gaps[0].Stated && gaps[0].After >= first && gaps[0].UpTo < last, gaps[0])
 	_, err := a.At(gaps[0].After, nil)
@@ -239,10 +251,13 @@ func TestBackupsSideBySide(t *testing.T) {
 	second := startProgram(t, "doozer-backup", nil, "the second", "run", "-d", one, "-a", n.addr)
 	assert.Equal(t, 75, second.status(t, patience))
 	assert.T(t, oneLine(second.Stderr.String(), "doozer-backup: "), second.Stderr.String())
-	startProgram(t, "doozer-backup", nil, "the third", "run", "-d", two, "-a", n.addr, "-report", "/ctl/backup/two", "-fsync", "20ms")
+	startProgram(t, "doozer-backup", nil, "the third", "run", "-d", two, "-a", n.addr, "-report", "/ctl/backup/two",
+		"-fsync", "20ms")
 	expectFile(t, n.c, "/ctl/backup/two")
 	mark := set(t, n.c, "/x", client.Missing, "x")
-	out := prints(t, n.addr, fmt.Sprintf("doozer -t 60 wait-durable %d %s && doozer -t 60 wait-durable %d /ctl/backup/two", mark, report, mark))
+	out := prints(t, n.addr,
+		fmt.Sprintf("doozer -t 60 wait-durable %d %s && doozer -t 60 wait-durable %d /ctl/backup/two",
+			mark, report, mark))
 	assert.Equal(t, 2, strings.Count(out, "\n"), out)
 	for _, dir := range []string{one, two} {
 		sameAsNode(t, archive(t, dir), n, mark)

@@ -85,10 +85,12 @@ func TestSecondSignal(t *testing.T) {
 		}
 		return err
 	})
+
 	p.Signal(syscall.SIGTERM)
 	pause(200 * time.Millisecond)
 	assert.T(t, p.Alive())
-	eventually(t, "another signal ends it", func() error { // two signals count as one if they arrive before it handles the first
+	eventually(t, "another signal ends it", func() error {
+		// two signals count as one if they arrive before it handles the first
 		p.Signal(syscall.SIGTERM)
 		if p.Alive() {
 			return errors.New("it runs")
@@ -171,6 +173,7 @@ func TestPagePortTaken(t *testing.T) {
 	} else {
 		l.Close()
 	}
+
 	taken(t, host+":8080")
 	p := start(t, "A", "-l", host+":0")
 	eventually(t, "the page's address is logged", func() error {

@@ -14,12 +14,14 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// Resolvers keep the answer that a service does not exist, and ask no other node. So a node gives it only if that is true.
+// Resolvers keep the answer that a service does not exist, and ask no other node. So a node gives
+// it only if that is true.
 
 // askDNS asks a node once for web.doozer, and returns the sorted addresses, or why there are none.
 func askDNS(t *testing.T, addr string) string {
 	t.Helper()
-	r, _, err := (&dns.Client{Timeout: patience / 2}).ExchangeContext(timed(t), new(dns.Msg).SetQuestion("web.doozer.", dns.TypeA), addr)
+	r, _, err := (&dns.Client{Timeout: patience / 2}).ExchangeContext(timed(t),
+		new(dns.Msg).SetQuestion("web.doozer.", dns.TypeA), addr)
 	if err != nil {
 		return "no answer"
 	}
@@ -37,7 +39,8 @@ const (
 	hasWeb = "NOERROR[10.0.0.1]"
 )
 
-// answersOnly asks a node until it answers want. It fails if the node answers anything before that which is not in others.
+// answersOnly asks a node until it answers want. It fails if the node answers anything before that
+// which is not in others.
 func answersOnly(t *testing.T, addr, want string, others ...string) {
 	t.Helper()
 	eventually(t, addr+" answers "+want, func() error {
@@ -52,7 +55,8 @@ func answersOnly(t *testing.T, addr, want string, others ...string) {
 	})
 }
 
-// While a cluster recovers, a node that has no tree yet refuses to answer. A node that still has one answers all the time.
+// While a cluster recovers, a node that has no tree yet refuses to answer. A node that still has
+// one answers all the time.
 func TestDNSWhileClusterRecovers(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3)
@@ -92,7 +96,8 @@ func TestDNSWhileClusterRecovers(t *testing.T) {
 	answersOnly(t, addr, "NOERROR[10.0.0.2]", hasWeb)
 }
 
-// A node that hands over answers until its end, and with the latest changes. After a restart it answers when it has the tree.
+// A node that hands over answers until its end, and with the latest changes. After a restart it
+// answers when it has the tree.
 func TestDNSWhileNodeLeaves(t *testing.T) {
 	t.Parallel()
 	addr := freeAddr(t)

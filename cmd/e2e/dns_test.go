@@ -35,14 +35,16 @@ func dig(t *testing.T, dns string, args ...string) []string {
 	t.Helper()
 	host, port, err := net.SplitHostPort(dns)
 	assert.Equal(t, nil, err)
-	out, err := exec.CommandContext(timed(t), "dig", append([]string{"+short", "@" + host, "-p", port}, args...)...).CombinedOutput()
+	out, err := exec.CommandContext(timed(t), "dig",
+		append([]string{"+short", "@" + host, "-p", port}, args...)...).CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
 	lines := strings.Fields(strings.ReplaceAll(strings.TrimSpace(string(out)), " ", "_"))
 	slices.Sort(lines)
 	return lines
 }
 
-// All members are killed, and a follower still answers, by TCP if there are too many addresses for UDP.
+// All members are killed, and a follower still answers, by TCP if there are too many addresses for
+// UDP.
 func TestDNSWithoutMajority(t *testing.T) {
 	testenv.NeedsTool(t, "dig")
 	t.Parallel()
@@ -52,10 +54,12 @@ func TestDNSWithoutMajority(t *testing.T) {
 	for i := range 200 {
 		set(t, last.c, fmt.Sprintf("/services/many/%d", i), client.Missing, fmt.Sprintf("10.0.0.%d:80", i))
 	}
+
 	set(t, last.c, "/services/web/a", client.Missing, `{"host":"10.0.0.1","port":80,"priority":1,"weight":512}`)
 	for _, n := range nodes {
 		n.Kill()
 	}
+
 	eventually(t, "web.doozer has its address", func() error {
 		if got := dig(t, dns, "web.doozer"); !slices.Equal([]string{"10.0.0.1"}, got) {
 			return fmt.Errorf("it has %v", got)
@@ -77,7 +81,13 @@ func startWebServer(t *testing.T, c *client.Client, id, addr string) *webServer 
 	t.Helper()
 	l, err := net.Listen("tcp", addr)
 	assert.Equal(t, nil, err)
-	s := &webServer{addr: addr, server: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, id) })}}
+	s := &webServer{
+		addr: addr,
+		server: &http.Server{
+			Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, id) }),
+		},
+	}
+
 	go func() { _ = s.server.Serve(l) }()
 	t.Cleanup(func() { s.server.Close() })
 	s.entry, err = c.Register(timed(t), "/services/web", id, []byte(addr))
@@ -147,7 +157,8 @@ func writeConfig(t *testing.T, text string) (path string) {
 	return path
 }
 
-// HAProxy follows SRV records, with the configuration in the manual: servers with any port come and go without a reload.
+// HAProxy follows SRV records, with the configuration in the manual: servers with any port come and
+// go without a reload.
 func TestHAProxyFollowsServices(t *testing.T) {
 	testenv.NeedsTool(t, "haproxy")
 	t.Parallel()
@@ -178,11 +189,14 @@ func TestNginxFollowsServices(t *testing.T) {
 	a := startWebServer(t, n.c, "a", addrs[0])
 	startWebServer(t, n.c, "b", addrs[1])
 	front, dir := freeAddr(t), t.TempDir()
-	conf := "daemon off;\nmaster_process off;\npid " + dir + "/pid;\nerror_log stderr;\nevents {}\nhttp {\naccess_log off;\n"
+	conf := "daemon off;\nmaster_process off;\npid " + dir +
+		"/pid;\nerror_log stderr;\nevents {}\nhttp {\naccess_log off;\n"
+
 	for _, name := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		conf += name + "_temp_path " + dir + "/" + name + ";\n"
 	}
-	conf += manualConfig(t, "nginx", "listen 8000", "listen "+front, "10.0.0.1:8053 10.0.0.2:8053", dns, ":8080", ":"+port) + "}\n"
+	conf += manualConfig(t, "nginx", "listen 8000", "listen "+front, "10.0.0.1:8053 10.0.0.2:8053",
+		dns, ":8080", ":"+port) + "}\n"
 	startCommand(t, "nginx", exec.Command("nginx", "-e", "stderr", "-p", dir, "-c", writeConfig(t, conf)))
 	awaitServers(t, "http://"+front, "a", "b")
 	startWebServer(t, n.c, "c", addrs[2])
@@ -200,11 +214,14 @@ func TestDnsmasqForwardsQueries(t *testing.T) {
 	front := freeAddr(t)
 	_, port, err := net.SplitHostPort(front)
 	assert.Equal(t, nil, err)
-	servers := manualConfig(t, "dnsmasq", "10.0.0.1#8053", strings.Replace(dns, ":", "#", 1), "10.0.0.2#8053", strings.Replace(dns, ":", "#", 1))
+	servers := manualConfig(t, "dnsmasq", "10.0.0.1#8053", strings.Replace(dns, ":", "#", 1), "10.0.0.2#8053",
+		strings.Replace(dns, ":", "#", 1))
 	conf := "no-resolv\nno-hosts\nuser=\nbind-interfaces\nlisten-address=127.0.0.1\nport=" + port + "\n" + servers
-	startCommand(t, "dnsmasq", exec.Command("dnsmasq", "--keep-in-foreground", "--pid-file", "--conf-file="+writeConfig(t, conf)))
+	startCommand(t, "dnsmasq", exec.Command("dnsmasq", "--keep-in-foreground", "--pid-file",
+		"--conf-file="+writeConfig(t, conf)))
 	eventually(t, "dnsmasq has the address", func() error {
-		out, err := exec.CommandContext(timed(t), "dig", "+short", "+tries=1", "+time=1", "@127.0.0.1", "-p", port, "web.doozer").CombinedOutput()
+		out, err := exec.CommandContext(timed(t), "dig", "+short", "+tries=1", "+time=1", "@127.0.0.1", "-p", port,
+			"web.doozer").CombinedOutput()
 		if err == nil && strings.TrimSpace(string(out)) != "10.0.0.1" {
 			err = fmt.Errorf("it has %q", out)
 		}
@@ -220,7 +237,8 @@ func TestPrometheusFollowsServices(t *testing.T) {
 	a := startWebServer(t, n.c, "a", freeAddr(t))
 	front := freeAddr(t)
 	conf := writeConfig(t, manualConfig(t, "Prometheus", "http://10.0.0.1:8080/", n.web, "10s", "1s"))
-	startCommand(t, "Prometheus", exec.Command("prometheus", "--config.file="+conf, "--storage.tsdb.path="+t.TempDir(), "--web.listen-address="+front))
+	startCommand(t, "Prometheus", exec.Command("prometheus", "--config.file="+conf, "--storage.tsdb.path="+t.TempDir(),
+		"--web.listen-address="+front))
 	await := func(url string, want bool) {
 		t.Helper()
 		eventually(t, fmt.Sprintf("Prometheus asks %s: %v", url, want), func() error {

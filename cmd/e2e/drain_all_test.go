@@ -84,12 +84,14 @@ func TestRestartWithoutThird(t *testing.T) {
 			m.procs[2].Signal(fail.signal)
 			if fail.args != nil {
 				eventually(t, "the third member is removed", func() error {
-					if !strings.Contains(m.procs[0].Stderr.String()+m.procs[1].Stderr.String(), "removed a silent member") {
+					if !strings.Contains(m.procs[0].Stderr.String()+m.procs[1].Stderr.String(),
+						"removed a silent member") {
 						return errors.New("it is not")
 					}
 					return nil
 				})
 			}
+
 			m.stop(func(i int) { m.on(i, fail.args...) }, 0, 1)
 			if fail.signal == syscall.SIGSTOP {
 				m.procs[2].Signal(syscall.SIGCONT)

@@ -14,8 +14,8 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// waits measures the longest time that clients waited for an answer, while they send a request in each
-// millisecond.
+// waits measures the longest time that clients waited for an answer, while they send a request in
+// each millisecond.
 type waits struct {
 	t    *testing.T
 	stop context.CancelFunc
@@ -37,6 +37,7 @@ func askOften(t *testing.T, name string, c *client.Client) *waits {
 		_, err := c.Set(w.ctx, path, client.Clobber, []byte("x"))
 		return err
 	})
+
 	w.keep(name+" GET", func() error {
 		_, _, err := c.Get(w.ctx, path)
 		return err
@@ -96,12 +97,14 @@ func restartAll(t *testing.T, nodes []*node) {
 		leaver.Signal(syscall.SIGTERM)
 		assert.Equal(t, 0, leaver.status(t, patience))
 		took := time.Since(begun)
+
 		for _, w := range []*waits{moving, elsewhere} {
 			for what, longest := range w.take() {
 				t.Logf("%s left within %v: %s waited %v at most", leaver.Name, ms(took), what, ms(longest))
 				assert.T(t, longest < maxPause, what, longest)
 			}
 		}
+
 		elsewhere.end() // its node is the next to restart
 		_, rev := get(t, next.c, "/ctl/node/"+leaver.id+"/addr")
 		assert.Equal(t, int64(client.Missing), rev)
@@ -123,6 +126,7 @@ func members(t *testing.T, c *client.Client) int {
 		}
 		ids[string(f.Value)] = true
 	}
+
 	for id := range ids {
 		expect(t, c, "/ctl/node/"+id+"/writable", "true")
 	}
@@ -163,6 +167,7 @@ func TestTwoLeaveAtOnce(t *testing.T) {
 		}
 		return errors.New("none has")
 	})
+
 	assert.Equal(t, 0, first.status(t, patience))
 	second.logged(t, "waiting before this node ends")
 	set(t, c, "/on", client.Missing, "")
@@ -183,6 +188,7 @@ func TestAllLeaveAtOnce(t *testing.T) {
 	for _, n := range nodes {
 		n.Signal(syscall.SIGTERM)
 	}
+
 	last := 0
 	for _, n := range nodes {
 		assert.Equal(t, 0, n.status(t, patience))

@@ -11,8 +11,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// TestProgramOnExamplesPage runs the first program of doc/examples/README.md with the commands below it. To compile it
-// can take minutes on a busy machine.
+// TestProgramOnExamplesPage runs the first program of doc/examples/README.md with the commands
+// below it. To compile it can take minutes on a busy machine.
 func TestProgramOnExamplesPage(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "A")
@@ -20,10 +20,12 @@ func TestProgramOnExamplesPage(t *testing.T) {
 	assert.Equal(t, nil, err)
 	text, err := os.ReadFile(filepath.Join(root, "doc", "examples", "README.md"))
 	assert.Equal(t, nil, err)
-	found := regexp.MustCompile("(?s)## A lock in 30 lines\n.*?```go\n(.*?)```.*?((?:\n    [^\n]*)+)").FindStringSubmatch(string(text))
+	found := regexp.MustCompile("(?s)## A lock in 30 lines\n.*?```go\n(.*?)```.*?((?:\n    [^\n]*)+)").
+		FindStringSubmatch(string(text))
 	if found == nil {
 		t.Fatal("the page has no program")
 	}
+
 	dir := t.TempDir()
 	assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "main.go"), []byte(found[1]), 0o644))
 	sums, err := os.ReadFile(filepath.Join(root, "go.sum")) // otherwise Go asks the network for them

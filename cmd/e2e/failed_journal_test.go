@@ -18,7 +18,8 @@ import (
 	"github.com/ha/doozer/internal/testcluster"
 )
 
-// watchdog plays a service manager. It returns the variables for a program, and the number of its signs of life.
+// watchdog plays a service manager. It returns the variables for a program, and the number of its
+// signs of life.
 func watchdog(t *testing.T) (env []string, beats *atomic.Int64) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "notify") // the name of a socket has to be short
@@ -47,7 +48,10 @@ func watchdog(t *testing.T) (env []string, beats *atomic.Int64) {
 func linkedPrograms(t *testing.T) (bin string) {
 	t.Helper()
 	bin = t.TempDir()
-	for name, place := range map[string]func(old, new string) error{"doozerd": copyProgram, "doozer-backup": os.Symlink} {
+	for name, place := range map[string]func(old, new string) error{
+		"doozerd":       copyProgram,
+		"doozer-backup": os.Symlink,
+	} {
 		program, err := exec.LookPath(name)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, nil, place(program, filepath.Join(bin, name)))
@@ -63,8 +67,9 @@ func copyProgram(from, to string) error {
 	return os.WriteFile(to, text, 0o700)
 }
 
-// Service managers end nodes that are not alive, and a node can have the only copy of a tree that its journal cannot save. So a
-// failed journal makes no node count as dead. All places where people look show the reason.
+// Service managers end nodes that are not alive, and a node can have the only copy of a tree that
+// its journal cannot save. So a failed journal makes no node count as dead. All places where people
+// look show the reason.
 func TestNodeOutlivesItsJournal(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -72,22 +77,39 @@ func TestNodeOutlivesItsJournal(t *testing.T) {
 		disk         func(t *testing.T) string
 		spoil        func(t *testing.T, bin, dir, addr string)
 	}{
-		{"the disk is full", "no space left on device", func(t *testing.T) string { return smallDisk(t, 4096) }, func(t *testing.T, _, dir, addr string) {
-			fill(t, filepath.Join(dir, "ballast"))
-			shell(t, addr, "head -c 100000 /dev/zero | doozer -t 1 set /big -1") // it cannot be saved
-		}},
-		{"the folder is read-only", "read-only file system", func(t *testing.T) string { return smallDisk(t, 4096) }, func(t *testing.T, _, dir, _ string) {
-			out, err := exec.Command("sh", "-c", `mount --bind "$0" "$0" && mount -o remount,bind,ro "$0"`, dir).CombinedOutput()
-			assert.Equal(t, nil, err, string(out))
-			t.Cleanup(func() { assert.Equal(t, nil, exec.Command("umount", "--lazy", dir).Run()) })
-			assert.Equal(t, nil, syscall.Kill(journalWriter(t, dir), syscall.SIGKILL)) // it could still write to the files that it has open
-		}},
-		{"the program ends at once", "doozer-backup has ended: exit status 3", (*testing.T).TempDir, func(t *testing.T, bin, dir, _ string) {
-			program := filepath.Join(bin, "doozer-backup")
-			assert.Equal(t, nil, os.Remove(program))
-			assert.Equal(t, nil, os.WriteFile(program, []byte("#!/bin/sh\nexit 3\n"), 0o700))
-			assert.Equal(t, nil, syscall.Kill(journalWriter(t, dir), syscall.SIGKILL))
-		}},
+		{
+			"the disk is full",
+			"no space left on device",
+			func(t *testing.T) string { return smallDisk(t, 4096) },
+			func(t *testing.T, _, dir, addr string) {
+				fill(t, filepath.Join(dir, "ballast"))
+				shell(t, addr, "head -c 100000 /dev/zero | doozer -t 1 set /big -1") // it cannot be saved
+			},
+		},
+		{
+			"the folder is read-only",
+			"read-only file system",
+			func(t *testing.T) string { return smallDisk(t, 4096) },
+			func(t *testing.T, _, dir, _ string) {
+				out, err := exec.Command("sh", "-c", `mount --bind "$0" "$0" && mount -o remount,bind,ro "$0"`,
+					dir).CombinedOutput()
+				assert.Equal(t, nil, err, string(out))
+				t.Cleanup(func() { assert.Equal(t, nil, exec.Command("umount", "--lazy", dir).Run()) })
+				// it could still write to the files that it has open
+				assert.Equal(t, nil, syscall.Kill(journalWriter(t, dir), syscall.SIGKILL))
+			},
+		},
+		{
+			"the program ends at once",
+			"doozer-backup has ended: exit status 3",
+			(*testing.T).TempDir,
+			func(t *testing.T, bin, dir, _ string) {
+				program := filepath.Join(bin, "doozer-backup")
+				assert.Equal(t, nil, os.Remove(program))
+				assert.Equal(t, nil, os.WriteFile(program, []byte("#!/bin/sh\nexit 3\n"), 0o700))
+				assert.Equal(t, nil, syscall.Kill(journalWriter(t, dir), syscall.SIGKILL))
+			},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -123,8 +145,14 @@ func TestNodeOutlivesItsJournal(t *testing.T) {
 
 			shows("a metric", "\ndoozerd_own_journal_working 0\n", metrics)
 			shows("doozer status", c.reason, func() string { out, _, _ := shell(t, addr, "doozer status"); return out })
-			shows("the page's view of the cluster", c.reason, func() string { _, text := ask("/v1/cluster"); return text })
-			shows("the readiness", "[!]journal of this node: ", func() string { _, text := ask("/readyz?verbose"); return text })
+			shows("the page's view of the cluster", c.reason, func() string {
+				_, text := ask("/v1/cluster")
+				return text
+			})
+			shows("the readiness", "[!]journal of this node: ", func() string {
+				_, text := ask("/readyz?verbose")
+				return text
+			})
 			_, verbose := ask("/readyz?verbose")
 			assert.T(t, strings.Contains(verbose, c.reason), verbose)
 

@@ -88,10 +88,12 @@ func (y *typist) moved(line string) string {
 		}
 		return y.ports[addr]
 	})
+
 	flags, isNode := strings.CutPrefix(line, "./bin/doozerd ")
 	if !isNode {
 		return line
 	}
+
 	hasPage := strings.Contains(flags, " -w ")
 	switch {
 	case !strings.Contains(" "+flags, " -l "): // the default addresses
@@ -112,6 +114,7 @@ func (y *typist) run() string {
 	for _, line := range y.lines {
 		script += fmt.Sprintf("echo %s\n%s\n", quote("$ "+line), line)
 	}
+
 	script += "kill -9 $(jobs -p) 2>/dev/null; wait\n"
 	cmd := exec.Command("bash", "-c", script)
 	cmd.Dir = y.dir
@@ -143,7 +146,8 @@ func after(t *testing.T, shown, command string, n int) string {
 	return ""
 }
 
-// These scripts wait on a machine that is slower than the manual assumes, as a person would by looking again.
+// These scripts wait on a machine that is slower than the manual assumes, as a person would by
+// looking again.
 const (
 	threeMembers = `until [ "$(./bin/doozer members | grep -c 'yes     yes')" = 3 ]; do sleep 0.1; done`
 	clusterReads = `until ./bin/doozer rev >rev 2>&1; do sleep 0.1; done`
@@ -155,9 +159,15 @@ const (
 // backup, two of them fail permanently, and then all three.
 func typeDrill(t *testing.T, y *typist) {
 	t.Helper()
-	for name, script := range map[string]string{"wait.sh": threeMembers, "reads.sh": clusterReads, "well.sh": backupIsWell, "idle.sh": journalsEnd} {
+	for name, script := range map[string]string{
+		"wait.sh":  threeMembers,
+		"reads.sh": clusterReads,
+		"well.sh":  backupIsWell,
+		"idle.sh":  journalsEnd,
+	} {
 		assert.Equal(t, nil, os.WriteFile(filepath.Join(y.dir, name), []byte(script), 0o600))
 	}
+
 	restored := false
 	note := func(lines []string) {
 		for _, line := range lines {
@@ -168,7 +178,8 @@ func typeDrill(t *testing.T, y *typist) {
 			case strings.HasPrefix(line, "./bin/doozer get "):
 				y.lines = append(y.lines, "sh reads.sh")
 			case strings.HasPrefix(line, "rm -r"):
-				y.lines = append(y.lines, "sh idle.sh "+strings.Join(regexp.MustCompile(`disk\d`).FindAllString(line, -1), " "))
+				y.lines = append(y.lines,
+					"sh idle.sh "+strings.Join(regexp.MustCompile(`disk\d`).FindAllString(line, -1), " "))
 			case line == "./bin/doozer-backup status -d backup" && restored: // until then the majority is gone
 				y.lines = append(y.lines, "sh well.sh")
 			}
@@ -178,23 +189,27 @@ func typeDrill(t *testing.T, y *typist) {
 			}
 		}
 	}
+
 	start := readPage(t, "try.md").prompted(t)
 	last := len(start) - 1
 	assert.T(t, strings.HasPrefix(start[last], "kill $N1 $N2 $N3"), start[last]) // the drill needs them
 	note(start[:last])
 	for _, node := range []string{"1", "2", "3"} {
 		note([]string{fmt.Sprintf("kill $N%s && wait $N%s", node, node)})
-		note(start[slices.IndexFunc(start, func(line string) bool { return strings.Contains(line, "-recover disk"+node) }):][:1])
+		note(start[slices.IndexFunc(start, func(line string) bool {
+			return strings.Contains(line, "-recover disk"+node)
+		}):][:1])
 		note([]string{"./bin/doozer members"})
 	}
+
 	backup := readPage(t, "backup.md")
 	for _, heading := range []string{"Run the backup", "Begin a new cluster with saved data"} {
 		note(backup.commands(t, heading))
 	}
 }
 
-// The manual's pages for operators, typed as they are printed: all nodes of a cluster lose power, they are restarted one by one, and then
-// two of three are lost with their disks.
+// The manual's pages for operators, typed as they are printed: all nodes of a cluster lose power,
+// they are restarted one by one, and then two of three are lost with their disks.
 func TestFireDrill(t *testing.T) {
 	t.Parallel()
 	y := &typist{t: t, dir: t.TempDir(), ports: map[string]string{}}
@@ -204,8 +219,10 @@ func TestFireDrill(t *testing.T) {
 	assert.Equal(t, nil, os.Symlink(filepath.Dir(bin), filepath.Join(y.dir, "bin")))
 	typeDrill(t, y)
 	y.lines = append(y.lines, "sh well.sh", "./bin/doozer-backup verify -d backup && echo verified",
-		"./bin/doozer-backup show survivor.snap '/config/**'", "./bin/doozer walk '/ctl/origin'", "./bin/doozer get -r 16400 /config/precious",
+		"./bin/doozer-backup show survivor.snap '/config/**'",
+		"./bin/doozer walk '/ctl/origin'", "./bin/doozer get -r 16400 /config/precious",
 		"./bin/doozer-backup status -d backup && echo well", "echo new | ./bin/doozer set /config/precious 99999")
+
 	shown := y.run()
 	defer func() {
 		if t.Failed() {
@@ -217,10 +234,12 @@ func TestFireDrill(t *testing.T) {
 			}
 		}
 	}()
+
 	for n := 1; n <= 5; n++ { // after a kill, three restarts and a restore
 		members := after(t, shown, "doozer members", n)
 		assert.Equal(t, 3, strings.Count(members, "yes     yes"), n, members)
 	}
+
 	got := after(t, shown, "get /config/precious", 1)
 	assert.T(t, strings.Contains(got, " 8\nprecious"), got)
 	assert.T(t, strings.Contains(after(t, shown, "wait-durable", 1), "/ctl/backup/a "))
@@ -231,7 +250,8 @@ func TestFireDrill(t *testing.T) {
 	assert.T(t, strings.Contains(after(t, shown, "set /config/precious 99999", 1), client.ErrRevMismatch.Error()))
 }
 
-// awaitJournals returns when no program writes the journals in the folders of dir any longer, since their nodes have ended.
+// awaitJournals returns when no program writes the journals in the folders of dir any longer, since
+// their nodes have ended.
 func awaitJournals(t *testing.T, dir string) {
 	t.Helper()
 	dirs, err := filepath.Glob(filepath.Join(dir, "*", "id"))

@@ -16,9 +16,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A cluster is upgraded from the previous release. While one of its nodes is left, names that it does not know are refused,
-// and all trees are equal. The first such name after that ends the way back: nodes of the previous release are refused then,
-// and both logs say why.
+// A cluster is upgraded from the previous release. While one of its nodes is left, names that it
+// does not know are refused, and all trees are equal. The first such name after that ends the way
+// back: nodes of the previous release are refused then, and both logs say why.
 func TestNewNamesAfterUpgrade(t *testing.T) {
 	t.Parallel()
 	old := previous(t)
@@ -58,8 +58,8 @@ func TestNewNamesAfterUpgrade(t *testing.T) {
 	verify(t, u.load, u.record, u.members...)
 }
 
-// A cluster of new nodes shows from its first change who made that, and when. It refuses nodes of the previous release, and both
-// logs say why.
+// A cluster of new nodes shows from its first change who made that, and when. It refuses nodes of
+// the previous release, and both logs say why.
 func TestNewClusterHasAuthors(t *testing.T) {
 	t.Parallel()
 	old := previous(t)
@@ -67,6 +67,7 @@ func TestNewClusterHasAuthors(t *testing.T) {
 	for i := range m.procs {
 		m.on(i)
 	}
+
 	_, nodes := m.together()
 	began := time.Now().Add(-time.Second)
 	rev := set(t, nodes[0].c, "/a:b", client.Missing, "")
@@ -77,8 +78,8 @@ func TestNewClusterHasAuthors(t *testing.T) {
 	refusesRelease(t, old, nodes[0])
 }
 
-// The command in the manual makes an upgraded cluster note authors. While a node of the previous release is left, the error names
-// that node.
+// The command in the manual makes an upgraded cluster note authors. While a node of the previous
+// release is left, the error names that node.
 func TestAuthorsAfterUpgrade(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../doc/clusters.md")
@@ -97,6 +98,7 @@ func TestAuthorsAfterUpgrade(t *testing.T) {
 		}
 		return nil
 	})
+
 	first.Signal(syscall.SIGTERM)
 	assert.Equal(t, 0, first.status(t, patience))
 	joined(t, n.c, n)
@@ -110,8 +112,8 @@ func TestAuthorsAfterUpgrade(t *testing.T) {
 	assert.Equal(t, "127.0.0.1", author("/after"))
 }
 
-// While a node of the latest release is left, a cluster takes users, but no groups: the error names that node. The first group after that
-// ends the way back.
+// While a node of the latest release is left, a cluster takes users, but no groups: the error names
+// that node. The first group after that ends the way back.
 func TestGroupsAfterUpgrade(t *testing.T) {
 	t.Parallel()
 	old, env := released(t, latestRelease), secrets("rw", "")
@@ -120,6 +122,7 @@ func TestGroupsAfterUpgrade(t *testing.T) {
 	set(t, n.c, "/ctl/cal/1", client.Missing, "")
 	joined(t, n.c, n)
 	set(t, n.c, "/ctl/user/one", client.Missing, "read /a")
+
 	for path, text := range map[string]string{"/ctl/user/@web": "read /web/**", "/ctl/user/two": "@web"} {
 		eventually(t, "the error names the old node", func() error {
 			_, err := n.c.Set(timed(t), path, client.Missing, []byte(text))
@@ -134,6 +137,7 @@ func TestGroupsAfterUpgrade(t *testing.T) {
 		_, err := first.c.Set(timed(t), path, client.Missing, []byte(text))
 		fails(t, client.ErrOther, err)
 	}
+
 	first.Signal(syscall.SIGTERM)
 	assert.Equal(t, 0, first.status(t, patience))
 	joined(t, n.c, n)

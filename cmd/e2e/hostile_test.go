@@ -70,8 +70,8 @@ func noise(r *rand.Rand, n int) []byte {
 	return b
 }
 
-// ofCluster matches what a node logs about itself and about the other nodes of its cluster: such lines
-// may come at any time. Strangers say that they listen at port 1.
+// ofCluster matches what a node logs about itself and about the other nodes of its cluster: such
+// lines may come at any time. Strangers say that they listen at port 1.
 var ofCluster = regexp.MustCompile(`msg=(registered|attached|"(` +
 	`a member is slow|a slow member is quick again|(no|a) majority of the members is heard|membership: trying again|` +
 	`members change|took a slot|the format of mutations changes|recovery is o|doozerd serves|` +
@@ -127,6 +127,7 @@ func TestBadFrames(t *testing.T) {
 			})
 		})
 	}
+
 	t.Run("random bytes", func(t *testing.T) {
 		n := startNode(t, "A")
 		unharmed(t, n, 10*times, func() {
@@ -166,6 +167,7 @@ func TestUnknownVerbs(t *testing.T) {
 		put(c, proto.AppendFrame(nil, req))
 		return answer(t, c)
 	}
+
 	unharmed(t, n, 0, func() {
 		put(c, header(0))
 		assert.Equal(t, proto.Response_UNKNOWN_VERB, answer(t, c).GetErrCode())

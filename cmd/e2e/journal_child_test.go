@@ -106,11 +106,13 @@ func TestKilledNodeLosesNothing(t *testing.T) {
 		}
 		return nil
 	})
+
 	writer := n.writer()
 	assert.Equal(t, nil, syscall.Kill(writer, syscall.SIGSTOP))
 	for i := range 20 {
 		set(t, n.c, "/fast", client.Clobber, fmt.Sprint(i))
 	}
+
 	n.Signal(syscall.SIGKILL)
 	<-n.Ended()
 	_ = syscall.Kill(writer, syscall.SIGCONT) // the system may have done that, and the child have ended
@@ -149,7 +151,8 @@ func TestJournalIsRestarted(t *testing.T) {
 	}
 }
 
-// A journal that runs by itself goes before the child, whichever began first. When it ends, the child continues.
+// A journal that runs by itself goes before the child, whichever began first. When it ends, the
+// child continues.
 func TestOwnJournalTakesOver(t *testing.T) {
 	t.Parallel()
 	n := startLone(t, t.TempDir())
@@ -183,7 +186,8 @@ func TestOwnJournalTakesOver(t *testing.T) {
 	assert.Equal(t, own.Cmd.Process.Pid, journalWriter(t, n.dir))
 }
 
-// Without doozer-backup the node says what is missing, and where it looked. A journal that runs by itself is enough.
+// Without doozer-backup the node says what is missing, and where it looked. A journal that runs by
+// itself is enough.
 func TestJournalWithoutProgram(t *testing.T) {
 	t.Parallel()
 	bin, dir := t.TempDir(), filepath.Join(t.TempDir(), "journal")

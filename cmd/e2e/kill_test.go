@@ -12,12 +12,14 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// maxPause limits how long writes at all other nodes may pause after a member is killed. The usual pause is 50 ms, but seconds on a machine
-// that runs many other programs. A cluster that waits for the dead member pauses until -timeout is over, which is a minute.
+// maxPause limits how long writes at all other nodes may pause after a member is killed. The usual
+// pause is 50 ms, but seconds on a machine that runs many other programs. A cluster that waits for
+// the dead member pauses until -timeout is over, which is a minute.
 const maxPause = 20 * time.Second
 
-// fullSpeed waits until a load is about as fast as before, and returns the rate. Other tests can take most of the processor
-// time meanwhile. A rate that stays far lower would mean that the cluster waits for a missing node again and again.
+// fullSpeed waits until a load is about as fast as before, and returns the rate. Other tests can
+// take most of the processor time meanwhile. A rate that stays far lower would mean that the
+// cluster waits for a missing node again and again.
 func (l *load) fullSpeed(before int) (now int) {
 	l.t.Helper()
 	eventually(l.t, "writes go on at full speed", func() error {
@@ -29,8 +31,9 @@ func (l *load) fullSpeed(before int) (now int) {
 	return now
 }
 
-// survivorsKnow checks that the surviving members reported the outcome of every write. On a busy machine a healthy member can look
-// slow. Then it passes its writes on to another one, and does not know their outcome if that is killed.
+// survivorsKnow checks that the surviving members reported the outcome of every write. On a busy
+// machine a healthy member can look slow. Then it passes its writes on to another one, and does not
+// know their outcome if that is killed.
 func survivorsKnow(t *testing.T, l *load, nodes []*node) {
 	t.Helper()
 	l.end()
@@ -71,6 +74,7 @@ func TestKillAtFullLoad(t *testing.T) {
 		l.through(n.addr, 16)
 		l.readThrough(n.addr)
 	}
+
 	l.through(follower.addr, 16)
 	l.readThrough(follower.addr)
 	before, _ := l.measure(500 * time.Millisecond)
@@ -78,7 +82,8 @@ func TestKillAtFullLoad(t *testing.T) {
 	nodes[0].Kill()
 	after := l.fullSpeed(before)
 	_, longest := l.rate(killed, time.Now())
-	t.Logf("A killed under full load: longest pause %v; %d writes a second before, %d after", ms(longest), before, after)
+	t.Logf("A killed under full load: longest pause %v; %d writes a second before, %d after",
+		ms(longest), before, after)
 	assert.T(t, longest < maxPause, longest)
 	survivorsKnow(t, l, nodes[1:])
 	set(t, follower.c, "/after", client.Missing, "")

@@ -24,6 +24,7 @@ func TestStrangerIsNoSource(t *testing.T) {
 	evil, err := store.EncodeSet("/evil", nil, store.Clobber)
 	assert.Equal(t, nil, err)
 	c := stranger(t, victim, 1)
+
 	for range 50 { // half a second: longer than any timeout of consensus
 		now, err := victim.c.Rev(timed(t), client.Local())
 		assert.Equal(t, nil, err)
@@ -37,11 +38,14 @@ func TestStrangerIsNoSource(t *testing.T) {
 		put(c, proto.AppendFrame(nil, f))
 		pause(10 * time.Millisecond)
 	}
+
 	for _, n := range nodes {
 		_, rev := get(t, n.c, "/evil")
 		assert.Equal(t, int64(client.Missing), rev)
 	}
-	assert.T(t, !strings.Contains(victim.Stderr.String(), `fetching a snapshot" from=127.0.0.1:1 `), "it asked the stranger for a snapshot")
+
+	assert.T(t, !strings.Contains(victim.Stderr.String(), `fetching a snapshot" from=127.0.0.1:1 `),
+		"it asked the stranger for a snapshot")
 	l := newLoad(t, time.Millisecond)
 	l.through(nodes[0].addr, 4)
 	l.through(nodes[2].addr, 4)

@@ -41,7 +41,14 @@ type load struct {
 
 func newLoad(t *testing.T, pace time.Duration) *load {
 	ctx, stop := context.WithCancel(t.Context())
-	l := &load{t: t, pace: pace, ctx: ctx, stop: stop, unknown: make(map[string][]write), latest: make(map[string]int64)}
+	l := &load{
+		t:       t,
+		pace:    pace,
+		ctx:     ctx,
+		stop:    stop,
+		unknown: make(map[string][]write),
+		latest:  make(map[string]int64),
+	}
 	t.Cleanup(l.end)
 	return l
 }
@@ -82,6 +89,7 @@ func (w *writer) run() {
 		defer ticker.Stop()
 		tick = ticker.C
 	}
+
 	for i := 0; w.load.ctx.Err() == nil; i++ {
 		if !w.write(i) {
 			return
@@ -105,6 +113,7 @@ func (w *writer) write(i int) bool {
 	case 2:
 		sent.path, compare = "/load/shared", client.Clobber
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	rev, err := w.c.Set(ctx, sent.path, compare, []byte(sent.value))

@@ -9,7 +9,8 @@ import (
 	"github.com/ha/doozer/internal/testenv"
 )
 
-// atOnce is how many tests run at the same time. Each has a cluster of its own, and waits most of the time.
+// atOnce is how many tests run at the same time. Each has a cluster of its own, and waits most of
+// the time.
 const atOnce = "8"
 
 func TestMain(m *testing.M) {

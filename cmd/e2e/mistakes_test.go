@@ -30,6 +30,7 @@ func TestMistakes(t *testing.T) {
 			set(t, c, fmt.Sprint("/ctl/cal/new-", i), client.Missing, "")
 			expect(t, c, fmt.Sprint("/ctl/cal/new-", i), n.id)
 		}
+
 		for i, n := range nodes {
 			joined(t, c, n)
 			rev := set(t, n.c, "/after", client.Clobber, n.Name)
@@ -51,19 +52,24 @@ func TestPassedGarbage(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 8))
 	f := new(proto.Frame)
 	for i := range 200 {
-		f.Msgs = append(f.Msgs, &proto.Msg{Kind: uint32(consensus.Forward), Num: int64(i + 1), Value: noise(random, 1+random.IntN(100))},
+		f.Msgs = append(f.Msgs,
+			&proto.Msg{Kind: uint32(consensus.Forward), Num: int64(i + 1), Value: noise(random, 1+random.IntN(100))},
 			&proto.Msg{Kind: uint32(consensus.Forward), Num: 1<<63 - 1 - int64(i), Value: []byte("/ctl/cal/0")})
 	}
+
 	unharmed(t, nodes[0], 3, func() { // the link begins, is silent for too long if the machine is busy, and ends
 		c := stranger(t, nodes[0], 1)
 		put(c, proto.AppendFrame(nil, f))
 		assert.Equal(t, nil, nodes[0].c.Nop(timed(t)))
 		defer c.Close()
 	})
+
 	mark := set(t, nodes[2].c, "/end", client.Missing, "")
 	for _, ev := range r.upTo(mark) {
-		assert.T(t, ev.Path == "/ctl/err" || ev.Path == "/unharmed" || ev.Path == "/end" || ev.Path[:10] == "/ctl/node/", ev)
+		assert.T(t, ev.Path == "/ctl/err" || ev.Path == "/unharmed" || ev.Path == "/end" ||
+			ev.Path[:10] == "/ctl/node/", ev)
 	}
+
 	for _, n := range nodes {
 		_, rev := get(t, n.c, "/end")
 		assert.Equal(t, mark, rev)
@@ -81,6 +87,7 @@ func TestImpostor(t *testing.T) {
 	for _, n := range nodes {
 		l.through(n.addr, 4)
 	}
+
 	before, _ := l.measure(500 * time.Millisecond)
 	began := time.Now()
 	for _, victim := range nodes {
@@ -96,6 +103,7 @@ func TestImpostor(t *testing.T) {
 			}
 		}
 	}
+
 	after := l.fullSpeed(before)
 	_, longest := l.rate(began, time.Now())
 	t.Logf("longest pause %v; %d writes a second before, %d after", ms(longest), before, after)

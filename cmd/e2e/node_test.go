@@ -18,8 +18,8 @@ type node struct {
 	c    *client.Client // connected to this node only
 }
 
-// startNode starts a doozerd without a page, unless args change that, and waits until it answers. No other program takes
-// its address after its end, so another node can start there.
+// startNode starts a doozerd without a page, unless args change that, and waits until it answers.
+// No other program takes its address after its end, so another node can start there.
 func startNode(t *testing.T, name string, args ...string) *node {
 	t.Helper()
 	return startNodeOf(t, "doozerd", nil, name, args...)
@@ -57,8 +57,9 @@ func serving(t *testing.T, p *process) *node {
 	return &node{process: p, addr: n.Addr, web: n.Web, id: n.ID}
 }
 
-// shortTimeout is a value of -timeout for tests in which members are removed. A healthy member is heard within it, also on a busy machine.
-// Otherwise it could be removed, too, just before another one is killed, and there would be no majority.
+// shortTimeout is a value of -timeout for tests in which members are removed. A healthy member is
+// heard within it, also on a busy machine. Otherwise it could be removed, too, just before another
+// one is killed, and there would be no majority.
 const shortTimeout = "3"
 
 // startCluster starts n nodes that are all members. Their names are A, B, ...

@@ -16,19 +16,22 @@ import (
 // gap gets an error.
 func TestLaggardCatchesUp(t *testing.T) {
 	t.Parallel()
-	small := []string{"-hist", "100", "-histbytes", "1000000", "-timeout", "1000"} // so that it keeps its slot, however long the writes take
+	// so that it keeps its slot, however long the writes take
+	small := []string{"-hist", "100", "-histbytes", "1000000", "-timeout", "1000"}
 	nodes := startCluster(t, 3, small...)
 	sleeper := nodes[2]
 	slot := slotOf(t, nodes[0].c, sleeper.id)
 	w, err := sleeper.c.Watch(timed(t), "/big", 0)
 	assert.Equal(t, nil, err)
 	defer w.Close()
+
 	sleeper.Signal(syscall.SIGSTOP)
 	const writes = 300 // far more than the others keep for it, and than fits into its sockets
 	value := string(make([]byte, 1<<19))
 	for range writes {
 		set(t, nodes[0].c, "/big", client.Clobber, value)
 	}
+
 	rev := set(t, nodes[0].c, "/last", client.Clobber, "")
 	woke := time.Now()
 	sleeper.Signal(syscall.SIGCONT)
@@ -36,10 +39,12 @@ func TestLaggardCatchesUp(t *testing.T) {
 	t.Logf("it had caught up %v after it woke", ms(time.Since(woke)))
 	assert.Equal(t, rev, at)
 	got := 0
+
 	for err == nil {
 		_, err = w.Next()
 		got++
 	}
+
 	fails(t, client.ErrTooLate, err)
 	assert.T(t, got < writes, got)
 	sleeper.logged(t, "took a snapshot") // the others no longer had all changes
@@ -69,6 +74,7 @@ func TestNewcomerJoinsLongAfterTrim(t *testing.T) {
 		}
 		return nil
 	})
+
 	l.end()
 	_, _, err := a.c.Get(timed(t), "/first", client.At(first))
 	fails(t, client.ErrTooLate, err)
@@ -80,6 +86,7 @@ func TestNewcomerJoinsLongAfterTrim(t *testing.T) {
 		assert.Equal(t, first, rev)
 		set(t, n.c, fmt.Sprintf("/ctl/cal/%d", i+1), client.Missing, "")
 	}
+
 	joined(t, a.c, b)
 	joined(t, a.c, c)
 	verify(t, l, r, a, b, c)

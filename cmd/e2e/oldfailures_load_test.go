@@ -67,7 +67,8 @@ func TestManyProposersNeverSpin(t *testing.T) {
 	const span = time.Second
 	const proposers = 200
 	var all int64
-	eventually(t, "200 proposers write about as much as 6", func() error { // other programs may use the machine in either span
+	eventually(t, "200 proposers write about as much as 6", func() error {
+		// other programs may use the machine in either span
 		few, triedByFew := contend(t, nodes, 6, span)
 		many, triedByMany := contend(t, nodes, proposers, span)
 		t.Logf("6 proposers: %d increments, %d writes a second; 200: %d and %d", few, triedByFew, many, triedByMany)
@@ -78,6 +79,7 @@ func TestManyProposersNeverSpin(t *testing.T) {
 		}
 		return nil
 	})
+
 	for _, n := range nodes {
 		got, _ := get(t, n.c, counter)
 		assert.Equal(t, strconv.FormatInt(all, 10), got)
@@ -86,8 +88,8 @@ func TestManyProposersNeverSpin(t *testing.T) {
 	rest(t, nodes, 1500*time.Millisecond)
 }
 
-// rest waits for a while in which nodes use almost no processor time and no additional memory, and log nothing. If other
-// programs keep the machine busy, it may not be the first one.
+// rest waits for a while in which nodes use almost no processor time and no additional memory, and
+// log nothing. If other programs keep the machine busy, it may not be the first one.
 func rest(t *testing.T, nodes []*node, span time.Duration) {
 	t.Helper()
 	eventually(t, "the nodes rest", func() error { return didRest(t, nodes, span) })
@@ -103,12 +105,15 @@ func didRest(t *testing.T, nodes []*node, span time.Duration) error {
 		mem = append(mem, n.memory(t))
 		lines = append(lines, countLines(n))
 	}
+
 	pause(span)
 	for i, n := range nodes {
 		used, grown, logged := n.cpuTime(t)-cpu[i], n.memory(t)-mem[i], countLines(n)-lines[i]
-		t.Logf("%s used %.1f %% of a processor; memory %d MiB, %+d", n.Name, 100*used.Seconds()/span.Seconds(), mem[i], grown)
+		t.Logf("%s used %.1f %% of a processor; memory %d MiB, %+d",
+			n.Name, 100*used.Seconds()/span.Seconds(), mem[i], grown)
 		if used >= span/10 || grown >= restGrowth || logged > 0 {
-			return fmt.Errorf("%s used the processor for %v, grew by %d MiB, and logged %d lines", n.Name, used, grown, logged)
+			return fmt.Errorf("%s used the processor for %v, grew by %d MiB, and logged %d lines",
+				n.Name, used, grown, logged)
 		}
 	}
 	return nil
@@ -128,12 +133,14 @@ func TestIdleClusterRests(t *testing.T) {
 		assert.Equal(t, nil, err)
 		return rev
 	}
+
 	r := record(t, rev()+1, nodes[1].addr)
 	eventually(t, "the cluster rests", func() error {
 		began, first := time.Now(), rev()
 		if err := didRest(t, nodes, 3*time.Second); err != nil {
 			return err
 		}
+
 		last := rev()
 		var changes []client.Event
 		for _, ev := range r.upTo(last) {
@@ -141,6 +148,7 @@ func TestIdleClusterRests(t *testing.T) {
 				changes = append(changes, ev)
 			}
 		}
+
 		jumps, err := onlyPulses(t, changes, first, 3*int(time.Since(began)/(500*time.Millisecond)))
 		if slow := slices.ContainsFunc(nodes, (*node).lookedSlow); err == nil && jumps > len(changes)/3 && !slow {
 			err = fmt.Errorf("%d jumps in %d changes", jumps, len(changes))
@@ -149,8 +157,8 @@ func TestIdleClusterRests(t *testing.T) {
 	})
 }
 
-// onlyPulses returns an error unless the changes after a revision are about as many pulses as expected. It counts the jumps: the
-// pulses that used up more revisions than a pulse needs.
+// onlyPulses returns an error unless the changes after a revision are about as many pulses as
+// expected. It counts the jumps: the pulses that used up more revisions than a pulse needs.
 func onlyPulses(t *testing.T, changes []client.Event, after int64, expected int) (jumps int, err error) {
 	t.Helper()
 	spent := int64(0)
@@ -165,15 +173,17 @@ func onlyPulses(t *testing.T, changes []client.Event, after int64, expected int)
 		}
 		after = ev.Rev
 	}
-	t.Logf("%d pulses used up %d revisions, and a member looked slow or dead before %d of them", len(changes), spent, jumps)
+
+	t.Logf("%d pulses used up %d revisions, and a member looked slow or dead before %d of them",
+		len(changes), spent, jumps)
 	if len(changes) < expected/2 || len(changes) > expected+6 {
 		return 0, fmt.Errorf("%d pulses instead of %d", len(changes), expected)
 	}
 	return jumps, nil
 }
 
-// pulseStep is how many sequence numbers a pulse uses up at most, with its skips. More are used when a healthy member looks slow
-// or dead, and they are filled ahead of use.
+// pulseStep is how many sequence numbers a pulse uses up at most, with its skips. More are used
+// when a healthy member looks slow or dead, and they are filled ahead of use.
 const pulseStep = 6
 
 func isPulse(ev client.Event) bool { return strings.HasSuffix(ev.Path, "/applied") }

@@ -37,6 +37,7 @@ func TestHealthyMemberIsNeverKicked(t *testing.T) {
 				kept["/ctl/node/"+n.id+"/addr"] = true
 				kept["/ctl/node/"+n.id+"/writable"] = true
 			}
+
 			if c.both {
 				kept[slotOf(t, nodes[0].c, nodes[2].id)] = true
 			}
@@ -46,6 +47,7 @@ func TestHealthyMemberIsNeverKicked(t *testing.T) {
 			c.befalls(t, nodes[0], nodes[2])
 			survivorsKnow(t, l, nodes[:2])
 			mark := set(t, nodes[1].c, "/end", client.Missing, "")
+
 			for _, ev := range r.upTo(mark) {
 				if kept[ev.Path] {
 					t.Errorf("%s changed at revision %d: %q", ev.Path, ev.Rev, ev.Value)
@@ -70,7 +72,8 @@ func silent(t *testing.T, _, other *node) {
 	other.Signal(syscall.SIGSTOP)
 	pause(5 * time.Second)
 	other.Signal(syscall.SIGCONT)
-	eventually(t, "it takes writes again", func() error { // the outcome of the first one can be unknown, while it catches up
+	eventually(t, "it takes writes again", func() error {
+		// the outcome of the first one can be unknown, while it catches up
 		_, err := other.c.Set(timed(t), "/awake", client.Clobber, nil)
 		return err
 	})
@@ -142,6 +145,7 @@ func TestReplacementOnSameAddress(t *testing.T) {
 	l.fullSpeed(before)
 	live := []*node{again, nodes[1], nodes[2]}
 	var lines []int
+
 	for _, n := range live {
 		lines = append(lines, countLines(n))
 	}
@@ -152,6 +156,7 @@ func TestReplacementOnSameAddress(t *testing.T) {
 			t.Errorf("%s logged %d lines in a quiet while:\n%s", n.Name, more, n.Stderr.Tail())
 		}
 	}
+
 	expect(t, again.c, slot, again.id)
 	assert.Equal(t, slot, joined(t, nodes[1].c, again))
 	l.through(again.addr, 4)
@@ -176,6 +181,7 @@ func TestKillingTheFirstIsNoDifferent(t *testing.T) {
 		l.through(n.addr, 4)
 		l.readThrough(n.addr)
 	}
+
 	for i := range 3 {
 		victim, rest := live[0], live[1:]
 		slot := slotOf(t, rest[0].c, victim.id)

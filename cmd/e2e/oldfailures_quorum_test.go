@@ -13,7 +13,8 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// maxAnswer limits the wait for "outcome unknown" and "no quorum". Nodes answer after 4.5 s, and a busy machine needs longer.
+// maxAnswer limits the wait for "outcome unknown" and "no quorum". Nodes answer after 4.5 s, and a
+// busy machine needs longer.
 const maxAnswer = 30 * time.Second
 
 // A surviving member without a majority does not hang. It reports soon that it has no quorum,
@@ -35,6 +36,7 @@ func TestSurvivorWithoutMajorityAnswers(t *testing.T) {
 	c := nodes[2].c
 	began := time.Now()
 	var wg sync.WaitGroup
+
 	for i := range 3 {
 		wg.Go(func() {
 			_, err := c.Set(timed(t), fmt.Sprint("/new/", i), client.Missing, nil)
@@ -49,21 +51,25 @@ func TestSurvivorWithoutMajorityAnswers(t *testing.T) {
 			assert.Equal(t, client.ErrNoQuorum.Error(), cause(err))
 		})
 	}
+
 	wg.Go(func() { assert.NotEqual(t, nil, follower.c.Nop(timed(t))) })
 	answered := make(chan struct{})
 	go func() {
 		wg.Wait()
 		close(answered)
 	}()
+
 	for _, n := range []*node{nodes[2], follower} {
 		got, _ := get(t, n.c, "/message", client.Local())
 		assert.Equal(t, "hello", got)
 	}
+
 	select {
 	case <-answered:
 		t.Error("local reads took as long as requests that need a majority:", time.Since(began))
 	default:
 	}
+
 	<-answered
 	took := time.Since(began)
 	t.Logf("all was answered within %v", ms(took))
@@ -71,6 +77,7 @@ func TestSurvivorWithoutMajorityAnswers(t *testing.T) {
 	for _, n := range []*node{nodes[2], follower} {
 		readsLocally(t, n)
 	}
+
 	for i, n := range nodes { // the timeout has long passed
 		got, _ := get(t, c, fmt.Sprint("/ctl/cal/", i), client.Local())
 		assert.Equal(t, n.id, got)
@@ -132,15 +139,18 @@ func readsLocally(t *testing.T, n *node) {
 	assert.Equal(t, nil, err)
 	assert.T(t, newest >= rev, newest)
 	var names []string
+
 	for name, err := range n.c.Getdir(timed(t), "/", client.Local()) {
 		assert.Equal(t, nil, err)
 		names = append(names, name)
 	}
+
 	assert.Equal(t, []string{"ctl", "message"}, names)
 	for f, err := range n.c.Walk(timed(t), "/mess*", client.Local()) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, "/message hello", f.Path+" "+string(f.Value))
 	}
+
 	assert.Equal(t, fmt.Sprintf("%d 5\nhello\n", rev), prints(t, n.addr, "doozer -local get /message"))
 	assert.Equal(t, fmt.Sprintf("%d 5\n", rev), prints(t, n.addr, "doozer -local stat /message"))
 	assert.Equal(t, "/message\n", prints(t, n.addr, "doozer -local find '/mess*'"))
@@ -169,6 +179,7 @@ func TestEmptySlotWithoutSpareChangesNothing(t *testing.T) {
 		l.through(n.addr, 4)
 		l.readThrough(n.addr)
 	}
+
 	before, _ := l.measure(time.Second)
 	began := time.Now()
 	set(t, nodes[0].c, "/ctl/cal/4", client.Missing, "")
@@ -176,7 +187,8 @@ func TestEmptySlotWithoutSpareChangesNothing(t *testing.T) {
 	after, _ := l.measure(time.Second) // a membership change takes effect alpha sequence numbers later
 	again := l.fullSpeed(before)
 	_, longest := l.rate(began, time.Now())
-	t.Logf("longest pause of writes after a slot was set: %v; %d writes a second before, %d in the second that follows, then %d", ms(longest), before, after, again)
+	t.Logf("longest pause of writes after a slot was set: %v; %d writes a second before, %d in the second that follows, then %d",
+		ms(longest), before, after, again)
 	assert.T(t, longest < maxPause, longest)
 	got, _ := get(t, nodes[1].c, "/ctl/cal/4")
 	assert.Equal(t, "", got)

@@ -40,6 +40,8 @@ func TestListenAddressWithoutHost(t *testing.T) {
 	for _, addr := range []string{":8046", "0.0.0.0:8046", "[::]:8046"} {
 		p := start(t, addr, "-w", "false", "-l", addr)
 		assert.Equal(t, 1, p.status(t, patience))
-		assert.Equal(t, fmt.Sprintf("doozerd: the address to listen on: %q is not one that other nodes can dial: give a host, or -advertise where they can\n", addr), p.Stderr.String())
+		assert.Equal(t,
+			fmt.Sprintf("doozerd: the address to listen on: %q is not one that other nodes can dial: give a host, or -advertise where they can\n",
+				addr), p.Stderr.String())
 	}
 }

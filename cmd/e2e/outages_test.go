@@ -9,8 +9,9 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// A host is lost with its disk in a power cut, and a new one has its address. Its node founds no empty cluster, though it
-// starts first, and becomes a member when the others have continued. From then on its journal counts for a recovery.
+// A host is lost with its disk in a power cut, and a new one has its address. Its node founds no
+// empty cluster, though it starts first, and becomes a member when the others have continued. From
+// then on its journal counts for a recovery.
 func TestNewHostAfterPowerCut(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3, "-timeout", shortTimeout)
@@ -36,7 +37,8 @@ func TestOutages(t *testing.T) {
 	t.Parallel()
 	bin, err := exec.LookPath("doozerd")
 	assert.Equal(t, nil, err)
-	p := startProgram(t, "chaos", nil, "chaos", "-doozerd", bin, "-recoveries", "3", "-longest", "1s", "-bound", patience.String())
+	p := startProgram(t, "chaos", nil, "chaos", "-doozerd", bin, "-recoveries", "3", "-longest", "1s", "-bound",
+		patience.String())
 	t.Cleanup(func() { // it removes its disks when it is asked to end
 		p.Signal(syscall.SIGTERM)
 		<-p.Ended()

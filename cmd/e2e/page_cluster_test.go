@@ -19,11 +19,12 @@ type told struct {
 	}
 }
 
-// ofSlow matches the last sentence of the summary if members are slow. On a busy machine healthy ones can look slow.
+// ofSlow matches the last sentence of the summary if members are slow. On a busy machine healthy
+// ones can look slow.
 var ofSlow = regexp.MustCompile(` \d of \d members (is|are) slow(: the loss of a quick one slows down all writes)?\.$`)
 
-// untilTold waits until a node's page shows a summary of the cluster, whether or not members are slow. It returns the ids of the
-// silent nodes.
+// untilTold waits until a node's page shows a summary of the cluster, whether or not members are
+// slow. It returns the ids of the silent nodes.
 func untilTold(t *testing.T, n *node, summary string) (silent []string) {
 	t.Helper()
 	eventually(t, n.Name+" tells: "+summary, func() error {
@@ -51,10 +52,13 @@ func TestPageTellsOfCluster(t *testing.T) {
 	for _, n := range nodes {
 		assert.Equal(t, 0, len(untilTold(t, n, "3 members, all well: it survives the loss of 1.")))
 	}
+
 	nodes[2].Kill()
 	for _, n := range []*node{nodes[0], nodes[3]} {
-		assert.Equal(t, []string{nodes[2].id}, untilTold(t, n, "1 of 3 members is silent: the loss of one more stops writes."))
+		assert.Equal(t, []string{nodes[2].id},
+			untilTold(t, n, "1 of 3 members is silent: the loss of one more stops writes."))
 	}
+
 	nodes[1].Kill()
 	for _, n := range []*node{nodes[0], nodes[3]} {
 		untilTold(t, n, "No majority is heard: nothing can be written. 2 of 3 members are silent.")

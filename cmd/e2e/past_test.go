@@ -24,6 +24,7 @@ func TestPastFromTheJournal(t *testing.T) {
 	pause(5 * time.Millisecond)
 	set(t, n.c, "/config/title", client.Clobber, "two")
 	set(t, n.c, "/config/new", client.Clobber, "")
+
 	for {
 		set(t, n.c, "/others", client.Clobber, "")
 		if _, _, err := n.c.Get(timed(t), "/config/title", client.At(rev)); err != nil {
@@ -31,11 +32,14 @@ func TestPastFromTheJournal(t *testing.T) {
 			break
 		}
 	}
+
 	n.saved("/others", "")
 	doozer := func(args ...string) (out string, err error) {
-		text, err := exec.CommandContext(timed(t), "doozer", append([]string{"-a", n.addr}, args...)...).CombinedOutput()
+		text, err := exec.CommandContext(timed(t), "doozer",
+			append([]string{"-a", n.addr}, args...)...).CombinedOutput()
 		return strings.TrimSpace(string(text)), err
 	}
+
 	at := then.Format(time.RFC3339Nano)
 	for range 2 {
 		out, err := doozer("get", "-o", "raw", "-at", at, "/config/title")
@@ -43,10 +47,12 @@ func TestPastFromTheJournal(t *testing.T) {
 		out, err = doozer("export", "-at", at, "/config", "-")
 		assert.T(t, err == nil && strings.HasPrefix(out, `{"path":"/title"`) && !strings.Contains(out, "new"), out, err)
 		out, err = doozer("get", "-at", before.Format(time.RFC3339Nano), "/config/title")
-		assert.T(t, err != nil && strings.Contains(out, "the history of this node, which begins at") && strings.Contains(out, "the journal begins at"), out)
+		assert.T(t, err != nil && strings.Contains(out, "the history of this node, which begins at") &&
+			strings.Contains(out, "the journal begins at"), out)
 		n.Kill()
 		n = startLone(t, dir, "-hist", "20")
 	}
+
 	out, err := doozer("undo", "-f", "-at", at, "/config")
 	assert.Equal(t, nil, err, out)
 	expect(t, n.c, "/config/title", "one")

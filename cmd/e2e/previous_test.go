@@ -11,7 +11,8 @@ import (
 	"github.com/ha/doozer/internal/testenv"
 )
 
-// The commits of the earlier releases. Their nodes and those of this release can form one cluster. After each release, add its commit.
+// The commits of the earlier releases. Their nodes and those of this release can form one cluster.
+// After each release, add its commit.
 const (
 	firstRelease  = "e4814d0e27cb593278e676c99f4f3ac3c4ca901d"
 	latestRelease = "98bc8ec3a691593944940760558a87ff256b4a97"
@@ -23,8 +24,8 @@ func previous(t *testing.T) (program string) {
 	return released(t, firstRelease)
 }
 
-// released returns the doozerd of a release, built from the history in this clone. The test is skipped if the clone does not have that
-// commit.
+// released returns the doozerd of a release, built from the history in this clone. The test is
+// skipped if the clone does not have that commit.
 func released(t *testing.T, commit string) (program string) {
 	t.Helper()
 	if out, err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
@@ -43,17 +44,19 @@ var builds = map[string]func() (program string, err error){
 	latestRelease: sync.OnceValues(func() (string, error) { return buildRelease(latestRelease) }),
 }
 
-// buildRelease builds that program in a folder next to this release's programs. Its sources stay in the user's cache, because Go compiles
-// packages again if their path is new.
+// buildRelease builds that program in a folder next to this release's programs. Its sources stay in
+// the user's cache, because Go compiles packages again if their path is new.
 func buildRelease(commit string) (program string, err error) {
 	beside, err := exec.LookPath("doozerd")
 	if err != nil {
 		return "", err
 	}
+
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
 	}
+
 	source := filepath.Join(cache, "doozer-releases", commit)
 	extract := exec.Command("sh", "-ec", `
 		[ -d "$2" ] && exit
@@ -61,6 +64,7 @@ func buildRelease(commit string) (program string, err error) {
 		new=$(mktemp -d "$2.XXXXXX")
 		git -C "$(git rev-parse --show-toplevel)" archive "$1" | tar -x -C "$new"
 		mv "$new" "$2"`, "sh", commit, source)
+
 	if out, err := extract.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("the sources of the release %s: %w: %s", commit, err, out)
 	}

@@ -50,7 +50,9 @@ func startCommand(t *testing.T, name string, cmd *exec.Cmd) *process {
 // logged waits until the log of a process contains a text.
 func (p *process) logged(t *testing.T, text string) {
 	t.Helper()
-	assert.Equal(t, nil, p.Await(timed(t), "it logs "+text, func() bool { return strings.Contains(p.Stderr.String(), text) }))
+	assert.Equal(t, nil, p.Await(timed(t), "it logs "+text, func() bool {
+		return strings.Contains(p.Stderr.String(), text)
+	}))
 }
 
 // status waits until the process has ended, and returns its exit status.

@@ -70,6 +70,7 @@ func TestQuickStartWatch(t *testing.T) {
 			assert.Equal(t, line, lines.Text())
 		}
 	}
+
 	event("/message "+from+" set 4", "one")
 	rev := strings.TrimSpace(prints(t, n.addr, "echo two | doozer set /message "+from))
 	event("/message "+rev+" set 4", "two")
@@ -83,6 +84,7 @@ func TestQuickStartWatch(t *testing.T) {
 		}
 		return nil
 	})
+
 	assert.Equal(t, nil, watch.Process.Signal(syscall.SIGTERM))
 	for lines.Scan() {
 	}
@@ -120,6 +122,7 @@ func TestExitStatus(t *testing.T) {
 			t.Errorf("%s: status %d, want %d; printed %q and %q", c.line, status, c.status, out, errs)
 		}
 	}
+
 	out, errs, status := shell(t, n.addr, "doozer")
 	assert.T(t, status == 64 && out == "" && strings.Contains(errs, "\n    get <path> "), status, out, errs)
 	prints(t, n.addr, fmt.Sprintf("head -c %d /dev/zero | doozer set /big -1", proto.LargestValue))

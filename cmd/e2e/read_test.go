@@ -30,6 +30,7 @@ func (l *load) read(c *client.Client, addr string) bool {
 	l.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
+
 	_, rev, err := c.Get(ctx, path)
 	switch {
 	case errors.Is(err, client.ErrLost) || errors.Is(err, client.ErrClosed):
@@ -41,6 +42,7 @@ func (l *load) read(c *client.Client, addr string) bool {
 		l.t.Errorf("%s showed revision %d of %s after %d was acknowledged", addr, rev, path, acked)
 		return false
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.latest[path] = max(l.latest[path], rev) // later reads must not return anything older

@@ -69,6 +69,7 @@ func follower(t *testing.T, nodes []*node, i int) (*client.Client, *node) {
 	for _, n := range nodes {
 		uri += "&ca=" + n.addr
 	}
+
 	for {
 		c, err := client.Dial(timed(t), uri)
 		assert.Equal(t, nil, err)
@@ -88,6 +89,7 @@ func renewed(t *testing.T, n *node, s *client.Session, times int) {
 	w, err := n.c.Watch(timed(t), "/ctl/sess/"+s.Name(), 0)
 	assert.Equal(t, nil, err)
 	defer w.Close()
+
 	for ev, err := range w.All() {
 		if err == nil && ev.Del {
 			err = errors.New("it ended")

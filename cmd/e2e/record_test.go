@@ -52,7 +52,8 @@ func (r *recorder) run(ctx context.Context) {
 		addr, next := r.addrs[i%len(r.addrs)], r.next
 		r.mu.Unlock()
 		err := r.follow(ctx, addr, next)
-		if ctx.Err() == nil && !errors.Is(err, client.ErrLost) && !errors.Is(err, client.ErrUnreachable) && !errors.Is(err, client.ErrTooLate) {
+		if ctx.Err() == nil && !errors.Is(err, client.ErrLost) && !errors.Is(err, client.ErrUnreachable) &&
+			!errors.Is(err, client.ErrTooLate) {
 			r.t.Errorf("the watch at %s: %v", addr, err)
 			return
 		}
@@ -69,10 +70,12 @@ func (r *recorder) follow(ctx context.Context, addr string, from int64) error {
 		return err
 	}
 	defer c.Close()
+
 	w, err := c.Watch(ctx, "/**", from)
 	if err != nil {
 		return err
 	}
+
 	r.mu.Lock()
 	r.part = r.part[:0]
 	r.moves++

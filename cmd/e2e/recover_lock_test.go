@@ -75,6 +75,7 @@ func TestLockThroughPowerCuts(t *testing.T) {
 	w := &lockWatch{t: t}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
+
 	var contenders sync.WaitGroup
 	for range 3 {
 		c, err := client.Dial(timed(t), "doozer:?ca="+strings.Join(h.addrs, "&ca="))
@@ -82,6 +83,7 @@ func TestLockThroughPowerCuts(t *testing.T) {
 		defer c.Close()
 		contenders.Go(func() { w.contend(ctx, c) })
 	}
+
 	granted := func() {
 		t.Helper()
 		began, before := time.Now(), w.count()
@@ -93,6 +95,7 @@ func TestLockThroughPowerCuts(t *testing.T) {
 		})
 		t.Logf("granted ten times within %v", ms(time.Since(began)))
 	}
+
 	granted()
 	for range 3 {
 		h.cutPower(0, 1, 2)
@@ -106,7 +109,8 @@ func TestLockThroughPowerCuts(t *testing.T) {
 	contenders.Wait()
 }
 
-// An outage loses a release that no disk has. It goes on until it is there, so the lock is free though its session lives on.
+// An outage loses a release that no disk has. It goes on until it is there, so the lock is free
+// though its session lives on.
 func TestUnlockThroughPowerCut(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3, "-fast-writes")
@@ -126,17 +130,20 @@ func TestUnlockThroughPowerCut(t *testing.T) {
 		}
 		return nil
 	})
+
 	assert.Equal(t, 0, len(released))
 	h.cutPower(0, 1, 2)
 	for i := range 3 {
 		h.start(i)
 	}
+
 	h.continues(t, id)
 	h.awaitMember(0)
 	assert.Equal(t, nil, <-released)
 	other, err := client.Dial(timed(t), h.addrs[0])
 	assert.Equal(t, nil, err)
 	defer other.Close()
+
 	next, err := other.NewSession(timed(t))
 	assert.Equal(t, nil, err)
 	began := time.Now()
@@ -147,8 +154,8 @@ func TestUnlockThroughPowerCut(t *testing.T) {
 	renewed(t, &node{c: h.c}, s, 1) // which depends on the revision of /ctl/lease
 }
 
-// The lease becomes longer only when that is on disk. Otherwise an outage could undo it, and clients would believe in their locks for too
-// long. Meanwhile sessions go on with the present one.
+// The lease becomes longer only when that is on disk. Otherwise an outage could undo it, and
+// clients would believe in their locks for too long. Meanwhile sessions go on with the present one.
 func TestLongerLeaseWaitsForDisks(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3, "-fast-writes")

@@ -18,7 +18,8 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// hosts each run a doozerd, and a doozer-backup that writes the journal from which the node recovers.
+// hosts each run a doozerd, and a doozer-backup that writes the journal from which the node
+// recovers.
 type hosts struct {
 	*machines
 	dir   string
@@ -32,7 +33,8 @@ func startHosts(t *testing.T, n int, args ...string) *hosts {
 	return startHostsWithSecret(t, n, "", args...)
 }
 
-// startHostsWithSecret is startHosts for a cluster where writes take a secret, unless that is empty.
+// startHostsWithSecret is startHosts for a cluster where writes take a secret, unless that is
+// empty.
 func startHostsWithSecret(t *testing.T, n int, secret string, args ...string) *hosts {
 	t.Helper()
 	h := &hosts{machines: newMachines(t, n), dir: t.TempDir(), tools: make([]*process, n)}
@@ -54,7 +56,8 @@ func (h *hosts) journal(i int) string { return filepath.Join(h.dir, fmt.Sprint(i
 // start switches a host on.
 func (h *hosts) start(i int, args ...string) {
 	h.t.Helper()
-	h.tools[i] = startProgram(h.t, "doozer-backup", h.env, "journal "+string(rune('A'+i)), "run", "-member", "-d", h.journal(i), "-a", h.addrs[i])
+	h.tools[i] = startProgram(h.t, "doozer-backup", h.env, "journal "+string(rune('A'+i)),
+		"run", "-member", "-d", h.journal(i), "-a", h.addrs[i])
 	h.on(i, append([]string{"-recover", h.journal(i)}, args...)...)
 }
 
@@ -70,7 +73,8 @@ func (h *hosts) cutPower(hosts ...int) {
 	}
 }
 
-// stopJournals stops the programs that write the journals, as disks that hang do. If they ended, each node would go on with its own.
+// stopJournals stops the programs that write the journals, as disks that hang do. If they ended,
+// each node would go on with its own.
 func (h *hosts) stopJournals() {
 	for _, tool := range h.tools {
 		tool.Signal(syscall.SIGSTOP)
@@ -99,14 +103,16 @@ func (h *hosts) writeToDisks(t *testing.T, path, value string) {
 	})
 }
 
-// continues checks that the cluster serves again with all durable files, and that it is another one in which writes work.
+// continues checks that the cluster serves again with all durable files, and that it is another one
+// in which writes work.
 func (h *hosts) continues(t *testing.T, before string) (id string) {
 	t.Helper()
 	began := time.Now()
 	got, _ := get(t, h.c, "/kept") // the client waits for the cluster, and returns no error
 	assert.Equal(t, "1", got)
 	t.Logf("serves %v later", ms(time.Since(began)))
-	eventually(t, "another cluster serves", func() error { // until its read lease ends, a survivor serves the one before
+	eventually(t, "another cluster serves", func() error {
+		// until its read lease ends, a survivor serves the one before
 		if id, _ = get(t, h.c, "/ctl/id"); id == before {
 			return fmt.Errorf("it is still %s", id)
 		}
@@ -139,7 +145,8 @@ func TestPowerCut(t *testing.T) {
 	}
 }
 
-// The secret for writes changes nothing, though nodes compare their access for reads before they join.
+// The secret for writes changes nothing, though nodes compare their access for reads before they
+// join.
 func TestPowerCutWithSecret(t *testing.T) {
 	t.Parallel()
 	h := startHostsWithSecret(t, 3, "open-sesame-open-sesame")
@@ -151,7 +158,8 @@ func TestPowerCutWithSecret(t *testing.T) {
 	h.continues(t, id)
 }
 
-// One of three hosts does not return after a power cut. The others continue, and its node has its slot again when it does.
+// One of three hosts does not return after a power cut. The others continue, and its node has its
+// slot again when it does.
 func TestPowerCutLosesHost(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3)
@@ -164,8 +172,8 @@ func TestPowerCutLosesHost(t *testing.T) {
 	joined(t, h.c, serving(t, h.procs[0]))
 }
 
-// Two of three nodes are killed and start again. The third one gives up its place, and the cluster has what only that one
-// had in memory.
+// Two of three nodes are killed and start again. The third one gives up its place, and the cluster
+// has what only that one had in memory.
 func TestSurvivorOffersItsTree(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3, "-fast-writes")
@@ -174,13 +182,16 @@ func TestSurvivorOffersItsTree(t *testing.T) {
 	set(t, h.c, "/memory", client.Missing, "2")
 	third := dial(t, h.addrs[2])
 	expect(t, third, "/memory", "2")
+
 	for _, i := range []int{0, 1} {
 		h.off(i)
 	}
 	for i := range 3 {
 		h.tools[i].Kill()
-		h.tools[i] = startProgram(t, "doozer-backup", nil, "journal "+string(rune('A'+i)), "run", "-member", "-d", h.journal(i), "-a", h.addrs[i])
+		h.tools[i] = startProgram(t, "doozer-backup", nil, "journal "+string(rune('A'+i)),
+			"run", "-member", "-d", h.journal(i), "-a", h.addrs[i])
 	}
+
 	for _, i := range []int{0, 1} {
 		h.on(i, "-recover", h.journal(i))
 	}
@@ -189,8 +200,9 @@ func TestSurvivorOffersItsTree(t *testing.T) {
 	assert.T(t, h.procs[2].Alive())
 }
 
-// Two of three hosts lose their disks. The third one has the only copy, and too few journals are there to continue. So it
-// keeps its tree, and clients can read it. The cluster continues when a new journal replaces a lost one by its id.
+// Two of three hosts lose their disks. The third one has the only copy, and too few journals are
+// there to continue. So it keeps its tree, and clients can read it. The cluster continues when a
+// new journal replaces a lost one by its id.
 func TestOnlyCopyStaysReadable(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3)
@@ -225,10 +237,12 @@ func TestTwoOfThreeFail(t *testing.T) {
 	for _, i := range []int{1, 0} {
 		h.off(i)
 	}
+
 	pause(time.Second)
 	for _, i := range []int{0, 1} {
 		h.on(i, "-recover", h.journal(i))
 	}
+
 	h.continues(t, id)
 	eventually(t, "all three are members", func() error {
 		members := 0
@@ -245,8 +259,8 @@ func TestTwoOfThreeFail(t *testing.T) {
 	})
 }
 
-// Two of three hosts lose power, and return with other addresses. Their journals show the third one that both members have ended. So it does
-// not wait for them, in the fast mode either.
+// Two of three hosts lose power, and return with other addresses. Their journals show the third one
+// that both members have ended. So it does not wait for them, in the fast mode either.
 func TestTwoOfThreeMove(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3)
@@ -267,8 +281,9 @@ func (h *hosts) setMode(t *testing.T, mode string) {
 	h.writeToDisks(t, "/ctl/recovery/durable", mode)
 }
 
-// Two of three hosts lose power, and only one of them returns. No process answers for the other one. In the fast mode, that one could
-// have the only copy of a write, so the survivor waits for it, until a person restarts the survivor.
+// Two of three hosts lose power, and only one of them returns. No process answers for the other
+// one. In the fast mode, that one could have the only copy of a write, so the survivor waits for
+// it, until a person restarts the survivor.
 func TestSurvivorWaitsForHost(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3, "-drain", "1s")
@@ -293,9 +308,10 @@ func TestSurvivorWaitsForHost(t *testing.T) {
 	joined(t, h.c, serving(t, h.procs[1]))
 }
 
-// One host is cut off while the other two answer writes. Then one of these fails, returns, and reaches only the first one. Together they
-// have a majority of the journals, and not the latest write. So they wait for the third one, which has it. Hosts are cut off here because
-// their nodes are stopped.
+// One host is cut off while the other two answer writes. Then one of these fails, returns, and
+// reaches only the first one. Together they have a majority of the journals, and not the latest
+// write. So they wait for the third one, which has it. Hosts are cut off here because their nodes
+// are stopped.
 //
 // Promise: In the fast mode an acknowledged write is lost only if a majority of the members has
 // ended before it was on disk.
@@ -320,7 +336,8 @@ func TestHostFailsWhileAnotherIsCutOff(t *testing.T) {
 	joined(t, h.c, serving(t, h.procs[2]))
 }
 
-// As in TestSurvivorWaitsForHost, but in the durable mode. The survivor gives up its place, since the two journals have all writes.
+// As in TestSurvivorWaitsForHost, but in the durable mode. The survivor gives up its place, since
+// the two journals have all writes.
 func TestSurvivorAndOneHost(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3)
@@ -333,8 +350,8 @@ func TestSurvivorAndOneHost(t *testing.T) {
 	joined(t, h.c, serving(t, h.procs[1]))
 }
 
-// A node that gives up its cluster is alive all the time, and not ready before the cluster serves again. Otherwise a service
-// manager would end it, and its memory may be the last copy.
+// A node that gives up its cluster is alive all the time, and not ready before the cluster serves
+// again. Otherwise a service manager would end it, and its memory may be the last copy.
 func TestHealthOfSurvivor(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3)
@@ -353,12 +370,14 @@ func TestHealthOfSurvivor(t *testing.T) {
 		resp.Body.Close()
 		return resp.StatusCode
 	}
+
 	eventually(t, "it is ready", func() error {
 		if code := status("/readyz"); code != http.StatusOK {
 			return fmt.Errorf("status %d", code)
 		}
 		return nil
 	})
+
 	h.cutPower(0, 1)
 	lived := time.Now()
 	becomes := func(ready bool) {
@@ -374,6 +393,7 @@ func TestHealthOfSurvivor(t *testing.T) {
 			return nil
 		})
 	}
+
 	becomes(false)
 	h.procs[2].logged(t, "no majority of the members is heard")
 	lived = time.Now()
@@ -384,7 +404,8 @@ func TestHealthOfSurvivor(t *testing.T) {
 	h.continues(t, id)
 }
 
-// All nodes end in good order, and stay away. The last write is there afterwards, though no client waited for the disks.
+// All nodes end in good order, and stay away. The last write is there afterwards, though no client
+// waited for the disks.
 //
 // Promise: When all nodes are stopped in good order, the journals have everything.
 func TestAllStopInOrder(t *testing.T) {
@@ -395,6 +416,7 @@ func TestAllStopInOrder(t *testing.T) {
 	for _, p := range h.procs {
 		p.Signal(syscall.SIGTERM)
 	}
+
 	for _, p := range h.procs {
 		assert.Equal(t, 0, p.status(t, patience))
 	}
@@ -402,6 +424,7 @@ func TestAllStopInOrder(t *testing.T) {
 		tool.Signal(syscall.SIGTERM)
 		assert.Equal(t, 0, tool.status(t, patience))
 	}
+
 	pause(time.Second)
 	for i := range 3 {
 		h.start(i)
@@ -411,7 +434,8 @@ func TestAllStopInOrder(t *testing.T) {
 	assert.Equal(t, "2", got)
 }
 
-// A watch gets "too late" after a recovery, a mirror shows the new tree, and a write that depends on a lost revision fails.
+// A watch gets "too late" after a recovery, a mirror shows the new tree, and a write that depends
+// on a lost revision fails.
 //
 // Promise: Sessions, locks, quotas and revisions continue after a recovery. Clients see the same
 // tree, or get "too late".
@@ -422,6 +446,7 @@ func TestClientsThroughRecovery(t *testing.T) {
 	w, err := h.c.Watch(timed(t), "/lost/*", 0)
 	assert.Equal(t, nil, err)
 	defer w.Close()
+
 	m, err := h.c.Mirror(timed(t), "/**")
 	assert.Equal(t, nil, err)
 	defer m.Close()
@@ -430,6 +455,7 @@ func TestClientsThroughRecovery(t *testing.T) {
 	_, err = w.Next()
 	assert.Equal(t, nil, err)
 	h.cutPower(0, 1, 2)
+
 	for i := range 3 {
 		h.start(i)
 	}
@@ -443,10 +469,12 @@ func TestClientsThroughRecovery(t *testing.T) {
 			break
 		}
 	}
+
 	_, at := get(t, h.c, "/lost/a")
 	assert.Equal(t, int64(client.Missing), at)
 	for i, addr := range h.addrs {
-		h.awaitMember(i)                                          // a node refuses all writes while it waits for its cluster
+		// a node refuses all writes while it waits for its cluster
+		h.awaitMember(i)
 		_, err = dial(t, addr).Set(timed(t), "/lost/a", rev, nil) // this client has not seen the old cluster
 		fails(t, client.ErrRevMismatch, err)
 	}
@@ -470,6 +498,7 @@ func TestLoneNodeRecovers(t *testing.T) {
 		}
 		return errors.New("no journal says so")
 	})
+
 	n.Kill()
 	tool.Kill()
 	startProgram(t, "doozer-backup", nil, "journal again", "run", "-member", "-d", dir, "-a", addr)

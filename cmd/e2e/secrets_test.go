@@ -16,20 +16,23 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// secretSettings returns the settings that a reader of the manual gives to all nodes in each step, to replace the secret "old" by "new".
+// secretSettings returns the settings that a reader of the manual gives to all nodes in each step,
+// to replace the secret "old" by "new".
 func secretSettings(t *testing.T) (steps [][]string) {
 	t.Helper()
 	_, text, found := strings.Cut(readPage(t, "security.md").text, "\n### Change a secret\n")
 	assert.T(t, found)
 	text, _, _ = strings.Cut(text, "\n## ")
 	for _, block := range regexp.MustCompile(`(?:\n {8}DOOZER_.*)+`).FindAllString(text, -1) {
-		steps = append(steps, strings.Fields(strings.NewReplacer("<new secret>", "new", "<old secret>", "old").Replace(block)))
+		steps = append(steps, strings.Fields(strings.NewReplacer("<new secret>", "new", "<old secret>",
+			"old").Replace(block)))
 	}
 	assert.Equal(t, 2, len(steps))
 	return steps
 }
 
-// restart ends the node and the journal of a host in good order, and starts them with other settings.
+// restart ends the node and the journal of a host in good order, and starts them with other
+// settings.
 func (h *hosts) restart(i int, env []string, args ...string) {
 	h.t.Helper()
 	for _, p := range []*process{h.procs[i], h.tools[i]} {
@@ -78,8 +81,8 @@ func startWriter(ctx context.Context, c *client.Client) *steadyWriter {
 	return w
 }
 
-// The secret for writes is replaced while the cluster runs, with the steps of the manual. No write fails, a session and its lock
-// survive, and the journals continue.
+// The secret for writes is replaced while the cluster runs, with the steps of the manual. No write
+// fails, a session and its lock survive, and the journals continue.
 func TestChangeSecret(t *testing.T) {
 	t.Parallel()
 	steps := secretSettings(t)
@@ -130,8 +133,8 @@ func TestChangeSecret(t *testing.T) {
 	fails(t, client.ErrPermission, err)
 }
 
-// A node that was forgotten in the first step keeps others from joining without it. Both logs say why, and nothing is lost: the
-// steps can be continued.
+// A node that was forgotten in the first step keeps others from joining without it. Both logs say
+// why, and nothing is lost: the steps can be continued.
 func TestChangeSecretForgetsNode(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -142,6 +145,7 @@ func TestChangeSecretForgetsNode(t *testing.T) {
 		h.restart(i, steps[0])
 		h.awaitMember(i)
 	}
+
 	h.restart(0, steps[1])
 	h.procs[0].logged(t, "the secrets differ (DOOZER_RWSECRET)")
 	h.procs[0].logged(t, "until the node at "+h.addrs[2]+" has the new secret")
@@ -151,6 +155,7 @@ func TestChangeSecretForgetsNode(t *testing.T) {
 		h.restart(i, steps[0])
 		h.awaitMember(i)
 	}
+
 	assert.Equal(t, nil, h.c.Access(timed(t), "new"))
 	for i := range h.procs {
 		h.restart(i, steps[1])
@@ -169,19 +174,23 @@ func TestFirstSecret(t *testing.T) {
 	session, err := h.c.NewSession(timed(t))
 	assert.Equal(t, nil, err)
 	env := []string{"DOOZER_RWSECRET=new"}
+
 	for i := range h.procs {
 		h.restart(i, env, "-open-writes")
 		h.awaitMember(i)
 		set(t, h.c, "/open", client.Clobber, "") // without a secret
 	}
+
 	assert.Equal(t, nil, h.c.Access(timed(t), "new"))
 	for i := range h.procs {
 		h.restart(i, env)
 		h.awaitMember(i)
 	}
+
 	assert.Equal(t, nil, session.Err())
 	set(t, h.c, "/open", client.Clobber, "")
-	if _, err := dial(t, h.addrs[0]).Set(timed(t), "/open", client.Clobber, nil); !errors.Is(err, client.ErrPermission) {
+	if _, err := dial(t, h.addrs[0]).Set(timed(t), "/open", client.Clobber,
+		nil); !errors.Is(err, client.ErrPermission) {
 		t.Fatal(err)
 	}
 }
@@ -195,7 +204,8 @@ func (h *hosts) restartAll(env []string, args ...string) {
 	}
 }
 
-// The last secret is removed while the cluster runs: with the steps for the first one, in the opposite order.
+// The last secret is removed while the cluster runs: with the steps for the first one, in the
+// opposite order.
 func TestRemoveLastSecret(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -206,6 +216,7 @@ func TestRemoveLastSecret(t *testing.T) {
 	open, err := client.Config{Patient: true}.Dial(timed(t), "doozer:?ca="+strings.Join(h.addrs, "&ca="))
 	assert.Equal(t, nil, err)
 	defer open.Close()
+
 	h.extendLeases(t)
 	session, err := open.NewSession(timed(t))
 	assert.Equal(t, nil, err)
@@ -216,8 +227,8 @@ func TestRemoveLastSecret(t *testing.T) {
 	assert.Equal(t, id, got)
 }
 
-// The secret for reads is set and then replaced while the cluster runs, with the steps of the manual. A reader with the old one continues
-// until the last step.
+// The secret for reads is set and then replaced while the cluster runs, with the steps of the
+// manual. A reader with the old one continues until the last step.
 func TestChangeReadSecret(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -233,6 +244,7 @@ func TestChangeReadSecret(t *testing.T) {
 		_, _, err = c.Get(timed(t), "/kept")
 		return err
 	}
+
 	assert.Equal(t, nil, read("old"))
 	fails(t, client.ErrPermission, read("new"))
 	for i, settings := range secretSettings(t) {
@@ -246,6 +258,7 @@ func TestChangeReadSecret(t *testing.T) {
 			assert.Equal(t, nil, read("old"))
 		}
 	}
+
 	fails(t, client.ErrPermission, read("old"))
 	fails(t, client.ErrPermission, read(""))
 	assert.Equal(t, id, h.clusterID(t))

@@ -50,7 +50,8 @@ func (m *machines) on(i int, args ...string) {
 	m.t.Helper()
 	text, err := os.ReadFile("../../doc/production.md")
 	assert.Equal(m.t, nil, err)
-	line := regexp.MustCompile(`\n    doozerd -recover \S+ (-l \S+ -a) \S+ (-members) 3\n`).FindStringSubmatch(string(text))
+	line := regexp.MustCompile(`\n    doozerd -recover \S+ (-l \S+ -a) \S+ (-members) 3\n`).FindStringSubmatch(
+		string(text))
 	assert.Equal(m.t, 3, len(line))
 	flags := []string{line[1], strings.Join(m.addrs, ","), line[2], strconv.Itoa(len(m.addrs)), "-w false"}
 	flags = strings.Fields(strings.Replace(strings.Join(flags, " "), ":8046", m.addrs[i], 1))
@@ -161,7 +162,8 @@ func TestOneCommandLineFindsSmallCluster(t *testing.T) {
 	m.procs[0] = start(t, "A", "-l", m.addrs[0], "-w", "false")
 	serving(t, m.procs[0])
 	m.on(1)
-	m.procs[1].logged(t, "level=WARN msg=\"the cluster has fewer slots for members than -members says: doozer members add makes more\" slots=1 members=3")
+	m.procs[1].logged(t,
+		"level=WARN msg=\"the cluster has fewer slots for members than -members says: doozer members add makes more\" slots=1 members=3")
 }
 
 // A mistake in a command line is logged at each node that it concerns.

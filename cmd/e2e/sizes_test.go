@@ -25,6 +25,7 @@ func TestKillTwoOfFive(t *testing.T) {
 		l.through(n.addr, 4)
 		l.readThrough(n.addr)
 	}
+
 	before, _ := l.measure(500 * time.Millisecond)
 	killed := time.Now()
 	nodes[0].Kill()
@@ -49,17 +50,20 @@ func TestShrink(t *testing.T) {
 		l.through(n.addr, 4)
 		l.readThrough(n.addr)
 	}
+
 	before, _ := l.measure(500 * time.Millisecond)
 	began := time.Now()
 	for _, n := range nodes[:2] {
 		assert.Equal(t, nil, n.c.Del(timed(t), slotOf(t, n.c, n.id), client.Clobber))
 		expect(t, nodes[2].c, "/ctl/node/"+n.id+"/writable", "")
 	}
+
 	after := l.fullSpeed(before)
 	for _, n := range nodes[:2] {
 		follows(t, nodes[2], n)
 		n.Kill()
 	}
+
 	l.fullSpeed(before)
 	_, longest := l.rate(began, time.Now())
 	t.Logf("longest pause of writes %v; %d a second before, %d by way of one", ms(longest), before, after)
@@ -78,16 +82,19 @@ func TestAllSleep(t *testing.T) {
 	for _, n := range nodes {
 		l.through(n.addr, 4)
 	}
+
 	before, _ := l.measure(500 * time.Millisecond)
 	for _, n := range nodes {
 		n.Signal(syscall.SIGSTOP)
 	}
+
 	pause(5 * time.Second) // longer than the timeout, and than nodes wait for the outcome of a write
 	woke := time.Now()
 	l.excused = woke
 	for _, n := range nodes {
 		n.Signal(syscall.SIGCONT)
 	}
+
 	for _, n := range nodes {
 		l.readThrough(n.addr)
 	}
@@ -95,6 +102,7 @@ func TestAllSleep(t *testing.T) {
 	_, longest := l.rate(woke, time.Now())
 	t.Logf("longest pause of writes after waking %v; %d a second before, %d after", ms(longest), before, after)
 	assert.T(t, longest < maxPause, longest)
+
 	for i, n := range nodes {
 		got, _ := get(t, nodes[0].c, fmt.Sprint("/ctl/cal/", i))
 		assert.Equal(t, n.id, got)

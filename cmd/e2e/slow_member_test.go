@@ -22,8 +22,8 @@ var slowPlaces = map[string]*regexp.Regexp{
 	"v1/cluster":     regexp.MustCompile(`"addr": ?"([^"]+)"[^{}]*"slow": ?true`),
 }
 
-// seesSlow returns an error unless all places that a node serves say whether a member is slow. On a busy machine others can look slow,
-// too.
+// seesSlow returns an error unless all places that a node serves say whether a member is slow. On a
+// busy machine others can look slow, too.
 func seesSlow(t *testing.T, n *node, addr string, slow bool) error {
 	t.Helper()
 	for place, pattern := range slowPlaces {
@@ -35,10 +35,12 @@ func seesSlow(t *testing.T, n *node, addr string, slow bool) error {
 		} else {
 			text = prints(t, n.addr, place)
 		}
+
 		found := []string{}
 		for _, match := range pattern.FindAllStringSubmatch(text, -1) {
 			found = append(found, match[1])
 		}
+
 		if place == "v1/cluster" && slow && !strings.Contains(text, " slow") { // as in "1 of 3 members is slow"
 			return fmt.Errorf("the summary names no slow member:\n%s", text)
 		}
@@ -57,11 +59,13 @@ func TestSlowMemberShows(t *testing.T) {
 	quick, slow := []*node{nodes[0], nodes[1], follower}, nodes[2]
 	end := slow.SlowDown(testcluster.Slowness{Stopped: 9 * time.Millisecond, Running: time.Millisecond})
 	defer end()
+
 	for _, n := range quick {
 		eventually(t, n.Name+" names the slow member", func() error { return seesSlow(t, n, slow.addr, true) })
 		n.logged(t, "a member is slow")
 		untilTold(t, n, "3 members, all well: it survives the loss of 1.")
 	}
+
 	end()
 	for _, n := range nodes {
 		eventually(t, n.Name+" no longer names the member", func() error { return seesSlow(t, n, slow.addr, false) })

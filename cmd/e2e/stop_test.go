@@ -21,6 +21,7 @@ func TestShortSleep(t *testing.T) {
 		l.through(n.addr, 4)
 		l.readThrough(n.addr)
 	}
+
 	sleeper := nodes[2]
 	slot := slotOf(t, nodes[0].c, sleeper.id)
 	before, _ := l.measure(500 * time.Millisecond)
@@ -33,7 +34,8 @@ func TestShortSleep(t *testing.T) {
 	assert.Equal(t, rev, at)
 	after := l.fullSpeed(before)
 	_, longest := l.rate(began, time.Now())
-	t.Logf("longest pause of writes %v; %d writes a second before, %d while it slept, %d after", ms(longest), before, asleep, after)
+	t.Logf("longest pause of writes %v; %d writes a second before, %d while it slept, %d after",
+		ms(longest), before, asleep, after)
 	assert.T(t, longest < maxPause, longest)
 	assert.Equal(t, slot, joined(t, nodes[0].c, sleeper))
 	survivorsKnow(t, l, nodes[:2]) // the sleeper may wake too late for its own writes
@@ -52,6 +54,7 @@ func TestSleepAtFullLoad(t *testing.T) {
 		l.through(n.addr, 16)
 		l.readThrough(n.addr)
 	}
+
 	before, _ := l.measure(500 * time.Millisecond)
 	began := time.Now()
 	nodes[1].Signal(syscall.SIGSTOP)
@@ -59,7 +62,8 @@ func TestSleepAtFullLoad(t *testing.T) {
 	nodes[1].Signal(syscall.SIGCONT)
 	after := l.fullSpeed(before)
 	_, longest := l.rate(began, time.Now())
-	t.Logf("longest pause of writes %v; %d writes a second before, %d while it slept, %d after", ms(longest), before, asleep, after)
+	t.Logf("longest pause of writes %v; %d writes a second before, %d while it slept, %d after",
+		ms(longest), before, asleep, after)
 	assert.T(t, longest < maxPause, longest)
 	survivorsKnow(t, l, []*node{nodes[0], nodes[2]}) // a snapshot may carry the sleeper past its own proposals
 	verify(t, l, r, nodes...)

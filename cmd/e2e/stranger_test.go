@@ -18,7 +18,14 @@ import (
 
 // hello returns the hello of a node that does not belong to the cluster.
 func hello() *proto.Hello {
-	return &proto.Hello{Version: 3, Newest: 9, Cluster: "local", Alpha: consensus.DefaultAlpha, Id: "STRANGERSTRANGER", Addr: "127.0.0.1:1"}
+	return &proto.Hello{
+		Version: 3,
+		Newest:  9,
+		Cluster: "local",
+		Alpha:   consensus.DefaultAlpha,
+		Id:      "STRANGERSTRANGER",
+		Addr:    "127.0.0.1:1",
+	}
 }
 
 // greet sends a hello as a peer.
@@ -117,6 +124,7 @@ func TestStrangersMessages(t *testing.T) {
 	for _, m := range nodes {
 		l.through(m.addr, 4)
 	}
+
 	before, _ := l.measure(500 * time.Millisecond)
 	began := time.Now()
 	unharmed(t, n, 3*strangers, func() {
@@ -130,6 +138,7 @@ func TestStrangersMessages(t *testing.T) {
 			defer c.Close()
 		}
 	})
+
 	after := l.fullSpeed(before)
 	_, longest := l.rate(began, time.Now())
 	t.Logf("longest pause of writes %v; %d a second before, %d after", ms(longest), before, after)
@@ -157,8 +166,25 @@ func lies(t *testing.T, now int64) *proto.Frame {
 				continue
 			}
 			for _, round := range []int64{0, 1, 2, 1 << 29} {
-				f.Msgs = append(f.Msgs, &proto.Msg{Kind: uint32(kind), Lo: lo, Span: 1, Round: round, Vround: round / 2, Num: 1, Value: evil},
-					&proto.Msg{Kind: uint32(kind), Lo: lo, Span: 1 << 50, Round: round, Vround: round / 2, Flag: true, Ids: []string{n16("X"), n16("Y")}})
+				f.Msgs = append(f.Msgs,
+					&proto.Msg{
+						Kind:   uint32(kind),
+						Lo:     lo,
+						Span:   1,
+						Round:  round,
+						Vround: round / 2,
+						Num:    1,
+						Value:  evil,
+					},
+					&proto.Msg{
+						Kind:   uint32(kind),
+						Lo:     lo,
+						Span:   1 << 50,
+						Round:  round,
+						Vround: round / 2,
+						Flag:   true,
+						Ids:    []string{n16("X"), n16("Y")},
+					})
 			}
 		}
 	}

@@ -21,6 +21,7 @@ func TestThreeNodes(t *testing.T) {
 	prints(t, a.addr, "doozer add /ctl/cal/2 </dev/null")
 	slots := map[string]bool{}
 	nodes := []*node{a, b, c}
+
 	for _, n := range nodes {
 		slots[joined(t, a.c, n)] = true
 	}
@@ -43,6 +44,7 @@ func follows(t *testing.T, member, n *node) {
 	w, err := n.c.Watch(timed(t), "/f/*", 0)
 	assert.Equal(t, nil, err)
 	defer w.Close()
+
 	path := "/f/" + n.Name
 	rev := set(t, n.c, path, client.Missing, "by way of it")
 	got, at := get(t, member.c, path)
@@ -54,11 +56,13 @@ func follows(t *testing.T, member, n *node) {
 	got, at = get(t, n.c, path)
 	assert.Equal(t, "directly", got)
 	assert.Equal(t, second, at)
+
 	for _, want := range []int64{rev, second} {
 		ev, err := w.Next()
 		assert.Equal(t, nil, err)
 		assert.Equal(t, want, ev.Rev)
 	}
+
 	assert.Equal(t, nil, n.c.Nop(timed(t)))
 	assert.Equal(t, nil, n.c.Del(timed(t), path, second))
 	_, at = get(t, member.c, path)

@@ -85,9 +85,11 @@ func useTools(t *testing.T, own secure.Files, n *node) {
 		_, errs, status := runs(t, nil, "", line[0], line[1:]...)
 		assert.Equal(t, 0, status, line, errs)
 	}
+
 	_, errs, status := runs(t, nil, "", "doozer", "-a", n.addr, "-tlsca", own.CA, "rev")
 	assert.Equal(t, 127, status)
-	assert.T(t, oneLine(errs, "doozer: ") && strings.Contains(errs, "clients need a certificate here: none was shown"), errs)
+	assert.T(t, oneLine(errs, "doozer: ") &&
+		strings.Contains(errs, "clients need a certificate here: none was shown"), errs)
 }
 
 // serial returns the serial number of the certificate that a node's page uses. It also checks that
@@ -101,7 +103,12 @@ func serial(t *testing.T, own secure.Files, n *node) string {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(pem)
 	ask := func(url string, certs ...tls.Certificate) (*http.Response, string) {
-		page := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, Certificates: certs}, DisableKeepAlives: true}}
+		page := &http.Client{
+			Transport: &http.Transport{
+				TLSClientConfig:   &tls.Config{RootCAs: roots, Certificates: certs},
+				DisableKeepAlives: true,
+			},
+		}
 		resp, err := page.Get(url)
 		assert.Equal(t, nil, err)
 		defer resp.Body.Close()
@@ -109,6 +116,7 @@ func serial(t *testing.T, own secure.Files, n *node) string {
 		assert.Equal(t, nil, err)
 		return resp, string(text)
 	}
+
 	for _, row := range []struct {
 		url    string
 		certs  []tls.Certificate
@@ -117,12 +125,18 @@ func serial(t *testing.T, own secure.Files, n *node) string {
 	}{
 		{n.web + "livez", nil, http.StatusOK, "ok"},
 		{n.web, nil, http.StatusForbidden, "clients need a certificate here"},
-		{strings.Replace(n.web, "https:", "http:", 1), nil, http.StatusBadRequest, "Client sent an HTTP request to an HTTPS server"},
+		{
+			strings.Replace(n.web, "https:", "http:", 1),
+			nil,
+			http.StatusBadRequest,
+			"Client sent an HTTP request to an HTTPS server",
+		},
 	} {
 		resp, text := ask(row.url, row.certs...)
 		assert.Equal(t, row.status, resp.StatusCode, row.url)
 		assert.T(t, strings.Contains(text, row.text), text)
 	}
+
 	resp, text := ask(n.web, cert)
 	assert.Equal(t, http.StatusOK, resp.StatusCode)
 	assert.T(t, strings.Contains(text, "<title>Doozer"), text)
@@ -137,7 +151,8 @@ func TestTLSByHand(t *testing.T) {
 	bin, err := exec.LookPath("doozerd")
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, os.Symlink(filepath.Dir(bin), filepath.Join(y.dir, "bin")))
-	for _, line := range slices.Concat(readPage(t, "production.md").commands(t, "TLS"), readPage(t, "security.md").commands(t, "TLS")) {
+	for _, line := range slices.Concat(readPage(t, "production.md").commands(t, "TLS"),
+		readPage(t, "security.md").commands(t, "TLS")) {
 		y.lines = append(y.lines, y.moved(line))
 		if strings.HasPrefix(line, "export DOOZER_TLSCA=") {
 			y.lines = append(y.lines, clusterReads)

@@ -77,6 +77,7 @@ func upgradeAndBack(t *testing.T, old string) {
 	for _, m := range u.members {
 		u.add(m)
 	}
+
 	_, before := get(t, first.c, "/ctl/format")
 	for _, to := range []struct{ program, name string }{{"doozerd", "new"}, {old, "again"}} {
 		_, format := get(t, u.members[0].c, "/ctl/format")
@@ -104,6 +105,7 @@ func TestReleasesShareSecret(t *testing.T) {
 		joined(t, last.c, n)
 		nodes = append(nodes, n)
 	}
+
 	a.Kill() // now both remaining nodes are needed, one of each release
 	rev := set(t, nodes[1].c, "/by", client.Missing, "the new one")
 	_, at := get(t, nodes[2].c, "/by")
@@ -122,6 +124,7 @@ func TestReleasesFoundTogether(t *testing.T) {
 		for i := range programs {
 			m.on(i)
 		}
+
 		id, nodes := m.together()
 		rev := set(t, nodes[0].c, "/x", client.Missing, "kept")
 		for i, n := range nodes { // each one returns to the same cluster
@@ -139,8 +142,8 @@ func TestReleasesFoundTogether(t *testing.T) {
 	}
 }
 
-// Sessions are renewed through nodes of both releases, also after the lease was changed. So are those whose clients send
-// CHECKIN, as clients of 2011 do.
+// Sessions are renewed through nodes of both releases, also after the lease was changed. So are
+// those whose clients send CHECKIN, as clients of 2011 do.
 func TestReleasesKeepSessions(t *testing.T) {
 	t.Parallel()
 	m := newMachines(t, 3)
@@ -148,6 +151,7 @@ func TestReleasesKeepSessions(t *testing.T) {
 	for i := range m.programs {
 		m.on(i)
 	}
+
 	_, nodes := m.together()
 	var sessions []*client.Session
 	var checkins sync.WaitGroup
@@ -162,6 +166,7 @@ func TestReleasesKeepSessions(t *testing.T) {
 			}
 		})
 	}
+
 	changed := set(t, nodes[0].c, "/ctl/lease", client.Clobber, "12s")
 	for _, s := range sessions {
 		path, rev := "/ctl/sess/"+s.Name(), changed

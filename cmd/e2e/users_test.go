@@ -9,7 +9,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// The commands about users and groups in the manual work as printed, with the output that is printed there.
+// The commands about users and groups in the manual work as printed, with the output that is
+// printed there.
 func TestUsersByHand(t *testing.T) {
 	t.Parallel()
 	for heading, commands := range map[string]int{"Users": 8, "Groups": 5} {
@@ -17,7 +18,8 @@ func TestUsersByHand(t *testing.T) {
 	}
 }
 
-// checkSection runs the commands of a section about security, of which there are this many at least.
+// checkSection runs the commands of a section about security, of which there are this many at
+// least.
 func checkSection(t *testing.T, heading string, commands int) {
 	env := []string{"DOOZER_RWSECRET=write", "DOOZER_ROSECRET=read"}
 	n := startNodeOf(t, "doozerd", env, "a")
@@ -36,6 +38,7 @@ func checkSection(t *testing.T, heading string, commands int) {
 		}
 		want = append(want, output)
 	}
+
 	shell := exec.Command("bash", "-c", script)
 	shell.Dir = t.TempDir()
 	shell.Env = append(shell.Environ(), append(env, "DOOZER_URI="+n.addr)...)

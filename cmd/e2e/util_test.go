@@ -16,7 +16,8 @@ import (
 // fraction of it.
 const patience = time.Minute
 
-// skipIfShort leaves a test to `make test-all`: it takes seconds of processor time, and another test finds most of the same errors.
+// skipIfShort leaves a test to `make test-all`: it takes seconds of processor time, and another
+// test finds most of the same errors.
 func skipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
@@ -60,8 +61,8 @@ func dial(t *testing.T, addr string) *client.Client {
 	return c
 }
 
-// set writes a file. On a busy machine a write can take longer than nodes wait for its outcome, which is 4.5 s. Then set finds that out as
-// programs do.
+// set writes a file. On a busy machine a write can take longer than nodes wait for its outcome,
+// which is 4.5 s. Then set finds that out as programs do.
 func set(t *testing.T, c *client.Client, path string, rev int64, value string) int64 {
 	t.Helper()
 	ctx := timed(t)

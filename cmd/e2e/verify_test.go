@@ -20,11 +20,13 @@ func verify(t *testing.T, l *load, r *recorder, nodes ...*node) {
 	for _, n := range nodes {
 		same(t, n, mark, want)
 	}
+
 	unknown := 0
 	for _, ws := range l.unknown {
 		unknown += len(ws)
 	}
-	t.Logf("%d writes acknowledged and there exactly once, %d with unknown outcome; %d reads saw what was acknowledged; %d changes watched in order, by %d connections", len(l.acked), unknown, l.reads, len(events), r.moves)
+	t.Logf("%d writes acknowledged and there exactly once, %d with unknown outcome; %d reads saw what was acknowledged; %d changes watched in order, by %d connections",
+		len(l.acked), unknown, l.reads, len(events), r.moves)
 }
 
 // once checks that every acknowledged write happened exactly once, at the revision in the answer,
@@ -40,6 +42,7 @@ func once(t *testing.T, l *load, events []client.Event) {
 			times[ev.Path+"="+string(ev.Value)]++
 		}
 	}
+
 	for _, w := range l.acked {
 		ev := at[w.rev]
 		if ev == nil || ev.Path != w.path || string(ev.Value) != w.value {
@@ -49,6 +52,7 @@ func once(t *testing.T, l *load, events []client.Event) {
 			t.Fatalf("acknowledged: %+v; it happened %d times", w, n)
 		}
 	}
+
 	for _, ws := range l.unknown {
 		for _, w := range ws {
 			if n := times[w.path+"="+w.value]; n > 1 {

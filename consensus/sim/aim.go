@@ -7,8 +7,8 @@ import (
 	"github.com/ha/doozer/consensus"
 )
 
-// The faults in this file aim at one rule each. The first ones test read leases: they affect a node with a read lease while others write,
-// and read there when a mistake would be visible.
+// The faults in this file aim at one rule each. The first ones test read leases: they affect a node
+// with a read lease while others write, and read there when a mistake would be visible.
 
 // readLeaseLength returns the length of a read lease.
 func (p *Params) readLeaseLength() int64 {
@@ -30,6 +30,7 @@ func (c *Cluster) lastMoment(w *node) {
 			h = x
 		}
 	}
+
 	c.faultFor(2*c.p.readLeaseLength(), c.isolateNode(h, true, true)...)
 	c.after(c.p.DelayHi, func() {
 		left := int64(float64(h.until-1-h.clock(c.now)) / h.rate)
@@ -45,8 +46,8 @@ func (c *Cluster) lastMoment(w *node) {
 	})
 }
 
-// delayReadLeaseRequests delays h's requests for read leases until its previous read leases have ended at
-// their grantors. Meanwhile w writes much, which h does not receive.
+// delayReadLeaseRequests delays h's requests for read leases until its previous read leases have
+// ended at their grantors. Meanwhile w writes much, which h does not receive.
 func (c *Cluster) delayReadLeaseRequests(h, w *node) {
 	length := c.p.readLeaseLength()
 	late := span(c.rand, length, length*8/5)
@@ -57,6 +58,7 @@ func (c *Cluster) delayReadLeaseRequests(h, w *node) {
 			rest = append(rest, c.withholdKinds(allKinds&^kindsOf(consensus.Grant), x, h))
 		}
 	}
+
 	c.faultFor(late, asks...)
 	c.faultFor(3*length, rest...)
 	for range 4 {
@@ -78,10 +80,12 @@ func (c *Cluster) writeBurst(h, w *node) {
 	for range c.rand.IntN(5) {
 		c.visitNode(w, false)
 	}
+
 	mute()
 	for range 1 + c.rand.IntN(4) {
 		c.visitNode(w, false)
 	}
+
 	c.after(span(c.rand, 0, 2*c.p.DelayHi), func() {
 		if !w.dead {
 			c.disconnectAll(w)
@@ -114,11 +118,12 @@ func (c *Cluster) visitNode(n *node, read bool) {
 	}
 }
 
-// The fault below gives a member a snapshot that ends below its votes, which matter later. Other faults rarely do that: a
-// member that needs a snapshot has seldom voted above it, and then other members seldom ask for its votes.
+// The fault below gives a member a snapshot that ends below its votes, which matter later. Other
+// faults rarely do that: a member that needs a snapshot has seldom voted above it, and then other
+// members seldom ask for its votes.
 
-// drawSnapshotsBelowVotes draws how often the fault occurs. It is the last draw, so the schedules without the fault are the same
-// as before it was added.
+// drawSnapshotsBelowVotes draws how often the fault occurs. It is the last draw, so the schedules
+// without the fault are the same as before it was added.
 func (p *Params) drawSnapshotsBelowVotes(r *rand.Rand) {
 	if !chance(r, 0.05) {
 		return
@@ -135,13 +140,17 @@ func (c *Cluster) scheduleSnapshotsBelowVotes() {
 	}
 }
 
-// snapshotBelowVotes lets a member vote, but learn nothing. Another member writes, and its last writes reach only the voter. Then the
-// voter gets a snapshot from a third member. This one does not know the last writes, and asks the voter for its votes later.
+// snapshotBelowVotes lets a member vote, but learn nothing. Another member writes, and its last
+// writes reach only the voter. Then the voter gets a snapshot from a third member. This one does
+// not know the last writes, and asks the voter for its votes later.
 func (c *Cluster) snapshotBelowVotes() {
-	awake := slices.DeleteFunc(c.liveNodes(), func(n *node) bool { return n.asleep > 0 || c.check.newestConfig().set>>n.index&1 == 0 })
+	awake := slices.DeleteFunc(c.liveNodes(), func(n *node) bool {
+		return n.asleep > 0 || c.check.newestConfig().set>>n.index&1 == 0
+	})
 	if !c.faulty || len(awake) < 3 {
 		return
 	}
+
 	order := c.rand.Perm(len(awake))
 	voter, writer := awake[order[0]], awake[order[1]]
 	withheld := kindsOf(consensus.Learn, consensus.Skip, consensus.Value, consensus.Invite)
@@ -158,6 +167,7 @@ func (c *Cluster) snapshotBelowVotes() {
 				ends = append(ends, c.cutLink(writer, x))
 			}
 		}
+
 		c.faultFor(4*trip+c.p.Transfer+4*c.p.Fill, ends...)
 		c.visitNode(writer, false)
 		source := voter

@@ -90,6 +90,7 @@ func (k *checker) checkMessage(n *node, to int, msg *consensus.Message) {
 		k.c.fail("%s: sends %s, its window ends at %d", n.id, showMessage(msg), n.applied+k.c.p.Alpha)
 		return
 	}
+
 	speaker, round := n.index, msg.Round
 	switch msg.Kind {
 	case consensus.Vote, consensus.Rsvp:
@@ -97,6 +98,7 @@ func (k *checker) checkMessage(n *node, to int, msg *consensus.Message) {
 	case consensus.Skip:
 		round = 1
 	}
+
 	for s := max(msg.Lo, k.base+1); s < msg.Hi && k.c.err == nil; s++ {
 		named := msg.Kind == consensus.Value || k.configOf(s).coordinator(s, round) == speaker
 		switch {
@@ -190,6 +192,7 @@ func (k *checker) checkPromise(n *node, s int64, msg *consensus.Message) {
 	if msg.VRound == 1 {
 		k.broughtInRound1(n, s, idOf(msg.Value))
 	}
+
 	switch nom := b.nominationIn(msg.VRound); {
 	case s <= n.settled:
 		k.c.fail("%s: promises at %d, having applied %d", n.id, s, n.settled)
@@ -221,11 +224,13 @@ func (k *checker) checkLearned(n *node, s int64, value uint32) {
 		}
 		return
 	}
+
 	b.learned, b.value = true, value
 	cfg := k.configOf(s)
 	if len(cfg.members) == 1 {
 		return // the only member sends no messages
 	}
+
 	chosen := k.quorumFor(cfg, s, b, value, n)
 	switch first := b.nominationIn(1); {
 	case chosen:

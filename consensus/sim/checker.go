@@ -122,6 +122,7 @@ func (k *checker) checkApplied(n *node, lo, hi int64, v []byte) {
 	if v != nil && id == 0 {
 		k.c.fail("%s: applies %q at %d, which nobody proposed", n.id, v, lo)
 	}
+
 	for s := lo; s < hi && k.c.err == nil; s++ {
 		k.checkLearned(n, s, id)
 		switch {
@@ -144,16 +145,19 @@ func (k *checker) appendToLog(n *node, s int64, v []byte) {
 	if k.checkValidity(n, s, v); k.c.err != nil {
 		return
 	}
+
 	mut := k.c.ops[idOf(v)-1].mut
 	voters := uint64(0)
 	if mut.changesMembers() {
 		voters = k.c.findVoters(k.model.get)
 	}
+
 	path, value := k.c.targetFile(mut)
 	code, events := k.model.apply(s, mut, path, value, k.buf[:0])
 	for i := range events {
 		k.events = append(k.events, change{s, events[i].Path, k.model.eventHash(&events[i])})
 	}
+
 	k.buf = events
 	k.log = append(k.log, record{id: mut.id, code: code, rev: s, sum: k.model.sum, events: len(k.events)})
 	if mut.changesMembers() {
@@ -190,6 +194,7 @@ func (k *checker) checkValidity(n *node, s int64, v []byte) {
 		k.c.fail("validity: %s applies #%d at %d, which nobody proposed", n.id, id, s)
 		return
 	}
+
 	for len(k.places) < len(k.c.ops) {
 		k.places = append(k.places, 0)
 	}
@@ -222,7 +227,8 @@ func (k *checker) checkAnswer(n *node, o *op) {
 	switch {
 	case o.read && o.status == consensus.OK:
 		if n.applied < o.floor {
-			k.c.fail("stale read: %s answers operation %d at %d, but %d had been shown when it began", n.id, o.key, n.applied, o.floor)
+			k.c.fail("stale read: %s answers operation %d at %d, but %d had been shown when it began",
+				n.id, o.key, n.applied, o.floor)
 		}
 	case o.read:
 		if o.status != consensus.NoQuorum {
@@ -253,8 +259,9 @@ func (k *checker) checkAcknowledged(n *node, o *op) {
 	}
 }
 
-// The trees of all nodes are compared with the model, and so with each other. Each change is compared at
-// once, by its result and its event. The whole tree is compared by its sum whenever all of it is read.
+// The trees of all nodes are compared with the model, and so with each other. Each change is
+// compared at once, by its result and its event. The whole tree is compared by its sum whenever all
+// of it is read.
 
 // checkChanges is called when n's store has applied its entries, with their results.
 func (k *checker) checkChanges(n *node, codes []int32) {
@@ -308,7 +315,8 @@ func (k *checker) checkRestored(n *node) {
 	}
 	v := n.store.View()
 	if v.Rev() != k.at(n.applied).rev {
-		k.c.fail("%s: restores %d, its latest mutation at %d, the log has %d", n.id, n.applied, v.Rev(), k.at(n.applied).rev)
+		k.c.fail("%s: restores %d, its latest mutation at %d, the log has %d",
+			n.id, n.applied, v.Rev(), k.at(n.applied).rev)
 	}
 	k.checkTree(n, v)
 }

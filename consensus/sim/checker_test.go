@@ -19,6 +19,7 @@ func bench() *Cluster {
 	for _, n := range c.nodes {
 		n.applied, n.settled = 0, 0
 	}
+
 	c.check = newChecker(c, 0, c.firstFiles([]int{0, 1, 2}), c.check.configs[:1])
 	c.check.configs[0].from, c.shown = 1, 0
 	for range 3 {
@@ -240,6 +241,7 @@ func TestRegisterHistory(t *testing.T) {
 		o.mut.more = []store.Step{{Kind: store.DelRange, Path: "/", To: "b", Rev: clobber}}
 		return o
 	}
+
 	tests := []struct {
 		name string
 		good bool
@@ -251,25 +253,62 @@ func TestRegisterHistory(t *testing.T) {
 		{"two reads that go back", false, []*op{write(1, 1, 9, 5), read(2, 3, register{1, 5}), read(4, 5, register{})}},
 		{"writes against their revisions", false, []*op{write(1, 1, 2, 6), write(2, 3, 4, 5)}},
 		{"an unknown write that is seen", true, []*op{lose(write(1, 1, 2, 0)), read(8, 9, register{1, 5})}},
-		{"an unknown write that comes late", true, []*op{lose(write(1, 1, 2, 0)), read(3, 4, register{}), read(8, 9, register{1, 5})}},
-		{"an unknown write that comes and goes", false, []*op{lose(write(1, 1, 2, 0)), read(3, 4, register{1, 5}), read(8, 9, register{})}},
+		{
+			"an unknown write that comes late",
+			true,
+			[]*op{lose(write(1, 1, 2, 0)), read(3, 4, register{}), read(8, 9, register{1, 5})},
+		},
+		{
+			"an unknown write that comes and goes",
+			false,
+			[]*op{lose(write(1, 1, 2, 0)), read(3, 4, register{1, 5}), read(8, 9, register{})},
+		},
 		{"a condition that held", true, []*op{write(1, 1, 2, 5), cas(write(2, 3, 4, 6), 5, codeOK)}},
 		{"a condition that did not hold", false, []*op{write(1, 1, 2, 5), cas(write(2, 3, 4, 6), 0, codeOK)}},
-		{"a condition that held for a later revision", true, []*op{write(1, 1, 2, 5), cas(write(2, 3, 4, 6), 9, codeOK)}},
-		{"a failure though the condition held", false, []*op{write(1, 1, 2, 5), cas(write(2, 3, 4, 6), 5, codeMismatch)}},
+		{
+			"a condition that held for a later revision",
+			true,
+			[]*op{write(1, 1, 2, 5), cas(write(2, 3, 4, 6), 9, codeOK)},
+		},
+		{
+			"a failure though the condition held",
+			false,
+			[]*op{write(1, 1, 2, 5), cas(write(2, 3, 4, 6), 5, codeMismatch)},
+		},
 		{"a read that shows a write before it begins", false, []*op{read(1, 2, register{1, 5}), write(1, 3, 4, 5)}},
 		{"writes that overlap, and reads between them", true, []*op{write(1, 1, 9, 6), write(2, 2, 8, 5),
 			read(3, 4, register{2, 5}), read(5, 6, register{1, 6})}},
 		{"writes that overlap, and reads against them", false, []*op{write(1, 1, 9, 6), write(2, 2, 8, 5),
 			read(3, 4, register{1, 6}), read(5, 6, register{2, 5})}},
 		{"a deletion", true, []*op{write(1, 1, 2, 5), del(write(2, 3, 4, 6)), read(5, 6, register{})}},
-		{"a deletion that is not seen", false, []*op{write(1, 1, 2, 5), del(write(2, 3, 4, 6)), read(5, 6, register{1, 5})}},
+		{
+			"a deletion that is not seen",
+			false,
+			[]*op{write(1, 1, 2, 5), del(write(2, 3, 4, 6)), read(5, 6, register{1, 5})},
+		},
 		{"a write against the revision of a deletion", false, []*op{del(write(1, 1, 2, 6)), write(2, 3, 4, 5)}},
-		{"the deletion of a range", true, []*op{write(1, 1, 2, 5), clears(write(2, 3, 4, 6), codeOK), read(5, 6, register{})}},
-		{"the deletion of a range that is not seen", false, []*op{write(1, 1, 2, 5), clears(write(2, 3, 4, 6), codeOK), read(5, 6, register{1, 5})}},
-		{"the deletion of a range that failed", true, []*op{write(1, 1, 2, 5), clears(write(2, 3, 4, 6), codeMismatch), read(5, 6, register{1, 5})}},
-		{"a failure for what another register holds", true, []*op{write(1, 1, 2, 5), cas(write(2, 3, 4, 6), 5, codeIsDir)}},
+		{
+			"the deletion of a range",
+			true,
+			[]*op{write(1, 1, 2, 5), clears(write(2, 3, 4, 6), codeOK), read(5, 6, register{})},
+		},
+		{
+			"the deletion of a range that is not seen",
+			false,
+			[]*op{write(1, 1, 2, 5), clears(write(2, 3, 4, 6), codeOK), read(5, 6, register{1, 5})},
+		},
+		{
+			"the deletion of a range that failed",
+			true,
+			[]*op{write(1, 1, 2, 5), clears(write(2, 3, 4, 6), codeMismatch), read(5, 6, register{1, 5})},
+		},
+		{
+			"a failure for what another register holds",
+			true,
+			[]*op{write(1, 1, 2, 5), cas(write(2, 3, 4, 6), 5, codeIsDir)},
+		},
 	}
+
 	fate := func(o *op) (int64, int32) { return 5, codeOK }
 	for _, tt := range tests {
 		steps := maxSearch

@@ -77,11 +77,13 @@ func (c *Cluster) endOp(n *node, d consensus.Done) {
 		c.fail("%s: an answer to no question: %+v", n.id, d)
 		return
 	}
+
 	o := c.ops[d.Key]
 	if o.end != 0 {
 		c.fail("%s: a second answer to operation %d: %+v", n.id, o.key, d)
 		return
 	}
+
 	o.end, o.status, o.seqn, o.code = c.nextStamp(), d.Status, d.Seqn, d.Code
 	o.answered = c.now
 	c.open--
@@ -153,6 +155,7 @@ func (c *Cluster) scheduleOps() {
 	if n == nil {
 		return
 	}
+
 	for range 1 + c.rand.IntN(c.p.Burst) {
 		if chance(c.rand, c.p.PRead) {
 			c.read(n, nil)
@@ -203,6 +206,7 @@ func (c *Cluster) anyNode() *node {
 			back = append(back, n)
 		}
 	}
+
 	if len(back) > 0 && chance(c.rand, c.p.PHeldBack) {
 		live = back
 	}

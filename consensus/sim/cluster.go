@@ -27,10 +27,12 @@ type Cluster struct {
 
 	hardware Hardware // nil: work takes no time, and delays are random
 
-	ops    []*op
-	open   int               // operations without an answer
-	moves  int               // membership changes without a result
-	shown  int64             // the highest seqn with a mutation that any node applied, so that local reads and watches show it
+	ops   []*op
+	open  int // operations without an answer
+	moves int // membership changes without a result
+	// the highest seqn with a mutation that any node applied, so that local reads and watches show
+	// it
+	shown  int64
 	stamps int64             // grows with each start and end of an operation
 	known  [maxKeys]register // the latest state of each key that a client read or wrote
 
@@ -50,7 +52,12 @@ func newCluster(p Params) *Cluster {
 	if p.ReadLease == 0 {
 		p.ReadLease = p.Lease
 	}
-	return &Cluster{p: p, rand: rand.New(rand.NewPCG(p.Seed, 2)), all: store.MustCompileGlob("/**"), net: newNetwork(max(maxNodes, p.Members+p.Extra))}
+	return &Cluster{
+		p:    p,
+		rand: rand.New(rand.NewPCG(p.Seed, 2)),
+		all:  store.MustCompileGlob("/**"),
+		net:  newNetwork(max(maxNodes, p.Members+p.Extra)),
+	}
 }
 
 // bootNodes starts nodes at revision base. seats are the nodes in the membership's slots, and
@@ -62,6 +69,7 @@ func (c *Cluster) bootNodes(ids []consensus.ID, base int64, seats []int, configs
 	for i, cfg := range configs {
 		configs[i] = c.newConfig(cfg.from, cfg.set)
 	}
+
 	files := c.firstFiles(seats)
 	c.check = newChecker(c, base, files, configs)
 	c.shown = base
@@ -69,6 +77,7 @@ func (c *Cluster) bootNodes(ids []consensus.ID, base int64, seats []int, configs
 		state := consensus.State{Applied: base, Configs: c.check.memberships()}
 		c.startNode(n, &snapshot{at: state.Applied, rev: files[0].Rev, files: files, state: state})
 	}
+
 	for i := range c.nodes {
 		for j := range c.nodes[:i] {
 			if c.hardware == nil || j < c.p.Members {
@@ -85,6 +94,7 @@ func (c *Cluster) firstFiles(seats []int) (files []store.File) {
 	for _, n := range c.nodes {
 		files = append(files, store.File{Path: n.addrFile, Value: []byte("here"), Rev: rev})
 	}
+
 	for slot := range maxSlots {
 		f := store.File{Path: slotPath(uint8(slot)), Rev: rev}
 		if slot < len(seats) {
@@ -92,6 +102,7 @@ func (c *Cluster) firstFiles(seats []int) (files []store.File) {
 		}
 		files = append(files, f)
 	}
+
 	if c.p.PSteps > 0 {
 		files = append(files, store.File{Path: ctl.Format, Value: []byte(ctl.FormatText(1, 1)), Rev: rev})
 	}
@@ -136,6 +147,7 @@ func (c *Cluster) run(t int64, stop func() bool) {
 		case evFunc:
 			e.fn()
 		}
+
 		if c.p.MaxSteps > 0 && c.steps-c.ticks > c.p.MaxSteps {
 			c.fail("storm: %d steps, where some thousands are usual", c.steps-c.ticks)
 		}
@@ -174,8 +186,8 @@ func (c *Cluster) liveNodes() []*node {
 // from the highest applied seqn on. Only then can the cluster be expected to continue.
 //
 // Seqns that only unregistered nodes have applied do not count, since the others do not accept
-// values from them. They may have to agree on it again, so the majorities are required from a lower seqn
-// on.
+// values from them. They may have to agree on it again, so the majorities are required from a lower
+// seqn on.
 func (c *Cluster) isViable(without uint64) bool {
 	var live uint64
 	var reach int64

@@ -93,6 +93,7 @@ func (c *Cluster) withholdMessages(kind faultKind, to, from *node) {
 			kindsOf(consensus.Beat), kindsOf(consensus.Rsvp), allKinds&^kindsOf(consensus.Beat),
 			kindsOf(consensus.Seen), kindsOf(consensus.Forward, consensus.ForwardApplied), kinds(c.rand.Uint32()))
 	}
+
 	all := kind == fLate || chance(c.rand, 0.5)
 	var undos []func()
 	for _, n := range c.nodes {

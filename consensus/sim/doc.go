@@ -1,11 +1,11 @@
-// Package sim runs whole clusters of consensus machines in one goroutine, with a simulated network, a
-// virtual clock and a seeded random source. After every step it checks the promises of
-// package consensus. The product's own store applies the agreed mutations.
+// Package sim runs whole clusters of consensus machines in one goroutine, with a simulated network,
+// a virtual clock and a seeded random source. After every step it checks the promises of package
+// consensus. The product's own store applies the agreed mutations.
 //
-// A schedule is one such run. [Run] draws all of it from a seed: the size of the cluster and alpha, a
-// history of configs, the behaviour of network and clocks, the faults, and the clients' operations. So
-// a seed replays exactly. While there are faults, every result must be correct. After they end, the
-// cluster must also make progress. Reading order:
+// A schedule is one such run. [Run] draws all of it from a seed: the size of the cluster and alpha,
+// a history of configs, the behaviour of network and clocks, the faults, and the clients'
+// operations. So a seed replays exactly. While there are faults, every result must be correct.
+// After they end, the cluster must also make progress. Reading order:
 //
 //   - params.go: the parameters of a schedule; cluster.go: the cluster and its virtual time;
 //     node.go: the driver of one machine; replica.go, snapshot.go: its store
@@ -18,6 +18,6 @@
 //   - hardware.go: clusters without faults, on modelled machines, for tests of speed
 //   - sim.go: runs schedules; trace.go: makes them readable
 //
-// The checks do not depend on the internals of the machine. They use its messages, the entries that its
-// driver applies, and its answers.
+// The checks do not depend on the internals of the machine. They use its messages, the entries that
+// its driver applies, and its answers.
 package sim

@@ -6,34 +6,35 @@ import "sync"
 type faultKind int
 
 const (
-	fCutOne       faultKind = iota // one direction between two nodes is cut, without notice
-	fCutTwo                        // both directions are cut
-	fReset                         // both directions are cut, and the nodes notice it
-	fDeaf                          // a node receives nothing
-	fMute                          // a node's messages are lost
-	fIsolate                       // both of these
-	fLone                          // all members but one are isolated
-	fSplit                         // the nodes are split into two groups
-	fFlap                          // a link is cut repeatedly
-	fLate                          // LEARN, SKIP and VALUE are withheld from a node
-	fWithhold                      // some kinds of message are withheld on some path
-	fLast                          // a node is isolated, and receives reads when its read lease ends
-	fGap                           // a node's requests for read leases are late
-	fBurst                         // a node writes much and falls silent, and a node that knows nothing of it receives reads
-	fPause                         // a node is paused
-	fSlow                          // packets to and from a node take much longer
-	fLazy                          // a node's loop runs rarely
-	fStutter                       // a node is stopped and continued many times
-	fSway                          // a node changes between quick and slow
-	fKill                          // a node dies; another may take its place
-	fStorm                         // many nodes die and others start in a short time
-	fAdd                           // a follower becomes a member
-	fRemove                        // a member is removed
-	fRemovePaused                  // a member is removed while it is paused
-	fGrow                          // two members are added, and two are removed later
-	fRenew                         // all members are replaced, one after the other
-	fAnew                          // a node fetches a snapshot that it does not need
-	fForge                         // a node sends messages about seqns at which it is no member
+	fCutOne   faultKind = iota // one direction between two nodes is cut, without notice
+	fCutTwo                    // both directions are cut
+	fReset                     // both directions are cut, and the nodes notice it
+	fDeaf                      // a node receives nothing
+	fMute                      // a node's messages are lost
+	fIsolate                   // both of these
+	fLone                      // all members but one are isolated
+	fSplit                     // the nodes are split into two groups
+	fFlap                      // a link is cut repeatedly
+	fLate                      // LEARN, SKIP and VALUE are withheld from a node
+	fWithhold                  // some kinds of message are withheld on some path
+	fLast                      // a node is isolated, and receives reads when its read lease ends
+	fGap                       // a node's requests for read leases are late
+	// a node writes much and falls silent, and a node that knows nothing of it receives reads
+	fBurst
+	fPause        // a node is paused
+	fSlow         // packets to and from a node take much longer
+	fLazy         // a node's loop runs rarely
+	fStutter      // a node is stopped and continued many times
+	fSway         // a node changes between quick and slow
+	fKill         // a node dies; another may take its place
+	fStorm        // many nodes die and others start in a short time
+	fAdd          // a follower becomes a member
+	fRemove       // a member is removed
+	fRemovePaused // a member is removed while it is paused
+	fGrow         // two members are added, and two are removed later
+	fRenew        // all members are replaced, one after the other
+	fAnew         // a node fetches a snapshot that it does not need
+	fForge        // a node sends messages about seqns at which it is no member
 	numFaults
 )
 
@@ -56,6 +57,7 @@ func (c *Cluster) scheduleFaults() {
 	for kind := range numFaults {
 		total += *c.p.weight(kind)
 	}
+
 	if !c.faulty || total == 0 {
 		return
 	}
@@ -75,6 +77,7 @@ func (c *Cluster) applyFault(kind faultKind) {
 	if a == nil {
 		return
 	}
+
 	c.mixHash(uint64(kind))
 	switch kind {
 	case fCutOne:
@@ -181,6 +184,7 @@ func (c *Cluster) endFaults() {
 	for _, undo := range c.undos {
 		undo()
 	}
+
 	c.undos = nil
 	for a, n := range c.nodes {
 		n.dead = n.dead || n.stranger

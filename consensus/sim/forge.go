@@ -13,12 +13,14 @@ func (c *Cluster) forgeMessage(from, to *node) {
 	if c.check.configOf(s).set>>from.index&1 != 0 {
 		return
 	}
+
 	msg := consensus.Message{
 		Kind: pick(c.rand, consensus.Invite, consensus.Nominate, consensus.Rsvp,
 			consensus.Vote, consensus.Reject, consensus.Learn, consensus.Skip),
 		Lo: s, Hi: s + 1,
 		Round: 1 + c.rand.Int64N(4),
 	}
+
 	switch msg.Kind {
 	case consensus.Nominate:
 		msg.Value = forgedMutation()
@@ -48,6 +50,7 @@ func (c *Cluster) forgeAnswer(n *node, sent []consensus.Message) {
 	default:
 		return
 	}
+
 	cfg := c.check.configOf(ask.Lo)
 	c.after(0, func() {
 		from, _ := c.pickPair()
@@ -102,6 +105,7 @@ func (c *Cluster) randomMessage(to *node) consensus.Message {
 	if msg.Kind == consensus.Forward {
 		msg.Kind = consensus.Beat
 	}
+
 	if chance(r, 0.5) {
 		msg.Hi = msg.Lo + 1 + r.Int64N(3)
 	}

@@ -8,15 +8,16 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Hardware models the machines and the network of a cluster whose speed is measured. Such a cluster has no faults
-// except for the nodes that [Cluster.Kill] ends.
+// Hardware models the machines and the network of a cluster whose speed is measured. Such a cluster
+// has no faults except for the nodes that [Cluster.Kill] ends.
 type Hardware interface {
-	// Run calls step when a core of the node's machine is free. Once the core has done the work that step
-	// returns, Run calls done.
+	// Run calls step when a core of the node's machine is free. Once the core has done the work
+	// that step returns, Run calls done.
 	Run(node int, step func() Work, done func())
 	// Applied is called in a step for each write that the node applies.
 	Applied(node int, seqn int64)
-	// Send sends messages, and returns when they arrive. Without messages it sends the end of a connection.
+	// Send sends messages, and returns when they arrive. Without messages it sends the end of a
+	// connection.
 	Send(from, to int, msgs []consensus.Message) (at int64)
 }
 
@@ -27,20 +28,31 @@ type Work struct {
 	Requests int // of clients
 }
 
-// setBits is the number of nodes that fit into a set. Nodes beyond it are followers of a measured cluster. They are registered
-// from the start, and never become members.
+// setBits is the number of nodes that fit into a set. Nodes beyond it are followers of a measured
+// cluster. They are registered from the start, and never become members.
 const setBits = 64
 
-// NewMeasured starts a cluster on hw. Node 0 is the first member, and the followers come after the members. Of the
-// parameters, Seed, Members, Extra, Fill, ReadLease and PreferReads count.
+// NewMeasured starts a cluster on hw. Node 0 is the first member, and the followers come after the
+// members. Of the parameters, Seed, Members, Extra, Fill, ReadLease and PreferReads count.
 func NewMeasured(p Params, hw Hardware) (*Cluster, error) {
 	if p.Members < 1 || p.Members > consensus.MaxMembers || p.Extra < 0 {
 		return nil, fmt.Errorf("sim: a cluster has 1 to %d members, and 0 or more followers", consensus.MaxMembers)
 	}
 	c := newCluster(Params{
-		Seed: p.Seed, Members: p.Members, Extra: p.Extra, Fill: p.Fill, ReadLease: p.ReadLease, PreferReads: p.PreferReads,
-		Alpha: consensus.DefaultAlpha, Changes: 1000, DelayHi: 10 * ms, TickHi: ms, PDirect: 1, Ordered: true,
+		Seed:        p.Seed,
+		Members:     p.Members,
+		Extra:       p.Extra,
+		Fill:        p.Fill,
+		ReadLease:   p.ReadLease,
+		PreferReads: p.PreferReads,
+		Alpha:       consensus.DefaultAlpha,
+		Changes:     1000,
+		DelayHi:     10 * ms,
+		TickHi:      ms,
+		PDirect:     1,
+		Ordered:     true,
 	})
+
 	c.hardware = hw
 	var ids []consensus.ID
 	var seats []int
@@ -54,7 +66,8 @@ func NewMeasured(p Params, hw Hardware) (*Cluster, error) {
 	return c, c.err
 }
 
-// measuredBase is the first revision. Seqns are as long in messages as in a cluster that has run for a while.
+// measuredBase is the first revision. Seqns are as long in messages as in a cluster that has run
+// for a while.
 const measuredBase = 1 << 20
 
 // Now returns the virtual time, in nanoseconds.
@@ -69,8 +82,8 @@ func (c *Cluster) Advance(d time.Duration) error {
 	return c.err
 }
 
-// Write writes a mutation of that many bytes as a client of a node. It calls done with the seqn, or with 0 if the outcome is
-// unknown.
+// Write writes a mutation of that many bytes as a client of a node. It calls done with the seqn, or
+// with 0 if the outcome is unknown.
 func (c *Cluster) Write(node, bytes int, done func(seqn int64)) {
 	mut := mutation{op: opSet, rev: clobber}
 	mut.pad = min(max(0, bytes-len(c.encodeMutation(mut))), store.LargestValue-idBytes)
@@ -87,11 +100,12 @@ func (c *Cluster) Read(node int, done func()) {
 	c.read(c.nodes[node], func(*op) { done() })
 }
 
-// Kill ends a node. The others notice it by the end of their connections, or, if silent, by its silence.
+// Kill ends a node. The others notice it by the end of their connections, or, if silent, by its
+// silence.
 func (c *Cluster) Kill(node int, silent bool) { c.killNode(c.nodes[node], !silent) }
 
-// startTurn starts a turn of the node's loop, unless there is one. Clients get their answers before the
-// messages are written.
+// startTurn starts a turn of the node's loop, unless there is one. Clients get their answers before
+// the messages are written.
 func (c *Cluster) startTurn(n *node) {
 	if n.turning || n.dead {
 		return
@@ -126,6 +140,7 @@ func (c *Cluster) stepTurn(n *node) (w Work) {
 			w.Requests++
 		}
 	}
+
 	now := n.clock(c.now)
 	c.stepInputs(n, now)
 	if n.m.Due() <= now {

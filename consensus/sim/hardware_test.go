@@ -38,9 +38,10 @@ func newSlow(t *testing.T, members, followers int) *slowHardware {
 	return h
 }
 
-// TestMeasuredWrite: a write takes a round trip between members and seven steps. The first node takes two, for the request and
-// for its messages, and so do the others, for their votes. One vote is not enough, since the other member has a read lease. The
-// first node handles it in two steps, and then the second vote in one.
+// TestMeasuredWrite: a write takes a round trip between members and seven steps. The first node
+// takes two, for the request and for its messages, and so do the others, for their votes. One vote
+// is not enough, since the other member has a read lease. The first node handles it in two steps,
+// and then the second vote in one.
 func TestMeasuredWrite(t *testing.T) {
 	h := newSlow(t, 3, 1)
 	h.work = Work{}

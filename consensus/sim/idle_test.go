@@ -42,7 +42,8 @@ func TestScriptIdle(t *testing.T) {
 	late := footprint(c.nodes[0])
 	assert.Equal(t, nil, c.err)
 	grown := c.check.logEnd() - end
-	t.Logf("%d pulses took %d seqns; a machine keeps %d bytes after 40 minutes, and %d after an hour", pulses, grown, early, late)
+	t.Logf("%d pulses took %d seqns; a machine keeps %d bytes after 40 minutes, and %d after an hour",
+		pulses, grown, early, late)
 	assert.T(t, grown <= int64(3*pulses))
 	assert.T(t, late <= early+early/100)
 	for _, n := range c.nodes {

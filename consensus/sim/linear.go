@@ -91,8 +91,9 @@ func isLinearizable(history []porcupine.Operation, steps *int) bool {
 		(isInOrder(history) || porcupine.CheckOperations(regModel(steps), dropImplied(history)))
 }
 
-// isInOrder reports whether the results are correct in the order in which the operations started. As this is a possible order, the
-// history is linearizable then, and needs no search. It sorts the history.
+// isInOrder reports whether the results are correct in the order in which the operations started.
+// As this is a possible order, the history is linearizable then, and needs no search. It sorts the
+// history.
 func isInOrder(history []porcupine.Operation) bool {
 	slices.SortStableFunc(history, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
 	st, good := regState{}, true
@@ -116,6 +117,7 @@ func registerHistory(ops []*op, key uint8, fate func(*op) (int64, int32)) []porc
 		if !known {
 			rec.Return = never
 		}
+
 		part, writes := o.mut.partFor(key)
 		switch {
 		case o.read && known:
@@ -142,8 +144,8 @@ func registerHistory(ops []*op, key uint8, fate func(*op) (int64, int32)) []porc
 	return out
 }
 
-// The search for a linear order takes exponential time if many operations overlap. Most of them have
-// only one possible place. The functions below find it before the search.
+// The search for a linear order takes exponential time if many operations overlap. Most of them
+// have only one possible place. The functions below find it before the search.
 
 // narrowHistory sets the preceding write of each write. It also moves the start of each operation
 // to after those that it must follow: for a write, the preceding write and all reads that return
@@ -164,6 +166,7 @@ func narrowHistory(history []porcupine.Operation) bool {
 			reads[out.reg.rev] = append(reads[out.reg.rev], op)
 		}
 	}
+
 	slices.SortFunc(writes, func(a, b *porcupine.Operation) int {
 		return cmp.Compare(a.Output.(regOutput).seqn, b.Output.(regOutput).seqn)
 	})
@@ -173,6 +176,7 @@ func narrowHistory(history []porcupine.Operation) bool {
 		good = good && op.Call < op.Return
 		return op.Call + 1
 	}
+
 	for _, w := range writes {
 		in, seqn := w.Input.(regInput), w.Output.(regOutput).seqn
 		in.prev, prev = prev, seqn

@@ -68,6 +68,7 @@ func (c *Cluster) attachNode(n *node, member bool) {
 	if len(live) == 0 {
 		return
 	}
+
 	from := pick(c.rand, live...)
 	c.transferSnapshot(from.index, n.index, func(snap *snapshot) {
 		if snap == nil {
@@ -83,7 +84,8 @@ func (c *Cluster) attachNode(n *node, member bool) {
 	})
 }
 
-// proposeMove is propose for a change of the membership, which counts in moves until it has a result.
+// proposeMove is propose for a change of the membership, which counts in moves until it has a
+// result.
 func (c *Cluster) proposeMove(n *node, mut mutation, then func(*op)) {
 	c.moves++
 	c.propose(n, mut, func(o *op) {
@@ -115,10 +117,12 @@ func (c *Cluster) takeSlot(n *node, tries int) {
 		c.registerNode(n, true, tries)
 		return
 	}
+
 	slot, rev := n.slotOf(c, -1)
 	if slot < 0 {
 		return
 	}
+
 	mut := mutation{op: opSlot, arg: uint8(slot), node: int8(n.index), rev: rev}
 	c.proposeMove(n, mut, func(o *op) {
 		if o.status != consensus.OK || o.code != codeOK {
@@ -143,6 +147,7 @@ func (c *Cluster) removeMember(by, n *node) {
 	for _, x := range c.liveNodes() {
 		live |= 1 << x.index
 	}
+
 	if slot < 0 || rest == 0 || bits.OnesCount64(rest&live) <= bits.OnesCount64(rest)/2 {
 		return
 	}
@@ -238,6 +243,7 @@ func (c *Cluster) replaceMembers(old uint64, first bool) {
 	if old == 0 || !c.faulty || by == nil {
 		return
 	}
+
 	n := c.nodes[bits.TrailingZeros64(old)]
 	rest := old &^ (1 << n.index)
 	leave := func() {

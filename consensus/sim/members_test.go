@@ -46,6 +46,7 @@ func TestScriptGrow(t *testing.T) {
 	for range 2 {
 		c.spawnNode(true)
 	}
+
 	c.await(t, "five members", func() bool { return bits.OnesCount64(c.members()) == 5 })
 	for old := range 3 {
 		c.unseat(c.nodes[3], c.nodes[old])
@@ -55,6 +56,7 @@ func TestScriptGrow(t *testing.T) {
 			c.await(t, "a sixth node", func() bool { return c.members()>>5&1 == 1 })
 		}
 	}
+
 	assert.Equal(t, uint64(0b111000), c.members())
 	before := *acked
 	c.run(c.now+100*ms, nil)
@@ -62,6 +64,7 @@ func TestScriptGrow(t *testing.T) {
 	for old := range 3 {
 		c.killNode(c.nodes[old], true)
 	}
+
 	acked = c.load(2, 3, 4, 5)
 	c.run(c.now+200*ms, nil)
 	t.Logf("%d writes in 0.2 s by the new members", *acked)
@@ -109,13 +112,16 @@ func TestScriptLagging(t *testing.T) {
 		for _, x := range c.nodes[:3] {
 			undos = append(undos, c.withholdKinds(kindsOf(consensus.Value, consensus.Behind), x, f))
 		}
+
 		behind := f.applied
 		c.run(c.now+100*ms, nil)
 		assert.T(t, c.nodes[0].applied > behind+p.LogSeqns)
 		for _, undo := range undos {
 			undo()
 		}
-		c.await(t, fmt.Sprintf("a snapshot that takes up to %s", formatTime(transfer)), func() bool { return c.tally.Snapshots > 0 })
+
+		c.await(t, fmt.Sprintf("a snapshot that takes up to %s", formatTime(transfer)),
+			func() bool { return c.tally.Snapshots > 0 })
 		write := c.propose(f, mutation{op: opSet, rev: clobber}, nil)
 		c.await(t, "a write", func() bool { return write.end != 0 })
 		assert.Equal(t, consensus.OK, write.status)
@@ -137,6 +143,7 @@ func TestScriptLoneSurvivor(t *testing.T) {
 	assert.T(t, c.now-begun <= p.Timeout+2*p.TickHi)
 	assert.Equal(t, consensus.NoQuorum, read.status)
 	assert.Equal(t, consensus.Unknown, write.status)
+
 	for _, undo := range undos {
 		undo()
 	}

@@ -60,21 +60,29 @@ func (t *model) drop(path string) {
 	}
 }
 
-// apply applies m, whose first step concerns the file at path, at seqn. It returns the result's code, and appends the changes that
-// watchers see to changes.
-func (t *model) apply(seqn int64, m mutation, path string, value []byte, changes []store.Event) (code int32, _ []store.Event) {
+// apply applies m, whose first step concerns the file at path, at seqn. It returns the result's
+// code, and appends the changes that watchers see to changes.
+func (t *model) apply(
+	seqn int64,
+	m mutation,
+	path string,
+	value []byte,
+	changes []store.Event,
+) (code int32, _ []store.Event) {
 	t.rev = seqn
 	if err := t.allows(m, path); err != nil {
 		text := []byte(err.Error())
 		t.put(errPath, text, seqn)
 		return codeOf(err), append(changes, store.Event{Seqn: seqn, Path: errPath, Value: text})
 	}
+
 	before := len(changes)
 	if m.deletes() {
 		changes = t.deleteFile(seqn, path, changes)
 	} else {
 		changes = t.setFile(seqn, path, value, changes)
 	}
+
 	for i := range m.more {
 		switch s := &m.more[i]; s.Kind {
 		case store.Set:
@@ -85,6 +93,7 @@ func (t *model) apply(seqn int64, m mutation, path string, value []byte, changes
 			}
 		}
 	}
+
 	for _, e := range changes[before:] {
 		if link := ctl.Links + e.Path; (e.Del || m.persistent && e.Path == path) && t.files[link].rev != seqn {
 			changes = t.deleteFile(seqn, link, changes)
@@ -110,7 +119,8 @@ func (t *model) deleteFile(seqn int64, path string, changes []store.Event) []sto
 
 const errPath = ctl.Err
 
-// allows returns the error of m, or nil. All steps of a transaction are checked against the tree before it.
+// allows returns the error of m, or nil. All steps of a transaction are checked against the tree
+// before it.
 func (t *model) allows(m mutation, path string) error {
 	err := t.allowsWrite(m, path)
 	if len(m.more) == 0 {
@@ -127,7 +137,8 @@ func (t *model) allows(m mutation, path string) error {
 	return nil
 }
 
-// allowsWrite returns the error of a write of one file, or nil, by the documented rules of the store.
+// allowsWrite returns the error of a write of one file, or nil, by the documented rules of the
+// store.
 func (t *model) allowsWrite(m mutation, path string) error {
 	if !m.deletes() {
 		return t.allowsSet(path, m.rev)

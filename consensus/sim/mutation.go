@@ -125,7 +125,8 @@ func registerOf(value []byte, rev int64) register {
 	return register{binary.LittleEndian.Uint32(value), rev}
 }
 
-// The codes of a mutation's result. That of a transaction whose first step failed is the code of the step.
+// The codes of a mutation's result. That of a transaction whose first step failed is the code of
+// the step.
 const (
 	codeOK = iota
 	codeMismatch

@@ -88,6 +88,7 @@ func (c *Cluster) sendMessages(from, to int, msgs []consensus.Message) {
 		c.sendPacket(p)
 		return
 	}
+
 	for i := range msgs {
 		p := c.newPacket(from, to)
 		p.msgs = append(p.msgs, c.nodes[from].copyMessage(&msgs[i]))
@@ -99,8 +100,8 @@ func (c *Cluster) sendMessages(from, to int, msgs []consensus.Message) {
 	}
 }
 
-// copyMessage copies a message of n, because its IDs belong to the machine until the next Take. Most lists repeat the previous
-// one, and share its copy.
+// copyMessage copies a message of n, because its IDs belong to the machine until the next Take.
+// Most lists repeat the previous one, and share its copy.
 func (n *node) copyMessage(msg *consensus.Message) consensus.Message {
 	out := *msg
 	if msg.IDs != nil {
@@ -132,10 +133,12 @@ func (c *Cluster) delayPacket(p *packet) {
 		c.events.push(event{at: c.hardware.Send(p.from, p.to, p.msgs), kind: evPacket, node: p.to, pkt: p})
 		return
 	}
+
 	d := span(c.rand, c.p.DelayLo, c.p.DelayHi) * max(1, c.nodes[p.from].slow, c.nodes[p.to].slow)
 	if c.faulty && chance(c.rand, c.p.Far) {
 		d += span(c.rand, 0, c.p.FarMax)
 	}
+
 	at, path := c.now+d+c.p.wayBetween(p.from, p.to), &c.net.paths[p.from][p.to]
 	if c.p.Ordered {
 		at = max(at, path.arrived)

@@ -75,10 +75,17 @@ func (c *Cluster) startNode(n *node, snap *snapshot) {
 	n.settled = n.applied
 	fill, readLease := c.p.drawTimes(c.rand)
 	m, err := consensus.New(consensus.Config{
-		Self: n.id, Alpha: c.p.Alpha, Seed: c.rand.Uint64(),
-		Fill: time.Duration(fill), Timeout: time.Duration(c.p.Timeout),
-		LogBytes: c.p.LogBytes, LogSeqns: c.p.LogSeqns, ReadLease: time.Duration(readLease), MaxInflight: c.p.MaxInflight, PreferReads: c.p.PreferReads,
-		LeaseIdle: time.Duration(c.p.LeaseIdle),
+		Self:        n.id,
+		Alpha:       c.p.Alpha,
+		Seed:        c.rand.Uint64(),
+		Fill:        time.Duration(fill),
+		Timeout:     time.Duration(c.p.Timeout),
+		LogBytes:    c.p.LogBytes,
+		LogSeqns:    c.p.LogSeqns,
+		ReadLease:   time.Duration(readLease),
+		MaxInflight: c.p.MaxInflight,
+		PreferReads: c.p.PreferReads,
+		LeaseIdle:   time.Duration(c.p.LeaseIdle),
 	}, snap.state)
 	if err != nil {
 		c.fail("%s: New: %v", n.id, err)
@@ -139,6 +146,7 @@ func (c *Cluster) runLoop(n *node) {
 	if n.dead || n.asleep > 0 || n.m == nil || len(n.inbox) == 0 {
 		return
 	}
+
 	now := n.clock(c.now)
 	c.stepInputs(n, now)
 	c.noteCut(n)
@@ -223,6 +231,7 @@ func (c *Cluster) sendOutput(n *node) {
 			c.forgeAnswer(n, msgs)
 		}
 	}
+
 	if n.out.Snapshot != "" && !n.loading {
 		c.fetchSnapshot(n, n.out.Snapshot)
 	}
@@ -244,10 +253,12 @@ func (c *Cluster) applyEntries(n *node, entries []consensus.Entry, to int64) {
 		if c.err != nil {
 			return
 		}
+
 		last = e.Seqn
 		if c.hardware != nil {
 			c.hardware.Applied(n.index, e.Seqn)
 		}
+
 		n.store.entries = append(n.store.entries, store.Entry{Seqn: e.Seqn, Mutation: storeMutation(e.Value)})
 		mut := c.ops[idOf(e.Value)-1].mut
 		if mut.changesMembers() {
@@ -258,6 +269,7 @@ func (c *Cluster) applyEntries(n *node, entries []consensus.Entry, to int64) {
 			c.tracef("%s applies %d: %v code %d", n.id, e.Seqn, mut, c.check.at(e.Seqn).code)
 		}
 	}
+
 	c.check.checkApplied(n, last+1, to+1, nil)
 	if c.trace != nil && to > last {
 		c.tracef("%s applies nops to %d", n.id, to)

@@ -2,8 +2,8 @@ package sim
 
 import "github.com/ha/doozer/consensus"
 
-// Clients send writes without waiting for the answers to earlier ones. These enter the log in the order in which their node
-// received them, unless
+// Clients send writes without waiting for the answers to earlier ones. These enter the log in the
+// order in which their node received them, unless
 //
 //   - the log has something else where the earlier one was nominated first, as after a fault;
 //   - the earlier one was under way for so long that the node sent the later one to another member;
@@ -13,7 +13,9 @@ import "github.com/ha/doozer/consensus"
 type sending struct {
 	turn     int64 // how many writes its node had received by then
 	received int64 // when that was
-	sent     int64 // when its node forwarded it last, or first nominated it; or when it was applied, if a lone member did so without a message
+	// when its node forwarded it last, or first nominated it; or when it was applied, if a lone
+	// member did so without a message
+	sent     int64
 	answered int64 // when its client got an answer
 }
 
@@ -48,7 +50,8 @@ func (c *Cluster) noteCut(n *node) {
 	}
 }
 
-// checkOrder checks that the write o, which is at the end of the log, was received after those of the same node before it.
+// checkOrder checks that the write o, which is at the end of the log, was received after those of
+// the same node before it.
 func (k *checker) checkOrder(s int64, o *op) {
 	for len(k.latest) < len(k.c.nodes) {
 		k.latest = append(k.latest, nil)
@@ -56,18 +59,22 @@ func (k *checker) checkOrder(s int64, o *op) {
 	if o.sent == 0 {
 		o.sent = k.c.now
 	}
+
 	last := k.latest[o.node.index]
 	if last == nil || last.turn < o.turn {
 		k.latest[o.node.index] = o
 		return
 	}
+
 	excused := o.end > 0 && o.answered <= last.sent || last.sent-o.received >= k.c.p.patience()
 	if k.c.p.Ordered && !excused && k.c.cutAt < o.received && !k.wasNominatedBelow(s, o.mut.id) {
-		k.c.fail("order: %s received #%d before #%d, and they are applied at %d and %d", o.node.id, o.mut.id, last.mut.id, s, k.places[last.key])
+		k.c.fail("order: %s received #%d before #%d, and they are applied at %d and %d",
+			o.node.id, o.mut.id, last.mut.id, s, k.places[last.key])
 	}
 }
 
-// patience returns how long each node waits at least before it sends writes to another member than earlier ones.
+// patience returns how long each node waits at least before it sends writes to another member than
+// earlier ones.
 func (p *Params) patience() int64 {
 	fill := p.Fill
 	if p.Uneven {

@@ -110,10 +110,12 @@ func Draw(seed uint64) Params {
 		Skew: pick(r, 0, consensus.ClockError/5, consensus.ClockError, consensus.ClockError), Edge: chance(r, 0.6),
 		Quiet: chance(r, 0.1), MaxSteps: 200000,
 	}
+
 	p.Uneven = chance(r, 0.15)
 	if chance(r, 0.05) {
 		p.TickLo, p.TickHi = 100*us, 300*us
 	}
+
 	p.drawWindow(r)
 	p.drawNetwork(r)
 	p.drawFaults(r)
@@ -140,6 +142,7 @@ func (p *Params) drawWindow(r *rand.Rand) {
 		p.History = 1 + r.IntN(int(min(p.Alpha, 6)))
 		p.Extra += r.IntN(3)
 	}
+
 	p.ReadLease = pick(r, 0, 0, 0, span(r, p.Fill/8, p.Fill), p.Fill, -1)
 	p.LogBytes = pick[int64](r, 0, 0, 1<<20, 400, 2000)
 	p.LogSeqns = pick(r, 0, 0, p.Alpha, 3*p.Alpha)
@@ -162,6 +165,7 @@ func (p *Params) drawNetwork(r *rand.Rand) {
 	if chance(r, 0.4) {
 		p.Double = r.Float64() * 0.2
 	}
+
 	if chance(r, 0.5) {
 		p.Split = r.Float64()
 	}
@@ -237,13 +241,14 @@ const maxSites = 4
 // ways contains the time from each site to each other one.
 type ways [maxSites][maxSites]int64
 
-// drawSites draws at how many sites the nodes are, and how far apart. Some sites are so far from the others that an answer
-// takes longer than fill.
+// drawSites draws at how many sites the nodes are, and how far apart. Some sites are so far from
+// the others that an answer takes longer than fill.
 func (p *Params) drawSites(r *rand.Rand) {
 	p.Ordered = chance(r, 0.5)
 	if !chance(r, 0.25) {
 		return
 	}
+
 	p.Sites = 2 + r.IntN(maxSites-1)
 	most := span(r, p.Fill/32, p.Fill*3/4)
 	for from := range p.Sites {

@@ -10,8 +10,8 @@ import (
 // The scripts in this file test read leases in difficult schedules. A stale read
 // makes the cluster fail.
 
-// withReadLeases boots a healthy cluster of three, and runs it until all have read leases of that length,
-// or of the default length for 0.
+// withReadLeases boots a healthy cluster of three, and runs it until all have read leases of that
+// length, or of the default length for 0.
 func withReadLeases(t *testing.T, length int64) *Cluster {
 	t.Helper()
 	p := healthy(3, 0)
@@ -49,8 +49,8 @@ func (c *Cluster) readAll(span, every int64, nodes ...int) (direct, all int) {
 	return c.tally.Leased - before, all
 }
 
-// TestScriptReadLease: every healthy member answers reads without a message, also soon after a write,
-// and while others write now and then.
+// TestScriptReadLease: every healthy member answers reads without a message, also soon after a
+// write, and while others write now and then.
 func TestScriptReadLease(t *testing.T) {
 	c := withReadLeases(t, 0)
 	direct, all := c.readAll(200*ms, 100*us, 0, 1, 2)
@@ -66,8 +66,8 @@ func TestScriptReadLease(t *testing.T) {
 	}
 }
 
-// TestScriptReadLeaseLasts: a member that reads keeps its read leases, although no read reaches its machine. One that does not has
-// none.
+// TestScriptReadLeaseLasts: a member that reads keeps its read leases, although no read reaches its
+// machine. One that does not has none.
 func TestScriptReadLeaseLasts(t *testing.T) {
 	p := healthy(3, 0)
 	p.PDirect = 1
@@ -81,11 +81,11 @@ func TestScriptReadLeaseLasts(t *testing.T) {
 	assert.Equal(t, 0, direct)
 }
 
-// TestScriptReadLeaseGap: a request for a read lease is late. It was sent within the previous read lease,
-// and arrives after that has ended at the grantor, and after a write that the requesting node does
-// not know. The grant must not let that node read the state before the write. A read lease has to last
-// for longer than the 35 ms between two heartbeats of an idle cluster, and to end before its holder
-// is considered dead.
+// TestScriptReadLeaseGap: a request for a read lease is late. It was sent within the previous read
+// lease, and arrives after that has ended at the grantor, and after a write that the requesting
+// node does not know. The grant must not let that node read the state before the write. A read
+// lease has to last for longer than the 35 ms between two heartbeats of an idle cluster, and to end
+// before its holder is considered dead.
 func TestScriptReadLeaseGap(t *testing.T) {
 	c := withReadLeases(t, 50*ms)
 	length, h := c.p.readLeaseLength(), c.nodes[0]
@@ -93,6 +93,7 @@ func TestScriptReadLeaseGap(t *testing.T) {
 		c.withholdKinds(kindsOf(consensus.Beat), h, x)
 		c.withholdKinds(allKinds&^kindsOf(consensus.Grant), x, h)
 	}
+
 	begun := c.now
 	c.run(begun+length*115/100, nil)
 	write := c.propose(c.nodes[1], mutation{op: opSet, rev: clobber}, nil)
@@ -102,6 +103,7 @@ func TestScriptReadLeaseGap(t *testing.T) {
 	for _, x := range c.nodes[1:] {
 		c.releasePackets(h.index, x.index)
 	}
+
 	grants := 0
 	for range 100 {
 		c.readAll(50*us, 50*us, 0)
@@ -109,11 +111,13 @@ func TestScriptReadLeaseGap(t *testing.T) {
 			grants++
 		}
 	}
+
 	assert.Equal(t, nil, c.err)
 	assert.Equal(t, 0, grants)
 	for _, x := range c.nodes[1:] {
 		c.releasePackets(x.index, h.index)
 	}
+
 	read := c.read(h, nil)
 	c.run(c.now+c.p.Fill, nil)
 	assert.Equal(t, nil, c.err)
@@ -138,6 +142,7 @@ func TestScriptClocks(t *testing.T) {
 			n.offset += int64((n.rate - rate) * float64(c.now))
 			n.rate = rate
 		}
+
 		c.run(c.now+100*ms, nil)
 		h := c.nodes[0]
 		c.alone(h)
@@ -199,6 +204,7 @@ func TestScriptHolderFails(t *testing.T) {
 		if c.now-begun > 2*c.p.Fill {
 			t.Errorf("a holder that %s: a write waits %s", tt.name, formatTime(c.now-begun))
 		}
+
 		again := c.propose(c.nodes[1], mutation{op: opSet, rev: clobber}, nil)
 		begun = c.now
 		c.run(begun+1000*ms, func() bool { return again.end != 0 })
@@ -222,20 +228,25 @@ func TestScriptVotesInBulk(t *testing.T) {
 	set := mutation{op: opSet, rev: clobber}
 	c.withholdKinds(kindsOf(consensus.Beat), h, filler) // h requests no read leases there
 	c.withholdKinds(kindsOf(consensus.Beat), w, filler)
+
 	for range 10 {
 		c.propose(h, set, nil) // but it still hears them
 		c.propose(w, set, nil)
 		c.run(c.now+10*ms, nil)
 	}
+
 	assert.T(t, h.clock(c.now) < h.until)
 	for _, x := range c.nodes[:4] {
-		c.withholdKinds(kindsOf(consensus.Invite, consensus.Nominate, consensus.Learn, consensus.Value, consensus.Skip), x, h)
+		c.withholdKinds(kindsOf(consensus.Invite, consensus.Nominate, consensus.Learn, consensus.Value, consensus.Skip),
+			x, h)
 	}
+
 	mute := c.isolateNode(w, false, true)
 	c.propose(w, set, nil)
 	for _, undo := range mute {
 		undo()
 	}
+
 	c.propose(w, set, nil)
 	c.run(c.now+ms, nil)
 	shown := c.shown

@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// TestReadsBesideARareWriter: all members read, one writes every 20 ms, and another one now and then. No message is lost. So a read
-// waits at most for a write, and then for the answers to a question. If a write left a member behind, reads there would wait for the
-// next write or heartbeat.
+// TestReadsBesideARareWriter: all members read, one writes every 20 ms, and another one now and
+// then. No message is lost. So a read waits at most for a write, and then for the answers to a
+// question. If a write left a member behind, reads there would wait for the next write or
+// heartbeat.
 func TestReadsBesideARareWriter(t *testing.T) {
 	for _, members := range []int{3, 4, 5, 7} {
 		for rare := 1; rare < members; rare++ {

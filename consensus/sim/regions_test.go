@@ -9,8 +9,8 @@ import (
 )
 
 // TestRegions computes the table in doc/clusters.md: how long requests take at members in three
-// regions, if the members prefer writes or reads. Writes are the median while one region writes, and
-// reads the 95th percentile while none does.
+// regions, if the members prefer writes or reads. Writes are the median while one region writes,
+// and reads the 95th percentile while none does.
 func TestRegions(t *testing.T) {
 	ways := regions([][]int64{{}, {30}, {70, 90}}, 0, 1, 2)
 	for _, tt := range []struct {
@@ -32,8 +32,8 @@ func TestRegions(t *testing.T) {
 	}
 }
 
-// TestKillBetweenRegions: when a member in one of the regions is killed, or falls silent, the others
-// write again within half a second.
+// TestKillBetweenRegions: when a member in one of the regions is killed, or falls silent, the
+// others write again within half a second.
 func TestKillBetweenRegions(t *testing.T) {
 	for i := range 6 {
 		dead, silent := i%3, i >= 3
@@ -51,6 +51,7 @@ func TestKillBetweenRegions(t *testing.T) {
 				}
 			})
 		}
+
 		for node := range 3 {
 			write(node)
 		}
@@ -89,6 +90,7 @@ func (h *unevenHardware) readOften(t *testing.T, member int, span time.Duration)
 			}
 		})
 	}
+
 	for node := range 3 {
 		read(node)
 	}

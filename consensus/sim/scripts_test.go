@@ -80,6 +80,7 @@ func TestScriptRates(t *testing.T) {
 			}
 		}
 	}
+
 	tests := []struct {
 		name    string
 		writers []int
@@ -104,6 +105,7 @@ func TestScriptRates(t *testing.T) {
 			}
 		}, 0.75},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newScript(healthy(3, 0))
@@ -198,6 +200,7 @@ func TestScriptLostLearn(t *testing.T) {
 		for _, to := range []int{1, 2} {
 			c.withholdKinds(noticed, c.nodes[0], c.nodes[to])
 		}
+
 		o := c.propose(c.nodes[0], mutation{op: opSet, rev: clobber}, nil)
 		c.run(c.now+2*ms, func() bool { return o.end != 0 })
 		assert.Equal(t, consensus.OK, o.status)
@@ -207,6 +210,7 @@ func TestScriptLostLearn(t *testing.T) {
 		} else {
 			c.net.paths[0][1].withheld, c.net.paths[0][2].withheld = 0, 0
 		}
+
 		c.run(c.now+5*c.p.Fill, func() bool { return c.nodes[1].applied >= o.seqn && c.nodes[2].applied >= o.seqn })
 		assert.Equal(t, nil, c.err)
 		assert.T(t, c.nodes[1].applied >= o.seqn && c.nodes[2].applied >= o.seqn)

@@ -14,6 +14,7 @@ func (c *Cluster) checkLiveness() bool {
 		c.probeNode(n, false, quickProbes, &probes)
 		c.probeNode(n, true, quickProbes, &probes)
 	}
+
 	soon := maxBackoffs*p.Fill + maxDelays*p.longestDelay()
 	well := func() bool { return probes == 0 && c.hasConverged() }
 	c.run(c.now+soon/2, well)
@@ -24,11 +25,13 @@ func (c *Cluster) checkLiveness() bool {
 		c.reattachNodes()
 		c.run(c.now+soon/2, well) // their members change first, and each change can outdate the snapshots of others
 	}
+
 	c.run(c.now+soon/2, well)
 	over := func() bool { return c.open == 0 && c.moves == 0 && well() }
 	if well() {
 		c.run(c.now+p.Timeout+p.Timeout/50+soon, over)
 	}
+
 	switch {
 	case c.err != nil || over():
 		return c.err == nil
@@ -39,16 +42,17 @@ func (c *Cluster) checkLiveness() bool {
 	return false
 }
 
-// The limits for the time until the cluster continues. Half of the schedules need less than one fill,
-// and one in a thousand needs 30: its nodes have backed off, for up to six fills at a time, or wait for
-// half of the limit until they fetch a snapshot from new nodes.
+// The limits for the time until the cluster continues. Half of the schedules need less than one
+// fill, and one in a thousand needs 30: its nodes have backed off, for up to six fills at a time,
+// or wait for half of the limit until they fetch a snapshot from new nodes.
 const (
 	maxBackoffs = 80  // fills
 	maxDelays   = 100 // packet delays
 )
 
-// quickProbes is how many times an operation is repeated at once. Then there are pauses. A distant follower with a small window
-// catches up slowly, and the repeated writes of several ones would let the log grow as fast.
+// quickProbes is how many times an operation is repeated at once. Then there are pauses. A distant
+// follower with a small window catches up slowly, and the repeated writes of several ones would let
+// the log grow as fast.
 const quickProbes = 4
 
 // probeNode repeats an operation at n until it succeeds.
@@ -83,8 +87,8 @@ func (c *Cluster) hasConverged() bool {
 // checkStandstill checks that the log does not grow without load, and that the nodes then send
 // little more than heartbeats. First they fill what the faults left unlearned, and may back off for
 // up to six fills at a time. So there are several windows, each longer than that. One in which the
-// log does not grow is sufficient, since only load would move it again. The log may grow for longer than
-// its entries are used: while members change their pace, they skip further ahead of use.
+// log does not grow is sufficient, since only load would move it again. The log may grow for longer
+// than its entries are used: while members change their pace, they skip further ahead of use.
 func (c *Cluster) checkStandstill() {
 	span := 8*c.p.Fill + 2*c.p.longestDelay()
 	for try := range quietWindows {
@@ -96,6 +100,7 @@ func (c *Cluster) checkStandstill() {
 		if c.check.logEnd() > end || try == 0 {
 			continue
 		}
+
 		pairs := len(c.liveNodes()) * (len(c.liveNodes()) - 1)
 		c.inForce()
 		fills := int(span/c.p.Fill + 1)

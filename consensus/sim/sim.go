@@ -50,17 +50,20 @@ func (p Params) Run(trace io.Writer) (res Result) {
 			res.Dump = c.dumpState()
 		}
 	}()
+
 	c.bootRandom()
 	c.faulty = true
 	if p.Stranger {
 		c.addStranger()
 	}
+
 	c.startWatchers()
 	c.scheduleOps()
 	c.scheduleFaults()
 	if p.Sluggish {
 		c.slowLastingly()
 	}
+
 	c.scheduleSnapshotsBelowVotes()
 	c.run(p.FaultTime, nil)
 	c.endFaults()
@@ -68,6 +71,7 @@ func (p Params) Run(trace io.Writer) (res Result) {
 	if res.Live && p.Quiet {
 		c.checkStandstill()
 	}
+
 	c.checkConsistency()
 	if c.err == nil {
 		c.checkLinearizability()
@@ -84,10 +88,12 @@ func (c *Cluster) bootRandom() {
 	if p.History > 0 {
 		count = max(count, 4)
 	}
+
 	var ids []consensus.ID
 	for i := range count {
 		ids = append(ids, c.newID(i))
 	}
+
 	seats := c.rand.Perm(count)[:p.Members]
 	last := uint64(0)
 	for _, i := range seats {
@@ -104,6 +110,7 @@ func (p *Params) drawConfigs(r *rand.Rand, base int64, count int, last uint64) [
 	for range p.History {
 		froms = append(froms, base+2+r.Int64N(p.Alpha-1))
 	}
+
 	slices.Sort(froms)
 	froms = append([]int64{base + 1}, slices.Compact(froms)...)
 	for i, from := range froms {
@@ -151,6 +158,7 @@ func RunMany(first uint64, count int, deadline time.Time, workers int) Summary {
 		from = time.Now()
 		wg   sync.WaitGroup
 	)
+
 	take := func() (uint64, bool) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -161,6 +169,7 @@ func RunMany(first uint64, count int, deadline time.Time, workers int) Summary {
 		next++
 		return next - 1, true
 	}
+
 	for range workers {
 		wg.Go(func() {
 			for seed, ok := take(); ok; seed, ok = take() {

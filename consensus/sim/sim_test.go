@@ -50,10 +50,12 @@ func TestSim(t *testing.T) {
 		replay(t, *seed)
 		return
 	}
+
 	fixed := fixedSeeds
 	if testing.Short() {
 		fixed = 300
 	}
+
 	report(t, "fixed seeds", RunMany(1, fixed, time.Time{}, runtime.GOMAXPROCS(0)))
 	if testing.Short() && *schedules == 0 {
 		return
@@ -69,7 +71,8 @@ func report(t *testing.T, what string, sum Summary) {
 	had := &sum.Tally
 	fmt.Printf("sim: %.2f hours of clusters in %.0f s, so %.0f in an hour; %d writes, %d reads (%d at once, with a read lease), "+
 		"%d changes watched, %d snapshots; porcupine gave up on %d histories\n",
-		sum.Time.Hours(), sum.Took.Seconds(), sum.Rate(), had.Writes, had.Reads, had.Leased, had.Events, had.Snapshots, had.Unfinished)
+		sum.Time.Hours(), sum.Took.Seconds(), sum.Rate(), had.Writes, had.Reads, had.Leased, had.Events, had.Snapshots,
+		had.Unfinished)
 	for _, res := range sum.Failed {
 		t.Errorf("%v\nreplay: go test ./consensus/... -run Sim -seed %d", res.Err, res.Seed)
 	}

@@ -42,15 +42,18 @@ func (c *Cluster) slowLoop(n *node, every int64) (undo func()) {
 	}
 }
 
-// stutterNode stops and continues a node again and again, like a process that gets little time on its machine.
+// stutterNode stops and continues a node again and again, like a process that gets little time on
+// its machine.
 func (c *Cluster) stutterNode(n *node) (undo func()) {
 	period := span(c.rand, c.p.Fill/16, c.p.Fill/2)
 	stopped := period * span(c.rand, 50, 95) / 100
 	c.tracef("%s stops for %s of each %s", n.id, formatTime(stopped), formatTime(period))
-	return c.alternate(n, func() int64 { return stopped }, func() int64 { return period - stopped }, func() func() { return c.pauseNode(n) })
+	return c.alternate(n, func() int64 { return stopped }, func() int64 { return period - stopped },
+		func() func() { return c.pauseNode(n) })
 }
 
-// swayNode lets a node change between quick and slow. Each lasts about as long as the others take to notice it.
+// swayNode lets a node change between quick and slow. Each lasts about as long as the others take
+// to notice it.
 func (c *Cluster) swayNode(n *node) (undo func()) {
 	lasts := func() int64 { return span(c.rand, c.p.Fill/2, 8*c.p.Fill) }
 	return c.alternate(n, lasts, lasts, func() func() {
@@ -78,6 +81,7 @@ func (c *Cluster) alternate(n *node, on, off func() int64, begin func() (end fun
 			c.after(off(), turn)
 		}
 	}
+
 	turn()
 	n.faults++
 	return func() {
@@ -89,8 +93,8 @@ func (c *Cluster) alternate(n *node, on, off func() int64, begin func() (end fun
 	}
 }
 
-// drawSluggish lets a node be slow for most of some schedules. These are longer, and have a short fill time, so all nodes
-// are at the same site.
+// drawSluggish lets a node be slow for most of some schedules. These are longer, and have a short
+// fill time, so all nodes are at the same site.
 func (p *Params) drawSluggish(r *rand.Rand) {
 	if p.Sluggish = p.Sites == 0 && chance(r, 0.1); !p.Sluggish {
 		return

@@ -10,9 +10,11 @@ import (
 	"github.com/ha/doozer/consensus"
 )
 
-// The tests in this file measure what a slow or distant member costs the others. Their clusters have the times of the product.
+// The tests in this file measure what a slow or distant member costs the others. Their clusters
+// have the times of the product.
 
-// unevenHardware is a network whose members are at different distances, and run only part of the time.
+// unevenHardware is a network whose members are at different distances, and run only part of the
+// time.
 type unevenHardware struct {
 	c    *Cluster
 	step int64
@@ -71,8 +73,8 @@ func (h *unevenHardware) advance(t *testing.T, d time.Duration) {
 // nextDoor is the distance of all members on one machine.
 func nextDoor(int, int) int64 { return 100 * us }
 
-// writeOften keeps that many writes open at a node for a time, and returns how long each took, in ascending order. A
-// write rests for a while before the next one.
+// writeOften keeps that many writes open at a node for a time, and returns how long each took, in
+// ascending order. A write rests for a while before the next one.
 func (h *unevenHardware) writeOften(t *testing.T, node, open int, rest int64, span time.Duration) []int64 {
 	t.Helper()
 	var took []int64
@@ -90,6 +92,7 @@ func (h *unevenHardware) writeOften(t *testing.T, node, open int, rest int64, sp
 			h.c.After(rest, next)
 		})
 	}
+
 	for range open {
 		next()
 	}
@@ -101,8 +104,8 @@ func (h *unevenHardware) writeOften(t *testing.T, node, open int, rest int64, sp
 // quantileOf returns a quantile of ascending values.
 func quantileOf(values []int64, q float64) int64 { return values[int(q*float64(len(values)-1))] }
 
-// TestSlowMemberDelaysNobody: lone writes, many writes and reads at a healthy member are nearly as fast beside a slow member
-// as without one.
+// TestSlowMemberDelaysNobody: lone writes, many writes and reads at a healthy member are nearly as
+// fast beside a slow member as without one.
 func TestSlowMemberDelaysNobody(t *testing.T) {
 	for _, members := range []int{3, 5} {
 		h := newUneven(t, members, nextDoor)
@@ -122,9 +125,11 @@ func TestSlowMemberDelaysNobody(t *testing.T) {
 					was, is := quantileOf(alone, q.at), quantileOf(beside, q.at)
 					t.Logf("a lone write, quantile %.2f: %s, alone %s", q.at, formatTime(is), formatTime(was))
 					if float64(is) > q.most*float64(was) {
-						t.Errorf("a lone write takes %s beside a slow member, and %s without it", formatTime(is), formatTime(was))
+						t.Errorf("a lone write takes %s beside a slow member, and %s without it",
+							formatTime(is), formatTime(was))
 					}
 				}
+
 				h.writeOften(t, 1, 64, ms, time.Second/10)
 				rate := len(h.writeOften(t, 1, 64, ms, time.Second/5))
 				t.Logf("64 at a time: %d writes, without the slow member %d", rate, many)
@@ -137,7 +142,8 @@ func TestSlowMemberDelaysNobody(t *testing.T) {
 	}
 }
 
-// regions returns the distances of members at sites, from the round trips between these in milliseconds.
+// regions returns the distances of members at sites, from the round trips between these in
+// milliseconds.
 func regions(trips [][]int64, sites ...int) func(from, to int) int64 {
 	return func(from, to int) int64 {
 		a, b := sites[from], sites[to]
@@ -148,7 +154,8 @@ func regions(trips [][]int64, sites ...int) func(from, to int) int64 {
 	}
 }
 
-// TestNearestMajorityIsEnough: while one site writes, a write takes the way to the nearest majority and back.
+// TestNearestMajorityIsEnough: while one site writes, a write takes the way to the nearest majority
+// and back.
 func TestNearestMajorityIsEnough(t *testing.T) {
 	trips := [][]int64{{}, {30}, {70, 90}}
 	tests := []struct {
@@ -158,6 +165,7 @@ func TestNearestMajorityIsEnough(t *testing.T) {
 		{[]int{0, 1, 2}, []int64{30, 30, 70}},
 		{[]int{0, 0, 1, 1, 2}, []int64{30, 30, 30, 30, 70}},
 	}
+
 	for _, tt := range tests {
 		for member, least := range tt.least {
 			t.Run(fmt.Sprintf("%d of %d", member, len(tt.sites)), func(t *testing.T) {
@@ -173,8 +181,9 @@ func TestNearestMajorityIsEnough(t *testing.T) {
 	}
 }
 
-// TestSlowMembersClients: the writes of the clients of a slow member succeed, in their order, and do not delay those of others.
-// When it is quick again, it reads and writes by itself, and revisions do not jump. The checker compares the order.
+// TestSlowMembersClients: the writes of the clients of a slow member succeed, in their order, and
+// do not delay those of others. When it is quick again, it reads and writes by itself, and
+// revisions do not jump. The checker compares the order.
 func TestSlowMembersClients(t *testing.T) {
 	for _, slow := range []int{0, 2} {
 		h := newUneven(t, 3, nextDoor)
@@ -194,6 +203,7 @@ func TestSlowMembersClients(t *testing.T) {
 				})
 			}
 		}
+
 		for range 16 {
 			next()
 		}
@@ -201,11 +211,13 @@ func TestSlowMembersClients(t *testing.T) {
 			h.slow = slow
 			h.advance(t, 3*time.Second)
 			beside := quantileOf(h.writeOften(t, other, 1, ms, time.Second/2), 0.9)
-			t.Logf("member %d is slow, and has 16 writers: a lone write elsewhere takes %s, before %s", slow, formatTime(beside), formatTime(alone))
+			t.Logf("member %d is slow, and has 16 writers: a lone write elsewhere takes %s, before %s",
+				slow, formatTime(beside), formatTime(alone))
 			assert.T(t, beside < 3*alone, beside, alone)
 			h.slow = -1
 			h.advance(t, 2*time.Second)
 		}
+
 		busy = false
 		h.advance(t, 3*time.Second)
 		t.Logf("%d writes at member %d", done, slow)
@@ -224,7 +236,8 @@ func (h *unevenHardware) checkReadLease(t *testing.T, member int) {
 	assert.Equal(t, leased+1, h.c.tally.Leased)
 }
 
-// checkQuick checks that a member reads without a message, and writes as fast as the others, without a jump of the revision.
+// checkQuick checks that a member reads without a message, and writes as fast as the others,
+// without a jump of the revision.
 func (h *unevenHardware) checkQuick(t *testing.T, member int, usual int64) {
 	t.Helper()
 	h.checkReadLease(t, member)
@@ -239,8 +252,8 @@ func (h *unevenHardware) checkQuick(t *testing.T, member int, usual int64) {
 	assert.T(t, h.c.check.logEnd()-before <= int64(3*writes), h.c.check.logEnd()-before, writes)
 }
 
-// TestPulsesDoNotLeap: members in several regions, or slow ones, skip their slots ahead of use. In a cluster without load the
-// log then stands still, and grows little by the pulse.
+// TestPulsesDoNotLeap: members in several regions, or slow ones, skip their slots ahead of use. In
+// a cluster without load the log then stands still, and grows little by the pulse.
 func TestPulsesDoNotLeap(t *testing.T) {
 	three := regions([][]int64{{}, {30}, {70, 90}}, 0, 1, 2)
 	ring := func(from, to int) int64 {
@@ -259,6 +272,7 @@ func TestPulsesDoNotLeap(t *testing.T) {
 		{"three regions, and a slow member", 3, three, 0},
 		{"five regions in a ring", 5, ring, -1},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			h := newUneven(t, tt.members, tt.ways)
@@ -266,6 +280,7 @@ func TestPulsesDoNotLeap(t *testing.T) {
 			for member := range tt.members {
 				h.writeOften(t, member, 8, ms, time.Second)
 			}
+
 			h.advance(t, 3*time.Second)
 			end := h.c.check.logEnd()
 			h.advance(t, 10*time.Second)

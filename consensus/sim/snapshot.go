@@ -43,10 +43,12 @@ func (c *Cluster) restoreTree(n *node, snap *snapshot) {
 			err = n.store.Replace(next)
 		}
 	}
+
 	if err != nil {
 		c.fail("%s: restores %d: %v", n.id, snap.state.Applied, err)
 		return
 	}
+
 	n.applied = snap.state.Applied
 	v := n.store.View()
 	n.store.addrs, n.store.voters = c.registeredNodes(v.Get), c.findVoters(v.Get)
@@ -83,8 +85,14 @@ func (c *Cluster) transferSnapshot(from, to int, done func(*snapshot)) {
 			c.after(20*ms, func() { done(nil) })
 			return
 		}
+
 		view := src.store.View()
-		snap := &snapshot{at: view.Applied(), rev: view.Rev(), state: consensus.State{Applied: view.Applied(), Configs: src.m.Configs()}}
+		snap := &snapshot{
+			at:    view.Applied(),
+			rev:   view.Rev(),
+			state: consensus.State{Applied: view.Applied(), Configs: src.m.Configs()},
+		}
+
 		c.after(span(c.rand, c.p.DelayLo, c.p.Transfer), func() {
 			if lost() {
 				done(nil)

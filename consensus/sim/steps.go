@@ -11,19 +11,27 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A write of a register may be a transaction. Its first step writes the register. The others compare files, delete those of a
-// range, or link the register to a session. This file also has their rules for the reference model, which does not use the store's code for them.
+// A write of a register may be a transaction. Its first step writes the register. The others
+// compare files, delete those of a range, or link the register to a session. This file also has
+// their rules for the reference model, which does not use the store's code for them.
 
-// drawLink lets a write link its register to a session, or delete that link, or both: then the link stays.
+// drawLink lets a write link its register to a session, or delete that link, or both: then the link
+// stays.
 func (c *Cluster) drawLink(m *mutation) {
 	what := c.rand.IntN(5)
 	m.persistent = what < 3
 	if what > 1 {
-		m.more = append(m.more, store.Step{Kind: store.Set, Path: ctl.Links + keyPath(m.arg), Value: []byte("session"), Rev: clobber})
+		m.more = append(m.more, store.Step{
+			Kind:  store.Set,
+			Path:  ctl.Links + keyPath(m.arg),
+			Value: []byte("session"),
+			Rev:   clobber,
+		})
 	}
 }
 
-// partFor returns what m does to a register, as a mutation of that register alone. ok is false if m does not write it.
+// partFor returns what m does to a register, as a mutation of that register alone. ok is false if m
+// does not write it.
 func (m mutation) partFor(key uint8) (part mutation, ok bool) {
 	if m.changesMembers() {
 		return mutation{}, false
@@ -39,12 +47,14 @@ func (m mutation) partFor(key uint8) (part mutation, ok bool) {
 	return mutation{}, false
 }
 
-// drawStep draws an additional step for a write of that register. Most comparisons use what clients know, so many succeed.
+// drawStep draws an additional step for a write of that register. Most comparisons use what clients
+// know, so many succeed.
 func (c *Cluster) drawStep(written uint8) store.Step {
 	key := uint8(c.rand.IntN(c.p.Keys))
 	known := c.known[key]
 	s := store.Step{Kind: store.Compare, Path: keyPath(key), Of: store.Rev, Rev: known.rev}
-	s.Is = pick(c.rand, store.Equal, store.Equal, store.Less|store.Equal, store.Less, store.Greater) | pick(c.rand, 0, 0, store.Not)
+	s.Is = pick(c.rand, store.Equal, store.Equal, store.Less|store.Equal, store.Less,
+		store.Greater) | pick(c.rand, 0, 0, store.Not)
 	switch kind := c.rand.IntN(6); {
 	case kind == 0:
 		s.Of, s.Rev, s.Value = store.Value, 0, binary.LittleEndian.AppendUint32(nil, known.val)
@@ -55,8 +65,15 @@ func (c *Cluster) drawStep(written uint8) store.Step {
 			s.Of, s.Rev = store.Files, int64(c.rand.IntN(maxKeys))
 		}
 	}
+
 	if s.Kind == store.CompareRange && chance(c.rand, 0.4) {
-		del := store.Step{Kind: store.DelRange, Path: s.Path, From: s.From, To: s.To, Rev: pick(c.rand, clobber, known.rev)}
+		del := store.Step{
+			Kind: store.DelRange,
+			Path: s.Path,
+			From: s.From,
+			To:   s.To,
+			Rev:  pick(c.rand, clobber, known.rev),
+		}
 		if !hasInRange(&del, keyPath(written)) {
 			return del
 		}
@@ -103,6 +120,7 @@ func (t *model) allowsStep(s *store.Step) error {
 		}
 		return nil
 	}
+
 	if holds == (s.Is&store.Not != 0) {
 		return store.ErrRevMismatch
 	}

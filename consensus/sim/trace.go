@@ -53,6 +53,7 @@ func showMessage(msg *consensus.Message) string {
 	default:
 		showRange(&b, msg)
 	}
+
 	if msg.Flag {
 		b.WriteString(" flag")
 	}
@@ -94,6 +95,7 @@ func (m mutation) String() string {
 	if m.rev != clobber {
 		on = fmt.Sprintf(" if at %d", m.rev)
 	}
+
 	switch m.op {
 	case opSlot:
 		return fmt.Sprintf("#%d slot %d = node %d%s", m.id, m.arg, m.node, on)
@@ -104,6 +106,7 @@ func (m mutation) String() string {
 	case opDel:
 		return fmt.Sprintf("#%d delete %d%s", m.id, m.arg, on)
 	}
+
 	if m.persistent {
 		on += ", persistent"
 	}

@@ -87,11 +87,13 @@ func (c *Cluster) pollWatcher(w *watcher, limit int) {
 	if c.err != nil {
 		return
 	}
+
 	var err error
 	w.buf, err = w.watch.Next(w.buf[:0], limit)
 	for i := range w.buf {
 		c.checkChange(w, &w.buf[i])
 	}
+
 	switch {
 	case errors.Is(err, store.ErrTooLate):
 		c.moveWatcher(w, w.node)

@@ -69,8 +69,8 @@ func TestConfig(t *testing.T) {
 	assert.T(t, len(at) >= 4, at)
 }
 
-// TestQuotes compares the code in README.md with the programs. The section of an example quotes the programs of its folder. The first
-// section has a whole program instead, which cmd/e2e runs.
+// TestQuotes compares the code in README.md with the programs. The section of an example quotes the
+// programs of its folder. The first section has a whole program instead, which cmd/e2e runs.
 func TestQuotes(t *testing.T) {
 	sections := strings.Split(readFile(t, "README.md"), "\n## ")[1:]
 	folders := []string{"", "nameservice", "master", "config"}

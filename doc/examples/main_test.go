@@ -10,6 +10,8 @@ import (
 func TestMain(m *testing.M) { os.Exit(testenv.Programs{Tests: m, Packages: programPackages()}.Run()) }
 
 // programPackages returns the packages of all programs that are typed.
-func programPackages() []string { return []string{"../../cmd/doozerd", "../../cmd/doozer-backup", "../../cmd/doozer", "./..."} }
+func programPackages() []string {
+	return []string{"../../cmd/doozerd", "../../cmd/doozer-backup", "../../cmd/doozer", "./..."}
+}
 
 func TestTrackPrograms(t *testing.T) { testenv.TrackSources(t, programPackages()...) }

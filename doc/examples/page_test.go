@@ -11,7 +11,8 @@ import (
 // step is a command on a page, and its expected output.
 type step struct{ command, shows string }
 
-// steps returns the commands of a page, in order. They are the lines of indented blocks that begin with "$ ". Their output follows them.
+// steps returns the commands of a page, in order. They are the lines of indented blocks that begin
+// with "$ ". Their output follows them.
 func steps(page string) (all []step) {
 	open := false // the next lines are output
 	for line := range strings.SplitSeq(page, "\n") {

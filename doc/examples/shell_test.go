@@ -23,8 +23,8 @@ import (
 // patience is how long a test waits for the expected output.
 const patience = 2 * time.Minute
 
-// loop makes bash read command lines, and print a zero byte after each. At the end of its input, also after the test was killed, it kills
-// all processes that the commands started.
+// loop makes bash read command lines, and print a zero byte after each. At the end of its input,
+// also after the test was killed, it kills all processes that the commands started.
 const loop = `trap 'kill -9 0' EXIT
 while IFS= read -r line <&3; do
 	eval "$line" </dev/null 2>&1 3<&-
@@ -32,8 +32,8 @@ while IFS= read -r line <&3; do
 	disown -a
 done`
 
-// shell runs the commands of a page. It replaces 127.0.0.1 by a loopback address of its own, so that parallel tests can use the same
-// ports.
+// shell runs the commands of a page. It replaces 127.0.0.1 by a loopback address of its own, so
+// that parallel tests can use the same ports.
 type shell struct {
 	t    *testing.T
 	dir  string
@@ -49,6 +49,7 @@ func newShell(t *testing.T) *shell {
 	if runtime.GOOS != "linux" {
 		testenv.SkipWithout(t, "Linux, which has a loopback address for each test")
 	}
+
 	testenv.NeedsTool(t, "bash", "curl")
 	s := &shell{t: t, dir: t.TempDir(), host: host(), revs: make(numbers)}
 	program, err := exec.LookPath("doozerd")

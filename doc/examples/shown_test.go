@@ -11,8 +11,8 @@ import (
 // numbers maps the revisions on a page to those of this run. Both have the same order.
 type numbers map[int64]int64
 
-// varies matches the parts of a page that can differ from the output: a line "…" stands for any lines, "…" in a line for any text, and
-// a number of five or more digits for a revision.
+// varies matches the parts of a page that can differ from the output: a line "…" stands for any
+// lines, "…" in a line for any text, and a number of five or more digits for a revision.
 var varies = regexp.MustCompile(`…|\b\d{5,}\b`)
 
 // typed returns a command with the revisions of this run.
@@ -61,6 +61,7 @@ func (n numbers) take(page []int64, run []string) error {
 	for p, r := range n {
 		next[p] = r
 	}
+
 	for i, p := range page {
 		r := parse(run[i])
 		if old, ok := next[p]; ok && old != r {
@@ -68,6 +69,7 @@ func (n numbers) take(page []int64, run []string) error {
 		}
 		next[p] = r
 	}
+
 	if !next.ordered() {
 		return fmt.Errorf("the revisions are in another order than on the page: %v", next)
 	}

@@ -7,7 +7,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// readOnly matches commands that change nothing. They are repeated until they show the expected output.
+// readOnly matches commands that change nothing. They are repeated until they show the expected
+// output.
 var readOnly = regexp.MustCompile(`^(\./bin/doozer (find |walk |get |members$)|cat |tail |grep )`)
 
 // do types a command, and compares its output.

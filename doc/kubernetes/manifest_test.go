@@ -13,7 +13,8 @@ import (
 	"github.com/ha/doozer/internal/testenv"
 )
 
-// Each object of the manifests fits the schema of its kind, and the settings of the nodes have the names of their pods.
+// Each object of the manifests fits the schema of its kind, and the settings of the nodes have the
+// names of their pods.
 func TestManifest(t *testing.T) {
 	testenv.NeedsTool(t, "node", "npm")
 	dir := t.TempDir()
@@ -28,7 +29,8 @@ func TestManifest(t *testing.T) {
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
-	if out, err := run("npm", "install", "--prefer-offline", "--no-audit", "--no-fund", "--ignore-scripts", "--fetch-retries=1"); err != nil {
+	if out, err := run("npm", "install", "--prefer-offline", "--no-audit", "--no-fund", "--ignore-scripts",
+		"--fetch-retries=1"); err != nil {
 		t.Skipf("npm cannot install the schemas, for instance without a network: %v\n%s", err, out)
 	}
 	out, err := run("node", "validate.js", "doozer.yaml", "doozer-etcd.yaml")

@@ -21,8 +21,9 @@ import (
 	"github.com/ha/doozer/internal/testenv"
 )
 
-// Without Kubernetes, this file runs the pods of the manifest as it would: each in a network namespace with an address of its
-// own, and each container with the files of the image, its user and its environment. A name server has the names of the pods.
+// Without Kubernetes, this file runs the pods of the manifest as it would: each in a network
+// namespace with an address of its own, and each container with the files of the image, its user
+// and its environment. A name server has the names of the pods.
 
 // container has the fields of a container in the manifest that are used here.
 type container struct {
@@ -64,8 +65,15 @@ type pod struct {
 
 // startNetwork starts a network without pods.
 func startNetwork(t *testing.T, containers []container) *pods {
-	c := &pods{t: t, containers: containers, dir: t.TempDir(), net: fmt.Sprint("dzk", os.Getpid()), addrs: make(map[string]string),
-		secrets: []string{"DOOZER_RWSECRET=a-secret-for-writes", "DOOZER_ROSECRET=a-secret-for-reads"}}
+	c := &pods{
+		t:          t,
+		containers: containers,
+		dir:        t.TempDir(),
+		net:        fmt.Sprint("dzk", os.Getpid()),
+		addrs:      make(map[string]string),
+		secrets:    []string{"DOOZER_RWSECRET=a-secret-for-writes", "DOOZER_ROSECRET=a-secret-for-reads"},
+	}
+
 	programs := []string{"../../cmd/doozerd", "../../cmd/doozer", "../../cmd/doozer-backup"}
 	testenv.TrackSources(t, programs...)
 	t.Setenv("CGO_ENABLED", "0") // as in the image
@@ -75,13 +83,25 @@ func startNetwork(t *testing.T, containers []container) *pods {
 	assert.Equal(t, nil, testenv.BuildPrograms(c.dir+"/bin", programs...))
 	c.ip("netns add " + c.net)
 	t.Cleanup(func() { c.ip("netns del " + c.net) })
-	for _, command := range []string{"link add pods type bridge", "addr add 10.244.0.1/16 dev pods", "link set pods up", "link set lo up"} {
+
+	for _, command := range []string{
+		"link add pods type bridge",
+		"addr add 10.244.0.1/16 dev pods",
+		"link set pods up",
+		"link set lo up",
+	} {
 		c.ip("-n " + c.net + " " + command)
 	}
+
 	c.writeHosts()
-	c.names = c.start("names", exec.Command("ip", "netns", "exec", c.net, "dnsmasq", "--keep-in-foreground", "--pid-file", "--conf-file=/dev/null",
-		"--user=root", "--log-facility=-", "--no-resolv", "--no-hosts", "--local=/cluster.local/", "--addn-hosts="+c.dir+"/hosts"))
-	c.await(c.names, "it serves", func() bool { return strings.Contains(c.names.Stderr.String(), "started") }) // before that, SIGHUP would end it
+	c.names = c.start("names",
+		exec.Command("ip", "netns", "exec", c.net, "dnsmasq", "--keep-in-foreground", "--pid-file",
+			"--conf-file=/dev/null",
+			"--user=root", "--log-facility=-", "--no-resolv", "--no-hosts", "--local=/cluster.local/",
+			"--addn-hosts="+c.dir+"/hosts"))
+
+	// before that, SIGHUP would end it
+	c.await(c.names, "it serves", func() bool { return strings.Contains(c.names.Stderr.String(), "started") })
 	c.makeRoot("client", "")
 	return c
 }
@@ -117,8 +137,8 @@ func (c *pods) writeHosts() {
 	}
 }
 
-// makeRoot makes the files that the containers of a pod see: those of the image, those of Kubernetes, and the volume. If the pod
-// lived before, its volume stays as it is.
+// makeRoot makes the files that the containers of a pod see: those of the image, those of
+// Kubernetes, and the volume. If the pod lived before, its volume stays as it is.
 func (c *pods) makeRoot(name, hosts string) {
 	root := filepath.Join(c.dir, name)
 	for _, dir := range []string{"/bin", "/etc", "/proc", "/journal"} {
@@ -146,7 +166,8 @@ func (c *pods) command(net, name string, env []string, args ...string) *exec.Cmd
 	return exec.Command("ip", all...)
 }
 
-// env returns the environment of a container: that of the image, the container's own, and the secrets.
+// env returns the environment of a container: that of the image, the container's own, and the
+// secrets.
 func (c *pods) env(name string, of container) []string {
 	env := imageEnv(c.t)
 	values := make(map[string]string)
@@ -179,7 +200,9 @@ func (c *pods) begin(name string) *pod {
 	c.count++
 	p := &pod{name: name, net: fmt.Sprint(c.net, "-", c.count), addr: fmt.Sprint("10.244.1.", c.count)}
 	c.ip("netns add " + p.net)
-	c.t.Cleanup(func() { _ = exec.Command("ip", "netns", "del", p.net).Run() }) // an error means that remove has deleted it
+
+	// an error means that remove has deleted it
+	c.t.Cleanup(func() { _ = exec.Command("ip", "netns", "del", p.net).Run() })
 	plug := fmt.Sprint("pod", c.count)
 	for _, command := range []string{
 		"-n " + c.net + " link add " + plug + " type veth peer name eth0 netns " + p.net,
@@ -190,6 +213,7 @@ func (c *pods) begin(name string) *pod {
 	} {
 		c.ip(command)
 	}
+
 	c.makeRoot(name, p.addr+" "+name+".doozer."+domain+" "+name+"\n")
 	c.addrs[name] = p.addr
 	c.writeHosts()
@@ -203,7 +227,8 @@ func (c *pods) begin(name string) *pod {
 	return p
 }
 
-// remove deletes a pod as "kubectl delete pod" does: all containers get SIGTERM at the same time. A pod that is lost gets SIGKILL.
+// remove deletes a pod as "kubectl delete pod" does: all containers get SIGTERM at the same time. A
+// pod that is lost gets SIGKILL.
 func (c *pods) remove(s syscall.Signal, all ...*pod) {
 	c.t.Helper()
 	for _, p := range all {
@@ -211,6 +236,7 @@ func (c *pods) remove(s syscall.Signal, all ...*pod) {
 			process.Signal(s)
 		}
 	}
+
 	for _, p := range all {
 		for _, process := range p.running {
 			select {
@@ -218,7 +244,8 @@ func (c *pods) remove(s syscall.Signal, all ...*pod) {
 			case <-time.After(90 * time.Second): // terminationGracePeriodSeconds
 				c.t.Fatalf("%s does not end", process.Name)
 			}
-			assert.T(c.t, s == syscall.SIGKILL || process.Cmd.ProcessState.ExitCode() == 0, process.Name, process.Cmd.ProcessState)
+			assert.T(c.t, s == syscall.SIGKILL || process.Cmd.ProcessState.ExitCode() == 0, process.Name,
+				process.Cmd.ProcessState)
 		}
 		c.ip("netns del " + p.net)
 		delete(c.addrs, p.name)
@@ -226,7 +253,8 @@ func (c *pods) remove(s syscall.Signal, all ...*pod) {
 	c.writeHosts()
 }
 
-// await waits until done returns true. It fails long before Go ends the test, so that the processes' logs are printed.
+// await waits until done returns true. It fails long before Go ends the test, so that the
+// processes' logs are printed.
 func (c *pods) await(p *testcluster.Process, condition string, done func() bool) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
@@ -240,7 +268,8 @@ func (c *pods) isReady(p *pod) bool {
 	probe := node.ReadinessProbe.HTTPGet
 	i := slices.IndexFunc(node.Ports, func(p port) bool { return p.Name == probe.Port })
 	url := fmt.Sprintf("http://%s:%d%s", p.addr, node.Ports[i].ContainerPort, probe.Path)
-	out, _ := exec.Command("ip", "netns", "exec", c.net, "curl", "-s", "-m", "1", "-o", "/dev/null", "-w", "%{http_code}", url).Output()
+	out, _ := exec.Command("ip", "netns", "exec", c.net, "curl", "-s", "-m", "1", "-o", "/dev/null", "-w",
+		"%{http_code}", url).Output()
 	return string(out) == fmt.Sprint(http.StatusOK)
 }
 
@@ -267,7 +296,8 @@ func (c *pods) ready(all ...*pod) {
 	}
 }
 
-// inManual returns all texts in doc/kubernetes.md that match a regular expression, each with its groups.
+// inManual returns all texts in doc/kubernetes.md that match a regular expression, each with its
+// groups.
 func inManual(t *testing.T, expression string) [][]string {
 	t.Helper()
 	text, err := os.ReadFile("../kubernetes.md")
@@ -277,7 +307,8 @@ func inManual(t *testing.T, expression string) [][]string {
 	return found
 }
 
-// doozer runs a command in a pod of a client, with the addresses in the manual, and returns its output.
+// doozer runs a command in a pod of a client, with the addresses in the manual, and returns its
+// output.
 func (c *pods) doozer(args ...string) string {
 	c.t.Helper()
 	uri := inManual(c.t, "`(DOOZER_URI=doozer-0[^`]*)`")[0][1]
@@ -293,12 +324,14 @@ func (c *pods) doozer(args ...string) string {
 func (c *pods) keeps(members int) {
 	c.t.Helper()
 	assert.Equal(c.t, "kept", c.doozer("get", "-o", "raw", "/file"))
-	c.await(c.names, fmt.Sprint("there are ", members, " members"), func() bool { // a busy node may take its slot after "doozer members add" has ended
+	c.await(c.names, fmt.Sprint("there are ", members, " members"), func() bool {
+		// a busy node may take its slot after "doozer members add" has ended
 		return strings.Count(c.doozer("find", "/ctl/node/*/writable"), "\n") == members
 	})
 }
 
-// runPods starts the StatefulSet, replaces pods, adds some, and starts all again. All new pods have new addresses.
+// runPods starts the StatefulSet, replaces pods, adds some, and starts all again. All new pods have
+// new addresses.
 func runPods(t *testing.T, containers []container) {
 	c := startNetwork(t, containers)
 	first, second := c.begin("doozer-0"), c.begin("doozer-1")
@@ -324,7 +357,8 @@ func runPods(t *testing.T, containers []container) {
 	c.ready(fourth, fifth)
 	c.keeps(3)
 	for _, command := range inManual(t, `kubectl exec doozer-0 -c doozerd -- (.*)`) {
-		out, err := c.command(first.net, first.name, c.env(first.name, containers[0]), strings.Fields(command[1])...).CombinedOutput()
+		out, err := c.command(first.net, first.name, c.env(first.name, containers[0]),
+			strings.Fields(command[1])...).CombinedOutput()
 		assert.Equal(t, nil, err, string(out))
 	}
 	c.keeps(5)

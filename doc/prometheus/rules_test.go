@@ -14,7 +14,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// metrics returns the metrics in metrics.txt, each with its labels. The tests of the programs compare the list with the metrics that they serve.
+// metrics returns the metrics in metrics.txt, each with its labels. The tests of the programs
+// compare the list with the metrics that they serve.
 func metrics(t *testing.T) map[string]string {
 	known := map[string]string{"up": "", "process_resident_memory_bytes": "", "process_cpu_seconds_total": ""}
 	for _, line := range regexp.MustCompile(`(?m)^(doozer(?:d|_etcd|_backup)_\w+)(\{.*?\})? (\w+)`).FindAllStringSubmatch(read(t, "metrics.txt"), -1) {
@@ -46,6 +47,7 @@ func check(t *testing.T, known map[string]string, expr string) {
 		t.Errorf("%s: %v", expr, err)
 		return
 	}
+
 	for _, selector := range parser.ExtractSelectors(parsed) {
 		var name string
 		for _, m := range selector {
@@ -53,10 +55,12 @@ func check(t *testing.T, known map[string]string, expr string) {
 				name = m.Value
 			}
 		}
+
 		has, ok := known[name]
 		if !ok {
 			t.Errorf("%s: there is no metric %q", expr, name)
 		}
+
 		for _, m := range selector {
 			switch m.Name {
 			case model.MetricNameLabel, "job", "instance":
@@ -80,11 +84,13 @@ func TestAlerts(t *testing.T) {
 			}
 		}
 	}
+
 	in := yaml.NewDecoder(strings.NewReader(read(t, "alerts.yml")))
 	in.KnownFields(true)
 	if err := in.Decode(&rules); err != nil {
 		t.Fatal(err)
 	}
+
 	known := metrics(t)
 	for _, group := range rules.Groups {
 		for _, rule := range group.Rules {
@@ -104,6 +110,7 @@ func TestDashboard(t *testing.T) {
 		}
 		Templating struct{ List []struct{ Query string } }
 	}
+
 	if err := json.Unmarshal([]byte(read(t, "../grafana/doozer.json")), &board); err != nil {
 		t.Fatal(err)
 	}
@@ -117,6 +124,7 @@ func TestDashboard(t *testing.T) {
 			check(t, known, fill.Replace(target.Expr))
 		}
 	}
+
 	for _, v := range board.Templating.List {
 		if selector, ok := strings.CutPrefix(v.Query, "label_values("); ok {
 			check(t, known, selector[:strings.LastIndex(selector, ",")])

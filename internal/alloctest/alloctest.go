@@ -1,5 +1,6 @@
-// Package alloctest checks how much operations allocate. Unlike times, these figures are the same on all machines. Tests that use it
-// need the build constraint "!race && !msan && !asan", because these detectors allocate too.
+// Package alloctest checks how much operations allocate. Unlike times, these figures are the same
+// on all machines. Tests that use it need the build constraint "!race && !msan && !asan", because
+// these detectors allocate too.
 package alloctest
 
 import (
@@ -7,14 +8,16 @@ import (
 	"testing"
 )
 
-// slackBytes is how much more than twice its bytes an operation may allocate, because slices that grow add some to all operations.
+// slackBytes is how much more than twice its bytes an operation may allocate, because slices that
+// grow add some to all operations.
 const slackBytes = 64
 
 const runs = 1024
 
-// Check fails if op allocates twice as often as it should, or twice as many bytes and over 64 more. The figures are averages of many
-// runs, so an operation with 0 allocations may make one in a few of them. Goroutines of earlier tests may still allocate
-// something, so the better of several measurements counts.
+// Check fails if op allocates twice as often as it should, or twice as many bytes and over 64 more.
+// The figures are averages of many runs, so an operation with 0 allocations may make one in a few
+// of them. Goroutines of earlier tests may still allocate something, so the better of several
+// measurements counts.
 func Check(t *testing.T, name string, allocs, bytes int, op func()) {
 	t.Helper()
 	gotAllocs, gotBytes := measureAllocs(op)

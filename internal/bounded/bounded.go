@@ -1,5 +1,6 @@
-// Package bounded limits sets whose members come from other programs, such as connections that are not identified yet.
-// The oldest members make room for new ones, so a client that fills a set does not lock out the clients that follow.
+// Package bounded limits sets whose members come from other programs, such as connections that are
+// not identified yet. The oldest members make room for new ones, so a client that fills a set does
+// not lock out the clients that follow.
 package bounded
 
 import "container/list"
@@ -16,8 +17,9 @@ type member[T comparable] struct {
 	size  int
 }
 
-// Put adds v, or changes its size but not its age. If the total size then exceeds limit, Put removes members that are
-// older than v, the oldest first, until the rest fits. It returns the removed members. v always stays.
+// Put adds v, or changes its size but not its age. If the total size then exceeds limit, Put
+// removes members that are older than v, the oldest first, until the rest fits. It returns the
+// removed members. v always stays.
 func (s *Set[T]) Put(v T, size, limit int) (removed []T) {
 	place := s.places[v]
 	if place == nil {

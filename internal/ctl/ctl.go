@@ -15,27 +15,36 @@ const Dir = "/ctl"
 
 // Files about the cluster.
 const (
-	Name         = Dir + "/name"          // the cluster's name
-	ID           = Dir + "/id"            // its id
-	Origin       = Dir + "/origin"        // of a restored cluster: the id of the original, and the last revision that was restored
-	Lease        = Dir + "/lease"         // how long a session lives after its last renewal. With journals, it becomes longer when that is on disk
-	LeaseHistory = Dir + "/lease-history" // the leases that a session can still have, each with the revision at which it ended: see package leases
-	Format       = Dir + "/format"        // the format of mutations that all nodes know, and the next one while that is prepared: see FormatNumbers
-	Err          = Dir + "/err"           // why the latest failed write failed
+	Name   = Dir + "/name"   // the cluster's name
+	ID     = Dir + "/id"     // its id
+	Origin = Dir + "/origin" // of a restored cluster: the id of the original, and the last revision that was restored
+	// how long a session lives after its last renewal. With journals, it becomes longer when that
+	// is on disk
+	Lease = Dir + "/lease"
+	// the leases that a session can still have, each with the revision at which it ended: see
+	// package leases
+	LeaseHistory = Dir + "/lease-history"
+	// the format of mutations that all nodes know, and the next one while that is prepared: see
+	// FormatNumbers
+	Format = Dir + "/format"
+	Err    = Dir + "/err" // why the latest failed write failed
 )
 
 // Directories. Each comment says what a file in the directory stands for.
 const (
-	Slots    = Dir + "/cal"    // Slots/<slot>: the id of the member that has this slot; see IsFree
-	Nodes    = Dir + "/node"   // Nodes/<id>/<entry>: what a node says about itself; see Node
-	Sessions = Dir + "/sess"   // Sessions/<session>: a live session
-	Ended    = Dir + "/gone"   // Ended/<session>: an ended session whose files are not all deleted yet
-	Links    = Dir + "/link"   // Links/<path>: the session that the ephemeral file /<path> belongs to, or its lifetime: see ParseLifetime
+	Slots    = Dir + "/cal"  // Slots/<slot>: the id of the member that has this slot; see IsFree
+	Nodes    = Dir + "/node" // Nodes/<id>/<entry>: what a node says about itself; see Node
+	Sessions = Dir + "/sess" // Sessions/<session>: a live session
+	Ended    = Dir + "/gone" // Ended/<session>: an ended session whose files are not all deleted yet
+	// Links/<path>: the session that the ephemeral file /<path> belongs to, or its lifetime: see
+	// ParseLifetime
+	Links    = Dir + "/link"
 	Quotas   = Dir + "/quota"  // Quotas/<dir>: how many bytes all files below /<dir> may count
 	Backups  = Dir + "/backup" // Backups/<name>: the revision up to which a backup is on disk
 	Services = Dir + "/ns"     // Services/<cluster>/<id>: in a name service, the address of a node of another cluster
 	Founders = Dir + "/boot"   // Founders/<cluster>: in a name service, the id of the node that began another cluster
-	Users    = Dir + "/user"   // Users/<name>: what a user may do, and how it proves who it is; only administrators see it
+	// Users/<name>: what a user may do, and how it proves who it is; only administrators see it
+	Users = Dir + "/user"
 )
 
 // GroupMark begins the names of groups in Users. A group has rules for the users that name it.
@@ -44,53 +53,59 @@ const GroupMark = "@"
 // Deletions is the directory of the files that DeletionMark returns.
 const Deletions = Dir + "/deleted" // Deletions/<dir>/-: see DeletionMark
 
-// DeletionMark returns the file whose revision is that of the latest deletion of a file in a directory. The store sets it with each
-// deletion, if it exists. So nodes without the history know that revision, too.
+// DeletionMark returns the file whose revision is that of the latest deletion of a file in a
+// directory. The store sets it with each deletion, if it exists. So nodes without the history know
+// that revision, too.
 func DeletionMark(dir string) string { return Deletions + strings.TrimSuffix(dir, "/") + "/-" }
 
-// NoDeletion is the value with which to create the DeletionMark of a directory that has had no files yet. Until the store sets the mark, its
-// revision then means nothing.
+// NoDeletion is the value with which to create the DeletionMark of a directory that has had no
+// files yet. Until the store sets the mark, its revision then means nothing.
 const NoDeletion = "none"
 
-// Unhealthy is the directory for health checks. Unhealthy/<path> says why the service that registers as /<path> is not
-// listed there.
+// Unhealthy is the directory for health checks. Unhealthy/<path> says why the service that
+// registers as /<path> is not listed there.
 const Unhealthy = Dir + "/unhealthy"
 
 // Files about recovery.
 const (
 	Recovery = Dir + "/recovery" // the directory
 
-	// Journals has the ids of the members' journals, separated by spaces. While the members change, a second line lists the next
-	// ones. Without this file, recovery is off.
+	// Journals has the ids of the members' journals, separated by spaces. While the members change,
+	// a second line lists the next ones. Without this file, recovery is off.
 	Journals = Recovery + "/journals"
 
 	// Durable is the mode of writes: see DurableOn. While recovery is on, it cannot be deleted.
 	Durable = Recovery + "/durable"
 
-	// Begun has the id of the first cluster, that of the latest one which served clients, and the revision at which that one began.
+	// Begun has the id of the first cluster, that of the latest one which served clients, and the
+	// revision at which that one began.
 	Begun = Recovery + "/begun"
 
-	// Lost has a line for each recovery, with two revisions. Clients may remember revisions in between that no node has.
+	// Lost has a line for each recovery, with two revisions. Clients may remember revisions in
+	// between that no node has.
 	Lost = Recovery + "/lost"
 
-	// Last is the latest recovery, as JSON: when it happened, its sources, and the last revision that was recovered.
+	// Last is the latest recovery, as JSON: when it happened, its sources, and the last revision
+	// that was recovered.
 	Last = Recovery + "/last"
 
-	// SlotCount is the number of slots before a recovery that needed more. The members delete free slots until there are as many
-	// again, and then this file. The names of slots that people add follow after a "/", and these slots stay. Without the file all stay.
+	// SlotCount is the number of slots before a recovery that needed more. The members delete free
+	// slots until there are as many again, and then this file. The names of slots that people add
+	// follow after a "/", and these slots stay. Without the file all stay.
 	SlotCount = Recovery + "/slots"
 
 	// AllLocks is equal to Origin if the recovered tree has all locks in which clients believe.
 	AllLocks = Recovery + "/locks"
 
-	// Saved is a directory. Saved/<journal> has the revision up to which a journal has the tree on disk, the id of the cluster, and the
-	// highest format that the journal's program knows.
+	// Saved is a directory. Saved/<journal> has the revision up to which a journal has the tree on
+	// disk, the id of the cluster, and the highest format that the journal's program knows.
 	Saved = Recovery + "/saved"
 )
 
 // The values of Durable. Without the file, the cluster is in the fast mode.
 const (
-	DurableOn     = "true"      // the durable mode: all writes are answered when they are on disk, and reads show only these
+	// the durable mode: all writes are answered when they are on disk, and reads show only these
+	DurableOn     = "true"
 	DurableOff    = "false"     // the fast mode, as soon as this value is on disk
 	DurableOffNow = "false now" // the fast mode at once, for clusters whose journals cannot write
 )
@@ -103,9 +118,12 @@ func FormatDurable(on bool) []byte {
 	return []byte(DurableOff)
 }
 
-// IsMembersFile reports whether only the members write a file: at this path, or in a directory of that name.
+// IsMembersFile reports whether only the members write a file: at this path, or in a directory of
+// that name.
 func IsMembersFile(path string) bool {
-	return slices.ContainsFunc([]string{ID, Origin, LeaseHistory, Journals, Begun, Lost, Last, AllLocks, SlotCount, Ended}, func(file string) bool {
+	return slices.ContainsFunc([]string{
+		ID, Origin, LeaseHistory, Journals, Begun, Lost, Last, AllLocks, SlotCount, Ended,
+	}, func(file string) bool {
 		return strings.HasPrefix(path, file) && (len(path) == len(file) || path[len(file)] == '/')
 	})
 }
@@ -131,8 +149,8 @@ const DurableLocks = "durable"
 // NewestReads is the value of Reads.
 const NewestReads = "newest"
 
-// FormatSaved returns the content of a file in Saved: a journal has the tree of a cluster on disk, up to revision rev. The
-// program that writes it knows this format of mutations.
+// FormatSaved returns the content of a file in Saved: a journal has the tree of a cluster on disk,
+// up to revision rev. The program that writes it knows this format of mutations.
 func FormatSaved(rev int64, cluster string, format int) []byte {
 	return fmt.Appendf(nil, "%d %s %d", rev, cluster, format)
 }
@@ -140,8 +158,8 @@ func FormatSaved(rev int64, cluster string, format int) []byte {
 // nextFormat stands between the two numbers in Format.
 const nextFormat = " next "
 
-// FormatNumbers returns the numbers in a content of Format: the format of mutations that can be used, and the highest one
-// that all nodes have to know. Any other text stands for 0.
+// FormatNumbers returns the numbers in a content of Format: the format of mutations that can be
+// used, and the highest one that all nodes have to know. Any other text stands for 0.
 func FormatNumbers(text string) (now, next int) {
 	first, second, preparing := strings.Cut(text, nextFormat)
 	now, err := strconv.Atoi(first)
@@ -188,10 +206,12 @@ func CutNodeFile(path string) (id, entry string) {
 	return id, entry
 }
 
-// IsFree reports whether a slot with this value is free: it is empty, or blank as "echo | doozer set" writes it.
+// IsFree reports whether a slot with this value is free: it is empty, or blank as "echo | doozer
+// set" writes it.
 func IsFree(slot []byte) bool { return len(bytes.TrimSpace(slot)) == 0 }
 
-// NoAddr is the address of a member that has not returned since a recovery, if the older tree does not have its address.
+// NoAddr is the address of a member that has not returned since a recovery, if the older tree does
+// not have its address.
 const NoAddr = "0.0.0.0:0"
 
 // UnknownAddr is what people see in place of NoAddr.

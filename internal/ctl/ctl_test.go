@@ -10,7 +10,9 @@ func TestPaths(t *testing.T) {
 	assert.Equal(t, "/ctl/cal/0", SlotFile("0"))
 	assert.Equal(t, "/ctl/node/AB/addr", NodeFile("AB", Addr))
 	assert.Equal(t, "/ctl/deleted/a/b/-", DeletionMark("/a/b"))
-	assert.Equal(t, "/ctl/deleted/-", DeletionMark("/")) // "." would be a name that no file of an exported folder can have
+
+	// "." would be a name that no file of an exported folder can have
+	assert.Equal(t, "/ctl/deleted/-", DeletionMark("/"))
 	for _, c := range []struct {
 		path, top, rest string
 		is              bool
@@ -27,6 +29,7 @@ func TestPaths(t *testing.T) {
 		top, rest := CutTop(c.path)
 		assert.Equal(t, [2]string{c.top, c.rest}, [2]string{top, rest}, c.path)
 	}
+
 	for path, want := range map[string][2]string{
 		"/ctl/node/AB/addr": {"AB", "addr"}, "/ctl/node/AB": {"AB", ""}, "/ctl/node/AB/x/y": {"AB", "x/y"},
 	} {
@@ -48,7 +51,13 @@ func TestFormatNumbers(t *testing.T) {
 }
 
 func TestIsFree(t *testing.T) {
-	for slot, free := range map[string]bool{"": true, "\n": true, " \r\n": true, "0123456789ABCDEF": false, "x\n": false} {
+	for slot, free := range map[string]bool{
+		"":                 true,
+		"\n":               true,
+		" \r\n":            true,
+		"0123456789ABCDEF": false,
+		"x\n":              false,
+	} {
 		assert.Equal(t, free, IsFree([]byte(slot)), slot)
 	}
 }
@@ -56,10 +65,18 @@ func TestIsFree(t *testing.T) {
 func TestNode(t *testing.T) {
 	var n Node
 	for entry, value := range map[string]string{
-		Addr: "a:1", Hostname: "a", Version: "v1", Applied: "12", Writable: "true", Leaving: "false", MaxBytes: "5", "other": "x",
+		Addr:     "a:1",
+		Hostname: "a",
+		Version:  "v1",
+		Applied:  "12",
+		Writable: "true",
+		Leaving:  "false",
+		MaxBytes: "5",
+		"other":  "x",
 	} {
 		n.Set(entry, value)
 	}
+
 	assert.Equal(t, Node{Addr: "a:1", Hostname: "a", Version: "v1", Applied: 12, Writable: true}, n)
 	n.Set(Applied, "many")
 	n.Set(Writable, "yes")

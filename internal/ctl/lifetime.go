@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A file in Links holds the name of a session, or says how long the file lives after it was last written. The space in it
-// cannot be in the name of a session.
+// A file in Links holds the name of a session, or says how long the file lives after it was last
+// written. The space in it cannot be in the name of a session.
 const lifetimeWord = "for "
 
 // The limits of a file's lifetime.
@@ -16,7 +16,8 @@ const (
 	MaxLifetime = 366 * 24 * time.Hour
 )
 
-// FormatLifetime returns the content of a file in Links for a file with a lifetime, such as "for 10m0s".
+// FormatLifetime returns the content of a file in Links for a file with a lifetime, such as "for
+// 10m0s".
 func FormatLifetime(d time.Duration) []byte { return []byte(lifetimeWord + d.String()) }
 
 // ParseLifetime is the inverse of FormatLifetime. It is not ok if text names a session.

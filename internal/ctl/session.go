@@ -15,7 +15,8 @@ type Session struct {
 // MaxLabel is the length of a label in bytes, at most.
 const MaxLabel = 200
 
-// Text returns the content of the file: the deadline in nanoseconds since 1970, and after a space the label.
+// Text returns the content of the file: the deadline in nanoseconds since 1970, and after a space
+// the label.
 func (s *Session) Text() []byte {
 	text := strconv.AppendInt(nil, s.Deadline.UnixNano(), 10)
 	if s.Label != "" {
@@ -24,7 +25,8 @@ func (s *Session) Text() []byte {
 	return text
 }
 
-// ParseSession reads the content of a session's file. Any text is valid, because every client can write one.
+// ParseSession reads the content of a session's file. Any text is valid, because every client can
+// write one.
 func ParseSession(text string) (s Session) {
 	first, label, _ := strings.Cut(text, " ")
 	if ns, err := strconv.ParseInt(first, 10, 64); err == nil {
@@ -34,6 +36,6 @@ func ParseSession(text string) (s Session) {
 	return s
 }
 
-// SessionLease returns the path of the file with the lease of a single session: that session's file has a lifetime. Without it the
-// session has the lease of the cluster.
+// SessionLease returns the path of the file with the lease of a single session: that session's file
+// has a lifetime. Without it the session has the lease of the cluster.
 func SessionLease(session string) string { return Links + Sessions + "/" + session }

@@ -8,8 +8,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Sizes of answers in bytes. An answer by UDP fits into one packet on every network. It is truncated if it is larger, and
-// the client asks again by TCP.
+// Sizes of answers in bytes. An answer by UDP fits into one packet on every network. It is
+// truncated if it is larger, and the client asks again by TCP.
 const (
 	minUDP = dns.MinMsgSize // for clients that name no size
 	maxUDP = 1232
@@ -28,9 +28,10 @@ type reply struct {
 	truncated bool
 }
 
-// answerQuery returns the answer to a query, which it writes to buf. The answer has at most limit bytes, and at most as
-// many as the client accepts. If limit is 0, it has no records, and is truncated. turn is any number: it decides which
-// address comes first. self returns the address at which the client reaches this server.
+// answerQuery returns the answer to a query, which it writes to buf. The answer has at most limit
+// bytes, and at most as many as the client accepts. If limit is 0, it has no records, and is
+// truncated. turn is any number: it decides which address comes first. self returns the address at
+// which the client reaches this server.
 //
 // z is nil as long as the node has no tree.
 func (z *zone) answerQuery(buf, query []byte, limit, turn int, self func() netip.Addr) reply {
@@ -39,11 +40,13 @@ func (z *zone) answerQuery(buf, query []byte, limit, turn int, self func() netip
 	if len(query) < headerSize || q.Response {
 		return reply{} // an answer to an answer could go back and forth without end
 	}
+
 	opt := q.IsEdns0()
 	rcode, n := z.findNode(q, opt, self)
 	if err != nil {
 		rcode, n, q.Question = dns.RcodeFormatError, nil, nil // the question may be incomplete
 	}
+
 	r := reply{rcode: rcode, truncated: limit == 0}
 	if n != nil && limit > 0 {
 		if a := n.answer(q.Question[0].Qtype, acceptedSize(opt, limit)); a != nil {
@@ -59,8 +62,8 @@ func (z *zone) answerQuery(buf, query []byte, limit, turn int, self func() netip
 	return r
 }
 
-// findNode returns the node that a query asks for, or the reason why there is none. Other zones are refused, because
-// this server does not ask others for them.
+// findNode returns the node that a query asks for, or the reason why there is none. Other zones are
+// refused, because this server does not ask others for them.
 func (z *zone) findNode(q *dns.Msg, opt *dns.OPT, self func() netip.Addr) (rcode int, n *node) {
 	switch {
 	case q.Opcode != dns.OpcodeQuery:
@@ -72,12 +75,14 @@ func (z *zone) findNode(q *dns.Msg, opt *dns.OPT, self func() netip.Addr) (rcode
 	case z == nil:
 		return dns.RcodeServerFailure, nil
 	}
+
 	question := q.Question[0]
 	switch {
 	case question.Qclass != dns.ClassINET, !dns.IsSubDomain(z.origin, question.Name),
 		question.Qtype == dns.TypeAXFR, question.Qtype == dns.TypeIXFR:
 		return dns.RcodeRefused, nil
 	}
+
 	name := strings.ToLower(question.Name)
 	if n = z.find(name); n == nil && name == z.serverName() {
 		n = z.findServer(self())
@@ -99,8 +104,8 @@ func acceptedSize(opt *dns.OPT, limit int) int {
 	return min(limit, max(minUDP, int(opt.UDPSize())))
 }
 
-// packOther returns an answer without instances. It has the records of the zone itself if the client asks for them. Otherwise it says
-// how long it is valid, if the name is in the zone.
+// packOther returns an answer without instances. It has the records of the zone itself if the
+// client asks for them. Otherwise it says how long it is valid, if the name is in the zone.
 func (z *zone) packOther(buf []byte, q *dns.Msg, r reply, self func() netip.Addr) []byte {
 	m := new(dns.Msg)
 	m.SetRcode(q, r.rcode&0xF) // an OPT record has the other bits
@@ -114,6 +119,7 @@ func (z *zone) packOther(buf []byte, q *dns.Msg, r reply, self func() netip.Addr
 			m.Ns = []dns.RR{z.soa()}
 		}
 	}
+
 	wire, err := m.PackBuffer(buf)
 	if err != nil {
 		return nil
@@ -121,7 +127,8 @@ func (z *zone) packOther(buf []byte, q *dns.Msg, r reply, self func() netip.Addr
 	return wire
 }
 
-// ownRecords returns the records of the zone itself that answer a question, and the addresses of the server that they name.
+// ownRecords returns the records of the zone itself that answer a question, and the addresses of
+// the server that they name.
 func (z *zone) ownRecords(question dns.Question, self func() netip.Addr) (answer, extra []dns.RR) {
 	if len(question.Name) != len(z.origin) {
 		return nil, nil
@@ -136,6 +143,7 @@ func (z *zone) ownRecords(question dns.Question, self func() netip.Addr) (answer
 	if len(answer) == 0 {
 		return nil, nil
 	}
+
 	server := z.findServer(self())
 	for _, qtype := range []uint16{dns.TypeA, dns.TypeAAAA} {
 		addrs, _ := server.records(qtype)
@@ -144,8 +152,8 @@ func (z *zone) ownRecords(question dns.Question, self func() netip.Addr) (answer
 	return answer, extra
 }
 
-// appendOPT appends an OPT record, which a client gets that has sent one. It has the upper bits of rcode, and repeats the
-// client's flag DO.
+// appendOPT appends an OPT record, which a client gets that has sent one. It has the upper bits of
+// rcode, and repeats the client's flag DO.
 func appendOPT(wire []byte, rcode int, do bool) []byte {
 	binary.BigEndian.PutUint16(wire[10:], binary.BigEndian.Uint16(wire[10:])+1) // the number of additional records
 	wire = append(wire, 0)                                                      // the root

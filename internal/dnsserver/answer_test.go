@@ -46,6 +46,7 @@ func ask(t *testing.T, z *zone, limit int, change func(*dns.Msg), name string, q
 	if change != nil {
 		change(q)
 	}
+
 	r := z.answerQuery(make([]byte, maxUDP), packQuery(q), limit, 0, ownAddr)
 	m := new(dns.Msg)
 	assert.Equal(t, nil, m.Unpack(r.wire))
@@ -56,6 +57,7 @@ func ask(t *testing.T, z *zone, limit int, change func(*dns.Msg), name string, q
 	if len(q.Question) == 1 {
 		assert.Equal(t, q.Question, m.Question)
 	}
+
 	assert.Equal(t, r.truncated, m.Truncated)
 	assert.Equal(t, r.rcode, m.Rcode)
 	if opt := q.IsEdns0(); opt == nil {
@@ -84,6 +86,7 @@ func TestAnswers(t *testing.T) {
 		"db/1 db1.example.com:5432", "ssh/x 10.0.0.9", "bad/x ?", "a.b/x 10.0.0.1:80",
 		"id/10-0-0-2-2 10.0.0.1:1", "id/z 10.0.0.2:2",
 	)
+
 	v6 := "2001-0db8-0000-0000-0000-0000-0000-0001-80.web.doozer."
 	for question, want := range map[string][]string{
 		"web.doozer. A":             {"web.doozer. A 10.0.0.1", "web.doozer. A 10.0.0.2", "web.doozer. A 10.0.0.3"},
@@ -99,9 +102,17 @@ func TestAnswers(t *testing.T) {
 		"ssh.doozer. A":             {"ssh.doozer. A 10.0.0.9"},
 		"10-0-0-2-2.id.doozer. A":   {"10-0-0-2-2.id.doozer. A 10.0.0.2"}, // the address, not the id
 		"doozer. SOA":               {"doozer. SOA ns.doozer. . 7 1 1 1 1"},
-		"web.doozer. SRV":           {"web.doozer. SRV 0 1 80 10-0-0-1-80.web.doozer.", "web.doozer. SRV 0 1 80 " + v6, "web.doozer. SRV 0 1 81 10-0-0-2-81.web.doozer.", "web.doozer. SRV 2 600 80 10-0-0-3-80.web.doozer."},
-		"_ssh._tcp.doozer. A":       {"_ssh._tcp.doozer. A 10.0.0.9"},
-		"_id._udp.doozer. SRV":      {"_id._udp.doozer. SRV 0 1 1 10-0-0-1-1.id.doozer.", "_id._udp.doozer. SRV 0 1 2 10-0-0-2-2.id.doozer."},
+		"web.doozer. SRV": {
+			"web.doozer. SRV 0 1 80 10-0-0-1-80.web.doozer.",
+			"web.doozer. SRV 0 1 80 " + v6,
+			"web.doozer. SRV 0 1 81 10-0-0-2-81.web.doozer.",
+			"web.doozer. SRV 2 600 80 10-0-0-3-80.web.doozer.",
+		},
+		"_ssh._tcp.doozer. A": {"_ssh._tcp.doozer. A 10.0.0.9"},
+		"_id._udp.doozer. SRV": {
+			"_id._udp.doozer. SRV 0 1 1 10-0-0-1-1.id.doozer.",
+			"_id._udp.doozer. SRV 0 1 2 10-0-0-2-2.id.doozer.",
+		},
 		"10-0-0-1-1.id.doozer. ANY": {"10-0-0-1-1.id.doozer. SRV 0 1 1 10-0-0-1-1.id.doozer."},
 	} {
 		name, qtype, _ := strings.Cut(question, " ")
@@ -111,6 +122,7 @@ func TestAnswers(t *testing.T) {
 		assert.Equal(t, true, m.Authoritative)
 		assert.Equal(t, 0, len(m.Ns))
 	}
+
 	assert.Equal(t, 9, z.instances)
 	assert.Equal(t, 2, z.ignored)
 	assert.Equal(t, []version{{"a.b", "x", 9}}, slices.Collect(maps.Keys(z.services["a.b"].ignored)))
@@ -128,19 +140,25 @@ func TestTargetsResolve(t *testing.T) {
 		if target == "elsewhere." {
 			continue
 		}
-		found := append(recordsOf(ask(t, z, maxUDP, nil, target, dns.TypeA).Answer), recordsOf(ask(t, z, maxUDP, nil, target, dns.TypeAAAA).Answer)...)
+		found := append(recordsOf(ask(t, z, maxUDP, nil, target, dns.TypeA).Answer),
+			recordsOf(ask(t, z, maxUDP, nil, target, dns.TypeAAAA).Answer)...)
 		assert.Equal(t, 1, len(found), target)
 		assert.T(t, slices.Contains(extra, found[0]), target)
 	}
 }
 
-// The zone names its server, with an address, so that resolvers can ask for it. A service with the same name keeps it.
+// The zone names its server, with an address, so that resolvers can ask for it. A service with the
+// same name keeps it.
 func TestNameServer(t *testing.T) {
 	const soa, ns = "doozer. SOA ns.doozer. . 7 1 1 1 1", "doozer. NS ns.doozer."
 	for _, c := range []struct {
 		z    *zone
 		addr string
-	}{{zoneOf("web/a 10.0.0.1:80"), "ns.doozer. A 10.9.9.9"}, {zoneOf("ns/a 10.0.0.1:53"), "ns.doozer. A 10.0.0.1"}, {zoneOf(), "ns.doozer. A 10.9.9.9"}} {
+	}{
+		{zoneOf("web/a 10.0.0.1:80"), "ns.doozer. A 10.9.9.9"},
+		{zoneOf("ns/a 10.0.0.1:53"), "ns.doozer. A 10.0.0.1"},
+		{zoneOf(), "ns.doozer. A 10.9.9.9"},
+	} {
 		for qtype, want := range map[uint16][]string{dns.TypeNS: {ns}, dns.TypeSOA: {soa}, dns.TypeANY: {ns, soa}} {
 			for _, limit := range []int{maxUDP, maxTCP} {
 				m := ask(t, c.z, limit, nil, "Doozer.", qtype)
@@ -210,6 +228,7 @@ func TestUnusualQueries(t *testing.T) {
 		assert.Equal(t, c.rcode, m.Rcode, what)
 		assert.Equal(t, c.rcode == dns.RcodeSuccess, len(m.Answer) == 1, what)
 	}
+
 	for _, wire := range [][]byte{nil, make([]byte, headerSize-1)} {
 		assert.T(t, z.answerQuery(nil, wire, maxUDP, 0, ownAddr).wire == nil)
 	}
@@ -218,8 +237,8 @@ func TestUnusualQueries(t *testing.T) {
 	assert.T(t, z.answerQuery(nil, packQuery(answer), maxUDP, 0, ownAddr).wire == nil)
 }
 
-// An answer has at most as many bytes as the client accepts. What is left out has to be truncated, except for addresses
-// that the client can ask for.
+// An answer has at most as many bytes as the client accepts. What is left out has to be truncated,
+// except for addresses that the client can ask for.
 func TestSizes(t *testing.T) {
 	var all []string
 	for i := range 3000 {
@@ -228,6 +247,7 @@ func TestSizes(t *testing.T) {
 			all = append(all, fmt.Sprintf("some/%d 10.2.0.%d:80", i, i))
 		}
 	}
+
 	z := zoneOf(all...)
 	for _, c := range []struct {
 		name      string
@@ -265,7 +285,8 @@ func TestSizes(t *testing.T) {
 
 // Many clients use the first address, so each of them has to come first at times.
 func TestAddressesTakeTurns(t *testing.T) {
-	z := zoneOf("web/a 10.0.0.1:80", "web/b 10.0.0.2:80", "web/c 10.0.0.3:80", "web/d [2001:db8::1]:80", "web/e [2001:db8::2]:80")
+	z := zoneOf("web/a 10.0.0.1:80", "web/b 10.0.0.2:80", "web/c 10.0.0.3:80", "web/d [2001:db8::1]:80",
+		"web/e [2001:db8::2]:80")
 	for qtype, n := range map[uint16]int{dns.TypeA: 3, dns.TypeAAAA: 2} {
 		first, sets := map[string]bool{}, map[string]bool{}
 		for turn := range 12 {
@@ -287,6 +308,7 @@ func FuzzAnswerQuery(f *testing.F) {
 		f.Add(q, maxUDP)
 		f.Add(q, 0)
 	}
+
 	f.Fuzz(func(t *testing.T, query []byte, limit int) {
 		if limit != 0 && limit != maxTCP {
 			limit = maxUDP
@@ -295,6 +317,7 @@ func FuzzAnswerQuery(f *testing.F) {
 		if r.wire == nil {
 			return
 		}
+
 		m := new(dns.Msg)
 		if err := m.Unpack(r.wire); err != nil {
 			t.Fatalf("%x: %x: %v", query, r.wire, err)
@@ -313,6 +336,7 @@ func BenchmarkAnswerQuery(b *testing.B) {
 	for i := range 10 {
 		all = append(all, fmt.Sprintf("web/%d 10.0.0.%d:80", i, i))
 	}
+
 	z, limit := zoneOf(all...), newRateLimit()
 	for _, question := range []string{"web.doozer. A", "_web._tcp.doozer. SRV", "no.doozer. A"} {
 		name, qtype, _ := strings.Cut(question, " ")

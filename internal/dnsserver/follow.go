@@ -22,9 +22,9 @@ const (
 	changesAtOnce = 1024
 )
 
-// Follow answers for the services in a store until ctx ends. After that the server continues with the latest zone, until
-// Follow is called for another store. warn logs a line that any client of the cluster can cause, so it should drop some
-// when there are many.
+// Follow answers for the services in a store until ctx ends. After that the server continues with
+// the latest zone, until Follow is called for another store. warn logs a line that any client of
+// the cluster can cause, so it should drop some when there are many.
 func (s *Server) Follow(ctx context.Context, st *store.Store, warn func(msg string, args ...any)) {
 	s.following.Lock()
 	defer s.following.Unlock()
@@ -36,14 +36,15 @@ func (s *Server) Follow(ctx context.Context, st *store.Store, warn func(msg stri
 	}
 }
 
-// followZone builds a zone, and keeps it up to date until ctx ends, the rules of the user change, or the store no longer has the next
-// change.
+// followZone builds a zone, and keeps it up to date until ctx ends, the rules of the user change,
+// or the store no longer has the next change.
 func (s *Server) followZone(ctx context.Context, st *store.Store, warn func(msg string, args ...any)) error {
 	changes, err := st.Watch(s.files, 0)
 	if err != nil {
 		return err
 	}
 	defer changes.Close()
+
 	var replaced [2]<-chan struct{} // never without a user
 	if s.user != "" {
 		for i, name := range []string{s.user, ctl.GroupMark + "*"} { // one of these groups may be the user's
@@ -59,12 +60,14 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, warn func(msg 
 			replaced[i] = rules.Ready()
 		}
 	}
+
 	began := time.Now()
 	shown := s.visible(ctx, st.View())
 	z := newZone(s.origin, shown.Applied(), services.Files(shown, s.dir))
 	if shown.GaveUp() {
 		return nil
 	}
+
 	s.publish(z, warn)
 	for wait.Sleep(ctx, max(minRest, restFactor*time.Since(began))) {
 		select {
@@ -86,7 +89,8 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, warn func(msg 
 	return nil
 }
 
-// takeChanged takes all changes from a watch, and returns the directories of the services that have changed.
+// takeChanged takes all changes from a watch, and returns the directories of the services that have
+// changed.
 func (s *Server) takeChanged(changes *store.Watch) (dirs map[string]bool, err error) {
 	dirs = make(map[string]bool)
 	for events := []store.Event(nil); ; {
@@ -102,12 +106,19 @@ func (s *Server) takeChanged(changes *store.Watch) (dirs map[string]bool, err er
 }
 
 // update replaces the services of a zone whose directories have changed.
-func (s *Server) update(ctx context.Context, z *zone, v store.View, changed map[string]bool, warn func(msg string, args ...any)) {
+func (s *Server) update(
+	ctx context.Context,
+	z *zone,
+	v store.View,
+	changed map[string]bool,
+	warn func(msg string, args ...any),
+) {
 	dirsOf := make(map[string][]string)
 	for dir := range changed {
 		name := strings.ToLower(dir)
 		dirsOf[name] = append(dirsOf[name], dir)
 	}
+
 	shown := s.visible(ctx, v)
 	for name, dirs := range dirsOf {
 		if before := z.service(name); before != nil {
@@ -146,7 +157,8 @@ func (s *Server) publish(z *zone, warn func(msg string, args ...any)) {
 	}
 }
 
-// warnIgnored logs the instances of a service that have become unusable. before is nil if there was no such service.
+// warnIgnored logs the instances of a service that have become unusable. before is nil if there was
+// no such service.
 func (s *Server) warnIgnored(before, now *service, warn func(msg string, args ...any)) {
 	for file, err := range now.ignored {
 		if before == nil || before.ignored[file] == nil {

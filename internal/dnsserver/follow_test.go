@@ -27,6 +27,7 @@ func describe(z *zone) map[string]string {
 		}
 		all["ignored in "+s.name] = fmt.Sprint(len(s.ignored))
 	}
+
 	for tag := range z.tags {
 		all["_"+tag] = fmt.Sprint(z.find("_"+tag+"."+z.origin) != nil)
 	}
@@ -35,7 +36,8 @@ func describe(z *zone) map[string]string {
 	return all
 }
 
-// TestZoneAfterChanges changes random services, some of which differ by case alone. The zone is as if it had been built at once.
+// TestZoneAfterChanges changes random services, some of which differ by case alone. The zone is as
+// if it had been built at once.
 func TestZoneAfterChanges(t *testing.T) {
 	s := &Server{origin: "doozer.", dir: "/services", log: slog.New(slog.DiscardHandler)}
 	var err error
@@ -46,6 +48,7 @@ func TestZoneAfterChanges(t *testing.T) {
 	changes, err := tr.Watch(s.files, 0)
 	assert.Equal(t, nil, err)
 	defer changes.Close()
+
 	values := []string{"10.0.0.%d:80", "db%d:5432", "?%d", `{"host":"10.0.0.%d","port":80,"tags":["eu"]}`, "10.0.0.%d"}
 	for range 200 {
 		for range r.IntN(5) {
@@ -64,7 +67,8 @@ func TestZoneAfterChanges(t *testing.T) {
 	}
 }
 
-// BenchmarkRegister measures how long DNS takes to show instances that register at once, and one among many others.
+// BenchmarkRegister measures how long DNS takes to show instances that register at once, and one
+// among many others.
 func BenchmarkRegister(b *testing.B) {
 	for _, n := range []int{1000, 10_000} {
 		for _, at := range []string{"one service", "a service each"} {
@@ -119,6 +123,7 @@ func startFollowing(b *testing.B) *following {
 		defer close(ended)
 		s.Follow(ctx, st, func(string, ...any) {})
 	}()
+
 	return &following{b: b, s: s, st: st, end: func() {
 		cancel()
 		<-ended

@@ -7,15 +7,16 @@ import (
 )
 
 const (
-	// clientRate is how many answers with records a client gets by UDP in a second. After that its answers are truncated,
-	// and it continues by TCP. An attacker who forges the sender of queries so causes little traffic to that address.
+	// clientRate is how many answers with records a client gets by UDP in a second. After that its
+	// answers are truncated, and it continues by TCP. An attacker who forges the sender of queries
+	// so causes little traffic to that address.
 	clientRate = 1000
 
 	countedClients = 4096
 )
 
-// rateLimit counts the answers to each client. Clients share counters if there are many, so its size is fixed. It must be
-// used by one goroutine.
+// rateLimit counts the answers to each client. Clients share counters if there are many, so its
+// size is fixed. It must be used by one goroutine.
 type rateLimit struct {
 	seed   maphash.Seed
 	counts [countedClients]struct {
@@ -26,8 +27,8 @@ type rateLimit struct {
 
 func newRateLimit() *rateLimit { return &rateLimit{seed: maphash.MakeSeed()} }
 
-// allow counts an answer to a client, and reports whether it may have records. Programs on this machine have no limit,
-// because no other machine can use their address.
+// allow counts an answer to a client, and reports whether it may have records. Programs on this
+// machine have no limit, because no other machine can use their address.
 func (l *rateLimit) allow(client netip.Addr, now time.Time) bool {
 	client = client.Unmap()
 	if client.IsLoopback() {
@@ -37,6 +38,7 @@ func (l *rateLimit) allow(client netip.Addr, now time.Time) bool {
 		network, _ := client.Prefix(64)
 		client = network.Addr()
 	}
+
 	c := &l.counts[maphash.Comparable(l.seed, client)%countedClients]
 	if second := now.Unix(); c.second != second {
 		c.second, c.n = second, 0

@@ -20,6 +20,7 @@ func TestRateLimit(t *testing.T) {
 		}
 		return n
 	}
+
 	assert.Equal(t, clientRate, allowed(now, "10.0.0.1"))
 	assert.Equal(t, 0, allowed(now, "10.0.0.1", "::ffff:10.0.0.1"))
 	assert.Equal(t, clientRate, allowed(now, "2001:db8::1", "2001:db8::2:1")) // of one host

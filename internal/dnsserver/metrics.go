@@ -21,28 +21,38 @@ func newMetrics(current *atomic.Pointer[zone]) *metrics {
 		return prometheus.CounterOpts{Namespace: namespace, Name: name, Help: help}
 	}
 	gauge := func(name, help string, of func(*zone) int) prometheus.GaugeFunc {
-		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: namespace, Name: name, Help: help}, func() float64 {
-			if z := current.Load(); z != nil {
-				return float64(of(z))
-			}
-			return 0
-		})
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: namespace, Name: name, Help: help},
+			func() float64 {
+				if z := current.Load(); z != nil {
+					return float64(of(z))
+				}
+				return 0
+			})
 	}
+
 	m := &metrics{
-		answers:   prometheus.NewCounterVec(counter("answers_total", "Answers to DNS queries, by response code."), []string{"rcode"}),
-		truncated: prometheus.NewCounter(counter("truncated_total", "Answers that were too large for UDP. The clients ask again by TCP.")),
-		limited:   prometheus.NewCounter(counter("limited_total", "Answers without records, because the client had too many by UDP within a second.")),
+		answers: prometheus.NewCounterVec(counter("answers_total", "Answers to DNS queries, by response code."),
+			[]string{"rcode"}),
+		truncated: prometheus.NewCounter(counter("truncated_total",
+			"Answers that were too large for UDP. The clients ask again by TCP.")),
+		limited: prometheus.NewCounter(counter("limited_total",
+			"Answers without records, because the client had too many by UDP within a second.")),
 		instances: gauge("instances", "Instances of services that DNS has records for.", func(z *zone) int {
 			instances, _ := z.sums()
 			return instances
 		}),
-		ignored: gauge("instances_ignored", "Instances without records, because their value has no usable address. The log names them.",
+		ignored: gauge("instances_ignored",
+			"Instances without records, because their value has no usable address. The log names them.",
 			func(z *zone) int {
 				_, ignored := z.sums()
 				return ignored
 			}),
 	}
-	for _, code := range []int{dns.RcodeSuccess, dns.RcodeNameError, dns.RcodeRefused, dns.RcodeServerFailure, dns.RcodeFormatError, dns.RcodeNotImplemented, dns.RcodeBadVers} {
+
+	for _, code := range []int{
+		dns.RcodeSuccess, dns.RcodeNameError, dns.RcodeRefused, dns.RcodeServerFailure, dns.RcodeFormatError,
+		dns.RcodeNotImplemented, dns.RcodeBadVers,
+	} {
 		m.answers.WithLabelValues(rcodeName(code)) // so that Prometheus sees the first answer as an increase
 	}
 	return m

@@ -11,13 +11,14 @@ import (
 // optSize is how many bytes appendOPT appends.
 const optSize = 11
 
-// packedAnswers has the answers of a node as bytes: for each type of record, one for each size. Each is packed when it is
-// needed first.
+// packedAnswers has the answers of a node as bytes: for each type of record, one for each size.
+// Each is packed when it is needed first.
 type packedAnswers struct {
 	srv, a, aaaa [3]atomic.Pointer[packedAnswer]
 }
 
-// packedAnswer is an answer without an OPT record. The id, some flags and the case of letters differ from query to query.
+// packedAnswer is an answer without an OPT record. The id, some flags and the case of letters
+// differ from query to query.
 type packedAnswer struct {
 	wire       []byte
 	records    int // in the answer section
@@ -25,7 +26,8 @@ type packedAnswer struct {
 	truncated  bool
 }
 
-// answer returns the answer to a question for a type, in at most limit bytes, or nil if there are no such records.
+// answer returns the answer to a question for a type, in at most limit bytes, or nil if there are
+// no such records.
 func (n *node) answer(qtype uint16, limit int) *packedAnswer {
 	switch qtype {
 	case dns.TypeSRV:
@@ -44,8 +46,8 @@ func (n *node) answer(qtype uint16, limit int) *packedAnswer {
 	return nil
 }
 
-// packOnce returns the largest answer that limit admits. There are answers of three sizes only, so that clients cannot
-// cause more work.
+// packOnce returns the largest answer that limit admits. There are answers of three sizes only, so
+// that clients cannot cause more work.
 func (n *node) packOnce(packed *[3]atomic.Pointer[packedAnswer], qtype uint16, limit int) *packedAnswer {
 	i, size := 0, minUDP
 	if limit >= maxTCP {
@@ -53,6 +55,7 @@ func (n *node) packOnce(packed *[3]atomic.Pointer[packedAnswer], qtype uint16, l
 	} else if limit >= maxUDP {
 		i, size = 1, maxUDP
 	}
+
 	a := packed[i].Load()
 	if a == nil {
 		a = n.pack(qtype, size-optSize)
@@ -64,8 +67,8 @@ func (n *node) packOnce(packed *[3]atomic.Pointer[packedAnswer], qtype uint16, l
 	return a
 }
 
-// pack packs an answer of at most limit bytes. If it is too large, it first loses the addresses of the hosts in SRV
-// records, since clients can ask for these. After that it is truncated.
+// pack packs an answer of at most limit bytes. If it is too large, it first loses the addresses of
+// the hosts in SRV records, since clients can ask for these. After that it is truncated.
 func (n *node) pack(qtype uint16, limit int) *packedAnswer {
 	m := &dns.Msg{Compress: true, Question: []dns.Question{{Name: n.name, Qtype: qtype, Qclass: dns.ClassINET}}}
 	m.Response, m.Authoritative = true, true
@@ -80,10 +83,12 @@ func (n *node) pack(qtype uint16, limit int) *packedAnswer {
 			return m.Len() > limit
 		})]
 	}
+
 	wire, err := m.Pack()
 	if err != nil || len(m.Answer) == 0 {
 		return &packedAnswer{}
 	}
+
 	a := &packedAnswer{wire: wire, records: len(m.Answer), truncated: m.Truncated}
 	switch qtype {
 	case dns.TypeA:
@@ -104,11 +109,14 @@ func (a *packedAnswer) writeTo(buf []byte, q *dns.Msg, turn int) []byte {
 	if q.CheckingDisabled {
 		buf[3] |= 1 << 4
 	}
+
 	question := q.Question[0]
-	end, err := dns.PackDomainName(question.Name, buf, headerSize, nil, false) // in the client's own letters, which it may compare
+	// in the client's own letters, which it may compare
+	end, err := dns.PackDomainName(question.Name, buf, headerSize, nil, false)
 	if err != nil {
 		return nil
 	}
+
 	binary.BigEndian.PutUint16(buf[end:], question.Qtype)
 	if a.recordSize > 0 {
 		from, to := a.wire[end+4:], buf[end+4:]

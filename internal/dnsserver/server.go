@@ -1,9 +1,10 @@
-// Package dnsserver answers DNS queries for the services that are registered in a store. The answers come from memory, so
-// the cluster needs no majority for them. doc/services.md is the manual.
+// Package dnsserver answers DNS queries for the services that are registered in a store. The
+// answers come from memory, so the cluster needs no majority for them. doc/services.md is the
+// manual.
 //
-// Reading order: zone.go has the names and their records, answer.go and packed.go the answers, all without input or
-// output. follow.go keeps the zone up to date with a store. In server.go and tcp.go are the sockets, and in limit.go the
-// limit for each client.
+// Reading order: zone.go has the names and their records, answer.go and packed.go the answers, all
+// without input or output. follow.go keeps the zone up to date with a store. In server.go and
+// tcp.go are the sockets, and in limit.go the limit for each client.
 package dnsserver
 
 import (
@@ -52,8 +53,10 @@ func (cfg Config) Check() error {
 			labels = nil
 		}
 	}
+
 	if len(labels) == 0 || len(cfg.Zone) > maxZone {
-		return fmt.Errorf("-dns-zone: %.100q is no domain of at most %d letters: write one as in services.example.com", cfg.Zone, maxZone)
+		return fmt.Errorf("-dns-zone: %.100q is no domain of at most %d letters: write one as in services.example.com",
+			cfg.Zone, maxZone)
 	}
 	if _, err := services.Glob(cfg.Dir); err != nil {
 		return fmt.Errorf("-dns-dir: %w", err)
@@ -66,7 +69,8 @@ func (cfg Config) Check() error {
 	return nil
 }
 
-// Server answers queries. Until Follow is called, it answers that it cannot (SERVFAIL), so that clients ask another one.
+// Server answers queries. Until Follow is called, it answers that it cannot (SERVFAIL), so that
+// clients ask another one.
 type Server struct {
 	origin  string
 	files   store.Glob
@@ -91,7 +95,16 @@ func Listen(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{origin: dns.CanonicalName(cfg.Zone), files: glob, dir: cfg.Dir, user: cfg.User, log: cfg.Log, conns: newConnLimit()}
+
+	s := &Server{
+		origin: dns.CanonicalName(cfg.Zone),
+		files:  glob,
+		dir:    cfg.Dir,
+		user:   cfg.User,
+		log:    cfg.Log,
+		conns:  newConnLimit(),
+	}
+
 	s.metrics = newMetrics(&s.zone)
 	if s.tcp, err = net.Listen("tcp", cfg.Addr); err != nil {
 		return nil, fmt.Errorf("-dns: %w", err)
@@ -103,8 +116,8 @@ func Listen(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// listenUDP opens a socket that reports to which of the machine's addresses a query was sent. The answer must come from the
-// same address.
+// listenUDP opens a socket that reports to which of the machine's addresses a query was sent. The
+// answer must come from the same address.
 func listenUDP(addr string) (*net.UDPConn, error) {
 	conn, err := net.ListenPacket("udp", addr)
 	if err != nil {
@@ -137,8 +150,8 @@ func (s *Server) Serve(ctx context.Context) {
 	s.serveUDP(ctx)
 }
 
-// serveUDP answers one query after the other. So all of them take the time of one processor at most, and the node keeps
-// the others.
+// serveUDP answers one query after the other. So all of them take the time of one processor at
+// most, and the node keeps the others.
 func (s *Server) serveUDP(ctx context.Context) {
 	limit := newRateLimit()
 	query, answer := make([]byte, maxUDP), make([]byte, maxUDP)
@@ -150,11 +163,15 @@ func (s *Server) serveUDP(ctx context.Context) {
 			}
 			continue
 		}
+
 		size := 0
 		if client, ok := session.RemoteAddr().(*net.UDPAddr); ok && limit.allow(client.AddrPort().Addr(), time.Now()) {
 			size = maxUDP
 		}
-		r := s.zone.Load().answerQuery(answer, query[:n], size, rand.Int(), func() netip.Addr { return s.addrFor(session.RemoteAddr()) })
+
+		r := s.zone.Load().answerQuery(answer, query[:n], size, rand.Int(), func() netip.Addr {
+			return s.addrFor(session.RemoteAddr())
+		})
 		s.metrics.countAnswer(r, size == 0)
 		if r.wire != nil {
 			_, _ = dns.WriteToSessionUDP(s.udp, r.wire, session) // the client asks again
@@ -162,8 +179,9 @@ func (s *Server) serveUDP(ctx context.Context) {
 	}
 }
 
-// addrFor returns the address at which a client of the UDP socket reaches this server. If the socket listens on all of the machine's
-// addresses, it is the one from which the machine sends to the client.
+// addrFor returns the address at which a client of the UDP socket reaches this server. If the
+// socket listens on all of the machine's addresses, it is the one from which the machine sends to
+// the client.
 func (s *Server) addrFor(client net.Addr) netip.Addr {
 	own := addrOf(s.udp.LocalAddr())
 	if !own.IsUnspecified() {
@@ -188,7 +206,8 @@ func addrOf(end net.Addr) netip.Addr {
 
 const errorPause = 100 * time.Millisecond
 
-// pauseAfter waits a little after an error of a socket, which may pass. It returns false when the server ends.
+// pauseAfter waits a little after an error of a socket, which may pass. It returns false when the
+// server ends.
 func (s *Server) pauseAfter(ctx context.Context, err error) bool {
 	if errors.Is(err, net.ErrClosed) {
 		return false

@@ -61,7 +61,14 @@ func startServer(t *testing.T, addr string) (s *Server, stop func()) {
 // startServerFor returns a server that shows what a user may read.
 func startServerFor(t *testing.T, addr, user string) (s *Server, stop func()) {
 	t.Helper()
-	s, err := Listen(Config{Addr: addr, Zone: "Doozer", Dir: "/services", User: user, Log: slog.New(slog.DiscardHandler)})
+	s, err := Listen(Config{
+		Addr: addr,
+		Zone: "Doozer",
+		Dir:  "/services",
+		User: user,
+		Log:  slog.New(slog.DiscardHandler),
+	})
+
 	assert.Equal(t, nil, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -69,6 +76,7 @@ func startServerFor(t *testing.T, addr, user string) (s *Server, stop func()) {
 		defer close(ended)
 		s.Serve(ctx)
 	}()
+
 	stop = func() {
 		cancel()
 		<-ended
@@ -158,7 +166,8 @@ func TestFollowBeyondHistory(t *testing.T) {
 	awaitAddrs(t, s.Addr(), "web.doozer.", "10.0.19.247", "10.0.19.248", "10.0.19.249")
 }
 
-// Clients that connect and send nothing, or half a query, or read no answers, delay no other client, nor the end.
+// Clients that connect and send nothing, or half a query, or read no answers, delay no other
+// client, nor the end.
 func TestSlowClients(t *testing.T) {
 	s, stop := startServer(t, "127.0.0.1:0")
 	s.zone.Store(zoneOf("web/a 10.0.0.1:80"))
@@ -169,6 +178,7 @@ func TestSlowClients(t *testing.T) {
 		_, err = conn.Write([]byte{0, 40, 1}[:i%4]) // the length of a query, and its first byte
 		assert.Equal(t, nil, err)
 	}
+
 	m, err := query(s.Addr(), "tcp", "web.doozer.", dns.TypeA)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, 1, len(m.Answer))
@@ -179,8 +189,8 @@ func TestSlowClients(t *testing.T) {
 	assert.T(t, err != nil)
 }
 
-// A client with too many connections gets no other one. When all clients together have too many, the one that was silent
-// for longest is closed.
+// A client with too many connections gets no other one. When all clients together have too many,
+// the one that was silent for longest is closed.
 func TestConnLimit(t *testing.T) {
 	l := newConnLimit()
 	var conns []*fakeConn
@@ -189,6 +199,7 @@ func TestConnLimit(t *testing.T) {
 		assert.T(t, l.admit(c))
 		conns = append(conns, c)
 	}
+
 	assert.T(t, !l.admit(&fakeConn{client: 0}))
 	l.renew(conns[0])
 	assert.T(t, l.admit(&fakeConn{client: 99}))
@@ -213,8 +224,8 @@ func (c *fakeConn) Close() error {
 	return nil
 }
 
-// The answer comes from the address that the query was sent to, also if the server listens on all of them. Otherwise the
-// client would not accept it.
+// The answer comes from the address that the query was sent to, also if the server listens on all
+// of them. Otherwise the client would not accept it.
 func TestAnswerFromSameAddress(t *testing.T) {
 	s, _ := startServer(t, ":0")
 	s.zone.Store(zoneOf("web/a 10.0.0.1:80"))
@@ -286,8 +297,15 @@ func TestMetricsCountAnswers(t *testing.T) {
 			}
 		}
 	}
-	assert.Equal(t, map[string]float64{"answers_total NOERROR": 2, "answers_total NXDOMAIN": 2, "truncated_total": 1, "limited_total": 1,
-		"instances": 100, "instances_ignored": 1}, got)
+	assert.Equal(t,
+		map[string]float64{
+			"answers_total NOERROR":  2,
+			"answers_total NXDOMAIN": 2,
+			"truncated_total":        1,
+			"limited_total":          1,
+			"instances":              100,
+			"instances_ignored":      1,
+		}, got)
 }
 
 // doc/prometheus/metrics.txt has all metrics, with their help texts.
@@ -303,14 +321,17 @@ func TestMetricsAreDocumented(t *testing.T) {
 		if len(f.GetMetric()[0].GetLabel()) > 0 {
 			labels = "{" + f.GetMetric()[0].GetLabel()[0].GetName() + "}"
 		}
-		want = append(want, fmt.Sprintf("%s%s %s %s", f.GetName(), labels, strings.ToLower(f.GetType().String()), f.GetHelp()))
+		want = append(want, fmt.Sprintf("%s%s %s %s", f.GetName(), labels, strings.ToLower(f.GetType().String()),
+			f.GetHelp()))
 	}
+
 	list, err := os.ReadFile("../../doc/prometheus/metrics.txt")
 	assert.Equal(t, nil, err)
 	got := regexp.MustCompile("(?m)^doozerd_dns_.*$").FindAllString(string(list), -1)
 	slices.Sort(want)
 	slices.Sort(got)
-	assert.T(t, slices.Equal(want, got), "doc/prometheus/metrics.txt has to have these lines:\n"+strings.Join(want, "\n"))
+	assert.T(t, slices.Equal(want, got),
+		"doc/prometheus/metrics.txt has to have these lines:\n"+strings.Join(want, "\n"))
 }
 
 // With a user, the zone has the services that this user may read, by the user's present rules.

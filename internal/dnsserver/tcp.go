@@ -45,7 +45,8 @@ func (s *Server) serveTCP(ctx context.Context) {
 	}
 }
 
-// serveConn answers the queries of a connection until the client is silent for too long, or does not read its answers.
+// serveConn answers the queries of a connection until the client is silent for too long, or does
+// not read its answers.
 func (s *Server) serveConn(conn net.Conn) {
 	defer conn.Close()
 	framed := &dns.Conn{Conn: conn}
@@ -58,11 +59,15 @@ func (s *Server) serveConn(conn net.Conn) {
 		if err != nil {
 			return
 		}
-		r := s.zone.Load().answerQuery(answer, query[:n], maxTCP, rand.Int(), func() netip.Addr { return addrOf(conn.LocalAddr()) })
+
+		r := s.zone.Load().answerQuery(answer, query[:n], maxTCP, rand.Int(), func() netip.Addr {
+			return addrOf(conn.LocalAddr())
+		})
 		s.metrics.countAnswer(r, false)
 		if r.wire == nil || conn.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil {
 			return
 		}
+
 		if _, err := framed.Write(r.wire); err != nil {
 			return
 		}
@@ -70,8 +75,8 @@ func (s *Server) serveConn(conn net.Conn) {
 	}
 }
 
-// connLimit limits the connections. When there are too many, the one that has asked nothing for longest is closed. So a
-// client that only connects cannot lock out others.
+// connLimit limits the connections. When there are too many, the one that has asked nothing for
+// longest is closed. So a client that only connects cannot lock out others.
 type connLimit struct {
 	mu      sync.Mutex
 	open    bounded.Set[net.Conn]

@@ -13,15 +13,18 @@ import (
 	"github.com/ha/doozer/internal/services"
 )
 
-// ttl is how long a resolver may keep an answer, in seconds. It also applies to the answer that a name does not exist.
+// ttl is how long a resolver may keep an answer, in seconds. It also applies to the answer that a
+// name does not exist.
 const ttl = 1
 
-// maxInstances is how many instances of one name are used. The largest answer has no room for more addresses.
+// maxInstances is how many instances of one name are used. The largest answer has no room for more
+// addresses.
 const maxInstances = dns.MaxMsgSize / 16
 
 var errServiceName = errors.New("the name of its service is no DNS label")
 
-// zone has the names of all services. A change replaces the names of one service, so its cost does not grow with the others.
+// zone has the names of all services. A change replaces the names of one service, so its cost does
+// not grow with the others.
 type zone struct {
 	origin string // in lower case, with a dot at the end
 
@@ -78,7 +81,8 @@ func newZone(origin string, rev int64, files iter.Seq[services.File]) *zone {
 	return z
 }
 
-// replaceService replaces the names of a service, or removes them if it has no files. It returns what the service was before, or nil.
+// replaceService replaces the names of a service, or removes them if it has no files. It returns
+// what the service was before, or nil.
 func (z *zone) replaceService(rev int64, now *service) (before *service) {
 	z.mu.Lock()
 	defer z.mu.Unlock()
@@ -118,8 +122,8 @@ func (z *zone) service(name string) *service {
 	return z.services[name]
 }
 
-// find returns the node of a name in lower case, or nil. Names of a service are below it, as in a.web.doozer, or below one of a tag,
-// as in _web._tcp.doozer.
+// find returns the node of a name in lower case, or nil. Names of a service are below it, as in
+// a.web.doozer, or below one of a tag, as in _web._tcp.doozer.
 func (z *zone) find(name string) *node {
 	if name == z.origin {
 		return &node{name: name}
@@ -127,6 +131,7 @@ func (z *zone) find(name string) *node {
 	below, last := cutLast(strings.TrimSuffix(name, "."+z.origin))
 	z.mu.RLock()
 	defer z.mu.RUnlock()
+
 	if tag, ok := strings.CutPrefix(last, "_"); ok {
 		if below == "" && z.tags[tag] > 0 {
 			return &node{name: name}
@@ -149,7 +154,16 @@ func cutLast(name string) (before, last string) {
 func (z *zone) soa() dns.RR {
 	z.mu.RLock()
 	defer z.mu.RUnlock()
-	return &dns.SOA{Hdr: header(z.origin, dns.TypeSOA), Ns: z.serverName(), Mbox: ".", Serial: z.serial, Refresh: ttl, Retry: ttl, Expire: ttl, Minttl: ttl}
+	return &dns.SOA{
+		Hdr:     header(z.origin, dns.TypeSOA),
+		Ns:      z.serverName(),
+		Mbox:    ".",
+		Serial:  z.serial,
+		Refresh: ttl,
+		Retry:   ttl,
+		Expire:  ttl,
+		Minttl:  ttl,
+	}
 }
 
 // serverName returns the name of this server, unless there is a service with this name.
@@ -169,7 +183,14 @@ func (z *zone) findServer(addr netip.Addr) *node {
 
 // newService returns a service with these files, which are in the order of their paths.
 func newService(origin, name string, files []services.File) *service {
-	s := &service{name: name, origin: origin, nodes: make(map[string]*node), tags: make(map[string]bool), ignored: make(map[version]error)}
+	s := &service{
+		name:    name,
+		origin:  origin,
+		nodes:   make(map[string]*node),
+		tags:    make(map[string]bool),
+		ignored: make(map[version]error),
+	}
+
 	for _, f := range files {
 		if n := len(s.dirs); n == 0 || s.dirs[n-1] != f.Service {
 			s.dirs = append(s.dirs, f.Service)
@@ -197,8 +218,8 @@ func (s *service) node(name string) *node {
 	return n
 }
 
-// addInstance adds an instance to the names that stand for it: its service's, alone and with each tag, its own, and its
-// address's.
+// addInstance adds an instance to the names that stand for it: its service's, alone and with each
+// tag, its own, and its address's.
 func (s *service) addInstance(id string, in services.Instance) {
 	name := s.name + "." + s.origin
 	e := entry{in, in.Name + "."}
@@ -206,6 +227,7 @@ func (s *service) addInstance(id string, in services.Instance) {
 		e.target = targetOf(netip.AddrPortFrom(in.Addr, in.Port), name)
 		s.addAddress(e)
 	}
+
 	s.node(name).add(e)
 	for _, tag := range append([]string{"tcp", "udp"}, in.Tags...) {
 		if services.IsLabel(tag) {
@@ -214,6 +236,7 @@ func (s *service) addInstance(id string, in services.Instance) {
 			s.node("_" + s.name + "._" + tag + "." + s.origin).add(e)
 		}
 	}
+
 	if services.IsLabel(id) {
 		if n := s.node(id + "." + name); !n.addr.IsValid() {
 			n.add(e)
@@ -221,8 +244,8 @@ func (s *service) addInstance(id string, in services.Instance) {
 	}
 }
 
-// addAddress adds an instance to the name of its address. If an id looks like that name, the address has priority,
-// because SRV records refer to it.
+// addAddress adds an instance to the name of its address. If an id looks like that name, the
+// address has priority, because SRV records refer to it.
 func (s *service) addAddress(e entry) {
 	if n := s.node(e.target); n.addr != e.Addr {
 		s.nodes[e.target] = &node{name: e.target, addr: e.Addr}
@@ -230,9 +253,9 @@ func (s *service) addAddress(e entry) {
 	s.node(e.target).add(e)
 }
 
-// targetOf returns the name of an address and port of a service, as in 10-0-0-1-80.web.doozer. Ids would be no good
-// targets: some are no DNS labels, and others differ only by case. Without the port, HAProxy would use one instance of
-// each machine only.
+// targetOf returns the name of an address and port of a service, as in 10-0-0-1-80.web.doozer. Ids
+// would be no good targets: some are no DNS labels, and others differ only by case. Without the
+// port, HAProxy would use one instance of each machine only.
 func targetOf(addr netip.AddrPort, service string) string {
 	host := strings.NewReplacer(".", "-", ":", "-").Replace(addr.Addr().StringExpanded())
 	return host + "-" + strconv.Itoa(int(addr.Port())) + "." + service
@@ -250,7 +273,13 @@ func (n *node) records(qtype uint16) (answer, extra []dns.RR) {
 		addr := addressRecord(e.target, e.Addr)
 		switch {
 		case qtype == dns.TypeSRV && e.Port != 0:
-			answer = append(answer, &dns.SRV{Hdr: header(n.name, qtype), Priority: e.Priority, Weight: e.Weight, Port: e.Port, Target: e.target})
+			answer = append(answer, &dns.SRV{
+				Hdr:      header(n.name, qtype),
+				Priority: e.Priority,
+				Weight:   e.Weight,
+				Port:     e.Port,
+				Target:   e.target,
+			})
 			if addr != nil {
 				extra = append(extra, addr)
 			}

@@ -13,9 +13,9 @@ var (
 	ErrLate = errors.New("outcome unknown: not durable")
 )
 
-// NotInTime returns the error for a write that was applied at revision rev, and did not become durable within WriteLimit.
-// Clients that do not know durable writes take it for "outcome unknown", which is correct: the write is lost if a
-// majority of the members ends before it is on disk.
+// NotInTime returns the error for a write that was applied at revision rev, and did not become
+// durable within WriteLimit. Clients that do not know durable writes take it for "outcome unknown",
+// which is correct: the write is lost if a majority of the members ends before it is on disk.
 func NotInTime(rev int64) error {
 	return fmt.Errorf("%w: a majority of the journals has not saved revision %d yet", ErrLate, rev)
 }

@@ -9,13 +9,15 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// In the durable mode, clients see only what is durable. Otherwise they see everything that is applied. Reports are an exception, and
-// always shown: see isReport.
+// In the durable mode, clients see only what is durable. Otherwise they see everything that is
+// applied. Reports are an exception, and always shown: see isReport.
 
-// SeesAll reports whether clients see each change of files that match path, a path or a glob, as soon as it is applied.
+// SeesAll reports whether clients see each change of files that match path, a path or a glob, as
+// soon as it is applied.
 func (t *Tracker) SeesAll(path string) bool { return !t.ByDefault() || isReport(path) }
 
-// IsShown reports whether clients may see a change of a file at a revision, or the state of the file then.
+// IsShown reports whether clients may see a change of a file at a revision, or the state of the
+// file then.
 func (t *Tracker) IsShown(path string, rev int64) bool {
 	return t.SeesAll(path) || rev <= t.Rev() || t.LastChange(rev) <= t.Rev()
 }
@@ -28,9 +30,9 @@ func (t *Tracker) AwaitShown(ctx context.Context, path string, rev int64) error 
 	return t.AwaitByDefault(ctx, t.LastChange(rev))
 }
 
-// FirstChange returns the first revision that a watch has to cover if it begins at present, or 0 if only later changes
-// matter. A client that reads after it has begun a watch must miss no change, and a read of this node's copy may show an older state than
-// the applied one.
+// FirstChange returns the first revision that a watch has to cover if it begins at present, or 0 if
+// only later changes matter. A client that reads after it has begun a watch must miss no change,
+// and a read of this node's copy may show an older state than the applied one.
 func (t *Tracker) FirstChange(path string) int64 {
 	if t.SeesAll(path) {
 		return 0
@@ -38,7 +40,8 @@ func (t *Tracker) FirstChange(path string) int64 {
 	return max(t.Rev(), t.store.FirstKept()) + 1
 }
 
-// View returns the store at the durable revision, for reads that may show an old state. It is not ok while this node cannot show that.
+// View returns the store at the durable revision, for reads that may show an old state. It is not
+// ok while this node cannot show that.
 func (t *Tracker) View() (v store.View, ok bool) {
 	rev := min(t.Rev(), t.store.View().Applied())
 	if rev < t.since.Load() {
@@ -48,13 +51,14 @@ func (t *Tracker) View() (v store.View, ok bool) {
 	return v, err == nil
 }
 
-// NeededFor returns the revision that has to be durable before a client may see what v has at path, a path or a glob. It returns 0 if
-// the client may see it now.
+// NeededFor returns the revision that has to be durable before a client may see what v has at path,
+// a path or a glob. It returns 0 if the client may see it now.
 func (t *Tracker) NeededFor(v store.View, path string) int64 {
 	at := v.Applied()
 	if t.SeesAll(path) || at <= t.settled.Load() {
 		return 0
 	}
+
 	rev := t.Rev()
 	if t.LastChange(at) <= rev {
 		raise(&t.settled, at)
@@ -63,8 +67,11 @@ func (t *Tracker) NeededFor(v store.View, path string) int64 {
 	if _, changed := v.Get(path); changed > 0 && changed <= rev {
 		return 0
 	}
+
 	finds := isIn(path)
-	if needed := v.LastChangeOf(at, maxLook, func(file string) bool { return finds(file) && !isReport(file) }); needed > rev {
+	if needed := v.LastChangeOf(at, maxLook, func(file string) bool {
+		return finds(file) && !isReport(file)
+	}); needed > rev {
 		return needed
 	}
 	return 0
@@ -76,7 +83,8 @@ func raise(number *atomic.Int64, n int64) {
 	}
 }
 
-// isIn returns a function that is true for each file that a path or a glob finds, and for those below a path. It may be true for others.
+// isIn returns a function that is true for each file that a path or a glob finds, and for those
+// below a path. It may be true for others.
 func isIn(path string) func(file string) bool {
 	if wild := strings.IndexAny(path, "*?"); wild >= 0 {
 		return func(file string) bool { return strings.HasPrefix(file, path[:wild]) }
@@ -87,8 +95,8 @@ func isIn(path string) func(file string) bool {
 	}
 }
 
-// AwaitView returns newest, the present state, when a client may see what it has at path, a path or a glob. When ReadLimit has passed
-// since began, it returns ErrNoState.
+// AwaitView returns newest, the present state, when a client may see what it has at path, a path or
+// a glob. When ReadLimit has passed since began, it returns ErrNoState.
 func (t *Tracker) AwaitView(ctx context.Context, newest store.View, path string, began time.Time) (store.View, error) {
 	needed := t.NeededFor(newest, path)
 	if needed == 0 {

@@ -9,7 +9,8 @@ import (
 // maxTold limits how many nodes are remembered. Each node has a new id when it starts again.
 const maxTold = 256
 
-// told has the reports that nodes have sent about the journals next to them. They arrive sooner than the reports in the tree.
+// told has the reports that nodes have sent about the journals next to them. They arrive sooner
+// than the reports in the tree.
 type told struct {
 	mu      sync.Mutex
 	saved   map[string]int64 // by the id of a node: up to which revision its journal is on disk
@@ -17,7 +18,8 @@ type told struct {
 	known   bool             // durable is up to date
 }
 
-// NoteSaved notes that the journal next to a node is on disk up to revision rev. The node must belong to this cluster.
+// NoteSaved notes that the journal next to a node is on disk up to revision rev. The node must
+// belong to this cluster.
 func (t *Tracker) NoteSaved(node string, rev int64) {
 	if t != nil && t.told.add(node, rev) {
 		t.wakeWaiters()
@@ -39,8 +41,9 @@ func (d *told) add(node string, rev int64) bool {
 	return true
 }
 
-// forgetRev makes the next call of rev compute the revision again. The caller has to do this after each change of the journals
-// that count: a revision may be durable for the old journals, and not for the new ones.
+// forgetRev makes the next call of rev compute the revision again. The caller has to do this after
+// each change of the journals that count: a revision may be durable for the old journals, and not
+// for the new ones.
 func (d *told) forgetRev() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

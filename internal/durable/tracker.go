@@ -1,5 +1,6 @@
-// Package durable tracks the durable revision: the one up to which a majority of the members' journals has the tree on
-// disk. Writes wait here until they are durable, and reads find the newest durable state.
+// Package durable tracks the durable revision: the one up to which a majority of the members'
+// journals has the tree on disk. Writes wait here until they are durable, and reads find the newest
+// durable state.
 package durable
 
 import (
@@ -24,33 +25,41 @@ const (
 // ErrNoState means that the node cannot show a durable state yet.
 var ErrNoState = errors.New("no durable state in time")
 
-// Tracker follows the durable revision of a store. Its methods may be called from any goroutine, except for Update and UpdateNodes. A
-// nil Tracker stands for a cluster without journals.
+// Tracker follows the durable revision of a store. Its methods may be called from any goroutine,
+// except for Update and UpdateNodes. A nil Tracker stands for a cluster without journals.
 //
 // # Why reads of durable states are linearizable
 //
-// In the durable mode, a node answers a write at revision w when it knows that w is on disk. Other nodes may not know that yet. But w was
-// chosen before, so each linearizable read that begins later finds w in the store of its node. It shows that newest state, and waits
-// until all changes of the files that it shows are durable: see NeededFor. So it never shows an older state than an earlier read did.
+// In the durable mode, a node answers a write at revision w when it knows that w is on disk. Other
+// nodes may not know that yet. But w was chosen before, so each linearizable read that begins later
+// finds w in the store of its node. It shows that newest state, and waits until all changes of the
+// files that it shows are durable: see NeededFor. So it never shows an older state than an earlier
+// read did.
 //
-// Nodes of older releases show the newest state of which their store proves that it is durable. While such a node is registered, all nodes
-// use only this proof: the reports of the journals in the tree, at a revision s. A linearizable read that begins after the answer finds s,
-// too. A node that has not learned yet that an older one has registered may still answer by other reports. So in its first moment the
-// older node can miss a write.
+// Nodes of older releases show the newest state of which their store proves that it is durable.
+// While such a node is registered, all nodes use only this proof: the reports of the journals in
+// the tree, at a revision s. A linearizable read that begins after the answer finds s, too. A node
+// that has not learned yet that an older one has registered may still answer by other reports. So
+// in its first moment the older node can miss a write.
 //
-// A change of the journal groups may lower the revision that the present reports prove. But Update is called after each
-// change of a file below ctl.Recovery, and keeps the highest result. So all nodes that have applied s agree on it, except for one
-// that began later, with a copy of the tree. Its history begins at the copy, and it shows no state before that.
+// A change of the journal groups may lower the revision that the present reports prove. But Update
+// is called after each change of a file below ctl.Recovery, and keeps the highest result. So all
+// nodes that have applied s agree on it, except for one that began later, with a copy of the tree.
+// Its history begins at the copy, and it shows no state before that.
 //
 // # The end of the durable mode
 //
-// The value "false" counts when it is on disk. So the newest state that is left after an outage says whether acknowledged writes can
-// be missing in it. By the argument above, all nodes know at the same revision that it counts.
+// The value "false" counts when it is on disk. So the newest state that is left after an outage
+// says whether acknowledged writes can be missing in it. By the argument above, all nodes know at
+// the same revision that it counts.
 type Tracker struct {
-	WriteLimit time.Duration // how long an applied write waits until it is durable; must not change while there are clients
+	// how long an applied write waits until it is durable; must not change while there are clients
+	WriteLimit time.Duration
 	ReadLimit  time.Duration // how long a read waits for a durable state that this node can show
 
-	Awaited func() // if not nil, called when something begins to wait. It must not block, nor change while there are clients
+	// if not nil, called when something begins to wait. It must not block, nor change while there
+	// are clients
+	Awaited func()
 
 	store   *store.Store
 	compute Compute
@@ -70,8 +79,8 @@ type Tracker struct {
 	waking  sync.Mutex // held to call waiters.wakeUpTo
 }
 
-// Compute returns the durable revision that a view proves together with newer reports. told maps the id of a node to the revision
-// up to which the journal next to that node is on disk.
+// Compute returns the durable revision that a view proves together with newer reports. told maps
+// the id of a node to the revision up to which the journal next to that node is on disk.
 type Compute func(v store.View, told map[string]int64) int64
 
 // New returns a Tracker of a store.
@@ -91,8 +100,9 @@ func mustCompile(pattern string) store.Glob {
 	return g
 }
 
-// Update reads the files below ctl.Recovery. The goroutine that applies changes to the store has to call it after each
-// change of these files, and before it allows linearizable reads of the new state.
+// Update reads the files below ctl.Recovery. The goroutine that applies changes to the store has to
+// call it after each change of these files, and before it allows linearizable reads of the new
+// state.
 func (t *Tracker) Update() {
 	if t == nil {
 		return
@@ -109,7 +119,8 @@ func (t *Tracker) Update() {
 	t.wakeWaiters()
 }
 
-// updateMode reports whether the file ctl.Durable asks for the durable mode, or has not ended it yet.
+// updateMode reports whether the file ctl.Durable asks for the durable mode, or has not ended it
+// yet.
 func (t *Tracker) updateMode(v store.View) bool {
 	text, rev := v.Get(ctl.Durable)
 	first := !t.begun
@@ -121,7 +132,8 @@ func (t *Tracker) updateMode(v store.View) bool {
 		return true
 	case setting == ctl.DurableOffNow:
 		return false
-	case first && setting == ctl.DurableOff && rev > t.rev.Load(): // it may end the durable mode, and other nodes know that
+	case first && setting == ctl.DurableOff && rev > t.rev.Load():
+		// it may end the durable mode, and other nodes know that
 		t.since.Store(rev)
 		t.ends = rev
 	case !t.byDefault.Load():
@@ -134,8 +146,8 @@ func (t *Tracker) updateMode(v store.View) bool {
 	return t.rev.Load() < t.ends
 }
 
-// UpdateNodes reads which releases the registered nodes are of. The goroutine that applies changes to the store has to call it after each
-// registration, as it calls Update.
+// UpdateNodes reads which releases the registered nodes are of. The goroutine that applies changes
+// to the store has to call it after each registration, as it calls Update.
 func (t *Tracker) UpdateNodes() {
 	if t == nil {
 		return
@@ -145,7 +157,8 @@ func (t *Tracker) UpdateNodes() {
 	t.wakeWaiters()
 }
 
-// hasOlderNodes reports whether a node may show the durable state of which its tree knows, and not wait for a newer one.
+// hasOlderNodes reports whether a node may show the durable state of which its tree knows, and not
+// wait for a newer one.
 func hasOlderNodes(v store.View) bool {
 	nodes, err := v.Entries(ctl.Nodes, 0)
 	if err != nil {
@@ -176,13 +189,15 @@ func (t *Tracker) wakeUpTo(rev int64) {
 // IsOn reports whether the cluster has journals, so that writes can become durable.
 func (t *Tracker) IsOn() bool { return t != nil && t.isOn.Load() }
 
-// ByDefault reports whether the cluster is in the durable mode: all writes are durable, and reads show durable states only.
+// ByDefault reports whether the cluster is in the durable mode: all writes are durable, and reads
+// show durable states only.
 func (t *Tracker) ByDefault() bool { return t != nil && t.byDefault.Load() }
 
 // NeedsTree reports whether writes wait for the reports of the journals in the tree.
 func (t *Tracker) NeedsTree() bool { return t.ByDefault() && t.treeOnly.Load() }
 
-// Rev returns the durable revision. A durable write is answered when Rev has reached the revision of the write.
+// Rev returns the durable revision. A durable write is answered when Rev has reached the revision
+// of the write.
 func (t *Tracker) Rev() int64 {
 	rev := t.rev.Load()
 	if t.NeedsTree() {
@@ -191,8 +206,9 @@ func (t *Tracker) Rev() int64 {
 	return max(rev, t.told.rev(t.store, t.compute))
 }
 
-// NeededRev returns the revision that has to be durable before the client of a write may learn its result. rev is the
-// write's own revision. If the write failed, or changed nothing, its client learns about earlier changes only.
+// NeededRev returns the revision that has to be durable before the client of a write may learn its
+// result. rev is the write's own revision. If the write failed, or changed nothing, its client
+// learns about earlier changes only.
 func (t *Tracker) NeededRev(rev int64, failed bool) int64 {
 	if !failed {
 		log := t.store.View().Log(t.all, store.Glob{}, rev+1, 1, 1)
@@ -206,8 +222,9 @@ func (t *Tracker) NeededRev(rev int64, failed bool) int64 {
 // maxLook is how many changes LastChange examines.
 const maxLook = 256
 
-// LastChange returns the revision of the latest change up to rev of a file that is no report. The journals save such changes
-// at once. They save others later, among them their own reports. If there are too many reports, the result is higher.
+// LastChange returns the revision of the latest change up to rev of a file that is no report. The
+// journals save such changes at once. They save others later, among them their own reports. If
+// there are too many reports, the result is higher.
 func (t *Tracker) LastChange(rev int64) int64 {
 	return t.store.View().LastChangeOf(rev, maxLook, func(path string) bool { return !isReport(path) })
 }

@@ -53,7 +53,8 @@ func TestNoTracker(t *testing.T) {
 	assert.T(t, !none.IsOn() && !none.ByDefault())
 }
 
-// Reports may come to prove less, as when the Sets change. The durable revision does not fall, because clients know it.
+// Reports may come to prove less, as when the Sets change. The durable revision does not fall,
+// because clients know it.
 func TestRevNeverFalls(t *testing.T) {
 	c := newCluster(t, store.Config{})
 	assert.T(t, !c.IsOn())
@@ -93,7 +94,8 @@ func TestAwait(t *testing.T) {
 	})
 }
 
-// The setting that makes all writes durable may be deleted just before a waiter is added, which no Update wakes then.
+// The setting that makes all writes durable may be deleted just before a waiter is added, which no
+// Update wakes then.
 func TestAwaitWhileSettingChanges(t *testing.T) {
 	c := newCluster(t, store.Config{})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -107,7 +109,8 @@ func TestAwaitShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, store.Config{})
 		c.set(ctl.Journals, "J")
-		assert.Equal(t, nil, c.AwaitShown(t.Context(), "/a", c.store.View().Applied())) // not all writes are durable by default
+		// not all writes are durable by default
+		assert.Equal(t, nil, c.AwaitShown(t.Context(), "/a", c.store.View().Applied()))
 		c.set(ctl.Durable, "true")
 		shown := make(chan error)
 		go func() { shown <- c.AwaitShown(t.Context(), "/a", c.store.View().Applied()) }()
@@ -133,7 +136,8 @@ func TestLastChange(t *testing.T) {
 	assert.Equal(t, last-maxLook, c.LastChange(last)) // it looked no further
 }
 
-// After the setting, and with a history that begins late, the state is shown only when it has all that clients may know.
+// After the setting, and with a history that begins late, the state is shown only when it has all
+// that clients may know.
 func TestView(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, store.Config{History: 3})
@@ -198,7 +202,8 @@ func TestNoteSaved(t *testing.T) {
 	})
 }
 
-// In the durable mode, reports outside of the tree count unless a node of an older release is registered, which would not wait for them.
+// In the durable mode, reports outside of the tree count unless a node of an older release is
+// registered, which would not wait for them.
 func TestNoteSavedByDefault(t *testing.T) {
 	c := newCluster(t, store.Config{})
 	c.set(ctl.Journals, "J")
@@ -234,12 +239,27 @@ func TestNeededFor(t *testing.T) {
 	dir := c.set("/a/new/x", "1")
 	other := c.set("/ab", "1")
 	c.save(old)
+
 	for path, want := range map[string]int64{
-		"/": other, "/**": other, "/*": other, "/ab": other, "/a?": other, "/a": dir, "/a/new": dir, "/a/new/x": dir, "/a/new/*": dir, "/a/*": dir,
-		"/a/old": 0, "/b": 0, "/a/new/y": 0, "/a/b*": 0, ctl.Saved: 0,
+		"/":        other,
+		"/**":      other,
+		"/*":       other,
+		"/ab":      other,
+		"/a?":      other,
+		"/a":       dir,
+		"/a/new":   dir,
+		"/a/new/x": dir,
+		"/a/new/*": dir,
+		"/a/*":     dir,
+		"/a/old":   0,
+		"/b":       0,
+		"/a/new/y": 0,
+		"/a/b*":    0,
+		ctl.Saved:  0,
 	} {
 		assert.Equal(t, want, c.NeededFor(c.store.View(), path), path)
 	}
+
 	c.NoteSaved("node of J", dir)
 	assert.Equal(t, int64(0), c.NeededFor(c.store.View(), "/a/*"))
 	assert.Equal(t, other, c.NeededFor(c.store.View(), "/"))

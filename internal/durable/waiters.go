@@ -29,8 +29,8 @@ func (t *Tracker) addWaiter(w *Waiter) bool {
 	defer ws.mu.Unlock()
 	heap.Push(&ws.heap, w)
 	ws.lowest.Store(ws.heap[0].Rev)
-	// Update and NoteSaved publish the revision first and look for waiters second, so a waiter that was added before this
-	// check is not missed.
+	// Update and NoteSaved publish the revision first and look for waiters second, so a waiter that
+	// was added before this check is not missed.
 	if t.Rev() < w.Rev {
 		return true
 	}
@@ -65,8 +65,8 @@ func (ws *waiters) removeLocked(w *Waiter) {
 	}
 }
 
-// wakeUpTo wakes the waiters for revisions up to rev. It calls them without the mutex, because they may add themselves
-// again.
+// wakeUpTo wakes the waiters for revisions up to rev. It calls them without the mutex, because they
+// may add themselves again.
 func (ws *waiters) wakeUpTo(rev int64) {
 	if low := ws.lowest.Load(); low == 0 || low > rev {
 		return
@@ -77,6 +77,7 @@ func (ws *waiters) wakeUpTo(rev int64) {
 		ws.removeLocked(w)
 		ws.woke = append(ws.woke, w)
 	}
+
 	ws.mu.Unlock()
 	for _, w := range ws.woke {
 		w.Wake()

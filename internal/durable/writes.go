@@ -40,8 +40,9 @@ func (t *Tracker) MustWait(n Need, result error) bool {
 
 // NeedOf returns when the client of a mutation may get its answer. v is the present tree.
 //
-// The creation and the deletion of a session's file is OnDisk in both modes, because other clients rely on them: of two clients that
-// want a lock, the cluster has told one that it has it. After an outage the cluster must not tell the other one the same.
+// The creation and the deletion of a session's file is OnDisk in both modes, because other clients
+// rely on them: of two clients that want a lock, the cluster has told one that it has it. After an
+// outage the cluster must not tell the other one the same.
 func NeedOf(v store.View, mutation []byte) Need {
 	need, changes, creates := AtOnce, false, false
 	store.EachChange(mutation, func(s store.Step) bool {
@@ -56,7 +57,8 @@ func NeedOf(v store.View, mutation []byte) Need {
 	return need
 }
 
-// needOfChange returns the need of one step. creates says that this step, or one before it in the same write, creates a file.
+// needOfChange returns the need of one step. creates says that this step, or one before it in the
+// same write, creates a file.
 func needOfChange(v store.View, s *store.Step, creates bool) Need {
 	if !ctl.Contains(s.Path) {
 		isLock := strings.HasPrefix(s.Path, store.OldLockDir+"/")
@@ -65,6 +67,7 @@ func needOfChange(v store.View, s *store.Step, creates bool) Need {
 		}
 		return ByMode
 	}
+
 	switch top, below := ctl.CutTop(s.Path); top {
 	case ctl.Links:
 		return needOfLink(v, s, "/"+below, creates)
@@ -83,13 +86,15 @@ func needOfChange(v store.View, s *store.Step, creates bool) Need {
 			return OnDisk
 		}
 	}
+
 	if isReport(s.Path) {
 		return AtOnce
 	}
 	return ByMode
 }
 
-// mayHaveOwner reports whether a deletion, or the step that makes a file persistent, may concern a file of a session.
+// mayHaveOwner reports whether a deletion, or the step that makes a file persistent, may concern a
+// file of a session.
 func mayHaveOwner(v store.View, s *store.Step) bool {
 	if _, rev := v.Get(ctl.Links); rev != store.Dir {
 		return false
@@ -114,14 +119,16 @@ func needOfLink(v store.View, s *store.Step, path string, creates bool) Need {
 	return OnDisk
 }
 
-// isReport reports whether path, a path or a glob, matches only files by which the cluster describes itself. Clients see these as they
-// are, in both modes: they say which nodes and journals work, and so why nothing becomes durable, and what a renewal of a session needs.
+// isReport reports whether path, a path or a glob, matches only files by which the cluster
+// describes itself. Clients see these as they are, in both modes: they say which nodes and journals
+// work, and so why nothing becomes durable, and what a renewal of a session needs.
 func isReport(path string) bool {
 	if !ctl.Contains(path) {
 		return false
 	}
 	switch top, _ := ctl.CutTop(path); top {
-	case ctl.Name, ctl.ID, ctl.Origin, ctl.Format, ctl.Err, ctl.Lease, ctl.Slots, ctl.Nodes, ctl.Sessions, ctl.Backups, ctl.Deletions, ctl.Recovery:
+	case ctl.Name, ctl.ID, ctl.Origin, ctl.Format, ctl.Err, ctl.Lease, ctl.Slots, ctl.Nodes, ctl.Sessions, ctl.Backups,
+		ctl.Deletions, ctl.Recovery:
 		return true
 	}
 	return false

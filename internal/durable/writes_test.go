@@ -18,6 +18,7 @@ func TestNeedOf(t *testing.T) {
 		c.set(ctl.Links+file, "S1")
 		c.set(file, "")
 	}
+
 	c.set(ctl.Links+"/cache", string(ctl.FormatLifetime(ctl.MinLifetime)))
 	c.set("/cache", "")
 	c.set(ctl.Sessions+"/S1", "1")
@@ -27,6 +28,7 @@ func TestNeedOf(t *testing.T) {
 	}
 	del := func(path string) store.Step { return store.Step{Kind: store.Del, Path: path, Rev: store.Clobber} }
 	lifetime := string(ctl.FormatLifetime(ctl.MinLifetime))
+
 	for need, writes := range map[Need][][]store.Step{
 		AtOnce: {
 			{set(ctl.Sessions+"/S1", "2", v.Rev())}, // a renewal
@@ -45,7 +47,11 @@ func TestNeedOf(t *testing.T) {
 		OnDisk: {
 			{set("/lock/new", "S1", store.Missing)}, {del("/lock/2011")},
 			{set(ctl.Links+"/new", "S1", store.Missing), set("/new", "", store.Missing)},
-			{set("/plain", "1", store.Clobber), set(ctl.Links+"/new", "S1", store.Missing), set("/new", "", store.Missing)},
+			{
+				set("/plain", "1", store.Clobber),
+				set(ctl.Links+"/new", "S1", store.Missing),
+				set("/new", "", store.Missing),
+			},
 			{set(ctl.Links+"/db", "S2", store.Clobber), set("/db", "", store.Clobber)}, // another session takes it
 			{del("/db")}, {del(ctl.Links + "/db")},
 			{set(ctl.Sessions+"/S2", "1", store.Missing)}, {del(ctl.Sessions + "/S1")},

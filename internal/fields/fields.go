@@ -1,5 +1,5 @@
-// Package fields decodes protobuf messages field by field, without allocating. It is for the messages that arrive in
-// large numbers; the generated code decodes all others.
+// Package fields decodes protobuf messages field by field, without allocating. It is for the
+// messages that arrive in large numbers; the generated code decodes all others.
 package fields
 
 import (
@@ -72,6 +72,7 @@ func (r *Reader) nextLong() bool {
 	if r.Number-1 >= uint64(protowire.MaxValidNumber) { // also 0
 		return r.fail(errFieldNumber)
 	}
+
 	value := r.rest[n:]
 	switch r.typ {
 	case protowire.VarintType:
@@ -81,6 +82,7 @@ func (r *Reader) nextLong() bool {
 	default:
 		n = protowire.ConsumeFieldValue(protowire.Number(r.Number), r.typ, value)
 	}
+
 	if n < 0 {
 		return r.fail(protowire.ParseError(n))
 	}
@@ -97,8 +99,8 @@ func (r *Reader) Varint() uint64 {
 	return r.varint
 }
 
-// Bytes returns the value of the current field: a string, bytes or a message. It is a part of the message
-// that is read.
+// Bytes returns the value of the current field: a string, bytes or a message. It is a part of the
+// message that is read.
 func (r *Reader) Bytes() []byte {
 	if r.typ != protowire.BytesType {
 		r.fail(errWireType)

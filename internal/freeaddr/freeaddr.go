@@ -1,5 +1,5 @@
-// Package freeaddr finds addresses of this machine for programs that have to know them in advance, or that start again at the same
-// address. Other programs should listen at port 0.
+// Package freeaddr finds addresses of this machine for programs that have to know them in advance,
+// or that start again at the same address. Other programs should listen at port 0.
 package freeaddr
 
 import (
@@ -8,9 +8,10 @@ import (
 	"net"
 )
 
-// Reserve returns an address for each host, at which no program listens. All have the same port, so each host needs an IP
-// address of its own. On Linux, no other call returns these addresses while this process runs, also not in another process:
-// so a program can listen there later, end, and start again. The port is below those that systems assign by themselves.
+// Reserve returns an address for each host, at which no program listens. All have the same port, so
+// each host needs an IP address of its own. On Linux, no other call returns these addresses while
+// this process runs, also not in another process: so a program can listen there later, end, and
+// start again. The port is below those that systems assign by themselves.
 func Reserve(hosts ...string) (addrs []string, err error) {
 	for range 100 {
 		port := fmt.Sprint(10_000 + rand.IntN(20_000))

@@ -8,17 +8,18 @@ import (
 	"syscall"
 )
 
-// reserve reserves an address until release is called, or this process ends. It returns an error if a program listens there, or if another call
-// of reserve on this machine has reserved it.
+// reserve reserves an address until release is called, or this process ends. It returns an error if
+// a program listens there, or if another call of reserve on this machine has reserved it.
 //
-// The reservation is a socket that is bound and does not listen, so connections are refused. The bind fails if any other
-// socket has the address. From then on the socket shares the address with those that allow that by SO_REUSEADDR, as
-// servers do.
+// The reservation is a socket that is bound and does not listen, so connections are refused. The
+// bind fails if any other socket has the address. From then on the socket shares the address with
+// those that allow that by SO_REUSEADDR, as servers do.
 func reserve(addr string) (release func(), err error) {
 	resolved, err := net.ResolveTCPAddr("tcp", addr)
 	if err != nil {
 		return nil, err
 	}
+
 	family, sockaddr := socketAddr(resolved.AddrPort())
 	fd, err := syscall.Socket(family, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {

@@ -1,7 +1,8 @@
-// Package fsync waits for a disk without occupying a thread. Go's runtime watches each system call that blocks: a thread wakes
-// up every few microseconds, and hands the processor over to another one. That takes longer than the work of a small program
-// that syncs after each write. So the kernel syncs in the background here, and reports the end through a descriptor that the
-// runtime's poller waits for, as for a socket.
+// Package fsync waits for a disk without occupying a thread. Go's runtime watches each system call
+// that blocks: a thread wakes up every few microseconds, and hands the processor over to another
+// one. That takes longer than the work of a small program that syncs after each write. So the
+// kernel syncs in the background here, and reports the end through a descriptor that the runtime's
+// poller waits for, as for a socket.
 package fsync
 
 import (
@@ -25,12 +26,14 @@ type Syncer struct {
 // quickSync is how long a sync may take of which the runtime does not know.
 const quickSync = 2 * time.Millisecond
 
-// WriteShort is f.WriteAt for a caller that calls SyncShort next. While the disk is quick, it calls the kernel directly, too.
+// WriteShort is f.WriteAt for a caller that calls SyncShort next. While the disk is quick, it calls
+// the kernel directly, too.
 func (s *Syncer) WriteShort(f *os.File, b []byte, at int64) (written int, err error) {
 	const inOne = bits.UintSize == 64 // the kernel takes the offset in one argument
 	if conn, err := f.SyscallConn(); err == nil && inOne && s.took < quickSync {
 		_ = conn.Control(func(fd uintptr) { // fails if the file is closed, which WriteAt reports
-			n, _, errno := syscall.RawSyscall6(syscall.SYS_PWRITE64, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), uintptr(at), 0, 0)
+			n, _, errno := syscall.RawSyscall6(syscall.SYS_PWRITE64, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))),
+				uintptr(len(b)), uintptr(at), 0, 0)
 			if errno == 0 {
 				written = int(n)
 			}
@@ -43,8 +46,9 @@ func (s *Syncer) WriteShort(f *os.File, b []byte, at int64) (written int, err er
 	return written, nil
 }
 
-// SyncShort is Sync for a caller that has nothing else to do meanwhile, and has written little. While the disk is quick, it calls the kernel
-// directly: the runtime does not notice, and nothing has to be woken up. It occupies a processor of the runtime for that time.
+// SyncShort is Sync for a caller that has nothing else to do meanwhile, and has written little.
+// While the disk is quick, it calls the kernel directly: the runtime does not notice, and nothing
+// has to be woken up. It occupies a processor of the runtime for that time.
 func (s *Syncer) SyncShort(f *os.File) error { return s.syncShort(f, syscall.SYS_FSYNC, commandSync) }
 
 // SyncShortContent is SyncShort for a file whose size has not changed since the last sync.
@@ -61,12 +65,14 @@ func (s *Syncer) syncShort(f *os.File, call uintptr, command uint16) error {
 		return f.Sync()
 	}
 	defer s.measure(time.Now())
+
 	var errno syscall.Errno
 	err = conn.Control(func(fd uintptr) {
 		for errno = syscall.EINTR; errno == syscall.EINTR; {
 			_, _, errno = syscall.RawSyscall(call, fd, 0, 0)
 		}
 	})
+
 	switch {
 	case err != nil:
 		return f.Sync() // the file is closed
@@ -105,7 +111,8 @@ func (s *Syncer) Close() {
 	}
 }
 
-// queue is one of the kernel's queues for asynchronous I/O: see io_submit(2). It holds one request at a time.
+// queue is one of the kernel's queues for asynchronous I/O: see io_submit(2). It holds one request
+// at a time.
 type queue struct {
 	id      uintptr
 	done    *os.File // an eventfd, which is readable when the request has ended
@@ -143,6 +150,7 @@ func newQueue() (*queue, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("eventfd", err)
 	}
+
 	q := &queue{done: os.NewFile(uintptr(fd), "synced")} // non-blocking, so the runtime polls it
 	q.request = request{flags: signalsDone, done: uint32(fd)}
 	if q.conn, err = q.done.SyscallConn(); err != nil {
@@ -162,12 +170,14 @@ func (q *queue) close() {
 	q.done.Close()
 }
 
-// sync syncs f, and returns the result. If submitted is false, it has done nothing, and File.Sync will find out why.
+// sync syncs f, and returns the result. If submitted is false, it has done nothing, and File.Sync
+// will find out why.
 func (q *queue) sync(f *os.File, command uint16) (submitted bool, err error) {
 	conn, err := f.SyscallConn()
 	if err != nil {
 		return false, nil
 	}
+
 	err = conn.Control(func(fd uintptr) {
 		q.request.file, q.request.command = uint32(fd), command
 		requests := &q.request
@@ -177,6 +187,7 @@ func (q *queue) sync(f *os.File, command uint16) (submitted bool, err error) {
 	if err != nil || !submitted {
 		return false, nil
 	}
+
 	if err = q.await(); err == nil && q.event.result < 0 {
 		err = &fs.PathError{Op: "sync", Path: f.Name(), Err: syscall.Errno(-q.event.result)}
 	}
@@ -186,14 +197,18 @@ func (q *queue) sync(f *os.File, command uint16) (submitted bool, err error) {
 // await waits for the end of the request, and takes its event.
 func (q *queue) await() error {
 	var count [8]byte
-	// This fails if the poller cannot watch the descriptor: see fs.epoll.max_user_watches. Then IO_GETEVENTS waits instead.
+	// This fails if the poller cannot watch the descriptor: see fs.epoll.max_user_watches. Then
+	// IO_GETEVENTS waits instead.
 	_ = q.conn.Read(func(fd uintptr) bool {
 		_, _, errno := syscall.RawSyscall(syscall.SYS_READ, fd, uintptr(unsafe.Pointer(&count)), uintptr(len(count)))
 		return errno != syscall.EAGAIN
 	})
-	if n, _, errno := syscall.RawSyscall6(unix.SYS_IO_GETEVENTS, q.id, 0, 1, uintptr(unsafe.Pointer(&q.event)), 0, 0); n == 1 && errno == 0 {
+
+	if n, _, errno := syscall.RawSyscall6(unix.SYS_IO_GETEVENTS, q.id, 0, 1, uintptr(unsafe.Pointer(&q.event)), 0,
+		0); n == 1 && errno == 0 {
 		return nil // as always after a read that succeeded
 	}
+
 	for {
 		n, _, errno := syscall.Syscall6(unix.SYS_IO_GETEVENTS, q.id, 1, 1, uintptr(unsafe.Pointer(&q.event)), 0, 0)
 		switch {

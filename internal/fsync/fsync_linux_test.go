@@ -52,7 +52,8 @@ func TestSync(t *testing.T) {
 	assert.Equal(t, nil, s.Sync(f))
 }
 
-// The kernel cannot sync a pipe. The error is the same as that of File.Sync, and so is that for a closed file.
+// The kernel cannot sync a pipe. The error is the same as that of File.Sync, and so is that for a
+// closed file.
 func TestSyncFails(t *testing.T) {
 	r, w, err := os.Pipe()
 	assert.Equal(t, nil, err)

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ModTime returns when a file or a folder changed last. It is meant for one that is used all the time: the kernel has the answer in
-// memory, so the runtime need not know of the call.
+// ModTime returns when a file or a folder changed last. It is meant for one that is used all the
+// time: the kernel has the answer in memory, so the runtime need not know of the call.
 func ModTime(path string) (time.Time, error) {
 	name, err := syscall.BytePtrFromString(path)
 	if err != nil {
@@ -18,7 +18,8 @@ func ModTime(path string) (time.Time, error) {
 	}
 	var info unix.Statx_t
 	at := unix.AT_FDCWD // a variable, because the constant is negative
-	_, _, errno := syscall.RawSyscall6(unix.SYS_STATX, uintptr(at), uintptr(unsafe.Pointer(name)), 0, unix.STATX_MTIME, uintptr(unsafe.Pointer(&info)), 0)
+	_, _, errno := syscall.RawSyscall6(unix.SYS_STATX, uintptr(at), uintptr(unsafe.Pointer(name)), 0, unix.STATX_MTIME,
+		uintptr(unsafe.Pointer(&info)), 0)
 	if errno != 0 {
 		return time.Time{}, &fs.PathError{Op: "stat", Path: path, Err: errno}
 	}

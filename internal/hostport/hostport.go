@@ -10,7 +10,8 @@ import (
 	"github.com/ha/doozer/internal/redact"
 )
 
-// HostOf checks an address, "host:port", and returns the host. Its errors do not show the secret of a doozer: address.
+// HostOf checks an address, "host:port", and returns the host. Its errors do not show the secret of
+// a doozer: address.
 func HostOf(addr string) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || strings.ContainsAny(host, "/?&=@ ") {
@@ -22,7 +23,8 @@ func HostOf(addr string) (string, error) {
 	return host, nil
 }
 
-// IsWildcard reports whether a host stands for all addresses of a machine. Other nodes cannot dial it.
+// IsWildcard reports whether a host stands for all addresses of a machine. Other nodes cannot dial
+// it.
 func IsWildcard(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "" || ip != nil && ip.IsUnspecified()

@@ -1,4 +1,5 @@
-// Package modeltest runs tests that draw everything from a seed, and compare the result with that of a simple model.
+// Package modeltest runs tests that draw everything from a seed, and compare the result with that
+// of a simple model.
 //
 // The flag -seed repeats a run, and -simtime says how long to try fresh seeds:
 //
@@ -29,14 +30,16 @@ func addFlags(fs *flag.FlagSet) *options {
 		o.seeds = append(o.seeds, seed)
 		return err
 	})
-	fs.DurationVar(&o.simtime, "simtime", 0, "how long each model test tries fresh seeds (default 1s, or 0.1s with -short)")
+	fs.DurationVar(&o.simtime, "simtime", 0,
+		"how long each model test tries fresh seeds (default 1s, or 0.1s with -short)")
 	return o
 }
 
-// Run runs a test with the seeds below fixed, and then with fresh ones for the time of -simtime. It ends the caller's test at the
-// first failure, which names the seed.
+// Run runs a test with the seeds below fixed, and then with fresh ones for the time of -simtime. It
+// ends the caller's test at the first failure, which names the seed.
 //
-// With -seed it runs only that, and skips what the caller does afterwards: such checks are about many runs.
+// With -seed it runs only that, and skips what the caller does afterwards: such checks are about
+// many runs.
 func Run(t *testing.T, fixed uint64, test func(t *testing.T, seed uint64)) {
 	t.Helper()
 	flags.run(t, fixed, test)
@@ -50,12 +53,14 @@ func (o *options) run(t *testing.T, fixed uint64, test func(t *testing.T, seed u
 			t.Fatalf("repeat it with -run '^%s$' -seed %d", t.Name(), seed)
 		}
 	}
+
 	for _, seed := range o.seeds {
 		one(seed)
 	}
 	if len(o.seeds) > 0 {
 		t.Skip("only the given seeds ran")
 	}
+
 	for seed := range fixed {
 		one(seed)
 	}

@@ -1,5 +1,5 @@
-// Package origin says when a client has asked for a change, and which client. The store keeps the origin with each change, as one or
-// more fields: see store.Step.
+// Package origin says when a client has asked for a change, and which client. The store keeps the
+// origin with each change, as one or more fields: see store.Step.
 package origin
 
 import (
@@ -13,8 +13,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Origin is the time and the author of a change. Changes by nodes have no author. Those that the store itself makes, such as of /ctl/err, have
-// no time either. Changes from before the tree had format 1 have no origin.
+// Origin is the time and the author of a change. Changes by nodes have no author. Those that the
+// store itself makes, such as of /ctl/err, have no time either. Changes from before the tree had
+// format 1 have no origin.
 type Origin struct {
 	Time   time.Time // by the clock of the node that took the request, to the millisecond
 	Author string    // the client's address, after the name and "@" of a user
@@ -36,6 +37,7 @@ func (o *Origin) AppendFields(b []byte) []byte {
 		b = protowire.AppendTag(b, fieldTime, protowire.VarintType)
 		b = protowire.AppendVarint(b, uint64(since))
 	}
+
 	name, addr := cutAddr(o.Author)
 	if name != "" {
 		b = protowire.AppendTag(b, fieldAuthor, protowire.BytesType)
@@ -74,8 +76,8 @@ func Add(v store.View, author string, steps []store.Step) {
 // AddTime is Add for changes that a node itself is about to write.
 func AddTime(v store.View, steps []store.Step) { Add(v, "", steps) }
 
-// cutAddr splits an author into the name of the user and the address. If the part after the name is no plain IP address, all of it is
-// the name.
+// cutAddr splits an author into the name of the user and the address. If the part after the name is
+// no plain IP address, all of it is the name.
 func cutAddr(author string) (name string, addr netip.Addr) {
 	at := strings.LastIndexByte(author, '@')
 	addr, err := netip.ParseAddr(author[at+1:])
@@ -120,7 +122,8 @@ func Of(change []byte) (o Origin) {
 	return o
 }
 
-// JSON is an origin as all programs print it, as a part of an object. Changes without an origin have neither field.
+// JSON is an origin as all programs print it, as a part of an object. Changes without an origin
+// have neither field.
 type JSON struct {
 	Time *time.Time `json:"time,omitempty"`
 	By   string     `json:"by,omitempty"`

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// ListenForMetrics listens at an address for a program that has no other page, and logs the URL of its
-// metrics. serve then serves h until its context ends, with neither TLS nor passwords. Like the page of a
-// node, it refuses host names that the DNS of another site may have led here.
+// ListenForMetrics listens at an address for a program that has no other page, and logs the URL of
+// its metrics. serve then serves h until its context ends, with neither TLS nor passwords. Like the
+// page of a node, it refuses host names that the DNS of another site may have led here.
 func ListenForMetrics(addr string, h http.Handler, log *slog.Logger) (serve func(context.Context), err error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -38,7 +38,8 @@ func ListenForMetrics(addr string, h http.Handler, log *slog.Logger) (serve func
 func (s Set) Guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !s.Allows(r.Host) {
-			http.Error(w, "this host name is not allowed; ask by IP address, as localhost, or by the name in -listen", http.StatusForbidden)
+			http.Error(w, "this host name is not allowed; ask by IP address, as localhost, or by the name in -listen",
+				http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -15,7 +15,8 @@ import (
 // Set holds the names of a server that requests may use.
 type Set map[string]bool
 
-// New returns a set with localhost, this machine's host name, and more names. Empty ones do not count.
+// New returns a set with localhost, this machine's host name, and more names. Empty ones do not
+// count.
 func New(more ...string) Set {
 	s := Set{"localhost": true}
 	if name, err := os.Hostname(); err == nil {
@@ -29,9 +30,9 @@ func New(more ...string) Set {
 	return s
 }
 
-// Allows reports whether a Host header names this server and cannot come from the DNS of another site: it is an IP
-// address, or a name in the set, also with a private domain behind it. A request by HTTP/1.0 may have no Host header; browsers
-// always send one.
+// Allows reports whether a Host header names this server and cannot come from the DNS of another
+// site: it is an IP address, or a name in the set, also with a private domain behind it. A request
+// by HTTP/1.0 may have no Host header; browsers always send one.
 func (s Set) Allows(header string) bool {
 	if header == "" {
 		return true
@@ -47,8 +48,9 @@ func (s Set) Allows(header string) bool {
 	return s[name] || isPrivate(name) && s.beginsWithOwn(name)
 }
 
-// isPrivate reports whether no site of the Internet can have a name, because its last part is no public domain. Such names are
-// doozer-0.doozer.default and doozer-0.doozer.default.svc.cluster.local in Kubernetes.
+// isPrivate reports whether no site of the Internet can have a name, because its last part is no
+// public domain. Such names are doozer-0.doozer.default and
+// doozer-0.doozer.default.svc.cluster.local in Kubernetes.
 func isPrivate(name string) bool {
 	suffix, public := publicsuffix.PublicSuffix(name)
 	return !public && !strings.Contains(suffix, ".")

@@ -8,8 +8,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// findRev returns the revision of the latest change up to a time, as far as the history of a view has times. If all of them are later,
-// it returns 0. It searches by halves: except for differences between the clocks of nodes, later changes have later times.
+// findRev returns the revision of the latest change up to a time, as far as the history of a view
+// has times. If all of them are later, it returns 0. It searches by halves: except for differences
+// between the clocks of nodes, later changes have later times.
 func findRev(v store.View, at time.Time) int64 {
 	first := firstRev(v)
 	n := sort.Search(int(v.Applied()-first), func(i int) bool { return TimeUpTo(v, first+int64(i)+1).After(at) })
@@ -33,7 +34,8 @@ func firstRev(v store.View) int64 { return v.Log(store.Glob{}, store.Glob{}, 0, 
 // maxUntimed is how many changes without a time are skipped. Nodes write some of these.
 const maxUntimed = 1000
 
-// TimeUpTo returns the time of the latest change up to a revision, or the zero time if there is none.
+// TimeUpTo returns the time of the latest change up to a revision, or the zero time if there is
+// none.
 func TimeUpTo(v store.View, rev int64) time.Time {
 	all, _ := store.CompileGlob("/**")
 	for before, looked := rev+1, 0; before > 0 && looked < maxUntimed; looked += 10 {

@@ -12,8 +12,9 @@ import (
 )
 
 // LastChange returns the revision of the latest change of the files at or below a path that a user
-// may read. That can be a deletion, which only the history or the journal still has. Errors: those of
-// View, rights.ErrDenied, and store.ErrNoEnt if there are no such files, and no deletion is known.
+// may read. That can be a deletion, which only the history or the journal still has. Errors: those
+// of View, rights.ErrDenied, and store.ErrNoEnt if there are no such files, and no deletion is
+// known.
 func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) (int64, error) {
 	v := r.store.View()
 	s, err := newSubtree(path, who)

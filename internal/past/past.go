@@ -1,6 +1,6 @@
-// Package past answers reads of states that the history of a node no longer has, from the journal of the node. From the files
-// that a read concerns, a Reader builds a small store. So the same code answers all reads, and the present rights of a user hold for
-// the past, too.
+// Package past answers reads of states that the history of a node no longer has, from the journal
+// of the node. From the files that a read concerns, a Reader builds a small store. So the same code
+// answers all reads, and the present rights of a user hold for the past, too.
 package past
 
 import (
@@ -21,7 +21,8 @@ import (
 
 // Journal reads the journal of a node. Its methods return at the latest when their contexts end.
 type Journal interface {
-	// RevAt returns the revision that the tree had at a time. The node itself has all changes after revision kept.
+	// RevAt returns the revision that the tree had at a time. The node itself has all changes after
+	// revision kept.
 	RevAt(ctx context.Context, at time.Time, kept int64) (rev int64, err error)
 	// LastDeletion returns the latest revision in (after, upTo] that deleted a file of an area, as
 	// far as the journal has them, or 0.
@@ -37,7 +38,8 @@ type Wanted struct {
 	Most int64 // bytes, as Weight counts them; beyond it the error is ErrLarge
 }
 
-// Weight returns how many bytes a file counts: at most as many as in store.Sizes, without its directories.
+// Weight returns how many bytes a file counts: at most as many as in store.Sizes, without its
+// directories.
 func Weight(f *store.File) int64 { return int64(len(f.Path)+len(f.Value)) + store.EntryWeight }
 
 // JournalError is the error of a Journal that does not have a state.
@@ -65,7 +67,8 @@ var (
 	ErrBusy = errors.New("too many clients read old files here: try again, or ask another node")
 )
 
-// TooLateError says that neither the history nor the journal of a node has a state. It matches store.ErrTooLate.
+// TooLateError says that neither the history nor the journal of a node has a state. It matches
+// store.ErrTooLate.
 type TooLateError struct{ text string }
 
 func (e *TooLateError) Error() string { return e.text }
@@ -81,7 +84,8 @@ const (
 	maxBytes   = 1e9              // of all files, if the tree has no limit
 )
 
-// Reader reads the past of a node. Any goroutine may use it. One request at a time asks the journal.
+// Reader reads the past of a node. Any goroutine may use it. One request at a time asks the
+// journal.
 type Reader struct {
 	store   *store.Store
 	journal Journal
@@ -106,13 +110,14 @@ func New(st *store.Store, j Journal) *Reader {
 	return &Reader{store: st, journal: j, turn: make(chan struct{}, 1)}
 }
 
-// View returns the state at a revision, for reads of a path, or of files that match a glob. Other files can be missing there. Errors:
-// store.ErrFuture, store.ErrTooLate, ErrLarge, ErrBusy.
+// View returns the state at a revision, for reads of a path, or of files that match a glob. Other
+// files can be missing there. Errors: store.ErrFuture, store.ErrTooLate, ErrLarge, ErrBusy.
 func (r *Reader) View(ctx context.Context, rev int64, path string) (store.View, error) {
 	v, err := r.store.At(rev)
 	if !errors.Is(err, store.ErrTooLate) || rev < 1 {
 		return v, err
 	}
+
 	area := AreaOf(path)
 	t := r.findTree(rev, area)
 	if t == nil {
@@ -129,7 +134,8 @@ func (r *Reader) View(ctx context.Context, rev int64, path string) (store.View, 
 	return t.store.At(rev)
 }
 
-// RevAt returns the revision that the tree had at a time. Its changes count by the clocks of the nodes. Errors: store.ErrTooLate, ErrBusy.
+// RevAt returns the revision that the tree had at a time. Its changes count by the clocks of the
+// nodes. Errors: store.ErrTooLate, ErrBusy.
 func (r *Reader) RevAt(ctx context.Context, at time.Time) (rev int64, err error) {
 	if rev = findRev(r.store.View(), at); rev > 0 {
 		return rev, nil
@@ -211,6 +217,7 @@ func (r *Reader) loadTree(ctx context.Context, rev int64, area Area) (*tree, err
 	if err != nil {
 		return nil, err
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t.old = time.AfterFunc(keepTime, func() { r.dropTrees(func(other *tree) bool { return other == t }) })
@@ -218,7 +225,8 @@ func (r *Reader) loadTree(ctx context.Context, rev int64, area Area) (*tree, err
 	return t, nil
 }
 
-// room returns how many bytes old trees may have, and how many they have. Together with the present tree they stay below its limit.
+// room returns how many bytes old trees may have, and how many they have. Together with the present
+// tree they stay below its limit.
 func (r *Reader) room() (most, kept int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -261,7 +269,8 @@ func (r *Reader) readFiles(ctx context.Context, w Wanted) (*tree, error) {
 	return t, err
 }
 
-// Area is the files that a read concerns: a path, and the files below it; or those that match a glob with wildcards.
+// Area is the files that a read concerns: a path, and the files below it; or those that match a
+// glob with wildcards.
 type Area struct{ text string }
 
 var ctlArea = Area{ctl.Dir}
@@ -284,7 +293,8 @@ func (a Area) Contains(other Area) bool {
 	return a == other || !hasWildcard(a.text) && strings.HasPrefix(other.text, strings.TrimSuffix(a.text, "/")+"/")
 }
 
-// Matcher returns a function that reports whether a Journal yields the file at a path: those of the area, and those below ctl.Dir.
+// Matcher returns a function that reports whether a Journal yields the file at a path: those of the
+// area, and those below ctl.Dir.
 func (a Area) Matcher() (func(path string) bool, error) {
 	if !hasWildcard(a.text) {
 		return func(path string) bool { return a.Contains(Area{path}) || ctl.Contains(path) }, nil

@@ -23,8 +23,8 @@ import (
 
 var noon = time.Date(2026, 10, 1, 12, 0, 0, 0, time.UTC)
 
-// minutes returns a node with the revisions 2 to 20, one for each minute from 12:01 on. The history has the last five changes, and the
-// journal begins with revision 4.
+// minutes returns a node with the revisions 2 to 20, one for each minute from 12:01 on. The history
+// has the last five changes, and the journal begins with revision 4.
 func minutes(t *testing.T) *pasttest.Node {
 	n := pasttest.NewNode(t, 5)
 	for i := 1; i < 20; i++ {
@@ -70,10 +70,13 @@ func TestMoments(t *testing.T) {
 		_, err = bare.RevAt(t.Context(), noon.Add(c.at))
 		assert.Equal(t, c.asked > 0, errors.Is(err, store.ErrTooLate), c.name)
 	}
+
 	_, err := bare.RevAt(t.Context(), noon.Add(3*time.Minute-time.Second))
 	assert.Equal(t, early+"the node has no journal", err.Error())
 	_, err = r.View(t.Context(), 3, "/a")
-	assert.Equal(t, "revision 3 is before the history of this node, which begins at 2026-10-01T12:15:00Z; the journal begins at 2026-10-01T12:03:00Z", err.Error())
+	assert.Equal(t,
+		"revision 3 is before the history of this node, which begins at 2026-10-01T12:15:00Z; the journal begins at 2026-10-01T12:03:00Z",
+		err.Error())
 	for _, rev := range []int64{0, -1} {
 		_, err = r.View(t.Context(), rev, "/a")
 		assert.T(t, errors.Is(err, store.ErrTooLate), rev, err)
@@ -104,6 +107,7 @@ func TestReadsLikeAHistory(t *testing.T) {
 		for i := range 40 {
 			n.Commit(noon.Add(time.Duration(i)*time.Second), rightstest.RandomSteps(rnd)...)
 		}
+
 		r := past.New(n.Store, n)
 		for range 5 {
 			rev := 1 + rnd.Int64N(40)
@@ -160,7 +164,12 @@ func TestFilesAreKeptForAWhile(t *testing.T) {
 			asked int32
 			after time.Duration
 		}{
-			{"/a/**", 1, 0}, {"/a", 1, 20 * time.Second}, {"/a/x", 1, 20 * time.Second}, {"/ctl/link/a/**", 1, 0}, {"/**", 2, 0}, {"/b*", 2, 0},
+			{"/a/**", 1, 0},
+			{"/a", 1, 20 * time.Second},
+			{"/a/x", 1, 20 * time.Second},
+			{"/ctl/link/a/**", 1, 0},
+			{"/**", 2, 0},
+			{"/b*", 2, 0},
 			{"/a", 3, time.Minute},
 		} {
 			time.Sleep(read.after)
@@ -179,6 +188,7 @@ func TestTooManyOldFiles(t *testing.T) {
 	for range 8 {
 		n.Set(noon, "/c", "")
 	}
+
 	r := past.New(n.Store, n)
 	n.SetMaxBytes(n.Sizes().Bytes + 6000)
 	_, err := r.View(t.Context(), 21, "/b")
@@ -202,7 +212,8 @@ func (silent) Files(ctx context.Context, _ past.Wanted) iter.Seq2[store.File, er
 	}
 }
 
-// However many clients read the past of a node whose journal hangs, each gets an answer soon, and other reads do not wait.
+// However many clients read the past of a node whose journal hangs, each gets an answer soon, and
+// other reads do not wait.
 func TestJournalHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := minutes(t)
@@ -215,6 +226,7 @@ func TestJournalHangs(t *testing.T) {
 				results <- err
 			}()
 		}
+
 		busy := 0
 		for range 100 {
 			if err := <-results; errors.Is(err, past.ErrBusy) {
@@ -223,6 +235,7 @@ func TestJournalHangs(t *testing.T) {
 				assert.T(t, errors.Is(err, context.DeadlineExceeded), err)
 			}
 		}
+
 		assert.T(t, busy >= 80, busy)
 		assert.T(t, time.Since(begun) < 30*time.Second, time.Since(begun))
 		_, err := r.View(t.Context(), 18, "/a")

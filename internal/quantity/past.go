@@ -10,23 +10,27 @@ import (
 // PastForms shows the forms that ParsePast reads, for help texts and errors.
 const PastForms = `"yesterday 14:00", "2026-10-01 14:00", 2026-10-01T12:00:00Z or 10m`
 
-// ParsePast reads a time up to now: a day and a time of the day, with or without a zone, or how long ago it was, as in 10m. A time
-// without a day is one of today, and one without a zone is local, which is the zone of now. If clocks were changed, so that a local
-// time was there twice or never, the error shows how to write the intended one.
+// ParsePast reads a time up to now: a day and a time of the day, with or without a zone, or how
+// long ago it was, as in 10m. A time without a day is one of today, and one without a zone is
+// local, which is the zone of now. If clocks were changed, so that a local time was there twice or
+// never, the error shows how to write the intended one.
 func ParsePast(text string, now time.Time) (time.Time, error) {
 	text = strings.Join(strings.Fields(text), " ")
 	if ago, err := ParseDuration(strings.TrimSuffix(text, " ago")); err == nil && ago >= 0 {
 		return now.Add(-ago), nil
 	}
+
 	p := pastPattern.FindStringSubmatch(strings.ToLower(text))
 	if p == nil {
 		return time.Time{}, explainPast(text)
 	}
+
 	day, clock, zone := p[1]+p[2], p[3], p[4]
 	loc, err := parseZone(zone, now.Location())
 	if err != nil {
 		return time.Time{}, notPast(text)
 	}
+
 	date := day
 	switch day {
 	case "", "today":
@@ -35,6 +39,7 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 		year, month, today := now.In(loc).Date()
 		date = time.Date(year, month, today-1, 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
 	}
+
 	if strings.Count(clock, ":") == 1 {
 		clock += ":00"
 	}
@@ -42,6 +47,7 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, notPast(text)
 	}
+
 	t, err := findReading(text, reading, loc, now)
 	if err == nil && t.IsZero() { // callers would take it for no time, and read the present
 		return t, fmt.Errorf("%q is the time that programs print if they have none", text)
@@ -49,6 +55,7 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 	if err != nil || !t.After(now) {
 		return t, err
 	}
+
 	err = fmt.Errorf("%s is in the future, since it is %s now", t.Format(time.RFC3339), now.Format(time.RFC3339))
 	switch {
 	case day == "":
@@ -59,7 +66,8 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 	return time.Time{}, err
 }
 
-// pastPattern matches a day, a time of the day and a zone, in lower case. Only the time is required.
+// pastPattern matches a day, a time of the day and a zone, in lower case. Only the time is
+// required.
 var pastPattern = regexp.MustCompile(`^(?:(\d{4}-\d\d-\d\d)[t ]|(today|yesterday) )?` +
 	`(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?)(?: ?(z|utc|[+-]\d\d(?::?\d\d)?))?$`)
 
@@ -80,8 +88,8 @@ func parseZone(zone string, local *time.Location) (*time.Location, error) {
 	return time.FixedZone("", offset), nil
 }
 
-// findReading returns the time at which clocks in loc showed the reading, which is in UTC. Of two such times it returns the only one up
-// to now.
+// findReading returns the time at which clocks in loc showed the reading, which is in UTC. Of two
+// such times it returns the only one up to now.
 func findReading(text string, reading time.Time, loc *time.Location, now time.Time) (time.Time, error) {
 	var found []time.Time
 	for _, near := range []time.Duration{-24 * time.Hour, 24 * time.Hour} {
@@ -92,10 +100,13 @@ func findReading(text string, reading time.Time, loc *time.Location, now time.Ti
 		}
 		found = append(found, t)
 	}
+
 	switch len(found) {
 	case 0:
-		after := time.Date(reading.Year(), reading.Month(), reading.Day(), reading.Hour(), reading.Minute(), reading.Second(), 0, loc)
-		return time.Time{}, fmt.Errorf("%q was left out when the clocks were changed: write it with a zone, as in %s", text, after.Format(time.RFC3339))
+		after := time.Date(reading.Year(), reading.Month(), reading.Day(), reading.Hour(), reading.Minute(),
+			reading.Second(), 0, loc)
+		return time.Time{}, fmt.Errorf("%q was left out when the clocks were changed: write it with a zone, as in %s",
+			text, after.Format(time.RFC3339))
 	case 1:
 		return found[0], nil
 	}

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// berlin returns a zone whose clocks go forward at 2026-03-29T01:00:00Z, and back at 2026-10-25T01:00:00Z.
+// berlin returns a zone whose clocks go forward at 2026-03-29T01:00:00Z, and back at
+// 2026-10-25T01:00:00Z.
 func berlin(t *testing.T) *time.Location {
 	t.Helper()
 	loc, err := time.LoadLocation("Europe/Berlin")
@@ -48,6 +49,7 @@ func TestParsePast(t *testing.T) {
 			t.Errorf("%q: %v, %v; want %s", text, got, err, want)
 		}
 	}
+
 	for text, want := range map[string]string{
 		"":                          `is not a time like "yesterday 14:00"`,
 		"noon":                      `is not a time like "yesterday 14:00"`,
@@ -75,7 +77,8 @@ func TestParsePast(t *testing.T) {
 	}
 }
 
-// A day before a change of the clocks has 23 or 25 hours. Of a time that is there twice, the second can be in the future.
+// A day before a change of the clocks has 23 or 25 hours. Of a time that is there twice, the second
+// can be in the future.
 func TestParsePastWhenClocksChange(t *testing.T) {
 	loc := berlin(t)
 	for _, c := range []struct{ now, text, want string }{

@@ -12,10 +12,12 @@ import (
 	"time"
 )
 
-// ErrOctal is the error of a number such as 0100, which is 64 in some languages and 100 for most people.
+// ErrOctal is the error of a number such as 0100, which is 64 in some languages and 100 for most
+// people.
 var ErrOctal = errors.New("a leading zero can mean octal: leave it out, or write 0o for octal")
 
-// ParseInt reads a whole number as Go writes it: 100, 1_000, 0x1f, 0o17. Its errors are ErrOctal and those of strconv.
+// ParseInt reads a whole number as Go writes it: 100, 1_000, 0x1f, 0o17. Its errors are ErrOctal
+// and those of strconv.
 func ParseInt(text string, bits int) (int64, error) {
 	return parseWhole(text, bits, strconv.ParseInt)
 }
@@ -52,7 +54,8 @@ func ParseDuration(text string) (time.Duration, error) {
 func ParseSeconds(text string) (time.Duration, error) {
 	d, ok := parseSecondsOrUnits(text)
 	if !ok {
-		return 0, wrongForm(text, "a time: write seconds, as in 90, or a unit, as in 500ms, 90s or 12h", parseSecondsOrUnits)
+		return 0, wrongForm(text, "a time: write seconds, as in 90, or a unit, as in 500ms, 90s or 12h",
+			parseSecondsOrUnits)
 	}
 	return d, nil
 }
@@ -92,7 +95,8 @@ func parseSecondsOrUnits(text string) (time.Duration, bool) {
 // thousands matches a comma that probably separates thousands, as in 1,000.
 var thousands = regexp.MustCompile(`[1-9][0-9]*,[0-9]{3}(?:[^0-9]|$)`)
 
-// decimalComma returns the text with a point in place of its decimal comma. It reports whether there is one.
+// decimalComma returns the text with a point in place of its decimal comma. It reports whether
+// there is one.
 func decimalComma(text string) (point string, ok bool) {
 	return strings.Replace(text, ",", ".", 1), strings.Contains(text, ",") && !thousands.MatchString(text)
 }

@@ -14,8 +14,9 @@ import (
 // sizeForm is a number, with commas between groups of three digits or without, and a unit.
 var sizeForm = regexp.MustCompile(`^([1-9][0-9]{0,2}(?:,[0-9]{3})+|[0-9]*)((?:\.[0-9]*)?)[\s\p{Z}]*([A-Za-z]*)$`)
 
-// ParseSize reads a number of bytes, which may have a unit: 500000, 64MB, 1.5GiB. The result is always that of store.ParseSize,
-// by which nodes read quotas. But that function drops commas and fractions of bytes, and ParseSize returns an error that shows the right form.
+// ParseSize reads a number of bytes, which may have a unit: 500000, 64MB, 1.5GiB. The result is
+// always that of store.ParseSize, by which nodes read quotas. But that function drops commas and
+// fractions of bytes, and ParseSize returns an error that shows the right form.
 func ParseSize(text string) (int64, error) {
 	text = strings.TrimSpace(text)
 	n, err := store.ParseSize([]byte(text))
@@ -27,6 +28,7 @@ func ParseSize(text string) (int64, error) {
 	case err != nil || parts == nil:
 		return 0, fmt.Errorf("%.40q is not a size: write bytes, as in 500000, or a unit, as in 64MB or 1.5GiB", text)
 	}
+
 	fraction, _ := strconv.ParseFloat("0"+parts[2], 64) // the expression matches only numbers
 	bytes := parts[3] == "" || strings.EqualFold(parts[3], "B")
 	isThousands := bytes && len(parts[2]) == len(".000") // many people separate thousands with a point

@@ -9,8 +9,19 @@ import (
 
 func TestParseSize(t *testing.T) {
 	for text, want := range map[string]int64{
-		"0": 0, "10": 10, "0100": 100, " 64MB\n": 64e6, "1.5 KiB": 1536, "64\u00a0MB": 64e6, ".5k": 500, "2gb": 2e9, "5B": 5,
-		"1,000,000": 1e6, "64,000 kB": 64e6, "1.0": 1, "0.0MB": 0,
+		"0":          0,
+		"10":         10,
+		"0100":       100,
+		" 64MB\n":    64e6,
+		"1.5 KiB":    1536,
+		"64\u00a0MB": 64e6,
+		".5k":        500,
+		"2gb":        2e9,
+		"5B":         5,
+		"1,000,000":  1e6,
+		"64,000 kB":  64e6,
+		"1.0":        1,
+		"0.0MB":      0,
 	} {
 		if n, err := ParseSize(text); n != want || err != nil {
 			t.Errorf("%q: %d, %v; want %d", text, n, err, want)
@@ -18,13 +29,28 @@ func TestParseSize(t *testing.T) {
 	}
 }
 
-// TestWrongSizes shows the right form for each text that is no size, or would be read as another one.
+// TestWrongSizes shows the right form for each text that is no size, or would be read as another
+// one.
 func TestWrongSizes(t *testing.T) {
 	for text, want := range map[string]string{
-		"1,5GB": "write 1.5GB", "0,500GB": "write 0.500GB", "1,00": "write 1.00", "1000,000": "as in 64MB", "1000,000 kB": "as in 64MB",
-		"10gigs": "as in 64MB", "": "as in 64MB", "-1": "as in 64MB", "much": "as in 64MB", "1.000.000": "as in 64MB", "1,0,0": "as in 64MB",
-		"1.000,5MB": "as in 64MB", "9223372036854775807": "as in 64MB", "\ufeff10MB": "as in 64MB",
-		"1.5": "is a unit missing", "1.000": "is a unit missing", "0.5B": "is a unit missing", "0.0001kB": "is a unit missing",
+		"1,5GB":               "write 1.5GB",
+		"0,500GB":             "write 0.500GB",
+		"1,00":                "write 1.00",
+		"1000,000":            "as in 64MB",
+		"1000,000 kB":         "as in 64MB",
+		"10gigs":              "as in 64MB",
+		"":                    "as in 64MB",
+		"-1":                  "as in 64MB",
+		"much":                "as in 64MB",
+		"1.000.000":           "as in 64MB",
+		"1,0,0":               "as in 64MB",
+		"1.000,5MB":           "as in 64MB",
+		"9223372036854775807": "as in 64MB",
+		"\ufeff10MB":          "as in 64MB",
+		"1.5":                 "is a unit missing",
+		"1.000":               "is a unit missing",
+		"0.5B":                "is a unit missing",
+		"0.0001kB":            "is a unit missing",
 	} {
 		if n, err := ParseSize(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %d, %v; want an error with %q", text, n, err, want)

@@ -1,4 +1,5 @@
-// Package recoverytext describes the state of recovery in a few lines, for the web page and "doozer status".
+// Package recoverytext describes the state of recovery in a few lines, for the web page and "doozer
+// status".
 package recoverytext
 
 import (
@@ -12,17 +13,19 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// MaxBehind is how old a change may be that a journal lacks. A journal reports an idle cluster every ten seconds.
+// MaxBehind is how old a change may be that a journal lacks. A journal reports an idle cluster
+// every ten seconds.
 const MaxBehind = time.Minute
 
 // Manual is the address of the page about backup and recovery, for messages.
 const Manual = "https://github.com/ha/doozer/blob/main/doc/backup.md"
 
-// HowToContinue says what a person can do when a node waits for members that may have the only copy of the latest writes.
+// HowToContinue says what a person can do when a node waits for members that may have the only copy
+// of the latest writes.
 const HowToContinue = "start them, or repair their network. Only if they are lost for good, restart the node that waits: the cluster continues without them"
 
-// Lines describes the state of recovery, without capitals and full stops. It returns nil for a node that does not report
-// it.
+// Lines describes the state of recovery, without capitals and full stops. It returns nil for a node
+// that does not report it.
 func Lines(s *proto.RecoveryStatus) (lines []string) {
 	switch {
 	case s == nil:
@@ -30,7 +33,8 @@ func Lines(s *proto.RecoveryStatus) (lines []string) {
 	case s.Closed != "":
 		lines = append(lines, "clients are refused: "+s.Closed)
 	case len(s.Without) > 0:
-		lines = append(lines, "recovery is off, and all data is in memory alone, because "+strings.Join(s.Without, ", ")+" has no journal: start doozerd with -recover")
+		lines = append(lines, "recovery is off, and all data is in memory alone, because "+
+			strings.Join(s.Without, ", ")+" has no journal: start doozerd with -recover")
 	case !s.On:
 		lines = append(lines, "recovery is off")
 	case s.Durable == 0:
@@ -42,6 +46,7 @@ func Lines(s *proto.RecoveryStatus) (lines []string) {
 		}
 		lines = append(lines, line)
 	}
+
 	switch s.Mode {
 	case proto.ModeDurable:
 		line := "durable mode: a write is answered when it is on disk"
@@ -50,8 +55,10 @@ func Lines(s *proto.RecoveryStatus) (lines []string) {
 		}
 		lines = append(lines, line)
 	case proto.ModeFast:
-		lines = append(lines, "fast mode: a write is answered before it is on disk, so an outage of most members can lose the latest ones")
+		lines = append(lines,
+			"fast mode: a write is answered before it is on disk, so an outage of most members can lose the latest ones")
 	}
+
 	if s.Spare != "" {
 		lines = append(lines, "this node is not a member: "+s.Spare)
 	}
@@ -60,9 +67,11 @@ func Lines(s *proto.RecoveryStatus) (lines []string) {
 		if j.Rev == 0 {
 			lines = append(lines, fmt.Sprintf("the journal %s has not reported any revision: look at its log", where))
 		} else {
-			lines = append(lines, fmt.Sprintf("the journal %s is %s behind: look at its log", where, formatAge(j.BehindMS)))
+			lines = append(lines,
+				fmt.Sprintf("the journal %s is %s behind: look at its log", where, formatAge(j.BehindMS)))
 		}
 	}
+
 	if s.Last != nil {
 		lines = append(lines, lastLine(s.Last))
 	}
@@ -74,10 +83,12 @@ func Awaited(node string, s *proto.RecoveryStatus) string {
 	if s == nil || s.Awaits == "" {
 		return ""
 	}
-	return fmt.Sprintf("%s waits for %s, because the latest writes may be there alone: %s", node, s.Awaits, HowToContinue)
+	return fmt.Sprintf("%s waits for %s, because the latest writes may be there alone: %s",
+		node, s.Awaits, HowToContinue)
 }
 
-// OwnJournal describes the journal next to a node, as Lines does. It returns "" if the node does not say anything about it.
+// OwnJournal describes the journal next to a node, as Lines does. It returns "" if the node does
+// not say anything about it.
 func OwnJournal(node string, s *proto.RecoveryStatus) string {
 	if s == nil || s.Own == nil {
 		return ""
@@ -87,6 +98,7 @@ func OwnJournal(node string, s *proto.RecoveryStatus) string {
 	if age := formatAge(j.BehindMS); age != "0 s" {
 		line += ", and is " + age + " behind"
 	}
+
 	line += "; " + humanize.Bytes(uint64(max(j.Free, 0))) + " are free"
 	if j.Version != "" {
 		line += "; version " + j.Version

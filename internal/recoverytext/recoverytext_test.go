@@ -19,19 +19,36 @@ func TestLines(t *testing.T) {
 		{nil, nil},
 		{&proto.RecoveryStatus{}, []string{"recovery is off"}},
 		{&proto.RecoveryStatus{On: true}, []string{"recovery is on, and no majority of the journals has reported yet"}},
-		{&proto.RecoveryStatus{On: true, Spare: "a reason"}, []string{"recovery is on, and no majority of the journals has reported yet",
-			"this node is not a member: a reason"}},
-		{&proto.RecoveryStatus{On: true, Closed: "a reason", Last: &proto.Recovered{At: at, Rev: 70}}, []string{"clients are refused: a reason",
-			"the cluster was recovered at 2026-12-24T08:00:00Z: it continues from revision 70. Later changes are missing, if there were any"}},
-		{&proto.RecoveryStatus{Last: &proto.Recovered{At: at, Rev: 70, Missing: []string{"C"}, Complete: true}}, []string{"recovery is off",
-			"the cluster was recovered at 2026-12-24T08:00:00Z: it continues from revision 70. No acknowledged write is missing"}},
-		{&proto.RecoveryStatus{On: true, Durable: 90, BehindMS: 400}, []string{"recovery is on: a majority of the journals has revision 90 on disk"}},
+		{
+			&proto.RecoveryStatus{On: true, Spare: "a reason"},
+			[]string{"recovery is on, and no majority of the journals has reported yet",
+				"this node is not a member: a reason"},
+		},
+		{
+			&proto.RecoveryStatus{On: true, Closed: "a reason", Last: &proto.Recovered{At: at, Rev: 70}},
+			[]string{"clients are refused: a reason",
+				"the cluster was recovered at 2026-12-24T08:00:00Z: it continues from revision 70. Later changes are missing, if there were any"},
+		},
+		{
+			&proto.RecoveryStatus{Last: &proto.Recovered{At: at, Rev: 70, Missing: []string{"C"}, Complete: true}},
+			[]string{"recovery is off",
+				"the cluster was recovered at 2026-12-24T08:00:00Z: it continues from revision 70. No acknowledged write is missing"},
+		},
+		{
+			&proto.RecoveryStatus{On: true, Durable: 90, BehindMS: 400},
+			[]string{"recovery is on: a majority of the journals has revision 90 on disk"},
+		},
 		{&proto.RecoveryStatus{On: true, Durable: 90, BehindMS: 1600, Last: last, Journals: []proto.JournalStatus{
-			{ID: "A", Rev: 90, BehindMS: 60_000}, {ID: "B", Addr: "b:1", Rev: 9, BehindMS: 180_000}, {ID: "C", BehindMS: 61_000}}}, []string{
+			{ID: "A", Rev: 90, BehindMS: 60_000},
+			{ID: "B", Addr: "b:1", Rev: 9, BehindMS: 180_000},
+			{ID: "C", BehindMS: 61_000},
+		}}, []string{
 			"recovery is on: a majority of the journals has revision 90 on disk, which is 2 s old",
-			"the journal B b:1 is 3 min behind: look at its log", "the journal C has not reported any revision: look at its log",
+			"the journal B b:1 is 3 min behind: look at its log",
+			"the journal C has not reported any revision: look at its log",
 			"the cluster was recovered at 2026-12-24T08:00:00Z: it continues from revision 70 of 2026-12-24T07:59:00Z. Later changes are missing, if there were any" +
-				". They can be in the journals that did not take part: C"}},
+				". They can be in the journals that did not take part: C",
+		}},
 	} {
 		assert.Equal(t, c.want, Lines(c.status))
 	}
@@ -40,7 +57,8 @@ func TestLines(t *testing.T) {
 func TestAwaited(t *testing.T) {
 	assert.Equal(t, "", Awaited("a:1", nil))
 	assert.Equal(t, "", Awaited("a:1", new(proto.RecoveryStatus)))
-	assert.Equal(t, "a:1 waits for b:1, c:1, because the latest writes may be there alone: "+HowToContinue, Awaited("a:1", &proto.RecoveryStatus{Awaits: "b:1, c:1"}))
+	assert.Equal(t, "a:1 waits for b:1, c:1, because the latest writes may be there alone: "+HowToContinue,
+		Awaited("a:1", &proto.RecoveryStatus{Awaits: "b:1, c:1"}))
 }
 
 func TestOwnJournal(t *testing.T) {
@@ -50,5 +68,7 @@ func TestOwnJournal(t *testing.T) {
 	s := &proto.RecoveryStatus{Own: j}
 	assert.Equal(t, "the journal of a:1 has revision 7 on disk; 5.0 GB are free; version 1.0.0", OwnJournal("a:1", s))
 	j.BehindMS, j.Problem, j.Version = 90_000, "disk: no space left", ""
-	assert.Equal(t, "the journal of a:1 has revision 7 on disk, and is 90 s behind; 5.0 GB are free; it is not written now: disk: no space left", OwnJournal("a:1", s))
+	assert.Equal(t,
+		"the journal of a:1 has revision 7 on disk, and is 90 s behind; 5.0 GB are free; it is not written now: disk: no space left",
+		OwnJournal("a:1", s))
 }

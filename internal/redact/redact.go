@@ -12,9 +12,10 @@ import (
 const hidden = "…"
 
 var (
-	plain = regexp.MustCompile(`^[A-Za-z0-9.:/_\[\], \t\r\n-]*`)               // hosts and ports
-	port  = regexp.MustCompile(`^([^:\[\]]*|\[[^\]]*\]):(.*[^0-9 \t\r\n].*)$`) // if it is not a number, it may be a secret
-	file  = regexp.MustCompile(`^[A-Za-z0-9.:_/\\~ -]*$`)
+	plain = regexp.MustCompile(`^[A-Za-z0-9.:/_\[\], \t\r\n-]*`) // hosts and ports
+	// if it is not a number, it may be a secret
+	port = regexp.MustCompile(`^([^:\[\]]*|\[[^\]]*\]):(.*[^0-9 \t\r\n].*)$`)
+	file = regexp.MustCompile(`^[A-Za-z0-9.:_/\\~ -]*$`)
 )
 
 // Address returns an address, host:port or doozer:?ca=..., without its secrets.
@@ -37,6 +38,7 @@ func redactHost(text string) string {
 		rest := part[strings.LastIndex(part, "/")+1:] // people write http://, too
 		parts[i] = strings.TrimSuffix(part, rest) + port.ReplaceAllString(rest, "${1}:"+hidden)
 	}
+
 	if known := strings.Join(parts, ","); known != text && !strings.Contains(text, "@") {
 		return known
 	}
@@ -50,8 +52,8 @@ func redactHost(text string) string {
 	return shown + hidden
 }
 
-// redactOption returns an option of a doozer: address without its secret. Even the name of an unknown
-// option is hidden: it may be the part of a secret after an &.
+// redactOption returns an option of a doozer: address without its secret. Even the name of an
+// unknown option is hidden: it may be the part of a secret after an &.
 func redactOption(text string) string {
 	name, value, _ := strings.Cut(text, "=")
 	switch name {
@@ -69,7 +71,8 @@ func redactOption(text string) string {
 }
 
 // secretOption matches the option with a secret, also in percent-encoded form.
-var secretOption = regexp.MustCompile(`(?i)((?:^|[^a-z0-9]|%[0-9a-f]{2})(?:s|%73)(?:k|%6b)(?:=|%3d))[^\s&"'` + "`" + `]+`)
+var secretOption = regexp.MustCompile(`(?i)((?:^|[^a-z0-9]|%[0-9a-f]{2})(?:s|%73)(?:k|%6b)(?:=|%3d))[^\s&"'` + "`" +
+	`]+`)
 
 // password matches the password in user:password@host.
 var password = regexp.MustCompile(`:[^\s:@/"']+@`)

@@ -21,10 +21,14 @@ func TestAddress(t *testing.T) {
 // TestNoSecretIsShown uses addresses with mistakes.
 func TestNoSecretIsShown(t *testing.T) {
 	for _, text := range []string{
-		"doozer:?ca=10.0.0.1:30020?sk=SECRET", "doozer:?ca=10.0.0.1%26sk=SECRET", "doozer:?ca=10.0.0.1;sk=SECRET", "doozer:ca=10.0.0.1&sk=SECRET",
-		"doozer://10.0.0.1?sk=SECRET", "10.0.0.1:30020&sk=SECRET", "10.0.0.1:30020%26sk%3DSECRET", "http://user:SECRET@host:8046", "user:SECRET@host",
-		"doozer:?ca=127.0.0.1:SECRET", "127.0.0.1:8046,127.0.0.1:SECRET", "doozer:?ca=SECRET@127.0.0.1:8046", "[::1]:SECRET", "http://a:SECRET",
-		"doozer:?SK=SECRET", "doozer:?secret=SECRET", "DOOZER:?tlsca=ca.pem?sk=SECRET", `"doozer:?sk=SECRET"`, "doozer:?tlsca=ca.pem%26sk%3dSECRET",
+		"doozer:?ca=10.0.0.1:30020?sk=SECRET", "doozer:?ca=10.0.0.1%26sk=SECRET", "doozer:?ca=10.0.0.1;sk=SECRET",
+		"doozer:ca=10.0.0.1&sk=SECRET",
+		"doozer://10.0.0.1?sk=SECRET", "10.0.0.1:30020&sk=SECRET", "10.0.0.1:30020%26sk%3DSECRET",
+		"http://user:SECRET@host:8046", "user:SECRET@host",
+		"doozer:?ca=127.0.0.1:SECRET", "127.0.0.1:8046,127.0.0.1:SECRET", "doozer:?ca=SECRET@127.0.0.1:8046",
+		"[::1]:SECRET", "http://a:SECRET",
+		"doozer:?SK=SECRET", "doozer:?secret=SECRET", "DOOZER:?tlsca=ca.pem?sk=SECRET", `"doozer:?sk=SECRET"`,
+		"doozer:?tlsca=ca.pem%26sk%3dSECRET",
 	} {
 		if got := Address(text); strings.Contains(got, "SECRET") {
 			t.Errorf("%q: %q", text, got)

@@ -9,7 +9,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// BenchmarkChange changes one of MaxUsers users. It also reports the memory for each user, with 3 rules and with MaxRules.
+// BenchmarkChange changes one of MaxUsers users. It also reports the memory for each user, with 3
+// rules and with MaxRules.
 func BenchmarkChange(b *testing.B) {
 	for _, rules := range []int{3, MaxRules} {
 		b.Run(fmt.Sprint(rules, " rules"), func(b *testing.B) {
@@ -17,6 +18,7 @@ func BenchmarkChange(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
+
 			rev, text := int64(0), []byte(strings.Repeat("read /app/some/directory/**\n", rules))
 			write := func(i int) store.View {
 				m, err := store.EncodeSet(FilePath(fmt.Sprint("user", i)), text, store.Clobber)
@@ -27,6 +29,7 @@ func BenchmarkChange(b *testing.B) {
 				st.Apply([]store.Entry{{Seqn: rev, Mutation: m}}, rev, nil)
 				return st.View()
 			}
+
 			for i := range MaxUsers {
 				write(i)
 			}

@@ -10,9 +10,10 @@ import (
 
 // This file decides what users with rules may do below ctl.Dir.
 //
-// Sessions are for all users that may write something. Only the user that began a session may renew and end it. The end of a session
-// deletes all of its files, also those that other users may not write. Users cannot list all sessions. They see the names of those
-// that own files which they may read.
+// Sessions are for all users that may write something. Only the user that began a session may renew
+// and end it. The end of a session deletes all of its files, also those that other users may not
+// write. Users cannot list all sessions. They see the names of those that own files which they may
+// read.
 
 // rightInCtl returns the right for a path below ctl.Dir.
 func (u *User) rightInCtl(path string) Right {
@@ -32,7 +33,8 @@ func (u *User) rightInCtl(path string) Right {
 		if u.Writes() {
 			return Write
 		}
-	case top == ctl.Links && strings.HasPrefix("/"+rest, ctl.Unhealthy+"/"), // the session of a service that is unhealthy
+	// the session of a service that is unhealthy
+	case top == ctl.Links && strings.HasPrefix("/"+rest, ctl.Unhealthy+"/"),
 		(top == ctl.Links || top == ctl.Unhealthy) && !ctl.Contains("/"+rest):
 		return u.rightFor("/" + rest)
 	}
@@ -49,8 +51,8 @@ func (u *User) rightFor(path string) Right {
 	return None
 }
 
-// isPublic reports whether all users may read everything at and below a path: what clients need to find and compare nodes, and
-// to learn what backups have on disk.
+// isPublic reports whether all users may read everything at and below a path: what clients need to
+// find and compare nodes, and to learn what backups have on disk.
 func isPublic(top string) bool {
 	switch top {
 	case ctl.Name, ctl.ID, ctl.Origin, ctl.Lease, ctl.Format, ctl.Slots, ctl.Nodes, ctl.Services, ctl.Backups:
@@ -94,8 +96,9 @@ func isSessionFile(path string) bool {
 	return top == ctl.Sessions || top == ctl.Ended || top == ctl.Links && strings.HasPrefix("/"+rest, ctl.Sessions+"/")
 }
 
-// ownsSessionOf reports whether the user may take a step that changes a session: it is new, or the user has written its file last.
-// Other steps are allowed. A session has no author until its first renewal after the tree has got format 1.
+// ownsSessionOf reports whether the user may take a step that changes a session: it is new, or the
+// user has written its file last. Other steps are allowed. A session has no author until its first
+// renewal after the tree has got format 1.
 func (u *User) ownsSessionOf(v store.View, s *store.Step) bool {
 	if u.IsAdmin() || s.Kind.IsCheck() {
 		return true

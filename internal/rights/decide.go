@@ -5,8 +5,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// May reports whether the user may read or write the file at a path, if there is one. rule is the rule that decides, or nil if
-// none does: for administrators, for paths without a matching rule, and below ctl.Dir.
+// May reports whether the user may read or write the file at a path, if there is one. rule is the
+// rule that decides, or nil if none does: for administrators, for paths without a matching rule,
+// and below ctl.Dir.
 func (u *User) May(need Right, path string) (ok bool, rule *Rule) {
 	switch {
 	case u.IsAdmin():
@@ -25,8 +26,8 @@ func (u *User) May(need Right, path string) (ok bool, rule *Rule) {
 // IsAdmin reports whether the user may do everything.
 func (u *User) IsAdmin() bool { return u == nil || u.Admin }
 
-// Lists reports whether a listing, a walk, or a watch of a glob with wildcards shows the file at a path. That is the case if the
-// user may read it, except for the files of sessions.
+// Lists reports whether a listing, a walk, or a watch of a glob with wildcards shows the file at a
+// path. That is the case if the user may read it, except for the files of sessions.
 func (u *User) Lists(path string) bool {
 	if u.IsAdmin() {
 		return true
@@ -45,7 +46,8 @@ const (
 	Everywhere
 )
 
-// Below reports for which paths below a directory Lists is true. If it cannot tell, it returns Somewhere.
+// Below reports for which paths below a directory Lists is true. If it cannot tell, it returns
+// Somewhere.
 func (u *User) Below(dir string) Extent { return u.extentBelow(Read, dir) }
 
 func (u *User) extentBelow(need Right, dir string) Extent {
@@ -65,6 +67,7 @@ func (u *User) extentIn(need Right, in store.Range) Extent {
 	case ctl.Contains(dir):
 		return u.extentInCtl(need, dir)
 	}
+
 	allowed, denied := dir == "/" && need <= Read, dir == "/" // the root has ctl.Dir, in which some files are visible
 	for r := range u.lastRulesFirst() {
 		some, all := r.Glob.In(in)
@@ -99,8 +102,9 @@ func readerBelow(need Right, dir string) Extent {
 	return Everywhere
 }
 
-// ListsAll reports whether all entries of a directory are visible, so that the user sees the directory as it is. Below can still
-// be Somewhere: the root has ctl.Dir, in which each user sees some files. It may report false where all are visible.
+// ListsAll reports whether all entries of a directory are visible, so that the user sees the
+// directory as it is. Below can still be Somewhere: the root has ctl.Dir, in which each user sees
+// some files. It may report false where all are visible.
 func (u *User) ListsAll(dir string) bool {
 	if dir != "/" {
 		return u.Below(dir) == Everywhere
@@ -116,8 +120,8 @@ func (u *User) ListsAll(dir string) bool {
 	return false
 }
 
-// MaySearch reports whether a walk or a watch of a glob can find anything. If not, the request is refused. A glob without
-// wildcards is the path of a file or directory.
+// MaySearch reports whether a walk or a watch of a glob can find anything. If not, the request is
+// refused. A glob without wildcards is the path of a file or directory.
 func (u *User) MaySearch(g store.Glob) bool {
 	if u.IsAdmin() {
 		return true

@@ -6,8 +6,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// JoinGroups gives a user the rules of its groups, which find returns. If find returns nil for one of them, the user can do nothing,
-// because that group may have had rules that deny something: see MissingGroup.
+// JoinGroups gives a user the rules of its groups, which find returns. If find returns nil for one
+// of them, the user can do nothing, because that group may have had rules that deny something: see
+// MissingGroup.
 func (u *User) JoinGroups(find func(group string) *User) {
 	u.joined, u.missing = nil, ""
 	for _, name := range u.Groups {
@@ -20,10 +21,12 @@ func (u *User) JoinGroups(find func(group string) *User) {
 	}
 }
 
-// MissingGroup returns a group that JoinGroups has not found, or "". A user that lacks a group can do nothing: its Login has the user Nobody.
+// MissingGroup returns a group that JoinGroups has not found, or "". A user that lacks a group can
+// do nothing: its Login has the user Nobody.
 func (u *User) MissingGroup() string { return u.missing }
 
-// ruleFor returns the last rule that matches a path, or nil. It is lastRulesFirst without an iterator, because searches call it for each file.
+// ruleFor returns the last rule that matches a path, or nil. It is lastRulesFirst without an
+// iterator, because searches call it for each file.
 func (u *User) ruleFor(path string) *Rule {
 	for i := len(u.Rules) - 1; i >= 0; i-- {
 		if r := &u.Rules[i]; r.Glob.Match(path) {
@@ -38,7 +41,8 @@ func (u *User) ruleFor(path string) *Rule {
 	return nil
 }
 
-// lastRulesFirst yields the rules that decide about the user: its own ones, and then those of its groups, each from the last one to the first.
+// lastRulesFirst yields the rules that decide about the user: its own ones, and then those of its
+// groups, each from the last one to the first.
 func (u *User) lastRulesFirst() iter.Seq[*Rule] {
 	return func(yield func(*Rule) bool) {
 		rules := u.Rules
@@ -56,7 +60,8 @@ func (u *User) lastRulesFirst() iter.Seq[*Rule] {
 	}
 }
 
-// FindRule returns the place of a rule that May has returned: the user or the group that has it, and its number there, from 1.
+// FindRule returns the place of a rule that May has returned: the user or the group that has it,
+// and its number there, from 1.
 func (u *User) FindRule(rule *Rule) (owner *User, number int) {
 	for _, owner := range append([]*User{u}, u.joined...) {
 		for i := range owner.Rules {
@@ -68,7 +73,8 @@ func (u *User) FindRule(rule *Rule) (owner *User, number int) {
 	return nil, 0
 }
 
-// LatestRev returns the revision of the latest change of the user's rights: that of its file, or of a group's file.
+// LatestRev returns the revision of the latest change of the user's rights: that of its file, or of
+// a group's file.
 func (u *User) LatestRev() int64 {
 	rev := u.Rev
 	for _, group := range u.joined {
@@ -77,7 +83,8 @@ func (u *User) LatestRev() int64 {
 	return rev
 }
 
-// addChecks returns steps after the checks that the files which decide about the user are still the same.
+// addChecks returns steps after the checks that the files which decide about the user are still the
+// same.
 func (u *User) addChecks(steps []store.Step) []store.Step {
 	all := make([]store.Step, 0, 1+len(u.joined)+len(steps))
 	all = append(all, u.check())

@@ -12,15 +12,19 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The rules of groups come first, so those of the user decide about exceptions. All agree on that: May, Below, ListsAll, and a look at
-// each path.
+// The rules of groups come first, so those of the user decide about exceptions. All agree on that:
+// May, Below, ListsAll, and a look at each path.
 func TestGroupsComeFirst(t *testing.T) {
 	groups := map[string]*User{}
-	for name, text := range map[string]string{"@web": "read /app/**\nnone /app/keys/**", "@ops": "write /app/logs/**\nread /app/keys/public"} {
+	for name, text := range map[string]string{
+		"@web": "read /app/**\nnone /app/keys/**",
+		"@ops": "write /app/logs/**\nread /app/keys/public",
+	} {
 		g, err := Parse(name, []byte(text))
 		assert.Equal(t, nil, err)
 		groups[name] = g
 	}
+
 	u := parse(t, "@web", "@ops", "write /app/port", "none /app/logs/old/**")
 	u.JoinGroups(func(name string) *User { return groups[name] })
 	assert.Equal(t, "", u.MissingGroup())
@@ -42,6 +46,7 @@ func TestGroupsComeFirst(t *testing.T) {
 		assert.Equal(t, want.owner, owner.Name, path)
 		assert.Equal(t, want.number, number, path)
 	}
+
 	assert.Equal(t, Nowhere, u.Below("/app/logs/old"))
 	assert.Equal(t, Everywhere, u.Below("/app/logs/new"))
 	assert.Equal(t, Somewhere, u.Below("/app"))
@@ -63,6 +68,7 @@ func TestGroupFiles(t *testing.T) {
 		_, err := Parse("u", []byte(text))
 		assert.T(t, err != nil && strings.HasPrefix(err.Error(), want), text, err)
 	}
+
 	secret, err := NewSecret("1", strings.Repeat("x", MinSecret))
 	assert.Equal(t, nil, err)
 	for _, text := range []string{"admin", secret.String(), "@ops"} {
@@ -89,7 +95,8 @@ func manyGroups(mark string, n int) string {
 	return strings.Join(lines, "\n")
 }
 
-// A change of a group is a change of each user in it, and of no other one. Without the group, they can do nothing.
+// A change of a group is a change of each user in it, and of no other one. Without the group, they
+// can do nothing.
 func TestUsersFollowTheirGroup(t *testing.T) {
 	b := newTable(t)
 	b.raiseFormat()
@@ -121,7 +128,8 @@ func TestUsersFollowTheirGroup(t *testing.T) {
 
 	lost := b.set("@web", "")
 	assert.Equal(t, 1, len(lost))
-	assert.Equal(t, "/ctl/user/@web: there is no such group, or it is invalid. Users in it: 2 (one, two)", lost[0].Error())
+	assert.Equal(t, "/ctl/user/@web: there is no such group, or it is invalid. Users in it: 2 (one, two)",
+		lost[0].Error())
 	<-u.Replaced()
 	assert.T(t, one.User() == Nobody() && two.User() == Nobody())
 	assert.T(t, UserIn(b.st.View(), "two") == Nobody())
@@ -129,7 +137,8 @@ func TestUsersFollowTheirGroup(t *testing.T) {
 	assert.T(t, one.User() == Nobody())
 }
 
-// A write that an earlier rule of a group allowed is not applied. A user of many groups can still have the largest transaction.
+// A write that an earlier rule of a group allowed is not applied. A user of many groups can still
+// have the largest transaction.
 func TestWritesFollowGroups(t *testing.T) {
 	b := newTable(t)
 	b.raiseFormat()

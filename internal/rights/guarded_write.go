@@ -7,18 +7,21 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// ErrDenied is the error for requests that the rules do not allow. For a path it is the same whether there is a file or not.
+// ErrDenied is the error for requests that the rules do not allow. For a path it is the same
+// whether there is a file or not.
 var ErrDenied = errors.New("permission denied")
 
-// maxDecisions is how often a node decides about one write, while the file of its user changes again and again.
+// maxDecisions is how often a node decides about one write, while the file of its user changes
+// again and again.
 const maxDecisions = 100
 
 var errChanging = errors.New("the rights of the user change too often: nothing was written")
 
-// GuardedWrite is a write of a client whose rights are limited, or can change. The node decides about it before the write is
-// proposed, and the rules may change before it is applied. So its mutation begins with checks that the files of the user and of its
-// groups are still the same. If they are not, nothing is written, and the node decides again. A nil GuardedWrite is one of a client that
-// may do everything.
+// GuardedWrite is a write of a client whose rights are limited, or can change. The node decides
+// about it before the write is proposed, and the rules may change before it is applied. So its
+// mutation begins with checks that the files of the user and of its groups are still the same. If
+// they are not, nothing is written, and the node decides again. A nil GuardedWrite is one of a
+// client that may do everything.
 type GuardedWrite struct {
 	by        *Login
 	asked     []byte       // the mutation without the checks
@@ -37,8 +40,8 @@ func NewGuardedWrite(by *Login) *GuardedWrite {
 	return &GuardedWrite{by: by}
 }
 
-// Decide returns an error unless the client may write a mutation by the present rules. v is the present tree. The mutation of a later
-// call must be the same, or that of Guard.
+// Decide returns an error unless the client may write a mutation by the present rules. v is the
+// present tree. The mutation of a later call must be the same, or that of Guard.
 func (w *GuardedWrite) Decide(v store.View, mutation []byte) error {
 	if w == nil {
 		return nil
@@ -46,14 +49,17 @@ func (w *GuardedWrite) Decide(v store.View, mutation []byte) error {
 	if w.asked == nil {
 		w.asked, w.single = mutation, !store.IsTxn(mutation)
 	}
+
 	u := w.by.User()
 	if u == reader || u == nobody {
 		return ErrDenied
 	}
+
 	steps, err := store.DecodeSteps(w.asked)
 	if err != nil {
 		return err
 	}
+
 	for i := range steps {
 		if !u.mayStep(&steps[i]) || !u.ownsSessionOf(v, &steps[i]) {
 			return w.errorAt(i, ErrDenied)
@@ -94,8 +100,9 @@ func (w *GuardedWrite) Guard() ([]byte, error) {
 	return mutation, w.Result(err)
 }
 
-// Again decides again, by the tree v, about a write with this result, if the rules of its user had changed. It returns the mutation to propose, or
-// the error of Decide. Both are nil if the result stands.
+// Again decides again, by the tree v, about a write with this result, if the rules of its user had
+// changed. It returns the mutation to propose, or the error of Decide. Both are nil if the result
+// stands.
 func (w *GuardedWrite) Again(v store.View, result error) ([]byte, error) {
 	var at *store.StepError
 	if w == nil || !errors.As(result, &at) || at.Step >= w.checks {
@@ -110,8 +117,8 @@ func (w *GuardedWrite) Again(v store.View, result error) ([]byte, error) {
 	return w.Guard()
 }
 
-// Result returns the result of a write as its client sees it: without the checks, and without the names and sizes of directories
-// that it may not read as a whole.
+// Result returns the result of a write as its client sees it: without the checks, and without the
+// names and sizes of directories that it may not read as a whole.
 func (w *GuardedWrite) Result(err error) error {
 	if w == nil || err == nil {
 		return err

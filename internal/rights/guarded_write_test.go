@@ -53,7 +53,8 @@ func TestDecidesAgain(t *testing.T) {
 	assert.Equal(t, ErrDenied, err)
 }
 
-// A user can have as many steps in a transaction as others, and errors name the step that the client knows.
+// A user can have as many steps in a transaction as others, and errors name the step that the
+// client knows.
 func TestStepsOfUsers(t *testing.T) {
 	b := newTable(t)
 	l := b.login("write /a/**")
@@ -64,6 +65,7 @@ func TestStepsOfUsers(t *testing.T) {
 	for i := range store.MostSteps {
 		steps = append(steps, store.Step{Kind: store.Set, Path: fmt.Sprintf("/a/%d", i)})
 	}
+
 	m, err := store.EncodeTxn(steps)
 	assert.Equal(t, nil, err)
 	write := func(m []byte) error {
@@ -78,6 +80,7 @@ func TestStepsOfUsers(t *testing.T) {
 		assert.T(t, again == nil && err == nil, err)
 		return w.Result(result)
 	}
+
 	assert.Equal(t, nil, write(m))
 	assert.Equal(t, error(&store.StepError{Step: 0, Err: store.ErrRevMismatch}), write(m))
 	one, err := store.EncodeSet("/a/1", nil, store.Missing)
@@ -92,7 +95,9 @@ func TestStepsOfUsers(t *testing.T) {
 // The error about a quota has no numbers of hidden files.
 func TestQuotaErrorOfUsers(t *testing.T) {
 	l := newTable(t).login("write /a/**")
-	full := &store.QuotaError{Charge: store.Charge{Quota: store.Quota{Dir: "/a", File: "/ctl/quota/a", Used: 7, Max: 8}, Adds: 5}}
+	full := &store.QuotaError{
+		Charge: store.Charge{Quota: store.Quota{Dir: "/a", File: "/ctl/quota/a", Used: 7, Max: 8}, Adds: 5},
+	}
 	w := NewGuardedWrite(l)
 	assert.Equal(t, error(full), w.Result(full))
 	full.Dir = "/b"
@@ -102,26 +107,43 @@ func TestQuotaErrorOfUsers(t *testing.T) {
 	assert.Equal(t, error(full), (*GuardedWrite)(nil).Result(full))
 }
 
-// Only the user that began a session may change it, although others can learn its name, and although the rules are the same.
+// Only the user that began a session may change it, although others can learn its name, and
+// although the rules are the same.
 func TestSessionsHaveOwners(t *testing.T) {
 	b := newTable(t)
 	l := b.login("write /a/**")
 	began := func(path, author string) {
 		from := origin.Origin{Author: author}
-		m, err := store.EncodeStep(&store.Step{Kind: store.Set, Path: path, Rev: store.Clobber, Fields: from.AppendFields(nil)})
+		m, err := store.EncodeStep(&store.Step{
+			Kind:   store.Set,
+			Path:   path,
+			Rev:    store.Clobber,
+			Fields: from.AppendFields(nil),
+		})
 		assert.Equal(t, nil, err)
 		assert.Equal(t, nil, b.applyTo(m))
 	}
+
 	format, err := store.EncodeSet(ctl.Format, []byte("1"), store.Clobber) // as in each cluster with users
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, b.applyTo(format))
 	for _, c := range []struct {
 		session, author string
 		want            error
-	}{{"own", "u@10.0.0.1", nil}, {"moved", "u", nil}, {"other", "eve@10.0.0.1", ErrDenied}, {"longer", "uu@10.0.0.1", ErrDenied}, {"admin", "10.0.0.1", ErrDenied}} {
+	}{
+		{"own", "u@10.0.0.1", nil},
+		{"moved", "u", nil},
+		{"other", "eve@10.0.0.1", ErrDenied},
+		{"longer", "uu@10.0.0.1", ErrDenied},
+		{"admin", "10.0.0.1", ErrDenied},
+	} {
 		path := ctl.Sessions + "/" + c.session
 		began(path, c.author)
-		for _, step := range []store.Step{{Kind: store.Del, Path: path}, {Kind: store.Set, Path: path}, {Kind: store.Set, Path: ctl.SessionLease(c.session)}} {
+		for _, step := range []store.Step{
+			{Kind: store.Del, Path: path},
+			{Kind: store.Set, Path: path},
+			{Kind: store.Set, Path: ctl.SessionLease(c.session)},
+		} {
 			step.Rev = store.Clobber
 			m, err := store.EncodeStep(&step)
 			assert.Equal(t, nil, err)

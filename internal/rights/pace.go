@@ -6,19 +6,20 @@ import (
 	"time"
 )
 
-// A search rests after it has looked at SearchPart files. That takes some milliseconds, and never counts as more than SearchPartTime,
-// because the search may also have waited for a slow client.
+// A search rests after it has looked at SearchPart files. That takes some milliseconds, and never
+// counts as more than SearchPartTime, because the search may also have waited for a slow client.
 const (
 	SearchPart     = 4096
 	SearchPartTime = 5 * time.Millisecond
 )
 
-// Pace limits the time that the searches of a user through hidden files cost a node. The searches of all users together keep at most one
-// processor busy: after each part of its work, a search rests for as long as that took, one search after the other.
+// Pace limits the time that the searches of a user through hidden files cost a node. The searches
+// of all users together keep at most one processor busy: after each part of its work, a search
+// rests for as long as that took, one search after the other.
 //
-// A search can also end without a rest, because it was short or cancelled. The user owes that work. Once files >= SearchPart, the user's
-// next search rests for it before it looks at any file. So a user owes less than one part, and one more for each search that runs at the
-// same time.
+// A search can also end without a rest, because it was short or cancelled. The user owes that work.
+// Once files >= SearchPart, the user's next search rests for it before it looks at any file. So a
+// user owes less than one part, and one more for each search that runs at the same time.
 type Pace struct {
 	rests  *restQueue
 	paying chan struct{} // holds an element while a search rests for owed work: the user's others wait for it
@@ -30,7 +31,8 @@ type Pace struct {
 
 func newPace(rests *restQueue) *Pace { return &Pace{rests: rests, paying: make(chan struct{}, 1)} }
 
-// Begin returns when a search may look at the next part of the files. If ctx ends before, it returns false.
+// Begin returns when a search may look at the next part of the files. If ctx ends before, it
+// returns false.
 func (p *Pace) Begin(ctx context.Context) bool {
 	if !p.mustRest() {
 		return true
@@ -41,6 +43,7 @@ func (p *Pace) Begin(ctx context.Context) bool {
 	case <-ctx.Done():
 		return false
 	}
+
 	for p.mustRest() {
 		if !p.restForOwed(ctx) {
 			return false
@@ -49,7 +52,8 @@ func (p *Pace) Begin(ctx context.Context) bool {
 	return true
 }
 
-// mustRest reports whether the user owes a part or more. Past time in which no search has rested pays for it, too.
+// mustRest reports whether the user owes a part or more. Past time in which no search has rested
+// pays for it, too.
 func (p *Pace) mustRest() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -62,7 +66,8 @@ func (p *Pace) mustRest() bool {
 	return p.files > 0
 }
 
-// restForOwed rests for at most SearchPartTime of the owed work, so that the searches of other users have their turns in between.
+// restForOwed rests for at most SearchPartTime of the owed work, so that the searches of other
+// users have their turns in between.
 func (p *Pace) restForOwed(ctx context.Context) bool {
 	p.mu.Lock()
 	part := min(p.owed, SearchPartTime)
@@ -76,9 +81,9 @@ func (p *Pace) restForOwed(ctx context.Context) bool {
 	return ok
 }
 
-// Rest returns when a search may continue, after it has looked at files for the time worked. If ctx ends before, Rest returns false at
-// once, and the user owes the work. The searches of other users do not rest for it. Otherwise a client that cancels many searches would
-// stop those of all users.
+// Rest returns when a search may continue, after it has looked at files for the time worked. If ctx
+// ends before, Rest returns false at once, and the user owes the work. The searches of other users
+// do not rest for it. Otherwise a client that cancels many searches would stop those of all users.
 func (p *Pace) Rest(ctx context.Context, files int, worked time.Duration) bool {
 	unpaid, ok := p.rests.rest(ctx, worked)
 	if !ok {
@@ -104,18 +109,21 @@ type restQueue struct {
 // maxSpare is how much time without rests can pay for later work.
 const maxSpare = time.Second
 
-// rest returns after a rest of that length, which begins after all earlier ones. If ctx ends before, it returns what is left of the rest.
+// rest returns after a rest of that length, which begins after all earlier ones. If ctx ends
+// before, it returns what is left of the rest.
 func (q *restQueue) rest(ctx context.Context, length time.Duration) (left time.Duration, ok bool) {
 	now := time.Now()
 	q.mu.Lock()
 	if q.free.Before(now) {
 		q.free = now
 	}
+
 	q.free = q.free.Add(length)
 	end := q.free
 	q.mu.Unlock()
 	rested := time.NewTimer(end.Sub(now))
 	defer rested.Stop()
+
 	select {
 	case <-ctx.Done():
 		q.mu.Lock()
@@ -128,7 +136,8 @@ func (q *restQueue) rest(ctx context.Context, length time.Duration) (left time.D
 	}
 }
 
-// takeSpare takes a length of time from the past in which no search has rested. It returns false if there was less.
+// takeSpare takes a length of time from the past in which no search has rested. It returns false if
+// there was less.
 func (q *restQueue) takeSpare(length time.Duration) bool {
 	now := time.Now()
 	q.mu.Lock()

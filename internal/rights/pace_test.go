@@ -10,7 +10,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// Searches that work for 160 ms together take at least that time, although they run side by side. A lone one takes twice its time.
+// Searches that work for 160 ms together take at least that time, although they run side by side. A
+// lone one takes twice its time.
 //
 // Promise: Searches of users among many hidden files share one processor.
 func TestSearchesShareOneProcessor(t *testing.T) {
@@ -37,7 +38,8 @@ func TestSearchesShareOneProcessor(t *testing.T) {
 	}
 }
 
-// Clients of three users repeat searches that end before they rest. They keep one processor busy, as long searches do.
+// Clients of three users repeat searches that end before they rest. They keep one processor busy,
+// as long searches do.
 func TestSearchesWithoutRestsShareOneProcessor(t *testing.T) {
 	const part, lasts = time.Millisecond, 20 * time.Second
 	ended, end := context.WithCancel(t.Context())
@@ -61,6 +63,7 @@ func TestSearchesWithoutRestsShareOneProcessor(t *testing.T) {
 				mu     sync.Mutex
 				worked time.Duration
 			)
+
 			began := time.Now()
 			for range 3 {
 				p := newPace(&rests)
@@ -99,7 +102,8 @@ func TestCancelledSearchesDelayNobody(t *testing.T) {
 	})
 }
 
-// A user that has searched a little does not wait for the long searches of others, and not for its own work of long ago.
+// A user that has searched a little does not wait for the long searches of others, and not for its
+// own work of long ago.
 func TestShortSearchesDoNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var rests restQueue

@@ -114,6 +114,7 @@ func TestBelow(t *testing.T) {
 		if seed == 0 {
 			u = Reader()
 		}
+
 		for dir, below := range paths {
 			shown, entries, visible := 0, make(map[string]bool), make(map[string]bool)
 			for _, path := range below {
@@ -124,13 +125,18 @@ func TestBelow(t *testing.T) {
 					visible[name] = true
 				}
 			}
+
 			extent := u.Below(dir)
 			found[extent]++
 			about := fmt.Sprintf("seed %d: %s\n%s", seed, dir, u.Text())
 			assert.T(t, extent != Nowhere || shown == 0, about)
 			assert.T(t, extent != Everywhere || shown == len(below), about)
 			assert.T(t, !u.ListsAll(dir) || len(visible) == len(entries), about)
-			for _, glob := range []string{dir, strings.TrimSuffix(dir, "/") + "/*", strings.TrimSuffix(dir, "/") + "/**"} {
+			for _, glob := range []string{
+				dir,
+				strings.TrimSuffix(dir, "/") + "/*",
+				strings.TrimSuffix(dir, "/") + "/**",
+			} {
 				g, err := store.CompileGlob(glob)
 				assert.Equal(t, nil, err)
 				finds := false
@@ -144,20 +150,40 @@ func TestBelow(t *testing.T) {
 	assert.T(t, min(found[Nowhere], found[Somewhere], found[Everywhere]) > 300, found)
 }
 
-// TestExtentsAreExact checks that Below tells the common cases apart, so that whole directories need no look at each file.
+// TestExtentsAreExact checks that Below tells the common cases apart, so that whole directories
+// need no look at each file.
 func TestExtentsAreExact(t *testing.T) {
 	u := parse(t, "read /app/**", "none /app/keys/**", "read /one/file")
 	for dir, want := range map[string]Extent{
-		"/": Somewhere, "/app": Somewhere, "/app/x": Everywhere, "/app/keys": Nowhere, "/app/keys/x": Nowhere, "/other": Nowhere,
-		"/one": Somewhere, "/one/file": Nowhere, ctl.Dir: Somewhere, ctl.Nodes: Everywhere, ctl.Users: Nowhere, ctl.Sessions: Nowhere,
+		"/":           Somewhere,
+		"/app":        Somewhere,
+		"/app/x":      Everywhere,
+		"/app/keys":   Nowhere,
+		"/app/keys/x": Nowhere,
+		"/other":      Nowhere,
+		"/one":        Somewhere,
+		"/one/file":   Nowhere,
+		ctl.Dir:       Somewhere,
+		ctl.Nodes:     Everywhere,
+		ctl.Users:     Nowhere,
+		ctl.Sessions:  Nowhere,
 	} {
 		assert.Equal(t, want, u.Below(dir), dir)
 	}
+
 	assert.T(t, parse(t, "read /**").ListsAll("/"))
 	assert.T(t, !u.ListsAll("/"))
 	for glob, want := range map[string]bool{
-		"/app/**": true, "/**": true, "/other/**": false, "/other": false, "/one/file": true, "/app": true, "/app/keys/*": false,
-		"/other/x*": false, "/oth*": true, ctl.Users + "/*": false,
+		"/app/**":        true,
+		"/**":            true,
+		"/other/**":      false,
+		"/other":         false,
+		"/one/file":      true,
+		"/app":           true,
+		"/app/keys/*":    false,
+		"/other/x*":      false,
+		"/oth*":          true,
+		ctl.Users + "/*": false,
 	} {
 		g, err := store.CompileGlob(glob)
 		assert.Equal(t, nil, err)
@@ -168,7 +194,8 @@ func TestExtentsAreExact(t *testing.T) {
 // testPaths returns the files below each of some directories.
 func testPaths() map[string][]string {
 	names := []string{"a", "b", "ab"}
-	files := []string{ctl.ID, ctl.Err, ctl.NodeFile("N", ctl.Addr), FilePath("x"), ctl.Sessions + "/S", ctl.SessionLease("S"), ctl.Links + "/a/b",
+	files := []string{ctl.ID, ctl.Err, ctl.NodeFile("N", ctl.Addr), FilePath("x"), ctl.Sessions + "/S",
+		ctl.SessionLease("S"), ctl.Links + "/a/b",
 		ctl.Links + "/b", ctl.Unhealthy + "/a/b", ctl.Links + ctl.Unhealthy + "/a/b", ctl.Ended + "/S"}
 	for _, x := range names {
 		for _, y := range names {
@@ -178,6 +205,7 @@ func testPaths() map[string][]string {
 		}
 		files = append(files, "/"+x+"x", "/"+x+"/file")
 	}
+
 	dirs := make(map[string][]string)
 	for _, path := range files {
 		for i := len(path) - 1; i >= 0; i-- {
@@ -202,6 +230,7 @@ func randomUser(t *testing.T, r *rand.Rand) *User {
 		assert.Equal(t, nil, err)
 		u.Rules = append(u.Rules, rule)
 	}
+
 	if n := r.IntN(len(u.Rules) + 1); n < len(u.Rules) { // the first ones are those of two groups
 		u.joined = []*User{{Rules: u.Rules[:n/2]}, {Rules: u.Rules[n/2 : n]}}
 		u.Rules = u.Rules[n:]
@@ -240,6 +269,7 @@ func TestWrongFiles(t *testing.T) {
 		_, err := Parse("u", []byte(text))
 		assert.T(t, err != nil && strings.HasPrefix(err.Error(), want), text, err)
 	}
+
 	for _, name := range []string{"", "a:b", "a@b", "a/b", "ä", strings.Repeat("x", MaxName+1)} {
 		_, err := Parse(name, nil)
 		assert.T(t, err != nil, name)
@@ -248,7 +278,8 @@ func TestWrongFiles(t *testing.T) {
 	assert.T(t, err != nil)
 }
 
-// TestRightsForRanges checks that a user may use the ranges in which its rules allow all files, although it may not use the whole directory.
+// TestRightsForRanges checks that a user may use the ranges in which its rules allow all files,
+// although it may not use the whole directory.
 func TestRightsForRanges(t *testing.T) {
 	u := parse(t, "read /etcd/**", "write /etcd/.app.**", "none /etcd/.key**")
 	for _, c := range []struct {

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// Secret is what a user's file has of a secret: its hash. A quick hash is enough, because secrets are long and random.
+// Secret is what a user's file has of a secret: its hash. A quick hash is enough, because secrets
+// are long and random.
 type Secret struct {
 	ID   string // a name for people
 	Salt [16]byte
@@ -22,7 +23,8 @@ const MinSecret = 20
 // NewSecret returns the entry for a secret in plain text, with a random salt.
 func NewSecret(id, plain string) (Secret, error) {
 	if len(plain) < MinSecret {
-		return Secret{}, fmt.Errorf("the secret has %d characters: it needs %d, and should be random", len(plain), MinSecret)
+		return Secret{}, fmt.Errorf("the secret has %d characters: it needs %d, and should be random",
+			len(plain), MinSecret)
 	}
 	s := Secret{ID: id}
 	rand.Read(s.Salt[:]) // never fails
@@ -61,6 +63,7 @@ func parseSecret(text string) (s Secret, err error) {
 	if len(parts) != 3 {
 		return s, fmt.Errorf("a secret has an id, a salt and a hash, and not %d parts", len(parts))
 	}
+
 	s.ID = parts[0]
 	if err := checkSecretID(s.ID); err != nil {
 		return s, err
@@ -68,6 +71,7 @@ func parseSecret(text string) (s Secret, err error) {
 	if err := decodeHex(s.Salt[:], parts[1]); err != nil {
 		return s, fmt.Errorf("the salt: %w", err)
 	}
+
 	if err := decodeHex(s.Hash[:], parts[2]); err != nil {
 		return s, fmt.Errorf("the hash: %w", err)
 	}

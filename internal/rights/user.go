@@ -44,7 +44,8 @@ type Rule struct {
 func NewRule(r Right, glob string) (Rule, error) {
 	g, err := store.CompileGlob(glob)
 	if err == nil && (ctl.Contains(glob) || glob == "/") {
-		err = fmt.Errorf("%s matches no file that rules are for: no rule changes what users may do below %s", glob, ctl.Dir)
+		err = fmt.Errorf("%s matches no file that rules are for: no rule changes what users may do below %s",
+			glob, ctl.Dir)
 	}
 	return Rule{r, g}, err
 }
@@ -52,7 +53,8 @@ func NewRule(r Right, glob string) (Rule, error) {
 // String returns the rule as a line of a user's file.
 func (r Rule) String() string { return r.Right.String() + " " + r.Glob.String() }
 
-// User is a user or a group, with the content of its file. It must not be modified while other goroutines use it.
+// User is a user or a group, with the content of its file. It must not be modified while other
+// goroutines use it.
 type User struct {
 	Name    string
 	Admin   bool // may do everything, whatever the rules say
@@ -68,7 +70,8 @@ type User struct {
 	pace     *Pace         // see Pace
 }
 
-// Limits of users and their files. Each read checks the rules one by one. A rule takes up to 1 kB of memory on each node.
+// Limits of users and their files. Each read checks the rules one by one. A rule takes up to 1 kB
+// of memory on each node.
 const (
 	MaxUsers   = 10_000 // and groups
 	MaxRules   = 100    // of a file. Those of the user's groups come in addition
@@ -84,20 +87,25 @@ var (
 	nobody = new(User)
 )
 
-// Reader returns the user that stands for all clients that may read everything, except the files of users.
+// Reader returns the user that stands for all clients that may read everything, except the files of
+// users.
 func Reader() *User { return reader }
 
-// Nobody returns the user without rights. A client has this user once its own user, or the secret that it presented, is removed.
+// Nobody returns the user without rights. A client has this user once its own user, or the secret
+// that it presented, is removed.
 func Nobody() *User { return nobody }
 
-// CheckName returns an error unless a user can have that name. It has no "@" and no ":", because these follow the name where it is
-// shown or presented. And it is no IP address, because that is the author of changes by clients that are no users.
+// CheckName returns an error unless a user can have that name. It has no "@" and no ":", because
+// these follow the name where it is shown or presented. And it is no IP address, because that is
+// the author of changes by clients that are no users.
 func CheckName(name string) error {
 	if !isPlainName(name) {
-		return fmt.Errorf("%.80q is not the name of a user: that has 1 to %d characters of A-Z a-z 0-9 . - _", name, MaxName)
+		return fmt.Errorf("%.80q is not the name of a user: that has 1 to %d characters of A-Z a-z 0-9 . - _",
+			name, MaxName)
 	}
 	if _, err := netip.ParseAddr(name); err == nil {
-		return fmt.Errorf("%s is not the name of a user: changes would look as if a client at that address had made them", name)
+		return fmt.Errorf("%s is not the name of a user: changes would look as if a client at that address had made them",
+			name)
 	}
 	return nil
 }
@@ -122,6 +130,7 @@ func Parse(name string, text []byte) (*User, error) {
 	if len(text) > MaxText {
 		return nil, fmt.Errorf("the file has more than %d bytes", MaxText)
 	}
+
 	for number, line := range strings.Split(string(text), "\n") {
 		if line = strings.TrimSpace(line); line == "" {
 			continue
@@ -150,6 +159,7 @@ func (u *User) addLine(line string) error {
 		u.Secrets = append(u.Secrets, s)
 		return err
 	}
+
 	right, err := ParseRight(word)
 	if err != nil {
 		return fmt.Errorf("%.40q is not admin, secret, read, write or none", word)
@@ -159,7 +169,8 @@ func (u *User) addLine(line string) error {
 	return err
 }
 
-// addGroup reads a line that names a group. The file lists rules in the order in which they count, so groups come first.
+// addGroup reads a line that names a group. The file lists rules in the order in which they count,
+// so groups come first.
 func (u *User) addGroup(name string) error {
 	if len(u.Rules) > 0 {
 		return fmt.Errorf("%.40s follows a rule: the rules of groups come before those of the user", name)
@@ -193,12 +204,14 @@ func (u *User) Text() []byte {
 	if u.Admin {
 		b.WriteString("admin\n")
 	}
+
 	for _, s := range u.Secrets {
 		b.WriteString(s.String() + "\n")
 	}
 	for _, group := range u.Groups {
 		b.WriteString(group + "\n")
 	}
+
 	for _, r := range u.Rules {
 		b.WriteString(r.String() + "\n")
 	}

@@ -12,17 +12,19 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Users is the table of the users and groups in a tree. It follows the tree. Any goroutine may use it.
+// Users is the table of the users and groups in a tree. It follows the tree. Any goroutine may use
+// it.
 type Users struct {
 	mu     sync.RWMutex // locked while a change of users is applied
 	byName map[string]*User
 	rests  restQueue // of all searches through hidden files
 }
 
-// Change calls apply, which changes the files of the users and groups with these names, and then reads them from the tree that apply
-// returns. With nil it reads all. Meanwhile User of each Login waits. So a goroutine that first takes a state of the tree and then calls
-// User decides by the rules of that state, or by later ones. Change returns an error for each file that is invalid, and for each group
-// that users have lost: these users can do nothing.
+// Change calls apply, which changes the files of the users and groups with these names, and then
+// reads them from the tree that apply returns. With nil it reads all. Meanwhile User of each Login
+// waits. So a goroutine that first takes a state of the tree and then calls User decides by the
+// rules of that state, or by later ones. Change returns an error for each file that is invalid, and
+// for each group that users have lost: these users can do nothing.
 func (t *Users) Change(names []string, apply func() store.View) (invalid []error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -33,6 +35,7 @@ func (t *Users) Change(names []string, apply func() store.View) (invalid []error
 			names = slices.AppendSeq(names, present)
 		}
 	}
+
 	for _, name := range names {
 		if err := t.readUser(v, name); err != nil {
 			invalid = append(invalid, &FileError{FilePath(name), err})
@@ -41,8 +44,8 @@ func (t *Users) Change(names []string, apply func() store.View) (invalid []error
 	return append(invalid, t.joinGroups(names)...)
 }
 
-// joinGroups gives the users with these names the rules of their groups. If a group is among the names, it does so for all users. It
-// returns an error for each group that users have lost.
+// joinGroups gives the users with these names the rules of their groups. If a group is among the
+// names, it does so for all users. It returns an error for each group that users have lost.
 func (t *Users) joinGroups(names []string) (lost []error) {
 	if slices.ContainsFunc(names, IsGroup) {
 		names = slices.Collect(maps.Keys(t.byName))
@@ -65,6 +68,7 @@ func (t *Users) joinGroups(names []string) (lost []error) {
 		t.byName[name] = &now
 		close(u.replaced)
 	}
+
 	for group, users := range without {
 		lost = append(lost, &FileError{FilePath(group), lostGroupError(users)})
 	}
@@ -98,6 +102,7 @@ func (t *Users) readUser(v store.View, name string) error {
 	if rev <= 0 {
 		return nil
 	}
+
 	u, err := Parse(name, text)
 	if err != nil {
 		return err
@@ -105,6 +110,7 @@ func (t *Users) readUser(v store.View, name string) error {
 	if pace == nil {
 		pace = newPace(&t.rests)
 	}
+
 	u.Rev, u.replaced, u.pace = rev, make(chan struct{}), pace
 	if t.byName == nil {
 		t.byName = make(map[string]*User)
@@ -113,7 +119,8 @@ func (t *Users) readUser(v store.View, name string) error {
 	return nil
 }
 
-// ChangedBy returns the names of the users and groups whose files a mutation may change. It returns nil if it cannot tell.
+// ChangedBy returns the names of the users and groups whose files a mutation may change. It returns
+// nil if it cannot tell.
 func ChangedBy(mutation []byte) (names []string) {
 	steps, err := store.DecodeSteps(mutation)
 	if err != nil {
@@ -127,16 +134,19 @@ func ChangedBy(mutation []byte) (names []string) {
 	return names
 }
 
-// UserIn returns the user whose file in a tree has this name. If that file or the one of a group is missing or invalid, it returns Nobody.
+// UserIn returns the user whose file in a tree has this name. If that file or the one of a group is
+// missing or invalid, it returns Nobody.
 func UserIn(v store.View, name string) *User {
 	text, rev := v.Get(FilePath(name))
 	if rev <= 0 {
 		return nobody
 	}
+
 	u, err := Parse(name, text)
 	if err != nil {
 		return nobody
 	}
+
 	u.Rev = rev
 	u.JoinGroups(func(name string) *User {
 		if group := UserIn(v, name); group != nobody {
@@ -144,6 +154,7 @@ func UserIn(v store.View, name string) *User {
 		}
 		return nil
 	})
+
 	if u.missing != "" {
 		return nobody
 	}
@@ -161,7 +172,8 @@ func (e *FileError) Error() string { return e.Path + ": " + e.Err.Error() }
 // Unwrap returns the reason.
 func (e *FileError) Unwrap() error { return e.Err }
 
-// Login is a client that has presented a secret. Its rights change with the files of users. A nil Login may do everything.
+// Login is a client that has presented a secret. Its rights change with the files of users. A nil
+// Login may do everything.
 type Login struct {
 	fixed *User // of a client that is no user in the tree
 	users *Users
@@ -180,8 +192,8 @@ func AsReader() *Login { return readerLogin }
 // AsNobody returns the login of clients whose user is Nobody.
 func AsNobody() *Login { return nobodyLogin }
 
-// Login returns the login of a client that presents a name and a secret. It is not ok if there is no such user, or the secret is
-// wrong.
+// Login returns the login of a client that presents a name and a secret. It is not ok if there is
+// no such user, or the secret is wrong.
 func (t *Users) Login(name string, plain []byte) (l *Login, ok bool) {
 	t.mu.RLock()
 	u := t.byName[name]
@@ -198,8 +210,9 @@ func (t *Users) Login(name string, plain []byte) (l *Login, ok bool) {
 	return nil, false
 }
 
-// User returns the present rights of the client: nil for everything, and Nobody once the user, its group or the secret is gone. Call it again
-// for each request and each answer, after the state of the tree was taken that the answer shows: see Users.Change.
+// User returns the present rights of the client: nil for everything, and Nobody once the user, its
+// group or the secret is gone. Call it again for each request and each answer, after the state of
+// the tree was taken that the answer shows: see Users.Change.
 func (l *Login) User() *User {
 	switch {
 	case l == nil:
@@ -207,6 +220,7 @@ func (l *Login) User() *User {
 	case l.users == nil:
 		return l.fixed
 	}
+
 	l.users.mu.RLock()
 	defer l.users.mu.RUnlock()
 	if u := l.users.byName[l.name]; u != nil && u.missing == "" {
@@ -227,8 +241,8 @@ func (l *Login) Name() string {
 	return l.name
 }
 
-// Author returns the author of the changes that a client makes: its address, after its name if it has one. host is the zero
-// Addr if the client has no IP address.
+// Author returns the author of the changes that a client makes: its address, after its name if it
+// has one. host is the zero Addr if the client has no IP address.
 func (l *Login) Author(host netip.Addr) string {
 	switch name := l.Name(); {
 	case !host.IsValid():
@@ -240,7 +254,8 @@ func (l *Login) Author(host netip.Addr) string {
 	}
 }
 
-// Replaced returns a channel that is closed when the file of the user has changed, or that of its group. It is nil if the user has none.
+// Replaced returns a channel that is closed when the file of the user has changed, or that of its
+// group. It is nil if the user has none.
 func (u *User) Replaced() <-chan struct{} {
 	if u == nil {
 		return nil

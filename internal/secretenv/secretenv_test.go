@@ -13,17 +13,20 @@ import (
 func TestSecretsAsPeopleSaveThem(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "secret")
 	for _, text := range []string{
-		"s3cret", "s3cret\n", "\ufeffs3cret\r\n", "s3cret \n", "\ts3cret\n\n", "\n s3cret \n", "\xff\xfes\x003\x00c\x00r\x00e\x00t\x00\r\x00\n\x00",
+		"s3cret", "s3cret\n", "\ufeffs3cret\r\n", "s3cret \n", "\ts3cret\n\n", "\n s3cret \n",
+		"\xff\xfes\x003\x00c\x00r\x00e\x00t\x00\r\x00\n\x00",
 		"DOOZER_RWSECRET=s3cret\n", `export DOOZER_RWSECRET="s3cret"`, `"s3cret"`, "'s3cret'\n",
 	} {
 		assert.Equal(t, nil, os.WriteFile(path, []byte(text), 0o600))
-		s, err := Find(func(name string) string { return map[string]string{"DOOZER_RWSECRET_FILE": path}[name] }, "DOOZER_RWSECRET")
+		s, err := Find(func(name string) string { return map[string]string{"DOOZER_RWSECRET_FILE": path}[name] },
+			"DOOZER_RWSECRET")
 		assert.Equal(t, nil, err, text)
 		assert.Equal(t, "s3cret", s.Text, text)
 		if strings.ContainsAny(text, "\x00\ufeff") {
 			continue
 		}
-		s, err = Find(func(name string) string { return map[string]string{"DOOZER_RWSECRET": text}[name] }, "DOOZER_RWSECRET")
+		s, err = Find(func(name string) string { return map[string]string{"DOOZER_RWSECRET": text}[name] },
+			"DOOZER_RWSECRET")
 		assert.Equal(t, nil, err, text)
 		assert.Equal(t, "s3cret", s.Text, text)
 	}
@@ -32,13 +35,20 @@ func TestSecretsAsPeopleSaveThem(t *testing.T) {
 func TestNoSecrets(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "secret")
 	for text, want := range map[string]string{
-		"": "one line", " \n": "only blanks", `""`: "only blanks", "a\nb": "one line", "DOOZER_ROSECRET=GEHEIM": "it sets DOOZER_ROSECRET, and not DOOZER_RWSECRET",
+		"":                       "one line",
+		" \n":                    "only blanks",
+		`""`:                     "only blanks",
+		"a\nb":                   "one line",
+		"DOOZER_ROSECRET=GEHEIM": "it sets DOOZER_ROSECRET, and not DOOZER_RWSECRET",
 	} {
 		assert.Equal(t, nil, os.WriteFile(path, []byte(text), 0o600))
-		_, err := Find(func(name string) string { return map[string]string{"DOOZER_RWSECRET_FILE": path}[name] }, "DOOZER_RWSECRET")
-		assert.T(t, err != nil && strings.HasPrefix(err.Error(), "DOOZER_RWSECRET_FILE: ") && strings.Contains(err.Error(), want), text, err)
+		_, err := Find(func(name string) string { return map[string]string{"DOOZER_RWSECRET_FILE": path}[name] },
+			"DOOZER_RWSECRET")
+		assert.T(t, err != nil && strings.HasPrefix(err.Error(), "DOOZER_RWSECRET_FILE: ") &&
+			strings.Contains(err.Error(), want), text, err)
 		assert.T(t, !strings.Contains(err.Error(), "GEHEIM"))
 	}
+
 	assert.Equal(t, nil, os.Chmod(path, 0o644))
 	_, err := Find(func(string) string { return path }, "DOOZER_USER")
 	assert.Equal(t, nil, err) // the variable itself is set

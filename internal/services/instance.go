@@ -1,4 +1,5 @@
-// Package services reads the registered instances of services. The manual of their files is doc/services.md.
+// Package services reads the registered instances of services. The manual of their files is
+// doc/services.md.
 package services
 
 import (
@@ -30,11 +31,13 @@ type Instance struct {
 	Tags             []string
 }
 
-// defaultWeight is the weight of an instance whose value has none. Clients send little or nothing to weight 0.
+// defaultWeight is the weight of an instance whose value has none. Clients send little or nothing
+// to weight 0.
 const defaultWeight = 1
 
-// ParseInstance reads the value of an instance's file: an address or a host name, both with or without a port, or a JSON
-// object. A byte order mark, and blanks and quotes around the value, do not count.
+// ParseInstance reads the value of an instance's file: an address or a host name, both with or
+// without a port, or a JSON object. A byte order mark, and blanks and quotes around the value, do
+// not count.
 func ParseInstance(value []byte) (Instance, error) {
 	value, err := textfile.Decode(value)
 	if err != nil {
@@ -63,6 +66,7 @@ func parseObject(value []byte) (in Instance, host string, err error) {
 		Port, Priority, Weight json.Number // also as text, as many templates write them
 		Tags                   tags
 	}{Port: "0", Priority: "0", Weight: json.Number(strconv.Itoa(defaultWeight))}
+
 	if err := json.Unmarshal(value, &object); err != nil {
 		return in, "", fmt.Errorf("its JSON: %w", err)
 	}
@@ -71,13 +75,19 @@ func parseObject(value []byte) (in Instance, host string, err error) {
 		name string
 		text json.Number
 		to   *uint16
-	}{{"port", object.Port, &in.Port}, {"priority", object.Priority, &in.Priority}, {"weight", object.Weight, &in.Weight}} {
+	}{
+		{"port", object.Port, &in.Port},
+		{"priority", object.Priority, &in.Priority},
+		{"weight", object.Weight, &in.Weight},
+	} {
 		n, err := field.text.Float64() // some languages write 80 as 80.0
 		if err != nil || n < 0 || n > math.MaxUint16 || n != math.Trunc(n) {
-			return in, "", fmt.Errorf("its JSON: %s is %.20q, and has to be a number from 0 to 65535", field.name, field.text)
+			return in, "", fmt.Errorf("its JSON: %s is %.20q, and has to be a number from 0 to 65535",
+				field.name, field.text)
 		}
 		*field.to = uint16(n)
 	}
+
 	host, port, err := splitPort(object.Host)
 	switch {
 	case err != nil || port == 0:
@@ -117,10 +127,12 @@ func splitPort(text string) (host string, port uint16, err error) {
 			return inner, 0, nil
 		}
 	}
+
 	host, digits, err := net.SplitHostPort(text)
 	if err != nil {
 		return "", 0, fmt.Errorf("%.80q is not host:port", text)
 	}
+
 	n, err := strconv.ParseUint(digits, 10, 16)
 	if err != nil || n == 0 {
 		return "", 0, fmt.Errorf("port %.20q is not a number from 1 to 65535", digits)
@@ -144,8 +156,9 @@ func (in *Instance) setHost(host string) error {
 	return nil
 }
 
-// checkHostName returns an error unless name can be the name of a host: labels of letters, digits, hyphens and
-// underscores, with dots between them. The last one is not a number, because that would be a part of an address.
+// checkHostName returns an error unless name can be the name of a host: labels of letters, digits,
+// hyphens and underscores, with dots between them. The last one is not a number, because that would
+// be a part of an address.
 func checkHostName(name string) error {
 	if name == "" {
 		return errors.New("it has no host")
@@ -158,8 +171,8 @@ func checkHostName(name string) error {
 	return nil
 }
 
-// IsLabel reports whether text can be one label of a host name: up to 63 letters, digits, hyphens and underscores, with
-// a letter or digit at both ends.
+// IsLabel reports whether text can be one label of a host name: up to 63 letters, digits, hyphens
+// and underscores, with a letter or digit at both ends.
 func IsLabel(text string) bool {
 	for i := range len(text) {
 		c := text[i] | 0x20 // letters in lower case
@@ -171,7 +184,8 @@ func IsLabel(text string) bool {
 	return text != "" && len(text) <= 63
 }
 
-// String returns the instance as it stands in a URL: host:port, or a host if it has no port. An IPv6 address has brackets.
+// String returns the instance as it stands in a URL: host:port, or a host if it has no port. An
+// IPv6 address has brackets.
 func (in Instance) String() string {
 	host := in.Name
 	if in.Addr.IsValid() {
@@ -236,7 +250,8 @@ func FilesOf(v View, dir, service string) iter.Seq[File] {
 	}
 }
 
-// Glob returns the glob of the instances' files. It returns an error if dir cannot be a directory of services.
+// Glob returns the glob of the instances' files. It returns an error if dir cannot be a directory
+// of services.
 func Glob(dir string) (store.Glob, error) {
 	if err := store.CheckPath(dir); err != nil {
 		return store.Glob{}, err

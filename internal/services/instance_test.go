@@ -26,10 +26,16 @@ func TestParseInstance(t *testing.T) {
 		`{"host":"db1","port":1}`: {Name: "db1", Port: 1, Weight: 1},
 		`{"host":"2001:db8::1","port":80,"priority":2,"weight":0,"tags":["eu","new"],"version":"1.2"}`: {
 			Addr: v6, Port: 80, Priority: 2, Tags: []string{"eu", "new"}},
-		`{"host":"db1","port":"5432","priority":"1","weight":"2"}`: {Name: "db1", Port: 5432, Priority: 1, Weight: 2}, // as templates write it
+		// as templates write it
+		`{"host":"db1","port":"5432","priority":"1","weight":"2"}`: {Name: "db1", Port: 5432, Priority: 1, Weight: 2},
 		`{"host":"db1","port":5432.0,"weight":null}`:               {Name: "db1", Port: 5432, Weight: 1},
-		`{"host":"10.0.0.1:80","tags":"eu, new"}`:                  {Addr: v4, Port: 80, Weight: 1, Tags: []string{"eu", "new"}},
-		`{"host":"[2001:db8::1]","port":80,"tags":""}`:             {Addr: v6, Port: 80, Weight: 1},
+		`{"host":"10.0.0.1:80","tags":"eu, new"}`: {
+			Addr:   v4,
+			Port:   80,
+			Weight: 1,
+			Tags:   []string{"eu", "new"},
+		},
+		`{"host":"[2001:db8::1]","port":80,"tags":""}`: {Addr: v6, Port: 80, Weight: 1},
 		"[2001:db8::1]":                       {Addr: v6, Weight: 1},
 		`"10.0.0.1:80"`:                       {Addr: v4, Port: 80, Weight: 1}, // as "docker run --env-file" keeps it
 		"\ufeff10.0.0.1:80\r\n":               {Addr: v4, Port: 80, Weight: 1}, // as Notepad saves it
@@ -85,7 +91,10 @@ func TestInstanceString(t *testing.T) {
 }
 
 func FuzzParseInstance(f *testing.F) {
-	for _, value := range []string{"10.0.0.1:80", "[::1]:1", "db1", `{"host":"a","port":1}`, `{"host":"[::1]","port":"1","tags":"a"}`, "[::1]", "a:b:c"} {
+	for _, value := range []string{
+		"10.0.0.1:80", "[::1]:1", "db1", `{"host":"a","port":1}`, `{"host":"[::1]","port":"1","tags":"a"}`, "[::1]",
+		"a:b:c",
+	} {
 		f.Add([]byte(value))
 	}
 	f.Fuzz(func(t *testing.T, value []byte) {
@@ -114,6 +123,7 @@ func TestFiles(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, nil, st.Apply([]store.Entry{{Seqn: int64(i + 1), Mutation: m}}, int64(i+1), nil)[0])
 	}
+
 	var got []string
 	for f := range Files(st.View(), DefaultDir) {
 		if f.Err != nil {

@@ -1,5 +1,5 @@
-// Package socket makes system calls on sockets without the cost of a net.Conn: Go's scheduler is not told about calls that
-// never block. That is a large part of the cost of a small request.
+// Package socket makes system calls on sockets without the cost of a net.Conn: Go's scheduler is
+// not told about calls that never block. That is a large part of the cost of a small request.
 package socket
 
 import (
@@ -12,14 +12,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Conn reads and writes the descriptor of a net.Conn. The runtime's poller does the waiting. There may be one reader and
-// one writer at a time.
+// Conn reads and writes the descriptor of a net.Conn. The runtime's poller does the waiting. There
+// may be one reader and one writer at a time.
 type Conn struct {
 	rc      syscall.RawConn
 	in, out call
 }
 
-// call is the system call of one direction. It is kept so that its closure is created once per connection.
+// call is the system call of one direction. It is kept so that its closure is created once per
+// connection.
 type call struct {
 	trap uintptr
 	wait bool // wait until the descriptor is ready; otherwise try once
@@ -58,7 +59,8 @@ func (c *Conn) Duplicate() (*FD, error) {
 	return &FD{fd: uintptr(fd)}, nil
 }
 
-// RoundTrip returns the shortest round-trip time that the kernel has measured, or 0 if it is unknown.
+// RoundTrip returns the shortest round-trip time that the kernel has measured, or 0 if it is
+// unknown.
 func (c *Conn) RoundTrip() (least time.Duration) {
 	c.rc.Control(func(fd uintptr) {
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
@@ -68,11 +70,13 @@ func (c *Conn) RoundTrip() (least time.Duration) {
 	return least
 }
 
-// Silent reports whether the other end will send nothing more, because it closed its side or the whole connection.
-// Earlier input may still be unread. If the system does not tell, the result is false.
+// Silent reports whether the other end will send nothing more, because it closed its side or the
+// whole connection. Earlier input may still be unread. If the system does not tell, the result is
+// false.
 func (c *Conn) Silent() (silent bool) {
 	if c.rc != nil {
-		_ = c.rc.Control(func(fd uintptr) { silent = isSilent(fd) }) // fails if the connection is closed, which its reader will notice
+		// fails if the connection is closed, which its reader will notice
+		_ = c.rc.Control(func(fd uintptr) { silent = isSilent(fd) })
 	}
 	return silent
 }
@@ -113,7 +117,8 @@ func (c *Conn) writeSome(b []byte, wait bool) (int, error) {
 	return c.out.n, c.out.err
 }
 
-// tryOnce makes the system call once. It returns false to be called again when the descriptor is ready.
+// tryOnce makes the system call once. It returns false to be called again when the descriptor is
+// ready.
 func (c *call) tryOnce(fd uintptr) bool {
 	c.n, c.err = transfer(c.trap, fd, c.buf)
 	if c.err == syscall.EAGAIN {
@@ -137,7 +142,8 @@ func transfer(trap, fd uintptr, b []byte) (int, error) {
 	}
 }
 
-// FD is a non-blocking descriptor that the runtime's poller does not know. Its input wakes only the caller's own poller.
+// FD is a non-blocking descriptor that the runtime's poller does not know. Its input wakes only the
+// caller's own poller.
 type FD struct {
 	fd   uintptr
 	uses atomic.Int32 // 2 for each active call, plus fdClosed after Close
@@ -161,8 +167,8 @@ func (f *FD) acquire() bool {
 	}
 }
 
-// release ends a call. The last one closes the descriptor if Close was called. Only then may another connection get
-// the number.
+// release ends a call. The last one closes the descriptor if Close was called. Only then may
+// another connection get the number.
 func (f *FD) release() {
 	if f.uses.Add(-2) == fdClosed {
 		syscall.Close(int(f.fd))

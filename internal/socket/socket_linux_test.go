@@ -58,7 +58,8 @@ func TestReadAndWrite(t *testing.T) {
 	assert.Equal(t, io.EOF, err)
 }
 
-// The descriptor stays open until the last call has ended, so no call can use the number for another file.
+// The descriptor stays open until the last call has ended, so no call can use the number for
+// another file.
 func TestCloseWaitsForCalls(t *testing.T) {
 	a, _ := connect(t)
 	var c Conn
@@ -69,6 +70,7 @@ func TestCloseWaitsForCalls(t *testing.T) {
 		_, err := syscall.Getsockname(f.Number())
 		return err == nil
 	}
+
 	assert.T(t, f.acquire())
 	f.Close()
 	assert.T(t, isOpen())

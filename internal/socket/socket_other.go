@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Conn replaces the system calls of socket_linux.go on other systems. It never has a descriptor, so the caller uses its
-// net.Conn.
+// Conn replaces the system calls of socket_linux.go on other systems. It never has a descriptor, so
+// the caller uses its net.Conn.
 type Conn struct{}
 
 // Init does nothing.

@@ -6,8 +6,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// StepKind is the part of a transaction's step that says what the step does, as HTTP and doozer txn take
-// it in JSON. The fields are those of the object.
+// StepKind is the part of a transaction's step that says what the step does, as HTTP and doozer txn
+// take it in JSON. The fields are those of the object.
 type StepKind struct {
 	Op       string // a key of ops
 	Of, Is   string // of a comparison: a key of properties, and one of orders
@@ -21,8 +21,13 @@ func (k *StepKind) Fields() map[string]any {
 }
 
 var ops = map[string]store.Step{
-	"check": {Kind: store.Check}, "set": {Kind: store.Set}, "set-persistent": {Kind: store.Set, Persistent: true}, "del": {Kind: store.Del},
-	"compare": {Kind: store.Compare}, "compare-range": {Kind: store.CompareRange}, "del-range": {Kind: store.DelRange},
+	"check":          {Kind: store.Check},
+	"set":            {Kind: store.Set},
+	"set-persistent": {Kind: store.Set, Persistent: true},
+	"del":            {Kind: store.Del},
+	"compare":        {Kind: store.Compare},
+	"compare-range":  {Kind: store.CompareRange},
+	"del-range":      {Kind: store.DelRange},
 }
 
 var properties = map[string]store.Property{
@@ -30,7 +35,12 @@ var properties = map[string]store.Property{
 }
 
 var orders = map[string]store.Order{
-	"<": store.Less, "<=": store.Less | store.Equal, "=": store.Equal, ">=": store.Greater | store.Equal, ">": store.Greater, "!=": store.Less | store.Greater,
+	"<":  store.Less,
+	"<=": store.Less | store.Equal,
+	"=":  store.Equal,
+	">=": store.Greater | store.Equal,
+	">":  store.Greater,
+	"!=": store.Less | store.Greater,
 }
 
 // Step returns the step without its path, revision and value. The errors wrap store.ErrBadStep.
@@ -40,9 +50,12 @@ func (k *StepKind) Step() (store.Step, error) {
 	compares := st.Kind == store.Compare || st.Kind == store.CompareRange
 	switch {
 	case !known:
-		return st, fmt.Errorf("%w: op is %.20q, and has to be check, set, set-persistent, del, compare, compare-range or del-range", store.ErrBadStep, k.Op)
+		return st,
+			fmt.Errorf("%w: op is %.20q, and has to be check, set, set-persistent, del, compare, compare-range or del-range",
+				store.ErrBadStep, k.Op)
 	case compares && st.Of == 0:
-		return st, fmt.Errorf("%w: of is %.20q, and has to be rev, created, writes, value or files", store.ErrBadStep, k.Of)
+		return st, fmt.Errorf("%w: of is %.20q, and has to be rev, created, writes, value or files",
+			store.ErrBadStep, k.Of)
 	case compares && st.Is == 0:
 		return st, fmt.Errorf("%w: is is %.20q, and has to be <, <=, =, >=, > or !=", store.ErrBadStep, k.Is)
 	case !compares && (k.Of != "" || k.Is != "" || k.Not):
@@ -50,6 +63,7 @@ func (k *StepKind) Step() (store.Step, error) {
 	case st.Kind != store.CompareRange && st.Kind != store.DelRange && k.From+k.To != "":
 		return st, fmt.Errorf("%w: only ranges have from and to", store.ErrBadStep)
 	}
+
 	if k.Not {
 		st.Is |= store.Not
 	}

@@ -1,6 +1,7 @@
 // Package strictjson reads JSON from people and programs, and rejects everything that encoding/json
 // ignores or replaces: unknown keys, keys of another case, repeated keys, half characters, bytes
-// that are not UTF-8, and text after the value. Each of these would silently change the sender's data.
+// that are not UTF-8, and text after the value. Each of these would silently change the sender's
+// data.
 package strictjson
 
 import (
@@ -15,13 +16,14 @@ import (
 	"github.com/ha/doozer/internal/textfile"
 )
 
-// Read reads text, which is one JSON object. It stores the value of each key where fields points to. A []byte is base64 text.
+// Read reads text, which is one JSON object. It stores the value of each key where fields points
+// to. A []byte is base64 text.
 func Read(text []byte, fields map[string]any) error {
 	return ReadKnown(text, fields, func(string) bool { return false })
 }
 
-// ReadKnown is Read for an object that a later release or another program may have written. It ignores the unknown keys for which skip
-// returns true.
+// ReadKnown is Read for an object that a later release or another program may have written. It
+// ignores the unknown keys for which skip returns true.
 func ReadKnown(text []byte, fields map[string]any, skip func(key string) bool) error {
 	dec, err := newDecoder(text)
 	switch {
@@ -69,6 +71,7 @@ func readValue(dec *json.Decoder, key string, to any) error {
 	if isBytes { // encoding/json also accepts an array of numbers
 		to = &text
 	}
+
 	var wrong *json.UnmarshalTypeError
 	switch err := dec.Decode(to); {
 	case errors.As(err, &wrong): // without the names from the Go code
@@ -78,6 +81,7 @@ func readValue(dec *json.Decoder, key string, to any) error {
 	case text == nil:
 		return nil
 	}
+
 	value, err := base64.StdEncoding.DecodeString(*text)
 	if err != nil {
 		return fmt.Errorf("%q: %w", key, err)
@@ -86,7 +90,8 @@ func readValue(dec *json.Decoder, key string, to any) error {
 	return nil
 }
 
-// Parse reads one JSON value of any kind. It returns the types that encoding/json returns for an any, with json.Number for numbers.
+// Parse reads one JSON value of any kind. It returns the types that encoding/json returns for an
+// any, with json.Number for numbers.
 func Parse(text []byte) (any, error) {
 	dec, err := newDecoder(text)
 	if err != nil {
@@ -140,7 +145,8 @@ var (
 	errHalfCharacter = errors.New(`half a character (\ud800 to \udfff)`)
 )
 
-// newDecoder returns an error if text is not JSON, or has characters that encoding/json would replace.
+// newDecoder returns an error if text is not JSON, or has characters that encoding/json would
+// replace.
 func newDecoder(text []byte) (*json.Decoder, error) {
 	text, err := textfile.Decode(text)
 	switch {

@@ -49,7 +49,11 @@ func TestRead(t *testing.T) {
 
 func TestReadKnown(t *testing.T) {
 	var value string
-	for text, ok := range map[string]bool{`{"by":{"a":[1]},"value":"x","by":2}`: true, `{"value":"x","value":"y"}`: false, `{"value":"x","Value":"y"}`: false} {
+	for text, ok := range map[string]bool{
+		`{"by":{"a":[1]},"value":"x","by":2}`: true,
+		`{"value":"x","value":"y"}`:           false,
+		`{"value":"x","Value":"y"}`:           false,
+	} {
 		err := ReadKnown([]byte(text), map[string]any{"value": &value}, func(key string) bool { return key == "by" })
 		assert.Equal(t, ok, err == nil, text, err)
 		assert.Equal(t, "x", value)
@@ -58,7 +62,8 @@ func TestReadKnown(t *testing.T) {
 
 func TestParse(t *testing.T) {
 	for text, want := range map[string]string{
-		"\ufeff" + `{"a":{"b":[1.10,9007199254740993,{}]},"c":{"b":null},"":true}` + "\n": "map[:true a:map[b:[1.10 9007199254740993 map[]]] c:map[b:<nil>]]",
+		"\ufeff" + `{"a":{"b":[1.10,9007199254740993,{}]},"c":{"b":null},"":true}` +
+			"\n": "map[:true a:map[b:[1.10 9007199254740993 map[]]] c:map[b:<nil>]]",
 		`[]`:                       "[]",
 		`"\ud83d\ude00"`:           "😀",
 		`{"a":{"b":1,"\u0062":2}}`: `"b" is there twice`,

@@ -44,7 +44,8 @@ func (p *Process) AwaitNode(ctx context.Context) (*Node, error) {
 	return p.Node(), err
 }
 
-// Dial connects to this node and no other. It presents the secret that the node has in its environment.
+// Dial connects to this node and no other. It presents the secret that the node has in its
+// environment.
 func (n *Node) Dial(ctx context.Context) (*client.Client, error) {
 	return client.Config{Pinned: true, Secret: access.Presented(n.getenv)}.Dial(ctx, n.Addr)
 }
@@ -58,18 +59,21 @@ func (n *Node) getenv(name string) (value string) {
 	return ""
 }
 
-// StartMembers starts a cluster of n nodes, and returns when all are members. The function start starts the i-th node. It
-// adds flags to those that all nodes have: the first node gets none, and the others attach to it.
+// StartMembers starts a cluster of n nodes, and returns when all are members. The function start
+// starts the i-th node. It adds flags to those that all nodes have: the first node gets none, and
+// the others attach to it.
 func StartMembers(ctx context.Context, n int, start func(i int, flags ...string) (*Node, error)) ([]*Node, error) {
 	first, err := start(0)
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := first.Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
+
 	nodes := []*Node{first}
 	for i := 1; i < n; i++ {
 		if _, err := c.Set(ctx, ctl.SlotFile(strconv.Itoa(i)), client.Missing, nil); err != nil {
@@ -100,15 +104,15 @@ func AwaitMembers(ctx context.Context, c *client.Client, nodes ...*Node) error {
 	return nil
 }
 
-// SlotOf returns the path of the slot that contains a node's id, or "" if there is none. It is an error if two slots
-// contain it.
+// SlotOf returns the path of the slot that contains a node's id, or "" if there is none. It is an
+// error if two slots contain it.
 func SlotOf(ctx context.Context, c *client.Client, id string) (slot string, err error) {
 	f, err := findSlot(ctx, c, id)
 	return f.Path, err
 }
 
-// FreeSlot empties the slot that contains a node's id, if there is one, so that another node can take it. It never empties a
-// slot that another node has taken meanwhile.
+// FreeSlot empties the slot that contains a node's id, if there is one, so that another node can
+// take it. It never empties a slot that another node has taken meanwhile.
 func FreeSlot(ctx context.Context, c *client.Client, id string) error {
 	for {
 		slot, err := findSlot(ctx, c, id)

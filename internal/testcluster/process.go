@@ -1,5 +1,6 @@
-// Package testcluster runs Doozer's programs as processes of their own, for tests and measurements. It starts them, waits
-// until they are ready, sends them signals, and keeps what they log. StartMembers makes a cluster of them.
+// Package testcluster runs Doozer's programs as processes of their own, for tests and measurements.
+// It starts them, waits until they are ready, sends them signals, and keeps what they log.
+// StartMembers makes a cluster of them.
 //
 //	p, err := testcluster.Start("A", exec.Command("doozerd", "-l", "127.0.0.1:0", "-w", "false"))
 //	...
@@ -23,7 +24,8 @@ import (
 // stopTime limits how long Stop waits for a process to end by itself.
 const stopTime = 5 * time.Second
 
-// outputTime limits the wait for the end of the output after a process has ended. Its children may still have it open.
+// outputTime limits the wait for the end of the output after a process has ended. Its children may
+// still have it open.
 const outputTime = 5 * time.Second
 
 // Process is a program that was started.
@@ -37,8 +39,8 @@ type Process struct {
 	node   atomic.Pointer[Node]
 }
 
-// Start starts a command. If cmd.Stdout or cmd.Stderr is nil, the process keeps that output. On Linux the kernel kills
-// the process when this program dies.
+// Start starts a command. If cmd.Stdout or cmd.Stderr is nil, the process keeps that output. On
+// Linux the kernel kills the process when this program dies.
 func Start(name string, cmd *exec.Cmd) (*Process, error) {
 	if cmd.Stdout == nil {
 		cmd.Stdout = new(Output)
@@ -46,6 +48,7 @@ func Start(name string, cmd *exec.Cmd) (*Process, error) {
 	if cmd.Stderr == nil {
 		cmd.Stderr = new(Output)
 	}
+
 	cmd.SysProcAttr = dieWithParent()
 	cmd.WaitDelay = outputTime
 	p := &Process{Name: name, Cmd: cmd, ended: make(chan struct{})}
@@ -54,6 +57,7 @@ func Start(name string, cmd *exec.Cmd) (*Process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+
 	go func() {
 		defer close(p.ended)
 		_ = cmd.Wait() // ProcessState has the result
@@ -61,8 +65,9 @@ func Start(name string, cmd *exec.Cmd) (*Process, error) {
 	return p, nil
 }
 
-// Signal sends a signal to this process. It cannot reach another one: a process id is not reused before Wait returns, and
-// an ended process gets no signal. After SIGSTOP it returns when the process stands still, which can take a while on a busy machine.
+// Signal sends a signal to this process. It cannot reach another one: a process id is not reused
+// before Wait returns, and an ended process gets no signal. After SIGSTOP it returns when the
+// process stands still, which can take a while on a busy machine.
 func (p *Process) Signal(s syscall.Signal) {
 	if err := p.Cmd.Process.Signal(s); err != nil || s != syscall.SIGSTOP {
 		return
@@ -86,7 +91,8 @@ func (p *Process) Kill() {
 // Killed reports whether Kill was called. The process did not end by itself then.
 func (p *Process) Killed() bool { return p.killed.Load() }
 
-// Stop sends SIGTERM, and returns when the process is gone. It kills a process that does not end soon.
+// Stop sends SIGTERM, and returns when the process is gone. It kills a process that does not end
+// soon.
 func (p *Process) Stop() {
 	p.Signal(syscall.SIGTERM)
 	select {
@@ -109,9 +115,9 @@ func (p *Process) Alive() bool {
 	}
 }
 
-// Await calls done until it returns true. It returns an error if the process or the context ends first. It calls done
-// again after the process has ended, because that may have logged something last. The condition is for the message, as in
-// "it listens".
+// Await calls done until it returns true. It returns an error if the process or the context ends
+// first. It calls done again after the process has ended, because that may have logged something
+// last. The condition is for the message, as in "it listens".
 func (p *Process) Await(ctx context.Context, condition string, done func() bool) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -130,7 +136,8 @@ func (p *Process) Await(ctx context.Context, condition string, done func() bool)
 	return nil
 }
 
-// Crashed returns an error if the log contains a stack trace or a panic, also one that the program survived.
+// Crashed returns an error if the log contains a stack trace or a panic, also one that the program
+// survived.
 func (p *Process) Crashed() error {
 	if log := p.Stderr.String(); strings.Contains(log, "goroutine ") || strings.Contains(log, "panic") {
 		return fmt.Errorf("%s crashed: %s", p.Name, p.Stderr.Tail())
@@ -141,8 +148,8 @@ func (p *Process) Crashed() error {
 // Slowness makes a process slow: it stops and runs by turns.
 type Slowness struct{ Stopped, Running time.Duration }
 
-// SlowDown stops and continues the process until end is called. The process runs when end returns. Further calls of end do
-// nothing.
+// SlowDown stops and continues the process until end is called. The process runs when end returns.
+// Further calls of end do nothing.
 func (p *Process) SlowDown(s Slowness) (end func()) {
 	done := make(chan struct{})
 	var turns sync.WaitGroup
@@ -161,6 +168,7 @@ func (p *Process) SlowDown(s Slowness) (end func()) {
 			sleep(s.Running)
 		}
 	})
+
 	return sync.OnceFunc(func() {
 		close(done)
 		turns.Wait()

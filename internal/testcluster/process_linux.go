@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// dieWithParent makes the kernel kill a process when this program dies. The process has a group of its own, so Ctrl-C on
-// a terminal reaches only this program, which then ends the process.
+// dieWithParent makes the kernel kill a process when this program dies. The process has a group of
+// its own, so Ctrl-C on a terminal reaches only this program, which then ends the process.
 func dieWithParent() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }
@@ -21,7 +21,8 @@ func standsStill(pid int) bool {
 	for _, path := range threads {
 		stat, err := os.ReadFile(path)
 		_, state, found := strings.Cut(string(stat), ") ") // the name in parentheses comes before
-		if err == nil && found && !strings.HasPrefix(state, "T") && !strings.HasPrefix(state, "t") && !strings.HasPrefix(state, "Z") {
+		if err == nil && found && !strings.HasPrefix(state, "T") && !strings.HasPrefix(state, "t") &&
+			!strings.HasPrefix(state, "Z") {
 			return false
 		}
 	}

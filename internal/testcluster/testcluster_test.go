@@ -108,7 +108,8 @@ func TestSignals(t *testing.T) {
 	assert.Equal(t, "signal: killed", p.Cmd.ProcessState.String())
 }
 
-// TestAwaitAfterEnd awaits a condition that becomes true as the process ends, and one that does not.
+// TestAwaitAfterEnd awaits a condition that becomes true as the process ends, and one that does
+// not.
 func TestAwaitAfterEnd(t *testing.T) {
 	p := start(t, exec.Command("true"))
 	<-p.Ended()

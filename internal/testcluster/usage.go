@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// CPUTime returns the processor time that a process has used. Only Linux has the file that it reads.
+// CPUTime returns the processor time that a process has used. Only Linux has the file that it
+// reads.
 func CPUTime(pid int) (time.Duration, error) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -20,8 +21,8 @@ func CPUTime(pid int) (time.Duration, error) {
 	return parseCPUTime(stat)
 }
 
-// parseCPUTime adds the user and the system time, which are the 14th and the 15th field. The second field is a name, and
-// may contain anything.
+// parseCPUTime adds the user and the system time, which are the 14th and the 15th field. The second
+// field is a name, and may contain anything.
 func parseCPUTime(stat []byte) (time.Duration, error) {
 	const tick = 10 * time.Millisecond // USER_HZ is 100 on all systems that Go supports
 	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
@@ -33,7 +34,8 @@ func parseCPUTime(stat []byte) (time.Duration, error) {
 	return time.Duration(user+system) * tick, errors.Join(err, err2)
 }
 
-// Children returns the ids of the processes that a process has started, and that have not ended. Only Linux has the files that it reads.
+// Children returns the ids of the processes that a process has started, and that have not ended.
+// Only Linux has the files that it reads.
 func Children(pid int) (pids []int) {
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid)) // the pattern is valid
 	for _, file := range files {
@@ -47,7 +49,8 @@ func Children(pid int) (pids []int) {
 	return pids
 }
 
-// ResidentMemory returns how many bytes of memory a process occupies. Only Linux has the file that it reads.
+// ResidentMemory returns how many bytes of memory a process occupies. Only Linux has the file that
+// it reads.
 func ResidentMemory(pid int) (int64, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {

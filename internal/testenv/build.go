@@ -13,37 +13,44 @@ import (
 	"testing"
 )
 
-// sources is a template of `go list` for the folder of a package of this module, and for the files that it embeds.
+// sources is a template of `go list` for the folder of a package of this module, and for the files
+// that it embeds.
 const sources = `{{if .Module}}{{if .Module.Main}}{{.Dir}}{{range .EmbedFiles}}
 {{$.Dir}}/{{.}}{{end}}{{end}}{{end}}`
 
-// BuildPrograms builds packages of this module into a folder. A package whose tests run them needs TrackSources, too.
+// BuildPrograms builds packages of this module into a folder. A package whose tests run them needs
+// TrackSources, too.
 func BuildPrograms(dir string, packages ...string) error {
 	return BuildProgramsIn(".", dir, packages...)
 }
 
-// BuildProgramsIn is BuildPrograms for packages of the module to which a folder belongs. dir must be absolute, and exist.
+// BuildProgramsIn is BuildPrograms for packages of the module to which a folder belongs. dir must
+// be absolute, and exist.
 //
-// "go build" would link a program each time. "go run" keeps it in the build cache, so all tests share it. The command that runs it copies it.
+// "go build" would link a program each time. "go run" keeps it in the build cache, so all tests
+// share it. The command that runs it copies it.
 func BuildProgramsIn(folder, dir string, packages ...string) error {
-	mains, err := runGo(append([]string{"-C", folder, "list", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`}, packages...)...)
+	mains, err := runGo(append([]string{"-C", folder, "list", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`},
+		packages...)...)
 	if err != nil {
 		return err
 	}
 	for _, main := range strings.Fields(mains) {
-		if _, err := runGo("-C", folder, "run", withoutProfile, "-exec", "cp", main, filepath.Join(dir, path.Base(main))); err != nil {
+		if _, err := runGo("-C", folder, "run", withoutProfile, "-exec", "cp", main,
+			filepath.Join(dir, path.Base(main))); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// withoutProfile makes go build a program from the same packages that tests import. With its default.pgo, it would compile all of them again.
+// withoutProfile makes go build a program from the same packages that tests import. With its
+// default.pgo, it would compile all of them again.
 const withoutProfile = "-pgo=off"
 
-// TrackSources makes go's test cache run a package's tests again after a change in these packages of this module, or in
-// what they import. The cache knows only what a test imports, and which files are opened while tests run. So a test has
-// to call this, not TestMain, and it opens the sources.
+// TrackSources makes go's test cache run a package's tests again after a change in these packages
+// of this module, or in what they import. The cache knows only what a test imports, and which files
+// are opened while tests run. So a test has to call this, not TestMain, and it opens the sources.
 func TrackSources(t testing.TB, packages ...string) {
 	t.Helper()
 	TrackSourcesIn(t, ".", packages...)
@@ -77,6 +84,7 @@ func TrackFile(t testing.TB, path string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f, err := os.Open(module + string(filepath.Separator) + path) // filepath.Join would shorten the path
 	if err != nil {
 		t.Fatal(err)
@@ -98,16 +106,16 @@ func runGo(args ...string) (stdout string, err error) {
 	return string(out), err
 }
 
-// Programs is the tests of a package, like *testing.M, together with the programs that they start. The package needs
-// TrackSources, too.
+// Programs is the tests of a package, like *testing.M, together with the programs that they start.
+// The package needs TrackSources, too.
 type Programs struct {
 	Tests    interface{ Run() int }
 	Packages []string // of the programs
 	Folder   string   // the module of the programs, if it is not the one that is tested
 }
 
-// Run builds the programs into a new directory, which it puts first in the PATH. Then it runs the tests, and returns their
-// exit status.
+// Run builds the programs into a new directory, which it puts first in the PATH. Then it runs the
+// tests, and returns their exit status.
 func (p Programs) Run() int {
 	dir, err := os.MkdirTemp("", "doozer-programs-")
 	if err == nil {

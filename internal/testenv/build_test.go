@@ -27,6 +27,7 @@ func TestTrackSourcesInOtherModule(t *testing.T) {
 		old := time.Unix(seconds, 0) // the cache is never used if a file is too new
 		assert.Equal(t, nil, os.Chtimes(path, old, old))
 	}
+
 	write("go.mod", "module example.com/outer\n\ngo 1.26\n")
 	write("program/main.go", "package main\n\nfunc main() {}\n")
 	write("inner/go.mod", "module example.com/outer/inner\n\ngo 1.26\n")
@@ -37,6 +38,7 @@ import "testing"
 
 func TestProgram(t *testing.T) { TrackSourcesIn(t, "..", "./program") }
 `)
+
 	cached := func() bool {
 		cmd := exec.Command("go", "test", ".")
 		cmd.Dir = filepath.Join(root, "inner")
@@ -44,6 +46,7 @@ func TestProgram(t *testing.T) { TrackSourcesIn(t, "..", "./program") }
 		assert.Equal(t, nil, err, string(out))
 		return strings.Contains(string(out), "(cached)")
 	}
+
 	assert.Equal(t, false, cached())
 	assert.Equal(t, true, cached())
 	write("program/main.go", "package main\n\nfunc main() { println() }\n")

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 )
 
-// WithoutRaces is the tests of a package, like *testing.M. They also fail if there is a data race in a
-// program that they run, which is a race build if the tests are.
+// WithoutRaces is the tests of a package, like *testing.M. They also fail if there is a data race
+// in a program that they run, which is a race build if the tests are.
 type WithoutRaces struct {
 	Tests interface{ Run() int }
 }
@@ -49,6 +49,7 @@ func reportRaces(w io.Writer, dir string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, r := range reports {
 		text, err := os.ReadFile(filepath.Join(dir, r.Name()))
 		if err != nil {
@@ -56,6 +57,7 @@ func reportRaces(w io.Writer, dir string) error {
 		}
 		fmt.Fprintf(w, "%s", text)
 	}
+
 	if len(reports) > 0 {
 		return fmt.Errorf("programs with races: %d", len(reports))
 	}

@@ -1,4 +1,5 @@
-// Package testenv is for tests that need more than their own package: tools of the machine, or Doozer's programs.
+// Package testenv is for tests that need more than their own package: tools of the machine, or
+// Doozer's programs.
 package testenv
 
 import (
@@ -9,11 +10,13 @@ import (
 )
 
 const (
-	// NoSkip is an environment variable. If it is set, tests fail where they would be skipped. CI sets it.
+	// NoSkip is an environment variable. If it is set, tests fail where they would be skipped. CI
+	// sets it.
 	NoSkip = "NO_SKIP"
 
-	// SkippedTests is an environment variable with the path of a file. Skipped tests add a line to it. `make test`
-	// uses another path each time, so go's test cache never answers for a test that was skipped.
+	// SkippedTests is an environment variable with the path of a file. Skipped tests add a line to
+	// it. `make test` uses another path each time, so go's test cache never answers for a test that
+	// was skipped.
 	SkippedTests = "SKIPPED_TESTS"
 )
 

@@ -11,10 +11,12 @@ import (
 	"time"
 )
 
-// maxBuffered is how many bytes one side of a connection may have sent before the other side reads them.
+// maxBuffered is how many bytes one side of a connection may have sent before the other side reads
+// them.
 const maxBuffered = 1 << 20
 
-// delay is how long bytes travel. Without it, programs that send one request after the other would never let virtual time advance.
+// delay is how long bytes travel. Without it, programs that send one request after the other would
+// never let virtual time advance.
 const delay = 50 * time.Microsecond
 
 // conn is one end of a connection.

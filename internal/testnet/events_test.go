@@ -16,6 +16,7 @@ func TestEventsHappenInOrder(t *testing.T) {
 		c.After(2, note("first"))
 		assert.Equal(t, 1, c.Now)
 	})
+
 	c.After(9, note("too late"))
 	never := func() bool { return false }
 	c.RunUntil(8, never)

@@ -9,7 +9,8 @@ import (
 	"syscall"
 )
 
-// Network is a TCP network in memory. All its addresses are those of one host. The zero value is ready to use.
+// Network is a TCP network in memory. All its addresses are those of one host. The zero value is
+// ready to use.
 type Network struct {
 	mu        sync.Mutex
 	listeners map[string]*listener // by their ports
@@ -25,6 +26,7 @@ func (n *Network) Listen(addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if port == "0" {
@@ -37,7 +39,13 @@ func (n *Network) Listen(addr string) (net.Listener, error) {
 	if n.listeners == nil {
 		n.listeners = make(map[string]*listener)
 	}
-	l := &listener{network: n, port: port, addr: address(net.JoinHostPort(host, port)), backlog: make(chan net.Conn, maxBacklog)}
+
+	l := &listener{
+		network: n,
+		port:    port,
+		addr:    address(net.JoinHostPort(host, port)),
+		backlog: make(chan net.Conn, maxBacklog),
+	}
 	n.listeners[port] = l
 	return l, nil
 }
@@ -47,6 +55,7 @@ func (n *Network) dial(addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.lastPort++

@@ -37,12 +37,14 @@ func TestConn(t *testing.T) {
 		for i := range sent {
 			sent[i] = byte(i % 251)
 		}
+
 		go func() {
 			n, err := c.Write(sent)
 			assert.Equal(t, nil, err)
 			assert.Equal(t, len(sent), n)
 			assert.Equal(t, nil, c.Close())
 		}()
+
 		got, err := io.ReadAll(s)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, string(sent), string(got))

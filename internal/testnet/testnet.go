@@ -1,8 +1,9 @@
-// Package testnet lets a whole cluster run in the time of a test, without sockets. A context carries the network and the clock to the
-// nodes. Without one in the context, nodes use the real ones, by the same system calls as if this package did not exist.
+// Package testnet lets a whole cluster run in the time of a test, without sockets. A context
+// carries the network and the clock to the nodes. Without one in the context, nodes use the real
+// ones, by the same system calls as if this package did not exist.
 //
-// With package testing/synctest, a test that waits for a lease or a timeout then takes no time, and does not depend on the speed of the
-// machine.
+// With package testing/synctest, a test that waits for a lease or a timeout then takes no time, and
+// does not depend on the speed of the machine.
 package testnet
 
 import (
@@ -13,7 +14,8 @@ import (
 
 type key struct{}
 
-// With returns a context whose nodes use a network instead of the machine's, and time.Now instead of its clock.
+// With returns a context whose nodes use a network instead of the machine's, and time.Now instead
+// of its clock.
 func With(ctx context.Context, n *Network) context.Context { return context.WithValue(ctx, key{}, n) }
 
 // of returns the network in a context, or nil.
@@ -41,7 +43,8 @@ func Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, network, addr)
 }
 
-// Clock returns the clock for the nodes of a context: real, or that of a test. Both count nanoseconds.
+// Clock returns the clock for the nodes of a context: real, or that of a test. Both count
+// nanoseconds.
 func Clock(ctx context.Context, realNow func() int64) func() int64 {
 	if IsReal(ctx) {
 		return realNow

@@ -1,13 +1,16 @@
-// Testsuite runs parts of the test suite, which are targets of the Makefile: first one alone, and then three at a time. It
-// prints a line for each part that passes, and the output of each part that fails. At the end it names the tests that were
-// skipped, and repeats the lines that say what failed.
+// Testsuite runs parts of the test suite, which are targets of the Makefile: first one alone, and
+// then three at a time. It prints a line for each part that passes, and the output of each part
+// that fails. At the end it names the tests that were skipped, and repeats the lines that say what
+// failed.
 //
 //	go run ./internal/testsuite -timed e2e,shortchaos -needs race=gcc lint e2e unit race
 //
-// The first part compiles what the others need. If they began together, each would compile the same packages.
+// The first part compiles what the others need. If they began together, each would compile the same
+// packages.
 //
-// Parts that measure times run at normal priority. All others have a lower one, so they use the processors while nodes
-// wait, and hardly slow them down. A part that needs a program which the machine lacks is skipped, too.
+// Parts that measure times run at normal priority. All others have a lower one, so they use the
+// processors while nodes wait, and hardly slow them down. A part that needs a program which the
+// machine lacks is skipped, too.
 package main
 
 import (
@@ -28,7 +31,8 @@ import (
 	"github.com/ha/doozer/internal/testenv"
 )
 
-// partsAtOnce is how many parts run at a time. Much of the suite waits for nodes, so three parts use two cores well.
+// partsAtOnce is how many parts run at a time. Much of the suite waits for nodes, so three parts
+// use two cores well.
 const partsAtOnce = 3
 
 func main() {
@@ -44,6 +48,7 @@ func main() {
 		needs[part] = program
 		return nil
 	})
+
 	flag.Parse()
 	if err := runSuite(ctx, os.Stdout, strings.Split(*timed, ","), needs, flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "testsuite:", err)
@@ -58,18 +63,26 @@ func runSuite(ctx context.Context, out io.Writer, timed []string, needs map[stri
 	}
 	defer os.Remove(skipped.Name())
 	defer skipped.Close()
-	s := &suite{out: out, needs: needs, skippedTests: skipped.Name(), command: func(ctx context.Context, part string) *exec.Cmd {
-		cmd := exec.CommandContext(ctx, "nice", "make", "--no-print-directory", part)
-		if slices.Contains(timed, part) {
-			cmd = exec.CommandContext(ctx, "make", "--no-print-directory", part)
-		}
-		cmd.Env = append(os.Environ(), testenv.SkippedTests+"="+skipped.Name())
-		return cmd
-	}}
+
+	s := &suite{
+		out:          out,
+		needs:        needs,
+		skippedTests: skipped.Name(),
+		command: func(ctx context.Context, part string) *exec.Cmd {
+			cmd := exec.CommandContext(ctx, "nice", "make", "--no-print-directory", part)
+			if slices.Contains(timed, part) {
+				cmd = exec.CommandContext(ctx, "make", "--no-print-directory", part)
+			}
+			cmd.Env = append(os.Environ(), testenv.SkippedTests+"="+skipped.Name())
+			return cmd
+		},
+	}
+
 	s.runParts(ctx, parts)
 	if err := reportSkipped(out, skipped); err != nil {
 		return err
 	}
+
 	fmt.Fprint(out, s.failures.String())
 	fmt.Fprintf(out, "parts: %d passed, %d failed, %d skipped\n", len(parts)-s.failed-s.skipped, s.failed, s.skipped)
 	if s.failed > 0 {
@@ -131,7 +144,8 @@ func (s *suite) runPart(ctx context.Context, part string) {
 	fmt.Fprintf(s.out, "ok    %-10s %4.0f s\n", part, took)
 }
 
-// skipsPart reports whether a part is skipped, and notes that. Where nothing may be skipped, the part runs, and fails.
+// skipsPart reports whether a part is skipped, and notes that. Where nothing may be skipped, the
+// part runs, and fails.
 func (s *suite) skipsPart(part string) bool {
 	program, _, _ := strings.Cut(s.needs[part], " ") // as in CC="gcc -m64"
 	if program == "" || os.Getenv(testenv.NoSkip) != "" {
@@ -140,6 +154,7 @@ func (s *suite) skipsPart(part string) bool {
 	if _, err := exec.LookPath(program); err == nil {
 		return false
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.skipped++

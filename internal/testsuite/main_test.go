@@ -22,7 +22,11 @@ func TestRunParts(t *testing.T) {
 	}}
 	s.runParts(t.Context(), []string{"echo quiet", "echo loud; exit 3", "true"})
 	assert.Equal(t, 1, s.failed)
-	for _, line := range []string{`ok +echo quiet +\d+ s\n`, `FAIL +echo loud; exit 3 +\d+ s +exit status 3\nloud\n`, `ok +true +\d+ s\n`} {
+	for _, line := range []string{
+		`ok +echo quiet +\d+ s\n`,
+		`FAIL +echo loud; exit 3 +\d+ s +exit status 3\nloud\n`,
+		`ok +true +\d+ s\n`,
+	} {
 		assert.T(t, regexp.MustCompile(line).MatchString(out.String()), out.String())
 	}
 	assert.Equal(t, 4, strings.Count(out.String(), "\n"), out.String())
@@ -35,8 +39,14 @@ func TestPartWithoutItsProgram(t *testing.T) {
 	for noSkip, want := range map[string]string{"": "skip  exit 3\n", "1": "FAIL  exit 3"} {
 		t.Setenv(testenv.NoSkip, noSkip)
 		var out strings.Builder
-		s := &suite{out: &out, skippedTests: skipped, needs: map[string]string{"exit 3": "no-such-compiler -m64", "true": "sh"},
-			command: func(ctx context.Context, part string) *exec.Cmd { return exec.CommandContext(ctx, "sh", "-c", part) }}
+		s := &suite{
+			out:          &out,
+			skippedTests: skipped,
+			needs:        map[string]string{"exit 3": "no-such-compiler -m64", "true": "sh"},
+			command: func(ctx context.Context, part string) *exec.Cmd {
+				return exec.CommandContext(ctx, "sh", "-c", part)
+			},
+		}
 		s.runParts(t.Context(), []string{"exit 3", "true"})
 		assert.T(t, strings.Contains(out.String(), want), out.String())
 		assert.T(t, strings.Contains(out.String(), "ok    true"), out.String())
@@ -51,7 +61,8 @@ func TestReportSkipped(t *testing.T) {
 	var out strings.Builder
 	assert.Equal(t, nil, reportSkipped(&out, strings.NewReader("")))
 	assert.Equal(t, "", out.String())
-	assert.Equal(t, nil, reportSkipped(&out, strings.NewReader("rpm\tTestRPM\nfish\tTestShells\nfish\tTestScripts\nfish\tTestShells\n")))
+	assert.Equal(t, nil, reportSkipped(&out,
+		strings.NewReader("rpm\tTestRPM\nfish\tTestShells\nfish\tTestScripts\nfish\tTestShells\n")))
 	assert.Equal(t, `
 Skipped, because this machine lacks
   fish: TestScripts, TestShells

@@ -20,8 +20,8 @@ var (
 // linesAround is how many lines excerptFailures keeps before and after each failure.
 const linesAround = 5
 
-// excerptFailures returns the lines of a failed part's output that are near a failure. If there are none, as for a
-// linter, it returns the last lines.
+// excerptFailures returns the lines of a failed part's output that are near a failure. If there are
+// none, as for a linter, it returns the last lines.
 func excerptFailures(output string) string {
 	lines := strings.Split(strings.TrimSpace(output), "\n")
 	keep := make([]bool, len(lines))
@@ -30,11 +30,13 @@ func excerptFailures(output string) string {
 			keep[i] = true
 		}
 	}
+
 	for i, line := range lines {
 		if failedTest.MatchString(line) {
 			keepAround(i)
 		}
 	}
+
 	if !slices.Contains(keep, true) {
 		keepAround(len(lines) - 1)
 	}
@@ -59,6 +61,7 @@ func reportSkipped(out io.Writer, record io.Reader) error {
 		missing, test, _ := strings.Cut(lines.Text(), "\t")
 		tests[missing] = append(tests[missing], test)
 	}
+
 	if len(tests) == 0 {
 		return lines.Err()
 	}

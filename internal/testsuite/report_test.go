@@ -30,6 +30,7 @@ func TestExcerptFailures(t *testing.T) {
 FAIL
 FAIL	github.com/ha/doozer/cmd/doozer	1.2s
 `
+
 	assert.Equal(t, `build 5
 build 6
 build 7
@@ -55,7 +56,8 @@ FAIL	github.com/ha/doozer/cmd/doozer	1.2s
 	assert.Equal(t, "lint 5\nlint 6\nlint 7\nlint 8\nlint 9\nlint 10\n", excerptFailures(numbered("lint", 10)))
 }
 
-// The last lines say what failed, also when another part ends later. Packages that passed are not printed.
+// The last lines say what failed, also when another part ends later. Packages that passed are not
+// printed.
 func TestFailuresAreLast(t *testing.T) {
 	testenv.NeedsTool(t, "make")
 	t.Chdir(t.TempDir())
@@ -66,6 +68,7 @@ func TestFailuresAreLast(t *testing.T) {
 lint:
 	@true
 `
+
 	assert.Equal(t, nil, os.WriteFile("Makefile", []byte(makefile), 0o600))
 	var out strings.Builder
 	assert.T(t, runSuite(t.Context(), &out, nil, nil, []string{"unit", "lint"}) != nil)

@@ -13,8 +13,9 @@ import (
 // mark.
 var ErrEncoding = errors.New("the text is in UTF-16 or UTF-32 and cannot be read: save it as UTF-8")
 
-// NewReader returns a reader of the same text in UTF-8, without a byte order mark. It recognises UTF-16 by
-// its mark. Text without a mark passes unchanged, whatever its bytes are, unless it looks like UTF-16.
+// NewReader returns a reader of the same text in UTF-8, without a byte order mark. It recognises
+// UTF-16 by its mark. Text without a mark passes unchanged, whatever its bytes are, unless it looks
+// like UTF-16.
 func NewReader(r io.Reader) io.Reader { return &reader{in: bufio.NewReaderSize(r, 64<<10)} }
 
 // reader detects the encoding at the first Read.
@@ -39,6 +40,7 @@ func decodeText(in *bufio.Reader) (io.Reader, error) {
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
+
 	is := func(mark string) bool { return len(head) >= len(mark) && string(head[:len(mark)]) == mark }
 	switch {
 	case is("\xff\xfe\x00\x00"), is("\x00\x00\xfe\xff"): // UTF-32
@@ -52,7 +54,8 @@ func decodeText(in *bufio.Reader) (io.Reader, error) {
 	case is("\xfe\xff"):
 		_, err = in.Discard(2)
 		return &utf16Reader{in: in, order: binary.BigEndian}, err
-	case len(head) == 4 && (head[0] == 0) != (head[1] == 0) && (head[0] == 0) == (head[2] == 0) && (head[1] == 0) == (head[3] == 0):
+	case len(head) == 4 && (head[0] == 0) != (head[1] == 0) && (head[0] == 0) == (head[2] == 0) &&
+		(head[1] == 0) == (head[3] == 0):
 		return nil, ErrEncoding // this looks like two Latin letters in UTF-16 without a mark
 	}
 	return in, nil

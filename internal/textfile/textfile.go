@@ -1,5 +1,6 @@
-// Package textfile reads text files that people write: settings, secrets, certificates, templates, lists.
-// Editors save them with a byte order mark or in UTF-16, and a wrong name may lead to a folder, a pipe or a disk image.
+// Package textfile reads text files that people write: settings, secrets, certificates, templates,
+// lists. Editors save them with a byte order mark or in UTF-16, and a wrong name may lead to a
+// folder, a pipe or a disk image.
 package textfile
 
 import (
@@ -18,8 +19,8 @@ import (
 // MaxBytes is the size of the largest file that Read takes.
 const MaxBytes = 16 << 20
 
-// pipeTimeout is how long Read waits for a pipe, such as a shell's <(command): first for a program that writes to it,
-// then for its end.
+// pipeTimeout is how long Read waits for a pipe, such as a shell's <(command): first for a program
+// that writes to it, then for its end.
 const pipeTimeout = time.Minute
 
 // Read returns the text of a file in UTF-8, without a byte order mark. Line ends stay as they are.
@@ -32,6 +33,7 @@ func readWithin(path string, wait time.Duration) (string, error) {
 		return "", err
 	}
 	defer f.Close()
+
 	text, err := io.ReadAll(io.LimitReader(NewReader(f), MaxBytes+1))
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -67,6 +69,7 @@ func openText(path string, wait time.Duration) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	info, err := f.Stat()
 	switch {
 	case err != nil:
@@ -79,6 +82,7 @@ func openText(path string, wait time.Duration) (*os.File, error) {
 			err = nil
 		}
 	}
+
 	if err != nil {
 		f.Close()
 		return nil, err
@@ -92,17 +96,20 @@ func openInTime(path string, wait time.Duration) (*os.File, error) {
 	if err != nil || info.Mode()&fs.ModeNamedPipe == 0 {
 		return os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	}
+
 	opened := make(chan *os.File, 1)
 	go func() {
 		var f *os.File
 		f, err = os.Open(path)
 		opened <- f
 	}()
+
 	select {
 	case f := <-opened:
 		return f, err
 	case <-time.After(wait):
 	}
+
 	if w, err := os.OpenFile(path, os.O_WRONLY|syscall.O_NONBLOCK, 0); err == nil { // ends the wait of os.Open
 		w.Close()
 		(<-opened).Close()
@@ -110,15 +117,18 @@ func openInTime(path string, wait time.Duration) (*os.File, error) {
 	return nil, nothingWrites(path)
 }
 
-// Decode is like Read for a text that is in memory, such as the value of a file in the tree. The result can be text itself.
+// Decode is like Read for a text that is in memory, such as the value of a file in the tree. The
+// result can be text itself.
 func Decode(text []byte) ([]byte, error) {
-	if head := text[:min(len(text), 4)]; utf8.Valid(head) && !bytes.HasPrefix(head, []byte("\ufeff")) && bytes.IndexByte(head, 0) < 0 {
+	if head := text[:min(len(text), 4)]; utf8.Valid(head) && !bytes.HasPrefix(head, []byte("\ufeff")) &&
+		bytes.IndexByte(head, 0) < 0 {
 		return text, nil // the usual case
 	}
 	return io.ReadAll(NewReader(bytes.NewReader(text)))
 }
 
-// Text is Decode for a value that can also be binary data. If it is in no known encoding, it stays as it is.
+// Text is Decode for a value that can also be binary data. If it is in no known encoding, it stays
+// as it is.
 func Text(value []byte) string {
 	if text, err := Decode(value); err == nil {
 		return string(text)
@@ -134,8 +144,9 @@ func TrimEnd(text string) string {
 	return strings.TrimSuffix(text, "\r")
 }
 
-// Value returns a single value, such as that of a setting or an environment variable, as its author meant it: without a byte order mark and
-// blanks around it, and without quotes. "docker run --env-file" and systemd's Environment= treat quotes differently from a shell.
+// Value returns a single value, such as that of a setting or an environment variable, as its author
+// meant it: without a byte order mark and blanks around it, and without quotes. "docker run
+// --env-file" and systemd's Environment= treat quotes differently from a shell.
 func Value(text string) string {
 	text = strings.TrimSpace(strings.TrimPrefix(text, "\ufeff"))
 	if n := len(text); n > 1 && (text[0] == '"' || text[0] == '\'') && text[n-1] == text[0] {

@@ -42,7 +42,14 @@ func TestBytesWithoutAMarkStay(t *testing.T) {
 }
 
 func TestUnreadableEncodings(t *testing.T) {
-	for _, text := range []string{"a\x00b\x00", "\x00a\x00b", "\xff\xfe\x00\x00a\x00\x00\x00", "\xff\xfea", "\xff\xfe\x3d\xd8", "\xff\xfe\x00\xdea\x00"} {
+	for _, text := range []string{
+		"a\x00b\x00",
+		"\x00a\x00b",
+		"\xff\xfe\x00\x00a\x00\x00\x00",
+		"\xff\xfea",
+		"\xff\xfe\x3d\xd8",
+		"\xff\xfe\x00\xdea\x00",
+	} {
 		if got, err := io.ReadAll(NewReader(strings.NewReader(text))); !errors.Is(err, ErrEncoding) {
 			t.Errorf("%q: %q, %v", text, got, err)
 		}
@@ -53,14 +60,17 @@ func TestUnreadableEncodings(t *testing.T) {
 func TestWrongFiles(t *testing.T) {
 	dir := t.TempDir()
 	huge, pipe := filepath.Join(dir, "huge"), filepath.Join(dir, "pipe")
-	if err := errors.Join(os.WriteFile(huge, nil, 0o600), os.Truncate(huge, 8<<30), syscall.Mkfifo(pipe, 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(huge, nil, 0o600), os.Truncate(huge, 8<<30),
+		syscall.Mkfifo(pipe, 0o600)); err != nil {
 		t.Fatal(err)
 	}
+
 	for path, want := range map[string]string{
 		dir: "is a folder", huge: "larger than 16 MiB", pipe: "nothing writes to it",
 		"/dev/zero": "larger than 16 MiB", filepath.Join(dir, "none"): "no such file",
 	} {
-		if _, err := readWithin(path, 100*time.Millisecond); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), path) {
+		if _, err := readWithin(path, 100*time.Millisecond); err == nil || !strings.Contains(err.Error(), want) ||
+			!strings.Contains(err.Error(), path) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}
 	}
@@ -75,6 +85,7 @@ func TestReadNamedPipe(t *testing.T) {
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	written := make(chan error, 1)
 	go func() {
 		w, err := os.OpenFile(pipe, os.O_WRONLY, 0) // waits for Read
@@ -84,6 +95,7 @@ func TestReadNamedPipe(t *testing.T) {
 		}
 		written <- err
 	}()
+
 	if text, err := Read(pipe); text != "a secret\n" || err != nil {
 		t.Fatalf("%q, %v", text, err)
 	}
@@ -110,7 +122,15 @@ func TestReadPipe(t *testing.T) {
 
 func TestValue(t *testing.T) {
 	for text, want := range map[string]string{
-		"a": "a", "\ufeffa b \r\n": "a b", `"a b"`: "a b", " 'a' ": "a", `"`: `"`, `"a'`: `"a'`, `""`: "", " \t": "", `"a" "b"`: `a" "b`,
+		"a":              "a",
+		"\ufeffa b \r\n": "a b",
+		`"a b"`:          "a b",
+		" 'a' ":          "a",
+		`"`:              `"`,
+		`"a'`:            `"a'`,
+		`""`:             "",
+		" \t":            "",
+		`"a" "b"`:        `a" "b`,
 	} {
 		if got := Value(text); got != want {
 			t.Errorf("%q: %q, want %q", text, got, want)
@@ -125,7 +145,13 @@ func TestValue(t *testing.T) {
 
 func TestText(t *testing.T) {
 	for value, want := range map[string]string{
-		"a\r\n": "a\r\n", "\ufeffa": "a", "\xff\xfea\x00": "a", "\xfe\xff\x00a": "a", "\xe9t\xe9": "\xe9t\xe9", "\xff\xfe\xfd": "\xff\xfe\xfd", "\x08\x00\x12\x00\x01": "\x08\x00\x12\x00\x01",
+		"a\r\n":                "a\r\n",
+		"\ufeffa":              "a",
+		"\xff\xfea\x00":        "a",
+		"\xfe\xff\x00a":        "a",
+		"\xe9t\xe9":            "\xe9t\xe9",
+		"\xff\xfe\xfd":         "\xff\xfe\xfd",
+		"\x08\x00\x12\x00\x01": "\x08\x00\x12\x00\x01",
 	} {
 		if got := Text([]byte(value)); got != want {
 			t.Errorf("%q: %q, want %q", value, got, want)
@@ -135,7 +161,12 @@ func TestText(t *testing.T) {
 
 func TestLines(t *testing.T) {
 	for text, want := range map[string][]string{
-		"": {""}, "a": {"a"}, "a\nb\n": {"a", "b"}, "a\r\nb\r\n": {"a", "b"}, "a\rb\r": {"a", "b"}, "a\n\nb": {"a", "", "b"},
+		"":           {""},
+		"a":          {"a"},
+		"a\nb\n":     {"a", "b"},
+		"a\r\nb\r\n": {"a", "b"},
+		"a\rb\r":     {"a", "b"},
+		"a\n\nb":     {"a", "", "b"},
 	} {
 		if got := Lines(text); !slices.Equal(got, want) {
 			t.Errorf("%q: %q, want %q", text, got, want)

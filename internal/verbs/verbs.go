@@ -1,31 +1,36 @@
-// Package verbs is the table of the protocol's verbs: what access each one needs, what it does, whether its responses
-// carry a revision, and whether a client may send it twice. The server, the client, access control and the metrics all
-// use this table.
+// Package verbs is the table of the protocol's verbs: what access each one needs, what it does,
+// whether its responses carry a revision, and whether a client may send it twice. The server, the
+// client, access control and the metrics all use this table.
 //
 // A verb without a row is safe: the server refuses it, and the client never sends it twice.
 //
 // # To add a verb
 //
-//  1. proto/client.proto: the next free number below ACCESS, and the next free numbers for new fields. Never use the number of
-//     a field again for something else. `make proto` generates the code. If the server reads a new field, add it to
-//     proto/call.go, too.
+//  1. proto/client.proto: the next free number below ACCESS, and the next free numbers for new
+//     fields. Never use the number of a field again for something else. `make proto` generates the
+//     code. If the server reads a new field, add it to proto/call.go, too.
 //  2. A row in the table of this package.
-//  3. server/verbs.go: an entry in handlers and a short method. It returns an error, or calls c.finish to answer at once, c.propose for a write,
-//     c.serveRead for a read, or c.startStream for a request that can last.
-//  4. Only if the existing mutations cannot express a write: a new kind of mutation. See store/format.go.
+//  3. server/verbs.go: an entry in handlers and a short method. It returns an error, or calls
+//     c.finish to answer at once, c.propose for a write, c.serveRead for a read, or c.startStream
+//     for a request that can last.
+//  4. Only if the existing mutations cannot express a write: a new kind of mutation. See
+//     store/format.go.
 //  5. client/verbs.go: a method.
-//  6. cmd/doozer: the verb and its help in the file of its subject, a place in verbs.go, and a script in testdata. Then run `make man`.
+//  6. cmd/doozer: the verb and its help in the file of its subject, a place in verbs.go, and a
+//     script in testdata. Then run `make man`.
 //  7. Tests for each of these, its rules in doc/proto.md, and a line in the changelog.
 //
 // Some verbs need more:
 //
-//   - An HTTP route, if scripts or the page need the verb and no route does the same: web/routes.go,
-//     web/static/openapi.json and doc/http.md. Verbs about a connection or session have none.
-//   - A step of a transaction, if the verb writes or checks one file and is useful together with other writes: Step in
-//     proto/client.proto, server/write.go, store/txn.go, client/txn.go; for HTTP and `doozer txn` also internal/strictjson,
-//     cmd/doozer/txn.go, and Step in web/static/openapi.json and in the clients for Python and TypeScript.
-//   - The simulator and chaos, if there is a new kind of mutation: consensus/sim/mutation.go, consensus/sim/model.go and
-//     cmd/chaos/load.go.
+//   - An HTTP route, if scripts or the page need the verb and no route does the same:
+//     web/routes.go, web/static/openapi.json and doc/http.md. Verbs about a connection or session
+//     have none.
+//   - A step of a transaction, if the verb writes or checks one file and is useful together with
+//     other writes: Step in proto/client.proto, server/write.go, store/txn.go, client/txn.go; for
+//     HTTP and `doozer txn` also internal/strictjson, cmd/doozer/txn.go, and Step in
+//     web/static/openapi.json and in the clients for Python and TypeScript.
+//   - The simulator and chaos, if there is a new kind of mutation: consensus/sim/mutation.go,
+//     consensus/sim/model.go and cmd/chaos/load.go.
 package verbs
 
 import (
@@ -37,8 +42,8 @@ import (
 // Limit is greater than the number of every verb.
 const Limit = 128
 
-// Unassigned is the number that no verb of the protocol will ever have. Tests use it for a verb that a program does not
-// know.
+// Unassigned is the number that no verb of the protocol will ever have. Tests use it for a verb
+// that a program does not know.
 const Unassigned proto.Request_Verb = Limit - 1
 
 // Info is a row of the table.
@@ -49,7 +54,8 @@ type Info struct {
 	Repeatable bool // a second request does no harm, so the client may send it again after a lost connection
 }
 
-// Access is what a client must be allowed to do before it may use a verb. A higher level includes the lower ones.
+// Access is what a client must be allowed to do before it may use a verb. A higher level includes
+// the lower ones.
 type Access uint8
 
 // The levels of access.

@@ -10,7 +10,8 @@ import (
 
 func TestEachVerbIsInTheTable(t *testing.T) {
 	for number, name := range proto.Request_Verb_name {
-		assert.T(t, Protocol().Info(proto.Request_Verb(number)).Does != Unknown, name, "has no row in the table of verbs")
+		assert.T(t, Protocol().Info(proto.Request_Verb(number)).Does != Unknown, name,
+			"has no row in the table of verbs")
 	}
 	rows := 0
 	for verb := range Protocol().All() {
@@ -27,8 +28,8 @@ func TestVerbWithoutARow(t *testing.T) {
 	}
 }
 
-// Writes need the right to write, and only one without an effect may be sent twice. So does the report of a journal, which makes
-// writes durable.
+// Writes need the right to write, and only one without an effect may be sent twice. So does the
+// report of a journal, which makes writes durable.
 func TestWritesAreGuarded(t *testing.T) {
 	for verb, info := range Protocol().All() {
 		assert.Equal(t, info.Does == Writes || verb == proto.Request_SAVED, info.Access == WriteAccess, verb)

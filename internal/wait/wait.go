@@ -9,7 +9,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// changesAtOnce is how many changes a watch returns at a time if it is only used to wake a goroutine.
+// changesAtOnce is how many changes a watch returns at a time if it is only used to wake a
+// goroutine.
 const changesAtOnce = 256
 
 // Sleep waits for a time, or until ctx ends. It reports whether ctx lives.
@@ -20,7 +21,8 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	return ForChange(ctx, nil, d)
 }
 
-// ForChange waits for a change, at most for the time most; 0 is without limit. It returns false if ctx has ended.
+// ForChange waits for a change, at most for the time most; 0 is without limit. It returns false if
+// ctx has ended.
 func ForChange(ctx context.Context, change <-chan struct{}, most time.Duration) bool {
 	var timer <-chan time.Time // never
 	if most > 0 {
@@ -35,8 +37,8 @@ func ForChange(ctx context.Context, change <-chan struct{}, most time.Duration) 
 	return true
 }
 
-// Loop calls look at once, and whenever a file that matches a glob has changed, until ctx ends. It also calls look after
-// the time that the last call returned, unless that is 0.
+// Loop calls look at once, and whenever a file that matches a glob has changed, until ctx ends. It
+// also calls look after the time that the last call returned, unless that is 0.
 func Loop(ctx context.Context, log *slog.Logger, st *store.Store, glob string, look func() (again time.Duration)) {
 	g, err := store.CompileGlob(glob)
 	for err == nil && ctx.Err() == nil {
@@ -47,8 +49,8 @@ func Loop(ctx context.Context, log *slog.Logger, st *store.Store, glob string, l
 	}
 }
 
-// loopUntilLate is Loop until its watch falls behind the history. The watch is only used to wake this goroutine, so no
-// change is missed.
+// loopUntilLate is Loop until its watch falls behind the history. The watch is only used to wake
+// this goroutine, so no change is missed.
 func loopUntilLate(ctx context.Context, st *store.Store, g store.Glob, look func() time.Duration) error {
 	w, err := st.Watch(g, 0)
 	if err != nil {

@@ -8,8 +8,9 @@ import (
 	"github.com/ha/doozer/internal/rights"
 )
 
-// Identify returns who a client is that presents a secret: one of the cluster's, or the name of a user, a colon, and its secret. The
-// cluster's secrets come first, and the empty one stands for all clients that present none. If the secret is wrong, ok is false.
+// Identify returns who a client is that presents a secret: one of the cluster's, or the name of a
+// user, a colon, and its secret. The cluster's secrets come first, and the empty one stands for all
+// clients that present none. If the secret is wrong, ok is false.
 func (s *Secrets) Identify(users *rights.Users, secret []byte) (who *rights.Login, ok bool) {
 	if level, ok := s.Grant(secret); ok {
 		return loginAt(level), true
@@ -47,7 +48,8 @@ func LevelOf(u *rights.User) Level {
 	return Read
 }
 
-// Allows reports whether a client at this level may use a verb. One that the protocol does not have needs Write.
+// Allows reports whether a client at this level may use a verb. One that the protocol does not have
+// needs Write.
 func (l Level) Allows(verb proto.Request_Verb) bool {
 	return l >= Level(verbs.Protocol().Info(verb).Access)
 }

@@ -36,11 +36,14 @@ func TestIdentify(t *testing.T) {
 		assert.T(t, ok, presented)
 		assert.T(t, who.User() == want, presented)
 	}
+
 	who, ok := s.Identify(users, []byte("deploy:"+plain))
 	assert.T(t, ok)
 	assert.Equal(t, "deploy", who.Name())
 	assert.Equal(t, Read, LevelOf(who.User()))
-	for _, wrong := range []string{"", "deploy:" + plain + "x", "deploy", "deploy:", ":" + plain, "other:" + plain, plain, "write"} {
+	for _, wrong := range []string{
+		"", "deploy:" + plain + "x", "deploy", "deploy:", ":" + plain, "other:" + plain, plain, "write",
+	} {
 		who, ok := s.Identify(users, []byte(wrong))
 		assert.T(t, !ok, wrong)
 		assert.T(t, who.User() == rights.Nobody(), wrong)

@@ -2,8 +2,9 @@ package access
 
 import "cmp"
 
-// The environment variables of the secrets, and of a user's name and secret, as in "deploy:6MSKHYCO…". There are no flags for
-// them, since all users of a machine can see its command lines.
+// The environment variables of the secrets, and of a user's name and secret, as in
+// "deploy:6MSKHYCO…". There are no flags for them, since all users of a machine can see its command
+// lines.
 const (
 	RWVariable   = "DOOZER_RWSECRET"
 	ROVariable   = "DOOZER_ROSECRET"
@@ -21,17 +22,22 @@ func Variables() []string {
 
 // FromEnv returns the secrets in a node's environment. getenv is os.Getenv.
 func FromEnv(getenv func(string) string) (*Secrets, error) {
-	return Config{RW: getenv(RWVariable), RO: getenv(ROVariable), OldRW: getenv(OldRWVariable), OldRO: getenv(OldROVariable)}.New()
+	return Config{
+		RW:    getenv(RWVariable),
+		RO:    getenv(ROVariable),
+		OldRW: getenv(OldRWVariable),
+		OldRO: getenv(OldROVariable),
+	}.New()
 }
 
-// Presented returns the secret that a tool presents if its address contains none: the first one that is set of a user's, the one
-// for writes and the one for reads, or "". getenv is os.Getenv.
+// Presented returns the secret that a tool presents if its address contains none: the first one
+// that is set of a user's, the one for writes and the one for reads, or "". getenv is os.Getenv.
 func Presented(getenv func(string) string) string {
 	return cmp.Or(getenv(UserVariable), getenv(RWVariable), getenv(ROVariable))
 }
 
-// PresentedBefore returns the secret that a tool presents to a node that refuses Presented, because the node has not received
-// the new secret yet; "" if no secret is being replaced.
+// PresentedBefore returns the secret that a tool presents to a node that refuses Presented, because
+// the node has not received the new secret yet; "" if no secret is being replaced.
 func PresentedBefore(getenv func(string) string) string {
 	switch {
 	case getenv(UserVariable) != "":

@@ -17,8 +17,8 @@ func Nonce() []byte {
 	return b
 }
 
-// Side is the end of a connection that proves its knowledge. The proofs of both sides differ, so a proof cannot be sent back
-// to the node that made it.
+// Side is the end of a connection that proves its knowledge. The proofs of both sides differ, so a
+// proof cannot be sent back to the node that made it.
 type Side string
 
 // The sides of a connection between peers.
@@ -34,17 +34,19 @@ func newKey(secret string) Key {
 	return hmacOf([]byte(secret), []byte("doozer: the key of peers' proofs"))
 }
 
-// Guarded reports whether secrets are set. Then nodes have to prove to each other that they know the secret for writes.
+// Guarded reports whether secrets are set. Then nodes have to prove to each other that they know
+// the secret for writes.
 func (s *Secrets) Guarded() bool { return len(s.keys) > 0 }
 
-// IsChanging reports whether a secret for writes is being set or replaced: nodes with only the earlier setting are accepted, too.
+// IsChanging reports whether a secret for writes is being set or replaced: nodes with only the
+// earlier setting are accepted, too.
 func (s *Secrets) IsChanging() bool {
 	return len(s.keys) > 1 || s.Guarded() && s.Everybody() == Write
 }
 
-// Proof returns a proof that one side knows the secret, and has sent and received these parts in this order. It can only be
-// verified with the secret. One of the parts must be a nonce of the other side, so that the proof cannot be used on another
-// connection or at another time.
+// Proof returns a proof that one side knows the secret, and has sent and received these parts in
+// this order. It can only be verified with the secret. One of the parts must be a nonce of the
+// other side, so that the proof cannot be used on another connection or at another time.
 func (k Key) Proof(by Side, parts ...[]byte) []byte {
 	transcript := appendSized(nil, []byte("doozer peer 1"))
 	transcript = appendSized(transcript, []byte(by))
@@ -62,8 +64,8 @@ func (s *Secrets) Proof(by Side, parts ...[]byte) []byte {
 	return s.Proofs(by, parts...)[0]
 }
 
-// Proofs returns a proof for each secret for writes. The oldest secret comes first, because all nodes know it until the last one
-// has received the new secret.
+// Proofs returns a proof for each secret for writes. The oldest secret comes first, because all
+// nodes know it until the last one has received the new secret.
 func (s *Secrets) Proofs(by Side, parts ...[]byte) (proofs [][]byte) {
 	for _, key := range slices.Backward(s.keys) {
 		proofs = append(proofs, key.Proof(by, parts...))
@@ -71,7 +73,8 @@ func (s *Secrets) Proofs(by Side, parts ...[]byte) (proofs [][]byte) {
 	return proofs
 }
 
-// Proves reports, in constant time, whether proof is the Proof for these parts, by any of the secrets.
+// Proves reports, in constant time, whether proof is the Proof for these parts, by any of the
+// secrets.
 func (s *Secrets) Proves(proof []byte, by Side, parts ...[]byte) bool {
 	return s.KeyOf([][]byte{proof}, by, parts...) != nil
 }

@@ -41,7 +41,8 @@ func TestProof(t *testing.T) {
 	assert.T(t, !s.Proves(nil, Caller, hello, nonce))
 }
 
-// A node that knows two secrets proves both, and accepts both. The oldest proof is first, as nodes expect it that know no other.
+// A node that knows two secrets proves both, and accepts both. The oldest proof is first, as nodes
+// expect it that know no other.
 func TestProofsOfTwo(t *testing.T) {
 	before, after := guarded(t, "one", ""), guarded(t, "two", "")
 	both, err := Config{RW: "two", OldRW: "one"}.New()

@@ -37,7 +37,8 @@ type Config struct {
 	OldRW, OldRO string
 }
 
-// Secrets holds the digests of a cluster's secrets. It does not change, and any goroutine may use it.
+// Secrets holds the digests of a cluster's secrets. It does not change, and any goroutine may use
+// it.
 type Secrets struct {
 	granted []grant // by level
 	keys    []Key   // for the proofs of nodes, the newest first; none: no secrets are set
@@ -54,8 +55,8 @@ func grantOf(secret string, level Level, old bool) grant {
 	return grant{sha256.Sum256([]byte(secret)), level, old}
 }
 
-// New returns the Secrets of a cluster: rw grants everything, and ro only reads. An empty one is not set. The error is
-// ErrReadOnlySecret or ErrSameSecrets.
+// New returns the Secrets of a cluster: rw grants everything, and ro only reads. An empty one is
+// not set. The error is ErrReadOnlySecret or ErrSameSecrets.
 func New(rw, ro string) (*Secrets, error) { return Config{RW: rw, RO: ro}.New() }
 
 // New returns the Secrets of a cluster, or says which of them are wrong.
@@ -67,10 +68,12 @@ func (c Config) New() (*Secrets, error) {
 	if c.OldRO != "" {
 		s.granted = append(s.granted, grantOf(c.OldRO, Read, true))
 	}
+
 	s.granted = append(s.granted, grantOf(c.RW, Write, false))
 	if c.OldRW != "" {
 		s.granted = append(s.granted, grantOf(c.OldRW, Write, true))
 	}
+
 	for _, rw := range []string{c.RW, c.OldRW} {
 		if rw != "" {
 			s.keys = append(s.keys, newKey(rw))
@@ -85,7 +88,8 @@ func (c Config) check() error {
 	case c.RW == "" && c.RO != "":
 		return ErrReadOnlySecret
 	case c.RW == "" && c.OldRW+c.OldRO != "":
-		return fmt.Errorf("%s or %s is set and %s is not: set the new secret, too", OldRWVariable, OldROVariable, RWVariable)
+		return fmt.Errorf("%s or %s is set and %s is not: set the new secret, too",
+			OldRWVariable, OldROVariable, RWVariable)
 	case c.RW != "" && c.RW == c.RO:
 		return ErrSameSecrets
 	case c.RW != "" && c.RW == c.OldRW:
@@ -93,27 +97,31 @@ func (c Config) check() error {
 	case c.RO != "" && c.RO == c.OldRO:
 		return sameSecrets(OldROVariable, ROVariable)
 	case c.OldRO != "" && (c.OldRO == c.RW || c.OldRO == c.OldRW):
-		return fmt.Errorf("%s is also a secret for writes: clients that may read could write; choose new secrets", OldROVariable)
+		return fmt.Errorf("%s is also a secret for writes: clients that may read could write; choose new secrets",
+			OldROVariable)
 	case c.RO != "" && c.RO == c.OldRW:
-		return fmt.Errorf("%s is also %s: clients that may read could write; choose a new secret", ROVariable, OldRWVariable)
+		return fmt.Errorf("%s is also %s: clients that may read could write; choose a new secret",
+			ROVariable, OldRWVariable)
 	}
 	return nil
 }
 
 func sameSecrets(old, present string) error {
-	return fmt.Errorf("%s is the same as %s: set the new secret in %s, and the secret before it in %s", old, present, present, old)
+	return fmt.Errorf("%s is the same as %s: set the new secret in %s, and the secret before it in %s",
+		old, present, present, old)
 }
 
 // Open returns Secrets of which none is set.
 func Open() *Secrets { return &Secrets{granted: []grant{grantOf("", Write, false)}} }
 
-// Optional returns the same Secrets for a time in which clients and nodes that show no secret may still do everything.
+// Optional returns the same Secrets for a time in which clients and nodes that show no secret may
+// still do everything.
 func (s *Secrets) Optional() *Secrets {
 	return &Secrets{granted: append(slices.Clone(s.granted), grantOf("", Write, false)), keys: s.keys}
 }
 
-// Grant returns what a client may do that presents a secret. If the secret is wrong, ok is false and the level is Nothing.
-// The empty secret grants what all clients may do.
+// Grant returns what a client may do that presents a secret. If the secret is wrong, ok is false
+// and the level is Nothing. The empty secret grants what all clients may do.
 func (s *Secrets) Grant(secret []byte) (level Level, ok bool) {
 	sum := sha256.Sum256(secret)
 	found, granted := 0, int(Nothing)

@@ -71,10 +71,17 @@ func TestOldSecrets(t *testing.T) {
 		levels map[string]string // by secret
 	}{
 		{Config{RW: "w2", OldRW: "w1"}, map[string]string{"": "read", "w2": "write", "w1": "write", "w0": ""}},
-		{Config{RW: "w2", RO: "r2", OldRW: "w1"}, map[string]string{"": "", "w2": "write", "w1": "write", "r2": "read"}},
+		{
+			Config{RW: "w2", RO: "r2", OldRW: "w1"},
+			map[string]string{"": "", "w2": "write", "w1": "write", "r2": "read"},
+		},
 		{Config{RW: "w", RO: "r2", OldRO: "r1"}, map[string]string{"": "", "w": "write", "r2": "read", "r1": "read"}},
-		{Config{RW: "w", OldRO: "r1"}, map[string]string{"": "read", "w": "write", "r1": "read", "r2": ""}}, // reads open up
-		{Config{RW: "w2", RO: "r2", OldRW: "w1", OldRO: "r1"}, map[string]string{"": "", "w2": "write", "r2": "read", "w1": "write", "r1": "read"}},
+		// reads open up
+		{Config{RW: "w", OldRO: "r1"}, map[string]string{"": "read", "w": "write", "r1": "read", "r2": ""}},
+		{
+			Config{RW: "w2", RO: "r2", OldRW: "w1", OldRO: "r1"},
+			map[string]string{"": "", "w2": "write", "r2": "read", "w1": "write", "r1": "read"},
+		},
 	} {
 		s, err := c.config.New()
 		assert.Equal(t, nil, err)
@@ -140,7 +147,8 @@ func TestEnvironment(t *testing.T) {
 	assert.Equal(t, "w", Presented(env("DOOZER_ROSECRET", "r", "DOOZER_RWSECRET", "w")))
 	assert.Equal(t, "web:u", Presented(env("DOOZER_ROSECRET", "r", "DOOZER_RWSECRET", "w", "DOOZER_USER", "web:u")))
 
-	both := env("DOOZER_RWSECRET", "w2", "DOOZER_RWSECRET_OLD", "w1", "DOOZER_ROSECRET", "r2", "DOOZER_ROSECRET_OLD", "r1")
+	both := env("DOOZER_RWSECRET", "w2", "DOOZER_RWSECRET_OLD", "w1", "DOOZER_ROSECRET", "r2", "DOOZER_ROSECRET_OLD",
+		"r1")
 	s, err = FromEnv(both)
 	assert.Equal(t, nil, err)
 	for secret, level := range map[string]string{"w1": "write", "w2": "write", "r1": "read", "r2": "read"} {

@@ -11,7 +11,13 @@ import (
 
 func TestNeeds(t *testing.T) {
 	want := map[Level][]proto.Request_Verb{
-		Nothing: {proto.Request_ACCESS, proto.Request_CANCEL, proto.Request_REV, proto.Request_SELF, proto.Request_PEER},
+		Nothing: {
+			proto.Request_ACCESS,
+			proto.Request_CANCEL,
+			proto.Request_REV,
+			proto.Request_SELF,
+			proto.Request_PEER,
+		},
 		Read: {proto.Request_GET, proto.Request_STAT, proto.Request_GETDIR, proto.Request_WALK, proto.Request_WAIT,
 			proto.Request_WATCH, proto.Request_STATUS, proto.Request_PROGRESS},
 		Write: {proto.Request_SET, proto.Request_DEL, proto.Request_ESET, proto.Request_CHECKIN, proto.Request_NOP,

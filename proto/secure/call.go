@@ -16,8 +16,9 @@ import (
 // ErrNotTLS means that the node did not answer the handshake.
 var ErrNotTLS = errors.New("it speaks no TLS (or it closed the connection for another reason: its log tells)")
 
-// Call does the client's side of the handshake on nc, a connection to the node at addr, host:port. It reads the files
-// again each time. The node needs a certificate for that host. After an error nc is closed.
+// Call does the client's side of the handshake on nc, a connection to the node at addr, host:port.
+// It reads the files again each time. The node needs a certificate for that host. After an error nc
+// is closed.
 func (f Files) Call(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
 	k, err := f.loadKeys()
 	if err != nil {
@@ -51,7 +52,8 @@ func (k *keys) handshake(ctx context.Context, nc net.Conn, addr string) (net.Con
 // explainError adds to a handshake error what the user has to change.
 func explainError(err error) error {
 	switch {
-	case errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+	case errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET),
+		errors.Is(err, syscall.EPIPE):
 		return ErrNotTLS
 	case errors.As(err, new(x509.HostnameError)):
 		return fmt.Errorf("%w: a node's certificate has to name the host that is dialed", err)

@@ -41,15 +41,16 @@ func (f Files) Usable() error {
 	return err
 }
 
-// contents is the text of the files, or the error from reading them. It is compared to detect changes.
+// contents is the text of the files, or the error from reading them. It is compared to detect
+// changes.
 type contents struct{ ca, cert, key, failure string }
 
 // keyCheck is the argument of CheckKeyFiles.
 var keyCheck atomic.Pointer[func(path string) error]
 
-// CheckKeyFiles makes this process call check with the path of a key before each read of it. If check returns an
-// error, the key is not read. Programs use this to reject keys that other users can read. A program that uses this
-// package as a library decides for itself.
+// CheckKeyFiles makes this process call check with the path of a key before each read of it. If
+// check returns an error, the key is not read. Programs use this to reject keys that other users
+// can read. A program that uses this package as a library decides for itself.
 func CheckKeyFiles(check func(path string) error) { keyCheck.Store(&check) }
 
 func (f Files) readFiles() (c contents, err error) {
@@ -86,10 +87,12 @@ func (f Files) parseKeys(c contents) (*keys, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	k := &keys{authority: authority}
 	if f.Cert == "" {
 		return k, nil
 	}
+
 	own, err := f.parsePair(c)
 	if err != nil {
 		return nil, err
@@ -145,13 +148,14 @@ func (f Files) loadKeys() (*keys, error) {
 	return f.parseKeys(c)
 }
 
-// proveNode checks that other nodes will accept this certificate, for host if that is not "". It returns when that
-// ends.
+// proveNode checks that other nodes will accept this certificate, for host if that is not "". It
+// returns when that ends.
 func (k *keys) proveNode(host string) (expires time.Time, err error) {
 	chain, err := x509.ParseCertificates(slices.Concat(k.own[0].Certificate...))
 	if err != nil {
 		return expires, err
 	}
+
 	ways, err := k.verifyChain(chain, x509.ExtKeyUsageServerAuth)
 	if err != nil {
 		return expires, err
@@ -161,6 +165,7 @@ func (k *keys) proveNode(host string) (expires time.Time, err error) {
 			return expires, fmt.Errorf("%w: that is where others dial this node", err)
 		}
 	}
+
 	for _, way := range ways {
 		first := slices.MinFunc(way, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 		if first.NotAfter.After(expires) {
@@ -170,7 +175,8 @@ func (k *keys) proveNode(host string) (expires time.Time, err error) {
 	return expires, nil
 }
 
-// verifyChain verifies a certificate, which is followed by the intermediate ones, for any of the uses.
+// verifyChain verifies a certificate, which is followed by the intermediate ones, for any of the
+// uses.
 func (k *keys) verifyChain(chain []*x509.Certificate, uses ...x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {
@@ -188,8 +194,10 @@ func FromEnv(getenv func(key string) string) Files {
 func (f *Files) Flags(fs interface {
 	StringVar(p *string, name, value, usage string)
 }) {
-	fs.StringVar(&f.CA, "tlsca", "", "use TLS; the `file` has the certificate of the authority that signed those of the nodes (default: DOOZER_TLSCA)")
-	fs.StringVar(&f.Cert, "tlscert", "", "the `file` with the client's certificate, for nodes that require one (default: DOOZER_TLSCERT)")
+	fs.StringVar(&f.CA, "tlsca", "",
+		"use TLS; the `file` has the certificate of the authority that signed those of the nodes (default: DOOZER_TLSCA)")
+	fs.StringVar(&f.Cert, "tlscert", "",
+		"the `file` with the client's certificate, for nodes that require one (default: DOOZER_TLSCERT)")
 	fs.StringVar(&f.Key, "tlskey", "", "the `file` with the key of -tlscert (default: DOOZER_TLSKEY)")
 }
 

@@ -6,12 +6,12 @@ import (
 	"sync"
 )
 
-// handshakeLimiter limits how many handshakes are computed at the same time. The others wait in memory. A handshake
-// takes half a millisecond of CPU time. When a node fails, thousands of clients may connect to another one at once,
-// and would keep that one from all other work.
+// handshakeLimiter limits how many handshakes are computed at the same time. The others wait in
+// memory. A handshake takes half a millisecond of CPU time. When a node fails, thousands of clients
+// may connect to another one at once, and would keep that one from all other work.
 //
-// Waiters are served last in, first out: handshakes in progress finish first, and clients that have probably timed
-// out do not delay the others.
+// Waiters are served last in, first out: handshakes in progress finish first, and clients that have
+// probably timed out do not delay the others.
 type handshakeLimiter struct {
 	mu      sync.Mutex
 	free    int

@@ -7,7 +7,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// The number of slots is limited. The last waiter is served first, and a waiter that has given up gets no slot.
+// The number of slots is limited. The last waiter is served first, and a waiter that has given up
+// gets no slot.
 func TestDesk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &handshakeLimiter{free: 2}
@@ -22,6 +23,7 @@ func TestDesk(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
+
 		close(gone[3])
 		for _, want := range []int{0, 1, 4, 2} {
 			synctest.Wait()

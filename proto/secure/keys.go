@@ -15,8 +15,8 @@ import (
 // reloadInterval is the time between two checks of the files.
 const reloadInterval = 5 * time.Second
 
-// Keys is a node's certificate and key, as of the last time when the files were valid. Any goroutine may use it. Each
-// handshake uses the keys that are current when it begins.
+// Keys is a node's certificate and key, as of the last time when the files were valid. Any
+// goroutine may use it. Each handshake uses the keys that are current when it begins.
 type Keys struct {
 	files Files
 	keys  atomic.Pointer[keys]
@@ -42,8 +42,8 @@ func Open(files Files) (*Keys, error) {
 	return k, nil
 }
 
-// At sets the host that others use to connect to this node. It returns an error if the certificate is not valid for
-// that host. After that, certificates for other hosts are not loaded.
+// At sets the host that others use to connect to this node. It returns an error if the certificate
+// is not valid for that host. After that, certificates for other hosts are not loaded.
 func (k *Keys) At(host string) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -71,10 +71,12 @@ func (k *Keys) reload() (changed bool, err error) {
 	if now == k.seen {
 		return false, nil
 	}
+
 	k.seen = now
 	if err != nil {
 		return false, err
 	}
+
 	fresh, err := k.files.parseKeys(now)
 	if err != nil {
 		return false, err
@@ -118,16 +120,16 @@ func (k *Keys) remindWith(r *reminder, log *slog.Logger) {
 	}
 }
 
-// Warnings begin when a fifth of a certificate's lifetime is left, or thirty days if that is less. Tools that renew
-// certificates do it earlier.
+// Warnings begin when a fifth of a certificate's lifetime is left, or thirty days if that is less.
+// Tools that renew certificates do it earlier.
 const (
 	lastPart    = 5
 	lastDays    = 30 * 24 * time.Hour
 	remindEvery = 24 * time.Hour
 )
 
-// reminder decides when to warn: when the last part of the lifetime begins, at the end, and once a day in between and
-// after.
+// reminder decides when to warn: when the last part of the lifetime begins, at the end, and once a
+// day in between and after.
 type reminder struct {
 	lastTime time.Time
 	expired  bool // the last warning was after the end
@@ -144,31 +146,32 @@ func (r *reminder) isDue(now, end time.Time, lasts time.Duration) bool {
 	return true
 }
 
-// The protocol names for ALPN. A client that connects to the wrong port gets an error immediately. A client without
-// ALPN is accepted.
+// The protocol names for ALPN. A client that connects to the wrong port gets an error immediately.
+// A client without ALPN is accepted.
 const (
 	protocol = "doozer"
 	pages    = "http/1.1"
 )
 
-// tlsConfig returns the common settings of both ends. It allows only TLS 1.3, which all Doozer clients with TLS and
-// all current browsers support. There are no session tickets: connections last long, and a client must not return
-// with one after its certificate has become invalid.
+// tlsConfig returns the common settings of both ends. It allows only TLS 1.3, which all Doozer
+// clients with TLS and all current browsers support. There are no session tickets: connections last
+// long, and a client must not return with one after its certificate has become invalid.
 func (k *keys) tlsConfig(speaks string) *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true,
 		NextProtos: []string{speaks}, Certificates: k.own}
 }
 
-// serverConfig returns the settings for one accepted connection. Client certificates are checked after the handshake,
-// so that the client can get a useful error.
+// serverConfig returns the settings for one accepted connection. Client certificates are checked
+// after the handshake, so that the client can get a useful error.
 func (k *keys) serverConfig(speaks string, asks tls.ClientAuthType) *tls.Config {
 	cfg := k.tlsConfig(speaks)
 	cfg.ClientAuth = asks
 	return cfg
 }
 
-// Page returns the settings for the listener of a web server. If clients is true, browsers are asked for a
-// certificate, and Client checks it. Otherwise they are not, because a browser would ask its user.
+// Page returns the settings for the listener of a web server. If clients is true, browsers are
+// asked for a certificate, and Client checks it. Otherwise they are not, because a browser would
+// ask its user.
 func (k *Keys) Page(clients bool) *tls.Config {
 	asks := tls.NoClientCert
 	if clients {
@@ -181,8 +184,8 @@ func (k *Keys) Page(clients bool) *tls.Config {
 
 var errNone = errors.New("none was shown")
 
-// Node returns an error if the other end of a connection cannot be a node. A node needs a server certificate, so that
-// client certificates can be issued to clients only.
+// Node returns an error if the other end of a connection cannot be a node. A node needs a server
+// certificate, so that client certificates can be issued to clients only.
 func (k *Keys) Node(state *tls.ConnectionState) error {
 	if err := k.keys.Load().verifyPeer(state, x509.ExtKeyUsageServerAuth); err != nil {
 		return fmt.Errorf("a node needs a certificate for servers: %w", err)
@@ -190,8 +193,8 @@ func (k *Keys) Node(state *tls.ConnectionState) error {
 	return nil
 }
 
-// Client returns an error if the other end of a connection cannot be a client, where clients need a certificate. A
-// node's certificate is accepted too.
+// Client returns an error if the other end of a connection cannot be a client, where clients need a
+// certificate. A node's certificate is accepted too.
 func (k *Keys) Client(state *tls.ConnectionState) error { return k.keys.Load().verifyClient(state) }
 
 func (k *keys) verifyClient(state *tls.ConnectionState) error {

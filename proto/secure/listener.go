@@ -16,8 +16,9 @@ import (
 // The limits of handshakes.
 const (
 	handshakeTime = 5 * time.Second // for each
-	maxHandshakes = 8192            // active ones, and as many connections that have sent nothing; one more ends the oldest
-	firstRequest  = 64 << 10        // the largest first request of a rejected client, in bytes
+	// active ones, and as many connections that have sent nothing; one more ends the oldest
+	maxHandshakes = 8192
+	firstRequest  = 64 << 10 // the largest first request of a rejected client, in bytes
 )
 
 // ErrPlain is sent to clients that connect without TLS.
@@ -30,8 +31,8 @@ var (
 	errProbe    = errors.New("nothing was said") // a port scan or a health check
 )
 
-// Listener accepts the connections of clients and nodes that completed a TLS handshake. Clients without TLS get an
-// error in Doozer's protocol.
+// Listener accepts the connections of clients and nodes that completed a TLS handshake. Clients
+// without TLS get an error in Doozer's protocol.
 type Listener struct {
 	net.Listener
 	keys    *Keys
@@ -51,12 +52,27 @@ type accepted struct {
 	err  error
 }
 
-// Listen adds TLS to l. If clients is true, clients must present a certificate. room returns how many connections may
-// wait to be accepted. refused is called for failed connections; strangers can cause these at will.
-func (k *Keys) Listen(l net.Listener, clients bool, room func() int, refused func(from net.Addr, reason error)) *Listener {
+// Listen adds TLS to l. If clients is true, clients must present a certificate. room returns how
+// many connections may wait to be accepted. refused is called for failed connections; strangers can
+// cause these at will.
+func (k *Keys) Listen(
+	l net.Listener,
+	clients bool,
+	room func() int,
+	refused func(from net.Addr, reason error),
+) *Listener {
 	most := func() int { return min(room()/2, maxHandshakes) }
-	s := &Listener{Listener: l, keys: k, clients: clients, refused: refused, ready: make(chan accepted), closed: make(chan struct{}),
-		silent: handshakes{limit: most, errFull: errSilent}, handshaking: handshakes{limit: most, errFull: errReplaced}, limiter: newHandshakeLimiter()}
+	s := &Listener{
+		Listener:    l,
+		keys:        k,
+		clients:     clients,
+		refused:     refused,
+		ready:       make(chan accepted),
+		closed:      make(chan struct{}),
+		silent:      handshakes{limit: most, errFull: errSilent},
+		handshaking: handshakes{limit: most, errFull: errReplaced},
+		limiter:     newHandshakeLimiter(),
+	}
 	go s.acceptLoop()
 	return s
 }
@@ -79,8 +95,8 @@ func (l *Listener) Close() error {
 	return l.Listener.Close()
 }
 
-// acceptLoop accepts connections until Close. It passes errors on to the caller of Accept, which knows how long to
-// wait after one.
+// acceptLoop accepts connections until Close. It passes errors on to the caller of Accept, which
+// knows how long to wait after one.
 func (l *Listener) acceptLoop() {
 	for {
 		nc, err := l.Listener.Accept()
@@ -118,8 +134,8 @@ func (l *Listener) runHandshake(c *pendingHandshake) {
 	}
 }
 
-// recordHandshake is the first byte of a TLS handshake. In Doozer's protocol it would be part of the length of a
-// frame, and mean hundreds of megabytes.
+// recordHandshake is the first byte of a TLS handshake. In Doozer's protocol it would be part of
+// the length of a frame, and mean hundreds of megabytes.
 const recordHandshake = 22
 
 // serveHandshake reads the first byte, and answers according to the protocol.
@@ -131,6 +147,7 @@ func (l *Listener) serveHandshake(c *pendingHandshake) (net.Conn, error) {
 	if first[0] != recordHandshake {
 		return nil, turnAway(proto.NewWire(c.Conn, first...), ErrPlain)
 	}
+
 	k, wire := l.keys.keys.Load(), proto.NewWire(c, first...)
 	conn := tls.Server(wire, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return k.serverConfig(protocol, tls.RequestClientCert), c.requestPermit()
@@ -141,6 +158,7 @@ func (l *Listener) serveHandshake(c *pendingHandshake) (net.Conn, error) {
 		state := conn.ConnectionState()
 		stranger = k.verifyClient(&state)
 	}
+
 	c.releasePermit()
 	wire.Conn = c.Conn
 	switch {
@@ -159,13 +177,20 @@ func turnAway(c net.Conn, why error) error {
 	if err := in.Read(); err != nil {
 		return why
 	}
+
 	frame, _ := in.Next()
 	var q proto.Request
 	if err := q.UnmarshalVT(frame); err != nil {
 		return why
 	}
+
 	flags, detail := int32(proto.Response_VALID|proto.Response_DONE), why.Error()
-	if in.Queue(&proto.Response{Tag: q.Tag, Flags: &flags, ErrCode: proto.Response_OTHER.Enum(), ErrDetail: &detail}) == nil {
+	if in.Queue(&proto.Response{
+		Tag:       q.Tag,
+		Flags:     &flags,
+		ErrCode:   proto.Response_OTHER.Enum(),
+		ErrDetail: &detail,
+	}) == nil {
 		_ = in.Drain() // the client may be gone
 	}
 	return why

@@ -36,7 +36,9 @@ func listen(t *testing.T, files secure.Files, clients bool) *echo {
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	e := &echo{addr: inner.Addr().String(), keys: keys, refused: make(chan error, 10_000)}
-	l := keys.Listen(inner, clients, func() int { return 2 * maxSilent }, func(_ net.Addr, why error) { e.refused <- why })
+	l := keys.Listen(inner, clients, func() int { return 2 * maxSilent }, func(_ net.Addr, why error) {
+		e.refused <- why
+	})
 	t.Cleanup(func() { l.Close() })
 	go func() {
 		for {
@@ -93,6 +95,7 @@ func TestCall(t *testing.T) {
 		assert.Equal(t, nil, err)
 		echoes(t, c, "hello")
 	}
+
 	_, err := e.call(t, secure.Files{CA: others.File()}, e.addr)
 	says(t, err, "unknown authority")
 	says(t, err, "-tlsca")
@@ -109,7 +112,8 @@ func TestExpired(t *testing.T) {
 	ca := securetest.New(t, "ca")
 	_, err := secure.Open(ca.Sign(t, -time.Minute, x509.ExtKeyUsageServerAuth, "127.0.0.1"))
 	says(t, err, "expired")
-	const left = 3500 * time.Millisecond // a certificate's times are whole seconds, and a busy machine needs some time to open it
+	// a certificate's times are whole seconds, and a busy machine needs some time to open it
+	const left = 3500 * time.Millisecond
 	begun := time.Now()
 	e := listen(t, ca.Sign(t, left, x509.ExtKeyUsageServerAuth, "127.0.0.1"), false)
 	time.Sleep(time.Until(begun.Add(left)))
@@ -117,7 +121,8 @@ func TestExpired(t *testing.T) {
 	says(t, err, "expired")
 }
 
-// If clients need a certificate, a client with none, or with one of another authority, gets an error for its first request.
+// If clients need a certificate, a client with none, or with one of another authority, gets an
+// error for its first request.
 func TestClientsNeedCertificates(t *testing.T) {
 	ours, others := securetest.New(t, "ours"), securetest.New(t, "others")
 	e := listen(t, ours.Node(t), true)
@@ -126,9 +131,13 @@ func TestClientsNeedCertificates(t *testing.T) {
 		assert.Equal(t, nil, err)
 		echoes(t, c, "hello")
 	}
+
 	stranger := others.Client(t)
 	stranger.CA = ours.File()
-	for want, files := range map[string]secure.Files{"none was shown": {CA: ours.File()}, "unknown authority": stranger} {
+	for want, files := range map[string]secure.Files{
+		"none was shown":    {CA: ours.File()},
+		"unknown authority": stranger,
+	} {
 		c, err := e.call(t, files, e.addr)
 		assert.Equal(t, nil, err)
 		turnedAway(t, c, want)
@@ -187,8 +196,8 @@ func TestOtherListeners(t *testing.T) {
 	}
 }
 
-// A handshake that takes too long is ended, whether nothing or half of it arrived. If too many connections send nothing, the oldest one is ended.
-// Proper clients can connect all the time.
+// A handshake that takes too long is ended, whether nothing or half of it arrived. If too many
+// connections send nothing, the oldest one is ended. Proper clients can connect all the time.
 func TestSlowHandshakes(t *testing.T) {
 	t.Parallel()
 	ca := securetest.New(t, "ca")
@@ -201,16 +210,19 @@ func TestSlowHandshakes(t *testing.T) {
 		assert.T(t, !errors.Is(err, context.DeadlineExceeded), err)
 		says(t, <-e.refused, "no handshake within")
 	}
+
 	slow := &slowReader{Conn: dial(t, e.addr), begun: make(chan struct{}), goOn: make(chan struct{})}
 	called := make(chan error)
 	go func() {
 		_, err := secure.Files{CA: ca.File()}.Call(t.Context(), slow, e.addr)
 		called <- err
 	}()
+
 	<-slow.begun // it has spoken, and was answered
 	for range 2 * maxSilent {
 		dial(t, e.addr)
 	}
+
 	says(t, <-e.refused, "it began no handshake")
 	c, err := e.call(t, secure.Files{CA: ca.File()}, e.addr)
 	assert.Equal(t, nil, err)

@@ -16,19 +16,21 @@ import (
 // marker matches the first or the last line of a part of a PEM file.
 var marker = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)[ \t]*\n?`)
 
-// tidyPEM puts the first and the last line of each part on separate lines. They may share a line if files without a
-// final line feed, or with a byte order mark, were joined. The library would ignore such parts. A part that it still
-// cannot read is an error.
+// tidyPEM puts the first and the last line of each part on separate lines. They may share a line if
+// files without a final line feed, or with a byte order mark, were joined. The library would ignore
+// such parts. A part that it still cannot read is an error.
 func tidyPEM(path, text string) (string, error) {
 	if strings.HasPrefix(text, "\x30") && !utf8.ValidString(text) { // a sequence in ASN.1
-		return "", fmt.Errorf("%s is in a binary form (DER or PKCS #12), not PEM. These commands convert it: openssl x509 -inform DER for a certificate, "+
-			"openssl pkey -inform DER for a key, openssl pkcs12 -nodes for both in one file", path)
+		return "",
+			fmt.Errorf("%s is in a binary form (DER or PKCS #12), not PEM. These commands convert it: openssl x509 -inform DER for a certificate, "+
+				"openssl pkey -inform DER for a key, openssl pkcs12 -nodes for both in one file", path)
 	}
 	text = strings.ReplaceAll(text, "\ufeff", "")
 	text = strings.Join(textfile.Lines(text), "\n")
 	text = marker.ReplaceAllString(text, "\n$1\n")
 	if read, parts := len(blocksOf(text, "")), strings.Count(text, "\n-----BEGIN "); read != parts {
-		return "", fmt.Errorf("%s: %d of %d parts of it cannot be read: a line is missing or damaged (PEM)", path, parts-read, parts)
+		return "", fmt.Errorf("%s: %d of %d parts of it cannot be read: a line is missing or damaged (PEM)",
+			path, parts-read, parts)
 	}
 	return text, nil
 }
@@ -47,6 +49,7 @@ func explainPair(cert, key string, err error) error {
 	case strings.TrimSpace(cert) == "" || strings.TrimSpace(key) == "":
 		return errors.New("one of them is empty")
 	}
+
 	for i, block := range blocksOf(cert, "CERTIFICATE") {
 		if _, other := tls.X509KeyPair(pem.EncodeToMemory(block), []byte(key)); other == nil && i > 0 {
 			return errors.New("the certificate of this key has to be the first one in its file, before those of authorities: change their order")

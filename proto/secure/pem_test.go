@@ -14,7 +14,8 @@ import (
 	"github.com/ha/doozer/proto/secure/securetest"
 )
 
-// TestBundlesAsPeopleMakeThem joins three authorities in the ways that editors and cat do. All of them count.
+// TestBundlesAsPeopleMakeThem joins three authorities in the ways that editors and cat do. All of
+// them count.
 func TestBundlesAsPeopleMakeThem(t *testing.T) {
 	first, second, third := securetest.New(t, "first"), securetest.New(t, "second"), securetest.New(t, "third")
 	text := func(a *securetest.Authority) string {
@@ -24,20 +25,23 @@ func TestBundlesAsPeopleMakeThem(t *testing.T) {
 		}
 		return string(b)
 	}
+
 	all := text(first) + text(second) + text(third)
 	wide := []byte{0xff, 0xfe}
 	for _, unit := range utf16.Encode([]rune(all)) {
 		wide = append(wide, byte(unit), byte(unit>>8))
 	}
+
 	for name, bundle := range map[string]string{
-		"as it is":          all,
-		"byte order marks":  "\ufeff" + text(first) + "\ufeff" + text(second) + "\ufeff" + text(third),
-		"no last line feed": strings.TrimSpace(text(first)) + strings.TrimSpace(text(second)) + strings.TrimSpace(text(third)),
-		"CR LF":             strings.ReplaceAll(all, "\n", "\r\n"),
-		"CR":                strings.ReplaceAll(all, "\n", "\r"),
-		"one line":          strings.ReplaceAll(all, "\n", " "),
-		"UTF-16":            string(wide),
-		"with words":        "first:\n" + text(first) + "second\n" + text(second) + text(third) + "end",
+		"as it is":         all,
+		"byte order marks": "\ufeff" + text(first) + "\ufeff" + text(second) + "\ufeff" + text(third),
+		"no last line feed": strings.TrimSpace(text(first)) + strings.TrimSpace(text(second)) +
+			strings.TrimSpace(text(third)),
+		"CR LF":      strings.ReplaceAll(all, "\n", "\r\n"),
+		"CR":         strings.ReplaceAll(all, "\n", "\r"),
+		"one line":   strings.ReplaceAll(all, "\n", " "),
+		"UTF-16":     string(wide),
+		"with words": "first:\n" + text(first) + "second\n" + text(second) + text(third) + "end",
 	} {
 		path := filepath.Join(t.TempDir(), "ca.pem")
 		if err := os.WriteFile(path, []byte(bundle), 0o600); err != nil {
@@ -67,6 +71,7 @@ func TestDamagedBundles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for want, text := range map[string]string{
 		"1 of 2 parts":             string(good) + strings.Replace(string(good), "-----END", "----END", 1),
 		"certificate 2 of it":      string(good) + "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
@@ -77,7 +82,8 @@ func TestDamagedBundles(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := (secure.Files{CA: path}).Usable(); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), path) {
+		if err := (secure.Files{CA: path}).Usable(); err == nil || !strings.Contains(err.Error(), want) ||
+			!strings.Contains(err.Error(), path) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
@@ -94,11 +100,17 @@ func TestUnusablePairs(t *testing.T) {
 		}
 		return text
 	}
+
 	cert, key, authority := read(good.Cert), read(good.Key), read(good.CA)
 	der, _ := pem.Decode(cert)
 	keyDER, _ := pem.Decode(key)
 	locked := pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: []byte("encrypted")})
-	oldLocked := pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Headers: map[string]string{"Proc-Type": "4,ENCRYPTED"}, Bytes: []byte("encrypted")})
+	oldLocked := pem.EncodeToMemory(&pem.Block{
+		Type:    "EC PRIVATE KEY",
+		Headers: map[string]string{"Proc-Type": "4,ENCRYPTED"},
+		Bytes:   []byte("encrypted"),
+	})
+
 	for _, c := range []struct {
 		want      string
 		cert, key []byte
@@ -107,14 +119,23 @@ func TestUnusablePairs(t *testing.T) {
 		{"the key has a password", cert, oldLocked},
 		{"one of OpenSSH", cert, pem.EncodeToMemory(&pem.Block{Type: "OPENSSH PRIVATE KEY", Bytes: []byte("key")})},
 		{"PKCS #7", pem.EncodeToMemory(&pem.Block{Type: "PKCS7", Bytes: []byte("certificates")}), key},
-		{"the request for a certificate", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: []byte("request")}), key},
+		{
+			"the request for a certificate",
+			pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: []byte("request")}),
+			key,
+		},
 		{"one of them is empty", nil, key},
 		{"has to be the first one in its file", slices.Concat(authority, cert), key},
 		{"DER", der.Bytes, key},
 		{"DER", cert, keyDER.Bytes},
 	} {
-		files := secure.Files{CA: good.CA, Cert: filepath.Join(t.TempDir(), "cert"), Key: filepath.Join(t.TempDir(), "key")}
-		if err := errors.Join(os.WriteFile(files.Cert, c.cert, 0o600), os.WriteFile(files.Key, c.key, 0o600)); err != nil {
+		files := secure.Files{
+			CA:   good.CA,
+			Cert: filepath.Join(t.TempDir(), "cert"),
+			Key:  filepath.Join(t.TempDir(), "key"),
+		}
+		if err := errors.Join(os.WriteFile(files.Cert, c.cert, 0o600),
+			os.WriteFile(files.Key, c.key, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		if err := files.Usable(); err == nil || !strings.Contains(err.Error(), c.want) {

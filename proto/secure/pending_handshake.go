@@ -28,8 +28,8 @@ func newPendingHandshake(nc net.Conn, l *Listener) *pendingHandshake {
 	return c
 }
 
-// requestPermit is called when the client's first message has arrived. It waits for a permit of the limiter, and returns
-// an error if the connection ends first.
+// requestPermit is called when the client's first message has arrived. It waits for a permit of the
+// limiter, and returns an error if the connection ends first.
 func (p *pendingHandshake) requestPermit() error {
 	p.set.remove(p)
 	p.set = &p.l.handshaking
@@ -53,7 +53,8 @@ func (p *pendingHandshake) releasePermit() (had bool) {
 	return had
 }
 
-// Read is called by crypto/tls. While it waits for the network, another handshake can use the permit.
+// Read is called by crypto/tls. While it waits for the network, another handshake can use the
+// permit.
 func (p *pendingHandshake) Read(b []byte) (int, error) {
 	had := p.releasePermit()
 	n, err := p.Conn.Read(b)

@@ -17,8 +17,8 @@ import (
 	"github.com/ha/doozer/proto/secure/securetest"
 )
 
-// Replaced files are used for new connections after the next check. Files that are damaged, incomplete, of another authority or for another host are
-// ignored, with one warning.
+// Replaced files are used for new connections after the next check. Files that are damaged,
+// incomplete, of another authority or for another host are ignored, with one warning.
 func TestReload(t *testing.T) {
 	ours, others := securetest.New(t, "ours"), securetest.New(t, "others")
 	files := ours.Node(t)
@@ -34,6 +34,7 @@ func TestReload(t *testing.T) {
 		echoes(t, c, "hello")
 		return c.(*tls.Conn).ConnectionState().PeerCertificates[0].SerialNumber.String()
 	}
+
 	held, err := e.call(t, secure.Files{CA: ours.File()}, e.addr)
 	assert.Equal(t, nil, err)
 	first := serial()
@@ -42,6 +43,7 @@ func TestReload(t *testing.T) {
 			e.keys.Watch(ended, slog.New(slog.NewTextHandler(log, nil)))
 		}
 	}
+
 	for _, c := range []struct {
 		want   string
 		change func()
@@ -58,6 +60,7 @@ func TestReload(t *testing.T) {
 		assert.Equal(t, 1, log.count(c.want), c.want, log.String())
 		assert.Equal(t, first, serial())
 	}
+
 	ours.Replace(t, files, time.Hour, x509.ExtKeyUsageServerAuth, "127.0.0.1")
 	look()
 	assert.Equal(t, 1, log.count("has a new certificate"), log.String())

@@ -22,20 +22,22 @@ type Ended struct {
 	Malformed atomic.Int64 // the input was no request, or too long
 }
 
-// Counters holds the counters of a node. They begin at 0 when the node starts, and never decrease. Any goroutine may use
-// them.
+// Counters holds the counters of a node. They begin at 0 when the node starts, and never decrease.
+// Any goroutine may use them.
 type Counters struct {
 	Requests [Verbs]atomic.Int64 // requests of clients, by verb
 	Events   atomic.Int64        // changes sent to clients' watches
 
-	// Errors counts the requests that ended with an error, by its code. Three errors with the code OTHER have counters of
-	// their own, since they show the state of the cluster: no quorum confirmed a read, the outcome of a write is unknown, and
-	// a write exceeds a quota.
+	// Errors counts the requests that ended with an error, by its code. Three errors with the code
+	// OTHER have counters of their own, since they show the state of the cluster: no quorum
+	// confirmed a read, the outcome of a write is unknown, and a write exceeds a quota.
 	Errors                  [Codes]atomic.Int64
 	NoQuorum, Unknown, Full atomic.Int64
 	Crowded                 atomic.Int64 // requests that were refused because of the limits of clients and streams
 
-	WrongSecrets atomic.Int64 // presented by clients, also over HTTP, and by nodes; HTTP requests without the certificate that they need count, too
+	// presented by clients, also over HTTP, and by nodes; HTTP requests without the certificate
+	// that they need count, too
+	WrongSecrets atomic.Int64
 	OldSecrets   atomic.Int64 // presented by clients, also over HTTP, while a secret is replaced
 
 	Ended Ended
@@ -44,8 +46,8 @@ type Counters struct {
 	Snapshots      atomic.Int64  // sent to nodes that attached
 	Dropped        atomic.Int64  // messages to other nodes that the network did not accept
 
-	// Writes has the duration of the writes of this node and its clients, from the iteration of the node's loop that took a
-	// write to the one that answered it.
+	// Writes has the duration of the writes of this node and its clients, from the iteration of the
+	// node's loop that took a write to the one that answered it.
 	Writes Histogram
 
 	// Reads has the duration of linearizable reads, measured for one in eight batches.

@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// The first bucket of a Histogram holds durations of up to 10 µs. The bound of each further bucket is twice as high. The last
-// bucket holds all durations above 10.5 s.
+// The first bucket of a Histogram holds durations of up to 10 µs. The bound of each further bucket
+// is twice as high. The last bucket holds all durations above 10.5 s.
 const (
 	firstBound = 10 * time.Microsecond
 	bounds     = 21
 )
 
-// Bounds returns the longest durations in the buckets, in ascending order. The last bucket has no bound.
+// Bounds returns the longest durations in the buckets, in ascending order. The last bucket has no
+// bound.
 func Bounds() []time.Duration {
 	all := make([]time.Duration, bounds)
 	for i := range all {
@@ -75,7 +76,8 @@ func (t Times) N() int64 {
 	return n
 }
 
-// Quantile estimates the q-quantile from the buckets, for 0 < q <= 1. It is 0 if nothing was counted.
+// Quantile estimates the q-quantile from the buckets, for 0 < q <= 1. It is 0 if nothing was
+// counted.
 func (t Times) Quantile(q float64) time.Duration {
 	rank, below := q*float64(t.N()), 0.0
 	for i, c := range t.Counts {
@@ -87,7 +89,8 @@ func (t Times) Quantile(q float64) time.Duration {
 	return 0
 }
 
-// durationWithin returns the duration at some part of a bucket's range. For the last bucket, which has no end, that is its beginning.
+// durationWithin returns the duration at some part of a bucket's range. For the last bucket, which
+// has no end, that is its beginning.
 func durationWithin(bucket int, part float64) time.Duration {
 	if bucket == 0 {
 		return time.Duration(part * float64(firstBound))

@@ -29,7 +29,8 @@ const (
 	  [...chart.querySelectorAll("figcaption span, .scale span")].map((el) => el.textContent).filter((text) => text).join(" "))`
 )
 
-// clusterPage is the page of a node whose figures the test sets. The node can be stopped, as by SIGSTOP.
+// clusterPage is the page of a node whose figures the test sets. The node can be stopped, as by
+// SIGSTOP.
 type clusterPage struct {
 	*writer
 	node    *fakeNode
@@ -39,12 +40,17 @@ type clusterPage struct {
 
 func startClusterPage(t *testing.T) *clusterPage {
 	t.Helper()
-	p := &clusterPage{writer: newWriter(t), node: &fakeNode{status: proto.Status{ID: "A", Applied: 100, LeaseMS: 20, Clients: 12}}}
+	p := &clusterPage{
+		writer: newWriter(t),
+		node:   &fakeNode{status: proto.Status{ID: "A", Applied: 100, LeaseMS: 20, Clients: 12}},
+	}
+
 	p.node.hears(0, 3, 5)
 	for i, id := range []string{"A", "B", "C"} {
 		register(p.writer, id)
 		p.set(fmt.Sprint("/ctl/cal/", i), id)
 	}
+
 	s, err := web.New(web.Config{Store: p.Store, Node: p.node, Name: "local", ID: "A"})
 	assert.Equal(t, nil, err)
 	mux := http.NewServeMux()
@@ -58,6 +64,7 @@ func startClusterPage(t *testing.T) *clusterPage {
 		}
 		mux.ServeHTTP(w, r)
 	}))
+
 	t.Cleanup(func() {
 		assert.Equal(t, nil, s.Shutdown(t.Context()))
 		ts.CloseClientConnections()
@@ -71,7 +78,15 @@ func startClusterPage(t *testing.T) *clusterPage {
 func serveFigures(w http.ResponseWriter, _ *http.Request) {
 	samples := make([]map[string]int, 180)
 	for i := range samples {
-		samples[i] = map[string]int{"writes": 10 * i, "reads": 30, "events": 4, "write_p50_us": 210, "write_p99_us": 4900, "read_p50_us": 90, "read_p99_us": 100}
+		samples[i] = map[string]int{
+			"writes":       10 * i,
+			"reads":        30,
+			"events":       4,
+			"write_p50_us": 210,
+			"write_p99_us": 4900,
+			"read_p50_us":  90,
+			"read_p99_us":  100,
+		}
 	}
 	last := samples[len(samples)-1]
 	last["reads"], last["read_p50_us"], last["read_p99_us"] = 0, 0, 0
@@ -86,18 +101,26 @@ func TestBrowserShowsCluster(t *testing.T) {
 	b.until(`document.querySelector(".nodes .self .node").textContent`, "A")
 
 	p.node.slows(9140)
-	b.until(summary, "3 members, all alive: it survives the loss of 1. 1 of 3 members is slow: the loss of a quick one slows down all writes.")
+	b.until(summary,
+		"3 members, all alive: it survives the loss of 1. 1 of 3 members is slow: the loss of a quick one slows down all writes.")
 	b.until(nodeRows, []any{"0 member well A 0", "1 member well B 0", "2 member slow: answers in 9.1 ms C 0"})
 
 	// A member that dies stands out by a word and a mark. Later its slot is free.
 	p.node.hears(0, 3, 7000)
 	b.until(summary, "1 of 3 members is silent: the loss of one more stops writes.")
 	b.until(nodeRows, []any{"0 member well A 0", "1 member well B 0", "2 member silent for 7 s C "})
-	b.until(`getComputedStyle(document.querySelector(".nodes tr:nth-child(3) .look"), "::before").content.slice(0, 3)`, `"✕"`)
+	b.until(`getComputedStyle(document.querySelector(".nodes tr:nth-child(3) .look"), "::before").content.slice(0, 3)`,
+		`"✕"`)
 	p.set("/ctl/cal/2", "")
 	p.set("/ctl/cal/3", "TYPO")
 	p.node.hears(0, 3)
-	b.until(nodeRows, []any{"0 member well A 0", "1 member well B 0", "2 free for the next node  ", "3 nobody no node has this id TYPO ", " shunned alive, without its slot C 0"})
+	b.until(nodeRows, []any{
+		"0 member well A 0",
+		"1 member well B 0",
+		"2 free for the next node  ",
+		"3 nobody no node has this id TYPO ",
+		" shunned alive, without its slot C 0",
+	})
 	p.node.hears(0, 7000)
 	b.until(summary+`.slice(0, 20)`, "No majority is heard")
 	b.assertClean(p.url)
@@ -110,9 +133,18 @@ func TestBrowserShowsRecovery(t *testing.T) {
 	b := browse(t, p.url+"/#cluster")
 	b.until(summary, "3 members, all well: it survives the loss of 1.")
 	b.until(`document.querySelector("#members .recovery").checkVisibility()`, false)
-	p.node.reports(&proto.RecoveryStatus{On: true, Durable: 90, BehindMS: 1000, Journals: []proto.JournalStatus{{ID: "J1", Rev: 90}, {ID: "J2", Addr: "b:1", Rev: 7, BehindMS: 240_000}}})
+	p.node.reports(&proto.RecoveryStatus{
+		On:       true,
+		Durable:  90,
+		BehindMS: 1000,
+		Journals: []proto.JournalStatus{{ID: "J1", Rev: 90}, {ID: "J2", Addr: "b:1", Rev: 7, BehindMS: 240_000}},
+	})
+
 	b.until(summary, "3 members, all well: it survives the loss of 1. 1 of 2 journals is behind or silent.")
-	b.until(sentences, []any{"Recovery is on: a majority of the journals has revision 90 on disk, which is 1 s old.", "The journal J2 b:1 is 4 min behind: look at its log."})
+	b.until(sentences, []any{
+		"Recovery is on: a majority of the journals has revision 90 on disk, which is 1 s old.",
+		"The journal J2 b:1 is 4 min behind: look at its log.",
+	})
 	p.node.reports(&proto.RecoveryStatus{})
 	b.until(sentences, []any{"Recovery is off."})
 	b.assertClean(p.url)
@@ -128,18 +160,24 @@ func TestBrowserShowsFigures(t *testing.T) {
 		"Write latency p50 210 µs p99 4.9 ms 10 ms 1 ms 100 µs",
 		"Read latency p50 – p99 – 100 µs 10 µs",
 	})
+
 	// A chart shows the value under the pointer.
 	b.eval(`{
 	  const plot = document.querySelector(".chart svg");
 	  const { left, width } = plot.getBoundingClientRect();
 	  plot.dispatchEvent(new PointerEvent("pointermove", { clientX: left + (width * 199) / 299 }));
 	}`)
+
 	b.until(chartTexts+"[0]", "Writes a second 100 s ago 790 2,000 1,000 0")
 	// Users without a pointer find the same figures in the table.
 	b.eval(`document.querySelector(".charts summary").focus()`)
 	b.do(chromedp.KeyEvent(" "))
 	b.until(`[...document.querySelectorAll(".figures tr")].slice(0, 3).map((tr) => [...tr.cells].map((td) => td.textContent).join(" "))`,
-		[]any{"Seconds ago Writes Write p50 Write p99 Reads Read p50 Read p99 Watch events", "0 1,790 210 µs 4.9 ms 0   4", "1 1,780 210 µs 4.9 ms 30 90 µs 100 µs 4"})
+		[]any{
+			"Seconds ago Writes Write p50 Write p99 Reads Read p50 Read p99 Watch events",
+			"0 1,790 210 µs 4.9 ms 0   4",
+			"1 1,780 210 µs 4.9 ms 30 90 µs 100 µs 4",
+		})
 	b.until(`document.querySelectorAll(".figures tbody tr").length`, 180.0)
 	b.assertClean(p.url)
 }
@@ -153,6 +191,7 @@ func TestBrowserShowsThatClusterIsOld(t *testing.T) {
 	  window.usual = AbortSignal.timeout.bind(AbortSignal);
 	  AbortSignal.timeout = () => usual(100); // no need to wait that long here
 	}`)
+
 	p.stopped.Store(true)
 	b.until(outdated+`.replace(/at .*:/, "at T:")`, "As it was at T: this node does not answer.")
 	b.until(`document.querySelector("#members").classList.contains("outdated")`, true)
@@ -168,7 +207,8 @@ func TestBrowserShowsClusterOnPhone(t *testing.T) {
 	b := browse(t, p.url+"/#cluster")
 	b.do(chromedp.EmulateViewport(390, 844))
 	b.until(nodeRows, []any{"0 member well A 0", "1 member well B 0", "2 member well C 0"})
-	b.until(`[...document.querySelectorAll("#members, #members *")].filter((el) => el.getBoundingClientRect().right > innerWidth).length`, 0.0)
+	b.until(`[...document.querySelectorAll("#members, #members *")].filter((el) => el.getBoundingClientRect().right > innerWidth).length`,
+		0.0)
 	b.until(`document.querySelector("#members").scrollWidth <= innerWidth`, true)
 	b.assertClean(p.url)
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/ha/doozer/web"
 )
 
-// checkDiffs compares random texts. A difference has to contain both texts, and as many unchanged lines as possible.
+// checkDiffs compares random texts. A difference has to contain both texts, and as many unchanged
+// lines as possible.
 const checkDiffs = `(async () => {
   const { diff, lines } = await import("/static/diff.js");
   let seed = 1;

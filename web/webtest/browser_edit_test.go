@@ -179,7 +179,8 @@ func TestBrowserKeepsTextOfFailedWrites(t *testing.T) {
 	b.press("Edit")
 	b.typed(field, "mine")
 	b.press("Save")
-	b.until(text("#file .message"), "This node cannot write now; another one may. Nothing was written; your text is still here.")
+	b.until(text("#file .message"),
+		"This node cannot write now; another one may. Nothing was written; your text is still here.")
 
 	node.commit = func(context.Context, []byte) (int64, error) { return 0, server.ErrOutcomeUnknown }
 	b.press("Save")
@@ -208,7 +209,8 @@ func TestBrowserKeepsTextOfFailedWrites(t *testing.T) {
 	b.assertClean(url, "503 (Service Unavailable)", "504 (Gateway Timeout)", "net::ERR_EMPTY_RESPONSE")
 }
 
-// If all clients may read, but writes require a secret, the browser asks for the secret when it is needed.
+// If all clients may read, but writes require a secret, the browser asks for the secret when it is
+// needed.
 func TestBrowserAsksForSecret(t *testing.T) {
 	w := newWriter(t)
 	w.set("/a", "one")
@@ -252,12 +254,16 @@ func (b *tab) giveSecret(secret string) *atomic.Int64 {
 		case *fetch.EventAuthRequired:
 			asked.Add(1)
 			answer := fetch.AuthChallengeResponse{Response: "ProvideCredentials", Username: "any", Password: secret}
-			go chromedp.Call(b.ctx, fetch.ContinueWithAuth, fetch.ContinueWithAuthParams{RequestID: ev.RequestID, AuthChallengeResponse: &answer})
+			go chromedp.Call(b.ctx, fetch.ContinueWithAuth, fetch.ContinueWithAuthParams{
+				RequestID:             ev.RequestID,
+				AuthChallengeResponse: &answer,
+			})
 		}
 	})
 	if err != nil {
 		b.t.Fatal(err)
 	}
+
 	yes := true
 	if _, err := chromedp.Call(b.ctx, fetch.Enable, fetch.EnableParams{HandleAuthRequests: &yes}); err != nil {
 		b.t.Fatal(err)
@@ -301,7 +307,8 @@ func (n returning) Status(ctx context.Context) (*proto.Status, error) {
 	return n.cutOff.Status(ctx)
 }
 
-// While the node takes no writes, no file can be edited. Once it takes writes again, the buttons return.
+// While the node takes no writes, no file can be edited. Once it takes writes again, the buttons
+// return.
 func TestBrowserOffersNoEditWithoutMajority(t *testing.T) {
 	w := newWriter(t)
 	w.set("/a", "one")
@@ -315,6 +322,7 @@ func TestBrowserOffersNoEditWithoutMajority(t *testing.T) {
 		b.until(texts("#file > .buttons button"), []any{})
 		b.visit("#/b")
 	}
+
 	node.back.Store(true)
 	w.set("/ctl/node/a/applied", "1") // a pulse
 	b.until(texts("#file > .buttons button"), []any{"Edit", "Delete"})

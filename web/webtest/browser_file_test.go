@@ -11,14 +11,17 @@ import (
 	"github.com/ha/doozer/web"
 )
 
-// text returns an expression for the text of the first visible element that matches, or "none" if there is none.
+// text returns an expression for the text of the first visible element that matches, or "none" if
+// there is none.
 func text(selector string) string {
-	return fmt.Sprintf(`([...document.querySelectorAll(%q)].find((el) => el.checkVisibility())?.textContent ?? "none")`, selector)
+	return fmt.Sprintf(`([...document.querySelectorAll(%q)].find((el) => el.checkVisibility())?.textContent ?? "none")`,
+		selector)
 }
 
 // texts returns an expression for the texts of all visible elements that match.
 func texts(selector string) string {
-	return fmt.Sprintf(`[...document.querySelectorAll(%q)].filter((el) => el.checkVisibility()).map((el) => el.textContent)`, selector)
+	return fmt.Sprintf(`[...document.querySelectorAll(%q)].filter((el) => el.checkVisibility()).map((el) => el.textContent)`,
+		selector)
 }
 
 // press clicks the button with this label, once it is there.

@@ -22,8 +22,8 @@ const (
 	  }).observe(document.querySelector(".rows"), { subtree: true, childList: true, characterData: true });`
 )
 
-// With many files, only those in sight have rows, an update changes only one row, and the tree is right after a
-// storm.
+// With many files, only those in sight have rows, an update changes only one row, and the tree is
+// right after a storm.
 func TestBrowserShowsTenThousandFiles(t *testing.T) {
 	w := newWriter(t)
 	for i := range 10000 {
@@ -58,6 +58,7 @@ func TestBrowserShowsHundredThousandFiles(t *testing.T) {
 	for i := range 100000 {
 		w.set(fmt.Sprintf("/all/%05d", i), fmt.Sprint("value ", i))
 	}
+
 	url := start(t, web.Config{Store: w.Store})
 	b := browse(t, url)
 	b.untilOutline("all/100000+")
@@ -65,6 +66,7 @@ func TestBrowserShowsHundredThousandFiles(t *testing.T) {
 	b.do(chromedp.Click(chromedp.CSS(".fold")))
 	b.until(firstRow, "value 0")
 	b.until(rowsThere+" < 100", true)
+
 	for _, part := range []string{"0.5", "0.9", "0.1"} {
 		b.eval(`{ const list = document.querySelector(".list"); list.scrollTop = list.scrollHeight * ` + part + `; }`)
 		b.until(`(() => {

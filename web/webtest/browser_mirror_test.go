@@ -21,8 +21,8 @@ const pageOfExample = `<!doctype html><title>Example</title>
 <script>window.lines = []; console.log = (...words) => lines.push(words.join(" "));</script>
 <script type="module" src="/example.js"></script>`
 
-// The examples of the TypeScript client's README run in a browser, on a page with the same address as the node. The mirror follows the
-// node through a restart.
+// The examples of the TypeScript client's README run in a browser, on a page with the same address
+// as the node. The mirror follows the node through a restart.
 func TestMirrorInBrowser(t *testing.T) {
 	program := bundleExamples(t)
 	buildPrograms(t)
@@ -59,18 +59,22 @@ func lastWord(lines []any) string {
 	return words[len(words)-1]
 }
 
-// bundleExamples returns the examples of the README as one program, for the node at the address of the page.
+// bundleExamples returns the examples of the README as one program, for the node at the address of
+// the page.
 func bundleExamples(t *testing.T) []byte {
 	t.Helper()
 	dir := bundleTypeScript(t)
 	code := ""
-	for _, block := range regexp.MustCompile("(?s)```ts\n(.*?)```").FindAllStringSubmatch(readFile(t, clients+"/typescript/README.md"), -1) {
+	for _, block := range regexp.MustCompile("(?s)```ts\n(.*?)```").FindAllStringSubmatch(
+		readFile(t, clients+"/typescript/README.md"), -1) {
 		code += block[1]
 	}
+
 	addresses := regexp.MustCompile(`new Client\("[^"]*"\)`)
 	assert.Equal(t, 1, len(addresses.FindAllString(code, -1)), code)
 	source := filepath.Join(dir, "example.ts")
-	assert.Equal(t, nil, os.WriteFile(source, []byte(addresses.ReplaceAllString(code, "new Client(location.origin)")), 0o600))
+	assert.Equal(t, nil, os.WriteFile(source, []byte(addresses.ReplaceAllString(code, "new Client(location.origin)")),
+		0o600))
 	result := api.Build(api.BuildOptions{EntryPoints: []string{source}, Bundle: true, Format: api.FormatESModule})
 	assert.Equal(t, 0, len(result.Errors), result.Errors)
 	return result.OutputFiles[0].Contents

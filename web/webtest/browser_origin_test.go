@@ -17,7 +17,13 @@ func TestHistoryNamesAuthors(t *testing.T) {
 	w.set("/x", "by a node")
 	w.set(ctl.Format, "1")
 	from := origin.Origin{Time: time.Now().Add(-36 * time.Hour), Author: "deploy@10.0.3.7"}
-	w.apply(store.EncodeStep(&store.Step{Kind: store.Set, Path: "/x", Value: []byte("two"), Rev: store.Clobber, Fields: from.AppendFields(nil)}))
+	w.apply(store.EncodeStep(&store.Step{
+		Kind:   store.Set,
+		Path:   "/x",
+		Value:  []byte("two"),
+		Rev:    store.Clobber,
+		Fields: from.AppendFields(nil),
+	}))
 	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
 	b := browse(t, url+"/#/x")
 	b.until(texts(".history .head .quiet"), []any{"3 B, changed 1 day ago by deploy@10.0.3.7", "9 B"})

@@ -25,7 +25,8 @@ import (
 
 var screenshots = flag.String("screenshots", "", "folder where TestScreenshots leaves the pictures of the page")
 
-// shop holds the files in the pictures. Their revisions are the same whenever the pictures are made.
+// shop holds the files in the pictures. Their revisions are the same whenever the pictures are
+// made.
 var shop = [][2]string{
 	{"/config/api/database", "postgres://api@db-1.internal/orders\n"},
 	{"/config/api/limits.json", `{"cart":50,"uploads":2}`},
@@ -54,17 +55,29 @@ func startShop(t *testing.T) (*writer, string) {
 		w.set("/ctl/node/"+id+"/version", "v1.0.0")
 		w.set("/ctl/node/"+id+"/writable", "true")
 	}
+
 	w.set(ctl.Format, "1") // from here on, changes have a time
 	for i, file := range shop {
-		from := origin.Origin{Time: time.Now().Add(time.Duration(i-len(shop)) * 47 * time.Minute), Author: "deploy@10.0.3.7"}
-		w.apply(store.EncodeStep(&store.Step{Kind: store.Set, Path: file[0], Value: []byte(file[1]), Rev: store.Clobber, Fields: from.AppendFields(nil)}))
+		from := origin.Origin{
+			Time:   time.Now().Add(time.Duration(i-len(shop)) * 47 * time.Minute),
+			Author: "deploy@10.0.3.7",
+		}
+		w.apply(store.EncodeStep(&store.Step{
+			Kind:   store.Set,
+			Path:   file[0],
+			Value:  []byte(file[1]),
+			Rev:    store.Clobber,
+			Fields: from.AppendFields(nil),
+		}))
 	}
+
 	node.hears(0, 3, 5)
 	node.status.Applied = w.View().Applied()
 	node.status.Recovery = &proto.RecoveryStatus{On: true, Durable: node.status.Applied, BehindMS: 12}
 	for i, id := range ids {
 		node.status.Members[i].ID, node.status.Members[i].Applied = id, node.status.Applied
 	}
+
 	s, err := web.New(web.Config{Store: w.Store, Node: node, Name: "shop", ID: ids[0]})
 	assert.Equal(t, nil, err)
 	mux := http.NewServeMux()
@@ -125,7 +138,9 @@ func TestScreenshots(t *testing.T) {
 // picture takes a picture of the page in a colour scheme, height pixels high.
 func (b *tab) picture(name, scheme string, height int64) {
 	b.t.Helper()
-	media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}
+	media := emulation.SetEmulatedMediaParams{
+		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
+	}
 	_, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, media)
 	assert.Equal(b.t, nil, err)
 	b.do(chromedp.EmulateViewport(1280, height))

@@ -6,7 +6,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// The cells of each table, without tokens, or the sentence in place of the table. Each row is a line.
+// The cells of each table, without tokens, or the sentence in place of the table. Each row is a
+// line.
 const serviceRows = `[...document.querySelectorAll("#services h2")].map((h2) => {
   const rows = [...h2.nextSibling.querySelectorAll("tbody tr")].map((tr) => [...tr.cells].filter((td) => td.className !== "token").map((td) => td.textContent).join(" | "));
   return rows.length ? rows.join("\n") : h2.nextSibling.nextSibling.textContent.split(".")[0];

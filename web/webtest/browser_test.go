@@ -48,7 +48,8 @@ func TestBrowserFollowsTree(t *testing.T) {
 	for _, path := range []string{"/a/x", "/a-b", "/a/b/c", "/Z", "/a0"} {
 		w.set(path, "v")
 	}
-	b.untilShown("/Z", "[6] v", "/a/b/c", "[5] v", "/a/x", "[3] v", "/a-b", "[4] v", "/a0", "[7] v", "/message", "[2] hello, world")
+	b.untilShown("/Z", "[6] v", "/a/b/c", "[5] v", "/a/x", "[3] v", "/a-b", "[4] v", "/a0", "[7] v", "/message",
+		"[2] hello, world")
 
 	// With its last entry a directory disappears, and so does an empty directory above it.
 	w.del("/a/x")
@@ -124,7 +125,8 @@ func TestBrowserComesBack(t *testing.T) {
 	b.untilShown("/a", "[1] another")
 	b.until(state, "connected")
 	stop()
-	b.assertClean(url, "net::ERR_CONNECTION_REFUSED", "net::ERR_INCOMPLETE_CHUNKED_ENCODING", "net::ERR_CONNECTION_RESET", "net::ERR_EMPTY_RESPONSE")
+	b.assertClean(url, "net::ERR_CONNECTION_REFUSED",
+		"net::ERR_INCOMPLETE_CHUNKED_ENCODING", "net::ERR_CONNECTION_RESET", "net::ERR_EMPTY_RESPONSE")
 }
 
 // serve serves cfg on l until stop is called.
@@ -172,6 +174,7 @@ func TestBrowserPausesWhileHidden(t *testing.T) {
 	  hide(true);
 	  window.setTimeout = real;
 	}`)
+
 	b.until(state, "paused")
 	untilNoStream(t, url)
 	w.set("/b", "2")

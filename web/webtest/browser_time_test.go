@@ -132,7 +132,8 @@ func TestMomentFunctions(t *testing.T) {
 		{`withZone(format(now)) === now.toISOString()`, true},
 		{`localize("it begins at " + now.toISOString() + "; so") === "it begins at 2026-03-01 15:04:05; so"`, true},
 	} {
-		b.until(`import("/static/moment.js").then(({ format, localize, withZone }) => { const now = new Date(2026, 2, 1, 15, 4, 5); return `+c.expr+` })`, c.want)
+		b.until(`import("/static/moment.js").then(({ format, localize, withZone }) => { const now = new Date(2026, 2, 1, 15, 4, 5); return `+c.expr+` })`,
+			c.want)
 	}
 }
 
@@ -169,7 +170,8 @@ func TestBrowserLogsChanges(t *testing.T) {
 	b.assertClean(url)
 }
 
-// However fast the store changes, the page sends only a few requests a second, and shows a limited number of lines.
+// However fast the store changes, the page sends only a few requests a second, and shows a limited
+// number of lines.
 func TestBrowserLogsStorm(t *testing.T) {
 	w := newWriter(t)
 	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
@@ -187,6 +189,7 @@ func TestBrowserLogsStorm(t *testing.T) {
 			}
 		}
 	})
+
 	b.until(`document.querySelectorAll(".log .change").length`, 100.0)
 	from, revs := time.Now(), w.View().Applied()
 	b.eval(`performance.clearResourceTimings()`)
@@ -194,7 +197,8 @@ func TestBrowserLogsStorm(t *testing.T) {
 	const requests = `performance.getEntriesByType("resource").filter((r) => r.name.includes("/v1/changes")).length`
 	b.until(requests+" > 0", true)
 	asked, took := b.eval(requests).(float64), time.Since(from).Seconds()
-	t.Logf("%.0f writes a second; the page asked %.0f times in %.1f s", float64(w.View().Applied()-revs)/took, asked, took)
+	t.Logf("%.0f writes a second; the page asked %.0f times in %.1f s",
+		float64(w.View().Applied()-revs)/took, asked, took)
 	assert.T(t, asked < 4*took, asked, took)
 	close(stop)
 	storm.Wait()

@@ -38,10 +38,14 @@ func (b *tab) keys(keys string) {
 	b.do(chromedp.KeyEvent(keys))
 }
 
-// slash types a "/" as a person does: with one event, whose character is dropped if the page takes the key.
+// slash types a "/" as a person does: with one event, whose character is dropped if the page takes
+// the key.
 func (b *tab) slash() {
 	b.t.Helper()
-	for _, kind := range []input.DispatchKeyEventType{input.DispatchKeyEventTypeKeyDown, input.DispatchKeyEventTypeKeyUp} {
+	for _, kind := range []input.DispatchKeyEventType{
+		input.DispatchKeyEventTypeKeyDown,
+		input.DispatchKeyEventTypeKeyUp,
+	} {
 		event := input.DispatchKeyEventParams{Type: kind, Key: "/", Code: "Slash", Text: "/"}
 		if _, err := chromedp.Call(b.ctx, input.DispatchKeyEvent, event); err != nil {
 			b.t.Fatal(err)
@@ -53,9 +57,17 @@ func (b *tab) slash() {
 func garden(t *testing.T, place string) (*writer, *tab, string) {
 	t.Helper()
 	w := newWriter(t)
-	for _, path := range []string{"/config/db/host", "/config/db/port", "/config/motd", "/message", "/svc/api/1", "/svc/api/2"} {
+	for _, path := range []string{
+		"/config/db/host",
+		"/config/db/port",
+		"/config/motd",
+		"/message",
+		"/svc/api/1",
+		"/svc/api/2",
+	} {
 		w.set(path, "of "+path)
 	}
+
 	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
 	b := browse(t, url+"/"+place)
 	b.until(state, "connected")
@@ -124,7 +136,8 @@ func TestBrowserFilters(t *testing.T) {
 	b.untilOutline("config/3", " db/2", "  host", "  port", " motd", " new")
 	b.until(note, "4 of 8")
 
-	// A folded directory opens if the filter finds something in it, and is folded again without the filter.
+	// A folded directory opens if the filter finds something in it, and is folded again without the
+	// filter.
 	b.keys(kb.Escape)
 	b.do(chromedp.Click(chromedp.CSS(".row:nth-child(1) .fold")))
 	b.untilOutline("config/3+", "message", "svc/2", " api/2", "  1", "  2", " new")
@@ -143,15 +156,38 @@ func TestBrowserIsUsedByKeyboard(t *testing.T) {
 	b.slash()
 	b.keys(kb.ArrowDown)
 	for _, step := range []struct{ key, at string }{
-		{kb.ArrowDown, "db"}, {kb.ArrowRight, "host"}, {kb.ArrowRight, "host"}, {kb.ArrowDown, "port"}, {kb.ArrowLeft, "db"},
-		{kb.ArrowLeft, "db"}, {kb.ArrowDown, "motd"}, {kb.ArrowUp, "db"}, {kb.ArrowRight, "db"}, {kb.ArrowLeft, "db"},
-		{kb.ArrowLeft, "config"}, {kb.ArrowUp, "config"}, {kb.End, "2"}, {kb.ArrowDown, "2"}, {kb.PageUp, "config"}, {kb.PageDown, "2"}, {kb.Home, "config"},
-		{kb.End, "2"}, {kb.ArrowLeft, "api"}, {kb.ArrowLeft, "api"}, {kb.ArrowLeft, "svc"}, {kb.ArrowLeft, "svc"}, {kb.ArrowLeft, "svc"},
-		{kb.Home, "config"}, {kb.ArrowDown, "db"}, {kb.ArrowDown, "motd"}, {kb.Enter, "motd"},
+		{kb.ArrowDown, "db"},
+		{kb.ArrowRight, "host"},
+		{kb.ArrowRight, "host"},
+		{kb.ArrowDown, "port"},
+		{kb.ArrowLeft, "db"},
+		{kb.ArrowLeft, "db"},
+		{kb.ArrowDown, "motd"},
+		{kb.ArrowUp, "db"},
+		{kb.ArrowRight, "db"},
+		{kb.ArrowLeft, "db"},
+		{kb.ArrowLeft, "config"},
+		{kb.ArrowUp, "config"},
+		{kb.End, "2"},
+		{kb.ArrowDown, "2"},
+		{kb.PageUp, "config"},
+		{kb.PageDown, "2"},
+		{kb.Home, "config"},
+		{kb.End, "2"},
+		{kb.ArrowLeft, "api"},
+		{kb.ArrowLeft, "api"},
+		{kb.ArrowLeft, "svc"},
+		{kb.ArrowLeft, "svc"},
+		{kb.ArrowLeft, "svc"},
+		{kb.Home, "config"},
+		{kb.ArrowDown, "db"},
+		{kb.ArrowDown, "motd"},
+		{kb.Enter, "motd"},
 	} {
 		b.keys(step.key)
 		b.until(cursor, step.at)
 	}
+
 	b.until("location.hash", "#/config/motd")
 	b.until(chosen, "motd")
 	b.keys(kb.Escape)
@@ -197,12 +233,20 @@ func TestBrowserGoesToAddress(t *testing.T) {
 	b.assertClean(url)
 }
 
-// The page shows how old a file is, also if it did not see the last change. It saves files whose path browsers would shorten.
+// The page shows how old a file is, also if it did not see the last change. It saves files whose
+// path browsers would shorten.
 func TestBrowserShowsAge(t *testing.T) {
 	w := newWriter(t)
 	from := origin.Origin{Time: time.Now().Add(-150 * time.Minute), Author: "deploy"}
 	w.set("/ctl/format", "1") // changes can have a time
-	w.apply(store.EncodeStep(&store.Step{Kind: store.Set, Path: "/a/../old", Rev: store.Clobber, Value: []byte("x"), Fields: from.AppendFields(nil)}))
+	w.apply(store.EncodeStep(&store.Step{
+		Kind:   store.Set,
+		Path:   "/a/../old",
+		Rev:    store.Clobber,
+		Value:  []byte("x"),
+		Fields: from.AppendFields(nil),
+	}))
+
 	w.set("/old", "another file")
 	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
 	b := browse(t, url+"/#/")
@@ -214,13 +258,17 @@ func TestBrowserShowsAge(t *testing.T) {
 
 func TestBrowserFadesWhatIsDeleted(t *testing.T) {
 	w, b, url := garden(t, "")
-	b.untilShown("/config/db/host", "[1] of /config/db/host", "/config/db/port", "[2] of /config/db/port", "/config/motd", "[3] of /config/motd",
+	b.untilShown("/config/db/host", "[1] of /config/db/host", "/config/db/port", "[2] of /config/db/port",
+		"/config/motd", "[3] of /config/motd",
 		"/message", "[4] of /message", "/svc/api/1", "[5] of /svc/api/1", "/svc/api/2", "[6] of /svc/api/2")
-	// A busy browser can move the start of a transition, and then reports it again. It reports transitionrun once.
+
+	// A busy browser can move the start of a transition, and then reports it again. It reports
+	// transitionrun once.
 	b.eval(`window.faded = [];
 	  document.addEventListener("transitionrun", (e) => {
 	    if (e.propertyName === "opacity") faded.push(e.target.querySelector(".name").textContent);
 	  });`)
+
 	w.del("/svc/api/1")
 	w.del("/svc/api/2")
 	b.until(`faded.sort()`, []any{"1", "2", "api", "svc"})
@@ -235,7 +283,8 @@ func TestBrowserOnPhone(t *testing.T) {
 	b.until(`document.querySelector(".row:nth-child(1)").offsetHeight >= 44`, true) // room for a finger
 	b.untilOutline("config/2", " db/2", "  host", "  port", " motd", "message", "svc/1", " api/2", "  1", "  2")
 	b.until(`document.documentElement.scrollWidth`, 390.0)
-	b.until(`[...document.querySelectorAll("header *, .row *")].filter((el) => el.getBoundingClientRect().right > 390).length`, 0.0)
+	b.until(`[...document.querySelectorAll("header *, .row *")].filter((el) => el.getBoundingClientRect().right > 390).length`,
+		0.0)
 	b.assertClean(url)
 }
 

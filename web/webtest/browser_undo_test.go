@@ -39,7 +39,14 @@ func TestBrowserUndoes(t *testing.T) {
 
 	b.visit("#/d?rev=4")
 	b.press("Bring this state back")
-	b.until(undoFiles, []any{"/d/binary", "a binary value", "/d/new/file", "x", "/d/text", strings.TrimSpace(markup) + "two"})
+	b.until(undoFiles, []any{
+		"/d/binary",
+		"a binary value",
+		"/d/new/file",
+		"x",
+		"/d/text",
+		strings.TrimSpace(markup) + "two",
+	})
 	b.until(`document.querySelectorAll("#file img").length`, 0.0)
 	w.set("/d/text", "meanwhile")
 	b.press("Write 2 files, and delete 1")
@@ -57,6 +64,7 @@ func TestBrowserUndoes(t *testing.T) {
 	b.until(text(undoAnswer), "The files are as they were. There is nothing to write.")
 	b.visit("#/ctl/format")
 	b.until(text("#file .facts"), "revision 1, 1 B")
-	b.until(`[...document.querySelectorAll("#file button")].some((el) => el.offsetParent && /^(Undo|Bring)/.test(el.textContent))`, false)
+	b.until(`[...document.querySelectorAll("#file button")].some((el) => el.offsetParent && /^(Undo|Bring)/.test(el.textContent))`,
+		false)
 	b.assertClean(url, preFailed)
 }

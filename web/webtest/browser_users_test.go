@@ -42,10 +42,13 @@ func TestBrowserShowsWhatTheUserMay(t *testing.T) {
 		w.set(rights.FilePath("deploy"), secret.String()+"\nread /app/**\nwrite /app/port")
 		return w.View()
 	})
+
 	secrets, err := access.New("rw", "ro")
 	assert.Equal(t, nil, err)
 	url := start(t, web.Config{Store: w.Store, Node: n, Secrets: secrets, ID: "NODE"})
-	b := browse(t, strings.Replace(url, "http://", "http://deploy:"+strings.Repeat("x", rights.MinSecret)+"@", 1)) // as if the user had typed it
+
+	// as if the user had typed it
+	b := browse(t, strings.Replace(url, "http://", "http://deploy:"+strings.Repeat("x", rights.MinSecret)+"@", 1))
 	b.do(chromedp.Navigate(url + "/#/app/port"))
 	b.until(text("#node"), "NODE as deploy")
 	b.until(text("#count"), "2 files")

@@ -57,6 +57,7 @@ func browse(t *testing.T, url string) *tab {
 		chromedp.Flag("disable-sync", true),
 		chromedp.Flag("disable-dev-shm-usage", true),
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), 5*patience)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewExecAllocator(ctx, opts...)
@@ -68,6 +69,7 @@ func browse(t *testing.T, url string) *tab {
 	if err := chromedp.Listen(ctx, b.note); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := chromedp.Call(ctx, network.Enable, network.EnableParams{}); err != nil {
 		t.Fatal(err)
 	}
@@ -118,8 +120,8 @@ func (b *tab) tryEval(expr string) (v any, err error) {
 	return v, json.Unmarshal(raw, &v)
 }
 
-// until waits until an expression has a value. An exception counts as another value, because the page may not have drawn yet what the
-// expression is about.
+// until waits until an expression has a value. An exception counts as another value, because the
+// page may not have drawn yet what the expression is about.
 func (b *tab) until(expr string, want any) {
 	b.t.Helper()
 	deadline := time.Now().Add(patience)
@@ -140,7 +142,8 @@ func (b *tab) until(expr string, want any) {
 	}
 }
 
-// shown lists the files of the tree that have a row as [path, revision and value], from top to bottom.
+// shown lists the files of the tree that have a row as [path, revision and value], from top to
+// bottom.
 const shown = `(() => {
   const names = [];
   const files = [];
@@ -163,8 +166,8 @@ func (b *tab) untilShown(want ...string) {
 	b.until(shown, lines)
 }
 
-// assertClean fails if the console has a message that is not allowed, or if the page sent a request to another origin
-// than url.
+// assertClean fails if the console has a message that is not allowed, or if the page sent a request
+// to another origin than url.
 func (b *tab) assertClean(url string, allowed ...string) {
 	b.t.Helper()
 	b.mu.Lock()
@@ -172,11 +175,13 @@ func (b *tab) assertClean(url string, allowed ...string) {
 	if len(b.requests) == 0 {
 		b.t.Error("no requests were seen")
 	}
+
 	for _, r := range b.requests {
 		if !strings.HasPrefix(r, url+"/") {
 			b.t.Error("a request to another origin:", r)
 		}
 	}
+
 next:
 	for _, p := range b.problems {
 		for _, a := range allowed {

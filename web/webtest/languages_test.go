@@ -23,12 +23,15 @@ import (
 
 const clients = repository + "/client"
 
-// The clients for other languages do what their common table says. They work while a node is killed, and their examples run.
+// The clients for other languages do what their common table says. They work while a node is
+// killed, and their examples run.
 
 func TestPythonClient(t *testing.T) {
 	usePython(t)
-	checkCases(t, "python3", "-X", "dev", "-W", "error", clients+"/python/tests/cases.py") // with all warnings, such as for open files
-	useCluster(t, "python3", clients+"/python/tests/failover.py", clients+"/python/examples/lock.py", clients+"/python/examples/health_check.py")
+	// with all warnings, such as for open files
+	checkCases(t, "python3", "-X", "dev", "-W", "error", clients+"/python/tests/cases.py")
+	useCluster(t, "python3", clients+"/python/tests/failover.py",
+		clients+"/python/examples/lock.py", clients+"/python/examples/health_check.py")
 }
 
 // The example of a worker takes its lock again after it has lost its session.
@@ -71,14 +74,17 @@ func TestPythonPackage(t *testing.T) {
 		assert.Equal(t, nil, err, string(out))
 		return strings.TrimSpace(string(out))
 	}
+
 	dir := t.TempDir()
-	wheel := run(absolute(t, clients+"/python"), fmt.Sprintf("import build_wheel; print(build_wheel.build_wheel(%q))", dir))
+	wheel := run(absolute(t, clients+"/python"),
+		fmt.Sprintf("import build_wheel; print(build_wheel.build_wheel(%q))", dir))
 	const use = `import doozer, importlib.metadata as m; print(doozer.put("/a", "x")["path"], m.metadata("doozer-client")["Requires-Python"])`
 	assert.Equal(t, "/a >=3.9", run(filepath.Join(dir, wheel), use))
 }
 
 func TestTypeScriptClient(t *testing.T) {
-	dir := bundleTypeScript(t, "tests/cases.mjs", "tests/failover.mjs", "examples/lock.mjs", "examples/health_check.mjs")
+	dir := bundleTypeScript(t, "tests/cases.mjs", "tests/failover.mjs", "examples/lock.mjs",
+		"examples/health_check.mjs")
 	checkCases(t, "node", dir+"/cases.mjs")
 	useCluster(t, "node", dir+"/failover.mjs", dir+"/lock.mjs", dir+"/health_check.mjs")
 }
@@ -92,7 +98,8 @@ func usePython(t *testing.T) {
 	t.Setenv("PYTHONDONTWRITEBYTECODE", "1")
 }
 
-// bundleTypeScript returns a folder with programs of the client for TypeScript, which can import it.
+// bundleTypeScript returns a folder with programs of the client for TypeScript, which can import
+// it.
 func bundleTypeScript(t *testing.T, programs ...string) string {
 	t.Helper()
 	testenv.NeedsTool(t, "node")
@@ -103,6 +110,7 @@ func bundleTypeScript(t *testing.T, programs ...string) string {
 		EntryPoints: []string{clients + "/typescript/src/index.ts"}, Outfile: module + "/index.js",
 		Bundle: true, Format: api.FormatESModule, Write: true,
 	})
+
 	assert.Equal(t, 0, len(result.Errors), result.Errors)
 	write := func(path, text string) { assert.Equal(t, nil, os.WriteFile(path, []byte(text), 0o600)) }
 	write(module+"/package.json", `{"name": "doozer-client", "type": "module", "main": "index.js"}`)
@@ -127,18 +135,21 @@ func useCluster(t *testing.T, language, failover, lock, healthCheck string) {
 	t.Helper()
 	buildPrograms(t)
 	nodes, err := testcluster.StartMembers(t.Context(), 3, func(_ int, flags ...string) (*testcluster.Node, error) {
-		p, err := testcluster.Start("doozerd", exec.Command("doozerd", append([]string{"-l", "127.0.0.1:0", "-w", "127.0.0.1:0"}, flags...)...))
+		p, err := testcluster.Start("doozerd", exec.Command("doozerd",
+			append([]string{"-l", "127.0.0.1:0", "-w", "127.0.0.1:0"}, flags...)...))
 		if err != nil {
 			return nil, err
 		}
 		t.Cleanup(p.Kill)
 		return p.AwaitNode(t.Context())
 	})
+
 	assert.Equal(t, nil, err)
 	var urls []string
 	for _, n := range nodes {
 		urls = append(urls, n.Web)
 	}
+
 	killOne(t, exec.CommandContext(t.Context(), language, failover, strings.Join(urls, ",")), nodes[1])
 	out, err := exec.CommandContext(t.Context(), language, lock, strings.Join(urls, ",")).CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
@@ -146,7 +157,8 @@ func useCluster(t *testing.T, language, failover, lock, healthCheck string) {
 	checksHealth(t, nodes[0].Web, language, healthCheck, strings.Join(urls, ","))
 }
 
-// checksHealth runs the example of a health check for a server that works when the tree has the reason why it did not.
+// checksHealth runs the example of a health check for a server that works when the tree has the
+// reason why it did not.
 func checksHealth(t *testing.T, node string, program ...string) {
 	t.Helper()
 	var works atomic.Bool
@@ -156,10 +168,12 @@ func checksHealth(t *testing.T, node string, program ...string) {
 		}
 	}))
 	defer server.Close()
+
 	cmd := exec.Command(program[0], append(program[1:], "web", "7", "10.0.0.7:80", server.URL+"/health")...)
 	in, err := cmd.StdinPipe() // a line there would end it
 	assert.Equal(t, nil, err)
 	defer in.Close()
+
 	p, err := testcluster.Start("the example", cmd)
 	assert.Equal(t, nil, err)
 	defer p.Kill()

@@ -17,7 +17,8 @@ import (
 	"github.com/ha/doozer/internal/testcluster"
 )
 
-// TestMirrorCases compares the mirrors of the clients for other languages with the table that they share with Go.
+// TestMirrorCases compares the mirrors of the clients for other languages with the table that they
+// share with Go.
 func TestMirrorCases(t *testing.T) {
 	t.Run("Python", func(t *testing.T) {
 		usePython(t)
@@ -28,8 +29,9 @@ func TestMirrorCases(t *testing.T) {
 	})
 }
 
-// Mirrors show the files again after their node was out of reach for longer than its history lasts, and after a
-// recovery that has lost the latest changes. Meanwhile they report that they may be behind.
+// Mirrors show the files again after their node was out of reach for longer than its history lasts,
+// and after a recovery that has lost the latest changes. Meanwhile they report that they may be
+// behind.
 func TestMirrorsThroughOutages(t *testing.T) {
 	usePython(t)
 	scripts := bundleTypeScript(t, "tests/mirror.mjs")
@@ -72,7 +74,8 @@ func TestMirrorsThroughOutages(t *testing.T) {
 	}
 }
 
-// host runs a node that is a whole cluster, with its journal. Clients reach its web page through a proxy.
+// host runs a node that is a whole cluster, with its journal. Clients reach its web page through a
+// proxy.
 type host struct {
 	addr, dir string
 	journal   *testcluster.Process
@@ -105,7 +108,8 @@ func startHost(t *testing.T) *host {
 func (h *host) start(t *testing.T) {
 	t.Helper()
 	var err error
-	h.journal, err = testcluster.Start("the journal", exec.Command("doozer-backup", "run", "-member", "-d", h.dir, "-a", h.addr))
+	h.journal, err = testcluster.Start("the journal",
+		exec.Command("doozer-backup", "run", "-member", "-d", h.dir, "-a", h.addr))
 	assert.Equal(t, nil, err)
 	t.Cleanup(h.journal.Kill)
 	node, err := testcluster.Start("doozerd", exec.Command("doozerd", "-l", h.addr, "-w", "127.0.0.1:0",
@@ -125,7 +129,8 @@ func (h *host) url() string { return "http://" + h.proxy.Addr().String() }
 // set writes a file, not through the proxy.
 func (h *host) set(t *testing.T, path, value string) {
 	t.Helper()
-	q, err := http.NewRequestWithContext(t.Context(), http.MethodPut, strings.TrimSuffix(h.node.Web, "/")+"/v1/files"+path, strings.NewReader(value))
+	q, err := http.NewRequestWithContext(t.Context(), http.MethodPut,
+		strings.TrimSuffix(h.node.Web, "/")+"/v1/files"+path, strings.NewReader(value))
 	assert.Equal(t, nil, err)
 	resp, err := http.DefaultClient.Do(q)
 	assert.Equal(t, nil, err)
@@ -183,7 +188,8 @@ type mirrorProgram struct {
 	in io.Closer
 }
 
-// mirrorState is what such a program prints: the files as the mirror has them, and as its changes make them.
+// mirrorState is what such a program prints: the files as the mirror has them, and as its changes
+// make them.
 type mirrorState struct {
 	View, Changes map[string]string
 	Behind        bool
@@ -211,7 +217,8 @@ func awaitMirrors(t *testing.T, mirrors []*mirrorProgram, files map[string]strin
 			if got = (mirrorState{}); len(lines) < 2 || json.Unmarshal([]byte(lines[len(lines)-2]), &got) != nil {
 				return false
 			}
-			return len(got.Problems) > 0 || got.Behind == isBehind && maps.Equal(files, got.View) && maps.Equal(files, got.Changes)
+			return len(got.Problems) > 0 ||
+				got.Behind == isBehind && maps.Equal(files, got.View) && maps.Equal(files, got.Changes)
 		})
 		assert.Equal(t, nil, err, got)
 		assert.Equal(t, 0, len(got.Problems), got.Problems)

@@ -10,12 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inNamespace is an environment variable that the process has which runs the tests in a network namespace.
+// inNamespace is an environment variable that the process has which runs the tests in a network
+// namespace.
 const inNamespace = "WEBTEST_NAMESPACE"
 
-// TestMain runs the tests in a network namespace with nothing but a loopback interface. Chromium ends all of its connections whenever the
-// machine gets or loses a network address, as when another program starts a container. If no namespace can be made, the tests run in that of
-// the machine.
+// TestMain runs the tests in a network namespace with nothing but a loopback interface. Chromium
+// ends all of its connections whenever the machine gets or loses a network address, as when another
+// program starts a container. If no namespace can be made, the tests run in that of the machine.
 func TestMain(m *testing.M) {
 	if os.Getenv(inNamespace) != "" {
 		if err := startLoopback(); err != nil {
@@ -24,6 +25,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(m.Run())
 	}
+
 	loadModules()
 	tests := exec.Command("/proc/self/exe", os.Args[1:]...)
 	tests.Env = append(os.Environ(), inNamespace+"=1")
@@ -39,9 +41,11 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// loadModules downloads the modules that the tests compile, since they cannot do so themselves. If that fails, their builds say why.
+// loadModules downloads the modules that the tests compile, since they cannot do so themselves. If
+// that fails, their builds say why.
 func loadModules() {
-	_ = exec.Command("go", append([]string{"-C", repository, "list", "-deps", "-test", "./web"}, programPackages()...)...).Run()
+	_ = exec.Command("go",
+		append([]string{"-C", repository, "list", "-deps", "-test", "./web"}, programPackages()...)...).Run()
 }
 
 // startLoopback switches on the loopback interface of a new namespace.

@@ -88,7 +88,10 @@ type cutOff struct{ lone }
 func (cutOff) Sync(context.Context) error                    { return server.ErrNoQuorum }
 func (cutOff) Commit(context.Context, []byte) (int64, error) { return 0, server.ErrOutcomeUnknown }
 func (cutOff) Status(context.Context) (*proto.Status, error) {
-	return &proto.Status{Quorum: 2, Members: []proto.MemberStatus{{ID: "a", HeardMS: -1, Suspect: true}, {ID: "b", HeardMS: -1, Suspect: true}}}, nil
+	return &proto.Status{
+		Quorum:  2,
+		Members: []proto.MemberStatus{{ID: "a", HeardMS: -1, Suspect: true}, {ID: "b", HeardMS: -1, Suspect: true}},
+	}, nil
 }
 
 // fakeNode is a node whose status the test sets.
@@ -119,7 +122,12 @@ func (n *fakeNode) hears(ms ...int64) {
 	defer n.mu.Unlock()
 	n.status.Members = nil
 	for i, heard := range ms {
-		n.status.Members = append(n.status.Members, proto.MemberStatus{ID: string(rune('A' + i)), HeardMS: heard, Links: len(ms), Applied: 100})
+		n.status.Members = append(n.status.Members, proto.MemberStatus{
+			ID:      string(rune('A' + i)),
+			HeardMS: heard,
+			Links:   len(ms),
+			Applied: 100,
+		})
 	}
 	n.status.Quorum = len(ms)/2 + 1
 }
@@ -134,7 +142,12 @@ func (n *fakeNode) slows(answerUS int64) {
 
 // register writes the files that a node writes about itself.
 func register(w *writer, id string) {
-	for file, value := range map[string]string{"addr": strings.ToLower(id) + ":8046", "hostname": "host-" + id, "version": "v1", "writable": "true"} {
+	for file, value := range map[string]string{
+		"addr":     strings.ToLower(id) + ":8046",
+		"hostname": "host-" + id,
+		"version":  "v1",
+		"writable": "true",
+	} {
 		w.set("/ctl/node/"+id+"/"+file, value)
 	}
 	w.set("/ctl/node/"+id+"/applied", fmt.Sprint(w.View().Applied()))

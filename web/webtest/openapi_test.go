@@ -34,7 +34,8 @@ type exchange struct {
 	EventKind, EventData string
 }
 
-// readDocument reads the OpenAPI description, and makes it strict: a field that it does not describe is an error.
+// readDocument reads the OpenAPI description, and makes it strict: a field that it does not
+// describe is an error.
 func readDocument(t *testing.T) *openapi3.T {
 	t.Helper()
 	doc, err := openapi3.NewLoader().LoadFromFile(documentPath)
@@ -48,7 +49,8 @@ func readDocument(t *testing.T) *openapi3.T {
 	return doc
 }
 
-// TestAnswersAreAsDocumented runs the tests of package web, and checks all that they exchange with the server.
+// TestAnswersAreAsDocumented runs the tests of package web, and checks all that they exchange with
+// the server.
 func TestAnswersAreAsDocumented(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "exchanges")
 	cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", ".", "-exchanges", path)
@@ -58,6 +60,7 @@ func TestAnswersAreAsDocumented(t *testing.T) {
 	f, err := os.Open(path)
 	assert.Equal(t, nil, err)
 	defer f.Close()
+
 	doc, answers, events := readDocument(t), 0, 0
 	for lines := json.NewDecoder(f); ; {
 		var e exchange
@@ -85,12 +88,15 @@ func checkAnswer(t *testing.T, doc *openapi3.T, e *exchange) {
 		assert.T(t, e.Status >= 400, e.Test, e.Method, e.URL)
 		return
 	}
-	inUTF8 := e.Asked.Get("Content-Type") != "application/json" || json.Valid(e.Body) // the server also reads other encodings of JSON
-	if e.Status < 400 && inUTF8 {                                                     // the description allows whatever the server accepts
+
+	// the server also reads other encodings of JSON
+	inUTF8 := e.Asked.Get("Content-Type") != "application/json" || json.Valid(e.Body)
+	if e.Status < 400 && inUTF8 { // the description allows whatever the server accepts
 		if err := openapi3filter.ValidateRequest(t.Context(), in); err != nil {
 			t.Errorf("%s: the server accepts %s %s, which is not as documented: %v", e.Test, e.Method, e.URL, err)
 		}
 	}
+
 	answer := &openapi3filter.ResponseValidationInput{RequestValidationInput: in, Status: e.Status, Header: e.Header,
 		Options: &openapi3filter.Options{IncludeResponseStatus: true}}
 	if err := openapi3filter.ValidateResponse(t.Context(), answer.SetBodyBytes(e.Answer)); err != nil {
@@ -108,19 +114,29 @@ func describedRequest(t *testing.T, doc *openapi3.T, e *exchange) *openapi3filte
 		maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
 		req.URL.RawQuery = query.Encode()
 	}
+
 	path, params := req.URL.Path, map[string]string{}
 	for template := range doc.Paths.Map() {
 		prefix, name, _ := strings.Cut(template, "{")
 		if rest, ok := strings.CutPrefix(path, prefix); ok && name != "" {
-			path, params[strings.TrimSuffix(name, "}")] = template, cmp.Or(rest, "/") // the library accepts no empty parameter
+			// the library accepts no empty parameter
+			path, params[strings.TrimSuffix(name, "}")] = template, cmp.Or(rest, "/")
 			break
 		}
 	}
+
 	item := doc.Paths.Value(path)
 	if item == nil || item.GetOperation(e.Method) == nil && e.Method != "HEAD" {
 		return nil
 	}
-	route := &routers.Route{Spec: doc, Path: path, PathItem: item, Method: e.Method, Operation: item.GetOperation(e.Method)}
+
+	route := &routers.Route{
+		Spec:      doc,
+		Path:      path,
+		PathItem:  item,
+		Method:    e.Method,
+		Operation: item.GetOperation(e.Method),
+	}
 	if e.Method == "HEAD" {
 		route.Operation = item.Get
 	}

@@ -50,7 +50,8 @@ func runLine(t *testing.T, addr, line string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// The page of an empty node shows the first command of README. Each change that README makes flashes.
+// The page of an empty node shows the first command of README. Each change that README makes
+// flashes.
 func TestQuickStartInPage(t *testing.T) {
 	findChromium(t)
 	buildPrograms(t)

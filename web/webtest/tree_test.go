@@ -27,6 +27,7 @@ func TestFilterMatchesLikeStore(t *testing.T) {
 		Glob, Path string
 		Want       bool
 	}
+
 	rnd := rand.New(rand.NewPCG(3, 4))
 	word := func(alphabet string, most int) string {
 		text := []byte("/")
@@ -35,6 +36,7 @@ func TestFilterMatchesLikeStore(t *testing.T) {
 		}
 		return string(text)
 	}
+
 	var matches []match
 	for len(matches) < 20000 {
 		glob, path := word("ab/?***", 9), word("ab/", 9)
@@ -43,6 +45,7 @@ func TestFilterMatchesLikeStore(t *testing.T) {
 			matches = append(matches, match{glob, path, g.Match(path)})
 		}
 	}
+
 	data, err := json.Marshal(matches)
 	assert.Equal(t, nil, err)
 	url := start(t, web.Config{Store: newWriter(t).Store})

@@ -16,8 +16,9 @@ type State string
 
 // The states of a child.
 const (
-	Writes  State = "writes"  // it has the journal, and writes it
-	StandBy State = "standby" // a program that runs by itself writes the journal, and the child waits for that program's end
+	Writes State = "writes" // it has the journal, and writes it
+	// a program that runs by itself writes the journal, and the child waits for that program's end
+	StandBy State = "standby"
 	Follows State = "follows" // the child of the node before still writes the journal, and is about to end
 	Fails   State = "fails"   // the journal cannot be written; the child tries again
 )
@@ -62,7 +63,8 @@ func newChild(conn *net.UnixConn) *Child {
 // Life returns a context that ends with the node, however that ends.
 func (c *Child) Life() context.Context { return c.life }
 
-// Tell tells the node what this process is doing, and why. One goroutine at a time may call it. Repeated messages are left out.
+// Tell tells the node what this process is doing, and why. One goroutine at a time may call it.
+// Repeated messages are left out.
 func (c *Child) Tell(state State, why string) {
 	line := fmt.Sprintf("%s %.900s", state, strings.ReplaceAll(why, "\n", " "))
 	if line == c.told {

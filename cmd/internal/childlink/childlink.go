@@ -1,7 +1,7 @@
-// Package childlink connects doozerd to the doozer-backup that it starts. Each of the child's connections is one half of a new
-// socket pair, and the other half goes to the node through a first pair, which the child inherits. So no other program can
-// connect, and nothing is written to disk. The first pair also tells the child when its node is gone, and the node what its child
-// is doing.
+// Package childlink connects doozerd to the doozer-backup that it starts. Each of the child's
+// connections is one half of a new socket pair, and the other half goes to the node through a first
+// pair, which the child inherits. So no other program can connect, and nothing is written to disk.
+// The first pair also tells the child when its node is gone, and the node what its child is doing.
 package childlink
 
 import (
@@ -14,7 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inheritedFile is the number of the first pair's file in the child: the first one after the standard streams.
+// inheritedFile is the number of the first pair's file in the child: the first one after the
+// standard streams.
 const inheritedFile = 3
 
 // newPair returns the two ends of a socket pair. Other child processes do not inherit them.

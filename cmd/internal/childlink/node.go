@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Node is the end of the node. It is the net.Listener for the connections of its child, also of one that replaces an earlier
-// child.
+// Node is the end of the node. It is the net.Listener for the connections of its child, also of one
+// that replaces an earlier child.
 type Node struct {
 	said func(State, string) // see Listen
 
@@ -30,8 +30,8 @@ func Listen(said func(state State, why string)) *Node {
 // Link is the node's end of the link to one child.
 type Link struct{ conn *net.UnixConn }
 
-// Open returns a new link, and the file that the child has to inherit as the first one after its standard streams. The caller
-// closes the file when the child has it.
+// Open returns a new link, and the file that the child has to inherit as the first one after its
+// standard streams. The caller closes the file when the child has it.
 func (n *Node) Open() (*Link, *os.File, error) {
 	mine, theirs, err := newPair()
 	if err != nil {
@@ -61,6 +61,7 @@ func (n *Node) receive(link *net.UnixConn) {
 		if conn := connIn(rights[:extra]); conn != nil {
 			n.offer(conn)
 		}
+
 		line = append(line, text[:read]...)
 		for {
 			message, rest, whole := bytes.Cut(line, []byte("\n"))
@@ -81,10 +82,12 @@ func connIn(rights []byte) net.Conn {
 	if err != nil || len(messages) != 1 {
 		return nil
 	}
+
 	fds, err := unix.ParseUnixRights(&messages[0])
 	if err != nil || len(fds) != 1 {
 		return nil
 	}
+
 	unix.CloseOnExec(fds[0])
 	conn, err := connOf(os.NewFile(uintptr(fds[0]), "child"))
 	if err != nil {

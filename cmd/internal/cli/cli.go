@@ -1,5 +1,6 @@
-// Package cli is the command line of Doozer's programs: verbs, flags, help, manual pages and exit statuses.
-// A program describes itself once, as a Program. Its help and its manual page are made from that.
+// Package cli is the command line of Doozer's programs: verbs, flags, help, manual pages and exit
+// statuses. A program describes itself once, as a Program. Its help and its manual page are made
+// from that.
 package cli
 
 import (
@@ -85,6 +86,7 @@ func (p *Program) Run(args []string) error {
 		p.Help(p.Errs, nil)
 		return UsageError("")
 	}
+
 	v, err := p.findVerb(l.words[0])
 	if err == nil {
 		err = l.setFlags(v)
@@ -92,6 +94,7 @@ func (p *Program) Run(args []string) error {
 	if err != nil {
 		return err
 	}
+
 	args = l.words[1:]
 	if len(args) < v.Min || v.Max >= 0 && len(args) > v.Max || v.Runs && len(l.command) == 0 {
 		return UsageError("usage: " + p.Name + " " + v.usage())
@@ -107,7 +110,8 @@ func (p *Program) allVerbs() (all []*Verb) {
 	return append(all, p.helpVerb(), p.manVerb())
 }
 
-// commonFlags returns the flags that three verbs or more have with the same meaning. They are explained once.
+// commonFlags returns the flags that three verbs or more have with the same meaning. They are
+// explained once.
 func (p *Program) commonFlags() (common []*flag.Flag) {
 	count := map[string]int{}
 	for _, v := range p.allVerbs() {

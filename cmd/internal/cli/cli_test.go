@@ -16,11 +16,28 @@ import (
 // run executes a line of a program whose verbs print their arguments, and returns what it prints.
 func run(line string) (out, errs string, err error) {
 	var stdout, stderr bytes.Buffer
-	p := &Program{Name: "prog", Brief: "print", Usage: "<verb>", Flags: NewFlags(), Out: bufio.NewWriter(&stdout), Errs: &stderr,
-		SwitchValues: !strings.HasPrefix(line, "three")}
+	p := &Program{
+		Name:         "prog",
+		Brief:        "print",
+		Usage:        "<verb>",
+		Flags:        NewFlags(),
+		Out:          bufio.NewWriter(&stdout),
+		Errs:         &stderr,
+		SwitchValues: !strings.HasPrefix(line, "three"),
+	}
+
 	to := p.Flags.String("to", "", "the `place`")
 	verb := func(name string, least, most int, runs bool) *Verb {
-		v := &Verb{Name: name, Args: "<arg>", Brief: "print", Min: least, Max: most, Runs: runs, Flags: new(flag.FlagSet)}
+		v := &Verb{
+			Name:  name,
+			Args:  "<arg>",
+			Brief: "print",
+			Min:   least,
+			Max:   most,
+			Runs:  runs,
+			Flags: new(flag.FlagSet),
+		}
+
 		size := v.Flags.Int("size", 0, "the `size`")
 		loud := v.Flags.Bool("loud", false, "be loud")
 		v.Run = func(args, command []string) error {
@@ -29,6 +46,7 @@ func run(line string) (out, errs string, err error) {
 		}
 		return v
 	}
+
 	one := verb("one", 0, 2, false)
 	one.Flags.Bool("then", false, "run the command that follows")
 	one.RunsAfter = "then"
@@ -64,7 +82,12 @@ func TestZeroDefaultsAreHidden(t *testing.T) {
 	fs.Duration("age", 0, "the `time`; 0: no limit")
 	fs.Int("number", 0, "the `number`; 0: no limit")
 	fs.Duration("wait", time.Second, "the `time`")
-	assert.Equal(t, []Item{{"-age <time>", "the time; 0: no limit"}, {"-number <number>", "the number; 0: no limit"}, {"-wait <time>", "the time (default 1s)"}}, FlagItems(fs))
+	assert.Equal(t,
+		[]Item{
+			{"-age <time>", "the time; 0: no limit"},
+			{"-number <number>", "the number; 0: no limit"},
+			{"-wait <time>", "the time (default 1s)"},
+		}, FlagItems(fs))
 }
 
 func TestWrongLines(t *testing.T) {
@@ -122,14 +145,17 @@ func TestCompletions(t *testing.T) {
 // Flags that three verbs have are explained once, and named where they are of use.
 func TestCommonFlags(t *testing.T) {
 	out, _, _ := run("one -h")
-	assert.T(t, strings.HasSuffix(out, "Flags:\n\n  -then  run the command that follows\n\nCommon flags: -loud, -size (prog help flags).\n"), out)
+	assert.T(t, strings.HasSuffix(out,
+		"Flags:\n\n  -then  run the command that follows\n\nCommon flags: -loud, -size (prog help flags).\n"), out)
 	out, _, _ = run("help flags")
 	assert.T(t, strings.Contains(out, "\n  -size <size>  the size\n"), out)
 }
 
 func TestTroff(t *testing.T) {
 	text := "First,\n.conf, 'x' and\n'y'.\n\nThen -a:\n\n    $ cmd \\\n    .out\n\n- one\n  item\n- two\n"
-	assert.Equal(t, "First,\n\\&.conf, 'x' and\n\\&'y'.\n.PP\nThen \\-a:\n.PP\n.nf\n    $ cmd \\e\n    .out\n.fi\n.IP \\(bu 2\none\nitem\n.IP \\(bu 2\ntwo\n", troffText(text))
+	assert.Equal(t,
+		"First,\n\\&.conf, 'x' and\n\\&'y'.\n.PP\nThen \\-a:\n.PP\n.nf\n    $ cmd \\e\n    .out\n.fi\n.IP \\(bu 2\none\nitem\n.IP \\(bu 2\ntwo\n",
+		troffText(text))
 }
 
 func TestColumns(t *testing.T) {

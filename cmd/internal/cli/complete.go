@@ -6,10 +6,12 @@ import (
 	"strings"
 )
 
-// Completer returns what the next argument can be, after args. The caller drops what does not begin with word.
+// Completer returns what the next argument can be, after args. The caller drops what does not begin
+// with word.
 type Completer func(args []string, word string) ([]string, Completion)
 
-// Completion tells the shell what to do. The numbers are those of the scripts that package cobra generates.
+// Completion tells the shell what to do. The numbers are those of the scripts that package cobra
+// generates.
 type Completion int
 
 const (
@@ -29,17 +31,20 @@ func IsCompletion(args []string) bool {
 	return len(args) > 1 && (args[0] == completeName || args[0] == completeBrief)
 }
 
-// PrintCompletions answers the script of a shell. The last of args is the word to complete. Errors print nothing.
+// PrintCompletions answers the script of a shell. The last of args is the word to complete. Errors
+// print nothing.
 func (p *Program) PrintCompletions(args []string) error {
 	typed, word := args[1:len(args)-1], args[len(args)-1]
 	l := &line{p: p}
 	if l.takeArgs(typed) != nil {
 		return nil
 	}
+
 	items, completion, err := l.completeWord(word)
 	if err != nil {
 		return nil
 	}
+
 	for _, it := range items {
 		if it.Text != "" && args[0] == completeName {
 			it.Name += "\t" + it.Text
@@ -63,6 +68,7 @@ func (l *line) completeWord(word string) ([]Item, Completion, error) {
 		}
 		flags = append(flags, v.Flags)
 	}
+
 	if l.pending == "" && strings.HasPrefix(word, "-") {
 		name, value, given := strings.Cut(word, "=")
 		if !given {
@@ -70,6 +76,7 @@ func (l *line) completeWord(word string) ([]Item, Completion, error) {
 		}
 		l.pending, word = strings.TrimLeft(name, "-"), value
 	}
+
 	switch {
 	case l.pending != "":
 		list, completion := valuesOf(l.pending, flags)
@@ -79,6 +86,7 @@ func (l *line) completeWord(word string) ([]Item, Completion, error) {
 	case v.Complete == nil:
 		return nil, Files, nil
 	}
+
 	if err := l.setFlags(v); err != nil { // they name the cluster
 		return nil, Files, err
 	}

@@ -35,7 +35,8 @@ func Report(w io.Writer, program string, err error) {
 	}
 }
 
-// OneLine returns an error as a line for a terminal: without secrets, and with control characters escaped.
+// OneLine returns an error as a line for a terminal: without secrets, and with control characters
+// escaped.
 func OneLine(err error) string {
 	return PrintableText(redact.Message(strings.ReplaceAll(err.Error(), "\n", "; ")))
 }

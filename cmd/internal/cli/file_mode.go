@@ -13,8 +13,8 @@ const OwnerOnly fs.FileMode = 0o600
 // FileModeHelp explains the flag -mode.
 const FileModeHelp = "the `mode` of written files, as in 644 (default: that of the existing file, or 600, since values can be secret)"
 
-// FileMode is the value of the flag -mode, which says who may read the files that a program writes. The
-// zero value asks for no mode.
+// FileMode is the value of the flag -mode, which says who may read the files that a program writes.
+// The zero value asks for no mode.
 type FileMode struct{ Asked fs.FileMode }
 
 // Of returns the mode of a file that replaces an old one. If there is no old file, old is nil.

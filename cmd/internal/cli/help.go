@@ -12,7 +12,8 @@ func (p *Program) helpVerb() *Verb {
 	return &Verb{
 		Name: "help", Args: "[verb]", Max: 1, Flags: new(flag.FlagSet),
 		Brief: "list the verbs, or explain one",
-		Help: wrapText("Without an argument, lists all verbs. It also explains some topics: "+strings.Join(p.topicNames(), ", ")+".", screen) +
+		Help: wrapText("Without an argument, lists all verbs. It also explains some topics: "+
+			strings.Join(p.topicNames(), ", ")+".", screen) +
 			"\n\n    $ " + p.Name + " help " + p.Groups[0].Verbs[0].Name + "\n",
 		Run: func(args, _ []string) error { return p.Help(p.Out, args) },
 		Complete: func(args []string, _ string) ([]string, Completion) {
@@ -44,7 +45,8 @@ func (p *Program) Help(out io.Writer, words []string) error {
 			text += "\nFlags:\n\n" + formatColumns(own)
 		}
 		if len(common) > 0 {
-			text += "\n" + wrapText(fmt.Sprintf("Common flags: %s (%s help flags).", strings.Join(common, ", "), p.Name), screen) + "\n"
+			text += "\n" + wrapText(fmt.Sprintf("Common flags: %s (%s help flags).",
+				strings.Join(common, ", "), p.Name), screen) + "\n"
 		}
 	}
 	_, err := io.WriteString(out, text)
@@ -64,10 +66,12 @@ func (p *Program) overviewText() string {
 		}
 		return b.String()
 	}
+
 	width := 0
 	for _, v := range p.allVerbs() {
 		width = max(width, len(v.usage()))
 	}
+
 	for _, g := range p.Groups {
 		b.WriteString(g.Title + "\n")
 		for _, v := range g.Verbs {
@@ -101,8 +105,8 @@ func (p *Program) topicNames() []string {
 	return names
 }
 
-// allTopics returns all topics, beginning with the flags of all verbs and the flags that several verbs
-// share.
+// allTopics returns all topics, beginning with the flags of all verbs and the flags that several
+// verbs share.
 func (p *Program) allTopics() []Topic {
 	if len(p.Groups) == 0 {
 		return p.Topics
@@ -119,7 +123,8 @@ func (p *Program) allTopics() []Topic {
 	return append([]Topic{flags}, p.Topics...)
 }
 
-// flagsOf returns the flags that a verb has for itself, and the names of the common ones that it has.
+// flagsOf returns the flags that a verb has for itself, and the names of the common ones that it
+// has.
 func (p *Program) flagsOf(v *Verb) (own []Item, common []string) {
 	known := p.commonFlags()
 	v.Flags.VisitAll(func(f *flag.Flag) {

@@ -12,8 +12,9 @@ import (
 	"github.com/ha/doozer/cmd/internal/settings"
 )
 
-// line is a command line, split into its parts. Flags can stand before the verb and after it, and begin with one dash or
-// two. A negative number is an argument (doozer set /a -1), and so is everything after "--".
+// line is a command line, split into its parts. Flags can stand before the verb and after it, and
+// begin with one dash or two. A negative number is an argument (doozer set /a -1), and so is
+// everything after "--".
 type line struct {
 	p       *Program
 	words   []string // the verb and its arguments
@@ -80,6 +81,7 @@ func (l *line) takeFlag(arg string) (runs bool, err error) {
 	case "help", "version":
 		name = name[:1]
 	}
+
 	f, runs := l.p.lookupFlag(name)
 	switch {
 	case f == nil:
@@ -97,8 +99,8 @@ func (l *line) takeFlag(arg string) (runs bool, err error) {
 	return runs, nil
 }
 
-// lookupFlag finds a flag before the verb is known: verbs that share a flag's name agree on whether it has a value.
-// It reports whether a command to run follows the flag.
+// lookupFlag finds a flag before the verb is known: verbs that share a flag's name agree on whether
+// it has a value. It reports whether a command to run follows the flag.
 func (p *Program) lookupFlag(name string) (f *flag.Flag, runs bool) {
 	f = p.Flags.Lookup(name)
 	for _, v := range p.allVerbs() {
@@ -113,18 +115,20 @@ func (p *Program) lookupFlag(name string) (f *flag.Flag, runs bool) {
 // hasSwitch reports whether a switch was given.
 func (l *line) hasSwitch(name string) bool { return slices.Contains(l.flags, setting{name, "true"}) }
 
-// setFlags gives the flags their values. A flag that the verb does not have is an error. So is an empty value: it comes from a variable
-// that is not set, and would turn off what the flag is for.
+// setFlags gives the flags their values. A flag that the verb does not have is an error. So is an
+// empty value: it comes from a variable that is not set, and would turn off what the flag is for.
 func (l *line) setFlags(v *Verb) error {
 	for _, s := range l.flags {
 		fs := v.Flags
 		if fs.Lookup(s.name) == nil {
 			fs = l.p.Flags
 		}
+
 		f := fs.Lookup(s.name)
 		if f == nil {
 			return Usagef("%s takes no -%s (%s help %s)", v.Name, s.name, l.p.Name, v.Name)
 		}
+
 		err := fs.Set(s.name, s.value)
 		if err != nil && isSwitch(f) {
 			err = fmt.Errorf("%.40q is neither true nor false", s.value)
@@ -146,10 +150,12 @@ func (p *Program) findVerb(name string) (*Verb, error) {
 		switch {
 		case v.Name == name:
 			return v, nil
-		case len(name) > 2 && v.Name != manName && (strings.HasPrefix(v.Name, name) || levenshtein.ComputeDistance(name, v.Name) <= 2):
+		case len(name) > 2 && v.Name != manName &&
+			(strings.HasPrefix(v.Name, name) || levenshtein.ComputeDistance(name, v.Name) <= 2):
 			near = append(near, v.Name)
 		}
 	}
+
 	if here := p.Others[name]; here != "" {
 		near = []string{here}
 	}

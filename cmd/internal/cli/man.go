@@ -13,7 +13,8 @@ func (p *Program) manVerb() *Verb {
 	return &Verb{
 		Name: manName, Flags: new(flag.FlagSet),
 		Brief: "print the manual page",
-		Help:  "Prints the manual page, which has the same texts as this help.\n\n    $ " + p.Name + " man | man -l -\n",
+		Help: "Prints the manual page, which has the same texts as this help.\n\n    $ " + p.Name +
+			" man | man -l -\n",
 		Run: func([]string, []string) error {
 			_, err := p.Out.WriteString(p.ManPage())
 			return err
@@ -22,7 +23,12 @@ func (p *Program) manVerb() *Verb {
 }
 
 // programs lists all of Doozer's programs, with the sections of their manual pages.
-var programs = []struct{ name, section string }{{"doozer", "1"}, {"doozer-backup", "1"}, {"doozer-etcd", "1"}, {"doozerd", "8"}}
+var programs = []struct{ name, section string }{
+	{"doozer", "1"},
+	{"doozer-backup", "1"},
+	{"doozer-etcd", "1"},
+	{"doozerd", "8"},
+}
 
 // ManPage returns the manual page, in the language of troff.
 func (p *Program) ManPage() string {
@@ -35,22 +41,27 @@ func (p *Program) ManPage() string {
 			others = append(others, fmt.Sprintf(".BR %s (%s)", escapeTroff(other.name), other.section))
 		}
 	}
+
 	var b strings.Builder
 	fmt.Fprintf(&b, ".TH %s %s \"\" Doozer \"Doozer Manual\"\n", strings.ToUpper(p.Name), section)
 	fmt.Fprintf(&b, ".SH NAME\n%s \\- %s\n", escapeTroff(p.Name), escapeTroff(p.Brief))
-	fmt.Fprintf(&b, ".SH SYNOPSIS\n.B %s\n%s\n.SH DESCRIPTION\n%s", escapeTroff(p.Name), escapeTroff(p.Usage), troffText(p.About))
+	fmt.Fprintf(&b, ".SH SYNOPSIS\n.B %s\n%s\n.SH DESCRIPTION\n%s",
+		escapeTroff(p.Name), escapeTroff(p.Usage), troffText(p.About))
 	if len(p.Groups) > 0 {
 		b.WriteString(".SH VERBS\n")
 	}
+
 	for _, g := range p.Groups {
 		for _, v := range g.Verbs {
 			own, common := p.flagsOf(v)
-			fmt.Fprintf(&b, ".SS %s\n%s.\n.PP\n%s%s", escapeTroff(v.usage()), escapeTroff(capitalizeFirst(v.Brief)), troffText(v.Help), troffItems(own))
+			fmt.Fprintf(&b, ".SS %s\n%s.\n.PP\n%s%s", escapeTroff(v.usage()), escapeTroff(capitalizeFirst(v.Brief)),
+				troffText(v.Help), troffItems(own))
 			if len(common) > 0 {
 				fmt.Fprintf(&b, ".PP\nCommon flags: %s.\n", escapeTroff(strings.Join(common, ", ")))
 			}
 		}
 	}
+
 	for _, t := range p.allTopics() {
 		fmt.Fprintf(&b, ".SH %s\n%s%s", strings.ToUpper(escapeTroff(t.Title)), troffText(t.Text), troffItems(t.Items))
 		if t.Notes != "" {
@@ -68,13 +79,14 @@ func troffItems(items []Item) string {
 		b.WriteString(".PP\n") // ends the indentation of a list
 	}
 	for _, it := range items {
-		fmt.Fprintf(&b, ".TP\n.B %s\n%s\n", escapeTroff(it.Name), escapeTroff(strings.Join(strings.Fields(it.Text), " ")))
+		fmt.Fprintf(&b, ".TP\n.B %s\n%s\n", escapeTroff(it.Name),
+			escapeTroff(strings.Join(strings.Fields(it.Text), " ")))
 	}
 	return b.String()
 }
 
-// troffText formats the text of a help for a manual page: paragraphs, lists whose items begin with "- ", and indented
-// examples.
+// troffText formats the text of a help for a manual page: paragraphs, lists whose items begin with
+// "- ", and indented examples.
 func troffText(text string) string {
 	var b strings.Builder
 	for i, part := range strings.Split(strings.Trim(text, "\n"), "\n\n") {

@@ -25,11 +25,11 @@ func Plural(n int, one, many string) string {
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// Text from others, such as a value of the tree, must neither end its line and forge the next one, nor
-// control the terminal.
+// Text from others, such as a value of the tree, must neither end its line and forge the next one,
+// nor control the terminal.
 
-// PrintableValue returns a value for the end of a line: unchanged, or quoted as in Go if it contains a
-// harmful character.
+// PrintableValue returns a value for the end of a line: unchanged, or quoted as in Go if it
+// contains a harmful character.
 func PrintableValue(value string) string {
 	if !utf8.ValidString(value) || strings.ContainsFunc(value, isHarmful) || strings.Contains(value, "\n") {
 		return strconv.Quote(value)
@@ -37,8 +37,8 @@ func PrintableValue(value string) string {
 	return value
 }
 
-// PrintableText returns text with each harmful character, and each byte that is not UTF-8, escaped as in Go. It keeps line
-// feeds.
+// PrintableText returns text with each harmful character, and each byte that is not UTF-8, escaped
+// as in Go. It keeps line feeds.
 func PrintableText(text string) string {
 	if utf8.ValidString(text) && !strings.ContainsFunc(text, isHarmful) {
 		return text

@@ -1,5 +1,5 @@
-// Package jsonlines writes files and changes as JSON objects, one a line. All programs use the same form, so that one
-// can read what another has printed.
+// Package jsonlines writes files and changes as JSON objects, one a line. All programs use the same
+// form, so that one can read what another has printed.
 package jsonlines
 
 import (
@@ -20,7 +20,8 @@ func NewEncoder(w io.Writer) *json.Encoder {
 	return enc
 }
 
-// SetFor returns the "event" of a file with a lifetime, such as "set for 10m0s", in an export. Imports of all releases accept it.
+// SetFor returns the "event" of a file with a lifetime, such as "set for 10m0s", in an export.
+// Imports of all releases accept it.
 func SetFor(lifetime time.Duration) string { return setWord + string(ctl.FormatLifetime(lifetime)) }
 
 // LifetimeOf is the inverse of SetFor. It returns 0 for any other event.
@@ -35,8 +36,8 @@ func LifetimeOf(event string) time.Duration {
 
 const setWord = "set "
 
-// Body is the value of a file, as a part of an object: text if it is UTF-8, otherwise base 64. Without a value both
-// are nil.
+// Body is the value of a file, as a part of an object: text if it is UTF-8, otherwise base 64.
+// Without a value both are nil.
 type Body struct {
 	Value  *string `json:"value,omitempty"`
 	Base64 []byte  `json:"base64,omitempty"`

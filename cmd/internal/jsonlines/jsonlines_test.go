@@ -32,7 +32,13 @@ func TestRoundTrip(t *testing.T) {
 
 func TestLifetime(t *testing.T) {
 	assert.Equal(t, "set for 10m0s", SetFor(10*time.Minute))
-	for event, want := range map[string]time.Duration{"set for 10m0s": 10 * time.Minute, "set": 0, "": 0, "del": 0, "set for ever": 0} {
+	for event, want := range map[string]time.Duration{
+		"set for 10m0s": 10 * time.Minute,
+		"set":           0,
+		"":              0,
+		"del":           0,
+		"set for ever":  0,
+	} {
 		assert.Equal(t, want, LifetimeOf(event), event)
 	}
 }

@@ -41,11 +41,13 @@ func Tell(state string) error {
 	if path == "" {
 		return nil
 	}
+
 	conn, err := net.DialTimeout("unixgram", path, patience)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
+
 	if err := conn.SetWriteDeadline(time.Now().Add(patience)); err != nil {
 		return err
 	}

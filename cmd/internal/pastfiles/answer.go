@@ -16,7 +16,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Answer reads a question, and writes the answer. It gives up when in ends, because the node is gone or wants no answer any more.
+// Answer reads a question, and writes the answer. It gives up when in ends, because the node is
+// gone or wants no answer any more.
 func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -25,14 +26,17 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("only doozerd asks questions here: %w", err)
 	}
+
 	var q question
 	if err := json.Unmarshal(line, &q); err != nil {
 		return fmt.Errorf("a question of another release: %w", err)
 	}
+
 	go func() {
 		_, _ = io.Copy(io.Discard, lines)
 		cancel()
 	}()
+
 	yieldToOthers()
 	r := &reading{question: q, progress: func(int64) error { return ctx.Err() }}
 	t, err := r.repeatWhilePruned()
@@ -46,6 +50,7 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 	case err != nil:
 		return err
 	}
+
 	if err := json.NewEncoder(out).Encode(a); err != nil || t == nil {
 		return err
 	}
@@ -116,18 +121,20 @@ func (r *reading) read() (t *journal.Tree, err error) {
 	return r.archive.SelectAt(r.Rev, journal.Selection{Match: matches, Weigh: past.Weight, Most: r.Most}, r.progress)
 }
 
-// findRev returns the latest revision at the time of the question. The journal or the node must have the next change, because the tree can
-// have changed before that time otherwise.
+// findRev returns the latest revision at the time of the question. The journal or the node must
+// have the next change, because the tree can have changed before that time otherwise.
 func (r *reading) findRev() (int64, error) {
 	begun := *r.archive
 	begun.Segments = slices.DeleteFunc(slices.Clone(begun.Segments), func(s journal.Segment) bool {
 		h, err := s.Head()
 		return err == nil && h.Time > r.Time.UnixNano() // a day can have gigabytes
 	})
+
 	rev, err := begun.RevAt(r.Time, r.progress)
 	if err != nil || rev >= r.Kept {
 		return rev, err
 	}
+
 	for _, err := range r.archive.Records(rev+1, math.MaxInt64) {
 		switch {
 		case err == nil:

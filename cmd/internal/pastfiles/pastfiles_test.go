@@ -45,23 +45,29 @@ type testJournal struct {
 func (j *testJournal) begin(id string, rev int64, value string) {
 	assert.Equal(j.t, nil, j.Begin("local", id, rev))
 	h := &journal.Head{Cluster: "local", Id: id, Rev: rev, Time: timeOf(rev).UnixNano()}
-	assert.Equal(j.t, nil, journal.SaveSnapshot(journal.SnapshotPath(j.dir, rev), h, func(yield func(store.File, error) bool) {
-		for _, path := range []string{"/a/x", "/ab", "/b/y", "/ctl/name"} {
-			if !yield(store.File{Path: path, Value: []byte(value), Rev: rev}, nil) {
-				return
+	assert.Equal(j.t, nil,
+		journal.SaveSnapshot(journal.SnapshotPath(j.dir, rev), h, func(yield func(store.File, error) bool) {
+			for _, path := range []string{"/a/x", "/ab", "/b/y", "/ctl/name"} {
+				if !yield(store.File{Path: path, Value: []byte(value), Rev: rev}, nil) {
+					return
+				}
 			}
-		}
-	}))
+		}))
 	j.Keep()
 }
 
 func (j *testJournal) set(rev int64) {
 	c := &journal.Change{Path: "/a/x", Value: fmt.Append(nil, rev)}
-	assert.Equal(j.t, nil, j.Append(&journal.Record{Rev: rev, Time: timeOf(rev).UnixNano(), Changes: []*journal.Change{c}}))
+	assert.Equal(j.t, nil, j.Append(&journal.Record{
+		Rev:     rev,
+		Time:    timeOf(rev).UnixNano(),
+		Changes: []*journal.Change{c},
+	}))
 	assert.Equal(j.t, nil, j.Commit())
 }
 
-// newJournal returns the journal of a node. The changes after revision 20 and up to 40 are missing. The last revision is 50.
+// newJournal returns the journal of a node. The changes after revision 20 and up to 40 are missing.
+// The last revision is 50.
 func newJournal(t *testing.T) *testJournal {
 	dir := t.TempDir()
 	own, err := journal.Open(dir, journal.Config{SegmentBytes: 100, Log: slog.New(slog.DiscardHandler)})
@@ -72,6 +78,7 @@ func newJournal(t *testing.T) *testJournal {
 	for rev := int64(12); rev <= 20; rev += 2 {
 		j.set(rev)
 	}
+
 	j.begin("TWO", 40, "second")
 	for rev := int64(42); rev <= 50; rev += 2 {
 		j.set(rev)
@@ -163,17 +170,22 @@ func TestNoAnswer(t *testing.T) {
 		assert.Equal(t, nil, os.WriteFile(path, []byte("#!/bin/sh\n"+text+"\n"), 0o700))
 		return func() (string, error) { return path, nil }
 	}
+
 	for _, c := range []struct {
 		find func() (string, error)
 		why  string
 	}{
 		{os.Executable, "the journal is empty"},
 		{func() (string, error) { return "", os.ErrNotExist }, "the journal cannot be read: file does not exist"},
-		{script("echo usage >&2; exit 64"), "the journal cannot be read, because doozer-backup is of another release than the node"},
+		{
+			script("echo usage >&2; exit 64"),
+			"the journal cannot be read, because doozer-backup is of another release than the node",
+		},
 		{script("echo doozer-backup: the disk is gone >&2; exit 1"), "the journal cannot be read: the disk is gone"},
 		{script(`echo '{}'; echo nonsense`), "the journal cannot be read: not a file of a journal"},
 	} {
-		_, err := read(NewReader(dir, c.find, os.Environ(), nil).Files(t.Context(), past.Wanted{Rev: 5, Area: past.AreaOf("/")}))
+		_, err := read(NewReader(dir, c.find, os.Environ(), nil).Files(t.Context(),
+			past.Wanted{Rev: 5, Area: past.AreaOf("/")}))
 		why, ok := err.(*past.JournalError)
 		assert.T(t, ok && strings.HasPrefix(why.Why, c.why), c.why, err)
 	}
@@ -192,6 +204,7 @@ func TestDiskHangs(t *testing.T) {
 			results <- err
 		}()
 	}
+
 	for range 10 - maxProcesses {
 		assert.Equal(t, "the disk of the journal does not answer", (<-results).Error())
 	}

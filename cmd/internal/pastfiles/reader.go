@@ -30,12 +30,19 @@ type Reader struct {
 	running  chan struct{} // one element for each process
 }
 
-// maxProcesses is how many processes there are at most. More than one means that the disk does not answer the others.
+// maxProcesses is how many processes there are at most. More than one means that the disk does not
+// answer the others.
 const maxProcesses = 3
 
 // NewReader returns a Reader for the journal in a folder.
 func NewReader(dir string, find func() (string, error), environ []string, children *proc.Children) *Reader {
-	return &Reader{dir: dir, find: find, environ: environ, children: children, running: make(chan struct{}, maxProcesses)}
+	return &Reader{
+		dir:      dir,
+		find:     find,
+		environ:  environ,
+		children: children,
+		running:  make(chan struct{}, maxProcesses),
+	}
 }
 
 // RevAt implements past.Journal.
@@ -67,11 +74,13 @@ func (r *Reader) Files(ctx context.Context, w past.Wanted) iter.Seq2[store.File,
 			return
 		}
 		defer a.end()
+
 		s, err := journal.NewSnapshotReader(a.out, "the answer of the journal")
 		if err != nil {
 			yield(store.File{}, a.explain(err))
 			return
 		}
+
 		for f, err := range s.Files() {
 			if err != nil {
 				err = a.explain(err)
@@ -94,22 +103,26 @@ type process struct {
 	err  error
 }
 
-// ask starts a process for a question, and returns when that has the answer. The caller reads the files, and calls end.
+// ask starts a process for a question, and returns when that has the answer. The caller reads the
+// files, and calls end.
 func (r *Reader) ask(ctx context.Context, q question) (*process, error) {
 	select {
 	case r.running <- struct{}{}:
 	default:
 		return nil, &past.JournalError{Why: "the disk of the journal does not answer"}
 	}
+
 	p, err := r.start(ctx, q)
 	if err != nil {
 		<-r.running
 		return nil, &past.JournalError{Why: "the journal cannot be read: " + err.Error()}
 	}
+
 	line, err := p.out.ReadBytes('\n')
 	if err == nil {
 		err = json.Unmarshal(line, &p.answer)
 	}
+
 	switch {
 	case err != nil:
 		err = p.explain(err)
@@ -130,16 +143,19 @@ func (r *Reader) start(ctx context.Context, q question) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	q.Dir = r.dir
 	text, err := json.Marshal(q)
 	if err != nil {
 		return nil, err
 	}
+
 	out, theirs, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	defer theirs.Close()
+
 	p := &process{ctx: ctx, out: bufio.NewReaderSize(out, 1<<16), gone: make(chan struct{})}
 	cmd := exec.Command(program, Command)
 	cmd.Env, cmd.Stdout, cmd.Stderr = r.environ, theirs, &p.errs
@@ -151,15 +167,18 @@ func (r *Reader) start(ctx context.Context, q question) (*process, error) {
 		out.Close()
 		return nil, err
 	}
+
 	go func() {
 		p.err = r.children.Wait(cmd)
 		close(p.gone)
 		<-r.running
 	}()
+
 	end := sync.OnceFunc(func() {
 		_ = cmd.Process.Kill() // one that waits for its disk ends later
 		out.Close()
 	})
+
 	stop := context.AfterFunc(ctx, end)
 	p.end = func() {
 		stop()
@@ -169,21 +188,29 @@ func (r *Reader) start(ctx context.Context, q question) (*process, error) {
 	return p, nil
 }
 
-// explain returns the error for a process whose answer is incomplete or wrong. why is used if the process says nothing itself.
+// explain returns the error for a process whose answer is incomplete or wrong. why is used if the
+// process says nothing itself.
 func (p *process) explain(why error) error {
 	select {
 	case <-p.gone:
 	case <-p.ctx.Done():
 	}
+
 	switch err := p.ctx.Err(); { // then the process was killed
 	case errors.Is(err, context.DeadlineExceeded):
 		return &past.JournalError{Why: "the journal does not answer in time"}
 	case err != nil:
 		return err
 	}
+
 	if exit := (*exec.ExitError)(nil); errors.As(p.err, &exit) && exit.ExitCode() == cli.ExitUsage {
-		return &past.JournalError{Why: "the journal cannot be read, because doozer-backup is of another release than the node"}
+		return &past.JournalError{
+			Why: "the journal cannot be read, because doozer-backup is of another release than the node",
+		}
 	}
+
 	said, _, _ := strings.Cut(strings.TrimSpace(p.errs.String()), "\n")
-	return &past.JournalError{Why: "the journal cannot be read: " + cmp.Or(strings.TrimPrefix(said, "doozer-backup: "), why.Error())}
+	return &past.JournalError{
+		Why: "the journal cannot be read: " + cmp.Or(strings.TrimPrefix(said, "doozer-backup: "), why.Error()),
+	}
 }

@@ -15,8 +15,8 @@ type Interrupted struct{ Signal os.Signal }
 
 func (i Interrupted) Error() string { return i.Signal.String() + " signal received" }
 
-// NotifyContext is signal.NotifyContext with an Interrupted as the cause. It handles the first signal only: a second
-// one ends the program at once.
+// NotifyContext is signal.NotifyContext with an Interrupted as the cause. It handles the first
+// signal only: a second one ends the program at once.
 func NotifyContext(parent context.Context, sigs ...os.Signal) (ctx context.Context, stop func()) {
 	ctx, end := context.WithCancelCause(parent)
 	received := make(chan os.Signal, 1)
@@ -32,19 +32,21 @@ func NotifyContext(parent context.Context, sigs ...os.Signal) (ctx context.Conte
 	return ctx, func() { end(context.Canceled) }
 }
 
-// OutliveSignal returns a context that ends some time after ctx, for work that a signal must not cut short at once.
+// OutliveSignal returns a context that ends some time after ctx, for work that a signal must not
+// cut short at once.
 func OutliveSignal(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() { time.AfterFunc(by, cancel) })
 	return longer, cancel
 }
 
-// deliveryTime is how long a signal that a process sends to itself may take to arrive at one of its threads.
+// deliveryTime is how long a signal that a process sends to itself may take to arrive at one of its
+// threads.
 const deliveryTime = time.Second
 
-// Exit ends the program by a signal, after it has cleaned up, as if it had never handled that signal. So a shell
-// stops its script after Ctrl-C, and systemd sees a clean end after SIGTERM. Without a signal (nil), or with one that
-// cannot end this process, Exit is os.Exit.
+// Exit ends the program by a signal, after it has cleaned up, as if it had never handled that
+// signal. So a shell stops its script after Ctrl-C, and systemd sees a clean end after SIGTERM.
+// Without a signal (nil), or with one that cannot end this process, Exit is os.Exit.
 func Exit(status int, by os.Signal) {
 	if sig, ok := by.(syscall.Signal); ok && endsBy(sig) {
 		signal.Reset(sig)
@@ -56,8 +58,8 @@ func Exit(status int, by os.Signal) {
 	os.Exit(status)
 }
 
-// endsBy reports whether a signal can end this process without a stack trace. The kernel protects process 1 of a
-// container from its own signals.
+// endsBy reports whether a signal can end this process without a stack trace. The kernel protects
+// process 1 of a container from its own signals.
 func endsBy(sig syscall.Signal) bool {
 	switch sig {
 	case syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM:

@@ -15,7 +15,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// The reaper of this test waits for all children of the process: no other test may start any without it.
+// The reaper of this test waits for all children of the process: no other test may start any
+// without it.
 func TestReaperLeavesExitStatuses(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux has orphans that change their parent")
@@ -29,7 +30,8 @@ func TestReaperLeavesExitStatuses(t *testing.T) {
 			assert.Equal(t, "exit status 3", c.Wait(cmd).Error())
 		})
 		all.Go(func() {
-			stray, err := os.StartProcess("/bin/sh", []string{"sh", "-c", "exit 4"}, new(os.ProcAttr)) // like an inherited child
+			// like an inherited child
+			stray, err := os.StartProcess("/bin/sh", []string{"sh", "-c", "exit 4"}, new(os.ProcAttr))
 			assert.Equal(t, nil, err)
 			for syscall.Kill(stray.Pid, 0) == nil {
 				time.Sleep(time.Millisecond)

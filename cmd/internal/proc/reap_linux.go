@@ -24,8 +24,8 @@ func (c *Children) startReaper() {
 	}()
 }
 
-// reapDead reaps dead children until none is left, or until the next one belongs to Wait. That one may
-// hide others, so Wait calls reapDead again.
+// reapDead reaps dead children until none is left, or until the next one belongs to Wait. That one
+// may hide others, so Wait calls reapDead again.
 func (c *Children) reapDead() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -38,7 +38,8 @@ func (c *Children) reapDead() {
 	}
 }
 
-// childInfo is the part of a siginfo_t that is about a child, and room for the rest: the kernel writes 128 bytes.
+// childInfo is the part of a siginfo_t that is about a child, and room for the rest: the kernel
+// writes 128 bytes.
 type childInfo struct {
 	signo, _, _ int32
 	_           [0]uintptr // the union after these is aligned like a pointer
@@ -49,7 +50,8 @@ type childInfo struct {
 // deadChild returns the pid of a zombie, which it leaves as it is, or 0.
 func deadChild() int {
 	var info childInfo
-	err := unix.Waitid(unix.P_ALL, 0, (*unix.Siginfo)(unsafe.Pointer(&info)), unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil)
+	err := unix.Waitid(unix.P_ALL, 0, (*unix.Siginfo)(unsafe.Pointer(&info)), unix.WEXITED|unix.WNOHANG|unix.WNOWAIT,
+		nil)
 	if err != nil || info.signo == 0 {
 		return 0
 	}

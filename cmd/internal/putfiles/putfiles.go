@@ -1,5 +1,5 @@
-// Package putfiles writes many files into a cluster at the same time, one request for each. It repeats what can be repeated, so a file
-// ends with a certain outcome wherever that is possible.
+// Package putfiles writes many files into a cluster at the same time, one request for each. It
+// repeats what can be repeated, so a file ends with a certain outcome wherever that is possible.
 package putfiles
 
 import (
@@ -58,8 +58,8 @@ type Writer struct {
 	Force  bool // overwrite files with other values
 }
 
-// PutAll writes files until ctx ends or done returns false, and completes the writes that have begun by then. It calls done with each
-// result, one after the other. Other files are not tried.
+// PutAll writes files until ctx ends or done returns false, and completes the writes that have
+// begun by then. It calls done with each result, one after the other. Other files are not tried.
 func (w Writer) PutAll(ctx context.Context, files []File, done func(i int, r Result) bool) {
 	calls, release := proc.OutliveSignal(ctx, grace)
 	defer release()
@@ -94,8 +94,8 @@ func (w Writer) PutAll(ctx context.Context, files []File, done func(i int, r Res
 	writers.Wait()
 }
 
-// Put writes one file. Each write is a compare-and-set with the revision that the file had before. So if the outcome of a write is unknown,
-// reading the file again shows it.
+// Put writes one file. Each write is a compare-and-set with the revision that the file had before.
+// So if the outcome of a write is unknown, reading the file again shows it.
 func (w Writer) Put(ctx context.Context, f *File) Result {
 	known, last := f.Known, Result{Outcome: Failed}
 	for range attempts {

@@ -1,5 +1,5 @@
-// Package secrets reads the secrets of clusters and users from files, for programs that expect them in their
-// environment.
+// Package secrets reads the secrets of clusters and users from files, for programs that expect them
+// in their environment.
 package secrets
 
 import (
@@ -18,12 +18,15 @@ import (
 	"github.com/ha/doozer/proto/secure"
 )
 
-// FromFiles completes the environment of a tool at its start. Service managers pass secrets in files: if a secret's variable is not set,
-// FromFiles reads the file that is named in the same variable with _FILE added. It refuses a file that every user of the machine can read.
-// It prints a warning for a variable that looks like a misspelt one, and for the key of a TLS certificate that every user can read.
+// FromFiles completes the environment of a tool at its start. Service managers pass secrets in
+// files: if a secret's variable is not set, FromFiles reads the file that is named in the same
+// variable with _FILE added. It refuses a file that every user of the machine can read. It prints a
+// warning for a variable that looks like a misspelt one, and for the key of a TLS certificate that
+// every user can read.
 func FromFiles() error { return prepare(false) }
 
-// ForNode is FromFiles for a node. A misspelt name of a secret or of a TLS setting is an error there: the node would be open to all.
+// ForNode is FromFiles for a node. A misspelt name of a secret or of a TLS setting is an error
+// there: the node would be open to all.
 func ForNode() error { return prepare(true) }
 
 func prepare(node bool) error {
@@ -54,13 +57,14 @@ func prepare(node bool) error {
 		}
 	}
 	if user := values[access.UserVariable]; user != "" && !strings.Contains(user, ":") {
-		return fmt.Errorf(`%s has to be a user's name and secret, as "doozer user add" prints them: <name>:<secret>`, access.UserVariable)
+		return fmt.Errorf(`%s has to be a user's name and secret, as "doozer user add" prints them: <name>:<secret>`,
+			access.UserVariable)
 	}
 	return nil
 }
 
-// WarnOfOpenKeys returns a check for secure.CheckKeyFiles. It warns once of each key that every user of the machine can read. It is no error,
-// because Kubernetes mounts secrets in this way.
+// WarnOfOpenKeys returns a check for secure.CheckKeyFiles. It warns once of each key that every
+// user of the machine can read. It is no error, because Kubernetes mounts secrets in this way.
 func WarnOfOpenKeys(warn func(text string)) func(path string) error {
 	var mu sync.Mutex
 	warned := make(map[string]bool)
@@ -76,8 +80,8 @@ func WarnOfOpenKeys(warn func(text string)) func(path string) error {
 	}
 }
 
-// Explain returns err. If it is client.ErrPermission, it adds which secret the client needs for the cluster at an
-// address.
+// Explain returns err. If it is client.ErrPermission, it adds which secret the client needs for the
+// cluster at an address.
 func Explain(err error, addr string) error {
 	if hint := missingSecretHint(err, addr, os.Getenv); hint != "" {
 		return fmt.Errorf("%w%s", err, hint)
@@ -85,17 +89,21 @@ func Explain(err error, addr string) error {
 	return err
 }
 
-// missingSecretHint explains client.ErrPermission. It returns which secret the client needs, in parentheses
-// after a space. For any other error it returns "". The address is the one that the client dialed.
+// missingSecretHint explains client.ErrPermission. It returns which secret the client needs, in
+// parentheses after a space. For any other error it returns "". The address is the one that the
+// client dialed.
 func missingSecretHint(err error, addr string, getenv func(string) string) string {
 	if !errors.Is(err, client.ErrPermission) {
 		return ""
 	}
-	refused := strings.Contains(err.Error(), "access: ") // a secret was presented, but it does not belong to this cluster
+
+	// a secret was presented, but it does not belong to this cluster
+	refused := strings.Contains(err.Error(), "access: ")
 	named := ""
 	if uri, err := client.ParseURI(addr); err == nil {
 		named = uri.Secret
 	}
+
 	user, _, byUser := strings.Cut(getenv(access.UserVariable), ":")
 	switch {
 	case refused && named != "":
@@ -111,7 +119,8 @@ func missingSecretHint(err error, addr string, getenv func(string) string) strin
 	case named != "":
 		return " (sk in the address is the secret for reads: this takes the one for writes)"
 	case byUser:
-		return " (the rules of the user " + user + ` decide; "doozer user list ` + user + `" shows them to administrators)`
+		return " (the rules of the user " + user + ` decide; "doozer user list ` + user +
+			`" shows them to administrators)`
 	case getenv(access.ROVariable) != "":
 		return " (" + access.RWVariable + " is not set: " + access.ROVariable + " only allows reads)"
 	}

@@ -20,8 +20,13 @@ func TestFromFiles(t *testing.T) {
 		mode os.FileMode
 		says string // the text of the error; "" if there is none
 	}{
-		{"s3cret", 0o644, "mode 0644"}, {"s3cret", 0o602, "mode 0602"}, {"\n", 0o600, "one line"}, {"a\nb\n", 0o600, "one line"},
-		{"s3cret\r\n", 0o640, ""}, {"\ufeffs3cret\r\n", 0o640, ""}, {"\xff\xfes\x003\x00c\x00r\x00e\x00t\x00\r\x00\n\x00", 0o640, ""},
+		{"s3cret", 0o644, "mode 0644"},
+		{"s3cret", 0o602, "mode 0602"},
+		{"\n", 0o600, "one line"},
+		{"a\nb\n", 0o600, "one line"},
+		{"s3cret\r\n", 0o640, ""},
+		{"\ufeffs3cret\r\n", 0o640, ""},
+		{"\xff\xfes\x003\x00c\x00r\x00e\x00t\x00\r\x00\n\x00", 0o640, ""},
 	} {
 		assert.Equal(t, nil, os.WriteFile(path, []byte(c.text), 0o600))
 		assert.Equal(t, nil, os.Chmod(path, c.mode))
@@ -31,7 +36,8 @@ func TestFromFiles(t *testing.T) {
 			assert.Equal(t, "s3cret", os.Getenv("DOOZER_RWSECRET"))
 			assert.Equal(t, nil, os.Setenv("DOOZER_RWSECRET", ""))
 		default:
-			assert.T(t, err != nil && strings.HasPrefix(err.Error(), "DOOZER_RWSECRET_FILE: ") && strings.Contains(err.Error(), c.says), err)
+			assert.T(t, err != nil && strings.HasPrefix(err.Error(), "DOOZER_RWSECRET_FILE: ") &&
+				strings.Contains(err.Error(), c.says), err)
 			assert.Equal(t, "", os.Getenv("DOOZER_RWSECRET"))
 		}
 	}

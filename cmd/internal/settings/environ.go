@@ -14,10 +14,11 @@ import (
 	"github.com/ha/doozer/proto/access"
 )
 
-// CleanEnviron prepares the variables that all programs share for their readers: see textfile.Value.
-// Package secretenv reads those with secrets, of which it removes only line ends. A variable that looks
-// like a misspelt one causes a warning, since a secret or TLS would be missing. For a node that is an
-// error. If the correct variable is set as well, the other one belongs to the user.
+// CleanEnviron prepares the variables that all programs share for their readers: see
+// textfile.Value. Package secretenv reads those with secrets, of which it removes only line ends. A
+// variable that looks like a misspelt one causes a warning, since a secret or TLS would be missing.
+// For a node that is an error. If the correct variable is set as well, the other one belongs to the
+// user.
 func CleanEnviron(node bool, warn func(text string)) error {
 	read, _ := knownVariables()
 	for _, pair := range os.Environ() {
@@ -25,14 +26,17 @@ func CleanEnviron(node bool, warn func(text string)) error {
 		if value == "" || isOfKubernetes(name, value) {
 			continue
 		}
+
 		meant := meantVariable(name)
-		if meant != "" && os.Getenv(meant) == "" && !strings.HasPrefix(name, "DOOZERD_") { // Places.Read checks these names
+		if meant != "" && os.Getenv(meant) == "" && !strings.HasPrefix(name, "DOOZERD_") {
+			// Places.Read checks these names
 			text := fmt.Sprintf("there is no variable %q: is it %s?", name, meant)
 			if node && (strings.Contains(meant, "SECRET") || strings.Contains(meant, "TLS")) {
 				return errors.New(text)
 			}
 			warn(text)
 		}
+
 		tidy := strings.TrimRight(value, "\r\n")
 		if slices.Contains(read, name) && !slices.Contains(access.Variables(), name) {
 			tidy = textfile.Value(value)
@@ -46,13 +50,17 @@ func CleanEnviron(node bool, warn func(text string)) error {
 	return nil
 }
 
-// knownVariables returns the variables that programs read, with the longest first, and those that doozer sets for
-// commands.
+// knownVariables returns the variables that programs read, with the longest first, and those that
+// doozer sets for commands.
 func knownVariables() (read, set []string) {
-	return []string{"DOOZER_RWSECRET_OLD_FILE", "DOOZER_ROSECRET_OLD_FILE", "DOOZER_RWSECRET_FILE", "DOOZER_ROSECRET_FILE",
+	return []string{"DOOZER_RWSECRET_OLD_FILE", "DOOZER_ROSECRET_OLD_FILE", "DOOZER_RWSECRET_FILE",
+			"DOOZER_ROSECRET_FILE",
 			"DOOZER_RWSECRET_OLD", "DOOZER_ROSECRET_OLD", "DOOZER_RWSECRET", "DOOZER_ROSECRET", "DOOZER_BOOT_URI",
 			"DOOZER_TLSCERT", "DOOZER_TLSKEY", "DOOZER_TLSCA", "DOOZER_USER_FILE", "DOOZER_USER", "DOOZER_URI"},
-		[]string{"DOOZER_EVENT", "DOOZER_FILE", "DOOZER_LOCK_FILE", "DOOZER_LOCK_TOKEN", "DOOZER_PATH", "DOOZER_REV", "DOOZER_SESSION"}
+		[]string{
+			"DOOZER_EVENT", "DOOZER_FILE", "DOOZER_LOCK_FILE", "DOOZER_LOCK_TOKEN", "DOOZER_PATH", "DOOZER_REV",
+			"DOOZER_SESSION",
+		}
 }
 
 // meantVariable returns the variable of Doozer that a name almost matches, or "".
@@ -61,6 +69,7 @@ func meantVariable(name string) string {
 	if slices.Contains(read, name) || slices.Contains(set, name) || numbered.MatchString(name) {
 		return ""
 	}
+
 	letters, best, least := lettersOf(name), "", 3
 	for _, variable := range read {
 		for _, form := range spellingsOf(letters, variable) {
@@ -84,8 +93,8 @@ var notLetters = regexp.MustCompile(`[^A-Z0-9]+`)
 
 func lettersOf(name string) string { return notLetters.ReplaceAllString(strings.ToUpper(name), "") }
 
-// spellingsOf returns the spellings to compare with a variable. People add _FILE or _PATH to the name of
-// a variable that contains a file's name.
+// spellingsOf returns the spellings to compare with a variable. People add _FILE or _PATH to the
+// name of a variable that contains a file's name.
 func spellingsOf(letters, variable string) []string {
 	if strings.HasPrefix(variable, "DOOZER_TLS") {
 		return []string{letters, strings.TrimSuffix(strings.TrimSuffix(letters, "FILE"), "PATH")}
@@ -104,7 +113,8 @@ var (
 	serviceProto = regexp.MustCompile(`_PORT(_[0-9]+_(TCP|UDP|SCTP))?=(tcp|udp|sctp)://`)
 )
 
-// isOfKubernetes reports whether Kubernetes has set a variable, for a service that may have any name.
+// isOfKubernetes reports whether Kubernetes has set a variable, for a service that may have any
+// name.
 func isOfKubernetes(name, value string) bool {
 	pair := name + "=" + value
 	return serviceHost.MatchString(name) || servicePort.MatchString(pair) || serviceProto.MatchString(pair)

@@ -36,7 +36,8 @@ type Places struct {
 // ErrEmpty is the error for a flag with an empty value.
 var ErrEmpty = errors.New("the value is empty: is a variable not set? Leave the flag out if you do not need it")
 
-// CheckValues returns an error if a flag was given with an empty value, except for the flags that are named: for these it has a meaning.
+// CheckValues returns an error if a flag was given with an empty value, except for the flags that
+// are named: for these it has a meaning.
 func CheckValues(fs *flag.FlagSet, except ...string) (err error) {
 	fs.Visit(func(f *flag.Flag) {
 		if err == nil && strings.TrimSpace(f.Value.String()) == "" && !slices.Contains(except, f.Name) {
@@ -62,6 +63,7 @@ func (p Places) Read(fs *flag.FlagSet) ([]Setting, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	found = dropGiven(given, found)
 	path := fs.Lookup(p.FileFlag).Value.String()
 	for _, s := range found {
@@ -70,6 +72,7 @@ func (p Places) Read(fs *flag.FlagSet) ([]Setting, error) {
 		}
 		given[s.Flag] = true
 	}
+
 	if path == "" {
 		return found, nil
 	}
@@ -107,18 +110,20 @@ func (p Places) readEnviron(fs *flag.FlagSet) (found []Setting, err error) {
 	return found, nil
 }
 
-// ReadSome returns the settings of another program that fs has, from its environment and the file at path. It ignores all
-// others, which are for that program to check.
+// ReadSome returns the settings of another program that fs has, from its environment and the file
+// at path. It ignores all others, which are for that program to check.
 func (p Places) ReadSome(fs *flag.FlagSet, path string) (found []Setting, err error) {
 	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("the settings file: %w", err)
 	}
+
 	for i, line := range textfile.Lines(text) {
 		if name, value, ok := cutSetting(strings.TrimSpace(line)); ok && fs.Lookup(name) != nil {
 			found = append(found, Setting{name, value, fmt.Sprintf("%s:%d", path, i+1)})
 		}
 	}
+
 	fs.VisitAll(func(f *flag.Flag) {
 		variable := p.Prefix + variableName(f.Name)
 		for _, pair := range p.Environ {
@@ -141,8 +146,9 @@ func cutSetting(line string) (name, value string, ok bool) {
 	return name, value, ok && !strings.HasPrefix(name, "#")
 }
 
-// parseFile returns the settings in the text of a file. Its lines have the form "name = value", with the
-// names of flags. Empty lines and lines that begin with # are ignored. A value may be in quotes.
+// parseFile returns the settings in the text of a file. Its lines have the form "name = value",
+// with the names of flags. Empty lines and lines that begin with # are ignored. A value may be in
+// quotes.
 func (p Places) parseFile(fs *flag.FlagSet, path, text string) (found []Setting, err error) {
 	flags := map[string]string{}
 	fs.VisitAll(func(f *flag.Flag) { flags[f.Name] = f.Name })
@@ -186,14 +192,15 @@ func Blame(settings []Setting, err error, try func([]Setting) error) error {
 			}
 		}
 	}
+
 	if len(from) == 0 {
 		return err
 	}
 	return fmt.Errorf("%s: %w%s", strings.Join(from, ", "), err, comment)
 }
 
-// suggestName returns a question with the name that is most similar to a wrong one, or "" if none is
-// similar.
+// suggestName returns a question with the name that is most similar to a wrong one, or "" if none
+// is similar.
 func suggestName(prefix, wrong string, names map[string]string) string {
 	best, least := "", 3 // letters that differ
 	for _, name := range slices.Sorted(maps.Keys(names)) {

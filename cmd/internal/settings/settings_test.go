@@ -38,7 +38,10 @@ func TestWhatCounts(t *testing.T) {
 	found, err := read(t, "-fill 9", "PATH=/bin PROG_MAX_BYTES=8 PROG_NAME= PROG_FILL=7 PROG_CONFIG=conf", file)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, []Setting{
-		{"max-bytes", "8", "PROG_MAX_BYTES"}, {"config", "conf", "PROG_CONFIG"}, {"name", "a = b", "conf:5"}, {"pprof", "true", "conf:6"},
+		{"max-bytes", "8", "PROG_MAX_BYTES"},
+		{"config", "conf", "PROG_CONFIG"},
+		{"name", "a = b", "conf:5"},
+		{"pprof", "true", "conf:6"},
 	}, found)
 	fs := program()
 	assert.Equal(t, nil, fs.Parse(append(Args(found), "-fill", "9")))
@@ -70,8 +73,9 @@ func TestWrongNames(t *testing.T) {
 
 // Kubernetes sets such variables in containers for a service named prog.
 func TestVariablesOfKubernetes(t *testing.T) {
-	found, err := read(t, "", "PROG_PORT=tcp://10.0.0.1:8046 PROG_SERVICE_HOST=10.0.0.1 PROG_SERVICE_PORT_WEB=8080 PROG_PORT_8046_TCP_ADDR=10.0.0.1 "+
-		"PROG_WEB_SERVICE_HOST=10.0.0.2 PROG_WEB_SERVICE_PORT=80 PROG_WEB_PORT=tcp://10.0.0.2:80", "")
+	found, err := read(t, "",
+		"PROG_PORT=tcp://10.0.0.1:8046 PROG_SERVICE_HOST=10.0.0.1 PROG_SERVICE_PORT_WEB=8080 PROG_PORT_8046_TCP_ADDR=10.0.0.1 "+
+			"PROG_WEB_SERVICE_HOST=10.0.0.2 PROG_WEB_SERVICE_PORT=80 PROG_WEB_PORT=tcp://10.0.0.2:80", "")
 	assert.Equal(t, nil, err)
 	assert.Equal(t, 0, len(found))
 	_, err = read(t, "", "PROG_PORT=8046", "")
@@ -82,7 +86,8 @@ func TestVariablesOfKubernetes(t *testing.T) {
 // whole file would be a comment.
 func TestLineEnds(t *testing.T) {
 	for _, end := range []string{"\n", "\r\n", "\r"} {
-		found, err := read(t, "-config conf", "", strings.Join([]string{"# all nodes", "fill = 1", "name = x", ""}, end))
+		found, err := read(t, "-config conf", "",
+			strings.Join([]string{"# all nodes", "fill = 1", "name = x", ""}, end))
 		assert.Equal(t, nil, err)
 		assert.Equal(t, []Setting{{"fill", "1", "conf:2"}, {"name", "x", "conf:3"}}, found)
 	}
@@ -109,10 +114,12 @@ func TestBlame(t *testing.T) {
 		}
 		return nil
 	}
+
 	assert.Equal(t, "A, f:2: a and c are too much", Blame(all, tooMuch, try).Error())
 	commented := []Setting{{"a", "1 # one", "f:1"}}
 	wrong := func(s []Setting) error { return map[bool]error{true: tooMuch}[len(s) > 0] }
-	assert.Equal(t, "f:1: a and c are too much (a comment needs a line of its own)", Blame(commented, tooMuch, wrong).Error())
+	assert.Equal(t, "f:1: a and c are too much (a comment needs a line of its own)",
+		Blame(commented, tooMuch, wrong).Error())
 	always := func([]Setting) error { return tooMuch }
 	assert.Equal(t, tooMuch, Blame(all, tooMuch, always))
 }

@@ -37,7 +37,8 @@ func Long() string {
 	if !ok {
 		info = new(debug.BuildInfo)
 	}
-	return fmt.Sprintf("%s (%s%s %s/%s)", shortVersion(info), commitDetails(info), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return fmt.Sprintf("%s (%s%s %s/%s)", shortVersion(info), commitDetails(info), runtime.Version(), runtime.GOOS,
+		runtime.GOARCH)
 }
 
 func shortVersion(info *debug.BuildInfo) string {
@@ -70,8 +71,8 @@ func parseNumbers(version string) []int {
 	return []int{major, minor, patch}
 }
 
-// commitDetails returns the commit, its time, and whether files were changed since, as far as the build
-// recorded that.
+// commitDetails returns the commit, its time, and whether files were changed since, as far as the
+// build recorded that.
 func commitDetails(info *debug.BuildInfo) string {
 	of := map[string]string{}
 	for _, s := range info.Settings {

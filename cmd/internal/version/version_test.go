@@ -11,7 +11,9 @@ import (
 
 func TestCommit(t *testing.T) {
 	info := &debug.BuildInfo{Settings: []debug.BuildSetting{
-		{Key: "vcs.revision", Value: "0123456789abcdef0123"}, {Key: "vcs.time", Value: "2026-12-18T04:31:00Z"}, {Key: "vcs.modified", Value: "false"},
+		{Key: "vcs.revision", Value: "0123456789abcdef0123"},
+		{Key: "vcs.time", Value: "2026-12-18T04:31:00Z"},
+		{Key: "vcs.modified", Value: "false"},
 	}}
 	assert.Equal(t, "commit 0123456789ab, 2026-12-18T04:31:00Z, ", commitDetails(info))
 	info.Settings[2].Value = "true"

@@ -1,14 +1,15 @@
-// Mutants tests the simulator. It plants bugs in consensus and store, one at a time, and counts how many schedules
-// the simulator takes to find each.
+// Mutants tests the simulator. It plants bugs in consensus and store, one at a time, and counts how
+// many schedules the simulator takes to find each.
 //
 //	go run ./consensus/sim/mutants              all bugs, in half an hour
 //	go run ./consensus/sim/mutants -v RSVP      those with RSVP in their names
 //	go run ./consensus/sim/mutants -o consensus/sim/mutants/found.txt RSVP
 //	                                            put their new results into the report
 //
-// A planted bug is an edit of the source. bugs/*.txt list them; mutant.go describes the format. The go command
-// gets the edited copies by -overlay, so the files themselves do not change. For each bug, schedules run from several
-// starting seeds until the first that fails. As a control, the unchanged code passes the same schedules.
+// A planted bug is an edit of the source. bugs/*.txt list them; mutant.go describes the format. The
+// go command gets the edited copies by -overlay, so the files themselves do not change. For each
+// bug, schedules run from several starting seeds until the first that fails. As a control, the
+// unchanged code passes the same schedules.
 //
 // # What finds a bug
 //
@@ -27,13 +28,14 @@
 //
 // # Bugs that are not found
 //
-// Three planted bugs break no promise, and only delay something by milliseconds. Without REJECT, a higher round continues
-// by itself. A node that always asks the same node learns from heartbeats and LEARNs. An entry for which a reader waits is
-// in use everywhere by the next heartbeat.
+// Three planted bugs break no promise, and only delay something by milliseconds. Without REJECT, a
+// higher round continues by itself. A node that always asks the same node learns from heartbeats
+// and LEARNs. An entry for which a reader waits is in use everywhere by the next heartbeat.
 //
-// An edit is not listed if another rule makes it harmless. Examples: a node whose own nominations do not raise its
-// "seen" (learning them does, and no client was answered before); a read that waits until its point is learned (the
-// driver applies it before it takes the answer); a GRANT with the present "seen" (the reader waits longer).
+// An edit is not listed if another rule makes it harmless. Examples: a node whose own nominations
+// do not raise its "seen" (learning them does, and no client was answered before); a read that
+// waits until its point is learned (the driver applies it before it takes the answer); a GRANT with
+// the present "seen" (the reader waits longer).
 package main
 
 import (

@@ -63,7 +63,8 @@ func chooseMutants(groups []group, parts []string) []group {
 	var out []group
 	for _, g := range groups {
 		g.mutants = slices.DeleteFunc(slices.Clone(g.mutants), func(m mutant) bool {
-			return len(parts) > 0 && !slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(m.name, part) })
+			return len(parts) > 0 &&
+				!slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(m.name, part) })
 		})
 		if len(g.mutants) > 0 {
 			out = append(out, g)
@@ -84,8 +85,8 @@ func chooseMutants(groups []group, parts []string) []group {
 //	-one or more lines that occur exactly once in that file
 //	+their replacement, or nothing
 //
-// The first and the last line may be parts of lines. Each further edit, in the same file or in another one,
-// begins with its own "in".
+// The first and the last line may be parts of lines. Each further edit, in the same file or in
+// another one, begins with its own "in".
 
 // loadBugs reads all bugs. The first one is the unchanged code, as a control.
 func loadBugs(root string) ([]group, error) {
@@ -132,6 +133,7 @@ func (g *group) parseLine(line string) error {
 			e = &m.edits[n-1]
 		}
 	}
+
 	key, rest, _ := strings.Cut(line, " ")
 	rest = strings.TrimSpace(rest)
 	switch {

@@ -31,6 +31,7 @@ func TestMutantsApply(t *testing.T) {
 		"sim":       newChecker(t, root, "consensus/sim"),
 		"store":     newChecker(t, root, "store"),
 	}
+
 	groups, err := loadBugs(root)
 	assert.Equal(t, nil, err)
 	names := make(map[string]bool)
@@ -64,7 +65,8 @@ type checker struct {
 
 // newChecker also finds the compiled packages that the one in dir imports.
 func newChecker(t *testing.T, root, dir string) *checker {
-	list := exec.CommandContext(t.Context(), "go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./"+dir)
+	list := exec.CommandContext(t.Context(), "go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}",
+		"./"+dir)
 	list.Dir = root
 	out, err := list.Output()
 	assert.Equal(t, nil, err)
@@ -73,6 +75,7 @@ func newChecker(t *testing.T, root, dir string) *checker {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
 		exports[path] = file
 	}
+
 	open := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
 	c := &checker{dir: filepath.Join(root, dir), fset: token.NewFileSet(), parsed: make(map[string]*ast.File)}
 	c.config.Importer = importer.ForCompiler(c.fset, "gc", open)
@@ -103,6 +106,7 @@ func (c *checker) check(files map[string]string) error {
 		}
 		parsed[path] = f
 	}
+
 	if !changed {
 		return nil
 	}
@@ -122,10 +126,12 @@ func TestMutantsAreCaught(t *testing.T) {
 	groups, err := loadBugs(root)
 	assert.Equal(t, nil, err)
 	quick := 0
+
 	for i, g := range groups {
 		groups[i].mutants = slices.DeleteFunc(g.mutants, func(m mutant) bool { return !m.quick })
 		quick += len(groups[i].mutants)
 	}
+
 	assert.T(t, quick >= 8, quick)
 	b := &bench{root: root, dir: t.TempDir(), starts: 1, limit: 400}
 	err = b.tryAll(context.Background(), groups, 2, func(m *mutant, o *outcome) {
@@ -181,14 +187,19 @@ func TestReport(t *testing.T) {
 		"by hand": {starts: 3, script: true},
 		"never":   {starts: 3},
 	}
+
 	edits := []edit{{file: "a.go"}}
 	groups := []group{
 		{"Control", []mutant{{name: "none"}}},
 		{"Words", []mutant{
-			{name: "soon", edits: edits}, {name: "late", script: "TestX", edits: edits},
-			{name: "by hand", script: "TestY", edits: edits}, {name: "never", edits: edits}, {name: "not tried", edits: edits},
+			{name: "soon", edits: edits},
+			{name: "late", script: "TestX", edits: edits},
+			{name: "by hand", script: "TestY", edits: edits},
+			{name: "never", edits: edits},
+			{name: "not tried", edits: edits},
 		}},
 	}
+
 	b := &bench{starts: 3, limit: 6000}
 	rows := make(map[string]row)
 	for _, g := range groups {
@@ -198,6 +209,7 @@ func TestReport(t *testing.T) {
 			}
 		}
 	}
+
 	text := b.report(groups, rows)
 	for _, line := range []string{
 		"From each of 3 starting seeds, schedules ran until the first that failed, up to 6,000.",
@@ -222,10 +234,12 @@ func TestFoundListsAllBugs(t *testing.T) {
 	text, err := os.ReadFile("found.txt")
 	assert.Equal(t, nil, err)
 	rows := rowsOf(string(text))
+
 	for _, g := range groups {
 		for _, m := range g.mutants {
 			if _, ok := rows[m.name]; !ok {
-				t.Errorf("found.txt lacks %[1]q: go run ./consensus/sim/mutants -o consensus/sim/mutants/found.txt %[1]q", m.name)
+				t.Errorf("found.txt lacks %[1]q: go run ./consensus/sim/mutants -o consensus/sim/mutants/found.txt %[1]q",
+					m.name)
 			}
 			delete(rows, m.name)
 		}

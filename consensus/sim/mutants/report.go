@@ -37,12 +37,14 @@ func (o *outcome) row(m *mutant, limit int) row {
 	if len(o.found) == o.starts {
 		r.most = withCommas(slices.Max(o.found))
 	}
+
 	switch {
 	case len(o.found) == 0:
 		r.median = notFound
 	case o.median() == 0:
 		r.median = ">" + withCommas(limit)
 	}
+
 	if o.script {
 		r.by = strings.TrimPrefix(r.by+", `"+m.script+"`", ", ")
 	}
@@ -79,7 +81,8 @@ func (b *bench) report(groups []group, rows map[string]row) string {
 		}
 		_ = table.Flush() // writing to a buffer cannot fail
 	}
-	return fmt.Sprintf(head, b.starts, withCommas(b.limit), planted, chance, script, planted-chance-script) + text.String()
+	return fmt.Sprintf(head, b.starts, withCommas(b.limit), planted, chance, script, planted-chance-script) +
+		text.String()
 }
 
 // head explains the columns.

@@ -46,14 +46,18 @@ func (b *bench) tryMutant(ctx context.Context, m *mutant) (*outcome, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
+
 	overlay, err := b.writeOverlay(dir, m)
 	if err != nil {
 		return nil, err
 	}
+
 	probe := filepath.Join(dir, "probe")
-	if _, err := b.runCommand(ctx, "go", "build", "-overlay", overlay, "-o", probe, "./consensus/sim/mutants/probe"); err != nil {
+	if _, err := b.runCommand(ctx, "go", "build", "-overlay", overlay, "-o", probe,
+		"./consensus/sim/mutants/probe"); err != nil {
 		return nil, err
 	}
+
 	for i := range b.starts {
 		v, err := b.runProbe(ctx, probe, 1+uint64(i)*1_000_000)
 		if err != nil {
@@ -68,6 +72,7 @@ func (b *bench) tryMutant(ctx context.Context, m *mutant) (*outcome, error) {
 			break
 		}
 	}
+
 	if m.script != "" {
 		out.script, err = b.runScript(ctx, overlay, m)
 	}
@@ -80,6 +85,7 @@ func (b *bench) writeOverlay(dir string, m *mutant) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	replace := make(map[string]string)
 	for path, text := range files {
 		to := filepath.Join(dir, strconv.Itoa(len(replace))+".go")
@@ -88,6 +94,7 @@ func (b *bench) writeOverlay(dir string, m *mutant) (string, error) {
 		}
 		replace[path] = to
 	}
+
 	text, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
 		return "", err
@@ -112,7 +119,8 @@ func (b *bench) runProbe(ctx context.Context, path string, first uint64) (v verd
 
 // runScript reports whether m's script fails. Any other failure is an error.
 func (b *bench) runScript(ctx context.Context, overlay string, m *mutant) (bool, error) {
-	out, err := b.runCommand(ctx, "go", "test", "-overlay", overlay, "-run", "^"+m.script+"$", "./consensus", "./consensus/sim")
+	out, err := b.runCommand(ctx, "go", "test", "-overlay", overlay, "-run", "^"+m.script+"$", "./consensus",
+		"./consensus/sim")
 	failed := strings.Contains(string(out), "--- FAIL: "+m.script)
 	if err != nil && !failed {
 		return false, fmt.Errorf("%w\n%s", err, out)
@@ -138,7 +146,8 @@ func findingKind(err string) string {
 	}
 	kind, _, _ := strings.Cut(err, ":")
 	switch kind {
-	case "agreement", "validity", "order", "stale read", "linearizability", "watch", "tree", "liveness", "storm", "hang":
+	case "agreement", "validity", "order", "stale read", "linearizability", "watch", "tree", "liveness", "storm",
+		"hang":
 		return kind
 	case "panic":
 		if strings.HasPrefix(err, "panic: consensus:") {

@@ -18,7 +18,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Node is a store with a short history. All has the same files with the whole history, and stands for the journal.
+// Node is a store with a short history. All has the same files with the whole history, and stands
+// for the journal.
 type Node struct {
 	*store.Store
 	All *store.Store

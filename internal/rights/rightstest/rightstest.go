@@ -1,5 +1,5 @@
-// Package rightstest has random trees, rules and changes for tests of rights. Their reference model is the sentence that specifies
-// rights: the tree looks to a user as if hidden files did not exist.
+// Package rightstest has random trees, rules and changes for tests of rights. Their reference model
+// is the sentence that specifies rights: the tree looks to a user as if hidden files did not exist.
 package rightstest
 
 import (
@@ -16,8 +16,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Pair is a store, and another one in which the changes of hidden files never happened. All reads of the user must have the same
-// result in both.
+// Pair is a store, and another one in which the changes of hidden files never happened. All reads
+// of the user must have the same result in both.
 type Pair struct {
 	All, Own *store.Store
 
@@ -37,7 +37,8 @@ func NewPair(t *testing.T, who *rights.User) *Pair {
 	return p
 }
 
-// Commit applies a transaction to both stores, at the same revision. The second one gets it without the hidden changes.
+// Commit applies a transaction to both stores, at the same revision. The second one gets it without
+// the hidden changes.
 func (p *Pair) Commit(steps ...store.Step) {
 	visible := slices.DeleteFunc(slices.Clone(steps), func(s store.Step) bool { return !p.who.Lists(s.Path) })
 	apply(p.t, p.All, steps)
@@ -54,8 +55,8 @@ func apply(t *testing.T, st *store.Store, steps []store.Step) {
 	assert.Equal(t, []error{nil}, st.Apply([]store.Entry{{Seqn: rev, Mutation: mutation}}, rev, nil))
 }
 
-// Paths returns files and directories of three levels, and paths without a file. No name is that of a file here and of a directory
-// there, because a hidden file can prevent such writes.
+// Paths returns files and directories of three levels, and paths without a file. No name is that of
+// a file here and of a directory there, because a hidden file can prevent such writes.
 func Paths() (paths []string) {
 	paths = []string{"/", "/none", ctl.Dir, ctl.Name, ctl.Nodes, ctl.Users, rights.FilePath("deploy")}
 	for _, dir := range []string{"", "/d1", "/d2", "/d1/d1", "/d1/d2", "/d2/d1"} {

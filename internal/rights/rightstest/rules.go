@@ -9,12 +9,12 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Rules are the lines of a user's file that are rules. Their methods are the reference model for package rights: plain functions that
-// look at one path after the other.
+// Rules are the lines of a user's file that are rules. Their methods are the reference model for
+// package rights: plain functions that look at one path after the other.
 type Rules string
 
-// May reports whether the last rule that matches a path has one of the words, such as "write". Below ctl.Dir it knows the files of
-// RandomSteps, and those that belong to other files.
+// May reports whether the last rule that matches a path has one of the words, such as "write".
+// Below ctl.Dir it knows the files of RandomSteps, and those that belong to other files.
 func (r Rules) May(path string, words ...string) bool { return r.compile().may(path, words...) }
 
 // compiledRules are Rules in a form for many paths. The last rule comes first.
@@ -41,8 +41,10 @@ func (r compiledRules) may(path string, words ...string) bool {
 		return !ctl.Contains(service) && r.may(service, words...)
 	}
 	if ctl.Contains(path) {
-		return slices.Contains(words, "read") && (path == ctl.Name || path == ctl.Format || strings.HasPrefix(path, ctl.Nodes))
+		return slices.Contains(words, "read") &&
+			(path == ctl.Name || path == ctl.Format || strings.HasPrefix(path, ctl.Nodes))
 	}
+
 	for _, rule := range r {
 		if rule.glob.MatchString(path) {
 			return slices.Contains(words, rule.word)
@@ -67,8 +69,8 @@ func (r Rules) Visible(steps []store.Step) []store.Step {
 	return slices.DeleteFunc(slices.Clone(steps), func(s store.Step) bool { return !r.MayRead(s.Path) })
 }
 
-// MayAsk reports whether the user may read one of files that has the path of a request, lies below it, or matches it as a glob. If so,
-// the request must not be denied.
+// MayAsk reports whether the user may read one of files that has the path of a request, lies below
+// it, or matches it as a glob. If so, the request must not be denied.
 func (r Rules) MayAsk(request string, files []string) bool {
 	g := expression(request)
 	return slices.ContainsFunc(files, func(path string) bool {

@@ -8,11 +8,13 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// CheckWatch compares the changes that a watch has sent to a user with the log of the store, which has the changes of the user's rules, too.
-// The watch must have caught up. parts are the changes that each of its connections has received.
+// CheckWatch compares the changes that a watch has sent to a user with the log of the store, which
+// has the changes of the user's rules, too. The watch must have caught up. parts are the changes
+// that each of its connections has received.
 //
-// The user must have received each change that the rules have allowed from then on, and none that they have never allowed since. No change may
-// come twice, and More has to be right for each one that another one follows on its connection.
+// The user must have received each change that the rules have allowed from then on, and none that
+// they have never allowed since. No change may come twice, and More has to be right for each one
+// that another one follows on its connection.
 func CheckWatch(st *store.Store, user, glob string, parts ...[]store.Event) error {
 	log := st.Events(1, st.View().Applied(), nil)
 	w := watchModel{glob: glob, log: log, rules: rulesIn(log, rights.FilePath(user)), sent: make(map[string]bool)}
@@ -21,7 +23,8 @@ func CheckWatch(st *store.Store, user, glob string, parts ...[]store.Event) erro
 		for i, ev := range events {
 			switch {
 			case i > 0 && last.More && ev.Seqn != last.Seqn:
-				return fmt.Errorf("after the first changes of revision %d came %s of revision %d", last.Seqn, ev.Path, ev.Seqn)
+				return fmt.Errorf("after the first changes of revision %d came %s of revision %d",
+					last.Seqn, ev.Path, ev.Seqn)
 			case last.Seqn > ev.Seqn || last.Seqn == ev.Seqn && !last.More:
 				return fmt.Errorf("after revision %d came %s of revision %d", last.Seqn, ev.Path, ev.Seqn)
 			case w.sent[keyOf(&ev)]:
@@ -79,6 +82,7 @@ func (w *watchModel) check() error {
 			return fmt.Errorf("%s of revision %d was not sent", ev.Path, ev.Seqn)
 		}
 	}
+
 	for key := range w.sent {
 		if !changes[key] {
 			return fmt.Errorf("no such change: %s", key)

@@ -7,15 +7,17 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Changes is a store.Watch as a client sees it. It returns each visible change once, whatever happens to the rules meanwhile.
+// Changes is a store.Watch as a client sees it. It returns each visible change once, whatever
+// happens to the rules meanwhile.
 //
-// The rules can change between two changes of one revision. The client already has the first one, whose More promises another change.
-// So the rules at the first change of a revision hold for the whole revision. But a client that may see nothing any more receives
-// nothing.
+// The rules can change between two changes of one revision. The client already has the first one,
+// whose More promises another change. So the rules at the first change of a revision hold for the
+// whole revision. But a client that may see nothing any more receives nothing.
 //
-// Another watch can continue after any change, because the changes of a revision have numbers: see Part. The rules by which the first
-// changes of a revision are read number all of them. If others are in force when the client receives the first one, they hide changes as
-// well, and numbers are left out.
+// Another watch can continue after any change, because the changes of a revision have numbers: see
+// Part. The rules by which the first changes of a revision are read number all of them. If others
+// are in force when the client receives the first one, they hide changes as well, and numbers are
+// left out.
 //
 // One goroutine at a time may call the methods.
 type Changes struct {
@@ -38,8 +40,8 @@ type Changes struct {
 	batch   []store.Event // of the latest Next, for Receive
 	pending []store.Event // the part of batch that Receive has not returned
 
-	// Next returns very large revisions in parts. If the latest one is incomplete, its last visible change waits here until it is
-	// known whether others follow.
+	// Next returns very large revisions in parts. If the latest one is incomplete, its last visible
+	// change waits here until it is known whether others follow.
 	incomplete    int64
 	delayed       []store.Event
 	delayedNumber int
@@ -57,11 +59,12 @@ func NewChanges(w *store.Watch, g store.Glob, who *rights.Login) *Changes {
 	return &Changes{watch: w, glob: g, who: who}
 }
 
-// SkipReceived omits the first n changes of revision rev that the rules of a user show. Call it before Next.
+// SkipReceived omits the first n changes of revision rev that the rules of a user show. Call it
+// before Next.
 func (c *Changes) SkipReceived(rev int64, n int, by *rights.User) { c.received = numbered{rev, n, by} }
 
-// Next appends the visible changes that are available to buf[:0]: see store.Watch.Next. There can be none although Ready has received. It
-// returns rights.ErrDenied once the client may see none.
+// Next appends the visible changes that are available to buf[:0]: see store.Watch.Next. There can
+// be none although Ready has received. It returns rights.ErrDenied once the client may see none.
 func (c *Changes) Next(buf []store.Event, limit int) ([]store.Event, error) {
 	events, err := c.watch.Next(buf[:0], limit)
 	c.user = c.who.User() // after the changes were read: see rights.Users.Change
@@ -72,6 +75,7 @@ func (c *Changes) Next(buf []store.Event, limit int) ([]store.Event, error) {
 	if err != nil || len(events) == 0 {
 		return events, err
 	}
+
 	c.incomplete = 0
 	if last := &events[len(events)-1]; last.More {
 		c.incomplete = last.Seqn
@@ -84,9 +88,10 @@ func (c *Changes) Next(buf []store.Event, limit int) ([]store.Event, error) {
 // Replaced returns a channel that is closed when the rules have changed since Next.
 func (c *Changes) Replaced() <-chan struct{} { return c.user.Replaced() }
 
-// Send has to be called before each change that Next has returned is sent. It calls await, which returns once the client may receive the
-// first change, such as when that is on disk. Then it returns the changes without those that new rules hide. The first one that is left
-// counts as received.
+// Send has to be called before each change that Next has returned is sent. It calls await, which
+// returns once the client may receive the first change, such as when that is on disk. Then it
+// returns the changes without those that new rules hide. The first one that is left counts as
+// received.
 func (c *Changes) Send(events []store.Event, await func(first *store.Event) error) ([]store.Event, error) {
 	for len(events) > 0 {
 		if err := await(&events[0]); err != nil {
@@ -109,8 +114,9 @@ func (c *Changes) Send(events []store.Event, await func(first *store.Event) erro
 	return nil, nil
 }
 
-// Part returns the number of the change that the client received last, and the revision of the user's rules by which the changes of its
-// revision are numbered: see rights.User.LatestRev. That is 0 for clients that are no users.
+// Part returns the number of the change that the client received last, and the revision of the
+// user's rules by which the changes of its revision are numbered: see rights.User.LatestRev. That
+// is 0 for clients that are no users.
 func (c *Changes) Part() (n int, rules int64) {
 	if c.numberer == nil {
 		return c.part, 0
@@ -118,7 +124,8 @@ func (c *Changes) Part() (n int, rules int64) {
 	return c.part, c.numberer.LatestRev()
 }
 
-// numbererOf returns the rules that number the changes of a revision which the latest Next has read.
+// numbererOf returns the rules that number the changes of a revision which the latest Next has
+// read.
 func (c *Changes) numbererOf(rev int64) *rights.User {
 	if rev == c.earlier.rev {
 		return c.earlier.by
@@ -136,6 +143,7 @@ func (c *Changes) dropReceived(events []store.Event) []store.Event {
 		c.begun, c.numberer, c.rules = r.rev, c.user, c.user
 		c.counted = numbered{rev: r.rev, by: c.user}
 	}
+
 	before, now, k := shows(r.by, c.glob), shows(c.numberer, c.glob), 0
 	for ; k < len(events) && events[k].Seqn == r.rev && r.n > 0; k++ {
 		if before == nil || before(events[k].Path) {
@@ -145,6 +153,7 @@ func (c *Changes) dropReceived(events []store.Event) []store.Event {
 			c.counted.n++
 		}
 	}
+
 	if k < len(events) {
 		r.n = 0
 	}
@@ -159,6 +168,7 @@ func (c *Changes) selectRead(events []store.Event) []store.Event {
 		events, c.numbers = slices.Insert(events, 0, c.delayed...), slices.Insert(c.numbers, 0, c.delayedNumber)
 		c.delayed = c.delayed[:0]
 	}
+
 	also := c.read
 	if c.earlier.rev == c.begun {
 		also = c.rules
@@ -181,7 +191,8 @@ func (c *Changes) selectAgain(events []store.Event) []store.Event {
 	return c.endRevisions(events)
 }
 
-// number gives the changes their numbers. It removes those that have none, because the rules that number their revision hide them.
+// number gives the changes their numbers. It removes those that have none, because the rules that
+// number their revision hide them.
 func (c *Changes) number(events []store.Event) []store.Event {
 	now, earlier, kept := shows(c.read, c.glob), shows(c.earlier.by, c.glob), 0
 	for i := range events {
@@ -221,14 +232,15 @@ func (c *Changes) hide(events []store.Event, hidden func(ev *store.Event) bool) 
 	return events[:kept]
 }
 
-// endRevisions sets More as it is without hidden changes. It delays the last change of an incomplete revision if the rest of that may be
-// hidden.
+// endRevisions sets More as it is without hidden changes. It delays the last change of an
+// incomplete revision if the rest of that may be hidden.
 func (c *Changes) endRevisions(events []store.Event) []store.Event {
 	markRevisions(events, 1)
 	last := len(events) - 1
 	if last < 0 || events[last].Seqn != c.incomplete {
 		return events
 	}
+
 	rules := c.user
 	if c.incomplete == c.begun {
 		rules = c.rules
@@ -242,8 +254,9 @@ func (c *Changes) endRevisions(events []store.Event) []store.Event {
 	return slices.Delete(events, last, last+1)
 }
 
-// Events removes the changes that a user may not see from the result of Watch.Next, for a watch of g. If the last revision is
-// incomplete, its last visible change has More set, whether others follow or not.
+// Events removes the changes that a user may not see from the result of Watch.Next, for a watch of
+// g. If the last revision is incomplete, its last visible change has More set, whether others
+// follow or not.
 func Events(who *rights.User, g store.Glob, events []store.Event) []store.Event {
 	shown := shows(who, g)
 	if shown == nil || len(events) == 0 {

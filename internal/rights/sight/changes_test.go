@@ -32,7 +32,8 @@ type watched struct {
 	awaited   store.Event // the latest one that waited
 }
 
-// position is the next revision for a watch, and how many of its changes the client has by which rules.
+// position is the next revision for a watch, and how many of its changes the client has by which
+// rules.
 type position struct {
 	rev   int64
 	part  int
@@ -49,8 +50,13 @@ func newWatched(t *testing.T, glob, ruled string) *watched {
 	assert.Equal(t, nil, err)
 	w.commit(store.Step{Kind: store.Set, Path: ctl.Format, Rev: store.Clobber, Value: fmt.Append(nil, store.Format)})
 	if ruled != "u" {
-		w.commit(store.Step{Kind: store.Set, Path: rights.FilePath("u"), Value: []byte(w.secret.String() + "\n" + ruled)})
+		w.commit(store.Step{
+			Kind:  store.Set,
+			Path:  rights.FilePath("u"),
+			Value: []byte(w.secret.String() + "\n" + ruled),
+		})
 	}
+
 	w.setRules("read /**")
 	var ok bool
 	w.who, ok = w.users.Login("u", []byte(plainSecret))
@@ -124,6 +130,7 @@ func (w *watched) send(r *rand.Rand) bool {
 			w.prepare()
 		}
 	}
+
 	part, ev := &w.parts[len(w.parts)-1], w.pending[0]
 	assert.Equal(w.t, keyOf(&w.awaited), keyOf(&ev))
 	*part, w.pending = append(*part, ev), w.pending[1:]
@@ -135,7 +142,8 @@ func (w *watched) send(r *rand.Rand) bool {
 	return true
 }
 
-// TestWatchWhileRulesChange changes the rules, and breaks connections, between any two changes that a watch sends.
+// TestWatchWhileRulesChange changes the rules, and breaks connections, between any two changes that
+// a watch sends.
 func TestWatchWhileRulesChange(t *testing.T) {
 	sent := 0
 	modeltest.Run(t, 200, func(t *testing.T, seed uint64) {
@@ -147,6 +155,7 @@ func TestWatchWhileRulesChange(t *testing.T) {
 				w.setRules(rightstest.RandomRules(r))
 			}
 		}
+
 		for range 150 {
 			switch r.IntN(10) {
 			case 0, 1, 2:
@@ -159,10 +168,12 @@ func TestWatchWhileRulesChange(t *testing.T) {
 				w.send(r)
 			}
 		}
+
 		w.meanwhile = nil
 		w.setRules("read /**")
 		for w.send(r) {
 		}
+
 		for _, part := range w.parts {
 			sent += len(part)
 		}
@@ -173,16 +184,18 @@ func TestWatchWhileRulesChange(t *testing.T) {
 	assert.T(t, sent > 3000, sent)
 }
 
-// The rules show more from the moment between the selection of a change and its turn. The next connection continues after it, and
-// the client does not receive it again.
+// The rules show more from the moment between the selection of a change and its turn. The next
+// connection continues after it, and the client does not receive it again.
 func TestWatchContinuesAfterWiderRules(t *testing.T) {
 	w := newWatched(t, "/*", "u")
 	w.setRules("read /b\nread /c")
-	w.commit(store.Step{Kind: store.Set, Path: "/a"}, store.Step{Kind: store.Set, Path: "/b"}, store.Step{Kind: store.Set, Path: "/c"})
+	w.commit(store.Step{Kind: store.Set, Path: "/a"}, store.Step{Kind: store.Set, Path: "/b"},
+		store.Step{Kind: store.Set, Path: "/c"})
 	w.meanwhile = func() {
 		w.meanwhile = nil
 		w.setRules("read /**")
 	}
+
 	r := rand.New(rand.NewPCG(1, 1))
 	assert.T(t, w.send(r))
 	w.connect("/*")
@@ -191,7 +204,8 @@ func TestWatchContinuesAfterWiderRules(t *testing.T) {
 	assert.Equal(t, "/c", w.parts[1][0].Path)
 }
 
-// A watch returns a very large revision in parts. Some changes of it are hidden, among them the last ones.
+// A watch returns a very large revision in parts. Some changes of it are hidden, among them the
+// last ones.
 func TestWatchOfLargeRevision(t *testing.T) {
 	modeltest.Run(t, 12, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 8))
@@ -200,10 +214,15 @@ func TestWatchOfLargeRevision(t *testing.T) {
 		for i := 0; i < files; i += 100 {
 			var steps []store.Step
 			for k := range 100 {
-				steps = append(steps, store.Step{Kind: store.Set, Path: fmt.Sprintf("/d/%04d", i+k), Rev: store.Missing})
+				steps = append(steps, store.Step{
+					Kind: store.Set,
+					Path: fmt.Sprintf("/d/%04d", i+k),
+					Rev:  store.Missing,
+				})
 			}
 			w.commit(steps...)
 		}
+
 		w.commit(store.Step{Kind: store.DelRange, Path: "/d", Rev: store.Clobber})
 		rules := []string{"read /d/**", "read /d/**\nnone /d/5*", "read /d/*7", "read /d/0*", "read /d/8*\nread /d/*9"}
 		w.setRules(rules[r.IntN(len(rules))])

@@ -7,8 +7,8 @@ import (
 	"github.com/ha/doozer/internal/rights"
 )
 
-// pacer limits the speed of a request that searches among hidden files, because a user that sees few files can search many.
-// The search ends with the request.
+// pacer limits the speed of a request that searches among hidden files, because a user that sees
+// few files can search many. The search ends with the request.
 type pacer struct {
 	ctx     context.Context // of the request
 	over    bool            // ctx has ended

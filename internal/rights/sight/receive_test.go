@@ -31,7 +31,8 @@ func (c *calls) Idle() (<-chan time.Time, error) { return nil, io.EOF }
 func TestReceive(t *testing.T) {
 	w := newWatched(t, "/*", "u")
 	w.setRules("read /a\nread /c\nread /d")
-	w.commit(store.Step{Kind: store.Set, Path: "/a"}, store.Step{Kind: store.Set, Path: "/b"}, store.Step{Kind: store.Set, Path: "/c"})
+	w.commit(store.Step{Kind: store.Set, Path: "/a"}, store.Step{Kind: store.Set, Path: "/b"},
+		store.Step{Kind: store.Set, Path: "/c"})
 	w.commit(store.Step{Kind: store.Set, Path: "/d"})
 
 	var got calls

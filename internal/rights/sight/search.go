@@ -7,7 +7,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// shows returns whether a search with a glob shows a file that matches it. The function is nil if it shows all of them.
+// shows returns whether a search with a glob shows a file that matches it. The function is nil if
+// it shows all of them.
 func shows(who *rights.User, g store.Glob) func(path string) bool {
 	if who.IsAdmin() {
 		return nil
@@ -24,7 +25,8 @@ func shows(who *rights.User, g store.Glob) func(path string) bool {
 	return who.Lists
 }
 
-// visible returns a search for the visible ones of the files that s selects. It does not enter directories without any.
+// visible returns a search for the visible ones of the files that s selects. It does not enter
+// directories without any.
 func (v View) visible(s store.Search) store.Search {
 	if shown := shows(v.who, s.Glob); shown != nil {
 		s.Enter = func(dir string) bool { return v.who.Below(dir) != rights.Nowhere }
@@ -40,8 +42,9 @@ func (v View) Search(s store.Search, fn func(*store.File) bool) {
 	v.all.Search(v.visible(s), fn)
 }
 
-// Place calls fn for two of the visible files that match the glob "<dir>/*": the one with a revision, and the one before it in the order
-// of revisions. If rev is 0, it calls fn only for the first one.
+// Place calls fn for two of the visible files that match the glob "<dir>/*": the one with a
+// revision, and the one before it in the order of revisions. If rev is 0, it calls fn only for the
+// first one.
 func (v View) Place(g store.Glob, rev int64, fn func(*store.File) bool) {
 	dir, shown := g.Dir(), shows(v.who, g)
 	most, paths := 2, make([]string, 0, 2)
@@ -57,6 +60,7 @@ func (v View) Place(g store.Glob, rev int64, fn func(*store.File) bool) {
 		most = 1
 		v.all.Oldest(dir, take)
 	}
+
 	for _, path := range paths {
 		if f, ok := v.all.File(path); ok && !fn(&f) {
 			return
@@ -64,32 +68,34 @@ func (v View) Place(g store.Glob, rev int64, fn func(*store.File) bool) {
 	}
 }
 
-// Count returns how many visible files s selects. If the glob can match hidden files, this takes as long as a Search, but is remembered
-// for the next call.
+// Count returns how many visible files s selects. If the glob can match hidden files, this takes as
+// long as a Search, but is remembered for the next call.
 func (v View) Count(s store.Search) (n int) {
 	defer v.pacer.begin().end()
 	return v.all.Count(v.visible(s))
 }
 
-// Walk calls fn for each visible file that matches g, in the order of store.View.Walk, until fn returns false.
+// Walk calls fn for each visible file that matches g, in the order of store.View.Walk, until fn
+// returns false.
 func (v View) Walk(g store.Glob, fn func(path string, value []byte, rev int64) bool) {
 	v.Search(store.Search{Glob: g}, func(f *store.File) bool { return fn(f.Path, f.Value, f.Rev) })
 }
 
-// WalkFileAt returns the visible match number offset, from 0, in the order of Walk. Reading all matches one by one costs little
-// more than one Walk.
+// WalkFileAt returns the visible match number offset, from 0, in the order of Walk. Reading all
+// matches one by one costs little more than one Walk.
 func (v View) WalkFileAt(g store.Glob, offset int) (f store.File, ok bool) {
 	defer v.pacer.begin().end()
 	return v.all.FileAt(v.visible(store.Search{Glob: g}), offset)
 }
 
-// Log returns visible changes as store.View.Log does. If there may be hidden ones, look limits the revisions that it examines, so
-// that a user does not cause more work than others.
+// Log returns visible changes as store.View.Log does. If there may be hidden ones, look limits the
+// revisions that it examines, so that a user does not cause more work than others.
 func (v View) Log(g, but store.Glob, before int64, limit, look int) store.Log {
 	shown := shows(v.who, g)
 	if shown == nil {
 		return v.all.Log(g, but, before, limit, look)
 	}
+
 	var events []store.Event
 	for {
 		part := v.all.Log(g, but, before, limit-len(events), look)
@@ -104,8 +110,8 @@ func (v View) Log(g, but store.Glob, before int64, limit, look int) store.Log {
 	}
 }
 
-// markRevisions sets More for all changes but the last one of each revision. next is 1 if the events are in the order of the log,
-// and -1 if the newest comes first.
+// markRevisions sets More for all changes but the last one of each revision. next is 1 if the
+// events are in the order of the log, and -1 if the newest comes first.
 func markRevisions(events []store.Event, next int) {
 	for i := range events {
 		k := i + next

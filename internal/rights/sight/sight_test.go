@@ -16,7 +16,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// TestUserSeesTheTreeWithoutHiddenFiles compares all methods of View and Events for random trees and rules.
+// TestUserSeesTheTreeWithoutHiddenFiles compares all methods of View and Events for random trees
+// and rules.
 func TestUserSeesTheTreeWithoutHiddenFiles(t *testing.T) {
 	modeltest.Run(t, 150, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -25,12 +26,14 @@ func TestUserSeesTheTreeWithoutHiddenFiles(t *testing.T) {
 		for range 40 {
 			p.Commit(rightstest.RandomSteps(r)...)
 		}
+
 		for _, rev := range []int64{p.All.View().Applied(), 1 + r.Int64N(40)} {
 			all, err := p.All.At(rev)
 			assert.Equal(t, nil, err)
 			own, err := p.Own.At(rev)
 			assert.Equal(t, nil, err)
-			compareReads(t, New(t.Context(), all, who), own, fmt.Sprintf("seed %d, revision %d\n%s", seed, rev, who.Text()))
+			compareReads(t, New(t.Context(), all, who), own,
+				fmt.Sprintf("seed %d, revision %d\n%s", seed, rev, who.Text()))
 		}
 		for _, glob := range rightstest.Globs() {
 			compareWatches(t, p, who, glob, fmt.Sprintf("seed %d, glob %s\n%s", seed, glob, who.Text()))
@@ -52,12 +55,14 @@ func compareReads(t *testing.T, v View, own store.View, about string) {
 		wantFile, wantOK := own.File(path)
 		assert.Equal(t, wantOK, ok, path, about)
 		assert.Equal(t, wantFile.Rev, f.Rev, path, about)
+
 		for i := -1; i < 4; i++ {
 			name, err := v.Entry(path, i)
 			wantName, wantErr := own.Entry(path, i)
 			assert.Equal(t, [2]any{wantName, wantErr}, [2]any{name, err}, path, i, about)
 			assert.Equal(t, listOf(own.Entries(path, i)), listOf(v.Entries(path, i)), path, i, about)
 		}
+
 		assert.Equal(t, listOf(own.EntriesAfter(path, "d1")), listOf(v.EntriesAfter(path, "d1")), path, about)
 		if rev != store.Missing {
 			assert.Equal(t, nil, v.CheckPath(path), path, about)
@@ -75,8 +80,10 @@ func compareReads(t *testing.T, v View, own store.View, about string) {
 			wantPath, _, wantRev, wantOK := own.WalkAt(g, i)
 			assert.Equal(t, []any{wantPath, wantRev, wantOK}, []any{f.Path, f.Rev, ok}, glob, i, about)
 		}
+
 		for _, limit := range []int{1, 3, 1000} {
-			wantLog, log := own.Log(g, compile(t, "/d2/**"), v.Applied()+1, limit, 1000), v.Log(g, compile(t, "/d2/**"), v.Applied()+1, limit, 1000)
+			wantLog, log := own.Log(g, compile(t, "/d2/**"), v.Applied()+1, limit,
+				1000), v.Log(g, compile(t, "/d2/**"), v.Applied()+1, limit, 1000)
 			assert.Equal(t, describeOld(wantLog.Events), describeOld(log.Events), glob, limit, about)
 		}
 		if len(want) > 0 {
@@ -125,7 +132,8 @@ func describe(events []store.Event) (lines []string) {
 	return lines
 }
 
-// describeOld is describe for a store.Log, whose More also counts changes that the glob does not match.
+// describeOld is describe for a store.Log, whose More also counts changes that the glob does not
+// match.
 func describeOld(events []store.Event) (lines []string) {
 	for i := range events {
 		events[i].More = false
@@ -142,8 +150,8 @@ func randomUser(t *testing.T, r *rand.Rand) *rights.User {
 	return u
 }
 
-// TestHiddenEntriesAreSearchedOnce reads a directory with many hidden entries after changes elsewhere, and counts the entries that
-// the filter is asked for again.
+// TestHiddenEntriesAreSearchedOnce reads a directory with many hidden entries after changes
+// elsewhere, and counts the entries that the filter is asked for again.
 func TestHiddenEntriesAreSearchedOnce(t *testing.T) {
 	st, err := store.New(store.Config{})
 	assert.Equal(t, nil, err)
@@ -154,6 +162,7 @@ func TestHiddenEntriesAreSearchedOnce(t *testing.T) {
 		rev++
 		st.Apply([]store.Entry{{Seqn: rev, Mutation: m}}, rev, nil)
 	}
+
 	for i := range 10_000 {
 		write(fmt.Sprintf("/all/%05d", i))
 	}

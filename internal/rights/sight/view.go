@@ -11,7 +11,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// View is a store.View as a user sees it. Its methods do the same as those of store.View, for visible files.
+// View is a store.View as a user sees it. Its methods do the same as those of store.View, for
+// visible files.
 type View struct {
 	all store.View
 	who *rights.User // nil sees everything
@@ -19,8 +20,8 @@ type View struct {
 	pacer *pacer
 }
 
-// New returns a view for a user. The rights of the user must be those of this view, or later ones: see rights.Users.Change.
-// A long search among hidden files ends early if ctx does: see GaveUp.
+// New returns a view for a user. The rights of the user must be those of this view, or later ones:
+// see rights.Users.Change. A long search among hidden files ends early if ctx does: see GaveUp.
 func New(ctx context.Context, all store.View, who *rights.User) View {
 	if who.IsAdmin() {
 		who = nil
@@ -28,10 +29,12 @@ func New(ctx context.Context, all store.View, who *rights.User) View {
 	return View{all, who, newPacer(ctx, who)}
 }
 
-// GaveUp reports whether a search ended early, because the context had ended. Then the results mean nothing.
+// GaveUp reports whether a search ended early, because the context had ended. Then the results mean
+// nothing.
 func (v View) GaveUp() bool { return v.pacer.ended() }
 
-// CheckPath returns rights.ErrDenied if the rules allow the user to read neither the file at a path nor anything below it.
+// CheckPath returns rights.ErrDenied if the rules allow the user to read neither the file at a path
+// nor anything below it.
 func (v View) CheckPath(path string) error {
 	if v.who == nil || v.mayRead(path) || v.who.Below(path) != rights.Nowhere {
 		return nil
@@ -39,7 +42,8 @@ func (v View) CheckPath(path string) error {
 	return rights.ErrDenied
 }
 
-// CheckGlob returns rights.ErrDenied if the rules allow the user to read no path that a glob matches.
+// CheckGlob returns rights.ErrDenied if the rules allow the user to read no path that a glob
+// matches.
 func (v View) CheckGlob(g store.Glob) error {
 	if !v.who.MaySearch(g) {
 		return rights.ErrDenied
@@ -56,8 +60,8 @@ func (v View) Rev() int64 { return v.all.Rev() }
 // LastChange returns the latest change in a directory, also if that is hidden.
 func (v View) LastChange(dir string) int64 { return v.all.LastChange(dir) }
 
-// Get returns a file's value and revision. For a missing or hidden file it returns nil and store.Missing, for a directory nil and
-// store.Dir.
+// Get returns a file's value and revision. For a missing or hidden file it returns nil and
+// store.Missing, for a directory nil and store.Dir.
 func (v View) Get(path string) (value []byte, rev int64) {
 	value, rev = v.all.Get(path)
 	if v.who == nil || path == "/" {
@@ -77,8 +81,8 @@ func (v View) File(path string) (f store.File, ok bool) {
 	return v.all.File(path)
 }
 
-// Stat returns a file's length and revision. For a missing or hidden file it returns 0 and store.Missing, for a directory the
-// number of visible entries and store.Dir.
+// Stat returns a file's length and revision. For a missing or hidden file it returns 0 and
+// store.Missing, for a directory the number of visible entries and store.Dir.
 func (v View) Stat(path string) (size int, rev int64) {
 	value, rev := v.Get(path)
 	switch {
@@ -118,8 +122,8 @@ func (v View) showsBelow(dir string) bool {
 // store remembers the first visible one.
 const fewEntries = 64
 
-// Entry returns the name of the i-th visible entry of dir, counted from 0. Reading all entries one by one costs little more than one
-// pass. Errors: store.ErrNoEnt, store.ErrNotDir, store.ErrRange.
+// Entry returns the name of the i-th visible entry of dir, counted from 0. Reading all entries one
+// by one costs little more than one pass. Errors: store.ErrNoEnt, store.ErrNotDir, store.ErrRange.
 func (v View) Entry(dir string, i int) (name string, err error) {
 	if v.who == nil {
 		return v.all.Entry(dir, i)
@@ -134,8 +138,8 @@ func (v View) Entry(dir string, i int) (name string, err error) {
 	return "", store.ErrRange
 }
 
-// Entries yields the names of the visible entries of dir in byte order, starting with entry number offset. Errors: store.ErrNoEnt,
-// store.ErrNotDir, and store.ErrRange for a negative offset.
+// Entries yields the names of the visible entries of dir in byte order, starting with entry number
+// offset. Errors: store.ErrNoEnt, store.ErrNotDir, and store.ErrRange for a negative offset.
 func (v View) Entries(dir string, offset int) (iter.Seq[string], error) {
 	switch _, err := v.EntriesAfter(dir, ""); {
 	case err != nil:
@@ -146,7 +150,8 @@ func (v View) Entries(dir string, offset int) (iter.Seq[string], error) {
 	return v.rememberedEntries(dir, offset)
 }
 
-// rememberedEntries is Entries for a directory with hidden entries. The store remembers where they are.
+// rememberedEntries is Entries for a directory with hidden entries. The store remembers where they
+// are.
 func (v View) rememberedEntries(dir string, offset int) (iter.Seq[string], error) {
 	names, err := v.all.FilteredEntries(dir, v.listed(), offset)
 	if err != nil {
@@ -164,8 +169,8 @@ func (v View) listed() *store.Filter {
 	return &store.Filter{Key: v.who, ShowsIn: shows, Ended: v.pacer.ended}
 }
 
-// EntriesAfter yields the names of the visible entries of dir that follow name in byte order. Errors: store.ErrNoEnt,
-// store.ErrNotDir.
+// EntriesAfter yields the names of the visible entries of dir that follow name in byte order.
+// Errors: store.ErrNoEnt, store.ErrNotDir.
 func (v View) EntriesAfter(dir, name string) (iter.Seq[string], error) {
 	switch _, rev := v.Get(dir); rev {
 	case store.Dir:
@@ -185,6 +190,7 @@ func (v View) entriesAfter(dir, name string) iter.Seq[string] {
 	if v.who == nil || v.who.ListsAll(dir) {
 		return names
 	}
+
 	prefix := strings.TrimSuffix(dir, "/") + "/"
 	return func(yield func(string) bool) {
 		defer v.pacer.begin().end()
@@ -206,13 +212,16 @@ func (v View) lists(path string) bool {
 	return v.who.Lists(path)
 }
 
-// HideStatus removes from a node's status what would tell a user about hidden files: the numbers of bytes, sessions, clients, watches
-// and writes, and the quotas of directories that it may not read as a whole.
+// HideStatus removes from a node's status what would tell a user about hidden files: the numbers of
+// bytes, sessions, clients, watches and writes, and the quotas of directories that it may not read
+// as a whole.
 func HideStatus(st *proto.Status, who *rights.User) {
 	if who.ListsAll("/") {
 		return
 	}
 	st.Bytes, st.MaxBytes, st.Sessions = 0, 0, 0
 	st.Clients, st.Streams, st.Waiting, st.Proposed = 0, 0, 0, 0
-	st.Quotas = slices.DeleteFunc(st.Quotas, func(q proto.QuotaStatus) bool { return who.Below(q.Dir) != rights.Everywhere })
+	st.Quotas = slices.DeleteFunc(st.Quotas, func(q proto.QuotaStatus) bool {
+		return who.Below(q.Dir) != rights.Everywhere
+	})
 }

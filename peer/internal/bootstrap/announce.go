@@ -17,19 +17,25 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// announceEvery is the time between two announcements to seeds that are not in this node's cluster. A node that founds
-// a cluster leaves time for one: see settleTime. Announcements are less frequent while all of these seeds have a tree,
-// because one of them may be registered by another address.
+// announceEvery is the time between two announcements to seeds that are not in this node's cluster.
+// A node that founds a cluster leaves time for one: see settleTime. Announcements are less frequent
+// while all of these seeds have a tree, because one of them may be registered by another address.
 const (
 	announceEvery  = settleTime / 4
 	announceSeldom = 10 * time.Second
 )
 
-// KeepAnnouncing ensures, until ctx ends, that seeds find a cluster that continues without any of them. All may have been
-// replaced by spares, and start again. And while recovery is on, members that have no tree yet find one that has just been
-// recovered. A node that has lost its quorum announces itself, too: the nodes at the seeds may need its tree and its journal to
-// continue the cluster. info returns what the node me sees of its cluster.
-func (cfg *Config) KeepAnnouncing(ctx context.Context, me *handshake.Identity, st *store.Store, info func(context.Context) (consensus.Info, bool)) {
+// KeepAnnouncing ensures, until ctx ends, that seeds find a cluster that continues without any of
+// them. All may have been replaced by spares, and start again. And while recovery is on, members
+// that have no tree yet find one that has just been recovered. A node that has lost its quorum
+// announces itself, too: the nodes at the seeds may need its tree and its journal to continue the
+// cluster. info returns what the node me sees of its cluster.
+func (cfg *Config) KeepAnnouncing(
+	ctx context.Context,
+	me *handshake.Identity,
+	st *store.Store,
+	info func(context.Context) (consensus.Info, bool),
+) {
 	if !cfg.UsesSeeds() {
 		return
 	}
@@ -91,8 +97,8 @@ func hearsMajority(info consensus.Info, ok bool) bool {
 	return ok && heard >= info.Quorum
 }
 
-// announceTo sends a hello to all addresses, so that a node without a tree learns where one is. It reports whether all
-// of them have a tree.
+// announceTo sends a hello to all addresses, so that a node without a tree learns where one is. It
+// reports whether all of them have a tree.
 func announceTo(ctx context.Context, me *handshake.Identity, addrs []string) bool {
 	var calls sync.WaitGroup
 	var have atomic.Int64

@@ -45,6 +45,7 @@ func (s *seeker) answerOthers(ctx context.Context, l *proto.HandoffListener) {
 			time.Sleep(acceptPause)
 			continue
 		}
+
 		select {
 		case places <- struct{}{}:
 			answering.Go(func() {
@@ -64,6 +65,7 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn) {
 	defer cancel()
 	conn := proto.NewConn(nc, proto.ConnConfig{MaxFrame: askingFrame})
 	defer conn.Close()
+
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer func() { stop() }()
 	for {
@@ -71,6 +73,7 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn) {
 		if handshake.ReadMessage(conn, &req) != nil {
 			return
 		}
+
 		answer := &proto.Response{ErrCode: proto.Response_READONLY.Enum(), ErrDetail: new(waitsForCluster)}
 		switch {
 		case req.Verb == nil:
@@ -83,7 +86,8 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn) {
 			return
 		case *req.Verb == proto.Request_SELF:
 			answer = &proto.Response{Value: []byte(s.me.Load().ID)}
-			if journal := s.journal.Load(); req.Journal != nil && *journal != "" { // the tool that writes the journal asks
+			if journal := s.journal.Load(); req.Journal != nil && *journal != "" {
+				// the tool that writes the journal asks
 				answer.Path = journal
 			}
 		}
@@ -93,8 +97,8 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn) {
 	}
 }
 
-// answerPeer answers a node's hello, unless the node wants a link. It will try that again. answerPeer reports whether the node
-// asks for the tree that this one offers.
+// answerPeer answers a node's hello, unless the node wants a link. It will try that again.
+// answerPeer reports whether the node asks for the tree that this one offers.
 func (s *seeker) answerPeer(conn *proto.Conn, req *proto.Request) (wantsOffered bool) {
 	me := s.me.Load()
 	var hello proto.Hello
@@ -120,11 +124,12 @@ func (s *seeker) sendOffered(conn *proto.Conn) {
 	defer s.copies.End()
 	begun := time.Now()
 	err := snapshot.SendOffered(conn, st.View(), s.copies)
-	s.cfg.Log.Info("sent the tree from before to the node that recovers the cluster", "to", conn.RemoteAddr(), "took", time.Since(begun), "err", err)
+	s.cfg.Log.Info("sent the tree from before to the node that recovers the cluster",
+		"to", conn.RemoteAddr(), "took", time.Since(begun), "err", err)
 }
 
-// callers are the nodes that have sent a hello to a node without a tree. It asks them as well as the seeds: a node with a
-// tree may be at no seed, and so may members of an old cluster.
+// callers are the nodes that have sent a hello to a node without a tree. It asks them as well as
+// the seeds: a node with a tree may be at no seed, and so may members of an old cluster.
 type callers struct {
 	mu    sync.Mutex
 	addrs map[string]time.Time // when each address was last heard of
@@ -147,11 +152,13 @@ func (c *callers) note(h *proto.Hello) {
 	if h.Want != handshake.NoLink || h.Stage != proto.Stage_TREE && h.Journal == "" {
 		return
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, known := c.addrs[h.Addr]; err == nil && !hostport.IsWildcard(host) && (known || len(c.addrs) < maxCallers) {
 		c.addrs[h.Addr] = time.Now()
 	}
+
 	state := fmt.Sprint(h.Id, h.Stage, h.Journal)
 	if c.seen[state] {
 		return
@@ -159,6 +166,7 @@ func (c *callers) note(h *proto.Hello) {
 	if len(c.seen) >= maxCallers {
 		clear(c.seen)
 	}
+
 	c.seen[state] = true
 	select {
 	case c.wake <- struct{}{}:

@@ -20,8 +20,8 @@ import (
 // attachPause is the time between two rounds of trying all addresses.
 const attachPause = 200 * time.Millisecond
 
-// attachToCluster copies the tree from one of the nodes at cfg.Attach. If no node answers, it says so, and tries again for
-// AttachTimeout. If all that answer refuse, it fails at once.
+// attachToCluster copies the tree from one of the nodes at cfg.Attach. If no node answers, it says
+// so, and tries again for AttachTimeout. If all that answer refuse, it fails at once.
 func attachToCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (*snapshot.State, error) {
 	deadline := time.Now().Add(cfg.AttachTimeout)
 	for first := true; ; first = false {
@@ -34,10 +34,12 @@ func attachToCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (
 		case errors.Is(err, handshake.ErrRefused):
 			return nil, fmt.Errorf("cannot attach: %w", err)
 		case time.Now().After(deadline):
-			return nil, fmt.Errorf("cannot attach: no tree from %s within %v: %w (without -members, a cluster must run there already)",
-				strings.Join(cfg.Attach, ", "), cfg.AttachTimeout, err)
+			return nil,
+				fmt.Errorf("cannot attach: no tree from %s within %v: %w (without -members, a cluster must run there already)",
+					strings.Join(cfg.Attach, ", "), cfg.AttachTimeout, err)
 		case first:
-			cfg.Log.Warn("found no cluster yet", "at", strings.Join(cfg.Attach, ", "), "timeout", cfg.AttachTimeout, "err", err)
+			cfg.Log.Warn("found no cluster yet", "at", strings.Join(cfg.Attach, ", "), "timeout", cfg.AttachTimeout,
+				"err", err)
 		}
 		if !wait.Sleep(ctx, attachPause) {
 			return nil, ctx.Err()
@@ -45,10 +47,17 @@ func attachToCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (
 	}
 }
 
-// attachOnce tries each address. If a node refused, the error is that refusal, because an operator can fix its cause. It calls
-// received when the files have come, before it builds a tree from them. If the cluster continues the one of the tree old, which
-// may be nil, it copies only what differs.
-func attachOnce(ctx context.Context, cfg *Config, me *handshake.Identity, addrs []string, old *store.Store, received func()) (*snapshot.State, error) {
+// attachOnce tries each address. If a node refused, the error is that refusal, because an operator
+// can fix its cause. It calls received when the files have come, before it builds a tree from them.
+// If the cluster continues the one of the tree old, which may be nil, it copies only what differs.
+func attachOnce(
+	ctx context.Context,
+	cfg *Config,
+	me *handshake.Identity,
+	addrs []string,
+	old *store.Store,
+	received func(),
+) (*snapshot.State, error) {
 	var failure error
 	for _, addr := range addrs {
 		o, err := attachTo(ctx, cfg, me, addr, old, received)
@@ -65,7 +74,14 @@ func attachOnce(ctx context.Context, cfg *Config, me *handshake.Identity, addrs 
 	return nil, failure
 }
 
-func attachTo(ctx context.Context, cfg *Config, me *handshake.Identity, addr string, old *store.Store, received func()) (*snapshot.State, error) {
+func attachTo(
+	ctx context.Context,
+	cfg *Config,
+	me *handshake.Identity,
+	addr string,
+	old *store.Store,
+	received func(),
+) (*snapshot.State, error) {
 	if err := cfg.checkReads(ctx, me, addr); err != nil {
 		return nil, err
 	}
@@ -86,16 +102,17 @@ func attachTo(ctx context.Context, cfg *Config, me *handshake.Identity, addr str
 		}
 		cfg.Log.Warn("copies the whole tree", "why", err)
 	}
+
 	return snapshot.Fetch(ctx, addr, me, 0, func(t *snapshot.Tree) (*store.Store, error) {
 		defer received()
 		return store.Restore(cfg.Limits, t.Applied, t.Rev, t.Files())
 	})
 }
 
-// checkReads refuses to join a cluster through the node at addr if reads take a secret there, but not here: this node
-// would show the whole tree to every client that reaches it. It asks as a client without a secret does, because nodes
-// of all releases answer that. Nodes that have joined do not compare their secrets for reads, so these can be changed
-// node by node.
+// checkReads refuses to join a cluster through the node at addr if reads take a secret there, but
+// not here: this node would show the whole tree to every client that reaches it. It asks as a
+// client without a secret does, because nodes of all releases answer that. Nodes that have joined
+// do not compare their secrets for reads, so these can be changed node by node.
 func (cfg *Config) checkReads(ctx context.Context, me *handshake.Identity, addr string) error {
 	if cfg.OpenReads || me.Secrets.Everybody() != access.Read {
 		return nil
@@ -114,8 +131,8 @@ func (cfg *Config) checkReads(ctx context.Context, me *handshake.Identity, addr 
 // waitsForCluster is the answer of a node without a tree to clients.
 const waitsForCluster = "the node waits for its cluster: see its log"
 
-// deniesReads reports whether reads at the node at addr take a secret. The path is invalid, so the answer needs no
-// quorum.
+// deniesReads reports whether reads at the node at addr take a secret. The path is invalid, so the
+// answer needs no quorum.
 func deniesReads(ctx context.Context, me *handshake.Identity, addr string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshake.Timeout)
 	defer cancel()
@@ -123,17 +140,20 @@ func deniesReads(ctx context.Context, me *handshake.Identity, addr string) (bool
 	if err != nil {
 		return false, err
 	}
+
 	conn := proto.NewConn(nc, proto.ConnConfig{})
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	if err := conn.Queue(&proto.Request{Verb: proto.Request_GET.Enum(), Path: new("")}); err != nil {
 		return false, err
 	}
+
 	conn.Flush()
 	var answer proto.Response
 	if err := handshake.ReadMessage(conn, &answer); err != nil {
 		return false, fmt.Errorf("%s: does it take a secret to read there? %w", addr, err)
 	}
+
 	switch code := answer.GetErrCode(); {
 	case code == proto.Response_OTHER && answer.GetErrDetail() == "permission denied":
 		return true, nil
@@ -146,9 +166,9 @@ func deniesReads(ctx context.Context, me *handshake.Identity, addr string) (bool
 	}
 }
 
-// checkSecrets refuses to join a cluster if one of its nodes does not have this node's secret yet. The two could not link, so
-// the cluster could lose its majority when the next node restarts. Only a sender that accepts several secrets can be linked
-// with such a node.
+// checkSecrets refuses to join a cluster if one of its nodes does not have this node's secret yet.
+// The two could not link, so the cluster could lose its majority when the next node restarts. Only
+// a sender that accepts several secrets can be linked with such a node.
 func checkSecrets(ctx context.Context, me *handshake.Identity, s *snapshot.State) error {
 	if !s.SecretChanges || me.Secrets.IsChanging() {
 		return nil
@@ -167,7 +187,8 @@ func checkSecrets(ctx context.Context, me *handshake.Identity, s *snapshot.State
 				return // the node has the secret, or does not answer
 			}
 			select {
-			case refused <- fmt.Errorf("%w; start this node as before until the node at %s has the new secret", err, addr):
+			case refused <- fmt.Errorf("%w; start this node as before until the node at %s has the new secret",
+				err, addr):
 			default:
 			}
 		})

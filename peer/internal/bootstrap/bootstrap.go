@@ -1,15 +1,17 @@
-// Package bootstrap returns the tree with which a node begins. FindTree decides where it comes from. Each source has a
-// file of its own:
+// Package bootstrap returns the tree with which a node begins. FindTree decides where it comes
+// from. Each source has a file of its own:
 //
 //   - another node of the cluster (attach.go)
-//   - the seeds, which have a tree already, or found a cluster together (seek.go, by the rules in founding.go)
-//   - the journals and the memory of a cluster whose nodes have lost their trees: recovering.go decides, offer.go has what
-//     this node can contribute, and recovered_tree.go makes the first tree of the cluster that continues
+//   - the seeds, which have a tree already, or found a cluster together (seek.go, by the rules in
+//     founding.go)
+//   - the journals and the memory of a cluster whose nodes have lost their trees: recovering.go
+//     decides, offer.go has what this node can contribute, and recovered_tree.go makes the first
+//     tree of the cluster that continues
 //   - the files of a lost cluster (restore.go)
 //   - nothing: the tree of a new cluster is empty (new_cluster.go)
 //
-// Members announce themselves at seed addresses where no member is, so that a node that begins there finds them
-// (announce.go).
+// Members announce themselves at seed addresses where no member is, so that a node that begins
+// there finds them (announce.go).
 package bootstrap
 
 import (
@@ -47,7 +49,8 @@ type Config struct {
 	Limits          store.Config // of the tree
 }
 
-// FindTree returns the tree with which the node me begins. This is the only place that decides where it comes from:
+// FindTree returns the tree with which the node me begins. This is the only place that decides
+// where it comes from:
 //
 //	UsesSeeds     from a seed that has a tree; if none has one, the seeds recover or found a cluster together
 //	Attach        from another node of the cluster
@@ -56,9 +59,9 @@ type Config struct {
 //	Restore       from files, for a new cluster of this node. It is an error if the journal has data
 //	none of them  a new cluster of this node, with an empty tree
 //
-// It sets cfg.Attach to the addresses that Locate has returned. If the node uses seeds, l is a *proto.HandoffListener,
-// at which this node answers the other seeds. FindTree then stores the address at which the node can be dialed in me. It
-// also sets me.Tree.
+// It sets cfg.Attach to the addresses that Locate has returned. If the node uses seeds, l is a
+// *proto.HandoffListener, at which this node answers the other seeds. FindTree then stores the
+// address at which the node can be dialed in me. It also sets me.Tree.
 func FindTree(ctx context.Context, cfg *Config, me *handshake.Identity, l net.Listener) (*snapshot.State, error) {
 	o, err := cfg.findTree(ctx, me, l)
 	if err == nil {
@@ -80,6 +83,7 @@ func (cfg *Config) findTree(ctx context.Context, me *handshake.Identity, l net.L
 			return nil, err
 		}
 	}
+
 	if len(cfg.Attach) > 0 {
 		return attachToCluster(ctx, cfg, me)
 	}
@@ -93,7 +97,8 @@ func (cfg *Config) findTree(ctx context.Context, me *handshake.Identity, l net.L
 	return cfg.foundCluster(me, cfg.clockRev(), store.Format, self)
 }
 
-// UsesSeeds reports whether the node finds or founds its cluster by the addresses in Attach, the seeds.
+// UsesSeeds reports whether the node finds or founds its cluster by the addresses in Attach, the
+// seeds.
 func (cfg *Config) UsesSeeds() bool { return cfg.Members > 0 && len(cfg.Attach) > 0 }
 
 // seeds returns the seeds in an order that is the same at all nodes.

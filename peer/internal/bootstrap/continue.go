@@ -17,10 +17,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file has the part that a node without a tree takes in a recovery: it offers its state to others, and founds the
-// recovered cluster if recovering.go decides so.
+// This file has the part that a node without a tree takes in a recovery: it offers its state to
+// others, and founds the recovered cluster if recovering.go decides so.
 
-// updateOffer updates what this node offers, and tells other nodes, as far as it has read its journal.
+// updateOffer updates what this node offers, and tells other nodes, as far as it has read its
+// journal.
 func (s *seeker) updateOffer(ctx context.Context) ownState {
 	before := s.reader.current
 	own := s.reader.update(ctx)
@@ -30,6 +31,7 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 	if o != nil && o != before && s.cfg.Recover != "" {
 		s.logOffer(o)
 	}
+
 	offer := new(proto.Offer) // without a state while it is read
 	switch {
 	case o != nil:
@@ -37,16 +39,19 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 	case s.reader.id == "":
 		offer.State = new(proto.TreeState) // other nodes need not wait for it
 	}
+
 	s.updateIdentity(func(me *handshake.Identity) {
 		me.Offer = func(*proto.Hello) *proto.Offer { return offer }
 		me.Journal, me.Offers, me.OffersFormat, me.Recovers, me.Stage = "", nil, 0, false, proto.Stage_TAKING
 		if o != nil {
-			me.Journal, me.Offers, me.OffersFormat, me.Recovers = o.journal, offer.State, o.format(), len(o.state.Groups) > 0
+			me.Journal, me.Offers, me.OffersFormat, me.Recovers = o.journal, offer.State, o.format(),
+				len(o.state.Groups) > 0
 		}
 		if own.waitFor == "" {
 			me.Stage = proto.Stage_NONE
 		}
 	})
+
 	s.offered.Store(nil)
 	if o != nil {
 		s.offered.Store(o.tree)
@@ -62,19 +67,20 @@ func (s *seeker) logOffer(o *offer) {
 	case o.tree == nil:
 		s.cfg.Log.Info("the journal is empty", "dir", s.cfg.Recover)
 	default:
-		s.cfg.Log.Info("this node can recover a tree", "cluster", o.state.Cluster, "rev", o.state.Rev, "journal", o.journal)
+		s.cfg.Log.Info("this node can recover a tree",
+			"cluster", o.state.Cluster, "rev", o.state.Rev, "journal", o.journal)
 	}
 }
 
-// releaseOffer releases the tree that this node offers, because it is about to get another one. If that fails, it reads its
-// journal again.
+// releaseOffer releases the tree that this node offers, because it is about to get another one. If
+// that fails, it reads its journal again.
 func (s *seeker) releaseOffer() {
 	s.offered.Store(nil)
 	s.reader.current = nil
 }
 
-// knownAddrs returns the addresses that this node asks: the seeds, the members in the tree that it offers, and the nodes that
-// have asked it.
+// knownAddrs returns the addresses that this node asks: the seeds, the members in the tree that it
+// offers, and the nodes that have asked it.
 func (s *seeker) knownAddrs() []string {
 	addrs := slices.Clone(s.seeds)
 	if o := s.reader.current; o != nil {
@@ -88,7 +94,11 @@ func (s *seeker) knownAddrs() []string {
 }
 
 // continueCluster founds the recovered cluster, once all have answered that may have newer changes.
-func (s *seeker) continueCluster(ctx context.Context, next *recovery.RecoveredCluster, round []seedReply) (*snapshot.State, error) {
+func (s *seeker) continueCluster(
+	ctx context.Context,
+	next *recovery.RecoveredCluster,
+	round []seedReply,
+) (*snapshot.State, error) {
 	wait := patience(next, round)
 	if wait > 0 { // a member that did not answer may still read under the read lease of one that has ended
 		wait = max(wait, s.cfg.ReadersEnd)
@@ -96,6 +106,7 @@ func (s *seeker) continueCluster(ctx context.Context, next *recovery.RecoveredCl
 	if time.Since(s.ready) < wait {
 		return nil, errMoreOffers
 	}
+
 	if err := s.checkOwnAddr(); err != nil {
 		return nil, err
 	}
@@ -103,13 +114,16 @@ func (s *seeker) continueCluster(ctx context.Context, next *recovery.RecoveredCl
 	if err != nil {
 		return nil, err
 	}
+
 	s.setStage(proto.Stage_TAKING)
 	me := s.me.Load()
 	members := membersOf(me.ID, next, round)
 	for _, r := range next.Back {
 		s.cfg.Log.Warn("a journal has gone back", "addr", r.Addr, "why", recovery.DescribeBack(r))
 	}
-	s.cfg.Log.Info("recovering the cluster", "cluster", next.From.State.Cluster, "rev", next.From.State.Rev, "from", next.From.Addr,
+
+	s.cfg.Log.Info("recovering the cluster", "cluster", next.From.State.Cluster, "rev", next.From.State.Rev,
+		"from", next.From.Addr,
 		"members", addrsOf(members), "of", len(next.Members), "first", first)
 	var o *snapshot.State
 	found := func(old oldTree) error {
@@ -120,8 +134,14 @@ func (s *seeker) continueCluster(ctx context.Context, next *recovery.RecoveredCl
 		if now := recovery.StateOf(v); !next.From.State.MayBeFollowedBy(now) {
 			return fmt.Errorf("%s offers another state than it did", next.From.Addr)
 		}
+
 		own := append(registry.NewFiles(me, s.cfg.Version),
-			store.File{Path: ctl.Last, Value: recoveryreport.FormatRecovered(recoveryreport.DescribeRecovery(next, repliesOf(round), time.Now()))})
+			store.File{
+				Path: ctl.Last,
+				Value: recoveryreport.FormatRecovered(recoveryreport.DescribeRecovery(next, repliesOf(round),
+					time.Now())),
+			})
+
 		tree, err := continueTree(old, first, members, own, !next.MayLack)
 		if err != nil {
 			return err

@@ -16,8 +16,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// TestFounderTakesWhatWasOffered: the decision to continue a cluster holds for the state that a node offered, and for later ones
-// of the same cluster. Meanwhile the node may have got another tree. The founder does not continue from that.
+// TestFounderTakesWhatWasOffered: the decision to continue a cluster holds for the state that a
+// node offered, and for later ones of the same cluster. Meanwhile the node may have got another
+// tree. The founder does not continue from that.
 func TestFounderTakesWhatWasOffered(t *testing.T) {
 	members := foundersOf("A", "B")
 	st := foundAt(t, 1000, members).Store
@@ -46,15 +47,18 @@ func TestFounderTakesWhatWasOffered(t *testing.T) {
 			if own {
 				from, source = round[0], founder
 			}
+
 			founder.reader.current, source.reader.current = &offer{tree: older}, &offer{tree: c.sent}
 			source.offered.Store(c.sent)
 			next := &recovery.RecoveredCluster{
 				From:    recovery.Reply{Addr: from.Addr, ID: from.ID, State: recovery.StateOf(offered.View())},
 				Members: map[string]string{"A": round[0].ID, "B": round[1].ID},
 			}
+
 			o, err := founder.continueCluster(t.Context(), next, round)
 			if c.want == "" {
-				assert.T(t, err != nil && strings.Contains(err.Error(), "offers another state than it did"), name, own, err)
+				assert.T(t, err != nil && strings.Contains(err.Error(), "offers another state than it did"), name, own,
+					err)
 				continue
 			}
 			assert.Equal(t, nil, err, name, own)
@@ -77,8 +81,16 @@ func newSeeker(journal string) *seeker {
 	s := &seeker{cfg: cfg, callers: newCallers(), copies: snapshot.NewCopies(func() int64 { return 1 })}
 	s.reader = newOfferReader(cfg, "c", s.callers.wake)
 	s.journal.Store(&journal)
-	s.me.Store(&handshake.Identity{ID: handshake.NewID(), Cluster: "c", Alpha: 512, Addr: strings.ToLower(journal) + ":1", Journal: journal,
-		Secrets: access.Open(), Stage: proto.Stage_TAKING, Offer: func(*proto.Hello) *proto.Offer { return &proto.Offer{State: new(proto.TreeState)} }})
+	s.me.Store(&handshake.Identity{
+		ID:      handshake.NewID(),
+		Cluster: "c",
+		Alpha:   512,
+		Addr:    strings.ToLower(journal) + ":1",
+		Journal: journal,
+		Secrets: access.Open(),
+		Stage:   proto.Stage_TAKING,
+		Offer:   func(*proto.Hello) *proto.Offer { return &proto.Offer{State: new(proto.TreeState)} },
+	})
 	return s
 }
 

@@ -12,24 +12,26 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// How nodes that start with the same command line find their cluster, or found one. This file only decides: seek.go asks
-// the nodes, and makes the tree.
+// How nodes that start with the same command line find their cluster, or found one. This file only
+// decides: seek.go asks the nodes, and makes the tree.
 //
-// Nodes keep no data on disk, so only the members know whether there is a cluster. A node therefore asks all addresses
-// that it was given, the seeds, in rounds:
+// Nodes keep no data on disk, so only the members know whether there is a cluster. A node therefore
+// asks all addresses that it was given, the seeds, in rounds:
 //
 //  1. If a seed has a tree, the node copies it.
-//  2. Otherwise the first seed founds the cluster, with the others as members. It does so after two rounds in which the
-//     same nodes answered at all seeds, and none of them had a tree.
+//  2. Otherwise the first seed founds the cluster, with the others as members. It does so after two
+//     rounds in which the same nodes answered at all seeds, and none of them had a tree.
 //
-// This is safe for two reasons. A node that has a tree never gives it up, and gets a new id when it restarts. So a node
-// that had no tree at the end of the first round had none at the beginning of it either. Between the two rounds, then,
-// no seed had a tree, all at the same moment, so no cluster existed that could continue. No other cluster can have
-// begun since, because only the first seed founds one.
+// This is safe for two reasons. A node that has a tree never gives it up, and gets a new id when it
+// restarts. So a node that had no tree at the end of the first round had none at the beginning of
+// it either. Between the two rounds, then, no seed had a tree, all at the same moment, so no
+// cluster existed that could continue. No other cluster can have begun since, because only the
+// first seed founds one.
 //
-// The founder cannot decide anything alone: first a majority has to copy its tree, and until the members have agreed on something,
-// only they can copy it. If a majority of them is replaced before that, a node gives up the tree, and begins again with a new
-// id. TestFoundingRulesAreNeeded breaks these rules one by one, and TestOneRoundIsNotEnough shows why there are two rounds. Each seed
+// The founder cannot decide anything alone: first a majority has to copy its tree, and until the
+// members have agreed on something, only they can copy it. If a majority of them is replaced before
+// that, a node gives up the tree, and begins again with a new id. TestFoundingRulesAreNeeded breaks
+// these rules one by one, and TestOneRoundIsNotEnough shows why there are two rounds. Each seed
 // address must lead to a single process.
 
 // seedReply is the result of asking a seed.
@@ -64,7 +66,8 @@ type nextAction struct {
 	WaitFor   string                     // wait, and log the reason
 }
 
-// decideFounding decides by the replies of the seeds in this round and in the one before, both in the order of the seeds.
+// decideFounding decides by the replies of the seeds in this round and in the one before, both in
+// the order of the seeds.
 func decideFounding(self string, before, now []seedReply) nextAction {
 	var s nextAction
 	for _, w := range now {
@@ -72,12 +75,14 @@ func decideFounding(self string, before, now []seedReply) nextAction {
 			s.AttachTo = append(s.AttachTo, w.Addr)
 		}
 	}
+
 	if s.AttachTo != nil {
 		return s
 	}
 	if missing := reasonsToWait(now); len(missing) > 0 {
 		return nextAction{WaitFor: strings.Join(missing, "; ")}
 	}
+
 	switch {
 	case now[0].ID != self:
 		return nextAction{WaitFor: now[0].Addr + ": it is the first one, and founds the cluster"}
@@ -111,9 +116,10 @@ func sameNode(before, now seedReply) bool {
 	return before.Problem == nil && before.Stage == proto.Stage_NONE && before.ID == now.ID
 }
 
-// firstRev returns the revision at which this node founds a cluster with the nodes that answered it. A node of an older
-// release takes a tree that begins above alpha for one whose members have agreed on a change. It would give such a tree
-// to any node, and never abandon it. So with such a node the cluster begins at 0.
+// firstRev returns the revision at which this node founds a cluster with the nodes that answered
+// it. A node of an older release takes a tree that begins above alpha for one whose members have
+// agreed on a change. It would give such a tree to any node, and never abandon it. So with such a
+// node the cluster begins at 0.
 func firstRev(round []seedReply, clock int64) int64 {
 	for _, w := range round {
 		if w.Version < handshake.VersionFirstCommit {
@@ -123,10 +129,11 @@ func firstRev(round []seedReply, clock int64) int64 {
 	return clock
 }
 
-// firstFormat returns the format of mutations with which this node founds a cluster with the nodes that answered it. It is
-// the highest format that all of these nodes know. So new nodes can use all features at once, and a cluster with an older
-// node can go back to the older release. The journals need no check: the first release that writes journals for members
-// knows format 1, and format 2 adds nothing that a journal stores.
+// firstFormat returns the format of mutations with which this node founds a cluster with the nodes
+// that answered it. It is the highest format that all of these nodes know. So new nodes can use all
+// features at once, and a cluster with an older node can go back to the older release. The journals
+// need no check: the first release that writes journals for members knows format 1, and format 2
+// adds nothing that a journal stores.
 func firstFormat(round []seedReply) int {
 	format := store.Format
 	for _, w := range round {

@@ -15,16 +15,18 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A simulation of nodes that are all told the same seeds, in virtual milliseconds, drawn from a seed: each
-// asks, decides by decide, takes trees and founds clusters, while processes die and are started
-// again, and the network loses, delays and cuts. Of consensus it has only what matters
-// here: a cluster agrees on something while a majority of its members has its tree and is connected.
+// A simulation of nodes that are all told the same seeds, in virtual milliseconds, drawn from a
+// seed: each asks, decides by decide, takes trees and founds clusters, while processes die and are
+// started again, and the network loses, delays and cuts. Of consensus it has only what matters
+// here: a cluster agrees on something while a majority of its members has its tree and is
+// connected.
 
 // plan is what a run of the simulation is like, with the bugs that are planted in it.
 type plan struct {
 	seeds, members, extras int
 	lossy, slow, restless  float64
-	older                  float64 // share of the processes that are of a release that founds clusters at revision 0 alone
+	// share of the processes that are of a release that founds clusters at revision 0 alone
+	older float64
 
 	// Bugs.
 	blind         bool // the first revision does not depend on the releases of the others
@@ -104,7 +106,12 @@ func addrOf(place int) string { return fmt.Sprint("place", place) }
 // start starts a process, or restarts one.
 func (w *simWorld) start(place int) {
 	w.ids++
-	n := &simNode{id: fmt.Sprintf("%d.%d", place, w.ids), place: place, stage: proto.Stage_NONE, older: w.rnd.Float64() < w.older}
+	n := &simNode{
+		id:    fmt.Sprintf("%d.%d", place, w.ids),
+		place: place,
+		stage: proto.Stage_NONE,
+		older: w.rnd.Float64() < w.older,
+	}
 	w.at[place] = n
 	w.note("%s starts", n.id)
 	w.ask(n)
@@ -143,6 +150,7 @@ func (w *simWorld) ask(n *simNode) {
 			w.decide(n, round)
 		}
 	}
+
 	for i := range round {
 		round[i] = seedReply{Addr: addrOf(i), Problem: errors.New("no answer")}
 		said := func(said seedReply) {
@@ -158,6 +166,7 @@ func (w *simWorld) ask(n *simNode) {
 			said(seedReply{Addr: addrOf(i), ID: n.id, Version: n.speaks(n), Stage: proto.Stage_NONE})
 			continue
 		}
+
 		w.send(n.place, i, func() {
 			answer := seedReply{Addr: addrOf(i), Problem: errors.New("connection refused")}
 			if other := w.at[i]; other != nil {
@@ -183,6 +192,7 @@ func (w *simWorld) decide(n *simNode, round []seedReply) {
 			before[0], before[i] = before[i], before[0]
 		}
 	}
+
 	next := decideFounding(n.id, before, round)
 	switch {
 	case next.AskAgain:
@@ -202,7 +212,8 @@ func (w *simWorld) decide(n *simNode, round []seedReply) {
 	}
 }
 
-// firstRev returns the revision at which n has a cluster begin. If n knows how, that is above all earlier ones.
+// firstRev returns the revision at which n has a cluster begin. If n knows how, that is above all
+// earlier ones.
 func (w *simWorld) firstRev(n *simNode, round []seedReply) int64 {
 	clock := store.FirstRev(time.Date(2027, 1, 1, 0, 0, 0, w.Now*int(time.Millisecond), time.UTC))
 	switch {
@@ -211,10 +222,12 @@ func (w *simWorld) firstRev(n *simNode, round []seedReply) int64 {
 	case w.blind:
 		return clock
 	}
+
 	first := firstRev(round, clock)
 	for _, c := range w.clusters {
 		if w.older == 0 && c.begun && c.rev() >= first {
-			w.failed = fmt.Errorf("at %d a cluster begins at revision %d, and %s got to %d", w.Now, first, c.name, c.rev())
+			w.failed = fmt.Errorf("at %d a cluster begins at revision %d, and %s got to %d",
+				w.Now, first, c.name, c.rev())
 		}
 	}
 	return first
@@ -249,22 +262,27 @@ func (w *simWorld) take(n *simNode, from int) {
 	done := false
 	w.send(n.place, from, func() {
 		other := w.at[from]
-		if other == nil || other.tree == nil || other.unbegun() && !w.strangersTake && !slices.Contains(other.tree.members, n) {
+		if other == nil || other.tree == nil ||
+			other.unbegun() && !w.strangersTake && !slices.Contains(other.tree.members, n) {
 			return
 		}
+
 		said := int64(0)
 		if other.unbegun() {
 			said = other.begins
 		}
+
 		w.send(from, n.place, func() {
 			if n.dead || done {
 				return
 			}
 			done = true
-			n.stage, n.tree, n.begins = proto.Stage_TREE, other.tree, snapshot.FirstCommit(n.speaks(other), said, simAlpha)
+			n.stage, n.tree, n.begins = proto.Stage_TREE, other.tree, snapshot.FirstCommit(n.speaks(other), said,
+				simAlpha)
 			w.note("%s takes %s from %s", n.id, n.tree.name, other.id)
 		})
 	})
+
 	w.After(2*simTimeout, func() {
 		if !done && !n.dead {
 			done, n.stage = true, proto.Stage_NONE
@@ -288,7 +306,8 @@ func (c *simCluster) majority(so func(*simNode) bool) bool {
 func (w *simWorld) live() {
 	for _, c := range w.clusters {
 		for _, n := range w.at {
-			if n != nil && n.tree == c && c.majority(func(m *simNode) bool { return !m.dead && m.tree == c && w.connected(n.place, m.place) }) {
+			if n != nil && n.tree == c &&
+				c.majority(func(m *simNode) bool { return !m.dead && m.tree == c && w.connected(n.place, m.place) }) {
 				if !c.begun {
 					w.note("%s begins", c.name)
 				}
@@ -329,7 +348,9 @@ func (w *simWorld) giveUp(c *simCluster) {
 			ids = append(ids, m.id)
 		}
 		if MajorityGone(ids, func(id string) bool {
-			at := slices.IndexFunc(w.at, func(o *simNode) bool { return o != nil && strings.Split(id, ".")[0] == fmt.Sprint(o.place) })
+			at := slices.IndexFunc(w.at, func(o *simNode) bool {
+				return o != nil && strings.Split(id, ".")[0] == fmt.Sprint(o.place)
+			})
 			return at >= 0 && w.at[at].id != id && w.connected(place, at)
 		}) {
 			w.note("%s gives %s up", n.id, c.name)
@@ -339,7 +360,8 @@ func (w *simWorld) giveUp(c *simCluster) {
 	}
 }
 
-// check: of all clusters that ever agreed on something there is at most one that has not lost a majority of its members.
+// check: of all clusters that ever agreed on something there is at most one that has not lost a
+// majority of its members.
 func (w *simWorld) check() {
 	var going []string
 	for _, c := range w.clusters {

@@ -14,7 +14,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// simulate runs one schedule: faults for a while, and then none. It returns all events, and the rule that was broken.
+// simulate runs one schedule: faults for a while, and then none. It returns all events, and the
+// rule that was broken.
 func simulate(seed uint64, plant func(*plan)) (trace []string, failed error) {
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	often := func(most float64) float64 { return most * rnd.Float64() * float64(rnd.IntN(2)) }
@@ -24,6 +25,7 @@ func simulate(seed uint64, plant func(*plan)) (trace []string, failed error) {
 	if rnd.IntN(4) == 0 {
 		p.members = 1 + rnd.IntN(p.seeds)
 	}
+
 	plant(&p)
 	w := &simWorld{plan: p, rnd: rnd, at: make([]*simNode, p.seeds+p.extras), cut: make(map[[2]int]bool)}
 	for place := range w.at {
@@ -33,6 +35,7 @@ func simulate(seed uint64, plant func(*plan)) (trace []string, failed error) {
 			}
 		})
 	}
+
 	w.After(0, w.live)
 	w.After(0, w.trouble)
 	w.run(20_000)
@@ -40,7 +43,8 @@ func simulate(seed uint64, plant func(*plan)) (trace []string, failed error) {
 	return w.trace, w.failed
 }
 
-// trouble is a fault now and then: a process dies, and comes back soon; or a link is cut, or mended.
+// trouble is a fault now and then: a process dies, and comes back soon; or a link is cut, or
+// mended.
 func (w *simWorld) trouble() {
 	if w.calm {
 		return
@@ -54,6 +58,7 @@ func (w *simWorld) trouble() {
 			}
 		})
 	}
+
 	if a, b := w.rnd.IntN(len(w.at)), w.rnd.IntN(len(w.at)); a != b && w.rnd.Float64() < w.restless/4 {
 		pair := [2]int{min(a, b), max(a, b)}
 		w.cut[pair] = !w.cut[pair]
@@ -61,8 +66,8 @@ func (w *simWorld) trouble() {
 	w.After(w.rnd.IntN(1+w.rnd.IntN(1000)), w.trouble)
 }
 
-// settle ends the faults. Then all nodes have to get into one cluster that works. If a cluster that had begun lost its
-// majority, it has ended, and an operator restarts all nodes.
+// settle ends the faults. Then all nodes have to get into one cluster that works. If a cluster that
+// had begun lost its majority, it has ended, and an operator restarts all nodes.
 func (w *simWorld) settle() {
 	w.calm = true
 	clear(w.cut)
@@ -108,7 +113,8 @@ func TestOneClusterComesToBe(t *testing.T) {
 	}
 }
 
-// Each of these rules is needed: without it the simulation finds two clusters, or nodes that never come together.
+// Each of these rules is needed: without it the simulation finds two clusters, or nodes that never
+// come together.
 func TestFoundingRulesAreNeeded(t *testing.T) {
 	for name, plant := range map[string]func(*plan){
 		"all seeds answer":                  func(p *plan) { p.someFound = true },
@@ -138,14 +144,15 @@ func TestDecideNext(t *testing.T) {
 	both := []seedReply{none("a:1", "A"), none("b:1", "B")}
 	assert.T(t, decideFounding("A", nil, both).AskAgain)
 	assert.Equal(t, both, decideFounding("A", both, both).FoundWith)
-	assert.Equal(t, nextAction{WaitFor: "a:1: it is the first one, and founds the cluster"}, decideFounding("B", both, both))
+	assert.Equal(t, nextAction{WaitFor: "a:1: it is the first one, and founds the cluster"},
+		decideFounding("B", both, both))
 	twins := []seedReply{none("a:1", "A"), none("b:1", "A")}
 	assert.Equal(t, nextAction{WaitFor: "b:1: it is the same node as a:1"}, decideFounding("A", twins, twins))
 }
 
-// Random schedules almost never find this case. B and D answer that they have no tree, and then take one from C, which
-// dies. In the same round, the cluster that is recovered from C answers that it has none. Only the next round shows that B and D have a
-// tree, or are about to have one.
+// Random schedules almost never find this case. B and D answer that they have no tree, and then
+// take one from C, which dies. In the same round, the cluster that is recovered from C answers that
+// it has none. Only the next round shows that B and D have a tree, or are about to have one.
 func TestOneRoundIsNotEnough(t *testing.T) {
 	first := []seedReply{none("a", "A2"), none("b", "B1"), none("c", "C2"), none("d", "D1"), none("e", "E1")}
 	assert.T(t, decideFounding("A2", nil, first).AskAgain)
@@ -153,24 +160,32 @@ func TestOneRoundIsNotEnough(t *testing.T) {
 	second[1].Stage, second[3].Stage = proto.Stage_TREE, proto.Stage_TAKING
 	assert.Equal(t, []string{"b"}, decideFounding("A2", first, second).AttachTo)
 	second[1].Stage = proto.Stage_TAKING
-	assert.Equal(t, "b: it is about to join a cluster; d: it is about to join a cluster", decideFounding("A2", first, second).WaitFor)
+	assert.Equal(t, "b: it is about to join a cluster; d: it is about to join a cluster",
+		decideFounding("A2", first, second).WaitFor)
 	assert.T(t, decideFounding("A2", second, first).AskAgain) // it begins from the start
 	third := slices.Clone(first)
 	third[1].ID = "B2" // the node that answered for B before may have had a tree since
 	assert.T(t, decideFounding("A2", first, third).AskAgain)
 }
 
-// A cluster begins with the new format if all of its founders know that, and so do the seeds that become spares.
+// A cluster begins with the new format if all of its founders know that, and so do the seeds that
+// become spares.
 func TestFirstFormat(t *testing.T) {
 	assert.Equal(t, store.Format, handshake.KnownFormat(handshake.NewestVersion()))
 	round := []seedReply{{Version: handshake.NewestVersion()}}
 	for _, c := range []struct {
 		version uint32
 		want    int
-	}{{handshake.VersionGroups, 2}, {handshake.VersionAwaits, 1}, {handshake.VersionFormat, 1}, {handshake.VersionFormat - 1, 0}} {
+	}{
+		{handshake.VersionGroups, 2},
+		{handshake.VersionAwaits, 1},
+		{handshake.VersionFormat, 1},
+		{handshake.VersionFormat - 1, 0},
+	} {
 		round = append(round, seedReply{Version: c.version})
 		assert.Equal(t, c.want, firstFormat(round))
 	}
+
 	for _, format := range []int{0, 1, store.Format} {
 		me := identity()
 		o, err := new(Config).foundCluster(me, 5000, format, founder{id: me.ID, addr: me.Addr})

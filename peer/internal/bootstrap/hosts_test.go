@@ -25,8 +25,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Hosts that each run a node, up to the moment when it has a tree, next to a journal without a writer. Then a node only
-// answers questions, and sends its tree.
+// Hosts that each run a node, up to the moment when it has a tree, next to a journal without a
+// writer. Then a node only answers questions, and sends its tree.
 
 func must(t testing.TB, err error) {
 	t.Helper()
@@ -124,8 +124,16 @@ func (h *host) start(change ...func(*Config)) *testNode {
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", h.addr)
 	must(t, err)
 	n := &testNode{host: h, ended: make(chan struct{})}
-	cfg := &Config{Addr: h.addr, Attach: h.all.addrs(), Members: len(h.all.list), Recover: h.dir, Version: "v1", Log: slog.New(slog.DiscardHandler),
-		Waiting: n.noteWait}
+	cfg := &Config{
+		Addr:    h.addr,
+		Attach:  h.all.addrs(),
+		Members: len(h.all.list),
+		Recover: h.dir,
+		Version: "v1",
+		Log:     slog.New(slog.DiscardHandler),
+		Waiting: n.noteWait,
+	}
+
 	for _, f := range change {
 		f(cfg)
 	}
@@ -141,6 +149,7 @@ func (h *host) start(change ...func(*Config)) *testNode {
 			t.Logf("%s, journal %s, waited for:\n%s", h.addr, h.journal, strings.Join(n.waits, "\n"))
 		}
 	})
+
 	var from net.Listener = l
 	if cfg.UsesSeeds() {
 		from = proto.NewHandoffListener(l)
@@ -156,6 +165,7 @@ func (n *testNode) run(ctx context.Context, cfg *Config, l net.Listener) {
 	if err == nil {
 		n.me.Offer = n.offer
 	}
+
 	n.mu.Lock()
 	n.tree, n.err = o, err
 	n.mu.Unlock()
@@ -223,13 +233,19 @@ func (n *testNode) hasQuorum() bool {
 	all := n.host.all
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	return !MajorityGone(registry.Members(v), func(id string) bool { return all.nodes[id] == nil || all.nodes[id].cluster() != n.cluster() })
+	return !MajorityGone(registry.Members(v), func(id string) bool {
+		return all.nodes[id] == nil || all.nodes[id].cluster() != n.cluster()
+	})
 }
 
 func (n *testNode) offer(asker *proto.Hello) *proto.Offer {
 	v, _ := n.view()
-	return &proto.Offer{Quorum: n.hasQuorum(), Member: slices.Contains(registry.Members(v), asker.Id), Highest: v.Applied(),
-		State: handshake.EncodeState(recovery.StateOf(v))}
+	return &proto.Offer{
+		Quorum:  n.hasQuorum(),
+		Member:  slices.Contains(registry.Members(v), asker.Id),
+		Highest: v.Applied(),
+		State:   handshake.EncodeState(recovery.StateOf(v)),
+	}
 }
 
 func (n *testNode) serve(ctx context.Context, nc net.Conn) {
@@ -241,14 +257,26 @@ func (n *testNode) serve(ctx context.Context, nc net.Conn) {
 	if err != nil || req.UnmarshalVT(b) != nil || req.GetVerb() != proto.Request_PEER {
 		return
 	}
+
 	v, _ := n.view()
 	hello, err := handshake.Answer(conn, &req, n.me)
-	if err != nil || !hello.Snapshot || !hello.Offered && !n.hasQuorum() && !slices.Contains(registry.Members(v), hello.Id) {
+	if err != nil || !hello.Snapshot ||
+		!hello.Offered && !n.hasQuorum() && !slices.Contains(registry.Members(v), hello.Id) {
 		return
 	}
-	m := snapshot.Moment{View: v, Configs: n.tree.Consensus.Configs, FirstCommit: n.tree.FirstCommit, Shared: snapshot.SharesFiles(v, hello.Has)}
+
+	m := snapshot.Moment{
+		View:        v,
+		Configs:     n.tree.Consensus.Configs,
+		FirstCommit: n.tree.FirstCommit,
+		Shared:      snapshot.SharesFiles(v, hello.Has),
+	}
+
 	nothing := func(after int64) (*proto.Learned, error) {
-		return &proto.Learned{Applied: after, Configs: []*proto.Membership{{From: m.Configs[0].From, Members: m.Configs[0].Members}}}, nil
+		return &proto.Learned{
+			Applied: after,
+			Configs: []*proto.Membership{{From: m.Configs[0].From, Members: m.Configs[0].Members}},
+		}, nil
 	}
 	_ = snapshot.Send(conn, handshake.Version(hello), m, nothing, snapshot.NewCopies(func() int64 { return 1 }))
 }
@@ -267,7 +295,9 @@ func until(t *testing.T, what string, ok func() bool) {
 func untilTogether(t *testing.T, nodes ...*testNode) store.View {
 	t.Helper()
 	until(t, "all are in one cluster", func() bool {
-		return !slices.ContainsFunc(nodes, func(n *testNode) bool { return !n.hasQuorum() || n.cluster() != nodes[0].cluster() })
+		return !slices.ContainsFunc(nodes, func(n *testNode) bool {
+			return !n.hasQuorum() || n.cluster() != nodes[0].cluster()
+		})
 	})
 	v, _ := nodes[0].view()
 	return v

@@ -10,9 +10,10 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The host stopped before the journal had a snapshot for its newest part. So the changes in this part do not come back. But clients
-// have seen their revisions, so the recovered cluster uses none of these again. They are far ahead of the time, as after a clock was wrong:
-// otherwise the present time would be above them anyway.
+// The host stopped before the journal had a snapshot for its newest part. So the changes in this
+// part do not come back. But clients have seen their revisions, so the recovered cluster uses none
+// of these again. They are far ahead of the time, as after a clock was wrong: otherwise the present
+// time would be above them anyway.
 func TestRecoveredClusterBeginsAboveGap(t *testing.T) {
 	all := newHosts(t, 1)
 	h := all.list[0]
@@ -26,7 +27,11 @@ func TestRecoveredClusterBeginsAboveGap(t *testing.T) {
 	must(t, err)
 	must(t, j.Begin("c", "another", gap))
 	for _, rev := range []int64{gap + 1, last} {
-		must(t, j.Append(&journal.Record{Rev: rev, Time: 1, Changes: []*journal.Change{{Path: "/user", Value: []byte("behind the gap")}}}))
+		must(t, j.Append(&journal.Record{
+			Rev:     rev,
+			Time:    1,
+			Changes: []*journal.Change{{Path: "/user", Value: []byte("behind the gap")}},
+		}))
 	}
 	must(t, j.Commit())
 	must(t, j.Close())

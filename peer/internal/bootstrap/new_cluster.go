@@ -31,15 +31,24 @@ func (m founder) files() []store.File {
 	return files
 }
 
-// foundCluster makes the tree of a new cluster that is empty, has a format of mutations, and begins at the revision first.
-func (cfg *Config) foundCluster(me *handshake.Identity, first int64, format int, members ...founder) (*snapshot.State, error) {
+// foundCluster makes the tree of a new cluster that is empty, has a format of mutations, and begins
+// at the revision first.
+func (cfg *Config) foundCluster(
+	me *handshake.Identity,
+	first int64,
+	format int,
+	members ...founder,
+) (*snapshot.State, error) {
 	st, err := store.NewAt(cfg.Limits, first)
 	if err != nil {
 		return nil, err
 	}
+
 	id := handshake.NewID()
 	files := slices.Concat(cfg.firstFiles(me, id, members), cfg.journalFiles(id, id, first, members))
-	if format > 0 { // changes have a time from then on, so the file with the format is the first one, and written again to have one itself
+	if format > 0 {
+		// changes have a time from then on, so the file with the format is the first one, and
+		// written again to have one itself
 		file := store.File{Path: ctl.Format, Value: []byte(ctl.FormatText(format, format))}
 		files = append([]store.File{file}, files...)
 		file.Rev = first + 1
@@ -48,9 +57,10 @@ func (cfg *Config) foundCluster(me *handshake.Identity, first int64, format int,
 	return beginCluster(st, me, files)
 }
 
-// beginCluster adds the entries of a new cluster to its first tree. Each entry takes a revision, and replaces that of the file, if it has one.
-// Then alpha nops follow, so that the configuration in these entries is in force. If the tree has a format of mutations from an earlier
-// cluster, that is written again, after the id: see refusesOldNodes.
+// beginCluster adds the entries of a new cluster to its first tree. Each entry takes a revision,
+// and replaces that of the file, if it has one. Then alpha nops follow, so that the configuration
+// in these entries is in force. If the tree has a format of mutations from an earlier cluster, that
+// is written again, after the id: see refusesOldNodes.
 func beginCluster(st *store.Store, me *handshake.Identity, files []store.File) (*snapshot.State, error) {
 	if format, rev := st.View().Get(ctl.Format); rev > 0 {
 		files = append(slices.Clip(files), store.File{Path: ctl.Format, Value: format, Rev: rev})
@@ -70,18 +80,25 @@ func beginCluster(st *store.Store, me *handshake.Identity, files []store.File) (
 		}
 		log = append(log, store.Entry{Seqn: base + int64(i+1), Mutation: mutation})
 	}
+
 	applied := base + int64(len(log)) + me.Alpha
 	for i, err := range st.Apply(log, applied, nil) {
 		if err != nil {
 			return nil, fmt.Errorf("boot: %s: %w", files[i].Path, err)
 		}
 	}
+
 	config := consensus.Membership{From: base + 1, Members: registry.Members(st.View())}
-	return &snapshot.State{Store: st, Consensus: consensus.State{Applied: applied, Configs: []consensus.Membership{config}}, FirstCommit: applied + 1}, nil
+	return &snapshot.State{
+		Store:       st,
+		Consensus:   consensus.State{Applied: applied, Configs: []consensus.Membership{config}},
+		FirstCommit: applied + 1,
+	}, nil
 }
 
-// firstFiles returns the entries of a new cluster: the founders' addresses, a slot for each of them, free slots up to
-// cfg.Members, and the name and id of the cluster. This node is one of the founders.
+// firstFiles returns the entries of a new cluster: the founders' addresses, a slot for each of
+// them, free slots up to cfg.Members, and the name and id of the cluster. This node is one of the
+// founders.
 func (cfg *Config) firstFiles(me *handshake.Identity, id string, members []founder) []store.File {
 	files := registry.NewFiles(me, cfg.Version)
 	for _, m := range members {
@@ -89,6 +106,7 @@ func (cfg *Config) firstFiles(me *handshake.Identity, id string, members []found
 			files = append(files, m.files()...)
 		}
 	}
+
 	files = append(files,
 		store.File{Path: ctl.Name, Value: []byte(me.Cluster)},
 		store.File{Path: ctl.ID, Value: []byte(id)})
@@ -102,8 +120,8 @@ func (cfg *Config) firstFiles(me *handshake.Identity, id string, members []found
 	return files
 }
 
-// journalFiles returns the files with which recovery is on in a new cluster, if each founder has a journal. root is the id of the first
-// cluster from which this one descends.
+// journalFiles returns the files with which recovery is on in a new cluster, if each founder has a
+// journal. root is the id of the first cluster from which this one descends.
 func (cfg *Config) journalFiles(root, id string, first int64, members []founder) []store.File {
 	var group recovery.JournalGroup
 	for _, m := range members {
@@ -124,7 +142,8 @@ func (cfg *Config) clockRev() int64 {
 	now := time.Now()
 	first := store.FirstRev(now)
 	if first == 0 {
-		cfg.Log.Warn("the clock is wrong: clients may take the new cluster for an earlier one, because its revisions begin at 0", "time", now)
+		cfg.Log.Warn("the clock is wrong: clients may take the new cluster for an earlier one, because its revisions begin at 0",
+			"time", now)
 	}
 	return first
 }

@@ -19,8 +19,18 @@ func TestBoot(t *testing.T) {
 		o, err := new(Config).foundCluster(me, first, 0, founder{id: me.ID, addr: me.Addr})
 		assert.Equal(t, nil, err)
 		v := o.Store.View()
-		assert.Equal(t, []entry{{"/ctl/cal/0", first + 8}, {"/ctl/id", first + 7}, {"/ctl/name", first + 6}, {"/ctl/node/addr", first + 1},
-			{"/ctl/node/format", first + 3}, {"/ctl/node/hostname", first + 2}, {"/ctl/node/reads", first + 5}, {"/ctl/node/version", first + 4}}, entries(t, v))
+		assert.Equal(t,
+			[]entry{
+				{"/ctl/cal/0", first + 8},
+				{"/ctl/id", first + 7},
+				{"/ctl/name", first + 6},
+				{"/ctl/node/addr", first + 1},
+				{"/ctl/node/format", first + 3},
+				{"/ctl/node/hostname", first + 2},
+				{"/ctl/node/reads", first + 5},
+				{"/ctl/node/version", first + 4},
+			}, entries(t, v))
+
 		assert.Equal(t, first+8+512, v.Applied())
 		assert.Equal(t, v.Applied()+1, o.FirstCommit)
 		id, _ := v.Get(ctl.ID)
@@ -36,7 +46,8 @@ func TestFoundWithJournals(t *testing.T) {
 	for _, journals := range [][2]string{{"J1", "J2"}, {"J1", ""}, {"J1", "J1"}} {
 		me := identity()
 		me.Journal = journals[0]
-		o, err := new(Config).foundCluster(me, 5000, 0, founder{me.ID, me.Addr, journals[0]}, founder{handshake.NewID(), "b:1", journals[1]})
+		o, err := new(Config).foundCluster(me, 5000, 0, founder{me.ID, me.Addr, journals[0]},
+			founder{handshake.NewID(), "b:1", journals[1]})
 		assert.Equal(t, nil, err)
 		v := o.Store.View()
 		s := recovery.StateOf(v)
@@ -45,6 +56,7 @@ func TestFoundWithJournals(t *testing.T) {
 			assert.Equal(t, 0, len(s.Groups), journals)
 			continue
 		}
+
 		assert.Equal(t, []recovery.JournalGroup{{"J1", "J2"}}, s.Groups)
 		assert.Equal(t, int64(5001), s.First)
 		assert.T(t, recovery.IsRecorded(v))

@@ -15,8 +15,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// offer is what a node without a tree can contribute to the recovery of its cluster: the newest state of the journal next to
-// it, or the tree that it had in memory before it gave up its cluster. It is not modified.
+// offer is what a node without a tree can contribute to the recovery of its cluster: the newest
+// state of the journal next to it, or the tree that it had in memory before it gave up its cluster.
+// It is not modified.
 type offer struct {
 	journal string            // the id of the journal; "": it has none that counts
 	state   recovery.State    // without any data: the zero State
@@ -37,8 +38,8 @@ func (o *offer) message() *proto.Offer {
 // errOtherName reports that the tree in a journal is of a cluster with another name.
 var errOtherName = errors.New("it is the journal of another cluster")
 
-// readOffer returns the offer of a node with the journal in a folder, and a tree in memory, or nil. A journal that is damaged
-// does not count. This takes long if the tree is large.
+// readOffer returns the offer of a node with the journal in a folder, and a tree in memory, or nil.
+// A journal that is damaged does not count. This takes long if the tree is large.
 func readOffer(dir, id, cluster string, memory *store.Store) *offer {
 	o := &offer{journal: id}
 	onDisk, head, err := loadJournal(dir, cluster)
@@ -57,7 +58,8 @@ func readOffer(dir, id, cluster string, memory *store.Store) *offer {
 	return o
 }
 
-// addTree offers a tree that had its latest revision at a time, unless the tree is nil, or older than the present one.
+// addTree offers a tree that had its latest revision at a time, unless the tree is nil, or older
+// than the present one.
 func (o *offer) addTree(st *store.Store, at int64) {
 	if st == nil {
 		return
@@ -93,10 +95,13 @@ func loadJournal(dir, cluster string) (*store.Store, *journal.Head, error) {
 	case err != nil:
 		return nil, nil, err
 	}
+
 	h := latest.Head
 	if h.Cluster != "" && h.Cluster != cluster {
-		return nil, nil, fmt.Errorf("%s: %w, %.40q, and this node belongs to %.40q", dir, errOtherName, h.Cluster, cluster)
+		return nil, nil, fmt.Errorf("%s: %w, %.40q, and this node belongs to %.40q",
+			dir, errOtherName, h.Cluster, cluster)
 	}
+
 	st, err := store.Restore(store.Config{}, h.Rev, h.Rev, latest.Files())
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", dir, err)
@@ -122,8 +127,8 @@ func (o *offer) noteMembers(v store.View) {
 	}
 }
 
-// countLoneJournal makes the journal count though the tree does not name it, because recovery was off when it was written.
-// This is safe if the cluster had only one member.
+// countLoneJournal makes the journal count though the tree does not name it, because recovery was
+// off when it was written. This is safe if the cluster had only one member.
 func (o *offer) countLoneJournal() {
 	if o.tree == nil || o.journal == "" || canBeRecovered(o.tree.View()) || len(registry.Members(o.tree.View())) > 1 {
 		return
@@ -131,8 +136,8 @@ func (o *offer) countLoneJournal() {
 	o.state.Groups = []recovery.JournalGroup{{o.journal}}
 }
 
-// clusterInJournal returns the id of the cluster whose tree is in a journal, or "" if there is none. It reads only the heads
-// of files.
+// clusterInJournal returns the id of the cluster whose tree is in a journal, or "" if there is
+// none. It reads only the heads of files.
 func clusterInJournal(dir string) string {
 	a, err := journal.Read(dir)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// offerReader reads the offer of a node in the background, and again whenever the journal has grown. Only the goroutine that
-// looks for the cluster uses it.
+// offerReader reads the offer of a node in the background, and again whenever the journal has
+// grown. Only the goroutine that looks for the cluster uses it.
 type offerReader struct {
 	dir     string // the journal's folder; "": none
 	claim   *journal.Claim
@@ -30,11 +30,19 @@ type offerReader struct {
 	inside  string          // the id of the cluster in the journal, while that is read
 }
 
-// readDelay is the time that a living cluster has to answer before the journal is read. Then that is not needed.
+// readDelay is the time that a living cluster has to answer before the journal is read. Then that
+// is not needed.
 const readDelay = 100 * time.Millisecond
 
 func newOfferReader(cfg *Config, cluster string, wake chan<- struct{}) *offerReader {
-	return &offerReader{wake: wake, dir: cfg.Recover, claim: cfg.Claim, cluster: cluster, memory: cfg.Memory, lone: len(cfg.seeds()) <= 1}
+	return &offerReader{
+		wake:    wake,
+		dir:     cfg.Recover,
+		claim:   cfg.Claim,
+		cluster: cluster,
+		memory:  cfg.Memory,
+		lone:    len(cfg.seeds()) <= 1,
+	}
 }
 
 // update begins to read the journal if that is necessary, and returns the progress.
@@ -46,16 +54,21 @@ func (r *offerReader) update(ctx context.Context) ownState {
 	if r.dir == "" {
 		return ownState{}
 	}
+
 	id, err := r.claim.Take(r.dir) // each time: a person may have put a new journal in its place
 	if err != nil {
 		r.current = nil
 	}
 	if errors.Is(err, journal.ErrNoID) {
-		return ownState{waitFor: fmt.Sprintf("its journal: there is none in %s; start doozer-backup run -member -d %s, or correct -recover", r.dir, r.dir)}
+		return ownState{
+			waitFor: fmt.Sprintf("its journal: there is none in %s; start doozer-backup run -member -d %s, or correct -recover",
+				r.dir, r.dir),
+		}
 	}
 	if err != nil {
 		return ownState{waitFor: "its journal: " + err.Error()}
 	}
+
 	first := r.id == ""
 	if id != r.id {
 		r.id, r.current, r.results = id, nil, nil
@@ -64,16 +77,19 @@ func (r *offerReader) update(ctx context.Context) ownState {
 		r.inside = clusterInJournal(r.dir)
 		r.read(ctx, readDelay)
 	}
+
 	select {
 	case r.current = <-r.results:
 		r.results = nil
 	default:
 	}
+
 	if r.results == nil {
 		if stamp, _ := journal.Stamp(r.dir); r.current == nil || stamp != r.stamp {
 			r.read(ctx, 0)
 		}
 	}
+
 	switch {
 	case r.results != nil:
 		return ownState{waitFor: "its journal, which it reads", cluster: r.inside}
@@ -108,8 +124,8 @@ func (r *offerReader) read(ctx context.Context, delay time.Duration) {
 	}()
 }
 
-// holdBack does not let this node begin to read its journal, because it is about to get a tree. The next update does that, if
-// it still has none.
+// holdBack does not let this node begin to read its journal, because it is about to get a tree. The
+// next update does that, if it still has none.
 func (r *offerReader) holdBack() {
 	if r.results != nil && !r.begun.Swap(true) {
 		r.results = nil

@@ -11,8 +11,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A journal that was put in the place of another one is offered with its own id. With the other one's id, its cluster
-// would count on data that is gone.
+// A journal that was put in the place of another one is offered with its own id. With the other
+// one's id, its cluster would count on data that is gone.
 func TestJournalIsReplaced(t *testing.T) {
 	dir := t.TempDir() + "/j"
 	old, err := journal.CreateID(dir, 0)
@@ -33,6 +33,7 @@ func TestJournalIsReplaced(t *testing.T) {
 			assert.T(t, time.Now().Before(late), state)
 		}
 	}
+
 	await(old, true)
 	assert.Equal(t, nil, os.Rename(dir, dir+"-old"))
 	assert.NotEqual(t, "", r.update(t.Context()).waitFor)

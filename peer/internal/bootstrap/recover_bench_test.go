@@ -9,7 +9,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// The founder of a recovered cluster reads its journal, and builds the tree. Both take most of the time of a recovery.
+// The founder of a recovered cluster reads its journal, and builds the tree. Both take most of the
+// time of a recovery.
 func BenchmarkRecover100MB(b *testing.B) {
 	dir := b.TempDir()
 	members := foundersOf("A")
@@ -18,10 +19,12 @@ func BenchmarkRecover100MB(b *testing.B) {
 	at := o.Store.View().Applied()
 	var log []store.Entry
 	for i := range 100_000 {
-		m, err := store.EncodeSet(fmt.Sprintf("/d%d/f%d", i/1000, i%1000), []byte(strings.Repeat("0123456789", 95)), store.Missing)
+		m, err := store.EncodeSet(fmt.Sprintf("/d%d/f%d", i/1000, i%1000), []byte(strings.Repeat("0123456789", 95)),
+			store.Missing)
 		must(b, err)
 		log = append(log, store.Entry{Seqn: at + int64(i+1), Mutation: m})
 	}
+
 	o.Store.Apply(log, at+int64(len(log)), nil)
 	id := writeJournal(b, dir, o.Store.View())
 	o, log = nil, nil
@@ -30,6 +33,7 @@ func BenchmarkRecover100MB(b *testing.B) {
 			must(b, readOffer(dir, id, "c", nil).problem)
 		}
 	})
+
 	offer := readOffer(dir, id, "c", nil)
 	b.Run("continue", func(b *testing.B) {
 		for range b.N {

@@ -18,8 +18,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// writeJournals writes a tree to the journals of the first n hosts, with one more change at each. It returns the value that
-// the last one has.
+// writeJournals writes a tree to the journals of the first n hosts, with one more change at each.
+// It returns the value that the last one has.
 func writeJournals(all *hosts, st *store.Store, n int) (last string) {
 	for i, h := range all.list[:n] {
 		last = fmt.Sprint("written ", i)
@@ -46,6 +46,7 @@ func TestRecoverAll(t *testing.T) {
 	for _, h := range all.list {
 		nodes = append(nodes, h.start())
 	}
+
 	v := untilTogether(t, nodes...)
 	assert.Equal(t, newest, valueOf(v, "/user"))
 	assert.Equal(t, 3, membersIn(v, nodes...))
@@ -76,8 +77,10 @@ func TestRecoverMajority(t *testing.T) {
 	newest := writeJournals(all, all.lastTree(3), 2)
 	b := all.list[1].start()
 	until(t, "it names what is missing", func() bool {
-		return b.waited("missing: ", all.list[0].journal+" ("+all.list[0].addr+")", all.list[2].journal, all.list[0].addr+": connection refused", "/doc/backup.md")
+		return b.waited("missing: ", all.list[0].journal+" ("+all.list[0].addr+")",
+			all.list[2].journal, all.list[0].addr+": connection refused", "/doc/backup.md")
 	})
+
 	assert.Equal(t, "", b.cluster())
 	c := all.list[2].start()
 	v := untilTogether(t, b, c)
@@ -178,13 +181,15 @@ func TestFounderDies(t *testing.T) {
 	}
 }
 
-// Two nodes that cannot hear of each other both found a recovered cluster. Only one of them can get a majority.
+// Two nodes that cannot hear of each other both found a recovered cluster. Only one of them can get
+// a majority.
 func TestTwoFounders(t *testing.T) {
 	all := newHosts(t, 3)
 	st := all.lastTree(3)
 	for id := range registry.Nodes(st.View()) {
 		set(t, st, ctl.NodeFile(id, ctl.Addr), ctl.NoAddr) // so the old tree does not help
 	}
+
 	newest := writeJournals(all, st, 3)
 	a, b, c := all.list[0], all.list[1], all.list[2]
 	knows := func(addrs ...string) func(*Config) { return func(cfg *Config) { cfg.Attach = addrs } }
@@ -195,11 +200,13 @@ func TestTwoFounders(t *testing.T) {
 	assert.Equal(t, newest, valueOf(v, "/user"))
 	t.Log(nodes[0].cluster(), nodes[1].cluster(), third.cluster())
 	winners := 0
+
 	for _, n := range nodes {
 		if n.hasQuorum() && n.cluster() == third.cluster() {
 			winners++
 		}
 	}
+
 	assert.T(t, winners >= 1)
 	for _, n := range nodes {
 		assert.T(t, n.cluster() == third.cluster() || !n.hasQuorum())
@@ -260,7 +267,12 @@ func TestRejoinWithoutReading(t *testing.T) {
 	own.holdBack()
 	assert.T(t, own.results == nil && own.current == nil)
 	state.id = "X"
-	living := seedReply{Addr: a.host.addr, Answered: true, Offer: &proto.Offer{Quorum: true, State: handshake.EncodeState(recovery.StateOf(v))}}
+	living := seedReply{
+		Addr:     a.host.addr,
+		Answered: true,
+		Offer:    &proto.Offer{Quorum: true, State: handshake.EncodeState(recovery.StateOf(v))},
+	}
+
 	assert.Equal(t, []string{a.host.addr}, decideNext(state, 1, nil, []seedReply{living}).AttachTo)
 	living.Offer.State.Cluster = "another"
 	assert.Equal(t, nextAction{WaitFor: state.waitFor}, decideNext(state, 1, nil, []seedReply{living}))
@@ -282,6 +294,7 @@ func TestRecoverLone(t *testing.T) {
 			st = foundAt(t, 1000, []founder{{id: first.me.ID, addr: h.addr}}).Store
 			assert.Equal(t, 0, len(recovery.StateOf(st.View()).Groups))
 		}
+
 		set(t, st, "/user", "x")
 		writeJournal(t, h.dir, st.View())
 		again := h.start(lone)
@@ -295,8 +308,9 @@ func TestRecoverLone(t *testing.T) {
 	}
 }
 
-// A restored cluster has recovery from the start, if the journal is empty. A journal with data is never replaced: a node that
-// starts again with the same settings would otherwise begin another cluster.
+// A restored cluster has recovery from the start, if the journal is empty. A journal with data is
+// never replaced: a node that starts again with the same settings would otherwise begin another
+// cluster.
 func TestRestoreNextToJournal(t *testing.T) {
 	all := newHosts(t, 1)
 	h, root := all.list[0], handshake.NewID()
@@ -304,6 +318,7 @@ func TestRestoreNextToJournal(t *testing.T) {
 		cfg.Attach, cfg.Members = nil, 3
 		cfg.Restore = &Restore{Rev: 2000, FromID: root, FromRev: 1000, Files: saved("/user")}
 	}
+
 	first := h.start(restored)
 	until(t, "it restores the files", func() bool { return first.cluster() != "" })
 	first.kill()
@@ -315,5 +330,6 @@ func TestRestoreNextToJournal(t *testing.T) {
 	writeJournal(t, h.dir, v)
 	again := h.start(restored)
 	<-again.ended
-	assert.T(t, again.err != nil && strings.Contains(again.err.Error(), "has data already: leave out -restore"), again.err)
+	assert.T(t, again.err != nil && strings.Contains(again.err.Error(), "has data already: leave out -restore"),
+		again.err)
 }

@@ -17,11 +17,12 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file makes the first tree of a recovered cluster, which continues an older one. It only computes: continue.go gets
-// the old tree from the node that offers it.
+// This file makes the first tree of a recovered cluster, which continues an older one. It only
+// computes: continue.go gets the old tree from the node that offers it.
 //
-// Users' files keep their revisions, and so do sessions, links, quotas and settings. Everything about nodes is new. The
-// files /ctl/recovery/journals and begun stay as they are, so the recovered cluster has no founding record yet: see package recovery.
+// Users' files keep their revisions, and so do sessions, links, quotas and settings. Everything
+// about nodes is new. The files /ctl/recovery/journals and begun stay as they are, so the recovered
+// cluster has no founding record yet: see package recovery.
 
 // oldTree is a state of the tree of an older cluster.
 type oldTree struct {
@@ -51,7 +52,8 @@ func (t oldTree) view() (store.View, error) {
 	}
 	st, err := store.Restore(store.Config{}, t.rev, t.rev, func(yield func(store.File) bool) {
 		for f := range t.files {
-			if (isRenewed(f.Path) || strings.HasPrefix(f.Path, ctl.Recovery+"/") || f.Path == ctl.Name || f.Path == ctl.Format) && !yield(f) {
+			if (isRenewed(f.Path) || strings.HasPrefix(f.Path, ctl.Recovery+"/") || f.Path == ctl.Name ||
+				f.Path == ctl.Format) && !yield(f) {
 				return
 			}
 		}
@@ -62,9 +64,10 @@ func (t oldTree) view() (store.View, error) {
 	return st.View(), nil
 }
 
-// hasAllLocks reports whether a tree from the disks of a majority has all locks in which clients believe. Only nodes of release 98bc8ec3
-// grant locks that are not on disk. In the fast mode such a node can join, grant a lock, and end, before any disk has its registration. So
-// there a tree has all locks only if its cluster refuses these nodes.
+// hasAllLocks reports whether a tree from the disks of a majority has all locks in which clients
+// believe. Only nodes of release 98bc8ec3 grant locks that are not on disk. In the fast mode such a
+// node can join, grant a lock, and end, before any disk has its registration. So there a tree has
+// all locks only if its cluster refuses these nodes.
 func hasAllLocks(v store.View) bool {
 	switch {
 	case !canBeRecovered(v): // while recovery is off, no lock waits for a disk
@@ -76,6 +79,7 @@ func hasAllLocks(v store.View) bool {
 	case recovery.StateOf(v).Fast:
 		return false
 	}
+
 	for id := range registry.Nodes(v) {
 		if locks, _ := v.Get(ctl.NodeFile(id, ctl.Locks)); string(locks) != ctl.DurableLocks {
 			return false
@@ -84,16 +88,19 @@ func hasAllLocks(v store.View) bool {
 	return true
 }
 
-// refusesOldNodes reports whether a cluster has had no node of release 98bc8ec3 since it wrote its format of mutations. Such a node may have
-// granted locks before, but they precede the format in the log, so each tree with the format has them. A node of that release can found a
-// cluster with the files of a newer one. It then leaves the format as it was, with a revision from before the new cluster: see beginCluster.
+// refusesOldNodes reports whether a cluster has had no node of release 98bc8ec3 since it wrote its
+// format of mutations. Such a node may have granted locks before, but they precede the format in
+// the log, so each tree with the format has them. A node of that release can found a cluster with
+// the files of a newer one. It then leaves the format as it was, with a revision from before the
+// new cluster: see beginCluster.
 func refusesOldNodes(v store.View) bool {
 	_, begun := v.Get(ctl.ID)
 	_, written := v.Get(ctl.Format)
 	return v.Format() >= formatWithDurableLocks && written > begun
 }
 
-// formatWithDurableLocks is the first format of mutations whose nodes grant and release locks only on disk.
+// formatWithDurableLocks is the first format of mutations whose nodes grant and release locks only
+// on disk.
 const formatWithDurableLocks = 2
 
 // isRenewed reports whether a recovered cluster has no file of the old tree at this path.
@@ -114,15 +121,23 @@ type recoveredTree struct {
 	old   *store.Store         // if not nil, kept are its files except for those that are renewed
 }
 
-// continueTree returns the first tree of a recovered cluster. The members are those processes that have answered, and their journals
-// are in the journal groups. The other journals of these groups get placeholders as members, so a majority stays as large.
-// own are files of the founder, such as those by which it registers.
+// continueTree returns the first tree of a recovered cluster. The members are those processes that
+// have answered, and their journals are in the journal groups. The other journals of these groups
+// get placeholders as members, so a majority stays as large. own are files of the founder, such as
+// those by which it registers.
 // fromMajority says that a majority of each journal group has offered its data.
-func continueTree(old oldTree, first int64, members []founder, own []store.File, fromMajority bool) (*recoveredTree, error) {
+func continueTree(
+	old oldTree,
+	first int64,
+	members []founder,
+	own []store.File,
+	fromMajority bool,
+) (*recoveredTree, error) {
 	v, err := old.view()
 	if err != nil {
 		return nil, err
 	}
+
 	state := recovery.StateOf(v)
 	groups := state.Groups
 	next := &recoveredTree{first: first, added: slices.Clone(own)}
@@ -133,34 +148,44 @@ func continueTree(old oldTree, first int64, members []founder, own []store.File,
 			store.File{Path: ctl.Journals, Value: recovery.FormatGroups(groups), Rev: store.Clobber},
 			store.File{Path: ctl.Begun, Value: record, Rev: store.Clobber})
 	}
+
 	members = withAbsent(v, recovery.Union(groups), members)
 	for _, m := range members {
 		if !slices.ContainsFunc(own, func(f store.File) bool { return f.Path == ctl.NodeFile(m.id, ctl.Addr) }) {
 			next.added = append(next.added, m.files()...)
 		}
 	}
+
 	origin := fmt.Appendf(nil, "%s %d", state.Cluster, state.Rev)
 	if fromMajority && hasAllLocks(v) {
 		next.added = append(next.added, store.File{Path: ctl.AllLocks, Value: origin})
 	}
+
 	next.added = append(next.added,
 		store.File{Path: ctl.ID, Value: []byte(handshake.NewID())},
 		store.File{Path: ctl.Origin, Value: origin},
 		store.File{Path: ctl.Lost, Value: addLost(v, state.Rev, first)})
+
 	slots := fillSlots(v, members)
 	next.added = append(next.added, slots...)
 	if before := registry.CountSlots(v); len(slots) > before && !hasFile(v, ctl.SlotCount) {
-		next.added = append(next.added, store.File{Path: ctl.SlotCount, Value: strconv.AppendInt(nil, int64(before), 10)})
+		next.added = append(next.added, store.File{
+			Path:  ctl.SlotCount,
+			Value: strconv.AppendInt(nil, int64(before), 10),
+		})
 	}
 	if old.rev == state.Rev {
 		next.old = old.store
 	}
+
 	next.kept = func(yield func(store.File) bool) {
 		for f := range old.files {
 			if isRenewed(f.Path) {
 				continue
 			}
-			if f.Rev > state.Rev { // of a recovered cluster that never served clients, and whose revisions count as lost
+			if f.Rev > state.Rev {
+				// of a recovered cluster that never served clients, and whose revisions count as
+				// lost
 				f.Rev = first
 			}
 			if !yield(f) {
@@ -176,8 +201,8 @@ func hasFile(v store.View, path string) bool {
 	return rev > 0
 }
 
-// firstGroup returns the journal group of a recovered cluster that has recovery, though the tree before had not: see recovery.GroupsBefore and
-// offer.countLoneJournal.
+// firstGroup returns the journal group of a recovered cluster that has recovery, though the tree
+// before had not: see recovery.GroupsBefore and offer.countLoneJournal.
 func firstGroup(v store.View, own string) recovery.JournalGroup {
 	journals := recovery.JournalsOf(v, registry.Members(v))
 	if len(journals) < 2 {
@@ -202,7 +227,8 @@ func (s *recoveredTree) build(limits store.Config, me *handshake.Identity) (*sna
 	return beginCluster(st, me, s.added)
 }
 
-// renewedFiles returns the paths of the files that a recovered cluster does not keep, as changes for Store.Fork.
+// renewedFiles returns the paths of the files that a recovered cluster does not keep, as changes
+// for Store.Fork.
 func renewedFiles(v store.View) (deleted []store.File) {
 	v.Walk(snapshot.CtlFiles, func(path string, _ []byte, _ int64) bool {
 		if isRenewed(path) {
@@ -213,8 +239,9 @@ func renewedFiles(v store.View) (deleted []store.File) {
 	return deleted
 }
 
-// withAbsent returns a member for each journal of a group, in this order. If no process has answered for a journal, the member
-// has a new id, and the address that the journal's node had. So its host can claim the slot later.
+// withAbsent returns a member for each journal of a group, in this order. If no process has
+// answered for a journal, the member has a new id, and the address that the journal's node had. So
+// its host can claim the slot later.
 func withAbsent(v store.View, group recovery.JournalGroup, members []founder) (all []founder) {
 	for _, journal := range group {
 		i := slices.IndexFunc(members, func(m founder) bool { return m.journal == journal })
@@ -237,7 +264,8 @@ func lastAddr(v store.View, journal string) (addr string) {
 	return addr
 }
 
-// fillSlots returns the slots of the old tree with the new members. A member has the slot of its predecessor, if that had one.
+// fillSlots returns the slots of the old tree with the new members. A member has the slot of its
+// predecessor, if that had one.
 func fillSlots(v store.View, members []founder) (files []store.File) {
 	var rest []int // free slots, as indices of files
 	for slot := range registry.Slots(v) {
@@ -268,8 +296,9 @@ func fillSlots(v store.View, members []founder) (files []store.File) {
 // maxLost limits the lines of ctl.Lost.
 const maxLost = 64
 
-// addLost returns the content of ctl.Lost with a further line. Clients may remember revisions between from and to, and the
-// recovered cluster lacks their changes. If the line before begins there too, the cluster that wrote it never served clients.
+// addLost returns the content of ctl.Lost with a further line. Clients may remember revisions
+// between from and to, and the recovered cluster lacks their changes. If the line before begins
+// there too, the cluster that wrote it never served clients.
 func addLost(v store.View, from, to int64) []byte {
 	text, _ := v.Get(ctl.Lost)
 	lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool {
@@ -279,14 +308,16 @@ func addLost(v store.View, from, to int64) []byte {
 	return []byte(strings.Join(lines[max(0, len(lines)-maxLost):], "\n"))
 }
 
-// A recovered cluster begins at the time's revision if that leaves a distance to the highest known one, because nodes that are gone
-// may have used more. Otherwise a clock is wrong, or two clusters followed quickly.
+// A recovered cluster begins at the time's revision if that leaves a distance to the highest known
+// one, because nodes that are gone may have used more. Otherwise a clock is wrong, or two clusters
+// followed quickly.
 const (
 	minDistance  = store.RevsPerSecond
 	longDistance = 1000 * store.RevsPerSecond
 )
 
-// firstAbove returns the revision above which a recovered cluster begins. clock is that of a new cluster.
+// firstAbove returns the revision above which a recovered cluster begins. clock is that of a new
+// cluster.
 func firstAbove(above, clock, alpha int64) (int64, error) {
 	if clock >= above+minDistance {
 		return clock, nil

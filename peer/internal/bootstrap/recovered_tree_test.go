@@ -77,10 +77,12 @@ func valueOf(v store.View, path string) string {
 func TestRecoveredClusterKeepsFiles(t *testing.T) {
 	was := foundersOf("A", "B", "C")
 	old := foundAt(t, 1000, was).Store
-	kept := []string{"/a", "1", "/b/c", "2", ctl.Sessions + "/s", "x", ctl.Ended + "/e", "", ctl.Links + "/a", "s", ctl.Quotas + "/b", "1MB",
+	kept := []string{"/a", "1", "/b/c", "2", ctl.Sessions + "/s", "x", ctl.Ended + "/e", "", ctl.Links + "/a", "s",
+		ctl.Quotas + "/b", "1MB",
 		ctl.Lease, "30s", ctl.Format, "1", ctl.Backups + "/nightly", "5", ctl.Recovery + "/durable", "true"}
 	set(t, old, kept...)
-	set(t, old, ctl.Saved+"/A", "1010 "+valueOf(old.View(), ctl.ID), ctl.Err, "bad", ctl.NodeFile(was[1].id, ctl.Applied), "1500")
+	set(t, old, ctl.Saved+"/A", "1010 "+valueOf(old.View(), ctl.ID),
+		ctl.Err, "bad", ctl.NodeFile(was[1].id, ctl.Applied), "1500")
 	before := old.View()
 	id := valueOf(before, ctl.ID)
 
@@ -120,7 +122,8 @@ func TestRecoveredClusterKeepsFiles(t *testing.T) {
 		assert.T(t, slices.Contains(members, m.id))
 		assert.Equal(t, m.addr, registry.Addr(v, m.id))
 	}
-	absent, _ := registry.SlotOf(v, members[slices.IndexFunc(members, func(id string) bool { return recovery.JournalOf(v, id) == "C" })])
+	absent, _ := registry.SlotOf(v,
+		members[slices.IndexFunc(members, func(id string) bool { return recovery.JournalOf(v, id) == "C" })])
 	assert.T(t, handshake.ValidID(absent.ID) && absent.ID != was[2].id)
 	assert.Equal(t, "c:1", registry.Addr(v, absent.ID))
 	assert.Equal(t, o.Consensus.Applied+1, o.FirstCommit)
@@ -135,7 +138,8 @@ func mark(t *testing.T, st *store.Store) {
 	set(t, st, ctl.Begun, string(recovery.FormatBegun(s.Root, valueOf(v, ctl.ID), first)))
 }
 
-// Of three recovered clusters in a row, the second one gets no founding record. The third one continues from the first, and counts as newer.
+// Of three recovered clusters in a row, the second one gets no founding record. The third one
+// continues from the first, and counts as newer.
 func TestRecoveredClustersInARow(t *testing.T) {
 	st := foundAt(t, 1000, foundersOf("A", "B", "C")).Store
 	set(t, st, "/user", "0")
@@ -185,6 +189,7 @@ func TestRecoveredClusterSlots(t *testing.T) {
 	for _, m := range was {
 		ids[m.journal] = m.id
 	}
+
 	for name, c := range map[string]struct {
 		groups string
 		slots  []string // journals
@@ -252,8 +257,8 @@ func TestFirstAbove(t *testing.T) {
 	}
 }
 
-// TestForkedRecoveredTree: the founder makes the first tree from its store without copying the files. It must be the tree that it
-// makes from the files alone.
+// TestForkedRecoveredTree: the founder makes the first tree from its store without copying the
+// files. It must be the tree that it makes from the files alone.
 func TestForkedRecoveredTree(t *testing.T) {
 	members := foundersOf("A", "B", "C")
 	old := foundAt(t, 1000, members).Store
@@ -280,7 +285,8 @@ func TestForkedRecoveredTree(t *testing.T) {
 	assert.Equal(t, "5", string(trees[1]["/a/b"].Value))
 }
 
-// The power was cut when recovery was about to be turned on. The recovered cluster has it on, with the journals of the members alone.
+// The power was cut when recovery was about to be turned on. The recovered cluster has it on, with
+// the journals of the members alone.
 func TestRecoveredClusterTurnsRecoveryOn(t *testing.T) {
 	was := foundersOf("A", "B", "C", "D")
 	st := foundAt(t, 1000, was[:3]).Store
@@ -312,8 +318,8 @@ func TestRecoveredClusterTurnsRecoveryOn(t *testing.T) {
 	assert.Equal(t, 0, len(o.state.Groups))
 }
 
-// A recovered cluster grants locks at once if its tree has all of them. So does the next one, even if this one has not served clients, once the
-// cluster refuses nodes of release 98bc8ec3.
+// A recovered cluster grants locks at once if its tree has all of them. So does the next one, even
+// if this one has not served clients, once the cluster refuses nodes of release 98bc8ec3.
 func TestRecoveredClusterHasAllLocks(t *testing.T) {
 	me := foundersOf("A")[0]
 	for name, c := range map[string]struct {
@@ -328,13 +334,27 @@ func TestRecoveredClusterHasAllLocks(t *testing.T) {
 		"a node of an old state": {change: []string{ctl.NodeFile("old", ctl.Addr), "b:1"}},
 		"locks are not granted":  {change: []string{ctl.Begun, "older newer 1 serving"}},
 
-		"fast mode, old nodes are refused":               {change: []string{ctl.Durable, "false", ctl.Format, "2"}, want: true, again: true},
-		"fast mode, they will be refused":                {change: []string{ctl.Durable, "false", ctl.Format, "1 next 2"}},
-		"fast mode, an old node has founded it":          {change: []string{ctl.Durable, "false", ctl.Format, "2", ctl.ID, "newer"}},
-		"old nodes are refused, too few journals":        {change: []string{ctl.Format, "2"}, fromOthers: true},
-		"old nodes are refused, and one has left a file": {change: []string{ctl.Format, "2", ctl.NodeFile("old", ctl.Addr), "b:1"}, want: true, again: true},
-		"old nodes are refused, locks are not granted":   {change: []string{ctl.Format, "2", ctl.Begun, "older newer 1 serving"}},
-		"old nodes are refused, recovery was off":        {change: []string{ctl.Format, "2"}, off: true},
+		"fast mode, old nodes are refused": {
+			change: []string{ctl.Durable, "false", ctl.Format, "2"},
+			want:   true,
+			again:  true,
+		},
+		"fast mode, they will be refused": {
+			change: []string{ctl.Durable, "false", ctl.Format, "1 next 2"},
+		},
+		"fast mode, an old node has founded it": {
+			change: []string{ctl.Durable, "false", ctl.Format, "2", ctl.ID, "newer"},
+		},
+		"old nodes are refused, too few journals": {change: []string{ctl.Format, "2"}, fromOthers: true},
+		"old nodes are refused, and one has left a file": {
+			change: []string{ctl.Format, "2", ctl.NodeFile("old", ctl.Addr), "b:1"},
+			want:   true,
+			again:  true,
+		},
+		"old nodes are refused, locks are not granted": {
+			change: []string{ctl.Format, "2", ctl.Begun, "older newer 1 serving"},
+		},
+		"old nodes are refused, recovery was off": {change: []string{ctl.Format, "2"}, off: true},
 	} {
 		st := foundAt(t, 1000, []founder{me}).Store
 		set(t, st, ctl.Durable, "true", ctl.NodeFile(me.id, ctl.Locks), ctl.DurableLocks)

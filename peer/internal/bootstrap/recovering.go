@@ -13,8 +13,9 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// This file decides what a node without a tree does while some nodes can recover the cluster. It applies package recovery to
-// the replies of a round. Without any data of an old cluster, founding.go decides.
+// This file decides what a node without a tree does while some nodes can recover the cluster. It
+// applies package recovery to the replies of a round. Without any data of an old cluster,
+// founding.go decides.
 
 // ownState is the progress of a node with its own journal.
 type ownState struct {
@@ -25,12 +26,16 @@ type ownState struct {
 	damaged bool   // the journal does not count
 }
 
-// decideNext decides by the replies in this round and in the one before. Those of the seeds come first, in their order. One
-// reply of this round is that of the node itself.
+// decideNext decides by the replies in this round and in the one before. Those of the seeds come
+// first, in their order. One reply of this round is that of the node itself.
 func decideNext(own ownState, seeds int, before, now []seedReply) nextAction {
 	if addr := holderOf(own, now); addr != "" {
-		return nextAction{WaitFor: fmt.Sprintf("another journal: %s has the same one, %s: stop the node with the copy, and delete the copy", addr, own.journal)}
+		return nextAction{
+			WaitFor: fmt.Sprintf("another journal: %s has the same one, %s: stop the node with the copy, and delete the copy",
+				addr, own.journal),
+		}
 	}
+
 	replies := repliesOf(now)
 	if own.waitFor != "" {
 		if living := joinable(own, replies); living != nil {
@@ -45,8 +50,8 @@ func decideNext(own ownState, seeds int, before, now []seedReply) nextAction {
 	return nextAction{AttachTo: next.AttachTo, Continue: next.Continue, AtOnce: next.AskAgain, WaitFor: next.WaitFor}
 }
 
-// holderOf returns the address of a node that has a tree, and the same journal as this node, or "". One of them has a copy, and
-// only one may be in the cluster.
+// holderOf returns the address of a node that has a tree, and the same journal as this node, or "".
+// One of them has a copy, and only one may be in the cluster.
 func holderOf(own ownState, now []seedReply) string {
 	for _, w := range now {
 		if own.journal != "" && w.hasTree() && w.Journal == own.journal && w.ID != own.id {
@@ -56,7 +61,8 @@ func holderOf(own ownState, now []seedReply) string {
 	return ""
 }
 
-// seedsOnly returns the replies that count for founding: those of the seeds, and of other nodes only if they have a tree.
+// seedsOnly returns the replies that count for founding: those of the seeds, and of other nodes
+// only if they have a tree.
 func seedsOnly(seeds int, round []seedReply) (list []seedReply) {
 	for i, w := range round {
 		if i < seeds || w.hasTree() {
@@ -69,8 +75,9 @@ func seedsOnly(seeds int, round []seedReply) (list []seedReply) {
 // isInRecoverableCluster reports whether a node has a tree in which recovery is on.
 func isInRecoverableCluster(r recovery.Reply) bool { return r.HasTree && len(r.State.Groups) > 0 }
 
-// joinable returns the nodes of a living cluster that a node can join before it has read its journal. It would find there
-// that the cluster is its own. A journal that is damaged cannot say that.
+// joinable returns the nodes of a living cluster that a node can join before it has read its
+// journal. It would find there that the cluster is its own. A journal that is damaged cannot say
+// that.
 func joinable(own ownState, replies []recovery.Reply) (addrs []string) {
 	for _, r := range replies {
 		if r.Quorum && (own.damaged || own.cluster != "" && r.State.Cluster == own.cluster) {
@@ -105,13 +112,15 @@ func repliesOf(round []seedReply) (list []recovery.Reply) {
 	return list
 }
 
-// The times that a node waits for further offers when it could continue a cluster already. They may have newer changes.
+// The times that a node waits for further offers when it could continue a cluster already. They may
+// have newer changes.
 const (
 	waitForStart = 500 * time.Millisecond // of the members that do not answer
 	waitForOffer = 10 * time.Second       // of nodes that still read their journals
 )
 
-// patience returns how long to wait for further offers, from the first round on after which the node could continue.
+// patience returns how long to wait for further offers, from the first round on after which the
+// node could continue.
 func patience(next *recovery.RecoveredCluster, now []seedReply) time.Duration {
 	for _, w := range now {
 		if w.Answered && w.Offer != nil && w.Offer.State == nil {
@@ -124,8 +133,8 @@ func patience(next *recovery.RecoveredCluster, now []seedReply) time.Duration {
 	return 0
 }
 
-// explainWait completes the reason to wait for a recovery: it names the nodes next to journals, as far as they are known, the
-// addresses that do not answer, and what an operator can do.
+// explainWait completes the reason to wait for a recovery: it names the nodes next to journals, as
+// far as they are known, the addresses that do not answer, and what an operator can do.
 func explainWait(reason string, hosts map[string]string, now []seedReply) string {
 	all, missing, _ := strings.Cut(reason, "missing: ")
 	if missing != "" {
@@ -133,6 +142,7 @@ func explainWait(reason string, hosts map[string]string, now []seedReply) string
 	} else {
 		all, missing = "", all
 	}
+
 	for _, journal := range slices.Sorted(maps.Keys(hosts)) {
 		missing = strings.ReplaceAll(missing, journal, fmt.Sprintf("%s (%s)", journal, hosts[journal]))
 	}
@@ -143,24 +153,29 @@ func explainWait(reason string, hosts map[string]string, now []seedReply) string
 			silent = append(silent, w.describeProblem())
 		}
 	}
+
 	if len(silent) > 0 {
 		reason += "; no answer from " + strings.Join(silent, ", ")
 	}
 	for _, copied := range copiedJournals(now) {
 		reason += "; " + copied
 	}
+
 	for _, w := range now {
 		if w.hasTree() && w.Offer != nil && !w.Offer.Quorum {
-			reason += fmt.Sprintf("; %s still runs, and has a tree: its log says whether it waits, and what to do", w.Addr)
+			reason += fmt.Sprintf("; %s still runs, and has a tree: its log says whether it waits, and what to do",
+				w.Addr)
 		}
 	}
+
 	if strings.Contains(reason, "missing: ") {
 		reason += "; " + operatorsDecision
 	}
 	return reason
 }
 
-// copiedJournals describes the journals that more than one node without a tree has. They do not count.
+// copiedJournals describes the journals that more than one node without a tree has. They do not
+// count.
 func copiedJournals(now []seedReply) (list []string) {
 	nodes := make(map[string]map[string]string) // the address of each node, by journal and id
 	for _, w := range now {
@@ -171,12 +186,16 @@ func copiedJournals(now []seedReply) (list []string) {
 			nodes[w.Journal][w.ID] = w.Addr
 		}
 	}
+
 	for _, journal := range slices.Sorted(maps.Keys(nodes)) {
 		if addrs := slices.Sorted(maps.Values(nodes[journal])); len(addrs) > 1 {
-			list = append(list, fmt.Sprintf("%s have the same journal, %s: stop the node with the copy, and delete the copy", strings.Join(addrs, " and "), journal))
+			list = append(list,
+				fmt.Sprintf("%s have the same journal, %s: stop the node with the copy, and delete the copy",
+					strings.Join(addrs, " and "), journal))
 		}
 	}
 	return list
 }
 
-const operatorsDecision = "start the missing nodes with their journals; only if these are lost, decide to continue without them: " + recoverytext.Manual
+const operatorsDecision = "start the missing nodes with their journals; only if these are lost, decide to continue without them: " +
+	recoverytext.Manual

@@ -16,11 +16,18 @@ import (
 
 // answerOf returns the reply of the node next to a journal, which may have a tree.
 func answerOf(journal string, stage proto.Stage, s recovery.State) seedReply {
-	return seedReply{Addr: strings.ToLower(journal) + ":1", ID: journal + "1", Stage: stage, Answered: true, Journal: journal,
-		Offer: &proto.Offer{State: handshake.EncodeState(s), Highest: s.Rev}}
+	return seedReply{
+		Addr:     strings.ToLower(journal) + ":1",
+		ID:       journal + "1",
+		Stage:    stage,
+		Answered: true,
+		Journal:  journal,
+		Offer:    &proto.Offer{State: handshake.EncodeState(s), Highest: s.Rev},
+	}
 }
 
-// A node with a copy of the journal of a living node does not join, not even before it has read the copy.
+// A node with a copy of the journal of a living node does not join, not even before it has read the
+// copy.
 func TestCopyOfLivingNodesJournal(t *testing.T) {
 	state := recovery.State{Root: "R", Cluster: "R", First: 1, Rev: 7, Groups: []recovery.JournalGroup{{"A", "B", "C"}}}
 	living := answerOf("B", proto.Stage_TREE, state)
@@ -30,7 +37,10 @@ func TestCopyOfLivingNodesJournal(t *testing.T) {
 	for _, waitFor := range []string{"", "its journal, which it reads"} {
 		own := ownState{id: "C1", journal: "B", cluster: "R", waitFor: waitFor}
 		next := decideNext(own, 2, nil, []seedReply{living, copied})
-		assert.Equal(t, nextAction{WaitFor: "another journal: b:1 has the same one, B: stop the node with the copy, and delete the copy"}, next)
+		assert.Equal(t,
+			nextAction{
+				WaitFor: "another journal: b:1 has the same one, B: stop the node with the copy, and delete the copy",
+			}, next)
 		own.journal, copied.Journal = "C", "C"
 		assert.Equal(t, []string{"b:1"}, decideNext(own, 2, nil, []seedReply{living, copied}).AttachTo)
 		copied.Journal = "B"
@@ -39,8 +49,15 @@ func TestCopyOfLivingNodesJournal(t *testing.T) {
 
 func TestDecideRecovery(t *testing.T) {
 	state := func(rev int64) recovery.State {
-		return recovery.State{Root: "R", Cluster: "R", First: 1, Rev: rev, Groups: []recovery.JournalGroup{{"A", "B", "C"}}}
+		return recovery.State{
+			Root:    "R",
+			Cluster: "R",
+			First:   1,
+			Rev:     rev,
+			Groups:  []recovery.JournalGroup{{"A", "B", "C"}},
+		}
 	}
+
 	none, taking, tree := proto.Stage_NONE, proto.Stage_TAKING, proto.Stage_TREE
 	silent := seedReply{Addr: "c:1", Problem: errors.New("connection refused")}
 	a, b := answerOf("A", none, state(5)), answerOf("B", none, state(7))
@@ -48,23 +65,64 @@ func TestDecideRecovery(t *testing.T) {
 	reading := func(w seedReply) seedReply { w.Offer = new(proto.Offer); return w }
 	quorum := func(w seedReply) seedReply { w.Offer.Quorum = true; return w }
 	empty := recovery.State{}
+
 	for name, c := range map[string]struct {
 		self string
 		now  []seedReply
 		want string
 	}{
-		"a majority":                           {"A1", []seedReply{a, b, silent}, "continue"},
-		"another one founds":                   {"B1", []seedReply{a, b, silent}, "the node with the journal A, which founds"},
-		"the founder makes the tree":           {"B1", []seedReply{answerOf("A", taking, state(5)), b, silent}, "the node with the journal A, which founds"},
-		"a minority":                           {"A1", []seedReply{a, silent, silent}, "missing: B, C"},
-		"one still reads its journal":          {"A1", []seedReply{a, reading(answerOf("B", taking, empty)), silent}, "missing: B, C"},
-		"a node without a journal":             {"A1", []seedReply{a, plain(answerOf("B", none, empty)), silent}, "missing: B, C"},
-		"a living cluster":                     {"A1", []seedReply{a, quorum(answerOf("B", tree, state(9))), silent}, "attach b:1"},
-		"a survivor alone":                     {"A1", []seedReply{a, answerOf("B", tree, state(9)), silent}, "missing: C; in use by a node that still runs: B"},
-		"a cluster without recovery":           {"A1", []seedReply{answerOf("A", none, empty), plain(answerOf("B", tree, empty)), silent}, "attach b:1"},
-		"nobody has data":                      {"A1", []seedReply{answerOf("A", none, empty), answerOf("B", none, empty)}, "found"},
-		"a survivor, and a node with no data":  {"A1", []seedReply{answerOf("A", none, empty), answerOf("B", tree, state(9)), silent}, "missing: C; in use by a node that still runs: B"},
-		"one of the founders is not ready yet": {"A1", []seedReply{answerOf("A", none, empty), answerOf("B", taking, empty)}, "b:1: it is about to join"},
+		"a majority": {"A1", []seedReply{a, b, silent}, "continue"},
+		"another one founds": {
+			"B1",
+			[]seedReply{a, b, silent},
+			"the node with the journal A, which founds",
+		},
+		"the founder makes the tree": {
+			"B1",
+			[]seedReply{answerOf("A", taking, state(5)), b, silent},
+			"the node with the journal A, which founds",
+		},
+		"a minority": {"A1", []seedReply{a, silent, silent}, "missing: B, C"},
+		"one still reads its journal": {
+			"A1",
+			[]seedReply{a, reading(answerOf("B", taking, empty)), silent},
+			"missing: B, C",
+		},
+		"a node without a journal": {
+			"A1",
+			[]seedReply{a, plain(answerOf("B", none, empty)), silent},
+			"missing: B, C",
+		},
+		"a living cluster": {
+			"A1",
+			[]seedReply{a, quorum(answerOf("B", tree, state(9))), silent},
+			"attach b:1",
+		},
+		"a survivor alone": {
+			"A1",
+			[]seedReply{a, answerOf("B", tree, state(9)), silent},
+			"missing: C; in use by a node that still runs: B",
+		},
+		"a cluster without recovery": {
+			"A1",
+			[]seedReply{answerOf("A", none, empty), plain(answerOf("B", tree, empty)), silent},
+			"attach b:1",
+		},
+		"nobody has data": {
+			"A1",
+			[]seedReply{answerOf("A", none, empty), answerOf("B", none, empty)},
+			"found",
+		},
+		"a survivor, and a node with no data": {
+			"A1",
+			[]seedReply{answerOf("A", none, empty), answerOf("B", tree, state(9)), silent},
+			"missing: C; in use by a node that still runs: B",
+		},
+		"one of the founders is not ready yet": {
+			"A1",
+			[]seedReply{answerOf("A", none, empty), answerOf("B", taking, empty)},
+			"b:1: it is about to join",
+		},
 	} {
 		next := decideNext(ownState{id: c.self}, len(c.now), c.now, c.now)
 		got := next.WaitFor
@@ -94,7 +152,8 @@ func TestPatience(t *testing.T) {
 	assert.T(t, patience(all, []seedReply{a}) == 0)
 }
 
-// A restored cluster descends from the first one of the lost cluster, and recovery is off until its nodes have journals.
+// A restored cluster descends from the first one of the lost cluster, and recovery is off until its
+// nodes have journals.
 func TestRestoreKeepsRoot(t *testing.T) {
 	st := foundAt(t, 1000, foundersOf("A", "B")).Store
 	st = continueAt(t, st.View(), 1_000_000, foundersOf("A", "B")).Store

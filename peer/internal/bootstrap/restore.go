@@ -16,7 +16,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Restore holds the files of a lost cluster, with which a new one begins. The fields are those of peer.Restore.
+// Restore holds the files of a lost cluster, with which a new one begins. The fields are those of
+// peer.Restore.
 type Restore struct {
 	Rev     int64
 	FromID  string
@@ -26,7 +27,8 @@ type Restore struct {
 
 const maxRev = store.MaxRev
 
-// CheckRestore returns an error if cfg.Restore is wrong for a cluster with this alpha. It does not read the files.
+// CheckRestore returns an error if cfg.Restore is wrong for a cluster with this alpha. It does not
+// read the files.
 func (cfg *Config) CheckRestore(alpha int64) error {
 	r, top := cfg.Restore, maxRev-2*alpha // a new cluster needs little more than alpha revisions
 	switch {
@@ -62,7 +64,10 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 
 // buildTree builds a store from the files that belong to users, and counts them. root is the first
 // cluster from which theirs descends, if they name it.
-func (r *Restore) buildTree(ctx context.Context, limits store.Config) (st *store.Store, root string, count int, err error) {
+func (r *Restore) buildTree(
+	ctx context.Context,
+	limits store.Config,
+) (st *store.Store, root string, count int, err error) {
 	var failed error
 	st, err = store.Restore(limits, r.Rev, r.Rev, func(yield func(store.File) bool) {
 		ended := make(map[string]bool)
@@ -86,12 +91,14 @@ func (r *Restore) buildTree(ctx context.Context, limits store.Config) (st *store
 	return st, root, count, cmp.Or(failed, err)
 }
 
-// isRestored reports whether f is restored. Most files under /ctl describe nodes and sessions that have ended. But the files
-// can have names that need the format of the lost cluster.
+// isRestored reports whether f is restored. Most files under /ctl describe nodes and sessions that
+// have ended. But the files can have names that need the format of the lost cluster.
 func isRestored(f *store.File, ended map[string]bool) bool {
-	if !ctl.Contains(f.Path) || f.Path == ctl.Format || strings.HasPrefix(f.Path, ctl.Links+"/") || strings.HasPrefix(f.Path, ctl.Deletions+"/") {
+	if !ctl.Contains(f.Path) || f.Path == ctl.Format || strings.HasPrefix(f.Path, ctl.Links+"/") ||
+		strings.HasPrefix(f.Path, ctl.Deletions+"/") {
 		return true
 	}
+
 	name, lived := strings.CutPrefix(f.Path, ctl.Sessions+"/")
 	if !lived {
 		name, lived = strings.CutPrefix(f.Path, ctl.Ended+"/")
@@ -104,7 +111,8 @@ func isRestored(f *store.File, ended map[string]bool) bool {
 	return true
 }
 
-// originFile returns the file that names the cluster of which this one is a copy, if that has an id.
+// originFile returns the file that names the cluster of which this one is a copy, if that has an
+// id.
 func (r *Restore) originFile() []store.File {
 	if !handshake.ValidID(r.FromID) {
 		return nil
@@ -112,8 +120,8 @@ func (r *Restore) originFile() []store.File {
 	return []store.File{{Path: ctl.Origin, Value: fmt.Appendf(nil, "%s %d", r.FromID, r.FromRev)}}
 }
 
-// begunFile returns the file that names the first cluster from which the restored one descends. So nodes and journals of
-// the lost cluster recognize it. id is that of the restored cluster.
+// begunFile returns the file that names the first cluster from which the restored one descends. So
+// nodes and journals of the lost cluster recognize it. id is that of the restored cluster.
 func (r *Restore) begunFile(root, id string) []store.File {
 	if !handshake.ValidID(root) {
 		return nil

@@ -69,14 +69,29 @@ func TestBootRestore(t *testing.T) {
 	for _, rev := range []int64{1, 1000, 1 << 50, maxRev - 2*512} {
 		o, err := bootWith(t.Context(), &Restore{Rev: rev, FromID: from, FromRev: rev - 1,
 			Files: saved("/b", "/ctl", "/a/x", "/ctl/id", "/ctl/cal/0", "/ctl/node/ABC/addr", "/ctlx/y",
-				"/ctl/sess/s", "/ctl/gone/s", "/ctl/gone/t", "/ctl/deleted/a/-", "/ctl/link/a/x", "/ctl/link", "/ctl/lease", "/ctl/format")})
+				"/ctl/sess/s", "/ctl/gone/s", "/ctl/gone/t", "/ctl/deleted/a/-", "/ctl/link/a/x", "/ctl/link",
+				"/ctl/lease", "/ctl/format")})
 		assert.Equal(t, nil, err)
 		v := o.Store.View()
-		assert.Equal(t, []entry{{"/a/x", rev}, {"/b", rev},
-			{"/ctl/cal/0", rev + 8}, {"/ctl/deleted/a/-", rev}, {"/ctl/format", rev + 10}, {"/ctl/gone/s", rev}, {"/ctl/gone/t", rev}, {"/ctl/id", rev + 7}, {"/ctl/link/a/x", rev},
+		assert.Equal(t, []entry{
+			{"/a/x", rev},
+			{"/b", rev},
+			{"/ctl/cal/0", rev + 8},
+			{"/ctl/deleted/a/-", rev},
+			{"/ctl/format", rev + 10},
+			{"/ctl/gone/s", rev},
+			{"/ctl/gone/t", rev},
+			{"/ctl/id", rev + 7},
+			{"/ctl/link/a/x", rev},
 			{"/ctl/name", rev + 6},
-			{"/ctl/node/addr", rev + 1}, {"/ctl/node/format", rev + 3}, {"/ctl/node/hostname", rev + 2}, {"/ctl/node/reads", rev + 5}, {"/ctl/node/version", rev + 4},
-			{"/ctl/origin", rev + 9}, {"/ctlx/y", rev}}, entries(t, v))
+			{"/ctl/node/addr", rev + 1},
+			{"/ctl/node/format", rev + 3},
+			{"/ctl/node/hostname", rev + 2},
+			{"/ctl/node/reads", rev + 5},
+			{"/ctl/node/version", rev + 4},
+			{"/ctl/origin", rev + 9},
+			{"/ctlx/y", rev},
+		}, entries(t, v))
 		value, _ := v.Get("/a/x")
 		assert.Equal(t, "/a/x", string(value))
 		id, _ := v.Get(ctl.ID)
@@ -93,7 +108,17 @@ func TestBootRestore(t *testing.T) {
 
 		at, err := o.Store.At(rev)
 		assert.Equal(t, nil, err)
-		assert.Equal(t, []entry{{"/a/x", rev}, {"/b", rev}, {"/ctl/deleted/a/-", rev}, {"/ctl/format", rev}, {"/ctl/gone/s", rev}, {"/ctl/gone/t", rev}, {"/ctl/link/a/x", rev}, {"/ctlx/y", rev}},
+		assert.Equal(t,
+			[]entry{
+				{"/a/x", rev},
+				{"/b", rev},
+				{"/ctl/deleted/a/-", rev},
+				{"/ctl/format", rev},
+				{"/ctl/gone/s", rev},
+				{"/ctl/gone/t", rev},
+				{"/ctl/link/a/x", rev},
+				{"/ctlx/y", rev},
+			},
 			entries(t, at))
 		_, err = o.Store.At(rev - 1)
 		assert.T(t, errors.Is(err, store.ErrTooLate), err)
@@ -147,9 +172,11 @@ func TestBootRestoreBad(t *testing.T) {
 		r := good
 		change(&r)
 		_, err := bootWith(t.Context(), &r)
-		assert.T(t, err != nil && strings.HasPrefix(err.Error(), "restore: ") && strings.Contains(err.Error(), what), what, err)
+		assert.T(t, err != nil && strings.HasPrefix(err.Error(), "restore: ") &&
+			strings.Contains(err.Error(), what), what, err)
 		assert.Equal(t, what == "the disk broke", errors.Is(err, broken))
 	}
+
 	ended, end := context.WithCancel(t.Context())
 	end()
 	_, err := bootWith(ended, &good)
@@ -167,6 +194,7 @@ func TestRestoreOddSessions(t *testing.T) {
 			}
 		}
 	})
+
 	assert.Equal(t, nil, err) // such a tree can be
 	r := &Restore{Rev: 100, FromRev: 9, Files: func(yield func(store.File, error) bool) {
 		for _, f := range files {
@@ -175,6 +203,7 @@ func TestRestoreOddSessions(t *testing.T) {
 			}
 		}
 	}}
+
 	st, _, _, err := r.buildTree(t.Context(), store.Config{})
 	if err != nil {
 		t.Fatal("restore:", err)

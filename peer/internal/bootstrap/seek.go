@@ -33,7 +33,8 @@ const (
 	lastAnswers  = 100 * time.Millisecond // for the other seeds to answer, when one has a tree
 )
 
-// seeker is a node that has no tree yet. It asks the seeds, and answers other nodes that do the same.
+// seeker is a node that has no tree yet. It asks the seeds, and answers other nodes that do the
+// same.
 type seeker struct {
 	cfg     *Config
 	seeds   []string
@@ -53,16 +54,23 @@ type seeker struct {
 	loggedAt time.Time
 }
 
-// findCluster finds the cluster of cfg.Attach, or founds or recovers it with the other nodes there. It continues until ctx
-// ends, and answers other nodes at l meanwhile. It stores the address at which the node can be dialed in me, and the id of
-// its journal. Without seeds l is nil, and the node can only recover or found a cluster by itself.
-func findCluster(ctx context.Context, cfg *Config, me *handshake.Identity, l *proto.HandoffListener) (*snapshot.State, error) {
+// findCluster finds the cluster of cfg.Attach, or founds or recovers it with the other nodes there.
+// It continues until ctx ends, and answers other nodes at l meanwhile. It stores the address at
+// which the node can be dialed in me, and the id of its journal. Without seeds l is nil, and the
+// node can only recover or found a cluster by itself.
+func findCluster(
+	ctx context.Context,
+	cfg *Config,
+	me *handshake.Identity,
+	l *proto.HandoffListener,
+) (*snapshot.State, error) {
 	began := time.Now()
 	s := &seeker{cfg: cfg, seeds: cfg.seeds(), strange: handshake.LimitedLog{To: cfg.Log}, callers: newCallers(),
 		copies: snapshot.NewCopies(func() int64 { return int64(time.Since(began)) })}
 	if s.lone = len(s.seeds) == 0; s.lone {
 		s.seeds = []string{me.Addr}
 	}
+
 	s.journal.Store(new(string))
 	s.reader = newOfferReader(cfg, me.Cluster, s.callers.wake)
 	asking := *me
@@ -74,6 +82,7 @@ func findCluster(ctx context.Context, cfg *Config, me *handshake.Identity, l *pr
 	if l != nil {
 		answering.Go(func() { s.answerOthers(ctx, l) })
 	}
+
 	o, err := s.askUntilFound(ctx)
 	end()
 	answering.Wait()
@@ -87,8 +96,11 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 	for pause := minSeekPause; ; pause = min(2*pause, maxSeekPause) {
 		own := s.updateOffer(ctx)
 		if o := s.reader.current; s.cfg.Restore != nil && o != nil && (o.tree != nil || o.problem != nil) {
-			return nil, fmt.Errorf("restore: the journal in %s has data already: leave out -restore to continue with that, or move the journal away", s.cfg.Recover)
+			return nil,
+				fmt.Errorf("restore: the journal in %s has data already: leave out -restore to continue with that, or move the journal away",
+					s.cfg.Recover)
 		}
+
 		rest := pause/2 + rand.N(pause)
 		now, complete := s.askAll(ctx, own, before)
 		if ctx.Err() != nil {
@@ -97,6 +109,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		if !complete {
 			continue
 		}
+
 		s.learnAddr(now)
 		next := decideNext(own, len(s.seeds), before, now)
 		before = now
@@ -105,6 +118,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		} else if s.ready.IsZero() {
 			s.ready = time.Now()
 		}
+
 		switch {
 		case next.AtOnce || next.AskAgain && s.lone:
 			rest, next.WaitFor = time.Millisecond, s.logged
@@ -136,6 +150,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 				next.WaitFor += "; this node is started without -recover: its own journal, if it has one, does not count"
 			}
 		}
+
 		s.logWait(next.WaitFor)
 		if !wait.Sleep(ctx, rest) {
 			return nil, ctx.Err()
@@ -155,10 +170,11 @@ func (s *seeker) logWait(why string) {
 	s.cfg.Log.Info("waiting", "for", why)
 }
 
-// askAll asks all nodes that it knows at the same time, the seeds first, and waits for every answer. Once the answers suffice
-// to join or continue a cluster it does not wait for long, because a machine that is switched off does not answer at all. But
-// it continues none without the answers of nodes that answered in the round before: they may have newer changes. A round is
-// not complete if a further node has begun to look for the cluster meanwhile.
+// askAll asks all nodes that it knows at the same time, the seeds first, and waits for every
+// answer. Once the answers suffice to join or continue a cluster it does not wait for long, because
+// a machine that is switched off does not answer at all. But it continues none without the answers
+// of nodes that answered in the round before: they may have newer changes. A round is not complete
+// if a further node has begun to look for the cluster meanwhile.
 func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (round []seedReply, complete bool) {
 	addrs := s.knownAddrs()
 	type answer struct {
@@ -211,7 +227,8 @@ func lacksKnown(before []seedReply, missing map[string]bool) bool {
 	return slices.ContainsFunc(before, func(w seedReply) bool { return w.Answered && missing[w.Addr] })
 }
 
-// interrupts returns a channel that ends a round early. Without recovery a round is always completed.
+// interrupts returns a channel that ends a round early. Without recovery a round is always
+// completed.
 func (s *seeker) interrupts() <-chan struct{} {
 	if s.cfg.Recover == "" {
 		return nil
@@ -222,7 +239,14 @@ func (s *seeker) interrupts() <-chan struct{} {
 // ownReply is the answer of this node to itself.
 func (s *seeker) ownReply(addr string) seedReply {
 	me := s.me.Load()
-	w := seedReply{Addr: addr, ID: me.ID, Version: handshake.NewestVersion(), Stage: me.Stage, Answered: true, Journal: me.Journal}
+	w := seedReply{
+		Addr:     addr,
+		ID:       me.ID,
+		Version:  handshake.NewestVersion(),
+		Stage:    me.Stage,
+		Answered: true,
+		Journal:  me.Journal,
+	}
 	if me.Offer != nil {
 		w.Offer = me.Offer(nil)
 	}
@@ -234,6 +258,7 @@ func (s *seeker) askOne(ctx context.Context, addr string) seedReply {
 	if s.lone && addr == me.Addr {
 		return s.ownReply(addr)
 	}
+
 	hello, err := me.Ask(ctx, addr)
 	noConn := dialError(err)
 	claimed := addr == s.cfg.Advertise
@@ -244,16 +269,25 @@ func (s *seeker) askOne(ctx context.Context, addr string) seedReply {
 	case err != nil:
 		return seedReply{Addr: addr, Problem: cmp.Or(noConn, err)}
 	}
-	w := seedReply{Addr: addr, ID: hello.Id, Version: handshake.Version(hello), Stage: hello.Stage, Problem: checkFounder(me, hello),
-		Answered: true, Journal: hello.Journal, Offer: hello.Offer}
+
+	w := seedReply{
+		Addr:     addr,
+		ID:       hello.Id,
+		Version:  handshake.Version(hello),
+		Stage:    hello.Stage,
+		Problem:  checkFounder(me, hello),
+		Answered: true,
+		Journal:  hello.Journal,
+		Offer:    hello.Offer,
+	}
 	if claimed {
 		w.Problem = errors.New("another node answers there, and this one is told that it is its own address")
 	}
 	return w
 }
 
-// dialError returns why no connection was made, without the address and the call. It returns nil for
-// all other errors.
+// dialError returns why no connection was made, without the address and the call. It returns nil
+// for all other errors.
 func dialError(err error) error {
 	op, ok := errors.AsType[*net.OpError](err)
 	if !ok || op.Op != "dial" {
@@ -265,13 +299,15 @@ func dialError(err error) error {
 	return op.Err
 }
 
-// checkFounder returns an error if this node cannot found a cluster with the node that sent h, which has no tree.
+// checkFounder returns an error if this node cannot found a cluster with the node that sent h,
+// which has no tree.
 func checkFounder(me *handshake.Identity, h *proto.Hello) error {
 	switch {
 	case h.Stage == proto.Stage_TREE:
 		return nil
 	case !slices.Equal(h.Seeds, me.Seeds):
-		return fmt.Errorf("it was given other addresses, %.500s, and this node %s", strings.Join(h.Seeds, " "), strings.Join(me.Seeds, " "))
+		return fmt.Errorf("it was given other addresses, %.500s, and this node %s",
+			strings.Join(h.Seeds, " "), strings.Join(me.Seeds, " "))
 	case int(h.Members) != me.Members:
 		return fmt.Errorf("it was told that there are to be %d members, and this node %d", h.Members, me.Members)
 	case handshake.Version(h) >= handshake.VersionFirstCommit && h.ReadsTakeSecret != me.ReadsTakeSecret():
@@ -292,8 +328,8 @@ func (s *seeker) setStage(stage proto.Stage) {
 	s.updateIdentity(func(me *handshake.Identity) { me.Stage = stage })
 }
 
-// learnAddr finds the address at which other nodes dial this one, unless it is configured: the seed at which this node
-// answers itself.
+// learnAddr finds the address at which other nodes dial this one, unless it is configured: the seed
+// at which this node answers itself.
 func (s *seeker) learnAddr(round []seedReply) {
 	i := slices.IndexFunc(round, func(w seedReply) bool { return w.ID == s.me.Load().ID })
 	if i >= 0 && s.cfg.Advertise == "" {
@@ -309,7 +345,8 @@ func (s *seeker) checkOwnAddr() error {
 	return nil
 }
 
-// takeTree copies the tree from one of the addresses. Meanwhile no cluster is founded with this node.
+// takeTree copies the tree from one of the addresses. Meanwhile no cluster is founded with this
+// node.
 func (s *seeker) takeTree(ctx context.Context, addrs []string) (*snapshot.State, error) {
 	if err := s.checkOwnAddr(); err != nil {
 		return nil, err
@@ -320,6 +357,7 @@ func (s *seeker) takeTree(ctx context.Context, addrs []string) (*snapshot.State,
 	if s.reader.current != nil {
 		old = s.reader.current.tree
 	}
+
 	o, err := attachOnce(ctx, s.cfg, s.me.Load(), addrs, old, s.releaseOffer)
 	if err != nil {
 		s.setStage(proto.Stage_NONE)
@@ -327,7 +365,8 @@ func (s *seeker) takeTree(ctx context.Context, addrs []string) (*snapshot.State,
 	return o, err
 }
 
-// foundCluster makes the tree of a new cluster. Its members are this node and the others, up to the configured number.
+// foundCluster makes the tree of a new cluster. Its members are this node and the others, up to the
+// configured number.
 func (s *seeker) foundCluster(round []seedReply) (*snapshot.State, error) {
 	s.setStage(proto.Stage_TAKING)
 	first, format := firstRev(round, s.cfg.clockRev()), firstFormat(round)

@@ -1,5 +1,5 @@
-// Package ctlvalue checks the values that clients write to files below /ctl. Nodes and clients act on these files, so a
-// wrong value would have no effect, or another one than was meant.
+// Package ctlvalue checks the values that clients write to files below /ctl. Nodes and clients act
+// on these files, so a wrong value would have no effect, or another one than was meant.
 package ctlvalue
 
 import (
@@ -28,8 +28,8 @@ func Check(path string, value []byte) error {
 	return nil
 }
 
-// valueChecker returns the check for a file under /ctl that nodes or clients act on. It returns nil for all other
-// files, which may have any value.
+// valueChecker returns the check for a file under /ctl that nodes or clients act on. It returns nil
+// for all other files, which may have any value.
 func valueChecker(path string) func(text string) error {
 	if !ctl.Contains(path) {
 		return nil
@@ -37,6 +37,7 @@ func valueChecker(path string) func(text string) error {
 	if path == ctl.Durable {
 		return checkDurable
 	}
+
 	switch top, below := ctl.CutTop(path); top {
 	case ctl.Lease:
 		return checkLease
@@ -107,7 +108,8 @@ func checkQuota(text string) error {
 }
 
 func refuseQuotaDir(string) error {
-	return fmt.Errorf("%s is a directory: write the quota of the whole tree to %[1]s/. and that of /a to %[1]s/a", ctl.Quotas)
+	return fmt.Errorf("%s is a directory: write the quota of the whole tree to %[1]s/. and that of /a to %[1]s/a",
+		ctl.Quotas)
 }
 
 // checkSlot accepts a blank line as an empty slot.
@@ -125,7 +127,8 @@ func checkID(id string) error {
 	return nil
 }
 
-// checkClusterName accepts fewer characters than checkSession, because the names of clusters are also in addresses.
+// checkClusterName accepts fewer characters than checkSession, because the names of clusters are
+// also in addresses.
 func checkClusterName(name string) error {
 	if checkSession(name) != nil || !store.IsPlainPath("/"+name) {
 		return fmt.Errorf("%.40q is not a name: that has characters of A-Z a-z 0-9 . - _, and no line feed", name)
@@ -135,12 +138,14 @@ func checkClusterName(name string) error {
 
 func checkLink(text string) error {
 	if _, ok := ctl.ParseLifetime(text); !ok && checkSession(text) != nil {
-		return fmt.Errorf("%.40q is neither the name of a session nor a lifetime, as in \"for 10m\", without a line feed", text)
+		return fmt.Errorf("%.40q is neither the name of a session nor a lifetime, as in \"for 10m\", without a line feed",
+			text)
 	}
 	return nil
 }
 
-// checkUserLink refuses sessions: their end would not reach the table of users, which looks for writes of their files.
+// checkUserLink refuses sessions: their end would not reach the table of users, which looks for
+// writes of their files.
 func checkUserLink(text string) error {
 	if _, ok := ctl.ParseLifetime(text); !ok {
 		return errors.New("a user cannot belong to a session")

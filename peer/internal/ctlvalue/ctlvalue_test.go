@@ -54,14 +54,17 @@ func TestWrongValues(t *testing.T) {
 		values []string
 		want   string
 	}{
-		"/ctl/lease":                        {[]string{"30", "10", "2h", "1 minute", "1,5s", "1d"}, "as in 10s"},
-		"/ctl/quota/a/b":                    {[]string{"10gigs", "-1", "\ufeff10MB"}, "as in 64MB"},
-		"/ctl/quota/.":                      {[]string{"1,5GB"}, "write 1.5GB"},
-		"/ctl/quota":                        {[]string{"10MB"}, "/ctl/quota/."},
-		"/ctl/user/deploy":                  {[]string{"reads /app", "secret x"}, "line 1: "},
-		"/ctl/user/a/b":                     {[]string{"admin"}, "is not the name of a user"},
-		"/ctl/recovery/durable":             {[]string{"yes", "", "1"}, "neither true nor false"},
-		"/ctl/cal/0":                        {[]string{someID + "\n", "x", strings.ToLower(someID), strings.Repeat("x", 1<<20)}, "16 characters"},
+		"/ctl/lease":            {[]string{"30", "10", "2h", "1 minute", "1,5s", "1d"}, "as in 10s"},
+		"/ctl/quota/a/b":        {[]string{"10gigs", "-1", "\ufeff10MB"}, "as in 64MB"},
+		"/ctl/quota/.":          {[]string{"1,5GB"}, "write 1.5GB"},
+		"/ctl/quota":            {[]string{"10MB"}, "/ctl/quota/."},
+		"/ctl/user/deploy":      {[]string{"reads /app", "secret x"}, "line 1: "},
+		"/ctl/user/a/b":         {[]string{"admin"}, "is not the name of a user"},
+		"/ctl/recovery/durable": {[]string{"yes", "", "1"}, "neither true nor false"},
+		"/ctl/cal/0": {
+			[]string{someID + "\n", "x", strings.ToLower(someID), strings.Repeat("x", 1<<20)},
+			"16 characters",
+		},
 		"/ctl/name":                         {[]string{"local\n", "", "a/b"}, "A-Z a-z"},
 		"/ctl/link/a":                       {[]string{"s\n", "", "for 1ms", "for 1m\n"}, "name of a session"},
 		"/ctl/ns/local/x":                   {[]string{"", "a b", "doozer:?ca=a"}, "host:port"},

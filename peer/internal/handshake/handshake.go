@@ -1,33 +1,38 @@
-// Package handshake connects two nodes. Each tells the other in a hello which cluster it belongs to, and both agree on a
-// version of the protocol.
+// Package handshake connects two nodes. Each tells the other in a hello which cluster it belongs
+// to, and both agree on a version of the protocol.
 //
-// If there is a secret, both ends of a connection prove that they know it before they accept anything else. The caller
-// goes first, so a program that only connects learns nothing:
+// If there is a secret, both ends of a connection prove that they know it before they accept
+// anything else. The caller goes first, so a program that only connects learns nothing:
 //
 //	caller    hello, with a nonce
 //	listener  a nonce of its own
 //	caller    its proof, of both
 //	listener  its proof, and its hello
 //
-// Each proof covers all that was sent before it: both nonces, both ids, the cluster's name, and the purpose of the
-// connection. It also covers the side that gives it. So a proof is not valid on another connection, for another node, or
-// for the node that gave it.
+// Each proof covers all that was sent before it: both nonces, both ids, the cluster's name, and the
+// purpose of the connection. It also covers the side that gives it. So a proof is not valid on
+// another connection, for another node, or for the node that gave it.
 //
-// While the secret is being replaced, some nodes know only the old one, some only the new one, and others both. A caller that
-// knows both proves both. The listener answers with a proof by the newest secret that both sides know. While the first secret
-// is being set, nodes that have it also accept nodes without one. Such a caller offers its nonce, and the listener decides
-// whether it asks for a proof.
+// While the secret is being replaced, some nodes know only the old one, some only the new one, and
+// others both. A caller that knows both proves both. The listener answers with a proof by the
+// newest secret that both sides know. While the first secret is being set, nodes that have it also
+// accept nodes without one. Such a caller offers its nonce, and the listener decides whether it
+// asks for a proof.
 //
 // # Two releases in one cluster
 //
-// Clusters are upgraded one node at a time, so each release works with the ones before it. Old clients and nodes ignore new
-// fields. When a node has to know what another one understands, raise the version of the protocol:
+// Clusters are upgraded one node at a time, so each release works with the ones before it. Old
+// clients and nodes ignore new fields. When a node has to know what another one understands, raise
+// the version of the protocol:
 //
-//  1. Raise newest in identity.go by one. oldest stays. Two nodes speak the highest version that both know.
-//  2. Send new messages only if link.version allows it, or Version(hello) for a snapshot. All nodes read the log, whichever links
-//     they have. So a new kind of entry needs a format: see store/format.go.
-//  3. After the next release, oldest may go up by one, and the old code can go. via then names the last release that spoke the old
-//     version. A node that is too old is refused, and both logs say which release to upgrade to first.
+//  1. Raise newest in identity.go by one. oldest stays. Two nodes speak the highest version that
+//     both know.
+//  2. Send new messages only if link.version allows it, or Version(hello) for a snapshot. All nodes
+//     read the log, whichever links they have. So a new kind of entry needs a format: see
+//     store/format.go.
+//  3. After the next release, oldest may go up by one, and the old code can go. via then names the
+//     last release that spoke the old version. A node that is too old is refused, and both logs say
+//     which release to upgrade to first.
 package handshake
 
 import (
@@ -51,12 +56,12 @@ const Timeout = 2 * time.Second
 // NoLink in the field Want of a hello asks for an answer alone, and not for a link.
 const NoLink = "nobody"
 
-// ErrRefused reports that one of two nodes refuses the other. A further attempt has the same result until an operator
-// changes a setting.
+// ErrRefused reports that one of two nodes refuses the other. A further attempt has the same result
+// until an operator changes a setting.
 var ErrRefused = errors.New("refused")
 
-// Dial connects to the node at addr, sends it a hello, and returns its hello. The error wraps ErrRefused if one of
-// the two nodes refuses the other.
+// Dial connects to the node at addr, sends it a hello, and returns its hello. The error wraps
+// ErrRefused if one of the two nodes refuses the other.
 func Dial(ctx context.Context, addr string, me *Identity, mine *proto.Hello) (*proto.Conn, *proto.Hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
@@ -64,6 +69,7 @@ func Dial(ctx context.Context, addr string, me *Identity, mine *proto.Hello) (*p
 	if err != nil {
 		return nil, nil, err
 	}
+
 	conn := proto.NewConn(nc, proto.ConnConfig{})
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
@@ -89,8 +95,8 @@ func (me *Identity) Ask(ctx context.Context, addr string) (*proto.Hello, error) 
 	return hello, err
 }
 
-// Connect dials addr, and uses TLS if this node does. A certificate that is not valid is a refusal, because it stays so
-// until an operator replaces it.
+// Connect dials addr, and uses TLS if this node does. A certificate that is not valid is a refusal,
+// because it stays so until an operator replaces it.
 func (me *Identity) Connect(ctx context.Context, addr string) (net.Conn, error) {
 	nc, err := testnet.Dial(ctx, "tcp", addr)
 	if err != nil || me.Keys == nil {
@@ -114,10 +120,12 @@ func Greet(conn *proto.Conn, me *Identity, mine *proto.Hello) (*proto.Hello, err
 	default:
 		mine.Nonce = access.Nonce()
 	}
+
 	said, err := mine.MarshalVT()
 	if err != nil {
 		return nil, err
 	}
+
 	hello, challenge, err := requestPeer(conn, said)
 	if err != nil {
 		return nil, err
@@ -136,15 +144,18 @@ func Greet(conn *proto.Conn, me *Identity, mine *proto.Hello) (*proto.Hello, err
 	return hello, nil
 }
 
-// IsExpected reports whether an error of Answer is a part of normal operation. Either this node has closed the connection,
-// because it ends or has found its cluster. Or the node that sent h had only a question: it is this node itself, or it has
-// closed the connection because it needs no answer any longer.
+// IsExpected reports whether an error of Answer is a part of normal operation. Either this node has
+// closed the connection, because it ends or has found its cluster. Or the node that sent h had only
+// a question: it is this node itself, or it has closed the connection because it needs no answer
+// any longer.
 func (me *Identity) IsExpected(h *proto.Hello, err error) bool {
-	ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrClosedPipe) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrClosedPipe) || errors.Is(err, syscall.ECONNRESET) ||
+		errors.Is(err, syscall.EPIPE)
 	return errors.Is(err, net.ErrClosed) || h.Want == NoLink && (ended || h.Id == me.ID && errors.Is(err, ErrItself))
 }
 
-// requestPeer sends a PEER request, and returns the hello in the response, decoded and as it was sent.
+// requestPeer sends a PEER request, and returns the hello in the response, decoded and as it was
+// sent.
 func requestPeer(conn *proto.Conn, value []byte) (*proto.Hello, []byte, error) {
 	if err := conn.Queue(&proto.Request{Verb: proto.Request_PEER.Enum(), Value: value}); err != nil {
 		return nil, nil, err
@@ -187,7 +198,8 @@ func ReadFrame(conn *proto.Conn) ([]byte, error) {
 	}
 }
 
-// asRefusal makes the reason for which this node refuses another one an ErrRefused. It returns nil for nil.
+// asRefusal makes the reason for which this node refuses another one an ErrRefused. It returns nil
+// for nil.
 func asRefusal(why error) error {
 	if why == nil {
 		return nil
@@ -195,7 +207,8 @@ func asRefusal(why error) error {
 	return fmt.Errorf("%w: %w", ErrRefused, why)
 }
 
-// refusalOf returns the reason for which the other node refuses this one. The code OTHER says nothing that its detail does not.
+// refusalOf returns the reason for which the other node refuses this one. The code OTHER says
+// nothing that its detail does not.
 func refusalOf(resp *proto.Response) error {
 	if resp.GetErrCode() == proto.Response_OTHER && resp.GetErrDetail() != "" {
 		return fmt.Errorf("%w: %.300s", ErrRefused, resp.GetErrDetail())
@@ -203,8 +216,8 @@ func refusalOf(resp *proto.Response) error {
 	return fmt.Errorf("%w: %s: %.300s", ErrRefused, resp.GetErrCode(), resp.GetErrDetail())
 }
 
-// Answer answers the hello of a node that has connected. If there is a secret, that node first has to prove that
-// it knows it. If Answer returns an error, the other node received the reason.
+// Answer answers the hello of a node that has connected. If there is a secret, that node first has
+// to prove that it knows it. If Answer returns an error, the other node received the reason.
 func Answer(conn *proto.Conn, req *proto.Request, me *Identity) (*proto.Hello, error) {
 	hello := new(proto.Hello)
 	err := hello.UnmarshalVT(req.Value)
@@ -218,6 +231,7 @@ func Answer(conn *proto.Conn, req *proto.Request, me *Identity) (*proto.Hello, e
 	if err == nil {
 		err = me.checkHello(hello)
 	}
+
 	if err == nil && hello.Want != NoLink {
 		err = me.checkTree(hello)
 	}
@@ -246,7 +260,8 @@ func sendRefusal(conn *proto.Conn, req *proto.Request, why error) {
 	_ = Respond(conn, req, &proto.Response{ErrCode: proto.Response_OTHER.Enum(), ErrDetail: new(why.Error())})
 }
 
-// Respond answers a request. It returns when the network has the answer, since the caller may close the connection then.
+// Respond answers a request. It returns when the network has the answer, since the caller may close
+// the connection then.
 func Respond(conn *proto.Conn, req *proto.Request, resp *proto.Response) error {
 	flags := int32(proto.Response_VALID | proto.Response_DONE)
 	resp.Tag, resp.Flags = req.Tag, &flags
@@ -257,7 +272,13 @@ func Respond(conn *proto.Conn, req *proto.Request, resp *proto.Response) error {
 }
 
 // proveSecret continues after the challenge of a listener, if this node is the caller.
-func proveSecret(conn *proto.Conn, me *Identity, said []byte, asked *proto.Hello, challenge []byte) (*proto.Hello, error) {
+func proveSecret(
+	conn *proto.Conn,
+	me *Identity,
+	said []byte,
+	asked *proto.Hello,
+	challenge []byte,
+) (*proto.Hello, error) {
 	if err := me.checkChallenge(asked); err != nil {
 		return nil, asRefusal(err)
 	}
@@ -301,8 +322,8 @@ func (me *Identity) checkProven(h *proto.Hello, said, challenge []byte) error {
 	return me.checkHello(h)
 }
 
-// admitCaller has a caller prove that it knows the secret, and puts this node's proof into its own hello. Without a
-// secret there is nothing to prove.
+// admitCaller has a caller prove that it knows the secret, and puts this node's proof into its own
+// hello. Without a secret there is nothing to prove.
 func (me *Identity) admitCaller(conn *proto.Conn, req *proto.Request, h, mine *proto.Hello) error {
 	if err := me.checkVersion(h); err != nil {
 		return err
@@ -311,6 +332,7 @@ func (me *Identity) admitCaller(conn *proto.Conn, req *proto.Request, h, mine *p
 	if len(nonce) == 0 {
 		nonce = h.OfferedNonce
 	}
+
 	switch {
 	case !guarded && len(h.Nonce) > 0:
 		return fmt.Errorf("%w: %.100q has one, %q has none", ErrSecrets, h.Addr, me.Addr)
@@ -320,14 +342,17 @@ func (me *Identity) admitCaller(conn *proto.Conn, req *proto.Request, h, mine *p
 	case len(nonce) != access.NonceLen:
 		return fmt.Errorf("%w: %.100q has none, %q has one", ErrSecrets, h.Addr, me.Addr)
 	}
+
 	challenge, proofs, err := challengeCaller(conn, req, me)
 	if err != nil {
 		return fmt.Errorf("%.100q gave no proof that it knows the secret: %w", h.Addr, err)
 	}
+
 	key := me.Secrets.KeyOf(proofs, access.Caller, req.Value, challenge)
 	if key == nil {
 		return fmt.Errorf("%w: %.100q does not know that of %q", ErrSecrets, h.Addr, me.Addr)
 	}
+
 	me.completeAnswer(mine, h)
 	bare, err := mine.MarshalVT()
 	if err != nil {
@@ -337,8 +362,13 @@ func (me *Identity) admitCaller(conn *proto.Conn, req *proto.Request, h, mine *p
 	return nil
 }
 
-// challengeCaller sends a challenge to a caller, and waits a short time for its proofs: one for each secret that it knows.
-func challengeCaller(conn *proto.Conn, req *proto.Request, me *Identity) (challenge []byte, proofs [][]byte, err error) {
+// challengeCaller sends a challenge to a caller, and waits a short time for its proofs: one for
+// each secret that it knows.
+func challengeCaller(
+	conn *proto.Conn,
+	req *proto.Request,
+	me *Identity,
+) (challenge []byte, proofs [][]byte, err error) {
 	ask := &proto.Hello{Id: me.ID, Nonce: access.Nonce()}
 	me.versions().writeTo(ask)
 	if challenge, err = ask.MarshalVT(); err != nil {
@@ -347,6 +377,7 @@ func challengeCaller(conn *proto.Conn, req *proto.Request, me *Identity) (challe
 	if err := Respond(conn, req, &proto.Response{Value: challenge}); err != nil {
 		return nil, nil, err
 	}
+
 	if err := conn.SetReadDeadline(time.Now().Add(Timeout)); err != nil {
 		return nil, nil, err
 	}
@@ -354,6 +385,7 @@ func challengeCaller(conn *proto.Conn, req *proto.Request, me *Identity) (challe
 	if err := ReadMessage(conn, &second); err != nil {
 		return nil, nil, err
 	}
+
 	var h proto.Hello
 	if err := h.UnmarshalVT(second.Value); err != nil {
 		return nil, nil, err

@@ -15,8 +15,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// NewID returns a random id of 80 bits, in 16 characters. A node gets a new one at every start, because a process that
-// lost its memory must not be mistaken for its predecessor. A cluster gets one when it begins.
+// NewID returns a random id of 80 bits, in 16 characters. A node gets a new one at every start,
+// because a process that lost its memory must not be mistaken for its predecessor. A cluster gets
+// one when it begins.
 func NewID() string { return rand.Text()[:wire.IDLen] }
 
 // ValidID reports whether NewID can return id.
@@ -40,12 +41,13 @@ type Identity struct {
 	Members int
 
 	// Used if the cluster can be recovered: see package recovery.
-	Recovers     bool                                  // it offers the tree of a cluster in which recovery was on
-	Journal      string                                // the id of the journal next to this node; "": none
-	Offer        func(asker *proto.Hello) *proto.Offer // the answer to a node that looks for its cluster; nil: none
-	Offers       *proto.TreeState                      // the state that this node offers while it has no tree; nil: none
-	OffersFormat int                                   // the format of mutations of that tree
-	Tree         func() store.View                     // the tree of this node; nil: it has none yet
+	Recovers bool                                  // it offers the tree of a cluster in which recovery was on
+	Journal  string                                // the id of the journal next to this node; "": none
+	Offer    func(asker *proto.Hello) *proto.Offer // the answer to a node that looks for its cluster; nil: none
+	// the state that this node offers while it has no tree; nil: none
+	Offers       *proto.TreeState
+	OffersFormat int               // the format of mutations of that tree
+	Tree         func() store.View // the tree of this node; nil: it has none yet
 }
 
 // ReadsTakeSecret reports whether a client without a secret can read nothing here.
@@ -72,8 +74,8 @@ func (me *Identity) recoverableCluster() string {
 	return recovery.ClusterOf(v)
 }
 
-// completeAnswer adds to an answer what only nodes of the cluster may know. If the other node looks for its cluster, that is
-// what this node offers.
+// completeAnswer adds to an answer what only nodes of the cluster may know. If the other node looks
+// for its cluster, that is what this node offers.
 func (me *Identity) completeAnswer(mine, asker *proto.Hello) {
 	mine.SecretChanges = me.Secrets.IsChanging()
 	if me.Offer != nil && asker.Want == NoLink && Version(asker) >= VersionRecovery {
@@ -100,8 +102,9 @@ func (me *Identity) checkHello(h *proto.Hello) error {
 	return nil
 }
 
-// checkTree returns an error if the node that sent h has a tree of another cluster. Two nodes may each have founded a
-// recovered cluster from the same state, with the same members. On a link, consensus would mix their messages.
+// checkTree returns an error if the node that sent h has a tree of another cluster. Two nodes may
+// each have founded a recovered cluster from the same state, with the same members. On a link,
+// consensus would mix their messages.
 func (me *Identity) checkTree(h *proto.Hello) error {
 	if h.Tree == "" {
 		return nil
@@ -112,7 +115,8 @@ func (me *Identity) checkTree(h *proto.Hello) error {
 	return nil
 }
 
-// ErrOtherCluster reports that two nodes are members of different clusters, of which one may continue the other.
+// ErrOtherCluster reports that two nodes are members of different clusters, of which one may
+// continue the other.
 var ErrOtherCluster = errors.New("another cluster")
 
 // ErrItself reports that a node has connected to itself.
@@ -121,7 +125,8 @@ var ErrItself = errors.New("this node itself")
 // ErrSecrets reports that two nodes have no common secret.
 var ErrSecrets = errors.New("the secrets differ (" + access.RWVariable + ")")
 
-// SecretsDiffer reports whether Dial failed because two nodes have no common secret, whichever of them noticed it.
+// SecretsDiffer reports whether Dial failed because two nodes have no common secret, whichever of
+// them noticed it.
 func SecretsDiffer(err error) bool {
 	return errors.Is(err, ErrRefused) && strings.Contains(err.Error(), ErrSecrets.Error())
 }
@@ -129,19 +134,21 @@ func SecretsDiffer(err error) bool {
 // acceptsUnproven reports whether a node can be a peer that does not prove that it knows a secret.
 func (me *Identity) acceptsUnproven() bool { return me.Secrets.Everybody() == access.Write }
 
-// versions is the range of versions of the peer protocol that a release supports. Two nodes use the highest version that both
-// support.
+// versions is the range of versions of the peer protocol that a release supports. Two nodes use the
+// highest version that both support.
 type versions struct {
 	oldest, newest uint32
-	// via is the release to which nodes have to be upgraded first if they speak only versions below oldest; "": none.
+	// via is the release to which nodes have to be upgraded first if they speak only versions below
+	// oldest; "": none.
 	via string
 }
 
 // ownVersions returns the versions of this release. doc/hacking.md says how to raise them.
 func ownVersions() versions { return versions{oldest: 3, newest: VersionGroups} }
 
-// versions returns the versions that this node accepts. While recovery is on, all nodes have to know its rules. They also
-// have to know the format of mutations that the tree has, or is about to have.
+// versions returns the versions that this node accepts. While recovery is on, all nodes have to
+// know its rules. They also have to know the format of mutations that the tree has, or is about to
+// have.
 func (me *Identity) versions() versions {
 	own := ownVersions()
 	if me.Recovers || me.recoverableCluster() != "" {
@@ -164,11 +171,13 @@ func (me *Identity) AcceptsVersion(version uint32) bool { return version >= me.v
 // NewestVersion is the highest version that this release speaks.
 func NewestVersion() uint32 { return ownVersions().newest }
 
-// VersionDeltas is the first version in which a snapshot comes with the entries that are learned while it is sent.
+// VersionDeltas is the first version in which a snapshot comes with the entries that are learned
+// while it is sent.
 const VersionDeltas = 4
 
-// VersionFirstCommit is the first version in which a snapshot names the revision at which its cluster begins. An older
-// node expects a cluster that begins above alpha to have agreed on a change already.
+// VersionFirstCommit is the first version in which a snapshot names the revision at which its
+// cluster begins. An older node expects a cluster that begins above alpha to have agreed on a
+// change already.
 const VersionFirstCommit = 5
 
 // VersionRecovery is the first version whose nodes keep the rules of package recovery.
@@ -177,14 +186,16 @@ const VersionRecovery = 6
 // VersionFormat is the first version whose nodes know mutations of format 1: see store.Format.
 const VersionFormat = 7
 
-// VersionAwaits is the first version whose nodes say when their clients wait for news about journals: see proto.Frame. They also learn
-// values by their own votes: see consensus.Machine.LearnsByVote.
+// VersionAwaits is the first version whose nodes say when their clients wait for news about
+// journals: see proto.Frame. They also learn values by their own votes: see
+// consensus.Machine.LearnsByVote.
 const VersionAwaits = 8
 
 // VersionGroups is the first version whose nodes know mutations of format 2, and groups of users.
 const VersionGroups = 9
 
-// KnownFormat returns the highest format of mutations that the nodes with a version of the peer protocol know.
+// KnownFormat returns the highest format of mutations that the nodes with a version of the peer
+// protocol know.
 func KnownFormat(version uint32) int {
 	switch {
 	case version >= VersionGroups:
@@ -195,7 +206,8 @@ func KnownFormat(version uint32) int {
 	return 0
 }
 
-// versionKnowing returns the first version whose nodes know a format of mutations. It returns the newest one if none does.
+// versionKnowing returns the first version whose nodes know a format of mutations. It returns the
+// newest one if none does.
 func versionKnowing(format int) uint32 {
 	version := ownVersions().oldest
 	for version < NewestVersion() && KnownFormat(version) < format {
@@ -204,7 +216,8 @@ func versionKnowing(format int) uint32 {
 	return version
 }
 
-// writeTo sets the versions in a hello. Releases that know only one version compare it with the oldest.
+// writeTo sets the versions in a hello. Releases that know only one version compare it with the
+// oldest.
 func (v versions) writeTo(h *proto.Hello) { h.Version, h.Newest, h.Via = v.oldest, v.newest, v.via }
 
 // versionsOf returns the versions of the node that sent h.
@@ -218,8 +231,8 @@ func (v versions) common(other versions) (version uint32, ok bool) {
 	return version, version >= v.oldest && version >= other.oldest
 }
 
-// Version returns the version that this node and the one that sent h use, once each has accepted the other's
-// hello.
+// Version returns the version that this node and the one that sent h use, once each has accepted
+// the other's hello.
 func Version(h *proto.Hello) uint32 {
 	version, _ := ownVersions().common(versionsOf(h))
 	return version
@@ -257,7 +270,14 @@ func noCommonVersion(other string, theirs versions, self string, mine versions) 
 
 // EncodeState returns a state of the tree as an Offer has it.
 func EncodeState(s recovery.State) *proto.TreeState {
-	t := &proto.TreeState{Root: s.Root, Cluster: s.Cluster, First: s.First, Rev: s.Rev, Sets: recovery.Lines(s.Groups), Fast: s.Fast}
+	t := &proto.TreeState{
+		Root:    s.Root,
+		Cluster: s.Cluster,
+		First:   s.First,
+		Rev:     s.Rev,
+		Sets:    recovery.Lines(s.Groups),
+		Fast:    s.Fast,
+	}
 	if len(s.Saved) > 0 {
 		for _, journal := range recovery.Union(s.Groups) {
 			t.Saved = append(t.Saved, s.Saved[journal])
@@ -271,7 +291,15 @@ func DecodeState(t *proto.TreeState) recovery.State {
 	if t == nil {
 		return recovery.State{}
 	}
-	s := recovery.State{Root: t.Root, Cluster: t.Cluster, First: t.First, Rev: t.Rev, Groups: recovery.ParseGroups(t.Sets), Fast: t.Fast}
+	s := recovery.State{
+		Root:    t.Root,
+		Cluster: t.Cluster,
+		First:   t.First,
+		Rev:     t.Rev,
+		Groups:  recovery.ParseGroups(t.Sets),
+		Fast:    t.Fast,
+	}
+
 	for i, journal := range recovery.Union(s.Groups) {
 		if i < len(t.Saved) && t.Saved[i] > 0 {
 			if s.Saved == nil {

@@ -40,10 +40,16 @@ func TestCommonVersion(t *testing.T) {
 	}
 }
 
-// A node accepts only others that know the format of its tree, or of the tree that it offers for a recovery. That holds from the moment at
-// which a format is announced.
+// A node accepts only others that know the format of its tree, or of the tree that it offers for a
+// recovery. That holds from the moment at which a format is announced.
 func TestFormatNeedsVersion(t *testing.T) {
-	for text, oldest := range map[string]uint32{"": 3, "0 next 1": VersionFormat, "1": VersionFormat, "1 next 2": VersionGroups, "2": VersionGroups} {
+	for text, oldest := range map[string]uint32{
+		"":         3,
+		"0 next 1": VersionFormat,
+		"1":        VersionFormat,
+		"1 next 2": VersionGroups,
+		"2":        VersionGroups,
+	} {
 		st, err := store.New(store.Config{})
 		assert.Equal(t, nil, err)
 		m, err := store.EncodeSet(ctl.Format, []byte(text), store.Missing)
@@ -60,9 +66,13 @@ func TestFormatNeedsVersion(t *testing.T) {
 func TestTooFarApart(t *testing.T) {
 	old, recent := versions{oldest: 3, newest: 3}, versions{oldest: 5, newest: 6, via: "1.7"}
 	const way = "upgrade old to release \"1.7\" first"
-	for _, err := range []error{noCommonVersion("old", old, "new", recent), noCommonVersion("new", recent, "old", old)} {
+	for _, err := range []error{
+		noCommonVersion("old", old, "new", recent),
+		noCommonVersion("new", recent, "old", old),
+	} {
 		assert.T(t, strings.HasSuffix(err.Error(), way), err)
-		assert.T(t, strings.Contains(err.Error(), "new "+"speaks versions 5 to 6") || strings.Contains(err.Error(), "new versions 5 to 6"), err)
+		assert.T(t, strings.Contains(err.Error(), "new "+"speaks versions 5 to 6") ||
+			strings.Contains(err.Error(), "new versions 5 to 6"), err)
 	}
 	recent.via = ""
 	assert.T(t, strings.HasSuffix(noCommonVersion("old", old, "new", recent).Error(), "no release speaks to both"))

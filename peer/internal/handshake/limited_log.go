@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// A LimitedLog writes at most LogLines lines within each LogWindow. It writes a warning again after LogRepeat, so that a node with a wrong certificate,
-// which tries again all the time, does not fill the logs of the others.
+// A LimitedLog writes at most LogLines lines within each LogWindow. It writes a warning again after
+// LogRepeat, so that a node with a wrong certificate, which tries again all the time, does not fill
+// the logs of the others.
 const (
 	LogLines  = 20
 	LogWindow = 10 * time.Second
@@ -58,10 +59,12 @@ func (t *LimitedLog) write(level slog.Level, msg string, args ...any) {
 		t.since, t.lines, t.dropped = now, 0, 0
 		maps.DeleteFunc(t.warned, func(_ string, at time.Time) bool { return now.Sub(at) >= LogRepeat })
 	}
+
 	if t.lines == LogLines {
 		t.dropped++
 		return
 	}
+
 	t.lines++
 	if warning != "" {
 		if t.warned == nil {

@@ -34,7 +34,8 @@ func TestRepeats(t *testing.T) {
 		log := LimitedLog{To: slog.New(slog.NewTextHandler(&buf, nil))}
 		for n := range 3 * int(LogRepeat/time.Second) {
 			for _, host := range []string{"10.0.0.1", "10.0.0.2"} {
-				log.Warn("refused", "from", &net.TCPAddr{IP: net.ParseIP(host), Port: 1 + n}, "err", fmt.Errorf("to %s:%d: bad certificate", host, 1+n))
+				log.Warn("refused", "from", &net.TCPAddr{IP: net.ParseIP(host), Port: 1 + n},
+					"err", fmt.Errorf("to %s:%d: bad certificate", host, 1+n))
 				log.Info("goes on", "from", host)
 			}
 			time.Sleep(time.Second)

@@ -25,12 +25,22 @@ func nodeOf(t *testing.T, cluster string, recovers bool) *Identity {
 	if recovers {
 		files = append(files, ctl.Journals)
 	}
+
 	for i, path := range files {
 		m, err := store.EncodeSet(path, []byte(cluster), store.Missing)
 		assert.Equal(t, nil, err)
 		st.Apply([]store.Entry{{Seqn: int64(i + 1), Mutation: m}}, int64(i+1), nil)
 	}
-	return &Identity{ID: NewID(), Cluster: "c", Alpha: 512, Addr: "127.0.0.1:1", Release: "1.7", Secrets: access.Open(), Tree: st.View}
+
+	return &Identity{
+		ID:      NewID(),
+		Cluster: "c",
+		Alpha:   512,
+		Addr:    "127.0.0.1:1",
+		Release: "1.7",
+		Secrets: access.Open(),
+		Tree:    st.View,
+	}
 }
 
 // ask has one node call another. It returns the answer, and the errors at both ends.
@@ -54,6 +64,7 @@ func ask(t *testing.T, caller, listener *Identity, mine *proto.Hello) (answer *p
 		}
 		done <- err
 	}()
+
 	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	defer cancel()
 	conn, answer, called := Dial(ctx, l.Addr().String(), caller, mine)
@@ -63,7 +74,8 @@ func ask(t *testing.T, caller, listener *Identity, mine *proto.Hello) (answer *p
 	return answer, called, <-done
 }
 
-// A node that looks for its cluster ends its questions when other answers suffice. The log need not mention that.
+// A node that looks for its cluster ends its questions when other answers suffice. The log need not
+// mention that.
 func TestQuestionEndsEarly(t *testing.T) {
 	secrets, err := access.New("secret", "")
 	assert.Equal(t, nil, err)
@@ -82,6 +94,7 @@ func TestQuestionEndsEarly(t *testing.T) {
 				t.Error(err)
 			}
 		}()
+
 		conn := proto.NewConn(far, proto.ConnConfig{})
 		got, err := Answer(conn, &proto.Request{Value: value}, me)
 		assert.NotEqual(t, nil, err)
@@ -91,7 +104,8 @@ func TestQuestionEndsEarly(t *testing.T) {
 	}
 }
 
-// Members of two clusters that continue the same one do not link, but they answer each other's questions.
+// Members of two clusters that continue the same one do not link, but they answer each other's
+// questions.
 func TestNoLinkBetweenRecoveredClusters(t *testing.T) {
 	for _, secret := range []string{"", "x"} {
 		a, b, again := nodeOf(t, "ONE", true), nodeOf(t, "TWO", true), nodeOf(t, "ONE", true)

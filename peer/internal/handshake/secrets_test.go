@@ -9,14 +9,16 @@ import (
 	"github.com/ha/doozer/proto/access"
 )
 
-// While secrets are replaced, or the first one is set, every two nodes that are neighbours in the order of the steps link, in both
-// directions. Nodes that have no common secret refuse each other, and both know why.
+// While secrets are replaced, or the first one is set, every two nodes that are neighbours in the
+// order of the steps link, in both directions. Nodes that have no common secret refuse each other,
+// and both know why.
 func TestNodesWhileSecretsChange(t *testing.T) {
 	secrets := func(c access.Config) *access.Secrets {
 		s, err := c.New()
 		assert.Equal(t, nil, err)
 		return s
 	}
+
 	none, one, two := access.Open(), secrets(access.Config{RW: "one"}), secrets(access.Config{RW: "two"})
 	both, optional := secrets(access.Config{RW: "two", OldRW: "one"}), one.Optional()
 	for _, c := range []struct {

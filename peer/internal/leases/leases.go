@@ -1,15 +1,18 @@
 // Package leases says how long each session of the cluster's lease lives after its last renewal.
 //
-// A client that renews its session counts on the lease that is in force then. So a session lives for the longest lease that was
-// in force since its last renewal. The revision of its file says when that was, and ctl.LeaseHistory which leases were in force.
-// The transaction that changes ctl.Lease also writes the history. So all nodes know the same leases, also new ones.
+// A client that renews its session counts on the lease that is in force then. So a session lives
+// for the longest lease that was in force since its last renewal. The revision of its file says
+// when that was, and ctl.LeaseHistory which leases were in force. The transaction that changes
+// ctl.Lease also writes the history. So all nodes know the same leases, also new ones.
 //
 // # After an outage
 //
-// An outage can undo a change of the lease, if it is not on disk. Clients that have renewed their sessions with a longer lease still
-// count on that. So the history has a longer lease first, and the lease changes when that is on disk: see Announce. The change fails
-// if the history is another one by then. So each tree that an outage can leave has the change, or a history in which the
-// longer lease counts for all sessions. Renewals wait for no disk, and a client of any release needs to know nothing of this.
+// An outage can undo a change of the lease, if it is not on disk. Clients that have renewed their
+// sessions with a longer lease still count on that. So the history has a longer lease first, and
+// the lease changes when that is on disk: see Announce. The change fails if the history is another
+// one by then. So each tree that an outage can leave has the change, or a history in which the
+// longer lease counts for all sessions. Renewals wait for no disk, and a client of any release
+// needs to know nothing of this.
 package leases
 
 import (
@@ -44,9 +47,10 @@ const mostPast = 16
 
 // Read returns the history in a tree.
 //
-// Each line of ctl.LeaseHistory has a lease, and the revision at which it ended. A lease without a revision ended when the file
-// was written, except that the last line is the lease since then. A node of an older release changes ctl.Lease without a note.
-// Then the last line is another lease than the present one, and counts for all sessions until a member has noted the change.
+// Each line of ctl.LeaseHistory has a lease, and the revision at which it ended. A lease without a
+// revision ended when the file was written, except that the last line is the lease since then. A
+// node of an older release changes ctl.Lease without a note. Then the last line is another lease
+// than the present one, and counts for all sessions until a member has noted the change.
 func Read(v store.View) *History {
 	text, written := v.Get(ctl.LeaseHistory)
 	lines := strings.Split(string(text), "\n")
@@ -69,7 +73,8 @@ func leaseIn(v store.View) time.Duration {
 	return proto.Lease(text)
 }
 
-// setPast stores the periods that matter: those for which no longer lease ended later. They are in the order of their ends.
+// setPast stores the periods that matter: those for which no longer lease ended later. They are in
+// the order of their ends.
 func (h *History) setPast(all []period) {
 	h.past = nil
 	longest := h.present
@@ -102,8 +107,9 @@ func (h *History) Longest() time.Duration { return h.At(0) }
 // IsTidy reports whether no session can have an earlier lease, and the present one is noted.
 func (h *History) IsTidy() bool { return len(h.past) == 0 && h.noted == h.present }
 
-// IsAhead reports whether the history has a longer lease than the present one as the latest: a change has begun, or an outage has
-// undone it, or a node of an older release has made the lease shorter.
+// IsAhead reports whether the history has a longer lease than the present one as the latest: a
+// change has begun, or an outage has undone it, or a node of an older release has made the lease
+// shorter.
 func (h *History) IsAhead() bool { return h.noted > h.present }
 
 // file returns the content of ctl.LeaseHistory.
@@ -139,8 +145,8 @@ func leaseAfter(steps []store.Step) (lease time.Duration, ok bool) {
 	return proto.Lease(steps[i].Value), true // of a deletion: the default
 }
 
-// NoteChange returns the steps that have to follow a client's steps, because these write the lease. If it stays the same, they only check
-// that: another client may change it before.
+// NoteChange returns the steps that have to follow a client's steps, because these write the lease.
+// If it stays the same, they only check that: another client may change it before.
 func NoteChange(v store.View, steps []store.Step) []store.Step {
 	next, ok := leaseAfter(steps)
 	if !ok {
@@ -156,9 +162,9 @@ func NoteChange(v store.View, steps []store.Step) []store.Step {
 	return h.steps(v)
 }
 
-// Announce returns the steps that have to be on disk before a client's steps, because these make the lease longer. There are none if
-// the history counts such a lease for all sessions already: then this history, of revision rev, has to be on disk. rev is 0 if
-// nothing has to be.
+// Announce returns the steps that have to be on disk before a client's steps, because these make
+// the lease longer. There are none if the history counts such a lease for all sessions already:
+// then this history, of revision rev, has to be on disk. rev is 0 if nothing has to be.
 func Announce(v store.View, steps []store.Step) (first []store.Step, rev int64) {
 	next, ok := leaseAfter(steps)
 	if !ok || next <= leaseIn(v) {
@@ -171,8 +177,9 @@ func Announce(v store.View, steps []store.Step) (first []store.Step, rev int64) 
 	return nil, max(rev, 0)
 }
 
-// Tidy returns the steps by which a member corrects the history, or none. It notes a change of the lease by an older node, and
-// forgets the leases that ended before the last renewal of every session. oldest is the lowest revision of a session.
+// Tidy returns the steps by which a member corrects the history, or none. It notes a change of the
+// lease by an older node, and forgets the leases that ended before the last renewal of every
+// session. oldest is the lowest revision of a session.
 func Tidy(v store.View, oldest int64) []store.Step {
 	h := Read(v)
 	known := len(h.past)

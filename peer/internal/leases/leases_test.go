@@ -92,8 +92,8 @@ func TestNoHistory(t *testing.T) {
 	assert.Equal(t, 2*time.Second, Read(c.st.View()).At(2))
 }
 
-// Whatever the changes, a session lives for the longest lease since its last renewal. It lives longer only after many changes, or
-// after a change by an older node.
+// Whatever the changes, a session lives for the longest lease since its last renewal. It lives
+// longer only after many changes, or after a change by an older node.
 //
 // Promise: A session has the longest lease that was in force since its last renewal.
 func TestHistoryRandom(t *testing.T) {
@@ -119,10 +119,13 @@ func TestHistoryRandom(t *testing.T) {
 					c.leases[i] = 0
 				}
 			}
+
 			h := Read(c.st.View())
 			for rev := range c.leases {
-				if got, want := h.At(int64(rev)), c.since(int64(rev)); got < want || got > want && !older && c.leases[rev] > 0 {
-					t.Fatalf("round %d: a session of revision %d has %v, expected %v: %q", round, rev, got, want, c.file())
+				if got, want := h.At(int64(rev)), c.since(int64(rev)); got < want ||
+					got > want && !older && c.leases[rev] > 0 {
+					t.Fatalf("round %d: a session of revision %d has %v, expected %v: %q",
+						round, rev, got, want, c.file())
 				}
 			}
 		}
@@ -142,8 +145,9 @@ func TestManyChanges(t *testing.T) {
 	}
 }
 
-// An outage leaves the tree as it was at any revision since the latest one that is on disk. There, a session has the longest lease that
-// its client can have read since the renewal that the tree has, whatever changes began and were given up.
+// An outage leaves the tree as it was at any revision since the latest one that is on disk. There,
+// a session has the longest lease that its client can have read since the renewal that the tree
+// has, whatever changes began and were given up.
 //
 // Promise: A longer lease begins when it is on disk, so no client counts on one that an outage
 // undoes.
@@ -173,13 +177,15 @@ func TestHistoryThroughOutages(t *testing.T) {
 				}
 				c.apply(append(change, NoteChange(v, change)...)...)
 			}
+
 			for left := max(1, onDisk); left <= c.st.View().Applied(); left++ {
 				old, err := c.st.At(left)
 				assert.Equal(t, nil, err)
 				h := Read(old)
 				for rev := range left + 1 {
 					if got, want := h.At(rev), c.since(rev); got < want {
-						t.Fatalf("after an outage to revision %d, a session of %d has %v, expected %v", left, rev, got, want)
+						t.Fatalf("after an outage to revision %d, a session of %d has %v, expected %v",
+							left, rev, got, want)
 					}
 				}
 			}

@@ -32,8 +32,11 @@ func TestForgetNotTheLiving(t *testing.T) {
 	k := New(Config{Node: loneNode{st: st}, Store: st, Log: slog.New(slog.DiscardHandler)})
 	id := handshake.NewID()
 	write := func(entry, value string) {
-		assert.Equal(t, nil, k.writeSteps(t.Context(), []store.Step{{Kind: store.Set, Path: ctl.NodeFile(id, entry), Value: []byte(value), Rev: store.Clobber}}))
+		assert.Equal(t, nil, k.writeSteps(t.Context(), []store.Step{
+			{Kind: store.Set, Path: ctl.NodeFile(id, entry), Value: []byte(value), Rev: store.Clobber},
+		}))
 	}
+
 	write(ctl.Addr, "127.0.0.1:2")
 	write(ctl.Applied, "1")
 	v := st.View()
@@ -50,13 +53,18 @@ func TestSlotNeedsRegistration(t *testing.T) {
 	assert.Equal(t, nil, err)
 	me := &handshake.Identity{ID: handshake.NewID(), Addr: "127.0.0.1:1", Journal: "J"}
 	k := New(Config{Node: loneNode{st: st}, Me: me, Store: st, Log: slog.New(slog.DiscardHandler)})
-	assert.Equal(t, nil, k.writeSteps(t.Context(), []store.Step{{Kind: store.Set, Path: ctl.SlotFile("0"), Value: nil, Rev: store.Missing}}))
+	assert.Equal(t, nil, k.writeSteps(t.Context(), []store.Step{
+		{Kind: store.Set, Path: ctl.SlotFile("0"), Value: nil, Rev: store.Missing},
+	}))
 	assert.Equal(t, nil, k.registerSelf(t.Context()))
 	before := st.View()
 	free, ok := registry.SlotOf(before, "")
 	assert.T(t, ok)
+
 	for _, entry := range []string{ctl.Addr, ctl.Journal} {
-		assert.Equal(t, nil, k.writeSteps(t.Context(), []store.Step{{Kind: store.Del, Path: ctl.NodeFile(me.ID, entry), Rev: store.Clobber}}))
+		assert.Equal(t, nil, k.writeSteps(t.Context(), []store.Step{
+			{Kind: store.Del, Path: ctl.NodeFile(me.ID, entry), Rev: store.Clobber},
+		}))
 		assert.Equal(t, 0, len(k.stepsIntoSlot(st.View(), free)), entry)
 		assert.Equal(t, nil, k.registerSelf(t.Context()))
 	}

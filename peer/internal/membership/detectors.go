@@ -7,8 +7,9 @@ import (
 	"github.com/ha/doozer/consensus"
 )
 
-// The detectors decide which nodes have ended or are slow, and whether this node has lost its cluster. They only decide, by the state
-// of the cluster at regular times. All times are in nanoseconds.
+// The detectors decide which nodes have ended or are slow, and whether this node has lost its
+// cluster. They only decide, by the state of the cluster at regular times. All times are in
+// nanoseconds.
 
 // maxMissedChecks is how many checks may be late before they count as a pause of this node.
 const maxMissedChecks = 4
@@ -27,8 +28,8 @@ type condition struct {
 }
 
 // due takes the nodes for which the condition holds, with its versions. It returns the nodes whose
-// version has not changed for the time wait, and returns them again after the same time. After a pause of this node all
-// times begin again.
+// version has not changed for the time wait, and returns them again after the same time. After a
+// pause of this node all times begin again.
 func (t *conditionTimer) due(now, wait int64, versions map[consensus.ID]int64) (ids []consensus.ID) {
 	paused, before := t.clock.Advance(now, maxMissedChecks*t.every), t.nodes
 	t.nodes = make(map[consensus.ID]condition, len(versions))
@@ -47,8 +48,8 @@ func (t *conditionTimer) due(now, wait int64, versions map[consensus.ID]int64) (
 	return ids
 }
 
-// deadNodeDetector finds members that were cut off for too long, and spares that have ended. Of the healthy members, the
-// one with the lowest id acts first.
+// deadNodeDetector finds members that were cut off for too long, and spares that have ended. Of the
+// healthy members, the one with the lowest id acts first.
 type deadNodeDetector struct {
 	self    consensus.ID
 	timeout int64 // how long a member may be cut off, and a spare show no sign of life
@@ -64,9 +65,9 @@ func newDeadNodeDetector(self consensus.ID, timeout, every time.Duration) *deadN
 // wait returns how long a condition has to hold before this node acts on it.
 func (d *deadNodeDetector) wait(at Turn) int64 { return d.timeout + at.Delay(d.timeout) }
 
-// membersToRemove returns the members that this node has to remove now. A member is cut off while it has links in both
-// directions with less than a majority, itself included. So one broken link does not make two healthy members remove
-// each other.
+// membersToRemove returns the members that this node has to remove now. A member is cut off while
+// it has links in both directions with less than a majority, itself included. So one broken link
+// does not make two healthy members remove each other.
 func (d *deadNodeDetector) membersToRemove(info *consensus.Info) []consensus.ID {
 	at, ok := TurnOf(d.self, info)
 	cutOff := make(map[consensus.ID]int64)
@@ -78,15 +79,16 @@ func (d *deadNodeDetector) membersToRemove(info *consensus.Info) []consensus.ID 
 	return d.members.due(info.Now, d.wait(at), cutOff)
 }
 
-// sparesToForget takes the spares that have no link to this node, with the highest revision of their entries. It returns
-// those that showed no sign of life for long. A link is such a sign. So is a pulse, which changes the node's entries
-// through any member.
+// sparesToForget takes the spares that have no link to this node, with the highest revision of
+// their entries. It returns those that showed no sign of life for long. A link is such a sign. So
+// is a pulse, which changes the node's entries through any member.
 func (d *deadNodeDetector) sparesToForget(now int64, at Turn, revs map[consensus.ID]int64) []consensus.ID {
 	return d.spares.due(now, d.wait(at), revs)
 }
 
-// lostQuorumDetector detects that a node has lost its cluster. While the node hears a majority of the members that it
-// knows, they agree with it on every change. Otherwise the cluster may have continued without it.
+// lostQuorumDetector detects that a node has lost its cluster. While the node hears a majority of
+// the members that it knows, they agree with it on every change. Otherwise the cluster may have
+// continued without it.
 type lostQuorumDetector struct {
 	self  consensus.ID
 	after int64 // how long this node has to hear no majority
@@ -114,7 +116,8 @@ func (d *lostQuorumDetector) tryNow(info *consensus.Info) bool {
 	return true
 }
 
-// hearsMajority reports whether a majority of the members was heard recently. This node counts if it is a member.
+// hearsMajority reports whether a majority of the members was heard recently. This node counts if
+// it is a member.
 func (d *lostQuorumDetector) hearsMajority(info *consensus.Info) bool {
 	heard := 0
 	for _, m := range info.Members {
@@ -128,13 +131,16 @@ func (d *lostQuorumDetector) hearsMajority(info *consensus.Info) bool {
 // maxReattachPause is the longest time between two attempts to attach again.
 const maxReattachPause = 30 * time.Second
 
-// slowMemberDetector finds the members that became slow, and those that have been quick again for some time.
+// slowMemberDetector finds the members that became slow, and those that have been quick again for
+// some time.
 type slowMemberDetector struct {
 	quickFor int64
 	slow     map[consensus.ID]int64 // when each was last seen to be slow; members only
 }
 
-func (d *slowMemberDetector) changes(info *consensus.Info) (becameSlow []consensus.MemberInfo, becameQuick []consensus.ID) {
+func (d *slowMemberDetector) changes(
+	info *consensus.Info,
+) (becameSlow []consensus.MemberInfo, becameQuick []consensus.ID) {
 	before := d.slow
 	d.slow = make(map[consensus.ID]int64)
 	for _, m := range info.Members {

@@ -38,6 +38,7 @@ func TestMemberFailureDetector(t *testing.T) {
 	assert.Equal(t, "c101 c201 ", lookOn("a", 300, always(2, 2, 1)))
 	assert.Equal(t, "c126 c251 ", lookOn("b", 300, always(2, 2, 1)))
 	assert.Equal(t, "a101 ", lookOn("b", 150, always(1, 2, 2)))
+
 	// A single cut link, between b and c: both have a majority.
 	assert.Equal(t, "", lookOn("b", 300, always(3, 2, 2)))
 	// A member without a majority removes no member. Neither does a node that is not a member.
@@ -45,6 +46,7 @@ func TestMemberFailureDetector(t *testing.T) {
 	assert.Equal(t, "", lookOn("z", 300, always(2, 2, 1)))
 	assert.Equal(t, "", lookOn("a", 300, always(1)))
 	assert.Equal(t, "d101 e101 ", lookOn("a", 150, always(3, 3, 3, 1, 1)))
+
 	// Heard again in time.
 	assert.Equal(t, "", lookOn("a", 300, func(now int64) []int {
 		if now%90 == 0 {
@@ -78,10 +80,12 @@ func TestStaleNodeDetector(t *testing.T) {
 	still := func(int64) map[consensus.ID]int64 { return map[consensus.ID]int64{"x": 7, "y": 8} }
 	assert.Equal(t, "", absent(100, still))
 	assert.Equal(t, "x101 y101 x201 y201 ", absent(250, still))
+
 	// x has a pulse; y had one until 50.
 	assert.Equal(t, "y150 y250 ", absent(300, func(now int64) map[consensus.ID]int64 {
 		return map[consensus.ID]int64{"x": now / 60, "y": min(now, 50)}
 	}))
+
 	// It is a member now and then, or registers again.
 	assert.Equal(t, "", absent(300, func(now int64) map[consensus.ID]int64 {
 		if now%90 == 0 {
@@ -89,14 +93,15 @@ func TestStaleNodeDetector(t *testing.T) {
 		}
 		return still(now)
 	}))
+
 	a := newDeadNodeDetector("a", 100, 1)
 	a.sparesToForget(1, Turn{}, still(1))
 	assert.Equal(t, 0, len(a.sparesToForget(500, Turn{}, still(500)))) // it was asleep itself
 	assert.Equal(t, 0, len(a.sparesToForget(501, Turn{}, still(501))))
 }
 
-// strayed checks at every tick from 1 on, and returns when node a would attach again. heard returns when each member
-// was last heard. Node a is always there.
+// strayed checks at every tick from 1 on, and returns when node a would attach again. heard returns
+// when each member was last heard. Node a is always there.
 func strayed(ticks int64, heard func(now int64) map[string]int64) (tries []int64) {
 	a := lostQuorumDetector{self: "a", after: 100, every: 1}
 	for now := int64(1); now <= ticks; now++ {
@@ -115,21 +120,33 @@ func strayed(ticks int64, heard func(now int64) map[string]int64) (tries []int64
 func TestLostQuorumDetector(t *testing.T) {
 	var never []int64
 	// All heard; one of the others; itself alone.
-	assert.Equal(t, never, strayed(2000, func(now int64) map[string]int64 { return map[string]int64{"a": 0, "b": now, "c": now} }))
-	assert.Equal(t, never, strayed(2000, func(now int64) map[string]int64 { return map[string]int64{"a": 0, "b": 0, "c": now} }))
+	assert.Equal(t, never, strayed(2000, func(now int64) map[string]int64 {
+		return map[string]int64{"a": 0, "b": now, "c": now}
+	}))
+	assert.Equal(t, never, strayed(2000, func(now int64) map[string]int64 {
+		return map[string]int64{"a": 0, "b": 0, "c": now}
+	}))
 	assert.Equal(t, never, strayed(2000, func(now int64) map[string]int64 { return map[string]int64{"a": 0} }))
+
 	// No majority any more from 50 on: after a while, and then less and less often.
 	gone := func(now int64) map[string]int64 {
 		return map[string]int64{"a": 0, "b": min(now, 50), "c": min(now, 50)}
 	}
 	assert.Equal(t, []int64{151, 251, 451, 851, 1651}, strayed(2000, gone))
+
 	// Two of five are not a majority.
 	two := func(now int64) map[string]int64 { return map[string]int64{"a": 0, "b": now, "c": 0, "d": 0, "e": 0} }
 	assert.Equal(t, 1, len(strayed(150, two)))
+
 	// A follower does not count.
-	assert.Equal(t, 1, len(strayed(150, func(now int64) map[string]int64 { return map[string]int64{"b": now, "c": 0} })))
+	assert.Equal(t, 1, len(strayed(150, func(now int64) map[string]int64 {
+		return map[string]int64{"b": now, "c": 0}
+	})))
+
 	// Heard again in between.
-	assert.Equal(t, never, strayed(2000, func(now int64) map[string]int64 { return map[string]int64{"a": 0, "b": now - now%90} }))
+	assert.Equal(t, never, strayed(2000, func(now int64) map[string]int64 {
+		return map[string]int64{"a": 0, "b": now - now%90}
+	}))
 }
 
 // A node that was asleep itself gives the others time first.

@@ -18,16 +18,18 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// How the cluster begins to use a new format of mutations. A node that does not know it must not get such a mutation, because
-// its tree would differ from then on. So ctl.Format changes in two steps:
+// How the cluster begins to use a new format of mutations. A node that does not know it must not
+// get such a mutation, because its tree would differ from then on. So ctl.Format changes in two
+// steps:
 //
-//  1. When all registered nodes and journals know the format, one node announces it. In the turn in which a node applies this,
-//     it closes its links to older nodes, and refuses them from then on.
-//  2. When all registered nodes have applied the announcement, the format is in use. No older node can receive an entry after
-//     that, not even one that has attached unnoticed before the first step.
+//  1. When all registered nodes and journals know the format, one node announces it. In the turn in
+//     which a node applies this, it closes its links to older nodes, and refuses them from then on.
+//  2. When all registered nodes have applied the announcement, the format is in use. No older node
+//     can receive an entry after that, not even one that has attached unnoticed before the first
+//     step.
 //
-// The first write that needs the format starts this. Until then the cluster can go back to the older release. A cluster that new
-// nodes found has the format from the start.
+// The first write that needs the format starts this. Until then the cluster can go back to the
+// older release. A cluster that new nodes found has the format from the start.
 
 // The times of a change of the format.
 const (
@@ -41,11 +43,13 @@ type formatFileError struct {
 }
 
 func (e *formatFileError) Error() string {
-	return fmt.Sprintf("the members write %s themselves, and never take it back; you can write %d, to use what is new", ctl.Format, store.Format)
+	return fmt.Sprintf("the members write %s themselves, and never take it back; you can write %d, to use what is new",
+		ctl.Format, store.Format)
 }
 
-// RaiseFormat makes the cluster use a format of mutations. It returns a *server.FormatError if a node does not know it, or has
-// not answered in time, and server.ErrReadonly if the cluster cannot write.
+// RaiseFormat makes the cluster use a format of mutations. It returns a *server.FormatError if a
+// node does not know it, or has not answered in time, and server.ErrReadonly if the cluster cannot
+// write.
 func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 	ctx, cancel := context.WithTimeout(ctx, formatWait)
 	defer cancel()
@@ -55,6 +59,7 @@ func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 		if old, ok := errors.AsType[*server.FormatError](err); ok {
 			old.Release = k.Version
 		}
+
 		switch {
 		case err != nil:
 			return err
@@ -64,10 +69,12 @@ func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 				k.Log.Info("the format of mutations changes", "to", text)
 				continue
 			}
-			k.Log.Debug("the format of mutations did not change", "to", text, "err", err) // for example, another node was faster
+			// for example, another node was faster
+			k.Log.Debug("the format of mutations did not change", "to", text, "err", err)
 		case late == nil:
 			return nil
 		}
+
 		if wait.Sleep(ctx, formatRetry) {
 			continue
 		}
@@ -78,15 +85,16 @@ func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 	}
 }
 
-// nextFormat returns the content of ctl.Format that is to be written next, so that a format can be used. It is "" if that is
-// the case, or if nodes are late: they have not registered themselves, or not applied the announcement. The error names the
-// nodes that do not know the format.
+// nextFormat returns the content of ctl.Format that is to be written next, so that a format can be
+// used. It is "" if that is the case, or if nodes are late: they have not registered themselves, or
+// not applied the announcement. The error names the nodes that do not know the format.
 func nextFormat(v store.View, format int) (text string, late []string, err error) {
 	file, announced := v.Get(ctl.Format)
 	now, next := ctl.FormatNumbers(string(file))
 	if now >= format {
 		return "", nil, nil
 	}
+
 	old, silent := nodesBelow(v, format)
 	if len(old) > 0 {
 		return "", nil, &server.FormatError{Old: old}
@@ -97,11 +105,13 @@ func nextFormat(v store.View, format int) (text string, late []string, err error
 	if next < format {
 		return ctl.FormatText(now, format), nil, nil
 	}
+
 	for id := range registry.Nodes(v) {
 		if pulseOf(v, id) < announced {
 			late = append(late, describeNode(v, id))
 		}
 	}
+
 	if late != nil {
 		return "", late, nil
 	}
@@ -125,8 +135,8 @@ func pulseOf(v store.View, id consensus.ID) int64 {
 	return rev
 }
 
-// nodesBelow describes the registered nodes, and their journals, that do not know a format. The silent ones have not registered
-// themselves yet: other nodes have noted their addresses.
+// nodesBelow describes the registered nodes, and their journals, that do not know a format. The
+// silent ones have not registered themselves yet: other nodes have noted their addresses.
 func nodesBelow(v store.View, format int) (old, silent []string) {
 	for id := range registry.Nodes(v) {
 		knows, _ := v.Get(ctl.NodeFile(id, ctl.Knows))
@@ -159,8 +169,8 @@ func describeNode(v store.View, id consensus.ID) string {
 	return name
 }
 
-// checkFormatFile returns a *formatFileError unless the steps of a mutation leave ctl.Format as it is, or are the next step of
-// a change.
+// checkFormatFile returns a *formatFileError unless the steps of a mutation leave ctl.Format as it
+// is, or are the next step of a change.
 func checkFormatFile(v store.View, steps []store.Step) error {
 	for _, s := range steps {
 		switch {
@@ -183,7 +193,8 @@ func checkFormatText(v store.View, text string) error {
 	if text != ctl.FormatText(now, next) || next > store.Format {
 		return &formatFileError{}
 	}
-	if step, _, _ := nextFormat(v, next); step == text || text == string(file) && now == next || isLowerFormat(v, text) {
+	if step, _, _ := nextFormat(v, next); step == text || text == string(file) && now == next ||
+		isLowerFormat(v, text) {
 		return nil
 	}
 	if now < next || now <= v.Format() {
@@ -192,13 +203,15 @@ func checkFormatText(v store.View, text string) error {
 	return &formatFileError{wanted: now}
 }
 
-// isLowerFormat reports whether a client asks for a format that the tree has long exceeded. Scripts for earlier releases do so.
+// isLowerFormat reports whether a client asks for a format that the tree has long exceeded. Scripts
+// for earlier releases do so.
 func isLowerFormat(v store.View, text string) bool {
 	now, next := ctl.FormatNumbers(text)
 	return now == next && 0 < now && now < v.Format()
 }
 
-// keepFormat replaces a lower format that steps write by the present one. It returns the checks that this needs.
+// keepFormat replaces a lower format that steps write by the present one. It returns the checks
+// that this needs.
 func keepFormat(v store.View, steps []store.Step) (checks []store.Step) {
 	for i, s := range steps {
 		if s.Kind == store.Set && s.Path == ctl.Format && isLowerFormat(v, string(s.Value)) {

@@ -31,7 +31,9 @@ func TestNextFormat(t *testing.T) {
 		return fmt.Sprint(text, late)
 	}
 	allows := func(value string) bool {
-		return checkFormatFile(st.View(), []store.Step{{Kind: store.Set, Path: ctl.Format, Value: []byte(value)}}) == nil
+		return checkFormatFile(st.View(), []store.Step{
+			{Kind: store.Set, Path: ctl.Format, Value: []byte(value)},
+		}) == nil
 	}
 	for _, id := range []string{"A", "B"} {
 		put(ctl.NodeFile(id, ctl.Addr), id+":1")
@@ -51,9 +53,15 @@ func TestNextFormat(t *testing.T) {
 	assert.Equal(t, "0 next 1[]", next())
 	assert.T(t, allows("0 next 1") && !allows("1") && !allows(""))
 	below := ctl.Format + "/x"
-	assert.NotEqual(t, nil, checkFormatFile(st.View(), []store.Step{{Kind: store.Set, Path: below, Value: []byte("0 next 1")}}))
-	assert.NotEqual(t, nil, checkFormatFile(st.View(), []store.Step{{Kind: store.Del, Path: below}, {Kind: store.Set, Path: ctl.Format}}))
-	assert.Equal(t, nil, checkFormatFile(st.View(), []store.Step{{Kind: store.Del, Path: below}}), "an older release allowed such a file")
+	assert.NotEqual(t, nil, checkFormatFile(st.View(), []store.Step{
+		{Kind: store.Set, Path: below, Value: []byte("0 next 1")},
+	}))
+	assert.NotEqual(t, nil, checkFormatFile(st.View(), []store.Step{
+		{Kind: store.Del, Path: below},
+		{Kind: store.Set, Path: ctl.Format},
+	}))
+	assert.Equal(t, nil, checkFormatFile(st.View(), []store.Step{{Kind: store.Del, Path: below}}),
+		"an older release allowed such a file")
 
 	put(ctl.Format, "0 next 1")
 	announced := at
@@ -68,7 +76,10 @@ func TestNextFormat(t *testing.T) {
 	put(ctl.Format, "1")
 	assert.Equal(t, "[]", next())
 	assert.T(t, !allows("0") && !allows("") && allows("1"), "it stays")
-	assert.Equal(t, nil, checkFormatFile(st.View(), []store.Step{{Kind: store.Check, Path: ctl.Format}, {Kind: store.Set, Path: "/ctl/formats"}}))
+	assert.Equal(t, nil, checkFormatFile(st.View(), []store.Step{
+		{Kind: store.Check, Path: ctl.Format},
+		{Kind: store.Set, Path: "/ctl/formats"},
+	}))
 
 	put(ctl.Format, "2")
 	lower, err := store.EncodeSet(ctl.Format, []byte("1"), store.Clobber)

@@ -27,9 +27,11 @@ func (e *membersFileError) Error() string {
 	return "only the members write " + e.path
 }
 
-// errNoMode reports the deletion of ctl.Durable. Without the file, a node that starts cannot tell that the durable mode was on, and that
-// its end is not on disk yet. It would answer writes that other nodes do not show.
-var errNoMode = errors.New("with recovery on, " + ctl.Durable + " is needed: write " + ctl.DurableOff + " to end the durable mode")
+// errNoMode reports the deletion of ctl.Durable. Without the file, a node that starts cannot tell
+// that the durable mode was on, and that its end is not on disk yet. It would answer writes that
+// other nodes do not show.
+var errNoMode = errors.New("with recovery on, " + ctl.Durable + " is needed: write " + ctl.DurableOff +
+	" to end the durable mode")
 
 // Each write of a client to a file below /ctl that concerns the members passes GuardWrite:
 //
@@ -37,8 +39,9 @@ var errNoMode = errors.New("with recovery on, " + ctl.Durable + " is needed: wri
 //   - A change of the lease notes the earlier one, and one of the slots keeps their number right.
 //   - A lower format of mutations than that of the tree becomes the present one.
 //   - While recovery is on, a longer lease is noted on disk first: see leases.Announce.
-//   - While recovery is on, the journal groups decide which nodes may be members: see recovery.NextStep. A write that changes the members
-//     is correct for the tree that its author saw. So it becomes a transaction which fails if the journal groups or a slot have changed
+//   - While recovery is on, the journal groups decide which nodes may be members: see
+//     recovery.NextStep. A write that changes the members is correct for the tree that its author
+//     saw. So it becomes a transaction which fails if the journal groups or a slot have changed
 //     since.
 
 // GroupsError says why the members cannot change yet.
@@ -48,14 +51,16 @@ type GroupsError struct {
 
 func (e *GroupsError) Error() string {
 	if e.Next.Do == recovery.AddGroup {
-		return "recovery is on, and a majority of the journals " + e.Next.Groups[0].String() + " must have the change to " + e.Next.Groups[1].String() + " on disk first"
+		return "recovery is on, and a majority of the journals " + e.Next.Groups[0].String() +
+			" must have the change to " + e.Next.Groups[1].String() + " on disk first"
 	}
 	return "recovery is on: " + e.Next.Why
 }
 
-// GuardWrite returns the mutation to propose instead of that of a client, or why the client cannot write this, or not yet: a
-// *GroupsError, *formatFileError or *membersFileError, or errNoMode. Most mutations stay as they are. Otherwise added is true, and the new steps
-// follow the mutation's own steps. If a new step fails, the tree has changed since v: call GuardWrite again.
+// GuardWrite returns the mutation to propose instead of that of a client, or why the client cannot
+// write this, or not yet: a *GroupsError, *formatFileError or *membersFileError, or errNoMode. Most
+// mutations stay as they are. Otherwise added is true, and the new steps follow the mutation's own
+// steps. If a new step fails, the tree has changed since v: call GuardWrite again.
 func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err error) {
 	if !bytes.Contains(mutation, ctlPrefix) || !store.MayChangeAny(mutation, isGuarded) {
 		return mutation, false, nil
@@ -64,6 +69,7 @@ func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 	if err != nil {
 		return mutation, false, nil // Apply rejects it
 	}
+
 	if err := checkMembersFiles(v, steps); err != nil {
 		return nil, false, err
 	}
@@ -71,8 +77,14 @@ func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 		return nil, false, err
 	}
 	if first, rev := leases.Announce(v, steps); recovery.IsOn(v) && (first != nil || rev > recovery.Durable(v)) {
-		return nil, false, &GroupsError{recovery.Step{Do: recovery.Wait, Why: "a majority of the journals must have the longer lease on disk first"}}
+		return nil, false, &GroupsError{
+			recovery.Step{
+				Do:  recovery.Wait,
+				Why: "a majority of the journals must have the longer lease on disk first",
+			},
+		}
 	}
+
 	checks := slices.Concat(leases.NoteChange(v, steps), countNewSlots(v, steps), keepFormat(v, steps))
 	if recovery.IsOn(v) && slices.ContainsFunc(steps, changesMembers) {
 		if err := checkMembers(v, steps); err != nil {
@@ -88,7 +100,8 @@ func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 	return guarded, true, err
 }
 
-// ctlPrefix is in all mutations that concern GuardWrite, because mutations hold their paths unencoded.
+// ctlPrefix is in all mutations that concern GuardWrite, because mutations hold their paths
+// unencoded.
 var ctlPrefix = []byte(ctl.Dir + "/")
 
 // isGuarded reports whether GuardWrite may have to change or refuse a write to a file.
@@ -108,9 +121,10 @@ func isGuarded(path string) bool {
 	return false
 }
 
-// checkMembersFiles returns a *membersFileError if a client's steps change a file that only the members write, and errNoMode if they
-// delete ctl.Durable. A client may delete ctl.Journals, which has an effect if a node has no journal, because otherwise the members write
-// the file again. It may also delete ctl.SlotCount, to keep all slots.
+// checkMembersFiles returns a *membersFileError if a client's steps change a file that only the
+// members write, and errNoMode if they delete ctl.Durable. A client may delete ctl.Journals, which
+// has an effect if a node has no journal, because otherwise the members write the file again. It
+// may also delete ctl.SlotCount, to keep all slots.
 func checkMembersFiles(v store.View, steps []store.Step) error {
 	for _, s := range steps {
 		switch path := s.Path; {
@@ -146,7 +160,8 @@ func checkMembers(v store.View, steps []store.Step) error {
 	return nil
 }
 
-// changesMembers reports whether a step can change the members: they are the nodes in slots that have an address.
+// changesMembers reports whether a step can change the members: they are the nodes in slots that
+// have an address.
 func changesMembers(s store.Step) bool {
 	if s.Kind.IsCheck() {
 		return false
@@ -169,6 +184,7 @@ func membersAfter(v store.View, steps []store.Step) *memberList {
 	for slot := range registry.Slots(v) {
 		slots[slot.Path] = slot.ID
 	}
+
 	for _, s := range steps {
 		if !changesMembers(s) {
 			continue
@@ -178,6 +194,7 @@ func membersAfter(v store.View, steps []store.Step) *memberList {
 			slots[s.Path] = string(s.Value)
 		}
 	}
+
 	read := func(path string) string {
 		value, ok := written[path]
 		if !ok {
@@ -186,12 +203,14 @@ func membersAfter(v store.View, steps []store.Step) *memberList {
 		}
 		return value
 	}
+
 	m := new(memberList)
 	for _, id := range slots {
 		if handshake.ValidID(id) && read(ctl.NodeFile(id, ctl.Addr)) != "" {
 			m.ids = append(m.ids, id)
 		}
 	}
+
 	slices.Sort(m.ids)
 	m.ids = slices.Compact(m.ids)
 	for _, id := range m.ids {
@@ -211,7 +230,8 @@ func stepError(v store.View, s store.Step) error {
 	return nil
 }
 
-// membersChecks returns the checks that a change of the members needs: that the journal groups and all slots are as in v.
+// membersChecks returns the checks that a change of the members needs: that the journal groups and
+// all slots are as in v.
 func membersChecks(v store.View) []store.Step {
 	_, rev := v.Get(ctl.Journals)
 	checks := []store.Step{{Kind: store.Check, Path: ctl.Journals, Rev: max(rev, store.Missing)}}
@@ -221,7 +241,8 @@ func membersChecks(v store.View) []store.Step {
 	return checks
 }
 
-// statusOf returns what a tree says about the members and their journals. It leaves Settled and Stale as they are.
+// statusOf returns what a tree says about the members and their journals. It leaves Settled and
+// Stale as they are.
 func statusOf(v store.View) *recovery.Status {
 	s := recovery.StatusOf(v)
 	members := membersAfter(v, nil)

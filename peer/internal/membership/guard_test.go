@@ -60,19 +60,25 @@ func (g *guardedTree) file(path string) string {
 	return string(value)
 }
 
-// Clients can neither change nor delete the files that the members rely on, whether recovery is on or not.
+// Clients can neither change nor delete the files that the members rely on, whether recovery is on
+// or not.
 func TestMembersFiles(t *testing.T) {
 	for _, journals := range []string{"", "J"} {
-		g := newGuardedTree(t, ctl.Begun, "ROOT ID 1", ctl.Lost, "1 2", ctl.Last, "{}", ctl.SlotCount, "3", ctl.LeaseHistory, "6s", ctl.ID, "ID", ctl.Origin, "ROOT 1", ctl.Ended+"/s", "")
+		g := newGuardedTree(t, ctl.Begun, "ROOT ID 1", ctl.Lost, "1 2", ctl.Last, "{}", ctl.SlotCount, "3",
+			ctl.LeaseHistory, "6s", ctl.ID, "ID", ctl.Origin, "ROOT 1", ctl.Ended+"/s", "")
 		if journals != "" {
 			assert.Equal(t, nil, g.apply(mustEncode(t, ctl.Journals, journals)))
 		}
+
 		refused := new(*membersFileError)
-		for _, path := range []string{ctl.ID, ctl.Origin, ctl.Begun, ctl.Lost, ctl.Last, ctl.LeaseHistory, ctl.Ended + "/s"} {
+		for _, path := range []string{
+			ctl.ID, ctl.Origin, ctl.Begun, ctl.Lost, ctl.Last, ctl.LeaseHistory, ctl.Ended + "/s",
+		} {
 			assert.T(t, errors.As(g.del(path), refused), path)
 			assert.T(t, errors.As(g.set(path, "x"), refused), path)
 			assert.T(t, errors.As(g.set(path+"/x", "x"), refused), path)
 		}
+
 		assert.T(t, errors.As(g.set(ctl.SlotCount, "1"), refused))
 		assert.Equal(t, nil, g.del(ctl.SlotCount))
 		for _, path := range []string{ctl.Durable, ctl.Saved + "/J", "/ctl/recovery/notes", "/a"} {
@@ -98,7 +104,10 @@ func TestLeaseIsNoted(t *testing.T) {
 	assert.Equal(t, nil, g.set(ctl.Lease, "20s"))
 	assert.Equal(t, nil, g.set(ctl.Lease, "2s"))
 	assert.Equal(t, "20s\n2s", g.file(ctl.LeaseHistory))
-	renewal, err := store.EncodeTxn([]store.Step{{Kind: store.Check, Path: ctl.Lease, Rev: 2}, {Kind: store.Set, Path: ctl.Sessions + "/s", Rev: store.Clobber}})
+	renewal, err := store.EncodeTxn([]store.Step{
+		{Kind: store.Check, Path: ctl.Lease, Rev: 2},
+		{Kind: store.Set, Path: ctl.Sessions + "/s", Rev: store.Clobber},
+	})
 	assert.Equal(t, nil, err)
 	same, _, err := GuardWrite(g.st.View(), renewal)
 	assert.T(t, err == nil && &same[0] == &renewal[0])
@@ -116,7 +125,8 @@ func TestLeaseIsNoted(t *testing.T) {
 	assert.Equal(t, errChanged, ownError(g.apply(m), mustEncode(t, ctl.Lease, "30s")))
 }
 
-// While recovery is on, the lease becomes longer when the journals have that. A shorter one needs no disk.
+// While recovery is on, the lease becomes longer when the journals have that. A shorter one needs
+// no disk.
 func TestLongerLeaseIsOnDiskFirst(t *testing.T) {
 	g := newGuardedTree(t, ctl.ID, "ID", ctl.Journals, "J", ctl.Begun, "ID ID 1")
 	assert.Equal(t, nil, g.set(ctl.Lease, "2s"))
@@ -145,6 +155,7 @@ func TestSlotsOfPeopleStay(t *testing.T) {
 		}
 		return files
 	}
+
 	g := newGuardedTree(t, append(slots("0123"), ctl.SlotCount, "3")...)
 	assert.Equal(t, nil, g.set(ctl.SlotFile("0x"), ""))
 	assert.Equal(t, "4/0x", g.file(ctl.SlotCount))

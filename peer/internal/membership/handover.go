@@ -15,32 +15,36 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// How a node leaves its cluster. This file only decides: leave.go observes the cluster, and carries out the steps.
+// How a node leaves its cluster. This file only decides: leave.go observes the cluster, and carries
+// out the steps.
 //
-// The tree exists only in the nodes' memory, so a node ends only when others can continue without it. A member gives
-// up its slot in one transaction that checks all slots. Departures are therefore serialized, and one member always
-// remains that has applied every earlier change:
+// The tree exists only in the nodes' memory, so a node ends only when others can continue without
+// it. A member gives up its slot in one transaction that checks all slots. Departures are therefore
+// serialized, and one member always remains that has applied every earlier change:
 //
-//  1. A member leaves at once if the members that stay, or leave later, are at least half of all slots. They are a
-//     majority without it.
-//  2. Otherwise it waits for nodes to join. It leaves once as many members stay as there were when it was stopped, or
-//     after half of -drain. The other half is for members that are silent at that moment.
-//  3. If every other healthy member is being stopped too, no node can join until one of them has ended. The first to be
-//     stopped leaves after a short wait, and takes the slots of silent members from them, so that the others have a
-//     majority.
+//  1. A member leaves at once if the members that stay, or leave later, are at least half of all
+//     slots. They are a majority without it.
+//  2. Otherwise it waits for nodes to join. It leaves once as many members stay as there were when
+//     it was stopped, or after half of -drain. The other half is for members that are silent at
+//     that moment.
+//  3. If every other healthy member is being stopped too, no node can join until one of them has
+//     ended. The first to be stopped leaves after a short wait, and takes the slots of silent
+//     members from them, so that the others have a majority.
 //  4. The last member waits for -drain, and while a node copies its tree, longer.
 //
-//  5. While recovery is on, the journals have the tree, too. So a member for which no other one stays keeps its slot, and
-//     ends as soon as a majority of the journals has the last change: see leave_saved.go. If others stay, it gives up the
-//     slot as above, but the journal groups have to allow that. That can take a change of the groups, which is better avoided when all
-//     members are stopped one after the other. So it waits for a moment first.
+//  5. While recovery is on, the journals have the tree, too. So a member for which no other one
+//     stays keeps its slot, and ends as soon as a majority of the journals has the last change: see
+//     leave_saved.go. If others stay, it gives up the slot as above, but the journal groups have to
+//     allow that. That can take a change of the groups, which is better avoided when all members
+//     are stopped one after the other. So it waits for a moment first.
 //
-// A member counts only if it has applied the announcement that this node leaves: a member that was heard just before may
-// have failed since, for the same reason that stops this node.
+// A member counts only if it has applied the announcement that this node leaves: a member that was
+// heard just before may have failed since, for the same reason that stops this node.
 //
 // handover_sim_test.go checks these rules under random stops, kills, pauses and restarts.
 
-// handoverStepTime limits one step of a node that leaves: without a majority, the next check must not wait.
+// handoverStepTime limits one step of a node that leaves: without a majority, the next check must
+// not wait.
 const handoverStepTime = 500 * time.Millisecond
 
 // The times of a departure.
@@ -120,8 +124,8 @@ func (d *departure) next(o *observation) handoverStep {
 	return s
 }
 
-// extendDeadline gives more time while another node copies the tree, or has just done so, and after a pause of this
-// node.
+// extendDeadline gives more time while another node copies the tree, or has just done so, and after
+// a pause of this node.
 func (d *departure) extendDeadline(o *observation) {
 	end := d.begun + int64(d.drain)
 	d.until = max(d.until, end)
@@ -172,6 +176,7 @@ func (d *departure) chooseRelease(o *observation) handoverStep {
 			later++
 		}
 	}
+
 	rest := staying + later
 	switch {
 	case rest > 0 && 2*rest >= len(o.slots):
@@ -220,8 +225,8 @@ func (o *observation) healthyOthers(self consensus.ID) map[consensus.ID]bool {
 	return ids
 }
 
-// slotChanges returns the steps of the transaction that carries out s. It fails if any slot has changed since the
-// observation, or if the spare that takes the slot has begun to leave.
+// slotChanges returns the steps of the transaction that carries out s. It fails if any slot has
+// changed since the observation, or if the spare that takes the slot has begun to leave.
 func (o *observation) slotChanges(self consensus.ID, s handoverStep, registered int64) []store.Step {
 	var steps []store.Step
 	for _, x := range o.slots {
@@ -240,13 +245,21 @@ func (o *observation) slotChanges(self consensus.ID, s handoverStep, registered 
 
 // observe combines a tree with the state that consensus knows of the nodes.
 func observe(v store.View, self consensus.ID, info *consensus.Info, alpha int64) *observation {
-	o := &observation{now: info.Now, healthy: make(map[consensus.ID]bool), leaving: make(map[consensus.ID]int64), recoverable: recovery.IsOn(v)}
-	o.fits = recovery.MayHaveMembers(v, slices.DeleteFunc(registry.Members(v), func(id consensus.ID) bool { return id == self }))
+	o := &observation{
+		now:         info.Now,
+		healthy:     make(map[consensus.ID]bool),
+		leaving:     make(map[consensus.ID]int64),
+		recoverable: recovery.IsOn(v),
+	}
+
+	o.fits = recovery.MayHaveMembers(v,
+		slices.DeleteFunc(registry.Members(v), func(id consensus.ID) bool { return id == self }))
 	slotted := make(map[consensus.ID]bool)
 	for slot := range registry.Slots(v) {
 		o.slots = append(o.slots, slot)
 		slotted[slot.ID] = true
 	}
+
 	if len(o.slots) == 0 {
 		return o
 	}
@@ -255,6 +268,7 @@ func observe(v store.View, self consensus.ID, info *consensus.Info, alpha int64)
 			o.leaving[id] = rev
 		}
 	}
+
 	knows := func(m *consensus.MemberInfo) bool {
 		return isInTouch(m, info) && m.Applied >= o.leaving[self]
 	}
@@ -263,9 +277,13 @@ func observe(v store.View, self consensus.ID, info *consensus.Info, alpha int64)
 		o.healthy[m.ID] = knows(m)
 		o.stays = o.stays || m.ID != self && slotted[m.ID] && o.leaving[m.ID] == 0 && isInTouch(m, info)
 	}
-	followers := slices.SortedStableFunc(slices.Values(info.Followers), func(a, b consensus.MemberInfo) int { return cmp.Compare(b.Applied, a.Applied) })
+
+	followers := slices.SortedStableFunc(slices.Values(info.Followers), func(a, b consensus.MemberInfo) int {
+		return cmp.Compare(b.Applied, a.Applied)
+	})
 	for _, f := range followers {
-		if f.Suspect || slotted[f.ID] || o.leaving[f.ID] > 0 || registry.Addr(v, f.ID) == "" || o.recoverable && recovery.JournalOf(v, f.ID) == "" {
+		if f.Suspect || slotted[f.ID] || o.leaving[f.ID] > 0 || registry.Addr(v, f.ID) == "" ||
+			o.recoverable && recovery.JournalOf(v, f.ID) == "" {
 			continue
 		}
 		o.joining = true
@@ -281,10 +299,13 @@ func isInTouch(m *consensus.MemberInfo, info *consensus.Info) bool {
 	return !m.Suspect && m.Links >= info.Quorum
 }
 
-// departureApplied reports whether this node is no longer a member, and a majority of the members has applied the given
-// seqn. The spares must have applied it too, because they forward writes to members.
+// departureApplied reports whether this node is no longer a member, and a majority of the members
+// has applied the given seqn. The spares must have applied it too, because they forward writes to
+// members.
 func departureApplied(info *consensus.Info, seqn int64) bool {
-	if slices.ContainsFunc(info.Followers, func(f consensus.MemberInfo) bool { return !f.Suspect && f.Applied < seqn }) {
+	if slices.ContainsFunc(info.Followers, func(f consensus.MemberInfo) bool {
+		return !f.Suspect && f.Applied < seqn
+	}) {
 		return false
 	}
 	count := 0

@@ -13,7 +13,14 @@ import (
 func leavePlanOf(seed uint64) leavePlan {
 	rnd := rand.New(rand.NewPCG(seed, 8))
 	drain := 10 * time.Second
-	p := leavePlan{slots: 2 + rnd.IntN(4), drain: drain, timeout: 60 * time.Second, copyTime: 20 * time.Millisecond, maxPause: drain / 2}
+	p := leavePlan{
+		slots:    2 + rnd.IntN(4),
+		drain:    drain,
+		timeout:  60 * time.Second,
+		copyTime: 20 * time.Millisecond,
+		maxPause: drain / 2,
+	}
+
 	p.places = max(2, p.slots+rnd.IntN(3)-1) // a free slot, or a spare
 	if rnd.IntN(3) == 0 {
 		p.copyTime = 2 * drain // a large tree
@@ -24,8 +31,8 @@ func leavePlanOf(seed uint64) leavePlan {
 	return p
 }
 
-// TestHandOverSimulated stops nodes in good order, in any number, together with other faults: the tree stays, and the
-// nodes continue with it.
+// TestHandOverSimulated stops nodes in good order, in any number, together with other faults: the
+// tree stays, and the nodes continue with it.
 func TestHandOverSimulated(t *testing.T) {
 	base, over := rand.Uint64(), 0
 	const runs = 100

@@ -13,10 +13,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A simulation of nodes that are stopped in good order, killed, paused, cut off and started again, in steps of virtual
-// time, drawn from a seed. Each stopped node leaves by departure.next. The model of consensus has what matters here: one
-// list of revisions, each chosen by a majority of the members in force before it, and learned from a node that
-// has applied it or from a majority of those members.
+// A simulation of nodes that are stopped in good order, killed, paused, cut off and started again,
+// in steps of virtual time, drawn from a seed. Each stopped node leaves by departure.next. The
+// model of consensus has what matters here: one list of revisions, each chosen by a majority of the
+// members in force before it, and learned from a node that has applied it or from a majority of
+// those members.
 
 const (
 	leaveTick   = 10 * time.Millisecond
@@ -95,7 +96,13 @@ type leaveWorld struct {
 }
 
 func newLeaveWorld(seed uint64, p leavePlan) *leaveWorld {
-	w := &leaveWorld{leavePlan: p, rnd: rand.New(rand.NewPCG(seed, 7)), at: make([]*leaveNode, p.places), start: make([]time.Duration, p.places)}
+	w := &leaveWorld{
+		leavePlan: p,
+		rnd:       rand.New(rand.NewPCG(seed, 7)),
+		at:        make([]*leaveNode, p.places),
+		start:     make([]time.Duration, p.places),
+	}
+
 	first := &leaveRev{slots: make([]string, p.slots), at: map[string]int{}, leaving: map[string]int64{}}
 	for i := range p.places {
 		n := w.begin(i)
@@ -232,6 +239,7 @@ func (w *leaveWorld) seek(n *leaveNode) {
 		n.from = nil
 		return
 	}
+
 	if !w.up(n.from) {
 		return // the connection stalls
 	}
@@ -260,6 +268,7 @@ func (w *leaveWorld) live(n *leaveNode) {
 	if last.pending { // the members hurry through the window, whatever else they do
 		w.commit(n, func(r *leaveRev) { r.force, r.pending, r.since = slotMembers(r), false, len(w.revs) })
 	}
+
 	switch {
 	case n.out != nil:
 		w.leave(n)
@@ -286,7 +295,9 @@ func (w *leaveWorld) tend(n *leaveNode, last *leaveRev) {
 			w.commit(n, func(r *leaveRev) { r.slots[i] = n.id; delete(r.at, id) })
 			return
 		}
-		if other := w.node(id); mine && id != "" && (other == nil && w.rnd.IntN(int(w.timeout/leaveTick)) == 0 || other != nil && !w.up(other) && w.now-other.lost > w.timeout) {
+		if other := w.node(id); mine && id != "" &&
+			(other == nil && w.rnd.IntN(int(w.timeout/leaveTick)) == 0 ||
+				other != nil && !w.up(other) && w.now-other.lost > w.timeout) {
 			w.note("%s removes %s", n.id, id)
 			w.commit(n, func(r *leaveRev) { r.slots[i] = ""; delete(r.at, id) })
 			return
@@ -300,7 +311,14 @@ func (w *leaveWorld) tend(n *leaveNode, last *leaveRev) {
 // observe is what a node sees of the others.
 func (w *leaveWorld) observe(n *leaveNode) *observation {
 	r := w.revs[n.applied]
-	o := &observation{now: int64(w.now), healthy: map[consensus.ID]bool{}, leaving: r.leaving, pending: r.pending, copied: int64(n.copied)}
+	o := &observation{
+		now:     int64(w.now),
+		healthy: map[consensus.ID]bool{},
+		leaving: r.leaving,
+		pending: r.pending,
+		copied:  int64(n.copied),
+	}
+
 	heard := func(other *leaveNode) bool {
 		return other == n || w.up(n) && other.applied >= 0 && (w.up(other) || w.now-other.lost < noticeAfter)
 	}
@@ -308,11 +326,13 @@ func (w *leaveWorld) observe(n *leaveNode) *observation {
 	for i, id := range r.slots {
 		o.slots = append(o.slots, registry.Slot{Path: ctl.SlotFile(fmt.Sprint(i)), Rev: int64(i), ID: id})
 	}
+
 	for _, id := range r.force {
 		if other := w.node(id); other != nil {
 			o.healthy[id] = touch && heard(other) && (other.applied >= int(r.leaving[n.id]) || w.trusting)
 		}
 	}
+
 	if slices.ContainsFunc(w.at, func(m *leaveNode) bool { return m != nil && m.from == n && m.applied < 0 }) {
 		o.copied = int64(w.now)
 	}
@@ -344,17 +364,21 @@ func (w *leaveWorld) leave(n *leaveNode) {
 	if w.interrupts {
 		o.copied, o.joining = 0, false
 	}
+
 	s := n.out.next(o)
 	if has, _ := o.slotsOf(n.id); w.countsItself && !has && o.leaving[n.id] > 0 {
 		s.do = handedOver
 	}
+
 	s.strip = s.strip && !w.keepsSilent
-	if w.hasty && s.do == keepWaiting && len(o.healthyOthers(n.id)) == 0 && w.now-time.Duration(n.out.begun) > 3*time.Second {
+	if w.hasty && s.do == keepWaiting && len(o.healthyOthers(n.id)) == 0 &&
+		w.now-time.Duration(n.out.begun) > 3*time.Second {
 		s.do = noTakeover
 	}
 	if s.do != noTakeover {
 		n.closing = false
 	}
+
 	switch s.do {
 	case announceLeaving:
 		w.commit(n, func(r *leaveRev) { r.leaving[n.id] = int64(len(w.revs)) })
@@ -412,6 +436,7 @@ func (w *leaveWorld) disturb() {
 	case kind >= 2 && kind < 4 && w.up(n) && w.now >= w.rested:
 		w.suspend(n)
 	}
+
 	if kind%2 == 0 { // each of them is likely to be stopped
 		for _, n := range w.at {
 			if w.rnd.IntN(4) > 0 {
@@ -446,8 +471,8 @@ func (w *leaveWorld) stop(n *leaveNode) {
 	n.out = &departure{self: n.id, drain: w.drain}
 }
 
-// expendable reports whether the cluster survives the sudden death of a node: the others can still learn all that was
-// agreed on, and agree on more.
+// expendable reports whether the cluster survives the sudden death of a node: the others can still
+// learn all that was agreed on, and agree on more.
 func (w *leaveWorld) expendable(n *leaveNode) bool {
 	alive := func(m *leaveNode) bool { return m != n && m.applied >= 0 && m.away-w.now < w.drain/3 }
 	most := -1
@@ -464,7 +489,8 @@ func (w *leaveWorld) expendable(n *leaveNode) bool {
 	return most >= 0
 }
 
-// counted reports whether a member is just about to leave its slot because it has heard that n stays.
+// counted reports whether a member is just about to leave its slot because it has heard that n
+// stays.
 func (w *leaveWorld) counted(n *leaveNode) bool {
 	for id, rev := range w.latest().leaving {
 		if slices.Contains(w.latest().slots, id) && n.applied >= int(rev) {
@@ -474,18 +500,21 @@ func (w *leaveWorld) counted(n *leaveNode) bool {
 	return false
 }
 
-// simulateLeaving is a whole run: faults, then calm. It fails if the nodes do not continue together with their tree.
+// simulateLeaving is a whole run: faults, then calm. It fails if the nodes do not continue together
+// with their tree.
 func simulateLeaving(seed uint64, p leavePlan) *leaveWorld {
 	w := newLeaveWorld(seed, p)
 	for range 1 + w.rnd.IntN(12) {
 		w.run(w.now + time.Duration(w.rnd.Int64N(int64(p.drain/2))))
 		w.disturb()
 	}
+
 	for place, n := range w.at {
 		if n == nil {
 			w.start[place] = min(w.start[place], w.now+p.drain/2)
 		}
 	}
+
 	w.run(w.now + 3*p.drain + 8*p.copyTime + 2*p.timeout)
 	if w.failed == nil && !w.over {
 		w.together()

@@ -13,8 +13,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// observationFrom reads the slots as in "A1 b* C2 -": a star marks a silent member, a number the revision at which a
-// node began to leave, and - a free slot. A is the node that leaves.
+// observationFrom reads the slots as in "A1 b* C2 -": a star marks a silent member, a number the
+// revision at which a node began to leave, and - a free slot. A is the node that leaves.
 func observationFrom(text string, spares ...consensus.ID) *observation {
 	o := &observation{healthy: map[consensus.ID]bool{}, leaving: map[consensus.ID]int64{}, spares: spares}
 	for word := range strings.FieldsSeq(text) {
@@ -62,13 +62,18 @@ func TestDeparture(t *testing.T) {
 		{"A1 B2 C", nil, giveSlot, giveSlot, giveSlot},
 		{"A2 B1 C", nil, keepWaiting, keepWaiting, giveSlot}, // B was stopped first
 		{"A1 B2 C3", nil, giveSlot, giveSlot, giveSlot},
-		{"A1 B2 -", nil, keepWaiting, giveSlot, giveSlot}, // both are being stopped: no node can join before one has ended
+		// both are being stopped: no node can join before one has ended
+		{"A1 B2 -", nil, keepWaiting, giveSlot, giveSlot},
 		{"A2 B1 -", nil, keepWaiting, keepWaiting, giveSlot},
 		{"A1 B2 C*", nil, keepWaiting, giveSlot, giveSlot},
 		{"A1 B2 C D* E*", nil, keepWaiting, keepWaiting, giveSlot},
 		{"A1 B2 - - -", nil, keepWaiting, giveSlot, giveSlot},
 	} {
-		for waited, want := range map[time.Duration]handoverAction{0: c.now, 3 * time.Second: c.soon, 9500 * time.Millisecond: c.late} {
+		for waited, want := range map[time.Duration]handoverAction{
+			0:                       c.now,
+			3 * time.Second:         c.soon,
+			9500 * time.Millisecond: c.late,
+		} {
 			got := after(waited, c.slots, observationFrom(c.slots, c.spares...))
 			assert.Equal(t, want, got.do, c.slots, waited)
 			assert.Equal(t, got.do == keepWaiting, got.why != "", c.slots)
@@ -136,7 +141,12 @@ func TestDepartureStrips(t *testing.T) {
 // A node that leaves stays until the others that would miss it have continued.
 func TestDepartureApplied(t *testing.T) {
 	member, spare := consensus.MemberInfo{Applied: 7}, consensus.MemberInfo{Applied: 7}
-	info := consensus.Info{Quorum: 2, Members: []consensus.MemberInfo{member, member, {}}, Followers: []consensus.MemberInfo{spare}}
+	info := consensus.Info{
+		Quorum:    2,
+		Members:   []consensus.MemberInfo{member, member, {}},
+		Followers: []consensus.MemberInfo{spare},
+	}
+
 	assert.T(t, departureApplied(&info, 7))
 	assert.T(t, !departureApplied(&info, 8))
 	info.Followers[0].Applied = 6

@@ -13,11 +13,12 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// RemoveDeadNodes removes members that were cut off for the time Timeout, so that a spare can take their slots. It also
-// deletes the entries of spares that have ended. It continues until ctx ends.
+// RemoveDeadNodes removes members that were cut off for the time Timeout, so that a spare can take
+// their slots. It also deletes the entries of spares that have ended. It continues until ctx ends.
 //
-// A removal is a write, so it needs a majority, and one broken link is not enough. A node that was removed while it was paused can
-// return as a member under its id: its memory as an acceptor is complete.
+// A removal is a write, so it needs a majority, and one broken link is not enough. A node that was
+// removed while it was paused can return as a member under its id: its memory as an acceptor is
+// complete.
 func (k *Keeper) RemoveDeadNodes(ctx context.Context) {
 	every := min(max(k.Timeout/20, 20*time.Millisecond), time.Second)
 	detector := newDeadNodeDetector(k.Me.ID, k.Timeout, every)
@@ -56,7 +57,8 @@ func (k *Keeper) watchCluster(ctx context.Context, every time.Duration, f func(*
 	}
 }
 
-// removeMember removes a silent member. While recovery is on, the journals have to allow it: see ChangeMembers.
+// removeMember removes a silent member. While recovery is on, the journals have to allow it: see
+// ChangeMembers.
 func (k *Keeper) removeMember(ctx context.Context, id consensus.ID) {
 	v := k.Store.View()
 	slot, has := registry.SlotOf(v, id)
@@ -68,7 +70,8 @@ func (k *Keeper) removeMember(ctx context.Context, id consensus.ID) {
 	}
 }
 
-// forgetSpare deletes the registration of a spare that has ended, in the revisions that were judged.
+// forgetSpare deletes the registration of a spare that has ended, in the revisions that were
+// judged.
 func (k *Keeper) forgetSpare(ctx context.Context, v store.View, id consensus.ID) {
 	switch err := k.removeNode(ctx, v, id); {
 	case err == nil:
@@ -78,9 +81,10 @@ func (k *Keeper) forgetSpare(ctx context.Context, v store.View, id consensus.ID)
 	}
 }
 
-// silentSpares returns the nodes that are no members and have no link to this node, with the highest revision of their files. It also
-// returns nodes that have a slot and are not registered, with the revision of the slot. A node of an older release can end up like this
-// after a pause, and cannot register before its slot is free.
+// silentSpares returns the nodes that are no members and have no link to this node, with the
+// highest revision of their files. It also returns nodes that have a slot and are not registered,
+// with the revision of the slot. A node of an older release can end up like this after a pause, and
+// cannot register before its slot is free.
 func silentSpares(c *Cluster) map[consensus.ID]int64 {
 	revs := make(map[consensus.ID]int64)
 	for id := range registry.Nodes(c.View) {
@@ -91,20 +95,24 @@ func silentSpares(c *Cluster) map[consensus.ID]int64 {
 			revs[id] = max(revs[id], f.Rev)
 		}
 	}
+
 	for slot := range registry.Slots(c.View) {
 		if registry.Addr(c.View, slot.ID) == "" {
 			revs[slot.ID] = slot.Rev
 		}
 	}
+
 	maps.DeleteFunc(revs, func(id consensus.ID, _ int64) bool {
-		return !handshake.ValidID(id) || slices.ContainsFunc(c.Members, func(m consensus.MemberInfo) bool { return m.ID == id })
+		return !handshake.ValidID(id) ||
+			slices.ContainsFunc(c.Members, func(m consensus.MemberInfo) bool { return m.ID == id })
 	})
 	return revs
 }
 
-// ReattachWhenLost calls reattach when this node has heard no majority of the members for the time after, and then less
-// and less often, until ctx ends. All members that it knows may have been replaced one by one while it was paused. Then no
-// node that it trusts can name the new members, but a node at one of the addresses it knows may do so.
+// ReattachWhenLost calls reattach when this node has heard no majority of the members for the time
+// after, and then less and less often, until ctx ends. All members that it knows may have been
+// replaced one by one while it was paused. Then no node that it trusts can name the new members,
+// but a node at one of the addresses it knows may do so.
 func (k *Keeper) ReattachWhenLost(ctx context.Context, after time.Duration, reattach func(context.Context)) {
 	every := after / 8
 	d := lostQuorumDetector{self: k.Me.ID, after: int64(after), every: int64(every)}
@@ -114,7 +122,8 @@ func (k *Keeper) ReattachWhenLost(ctx context.Context, after time.Duration, reat
 		try := d.tryNow(info)
 		switch {
 		case d.lost && !before:
-			k.Log.Warn("no majority of the members is heard: nothing can be written", "for", after, "members", len(info.Members))
+			k.Log.Warn("no majority of the members is heard: nothing can be written",
+				"for", after, "members", len(info.Members))
 		case before && !d.lost:
 			k.Log.Info("a majority of the members is heard again")
 		}
@@ -127,12 +136,12 @@ func (k *Keeper) ReattachWhenLost(ctx context.Context, after time.Duration, reat
 // checkSlow is how often this node looks for slow members.
 const checkSlow = 500 * time.Millisecond
 
-// quickFor is how long a member must be quick before the log says so. It also limits the log: a member that becomes slow
-// and quick by turns causes at most two lines in this time.
+// quickFor is how long a member must be quick before the log says so. It also limits the log: a
+// member that becomes slow and quick by turns causes at most two lines in this time.
 const quickFor = 10 * time.Second
 
-// LogSlowMembers logs when a member becomes slow, and when it is quick again, until ctx ends. The other members do not
-// wait for a slow one, so its clients alone would notice it.
+// LogSlowMembers logs when a member becomes slow, and when it is quick again, until ctx ends. The
+// other members do not wait for a slow one, so its clients alone would notice it.
 func (k *Keeper) LogSlowMembers(ctx context.Context) {
 	d := slowMemberDetector{quickFor: int64(quickFor)}
 	k.watchCluster(ctx, checkSlow, func(c *Cluster) {
@@ -140,7 +149,8 @@ func (k *Keeper) LogSlowMembers(ctx context.Context) {
 		v := c.View
 		for _, m := range becameSlow {
 			k.Log.Warn("a member is slow: its own clients wait longer, and the others do not wait for it",
-				"node", m.ID, "addr", registry.Addr(v, m.ID), "usually_answers_in", time.Duration(m.Answer), "self", m.ID == k.Me.ID)
+				"node", m.ID, "addr", registry.Addr(v, m.ID), "usually_answers_in", time.Duration(m.Answer),
+				"self", m.ID == k.Me.ID)
 		}
 		for _, id := range becameQuick {
 			k.Log.Info("a slow member is quick again", "node", id, "addr", registry.Addr(v, id))

@@ -20,11 +20,13 @@ import (
 
 // The times of changes of the journal groups.
 const (
-	groupsTurn   = 500 * time.Millisecond // a member writes a step so much later than the one before it in the order of ids
-	groupsStale  = 30 * time.Second       // longer than groupsWait: after that no node waits for the second journal group
-	groupsWait   = 10 * time.Second       // for a change of the journal groups to be on disk
-	groupsRetry  = 50 * time.Millisecond  // between two looks during that, and before clients are served
-	groupsRecall = time.Second            // between two looks at journal groups that change, or are about to
+	// a member writes a step so much later than the one before it in the order of ids
+	groupsTurn = 500 * time.Millisecond
+	// longer than groupsWait: after that no node waits for the second journal group
+	groupsStale  = 30 * time.Second
+	groupsWait   = 10 * time.Second      // for a change of the journal groups to be on disk
+	groupsRetry  = 50 * time.Millisecond // between two looks during that, and before clients are served
+	groupsRecall = time.Second           // between two looks at journal groups that change, or are about to
 )
 
 // groupsWatch is what a Keeper remembers between two steps. Only keepMembership uses it.
@@ -36,21 +38,30 @@ type groupsWatch struct {
 	served   int64 // since when this node knows that the cluster serves clients; 0: it does not
 }
 
-// nextStep returns this node's next step about the journal groups, and the tree and the cluster for which it is right.
+// nextStep returns this node's next step about the journal groups, and the tree and the cluster for
+// which it is right.
 func (k *Keeper) nextStep(ctx context.Context, old consensus.ID) (recovery.Step, Cluster, error) {
 	c, ok := k.Node.Cluster(ctx)
 	if !ok {
 		return recovery.Step{}, c, context.Cause(ctx)
 	}
+
 	s := statusOf(c.View)
 	s.Settled = len(c.Configs) == 1
 	_, rev := c.View.Get(ctl.Journals)
 	if k.groups.rev != rev || k.groups.since == 0 {
 		k.groups.rev, k.groups.since = rev, c.Now
 	}
+
 	s.Stale = c.Now-k.groups.since > int64(groupsStale)
-	s.Served = s.Serving && (recovery.HasAllLocks(c.View) || k.groups.served > 0 && c.Now-k.groups.served > int64(leases.Read(c.View).Longest()))
-	me := recovery.Candidate{Journal: k.Me.Journal, Saved: recovery.SavedBy(c.View, k.Me.Journal) > 0, Member: registry.HasSlot(c.View, k.Me.ID)}
+	s.Served = s.Serving &&
+		(recovery.HasAllLocks(c.View) ||
+			k.groups.served > 0 && c.Now-k.groups.served > int64(leases.Read(c.View).Longest()))
+	me := recovery.Candidate{
+		Journal: k.Me.Journal,
+		Saved:   recovery.SavedBy(c.View, k.Me.Journal) > 0,
+		Member:  registry.HasSlot(c.View, k.Me.ID),
+	}
 	if old != "" && registry.HasSlot(c.View, old) {
 		me.Replaces, me.Old = true, recovery.JournalOf(c.View, old)
 	}
@@ -63,10 +74,12 @@ func (k *Keeper) keepPlaceByGroups(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	again, err := k.keepGroups(ctx, old)
 	if err != nil {
 		return 0, err
 	}
+
 	has := registry.HasSlot(k.Store.View(), k.Me.ID)
 	early, err := k.reportWritable(ctx, has)
 	if err != nil {
@@ -78,8 +91,8 @@ func (k *Keeper) keepPlaceByGroups(ctx context.Context) (time.Duration, error) {
 	return cmp.Or(early, again), nil
 }
 
-// replaceByGroups returns the node whose slot this node can take, because it has ended, or "". It removes the
-// predecessors whose slots it does not need.
+// replaceByGroups returns the node whose slot this node can take, because it has ended, or "". It
+// removes the predecessors whose slots it does not need.
 func (k *Keeper) replaceByGroups(ctx context.Context) (consensus.ID, error) {
 	if k.returned || k.Me.Journal == "" || !recovery.IsServing(k.Store.View()) {
 		return "", nil
@@ -97,8 +110,9 @@ func (k *Keeper) replaceByGroups(ctx context.Context) (consensus.ID, error) {
 	return "", nil
 }
 
-// keepGroups takes the next step about the journal groups, or the slot that this node can have by them: a free one, or that of the node
-// old, which has ended. It returns when to look again at the latest, or 0 for the next change.
+// keepGroups takes the next step about the journal groups, or the slot that this node can have by
+// them: a free one, or that of the node old, which has ended. It returns when to look again at the
+// latest, or 0 for the next change.
 func (k *Keeper) keepGroups(ctx context.Context, old consensus.ID) (again time.Duration, err error) {
 	next, c, err := k.nextStep(ctx, old)
 	if err != nil {
@@ -107,6 +121,7 @@ func (k *Keeper) keepGroups(ctx context.Context, old consensus.ID) (again time.D
 	if k.groups.served == 0 && recovery.IsServing(c.View) {
 		k.groups.served = c.Now
 	}
+
 	k.explain(next, &c)
 	switch next.Do {
 	case recovery.Nothing:
@@ -128,7 +143,8 @@ func (k *Keeper) keepGroups(ctx context.Context, old consensus.ID) (again time.D
 		if err := k.Node.CatchUp(ctx); err != nil {
 			return 0, err
 		}
-		if next, c, err = k.nextStep(ctx, old); err != nil || next.Do != recovery.TakeSlot && next.Do != recovery.AddGroup {
+		if next, c, err = k.nextStep(ctx, old); err != nil ||
+			next.Do != recovery.TakeSlot && next.Do != recovery.AddGroup {
 			return soon, err
 		}
 	default:
@@ -139,7 +155,8 @@ func (k *Keeper) keepGroups(ctx context.Context, old consensus.ID) (again time.D
 	return soon, ignoreRace(k.takeGroupsStep(ctx, c.View, next, old))
 }
 
-// untilTurn returns how long this member waits before it writes a step, in case another member does so before.
+// untilTurn returns how long this member waits before it writes a step, in case another member does
+// so before.
 func (k *Keeper) untilTurn(do recovery.Do, info *consensus.Info) time.Duration {
 	if k.groups.due != do {
 		k.groups.due, k.groups.dueSince = do, info.Now
@@ -177,12 +194,14 @@ func (k *Keeper) takeGroupsStep(ctx context.Context, v store.View, next recovery
 			return nil // the others have removed this node, so that registerSelf follows
 		}
 	}
+
 	if err := k.writeChecked(ctx, v, steps); err != nil {
 		return err
 	}
 	switch next.Do {
 	case recovery.TurnOn:
-		k.Log.Info("recovery is on: this cluster can be recovered from the journals next to its members", "journals", next.Groups[0].String())
+		k.Log.Info("recovery is on: this cluster can be recovered from the journals next to its members",
+			"journals", next.Groups[0].String())
 	case recovery.TakeSlot:
 		if old != "" {
 			k.Log.Info("returned to its slot", "slot", steps[0].Path, "from", old)
@@ -196,7 +215,8 @@ func (k *Keeper) takeGroupsStep(ctx context.Context, v store.View, next recovery
 	return nil
 }
 
-// writeChecked writes steps in a transaction that fails if the journal groups or a slot are not as in v.
+// writeChecked writes steps in a transaction that fails if the journal groups or a slot are not as
+// in v.
 func (k *Keeper) writeChecked(ctx context.Context, v store.View, steps []store.Step) error {
 	mutation, err := k.encodeSteps(append(steps, membersChecks(v)...))
 	if err != nil {
@@ -206,8 +226,9 @@ func (k *Keeper) writeChecked(ctx context.Context, v store.View, steps []store.S
 	return err
 }
 
-// firstGroup returns the steps that turn recovery on. They write all slots again, with the same values. So a change of the
-// members fails that another node proposed while recovery was off. They also choose the mode of writes, unless a person has.
+// firstGroup returns the steps that turn recovery on. They write all slots again, with the same
+// values. So a change of the members fails that another node proposed while recovery was off. They
+// also choose the mode of writes, unless a person has.
 func (k *Keeper) firstGroup(v store.View, groups []recovery.JournalGroup) []store.Step {
 	record := foundingRecordOf(v)
 	record.Value = recovery.FormatGranting(record.Value) // it serves clients already, and grants locks
@@ -235,8 +256,8 @@ func foundingRecordOf(v store.View) store.Step {
 	return fileStep(v, ctl.Begun, recovery.FormatBegun(root, string(id), first))
 }
 
-// explain logs why this node does nothing about the members, once for each reason. While the cluster does not serve clients,
-// package recoveryreport says why.
+// explain logs why this node does nothing about the members, once for each reason. While the
+// cluster does not serve clients, package recoveryreport says why.
 func (k *Keeper) explain(next recovery.Step, c *Cluster) {
 	last, _ := k.reason.Swap(next.Why).(string)
 	switch {
@@ -250,21 +271,23 @@ func (k *Keeper) explain(next recovery.Step, c *Cluster) {
 	}
 }
 
-// Reason returns why this node does not take a free slot, or for which event its cluster waits. It returns "" if there is
-// no such reason.
+// Reason returns why this node does not take a free slot, or for which event its cluster waits. It
+// returns "" if there is no such reason.
 func (k *Keeper) Reason() string {
 	why, _ := k.reason.Load().(string)
 	return why
 }
 
-// IsGuarded reports whether a client's mutation has to pass ChangeMembers, because GuardWrite refuses it or adds steps.
+// IsGuarded reports whether a client's mutation has to pass ChangeMembers, because GuardWrite
+// refuses it or adds steps.
 func (k *Keeper) IsGuarded(mutation []byte) bool {
 	_, added, err := GuardWrite(k.Store.View(), mutation)
 	return err != nil || added
 }
 
-// ChangeMembers carries out a mutation for which IsGuarded is true. It adds a journal group if that is necessary, and waits until the
-// journals have it on disk. It returns the revision of the mutation. Errors of the store are those of the mutation itself.
+// ChangeMembers carries out a mutation for which IsGuarded is true. It adds a journal group if that
+// is necessary, and waits until the journals have it on disk. It returns the revision of the
+// mutation. Errors of the store are those of the mutation itself.
 func (k *Keeper) ChangeMembers(ctx context.Context, mutation []byte) (int64, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, groupsWait, errGroupsWait)
 	defer cancel()
@@ -290,26 +313,31 @@ func (k *Keeper) ChangeMembers(ctx context.Context, mutation []byte) (int64, err
 	}
 }
 
-// prepareChange adds the journal group that a mutation needs, notes a longer lease, or raises the format, after GuardWrite has returned the error
-// refused for it. If the mutation cannot succeed later, it returns its error, and the revision for which that is right.
+// prepareChange adds the journal group that a mutation needs, notes a longer lease, or raises the
+// format, after GuardWrite has returned the error refused for it. If the mutation cannot succeed
+// later, it returns its error, and the revision for which that is right.
 func (k *Keeper) prepareChange(ctx context.Context, c *Cluster, mutation []byte, refused error) (int64, error) {
 	var format *formatFileError
 	if errors.As(refused, &format) && format.wanted > 0 {
 		return 0, k.RaiseFormat(ctx, format.wanted)
 	}
+
 	var late *GroupsError
 	if !errors.As(refused, &late) || late.Next.Do == recovery.Refuse {
 		return 0, refused
 	}
+
 	steps, err := store.DecodeSteps(mutation)
 	if err != nil {
 		return 0, err
 	}
+
 	for i, s := range steps {
 		if err := stepError(c.View, s); err != nil {
 			return c.View.Applied(), ownError(&store.StepError{Step: i, Err: err}, mutation)
 		}
 	}
+
 	if first, _ := leases.Announce(c.View, steps); first != nil {
 		return 0, ignoreRace(k.writeChecked(ctx, c.View, first))
 	}
@@ -332,8 +360,8 @@ func lateError(ctx context.Context, late *GroupsError) error {
 	return context.Cause(ctx)
 }
 
-// ownError returns the error that a mutation would have without the checks that GuardWrite has added, or errChanged if one
-// of these has failed.
+// ownError returns the error that a mutation would have without the checks that GuardWrite has
+// added, or errChanged if one of these has failed.
 func ownError(err error, mutation []byte) error {
 	var at *store.StepError
 	if !errors.As(err, &at) {

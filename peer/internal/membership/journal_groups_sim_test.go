@@ -25,9 +25,10 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A simulation of Keepers with one log, in virtual time. A write is agreed on while a majority of the members in
-// force is alive. A change of the members comes into force a moment later. Each journal reports what it has on disk. Each node
-// has a tree of its own. A node that was paused has an old one, until it catches up or writes.
+// A simulation of Keepers with one log, in virtual time. A write is agreed on while a majority of
+// the members in force is alive. A change of the members comes into force a moment later. Each
+// journal reports what it has on disk. Each node has a tree of its own. A node that was paused has
+// an old one, until it catches up or writes.
 
 const inForceAfter = 100 * time.Millisecond
 
@@ -55,10 +56,12 @@ type keeperNode struct {
 	kill    context.CancelFunc
 }
 
-// recoveredFrom in a list of journals says that the cluster continues an older one. Its journal groups follow.
+// recoveredFrom in a list of journals says that the cluster continues an older one. Its journal
+// groups follow.
 const recoveredFrom = "after ROOT: "
 
-// newKeeperWorld starts the members of a cluster, with these journals. Those of a recovered cluster are not written yet.
+// newKeeperWorld starts the members of a cluster, with these journals. Those of a recovered cluster
+// are not written yet.
 func newKeeperWorld(t *testing.T, journals ...string) *keeperWorld {
 	st, err := store.New(store.Config{})
 	assert.Equal(t, nil, err)
@@ -71,12 +74,14 @@ func newKeeperWorld(t *testing.T, journals ...string) *keeperWorld {
 		w.apply(ctl.Journals, strings.ReplaceAll(groups, "/", "\n"))
 		w.apply(ctl.ID, handshake.NewID())
 	}
+
 	for i, journal := range journals {
 		n := w.newNode(journal)
 		w.apply(ctl.NodeFile(n.k.Me.ID, ctl.Addr), n.k.Me.Addr)
 		w.apply(ctl.NodeFile(n.k.Me.ID, ctl.Journal), journal)
 		w.apply(ctl.SlotFile(fmt.Sprint(i)), n.k.Me.ID)
 	}
+
 	w.configs = []consensus.Membership{{Members: registry.Members(st.View())}}
 	for _, n := range w.alive {
 		n.run()
@@ -121,8 +126,8 @@ func (n *keeperNode) applyLog() {
 	}
 }
 
-// concernsMembers reports whether a node checks its membership at once after a change. It does so as peer.applier does, so not after
-// those below ctl.Recovery.
+// concernsMembers reports whether a node checks its membership at once after a change. It does so
+// as peer.applier does, so not after those below ctl.Recovery.
 func concernsMembers(e store.Entry) bool {
 	return bytes.Contains(e.Mutation, []byte(ctl.Slots)) || bytes.Contains(e.Mutation, []byte(ctl.Nodes))
 }
@@ -133,9 +138,28 @@ func (w *keeperWorld) newNode(journal string) *keeperNode {
 	n := &keeperNode{keeperWorld: w, st: st, journal: journal, changes: make(chan struct{}, 1)}
 	n.applyLog()
 	id := handshake.NewID()
-	me := &handshake.Identity{ID: id, Addr: "no port of " + id, Journal: journal, Alpha: 50, Secrets: new(access.Secrets)} // nothing answers there
-	n.k = New(Config{Node: n, Me: me, Store: st, Log: slog.New(slog.DiscardHandler), Changed: n.changes, Pulse: time.Hour, Timeout: 3 * time.Second,
-		Drain: 10 * time.Second, Now: func() int64 { return time.Now().UnixNano() }, Copies: snapshot.NewCopies(func() int64 { return time.Now().UnixNano() })})
+
+	// nothing answers there
+	me := &handshake.Identity{
+		ID:      id,
+		Addr:    "no port of " + id,
+		Journal: journal,
+		Alpha:   50,
+		Secrets: new(access.Secrets),
+	}
+
+	n.k = New(Config{
+		Node:    n,
+		Me:      me,
+		Store:   st,
+		Log:     slog.New(slog.DiscardHandler),
+		Changed: n.changes,
+		Pulse:   time.Hour,
+		Timeout: 3 * time.Second,
+		Drain:   10 * time.Second,
+		Now:     func() int64 { return time.Now().UnixNano() },
+		Copies:  snapshot.NewCopies(func() int64 { return time.Now().UnixNano() }),
+	})
 	w.alive[me.ID] = n
 	return n
 }
@@ -165,7 +189,8 @@ func (n *keeperNode) stop() {
 	n.kill()
 }
 
-// pause stops a node for a time, as a suspended machine does. The node goes on with the tree that it had.
+// pause stops a node for a time, as a suspended machine does. The node goes on with the tree that
+// it had.
 func (n *keeperNode) pause(d time.Duration) {
 	n.mu.Lock()
 	paused := make(chan struct{})
@@ -180,7 +205,8 @@ func (n *keeperNode) pause(d time.Duration) {
 	n.applyLog()
 }
 
-// staleFor is how long a node that was paused has its old tree, unless it catches up or writes before.
+// staleFor is how long a node that was paused has its old tree, unless it catches up or writes
+// before.
 const staleFor = 200 * time.Millisecond
 
 // isPaused reports whether a node is paused. The caller has the mutex.
@@ -204,7 +230,8 @@ func (n *keeperNode) awaitResume() {
 	}
 }
 
-// writeJournal reports the revision that the journal has on disk, whenever that has grown by more than such reports.
+// writeJournal reports the revision that the journal has on disk, whenever that has grown by more
+// than such reports.
 func (n *keeperNode) writeJournal(ctx context.Context) {
 	if n.journal == "" {
 		return
@@ -272,6 +299,7 @@ func (n *keeperNode) tryWrite(mutation []byte) (rev int64, err error, ok bool) {
 	if count, quorum := n.countAlive(); count < quorum {
 		return 0, nil, false
 	}
+
 	before := n.keeperWorld.st.View()
 	err = n.applyMutation(mutation)
 	n.applyLog()
@@ -280,7 +308,8 @@ func (n *keeperNode) tryWrite(mutation []byte) (rev int64, err error, ok bool) {
 		n.configs = append(n.configs[len(n.configs)-1:], consensus.Membership{From: v.Applied(), Members: members})
 		n.changed = time.Now()
 		if !recovery.MayHaveMembers(before, members) {
-			n.t.Errorf("members %v with journals %v are against the Sets %v", members, membersAfter(v, nil).journals, groupsText(before))
+			n.t.Errorf("members %v with journals %v are against the Sets %v",
+				members, membersAfter(v, nil).journals, groupsText(before))
 		}
 	}
 	return v.Applied(), err, true
@@ -309,7 +338,12 @@ func (n *keeperNode) Cluster(ctx context.Context) (c Cluster, ok bool) {
 	n.awaitResume()
 	defer n.mu.Unlock()
 	count, quorum := n.countAlive()
-	c = Cluster{Info: consensus.Info{Now: time.Now().UnixNano(), Applied: n.st.View().Applied(), Quorum: quorum}, Configs: slices.Clone(n.configs), View: n.st.View()}
+	c = Cluster{
+		Info:    consensus.Info{Now: time.Now().UnixNano(), Applied: n.st.View().Applied(), Quorum: quorum},
+		Configs: slices.Clone(n.configs),
+		View:    n.st.View(),
+	}
+
 	for _, id := range n.configs[0].Members {
 		m := consensus.MemberInfo{ID: id, Applied: c.Applied, Links: count, Heard: c.Now}
 		if other := n.alive[id]; other == nil || other.isPaused() {
@@ -318,6 +352,7 @@ func (n *keeperNode) Cluster(ctx context.Context) (c Cluster, ok bool) {
 		c.Members = append(c.Members, m)
 		c.Member = c.Member || id == n.k.Me.ID
 	}
+
 	for id := range n.alive {
 		c.Linked = append(c.Linked, id)
 		if !slices.Contains(n.configs[0].Members, id) {
@@ -373,8 +408,9 @@ func inWorld(t *testing.T, f func(t *testing.T, w *keeperWorld), journals ...str
 	})
 }
 
-// Members that were paused for longer than the timeout are removed. They come back with their journals, one after the other. They wake at
-// all moments of their removal, and with a tree from before it.
+// Members that were paused for longer than the timeout are removed. They come back with their
+// journals, one after the other. They wake at all moments of their removal, and with a tree from
+// before it.
 func TestPausedMembersReturn(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.await("recovery turns on", "A B C", "A B C")
@@ -393,8 +429,8 @@ func TestPausedMembersReturn(t *testing.T) {
 	}, "A", "B", "C")
 }
 
-// A node of an older release can have a slot without being registered, and cannot register then. The slot becomes free, whether that node
-// still runs or not.
+// A node of an older release can have a slot without being registered, and cannot register then.
+// The slot becomes free, whether that node still runs or not.
 func TestLostSlotHeals(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.await("recovery turns on", "A B C", "A B C")
@@ -511,6 +547,7 @@ func TestClientsChangeMembers(t *testing.T) {
 			_, err = a.Write(t.Context(), m)
 			return err
 		}
+
 		assert.Equal(t, store.ErrRevMismatch, set(spare.k.Me.ID, store.Missing))
 		assert.Equal(t, nil, set(spare.k.Me.ID, slot.Rev))
 		w.await("a spare replaces a member", "B C D", "B C D")
@@ -523,7 +560,8 @@ func TestClientsChangeMembers(t *testing.T) {
 	}, "A", "B", "C")
 }
 
-// A recovered cluster keeps its members until it serves clients. It does so when the journals have its founding record on disk.
+// A recovered cluster keeps its members until it serves clients. It does so when the journals have
+// its founding record on disk.
 func TestRecoveredClusterBegins(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.await("it changes nothing", "A B C", "A B C")
@@ -544,7 +582,8 @@ func TestRecoveredClusterBegins(t *testing.T) {
 	}, "A", "B", "C", recoveredFrom+"A B C")
 }
 
-// Clients of a recovered cluster wait only for its journals: first for the tree, and then for the founding record.
+// Clients of a recovered cluster wait only for its journals: first for the tree, and then for the
+// founding record.
 func TestRecoveredClusterServesSoon(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		time.Sleep(300 * time.Millisecond)
@@ -559,7 +598,8 @@ func TestRecoveredClusterServesSoon(t *testing.T) {
 	}, "A", recoveredFrom+"A")
 }
 
-// A recovered cluster that began during a change of the journal groups has the members of both. A dead one of them is removed later.
+// A recovered cluster that began during a change of the journal groups has the members of both. A
+// dead one of them is removed later.
 func TestRecoveredWithTwoGroups(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.nodeOf("C").stop()
@@ -600,7 +640,8 @@ func TestAllStopWithJournals(t *testing.T) {
 			t.Logf("%s: stopped within %v", journals, took)
 			assert.T(t, took < 5*time.Second, journals, took)
 			assert.T(t, recovery.Durable(w.st.View()) >= last, journals)
-			assert.Equal(t, strings.ReplaceAll(journals, " ", ""), strings.ReplaceAll(groupsText(w.st.View()), " ", ""), "the Sets stay")
+			assert.Equal(t, strings.ReplaceAll(journals, " ", ""), strings.ReplaceAll(groupsText(w.st.View()), " ", ""),
+				"the Sets stay")
 		}, strings.Fields(journals)...)
 	}
 }
@@ -616,7 +657,8 @@ func TestRollingRestartWithJournals(t *testing.T) {
 				assert.T(t, took < 4*time.Second, journals, took)
 				rest := strings.Join(strings.Fields(strings.ReplaceAll(journals, journal, "")), " ")
 				time.Sleep(5 * time.Second)
-				assert.Equal(t, rest, strings.Join(slices.Sorted(slices.Values(membersAfter(w.st.View(), nil).journals)), " "))
+				assert.Equal(t, rest,
+					strings.Join(slices.Sorted(slices.Values(membersAfter(w.st.View(), nil).journals)), " "))
 				w.start(journal)
 				w.await("it returns", journals, journals)
 			}

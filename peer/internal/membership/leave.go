@@ -26,9 +26,9 @@ var errLastCopy = errors.New("no other node has taken over: unless one that is s
 // errKeepsSlot ends a departure in which no other member stays, and the journals have the tree.
 var errKeepsSlot = errors.New("this node keeps its slot")
 
-// Leave hands over this node's slot, and deletes its entries. Then it calls moveClients with the time that is left, so that
-// clients do not notice the node's end. It does nothing if there is no time, or no other node. The rules, and how long this
-// may take, are in handover.go.
+// Leave hands over this node's slot, and deletes its entries. Then it calls moveClients with the
+// time that is left, so that clients do not notice the node's end. It does nothing if there is no
+// time, or no other node. The rules, and how long this may take, are in handover.go.
 func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 	whole := k.isWholeCluster(ctx)
 	if whole && ctx.Err() == nil && snapshot.HoldsData(k.Store.View()) {
@@ -37,6 +37,7 @@ func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 	if k.Drain == 0 || whole || !recovery.IsServing(k.Store.View()) {
 		return // a recovered cluster that does not serve yet keeps its members, and the data is where it was before
 	}
+
 	begun := time.Now()
 	err := k.handOverSlot(ctx)
 	if errors.Is(err, errKeepsSlot) {
@@ -47,6 +48,7 @@ func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 		k.Log.Warn("ending without a handover", "err", err, "after", time.Since(begun))
 		return
 	}
+
 	k.Log.Info("others have taken over", "took", time.Since(begun))
 	ctx, cancel := context.WithTimeout(ctx, max(2*handoverStepTime, k.Drain-time.Since(begun)))
 	defer cancel()
@@ -54,7 +56,8 @@ func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 	moveClients(ctx)
 }
 
-// isWholeCluster reports whether this node is the only one of its cluster, no other node is joining, and no journal has the tree.
+// isWholeCluster reports whether this node is the only one of its cluster, no other node is
+// joining, and no journal has the tree.
 func (k *Keeper) isWholeCluster(ctx context.Context) bool {
 	c, ok := k.Node.Cluster(ctx)
 	if !ok {
@@ -64,8 +67,8 @@ func (k *Keeper) isWholeCluster(ctx context.Context) bool {
 	return !o.recoverable && len(o.slots) <= 1 && c.Member && len(c.Followers) == 0
 }
 
-// handOverSlot returns when this node is no longer a member, and the others can continue without it. If they cannot, it
-// returns an error.
+// handOverSlot returns when this node is no longer a member, and the others can continue without
+// it. If they cannot, it returns an error.
 func (k *Keeper) handOverSlot(ctx context.Context) error {
 	begun := k.Now()
 	d := newDeparture(k.Me.ID, k.Drain, begun)
@@ -79,6 +82,7 @@ func (k *Keeper) handOverSlot(ctx context.Context) error {
 		if !ok {
 			break
 		}
+
 		next := d.next(o)
 		switch next.do {
 		case handedOver:
@@ -124,7 +128,8 @@ func (w *waitLog) note(now int64, why string) {
 	}
 }
 
-// awaitStop waits until Run has ended, but no longer than Drain: after that this node takes no slot.
+// awaitStop waits until Run has ended, but no longer than Drain: after that this node takes no
+// slot.
 func (k *Keeper) awaitStop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, k.Drain)
 	defer cancel()
@@ -155,6 +160,7 @@ func (k *Keeper) takeLeaveStep(ctx context.Context, v store.View, o *observation
 	if s.do == announceLeaving { // from now on no other node relies on this one
 		return k.writeLeaving(ctx)
 	}
+
 	_, registered := v.Get(ctl.NodeFile(s.to, ctl.Addr))
 	steps := o.slotChanges(k.Me.ID, s, registered)
 	for _, x := range o.slots { // a silent member that loses its slot takes no writes
@@ -163,6 +169,7 @@ func (k *Keeper) takeLeaveStep(ctx context.Context, v store.View, o *observation
 			steps = append(steps, store.Step{Kind: store.Del, Path: path, Rev: store.Clobber})
 		}
 	}
+
 	if err := k.writeSteps(ctx, steps); err != nil {
 		return err
 	}
@@ -174,8 +181,8 @@ func (k *Keeper) takeLeaveStep(ctx context.Context, v store.View, o *observation
 	return nil
 }
 
-// unregisterSelf deletes this node's entries. This tells its clients to move. The members delete the entries that it
-// cannot.
+// unregisterSelf deletes this node's entries. This tells its clients to move. The members delete
+// the entries that it cannot.
 func (k *Keeper) unregisterSelf(ctx context.Context) {
 	for ctx.Err() == nil {
 		steps := deletionOf(k.Store.View(), k.Me.ID)

@@ -12,18 +12,23 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// How a member ends for which no other one stays, while recovery is on. All members may be stopping at the same moment. Then
-// none of them can wait for all others, because the last ones have no majority. So each member goes through these steps:
+// How a member ends for which no other one stays, while recovery is on. All members may be stopping
+// at the same moment. Then none of them can wait for all others, because the last ones have no
+// majority. So each member goes through these steps:
 //
 //  1. It deletes its entry ctl.Writable, moves its clients, and refuses further writes of clients.
-//  2. It waits until the other members that leave have done so, too. After that the tree has all writes of clients.
+//  2. It waits until the other members that leave have done so, too. After that the tree has all
+//     writes of clients.
 //  3. It writes to the tree once more. A majority of the journals has to have that change on disk.
-//  4. If the other members have ended before that, they were at this point already, so the journals have everything.
+//  4. If the other members have ended before that, they were at this point already, so the journals
+//     have everything.
 
-// endedMoment is for how long a member has to hear no majority before it concludes that the others have ended.
+// endedMoment is for how long a member has to hear no majority before it concludes that the others
+// have ended.
 const endedMoment = time.Second
 
-// endInSlot returns when a majority of the journals has all writes on disk, but at the latest after the time drain.
+// endInSlot returns when a majority of the journals has all writes on disk, but at the latest after
+// the time drain.
 func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients func(context.Context)) {
 	begun := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, max(drain, handoverStepTime))
@@ -32,11 +37,13 @@ func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients
 	moveClients(ctx)
 	last, saved := int64(0), false
 	alone := int64(0) // since when this node has heard no majority
+
 	for !saved {
 		c, ok := k.Node.Cluster(ctx)
 		if !ok {
 			break
 		}
+
 		healthy := healthyMembers(&c.Info)
 		switch {
 		case !healthy[k.Me.ID]:
@@ -56,12 +63,15 @@ func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients
 			break
 		}
 	}
+
 	if saved {
-		k.Log.Info("this node ends and keeps its slot: the journals have the whole tree", "rev", max(last, recovery.Durable(k.Store.View())), "took", time.Since(begun))
+		k.Log.Info("this node ends and keeps its slot: the journals have the whole tree",
+			"rev", max(last, recovery.Durable(k.Store.View())), "took", time.Since(begun))
 		return
 	}
 	v := k.Store.View()
-	k.Log.Warn("this node ends before a majority of the journals has the whole tree", "rev", v.Rev(), "on disk", recovery.Durable(v), "after", time.Since(begun))
+	k.Log.Warn("this node ends before a majority of the journals has the whole tree",
+		"rev", v.Rev(), "on disk", recovery.Durable(v), "after", time.Since(begun))
 }
 
 // tryWrite calls write with a limit for its time, and reports whether it has succeeded.
@@ -84,8 +94,8 @@ func healthyMembers(info *consensus.Info) map[consensus.ID]bool {
 	return healthy
 }
 
-// othersHaveStopped reports whether the other members have announced that they leave, and take no writes of clients. If
-// healthy is not nil, only those in it count that leave.
+// othersHaveStopped reports whether the other members have announced that they leave, and take no
+// writes of clients. If healthy is not nil, only those in it count that leave.
 func othersHaveStopped(v store.View, self consensus.ID, healthy map[consensus.ID]bool) bool {
 	for _, id := range registry.Members(v) {
 		_, leaving := v.Get(ctl.NodeFile(id, ctl.Leaving))

@@ -32,12 +32,21 @@ func TestLeaveAwaitsUpkeep(t *testing.T) {
 		st, err := store.New(store.Config{})
 		assert.Equal(t, nil, err)
 		me := &handshake.Identity{ID: handshake.NewID(), Addr: "h:1"}
-		k := New(Config{Node: slowNode{}, Me: me, Store: st, Log: slog.New(slog.DiscardHandler), Pulse: time.Hour, Drain: time.Second})
+		k := New(Config{
+			Node:  slowNode{},
+			Me:    me,
+			Store: st,
+			Log:   slog.New(slog.DiscardHandler),
+			Pulse: time.Hour,
+			Drain: time.Second,
+		})
+
 		for i, f := range k.registration() {
 			m, err := store.EncodeSet(f.Path, f.Value, store.Clobber)
 			assert.Equal(t, nil, err)
 			st.Apply([]store.Entry{{Seqn: int64(i + 1), Mutation: m}}, int64(i+1), nil)
 		}
+
 		serving, leave := context.WithCancel(t.Context())
 		go k.Run(t.Context(), serving)
 		synctest.Wait() // it writes that it takes writes

@@ -1,8 +1,11 @@
-// Package membership keeps a node in its cluster. It only reads the tree and writes files, as a client does:
+// Package membership keeps a node in its cluster. It only reads the tree and writes files, as a
+// client does:
 //
-//   - a node registers (registration.go), takes a free slot, and says which revision it has applied (membership.go)
+//   - a node registers (registration.go), takes a free slot, and says which revision it has applied
+//     (membership.go)
 //   - a node that restarts takes over the slot of its predecessor (predecessor.go)
-//   - while recovery is on, members change only as the journals allow it (journal_groups.go, guard.go)
+//   - while recovery is on, members change only as the journals allow it (journal_groups.go,
+//     guard.go)
 //   - the members agree on the size of the tree (registration.go)
 //   - the members remove nodes that have ended, each node logs which members are slow, and a node
 //     that hears no majority looks for its cluster (health.go, by the rules in detectors.go)
@@ -31,7 +34,8 @@ import (
 
 // Node is the node for which a Keeper acts.
 type Node interface {
-	// Write proposes a mutation, and waits until it is applied at this node. It returns the revision.
+	// Write proposes a mutation, and waits until it is applied at this node. It returns the
+	// revision.
 	Write(ctx context.Context, mutation []byte) (rev int64, err error)
 
 	// WriteChecked is Write without the checks of ChangeMembers.
@@ -88,7 +92,8 @@ type Keeper struct {
 	groups   groupsWatch
 }
 
-// New returns a Keeper. If the limit of the tree is a default that leaves too little room, it raises that limit.
+// New returns a Keeper. If the limit of the tree is a default that leaves too little room, it
+// raises that limit.
 func New(cfg Config) *Keeper {
 	k := &Keeper{Config: cfg, joined: make(chan struct{}), stopped: make(chan struct{})}
 	k.joining.Store(true)
@@ -96,14 +101,15 @@ func New(cfg Config) *Keeper {
 	return k
 }
 
-// Joined returns a channel that is closed when the node is a member, or a spare because no slot is free.
+// Joined returns a channel that is closed when the node is a member, or a spare because no slot is
+// free.
 func (k *Keeper) Joined() <-chan struct{} { return k.joined }
 
 // IsJoining reports whether the node is about to become a member, or to stop being one.
 func (k *Keeper) IsJoining() bool { return k.joining.Load() }
 
-// Run keeps the node registered, and writes its pulse, until serving ends. It finishes the writes that have begun by then,
-// unless ctx ends. After that the node takes no slot.
+// Run keeps the node registered, and writes its pulse, until serving ends. It finishes the writes
+// that have begun by then, unless ctx ends. After that the node takes no slot.
 func (k *Keeper) Run(ctx, serving context.Context) {
 	defer close(k.stopped)
 	var upkeep sync.WaitGroup
@@ -112,16 +118,17 @@ func (k *Keeper) Run(ctx, serving context.Context) {
 	upkeep.Wait()
 }
 
-// How soon to check the membership again without a change in the tree: after an error, and while a change of the
-// members is not in force yet.
+// How soon to check the membership again without a change in the tree: after an error, and while a
+// change of the members is not in force yet.
 const (
 	retryAfter = 500 * time.Millisecond
 	soon       = 50 * time.Millisecond
 )
 
-// keepMembership keeps this node registered, takes a free slot if it has none, and announces whether it takes writes.
-// It checks this whenever a file under /ctl changes, until the node leaves. So a spare takes a slot that becomes free,
-// and a member that was removed while it was paused comes back.
+// keepMembership keeps this node registered, takes a free slot if it has none, and announces
+// whether it takes writes. It checks this whenever a file under /ctl changes, until the node
+// leaves. So a spare takes a slot that becomes free, and a member that was removed while it was
+// paused comes back.
 func (k *Keeper) keepMembership(ctx, serving context.Context) {
 	for {
 		again, err := k.updateMembership(ctx)
@@ -138,8 +145,8 @@ func (k *Keeper) keepMembership(ctx, serving context.Context) {
 	}
 }
 
-// updateMembership does everything that is necessary now. It returns when to check again at the latest, or 0 for the
-// next change.
+// updateMembership does everything that is necessary now. It returns when to check again at the
+// latest, or 0 for the next change.
 func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 	k.updateLimit()
 	if err := k.registerSelf(ctx); err != nil {
@@ -157,10 +164,12 @@ func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 		}
 		k.returned = true
 	}
+
 	has, err := k.takeSlot(ctx)
 	if err != nil {
 		return 0, err
 	}
+
 	again, err := k.reportWritable(ctx, has)
 	if err == nil && again == 0 && k.Me.Journal != "" {
 		return k.keepGroups(ctx, "") // it may turn recovery on
@@ -168,8 +177,8 @@ func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 	return again, err
 }
 
-// takeSlot takes a free slot once this node has caught up, if it has none. If another node was faster, it tries the
-// next one. It reports whether this node has a slot.
+// takeSlot takes a free slot once this node has caught up, if it has none. If another node was
+// faster, it tries the next one. It reports whether this node has a slot.
 func (k *Keeper) takeSlot(ctx context.Context) (bool, error) {
 	for {
 		if has, _, ok := k.findFreeSlot(k.Store.View()); has || !ok {
@@ -178,15 +187,18 @@ func (k *Keeper) takeSlot(ctx context.Context) (bool, error) {
 		if err := k.Node.CatchUp(ctx); err != nil {
 			return false, err
 		}
+
 		v := k.Store.View()
 		has, free, ok := k.findFreeSlot(v)
 		if has || !ok {
 			return has, nil
 		}
+
 		steps := k.stepsIntoSlot(v, free)
 		if steps == nil {
 			return false, nil // the others have removed this node, so that registerSelf follows
 		}
+
 		err := k.writeSteps(ctx, steps)
 		switch {
 		case err == nil:
@@ -198,19 +210,22 @@ func (k *Keeper) takeSlot(ctx context.Context) (bool, error) {
 	}
 }
 
-// findFreeSlot reports whether this node has a slot, and returns the first free one. It is not ok if none is free.
+// findFreeSlot reports whether this node has a slot, and returns the first free one. It is not ok
+// if none is free.
 func (k *Keeper) findFreeSlot(v store.View) (has bool, free registry.Slot, ok bool) {
 	free, ok = registry.SlotOf(v, "")
 	return registry.HasSlot(v, k.Me.ID), free, ok
 }
 
-// reportWritable writes whether this node takes writes itself. It does as soon as its slot is in force.
+// reportWritable writes whether this node takes writes itself. It does as soon as its slot is in
+// force.
 func (k *Keeper) reportWritable(ctx context.Context, has bool) (time.Duration, error) {
 	v := k.Store.View()
 	info, ok := k.Node.Cluster(ctx)
 	if !ok {
 		return 0, ctx.Err()
 	}
+
 	k.joining.Store(has != info.Writable)
 	said, _ := v.Get(ctl.NodeFile(k.Me.ID, ctl.Writable))
 	var err error
@@ -220,21 +235,25 @@ func (k *Keeper) reportWritable(ctx context.Context, has bool) (time.Duration, e
 	case !info.Writable && reported:
 		err = k.deleteWritable(ctx)
 	}
+
 	if has != info.Writable {
 		return soon, err
 	}
 	return 0, err
 }
 
-// WarnFewSlots logs a warning if the cluster has fewer slots than the configuration expects. This happens if the node
-// found a cluster that was started in another way, such as by a trial of doozerd alone.
+// WarnFewSlots logs a warning if the cluster has fewer slots than the configuration expects. This
+// happens if the node found a cluster that was started in another way, such as by a trial of
+// doozerd alone.
 func (k *Keeper) WarnFewSlots(expected int) {
 	if count := registry.CountSlots(k.Store.View()); count < expected {
-		k.Log.Warn("the cluster has fewer slots for members than -members says: doozer members add makes more", "slots", count, "members", expected)
+		k.Log.Warn("the cluster has fewer slots for members than -members says: doozer members add makes more",
+			"slots", count, "members", expected)
 	}
 }
 
-// markJoined closes joined once: this node is a member in force, or a spare because no slot is free.
+// markJoined closes joined once: this node is a member in force, or a spare because no slot is
+// free.
 func (k *Keeper) markJoined() {
 	select {
 	case <-k.joined:
@@ -243,8 +262,8 @@ func (k *Keeper) markJoined() {
 	}
 }
 
-// keepPulse writes the revision that this node has applied, at regular times while the node is registered. All clients
-// can watch it. In a quiet cluster it is the only write.
+// keepPulse writes the revision that this node has applied, at regular times while the node is
+// registered. All clients can watch it. In a quiet cluster it is the only write.
 func (k *Keeper) keepPulse(ctx, serving context.Context) {
 	ticker := time.NewTicker(k.Pulse)
 	defer ticker.Stop()
@@ -276,5 +295,7 @@ func (k *Keeper) writeLeaving(ctx context.Context) error {
 
 // deleteWritable deletes the file which says that this node takes writes.
 func (k *Keeper) deleteWritable(ctx context.Context) error {
-	return k.writeSteps(ctx, []store.Step{{Kind: store.Del, Path: ctl.NodeFile(k.Me.ID, ctl.Writable), Rev: store.Clobber}})
+	return k.writeSteps(ctx, []store.Step{
+		{Kind: store.Del, Path: ctl.NodeFile(k.Me.ID, ctl.Writable), Rev: store.Clobber},
+	})
 }

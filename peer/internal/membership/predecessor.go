@@ -11,8 +11,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// replacePredecessor replaces the node that was at this node's address before, or next to its journal. A node that restarts
-// is a new node. It does not wait until the others miss its predecessor, but takes its slot and deletes its entries.
+// replacePredecessor replaces the node that was at this node's address before, or next to its
+// journal. A node that restarts is a new node. It does not wait until the others miss its
+// predecessor, but takes its slot and deletes its entries.
 func (k *Keeper) replacePredecessor(ctx context.Context) error {
 	before := k.endedPredecessors(ctx)
 	if len(before) == 0 {
@@ -36,10 +37,12 @@ func (k *Keeper) replaceNode(ctx context.Context, id consensus.ID) error {
 	if !ok || registry.HasSlot(v, k.Me.ID) {
 		return k.removeNode(ctx, v, id)
 	}
+
 	steps := k.stepsIntoSlot(v, slot)
 	if steps == nil {
 		return store.ErrRevMismatch // the others have removed this node, so that registerSelf comes first
 	}
+
 	err := k.writeSteps(ctx, steps)
 	if err == nil {
 		k.Log.Info("returned to its slot", "slot", slot.Path, "from", id)
@@ -58,7 +61,8 @@ func (k *Keeper) endedPredecessors(ctx context.Context) (ids []consensus.ID) {
 	return ids
 }
 
-// predecessorsOf returns the other nodes that are registered with this node's journal or, if byAddr is set, at its address.
+// predecessorsOf returns the other nodes that are registered with this node's journal or, if byAddr
+// is set, at its address.
 func predecessorsOf(v store.View, me *handshake.Identity, byAddr bool) (ids []consensus.ID) {
 	for id := range registry.Nodes(v) {
 		sameAddr := byAddr && registry.Addr(v, id) == me.Addr
@@ -70,9 +74,9 @@ func predecessorsOf(v store.View, me *handshake.Identity, byAddr bool) (ids []co
 	return ids
 }
 
-// hasEnded reports whether a predecessor of this node has ended. At this node's own address, that needs proof that the
-// address is its own. Otherwise the predecessor had the same journal, so only a wrong configuration keeps it alive: then it
-// answers.
+// hasEnded reports whether a predecessor of this node has ended. At this node's own address, that
+// needs proof that the address is its own. Otherwise the predecessor had the same journal, so only
+// a wrong configuration keeps it alive: then it answers.
 func (k *Keeper) hasEnded(ctx context.Context, id consensus.ID, addr string) bool {
 	hello, err := k.Me.Ask(ctx, addr)
 	switch {
@@ -81,7 +85,8 @@ func (k *Keeper) hasEnded(ctx context.Context, id consensus.ID, addr string) boo
 	case err != nil:
 		return ctx.Err() == nil
 	case hello.Id == id:
-		k.Log.Warn("another node has the same journal: each needs its own", "node", id, "addr", addr, "journal", k.Me.Journal)
+		k.Log.Warn("another node has the same journal: each needs its own",
+			"node", id, "addr", addr, "journal", k.Me.Journal)
 	}
 	return hello.Id != id
 }

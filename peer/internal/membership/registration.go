@@ -18,8 +18,8 @@ import (
 // A node is registered by its files below ctl.Nodes. They are one fact:
 //
 //   - One transaction writes all of them, and one deletes them, together with the node's slot.
-//   - A node takes a slot in a transaction that checks its registration. A node that was paused may still see a registration
-//     that the others have deleted.
+//   - A node takes a slot in a transaction that checks its registration. A node that was paused may
+//     still see a registration that the others have deleted.
 //   - A node writes its pulse, and that it takes writes, only while it is registered.
 
 // registration returns the files by which this node registers.
@@ -38,8 +38,8 @@ func (k *Keeper) isRegistered(v store.View) bool {
 	return true
 }
 
-// registerSelf writes this node's registration if the tree does not have it. An older release writes and deletes the files one
-// by one, so a part of them can be missing.
+// registerSelf writes this node's registration if the tree does not have it. An older release
+// writes and deletes the files one by one, so a part of them can be missing.
 func (k *Keeper) registerSelf(ctx context.Context) error {
 	if k.isRegistered(k.Store.View()) {
 		return nil
@@ -55,19 +55,23 @@ func (k *Keeper) registerSelf(ctx context.Context) error {
 	return nil
 }
 
-// checkSelf returns the step which checks that this node is registered. With a revision, it is the registration of that revision.
+// checkSelf returns the step which checks that this node is registered. With a revision, it is the
+// registration of that revision.
 func (k *Keeper) checkSelf(rev int64) store.Step {
 	return store.Step{Kind: store.Check, Path: ctl.NodeFile(k.Me.ID, ctl.Addr), Rev: rev}
 }
 
-// stepsIntoSlot returns the steps by which this node takes a slot, and replaces the node in it. There are none if v does not
-// show that this node is registered.
+// stepsIntoSlot returns the steps by which this node takes a slot, and replaces the node in it.
+// There are none if v does not show that this node is registered.
 func (k *Keeper) stepsIntoSlot(v store.View, slot registry.Slot) []store.Step {
 	if !k.isRegistered(v) {
 		return nil
 	}
 	_, registered := v.Get(ctl.NodeFile(k.Me.ID, ctl.Addr))
-	steps := []store.Step{{Kind: store.Set, Path: slot.Path, Value: []byte(k.Me.ID), Rev: slot.Rev}, k.checkSelf(registered)}
+	steps := []store.Step{
+		{Kind: store.Set, Path: slot.Path, Value: []byte(k.Me.ID), Rev: slot.Rev},
+		k.checkSelf(registered),
+	}
 	return append(steps, deletionOf(v, slot.ID)...)
 }
 
@@ -82,8 +86,9 @@ func deletionOf(v store.View, id consensus.ID) (steps []store.Step) {
 	return steps
 }
 
-// removeNode frees the slots of a node, and deletes its registration, if they are as in v. Otherwise it returns
-// store.ErrRevMismatch: the node has given a sign of life, or another member was faster.
+// removeNode frees the slots of a node, and deletes its registration, if they are as in v.
+// Otherwise it returns store.ErrRevMismatch: the node has given a sign of life, or another member
+// was faster.
 func (k *Keeper) removeNode(ctx context.Context, v store.View, id consensus.ID) error {
 	steps := deletionOf(v, id)
 	for slot := range registry.Slots(v) {
@@ -113,8 +118,8 @@ func (k *Keeper) writeSteps(ctx context.Context, steps []store.Step) error {
 	return err
 }
 
-// encodeSteps returns a transaction. Its changes have a time, as those of clients do. With the pulses, the time of each revision is known,
-// even if no client writes.
+// encodeSteps returns a transaction. Its changes have a time, as those of clients do. With the
+// pulses, the time of each revision is known, even if no client writes.
 func (k *Keeper) encodeSteps(steps []store.Step) ([]byte, error) {
 	origin.AddTime(k.Store.View(), steps)
 	return store.EncodeTxn(steps)
@@ -128,10 +133,11 @@ func ignoreRace(err error) error {
 	return err
 }
 
-// The tree has to fit into the memory of each member. So each member announces its limit in the tree, and all nodes
-// refuse writes by the smallest one. Nodes of older releases announce none.
+// The tree has to fit into the memory of each member. So each member announces its limit in the
+// tree, and all nodes refuse writes by the smallest one. Nodes of older releases announce none.
 
-// updateLimit sets the limit of the tree to the smallest one of all members. This node announces its own when it registers.
+// updateLimit sets the limit of the tree to the smallest one of all members. This node announces
+// its own when it registers.
 func (k *Keeper) updateLimit() {
 	v := k.Store.View()
 	least, silent := smallestLimit(v, k.Me.ID)
@@ -144,8 +150,9 @@ func (k *Keeper) updateLimit() {
 	k.Store.SetMaxBytes(least)
 }
 
-// smallestLimit returns the smallest limit that members other than self have announced, or store.NoBound. silent
-// reports whether one of them has announced none, as nodes of older releases do.
+// smallestLimit returns the smallest limit that members other than self have announced, or
+// store.NoBound. silent reports whether one of them has announced none, as nodes of older releases
+// do.
 func smallestLimit(v store.View, self consensus.ID) (least int64, silent bool) {
 	least = store.NoBound
 	for _, id := range registry.Members(v) {
@@ -161,14 +168,16 @@ func smallestLimit(v store.View, self consensus.ID) (least int64, silent bool) {
 	return least, silent
 }
 
-// raiseLimitToFit raises a default limit that leaves the tree less room than an eighth of its size, as after an upgrade
-// from a release without this limit. Otherwise the cluster would refuse writes. The limit does not exceed those that
-// all other members have announced, so it does not grow from restart to restart.
+// raiseLimitToFit raises a default limit that leaves the tree less room than an eighth of its size,
+// as after an upgrade from a release without this limit. Otherwise the cluster would refuse writes.
+// The limit does not exceed those that all other members have announced, so it does not grow from
+// restart to restart.
 func (k *Keeper) raiseLimitToFit() {
 	used, fits := k.Store.Sizes().Bytes, k.MaxBytes
 	if !k.MaxBytesFits || used+used/8 <= fits {
 		return
 	}
+
 	k.MaxBytes = used + used/8
 	if least, silent := smallestLimit(k.Store.View(), ""); !silent {
 		k.MaxBytes = min(k.MaxBytes, max(used, fits, least))

@@ -9,7 +9,8 @@ import (
 	"github.com/ha/doozer/consensus"
 )
 
-// A member that changes often causes a line at its first slow moment, and one when it has been quick for a while.
+// A member that changes often causes a line at its first slow moment, and one when it has been
+// quick for a while.
 func TestSlowMemberDetector(t *testing.T) {
 	d := slowMemberDetector{quickFor: 10}
 	for _, c := range []struct {

@@ -11,7 +11,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A default limit is never below the size of the tree with which a node begins, and restarts do not raise it further.
+// A default limit is never below the size of the tree with which a node begins, and restarts do not
+// raise it further.
 func TestTreeFitsAfterUpgrade(t *testing.T) {
 	for _, c := range []struct {
 		members string // by the limits that they announce; -: none
@@ -19,19 +20,29 @@ func TestTreeFitsAfterUpgrade(t *testing.T) {
 		fits    bool
 		want    int64
 	}{
-		{"", 60, true, 110}, {"-", 60, true, 110}, {"- 50000", 60, true, 110}, {"105000 300000", 60, true, 105}, {"50000", 60, true, 98}, {"", 60, false, 60},
-		{"", 100, true, 110}, {"100000", 100, true, 100}, {"", 100, false, 100}, {"-", 120, true, 120},
+		{"", 60, true, 110},
+		{"-", 60, true, 110},
+		{"- 50000", 60, true, 110},
+		{"105000 300000", 60, true, 105},
+		{"50000", 60, true, 98},
+		{"", 60, false, 60},
+		{"", 100, true, 110},
+		{"100000", 100, true, 100},
+		{"", 100, false, 100},
+		{"-", 120, true, 120},
 	} {
 		st, err := store.New(store.Config{})
 		assert.Equal(t, nil, err)
 		files := []store.File{{Path: "/a", Value: []byte(strings.Repeat("x", 98_000))}}
 		for i, said := range strings.Fields(c.members) {
 			id := strings.Repeat(string(rune('A'+i)), 16)
-			files = append(files, store.File{Path: ctl.SlotFile(string(rune('0' + i))), Value: []byte(id)}, store.File{Path: ctl.NodeFile(id, ctl.Addr), Value: []byte("h:1")})
+			files = append(files, store.File{Path: ctl.SlotFile(string(rune('0' + i))), Value: []byte(id)},
+				store.File{Path: ctl.NodeFile(id, ctl.Addr), Value: []byte("h:1")})
 			if said != "-" {
 				files = append(files, store.File{Path: ctl.NodeFile(id, ctl.MaxBytes), Value: []byte(said)})
 			}
 		}
+
 		for i, f := range files {
 			m, err := store.EncodeSet(f.Path, f.Value, store.Clobber)
 			assert.Equal(t, nil, err)

@@ -4,10 +4,10 @@ import "github.com/ha/doozer/consensus"
 
 // One member acts for the whole cluster, such as to remove a dead node or to end a session.
 //
-// All members observe the same condition. The first healthy one acts on it. The others stand by: they act later, in case
-// it cannot. Each member has to answer two questions before it acts, by a Turn and an AwakeClock: is it my turn, and was I
-// awake all the time? A member that was paused has missed signs of life. So it must not judge other nodes by the time
-// that has passed.
+// All members observe the same condition. The first healthy one acts on it. The others stand by:
+// they act later, in case it cannot. Each member has to answer two questions before it acts, by a
+// Turn and an AwakeClock: is it my turn, and was I awake all the time? A member that was paused has
+// missed signs of life. So it must not judge other nodes by the time that has passed.
 
 // Turn is the position of a member in the order in which members act.
 type Turn struct {
@@ -15,8 +15,8 @@ type Turn struct {
 	Before int64 // how many healthy members come before it
 }
 
-// TurnOf returns the turn of a node. It is not ok if the node is not a healthy member: one that has links with a
-// majority.
+// TurnOf returns the turn of a node. It is not ok if the node is not a healthy member: one that has
+// links with a majority.
 func TurnOf(self consensus.ID, info *consensus.Info) (at Turn, ok bool) {
 	at.First = true
 	for _, m := range info.Members {
@@ -32,19 +32,22 @@ func TurnOf(self consensus.ID, info *consensus.Info) (at Turn, ok bool) {
 	return at, ok
 }
 
-// Delay returns how much longer than the first member this one waits, if that one waits for the time timeout.
+// Delay returns how much longer than the first member this one waits, if that one waits for the
+// time timeout.
 func (at Turn) Delay(timeout int64) int64 { return at.Before * timeout / 4 }
 
-// AwakeClock counts the time, in nanoseconds, in which a node was awake and could see changes. Of each interval between two
-// checks it counts only a part. So the node blames no other node for changes that it missed itself, and the clock still
-// advances on a busy machine, where every check is late.
+// AwakeClock counts the time, in nanoseconds, in which a node was awake and could see changes. Of
+// each interval between two checks it counts only a part. So the node blames no other node for
+// changes that it missed itself, and the clock still advances on a busy machine, where every check
+// is late.
 type AwakeClock struct {
 	Now  int64
 	last int64 // check
 }
 
-// Advance adds the time since the last check, limited to most. at is by the monotonic clock. It reports whether the node
-// was paused, which is a longer interval than that. The first check counts as one after a pause.
+// Advance adds the time since the last check, limited to most. at is by the monotonic clock. It
+// reports whether the node was paused, which is a longer interval than that. The first check counts
+// as one after a pause.
 func (c *AwakeClock) Advance(at, most int64) (paused bool) {
 	since := at - c.last
 	if c.last != 0 {

@@ -26,13 +26,18 @@ func TestClock(t *testing.T) {
 }
 
 func TestTurnOf(t *testing.T) {
-	info := &consensus.Info{Quorum: 2, Members: []consensus.MemberInfo{{ID: "a", Links: 1}, {ID: "b", Links: 2}, {ID: "c", Links: 3}}}
+	info := &consensus.Info{
+		Quorum:  2,
+		Members: []consensus.MemberInfo{{ID: "a", Links: 1}, {ID: "b", Links: 2}, {ID: "c", Links: 3}},
+	}
+
 	for id, want := range map[string]Turn{"b": {}, "c": {Before: 1}} {
 		at, ok := TurnOf(id, info)
 		assert.Equal(t, want, at, id)
 		assert.T(t, ok, id)
 		assert.Equal(t, want.Before*25, at.Delay(100), id)
 	}
+
 	at, ok := TurnOf("a", info) // it is the first, but not healthy
 	assert.T(t, at.First && !ok)
 	_, ok = TurnOf("z", info)

@@ -1,120 +1,140 @@
-// Package recovery decides how a cluster continues after its nodes have lost their memory. It only decides, and reads the
-// files below /ctl/recovery: its callers ask the nodes, and write the tree.
+// Package recovery decides how a cluster continues after its nodes have lost their memory. It only
+// decides, and reads the files below /ctl/recovery: its callers ask the nodes, and write the tree.
 //
-// If a majority of the members ends, nothing can be agreed on any more. Nodes with journals then continue the cluster.
-// Two clusters must never serve clients, and no durable write may be lost.
+// If a majority of the members ends, nothing can be agreed on any more. Nodes with journals then
+// continue the cluster. Two clusters must never serve clients, and no durable write may be lost.
 //
 // # Terms
 //
-//   - journal: a copy of the tree on disk. doozer-backup writes it, and follows only the node next to it.
-//   - journal group, or group: the journals of the members, a line in /ctl/recovery/journals. While it changes there are two, and their union
-//     counts as a third one.
-//   - durable: a majority of each group has reported that it has the entry on disk. The nodes next to the journals send these
-//     reports to each other: at once to nodes whose clients wait, and to others with the next message. About once a second
-//     they are also in the log.
-//   - free: a process that has no tree. It offers the newest state of its journal, or the tree that it had before.
-//   - recovered cluster: a cluster with a new id that continues a state of an older one, above all revisions that its founder knows.
+//   - journal: a copy of the tree on disk. doozer-backup writes it, and follows only the node next
+//     to it.
+//   - journal group, or group: the journals of the members, a line in /ctl/recovery/journals. While
+//     it changes there are two, and their union counts as a third one.
+//   - durable: a majority of each group has reported that it has the entry on disk. The nodes next
+//     to the journals send these reports to each other: at once to nodes whose clients wait, and to
+//     others with the next message. About once a second they are also in the log.
+//   - free: a process that has no tree. It offers the newest state of its journal, or the tree that
+//     it had before.
+//   - recovered cluster: a cluster with a new id that continues a state of an older one, above all
+//     revisions that its founder knows.
 //   - survivor: a member that still has its tree, and hears no majority.
-//   - founding record: /ctl/recovery/begun names the cluster, and the revision with which it began. Without this record its tree counts as
-//     the state that it continues.
+//   - founding record: /ctl/recovery/begun names the cluster, and the revision with which it began.
+//     Without this record its tree counts as the state that it continues.
 //
 // # Assumptions
 //
-// A journal belongs to one process at a time, so nobody may run a copy of its folder. Of each group, a majority of the journals
-// keeps what it has reported.
+// A journal belongs to one process at a time, so nobody may run a copy of its folder. Of each
+// group, a majority of the journals keeps what it has reported.
 //
-// On one host, a lock on the journal ensures the first assumption. Two hosts with copies of a journal can break it: a
-// restarted member and a copy count as a majority of three, while the other two members are cut off and continue (scriptCopy).
-// If both copies answer in one of the two rounds, neither counts. Nothing detects a copy that does not answer.
+// On one host, a lock on the journal ensures the first assumption. Two hosts with copies of a
+// journal can break it: a restarted member and a copy count as a majority of three, while the other
+// two members are cut off and continue (scriptCopy). If both copies answer in one of the two
+// rounds, neither counts. Nothing detects a copy that does not answer.
 //
-// A disk that returns to an earlier snapshot breaks the second assumption. The reports in the tree show it: a journal that
-// offers less than it had reported does not count. See State.HasGoneBack.
+// A disk that returns to an earlier snapshot breaks the second assumption. The reports in the tree
+// show it: a journal that offers less than it had reported does not count. See State.HasGoneBack.
 //
 // # Rules
 //
-// Let K be a cluster with the founding record, and X the newest state of it that is offered. Of two clusters, the one that began later
-// is newer, whatever their revisions are. Only clusters that descend from the same first one are compared. The simulation in
-// this package breaks each rule, with a script of a schedule in which that does harm.
+// Let K be a cluster with the founding record, and X the newest state of it that is offered. Of two
+// clusters, the one that began later is newer, whatever their revisions are. Only clusters that
+// descend from the same first one are compared. The simulation in this package breaks each rule,
+// with a script of a schedule in which that does harm.
 //
-//  1. In two consecutive rounds the same free processes answer, next to a majority of each group in X. Then the first of them
-//     founds a recovered cluster from X: see Decide.
-//  2. Its members are next to all journals of X. If no process has answered for a journal, its member has a new id that no
-//     process has, and counts for the majority.
-//  3. Members are next to the journals of one group S, and at least half as many: ⌊members/2⌋ >= ⌊S/2⌋. See Change.
-//  4. S' follows S by way of [S, S']. It allows members once that is on disk at a majority of S. S ends when no config needs
-//     it. See NextStep.
+//  1. In two consecutive rounds the same free processes answer, next to a majority of each group in
+//     X. Then the first of them founds a recovered cluster from X: see Decide.
+//  2. Its members are next to all journals of X. If no process has answered for a journal, its
+//     member has a new id that no process has, and counts for the majority.
+//  3. Members are next to the journals of one group S, and at least half as many: ⌊members/2⌋ >=
+//     ⌊S/2⌋. See Change.
+//  4. S' follows S by way of [S, S']. It allows members once that is on disk at a majority of S. S
+//     ends when no config needs it. See NextStep.
 //  5. A majority of S ∪ S' shares a journal with each majority of S, and of S' (TestGroupsMeet).
-//  6. A recovered cluster gets its founding record when its first commit is durable. It serves clients, and changes its members, when the record is
-//     durable.
+//  6. A recovered cluster gets its founding record when its first commit is durable. It serves
+//     clients, and changes its members, when the record is durable.
 //  7. A journal reports only what is on disk, and came from the node next to it.
-//  8. A report that is not in the log counts if the receiver's tree has the entry, and the sender is registered there. The groups
-//     are those in this tree. See DurableNow.
-//  9. A survivor keeps its tree while a member that it does not hear may have the only copy of an acknowledged write. See Choose.
+//  8. A report that is not in the log counts if the receiver's tree has the entry, and the sender
+//     is registered there. The groups are those in this tree. See DurableNow.
+//  9. A survivor keeps its tree while a member that it does not hear may have the only copy of an
+//     acknowledged write. See Choose.
 //  10. A change of the mode, durable or fast, counts when it is on disk.
 //
 // # K is over
 //
-// Between the two rounds there was a moment t at which all these processes were free. So the members next to a majority of each
-// group in X had ended. By rules 3 and 5, each config of K that is next to such a group has lost its quorum. There is no other config:
-// K uses a new group S' only after a majority of S has [S, S'] on disk. One of these journals is next to a free process, which
+// Between the two rounds there was a moment t at which all these processes were free. So the
+// members next to a majority of each group in X had ended. By rules 3 and 5, each config of K that
+// is next to such a group has lost its quorum. There is no other config: K uses a new group S' only
+// after a majority of S has [S, S'] on disk. One of these journals is next to a free process, which
 // offers that, and X is the newest offer. So K agrees on nothing after t.
 //
-// With one round, a process could answer, join K, and let another member of K restart and answer, too (scriptOneRound). The
-// founder would then begin a recovered cluster while K lives.
+// With one round, a process could answer, join K, and let another member of K restart and answer,
+// too (scriptOneRound). The founder would then begin a recovered cluster while K lives.
 //
 // # Nothing durable is missed
 //
-// A durable entry of K was reported by a majority of each group of some time. If X is older than that time, one of these is a group in
-// X, as before. So a free process has a journal that was reported. The node that reported it had ended before: K agrees on no
-// report after t, and registers no node. So the journal had the entry when the free process read it, and X is at least as new. A
-// report that is not in the log may arrive after t. But its sender had ended before, too, and the journal had the entry before it
-// was reported.
+// A durable entry of K was reported by a majority of each group of some time. If X is older than
+// that time, one of these is a group in X, as before. So a free process has a journal that was
+// reported. The node that reported it had ended before: K agrees on no report after t, and
+// registers no node. So the journal had the entry when the free process read it, and X is at least
+// as new. A report that is not in the log may arrive after t. But its sender had ended before, too,
+// and the journal had the entry before it was reported.
 //
 // # One recovered cluster after the other
 //
-// Let D and E continue K, from the states X and Y. By the same argument, the later one of these states has a group S that the other
-// one has, too. Let D begin first. When E begins, a majority of S is free. By rules 2 and 5 it shares a journal with each quorum of D,
-// so D is over.
+// Let D and E continue K, from the states X and Y. By the same argument, the later one of these
+// states has a group S that the other one has, too. Let D begin first. When E begins, a majority of
+// S is free. By rules 2 and 5 it shares a journal with each quorum of D, so D is over.
 //
-//   - If D served clients, its founding record was on disk at a majority of S. Then E's founder knows D, and E continues D, not K.
-//   - If D got the founding record and never served, a majority of S had its tree on disk. So E begins above D, and its record is newer.
-//   - A free process can be listed as a member of D and of E, and join D after E was founded. It takes only one tree. So at most
-//     one of them ever agrees on anything after that, or makes it durable.
+//   - If D served clients, its founding record was on disk at a majority of S. Then E's founder
+//     knows D, and E continues D, not K.
+//   - If D got the founding record and never served, a majority of S had its tree on disk. So E
+//     begins above D, and its record is newer.
+//   - A free process can be listed as a member of D and of E, and join D after E was founded. It
+//     takes only one tree. So at most one of them ever agrees on anything after that, or makes it
+//     durable.
 //
-// So the clusters that serve clients form a chain. Each continues the one before, with all durable writes.
+// So the clusters that serve clients form a chain. Each continues the one before, with all durable
+// writes.
 //
 // # Before the first group
 //
-// The entry that writes the first group turns recovery on. After a power cut at this moment, no journal may have it. If every node that is
-// registered in X has a journal, each of these counts as a group of its own: see GroupsBefore. So the cluster continues if all of these
-// nodes are there, the spares as well, and otherwise an operator decides. This needs one more assumption, since no group protects the
-// members yet: after X, the majority did not move to hosts that none of these journals names.
+// The entry that writes the first group turns recovery on. After a power cut at this moment, no
+// journal may have it. If every node that is registered in X has a journal, each of these counts as
+// a group of its own: see GroupsBefore. So the cluster continues if all of these nodes are there,
+// the spares as well, and otherwise an operator decides. This needs one more assumption, since no
+// group protects the members yet: after X, the majority did not move to hosts that none of these
+// journals names.
 //
 // # Survivors
 //
-// A survivor remembers its votes. So survivors that are a majority continue K with all writes, once they meet. One that gives up its
-// tree is a free process: it offers the tree, and its votes are gone. Then the others may continue without a member that lives, but
-// is cut off.
+// A survivor remembers its votes. So survivors that are a majority continue K with all writes, once
+// they meet. One that gives up its tree is a free process: it offers the tree, and its votes are
+// gone. Then the others may continue without a member that lives, but is cut off.
 //
-// In the durable mode a write is acknowledged when it is durable. So each recovered cluster has it, as shown above, whichever nodes give up.
+// In the durable mode a write is acknowledged when it is durable. So each recovered cluster has it,
+// as shown above, whichever nodes give up.
 //
-// In the fast mode a write is acknowledged when a quorum of K has voted for it. If a recovered cluster lacks it, a majority of the members had no
-// tree at some moment. The first survivor among them that gave up did so when a majority had ended. If there was none, all of them had
-// ended themselves. So only the end of a majority, or a person, loses an acknowledged write. A member that gave up before, in the
-// durable mode, counts as one that ended.
+// In the fast mode a write is acknowledged when a quorum of K has voted for it. If a recovered
+// cluster lacks it, a majority of the members had no tree at some moment. The first survivor among
+// them that gave up did so when a majority had ended. If there was none, all of them had ended
+// themselves. So only the end of a majority, or a person, loses an acknowledged write. A member
+// that gave up before, in the durable mode, counts as one that ended.
 //
-// Which mode was on? The value false ends the durable mode when a majority of each group has it on disk. The survivor reaches a majority,
-// too, so it reaches a journal that has the value. If a free process is next to that journal, it sends its state with each
-// handshake. If another survivor is, it has applied the value, and the first survivor decides when it has applied as much. The value true counts in
-// a state that also has the reports of a majority: every write before it is in that state, or durable. A survivor knows the others as of
-// the last 3 s. So a change of the mode needs that time until this argument holds for it.
+// Which mode was on? The value false ends the durable mode when a majority of each group has it on
+// disk. The survivor reaches a majority, too, so it reaches a journal that has the value. If a free
+// process is next to that journal, it sends its state with each handshake. If another survivor is,
+// it has applied the value, and the first survivor decides when it has applied as much. The value
+// true counts in a state that also has the reports of a majority: every write before it is in that
+// state, or durable. A survivor knows the others as of the last 3 s. So a change of the mode needs
+// that time until this argument holds for it.
 //
 // # Progress
 //
-// In the durable mode, a majority of the journals is enough to continue. In the fast mode, a majority of the members also has to end or
-// to meet. Recovered clusters that agree on nothing for 10 s are given up. The cluster comes back if, of any two nodes that are up, one knows the
-// address of the other: a node asks its seeds, the members in its journal, and the nodes that have asked it. Safety does not depend on
-// addresses.
+// In the durable mode, a majority of the journals is enough to continue. In the fast mode, a
+// majority of the members also has to end or to meet. Recovered clusters that agree on nothing for
+// 10 s are given up. The cluster comes back if, of any two nodes that are up, one knows the address
+// of the other: a node asks its seeds, the members in its journal, and the nodes that have asked
+// it. Safety does not depend on addresses.
 //
 // To simulate this for longer, or to replay a failure:
 //

@@ -6,17 +6,23 @@ import (
 	"strings"
 )
 
-// How the groups change while a cluster lives. This file only decides: each node looks at the tree, calls NextStep, and writes
-// the step in a transaction that fails if the groups or a slot have changed since.
+// How the groups change while a cluster lives. This file only decides: each node looks at the tree,
+// calls NextStep, and writes the step in a transaction that fails if the groups or a slot have
+// changed since.
 //
-//  1. Recovery begins when every registered node has a journal. The first group has the journals of all members.
-//  2. A recovered cluster gets its founding record when a majority of each group has its tree on disk, and serves clients when they have the record
-//     on disk as well. Its members do not change before. It grants locks at once if its tree
-//     has all of them, and otherwise after the lease of a session.
-//  3. A node takes a free slot if the groups allow it. Otherwise it adds a second group, with the journals of all members after
-//     the change, and takes the slot once a majority of the first group has the second one on disk.
-//  4. The members remove the first group when the second one is on disk, and all members belong to it.
-//  5. They remove the second group if it has not been used for long, such as when the member to be replaced has returned.
+//  1. Recovery begins when every registered node has a journal. The first group has the journals of
+//     all members.
+//  2. A recovered cluster gets its founding record when a majority of each group has its tree on
+//     disk, and serves clients when they have the record on disk as well. Its members do not change
+//     before. It grants locks at once if its tree has all of them, and otherwise after the lease of
+//     a session.
+//  3. A node takes a free slot if the groups allow it. Otherwise it adds a second group, with the
+//     journals of all members after the change, and takes the slot once a majority of the first
+//     group has the second one on disk.
+//  4. The members remove the first group when the second one is on disk, and all members belong to
+//     it.
+//  5. They remove the second group if it has not been used for long, such as when the member to be
+//     replaced has returned.
 
 // Status is what a tree says about the members and their journals.
 type Status struct {
@@ -47,7 +53,8 @@ type Candidate struct {
 // Do is what a node does next.
 type Do uint8
 
-// The steps. A node without a slot takes one by TakeSlot or asks for it by AddGroup. The other steps are those of members.
+// The steps. A node without a slot takes one by TakeSlot or asks for it by AddGroup. The other
+// steps are those of members.
 const (
 	Nothing     Do = iota // until the tree changes
 	Wait                  // for the reason in Step.Why
@@ -101,10 +108,12 @@ func NextStep(s *Status, c *Candidate) Step {
 	return s.join(c)
 }
 
-// GroupsBefore returns the groups that count for a tree from before recovery was on. They are for the moment at which
-// recovery is turned on: every registered node has a journal, and none of the journals that answer has the first group yet. Then
-// nothing protects the members, so each journal counts as a group of its own, and all nodes must answer without a tree. registered
-// has the journal of each node. If a node has no journal, there are no groups, and an operator has to decide.
+// GroupsBefore returns the groups that count for a tree from before recovery was on. They are for
+// the moment at which recovery is turned on: every registered node has a journal, and none of the
+// journals that answer has the first group yet. Then nothing protects the members, so each journal
+// counts as a group of its own, and all nodes must answer without a tree. registered has the
+// journal of each node. If a node has no journal, there are no groups, and an operator has to
+// decide.
 func GroupsBefore(registered []string) (groups []JournalGroup) {
 	if slices.Contains(registered, "") {
 		return nil
@@ -132,7 +141,8 @@ func (s *Status) beginToServe(c *Candidate) Step {
 
 // turnOn turns recovery on if every node has a journal.
 func (s *Status) turnOn(c *Candidate) Step {
-	if !c.Member || !s.Settled || slices.Contains(s.Spares, "") || slices.Contains(s.Members, "") || hasTwins(s.Members) {
+	if !c.Member || !s.Settled || slices.Contains(s.Spares, "") || slices.Contains(s.Members, "") ||
+		hasTwins(s.Members) {
 		return Step{}
 	}
 	return Step{Do: TurnOn, Groups: []JournalGroup{newGroup(s.Members)}}
@@ -149,8 +159,10 @@ func (s *Status) dropGroup() Step {
 		return Step{Do: KeepNew, Groups: s.Groups[1:]}
 	case s.Stale && s.Groups[0].allows(s.Members):
 		return Step{Do: KeepOld, Groups: s.Groups[:1]}
-	case slices.Equal(newGroup(s.Members), Union(s.Groups)) && !s.Groups[0].allows(s.Members) && !s.Groups[1].allows(s.Members):
-		return Step{Do: KeepAll, Groups: []JournalGroup{Union(s.Groups)}} // a recovered cluster began with these members
+	case slices.Equal(newGroup(s.Members), Union(s.Groups)) && !s.Groups[0].allows(s.Members) &&
+		!s.Groups[1].allows(s.Members):
+		// a recovered cluster began with these members
+		return Step{Do: KeepAll, Groups: []JournalGroup{Union(s.Groups)}}
 	}
 	return s.awaitChange()
 }
@@ -158,11 +170,14 @@ func (s *Status) dropGroup() Step {
 // join is the step of a node without a slot.
 func (s *Status) join(c *Candidate) Step {
 	if c.Journal == "" {
-		return Step{Why: "it has no journal, and recovery is on: run doozer-backup run -member on its host, and doozerd with -recover"}
+		return Step{
+			Why: "it has no journal, and recovery is on: run doozer-backup run -member on its host, and doozerd with -recover",
+		}
 	}
 	if s.Free == 0 && !c.Replaces {
 		return Step{}
 	}
+
 	others := s.Members
 	if c.Replaces {
 		others = without(others, c.Old)
@@ -170,6 +185,7 @@ func (s *Status) join(c *Candidate) Step {
 	if slices.Contains(others, c.Journal) {
 		return Step{Why: "a member has the same journal, " + c.Journal + ": each node needs its own"}
 	}
+
 	next := s.Change(append(slices.Clone(others), c.Journal))
 	switch {
 	case next.Do == Nothing:
@@ -180,7 +196,8 @@ func (s *Status) join(c *Candidate) Step {
 	return next
 }
 
-// Change returns what has to happen before the members are those with the given journals: Nothing, AddGroup, Wait or Refuse.
+// Change returns what has to happen before the members are those with the given journals: Nothing,
+// AddGroup, Wait or Refuse.
 func (s *Status) Change(members []string) Step {
 	switch {
 	case len(s.Groups) > 0 && len(members) == 0: // a group of one journal allows it
@@ -190,7 +207,10 @@ func (s *Status) Change(members []string) Step {
 	case !s.Serving:
 		return Step{Do: Wait, Why: continues + "does not serve clients yet"}
 	case slices.Contains(members, ""):
-		return Step{Do: Refuse, Why: "a member would have no journal: run doozer-backup run -member on its host, and doozerd with -recover"}
+		return Step{
+			Do:  Refuse,
+			Why: "a member would have no journal: run doozer-backup run -member on its host, and doozerd with -recover",
+		}
 	case hasTwins(members):
 		return Step{Do: Refuse, Why: "two members would have the same journal"}
 	case len(s.Groups) == 1 && s.Settled:
@@ -203,7 +223,8 @@ func (s *Status) Change(members []string) Step {
 	return s.awaitChange()
 }
 
-// addGroup returns the step to a next group. If too many journals would change at a time, the present members come first.
+// addGroup returns the step to a next group. If too many journals would change at a time, the
+// present members come first.
 func (s *Status) addGroup(next JournalGroup) Step {
 	present := newGroup(s.Members)
 	switch {
@@ -215,21 +236,22 @@ func (s *Status) addGroup(next JournalGroup) Step {
 	return Step{Do: Refuse, Why: "too many members would change at a time: change one after the other"}
 }
 
-// meets reports whether a majority of the journals of both groups has a journal in common with each majority of s, and of
-// next. Then two recovered clusters cannot live at the same time, though one began with both groups and the other with one of them.
+// meets reports whether a majority of the journals of both groups has a journal in common with each
+// majority of s, and of next. Then two recovered clusters cannot live at the same time, though one
+// began with both groups and the other with one of them.
 func (s JournalGroup) meets(next JournalGroup) bool {
 	all := len(Union([]JournalGroup{s, next}))
 	return all/2+1+len(s)/2+1 > all && all/2+1+len(next)/2+1 > all
 }
 
-// Allows reports whether the nodes next to these journals may become the members. A recovered cluster keeps its members
-// until it serves clients.
+// Allows reports whether the nodes next to these journals may become the members. A recovered
+// cluster keeps its members until it serves clients.
 func (s *Status) Allows(members []string) bool {
 	return len(s.Groups) == 0 || s.Serving && allowedBy(s.Groups, s.OnDisk, members)
 }
 
-// AllowsGroups reports whether the groups may be followed by these: the steps TurnOn, AddGroup, KeepNew,
-// KeepOld and KeepAll write them.
+// AllowsGroups reports whether the groups may be followed by these: the steps TurnOn, AddGroup,
+// KeepNew, KeepOld and KeepAll write them.
 func (s *Status) AllowsGroups(next []JournalGroup) bool {
 	same := func(a, b JournalGroup) bool { return slices.Equal(a, b) }
 	switch {
@@ -244,17 +266,20 @@ func (s *Status) AllowsGroups(next []JournalGroup) bool {
 	case same(next[0], Union(s.Groups)) && same(next[0], newGroup(s.Members)):
 		return true // KeepAll
 	}
-	return same(next[0], s.Groups[0]) && next[0].allows(s.Members) || same(next[0], s.Groups[1]) && s.OnDisk && next[0].allows(s.Members)
+	return same(next[0], s.Groups[0]) && next[0].allows(s.Members) ||
+		same(next[0], s.Groups[1]) && s.OnDisk && next[0].allows(s.Members)
 }
 
-// allowedBy reports whether the groups allow the nodes next to these journals as members. A group allows members that are next
-// to its journals, if each of their majorities is as large as one of the group. A group that is to come allows nothing before
-// a majority of the present one has it on disk.
+// allowedBy reports whether the groups allow the nodes next to these journals as members. A group
+// allows members that are next to its journals, if each of their majorities is as large as one of
+// the group. A group that is to come allows nothing before a majority of the present one has it on
+// disk.
 func allowedBy(groups []JournalGroup, onDisk bool, members []string) bool {
 	return groups[0].allows(members) || len(groups) > 1 && onDisk && groups[1].allows(members)
 }
 
-// allows reports whether the nodes next to these journals may be the members while s is the only group.
+// allows reports whether the nodes next to these journals may be the members while s is the only
+// group.
 func (s JournalGroup) allows(members []string) bool {
 	foreign := func(journal string) bool { return !slices.Contains(s, journal) }
 	return !slices.ContainsFunc(members, foreign) && !hasTwins(members) && len(members)/2 >= len(s)/2

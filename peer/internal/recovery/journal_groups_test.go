@@ -19,6 +19,7 @@ func TestNextStep(t *testing.T) {
 		change(&s)
 		return s
 	}
+
 	member := Candidate{Journal: "A", Saved: true, Member: true}
 	spare := Candidate{Journal: "D", Saved: true}
 	returned := Candidate{Journal: "C", Saved: true, Replaces: true, Old: "C"}
@@ -39,13 +40,57 @@ func TestNextStep(t *testing.T) {
 		{"a spare does not turn recovery on", on("", "A B C"), spare, Nothing, ""},
 		{"members change", with(on("", "A B"), func(s *Status) { s.Settled = false }), member, Nothing, ""},
 
-		{"a successor is not on disk", with(on("A B C", "A B C"), func(s *Status) { s.Serving = false }), member, Wait, ""},
-		{"a successor is on disk", with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.Began = false, true }), member, WriteRecord, ""},
-		{"its mark is not on disk", with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.Began, s.Recorded = false, true, true }), member, Wait, ""},
-		{"its mark is on disk", with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.Began, s.Recorded, s.Kept = false, true, true, true }), member, Serve, ""},
-		{"a successor takes no member", with(on("A B C", "A B"), func(s *Status) { s.Serving, s.Began, s.Free = false, true, 1 }), returned, Wait, ""},
-		{"it has served for a lease", with(on("A B C", "A B C"), func(s *Status) { s.Served = true }), member, Grant, ""},
-		{"it grants locks", with(on("A B C", "A B C"), func(s *Status) { s.Served, s.Grants = true, true }), member, Nothing, ""},
+		{
+			"a successor is not on disk",
+			with(on("A B C", "A B C"), func(s *Status) { s.Serving = false }),
+			member,
+			Wait,
+			"",
+		},
+		{
+			"a successor is on disk",
+			with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.Began = false, true }),
+			member,
+			WriteRecord,
+			"",
+		},
+		{
+			"its mark is not on disk",
+			with(on("A B C", "A B C"), func(s *Status) { s.Serving, s.Began, s.Recorded = false, true, true }),
+			member,
+			Wait,
+			"",
+		},
+		{
+			"its mark is on disk",
+			with(on("A B C", "A B C"), func(s *Status) {
+				s.Serving, s.Began, s.Recorded, s.Kept = false, true, true, true
+			}),
+			member,
+			Serve,
+			"",
+		},
+		{
+			"a successor takes no member",
+			with(on("A B C", "A B"), func(s *Status) { s.Serving, s.Began, s.Free = false, true, 1 }),
+			returned,
+			Wait,
+			"",
+		},
+		{
+			"it has served for a lease",
+			with(on("A B C", "A B C"), func(s *Status) { s.Served = true }),
+			member,
+			Grant,
+			"",
+		},
+		{
+			"it grants locks",
+			with(on("A B C", "A B C"), func(s *Status) { s.Served, s.Grants = true, true }),
+			member,
+			Nothing,
+			"",
+		},
 
 		{"nothing changes", on("A B C", "A B C"), member, Nothing, ""},
 		{"no slot is free", on("A B C", "A B C"), spare, Nothing, ""},
@@ -64,9 +109,21 @@ func TestNextStep(t *testing.T) {
 		{"the members belong to both, not on disk", on("A B C/A B D", "A B"), member, Wait, ""},
 		{"the members belong to both", with(on("A B C/A B D", "A B"), onDisk), member, KeepNew, "A B D"},
 		{"the members belong to the second", with(on("A B C/A B D", "A B D"), onDisk), member, KeepNew, "A B D"},
-		{"the new member is not in force", with(with(on("A B C/A B D", "A B D"), onDisk), func(s *Status) { s.Settled = false }), member, Wait, ""},
+		{
+			"the new member is not in force",
+			with(with(on("A B C/A B D", "A B D"), onDisk), func(s *Status) { s.Settled = false }),
+			member,
+			Wait,
+			"",
+		},
 		{"the old member is back", with(on("A B C/A B D", "A B C"), onDisk), member, Wait, ""},
-		{"the old member is back for long", with(on("A B C/A B D", "A B C"), func(s *Status) { s.OnDisk, s.Stale = true, true }), member, KeepOld, "A B C"},
+		{
+			"the old member is back for long",
+			with(on("A B C/A B D", "A B C"), func(s *Status) { s.OnDisk, s.Stale = true, true }),
+			member,
+			KeepOld,
+			"A B C",
+		},
 	} {
 		got := NextStep(&c.s, &c.me)
 		assert.Equal(t, c.do, got.Do, c.name)
@@ -123,9 +180,17 @@ func TestAllowsGroups(t *testing.T) {
 	}
 }
 
-// TestGroupsOfRecoveredClusters: a recovered cluster that began with two groups keeps the journals of both.
+// TestGroupsOfRecoveredClusters: a recovered cluster that began with two groups keeps the journals
+// of both.
 func TestGroupsOfRecoveredClusters(t *testing.T) {
-	s := Status{Groups: groupsFrom("A B C/B C D"), Members: []string{"D", "A", "C", "B"}, Recorded: true, Serving: true, Grants: true, Settled: true}
+	s := Status{
+		Groups:   groupsFrom("A B C/B C D"),
+		Members:  []string{"D", "A", "C", "B"},
+		Recorded: true,
+		Serving:  true,
+		Grants:   true,
+		Settled:  true,
+	}
 	member := &Candidate{Journal: "A", Member: true}
 	assert.Equal(t, Step{Do: KeepAll, Groups: groupsFrom("A B C D")}, NextStep(&s, member))
 	s.Members = []string{"A", "B", "C"}
@@ -134,10 +199,20 @@ func TestGroupsOfRecoveredClusters(t *testing.T) {
 
 // TestGroupsMeet: with too many changes at a time, two majorities could have no journal in common.
 func TestGroupsMeet(t *testing.T) {
-	s := Status{Groups: groupsFrom("A B C D E"), Members: strings.Fields("B C D E"), Recorded: true, Serving: true, Grants: true, Settled: true}
+	s := Status{
+		Groups:   groupsFrom("A B C D E"),
+		Members:  strings.Fields("B C D E"),
+		Recorded: true,
+		Serving:  true,
+		Grants:   true,
+		Settled:  true,
+	}
+
 	assert.Equal(t, Step{Do: AddGroup, Groups: groupsFrom("A B C D E/B C D E")}, s.Change(strings.Fields("C D E")))
-	assert.Equal(t, Step{Do: AddGroup, Groups: groupsFrom("A B C D E/B C D E F")}, s.Change(strings.Fields("B C D E F")))
+	assert.Equal(t, Step{Do: AddGroup, Groups: groupsFrom("A B C D E/B C D E F")},
+		s.Change(strings.Fields("B C D E F")))
 	s.Members = strings.Fields("A B C D E")
 	assert.Equal(t, Refuse, s.Change(strings.Fields("C D E")).Do)
-	assert.T(t, JournalGroup{"A"}.meets(JournalGroup{"B"}) && JournalGroup{"A"}.meets(JournalGroup{"A", "B"}) && !JournalGroup{"A"}.meets(JournalGroup{"A", "B", "C"}))
+	assert.T(t, JournalGroup{"A"}.meets(JournalGroup{"B"}) && JournalGroup{"A"}.meets(JournalGroup{"A", "B"}) &&
+		!JournalGroup{"A"}.meets(JournalGroup{"A", "B", "C"}))
 }

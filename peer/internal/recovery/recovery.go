@@ -32,8 +32,8 @@ func Union(groups []JournalGroup) JournalGroup {
 	return slices.Compact(all)
 }
 
-// withUnion returns the groups of which a recovered cluster needs a majority: those of the state from which it continues, and that of
-// its own members.
+// withUnion returns the groups of which a recovered cluster needs a majority: those of the state
+// from which it continues, and that of its own members.
 func withUnion(groups []JournalGroup) []JournalGroup {
 	if len(groups) < 2 {
 		return groups
@@ -53,11 +53,12 @@ type State struct {
 	Saved map[string]int64 // by journal: up to which revision of Cluster it has reported to be on disk
 }
 
-// Compare returns a positive number if s is newer than other, and a negative one if it is older. Of two states
-// with the same revisions, the one with fewer groups is newer: a recovered cluster has turned recovery on, which replaces the groups of
-// GroupsBefore.
+// Compare returns a positive number if s is newer than other, and a negative one if it is older. Of
+// two states with the same revisions, the one with fewer groups is newer: a recovered cluster has
+// turned recovery on, which replaces the groups of GroupsBefore.
 func (s State) Compare(other State) int {
-	return cmp.Or(cmp.Compare(s.First, other.First), cmp.Compare(s.Rev, other.Rev), cmp.Compare(len(other.Groups), len(s.Groups)))
+	return cmp.Or(cmp.Compare(s.First, other.First), cmp.Compare(s.Rev, other.Rev),
+		cmp.Compare(len(other.Groups), len(s.Groups)))
 }
 
 // IsContinuedBy reports whether next is a state of a cluster that continues the one of s.
@@ -65,15 +66,17 @@ func (s State) IsContinuedBy(next State) bool {
 	return s.Root != "" && next.Root == s.Root && next.Cluster != s.Cluster && next.First > s.First
 }
 
-// MayBeFollowedBy reports whether a node that offered s may send the state next instead. The node may know more of the
-// same cluster by now. If the node has joined another cluster, the decision to continue from s is out of date.
+// MayBeFollowedBy reports whether a node that offered s may send the state next instead. The node
+// may know more of the same cluster by now. If the node has joined another cluster, the decision to
+// continue from s is out of date.
 func (s State) MayBeFollowedBy(next State) bool {
 	return next.Root == s.Root && next.Cluster == s.Cluster && next.First >= s.First && next.Rev >= s.Rev
 }
 
-// HasGoneBack reports whether a journal that offers the state old has reported a newer one, as s shows. Then its disk shows an
-// earlier time, such as after the return to a snapshot of the machine. An empty journal has not: a person has decided to continue
-// without the one that had this id.
+// HasGoneBack reports whether a journal that offers the state old has reported a newer one, as s
+// shows. Then its disk shows an earlier time, such as after the return to a snapshot of the
+// machine. An empty journal has not: a person has decided to continue without the one that had this
+// id.
 func (s State) HasGoneBack(journal string, old State) bool {
 	reported := State{First: s.First, Rev: s.Saved[journal]}
 	return reported.Rev > 0 && old.Root == s.Root && old.Root != "" &&
@@ -108,8 +111,9 @@ type RecoveredCluster struct {
 	From    Reply             // the node that offers the newest state; it may still have its tree
 	Above   int64             // the revisions of the new cluster are higher
 	Members map[string]string // process ids, by journal; empty where none has answered
-	MayLack bool              // durable writes may be lost, because too few journals have data: a person has replaced some
-	Back    []Reply           // of free processes whose journals do not count, because they have gone back
+	// durable writes may be lost, because too few journals have data: a person has replaced some
+	MayLack bool
+	Back    []Reply // of free processes whose journals do not count, because they have gone back
 }
 
 // HasData reports whether a node without a tree offers any. Then no empty cluster may be founded.
@@ -117,7 +121,8 @@ func HasData(replies []Reply) bool {
 	return slices.ContainsFunc(replies, func(r Reply) bool { return !r.HasTree && r.State.Root != "" })
 }
 
-// Decide decides by the replies of all nodes in this round and in the one before. One of them is the node itself.
+// Decide decides by the replies of all nodes in this round and in the one before. One of them is
+// the node itself.
 func Decide(self string, before, now []Reply) Action {
 	own := rootOf(self, now)
 	latest := latestFounding(own, now)
@@ -126,7 +131,8 @@ func Decide(self string, before, now []Reply) Action {
 		related := own == "" || r.State.Root == "" || r.State.Root == own
 		switch {
 		case r.Problem != nil || !r.HasTree:
-		case r.State.Root == own && r.State.First < latest: // it has missed the end of its cluster, or that recovery is on
+		case r.State.Root == own && r.State.First < latest:
+			// it has missed the end of its cluster, or that recovery is on
 		case r.Quorum && !related:
 			strange = append(strange, r.Addr)
 		case r.Quorum:
@@ -135,13 +141,17 @@ func Decide(self string, before, now []Reply) Action {
 			mine = append(mine, r.Addr)
 		}
 	}
+
 	switch {
 	case living != nil:
 		return Action{AttachTo: living}
 	case mine != nil:
 		return Action{AttachTo: mine}
 	case strange != nil:
-		return Action{WaitFor: fmt.Sprintf("a decision: the journal next to this node has the data of another cluster than %s; correct -a, or move the journal away if it is from an earlier installation", strings.Join(strange, ", "))}
+		return Action{
+			WaitFor: fmt.Sprintf("a decision: the journal next to this node has the data of another cluster than %s; correct -a, or move the journal away if it is from an earlier installation",
+				strings.Join(strange, ", ")),
+		}
 	}
 	return continueNewest(self, before, offersOf(own, now))
 }
@@ -156,7 +166,8 @@ func rootOf(self string, replies []Reply) string {
 	return ""
 }
 
-// latestFounding returns the highest State.First that nodes without a tree offer, of clusters that descend from root.
+// latestFounding returns the highest State.First that nodes without a tree offer, of clusters that
+// descend from root.
 func latestFounding(root string, replies []Reply) (first int64) {
 	for _, r := range replies {
 		if r.Problem == nil && !r.HasTree && root != "" && r.State.Root == root {
@@ -166,8 +177,9 @@ func latestFounding(root string, replies []Reply) (first int64) {
 	return first
 }
 
-// offersOf returns the replies whose data descends from the first cluster root, and those without data. If root is empty,
-// the newest state that a node offers decides which cluster that is: one without a tree, if any offers a state.
+// offersOf returns the replies whose data descends from the first cluster root, and those without
+// data. If root is empty, the newest state that a node offers decides which cluster that is: one
+// without a tree, if any offers a state.
 func offersOf(root string, replies []Reply) []Reply {
 	offers := slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool { return r.Problem != nil })
 	free := slices.DeleteFunc(slices.Clone(offers), func(r Reply) bool { return r.HasTree })
@@ -181,23 +193,29 @@ func offersOf(root string, replies []Reply) []Reply {
 
 func compareOffers(a, b Reply) int { return a.State.Compare(b.State) }
 
-// continueNewest continues the newest cluster, if enough of the nodes are there. A node that still has its
-// tree offers data like the others, but counts for no majority.
+// continueNewest continues the newest cluster, if enough of the nodes are there. A node that still
+// has its tree offers data like the others, but counts for no majority.
 func continueNewest(self string, before, offers []Reply) Action {
 	slices.SortStableFunc(offers, func(a, b Reply) int { return cmp.Compare(costOf(self, a), costOf(self, b)) })
 	if len(offers) == 0 || slices.MaxFunc(offers, compareOffers).State.Root == "" {
 		return Action{WaitFor: "no node that answers has a state to continue from"}
 	}
+
 	newest := slices.MaxFunc(offers, compareOffers) // the first of equal ones
 	groups := newest.State.Groups
 	if len(groups) == 0 {
-		return Action{WaitFor: "a decision: the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " + recoverytext.Manual}
+		return Action{
+			WaitFor: "a decision: the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " +
+				recoverytext.Manual,
+		}
 	}
+
 	free := freeProcesses(offers)
 	back := journalsGoneBack(newest.State, offers)
 	for _, r := range back {
 		free[r.Journal] = ""
 	}
+
 	groups = withUnion(groups)
 	all := Union(groups)
 	for _, group := range groups {
@@ -205,6 +223,7 @@ func continueNewest(self string, before, offers []Reply) Action {
 			return Action{WaitFor: reasonToWait(group, free, offers, back)}
 		}
 	}
+
 	if founder := founderOf(all, free); free[founder] != self {
 		return Action{WaitFor: "the node with the journal " + founder + ", which founds the cluster"}
 	}
@@ -212,6 +231,7 @@ func continueNewest(self string, before, offers []Reply) Action {
 	if slices.ContainsFunc(groups, func(s JournalGroup) bool { return !s.HasMajority(still) }) {
 		return Action{AskAgain: true}
 	}
+
 	next := &RecoveredCluster{From: newest, Members: make(map[string]string), Back: back}
 	filled := maps.Clone(free)
 	for _, r := range offers {
@@ -220,6 +240,7 @@ func continueNewest(self string, before, offers []Reply) Action {
 			filled[r.Journal] = ""
 		}
 	}
+
 	next.MayLack = slices.ContainsFunc(newest.State.Groups, func(s JournalGroup) bool { return !s.HasMajority(filled) })
 	for _, journal := range all {
 		next.Members[journal] = free[journal]
@@ -227,7 +248,8 @@ func continueNewest(self string, before, offers []Reply) Action {
 	return Action{Continue: next}
 }
 
-// costOf is lower for nodes whose state is easier to get: this one has its own, and one with a tree may be about to end.
+// costOf is lower for nodes whose state is easier to get: this one has its own, and one with a tree
+// may be about to end.
 func costOf(self string, r Reply) int {
 	switch {
 	case r.ID == self:
@@ -238,8 +260,8 @@ func costOf(self string, r Reply) int {
 	return 2
 }
 
-// freeProcesses returns the processes without a tree, by their journals. Two processes with the same journal do not
-// count, because one of them has a copy of it.
+// freeProcesses returns the processes without a tree, by their journals. Two processes with the
+// same journal do not count, because one of them has a copy of it.
 func freeProcesses(replies []Reply) map[string]string {
 	free := make(map[string]string)
 	for _, r := range replies {
@@ -257,7 +279,8 @@ func freeProcesses(replies []Reply) map[string]string {
 	return free
 }
 
-// journalsGoneBack returns the replies of free processes whose journals have gone back, as the newest state shows.
+// journalsGoneBack returns the replies of free processes whose journals have gone back, as the
+// newest state shows.
 func journalsGoneBack(newest State, replies []Reply) (back []Reply) {
 	for _, r := range replies {
 		if !r.HasTree && newest.HasGoneBack(r.Journal, r.State) {
@@ -273,7 +296,8 @@ func DescribeBack(r Reply) string {
 		"stop doozerd and doozer-journal there, delete the folder, and start both again", r.Journal)
 }
 
-// freeInBoth returns those of the free processes that had no tree in the round before either, and no twin.
+// freeInBoth returns those of the free processes that had no tree in the round before either, and
+// no twin.
 func freeInBoth(before []Reply, free map[string]string) map[string]string {
 	both := freeProcesses(before)
 	maps.DeleteFunc(both, func(journal, id string) bool { return free[journal] != id })
@@ -314,10 +338,11 @@ func reasonToWait(group JournalGroup, free map[string]string, replies, back []Re
 	return why
 }
 
-// A survivor is a node that still has its tree, while its cluster may never agree on anything again. Its votes count as long as it keeps
-// its place as a member. So survivors can continue the cluster with all writes once a majority of the members meets. If a survivor gives
-// up its place, nodes without a tree can continue the cluster with the state that it offers, and without the members that they do not
-// reach.
+// A survivor is a node that still has its tree, while its cluster may never agree on anything
+// again. Its votes count as long as it keeps its place as a member. So survivors can continue the
+// cluster with all writes once a majority of the members meets. If a survivor gives up its place,
+// nodes without a tree can continue the cluster with the state that it offers, and without the
+// members that they do not reach.
 
 // Witness is a node that a survivor reaches.
 type Witness struct {
@@ -331,17 +356,21 @@ type Choice uint8
 
 // The choices. The first one is also that of a node that hears a majority.
 const (
-	KeepTree     Choice = iota // the others cannot continue the cluster, and clients can still read from this tree
-	AwaitMembers               // the others could continue, but a member that this node does not hear may have the only copy of a write
-	GiveUp                     // the others can continue the cluster with this tree
+	KeepTree Choice = iota // the others cannot continue the cluster, and clients can still read from this tree
+	// the others could continue, but a member that this node does not hear may have the only copy
+	// of a write
+	AwaitMembers
+	GiveUp // the others can continue the cluster with this tree
 )
 
-// Choose returns what a survivor does that has heard no majority for long, or knows that a majority of the members has ended.
-// cluster is the id of its own cluster, and own is the state of its tree. The others can continue if the journals next to this node
-// and to those that it reaches are a majority of each group.
+// Choose returns what a survivor does that has heard no majority for long, or knows that a majority
+// of the members has ended. cluster is the id of its own cluster, and own is the state of its tree.
+// The others can continue if the journals next to this node and to those that it reaches are a
+// majority of each group.
 //
-// In the fast mode, a member that is not heard can have the only copy of a write. In the durable mode, a majority of the journals has
-// that write, too. The newest state says which mode was on. A cluster that no state names never served clients, so it has no writes.
+// In the fast mode, a member that is not heard can have the only copy of a write. In the durable
+// mode, a majority of the journals has that write, too. The newest state says which mode was on. A
+// cluster that no state names never served clients, so it has no writes.
 func Choose(cluster string, own State, journal string, there []Witness, ended bool) Choice {
 	newest, journals, behind := own, []string{journal}, false
 	for _, w := range there {
@@ -350,6 +379,7 @@ func Choose(cluster string, own State, journal string, there []Witness, ended bo
 			newest = w.State
 		}
 	}
+
 	switch {
 	case !Suffice(own.Groups, journals):
 		return KeepTree
@@ -369,5 +399,6 @@ func Suffice(groups []JournalGroup, journals []string) bool {
 	for _, journal := range journals {
 		have[journal] = journal // "" is none
 	}
-	return len(groups) > 0 && !slices.ContainsFunc(withUnion(groups), func(s JournalGroup) bool { return !s.HasMajority(have) })
+	return len(groups) > 0 &&
+		!slices.ContainsFunc(withUnion(groups), func(s JournalGroup) bool { return !s.HasMajority(have) })
 }

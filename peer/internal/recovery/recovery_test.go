@@ -12,7 +12,14 @@ import (
 
 func TestDecide(t *testing.T) {
 	state := State{Root: "c0", Cluster: "c1", First: 100, Rev: 150, Groups: []JournalGroup{{"A", "B", "C"}}}
-	changing := State{Root: "c0", Cluster: "c1", First: 100, Rev: 160, Groups: []JournalGroup{{"A", "B", "C"}, {"B", "C", "D"}}}
+	changing := State{
+		Root:    "c0",
+		Cluster: "c1",
+		First:   100,
+		Rev:     160,
+		Groups:  []JournalGroup{{"A", "B", "C"}, {"B", "C", "D"}},
+	}
+
 	empty := State{Root: "c0", Cluster: "c2", First: 90, Rev: 9000, Groups: []JournalGroup{{"A"}}}
 	free := func(journal string, s State) Reply {
 		return Reply{Addr: "at-" + journal, ID: journal + "1", Journal: journal, State: s, Highest: s.Rev}
@@ -26,42 +33,121 @@ func TestDecide(t *testing.T) {
 	old := free("C", state)
 	old.HasTree = true
 	silent := Reply{Addr: "at-X", Problem: errors.New("connection refused")}
+
 	for _, c := range []struct {
 		name    string
 		replies []Reply
 		want    Action
 	}{
-		{"nothing is known", []Reply{free("A", State{}), silent}, Action{WaitFor: "no node that answers has a state to continue from"}},
+		{
+			"nothing is known",
+			[]Reply{free("A", State{}), silent},
+			Action{WaitFor: "no node that answers has a state to continue from"},
+		},
 		{"a minority", []Reply{free("A", state), silent, silent},
 			Action{WaitFor: "a majority of the journals A, B, C; missing: B, C"}},
 		{"a majority", []Reply{free("A", state), free("B", empty), silent},
-			Action{Continue: &RecoveredCluster{From: free("A", state), Above: 9000, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
-		{"an empty journal, which a person has given the id of a lost one", []Reply{free("A", state), free("B", State{}), silent},
-			Action{Continue: &RecoveredCluster{From: free("A", state), Above: 150, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}, MayLack: true}}},
+			Action{
+				Continue: &RecoveredCluster{
+					From:    free("A", state),
+					Above:   9000,
+					Members: map[string]string{"A": "A1", "B": "B1", "C": ""},
+				},
+			}},
+		{
+			"an empty journal, which a person has given the id of a lost one",
+			[]Reply{free("A", state), free("B", State{}), silent},
+			Action{
+				Continue: &RecoveredCluster{
+					From:    free("A", state),
+					Above:   150,
+					Members: map[string]string{"A": "A1", "B": "B1", "C": ""},
+					MayLack: true,
+				},
+			},
+		},
 		{"another node founds", []Reply{free("B", state), free("C", state), silent},
 			Action{WaitFor: "the node with the journal B, which founds the cluster"}},
 		{"a majority of both Sets", []Reply{free("A", state), free("D", changing), free("C", state)},
-			Action{Continue: &RecoveredCluster{From: free("D", changing), Above: 160, Members: map[string]string{"A": "A1", "B": "", "C": "C1", "D": "D1"}}}},
+			Action{
+				Continue: &RecoveredCluster{
+					From:    free("D", changing),
+					Above:   160,
+					Members: map[string]string{"A": "A1", "B": "", "C": "C1", "D": "D1"},
+				},
+			}},
 		{"a majority of one Set only", []Reply{free("A", changing), free("B", state), silent},
 			Action{WaitFor: "a majority of the journals B, C, D; missing: C, D"}},
-		{"a cluster with a quorum", []Reply{free("A", state), free("B", state), {Addr: "at-C", ID: "C1", HasTree: true, Quorum: true}},
-			Action{AttachTo: []string{"at-C"}}},
-		{"a tree from before the latest mark", []Reply{free("A", state), free("B", state), {Addr: "at-C", ID: "C1", HasTree: true, Quorum: true, State: early}},
-			Action{Continue: &RecoveredCluster{From: free("A", state), Above: 150, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
-		{"a successor that this node is a member of", []Reply{free("A", state), free("B", state), {Addr: "at-C", ID: "C1", HasTree: true, Member: true}},
-			Action{AttachTo: []string{"at-C"}}},
+		{
+			"a cluster with a quorum",
+			[]Reply{free("A", state), free("B", state), {Addr: "at-C", ID: "C1", HasTree: true, Quorum: true}},
+			Action{AttachTo: []string{"at-C"}},
+		},
+		{
+			"a tree from before the latest mark",
+			[]Reply{
+				free("A", state),
+				free("B", state),
+				{Addr: "at-C", ID: "C1", HasTree: true, Quorum: true, State: early},
+			},
+			Action{
+				Continue: &RecoveredCluster{
+					From:    free("A", state),
+					Above:   150,
+					Members: map[string]string{"A": "A1", "B": "B1", "C": ""},
+				},
+			},
+		},
+		{
+			"a successor that this node is a member of",
+			[]Reply{free("A", state), free("B", state), {Addr: "at-C", ID: "C1", HasTree: true, Member: true}},
+			Action{AttachTo: []string{"at-C"}},
+		},
 		{"another cluster's data does not count", []Reply{free("A", state), free("B", state), free("X", other)},
-			Action{Continue: &RecoveredCluster{From: free("A", state), Above: 150, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
-		{"a living cluster that is another one", []Reply{free("A", state), {Addr: "at-X", ID: "X1", HasTree: true, Quorum: true, State: other}},
-			Action{WaitFor: "a decision: the journal next to this node has the data of another cluster than at-X; correct -a, or move the journal away if it is from an earlier installation"}},
-		{"a living cluster, and no data here", []Reply{free("A", State{}), free("B", state), {Addr: "at-X", ID: "X1", HasTree: true, Quorum: true, State: other}},
-			Action{AttachTo: []string{"at-X"}}},
+			Action{
+				Continue: &RecoveredCluster{
+					From:    free("A", state),
+					Above:   150,
+					Members: map[string]string{"A": "A1", "B": "B1", "C": ""},
+				},
+			}},
+		{
+			"a living cluster that is another one",
+			[]Reply{free("A", state), {Addr: "at-X", ID: "X1", HasTree: true, Quorum: true, State: other}},
+			Action{
+				WaitFor: "a decision: the journal next to this node has the data of another cluster than at-X; correct -a, or move the journal away if it is from an earlier installation",
+			},
+		},
+		{
+			"a living cluster, and no data here",
+			[]Reply{
+				free("A", State{}),
+				free("B", state),
+				{Addr: "at-X", ID: "X1", HasTree: true, Quorum: true, State: other},
+			},
+			Action{AttachTo: []string{"at-X"}},
+		},
 		{"recovery was off", []Reply{free("A", early), free("B", early)},
-			Action{WaitFor: "a decision: the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " + recoverytext.Manual}},
+			Action{
+				WaitFor: "a decision: the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " +
+					recoverytext.Manual,
+			}},
 		{"a survivor has the newest state", []Reply{free("A", state), free("B", state), survivor},
-			Action{Continue: &RecoveredCluster{From: survivor, Above: 170, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
+			Action{
+				Continue: &RecoveredCluster{
+					From:    survivor,
+					Above:   170,
+					Members: map[string]string{"A": "A1", "B": "B1", "C": ""},
+				},
+			}},
 		{"a survivor has no newer state", []Reply{old, free("A", state), free("B", state)},
-			Action{Continue: &RecoveredCluster{From: free("A", state), Above: 150, Members: map[string]string{"A": "A1", "B": "B1", "C": ""}}}},
+			Action{
+				Continue: &RecoveredCluster{
+					From:    free("A", state),
+					Above:   150,
+					Members: map[string]string{"A": "A1", "B": "B1", "C": ""},
+				},
+			}},
 		{"a survivor does not count", []Reply{free("A", state), survivor},
 			Action{WaitFor: "a majority of the journals A, B, C; missing: B; in use by a node that still runs: C"}},
 		{"two nodes with the same journal", []Reply{free("A", state), free("B", state), twin},
@@ -70,15 +156,26 @@ func TestDecide(t *testing.T) {
 		self := "A1"
 		assert.Equal(t, c.want, Decide(self, c.replies, c.replies), c.name)
 	}
+
 	both := []Reply{free("A", state), free("B", state)}
 	assert.Equal(t, Action{AskAgain: true}, Decide("A1", nil, both))
 	assert.Equal(t, Action{AskAgain: true}, Decide("A1", []Reply{free("A", state), twin}, both)) // another process
-	assert.Equal(t, Action{AskAgain: true}, Decide("A1", append(both, twin), both))              // a copy, which does not answer again
+
+	// a copy, which does not answer again
+	assert.Equal(t, Action{AskAgain: true}, Decide("A1", append(both, twin), both))
 }
 
-// B was returned to an earlier copy of its disk, as the newest state shows. It counts for no majority.
+// B was returned to an earlier copy of its disk, as the newest state shows. It counts for no
+// majority.
 func TestJournalGoneBack(t *testing.T) {
-	newest := State{Root: "c0", Cluster: "c1", First: 100, Rev: 150, Groups: []JournalGroup{{"A", "B", "C"}}, Saved: map[string]int64{"A": 120, "B": 130}}
+	newest := State{
+		Root:    "c0",
+		Cluster: "c1",
+		First:   100,
+		Rev:     150,
+		Groups:  []JournalGroup{{"A", "B", "C"}},
+		Saved:   map[string]int64{"A": 120, "B": 130},
+	}
 	offer := func(journal string, s State) Reply {
 		return Reply{ID: journal + "1", Journal: journal, State: s, Highest: s.Rev}
 	}
@@ -87,7 +184,8 @@ func TestJournalGoneBack(t *testing.T) {
 	a, b, c := offer("A", newest), offer("B", old), offer("C", State{Root: "c0", Cluster: "c0"})
 	round := []Reply{a, b}
 	waits := Decide("A1", round, round).WaitFor
-	assert.T(t, strings.HasPrefix(waits, "a majority of the journals A, B, C; missing: B, C; the journal B does not count"), waits)
+	assert.T(t, strings.HasPrefix(waits,
+		"a majority of the journals A, B, C; missing: B, C; the journal B does not count"), waits)
 	round = []Reply{a, b, c}
 	next := Decide("A1", round, round).Continue
 	assert.Equal(t, map[string]string{"A": "A1", "B": "", "C": "C1"}, next.Members)
@@ -96,8 +194,9 @@ func TestJournalGoneBack(t *testing.T) {
 	old.Rev = 130
 	assert.T(t, !newest.HasGoneBack("B", old))
 	assert.T(t, newest.HasGoneBack("B", State{Root: "c0", Cluster: "c0", First: 50, Rev: 900})) // of the cluster before
-	assert.T(t, !newest.HasGoneBack("C", State{Root: "c0", Cluster: "c0"}))                     // it has reported nothing
-	assert.T(t, !newest.HasGoneBack("B", State{}))                                              // an empty one replaces it
+	// it has reported nothing
+	assert.T(t, !newest.HasGoneBack("C", State{Root: "c0", Cluster: "c0"}))
+	assert.T(t, !newest.HasGoneBack("B", State{})) // an empty one replaces it
 }
 
 func TestChoose(t *testing.T) {
@@ -108,6 +207,7 @@ func TestChoose(t *testing.T) {
 	later.Rev = 160
 	next.Cluster, next.First = "c2", 500
 	b := func(s State) []Witness { return []Witness{{Journal: "B", State: s}} }
+
 	for _, c := range []struct {
 		name  string
 		own   State

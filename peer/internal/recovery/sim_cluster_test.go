@@ -48,7 +48,13 @@ type simAbout struct {
 }
 
 func aboutNodes(v store.View) *simAbout {
-	a := &simAbout{slots: slices.Collect(registry.Slots(v)), members: registry.Members(v), addrs: make(map[string]string), status: recovery.StatusOf(v)}
+	a := &simAbout{
+		slots:   slices.Collect(registry.Slots(v)),
+		members: registry.Members(v),
+		addrs:   make(map[string]string),
+		status:  recovery.StatusOf(v),
+	}
+
 	for _, id := range a.members {
 		a.status.Members = append(a.status.Members, recovery.JournalOf(v, id))
 	}
@@ -57,6 +63,7 @@ func aboutNodes(v store.View) *simAbout {
 			a.status.Free++
 		}
 	}
+
 	var journals []string
 	for id := range registry.Nodes(v) {
 		journals = append(journals, recovery.JournalOf(v, id))
@@ -99,7 +106,8 @@ func newer(a, b simTree) simTree {
 	return a
 }
 
-// continues reports whether c began with a state that counts as one of old, or of a cluster that continues old.
+// continues reports whether c began with a state that counts as one of old, or of a cluster that
+// continues old.
 func (c *simCluster) continues(old *simCluster) bool {
 	for t := c.from; t.of != nil; t = t.of.from {
 		if t.state().Cluster == old.id {
@@ -114,7 +122,8 @@ func (c *simCluster) last() *simState { return c.log[len(c.log)-1] }
 // hasBegun reports whether the members have agreed on anything.
 func (c *simCluster) hasBegun() bool { return len(c.log) > 1 }
 
-// configsAfter returns the configs that a node knows which has applied a revision: those in force for the entries after it.
+// configsAfter returns the configs that a node knows which has applied a revision: those in force
+// for the entries after it.
 func (c *simCluster) configsAfter(applied int64) []simConfig {
 	known := c.configs
 	for len(known) > 1 && known[len(known)-1].from > applied+c.alpha {
@@ -128,7 +137,8 @@ func (c *simCluster) configsAfter(applied int64) []simConfig {
 
 var errNoQuorum = errors.New("no quorum")
 
-// agree has the members of n's cluster agree on a mutation, or on nops if it is nil. n then knows the whole log.
+// agree has the members of n's cluster agree on a mutation, or on nops if it is nil. n then knows
+// the whole log.
 func (w *simWorld) agree(n *simNode, mutation []byte) error {
 	c := n.tree.of
 	next := c.last().view.Applied() + 1
@@ -136,6 +146,7 @@ func (w *simWorld) agree(n *simNode, mutation []byte) error {
 	if !w.hears(n, configs[0].members) {
 		return errNoQuorum
 	}
+
 	changes := bytes.Contains(mutation, []byte(ctl.Slots)) || bytes.Contains(mutation, []byte(ctl.Nodes))
 	top := next
 	switch {
@@ -144,6 +155,7 @@ func (w *simWorld) agree(n *simNode, mutation []byte) error {
 	case !changes:
 		top += int64(w.rnd.IntN(c.step))
 	}
+
 	if len(configs) > 1 {
 		top = min(top, configs[1].from-1)
 	}
@@ -151,6 +163,7 @@ func (w *simWorld) agree(n *simNode, mutation []byte) error {
 	if mutation != nil {
 		entries = append(entries, store.Entry{Seqn: next, Mutation: mutation})
 	}
+
 	errs := c.st.Apply(entries, top, nil)
 	c.add(w.Now, bytes.Contains(mutation, []byte(ctl.Dir+"/")))
 	if changes {
@@ -211,7 +224,8 @@ func (w *simWorld) newCluster(id string, from simTree, first int64, more []store
 	st, err := store.Restore(store.Config{History: 100}, first, first, func(yield func(store.File) bool) {
 		old.Files(func(path string, value []byte, rev int64) bool {
 			top, _ := ctl.CutTop(path)
-			if path == ctl.ID || path == ctl.Origin || top == ctl.Nodes || top == ctl.Slots || bytes.HasPrefix([]byte(path), []byte(ctl.Saved)) {
+			if path == ctl.ID || path == ctl.Origin || top == ctl.Nodes || top == ctl.Slots ||
+				bytes.HasPrefix([]byte(path), []byte(ctl.Saved)) {
 				return true
 			}
 			return yield(store.File{Path: path, Value: value, Rev: min(rev, first)})

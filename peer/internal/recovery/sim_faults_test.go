@@ -37,10 +37,12 @@ func (w *simWorld) breakSomething() {
 	if w.rnd.IntN(4) == 0 {
 		pause *= 10
 	}
+
 	fault := simFault(w.rnd.IntN(int(simFaults)))
 	if len(w.mix) > 0 {
 		fault = w.mix[w.rnd.IntN(len(w.mix))]
 	}
+
 	switch fault {
 	case killNode:
 		w.kill(h)
@@ -143,7 +145,8 @@ func (w *simWorld) swapDisks(a, b *simHost) {
 	w.note("%s and %s swap their disks", a.addr(), b.addr())
 }
 
-// canSpare reports whether a majority of each group that any node or journal knows remains without the journals of some hosts.
+// canSpare reports whether a majority of each group that any node or journal knows remains without
+// the journals of some hosts.
 func (w *simWorld) canSpare(lost ...*simHost) bool {
 	var kept []string
 	for _, h := range w.hosts {
@@ -151,6 +154,7 @@ func (w *simWorld) canSpare(lost ...*simHost) bool {
 			kept = append(kept, h.journal)
 		}
 	}
+
 	enough := func(t simTree) bool {
 		if t.of == nil {
 			return true
@@ -158,8 +162,10 @@ func (w *simWorld) canSpare(lost ...*simHost) bool {
 		groups, _ := recovery.GroupsOf(t.of.last().view)
 		return recovery.Suffice(t.state().Groups, kept) && recovery.Suffice(groups, kept)
 	}
+
 	for _, h := range w.hosts {
-		if !enough(h.disk) || !enough(h.written) || !enough(h.received) || h.node != nil && (!enough(h.node.tree) || !enough(h.node.offer)) {
+		if !enough(h.disk) || !enough(h.written) || !enough(h.received) ||
+			h.node != nil && (!enough(h.node.tree) || !enough(h.node.offer)) {
 			return false
 		}
 	}

@@ -45,11 +45,13 @@ func (w *simWorld) keepGroups(n *simNode) {
 		if slot.ID == "" || slot.ID == n.id || member {
 			continue
 		}
-		if journal := recovery.JournalOf(v, slot.ID); journal == n.host.journal || about.addrs[slot.ID] == n.host.addr() {
+		if journal := recovery.JournalOf(v, slot.ID); journal == n.host.journal ||
+			about.addrs[slot.ID] == n.host.addr() {
 			old = slot.ID
 			me.Replaces, me.Old = true, recovery.JournalOf(v, old)
 		}
 	}
+
 	next := recovery.NextStep(w.statusOf(n), &me)
 	if len(about.status.Groups) == 0 && !member { // recovery is off
 		if slot, ok := registry.SlotOf(v, old); ok {
@@ -57,6 +59,7 @@ func (w *simWorld) keepGroups(n *simNode) {
 		}
 		return
 	}
+
 	var steps []store.Step
 	switch next.Do {
 	case recovery.Nothing, recovery.Wait:
@@ -72,7 +75,8 @@ func (w *simWorld) keepGroups(n *simNode) {
 		}
 	case recovery.WriteRecord:
 		id, first := v.Get(ctl.ID)
-		steps = append(steps, setStep(v, ctl.Begun, string(recovery.FormatBegun(n.tree.state().Root, string(id), first))))
+		steps = append(steps,
+			setStep(v, ctl.Begun, string(recovery.FormatBegun(n.tree.state().Root, string(id), first))))
 	case recovery.Serve:
 		begun, _ := v.Get(ctl.Begun)
 		steps = append(steps, setStep(v, ctl.Begun, string(recovery.FormatServing(begun))))
@@ -86,6 +90,7 @@ func (w *simWorld) keepGroups(n *simNode) {
 		}
 		steps = append(steps, setStep(v, slot.Path, n.id))
 	}
+
 	if next.Groups != nil {
 		if w.rnd.IntN(w.changeTime) > 0 {
 			return
@@ -106,7 +111,8 @@ func withChecks(v store.View, steps []store.Step) []store.Step {
 	return steps
 }
 
-// removeSilent frees the slot of a member that has been silent for long, if the groups allow the rest.
+// removeSilent frees the slot of a member that has been silent for long, if the groups allow the
+// rest.
 func (w *simWorld) removeSilent(n *simNode) {
 	for _, slot := range n.tree.now().about.slots {
 		m := w.nodes[slot.ID]
@@ -133,12 +139,14 @@ func (w *simWorld) release(n *simNode, id string) bool {
 	if !has {
 		return true
 	}
+
 	var rest []string
 	for _, other := range registry.Members(v) {
 		if other != id {
 			rest = append(rest, recovery.JournalOf(v, other))
 		}
 	}
+
 	switch next := w.statusOf(n).Change(rest); {
 	case next.Do == recovery.Nothing || w.freeLeave:
 		w.propose(n, withChecks(v, []store.Step{{Kind: store.Set, Path: slot.Path, Rev: slot.Rev}}))

@@ -31,6 +31,7 @@ func (w *simWorld) keep(h *simHost) {
 	if w.calm {
 		longest = min(longest, 200)
 	}
+
 	w.After(10+w.rnd.IntN(longest), func() { w.keep(h) })
 	if !h.keeps || h.gone {
 		return
@@ -43,6 +44,7 @@ func (w *simWorld) keep(h *simHost) {
 		h.written, h.received = h.received, simTree{}
 		h.highest = max(h.highest, h.written.view().Applied())
 	}
+
 	n := h.node
 	if w.anyNode && (n == nil || n.tree.of == nil) {
 		n = w.hosts[w.rnd.IntN(len(w.hosts))].node
@@ -52,7 +54,8 @@ func (w *simWorld) keep(h *simHost) {
 	}
 }
 
-// report writes into the tree up to which revision the journal is on disk, through the node that is there at this time.
+// report writes into the tree up to which revision the journal is on disk, through the node that is
+// there at this time.
 func (w *simWorld) report(h *simHost) {
 	n := h.node
 	if w.anyNode && h.source != nil && !h.source.dead {
@@ -61,6 +64,7 @@ func (w *simWorld) report(h *simHost) {
 	if n == nil || n.tree.of == nil || !n.tree.of.hasBegun() {
 		return
 	}
+
 	saved := h.disk
 	if w.earlyReport && h.received.of != nil {
 		saved = h.received
@@ -68,6 +72,7 @@ func (w *simWorld) report(h *simHost) {
 	if saved.of == n.tree.of {
 		w.tellNodes(n, saved.view().Rev())
 	}
+
 	path, v := ctl.Saved+"/"+h.journal, n.tree.view()
 	value := string(recovery.FormatSaved(saved.view().Rev(), saved.of.id))
 	if before, _ := v.Get(path); string(before) != value {
@@ -75,7 +80,8 @@ func (w *simWorld) report(h *simHost) {
 	}
 }
 
-// tellNodes tells all nodes of n's cluster, without the log, that the journal next to n is on disk up to a revision.
+// tellNodes tells all nodes of n's cluster, without the log, that the journal next to n is on disk
+// up to a revision.
 func (w *simWorld) tellNodes(n *simNode, rev int64) {
 	for _, h := range w.hosts {
 		w.send(n.host, h, func() {

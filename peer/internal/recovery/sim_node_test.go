@@ -49,7 +49,14 @@ func (w *simWorld) start(h *simHost) {
 	if h.node != nil || h.gone {
 		return
 	}
-	n := &simNode{id: simID(byte('A'+h.place), len(w.nodes)), host: h, since: w.Now, offer: h.written, callers: make(map[string]int), told: make(map[string]int64)}
+	n := &simNode{
+		id:      simID(byte('A'+h.place), len(w.nodes)),
+		host:    h,
+		since:   w.Now,
+		offer:   h.written,
+		callers: make(map[string]int),
+		told:    make(map[string]int64),
+	}
 	if h.seeds == nil || w.rnd.IntN(2) == 0 {
 		h.seeds = slices.Clone(w.listed)
 	}
@@ -113,13 +120,15 @@ func (w *simWorld) catchUp(n *simNode) {
 		n.tree.entry = len(n.tree.of.log) - 1
 	}
 	for _, h := range w.hosts {
-		if m := h.node; m != nil && m.tree.of == n.tree.of && m.tree.entry > n.tree.entry && w.connected(n.host, h) && w.rnd.IntN(2) == 0 {
+		if m := h.node; m != nil && m.tree.of == n.tree.of && m.tree.entry > n.tree.entry && w.connected(n.host, h) &&
+			w.rnd.IntN(2) == 0 {
 			n.tree.entry = m.tree.entry
 		}
 	}
 }
 
-// leaveDead gives up a cluster that may never agree on anything again, or that others have continued.
+// leaveDead gives up a cluster that may never agree on anything again, or that others have
+// continued.
 func (w *simWorld) leaveDead(n *simNode) bool {
 	var there []recovery.Witness
 	about := n.tree.now().about
@@ -130,6 +139,7 @@ func (w *simWorld) leaveDead(n *simNode) bool {
 		if m == nil || !w.connected(n.host, h) || !w.hasMet(n, m) {
 			continue
 		}
+
 		met := recovery.Witness{Journal: h.journal}
 		switch {
 		case m.tree.of == nil && !w.ownMode:
@@ -137,22 +147,27 @@ func (w *simWorld) leaveDead(n *simNode) bool {
 		case m.tree.of == n.tree.of:
 			met.Ahead = m.tree.entry > n.tree.entry && !w.behind
 		}
+
 		there = append(there, met)
 		for _, id := range members {
 			if id != m.id && (about.addrs[id] == h.addr() || recovery.JournalOf(n.tree.view(), id) == h.journal) {
 				ended[id] = true
 			}
 		}
+
 		if m.tree.of != n.tree.of && w.quorum(m) && n.tree.state().IsContinuedBy(m.tree.state()) {
 			w.giveUp(n, "it was continued by "+m.tree.of.id)
 			return true
 		}
 	}
+
 	over := len(members)-len(ended) <= len(members)/2
 	choice := recovery.KeepTree
 	if over || w.Now > n.heard+simPatient {
-		choice = recovery.Choose(n.tree.of.id, w.readMode(n.tree.state(), n.tree), n.host.journal, there, over || w.alone)
+		choice = recovery.Choose(n.tree.of.id, w.readMode(n.tree.state(), n.tree), n.host.journal, there,
+			over || w.alone)
 	}
+
 	n.awaits = choice == recovery.AwaitMembers
 	switch {
 	case len(about.status.Groups) == 0:
@@ -184,20 +199,29 @@ func (w *simWorld) maintain(n *simNode) {
 	case n.tree.now().about.addrs[n.id] == "":
 		w.propose(n, filesTo(v, simMember{n.id, n.host.addr(), n.host.journal}.files()))
 	case w.modeTime > 0 && n.tree.now().serving && w.rnd.IntN(8*w.modeTime) == 0:
-		w.propose(n, []store.Step{{Kind: store.Set, Path: ctl.Durable, Value: []byte([]string{"true", "false"}[w.rnd.IntN(2)]), Rev: store.Clobber}})
+		w.propose(n, []store.Step{
+			{
+				Kind:  store.Set,
+				Path:  ctl.Durable,
+				Value: []byte([]string{"true", "false"}[w.rnd.IntN(2)]),
+				Rev:   store.Clobber,
+			},
+		})
 	default:
 		w.removeSilent(n)
 		w.keepGroups(n)
 	}
 }
 
-// propose sends a transaction to the members. It arrives after a while, also if the node has ended then.
+// propose sends a transaction to the members. It arrives after a while, also if the node has ended
+// then.
 func (w *simWorld) propose(n *simNode, steps []store.Step) {
 	mutation, err := store.EncodeTxn(steps)
 	if err != nil {
 		w.fail("%v", err)
 		return
 	}
+
 	c := n.tree.of
 	arrive := func() {
 		by := n
@@ -251,12 +275,14 @@ func (w *simWorld) ask(n *simNode) {
 			w.decide(n, round)
 		}
 	}
+
 	for i, addr := range addrs {
 		round[i] = recovery.Reply{Addr: addr, Problem: errNoAnswer}
 		h := w.hostAt(addr)
 		if h == nil {
 			continue
 		}
+
 		w.send(n.host, h, func() {
 			if h.node == nil {
 				return
@@ -279,14 +305,22 @@ func (w *simWorld) ask(n *simNode) {
 
 // reply is what a node answers to one that has no tree.
 func (w *simWorld) reply(n, to *simNode) recovery.Reply {
-	r := recovery.Reply{Addr: n.host.addr(), ID: n.id, Journal: n.host.journal, HasTree: n.copies, Highest: n.host.highest}
+	r := recovery.Reply{
+		Addr:    n.host.addr(),
+		ID:      n.id,
+		Journal: n.host.journal,
+		HasTree: n.copies,
+		Highest: n.host.highest,
+	}
 	if n.tree.of != nil {
 		r.HasTree, r.State = true, n.tree.state()
-		r.Quorum = n.tree.of.hasBegun() && w.quorum(n) || len(r.State.Groups) == 0 // nodes join any tree while recovery is off
+		// nodes join any tree while recovery is off
+		r.Quorum = n.tree.of.hasBegun() && w.quorum(n) || len(r.State.Groups) == 0
 		_, r.Member = registry.SlotOf(n.tree.view(), to.id)
 		r.Highest = max(r.Highest, n.tree.view().Applied())
 		return r
 	}
+
 	if w.rnd.IntN(3) == 0 {
 		n.offer = newer(n.offer, n.host.written) // it reads the journal again
 	}
@@ -311,6 +345,7 @@ func (w *simWorld) decide(n *simNode, round []recovery.Reply) {
 	if w.oneRound {
 		before = round
 	}
+
 	n.round = w.planted(round)
 	again := func(d int) {
 		w.After(d, func() {
@@ -319,6 +354,7 @@ func (w *simWorld) decide(n *simNode, round []recovery.Reply) {
 			}
 		})
 	}
+
 	next := recovery.Decide(n.id, before, n.round)
 	switch {
 	case next.AskAgain:
@@ -368,6 +404,7 @@ func (w *simWorld) found(n *simNode, next *recovery.RecoveredCluster) bool {
 	if m == nil || m.dead || !w.connected(n.host, m.host) {
 		return false
 	}
+
 	from := m.tree
 	if from.of == nil {
 		from = m.offer
@@ -375,6 +412,7 @@ func (w *simWorld) found(n *simNode, next *recovery.RecoveredCluster) bool {
 	if !w.byRevision && !next.From.State.MayBeFollowedBy(from.state()) {
 		return false
 	}
+
 	w.clusters++
 	w.checkOver(from, n.asked)
 	old := from.view()
@@ -383,6 +421,7 @@ func (w *simWorld) found(n *simNode, next *recovery.RecoveredCluster) bool {
 	for range registry.Slots(old) {
 		slots++
 	}
+
 	var members []simMember
 	var set recovery.JournalGroup
 	off := len(from.state().Groups) == 0
@@ -394,12 +433,14 @@ func (w *simWorld) found(n *simNode, next *recovery.RecoveredCluster) bool {
 		if w.firstGroup && !slices.Contains(from.state().Groups[0], journal) {
 			continue
 		}
+
 		member := simMember{next.Members[journal], "nowhere", journal}
 		for id := range registry.Nodes(old) {
 			if recovery.JournalOf(old, id) == journal {
 				member.addr = registry.Addr(old, id)
 			}
 		}
+
 		if p := w.nodes[member.id]; p != nil {
 			member.addr = p.host.addr()
 		}
@@ -412,13 +453,15 @@ func (w *simWorld) found(n *simNode, next *recovery.RecoveredCluster) bool {
 		}
 		members = append(members, member)
 	}
+
 	id := fmt.Sprint("cluster", w.clusters)
 	state := from.state()
 	files := append(memberFiles(members, slots),
 		store.File{Path: ctl.ID, Value: []byte(id)},
 		store.File{Path: ctl.Origin, Value: fmt.Appendf(nil, "%s %d", state.Cluster, state.Rev)})
 	if off {
-		files = append(files, store.File{Path: ctl.Journals, Value: recovery.FormatGroups([]recovery.JournalGroup{set})},
+		files = append(files,
+			store.File{Path: ctl.Journals, Value: recovery.FormatGroups([]recovery.JournalGroup{set})},
 			store.File{Path: ctl.Begun, Value: recovery.FormatBegun(state.Root, state.Cluster, state.First)})
 	}
 	n.tree, n.taking, n.since, n.heard = simTree{w.newCluster(id, from, first, files), 0}, false, w.Now, w.Now

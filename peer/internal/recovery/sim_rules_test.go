@@ -20,10 +20,20 @@ func planOf(seed uint64) simPlan {
 	if rnd.IntN(2) == 0 {
 		listed = 1 + rnd.IntN(slots)
 	}
+
 	return simPlan{
-		seedsOnly: listed, mode: []string{"", "true", "false"}[rnd.IntN(3)], modeTime: []int{0, 10, 100}[rnd.IntN(3)],
-		hosts: slots + rnd.IntN(3), slots: slots, faults: 0.3 + rnd.Float64(), lossy: rnd.Float64() / 10,
-		diskTime: []int{100, 1000, 4000, 15_000}[rnd.IntN(4)], startsOff: rnd.IntN(6) == 0, changeTime: 1 + rnd.IntN(20), alpha: []int{1, 8, 64, 1000}[rnd.IntN(4)], jump: 1 + rnd.IntN(2)*rnd.IntN(1000),
+		seedsOnly:  listed,
+		mode:       []string{"", "true", "false"}[rnd.IntN(3)],
+		modeTime:   []int{0, 10, 100}[rnd.IntN(3)],
+		hosts:      slots + rnd.IntN(3),
+		slots:      slots,
+		faults:     0.3 + rnd.Float64(),
+		lossy:      rnd.Float64() / 10,
+		diskTime:   []int{100, 1000, 4000, 15_000}[rnd.IntN(4)],
+		startsOff:  rnd.IntN(6) == 0,
+		changeTime: 1 + rnd.IntN(20),
+		alpha:      []int{1, 8, 64, 1000}[rnd.IntN(4)],
+		jump:       1 + rnd.IntN(2)*rnd.IntN(1000),
 	}
 }
 
@@ -40,6 +50,7 @@ func TestRecoverySimulated(t *testing.T) {
 		assert.Equal(t, nil, w.failed)
 		return
 	}
+
 	runs, successors, served, changes, restarts := 0, 0, 0, 0, 0
 	const fewest = 20 // for what is counted below, also on a busy machine
 	for begun := time.Now(); runs < fewest || !testing.Short() && time.Since(begun) < *simtime; runs++ {
@@ -53,16 +64,26 @@ func TestRecoverySimulated(t *testing.T) {
 		changes += w.changes
 		restarts += w.restarts
 	}
-	t.Logf("%d runs with %d successors, of which %d served clients, %d changes of Sets, and %d nodes that a person restarted", runs, successors, served, changes, restarts)
+	t.Logf("%d runs with %d successors, of which %d served clients, %d changes of Sets, and %d nodes that a person restarted",
+		runs, successors, served, changes, restarts)
 	assert.T(t, served > runs/2 && changes > runs/20, served, changes)
 }
 
-// The power is cut when recovery has just been turned on, and no journal has the first group yet. The cluster continues if all
-// nodes are there, and waits if one is missing.
+// The power is cut when recovery has just been turned on, and no journal has the first group yet.
+// The cluster continues if all nodes are there, and waits if one is missing.
 func TestTurnedOnDuringPowerCut(t *testing.T) {
 	tried := 0
 	for seed := range uint64(20) {
-		w := newSimWorld(seed, simPlan{slots: 3, hosts: 4, diskTime: 20, changeTime: 1, jump: 1, alpha: 100, startsOff: true})
+		w := newSimWorld(seed, simPlan{
+			slots:      3,
+			hosts:      4,
+			diskTime:   20,
+			changeTime: 1,
+			jump:       1,
+			alpha:      100,
+			startsOff:  true,
+		})
+
 		all := func(holds func(*simHost) bool) func() bool {
 			return func() bool { return !slices.ContainsFunc(w.hosts, func(h *simHost) bool { return !holds(h) }) }
 		}
@@ -70,10 +91,12 @@ func TestTurnedOnDuringPowerCut(t *testing.T) {
 		for _, h := range w.hosts {
 			h.keeps, h.received = false, simTree{}
 		}
+
 		c := w.hosts[0].node.tree.of
 		if len(c.last().state.Groups) > 0 {
 			continue // that was too early
 		}
+
 		tried++
 		w.until(func() bool { return len(c.last().state.Groups) > 0 })
 		w.off(w.hosts...)

@@ -9,7 +9,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// simBugList has a bug for each rule, and a script of the schedule in which it does harm. At random that is rare.
+// simBugList has a bug for each rule, and a script of the schedule in which it does harm. At random
+// that is rare.
 var simBugList = []struct {
 	name  string
 	plant func(*simBugs)
@@ -45,7 +46,16 @@ func TestRecoveryRulesAreNeeded(t *testing.T) {
 		t.Run(bug.name, func(t *testing.T) {
 			t.Parallel()
 			for seed := range uint64(200) {
-				p := simPlan{slots: bug.slots, hosts: bug.slots + 1, diskTime: 20, changeTime: 1, jump: 1, alpha: 100, mode: "true"}
+				p := simPlan{
+					slots:      bug.slots,
+					hosts:      bug.slots + 1,
+					diskTime:   20,
+					changeTime: 1,
+					jump:       1,
+					alpha:      100,
+					mode:       "true",
+				}
+
 				w := newSimWorld(seed, p)
 				if bug.run(w, w.hosts); w.failed != nil {
 					t.Fatalf("seed %d, without the bug: %v\n%s", seed, w.failed, w.log())
@@ -53,6 +63,7 @@ func TestRecoveryRulesAreNeeded(t *testing.T) {
 				if testing.Short() {
 					return
 				}
+
 				bug.plant(&p.simBugs)
 				w = newSimWorld(seed, p)
 				if bug.run(w, w.hosts); w.failed != nil {
@@ -91,8 +102,8 @@ func (w *simWorld) apart(hosts ...*simHost) {
 	w.split(1_000_000, func(h *simHost) bool { return slices.Contains(hosts, h) })
 }
 
-// hasGroups reports whether the newest tree of the cluster of h's node lists so many groups, and the journal of the host with is
-// in the last one.
+// hasGroups reports whether the newest tree of the cluster of h's node lists so many groups, and
+// the journal of the host with is in the last one.
 func hasGroups(h *simHost, count int, with *simHost) bool {
 	if h.node == nil || h.node.tree.of == nil {
 		return false
@@ -135,7 +146,8 @@ func scriptBothGroups(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptFewMembers: three of five continue. One of them and the other two restart apart from the rest.
+// scriptFewMembers: three of five continue. One of them and the other two restart apart from the
+// rest.
 func scriptFewMembers(w *simWorld, h []*simHost) {
 	w.off(h...)
 	w.on(h[:3]...)
@@ -146,7 +158,8 @@ func scriptFewMembers(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptNewGroup: d replaces a while the journals of b and c do not write. b and a restart apart from the others.
+// scriptNewGroup: d replaces a while the journals of b and c do not write. b and a restart apart
+// from the others.
 func scriptNewGroup(w *simWorld, h []*simHost) {
 	a, b, c, d := h[0], h[1], h[2], h[3]
 	w.until(func() bool { return len(w.servedBy) > 0 && d.disk.of != nil })
@@ -159,8 +172,8 @@ func scriptNewGroup(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptOtherNode: a write is on the disks of a and c, because c's journal follows a while c's node has no tree. Then a is
-// lost, and b restarts.
+// scriptOtherNode: a write is on the disks of a and c, because c's journal follows a while c's node
+// has no tree. Then a is lost, and b restarts.
 func scriptOtherNode(w *simWorld, h []*simHost) {
 	a, b, c, d := h[0], h[1], h[2], h[3]
 	w.off(d)
@@ -188,7 +201,8 @@ func scriptReport(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptRecord: c is ahead when all lose power. a and b continue, and end as soon as clients are served. Then b meets c.
+// scriptRecord: c is ahead when all lose power. a and b continue, and end as soon as clients are
+// served. Then b meets c.
 func scriptRecord(w *simWorld, h []*simHost) {
 	a, b, c := h[0], h[1], h[2]
 	w.off(h[3])
@@ -203,7 +217,8 @@ func scriptRecord(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptConfigs: d replaces a, which is cut off. Before the new members are in force, b and d restart apart from the others.
+// scriptConfigs: d replaces a, which is cut off. Before the new members are in force, b and d
+// restart apart from the others.
 func scriptConfigs(w *simWorld, h []*simHost) {
 	a, b, d := h[0], h[1], h[3]
 	w.lazy = true
@@ -218,8 +233,8 @@ func scriptConfigs(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptRevisions: the journal of c is far ahead when all hosts lose power. Without it the others continue, and serve
-// clients. Then b restarts, and meets c apart from a.
+// scriptRevisions: the journal of c is far ahead when all hosts lose power. Without it the others
+// continue, and serve clients. Then b restarts, and meets c apart from a.
 func scriptRevisions(w *simWorld, h []*simHost) {
 	a, b, c, d := h[0], h[1], h[2], h[3]
 	w.off(d)
@@ -251,6 +266,7 @@ func scriptNoRecord(w *simWorld, h []*simHost) {
 		}
 		return false
 	})
+
 	b.written = b.disk
 	w.off(a, b)
 	w.on(b, c)
@@ -272,8 +288,8 @@ func scriptLeave(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptSiblings: two clusters continue an older one, because d alone knows its latest group. The second one is marked, and
-// never serves. Then the first one serves. Then d returns.
+// scriptSiblings: two clusters continue an older one, because d alone knows its latest group. The
+// second one is marked, and never serves. Then the first one serves. Then d returns.
 func scriptSiblings(w *simWorld, h []*simHost) {
 	a, b, c, d := h[0], h[1], h[2], h[3]
 	w.off(a)
@@ -301,9 +317,9 @@ func scriptSiblings(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptOneRound: a asks b and c, and their answers are late. b has no tree when it answers, and then becomes a member again.
-// After that c restarts, and answers. So a counts three of five nodes without a tree, though b and c were never without
-// a tree at the same time.
+// scriptOneRound: a asks b and c, and their answers are late. b has no tree when it answers, and
+// then becomes a member again. After that c restarts, and answers. So a counts three of five nodes
+// without a tree, though b and c were never without a tree at the same time.
 func scriptOneRound(w *simWorld, h []*simHost) {
 	a, b, c := h[0], h[1], h[2]
 	w.off(h[5])
@@ -335,8 +351,8 @@ func scriptCopy(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptNewcomer: the latest writes are on the disk of a alone when b and c continue without it. Then b restarts, and takes the
-// tree of a, which has not noticed yet that its cluster is over.
+// scriptNewcomer: the latest writes are on the disk of a alone when b and c continue without it.
+// Then b restarts, and takes the tree of a, which has not noticed yet that its cluster is over.
 func scriptNewcomer(w *simWorld, h []*simHost) {
 	a, b, c := h[0], h[1], h[2]
 	w.off(h[3])
@@ -360,7 +376,8 @@ func scriptNewcomer(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptCutOff: a is cut off for some seconds, while b and c answer writes. Then c restarts, and reaches a, but not b, which has them.
+// scriptCutOff: a is cut off for some seconds, while b and c answer writes. Then c restarts, and
+// reaches a, but not b, which has them.
 func scriptCutOff(w *simWorld, h []*simHost) {
 	a, b, c := h[0], h[1], h[2]
 	w.off(h[3])
@@ -371,7 +388,8 @@ func scriptCutOff(w *simWorld, h []*simHost) {
 	w.loseJournalAndNode(b, c)
 }
 
-// loseJournalAndNode lets the journal of c stop, then writes happen, and then c restarts apart from b.
+// loseJournalAndNode lets the journal of c stop, then writes happen, and then c restarts apart from
+// b.
 func (w *simWorld) loseJournalAndNode(b, c *simHost) {
 	c.keeps = false
 	w.untilWrites(10)
@@ -405,7 +423,8 @@ func (w *simWorld) beginDurable(a, b, c *simHost) {
 	w.apart(a)
 }
 
-// scriptModeChanged is like scriptCutOff, but a was cut off in the durable mode, which has ended since.
+// scriptModeChanged is like scriptCutOff, but a was cut off in the durable mode, which has ended
+// since.
 func scriptModeChanged(w *simWorld, h []*simHost) {
 	a, b, c := h[0], h[1], h[2]
 	w.off(h[3])
@@ -415,7 +434,8 @@ func scriptModeChanged(w *simWorld, h []*simHost) {
 	w.loseJournalAndNode(b, c)
 }
 
-// scriptModeNotOnDisk is like scriptModeChanged, but no journal has the end of the durable mode on disk.
+// scriptModeNotOnDisk is like scriptModeChanged, but no journal has the end of the durable mode on
+// disk.
 func scriptModeNotOnDisk(w *simWorld, h []*simHost) {
 	a, b, c := h[0], h[1], h[2]
 	w.off(h[3])
@@ -425,8 +445,9 @@ func scriptModeNotOnDisk(w *simWorld, h []*simHost) {
 	w.loseJournalAndNode(b, c)
 }
 
-// scriptModeBegins: a is cut off while b and c answer writes in the fast mode. The durable mode begins, and only the journal of c has that,
-// not on disk yet. Then c restarts apart from b. It loses power when a has given up its place.
+// scriptModeBegins: a is cut off while b and c answer writes in the fast mode. The durable mode
+// begins, and only the journal of c has that, not on disk yet. Then c restarts apart from b. It
+// loses power when a has given up its place.
 func scriptModeBegins(w *simWorld, h []*simHost) {
 	a, b, c := h[0], h[1], h[2]
 	w.off(h[3])
@@ -450,8 +471,9 @@ func scriptModeBegins(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptBehind: a was cut off in the durable mode, which has ended since. Then it hears c, and copies slowly what c knows. The journal of
-// b is from before the change. So a and the journals of b and c would suffice without the last writes, which only c and e have later.
+// scriptBehind: a was cut off in the durable mode, which has ended since. Then it hears c, and
+// copies slowly what c knows. The journal of b is from before the change. So a and the journals of
+// b and c would suffice without the last writes, which only c and e have later.
 func scriptBehind(w *simWorld, h []*simHost) {
 	a, b, c, d, e := h[0], h[1], h[2], h[3], h[4]
 	w.off(h[5])
@@ -459,8 +481,10 @@ func scriptBehind(w *simWorld, h []*simHost) {
 	w.off(b)
 	w.setMode(c.node, "false")
 	w.until(func() bool {
-		return hasMode(c, "false") && hasMode(d, "false") && hasMode(e, "false") && w.isFast(c.node) && w.isFast(d.node) && w.isFast(e.node)
+		return hasMode(c, "false") && hasMode(d, "false") && hasMode(e, "false") && w.isFast(c.node) &&
+			w.isFast(d.node) && w.isFast(e.node)
 	})
+
 	d.keeps = false
 	w.untilWrites(10)
 	a.slow = true
@@ -473,8 +497,8 @@ func scriptBehind(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptGoneBack: a and b have a durable write on disk, and c has an older state. The power is cut, and the disk of a returns as it was
-// before. Then a and c are there.
+// scriptGoneBack: a and b have a durable write on disk, and c has an older state. The power is cut,
+// and the disk of a returns as it was before. Then a and c are there.
 func scriptGoneBack(w *simWorld, h []*simHost) {
 	a, b, c := h[0], h[1], h[2]
 	w.off(h[3])
@@ -493,6 +517,7 @@ func scriptGoneBack(w *simWorld, h []*simHost) {
 		}
 		return false
 	})
+
 	w.off(a, b, c)
 	a.disk, a.written = before, before
 	w.on(a, c)

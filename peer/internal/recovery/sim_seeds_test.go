@@ -7,8 +7,9 @@ import (
 	"github.com/ha/doozer/peer/internal/recovery"
 )
 
-// How simulated nodes find each other: by the seeds in their command lines, by the members in their journals, and by the
-// nodes that have asked them. Hosts can get other addresses while they are off.
+// How simulated nodes find each other: by the seeds in their command lines, by the members in their
+// journals, and by the nodes that have asked them. Hosts can get other addresses while they are
+// off.
 
 const (
 	simCaller   = 10_000 // how long a node remembers another one that asked it
@@ -24,8 +25,8 @@ func (w *simWorld) hostAt(addr string) *simHost {
 	return w.hosts[i]
 }
 
-// ownAddrs returns the addresses that a node knows without others: its own, the seeds, and those of the members and of the
-// nodes next to counted journals in its tree, or in the one that it offers.
+// ownAddrs returns the addresses that a node knows without others: its own, the seeds, and those of
+// the members and of the nodes next to counted journals in its tree, or in the one that it offers.
 func (w *simWorld) ownAddrs(n *simNode) []string {
 	addrs := append([]string{n.host.addr()}, n.host.seeds...)
 	t := n.tree
@@ -35,7 +36,8 @@ func (w *simWorld) ownAddrs(n *simNode) []string {
 	if t.of != nil {
 		about := t.now().about
 		for id, addr := range about.addrs {
-			if slices.Contains(about.members, id) || slices.Contains(recovery.Union(about.status.Groups), recovery.JournalOf(t.view(), id)) {
+			if slices.Contains(about.members, id) ||
+				slices.Contains(recovery.Union(about.status.Groups), recovery.JournalOf(t.view(), id)) {
 				addrs = append(addrs, addr)
 			}
 		}
@@ -68,7 +70,9 @@ func (w *simWorld) announce(n *simNode) {
 			registered = registered || addr == h.addr()
 		}
 		isSeed := slices.Contains(n.host.seeds, h.addr())
-		if h.node != nil && w.connected(n.host, h) && (isSeed && !registered && (w.quorum(n) || len(about.status.Groups) > 0) || registered && !n.tree.of.hasBegun()) {
+		if h.node != nil && w.connected(n.host, h) &&
+			(isSeed && !registered && (w.quorum(n) || len(about.status.Groups) > 0) ||
+				registered && !n.tree.of.hasBegun()) {
 			h.node.callers[n.host.addr()] = w.Now
 		}
 	}
@@ -88,7 +92,8 @@ func (w *simWorld) hasMet(n, m *simNode) bool {
 	return false
 }
 
-// moveHost gives a host another address while it is off: a new one, or that of another host, which is off as well.
+// moveHost gives a host another address while it is off: a new one, or that of another host, which
+// is off as well.
 func (w *simWorld) moveHost(h *simHost, pause int) {
 	w.cutPower(h, pause)
 	if other := w.hosts[w.rnd.IntN(len(w.hosts))]; other != h && w.rnd.IntN(3) == 0 {
@@ -106,7 +111,8 @@ func (w *simWorld) moveHost(h *simHost, pause int) {
 	}
 }
 
-// updateSeeds has an operator write the present addresses into the settings. Nodes read them when they start.
+// updateSeeds has an operator write the present addresses into the settings. Nodes read them when
+// they start.
 func (w *simWorld) updateSeeds() {
 	w.listed = nil
 	for i, h := range w.hosts {
@@ -120,7 +126,8 @@ func (w *simWorld) updateSeeds() {
 func (w *simWorld) findEachOther() bool {
 	for i, a := range w.hosts {
 		for _, b := range w.hosts[:i] {
-			if a.node != nil && b.node != nil && !slices.Contains(w.ownAddrs(a.node), b.addr()) && !slices.Contains(w.ownAddrs(b.node), a.addr()) {
+			if a.node != nil && b.node != nil && !slices.Contains(w.ownAddrs(a.node), b.addr()) &&
+				!slices.Contains(w.ownAddrs(b.node), a.addr()) {
 				return false
 			}
 		}

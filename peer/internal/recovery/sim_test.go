@@ -14,10 +14,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A simulation of hosts that each run a node and a journal, in virtual milliseconds, drawn from a seed. Nodes, journals
-// and hosts fail and return, links are cut, and spares replace members. The nodes decide with the real functions of this
-// package, on real trees. Consensus is reduced to one log for each cluster: an entry is agreed on when a majority of the
-// members that are in force for it is alive, connected, and has the tree.
+// A simulation of hosts that each run a node and a journal, in virtual milliseconds, drawn from a
+// seed. Nodes, journals and hosts fail and return, links are cut, and spares replace members. The
+// nodes decide with the real functions of this package, on real trees. Consensus is reduced to one
+// log for each cluster: an entry is agreed on when a majority of the members that are in force for
+// it is alive, connected, and has the tree.
 
 // simPlan is what a run is like.
 type simPlan struct {
@@ -80,10 +81,12 @@ type simWorld struct {
 	changes  int      // of groups
 	writes   int
 	pending  []simWrite
-	fast     []simWrite      // that were answered before they were known to be on disk
-	deserted map[string]bool // the nodes that gave up their place in the fast mode, though a majority of the members may have lived
-	durable  map[int]int     // by file: the latest write that clients know to be on disk
-	served   *simCluster     // the cluster that answered the latest write
+	fast     []simWrite // that were answered before they were known to be on disk
+	// the nodes that gave up their place in the fast mode, though a majority of the members may
+	// have lived
+	deserted map[string]bool
+	durable  map[int]int // by file: the latest write that clients know to be on disk
+	served   *simCluster // the cluster that answered the latest write
 	servedBy map[*simCluster]bool
 	ended    map[*simCluster]*simCluster // continued by
 	trace    []string
@@ -161,6 +164,7 @@ func (w *simWorld) write(n *simNode) {
 		w.served, w.servedBy[c] = c, true
 		w.checkDurable(c)
 	}
+
 	now := simWrite{id, id % simFiles, c, n.tree.view().Applied(), w.Now}
 	w.pending = append(w.pending, now)
 	if w.isFast(n) {
@@ -200,13 +204,15 @@ func (w *simWorld) checkDurable(c *simCluster) {
 	}
 }
 
-// checkOver checks that the cluster whose state is continued can never agree on anything again, whatever the links are. Nodes
-// that took its tree after the time asked had none then, and are no members of the recovered cluster.
+// checkOver checks that the cluster whose state is continued can never agree on anything again,
+// whatever the links are. Nodes that took its tree after the time asked had none then, and are no
+// members of the recovered cluster.
 func (w *simWorld) checkOver(from simTree, asked int) {
 	id := from.state().Cluster
 	for from.of.id != id && from.of.from.of != nil {
 		from = from.of.from
 	}
+
 	c := from.of
 	over := func(config simConfig) bool {
 		alive := 0
@@ -239,8 +245,17 @@ func (w *simWorld) checkEntry(n *simNode) {
 }
 
 func newSimWorld(seed uint64, p simPlan) *simWorld {
-	w := &simWorld{simPlan: p, rnd: rand.New(rand.NewPCG(seed, 3)), nodes: map[string]*simNode{}, cut: map[[2]int]bool{}, durable: map[int]int{},
-		deserted: map[string]bool{}, servedBy: map[*simCluster]bool{}, ended: map[*simCluster]*simCluster{}}
+	w := &simWorld{
+		simPlan:  p,
+		rnd:      rand.New(rand.NewPCG(seed, 3)),
+		nodes:    map[string]*simNode{},
+		cut:      map[[2]int]bool{},
+		durable:  map[int]int{},
+		deserted: map[string]bool{},
+		servedBy: map[*simCluster]bool{},
+		ended:    map[*simCluster]*simCluster{},
+	}
+
 	var members []simMember
 	var set recovery.JournalGroup
 	for i := range p.hosts {
@@ -250,6 +265,7 @@ func newSimWorld(seed uint64, p simPlan) *simWorld {
 			w.listed = append(w.listed, h.address)
 		}
 	}
+
 	for i, h := range w.hosts {
 		w.start(h)
 		if i < p.slots {
@@ -258,19 +274,23 @@ func newSimWorld(seed uint64, p simPlan) *simWorld {
 		}
 		w.After(w.rnd.IntN(100), func() { w.keep(h) })
 	}
+
 	st, err := store.NewAt(store.Config{History: 100}, 1)
 	if err != nil {
 		w.fail("%v", err)
 		return w
 	}
+
 	files := append(memberFiles(members, p.slots), store.File{Path: ctl.ID, Value: []byte("cluster0")})
 	if !p.startsOff {
-		files = append(files, store.File{Path: ctl.Journals, Value: recovery.FormatGroups([]recovery.JournalGroup{set})},
+		files = append(files,
+			store.File{Path: ctl.Journals, Value: recovery.FormatGroups([]recovery.JournalGroup{set})},
 			store.File{Path: ctl.Begun, Value: recovery.FormatBegun("cluster0", "cluster0", 1)})
 	}
 	if p.mode != "" {
 		files = append(files, store.File{Path: ctl.Durable, Value: []byte(p.mode)})
 	}
+
 	c := w.beginCluster("cluster0", simTree{}, st, files)
 	c.add(0, true)
 	for _, h := range w.hosts {
@@ -289,15 +309,18 @@ func simulate(seed uint64, p simPlan) *simWorld {
 	if w.noEnd || w.failed != nil {
 		return w
 	}
+
 	w.calm, w.cut = true, map[[2]int]bool{}
 	w.leaveForGood()
 	if w.rnd.IntN(2) == 0 {
 		w.updateSeeds()
 	}
+
 	for _, h := range w.hosts {
 		w.startJournal(h)
 		w.start(h)
 	}
+
 	w.After(10_000, w.decideToContinue)
 	last := w.writes
 	w.RunUntil(70_000, func() bool { return w.failed != nil || w.writes > last+5 })
@@ -312,8 +335,8 @@ func simulate(seed uint64, p simPlan) *simWorld {
 	return w
 }
 
-// needsDecision reports whether no majority of the nodes that are left knows that recovery is on. Then an operator has to
-// decide, as without recovery.
+// needsDecision reports whether no majority of the nodes that are left knows that recovery is on.
+// Then an operator has to decide, as without recovery.
 func (w *simWorld) needsDecision() bool {
 	know := 0
 	for _, h := range w.hosts {

@@ -24,8 +24,8 @@ func ClusterOf(v store.View) string {
 	return string(id)
 }
 
-// GroupsOf returns the groups that a tree lists, and the revision at which they changed last. There are none while recovery is
-// off.
+// GroupsOf returns the groups that a tree lists, and the revision at which they changed last. There
+// are none while recovery is off.
 func GroupsOf(v store.View) (groups []JournalGroup, rev int64) {
 	text, rev := v.Get(ctl.Journals)
 	return ParseGroups(strings.Split(strings.TrimSpace(string(text)), "\n")), rev
@@ -57,7 +57,8 @@ func FormatBegun(root, cluster string, first int64) []byte {
 	return fmt.Appendf(nil, "%s %s %d", root, cluster, first)
 }
 
-// StateOf returns the state that a tree counts as. Without the founding record, that is the state from which its cluster continues.
+// StateOf returns the state that a tree counts as. Without the founding record, that is the state
+// from which its cluster continues.
 func StateOf(v store.View) State {
 	id := ClusterOf(v)
 	s := State{Root: id, Cluster: id, Rev: v.Rev(), Fast: isFast(v)}
@@ -72,6 +73,7 @@ func StateOf(v store.View) State {
 		s.Rev, _ = strconv.ParseInt(rev, 10, 64)
 		return s // its journals have reported nothing about the cluster that it continues
 	}
+
 	_, record := v.Get(ctl.Begun) // a journal that has less counts as of the cluster before
 	for _, journal := range Union(s.Groups) {
 		if rev := SavedBy(v, journal); rev >= record {
@@ -84,15 +86,18 @@ func StateOf(v store.View) State {
 	return s
 }
 
-// isFast reports whether this state, or a later one of the same cluster, can lack writes on the disks that clients have seen. It
-// can if the fast mode is on, or the durable mode has begun and that is not on disk yet. The end of the durable mode counts for
-// clients when it is on disk, so a majority of the journals has it, too. A cluster without the founding record continues one that is over.
+// isFast reports whether this state, or a later one of the same cluster, can lack writes on the
+// disks that clients have seen. It can if the fast mode is on, or the durable mode has begun and
+// that is not on disk yet. The end of the durable mode counts for clients when it is on disk, so a
+// majority of the journals has it, too. A cluster without the founding record continues one that is
+// over.
 func isFast(v store.View) bool {
 	mode, rev := v.Get(ctl.Durable)
 	return string(bytes.TrimSpace(mode)) != ctl.DurableOn || IsRecorded(v) && Durable(v) < rev
 }
 
-// IsRecorded reports whether a cluster has its founding record, or needs none because recovery is off.
+// IsRecorded reports whether a cluster has its founding record, or needs none because recovery is
+// off.
 func IsRecorded(v store.View) bool {
 	f := begunFields(v)
 	return !IsOn(v) || len(f) >= 3 && f[1] == ClusterOf(v)
@@ -110,13 +115,14 @@ const (
 	grantingWord = " granting" // it grants locks: no client still counts on a lock of the older cluster
 )
 
-// FormatServing returns the next content of ctl.Begun, once a majority of each group has the founding record on disk. begun is the present one.
+// FormatServing returns the next content of ctl.Begun, once a majority of each group has the
+// founding record on disk. begun is the present one.
 func FormatServing(begun []byte) []byte {
 	return fmt.Appendf(nil, "%s%s", recordIn(begun), servingWord)
 }
 
-// FormatGranting returns the next content of ctl.Begun, once the recovered cluster has served clients for the lease of a session, or its
-// tree has all locks. begun is the present one.
+// FormatGranting returns the next content of ctl.Begun, once the recovered cluster has served
+// clients for the lease of a session, or its tree has all locks. begun is the present one.
 func FormatGranting(begun []byte) []byte {
 	return fmt.Appendf(nil, "%s%s%s", recordIn(begun), servingWord, grantingWord)
 }
@@ -126,30 +132,35 @@ func recordIn(begun []byte) []byte {
 	return bytes.TrimSuffix(bytes.TrimSuffix(begun, []byte(grantingWord)), []byte(servingWord))
 }
 
-// IsServing reports whether a cluster serves clients, and may change its members. For a recovered cluster the founding record is not enough,
-// because a majority of the journals may continue an older cluster until they have the record on disk.
+// IsServing reports whether a cluster serves clients, and may change its members. For a recovered
+// cluster the founding record is not enough, because a majority of the journals may continue an
+// older cluster until they have the record on disk.
 func IsServing(v store.View) bool {
 	return hasWords(v, 1)
 }
 
-// MayGrant reports whether new ephemeral files may be created. Unless HasAllLocks, a recovered cluster may lack the file of a lock that a
-// client still holds, until the lease of the client's session has passed.
+// MayGrant reports whether new ephemeral files may be created. Unless HasAllLocks, a recovered
+// cluster may lack the file of a lock that a client still holds, until the lease of the client's
+// session has passed.
 func MayGrant(v store.View) bool { return hasWords(v, 2) }
 
-// HasAllLocks reports whether a recovered cluster can grant locks as soon as it serves clients: its tree lacks none that a client holds.
+// HasAllLocks reports whether a recovered cluster can grant locks as soon as it serves clients: its
+// tree lacks none that a client holds.
 func HasAllLocks(v store.View) bool {
 	origin, _ := v.Get(ctl.Origin)
 	all, rev := v.Get(ctl.AllLocks)
 	return rev > 0 && bytes.Equal(all, origin)
 }
 
-// hasWords reports whether so many words follow the founding record. A cluster that continues no other one does not need them.
+// hasWords reports whether so many words follow the founding record. A cluster that continues no
+// other one does not need them.
 func hasWords(v store.View, count int) bool {
 	f := begunFields(v)
 	return !IsOn(v) || IsRecorded(v) && (f[0] == f[1] || len(f) >= 3+count)
 }
 
-// MayServe reports whether a cluster may write FormatServing: a majority of each group has the founding record on disk.
+// MayServe reports whether a cluster may write FormatServing: a majority of each group has the
+// founding record on disk.
 func MayServe(v store.View) bool {
 	_, rev := v.Get(ctl.Begun)
 	return IsRecorded(v) && Durable(v) >= rev
@@ -160,13 +171,14 @@ func FormatSaved(rev int64, cluster string) []byte {
 	return ctl.FormatSaved(rev, cluster, store.Format)
 }
 
-// Durable returns the revision up to which a majority of each group has the tree on disk, as far as v shows. It is 0 while
-// recovery is off.
+// Durable returns the revision up to which a majority of each group has the tree on disk, as far as
+// v shows. It is 0 while recovery is off.
 func Durable(v store.View) int64 { return DurableNow(v, nil) }
 
-// DurableNow is like Durable, but also counts newer reports that are not in v. reported maps the id of a node to the revision up to
-// which the journal next to that node is on disk. Nodes that are not registered in v do not count: the others may have continued
-// the cluster before such a node took this tree.
+// DurableNow is like Durable, but also counts newer reports that are not in v. reported maps the id
+// of a node to the revision up to which the journal next to that node is on disk. Nodes that are
+// not registered in v do not count: the others may have continued the cluster before such a node
+// took this tree.
 func DurableNow(v store.View, reported map[string]int64) int64 {
 	groups, _ := GroupsOf(v)
 	if len(groups) == 0 {
@@ -181,7 +193,8 @@ func DurableNow(v store.View, reported map[string]int64) int64 {
 	return durableIn(v, groups, byJournal)
 }
 
-// durableIn returns the durable revision for some groups. reported has reports that are not in v, by the ids of the journals.
+// durableIn returns the durable revision for some groups. reported has reports that are not in v,
+// by the ids of the journals.
 func durableIn(v store.View, groups []JournalGroup, reported map[string]int64) int64 {
 	durable := int64(store.MaxRev)
 	for _, group := range groups {
@@ -207,8 +220,8 @@ func SavedBy(v store.View, journal string) int64 {
 	return rev
 }
 
-// FormatKnownBy returns the highest format of mutations that the program of a journal knows. ok is false if the journal has
-// reported nothing yet.
+// FormatKnownBy returns the highest format of mutations that the program of a journal knows. ok is
+// false if the journal has reported nothing yet.
 func FormatKnownBy(v store.View, journal string) (format int, ok bool) {
 	text, rev := v.Get(ctl.Saved + "/" + journal)
 	if f := strings.Fields(string(text)); len(f) >= 3 {
@@ -237,22 +250,29 @@ func MayHaveMembers(v store.View, members []string) bool {
 	return len(groups) == 0 || allowedBy(groups, durableIn(v, groups[:1], nil) >= rev, JournalsOf(v, members))
 }
 
-// StatusOf returns what the files under ctl.Recovery say. It leaves the fields about the members as they are.
+// StatusOf returns what the files under ctl.Recovery say. It leaves the fields about the members as
+// they are.
 func StatusOf(v store.View) Status {
 	groups, rev := GroupsOf(v)
 	if len(groups) == 0 {
 		return Status{Recorded: true, Serving: true, Grants: true}
 	}
+
 	_, first := v.Get(ctl.ID) // the revision with which this cluster began
 	return Status{
-		Groups: groups, OnDisk: durableIn(v, groups[:1], nil) >= rev,
-		Began: durableIn(v, groups, nil) >= max(first, 1), Recorded: IsRecorded(v), Kept: MayServe(v), Serving: IsServing(v), Grants: MayGrant(v),
+		Groups:   groups,
+		OnDisk:   durableIn(v, groups[:1], nil) >= rev,
+		Began:    durableIn(v, groups, nil) >= max(first, 1),
+		Recorded: IsRecorded(v),
+		Kept:     MayServe(v),
+		Serving:  IsServing(v),
+		Grants:   MayGrant(v),
 	}
 }
 
-// Lost lists the revisions that recoveries have lost, the oldest first. Clients may remember them, though the tree has
-// nothing of them. A write that depends on such a revision must fail: its file may have had a later value than the tree
-// shows.
+// Lost lists the revisions that recoveries have lost, the oldest first. Clients may remember them,
+// though the tree has nothing of them. A write that depends on such a revision must fail: its file
+// may have had a later value than the tree shows.
 type Lost []lostRevs
 
 // lostRevs are the revisions above after and below before.

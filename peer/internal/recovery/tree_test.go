@@ -28,20 +28,34 @@ func TestStateOf(t *testing.T) {
 	assert.T(t, IsRecorded(off))
 
 	groups := []JournalGroup{{"A", "B"}, {"B", "C"}}
-	marked := treeOf(t, ctl.ID, "ID2", ctl.Origin, "ID1 7", ctl.Journals, string(FormatGroups(groups)), ctl.Begun, string(FormatBegun("ID0", "ID2", 1)))
+	marked := treeOf(t, ctl.ID, "ID2", ctl.Origin, "ID1 7", ctl.Journals, string(FormatGroups(groups)), ctl.Begun,
+		string(FormatBegun("ID0", "ID2", 1)))
 	assert.Equal(t, State{Root: "ID0", Cluster: "ID2", First: 1, Rev: 4, Groups: groups, Fast: true}, StateOf(marked))
 	assert.T(t, IsRecorded(marked))
 
 	// The report of B is from before the founding record, and that of C is about another cluster.
-	reported := treeOf(t, ctl.ID, "ID2", ctl.Journals, string(FormatGroups(groups)), ctl.Begun, string(FormatBegun("ID0", "ID2", 1)), ctl.Durable, "true\n",
+	reported := treeOf(t, ctl.ID, "ID2", ctl.Journals, string(FormatGroups(groups)), ctl.Begun,
+		string(FormatBegun("ID0", "ID2", 1)), ctl.Durable, "true\n",
 		ctl.Saved+"/A", "3 ID2", ctl.Saved+"/B", "2 ID2", ctl.Saved+"/C", "5 ID0")
-	assert.Equal(t, State{Root: "ID0", Cluster: "ID2", First: 1, Rev: 7, Groups: groups, Fast: true, Saved: map[string]int64{"A": 3}}, StateOf(reported))
-	onDisk := treeOf(t, ctl.ID, "ID2", ctl.Journals, "A B", ctl.Begun, string(FormatBegun("ID0", "ID2", 1)), ctl.Durable, "true\n",
+	assert.Equal(t,
+		State{
+			Root:    "ID0",
+			Cluster: "ID2",
+			First:   1,
+			Rev:     7,
+			Groups:  groups,
+			Fast:    true,
+			Saved:   map[string]int64{"A": 3},
+		}, StateOf(reported))
+	onDisk := treeOf(t, ctl.ID, "ID2", ctl.Journals, "A B", ctl.Begun, string(FormatBegun("ID0", "ID2", 1)),
+		ctl.Durable, "true\n",
 		ctl.Saved+"/A", "4 ID2", ctl.Saved+"/B", "4 ID2")
 	assert.T(t, !StateOf(onDisk).Fast)
 
-	unmarked := treeOf(t, ctl.ID, "ID3", ctl.Origin, "ID2 70", ctl.Journals, "A", ctl.Begun, string(FormatBegun("ID0", "ID2", 1)), ctl.Saved+"/A", "5 ID3")
-	assert.Equal(t, State{Root: "ID0", Cluster: "ID2", First: 1, Rev: 70, Groups: []JournalGroup{{"A"}}, Fast: true}, StateOf(unmarked))
+	unmarked := treeOf(t, ctl.ID, "ID3", ctl.Origin, "ID2 70", ctl.Journals, "A", ctl.Begun,
+		string(FormatBegun("ID0", "ID2", 1)), ctl.Saved+"/A", "5 ID3")
+	assert.Equal(t, State{Root: "ID0", Cluster: "ID2", First: 1, Rev: 70, Groups: []JournalGroup{{"A"}}, Fast: true},
+		StateOf(unmarked))
 	assert.T(t, !IsRecorded(unmarked))
 }
 
@@ -67,12 +81,16 @@ func TestIsServing(t *testing.T) {
 
 func TestDurable(t *testing.T) {
 	assert.Equal(t, int64(0), Durable(treeOf(t, ctl.ID, "ID1")))
-	files := []string{ctl.ID, "ID1", ctl.Journals, "A B C", ctl.Saved + "/A", "10 ID1", ctl.Saved + "/B", "30 ID0", ctl.Saved + "/C", "20 ID1"}
+	files := []string{
+		ctl.ID, "ID1", ctl.Journals, "A B C", ctl.Saved + "/A", "10 ID1", ctl.Saved + "/B", "30 ID0", ctl.Saved + "/C",
+		"20 ID1",
+	}
 	assert.Equal(t, int64(10), Durable(treeOf(t, files...))) // B was last of another cluster
 	files = append(files, ctl.Saved+"/B", "30 ID1")
 	assert.Equal(t, int64(20), Durable(treeOf(t, files...)))
 	assert.Equal(t, int64(0), Durable(treeOf(t, append(files, ctl.Journals, "A B C\nB C D E")...)))
-	assert.Equal(t, int64(5), Durable(treeOf(t, append(files, ctl.Journals, "A B C\nB C D E", ctl.Saved+"/D", "5 ID1")...)))
+	assert.Equal(t, int64(5),
+		Durable(treeOf(t, append(files, ctl.Journals, "A B C\nB C D E", ctl.Saved+"/D", "5 ID1")...)))
 }
 
 func TestMayHaveMembers(t *testing.T) {
@@ -80,6 +98,7 @@ func TestMayHaveMembers(t *testing.T) {
 	for _, id := range []string{"A", "B", "C", "D"} {
 		nodes = append(nodes, ctl.NodeFile(id+"1", ctl.Journal), id)
 	}
+
 	off := treeOf(t, nodes...)
 	assert.T(t, MayHaveMembers(off, []string{"D1", "X1"}))
 	one := treeOf(t, append(nodes, ctl.Journals, "A B C")...)

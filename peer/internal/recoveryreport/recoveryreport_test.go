@@ -72,17 +72,32 @@ func TestDescribe(t *testing.T) {
 	setFiles(t, lacking, ctl.NodeFile("N", ctl.Journal), "B")
 	assert.Equal(t, []string{"a:1"}, Describe(lacking.View(), behind).Without)
 
-	st := storeOf(t, ctl.ID, "C1", ctl.Journals, "A B C", ctl.Begun, "C1 C1 1", ctl.NodeFile("N", ctl.Journal), "B", ctl.NodeFile("N", ctl.Addr), "b:8046",
+	st := storeOf(t, ctl.ID, "C1", ctl.Journals, "A B C", ctl.Begun, "C1 C1 1", ctl.NodeFile("N", ctl.Journal), "B",
+		ctl.NodeFile("N", ctl.Addr), "b:8046",
 		ctl.Saved+"/A", "40 C1", ctl.Saved+"/B", "30 C1", ctl.Saved+"/C", "90 C0")
-	assert.Equal(t, &proto.RecoveryStatus{On: true, Mode: proto.ModeFast, Durable: 30, BehindMS: 70_000, Journals: []proto.JournalStatus{
-		{ID: "A", Rev: 40, BehindMS: 60_000}, {ID: "B", Addr: "b:8046", Rev: 30, BehindMS: 70_000}, {ID: "C", BehindMS: 100_000}}}, Describe(st.View(), behind))
+	assert.Equal(t,
+		&proto.RecoveryStatus{
+			On:       true,
+			Mode:     proto.ModeFast,
+			Durable:  30,
+			BehindMS: 70_000,
+			Journals: []proto.JournalStatus{
+				{ID: "A", Rev: 40, BehindMS: 60_000},
+				{ID: "B", Addr: "b:8046", Rev: 30, BehindMS: 70_000},
+				{ID: "C", BehindMS: 100_000},
+			},
+		}, Describe(st.View(), behind))
 
 	setFiles(t, st, ctl.ID, "C2", ctl.Saved+"/C", "90 C2")
 	closed := Describe(st.View(), behind).Closed
-	assert.Equal(t, "the recovered cluster waits until a majority of the journals has it on disk; missing: A, B b:8046; if this takes long, look at their logs", closed)
+	assert.Equal(t,
+		"the recovered cluster waits until a majority of the journals has it on disk; missing: A, B b:8046; if this takes long, look at their logs",
+		closed)
 	setFiles(t, st, ctl.Begun, "C1 C2 90", ctl.Saved+"/A", "99 C2")
 	closed = Describe(st.View(), behind).Closed // the founding record has to be on disk, too
-	assert.Equal(t, "the recovered cluster waits until a majority of the journals has it on disk; missing: B b:8046; if this takes long, look at their logs", closed)
+	assert.Equal(t,
+		"the recovered cluster waits until a majority of the journals has it on disk; missing: B b:8046; if this takes long, look at their logs",
+		closed)
 	setFiles(t, st, ctl.Begun, "C1 C2 90 serving")
 	assert.Equal(t, "", Describe(st.View(), behind).Closed)
 }
@@ -90,8 +105,15 @@ func TestDescribe(t *testing.T) {
 func TestDescribeRecovery(t *testing.T) {
 	at := time.Date(2026, 12, 24, 8, 0, 0, 0, time.UTC)
 	state := func(rev int64) recovery.State {
-		return recovery.State{Root: "C0", Cluster: "C1", First: 5, Rev: rev, Groups: []recovery.JournalGroup{{"A", "B", "C"}, {"A", "B", "D"}}}
+		return recovery.State{
+			Root:    "C0",
+			Cluster: "C1",
+			First:   5,
+			Rev:     rev,
+			Groups:  []recovery.JournalGroup{{"A", "B", "C"}, {"A", "B", "D"}},
+		}
 	}
+
 	newest := recovery.Reply{Addr: "b:1", ID: "N2", Journal: "B", State: state(70), Time: at.Add(-time.Hour)}
 	replies := []recovery.Reply{
 		{Addr: "a:1", ID: "N1", Journal: "A", State: state(60)}, newest, newest,
@@ -100,9 +122,23 @@ func TestDescribeRecovery(t *testing.T) {
 		{Addr: "e:1", ID: "N5", HasTree: true, State: state(65)},
 		{Addr: "f:1", ID: "N6"},
 	}
+
 	r := DescribeRecovery(&recovery.RecoveredCluster{From: newest}, replies, at)
-	want := &proto.Recovered{At: at, Cluster: "C1", Rev: 70, Time: at.Add(-time.Hour), From: "b:1",
-		Sources: []proto.RecoverSource{{Addr: "a:1", Journal: "A", Rev: 60}, {Addr: "b:1", Journal: "B", Rev: 70}, {Addr: "d:1", Journal: "D"}}, Missing: []string{"C"}, Complete: true}
+	want := &proto.Recovered{
+		At:      at,
+		Cluster: "C1",
+		Rev:     70,
+		Time:    at.Add(-time.Hour),
+		From:    "b:1",
+		Sources: []proto.RecoverSource{
+			{Addr: "a:1", Journal: "A", Rev: 60},
+			{Addr: "b:1", Journal: "B", Rev: 70},
+			{Addr: "d:1", Journal: "D"},
+		},
+		Missing:  []string{"C"},
+		Complete: true,
+	}
+
 	assert.Equal(t, want, r)
 	emptyA := append([]recovery.Reply{{Addr: "a:1", ID: "N1", Journal: "A"}}, replies[1:]...)
 	assert.T(t, !DescribeRecovery(&recovery.RecoveredCluster{From: newest}, emptyA, at).Complete)
@@ -118,22 +154,40 @@ func TestLog(t *testing.T) {
 	var out bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&out, nil))
 	var before logged
-	last := &proto.Recovered{At: time.Now(), Rev: 70, From: "b:1", Sources: []proto.RecoverSource{{Addr: "b:1"}}, Missing: []string{"C"}}
+	last := &proto.Recovered{
+		At:      time.Now(),
+		Rev:     70,
+		From:    "b:1",
+		Sources: []proto.RecoverSource{{Addr: "b:1"}},
+		Missing: []string{"C"},
+	}
+
 	status := func(change func(*proto.RecoveryStatus)) *proto.RecoveryStatus {
-		s := &proto.RecoveryStatus{On: true, Last: last, Journals: []proto.JournalStatus{{ID: "A", Addr: "a:1", Rev: 5}}}
+		s := &proto.RecoveryStatus{
+			On:       true,
+			Last:     last,
+			Journals: []proto.JournalStatus{{ID: "A", Addr: "a:1", Rev: 5}},
+		}
 		change(s)
 		return s
 	}
+
 	for i, step := range []struct {
 		status *proto.RecoveryStatus
 		want   string
 	}{
 		{status(func(s *proto.RecoveryStatus) { s.Closed = "a reason" }), `msg="refusing clients" why="a reason"`},
 		{status(func(*proto.RecoveryStatus) {}), "rev=70 from=b:1 sources=b:1 missing_journals=C"},
-		{status(func(s *proto.RecoveryStatus) { s.Journals[0].BehindMS = 61_000 }), "behind or silent\" journal=A addr=a:1 rev=5"},
+		{
+			status(func(s *proto.RecoveryStatus) { s.Journals[0].BehindMS = 61_000 }),
+			"behind or silent\" journal=A addr=a:1 rev=5",
+		},
 		{status(func(*proto.RecoveryStatus) {}), "has caught up\" journal=A"},
 		{&proto.RecoveryStatus{Last: last}, "recovery is off"},
-		{&proto.RecoveryStatus{Last: last, Without: []string{"a:1", "b:1"}}, `all data is in memory alone" without_journal=a:1,b:1`},
+		{
+			&proto.RecoveryStatus{Last: last, Without: []string{"a:1", "b:1"}},
+			`all data is in memory alone" without_journal=a:1,b:1`,
+		},
 	} {
 		for range 2 {
 			before.logChanges(log, step.status)

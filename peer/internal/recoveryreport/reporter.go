@@ -1,5 +1,5 @@
-// Package recoveryreport reports the state of recovery to people: the revision on disk, late journals, and the latest
-// recovery. Package recovery has the rules.
+// Package recoveryreport reports the state of recovery to people: the revision on disk, late
+// journals, and the latest recovery. Package recovery has the rules.
 package recoveryreport
 
 import (
@@ -84,16 +84,19 @@ func (t *logged) logChanges(log *slog.Logger, s *proto.RecoveryStatus) {
 	if s.Last != nil && s.Closed == "" && (t.closed != "" || !t.begun && time.Since(s.Last.At) < recent) {
 		LogRecovered(log, s.Last)
 	}
+
 	switch {
 	case t.begun && s.On && !t.on:
 		log.Info("recovery is on", "journals", len(s.Journals))
 	case t.begun && !s.On && t.on:
 		log.Warn("recovery is off")
 	}
+
 	if without := strings.Join(s.Without, ","); without != t.without {
 		t.without = without
 		if without != "" {
-			log.Warn("recovery is off until every node has a journal (doozerd -recover): all data is in memory alone", "without_journal", without)
+			log.Warn("recovery is off until every node has a journal (doozerd -recover): all data is in memory alone",
+				"without_journal", without)
 		}
 	}
 	t.begun, t.on, t.closed = true, s.On, s.Closed
@@ -118,7 +121,8 @@ func (t *logged) logBehind(log *slog.Logger, s *proto.RecoveryStatus) {
 // maxMoments limits the memory of Ages. A moment is added each second.
 const maxMoments = 512
 
-// Ages remembers when a node had which revision. The zero Ages is ready. Its methods may be called from any goroutine.
+// Ages remembers when a node had which revision. The zero Ages is ready. Its methods may be called
+// from any goroutine.
 type Ages struct {
 	mu      sync.Mutex
 	moments []moment // in the order of both fields
@@ -142,7 +146,8 @@ func (a *Ages) Add(rev int64, now time.Duration) {
 	a.moments = append(a.moments, moment{rev, now})
 }
 
-// thinOut removes the moment that is missed least: its neighbours are close to each other, compared with its age.
+// thinOut removes the moment that is missed least: its neighbours are close to each other, compared
+// with its age.
 func (a *Ages) thinOut(now time.Duration) {
 	least, at := math.Inf(1), 1
 	for i := 1; i < len(a.moments)-1; i++ {
@@ -154,8 +159,8 @@ func (a *Ages) thinOut(now time.Duration) {
 	a.moments = slices.Delete(a.moments, at, at+1)
 }
 
-// SinceAfter returns how long ago the node had the first revision above rev, or 0 if it has none. Revisions from before
-// the first call of Add count from that call.
+// SinceAfter returns how long ago the node had the first revision above rev, or 0 if it has none.
+// Revisions from before the first call of Add count from that call.
 func (a *Ages) SinceAfter(rev int64, now time.Duration) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -16,7 +16,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Describe returns the state of recovery as a tree shows it. behind returns the age of the oldest change above a revision.
+// Describe returns the state of recovery as a tree shows it. behind returns the age of the oldest
+// change above a revision.
 func Describe(v store.View, behind func(rev int64) time.Duration) *proto.RecoveryStatus {
 	s := &proto.RecoveryStatus{Last: ReadRecovered(v)}
 	groups, _ := recovery.GroupsOf(v)
@@ -24,20 +25,28 @@ func Describe(v store.View, behind func(rev int64) time.Duration) *proto.Recover
 		s.Without = withoutJournal(v)
 		return s
 	}
+
 	s.On, s.Durable, s.Closed, s.Mode = true, recovery.Durable(v), ReasonClosed(v), proto.ModeFast
 	if durable.IsModeIn(v, s.Durable) {
 		s.Mode = proto.ModeDurable
 	}
+
 	s.BehindMS = behind(s.Durable).Milliseconds()
 	addrs := addrsByJournal(v)
 	for _, id := range recovery.Union(groups) {
 		rev := recovery.SavedBy(v, id)
-		s.Journals = append(s.Journals, proto.JournalStatus{ID: id, Addr: addrs[id], Rev: rev, BehindMS: behind(rev).Milliseconds()})
+		s.Journals = append(s.Journals, proto.JournalStatus{
+			ID:       id,
+			Addr:     addrs[id],
+			Rev:      rev,
+			BehindMS: behind(rev).Milliseconds(),
+		})
 	}
 	return s
 }
 
-// withoutJournal returns the addresses of the registered nodes that have no journal, if another one has one. These nodes keep recovery off.
+// withoutJournal returns the addresses of the registered nodes that have no journal, if another one
+// has one. These nodes keep recovery off.
 func withoutJournal(v store.View) (addrs []string) {
 	some := false
 	for id := range registry.Nodes(v) {
@@ -74,6 +83,7 @@ func ReasonClosed(v store.View) string {
 	if recovery.IsRecorded(v) {
 		_, needed = v.Get(ctl.Begun)
 	}
+
 	groups, _ := recovery.GroupsOf(v)
 	addrs := addrsByJournal(v)
 	var missing []string
@@ -82,16 +92,24 @@ func ReasonClosed(v store.View) string {
 			missing = append(missing, strings.TrimSpace(id+" "+addrs[id]))
 		}
 	}
+
 	if len(missing) == 0 {
 		return "the members of the recovered cluster are about to serve clients"
 	}
-	return fmt.Sprintf("the recovered cluster waits until a majority of the journals has it on disk; missing: %s; if this takes long, look at their logs", strings.Join(missing, ", "))
+	return fmt.Sprintf("the recovered cluster waits until a majority of the journals has it on disk; missing: %s; if this takes long, look at their logs",
+		strings.Join(missing, ", "))
 }
 
-// DescribeRecovery describes how a cluster continues. replies are those with which recovery.Decide decided.
+// DescribeRecovery describes how a cluster continues. replies are those with which recovery.Decide
+// decided.
 func DescribeRecovery(next *recovery.RecoveredCluster, replies []recovery.Reply, now time.Time) *proto.Recovered {
 	state := next.From.State
-	r := &proto.Recovered{At: now.UTC().Truncate(time.Millisecond), Cluster: state.Cluster, Rev: state.Rev, From: next.From.Addr}
+	r := &proto.Recovered{
+		At:      now.UTC().Truncate(time.Millisecond),
+		Cluster: state.Cluster,
+		Rev:     state.Rev,
+		From:    next.From.Addr,
+	}
 	if !next.From.Time.IsZero() {
 		r.Time = next.From.Time.UTC().Truncate(time.Millisecond)
 	}
@@ -146,6 +164,7 @@ func LogRecovered(log *slog.Logger, r *proto.Recovered) {
 	for _, s := range r.Sources {
 		sources = append(sources, s.Addr)
 	}
+
 	args := []any{"rev", r.Rev, "from", r.From, "sources", strings.Join(sources, ",")}
 	if !r.Time.IsZero() {
 		args = append(args, "time", r.Time.Format(time.RFC3339))

@@ -1,5 +1,5 @@
-// Package registry reads the files by which nodes register in the tree: their entries under /ctl/node, and the slots of
-// the members in /ctl/cal.
+// Package registry reads the files by which nodes register in the tree: their entries under
+// /ctl/node, and the slots of the members in /ctl/cal.
 package registry
 
 import (
@@ -28,6 +28,7 @@ func Slots(v store.View) iter.Seq[Slot] {
 		if err != nil {
 			return // there are none
 		}
+
 		for name := range names {
 			path := ctl.SlotFile(name)
 			id, rev := v.Get(path)
@@ -52,7 +53,8 @@ func CountSlots(v store.View) (count int) {
 	return count
 }
 
-// SlotOf returns the slot of a node. ok is false if it has none. The id "" finds the first free slot.
+// SlotOf returns the slot of a node. ok is false if it has none. The id "" finds the first free
+// slot.
 func SlotOf(v store.View, id consensus.ID) (slot Slot, ok bool) {
 	for s := range Slots(v) {
 		if s.ID == id {
@@ -68,8 +70,8 @@ func HasSlot(v store.View, id consensus.ID) bool {
 	return ok
 }
 
-// Members returns the members in a tree: the ids in slots that have an address, sorted and without duplicates. A typo
-// must not become a member.
+// Members returns the members in a tree: the ids in slots that have an address, sorted and without
+// duplicates. A typo must not become a member.
 func Members(v store.View) []consensus.ID {
 	var ids []consensus.ID
 	for s := range Slots(v) {
@@ -116,6 +118,7 @@ func NewFiles(me *handshake.Identity, version string) []store.File {
 	if err != nil {
 		hostname = "unknown"
 	}
+
 	files := []store.File{
 		{Path: ctl.NodeFile(me.ID, ctl.Addr), Value: []byte(me.Addr)},
 		{Path: ctl.NodeFile(me.ID, ctl.Hostname), Value: []byte(hostname)},

@@ -9,7 +9,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// treeOf returns a tree with these files, in pairs of a path and a value. The first file has revision 1.
+// treeOf returns a tree with these files, in pairs of a path and a value. The first file has
+// revision 1.
 func treeOf(t *testing.T, files ...string) store.View {
 	t.Helper()
 	st, err := store.New(store.Config{})
@@ -34,7 +35,8 @@ func TestMembers(t *testing.T) {
 	assert.Equal(t, 0, len(Members(treeOf(t))))
 }
 
-// A slot is free if it is empty or blank. Other text that is not a node's id is a mistake of an operator, and stays.
+// A slot is free if it is empty or blank. Other text that is not a node's id is a mistake of an
+// operator, and stays.
 func TestFreeSlots(t *testing.T) {
 	v := treeOf(t, ctl.SlotFile("0"), "a-typo", ctl.SlotFile("1"), "\n", ctl.SlotFile("2"), "")
 	_, has := SlotOf(v, "AAAAAAAAAAAAAAAA")

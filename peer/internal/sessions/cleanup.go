@@ -18,8 +18,9 @@ const maxLeftovers = 1 << 14
 // maxShared limits the writes that are proposed at a time while another member may do the same.
 const maxShared = maxEnding / 8
 
-// cleaner deletes the files that ended sessions leave behind. Each member has one, and the first healthy member
-// acts. Notes in the tree name the sessions whose files are not all deleted, so any member can continue.
+// cleaner deletes the files that ended sessions leave behind. Each member has one, and the first
+// healthy member acts. Notes in the tree name the sessions whose files are not all deleted, so any
+// member can continue.
 type cleaner struct {
 	*Keeper
 	clock membership.AwakeClock
@@ -34,11 +35,15 @@ type cleaner struct {
 }
 
 func (k *Keeper) newCleaner() *cleaner {
-	return &cleaner{Keeper: k, links: ownerIndex{glob: ctl.Links + "/**"}, locks: ownerIndex{glob: store.OldLockDir + "/**"}}
+	return &cleaner{
+		Keeper: k,
+		links:  ownerIndex{glob: ctl.Links + "/**"},
+		locks:  ownerIndex{glob: store.OldLockDir + "/**"},
+	}
 }
 
-// CleanUp deletes the files of ended sessions until ctx ends. It checks whenever a session has ended, and at regular
-// times while files are left.
+// CleanUp deletes the files of ended sessions until ctx ends. It checks whenever a session has
+// ended, and at regular times while files are left.
 func (k *Keeper) CleanUp(ctx context.Context) {
 	c := k.newCleaner()
 	defer c.closeIndexes()
@@ -53,10 +58,12 @@ func (k *Keeper) CleanUp(ctx context.Context) {
 	})
 }
 
-// indexPause is how long an index is kept after its last use. It takes about 150 bytes for each ephemeral file.
+// indexPause is how long an index is kept after its last use. It takes about 150 bytes for each
+// ephemeral file.
 const indexPause = time.Minute
 
-// closeUnused frees the indexes if they were not used for indexPause. Otherwise it returns the time until then, or 0 if there are none.
+// closeUnused frees the indexes if they were not used for indexPause. Otherwise it returns the time
+// until then, or 0 if there are none.
 func (c *cleaner) closeUnused() (again time.Duration) {
 	if c.links.watch == nil {
 		return 0
@@ -99,18 +106,21 @@ func (c *cleaner) hasEnded() bool {
 	return rev == store.Dir
 }
 
-// cleanUp deletes leftovers of some sessions, and reports whether there may be more. The first of all members does so at once.
-// Another one does so if the members before it seem to have ended, or nothing is deleted.
+// cleanUp deletes leftovers of some sessions, and reports whether there may be more. The first of
+// all members does so at once. Another one does so if the members before it seem to have ended, or
+// nothing is deleted.
 func (c *cleaner) cleanUp(ctx context.Context, at membership.Turn) (more bool, err error) {
 	if !at.First {
 		if needed, err := c.mustStepIn(at.Before); !needed {
 			return false, err
 		}
 	}
+
 	v, ended, err := c.readEnded(maxEnding)
 	if len(ended) == 0 {
 		return false, err
 	}
+
 	left, all := c.leftoversOf(v, ended, maxLeftovers)
 	undone, err := c.writeAll(ctx, left, at.First)
 	if c.back = undone && !at.First; c.back || err != nil {
@@ -123,15 +133,17 @@ func (c *cleaner) cleanUp(ctx context.Context, at membership.Turn) (more bool, e
 	return true, err
 }
 
-// writeAll deletes leftovers lot by lot, and reports whether another member was faster with some. A member that is not
-// the first may be wrong to act, because the others may be slow but at work. So it begins at the other end with a
-// single write, and stops when another member is faster. Small lots do little harm where two members meet.
+// writeAll deletes leftovers lot by lot, and reports whether another member was faster with some. A
+// member that is not the first may be wrong to act, because the others may be slow but at work. So
+// it begins at the other end with a single write, and stops when another member is faster. Small
+// lots do little harm where two members meet.
 func (c *cleaner) writeAll(ctx context.Context, todo []leftover, first bool) (undone bool, err error) {
 	lot, most := maxEnding, maxEnding
 	if !first {
 		lot, most = 1, maxShared
 		slices.Reverse(todo)
 	}
+
 	for len(todo) > 0 && (first || !undone) {
 		if !todo[len(todo)-1].isIn(c.Store.View()) {
 			most = maxShared // another member is at the other end
@@ -147,8 +159,9 @@ func (c *cleaner) writeAll(ctx context.Context, todo []leftover, first bool) (un
 	return undone, nil
 }
 
-// mustStepIn reports whether a member that is not the first has to act. It does if no healthy member comes before it
-// and it did not step back. Otherwise it does after the next leftover has stayed for a second for each such member.
+// mustStepIn reports whether a member that is not the first has to act. It does if no healthy
+// member comes before it and it did not step back. Otherwise it does after the next leftover has
+// stayed for a second for each such member.
 func (c *cleaner) mustStepIn(turn int64) (bool, error) {
 	if turn == 0 && !c.back {
 		return true, nil
@@ -157,6 +170,7 @@ func (c *cleaner) mustStepIn(turn int64) (bool, error) {
 	if !over || c.next.isIn(c.Store.View()) {
 		return over, nil
 	}
+
 	v, ended, err := c.readEnded(1)
 	if len(ended) == 0 {
 		return false, err
@@ -166,7 +180,8 @@ func (c *cleaner) mustStepIn(turn int64) (bool, error) {
 	return false, nil
 }
 
-// writeLeftovers deletes the leftovers that still exist, and reports whether another member was faster with one.
+// writeLeftovers deletes the leftovers that still exist, and reports whether another member was
+// faster with one.
 func (c *cleaner) writeLeftovers(ctx context.Context, todo []leftover) (undone bool, err error) {
 	v := c.Store.View()
 	var due []deletion
@@ -175,11 +190,13 @@ func (c *cleaner) writeLeftovers(ctx context.Context, todo []leftover) (undone b
 			due = append(due, l.deletion)
 		}
 	}
+
 	undone = len(due) < len(todo)
 	results, err := c.deleteAll(ctx, due)
 	if err != nil {
 		return false, err
 	}
+
 	for _, err := range results {
 		if err != nil && !isRefused(err) {
 			return false, err
@@ -198,7 +215,8 @@ type leftover struct {
 // isIn reports whether the leftover still exists.
 func (l *leftover) isIn(v store.View) bool { return l.rev > 0 && !l.isOutdated(v) }
 
-// readEnded returns the notes of up to most ended sessions, and a view that has all their files. The indexes have these, too.
+// readEnded returns the notes of up to most ended sessions, and a view that has all their files.
+// The indexes have these, too.
 func (c *cleaner) readEnded(most int) (v store.View, notes []leftover, err error) {
 	c.used = c.Now()
 	known := c.Store.Offered()
@@ -207,11 +225,13 @@ func (c *cleaner) readEnded(most int) (v store.View, notes []leftover, err error
 			return v, nil, err
 		}
 	}
+
 	v = c.Store.View()
 	names, err := v.Entries(ctl.Ended, 0)
 	if err != nil {
 		return v, nil, nil // there are none
 	}
+
 	for name := range names {
 		path := ctl.Ended + "/" + name
 		if _, rev := v.Get(path); rev > 0 && rev <= known { // an index may lack the latest files of a later one
@@ -237,6 +257,7 @@ func (c *cleaner) leftoversOf(v store.View, ended []leftover, most int) (left []
 				left = append(left, leftover{link, deleteLinked(v, path, store.Clobber, link.rev)})
 			}
 		}
+
 		for _, lock := range c.locks.filesOf(v, session) {
 			if len(left) == most {
 				return left, false

@@ -8,7 +8,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// BenchmarkCleanUp measures the end of a session with one file, without consensus. The files of other sessions must not slow it down.
+// BenchmarkCleanUp measures the end of a session with one file, without consensus. The files of
+// other sessions must not slow it down.
 func BenchmarkCleanUp(b *testing.B) {
 	check := func(err error) {
 		if err != nil {
@@ -25,6 +26,7 @@ func BenchmarkCleanUp(b *testing.B) {
 				check(err)
 				l.apply([][]byte{m})
 			}
+
 			for i := range others {
 				put(fmt.Sprint("/ctl/link/e/", i), fmt.Sprint("s", i))
 			}

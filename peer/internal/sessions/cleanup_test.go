@@ -75,7 +75,12 @@ func (m member) WriteChecked(_ context.Context, write []byte) (int64, error) {
 func (m member) Turn(context.Context) (membership.Turn, bool) { return m.at, true }
 
 func (l *tree) keeper(delay time.Duration) *Keeper {
-	return &Keeper{Node: member{l, delay, membership.Turn{First: true}}, Store: l.st, Log: slog.New(slog.DiscardHandler), Now: func() int64 { return 1 }}
+	return &Keeper{
+		Node:  member{l, delay, membership.Turn{First: true}},
+		Store: l.st,
+		Log:   slog.New(slog.DiscardHandler),
+		Now:   func() int64 { return 1 },
+	}
 }
 
 // endedSession returns a tree in which a session that ended has left files.
@@ -103,7 +108,8 @@ func (l *tree) clear(t *testing.T, at membership.Turn, delay time.Duration) {
 	}
 }
 
-// Members that take the first one for gone, since it is slow, or that stand by, hardly get in its way.
+// Members that take the first one for gone, since it is slow, or that stand by, hardly get in its
+// way.
 func TestCleanersKeepApart(t *testing.T) {
 	const files = 3000
 	for _, turn := range []int64{0, 1} { // of the second member
@@ -120,7 +126,8 @@ func TestCleanersKeepApart(t *testing.T) {
 	}
 }
 
-// Another member soon deletes the leftovers that the first one leaves, whether that one seems to have ended or not.
+// Another member soon deletes the leftovers that the first one leaves, whether that one seems to
+// have ended or not.
 func TestCleanerStepsIn(t *testing.T) {
 	for _, turn := range []int64{0, 1, 2} {
 		synctest.Test(t, func(t *testing.T) {
@@ -135,29 +142,33 @@ func TestCleanerStepsIn(t *testing.T) {
 	}
 }
 
-// Clients write files while sessions end and begin again under the same names, and the member that deletes files dies. Every file of a
-// live session stays, and none of an ended one.
+// Clients write files while sessions end and begin again under the same names, and the member that
+// deletes files dies. Every file of a live session stays, and none of an ended one.
 func TestFilesWhileSessionsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, r := newTree(t), rand.New(rand.NewPCG(1, 1))
 		begun := time.Now()
 		var members sync.WaitGroup
 		defer members.Wait()
+
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		dying, die := context.WithCancel(ctx)
 		defer die()
+
 		for i, ctx := range []context.Context{dying, ctx} {
 			k := l.keeper(time.Duration(1+i) * time.Millisecond)
 			k.Node = member{l, time.Millisecond, membership.Turn{First: i == 0, Before: int64(i)}}
 			k.Now = func() int64 { return 1 + int64(time.Since(begun)) }
 			members.Go(func() { k.CleanUp(ctx) })
 		}
+
 		commit := func(steps []store.Step) error {
 			m, err := store.EncodeTxn(steps)
 			assert.Equal(t, nil, err)
 			return l.apply([][]byte{m})[0]
 		}
+
 		files, written, refused := make(map[string][]string), 0, 0 // the files by session, for those that live
 		for i := range 20_000 {
 			session, v := fmt.Sprint("s", r.IntN(30)), l.st.View()
@@ -178,11 +189,13 @@ func TestFilesWhileSessionsEnd(t *testing.T) {
 			default:
 				refused++
 			}
+
 			time.Sleep(time.Duration(r.IntN(200)) * time.Microsecond)
 			if i == 10_000 {
 				die()
 			}
 		}
+
 		for session, paths := range files {
 			for _, path := range paths {
 				_, rev := l.st.View().Get(path)
@@ -190,6 +203,7 @@ func TestFilesWhileSessionsEnd(t *testing.T) {
 			}
 			l.apply([][]byte{mustDelete(t, ctl.Sessions+"/"+session)})
 		}
+
 		t.Logf("%d files written, %d sessions refused because files were left", written, refused)
 		assert.T(t, written > 1000 && refused > 10, written, refused)
 		time.Sleep(10 * time.Second)
@@ -218,6 +232,7 @@ func TestLeftovers(t *testing.T) {
 			l.put(t, fmt.Sprintf("/lock/%s%d", session, i), session)
 		}
 	}
+
 	l.put(t, "/ctl/link/nothing", "s")
 	l.put(t, "/d/x", "")
 	l.put(t, "/ctl/link/d", "s") // to a directory
@@ -228,6 +243,7 @@ func TestLeftovers(t *testing.T) {
 	l.put(t, "/ctl/gone/s", "")
 	c := l.keeper(0).newCleaner()
 	rounds := 0
+
 	for {
 		v, ended, err := c.readEnded(maxEnding)
 		assert.Equal(t, nil, err)
@@ -242,6 +258,7 @@ func TestLeftovers(t *testing.T) {
 		undone, err := c.writeLeftovers(t.Context(), left)
 		assert.T(t, !undone && err == nil, err)
 	}
+
 	assert.T(t, rounds >= 4, rounds)
 	assert.Equal(t, 0, l.failed)
 	var rest []string

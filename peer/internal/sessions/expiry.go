@@ -10,8 +10,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// renewable is all sessions, or all files with a lifetime. Clients have to renew them in time. All times are by the clock of
-// an expirer.
+// renewable is all sessions, or all files with a lifetime. Clients have to renew them in time. All
+// times are by the clock of an expirer.
 type renewable interface {
 	// readAll reads everything from the tree, and applyEvents the changes since then.
 	readAll(seen look, files store.Glob)
@@ -20,15 +20,17 @@ type renewable interface {
 	isEmpty() bool
 	renewAll(now int64)
 
-	// expireLot deletes up to maxEnding sessions or files that were not renewed in time, and reports whether there may be more.
+	// expireLot deletes up to maxEnding sessions or files that were not renewed in time, and
+	// reports whether there may be more.
 	expireLot(ctx context.Context, at membership.Turn, seen look) (more bool, err error)
 
 	// pace returns the time between two checks, and how much of it the clock counts at most.
 	pace() (pause, most time.Duration)
 }
 
-// look is a state of the tree, and a time that is not before it. A file that is in v for the first time was written by then. With
-// an earlier time, the file would seem older than it is, and end too early.
+// look is a state of the tree, and a time that is not before it. A file that is in v for the first
+// time was written by then. With an earlier time, the file would seem older than it is, and end too
+// early.
 type look struct {
 	v   store.View
 	now int64 // by the clock of an expirer
@@ -37,8 +39,8 @@ type look struct {
 // maxEnding limits the writes that are proposed at a time.
 const maxEnding = 256
 
-// expirer deletes what was not renewed. Each member has one for each renewable. The first healthy member acts, and the others
-// stand by.
+// expirer deletes what was not renewed. Each member has one for each renewable. The first healthy
+// member acts, and the others stand by.
 type expirer struct {
 	*Keeper
 	all   renewable
@@ -48,10 +50,12 @@ type expirer struct {
 	clock membership.AwakeClock
 }
 
-// run checks at regular times while anything can expire, and otherwise when a file changes. It ends with ctx.
+// run checks at regular times while anything can expire, and otherwise when a file changes. It ends
+// with ctx.
 func (e *expirer) run(ctx context.Context) {
 	if err := e.readAll(); err != nil {
-		e.Log.Error("nothing expires", "of", e.name, "err", err) // impossible: a watch that begins now is never too late
+		// impossible: a watch that begins now is never too late
+		e.Log.Error("nothing expires", "of", e.name, "err", err)
 		return
 	}
 	defer func() { e.watch.Close() }()
@@ -62,8 +66,8 @@ func (e *expirer) run(ctx context.Context) {
 	}
 }
 
-// awaitNextCheck waits until the next check. While anything can expire, changes do not count, because clients renew all the
-// time.
+// awaitNextCheck waits until the next check. While anything can expire, changes do not count,
+// because clients renew all the time.
 func (e *expirer) awaitNextCheck(ctx context.Context) bool {
 	if e.all.isEmpty() {
 		return wait.ForChange(ctx, e.watch.Ready(), 0)
@@ -72,7 +76,8 @@ func (e *expirer) awaitNextCheck(ctx context.Context) bool {
 	return wait.Sleep(ctx, pause)
 }
 
-// readAll begins to watch the files, and reads them. A change at the same time is seen twice, which does no harm.
+// readAll begins to watch the files, and reads them. A change at the same time is seen twice, which
+// does no harm.
 func (e *expirer) readAll() (err error) {
 	g := store.MustCompileGlob(e.glob)
 	if e.watch != nil {
@@ -108,7 +113,8 @@ func (e *expirer) catchUp() (look, error) {
 	}
 }
 
-// expireAll deletes everything that has expired, lot by lot. Between two lots it reads what was renewed meanwhile.
+// expireAll deletes everything that has expired, lot by lot. Between two lots it reads what was
+// renewed meanwhile.
 func (e *expirer) expireAll(ctx context.Context) error {
 	for more := true; more; {
 		seen, err := e.catchUp()

@@ -61,7 +61,8 @@ func TestSessionsOfAnotherLease(t *testing.T) {
 	assert.Equal(t, "c3", names(s.takeExpired(110, 10, 0, lease, 9)))
 }
 
-// A member that begins after the lease was lowered knows the earlier one. It counts for a session until that is renewed.
+// A member that begins after the lease was lowered knows the earlier one. It counts for a session
+// until that is renewed.
 func TestNewMemberKnowsEarlierLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newTree(t)
@@ -74,6 +75,7 @@ func TestNewMemberKnowsEarlierLease(t *testing.T) {
 		done := make(chan struct{})
 		go func() { defer close(done); k.Expire(ctx) }()
 		go k.TidyLeases(ctx)
+
 		for _, lease := range []time.Duration{20 * time.Second, 2 * time.Second} {
 			begun := time.Now()
 			for _, rev := l.st.View().Get("/ctl/sess/s"); rev > 0; _, rev = l.st.View().Get("/ctl/sess/s") {
@@ -83,6 +85,7 @@ func TestNewMemberKnowsEarlierLease(t *testing.T) {
 			assert.T(t, took >= lease && took < lease+time.Second, lease, took)
 			l.put(t, "/ctl/sess/s", "")
 		}
+
 		time.Sleep(time.Minute)
 		history, _ := l.st.View().Get(ctl.LeaseHistory)
 		assert.Equal(t, "2s", string(history), "no session has the earlier lease")
@@ -109,8 +112,8 @@ func TestTidyLeasesStandby(t *testing.T) {
 	})
 }
 
-// Compares a random history with a simple model. No session expires before it was silent for its time, and each does
-// soon after.
+// Compares a random history with a simple model. No session expires before it was silent for its
+// time, and each does soon after.
 func TestSessionsRandom(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	s, last := newTable(), map[string]int64{}
@@ -127,18 +130,21 @@ func TestSessionsRandom(t *testing.T) {
 				last[name] = now
 			}
 		}
+
 		if r.IntN(500) == 0 {
 			s.renewAll(now)
 			for name := range last {
 				last[name] = now
 			}
 		}
+
 		for _, o := range s.takeExpired(now, wait, 0, func(int64) int64 { return wait }, 1000) {
 			expired++
 			assert.T(t, now-last[o.name] >= wait, o, now)
 			s.remove(o.name)
 			delete(last, o.name)
 		}
+
 		for name, seen := range last {
 			assert.T(t, now-seen < wait, name)
 		}
@@ -147,7 +153,8 @@ func TestSessionsRandom(t *testing.T) {
 	assert.T(t, expired > 100, expired)
 }
 
-// The memory for renewals depends on the number of sessions, and not on how often and for how long each was renewed.
+// The memory for renewals depends on the number of sessions, and not on how often and for how long
+// each was renewed.
 func TestRenewalsTakeNoRoom(t *testing.T) {
 	s := newTable()
 	for now := range int64(1_000_000) {
@@ -170,6 +177,7 @@ func TestProlongedBesideTheClock(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, []error{nil}, st.Apply([]store.Entry{{Seqn: seqn, Mutation: m}}, seqn, nil))
 	}
+
 	prolong()
 	busy := false
 	r := (&Keeper{Store: st, Now: func() int64 {
@@ -180,10 +188,12 @@ func TestProlongedBesideTheClock(t *testing.T) {
 		}
 		return at
 	}}).sessionExpirer()
+
 	catchUp := func() {
 		_, err := r.catchUp()
 		assert.Equal(t, nil, err)
 	}
+
 	assert.Equal(t, nil, r.readAll())
 	defer r.watch.Close()
 	catchUp()
@@ -198,9 +208,13 @@ func TestProlongedBesideTheClock(t *testing.T) {
 	assert.T(t, r.clock.Now-lives["s"].seen <= now-prolonged, r.clock.Now, lives)
 }
 
-// While there are no sessions and no leftovers, no check runs. Each check reads the clock, so the test counts that.
+// While there are no sessions and no leftovers, no check runs. Each check reads the clock, so the
+// test counts that.
 func TestNobodyLooksForNoSessions(t *testing.T) {
-	for name, keep := range map[string]func(*Keeper, context.Context){"expire": (*Keeper).Expire, "clean up": (*Keeper).CleanUp} {
+	for name, keep := range map[string]func(*Keeper, context.Context){
+		"expire":   (*Keeper).Expire,
+		"clean up": (*Keeper).CleanUp,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			st, err := store.New(store.Config{})
 			assert.Equal(t, nil, err)

@@ -18,8 +18,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// table holds the time at which this node saw each session renewed, by the clock of its expirer. No other clock counts,
-// not even the deadline in the session's file, which is for people to read.
+// table holds the time at which this node saw each session renewed, by the clock of its expirer. No
+// other clock counts, not even the deadline in the session's file, which is for people to read.
 type table struct {
 	lives   map[string]life
 	queue   []renewal // by time; only the last one of a session is valid
@@ -53,7 +53,8 @@ const maxOutdated = 1024
 
 func (s *table) isOutdated(at renewal) bool { return s.lives[at.name] != at.life }
 
-// replaceAll replaces all sessions by those in found. The times of sessions with the same revision stay.
+// replaceAll replaces all sessions by those in found. The times of sessions with the same revision
+// stay.
 func (s *table) replaceAll(found []renewal) {
 	known := s.lives
 	s.lives, s.queue = make(map[string]life), s.queue[:0]
@@ -71,12 +72,13 @@ func (s *table) replaceAll(found []renewal) {
 // remove removes a session that has ended.
 func (s *table) remove(name string) { delete(s.lives, name) }
 
-// renewAll renews all sessions. It is quick, because a node that is no member does so at each check.
+// renewAll renews all sessions. It is quick, because a node that is no member does so at each
+// check.
 func (s *table) renewAll(now int64) { s.renewed = now }
 
-// takeExpired returns up to most sessions that were not renewed for their lease plus grace. leaseAt returns the lease of a session
-// that was renewed at a revision, which is at least the present one. The same sessions are returned again after the same time if
-// they still exist.
+// takeExpired returns up to most sessions that were not renewed for their lease plus grace. leaseAt
+// returns the lease of a session that was renewed at a revision, which is at least the present one.
+// The same sessions are returned again after the same time if they still exist.
 func (s *table) takeExpired(now, present, grace int64, leaseAt func(rev int64) int64, most int) (over []renewal) {
 	var live []renewal // with a longer lease than the present one
 	n := 0
@@ -95,6 +97,7 @@ func (s *table) takeExpired(now, present, grace int64, leaseAt func(rev int64) i
 			over = append(over, at)
 		}
 	}
+
 	s.queue = s.queue[n-copy(s.queue[n-len(live):], live):]
 	for _, at := range over {
 		at.seen = now
@@ -122,7 +125,8 @@ func (s liveSessions) pace() (pause, most time.Duration) {
 	return checkPause(s.Store), server.Lease(s.Store.View()) / 4
 }
 
-// checkPause returns the time between two checks of sessions, which is a small part of the session time.
+// checkPause returns the time between two checks of sessions, which is a small part of the session
+// time.
 func checkPause(st *store.Store) time.Duration {
 	return min(max(server.Lease(st.View())/20, 10*time.Millisecond), 100*time.Millisecond)
 }
@@ -150,14 +154,15 @@ func (s liveSessions) applyEvents(events []store.Event, now int64) {
 	}
 }
 
-// hasOwnLease reports whether a session has a lease of its own. Then its file has a lifetime, and ExpireFiles ends it.
+// hasOwnLease reports whether a session has a lease of its own. Then its file has a lifetime, and
+// ExpireFiles ends it.
 func hasOwnLease(v store.View, session string) bool {
 	_, rev := v.Stat(ctl.SessionLease(session))
 	return rev > 0
 }
 
-// expireLot ends sessions that were not renewed for their lease, and longer if this node stands by. A session that was
-// renewed after all is not deleted, because its file has another revision.
+// expireLot ends sessions that were not renewed for their lease, and longer if this node stands by.
+// A session that was renewed after all is not deleted, because its file has another revision.
 func (s liveSessions) expireLot(ctx context.Context, at membership.Turn, seen look) (more bool, err error) {
 	history, present := leases.Read(seen.v), int64(server.Lease(seen.v))
 	leaseAt := func(rev int64) int64 { return int64(history.At(rev)) }
@@ -166,10 +171,12 @@ func (s liveSessions) expireLot(ctx context.Context, at membership.Turn, seen lo
 	for _, o := range over {
 		due = append(due, deletion{{Kind: store.Del, Path: ctl.Sessions + "/" + o.name, Rev: o.rev}})
 	}
+
 	results, err := s.deleteAll(ctx, due)
 	if err != nil {
 		return false, err
 	}
+
 	for i, err := range results {
 		if err == nil {
 			s.Log.Info("a session expired", "session", over[i].name)
@@ -180,14 +187,17 @@ func (s liveSessions) expireLot(ctx context.Context, at membership.Turn, seen lo
 	return len(over) == maxEnding, nil
 }
 
-// tidyRetry is the time between two attempts to write the history of the leases, and between two looks whether this member has to.
+// tidyRetry is the time between two attempts to write the history of the leases, and between two
+// looks whether this member has to.
 const tidyRetry = time.Second
 
-// changeLooks is for how many looks a history that is ahead of the lease stays: for longer than a change takes.
+// changeLooks is for how many looks a history that is ahead of the lease stays: for longer than a
+// change takes.
 const changeLooks = 15
 
-// TidyLeases keeps the history of the leases right, and short, until ctx ends: see leases.Tidy. The first healthy member does so. The
-// others stand by, because that member can be of an older release.
+// TidyLeases keeps the history of the leases right, and short, until ctx ends: see leases.Tidy. The
+// first healthy member does so. The others stand by, because that member can be of an older
+// release.
 func (k *Keeper) TidyLeases(ctx context.Context) {
 	waited := int64(0) // the looks in which another member had to write it
 	wait.Loop(ctx, k.Log, k.Store, ctl.Lease+"*", func() time.Duration {
@@ -197,11 +207,13 @@ func (k *Keeper) TidyLeases(ctx context.Context) {
 			waited = 0
 			return 0
 		}
+
 		steps := leases.Tidy(v, oldestRenewal(v))
 		if steps == nil { // a session still has an earlier lease
 			waited = 0
 			return max(h.Longest()/4, tidyRetry)
 		}
+
 		most := int64(0)
 		if h.IsAhead() {
 			most = changeLooks
@@ -210,6 +222,7 @@ func (k *Keeper) TidyLeases(ctx context.Context) {
 			waited++
 			return tidyRetry
 		}
+
 		origin.AddTime(v, steps)
 		m, err := store.EncodeTxn(steps)
 		if err == nil {

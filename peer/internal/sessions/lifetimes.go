@@ -13,11 +13,13 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A file can have a lifetime instead of a session: its link says how long it lives after it was last written. Each member
-// looks at such a file several times in its lifetime, and counts from the look that found a new revision. So a plain write
-// renews the file, and no write costs more for this.
+// A file can have a lifetime instead of a session: its link says how long it lives after it was
+// last written. Each member looks at such a file several times in its lifetime, and counts from the
+// look that found a new revision. So a plain write renews the file, and no write costs more for
+// this.
 
-// looksPerLife is how often a member looks at a file in its lifetime. The file is deleted late by such a part at most.
+// looksPerLife is how often a member looks at a file in its lifetime. The file is deleted late by
+// such a part at most.
 const looksPerLife = 16
 
 // lookPause is the time between two checks while there are files with a lifetime.
@@ -36,8 +38,8 @@ type limitedFile struct {
 // unknownRev is no revision of any file.
 const unknownRev = -100
 
-// isOver looks at the file, which has the revision rev now. It reports whether the file was not written for its lifetime
-// plus grace.
+// isOver looks at the file, which has the revision rev now. It reports whether the file was not
+// written for its lifetime plus grace.
 func (f *limitedFile) isOver(now, rev, grace int64) bool {
 	if rev != f.rev {
 		f.rev, f.seen = rev, now
@@ -50,7 +52,8 @@ func (f *limitedFile) isOver(now, rev, grace int64) bool {
 	return now >= end
 }
 
-// fileTable has all files with a lifetime, by path, and a queue with the order in which to look at them.
+// fileTable has all files with a lifetime, by path, and a queue with the order in which to look at
+// them.
 type fileTable struct {
 	files   map[string]*limitedFile
 	queue   lookQueue
@@ -78,7 +81,8 @@ func (t *fileTable) remove(path string) {
 	}
 }
 
-// nextDue returns the file at which to look now, or nil. The caller has to call isOver and then reschedule.
+// nextDue returns the file at which to look now, or nil. The caller has to call isOver and then
+// reschedule.
 func (t *fileTable) nextDue(now int64) *limitedFile {
 	if len(t.queue) == 0 || t.queue[0].next > now {
 		return nil
@@ -127,7 +131,12 @@ type limitedFiles struct {
 
 // ExpireFiles deletes files at the end of their lifetimes, until ctx ends.
 func (k *Keeper) ExpireFiles(ctx context.Context) {
-	e := &expirer{Keeper: k, all: limitedFiles{k, newFileTable()}, name: "files with a lifetime", glob: ctl.Links + "/**"}
+	e := &expirer{
+		Keeper: k,
+		all:    limitedFiles{k, newFileTable()},
+		name:   "files with a lifetime",
+		glob:   ctl.Links + "/**",
+	}
 	e.run(ctx)
 }
 
@@ -160,8 +169,9 @@ func (s limitedFiles) applyEvents(events []store.Event, now int64) {
 	}
 }
 
-// expireLot looks at up to maxEnding files, and deletes those whose lifetime is over. A file that was written meanwhile stays,
-// because it has another revision. It reports whether there may be more.
+// expireLot looks at up to maxEnding files, and deletes those whose lifetime is over. A file that
+// was written meanwhile stays, because it has another revision. It reports whether there may be
+// more.
 func (s limitedFiles) expireLot(ctx context.Context, at membership.Turn, seen look) (more bool, err error) {
 	v, now := seen.v, seen.now
 	grace := at.Delay(int64(server.Lease(v)))
@@ -177,6 +187,7 @@ func (s limitedFiles) expireLot(ctx context.Context, at membership.Turn, seen lo
 			due = append(due, deleteLinked(v, f.path, rev, linkRev))
 		}
 	}
+
 	results, err := s.deleteAll(ctx, due)
 	for _, result := range results {
 		if result != nil && !errors.Is(result, store.ErrRevMismatch) {

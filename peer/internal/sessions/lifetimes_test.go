@@ -15,8 +15,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A file with a lifetime is deleted when its last write is one lifetime ago, or at most 1/looksPerLife of a lifetime later.
-// Any write renews it. A file without a link stays.
+// A file with a lifetime is deleted when its last write is one lifetime ago, or at most
+// 1/looksPerLife of a lifetime later. Any write renews it. A file without a link stays.
 func TestLifetimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newTree(t)
@@ -86,9 +86,13 @@ func (m slowTurn) Turn(context.Context) (membership.Turn, bool) {
 	return m.at, true
 }
 
-// A file that is written while a member waits for its turn, or reads the clock, has a whole lifetime from then on, and so does a session.
+// A file that is written while a member waits for its turn, or reads the clock, has a whole
+// lifetime from then on, and so does a session.
 func TestLifetimesOnBusyMachine(t *testing.T) {
-	for path, keep := range map[string]func(*Keeper, context.Context){"/f": (*Keeper).ExpireFiles, "/ctl/sess/s": (*Keeper).Expire} {
+	for path, keep := range map[string]func(*Keeper, context.Context){
+		"/f":          (*Keeper).ExpireFiles,
+		"/ctl/sess/s": (*Keeper).Expire,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newTree(t)
 			l.put(t, ctl.Lease, "1s")
@@ -102,6 +106,7 @@ func TestLifetimesOnBusyMachine(t *testing.T) {
 				busyFor(300*time.Millisecond, pause)
 				return now
 			}
+
 			ctx, stop := context.WithCancel(t.Context())
 			done := make(chan struct{})
 			go func() { defer close(done); keep(k, ctx) }()
@@ -140,7 +145,8 @@ func TestLifetimeStandby(t *testing.T) {
 	assert.T(t, !f.isOver(121, 8, 4), "it was written")
 }
 
-// The memory for files depends on their number, and not on how often each was written with its lifetime.
+// The memory for files depends on their number, and not on how often each was written with its
+// lifetime.
 func TestWritesWithLifetimeTakeNoRoom(t *testing.T) {
 	table := newFileTable()
 	for now := range int64(10_000) {

@@ -9,8 +9,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// ownerIndex finds the files that name a session as their owner. The first update reads all files that match its glob, and each later
-// one only the changes since then. So the end of a session costs nothing for the files of the others.
+// ownerIndex finds the files that name a session as their owner. The first update reads all files
+// that match its glob, and each later one only the changes since then. So the end of a session
+// costs nothing for the files of the others.
 type ownerIndex struct {
 	glob    string
 	watch   *store.Watch // of the files that match; nil: they were not read
@@ -20,7 +21,8 @@ type ownerIndex struct {
 	changes int // since then
 }
 
-// ownedFile is a file as of one revision. It is outdated once the file has another revision or is deleted.
+// ownedFile is a file as of one revision. It is outdated once the file has another revision or is
+// deleted.
 type ownedFile struct {
 	path string
 	rev  int64
@@ -60,12 +62,14 @@ func (x *ownerIndex) readAll(st *store.Store) (err error) {
 	if x.watch, err = st.Watch(g, 0); err != nil {
 		return err
 	}
+
 	v := st.View()
 	x.readTo, x.byOwner = v.Applied(), make(map[string][]ownedFile)
 	v.Walk(g, func(path string, owner []byte, rev int64) bool {
 		x.noteChange(path, owner, rev)
 		return true
 	})
+
 	for _, files := range x.byOwner {
 		slices.SortStableFunc(files, func(a, b ownedFile) int { return cmp.Compare(a.rev, b.rev) })
 	}
@@ -80,8 +84,8 @@ func (x *ownerIndex) close() {
 	*x = ownerIndex{glob: x.glob}
 }
 
-// noteChange notes the content of a file; rev is store.Missing if it was deleted. A content that cannot be the name of a
-// session takes no memory.
+// noteChange notes the content of a file; rev is store.Missing if it was deleted. A content that
+// cannot be the name of a session takes no memory.
 func (x *ownerIndex) noteChange(path string, owner []byte, rev int64) {
 	x.changes++
 	if rev == store.Missing || len(owner) > store.MaxPath {
@@ -92,8 +96,9 @@ func (x *ownerIndex) noteChange(path string, owner []byte, rev int64) {
 	}
 }
 
-// compact drops the outdated files. Between two calls there are at most as many changes as files, and maxOutdated more. So the
-// memory depends on the number of files, and the time on that of changes.
+// compact drops the outdated files. Between two calls there are at most as many changes as files,
+// and maxOutdated more. So the memory depends on the number of files, and the time on that of
+// changes.
 func (x *ownerIndex) compact(v store.View) {
 	all := x.byOwner
 	x.byOwner, x.kept, x.changes = make(map[string][]ownedFile), 0, 0
@@ -111,8 +116,8 @@ func (x *ownerIndex) compact(v store.View) {
 	}
 }
 
-// filesOf returns the files of an owner, the oldest first. Some may be outdated, but not the first one. The view must not be older
-// than the last update.
+// filesOf returns the files of an owner, the oldest first. Some may be outdated, but not the first
+// one. The view must not be older than the last update.
 func (x *ownerIndex) filesOf(v store.View, owner string) []ownedFile {
 	files := x.byOwner[owner]
 	for len(files) > 0 && files[0].isOutdated(v) {

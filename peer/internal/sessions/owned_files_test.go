@@ -25,8 +25,8 @@ func walkOwned(v store.View, glob, owner string) (found []ownedFile) {
 	return found
 }
 
-// The index has the same files as a walk, whatever has changed, also after changes that the history no longer has. Its memory depends
-// on the number of files, and not on that of changes.
+// The index has the same files as a walk, whatever has changed, also after changes that the history
+// no longer has. Its memory depends on the number of files, and not on that of changes.
 func TestOwnerIndex(t *testing.T) {
 	for _, history := range []int{0, 20} {
 		st, err := store.New(store.Config{History: history})
@@ -45,6 +45,7 @@ func TestOwnerIndex(t *testing.T) {
 			default:
 				l.put(t, path, fmt.Sprint("s", r.IntN(10)))
 			}
+
 			if r.IntN(30) > 0 {
 				continue
 			}

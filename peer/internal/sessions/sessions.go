@@ -1,6 +1,6 @@
-// Package sessions ends the sessions that were not renewed, and deletes the files that they leave behind. Each member
-// of a cluster does both, in turn: the first healthy member acts, and the others stand by. The writes are ordinary
-// ones.
+// Package sessions ends the sessions that were not renewed, and deletes the files that they leave
+// behind. Each member of a cluster does both, in turn: the first healthy member acts, and the
+// others stand by. The writes are ordinary ones.
 package sessions
 
 import (
@@ -21,13 +21,16 @@ import (
 
 // Node is the member for which a Keeper acts.
 type Node interface {
-	// WriteAll proposes mutations together, waits until all are applied at this node, and returns the result of each.
+	// WriteAll proposes mutations together, waits until all are applied at this node, and returns
+	// the result of each.
 	WriteAll(ctx context.Context, mutations [][]byte) ([]error, error)
 
-	// WriteChecked proposes a mutation that clients may not write, and waits until it is applied at this node.
+	// WriteChecked proposes a mutation that clients may not write, and waits until it is applied at
+	// this node.
 	WriteChecked(ctx context.Context, mutation []byte) (rev int64, err error)
 
-	// Turn returns the node's position among the members. It is not ok if the node is not a healthy member.
+	// Turn returns the node's position among the members. It is not ok if the node is not a healthy
+	// member.
 	Turn(ctx context.Context) (at membership.Turn, ok bool)
 }
 
@@ -39,28 +42,33 @@ type Keeper struct {
 	Now   func() int64 // the time in nanoseconds, by a clock that is never set
 }
 
-// WarnBadTime logs a warning, until ctx ends, whenever the text in ctl.Lease is not a valid session time.
+// WarnBadTime logs a warning, until ctx ends, whenever the text in ctl.Lease is not a valid session
+// time.
 func (k *Keeper) WarnBadTime(ctx context.Context) {
 	var checked int64 // the revision that was checked last
 	wait.Loop(ctx, k.Log, k.Store, ctl.Lease, func() time.Duration {
 		text, rev := k.Store.View().Get(ctl.Lease)
 		if _, err := proto.ParseLease(text); err != nil && rev > 0 && rev != checked {
-			k.Log.Warn("the lease of sessions is as if there were no "+ctl.Lease, "lease", proto.DefaultLease, "err", err)
+			k.Log.Warn("the lease of sessions is as if there were no "+ctl.Lease,
+				"lease", proto.DefaultLease, "err", err)
 		}
 		checked = rev
 		return 0
 	})
 }
 
-// deletion is the steps that delete a file. They fail if the reason for it no longer holds. They name two files at most.
+// deletion is the steps that delete a file. They fail if the reason for it no longer holds. They
+// name two files at most.
 type deletion []store.Step
 
-// maxTogether limits the deletions in one transaction, so that their paths always fit. A write costs consensus much more than the
-// store. So the writes of clients wait less for deletions that share transactions.
+// maxTogether limits the deletions in one transaction, so that their paths always fit. A write
+// costs consensus much more than the store. So the writes of clients wait less for deletions that
+// share transactions.
 const maxTogether = store.MaxTxnNames / store.MaxNames / 2
 
-// deleteAll proposes deletions, waits until all are applied at this node, and returns the result of each. If a transaction fails, one
-// of its deletions no longer holds, and the others are still due. So they are proposed again, each alone.
+// deleteAll proposes deletions, waits until all are applied at this node, and returns the result of
+// each. If a transaction fails, one of its deletions no longer holds, and the others are still due.
+// So they are proposed again, each alone.
 func (k *Keeper) deleteAll(ctx context.Context, all []deletion) ([]error, error) {
 	groups := slices.Collect(slices.Chunk(all, maxTogether))
 	writes, err := k.encodeGroups(groups)
@@ -121,22 +129,27 @@ func (k *Keeper) encodeGroups(groups [][]deletion) (writes [][]byte, err error) 
 	return writes, nil
 }
 
-// isRefused reports whether the store refused a write. After other errors it may not have been written at all.
+// isRefused reports whether the store refused a write. After other errors it may not have been
+// written at all.
 func isRefused(err error) bool {
 	return err != nil && !errors.Is(err, server.ErrReadonly) && !errors.Is(err, server.ErrOutcomeUnknown)
 }
 
-// deleteLinked returns the deletion of an ephemeral file of revision rev, and with it that of its link,
-// of revision linkRev. If there is no such file, it is the deletion of the link alone.
+// deleteLinked returns the deletion of an ephemeral file of revision rev, and with it that of its
+// link, of revision linkRev. If there is no such file, it is the deletion of the link alone.
 func deleteLinked(v store.View, path string, rev, linkRev int64) deletion {
 	link := ctl.Links + path
 	if _, is := v.Get(path); is <= 0 || neverEnds(path) {
 		return deletion{{Kind: store.Del, Path: link, Rev: linkRev}}
 	}
-	return deletion{{Kind: store.Check, Path: link, Rev: max(linkRev, store.Missing)}, {Kind: store.Del, Path: path, Rev: rev}}
+	return deletion{
+		{Kind: store.Check, Path: link, Rev: max(linkRev, store.Missing)},
+		{Kind: store.Del, Path: path, Rev: rev},
+	}
 }
 
-// neverEnds reports whether a file stays when its session or lifetime ends. Any client can write a link to it.
+// neverEnds reports whether a file stays when its session or lifetime ends. Any client can write a
+// link to it.
 func neverEnds(path string) bool {
 	return ctl.IsMembersFile(path) || path == ctl.Format || path == ctl.Durable
 }

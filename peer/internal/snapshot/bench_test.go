@@ -26,6 +26,7 @@ func BenchmarkCopy(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	for name, build := range map[string]Builder{
 		"sending": func(tree *Tree) (*store.Store, error) {
 			for range tree.Files() {
@@ -52,6 +53,7 @@ func copyOnce(b *testing.B, st *store.Store, build Builder) {
 		b.Fatal(err)
 	}
 	defer l.Close()
+
 	configs := []consensus.Membership{{From: 1, Members: []string{"a"}}}
 	go func() {
 		there, err := l.Accept()
@@ -63,12 +65,15 @@ func copyOnce(b *testing.B, st *store.Store, build Builder) {
 		nothing := func(after int64) (*proto.Learned, error) {
 			return &proto.Learned{Applied: after, Configs: encodeConfigs(configs)}, nil
 		}
-		_ = Send(sender, handshake.VersionDeltas, Moment{View: st.View(), Configs: configs}, nothing, NewCopies(func() int64 { return 1 }))
+		_ = Send(sender, handshake.VersionDeltas, Moment{View: st.View(), Configs: configs}, nothing,
+			NewCopies(func() int64 { return 1 }))
 	}()
+
 	here, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	in := fetch{conn: proto.NewConn(here, proto.ConnConfig{}), stall: time.NewTimer(time.Hour)}
 	defer in.conn.Close()
 	if _, err := in.receive(0, true, build); err != nil {

@@ -25,23 +25,36 @@ var errNotAhead = errors.New("it is not ahead of this node")
 // Builder builds a store from a tree.
 type Builder func(*Tree) (*store.Store, error)
 
-// Fetch asks the node at addr for a snapshot of a revision above the given one, and builds a store from it as it arrives.
-// Then it applies the entries that were learned meanwhile. This takes long.
+// Fetch asks the node at addr for a snapshot of a revision above the given one, and builds a store
+// from it as it arrives. Then it applies the entries that were learned meanwhile. This takes long.
 func Fetch(ctx context.Context, addr string, me *handshake.Identity, above int64, build Builder) (*State, error) {
 	return fetchState(ctx, addr, me, nil, above, build)
 }
 
-func fetchState(ctx context.Context, addr string, me *handshake.Identity, has *proto.TreeState, above int64, build Builder) (*State, error) {
+func fetchState(
+	ctx context.Context,
+	addr string,
+	me *handshake.Identity,
+	has *proto.TreeState,
+	above int64,
+	build Builder,
+) (*State, error) {
 	mine := me.Hello()
 	mine.Snapshot, mine.Has = true, has
 	var s *State
 	err := fetchFrom(ctx, addr, me, mine, func(in *fetch, hello *proto.Hello) error {
 		st, err := in.receive(above, handshake.Version(hello) >= handshake.VersionDeltas, build)
 		if err == nil {
-			_, err = consensus.New(consensus.Config{Self: me.ID, Alpha: me.Alpha}, in.delta.state) // checks that a machine could begin there
+			// checks that a machine could begin there
+			_, err = consensus.New(consensus.Config{Self: me.ID, Alpha: me.Alpha}, in.delta.state)
 		}
-		s = &State{Store: st, Consensus: in.delta.state, From: addr, FirstCommit: FirstCommit(handshake.Version(hello), in.firstCommit, me.Alpha),
-			SecretChanges: hello.SecretChanges}
+		s = &State{
+			Store:         st,
+			Consensus:     in.delta.state,
+			From:          addr,
+			FirstCommit:   FirstCommit(handshake.Version(hello), in.firstCommit, me.Alpha),
+			SecretChanges: hello.SecretChanges,
+		}
 		return err
 	})
 	if err != nil {
@@ -51,7 +64,13 @@ func fetchState(ctx context.Context, addr string, me *handshake.Identity, has *p
 }
 
 // fetchFrom asks the node at addr for a snapshot, which receive receives.
-func fetchFrom(ctx context.Context, addr string, me *handshake.Identity, mine *proto.Hello, receive func(*fetch, *proto.Hello) error) error {
+func fetchFrom(
+	ctx context.Context,
+	addr string,
+	me *handshake.Identity,
+	mine *proto.Hello,
+	receive func(*fetch, *proto.Hello) error,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, MaxTime)
 	defer cancel()
 	conn, hello, err := handshake.Dial(ctx, addr, me, mine)
@@ -60,6 +79,7 @@ func fetchFrom(ctx context.Context, addr string, me *handshake.Identity, mine *p
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
+
 	in := fetch{conn: conn, stall: time.AfterFunc(maxStall, func() { conn.Close() })}
 	defer in.stall.Stop()
 	if err := receive(&in, hello); err != nil {
@@ -68,9 +88,10 @@ func fetchFrom(ctx context.Context, addr string, me *handshake.Identity, mine *p
 	return nil
 }
 
-// FirstCommit returns the lowest revision that the members of a cluster can agree on, or 0 if they have agreed on a
-// change already. The node that sent the tree also sent this revision. A node of an older release does not. Its cluster
-// began at revision 0, and the members agree on the revision after alpha nops.
+// FirstCommit returns the lowest revision that the members of a cluster can agree on, or 0 if they
+// have agreed on a change already. The node that sent the tree also sent this revision. A node of
+// an older release does not. Its cluster began at revision 0, and the members agree on the revision
+// after alpha nops.
 func FirstCommit(version uint32, said, alpha int64) int64 {
 	if version < handshake.VersionFirstCommit {
 		return alpha
@@ -94,7 +115,8 @@ type fetch struct {
 	failed     error        // why the files ended too soon
 }
 
-// receive builds a store from the files. If the sender also sends the entries that it learns, it applies these.
+// receive builds a store from the files. If the sender also sends the entries that it learns, it
+// applies these.
 func (in *fetch) receive(above int64, tells bool, build Builder) (*store.Store, error) {
 	if err := in.receiveHead(above); err != nil {
 		return nil, err
@@ -120,8 +142,8 @@ func (in *fetch) buildTree(build Builder) (*store.Store, error) {
 	return st, err
 }
 
-// receiveFiles receives the files that are still to come, and yields them in chunks. Each chunk is valid until the next
-// one, unless it is to be kept.
+// receiveFiles receives the files that are still to come, and yields them in chunks. Each chunk is
+// valid until the next one, unless it is to be kept.
 func (in *fetch) receiveFiles(keep bool) iter.Seq[[]store.File] {
 	return func(yield func([]store.File) bool) {
 		for more := in.failed == nil; more && !in.complete; {
@@ -163,10 +185,12 @@ func (in *fetch) receiveHead(above int64) error {
 	if err != nil {
 		return err
 	}
+
 	head := new(proto.SnapshotChunk)
 	if err := head.UnmarshalVT(b); err != nil {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
+
 	in.begun = time.Now()
 	in.tree.Applied, in.tree.Rev, in.tree.shared, in.firstCommit = head.Applied, head.Rev, head.Shared, head.Begins
 	in.tree.chunks, in.tree.collect = in.receiveFiles(false), in.collectFiles
@@ -180,8 +204,9 @@ func (in *fetch) receiveHead(above int64) error {
 	return nil
 }
 
-// receiveChunk receives another frame. It puts the files into the memory of files, and returns their size. They are valid
-// until the next call, unless they are to be kept. Entries are added to the delta.
+// receiveChunk receives another frame. It puts the files into the memory of files, and returns
+// their size. They are valid until the next call, unless they are to be kept. Entries are added to
+// the delta.
 func (in *fetch) receiveChunk(files []store.File, keep bool) (c wire.Chunk, size int64, err error) {
 	b, err := in.readFrame()
 	if err != nil {
@@ -190,6 +215,7 @@ func (in *fetch) receiveChunk(files []store.File, keep bool) (c wire.Chunk, size
 	if keep {
 		b = bytes.Clone(b)
 	}
+
 	if c, err = wire.DecodeChunk(b, files); err != nil {
 		return c, 0, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
@@ -207,7 +233,8 @@ func decodeConfigs(list []*proto.Membership) (configs []consensus.Membership) {
 	return configs
 }
 
-// delta holds the entries that were learned after a snapshot, or after the delta before, ordered by seqn.
+// delta holds the entries that were learned after a snapshot, or after the delta before, ordered by
+// seqn.
 type delta struct {
 	learned []*proto.Learned // as they came; a single list of entries would be copied whenever it grows
 	bytes   int64
@@ -219,8 +246,9 @@ type delta struct {
 // minDeltaBytes of entries may wait beside any files.
 const minDeltaBytes = 256 << 20
 
-// maxDeltaBytes returns how many bytes of entries may wait, beside files of the given size. A delta may take as much memory
-// as the files. So a connection is fast enough if it carries two to three times the rate of writes, however large the tree is.
+// maxDeltaBytes returns how many bytes of entries may wait, beside files of the given size. A delta
+// may take as much memory as the files. So a connection is fast enough if it carries two to three
+// times the rate of writes, however large the tree is.
 func maxDeltaBytes(files int64) int64 { return max(minDeltaBytes, files) }
 
 // entryOverhead is the memory that an entry takes in addition to its mutation.
@@ -243,6 +271,7 @@ func (b *delta) add(l *proto.Learned, files int64) error {
 		last = seqn
 		b.bytes += entrySize(l.Mutations[i])
 	}
+
 	if l.Applied < last {
 		return fmt.Errorf("%w: %d is applied, and %d was", ErrMalformed, l.Applied, last)
 	}
@@ -252,6 +281,7 @@ func (b *delta) add(l *proto.Learned, files int64) error {
 	if len(l.Seqns) > 0 {
 		b.learned = append(b.learned, l)
 	}
+
 	b.state = consensus.State{Applied: l.Applied, Configs: decodeConfigs(l.Configs)}
 	if b.state.Configs != nil {
 		b.rounds++
@@ -273,20 +303,20 @@ func (b *delta) applyTo(st *store.Store) {
 	st.Apply(nil, b.state.Applied, nil)
 }
 
-// lastDeltaRounds is how many rounds the last delta may have. It is applied at once. The tree is then some tens of
-// milliseconds old, and other nodes keep the log for seconds.
+// lastDeltaRounds is how many rounds the last delta may have. It is applied at once. The tree is
+// then some tens of milliseconds old, and other nodes keep the log for seconds.
 const lastDeltaRounds = 2
 
-// A slow connection can hold many rounds that the sender finished long ago. So the last delta is no older than maxLag, unless
-// the connection needs longer than maxCatchUp to deliver what it holds.
+// A slow connection can hold many rounds that the sender finished long ago. So the last delta is no
+// older than maxLag, unless the connection needs longer than maxCatchUp to deliver what it holds.
 const (
 	maxLag     = 50 * time.Millisecond
 	maxCatchUp = 10 * time.Second
 )
 
-// lagOf returns how long the latest frame was on its way, compared with the first frame of the snapshot. sinceFirst is the time
-// since the first frame came, and sent the time after which the sender sent the latest one, in milliseconds. An older sender sends
-// 0, and lagOf returns 0.
+// lagOf returns how long the latest frame was on its way, compared with the first frame of the
+// snapshot. sinceFirst is the time since the first frame came, and sent the time after which the
+// sender sent the latest one, in milliseconds. An older sender sends 0, and lagOf returns 0.
 func lagOf(sinceFirst time.Duration, sent int64) time.Duration {
 	if sent == 0 {
 		return 0
@@ -294,8 +324,9 @@ func lagOf(sinceFirst time.Duration, sent int64) time.Duration {
 	return sinceFirst - time.Duration(sent)*time.Millisecond
 }
 
-// buildWithDeltas builds a store from the files, and applies the entries that are learned meanwhile. It repeats this
-// with the entries that are learned while it applies others, until few are left.
+// buildWithDeltas builds a store from the files, and applies the entries that are learned
+// meanwhile. It repeats this with the entries that are learned while it applies others, until few
+// are left.
 func (in *fetch) buildWithDeltas(build Builder) (*store.Store, error) {
 	deltas := make(chan delta)
 	var lost error // the error that ended the entries
@@ -305,6 +336,7 @@ func (in *fetch) buildWithDeltas(build Builder) (*store.Store, error) {
 			close(deltas)
 		}()
 	}
+
 	st, err := in.buildTree(build)
 	if err != nil {
 		in.conn.Close() // ends receiveDeltas
@@ -312,6 +344,7 @@ func (in *fetch) buildWithDeltas(build Builder) (*store.Store, error) {
 	if !in.complete {
 		return nil, err
 	}
+
 	for d := range deltas {
 		if err == nil {
 			d.applyTo(st)

@@ -52,7 +52,8 @@ func TestDeltaIsBounded(t *testing.T) {
 	assert.Equal(t, int64(999), fill(1000<<20))
 }
 
-// A tree is as near as it gets not before what came beside its files is applied: that alone may take long.
+// A tree is as near as it gets not before what came beside its files is applied: that alone may
+// take long.
 func TestFollowsBeyondTheFiles(t *testing.T) {
 	here, there := net.Pipe()
 	sender := proto.NewConn(there, proto.ConnConfig{})
@@ -71,6 +72,7 @@ func TestFollowsBeyondTheFiles(t *testing.T) {
 			sender.Queue(&proto.SnapshotChunk{Learned: &proto.Learned{Applied: seqn, Configs: configs}})
 		}
 	}()
+
 	in := fetch{conn: proto.NewConn(here, proto.ConnConfig{}), stall: time.NewTimer(time.Hour)}
 	defer in.conn.Close()
 	st, err := in.receive(0, true, func(s *Tree) (*store.Store, error) {
@@ -89,6 +91,7 @@ func TestDeltasThatCameLate(t *testing.T) {
 		const late = 5 // rounds that the sender finished at its first millisecond
 		var sending sync.WaitGroup
 		defer sending.Wait()
+
 		sending.Go(func() {
 			sender := proto.NewConn(there, proto.ConnConfig{})
 			defer sender.Close()
@@ -98,15 +101,19 @@ func TestDeltasThatCameLate(t *testing.T) {
 			begun := time.Now()
 			time.Sleep(2 * maxLag)
 			sender.Queue(&proto.SnapshotChunk{Done: true})
+
 			for round := int64(1); sender.Drain() == nil; round++ {
 				sent := int64(1)
 				if round > late {
 					sent = time.Since(begun).Milliseconds()
 				}
-				sender.Queue(&proto.SnapshotChunk{Learned: &proto.Learned{Applied: 1 + round, Configs: configs, Sent: sent}})
+				sender.Queue(&proto.SnapshotChunk{
+					Learned: &proto.Learned{Applied: 1 + round, Configs: configs, Sent: sent},
+				})
 				time.Sleep(time.Millisecond) // the receiver is ready for each round
 			}
 		})
+
 		in := fetch{conn: proto.NewConn(here, proto.ConnConfig{}), stall: time.NewTimer(time.Hour)}
 		defer in.conn.Close()
 		st, err := in.receive(0, true, func(s *Tree) (*store.Store, error) {
@@ -117,14 +124,19 @@ func TestDeltasThatCameLate(t *testing.T) {
 	})
 }
 
-// receiveFrom receives a snapshot of the given chunks, after which the sender closes the connection.
+// receiveFrom receives a snapshot of the given chunks, after which the sender closes the
+// connection.
 func receiveFrom(t *testing.T, build Builder, chunks ...*proto.SnapshotChunk) (*store.Store, error) {
 	t.Helper()
 	here, there := net.Pipe()
 	go func() {
 		sender := proto.NewConn(there, proto.ConnConfig{})
 		defer sender.Close()
-		sender.Queue(&proto.SnapshotChunk{Applied: 9, Rev: 9, Configs: []*proto.Membership{{From: 1, Members: []string{"a"}}}})
+		sender.Queue(&proto.SnapshotChunk{
+			Applied: 9,
+			Rev:     9,
+			Configs: []*proto.Membership{{From: 1, Members: []string{"a"}}},
+		})
 		for _, c := range chunks {
 			sender.Queue(c)
 		}
@@ -144,6 +156,7 @@ func TestFilesThatEndTooSoon(t *testing.T) {
 		}
 		return c
 	}
+
 	build := func(tree *Tree) (*store.Store, error) {
 		return store.Restore(store.Config{}, tree.Applied, tree.Rev, tree.Files())
 	}
@@ -154,6 +167,7 @@ func TestFilesThatEndTooSoon(t *testing.T) {
 		assert.Equal(t, 3, len(slices.Collect(tree.Files())))
 		return build(tree) // the files are still there
 	}
+
 	done := &proto.SnapshotChunk{Done: true}
 	for _, b := range []Builder{build, collect} {
 		st, err := receiveFrom(t, b, files("/a", "/b"), files("/c"), done)

@@ -15,8 +15,16 @@ import (
 func TestOfferedState(t *testing.T) {
 	st := treeOf(t, "/a", "/b/c", "/d")
 	identity := func(stage proto.Stage) *handshake.Identity {
-		return &handshake.Identity{ID: handshake.NewID(), Cluster: "c", Alpha: 512, Addr: "127.0.0.1:1", Secrets: access.Open(), Stage: stage}
+		return &handshake.Identity{
+			ID:      handshake.NewID(),
+			Cluster: "c",
+			Alpha:   512,
+			Addr:    "127.0.0.1:1",
+			Secrets: access.Open(),
+			Stage:   stage,
+		}
 	}
+
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	defer l.Close()
@@ -28,6 +36,7 @@ func TestOfferedState(t *testing.T) {
 				sent <- err
 				return
 			}
+
 			conn := proto.NewConn(nc, proto.ConnConfig{})
 			defer conn.Close()
 			b, err := handshake.ReadFrame(conn)
@@ -44,6 +53,7 @@ func TestOfferedState(t *testing.T) {
 			}
 			sent <- err
 		}()
+
 		count := 0
 		err = FetchOffered(t.Context(), l.Addr().String(), identity(proto.Stage_TAKING), func(tree *Tree) error {
 			assert.Equal(t, st.Rev(), tree.Rev)

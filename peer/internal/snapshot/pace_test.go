@@ -35,8 +35,8 @@ func TestPace(t *testing.T) {
 	assert.Equal(t, time.Duration(0), add(pacedTime+1, 100*chunk))
 }
 
-// TestCopyOutpacesEntries checks that the files arrive before the entries that are learned meanwhile fill the memory that the
-// receiver has for them.
+// TestCopyOutpacesEntries checks that the files arrive before the entries that are learned
+// meanwhile fill the memory that the receiver has for them.
 func TestCopyOutpacesEntries(t *testing.T) {
 	const quickest = 200 << 20 // bytes of files a second that the connection takes
 	for _, test := range []struct {
@@ -72,6 +72,7 @@ func TestPacedCopy(t *testing.T) {
 	for i := range 100 {
 		set(t, st, fmt.Sprint("/f", i), string(make([]byte, pacedRate/100)))
 	}
+
 	sizes := func(st *store.Store) string { return fmt.Sprint(st.View().Totals()) }
 	copyTime := func(version uint32, urgent func() bool) (took time.Duration) {
 		synctest.Test(t, func(t *testing.T) {
@@ -83,11 +84,14 @@ func TestPacedCopy(t *testing.T) {
 			begun := time.Now()
 			var sending sync.WaitGroup
 			defer sending.Wait()
+
 			sending.Go(func() {
 				sender := proto.NewConn(there, proto.ConnConfig{})
 				defer sender.Close()
-				_ = Send(sender, version, Moment{View: st.View(), Configs: configs, Urgent: urgent}, learned, NewCopies(func() int64 { return 1 }))
+				_ = Send(sender, version, Moment{View: st.View(), Configs: configs, Urgent: urgent}, learned,
+					NewCopies(func() int64 { return 1 }))
 			})
+
 			in := fetch{conn: proto.NewConn(here, proto.ConnConfig{}), stall: time.NewTimer(time.Hour)}
 			defer in.conn.Close()
 			got, err := in.receive(0, version >= handshake.VersionDeltas, func(tree *Tree) (*store.Store, error) {
@@ -99,8 +103,10 @@ func TestPacedCopy(t *testing.T) {
 		})
 		return took.Round(100 * time.Millisecond)
 	}
+
 	calm, urgent := func() bool { return false }, func() bool { return true }
 	assert.Equal(t, time.Second, copyTime(handshake.VersionDeltas, calm))
 	assert.Equal(t, time.Duration(0), copyTime(handshake.VersionDeltas, urgent))
-	assert.Equal(t, time.Duration(0), copyTime(handshake.VersionDeltas-1, calm), "without deltas the log has to cover the copy")
+	assert.Equal(t, time.Duration(0), copyTime(handshake.VersionDeltas-1, calm),
+		"without deltas the log has to cover the copy")
 }

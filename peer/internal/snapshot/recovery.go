@@ -13,10 +13,12 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A node without a tree may offer a state of its old cluster, from which another node continues: see package recovery. It
-// sends that as any snapshot, but no entries follow the files, and it has no members.
+// A node without a tree may offer a state of its old cluster, from which another node continues:
+// see package recovery. It sends that as any snapshot, but no entries follow the files, and it has
+// no members.
 
-// FetchOffered asks the node at addr for the state that it offers, and passes it to build. A node with a tree offers that.
+// FetchOffered asks the node at addr for the state that it offers, and passes it to build. A node
+// with a tree offers that.
 func FetchOffered(ctx context.Context, addr string, me *handshake.Identity, build func(*Tree) error) error {
 	mine := me.Hello()
 	mine.Snapshot, mine.Offered = true, true
@@ -41,12 +43,13 @@ func SendOffered(conn *proto.Conn, v store.View, copies *Copies) error {
 	return Send(conn, handshake.VersionRecovery, Moment{View: v, Configs: configs}, nothing, copies)
 }
 
-// After a power cut, all nodes have the same tree in their journals, and one of them continues the cluster from it. The other
-// members then need only the files below /ctl: a recovered cluster takes no writes from clients before it serves them, so all other
-// files are those of the state from which it continues.
+// After a power cut, all nodes have the same tree in their journals, and one of them continues the
+// cluster from it. The other members then need only the files below /ctl: a recovered cluster takes
+// no writes from clients before it serves them, so all other files are those of the state from
+// which it continues.
 
-// SharesFiles reports whether the files outside of /ctl in v are those of has: the state of an older cluster that a node sends in
-// its hello, or nil.
+// SharesFiles reports whether the files outside of /ctl in v are those of has: the state of an
+// older cluster that a node sends in its hello, or nil.
 func SharesFiles(v store.View, has *proto.TreeState) bool {
 	if has == nil || has.Cluster == "" || recovery.IsServing(v) {
 		return false
@@ -55,7 +58,8 @@ func SharesFiles(v store.View, has *proto.TreeState) bool {
 	return string(origin) == fmt.Sprintf("%s %d", has.Cluster, has.Rev)
 }
 
-// StateToShare returns the state to send as Hello.has for a tree, or nil if the cluster that continues it may differ from it outside of /ctl.
+// StateToShare returns the state to send as Hello.has for a tree, or nil if the cluster that
+// continues it may differ from it outside of /ctl.
 func StateToShare(v store.View) *proto.TreeState {
 	s := recovery.StateOf(v)
 	if s.Rev != v.Rev() { // v is of a recovered cluster without its founding record, and counts as the state before
@@ -67,16 +71,24 @@ func StateToShare(v store.View) *proto.TreeState {
 // ErrNotShared reports that the files outside of /ctl differ between a node and the sender.
 var ErrNotShared = errors.New("the files of the tree from before differ from the sender's")
 
-// FetchShared is like Fetch, for a node that has the tree of an older cluster. If the cluster of the node at addr continues that
-// cluster, the tree that build gets may lack the files outside of /ctl: see BuildShared.
-func FetchShared(ctx context.Context, addr string, me *handshake.Identity, old store.View, build Builder) (*State, error) {
+// FetchShared is like Fetch, for a node that has the tree of an older cluster. If the cluster of
+// the node at addr continues that cluster, the tree that build gets may lack the files outside of
+// /ctl: see BuildShared.
+func FetchShared(
+	ctx context.Context,
+	addr string,
+	me *handshake.Identity,
+	old store.View,
+	build Builder,
+) (*State, error) {
 	return fetchState(ctx, addr, me, StateToShare(old), 0, build)
 }
 
 // IsShared reports whether the tree has only the files below /ctl.
 func (t *Tree) IsShared() bool { return t.shared != nil }
 
-// BuildShared builds a store from a tree with only the files below /ctl, and the other files of old. Error: ErrNotShared.
+// BuildShared builds a store from a tree with only the files below /ctl, and the other files of
+// old. Error: ErrNotShared.
 func (t *Tree) BuildShared(cfg store.Config, old *store.Store) (*store.Store, error) {
 	if err := t.Collect(); err != nil { // present and changes refer to the files
 		return nil, err
@@ -93,18 +105,21 @@ func (t *Tree) BuildShared(cfg store.Config, old *store.Store) (*store.Store, er
 			changes = append(changes, f)
 		}
 	}
+
 	v.Walk(CtlFiles, func(path string, _ []byte, _ int64) bool {
 		if !present[path] {
 			changes = append(changes, store.File{Path: path})
 		}
 		return true
 	})
+
 	st, err := old.Fork(cfg, t.Applied, t.Rev, changes)
 	if err != nil {
 		return nil, err
 	}
 	if files, bytes := st.View().Totals(); int64(files) != t.shared.Files || bytes != t.shared.Bytes {
-		return nil, fmt.Errorf("%w: %d files of %d bytes instead of %d of %d", ErrNotShared, files, bytes, t.shared.Files, t.shared.Bytes)
+		return nil, fmt.Errorf("%w: %d files of %d bytes instead of %d of %d",
+			ErrNotShared, files, bytes, t.shared.Files, t.shared.Bytes)
 	}
 	return st, nil
 }

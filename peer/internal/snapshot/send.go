@@ -12,7 +12,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// Copies are the snapshots of a node's tree that other nodes take. A node that leaves waits for them.
+// Copies are the snapshots of a node's tree that other nodes take. A node that leaves waits for
+// them.
 type Copies struct {
 	now     func() int64  // the time by the monotonic clock
 	sending chan struct{} // has an element for each snapshot that is being sent
@@ -66,19 +67,20 @@ func (c *Copies) Allow() { c.refused.Store(false) }
 
 // Moment is the state that a snapshot shows.
 type Moment struct {
-	View        store.View
-	Configs     []consensus.Membership // in force, and to come
-	FirstCommit int64                  // the lowest revision that the members can agree on; 0: they have agreed on a change already
-	Shared      bool                   // the receiver has all files outside of /ctl: see SharesFiles
-	Urgent      func() bool            // reports whether the copy matters more than the speed of clients; nil: it does
+	View    store.View
+	Configs []consensus.Membership // in force, and to come
+	// the lowest revision that the members can agree on; 0: they have agreed on a change already
+	FirstCommit int64
+	Shared      bool        // the receiver has all files outside of /ctl: see SharesFiles
+	Urgent      func() bool // reports whether the copy matters more than the speed of clients; nil: it does
 }
 
-// Learned returns the entries after a seqn. It returns nil if the log no longer has them, and an error if the node has
-// ended.
+// Learned returns the entries after a seqn. It returns nil if the log no longer has them, and an
+// error if the node has ended.
 type Learned func(after int64) (*proto.Learned, error)
 
-// LearnedSince returns the entries that a machine keeps after a seqn, as many as fit into a chunk, or nil if it no longer
-// has them. applied is the revision of the store.
+// LearnedSince returns the entries that a machine keeps after a seqn, as many as fit into a chunk,
+// or nil if it no longer has them. applied is the revision of the store.
 func LearnedSince(m *consensus.Machine, applied, after int64) *proto.Learned {
 	entries, to, ok := m.Log(after+1, chunkBytes)
 	if !ok {
@@ -95,16 +97,27 @@ func LearnedSince(m *consensus.Machine, applied, after int64) *proto.Learned {
 	return learned
 }
 
-// Send sends m to a node that speaks a version of the peer protocol, and the entries that follow, until that node closes
-// the connection. The snapshot is one of copies.
+// Send sends m to a node that speaks a version of the peer protocol, and the entries that follow,
+// until that node closes the connection. The snapshot is one of copies.
 func Send(conn *proto.Conn, version uint32, m Moment, learned Learned, copies *Copies) error {
-	s := send{conn: conn, copies: copies, learned: learned, withDeltas: version >= handshake.VersionDeltas, sentUpTo: m.View.Applied(),
-		pace: pace{urgent: m.Urgent, begun: time.Now()}}
+	s := send{
+		conn:       conn,
+		copies:     copies,
+		learned:    learned,
+		withDeltas: version >= handshake.VersionDeltas,
+		sentUpTo:   m.View.Applied(),
+		pace:       pace{urgent: m.Urgent, begun: time.Now()},
+	}
 	s.stall = time.AfterFunc(maxStall, func() { conn.Close() })
 	defer s.stall.Stop()
 	defer time.AfterFunc(MaxTime, func() { conn.Close() }).Stop()
 
-	head := &proto.SnapshotChunk{Applied: m.View.Applied(), Rev: m.View.Rev(), Configs: encodeConfigs(m.Configs), Begins: m.FirstCommit}
+	head := &proto.SnapshotChunk{
+		Applied: m.View.Applied(),
+		Rev:     m.View.Rev(),
+		Configs: encodeConfigs(m.Configs),
+		Begins:  m.FirstCommit,
+	}
 	files := m.View.FilesWithFields
 	count, bytes := m.View.Totals()
 	s.pace.total = count
@@ -149,7 +162,8 @@ type send struct {
 	nextDelta  time.Time // when to send entries again
 }
 
-// sendChunk writes a chunk, and waits until the network has taken it, so that the next one uses the same buffer.
+// sendChunk writes a chunk, and waits until the network has taken it, so that the next one uses the
+// same buffer.
 func (s *send) sendChunk(c *proto.SnapshotChunk) error {
 	if err := s.conn.Queue(c); err != nil {
 		return err
@@ -175,19 +189,21 @@ func (s *send) sendFiles(each func(func(*store.File) bool)) error {
 			chunk.Files, size = chunk.Files[:0], 0
 		}
 		f := &files[len(chunk.Files)]
-		f.Path, f.Value, f.Rev, f.Fields, f.Created, f.Writes = file.Path, file.Value, file.Rev, file.Fields, file.Created, file.Writes
+		f.Path, f.Value, f.Rev, f.Fields, f.Created, f.Writes = file.Path, file.Value, file.Rev, file.Fields,
+			file.Created, file.Writes
 		chunk.Files = append(chunk.Files, f)
 		size += more
 		return err == nil
 	})
+
 	if err != nil {
 		return err
 	}
 	return s.sendChunk(&chunk)
 }
 
-// endChunk sends entries if it is time, and waits until the next chunk of files is due. A receiver that takes no entries gets
-// the files at full speed, because the log has to cover the whole copy.
+// endChunk sends entries if it is time, and waits until the next chunk of files is due. A receiver
+// that takes no entries gets the files at full speed, because the log has to cover the whole copy.
 func (s *send) endChunk(files, bytes int) error {
 	now := time.Now()
 	if !now.Before(s.nextDelta) {
@@ -207,8 +223,9 @@ func encodeConfigs(configs []consensus.Membership) (list []*proto.Membership) {
 	return list
 }
 
-// Entries that are learned while a snapshot is sent follow on the same connection, between chunks of files. The log
-// may be too short for the time that a whole snapshot takes. This way it only has to reach back to the last delta.
+// Entries that are learned while a snapshot is sent follow on the same connection, between chunks
+// of files. The log may be too short for the time that a whole snapshot takes. This way it only has
+// to reach back to the last delta.
 
 // deltaPause is the time between two deltas.
 const deltaPause = 20 * time.Millisecond
@@ -225,10 +242,12 @@ func (s *send) sendDelta() error {
 		case l == nil:
 			return errOutrun
 		}
+
 		l.Sent = max(1, time.Since(s.pace.begun).Milliseconds())
 		if err := s.sendChunk(&proto.SnapshotChunk{Learned: l}); err != nil {
 			return err
 		}
+
 		for _, m := range l.Mutations {
 			s.pace.entries += entrySize(m)
 		}
@@ -252,9 +271,10 @@ func (s *send) streamDeltas() error {
 	}
 }
 
-// A copy takes as much processor time as some hundred thousand writes, and it could fill the sender's network. So the sender
-// spreads it over time, unless Moment.Urgent says otherwise. A slow copy has its own price: the entries that are learned
-// meanwhile are sent, kept and applied as well.
+// A copy takes as much processor time as some hundred thousand writes, and it could fill the
+// sender's network. So the sender spreads it over time, unless Moment.Urgent says otherwise. A slow
+// copy has its own price: the entries that are learned meanwhile are sent, kept and applied as
+// well.
 const (
 	pacedRate = 20 << 20              // bytes of files a second: a million small files take 7 s
 	pacedTime = 2 * time.Minute       // larger trees continue at full speed, so that they arrive within MaxTime
@@ -287,8 +307,9 @@ func (p *pace) addFiles(now time.Time, count, bytes int) time.Duration {
 	return max(0, p.next.Sub(now))
 }
 
-// needsSpeed reports whether the entries fill two thirds of the memory that the receiver has for them, or would do so by the end of
-// the copy if all went on as before. The rest is for the entries that follow while the receiver builds its tree.
+// needsSpeed reports whether the entries fill two thirds of the memory that the receiver has for
+// them, or would do so by the end of the copy if all went on as before. The rest is for the entries
+// that follow while the receiver builds its tree.
 func (p *pace) needsSpeed() bool {
 	growth := float64(p.total) / float64(max(1, p.sent))
 	atEnd := func(n int64) int64 { return int64(float64(n) * growth) }

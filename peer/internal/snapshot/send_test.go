@@ -14,8 +14,13 @@ import (
 func TestSendingIsSeen(t *testing.T) {
 	here, there := net.Pipe()
 	now := int64(0)
-	s := send{copies: NewCopies(func() int64 { now++; return now }), conn: proto.NewConn(here, proto.ConnConfig{}), stall: time.NewTimer(time.Hour)}
+	s := send{
+		copies: NewCopies(func() int64 { now++; return now }),
+		conn:   proto.NewConn(here, proto.ConnConfig{}),
+		stall:  time.NewTimer(time.Hour),
+	}
 	defer s.conn.Close()
+
 	reader := proto.NewConn(there, proto.ConnConfig{})
 	defer reader.Close()
 	go func() {
@@ -24,6 +29,7 @@ func TestSendingIsSeen(t *testing.T) {
 			}
 		}
 	}()
+
 	for range 3 {
 		before := now
 		assert.Equal(t, nil, s.sendChunk(new(proto.SnapshotChunk)))

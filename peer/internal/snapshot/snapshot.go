@@ -1,8 +1,9 @@
-// Package snapshot copies the tree of a node to another one, over a connection of its own. Both loops continue meanwhile.
+// Package snapshot copies the tree of a node to another one, over a connection of its own. Both
+// loops continue meanwhile.
 //
-// The sender reads the files from a View of the store. Entries that are learned while it sends follow on the same
-// connection, after each chunk of files. The receiver applies them once its tree is complete. So the log that nodes keep
-// need not cover the time that a copy takes.
+// The sender reads the files from a View of the store. Entries that are learned while it sends
+// follow on the same connection, after each chunk of files. The receiver applies them once its tree
+// is complete. So the log that nodes keep need not cover the time that a copy takes.
 package snapshot
 
 import (
@@ -21,8 +22,9 @@ import (
 
 // The limits of snapshots.
 const (
-	maxSending   = 4                // snapshots that are sent at a time; a further request is refused
-	chunkBytes   = 60 << 10         // of files in a frame, but for a single larger one: connections keep buffers of this size
+	maxSending = 4 // snapshots that are sent at a time; a further request is refused
+	// of files in a frame, but for a single larger one: connections keep buffers of this size
+	chunkBytes   = 60 << 10
 	maxStall     = 10 * time.Second // the longest time without progress, at either end
 	fileOverhead = 64               // added to the size of a file's path and value
 
@@ -30,7 +32,8 @@ const (
 	MaxTime = 10 * time.Minute
 )
 
-// State is what a node can begin with, or continue from: a tree, and the state of consensus at the same revision.
+// State is what a node can begin with, or continue from: a tree, and the state of consensus at the
+// same revision.
 type State struct {
 	Store       *store.Store
 	Consensus   consensus.State
@@ -49,8 +52,9 @@ type Tree struct {
 	shared  *proto.Shared                  // nil: all files are sent
 }
 
-// Files yields the files as they arrive. Unless Collect was called, each file is valid until the next one, and Files can be used
-// only once. If the connection fails, the files end, and Fetch returns the error whatever the Builder returns.
+// Files yields the files as they arrive. Unless Collect was called, each file is valid until the
+// next one, and Files can be used only once. If the connection fails, the files end, and Fetch
+// returns the error whatever the Builder returns.
 func (t *Tree) Files() iter.Seq[store.File] {
 	return func(yield func(store.File) bool) {
 		for chunk := range t.chunks {
@@ -63,7 +67,8 @@ func (t *Tree) Files() iter.Seq[store.File] {
 	}
 }
 
-// Collect receives all files and keeps them in memory. Afterwards they stay valid, and Files can be used several times.
+// Collect receives all files and keeps them in memory. Afterwards they stay valid, and Files can be
+// used several times.
 func (t *Tree) Collect() error {
 	if t.collect == nil {
 		return nil
@@ -76,9 +81,10 @@ func (t *Tree) Collect() error {
 // ErrOtherTree reports that a snapshot is of another cluster.
 var ErrOtherTree = errors.New("it is of another cluster, not a later state of what this node has")
 
-// CheckContinues collects the files of t, and returns an error unless t can be a later state of v. Each file of t that is as old
-// as v must be in v too, and so must the cluster's id. If v holds data, t must still have one of the files of v. A cluster that
-// was started at the address of one of this cluster's nodes has another id, whatever its revisions are.
+// CheckContinues collects the files of t, and returns an error unless t can be a later state of v.
+// Each file of t that is as old as v must be in v too, and so must the cluster's id. If v holds
+// data, t must still have one of the files of v. A cluster that was started at the address of one
+// of this cluster's nodes has another id, whatever its revisions are.
 func (t *Tree) CheckContinues(v store.View) error {
 	if err := t.Collect(); err != nil {
 		return err
@@ -93,6 +99,7 @@ func (t *Tree) CheckContinues(v store.View) error {
 		}
 		common = common || f.Path != ctl.Name // which is the same in all clusters of that name
 	}
+
 	if !common && HoldsData(v) {
 		return fmt.Errorf("%w: they have nothing in common", ErrOtherTree)
 	}

@@ -26,8 +26,8 @@ func treeOf(t *testing.T, paths ...string) store.View {
 	return st.View()
 }
 
-// A snapshot is a later state of a tree only if the tree has all of the snapshot's files that are as old as the tree. If the tree
-// holds data, the snapshot must still have one of the tree's files.
+// A snapshot is a later state of a tree only if the tree has all of the snapshot's files that are
+// as old as the tree. If the tree holds data, the snapshot must still have one of the tree's files.
 func TestSnapshotContinues(t *testing.T) {
 	file := func(path, value string, rev int64) store.File {
 		return store.File{Path: path, Value: []byte(value), Rev: rev}

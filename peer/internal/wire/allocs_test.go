@@ -10,7 +10,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// TestTurnAllocs encodes and decodes the messages of a turn. Only their values and ids are allocated, when they are decoded.
+// TestTurnAllocs encodes and decodes the messages of a turn. Only their values and ids are
+// allocated, when they are decoded.
 func TestTurnAllocs(t *testing.T) {
 	usual := map[string][2]int{"nominate": {64, 6147}, "beat": {384, 10243}}
 	for _, turn := range benchTurns {

@@ -8,8 +8,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// benchTurns are the messages of one turn to one node. A batch of votes, skips or learned entries is mostly a single
-// message for many seqns, except if several members write at the same time.
+// benchTurns are the messages of one turn to one node. A batch of votes, skips or learned entries
+// is mostly a single message for many seqns, except if several members write at the same time.
 var benchTurns = []struct {
 	msg  string
 	make func(seqn int64) consensus.Message

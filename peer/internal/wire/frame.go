@@ -1,5 +1,6 @@
-// Package wire encodes and decodes what nodes send each other in large numbers: the messages of consensus, and the files
-// of snapshots. It does so without the intermediate objects of the generated code. The format is in proto/peer.proto.
+// Package wire encodes and decodes what nodes send each other in large numbers: the messages of
+// consensus, and the files of snapshots. It does so without the intermediate objects of the
+// generated code. The format is in proto/peer.proto.
 package wire
 
 import (
@@ -12,8 +13,9 @@ import (
 	"github.com/ha/doozer/internal/fields"
 )
 
-// The limits of a frame between nodes. A sender begins a new frame at splitBytes, so that a heartbeat never waits
-// behind megabytes. The limits for a receiver bound the memory that one frame can take.
+// The limits of a frame between nodes. A sender begins a new frame at splitBytes, so that a
+// heartbeat never waits behind megabytes. The limits for a receiver bound the memory that one frame
+// can take.
 const (
 	splitBytes    = 128 << 10 // only a single message can make a frame longer
 	SplitMessages = 2048
@@ -67,8 +69,8 @@ func NextFrame(msgs []consensus.Message) (f Frame, rest []consensus.Message) {
 // SizeVT and MarshalToSizedBufferVT make it a proto.Marshaler.
 func (f *Frame) SizeVT() int { return f.size }
 
-// MarshalToSizedBufferVT writes the frame at the end of b, from its last byte to its first. So each length is computed
-// once.
+// MarshalToSizedBufferVT writes the frame at the end of b, from its last byte to its first. So each
+// length is computed once.
 func (f *Frame) MarshalToSizedBufferVT(b []byte) (int, error) {
 	w := backward{b: b, at: len(b)}
 	if f.news.Awaits {
@@ -94,12 +96,14 @@ func msgSize(msg *consensus.Message) int {
 			n += 1 + uvarintSize(uint64(v))
 		}
 	}
+
 	if len(msg.Value) > 0 {
 		n += 1 + uvarintSize(uint64(len(msg.Value))) + len(msg.Value)
 	}
 	for _, id := range msg.IDs {
 		n += 1 + uvarintSize(uint64(len(id))) + len(id)
 	}
+
 	if msg.Flag {
 		n += 2
 	}
@@ -135,16 +139,19 @@ func (w *backward) writeMessage(msg *consensus.Message) {
 		w.writeByte(1)
 		w.writeByte(9 << 3)
 	}
+
 	for i := len(msg.IDs) - 1; i >= 0; i-- {
 		w.at -= copy(w.b[w.at-len(msg.IDs[i]):], msg.IDs[i])
 		w.writeUvarint(uint64(len(msg.IDs[i])))
 		w.writeByte(8<<3 | 2)
 	}
+
 	if len(msg.Value) > 0 {
 		w.at -= copy(w.b[w.at-len(msg.Value):], msg.Value)
 		w.writeUvarint(uint64(len(msg.Value)))
 		w.writeByte(7<<3 | 2)
 	}
+
 	w.writeNumber(6, msg.Num)
 	w.writeNumber(5, msg.VRound)
 	w.writeNumber(4, msg.Round)
@@ -159,7 +166,8 @@ var (
 	errBadNumber = errors.New("number out of range")
 )
 
-// DecodeFrame appends the messages of a frame to msgs. It copies each value once, and keeps nothing else of b.
+// DecodeFrame appends the messages of a frame to msgs. It copies each value once, and keeps nothing
+// else of b.
 func DecodeFrame(b []byte, msgs []consensus.Message) (_ []consensus.Message, news News, _ error) {
 	r := fields.Read(b)
 	for count := 0; r.Next(); {
@@ -178,6 +186,7 @@ func DecodeFrame(b []byte, msgs []consensus.Message) (_ []consensus.Message, new
 			news.Awaits = r.Varint() != 0
 		}
 	}
+
 	if err := r.Err(); err != nil {
 		return msgs, News{}, fmt.Errorf("frame: %w", err)
 	}

@@ -61,7 +61,13 @@ func TestFrameEncodesAsGenerated(t *testing.T) {
 }
 
 func TestNews(t *testing.T) {
-	for _, news := range []News{{Saved: 1}, {Saved: 127}, {Saved: 128, Awaits: true}, {Saved: 1 << 55}, {Awaits: true}} {
+	for _, news := range []News{
+		{Saved: 1},
+		{Saved: 127},
+		{Saved: 128, Awaits: true},
+		{Saved: 1 << 55},
+		{Awaits: true},
+	} {
 		for _, msgs := range [][]consensus.Message{nil, someMsgs} {
 			f, _ := NextFrame(msgs)
 			f.AddNews(news)
@@ -83,6 +89,7 @@ func TestNextFrameSplits(t *testing.T) {
 	for range 3 * SplitMessages {
 		msgs = append(msgs, small)
 	}
+
 	var counts []int
 	for rest := msgs; len(rest) > 0; {
 		var f Frame
@@ -121,10 +128,12 @@ func FuzzDecodeFrame(f *testing.F) {
 		if err != nil || twin.UnmarshalVT(b) != nil {
 			return // longer ids than there are, for example, are refused
 		}
+
 		exp := fromProto(twin)
 		if fmt.Sprint(exp) != fmt.Sprint(got) || twin.Saved != news.Saved || twin.Awaits != news.Awaits {
 			t.Fatalf("generated: %v, %v\ndecoded: %v, %v", exp, twin, got, news)
 		}
+
 		for rest := got; len(rest) > 0; {
 			var one Frame
 			one, rest = NextFrame(rest)

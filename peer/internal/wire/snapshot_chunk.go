@@ -15,8 +15,8 @@ type Chunk struct {
 	Done    bool
 }
 
-// DecodeChunk decodes a chunk, and puts its files into the memory of files. They refer to b, so they are valid until b
-// changes. The generated code would allocate three times for each file.
+// DecodeChunk decodes a chunk, and puts its files into the memory of files. They refer to b, so
+// they are valid until b changes. The generated code would allocate three times for each file.
 func DecodeChunk(b []byte, files []store.File) (c Chunk, err error) {
 	c.Files = files[:0]
 	r := fields.Read(b)

@@ -29,14 +29,19 @@ func TestDecodeChunkRefuses(t *testing.T) {
 	}
 }
 
-// FuzzDecodeChunk holds the decoder of snapshots against the generated one, which takes some unknown
-// fields that this one refuses, and the other way round.
+// FuzzDecodeChunk holds the decoder of snapshots against the generated one, which takes some
+// unknown fields that this one refuses, and the other way round.
 func FuzzDecodeChunk(f *testing.F) {
 	for _, c := range []*proto.SnapshotChunk{
 		{Done: true},
 		{Learned: &proto.Learned{Applied: 9, Seqns: []int64{8}, Mutations: [][]byte{{1}}}},
 		{Files: []*proto.File{{Path: "/a", Value: []byte("x"), Rev: 7}, {Path: "/b", Rev: 1 << 40}, {}}},
-		{Applied: 3, Rev: 2, Configs: []*proto.Membership{{From: 1, Members: []string{"m"}}}, Files: []*proto.File{{Path: "/c"}}},
+		{
+			Applied: 3,
+			Rev:     2,
+			Configs: []*proto.Membership{{From: 1, Members: []string{"m"}}},
+			Files:   []*proto.File{{Path: "/c"}},
+		},
 	} {
 		b, err := c.MarshalVT()
 		if err != nil {
@@ -50,12 +55,14 @@ func FuzzDecodeChunk(f *testing.F) {
 		if err != nil || want.UnmarshalVT(b) != nil {
 			return
 		}
+
 		assert.Equal(t, want.Done, c.Done)
 		assert.Equal(t, want.Learned == nil, c.Learned == nil)
 		var files []store.File
 		for _, x := range want.Files {
 			files = append(files, store.File{Path: x.Path, Value: x.Value, Rev: x.Rev})
 		}
+
 		assert.Equal(t, len(files), len(c.Files))
 		for i := range files {
 			got, want := c.Files[i], files[i]

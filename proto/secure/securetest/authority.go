@@ -61,7 +61,13 @@ func (a *Authority) Sign(tb testing.TB, expires time.Duration, use x509.ExtKeyUs
 }
 
 // Replace is Sign, into files that may be there.
-func (a *Authority) Replace(tb testing.TB, f secure.Files, expires time.Duration, use x509.ExtKeyUsage, hosts ...string) {
+func (a *Authority) Replace(
+	tb testing.TB,
+	f secure.Files,
+	expires time.Duration,
+	use x509.ExtKeyUsage,
+	hosts ...string,
+) {
 	tb.Helper()
 	t := template("doozer", expires)
 	t.ExtKeyUsage = []x509.ExtKeyUsage{use}
@@ -72,6 +78,7 @@ func (a *Authority) Replace(tb testing.TB, f secure.Files, expires time.Duration
 			t.DNSNames = append(t.DNSNames, h)
 		}
 	}
+
 	key := newKey(tb)
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {

@@ -1,6 +1,7 @@
-// Package btree maps strings to ids. Its trees are copied on write, so a reader can use a root for as long as it likes,
-// while one writer makes new trees from it. They count their living entries and their files, so finding the n-th entry, or the
-// number of files between two keys, takes O(log n) steps.
+// Package btree maps strings to ids. Its trees are copied on write, so a reader can use a root for
+// as long as it likes, while one writer makes new trees from it. They count their living entries
+// and their files, so finding the n-th entry, or the number of files between two keys, takes O(log
+// n) steps.
 package btree
 
 import (
@@ -32,8 +33,9 @@ func (c *Count) add(d Count) {
 // minus returns the difference between two counts.
 func (c Count) minus(d Count) Count { return Count{c.Living - d.Living, c.Files - d.Files} }
 
-// Node is a node of a tree. The root stands for the tree; nil is the empty tree. The number of an edit tells the writer
-// which nodes belong to it: nodes with another edit are published, and are copied before a change.
+// Node is a node of a tree. The root stands for the tree; nil is the empty tree. The number of an
+// edit tells the writer which nodes belong to it: nodes with another edit are published, and are
+// copied before a change.
 type Node struct {
 	edit uint64
 	keys *keyset
@@ -83,8 +85,8 @@ func (n *Node) clone(edit uint64) *Node {
 	return c
 }
 
-// EachLeaf calls fn with the ids of each leaf, at most Fan, in the order of the keys, until fn returns false. The ids
-// include those of entries that are not living. It returns false if fn did.
+// EachLeaf calls fn with the ids of each leaf, at most Fan, in the order of the keys, until fn
+// returns false. The ids include those of entries that are not living. It returns false if fn did.
 func (n *Node) EachLeaf(fn func(ids []uint32) bool) bool {
 	if n == nil {
 		return true
@@ -100,8 +102,8 @@ func (n *Node) EachLeaf(fn func(ids []uint32) bool) bool {
 	return true
 }
 
-// Cursor is a position in a tree: the nodes from the root to a leaf, and the index in each. With this fan-out, a
-// tree that fits into memory is always lower than maxHeight.
+// Cursor is a position in a tree: the nodes from the root to a leaf, and the index in each. With
+// this fan-out, a tree that fits into memory is always lower than maxHeight.
 type Cursor struct {
 	nodes  [maxHeight]*Node
 	at     [maxHeight]int
@@ -170,8 +172,8 @@ func (c *Cursor) SetKind(kind Kind, edit uint64) *Node {
 	return root
 }
 
-// RemoveFiles makes up to limit files Gone, from the cursor to the end of its leaf, and moves behind the last of them. It returns the
-// root, and how many they were.
+// RemoveFiles makes up to limit files Gone, from the cursor to the end of its leaf, and moves
+// behind the last of them. It returns the root, and how many they were.
 func (c *Cursor) RemoveFiles(limit int, edit uint64) (root *Node, done int) {
 	root = c.makeWritable(edit)
 	n, at := c.leafPosition()
@@ -212,6 +214,7 @@ func (c *Cursor) Insert(key string, id uint32, kind Kind, edit uint64) *Node {
 		n.setKind(0, kind)
 		return n
 	}
+
 	root := c.makeWritable(edit)
 	n, at := c.leafPosition()
 	n.keys = n.keys.insert(at, key)
@@ -220,6 +223,7 @@ func (c *Cursor) Insert(key string, id uint32, kind Kind, edit uint64) *Node {
 	} else {
 		n.ids = insertAt(n.ids, at, id)
 	}
+
 	before := n.countFirst(len(n.ids) - 1)
 	n.live, n.files = insertBit(n.live, at), insertBit(n.files, at)
 	n.setKind(at, kind)
@@ -246,13 +250,14 @@ func newRoot(left, right *Node, edit uint64) *Node {
 	}
 }
 
-// split moves the upper half of n to a new node, after an insertion at position at. An insertion at the end is
-// probably part of an ascending series. It leaves n full.
+// split moves the upper half of n to a new node, after an insertion at position at. An insertion at
+// the end is probably part of an ascending series. It leaves n full.
 func (n *Node) split(at int) *Node {
 	mid := (Fan + 1) / 2
 	if at == Fan {
 		mid = Fan
 	}
+
 	right := &Node{edit: n.edit, live: n.live >> mid, files: n.files >> mid}
 	n.keys, right.keys = n.keys.splitAt(mid)
 	if n.isLeaf() {
@@ -282,8 +287,8 @@ func insertAt[T any](s []T, at int, x T) []T {
 	return t
 }
 
-// Remove removes the entry at the cursor, which must not be living. It returns the root, or nil if the tree is
-// empty now.
+// Remove removes the entry at the cursor, which must not be living. It returns the root, or nil if
+// the tree is empty now.
 func (c *Cursor) Remove(edit uint64) *Node {
 	root := c.makeWritable(edit)
 	n, at := c.leafPosition()
@@ -295,6 +300,7 @@ func (c *Cursor) Remove(edit uint64) *Node {
 			break
 		}
 	}
+
 	if root.keys == nil {
 		return nil
 	}
@@ -304,8 +310,8 @@ func (c *Cursor) Remove(edit uint64) *Node {
 	return root
 }
 
-// shrinkKid removes kid i if it is empty, and merges it with a neighbour if both are small. It reports whether n has
-// fewer kids now.
+// shrinkKid removes kid i if it is empty, and merges it with a neighbour if both are small. It
+// reports whether n has fewer kids now.
 func (n *Node) shrinkKid(i int, edit uint64) bool {
 	k := n.kids[i]
 	if k.keys == nil {
@@ -315,15 +321,18 @@ func (n *Node) shrinkKid(i int, edit uint64) bool {
 	if len(k.keys.keys) > Fan/4 || len(n.kids) == 1 {
 		return false
 	}
+
 	left := max(i-1, 0)
 	a, b := n.kids[left], n.kids[left+1]
 	if len(a.keys.keys)+len(b.keys.keys) > Fan/2 {
 		return false
 	}
+
 	bound := n.keys.keys[left+1]
 	if b.isLeaf() {
 		bound = b.keys.keys[0]
 	}
+
 	merged := a.mergeWith(b.Node, bound, edit)
 	n.kids[left] = kid{merged, merged.Count()}
 	n.removeKid(left + 1)
@@ -336,8 +345,8 @@ func (n *Node) removeKid(i int) {
 	n.kids = removeAt(n.kids, i)
 }
 
-// mergeWith returns a new node with the entries of n, followed by those of next, which are all at or above bound. The
-// first key of an inner node is no bound, so bound takes its place.
+// mergeWith returns a new node with the entries of n, followed by those of next, which are all at
+// or above bound. The first key of an inner node is no bound, so bound takes its place.
 func (n *Node) mergeWith(next *Node, bound string, edit uint64) *Node {
 	return &Node{
 		edit:  edit,
@@ -431,7 +440,8 @@ func (n *Node) warmKids() {
 	runtime.KeepAlive(sum)
 }
 
-// SeekNth moves to the living entry number i, counted from 0. It sets Found to false if there are fewer.
+// SeekNth moves to the living entry number i, counted from 0. It sets Found to false if there are
+// fewer.
 func (c *Cursor) SeekNth(n *Node, i int) {
 	c.height, c.Found = 0, false
 	for n != nil {
@@ -462,7 +472,8 @@ func nthBit(word uint64, i int) int {
 	return bits.TrailingZeros64(word)
 }
 
-// SkipToEntry moves a cursor that is behind the end of its leaf to the next entry. It reports whether there is one.
+// SkipToEntry moves a cursor that is behind the end of its leaf to the next entry. It reports
+// whether there is one.
 func (c *Cursor) SkipToEntry() bool {
 	i := c.height - 1
 	if i < 0 {
@@ -471,11 +482,13 @@ func (c *Cursor) SkipToEntry() bool {
 	if c.at[i] < len(c.nodes[i].ids) {
 		return true
 	}
+
 	for i--; i >= 0 && c.at[i]+1 >= len(c.nodes[i].kids); i-- {
 	}
 	if i < 0 {
 		return false
 	}
+
 	c.at[i]++
 	for n := c.nodes[i]; !n.isLeaf(); i++ {
 		n = n.kids[c.at[i]].Node
@@ -487,8 +500,8 @@ func (c *Cursor) SkipToEntry() bool {
 // Next moves the cursor by one position. Call SkipToEntry before the next use.
 func (c *Cursor) Next() { c.at[c.height-1]++ }
 
-// SkipToLiving moves the cursor to the next living entry, unless it is at one. It reports whether there is one. It steps over any
-// number of other entries in O(log n) steps.
+// SkipToLiving moves the cursor to the next living entry, unless it is at one. It reports whether
+// there is one. It steps over any number of other entries in O(log n) steps.
 func (c *Cursor) SkipToLiving() bool {
 	i := c.height - 1
 	if i < 0 {
@@ -498,15 +511,18 @@ func (c *Cursor) SkipToLiving() bool {
 		c.at[i] += bits.TrailingZeros64(n.live >> at)
 		return true
 	}
+
 	for i--; i >= 0; i-- {
 		if c.at[i] = c.nodes[i].nextLivingKid(c.at[i] + 1); c.at[i] < len(c.nodes[i].kids) {
 			break
 		}
 	}
+
 	if i < 0 {
 		c.height = 0
 		return false
 	}
+
 	for n := c.nodes[i].kids[c.at[i]].Node; ; n = n.kids[c.at[i]].Node {
 		i++
 		c.nodes[i] = n

@@ -20,8 +20,8 @@ type sortedEntry struct {
 
 func randomEntry(r *rand.Rand) sortedEntry { return sortedEntry{r.Uint32(), Dir + Kind(r.IntN(2))} }
 
-// TestEdits grows and shrinks a tree by thousands of keys, and compares it with the model. Roots of earlier edits must
-// stay as they were.
+// TestEdits grows and shrinks a tree by thousands of keys, and compares it with the model. Roots of
+// earlier edits must stay as they were.
 func TestEdits(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 7))
 	testEdits(t, r, nil, sorted{})
@@ -47,6 +47,7 @@ func testEdits(t *testing.T, r *rand.Rand, root *Node, model sorted) {
 		root *Node
 		want []string
 	}
+
 	var held []moment
 	for edit := uint64(1); edit <= 120; edit++ {
 		grow := edit/20%2 == 0
@@ -64,6 +65,7 @@ func testEdits(t *testing.T, r *rand.Rand, root *Node, model sorted) {
 			}
 		}
 	}
+
 	for _, m := range held {
 		assert.T(t, slices.Equal(m.want, entriesOf(m.root)))
 	}
@@ -102,6 +104,7 @@ func TestRemoveFiles(t *testing.T) {
 	for range 3000 {
 		root = editKey(root, model, fmt.Sprintf("/dir-1/%d", r.IntN(3000)), 1, true, r)
 	}
+
 	for edit := uint64(2); edit < 50; edit++ {
 		before := entriesOf(root)
 		published, keys := root, slices.Sorted(maps.Keys(model))
@@ -143,8 +146,8 @@ func entriesOf(root *Node) (list []string) {
 	return list
 }
 
-// checkNode checks the form of the tree below n, whose keys are from low to below high. It returns its height, and counts its
-// entries.
+// checkNode checks the form of the tree below n, whose keys are from low to below high. It returns
+// its height, and counts its entries.
 func checkNode(t *testing.T, n *Node, low, high string) (height int, count Count) {
 	keys := n.keys.keys
 	assert.T(t, slices.IsSorted(keys) && len(keys) > 0 && len(keys) <= Fan, keys)
@@ -153,6 +156,7 @@ func checkNode(t *testing.T, n *Node, low, high string) (height int, count Count
 		assert.T(t, keys[0] >= low && keys[len(keys)-1] < high, keys, low, high)
 		return 1, n.Count()
 	}
+
 	assert.Equal(t, len(keys), len(n.kids))
 	for i, k := range n.kids {
 		l, h := low, high
@@ -182,6 +186,7 @@ func compareTree(t *testing.T, root *Node, model sorted, r *rand.Rand) {
 			files = append(files, key)
 		}
 	}
+
 	slices.Sort(keys)
 	slices.Sort(living)
 	slices.Sort(files)
@@ -189,6 +194,7 @@ func compareTree(t *testing.T, root *Node, model sorted, r *rand.Rand) {
 		e := model[key]
 		want = append(want, fmt.Sprint(key, e.id, e.kind))
 	}
+
 	assert.T(t, slices.Equal(want, entriesOf(root)))
 	assert.Equal(t, Count{len(living), len(files)}, root.Count())
 	checkNode(t, root, "", "\xff")
@@ -197,6 +203,7 @@ func compareTree(t *testing.T, root *Node, model sorted, r *rand.Rand) {
 		ids = append(ids, some...)
 		return true
 	})
+
 	for _, key := range keys {
 		wantIDs = append(wantIDs, model[key].id)
 	}

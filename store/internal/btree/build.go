@@ -13,8 +13,9 @@ type Entry struct {
 	Kind Kind
 }
 
-// Build returns a tree with these entries, which must come in the order of their keys, and be at least one. It builds the tree
-// from the leaves up. Inserting the entries one by one takes several times as long.
+// Build returns a tree with these entries, which must come in the order of their keys, and be at
+// least one. It builds the tree from the leaves up. Inserting the entries one by one takes several
+// times as long.
 func Build(entries iter.Seq[Entry], edit uint64) *Node {
 	var row []*Node
 	leaf := make([]Entry, 0, Fan)
@@ -25,6 +26,7 @@ func Build(entries iter.Seq[Entry], edit uint64) *Node {
 		}
 		leaf = append(leaf, e)
 	}
+
 	row = append(row, newLeaf(leaf, edit))
 	for len(row) > 1 {
 		var above []*Node
@@ -36,8 +38,8 @@ func Build(entries iter.Seq[Entry], edit uint64) *Node {
 	return row[0]
 }
 
-// newLeaf returns a leaf with copies of the entries. The keys share one piece of memory. They keep nothing of the strings that
-// they were part of.
+// newLeaf returns a leaf with copies of the entries. The keys share one piece of memory. They keep
+// nothing of the strings that they were part of.
 func newLeaf(entries []Entry, edit uint64) *Node {
 	var all strings.Builder
 	for _, e := range entries {

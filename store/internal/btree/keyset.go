@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// keyset is the sorted keys of one B-tree node. It is immutable. For each key it has a tag: the eight bytes after the
-// common prefix, as a number. A search reads the small array of tags, and then usually a single key.
+// keyset is the sorted keys of one B-tree node. It is immutable. For each key it has a tag: the
+// eight bytes after the common prefix, as a number. A search reads the small array of tags, and
+// then usually a single key.
 type keyset struct {
 	skip int // the length of the common prefix
 	tags []uint64
@@ -31,6 +32,7 @@ func (k *keyset) search(key string) (at int, found bool) {
 		}
 		return len(k.keys), false
 	}
+
 	t := keyTag(key[k.skip:])
 	lo, hi := 0, len(k.tags)
 	for lo < hi {
@@ -40,6 +42,7 @@ func (k *keyset) search(key string) (at int, found bool) {
 			hi = mid
 		}
 	}
+
 	for ; lo < len(k.tags) && k.tags[lo] == t; lo++ {
 		if c := strings.Compare(k.keys[lo], key); c >= 0 {
 			return lo, c == 0
@@ -48,8 +51,9 @@ func (k *keyset) search(key string) (at int, found bool) {
 	return lo, false
 }
 
-// insert returns k with key at position at. Keys that arrive in order need no copy. They are appended behind the end
-// of k's slices, where k does not see them; the writer always continues from the newest keyset.
+// insert returns k with key at position at. Keys that arrive in order need no copy. They are
+// appended behind the end of k's slices, where k does not see them; the writer always continues
+// from the newest keyset.
 func (k *keyset) insert(at int, key string) *keyset {
 	if at == len(k.keys) && strings.HasPrefix(key, k.keys[0][:k.skip]) {
 		return &keyset{skip: k.skip, tags: append(k.tags, keyTag(key[k.skip:])), keys: append(k.keys, key)}
@@ -57,8 +61,8 @@ func (k *keyset) insert(at int, key string) *keyset {
 	return newKeyset(insertAt(k.keys, at, key))
 }
 
-// splitEntry returns k with right after position at. The first key of an inner node is no bound, and may be above
-// right. In that case it becomes left.
+// splitEntry returns k with right after position at. The first key of an inner node is no bound,
+// and may be above right. In that case it becomes left.
 func (k *keyset) splitEntry(at int, left, right string) *keyset {
 	keys := insertAt(k.keys, at+1, right)
 	if at == 0 {
@@ -96,8 +100,8 @@ func commonPrefix(a, b string) int {
 	return n
 }
 
-// keyTag returns the first eight bytes of s as a number with the same order. Shorter strings end with zeros, which no
-// path contains.
+// keyTag returns the first eight bytes of s as a number with the same order. Shorter strings end
+// with zeros, which no path contains.
 func keyTag(s string) uint64 {
 	if len(s) >= 8 {
 		return uint64(s[7]) | uint64(s[6])<<8 | uint64(s[5])<<16 | uint64(s[4])<<24 |

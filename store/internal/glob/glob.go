@@ -28,7 +28,8 @@ func (p *Pattern) String() string { return p.text }
 // Prefix returns the part before the first wildcard.
 func (p *Pattern) Prefix() string { return p.prefix }
 
-// Rest returns the automaton for the part from the first wildcard on, or nil if the pattern has none.
+// Rest returns the automaton for the part from the first wildcard on, or nil if the pattern has
+// none.
 func (p *Pattern) Rest() *Automaton { return p.rest }
 
 // Match reports whether the pattern matches the whole path.
@@ -45,8 +46,9 @@ func (p *Pattern) Match(path string) bool {
 	return p.rest.Step(set, text) && p.rest.Accepts(set)
 }
 
-// Below reports whether the pattern matches some of the paths that begin with dir, which ends with "/", and whether it
-// matches all of them. It may report some where there is none, and not all where it is all.
+// Below reports whether the pattern matches some of the paths that begin with dir, which ends with
+// "/", and whether it matches all of them. It may report some where there is none, and not all
+// where it is all.
 func (p *Pattern) Below(dir string) (some, all bool) {
 	if len(dir) < len(p.prefix) {
 		return strings.HasPrefix(p.prefix, dir), false
@@ -73,15 +75,16 @@ func (m *Automaton) begin(few *[4]uint64) []uint64 {
 	return set
 }
 
-// acceptsAll reports whether set contains the state before a "**" at the end of the pattern, so that any text matches.
+// acceptsAll reports whether set contains the state before a "**" at the end of the pattern, so
+// that any text matches.
 func (m *Automaton) acceptsAll(set []uint64) bool {
 	last := m.tokens - 1
 	return set[last/64]&m.double[last/64]>>(last%64)&1 == 1
 }
 
-// Automaton matches one pattern of literals, "?", "*" and "**". It advances all states at once, one bit each, so the time
-// is proportional to the length of the text for every pattern. State i means that the tokens before number i have
-// matched. An Automaton is immutable.
+// Automaton matches one pattern of literals, "?", "*" and "**". It advances all states at once, one
+// bit each, so the time is proportional to the length of the text for every pattern. State i means
+// that the tokens before number i have matched. An Automaton is immutable.
 type Automaton struct {
 	tokens int
 	words  int         // 64 states each
@@ -171,16 +174,19 @@ func (m *Automaton) Step(set []uint64, text string) bool {
 	return true
 }
 
-// stepByte advances set over a byte. A "?" matches the first byte of a character, and its state stays for the others.
+// stepByte advances set over a byte. A "?" matches the first byte of a character, and its state
+// stays for the others.
 func (m *Automaton) stepByte(set []uint64, c byte) (left uint64) {
 	row := int(m.row[c]) * m.words
-	inName, begins, continues := ^uint64(0), ^uint64(0), uint64(0) // masks for the states that depend on the kind of byte
+	// masks for the states that depend on the kind of byte
+	inName, begins, continues := ^uint64(0), ^uint64(0), uint64(0)
 	switch {
 	case c == '/':
 		inName, begins = 0, 0
 	case Continues(c):
 		begins, continues = 0, ^uint64(0)
 	}
+
 	var moved, skipped uint64 // bits that are carried from the word below
 	for w, now := range set {
 		move := now & (m.bits[row+w] | m.one[w]&begins)

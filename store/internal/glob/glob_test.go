@@ -6,8 +6,8 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// TestMatch has an example for each kind of pattern. The tests of package store compare random ones with regular
-// expressions.
+// TestMatch has an example for each kind of pattern. The tests of package store compare random ones
+// with regular expressions.
 func TestMatch(t *testing.T) {
 	for _, c := range []struct {
 		pattern, path string
@@ -54,10 +54,22 @@ func TestBelow(t *testing.T) {
 		pattern, dir string
 		some, all    bool
 	}{
-		{"/a/b", "/", true, false}, {"/a/b", "/a/", true, false}, {"/a/b", "/a/b/", false, false}, {"/a/b", "/b/", false, false},
-		{"/a/**", "/", true, false}, {"/a/**", "/a/", true, true}, {"/a/**", "/a/b/", true, true}, {"/a/**", "/ab/", false, false},
-		{"/a**", "/a/", true, true}, {"/a**", "/ab/", true, true}, {"/*", "/", true, false}, {"/*", "/a/", false, false},
-		{"/*/b", "/a/", true, false}, {"/*/**", "/a/", true, true}, {"/**/x", "/a/b/", true, false}, {"/**", "/", true, true},
+		{"/a/b", "/", true, false},
+		{"/a/b", "/a/", true, false},
+		{"/a/b", "/a/b/", false, false},
+		{"/a/b", "/b/", false, false},
+		{"/a/**", "/", true, false},
+		{"/a/**", "/a/", true, true},
+		{"/a/**", "/a/b/", true, true},
+		{"/a/**", "/ab/", false, false},
+		{"/a**", "/a/", true, true},
+		{"/a**", "/ab/", true, true},
+		{"/*", "/", true, false},
+		{"/*", "/a/", false, false},
+		{"/*/b", "/a/", true, false},
+		{"/*/**", "/a/", true, true},
+		{"/**/x", "/a/b/", true, false},
+		{"/**", "/", true, true},
 		{"", "/", false, false},
 	} {
 		p := Compile(c.pattern)

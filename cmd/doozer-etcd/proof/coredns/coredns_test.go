@@ -1,4 +1,5 @@
-// Package coredns tests doozer-etcd with CoreDNS, whose plugin etcd answers DNS queries from records in etcd.
+// Package coredns tests doozer-etcd with CoreDNS, whose plugin etcd answers DNS queries from
+// records in etcd.
 package coredns
 
 import (
@@ -35,6 +36,7 @@ func TestRecords(t *testing.T) {
 	} {
 		run(t, "etcdctl", "--endpoints", etcds[0], "put", record[0], record[1])
 	}
+
 	for _, c := range []struct{ query, answer string }{
 		{"web.doozer.local A", "10.0.0.1 10.0.0.2"},
 		{"b.web.doozer.local A", "10.0.0.2"},
@@ -53,12 +55,15 @@ func TestRecords(t *testing.T) {
 func startCoreDNS(t *testing.T, etcds []string) string {
 	t.Helper()
 	caddy.Quiet, dnsserver.Quiet = true, true
-	server, err := caddy.Start(caddy.CaddyfileInput{ServerTypeName: "dns", Contents: []byte(`doozer.local:0 in-addr.arpa:0 {
+	server, err := caddy.Start(caddy.CaddyfileInput{
+		ServerTypeName: "dns",
+		Contents: []byte(`doozer.local:0 in-addr.arpa:0 {
 		bind 127.0.0.1
 		etcd {
 			endpoint http://` + strings.Join(etcds, " http://") + `
 		}
-	}`)})
+	}`),
+	})
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { assert.Equal(t, nil, server.Stop()) })
 	return server.Servers()[0].LocalAddr().String()
@@ -68,7 +73,8 @@ func startCoreDNS(t *testing.T, etcds []string) string {
 func dig(t *testing.T, at, query string) string {
 	t.Helper()
 	port := at[strings.LastIndex(at, ":")+1:]
-	lines := strings.Split(strings.TrimSpace(run(t, "dig", append(strings.Fields(query), "@127.0.0.1", "-p", port, "+short")...)), "\n")
+	lines := strings.Split(strings.TrimSpace(run(t, "dig",
+		append(strings.Fields(query), "@127.0.0.1", "-p", port, "+short")...)), "\n")
 	slices.Sort(lines)
 	return strings.Join(lines, " ")
 }

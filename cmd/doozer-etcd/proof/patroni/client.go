@@ -81,11 +81,13 @@ func (l *load) lost(ctx context.Context, s *host) ([]write, error) {
 		return nil, err
 	}
 	defer closeConn(c)
+
 	accepted := l.accepted()
 	rows, err := c.Query(ctx, "select id from writes")
 	if err != nil {
 		return nil, err
 	}
+
 	ids, err := pgx.CollectRows(rows, pgx.RowTo[int64])
 	present := make(map[int64]bool, len(ids))
 	for _, id := range ids {

@@ -15,8 +15,9 @@ type write struct {
 	sent, acked time.Time
 }
 
-// checkOnePrimary returns an error if two servers accepted writes at the same time. A server that was promoted has a higher timeline.
-// So the timeline may not be lower than that of a write which was already accepted when this one was sent, and belongs to one server.
+// checkOnePrimary returns an error if two servers accepted writes at the same time. A server that
+// was promoted has a higher timeline. So the timeline may not be lower than that of a write which
+// was already accepted when this one was sent, and belongs to one server.
 func checkOnePrimary(writes []write) error {
 	bySent := slices.SortedFunc(slices.Values(writes), func(a, b write) int { return a.sent.Compare(b.sent) })
 	byAcked := slices.SortedFunc(slices.Values(writes), func(a, b write) int { return a.acked.Compare(b.acked) })
@@ -34,7 +35,8 @@ func checkOnePrimary(writes []write) error {
 				w.server, w.timeline, w.sent.Sub(latest.acked), latest.server, latest.timeline)
 		}
 		if servers[w.timeline] = cmp.Or(servers[w.timeline], w.server); servers[w.timeline] != w.server {
-			return fmt.Errorf("%s and %s both accepted writes for timeline %s", servers[w.timeline], w.server, w.timeline)
+			return fmt.Errorf("%s and %s both accepted writes for timeline %s",
+				servers[w.timeline], w.server, w.timeline)
 		}
 	}
 	return nil

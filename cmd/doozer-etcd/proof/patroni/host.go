@@ -1,5 +1,6 @@
-// Package patroni tests doozer-etcd with Patroni, which keeps a PostgreSQL cluster available. Patroni elects the primary by keys and leases
-// of etcd. The tests kill and stop hosts, nodes of Doozer and doozer-etcd while clients write all the time.
+// Package patroni tests doozer-etcd with Patroni, which keeps a PostgreSQL cluster available.
+// Patroni elects the primary by keys and leases of etcd. The tests kill and stop hosts, nodes of
+// Doozer and doozer-etcd while clients write all the time.
 package patroni
 
 import (
@@ -43,14 +44,15 @@ type host struct {
 	patroni *testcluster.Process
 }
 
-// newHost prepares a host with its data below dir, which uses the etcds at these addresses. PostgreSQL does not run as root, so the owner
-// of its files is the user postgres then.
+// newHost prepares a host with its data below dir, which uses the etcds at these addresses.
+// PostgreSQL does not run as root, so the owner of its files is the user postgres then.
 func newHost(dir, name string, etcds []string) (*host, error) {
 	h := &host{name: name, dir: filepath.Join(dir, name)}
 	addrs, err := testcluster.FreeAddrs("127.0.0.1", "127.0.0.2")
 	if err != nil {
 		return nil, err
 	}
+
 	h.sql, h.rest = addrs[0], addrs[1]
 	if h.owner, err = user.Current(); err == nil && h.owner.Uid == "0" {
 		h.owner, err = user.Lookup("postgres")
@@ -58,21 +60,31 @@ func newHost(dir, name string, etcds []string) (*host, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	programs, err := filepath.Glob("/usr/lib/postgresql/*/bin")
 	if err != nil || len(programs) == 0 {
 		return nil, fmt.Errorf("PostgreSQL is not installed: %w", err)
 	}
+
 	var text strings.Builder
 	err = settings.Execute(&text, map[string]any{
-		"Name": name, "Dir": h.dir, "SQL": h.sql, "REST": h.rest, "Etcds": strings.Join(etcds, ","), "Programs": programs[len(programs)-1],
-		"TTL": ttl.Seconds(), "LoopWait": loopWait.Seconds(),
+		"Name":     name,
+		"Dir":      h.dir,
+		"SQL":      h.sql,
+		"REST":     h.rest,
+		"Etcds":    strings.Join(etcds, ","),
+		"Programs": programs[len(programs)-1],
+		"TTL":      ttl.Seconds(),
+		"LoopWait": loopWait.Seconds(),
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	uid, uidErr := strconv.Atoi(h.owner.Uid)
 	gid, gidErr := strconv.Atoi(h.owner.Gid)
-	return h, errors.Join(uidErr, gidErr, os.Mkdir(h.dir, 0o700), os.WriteFile(h.settingsFile(), []byte(text.String()), 0o600),
+	return h, errors.Join(uidErr, gidErr, os.Mkdir(h.dir, 0o700),
+		os.WriteFile(h.settingsFile(), []byte(text.String()), 0o600),
 		os.Chown(h.dir, uid, gid), os.Chown(h.settingsFile(), uid, gid))
 }
 
@@ -84,8 +96,9 @@ func (h *host) url() string {
 
 // start starts Patroni, which starts PostgreSQL.
 func (h *host) start() (err error) {
-	h.patroni, err = testcluster.Start(h.name, exec.Command("setpriv", "--reuid", h.owner.Uid, "--regid", h.owner.Gid, "--clear-groups",
-		"--pdeathsig", "KILL", "patroni", h.settingsFile()))
+	h.patroni, err = testcluster.Start(h.name,
+		exec.Command("setpriv", "--reuid", h.owner.Uid, "--regid", h.owner.Gid, "--clear-groups",
+			"--pdeathsig", "KILL", "patroni", h.settingsFile()))
 	return err
 }
 
@@ -98,6 +111,7 @@ func (h *host) signal(s syscall.Signal) {
 	if err != nil {
 		return // PostgreSQL does not run
 	}
+
 	children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", postmaster))
 	_ = syscall.Kill(postmaster, s)
 	for _, child := range strings.Fields(string(children)) {
@@ -128,11 +142,13 @@ func (h *host) state(ctx context.Context) (s state) {
 	if err != nil {
 		return state{}
 	}
+
 	resp, err := http.DefaultClient.Do(q)
 	if err != nil {
 		return state{}
 	}
 	defer resp.Body.Close()
+
 	if json.NewDecoder(resp.Body).Decode(&s) != nil {
 		return state{}
 	}

@@ -18,15 +18,17 @@ import (
 const (
 	patience     = 3 * time.Minute // for anything that has to happen
 	failoverTime = ttl + loopWait  // in which another server must be the primary
-	silentTime   = 3 * time.Second // is added if the old primary keeps its connections, but does not answer: Patroni asks it first
-	promoteTime  = 5 * time.Second // is added for PostgreSQL, which needs it on a busy machine
+	// is added if the old primary keeps its connections, but does not answer: Patroni asks it first
+	silentTime  = 3 * time.Second
+	promoteTime = 5 * time.Second // is added for PostgreSQL, which needs it on a busy machine
 )
 
 func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }
 
 func TestTrackPrograms(t *testing.T) { servers.Track(t) }
 
-// TestFailovers breaks one part after the other. There must never be two primaries, and no accepted write may be lost.
+// TestFailovers breaks one part after the other. There must never be two primaries, and no accepted
+// write may be lost.
 func TestFailovers(t *testing.T) {
 	testenv.NeedsTool(t, "patroni", "setpriv")
 	doozer := servers.Start(t, 3)
@@ -36,7 +38,8 @@ func TestFailovers(t *testing.T) {
 	r.expectFailover(t, "the host of the primary dies", failoverTime, (*host).kill, (*host).start)
 	r.expectNoFailover(t, "a node of Doozer dies", doozer.Nodes[0].Kill)
 	r.expectNoFailover(t, "a doozer-etcd dies", doozer.Servers[1].Kill)
-	r.expectFailover(t, "the host of the primary pauses", failoverTime+silentTime, func(h *host) { h.signal(syscall.SIGSTOP) }, continueAlone)
+	r.expectFailover(t, "the host of the primary pauses",
+		failoverTime+silentTime, func(h *host) { h.signal(syscall.SIGSTOP) }, continueAlone)
 
 	assert.Equal(t, nil, checkOnePrimary(r.accepted()))
 	lost, err := r.lost(t.Context(), primaryOf(t, r.hosts))
@@ -45,8 +48,9 @@ func TestFailovers(t *testing.T) {
 	t.Logf("%d writes were accepted", len(r.accepted()))
 }
 
-// continueAlone lets the PostgreSQL of a host that paused continue as a primary, and starts its Patroni again. Patroni itself does not
-// continue, because version 3.0 can take its lease back then, with a real etcd as well.
+// continueAlone lets the PostgreSQL of a host that paused continue as a primary, and starts its
+// Patroni again. Patroni itself does not continue, because version 3.0 can take its lease back
+// then, with a real etcd as well.
 func continueAlone(h *host) error {
 	h.patroni.Kill()
 	h.signal(syscall.SIGCONT)
@@ -79,6 +83,7 @@ func startHosts(t *testing.T, etcds []string) *rig {
 		})
 		r.hosts = append(r.hosts, h)
 	}
+
 	r.createTable(t)
 	for _, h := range r.hosts {
 		go r.run(t.Context(), h)
@@ -141,9 +146,15 @@ func (r *rig) awaitWrites(t *testing.T) {
 	await(t, "the primary accepts writes", func() bool { return len(r.accepted()) > before })
 }
 
-// expectFailover disturbs the primary. Another server must take its place in time. Then repair lets the old one return, which must become a
-// replica.
-func (r *rig) expectFailover(t *testing.T, name string, limit time.Duration, disturb func(*host), repair func(*host) error) {
+// expectFailover disturbs the primary. Another server must take its place in time. Then repair lets
+// the old one return, which must become a replica.
+func (r *rig) expectFailover(
+	t *testing.T,
+	name string,
+	limit time.Duration,
+	disturb func(*host),
+	repair func(*host) error,
+) {
 	t.Helper()
 	old := primaryOf(t, r.hosts)
 	begun, before := time.Now(), len(r.accepted())
@@ -154,7 +165,8 @@ func (r *rig) expectFailover(t *testing.T, name string, limit time.Duration, dis
 	assert.T(t, took <= limit+promoteTime, name, took, limit)
 	assert.Equal(t, nil, repair(old))
 	r.awaitWrites(t)
-	t.Logf("%s: no write was accepted for %v", name, longestPause(r.accepted()[max(before-1, 0):]).Round(time.Millisecond))
+	t.Logf("%s: no write was accepted for %v",
+		name, longestPause(r.accepted()[max(before-1, 0):]).Round(time.Millisecond))
 }
 
 // expectNoFailover lets a part of Doozer fail. The primary must stay for longer than its lease.

@@ -1,4 +1,5 @@
-// Package servers starts Doozer clusters with etcd's API, for tests with programs of other projects.
+// Package servers starts Doozer clusters with etcd's API, for tests with programs of other
+// projects.
 package servers
 
 import (
@@ -43,7 +44,8 @@ type Server struct {
 
 // StartServer starts a doozer-etcd at addr, in front of a cluster.
 func StartServer(ctx context.Context, cluster, addr string, flags ...string) (*Server, error) {
-	p, err := testcluster.Start("doozer-etcd", exec.Command("doozer-etcd", append([]string{"-a", cluster, "-l", addr}, flags...)...))
+	p, err := testcluster.Start("doozer-etcd",
+		exec.Command("doozer-etcd", append([]string{"-a", cluster, "-l", addr}, flags...)...))
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +59,8 @@ func StartServer(ctx context.Context, cluster, addr string, flags ...string) (*S
 
 // StartNode starts a doozerd.
 func StartNode(ctx context.Context, flags ...string) (*testcluster.Node, error) {
-	p, err := testcluster.Start("doozerd", exec.Command("doozerd", append([]string{"-l", "127.0.0.1:0", "-w", "false"}, flags...)...))
+	p, err := testcluster.Start("doozerd",
+		exec.Command("doozerd", append([]string{"-l", "127.0.0.1:0", "-w", "false"}, flags...)...))
 	if err != nil {
 		return nil, err
 	}
@@ -88,12 +91,14 @@ func Start(t *testing.T, n int) *Cluster {
 		}
 		return node, err
 	})
+
 	assert.Equal(t, nil, err)
 	addrs := make([]string, n)
 	for i := range addrs {
 		addrs[i], err = testcluster.FreeAddr()
 		assert.Equal(t, nil, err)
 	}
+
 	for i, addr := range addrs {
 		s, err := StartServer(ctx, c.Nodes[i].Addr, addr, "-advertise", "http://"+strings.Join(addrs, ",http://"))
 		assert.Equal(t, nil, err)

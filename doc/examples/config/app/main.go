@@ -12,7 +12,8 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// Config has a field for each file below /config/app, such as /config/app/db/host and /config/app/timeout.
+// Config has a field for each file below /config/app, such as /config/app/db/host and
+// /config/app/timeout.
 type Config struct {
 	DB struct {
 		Host     string `doozer:",required"`

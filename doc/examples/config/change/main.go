@@ -31,11 +31,13 @@ func run(ctx context.Context, rev int64, args []string) error {
 		}
 		t.Set("/config/app/"+name, rev, []byte(value))
 	}
+
 	c, err := client.DialEnv(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+
 	rev, err = c.Commit(ctx, t)
 	if err != nil {
 		return err

@@ -1,5 +1,6 @@
-// Database is a server that runs several times. One of them is the master, and only the master accepts writes. When the
-// master crashes, pauses or loses its connection, another server replaces it.
+// Database is a server that runs several times. One of them is the master, and only the master
+// accepts writes. When the master crashes, pauses or loses its connection, another server replaces
+// it.
 package main
 
 import (

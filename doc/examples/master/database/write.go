@@ -28,12 +28,14 @@ func (d *database) toStorage(ctx context.Context, l *client.Leadership, value []
 	if err != nil {
 		return err
 	}
+
 	r.Header.Set("Fencing-Token", strconv.FormatInt(l.Token(), 10))
 	answer, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return err
 	}
 	defer answer.Body.Close()
+
 	if answer.StatusCode != http.StatusOK {
 		why, _ := io.ReadAll(answer.Body) // a part of the text is enough for the message
 		return fmt.Errorf("storage: %s", bytes.TrimSpace(why))
@@ -61,8 +63,8 @@ func (d *database) write(save save) http.Handler {
 			return
 		}
 
-		// This server was the master a moment ago, but the process can pause between any two instructions.
-		// The parameter "late" simulates such a pause.
+		// This server was the master a moment ago, but the process can pause between any two
+		// instructions. The parameter "late" simulates such a pause.
 		if r.URL.Query().Has("late") {
 			log.Printf("a write with token %d will be late", l.Token())
 			<-l.Done()

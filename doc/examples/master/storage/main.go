@@ -1,5 +1,5 @@
-// Storage holds one value, and refuses writes of earlier masters. It stands for a disk or a file server that two
-// masters must never write to at the same time.
+// Storage holds one value, and refuses writes of earlier masters. It stands for a disk or a file
+// server that two masters must never write to at the same time.
 package main
 
 import (
@@ -39,11 +39,13 @@ func (s *storage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, "%s\n", s.value)
 		return
 	}
+
 	token, err := strconv.ParseInt(r.Header.Get("Fencing-Token"), 10, 64)
 	if err != nil {
 		http.Error(w, "a write needs a Fencing-Token", http.StatusBadRequest)
 		return
 	}
+
 	value, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 1<<20))
 	if err == nil {
 		err = s.put(token, value)
@@ -54,7 +56,8 @@ func (s *storage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// put writes a value, unless a later master has already sent its token. If the value is empty, put notes only the token.
+// put writes a value, unless a later master has already sent its token. If the value is empty, put
+// notes only the token.
 func (s *storage) put(token int64, value []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -21,13 +21,14 @@ type balancer struct {
 // use replaces the list of servers. Requests that are under way continue with the old one.
 func (b *balancer) use(servers []client.Service) { b.live.Store(&servers) }
 
-// RoundTrip sends a request to the next server in turn. A server that crashed stays in the list for up to one lease, so
-// RoundTrip tries another one if there is no answer.
+// RoundTrip sends a request to the next server in turn. A server that crashed stays in the list for
+// up to one lease, so RoundTrip tries another one if there is no answer.
 func (b *balancer) RoundTrip(r *http.Request) (*http.Response, error) {
 	servers := b.live.Load()
 	if servers == nil || len(*servers) == 0 {
 		return nil, errNoServer
 	}
+
 	n, first := uint64(len(*servers)), b.count.Add(1)
 	for i := uint64(0); ; i++ {
 		s := (*servers)[(first+i)%n]
@@ -41,7 +42,8 @@ func (b *balancer) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 }
 
-// isRepeatable reports whether a request can be sent again. A server without an answer may have processed it.
+// isRepeatable reports whether a request can be sent again. A server without an answer may have
+// processed it.
 func isRepeatable(r *http.Request) bool {
 	return r.Method == http.MethodGet || r.Method == http.MethodHead
 }

@@ -1,4 +1,5 @@
-// Www is a web server that registers in Doozer. While it runs, the file /services/www/<id> contains its address.
+// Www is a web server that registers in Doozer. While it runs, the file /services/www/<id> contains
+// its address.
 package main
 
 import (
@@ -42,8 +43,8 @@ func run(id, addr string) error {
 	failed := make(chan error, 1)
 	go func() { failed <- server.Serve(l) }()
 
-	// The entry belongs to a session. The client renews it in the background, and replaces it if it is lost.
-	// After a crash of this process, the cluster deletes the entry one lease later.
+	// The entry belongs to a session. The client renews it in the background, and replaces it if it
+	// is lost. After a crash of this process, the cluster deletes the entry one lease later.
 	c, err := client.DialEnv(ctx)
 	if err != nil {
 		return err

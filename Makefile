@@ -84,6 +84,7 @@ tools:
 lint:
 	$(GO) vet ./...
 	$(GO) run $(STATIC) ./...
+	$(GO) $(TEST) -run Layout ./doc
 
 unit:
 	$(GO) $(TEST) $(SHORT) $$($(GO) list ./... | grep -v -e /consensus/sim -e /e2e)

@@ -61,8 +61,9 @@ type Recovered struct {
 	// the journals of members that did not take part: they can have later changes
 	Missing []string `json:"missing,omitempty"`
 
-	// Complete means that no acknowledged write is missing: the durable mode was on, and a majority
-	// of the journals had their data.
+	// Complete means that the disks had the durable mode, and that a majority of them had its data.
+	// So all writes of that mode are there. The disks cannot know whether a person has ended the
+	// mode without them.
 	Complete bool `json:"complete,omitempty"`
 }
 

@@ -41,22 +41,26 @@ func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) 
 		return had != files, ctx.Err()
 	}
 	for upTo := firstRev(v); r.journal != nil && upTo > last; {
-		deleted, err := r.lastDeletion(ctx, path, last, upTo)
+		changed, err := r.lastInJournal(ctx, path, last, upTo)
 		if err != nil {
 			return 0, err
 		}
-		if deleted == 0 {
+		if changed == 0 {
 			break
 		}
 
-		visible, err := hadOthers(deleted - 1)
+		// It is a deletion, a change of hidden files, or a write whose deletion the journal lacks.
+		visible, err := hadOthers(changed - 1)
+		if err == nil && !visible {
+			visible, err = hadOthers(changed)
+		}
 		if err != nil {
 			return 0, err
 		}
 		if visible {
-			last = deleted
+			last = changed
 		}
-		upTo = deleted - 1
+		upTo = changed - 1
 	}
 	if last == 0 {
 		return 0, store.ErrNoEnt
@@ -69,10 +73,10 @@ func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) 
 	return last, err
 }
 
-// lastDeletion asks the journal for the latest deletion at or below a path, in (after, upTo].
-func (r *Reader) lastDeletion(ctx context.Context, path string, after, upTo int64) (rev int64, err error) {
+// lastInJournal asks the journal for the latest change at or below a path, in (after, upTo].
+func (r *Reader) lastInJournal(ctx context.Context, path string, after, upTo int64) (rev int64, err error) {
 	err = r.askJournal(ctx, "the last change of "+path, func(ctx context.Context) (err error) {
-		rev, err = r.journal.LastDeletion(ctx, AreaOf(path), after, upTo)
+		rev, err = r.journal.LastChange(ctx, AreaOf(path), after, upTo)
 		return err
 	})
 	return rev, err

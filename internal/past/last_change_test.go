@@ -53,16 +53,19 @@ func TestLastChange(t *testing.T) {
 
 // If the deletion is unknown, an earlier change does not count as the last one.
 func TestLastChangeIsMissing(t *testing.T) {
-	n := pasttest.NewNode(t, 1)
-	n.Set(noon, "/a/deleted", "")
-	n.Set(noon, "/a/kept", "")
-	n.Lacks = n.Commit(noon, store.Step{Kind: store.Del, Path: "/a/deleted", Rev: store.Clobber})
-	for range 3 {
-		n.Set(noon, "/other", "")
-	}
+	for _, paths := range [][]string{{"/a/deleted", "/a/kept"}, {"/a/kept", "/a/deleted"}} {
+		n := pasttest.NewNode(t, 1)
+		for _, path := range paths {
+			n.Set(noon, path, "")
+		}
+		n.Lacks = n.Commit(noon, store.Step{Kind: store.Del, Path: "/a/deleted", Rev: store.Clobber})
+		for range 3 {
+			n.Set(noon, "/other", "")
+		}
 
-	for _, journal := range []past.Journal{n, nil} {
-		_, err := past.New(n.Store, journal).LastChange(t.Context(), "/a", nil)
-		assert.T(t, errors.Is(err, store.ErrTooLate), err)
+		for _, journal := range []past.Journal{n, nil} {
+			_, err := past.New(n.Store, journal).LastChange(t.Context(), "/a", nil)
+			assert.T(t, errors.Is(err, store.ErrTooLate), paths, err)
+		}
 	}
 }

@@ -24,9 +24,9 @@ type Journal interface {
 	// RevAt returns the revision that the tree had at a time. The node itself has all changes after
 	// revision kept.
 	RevAt(ctx context.Context, at time.Time, kept int64) (rev int64, err error)
-	// LastDeletion returns the latest revision in (after, upTo] that deleted a file of an area, as
+	// LastChange returns the latest revision in (after, upTo] that changed a file of an area, as
 	// far as the journal has them, or 0.
-	LastDeletion(ctx context.Context, area Area, after, upTo int64) (rev int64, err error)
+	LastChange(ctx context.Context, area Area, after, upTo int64) (rev int64, err error)
 	// Files yields files of one revision, in any order. An error is the last value.
 	Files(ctx context.Context, w Wanted) iter.Seq2[store.File, error]
 }

@@ -129,7 +129,7 @@ func lastLine(r *proto.Recovered) string {
 	}
 	line := fmt.Sprintf("the cluster was recovered at %s: it continues from %s", r.At.Format(time.RFC3339), state)
 	if r.Complete {
-		return line + ". No acknowledged write is missing"
+		return line + ". No write that was acknowledged in the durable mode is missing"
 	}
 
 	line += ". Later changes are missing, if there were any"

@@ -32,7 +32,7 @@ func TestLines(t *testing.T) {
 		{
 			&proto.RecoveryStatus{Last: &proto.Recovered{At: at, Rev: 70, Missing: []string{"C"}, Complete: true}},
 			[]string{"recovery is off",
-				"the cluster was recovered at 2026-12-24T08:00:00Z: it continues from revision 70. No acknowledged write is missing"},
+				"the cluster was recovered at 2026-12-24T08:00:00Z: it continues from revision 70. No write that was acknowledged in the durable mode is missing"},
 		},
 		{
 			&proto.RecoveryStatus{On: true, Durable: 90, BehindMS: 400},

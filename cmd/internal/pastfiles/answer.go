@@ -94,8 +94,8 @@ func (r *reading) repeatWhilePruned() (t *journal.Tree, err error) {
 
 // read returns the files that the question is about, or sets the revision that it is about.
 func (r *reading) read() (t *journal.Tree, err error) {
-	if r.Deletion {
-		r.found, err = r.findDeletion()
+	if r.Change {
+		r.found, err = r.findLastChange()
 		return nil, err
 	}
 
@@ -146,11 +146,11 @@ func (r *reading) findRev() (int64, error) {
 	return 0, &past.JournalError{Why: "the journal ends before that time"}
 }
 
-// findDeletion returns the revision of the latest deletion that the question is about, or 0. It
+// findLastChange returns the revision of the latest change that the question is about, or 0. It
 // reads one segment after the other, the newest first: a day can have gigabytes.
-func (r *reading) findDeletion() (found int64, err error) {
+func (r *reading) findLastChange() (found int64, err error) {
 	area := past.AreaOf(r.Area)
-	deletes := func(c *journal.Change) bool { return c.Del && area.Contains(past.AreaOf(c.Path)) }
+	inArea := func(c *journal.Change) bool { return area.Contains(past.AreaOf(c.Path)) }
 	upTo := r.Rev
 	for _, s := range slices.Backward(r.archive.Segments) {
 		after := max(s.After, r.After)
@@ -160,7 +160,7 @@ func (r *reading) findDeletion() (found int64, err error) {
 
 		for rec, err := range r.archive.Records(after+1, upTo) {
 			switch {
-			case err == nil && slices.ContainsFunc(rec.Changes, deletes):
+			case err == nil && slices.ContainsFunc(rec.Changes, inArea):
 				found = rec.Rev
 			case err == nil, errors.As(err, new(*journal.Gap)), errors.As(err, new(*journal.Damage)):
 			default:

@@ -12,7 +12,7 @@ import "time"
 // Command is the only argument of the doozer-backup that answers a question.
 const Command = "answer-node"
 
-// question is about the revision of a time, about the latest deletion, or else about the files of
+// question is about the revision of a time, about the latest change, or else about the files of
 // a revision.
 type question struct {
 	Dir  string    `json:"dir"`
@@ -23,8 +23,8 @@ type question struct {
 	Area string `json:"area,omitempty"` // of past.Area
 	Most int64  `json:"most,omitempty"` // see past.Wanted
 
-	Deletion bool  `json:"deletion,omitempty"` // in Area, up to Rev
-	After    int64 `json:"after,omitempty"`    // with Deletion: only later ones count
+	Change bool  `json:"change,omitempty"` // in Area, up to Rev
+	After  int64 `json:"after,omitempty"`  // with Change: only later ones count
 }
 
 // answer has one of the errors if the journal does not have what the node wants.

@@ -50,9 +50,9 @@ func (r *Reader) RevAt(ctx context.Context, at time.Time, kept int64) (int64, er
 	return r.askRev(ctx, question{Time: at, Kept: kept})
 }
 
-// LastDeletion implements past.Journal.
-func (r *Reader) LastDeletion(ctx context.Context, area past.Area, after, upTo int64) (int64, error) {
-	return r.askRev(ctx, question{Deletion: true, Area: area.String(), After: after, Rev: upTo})
+// LastChange implements past.Journal.
+func (r *Reader) LastChange(ctx context.Context, area past.Area, after, upTo int64) (int64, error) {
+	return r.askRev(ctx, question{Change: true, Area: area.String(), After: after, Rev: upTo})
 }
 
 // askRev asks a question whose answer is a revision.

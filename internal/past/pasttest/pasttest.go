@@ -87,12 +87,12 @@ func (n *Node) RevAt(ctx context.Context, at time.Time, kept int64) (rev int64, 
 	return rev, ctx.Err()
 }
 
-// LastDeletion implements past.Journal.
-func (n *Node) LastDeletion(ctx context.Context, area past.Area, after, upTo int64) (int64, error) {
+// LastChange implements past.Journal.
+func (n *Node) LastChange(ctx context.Context, area past.Area, after, upTo int64) (int64, error) {
 	n.Asked.Add(1)
 	all, err := store.CompileGlob("/**")
 	for _, ev := range n.All.View().Log(all, store.Glob{}, upTo+1, math.MaxInt, math.MaxInt).Events {
-		if ev.Del && ev.Seqn > max(after, n.First) && ev.Seqn != n.Lacks && area.Contains(past.AreaOf(ev.Path)) {
+		if ev.Seqn > max(after, n.First) && ev.Seqn != n.Lacks && area.Contains(past.AreaOf(ev.Path)) {
 			return ev.Seqn, nil
 		}
 	}

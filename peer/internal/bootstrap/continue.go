@@ -135,13 +135,8 @@ func (s *seeker) continueCluster(
 			return fmt.Errorf("%s offers another state than it did", next.From.Addr)
 		}
 
-		own := append(registry.NewFiles(me, s.cfg.Version),
-			store.File{
-				Path: ctl.Last,
-				Value: recoveryreport.FormatRecovered(recoveryreport.DescribeRecovery(next, repliesOf(round),
-					time.Now())),
-			})
-
+		report := recoveryreport.FormatRecovered(recoveryreport.DescribeRecovery(next, v, repliesOf(round), time.Now()))
+		own := append(registry.NewFiles(me, s.cfg.Version), store.File{Path: ctl.Last, Value: report})
 		tree, err := continueTree(old, first, members, own, !next.MayLack)
 		if err != nil {
 			return err

@@ -14,8 +14,8 @@ import (
 // JournalGroup lists the journals of a cluster's members.
 type JournalGroup []string
 
-// HasMajority reports whether have holds more than half of the journals in s.
-func (s JournalGroup) HasMajority(have map[string]string) bool {
+// hasMajority reports whether have holds more than half of the journals in s.
+func (s JournalGroup) hasMajority(have map[string]string) bool {
 	count := 0
 	for _, journal := range s {
 		if have[journal] != "" {
@@ -219,7 +219,7 @@ func continueNewest(self string, before, offers []Reply) Action {
 	groups = withUnion(groups)
 	all := Union(groups)
 	for _, group := range groups {
-		if !group.HasMajority(free) {
+		if !group.hasMajority(free) {
 			return Action{WaitFor: reasonToWait(group, free, offers, back)}
 		}
 	}
@@ -228,7 +228,7 @@ func continueNewest(self string, before, offers []Reply) Action {
 		return Action{WaitFor: "the node with the journal " + founder + ", which founds the cluster"}
 	}
 	still := freeInBoth(before, free)
-	if slices.ContainsFunc(groups, func(s JournalGroup) bool { return !s.HasMajority(still) }) {
+	if slices.ContainsFunc(groups, func(s JournalGroup) bool { return !s.hasMajority(still) }) {
 		return Action{AskAgain: true}
 	}
 
@@ -241,7 +241,7 @@ func continueNewest(self string, before, offers []Reply) Action {
 		}
 	}
 
-	next.MayLack = slices.ContainsFunc(newest.State.Groups, func(s JournalGroup) bool { return !s.HasMajority(filled) })
+	next.MayLack = slices.ContainsFunc(newest.State.Groups, func(s JournalGroup) bool { return !s.hasMajority(filled) })
 	for _, journal := range all {
 		next.Members[journal] = free[journal]
 	}
@@ -400,5 +400,5 @@ func Suffice(groups []JournalGroup, journals []string) bool {
 		have[journal] = journal // "" is none
 	}
 	return len(groups) > 0 &&
-		!slices.ContainsFunc(withUnion(groups), func(s JournalGroup) bool { return !s.HasMajority(have) })
+		!slices.ContainsFunc(withUnion(groups), func(s JournalGroup) bool { return !s.hasMajority(have) })
 }

@@ -123,7 +123,8 @@ func TestDescribeRecovery(t *testing.T) {
 		{Addr: "f:1", ID: "N6"},
 	}
 
-	r := DescribeRecovery(&recovery.RecoveredCluster{From: newest}, replies, at)
+	old := storeOf(t, ctl.Name, "local").View()
+	r := DescribeRecovery(&recovery.RecoveredCluster{From: newest}, old, replies, at)
 	want := &proto.Recovered{
 		At:      at,
 		Cluster: "C1",
@@ -140,10 +141,14 @@ func TestDescribeRecovery(t *testing.T) {
 	}
 
 	assert.Equal(t, want, r)
-	emptyA := append([]recovery.Reply{{Addr: "a:1", ID: "N1", Journal: "A"}}, replies[1:]...)
-	assert.T(t, !DescribeRecovery(&recovery.RecoveredCluster{From: newest}, emptyA, at).Complete)
+	assert.T(t, !DescribeRecovery(&recovery.RecoveredCluster{From: newest, MayLack: true}, old, replies, at).Complete)
+	for last, complete := range map[string]bool{`{"complete":true}`: true, `{}`: false} {
+		interrupted := storeOf(t, ctl.Last, last, ctl.Journals, "A B C").View()
+		again := DescribeRecovery(&recovery.RecoveredCluster{From: newest}, interrupted, replies, at)
+		assert.Equal(t, complete, again.Complete)
+	}
 	newest.State.Fast = true
-	assert.T(t, !DescribeRecovery(&recovery.RecoveredCluster{From: newest}, replies, at).Complete)
+	assert.T(t, !DescribeRecovery(&recovery.RecoveredCluster{From: newest}, old, replies, at).Complete)
 	assert.Equal(t, want, ReadRecovered(storeOf(t, ctl.Last, string(FormatRecovered(r))).View()))
 	assert.Equal(t, (*proto.Recovered)(nil), ReadRecovered(storeOf(t, ctl.Last, "yesterday").View()))
 	assert.Equal(t, (*proto.Recovered)(nil), ReadRecovered(storeOf(t).View()))

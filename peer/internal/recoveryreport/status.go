@@ -100,9 +100,14 @@ func ReasonClosed(v store.View) string {
 		strings.Join(missing, ", "))
 }
 
-// DescribeRecovery describes how a cluster continues. replies are those with which recovery.Decide
-// decided.
-func DescribeRecovery(next *recovery.RecoveredCluster, replies []recovery.Reply, now time.Time) *proto.Recovered {
+// DescribeRecovery describes how a cluster continues the tree old. replies are those with which
+// recovery.Decide decided.
+func DescribeRecovery(
+	next *recovery.RecoveredCluster,
+	old store.View,
+	replies []recovery.Reply,
+	now time.Time,
+) *proto.Recovered {
 	state := next.From.State
 	r := &proto.Recovered{
 		At:      now.UTC().Truncate(time.Millisecond),
@@ -115,7 +120,6 @@ func DescribeRecovery(next *recovery.RecoveredCluster, replies []recovery.Reply,
 	}
 
 	part := make(map[string]bool)
-	withData := make(map[string]string) // the processes, by their journals
 	for _, reply := range replies {
 		if reply.Problem != nil || reply.HasTree || reply.Journal == "" && reply.State.Root == "" || part[reply.ID] {
 			continue
@@ -123,7 +127,7 @@ func DescribeRecovery(next *recovery.RecoveredCluster, replies []recovery.Reply,
 		part[reply.ID], part[reply.Journal] = true, true
 		source := proto.RecoverSource{Addr: reply.Addr, Journal: reply.Journal}
 		if reply.State.Root == state.Root {
-			source.Rev, withData[reply.Journal] = reply.State.Rev, reply.ID
+			source.Rev = reply.State.Rev
 		}
 		r.Sources = append(r.Sources, source)
 	}
@@ -133,9 +137,11 @@ func DescribeRecovery(next *recovery.RecoveredCluster, replies []recovery.Reply,
 		}
 	}
 
-	// A person can give an empty journal the id of a lost one.
-	lacksData := func(g recovery.JournalGroup) bool { return !g.HasMajority(withData) }
-	r.Complete = !state.Fast && !slices.ContainsFunc(state.Groups, lacksData)
+	r.Complete = !state.Fast && !next.MayLack
+	if before := ReadRecovered(old); before != nil && !recovery.IsRecorded(old) {
+		// That recovery was interrupted, so what it lacked is still missing.
+		r.Complete = r.Complete && before.Complete
+	}
 	return r
 }
 
@@ -173,7 +179,7 @@ func LogRecovered(log *slog.Logger, r *proto.Recovered) {
 		args = append(args, "missing_journals", strings.Join(r.Missing, ","))
 	}
 	if r.Complete {
-		log.Warn("the cluster was recovered, with all acknowledged writes", args...)
+		log.Warn("the cluster was recovered, with all writes of the durable mode", args...)
 		return
 	}
 	log.Warn("the cluster was recovered: changes after this revision are missing, if there were any", args...)

@@ -16,14 +16,12 @@ import (
 // The quick look passes the writes of most clients, without an allocation. It passes none that a
 // gate would refuse, change or park.
 func TestOrdinaryWrites(t *testing.T) {
-	r := start(t, testConfig())
-	n := r.node
+	recovered, err := store.Restore(store.Config{}, 1, 1, func(yield func(store.File) bool) {
+		yield(store.File{Path: ctl.Lost, Value: []byte("10 20\n"), Rev: 1})
+	})
+	assert.Equal(t, nil, err)
+	n := start(t, testConfig(), func(n *node) { n.lost = recovery.LostIn(recovered.View()) }).node
 	until(t, "locks are granted", n.granting.Load)
-	lost, err := store.EncodeSet(ctl.Lost, []byte("10 20\n"), store.Clobber)
-	assert.Equal(t, nil, err)
-	_, err = n.WriteChecked(t.Context(), lost)
-	assert.Equal(t, nil, err)
-	n.lost = recovery.LostIn(r.Store.View())
 	set := func(path string, rev int64) store.Step {
 		return store.Step{Kind: store.Set, Path: path, Value: []byte("v"), Rev: rev}
 	}

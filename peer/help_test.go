@@ -63,8 +63,8 @@ func testConfig(attach ...string) Config {
 	return Config{Addr: "127.0.0.1:0", Attach: attach, Alpha: 512, Timeout: time.Minute}
 }
 
-// start starts a node; the test ends it.
-func start(t *testing.T, cfg Config) *running {
+// start starts a node; the test ends it. prepare may change the node before its goroutines run.
+func start(t *testing.T, cfg Config, prepare ...func(*node)) *running {
 	t.Helper()
 	r := &running{logs: new(logs), done: make(chan error, 1)}
 	cfg.Log = slog.New(slog.NewTextHandler(r.logs, nil))
@@ -79,6 +79,9 @@ func start(t *testing.T, cfg Config) *running {
 	d, err := openDaemon(ctx, cfg, p.lease(ctx), cfg.bootstrap())
 	assert.Equal(t, nil, err)
 	r.daemon = d
+	for _, change := range prepare {
+		change(d.node)
+	}
 	go func() { r.done <- d.serve(ctx) }()
 	r.Started = <-ready
 	t.Cleanup(func() {

@@ -130,20 +130,22 @@ func (j journaled) start(ctx context.Context, dir string) (_ *system, err error)
 func (j journaled) setMode(ctx context.Context, addrs string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTime, errors.New("no write became durable in time"))
 	defer cancel()
-	c, err := client.Config{Patient: true}.Dial(ctx, addrs)
-	if err != nil {
+
+	write := func() error {
+		c, err := client.Dial(ctx, addrs)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		_, err = c.Durable().Set(ctx, ctl.Durable, client.Clobber, fmt.Append(nil, j.durable))
 		return err
 	}
-	defer c.Close()
-
-	for {
-		if _, err := c.Durable().Set(ctx, ctl.Durable, client.Clobber, fmt.Append(nil, j.durable)); err == nil {
-			return nil
-		}
+	for write() != nil {
 		if err := pauseFor(ctx, 50*time.Millisecond); err != nil {
 			return err
 		}
 	}
+	return nil
 }
 
 // startEtcdAPI starts three nodes with a doozer-etcd next to each. Loads use etcd's client.

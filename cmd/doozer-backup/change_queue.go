@@ -26,10 +26,11 @@ type changeQueue struct {
 	room chan struct{}                         // cap 1: there is room again
 	wait func([]*journal.Record) time.Duration // how long records may wait before some has a signal; nil: not at all
 
-	mu    sync.Mutex
-	recs  []*journal.Record
-	bytes int
-	err   error // why the queue has ended
+	mu       sync.Mutex
+	recs     []*journal.Record
+	bytes    int
+	shortest time.Duration // of the waits of recs
+	err      error         // why the queue has ended
 }
 
 func newChangeQueue() *changeQueue {
@@ -57,6 +58,10 @@ func (q *changeQueue) put(ctx context.Context, recs []*journal.Record) error {
 	}
 
 	first := len(q.recs) == 0
+	sooner := first || wait < q.shortest
+	if sooner {
+		q.shortest = wait
+	}
 	q.recs = append(q.recs, recs...)
 	for _, r := range recs {
 		q.bytes += sizeOf(r)
@@ -66,7 +71,7 @@ func (q *changeQueue) put(ctx context.Context, recs []*journal.Record) error {
 	switch {
 	case wait == 0 && (first || q.wait != nil):
 		wakeReader(q.some)
-	case first:
+	case sooner:
 		time.AfterFunc(wait, func() { wakeReader(q.some) })
 	}
 	return nil

@@ -24,6 +24,7 @@ import (
 // committed later, so that no report causes the next report.
 const (
 	routineWait = 250 * time.Millisecond // before routine changes are committed
+	renewalWait = 10 * time.Millisecond  // before renewals of sessions are, which wait for no disk
 	treePace    = time.Second            // between two reports in the tree, if none is urgent
 )
 
@@ -44,12 +45,31 @@ func isRoutine(recs []*journal.Record) bool {
 func isUrgent(recs []*journal.Record) bool {
 	for _, r := range recs {
 		for _, c := range r.Changes {
-			if ctl.Contains(c.Path) && !isRoutineFile(c.Path) {
+			if ctl.Contains(c.Path) && !isRoutineFile(c.Path) && !isSessionFile(c.Path) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// isSessionFile reports whether a file is a session, or says which files belong to one.
+func isSessionFile(path string) bool {
+	top, _ := ctl.CutTop(path)
+	return top == ctl.Sessions || top == ctl.Links || top == ctl.Ended
+}
+
+// onlyRenews reports whether records have only renewals of sessions, and routine changes.
+func onlyRenews(recs []*journal.Record) bool {
+	for _, r := range recs {
+		for _, c := range r.Changes {
+			renews := !c.Del && c.Writes > 1 && strings.HasPrefix(c.Path, ctl.Sessions+"/")
+			if !renews && !isRoutineFile(c.Path) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 func isRoutineFile(path string) bool {
@@ -93,10 +113,13 @@ func newSavedReport(id string) *savedReport {
 func (s *savedReport) mayWait(recs []*journal.Record) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.hurried || !isRoutine(recs) {
+	switch {
+	case s.hurried || !onlyRenews(recs):
 		return 0
+	case isRoutine(recs):
+		return routineWait
 	}
-	return routineWait
+	return renewalWait
 }
 
 // hurry ends all waiting for routine changes.

@@ -110,3 +110,33 @@ func TestRoutineChangesWait(t *testing.T) {
 		assert.Equal(t, errEnough, <-ended)
 	})
 }
+
+// Renewals share commits, and cause no report in the tree. The begin and the end of a session are
+// committed at once.
+func TestRenewalsShareCommits(t *testing.T) {
+	session := func(c *journal.Change) []*journal.Record {
+		c.Path = ctl.Sessions + "/s"
+		return []*journal.Record{{Rev: 1, Changes: []*journal.Change{c}}}
+	}
+	for _, c := range []struct {
+		recs []*journal.Record
+		want time.Duration
+	}{
+		{session(&journal.Change{Writes: 2}), renewalWait},
+		{session(&journal.Change{Writes: 1}), 0},
+		{session(&journal.Change{}), 0}, // the tree does not count writes
+		{session(&journal.Change{Writes: 2, Del: true}), 0},
+		{changes(ctl.Links + "/a"), 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			q := newChangeQueue()
+			q.wait = newSavedReport("J").mayWait
+			begun := time.Now()
+			assert.Equal(t, nil, q.put(t.Context(), changes(ctl.NodeFile("N", ctl.Applied))))
+			assert.Equal(t, nil, q.put(t.Context(), c.recs))
+			<-q.some
+			assert.Equal(t, c.want, time.Since(begun))
+			assert.T(t, !isUrgent(c.recs))
+		})
+	}
+}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -22,9 +23,10 @@ func now() moment {
 	return moment{at, readClock(unix.CLOCK_BOOTTIME) - awake}
 }
 
-func readClock(id int32) time.Duration {
+// readClock reads a clock of the kernel. That never blocks, so the runtime need not know of it.
+func readClock(id uintptr) time.Duration {
 	var ts unix.Timespec
-	if err := unix.ClockGettime(id, &ts); err != nil {
+	if _, _, err := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, id, uintptr(unsafe.Pointer(&ts)), 0); err != 0 {
 		panic("client: no clock: " + err.Error()) // every kernel that Go runs on has both
 	}
 	return time.Duration(ts.Nano())

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 )
@@ -28,19 +29,24 @@ func (b *bench) runAgainst(ctx context.Context) error {
 // compareJournaled compares clusters with journals: in the durable mode, or in the fast mode while
 // many sessions are renewed.
 func (b *bench) compareJournaled(ctx context.Context, durable bool) error {
-	what := "in the durable mode"
+	t := &table{columns: []string{"in the durable mode", "new", "old"}}
 	starters := []starter{
 		journaled{name: "new", doozerd: b.doozerd, durable: durable}.start,
 		journaled{name: "old", doozerd: b.against, backup: b.backup, durable: durable}.start,
 	}
 	if !durable {
-		what = "in the fast mode, with 10,000 sessions"
+		t.columns[0] = "in the fast mode, with 10,000 sessions"
 		starters = []starter{withSessions(starters[0]), withSessions(starters[1])}
 	}
 
-	t, err := b.compare(ctx, what, b.disk, starters, "set", "get")
-	if err != nil {
-		return err
+	b.fastest = make(map[use]int)
+	for round := range b.rounds {
+		for i, start := range starters {
+			add := func(row string, value float64) { t.add(row, i+1, value) }
+			if err := b.measureAlone(ctx, start, round, add); err != nil {
+				return err
+			}
+		}
 	}
 
 	for _, r := range t.rows {
@@ -51,8 +57,30 @@ func (b *bench) compareJournaled(ctx context.Context, durable bool) error {
 			t.goals = append(t.goals, goal{row: r.name, to: 2, most: 1 / asFast})
 		}
 	}
-	_, err = fmt.Fprintf(b.stdout, "%s\n%s\n", t, t.checkGoals())
+	_, err := fmt.Fprintf(b.stdout, "%s\n%s\n", t, t.checkGoals())
 	return err
+}
+
+// measureAlone starts a cluster for one round of writes and reads. The renewals of another cluster
+// would take much of a small machine.
+func (b *bench) measureAlone(ctx context.Context, start starter, round int, add func(string, float64)) error {
+	dir, err := os.MkdirTemp(b.disk, "doozer-bench-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	s, err := start(ctx, dir)
+	if err != nil {
+		return err
+	}
+	defer s.stop()
+
+	for _, measure := range slices.Concat(b.stepsOf("set"), b.stepsOf("get")) {
+		if err := measure(ctx, s, round, add); err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
+	}
+	return nil
 }
 
 // asFast is the share of the old build's rate from which the new one counts as equally fast.

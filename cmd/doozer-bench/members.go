@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/ha/doozer/client"
 )
@@ -78,7 +79,9 @@ func withSessions(start starter) starter {
 		s, err := start(ctx, dir)
 		if err == nil {
 			defer s.stopIf(&err)
-			err = s.startSessions(ctx, sessionCount)
+			if err = s.startSessions(ctx, sessionCount); err != nil {
+				err = fmt.Errorf("%s: %w", s.name, err)
+			}
 		}
 		return s, err
 	}
@@ -86,16 +89,21 @@ func withSessions(start starter) starter {
 
 // startSessions starts sessions with a file each. Their clients renew them until the system stops.
 func (s *system) startSessions(ctx context.Context, sessions int) error {
-	starting := newGroup(ctx)
 	for i := range sessionClients {
-		c, err := client.Dial(ctx, s.addrs[i%len(s.addrs)])
+		// So many sessions can keep this process from reading for seconds.
+		c, err := client.Config{Keepalive: 10 * time.Second}.Dial(ctx, s.addrs[i%len(s.addrs)])
 		if err != nil {
 			return err
 		}
 		s.renewing = append(s.renewing, c)
+	}
+
+	const atOnce = 4 * sessionClients
+	starting := newGroup(ctx)
+	for i := range atOnce {
 		starting.start(func(ctx context.Context) error {
-			for n := i; n < sessions; n += sessionClients {
-				session, err := c.NewSession(ctx)
+			for n := i; n < sessions; n += atOnce {
+				session, err := s.renewing[n%sessionClients].NewSession(ctx)
 				if err != nil {
 					return err
 				}

@@ -120,19 +120,21 @@ func (j journaled) start(ctx context.Context, dir string) (_ *system, err error)
 		}
 	}
 
-	if err := j.setMode(ctx, all); err != nil {
-		return nil, err
+	for _, addr := range s.addrs { // so each of them serves
+		if err := j.setMode(ctx, addr); err != nil {
+			return nil, err
+		}
 	}
 	return s, s.writeFiles(ctx)
 }
 
 // setMode writes the mode as soon as writes can be durable.
-func (j journaled) setMode(ctx context.Context, addrs string) error {
+func (j journaled) setMode(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTime, errors.New("no write became durable in time"))
 	defer cancel()
 
 	write := func() error {
-		c, err := client.Dial(ctx, addrs)
+		c, err := client.Dial(ctx, addr)
 		if err != nil {
 			return err
 		}

@@ -7,8 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// newMemoryFile returns a file that is in memory until it is closed. Its name leads to it only in
-// this process.
+// newMemoryFile returns a file that is in memory until it is closed.
 func newMemoryFile() (*os.File, error) {
 	fd, err := unix.MemfdCreate("doozer-etcd", unix.MFD_CLOEXEC)
 	if err != nil {

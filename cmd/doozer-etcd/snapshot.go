@@ -38,7 +38,16 @@ func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenanc
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
-	if err := s.writeDatabase(stream.Context(), f.Name()); err != nil {
+
+	// A file in memory has a path only where /proc is mounted.
+	open := func(string, int, os.FileMode) (*os.File, error) { return f, nil }
+	db, err := bbolt.Open(f.Name(), 0o600, &bbolt.Options{NoSync: true, OpenFile: open})
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+
+	if err := s.writeDatabase(stream.Context(), db); err != nil {
 		return err
 	}
 	return sendSnapshot(f, stream)
@@ -81,15 +90,9 @@ func sendSnapshot(f *os.File, stream pb.Maintenance_SnapshotServer) error {
 	}
 }
 
-// writeDatabase writes all keys, as of one revision, and the leases to a new database in an empty
-// file. It stores the keys as etcd does: by revision, and the number of the change in it.
-func (s *maintenanceServer) writeDatabase(ctx context.Context, path string) (err error) {
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
-	if err != nil {
-		return err
-	}
-
-	defer func() { err = errors.Join(err, db.Close()) }()
+// writeDatabase writes all keys, as of one revision, and the leases to an empty database.
+// It stores the keys as etcd does: by revision, and the number of the change in it.
+func (s *maintenanceServer) writeDatabase(ctx context.Context, db *bbolt.DB) error {
 	v, keys := s.latest(ctx), keyRange{}
 	changes := make(map[int64]int64) // those written in each revision
 	for more := true; more; {

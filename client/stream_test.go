@@ -9,8 +9,10 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/proto"
 )
 
@@ -148,7 +150,7 @@ func losesNothing(t *testing.T, take func(w *Watch, buf []Event) ([]Event, error
 	for overflow := 0; len(got) < len(history); {
 		if len(got) >= overflow {
 			for !isStreamFull(w.stream) && ctx.Err() == nil {
-				runtime.Gosched() // let it overflow
+				time.Sleep(time.Millisecond) // let it overflow, also where one processor is free at most
 			}
 			overflow += 3 * maxQueue
 		}

@@ -65,10 +65,11 @@ async function elections() {
   await first.wait();
   assert.equal(await election.leader(), "a");
   const second = election.campaign("b");
+  const elected = second.wait(); // wait() misses an election that has already happened
   const observer = await election.observe();
   const changed = new Promise((resolve) => observer.on("change", (leader) => leader === "b" && resolve()));
   await first.resign();
-  await second.wait();
+  await elected;
   await changed;
   assert.equal(await election.leader(), "b");
   await observer.cancel();

@@ -23,6 +23,7 @@ func plan() []section {
 		{"cluster", []string{"watch", "kill", "slow"}, false, measureCluster},
 		{"members", []string{"sessions", "members"}, false, measureMembers},
 		{"growth", []string{"growth"}, false, measureGrowth},
+		{"restarts", []string{"restarts"}, false, measureRestarts},
 		{"memory", []string{"memory"}, false, measureMemory},
 		{"peers", []string{"set", "get", "watch", "kill", "slow"}, true, measurePeers},
 		{"durable", []string{"durable"}, true, measureDurable},

@@ -202,3 +202,16 @@ func TestLog(t *testing.T) {
 		out.Reset()
 	}
 }
+
+// A cluster that starts again, and has lost nothing, needs nobody's attention.
+func TestRestartLogsNoWarning(t *testing.T) {
+	var out strings.Builder
+	var before logged
+	log := slog.New(slog.NewTextHandler(&out, nil))
+	last := &proto.Recovered{Rev: 70, Complete: true}
+
+	before.logChanges(log, &proto.RecoveryStatus{On: true, Last: last, Closed: "a reason"})
+	before.logChanges(log, &proto.RecoveryStatus{On: true, Last: last})
+	assert.Equal(t, 1, strings.Count(out.String(), "\n"), out.String())
+	assert.T(t, strings.Contains(out.String(), `level=INFO msg="the cluster was recovered, with all`), out.String())
+}

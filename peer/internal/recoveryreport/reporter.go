@@ -72,15 +72,17 @@ func (r *Reporter) Run(ctx context.Context) {
 type logged struct {
 	on, begun bool
 	closed    string
+	warned    bool            // of closed
 	without   string          // the nodes that keep recovery off
 	behind    map[string]bool // the journals that a warning names
 }
 
 // logChanges logs how the state differs from the one that was logged last.
 func (t *logged) logChanges(log *slog.Logger, s *proto.RecoveryStatus) {
-	if t.closed == "" && s.Closed != "" {
+	if t.closed != "" && s.Closed != "" && !t.warned { // not at first: each recovery begins so
 		log.Warn("refusing clients", "why", s.Closed)
 	}
+	t.warned = t.closed != "" && s.Closed != ""
 	if s.Last != nil && s.Closed == "" && (t.closed != "" || !t.begun && time.Since(s.Last.At) < recent) {
 		LogRecovered(log, s.Last)
 	}

@@ -179,7 +179,7 @@ func LogRecovered(log *slog.Logger, r *proto.Recovered) {
 		args = append(args, "missing_journals", strings.Join(r.Missing, ","))
 	}
 	if r.Complete {
-		log.Warn("the cluster was recovered, with all writes of the durable mode", args...)
+		log.Info("the cluster was recovered, with all writes of the durable mode", args...)
 		return
 	}
 	log.Warn("the cluster was recovered: changes after this revision are missing, if there were any", args...)

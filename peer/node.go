@@ -97,23 +97,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 	n.lost = recovery.LostIn(n.st.View()) // it changes only between two clusters
 	me.Offer = n.offerTree
 	changed := make(chan struct{}, 1)
-	n.members = membership.New(membership.Config{
-		Node:         n,
-		Me:           me,
-		Store:        n.st,
-		Log:          cfg.Log,
-		Now:          now,
-		Changed:      changed,
-		Copies:       n.copies,
-		Version:      cfg.Version,
-		Timeout:      cfg.Timeout,
-		Pulse:        cfg.Pulse,
-		Drain:        cfg.Drain,
-		MaxBytes:     cfg.MaxBytes,
-		MaxBytesFits: cfg.MaxBytesFits,
-		FastWrites:   cfg.FastWrites,
-		Returns:      cfg.usesSeeds(),
-	})
+	n.members = n.newMembership(changed)
 
 	*l = loop{
 		cfg:     cfg,
@@ -132,6 +116,29 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 	l.applier.readMembers()
 	l.applier.changeUsers(nil, func() {})
 	return n, l, nil
+}
+
+// newMembership returns the part of the node that keeps its slot. changed has an element when the
+// members may have changed.
+func (n *node) newMembership(changed <-chan struct{}) *membership.Keeper {
+	cfg := n.cfg
+	return membership.New(membership.Config{
+		Node:         n,
+		Me:           n.me,
+		Store:        n.st,
+		Log:          cfg.Log,
+		Now:          n.now,
+		Changed:      changed,
+		Copies:       n.copies,
+		Version:      cfg.Version,
+		Timeout:      cfg.Timeout,
+		Pulse:        cfg.Pulse,
+		Drain:        cfg.Drain,
+		MaxBytes:     cfg.MaxBytes,
+		MaxBytesFits: cfg.MaxBytesFits,
+		FastWrites:   cfg.FastWrites,
+		Returns:      cfg.usesSeeds(),
+	})
 }
 
 // newPollers makes as many pollers as keep the machine busy beside the loop and the streams, or

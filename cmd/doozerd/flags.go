@@ -51,9 +51,18 @@ const webPort = "8080"
 
 // flagSet sets the defaults, and returns the flags. Each flag writes to its field.
 func (opt *options) flagSet() *flag.FlagSet {
-	cfg := &opt.peer
 	fs := flag.NewFlagSet("doozerd", flag.ContinueOnError)
 	fs.SetOutput(io.Discard) // it would follow each error with all there is to know
+	opt.addClusterFlags(fs)
+	opt.addLimitFlags(fs)
+	opt.addAccessFlags(fs)
+	opt.addProcessFlags(fs)
+	return fs
+}
+
+// addClusterFlags adds the flags for a node's addresses, its cluster and its journal.
+func (opt *options) addClusterFlags(fs *flag.FlagSet) {
+	cfg := &opt.peer
 	fs.Var((*list)(&cfg.Attach), "a",
 		"the `address` of a node of the cluster to join. Several have commas between them, or a -a each (default: begin a new cluster)")
 	fs.Var((*quantity.Int)(&cfg.Members), "members",
@@ -86,6 +95,11 @@ func (opt *options) flagSet() *flag.FlagSet {
 	fs.BoolVar(&cfg.FastWrites, "fast-writes", false,
 		"begin a new cluster with journals in the fast mode: writes are answered when a majority of the members has them in memory. "+
 			"Without it, they are answered when they are on disk at a majority")
+}
+
+// addLimitFlags adds the flags for times and sizes.
+func (opt *options) addLimitFlags(fs *flag.FlagSet) {
+	cfg := &opt.peer
 	fs.Var((*positiveTime)(withDefault(&cfg.Timeout, 60*time.Second)), "timeout",
 		"remove a member that has been silent for this `time`. Another node can take its slot")
 	fs.Var((*positiveTime)(withDefault(&cfg.Fill, 70*time.Millisecond)), "fill",
@@ -110,6 +124,11 @@ func (opt *options) flagSet() *flag.FlagSet {
 		"serve at most this `number` of clients from one address; 0: only -max-clients counts")
 	fs.Var((*countOrZero)(&cfg.MaxWatches), "max-watches",
 		"serve at most this `number` of watches, for all clients together; 0: 200000")
+}
+
+// addAccessFlags adds the flags for TLS and secrets.
+func (opt *options) addAccessFlags(fs *flag.FlagSet) {
+	cfg := &opt.peer
 	fs.StringVar(&opt.tls.Cert, "tlscert", "",
 		"use TLS, with the certificate in this PEM `file`, which is read again when it changes (default: no TLS)")
 	fs.StringVar(&opt.tls.Key, "tlskey", "", "the `file` with the key of -tlscert")
@@ -121,6 +140,11 @@ func (opt *options) flagSet() *flag.FlagSet {
 		"join a cluster with DOOZER_ROSECRET without having it: everyone can read at this node then")
 	fs.BoolVar(&opt.openWrites, "open-writes", false,
 		"let clients and nodes without a secret do everything although DOOZER_RWSECRET is set. It is for the time in which you set the first secret")
+}
+
+// addProcessFlags adds the flags for the log, the settings, and what doozerd can do instead of
+// serving.
+func (opt *options) addProcessFlags(fs *flag.FlagSet) {
 	fs.Var((*level)(&opt.level), "loglevel", "log messages of this `level` and above: debug, info, warn or error")
 	fs.StringVar(&opt.logFormat, "logformat", "text", "the `format` of the log: text or json")
 	fs.StringVar(&opt.file, "config", "", "read settings from this `file`, now and on SIGHUP")
@@ -130,7 +154,6 @@ func (opt *options) flagSet() *flag.FlagSet {
 		"ask the node in this container, or on this machine, whether it is alive, and exit. This health check works with any other settings. Of several nodes it asks the one with the same -l")
 	fs.BoolVar(&opt.version, "v", false, "print the version and exit")
 	fs.BoolVar(&opt.version, "version", false, "the same as -v")
-	return fs
 }
 
 // withDefault sets the field of a flag to its default, and returns the field.

@@ -52,6 +52,8 @@ type Session struct {
 	stop    context.CancelCauseFunc
 	running sync.WaitGroup
 
+	shortened chan struct{} // cap 1: the lease has become shorter
+
 	mu        sync.Mutex
 	renewedAt moment        // no member ends the session before renewedAt + lease
 	lease     time.Duration // the lease at the renewal that began then
@@ -72,6 +74,7 @@ func (c *Client) NewSession(ctx context.Context) (*Session, error) {
 		name:      rand.Text(),
 		label:     cfg.SessionLabel,
 		own:       cfg.SessionLease,
+		shortened: make(chan struct{}, 1),
 		renewedAt: now(),
 		entries:   make(map[string]bool),
 	}

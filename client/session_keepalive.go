@@ -51,7 +51,7 @@ func (s *Session) noteAttempt(begun moment, lease time.Duration, leaseRev int64)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if lostAfter(lease)-begun.age() < lostAfter(s.lease)-s.renewedAt.age() {
-		s.renewedAt, s.lease, s.leaseRev = begun, lease, leaseRev
+		s.setRenewalLocked(begun, lease, leaseRev)
 	}
 }
 
@@ -60,8 +60,20 @@ func (s *Session) noteRenewal(m moment, lease time.Duration, leaseRev int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if m.age() < s.renewedAt.age() {
-		s.renewedAt, s.lease, s.leaseRev = m, lease, leaseRev
+		s.setRenewalLocked(m, lease, leaseRev)
 	}
+}
+
+// setRenewalLocked sets the renewal that counts. With a shorter lease, guardAge may have to act
+// sooner than it has planned.
+func (s *Session) setRenewalLocked(m moment, lease time.Duration, leaseRev int64) {
+	if lease < s.lease {
+		select {
+		case s.shortened <- struct{}{}:
+		default:
+		}
+	}
+	s.renewedAt, s.lease, s.leaseRev = m, lease, leaseRev
 }
 
 // guardAge ends the session when it is too old, and tries other connections before that. It checks
@@ -71,21 +83,32 @@ func (s *Session) guardAge() {
 	defer hedging.Wait()
 	free := make(chan struct{}, 1) // hedgeRenewal is not running
 	free <- struct{}{}
+	check := time.NewTimer(0)
+	defer check.Stop()
+
 	for {
-		s.checkAge()
+		select {
+		case <-check.C:
+		case <-s.shortened:
+		case <-s.ctx.Done():
+			return
+		}
+
 		a := s.age()
+		if a.until(lostAfter) <= 0 {
+			s.stop(ErrSessionLost)
+			return
+		}
 		next := a.until(hedgeAfter)
 		if next <= 0 {
-			next = a.until(lostAfter)
+			next = min(a.until(lostAfter), a.lease/12) // a renewal may succeed meanwhile
 			select {
 			case <-free:
 				hedging.Go(func() { s.hedgeRenewal(); free <- struct{}{} })
 			default:
 			}
 		}
-		if !sleep(s.ctx, max(time.Millisecond, min(next, a.lease/12, time.Second))) {
-			return
-		}
+		check.Reset(max(time.Millisecond, min(next, time.Second)))
 	}
 }
 

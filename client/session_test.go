@@ -247,6 +247,21 @@ func TestShorterLeaseCountsWithoutAnswer(t *testing.T) {
 	}
 }
 
+// A session is lost by a shorter lease, before the next check that the longer one has planned.
+func TestShorterLeaseEndsSessionInTime(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := clusterWithLease(t, 1, "1m")
+		s := newSession(t, dialClient(t, Config{Pinned: true}, nodes[0].Started.Addr))
+		time.Sleep(time.Millisecond)
+
+		begun := time.Now()
+		s.noteAttempt(now(), 200*time.Millisecond, 0)
+		<-s.Done()
+		assert.T(t, time.Since(begun) < 900*time.Millisecond, time.Since(begun))
+		assert.Equal(t, ErrSessionLost, s.Err())
+	})
+}
+
 // Of two renewals, the one with the newer lease counts, although its first request was sent
 // earlier.
 func TestNewerLeaseCounts(t *testing.T) {

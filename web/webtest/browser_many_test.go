@@ -12,12 +12,12 @@ const (
 	rowsThere = `document.querySelectorAll(".rows > .row").length`
 	firstRow  = `document.querySelector(".row.file .value").textContent`
 
-	// Records the names of the rows that change.
+	// Records the names of the rows that change. The column Age changes by itself.
 	recordTouches = `window.touched = new Set();
 	  new MutationObserver((records) => {
 	    for (const { target } of records) {
-	      const row = (target.closest ? target : target.parentElement)?.closest(".row");
-	      if (row) touched.add(row.querySelector(".name").textContent);
+	      const cell = target.closest ? target : target.parentElement, row = cell?.closest(".row");
+	      if (row && !cell.closest(".age")) touched.add(row.querySelector(".name").textContent);
 	    }
 	  }).observe(document.querySelector(".rows"), { subtree: true, childList: true, characterData: true });`
 )

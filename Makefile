@@ -12,6 +12,9 @@ SHORT ?=
 # Go's default time for the tests of a package, 10 minutes, is too short on a busy machine. `make lint` and `make modules` run vet.
 TEST := test -vet=off -timeout 30m
 
+# Long tests in which one goroutine works at a time. The race detector finds nothing in them, and `make unit` runs them.
+SERIAL := Model|ModelCrowded|ModelRanges|IndexModel|Arrivals|ListingsFollowChanges|Fork|GlobRandom|FileList|HandOverSimulated|UserCannotTellWhatIsHidden
+
 # The tests of doozer-etcd that run most goroutines, without the long ones.
 ETCD_RACY := Feed|Lease|Lock|Login|Metrics|Shutdown|WatchEnds|WatchOf|WatchWithout
 
@@ -25,7 +28,8 @@ TIMED     := e2e,shortchaos
 TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc haproxy iproute2 libc6-dev lintian man-db nginx nodejs openssl perl prometheus python3 python3-etcd3 rpm systemd zsh
 
 # Tests need no default.pgo, and with it everything would be compiled once more.
-lint unit browser modules api race sim mutants e2e shortchaos packages: export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
+$(ALL_PARTS): export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
+race: export CGO_ENABLED = 1
 
 # The released commits.
 RELEASED := e4814d0 98bc8ec3
@@ -127,7 +131,7 @@ etcd-proof:
 	$(GO) -C $(PROOF) test -count=1 -v -timeout 1h -p 1 ./patroni ./kubernetes
 
 race:
-	$(GO) $(TEST) -race $(RACY)
+	$(GO) $(TEST) -race -skip '^Test($(SERIAL))$$' $(RACY)
 	$(GO) -C $(ETCD) $(TEST) -race -run '$(ETCD_RACY)' .
 
 # Test real processes.

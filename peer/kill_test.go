@@ -41,8 +41,15 @@ func (w *writer) run(ctx context.Context, c *client.Client) {
 			w.pause = max(w.pause, time.Since(last))
 			last = time.Now()
 		}
+		if i > fullSpeedWrites {
+			time.Sleep(5 * time.Millisecond)
+		}
 	}
 }
+
+// fullSpeedWrites is after how many writes a writer slows down. Nodes are killed before that, and
+// virtual time passes slowly under full load.
+const fullSpeedWrites = 400
 
 // TestKill kills each of three members in turn under writes to all of them. No acknowledged write
 // is lost, the others continue soon, and a spare takes the free slot.

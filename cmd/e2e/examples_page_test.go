@@ -34,7 +34,7 @@ func TestProgramOnExamplesPage(t *testing.T) {
 	out := ""
 	for line := range strings.Lines(strings.TrimPrefix(found[2], "\n")) {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", strings.ReplaceAll(line, "/path/to/the/clone", root))
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "DOOZER_URI="+n.addr, "GOFLAGS=")
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "DOOZER_URI="+n.addr)
 		all, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s%s", line, all)

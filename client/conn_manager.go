@@ -50,6 +50,7 @@ type connManager struct {
 	nodes       *nodes
 	nameService *nameService // nil: none is configured
 	lookingUp   atomic.Bool  // the name service is being asked
+	aside       asideConns
 
 	ctx     context.Context // ends with the client
 	stop    context.CancelFunc

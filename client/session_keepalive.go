@@ -133,7 +133,7 @@ func (s *Session) keepRenewing() {
 	}
 }
 
-// hedgeRenewal renews the session on new connections until that has succeeded.
+// hedgeRenewal renews the session on other connections until that has succeeded.
 func (s *Session) hedgeRenewal() {
 	l := s.client.conns
 	for round := 0; !l.cfg.Pinned; round++ {
@@ -142,7 +142,7 @@ func (s *Session) hedgeRenewal() {
 			return
 		}
 		ctx, cancel := context.WithTimeout(s.ctx, a.lease/6)
-		err := s.renewOnNewConn(ctx, l.current.Load())
+		err := s.renewAside(ctx)
 		cancel()
 		level := slog.LevelDebug
 		if err != nil && round == 0 && s.ctx.Err() == nil {
@@ -152,17 +152,16 @@ func (s *Session) hedgeRenewal() {
 	}
 }
 
-// renewOnNewConn renews the session through another node, or through a new connection to the same
+// renewAside renews the session through another node, or through another connection to the same
 // one. The current connection can be broken without notice.
-func (s *Session) renewOnNewConn(ctx context.Context, now *conn) error {
+func (s *Session) renewAside(ctx context.Context) error {
 	l := s.client.conns
-	addrs, _ := l.nodes.dialOrder(now)
-	cn, err := l.dialer.dialAny(ctx, append(addrs, now.addr), l.isOurs)
-	if err != nil {
-		return err
+	dial := func() (*conn, error) {
+		current := l.current.Load()
+		addrs, _ := l.nodes.dialOrder(current)
+		return l.dialer.dialAny(ctx, append(addrs, current.addr), l.isOurs)
 	}
-	defer cn.close(ErrClosed)
-	return s.renew(ctx, cn.roundTrip)
+	return l.aside.use(ctx, dial, func(cn *conn) error { return s.renew(ctx, cn.roundTrip) })
 }
 
 // askFunc sends a call to a node and returns the answer.

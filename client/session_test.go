@@ -3,7 +3,9 @@ package client
 import (
 	"context"
 	"errors"
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -190,6 +192,36 @@ func TestSessionOutlivesItsNode(t *testing.T) {
 		n.resume(its.Started.Addr)
 		its.kill(t)
 		awaitRenewals(t, others[0], s, 4)
+	})
+}
+
+// Sessions that are late share a connection. One for each would overload a client that has many.
+func TestLateSessionsShareConnection(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := clusterWithLease(t, 3, "6s")
+		n := newNetwork(t)
+		var dials atomic.Int64
+		slowDial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			dials.Add(1)
+			time.Sleep(100 * time.Millisecond)
+			return n.dial(ctx, network, addr)
+		}
+		c := dialClient(t, Config{DialContext: slowDial, Keepalive: time.Hour}, nodes[0].Started.Addr)
+		waitForNodes(t, c, 3)
+		var sessions []*Session
+		for range 100 {
+			sessions = append(sessions, newSession(t, c))
+		}
+
+		its, _ := nodeOf(t, c, nodes)
+		n.stall(its.Started.Addr)
+		dials.Store(0)
+		time.Sleep(7 * time.Second)
+		for _, s := range sessions {
+			assert.Equal(t, nil, s.Err())
+		}
+		assert.T(t, dials.Load() > 0 && dials.Load() < 50, dials.Load())
+		n.resume(its.Started.Addr)
 	})
 }
 

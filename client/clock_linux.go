@@ -37,3 +37,6 @@ func (m moment) age() time.Duration {
 	now := now()
 	return now.at.Sub(m.at) + now.slept - m.slept
 }
+
+// before reports whether m is the earlier one of two moments.
+func (m moment) before(other moment) bool { return m.at.Before(other.at) }

@@ -16,3 +16,6 @@ func (m moment) age() time.Duration {
 	then, now := time.Time(m), time.Now()
 	return max(now.Sub(then), now.Round(0).Sub(then.Round(0)))
 }
+
+// before reports whether m is the earlier one of two moments.
+func (m moment) before(other moment) bool { return time.Time(m).Before(time.Time(other)) }

@@ -50,7 +50,7 @@ func (s *Session) checkAge() {
 func (s *Session) noteAttempt(begun moment, lease time.Duration, leaseRev int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if lostAfter(lease)-begun.age() < lostAfter(s.lease)-s.renewedAt.age() {
+	if lease < s.lease && lostAfter(lease)-begun.age() < lostAfter(s.lease)-s.renewedAt.age() {
 		s.setRenewalLocked(begun, lease, leaseRev)
 	}
 }
@@ -59,7 +59,7 @@ func (s *Session) noteAttempt(begun moment, lease time.Duration, leaseRev int64)
 func (s *Session) noteRenewal(m moment, lease time.Duration, leaseRev int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if m.age() < s.renewedAt.age() {
+	if !m.before(s.renewedAt) {
 		s.setRenewalLocked(m, lease, leaseRev)
 	}
 }

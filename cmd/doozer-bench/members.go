@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -70,25 +71,20 @@ func (b *bench) compareLarger(ctx context.Context, t *table, base *system, c lar
 		t.add(c.name, 2, usual.rate)
 		t.add(c.name, 3, got.cpu)
 	}
-	return nil
+	return nodes.checkSessions()
 }
 
-// withSessions returns a starter whose cluster has many sessions.
-func withSessions(start starter) starter {
-	return func(ctx context.Context, dir string) (*system, error) {
-		s, err := start(ctx, dir)
-		if err == nil {
-			defer s.stopIf(&err)
-			if err = s.startSessions(ctx, sessionCount); err != nil {
-				err = fmt.Errorf("%s: %w", s.name, err)
-			}
-		}
-		return s, err
+// checkSessions returns an error if sessions were lost: without them a cluster has less to do.
+func (s *system) checkSessions() error {
+	if lost := s.lost.Load(); lost > 0 {
+		return fmt.Errorf("%d sessions were lost", lost)
 	}
+	return nil
 }
 
 // startSessions starts sessions with a file each. Their clients renew them until the system stops.
 func (s *system) startSessions(ctx context.Context, sessions int) error {
+	s.lost = new(atomic.Int64)
 	for i := range sessionClients {
 		// So many sessions can keep this process from reading for seconds.
 		c, err := client.Config{Keepalive: 10 * time.Second}.Dial(ctx, s.addrs[i%len(s.addrs)])
@@ -107,6 +103,10 @@ func (s *system) startSessions(ctx context.Context, sessions int) error {
 				if err != nil {
 					return err
 				}
+				go func() {
+					<-session.Done()
+					s.lost.Add(1)
+				}()
 				if _, err := session.Set(ctx, fmt.Sprint("/services/", n), client.Missing, nil); err != nil {
 					return err
 				}

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -25,6 +26,7 @@ type system struct {
 	echoes bool                                                          // it answers with what it receives
 
 	renewing []*client.Client // of its sessions
+	lost     *atomic.Int64    // how many of these have ended
 
 	// These are set for clusters whose nodes can fail. Each process is a node then.
 	findLeader func(ctx context.Context) (int, error)

@@ -30,6 +30,11 @@ class Node(http.server.ThreadingHTTPServer):
         self.rev = 0  # that of the files
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
+    def handle_error(self, request, client_address) -> None:
+        """Ignore a client that leaves while the node sends, as a forked process may."""
+        if not isinstance(sys.exc_info()[1], ConnectionError):
+            super().handle_error(request, client_address)
+
 
 class Answer(http.server.BaseHTTPRequestHandler):
     server: Node
@@ -173,6 +178,7 @@ def check_views() -> None:
         node.steps.put({"rev": rev, "changes": changes})
         if rev // 20 % 2:
             kept.append((mirror.wait(rev), files))
+    mirror.wait(rev)  # the later changes must not alter the views either
 
     for view, files in kept:
         in_order = sorted(files.items(), key=lambda file: file[0].split("/"))

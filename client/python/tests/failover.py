@@ -71,7 +71,8 @@ def check_registration(db: doozer.Client) -> None:
     while True:
         expect(time.monotonic() < end, "the file is not written again")
         try:
-            if db.get("/ctl/link/services/web/2").text != owner:
+            # The cluster has the file before the registration has its new session.
+            if db.get("/ctl/link/services/web/2").text == registration._session.name != owner:
                 break
         except doozer.NotFound:
             pass

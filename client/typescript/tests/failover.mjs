@@ -64,7 +64,8 @@ async function checkRegistration() {
   for (const end = performance.now() + 30_000; ; await sleep(50)) {
     assert.ok(performance.now() < end, "the file is not written again");
     const now = await db.get(link).catch((why) => assert.ok(why instanceof doozer.NotFound, why));
-    if (now && now.text !== owner) break;
+    // The cluster has the file before the registration has its new session.
+    if (now && now.text !== owner && now.text === registration.session.name) break;
   }
   assert.equal(db.send, send, "the first attempt failed");
   const next = await db.register("/services/web", "2", "10.0.0.9:80");

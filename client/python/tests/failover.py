@@ -52,6 +52,8 @@ def check_hung_node(urls: str) -> None:
         db.timeout = 1
         db.nodes._first = 0
         raises(doozer.OutcomeUnknown, db.set, "/f/c", "four")
+        expect(db.nodes._first != 0, "the next request begins with another node")
+        db.timeout = 60
         expect(db.get("/f/c").text == "three")
 
 

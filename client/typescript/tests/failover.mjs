@@ -42,6 +42,8 @@ async function checkHungNode(urls) {
   await session.close();
   const client = beginAtHung(1000);
   await assert.rejects(client.set("/f/c", "four"), doozer.OutcomeUnknown);
+  assert.notEqual(client.nodes.first, 0, "the next request begins with another node");
+  client.timeout = 60_000;
   assert.equal((await client.get("/f/c")).text, "three");
   for (const connection of connections) connection.destroy();
   hung.close();

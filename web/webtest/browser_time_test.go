@@ -80,6 +80,17 @@ func TestBrowserTravelsInTime(t *testing.T) {
 	b.assertClean(url)
 }
 
+// enterMoment enters a time in one step. Between two keys, a late answer about the previous
+// revision could replace the text of the field.
+func (b *tab) enterMoment(typed string) {
+	b.t.Helper()
+	b.eval(fmt.Sprintf(`{
+	  const field = document.querySelector("#time .moment");
+	  field.value = %q;
+	  field.dispatchEvent(new Event("change"));
+	}`, typed))
+}
+
 // The page goes to a time, as far back as the journal of the node has states.
 func TestBrowserGoesToTime(t *testing.T) {
 	n := pasttest.NewNode(t, 3)
@@ -95,7 +106,7 @@ func TestBrowserGoesToTime(t *testing.T) {
 	b.typed("#time .moment", begun.Add(63*time.Minute+time.Second).Format(time.DateTime)+"\r")
 	b.until(when, fmt.Sprint("The past, at revision ", old+4))
 	b.until(moment, begun.Add(63*time.Minute).Format(time.DateTime))
-	b.typed("#time .moment", "170m\r") // only the journal has this
+	b.enterMoment("170m") // only the journal has this
 	b.until(when, fmt.Sprint("The past, at revision ", old))
 	b.untilShown("/a", fmt.Sprintf("[%d] old", old))
 	b.visit(fmt.Sprint("#/a?rev=", old))
@@ -106,7 +117,7 @@ func TestBrowserGoesToTime(t *testing.T) {
 		"noon":  `"noon" is not a time like "yesterday 14:00", "2026-10-01 14:00", 2026-10-01T12:00:00Z or 10m.`,
 		"25:00": `"25:00" is not a time like "yesterday 14:00", "2026-10-01 14:00", 2026-10-01T12:00:00Z or 10m.`,
 	} {
-		b.typed("#time .moment", typed+"\r")
+		b.enterMoment(typed)
 		b.until(fmt.Sprintf(`document.querySelector("#time .problem").textContent.endsWith(%q)`, problem), true)
 	}
 	b.press("Back to now")

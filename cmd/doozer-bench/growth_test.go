@@ -7,6 +7,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/testenv"
 )
 
@@ -26,6 +28,15 @@ func TestGrowth(t *testing.T) {
 	b := &bench{options: o, progress: io.Discard}
 	for _, g := range growths() {
 		g.usual, g.times = 10, min(g.times, 3)
+		prepare := g.prepare
+		g.prepare = func(n *growthNode, size int) (operation, error) {
+			// A busy machine can stand still for longer than the default lease.
+			if _, err := n.Set(n.ctx, ctl.Lease, client.Clobber, []byte("10m")); err != nil {
+				return nil, err
+			}
+			return prepare(n, size)
+		}
+
 		t.Run(g.name(), func(t *testing.T) {
 			got := &table{columns: []string{"operation", "usual size", "ten times", "ratio"}}
 			assert.Equal(t, nil, g.addRow(t.Context(), b, got))

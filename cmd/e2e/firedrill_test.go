@@ -153,6 +153,10 @@ const (
 	clusterReads = `until ./bin/doozer rev >rev 2>&1; do sleep 0.1; done`
 	backupIsWell = `until ./bin/doozer-backup status -d backup >status 2>&1; do sleep 0.1; done`
 	journalsEnd  = `for disk in "$@"; do flock "$disk/lock" true; done`
+
+	// showMembers prints the list that ended the wait. The next one can have a late node again.
+	showMembers = `until ./bin/doozer members >members; [ "$(grep -c 'yes     yes' members)" = 3 ]; ` +
+		`do sleep 0.1; done; cat members`
 )
 
 // typeDrill adds all commands of the drill. Three nodes are started, killed and restarted. With a
@@ -174,7 +178,7 @@ func typeDrill(t *testing.T, y *typist) {
 			restored = restored || strings.Contains(line, " -restore ")
 			switch {
 			case line == "./bin/doozer members":
-				y.lines = append(y.lines, "sh wait.sh")
+				line = showMembers
 			case strings.HasPrefix(line, "./bin/doozer get "):
 				y.lines = append(y.lines, "sh reads.sh")
 			case strings.HasPrefix(line, "rm -r"):

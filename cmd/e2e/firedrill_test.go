@@ -188,6 +188,10 @@ func typeDrill(t *testing.T, y *typist) {
 				y.lines = append(y.lines, "sh well.sh")
 			}
 			y.lines = append(y.lines, y.moved(line))
+			// Killed nodes keep their ports until they have ended.
+			if nodes, ok := strings.CutPrefix(line, "kill -9 "); ok {
+				y.lines = append(y.lines, "wait "+nodes)
+			}
 			if strings.HasPrefix(line, "export DOOZER_URI=") {
 				y.lines = append(y.lines, "sh wait.sh")
 			}

@@ -113,8 +113,9 @@ class Watch(Iterator[Change]):
     def close(self) -> None:
         """End the watch."""
         self._closed = True
-        if self._stream is not None and self._process == os.getpid():
-            self._stream.stop()
+        stream = self._stream  # the reader can drop it at any time
+        if stream is not None and self._process == os.getpid():
+            stream.stop()
             if self._reading.acquire(blocking=False):  # otherwise the reader closes the stream
                 self._drop()
                 self._reading.release()

@@ -67,16 +67,19 @@ export class TimeBar {
     this.#date();
   }
 
-  // Shows when the tree had the selected revision. There may be another one when the node answers.
+  // Shows when the tree had the selected revision. When the node answers, there may be another one, or the user
+  // may be typing.
   async #date() {
     const { rev } = this.#place;
+    const shown = this.#time.value;
     let time;
     try {
       time = rev > 0 && (await timeOf(rev));
     } catch {
       // Other parts of the page show that the node does not answer.
     }
-    if (rev === this.#place.rev && !this.#seeking) this.#time.value = time ? format(new Date(time)) : "";
+    const isOutdated = rev !== this.#place.rev || this.#seeking || this.#time.value !== shown;
+    if (!isOutdated) this.#time.value = time ? format(new Date(time)) : "";
   }
 
   // Goes to the revision that the tree had at a time, or shows why that is not possible.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"time"
 )
 
 // comparison compares doozerd with an older build, by turns. The speed of a machine changes from
@@ -15,7 +14,7 @@ type comparison struct {
 	table *table
 }
 
-// The builds, in the order in which they are measured.
+// The builds of a comparison.
 const (
 	oldBuild = iota
 	newBuild
@@ -42,23 +41,31 @@ func (b *bench) runAgainst(ctx context.Context) (err error) {
 	return err
 }
 
-// byTurns measures both builds in each round, and adds the ratios to the table.
+// byTurns measures both builds in each round, and adds the ratios to the table. They take turns in
+// being first.
 func (c comparison) byTurns(measure turn) error {
 	for round := range c.rounds {
-		olds := make(map[string]sample)
-		if err := measure(oldBuild, round, func(row string, got sample) { olds[row] = got }); err != nil {
-			return fmt.Errorf("the old build: %w", err)
+		var rows []string
+		got := make(map[string]*[2]sample)
+		for _, build := range []int{round % 2, 1 - round%2} {
+			err := measure(build, round, func(row string, s sample) {
+				if got[row] == nil {
+					rows, got[row] = append(rows, row), new([2]sample)
+				}
+				got[row][build] = s
+			})
+			if err != nil {
+				return fmt.Errorf("the %s build: %w", c.journaledBuild(build, false).name, err)
+			}
 		}
-		err := measure(newBuild, round, func(row string, got sample) {
-			old := olds[row]
+
+		for _, row := range rows {
+			old, now := got[row][oldBuild], got[row][newBuild]
 			for i, value := range []float64{
-				got.rate, got.rate / old.rate, got.p50 / old.p50, got.p99 / old.p99, got.cpu / old.cpu,
+				now.rate, now.rate / old.rate, now.p50 / old.p50, now.p99 / old.p99, now.cpu / old.cpu,
 			} {
 				c.table.add(row, i+1, value)
 			}
-		})
-		if err != nil {
-			return fmt.Errorf("the new build: %w", err)
 		}
 	}
 	return nil
@@ -131,10 +138,6 @@ func (b *bench) measureLevels(ctx context.Context, s *system, state string, roun
 	return nil
 }
 
-// renewalPeriod is the time in which each session is renewed once. Renewals come in waves, so a
-// shorter load would measure where in a wave it began.
-const renewalPeriod = 2 * time.Second
-
 // measureWithSessions starts a cluster in the fast mode for one round: the renewals of a second one
 // would take much of a small machine.
 func (c comparison) measureWithSessions(ctx context.Context, build, round int, add func(string, sample)) error {
@@ -148,18 +151,12 @@ func (c comparison) measureWithSessions(ctx context.Context, build, round int, a
 		return err
 	}
 	defer s.stop()
-	if err := s.startSessions(ctx, sessionCount); err != nil {
-		return err
-	}
 
-	longer := *c.bench
-	longer.round = max(c.round, renewalPeriod)
-	if err := longer.measureLevels(ctx, s, ", with 10,000 sessions", round, add); err != nil {
+	if err := s.startSessions(ctx); err != nil {
 		return err
 	}
-	if err = s.checkSessions(); err != nil && build == oldBuild {
-		c.printProgress("the old build: %v", err) // that only makes it faster
-		return nil
+	if err := c.measureLevels(ctx, s, ", with 10,000 sessions", round, add); err != nil {
+		return err
 	}
-	return err
+	return s.checkSessions(ctx)
 }

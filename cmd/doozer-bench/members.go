@@ -3,16 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
-	"time"
-
-	"github.com/ha/doozer/client"
-)
-
-// Many sessions are divided over some clients: a connection has at most 1,024 streams.
-const (
-	sessionCount   = 10_000
-	sessionClients = 12
 )
 
 // measureMembers compares writes to three nodes with those to larger clusters, and to one that has
@@ -26,9 +16,9 @@ func measureMembers(ctx context.Context, b *bench) (*table, error) {
 
 	t := &table{columns: []string{"a cluster", "writes a second", "of 3 members", "CPU of all nodes for a write, µs"}}
 	for _, c := range []largerCluster{
-		{"of 3 members, with 10,000 sessions", "sessions", 3, sessionCount},
-		{"of 5 members", "members", 5, 0},
-		{"of 7 members", "members", 7, 0},
+		{"of 3 members, with 10,000 sessions", "sessions", 3},
+		{"of 5 members", "members", 5},
+		{"of 7 members", "members", 7},
 	} {
 		if !b.only.selects(c.part) {
 			continue
@@ -43,8 +33,8 @@ func measureMembers(ctx context.Context, b *bench) (*table, error) {
 
 // largerCluster is a row of the table.
 type largerCluster struct {
-	name, part        string
-	members, sessions int
+	name, part string
+	members    int
 }
 
 // compareLarger measures writes to a cluster and to the usual one in turn.
@@ -54,8 +44,10 @@ func (b *bench) compareLarger(ctx context.Context, t *table, base *system, c lar
 		return err
 	}
 	defer nodes.stop()
-	if err := nodes.startSessions(ctx, c.sessions); err != nil {
-		return err
+	if c.part == "sessions" {
+		if err := nodes.startSessions(ctx); err != nil {
+			return err
+		}
 	}
 
 	for round := range b.rounds {
@@ -71,48 +63,8 @@ func (b *bench) compareLarger(ctx context.Context, t *table, base *system, c lar
 		t.add(c.name, 2, usual.rate)
 		t.add(c.name, 3, got.cpu)
 	}
-	return nodes.checkSessions()
-}
-
-// checkSessions returns an error if sessions were lost: without them a cluster has less to do.
-func (s *system) checkSessions() error {
-	if lost := s.lost.Load(); lost > 0 {
-		return fmt.Errorf("%d sessions were lost", lost)
+	if c.part == "sessions" {
+		return nodes.checkSessions(ctx)
 	}
 	return nil
-}
-
-// startSessions starts sessions with a file each. Their clients renew them until the system stops.
-func (s *system) startSessions(ctx context.Context, sessions int) error {
-	s.lost = new(atomic.Int64)
-	for i := range sessionClients {
-		// So many sessions can keep this process from reading for seconds.
-		c, err := client.Config{Keepalive: 10 * time.Second}.Dial(ctx, s.addrs[i%len(s.addrs)])
-		if err != nil {
-			return err
-		}
-		s.renewing = append(s.renewing, c)
-	}
-
-	const atOnce = 4 * sessionClients
-	starting := newGroup(ctx)
-	for i := range atOnce {
-		starting.start(func(ctx context.Context) error {
-			for n := i; n < sessions; n += atOnce {
-				session, err := s.renewing[n%sessionClients].NewSession(ctx)
-				if err != nil {
-					return err
-				}
-				go func() {
-					<-session.Done()
-					s.lost.Add(1)
-				}()
-				if _, err := session.Set(ctx, fmt.Sprint("/services/", n), client.Missing, nil); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}
-	return starting.wait()
 }

@@ -3,14 +3,13 @@ package main
 import (
 	"context"
 	"errors"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
-	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/testcluster"
 )
 
@@ -25,8 +24,7 @@ type system struct {
 	dial   func(ctx context.Context, addr string) (libraryClient, error) // nil: loads are frames
 	echoes bool                                                          // it answers with what it receives
 
-	renewing []*client.Client // of its sessions
-	lost     *atomic.Int64    // how many of these have ended
+	renewing []net.Conn // of its sessions
 
 	// These are set for clusters whose nodes can fail. Each process is a node then.
 	findLeader func(ctx context.Context) (int, error)

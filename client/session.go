@@ -28,7 +28,7 @@ var (
 //
 // The members of the cluster end a session when it was not renewed for one lease: 6 s, or the value
 // of the file /ctl/lease. The client renews it after 1/3 of a lease. If that has not succeeded
-// after 0.55 of a lease, the client also tries separate connections, to other nodes first. So a
+// after 0.55 of a lease, the client also tries a separate connection, to other nodes first. So a
 // node that stops without closing its connections does not end the session.
 //
 // For the program, the session is lost 0.8 of a lease after the start of the last successful

@@ -58,6 +58,8 @@ type Session struct {
 	renewedAt moment        // no member ends the session before renewedAt + lease
 	lease     time.Duration // the lease at the renewal that began then
 	leaseRev  int64         // the revision of its file
+	attempted time.Duration // the lease of the latest renewal that was sent
+	loweredAt moment        // when the latest one began whose lease was shorter than that before
 
 	entries   map[string]bool // by path, at most MaxLocks: true while in use, false while being deleted
 	sweptDirs []sweptDir      // the oldest first, at most maxSwept

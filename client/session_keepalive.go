@@ -50,16 +50,22 @@ func (s *Session) checkAge() {
 func (s *Session) noteAttempt(begun moment, lease time.Duration, leaseRev int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if lease < s.attempted {
+		s.loweredAt = begun
+	}
+	s.attempted = lease
+
 	if lease < s.lease && lostAfter(lease)-begun.age() < lostAfter(s.lease)-s.renewedAt.age() {
 		s.setRenewalLocked(begun, lease, leaseRev)
 	}
 }
 
-// noteRenewal notes that a renewal which began after m was applied, and the lease at that time.
+// noteRenewal notes that a renewal which began after m was applied, and the lease at that time. It
+// does not count if a later one with a shorter lease may have replaced it.
 func (s *Session) noteRenewal(m moment, lease time.Duration, leaseRev int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !m.before(s.renewedAt) {
+	if !m.before(s.renewedAt) && !m.before(s.loweredAt) {
 		s.setRenewalLocked(m, lease, leaseRev)
 	}
 }
@@ -77,7 +83,7 @@ func (s *Session) setRenewalLocked(m moment, lease time.Duration, leaseRev int64
 }
 
 // guardAge ends the session when it is too old, and tries other connections before that. It checks
-// at least once a second, to notice that the machine slept.
+// several times in a lease, to notice that the machine slept.
 func (s *Session) guardAge() {
 	var hedging sync.WaitGroup
 	defer hedging.Wait()
@@ -108,7 +114,7 @@ func (s *Session) guardAge() {
 			default:
 			}
 		}
-		check.Reset(max(time.Millisecond, min(next, time.Second)))
+		check.Reset(max(time.Millisecond, min(next, a.lease/6, time.Second)))
 	}
 }
 
@@ -161,7 +167,13 @@ func (s *Session) renewAside(ctx context.Context) error {
 		addrs, _ := l.nodes.dialOrder(current)
 		return l.dialer.dialAny(ctx, append(addrs, current.addr), l.isOurs)
 	}
-	return l.aside.use(ctx, dial, func(cn *conn) error { return s.renew(ctx, cn.roundTrip) })
+	return l.aside.use(ctx, dial, func(cn *conn) error {
+		err := s.renew(ctx, cn.roundTrip)
+		if err != nil && s.ctx.Err() == nil {
+			l.nodes.noteFailure(cn.addr) // the next attempt begins with another node
+		}
+		return err
+	})
 }
 
 // askFunc sends a call to a node and returns the answer.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -277,6 +278,25 @@ func TestShorterLeaseCountsWithoutAnswer(t *testing.T) {
 		assert.Equal(t, 2, txns)
 		assert.Equal(t, want, s.age().lease, text)
 	}
+}
+
+// The late answer to a renewal does not count if the members may have applied another one since,
+// with a shorter lease.
+func TestLateAnswerKeepsShorterLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Session{name: "s", renewedAt: now(), lease: 10 * time.Minute, leaseRev: 1}
+		time.Sleep(4 * time.Minute)
+		first := now()
+		s.noteAttempt(first, 10*time.Minute, 1)
+
+		time.Sleep(2 * time.Minute)
+		s.noteAttempt(now(), 4*time.Minute, 2) // its answer is lost
+		s.noteRenewal(first, 10*time.Minute, 1)
+		assert.T(t, s.age().until(lostAfter) <= lostAfter(4*time.Minute), s.age())
+
+		s.noteRenewal(now(), 4*time.Minute, 2)
+		assert.Equal(t, 4*time.Minute, s.age().lease)
+	})
 }
 
 // A session is lost by a shorter lease, before the next check that the longer one has planned.

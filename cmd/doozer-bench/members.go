@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// measureMembers compares writes to three nodes with those to larger clusters, and to one that has
-// many sessions.
+// measureMembers compares writes to three nodes with those to larger clusters, and with those while
+// many sessions are renewed.
 func measureMembers(ctx context.Context, b *bench) (*table, error) {
 	base, err := b.startThree(ctx, "")
 	if err != nil {
@@ -14,57 +14,54 @@ func measureMembers(ctx context.Context, b *bench) (*table, error) {
 	}
 	defer base.stop()
 
-	t := &table{columns: []string{"a cluster", "writes a second", "of 3 members", "CPU of all nodes for a write, µs"}}
-	for _, c := range []largerCluster{
-		{"of 3 members, with 10,000 sessions", "sessions", 3},
-		{"of 5 members", "members", 5},
-		{"of 7 members", "members", 7},
-	} {
-		if !b.only.selects(c.part) {
-			continue
+	t := &table{columns: []string{"a cluster", "writes a second", "of 3 members"}}
+	for _, members := range []int{5, 7} {
+		if err == nil && b.only.selects("members") {
+			err = b.compareLarger(ctx, t, base, members)
 		}
-		if err := b.compareLarger(ctx, t, base, c); err != nil {
-			return nil, fmt.Errorf("%s: %w", c.name, err)
-		}
-		b.printProgress("%s: done", c.name)
 	}
-	return t.withGoals(goal{row: "of 5 members", to: 2, least: 0.7}, goal{row: "of 7 members", to: 2, least: 0.5}), nil
+	if err == nil && b.only.selects("sessions") {
+		err = b.compareSessions(ctx, t, base)
+	}
+	return t.withGoals(goal{row: "of 5 members", to: 2, least: 0.7}, goal{row: "of 7 members", to: 2, least: 0.5}), err
 }
 
-// largerCluster is a row of the table.
-type largerCluster struct {
-	name, part string
-	members    int
-}
-
-// compareLarger measures writes to a cluster and to the usual one in turn.
-func (b *bench) compareLarger(ctx context.Context, t *table, base *system, c largerCluster) error {
-	nodes, err := b.startDoozer(ctx, b.doozerd, c.members)
+// compareLarger measures writes to a larger cluster and to the usual one in turn.
+func (b *bench) compareLarger(ctx context.Context, t *table, base *system, members int) error {
+	nodes, err := b.startDoozer(ctx, b.doozerd, members)
 	if err != nil {
 		return err
 	}
 	defer nodes.stop()
-	if c.part == "sessions" {
-		if err := nodes.startSessions(ctx); err != nil {
-			return err
-		}
-	}
 
 	for round := range b.rounds {
-		got, err := b.measureLevel(ctx, nodes, writes, level{256, 48}, round)
-		if err != nil {
-			return err
+		for i, s := range []*system{nodes, base} {
+			got, err := b.measureLevel(ctx, s, writes, level{256, 48}, round)
+			if err != nil {
+				return err
+			}
+			t.add(fmt.Sprintf("of %d members", members), i+1, got.rate)
 		}
-		usual, err := b.measureLevel(ctx, base, writes, level{256, 48}, round)
-		if err != nil {
-			return err
-		}
-		t.add(c.name, 1, got.rate)
-		t.add(c.name, 2, usual.rate)
-		t.add(c.name, 3, got.cpu)
-	}
-	if c.part == "sessions" {
-		return nodes.checkSessions(ctx)
 	}
 	return nil
+}
+
+// compareSessions measures writes before a cluster has sessions, and afterwards. Turns are not
+// possible: the renewals would slow the other cluster down, too.
+func (b *bench) compareSessions(ctx context.Context, t *table, s *system) error {
+	for _, column := range []int{2, 1} {
+		if column == 1 {
+			if err := s.startSessions(ctx); err != nil {
+				return err
+			}
+		}
+		for round := range b.rounds {
+			got, err := b.measureLevel(ctx, s, writes, level{256, 48}, round)
+			if err != nil {
+				return err
+			}
+			t.add("with 10,000 sessions", column, got.rate)
+		}
+	}
+	return s.checkSessions(ctx)
 }

@@ -23,7 +23,7 @@ const (
 
 // measureRestarts measures how long three nodes with journals take to stop and to start.
 func measureRestarts(ctx context.Context, b *bench) (*table, error) {
-	t := &table{columns: []string{"seconds", "empty tree", "100 MB", "1 GB"}, counted: true}
+	t := &table{columns: []string{"seconds", "small tree", "100 MB", "1 GB"}, counted: true}
 	for i, files := range []int{0, 100_000, 1_000_000} {
 		if err := b.timeRestarts(ctx, files, func(row string, value float64) { t.add(row, i+1, value) }); err != nil {
 			return nil, fmt.Errorf("%s: %w", t.columns[i+1], err)

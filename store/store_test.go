@@ -218,7 +218,7 @@ func TestCountsAtOnce(t *testing.T) {
 	for i := range 3 * maxPages {
 		l := v.matchListing(Search{Glob: mustGlob(t, "/bench/*"), To: strings.Repeat("~", i+1)})
 		all.Go(func() {
-			for range 200 {
+			for range 2000 {
 				if s.pages.countPaths(l) != 100 {
 					wrong.Add(1)
 				}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -23,14 +24,14 @@ const (
 // turn measures a build in a round, and passes each sample to add.
 type turn func(build, round int, add func(row string, got sample)) error
 
-// runAgainst compares the selected parts. Those that take long run only when they are named.
+// runAgainst compares the selected parts. Long parts run only when they are named.
 func (b *bench) runAgainst(ctx context.Context) (err error) {
 	c := comparison{b, &table{columns: []string{"new to old", "a second", "rate", "p50", "p99", "CPU"}, spread: true}}
 	if slices.ContainsFunc([]string{"set", "get", "slow"}, b.only.selects) {
-		err = c.compareRunning(ctx, false)
+		err = c.compareInMemory(ctx)
 	}
 	if err == nil && slices.Contains(b.only, "durable") {
-		err = c.compareRunning(ctx, true)
+		err = c.compareDurable(ctx)
 	}
 	if err == nil && slices.Contains(b.only, "sessions") {
 		err = c.byTurns(func(build, round int, add func(string, sample)) error {
@@ -79,9 +80,34 @@ func (c comparison) journaledBuild(build int, durable bool) journaled {
 	return journaled{name: "new", doozerd: c.doozerd, durable: durable}
 }
 
-// compareRunning compares two clusters that both keep running: in the durable mode, or without
-// journals.
-func (c comparison) compareRunning(ctx context.Context, durable bool) error {
+// compareInMemory compares clusters without journals.
+func (c comparison) compareInMemory(ctx context.Context) (err error) {
+	var sides [2]*system
+	for build, program := range []string{oldBuild: c.against, newBuild: c.doozerd} {
+		if sides[build], err = c.startDoozer(ctx, program, 3); err != nil {
+			return fmt.Errorf("%s: %w", program, err)
+		}
+		defer sides[build].stop()
+	}
+
+	kinds := map[string]kind{"set": writes, "get": reads}
+	for _, part := range c.only.selected("set", "get") {
+		if err := c.compareLevels(ctx, sides, kinds[part], ""); err != nil {
+			return err
+		}
+	}
+	if !slices.Contains(c.only, "slow") {
+		return nil
+	}
+	return c.byTurns(func(build, round int, add func(string, sample)) error {
+		return sides[build].besideSlow(ctx, func(state string, healthy *system) error {
+			return c.measureLevels(ctx, healthy, "%ss at one node, %v"+state, round, add)
+		})
+	})
+}
+
+// compareDurable compares clusters in the durable mode.
+func (c comparison) compareDurable(ctx context.Context) error {
 	dir, err := os.MkdirTemp(c.disk, "doozer-bench-")
 	if err != nil {
 		return err
@@ -89,50 +115,42 @@ func (c comparison) compareRunning(ctx context.Context, durable bool) error {
 	defer os.RemoveAll(dir)
 
 	var sides [2]*system
-	state := ""
 	for build := range sides {
-		if j := c.journaledBuild(build, true); durable {
-			sides[build], err = j.start(ctx, dir)
-			state = ", in the durable mode"
-		} else {
-			sides[build], err = c.startDoozer(ctx, j.doozerd, 3)
-		}
-		if err != nil {
+		if sides[build], err = c.journaledBuild(build, true).start(ctx, dir); err != nil {
 			return err
 		}
 		defer sides[build].stop()
 	}
 
-	for _, k := range []kind{writes, reads} {
-		for _, at := range requestLevels() {
-			if err == nil && (durable || c.only.selects(map[kind]string{writes: "set", reads: "get"}[k])) {
-				err = c.byTurns(func(build, round int, add func(string, sample)) error {
-					got, err := c.measureLevel(ctx, sides[build], k, at, round)
-					add(fmt.Sprintf("%ss, %v%s", k, at, state), got)
-					return err
-				})
-			}
-		}
-	}
-	if err != nil || durable || !slices.Contains(c.only, "slow") {
-		return err
-	}
-	return c.byTurns(func(build, round int, add func(string, sample)) error {
-		return sides[build].besideSlow(ctx, func(state string, healthy *system) error {
-			return c.measureLevels(ctx, healthy, ", at one node"+state, round, add)
-		})
-	})
+	const state = ", in the durable mode"
+	return errors.Join(c.compareLevels(ctx, sides, writes, state), c.compareLevels(ctx, sides, reads, state))
 }
 
-// measureLevels measures writes and reads with few and with many requests outstanding.
-func (b *bench) measureLevels(ctx context.Context, s *system, state string, round int, add func(string, sample)) error {
+// compareLevels compares a kind of requests to two running clusters, at each level.
+func (c comparison) compareLevels(ctx context.Context, sides [2]*system, k kind, state string) error {
+	for _, at := range requestLevels() {
+		err := c.byTurns(func(build, round int, add func(string, sample)) error {
+			got, err := c.measureLevel(ctx, sides[build], k, at, round)
+			add(fmt.Sprintf("%ss, %v%s", k, at, state), got)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// measureLevels measures writes and reads with few and with many requests outstanding. row is a
+// format for the kind and the level.
+func (b *bench) measureLevels(ctx context.Context, s *system, row string, round int, add func(string, sample)) error {
 	for _, k := range []kind{writes, reads} {
 		for _, at := range []level{{1, 1}, {64, 16}, {256, 48}} {
 			got, err := b.measureLevel(ctx, s, k, at, round)
 			if err != nil {
 				return err
 			}
-			add(fmt.Sprintf("%ss, %v%s", k, at, state), got)
+			add(fmt.Sprintf(row, k, at), got)
 		}
 	}
 	return nil
@@ -155,7 +173,7 @@ func (c comparison) measureWithSessions(ctx context.Context, build, round int, a
 	if err := s.startSessions(ctx); err != nil {
 		return err
 	}
-	if err := c.measureLevels(ctx, s, ", with 10,000 sessions", round, add); err != nil {
+	if err := c.measureLevels(ctx, s, "%ss, %v, with 10,000 sessions", round, add); err != nil {
 		return err
 	}
 	return s.checkSessions(ctx)

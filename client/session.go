@@ -59,7 +59,7 @@ type Session struct {
 	lease     time.Duration // the lease at the renewal that began then
 	leaseRev  int64         // the revision of its file
 	attempted time.Duration // the lease of the latest renewal that was sent
-	loweredAt moment        // when the latest one began whose lease was shorter than that before
+	loweredAt moment        // the begin of the latest renewal that lowered attempted
 
 	entries   map[string]bool // by path, at most MaxLocks: true while in use, false while being deleted
 	sweptDirs []sweptDir      // the oldest first, at most maxSwept

@@ -142,8 +142,7 @@ func (opt *options) addAccessFlags(fs *flag.FlagSet) {
 		"let clients and nodes without a secret do everything although DOOZER_RWSECRET is set. It is for the time in which you set the first secret")
 }
 
-// addProcessFlags adds the flags for the log, the settings, and what doozerd can do instead of
-// serving.
+// addProcessFlags adds the flags for the log, the settings, checks and the version.
 func (opt *options) addProcessFlags(fs *flag.FlagSet) {
 	fs.Var((*level)(&opt.level), "loglevel", "log messages of this `level` and above: debug, info, warn or error")
 	fs.StringVar(&opt.logFormat, "logformat", "text", "the `format` of the log: text or json")

@@ -203,7 +203,7 @@ func TestLog(t *testing.T) {
 	}
 }
 
-// A cluster that starts again, and has lost nothing, needs nobody's attention.
+// A cluster that starts again, and has lost nothing, logs no warning.
 func TestRestartLogsNoWarning(t *testing.T) {
 	var out strings.Builder
 	var before logged

@@ -118,10 +118,11 @@ func (b *benchmark) filePath(i int) string { return fmt.Sprintf("%s/%d", b.dir, 
 
 // deleteFiles deletes the files, even if ctx has ended.
 func (b *benchmark) deleteFiles(ctx context.Context, c *client.Client) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*grace)
-	defer cancel()
 	for i := range min(b.n, filesBench) {
-		if err := c.Del(ctx, b.filePath(i), client.Clobber); err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*grace)
+		err := c.Del(ctx, b.filePath(i), client.Clobber)
+		cancel()
+		if err != nil {
 			return fmt.Errorf("files are left in %s: %w", b.dir, err)
 		}
 	}

@@ -52,8 +52,10 @@ func TestRecoverySimulated(t *testing.T) {
 	}
 
 	runs, successors, served, changes, restarts := 0, 0, 0, 0, 0
-	const fewest = 20 // for what is counted below, also on a busy machine
-	for begun := time.Now(); runs < fewest || !testing.Short() && time.Since(begun) < *simtime; runs++ {
+	const fewest, most = 20, 1000 // a few seeds may have no change of Sets, by chance
+	isVaried := func() bool { return served > runs/2 && changes > runs/20 }
+	needsMore := func() bool { return runs < fewest || !isVaried() && runs < most }
+	for begun := time.Now(); needsMore() || !testing.Short() && time.Since(begun) < *simtime; runs++ {
 		seed := rand.Uint64()
 		w := simulate(seed, planOf(seed))
 		if w.failed != nil {
@@ -66,7 +68,7 @@ func TestRecoverySimulated(t *testing.T) {
 	}
 	t.Logf("%d runs with %d successors, of which %d served clients, %d changes of Sets, and %d nodes that a person restarted",
 		runs, successors, served, changes, restarts)
-	assert.T(t, served > runs/2 && changes > runs/20, served, changes)
+	assert.T(t, isVaried(), served, changes)
 }
 
 // The power is cut when recovery has just been turned on, and no journal has the first group yet.

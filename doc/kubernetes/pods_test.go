@@ -357,8 +357,15 @@ func runPods(t *testing.T, containers []container) {
 	c.ready(fourth, fifth)
 	c.keeps(3)
 	for _, command := range inManual(t, `kubectl exec doozer-0 -c doozerd -- (.*)`) {
-		out, err := c.command(first.net, first.name, c.env(first.name, containers[0]),
-			strings.Fields(command[1])...).CombinedOutput()
+		run := func() ([]byte, error) {
+			env := c.env(first.name, containers[0])
+			return c.command(first.net, first.name, env, strings.Fields(command[1])...).CombinedOutput()
+		}
+		if command[1] == "doozer status" { // it gives each node 2 s, which a busy machine can exceed
+			c.await(c.names, "the status is good", func() bool { _, err := run(); return err == nil })
+			continue
+		}
+		out, err := run()
 		assert.Equal(t, nil, err, string(out))
 	}
 	c.keeps(5)

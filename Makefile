@@ -71,7 +71,7 @@ run: product
 	@echo 'The data is kept in $(abspath $(DATA)). Delete that folder to start again with an empty tree.'
 	./bin/doozerd -recover '$(DATA)'
 
-# The tests that find most errors, in about four minutes on two cores.
+# The tests that find most errors.
 test: export SHORT = -short
 test:
 	@$(GO) run ./internal/testsuite -timed $(TIMED) $(PARTS)

@@ -21,10 +21,10 @@ const testJournal = ctl.Saved + "/J1"
 // with save. The store is at revision 2.
 func startWithJournal(t *testing.T, change func(*Config)) *testServer {
 	h := &testServer{node: newTestNode(t, store.Config{}), log: new(logLines)}
-	h.node.disks = durable.New(h.node.store, func(v store.View, _ map[string]int64) int64 {
+	h.node.disks = durable.New(h.node.store, func(v store.View) durable.Rule {
 		saved, _ := v.Get(testJournal)
 		rev, _ := strconv.ParseInt(string(saved), 10, 64)
-		return rev
+		return func(map[string]int64) int64 { return rev }
 	})
 
 	h.node.disks.ReadLimit, h.node.disks.WriteLimit = patience, patience // a test can take that long to report
@@ -52,7 +52,9 @@ func TestDurableNeedsJournals(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h := start(t, func(cfg *Config) {
 				if disks {
-					cfg.Durable = durable.New(cfg.Store, func(store.View, map[string]int64) int64 { return 0 })
+					cfg.Durable = durable.New(cfg.Store, func(store.View) durable.Rule {
+						return func(map[string]int64) int64 { return 0 }
+					})
 				}
 			})
 			c := dial(t, h)

@@ -40,10 +40,10 @@ func (n journaled) save(rev int64) {
 
 func startJournaled(t *testing.T) (journaled, string) {
 	w := newWriter(t, store.Config{})
-	n := journaled{lone{w}, durable.New(w.Store, func(v store.View, _ map[string]int64) int64 {
+	n := journaled{lone{w}, durable.New(w.Store, func(v store.View) durable.Rule {
 		value, _ := v.Get(report)
 		rev, _ := strconv.ParseInt(string(value), 10, 64)
-		return rev
+		return func(map[string]int64) int64 { return rev }
 	})}
 	n.disk.ReadLimit, n.disk.WriteLimit = patience, patience // a test can take that long to report
 	_, url := start(t, Config{Store: w.Store, Node: n})

@@ -2,8 +2,7 @@ package durable
 
 import (
 	"sync"
-
-	"github.com/ha/doozer/store"
+	"sync/atomic"
 )
 
 // maxTold limits how many nodes are remembered. Each node has a new id when it starts again.
@@ -12,10 +11,11 @@ const maxTold = 256
 // told has the reports that nodes have sent about the journals next to them. They arrive sooner
 // than the reports in the tree.
 type told struct {
-	mu      sync.Mutex
-	saved   map[string]int64 // by the id of a node: up to which revision its journal is on disk
-	durable int64            // the revision that is durable by saved and the tree
-	known   bool             // durable is up to date
+	durable atomic.Int64 // rule(saved)
+
+	mu    sync.Mutex
+	saved map[string]int64 // by the id of a node: up to which revision its journal is on disk
+	rule  Rule
 }
 
 // NoteSaved notes that the journal next to a node is on disk up to revision rev. The node must
@@ -37,25 +37,16 @@ func (d *told) add(node string, rev int64) bool {
 	if d.saved == nil || !has && len(d.saved) >= maxTold {
 		d.saved = make(map[string]int64) // the nodes that still run will report again
 	}
-	d.saved[node], d.known = rev, false
+	d.saved[node] = rev
+	d.durable.Store(d.rule(d.saved))
 	return true
 }
 
-// forgetRev makes the next call of rev compute the revision again. The caller has to do this after
-// each change of the journals that count: a revision may be durable for the old journals, and not
-// for the new ones.
-func (d *told) forgetRev() {
+// setRule replaces the rule. The caller has to do this after each change of the journals that
+// count: a revision may be durable for the old journals, and not for the new ones.
+func (d *told) setRule(rule Rule) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.known = false
-}
-
-// rev returns the revision that is durable for the journals that count now.
-func (d *told) rev(st *store.Store, compute Compute) int64 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if !d.known {
-		d.durable, d.known = compute(st.View(), d.saved), true
-	}
-	return d.durable
+	d.rule = rule
+	d.durable.Store(rule(d.saved))
 }

@@ -61,9 +61,9 @@ type Tracker struct {
 	// are clients
 	Awaited func()
 
-	store   *store.Store
-	compute Compute
-	all     store.Glob // every file
+	store  *store.Store
+	ruleOf func(store.View) Rule
+	all    store.Glob // every file
 
 	rev       atomic.Int64 // the durable revision that the tree proves; it never falls
 	isOn      atomic.Bool  // the cluster has journals
@@ -79,14 +79,14 @@ type Tracker struct {
 	waking  sync.Mutex // held to call waiters.wakeUpTo
 }
 
-// Compute returns the durable revision that a view proves together with newer reports. told maps
-// the id of a node to the revision up to which the journal next to that node is on disk.
-type Compute func(v store.View, told map[string]int64) int64
+// Rule returns the durable revision that a tree proves together with newer reports. told maps the
+// id of a node to the revision up to which the journal next to that node is on disk.
+type Rule = func(told map[string]int64) int64
 
 // New returns a Tracker of a store.
-func New(st *store.Store, compute Compute) *Tracker {
+func New(st *store.Store, ruleOf func(store.View) Rule) *Tracker {
 	t := &Tracker{WriteLimit: defaultWriteLimit, ReadLimit: defaultReadLimit,
-		store: st, compute: compute, all: mustCompile("/**")}
+		store: st, ruleOf: ruleOf, all: mustCompile("/**")}
 	t.Update()
 	t.UpdateNodes()
 	return t
@@ -109,8 +109,9 @@ func (t *Tracker) Update() {
 	}
 	v := t.store.View()
 	_, journals := v.Get(ctl.Journals)
-	t.rev.Store(max(t.rev.Load(), t.compute(v, nil)))
-	t.told.forgetRev()
+	rule := t.ruleOf(v)
+	t.rev.Store(max(t.rev.Load(), rule(nil)))
+	t.told.setRule(rule)
 	t.isOn.Store(journals > 0)
 	byDefault := journals > 0 && t.updateMode(v)
 	if t.byDefault.Swap(byDefault) && !byDefault {
@@ -152,8 +153,9 @@ func (t *Tracker) UpdateNodes() {
 	if t == nil {
 		return
 	}
-	t.treeOnly.Store(hasOlderNodes(t.store.View()))
-	t.told.forgetRev() // reports may have come from a node that is registered only now
+	v := t.store.View()
+	t.treeOnly.Store(hasOlderNodes(v))
+	t.told.setRule(t.ruleOf(v)) // reports may have come from a node that is registered only now
 	t.wakeWaiters()
 }
 
@@ -203,7 +205,7 @@ func (t *Tracker) Rev() int64 {
 	if t.NeedsTree() {
 		return rev
 	}
-	return max(rev, t.told.rev(t.store, t.compute))
+	return max(rev, t.told.durable.Load())
 }
 
 // NeededRev returns the revision that has to be durable before the client of a write may learn its

@@ -26,11 +26,11 @@ const report = ctl.Saved + "/J"
 func newCluster(t *testing.T, cfg store.Config) *cluster {
 	st, err := store.New(cfg)
 	assert.Equal(t, nil, err)
-	c := &cluster{t, New(st, func(v store.View, told map[string]int64) int64 {
+	c := &cluster{t, New(st, func(v store.View) Rule {
 		value, _ := v.Get(report)
 		rev, _ := strconv.ParseInt(string(value), 10, 64)
 		journal, _ := v.Get(ctl.Journals)
-		return max(rev, told["node of "+string(journal)])
+		return func(told map[string]int64) int64 { return max(rev, told["node of "+string(journal)]) }
 	})}
 	return c
 }

@@ -178,7 +178,7 @@ func (w *simWorld) noteDurable(n *simNode) {
 		return
 	}
 	v := n.tree.view()
-	known := min(recovery.DurableNow(v, w.heard(n)), v.Applied()) // it answers the writes that it has applied
+	known := min(recovery.DurableNow(v)(w.heard(n)), v.Applied()) // it answers the writes that it has applied
 	rest := w.pending[:0]
 	for _, p := range w.pending {
 		switch {

@@ -173,34 +173,60 @@ func FormatSaved(rev int64, cluster string) []byte {
 
 // Durable returns the revision up to which a majority of each group has the tree on disk, as far as
 // v shows. It is 0 while recovery is off.
-func Durable(v store.View) int64 { return DurableNow(v, nil) }
-
-// DurableNow is like Durable, but also counts newer reports that are not in v. reported maps the id
-// of a node to the revision up to which the journal next to that node is on disk. Nodes that are
-// not registered in v do not count: the others may have continued the cluster before such a node
-// took this tree.
-func DurableNow(v store.View, reported map[string]int64) int64 {
+func Durable(v store.View) int64 {
 	groups, _ := GroupsOf(v)
 	if len(groups) == 0 {
 		return 0
 	}
-	byJournal := make(map[string]int64, len(reported))
-	for id, rev := range reported {
-		if journal := JournalOf(v, id); journal != "" {
-			byJournal[journal] = max(byJournal[journal], rev)
-		}
-	}
-	return durableIn(v, groups, byJournal)
+	return durableIn(v, groups)
 }
 
-// durableIn returns the durable revision for some groups. reported has reports that are not in v,
-// by the ids of the journals.
-func durableIn(v store.View, groups []JournalGroup, reported map[string]int64) int64 {
+// DurableNow returns a function that is like Durable, but also counts newer reports that are not in
+// v. reported maps the id of a node to the revision up to which the journal next to that node is on
+// disk. Nodes that are not registered in v do not count: the others may have continued the cluster
+// before such a node took this tree.
+//
+// Clients wait for each call of the function, so it does not read v again.
+func DurableNow(v store.View) func(reported map[string]int64) int64 {
+	groups, _ := GroupsOf(v)
+	if len(groups) == 0 {
+		return func(map[string]int64) int64 { return 0 }
+	}
+
+	inTree, nodes := make(map[string]int64), make(map[string][]string) // by the id of a journal
+	for _, journal := range Union(groups) {
+		inTree[journal] = SavedBy(v, journal)
+	}
+	if ids, err := v.Entries(ctl.Nodes, 0); err == nil {
+		for id := range ids {
+			journal := JournalOf(v, id)
+			nodes[journal] = append(nodes[journal], id)
+		}
+	}
+
+	return func(reported map[string]int64) int64 {
+		return savedByMajorities(groups, func(journal string) int64 {
+			rev := inTree[journal]
+			for _, id := range nodes[journal] {
+				rev = max(rev, reported[id])
+			}
+			return rev
+		})
+	}
+}
+
+// durableIn returns the durable revision for some groups, as far as v shows.
+func durableIn(v store.View, groups []JournalGroup) int64 {
+	return savedByMajorities(groups, func(journal string) int64 { return SavedBy(v, journal) })
+}
+
+// savedByMajorities returns the highest revision that a majority of each group has on disk.
+func savedByMajorities(groups []JournalGroup, savedBy func(journal string) int64) int64 {
 	durable := int64(store.MaxRev)
 	for _, group := range groups {
-		var saved []int64
+		saved := make([]int64, 0, 8) // on the stack
 		for _, journal := range group {
-			saved = append(saved, max(SavedBy(v, journal), reported[journal]))
+			saved = append(saved, savedBy(journal))
 		}
 		slices.Sort(saved)
 		durable = min(durable, saved[(len(saved)-1)/2])
@@ -247,7 +273,7 @@ func JournalsOf(v store.View, nodes []string) (journals []string) {
 // MayHaveMembers reports whether the nodes may be the members of the cluster, by the groups in v.
 func MayHaveMembers(v store.View, members []string) bool {
 	groups, rev := GroupsOf(v)
-	return len(groups) == 0 || allowedBy(groups, durableIn(v, groups[:1], nil) >= rev, JournalsOf(v, members))
+	return len(groups) == 0 || allowedBy(groups, durableIn(v, groups[:1]) >= rev, JournalsOf(v, members))
 }
 
 // StatusOf returns what the files under ctl.Recovery say. It leaves the fields about the members as
@@ -261,8 +287,8 @@ func StatusOf(v store.View) Status {
 	_, first := v.Get(ctl.ID) // the revision with which this cluster began
 	return Status{
 		Groups:   groups,
-		OnDisk:   durableIn(v, groups[:1], nil) >= rev,
-		Began:    durableIn(v, groups, nil) >= max(first, 1),
+		OnDisk:   durableIn(v, groups[:1]) >= rev,
+		Began:    durableIn(v, groups) >= max(first, 1),
 		Recorded: IsRecorded(v),
 		Kept:     MayServe(v),
 		Serving:  IsServing(v),

@@ -24,27 +24,23 @@ type output struct {
 // outputState says what writes the output. At most one goroutine does: the one that entered
 // outputWriting.
 //
-//	outputIdle                       -> outputWriting   Flush, or the poller, finds output
-//	outputWriting                    -> outputRetry     event: the network takes more than when the write began
-//	outputRetry                      -> outputWriting   the next write begins
-//	outputWriting, outputRetry       -> outputIdle      all is written, or the connection ended
-//	outputWriting, outputRetry       -> outputBlocked   the writer leaves the rest to the poller
-//	outputBlocked                    -> outputIdle      event: the network takes more; the poller flushes
+//	outputIdle    -> outputWriting   Flush, or the poller, finds output
+//	outputWriting -> outputIdle      all is written, or the connection ended
+//	outputWriting -> outputBlocked   the writer leaves the rest to the poller
+//	outputBlocked -> outputIdle      event: the network takes more; the poller flushes
 //
 // All flushed output is written without a further Flush:
 //
 //   - In outputIdle nothing is left. The writer looks for more output and enters outputIdle under
 //     one lock, so a Flush that finds a writer can leave its output to it.
-//   - In outputBlocked an event follows, because the kernel reports once that the network takes
-//     more. The event may come while the write that took too little still returns. Then the state
-//     is outputRetry, and the writer kicks the poller, which has the effect of an event.
+//   - In outputBlocked an event follows. The writer asks the kernel for it after the write that
+//     took too little, and the kernel also reports room that appeared in between.
 //   - Without a poller there is no outputBlocked: a goroutine waits until all is written.
 type outputState int
 
 const (
 	outputIdle    outputState = iota // no goroutine writes, and all flushed output is written
 	outputWriting                    // a goroutine writes, also what others queue meanwhile
-	outputRetry                      // the same, and another write may succeed even if the current one does not
 	outputBlocked                    // the poller writes the rest when the network takes more
 )
 
@@ -248,9 +244,10 @@ func (c *Conn) writeOnce(write func([]byte) (int, error)) bool {
 // leaveToPoller makes the poller continue when the network takes more output. That may already be
 // the case.
 func (c *Conn) leaveToPoller() {
-	mayContinue := !c.output.short || c.output.state == outputRetry
 	c.output.state = outputBlocked
-	if mayContinue {
+	if c.output.short {
+		c.entry.poller.reportWritable(c.entry, true)
+	} else {
 		c.kickLocked()
 	}
 }
@@ -259,13 +256,14 @@ func (c *Conn) leaveToPoller() {
 func (c *Conn) onWritable() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch c.output.state {
-	case outputWriting:
-		c.output.state = outputRetry
-	case outputBlocked:
-		c.output.state = outputIdle
-		c.flushLocked()
+	if c.output.state != outputBlocked {
+		return
 	}
+	if c.output.short {
+		c.entry.poller.reportWritable(c.entry, false)
+	}
+	c.output.state = outputIdle
+	c.flushLocked()
 }
 
 // drainOutput writes all output, and waits for the other end.

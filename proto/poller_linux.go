@@ -69,6 +69,9 @@ type entry struct {
 // closingEvents are the events after which more may follow a short read.
 const closingEvents = unix.EPOLLRDHUP | unix.EPOLLHUP | unix.EPOLLERR | unix.EPOLLPRI
 
+// inputEvents are the events that each connection is registered for.
+const inputEvents = unix.EPOLLIN | closingEvents | unix.EPOLLET
+
 // wakeNumber identifies the eventfd.
 const wakeNumber = -1
 
@@ -169,13 +172,29 @@ func (p *Poller) addEntry(e *entry) error {
 	}
 
 	p.entries[e.number] = e
-	ev := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLOUT | closingEvents | unix.EPOLLET, Fd: e.number}
+	ev := unix.EpollEvent{Events: inputEvents, Fd: e.number}
 	if err := unix.EpollCtl(p.epfd, unix.EPOLL_CTL_ADD, e.sock.Number(), &ev); err != nil {
 		p.removeEntryLocked(e)
 		return fmt.Errorf("%w: %w", ErrNotPolled, err)
 	}
 	p.kickLocked(e)
 	return nil
+}
+
+// reportWritable sets whether the kernel reports that the network takes more output of an entry. If
+// it does already, an event follows at once. The reports are off while no output waits, because a
+// Unix socket causes one each time the other end reads. The caller holds the connection's mutex.
+func (p *Poller) reportWritable(e *entry, on bool) {
+	ev := unix.EpollEvent{Events: inputEvents, Fd: e.number}
+	if on {
+		ev.Events |= unix.EPOLLOUT
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.closed && e.conn.err == nil { // both descriptors are open, so this cannot fail
+		unix.EpollCtl(p.epfd, unix.EPOLL_CTL_MOD, e.sock.Number(), &ev)
+	}
 }
 
 // kick makes the poller serve an entry soon.

@@ -37,3 +37,5 @@ func (*Poller) Run() {}
 func (*Poller) Close() {}
 
 func (*Poller) kick(*entry) {}
+
+func (*Poller) reportWritable(*entry, bool) {}

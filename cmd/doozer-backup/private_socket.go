@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"net"
+	"syscall"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/socket"
 )
 
 // A node has a private socket for the tool that writes its journal. There the tool needs no
@@ -28,12 +30,17 @@ func dialThrough(ctx context.Context, cfg client.Config, connect func() (net.Con
 		if err != nil {
 			return nil, err
 		}
-		return privateConn{conn.(*net.UnixConn)}, nil
+		return privateConn{socket.Quiet(conn.(*net.UnixConn))}, nil
 	}
 	return cfg.Dial(ctx, "localhost") // any address will do
 }
 
 // privateConn is a private connection. The name of its other end appears in messages.
-type privateConn struct{ *net.UnixConn }
+type privateConn struct{ net.Conn }
 
 func (privateConn) RemoteAddr() net.Addr { return &net.UnixAddr{Name: "doozerd", Net: "unix"} }
+
+// SyscallConn lets the client write without a goroutine.
+func (c privateConn) SyscallConn() (syscall.RawConn, error) {
+	return c.Conn.(syscall.Conn).SyscallConn()
+}

@@ -4,6 +4,7 @@ package socket
 
 import (
 	"errors"
+	"net"
 	"syscall"
 	"time"
 )
@@ -29,6 +30,9 @@ func (*Conn) Read([]byte) (int, error) { return 0, errors.ErrUnsupported }
 
 func (*Conn) Write([]byte) (int, error)    { return 0, errors.ErrUnsupported }
 func (*Conn) TryWrite([]byte) (int, error) { return 0, errors.ErrUnsupported }
+
+// Quiet returns c.
+func Quiet(c *net.UnixConn) net.Conn { return c }
 
 // FD is a placeholder: there is none.
 type FD struct{}

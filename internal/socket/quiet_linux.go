@@ -1,0 +1,136 @@
+package socket
+
+import (
+	"net"
+	"os"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// quietConn is a connection of which the runtime's poller knows only the input.
+type quietConn struct {
+	net.Conn // closed; for its addresses
+	calls    Conn
+	sock     *FD
+	input    *os.File // an epoll that is readable when sock is
+	awaiter  syscall.RawConn
+}
+
+// Quiet replaces c with a connection that wakes the process only for input. The runtime also asks
+// when a socket is writable, and a Unix socket says so each time the other end reads. So a process
+// that waits for the next request would wake up once more for each of its answers.
+//
+// The new connection has no deadlines, and a write that has to wait occupies a thread. If the
+// system lacks the descriptors for it, Quiet returns c.
+func Quiet(c *net.UnixConn) net.Conn {
+	q := &quietConn{Conn: c}
+	if q.calls.Init(c); !q.calls.OK() {
+		return c
+	}
+	var err error
+	if q.sock, err = q.calls.Duplicate(); err != nil {
+		return c
+	}
+	if err := q.openInput(); err != nil {
+		q.input.Close()
+		q.sock.Close()
+		return c
+	}
+
+	c.Close() // closes only this descriptor; the socket stays open
+	q.calls.Init(q)
+	return q
+}
+
+func (q *quietConn) openInput() error {
+	fd, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
+		return err
+	}
+	if err := unix.SetNonblock(fd, true); err != nil {
+		unix.Close(fd)
+		return err
+	}
+
+	q.input = os.NewFile(uintptr(fd), "input") // non-blocking, so the runtime polls it
+	if q.awaiter, err = q.input.SyscallConn(); err != nil {
+		return err
+	}
+	return unix.EpollCtl(fd, unix.EPOLL_CTL_ADD, q.sock.Number(), &unix.EpollEvent{Events: unix.EPOLLIN})
+}
+
+// Read implements net.Conn.
+func (q *quietConn) Read(b []byte) (int, error) { return q.calls.Read(b) }
+
+// Write implements net.Conn.
+func (q *quietConn) Write(b []byte) (written int, err error) {
+	for written < len(b) && err == nil {
+		var n int
+		n, err = q.calls.Write(b[written:])
+		written += n
+	}
+	return written, err
+}
+
+// Close implements net.Conn.
+func (q *quietConn) Close() error {
+	err := q.input.Close()
+	_ = quietRaw{q}.Control(func(fd uintptr) { unix.Shutdown(int(fd), unix.SHUT_RDWR) }) // ends a write that waits
+	q.sock.Close()
+	return err
+}
+
+// SyscallConn implements syscall.Conn.
+func (q *quietConn) SyscallConn() (syscall.RawConn, error) { return quietRaw{q}, nil }
+
+// quietRaw is the syscall.RawConn of a quietConn.
+type quietRaw struct{ *quietConn }
+
+// Control implements syscall.RawConn.
+func (r quietRaw) Control(f func(fd uintptr)) error {
+	if !r.sock.acquire() {
+		return net.ErrClosed
+	}
+	defer r.sock.release()
+	f(r.sock.fd)
+	return nil
+}
+
+// Read implements syscall.RawConn.
+func (r quietRaw) Read(try func(fd uintptr) bool) error {
+	if !r.sock.acquire() {
+		return net.ErrClosed
+	}
+	defer r.sock.release()
+
+	woken := false
+	err := r.awaiter.Read(func(input uintptr) bool {
+		if woken && try(r.sock.fd) {
+			return true
+		}
+		woken = true
+		return hasEvent(input) && try(r.sock.fd) // an epoll has to be empty before it reports again
+	})
+	if err != nil {
+		return net.ErrClosed
+	}
+	return nil
+}
+
+// hasEvent asks an epoll without waiting.
+func hasEvent(epoll uintptr) bool {
+	var ev unix.EpollEvent
+	n, _, _ := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, epoll, uintptr(unsafe.Pointer(&ev)), 1, 0, 0, 0)
+	return n != 0 // after an error, a read finds out
+}
+
+// Write implements syscall.RawConn.
+func (r quietRaw) Write(try func(fd uintptr) bool) error {
+	return r.Control(func(fd uintptr) {
+		for !try(fd) {
+			unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, -1) // after an error, it tries again
+		}
+	})
+}

@@ -51,14 +51,6 @@ type clients struct {
 	flush map[flusher]struct{}
 }
 
-func newClients(cfg *Config, st *store.Store, counts *tally.Counters) clients {
-	return clients{
-		queue:   fairQueue{maxBytes: min(cfg.MaxBuffers, maxWaitingBytes)},
-		quotas:  quotaGuard{st: st},
-		latency: latencyBatch{times: &counts.Writes},
-	}
-}
-
 // openProposal is a write that consensus has, from a client or from the node itself.
 type openProposal struct {
 	to    server.Completer
@@ -245,15 +237,15 @@ func (c *clients) flushAll() {
 
 // end answers all requests because the node ends.
 func (c *clients) end(rest *batch) {
-	for i := range rest.proposals {
-		c.complete(rest.proposals[i].To, rest.proposals[i].Tag, 0, server.ErrReadonly)
+	for _, p := range rest.proposals {
+		c.complete(p.To, p.Tag, 0, server.ErrReadonly)
 	}
 	for w, _, ok := c.queue.pop(); ok; w, _, ok = c.queue.pop() {
 		c.complete(w.p.To, w.p.Tag, 0, server.ErrReadonly)
 	}
 
-	for i := range c.open.items {
-		if p := c.open.items[i]; p.to != nil {
+	for _, p := range c.open.items {
+		if p.to != nil {
 			c.complete(p.to, p.tag, 0, server.ErrOutcomeUnknown)
 		}
 	}

@@ -344,6 +344,19 @@ func (cfg *Config) bootstrap() *bootstrap.Config {
 	}
 }
 
+// newIdentity returns the identity of a new node at an address.
+func (cfg *Config) newIdentity(addr string) *handshake.Identity {
+	return &handshake.Identity{
+		ID:      handshake.NewID(),
+		Cluster: cfg.Cluster,
+		Alpha:   cfg.Alpha,
+		Addr:    addr,
+		Release: cfg.Version,
+		Secrets: cfg.Secrets,
+		Keys:    cfg.Keys,
+	}
+}
+
 // readersEnd returns how long a member may read from memory after a majority of the others has
 // ended.
 func (cfg *Config) readersEnd() time.Duration {
@@ -393,12 +406,6 @@ func (cfg Config) CheckRestore(ctx context.Context) error {
 		return err
 	}
 
-	me := &handshake.Identity{
-		ID:      handshake.NewID(),
-		Cluster: cfg.Cluster,
-		Alpha:   cfg.Alpha,
-		Addr:    cmp.Or(cfg.Advertise, cfg.Addr),
-	}
-	_, err = bootstrap.FindTree(ctx, cfg.bootstrap(), me, nil)
+	_, err = bootstrap.FindTree(ctx, cfg.bootstrap(), cfg.newIdentity(cmp.Or(cfg.Advertise, cfg.Addr)), nil)
 	return err
 }

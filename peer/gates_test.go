@@ -72,7 +72,7 @@ func TestOrdinaryWrites(t *testing.T) {
 		}
 	}
 
-	n.life.refuseWrites()
+	n.life.advance(phaseRefusing)
 	m, err := store.EncodeSet("/a", nil, store.Clobber)
 	assert.Equal(t, nil, err)
 	assert.T(t, !n.isOrdinary(&server.Proposal{Mutation: m, To: newWaiter()}))

@@ -76,7 +76,7 @@ func start(t *testing.T, cfg Config, prepare ...func(*node)) *running {
 	assert.Equal(t, nil, err)
 	p, err := openPort(ctx, &cfg)
 	assert.Equal(t, nil, err)
-	d, err := openDaemon(ctx, cfg, p.lease(ctx), cfg.bootstrap())
+	d, err := openDaemon(ctx, cfg, p, cfg.bootstrap())
 	assert.Equal(t, nil, err)
 	r.daemon = d
 	for _, change := range prepare {

@@ -35,21 +35,12 @@ type batch struct {
 	saved     int64 // the journal next to this node has the tree on disk up to this revision; 0: no news
 }
 
-// arrival is an event of a link. Those of one link are in order.
+// arrival is messages that a link has read, or another event of it. Those of one link are in order.
 type arrival struct {
-	link *link
-	what arrivalKind
-	msgs []consensus.Message
+	link  *link
+	msgs  []consensus.Message
+	event func(*loop, *link) // handles the event; nil for messages
 }
-
-type arrivalKind uint8
-
-const (
-	linkUp arrivalKind = iota
-	linkMessages
-	linkAwaits
-	linkEnd
-)
 
 func newInbox(exec *executor) *inbox {
 	in := &inbox{exec: exec}
@@ -92,21 +83,22 @@ func (in *inbox) call(f func(*loop)) bool {
 }
 
 // addLinkEvent reports an event without messages.
-func (in *inbox) addLinkEvent(k *link, what arrivalKind) {
-	in.add(func(b *batch) { b.arrivals = append(b.arrivals, arrival{link: k, what: what}) })
+func (in *inbox) addLinkEvent(k *link, event func(*loop, *link)) {
+	in.add(func(b *batch) { b.arrivals = append(b.arrivals, arrival{link: k, event: event}) })
 	in.exec.wakeLoop()
 }
 
 // addMessages adds messages that a link has read, from size bytes, and returns an empty buffer in
 // exchange. It leaves it to the caller that a turn follows.
-func (in *inbox) addMessages(k *link, msgs []consensus.Message, size int) []consensus.Message {
-	if !in.add(func(b *batch) {
-		b.arrivals = append(b.arrivals, arrival{link: k, what: linkMessages, msgs: msgs})
+func (in *inbox) addMessages(k *link, msgs []consensus.Message, size int) (empty []consensus.Message) {
+	in.add(func(b *batch) {
+		b.arrivals = append(b.arrivals, arrival{link: k, msgs: msgs})
 		in.unread += size
-	}) {
-		return msgs[:0]
-	}
-	return in.freeBuffer()
+		if n := len(in.free); n > 0 {
+			empty, in.free = in.free[n-1], in.free[:n-1]
+		}
+	})
+	return empty
 }
 
 // roomReady reports whether links may be read. It waits for that, unless the link is polled: a
@@ -123,27 +115,13 @@ func (in *inbox) roomReady(polled bool) bool {
 	return true
 }
 
-// freeBuffer returns an empty buffer to decode into, or nil.
-func (in *inbox) freeBuffer() []consensus.Message {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	n := len(in.free)
-	if n == 0 {
-		return nil
-	}
-	buf := in.free[n-1]
-	in.free = in.free[:n-1]
-	return buf
-}
-
 // takeAll replaces b, which the loop has finished, by all work that waits. It keeps the buffers of
 // b.
 func (in *inbox) takeAll(b *batch) {
-	done := *b
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.recycle(&done)
-	*b, in.next = in.next, done
+	in.recycle(b)
+	*b, in.next = in.next, *b
 	in.exec.pending.Store(false)
 	if in.unread > maxUnread {
 		in.room.Broadcast()

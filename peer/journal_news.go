@@ -25,25 +25,20 @@ func (n *node) awaitNews() {
 		return
 	}
 	n.inbox.call(func(l *loop) {
-		l.eachLink(func(k *link) { k.sendNews(l.now, wire.News{Awaits: k.version >= handshake.VersionAwaits}) })
+		for k := range l.allLinks {
+			k.sendNews(l.now, wire.News{Awaits: k.version >= handshake.VersionAwaits})
+		}
 	})
 }
 
 // noteAwaits notes that clients of the other node wait for news.
-func (k *link) noteAwaits(now int64) {
-	k.awaits = now + int64(awaitsFor)
-	k.sendSaved(now)
+func (l *loop) noteAwaits(k *link) {
+	k.awaits = l.now + int64(awaitsFor)
+	k.sendSaved(l.now)
 }
 
-// noteSaved notes what the journal next to this node has on disk. The next message to each node
-// says so.
-func (l *loop) noteSaved(rev int64) {
-	l.saved = rev
-	l.eachLink(func(k *link) { k.saved = rev })
-}
-
-// sendSaved sends that news at once if clients of the other node wait for it, or if that node is of
-// a release that does not say so.
+// sendSaved sends what the journal has on disk at once if clients of the other node wait for it, or
+// if that node is of a release that does not say so.
 func (k *link) sendSaved(now int64) {
 	if k.version < handshake.VersionAwaits || now < k.awaits {
 		k.sendNews(now, k.takeNews())

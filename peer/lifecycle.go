@@ -27,7 +27,7 @@ type lifecycle struct {
 	leave   context.CancelFunc
 	failed  chan error // has an element if the node has to end by itself, with the reason
 
-	mu       sync.Mutex     // guards the change to phaseClosed, after which routines does not grow
+	mu       sync.Mutex     // guards changes of the phase: from phaseClosed on, routines does not grow
 	routines sync.WaitGroup // of links and snapshots
 }
 
@@ -41,17 +41,17 @@ func (l *lifecycle) init(ctx context.Context) {
 // reached reports whether the node is in phase p or a later one.
 func (l *lifecycle) reached(p phase) bool { return phase(l.phase.Load()) >= p }
 
+// advance begins a phase, unless the node is in a later one.
 func (l *lifecycle) advance(to phase) {
-	for now := l.phase.Load(); phase(now) < to && !l.phase.CompareAndSwap(now, int32(to)); now = l.phase.Load() {
-	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.phase.Store(max(l.phase.Load(), int32(to)))
 }
 
 func (l *lifecycle) startLeaving() {
 	l.advance(phaseLeaving)
 	l.leave()
 }
-
-func (l *lifecycle) refuseWrites() { l.advance(phaseRefusing) }
 
 // fail ends the node with an error: the first one counts.
 func (l *lifecycle) fail(err error) {
@@ -64,9 +64,7 @@ func (l *lifecycle) fail(err error) {
 // close ends all goroutines, and waits for those of links and snapshots.
 func (l *lifecycle) close() {
 	l.stop()
-	l.mu.Lock()
 	l.advance(phaseClosed)
-	l.mu.Unlock()
 	l.routines.Wait()
 }
 

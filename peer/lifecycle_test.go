@@ -20,7 +20,7 @@ func TestPhases(t *testing.T) {
 	l.startLeaving()
 	assert.T(t, l.reached(phaseLeaving) && !l.reached(phaseRefusing))
 	assert.T(t, l.serving.Err() != nil && l.ctx.Err() == nil)
-	l.refuseWrites()
+	l.advance(phaseRefusing)
 	l.startLeaving() // a phase never goes back
 	assert.T(t, l.reached(phaseRefusing) && !l.reached(phaseClosed))
 	l.close()

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/wire"
@@ -31,10 +30,9 @@ type link struct {
 	ended     error         // why its reader has ended
 
 	// Used by the reader alone.
-	in      *inbox
-	durable *durable.Tracker // receives what the other node's journal has on disk
-	msgs    []consensus.Message
-	done    chan error // the poller sends why it has ended
+	node *node
+	msgs []consensus.Message
+	done chan error // the poller sends why it has ended
 
 	// Used by the loop alone.
 	frame     wire.Frame
@@ -64,8 +62,8 @@ const msgCost = 128
 // readMessages passes all messages of the link to the loop until the link ends. A poller does this
 // if there is one.
 func (k *link) readMessages(n *node) error {
-	k.in, k.durable, k.done = n.inbox, n.durable, make(chan error, 1)
-	if p := n.linkPoller(); p != nil && p.Add(k.conn, k) == nil {
+	k.node, k.done = n, make(chan error, 1)
+	if len(n.pollers) > 0 && n.pollers[0].Add(k.conn, k) == nil {
 		return <-k.done
 	}
 	for {
@@ -89,7 +87,7 @@ func (k *link) Input() (again bool, err error) {
 // and input, are the same for a goroutine and for a poller: for a goroutine they wait, and for a
 // poller they are false. again is false if the poller need not call before there is more input.
 func (k *link) readFrames() (again bool, err error) {
-	if !k.in.roomReady(k.conn.Polled()) {
+	if !k.node.inbox.roomReady(k.conn.Polled()) {
 		return true, nil // the poller runs the loop, which makes room, and then calls again
 	}
 	ok, err := k.conn.InputReady()
@@ -110,17 +108,17 @@ func (k *link) takeFrames() error {
 			return fmt.Errorf("%w: %w", errMalformed, err)
 		}
 		if news.Saved > 0 {
-			k.durable.NoteSaved(k.id, news.Saved)
+			k.node.durable.NoteSaved(k.id, news.Saved)
 		}
 		if news.Awaits {
-			k.in.addLinkEvent(k, linkAwaits)
+			k.node.inbox.addLinkEvent(k, (*loop).noteAwaits)
 		}
 		size += len(b) + msgCost*(len(k.msgs)-before)
 		if len(k.msgs) >= wire.SplitMessages {
-			k.msgs, size = k.in.addMessages(k, k.msgs, size), 0
+			k.msgs, size = k.node.inbox.addMessages(k, k.msgs, size), 0
 		}
 	}
-	k.msgs = k.in.addMessages(k, k.msgs, size)
+	k.msgs = k.node.inbox.addMessages(k, k.msgs, size)
 	return nil
 }
 
@@ -252,36 +250,37 @@ func (l *loop) closeLink(r *remote) {
 	l.machine.LinkDown(l.now, r.id)
 }
 
-// isCurrent reports whether k is still the link to its node.
-func (l *loop) isCurrent(k *link) bool {
-	r := l.remotes[k.id]
-	return r != nil && r.link == k
+// linkTo returns the link to a node, or nil.
+func (l *loop) linkTo(id consensus.ID) *link {
+	if r := l.remotes[id]; r != nil {
+		return r.link
+	}
+	return nil
 }
 
-// linkedNodes returns the nodes that have a link to this one.
-func (l *loop) linkedNodes() (ids []consensus.ID) {
-	for id, r := range l.remotes {
-		if r.link != nil {
-			ids = append(ids, id)
+// allLinks yields the link to each node that has one.
+func (l *loop) allLinks(yield func(*link) bool) {
+	for _, r := range l.remotes {
+		if r.link != nil && !yield(r.link) {
+			return
 		}
 	}
-	return ids
+}
+
+// otherMembers returns the other nodes that are members, or are about to be. Some may occur twice.
+func (l *loop) otherMembers() (ids []consensus.ID) {
+	for _, ms := range l.machine.Configs() {
+		ids = append(ids, ms.Members...)
+	}
+	return slices.DeleteFunc(ids, func(id consensus.ID) bool { return id == l.me.ID })
 }
 
 // keepLinks dials the members that have no link, closes silent links, and deletes the entries of
 // nodes that are not needed.
 func (l *loop) keepLinks() {
-	wanted := make(map[consensus.ID]bool)
-	for _, ms := range l.machine.Configs() {
-		for _, id := range ms.Members {
-			wanted[id] = true
-		}
-	}
-
-	delete(wanted, l.me.ID)
-	alone := true
+	wanted, alone := l.otherMembers(), true
 	var farthest time.Duration
-	for id := range wanted {
+	for _, id := range wanted {
 		r := l.remoteOf(id)
 		l.keepDialing(r)
 		if r.link != nil {
@@ -299,7 +298,7 @@ func (l *loop) keepLinks() {
 		case r.link != nil:
 			l.keepAlive(r.link)
 			l.vouchFor(id)
-		case !r.dialing && !wanted[id]:
+		case !r.dialing && !slices.Contains(wanted, id):
 			delete(l.remotes, id)
 		}
 	}
@@ -313,31 +312,35 @@ func (l *loop) keepDialing(r *remote) {
 		return
 	}
 	r.dialing = true
-	l.node.dialNode(r.id, r.addr)
+	id, addr := r.id, r.addr
+	l.node.life.spawn(func() { l.node.dialNode(id, addr) })
 }
 
 // addressTaken reports whether a registered node with a link is at addr. Then the node that was
 // there before has ended. The address that an unregistered node claims does not count, since it
 // must not keep another node from being dialed.
 func (l *loop) addressTaken(addr string) bool {
-	v := l.st.View()
-	for id, r := range l.remotes {
-		if r.link != nil && registry.Addr(v, id) == addr {
-			return true
+	return addr == l.me.Addr || slices.Contains(l.linkedAddrs(), addr)
+}
+
+// linkedAddrs returns the addresses of the registered nodes that have a link to this one.
+func (l *loop) linkedAddrs() (addrs []string) {
+	for k := range l.allLinks {
+		if addr := registry.Addr(l.st.View(), k.id); addr != "" {
+			addrs = append(addrs, addr)
 		}
 	}
-	return addr == l.me.Addr
+	return addrs
 }
 
 // dialEnded ends an attempt to dial a node.
 func (l *loop) dialEnded(id consensus.ID) {
 	r := l.remoteOf(id)
 	r.dialing = false
-	if r.link != nil {
-		return
+	if r.link == nil {
+		r.nextDial = l.now + int64(r.delay)
+		r.delay = min(2*r.delay, maxRedial)
 	}
-	r.nextDial = l.now + int64(r.delay)
-	r.delay = min(2*r.delay, maxRedial)
 }
 
 // maxSilence is how long a link may be silent before it is closed.

@@ -2,12 +2,9 @@ package peer
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/peer/internal/handshake"
-	"github.com/ha/doozer/store"
 )
 
 const (
@@ -20,14 +17,9 @@ const (
 const lowLoadSeqns = 12
 
 // loop owns the consensus machine, and is the only writer of the store. The executor runs its turns
-// one after the other. All fields belong to the turn that is running.
+// one after the other. All fields but the node belong to the turn that is running.
 type loop struct {
-	cfg   *Config
-	me    *handshake.Identity
-	node  *node
-	inbox *inbox
-	exec  *executor
-	st    *store.Store
+	*node
 
 	machine *consensus.Machine
 	now     int64 // the beginning of the turn, by the monotonic clock
@@ -49,19 +41,6 @@ type loop struct {
 	fetchAt  int64 // no snapshot is fetched before
 }
 
-func newMachine(cfg *Config, me *handshake.Identity, state consensus.State) (*consensus.Machine, error) {
-	return consensus.New(consensus.Config{
-		Self:        me.ID,
-		Alpha:       cfg.Alpha,
-		Fill:        cfg.Fill,
-		ReadLease:   readLeaseTime,
-		PreferReads: cfg.Prefer == PreferReads,
-		LogSeqns:    cfg.LogSeqns,
-		LogBytes:    cfg.LogBytes,
-		Seed:        rand.Uint64(),
-	}, state)
-}
-
 // run runs turns until ctx ends, and then ends the loop.
 func (l *loop) run(ctx context.Context) {
 	defer l.ticks.Stop()
@@ -74,8 +53,13 @@ func (l *loop) run(ctx context.Context) {
 func (l *loop) runOnce() {
 	l.inbox.takeAll(&l.batch)
 	l.now = max(l.now, l.node.now()) // after the reads were taken: a read lease has to be valid at that time
-	for i := range l.batch.arrivals {
-		l.handleArrival(&l.batch.arrivals[i])
+	for _, a := range l.batch.arrivals {
+		if a.event != nil {
+			a.event(l, a.link)
+		} else if l.linkTo(a.link.id) == a.link {
+			a.link.lastHeard = l.now
+			l.machine.Step(l.now, a.link.id, a.msgs)
+		}
 	}
 
 	for _, f := range l.batch.calls {
@@ -108,22 +92,6 @@ func (l *loop) endTurn() {
 	}
 }
 
-func (l *loop) handleArrival(a *arrival) {
-	switch a.what {
-	case linkUp:
-		l.linkUp(a.link)
-	case linkEnd:
-		l.linkEnd(a.link)
-	case linkAwaits:
-		a.link.noteAwaits(l.now)
-	case linkMessages:
-		if l.isCurrent(a.link) {
-			a.link.lastHeard = l.now
-			l.machine.Step(l.now, a.link.id, a.msgs)
-		}
-	}
-}
-
 // tick does the work that depends on time alone.
 func (l *loop) tick() {
 	if l.node.hasRead.Swap(false) {
@@ -152,8 +120,8 @@ func (l *loop) applyEntries() {
 			l.closeOldLinks()
 		}
 		if len(changes) > 0 {
-			l.cfg.Log.Info("members change", "members", changes[len(changes)-1].Members,
-				"rev", changes[len(changes)-1].From)
+			last := changes[len(changes)-1]
+			l.cfg.Log.Info("members change", "members", last.Members, "rev", last.From)
 			l.upkept = 0
 		}
 	}
@@ -174,26 +142,25 @@ func (l *loop) answerClients() {
 	}
 }
 
+// sendMessages writes to the other nodes. Messages carry what the journal has on disk now.
 func (l *loop) sendMessages() {
 	if l.batch.saved > 0 {
-		l.noteSaved(l.batch.saved)
-		defer l.eachLink(func(k *link) { k.sendSaved(l.now) }) // there may be no message for it
+		l.saved = l.batch.saved
+		for k := range l.allLinks {
+			k.saved = l.saved
+		}
 	}
-	for i := range l.out.Messages {
-		to := &l.out.Messages[i]
-		if r := l.remotes[to.To]; r != nil && r.link != nil {
-			if dropped := r.link.send(l.now, to.Msgs); dropped > 0 {
+	for _, to := range l.out.Messages {
+		if k := l.linkTo(to.To); k != nil {
+			if dropped := k.send(l.now, to.Msgs); dropped > 0 {
 				l.node.counts.Dropped.Add(dropped)
 			}
 		}
 	}
-}
 
-// eachLink calls f for the link to each node that has one.
-func (l *loop) eachLink(f func(*link)) {
-	for _, r := range l.remotes {
-		if r.link != nil {
-			f(r.link)
+	if l.batch.saved > 0 { // there may have been no message for it
+		for k := range l.allLinks {
+			k.sendSaved(l.now)
 		}
 	}
 }
@@ -205,9 +172,7 @@ func (l *loop) end() {
 	l.inbox.close()
 	l.inbox.takeAll(&l.batch)
 	l.clients.end(&l.batch)
-	for _, r := range l.remotes {
-		if r.link != nil {
-			r.link.conn.Close()
-		}
+	for k := range l.allLinks {
+		k.conn.Close()
 	}
 }

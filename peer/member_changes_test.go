@@ -23,7 +23,7 @@ func TestRefuseClients(t *testing.T) {
 		return err
 	}
 	assert.Equal(t, nil, write(ctl.NodeFile(r.ID, ctl.Journal), "J1"))
-	r.node.life.refuseWrites()
+	r.node.life.advance(phaseRefusing)
 	for _, path := range []string{"/a", ctl.Saved + "/J1", ctl.NodeFile("X", ctl.Leaving)} {
 		err := write(path, "true")
 		assert.T(t, errors.Is(err, server.ErrReadonly), path, err)
@@ -31,7 +31,7 @@ func TestRefuseClients(t *testing.T) {
 
 	r.node.life.phase.Store(int32(phaseServing))
 	assert.Equal(t, nil, write(ctl.Journals, "J1"))
-	r.node.life.refuseWrites()
+	r.node.life.advance(phaseRefusing)
 	assert.T(t, errors.Is(write("/a", "1"), server.ErrReadonly))
 	assert.Equal(t, nil, write(ctl.Saved+"/J1", "1"))
 	assert.Equal(t, nil, write(ctl.NodeFile("X", ctl.Leaving), "true"))

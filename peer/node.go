@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -32,7 +33,7 @@ type node struct {
 	durable      *durable.Tracker
 	feed         server.JournalFeed // of the journal next to this node
 	members      *membership.Keeper
-	recovery     *recoveryreport.Reporter
+	recovery     recoveryreport.Reporter
 	inbox        *inbox
 	exec         *executor
 	now          func() int64 // nanoseconds by the monotonic clock
@@ -54,80 +55,47 @@ type node struct {
 	users        rights.Users
 }
 
-// newNode makes a node and its loop, which begin with a tree. Each part is complete before another
-// one gets it. Only the loop is allocated first, because the executor runs it and it uses all other
-// parts. No part works before daemon.serve starts its goroutine.
+// newNode makes a node and its loop, which begin with a tree. No part works before daemon.serve
+// starts its goroutine.
 func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *snapshot.State) (*node, *loop, error) {
-	machine, err := newMachine(cfg, me, start.Consensus)
+	machine, err := consensus.New(consensus.Config{
+		Self:        me.ID,
+		Alpha:       cfg.Alpha,
+		Fill:        cfg.Fill,
+		ReadLease:   readLeaseTime,
+		PreferReads: cfg.Prefer == PreferReads,
+		LogSeqns:    cfg.LogSeqns,
+		LogBytes:    cfg.LogBytes,
+		Seed:        rand.Uint64(),
+	}, start.Consensus)
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot begin: %w", err)
 	}
 
-	l := new(loop)
-	exec := newExecutor(l.runOnce)
-	ticks := time.NewTimer(0) // the first tick
-	var pollers []*proto.Poller
-	var setTick func(time.Duration)
-	if testnet.IsReal(ctx) {
-		pollers, setTick = newPollers(exec, cfg)
-	}
-	if setTick == nil {
-		setTick = func(d time.Duration) { ticks.Reset(d) }
-	}
-
-	now := testnet.Clock(ctx, monotonicNow)
+	st, now := start.Store, testnet.Clock(ctx, monotonicNow)
 	n := &node{
-		cfg:          cfg,
-		me:           me,
-		now:          now,
-		firstCommit:  start.FirstCommit,
-		st:           start.Store,
-		inbox:        newInbox(exec),
-		exec:         exec,
-		pollers:      pollers,
-		remoteErrors: handshake.LimitedLog{To: cfg.Log},
-		links:        handshake.LimitedLog{To: cfg.Log},
-		copies:       snapshot.NewCopies(now),
+		cfg:         cfg,
+		me:          me,
+		now:         now,
+		firstCommit: start.FirstCommit,
+		st:          st,
+		durable:     durable.New(st, recovery.DurableNow),
+		recovery:    recoveryreport.Reporter{Store: st, Journal: me.Journal, Own: cfg.OwnJournal, Log: cfg.Log, Now: now},
+		copies:      snapshot.NewCopies(now),
+		lost:        recovery.LostIn(st.View()), // it changes only between two clusters
 	}
-
-	n.durable = durable.New(n.st, recovery.DurableNow)
+	n.remoteErrors.To, n.links.To = cfg.Log, cfg.Log
 	n.durable.Awaited = n.awaitNews
 	n.life.init(ctx)
-	n.recovery = &recoveryreport.Reporter{Store: n.st, Journal: me.Journal, Own: cfg.OwnJournal, Log: cfg.Log, Now: now}
-	n.lost = recovery.LostIn(n.st.View()) // it changes only between two clusters
 	me.Offer = n.offerTree
+
 	changed := make(chan struct{}, 1)
-	n.members = n.newMembership(changed)
-
-	*l = loop{
-		cfg:     cfg,
-		me:      me,
-		node:    n,
-		inbox:   n.inbox,
-		exec:    exec,
-		st:      n.st,
-		machine: machine,
-		ticks:   ticks,
-		setTick: setTick,
-		applier: applier{st: n.st, changed: changed, durable: n.durable, users: &n.users, log: cfg.Log},
-		clients: newClients(cfg, n.st, &n.counts),
-		remotes: make(map[consensus.ID]*remote),
-	}
-	l.applier.readMembers()
-	l.applier.changeUsers(nil, func() {})
-	return n, l, nil
-}
-
-// newMembership returns the part of the node that keeps its slot. changed has an element when the
-// members may have changed.
-func (n *node) newMembership(changed <-chan struct{}) *membership.Keeper {
-	cfg := n.cfg
-	return membership.New(membership.Config{
+	n.members = membership.New(membership.Config{
 		Node:         n,
-		Me:           n.me,
-		Store:        n.st,
+		Me:           me,
+		Store:        st,
 		Log:          cfg.Log,
-		Now:          n.now,
+		Now:          now,
 		Changed:      changed,
 		Copies:       n.copies,
 		Version:      cfg.Version,
@@ -139,31 +107,53 @@ func (n *node) newMembership(changed <-chan struct{}) *membership.Keeper {
 		FastWrites:   cfg.FastWrites,
 		Returns:      cfg.usesSeeds(),
 	})
+
+	l := &loop{
+		node:    n,
+		machine: machine,
+		ticks:   time.NewTimer(0), // the first tick
+		applier: applier{st: st, changed: changed, durable: n.durable, users: &n.users, log: cfg.Log},
+		clients: clients{
+			queue:   fairQueue{maxBytes: min(cfg.MaxBuffers, maxWaitingBytes)},
+			quotas:  quotaGuard{st: st},
+			latency: latencyBatch{times: &n.counts.Writes},
+		},
+		remotes: make(map[consensus.ID]*remote),
+	}
+	n.exec = newExecutor(l.runOnce)
+	n.inbox = newInbox(n.exec)
+	l.setTick = func(d time.Duration) { l.ticks.Reset(d) }
+	if testnet.IsReal(ctx) {
+		l.openPollers()
+	}
+
+	l.applier.readMembers()
+	l.applier.changeUsers(nil, func() {})
+	return n, l, nil
 }
 
-// newPollers makes as many pollers as keep the machine busy beside the loop and the streams, or
-// none if connections cannot be polled. setTick sets the timer of the first one, which runs a turn;
-// it is nil if there is none.
-func newPollers(exec *executor, cfg *Config) (ps []*proto.Poller, setTick func(time.Duration)) {
+// openPollers makes as many pollers as keep the machine busy beside the loop and the streams, or
+// none if connections cannot be polled. The first one reads the links, and has the timer for ticks.
+func (l *loop) openPollers() {
 	for range max(1, runtime.GOMAXPROCS(0)/2) {
-		p, err := proto.NewPoller(exec.pollDone)
+		p, err := proto.NewPoller(l.exec.pollDone)
 		if err != nil {
 			if !errors.Is(err, proto.ErrNotPolled) {
-				cfg.Log.Warn("cannot poll connections, reading each in a goroutine", "err", err)
+				l.cfg.Log.Warn("cannot poll connections, reading each in a goroutine", "err", err)
 			}
 			break
 		}
-		ps = append(ps, p)
+		l.pollers = append(l.pollers, p)
 	}
 
-	if len(ps) == 0 {
-		return nil, nil
+	if len(l.pollers) == 0 {
+		return
 	}
-	if err := ps[0].Ring(exec.tick); err != nil {
-		cfg.Log.Warn("no alarm, ticks are the runtime's", "err", err)
-		return ps, nil
+	if err := l.pollers[0].Ring(l.exec.tick); err != nil {
+		l.cfg.Log.Warn("no alarm, ticks are the runtime's", "err", err)
+		return
 	}
-	return ps, ps[0].Alarm
+	l.setTick = l.pollers[0].Alarm
 }
 
 // ID is the node's id.
@@ -202,14 +192,6 @@ func (n *node) Read(r server.Reader) {
 // Hurry runs the loop for the requests that were added.
 func (n *node) Hurry() { n.exec.runPending() }
 
-// linkPoller returns the poller for links, or nil.
-func (n *node) linkPoller() *proto.Poller {
-	if len(n.pollers) == 0 {
-		return nil
-	}
-	return n.pollers[0]
-}
-
 // acceptPeer takes a connection over from the server after a PEER request: see server.Config.Peer.
 func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 	defer conn.Close()
@@ -218,8 +200,7 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 	}
 	defer n.life.routines.Done()
 
-	stop := context.AfterFunc(n.life.ctx, func() { conn.Close() })
-	defer stop()
+	defer context.AfterFunc(n.life.ctx, func() { conn.Close() })()
 	hello, err := handshake.Answer(conn, req, n.me)
 	switch {
 	case n.me.IsExpected(hello, err):
@@ -248,53 +229,44 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 	}
 }
 
-// dialNode opens a link to a node in a new goroutine, which then reads the link.
+// dialNode opens a link to a node, and reads it until it ends.
 func (n *node) dialNode(id consensus.ID, addr string) {
-	n.life.spawn(func() {
-		mine := n.me.Hello()
-		mine.Want = id
-		conn, hello, err := handshake.Dial(n.life.ctx, addr, n.me, mine)
-		if err == nil && hello.Id != id {
-			conn.Close()
-			err = errors.New("another node answers there")
-			n.inbox.call(func(l *loop) { l.noteReplaced(id, hello) })
-			n.giveUpIfContinued(addr)
-		}
-		if errors.Is(err, handshake.ErrOtherCluster) { // the node never votes in this one
-			n.inbox.call(func(l *loop) {
-				l.noteReplaced(id, &proto.Hello{Id: id, Journal: recovery.JournalOf(l.st.View(), id)})
-			})
-			n.giveUpIfContinued(addr)
-		}
+	mine := n.me.Hello()
+	mine.Want = id
+	conn, hello, err := handshake.Dial(n.life.ctx, addr, n.me, mine)
+	switch {
+	case errors.Is(err, handshake.ErrOtherCluster): // the node never votes in this one
+		hello = &proto.Hello{Id: id, Journal: recovery.JournalOf(n.st.View(), id)}
+	case err == nil && hello.Id != id:
+		conn.Close()
+		err = errors.New("another node answers there")
+	}
+	if err != nil && hello != nil { // in both of these cases
+		n.inbox.call(func(l *loop) { l.noteReplaced(id, hello) })
+		n.giveUpIfContinued(addr)
+	}
 
-		if err != nil {
-			if errors.Is(err, handshake.ErrRefused) {
-				n.remoteErrors.Warn("cannot link", "node", id, "addr", addr, "err", err)
-			} else {
-				n.cfg.Log.Debug("cannot link", "node", id, "addr", addr, "err", err)
-			}
-			n.inbox.call(func(l *loop) { l.dialEnded(id) })
-			return
-		}
-		defer conn.Close()
-
-		stop := context.AfterFunc(n.life.ctx, func() { conn.Close() })
-		defer stop()
+	n.inbox.call(func(l *loop) { l.dialEnded(id) })
+	switch {
+	case errors.Is(err, handshake.ErrRefused):
+		n.remoteErrors.Warn("cannot link", "node", id, "addr", addr, "err", err)
+	case err != nil:
+		n.cfg.Log.Debug("cannot link", "node", id, "addr", addr, "err", err)
+	default:
+		defer context.AfterFunc(n.life.ctx, func() { conn.Close() })()
 		conn.SetTraffic(&n.counts.Nodes)
-		k := &link{id: hello.Id, addr: addr, version: handshake.Version(hello), conn: conn, dialed: true}
-		n.inbox.call(func(l *loop) { l.dialEnded(id) })
-		n.readLink(k)
-	})
+		n.readLink(&link{id: id, addr: addr, version: handshake.Version(hello), conn: conn, dialed: true})
+	}
 }
 
 // readLink reads a link until it ends.
 func (n *node) readLink(k *link) {
 	k.roundTrip = k.conn.RoundTrip()
-	n.inbox.addLinkEvent(k, linkUp)
+	n.inbox.addLinkEvent(k, (*loop).linkUp)
 	k.ended = k.readMessages(n)
 	if errors.Is(k.ended, errMalformed) || errors.Is(k.ended, proto.ErrFrameTooBig) {
 		n.remoteErrors.Warn("ended a link", "node", k.id, "from", k.conn.RemoteAddr(), "err", k.ended)
 	}
 	k.conn.Close()
-	n.inbox.addLinkEvent(k, linkEnd)
+	n.inbox.addLinkEvent(k, (*loop).linkEnd)
 }

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/bootstrap"
-	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/sessions"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
@@ -32,11 +32,11 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 
-	p, err := openPort(ctx, &cfg)
+	port, err := openPort(ctx, &cfg)
 	if err != nil {
 		return err
 	}
-	defer p.close()
+	defer port.Close()
 
 	if cfg.Private != nil {
 		private := proto.NewHandoffListener(cfg.Private)
@@ -51,7 +51,7 @@ func Run(ctx context.Context, cfg Config) error {
 		began := time.Now()
 		source := cfg.bootstrap()
 		source.Claim, source.Memory = claim, memory
-		d, err := openDaemon(ctx, cfg, p.lease(ctx), source)
+		d, err := openDaemon(ctx, cfg, port, source)
 		if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 			return nil
 		}
@@ -103,33 +103,25 @@ type daemon struct {
 
 // openDaemon returns a daemon that has its tree, from source. Its goroutines do not run yet. cfg
 // has its defaults. After an error the port is closed.
-func openDaemon(ctx context.Context, cfg Config, at *portLease, source *bootstrap.Config) (d *daemon, err error) {
-	l := net.Listener(at)
+func openDaemon(ctx context.Context, cfg Config, port net.Listener, source *bootstrap.Config) (d *daemon, err error) {
+	d = &daemon{port: leasePort(ctx, port)}
+	l := net.Listener(d.port)
 	defer func() {
 		if err != nil {
 			l.Close()
 		}
 	}()
 
-	me := &handshake.Identity{
-		ID:      handshake.NewID(),
-		Cluster: cfg.Cluster,
-		Alpha:   cfg.Alpha,
-		Addr:    dialableAddr(&cfg, l.Addr()),
-		Release: cfg.Version,
-		Secrets: cfg.Secrets,
-		Keys:    cfg.Keys,
-	}
-
-	var handshakes handshakeLimit
+	var started atomic.Pointer[server.Server]
 	if cfg.Keys != nil {
-		l = listenTLS(l, &cfg, &handshakes)
+		l = listenTLS(l, &cfg, &started)
 	}
 	if cfg.usesSeeds() {
 		l = proto.NewHandoffListener(l)
 	}
 
-	d = &daemon{port: at, listener: l}
+	d.listener = l
+	me := cfg.newIdentity(dialableAddr(&cfg, l.Addr()))
 	if d.start, err = bootstrap.FindTree(ctx, source, me, l); err != nil {
 		return nil, err
 	}
@@ -142,30 +134,31 @@ func openDaemon(ctx context.Context, cfg Config, at *portLease, source *bootstra
 		return nil, err
 	}
 
+	n := d.node
+	d.past = past.New(n.st, cfg.OldFiles)
 	srv := server.Config{
-		Node:    d.node,
-		Store:   d.start.Store,
+		Node:    n,
+		Store:   n.st,
 		Log:     cfg.Log,
-		Warn:    d.node.remoteErrors.Warn,
-		Peer:    d.node.acceptPeer,
-		Pollers: d.node.pollers,
-		Status:  d.node.Status,
-		Sync:    d.node.CatchUp,
-		Closed:  d.node.reasonClosed,
+		Warn:    n.remoteErrors.Warn,
+		Peer:    n.acceptPeer,
+		Pollers: n.pollers,
+		Status:  n.Status,
+		Sync:    n.CatchUp,
+		Closed:  n.reasonClosed,
 		Journal: me.Journal,
 		Secrets: cfg.Secrets,
-		Users:   &d.node.users,
-		Counts:  &d.node.counts,
-		Durable: d.node.durable,
-		Saved:   d.node.noteSaved,
-		Feed:    &d.node.feed,
-		Past:    past.New(d.start.Store, cfg.OldFiles),
+		Users:   &n.users,
+		Counts:  &n.counts,
+		Durable: n.durable,
+		Saved:   n.noteSaved,
+		Feed:    &n.feed,
+		Past:    d.past,
 	}
 
-	d.past = srv.Past
 	cfg.limitConns(&srv)
 	d.server, err = server.New(srv)
-	handshakes.use(d.server)
+	started.Store(d.server)
 	return d, err
 }
 
@@ -187,7 +180,9 @@ func (d *daemon) serve(ctx context.Context) error {
 	var parts sync.WaitGroup
 	if n.isFounding() || !n.isServing() {
 		parts.Go(func() {
-			if n.awaitFirstCommit(n.life.ctx) && n.awaitServing(n.life.ctx, n.cfg.Waiting) {
+			// The members agree on a first change without a client, once a majority is present.
+			agreed := func() bool { return !n.isFounding() }
+			if n.awaitTree(n.life.ctx, "/**", agreed) && n.awaitServing(n.life.ctx, n.cfg.Waiting) {
 				d.announceReady()
 			}
 		})
@@ -221,7 +216,8 @@ func (d *daemon) serve(ctx context.Context) error {
 	var err error
 	select {
 	case <-ctx.Done():
-		d.leave()
+		n.life.startLeaving()
+		n.members.Leave(n.life.ctx, d.moveClients) // hands over the slot, and then the clients
 	case err = <-served:
 	case err = <-n.life.failed:
 		d.prepareNext(err)
@@ -281,12 +277,6 @@ func (d *daemon) announceReady() {
 // writes.
 const moveTime = 500 * time.Millisecond
 
-// leave hands over this node's slot, and then its clients.
-func (d *daemon) leave() {
-	d.node.life.startLeaving()
-	d.node.members.Leave(d.node.life.ctx, d.moveClients)
-}
-
 // moveClients waits until clients have moved to other nodes. Clients of this release do so when the
 // node is no longer registered. Others do when it refuses a write, which they may repeat. No client
 // loses an answer.
@@ -298,7 +288,7 @@ func (d *daemon) moveClients(ctx context.Context) {
 		if err == nil {
 			return
 		}
-		d.node.life.refuseWrites()
+		d.node.life.advance(phaseRefusing)
 	}
 }
 

@@ -17,45 +17,31 @@ import (
 	"github.com/ha/doozer/server"
 )
 
-// port is the address at which a node listens. A node that gives up its cluster leaves it open for
-// the node that Run starts next, so no client finds the address closed, and no other program takes
-// it.
-type port struct {
-	listener net.Listener
-	handoff  *proto.HandoffListener // of the same listener; nil: only one node uses the port
-}
-
-// openPort listens at cfg.Addr.
-func openPort(ctx context.Context, cfg *Config) (*port, error) {
+// openPort listens at cfg.Addr. A node that gives up its cluster leaves the port open for the node
+// that Run starts next, so no client finds the address closed, and no other program takes it.
+func openPort(ctx context.Context, cfg *Config) (net.Listener, error) {
 	l, err := testnet.Listen(ctx, cfg.Addr)
-	if err != nil {
-		return nil, err
+	if err == nil && cfg.canStartAgain() {
+		l = proto.NewHandoffListener(l)
 	}
-	p := &port{listener: l}
-	if cfg.canStartAgain() {
-		p.handoff = proto.NewHandoffListener(l)
-		p.listener = p.handoff
-	}
-	return p, nil
-}
-
-func (p *port) close() { p.listener.Close() }
-
-// lease returns the listener for one node.
-func (p *port) lease(ctx context.Context) *portLease {
-	l := &portLease{Listener: p.listener, handoff: p.handoff}
-	l.ctx, l.end = context.WithCancel(context.WithoutCancel(ctx))
-	return l
+	return l, err
 }
 
 // portLease is a port in the hands of one node. To close it closes the port, unless keepOpen was
 // called.
 type portLease struct {
 	net.Listener
-	handoff *proto.HandoffListener
+	handoff *proto.HandoffListener // the same listener; nil: only one node uses the port
 	ctx     context.Context
 	end     context.CancelFunc
 	kept    atomic.Bool
+}
+
+func leasePort(ctx context.Context, port net.Listener) *portLease {
+	l := &portLease{Listener: port}
+	l.handoff, _ = port.(*proto.HandoffListener)
+	l.ctx, l.end = context.WithCancel(context.WithoutCancel(ctx))
+	return l
 }
 
 // keepOpen leaves the port open for the next node.
@@ -95,25 +81,18 @@ func (cfg *Config) checkCertificate(addr string) error {
 	return cfg.Keys.At(host)
 }
 
-// handshakeLimit is how many connections may be in a TLS handshake. The server starts when the node
-// has a tree. Until then the limit is fixed. Afterwards it is the number of connections that
-// clients leave free.
-type handshakeLimit struct{ srv atomic.Pointer[server.Server] }
-
-// use ends the fixed limit.
-func (h *handshakeLimit) use(srv *server.Server) { h.srv.Store(srv) }
-
-func (h *handshakeLimit) current() int {
-	if s := h.srv.Load(); s != nil {
-		return s.Room()
+// listenTLS returns l with TLS. The server starts when the node has a tree. Until then a fixed
+// number of connections may be in a TLS handshake, and afterwards as many as clients leave free.
+func listenTLS(l net.Listener, cfg *Config, started *atomic.Pointer[server.Server]) net.Listener {
+	limit := func() int {
+		if s := started.Load(); s != nil {
+			return s.Room()
+		}
+		return 4 * bootstrap.MaxAsking
 	}
-	return 4 * bootstrap.MaxAsking
-}
 
-// listenTLS returns l with TLS.
-func listenTLS(l net.Listener, cfg *Config, limit *handshakeLimit) net.Listener {
 	log := handshake.LimitedLog{To: cfg.Log}
-	return cfg.Keys.Listen(l, cfg.ClientKeys, limit.current, func(from net.Addr, reason error) {
+	return cfg.Keys.Listen(l, cfg.ClientKeys, limit, func(from net.Addr, reason error) {
 		if errors.Is(reason, io.EOF) || errors.Is(reason, syscall.ECONNRESET) || errors.Is(reason, syscall.EPIPE) {
 			// Nodes and clients dial several addresses at once, and leave all but one.
 			cfg.Log.Debug("a client left during the TLS handshake", "from", from, "err", reason)

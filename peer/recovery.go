@@ -138,10 +138,7 @@ func (l *loop) hearsQuorum() bool {
 	return !l.lacksMajority(func(id consensus.ID) bool { return silent[id] || !l.isLinked(id) })
 }
 
-func (l *loop) isLinked(id consensus.ID) bool {
-	r := l.remotes[id]
-	return id == l.me.ID || r != nil && r.link != nil
-}
+func (l *loop) isLinked(id consensus.ID) bool { return id == l.me.ID || l.linkTo(id) != nil }
 
 // lacksMajority reports whether too many members are gone for the cluster to agree on all changes.
 // A change of the members takes effect later, so there may be several sets of members, and each
@@ -180,22 +177,22 @@ func (l *loop) noteFree(other *proto.Hello) {
 // journals are there.
 func (l *loop) giveUpIfOver() {
 	founding, recovers := l.node.isFounding(), recovery.IsOn(l.st.View())
-	over := l.lacksMajority(l.hasEnded)
+	over, why := l.lacksMajority(l.hasEnded), errNoQuorum
+	if over {
+		why = errMajorityGone
+	}
+
 	var awaits []string
 	switch {
 	case !l.cfg.canStartAgain() || !founding && !recovers:
 	case founding && over && !recovers:
 		l.node.life.fail(errNeverBegan)
 	case founding && over:
-		l.node.life.fail(errMajorityGone)
+		l.node.life.fail(why)
 	case founding || !over && !l.survivor.isLonely():
 	default:
 		switch l.choose(over) {
 		case recovery.GiveUp:
-			why := errNoQuorum
-			if over {
-				why = errMajorityGone
-			}
 			l.node.life.fail(why)
 		case recovery.AwaitMembers:
 			awaits = l.missingMembers()
@@ -269,13 +266,6 @@ func (l *loop) hasEnded(id consensus.ID) bool {
 func (n *node) isFounding() bool {
 	v := n.st.View()
 	return v.Rev() < n.firstCommit && len(registry.Members(v)) > 1
-}
-
-// awaitFirstCommit waits until the members have agreed on a change, because a node does not serve
-// before. This happens without a client as soon as a majority is present. It returns false if the
-// node ended first.
-func (n *node) awaitFirstCommit(ctx context.Context) bool {
-	return n.awaitTree(ctx, "/**", func() bool { return !n.isFounding() })
 }
 
 // awaitTree waits until a condition holds that depends on the files of a glob. It returns false if

@@ -73,12 +73,11 @@ func (n *node) CatchUp(ctx context.Context) error {
 // Cluster returns what this node sees of its cluster. It is not ok if ctx or the loop has ended.
 func (n *node) Cluster(ctx context.Context) (membership.Cluster, bool) {
 	return askLoop(ctx, n, func(l *loop) membership.Cluster {
-		return membership.Cluster{
-			Info:    l.machine.Info(),
-			Configs: l.machine.Configs(),
-			Linked:  l.linkedNodes(),
-			View:    l.st.View(),
+		c := membership.Cluster{Info: l.machine.Info(), Configs: l.machine.Configs(), View: l.st.View()}
+		for k := range l.allLinks {
+			c.Linked = append(c.Linked, k.id)
 		}
+		return c
 	})
 }
 
@@ -90,10 +89,7 @@ func (n *node) clusterInfo(ctx context.Context) (consensus.Info, bool) {
 // Turn returns this node's position among the members. It is not ok if this node is not a healthy
 // member.
 func (n *node) Turn(ctx context.Context) (at membership.Turn, ok bool) {
-	info, ok := n.clusterInfo(ctx)
-	if !ok {
-		return at, false
-	}
+	info, _ := n.clusterInfo(ctx) // without it there are no members
 	return membership.TurnOf(n.me.ID, &info)
 }
 

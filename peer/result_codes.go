@@ -15,8 +15,7 @@ func codeOf(err error) int32 {
 	if err == nil {
 		return 0
 	}
-	var at *store.StepError
-	if errors.As(err, &at) {
+	if at, ok := errors.AsType[*store.StepError](err); ok {
 		return plainCode(at.Err) | int32(at.Step+1)<<codeBits
 	}
 	return plainCode(err)

@@ -99,9 +99,12 @@ func (l *loop) wantSnapshot(from consensus.ID) {
 	l.cfg.Log.Info("fell behind what others keep, fetching a snapshot", "from", addr, "applied", applied)
 	l.node.life.spawn(func() {
 		s, err := snapshot.Fetch(l.node.life.ctx, addr, l.me, applied, func(t *snapshot.Tree) (*store.Store, error) {
-			return buildReplacement(l.st, t)
+			return l.st.Successor(t.Applied, t.Rev, t.Files())
 		})
-		l.node.inbox.call(func(l *loop) { l.snapshotFetched(s, err) })
+		l.inbox.call(func(l *loop) {
+			l.fetching, l.fetchAt = false, l.now+int64(refetchPause)
+			l.continueFrom(s, err)
+		})
 	})
 }
 
@@ -109,42 +112,19 @@ func (l *loop) wantSnapshot(from consensus.ID) {
 // not registered in this node's tree is trusted only while no registered node has a link: all of
 // them may have been replaced while this node was paused.
 func (l *loop) snapshotAddress(from consensus.ID) string {
-	v := l.st.View()
-	if addr := registry.Addr(v, from); addr != "" {
-		return addr
-	}
-	for id, r := range l.remotes {
-		if r.link != nil && registry.Addr(v, id) != "" {
-			return ""
-		}
-	}
-	if r := l.remotes[from]; r != nil {
+	addr := registry.Addr(l.st.View(), from)
+	if r := l.remotes[from]; addr == "" && r != nil && len(l.linkedAddrs()) == 0 {
 		return r.addr
 	}
-	return ""
+	return addr
 }
 
-// buildReplacement builds a store that can replace st.
-func buildReplacement(st *store.Store, t *snapshot.Tree) (*store.Store, error) {
-	return st.Successor(t.Applied, t.Rev, t.Files())
-}
-
-// snapshotFetched uses a snapshot that was fetched, or logs why there is none.
-func (l *loop) snapshotFetched(s *snapshot.State, err error) {
-	l.fetching, l.fetchAt = false, l.now+int64(refetchPause)
+// continueFrom replaces this node's tree by a snapshot that is ahead, or logs why there is none.
+func (l *loop) continueFrom(s *snapshot.State, err error) {
+	if err == nil && s.Consensus.Applied > l.st.View().Applied() {
+		err = l.installTree(s)
+	}
 	if err != nil {
-		l.cfg.Log.Warn("cannot take a snapshot", "err", err)
-		return
-	}
-	l.continueFrom(s)
-}
-
-// continueFrom replaces this node's tree by s if that is ahead.
-func (l *loop) continueFrom(s *snapshot.State) {
-	if s.Consensus.Applied <= l.st.View().Applied() {
-		return
-	}
-	if err := l.installTree(s); err != nil {
 		l.cfg.Log.Warn("cannot take a snapshot", "err", err)
 	}
 }
@@ -180,7 +160,7 @@ func (n *node) reattach(ctx context.Context) {
 		switch {
 		case err == nil:
 			n.cfg.Log.Warn("attaching anew", "to", addr, "applied", n.st.View().Applied(), "rev", s.Consensus.Applied)
-			n.inbox.call(func(l *loop) { l.continueFrom(s) })
+			n.inbox.call(func(l *loop) { l.continueFrom(s, nil) })
 			return
 		case errors.Is(err, handshake.ErrRefused), errors.Is(err, snapshot.ErrOtherTree),
 			errors.Is(err, snapshot.ErrMalformed):
@@ -197,7 +177,7 @@ func (n *node) fetchNewer(ctx context.Context, addr string) (*snapshot.State, er
 		if err := t.CheckContinues(n.st.View()); err != nil {
 			return nil, err
 		}
-		return buildReplacement(n.st, t)
+		return n.st.Successor(t.Applied, t.Rev, t.Files())
 	})
 }
 
@@ -207,11 +187,9 @@ func (n *node) fetchNewer(ctx context.Context, addr string) (*snapshot.State, er
 // send their entries by that link.
 func (l *loop) knownAddresses() []string {
 	addrs := slices.Clone(l.cfg.Attach)
-	for _, ms := range l.machine.Configs() {
-		for _, id := range ms.Members {
-			if r := l.remotes[id]; r != nil {
-				addrs = append(addrs, r.addr)
-			}
+	for _, id := range l.otherMembers() {
+		if r := l.remotes[id]; r != nil {
+			addrs = append(addrs, r.addr)
 		}
 	}
 
@@ -221,10 +199,8 @@ func (l *loop) knownAddresses() []string {
 	}
 
 	seen := map[string]bool{"": true, l.me.Addr: true}
-	for id, r := range l.remotes {
-		if r.link != nil {
-			seen[registry.Addr(v, id)] = true
-		}
+	for _, addr := range l.linkedAddrs() {
+		seen[addr] = true
 	}
 
 	return slices.DeleteFunc(addrs, func(addr string) bool {

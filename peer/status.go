@@ -1,55 +1,56 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
 
-	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 )
 
 // Status returns the state of this node, and of the members as this node sees them.
 func (n *node) Status(ctx context.Context) (*proto.Status, error) {
-	type look struct {
-		consensus.Info
-		waiting, proposed int
-	}
-
-	info, ok := askLoop(ctx, n, func(l *loop) look {
-		return look{l.machine.Info(), l.clients.queue.n, l.clients.open.n}
-	})
+	s, ok := askLoop(ctx, n, (*loop).status)
 	if !ok {
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		return nil, server.ErrReadonly // the node has ended
+		return nil, cmp.Or(ctx.Err(), server.ErrReadonly) // or the node has ended
 	}
+	s.LeaseMS, s.Recovery = leaseLeft(n.lease.Load(), n.now()), n.recovery.Status()
+	if !s.Member {
+		s.Recovery.Spare = n.members.Reason()
+	}
+	return s, nil
+}
 
+// status returns the part of the status that takes the loop no time.
+func (l *loop) status() *proto.Status {
+	info := l.machine.Info()
 	s := &proto.Status{
-		ID:       n.me.ID,
-		Cluster:  n.me.Cluster,
-		Addr:     n.me.Addr,
-		Version:  n.cfg.Version,
+		ID:       l.me.ID,
+		Cluster:  l.me.Cluster,
+		Addr:     l.me.Addr,
+		Version:  l.cfg.Version,
 		Member:   info.Member,
 		Writable: info.Writable,
-		Leaving:  n.life.reached(phaseLeaving),
-		Joining:  n.members.IsJoining(),
+		Leaving:  l.life.reached(phaseLeaving),
+		Joining:  l.members.IsJoining(),
 		Quorum:   info.Quorum,
-		LeaseMS:  leaseLeft(n.lease.Load(), n.now()),
-		Waiting:  info.waiting,
-		Proposed: info.proposed,
-		Recovery: n.recovery.Status(),
-	}
-	if !info.Member {
-		s.Recovery.Spare = n.members.Reason()
+		Waiting:  l.clients.queue.n,
+		Proposed: l.clients.open.n,
 	}
 
 	for _, m := range info.Members {
-		s.Members = append(s.Members, memberStatus(info.Now, &m))
+		heard := int64(-1)
+		if m.Heard > 0 {
+			heard = max(0, info.Now-m.Heard) / int64(time.Millisecond)
+		}
+		s.Members = append(s.Members, proto.MemberStatus{
+			ID: m.ID, HeardMS: heard, Links: m.Links, Suspect: m.Suspect, Applied: m.Applied,
+			Slow: m.Slow, AnswerUS: (m.Answer + int64(time.Microsecond) - 1) / int64(time.Microsecond),
+		})
 	}
-	return s, nil
+	return s
 }
 
 // leaseLeft returns the milliseconds from now to until, rounded up: 0 means that there is no read
@@ -59,15 +60,4 @@ func leaseLeft(until, now int64) int64 {
 		return -1 // it is the only member
 	}
 	return (max(0, until-now) + int64(time.Millisecond) - 1) / int64(time.Millisecond)
-}
-
-func memberStatus(now int64, m *consensus.MemberInfo) proto.MemberStatus {
-	heard := int64(-1)
-	if m.Heard > 0 {
-		heard = max(0, now-m.Heard) / int64(time.Millisecond)
-	}
-	return proto.MemberStatus{
-		ID: m.ID, HeardMS: heard, Links: m.Links, Suspect: m.Suspect, Applied: m.Applied,
-		Slow: m.Slow, AnswerUS: (m.Answer + int64(time.Microsecond) - 1) / int64(time.Microsecond),
-	}
 }

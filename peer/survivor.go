@@ -77,13 +77,9 @@ func (l *loop) choose(ended bool) recovery.Choice {
 		applied[m.ID] = m.Applied
 	}
 
-	for id, r := range l.remotes {
-		if r.link != nil {
-			there = append(there, recovery.Witness{
-				Journal: recovery.JournalOf(v, id),
-				Ahead:   applied[id] > info.Applied,
-			})
-		}
+	for k := range l.allLinks {
+		ahead := applied[k.id] > info.Applied
+		there = append(there, recovery.Witness{Journal: recovery.JournalOf(v, k.id), Ahead: ahead})
 	}
 	return recovery.Choose(recovery.ClusterOf(v), recovery.StateOf(v), l.me.Journal, there, ended)
 }
@@ -120,11 +116,9 @@ func (l *loop) missingMembers() (addrs []string) {
 	if !registry.HasSlot(v, l.me.ID) {
 		return nil
 	}
-	for _, ms := range l.machine.Configs() {
-		for _, id := range ms.Members {
-			if !l.isLinked(id) && !l.hasEnded(id) {
-				addrs = append(addrs, nameOf(v, id))
-			}
+	for _, id := range l.otherMembers() {
+		if !l.isLinked(id) && !l.hasEnded(id) {
+			addrs = append(addrs, nameOf(v, id))
 		}
 	}
 	slices.Sort(addrs)

@@ -337,7 +337,6 @@ func (cfg *Config) bootstrap() *bootstrap.Config {
 		FastWrites:    cfg.FastWrites,
 		ReadersEnd:    cfg.readersEnd(),
 		OpenReads:     cfg.OpenReads,
-		Version:       cfg.Version,
 		Log:           cfg.Log,
 		Waiting:       cfg.Waiting,
 		Limits:        store.Config{History: cfg.History, HistoryBytes: cfg.HistoryBytes, MaxBytes: cfg.MaxBytes},

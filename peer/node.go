@@ -98,7 +98,6 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		Now:          now,
 		Changed:      changed,
 		Copies:       n.copies,
-		Version:      cfg.Version,
 		Timeout:      cfg.Timeout,
 		Pulse:        cfg.Pulse,
 		Drain:        cfg.Drain,

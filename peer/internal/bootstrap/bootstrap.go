@@ -43,7 +43,6 @@ type Config struct {
 	FastWrites      bool           // a new cluster begins in the fast mode
 	ReadersEnd      time.Duration  // how long a member may read from memory after a majority of the others has ended
 	OpenReads       bool
-	Version         string
 	Log             *slog.Logger
 	Waiting         func(whom string)
 	Limits          store.Config // of the tree

@@ -136,7 +136,7 @@ func (s *seeker) continueCluster(
 		}
 
 		report := recoveryreport.FormatRecovered(recoveryreport.DescribeRecovery(next, v, repliesOf(round), time.Now()))
-		own := append(registry.NewFiles(me, s.cfg.Version), store.File{Path: ctl.Last, Value: report})
+		own := append(registry.NewFiles(me), store.File{Path: ctl.Last, Value: report})
 		tree, err := continueTree(old, first, members, own, !next.MayLack)
 		if err != nil {
 			return err

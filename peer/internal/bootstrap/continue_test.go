@@ -77,13 +77,14 @@ func copyOf(t *testing.T, st *store.Store) *store.Store {
 
 // newSeeker returns a node without a tree, next to a journal.
 func newSeeker(journal string) *seeker {
-	cfg := &Config{Version: "v1", Log: slog.New(slog.DiscardHandler)}
+	cfg := &Config{Log: slog.New(slog.DiscardHandler)}
 	s := &seeker{cfg: cfg, callers: newCallers(), copies: snapshot.NewCopies(func() int64 { return 1 })}
 	s.reader = newOfferReader(cfg, "c", s.callers.wake)
 	s.journal.Store(&journal)
 	s.me.Store(&handshake.Identity{
 		ID:      handshake.NewID(),
 		Cluster: "c",
+		Release: "v1",
 		Alpha:   512,
 		Addr:    strings.ToLower(journal) + ":1",
 		Journal: journal,

@@ -129,7 +129,6 @@ func (h *host) start(change ...func(*Config)) *testNode {
 		Attach:  h.all.addrs(),
 		Members: len(h.all.list),
 		Recover: h.dir,
-		Version: "v1",
 		Log:     slog.New(slog.DiscardHandler),
 		Waiting: n.noteWait,
 	}
@@ -138,6 +137,7 @@ func (h *host) start(change ...func(*Config)) *testNode {
 		f(cfg)
 	}
 	n.me = &handshake.Identity{ID: handshake.NewID(), Cluster: "c", Alpha: 512, Addr: h.addr, Secrets: access.Open()}
+	n.me.Release = "v1"
 	ctx, end := context.WithCancel(t.Context())
 	n.end = end
 	h.all.mu.Lock()

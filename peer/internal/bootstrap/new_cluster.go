@@ -24,9 +24,9 @@ type founder struct {
 
 // files returns the files by which a founder is registered before it does that itself.
 func (m founder) files() []store.File {
-	files := []store.File{{Path: ctl.NodeFile(m.id, ctl.Addr), Value: []byte(m.addr)}}
+	files := []store.File{registry.NewFile(m.id, ctl.Addr, m.addr)}
 	if m.journal != "" {
-		files = append(files, store.File{Path: ctl.NodeFile(m.id, ctl.Journal), Value: []byte(m.journal)})
+		files = append(files, registry.NewFile(m.id, ctl.Journal, m.journal))
 	}
 	return files
 }
@@ -100,7 +100,7 @@ func beginCluster(st *store.Store, me *handshake.Identity, files []store.File) (
 // them, free slots up to cfg.Members, and the name and id of the cluster. This node is one of the
 // founders.
 func (cfg *Config) firstFiles(me *handshake.Identity, id string, members []founder) []store.File {
-	files := registry.NewFiles(me, cfg.Version)
+	files := registry.NewFiles(me)
 	for _, m := range members {
 		if m.id != me.ID {
 			files = append(files, m.files()...)

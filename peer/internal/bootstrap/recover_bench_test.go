@@ -38,7 +38,7 @@ func BenchmarkRecover100MB(b *testing.B) {
 	b.Run("continue", func(b *testing.B) {
 		for range b.N {
 			me := identityOf(members[0])
-			next, err := continueTree(treeIn(offer.tree), 1<<40, members, registry.NewFiles(me, "v1"), true)
+			next, err := continueTree(treeIn(offer.tree), 1<<40, members, registry.NewFiles(me), true)
 			must(b, err)
 			_, err = next.build(store.Config{}, me)
 			must(b, err)

@@ -81,7 +81,7 @@ func hasAllLocks(v store.View) bool {
 	}
 
 	for id := range registry.Nodes(v) {
-		if locks, _ := v.Get(ctl.NodeFile(id, ctl.Locks)); string(locks) != ctl.DurableLocks {
+		if registry.Entry(v, id, ctl.Locks) != ctl.DurableLocks {
 			return false
 		}
 	}
@@ -168,7 +168,7 @@ func continueTree(
 
 	slots := fillSlots(v, members)
 	next.added = append(next.added, slots...)
-	if before := registry.CountSlots(v); len(slots) > before && !hasFile(v, ctl.SlotCount) {
+	if before := len(registry.Slots(v)); len(slots) > before && !hasFile(v, ctl.SlotCount) {
 		next.added = append(next.added, store.File{
 			Path:  ctl.SlotCount,
 			Value: strconv.AppendInt(nil, int64(before), 10),
@@ -268,7 +268,7 @@ func lastAddr(v store.View, journal string) (addr string) {
 // predecessor, if that had one.
 func fillSlots(v store.View, members []founder) (files []store.File) {
 	var rest []int // free slots, as indices of files
-	for slot := range registry.Slots(v) {
+	for _, slot := range registry.Slots(v) {
 		f := store.File{Path: slot.Path}
 		journal := recovery.JournalOf(v, slot.ID)
 		i := slices.IndexFunc(members, func(m founder) bool { return journal != "" && m.journal == journal })

@@ -45,14 +45,14 @@ func foundAt(t *testing.T, first int64, members []founder) *snapshot.State {
 }
 
 func identityOf(m founder) *handshake.Identity {
-	return &handshake.Identity{ID: m.id, Addr: m.addr, Journal: m.journal, Cluster: "c", Alpha: 512}
+	return &handshake.Identity{ID: m.id, Addr: m.addr, Journal: m.journal, Cluster: "c", Alpha: 512, Release: "v1"}
 }
 
 // continueAt returns the first tree of a recovered cluster.
 func continueAt(t *testing.T, old store.View, first int64, members []founder) *snapshot.State {
 	t.Helper()
 	me := identityOf(members[0])
-	next, err := continueTree(treeOf(old), first, members, registry.NewFiles(me, "v1"), true)
+	next, err := continueTree(treeOf(old), first, members, registry.NewFiles(me), true)
 	assert.Equal(t, nil, err)
 	o, err := next.build(store.Config{}, me)
 	assert.Equal(t, nil, err)
@@ -63,7 +63,7 @@ func continueAt(t *testing.T, old store.View, first int64, members []founder) *s
 
 // slots returns the journals of the members, in the order of the slots.
 func slots(v store.View) (journals []string) {
-	for s := range registry.Slots(v) {
+	for _, s := range registry.Slots(v) {
 		journals = append(journals, recovery.JournalOf(v, s.ID))
 	}
 	return journals
@@ -267,7 +267,7 @@ func TestForkedRecoveredTree(t *testing.T) {
 	me := identityOf(next[0])
 	var trees []map[string]store.File
 	for _, tree := range []oldTree{treeOf(old.View()), treeIn(old)} {
-		s, err := continueTree(tree, 5000, next, registry.NewFiles(me, "v1"), true)
+		s, err := continueTree(tree, 5000, next, registry.NewFiles(me), true)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, tree.store, s.old)
 		o, err := s.build(store.Config{}, me)

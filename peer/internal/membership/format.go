@@ -57,7 +57,7 @@ func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 		v := k.Store.View()
 		text, late, err := nextFormat(v, format)
 		if old, ok := errors.AsType[*server.FormatError](err); ok {
-			old.Release = k.Version
+			old.Release = k.Me.Release
 		}
 
 		switch {
@@ -130,8 +130,7 @@ func (k *Keeper) answerFormat(ctx context.Context) error {
 
 // pulseOf returns the revision that a node had applied at its last pulse.
 func pulseOf(v store.View, id consensus.ID) int64 {
-	applied, _ := v.Get(ctl.NodeFile(id, ctl.Applied))
-	rev, _ := strconv.ParseInt(string(applied), 10, 64) // 0 if there is none
+	rev, _ := strconv.ParseInt(registry.Entry(v, id, ctl.Applied), 10, 64) // 0 if there is none
 	return rev
 }
 
@@ -139,8 +138,7 @@ func pulseOf(v store.View, id consensus.ID) int64 {
 // silent ones have not registered themselves yet: other nodes have noted their addresses.
 func nodesBelow(v store.View, format int) (old, silent []string) {
 	for id := range registry.Nodes(v) {
-		knows, _ := v.Get(ctl.NodeFile(id, ctl.Knows))
-		highest, _ := strconv.Atoi(string(knows)) // 0 if there is no such file
+		highest, _ := strconv.Atoi(registry.Entry(v, id, ctl.Knows)) // 0 if there is no such file
 		_, registered := v.Get(ctl.NodeFile(id, ctl.Version))
 		switch name := describeNode(v, id); {
 		case registered <= 0:
@@ -163,7 +161,7 @@ func nodesBelow(v store.View, format int) (old, silent []string) {
 // describeNode returns a node's address and release, as far as they are registered.
 func describeNode(v store.View, id consensus.ID) string {
 	name := cmp.Or(registry.Addr(v, id), id)
-	if release, _ := v.Get(ctl.NodeFile(id, ctl.Version)); len(release) > 0 {
+	if release := registry.Entry(v, id, ctl.Version); release != "" {
 		return fmt.Sprintf("%s (%.40s)", name, release)
 	}
 	return name

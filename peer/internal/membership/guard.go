@@ -181,7 +181,7 @@ type memberList struct {
 func membersAfter(v store.View, steps []store.Step) *memberList {
 	written := make(map[string]string)
 	slots := make(map[string]consensus.ID)
-	for slot := range registry.Slots(v) {
+	for _, slot := range registry.Slots(v) {
 		slots[slot.Path] = slot.ID
 	}
 
@@ -235,7 +235,7 @@ func stepError(v store.View, s store.Step) error {
 func membersChecks(v store.View) []store.Step {
 	_, rev := v.Get(ctl.Journals)
 	checks := []store.Step{{Kind: store.Check, Path: ctl.Journals, Rev: max(rev, store.Missing)}}
-	for slot := range registry.Slots(v) {
+	for _, slot := range registry.Slots(v) {
 		checks = append(checks, store.Step{Kind: store.Check, Path: slot.Path, Rev: slot.Rev})
 	}
 	return checks

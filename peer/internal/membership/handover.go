@@ -255,7 +255,7 @@ func observe(v store.View, self consensus.ID, info *consensus.Info, alpha int64)
 	o.fits = recovery.MayHaveMembers(v,
 		slices.DeleteFunc(registry.Members(v), func(id consensus.ID) bool { return id == self }))
 	slotted := make(map[consensus.ID]bool)
-	for slot := range registry.Slots(v) {
+	for _, slot := range registry.Slots(v) {
 		o.slots = append(o.slots, slot)
 		slotted[slot.ID] = true
 	}

@@ -96,7 +96,7 @@ func silentSpares(c *Cluster) map[consensus.ID]int64 {
 		}
 	}
 
-	for slot := range registry.Slots(c.View) {
+	for _, slot := range registry.Slots(c.View) {
 		if registry.Addr(c.View, slot.ID) == "" {
 			revs[slot.ID] = slot.Rev
 		}

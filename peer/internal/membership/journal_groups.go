@@ -236,7 +236,7 @@ func (k *Keeper) firstGroup(v store.View, groups []recovery.JournalGroup) []stor
 	if _, rev := v.Get(ctl.Durable); rev == store.Missing {
 		steps = append(steps, fileStep(v, ctl.Durable, ctl.FormatDurable(!k.FastWrites)))
 	}
-	for slot := range registry.Slots(v) {
+	for _, slot := range registry.Slots(v) {
 		steps = append(steps, store.Step{Kind: store.Set, Path: slot.Path, Value: []byte(slot.ID), Rev: slot.Rev})
 	}
 	return steps

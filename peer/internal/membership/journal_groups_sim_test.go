@@ -529,7 +529,7 @@ func TestSlotAfterRecovery(t *testing.T) {
 		time.Sleep(time.Minute)
 		_, rev := w.st.View().Get(ctl.SlotCount)
 		assert.Equal(t, int64(store.Missing), rev)
-		assert.Equal(t, 4, registry.CountSlots(w.st.View()))
+		assert.Equal(t, 4, len(registry.Slots(w.st.View())))
 	}, "A", "B", "C", "D")
 }
 

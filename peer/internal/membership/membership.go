@@ -67,7 +67,6 @@ type Config struct {
 	Copies  *snapshot.Copies // those that other nodes take of the tree
 
 	// As in peer.Config.
-	Version      string
 	Timeout      time.Duration
 	Pulse        time.Duration
 	Drain        time.Duration
@@ -227,9 +226,8 @@ func (k *Keeper) reportWritable(ctx context.Context, has bool) (time.Duration, e
 	}
 
 	k.joining.Store(has != info.Writable)
-	said, _ := v.Get(ctl.NodeFile(k.Me.ID, ctl.Writable))
 	var err error
-	switch reported := string(said) == "true"; {
+	switch reported := registry.Entry(v, k.Me.ID, ctl.Writable) == "true"; {
 	case info.Writable && !reported:
 		err = k.setOwnEntry(ctx, ctl.Writable, []byte("true"))
 	case !info.Writable && reported:
@@ -246,7 +244,7 @@ func (k *Keeper) reportWritable(ctx context.Context, has bool) (time.Duration, e
 // happens if the node found a cluster that was started in another way, such as by a trial of
 // doozerd alone.
 func (k *Keeper) WarnFewSlots(expected int) {
-	if count := registry.CountSlots(k.Store.View()); count < expected {
+	if count := len(registry.Slots(k.Store.View())); count < expected {
 		k.Log.Warn("the cluster has fewer slots for members than -members says: doozer members add makes more",
 			"slots", count, "members", expected)
 	}

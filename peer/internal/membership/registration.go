@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -24,8 +25,7 @@ import (
 
 // registration returns the files by which this node registers.
 func (k *Keeper) registration() []store.File {
-	limit := store.File{Path: ctl.NodeFile(k.Me.ID, ctl.MaxBytes), Value: strconv.AppendInt(nil, k.MaxBytes, 10)}
-	return append(registry.NewFiles(k.Me, k.Version), limit)
+	return append(registry.NewFiles(k.Me), registry.NewFile(k.Me.ID, ctl.MaxBytes, fmt.Sprint(k.MaxBytes)))
 }
 
 // isRegistered reports whether a tree has the whole registration of this node.
@@ -91,7 +91,7 @@ func deletionOf(v store.View, id consensus.ID) (steps []store.Step) {
 // was faster.
 func (k *Keeper) removeNode(ctx context.Context, v store.View, id consensus.ID) error {
 	steps := deletionOf(v, id)
-	for slot := range registry.Slots(v) {
+	for _, slot := range registry.Slots(v) {
 		if slot.ID == id {
 			steps = append(steps, store.Step{Kind: store.Set, Path: slot.Path, Rev: slot.Rev})
 		}

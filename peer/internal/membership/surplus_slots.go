@@ -37,10 +37,10 @@ func (c *slotCount) text() []byte {
 func findSurplus(v store.View) (surplus int, free []registry.Slot) {
 	text, _ := v.Get(ctl.SlotCount)
 	c, ok := parseSlotCount(string(text))
-	if surplus = registry.CountSlots(v) - c.wanted; !ok || surplus <= 0 {
+	if surplus = len(registry.Slots(v)) - c.wanted; !ok || surplus <= 0 {
 		return 0, nil
 	}
-	for slot := range registry.Slots(v) {
+	for _, slot := range registry.Slots(v) {
 		if slot.ID == "" && len(free) < surplus &&
 			!slices.Contains(c.added, strings.TrimPrefix(slot.Path, ctl.Slots+"/")) {
 			free = append(free, slot)
@@ -67,7 +67,7 @@ func deletionOfSurplus(v store.View) (steps []store.Step) {
 // freeSlots returns the slots that a node can take.
 func freeSlots(v store.View) (free []registry.Slot) {
 	_, surplus := findSurplus(v)
-	for slot := range registry.Slots(v) {
+	for _, slot := range registry.Slots(v) {
 		if slot.ID == "" && !slices.Contains(surplus, slot) {
 			free = append(free, slot)
 		}

@@ -49,7 +49,7 @@ type simAbout struct {
 
 func aboutNodes(v store.View) *simAbout {
 	a := &simAbout{
-		slots:   slices.Collect(registry.Slots(v)),
+		slots:   registry.Slots(v),
 		members: registry.Members(v),
 		addrs:   make(map[string]string),
 		status:  recovery.StatusOf(v),

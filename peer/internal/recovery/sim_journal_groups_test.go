@@ -70,7 +70,7 @@ func (w *simWorld) keepGroups(n *simNode) {
 		}
 		id, first := v.Get(ctl.ID)
 		steps = append(steps, setStep(v, ctl.Begun, string(recovery.FormatBegun(string(id), string(id), first))))
-		for slot := range registry.Slots(v) {
+		for _, slot := range registry.Slots(v) {
 			steps = append(steps, store.Step{Kind: store.Set, Path: slot.Path, Value: []byte(slot.ID), Rev: slot.Rev})
 		}
 	case recovery.WriteRecord:
@@ -105,7 +105,7 @@ func (w *simWorld) keepGroups(n *simNode) {
 func withChecks(v store.View, steps []store.Step) []store.Step {
 	_, rev := v.Get(ctl.Journals)
 	steps = append(steps, store.Step{Kind: store.Check, Path: ctl.Journals, Rev: max(rev, store.Missing)})
-	for slot := range registry.Slots(v) {
+	for _, slot := range registry.Slots(v) {
 		steps = append(steps, store.Step{Kind: store.Check, Path: slot.Path, Rev: slot.Rev})
 	}
 	return steps

@@ -417,10 +417,7 @@ func (w *simWorld) found(n *simNode, next *recovery.RecoveredCluster) bool {
 	w.checkOver(from, n.asked)
 	old := from.view()
 	first := next.Above + 1 + int64(w.rnd.IntN(w.jump))
-	slots := 0
-	for range registry.Slots(old) {
-		slots++
-	}
+	slots := len(registry.Slots(old))
 
 	var members []simMember
 	var set recovery.JournalGroup

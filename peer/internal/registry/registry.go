@@ -21,42 +21,25 @@ type Slot struct {
 	ID   consensus.ID // "": the slot is free
 }
 
-// Slots yields all slots, in the order of their names.
-func Slots(v store.View) iter.Seq[Slot] {
-	return func(yield func(Slot) bool) {
-		names, err := v.Entries(ctl.Slots, 0)
-		if err != nil {
-			return // there are none
+// Slots returns all slots, free ones included, in the order of their names.
+func Slots(v store.View) (slots []Slot) {
+	for name := range Names(v, ctl.Slots) {
+		path := ctl.SlotFile(name)
+		id, rev := v.Get(path)
+		if ctl.IsFree(id) {
+			id = nil
 		}
-
-		for name := range names {
-			path := ctl.SlotFile(name)
-			id, rev := v.Get(path)
-			if rev < 1 {
-				continue // a directory
-			}
-			if ctl.IsFree(id) {
-				id = nil
-			}
-			if !yield(Slot{path, rev, string(id)}) {
-				return
-			}
+		if rev > 0 { // no directory
+			slots = append(slots, Slot{path, rev, string(id)})
 		}
 	}
-}
-
-// CountSlots returns the number of slots, free ones included.
-func CountSlots(v store.View) (count int) {
-	for range Slots(v) {
-		count++
-	}
-	return count
+	return slots
 }
 
 // SlotOf returns the slot of a node. ok is false if it has none. The id "" finds the first free
 // slot.
 func SlotOf(v store.View, id consensus.ID) (slot Slot, ok bool) {
-	for s := range Slots(v) {
+	for _, s := range Slots(v) {
 		if s.ID == id {
 			return s, true
 		}
@@ -74,7 +57,7 @@ func HasSlot(v store.View, id consensus.ID) bool {
 // duplicates. A typo must not become a member.
 func Members(v store.View) []consensus.ID {
 	var ids []consensus.ID
-	for s := range Slots(v) {
+	for _, s := range Slots(v) {
 		if handshake.ValidID(s.ID) && Addr(v, s.ID) != "" {
 			ids = append(ids, s.ID)
 		}
@@ -84,51 +67,56 @@ func Members(v store.View) []consensus.ID {
 }
 
 // Nodes yields the ids of all registered nodes, in order.
-func Nodes(v store.View) iter.Seq[consensus.ID] {
-	ids, err := v.Entries(ctl.Nodes, 0)
-	if err != nil {
-		return func(func(consensus.ID) bool) {} // there are none
+func Nodes(v store.View) iter.Seq[consensus.ID] { return Names(v, ctl.Nodes) }
+
+// Names yields the names in a directory in byte order, or none if it is no directory.
+func Names(v store.View, dir string) iter.Seq[string] {
+	if names, err := v.Entries(dir, 0); err == nil {
+		return names
 	}
-	return ids
+	return func(func(string) bool) {}
+}
+
+// Entry returns the value of a node's entry, or "".
+func Entry(v store.View, id consensus.ID, entry string) string {
+	value, _ := v.Get(ctl.NodeFile(id, entry))
+	return string(value)
 }
 
 // Addr returns the address at which a node can be dialed, or "".
-func Addr(v store.View, id consensus.ID) string {
-	addr, _ := v.Get(ctl.NodeFile(id, ctl.Addr))
-	return string(addr)
-}
+func Addr(v store.View, id consensus.ID) string { return Entry(v, id, ctl.Addr) }
 
 // FilesOf returns the files by which a node is registered, its address first.
 func FilesOf(v store.View, id consensus.ID) (files []store.File) {
-	names, err := v.Entries(ctl.Nodes+"/"+id, 0)
-	if err != nil {
-		return nil
-	}
-	for name := range names { // in byte order
-		if value, rev := v.Get(ctl.NodeFile(id, name)); rev > 0 {
-			files = append(files, store.File{Path: ctl.NodeFile(id, name), Value: value, Rev: rev})
+	for name := range Names(v, ctl.Nodes+"/"+id) {
+		if f, ok := v.File(ctl.NodeFile(id, name)); ok {
+			files = append(files, f)
 		}
 	}
 	return files
 }
 
-// NewFiles returns the files by which a node registers. version is that of its program.
-func NewFiles(me *handshake.Identity, version string) []store.File {
+// NewFile returns an entry of a node.
+func NewFile(id consensus.ID, entry, value string) store.File {
+	return store.File{Path: ctl.NodeFile(id, entry), Value: []byte(value)}
+}
+
+// NewFiles returns the files by which a node registers.
+func NewFiles(me *handshake.Identity) []store.File {
 	hostname, err := os.Hostname()
 	if err != nil {
 		hostname = "unknown"
 	}
 
 	files := []store.File{
-		{Path: ctl.NodeFile(me.ID, ctl.Addr), Value: []byte(me.Addr)},
-		{Path: ctl.NodeFile(me.ID, ctl.Hostname), Value: []byte(hostname)},
-		{Path: ctl.NodeFile(me.ID, ctl.Knows), Value: strconv.AppendInt(nil, store.Format, 10)},
-		{Path: ctl.NodeFile(me.ID, ctl.Version), Value: []byte(version)},
-		{Path: ctl.NodeFile(me.ID, ctl.Reads), Value: []byte(ctl.NewestReads)},
+		NewFile(me.ID, ctl.Addr, me.Addr),
+		NewFile(me.ID, ctl.Hostname, hostname),
+		NewFile(me.ID, ctl.Knows, strconv.Itoa(store.Format)),
+		NewFile(me.ID, ctl.Version, me.Release),
+		NewFile(me.ID, ctl.Reads, ctl.NewestReads),
 	}
 	if me.Journal != "" {
-		files = append(files, store.File{Path: ctl.NodeFile(me.ID, ctl.Journal), Value: []byte(me.Journal)},
-			store.File{Path: ctl.NodeFile(me.ID, ctl.Locks), Value: []byte(ctl.DurableLocks)})
+		files = append(files, NewFile(me.ID, ctl.Journal, me.Journal), NewFile(me.ID, ctl.Locks, ctl.DurableLocks))
 	}
 	return files
 }

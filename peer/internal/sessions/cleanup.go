@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/peer/internal/membership"
+	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
 )
 
@@ -227,12 +228,7 @@ func (c *cleaner) readEnded(most int) (v store.View, notes []leftover, err error
 	}
 
 	v = c.Store.View()
-	names, err := v.Entries(ctl.Ended, 0)
-	if err != nil {
-		return v, nil, nil // there are none
-	}
-
-	for name := range names {
+	for name := range registry.Names(v, ctl.Ended) {
 		path := ctl.Ended + "/" + name
 		if _, rev := v.Get(path); rev > 0 && rev <= known { // an index may lack the latest files of a later one
 			notes = append(notes, leftover{ownedFile{path, rev}, deletion{{Kind: store.Del, Path: path, Rev: rev}}})

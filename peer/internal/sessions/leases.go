@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/peer/internal/leases"
 	"github.com/ha/doozer/peer/internal/membership"
+	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -238,11 +239,7 @@ func (k *Keeper) TidyLeases(ctx context.Context) {
 // oldestRenewal returns the lowest revision of all sessions that have the lease of the cluster.
 func oldestRenewal(v store.View) int64 {
 	oldest := int64(math.MaxInt64)
-	names, err := v.Entries(ctl.Sessions, 0)
-	if err != nil {
-		return oldest // there are none
-	}
-	for name := range names {
+	for name := range registry.Names(v, ctl.Sessions) {
 		if _, rev := v.Get(ctl.Sessions + "/" + name); rev > 0 && rev < oldest && !hasOwnLease(v, name) {
 			oldest = rev
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -108,11 +109,7 @@ func (t *Tree) CheckContinues(v store.View) error {
 
 // HoldsData reports whether there are files outside of /ctl.
 func HoldsData(v store.View) bool {
-	names, err := v.Entries("/", 0)
-	if err != nil {
-		return false
-	}
-	for name := range names {
+	for name := range registry.Names(v, "/") {
 		if "/"+name != ctl.Dir {
 			return true
 		}

@@ -17,107 +17,83 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// maxValue is longer than any value that a valueChecker accepts.
+// maxValue is longer than any value that Check accepts in such a file.
 const maxValue = 2 * store.MaxPath
 
 // Check returns an error if the cluster could not use the value of a file, or would misread it.
+// Files that neither nodes nor clients act on may have any value.
 func Check(path string, value []byte) error {
-	if check := valueChecker(path); check != nil {
-		return check(string(value[:min(len(value), maxValue)]))
-	}
-	return nil
-}
-
-// valueChecker returns the check for a file under /ctl that nodes or clients act on. It returns nil
-// for all other files, which may have any value.
-func valueChecker(path string) func(text string) error {
-	if !ctl.Contains(path) {
+	top, below := ctl.CutTop(path)
+	if !ctl.Contains(path) || top == ctl.Sessions { // the most frequent ones
 		return nil
 	}
-	if path == ctl.Durable {
-		return checkDurable
-	}
 
-	switch top, below := ctl.CutTop(path); top {
+	text := string(value[:min(len(value), maxValue)])
+	word := strings.TrimSpace(text)
+	switch top {
+	case ctl.Recovery:
+		if path == ctl.Durable && word != ctl.DurableOn && word != ctl.DurableOff && word != ctl.DurableOffNow {
+			return fmt.Errorf("%.40q is neither true nor false", text)
+		}
 	case ctl.Lease:
-		return checkLease
+		if word == "" {
+			return fmt.Errorf("the value is empty: to restore the default of %v, delete the file", proto.DefaultLease)
+		}
+		_, err := proto.ParseLease([]byte(text))
+		return err
 	case ctl.Quotas:
-		if below == "" {
-			return refuseQuotaDir
-		}
-		return checkQuota
+		return checkQuota(below, text)
 	case ctl.Slots:
-		return checkSlot
+		if word != "" { // a blank line is an empty slot
+			return checkID(text)
+		}
 	case ctl.Founders:
-		return checkID
+		return checkID(text)
 	case ctl.Name:
-		return checkClusterName
+		// Sessions can have more characters: the names of clusters are also in addresses.
+		if !isSession(text) || !store.IsPlainPath("/"+text) {
+			return fmt.Errorf("%.40q is not a name: that has characters of A-Z a-z 0-9 . - _, and no line feed", text)
+		}
 	case ctl.Links:
-		if strings.HasPrefix("/"+below, ctl.Users+"/") {
-			return checkUserLink
-		}
-		return checkLink
+		return checkLink("/"+below, text)
 	case ctl.Services:
-		return func(addr string) error { return checkAddress(strings.TrimSpace(addr)) }
+		return checkAddress(word)
 	case ctl.Users:
-		return func(text string) error {
-			_, err := rights.Parse(below, []byte(text))
-			return err
-		}
+		_, err := rights.Parse(below, []byte(text))
+		return err
 	case ctl.Nodes:
-		return nodeFileChecker(below[strings.LastIndex(below, "/")+1:])
+		return checkNodeEntry(below[strings.LastIndex(below, "/")+1:], text)
 	}
 	return nil
 }
 
-// nodeFileChecker returns the check for an entry of a node's directory.
-func nodeFileChecker(entry string) func(text string) error {
+// checkNodeEntry checks an entry of a node's directory.
+func checkNodeEntry(entry, text string) error {
 	switch entry {
 	case ctl.Addr:
-		return checkAddress
+		return checkAddress(text)
 	case ctl.Applied:
-		return checkRevision
+		if _, err := quantity.ParseInt(text, 64); err != nil {
+			return fmt.Errorf("%.40q is not a revision, as in 16385", text)
+		}
 	case ctl.Writable, ctl.Leaving:
-		return checkTrue
+		if text != "true" {
+			return fmt.Errorf("%.40q is not true: to say no, delete the file", text)
+		}
 	}
 	return nil
 }
 
-func checkDurable(text string) error {
-	switch strings.TrimSpace(text) {
-	case ctl.DurableOn, ctl.DurableOff, ctl.DurableOffNow:
-		return nil
+func checkQuota(dir, text string) error {
+	if dir == "" {
+		return fmt.Errorf("%s is a directory: write the quota of the whole tree to %[1]s/. and that of /a to %[1]s/a",
+			ctl.Quotas)
 	}
-	return fmt.Errorf("%.40q is neither true nor false", text)
-}
-
-func checkLease(text string) error {
-	if strings.TrimSpace(text) == "" {
-		return fmt.Errorf("the value is empty: to restore the default of %v, delete the file", proto.DefaultLease)
-	}
-	_, err := proto.ParseLease([]byte(text))
-	return err
-}
-
-func checkQuota(text string) error {
 	if strings.TrimSpace(text) == "" {
 		return errors.New("the value is empty: to remove the quota, delete the file")
 	}
 	_, err := quantity.ParseSize(text)
 	return err
-}
-
-func refuseQuotaDir(string) error {
-	return fmt.Errorf("%s is a directory: write the quota of the whole tree to %[1]s/. and that of /a to %[1]s/a",
-		ctl.Quotas)
-}
-
-// checkSlot accepts a blank line as an empty slot.
-func checkSlot(id string) error {
-	if strings.TrimSpace(id) == "" {
-		return nil
-	}
-	return checkID(id)
 }
 
 func checkID(id string) error {
@@ -127,37 +103,23 @@ func checkID(id string) error {
 	return nil
 }
 
-// checkClusterName accepts fewer characters than checkSession, because the names of clusters are
-// also in addresses.
-func checkClusterName(name string) error {
-	if checkSession(name) != nil || !store.IsPlainPath("/"+name) {
-		return fmt.Errorf("%.40q is not a name: that has characters of A-Z a-z 0-9 . - _, and no line feed", name)
-	}
-	return nil
-}
-
-func checkLink(text string) error {
-	if _, ok := ctl.ParseLifetime(text); !ok && checkSession(text) != nil {
+// checkLink checks the link to a file. It refuses sessions for users: their end would not reach the
+// table of users, which looks for writes of their files.
+func checkLink(file, text string) error {
+	switch _, isLifetime := ctl.ParseLifetime(text); {
+	case isLifetime:
+	case strings.HasPrefix(file, ctl.Users+"/"):
+		return errors.New("a user cannot belong to a session")
+	case !isSession(text):
 		return fmt.Errorf("%.40q is neither the name of a session nor a lifetime, as in \"for 10m\", without a line feed",
 			text)
 	}
 	return nil
 }
 
-// checkUserLink refuses sessions: their end would not reach the table of users, which looks for
-// writes of their files.
-func checkUserLink(text string) error {
-	if _, ok := ctl.ParseLifetime(text); !ok {
-		return errors.New("a user cannot belong to a session")
-	}
-	return nil
-}
-
-func checkSession(name string) error {
-	if name == "" || strings.Contains(name, "/") || store.CheckPath("/"+name) != nil {
-		return fmt.Errorf("%.40q is not the name of a session, which has no line feed", name)
-	}
-	return nil
+// isSession reports whether a session can have this name.
+func isSession(name string) bool {
+	return name != "" && !strings.Contains(name, "/") && store.CheckPath("/"+name) == nil
 }
 
 // checkAddress also accepts a host alone, because clients add the port.
@@ -171,20 +133,6 @@ func checkAddress(addr string) error {
 	}
 	if err != nil || addr == "" || strings.ContainsAny(addr, " \t\r\n/?&,") {
 		return errors.New("not an address: write host:port, as in 10.0.0.1:8046, without a line feed")
-	}
-	return nil
-}
-
-func checkRevision(text string) error {
-	if _, err := quantity.ParseInt(text, 64); err != nil {
-		return fmt.Errorf("%.40q is not a revision, as in 16385", text)
-	}
-	return nil
-}
-
-func checkTrue(text string) error {
-	if text != "true" {
-		return fmt.Errorf("%.40q is not true: to say no, delete the file", text)
 	}
 	return nil
 }

@@ -114,7 +114,7 @@ func TestListenerWithoutProof(t *testing.T) {
 	} {
 		why := r.meets(t, host(t, func(v *visitor) {
 			v.request()
-			v.answer(&proto.Hello{Version: handshake.NewestVersion(), Id: handshake.NewID(), Nonce: access.Nonce()})
+			v.answer(&proto.Hello{Version: handshake.NewestVersion, Id: handshake.NewID(), Nonce: access.Nonce()})
 			theirs, _ := v.request()
 			h := listenerHello()
 			h.Proof = proof(theirs.GetProof())
@@ -135,7 +135,7 @@ func TestListenersHelloIsProven(t *testing.T) {
 	} {
 		addr := host(t, func(v *visitor) {
 			_, said := v.request()
-			ask := &proto.Hello{Version: handshake.NewestVersion(), Id: handshake.NewID(), Nonce: access.Nonce()}
+			ask := &proto.Hello{Version: handshake.NewestVersion, Id: handshake.NewID(), Nonce: access.Nonce()}
 			challenge, _ := ask.MarshalVT()
 			v.answer(ask)
 			v.request()

@@ -326,10 +326,10 @@ func TestSilentCaller(t *testing.T) {
 // this one's does not.
 func TestNextReleaseLinks(t *testing.T) {
 	r := start(t, testConfig())
-	_, err := stranger(t, r, handshake.NewID(), func(h *proto.Hello) { h.Newest = handshake.NewestVersion() + 1 })
+	_, err := stranger(t, r, handshake.NewID(), func(h *proto.Hello) { h.Newest = handshake.NewestVersion + 1 })
 	assert.Equal(t, nil, err)
 	_, err = stranger(t, r, handshake.NewID(), func(h *proto.Hello) {
-		h.Version, h.Newest, h.Via = handshake.NewestVersion()+1, handshake.NewestVersion()+2, "9.9"
+		h.Version, h.Newest, h.Via = handshake.NewestVersion+1, handshake.NewestVersion+2, "9.9"
 	})
 	assert.T(t, err != nil && strings.Contains(err.Error(), `to release "9.9" first`), err)
 }

@@ -119,7 +119,7 @@ func TestHelloRefused(t *testing.T) {
 	r := start(t, testConfig())
 	for what, change := range map[string]func(*proto.Hello){
 		fmt.Sprint("version ",
-			handshake.NewestVersion()+1): func(h *proto.Hello) { h.Version = handshake.NewestVersion() + 1 },
+			handshake.NewestVersion+1): func(h *proto.Hello) { h.Version = handshake.NewestVersion + 1 },
 		"which is none":     func(h *proto.Hello) { h.Id = "../../etc/passwd" },
 		"is this node":      func(h *proto.Hello) { h.Id = r.ID },
 		`cluster ""`:        func(h *proto.Hello) { h.Cluster = "" },

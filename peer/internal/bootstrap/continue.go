@@ -40,22 +40,22 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 		offer.State = new(proto.TreeState) // other nodes need not wait for it
 	}
 
-	s.updateIdentity(func(me *handshake.Identity) {
-		me.Offer = func(*proto.Hello) *proto.Offer { return offer }
-		me.Journal, me.Offers, me.OffersFormat, me.Recovers, me.Stage = "", nil, 0, false, proto.Stage_TAKING
-		if o != nil {
-			me.Journal, me.Offers, me.OffersFormat, me.Recovers = o.journal, offer.State, o.format(),
-				len(o.state.Groups) > 0
-		}
-		if own.waitFor == "" {
-			me.Stage = proto.Stage_NONE
-		}
-	})
-
-	s.offered.Store(nil)
-	if o != nil {
-		s.offered.Store(o.tree)
+	me := *s.me.Load()
+	me.Offer = func(*proto.Hello) *proto.Offer { return offer }
+	me.Journal, me.Offers, me.OffersFormat, me.Stage = "", nil, 0, proto.Stage_TAKING
+	if own.waitFor == "" {
+		me.Stage = proto.Stage_NONE
 	}
+
+	var tree *store.Store
+	if o != nil {
+		me.Journal, me.Offers, tree = o.journal, offer.State, o.tree
+	}
+	if tree != nil {
+		me.OffersFormat = handshake.NeededFormat(tree.View())
+	}
+	s.offered.Store(tree)
+	s.me.Store(&me)
 	return own
 }
 

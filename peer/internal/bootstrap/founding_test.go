@@ -171,8 +171,8 @@ func TestOneRoundIsNotEnough(t *testing.T) {
 // A cluster begins with the new format if all of its founders know that, and so do the seeds that
 // become spares.
 func TestFirstFormat(t *testing.T) {
-	assert.Equal(t, store.Format, handshake.KnownFormat(handshake.NewestVersion()))
-	round := []seedReply{{Version: handshake.NewestVersion()}}
+	assert.Equal(t, store.Format, handshake.KnownFormat(handshake.NewestVersion))
+	round := []seedReply{{Version: handshake.NewestVersion}}
 	for _, c := range []struct {
 		version uint32
 		want    int

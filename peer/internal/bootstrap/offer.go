@@ -76,16 +76,6 @@ func (o *offer) addTree(st *store.Store, at int64) {
 	}
 }
 
-// format returns the format of mutations that a node has to know for the tree.
-func (o *offer) format() int {
-	if o.tree == nil {
-		return 0
-	}
-	text, _ := o.tree.View().Get(ctl.Format)
-	_, next := ctl.FormatNumbers(string(text))
-	return next
-}
-
 // loadJournal returns the newest state of a journal, or nil if it is empty.
 func loadJournal(dir, cluster string) (*store.Store, *journal.Head, error) {
 	latest, err := journal.LoadLatest(dir)

@@ -242,7 +242,7 @@ func (s *seeker) ownReply(addr string) seedReply {
 	w := seedReply{
 		Addr:     addr,
 		ID:       me.ID,
-		Version:  handshake.NewestVersion(),
+		Version:  handshake.NewestVersion,
 		Stage:    me.Stage,
 		Answered: true,
 		Journal:  me.Journal,

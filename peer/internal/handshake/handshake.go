@@ -25,17 +25,18 @@
 // clients and nodes ignore new fields. When a node has to know what another one understands, raise
 // the version of the protocol:
 //
-//  1. Raise newest in identity.go by one. oldest stays. Two nodes speak the highest version that
-//     both know.
+//  1. Raise NewestVersion in identity.go by one. oldestVersion stays. Two nodes speak the highest
+//     version that both know.
 //  2. Send new messages only if link.version allows it, or Version(hello) for a snapshot. All nodes
 //     read the log, whichever links they have. So a new kind of entry needs a format: see
 //     store/format.go.
-//  3. After the next release, oldest may go up by one, and the old code can go. via then names the
-//     last release that spoke the old version. A node that is too old is refused, and both logs say
-//     which release to upgrade to first.
+//  3. After the next release, oldestVersion may go up by one, and the old code can go. via then
+//     names the last release that spoke the old version. A node that is too old is refused, and
+//     both logs say which release to upgrade to first.
 package handshake
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -71,8 +72,7 @@ func Dial(ctx context.Context, addr string, me *Identity, mine *proto.Hello) (*p
 	}
 
 	conn := proto.NewConn(nc, proto.ConnConfig{})
-	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	defer stop()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	hello, err := Greet(conn, me, mine)
 	if err != nil {
 		if ctx.Err() != nil {
@@ -121,11 +121,7 @@ func Greet(conn *proto.Conn, me *Identity, mine *proto.Hello) (*proto.Hello, err
 		mine.Nonce = access.Nonce()
 	}
 
-	said, err := mine.MarshalVT()
-	if err != nil {
-		return nil, err
-	}
-
+	said := encodeHello(mine)
 	hello, challenge, err := requestPeer(conn, said)
 	if err != nil {
 		return nil, err
@@ -142,6 +138,12 @@ func Greet(conn *proto.Conn, me *Identity, mine *proto.Hello) (*proto.Hello, err
 		return nil, err
 	}
 	return hello, nil
+}
+
+// encodeHello returns a hello as it is sent.
+func encodeHello(h *proto.Hello) []byte {
+	b, _ := h.MarshalVT() // it has no field that can fail
+	return b
 }
 
 // IsExpected reports whether an error of Answer is a part of normal operation. Either this node has
@@ -231,33 +233,18 @@ func Answer(conn *proto.Conn, req *proto.Request, me *Identity) (*proto.Hello, e
 	if err == nil {
 		err = me.checkHello(hello)
 	}
-
 	if err == nil && hello.Want != NoLink {
 		err = me.checkTree(hello)
 	}
-	switch {
-	case errors.Is(err, ErrItself) && hello.Want == NoLink, errors.Is(err, ErrOtherCluster):
-		_ = sendHello(conn, req, mine) // the node learns that it has dialed itself, or a member of another cluster
-	case err != nil:
-		sendRefusal(conn, req, err)
-	default:
-		err = sendHello(conn, req, mine)
-	}
-	return hello, err
-}
 
-// sendHello answers a request with a hello.
-func sendHello(conn *proto.Conn, req *proto.Request, mine *proto.Hello) error {
-	value, err := mine.MarshalVT()
-	if err != nil {
-		return err
+	// By a hello, the node also learns that it has dialed itself, or a member of another cluster.
+	answer := new(proto.Response)
+	if err == nil || errors.Is(err, ErrItself) && hello.Want == NoLink || errors.Is(err, ErrOtherCluster) {
+		answer.Value = encodeHello(mine)
+	} else {
+		answer.ErrCode, answer.ErrDetail = proto.Response_OTHER.Enum(), new(err.Error())
 	}
-	return Respond(conn, req, &proto.Response{Value: value})
-}
-
-// sendRefusal sends the reason for a refusal. If that fails, it does not matter.
-func sendRefusal(conn *proto.Conn, req *proto.Request, why error) {
-	_ = Respond(conn, req, &proto.Response{ErrCode: proto.Response_OTHER.Enum(), ErrDetail: new(why.Error())})
+	return hello, cmp.Or(err, Respond(conn, req, answer))
 }
 
 // Respond answers a request. It returns when the network has the answer, since the caller may close
@@ -271,7 +258,8 @@ func Respond(conn *proto.Conn, req *proto.Request, resp *proto.Response) error {
 	return conn.Drain()
 }
 
-// proveSecret continues after the challenge of a listener, if this node is the caller.
+// proveSecret continues after the challenge of a listener, if this node is the caller. It returns
+// the hello of the listener.
 func proveSecret(
 	conn *proto.Conn,
 	me *Identity,
@@ -279,47 +267,27 @@ func proveSecret(
 	asked *proto.Hello,
 	challenge []byte,
 ) (*proto.Hello, error) {
-	if err := me.checkChallenge(asked); err != nil {
+	switch err := me.checkVersion(asked); { // some nodes must not get a proof
+	case err != nil:
 		return nil, asRefusal(err)
+	case len(asked.Nonce) != access.NonceLen:
+		return nil, asRefusal(fmt.Errorf("%w: the node there has none, this one has one", ErrSecrets))
+	case asked.Id == me.ID:
+		return nil, asRefusal(ErrItself)
 	}
+
 	proofs := me.Secrets.Proofs(access.Caller, said, challenge)
-	value, err := (&proto.Hello{Proof: proofs[0], Proofs: proofs[1:]}).MarshalVT()
+	hello, _, err := requestPeer(conn, encodeHello(&proto.Hello{Proof: proofs[0], Proofs: proofs[1:]}))
 	if err != nil {
 		return nil, err
 	}
-	hello, _, err := requestPeer(conn, value)
-	if err != nil {
-		return nil, err
-	}
-	return hello, asRefusal(me.checkProven(hello, said, challenge))
-}
 
-// checkChallenge returns an error if a node must not get a proof.
-func (me *Identity) checkChallenge(h *proto.Hello) error {
-	if err := me.checkVersion(h); err != nil {
-		return err
+	proof := hello.Proof
+	hello.Proof = nil // it covers the rest of the hello
+	if !me.Secrets.Proves(proof, access.Listener, said, challenge, encodeHello(hello)) {
+		return nil, asRefusal(fmt.Errorf("%w: the node there does not know this one's", ErrSecrets))
 	}
-	switch {
-	case len(h.Nonce) != access.NonceLen:
-		return fmt.Errorf("%w: the node there has none, this one has one", ErrSecrets)
-	case h.Id == me.ID:
-		return ErrItself
-	}
-	return nil
-}
-
-// checkProven checks the hello of a listener, and its proof.
-func (me *Identity) checkProven(h *proto.Hello, said, challenge []byte) error {
-	proof := h.Proof
-	h.Proof = nil
-	bare, err := h.MarshalVT()
-	if err != nil {
-		return err
-	}
-	if !me.Secrets.Proves(proof, access.Listener, said, challenge, bare) {
-		return fmt.Errorf("%w: the node there does not know this one's", ErrSecrets)
-	}
-	return me.checkHello(h)
+	return hello, asRefusal(me.checkHello(hello))
 }
 
 // admitCaller has a caller prove that it knows the secret, and puts this node's proof into its own
@@ -343,7 +311,10 @@ func (me *Identity) admitCaller(conn *proto.Conn, req *proto.Request, h, mine *p
 		return fmt.Errorf("%w: %.100q has none, %q has one", ErrSecrets, h.Addr, me.Addr)
 	}
 
-	challenge, proofs, err := challengeCaller(conn, req, me)
+	ask := &proto.Hello{Id: me.ID, Nonce: access.Nonce()}
+	me.versions().writeTo(ask)
+	challenge := encodeHello(ask)
+	proofs, err := challengeCaller(conn, req, challenge)
 	if err != nil {
 		return fmt.Errorf("%.100q gave no proof that it knows the secret: %w", h.Addr, err)
 	}
@@ -354,41 +325,28 @@ func (me *Identity) admitCaller(conn *proto.Conn, req *proto.Request, h, mine *p
 	}
 
 	me.completeAnswer(mine, h)
-	bare, err := mine.MarshalVT()
-	if err != nil {
-		return err
-	}
-	mine.Proof = key.Proof(access.Listener, req.Value, challenge, bare)
+	mine.Proof = key.Proof(access.Listener, req.Value, challenge, encodeHello(mine))
 	return nil
 }
 
 // challengeCaller sends a challenge to a caller, and waits a short time for its proofs: one for
 // each secret that it knows.
-func challengeCaller(
-	conn *proto.Conn,
-	req *proto.Request,
-	me *Identity,
-) (challenge []byte, proofs [][]byte, err error) {
-	ask := &proto.Hello{Id: me.ID, Nonce: access.Nonce()}
-	me.versions().writeTo(ask)
-	if challenge, err = ask.MarshalVT(); err != nil {
-		return nil, nil, err
-	}
+func challengeCaller(conn *proto.Conn, req *proto.Request, challenge []byte) (proofs [][]byte, err error) {
 	if err := Respond(conn, req, &proto.Response{Value: challenge}); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 
 	if err := conn.SetReadDeadline(time.Now().Add(Timeout)); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	var second proto.Request
 	if err := ReadMessage(conn, &second); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 
 	var h proto.Hello
 	if err := h.UnmarshalVT(second.Value); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	return challenge, append(h.Proofs, h.Proof), conn.SetReadDeadline(time.Time{})
+	return append(h.Proofs, h.Proof), conn.SetReadDeadline(time.Time{})
 }

@@ -41,9 +41,8 @@ type Identity struct {
 	Members int
 
 	// Used if the cluster can be recovered: see package recovery.
-	Recovers bool                                  // it offers the tree of a cluster in which recovery was on
-	Journal  string                                // the id of the journal next to this node; "": none
-	Offer    func(asker *proto.Hello) *proto.Offer // the answer to a node that looks for its cluster; nil: none
+	Journal string                                // the id of the journal next to this node; "": none
+	Offer   func(asker *proto.Hello) *proto.Offer // the answer to a node that looks for its cluster; nil: none
 	// the state that this node offers while it has no tree; nil: none
 	Offers       *proto.TreeState
 	OffersFormat int               // the format of mutations of that tree
@@ -143,33 +142,39 @@ type versions struct {
 	via string
 }
 
-// ownVersions returns the versions of this release. doc/hacking.md says how to raise them.
-func ownVersions() versions { return versions{oldest: 3, newest: VersionGroups} }
+// The versions that this release speaks. The comment of the package says how to raise them.
+const (
+	oldestVersion = 3
+	NewestVersion = VersionGroups
+)
 
 // versions returns the versions that this node accepts. While recovery is on, all nodes have to
 // know its rules. They also have to know the format of mutations that the tree has, or is about to
 // have.
 func (me *Identity) versions() versions {
-	own := ownVersions()
-	if me.Recovers || me.recoverableCluster() != "" {
-		own.oldest, own.via = VersionRecovery, me.Release
-	}
 	format := me.OffersFormat
 	if me.Tree != nil {
-		text, _ := me.Tree().Get(ctl.Format)
-		_, format = ctl.FormatNumbers(string(text))
+		format = NeededFormat(me.Tree())
 	}
-	if format > 0 {
-		own.oldest, own.via = versionKnowing(format), me.Release
+
+	switch {
+	case format > 0:
+		return versions{firstKnowing[min(format, len(firstKnowing)-1)], NewestVersion, me.Release}
+	case len(me.Offers.GetSets()) > 0 || me.recoverableCluster() != "":
+		return versions{VersionRecovery, NewestVersion, me.Release}
 	}
-	return own
+	return versions{oldest: oldestVersion, newest: NewestVersion}
+}
+
+// NeededFormat returns the format of mutations that a node has to know for a tree.
+func NeededFormat(v store.View) int {
+	text, _ := v.Get(ctl.Format)
+	_, next := ctl.FormatNumbers(string(text))
+	return next
 }
 
 // AcceptsVersion reports whether this node may have a link of that version.
 func (me *Identity) AcceptsVersion(version uint32) bool { return version >= me.versions().oldest }
-
-// NewestVersion is the highest version that this release speaks.
-func NewestVersion() uint32 { return ownVersions().newest }
 
 // VersionDeltas is the first version in which a snapshot comes with the entries that are learned
 // while it is sent.
@@ -194,26 +199,16 @@ const VersionAwaits = 8
 // VersionGroups is the first version whose nodes know mutations of format 2, and groups of users.
 const VersionGroups = 9
 
+// firstKnowing has, for each format of mutations, the first version whose nodes know it.
+var firstKnowing = []uint32{oldestVersion, VersionFormat, VersionGroups}
+
 // KnownFormat returns the highest format of mutations that the nodes with a version of the peer
 // protocol know.
-func KnownFormat(version uint32) int {
-	switch {
-	case version >= VersionGroups:
-		return 2
-	case version >= VersionFormat:
-		return 1
+func KnownFormat(version uint32) (format int) {
+	for format+1 < len(firstKnowing) && firstKnowing[format+1] <= version {
+		format++
 	}
-	return 0
-}
-
-// versionKnowing returns the first version whose nodes know a format of mutations. It returns the
-// newest one if none does.
-func versionKnowing(format int) uint32 {
-	version := ownVersions().oldest
-	for version < NewestVersion() && KnownFormat(version) < format {
-		version++
-	}
-	return version
+	return format
 }
 
 // writeTo sets the versions in a hello. Releases that know only one version compare it with the
@@ -233,10 +228,7 @@ func (v versions) common(other versions) (version uint32, ok bool) {
 
 // Version returns the version that this node and the one that sent h use, once each has accepted
 // the other's hello.
-func Version(h *proto.Hello) uint32 {
-	version, _ := ownVersions().common(versionsOf(h))
-	return version
-}
+func Version(h *proto.Hello) uint32 { return min(NewestVersion, versionsOf(h).newest) }
 
 // String returns text such as "version 3".
 func (v versions) String() string {

@@ -33,7 +33,7 @@ type node struct {
 	durable      *durable.Tracker
 	feed         server.JournalFeed // of the journal next to this node
 	members      *membership.Keeper
-	recovery     recoveryreport.Reporter
+	recovery     *recoveryreport.Reporter
 	inbox        *inbox
 	exec         *executor
 	now          func() int64 // nanoseconds by the monotonic clock
@@ -80,11 +80,11 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		firstCommit: start.FirstCommit,
 		st:          st,
 		durable:     durable.New(st, recovery.DurableNow),
-		recovery:    recoveryreport.Reporter{Store: st, Journal: me.Journal, Own: cfg.OwnJournal, Log: cfg.Log, Now: now},
 		copies:      snapshot.NewCopies(now),
 		lost:        recovery.LostIn(st.View()), // it changes only between two clusters
 	}
 	n.remoteErrors.To, n.links.To = cfg.Log, cfg.Log
+	n.recovery = &recoveryreport.Reporter{Store: st, Journal: me.Journal, Own: cfg.OwnJournal, Log: cfg.Log, Now: now}
 	n.durable.Awaited = n.awaitNews
 	n.life.init(ctx)
 	me.Offer = n.offerTree

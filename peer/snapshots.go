@@ -98,7 +98,7 @@ func (l *loop) wantSnapshot(from consensus.ID) {
 	applied := l.st.View().Applied()
 	l.cfg.Log.Info("fell behind what others keep, fetching a snapshot", "from", addr, "applied", applied)
 	l.node.life.spawn(func() {
-		s, err := snapshot.Fetch(l.node.life.ctx, addr, l.me, applied, func(t *snapshot.Tree) (*store.Store, error) {
+		s, err := snapshot.Fetch(l.life.ctx, addr, l.me, applied, nil, func(t *snapshot.Tree) (*store.Store, error) {
 			return l.st.Successor(t.Applied, t.Rev, t.Files())
 		})
 		l.inbox.call(func(l *loop) {
@@ -173,7 +173,7 @@ func (n *node) reattach(ctx context.Context) {
 
 // fetchNewer returns a later state of this node's tree.
 func (n *node) fetchNewer(ctx context.Context, addr string) (*snapshot.State, error) {
-	return snapshot.Fetch(ctx, addr, n.me, n.st.View().Applied(), func(t *snapshot.Tree) (*store.Store, error) {
+	return snapshot.Fetch(ctx, addr, n.me, n.st.View().Applied(), nil, func(t *snapshot.Tree) (*store.Store, error) {
 		if err := t.CheckContinues(n.st.View()); err != nil {
 			return nil, err
 		}

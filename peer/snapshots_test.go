@@ -49,7 +49,7 @@ func TestSnapshotOutlastsTheLog(t *testing.T) {
 	underWrites(t, r, func() {
 		until(t, "a tree from which one can follow", func() bool {
 			var begun int64
-			s, err := snapshot.Fetch(t.Context(), r.Started.Addr, &me, 0,
+			s, err := snapshot.Fetch(t.Context(), r.Started.Addr, &me, 0, nil,
 				func(tree *snapshot.Tree) (*store.Store, error) {
 					begun = tree.Applied
 					st, err := store.Restore(store.Config{}, begun, tree.Rev, tree.Files())

@@ -86,7 +86,8 @@ func attachTo(
 		return nil, err
 	}
 	if old != nil {
-		o, err := snapshot.FetchShared(ctx, addr, me, old.View(), func(t *snapshot.Tree) (*store.Store, error) {
+		has := snapshot.StateToShare(old.View())
+		o, err := snapshot.Fetch(ctx, addr, me, 0, has, func(t *snapshot.Tree) (*store.Store, error) {
 			if err := t.Collect(); err != nil {
 				return nil, err
 			}
@@ -103,7 +104,7 @@ func attachTo(
 		cfg.Log.Warn("copies the whole tree", "why", err)
 	}
 
-	return snapshot.Fetch(ctx, addr, me, 0, func(t *snapshot.Tree) (*store.Store, error) {
+	return snapshot.Fetch(ctx, addr, me, 0, nil, func(t *snapshot.Tree) (*store.Store, error) {
 		defer received()
 		return store.Restore(cfg.Limits, t.Applied, t.Rev, t.Files())
 	})

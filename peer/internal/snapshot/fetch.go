@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"time"
 
 	"github.com/ha/doozer/consensus"
@@ -27,16 +26,15 @@ type Builder func(*Tree) (*store.Store, error)
 
 // Fetch asks the node at addr for a snapshot of a revision above the given one, and builds a store
 // from it as it arrives. Then it applies the entries that were learned meanwhile. This takes long.
-func Fetch(ctx context.Context, addr string, me *handshake.Identity, above int64, build Builder) (*State, error) {
-	return fetchState(ctx, addr, me, nil, above, build)
-}
-
-func fetchState(
+//
+// has is the state of an older cluster whose tree this node has, or nil. If the cluster at addr
+// continues it, the tree that build gets may lack the files outside of /ctl: see BuildShared.
+func Fetch(
 	ctx context.Context,
 	addr string,
 	me *handshake.Identity,
-	has *proto.TreeState,
 	above int64,
+	has *proto.TreeState,
 	build Builder,
 ) (*State, error) {
 	mine := me.Hello()
@@ -147,7 +145,7 @@ func (in *fetch) buildTree(build Builder) (*store.Store, error) {
 func (in *fetch) receiveFiles(keep bool) iter.Seq[[]store.File] {
 	return func(yield func([]store.File) bool) {
 		for more := in.failed == nil; more && !in.complete; {
-			c, size, err := in.receiveChunk(in.files, keep)
+			c, err := in.receiveChunk(in.files, keep)
 			if err != nil {
 				in.failed = err
 				return
@@ -155,19 +153,12 @@ func (in *fetch) receiveFiles(keep bool) iter.Seq[[]store.File] {
 			if in.files = c.Files; keep && len(c.Files) > 0 {
 				in.files = make([]store.File, 0, len(c.Files)) // most chunks have the same size
 			}
-			in.size += size
 			more = yield(c.Files)
 			if in.complete = c.Done; c.Done {
 				in.onComplete()
 			}
 		}
 	}
-}
-
-// collectFiles receives all files, and keeps them.
-func (in *fetch) collectFiles() ([][]store.File, error) {
-	chunks := slices.Collect(in.receiveFiles(true))
-	return chunks, in.failed
 }
 
 // readFrame returns the next frame. Its bytes are valid until the next call.
@@ -191,9 +182,8 @@ func (in *fetch) receiveHead(above int64) error {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 
-	in.begun = time.Now()
-	in.tree.Applied, in.tree.Rev, in.tree.shared, in.firstCommit = head.Applied, head.Rev, head.Shared, head.Begins
-	in.tree.chunks, in.tree.collect = in.receiveFiles(false), in.collectFiles
+	in.begun, in.firstCommit = time.Now(), head.Begins
+	in.tree = Tree{Applied: head.Applied, Rev: head.Rev, chunks: in.receiveFiles(false), from: in, shared: head.Shared}
 	in.delta.state = consensus.State{Applied: head.Applied, Configs: decodeConfigs(head.Configs)}
 	switch {
 	case len(head.Configs) == 0:
@@ -204,26 +194,26 @@ func (in *fetch) receiveHead(above int64) error {
 	return nil
 }
 
-// receiveChunk receives another frame. It puts the files into the memory of files, and returns
-// their size. They are valid until the next call, unless they are to be kept. Entries are added to
-// the delta.
-func (in *fetch) receiveChunk(files []store.File, keep bool) (c wire.Chunk, size int64, err error) {
+// receiveChunk receives another frame. Its files are in the memory of files, and valid until the
+// next call, unless they are to be kept. Entries are added to the delta.
+func (in *fetch) receiveChunk(files []store.File, keep bool) (c wire.Chunk, err error) {
 	b, err := in.readFrame()
 	if err != nil {
-		return c, 0, err
+		return c, err
 	}
 	if keep {
 		b = bytes.Clone(b)
 	}
 
 	if c, err = wire.DecodeChunk(b, files); err != nil {
-		return c, 0, fmt.Errorf("%w: %w", ErrMalformed, err)
+		return c, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	if c.Learned != nil {
 		in.delta.lag = lagOf(time.Since(in.begun), c.Learned.Sent)
-		return c, 0, in.delta.add(c.Learned, in.size)
+		return c, in.delta.add(c.Learned, in.size)
 	}
-	return c, int64(len(b)), nil
+	in.size += int64(len(b))
+	return c, nil
 }
 
 func decodeConfigs(list []*proto.Membership) (configs []consensus.Membership) {
@@ -357,9 +347,13 @@ func (in *fetch) buildWithDeltas(build Builder) (*store.Store, error) {
 func (in *fetch) receiveDeltas(deltas chan<- delta) error {
 	begun := time.Now()
 	for {
-		if err := in.receiveRound(); err != nil {
+		if _, err := in.receiveChunk(nil, false); err != nil {
 			return err
 		}
+		if in.delta.state.Configs == nil {
+			continue // the sender has more entries in this round
+		}
+
 		select {
 		case deltas <- in.delta:
 			last := in.delta.rounds <= lastDeltaRounds && (in.delta.lag <= maxLag || time.Since(begun) > maxCatchUp)
@@ -368,18 +362,6 @@ func (in *fetch) receiveDeltas(deltas chan<- delta) error {
 				return nil
 			}
 		default: // the delta before is still being applied
-		}
-	}
-}
-
-// receiveRound receives all entries that the sender has at a time.
-func (in *fetch) receiveRound() error {
-	for {
-		if _, _, err := in.receiveChunk(nil, false); err != nil {
-			return err
-		}
-		if in.delta.state.Configs != nil {
-			return nil
 		}
 	}
 }

@@ -71,19 +71,6 @@ func StateToShare(v store.View) *proto.TreeState {
 // ErrNotShared reports that the files outside of /ctl differ between a node and the sender.
 var ErrNotShared = errors.New("the files of the tree from before differ from the sender's")
 
-// FetchShared is like Fetch, for a node that has the tree of an older cluster. If the cluster of
-// the node at addr continues that cluster, the tree that build gets may lack the files outside of
-// /ctl: see BuildShared.
-func FetchShared(
-	ctx context.Context,
-	addr string,
-	me *handshake.Identity,
-	old store.View,
-	build Builder,
-) (*State, error) {
-	return fetchState(ctx, addr, me, StateToShare(old), 0, build)
-}
-
 // IsShared reports whether the tree has only the files below /ctl.
 func (t *Tree) IsShared() bool { return t.shared != nil }
 

@@ -105,15 +105,15 @@ func Send(conn *proto.Conn, version uint32, m Moment, learned Learned, copies *C
 		copies:     copies,
 		learned:    learned,
 		withDeltas: version >= handshake.VersionDeltas,
+		stall:      time.AfterFunc(maxStall, func() { conn.Close() }),
 		sentUpTo:   m.View.Applied(),
 		pace:       pace{urgent: m.Urgent, begun: time.Now()},
 	}
-	s.stall = time.AfterFunc(maxStall, func() { conn.Close() })
 	defer s.stall.Stop()
 	defer time.AfterFunc(MaxTime, func() { conn.Close() }).Stop()
 
 	head := &proto.SnapshotChunk{
-		Applied: m.View.Applied(),
+		Applied: s.sentUpTo,
 		Rev:     m.View.Rev(),
 		Configs: encodeConfigs(m.Configs),
 		Begins:  m.FirstCommit,

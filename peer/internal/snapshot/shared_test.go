@@ -54,7 +54,7 @@ func received(v store.View) *Tree {
 		chunk = append(chunk, store.File{Path: path, Value: value, Rev: rev})
 		return true
 	})
-	tree.collect = func() ([][]store.File, error) { return [][]store.File{chunk}, nil }
+	tree.chunks = slices.Values([][]store.File{chunk})
 	return tree
 }
 

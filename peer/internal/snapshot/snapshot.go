@@ -47,10 +47,10 @@ type State struct {
 // Tree is a tree at a revision that another node sends. Its files are received while they are used.
 type Tree struct {
 	Applied int64
-	Rev     int64                          // the highest revision that holds a mutation
-	chunks  iter.Seq[[]store.File]         // the files
-	collect func() ([][]store.File, error) // receives all files; nil: they are there
-	shared  *proto.Shared                  // nil: all files are sent
+	Rev     int64                  // the highest revision that holds a mutation
+	chunks  iter.Seq[[]store.File] // the files
+	from    *fetch                 // that receives them; nil: they are there
+	shared  *proto.Shared          // nil: all files are sent
 }
 
 // Files yields the files as they arrive. Unless Collect was called, each file is valid until the
@@ -70,12 +70,11 @@ func (t *Tree) Files() iter.Seq[store.File] {
 
 // Collect receives all files and keeps them in memory. Afterwards they stay valid, and Files can be
 // used several times.
-func (t *Tree) Collect() error {
-	if t.collect == nil {
-		return nil
+func (t *Tree) Collect() (err error) {
+	if in := t.from; in != nil {
+		t.chunks, t.from = slices.Values(slices.Collect(in.receiveFiles(true))), nil
+		err = in.failed
 	}
-	chunks, err := t.collect()
-	t.chunks, t.collect = slices.Values(chunks), nil
 	return err
 }
 

@@ -87,7 +87,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 	n.recovery = &recoveryreport.Reporter{Store: st, Journal: me.Journal, Own: cfg.OwnJournal, Log: cfg.Log, Now: now}
 	n.durable.Awaited = n.awaitNews
 	n.life.init(ctx)
-	me.Offer = n.offerTree
+	me.Offer, me.Tree = n.offerTree, st.View
 
 	changed := make(chan struct{}, 1)
 	n.members = membership.New(membership.Config{

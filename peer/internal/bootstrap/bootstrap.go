@@ -60,16 +60,8 @@ type Config struct {
 //
 // It sets cfg.Attach to the addresses that Locate has returned. If the node uses seeds, l is a
 // *proto.HandoffListener, at which this node answers the other seeds. FindTree then stores the
-// address at which the node can be dialed in me. It also sets me.Tree.
+// address at which the node can be dialed in me.
 func FindTree(ctx context.Context, cfg *Config, me *handshake.Identity, l net.Listener) (*snapshot.State, error) {
-	o, err := cfg.findTree(ctx, me, l)
-	if err == nil {
-		me.Tree = o.Store.View
-	}
-	return o, err
-}
-
-func (cfg *Config) findTree(ctx context.Context, me *handshake.Identity, l net.Listener) (*snapshot.State, error) {
 	if handoff, ok := l.(*proto.HandoffListener); ok {
 		return findCluster(ctx, cfg, me, handoff)
 	}

@@ -35,7 +35,7 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 	offer := new(proto.Offer) // without a state while it is read
 	switch {
 	case o != nil:
-		offer = o.message()
+		offer.Highest, offer.Time, offer.State = o.highest, o.time, handshake.EncodeState(o.state)
 	case s.reader.id == "":
 		offer.State = new(proto.TreeState) // other nodes need not wait for it
 	}

@@ -79,7 +79,7 @@ func copyOf(t *testing.T, st *store.Store) *store.Store {
 func newSeeker(journal string) *seeker {
 	cfg := &Config{Log: slog.New(slog.DiscardHandler)}
 	s := &seeker{cfg: cfg, callers: newCallers(), copies: snapshot.NewCopies(func() int64 { return 1 })}
-	s.reader = newOfferReader(cfg, "c", s.callers.wake)
+	s.reader = &offerReader{cfg: cfg, cluster: "c", wake: s.callers.wake}
 	s.journal.Store(&journal)
 	s.me.Store(&handshake.Identity{
 		ID:      handshake.NewID(),

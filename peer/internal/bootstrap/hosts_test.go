@@ -163,6 +163,9 @@ func (n *testNode) run(ctx context.Context, cfg *Config, l net.Listener) {
 	defer l.Close()
 	o, err := FindTree(ctx, cfg, n.me, l)
 	if err == nil {
+		n.me.Tree = o.Store.View
+	}
+	if err == nil {
 		n.me.Offer = n.offer
 	}
 

@@ -8,10 +8,8 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/journal"
-	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -28,11 +26,6 @@ type offer struct {
 	hosts   map[string]string // by journal, the address of the node that was next to it
 	problem error             // why the journal does not count
 	memory  bool              // the journal does not have this state: only the memory of this process has it
-}
-
-// message returns the offer as it is sent.
-func (o *offer) message() *proto.Offer {
-	return &proto.Offer{Highest: o.highest, Time: o.time, State: handshake.EncodeState(o.state)}
 }
 
 // errOtherName reports that the tree in a journal is of a cluster with another name.
@@ -124,14 +117,4 @@ func (o *offer) countLoneJournal() {
 		return
 	}
 	o.state.Groups = []recovery.JournalGroup{{o.journal}}
-}
-
-// clusterInJournal returns the id of the cluster whose tree is in a journal, or "" if there is
-// none. It reads only the heads of files.
-func clusterInJournal(dir string) string {
-	a, err := journal.Read(dir)
-	if err != nil {
-		return ""
-	}
-	return a.LatestID()
 }

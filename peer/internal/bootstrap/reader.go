@@ -9,17 +9,13 @@ import (
 
 	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/journal"
-	"github.com/ha/doozer/store"
 )
 
 // offerReader reads the offer of a node in the background, and again whenever the journal has
 // grown. Only the goroutine that looks for the cluster uses it.
 type offerReader struct {
-	dir     string // the journal's folder; "": none
-	claim   *journal.Claim
+	cfg     *Config
 	cluster string // the cluster's name
-	memory  *store.Store
-	lone    bool // no other node may found the cluster
 
 	id      string          // of the journal, once it has one
 	stamp   string          // of the journal when it was read
@@ -34,35 +30,25 @@ type offerReader struct {
 // is not needed.
 const readDelay = 100 * time.Millisecond
 
-func newOfferReader(cfg *Config, cluster string, wake chan<- struct{}) *offerReader {
-	return &offerReader{
-		wake:    wake,
-		dir:     cfg.Recover,
-		claim:   cfg.Claim,
-		cluster: cluster,
-		memory:  cfg.Memory,
-		lone:    len(cfg.seeds()) <= 1,
-	}
-}
-
 // update begins to read the journal if that is necessary, and returns the progress.
 func (r *offerReader) update(ctx context.Context) ownState {
-	if r.dir == "" && r.current == nil {
-		r.current = &offer{}
-		r.current.addTree(r.memory, time.Now().UnixNano())
-	}
-	if r.dir == "" {
+	dir := r.cfg.Recover
+	if dir == "" {
+		if r.current == nil {
+			r.current = &offer{}
+			r.current.addTree(r.cfg.Memory, time.Now().UnixNano())
+		}
 		return ownState{}
 	}
 
-	id, err := r.claim.Take(r.dir) // each time: a person may have put a new journal in its place
+	id, err := r.cfg.Claim.Take(dir) // each time: a person may have put a new journal in its place
 	if err != nil {
 		r.current = nil
 	}
 	if errors.Is(err, journal.ErrNoID) {
 		return ownState{
 			waitFor: fmt.Sprintf("its journal: there is none in %s; start doozer-backup run -member -d %s, or correct -recover",
-				r.dir, r.dir),
+				dir, dir),
 		}
 	}
 	if err != nil {
@@ -74,7 +60,9 @@ func (r *offerReader) update(ctx context.Context) ownState {
 		r.id, r.current, r.results = id, nil, nil
 	}
 	if first {
-		r.inside = clusterInJournal(r.dir)
+		if heads, err := journal.Read(dir); err == nil { // this reads only the heads of files
+			r.inside = heads.LatestID()
+		}
 		r.read(ctx, readDelay)
 	}
 
@@ -85,7 +73,7 @@ func (r *offerReader) update(ctx context.Context) ownState {
 	}
 
 	if r.results == nil {
-		if stamp, _ := journal.Stamp(r.dir); r.current == nil || stamp != r.stamp {
+		if stamp, _ := journal.Stamp(dir); r.current == nil || stamp != r.stamp {
 			r.read(ctx, 0)
 		}
 	}
@@ -105,15 +93,15 @@ func (r *offerReader) update(ctx context.Context) ownState {
 func (r *offerReader) read(ctx context.Context, delay time.Duration) {
 	results := make(chan *offer, 1)
 	r.current, r.results = nil, results
-	r.stamp, _ = journal.Stamp(r.dir) // without it the journal is read again
+	r.stamp, _ = journal.Stamp(r.cfg.Recover) // without it the journal is read again
 	id, begun := r.id, new(atomic.Bool)
 	r.begun = begun
 	go func() {
 		if !wait.Sleep(ctx, delay) || begun.Swap(true) {
 			return
 		}
-		o := readOffer(r.dir, id, r.cluster, r.memory)
-		if r.lone {
+		o := readOffer(r.cfg.Recover, id, r.cluster, r.cfg.Memory)
+		if len(r.cfg.seeds()) <= 1 { // no other node may found the cluster
 			o.countLoneJournal()
 		}
 		results <- o

@@ -20,7 +20,7 @@ func TestJournalIsReplaced(t *testing.T) {
 	h := &journal.Head{Cluster: "c", Id: "A", Rev: 10}
 	assert.Equal(t, nil, journal.SaveSnapshot(journal.SnapshotPath(dir, 10), h, func(func(store.File, error) bool) {}))
 	wake := make(chan struct{}, 1)
-	r := newOfferReader(&Config{Recover: dir}, "c", wake)
+	r := &offerReader{cfg: &Config{Recover: dir}, cluster: "c", wake: wake}
 	await := func(id string, data bool) {
 		t.Helper()
 		for late := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {

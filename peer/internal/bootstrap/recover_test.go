@@ -261,7 +261,8 @@ func TestRejoinWithoutReading(t *testing.T) {
 	v := untilTogether(t, a, b, c)
 	c.kill()
 	writeJournal(t, c.host.dir, v)
-	own := &offerReader{dir: c.host.dir, cluster: "c", wake: make(chan struct{}, 1)}
+	cfg := &Config{Recover: c.host.dir, Attach: all.addrs()}
+	own := &offerReader{cfg: cfg, cluster: "c", wake: make(chan struct{}, 1)}
 	state := own.update(t.Context())
 	assert.Equal(t, recovery.StateOf(v).Cluster, state.cluster)
 	own.holdBack()

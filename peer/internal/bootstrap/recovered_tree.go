@@ -168,11 +168,9 @@ func continueTree(
 
 	slots := fillSlots(v, members)
 	next.added = append(next.added, slots...)
-	if before := len(registry.Slots(v)); len(slots) > before && !hasFile(v, ctl.SlotCount) {
-		next.added = append(next.added, store.File{
-			Path:  ctl.SlotCount,
-			Value: strconv.AppendInt(nil, int64(before), 10),
-		})
+	_, counted := v.Get(ctl.SlotCount)
+	if before := len(registry.Slots(v)); len(slots) > before && counted <= 0 {
+		next.added = append(next.added, store.File{Path: ctl.SlotCount, Value: fmt.Append(nil, before)})
 	}
 	if old.rev == state.Rev {
 		next.old = old.store
@@ -194,11 +192,6 @@ func continueTree(
 		}
 	}
 	return next, nil
-}
-
-func hasFile(v store.View, path string) bool {
-	_, rev := v.Get(path)
-	return rev > 0
 }
 
 // firstGroup returns the journal group of a recovered cluster that has recovery, though the tree

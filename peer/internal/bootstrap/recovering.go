@@ -136,17 +136,11 @@ func patience(next *recovery.RecoveredCluster, now []seedReply) time.Duration {
 // explainWait completes the reason to wait for a recovery: it names the nodes next to journals, as
 // far as they are known, the addresses that do not answer, and what an operator can do.
 func explainWait(reason string, hosts map[string]string, now []seedReply) string {
-	all, missing, _ := strings.Cut(reason, "missing: ")
-	if missing != "" {
-		all += "missing: "
-	} else {
-		all, missing = "", all
+	at := max(0, strings.Index(reason, "missing: "))
+	for _, journal := range slices.Sorted(maps.Keys(hosts)) {
+		reason = reason[:at] + strings.ReplaceAll(reason[at:], journal, fmt.Sprintf("%s (%s)", journal, hosts[journal]))
 	}
 
-	for _, journal := range slices.Sorted(maps.Keys(hosts)) {
-		missing = strings.ReplaceAll(missing, journal, fmt.Sprintf("%s (%s)", journal, hosts[journal]))
-	}
-	reason = all + missing
 	var silent []string
 	for _, w := range now {
 		if !w.Answered && w.Problem != nil {
@@ -157,9 +151,7 @@ func explainWait(reason string, hosts map[string]string, now []seedReply) string
 	if len(silent) > 0 {
 		reason += "; no answer from " + strings.Join(silent, ", ")
 	}
-	for _, copied := range copiedJournals(now) {
-		reason += "; " + copied
-	}
+	reason += copiedJournals(now)
 
 	for _, w := range now {
 		if w.hasTree() && w.Offer != nil && !w.Offer.Quorum {
@@ -174,9 +166,9 @@ func explainWait(reason string, hosts map[string]string, now []seedReply) string
 	return reason
 }
 
-// copiedJournals describes the journals that more than one node without a tree has. They do not
-// count.
-func copiedJournals(now []seedReply) (list []string) {
+// copiedJournals describes the journals that more than one node without a tree has, each after a
+// semicolon. They do not count.
+func copiedJournals(now []seedReply) (text string) {
 	nodes := make(map[string]map[string]string) // the address of each node, by journal and id
 	for _, w := range now {
 		if w.Answered && w.Stage != proto.Stage_TREE && w.Journal != "" {
@@ -189,12 +181,11 @@ func copiedJournals(now []seedReply) (list []string) {
 
 	for _, journal := range slices.Sorted(maps.Keys(nodes)) {
 		if addrs := slices.Sorted(maps.Values(nodes[journal])); len(addrs) > 1 {
-			list = append(list,
-				fmt.Sprintf("%s have the same journal, %s: stop the node with the copy, and delete the copy",
-					strings.Join(addrs, " and "), journal))
+			text += fmt.Sprintf("; %s have the same journal, %s: stop the node with the copy, and delete the copy",
+				strings.Join(addrs, " and "), journal)
 		}
 	}
-	return list
+	return text
 }
 
 const operatorsDecision = "start the missing nodes with their journals; only if these are lost, decide to continue without them: " +

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -25,12 +24,10 @@ type Restore struct {
 	Files   iter.Seq2[store.File, error]
 }
 
-const maxRev = store.MaxRev
-
 // CheckRestore returns an error if cfg.Restore is wrong for a cluster with this alpha. It does not
 // read the files.
 func (cfg *Config) CheckRestore(alpha int64) error {
-	r, top := cfg.Restore, maxRev-2*alpha // a new cluster needs little more than alpha revisions
+	r, top := cfg.Restore, store.MaxRev-2*alpha // a new cluster needs little more than alpha revisions
 	switch {
 	case r == nil:
 		return nil
@@ -55,11 +52,19 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 	}
 	cfg.Log.Info("restored", "files", count, "rev", r.Rev, "of", r.FromID, "at", r.FromRev)
 	id := handshake.NewID()
-	begun := cfg.journalFiles(cmp.Or(root, id), id, r.Rev, []founder{self})
-	if begun == nil {
-		begun = r.begunFile(root, id)
+	members := []founder{self}
+	files := cfg.firstFiles(me, id, members)
+	if handshake.ValidID(r.FromID) { // not every cluster had an id
+		files = append(files, store.File{Path: ctl.Origin, Value: fmt.Appendf(nil, "%s %d", r.FromID, r.FromRev)})
 	}
-	return beginCluster(st, me, slices.Concat(cfg.firstFiles(me, id, []founder{self}), r.originFile(), begun))
+
+	// By the first cluster from which this one descends, nodes and journals of the lost one
+	// recognize it.
+	begun := cfg.journalFiles(cmp.Or(root, id), id, r.Rev, members)
+	if begun == nil && handshake.ValidID(root) {
+		begun = []store.File{{Path: ctl.Begun, Value: recovery.FormatBegun(root, id, r.Rev+1)}}
+	}
+	return beginCluster(st, me, append(files, begun...))
 }
 
 // buildTree builds a store from the files that belong to users, and counts them. root is the first
@@ -109,22 +114,4 @@ func isRestored(f *store.File, ended map[string]bool) bool {
 	ended[name] = true
 	f.Path, f.Value, f.Fields = ctl.Ended+"/"+name, nil, nil
 	return true
-}
-
-// originFile returns the file that names the cluster of which this one is a copy, if that has an
-// id.
-func (r *Restore) originFile() []store.File {
-	if !handshake.ValidID(r.FromID) {
-		return nil
-	}
-	return []store.File{{Path: ctl.Origin, Value: fmt.Appendf(nil, "%s %d", r.FromID, r.FromRev)}}
-}
-
-// begunFile returns the file that names the first cluster from which the restored one descends. So
-// nodes and journals of the lost cluster recognize it. id is that of the restored cluster.
-func (r *Restore) begunFile(root, id string) []store.File {
-	if !handshake.ValidID(root) {
-		return nil
-	}
-	return []store.File{{Path: ctl.Begun, Value: recovery.FormatBegun(root, id, r.Rev+1)}}
 }

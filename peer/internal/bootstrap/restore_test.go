@@ -66,7 +66,7 @@ func entries(t *testing.T, v store.View) (list []entry) {
 // A restored one has all files at one revision, and its own entries above it.
 func TestBootRestore(t *testing.T) {
 	from := handshake.NewID()
-	for _, rev := range []int64{1, 1000, 1 << 50, maxRev - 2*512} {
+	for _, rev := range []int64{1, 1000, 1 << 50, store.MaxRev - 2*512} {
 		o, err := bootWith(t.Context(), &Restore{Rev: rev, FromID: from, FromRev: rev - 1,
 			Files: saved("/b", "/ctl", "/a/x", "/ctl/id", "/ctl/cal/0", "/ctl/node/ABC/addr", "/ctlx/y",
 				"/ctl/sess/s", "/ctl/gone/s", "/ctl/gone/t", "/ctl/deleted/a/-", "/ctl/link/a/x", "/ctl/link",
@@ -100,7 +100,7 @@ func TestBootRestore(t *testing.T) {
 		assert.Equal(t, fmt.Sprintf("%s %d", from, rev-1), string(was))
 
 		assert.Equal(t, rev+10+512, v.Applied())
-		assert.T(t, v.Applied() <= maxRev)
+		assert.T(t, v.Applied() <= store.MaxRev)
 		assert.Equal(t, v.Applied(), o.Consensus.Applied)
 		assert.Equal(t, rev+1, o.Consensus.Configs[0].From)
 		_, err = consensus.New(consensus.Config{Self: o.Consensus.Configs[0].Members[0], Alpha: 512}, o.Consensus)
@@ -148,7 +148,7 @@ func TestBootRestoreBad(t *testing.T) {
 	for what, change := range map[string]func(r *Restore){
 		"revision 0 ":              func(r *Restore) { r.Rev = 0 },
 		"revision -1 ":             func(r *Restore) { r.Rev = -1 },
-		"within 1 and 90071992547": func(r *Restore) { r.Rev = maxRev - 2*512 + 1 },
+		"within 1 and 90071992547": func(r *Restore) { r.Rev = store.MaxRev - 2*512 + 1 },
 		"up to revision 100":       func(r *Restore) { r.FromRev = 100 },
 		"up to revision -1":        func(r *Restore) { r.FromRev = -1 },
 		"no files":                 func(r *Restore) { r.Files = nil },

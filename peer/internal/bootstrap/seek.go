@@ -71,8 +71,7 @@ func findCluster(
 		s.seeds = []string{me.Addr}
 	}
 
-	s.journal.Store(new(string))
-	s.reader = newOfferReader(cfg, me.Cluster, s.callers.wake)
+	s.reader = &offerReader{cfg: cfg, cluster: me.Cluster, wake: s.callers.wake}
 	asking := *me
 	asking.Seeds, asking.Members, asking.Stage = s.seeds, cfg.Members, proto.Stage_TAKING
 	s.me.Store(&asking)
@@ -195,6 +194,11 @@ func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (
 	}
 	round = append(round, s.ownReply(s.me.Load().Addr))
 
+	var interrupts <-chan struct{} // without recovery a round is always completed
+	if s.cfg.Recover != "" {
+		interrupts = s.callers.wake
+	}
+
 	var late <-chan time.Time
 	joins, isLate := false, false
 	for len(missing) > 0 && (!isLate || !joins && lacksKnown(before, missing)) {
@@ -213,7 +217,7 @@ func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (
 			}
 		case <-late:
 			isLate = true
-		case <-s.interrupts():
+		case <-interrupts:
 			return round, false
 		case <-ctx.Done():
 			return round, false
@@ -227,30 +231,25 @@ func lacksKnown(before []seedReply, missing map[string]bool) bool {
 	return slices.ContainsFunc(before, func(w seedReply) bool { return w.Answered && missing[w.Addr] })
 }
 
-// interrupts returns a channel that ends a round early. Without recovery a round is always
-// completed.
-func (s *seeker) interrupts() <-chan struct{} {
-	if s.cfg.Recover == "" {
-		return nil
-	}
-	return s.callers.wake
-}
-
 // ownReply is the answer of this node to itself.
 func (s *seeker) ownReply(addr string) seedReply {
 	me := s.me.Load()
-	w := seedReply{
+	hello := me.Hello()
+	hello.Offer = me.Offer(nil)
+	return replyIn(hello, addr)
+}
+
+// replyIn returns the reply of the node at addr, which has sent a hello.
+func replyIn(h *proto.Hello, addr string) seedReply {
+	return seedReply{
 		Addr:     addr,
-		ID:       me.ID,
-		Version:  handshake.NewestVersion,
-		Stage:    me.Stage,
+		ID:       h.Id,
+		Version:  handshake.Version(h),
+		Stage:    h.Stage,
 		Answered: true,
-		Journal:  me.Journal,
+		Journal:  h.Journal,
+		Offer:    h.Offer,
 	}
-	if me.Offer != nil {
-		w.Offer = me.Offer(nil)
-	}
-	return w
 }
 
 func (s *seeker) askOne(ctx context.Context, addr string) seedReply {
@@ -270,16 +269,8 @@ func (s *seeker) askOne(ctx context.Context, addr string) seedReply {
 		return seedReply{Addr: addr, Problem: cmp.Or(noConn, err)}
 	}
 
-	w := seedReply{
-		Addr:     addr,
-		ID:       hello.Id,
-		Version:  handshake.Version(hello),
-		Stage:    hello.Stage,
-		Problem:  checkFounder(me, hello),
-		Answered: true,
-		Journal:  hello.Journal,
-		Offer:    hello.Offer,
-	}
+	w := replyIn(hello, addr)
+	w.Problem = checkFounder(me, hello)
 	if claimed {
 		w.Problem = errors.New("another node answers there, and this one is told that it is its own address")
 	}
@@ -316,24 +307,21 @@ func checkFounder(me *handshake.Identity, h *proto.Hello) error {
 	return nil
 }
 
-// updateIdentity changes the content of the node's hello.
-func (s *seeker) updateIdentity(f func(*handshake.Identity)) {
-	me := *s.me.Load()
-	f(&me)
-	s.me.Store(&me)
-}
-
 // setStage changes the stage in the node's hello.
 func (s *seeker) setStage(stage proto.Stage) {
-	s.updateIdentity(func(me *handshake.Identity) { me.Stage = stage })
+	me := *s.me.Load()
+	me.Stage = stage
+	s.me.Store(&me)
 }
 
 // learnAddr finds the address at which other nodes dial this one, unless it is configured: the seed
 // at which this node answers itself.
 func (s *seeker) learnAddr(round []seedReply) {
-	i := slices.IndexFunc(round, func(w seedReply) bool { return w.ID == s.me.Load().ID })
+	me := *s.me.Load()
+	i := slices.IndexFunc(round, func(w seedReply) bool { return w.ID == me.ID })
 	if i >= 0 && s.cfg.Advertise == "" {
-		s.updateIdentity(func(me *handshake.Identity) { me.Addr = round[i].Addr })
+		me.Addr = round[i].Addr
+		s.me.Store(&me)
 	}
 }
 

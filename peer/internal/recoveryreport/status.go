@@ -147,10 +147,7 @@ func DescribeRecovery(
 
 // FormatRecovered returns the content of ctl.Last.
 func FormatRecovered(r *proto.Recovered) []byte {
-	b, err := json.Marshal(r)
-	if err != nil {
-		return nil // a year above 9999 is the only cause
-	}
+	b, _ := json.Marshal(r) // nil after an error: a year above 9999 is the only cause
 	return b
 }
 

@@ -148,13 +148,13 @@ func checkMembersFiles(v store.View, steps []store.Step) error {
 
 // checkMembers returns a *GroupsError unless the journal groups allow the members after some steps.
 func checkMembers(v store.View, steps []store.Step) error {
-	before, after := membersAfter(v, nil), membersAfter(v, steps)
-	if slices.Equal(before.ids, after.ids) && slices.Equal(before.journals, after.journals) {
+	s := statusOf(v)
+	ids, journals := membersAfter(v, steps)
+	if slices.Equal(registry.Members(v), ids) && slices.Equal(s.Members, journals) {
 		return nil
 	}
-	s := statusOf(v)
 	s.Settled = true // the caller waits for that
-	if next := s.Change(after.journals); next.Do != recovery.Nothing {
+	if next := s.Change(journals); next.Do != recovery.Nothing {
 		return &GroupsError{next}
 	}
 	return nil
@@ -171,52 +171,37 @@ func changesMembers(s store.Step) bool {
 	return top == ctl.Slots && below != "" || top == ctl.Nodes && (entry == ctl.Addr || entry == ctl.Journal)
 }
 
-// memberList has the members, sorted by their ids, and the journal next to each.
-type memberList struct {
-	ids      []consensus.ID
-	journals []string
-}
-
-// membersAfter returns the members after some steps of a mutation.
-func membersAfter(v store.View, steps []store.Step) *memberList {
-	written := make(map[string]string)
-	slots := make(map[string]consensus.ID)
+// membersAfter returns the members after some steps of a mutation, as registry.Members does, and
+// the journal next to each.
+func membersAfter(v store.View, steps []store.Step) (ids []consensus.ID, journals []string) {
+	after := make(map[string]string) // all slots, and the other files that the steps change
 	for _, slot := range registry.Slots(v) {
-		slots[slot.Path] = slot.ID
+		after[slot.Path] = slot.ID
 	}
-
 	for _, s := range steps {
-		if !changesMembers(s) {
-			continue
-		}
-		written[s.Path] = string(s.Value) // empty after a deletion
-		if top, _ := ctl.CutTop(s.Path); top == ctl.Slots {
-			slots[s.Path] = string(s.Value)
+		if changesMembers(s) {
+			after[s.Path] = string(s.Value) // empty after a deletion
 		}
 	}
 
-	read := func(path string) string {
-		value, ok := written[path]
-		if !ok {
-			present, _ := v.Get(path)
-			value = string(present)
+	read := func(id consensus.ID, entry string) string {
+		if value, ok := after[ctl.NodeFile(id, entry)]; ok {
+			return value
 		}
-		return value
+		return registry.Entry(v, id, entry)
 	}
-
-	m := new(memberList)
-	for _, id := range slots {
-		if handshake.ValidID(id) && read(ctl.NodeFile(id, ctl.Addr)) != "" {
-			m.ids = append(m.ids, id)
+	for path, id := range after {
+		if top, _ := ctl.CutTop(path); top == ctl.Slots && handshake.ValidID(id) && read(id, ctl.Addr) != "" {
+			ids = append(ids, id)
 		}
 	}
 
-	slices.Sort(m.ids)
-	m.ids = slices.Compact(m.ids)
-	for _, id := range m.ids {
-		m.journals = append(m.journals, read(ctl.NodeFile(id, ctl.Journal)))
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	for _, id := range ids {
+		journals = append(journals, read(id, ctl.Journal))
 	}
-	return m
+	return ids, journals
 }
 
 // stepError returns the error that a step of a mutation certainly has, because a file has changed.
@@ -245,11 +230,11 @@ func membersChecks(v store.View) []store.Step {
 // Stale as they are.
 func statusOf(v store.View) *recovery.Status {
 	s := recovery.StatusOf(v)
-	members := membersAfter(v, nil)
-	s.Members = members.journals
+	members := registry.Members(v)
+	s.Members = recovery.JournalsOf(v, members)
 	s.Free = len(freeSlots(v))
 	for id := range registry.Nodes(v) {
-		if !slices.Contains(members.ids, id) && registry.Addr(v, id) != "" {
+		if !slices.Contains(members, id) && registry.Addr(v, id) != "" {
 			s.Spares = append(s.Spares, recovery.JournalOf(v, id))
 		}
 	}

@@ -102,20 +102,16 @@ type handoverStep struct {
 	why   string       // it waits
 }
 
-// newDeparture begins a departure that may take the time drain.
-func newDeparture(self consensus.ID, drain time.Duration, now int64) *departure {
-	return &departure{self: self, drain: drain, begun: now}
-}
-
 // next decides what to do after an observation.
 func (d *departure) next(o *observation) handoverStep {
 	if d.before == nil {
 		d.before = o.otherMembers(d.self)
 	}
-	d.extendDeadline(o)
-	s := d.chooseStep(o)
+	others := o.healthyOthers(d.self)
+	d.extendDeadline(o, len(others) == 0 && o.healthy[d.self])
+	s := d.chooseStep(o, others)
 	limit := d.until
-	if len(o.healthyOthers(d.self)) > 0 { // they can continue soon
+	if len(others) > 0 { // they can continue soon
 		limit += int64(copyGrace)
 	}
 	if s.do != handedOver && o.now >= limit {
@@ -125,21 +121,21 @@ func (d *departure) next(o *observation) handoverStep {
 }
 
 // extendDeadline gives more time while another node copies the tree, or has just done so, and after
-// a pause of this node.
-func (d *departure) extendDeadline(o *observation) {
+// a pause of this node. last says that this is the only healthy member.
+func (d *departure) extendDeadline(o *observation, last bool) {
 	end := d.begun + int64(d.drain)
 	d.until = max(d.until, end)
 	paused := d.looked > 0 && o.now-d.looked > int64(leavePaused)
 	d.looked = o.now
-	last := len(o.healthyOthers(d.self)) == 0 && o.healthy[d.self]
 	if paused || o.treeIsCopied() || last && o.joining {
 		d.until = min(max(d.until, o.now+int64(copyGrace)), end+int64(snapshot.MaxTime))
 	}
 }
 
-func (d *departure) chooseStep(o *observation) handoverStep {
+// chooseStep decides without regard to the deadline. others are the other healthy members.
+func (d *departure) chooseStep(o *observation, others map[consensus.ID]bool) handoverStep {
 	has, free := o.slotsOf(d.self)
-	alone := !o.healthy[d.self] && len(o.healthyOthers(d.self)) == 0 // it hears no majority
+	alone := !o.healthy[d.self] && len(others) == 0 // it hears no majority
 	switch announced := o.leaving[d.self] > 0; {
 	case o.recoverable && has && alone && o.now-d.begun >= int64(leaveGroups):
 		return handoverStep{do: keepSlot}
@@ -158,13 +154,12 @@ func (d *departure) chooseStep(o *observation) handoverStep {
 	case len(o.spares) > 0 && free == 0: // otherwise the spare takes the free one
 		return handoverStep{do: giveSlot, to: o.spares[0]}
 	}
-	return d.chooseRelease(o)
+	return d.chooseRelease(o, others)
 }
 
 // chooseRelease decides whether a member can leave its slot free.
-func (d *departure) chooseRelease(o *observation) handoverStep {
+func (d *departure) chooseRelease(o *observation, others map[consensus.ID]bool) handoverStep {
 	waited := time.Duration(o.now - d.begun)
-	others := o.healthyOthers(d.self)
 	staying, later := 0, 0
 	replaced := false
 	for id := range others {
@@ -247,6 +242,7 @@ func (o *observation) slotChanges(self consensus.ID, s handoverStep, registered 
 func observe(v store.View, self consensus.ID, info *consensus.Info, alpha int64) *observation {
 	o := &observation{
 		now:         info.Now,
+		slots:       registry.Slots(v),
 		healthy:     make(map[consensus.ID]bool),
 		leaving:     make(map[consensus.ID]int64),
 		recoverable: recovery.IsOn(v),
@@ -254,15 +250,11 @@ func observe(v store.View, self consensus.ID, info *consensus.Info, alpha int64)
 
 	o.fits = recovery.MayHaveMembers(v,
 		slices.DeleteFunc(registry.Members(v), func(id consensus.ID) bool { return id == self }))
-	slotted := make(map[consensus.ID]bool)
-	for _, slot := range registry.Slots(v) {
-		o.slots = append(o.slots, slot)
-		slotted[slot.ID] = true
-	}
-
 	if len(o.slots) == 0 {
 		return o
 	}
+
+	slotted := o.otherMembers(self)
 	for id := range registry.Nodes(v) {
 		if _, rev := v.Get(ctl.NodeFile(id, ctl.Leaving)); rev > 0 {
 			o.leaving[id] = rev
@@ -272,10 +264,9 @@ func observe(v store.View, self consensus.ID, info *consensus.Info, alpha int64)
 	knows := func(m *consensus.MemberInfo) bool {
 		return isInTouch(m, info) && m.Applied >= o.leaving[self]
 	}
-	for i := range info.Members {
-		m := &info.Members[i]
-		o.healthy[m.ID] = knows(m)
-		o.stays = o.stays || m.ID != self && slotted[m.ID] && o.leaving[m.ID] == 0 && isInTouch(m, info)
+	for _, m := range info.Members {
+		o.healthy[m.ID] = knows(&m)
+		o.stays = o.stays || slotted[m.ID] && o.leaving[m.ID] == 0 && isInTouch(&m, info)
 	}
 
 	followers := slices.SortedStableFunc(slices.Values(info.Followers), func(a, b consensus.MemberInfo) int {

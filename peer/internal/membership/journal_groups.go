@@ -317,13 +317,12 @@ func (k *Keeper) ChangeMembers(ctx context.Context, mutation []byte) (int64, err
 // format, after GuardWrite has returned the error refused for it. If the mutation cannot succeed
 // later, it returns its error, and the revision for which that is right.
 func (k *Keeper) prepareChange(ctx context.Context, c *Cluster, mutation []byte, refused error) (int64, error) {
-	var format *formatFileError
-	if errors.As(refused, &format) && format.wanted > 0 {
+	if format, ok := errors.AsType[*formatFileError](refused); ok && format.wanted > 0 {
 		return 0, k.RaiseFormat(ctx, format.wanted)
 	}
 
-	var late *GroupsError
-	if !errors.As(refused, &late) || late.Next.Do == recovery.Refuse {
+	late, ok := errors.AsType[*GroupsError](refused)
+	if !ok || late.Next.Do == recovery.Refuse {
 		return 0, refused
 	}
 
@@ -363,8 +362,8 @@ func lateError(ctx context.Context, late *GroupsError) error {
 // ownError returns the error that a mutation would have without the checks that GuardWrite has
 // added, or errChanged if one of these has failed.
 func ownError(err error, mutation []byte) error {
-	var at *store.StepError
-	if !errors.As(err, &at) {
+	at, ok := errors.AsType[*store.StepError](err)
+	if !ok {
 		return err
 	}
 	own, _ := store.DecodeSteps(mutation) // GuardWrite has done so, too

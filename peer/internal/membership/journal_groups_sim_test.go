@@ -309,7 +309,7 @@ func (n *keeperNode) tryWrite(mutation []byte) (rev int64, err error, ok bool) {
 		n.changed = time.Now()
 		if !recovery.MayHaveMembers(before, members) {
 			n.t.Errorf("members %v with journals %v are against the Sets %v",
-				members, membersAfter(v, nil).journals, groupsText(before))
+				members, statusOf(v).Members, groupsText(before))
 		}
 	}
 	return v.Applied(), err, true
@@ -369,7 +369,7 @@ func (w *keeperWorld) await(what, journals, groups string) {
 	now := ""
 	for range 2000 {
 		v := w.st.View()
-		now = strings.Join(slices.Sorted(slices.Values(membersAfter(v, nil).journals)), " ") + " by " + groupsText(v)
+		now = strings.Join(slices.Sorted(slices.Values(statusOf(v).Members)), " ") + " by " + groupsText(v)
 		if now == journals+" by "+groups {
 			return
 		}
@@ -658,7 +658,7 @@ func TestRollingRestartWithJournals(t *testing.T) {
 				rest := strings.Join(strings.Fields(strings.ReplaceAll(journals, journal, "")), " ")
 				time.Sleep(5 * time.Second)
 				assert.Equal(t, rest,
-					strings.Join(slices.Sorted(slices.Values(membersAfter(w.st.View(), nil).journals)), " "))
+					strings.Join(slices.Sorted(slices.Values(statusOf(w.st.View()).Members)), " "))
 				w.start(journal)
 				w.await("it returns", journals, journals)
 			}

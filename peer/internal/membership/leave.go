@@ -60,18 +60,15 @@ func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 // joining, and no journal has the tree.
 func (k *Keeper) isWholeCluster(ctx context.Context) bool {
 	c, ok := k.Node.Cluster(ctx)
-	if !ok {
-		return true
-	}
-	o := observe(k.Store.View(), k.Me.ID, &c.Info, k.Me.Alpha)
-	return !o.recoverable && len(o.slots) <= 1 && c.Member && len(c.Followers) == 0
+	v := k.Store.View()
+	return !ok || !recovery.IsOn(v) && len(registry.Slots(v)) <= 1 && c.Member && len(c.Followers) == 0
 }
 
 // handOverSlot returns when this node is no longer a member, and the others can continue without
 // it. If they cannot, it returns an error.
 func (k *Keeper) handOverSlot(ctx context.Context) error {
 	begun := k.Now()
-	d := newDeparture(k.Me.ID, k.Drain, begun)
+	d := departure{self: k.Me.ID, drain: k.Drain, begun: begun}
 	k.awaitStop(ctx)
 	waits := waitLog{log: k.Log, longest: k.Drain}
 	for ctx.Err() == nil {
@@ -128,16 +125,9 @@ func (w *waitLog) note(now int64, why string) {
 	}
 }
 
-// awaitStop waits until Run has ended, but no longer than Drain: after that this node takes no
-// slot.
-func (k *Keeper) awaitStop(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, k.Drain)
-	defer cancel()
-	select {
-	case <-k.stopped:
-	case <-ctx.Done():
-	}
-}
+// awaitStop waits until Run has ended, but no longer than Drain, which is not 0. After that this
+// node takes no slot.
+func (k *Keeper) awaitStop(ctx context.Context) { wait.ForChange(ctx, k.stopped, k.Drain) }
 
 // observe returns the state of the cluster, and the tree at the same moment.
 func (k *Keeper) observe(ctx context.Context) (*observation, store.View, bool) {

@@ -164,12 +164,10 @@ func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 		k.returned = true
 	}
 
-	has, err := k.takeSlot(ctx)
-	if err != nil {
+	if err := k.takeSlot(ctx); err != nil {
 		return 0, err
 	}
-
-	again, err := k.reportWritable(ctx, has)
+	again, err := k.reportWritable(ctx, registry.HasSlot(k.Store.View(), k.Me.ID))
 	if err == nil && again == 0 && k.Me.Journal != "" {
 		return k.keepGroups(ctx, "") // it may turn recovery on
 	}
@@ -177,43 +175,36 @@ func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 }
 
 // takeSlot takes a free slot once this node has caught up, if it has none. If another node was
-// faster, it tries the next one. It reports whether this node has a slot.
-func (k *Keeper) takeSlot(ctx context.Context) (bool, error) {
+// faster, it tries the next one.
+func (k *Keeper) takeSlot(ctx context.Context) error {
 	for {
-		if has, _, ok := k.findFreeSlot(k.Store.View()); has || !ok {
-			return has, nil
+		if _, ok := k.findFreeSlot(k.Store.View()); !ok {
+			return nil
 		}
 		if err := k.Node.CatchUp(ctx); err != nil {
-			return false, err
+			return err
 		}
 
 		v := k.Store.View()
-		has, free, ok := k.findFreeSlot(v)
-		if has || !ok {
-			return has, nil
+		free, ok := k.findFreeSlot(v)
+		if !ok || !k.isRegistered(v) { // if the others have removed this node, registerSelf follows
+			return nil
 		}
 
-		steps := k.stepsIntoSlot(v, free)
-		if steps == nil {
-			return false, nil // the others have removed this node, so that registerSelf follows
-		}
-
-		err := k.writeSteps(ctx, steps)
-		switch {
-		case err == nil:
+		err := k.writeSteps(ctx, k.stepsIntoSlot(v, free))
+		if err == nil {
 			k.Log.Info("took a slot", "slot", free.Path)
-			return true, nil
-		case !errors.Is(err, store.ErrRevMismatch):
-			return false, err
+		}
+		if !errors.Is(err, store.ErrRevMismatch) {
+			return err
 		}
 	}
 }
 
-// findFreeSlot reports whether this node has a slot, and returns the first free one. It is not ok
-// if none is free.
-func (k *Keeper) findFreeSlot(v store.View) (has bool, free registry.Slot, ok bool) {
+// findFreeSlot returns the first free slot. It is not ok if there is none, or this node has a slot.
+func (k *Keeper) findFreeSlot(v store.View) (free registry.Slot, ok bool) {
 	free, ok = registry.SlotOf(v, "")
-	return registry.HasSlot(v, k.Me.ID), free, ok
+	return free, ok && !registry.HasSlot(v, k.Me.ID)
 }
 
 // reportWritable writes whether this node takes writes itself. It does as soon as its slot is in

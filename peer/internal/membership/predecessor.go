@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -50,24 +51,15 @@ func (k *Keeper) replaceNode(ctx context.Context, id consensus.ID) error {
 	return err
 }
 
-// endedPredecessors returns the nodes that this node replaces, because they have ended.
+// endedPredecessors returns the nodes that this node replaces, because they have ended. They are
+// registered with its journal or, if Returns is set, at its address.
 func (k *Keeper) endedPredecessors(ctx context.Context) (ids []consensus.ID) {
 	v := k.Store.View()
-	for _, id := range predecessorsOf(v, k.Me, k.Returns) {
-		if k.hasEnded(ctx, id, registry.Addr(v, id)) {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
-// predecessorsOf returns the other nodes that are registered with this node's journal or, if byAddr
-// is set, at its address.
-func predecessorsOf(v store.View, me *handshake.Identity, byAddr bool) (ids []consensus.ID) {
-	for id := range registry.Nodes(v) {
-		sameAddr := byAddr && registry.Addr(v, id) == me.Addr
-		sameJournal := me.Journal != "" && recovery.JournalOf(v, id) == me.Journal
-		if id != me.ID && (sameAddr || sameJournal) {
+	for _, id := range slices.Collect(registry.Nodes(v)) {
+		addr := registry.Addr(v, id)
+		sameAddr := k.Returns && addr == k.Me.Addr
+		sameJournal := k.Me.Journal != "" && recovery.JournalOf(v, id) == k.Me.Journal
+		if id != k.Me.ID && (sameAddr || sameJournal) && k.hasEnded(ctx, id, addr) {
 			ids = append(ids, id)
 		}
 	}

@@ -14,35 +14,26 @@ import (
 // member and one for the new one. Only one of them may come back. So the members delete a slot that
 // becomes free, but none that a person has added.
 
-// slotCount is the content of ctl.SlotCount.
-type slotCount struct {
-	wanted int      // slots, with those that were added
-	added  []string // the names of the slots that clients have created since the recovery
-}
-
-// parseSlotCount is not ok if there is no such file, or its content is wrong. Names of slots have
-// no slash.
-func parseSlotCount(text string) (c slotCount, ok bool) {
-	parts := strings.Split(text, "/")
+// readSlotCount returns the content of ctl.SlotCount: the number of slots, with those that were
+// added, and the names of those that clients have created since the recovery. Names of slots have
+// no slash. It is not ok if there is no such file, or its content is wrong.
+func readSlotCount(v store.View) (wanted int, added []string, ok bool) {
+	text, _ := v.Get(ctl.SlotCount)
+	parts := strings.Split(string(text), "/")
 	wanted, err := strconv.Atoi(parts[0])
-	return slotCount{wanted, parts[1:]}, err == nil && wanted > 0
-}
-
-func (c *slotCount) text() []byte {
-	return []byte(strings.Join(append([]string{strconv.Itoa(c.wanted)}, c.added...), "/"))
+	return wanted, parts[1:], err == nil && wanted > 0
 }
 
 // findSurplus returns how many slots the members have to delete as soon as they are free, and those
 // that are free now.
 func findSurplus(v store.View) (surplus int, free []registry.Slot) {
-	text, _ := v.Get(ctl.SlotCount)
-	c, ok := parseSlotCount(string(text))
-	if surplus = len(registry.Slots(v)) - c.wanted; !ok || surplus <= 0 {
+	wanted, added, ok := readSlotCount(v)
+	if surplus = len(registry.Slots(v)) - wanted; !ok || surplus <= 0 {
 		return 0, nil
 	}
 	for _, slot := range registry.Slots(v) {
 		if slot.ID == "" && len(free) < surplus &&
-			!slices.Contains(c.added, strings.TrimPrefix(slot.Path, ctl.Slots+"/")) {
+			!slices.Contains(added, strings.TrimPrefix(slot.Path, ctl.Slots+"/")) {
 			free = append(free, slot)
 		}
 	}
@@ -65,21 +56,17 @@ func deletionOfSurplus(v store.View) (steps []store.Step) {
 }
 
 // freeSlots returns the slots that a node can take.
-func freeSlots(v store.View) (free []registry.Slot) {
+func freeSlots(v store.View) []registry.Slot {
 	_, surplus := findSurplus(v)
-	for _, slot := range registry.Slots(v) {
-		if slot.ID == "" && !slices.Contains(surplus, slot) {
-			free = append(free, slot)
-		}
-	}
-	return free
+	return slices.DeleteFunc(registry.Slots(v), func(s registry.Slot) bool {
+		return s.ID != "" || slices.Contains(surplus, s)
+	})
 }
 
 // countNewSlots returns the step which notes that a client's steps add slots, or delete those that
 // were added. There is none if the cluster has no surplus.
 func countNewSlots(v store.View, steps []store.Step) []store.Step {
-	text, _ := v.Get(ctl.SlotCount)
-	c, ok := parseSlotCount(string(text))
+	wanted, added, ok := readSlotCount(v)
 	if !ok {
 		return nil
 	}
@@ -87,20 +74,21 @@ func countNewSlots(v store.View, steps []store.Step) []store.Step {
 	for _, s := range steps {
 		top, name := ctl.CutTop(s.Path)
 		_, rev := v.Get(s.Path)
-		i := slices.Index(c.added, name)
+		i := slices.Index(added, name)
 		switch {
 		case s.Path == ctl.SlotCount && !s.Kind.IsCheck():
 			return nil // the client deletes it, to keep all slots
 		case top != ctl.Slots || name == "":
 		case s.Kind == store.Set && rev == store.Missing && i < 0:
-			c.wanted, c.added = c.wanted+1, append(c.added, name)
+			wanted, added = wanted+1, append(added, name)
 		case s.Kind == store.Del && rev > 0 && i >= 0:
-			c.wanted, c.added = c.wanted-1, slices.Delete(c.added, i, i+1)
+			wanted, added = wanted-1, slices.Delete(added, i, i+1)
 		}
 	}
 
-	if next := c.text(); string(next) != string(text) {
-		return []store.Step{fileStep(v, ctl.SlotCount, next)}
+	text, _ := v.Get(ctl.SlotCount)
+	if next := strings.Join(slices.Insert(added, 0, strconv.Itoa(wanted)), "/"); next != string(text) {
+		return []store.Step{fileStep(v, ctl.SlotCount, []byte(next))}
 	}
 	return nil
 }

@@ -253,7 +253,7 @@ func (s *Status) Allows(members []string) bool {
 // AllowsGroups reports whether the groups may be followed by these: the steps TurnOn, AddGroup,
 // KeepNew, KeepOld and KeepAll write them.
 func (s *Status) AllowsGroups(next []JournalGroup) bool {
-	same := func(a, b JournalGroup) bool { return slices.Equal(a, b) }
+	same := slices.Equal[JournalGroup]
 	switch {
 	case len(next) == 0 || slices.EqualFunc(s.Groups, next, same):
 		return true // without any, recovery is off

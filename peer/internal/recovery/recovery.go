@@ -25,6 +25,11 @@ func (s JournalGroup) hasMajority(have map[string]string) bool {
 	return count > len(s)/2
 }
 
+// lacksMajority reports whether have holds no majority of one of the groups.
+func lacksMajority(groups []JournalGroup, have map[string]string) bool {
+	return slices.ContainsFunc(groups, func(s JournalGroup) bool { return !s.hasMajority(have) })
+}
+
 // Union returns the journals of all groups, in order.
 func Union(groups []JournalGroup) JournalGroup {
 	all := slices.Concat(groups...)
@@ -78,9 +83,9 @@ func (s State) MayBeFollowedBy(next State) bool {
 // machine. An empty journal has not: a person has decided to continue without the one that had this
 // id.
 func (s State) HasGoneBack(journal string, old State) bool {
-	reported := State{First: s.First, Rev: s.Saved[journal]}
-	return reported.Rev > 0 && old.Root == s.Root && old.Root != "" &&
-		cmp.Or(cmp.Compare(old.First, reported.First), cmp.Compare(old.Rev, reported.Rev)) < 0
+	reported := s.Saved[journal]
+	return reported > 0 && old.Root == s.Root && old.Root != "" &&
+		(old.First < s.First || old.First == s.First && old.Rev < reported)
 }
 
 // Reply is the result of asking a node. Without an answer, only Addr and Problem are set.
@@ -224,11 +229,11 @@ func continueNewest(self string, before, offers []Reply) Action {
 		}
 	}
 
-	if founder := founderOf(all, free); free[founder] != self {
+	founder := all[slices.IndexFunc(all, func(journal string) bool { return free[journal] != "" })]
+	if free[founder] != self {
 		return Action{WaitFor: "the node with the journal " + founder + ", which founds the cluster"}
 	}
-	still := freeInBoth(before, free)
-	if slices.ContainsFunc(groups, func(s JournalGroup) bool { return !s.hasMajority(still) }) {
+	if lacksMajority(groups, freeInBoth(before, free)) {
 		return Action{AskAgain: true}
 	}
 
@@ -241,7 +246,7 @@ func continueNewest(self string, before, offers []Reply) Action {
 		}
 	}
 
-	next.MayLack = slices.ContainsFunc(newest.State.Groups, func(s JournalGroup) bool { return !s.hasMajority(filled) })
+	next.MayLack = lacksMajority(newest.State.Groups, filled)
 	for _, journal := range all {
 		next.Members[journal] = free[journal]
 	}
@@ -302,16 +307,6 @@ func freeInBoth(before []Reply, free map[string]string) map[string]string {
 	both := freeProcesses(before)
 	maps.DeleteFunc(both, func(journal, id string) bool { return free[journal] != id })
 	return both
-}
-
-// founderOf returns the first journal of the group whose process is free.
-func founderOf(group JournalGroup, free map[string]string) string {
-	for _, journal := range group {
-		if free[journal] != "" {
-			return journal
-		}
-	}
-	return ""
 }
 
 // reasonToWait names the journals that a group lacks. Those of survivors are not among the missing
@@ -399,6 +394,5 @@ func Suffice(groups []JournalGroup, journals []string) bool {
 	for _, journal := range journals {
 		have[journal] = journal // "" is none
 	}
-	return len(groups) > 0 &&
-		!slices.ContainsFunc(withUnion(groups), func(s JournalGroup) bool { return !s.hasMajority(have) })
+	return len(groups) > 0 && !lacksMajority(withUnion(groups), have)
 }

@@ -18,12 +18,12 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
 	}
-	return ForChange(ctx, nil, d)
+	return ForChange[struct{}](ctx, nil, d)
 }
 
-// ForChange waits for a change, at most for the time most; 0 is without limit. It returns false if
-// ctx has ended.
-func ForChange(ctx context.Context, change <-chan struct{}, most time.Duration) bool {
+// ForChange waits for a change or a tick, at most for the time most; 0 is without limit. It returns
+// false if ctx has ended.
+func ForChange[T any](ctx context.Context, change <-chan T, most time.Duration) bool {
 	var timer <-chan time.Time // never
 	if most > 0 {
 		timer = time.After(most)

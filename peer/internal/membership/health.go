@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
@@ -41,14 +42,7 @@ func (k *Keeper) RemoveDeadNodes(ctx context.Context) {
 
 // watchCluster calls f with the state of the cluster at regular times until ctx ends.
 func (k *Keeper) watchCluster(ctx context.Context, every time.Duration, f func(*Cluster)) {
-	ticker := time.NewTicker(every)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for ticks := time.Tick(every); wait.ForChange(ctx, ticks, 0); {
 		c, ok := k.Node.Cluster(ctx)
 		if !ok {
 			return

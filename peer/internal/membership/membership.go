@@ -254,14 +254,7 @@ func (k *Keeper) markJoined() {
 // keepPulse writes the revision that this node has applied, at regular times while the node is
 // registered. All clients can watch it. In a quiet cluster it is the only write.
 func (k *Keeper) keepPulse(ctx, serving context.Context) {
-	ticker := time.NewTicker(k.Pulse)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-serving.Done():
-			return
-		case <-ticker.C:
-		}
+	for ticks := time.Tick(k.Pulse); wait.ForChange(serving, ticks, 0); {
 		v := k.Store.View()
 		if registry.Addr(v, k.Me.ID) == "" {
 			continue

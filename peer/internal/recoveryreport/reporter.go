@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/recoverytext"
+	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -55,15 +56,12 @@ const (
 
 // Run observes the revisions of the tree, and logs what an operator should know, until ctx ends.
 func (r *Reporter) Run(ctx context.Context) {
-	ticker := time.NewTicker(sampleEvery)
-	defer ticker.Stop()
+	ticks := time.Tick(sampleEvery)
 	for {
 		r.ages.Add(r.Store.View().Rev(), time.Duration(r.Now()))
 		r.logged.logChanges(r.Log, r.Status())
-		select {
-		case <-ctx.Done():
+		if !wait.ForChange(ctx, ticks, 0) {
 			return
-		case <-ticker.C:
 		}
 	}
 }

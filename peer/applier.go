@@ -43,31 +43,16 @@ func (a *applier) signalChange() {
 	}
 }
 
-// Every mutation that may change the members contains one of the last two, because mutations hold
-// their paths unencoded. Other mutations under /ctl can be frequent, above all those of sessions.
-var (
-	ctlPrefix  = []byte(ctl.Dir + "/")
-	calPrefix  = []byte(ctl.Slots)
-	nodePrefix = []byte(ctl.Nodes)
+var ctlPrefix = []byte(ctl.Dir + "/")
 
-	recoveryPrefix = []byte(ctl.Recovery)
-	usersPrefix    = []byte(ctl.Users)
-	formatPath     = []byte(ctl.Format)
+// mentions reports whether a mutation may change files with this text in their paths. Mutations
+// hold their paths unencoded.
+func mentions(mutation []byte, text string) bool { return bytes.Contains(mutation, []byte(text)) }
 
-	hostname = []byte("/" + ctl.Hostname) // each registration of a node has such a file
-)
-
+// concernsMembers reports whether a mutation may change the members. Other mutations under /ctl can
+// be frequent, above all those of sessions.
 func concernsMembers(mutation []byte) bool {
-	ctlPart := cutToCtl(mutation)
-	return bytes.Contains(ctlPart, calPrefix) || bytes.Contains(ctlPart, nodePrefix)
-}
-
-// cutToCtl returns the mutation from its first path below /ctl on, or nil if it has none.
-func cutToCtl(mutation []byte) []byte {
-	if at := bytes.Index(mutation, ctlPrefix); at >= 0 {
-		return mutation[at:]
-	}
-	return nil
+	return mentions(mutation, ctl.Slots) || mentions(mutation, ctl.Nodes)
 }
 
 // apply applies entries up to the seqn to. It returns the results, and the members after each seqn
@@ -78,21 +63,26 @@ func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consens
 	a.entries, a.errs, a.codes, a.changes = a.entries[:0], a.errs[:0], a.codes[:0], a.changes[:0]
 	for _, e := range entries {
 		a.entries = append(a.entries, store.Entry{Seqn: e.Seqn, Mutation: e.Value})
-		ctlPart := cutToCtl(e.Value)
+		at := bytes.Index(e.Value, ctlPrefix)
+		if at < 0 {
+			continue
+		}
+
+		ctlPart := e.Value[at:]
 		if concernsMembers(ctlPart) {
 			a.applyBatch(e.Seqn)
 			a.updateMembers(e.Seqn)
-			if bytes.Contains(ctlPart, hostname) {
+			if mentions(ctlPart, "/"+ctl.Hostname) { // each registration of a node has such a file
 				a.durable.UpdateNodes()
 			}
 		}
 
-		a.format = a.format || bytes.Contains(ctlPart, formatPath)
-		if bytes.Contains(ctlPart, recoveryPrefix) {
+		a.format = a.format || mentions(ctlPart, ctl.Format)
+		if mentions(ctlPart, ctl.Recovery) {
 			a.applyBatch(e.Seqn)
 			a.durable.Update()
 		}
-		if bytes.Contains(ctlPart, usersPrefix) && store.MayChange(e.Value, ctl.Users) {
+		if mentions(ctlPart, ctl.Users) && store.MayChange(e.Value, ctl.Users) {
 			// each write of a user checks such a file
 			a.changeUsers(rights.ChangedBy(e.Value), func() { a.applyBatch(e.Seqn) })
 		}

@@ -16,6 +16,7 @@
 package leases
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -113,17 +114,15 @@ func (h *History) IsTidy() bool { return len(h.past) == 0 && h.noted == h.presen
 func (h *History) IsAhead() bool { return h.noted > h.present }
 
 // file returns the content of ctl.LeaseHistory.
-func (h *History) file() []byte {
-	var b strings.Builder
+func (h *History) file() (text []byte) {
 	for _, p := range h.past {
-		b.WriteString(p.lease.String())
-		if p.until != unknownEnd {
-			b.WriteString(" " + strconv.FormatInt(p.until, 10))
+		if p.until == unknownEnd {
+			text = fmt.Appendln(text, p.lease)
+		} else {
+			text = fmt.Appendln(text, p.lease, p.until)
 		}
-		b.WriteString("\n")
 	}
-	b.WriteString(h.present.String())
-	return []byte(b.String())
+	return fmt.Append(text, h.present)
 }
 
 // steps returns the steps that write the history, if it and the lease are as in v.

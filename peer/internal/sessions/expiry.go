@@ -118,11 +118,8 @@ func (e *expirer) catchUp() (look, error) {
 func (e *expirer) expireAll(ctx context.Context) error {
 	for more := true; more; {
 		seen, err := e.catchUp()
-		if err != nil {
+		if err != nil || e.all.isEmpty() {
 			return err
-		}
-		if e.all.isEmpty() {
-			return nil
 		}
 		at, ok := e.Node.Turn(ctx)
 		if !ok {

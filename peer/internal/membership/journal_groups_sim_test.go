@@ -236,14 +236,16 @@ func (n *keeperNode) writeJournal(ctx context.Context) {
 	if n.journal == "" {
 		return
 	}
-	last := ""
+	last, now, seen := "", "", int64(-1)
 	for ctx.Err() == nil {
 		time.Sleep(20 * time.Millisecond)
 		n.mu.Lock()
 		off := n.diskOff
 		n.mu.Unlock()
 		v := n.st.View()
-		now := fingerprint(v)
+		if v.Applied() != seen {
+			now, seen = fingerprint(v), v.Applied()
+		}
 		if off || now == last {
 			continue
 		}

@@ -93,6 +93,7 @@ func start(t *testing.T, cfg Config) (*Server, string) {
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(ts.Listener) }()
 	t.Cleanup(func() {
+		http.DefaultClient.CloseIdleConnections() // the server would wait for one that never sent a request
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
 		if err := s.Shutdown(ctx); err != nil {

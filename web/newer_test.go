@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/bmizerany/assert"
 
@@ -13,11 +14,14 @@ import (
 
 // A request waits until its file has another revision than the client knows, and then sends the
 // file or that there is none.
-func TestWaitForNewerFile(t *testing.T) {
+func TestWaitForNewerFile(t *testing.T) { synctest.Test(t, testWaitForNewerFile) }
+
+func testWaitForNewerFile(t *testing.T) {
 	w := newWriter(t, store.Config{})
-	s, url := start(t, Config{Store: w.Store, Node: lone{w}})
+	s, err := New(Config{Store: w.Store, Node: lone{w}})
+	assert.Equal(t, nil, err)
 	ask := func(newer int64, wait int) said {
-		return call(t, "GET", fmt.Sprintf("%s/v1/files/d/x?newer=%d&wait=%d", url, newer, wait), "")
+		return callDirectly(t, s, "GET", fmt.Sprintf("/v1/files/d/x?newer=%d&wait=%d", newer, wait), "")
 	}
 	assert.Equal(t, http.StatusNotFound, ask(0, 1).status) // the time is over
 	known := int64(0)
@@ -29,7 +33,7 @@ func TestWaitForNewerFile(t *testing.T) {
 	}{
 		{func() { w.set("/d/x", "one") }, 200, "one"},
 		{func() { w.set("/d/y", "another file"); w.set("/d/x", "two") }, 200, "two"},
-		{func() { assert.Equal(t, 200, call(t, "DELETE", url+"/v1/files/d/x", "").status) }, 404, ""},
+		{func() { assert.Equal(t, 200, callDirectly(t, s, "DELETE", "/v1/files/d/x", "").status) }, 404, ""},
 	} {
 		answer := make(chan said, 1)
 		go func() { answer <- ask(known, 50) }()
@@ -48,8 +52,12 @@ func TestWaitForNewerFile(t *testing.T) {
 	assert.Equal(t, http.StatusNotFound, ask(known, 50).status) // at once
 }
 
-func TestBadWaitsForFiles(t *testing.T) {
-	w, url := loneNode(t, store.Config{})
+func TestBadWaitsForFiles(t *testing.T) { synctest.Test(t, testBadWaitsForFiles) }
+
+func testBadWaitsForFiles(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	s, err := New(Config{Store: w.Store, Node: lone{w}})
+	assert.Equal(t, nil, err)
 	w.set("/d/x", "one")
 	for query, c := range map[string]struct {
 		status int
@@ -64,7 +72,7 @@ func TestBadWaitsForFiles(t *testing.T) {
 		"d?newer=0&wait=5":         {409, "this is a directory"},
 		"d/x?newer=999&wait=50":    {410, "of another cluster"},
 	} {
-		got := call(t, "GET", url+"/v1/files/"+query, "")
+		got := callDirectly(t, s, "GET", "/v1/files/"+query, "")
 		assert.Equal(t, c.status, got.status, query, got.body)
 		assert.T(t, strings.Contains(got.body, c.why), query, got.body)
 	}

@@ -118,6 +118,23 @@ type said struct {
 // call sends a request. The header arguments are names and values by turns.
 func call(t *testing.T, method, url, body string, header ...string) said {
 	t.Helper()
+	return callBy(t, http.DefaultClient.Do, method, url, body, header...)
+}
+
+// callDirectly is call without a network, for a server in virtual time, or for very many requests.
+func callDirectly(t *testing.T, s *Server, method, address, body string, header ...string) said {
+	t.Helper()
+	return callBy(t, func(r *http.Request) (*http.Response, error) {
+		answer := httptest.NewRecorder()
+		s.ServeHTTP(answer, r)
+		return answer.Result(), nil
+	}, method, "http://localhost"+address, body, header...)
+}
+
+func callBy(t *testing.T, do func(*http.Request) (*http.Response, error), method, url, body string,
+	header ...string,
+) said {
+	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
 	assert.Equal(t, nil, err)
 	for i := 0; i < len(header); i += 2 {
@@ -127,7 +144,7 @@ func call(t *testing.T, method, url, body string, header ...string) said {
 		}
 	}
 
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := do(req)
 	assert.Equal(t, nil, err)
 	defer resp.Body.Close()
 	b, err := io.ReadAll(resp.Body)

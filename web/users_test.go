@@ -110,7 +110,8 @@ func TestUserSeesNoHiddenFiles(t *testing.T) {
 		all.node.seqn, own.node.seqn = p.All.View().Applied(), p.Own.View().Applied()
 		for _, address := range readAddresses(p.All.View().Applied()) {
 			about := fmt.Sprintf("seed %d: %s\n%s", seed, address, rules)
-			got, want := all.ask(userPassword, "GET", address, ""), own.ask("ro", "GET", address, "")
+			got := callDirectly(t, all.web, "GET", address, "", "Authorization", basic("deploy", userPassword))
+			want := callDirectly(t, own.web, "GET", address, "", "Authorization", basic("deploy", "ro"))
 			if got.status == http.StatusForbidden {
 				assert.T(t, showsNothing(want), about, want.body)
 				continue

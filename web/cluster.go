@@ -3,7 +3,6 @@ package web
 import (
 	"bytes"
 	"net/http"
-	"slices"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights/sight"
@@ -89,6 +88,16 @@ type registered struct {
 	sign  int64 // newest revision of its files: its last sign of life
 }
 
+// find returns the node with an id, or the zero value.
+func (r *registry) find(id string) registered {
+	for _, n := range r.nodes {
+		if n.id == id {
+			return n
+		}
+	}
+	return registered{}
+}
+
 // readRegistry reads the current tree, and for nodes that lost their slots the tree as it was
 // before. It measures time by the pulses of the node self.
 func readRegistry(st *store.Store, self string) *registry {
@@ -117,8 +126,7 @@ func (r *registry) noteLostSlot(slot *slotInfo, before store.View) {
 	if slot.Lost = shortText(bytes.TrimSpace(id)); slot.Lost == "" {
 		return
 	}
-	known := slices.ContainsFunc(r.nodes, func(n registered) bool { return n.id == slot.Lost })
-	if n := readNode(before, slot.Lost); n.Addr != "" && !known {
+	if n := readNode(before, slot.Lost); n.Addr != "" && r.find(n.id).id == "" {
 		n.Writable, n.sign = false, 0
 		r.nodes = append(r.nodes, n)
 	}

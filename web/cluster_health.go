@@ -3,11 +3,11 @@ package web
 import (
 	"cmp"
 	"fmt"
-	"github.com/ha/doozer/internal/recoverytext"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/internal/recoverytext"
 	"github.com/ha/doozer/proto"
 )
 
@@ -18,121 +18,73 @@ const silence = time.Second
 // describeCluster combines two sources: the nodes' files in the tree, and this node's own view of
 // the members, which is in status.
 func describeCluster(status *proto.Status, r *registry) *clusterInfo {
-	v := newClusterView(status, r)
-	c := &clusterInfo{Node: status, Slots: []slotInfo{}, Nodes: []nodeInfo{}}
+	c := &clusterInfo{Node: status, Slots: []slotInfo{}, Nodes: []nodeInfo{}, Recovery: describeRecovery(status)}
 	for _, s := range r.slots {
-		s.Unknown = s.ID != "" && !v.known[s.ID]
+		s.Unknown = s.ID != "" && r.find(s.ID).Addr == "" // without an address, a node is no member
 		c.Slots = append(c.Slots, s)
 	}
 
 	c.Health, c.Summary = summarizeCluster(status, c.Slots)
-	c.Recovery = describeRecovery(status)
 	for _, n := range r.nodes {
-		c.Nodes = append(c.Nodes, v.describeNode(&n, c.Health != down))
+		c.Nodes = append(c.Nodes, r.describeNode(status, n, c.Health != down))
 	}
-
 	for _, m := range status.Members {
-		if _, ok := v.known[m.ID]; !ok {
-			c.Nodes = append(c.Nodes, v.describeNode(&registered{id: m.ID}, false))
+		if r.find(m.ID).id == "" {
+			c.Nodes = append(c.Nodes, r.describeNode(status, registered{id: m.ID}, false))
 		}
 	}
+
 	slices.SortFunc(c.Nodes, func(a, b nodeInfo) int { return cmp.Compare(a.ID, b.ID) })
 	return c
 }
 
-// clusterView holds what describeNode needs to know about the cluster. Its maps are keyed by node
-// id.
-type clusterView struct {
-	status  *proto.Status
-	old     int64 // a node without a sign of life since this revision is silent
-	highest int64 // highest revision that this node or a member has applied
-	alive   int   // number of live members
-	seen    map[string]*proto.MemberStatus
-	known   map[string]bool // for each registered node, whether it has an address; without one it is no member
-	slot    map[string]string
-	lost    map[string]bool // nodes that lost a slot which is still free
-}
-
-func newClusterView(status *proto.Status, r *registry) *clusterView {
-	v := &clusterView{
-		status:  status,
-		old:     r.old,
-		highest: newestRev(status),
-		alive:   countMembers(status).alive,
-		seen:    map[string]*proto.MemberStatus{},
-		known:   map[string]bool{},
-		slot:    map[string]string{},
-		lost:    map[string]bool{},
+// describeNode returns the state of one node. majority says whether this node hears a majority;
+// without one, no node takes writes.
+func (r *registry) describeNode(status *proto.Status, files registered, majority bool) nodeInfo {
+	n := nodeInfo{
+		ID: files.id, Addr: files.Addr, Host: files.Hostname, Version: files.Version, Applied: files.Applied,
+		Role: "follower", HeardMS: -1, Alive: files.sign > 0 && files.sign >= r.old,
 	}
+	lag := files.pulseLag(len(status.Members))
 
-	for i := range status.Members {
-		v.seen[status.Members[i].ID] = &status.Members[i]
-	}
-	for _, n := range r.nodes {
-		v.known[n.id] = n.Addr != ""
+	for _, m := range status.Members {
+		if m.ID != n.ID {
+			continue
+		}
+		n.Role = "shunned" // unless it has a slot: the status lists a removed member until that takes effect
+		n.Alive, n.Suspect, n.HeardMS, n.Applied = isHeard(&m), m.Suspect, m.HeardMS, max(n.Applied, m.Applied)
+		if n.Alive {
+			n.Slow, n.AnswerUS, n.Cut = m.Slow, m.AnswerUS, max(0, countMembers(status).alive-m.Links)
+		}
+		lag = max(0, newestRev(status)-n.Applied)
 	}
 
 	for _, s := range r.slots {
-		v.slot[s.ID] = s.Slot
-		v.lost[s.Lost] = true
-	}
-	return v
-}
-
-// describeNode returns the state of one node. majority says whether this node hears a majority;
-// without one, no node takes writes.
-func (v *clusterView) describeNode(r *registered, majority bool) nodeInfo {
-	n := nodeInfo{
-		ID: r.id, Addr: r.Addr, Host: r.Hostname, Version: r.Version,
-		Slot: v.slot[r.id], Role: v.roleOf(r.id), HeardMS: -1, Applied: r.Applied,
-	}
-
-	n.Member = n.Role == "member"
-	lag := v.pulseLag(r)
-	if m := v.seen[r.id]; m != nil {
-		n.Alive, n.Suspect, n.HeardMS = isHeard(m), m.Suspect, m.HeardMS
-		if n.Alive {
-			n.Slow, n.AnswerUS = m.Slow, m.AnswerUS
-			n.Cut = max(0, v.alive-m.Links)
+		if s.ID == n.ID {
+			n.Role, n.Slot, n.Member = "member", s.Slot, true
+		} else if s.Lost == n.ID && !n.Member {
+			n.Role = "shunned"
 		}
-		n.Applied = max(n.Applied, m.Applied)
-		lag = max(0, v.highest-n.Applied)
-	} else {
-		n.Alive = r.sign > 0 && r.sign >= v.old
 	}
 
-	if r.id == v.status.ID {
-		n.Alive, n.Applied = true, v.status.Applied
-		lag = v.highest - n.Applied
+	if n.ID == status.ID {
+		n.Alive, n.Applied, lag = true, status.Applied, newestRev(status)-status.Applied
 	}
 	if n.Alive && lag >= 0 {
 		n.Lag = &lag
 	}
-	n.Writable = n.Alive && r.Writable && majority
+	n.Writable = n.Alive && files.Writable && majority
 	return n
 }
 
 // pulseLag returns how many revisions a node was behind when it wrote its last pulse, or -1 before
 // the first pulse. In an idle cluster the pulse lands in one of the next positions of the log, and
-// one of these belongs to each member. So a distance of up to len(members) is no lag.
-func (v *clusterView) pulseLag(r *registered) int64 {
-	if r.pulse == 0 {
+// one of these belongs to each member. So a distance of up to their number is no lag.
+func (n registered) pulseLag(members int) int64 {
+	if n.pulse == 0 {
 		return -1
 	}
-	return max(0, r.pulse-r.Applied-int64(len(v.status.Members)))
-}
-
-// roleOf returns a node's role: member or follower, as on the command line, or shunned. The status
-// lists a removed member until its removal takes effect, so a member without a slot is shunned as
-// well.
-func (v *clusterView) roleOf(id string) string {
-	switch {
-	case v.slot[id] != "":
-		return "member"
-	case v.lost[id] || v.seen[id] != nil:
-		return "shunned"
-	}
-	return "follower"
+	return max(0, n.pulse-n.Applied-int64(members))
 }
 
 // isHeard reports whether this node heard a member recently, so that it counts as alive.
@@ -267,9 +219,9 @@ func areSilent(silent, members int) string {
 
 // describeRecovery returns sentences about recovery for the page.
 func describeRecovery(status *proto.Status) (sentences []string) {
-	lines := append([]string{recoverytext.Awaited("this node", status.Recovery)},
-		recoverytext.Lines(status.Recovery)...)
-	for _, line := range append(lines, recoverytext.OwnJournal("this node", status.Recovery)) {
+	r := status.Recovery
+	lines := append([]string{recoverytext.Awaited("this node", r)}, recoverytext.Lines(r)...)
+	for _, line := range append(lines, recoverytext.OwnJournal("this node", r)) {
 		if line != "" {
 			sentences = append(sentences, strings.ToUpper(line[:1])+line[1:]+".")
 		}

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"log/slog"
 	"math"
 	"net"
 	"net/http"
@@ -29,6 +30,19 @@ func newConnLimit() *connLimit {
 		most:    server.PageFiles(server.OpenFiles()),
 		changed: make(chan struct{}, 1),
 		busy:    make(map[net.Conn]bool),
+	}
+}
+
+// newServer returns a server with this limit on its connections, and the limits on one request.
+func (l *connLimit) newServer(h http.Handler, log *slog.Logger) *http.Server {
+	return &http.Server{
+		Handler:        h,
+		ReadTimeout:    readTimeout,
+		WriteTimeout:   writeTimeout,
+		IdleTimeout:    idleTimeout,
+		MaxHeaderBytes: maxHeaderBytes,
+		ConnState:      l.setState,
+		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 }
 

@@ -41,20 +41,18 @@ func readinessChecks(st *proto.Status) []check {
 	checks := []check{{name: "loop"}, {name: "quorum", why: quorum}, {name: "lag", why: lag}}
 
 	recovery := recoveryOf(st)
+	fail := func(name, why string) { checks = append(checks, check{name: name, why: why}) }
 	if st.Joining && !st.Leaving {
-		checks = append(checks, check{name: "membership", why: "it is about to become a member"})
+		fail("membership", "it is about to become a member")
 	}
 	if recovery.Closed != "" {
-		checks = append(checks, check{name: "recovery", why: recovery.Closed})
+		fail("recovery", recovery.Closed)
 	}
 	if st.Leaving {
-		checks = append(checks, check{name: "leaving", why: "it hands over to others, and ends"})
+		fail("leaving", "it hands over to others, and ends")
 	}
 	if recovery.Mode == proto.ModeDurable && recoverytext.IsLate(recovery.BehindMS) {
-		checks = append(checks, check{
-			name: "journals",
-			why:  "writes wait until they are on disk at a majority of the members",
-		})
+		fail("journals", "writes wait until they are on disk at a majority of the members")
 	}
 	if own := recovery.Own; own != nil && own.Problem != "" {
 		checks = append(checks, check{name: "journal of this node", why: own.Problem, warning: true})

@@ -2,7 +2,6 @@ package web
 
 import (
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -57,19 +56,12 @@ func (f *file) addTime(now store.View) {
 }
 
 // addFile adds one file to the files event. It begins a new event if none is open.
-func (f *frames) addFile(one file) error {
-	data, err := json.Marshal(one)
-	if err != nil {
-		return err
+func (f *frames) addFile(one file) {
+	before := ",\ndata: "
+	if !f.open {
+		before, f.open = "event: files\ndata: [", true
 	}
-	if f.open {
-		f.buf = append(f.buf, ",\ndata: "...)
-	} else {
-		f.buf = append(f.buf, "event: files\ndata: ["...)
-		f.open = true
-	}
-	f.buf = append(f.buf, data...)
-	return f.flushFull()
+	f.addData(before, one, "")
 }
 
 // sendRev tells the page that all files up to here make up the tree at revision rev.
@@ -79,28 +71,17 @@ func (f *frames) sendRev(rev int64, epoch string) error {
 
 // addChanges adds a batch, deletions first. Otherwise a new file could collide with a directory of
 // the same name that the batch deletes.
-func (f *frames) addChanges(changes []store.Event) error {
+func (f *frames) addChanges(changes []store.Event) {
 	for _, ev := range changes {
 		if ev.Del {
-			if err := f.addFile(file{Path: ev.Path, Del: true}); err != nil {
-				return err
-			}
+			f.addFile(file{Path: ev.Path, Del: true})
 		}
 	}
-
 	for _, ev := range changes {
 		if !ev.Del {
-			if err := f.addFile(newPageFile(&store.File{
-				Path:   ev.Path,
-				Value:  ev.Value,
-				Rev:    ev.Rev,
-				Fields: ev.Fields,
-			})); err != nil {
-				return err
-			}
+			f.addFile(newPageFile(&store.File{Path: ev.Path, Value: ev.Value, Rev: ev.Rev, Fields: ev.Fields}))
 		}
 	}
-	return nil
 }
 
 // previewLen is how many bytes of a value the stream sends.
@@ -113,13 +94,10 @@ func previewValue(value []byte) (text, hexa *string) {
 	if len(head) > previewLen {
 		head = trimRune(head[:previewLen])
 	}
-	var s string
 	if isText(head) {
-		s = string(head)
-		return &s, nil
+		return new(string(head)), nil
 	}
-	s = hex.EncodeToString(value[:min(len(value), previewLen)])
-	return nil, &s
+	return nil, new(hex.EncodeToString(value[:min(len(value), previewLen)]))
 }
 
 // trimRune removes an incomplete character from the end of b.

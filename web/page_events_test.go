@@ -33,7 +33,7 @@ func TestBatchAgainstEachEvent(t *testing.T) {
 			}
 			b.addEvents([]store.Event{ev})
 			if rnd.IntN(8) == 0 || seqn == 60 {
-				assert.Equal(t, nil, out.addChanges(b.changes))
+				out.addChanges(b.changes)
 				assert.Equal(t, nil, out.sendRev(b.rev, "e"))
 				b.reset()
 			}
@@ -60,8 +60,7 @@ func TestBatchCountsWholeRevisions(t *testing.T) {
 func TestDeletionsComeFirst(t *testing.T) {
 	var buf bytes.Buffer
 	out := frames{write: func(p []byte) error { buf.Write(p); return nil }}
-	err := out.addChanges([]store.Event{{Path: "/a", Rev: 9}, {Path: "/a/b", Del: true}})
-	assert.Equal(t, nil, err)
+	out.addChanges([]store.Event{{Path: "/a", Rev: 9}, {Path: "/a/b", Del: true}})
 	assert.Equal(t, nil, out.flush())
 	assert.Equal(t,
 		"event: files\ndata: [{\"path\":\"/a/b\",\"del\":true},\ndata: {\"path\":\"/a\",\"rev\":9,\"text\":\"\"}]\n\n",

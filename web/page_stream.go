@@ -124,15 +124,14 @@ func (st *stream) sendTree(ctx context.Context) (rev int64, err error) {
 	if st.user = st.who.User(); st.user == rights.Nobody() {
 		return 0, rights.ErrDenied
 	}
-	if err := st.out.addEvent("reset", "", 0); err != nil {
-		return 0, err
-	}
 
+	st.out.addEvent("reset", "", 0)
 	v, sent := sight.New(ctx, all, st.user), 0
 	v.Search(store.Search{Glob: allFiles}, func(one *store.File) bool {
 		listed := newPageFile(one)
 		listed.addTime(all)
-		if err = st.out.addFile(listed); err == nil && !time.Now().Before(end) {
+		st.out.addFile(listed)
+		if err = st.out.err; err == nil && !time.Now().Before(end) {
 			err = errSlow
 		}
 		sent++
@@ -172,10 +171,9 @@ func (st *stream) sendChanges(ctx context.Context, from int64) error {
 			break
 		}
 		if sent := len(b.changes); sent > 0 {
-			if err = st.out.addChanges(b.changes); err == nil {
-				b.reset()
-				err = st.endFiles(ctx, b.rev, sent)
-			}
+			st.out.addChanges(b.changes)
+			b.reset()
+			err = st.endFiles(ctx, b.rev, sent)
 			beat.Reset(beatEvery)
 			continue
 		}

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -109,33 +110,38 @@ func sendParts(ctx context.Context, w http.ResponseWriter, conn *http.ResponseCo
 const chunk = 64 << 10
 
 // frames encodes events into a buffer. It passes the buffer to write when it holds chunk bytes, and
-// on flush. write must not keep the buffer.
+// on flush. write must not keep the buffer. As with a bufio.Writer, nothing is written after the
+// first error, and flush returns that.
 type frames struct {
 	write func([]byte) error
 	buf   []byte
 	open  bool // inside a files event
+	err   error
 }
 
 // addEvent adds an event with JSON as its data. id may be empty.
-func (f *frames) addEvent(kind, id string, data any) error {
-	text, err := json.Marshal(data)
-	if err != nil {
-		return err
-	}
+func (f *frames) addEvent(kind, id string, data any) {
 	f.closeFiles()
-	if id == "" {
-		f.buf = fmt.Appendf(f.buf, "event: %s\ndata: %s\n\n", kind, text)
-	} else {
-		f.buf = fmt.Appendf(f.buf, "event: %s\nid: %s\ndata: %s\n\n", kind, id, text)
+	f.buf = fmt.Appendf(f.buf, "event: %s\n", kind)
+	if id != "" {
+		f.buf = fmt.Appendf(f.buf, "id: %s\n", id)
 	}
-	return f.flushFull()
+	f.addData("data: ", data, "\n\n")
+}
+
+// addData adds JSON between two texts. It flushes if the buffer then holds chunk bytes.
+func (f *frames) addData(before string, data any, after string) {
+	text, err := json.Marshal(data)
+	f.err = cmp.Or(f.err, err)
+	f.buf = append(append(append(f.buf, before...), text...), after...)
+	if len(f.buf) >= chunk {
+		f.flush()
+	}
 }
 
 // sendEvent is addEvent and flush.
 func (f *frames) sendEvent(kind, id string, data any) error {
-	if err := f.addEvent(kind, id, data); err != nil {
-		return err
-	}
+	f.addEvent(kind, id, data)
 	return f.flush()
 }
 
@@ -147,19 +153,14 @@ func (f *frames) closeFiles() {
 	}
 }
 
-// flushFull flushes if the buffer holds chunk bytes.
-func (f *frames) flushFull() error {
-	if len(f.buf) < chunk {
-		return nil
-	}
-	return f.flush()
-}
 
 func (f *frames) flush() error {
 	f.closeFiles()
-	err := f.write(f.buf)
+	if f.err == nil {
+		f.err = f.write(f.buf)
+	}
 	if f.buf = f.buf[:0]; cap(f.buf) > 4*chunk {
 		f.buf = nil // large values are rare, and a stream lasts long
 	}
-	return err
+	return f.err
 }

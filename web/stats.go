@@ -94,8 +94,5 @@ func (rq *request) serveStats() error {
 	if rq.seesWholeTree() {
 		samples = rq.stats.copySamples()
 	}
-	return rq.send(struct {
-		Every   int64    `json:"every_ms"`
-		Samples []sample `json:"samples"`
-	}{sampleEvery.Milliseconds(), samples})
+	return rq.send(map[string]any{"every_ms": sampleEvery.Milliseconds(), "samples": samples})
 }

@@ -38,15 +38,8 @@ func NewWaiting(tell bool, log *slog.Logger) *Waiting {
 		refuseRequest(out, r, newError(http.StatusServiceUnavailable, proto.Response_READONLY, text))
 	})
 
-	w.http = &http.Server{
-		Handler:        mux,
-		ReadTimeout:    readTimeout,
-		WriteTimeout:   readTimeout,
-		IdleTimeout:    time.Second,
-		MaxHeaderBytes: maxHeaderBytes,
-		ConnState:      w.conns.setState,
-		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
-	}
+	w.http = w.conns.newServer(mux, log)
+	w.http.WriteTimeout, w.http.IdleTimeout = readTimeout, time.Second
 	return w
 }
 

@@ -109,8 +109,7 @@ func newWholeValue(b []byte) wholeValue {
 	if !utf8.Valid(b) {
 		return wholeValue{Base64: b}
 	}
-	text := string(b)
-	return wholeValue{Value: &text}
+	return wholeValue{Value: new(string(b))}
 }
 
 // takeMax is how many changes are taken from the store at once. Their values stay in memory until a
@@ -127,16 +126,14 @@ func (w *watchStream) run(ctx context.Context) error {
 		if errors.Is(err, store.ErrTooLate) || errors.Is(err, rights.ErrDenied) {
 			return w.out.sendEvent("end", "", problemOf(err))
 		}
-		if err == nil {
-			err = w.addChange(ev)
-		}
 		if err != nil {
 			return err
 		}
+		w.addChange(ev) // Receive returns the error of a failed write when it flushes
 	}
 }
 
-func (w *watchStream) addChange(ev *store.Event) error {
+func (w *watchStream) addChange(ev *store.Event) {
 	w.sent = watchPosition{rev: ev.Seqn}
 	if ev.More {
 		w.sent.rev--
@@ -147,7 +144,7 @@ func (w *watchStream) addChange(ev *store.Event) error {
 	if !ev.Del {
 		kind, c.wholeValue = "set", newWholeValue(ev.Value)
 	}
-	return w.out.addEvent(kind, w.sent.String(), c)
+	w.out.addEvent(kind, w.sent.String(), c)
 }
 
 // AwaitShown implements sight.Receiver. Meanwhile it shows that the stream is alive.

@@ -128,15 +128,7 @@ func New(cfg Config) (*Server, error) {
 	}
 
 	s.addRoutes()
-	s.http = &http.Server{
-		Handler:        s.completeAnswers(s.handlerOf((*request).route)),
-		ReadTimeout:    readTimeout,
-		WriteTimeout:   writeTimeout,
-		IdleTimeout:    idleTimeout,
-		MaxHeaderBytes: maxHeaderBytes,
-		ConnState:      s.conns.setState,
-		ErrorLog:       slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
-	}
+	s.http = s.conns.newServer(s.completeAnswers(s.handlerOf((*request).route)), cfg.Log)
 	return s, nil
 }
 

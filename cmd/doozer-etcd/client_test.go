@@ -31,7 +31,7 @@ func dialClient(t *testing.T, addrs ...string) *clientv3.Client {
 
 func newSession(ctx context.Context, t *testing.T, c *clientv3.Client) *concurrency.Session {
 	t.Helper()
-	s, err := concurrency.NewSession(c, concurrency.WithTTL(20), concurrency.WithContext(ctx))
+	s, err := concurrency.NewSession(c, concurrency.WithTTL(600), concurrency.WithContext(ctx))
 	assert.Equal(t, nil, err)
 	return s
 }
@@ -140,18 +140,36 @@ func TestTransactionalMemory(t *testing.T) {
 	assert.Equal(t, 50*accounts, sum)
 }
 
+// grantShortest returns the shortest lease, after it has put some keys with it. On a busy machine
+// the lease can end before that, so it may take several attempts.
+func grantShortest(ctx context.Context, t *testing.T, c *clientv3.Client, keys ...string) (
+	lease *clientv3.LeaseGrantResponse, rev int64,
+) {
+	t.Helper()
+	for {
+		lease, err := c.Grant(ctx, 1)
+		assert.Equal(t, nil, err)
+		var puts []clientv3.Op
+		for _, key := range keys {
+			puts = append(puts, clientv3.OpPut(key, "x", clientv3.WithLease(lease.ID)))
+		}
+
+		a, err := c.Txn(ctx).Then(puts...).Commit()
+		if !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+			assert.Equal(t, nil, err)
+			return lease, a.Header.Revision
+		}
+	}
+}
+
 // TestLeaseEnds checks that the cluster deletes the keys of an expired lease, and no others.
 func TestLeaseEnds(t *testing.T) {
 	t.Parallel()
 	ctx := patientContext(t)
 	c := dialClient(t, startServer(t, startNode(t)))
-	short, err := c.Grant(ctx, 1)
-	assert.Equal(t, nil, err)
-	assert.Equal(t, int64(minTTL), short.TTL)
-	const ttl = 6 // seconds, of which a busy machine needs a part for the requests that use the lease
+	const ttl = 1000
 	lease, err := c.Grant(ctx, ttl)
 	assert.Equal(t, nil, err)
-
 	for _, key := range []string{"/leased", "/kept"} {
 		_, err = c.Put(ctx, key, "x", clientv3.WithLease(lease.ID))
 		assert.Equal(t, nil, err)
@@ -161,9 +179,16 @@ func TestLeaseEnds(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "/kept /leased", string(state.Keys[0])+" "+string(state.Keys[1]))
 	assert.T(t, state.TTL <= ttl && state.GrantedTTL == ttl, state)
-	kept, err := c.Put(ctx, "/kept", "without a lease")
-	assert.Equal(t, nil, err)
-	for a := range c.Watch(ctx, "/leased", clientv3.WithRev(kept.Header.Revision)) {
+
+	var rev int64
+	for inTime := false; !inTime; { // until one key has left the lease before its end
+		lease, rev = grantShortest(ctx, t, c, "/leased", "/kept")
+		assert.Equal(t, int64(minTTL), lease.TTL)
+		kept, err := c.Put(ctx, "/kept", "without a lease", clientv3.WithPrevKV())
+		assert.Equal(t, nil, err)
+		inTime = kept.PrevKv != nil
+	}
+	for a := range c.Watch(ctx, "/leased", clientv3.WithRev(rev+1)) {
 		assert.Equal(t, nil, a.Err())
 		if len(a.Events) > 0 {
 			assert.Equal(t, clientv3.EventTypeDelete, a.Events[0].Type)

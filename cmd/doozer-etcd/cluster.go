@@ -19,14 +19,9 @@ type clusterServer struct {
 }
 
 func (s *clusterServer) MemberList(ctx context.Context, _ *pb.MemberListRequest) (*pb.MemberListResponse, error) {
-	rev, err := s.rev(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &pb.MemberListResponse{
-		Header:  s.header(rev),
-		Members: []*pb.Member{{ID: memberID, Name: "doozer", ClientURLs: s.urls}},
-	}, nil
+	header, err := s.latestHeader(ctx)
+	members := []*pb.Member{{ID: memberID, Name: "doozer", ClientURLs: s.urls}}
+	return &pb.MemberListResponse{Header: header, Members: members}, err
 }
 
 // maintenanceServer is etcd's service Maintenance.
@@ -55,14 +50,14 @@ func (s *maintenanceServer) Alarm(ctx context.Context, q *pb.AlarmRequest) (*pb.
 	if q.Action != pb.AlarmRequest_GET {
 		return s.UnimplementedMaintenanceServer.Alarm(ctx, q)
 	}
-	rev, err := s.rev(ctx)
-	return &pb.AlarmResponse{Header: s.header(rev)}, err
+	header, err := s.latestHeader(ctx)
+	return &pb.AlarmResponse{Header: header}, err
 }
 
 // Defragment succeeds at once: the cluster has its keys in memory, and no gaps to close.
 func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	rev, err := s.rev(ctx)
-	return &pb.DefragmentResponse{Header: s.header(rev)}, err
+	header, err := s.latestHeader(ctx)
+	return &pb.DefragmentResponse{Header: header}, err
 }
 
 // HashKV returns a hash of all keys as of a revision. It is the same at each doozer-etcd, but not

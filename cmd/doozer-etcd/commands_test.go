@@ -137,8 +137,8 @@ func TestSnapshotWithoutFolder(t *testing.T) {
 	runScript(t, addr, "etcdctl put a b && etcdctl snapshot save "+file)
 	s, err := openSnapshot(file, false)
 	assert.Equal(t, nil, err)
-	defer s.close()
-	assert.Equal(t, 1, len(s.names))
+	defer s.Close()
+	assert.Equal(t, 1, len(s.contents))
 }
 
 // TestSnapshotForEtcd starts an etcd with the keys and leases of a cluster.

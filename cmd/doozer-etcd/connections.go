@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,7 +10,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/ha/doozer/internal/socket"
@@ -20,7 +18,7 @@ import (
 	"github.com/ha/doozer/proto/secure"
 )
 
-// clientListener accepts the connections of clients. Their system calls never block, so Go's
+// clientListener accepts the TCP connections of clients. Their system calls never block, so Go's
 // scheduler need not know of them: it would wake its monitor for most, which took a fifth of the
 // program's CPU time.
 type clientListener struct {
@@ -34,16 +32,14 @@ func (l clientListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &clientConn{Conn: nc, processors: l.processors}
-	if sc, ok := nc.(syscall.Conn); ok {
-		c.sock.Init(sc)
-	}
+	c := &clientConn{TCPConn: nc.(*net.TCPConn), processors: l.processors}
+	c.sock.Init(c.TCPConn)
 	return c, nil
 }
 
 // clientConn also measures the load when it writes.
 type clientConn struct {
-	net.Conn
+	*net.TCPConn
 	processors *processors
 
 	reading, writing sync.Mutex // sock takes one reader and one writer at a time
@@ -53,7 +49,7 @@ type clientConn struct {
 // Read implements net.Conn.
 func (c *clientConn) Read(b []byte) (int, error) {
 	if !c.sock.OK() || len(b) == 0 {
-		return c.Conn.Read(b)
+		return c.TCPConn.Read(b)
 	}
 	c.reading.Lock()
 	defer c.reading.Unlock()
@@ -64,7 +60,7 @@ func (c *clientConn) Read(b []byte) (int, error) {
 func (c *clientConn) Write(b []byte) (n int, err error) {
 	c.processors.measure()
 	if !c.sock.OK() {
-		return c.Conn.Write(b)
+		return c.TCPConn.Write(b)
 	}
 	c.writing.Lock()
 	defer c.writing.Unlock()
@@ -74,15 +70,6 @@ func (c *clientConn) Write(b []byte) (n int, err error) {
 		n += some
 	}
 	return n, err
-}
-
-// CloseWrite ends the direction to the client.
-func (c *clientConn) CloseWrite() error {
-	tcp, ok := c.Conn.(*net.TCPConn)
-	if !ok {
-		return errors.ErrUnsupported
-	}
-	return tcp.CloseWrite()
 }
 
 const (
@@ -95,7 +82,7 @@ const (
 // that only know HTTP/2 use gRPC. All others can use the JSON API as well, by HTTP/1 or HTTP/2.
 type protocolListener struct {
 	net.Listener
-	tls       *tls.Config // nil: no TLS
+	tls       func() *tls.Config // nil: no TLS
 	starting  chan struct{}
 	web, grpc connQueue
 	usesGRPC  atomic.Bool     // otherwise connections by gRPC are refused
@@ -110,7 +97,7 @@ type connQueue struct {
 }
 
 // splitProtocols begins to accept connections from l, and owns l.
-func splitProtocols(l net.Listener, cfg *tls.Config) *protocolListener {
+func splitProtocols(l net.Listener, cfg func() *tls.Config) *protocolListener {
 	p := &protocolListener{Listener: l, tls: cfg, starting: make(chan struct{}, maxStarting)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.web, p.grpc = connQueue{p, make(chan net.Conn)}, connQueue{p, make(chan net.Conn)}
@@ -164,7 +151,7 @@ func (p *protocolListener) identify(ctx context.Context, conn net.Conn) (net.Con
 	if p.tls != nil {
 		cfg := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			knowsHTTP1 = slices.Contains(hello.SupportedProtos, "http/1.1")
-			return p.tls.GetConfigForClient(hello)
+			return p.tls(), nil
 		}}
 		secured := tls.Server(conn, cfg)
 		if err := secured.HandshakeContext(ctx); err != nil {
@@ -214,31 +201,29 @@ func (p *protocolListener) Close() error {
 // serverFiles are the PEM files for connections from etcd's clients.
 type serverFiles struct{ cert, key, ca string }
 
-// config returns the settings of TLS, or nil for none. Each connection reads the files again. If
-// they are invalid at that time, such as while they are replaced, it gets the settings of the last
-// valid ones.
-func (f serverFiles) config(log *slog.Logger) (*tls.Config, error) {
+// config returns a function for the settings of TLS, or nil for none. Each call reads the files
+// again. If they are invalid at that time, such as while they are replaced, it returns the settings
+// of the last valid ones.
+func (f serverFiles) config(log *slog.Logger) (func() *tls.Config, error) {
 	if f.cert == "" {
 		return nil, nil
 	}
 
-	valid := new(atomic.Pointer[tls.Config])
-	load := func() error {
-		cfg, err := f.load()
-		if err == nil {
-			valid.Store(cfg)
-		}
-		return err
-	}
-	if err := load(); err != nil {
+	first, err := f.load()
+	if err != nil {
 		return nil, err
 	}
-	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		if err := load(); err != nil {
+
+	var valid atomic.Pointer[tls.Config]
+	valid.Store(first)
+	return func() *tls.Config {
+		if cfg, err := f.load(); err == nil {
+			valid.Store(cfg)
+		} else {
 			log.Warn("the files for TLS cannot be used, going on with what they had before", "err", err)
 		}
-		return valid.Load(), nil
-	}}, nil
+		return valid.Load()
+	}, nil
 }
 
 func (f serverFiles) load() (*tls.Config, error) {

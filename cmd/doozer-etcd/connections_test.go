@@ -44,7 +44,7 @@ func TestClientConnection(t *testing.T) {
 		if err == nil && n != len(much) {
 			err = io.ErrShortWrite
 		}
-		sent <- errors.Join(err, c.(*clientConn).Conn.(*net.TCPConn).CloseWrite())
+		sent <- errors.Join(err, c.(*clientConn).CloseWrite())
 	}()
 
 	got, err := io.ReadAll(c)

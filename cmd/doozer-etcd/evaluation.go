@@ -9,8 +9,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-
-	"github.com/ha/doozer/client"
 )
 
 // evaluation answers the requests of a transaction of etcd, one after the other. Each request sees
@@ -32,14 +30,6 @@ type evaluation struct {
 type dependency struct {
 	keys  keyRange
 	found []*mvccpb.KeyValue
-}
-
-// doAll executes a transaction: it finds the outcomes, and returns the answer.
-func (e *evaluation) doAll(q *pb.TxnRequest) (*pb.TxnResponse, error) {
-	if err := e.compare(q); err != nil {
-		return nil, err
-	}
-	return e.answer(q)
 }
 
 // compare finds the outcome of a transaction, and of those inside it that it executes. All of them
@@ -196,10 +186,8 @@ func keepsPart(q *pb.PutRequest) bool { return q.GetIgnoreValue() || q.GetIgnore
 // for a new lease first.
 func (e *evaluation) keepParts(kv *mvccpb.KeyValue, q *pb.PutRequest, old []*mvccpb.KeyValue) error {
 	if q.Lease != 0 && e.rev == 0 {
-		if session, err := e.before.file(e.before.dir.sessionFile(q.Lease)); err != nil {
+		if err := e.before.checkLease(q.Lease); err != nil {
 			return err
-		} else if session.Rev == client.Missing {
-			return rpctypes.ErrGRPCLeaseNotFound
 		}
 	}
 	if len(old) == 0 {

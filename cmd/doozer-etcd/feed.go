@@ -77,7 +77,7 @@ func newFeed(keys *keyStore, memory *feedMemory) *feed {
 	return &feed{
 		keys:   keys,
 		memory: memory,
-		index:  newWatchIndex(),
+		index:  watchIndex{keys: watchSets{}, prefixes: watchSets{}, others: watchSets{}},
 		asking: make(map[*watchStream]struct{}),
 		older:  semaphore.NewWeighted(maxOlder),
 	}
@@ -158,18 +158,16 @@ func (f *feed) fail(run *feedRun, err error) {
 		f.dropAll()
 		f.index.all((*watch).queue)
 	}
-	if !isClosed(run.ready) {
-		run.err = err
-		close(run.ready)
-	}
+	run.announce(err)
 }
 
-func isClosed(c chan struct{}) bool {
+// announce ends the wait for a run with a result, unless it has one. The caller holds feed.mu.
+func (run *feedRun) announce(err error) {
 	select {
-	case <-c:
-		return true
+	case <-run.ready:
 	default:
-		return false
+		run.err = err
+		close(run.ready)
 	}
 }
 
@@ -219,9 +217,7 @@ func (f *feed) begin(ctx context.Context, run *feedRun, rev, compacted int64) bo
 	f.index.all(func(w *watch) { w.fallBehind(f.rev + 1) })
 	f.dropAll()
 	f.floor, f.rev, f.compacted = rev, rev, compacted
-	if !isClosed(run.ready) {
-		close(run.ready)
-	}
+	run.announce(nil)
 	return true
 }
 
@@ -308,14 +304,6 @@ func (f *feed) firstFrom(rev int64) int {
 	return sort.Search(len(f.changes), func(i int) bool { return f.changes[i].rev >= rev })
 }
 
-// count returns the number of watches.
-func (f *feed) count() (n int) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.index.all(func(*watch) { n++ })
-	return n
-}
-
 // maxFeedBytes limits the memory of all feeds together.
 const maxFeedBytes = 64 << 20
 
@@ -339,11 +327,7 @@ func (m *feedMemory) begin(run *feedRun, f *feed) {
 	m.mu.Lock()
 	m.runs[run] = f
 	m.mu.Unlock()
-	for _, f := range m.feeds() {
-		f.mu.Lock()
-		f.dropOldest()
-		f.mu.Unlock()
-	}
+	m.eachFeed((*feed).dropOldest)
 }
 
 func (m *feedMemory) end(run *feedRun) {
@@ -352,10 +336,17 @@ func (m *feedMemory) end(run *feedRun) {
 	delete(m.runs, run)
 }
 
-func (m *feedMemory) feeds() []*feed {
+// eachFeed calls do for each feed that runs, while that is locked.
+func (m *feedMemory) eachFeed(do func(*feed)) {
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Collect(maps.Values(m.runs))
+	feeds := slices.Collect(maps.Values(m.runs))
+	m.mu.Unlock()
+
+	for _, f := range feeds {
+		f.mu.Lock()
+		do(f)
+		f.mu.Unlock()
+	}
 }
 
 // share returns how many bytes each feed may keep.
@@ -371,18 +362,12 @@ func (m *feedMemory) runCount() int {
 
 // used returns how many bytes all feeds keep.
 func (m *feedMemory) used() (bytes int) {
-	for _, f := range m.feeds() {
-		f.mu.Lock()
-		bytes += f.bytes
-		f.mu.Unlock()
-	}
+	m.eachFeed(func(f *feed) { bytes += f.bytes })
 	return bytes
 }
 
 // watches returns the number of watches of all feeds.
 func (m *feedMemory) watches() (n int) {
-	for _, f := range m.feeds() {
-		n += f.count()
-	}
+	m.eachFeed(func(f *feed) { f.index.all(func(*watch) { n++ }) })
 	return n
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -8,7 +9,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
@@ -25,72 +25,44 @@ const importVerb = "import"
 // passwordVariable has the password of the user in etcd, as for etcdctl.
 const passwordVariable = "ETCDCTL_PASSWORD"
 
-// importOptions are the settings of an import.
-type importOptions struct {
-	options  // of the cluster
-	etcd     etcdFlags
-	snapshot string
-	unhashed bool // the snapshot has no hash
-	dryRun   bool
-	replace  bool
-	finish   bool
-}
-
-func (opt *importOptions) flagSet() *flag.FlagSet {
+func (opt *options) importFlagSet() *flag.FlagSet {
 	fs := newFlagSet("doozer-etcd " + importVerb)
 	opt.addClusterFlags(fs)
-	opt.addFlags(fs)
+	opt.addImportFlags(fs)
 	return fs
 }
 
-// addFlags adds the flags that only an import has.
-func (opt *importOptions) addFlags(fs *flag.FlagSet) {
+// addImportFlags adds the flags that only an import has.
+func (opt *options) addImportFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.etcd.endpoints, "endpoints", "", "copy the etcd at these `URLs`, separated by commas")
 	fs.StringVar(&opt.etcd.tls.TrustedCAFile, "cacert", "", "the authority of etcd's certificate, as a PEM `file`")
 	fs.StringVar(&opt.etcd.tls.CertFile, "cert", "", "the certificate for etcd, as a PEM `file`")
 	fs.StringVar(&opt.etcd.tls.KeyFile, "key", "", "the `file` with the key of -cert")
-	fs.StringVar(
-		&opt.etcd.user,
-		"user",
-		"",
-		"the `name` of a user of etcd who can read all keys. Its password is in "+passwordVariable,
-	)
-
+	fs.StringVar(&opt.etcd.user, "user", "",
+		"the `name` of a user of etcd who can read all keys. Its password is in "+passwordVariable)
 	fs.StringVar(&opt.snapshot, "snapshot", "", "copy the `file` that \"etcdctl snapshot save\" wrote")
-	fs.BoolVar(
-		&opt.unhashed,
-		"skip-hash-check",
-		false,
-		"accept a snapshot without a hash: the file \"db\" of a stopped member",
-	)
+	fs.BoolVar(&opt.unhashed, "skip-hash-check", false,
+		"accept a snapshot without a hash: the file \"db\" of a stopped member")
 	fs.BoolVar(&opt.dryRun, "dry-run", false, "write nothing, and print what would change")
 	fs.BoolVar(&opt.replace, "replace", false, "replace the keys that are there already")
 	fs.BoolVar(&opt.finish, "finish", false, "end when both sides are equal, and let clients write")
 }
 
-func parseImport(args []string) (*importOptions, error) {
-	opt := new(importOptions)
-	fs := opt.flagSet()
-	if err := parseFlags(fs, args); err != nil {
-		return opt, err
-	}
-	if err := refuseArgs(fs); err != nil {
-		return opt, err
-	}
-
-	if err := opt.etcd.check(); err != nil {
-		return opt, err
+// parseImport reads and checks the command line of an import.
+func (opt *options) parseImport(args []string) error {
+	if err := cmp.Or(parseOnlyFlags(opt.importFlagSet(), args), opt.etcd.check()); err != nil {
+		return err
 	}
 	if (opt.etcd.endpoints == "") == (opt.snapshot == "") {
-		return opt, cli.UsageError("which keys? (either -endpoints or -snapshot)")
+		return cli.UsageError("which keys? (either -endpoints or -snapshot)")
 	}
-	return opt, opt.checkDir()
+	return opt.checkDir()
 }
 
 // importer copies the keys of a source to a cluster.
 type importer struct {
 	*keyStore
-	opt    *importOptions
+	opt    *options
 	source importSource
 	out    io.Writer
 	log    *slog.Logger
@@ -100,7 +72,7 @@ type importer struct {
 	inStep   bool  // the latest report said that the cluster has all changes
 }
 
-func importKeys(ctx context.Context, opt *importOptions, out io.Writer, log *slog.Logger) error {
+func importKeys(ctx context.Context, opt *options, out io.Writer, log *slog.Logger) error {
 	if err := secrets.FromFiles(); err != nil {
 		return err
 	}
@@ -110,7 +82,7 @@ func importKeys(ctx context.Context, opt *importOptions, out io.Writer, log *slo
 		return err
 	}
 
-	defer source.close()
+	defer source.Close()
 	cfg := opt.clientConfig(log)
 	cfg.Patient, cfg.GiveUp = false, cli.GiveUp
 	c, err := cfg.Dial(ctx, opt.cluster)
@@ -133,11 +105,15 @@ func importKeys(ctx context.Context, opt *importOptions, out io.Writer, log *slo
 	return im.run(ctx)
 }
 
-func (opt *importOptions) openSource(ctx context.Context) (importSource, error) {
-	if opt.snapshot != "" {
-		return openSnapshot(opt.snapshot, opt.unhashed)
+func (opt *options) openSource(ctx context.Context) (importSource, error) {
+	if opt.snapshot == "" {
+		return dialEtcd(ctx, opt.etcd, os.Getenv(passwordVariable))
 	}
-	return dialEtcd(ctx, opt.etcd, os.Getenv(passwordVariable))
+	s, err := openSnapshot(opt.snapshot, opt.unhashed)
+	if err != nil {
+		return nil, fmt.Errorf("-snapshot %s: %w", opt.snapshot, err)
+	}
+	return s, nil
 }
 
 // run copies all keys, and then follows the source or finishes. After a lost connection or a
@@ -200,13 +176,13 @@ func (im *importer) printDifferences(ctx context.Context) error {
 	}
 
 	var added, changed, deleted int
-	for d, err := range im.changesTo(ctx, rev) {
+	for c, err := range im.changesTo(ctx, rev) {
 		switch {
 		case err != nil:
 			return err
-		case d.have == nil:
+		case c.have == nil:
 			added++
-		case d.want == nil:
+		case c.want == nil:
 			deleted++
 		default:
 			changed++
@@ -219,21 +195,20 @@ func (im *importer) printDifferences(ctx context.Context) error {
 }
 
 func importProgram() *cli.Program {
-	fs := new(importOptions).flagSet()
 	return &cli.Program{
 		Name:   "doozer-etcd " + importVerb,
 		Brief:  "copy the keys of an etcd",
 		Usage:  "-endpoints URLS|-snapshot FILE [flags]",
 		About:  aboutImport,
-		Topics: []cli.Topic{{Name: "flags", Title: "Flags", Items: cli.FlagItems(fs)}},
+		Topics: []cli.Topic{{Name: "flags", Title: "Flags", Items: cli.FlagItems(new(options).importFlagSet())}},
 	}
 }
 
 // importTopic is the part of the program's manual page about the import.
 func importTopic() cli.Topic {
 	fs := newFlagSet("")
-	new(importOptions).addFlags(fs)
-	text := strings.TrimSuffix(aboutImport, "\n") + "\n\nIts flags, besides those for the cluster:\n"
+	new(options).addImportFlags(fs)
+	text := aboutImport + "\nIts flags, besides those for the cluster:\n"
 	return cli.Topic{Name: importVerb, Title: "Import", Text: text, Items: cli.FlagItems(fs)}
 }
 

@@ -31,6 +31,12 @@ func someList(texts ...string) iter.Seq2[*mvccpb.KeyValue, error] {
 	}
 }
 
+func putOf(key string, value []byte) keyChange {
+	return keyChange{want: &mvccpb.KeyValue{Key: []byte(key), Value: value}}
+}
+
+func deletionOf(key string) keyChange { return keyChange{have: &mvccpb.KeyValue{Key: []byte(key)}} }
+
 func TestDifferences(t *testing.T) {
 	for _, c := range []struct{ source, cluster, want string }{
 		{"", "", ""},
@@ -45,13 +51,13 @@ func TestDifferences(t *testing.T) {
 	} {
 		var got []string
 		for d, err := range differences(someList(strings.Fields(c.source)...), someList(strings.Fields(c.cluster)...)) {
-			switch change := d.change; {
+			switch {
 			case err != nil:
 				got = append(got, "error")
-			case change().del:
-				got = append(got, "-"+change().key)
+			case d.want == nil:
+				got = append(got, "-"+d.key())
 			default:
-				got = append(got, change().key+"="+string(change().value))
+				got = append(got, d.key()+"="+string(d.want.Value))
 			}
 		}
 		assert.Equal(t, c.want, strings.Join(got, " "), c)
@@ -63,12 +69,13 @@ func TestDifferences(t *testing.T) {
 func TestTransactionsFit(t *testing.T) {
 	d := keyDir("/some/dir")
 	var changes []keyChange
+	zeros := make([]byte, store.LargestValue/64)
 	for i := range 3000 {
-		changes = append(changes, keyChange{
-			key:   fmt.Sprint("/key/", i),
-			value: make([]byte, i*i%(store.LargestValue/64)),
-			del:   i%7 == 0,
-		})
+		c := putOf(fmt.Sprint("/key/", i), zeros[:i*i%len(zeros)])
+		if i%7 == 0 {
+			c = deletionOf(c.key())
+		}
+		changes = append(changes, c)
 	}
 
 	var all []keyChange
@@ -93,7 +100,7 @@ func TestTransactionsFit(t *testing.T) {
 
 	assert.Equal(t, len(changes), len(all))
 	for i := range all {
-		assert.Equal(t, changes[i].key, all[i].key)
+		assert.Equal(t, changes[i].key(), all[i].key())
 	}
 }
 
@@ -102,20 +109,20 @@ func TestTransactionsFit(t *testing.T) {
 func TestFoldRevisions(t *testing.T) {
 	d := keyDir("/etcd")
 	revs := []etcdRevision{
-		{1, []keyChange{{key: "a", value: []byte("1")}, {key: "b", value: []byte("1")}}},
-		{2, []keyChange{{key: "a", value: []byte("2")}}},
-		{3, []keyChange{{key: "b", del: true}}},
+		{1, []keyChange{putOf("a", []byte("1")), putOf("b", []byte("1"))}},
+		{2, []keyChange{putOf("a", []byte("2"))}},
+		{3, []keyChange{deletionOf("b")}},
 	}
 	changes, n := d.foldRevisions(revs)
 	assert.Equal(t, 3, n)
-	assert.Equal(t, []keyChange{{key: "a", value: []byte("2")}, {key: "b", del: true}}, changes)
+	assert.Equal(t, []keyChange{putOf("a", []byte("2")), deletionOf("b")}, changes)
 
 	large := make([]byte, store.LargestValue/3)
 	revs = nil
 	for i := range 5 {
 		revs = append(revs, etcdRevision{
 			int64(i),
-			[]keyChange{{key: fmt.Sprint("x", i), value: large}, {key: fmt.Sprint("y", i), value: nil}},
+			[]keyChange{putOf(fmt.Sprint("x", i), large), putOf(fmt.Sprint("y", i), nil)},
 		})
 	}
 	changes, n = d.foldRevisions(revs)
@@ -124,7 +131,7 @@ func TestFoldRevisions(t *testing.T) {
 
 	many := etcdRevision{rev: 9}
 	for i := range 2 * client.MostSteps {
-		many.changes = append(many.changes, keyChange{key: fmt.Sprint(i)})
+		many.changes = append(many.changes, putOf(fmt.Sprint(i), nil))
 	}
 	changes, n = d.foldRevisions([]etcdRevision{many, revs[0]})
 	assert.Equal(t, 1, n)

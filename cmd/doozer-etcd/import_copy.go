@@ -82,12 +82,8 @@ func (im *importer) checkRoom(ctx context.Context, s survey) error {
 	}
 
 	if left := node.MaxBytes - node.Bytes; node.MaxBytes >= 0 && s.bytes > left {
-		return fmt.Errorf(
-			"no key was written: %s need %d bytes of the tree, which has room for %d (doozerd -max-bytes)",
-			cli.Plural(s.keys, "key", "keys"),
-			s.bytes,
-			left,
-		)
+		return fmt.Errorf("no key was written: %s need %d bytes of the tree, which has room for %d (doozerd -max-bytes)",
+			cli.Plural(s.keys, "key", "keys"), s.bytes, left)
 	}
 	return nil
 }
@@ -99,13 +95,13 @@ func (im *importer) countKeys(ctx context.Context) (int64, error) {
 }
 
 // changesTo returns what makes the keys in the cluster those of the source as of a revision.
-func (im *importer) changesTo(ctx context.Context, rev int64) iter.Seq2[difference, error] {
+func (im *importer) changesTo(ctx context.Context, rev int64) iter.Seq2[keyChange, error] {
 	return differences(im.source.keys(ctx, rev), im.latest(ctx).all())
 }
 
 // copyAll makes both sides equal as of the present revision of the source, or of the one that an
 // interrupted copy has begun with. It returns how many keys it had to change.
-func (im *importer) copyAll(ctx context.Context) (changed int, s survey, err error) {
+func (im *importer) copyAll(ctx context.Context) (changed int64, s survey, err error) {
 	rev := im.state.Target
 	if rev > 0 {
 		s, err = im.checkKeys(ctx, rev)
@@ -117,26 +113,15 @@ func (im *importer) copyAll(ctx context.Context) (changed int, s survey, err err
 		return 0, s, err
 	}
 
-	err = im.write(ctx, rev, func(yield func(keyChange, error) bool) {
-		for d, err := range im.changesTo(ctx, rev) {
-			if err != nil {
-				yield(keyChange{}, err)
-				return
-			}
-			if changed++; !yield(d.change(), nil) {
-				return
-			}
-		}
-	})
-	if err == nil {
+	if changed, err = im.write(ctx, rev, im.changesTo(ctx, rev)); err == nil {
 		im.log.Info("the import has copied all keys", "keys", s.keys, "changed", changed, "revision", rev)
 	}
 	return changed, s, err
 }
 
 // write makes the changes up to a revision of the source, and notes that revision. They appear
-// together if they fit into one transaction.
-func (im *importer) write(ctx context.Context, rev int64, changes iter.Seq2[keyChange, error]) error {
+// together if they fit into one transaction. It returns their number.
+func (im *importer) write(ctx context.Context, rev int64, changes iter.Seq2[keyChange, error]) (int64, error) {
 	var written atomic.Int64
 	var last []keyChange // those of the latest transaction, which also has the new state if no other one follows
 	reported := time.Now()
@@ -149,7 +134,7 @@ func (im *importer) write(ctx context.Context, rev int64, changes iter.Seq2[keyC
 			err = im.commit(ctx, next)
 		}
 		if err != nil || groupCtx.Err() != nil {
-			return cmp.Or(err, group.Wait(), ctx.Err())
+			return 0, cmp.Or(err, group.Wait(), ctx.Err())
 		}
 
 		if before := last; before != nil {
@@ -166,12 +151,12 @@ func (im *importer) write(ctx context.Context, rev int64, changes iter.Seq2[keyC
 		}
 	}
 	if err := group.Wait(); err != nil {
-		return err
+		return 0, err
 	}
 
 	next := im.state
 	next.Revision, next.Copying, next.Target = rev, false, 0
-	return im.commit(ctx, next, last...)
+	return written.Load() + int64(len(last)), im.commit(ctx, next, last...)
 }
 
 // writePart writes changes in one transaction, without a new state. The transaction can be
@@ -218,18 +203,14 @@ func (im *importer) finishImport(ctx context.Context) error {
 			return err
 		}
 
-		hasEnded := slices.Contains(slices.Collect(maps.Values(ttls)), 0)
-		if changed == 0 && rev == im.state.Revision && !hasEnded {
+		behind, hasEnded := rev-im.state.Revision, slices.Contains(slices.Collect(maps.Values(ttls)), 0)
+		if changed == 0 && behind == 0 && !hasEnded {
 			return im.end(ctx, s, ttls)
 		}
-		if rev != im.state.Revision {
-			im.log.Warn(
-				"programs still write to etcd: stop them, or let them use doozer-etcd",
-				"behind",
-				rev-im.state.Revision,
-			)
+		if behind != 0 {
+			im.log.Warn("programs still write to etcd: stop them, or let them use doozer-etcd", "behind", behind)
 		}
-		if (rev != im.state.Revision || hasEnded) && !wait.Sleep(ctx, finishPause) {
+		if (behind != 0 || hasEnded) && !wait.Sleep(ctx, finishPause) {
 			return ctx.Err()
 		}
 	}
@@ -242,12 +223,12 @@ func (im *importer) end(ctx context.Context, s survey, ttls map[int64]int64) err
 	if err := im.copyLeases(ctx, ttls); err != nil {
 		return err
 	}
-	now, err := im.rev(ctx)
+	now, err := im.latest(ctx).state()
 	if err != nil {
 		return err
 	}
 
-	if _, err := im.compact(ctx, now); err != nil {
+	if _, err := im.compact(ctx, now.Changed); err != nil {
 		return err
 	}
 	if err := im.client.Del(ctx, im.dir.importState(), im.stateRev); err != nil {
@@ -262,9 +243,8 @@ func (im *importer) end(ctx context.Context, s survey, ttls map[int64]int64) err
 // ties the keys to them. Until then, no key in the cluster has a lease, since etcd ends the leases
 // and the import copies the deletions.
 func (im *importer) copyLeases(ctx context.Context, ttls map[int64]int64) error {
-	leases, kv := &leaseServer{keyStore: im.keyStore}, &kvServer{keyStore: im.keyStore}
 	for id, ttl := range ttls {
-		if err := im.grant(ctx, leases, id, ttl); err != nil {
+		if err := im.grant(ctx, id, ttl); err != nil {
 			return fmt.Errorf("create lease %x: %w", id, err)
 		}
 	}
@@ -281,7 +261,7 @@ func (im *importer) copyLeases(ctx context.Context, ttls map[int64]int64) error 
 	}
 
 	for part := range slices.Chunk(puts, leasedAtOnce) {
-		if _, err := kv.Txn(ctx, &pb.TxnRequest{Success: part}); err != nil {
+		if _, err := im.execute(ctx, &pb.TxnRequest{Success: part}); err != nil {
 			return fmt.Errorf("tie keys to their leases: %w", err)
 		}
 	}
@@ -294,8 +274,8 @@ const (
 )
 
 // grant creates a lease. One of an earlier attempt makes room.
-func (im *importer) grant(ctx context.Context, leases *leaseServer, id, ttl int64) error {
-	q := &pb.LeaseGrantRequest{ID: id, TTL: ttl}
+func (im *importer) grant(ctx context.Context, id, ttl int64) error {
+	leases, q := &leaseServer{keyStore: im.keyStore}, &pb.LeaseGrantRequest{ID: id, TTL: ttl}
 	a, err := leases.LeaseGrant(ctx, q)
 	if errors.Is(err, rpctypes.ErrGRPCLeaseExist) {
 		if _, err := leases.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: id}); err != nil {
@@ -304,15 +284,8 @@ func (im *importer) grant(ctx context.Context, leases *leaseServer, id, ttl int6
 		a, err = leases.LeaseGrant(ctx, q)
 	}
 	if err == nil && a.TTL < ttl {
-		im.log.Warn(
-			"a lease gets less time than in etcd",
-			"lease",
-			fmt.Sprintf("%x", id),
-			"seconds",
-			a.TTL,
-			"etcd",
-			ttl,
-		)
+		im.log.Warn("a lease gets less time than in etcd",
+			"lease", fmt.Sprintf("%x", id), "seconds", a.TTL, "etcd", ttl)
 	}
 	return err
 }

@@ -75,14 +75,15 @@ func nextRevisions(answers clientv3.WatchChan) (revs []etcdRevision, err error) 
 // cluster.
 func (im *importer) writeRevision(ctx context.Context, changes []keyChange, rev int64) error {
 	for _, c := range changes {
-		if reason := im.dir.unfitReason(c.key, c.value); reason != "" {
-			return fmt.Errorf("%w: %.200q at revision %d: %s", errUnfit, c.key, rev, reason)
+		if reason := im.dir.unfitReason(c.key(), c.want.GetValue()); reason != "" {
+			return fmt.Errorf("%w: %.200q at revision %d: %s", errUnfit, c.key(), rev, reason)
 		}
 	}
-	return im.write(ctx, rev, eachChange(changes))
+	_, err := im.write(ctx, rev, eachChange(changes))
+	return err
 }
 
-func eachChange(changes []keyChange) func(func(keyChange, error) bool) {
+func eachChange(changes []keyChange) iter.Seq2[keyChange, error] {
 	return func(yield func(keyChange, error) bool) {
 		for _, c := range changes {
 			if !yield(c, nil) {
@@ -119,12 +120,11 @@ func (im *importer) reportLag(ctx context.Context) error {
 	return nil
 }
 
-// keyChange is a key to write or to delete.
-type keyChange struct {
-	key   string
-	value []byte
-	del   bool
-}
+// keyChange is a key to write or to delete. want is the key in the source, or nil for a deletion.
+// have is the key in the cluster, or nil if that lacks it or was not asked. One of them is there.
+type keyChange struct{ want, have *mvccpb.KeyValue }
+
+func (c keyChange) key() string { return string(cmp.Or(c.want, c.have).Key) }
 
 // txnSize is what some changes need of the limits of a transaction.
 type txnSize struct{ steps, bytes, names int }
@@ -138,16 +138,16 @@ func (s txnSize) fits() bool {
 }
 
 func (s txnSize) plus(c keyChange, dir keyDir) txnSize {
-	return txnSize{s.steps + 1, s.bytes + len(c.value), s.names + strings.Count(dir.path(c.key), "/")}
+	return txnSize{s.steps + 1, s.bytes + len(c.want.GetValue()), s.names + strings.Count(dir.path(c.key()), "/")}
 }
 
 // addChanges adds the steps of some changes.
 func (d keyDir) addChanges(t *client.Txn, changes []keyChange) {
 	for _, c := range changes {
-		if c.del {
-			t.Del(d.path(c.key), client.Clobber)
+		if c.want == nil {
+			t.Del(d.path(c.key()), client.Clobber)
 		} else {
-			d.addPut(t, c.key, c.value, 0)
+			d.addPut(t, c.key(), c.want.Value, 0)
 		}
 	}
 }
@@ -189,11 +189,11 @@ func (d keyDir) foldRevisions(revs []etcdRevision) (changes []keyChange, n int) 
 			break
 		}
 		for _, c := range revs[n].changes {
-			if i, ok := places[c.key]; ok {
+			if i, ok := places[c.key()]; ok {
 				changes[i] = c
 				continue
 			}
-			places[c.key] = len(changes)
+			places[c.key()] = len(changes)
 			changes = append(changes, c)
 		}
 		n++
@@ -201,21 +201,10 @@ func (d keyDir) foldRevisions(revs []etcdRevision) (changes []keyChange, n int) 
 	return changes, n
 }
 
-// difference is a key that a source and the cluster do not have in common: one of them lacks it, or
-// has another value.
-type difference struct{ want, have *mvccpb.KeyValue }
-
-func (d difference) change() keyChange {
-	if d.want == nil {
-		return keyChange{key: string(d.have.Key), del: true}
-	}
-	return keyChange{key: string(d.want.Key), value: d.want.Value}
-}
-
-// differences compares two lists of keys, which have the same order. During an import no key in the
-// cluster has a lease.
-func differences(want, have iter.Seq2[*mvccpb.KeyValue, error]) iter.Seq2[difference, error] {
-	return func(yield func(difference, error) bool) {
+// differences returns the keys that one of two lists lacks, or has with another value. The lists
+// have the same order. During an import no key in the cluster has a lease.
+func differences(want, have iter.Seq2[*mvccpb.KeyValue, error]) iter.Seq2[keyChange, error] {
+	return func(yield func(keyChange, error) bool) {
 		nextWanted, stop := iter.Pull2(want)
 		defer stop()
 		nextPresent, stop := iter.Pull2(have)
@@ -235,7 +224,7 @@ func differences(want, have iter.Seq2[*mvccpb.KeyValue, error]) iter.Seq2[differ
 			}
 
 			differ := order != 0 || !bytes.Equal(w.Value, h.Value) || h.Lease != 0
-			var d difference
+			var d keyChange
 			if order <= 0 {
 				d.want = w
 				w, wantErr, _ = nextWanted()
@@ -249,7 +238,7 @@ func differences(want, have iter.Seq2[*mvccpb.KeyValue, error]) iter.Seq2[differ
 			}
 		}
 		if err := cmp.Or(wantErr, haveErr); err != nil {
-			yield(difference{}, err)
+			yield(keyChange{}, err)
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -37,7 +36,7 @@ type importSource interface {
 	// it has ended and its keys are still to be deleted.
 	leases(ctx context.Context) (map[int64]int64, error)
 
-	close() error
+	Close() error
 }
 
 // etcdFlags say how to connect to an etcd. They have the names of etcdctl's.
@@ -45,6 +44,7 @@ type etcdFlags struct {
 	endpoints string
 	tls       transport.TLSInfo
 	user      string
+	timeout   time.Duration // of a request without keys; 0: etcdTimeout
 }
 
 // check refuses passwords in the flags, which etcd's client would not use, and errors would show.
@@ -66,68 +66,58 @@ const (
 // runningEtcd is a cluster of etcd.
 type runningEtcd struct {
 	*clientv3.Client
-	id       uint64
-	attempts *attempts
+	etcdFlags
+	id uint64
+
+	// reason says why the latest request has failed. Without a connection, etcd's client only says
+	// that the time for the request is over.
+	reason atomic.Value
 }
 
-// attempts has the reason why the latest request has failed. Without a connection, etcd's client
-// only says that the time for the request is over.
-type attempts struct{ reason atomic.Value }
-
-func (a *attempts) intercept(
-	ctx context.Context,
-	method string,
-	q, answer any,
-	cc *grpc.ClientConn,
-	invoke grpc.UnaryInvoker,
-	opts ...grpc.CallOption,
+// noteReason is the interceptor of all requests.
+func (e *runningEtcd) noteReason(ctx context.Context, method string, q, answer any,
+	cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
 	err := invoke(ctx, method, q, answer, cc, opts...)
 	_, reason, _ := strings.Cut(status.Convert(err).Message(), "latest balancer error: ") // the words of gRPC
-	a.reason.Store(reason)
+	e.reason.Store(reason)
 	return err
 }
 
-// explain returns the error of the latest request with the reason.
-func (a *attempts) explain(err error) error {
-	if !errors.Is(err, context.DeadlineExceeded) {
-		return err
+// explain returns the error of the latest request with the address, and with the reason.
+func (e *runningEtcd) explain(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		reason, _ := e.reason.Load().(string)
+		if strings.Contains(reason, "server preface") { // the port does not speak HTTP/2
+			reason += " (is it an etcd? Does it use TLS, so that the URL begins with https://?)"
+		}
+		err = fmt.Errorf("%s: %w", cmp.Or(reason, "no answer"), err)
 	}
-	reason, _ := a.reason.Load().(string)
-	if strings.Contains(reason, "server preface") { // the port does not speak HTTP/2
-		reason += " (is it an etcd? Does it use TLS, so that the URL begins with https://?)"
-	}
-	return fmt.Errorf("%s: %w", cmp.Or(reason, "no answer"), err)
+	return fmt.Errorf("etcd at %s: %w", e.endpoints, err)
 }
 
 // dialEtcd connects to an etcd. It fails if that does not answer.
 func dialEtcd(ctx context.Context, f etcdFlags, password string) (*runningEtcd, error) {
-	tries := new(attempts)
-	cfg := clientv3.Config{
-		DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(tries.intercept)},
-		Endpoints: strings.Split(
-			f.endpoints,
-			",",
-		), DialTimeout: etcdTimeout, Username: f.user, Password: password, Logger: zap.NewNop(),
-		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: etcdTimeout,
-	}
-
-	var err error
-	if cfg.TLS, err = f.tlsConfig(); err != nil {
+	secure, err := f.tlsConfig()
+	if err != nil {
 		return nil, err
 	}
 
-	c, err := clientv3.New(cfg)
+	f.timeout = cmp.Or(f.timeout, etcdTimeout)
+	e := &runningEtcd{etcdFlags: f}
+	e.Client, err = clientv3.New(clientv3.Config{
+		Endpoints: strings.Split(f.endpoints, ","), TLS: secure, Username: f.user, Password: password,
+		DialTimeout: f.timeout, DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: f.timeout,
+		DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(e.noteReason)}, Logger: zap.NewNop(),
+	})
 	if err != nil {
-		return nil, fmt.Errorf("etcd at %s: %w", f.endpoints, tries.explain(err))
+		return nil, e.explain(err)
 	}
 
-	e := &runningEtcd{Client: c, attempts: tries}
 	a, err := e.latest(ctx)
 	if err != nil {
-		return nil, errors.Join(err, c.Close())
+		return nil, errors.Join(err, e.Close())
 	}
-
 	e.id = a.Header.ClusterId
 	return e, nil
 }
@@ -139,22 +129,20 @@ func (f etcdFlags) tlsConfig() (*tls.Config, error) {
 	}
 	cfg, err := f.tls.ClientConfig()
 	if err != nil {
-		return nil, cli.UsageError(fmt.Sprintf("-cacert, -cert and -key: %v", err))
+		return nil, cli.Usagef("-cacert, -cert and -key: %v", err)
 	}
 	return cfg, nil
 }
 
 func (e *runningEtcd) identity() string { return fmt.Sprintf("etcd %x", e.id) }
 
-func (e *runningEtcd) close() error { return e.Close() }
-
 // latest returns an answer without keys, whose header has the latest revision.
 func (e *runningEtcd) latest(ctx context.Context) (*clientv3.GetResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, etcdTimeout)
+	ctx, cancel := context.WithTimeout(ctx, e.timeout)
 	defer cancel()
 	a, err := e.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithLimit(1), clientv3.WithKeysOnly())
 	if err != nil {
-		return nil, fmt.Errorf("etcd at %s: %w", strings.Join(e.Endpoints(), ","), e.attempts.explain(err))
+		return nil, e.explain(err)
 	}
 	return a, nil
 }
@@ -165,11 +153,7 @@ func (e *runningEtcd) revision(ctx context.Context) (int64, error) {
 		return 0, err
 	}
 	if a.Header.ClusterId != e.id {
-		return 0, fmt.Errorf(
-			"etcd at %s has another cluster ID than before: %w",
-			strings.Join(e.Endpoints(), ","),
-			errOther,
-		)
+		return 0, fmt.Errorf("etcd at %s has another cluster ID than before: %w", e.endpoints, errOther)
 	}
 	return a.Header.Revision, nil
 }
@@ -222,11 +206,12 @@ func revisionsOf(events []*clientv3.Event) (revs []etcdRevision) {
 		if len(revs) == 0 || revs[len(revs)-1].rev != ev.Kv.ModRevision {
 			revs = append(revs, etcdRevision{rev: ev.Kv.ModRevision})
 		}
-		last := &revs[len(revs)-1]
-		last.changes = append(
-			last.changes,
-			keyChange{key: string(ev.Kv.Key), value: ev.Kv.Value, del: ev.Type == clientv3.EventTypeDelete},
-		)
+
+		last, c := &revs[len(revs)-1], keyChange{want: ev.Kv}
+		if ev.Type == clientv3.EventTypeDelete {
+			c = keyChange{have: ev.Kv}
+		}
+		last.changes = append(last.changes, c)
 	}
-	return slices.Clip(revs)
+	return revs
 }

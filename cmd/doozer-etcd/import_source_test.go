@@ -10,8 +10,8 @@ import (
 )
 
 func TestImportFlagsAsPeopleTypeThem(t *testing.T) {
-	opt, err := parseImport([]string{"-endpoints", " a:2379, b:2379,\r"})
-	assert.Equal(t, nil, err)
+	opt := new(options)
+	assert.Equal(t, nil, opt.parseImport([]string{"-endpoints", " a:2379, b:2379,\r"}))
 	assert.Equal(t, "a:2379,b:2379", opt.etcd.endpoints)
 
 	for _, c := range []struct{ args, want string }{
@@ -19,7 +19,7 @@ func TestImportFlagsAsPeopleTypeThem(t *testing.T) {
 		{"-endpoints http://root:s3cret@a:2379", passwordVariable},
 		{"-endpoints a:2379 -user root:s3cret", passwordVariable},
 	} {
-		_, err := parseImport(strings.Fields(c.args))
+		err := new(options).parseImport(strings.Fields(c.args))
 		assert.NotEqual(t, nil, err, c.args)
 		assert.T(t, strings.Contains(err.Error(), c.want) && !strings.Contains(err.Error(), "s3cret"), err)
 	}

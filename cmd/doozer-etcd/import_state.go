@@ -60,14 +60,6 @@ var (
 	errTakenOver = errors.New("another import has taken over")
 )
 
-func (s importState) text() []byte {
-	text, err := json.Marshal(s)
-	if err != nil {
-		panic(err) // it has texts and numbers only
-	}
-	return text
-}
-
 // readState returns the state of the import in progress, and the revision of its file, or
 // client.Missing.
 func (im *importer) readState(ctx context.Context) (s importState, rev int64, err error) {
@@ -113,10 +105,8 @@ func (im *importer) claim(ctx context.Context) error {
 
 		im.stateRev = rev
 		old.Importer = rand.Text() // also so that no delayed write applies
-		if err := im.commit(ctx, old); !errors.Is(
-			err,
-			errTakenOver,
-		) { // otherwise the import that still runs has just written it
+		// With errTakenOver, the import that still runs has just written the state.
+		if err := im.commit(ctx, old); !errors.Is(err, errTakenOver) {
 			return err
 		}
 	}
@@ -143,12 +133,9 @@ func (im *importer) checkOrigin(ctx context.Context, s importState, stateRev int
 	if err != nil || im.opt.replace {
 		return err
 	}
-	if s.Copying {
-		stateRev = 0 // it has written keys since
-	}
 
 	present := im.latest(ctx)
-	if stateRev > 0 {
+	if stateRev > 0 && !s.Copying { // otherwise it has written keys since
 		if present, err = present.past(stateRev); err != nil {
 			return err
 		}
@@ -175,12 +162,8 @@ func (im *importer) checkOrigin(ctx context.Context, s importState, stateRev int
 // are keys.
 func (s importState) reachedBy(now int64) error {
 	if copied := max(s.Revision, s.Target); now < copied {
-		return fmt.Errorf(
-			"the source is at revision %d, and there are keys from revision %d: %w",
-			now,
-			copied,
-			errOther,
-		)
+		return fmt.Errorf("the source is at revision %d, and there are keys from revision %d: %w",
+			now, copied, errOther)
 	}
 	return nil
 }
@@ -188,8 +171,13 @@ func (s importState) reachedBy(now int64) error {
 // commit writes the next state, and some changes of keys, in one transaction. If its outcome is
 // unknown, it finds out.
 func (im *importer) commit(ctx context.Context, next importState, changes ...keyChange) error {
+	text, err := json.Marshal(next)
+	if err != nil {
+		return err
+	}
+
 	path := im.dir.importState()
-	t := new(client.Txn).Check(path, im.stateRev).Set(path, im.stateRev, next.text())
+	t := new(client.Txn).Check(path, im.stateRev).Set(path, im.stateRev, text)
 	im.dir.addChanges(t, changes)
 	rev, err := im.client.Commit(ctx, t)
 	if errors.Is(err, client.ErrOutcomeUnknown) {

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -105,11 +106,17 @@ type importing struct {
 	out   bytes.Buffer
 }
 
-// startImport runs "doozer-etcd import" with flags.
+// startImport runs "doozer-etcd import" with flags. It waits long for etcd's answers.
 func startImport(t *testing.T, flags ...string) *importing {
 	t.Helper()
-	opt, err := parseImport(flags)
-	assert.Equal(t, nil, err)
+	return startImportWithin(t, patience, flags...)
+}
+
+// startImportWithin is startImport with another limit for etcd's answers; 0: the default.
+func startImportWithin(t *testing.T, timeout time.Duration, flags ...string) *importing {
+	t.Helper()
+	opt := &options{etcd: etcdFlags{timeout: timeout}}
+	assert.Equal(t, nil, opt.parseImport(flags))
 	ctx, stop := context.WithCancel(patientContext(t))
 	im := &importing{stop: stop, ended: make(chan error, 1)}
 	go func() { im.ended <- importKeys(ctx, opt, &im.out, slog.New(slog.DiscardHandler)) }()
@@ -390,18 +397,15 @@ func TestImportWhileLeaseEnds(t *testing.T) {
 	ctx, etcd, node := patientContext(t), startEtcd(t), startNode(t)
 	source, target := dialClient(t, etcd), dialClient(t, startServer(t, node))
 
-	// a busy machine may need more than the shortest lease, 2 s, for the next request
-	lease, err := source.Grant(ctx, 5)
-	assert.Equal(t, nil, err)
-	_, err = source.Put(ctx, "/lock", "", clientv3.WithLease(lease.ID))
-	assert.Equal(t, nil, err)
+	lease, _ := grantShortest(ctx, t, source, "/lock")
 	for left := lease.TTL; left > 0; {
+		time.Sleep(20 * time.Millisecond)
 		a, err := source.TimeToLive(ctx, lease.ID)
 		assert.Equal(t, nil, err)
 		left = a.TTL
 	}
 
-	_, err = importAll(t, "-a", node, "-endpoints", etcd, "-finish")
+	_, err := importAll(t, "-a", node, "-endpoints", etcd, "-finish")
 	assert.Equal(t, nil, err)
 	a, err := target.Get(ctx, "/lock")
 	assert.Equal(t, nil, err)
@@ -458,7 +462,7 @@ func TestImportFromNowhere(t *testing.T) {
 	t.Parallel()
 	free, err := testcluster.FreeAddr()
 	assert.Equal(t, nil, err)
-	_, err = importAll(t, "-a", free, "-endpoints", free)
+	err = <-startImportWithin(t, time.Second, "-a", free, "-endpoints", free).ended
 	assert.T(t, err != nil && strings.Contains(err.Error(), "etcd at "+free), err)
 }
 
@@ -474,7 +478,7 @@ func TestImportByTLS(t *testing.T) {
 	assert.Equal(t, nil, err)
 	own := ca.Client(t)
 	flags := []string{"-a", to, "-endpoints", "https://" + addr, "-finish", "-cacert", own.CA}
-	_, err = importAll(t, flags...)
+	err = <-startImportWithin(t, 0, flags...).ended
 	assert.T(t, err != nil, "the import needs no certificate")
 	_, err = importAll(t, append(flags, "-cert", own.Cert, "-key", own.Key)...)
 	assert.Equal(t, nil, err)

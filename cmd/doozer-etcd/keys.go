@@ -63,6 +63,9 @@ const compactedName = "+compacted/revision"
 
 func (d keyDir) path(key string) string { return string(d) + "/" + encodeKey(key) }
 
+// all returns the glob for the files of all keys.
+func (d keyDir) all() string { return string(d) + "/*" }
+
 func (d keyDir) compacted() string { return string(d) + "/" + compactedName }
 
 // key returns the key that a file stands for. ok is false if it stands for none.
@@ -131,13 +134,7 @@ func (d keyDir) addPut(t *client.Txn, key string, value []byte, lease int64) {
 // pathVerb is the first argument that prints the file of a key instead of serving keys.
 const pathVerb = "path"
 
-// pathOptions are the settings for the file of a key.
-type pathOptions struct {
-	options
-	prefix bool
-}
-
-func (opt *pathOptions) flagSet() *flag.FlagSet {
+func (opt *options) pathFlagSet() *flag.FlagSet {
 	fs := newFlagSet("doozer-etcd " + pathVerb)
 	opt.addDirFlag(fs)
 	fs.BoolVar(&opt.prefix, "prefix", false, "print the glob for all keys that begin with this text")
@@ -147,8 +144,8 @@ func (opt *pathOptions) flagSet() *flag.FlagSet {
 // printPath prints what a command line asks for: the file of a key, or the glob for a prefix, as
 // the rules of users have it.
 func printPath(args []string, stdout io.Writer) error {
-	opt := new(pathOptions)
-	fs := opt.flagSet()
+	opt := new(options)
+	fs := opt.pathFlagSet()
 	if err := parseFlags(fs, args); err != nil {
 		return err
 	}
@@ -175,25 +172,17 @@ or the glob for all keys with a prefix, for the rules of users:
     doozer user add web write "$(doozer-etcd path -prefix /app/web/)"
 `
 
-// pathTopic is the part of the program's help about this verb.
-func pathTopic() cli.Topic {
-	return cli.Topic{
-		Name:  pathVerb,
-		Title: "Files of keys",
-		Text:  aboutPath,
-		Items: cli.FlagItems(new(pathOptions).flagSet(), "prefix"),
-	}
+// pathFlags returns the help for some flags of this verb.
+func pathFlags(names ...string) []cli.Item {
+	return cli.FlagItems(new(options).pathFlagSet(), names...)
 }
 
 func pathProgram() *cli.Program {
-	p := &cli.Program{
-		Name:  "doozer-etcd " + pathVerb,
-		Brief: "print the file of a key",
-		Usage: "[flags] KEY",
-		About: aboutPath,
+	return &cli.Program{
+		Name:   "doozer-etcd " + pathVerb,
+		Brief:  "print the file of a key",
+		Usage:  "[flags] KEY",
+		About:  aboutPath,
+		Topics: []cli.Topic{{Name: "flags", Title: "Flags", Items: pathFlags("prefix", "dir")}},
 	}
-	p.Topics = []cli.Topic{
-		{Name: "flags", Title: "Flags", Items: cli.FlagItems(new(pathOptions).flagSet(), "prefix", "dir")},
-	}
-	return p
 }

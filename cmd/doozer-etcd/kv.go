@@ -52,10 +52,8 @@ func (s *kvServer) Put(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, 
 		return s.putBlindly(ctx, q)
 	}
 
-	answer, err := s.execute(
-		ctx,
-		&pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: q}}}},
-	)
+	op := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: q}}
+	answer, err := s.execute(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{op}})
 	if err != nil {
 		return nil, err
 	}
@@ -75,10 +73,7 @@ func (s *kvServer) putBlindly(ctx context.Context, q *pb.PutRequest) (*pb.PutRes
 	if errors.Is(err, client.ErrRevMismatch) {
 		return nil, rpctypes.ErrGRPCLeaseNotFound
 	}
-	if err != nil {
-		return nil, err
-	}
-	return &pb.PutResponse{Header: s.header(rev)}, nil
+	return &pb.PutResponse{Header: s.header(rev)}, err
 }
 
 func (s *kvServer) DeleteRange(ctx context.Context, q *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
@@ -91,10 +86,8 @@ func (s *kvServer) DeleteRange(ctx context.Context, q *pb.DeleteRangeRequest) (*
 		}
 	}
 
-	answer, err := s.execute(
-		ctx,
-		&pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: q}}}},
-	)
+	op := &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: q}}
+	answer, err := s.execute(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{op}})
 	if err != nil {
 		return nil, err
 	}
@@ -118,14 +111,14 @@ func (s *kvServer) deleteCounted(ctx context.Context, r keyRange) (*pb.DeleteRan
 	if errors.Is(err, client.ErrRevMismatch) {
 		return nil, nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	return &pb.DeleteRangeResponse{Header: s.header(rev), Deleted: count}, nil
+	return &pb.DeleteRangeResponse{Header: s.header(rev), Deleted: count}, err
 }
 
 func (s *kvServer) Txn(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse, error) {
-	if err := checkTxn(q, maxOps); err != nil {
+	if err := checkOps(q, maxOps); err != nil {
+		return nil, err
+	}
+	if _, err := writesOf(q); err != nil {
 		return nil, err
 	}
 	return s.execute(ctx, q)
@@ -133,10 +126,7 @@ func (s *kvServer) Txn(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse, 
 
 func (s *kvServer) Compact(ctx context.Context, q *pb.CompactionRequest) (*pb.CompactionResponse, error) {
 	rev, err := s.compact(ctx, q.Revision)
-	if err != nil {
-		return nil, err
-	}
-	return &pb.CompactionResponse{Header: s.header(rev)}, nil
+	return &pb.CompactionResponse{Header: s.header(rev)}, err
 }
 
 // maxAttempts limits how often a transaction starts again because others changed the keys on which
@@ -148,13 +138,16 @@ const maxAttempts = 1000
 // together with the other branch. So the changes of others can delay a transaction only if they
 // reverse the result of a comparison each time. The few transactions that need more than that are
 // evaluated first, and apply if the keys on which they depend have not changed since.
-func (s *kvServer) execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse, error) {
+func (s *keyStore) execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse, error) {
 	expected := make(outcomes)
 	for range maxAttempts {
 		p := newProposal(s.dir, q, expected)
 		if !p.writes {
 			e := &evaluation{before: s.latest(ctx), outcomes: expected}
-			answer, err := e.doAll(q)
+			if err := e.compare(q); err != nil {
+				return nil, err
+			}
+			answer, err := e.answer(q)
 			if err != nil || !e.hasChanges() {
 				return answer, err
 			}
@@ -191,29 +184,18 @@ func (s *kvServer) execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnRespon
 		}
 	}
 
-	return nil, status.Errorf(
-		codes.Unavailable,
-		"others changed the keys of this request %d times before it could be applied",
-		maxAttempts,
-	)
+	return nil, status.Errorf(codes.Unavailable,
+		"others changed the keys of this request %d times before it could be applied", maxAttempts)
 }
 
 // answerApplied returns the answer to a transaction that was applied at revision rev. Its reads are
 // of the state before, and come after the changes, so that it needs no lock.
-func (s *kvServer) answerApplied(
-	ctx context.Context,
-	rev int64,
-	q *pb.TxnRequest,
-	o outcomes,
+func (s *keyStore) answerApplied(ctx context.Context, rev int64, q *pb.TxnRequest, o outcomes,
 ) (answer *pb.TxnResponse, err error) {
-	err = readAfter(
-		ctx,
-		"the request was applied at revision %d, but what its answer needs cannot be read",
-		rev,
-		func() (err error) {
-			answer, err = (&evaluation{before: s.asOf(ctx, rev-1), rev: rev, outcomes: o}).answer(q)
-			return pastError(err)
-		},
-	)
+	const applied = "the request was applied at revision %d, but what its answer needs cannot be read"
+	err = readAfter(ctx, applied, rev, func() (err error) {
+		answer, err = (&evaluation{before: s.asOf(ctx, rev-1), rev: rev, outcomes: o}).answer(q)
+		return pastError(err)
+	})
 	return answer, err
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,7 +68,7 @@ func (s *leaseServer) LeaseGrant(ctx context.Context, q *pb.LeaseGrantRequest) (
 		id = rand.Int64()
 	}
 
-	rev, err := s.rev(ctx) // as in etcd, that before the change: a lease is no key
+	header, err := s.latestHeader(ctx) // as in etcd, that before the change: a lease is no key
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +84,7 @@ func (s *leaseServer) LeaseGrant(ctx context.Context, q *pb.LeaseGrantRequest) (
 	if err != nil {
 		return nil, err
 	}
-	return &pb.LeaseGrantResponse{Header: s.header(rev), ID: id, TTL: ttl}, nil
+	return &pb.LeaseGrantResponse{Header: header, ID: id, TTL: ttl}, nil
 }
 
 // sessionText returns the content of the file of a session that is created or renewed now.
@@ -93,18 +92,26 @@ func sessionText(lifetime time.Duration) []byte {
 	return (&ctl.Session{Deadline: time.Now().Add(lifetime), Label: "lease of etcd's API"}).Text()
 }
 
-// leaseTimes returns how long each lease lives without a renewal.
-func (v *view) leaseTimes() (map[int64]time.Duration, error) {
-	times := make(map[int64]time.Duration)
-	for f, err := range v.client.Walk(v.ctx, ctl.SessionLease(v.dir.sessionPrefix()+"*"), v.opts...) {
+// eachLease calls found with the text of each lease's file, among those whose paths have a prefix.
+func (v *view) eachLease(prefix string, found func(id int64, text string)) error {
+	for f, err := range v.client.Walk(v.ctx, prefix+"*", v.opts...) {
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if id, ok := v.dir.leaseOf(path.Base(f.Path)); ok {
-			times[id], _ = ctl.ParseLifetime(string(f.Value))
+			found(id, string(f.Value))
 		}
 	}
-	return times, nil
+	return nil
+}
+
+// checkLease returns ErrGRPCLeaseNotFound unless a lease exists.
+func (v *view) checkLease(id int64) error {
+	session, err := v.file(v.dir.sessionFile(id))
+	if err == nil && session.Rev == client.Missing {
+		return rpctypes.ErrGRPCLeaseNotFound
+	}
+	return err
 }
 
 // granted returns how long a lease lives without a renewal, or 0 if it does not exist.
@@ -130,43 +137,25 @@ func renewEach(
 ) error {
 	renewals, ctx := errgroup.WithContext(stream.Context())
 	renewals.SetLimit(maxRenewals)
-	requests, received := make(chan int64), make(chan error, 1)
-	go func() { // until the caller returns, which ends Recv
-		for {
-			q, err := stream.Recv()
-			if err != nil {
-				received <- err
-				return
-			}
-			select {
-			case requests <- q.ID:
-			case <-ctx.Done():
-				return
-			}
-		}
-	}()
-
 	var sending sync.Mutex
 	for {
-		select {
-		case id := <-requests:
-			renewals.Go(func() error {
-				answer, err := renew(ctx, id)
-				if err != nil {
-					return grpcError(err)
-				}
-				sending.Lock()
-				defer sending.Unlock()
-				return stream.Send(answer)
-			})
-		case err := <-received:
+		var q *pb.LeaseKeepAliveRequest
+		if err := receiveUntil(ctx, func() (err error) { q, err = stream.Recv(); return err }); err != nil {
 			if failed := renewals.Wait(); failed != nil || errors.Is(err, io.EOF) {
 				return failed
 			}
 			return err
-		case <-ctx.Done():
-			return cmp.Or(renewals.Wait(), ctx.Err())
 		}
+
+		renewals.Go(func() error {
+			answer, err := renew(ctx, q.ID)
+			if err != nil {
+				return grpcError(err)
+			}
+			sending.Lock()
+			defer sending.Unlock()
+			return stream.Send(answer)
+		})
 	}
 }
 
@@ -183,10 +172,8 @@ func (s *leaseServer) renew(ctx context.Context, id int64) (*pb.LeaseKeepAliveRe
 		return nil, err
 	}
 	if file := s.dir.sessionFile(id); lifetime > 0 {
-		_, err = s.client.Commit(
-			ctx,
-			new(client.Txn).Check(file, client.Clobber).Set(file, client.Clobber, sessionText(lifetime)),
-		)
+		_, err = s.client.Commit(ctx,
+			new(client.Txn).Check(file, client.Clobber).Set(file, client.Clobber, sessionText(lifetime)))
 	}
 	if errors.Is(err, client.ErrRevMismatch) {
 		lifetime, err = 0, nil
@@ -303,18 +290,13 @@ func (s *leaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest)
 
 	answer := &pb.LeaseLeasesResponse{Header: s.header(is.Changed)}
 	deadlines := make(map[int64]time.Time)
-	for f, err := range s.client.Walk(ctx, ctl.Sessions+"/"+s.dir.sessionPrefix()+"*", v.opts...) {
-		if err != nil {
-			return nil, err
-		}
-		if id, ok := s.dir.leaseOf(path.Base(f.Path)); ok {
-			answer.Leases = append(answer.Leases, &pb.LeaseStatus{ID: id})
-			deadlines[id] = ctl.ParseSession(string(f.Value)).Deadline
-		}
-	}
+	err = v.eachLease(ctl.Sessions+"/"+s.dir.sessionPrefix(), func(id int64, text string) {
+		answer.Leases = append(answer.Leases, &pb.LeaseStatus{ID: id})
+		deadlines[id] = ctl.ParseSession(text).Deadline
+	})
 
 	slices.SortFunc(answer.Leases, func(a, b *pb.LeaseStatus) int { return deadlines[a.ID].Compare(deadlines[b.ID]) })
-	return answer, nil
+	return answer, err
 }
 
 func (s *leaseServer) LeaseRevoke(ctx context.Context, q *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
@@ -326,19 +308,15 @@ func (s *leaseServer) LeaseRevoke(ctx context.Context, q *pb.LeaseRevokeRequest)
 	if err != nil {
 		return nil, err
 	}
-	var now int64 // the revision of the latest change of a key
-	err = readAfter(
-		ctx,
-		"the lease was revoked at revision %d, but some of its keys may not be deleted yet",
-		rev,
-		func() (err error) {
-			if err = s.awaitCleanUp(ctx, s.dir.session(q.ID), rev); err == nil {
-				now, err = s.rev(ctx)
-			}
-			return err
-		},
-	)
-	return &pb.LeaseRevokeResponse{Header: s.header(now)}, err
+
+	answer := new(pb.LeaseRevokeResponse)
+	const applied = "the lease was revoked at revision %d, but some of its keys may not be deleted yet"
+	return answer, readAfter(ctx, applied, rev, func() (err error) {
+		if err = s.awaitCleanUp(ctx, s.dir.session(q.ID), rev); err == nil {
+			answer.Header, err = s.latestHeader(ctx)
+		}
+		return err
+	})
 }
 
 // revoke deletes a lease and its keys in one transaction. If there are too many for that, or
@@ -346,10 +324,8 @@ func (s *leaseServer) LeaseRevoke(ctx context.Context, q *pb.LeaseRevokeRequest)
 // client.ErrRevMismatch if a key has got another lease.
 func (s *leaseServer) revoke(ctx context.Context, id int64) (rev int64, err error) {
 	v := s.latest(ctx)
-	if session, err := v.file(s.dir.sessionFile(id)); err != nil {
+	if err := v.checkLease(id); err != nil {
 		return 0, err
-	} else if session.Rev == client.Missing {
-		return 0, rpctypes.ErrGRPCLeaseNotFound
 	}
 
 	links, err := s.keysOf(v, id)

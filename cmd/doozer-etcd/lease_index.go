@@ -22,8 +22,7 @@ const (
 // these searches cost no more than the keys that they find. One index serves the clients of all
 // users. So its callers check each result with the rights of their client.
 type leaseIndex struct {
-	client *client.Client
-	dir    keyDir
+	*keyStore
 
 	mu    sync.Mutex
 	table *linkTable // nil: stopped

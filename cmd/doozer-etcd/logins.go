@@ -10,6 +10,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"sync"
 	"time"
 
@@ -102,11 +103,7 @@ func (l *logins) expire(ctx context.Context) {
 func (l *logins) endUnused(before time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for token, t := range l.tokens {
-		if t.used.Before(before) {
-			delete(l.tokens, token)
-		}
-	}
+	maps.DeleteFunc(l.tokens, func(_ string, t *tokenUse) bool { return t.used.Before(before) })
 	for _, u := range l.byCredential {
 		if u.calls == 0 && u.used.Before(before) {
 			l.remove(u)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -9,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -35,35 +37,28 @@ func main() {
 // run runs the whole program, and returns its exit status.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{ReplaceAttr: redact.Attr}))
-	p, cluster := program(), ""
+	p, opt := program(), new(options)
 	var err error
 	switch {
+	case slices.Equal(args, []string{"help"}):
+		err = flag.ErrHelp
+	case slices.Equal(args, []string{manArg}):
+		_, err = fmt.Fprint(stdout, p.ManPage())
+	case len(args) > 0 && args[0] == pathVerb:
+		p, err = pathProgram(), printPath(args[1:], stdout)
 	case len(args) > 0 && args[0] == importVerb:
 		p = importProgram()
-		var opt *importOptions
-		if opt, err = parseImport(args[1:]); err == nil {
+		if err = opt.parseImport(args[1:]); err == nil {
 			err = importKeys(ctx, opt, stdout, log)
 		}
-		cluster = opt.cluster
-	case len(args) == 1 && args[0] == "help":
-		err = flag.ErrHelp
-	case len(args) > 0 && args[0] == pathVerb:
-		p = pathProgram()
-		err = printPath(args[1:], stdout)
 	default:
-		var opt *options
-		opt, err = parseOptions(args)
-		switch {
-		case err != nil:
-		case opt.man:
-			_, err = fmt.Fprint(stdout, p.ManPage())
-		case opt.version:
+		if err = opt.parse(args); err == nil && opt.version {
 			_, err = fmt.Fprintln(stdout, "doozer-etcd", version.Long())
-		default:
+		} else if err == nil {
 			err = serve(ctx, opt, log)
 		}
-		cluster = opt.cluster
 	}
+
 	if errors.Is(err, flag.ErrHelp) {
 		err = p.Help(stdout, nil)
 	}
@@ -71,11 +66,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return 0
 	}
 
-	cli.Report(stderr, p.Name, secrets.Explain(err, cluster))
-	return exitStatus(err)
-}
-
-func exitStatus(err error) int {
+	cli.Report(stderr, p.Name, secrets.Explain(err, opt.cluster))
 	switch {
 	case errors.As(err, new(cli.UsageError)):
 		return cli.ExitUsage
@@ -90,21 +81,26 @@ func exitStatus(err error) int {
 // manArg, alone, prints the manual page. It is for "make man", and not among the flags.
 const manArg = "-man"
 
-// options are the settings of the program.
+// options are the settings of the program and its verbs.
 type options struct {
-	cluster   string       // the address of the cluster
-	tls       client.Files // for connections to the cluster
-	dir       string
-	listen    string
-	advertise string
-	server    serverFiles
-	durable   bool
-	usersOnly bool
-	metrics   string
+	cluster string       // the address of the cluster
+	tls     client.Files // for connections to the cluster
+	dir     string
+	durable bool
 
-	progressEvery time.Duration
-	version       bool
-	man           bool
+	// Those of a server.
+	listen, advertise, metrics string
+	server                     serverFiles
+	usersOnly, version         bool
+	progressEvery              time.Duration
+
+	// Those of an import. With unhashed, the snapshot needs no hash.
+	etcd                              etcdFlags
+	snapshot                          string
+	unhashed, dryRun, replace, finish bool
+
+	// That of the verb path.
+	prefix bool
 }
 
 // newFlagSet returns an empty set. The caller reports its errors.
@@ -116,99 +112,41 @@ func newFlagSet(name string) *flag.FlagSet {
 
 // addDirFlag adds the flag that says where the keys are.
 func (opt *options) addDirFlag(fs *flag.FlagSet) {
-	fs.StringVar(
-		&opt.dir,
-		"dir",
-		"/etcd",
-		"the `directory` with the files of the keys. Programs with different directories have different keys",
-	)
+	fs.StringVar(&opt.dir, "dir", "/etcd",
+		"the `directory` with the files of the keys. Programs with different directories have different keys")
 }
 
 // addClusterFlags adds the flags of all programs that write keys.
 func (opt *options) addClusterFlags(fs *flag.FlagSet) {
-	fs.StringVar(
-		&opt.cluster,
-		"a",
-		cli.ClusterAddr(),
-		"the `address` of a node of the cluster (default: DOOZER_URI, or else 127.0.0.1:8046)",
-	)
-
+	fs.StringVar(&opt.cluster, "a", cli.ClusterAddr(),
+		"the `address` of a node of the cluster (default: DOOZER_URI, or else 127.0.0.1:8046)")
 	fs.Lookup("a").DefValue = "" // it may have a secret in it
 	opt.tls.Flags(fs)
 	opt.addDirFlag(fs)
-	fs.BoolVar(
-		&opt.durable,
-		"durable",
-		false,
-		"answer writes when they are on disk at a majority of the members, as etcd does. The members need journals",
-	)
+	fs.BoolVar(&opt.durable, "durable", false,
+		"answer writes when they are on disk at a majority of the members, as etcd does. The members need journals")
 }
 
 func (opt *options) flagSet() *flag.FlagSet {
 	fs := newFlagSet("doozer-etcd")
 	opt.addClusterFlags(fs)
 	fs.StringVar(&opt.listen, "l", "127.0.0.1:2379", "serve etcd's clients at this `address`")
-	fs.StringVar(
-		&opt.advertise,
-		"advertise",
-		"",
-		"the `URLs` of all doozer-etcd of the cluster, separated by commas, for clients that ask for the members (default: the address of -l)",
-	)
-
-	fs.StringVar(
-		&opt.server.cert,
-		"cert-file",
-		"",
-		"use TLS for etcd's clients, with the certificate in this PEM `file` (default: no TLS)",
-	)
-
+	fs.StringVar(&opt.advertise, "advertise", "",
+		"the `URLs` of all doozer-etcd of the cluster, separated by commas, for clients that ask for the members (default: the address of -l)")
+	fs.StringVar(&opt.server.cert, "cert-file", "",
+		"use TLS for etcd's clients, with the certificate in this PEM `file` (default: no TLS)")
 	fs.StringVar(&opt.server.key, "key-file", "", "the `file` with the key of -cert-file")
-	fs.StringVar(
-		&opt.server.ca,
-		"trusted-ca-file",
-		"",
-		"require certificates from clients, signed by the authority in this `file`",
-	)
-
-	fs.BoolVar(
-		&opt.usersOnly,
-		"users-only",
-		false,
-		"refuse clients that do not log in as a user of the cluster. Otherwise they have the rights of this program",
-	)
-
-	fs.StringVar(
-		&opt.metrics,
-		"metrics",
-		"",
-		"also serve /metrics and /health at this `address`, for monitoring (default: only at -l)",
-	)
-
-	fs.DurationVar(
-		&opt.progressEvery,
-		"watch-progress-notify-interval",
-		defaultProgressEvery,
-		"how often quiet watches report their progress, if clients ask for that. Kubernetes needs 5s",
-	)
+	fs.StringVar(&opt.server.ca, "trusted-ca-file", "",
+		"require certificates from clients, signed by the authority in this `file`")
+	fs.BoolVar(&opt.usersOnly, "users-only", false,
+		"refuse clients that do not log in as a user of the cluster. Otherwise they have the rights of this program")
+	fs.StringVar(&opt.metrics, "metrics", "",
+		"also serve /metrics and /health at this `address`, for monitoring (default: only at -l)")
+	fs.DurationVar(&opt.progressEvery, "watch-progress-notify-interval", defaultProgressEvery,
+		"how often quiet watches report their progress, if clients ask for that. Kubernetes needs 5s")
 	fs.BoolVar(&opt.version, "v", false, "print the version")
 	fs.BoolVar(&opt.version, "version", false, "the same as -v")
 	return fs
-}
-
-func parseOptions(args []string) (*options, error) {
-	opt := new(options)
-	if len(args) == 1 && args[0] == manArg {
-		opt.man = true
-		return opt, nil
-	}
-	fs := opt.flagSet()
-	if err := parseFlags(fs, args, "advertise", "metrics"); err != nil { // an empty value is their default
-		return opt, err
-	}
-	if err := refuseArgs(fs); err != nil {
-		return opt, err
-	}
-	return opt, opt.validate()
 }
 
 // parseFlags parses the flags of the program or a verb. An empty value is an error, except for some
@@ -217,7 +155,7 @@ func parseFlags(fs *flag.FlagSet, args []string, mayBeEmpty ...string) error {
 	if err := fs.Parse(args); errors.Is(err, flag.ErrHelp) {
 		return err
 	} else if err != nil {
-		return cli.UsageError(fmt.Sprintf("%v (%s -h lists all flags)", settings.ExplainFlag(err), fs.Name()))
+		return cli.Usagef("%v (%s -h lists all flags)", settings.ExplainFlag(err), fs.Name())
 	}
 	if err := settings.CheckValues(fs, mayBeEmpty...); err != nil {
 		return cli.UsageError(err.Error())
@@ -225,29 +163,30 @@ func parseFlags(fs *flag.FlagSet, args []string, mayBeEmpty ...string) error {
 	return nil
 }
 
-// refuseArgs returns an error if arguments follow the flags.
-func refuseArgs(fs *flag.FlagSet) error {
-	if fs.NArg() > 0 {
-		return cli.UsageError(fmt.Sprintf("unexpected argument %q (%s -h lists all flags)", fs.Arg(0), fs.Name()))
+// parseOnlyFlags is parseFlags for a command line without arguments.
+func parseOnlyFlags(fs *flag.FlagSet, args []string, mayBeEmpty ...string) error {
+	err := parseFlags(fs, args, mayBeEmpty...)
+	if err == nil && fs.NArg() > 0 {
+		return cli.Usagef("unexpected argument %q (%s -h lists all flags)", fs.Arg(0), fs.Name())
 	}
-	return nil
+	return err
 }
 
 func (opt *options) checkDir() error {
 	if err := store.CheckPath(opt.dir); err != nil || opt.dir == "/" || opt.dir == ctl.Dir || ctl.Contains(opt.dir) {
-		return cli.UsageError(
-			fmt.Sprintf("-dir %q: it must be a directory such as /etcd, and not %s", opt.dir, ctl.Dir),
-		)
+		return cli.Usagef("-dir %q: it must be a directory such as /etcd, and not %s", opt.dir, ctl.Dir)
 	}
 	return nil
 }
 
-func (opt *options) validate() error {
-	if err := opt.checkDir(); err != nil {
+// parse reads and checks the command line of a server.
+func (opt *options) parse(args []string) error {
+	err := parseOnlyFlags(opt.flagSet(), args, "advertise", "metrics") // an empty value is their default
+	if err = cmp.Or(err, opt.checkDir()); err != nil {
 		return err
 	}
 	if _, _, err := net.SplitHostPort(opt.listen); err != nil {
-		return cli.UsageError(fmt.Sprintf("-l: %v", err))
+		return cli.Usagef("-l: %v", err)
 	}
 	if opt.progressEvery <= 0 {
 		return cli.UsageError("-watch-progress-notify-interval must be above 0")
@@ -293,35 +232,27 @@ func (opt *options) secret() string {
 
 // program returns the texts of the help and the manual page.
 func program() *cli.Program {
-	fs := new(options).flagSet()
-	p := &cli.Program{
+	flags := func(title string, names ...string) cli.Topic {
+		items := cli.FlagItems(new(options).flagSet(), names...)
+		return cli.Topic{Name: title, Title: "Flags for " + title, Items: items}
+	}
+
+	return &cli.Program{
 		Name:  "doozer-etcd",
 		Brief: "offer etcd's API in front of a Doozer cluster",
 		Usage: "[flags]",
 		About: about,
-	}
-
-	for _, t := range []struct {
-		title string
-		flags []string
-	}{
-		{"the cluster", []string{"a", "tlsca", "tlscert", "tlskey", "dir", "durable"}},
-		{
-			"etcd's clients",
-			[]string{
-				"l", "advertise", "users-only", "cert-file", "key-file", "trusted-ca-file", "metrics",
-				"watch-progress-notify-interval",
-			},
+		Topics: []cli.Topic{
+			flags("the cluster", "a", "tlsca", "tlscert", "tlskey", "dir", "durable"),
+			flags("etcd's clients", "l", "advertise", "users-only", "cert-file", "key-file", "trusted-ca-file",
+				"metrics", "watch-progress-notify-interval"),
+			flags("more", "v", "version"),
+			importTopic(),
+			{Name: pathVerb, Title: "Files of keys", Text: aboutPath, Items: pathFlags("prefix")},
+			cli.Environment(""),
+			cli.ExitStatus(nil, ""),
 		},
-		{"more", []string{"v", "version"}},
-	} {
-		p.Topics = append(
-			p.Topics,
-			cli.Topic{Name: t.title, Title: "Flags for " + t.title, Items: cli.FlagItems(fs, t.flags...)},
-		)
 	}
-	p.Topics = append(p.Topics, importTopic(), pathTopic(), cli.Environment(""), cli.ExitStatus(nil, ""))
-	return p
 }
 
 const about = `Programs that use etcd can use a Doozer cluster instead: run doozer-etcd on their

@@ -87,17 +87,17 @@ func isRequired(ctx context.Context) bool {
 	return len(values) > 0 && values[0] == rpctypes.MetadataHasLeader
 }
 
-// answer answers a call with a stream. If its client requires a majority, it also ends when that is
-// lost.
-func (m *majority) answer(stream grpc.ServerStream, handle func(grpc.ServerStream) error) error {
+// answer lets a service answer a call with a stream. If its client requires a majority, it also
+// ends when that is lost.
+func (m *majority) answer(service any, stream grpc.ServerStream, handle grpc.StreamHandler) error {
 	if !isRequired(stream.Context()) {
-		return handle(stream)
+		return handle(service, stream)
 	}
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
 	stop := context.AfterFunc(m.current(), func() { cancel(errNoLeader) })
 	defer stop()
-	err := handle(&endingStream{stream, ctx})
+	err := handle(service, &endingStream{stream, ctx})
 	if context.Cause(ctx) == errNoLeader {
 		return errNoLeader
 	}
@@ -115,13 +115,19 @@ func (s *endingStream) Context() context.Context { return s.ctx }
 
 // RecvMsg implements grpc.ServerStream.
 func (s *endingStream) RecvMsg(m any) error {
+	return receiveUntil(s.ctx, func() error { return s.ServerStream.RecvMsg(m) })
+}
+
+// receiveUntil returns the result of receive, or the cause of ctx if that ends first. Then receive
+// continues until the call of its stream ends.
+func receiveUntil(ctx context.Context, receive func() error) error {
 	received := make(chan error, 1)
-	go func() { received <- s.ServerStream.RecvMsg(m) }() // until the call ends
+	go func() { received <- receive() }()
 	select {
 	case err := <-received:
 		return err
-	case <-s.ctx.Done():
-		return context.Cause(s.ctx)
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 }
 

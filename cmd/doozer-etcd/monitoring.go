@@ -19,77 +19,46 @@ import (
 	"github.com/ha/doozer/internal/ownhosts"
 )
 
-const metricsPrefix = "doozer_etcd"
-
 // metrics counts the calls of etcd's clients. gRPC could do that by a stats.Handler, for which it
 // copies the headers of each call.
 type metrics struct {
-	registry  *prometheus.Registry
-	calls     *prometheus.CounterVec
-	durations *prometheus.HistogramVec
-	conns     prometheus.Gauge
+	http.Handler // of /metrics
+	calls        *prometheus.CounterVec
+	durations    *prometheus.HistogramVec
+	conns        prometheus.Gauge
 }
 
-func newMetrics() *metrics {
+// newMetrics returns the counters of a server. They also show what it can tell at any time.
+func (s *server) newMetrics() *metrics {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(
-		collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-	)
+	registry.MustRegister(collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	add := promauto.With(prometheus.WrapRegistererWithPrefix("doozer_etcd_", registry))
 
-	add := promauto.With(registry)
+	gauge := func(name, help string, value func() int) {
+		add.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(value()) })
+	}
+	gauge("users", "Users with a connection to the cluster.", s.logins.count)
+	gauge("watches", "Watches of clients.", s.memory.watches)
+	gauge("watch_cache_bytes", "Memory for the latest changes, which are kept for watches.", s.memory.used)
+
+	ofCluster := func(name, help string, ask func(context.Context) (int64, error)) {
+		add.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help + "; -1 if the cluster does not answer."},
+			func() float64 { return askCluster(ask) })
+	}
+	ofCluster("leases", "Leases of all clients of the cluster", s.countLeases)
+	ofCluster("cluster_revision", "The revision of the cluster",
+		func(ctx context.Context) (int64, error) { return s.rev(ctx) })
+
 	return &metrics{
-		registry: registry,
-		calls: add.NewCounterVec(prometheus.CounterOpts{Namespace: metricsPrefix, Name: "calls_total",
+		Handler: promhttp.HandlerFor(registry, promhttp.HandlerOpts{}),
+		calls: add.NewCounterVec(prometheus.CounterOpts{Name: "calls_total",
 			Help: "Calls that have ended, by method and code of gRPC."}, []string{"method", "code"}),
-		durations: add.NewHistogramVec(prometheus.HistogramOpts{Namespace: metricsPrefix, Name: "call_duration_seconds",
+		durations: add.NewHistogramVec(prometheus.HistogramOpts{Name: "call_duration_seconds",
 			Help: "Time to answer a call, without streams.", Buckets: prometheus.ExponentialBuckets(0.0001, 2, 18)},
 			[]string{"method"}),
-		conns: add.NewGauge(
-			prometheus.GaugeOpts{
-				Namespace: metricsPrefix,
-				Name:      "connections",
-				Help:      "Connections of clients by gRPC.",
-			},
-		),
+		conns: add.NewGauge(prometheus.GaugeOpts{Name: "connections", Help: "Connections of clients by gRPC."}),
 	}
-}
-
-func (m *metrics) addGauge(name, help string, value func() float64) {
-	promauto.With(m.registry).
-		NewGaugeFunc(prometheus.GaugeOpts{Namespace: metricsPrefix, Name: name, Help: help}, value)
-}
-
-// addMetrics adds what the server can tell at any time.
-func (s *server) addMetrics() {
-	s.metrics.addGauge(
-		"leases",
-		"Leases of all clients of the cluster; -1 if the cluster does not answer.",
-		func() float64 {
-			return askCluster(s.countLeases)
-		},
-	)
-
-	s.metrics.addGauge(
-		"cluster_revision",
-		"The revision of the cluster; -1 if the cluster does not answer.",
-		func() float64 {
-			return askCluster(func(ctx context.Context) (int64, error) { return s.rev(ctx) })
-		},
-	)
-
-	s.metrics.addGauge(
-		"users",
-		"Users with a connection to the cluster.",
-		func() float64 { return float64(s.logins.count()) },
-	)
-
-	s.metrics.addGauge("watches", "Watches of clients.", func() float64 { return float64(s.memory.watches()) })
-	s.metrics.addGauge(
-		"watch_cache_bytes",
-		"Memory for the latest changes, which are kept for watches.",
-		func() float64 { return float64(s.memory.used()) },
-	)
 }
 
 func (s *server) countLeases(ctx context.Context) (int64, error) {
@@ -116,21 +85,16 @@ func askCluster(ask func(context.Context) (int64, error)) float64 {
 	return float64(n)
 }
 
-func (m *metrics) handler() http.Handler {
-	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{})
-}
-
 // serveMetrics serves /metrics and the health at an address of their own until ctx ends. Without an
 // address it does nothing.
 func (s *server) serveMetrics(ctx context.Context) error {
-	addr := s.opt.metrics
-	if addr == "" {
+	if s.opt.metrics == "" {
 		return nil
 	}
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", s.metrics.handler())
+	mux.Handle("GET /metrics", s.metrics)
 	s.addHealth(mux)
-	serve, err := ownhosts.ListenForMetrics(addr, mux, s.log)
+	serve, err := ownhosts.ListenForMetrics(s.opt.metrics, mux, s.log)
 	if err != nil {
 		return fmt.Errorf("-metrics: %w", err)
 	}
@@ -161,15 +125,9 @@ func (s *server) addHealth(mux *http.ServeMux) {
 	always := func(context.Context) error { return nil }
 	local, majority := healthCheck{"serializable_read", read(client.Local())}, healthCheck{"linearizable_read", read()}
 	addChecks(mux, "/livez", false, local)
-	addChecks(
-		mux,
-		"/readyz",
-		true,
-		local,
-		majority,
-		healthCheck{"data_corruption", always},
-		healthCheck{"non_learner", always},
-	)
+	addChecks(mux, "/readyz", true, local, majority,
+		healthCheck{"data_corruption", always}, healthCheck{"non_learner", always})
+
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), healthWithin)
 		defer cancel()
@@ -177,11 +135,12 @@ func (s *server) addHealth(mux *http.ServeMux) {
 		if r.URL.Query().Get("serializable") == "true" { // one node is enough
 			check = local
 		}
-		code, answer := http.StatusOK, healthAnswer{Health: "true"}
+
+		code, health, reason := http.StatusOK, "true", ""
 		if err := check.run(ctx); err != nil {
-			code, answer = http.StatusServiceUnavailable, healthAnswer{"false", cli.OneLine(err)}
+			code, health, reason = http.StatusServiceUnavailable, "false", cli.OneLine(err)
 		}
-		writeJSON(w, code, answer)
+		writeJSON(w, code, map[string]string{"health": health, "reason": reason})
 	})
 }
 
@@ -231,10 +190,4 @@ func answerChecks(w http.ResponseWriter, r *http.Request, must bool, checks []he
 	}
 
 	_, _ = io.WriteString(w, results+"ok\n") // the client is gone
-}
-
-// healthAnswer is the answer at /health.
-type healthAnswer struct {
-	Health string `json:"health"` // "true" or "false"
-	Reason string `json:"reason"`
 }

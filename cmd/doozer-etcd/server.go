@@ -67,8 +67,7 @@ func serve(ctx context.Context, opt *options, log *slog.Logger) error {
 		log.Warn("the service manager cannot be told that the program serves", "err", err)
 	}
 
-	stopped := context.AfterFunc(ctx, func() { s.shutdown(endWithin) })
-	defer stopped()
+	defer context.AfterFunc(ctx, func() { s.shutdown(endWithin) })()
 	s.serve()
 	return nil
 }
@@ -84,17 +83,17 @@ type server struct {
 	conn    *grpc.ClientConn  // to calls
 	metrics *metrics
 	logins  *logins
-	memory  *feedMemory        // for the watches of all users
-	end     context.CancelFunc // of the connections of users
-	running sync.WaitGroup     // the servers for conns and calls
-	cluster atomic.Pointer[connection]
+	memory  *feedMemory           // for the watches of all users
+	end     context.CancelFunc    // of the connections of users
+	running sync.WaitGroup        // the servers for conns and calls
+	reason  atomic.Pointer[error] // why the cluster has not answered yet, or nil
 
 	// These exist once the cluster has answered.
 	keys     *keyStore // with the rights of clients without a user
 	own      *services // of these clients
 	grpc     *grpc.Server
-	index    *leaseIndex
-	times    *timeline
+	index    leaseIndex
+	times    timeline
 	majority *majority
 }
 
@@ -108,15 +107,14 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 	}
 
 	s := &server{
-		opt:     opt,
-		log:     log,
-		conns:   splitProtocols(l, cfg),
-		calls:   bufconn.Listen(callBuffer),
-		metrics: newMetrics(),
-		memory:  newFeedMemory(maxFeedBytes),
+		opt:    opt,
+		log:    log,
+		conns:  splitProtocols(l, cfg),
+		calls:  bufconn.Listen(callBuffer),
+		memory: newFeedMemory(maxFeedBytes),
 	}
 
-	s.cluster.Store(&connection{reason: errStarting})
+	s.reason.Store(&errStarting)
 	ctx, s.end = context.WithCancel(ctx)
 	if err = s.prepare(ctx); err == nil {
 		err = s.open(ctx)
@@ -155,12 +153,12 @@ func (s *server) prepare(ctx context.Context) error {
 		return err
 	}
 
-	s.addMetrics()
+	s.metrics = s.newMetrics()
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /version", showVersion)
 	s.addHealth(mux)
 	if !s.opt.usersOnly {
-		mux.Handle("GET /metrics", s.metrics.handler())
+		mux.Handle("GET /metrics", s.metrics)
 	}
 
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
@@ -190,9 +188,8 @@ func (s *server) open(ctx context.Context) error {
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
-	s.index, s.times = &leaseIndex{client: s.keys.client, dir: s.keys.dir}, new(timeline)
-	s.own = s.newServices(s.keys.client)
-	s.majority = newMajority(ctx, s.keys.client, s.times)
+	s.index.keyStore, s.own = s.keys, s.newServices(s.keys.client)
+	s.majority = newMajority(ctx, s.keys.client, &s.times)
 	s.grpc = grpc.NewServer(
 		grpc.MaxRecvMsgSize(maxRequest),
 		grpc.NumStreamWorkers(callWorkers),
@@ -202,7 +199,7 @@ func (s *server) open(ctx context.Context) error {
 	for _, d := range s.own.descriptions {
 		s.register(d)
 	}
-	s.cluster.Store(&connection{client: s.keys.client})
+	s.reason.Store(nil)
 	s.conns.usesGRPC.Store(true)
 	return nil
 }
@@ -241,19 +238,15 @@ const (
 	noticeEvery = time.Minute     // the longest pause until it says so again
 )
 
-// connection is the connection to the cluster, or the reason why there is none yet: the program can
-// start before its cluster.
-type connection struct {
-	client *client.Client
-	reason error
-}
-
 var errStarting = errors.New("doozer-etcd has just started, and connects to its cluster")
 
-// client returns the connection to the cluster, or an error that says why there is none yet.
+// client returns the connection to the cluster, or an error that says why there is none yet: the
+// program can start before its cluster.
 func (s *server) client() (*client.Client, error) {
-	c := s.cluster.Load()
-	return c.client, c.reason
+	if reason := s.reason.Load(); reason != nil {
+		return nil, *reason
+	}
+	return s.keys.client, nil
 }
 
 // rev returns the revision of the cluster. Without the option client.Local, a majority has to
@@ -268,7 +261,7 @@ func (s *server) rev(ctx context.Context, opts ...client.ReadOption) (int64, err
 
 // notice says why the program still waits for its cluster.
 func (s *server) notice(text string, reason error) {
-	s.cluster.Store(&connection{reason: reason})
+	s.reason.Store(&reason)
 	s.log.Warn(text, "addr", redact.Address(s.opt.cluster), "reason", cli.OneLine(reason))
 }
 
@@ -277,12 +270,7 @@ func (s *server) notice(text string, reason error) {
 // that waiting cannot solve.
 func (s *server) connect(ctx context.Context) error {
 	s.log.Info("doozer-etcd connects to its cluster", "addr", redact.Address(s.opt.cluster))
-	c, err := s.dial(ctx, noticeAfter)
-	for within := noticeAfter; errors.Is(err, context.DeadlineExceeded) &&
-		ctx.Err() == nil; c, err = s.dial(ctx, within) {
-		s.notice("no node of the cluster answers yet", err)
-		within = min(3*within, noticeEvery)
-	}
+	c, err := s.dial(ctx)
 	if err != nil {
 		return err
 	}
@@ -300,9 +288,15 @@ func (s *server) connect(ctx context.Context) error {
 	return err
 }
 
-// dial connects to the cluster within a time.
-func (s *server) dial(ctx context.Context, within time.Duration) (*client.Client, error) {
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
-	return s.opt.clientConfig(s.log).Dial(ctx, s.opt.cluster)
+// dial waits until a node answers, and says at growing intervals why none does.
+func (s *server) dial(ctx context.Context) (*client.Client, error) {
+	for within := noticeAfter; ; within = min(3*within, noticeEvery) {
+		limited, cancel := context.WithTimeout(ctx, within)
+		c, err := s.opt.clientConfig(s.log).Dial(limited, s.opt.cluster)
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
+			return c, err
+		}
+		s.notice("no node of the cluster answers yet", err)
+	}
 }

@@ -48,7 +48,7 @@ func (s *server) newServices(c *client.Client) *services {
 
 	keys := &keyStore{client: c, dir: s.keys.dir, cluster: s.keys.cluster, imports: s.keys.imports}
 	kv := &kvServer{keyStore: keys}
-	leases := &leaseServer{keyStore: keys, index: s.index, times: s.times}
+	leases := &leaseServer{keyStore: keys, index: &s.index, times: &s.times}
 	watches := &watchServer{
 		keyStore:      keys,
 		feed:          newFeed(keys, s.memory),
@@ -104,10 +104,7 @@ func (s *server) register(d *grpc.ServiceDesc) {
 		name := "/" + d.ServiceName + "/" + m.StreamName
 		routed.Streams[i].Handler = func(_ any, stream grpc.ServerStream) error {
 			return s.call(stream.Context(), name, func(of *services) error {
-				return s.majority.answer(
-					stream,
-					func(stream grpc.ServerStream) error { return m.Handler(of.byName[d.ServiceName], stream) },
-				)
+				return s.majority.answer(of.byName[d.ServiceName], stream, m.Handler)
 			})
 		}
 	}
@@ -141,21 +138,20 @@ func (s *server) answerUnknown(_ any, stream grpc.ServerStream) error {
 	return unimplemented(name)
 }
 
-// missing says why calls are not implemented, by the beginning of their names.
-var missing = []struct{ call, reason string }{
-	{"/etcdserverpb.Cluster/", "the members of a Doozer cluster are managed by \"doozer members\""},
-	{"/etcdserverpb.Maintenance/MoveLeader", "a Doozer cluster has no leader"},
-	{"/etcdserverpb.Maintenance/", "a Doozer cluster is maintained by \"doozer\" and \"doozer-backup\""},
-	{"/etcdserverpb.Auth/", "the users are those of the Doozer cluster: use \"doozer user\""},
-	{"", "doozer-etcd does not know this call"},
-}
-
+// unimplemented returns an error that says why a call is not implemented.
 func unimplemented(call string) error {
-	i := slices.IndexFunc(
-		missing,
-		func(m struct{ call, reason string }) bool { return strings.HasPrefix(call, m.call) },
-	)
-	return status.Errorf(codes.Unimplemented, "%s: %s", call, missing[i].reason)
+	reason := "doozer-etcd does not know this call"
+	switch {
+	case strings.HasPrefix(call, "/etcdserverpb.Cluster/"):
+		reason = `the members of a Doozer cluster are managed by "doozer members"`
+	case strings.HasPrefix(call, "/etcdserverpb.Maintenance/MoveLeader"):
+		reason = "a Doozer cluster has no leader"
+	case strings.HasPrefix(call, "/etcdserverpb.Maintenance/"):
+		reason = `a Doozer cluster is maintained by "doozer" and "doozer-backup"`
+	case strings.HasPrefix(call, "/etcdserverpb.Auth/"):
+		reason = `the users are those of the Doozer cluster: use "doozer user"`
+	}
+	return status.Errorf(codes.Unimplemented, "%s: %s", call, reason)
 }
 
 // countedListener counts the open connections that it has accepted.

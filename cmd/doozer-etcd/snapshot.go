@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -22,6 +23,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
 )
 
 const (
@@ -112,20 +114,14 @@ func (s *maintenanceServer) writeDatabase(ctx context.Context, db *bbolt.DB) err
 		more = int64(len(kvs)) < count
 	}
 
-	times, err := v.leaseTimes()
+	var leases []entry
+	err := v.eachLease(ctl.SessionLease(v.dir.sessionPrefix()), func(id int64, text string) {
+		lifetime, _ := ctl.ParseLifetime(text)
+		name := binary.BigEndian.AppendUint64(nil, uint64(id))
+		leases = append(leases, entry{name, &leasepb.Lease{ID: id, TTL: int64(lifetime / time.Second)}})
+	})
 	if err != nil {
 		return err
-	}
-
-	var leases []entry
-	for id, lifetime := range times {
-		leases = append(
-			leases,
-			entry{
-				binary.BigEndian.AppendUint64(nil, uint64(id)),
-				&leasepb.Lease{ID: id, TTL: int64(lifetime / time.Second)},
-			},
-		)
 	}
 	if err := addEntries(db, leaseBucket, leases); err != nil {
 		return err
@@ -184,17 +180,17 @@ const (
 
 // snapshotFile is the database of an etcd, from "etcdctl snapshot save" or from a stopped member.
 type snapshotFile struct {
-	db     *bbolt.DB
-	hash   []byte
-	latest int64
-	names  map[string][]byte // of the latest change of each key, in keyBucket
+	tx       *bbolt.Tx // reads the file until Close
+	hash     []byte
+	latest   int64
+	contents map[string][]byte // of the latest change of each key, in the memory of tx
 }
 
 // openSnapshot checks and opens the file of a snapshot. Only a file of a member has no hash.
 func openSnapshot(path string, unhashed bool) (*snapshotFile, error) {
 	hash, err := checkHash(path, unhashed)
 	if err != nil {
-		return nil, fmt.Errorf("-snapshot %s: %w", path, err)
+		return nil, err
 	}
 
 	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
@@ -202,12 +198,15 @@ func openSnapshot(path string, unhashed bool) (*snapshotFile, error) {
 		err = errors.New("another program, such as etcd, uses the file")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("-snapshot %s: %w", path, err)
+		return nil, err
 	}
 
-	s := &snapshotFile{db: db, hash: hash, names: make(map[string][]byte)}
-	if err := db.View(s.findKeys); err != nil {
-		return nil, errors.Join(fmt.Errorf("-snapshot %s: %w", path, err), db.Close())
+	s := &snapshotFile{hash: hash, contents: make(map[string][]byte)}
+	if s.tx, err = db.Begin(false); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	if err := s.findKeys(); err != nil {
+		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
@@ -262,9 +261,9 @@ func checkHash(path string, unhashed bool) ([]byte, error) {
 	return hash, nil
 }
 
-// findKeys reads the names of all changes, which are in the order of their revisions.
-func (s *snapshotFile) findKeys(tx *bbolt.Tx) error {
-	bucket := tx.Bucket(keyBucket)
+// findKeys reads all changes, which are in the order of their revisions.
+func (s *snapshotFile) findKeys() error {
+	bucket := s.tx.Bucket(keyBucket)
 	if bucket == nil {
 		return errors.New("it has no keys: it is no database of etcd 3")
 	}
@@ -279,9 +278,9 @@ func (s *snapshotFile) findKeys(tx *bbolt.Tx) error {
 		}
 		s.latest = int64(binary.BigEndian.Uint64(name))
 		if len(name) > revisionBytes && name[revisionBytes] == tombstone {
-			delete(s.names, string(kv.Key))
+			delete(s.contents, string(kv.Key))
 		} else {
-			s.names[string(kv.Key)] = bytes.Clone(name)
+			s.contents[string(kv.Key)] = content
 		}
 		return nil
 	})
@@ -291,46 +290,33 @@ func (s *snapshotFile) identity() string { return fmt.Sprintf("snapshot %x", s.h
 
 func (s *snapshotFile) revision(context.Context) (int64, error) { return s.latest, nil }
 
-func (s *snapshotFile) close() error { return s.db.Close() }
+// Close closes the file.
+func (s *snapshotFile) Close() error {
+	db := s.tx.DB()
+	return errors.Join(s.tx.Rollback(), db.Close())
+}
 
 // keys returns the keys as of the only revision that the file has.
 func (s *snapshotFile) keys(ctx context.Context, _ int64) iter.Seq2[*mvccpb.KeyValue, error] {
 	return func(yield func(*mvccpb.KeyValue, error) bool) {
-		stopped := errors.New("the caller needs no more keys")
-		err := s.db.View(func(tx *bbolt.Tx) error {
-			for _, key := range slices.Sorted(maps.Keys(s.names)) {
-				kv := new(mvccpb.KeyValue)
-				if err := proto.Unmarshal(tx.Bucket(keyBucket).Get(s.names[key]), kv); err != nil {
-					return err
-				}
-				if ctx.Err() != nil {
-					return ctx.Err()
-				}
-				if !yield(kv, nil) {
-					return stopped
-				}
+		for _, key := range slices.Sorted(maps.Keys(s.contents)) {
+			kv := new(mvccpb.KeyValue)
+			if err := cmp.Or(proto.Unmarshal(s.contents[key], kv), ctx.Err()); !yield(kv, err) || err != nil {
+				return
 			}
-			return nil
-		})
-		if err != nil && !errors.Is(err, stopped) {
-			yield(nil, err)
 		}
 	}
 }
 
 func (s *snapshotFile) leases(context.Context) (map[int64]int64, error) {
-	all := make(map[int64]int64)
-	err := s.db.View(func(tx *bbolt.Tx) error {
-		bucket := tx.Bucket(leaseBucket)
-		if bucket == nil {
-			return nil
-		}
-		return bucket.ForEach(func(_, content []byte) error {
-			var l leasepb.Lease
-			err := proto.Unmarshal(content, &l)
-			all[l.ID] = l.TTL
-			return err
-		})
+	all, bucket := make(map[int64]int64), s.tx.Bucket(leaseBucket)
+	if bucket == nil {
+		return all, nil
+	}
+	return all, bucket.ForEach(func(_, content []byte) error {
+		var l leasepb.Lease
+		err := proto.Unmarshal(content, &l)
+		all[l.ID] = l.TTL
+		return err
 	})
-	return all, err
 }

@@ -46,13 +46,13 @@ func (s *authServer) Authenticate(ctx context.Context, q *pb.AuthenticateRequest
 	if err != nil {
 		return nil, err
 	}
-	rev, err := s.rev(ctx)
-	return &pb.AuthenticateResponse{Header: s.header(rev), Token: token}, err
+	header, err := s.latestHeader(ctx)
+	return &pb.AuthenticateResponse{Header: header, Token: token}, err
 }
 
 func (s *authServer) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
-	rev, err := s.rev(ctx)
-	return &pb.AuthStatusResponse{Header: s.header(rev), Enabled: s.required}, err
+	header, err := s.latestHeader(ctx)
+	return &pb.AuthStatusResponse{Header: header, Enabled: s.required}, err
 }
 
 // names returns the names of all users and groups.
@@ -72,8 +72,8 @@ func (s *authServer) UserList(ctx context.Context, _ *pb.AuthUserListRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	rev, err := s.rev(ctx)
-	return &pb.AuthUserListResponse{Header: s.header(rev), Users: slices.DeleteFunc(names, rights.IsGroup)}, err
+	header, err := s.latestHeader(ctx)
+	return &pb.AuthUserListResponse{Header: header, Users: slices.DeleteFunc(names, rights.IsGroup)}, err
 }
 
 func (s *authServer) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest) (*pb.AuthRoleListResponse, error) {
@@ -81,63 +81,55 @@ func (s *authServer) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	rev, err := s.rev(ctx)
-	return &pb.AuthRoleListResponse{Header: s.header(rev), Roles: names}, err
+	header, err := s.latestHeader(ctx)
+	return &pb.AuthRoleListResponse{Header: header, Roles: names}, err
 }
 
-// user returns a user or group, and the revision for the header. The error is missing if there is
-// none.
-func (s *authServer) user(ctx context.Context, name string, missing error) (*rights.User, int64, error) {
+// user returns a user or group. The error is missing if there is none.
+func (s *authServer) user(ctx context.Context, name string, missing error) (*rights.User, error) {
 	if rights.CheckName(strings.TrimPrefix(name, ctl.GroupMark)) != nil {
-		return nil, 0, missing
+		return nil, missing
 	}
 	text, rev, err := s.client.Get(ctx, rights.FilePath(name))
 	if err == nil && rev == client.Missing {
 		err = missing
 	}
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
-
-	u, err := rights.Parse(name, text)
-	if err != nil {
-		return nil, 0, err
-	}
-	now, err := s.rev(ctx)
-	return u, now, err
+	return rights.Parse(name, text)
 }
 
 func (s *authServer) UserGet(ctx context.Context, q *pb.AuthUserGetRequest) (*pb.AuthUserGetResponse, error) {
 	if rights.IsGroup(q.Name) {
 		return nil, rpctypes.ErrGRPCUserNotFound
 	}
-	u, rev, err := s.user(ctx, q.Name, rpctypes.ErrGRPCUserNotFound)
+	u, err := s.user(ctx, q.Name, rpctypes.ErrGRPCUserNotFound)
 	if err != nil {
 		return nil, err
 	}
-	return &pb.AuthUserGetResponse{Header: s.header(rev), Roles: append(u.Groups, u.Name)}, nil
+	header, err := s.latestHeader(ctx)
+	return &pb.AuthUserGetResponse{Header: header, Roles: append(u.Groups, u.Name)}, err
 }
 
 func (s *authServer) RoleGet(ctx context.Context, q *pb.AuthRoleGetRequest) (*pb.AuthRoleGetResponse, error) {
-	u, rev, err := s.user(ctx, q.Role, rpctypes.ErrGRPCRoleNotFound)
+	u, err := s.user(ctx, q.Role, rpctypes.ErrGRPCRoleNotFound)
 	if err != nil {
 		return nil, err
 	}
 
-	answer := &pb.AuthRoleGetResponse{Header: s.header(rev)}
+	var all []*authpb.Permission
 	if u.Admin {
-		answer.Perm = append(
-			answer.Perm,
-			&authpb.Permission{PermType: authpb.READWRITE, Key: []byte{0}, RangeEnd: []byte{0}},
-		)
+		all = append(all, &authpb.Permission{PermType: authpb.READWRITE, Key: []byte{0}, RangeEnd: []byte{0}})
 	}
-
 	for _, r := range u.Rules {
 		if p := s.dir.permission(r); p != nil {
-			answer.Perm = append(answer.Perm, p)
+			all = append(all, p)
 		}
 	}
-	return answer, nil
+
+	header, err := s.latestHeader(ctx)
+	return &pb.AuthRoleGetResponse{Header: header, Perm: all}, err
 }
 
 // permission returns a rule as etcd describes it, or nil if etcd has no words for it: those that

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"maps"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -43,16 +42,7 @@ func checkDelete(q *pb.DeleteRangeRequest) error {
 	return nil
 }
 
-// checkTxn returns an error for a transaction with a wrong request, with more than ops requests, or
-// with a key that is written twice.
-func checkTxn(q *pb.TxnRequest, ops int) error {
-	if err := checkOps(q, ops); err != nil {
-		return err
-	}
-	_, err := writesOf(q)
-	return err
-}
-
+// checkOps returns an error for a transaction with a wrong request, or with more than ops requests.
 func checkOps(q *pb.TxnRequest, ops int) error {
 	most := max(len(q.Compare), len(q.Success), len(q.Failure))
 	if most > ops {
@@ -89,61 +79,42 @@ func checkOp(op *pb.RequestOp, ops int) error {
 	return rpctypes.ErrGRPCKeyNotFound // as etcd answers an empty request
 }
 
-// writes is the keys that some requests can write, and the ranges that they can delete.
-type writes struct {
-	puts    map[string]bool
-	deleted []keyRange
-}
-
-func (w *writes) deletes(key string) bool {
-	return slices.ContainsFunc(w.deleted, func(r keyRange) bool { return r.contains(key) })
+// write is a key that a request can put, or a range that it can delete.
+type write struct {
+	keys  keyRange
+	isPut bool
 }
 
 // overlaps reports whether both write the same key. Both can delete it.
-func (w *writes) overlaps(other *writes) bool {
-	for key := range other.puts {
-		if w.puts[key] || w.deletes(key) {
-			return true
-		}
-	}
-	for key := range w.puts {
-		if other.deletes(key) {
-			return true
-		}
-	}
-	return false
+func (w write) overlaps(other write) bool {
+	return w.isPut && other.keys.contains(w.keys.from) || other.isPut && w.keys.contains(other.keys.from)
 }
 
-func (w *writes) add(more *writes) {
-	maps.Copy(w.puts, more.puts)
-	w.deleted = append(w.deleted, more.deleted...)
-}
-
-// writesOf returns the writes of both branches of a transaction. Only one of them is executed, so
-// both can write the same key.
-func writesOf(q *pb.TxnRequest) (*writes, error) {
-	all := &writes{puts: make(map[string]bool)}
+// writesOf returns the writes of both branches of a transaction, or an error if a branch writes a
+// key twice. Only one branch is executed, so both can write the same key.
+func writesOf(q *pb.TxnRequest) (all []write, err error) {
 	for _, branch := range [][]*pb.RequestOp{q.Success, q.Failure} {
-		w := &writes{puts: make(map[string]bool)}
+		begin := len(all)
 		for _, op := range branch {
-			more := new(writes)
+			var more []write
 			switch q := op.Request.(type) {
 			case *pb.RequestOp_RequestPut:
-				more.puts = map[string]bool{string(q.RequestPut.Key): true}
+				more = []write{{rangeOf(q.RequestPut.Key, nil), true}}
 			case *pb.RequestOp_RequestDeleteRange:
-				more.deleted = []keyRange{rangeOf(q.RequestDeleteRange.Key, q.RequestDeleteRange.RangeEnd)}
+				more = []write{{rangeOf(q.RequestDeleteRange.Key, q.RequestDeleteRange.RangeEnd), false}}
 			case *pb.RequestOp_RequestTxn:
-				var err error
 				if more, err = writesOf(q.RequestTxn); err != nil {
 					return nil, err
 				}
 			}
-			if w.overlaps(more) {
-				return nil, rpctypes.ErrGRPCDuplicateKey
+
+			for _, w := range more {
+				if slices.ContainsFunc(all[begin:], w.overlaps) {
+					return nil, rpctypes.ErrGRPCDuplicateKey
+				}
 			}
-			w.add(more)
+			all = append(all, more...)
 		}
-		all.add(w)
 	}
 	return all, nil
 }

@@ -153,7 +153,7 @@ func (v *view) choose(is client.State) {
 // state returns the revision of the view, and that of the latest change of a key.
 func (v *view) state() (client.State, error) {
 	if v.is.Changed == 0 {
-		page, err := v.client.Search(v.ctx, client.Search{Glob: string(v.dir) + "/*", NoFiles: true}, v.opts...)
+		page, err := v.client.Search(v.ctx, client.Search{Glob: v.dir.all(), NoFiles: true}, v.opts...)
 		if err != nil {
 			return client.State{}, err
 		}
@@ -162,12 +162,12 @@ func (v *view) state() (client.State, error) {
 	return v.is, nil
 }
 
-// rev returns the revision of the latest change of a key, which the headers of answers have. The
-// cluster also uses revisions for other files, and clients may take the highest one that they have
-// seen for a lower bound of later answers.
-func (s *keyStore) rev(ctx context.Context) (int64, error) {
+// latestHeader returns a header with the revision of the latest change of a key. The cluster also
+// uses revisions for other files, and clients may take the highest one that they have seen for a
+// lower bound of later answers.
+func (s *keyStore) latestHeader(ctx context.Context) (*pb.ResponseHeader, error) {
 	is, err := s.latest(ctx).state()
-	return is.Changed, err
+	return s.header(is.Changed), err
 }
 
 // part selects what a read of a range returns.
@@ -197,7 +197,7 @@ func (v *view) read(r keyRange, want part) (kvs []*mvccpb.KeyValue, count int64,
 
 	files := v.dir.files(r)
 	page, err := v.client.Search(v.ctx, client.Search{
-		Glob: string(v.dir) + "/*", From: files.From, To: files.To, Limit: int(want.limit),
+		Glob: v.dir.all(), From: files.From, To: files.To, Limit: int(want.limit),
 		Count: want.noKeys || want.limit > 0, NoValues: want.noValues, NoFiles: want.noKeys,
 	}, v.opts...)
 	if err != nil {
@@ -229,7 +229,7 @@ func (v *view) readLast(r keyRange, want part) (kvs []*mvccpb.KeyValue, count in
 
 	before, err := v.client.Search(
 		v.ctx,
-		client.Search{Glob: string(v.dir) + "/*", To: v.dir.files(r).To, Count: true, NoFiles: true},
+		client.Search{Glob: v.dir.all(), To: v.dir.files(r).To, Count: true, NoFiles: true},
 	)
 	if err != nil {
 		return nil, 0, err
@@ -255,7 +255,7 @@ func (v *view) readLast(r keyRange, want part) (kvs []*mvccpb.KeyValue, count in
 // all returns all keys in their order.
 func (v *view) all() iter.Seq2[*mvccpb.KeyValue, error] {
 	return func(yield func(*mvccpb.KeyValue, error) bool) {
-		for f, err := range v.client.Walk(v.ctx, string(v.dir)+"/*", v.opts...) {
+		for f, err := range v.client.Walk(v.ctx, v.dir.all(), v.opts...) {
 			if err != nil {
 				yield(nil, err)
 				return

@@ -2,7 +2,6 @@ package main
 
 import (
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -180,73 +179,49 @@ func fragments(a *pb.WatchResponse, wanted bool) (parts []*pb.WatchResponse) {
 
 // watchIndex finds the watches that want the changes of a key.
 type watchIndex struct {
-	keys     map[string]watchSet // watches of a single key
-	prefixes map[string]watchSet // of all keys that begin with a prefix
+	keys     watchSets           // watches of a single key
+	prefixes watchSets           // of all keys that begin with a prefix
+	others   watchSets           // all of them are at ""
 	lengths  [maxIndexed + 1]int // how many prefixes have each length
-	others   watchSet
 }
 
-type watchSet map[*watch]struct{}
+type watchSets map[string]map[*watch]struct{}
 
 // maxIndexed is the longest prefix that has a place in watchIndex.prefixes.
 const maxIndexed = 255
 
-func newWatchIndex() watchIndex {
-	return watchIndex{keys: make(map[string]watchSet), prefixes: make(map[string]watchSet), others: make(watchSet)}
-}
-
-// prefix returns the prefix of all keys in a range. ok is false if the range has only some keys
-// with that prefix.
-func (r keyRange) prefix() (prefix string, ok bool) {
+// placeOf returns where the watches of a range are. isPrefix is true if that is in x.prefixes.
+func (x *watchIndex) placeOf(r keyRange) (sets watchSets, at string, isPrefix bool) {
 	switch {
-	case r.to == "" && strings.Trim(r.from, "\x00") == "" && len(r.from) <= 1:
-		return "", true // no key is empty
-	case r.from != "" && r == prefixRange(r.from):
-		return r.from, len(r.from) <= maxIndexed
+	case r.isSingle():
+		return x.keys, r.from, false
+	case r.to == "" && r.from <= "\x00": // no key is empty
+		return x.prefixes, "", true
+	case r == prefixRange(r.from) && len(r.from) <= maxIndexed:
+		return x.prefixes, r.from, true
 	}
-	return "", false
+	return x.others, "", false
 }
 
 func (x *watchIndex) add(w *watch) {
-	if prefix, ok := w.keys.prefix(); w.keys.isSingle() {
-		addTo(x.keys, w.keys.from, w)
-	} else if !ok {
-		x.others[w] = struct{}{}
-	} else if addTo(x.prefixes, prefix, w) {
-		x.lengths[len(prefix)]++
+	sets, at, isPrefix := x.placeOf(w.keys)
+	if sets[at] == nil {
+		sets[at] = make(map[*watch]struct{})
+		if isPrefix {
+			x.lengths[len(at)]++
+		}
 	}
+	sets[at][w] = struct{}{}
 }
 
 func (x *watchIndex) remove(w *watch) {
-	if prefix, ok := w.keys.prefix(); w.keys.isSingle() {
-		removeFrom(x.keys, w.keys.from, w)
-	} else if !ok {
-		delete(x.others, w)
-	} else if removeFrom(x.prefixes, prefix, w) {
-		x.lengths[len(prefix)]--
-	}
-}
-
-// addTo reports whether w is the first watch there.
-func addTo(sets map[string]watchSet, at string, w *watch) bool {
-	set, ok := sets[at]
-	if !ok {
-		set = make(watchSet)
-		sets[at] = set
-	}
-	set[w] = struct{}{}
-	return !ok
-}
-
-// removeFrom reports whether w was the last watch there.
-func removeFrom(sets map[string]watchSet, at string, w *watch) bool {
-	set, ok := sets[at]
-	delete(set, w)
-	if ok && len(set) == 0 {
+	sets, at, isPrefix := x.placeOf(w.keys)
+	if delete(sets[at], w); sets[at] != nil && len(sets[at]) == 0 {
 		delete(sets, at)
-		return true
+		if isPrefix {
+			x.lengths[len(at)]--
+		}
 	}
-	return false
 }
 
 // each calls f for each watch that wants the changes of a key.
@@ -262,7 +237,7 @@ func (x *watchIndex) each(key string, f func(*watch)) {
 		}
 	}
 
-	for w := range x.others {
+	for w := range x.others[""] {
 		if w.keys.contains(key) {
 			f(w)
 		}
@@ -271,7 +246,7 @@ func (x *watchIndex) each(key string, f func(*watch)) {
 
 // all calls f for each watch.
 func (x *watchIndex) all(f func(*watch)) {
-	for _, sets := range []map[string]watchSet{x.keys, x.prefixes, {"": x.others}} {
+	for _, sets := range []watchSets{x.keys, x.prefixes, x.others} {
 		for _, set := range sets {
 			for w := range set {
 				f(w)

@@ -50,25 +50,21 @@ type watchStream struct {
 func (s *watchServer) Watch(stream pb.Watch_WatchServer) error {
 	ws := &watchStream{watchServer: s, stream: stream, wake: make(chan struct{}, 1), watches: make(map[int64]*watch)}
 	ws.ctx, ws.cancel = context.WithCancel(stream.Context())
-	if err := s.feed.join(ws.ctx); err != nil {
-		ws.cancel()
-		s.feed.leave()
-		return grpcError(err)
-	}
-
-	ws.running.Go(ws.sendAll)
 	defer func() {
 		ws.cancel()
 		ws.running.Wait()
 		s.feed.drop(ws)
 		s.feed.leave()
 	}()
+	if err := s.feed.join(ws.ctx); err != nil {
+		return grpcError(err)
+	}
+
+	ws.running.Go(ws.sendAll)
 	for {
 		q, err := stream.Recv()
-		if errors.Is(
-			err,
-			io.EOF,
-		) { // the client sends no more requests, but still reads answers. Calls by the JSON API are like that
+		if errors.Is(err, io.EOF) {
+			// The client sends no more requests, but still reads answers, as by the JSON API.
 			<-ws.ctx.Done()
 			return nil
 		}
@@ -134,17 +130,13 @@ func (ws *watchStream) create(q *pb.WatchCreateRequest) error {
 	}
 
 	w.next = w.from
-	reason := ""
 	switch { // with etcd's words
 	case q.StartRevision < 0:
-		reason = rpctypes.ErrCompacted.Error()
+		return ws.refuse(rpctypes.ErrCompacted.Error(), is.Changed)
 	case w.keys.isEmpty():
-		reason = "mvcc: watcher range is empty"
+		return ws.refuse("mvcc: watcher range is empty", is.Changed)
 	case !ws.add(w):
-		reason = "mvcc: duplicate watch ID provided on the WatchStream"
-	}
-	if reason != "" {
-		return ws.refuse(reason, is.Changed)
+		return ws.refuse("mvcc: duplicate watch ID provided on the WatchStream", is.Changed)
 	}
 	if err := ws.send(&pb.WatchResponse{WatchId: w.id, Created: true}, is.Changed); err != nil {
 		return err
@@ -282,17 +274,18 @@ func (ws *watchStream) sendAll() {
 	defer progress.Stop()
 	for {
 		for _, w := range ws.takeReady() {
-			if err := ws.sendNext(w); err != nil {
+			if ws.sendNext(w) != nil {
 				return
 			}
 		}
-		if err := ws.reportProgress(); err != nil {
+		if ws.reportProgress() != nil {
 			return
 		}
+
 		select {
 		case <-ws.wake:
 		case <-progress.C:
-			if err := ws.reportQuiet(); err != nil {
+			if ws.reportQuiet() != nil {
 				return
 			}
 		case <-ws.ctx.Done():

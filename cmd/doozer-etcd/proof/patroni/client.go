@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/ha/doozer/internal/wait"
 )
 
 const (
@@ -32,10 +34,7 @@ func (l *load) run(ctx context.Context, s *host) {
 			}
 			closeConn(c)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryPause):
-		}
+		wait.Sleep(ctx, retryPause)
 	}
 }
 

@@ -78,7 +78,8 @@ func startEtcdctl(t *testing.T, addr string, args ...string) *testcluster.Proces
 }
 
 func etcdctlEnv(cmd *exec.Cmd, addr string) []string {
-	return append(cmd.Environ(), "ETCDCTL_API=3", "ETCDCTL_ENDPOINTS="+addr)
+	return append(cmd.Environ(), "ETCDCTL_API=3", "ETCDCTL_ENDPOINTS="+addr,
+		"ETCDCTL_DIAL_TIMEOUT="+patience.String(), "ETCDCTL_COMMAND_TIMEOUT="+patience.String())
 }
 
 func runScript(t *testing.T, addr, script string) string {

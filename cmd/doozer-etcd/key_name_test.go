@@ -99,15 +99,20 @@ func checkName(t *testing.T, key, last string) string {
 // TestKeyOrderOfEtcd writes random keys to etcd. It must return them, and ranges of them, as the
 // names are sorted.
 func TestKeyOrderOfEtcd(t *testing.T) {
+	t.Parallel()
 	c := dialClient(t, startEtcd(t))
 	r := rand.New(rand.NewPCG(2, 24))
 	keys := randomKeys(r, 3_000)
 	names := make([]string, len(keys))
+	puts := make([]clientv3.Op, len(keys))
 	for i, k := range r.Perm(len(keys)) {
-		_, err := c.Put(t.Context(), keys[k], "")
-		assert.Equal(t, nil, err)
-		names[i] = encodeKey(keys[k])
+		names[i], puts[i] = encodeKey(keys[k]), clientv3.OpPut(keys[k], "")
 	}
+	for some := range slices.Chunk(puts, maxOps) {
+		_, err := c.Txn(t.Context()).Then(some...).Commit()
+		assert.Equal(t, nil, err)
+	}
+
 	slices.Sort(names)
 	assert.T(t, slices.Equal(names, namesInRange(t, c, "\x00", "\x00")))
 

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"flag"
 	"log/slog"
 	"net"
 	"os"
@@ -30,6 +31,7 @@ const (
 func programPackages() []string { return []string{"./cmd/doozerd", "./cmd/doozer"} }
 
 func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "4") // many tests mostly wait; the command line takes precedence
 	os.Exit(testenv.Programs{Tests: m, Packages: programPackages(), Folder: repository}.Run())
 }
 

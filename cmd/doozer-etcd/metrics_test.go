@@ -7,12 +7,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/ha/doozer/internal/testcluster"
+	"github.com/ha/doozer/internal/wait"
 )
 
 // getText returns the status and the text of an answer.
@@ -42,8 +44,10 @@ func TestMetrics(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.T(t, (<-c.Watch(ctx, "/a", clientv3.WithCreatedNotify())).Created)
 	assert.T(t, c.ActiveConnection().Invoke(ctx, "/made.up/Call", new(pb.PutRequest), new(pb.PutResponse)) != nil)
-	_, text := getText(t, "http://"+addr+"/metrics")
 
+	// A watch counts a moment after its client knows it. The figures of the cluster are -1 while
+	// that is slow.
+	var text string
 	for _, want := range []string{
 		`doozer_etcd_calls_total{code="OK",method="/etcdserverpb.KV/Put"} 1`,
 		`doozer_etcd_calls_total{code="InvalidArgument",method="/etcdserverpb.KV/Put"} 1`,
@@ -51,7 +55,10 @@ func TestMetrics(t *testing.T) {
 		"doozer_etcd_connections 1", "doozer_etcd_watches 1", "doozer_etcd_leases 1", "doozer_etcd_users 0",
 		"doozer_etcd_cluster_revision ",
 	} {
-		assert.T(t, strings.Contains(text, "\n"+want), want, text)
+		for !strings.Contains(text, "\n"+want) {
+			assert.T(t, wait.Sleep(ctx, 20*time.Millisecond), want, text)
+			_, text = getText(t, "http://"+addr+"/metrics")
+		}
 	}
 
 	assert.T(t, !strings.Contains(text, "made.up"), text)

@@ -1,7 +1,7 @@
 # Doozer. `make run` starts a node, `make test` tests it.
 
 GO      ?= go
-STATIC  := honnef.co/go/tools/cmd/staticcheck@v0.8.2
+STATIC  := -exec 'env GOGC=400 GOMEMLIMIT=3GiB' honnef.co/go/tools/cmd/staticcheck@v0.8.2
 RACY    := ./internal/dnsserver ./store ./server ./client ./peer ./peer/internal/membership ./peer/internal/sessions ./peer/internal/snapshot ./web ./cmd/doozer ./cmd/doozer-backup ./cmd/doozerd ./internal/testenv
 SIMTIME ?= 20s
 DATA    ?= data

@@ -83,8 +83,8 @@ func TestPythonPackage(t *testing.T) {
 }
 
 func TestTypeScriptClient(t *testing.T) {
-	dir := bundleTypeScript(t, "tests/cases.mjs", "tests/failover.mjs", "examples/lock.mjs",
-		"examples/health_check.mjs")
+	dir := bundleTypeScript(t, "tests/cases.mjs", "tests/failover.mjs", "tests/stalls.mjs",
+		"examples/lock.mjs", "examples/health_check.mjs")
 	checkCases(t, "node", dir+"/cases.mjs")
 	useCluster(t, "node", dir+"/failover.mjs", dir+"/lock.mjs", dir+"/health_check.mjs")
 }

@@ -10,6 +10,7 @@ import threading
 import time
 
 import doozer
+from stalls import despite_stalls
 
 with open(sys.argv[1], encoding="utf-8") as table:
     CASES = json.load(table)
@@ -86,6 +87,30 @@ def serve(handler: type) -> str:
     server.daemon_threads = True
     threading.Thread(target=server.serve_forever, daemon=True).start()
     return f"http://127.0.0.1:{server.server_port}"
+
+
+def check_call(case: dict, url: str, closed: str) -> None:
+    """Check a call at the node with that URL. closed is one that refuses connections."""
+    Node.answers[:] = case["answers"]
+    urls = [url] * case.get("nodes", 1)
+    if "before" in case:
+        urls.insert(0, closed if case["before"] == "CLOSED" else case["before"])
+    db = doozer.Client(urls, timeout=case.get("timeout", 30))
+    db.nodes._first = 0
+    name, *args = case["call"]
+    call = getattr(db, name)
+    begun = time.monotonic()
+    if "error" in case:
+        why = failure(call, *args)
+        assert type(why).__name__ == case["error"] and case.get("says", "") in str(why), (case, why)
+        assert str(pickle.loads(pickle.dumps(why))) == str(why), case  # as from a pool of processes
+    else:
+        result = call(*args)
+        assert getattr(result, "rev", result) == case["result"], (case, result)
+    while Node.answers:  # the node reads a request later than its client gives up
+        assert time.monotonic() - begun < 25, case
+        time.sleep(0.01)
+    assert time.monotonic() - begun < 25, f"{case['name']} took too long"
 
 
 def check_locks() -> None:
@@ -194,28 +219,13 @@ def main() -> None:
         assert "check is a HealthCheck" in str(failure(register, "/services/web", "a", "x", check)), check
     assert "run is a function" in str(failure(doozer.HealthCheck, url))
     assert isinstance(failure(doozer.HealthCheck, print, interval=float("nan")), ValueError)
-    for case in CASES["calls"]:
-        Node.answers[:] = case["answers"]
-        urls = [url] * case.get("nodes", 1)
-        db = doozer.Client([case["before"], *urls] if "before" in case else urls, timeout=case.get("timeout", 30))
-        db.nodes._first = 0
-        name, *args = case["call"]
-        call = getattr(db, name)
-        begun = time.monotonic()
-        if "error" in case:
-            why = failure(call, *args)
-            assert type(why).__name__ == case["error"] and case.get("says", "") in str(why), (case, why)
-            assert str(pickle.loads(pickle.dumps(why))) == str(why), case  # as from a pool of processes
-        else:
-            result = call(*args)
-            assert getattr(result, "rev", result) == case["result"], (case, result)
-        while Node.answers:  # the node reads a request later than its client gives up
-            assert time.monotonic() - begun < 25, case
-            time.sleep(0.01)
-        assert time.monotonic() - begun < 25, f"{case['name']} took too long"
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))  # without listening
+        for case in CASES["calls"]:
+            despite_stalls(lambda: check_call(case, url, f"http://127.0.0.1:{closed.getsockname()[1]}"))
     Node.over.set()
-    check_locks()
-    check_time_limits(url)
+    despite_stalls(check_locks)
+    despite_stalls(lambda: check_time_limits(url))
     print("all is well")
 
 

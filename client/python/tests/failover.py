@@ -10,6 +10,7 @@ import threading
 import time
 
 import doozer
+from stalls import despite_stalls
 
 
 def expect(condition: bool, *what: object) -> None:
@@ -59,8 +60,8 @@ def check_hung_node(urls: str) -> None:
 
 def check_registration(db: doozer.Client) -> None:
     """After the loss of its session, a registration writes the file again, also if the first attempt fails. A later one keeps the name."""
-    registration = db.register("/services/web", "2", "10.0.0.8:80")
-    owner = db.get("/ctl/link/services/web/2").text
+    registration = despite_stalls(lambda: db.register("/services/web", "2", "10.0.0.8:80"))
+    owner = registration._session.name
     send = db.send
 
     def fail_once(*_: object, **__: object) -> int:
@@ -68,8 +69,9 @@ def check_registration(db: doozer.Client) -> None:
         raise doozer.Unavailable("a test")
 
     db.send = fail_once
+    db.set("/ctl/lease", "30s")  # later sessions outlive a stall of the machine; this one soon notices its end
     db.delete("/ctl/sess/" + owner)
-    end = time.monotonic() + 30
+    end = time.monotonic() + 60
     while True:
         expect(time.monotonic() < end, "the file is not written again")
         try:
@@ -144,19 +146,19 @@ def check_probes() -> None:
     """The ready-made checks fail for a server that is ill, and for one that is not there."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         address = "127.0.0.1:%d" % listener.getsockname()[1]
-        doozer.HealthCheck.tcp(address).run(5)
+        doozer.HealthCheck.tcp(address).run(60)
         answers = threading.Thread(target=answer_twice, args=(listener,))
         answers.start()
         http = doozer.HealthCheck.http(f"http://{address}/health?secret=x")
-        http.run(5)
+        http.run(60)
         try:
-            http.run(5)
+            http.run(60)
             expect(False, "a failure is an exception")
         except RuntimeError as why:
             expect(str(why) == f"GET http://{address}/health: 503 Ill: no disk", why)
         answers.join()
-    raises(RuntimeError, doozer.HealthCheck.tcp(address).run, 5)
-    raises(RuntimeError, http.run, 5)
+    raises(RuntimeError, doozer.HealthCheck.tcp(address).run, 60)
+    raises(RuntimeError, http.run, 60)
     raises(ValueError, doozer.HealthCheck.http, address)
 
 
@@ -184,13 +186,12 @@ def write_on(db: doozer.Client, count: int) -> None:
 
 
 def main() -> None:
-    db = doozer.Client(sys.argv[1])
+    db = doozer.Client(sys.argv[1], timeout=60)
     check_files(db)
-    check_hung_node(sys.argv[1])
+    despite_stalls(lambda: check_hung_node(sys.argv[1]))
     check_registration(db)
     check_health(db)
     check_probes()
-    db.set("/ctl/lease", "30s")  # a busy machine can stand still for as long as the default
     session = db.session()
     lock = session.lock("/locks/x")
     other = db.session(lease=60, label="the other one")

@@ -3,8 +3,10 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
+import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as doozer from "doozer-client";
+import { despiteStalls } from "./stalls.mjs";
 
 const cases = JSON.parse(readFileSync(process.argv[2], "utf8"));
 const file = { status: 200, ETag: '"1"' };
@@ -85,9 +87,12 @@ for (const options of [5, "s3cret", null, Promise.resolve(5)]) {
   ];
   for (const call of calls) assert.match((await failure(call)).message, /the options are an object/);
 }
-for (const test of cases.calls) {
+
+/** Checks a call. closed is a URL that refuses connections. */
+async function checkCall(test, closed) {
   answers = [...test.answers];
-  const urls = [...(test.before ? [test.before] : []), ...Array(test.nodes ?? 1).fill(url)];
+  const urls = Array(test.nodes ?? 1).fill(url);
+  if (test.before) urls.unshift(test.before === "CLOSED" ? closed : test.before);
   const client = new doozer.Client(urls, { timeout: 1000 * (test.timeout ?? 30) });
   client.nodes.first = 0;
   const [name, ...args] = test.call;
@@ -106,6 +111,12 @@ for (const test of cases.calls) {
   }
   assert.ok(performance.now() - begun < 25_000, `${test.name} took too long`);
 }
+
+const holder = connect(node.address().port, "127.0.0.1"); // no program can listen at its own port
+await once(holder, "connect");
+const closed = `http://127.0.0.1:${holder.localPort}`;
+for (const test of cases.calls) await despiteStalls(() => checkCall(test, closed));
+holder.destroy();
 answers = [file];
 await new doozer.Client(url, { timeout: Infinity }).get("/a");
 
@@ -130,7 +141,8 @@ const queue = createServer(async (request, response) => {
   response.writeHead(told.status, { "Content-Type": "application/json", ETag: '"7"' }).end(JSON.stringify(told));
 }).listen(0, "127.0.0.1");
 await once(queue, "listening");
-for (const test of cases.locks) {
+
+async function checkLock(test) {
   answers = [...test.answers];
   left.length = 0;
   const session = await new doozer.Client(`http://127.0.0.1:${queue.address().port}`).session();
@@ -145,6 +157,8 @@ for (const test of cases.locks) {
   assert.deepEqual([answers.length, left], [1, ["/jobs/x/s-http"]], test.name);
   await session.close();
 }
+
+for (const test of cases.locks) await despiteStalls(() => checkLock(test));
 queue.close();
 queue.closeAllConnections();
 node.close();

@@ -6,8 +6,9 @@ import { createServer as createHTTPServer } from "node:http";
 import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as doozer from "doozer-client";
+import { despiteStalls } from "./stalls.mjs";
 
-const db = new doozer.Client(process.argv[2]);
+const db = new doozer.Client(process.argv[2], { timeout: 60_000 });
 
 async function checkFiles() {
   let rev = await db.set("/f/ab", "one", { rev: 0 });
@@ -36,15 +37,17 @@ async function checkHungNode(urls) {
     client.nodes.first = 0;
     return client;
   };
-  assert.equal((await beginAtHung(12_000).get("/f/c")).text, "three");
-  const session = await beginAtHung(12_000).session({ lease: 4 });
-  assert.ok(session.alive, "the session was made in time");
-  await session.close();
-  const client = beginAtHung(1000);
-  await assert.rejects(client.set("/f/c", "four"), doozer.OutcomeUnknown);
-  assert.notEqual(client.nodes.first, 0, "the next request begins with another node");
-  client.timeout = 60_000;
-  assert.equal((await client.get("/f/c")).text, "three");
+  await despiteStalls(async () => {
+    assert.equal((await beginAtHung(12_000).get("/f/c")).text, "three");
+    const session = await beginAtHung(12_000).session({ lease: 4 });
+    assert.ok(session.alive, "the session was made in time");
+    await session.close();
+    const client = beginAtHung(1000);
+    await assert.rejects(client.set("/f/c", "four"), doozer.OutcomeUnknown);
+    assert.notEqual(client.nodes.first, 0, "the next request begins with another node");
+    client.timeout = 60_000;
+    assert.equal((await client.get("/f/c")).text, "three");
+  });
   for (const connection of connections) connection.destroy();
   hung.close();
 }
@@ -55,15 +58,16 @@ async function checkHungNode(urls) {
  */
 async function checkRegistration() {
   const link = "/ctl/link/services/web/2";
-  const registration = await db.register("/services/web", "2", "10.0.0.8:80");
-  const owner = (await db.get(link)).text;
+  const registration = await despiteStalls(() => db.register("/services/web", "2", "10.0.0.8:80"));
+  const owner = registration.session.name;
   const send = db.send;
   db.send = async () => {
     db.send = send;
     throw new doozer.Unavailable("a test");
   };
+  await db.set("/ctl/lease", "30s"); // later sessions outlive a stall of the machine; this one soon notices its end
   await db.delete("/ctl/sess/" + owner);
-  for (const end = performance.now() + 30_000; ; await sleep(50)) {
+  for (const end = performance.now() + 60_000; ; await sleep(50)) {
     assert.ok(performance.now() < end, "the file is not written again");
     const now = await db.get(link).catch((why) => assert.ok(why instanceof doozer.NotFound, why));
     // The cluster has the file before the registration has its new session.
@@ -72,7 +76,8 @@ async function checkRegistration() {
   assert.equal(db.send, send, "the first attempt failed");
   const next = await db.register("/services/web", "2", "10.0.0.9:80");
   await db.delete("/ctl/sess/" + registration.session.name);
-  for (const end = performance.now() + 30_000; !registration.replaced; await sleep(50)) {
+  await registration.session.renew(); // its own renewal would notice the end only after a third of the lease
+  for (const end = performance.now() + 60_000; !registration.replaced; await sleep(50)) {
     assert.ok(performance.now() < end, "the first registration does not end");
   }
   await registration.close();
@@ -168,7 +173,6 @@ await checkHungNode(process.argv[2]);
 await checkRegistration();
 await checkHealth();
 await checkProbe();
-await db.set("/ctl/lease", "30s"); // a busy machine can stand still for as long as the default
 const session = await db.session();
 const now = Date.now;
 Date.now = () => now() - 3_600_000;

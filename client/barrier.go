@@ -30,13 +30,9 @@ func (b *Barrier) Hold(ctx context.Context, s *Session) (release func(context.Co
 
 // Wait waits until no session holds the barrier.
 func (b *Barrier) Wait(ctx context.Context) error {
-	for v, err := range b.client.views(ctx, b.path+"/*", isTooLate) {
-		if err != nil {
-			return fmt.Errorf("barrier %s: %w", b.path, err)
-		}
-		if v.Len() == 0 {
-			break
-		}
+	_, err := b.client.awaitFiles(ctx, b.path+"/*", isTooLate, func(v *View) bool { return v.Len() == 0 })
+	if err != nil {
+		return fmt.Errorf("barrier %s: %w", b.path, err)
 	}
 	return nil
 }

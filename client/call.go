@@ -73,7 +73,7 @@ func (c *Client) do(ctx context.Context, cl *call) (reply, error) {
 	}
 	if r.err != nil {
 		if r.sent && !isAnswer(r.err) && !cl.repeatable() {
-			r.err = fmt.Errorf("%w: %w", ErrOutcomeUnknown, r.err)
+			r.err = unknownOutcome(r.err)
 		}
 		r.err = callError(cl.verb, cl.path, r.err)
 	}
@@ -95,31 +95,26 @@ func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 			return r
 		}
 
+		var err error
 		switch r.nextStep(cl.repeatable()) {
 		case returnReply:
-			if errors.Is(r.err, ErrOutcomeUnknown) && !errors.Is(r.err, ErrNotDurable) {
+			if isUnknown(r.err) && !errors.Is(r.err, ErrNotDurable) {
 				c.conns.suggestMove(cn, r.err) // the node may have lost its majority
 			}
 			return r
 		case retryOnNextConn:
-			next, err := c.conns.nextConn(ctx, cn)
-			if err != nil {
-				return reply{err: err}
-			}
-			cn = next
+			cn, err = c.conns.nextConn(ctx, cn)
 		case retryOnOtherNode:
-			refusals++
-			if refusals == maxRefusals {
+			if refusals++; refusals == maxRefusals {
 				return r
 			}
-			next, err := c.findOtherNode(ctx, began, cn, cl, r.err)
-			if err != nil {
-				return reply{err: err}
-			}
-			if next == nil {
-				return r
-			}
-			cn = next
+			cn, err = c.findOtherNode(ctx, began, cn, cl, r.err)
+		}
+		if err != nil {
+			return reply{err: err}
+		}
+		if cn == nil {
+			return r
 		}
 	}
 }
@@ -176,10 +171,7 @@ const (
 // if the first attempt certainly had no effect.
 func (r *reply) nextStep(repeatable bool) nextStep {
 	switch {
-	case r.err == nil:
-		return returnReply
-	case errors.Is(r.err, ErrReadonly), errors.Is(r.err, ErrFull),
-		repeatable && (errors.Is(r.err, ErrNoQuorum) || errors.Is(r.err, ErrTooLate)):
+	case isAny(r.err, ErrReadonly, ErrFull), repeatable && isAny(r.err, ErrNoQuorum, ErrTooLate):
 		return retryOnOtherNode
 	case errors.Is(r.err, ErrLost) && (repeatable || !r.sent):
 		return retryOnNextConn

@@ -138,15 +138,11 @@ func (cfg Config) withDefaults() Config {
 	if cfg.SessionLabel == "" {
 		cfg.SessionLabel = ProcessLabel(os.Args[0])
 	}
-	if cfg.MaxBackoff <= 0 {
-		cfg.MaxBackoff = DefaultMaxBackoff
-	}
+	cfg.MaxBackoff = cmp.Or(max(cfg.MaxBackoff, 0), DefaultMaxBackoff)
 	if cfg.DialContext == nil {
 		cfg.DialContext = new(net.Dialer).DialContext
 	}
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	return cfg
 }
 
@@ -175,9 +171,9 @@ func (cfg Config) WithEnv(getenv func(key string) string) Config {
 		cfg.Secret, before, cfg.noSecret = secretenv.Presented(getenv)
 		cfg.OldSecret = cmp.Or(cfg.OldSecret, before)
 	}
-	getenv = tidyValues(getenv)
-	cfg.Boot = cmp.Or(cfg.Boot, getenv("DOOZER_BOOT_URI"))
-	cfg.TLS = cmp.Or(cfg.TLS, secure.FromEnv(getenv))
+	value := func(key string) string { return textfile.Value(getenv(key)) }
+	cfg.Boot = cmp.Or(cfg.Boot, value("DOOZER_BOOT_URI"))
+	cfg.TLS = cmp.Or(cfg.TLS, secure.FromEnv(value))
 	return cfg
 }
 
@@ -187,10 +183,6 @@ func DialEnv(ctx context.Context) (*Client, error) { return Config{}.DialEnv(ctx
 
 // DialEnv is like the function [DialEnv], with a configuration.
 func (cfg Config) DialEnv(ctx context.Context) (*Client, error) {
-	uri := cmp.Or(tidyValues(os.Getenv)("DOOZER_URI"), "127.0.0.1:"+proto.DefaultPort)
+	uri := cmp.Or(textfile.Value(os.Getenv("DOOZER_URI")), "127.0.0.1:"+proto.DefaultPort)
 	return cfg.WithEnv(os.Getenv).Dial(ctx, uri)
-}
-
-func tidyValues(getenv func(key string) string) func(key string) string {
-	return func(key string) string { return textfile.Value(getenv(key)) }
 }

@@ -271,11 +271,7 @@ func (c *conn) readAnswers() error {
 		if err := c.frames.Read(); err != nil {
 			return err
 		}
-		for {
-			frame, ok := c.frames.Next()
-			if !ok {
-				break
-			}
+		for frame, ok := c.frames.Next(); ok; frame, ok = c.frames.Next() {
 			if err := a.Decode(frame); err != nil {
 				return fmt.Errorf("not a response: %w", err)
 			}

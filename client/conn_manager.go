@@ -20,28 +20,19 @@ const (
 	stableAfter  = 5 * time.Second       // a connection or loop that lasted this long had no problem
 )
 
-// connState is what happens to a call that needs another connection than the current one.
-//
-//	connWaiting -> connFailing   no node answered for Config.GiveUp, or most nodes refused the secret
-//	connFailing -> connWaiting   a node answered, or Access set another secret
-//	connWaiting -> connLost      the connection of a Pinned client ended
-//	any         -> connClosed    Client.Close; final
-type connState int
-
-const (
-	connWaiting connState = iota // the call waits for the next connection
-	connFailing                  // the call fails with err, while run still looks for a node
-	connLost                     // the call fails with err; run has ended
-	connClosed                   // the call fails with ErrClosed; run ends
-)
-
 // connManager keeps a client connected to its cluster. There is one current connection at a time.
 // Calls use it, and wait for the next one when it is lost.
 //
 // Only the goroutine of run replaces the current connection. A call cannot miss that: it reads
-// current, state and changed under mu, and each change of current or state closes that channel
-// under mu. A call cannot wait without limit either, once run has ended: run ends in connLost and
-// connClosed only, and in both of them calls fail.
+// current, err and changed under mu, and each change of current or err closes that channel under
+// mu. While err is set, calls fail instead of waiting:
+//
+//	nil -> ErrUnreachable   no node answered for Config.GiveUp, or most nodes refused the secret
+//	ErrUnreachable -> nil   a node answered, or Access set another secret
+//	nil -> ErrLost          the connection of a Pinned client ended, and so does run
+//	any -> ErrClosed        Client.Close; final, and run ends
+//
+// So no call waits once run has ended.
 //
 // A client can also leave a node that works badly: see move.
 type connManager struct {
@@ -61,9 +52,8 @@ type connManager struct {
 	wake    chan struct{}           // cap 1: pendingMove was set
 
 	mu          sync.Mutex
-	state       connState
-	err         error         // why calls fail instead of waiting; nil exactly in connWaiting
-	changed     chan struct{} // closed and replaced when current or state changes
+	err         error         // why calls fail instead of waiting, or nil
+	changed     chan struct{} // closed and replaced when current or err changes
 	lastFailure error         // of the latest round of attempts; matches ErrUnreachable
 	pendingMove *move         // the move that run is to make, or nil
 	moveLimiter moveLimiter
@@ -92,7 +82,7 @@ func (cm *connManager) start(cn *conn) {
 
 // close ends the connection and all calls, and waits for the background work.
 func (cm *connManager) close() {
-	cm.endState(connClosed, ErrClosed)
+	cm.endCalls(ErrClosed)
 	cm.stop()
 	cm.current.Load().end(ErrClosed)
 	cm.running.Wait()
@@ -105,27 +95,27 @@ func (cm *connManager) close() {
 func (cm *connManager) startBackground(f func()) bool {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
-	if cm.state == connClosed {
+	if cm.err == ErrClosed {
 		return false
 	}
 	cm.running.Go(f)
 	return true
 }
 
-// setState changes the state, and wakes the calls that wait for a change. mu is held.
-func (cm *connManager) setState(state connState, why error) {
-	cm.state, cm.err = state, why
+// setError sets err, and wakes the calls that wait for a change. mu is held.
+func (cm *connManager) setError(err error) {
+	cm.err = err
 	close(cm.changed)
 	cm.changed = make(chan struct{})
 }
 
-// endState sets a state after which no other connection will come.
-func (cm *connManager) endState(state connState, why error) {
+// endCalls makes calls fail because no other connection will come.
+func (cm *connManager) endCalls(why error) {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
-	if cm.state != connClosed {
+	if cm.err != ErrClosed {
 		cm.lastFailure = ErrUnreachable
-		cm.setState(state, why)
+		cm.setError(why)
 	}
 }
 
@@ -215,7 +205,10 @@ func (cm *connManager) run(cn *conn) {
 		next := cm.monitor(cn)
 		if next == nil {
 			cn.wg.Wait()
-			cm.noteLoss(cn)
+			cm.nodes.noteFailureOf(cn)
+			if cm.ctx.Err() == nil {
+				cm.cfg.Log.Warn("connection lost", "addr", cn.addr, "err", cn.endReason())
+			}
 			if time.Since(begun) < stableAfter {
 				short++
 			} else {
@@ -244,9 +237,7 @@ func (cm *connManager) monitor(cn *conn) (next *conn) {
 	defer cancel()
 	var tick <-chan time.Time
 	if cm.cfg.Keepalive > 0 {
-		ticker := time.NewTicker(max(cm.cfg.Keepalive/perPeriod, 1))
-		defer ticker.Stop()
-		tick = ticker.C
+		tick = time.Tick(max(cm.cfg.Keepalive/perPeriod, 1))
 	}
 
 	h := health{conns: cm, conn: cn}
@@ -276,20 +267,11 @@ func (cm *connManager) monitor(cn *conn) (next *conn) {
 	}
 }
 
-// noteLoss notes the end of a connection.
-func (cm *connManager) noteLoss(cn *conn) {
-	cm.nodes.noteFailure(cn.addr)
-	cm.nodes.noteNodeFailure(cn.id)
-	if cm.ctx.Err() == nil {
-		cm.cfg.Log.Warn("connection lost", "addr", cn.addr, "err", cn.endReason())
-	}
-}
-
 // reconnect tries all nodes, in rounds, until one answers or the client is closed. A Pinned client
 // does not reconnect. short is the number of connections in a row that did not last.
 func (cm *connManager) reconnect(old *conn, short int) *conn {
 	if cm.cfg.Pinned {
-		cm.endState(connLost, old.endReason())
+		cm.endCalls(old.endReason())
 		return nil
 	}
 	if cm.cfg.GiveUp > 0 {
@@ -298,15 +280,14 @@ func (cm *connManager) reconnect(old *conn, short int) *conn {
 	}
 
 	round := short
-	if _, failed := cm.nodes.dialOrder(nil); !failed {
+	if !cm.nodes.allFailed() {
 		round = 0 // other nodes have not failed
 		sleep(cm.ctx, rand.N(firstJitter))
 	}
 
 	for ; sleep(cm.ctx, backoff(round, cm.cfg.MaxBackoff)); round++ {
-		addrs, _ := cm.nodes.dialOrder(nil)
 		secret := *cm.dialer.secret.Load()
-		cn, err := cm.dialer.dialAny(cm.ctx, addrs, nil)
+		cn, err := cm.dialer.dialAny(cm.ctx, cm.nodes.dialOrder(nil), nil)
 		if err == nil {
 			return cn
 		}
@@ -325,11 +306,11 @@ func (cm *connManager) reconnect(old *conn, short int) *conn {
 func (cm *connManager) retryWithSecret(secret string) bool {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
-	if cm.state != connFailing || !errors.Is(cm.err, ErrPermission) {
+	if !errors.Is(cm.err, ErrPermission) {
 		return false
 	}
 	cm.dialer.secret.Store(&secret)
-	cm.setState(connWaiting, nil)
+	cm.setError(nil)
 	return true
 }
 
@@ -366,7 +347,7 @@ func (cm *connManager) trySetCurrent(cn *conn) (missing string, ok bool) {
 	if missing := *cm.dialer.secret.Load(); !cn.knowsSecret(missing) && cn.endReason() == nil {
 		return missing, false
 	}
-	if cm.state == connClosed {
+	if cm.err == ErrClosed {
 		return "", false
 	}
 
@@ -374,7 +355,7 @@ func (cm *connManager) trySetCurrent(cn *conn) (missing string, ok bool) {
 	cm.current.Store(cn)
 	cm.endMoveLocked(true)
 	cm.lastFailure = ErrUnreachable
-	cm.setState(connWaiting, nil)
+	cm.setError(nil)
 	return "", true
 }
 
@@ -395,10 +376,10 @@ func (cm *connManager) failForSecret(old *conn, secret string, why error) {
 	}
 }
 
-// failCalls enters connFailing, unless old was replaced. mu is held.
+// failCalls makes calls fail until there is a connection, unless old was replaced. mu is held.
 func (cm *connManager) failCalls(old *conn, why error) {
-	if cm.current.Load() == old && cm.state == connWaiting {
-		cm.setState(connFailing, why)
+	if cm.current.Load() == old && cm.err == nil {
+		cm.setError(why)
 		cm.endMoveLocked(false)
 	}
 }
@@ -409,11 +390,10 @@ func (cm *connManager) retireConn(cn *conn) {
 		return
 	}
 	cm.running.Go(func() {
-		ctx, cancel := context.WithTimeout(cm.ctx, drainLimit)
-		defer cancel()
 		select {
 		case <-cn.ended:
-		case <-ctx.Done():
+		case <-time.After(drainLimit):
+		case <-cm.ctx.Done():
 		}
 		cn.close(errMoved)
 	})

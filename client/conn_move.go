@@ -18,8 +18,8 @@ var errNodeLeaves = errors.New("the node is about to stop")
 // move is a request to leave a node that answers, but cannot serve some calls.
 //
 // There is at most one at a time: requests that arrive during a move share it. It ends exactly
-// once, and done is closed then. That cannot be missed: requestMove creates a move only in
-// connWaiting, while run manages the current connection. It puts a token into wake, so monitor
+// once, and done is closed then. That cannot be missed: requestMove creates a move only while
+// calls may wait and run manages the current connection. It puts a token into wake, so monitor
 // looks for a node, and ends the move if there is none. If the connection is lost first, the move
 // ends with the next connection, or when calls fail. When run ends it ends the move too.
 type move struct {
@@ -50,14 +50,12 @@ func (cm *connManager) moveForHistory(ctx context.Context, from *conn, rev int64
 		if m != nil || err != nil || !patient || cm.current.Load() != from || cm.cfg.Pinned {
 			return cm.awaitMove(ctx, from, m, ErrTooLate)
 		}
-		timer := time.NewTimer(pause)
 		select {
-		case <-timer.C:
+		case <-time.After(pause):
 		case <-changed:
 		case <-ctx.Done():
 			return cm.awaitMove(ctx, from, nil, ErrTooLate)
 		}
-		timer.Stop()
 	}
 	return nil, nil
 }
@@ -77,7 +75,7 @@ func (cm *connManager) awaitMove(ctx context.Context, from *conn, m *move, why e
 	if cn := cm.current.Load(); cn != from {
 		return cn, nil
 	}
-	if cm.state != connWaiting && !cm.cfg.Pinned {
+	if cm.err != nil && !cm.cfg.Pinned {
 		return nil, cm.err
 	}
 
@@ -109,7 +107,7 @@ func (cm *connManager) moveFromLeavingNode(id string) {
 func (cm *connManager) requestMove(from *conn, m *move) *move {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
-	if cm.cfg.Pinned || cm.state != connWaiting || cm.current.Load() != from {
+	if cm.cfg.Pinned || cm.err != nil || cm.current.Load() != from {
 		return nil
 	}
 	if cm.pendingMove != nil {
@@ -121,10 +119,7 @@ func (cm *connManager) requestMove(from *conn, m *move) *move {
 
 	m.done = make(chan struct{})
 	cm.pendingMove = m
-	select {
-	case cm.wake <- struct{}{}:
-	default:
-	}
+	notify(cm.wake)
 	return m
 }
 
@@ -159,10 +154,8 @@ func (cm *connManager) endMoveLocked(made bool) {
 func (cm *connManager) findBetterNode(ctx context.Context, cn *conn, m *move) *conn {
 	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
-	cm.nodes.noteFailure(cn.addr)
-	cm.nodes.noteNodeFailure(cn.id)
-	addrs, _ := cm.nodes.dialOrder(cn)
-	next, err := cm.dialer.dialAny(ctx, addrs, func(next *conn) bool {
+	cm.nodes.noteFailureOf(cn)
+	next, err := cm.dialer.dialAny(ctx, cm.nodes.dialOrder(cn), func(next *conn) bool {
 		return next.id != cn.id && !cm.nodes.hasForgotten(next.id, m.rev) && cm.isOurs(next)
 	})
 	if err != nil {
@@ -200,5 +193,5 @@ func (p *moveLimiter) noteMove(now time.Time, made bool) {
 			pause = min(maxPause, firstPause<<min(p.inARow-freeMoves, 16))
 		}
 	}
-	p.notBefore = now.Add(pause/2 + rand.N(pause/2+1))
+	p.notBefore = now.Add(jitter(pause))
 }

@@ -52,8 +52,8 @@ type decoder struct {
 	errs []error
 }
 
-func (d *decoder) addError(f File, err error) {
-	d.errs = append(d.errs, &DecodeError{Path: f.Path, Rev: f.Rev, Err: err})
+func (d *decoder) addError(path string, rev int64, err error) {
+	d.errs = append(d.errs, &DecodeError{path, rev, err})
 }
 
 // decodeNode sets v from the file or directory at path. It returns false if there is neither.
@@ -72,16 +72,20 @@ func (d *decoder) decodeNode(path string, v reflect.Value) bool {
 	}
 
 	switch {
-	case isDir(v.Type()) && isFile:
-		d.addError(f, errFile)
-	case isDir(v.Type()):
-		d.decodeDir(path, names, v)
+	case isFile && isDir(v.Type()):
+		d.addError(path, f.Rev, errFile)
 	case isFile:
 		if err := setValue(v, f.Value); err != nil {
-			d.addError(f, err)
+			d.addError(path, f.Rev, err)
 		}
+	case !isDir(v.Type()):
+		d.addError(path, 0, errDir)
+	case v.Kind() == reflect.Struct:
+		d.decodeFields(path, v)
+	case v.Kind() == reflect.Map:
+		d.decodeMap(path, names, v)
 	default:
-		d.addError(File{Path: path}, errDir)
+		d.decodeSlice(path, names, v)
 	}
 	return true
 }
@@ -95,17 +99,6 @@ func copyPointee(v reflect.Value) reflect.Value {
 	return p
 }
 
-func (d *decoder) decodeDir(path string, names []string, v reflect.Value) {
-	switch v.Kind() {
-	case reflect.Struct:
-		d.decodeFields(path, v)
-	case reflect.Map:
-		d.decodeMap(path, names, v)
-	case reflect.Slice:
-		d.decodeSlice(path, names, v)
-	}
-}
-
 func (d *decoder) decodeFields(path string, v reflect.Value) {
 	for field := range v.Type().Fields() {
 		name, required, ok := fieldName(field)
@@ -114,7 +107,7 @@ func (d *decoder) decodeFields(path string, v reflect.Value) {
 		case name == "":
 			d.decodeFields(path, v.FieldByIndex(field.Index))
 		case !d.decodeNode(path+"/"+name, v.FieldByIndex(field.Index)) && required:
-			d.addError(File{Path: path + "/" + name}, errMissing)
+			d.addError(path+"/"+name, 0, errMissing)
 		}
 	}
 }
@@ -128,10 +121,8 @@ func fieldName(field reflect.StructField) (name string, required, ok bool) {
 		return "", false, true // the embedded type itself need not be exported
 	case tag == "-", !field.IsExported():
 		return "", false, false
-	case tag != "":
-		return tag, option == "required", true
 	}
-	return strings.ToLower(field.Name), option == "required", true
+	return cmp.Or(tag, strings.ToLower(field.Name)), option == "required", true
 }
 
 func (d *decoder) decodeMap(path string, names []string, v reflect.Value) {
@@ -139,11 +130,11 @@ func (d *decoder) decodeMap(path string, names []string, v reflect.Value) {
 	for _, name := range names {
 		key, elem := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
 		if err := setValue(key, []byte(name)); err != nil {
-			d.addError(File{Path: path + "/" + name}, fmt.Errorf("the name: %w", err))
+			d.addError(path+"/"+name, 0, fmt.Errorf("the name: %w", err))
 			continue
 		}
 		if m.MapIndex(key).IsValid() {
-			d.addError(File{Path: path + "/" + name}, errSameKey)
+			d.addError(path+"/"+name, 0, errSameKey)
 			continue
 		}
 		d.decodeNode(path+"/"+name, elem)
@@ -252,23 +243,23 @@ func isDir(t reflect.Type) bool {
 
 // setValue sets v from the content of a file.
 func setValue(v reflect.Value, value []byte) error {
-	if isText(v.Type()) {
-		return setText(v, value)
-	}
-	if v.Kind() == reflect.Slice {
+	if v.Kind() == reflect.Slice && !isText(v.Type()) {
 		v.SetBytes(append([]byte{}, value...))
 		return nil
 	}
-	text := textfile.TrimEnd(textfile.Text(value))
-	if v.Kind() == reflect.String {
+	switch text := textfile.TrimEnd(textfile.Text(value)); {
+	case isText(v.Type()):
+		return setText(v, text)
+	case v.Kind() == reflect.String:
 		v.SetString(text)
 		return nil
+	default:
+		return setNumber(v, strings.TrimSpace(text))
 	}
-	return setNumber(v, strings.TrimSpace(text))
 }
 
 // setText sets v to a new value. The old one may share its memory with others.
-func setText(v reflect.Value, value []byte) error {
+func setText(v reflect.Value, text string) error {
 	t := v.Type()
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -279,7 +270,7 @@ func setText(v reflect.Value, value []byte) error {
 		p.Elem().Set(reflect.MakeMap(t)) // UnmarshalText may be a method of the map itself, and fill it
 	}
 
-	err := p.Interface().(encoding.TextUnmarshaler).UnmarshalText([]byte(textfile.TrimEnd(textfile.Text(value))))
+	err := p.Interface().(encoding.TextUnmarshaler).UnmarshalText([]byte(text))
 	if v.Kind() == reflect.Pointer {
 		v.Set(p)
 	} else {
@@ -298,12 +289,12 @@ func parseUint(text string, t reflect.Type) (uint64, error) {
 
 func setNumber(v reflect.Value, text string) error {
 	var err error
-	switch kind := v.Kind(); {
+	switch {
 	case v.Type() == durationType:
 		var d time.Duration
 		d, err = quantity.ParseDuration(text)
 		v.SetInt(int64(d))
-	case kind == reflect.Bool:
+	case v.Kind() == reflect.Bool:
 		var b bool
 		b, err = strconv.ParseBool(text)
 		v.SetBool(b)

@@ -79,11 +79,7 @@ func newClient(l *connManager, cn *conn) *Client {
 // connectFirst makes the first connection. With Config.Patient it repeats that until ctx ends.
 func (cm *connManager) connectFirst(ctx context.Context) (*conn, error) {
 	cn, err := cm.firstRound(ctx)
-	if !cm.cfg.Patient {
-		return cn, err
-	}
-
-	for round := 1; err != nil; round++ {
+	for round := 1; err != nil && cm.cfg.Patient; round++ {
 		if _, ok := errors.AsType[deniedError](err); ok {
 			return nil, err
 		}
@@ -95,7 +91,7 @@ func (cm *connManager) connectFirst(ctx context.Context) (*conn, error) {
 		}
 		cn, err = cm.nextRound(ctx)
 	}
-	return cn, nil
+	return cn, err
 }
 
 // firstRound makes the first round of attempts. If there is a name service, it is asked first if
@@ -104,7 +100,7 @@ func (cm *connManager) connectFirst(ctx context.Context) (*conn, error) {
 func (cm *connManager) firstRound(ctx context.Context) (*conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	addrs, _ := cm.nodes.dialOrder(nil)
+	addrs := cm.nodes.dialOrder(nil)
 	switch {
 	case cm.nameService == nil:
 		return cm.dialer.dialAny(ctx, addrs, nil)
@@ -117,15 +113,14 @@ func (cm *connManager) firstRound(ctx context.Context) (*conn, error) {
 	if err := cm.findByName(ctx); err != nil {
 		return nil, err
 	}
-	addrs, _ = cm.nodes.dialOrder(nil)
-	return cm.dialer.dialAny(ctx, addrs, nil)
+	return cm.dialer.dialAny(ctx, cm.nodes.dialOrder(nil), nil)
 }
 
 // nextRound makes one round of attempts, and asks the name service in parallel for the rounds that
 // follow.
 func (cm *connManager) nextRound(ctx context.Context) (*conn, error) {
 	cm.findByNameInBackground()
-	addrs, _ := cm.nodes.dialOrder(nil)
+	addrs := cm.nodes.dialOrder(nil)
 	if len(addrs) == 0 {
 		return nil, cm.latestFailure()
 	}
@@ -174,11 +169,10 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 	cn := a.conn
 	r := cn.roundTrip(ctx, selfCall(d.cfg.Journal))
 	if r.err != nil && !isAnswer(r.err) {
-		err := orCause(ctx, fmt.Errorf("%s: %w", cn.addr, r.err))
-		return fmt.Errorf("%w (is that a doozerd?)", err)
+		return fmt.Errorf("%w (is that a doozerd?)", orCause(ctx, cn.wrapError(r.err)))
 	}
 	if errors.Is(r.err, ErrOther) { // the node rejects this client: it is full, or requires TLS
-		return fmt.Errorf("%s: %w", cn.addr, r.err)
+		return cn.wrapError(r.err)
 	}
 
 	cn.id = string(r.value)
@@ -207,7 +201,7 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 
 	r = cn.roundTrip(ctx, newCall(proto.Request_REV))
 	if errors.Is(r.err, ErrLost) {
-		return fmt.Errorf("%s: %w", cn.addr, r.err)
+		return cn.wrapError(r.err)
 	}
 	a.quorum = r.err == nil
 	return nil
@@ -240,9 +234,9 @@ func (d *dialer) askAboutCluster(ctx context.Context, a *attempt) error {
 	case r.err == nil:
 		a.cluster = string(r.value)
 	case errors.Is(r.err, ErrReadonly): // the node waits for its cluster, and has no data yet
-		return fmt.Errorf("%s: %w", cn.addr, r.err)
+		return cn.wrapError(r.err)
 	case !isAnswer(r.err):
-		return orCause(ctx, fmt.Errorf("%s: %w", cn.addr, r.err))
+		return orCause(ctx, cn.wrapError(r.err))
 	}
 
 	ours := d.cluster.Load()
@@ -293,8 +287,11 @@ func (d *dialer) checkAdmitted(ctx context.Context, cn *conn) error {
 	if ctx.Err() == nil {
 		d.cfg.Log.Warn("a node is not admitted", "addr", cn.addr, "node", cn.id, "why", err)
 	}
-	return notAdmittedError{fmt.Errorf("%s: %w", cn.addr, err)}
+	return notAdmittedError{cn.wrapError(err)}
 }
+
+// wrapError adds the address of the node to an error.
+func (c *conn) wrapError(err error) error { return fmt.Errorf("%s: %w", c.addr, err) }
 
 // readLocal reads a file from the node's own copy.
 func (c *conn) readLocal(ctx context.Context, path string) reply {

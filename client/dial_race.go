@@ -57,7 +57,6 @@ func (d *dialer) dialAmong(
 		results: make(chan attempt, len(addrs)), running: make(map[string]time.Time),
 		stagger: time.NewTimer(dialStagger),
 	}
-	defer r.stagger.Stop()
 	defer r.closeRest()
 
 	for r.startNext(ctx); len(r.running) > 0 || r.more != nil; {
@@ -149,7 +148,7 @@ func (r *race) isBetter(a, b attempt) bool {
 func (r *race) dropAttempt(a attempt) {
 	a.conn.close(ErrClosed)
 	if !a.quorum {
-		r.failures = append(r.failures, fmt.Errorf("%s: %w", a.addr, ErrNoQuorum))
+		r.failures = append(r.failures, a.conn.wrapError(ErrNoQuorum))
 	}
 }
 
@@ -163,22 +162,29 @@ func (r *race) chooseSpare() *conn {
 // failureReason returns why no attempt won. Refusals by the client itself come first, then refusals
 // of the nodes, then errors of connections.
 func (r *race) failureReason(ctx context.Context) error {
-	refused := r.admitRefusals()
-	if err := ctx.Err(); err != nil {
-		return unreachableError(append(refused, err))
-	}
-	if err := r.mostlyDenied(); err != nil {
-		return deniedError{err}
-	}
-	if len(refused) == 0 {
-		for _, err := range r.failures {
-			if isAnswer(err) && !errors.Is(err, ErrNoQuorum) && !errors.Is(err, ErrFull) &&
-				!errors.Is(err, ErrReadonly) {
-				return err
-			}
+	var refused, denied, answered failures
+	for _, err := range r.failures {
+		if _, ok := errors.AsType[notAdmittedError](err); ok {
+			refused = append(refused, err)
+		}
+		if errors.Is(err, ErrPermission) {
+			denied = append(denied, err)
+		}
+		if isAnswer(err) && !isAny(err, ErrNoQuorum, ErrFull, ErrReadonly) {
+			answered = append(answered, err)
 		}
 	}
-	if len(r.failures) == 0 {
+
+	switch {
+	case ctx.Err() != nil:
+		return unreachableError(append(refused, ctx.Err()))
+	case 2*len(denied) > len(r.failures):
+		// A few refusals of the secret prove nothing about the nodes that did not answer: they may
+		// come from another cluster at an old address.
+		return deniedError{denied[len(denied)-1]}
+	case len(refused) == 0 && len(answered) > 0:
+		return answered[0]
+	case len(r.failures) == 0:
 		return fmt.Errorf("%w: no other node is known", ErrUnreachable)
 	}
 	return unreachableError(r.failures)
@@ -188,32 +194,6 @@ func (r *race) failureReason(ctx context.Context) error {
 type deniedError struct{ error }
 
 func (e deniedError) Unwrap() error { return e.error }
-
-// mostlyDenied returns ErrPermission if most nodes refused the secret, or nil. A few refusals prove
-// nothing about the nodes that did not answer: they may come from another cluster at an old
-// address.
-func (r *race) mostlyDenied() (why error) {
-	n := 0
-	for _, err := range r.failures {
-		if errors.Is(err, ErrPermission) {
-			n, why = n+1, err
-		}
-	}
-	if 2*n <= len(r.failures) {
-		return nil
-	}
-	return why
-}
-
-// admitRefusals returns the failures that are refusals by the client.
-func (r *race) admitRefusals() (refused failures) {
-	for _, err := range r.failures {
-		if _, ok := errors.AsType[notAdmittedError](err); ok {
-			refused = append(refused, err)
-		}
-	}
-	return refused
-}
 
 // closeRest closes the connections that did not win, including those of attempts that are still
 // running.

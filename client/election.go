@@ -45,19 +45,11 @@ func (e *Election) Campaign(ctx context.Context, s *Session, value []byte) (*Lea
 
 // Leader returns the current leader. Its Token is 0 if there is none.
 func (e *Election) Leader(ctx context.Context) (Leader, error) {
-	v, err := e.client.readAll(ctx, placeIn(e.path, 0), 0, isTooLate)
+	l, err := e.client.readHead(ctx, e.path, isTooLate)
 	if err != nil {
-		return Leader{}, e.wrapError(err)
+		return l, e.wrapError(err)
 	}
-	return leaderOf(v), nil
-}
-
-func leaderOf(v *View) Leader {
-	f := firstFile(v)
-	if f == nil {
-		return Leader{}
-	}
-	return Leader{Value: f.Value, Token: f.Rev, Path: f.Path}
+	return l, nil
 }
 
 // Observe returns the current leader, and then each new one, as an iterator. It returns a Leader
@@ -65,39 +57,30 @@ func leaderOf(v *View) Leader {
 // error.
 func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
-		last, again := Leader{Token: -1}, isTooLate
-		for {
-			v, err := e.client.readAll(ctx, placeIn(e.path, 0), 0, again)
-			if err != nil {
-				yield(Leader{}, e.wrapError(err))
-				return
-			}
-			now := leaderOf(v)
+		last := Leader{Token: -1}
+		now, err := e.client.readHead(ctx, e.path, isTooLate)
+		for err == nil {
 			if (now.Token != last.Token || now.Path != last.Path) && !yield(now, nil) {
 				return
 			}
-			if err := e.awaitOther(ctx, now); err != nil {
-				yield(Leader{}, e.wrapError(err))
-				return
+			last = now
+			if err = e.awaitOther(ctx, last); err == nil {
+				now, err = e.client.readHead(ctx, e.path, isTransient)
 			}
-			last, again = now, isTransient
 		}
+		yield(Leader{}, e.wrapError(err))
 	}
 }
 
 // awaitOther waits until a leader's file has changed, or, if there was no leader, until there is a
 // candidate. Other candidates do not wake it.
-func (e *Election) awaitOther(ctx context.Context, l Leader) error {
+func (e *Election) awaitOther(ctx context.Context, l Leader) (err error) {
 	if l.Token > 0 {
-		_, err := e.client.awaitChange(ctx, File{Path: l.Path, Rev: l.Token})
-		return err
+		_, err = e.client.awaitChange(ctx, File{Path: l.Path, Rev: l.Token})
+	} else {
+		_, err = e.client.awaitFiles(ctx, e.path+"/*", isTransient, func(v *View) bool { return v.Len() > 0 })
 	}
-	for v, err := range e.client.views(ctx, e.path+"/*", isTransient) {
-		if err != nil || v.Len() > 0 {
-			return err
-		}
-	}
-	return ErrClosed // not reached: views ends with an error
+	return err
 }
 
 func (e *Election) wrapError(err error) error { return fmt.Errorf("election %s: %w", e.path, err) }

@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ha/doozer/proto"
@@ -134,6 +135,11 @@ var codeTexts = map[proto.Response_Err]string{
 func isAnswer(err error) bool {
 	_, ok := errors.AsType[*Error](err)
 	return ok
+}
+
+// isAny reports whether err matches one of the targets.
+func isAny(err error, targets ...error) bool {
+	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
 // failures joins the errors of several nodes in one line.

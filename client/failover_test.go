@@ -31,14 +31,14 @@ func TestKillUnderFire(t *testing.T) {
 	f.through("b", b, 4)
 
 	for range 4 {
-		waitForNodes(t, a, len(nodes)+1)
+		f.calmly(func() { waitForNodes(t, a, len(nodes)+1) })
 		f.goesOn(200)
 		victim, others := nodeOf(t, a, nodes)
 		spare := startNode(t, quickConfig(), scribe.Started.Addr)
 		victim.kill(t)
 		f.goesOn(200)
 		nodes = append(others, spare)
-		waitUntil(t, "the spare took the slot", spare.writable)
+		f.calmly(func() { waitUntil(t, "the spare took the slot", spare.writable) })
 	}
 	f.verify(scribe.pinnedClient(t))
 	a.Close()
@@ -68,8 +68,7 @@ func TestFindsNodes(t *testing.T) {
 		_, err := c.Set(shortContext(t), "/ctl/cal/1", Missing, nil)
 		assert.Equal(t, nil, err)
 		waitUntil(t, "it is a member", nodes[1].writable)
-		order, _ := c.conns.nodes.dialOrder(nil)
-		assert.Equal(t, 2, len(order))
+		assert.Equal(t, 2, len(c.conns.nodes.dialOrder(nil)))
 		assert.Equal(t, nil, c.Del(shortContext(t), "/ctl/node/none/addr", Clobber))
 		_, err = c.Set(shortContext(t), "/ctl/node/none/addr", Missing, []byte(closedAddr(t)))
 		assert.Equal(t, nil, err)

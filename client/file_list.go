@@ -47,8 +47,7 @@ func (l *fileList) partOf(path string) int {
 // from yields the files from a path on.
 func (l *fileList) from(path string) iter.Seq[File] {
 	return func(yield func(File) bool) {
-		first := l.partOf(path)
-		for i, part := range l.parts[min(first, len(l.parts)):] {
+		for i, part := range l.parts[l.partOf(path):] {
 			if i == 0 {
 				n, _ := slices.BinarySearchFunc(part, path, compareToPath)
 				part = part[n:]
@@ -66,24 +65,24 @@ func compareToPath(f File, path string) int { return comparePaths(f.Path, path) 
 
 // withChanges returns a list with changes of different files, which are in order.
 func (l *fileList) withChanges(changes []Event) fileList {
+	if len(l.parts) == 0 {
+		return newFileList(mergeChanges(nil, changes))
+	}
+
 	next := fileList{parts: make([][]File, 0, len(l.parts)+1)}
 	done := 0 // parts of l
 	for len(changes) > 0 {
 		i := l.partOf(changes[0].Path)
-		next.share(l.parts[done:min(i, len(l.parts))])
-		var part []File
+		next.share(l.parts[done:i])
 		n := len(changes)
-		if i < len(l.parts) {
-			part = l.parts[i]
-		}
 		if i+1 < len(l.parts) {
 			end := l.parts[i+1][0].Path
 			n = sort.Search(n, func(k int) bool { return comparePaths(changes[k].Path, end) >= 0 })
 		}
-		next.add(mergeChanges(part, changes[:n]))
+		next.add(mergeChanges(l.parts[i], changes[:n]))
 		changes, done = changes[n:], i+1
 	}
-	next.share(l.parts[min(done, len(l.parts)):])
+	next.share(l.parts[done:])
 	return next
 }
 
@@ -122,27 +121,21 @@ func mergeChanges(files []File, changes []Event) []File {
 // the other list has that path. It leaves out parts that both lists share.
 func pairsThatDiffer(a, b *fileList) iter.Seq2[*File, *File] {
 	return func(yield func(a, b *File) bool) {
-		var x, y fileCursor
-		for x.in(a) || y.in(b) {
-			if x.sharesPart(a, &y, b) {
-				x.part, y.part = x.part+1, y.part+1
-				continue
-			}
-
-			f, g := x.file(a), y.file(b)
+		x, y := fileCursor{parts: a.parts}, fileCursor{parts: b.parts}
+		for f, g := x.file(), y.file(); f != nil || g != nil; f, g = x.file(), y.file() {
 			switch {
-			case f == nil:
-			case g == nil || comparePaths(f.Path, g.Path) < 0:
+			case f == g: // the same memory, so the lists share this part
+				x, y = fileCursor{parts: x.parts[1:]}, fileCursor{parts: y.parts[1:]}
+				continue
+			case g == nil || f != nil && comparePaths(f.Path, g.Path) < 0:
 				g = nil
-			case f.Path != g.Path:
+				x.next()
+			case f == nil || f.Path != g.Path:
 				f = nil
-			}
-
-			if f != nil {
-				x.next(a)
-			}
-			if g != nil {
-				y.next(b)
+				y.next()
+			default:
+				x.next()
+				y.next()
 			}
 			if !yield(f, g) {
 				return
@@ -151,26 +144,22 @@ func pairsThatDiffer(a, b *fileList) iter.Seq2[*File, *File] {
 	}
 }
 
-// fileCursor is a position in a fileList.
-type fileCursor struct{ part, i int }
+// fileCursor is a position in a fileList: the file i of the first of the remaining parts.
+type fileCursor struct {
+	parts [][]File
+	i     int
+}
 
-func (c *fileCursor) in(l *fileList) bool { return c.part < len(l.parts) }
-
-func (c *fileCursor) file(l *fileList) *File {
-	if !c.in(l) {
+// file returns the file at the position, or nil at the end.
+func (c *fileCursor) file() *File {
+	if len(c.parts) == 0 {
 		return nil
 	}
-	return &l.parts[c.part][c.i]
+	return &c.parts[0][c.i]
 }
 
-func (c *fileCursor) next(l *fileList) {
-	if c.i++; c.i == len(l.parts[c.part]) {
-		c.part, c.i = c.part+1, 0
+func (c *fileCursor) next() {
+	if c.i++; c.i == len(c.parts[0]) {
+		c.parts, c.i = c.parts[1:], 0
 	}
-}
-
-// sharesPart reports whether two cursors are at the beginning of a part that their lists share.
-func (c *fileCursor) sharesPart(l *fileList, d *fileCursor, m *fileList) bool {
-	return c.i == 0 && d.i == 0 && c.in(l) && d.in(m) && len(l.parts[c.part]) == len(m.parts[d.part]) &&
-		c.file(l) == d.file(m)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,6 +26,8 @@ type writeLoad struct {
 	ctx  context.Context
 	stop context.CancelFunc
 	wg   sync.WaitGroup // writers and readers
+
+	isCalm atomic.Bool // see calmly
 
 	watches context.Context // theirs
 	leave   context.CancelFunc
@@ -65,10 +68,25 @@ func (f *writeLoad) through(name string, c *Client, writers int) {
 	f.watch(name+" slow", c, 2*time.Millisecond)
 }
 
+// calmly calls wait, for something that takes a fixed time. Meanwhile the load continues slowly.
+func (f *writeLoad) calmly(wait func()) {
+	f.isCalm.Store(true)
+	defer f.isCalm.Store(false)
+	wait()
+}
+
+// proceed reports whether a writer or reader makes another request.
+func (f *writeLoad) proceed() bool {
+	if f.isCalm.Load() {
+		time.Sleep(20 * time.Millisecond)
+	}
+	return f.ctx.Err() == nil
+}
+
 // write writes one file after the other by compare-and-set, as a counter.
 func (f *writeLoad) write(c *Client, path string) {
 	rev := int64(Missing)
-	for i := 0; f.ctx.Err() == nil; i++ {
+	for i := 0; f.proceed(); i++ {
 		w := write{path: path, value: fmt.Sprintf("%s:%d", path, i)}
 		got, err := c.Set(shortContext(f.t), path, rev, []byte(w.value))
 		w.rev = got
@@ -107,7 +125,7 @@ func (f *writeLoad) note(w write) {
 
 // read checks that a file never goes back.
 func (f *writeLoad) read(c *Client, path string) {
-	for f.ctx.Err() == nil {
+	for f.proceed() {
 		f.mu.Lock()
 		least := f.latest[path]
 		f.mu.Unlock()

@@ -24,19 +24,15 @@ func selfCall(journal string) *call {
 // checkJournal returns an error if the client writes a journal, and the node uses another one or
 // none. used is the answer of the node to SELF: the same id, "other", or nothing.
 func (d *dialer) checkJournal(cn *conn, used string) error {
-	switch {
-	case d.cfg.Journal == "" || d.cfg.Journal == used:
+	own := d.cfg.Journal
+	if own == "" || own == used {
 		return nil
-	case used == "":
-		return notAdmittedError{
-			fmt.Errorf("%s: %w: it uses none; start it with doozerd -recover and the folder of journal %s",
-				cn.addr, ErrOtherJournal, d.cfg.Journal),
-		}
 	}
-	return notAdmittedError{
-		fmt.Errorf("%s: %w: it uses another one, not %s; doozerd -recover must name the same folder",
-			cn.addr, ErrOtherJournal, d.cfg.Journal),
+	why := "it uses another one, not " + own + "; doozerd -recover must name the same folder"
+	if used == "" {
+		why = "it uses none; start it with doozerd -recover and the folder of journal " + own
 	}
+	return notAdmittedError{fmt.Errorf("%s: %w: %s", cn.addr, ErrOtherJournal, why)}
 }
 
 // ReportSaved tells the node that the client's journal, Config.Journal, has the tree of a cluster

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,8 +53,8 @@ func (s *Session) Lock(ctx context.Context, path string) (*Lock, error) {
 
 // TryLock takes the lock at path if it is free. Otherwise it returns [ErrLocked].
 func (s *Session) TryLock(ctx context.Context, path string) (*Lock, error) {
-	v, err := s.client.readAll(ctx, placeIn(path, 0), 0, isTooLate)
-	if err == nil && v.Len() > 0 {
+	holder, err := s.client.readHead(ctx, path, isTooLate)
+	if holder.Path != "" {
 		err = ErrLocked
 	}
 	if err != nil {
@@ -79,11 +80,12 @@ func (s *Session) acquireLock(
 	ctx, cancel := s.joinContext(ctx)
 	defer cancel()
 	p, err := s.enqueue(ctx, path, value)
-	if err != nil {
-		return nil, fmt.Errorf("lock %s: %w", path, s.endReasonOr(ctx, err))
+	if err == nil {
+		if err = wait(p, ctx); err != nil {
+			_ = p.deleteFile(ctx) // otherwise it is deleted in the background
+		}
 	}
-	if err := wait(p, ctx); err != nil {
-		_ = p.deleteFile(ctx) // otherwise it is deleted in the background
+	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", path, s.endReasonOr(ctx, err))
 	}
 
@@ -102,18 +104,16 @@ func (s *Session) joinContext(ctx context.Context) (context.Context, context.Can
 
 // endReasonOr returns why the session has ended. If it has not, or if ctx lives, it returns err.
 func (s *Session) endReasonOr(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		if why := s.Err(); why != nil {
-			return why
-		}
+	if ctx.Err() == nil {
+		return err
 	}
-	return err
+	return cmp.Or(s.Err(), err)
 }
 
 // watchFile ends the lock when another client deletes or writes its file.
 func (l *Lock) watchFile() {
 	p := l.entry
-	for round := 0; sleep(l.ctx, backoff(round, settleMaxPause)); round++ {
+	for round := 0; sleep(l.ctx, backoff(round, retryPause)); round++ {
 		if v, err := p.session.client.awaitChange(l.ctx, p.file); err == nil {
 			p.session.checkAge() // after a sleep, the session may have ended without notice
 			l.stop(p.session.lossReason(l.ctx, p.file.Path, v))
@@ -147,7 +147,7 @@ func (l *Lock) Context() context.Context { return l.ctx }
 // session, or [ErrLockLost] if another client deleted or wrote the lock's file.
 func (l *Lock) Err() error {
 	l.entry.session.checkAge()
-	return l.entry.session.endReason(l.ctx)
+	return endReason(l.ctx)
 }
 
 // Unlock releases the lock. An error means that ctx or the session ended before that was certain.

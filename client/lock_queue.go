@@ -18,16 +18,13 @@ type queueEntry struct {
 
 // enqueue adds an entry at the end of a queue. If the outcome is unknown, it abandons that entry
 // and creates another one, because the first may appear at any time.
-func (s *Session) enqueue(ctx context.Context, dir string, value []byte) (*queueEntry, error) {
-	for round := 1; ; round++ {
-		p, err := s.tryEnqueue(ctx, dir, value)
-		if !errors.Is(err, ErrOutcomeUnknown) && !errors.Is(err, ErrReadonly) {
-			return p, err
-		}
-		if !sleep(ctx, backoff(round, settleMaxPause)) {
-			return nil, err
-		}
-	}
+func (s *Session) enqueue(ctx context.Context, dir string, value []byte) (p *queueEntry, err error) {
+	again := func(err error) bool { return isAny(err, ErrOutcomeUnknown, ErrReadonly) }
+	err = retry(ctx, again, func() error {
+		p, err = s.tryEnqueue(ctx, dir, value)
+		return err
+	})
+	return p, err
 }
 
 // tryEnqueue tries once to add an entry at the end of a queue.
@@ -42,7 +39,7 @@ func (s *Session) tryEnqueue(ctx context.Context, dir string, value []byte) (*qu
 	switch {
 	case err == nil:
 		return p, nil
-	case errors.Is(err, ErrOutcomeUnknown):
+	case isUnknown(err):
 		p.abandon()
 	default:
 		s.forgetEntry(p.file.Path)
@@ -55,11 +52,8 @@ func (s *Session) tryEnqueue(ctx context.Context, dir string, value []byte) (*qu
 func (p *queueEntry) awaitHead(ctx context.Context) error {
 	before, err := p.findEarlier(ctx)
 	for err == nil && before != nil {
-		if _, err = p.session.client.awaitChange(ctx, *before); err != nil {
-			return err
-		}
-		if before, err = p.findPredecessor(ctx, isTransient); err == nil && before == nil {
-			return p.session.client.awaitSaved(ctx)
+		if _, err = p.session.client.awaitChange(ctx, *before); err == nil {
+			before, err = p.findPredecessor(ctx)
 		}
 	}
 	return err
@@ -74,38 +68,35 @@ func (p *queueEntry) findEarlier(ctx context.Context) (*File, error) {
 	if err == nil {
 		return p.lastBefore(v), nil
 	}
-	before, err := p.findPredecessor(ctx, isTransient) // the node may no longer have that revision
-	if err == nil && before == nil {
-		err = c.awaitSaved(ctx)
-	}
-	return before, err
+	return p.findPredecessor(ctx) // the node may no longer have that revision
 }
 
 // awaitSaved waits until the present state is on disk, if the cluster has journals. Before that, an
 // outage could return a lock to the session that has just released it.
 func (c *Client) awaitSaved(ctx context.Context) error {
-	for round := 1; ; round++ {
+	return retry(ctx, func(err error) bool { return isUnknown(err) || isTransient(err) }, func() error {
 		err := c.Durable().Nop(ctx)
-		if err == nil || errors.Is(err, ErrNoJournals) || errors.Is(err, errOldNode) {
-			// nodes of such a release have no journals either
+		if isAny(err, ErrNoJournals, errOldNode) { // nodes of such a release have no journals either
 			return nil
 		}
-		if !errors.Is(err, ErrOutcomeUnknown) && !isTransient(err) || !sleep(ctx, backoff(round, settleMaxPause)) {
-			return err
-		}
-	}
+		return err
+	})
 }
 
-// findPredecessor returns the file before the entry, or nil if the entry is the first.
-func (p *queueEntry) findPredecessor(ctx context.Context, again func(error) bool) (before *File, err error) {
-	v, err := p.session.client.readAll(ctx, placeIn(p.dir, p.file.Rev), 0, again)
+// findPredecessor returns the file before the entry, or nil once the entry is the first, also
+// on disk.
+func (p *queueEntry) findPredecessor(ctx context.Context) (*File, error) {
+	v, err := p.session.client.readAll(ctx, placeIn(p.dir, p.file.Rev), 0, isTransient)
 	if err != nil {
 		return nil, err
 	}
 	if f, ok := v.Get(p.file.Path); !ok || f.Rev != p.file.Rev {
 		return nil, p.session.lossReason(ctx, p.file.Path, v)
 	}
-	return p.lastBefore(v), nil
+	if before := p.lastBefore(v); before != nil {
+		return before, nil
+	}
+	return nil, p.session.client.awaitSaved(ctx)
 }
 
 // lastBefore returns the file before the entry in a view of the queue, or nil.
@@ -118,27 +109,26 @@ func (p *queueEntry) lastBefore(v *View) (before *File) {
 	return before
 }
 
-// firstFile returns the first file of a queue, or nil if it is empty.
-func firstFile(v *View) (first *File) {
+// readHead returns the first entry of a queue, or the zero Leader if it is empty.
+func (c *Client) readHead(ctx context.Context, dir string, again func(error) bool) (head Leader, err error) {
+	v, err := c.readAll(ctx, placeIn(dir, 0), 0, again)
+	if err != nil {
+		return head, err
+	}
 	for f := range v.All() {
-		if first == nil || f.Rev < first.Rev {
-			first = &f
+		if head.Path == "" || f.Rev < head.Token {
+			head = Leader{Value: f.Value, Token: f.Rev, Path: f.Path}
 		}
 	}
-	return first
+	return head, nil
 }
 
 // awaitChange waits until a file differs from f, and returns a view that shows the change.
 func (c *Client) awaitChange(ctx context.Context, f File) (*View, error) {
-	for v, err := range c.views(ctx, f.Path, isTransient) {
-		if err != nil {
-			return nil, err
-		}
-		if now, _ := v.Get(f.Path); now.Rev != f.Rev {
-			return v, nil
-		}
-	}
-	return nil, ErrClosed // not reached: views ends with an error
+	return c.awaitFiles(ctx, f.Path, isTransient, func(v *View) bool {
+		now, _ := v.Get(f.Path)
+		return now.Rev != f.Rev
+	})
 }
 
 // MaxLocks is the maximum number of locks, elections and barriers of a session, including those
@@ -213,7 +203,7 @@ func (p *queueEntry) deleteInBackground() {
 // deleteUntilGone deletes a file, and returns when it is certainly gone or ctx has ended.
 func (s *Session) deleteUntilGone(ctx context.Context, path string) {
 	for round := 1; s.client.deleteSurely(ctx, path) != nil; round++ {
-		if !sleep(ctx, backoff(round, settleMaxPause)) {
+		if !sleep(ctx, backoff(round, retryPause)) {
 			return
 		}
 	}

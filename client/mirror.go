@@ -188,20 +188,20 @@ func (m *Mirror) run(ctx context.Context) {
 func isTooLate(err error) bool { return errors.Is(err, ErrTooLate) }
 
 // isTransient reports whether to read all files again later.
-func isTransient(err error) bool {
-	return isTooLate(err) || errors.Is(err, ErrNoQuorum) || errors.Is(err, ErrReadonly)
-}
+func isTransient(err error) bool { return isAny(err, ErrTooLate, ErrNoQuorum, ErrReadonly) }
 
 // selection says which files to read.
 type selection struct {
-	glob    string
-	inQueue bool  // only the files at a place in a queue; nodes of older releases return all files
-	place   int64 // the file with this revision and the one before it, or only the first one if it is 0
+	glob string
+
+	// If not nil, only the files at a place in a queue: the one with this revision and the one
+	// before it, or only the first one for 0. Nodes of older releases return all files.
+	place *int64
 }
 
 // placeIn selects the file with a revision and the one before it in the queue of a directory, or
 // only the first one if rev is 0.
-func placeIn(dir string, rev int64) selection { return selection{dir + "/*", true, rev} }
+func placeIn(dir string, rev int64) selection { return selection{dir + "/*", &rev} }
 
 // readAll reads a selection of files, all from one revision. It repeats that, with pauses, while
 // again returns true for the error.
@@ -235,12 +235,7 @@ func (c *Client) readFiles(ctx context.Context, files selection) (*View, error) 
 func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection, rev int64) (*View, error) {
 	var found []File
 	cur := &listCursor{
-		verb:    proto.Request_WALK,
-		path:    files.glob,
-		opts:    []ReadOption{At(rev)},
-		noMove:  true,
-		inQueue: files.inQueue,
-		place:   files.place,
+		verb: proto.Request_WALK, path: files.glob, opts: []ReadOption{At(rev)}, noMove: true, place: files.place,
 	}
 
 	for r, err := range c.replies(ctx, from, cur) {
@@ -250,7 +245,7 @@ func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection
 		found = append(found, newFile(&r))
 	}
 
-	if files.inQueue {
+	if files.place != nil {
 		slices.SortFunc(found, func(a, b File) int { return comparePaths(a.Path, b.Path) })
 		// the connection was lost, and files came twice
 		found = slices.CompactFunc(found, func(a, b File) bool { return a.Path == b.Path })
@@ -317,6 +312,21 @@ func (c *Client) views(ctx context.Context, glob string, again func(error) bool)
 		defer m.Close()
 		m.Views(ctx)(yield)
 	}
+}
+
+// awaitFiles waits until wanted returns true for the files that match a glob, and returns them.
+func (c *Client) awaitFiles(
+	ctx context.Context,
+	glob string,
+	again func(error) bool,
+	wanted func(*View) bool,
+) (*View, error) {
+	m, err := c.newMirror(ctx, glob, again)
+	if err != nil {
+		return nil, err
+	}
+	defer m.Close()
+	return m.awaitView(ctx, wanted)
 }
 
 // Change is the difference between two states of a mirror.

@@ -92,8 +92,7 @@ func (cm *connManager) findByNameMeanwhile(ctx context.Context, addrs []string) 
 	others := make(chan []string, 1)
 	cm.running.Go(func() {
 		_ = cm.findByName(ctx) // addrs may still answer
-		all, _ := cm.nodes.dialOrder(nil)
-		others <- slices.DeleteFunc(all, func(addr string) bool { return slices.Contains(addrs, addr) })
+		others <- slices.DeleteFunc(cm.nodes.dialOrder(nil), func(a string) bool { return slices.Contains(addrs, a) })
 	})
 	return others
 }

@@ -92,11 +92,7 @@ func (n *nodes) setAddr(id, addr string) {
 
 // dropOldFailures drops failures that no longer count. mu is held.
 func (n *nodes) dropOldFailures() {
-	for addr, at := range n.failed {
-		if time.Since(at) > avoidFor {
-			delete(n.failed, addr)
-		}
-	}
+	maps.DeleteFunc(n.failed, func(_ string, at time.Time) bool { return time.Since(at) > avoidFor })
 }
 
 // noteFailure notes that the node at addr failed.
@@ -106,11 +102,13 @@ func (n *nodes) noteFailure(addr string) {
 	n.failed[addr] = time.Now()
 }
 
-// noteNodeFailure notes that a node failed, under the address that the cluster has for it.
-func (n *nodes) noteNodeFailure(id string) {
+// noteFailureOf notes that the node of cn failed, also under the address that the cluster has for
+// it.
+func (n *nodes) noteFailureOf(cn *conn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if addr, ok := n.found[id]; ok {
+	n.failed[cn.addr] = time.Now()
+	if addr, ok := n.found[cn.id]; ok {
 		n.failed[addr] = time.Now()
 	}
 }
@@ -161,8 +159,7 @@ func (n *nodes) allForgot(rev int64) bool {
 }
 
 // dialOrder returns the addresses in the order in which to try them, without the node of but.
-// failed reports whether the first one failed lately, and so all of them.
-func (n *nodes) dialOrder(but *conn) (addrs []string, failed bool) {
+func (n *nodes) dialOrder(but *conn) []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	skip := map[string]bool{}
@@ -171,8 +168,15 @@ func (n *nodes) dialOrder(but *conn) (addrs []string, failed bool) {
 	}
 	now := time.Now()
 	avoid := func(addr string) time.Duration { return max(0, avoidFor-now.Sub(n.failed[addr])) }
-	addrs = rankAddrs(slices.Collect(maps.Values(n.found)), n.given, skip, avoid)
-	return addrs, len(addrs) > 0 && avoid(addrs[0]) > 0
+	return rankAddrs(slices.Collect(maps.Values(n.found)), n.given, skip, avoid)
+}
+
+// allFailed reports whether the first address to try has failed lately, and so all of them.
+func (n *nodes) allFailed() bool {
+	addrs := n.dialOrder(nil)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return len(addrs) > 0 && time.Since(n.failed[addrs[0]]) < avoidFor
 }
 
 // rankAddrs orders addresses, without duplicates and those in skip. First are the ones that need
@@ -259,12 +263,10 @@ func (c *Client) followNodes(ctx context.Context) error {
 
 // listNodes asks a node for the addresses of all nodes, by id.
 func (c *conn) listNodes(ctx context.Context) (found map[string]string, err error) {
-	q := new(request)
-	q.setVerb(proto.Request_WALK)
+	q := &localCall(proto.Request_WALK).request
 	q.setPath(addrGlob)
 	q.setOffset(0)
 	q.limit = maxNodes
-	q.setRead([]ReadOption{Local()})
 	l := &nodeList{found: make(map[string]string), end: make(chan error, 1)}
 	tag, err := c.sendRequest(ctx, q, l, true)
 	if err != nil {
@@ -304,11 +306,14 @@ func nodeID(path string) string {
 
 // nodeAddr returns the address in a node's file, or "" if it is invalid.
 func nodeAddr(value []byte) string {
-	if len(value) > maxAddr {
-		return ""
-	}
-	if host, port, err := net.SplitHostPort(string(value)); err != nil || host == "" || port == "" {
+	if len(value) > maxAddr || !isHostPort(string(value)) {
 		return ""
 	}
 	return string(value)
+}
+
+// isHostPort reports whether an address has both a host and a port.
+func isHostPort(addr string) bool {
+	host, port, err := net.SplitHostPort(addr)
+	return err == nil && host != "" && port != ""
 }

@@ -18,8 +18,7 @@ func Past(rev int64) ReadOption { return ReadOption{rev: rev, at: true, past: tr
 func (c *Client) RevAt(ctx context.Context, at time.Time, opts ...ReadOption) (rev int64, err error) {
 	cl := c.pooledCall(proto.Request_REV)
 	cl.setRead(opts)
-	cl.time = at.UnixMilli()
-	cl.msg.Time = &cl.time
+	cl.msg.Time = new(at.UnixMilli())
 	return c.askPastRev(ctx, cl)
 }
 

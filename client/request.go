@@ -21,7 +21,6 @@ type request struct {
 	rev        int64
 	offset     int32
 	limit      int32
-	time       int64
 	idempotent bool     // the request may be sent twice, even if its verb writes
 	from       *cluster // the cluster that its revisions are from; nil: the current one
 }

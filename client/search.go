@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"math"
 
 	"github.com/ha/doozer/proto"
@@ -48,7 +47,7 @@ type Page struct {
 func (c *Client) Search(ctx context.Context, s Search, opts ...ReadOption) (*Page, error) {
 	for tries := 1; ; tries++ {
 		p, err := c.searchOnce(ctx, s, opts)
-		if errors.Is(err, ErrTooLate) && !hasRevision(opts) && tries < maxRefusals {
+		if isTooLate(err) && !hasRevision(opts) && tries < maxRefusals {
 			continue // the connection was lost, and the next node has less history
 		}
 		if err != nil {
@@ -109,8 +108,8 @@ func (c *searchCursor) fillRequest(q *request) {
 	if !c.search.NoValues {
 		parts |= proto.Page_VALUES
 	}
-	s, bits := c.search, int32(parts) // copies, because noteReply changes the search
-	q.msg.Page = &proto.Page{From: &s.From, To: &s.To, After: &s.After, Parts: &bits}
+	s := c.search // a copy, because noteReply changes the search
+	q.msg.Page = &proto.Page{From: &s.From, To: &s.To, After: &s.After, Parts: new(int32(parts))}
 }
 
 // noteReply is true for the files only.
@@ -135,10 +134,4 @@ func (c *searchCursor) noteReply(r *reply) bool {
 	return true
 }
 
-func (c *searchCursor) mayMove() bool {
-	var q request
-	c.fillRequest(&q)
-	return q.historyRev() > 0
-}
-
-func (c *searchCursor) isCostly() bool { return false }
+func (c *searchCursor) mayMove() bool { return needsHistory(c) }

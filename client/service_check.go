@@ -1,13 +1,13 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 	"unicode"
-	"unicode/utf8"
 
 	"github.com/ha/doozer/internal/redact"
 )
@@ -49,15 +49,9 @@ func (c *Client) RegisterChecked(
 	if check.Run == nil {
 		return nil, errors.New("register: the health check has no function")
 	}
-	if check.Interval <= 0 {
-		check.Interval = DefaultCheckInterval
-	}
-	if check.Timeout <= 0 {
-		check.Timeout = DefaultCheckTimeout
-	}
-	if check.Failures <= 0 {
-		check.Failures = DefaultCheckFailures
-	}
+	check.Interval = cmp.Or(max(check.Interval, 0), DefaultCheckInterval)
+	check.Timeout = cmp.Or(max(check.Timeout, 0), DefaultCheckTimeout)
+	check.Failures = cmp.Or(max(check.Failures, 0), DefaultCheckFailures)
 	return c.register(ctx, service, id, value, &check)
 }
 
@@ -94,7 +88,7 @@ func (r *Registration) setUnhealthy(reason string) {
 	defer r.mu.Unlock()
 	if reason != r.unhealthy {
 		r.unhealthy = reason
-		r.announceWish()
+		notify(r.wished)
 	}
 }
 
@@ -181,14 +175,7 @@ func reasonText(err error) string {
 		return unicode.IsSpace(c) || !unicode.IsPrint(c)
 	}), " ")
 	if len(text) > maxReason {
-		end := maxReason - len("…")
-		for !utf8.RuneStart(text[end]) {
-			end--
-		}
-		text = text[:end] + "…"
+		text = strings.ToValidUTF8(text[:maxReason-len("…")], "") + "…" // without half a character
 	}
-	if text == "" {
-		return "the check failed without a message"
-	}
-	return text
+	return cmp.Or(text, "the check failed without a message")
 }

@@ -20,18 +20,17 @@ const (
 
 // wantedFile is the file that a registration should have. There should be none in the other place.
 type wantedFile struct {
-	place   int
-	value   []byte
-	changed <-chan struct{} // closed when another file is wanted
+	place int
+	value []byte
 }
 
 func (r *Registration) wantedFile() wantedFile {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.unhealthy != "" {
-		return wantedFile{unlisted, []byte(r.unhealthy), r.valueChanged}
+		return wantedFile{unlisted, []byte(r.unhealthy)}
 	}
-	return wantedFile{listed, r.value, r.valueChanged}
+	return wantedFile{listed, r.value}
 }
 
 // watchedPaths returns the files that the registration follows. Without a health check, that is

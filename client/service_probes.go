@@ -32,7 +32,7 @@ func CheckHTTP(rawURL string) (func(ctx context.Context) error, error) {
 		return nil, errors.New("health check: the URL is not of the form http://host:port/path")
 	}
 
-	shown := (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String() // the rest can have secrets
+	shown := withoutSecrets(u)
 	c := &http.Client{
 		Transport: &http.Transport{
 			DialContext: new(net.Dialer).DialContext, DisableKeepAlives: true, MaxResponseHeaderBytes: maxCheckHeader,
@@ -58,13 +58,17 @@ func CheckHTTP(rawURL string) (func(ctx context.Context) error, error) {
 	}, nil
 }
 
+// withoutSecrets returns the parts of a URL that have no secrets.
+func withoutSecrets(u *url.URL) string {
+	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
+}
+
 // describeResponse returns the status of a response, with the beginning of its text or the target
 // of a redirect.
 func describeResponse(resp *http.Response) string {
 	status := strings.TrimSpace(fmt.Sprint(resp.StatusCode, " ", http.StatusText(resp.StatusCode)))
 	if target, err := resp.Location(); err == nil {
-		return status + ", and redirects are not followed: " +
-			(&url.URL{Scheme: target.Scheme, Host: target.Host, Path: target.Path}).String()
+		return status + ", and redirects are not followed: " + withoutSecrets(target)
 	}
 	if !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") {
 		return status
@@ -82,8 +86,7 @@ func describeResponse(resp *http.Response) string {
 // CheckTCP returns a function for [HealthCheck] that connects to an address, host:port, and closes
 // the connection. The service works if it accepts.
 func CheckTCP(addr string) (func(ctx context.Context) error, error) {
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil || host == "" || port == "" {
+	if !isHostPort(addr) {
 		return nil, fmt.Errorf("health check: %.80q is not of the form host:port", addr)
 	}
 	return func(ctx context.Context) error {

@@ -25,15 +25,15 @@ type Registration struct {
 	life   context.Context
 	stop   context.CancelFunc
 	done   chan struct{} // closed when err is final
+	wished chan struct{} // cap 1: value or unhealthy has changed
 
 	session    *Session // the latest; used by run only until done is closed
 	ownerNames []string // sessions that may own the file for this registration, the latest last; at most maxSent
 
-	mu           sync.Mutex
-	value        []byte        // the value that the file should have
-	unhealthy    string        // why the service is unhealthy; "" if it is healthy
-	valueChanged chan struct{} // closed and replaced with each new value of these two
-	err          error
+	mu        sync.Mutex
+	value     []byte // the value that the file should have
+	unhealthy string // why the service is unhealthy; "" if it is healthy
+	err       error
 }
 
 // Register creates the file <service>/<id> with a value, such as an address, and keeps it until
@@ -58,7 +58,7 @@ func (c *Client) register(
 	path := strings.TrimSuffix(service, "/") + "/" + id
 	r := &Registration{
 		client: c, paths: [places]string{path, ctl.Unhealthy + path}, value: value, check: check,
-		valueChanged: make(chan struct{}), done: make(chan struct{}),
+		wished: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	if check != nil {
 		r.unhealthy = notChecked
@@ -77,12 +77,9 @@ func (r *Registration) registerFirst(ctx context.Context) (err error) {
 	if r.session, err = r.client.NewSession(ctx); err != nil {
 		return err
 	}
-	for round := 1; ; round++ {
-		err = r.writeFile(ctx, r.wantedFile(), [places]int64{Clobber, Clobber})
-		if !errors.Is(err, ErrOutcomeUnknown) || !sleep(ctx, backoff(round, settleMaxPause)) {
-			break
-		}
-	}
+	err = retry(ctx, isUnknown, func() error {
+		return r.writeFile(ctx, r.wantedFile(), [places]int64{Clobber, Clobber})
+	})
 
 	if err == nil && !r.client.conns.startBackground(r.run) {
 		err = ErrClosed
@@ -98,13 +95,7 @@ func (r *Registration) Update(value []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.value = value
-	r.announceWish()
-}
-
-// announceWish wakes the goroutine that keeps the file. mu is held.
-func (r *Registration) announceWish() {
-	close(r.valueChanged)
-	r.valueChanged = make(chan struct{})
+	notify(r.wished)
 }
 
 // Done returns a channel that is closed when the registration has ended. The file is then gone, or
@@ -158,12 +149,7 @@ func (r *Registration) run() {
 
 // isFinal reports whether a new attempt would not help.
 func isFinal(err error) bool {
-	for _, e := range []error{ErrReplaced, ErrClosed, ErrBadPath, ErrIsDir, ErrNotDir, ErrValueTooLarge} {
-		if errors.Is(err, e) {
-			return true
-		}
-	}
-	return false
+	return isAny(err, ErrReplaced, ErrClosed, ErrBadPath, ErrIsDir, ErrNotDir, ErrValueTooLarge)
 }
 
 func (r *Registration) setError(err error) {
@@ -207,15 +193,14 @@ func (r *Registration) keepFile() error {
 			}
 		}
 
-		want := r.wantedFile()
-		if err := r.repairFiles(ctx, &views, want); err != nil {
+		if err := r.repairFiles(ctx, &views, r.wantedFile()); err != nil {
 			return err
 		}
 
 		select {
 		case <-changed[listed]:
 		case <-changed[unlisted]:
-		case <-want.changed:
+		case <-r.wished:
 		case <-ctx.Done():
 		}
 	}
@@ -238,16 +223,13 @@ func (c *Client) Services(ctx context.Context, service string) iter.Seq2[[]Servi
 				yield(nil, fmt.Errorf("services %s: %w", service, err))
 				return
 			}
-			if !yield(servicesOf(v, service), nil) {
+			var all []Service
+			for f := range v.All() {
+				all = append(all, Service{strings.TrimPrefix(f.Path, service+"/"), f.Value, f.Rev})
+			}
+			if !yield(all, nil) {
 				return
 			}
 		}
 	}
-}
-
-func servicesOf(v *View, service string) (all []Service) {
-	for f := range v.All() {
-		all = append(all, Service{strings.TrimPrefix(f.Path, service+"/"), f.Value, f.Rev})
-	}
-	return all
 }

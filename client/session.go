@@ -86,9 +86,9 @@ func (c *Client) NewSession(ctx context.Context) (*Session, error) {
 		if err == nil && s.age().until(lostAfter) > 0 {
 			break
 		}
-		again := err == nil || errors.Is(err, ErrOutcomeUnknown) ||
+		again := err == nil || isUnknown(err) ||
 			errors.Is(err, ErrRevMismatch) && !(cfg.OneCluster && errors.Is(err, ErrOtherCluster))
-		if !again || !sleep(ctx, backoff(round, settleMaxPause)) {
+		if !again || !sleep(ctx, backoff(round, retryPause)) {
 			return nil, fmt.Errorf("session: %w", cmp.Or(err, ctx.Err()))
 		}
 		s.name, s.renewedAt = rand.Text(), now()
@@ -112,11 +112,11 @@ func (s *Session) Done() <-chan struct{} { return s.ctx.Done() }
 // before Done is closed.
 func (s *Session) Err() error {
 	s.checkAge()
-	return s.endReason(s.ctx)
+	return endReason(s.ctx)
 }
 
-// endReason returns why ctx has ended, which is the session's context or one derived from it.
-func (s *Session) endReason(ctx context.Context) error {
+// endReason returns why ctx has ended, which is a session's context or one derived from it.
+func endReason(ctx context.Context) error {
 	err := context.Cause(ctx)
 	if errors.Is(err, context.Canceled) {
 		return ErrClosed // the client was closed
@@ -164,7 +164,7 @@ func (s *Session) Close(ctx context.Context) error {
 // files.
 func (s *Session) awaitCleared(ctx context.Context) {
 	note := ctl.Ended + "/" + s.name
-	for round := 0; sleep(ctx, backoff(round, settleMaxPause)); round++ {
+	for round := 0; sleep(ctx, backoff(round, retryPause)); round++ {
 		_, rev, err := s.client.Get(ctx, note)
 		if err == nil && rev != Missing {
 			_, err = s.client.Wait(ctx, note, rev+1)
@@ -203,16 +203,14 @@ func (s *Session) startBackground(f func()) {
 // known, and on disk if the cluster has journals. So no outage brings the file back, whichever
 // releases the nodes are of, and whichever attempt has deleted it.
 func (c *Client) deleteSurely(ctx context.Context, path string) error {
-	for round := 1; ; round++ {
+	return retry(ctx, isUnknown, func() error {
 		err := c.Durable().Del(ctx, path, Clobber)
 		if errors.Is(err, errOldNode) { // nodes of such a release have no journals
 			return nil
 		}
 		if errors.Is(err, ErrNoJournals) {
-			err = c.Del(ctx, path, Clobber)
+			return c.Del(ctx, path, Clobber)
 		}
-		if !errors.Is(err, ErrOutcomeUnknown) || !sleep(ctx, backoff(round, settleMaxPause)) {
-			return err
-		}
-	}
+		return err
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -74,10 +75,7 @@ func (s *Session) noteRenewal(m moment, lease time.Duration, leaseRev int64) {
 // sooner than it has planned.
 func (s *Session) setRenewalLocked(m moment, lease time.Duration, leaseRev int64) {
 	if lease < s.lease {
-		select {
-		case s.shortened <- struct{}{}:
-		default:
-		}
+		notify(s.shortened)
 	}
 	s.renewedAt, s.lease, s.leaseRev = m, lease, leaseRev
 }
@@ -87,19 +85,9 @@ func (s *Session) setRenewalLocked(m moment, lease time.Duration, leaseRev int64
 func (s *Session) guardAge() {
 	var hedging sync.WaitGroup
 	defer hedging.Wait()
-	free := make(chan struct{}, 1) // hedgeRenewal is not running
-	free <- struct{}{}
-	check := time.NewTimer(0)
-	defer check.Stop()
+	var isHedging atomic.Bool
 
-	for {
-		select {
-		case <-check.C:
-		case <-s.shortened:
-		case <-s.ctx.Done():
-			return
-		}
-
+	for s.ctx.Err() == nil {
 		a := s.age()
 		if a.until(lostAfter) <= 0 {
 			s.stop(ErrSessionLost)
@@ -108,13 +96,16 @@ func (s *Session) guardAge() {
 		next := a.until(hedgeAfter)
 		if next <= 0 {
 			next = min(a.until(lostAfter), a.lease/12) // a renewal may succeed meanwhile
-			select {
-			case <-free:
-				hedging.Go(func() { s.hedgeRenewal(); free <- struct{}{} })
-			default:
+			if !isHedging.Swap(true) {
+				hedging.Go(func() { s.hedgeRenewal(); isHedging.Store(false) })
 			}
 		}
-		check.Reset(max(time.Millisecond, min(next, a.lease/6, time.Second)))
+
+		select {
+		case <-time.After(max(time.Millisecond, min(next, a.lease/6, time.Second))):
+		case <-s.shortened:
+		case <-s.ctx.Done():
+		}
 	}
 }
 
@@ -164,8 +155,7 @@ func (s *Session) renewAside(ctx context.Context) error {
 	l := s.client.conns
 	dial := func() (*conn, error) {
 		current := l.current.Load()
-		addrs, _ := l.nodes.dialOrder(current)
-		return l.dialer.dialAny(ctx, append(addrs, current.addr), l.isOurs)
+		return l.dialer.dialAny(ctx, append(l.nodes.dialOrder(current), current.addr), l.isOurs)
 	}
 	return l.aside.use(ctx, dial, func(cn *conn) error {
 		err := s.renew(ctx, cn.roundTrip)
@@ -186,7 +176,7 @@ func (s *Session) renew(ctx context.Context, ask askFunc) error {
 	a := s.age()
 	lease, leaseRev := a.lease, a.leaseRev
 	for {
-		begun := now() // after readSessionLease, so that of two renewals the one with the newer lease began later
+		begun := now() // after readLease, so that of two renewals the one with the newer lease began later
 		s.noteAttempt(begun, lease, leaseRev)
 		cl := newCall(proto.Request_TXN)
 		cl.msg.Steps = s.checkinSteps(s.filePath(), Clobber, lease, leaseRev)
@@ -205,26 +195,19 @@ func (s *Session) renew(ctx context.Context, ask askFunc) error {
 		}
 
 		var err error
-		if lease, leaseRev, err = readSessionLease(ctx, ask); err != nil {
+		if lease, leaseRev, err = s.readLease(ctx, ask); err != nil {
 			return err
 		}
-		lease = s.leaseOr(lease)
 	}
 }
 
 // create creates the session, unless files of an earlier one with that name are left.
 func (s *Session) create(ctx context.Context) (err error) {
-	if s.lease, s.leaseRev, err = readSessionLease(ctx, s.client.askNodes); err != nil {
+	if s.lease, s.leaseRev, err = s.readLease(ctx, s.client.askNodes); err != nil {
 		return err
 	}
-	s.lease = s.leaseOr(s.lease)
 	_, err = s.client.Commit(ctx, &Txn{s.checkinSteps(ctl.Ended+"/"+s.name, Missing, s.lease, s.leaseRev)})
 	return err
-}
-
-// leaseOr returns the session's own lease, or else that of the cluster.
-func (s *Session) leaseOr(ofCluster time.Duration) time.Duration {
-	return cmp.Or(s.own, ofCluster)
 }
 
 // leaseStep is the index of the step that fails if the lease was changed.
@@ -235,17 +218,18 @@ const leaseStep = 1
 func (s *Session) checkinSteps(required string, rev int64, lease time.Duration, leaseRev int64) []*proto.Step {
 	file := ctl.Session{Deadline: time.Now().Add(lease), Label: s.label}
 	txn := new(Txn).Check(required, rev).Check(ctl.Lease, leaseRev).Set(s.filePath(), rev, file.Text())
-	if own := s.own; own > 0 && rev == Missing {
-		txn.Set(ctl.SessionLease(s.name), Clobber, ctl.FormatLifetime(own))
+	if s.own > 0 && rev == Missing {
+		txn.Set(ctl.SessionLease(s.name), Clobber, ctl.FormatLifetime(s.own))
 	}
 	return txn.steps
 }
 
-// readSessionLease returns the lease and the revision of its file, as the node knows them. That
-// needs no majority, and the transaction that follows checks the revision.
-func readSessionLease(ctx context.Context, ask askFunc) (lease time.Duration, rev int64, err error) {
+// readLease returns the session's own lease, or else that of the cluster, and the revision of the
+// cluster's file, as the node knows them. That needs no majority, and the transaction that follows
+// checks the revision.
+func (s *Session) readLease(ctx context.Context, ask askFunc) (lease time.Duration, rev int64, err error) {
 	r := ask(ctx, localGet(ctl.Lease))
-	return proto.Lease(r.value), r.rev, r.err
+	return cmp.Or(s.own, proto.Lease(r.value)), r.rev, r.err
 }
 
 // watchSessionFile ends the session when its file is deleted.

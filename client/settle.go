@@ -5,13 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/ha/doozer/proto"
 )
-
-// settleMaxPause is the longest pause before a write is repeated.
-const settleMaxPause = time.Second
 
 // Settle resolves a Set that returned [ErrOutcomeUnknown]: it finds out whether the write happened,
 // and writes again if it did not. So the write happens once, however often connections are lost.
@@ -47,13 +43,13 @@ const settleMaxPause = time.Second
 // it again.
 func (c *Client) Settle(ctx context.Context, path string, rev int64, value []byte) (newRev int64, err error) {
 	again := func() (int64, error) { return c.Set(ctx, path, rev, value) }
-	return c.settle(ctx, &uncertainWrite{path: path, rev: rev, value: value, retry: again})
+	return c.settle(ctx, &uncertainWrite{path, rev, value, nil}, again)
 }
 
 // Settle is [Client.Settle] for a write by [Session.Set].
 func (s *Session) Settle(ctx context.Context, path string, rev int64, value []byte) (newRev int64, err error) {
 	again := func() (int64, error) { return s.Set(ctx, path, rev, value) }
-	return s.client.settle(ctx, &uncertainWrite{path: path, rev: rev, value: value, retry: again})
+	return s.client.settle(ctx, &uncertainWrite{path, rev, value, nil}, again)
 }
 
 // SettleCommit is [Client.Settle] for a transaction that returned [ErrOutcomeUnknown]. path is a
@@ -66,16 +62,9 @@ func (s *Session) Settle(ctx context.Context, path string, rev int64, value []by
 // the error is [ErrOutcomeUnknown], and [FailedStep] returns the step.
 func (c *Client) SettleCommit(ctx context.Context, t *Txn, path string) (rev int64, err error) {
 	for _, st := range t.steps {
-		if sets := st.GetKind() == proto.Step_SET ||
-			st.GetKind() == proto.Step_SET_PERSISTENT; sets && st.GetPath() == path {
+		if kind := st.GetKind(); st.GetPath() == path && (kind == proto.Step_SET || kind == proto.Step_SET_PERSISTENT) {
 			again := func() (int64, error) { return c.Commit(ctx, t) }
-			return c.settle(ctx, &uncertainWrite{
-				path:  path,
-				rev:   st.GetRev(),
-				value: st.Value,
-				retry: again,
-				steps: t.steps,
-			})
+			return c.settle(ctx, &uncertainWrite{path, st.GetRev(), st.Value, t.steps}, again)
 		}
 	}
 	return 0, fmt.Errorf("settle %s: the transaction does not set it", path)
@@ -86,36 +75,34 @@ type uncertainWrite struct {
 	path  string
 	rev   int64 // the compared revision
 	value []byte
-	retry func() (newRev int64, err error) // repeats the write
-	steps []*proto.Step                    // the steps, if it is a transaction
+	steps []*proto.Step // the steps, if it is a transaction
 }
 
-// settle implements Settle for any write. An answer to the second write decides the first one only
-// if it holds for both, in whatever order they arrive.
-func (c *Client) settle(ctx context.Context, d *uncertainWrite) (int64, error) {
-	rev, err := c.settleWrite(ctx, d)
+// settle implements Settle for any write, which again repeats. An answer to the second write
+// decides the first one only if it holds for both, in whatever order they arrive.
+func (c *Client) settle(ctx context.Context, d *uncertainWrite, again func() (int64, error)) (int64, error) {
+	rev, err := c.settleWrite(ctx, d, again)
 	if err == nil && c.durable {
 		err = c.Nop(ctx) // the write may have been found in the tree, and not be on disk yet
 	}
 	return rev, err
 }
 
-func (c *Client) settleWrite(ctx context.Context, d *uncertainWrite) (int64, error) {
+func (c *Client) settleWrite(ctx context.Context, d *uncertainWrite, again func() (int64, error)) (int64, error) {
 	if d.rev < Missing {
 		return 0, fmt.Errorf("settle %s: only a compare-and-set can be settled, not a write with revision %d",
 			d.path, d.rev)
 	}
 	for round := 1; ; round++ {
-		newRev, err := d.retry()
+		newRev, err := again()
 		switch {
-		case err == nil, errors.Is(err, ErrBadPath), errors.Is(err, ErrValueTooLarge):
+		case err == nil, isAny(err, ErrBadPath, ErrValueTooLarge):
 			return newRev, err
 		case errors.Is(err, ErrRevMismatch):
 			return c.findWritten(ctx, d, err)
-		case !errors.Is(err, ErrOutcomeUnknown):
+		case !isUnknown(err):
 			return 0, unknownOutcome(err)
-		}
-		if !sleep(ctx, backoff(round, settleMaxPause)) {
+		case !sleep(ctx, backoff(round, retryPause)):
 			return 0, err
 		}
 	}
@@ -152,8 +139,6 @@ func (d *uncertainWrite) neverApplies(refused error) bool {
 // findInHistory searches the history of the file after the compared revision. now is the file's
 // latest revision.
 func (c *Client) findInHistory(ctx context.Context, d *uncertainWrite, now int64, refused error) (int64, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	w, err := c.newWatch(ctx, c.conns.currentCluster(), &watchCursor{
 		glob:   d.path,
 		from:   d.rev + 1,

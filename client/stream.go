@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -28,9 +29,14 @@ type cursor interface {
 	noteReply(r *reply) bool
 	// mayMove reports whether to try other nodes when this one no longer has the history.
 	mayMove() bool
-	// isCostly reports whether a new request makes the node read again, and keep, everything up to
-	// the position.
-	isCostly() bool
+}
+
+// needsHistory reports whether the cursor's next request is for a revision that other nodes may be
+// asked for.
+func needsHistory(cur cursor) bool {
+	var q request
+	cur.fillRequest(&q)
+	return q.historyRev() > 0
 }
 
 // streamState is the state of a stream.
@@ -383,10 +389,7 @@ func (s *stream) stop(why error) {
 // too.
 func (s *stream) wakeReader() {
 	s.drained.Broadcast()
-	select {
-	case s.ready <- struct{}{}:
-	default:
-	}
+	notify(s.ready)
 }
 
 // close ends the stream because its reader wants no further answers.
@@ -404,7 +407,8 @@ func (s *stream) close() {
 // history moves on.
 func (s *stream) dialDedicated(cn *conn) *conn {
 	s.mu.Lock()
-	wanted := s.slow && s.cursor.isCostly()
+	_, isCostly := s.cursor.(*listCursor) // the node has to skip all earlier entries again
+	wanted := s.slow && isCostly
 	s.slow, s.dedicated = false, nil
 	s.mu.Unlock()
 	if !wanted {
@@ -457,11 +461,7 @@ func (c *conn) tieTo(ctx context.Context, other *conn) bool {
 		case <-other.ended:
 		case <-ctx.Done():
 		}
-		why := c.endReason()
-		if why == nil {
-			why = ErrClosed
-		}
-		other.close(why)
+		other.close(cmp.Or(c.endReason(), ErrClosed))
 	})
 	return true
 }

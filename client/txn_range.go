@@ -81,7 +81,7 @@ func (t *Txn) addRange(kind proto.Step_Kind, r Range, rev int64) *Txn {
 
 // compare completes the last step.
 func (t *Txn) compare(of proto.Step_Property, is Order) *Txn {
-	s, results := t.steps[len(t.steps)-1], int32(is)
-	s.Of, s.Is = &of, &results
+	s := t.steps[len(t.steps)-1]
+	s.Of, s.Is = &of, new(int32(is))
 	return t
 }

@@ -146,25 +146,18 @@ func meantOption(name string, known []string) string {
 	if name == "key" {
 		return "tlskey"
 	}
-	for _, word := range optionWords() {
+
+	// These are the words of other programs for secrets and TLS files. The first match counts.
+	for _, word := range []struct{ part, option string }{
+		{"secret", "sk"}, {"passw", "sk"},
+		{"cacert", "tlsca"}, {"rootcert", "tlsca"}, {"cafile", "tlsca"}, {"cert", "tlscert"},
+		{"tlskey", "tlskey"}, {"sslkey", "tlskey"}, {"keyfile", "tlskey"}, {"tls", "tlsca"}, {"ssl", "tlsca"},
+	} {
 		if strings.Contains(name, word.part) {
 			return word.option
 		}
 	}
 	return ""
-}
-
-// optionWord is a part of a name that suggests a parameter.
-type optionWord struct{ part, option string }
-
-// optionWords returns the words that other programs use for secrets and TLS files. The first match
-// counts.
-func optionWords() []optionWord {
-	return []optionWord{
-		{"secret", "sk"}, {"passw", "sk"},
-		{"cacert", "tlsca"}, {"rootcert", "tlsca"}, {"cafile", "tlsca"}, {"cert", "tlscert"},
-		{"tlskey", "tlskey"}, {"sslkey", "tlskey"}, {"keyfile", "tlskey"}, {"tls", "tlsca"}, {"ssl", "tlsca"},
-	}
 }
 
 // nearShort compares a name with a parameter of two letters. Too many words differ from those in
@@ -177,24 +170,11 @@ func nearShort(name, option string) bool {
 
 // oneEdit reports whether a and b are equal except for one letter, or for two that are swapped.
 func oneEdit(a, b string) bool {
-	if len(a) > len(b) {
-		a, b = b, a
+	for a != "" && b != "" && a[0] == b[0] {
+		a, b = a[1:], b[1:]
 	}
-	same := 0
-	for same < len(a) && a[same] == b[same] {
-		same++
+	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
+		a, b = a[:len(a)-1], b[:len(b)-1]
 	}
-
-	switch restA, restB := a[same:], b[same:]; {
-	case a == b:
-		return true
-	case len(a)+1 == len(b):
-		return restA == restB[1:]
-	case len(a) != len(b):
-		return false
-	case restA[1:] == restB[1:]:
-		return true
-	default:
-		return len(restA) > 1 && restA[0] == restB[1] && restA[1] == restB[0] && restA[2:] == restB[2:]
-	}
+	return len(a) <= 1 && len(b) <= 1 || len(a) == 2 && b == a[1:]+a[:1]
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"iter"
 	"slices"
 	"time"
@@ -98,7 +97,7 @@ func (c *Client) listEntries(
 				}
 			}
 
-			if errors.Is(err, ErrTooLate) && !begun && !fixed && tries < maxRefusals {
+			if isTooLate(err) && !begun && !fixed && tries < maxRefusals {
 				continue
 			}
 			if err != nil {
@@ -120,7 +119,7 @@ func (c *Client) pinRevision(ctx context.Context, opts []ReadOption) ([]ReadOpti
 	if err != nil || rev == 0 {
 		return opts, err
 	}
-	return append(opts[:len(opts):len(opts)], At(rev)), nil
+	return append(slices.Clip(opts), At(rev)), nil
 }
 
 // hasRevision reports whether opts contain a revision.
@@ -137,8 +136,7 @@ type listCursor struct {
 	noMove bool  // do not try other nodes for a lost history
 	seen   int32 // entries noted so far
 
-	inQueue bool  // only the files at a place of a queue: see selection
-	place   int64 // with inQueue
+	place *int64 // in a queue: see selection
 }
 
 func (l *listCursor) fillRequest(q *request) {
@@ -146,13 +144,11 @@ func (l *listCursor) fillRequest(q *request) {
 	q.setPath(l.path)
 	q.setOffset(l.seen)
 	q.setRead(l.opts)
-	if l.inQueue {
-		q.msg.Place = &l.place
-	}
+	q.msg.Place = l.place
 }
 
 func (l *listCursor) noteReply(*reply) bool {
-	if !l.inQueue { // the next node may be of a release that answers with the whole queue
+	if l.place == nil { // the next node may be of a release that answers with the whole queue
 		l.seen++
 	}
 	return true
@@ -160,13 +156,5 @@ func (l *listCursor) noteReply(*reply) bool {
 
 // mayMove: before the first entry, a revision that the client chose is replaced instead.
 func (l *listCursor) mayMove() bool {
-	if l.noMove || !l.fixed && l.seen == 0 {
-		return false
-	}
-	var q request
-	l.fillRequest(&q)
-	return q.historyRev() > 0
+	return !l.noMove && (l.fixed || l.seen > 0) && needsHistory(l)
 }
-
-// isCostly: the node has to skip all earlier entries again.
-func (l *listCursor) isCostly() bool { return true }

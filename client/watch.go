@@ -87,7 +87,7 @@ func (c *Client) WatchPrevious(ctx context.Context, glob string, rev int64) (*Wa
 // [Watch.Next]. Nodes of older releases do not end it before the next change.
 func (c *Client) PastChanges(ctx context.Context, glob string, from, to int64) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		cur := &pastCursor{watchCursor{glob: glob, from: max(from, 1), forOthers: true}, to}
+		cur := &watchCursor{glob: glob, from: max(from, 1), until: &to, forOthers: true}
 		for r, err := range c.replies(ctx, c.conns.currentCluster(), cur) {
 			if err != nil {
 				yield(Event{}, callError(proto.Request_WATCH, glob, err))
@@ -98,17 +98,6 @@ func (c *Client) PastChanges(ctx context.Context, glob string, from, to int64) i
 			}
 		}
 	}
-}
-
-// pastCursor is the position of a watch that ends at a revision.
-type pastCursor struct {
-	watchCursor
-	to int64
-}
-
-func (p *pastCursor) fillRequest(q *request) {
-	p.watchCursor.fillRequest(q)
-	q.msg.Until = &p.to
 }
 
 // watchFrom opens a watch at the cursor, or after the present revision if the cursor has none.
@@ -133,12 +122,11 @@ func (c *Client) watchFrom(ctx context.Context, cur watchCursor) (*Watch, error)
 
 // newWatch opens a watch. from is the cluster that the cursor's revision is from.
 func (c *Client) newWatch(ctx context.Context, from *cluster, cur *watchCursor) (*Watch, error) {
-	glob := cur.glob
 	s, err := c.newStream(ctx, from, cur)
 	if err != nil {
-		return nil, callError(proto.Request_WATCH, glob, err)
+		return nil, callError(proto.Request_WATCH, cur.glob, err)
 	}
-	return &Watch{glob: glob, stream: s}, nil
+	return &Watch{glob: cur.glob, stream: s}, nil
 }
 
 // Next waits for the next change. Only one goroutine may call it at a time. After an error the
@@ -218,6 +206,7 @@ type watchCursor struct {
 	noMove    bool            // do not try other nodes for a lost history
 	forOthers bool            // see Client.WatchPrevious
 	from      int64           // the next revision to request
+	until     *int64          // the last one; nil: the watch has no end
 	seen      []uint64        // hashes of the paths noted of revision from, if more may follow
 	repeated  map[uint64]bool // those that the new request may repeat
 	seed      maphash.Seed
@@ -227,6 +216,7 @@ func (w *watchCursor) fillRequest(q *request) {
 	q.setVerb(proto.Request_WATCH)
 	q.setPath(w.glob)
 	q.setRev(w.from)
+	q.msg.Until = w.until
 	if w.forOthers {
 		q.msg.Previous = &isTrue
 	}
@@ -247,7 +237,7 @@ func (w *watchCursor) noteReply(r *reply) bool {
 		w.seen, w.repeated = w.seen[:0], nil
 	}
 
-	repeated := w.isRepeated(r)
+	repeated := len(w.repeated) > 0 && w.repeated[w.hashOf(r.path)] // noted before the latest request
 	if !r.has(proto.Response_MORE) {
 		w.from, w.seen, w.repeated = r.rev+1, w.seen[:0], nil
 		return !repeated
@@ -258,11 +248,6 @@ func (w *watchCursor) noteReply(r *reply) bool {
 		w.seen = append(w.seen, w.hashOf(r.path))
 	}
 	return !repeated
-}
-
-// isRepeated reports whether the change was noted before the latest request.
-func (w *watchCursor) isRepeated(r *reply) bool {
-	return len(w.repeated) > 0 && w.repeated[w.hashOf(r.path)]
 }
 
 // hashOf returns the hash of a path. A revision changes each path once.
@@ -276,7 +261,7 @@ func (w *watchCursor) hashOf(path string) uint64 {
 // skipTo notes that all changes up to revision rev have arrived. It reports whether that was
 // unknown.
 func (w *watchCursor) skipTo(rev int64) (isNews bool) {
-	if len(w.seen) != 0 || w.from <= 0 || rev < w.from {
+	if len(w.seen) != 0 || w.until != nil || w.from <= 0 || rev < w.from {
 		return false
 	}
 	w.from = rev + 1
@@ -285,6 +270,3 @@ func (w *watchCursor) skipTo(rev int64) (isNews bool) {
 
 // mayMove: nodes keep history from their start, so another node may have more.
 func (w *watchCursor) mayMove() bool { return w.from > 0 && !w.noMove }
-
-// isCostly: a node continues at any revision in its history without extra work.
-func (w *watchCursor) isCostly() bool { return false }

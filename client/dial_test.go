@@ -286,27 +286,29 @@ func nodeOfCluster(cluster string) func(*fakeMember) {
 // An address that the cluster left behind may be another cluster's now: nothing
 // is read there, nor written.
 func TestOtherCluster(t *testing.T) {
-	a := startNode(t, steadyConfig())
-	cfg := steadyConfig()
-	cfg.Cluster = "another"
-	b := startNode(t, cfg)
-	_, err := b.pinnedClient(t).Set(shortContext(t), "/who", Clobber, []byte("B"))
-	assert.Equal(t, nil, err)
-	_, err = a.pinnedClient(t).Set(shortContext(t), "/ctl/node/stale/addr", Clobber, []byte(b.Started.Addr))
-	assert.Equal(t, nil, err)
-	c := dialClient(t, Config{}, a.Started.Addr)
-	waitForNodes(t, c, 2)
-	a.kill(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // in which it notices the loss
-	defer cancel()
+	inVirtualTime(t, func(t *testing.T) {
+		a := startNode(t, steadyConfig())
+		cfg := steadyConfig()
+		cfg.Cluster = "another"
+		b := startNode(t, cfg)
+		_, err := b.pinnedClient(t).Set(shortContext(t), "/who", Clobber, []byte("B"))
+		assert.Equal(t, nil, err)
+		_, err = a.pinnedClient(t).Set(shortContext(t), "/ctl/node/stale/addr", Clobber, []byte(b.Started.Addr))
+		assert.Equal(t, nil, err)
+		c := dialClient(t, Config{}, a.Started.Addr)
+		waitForNodes(t, c, 2)
+		a.kill(t)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // in which it notices the loss
+		defer cancel()
 
-	_, _, err = c.Get(ctx, "/who")
-	assert.T(t, errors.Is(err, ErrUnreachable), err)
-	_, err = c.Set(ctx, "/who", Clobber, []byte("written by a client of A"))
-	assert.T(t, errors.Is(err, context.DeadlineExceeded), err)
-	v, _, err := b.pinnedClient(t).Get(shortContext(t), "/who")
-	assert.Equal(t, nil, err)
-	assert.Equal(t, "B", string(v))
+		_, _, err = c.Get(ctx, "/who")
+		assert.T(t, errors.Is(err, ErrUnreachable), err)
+		_, err = c.Set(ctx, "/who", Clobber, []byte("written by a client of A"))
+		assert.T(t, errors.Is(err, context.DeadlineExceeded), err)
+		v, _, err := b.pinnedClient(t).Get(shortContext(t), "/who")
+		assert.Equal(t, nil, err)
+		assert.Equal(t, "B", string(v))
+	})
 }
 
 // The client is of the cluster whose name it reads first, be it after ACCESS; a

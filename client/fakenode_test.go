@@ -14,7 +14,8 @@ import (
 type fakeNode struct {
 	t   testing.TB
 	nc  net.Conn
-	buf []byte
+	buf []byte // input that recv has not returned
+	in  []byte // for one read
 }
 
 // pipeClient returns a client and the peer that it is connected to.
@@ -34,7 +35,6 @@ func pinnedClientOn(nc net.Conn) *Client {
 // recv returns the client's next request, or nil when it closed the
 // connection.
 func (p *fakeNode) recv() *proto.Request {
-	p.t.Helper()
 	for {
 		frame, rest, err := proto.NextFrame(p.buf, proto.MaxFrame)
 		if err != nil {
@@ -50,12 +50,14 @@ func (p *fakeNode) recv() *proto.Request {
 			return q
 		}
 
-		more := make([]byte, 64<<10)
-		n, err := p.nc.Read(more)
+		if p.in == nil {
+			p.in = make([]byte, 64<<10)
+		}
+		n, err := p.nc.Read(p.in)
 		if err != nil {
 			return nil
 		}
-		p.buf = append(p.buf, more[:n]...)
+		p.buf = append(p.buf, p.in[:n]...)
 	}
 }
 

@@ -35,13 +35,15 @@ func TestFileList(t *testing.T) {
 
 		view = view.withChanges(changes)
 		assert.Equal(t, len(want), view.Len())
-		var paths []string
+		files, before := 0, ""
 		for f := range view.All() {
-			paths = append(paths, f.Path)
-			assert.Equal(t, want[f.Path], f.Rev)
+			if f.Rev != want[f.Path] || comparePaths(before, f.Path) >= 0 {
+				t.Fatalf("at revision %d, %v follows %q; its revision is to be %d", rev, f, before, want[f.Path])
+			}
+			files, before = files+1, f.Path
 		}
 
-		assert.T(t, len(paths) == len(want) && slices.IsSortedFunc(paths, comparePaths))
+		assert.Equal(t, len(want), files)
 		for path := range last {
 			f, ok := view.Get(path)
 			assert.Equal(t, want[path], f.Rev)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
@@ -81,12 +82,17 @@ func (b *lockFight) hold(c *Client, l *Lock) {
 	})
 }
 
+// workTime is the longest time between the read and the write of a holder. So faults find it
+// anywhere in its work, and a lease passes with few changes of the holder.
+const workTime = 20 * time.Millisecond
+
 func (b *lockFight) write(c *Client, l *Lock) error {
 	_, rev, err := c.Get(b.ctx, "/guarded")
 	if err != nil {
 		return err
 	}
 
+	time.Sleep(rand.N(workTime))
 	_, err = c.Commit(b.ctx, l.Check(new(Txn).Set("/guarded", rev, fmt.Append(nil, l.Token()))))
 	b.note(func() {
 		if errors.Is(err, ErrRevMismatch) {
@@ -110,14 +116,11 @@ func (b *lockFight) count() (won int) {
 	return won
 }
 
-// goesOn waits until the lock has changed hands that often. The time limit is for a single change:
-// on a busy machine each one takes half a second.
+// goesOn waits until the lock has changed hands that often.
 func (b *lockFight) goesOn(times int) {
 	b.t.Helper()
-	won := b.count()
-	for end := won + times; won < end && !b.t.Failed(); won = b.count() {
-		waitUntil(b.t, "the lock is passed on", func() bool { return b.count() > won || b.t.Failed() })
-	}
+	end := b.count() + times
+	waitUntil(b.t, "the lock is passed on", func() bool { return b.count() >= end || b.t.Failed() })
 }
 
 // verify checks that each write was made by the session that was first in the queue at that time.
@@ -126,7 +129,7 @@ func (b *lockFight) verify(survivor *Client, from int64) {
 	b.stop()
 	b.wg.Wait()
 	end := setFile(b.t, survivor, "/guarded", "end")
-	w, err := survivor.Watch(b.t.Context(), "/guarded", from) // thousands of writes may take long
+	w, err := survivor.Watch(b.t.Context(), "/guarded", from)
 	assert.Equal(b.t, nil, err)
 	defer w.Close()
 
@@ -164,56 +167,58 @@ func (b *lockFight) verify(survivor *Client, from int64) {
 // While the nodes of the holder and of waiting sessions are killed or stopped, the lock has one
 // holder at a time, is always passed on, and the writes under it never overlap.
 func TestLockUnderFire(t *testing.T) {
-	nodes := startCluster(t, 3, quickConfig())
-	scribe := nodes[2]
-	only := scribe.pinnedClient(t)
-	setFile(t, only, ctl.Lease, "1s")
-	from, err := only.Rev(shortContext(t))
-	assert.Equal(t, nil, err)
-	b := newBrawl(t)
-	var clients []*Client
-	var networks []*network
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startCluster(t, 3, quickConfig())
+		scribe := nodes[2]
+		only := scribe.pinnedClient(t)
+		setFile(t, only, ctl.Lease, "1s")
+		from, err := only.Rev(shortContext(t))
+		assert.Equal(t, nil, err)
+		b := newBrawl(t)
+		var clients []*Client
+		var networks []*network
 
-	for i := range 4 {
-		n := newNetwork(t)
-		c := dialClient(t, Config{DialContext: n.dial}, nodes[i%2].Started.Addr)
-		waitForNodes(t, c, 3)
-		clients, networks = append(clients, c), append(networks, n)
-		b.addContender(c)
-	}
+		for i := range 4 {
+			n := newNetwork(t)
+			c := dialClient(t, Config{DialContext: n.dial}, nodes[i%2].Started.Addr)
+			waitForNodes(t, c, 3)
+			clients, networks = append(clients, c), append(networks, n)
+			b.addContender(c)
+		}
 
-	nodes = nodes[:2]
-	for i := range 2 {
+		nodes = nodes[:2]
+		for i := range 2 {
+			b.goesOn(20)
+			its := clients[i].conns.current.Load().addr
+			networks[i].stall(its)
+			b.goesOn(20)
+			spare := startNode(t, quickConfig(), scribe.Started.Addr)
+			nodes[0].kill(t)
+			b.goesOn(20)
+			networks[i].resume(its)
+			waitUntil(t, "the spare took the slot", spare.writable)
+			nodes = []*testNode{nodes[1], spare}
+		}
+
+		waitUntil(t, "all have sessions", func() bool { return scribe.countWaiting(ctl.Sessions) == 4 })
+		addrs := nodeAddrs(t, only)
+		for _, addr := range addrs {
+			networks[0].stall(addr)
+		}
+
+		waitUntil(t, "one is lost", func() bool { return scribe.countWaiting(ctl.Sessions) == 3 })
 		b.goesOn(20)
-		its := clients[i].conns.current.Load().addr
-		networks[i].stall(its)
+		for _, addr := range addrs {
+			networks[0].resume(addr)
+		}
+
+		waitUntil(t, "it is back", func() bool { return scribe.countWaiting(ctl.Sessions) == 4 })
 		b.goesOn(20)
-		spare := startNode(t, quickConfig(), scribe.Started.Addr)
-		nodes[0].kill(t)
-		b.goesOn(20)
-		networks[i].resume(its)
-		waitUntil(t, "the spare took the slot", spare.writable)
-		nodes = []*testNode{nodes[1], spare}
-	}
-
-	waitUntil(t, "all have sessions", func() bool { return scribe.countWaiting(ctl.Sessions) == 4 })
-	addrs := nodeAddrs(t, only)
-	for _, addr := range addrs {
-		networks[0].stall(addr)
-	}
-
-	waitUntil(t, "one is lost", func() bool { return scribe.countWaiting(ctl.Sessions) == 3 })
-	b.goesOn(20)
-	for _, addr := range addrs {
-		networks[0].resume(addr)
-	}
-
-	waitUntil(t, "it is back", func() bool { return scribe.countWaiting(ctl.Sessions) == 4 })
-	b.goesOn(20)
-	b.verify(only, from+1)
-	for _, c := range clients {
-		c.Close()
-	}
+		b.verify(only, from+1)
+		for _, c := range clients {
+			c.Close()
+		}
+	})
 }
 
 // nodeAddrs is where the nodes of a cluster are.

@@ -14,37 +14,40 @@ import (
 
 // A client finds a cluster by its name, and finds it again after all of its nodes have moved.
 func TestNameService(t *testing.T) {
-	ns := startNode(t, doozerd.Config{Cluster: "names"})
-	scribe := ns.pinnedClient(t)
-	boot := "doozer:?ca=" + ns.Started.Addr
-	cfg := Config{}.WithEnv(func(key string) string { return map[string]string{"DOOZER_BOOT_URI": boot}[key] })
+	inVirtualTime(t, func(t *testing.T) {
+		ns := startNode(t, doozerd.Config{Cluster: "names"})
+		scribe := ns.pinnedClient(t)
+		boot := "doozer:?ca=" + ns.Started.Addr
+		cfg := Config{DialContext: dialNode}
+		cfg = cfg.WithEnv(func(key string) string { return map[string]string{"DOOZER_BOOT_URI": boot}[key] })
 
-	_, err := cfg.Dial(shortContext(t), "doozer:?cn=target")
-	assert.T(t, errors.Is(err, ErrNoCluster), err)
-	assert.Equal(t, `looking up cluster "target": the name service knows of no such cluster`, err.Error())
+		_, err := cfg.Dial(shortContext(t), "doozer:?cn=target")
+		assert.T(t, errors.Is(err, ErrNoCluster), err)
+		assert.Equal(t, `looking up cluster "target": the name service knows of no such cluster`, err.Error())
 
-	first := startNode(t, doozerd.Config{Cluster: "target"})
-	setFile(t, scribe, "/ctl/ns/target/1", first.Started.Addr+"\n")
-	setFile(t, scribe, "/ctl/ns/target/0", "127.0.0.1:1") // refuses connections
-	setFile(t, scribe, "/ctl/ns/other/1", ns.Started.Addr)
-	c := dialClient(t, cfg, "doozer:?cn=target")
-	id, err := c.Self(shortContext(t))
-	assert.Equal(t, nil, err)
-	assert.Equal(t, first.ID, id)
+		first := startNode(t, doozerd.Config{Cluster: "target"})
+		setFile(t, scribe, "/ctl/ns/target/1", first.Started.Addr+"\n")
+		setFile(t, scribe, "/ctl/ns/target/0", closedAddr(t))
+		setFile(t, scribe, "/ctl/ns/other/1", ns.Started.Addr)
+		c := dialClient(t, cfg, "doozer:?cn=target")
+		id, err := c.Self(shortContext(t))
+		assert.Equal(t, nil, err)
+		assert.Equal(t, first.ID, id)
 
-	first.kill(t)
-	second := startNode(t, doozerd.Config{Cluster: "target"})
-	setFile(t, scribe, "/ctl/ns/target/1", second.Started.Addr)
-	id, err = c.Self(shortContext(t))
-	assert.Equal(t, nil, err)
-	assert.Equal(t, second.ID, id)
+		first.kill(t)
+		second := startNode(t, doozerd.Config{Cluster: "target"})
+		setFile(t, scribe, "/ctl/ns/target/1", second.Started.Addr)
+		id, err = c.Self(shortContext(t))
+		assert.Equal(t, nil, err)
+		assert.Equal(t, second.ID, id)
 
-	_, err = cfg.Dial(shortContext(t), "doozer:?cn=other") // that is a node of "names"
-	assert.T(t, errors.Is(err, ErrUnreachable), err)
-	assert.T(t, strings.Contains(err.Error(), `a node of cluster "names", not "other"`), err)
-	c.Close()
-	scribe.Close()
-	noneLeft(t)
+		_, err = cfg.Dial(shortContext(t), "doozer:?cn=other") // that is a node of "names"
+		assert.T(t, errors.Is(err, ErrUnreachable), err)
+		assert.T(t, strings.Contains(err.Error(), `a node of cluster "names", not "other"`), err)
+		c.Close()
+		scribe.Close()
+		noneLeft(t)
+	})
 }
 
 // Errors say what is missing or does not answer.

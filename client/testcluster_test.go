@@ -208,8 +208,8 @@ func noneLeft(t testing.TB) {
 		buf := make([]byte, 1<<20)
 		stacks = string(buf[:runtime.Stack(buf, true)])
 		for _, kind := range []string{
-			"Client", "link", "conn", "dialer", "race", "stream", "Watch", "Mirror", "Session", "Registration", "Lock",
-			"place",
+			"Client", "connManager", "conn", "dialer", "race", "stream", "Watch", "Mirror", "Session", "Registration",
+			"Lock", "queueEntry",
 		} {
 			if strings.Contains(stacks, "doozer/client.(*"+kind+")") {
 				return false

@@ -35,11 +35,11 @@ func TestTxn(t *testing.T) {
 	_, err = c.Commit(shortContext(t), new(Txn))
 	_, ok = FailedStep(err)
 	assert.T(t, errors.Is(err, ErrOther) && !ok, err)
-	many, large := new(Txn), new(Txn)
+	many, large, value := new(Txn), new(Txn), make([]byte, 100_000)
 
 	for i := range MostSteps + 1 {
 		many.Set(fmt.Sprint("/", i), Missing, nil)
-		large.Set(fmt.Sprint("/", i), Missing, []byte(strings.Repeat("x", 100_000)))
+		large.Set(fmt.Sprint("/", i), Missing, value)
 	}
 
 	_, err = c.Commit(shortContext(t), many)
@@ -52,42 +52,46 @@ func TestTxn(t *testing.T) {
 
 // A persistent file survives its session.
 func TestSetPersistent(t *testing.T) {
-	c := startNode(t, steadyConfig()).pinnedClient(t)
-	assert.Equal(t, nil, c.Checkin(shortContext(t), "s", Missing))
-	for _, path := range []string{"/a", "/b"} {
-		_, err := c.SetEphemeral(shortContext(t), path, Missing, nil, "s")
+	inVirtualTime(t, func(t *testing.T) {
+		c := startNode(t, steadyConfig()).pinnedClient(t)
+		assert.Equal(t, nil, c.Checkin(shortContext(t), "s", Missing))
+		for _, path := range []string{"/a", "/b"} {
+			_, err := c.SetEphemeral(shortContext(t), path, Missing, nil, "s")
+			assert.Equal(t, nil, err)
+		}
+
+		_, err := c.Commit(shortContext(t), new(Txn).SetPersistent("/a", Missing, nil))
+		assert.T(t, errors.Is(err, ErrRevMismatch), err)
+		rev, err := c.Commit(shortContext(t), new(Txn).SetPersistent("/a", Clobber, []byte("kept")).Set("/b", Clobber, nil))
 		assert.Equal(t, nil, err)
-	}
+		assert.Equal(t, nil, c.Del(shortContext(t), "/ctl/sess/s", Clobber))
+		ev, err := c.Wait(shortContext(t), "/ctl/gone/s", rev+1)
+		for err == nil && !ev.Del {
+			ev, err = c.Wait(shortContext(t), "/ctl/gone/s", ev.Rev+1)
+		}
 
-	_, err := c.Commit(shortContext(t), new(Txn).SetPersistent("/a", Missing, nil))
-	assert.T(t, errors.Is(err, ErrRevMismatch), err)
-	rev, err := c.Commit(shortContext(t), new(Txn).SetPersistent("/a", Clobber, []byte("kept")).Set("/b", Clobber, nil))
-	assert.Equal(t, nil, err)
-	assert.Equal(t, nil, c.Del(shortContext(t), "/ctl/sess/s", Clobber))
-	ev, err := c.Wait(shortContext(t), "/ctl/gone/s", rev+1)
-	for err == nil && !ev.Del {
-		ev, err = c.Wait(shortContext(t), "/ctl/gone/s", ev.Rev+1)
-	}
-
-	assert.Equal(t, nil, err)
-	_, now, err := c.Get(shortContext(t), "/a")
-	assert.T(t, err == nil && now == rev, now, rev, err)
-	_, now, err = c.Get(shortContext(t), "/b")
-	assert.T(t, err == nil && now == Missing, now, err)
+		assert.Equal(t, nil, err)
+		_, now, err := c.Get(shortContext(t), "/a")
+		assert.T(t, err == nil && now == rev, now, rev, err)
+		_, now, err = c.Get(shortContext(t), "/b")
+		assert.T(t, err == nil && now == Missing, now, err)
+	})
 }
 
 func TestSessionCalls(t *testing.T) {
-	c := startNode(t, steadyConfig()).pinnedClient(t)
-	assert.Equal(t, nil, c.Checkin(shortContext(t), "s", Missing))
-	err := c.Checkin(shortContext(t), "s", Missing)
-	assert.T(t, errors.Is(err, ErrRevMismatch), err)
-	err = c.Checkin(shortContext(t), "t", Clobber)
-	assert.T(t, errors.Is(err, ErrRevMismatch), err)
-	_, err = c.SetEphemeral(shortContext(t), "/e", Missing, []byte("v"), "t")
-	assert.T(t, errors.Is(err, ErrNoEnt), err)
-	rev, err := c.SetEphemeral(shortContext(t), "/e", Missing, []byte("v"), "s")
-	assert.Equal(t, nil, err)
-	assert.Equal(t, nil, c.Del(shortContext(t), "/ctl/sess/s", Clobber))
-	ev, err := c.Wait(shortContext(t), "/e", rev+1)
-	assert.T(t, err == nil && ev.Del, ev, err)
+	inVirtualTime(t, func(t *testing.T) {
+		c := startNode(t, steadyConfig()).pinnedClient(t)
+		assert.Equal(t, nil, c.Checkin(shortContext(t), "s", Missing))
+		err := c.Checkin(shortContext(t), "s", Missing)
+		assert.T(t, errors.Is(err, ErrRevMismatch), err)
+		err = c.Checkin(shortContext(t), "t", Clobber)
+		assert.T(t, errors.Is(err, ErrRevMismatch), err)
+		_, err = c.SetEphemeral(shortContext(t), "/e", Missing, []byte("v"), "t")
+		assert.T(t, errors.Is(err, ErrNoEnt), err)
+		rev, err := c.SetEphemeral(shortContext(t), "/e", Missing, []byte("v"), "s")
+		assert.Equal(t, nil, err)
+		assert.Equal(t, nil, c.Del(shortContext(t), "/ctl/sess/s", Clobber))
+		ev, err := c.Wait(shortContext(t), "/e", rev+1)
+		assert.T(t, err == nil && ev.Del, ev, err)
+	})
 }

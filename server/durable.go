@@ -5,21 +5,11 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/proto"
 )
 
 // This file is how the answers to writes wait until the writes are on disk at a majority of the
 // journals. A write is agreed on and applied as usual. Then its answer waits in the connection's
 // delayedWrites, and the node's durable.Tracker wakes the connection.
-
-// needOf returns when a write may be answered: the current request, which proposes a mutation. An
-// error means that it cannot become durable.
-func (c *conn) needOf(mutation []byte) (durable.Need, error) {
-	if c.call.Durable && c.call.Verb == proto.Request_CHECKIN {
-		return 0, otherError("a CHECKIN cannot be durable")
-	}
-	return c.cfg.Durable.NeedOfWrite(mutation, c.call.Durable)
-}
 
 // delayedWrites are the answers of a connection that wait until writes are durable.
 type delayedWrites struct {

@@ -32,29 +32,31 @@ const ownText = "<the text of the error>"
 // to reach other nodes. A new code begins in proto/client.proto, and clients learn it in
 // client/errors.go and web/static/openapi.json.
 var problems = []struct {
-	err error
-	Problem
+	err    error
+	code   proto.Response_Err
+	detail string
+	status int
 }{
-	{store.ErrRevMismatch, Problem{proto.Response_REV_MISMATCH, "", http.StatusPreconditionFailed}},
-	{store.ErrIsDir, Problem{proto.Response_ISDIR, "", http.StatusConflict}},
-	{store.ErrNotDir, Problem{proto.Response_NOTDIR, "", http.StatusConflict}},
-	{store.ErrNoEnt, Problem{proto.Response_NOENT, "", http.StatusNotFound}},
-	{ErrNoSession, Problem{proto.Response_NOENT, "", http.StatusNotFound}},
-	{store.ErrRange, Problem{proto.Response_RANGE, "", http.StatusNotFound}},
-	{store.ErrTooLate, Problem{proto.Response_TOO_LATE, "", http.StatusGone}},
-	{store.ErrBadPath, Problem{proto.Response_BAD_PATH, "", http.StatusBadRequest}},
-	{ErrReadonly, Problem{proto.Response_READONLY, "", http.StatusServiceUnavailable}},
-	{store.ErrValueTooLarge, Problem{proto.Response_OTHER, "value too large", http.StatusRequestEntityTooLarge}},
-	{store.ErrTxnSteps, Problem{proto.Response_OTHER, store.ErrTxnSteps.Error(), http.StatusBadRequest}},
-	{ErrOutcomeUnknown, Problem{proto.Response_OTHER, "outcome unknown", http.StatusGatewayTimeout}},
-	{ErrNoQuorum, Problem{proto.Response_OTHER, "no quorum", http.StatusServiceUnavailable}},
-	{durable.ErrNoState, Problem{proto.Response_OTHER, "no quorum", http.StatusServiceUnavailable}},
-	{past.ErrBusy, Problem{proto.Response_OTHER, past.ErrBusy.Error(), http.StatusServiceUnavailable}},
-	{past.ErrLarge, Problem{proto.Response_OTHER, past.ErrLarge.Error(), http.StatusRequestEntityTooLarge}},
-	{store.ErrQuota, Problem{proto.Response_OTHER, ownText, http.StatusInsufficientStorage}},
-	{durable.ErrNoJournals, Problem{proto.Response_OTHER, ownText, http.StatusNotImplemented}},
-	{durable.ErrLate, Problem{proto.Response_OTHER, ownText, http.StatusGatewayTimeout}},
-	{rights.ErrDenied, Problem{proto.Response_OTHER, ownText, http.StatusForbidden}},
+	{store.ErrRevMismatch, proto.Response_REV_MISMATCH, "", http.StatusPreconditionFailed},
+	{store.ErrIsDir, proto.Response_ISDIR, "", http.StatusConflict},
+	{store.ErrNotDir, proto.Response_NOTDIR, "", http.StatusConflict},
+	{store.ErrNoEnt, proto.Response_NOENT, "", http.StatusNotFound},
+	{ErrNoSession, proto.Response_NOENT, "", http.StatusNotFound},
+	{store.ErrRange, proto.Response_RANGE, "", http.StatusNotFound},
+	{store.ErrTooLate, proto.Response_TOO_LATE, "", http.StatusGone},
+	{store.ErrBadPath, proto.Response_BAD_PATH, "", http.StatusBadRequest},
+	{ErrReadonly, proto.Response_READONLY, "", http.StatusServiceUnavailable},
+	{store.ErrValueTooLarge, proto.Response_OTHER, "value too large", http.StatusRequestEntityTooLarge},
+	{store.ErrTxnSteps, proto.Response_OTHER, store.ErrTxnSteps.Error(), http.StatusBadRequest},
+	{ErrOutcomeUnknown, proto.Response_OTHER, "outcome unknown", http.StatusGatewayTimeout},
+	{ErrNoQuorum, proto.Response_OTHER, "no quorum", http.StatusServiceUnavailable},
+	{durable.ErrNoState, proto.Response_OTHER, "no quorum", http.StatusServiceUnavailable},
+	{past.ErrBusy, proto.Response_OTHER, past.ErrBusy.Error(), http.StatusServiceUnavailable},
+	{past.ErrLarge, proto.Response_OTHER, past.ErrLarge.Error(), http.StatusRequestEntityTooLarge},
+	{store.ErrQuota, proto.Response_OTHER, ownText, http.StatusInsufficientStorage},
+	{durable.ErrNoJournals, proto.Response_OTHER, ownText, http.StatusNotImplemented},
+	{durable.ErrLate, proto.Response_OTHER, ownText, http.StatusGatewayTimeout},
+	{rights.ErrDenied, proto.Response_OTHER, ownText, http.StatusForbidden},
 }
 
 // ProblemOf returns how a response reports an error. If a step of a transaction failed, the detail
@@ -79,13 +81,13 @@ func problemOf(err error) Problem {
 			continue
 		}
 		if letters, ok := errors.AsType[*store.LettersError](err); ok {
-			row.Detail = letters.Why
+			row.detail = letters.Why
 		} else if early, ok := errors.AsType[*past.TooLateError](err); ok {
-			row.Detail = early.Error()
-		} else if row.Detail == ownText {
-			row.Detail = err.Error()
+			row.detail = early.Error()
+		} else if row.detail == ownText {
+			row.detail = err.Error()
 		}
-		return row.Problem
+		return Problem{row.code, row.detail, row.status}
 	}
 
 	if p, ok := errors.AsType[*Problem](err); ok {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -23,11 +24,7 @@ type JournalFeed struct{ to atomic.Pointer[journalWatch] }
 // It never blocks. If busy is set, or the tool has not read the earlier ones, another goroutine
 // sends them.
 func (j *JournalFeed) Send(busy bool) {
-	w := j.to.Load()
-	if w == nil {
-		return
-	}
-	if w.isReady() && (busy || !w.trySend()) {
+	if w := j.to.Load(); w != nil && w.isReady() && (busy || !w.trySend()) {
 		w.wakeStream()
 	}
 }
@@ -55,13 +52,10 @@ func onlyReports(events []store.Event) bool {
 }
 
 // sendToJournal is sendEvents for the tool that writes the node's journal.
-func (f *watchStream) sendToJournal(ctx context.Context) {
+func (f *watchStream) sendToJournal(ctx context.Context) error {
 	w := &journalWatch{watchStream: f, wake: make(chan struct{}, 1)}
-	feed := f.cfg.Feed
-	if feed == nil {
-		feed = new(JournalFeed) // nobody calls Send
-	}
-	if older := feed.to.Swap(w); older != nil { // its connection is about to end
+	feed := cmp.Or(f.cfg.Feed, new(JournalFeed)) // nothing calls Send of a new one
+	if older := feed.to.Swap(w); older != nil {  // its connection is about to end
 		older.wakeStream()
 	}
 	defer feed.to.CompareAndSwap(w, nil)
@@ -69,8 +63,7 @@ func (f *watchStream) sendToJournal(ctx context.Context) {
 	for {
 		delayed, replaced, err := w.sendAll(ctx)
 		if err != nil {
-			f.endStream(ctx, f.index, err)
-			return
+			return err
 		}
 
 		var ready <-chan struct{}

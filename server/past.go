@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
@@ -51,34 +52,28 @@ func (c *conn) awaitView(ctx context.Context, rev int64, path string) (store.Vie
 	return c.cfg.Store.At(rev)
 }
 
-// serveRevAt answers a REV with the revision that the tree had at a time.
-func (c *conn) serveRevAt(i int32) error {
-	at := time.UnixMilli(c.call.Time)
-	return c.servePastRev(i, func(ctx context.Context) (int64, error) { return c.cfg.Past.RevAt(ctx, at) })
-}
-
-// serveLastChange answers a REV with the revision of the latest change at or below a path.
-func (c *conn) serveLastChange(i int32) error {
-	path, who := string(c.call.Path), c.who
-	return c.servePastRev(i, func(ctx context.Context) (int64, error) {
-		return c.cfg.Past.LastChange(ctx, path, who.User())
-	})
-}
-
-// servePastRev answers a REV with the revision that find returns. The response has it as at, too,
-// because older nodes ignore the fields of such a request.
-func (c *conn) servePastRev(i int32, find func(context.Context) (int64, error)) error {
+// servePastRev answers a REV with the revision that the tree had at a time, or else with that of
+// the latest change at or below a path. The response has it as at, too, because older nodes ignore
+// the fields of such a request.
+func (c *conn) servePastRev(i int32) error {
 	if !c.allows(access.Read) {
 		return errNoAccess
 	}
-	local := c.call.Local
-	return c.startStream(i, func(ctx context.Context) error {
+	byTime, at := c.call.All(proto.HasTime), time.UnixMilli(c.call.Time)
+	path, who, local := string(c.call.Path), c.who, c.call.Local
+
+	return c.startStream(i, func(ctx context.Context) (err error) {
 		if !local && c.cfg.Sync != nil {
 			if err := c.cfg.Sync(ctx); err != nil {
 				return err
 			}
 		}
-		rev, err := find(ctx)
+		var rev int64
+		if byTime {
+			rev, err = c.cfg.Past.RevAt(ctx, at)
+		} else {
+			rev, err = c.cfg.Past.LastChange(ctx, path, who.User())
+		}
 		if err == nil {
 			c.awaitFinish(i, &reply{flags: valid | done, rev: rev, at: rev})
 		}

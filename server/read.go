@@ -48,11 +48,8 @@ func (c *conn) serveGetOrStat(i int32) error {
 
 // serveRev ignores the fields that it does not use, a revision included.
 func (c *conn) serveRev(i int32) error {
-	if c.call.All(proto.HasTime) {
-		return c.serveRevAt(i)
-	}
-	if c.call.Past && c.call.All(proto.HasPath) {
-		return c.serveLastChange(i)
+	if c.call.All(proto.HasTime) || c.call.Past && c.call.All(proto.HasPath) {
+		return c.servePastRev(i)
 	}
 	c.call.Has &^= proto.HasRev
 	c.call.Path = nil

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/proto"
@@ -268,10 +269,7 @@ func (s *requestTable) grow() {
 	old := len(s.all)
 	size := max(8, 2*old)
 	s.all = append(s.all, make([]request, size-old)...)
-	s.chains = make([]int32, size)
-	for i := range s.chains {
-		s.chains[i] = none
-	}
+	s.chains = slices.Repeat([]int32{none}, size)
 
 	for i := range s.all[:old] {
 		if s.all[i].linked {

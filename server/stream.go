@@ -6,8 +6,8 @@ import (
 )
 
 // startStream serves a request that may last without limit in a goroutine of its own. serve ends
-// the request, or returns an error for endStream. Its context ends with the connection, and when
-// the request is cancelled.
+// the request, or returns an error to end it with; io.EOF ends it as complete. Its context ends
+// with the connection, and when the request is cancelled. Then the request gets no response.
 func (c *conn) startStream(i int32, serve func(ctx context.Context) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -21,8 +21,14 @@ func (c *conn) startStream(i int32, serve func(ctx context.Context) error) error
 	ctx, stop := context.WithCancel(c.ctx)
 	c.requests.all[i].stop = stop
 	c.running.Go(func() {
-		if err := serve(ctx); err != nil {
-			c.endStream(ctx, i, err)
+		switch err := serve(ctx); {
+		case err == nil:
+		case ctx.Err() != nil || err == context.Canceled:
+			c.release(i)
+		case err == io.EOF:
+			c.awaitFinish(i, &reply{flags: done})
+		default:
+			c.awaitFinish(i, failed(err))
 		}
 		stop()
 	})
@@ -50,18 +56,5 @@ func (c *conn) removeStreamLocked(i int32) {
 		s.stream = false
 		c.streams--
 		c.srv.streams.Add(-1)
-	}
-}
-
-// endStream ends a stream with err, or as complete if that is io.EOF. A cancelled stream gets no
-// response.
-func (c *conn) endStream(ctx context.Context, i int32, err error) {
-	switch {
-	case ctx.Err() != nil || err == context.Canceled:
-		c.release(i)
-	case err == io.EOF:
-		c.awaitFinish(i, &reply{flags: done})
-	default:
-		c.awaitFinish(i, failed(err))
 	}
 }

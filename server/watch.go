@@ -26,10 +26,7 @@ func (c *conn) serveWatch(i int32) error {
 		from = c.cfg.Durable.FirstChange(glob)
 	}
 	if c.savesTree.Load() {
-		return c.startWatch(i, from, func(w *watchStream, ctx context.Context) error {
-			w.sendToJournal(ctx)
-			return nil
-		})
+		return c.startWatch(i, from, (*watchStream).sendToJournal)
 	}
 	return c.startWatch(i, from, (*watchStream).sendEvents)
 }
@@ -164,19 +161,12 @@ func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 }
 
 // eventReply returns an event as the response to WAIT.
-func eventReply(e *store.Event) reply {
-	if e.Del {
-		return reply{flags: isDel, path: e.Path, rev: e.Seqn, origin: e.Fields, previous: e.Previous}
+func eventReply(e *store.Event) (r reply) {
+	r = reply{flags: isDel, path: e.Path, rev: e.Seqn, origin: e.Fields, previous: e.Previous}
+	if !e.Del {
+		r.flags, r.value, r.since = isSet, fileValue(e.Value), since{e.Created, e.Writes}
 	}
-	return reply{
-		flags:    isSet,
-		path:     e.Path,
-		value:    fileValue(e.Value),
-		rev:      e.Seqn,
-		origin:   e.Fields,
-		since:    since{e.Created, e.Writes},
-		previous: e.Previous,
-	}
+	return r
 }
 
 // watchReply returns an event as a response to WATCH.

@@ -17,31 +17,23 @@ import (
 
 func (c *conn) serveNop(i int32) error { return c.propose(i, store.EncodeNop(), nil) }
 
-func (c *conn) serveSet(i int32) error {
+func (c *conn) serveSet(i int32) error { return c.proposeChange(i, store.Set, c.call.Value) }
+
+func (c *conn) serveDel(i int32) error { return c.proposeChange(i, store.Del, nil) }
+
+// proposeChange proposes a change of the request's file.
+func (c *conn) proposeChange(i int32, kind store.StepKind, value []byte) error {
 	if err := c.checkPathAndRev(); err != nil {
 		return err
 	}
-	if len(c.call.Value) > c.cfg.MaxValue {
+	if len(value) > c.cfg.MaxValue {
 		return store.ErrValueTooLarge
 	}
 
 	m, err := store.EncodeStep(&store.Step{
-		Kind:   store.Set,
+		Kind:   kind,
 		Path:   borrowString(c.call.Path),
-		Value:  c.call.Value,
-		Rev:    c.call.Rev,
-		Fields: c.changeFields(),
-	})
-	return c.propose(i, m, err)
-}
-
-func (c *conn) serveDel(i int32) error {
-	if err := c.checkPathAndRev(); err != nil {
-		return err
-	}
-	m, err := store.EncodeStep(&store.Step{
-		Kind:   store.Del,
-		Path:   borrowString(c.call.Path),
+		Value:  value,
 		Rev:    c.call.Rev,
 		Fields: c.changeFields(),
 	})
@@ -160,7 +152,10 @@ func (c *conn) propose(i int32, mutation []byte, err error) error {
 	if err != nil {
 		return err
 	}
-	need, err := c.needOf(mutation)
+	if c.call.Durable && c.call.Verb == proto.Request_CHECKIN {
+		return otherError("a CHECKIN cannot be durable")
+	}
+	need, err := c.cfg.Durable.NeedOfWrite(mutation, c.call.Durable)
 	if err != nil {
 		return err
 	}

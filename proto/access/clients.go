@@ -2,10 +2,10 @@ package access
 
 import (
 	"bytes"
-	"github.com/ha/doozer/internal/verbs"
-	"github.com/ha/doozer/proto"
 
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/verbs"
+	"github.com/ha/doozer/proto"
 )
 
 // Identify returns who a client is that presents a secret: one of the cluster's, or the name of a

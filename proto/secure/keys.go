@@ -90,8 +90,7 @@ func (k *Keys) reload() (changed bool, err error) {
 
 // Watch reloads changed files, and warns before the certificate expires, until ctx ends.
 func (k *Keys) Watch(ctx context.Context, log *slog.Logger) {
-	ticker := time.NewTicker(reloadInterval)
-	defer ticker.Stop()
+	tick := time.Tick(reloadInterval)
 	var r reminder
 	for {
 		changed, err := k.reload()
@@ -106,7 +105,7 @@ func (k *Keys) Watch(ctx context.Context, log *slog.Logger) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-tick:
 		}
 	}
 }

@@ -184,12 +184,11 @@ func turnAway(c net.Conn, why error) error {
 		return why
 	}
 
-	flags, detail := int32(proto.Response_VALID|proto.Response_DONE), why.Error()
 	if in.Queue(&proto.Response{
 		Tag:       q.Tag,
-		Flags:     &flags,
+		Flags:     new(int32(proto.Response_VALID | proto.Response_DONE)),
 		ErrCode:   proto.Response_OTHER.Enum(),
-		ErrDetail: &detail,
+		ErrDetail: new(why.Error()),
 	}) == nil {
 		_ = in.Drain() // the client may be gone
 	}

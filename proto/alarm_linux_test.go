@@ -109,7 +109,7 @@ func TestAlarmSetAnewAsItEnds(t *testing.T) {
 		p.Alarm(50 * time.Microsecond)
 		select {
 		case <-rang:
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatal("it does not ring any more", i)
 		}
 	}

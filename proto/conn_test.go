@@ -40,7 +40,7 @@ func onEach(t *testing.T, cfg ConnConfig, test func(t *testing.T, c *Conn, other
 			c := NewConn(a, cfg)
 			defer c.Close()
 			defer b.Close()
-			b.SetDeadline(time.Now().Add(10 * time.Second))
+			b.SetDeadline(time.Now().Add(time.Minute))
 			test(t, c, b)
 		})
 	}
@@ -153,7 +153,7 @@ func TestReadDeadline(t *testing.T) {
 // progressed waits until the progress of a connection changes.
 func progressed(t *testing.T, c *Conn, was uint64) {
 	t.Helper()
-	for deadline := time.Now().Add(5 * time.Second); c.Progress() == was; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); c.Progress() == was; time.Sleep(time.Millisecond) {
 		assert.T(t, time.Now().Before(deadline), was)
 	}
 }

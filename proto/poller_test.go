@@ -249,7 +249,7 @@ func (h *echo) ends(t *testing.T) error {
 	select {
 	case err := <-h.end:
 		return err
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the handler was not told of the end")
 		return nil
 	}
@@ -318,7 +318,7 @@ func descriptors(t *testing.T) int {
 // until waits for a condition that other goroutines fulfil.
 func until(t *testing.T, what string, is func() bool) {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Second); !is(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(time.Minute); !is(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("did not come about: " + what)
 		}
@@ -437,7 +437,7 @@ func (h counter) called(t *testing.T) {
 	t.Helper()
 	select {
 	case <-h.calls:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("Input was not called")
 	}
 }

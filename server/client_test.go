@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ha/doozer/internal/testnet"
 	"github.com/ha/doozer/proto"
 )
 
@@ -88,7 +89,7 @@ type client struct {
 }
 
 func dial(tb testing.TB, h *testServer) *client {
-	conn, err := net.Dial("tcp", h.addr)
+	conn, err := testnet.Dial(networkContext(), "tcp", h.addr)
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -151,23 +152,24 @@ func TestHalfClosedWalks(t *testing.T) {
 
 // A new connection has to make a whole request in time. After that it may be silent without limit.
 func TestNoFirstRequest(t *testing.T) {
-	// also enough for a request on a busy machine
-	h := start(t, func(cfg *Config) { cfg.FirstRequest = 5 * time.Second })
-	quick := dial(t, h)
-	quick.expectQuiet()
-	var slow []*client
-	for _, begin := range []string{"", "\x00", "\x00\x00\x00\x09\x08"} {
-		c := dial(t, h)
-		c.raw([]byte(begin))
-		slow = append(slow, c)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		h := start(t, func(cfg *Config) { cfg.FirstRequest = 5 * time.Second })
+		quick := dial(t, h)
+		quick.expectQuiet()
+		var slow []*client
+		for _, begin := range []string{"", "\x00", "\x00\x00\x00\x09\x08"} {
+			c := dial(t, h)
+			c.raw([]byte(begin))
+			slow = append(slow, c)
+		}
 
-	for _, c := range slow {
-		c.expectEnd()
-	}
-	assert.Equal(t, int64(3), h.srv.cfg.Counts.Ended.Slow.Load())
-	quick.expectQuiet()
-	assert.Equal(t, 0, len(h.log.all()))
+		for _, c := range slow {
+			c.expectEnd()
+		}
+		assert.Equal(t, int64(3), h.srv.cfg.Counts.Ended.Slow.Load())
+		quick.expectQuiet()
+		assert.Equal(t, 0, len(h.log.all()))
+	})
 }
 
 // A client that has sent a part of a request has to send the rest in time. This does not concern

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"log/slog"
-	"net"
 	"os"
 	"runtime"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/testnet"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -230,7 +230,7 @@ func (h *testServer) listen(tb testing.TB, change func(*Config)) {
 		h.srv.verbs = h.verbs
 	}
 
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := testnet.Listen(networkContext(), "127.0.0.1:0")
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -250,6 +250,18 @@ func (h *testServer) listen(tb testing.TB, change func(*Config)) {
 	})
 }
 
+// memory is the network of the tests in virtual time.
+var memory testnet.Network
+
+// networkContext returns a context for the network of a test: that in memory if the caller runs in
+// virtual time, which begins in the year 2000.
+func networkContext() context.Context {
+	if time.Now().Year() < 2020 {
+		return testnet.With(context.Background(), &memory)
+	}
+	return context.Background()
+}
+
 // polling reports whether pollers read the connections.
 var polling = true
 
@@ -263,11 +275,19 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
+// runOnce skips the second run of a long test about the content of answers, which does not depend
+// on what reads the connections.
+func runOnce(t *testing.T) {
+	if !polling {
+		t.Skip("it has run with pollers")
+	}
+}
+
 // pollers returns pollers that end with the test, or none if the system does not support them.
 func pollers(tb testing.TB) []*proto.Poller {
 	var ps []*proto.Poller
 	for range 2 {
-		if !polling {
+		if !polling || !testnet.IsReal(networkContext()) {
 			break
 		}
 		p, err := proto.NewPoller(func() bool { return false })

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -74,22 +75,24 @@ func TestSessions(t *testing.T) {
 
 // A renewal takes effect at once. Its response arrives after half the session time.
 func TestCheckinIsHeld(t *testing.T) {
-	h := start(t, nil)
-	const lease = 5 * time.Second // of which a busy machine does not need half for two requests
-	h.node.write(t, set(t, "/ctl/lease", lease.String()), set(t, "/ctl/sess/s", ""))
-	c := dial(t, h)
-	begun := time.Now()
-	c.send(a(checkin).tag(1).path("s").rev(-1))
-	until(t, "it is prolonged", func() bool {
-		_, rev := h.node.store.View().Get("/ctl/sess/s")
-		return rev == 3
-	})
+	synctest.Test(t, func(t *testing.T) {
+		h := start(t, nil)
+		const lease = 5 * time.Second
+		h.node.write(t, set(t, "/ctl/lease", lease.String()), set(t, "/ctl/sess/s", ""))
+		c := dial(t, h)
+		begun := time.Now()
+		c.send(a(checkin).tag(1).path("s").rev(-1))
+		until(t, "it is prolonged", func() bool {
+			_, rev := h.node.store.View().Get("/ctl/sess/s")
+			return rev == 3
+		})
 
-	c.send(a(self).tag(1))
-	c.expect("tag 1 flags 3 TAG_IN_USE")
-	c.expect("tag 1 flags 3")
-	took := time.Since(begun)
-	assert.T(t, took >= lease/2, took)
+		c.send(a(self).tag(1))
+		c.expect("tag 1 flags 3 TAG_IN_USE")
+		c.expect("tag 1 flags 3")
+		took := time.Since(begun)
+		assert.T(t, took >= lease/2 && took < lease/2+time.Second, took)
+	})
 }
 
 // A CHECKIN whose response is held back can be cancelled, counts as a stream, and ends with its

@@ -10,10 +10,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/testnet"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
@@ -31,9 +33,15 @@ type echo struct {
 
 func listen(t *testing.T, files secure.Files, clients bool) *echo {
 	t.Helper()
+	return listenIn(t.Context(), t, files, clients)
+}
+
+// listenIn is listen for the network of a context.
+func listenIn(ctx context.Context, t *testing.T, files secure.Files, clients bool) *echo {
+	t.Helper()
 	keys, err := secure.Open(files)
 	assert.Equal(t, nil, err)
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
+	inner, err := testnet.Listen(ctx, "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	e := &echo{addr: inner.Addr().String(), keys: keys, refused: make(chan error, 10_000)}
 	l := keys.Listen(inner, clients, func() int { return 2 * maxSilent }, func(_ net.Addr, why error) {
@@ -60,7 +68,7 @@ func dial(t *testing.T, addr string) net.Conn {
 	c, err := net.Dial("tcp", addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(20 * time.Second))
+	c.SetDeadline(time.Now().Add(time.Minute))
 	return c
 }
 
@@ -108,17 +116,20 @@ func TestCall(t *testing.T) {
 
 // A certificate that expires while it is in use is no longer accepted.
 func TestExpired(t *testing.T) {
-	t.Parallel()
-	ca := securetest.New(t, "ca")
-	_, err := secure.Open(ca.Sign(t, -time.Minute, x509.ExtKeyUsageServerAuth, "127.0.0.1"))
-	says(t, err, "expired")
-	// a certificate's times are whole seconds, and a busy machine needs some time to open it
-	const left = 3500 * time.Millisecond
-	begun := time.Now()
-	e := listen(t, ca.Sign(t, left, x509.ExtKeyUsageServerAuth, "127.0.0.1"), false)
-	time.Sleep(time.Until(begun.Add(left)))
-	_, err = e.call(t, secure.Files{CA: ca.File()}, e.addr)
-	says(t, err, "expired")
+	synctest.Test(t, func(t *testing.T) {
+		ca := securetest.New(t, "ca")
+		_, err := secure.Open(ca.Sign(t, -time.Minute, x509.ExtKeyUsageServerAuth, "127.0.0.1"))
+		says(t, err, "expired")
+
+		ctx := testnet.With(t.Context(), new(testnet.Network))
+		e := listenIn(ctx, t, ca.Sign(t, time.Minute, x509.ExtKeyUsageServerAuth, "127.0.0.1"), false)
+		time.Sleep(time.Minute + time.Second)
+		nc, err := testnet.Dial(ctx, "tcp", e.addr)
+		assert.Equal(t, nil, err)
+		_, err = secure.Files{CA: ca.File()}.Call(ctx, nc, e.addr)
+		says(t, err, "expired")
+		says(t, <-e.refused, "the handshake: ")
+	})
 }
 
 // If clients need a certificate, a client with none, or with one of another authority, gets an

@@ -41,11 +41,12 @@ func TestWritersKeepTheirOrder(t *testing.T) {
 // writeAndCheck writes to c from many goroutines.
 func writeAndCheck(t *testing.T, c *Conn, other net.Conn) {
 	const writers, count = 8, 300
+	value := make([]byte, count*count/2)
 	var all sync.WaitGroup
 	for w := range int32(writers) {
 		all.Go(func() {
 			for i := range int32(count) {
-				if err := c.Queue(request(w*count+i, make([]byte, int(i)*int(i)/2))); err != nil {
+				if err := c.Queue(request(w*count+i, value[:i*i/2])); err != nil {
 					t.Error(err)
 				}
 				c.Flush()

@@ -257,13 +257,19 @@ func (h *echo) ends(t *testing.T) error {
 
 // frames returns n random messages, and their encoding as frames.
 func frames(rnd *rand.Rand, n, most int) (msgs []raw, wire []byte) {
+	pool := make(raw, 0, 2*most+8) // each message is a part of it
+	for len(pool) < 2*most {
+		pool = binary.LittleEndian.AppendUint64(pool, rnd.Uint64())
+	}
+
+	total := 0
 	for range n {
 		size := rnd.IntN(most + 1)
-		m := make(raw, 0, size+8)
-		for len(m) < size {
-			m = binary.LittleEndian.AppendUint64(m, rnd.Uint64())
-		}
-		msgs, wire = append(msgs, m[:size]), AppendFrame(wire, m[:size])
+		msgs, total = append(msgs, pool[rnd.IntN(most+1):][:size]), total+headerLen+size
+	}
+	wire = make([]byte, 0, total)
+	for _, m := range msgs {
+		wire = AppendFrame(wire, m)
 	}
 	return msgs, wire
 }

@@ -121,11 +121,13 @@ func (c *client) raw(b []byte) {
 	}
 }
 
+// recv returns the next response. It is called so often that it marks itself as a helper only when
+// it fails.
 func (c *client) recv() *proto.Response {
-	c.tb.Helper()
 	frame, ok := c.in.Next()
 	if !ok {
 		if err := c.in.Read(); err != nil {
+			c.tb.Helper()
 			c.tb.Fatal(err)
 		}
 		frame, _ = c.in.Next()
@@ -133,6 +135,16 @@ func (c *client) recv() *proto.Response {
 	r := new(proto.Response)
 	if err := r.UnmarshalVT(frame); err != nil {
 		c.tb.Fatal(err)
+	}
+	return r
+}
+
+// recvOK returns the next response, which must be no error.
+func (c *client) recvOK() *proto.Response {
+	r := c.recv()
+	if r.ErrCode != nil {
+		c.tb.Helper()
+		c.tb.Fatal(show(r))
 	}
 	return r
 }

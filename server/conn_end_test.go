@@ -53,9 +53,7 @@ func TestHalfClosedIsAnswered(t *testing.T) {
 
 		answers := make(map[int32]bool)
 		for range len(asks) - 1 {
-			r := c.recv()
-			assert.T(t, r.ErrCode == nil, show(r))
-			answers[r.GetTag()] = true
+			answers[c.recvOK().GetTag()] = true
 		}
 		assert.Equal(t, len(asks)-1, len(answers))
 		assert.T(t, !answers[1000])
@@ -125,9 +123,11 @@ func TestHalfClosedAndNeverReads(t *testing.T) {
 func TestHalfClosedWalks(t *testing.T) {
 	const files, walks = 2000, 10
 	h := start(t, nil)
+	var writes [][]byte
 	for i := range files {
-		h.node.write(t, set(t, fmt.Sprint("/w/", i), strings.Repeat("x", 1000)))
+		writes = append(writes, set(t, fmt.Sprint("/w/", i), strings.Repeat("x", 1000)))
 	}
+	h.node.write(t, writes...)
 
 	c := dial(t, h)
 	for i := range int32(walks) {
@@ -137,9 +137,7 @@ func TestHalfClosedWalks(t *testing.T) {
 	c.closeWrite()
 	entries, ends := 0, 0
 	for ends < walks {
-		r := c.recv()
-		assert.T(t, r.ErrCode == nil, show(r))
-		if r.GetFlags()&done != 0 {
+		if c.recvOK().GetFlags()&done != 0 {
 			ends++
 		} else {
 			entries++

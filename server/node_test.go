@@ -166,13 +166,14 @@ func (n *testNode) write(tb testing.TB, mutations ...[]byte) {
 	}
 
 	n.Propose(ps)
+	late := time.After(patience)
 	for range mutations {
 		select {
 		case err := <-done:
 			if err != nil {
 				tb.Fatal(err)
 			}
-		case <-time.After(patience):
+		case <-late:
 			tb.Fatal("a write was not applied")
 		}
 	}

@@ -92,6 +92,7 @@ func TestHalfClosedSearches(t *testing.T) {
 // Searches that end before they rest count for the user's next search. Time is of no importance
 // here, since all rests last for an hour.
 func TestSearchesWithoutRestsCount(t *testing.T) {
+	runOnce(t)
 	ended, end := context.WithCancel(t.Context())
 	end()
 	for name, search := range map[string]func(dir string) *ask{

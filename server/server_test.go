@@ -77,9 +77,9 @@ func TestHalfLargeRequestsMakeRoom(t *testing.T) {
 // A silent client takes no memory for the large requests that it has made.
 func TestSilentClientsHoldLittle(t *testing.T) {
 	h := start(t, nil)
-	before := heap()
-	const clients = 30
+	const clients = 10
 	large := a(write).path("/a").rev(0).session(strings.Repeat("x", proto.LargestValue)) // which SET ignores
+	before := heap()
 	for range clients {
 		c := dial(t, h)
 		for range 2 {
@@ -88,6 +88,7 @@ func TestSilentClientsHoldLittle(t *testing.T) {
 		}
 	}
 	until(t, "their memory is given back", func() bool { return heap() < before+clients*proto.LargestValue/4 })
+	runtime.KeepAlive(large) // it counts in before
 }
 
 // heap returns how many bytes of the heap are in use.

@@ -159,12 +159,10 @@ func TestHeldCheckinsAtRandom(t *testing.T) {
 					continue
 				}
 
-				for left := true; left; {
-					answered[c.recv().GetTag()]++
-					left = false
-					for tag := range asked {
-						left = left || answered[tag] == 0
-					}
+				for len(asked) > 0 {
+					tag := c.recv().GetTag()
+					answered[tag]++
+					delete(asked, tag)
 				}
 
 				for tag, n := range answered {

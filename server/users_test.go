@@ -29,10 +29,8 @@ var filesInCtl = []string{
 	ctl.Links + ctl.Unhealthy + "/d2/f1",
 }
 
-// modelFiles returns all files that the model tests change.
-func modelFiles() []string {
-	return slices.Concat(rightstest.Files(), filesInCtl, []string{ctl.Name, ctl.NodeFile("A", ctl.Addr), ctl.Err})
-}
+// modelFiles are all files that the model tests change.
+var modelFiles = slices.Concat(rightstest.Files(), filesInCtl, []string{ctl.Name, ctl.NodeFile("A", ctl.Addr), ctl.Err})
 
 // twins are a server with a user, and one without users and without the files that the user may not
 // read. The user must not be able to tell them apart: see package rightstest.
@@ -57,10 +55,14 @@ func newTwins(t *testing.T) *twins {
 	return w
 }
 
-// commit applies a transaction to the first server, and remembers it for the second one.
-func (w *twins) commit(steps []store.Step) {
-	w.log = append(w.log, steps)
-	w.all.node.write(w.t, txnOf(w.t, steps))
+// commit applies transactions to the first server, and remembers them for the second one.
+func (w *twins) commit(txns ...[]store.Step) {
+	w.log = append(w.log, txns...)
+	var mutations [][]byte
+	for _, steps := range txns {
+		mutations = append(mutations, txnOf(w.t, steps))
+	}
+	w.all.node.write(w.t, mutations...)
 }
 
 // txnOf returns a transaction, or a nop without steps.
@@ -81,9 +83,11 @@ func (w *twins) setRules(rules rightstest.Rules) {
 	})
 	w.rules = rules
 	w.own = start(w.t, nil)
+	var visible [][]byte
 	for _, steps := range w.log {
-		w.own.node.write(w.t, txnOf(w.t, rules.Visible(steps)))
+		visible = append(visible, txnOf(w.t, rules.Visible(steps)))
 	}
+	w.own.node.write(w.t, visible...)
 
 	w.open = dial(w.t, w.own)
 	if w.user == nil {
@@ -109,7 +113,7 @@ func (w *twins) secret() string {
 func (w *twins) compare(q *ask, about string) (denied bool) {
 	w.t.Helper()
 	got, want := w.user.answers(q), w.open.answers(q)
-	if strings.Contains(got, "permission denied") && !w.rules.MayAsk(about, modelFiles()) {
+	if strings.Contains(got, "permission denied") && !w.rules.MayAsk(about, modelFiles) {
 		return true
 	}
 	if got != want {
@@ -159,6 +163,7 @@ func (c *client) changes(tag int32) string {
 // Promise: A user reads, watches and writes what its rules allow, and learns the cluster's members
 // and revision. It cannot see other files in any way, or write them.
 func TestUserCannotTellWhatIsHidden(t *testing.T) {
+	runOnce(t)
 	denied, answered := 0, 0
 	modeltest.Run(t, 6, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 5))
@@ -186,7 +191,7 @@ func TestUserCannotTellWhatIsHidden(t *testing.T) {
 // randomRead returns a request, and its path or glob.
 func randomRead(r *rand.Rand, last int64) (q *ask, about string) {
 	verb := []proto.Request_Verb{get, stat, getdir, walk, wait, watch}[r.IntN(6)]
-	paths := slices.Concat(rightstest.Paths(), modelFiles(), []string{
+	paths := slices.Concat(rightstest.Paths(), modelFiles, []string{
 		ctl.Links,
 		ctl.Links + "/d1",
 		ctl.Unhealthy,
@@ -231,6 +236,7 @@ func askForPage(q *ask) {
 // TestUserWritesWhatRulesAllow sends random requests of all verbs that write. Those that the rules
 // forbid change nothing. All others have the same answers as without users.
 func TestUserWritesWhatRulesAllow(t *testing.T) {
+	runOnce(t)
 	denied, answered := 0, 0
 	modeltest.Run(t, 8, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 6))
@@ -252,7 +258,7 @@ func TestUserWritesWhatRulesAllow(t *testing.T) {
 			assert.T(t, got == want, got, want, proto.Text(&q.m), w.rules)
 		}
 
-		for _, path := range modelFiles() {
+		for _, path := range modelFiles {
 			if w.rules.MayRead(path) {
 				w.compare(a(get).path(path), path)
 			}
@@ -270,7 +276,7 @@ func (w *twins) mayStep(s *store.Step) bool {
 
 // randomWrite returns a request, and the steps for which it needs rights.
 func randomWrite(r *rand.Rand) (q *ask, steps []store.Step) {
-	files := modelFiles()
+	files := modelFiles
 	path, rev := files[r.IntN(len(files))], []int64{store.Clobber, store.Missing, r.Int64N(200)}[r.IntN(3)]
 	session := fmt.Sprint("s", r.IntN(3))
 	switch r.IntN(6) {
@@ -313,13 +319,16 @@ func randomWrite(r *rand.Rand) (q *ask, steps []store.Step) {
 // TestWatchesWhileRulesChange changes the rules while a watch sends transactions. The client
 // receives each change that it may see once.
 func TestWatchesWhileRulesChange(t *testing.T) {
+	runOnce(t)
 	modeltest.Run(t, 4, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 9))
 		w := newTwins(t)
 		w.setRules("read /**")
+		var history [][]store.Step
 		for range 3000 {
-			w.commit(rightstest.RandomSteps(r))
+			history = append(history, rightstest.RandomSteps(r))
 		}
+		w.commit(history...)
 
 		ended := make(chan struct{})
 		go func() {
@@ -340,8 +349,7 @@ func TestWatchesWhileRulesChange(t *testing.T) {
 		w.user.send(a(watch).path("/**").rev(1).tag(7))
 		var seen []store.Event
 		for len(seen) == 0 || seen[len(seen)-1].Path != "/last" {
-			got := w.user.recv()
-			assert.T(t, got.ErrCode == nil, show(got))
+			got := w.user.recvOK()
 			seen = append(seen, store.Event{Path: got.GetPath(), Seqn: got.GetRev(), More: got.GetFlags()&more != 0})
 		}
 

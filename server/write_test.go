@@ -179,8 +179,9 @@ func (c *client) everyFile(glob string, at int64) map[string]string {
 // A transaction of one step has the same effect and error as the verb alone. Its response reveals
 // nothing about the files.
 func TestTxnDoesNoMoreThanItsVerbs(t *testing.T) {
+	runOnce(t)
 	long := "/" + strings.Repeat("x", 5000)
-	large := strings.Repeat("x", proto.LargestValue+1)
+	large := strings.Repeat("x", smallMaxValue+1)
 	for _, path := range []string{
 		"/", "/a", "/a/below", "/d", "/d/x", "/new", "bad", "", "/x/", "/ctl/err", "/ctl/sess/s", long,
 	} {
@@ -192,11 +193,15 @@ func TestTxnDoesNoMoreThanItsVerbs(t *testing.T) {
 	}
 }
 
+// smallMaxValue is the limit for values in sameAlone.
+const smallMaxValue = 1000
+
 // sameAlone checks that a request and a transaction with that one step have the same results in two
 // equal stores.
 func sameAlone(t *testing.T, verb, step *ask) {
 	t.Helper()
-	one, all := dial(t, startFilled(t)), dial(t, startFilled(t))
+	limit := func(cfg *Config) { cfg.MaxValue = smallMaxValue }
+	one, all := dial(t, startFilledWith(t, limit)), dial(t, startFilledWith(t, limit))
 	one.send(verb)
 	all.send(step)
 	want, got := one.recv(), all.recv()

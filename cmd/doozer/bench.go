@@ -19,11 +19,10 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-func benchVerb() verb {
-	return verb{
-		name: "bench", tidies: true, formats: "json", durable: true,
-		brief: "measure how fast the cluster is",
-		help: `Writes and then reads files below a new directory, /bench-<random>, over one
+var benchVerb = verb{
+	name: "bench", tidies: true, formats: "json", durable: true,
+	brief: "measure how fast the cluster is",
+	help: `Writes and then reads files below a new directory, /bench-<random>, over one
 connection. Prints how many operations there were in a second, and how long they
 took.
 
@@ -34,14 +33,13 @@ took.
 - The figures include this machine and its network.
 - The files are deleted at the end, also after an interruption.
 `,
-		setup: func(fs *flag.FlagSet) action {
-			b := benchmark{n: 10_000, clients: 16, size: 100}
-			fs.Var((*quantity.Int)(&b.n), "count", "operations of each kind, a `number` from 1 to 1000000")
-			fs.Var((*quantity.Int)(&b.clients), "c", "operations at a time, a `number` from 1 to 1024")
-			fs.Var((*quantity.Int)(&b.size), "size", "the size of a value, in `bytes`")
-			return b.run
-		},
-	}
+	setup: func(fs *flag.FlagSet) action {
+		b := benchmark{n: 10_000, clients: 16, size: 100}
+		fs.Var((*quantity.Int)(&b.n), "count", "operations of each kind, a `number` from 1 to 1000000")
+		fs.Var((*quantity.Int)(&b.clients), "c", "operations at a time, a `number` from 1 to 1024")
+		fs.Var((*quantity.Int)(&b.size), "size", "the size of a value, in `bytes`")
+		return b.run
+	},
 }
 
 // benchmark writes and then reads files, with several clients.

@@ -12,11 +12,10 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-func completionVerb() verb {
-	return verb{
-		name: "completion", args: "bash|zsh|fish", min: 1, max: 1, connects: true,
-		brief: "print a script for the shell",
-		help: `Prints a script that completes verbs, flags and paths.
+var completionVerb = verb{
+	name: "completion", args: "bash|zsh|fish", min: 1, max: 1, connects: true,
+	brief: "print a script for the shell",
+	help: `Prints a script that completes verbs, flags and paths.
 
     $ doozer completion bash >/etc/bash_completion.d/doozer
     $ doozer completion zsh >"${fpath[1]}/_doozer"
@@ -27,9 +26,8 @@ func completionVerb() verb {
 - The package bash-completion reads the folder in the example. Without it, put
   "source <(doozer completion bash)" into ~/.bashrc.
 `,
-		run:      printCompletion,
-		complete: byPosition(oneOf("bash", "zsh", "fish")),
-	}
+	run:      printCompletion,
+	complete: byPosition(oneOf("bash", "zsh", "fish")),
 }
 
 // printCompletion prints a script that package cobra generates. It calls "doozer __complete", which

@@ -81,7 +81,7 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 	}
 
 	switch {
-	case rec.Message == "another cluster answers" && !r.inv.everyChange:
+	case rec.Message == "another cluster answers" && !r.inv.verb.waits:
 		r.reportMove(attribute(rec, "why"))
 	case rec.Message == "a service cannot be registered":
 		r.inv.report("the service is not listed: %s; trying again", attribute(rec, "err"))
@@ -102,7 +102,7 @@ func attribute(rec slog.Record, key string) (text string) {
 
 // reportMove prints why another cluster answers.
 func (r *reachLog) reportMove(why string) {
-	if r.inv.patient {
+	if r.inv.verb.patient {
 		why += "; going on with the files of the other cluster"
 	}
 	r.inv.report("%s", why)
@@ -112,7 +112,7 @@ func (r *reachLog) reportAway() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	meanwhile := "waiting"
-	if r.inv.patient {
+	if r.inv.verb.patient {
 		meanwhile = "going on without it"
 	}
 	if r.away != nil {

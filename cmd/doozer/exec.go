@@ -16,11 +16,10 @@ import (
 	"github.com/ha/doozer/internal/textfile"
 )
 
-func execVerb() verb {
-	return verb{
-		name: "exec", args: "<dir> <command...>", min: 1, max: 1, runs: true, patient: true,
-		brief: "run a command with files as environment",
-		help: `Runs a command with the files below the directory as variables: the file
+var execVerb = verb{
+	name: "exec", args: "<dir> <command...>", min: 1, max: 1, runs: true, patient: true,
+	brief: "run a command with files as environment",
+	help: `Runs a command with the files below the directory as variables: the file
 <dir>/db/host is DB_HOST. When one of them changes, the command is asked to end,
 and runs again.
 
@@ -40,13 +39,12 @@ and runs again.
   the command too, so protect the directory from writes.
 - See also "doozer help commands".
 `,
-		setup: func(fs *flag.FlagSet) action {
-			var x execution
-			fs.BoolVar(&x.once, "once", false, "do not run the command again")
-			fs.BoolVar(&x.empty, "empty", false, "run the command even if there are no files")
-			return x.run
-		},
-	}
+	setup: func(fs *flag.FlagSet) action {
+		var x execution
+		fs.BoolVar(&x.once, "once", false, "do not run the command again")
+		fs.BoolVar(&x.empty, "empty", false, "run the command even if there are no files")
+		return x.run
+	},
 }
 
 // execution runs a command with files as its environment.

@@ -19,12 +19,11 @@ import (
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 )
 
-func exportVerb() verb {
-	return verb{
-		name: "export", args: "<path> <dir|file.jsonl|->", min: 2, max: 2, atRev: true, atNode: true, tidies: true,
-		force: "overwrite existing files",
-		brief: "write files of the tree into a folder",
-		help: `Writes the file, or all files below the directory, into a folder, and prints how
+var exportVerb = verb{
+	name: "export", args: "<path> <dir|file.jsonl|->", min: 2, max: 2, atRev: true, atNode: true, tidies: true,
+	force: "overwrite existing files",
+	brief: "write files of the tree into a folder",
+	help: `Writes the file, or all files below the directory, into a folder, and prints how
 many. To a name that ends in .jsonl, or to standard output (-), it writes JSON
 objects, one a line. They have "path", "rev", and "value", or "base64" if the
 value is not UTF-8. A file with a lifetime has the "event" "set for 10m0s", and
@@ -43,15 +42,14 @@ one that belongs to a session, such as a registered server, has "session".
 - Without -f the target must not exist, or be an empty folder. A file named . or
   .. is an error, since no folder can have it. Nothing is written then.
 `,
-		setup: func(flags *flag.FlagSet) action {
-			var mode cli.FileMode
-			flags.Var(&mode, "mode", cli.FileModeHelp)
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				return inv.exportFiles(ctx, args[0], args[1], mode)
-			}
-		},
-		complete: byPosition(treePath, localFile),
-	}
+	setup: func(flags *flag.FlagSet) action {
+		var mode cli.FileMode
+		flags.Var(&mode, "mode", cli.FileModeHelp)
+		return func(ctx context.Context, inv *invocation, args []string) error {
+			return inv.exportFiles(ctx, args[0], args[1], mode)
+		}
+	},
+	complete: byPosition(treePath, localFile),
 }
 
 func (inv *invocation) exportFiles(ctx context.Context, from, to string, mode cli.FileMode) error {

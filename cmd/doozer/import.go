@@ -14,12 +14,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-func importVerb() verb {
-	return verb{
-		name: "import", args: "<dir|file.jsonl|-> <path>", min: 2, max: 2, tidies: true, formats: "json", durable: true,
-		force: "overwrite existing files",
-		brief: "write a folder's files into the tree",
-		help: `Writes the files of a folder below <path>, and prints how many. It also reads
+var importVerb = verb{
+	name: "import", args: "<dir|file.jsonl|-> <path>", min: 2, max: 2, tidies: true, formats: "json", durable: true,
+	force: "overwrite existing files",
+	brief: "write a folder's files into the tree",
+	help: `Writes the files of a folder below <path>, and prints how many. It also reads
 JSON objects, one a line, from a file or from standard input (-), as export and
 "doozer-backup export" print them. They have "path", which is taken as below
 <path>, and "value" or "base64", and can have "ttl", a lifetime as in 10m. The
@@ -44,15 +43,14 @@ no equal, see https://github.com/ha/doozer/blob/main/doc/moving.md.
   folder. The folder itself can be named by a link.
 - Names consist of letters, digits and . - _ : @ % + and , without spaces.
 `,
-		setup: func(flags *flag.FlagSet) action {
-			var im importer
-			flags.BoolVar(&im.skip, "n", false, "keep existing files")
-			flags.StringVar(&im.dirValue, "dir-value", "",
-				"if a directory has a value, write it to the file `name` in it")
-			return im.importFiles
-		},
-		complete: byPosition(localFile, treePath),
-	}
+	setup: func(flags *flag.FlagSet) action {
+		var im importer
+		flags.BoolVar(&im.skip, "n", false, "keep existing files")
+		flags.StringVar(&im.dirValue, "dir-value", "",
+			"if a directory has a value, write it to the file `name` in it")
+		return im.importFiles
+	},
+	complete: byPosition(localFile, treePath),
 }
 
 // importer collects the files of an import, in any of its formats.
@@ -90,12 +88,11 @@ func (im *importer) importFiles(ctx context.Context, inv *invocation, args []str
 	return im.writeFiles(ctx)
 }
 
-func cpVerb() verb {
-	return verb{
-		name: "cp", args: "<from> <to>", min: 2, max: 2, atRev: true, tidies: true, formats: "json", durable: true,
-		force: "overwrite existing files",
-		brief: "copy a file, or all below a directory",
-		help: `Copies a file to the path <to>, or all files below a directory to below <to>.
+var cpVerb = verb{
+	name: "cp", args: "<from> <to>", min: 2, max: 2, atRev: true, tidies: true, formats: "json", durable: true,
+	force: "overwrite existing files",
+	brief: "copy a file, or all below a directory",
+	help: `Copies a file to the path <to>, or all files below a directory to below <to>.
 Prints how many files were written. With -at or -r it copies an old state.
 
     $ doozer cp /config /config-old
@@ -108,13 +105,12 @@ Prints how many files were written. With -at or -r it copies an old state.
 - Copies have the lifetimes of the files. In a copy of a directory, files of a
   session that lives, such as registered servers, belong to it, too.
 `,
-		setup: func(flags *flag.FlagSet) action {
-			var p bulkWrite
-			flags.BoolVar(&p.skip, "n", false, "keep existing files")
-			return p.copySubtree
-		},
-		complete: byPosition(treePath, treePath),
-	}
+	setup: func(flags *flag.FlagSet) action {
+		var p bulkWrite
+		flags.BoolVar(&p.skip, "n", false, "keep existing files")
+		return p.copySubtree
+	},
+	complete: byPosition(treePath, treePath),
 }
 
 func (p *bulkWrite) copySubtree(ctx context.Context, inv *invocation, args []string) error {

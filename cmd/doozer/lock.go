@@ -18,11 +18,10 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-func lockVerb() verb {
-	return verb{
-		name: "lock", args: "<path> <command...>", min: 1, max: 1, runs: true, holds: true,
-		brief: "run a command while holding a lock",
-		help: `Waits for the lock, and runs the command while holding it. The command finds a
+var lockVerb = verb{
+	name: "lock", args: "<path> <command...>", min: 1, max: 1, runs: true, holds: true,
+	brief: "run a command while holding a lock",
+	help: `Waits for the lock, and runs the command while holding it. The command finds a
 fencing token in DOOZER_LOCK_TOKEN. It is higher than the token of every earlier
 holder: what the lock protects should refuse a token that is lower than one it
 has seen. DOOZER_LOCK_FILE is the file that holds the lock, and the token is its
@@ -42,24 +41,23 @@ revision, so a write can depend on it:
   quorum for some seconds.
 - See also "doozer help commands".
 `,
-		setup: func(fs *flag.FlagSet) action {
-			try := fs.Bool("n", false, "do not wait")
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				return inv.runLocked(ctx, args[0], !*try,
-					func(ctx context.Context, s *client.Session) (*client.Lock, error) {
-						take := s.Lock
-						if *try {
-							take = s.TryLock
-						}
-						l, err := take(ctx, args[0])
-						if errors.Is(err, client.ErrLocked) {
-							return nil, exitError{exitLocked, err}
-						}
-						return l, nameRequest("lock "+args[0], err)
-					})
-			}
-		},
-	}
+	setup: func(fs *flag.FlagSet) action {
+		try := fs.Bool("n", false, "do not wait")
+		return func(ctx context.Context, inv *invocation, args []string) error {
+			return inv.runLocked(ctx, args[0], !*try,
+				func(ctx context.Context, s *client.Session) (*client.Lock, error) {
+					take := s.Lock
+					if *try {
+						take = s.TryLock
+					}
+					l, err := take(ctx, args[0])
+					if errors.Is(err, client.ErrLocked) {
+						return nil, exitError{exitLocked, err}
+					}
+					return l, nameRequest("lock "+args[0], err)
+				})
+		}
+	},
 }
 
 // explainWait prints a warning if the command still waits for a lock after some time, and the
@@ -127,40 +125,38 @@ func (inv *invocation) runLocked(
 	})
 }
 
-func electVerb() verb {
-	return verb{
-		name: "elect", args: "<path> <value> <command...>", min: 2, max: 2, runs: true, holds: true,
-		brief: "run a command while being the leader",
-		help: `Joins an election, and runs the command while this process is the leader. Others
+var electVerb = verb{
+	name: "elect", args: "<path> <value> <command...>", min: 2, max: 2, runs: true, holds: true,
+	brief: "run a command while being the leader",
+	help: `Joins an election, and runs the command while this process is the leader. Others
 can read the value, usually an address, with "doozer leader".
 
     $ doozer elect /db/leader 10.0.0.1:5432 sh -c './lead $DOOZER_LOCK_TOKEN'
 
 - The election needs a directory of its own. Everything else is as with lock.
 `,
-		setup: func(fs *flag.FlagSet) action {
-			try := fs.Bool("n", false, "do not wait")
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				if checkPath(args[0], false) == nil {
-					inv.warnOfNoValue(args[1])
-				}
-				return inv.runLocked(ctx, args[0], !*try,
-					func(ctx context.Context, s *client.Session) (*client.Lock, error) {
-						l, err := campaign(ctx, inv.client.Election(args[0]), s, []byte(args[1]), !*try)
-						if errors.Is(err, client.ErrLocked) {
-							return nil, exitError{
-								exitLocked,
-								fmt.Errorf("elect %s: another process is the leader", args[0]),
-							}
-						}
-						if err != nil {
-							return nil, nameRequest("elect "+args[0], err)
-						}
-						return l.Lock, nil
-					})
+	setup: func(fs *flag.FlagSet) action {
+		try := fs.Bool("n", false, "do not wait")
+		return func(ctx context.Context, inv *invocation, args []string) error {
+			if checkPath(args[0], false) == nil {
+				inv.warnOfNoValue(args[1])
 			}
-		},
-	}
+			return inv.runLocked(ctx, args[0], !*try,
+				func(ctx context.Context, s *client.Session) (*client.Lock, error) {
+					l, err := campaign(ctx, inv.client.Election(args[0]), s, []byte(args[1]), !*try)
+					if errors.Is(err, client.ErrLocked) {
+						return nil, exitError{
+							exitLocked,
+							fmt.Errorf("elect %s: another process is the leader", args[0]),
+						}
+					}
+					if err != nil {
+						return nil, nameRequest("elect "+args[0], err)
+					}
+					return l.Lock, nil
+				})
+		}
+	},
 }
 
 // campaign makes a session the leader. Without wait it returns client.ErrLocked if there is another
@@ -199,11 +195,10 @@ func campaign(
 	return l, err
 }
 
-func leaderVerb() verb {
-	return verb{
-		name: "leader", args: "<path>", min: 1, max: 1, tidies: true, connects: true, formats: "json, raw",
-		brief: "print who won an election",
-		help: `Prints "<token> <value>" of the leader that "doozer elect" made at this path.
+var leaderVerb = verb{
+	name: "leader", args: "<path>", min: 1, max: 1, tidies: true, connects: true, formats: "json, raw",
+	brief: "print who won an election",
+	help: `Prints "<token> <value>" of the leader that "doozer elect" made at this path.
 
     $ doozer leader /db/leader
     27 10.0.0.1:5432
@@ -215,31 +210,30 @@ func leaderVerb() verb {
 - A file that belongs to no session is not a candidate.
 - Exit status 22: there is no leader.
 `,
-		setup: func(fs *flag.FlagSet) action {
-			follow := fs.Bool("follow", false, "print each new leader")
-			return func(ctx context.Context, inv *invocation, args []string) error {
-				if err := inv.connect(ctx, *follow); err != nil {
-					return err
-				}
-				e := inv.client.Election(args[0])
-				if *follow {
-					return inv.followLeader(ctx, e)
-				}
-
-				l, err := e.Leader(ctx)
-				if err == nil {
-					l, err = inv.verifyLeader(ctx, l)
-				}
-				if err == nil && l.Token == 0 {
-					err = fmt.Errorf("%s has no leader: %w", args[0], client.ErrNoEnt)
-				}
-				if err != nil {
-					return err
-				}
-				return inv.printLeader(l)
+	setup: func(fs *flag.FlagSet) action {
+		follow := fs.Bool("follow", false, "print each new leader")
+		return func(ctx context.Context, inv *invocation, args []string) error {
+			if err := inv.connect(ctx, *follow); err != nil {
+				return err
 			}
-		},
-	}
+			e := inv.client.Election(args[0])
+			if *follow {
+				return inv.followLeader(ctx, e)
+			}
+
+			l, err := e.Leader(ctx)
+			if err == nil {
+				l, err = inv.verifyLeader(ctx, l)
+			}
+			if err == nil && l.Token == 0 {
+				err = fmt.Errorf("%s has no leader: %w", args[0], client.ErrNoEnt)
+			}
+			if err != nil {
+				return err
+			}
+			return inv.printLeader(l)
+		}
+	},
 }
 
 // verifyLeader returns l if its file belongs to a session, and otherwise no leader: the file of a
@@ -293,11 +287,10 @@ func (inv *invocation) printLeader(l client.Leader) error {
 	return inv.printLine(object, "%d %s", l.Token, cli.PrintableValue(string(l.Value)))
 }
 
-func locksVerb() verb {
-	return verb{
-		name: "locks", args: "[glob]", max: 1, atRev: true, atNode: true, formats: "json",
-		brief: "list locks, and who holds them",
-		help: `Lists the locks and elections whose paths match the glob, or all of them: the
+var locksVerb = verb{
+	name: "locks", args: "[glob]", max: 1, atRev: true, atNode: true, formats: "json",
+	brief: "list locks, and who holds them",
+	help: `Lists the locks and elections whose paths match the glob, or all of them: the
 fencing token, how many others wait, whose session holds the lock, and how long
 ago it asked for it.
 
@@ -312,8 +305,7 @@ ago it asked for it.
   "doozer del /ctl/sess/<session> -1". All files of the session are deleted.
 - -o json prints the whole queue, the holder first.
 `,
-		run: printLocks,
-	}
+	run: printLocks,
 }
 
 // lock is a lock or an election, with the files of its queue in order.

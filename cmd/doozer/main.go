@@ -27,24 +27,23 @@ type invocation struct {
 	errs   io.Writer
 	life   context.Context // ends by a signal, but not by -t
 
-	addr        string
-	addrs       int           // how often -a was given
-	tls         client.Files  // -tlsca and so on
-	limit       time.Duration // -t; 0: none
-	rev         *int64        // -r, or the revision that a write compares with; nil: not given
-	at          time.Time     // -at; zero: not given
-	local       bool          // -local
-	durable     bool          // -durable
-	force       bool          // -f
-	lifetime    time.Duration // -ttl; 0: none
-	format      string        // -o
-	color       colors        // -color
-	patient     bool          // its command or rendering continues when no node can be reached
-	everyChange bool          // its verb waits for changes, and ends if it may have missed one
-	command     []string      // to run, of a verb that runs one
-	grace       time.Duration // for that to end, once it was asked to
-	lease       time.Duration // of its session; 0: that of the cluster
-	held        func() error  // if not nil: whether what it needs is held still, at once
+	verb     verb // that it executes
+	addr     string
+	addrs    int           // how often -a was given
+	tls      client.Files  // -tlsca and so on
+	limit    time.Duration // -t; 0: none
+	rev      *int64        // -r, or the revision that a write compares with; nil: not given
+	at       time.Time     // -at; zero: not given
+	local    bool          // -local
+	durable  bool          // -durable
+	force    bool          // -f
+	lifetime time.Duration // -ttl; 0: none
+	format   string        // -o
+	color    colors        // -color
+	command  []string      // to run, of a verb that runs one
+	grace    time.Duration // for that to end, once it was asked to
+	lease    time.Duration // of its session; 0: that of the cluster
+	held     func() error  // if not nil: whether what it needs is held still, at once
 
 	signals  *signals       // of a verb that has something to clean up
 	children *proc.Children // reaps the processes that doozer inherits
@@ -94,8 +93,9 @@ func (inv *invocation) run(args []string) (status int, by os.Signal) {
 	return status, by
 }
 
-// runVerb executes a verb. It connects first if the verb needs that.
-func (inv *invocation) runVerb(v *verb, act action, words []string) (err error) {
+// runVerb executes the verb. It connects first if the verb needs that.
+func (inv *invocation) runVerb(words []string) (err error) {
+	v := inv.verb
 	if inv.addrs > 1 {
 		return usageError("-a is there twice: <address>,<address> names several nodes")
 	}
@@ -126,7 +126,6 @@ func (inv *invocation) runVerb(v *verb, act action, words []string) (err error) 
 	defer inv.hangUp()
 	defer func() { err = inTime(ctx, err) }()
 
-	inv.patient, inv.everyChange = v.patient, v.waits
 	if !v.connects && !v.runs {
 		if err := inv.connect(ctx, v.waits); err != nil {
 			return err
@@ -138,9 +137,9 @@ func (inv *invocation) runVerb(v *verb, act action, words []string) (err error) 
 		}
 	}
 	if v.atRev && !v.waits && inv.rev != nil {
-		return inv.readAt(ctx, func() error { return act(ctx, inv, words) })
+		return inv.readAt(ctx, func() error { return v.run(ctx, inv, words) })
 	}
-	return act(ctx, inv, words)
+	return v.run(ctx, inv, words)
 }
 
 // clientConfig returns the settings of the client. With -local it stays with the node that it

@@ -14,11 +14,10 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-func membersVerb() verb {
-	return verb{
-		name: "members", args: "[add|remove|replace ...]", max: 3, formats: "json",
-		brief: "list the members, or change them",
-		help: `Lists the slots under /ctl/cal, and the members in them. Changes are in effect
+var membersVerb = verb{
+	name: "members", args: "[add|remove|replace ...]", max: 3, formats: "json",
+	brief: "list the members, or change them",
+	help: `Lists the slots under /ctl/cal, and the members in them. Changes are in effect
 when the command ends:
 
   members add <slot>
@@ -41,13 +40,12 @@ when the command ends:
 - Exit status 73: the change was refused, since fewer than a majority of the
   members would be alive after it. -force makes it anyway.
 `,
-		setup: func(fs *flag.FlagSet) action {
-			var ch memberChange
-			fs.BoolVar(&ch.force, "force", false, "change it even if the cluster loses its quorum")
-			return ch.run
-		},
-		complete: completeMembers,
-	}
+	setup: func(fs *flag.FlagSet) action {
+		var ch memberChange
+		fs.BoolVar(&ch.force, "force", false, "change it even if the cluster loses its quorum")
+		return ch.run
+	},
+	complete: completeMembers,
 }
 
 func completeMembers(c *completing, args []string, _ string) []string {

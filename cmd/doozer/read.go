@@ -11,11 +11,10 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-func getVerb() verb {
-	return verb{
-		name: "get", args: "<path>", min: 1, max: 1, atRev: true, atNode: true, formats: "json, raw",
-		brief: "print a file",
-		help: `Prints "<rev> <len>", a line feed, the value and a line feed.
+var getVerb = verb{
+	name: "get", args: "<path>", min: 1, max: 1, atRev: true, atNode: true, formats: "json, raw",
+	brief: "print a file",
+	help: `Prints "<rev> <len>", a line feed, the value and a line feed.
 
     $ doozer get /message
     17 13
@@ -28,8 +27,7 @@ func getVerb() verb {
   "value", or "base64" if the value is not UTF-8.
 - Exit status 22: there is no such file. 21: it is a directory.
 `,
-		run: printOneFile,
-	}
+	run: printOneFile,
 }
 
 func printOneFile(ctx context.Context, inv *invocation, args []string) error {
@@ -43,11 +41,10 @@ func printOneFile(ctx context.Context, inv *invocation, args []string) error {
 	return inv.printFile(fmt.Sprint(rev), client.File{Path: args[0], Value: value, Rev: rev})
 }
 
-func statVerb() verb {
-	return verb{
-		name: "stat", args: "<path>", min: 1, max: 1, atRev: true, atNode: true, formats: "json",
-		brief: "print a file's revision and length",
-		help: `Prints "<rev> <len>" for a file, or "d <entries>" for a directory.
+var statVerb = verb{
+	name: "stat", args: "<path>", min: 1, max: 1, atRev: true, atNode: true, formats: "json",
+	brief: "print a file's revision and length",
+	help: `Prints "<rev> <len>" for a file, or "d <entries>" for a directory.
 
     $ doozer stat /message
     17 13
@@ -58,8 +55,7 @@ func statVerb() verb {
   was written since, if the cluster knows them.
 - Exit status 22: there is no such file or directory.
 `,
-		run: statPath,
-	}
+	run: statPath,
 }
 
 func statPath(ctx context.Context, inv *invocation, args []string) error {
@@ -92,11 +88,10 @@ func (inv *invocation) printFileStat(ctx context.Context, path string, rev int64
 	return inv.printJSON(e)
 }
 
-func findVerb() verb {
-	return verb{
-		name: "find", args: "[glob]", max: 1, atRev: true, atNode: true, formats: "json",
-		brief: "print the paths of files",
-		help: `Prints the path of each file that matches the glob, or of every file, one a
+var findVerb = verb{
+	name: "find", args: "[glob]", max: 1, atRev: true, atNode: true, formats: "json",
+	brief: "print the paths of files",
+	help: `Prints the path of each file that matches the glob, or of every file, one a
 line.
 
     $ doozer find '/config/**'
@@ -109,23 +104,21 @@ line.
   glob. '/**' matches them, too.
 - Files are printed directory by directory, sorted by the bytes of their names.
 `,
-		run: findFiles,
-	}
+	run: findFiles,
 }
 
 func findFiles(ctx context.Context, inv *invocation, args []string) error {
-	return nameRequest("find "+globArg(args), inv.printWalk(ctx, "find", args, inv.printFound))
+	return nameRequest("find "+globArg(args), inv.printWalk(ctx, args, inv.printFound))
 }
 
 func (inv *invocation) printFound(f client.File) error {
 	return inv.printLine(entry{Path: f.Path, Rev: &f.Rev, Len: new(len(f.Value))}, "%s", f.Path)
 }
 
-func walkVerb() verb {
-	return verb{
-		name: "walk", args: "[glob]", max: 1, atRev: true, atNode: true, formats: "json, raw",
-		brief: "print files",
-		help: `Prints "<path> <rev> <len>", a line feed, the value and a line feed for each
+var walkVerb = verb{
+	name: "walk", args: "[glob]", max: 1, atRev: true, atNode: true, formats: "json, raw",
+	brief: "print files",
+	help: `Prints "<path> <rev> <len>", a line feed, the value and a line feed for each
 file that matches the glob, or for every file.
 
     $ doozer walk '/config/db/*'
@@ -138,12 +131,11 @@ file that matches the glob, or for every file.
 - -o json prints the objects of get, one a line. -o raw prints the values, one
   after the other.
 `,
-		run: printFiles,
-	}
+	run: printFiles,
 }
 
 func printFiles(ctx context.Context, inv *invocation, args []string) error {
-	return inv.printWalk(ctx, "walk", args, func(f client.File) error {
+	return inv.printWalk(ctx, args, func(f client.File) error {
 		return inv.printFile(fmt.Sprintf("%s %d", inv.color.paintPath(f.Path), f.Rev), f)
 	})
 }
@@ -153,7 +145,7 @@ func printFiles(ctx context.Context, inv *invocation, args []string) error {
 func (inv *invocation) hidesCtl(args []string) bool { return len(args) == 0 && inv.color.terminal }
 
 // printWalk calls print for the files that match the glob in args, or for every file.
-func (inv *invocation) printWalk(ctx context.Context, verb string, args []string, print func(client.File) error) error {
+func (inv *invocation) printWalk(ctx context.Context, args []string, print func(client.File) error) error {
 	hides, hidden, found := inv.hidesCtl(args), 0, false
 	for f, err := range inv.client.Walk(ctx, globArg(args), inv.readOptions()...) {
 		if err != nil {
@@ -170,7 +162,7 @@ func (inv *invocation) printWalk(ctx context.Context, verb string, args []string
 	if !found {
 		inv.warnOfDirectory(ctx, args)
 	}
-	return inv.reportHidden(hidden, "doozer "+verb+" '/**'")
+	return inv.reportHidden(hidden, "doozer "+inv.verb.name+" '/**'")
 }
 
 // reportHidden says how many of the cluster's own files were left out, after the output, and which
@@ -184,11 +176,10 @@ func (inv *invocation) reportHidden(files int, all string) error {
 	return err
 }
 
-func treeVerb() verb {
-	return verb{
-		name: "tree", args: "[path]", max: 1, atRev: true, atNode: true, formats: "json",
-		brief: "draw a directory and all below it",
-		help: `Draws the files and directories below the path, or below the root, as tree(1)
+var treeVerb = verb{
+	name: "tree", args: "[path]", max: 1, atRev: true, atNode: true, formats: "json",
+	brief: "draw a directory and all below it",
+	help: `Draws the files and directories below the path, or below the root, as tree(1)
 does.
 
     $ doozer tree /config
@@ -203,8 +194,7 @@ does.
 - On a terminal, /ctl is left out unless you name a path, such as /.
 - -o json prints the files as find does.
 `,
-		run: drawTree,
-	}
+	run: drawTree,
 }
 
 func drawTree(ctx context.Context, inv *invocation, args []string) error {
@@ -264,11 +254,10 @@ func (inv *invocation) drawDirectory(dir, indent string, files []client.File) (d
 	return dirs
 }
 
-func getdirVerb() verb {
-	return verb{
-		name: "getdir", args: "<dir>", min: 1, max: 1, atRev: true, atNode: true, formats: "json",
-		brief: "print the names in a directory",
-		help: `Prints the names of the files and directories in a directory, one a line, sorted
+var getdirVerb = verb{
+	name: "getdir", args: "<dir>", min: 1, max: 1, atRev: true, atNode: true, formats: "json",
+	brief: "print the names in a directory",
+	help: `Prints the names of the files and directories in a directory, one a line, sorted
 by their bytes.
 
     $ doozer getdir /config/db
@@ -277,8 +266,7 @@ by their bytes.
 
 - Exit status 22: there is no such directory. 20: it is a file.
 `,
-		run: listDirectory,
-	}
+	run: listDirectory,
 }
 
 func listDirectory(ctx context.Context, inv *invocation, args []string) error {

@@ -16,11 +16,10 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 )
 
-func registerVerb() verb {
-	return verb{
-		name: "register", args: "<path> <value> <command...>", min: 2, max: 2, runs: true, patient: true, holds: true,
-		brief: "register a service while it runs",
-		help: `Keeps the value, usually an address, in the file while the command runs. The
+var registerVerb = verb{
+	name: "register", args: "<path> <value> <command...>", min: 2, max: 2, runs: true, patient: true, holds: true,
+	brief: "register a service while it runs",
+	help: `Keeps the value, usually an address, in the file while the command runs. The
 file is deleted when the command ends, or when doozer or its machine dies.
 
     $ doozer register /services/web/a 10.0.0.1:80 ./server
@@ -46,12 +45,11 @@ and appears again after the next success. Meanwhile the file
   asked to end then.
 - See also "doozer help commands".
 `,
-		setup: func(fs *flag.FlagSet) action {
-			var checks checkFlags
-			checks.add(fs)
-			return checks.runRegistered
-		},
-	}
+	setup: func(fs *flag.FlagSet) action {
+		var checks checkFlags
+		checks.add(fs)
+		return checks.runRegistered
+	},
 }
 
 // runRegistered runs the command while the service is registered.
@@ -109,8 +107,8 @@ func (f *checkFlags) add(fs *flag.FlagSet) {
 	fs.StringVar(&f.http, "check-http", "", "list the service only while it answers a GET request for this `URL`")
 	fs.StringVar(&f.tcp, "check-tcp", "", "list the service only while this `address`, host:port, accepts connections")
 	fs.StringVar(&f.command, "check", "", "list the service only while this `command` succeeds")
-	fs.Var((*limitFlag)(&f.interval), "check-interval", "the `time` between two checks")
-	fs.Var((*limitFlag)(&f.timeout), "check-timeout", "the `time` after which a check has failed")
+	fs.Var(limitFlag(&f.interval), "check-interval", "the `time` between two checks")
+	fs.Var(limitFlag(&f.timeout), "check-timeout", "the `time` after which a check has failed")
 	fs.IntVar(&f.failures, "check-failures", f.failures,
 		"remove the service from the list after this `number` of failed checks in a row")
 }

@@ -16,12 +16,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-func sessionVerb() verb {
-	return verb{
-		name: "session", args: "<command...>", runs: true, holds: true,
-		force: "overwrite existing files",
-		brief: "hold a session while a command runs",
-		help: `Creates a session, writes the files of -set, and runs the command. The session
+var sessionVerb = verb{
+	name: "session", args: "<command...>", runs: true, holds: true,
+	force: "overwrite existing files",
+	brief: "hold a session while a command runs",
+	help: `Creates a session, writes the files of -set, and runs the command. The session
 ends with the command, or when doozer or its machine dies. Its files are deleted
 then.
 
@@ -31,16 +30,15 @@ then.
 - Exit status 75: the session was lost. The command is asked to end then.
 - See also "doozer help commands".
 `,
-		setup: func(fs *flag.FlagSet) action {
-			var files []string
-			fs.Func("set", "write a file that belongs to the session, `path=value`; can be repeated",
-				func(file string) error {
-					files = append(files, file)
-					return nil
-				})
-			return func(ctx context.Context, inv *invocation, _ []string) error { return inv.runInSession(ctx, files) }
-		},
-	}
+	setup: func(fs *flag.FlagSet) action {
+		var files []string
+		fs.Func("set", "write a file that belongs to the session, `path=value`; can be repeated",
+			func(file string) error {
+				files = append(files, file)
+				return nil
+			})
+		return func(ctx context.Context, inv *invocation, _ []string) error { return inv.runInSession(ctx, files) }
+	},
 }
 
 // runInSession writes the files of -set, and runs the command, in a new session.
@@ -70,11 +68,10 @@ func (inv *invocation) runInSession(ctx context.Context, files []string) error {
 	})
 }
 
-func sessionsVerb() verb {
-	return verb{
-		name: "sessions", atRev: true, atNode: true, formats: "json",
-		brief: "list sessions, with their files",
-		help: `Lists the sessions, what they say about themselves, how many files belong to
+var sessionsVerb = verb{
+	name: "sessions", atRev: true, atNode: true, formats: "json",
+	brief: "list sessions, with their files",
+	help: `Lists the sessions, what they say about themselves, how many files belong to
 each, and when it ends if nobody renews it.
 
     $ doozer sessions
@@ -84,8 +81,7 @@ each, and when it ends if nobody renews it.
 - ENDS compares the clocks of two machines, and can be wrong by as much.
 - -o json prints the paths of the files.
 `,
-		run: printSessions,
-	}
+	run: printSessions,
 }
 
 func printSessions(ctx context.Context, inv *invocation, _ []string) error {
@@ -215,11 +211,10 @@ func (l *sessionSet) has(ctx context.Context, name string) (bool, error) {
 	return text != nil, err
 }
 
-func esetVerb() verb {
-	return verb{
-		name: "eset", args: "<path> <rev> <session>", min: 3, max: 3, compares: true, formats: "json", durable: true,
-		brief: "write a file that belongs to a session",
-		help: `Writes standard input to the file as set does, and prints the new revision. The
+var esetVerb = verb{
+	name: "eset", args: "<path> <rev> <session>", min: 3, max: 3, compares: true, formats: "json", durable: true,
+	brief: "write a file that belongs to a session",
+	help: `Writes standard input to the file as set does, and prints the new revision. The
 file is deleted when the session ends, for whatever reason.
 
     $ hostname | doozer eset /services/web/a 0 $DOOZER_SESSION
@@ -228,8 +223,7 @@ file is deleted when the session ends, for whatever reason.
 - "doozer session" holds a session while a command runs.
 - Exit status 22: there is no such session.
 `,
-		run: setSessionFile,
-	}
+	run: setSessionFile,
 }
 
 func setSessionFile(ctx context.Context, inv *invocation, args []string) error {
@@ -247,11 +241,10 @@ func setSessionFile(ctx context.Context, inv *invocation, args []string) error {
 	return inv.printRev(args[0], rev)
 }
 
-func checkinVerb() verb {
-	return verb{
-		name: "checkin", args: "<session> <rev>", min: 2, max: 2, compares: true,
-		brief: "create a session, or renew it",
-		help: `With 0, creates the session. With -1, or with the revision of its file
+var checkinVerb = verb{
+	name: "checkin", args: "<session> <rev>", min: 2, max: 2, compares: true,
+	brief: "create a session, or renew it",
+	help: `With 0, creates the session. With -1, or with the revision of its file
 /ctl/sess/<session>, renews it, and ends when half its lease has passed: it is
 time to renew it again. Prints nothing.
 
@@ -261,9 +254,8 @@ time to renew it again. Prints nothing.
 - Exit status 5: with 0, the session exists already; otherwise it has ended, or
   was renewed after <rev>.
 `,
-		run:      renewSession,
-		complete: byPosition(),
-	}
+	run:      renewSession,
+	complete: byPosition(),
 }
 
 func renewSession(ctx context.Context, inv *invocation, args []string) error {

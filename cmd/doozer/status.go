@@ -11,11 +11,10 @@ import (
 	"github.com/ha/doozer/internal/recoverytext"
 )
 
-func statusVerb() verb {
-	return verb{
-		name: "status", formats: "json",
-		brief: "print the state of each node",
-		help: `Asks all nodes at once, for 2 s at most, and prints a line for each. The next
+var statusVerb = verb{
+	name: "status", formats: "json",
+	brief: "print the state of each node",
+	help: `Asks all nodes at once, for 2 s at most, and prints a line for each. The next
 lines say how much is stored, and how much can be: in all (doozerd -max-bytes),
 and below each directory that has a quota in /ctl/quota. The last ones say
 whether the cluster recovers by itself (doozerd -recover), what is on disk, and
@@ -44,8 +43,7 @@ which journals are late.
 - Exit status 127: there is no quorum, or a majority does not answer. The list
   comes from one node then, and can be old.
 `,
-		run: showStatus,
-	}
+	run: showStatus,
 }
 
 func showStatus(ctx context.Context, inv *invocation, _ []string) error {
@@ -165,52 +163,47 @@ func (cl *cluster) describeFreeSlots() string {
 	return cli.Plural(free, "slot is", "slots are") + " free\n"
 }
 
-func revVerb() verb {
-	return verb{
-		name: "rev", atNode: true, formats: "json",
-		brief: "print the present revision",
-		help: `Prints the revision of the last change; with -local, of the last one that this
+var revVerb = verb{
+	name: "rev", atNode: true, formats: "json",
+	brief: "print the present revision",
+	help: `Prints the revision of the last change; with -local, of the last one that this
 node has.
 
     $ doozer rev
     24
 `,
-		run: func(ctx context.Context, inv *invocation, _ []string) error {
-			rev, err := inv.client.Rev(ctx, inv.readOptions()...)
-			if err != nil {
-				return err
-			}
-			return inv.printField("rev", rev)
-		},
-	}
+	run: func(ctx context.Context, inv *invocation, _ []string) error {
+		rev, err := inv.client.Rev(ctx, inv.readOptions()...)
+		if err != nil {
+			return err
+		}
+		return inv.printField("rev", rev)
+	},
 }
 
-func selfVerb() verb {
-	return verb{
-		name: "self", formats: "json",
-		brief: "print the id of the node that answers",
-		help: `Prints the id of the node that doozer is connected to. The node's files are in
+var selfVerb = verb{
+	name: "self", formats: "json",
+	brief: "print the id of the node that answers",
+	help: `Prints the id of the node that doozer is connected to. The node's files are in
 /ctl/node/<id>.
 
     $ doozer -a 127.0.0.1:8047 self
     TODGJ74JPKBC2L4S
 `,
-		run: func(ctx context.Context, inv *invocation, _ []string) error {
-			id, err := inv.client.Self(ctx)
-			if err != nil {
-				return err
-			}
-			return inv.printField("id", id)
-		},
-	}
+	run: func(ctx context.Context, inv *invocation, _ []string) error {
+		id, err := inv.client.Self(ctx)
+		if err != nil {
+			return err
+		}
+		return inv.printField("id", id)
+	},
 }
 
-func nopVerb() verb {
-	return verb{
-		name:    "nop",
-		durable: true,
-		brief:   "test whether the cluster accepts writes",
-		help: `Sends a change that changes nothing through a round of agreement. Prints
+var nopVerb = verb{
+	name:    "nop",
+	durable: true,
+	brief:   "test whether the cluster accepts writes",
+	help: `Sends a change that changes nothing through a round of agreement. Prints
 nothing, and succeeds if the cluster accepts writes.
 
     $ doozer -t 2 nop && echo alive
@@ -219,8 +212,7 @@ nothing, and succeeds if the cluster accepts writes.
 - With -durable it waits until all earlier writes, of any client, are on disk at
   a majority of the members.
 `,
-		run: func(ctx context.Context, inv *invocation, _ []string) error {
-			return inv.writer().Nop(ctx)
-		},
-	}
+	run: func(ctx context.Context, inv *invocation, _ []string) error {
+		return inv.writer().Nop(ctx)
+	},
 }

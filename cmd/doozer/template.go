@@ -14,23 +14,21 @@ import (
 	"github.com/ha/doozer/internal/textfile"
 )
 
-func templateVerb() verb {
-	return verb{
-		name: "template", args: "<template> <file>", min: 2, max: 2, tidies: true, connects: true, patient: true,
-		brief: "render a file again at each change",
-		help:  templateHelp,
-		setup: func(fs *flag.FlagSet) action {
-			r := &rendering{}
-			fs.BoolVar(&r.once, "once", false, "render once, and end")
-			fs.StringVar(&r.check, "check", "", "a shell `command` that fails if DOOZER_FILE is wrong")
-			fs.StringVar(&r.reload, "reload", "", "a shell `command` to run when the file has changed")
-			fs.StringVar(&r.glob, "glob", "",
-				"the files that the template may use, a `glob` (default: all outside of /ctl)")
-			fs.Var(&r.mode, "mode", cli.FileModeHelp)
-			return r.run
-		},
-		complete: byPosition(localFile, localFile),
-	}
+var templateVerb = verb{
+	name: "template", args: "<template> <file>", min: 2, max: 2, tidies: true, connects: true, patient: true,
+	brief: "render a file again at each change",
+	help:  templateHelp,
+	setup: func(fs *flag.FlagSet) action {
+		r := &rendering{}
+		fs.BoolVar(&r.once, "once", false, "render once, and end")
+		fs.StringVar(&r.check, "check", "", "a shell `command` that fails if DOOZER_FILE is wrong")
+		fs.StringVar(&r.reload, "reload", "", "a shell `command` to run when the file has changed")
+		fs.StringVar(&r.glob, "glob", "",
+			"the files that the template may use, a `glob` (default: all outside of /ctl)")
+		fs.Var(&r.mode, "mode", cli.FileModeHelp)
+		return r.run
+	},
+	complete: byPosition(localFile, localFile),
 }
 
 const templateHelp = `Renders a Go text/template to a file, and again after each change to the files

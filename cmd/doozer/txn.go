@@ -19,11 +19,10 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-func txnVerb() verb {
-	return verb{
-		name: "txn", args: "[step...]", max: -1, formats: "json", durable: true,
-		brief: "make several changes at one revision",
-		help: `Makes all changes at one revision, or none, and prints the revision. Each
+var txnVerb = verb{
+	name: "txn", args: "[step...]", max: -1, formats: "json", durable: true,
+	brief: "make several changes at one revision",
+	help: `Makes all changes at one revision, or none, and prints the revision. Each
 argument is a step. Without arguments each line of standard input is a step,
 except for empty lines and those that begin with #.
 
@@ -54,9 +53,8 @@ except for empty lines and those that begin with #.
 - There can be 512 steps, with 2 MiB of values in all.
 - An error names its step.
 `,
-		run:      commitTxn,
-		complete: byPosition(),
-	}
+	run:      commitTxn,
+	complete: byPosition(),
 }
 
 func commitTxn(ctx context.Context, inv *invocation, args []string) error {

@@ -17,13 +17,12 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-func undoVerb() verb {
-	return verb{
-		name: "undo", args: "<path>...", min: 1, max: -1, atRev: true, durable: true, formats: "json",
-		rev:   "bring back the state of this `revision`",
-		force: "do not ask",
-		brief: "bring files back to what they were",
-		help: `Brings each file or directory back to what it was before its last change, or at
+var undoVerb = verb{
+	name: "undo", args: "<path>...", min: 1, max: -1, atRev: true, durable: true, formats: "json",
+	rev:   "bring back the state of this `revision`",
+	force: "do not ask",
+	brief: "bring files back to what they were",
+	help: `Brings each file or directory back to what it was before its last change, or at
 the time of -at. Shows the difference, asks whether to write it, and does so at
 one revision, which it prints.
 
@@ -45,9 +44,8 @@ one revision, which it prints.
 - Files that belong to sessions, and those below /ctl, cannot be brought back.
 - Exit status 1: you have not said yes. 4: no node knows that time any more.
 `,
-		run:      undoPaths,
-		complete: func(c *completing, _ []string, word string) []string { return treePath(c, word) },
-	}
+	run:      undoPaths,
+	complete: func(c *completing, _ []string, word string) []string { return treePath(c, word) },
 }
 
 func undoPaths(ctx context.Context, inv *invocation, paths []string) error {

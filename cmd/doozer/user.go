@@ -14,11 +14,10 @@ import (
 	"github.com/ha/doozer/internal/rights"
 )
 
-func userVerb() verb {
-	return verb{
-		name: "user", args: "[<change> <name> ...]", max: -1, formats: "json", durable: true,
-		brief: "list users and groups, or change one",
-		help: `Lists the users, or changes one of them. This needs DOOZER_RWSECRET, or a user
+var userVerb = verb{
+	name: "user", args: "[<change> <name> ...]", max: -1, formats: "json", durable: true,
+	brief: "list users and groups, or change one",
+	help: `Lists the users, or changes one of them. This needs DOOZER_RWSECRET, or a user
 who is an administrator. A change is in force at once, for open connections too:
 
   user add <name> [<group>]... [<right> <glob>]...
@@ -63,16 +62,15 @@ add, rule, list and remove take it in place of a user's name:
   programs, "user secret <name> remove".
 - "doozer can" says which rule decides about a file.
 `,
-		setup: func(fs *flag.FlagSet) action {
-			var c userChange
-			fs.BoolVar(&c.admin, "admin", false, "with add: an administrator, who may do everything")
-			fs.IntVar(&c.place, "at", 0, "with rule: the `place` of the rule, from 1 (default: the last one)")
-			fs.StringVar(&c.secretFile, "secret", "",
-				"with add and secret: the `file` that has the secret, or - for standard input (default: a random one)")
-			return c.run
-		},
-		complete: completeUser,
-	}
+	setup: func(fs *flag.FlagSet) action {
+		var c userChange
+		fs.BoolVar(&c.admin, "admin", false, "with add: an administrator, who may do everything")
+		fs.IntVar(&c.place, "at", 0, "with rule: the `place` of the rule, from 1 (default: the last one)")
+		fs.StringVar(&c.secretFile, "secret", "",
+			"with add and secret: the `file` that has the secret, or - for standard input (default: a random one)")
+		return c.run
+	},
+	complete: completeUser,
 }
 
 func completeUser(c *completing, args []string, word string) []string {
@@ -297,11 +295,10 @@ func (inv *invocation) readGroup(ctx context.Context, name string) ([]*rights.Us
 	return slices.Insert(users, 0, group), nil
 }
 
-func canVerb() verb {
-	return verb{
-		name: "can", args: "<user> <right> <path>", min: 3, max: 3, formats: "json",
-		brief: "tell whether a user may use a file",
-		help: `Says whether a user may read or write a file, and which of its rules decides:
+var canVerb = verb{
+	name: "can", args: "<user> <right> <path>", min: 3, max: 3, formats: "json",
+	brief: "tell whether a user may use a file",
+	help: `Says whether a user may read or write a file, and which of its rules decides:
 the last one that matches the path. It can be a rule of a group. The file need
 not exist.
 
@@ -312,9 +309,8 @@ not exist.
 
 - Exit status 1: no.
 `,
-		run:      printCan,
-		complete: byPosition(userOrGroup, oneOf("read", "write"), treePath),
-	}
+	run:      printCan,
+	complete: byPosition(userOrGroup, oneOf("read", "write"), treePath),
 }
 
 // errMayNot ends "doozer can" with its exit status, after the answer was printed.

@@ -24,26 +24,13 @@ func (inv *invocation) program() *cli.Program {
 		Usage: "[-a <address>] [flags] <verb> [arguments]",
 		About: about,
 		Groups: []cli.Group{
-			{
-				Title: "Files",
-				Verbs: inv.bindVerbs(getVerb(), putVerb(), setVerb(), addVerb(), delVerb(), touchVerb(), statVerb(),
-					findVerb(), walkVerb(), treeVerb(), getdirVerb(), deldirVerb(), undoVerb(), cpVerb(), importVerb(),
-					exportVerb()),
-			},
-			{
-				Title: "Together",
-				Verbs: inv.bindVerbs(txnVerb(), lockVerb(), electVerb(), leaderVerb(), locksVerb(), registerVerb(),
-					sessionVerb(), sessionsVerb(), esetVerb(), checkinVerb()),
-			},
-			{
-				Title: "Changes",
-				Verbs: inv.bindVerbs(watchVerb(), waitVerb(), waitDurableVerb(), templateVerb(), execVerb()),
-			},
-			{
-				Title: "The cluster, and doozer itself",
-				Verbs: inv.bindVerbs(statusVerb(), membersVerb(), userVerb(), canVerb(), revVerb(), selfVerb(),
-					nopVerb(), benchVerb(), completionVerb()),
-			},
+			inv.bindVerbs("Files", getVerb, putVerb, setVerb, addVerb, delVerb, touchVerb, statVerb, findVerb, walkVerb,
+				treeVerb, getdirVerb, deldirVerb, undoVerb, cpVerb, importVerb, exportVerb),
+			inv.bindVerbs("Together", txnVerb, lockVerb, electVerb, leaderVerb, locksVerb, registerVerb, sessionVerb,
+				sessionsVerb, esetVerb, checkinVerb),
+			inv.bindVerbs("Changes", watchVerb, waitVerb, waitDurableVerb, templateVerb, execVerb),
+			inv.bindVerbs("The cluster, and doozer itself", statusVerb, membersVerb, userVerb, canVerb, revVerb,
+				selfVerb, nopVerb, benchVerb, completionVerb),
 		},
 		Flags:  cli.NewFlags(),
 		Hint:   aboutFlags,
@@ -69,7 +56,7 @@ func (inv *invocation) program() *cli.Program {
 	return p
 }
 
-// verb describes a verb. To add one, write its function into the file of its subject, list that in
+// verb describes a verb. To add one, write it into the file of its subject, list that in
 // program, and run "make man".
 type verb struct {
 	name     string
@@ -101,26 +88,26 @@ type verb struct {
 // action executes a verb.
 type action func(ctx context.Context, inv *invocation, args []string) error
 
-// bindVerbs returns the verbs for package cli.
-func (inv *invocation) bindVerbs(verbs ...verb) (bound []*cli.Verb) {
+// bindVerbs returns a group of verbs for package cli.
+func (inv *invocation) bindVerbs(title string, verbs ...verb) cli.Group {
+	group := cli.Group{Title: title}
 	for _, v := range verbs {
 		fs := new(flag.FlagSet)
-		act := v.run
 		if v.setup != nil {
-			act = v.setup(fs)
+			v.run = v.setup(fs)
 		}
 		v.addFlags(fs, inv)
-		bound = append(bound, &cli.Verb{
+		group.Verbs = append(group.Verbs, &cli.Verb{
 			Name: v.name, Args: v.args, Brief: v.brief, Help: v.help,
 			Min: v.min, Max: v.max, Runs: v.runs, RunsAfter: v.after, Flags: fs,
 			Run: func(args, command []string) error {
-				inv.command = command
-				return inv.runVerb(&v, act, args)
+				inv.verb, inv.command = v, command
+				return inv.runVerb(args)
 			},
 			Complete: v.cliCompleter(inv),
 		})
 	}
-	return bound
+	return group
 }
 
 // globalFlags adds the flags of all verbs.
@@ -130,18 +117,19 @@ func (inv *invocation) globalFlags(fs *flag.FlagSet) {
 		"the `address` of a node: host:port, or host for port 8046. Of several, with commas between them, "+
 			"doozer takes one that answers (default: DOOZER_URI, or else "+cli.DefaultAddr+")")
 	inv.tls.Flags(fs)
-	fs.Var((*limitFlag)(&inv.limit), "t", "give up after this `time`: seconds, or with a unit, as in 300ms or 2m")
+	fs.Var(limitFlag(&inv.limit), "t", "give up after this `time`: seconds, or with a unit, as in 300ms or 2m")
 	fs.Var(choiceFlag(&inv.color.asked, "auto", "auto", "always", "never"), "color",
 		"`when` to print colours: always, never, or auto, which is on a terminal without NO_COLOR")
 }
 
 // addFlags adds the flags that several verbs have in common.
 func (v *verb) addFlags(fs *flag.FlagSet, inv *invocation) {
-	if v.atRev {
+	switch {
+	case v.atRev && v.waits:
+		fs.Func("r", "begin with the changes of this `revision` (default: the next change)", inv.setRev)
+	case v.atRev:
 		fs.Func("r", cmp.Or(v.rev, "read the files of this `revision`, and wait for it if it is still to come"),
 			inv.setRev)
-	}
-	if v.atRev && !v.waits {
 		fs.Var(wordFlag{set: inv.setTime}, "at", "read the files of this `time`: "+quantity.PastForms)
 	}
 	if v.atNode {
@@ -162,12 +150,12 @@ func (v *verb) addFlags(fs *flag.FlagSet, inv *invocation) {
 		fs.BoolVar(&inv.force, "f", false, v.force)
 	}
 	if v.expires {
-		fs.Var((*limitFlag)(&inv.lifetime), "ttl",
+		fs.Var(limitFlag(&inv.lifetime), "ttl",
 			"delete the file when nobody has written it for this `time`: seconds, or with a unit, as in 10m")
 	}
 
 	if v.runs {
-		fs.Var((*limitFlag)(&inv.grace), "grace", "kill the command this `time` after it was asked to end")
+		fs.Var(limitFlag(&inv.grace), "grace", "kill the command this `time` after it was asked to end")
 	}
 	if v.holds {
 		fs.Func("lease",
@@ -236,22 +224,13 @@ func parseRev(s string) (*int64, error) {
 	return &rev, nil
 }
 
-// limitFlag is a flag with a time: a number of seconds, or a duration in the form of Go.
-type limitFlag time.Duration
-
-func (f *limitFlag) Set(s string) error {
-	d, err := quantity.ParseSeconds(s)
-	switch {
-	case err != nil:
+// limitFlag returns a flag with a time: a number of seconds, or a duration in the form of Go.
+func limitFlag(limit *time.Duration) wordFlag {
+	set := func(text string) (err error) {
+		if *limit, err = quantity.ParseSeconds(text); err == nil && *limit <= 0 {
+			err = fmt.Errorf("%.40q is not above zero, as in 5 or 300ms", text)
+		}
 		return err
-	case d <= 0:
-		return fmt.Errorf("%.40q is not above zero, as in 5 or 300ms", s)
 	}
-	*f = limitFlag(d)
-	return nil
+	return wordFlag{set: set, byDefault: limit.String()}
 }
-
-func (f *limitFlag) Values() []string { return nil }
-
-// String returns the time, or nothing if there is no limit.
-func (f *limitFlag) String() string { return strings.TrimPrefix(time.Duration(*f).String(), "0s") }

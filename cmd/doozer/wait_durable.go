@@ -23,11 +23,10 @@ const durableFiles = ctl.Backups + "/*"
 // states this time.
 const firstReportLimit = 10 * time.Second
 
-func waitDurableVerb() verb {
-	return verb{
-		name: "wait-durable", args: "<rev> [glob]", min: 1, max: 2, waits: true, formats: "json",
-		brief: "wait until a change is on disk",
-		help: `Waits until a backup has revision <rev>, and all before it, on disk. Prints the
+var waitDurableVerb = verb{
+	name: "wait-durable", args: "<rev> [glob]", min: 1, max: 2, waits: true, formats: "json",
+	brief: "wait until a change is on disk",
+	help: `Waits until a backup has revision <rev>, and all before it, on disk. Prints the
 file in which the backup reports that, and the revision that it reports.
 
     $ doozer wait-durable $(echo v | doozer set /precious -1)
@@ -42,9 +41,8 @@ file in which the backup reports that, and the revision that it reports.
 - After a restore, a revision of the old cluster counts as durable if it was
   saved. Exit status 4: it was lost.
 `,
-		run:      waitDurable,
-		complete: byPosition(oneOf(), treePath),
-	}
+	run:      waitDurable,
+	complete: byPosition(oneOf(), treePath),
 }
 
 func waitDurable(ctx context.Context, inv *invocation, args []string) error {

@@ -11,19 +11,17 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-func watchVerb() verb {
-	return verb{
-		name:    "watch",
-		args:    "[glob]",
-		max:     1,
-		atRev:   true,
-		rev:     "begin with the changes of this `revision` (default: the next change)",
-		tidies:  true,
-		after:   "exec",
-		waits:   true,
-		formats: "json, raw",
-		brief:   "print changes as they happen",
-		help: `Prints each change to a file that matches the glob (doozer help find), or to any
+var watchVerb = verb{
+	name:    "watch",
+	args:    "[glob]",
+	max:     1,
+	atRev:   true,
+	tidies:  true,
+	after:   "exec",
+	waits:   true,
+	formats: "json, raw",
+	brief:   "print changes as they happen",
+	help: `Prints each change to a file that matches the glob (doozer help find), or to any
 file: "<path> <rev> <set|del> <len>", a line feed, the new value and a line
 feed.
 
@@ -48,13 +46,12 @@ feed.
   Standard input has them in the form of -o json. DOOZER_REV is the revision of
   the last one, and DOOZER_EVENT is "batch".
 `,
-		setup: func(fs *flag.FlagSet) action {
-			var w watching
-			fs.BoolVar(&w.exec, "exec", false, "run the command that follows for each change")
-			fs.BoolVar(&w.batch, "batch", false, "with -exec: run the command for many changes at once")
-			return w.run
-		},
-	}
+	setup: func(fs *flag.FlagSet) action {
+		var w watching
+		fs.BoolVar(&w.exec, "exec", false, "run the command that follows for each change")
+		fs.BoolVar(&w.batch, "batch", false, "with -exec: run the command for many changes at once")
+		return w.run
+	},
 }
 
 // watching has the flags of the verb watch.
@@ -175,17 +172,15 @@ func (inv *invocation) awaitChange(
 	}
 }
 
-func waitVerb() verb {
-	return verb{
-		name:    "wait",
-		args:    "[glob]",
-		max:     1,
-		atRev:   true,
-		rev:     "begin with the changes of this `revision` (default: the next change)",
-		waits:   true,
-		formats: "json, raw",
-		brief:   "print the next change",
-		help: `Waits for a change to a file that matches the glob, or to any file, and prints
+var waitVerb = verb{
+	name:    "wait",
+	args:    "[glob]",
+	max:     1,
+	atRev:   true,
+	waits:   true,
+	formats: "json, raw",
+	brief:   "print the next change",
+	help: `Waits for a change to a file that matches the glob, or to any file, and prints
 it as watch does.
 
     $ doozer wait -r 18 /leader
@@ -194,8 +189,7 @@ it as watch does.
 
 - With -r, the change may have happened already.
 `,
-		run: waitForChange,
-	}
+	run: waitForChange,
 }
 
 func waitForChange(ctx context.Context, inv *invocation, args []string) error {

@@ -10,11 +10,10 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-func putVerb() verb {
-	return verb{
-		name: "put", args: "<path> <value>", min: 2, max: 2, formats: "json", durable: true, expires: true,
-		brief: "write a value to a file",
-		help: `Writes the value to the file, whatever its revision, and prints the new one. No
+var putVerb = verb{
+	name: "put", args: "<path> <value>", min: 2, max: 2, formats: "json", durable: true, expires: true,
+	brief: "write a value to a file",
+	help: `Writes the value to the file, whatever its revision, and prints the new one. No
 line feed is added. If the value is -, it is standard input.
 
     $ doozer put /config/db/host 10.0.0.7
@@ -25,28 +24,26 @@ line feed is added. If the value is -, it is standard input.
 - Two programs that use put can overwrite each other's changes. "doozer set"
   writes only if nobody has changed the file since you read it.
 `,
-		run: func(ctx context.Context, inv *invocation, args []string) error {
-			if args[1] == "-" {
-				return inv.setFromStdin(ctx, args[0], client.Clobber)
-			}
-			inv.warnOfNoValue(args[1])
-			return inv.writeValue(ctx, args[0], client.Clobber, []byte(args[1]))
-		},
-	}
+	run: func(ctx context.Context, inv *invocation, args []string) error {
+		if args[1] == "-" {
+			return inv.setFromStdin(ctx, args[0], client.Clobber)
+		}
+		inv.warnOfNoValue(args[1])
+		return inv.writeValue(ctx, args[0], client.Clobber, []byte(args[1]))
+	},
 }
 
-func setVerb() verb {
-	return verb{
-		name:     "set",
-		args:     "<path> <rev>",
-		min:      2,
-		max:      2,
-		compares: true,
-		formats:  "json",
-		durable:  true,
-		expires:  true,
-		brief:    "write a file, from standard input",
-		help: `Writes standard input to the file if its revision is at most <rev>, and prints
+var setVerb = verb{
+	name:     "set",
+	args:     "<path> <rev>",
+	min:      2,
+	max:      2,
+	compares: true,
+	formats:  "json",
+	durable:  true,
+	expires:  true,
+	brief:    "write a file, from standard input",
+	help: `Writes standard input to the file if its revision is at most <rev>, and prints
 the new revision. With 0 the file must not exist; with -1 any revision will do.
 "doozer put" takes the value as an argument.
 
@@ -57,17 +54,15 @@ the new revision. With 0 the file must not exist; with -1 any revision will do.
 - With -ttl, any later write renews the file. -ttl sets another lifetime.
 - Exit status 5: the file is newer than <rev>, or exists though <rev> is 0.
 `,
-		run: func(ctx context.Context, inv *invocation, args []string) error {
-			return inv.setFromStdin(ctx, args[0], *inv.rev)
-		},
-	}
+	run: func(ctx context.Context, inv *invocation, args []string) error {
+		return inv.setFromStdin(ctx, args[0], *inv.rev)
+	},
 }
 
-func addVerb() verb {
-	return verb{
-		name: "add", args: "<path>", min: 1, max: 1, formats: "json", durable: true,
-		brief: "create a file, from standard input",
-		help: `Writes standard input to a new file, as "doozer set <path> 0" does, and prints
+var addVerb = verb{
+	name: "add", args: "<path>", min: 1, max: 1, formats: "json", durable: true,
+	brief: "create a file, from standard input",
+	help: `Writes standard input to a new file, as "doozer set <path> 0" does, and prints
 its revision.
 
     $ hostname | doozer add /leader
@@ -75,17 +70,15 @@ its revision.
 
 - Exit status 5: the file exists already.
 `,
-		run: func(ctx context.Context, inv *invocation, args []string) error {
-			return nameRequest("add "+args[0], inv.setFromStdin(ctx, args[0], client.Missing))
-		},
-	}
+	run: func(ctx context.Context, inv *invocation, args []string) error {
+		return nameRequest("add "+args[0], inv.setFromStdin(ctx, args[0], client.Missing))
+	},
 }
 
-func delVerb() verb {
-	return verb{
-		name: "del", args: "<path> <rev>", min: 2, max: 2, compares: true, durable: true,
-		brief: "delete a file",
-		help: `Deletes the file if its revision is at most <rev>; with -1 any revision will do.
+var delVerb = verb{
+	name: "del", args: "<path> <rev>", min: 2, max: 2, compares: true, durable: true,
+	brief: "delete a file",
+	help: `Deletes the file if its revision is at most <rev>; with -1 any revision will do.
 Prints nothing.
 
     $ doozer del /message 17
@@ -95,8 +88,7 @@ Prints nothing.
   files.
 - Exit status 5: the file is newer than <rev>.
 `,
-		run: deleteFile,
-	}
+	run: deleteFile,
 }
 
 func deleteFile(ctx context.Context, inv *invocation, args []string) error {
@@ -107,11 +99,10 @@ func deleteFile(ctx context.Context, inv *invocation, args []string) error {
 	return err
 }
 
-func touchVerb() verb {
-	return verb{
-		name: "touch", args: "<path>", min: 1, max: 1, formats: "json", durable: true,
-		brief: "give a file a new revision",
-		help: `Writes the file's own value to it, so that watchers see a change, or creates an
+var touchVerb = verb{
+	name: "touch", args: "<path>", min: 1, max: 1, formats: "json", durable: true,
+	brief: "give a file a new revision",
+	help: `Writes the file's own value to it, so that watchers see a change, or creates an
 empty file. Prints the new revision.
 
     $ doozer touch /config/title
@@ -120,8 +111,7 @@ empty file. Prints the new revision.
 - touch never undoes another write. If one comes between, it starts again with
   the new value.
 `,
-		run: touchFile,
-	}
+	run: touchFile,
 }
 
 func touchFile(ctx context.Context, inv *invocation, args []string) error {
@@ -137,12 +127,11 @@ func touchFile(ctx context.Context, inv *invocation, args []string) error {
 	}
 }
 
-func deldirVerb() verb {
-	return verb{
-		name: "deldir", args: "<dir>", min: 1, max: 1, formats: "json", durable: true,
-		force: "do not ask",
-		brief: "delete a directory with all its files",
-		help: `Says how many files are below the directory, asks whether to delete them, and
+var deldirVerb = verb{
+	name: "deldir", args: "<dir>", min: 1, max: 1, formats: "json", durable: true,
+	force: "do not ask",
+	brief: "delete a directory with all its files",
+	help: `Says how many files are below the directory, asks whether to delete them, and
 does so at one revision, which it prints.
 
     $ doozer deldir /config/old
@@ -156,8 +145,7 @@ does so at one revision, which it prints.
 - Exit status 1: you have not said yes. 20: it is a file. 22: there is no such
   directory; with -f, that is no error.
 `,
-		run: deleteDirectory,
-	}
+	run: deleteDirectory,
 }
 
 func deleteDirectory(ctx context.Context, inv *invocation, args []string) error {

@@ -132,7 +132,7 @@ func commandError(argv []string, cmd *exec.Cmd, err error) error {
 type heldCommand struct {
 	inv     *invocation
 	session *client.Session // of withSession
-	life    context.Context // ends by a signal, and when something is lost
+	life    context.Context // ends by a signal, or with an exitError when something is lost
 	end     context.CancelCauseFunc
 	env     []string
 	began   bool // the command began, or could not
@@ -150,42 +150,28 @@ const closing = 2 * time.Second
 // withSession creates a session, calls use with it, and ends it. ctx limits the time until the
 // command runs. Without wait it waits neither for a node nor for a quorum. With wait it tries again
 // with a new session if the first one is lost before the command runs.
-func (inv *invocation) withSession(
-	ctx context.Context,
-	wait bool,
-	use func(ctx context.Context, h *heldCommand) error,
-) error {
+func (inv *invocation) withSession(ctx context.Context, wait bool, use func(h *heldCommand) error) error {
 	if err := inv.connect(ctx, wait); err != nil {
 		return err
 	}
+
 	for {
-		began, err := inv.holdOnce(ctx, wait, use)
-		if !wait || began || !errors.Is(err, client.ErrSessionLost) || ctx.Err() != nil {
+		h := inv.newHeld()
+		err := inv.startWithQuorum(ctx, wait, func(ctx context.Context) (err error) {
+			h.session, err = inv.client.NewSession(ctx)
+			return err
+		})
+		if err == nil {
+			h.env = []string{"DOOZER_SESSION=" + h.session.Name()}
+			err = h.release(h.whileHeld(h.session, func() error { return use(h) }), h.session.Close)
+		}
+		h.end(nil)
+
+		if !wait || h.began || !errors.Is(err, client.ErrSessionLost) || ctx.Err() != nil {
 			return err
 		}
 		inv.report("the session was lost before the command could run; trying again with another one")
 	}
-}
-
-// holdOnce is withSession with a single session. It reports whether the command has begun.
-func (inv *invocation) holdOnce(
-	ctx context.Context,
-	wait bool,
-	use func(ctx context.Context, h *heldCommand) error,
-) (began bool, err error) {
-	var sess *client.Session
-	err = inv.startWithQuorum(ctx, wait, func(ctx context.Context) (err error) {
-		sess, err = inv.client.NewSession(ctx)
-		return err
-	})
-	if err != nil {
-		return false, err
-	}
-	h := inv.newHeld()
-	defer h.end(nil)
-	h.session, h.env = sess, []string{"DOOZER_SESSION=" + sess.Name()}
-	err = h.whileHeld(sess, func() error { return use(ctx, h) })
-	return h.began, h.release(err, sess.Close)
 }
 
 // hold is a session, a lock or a registration.
@@ -202,7 +188,7 @@ func (h *heldCommand) whileHeld(held hold, use func() error) error {
 	watching.Go(func() {
 		select {
 		case <-held.Done():
-			h.end(lostHold{held.Err()})
+			h.end(exitError{exitLost, held.Err()})
 		case <-returned:
 		}
 	})
@@ -210,11 +196,6 @@ func (h *heldCommand) whileHeld(held hold, use func() error) error {
 	defer close(returned)
 	return use()
 }
-
-// lostHold says why the command's session, lock or registration was lost.
-type lostHold struct{ error }
-
-func (e lostHold) Unwrap() error { return e.error }
 
 // runCommand runs the command, unless something was already lost.
 func (h *heldCommand) runCommand() error {
@@ -230,14 +211,16 @@ func (h *heldCommand) runCommand() error {
 func (h *heldCommand) release(err error, giveUp func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), closing)
 	defer cancel()
-	lost := context.Cause(h.life)
-	if closeErr := giveUp(ctx); closeErr != nil && !errors.As(lost, new(lostHold)) {
+	lost, isLost := context.Cause(h.life).(exitError)
+	closeErr := giveUp(ctx)
+	if isLost {
+		return lost
+	}
+
+	if closeErr != nil {
 		h.inv.report("what was held is released when its time is up: %s", cli.OneLine(closeErr))
 	}
-	switch {
-	case errors.As(lost, new(lostHold)):
-		return exitError{exitLost, lost}
-	case errors.Is(err, context.Canceled):
+	if errors.Is(err, context.Canceled) {
 		return h.inv.orInterrupted(err)
 	}
 	return err

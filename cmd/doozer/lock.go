@@ -15,7 +15,6 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/store"
 )
 
 var lockVerb = verb{
@@ -41,23 +40,7 @@ revision, so a write can depend on it:
   quorum for some seconds.
 - See also "doozer help commands".
 `,
-	setup: func(fs *flag.FlagSet) action {
-		try := fs.Bool("n", false, "do not wait")
-		return func(ctx context.Context, inv *invocation, args []string) error {
-			return inv.runLocked(ctx, args[0], !*try,
-				func(ctx context.Context, s *client.Session) (*client.Lock, error) {
-					take := s.Lock
-					if *try {
-						take = s.TryLock
-					}
-					l, err := take(ctx, args[0])
-					if errors.Is(err, client.ErrLocked) {
-						return nil, exitError{exitLocked, err}
-					}
-					return l, nameRequest("lock "+args[0], err)
-				})
-		}
-	},
+	setup: setupLocking,
 }
 
 // explainWait prints a warning if the command still waits for a lock after some time, and the
@@ -93,36 +76,57 @@ func (inv *invocation) findOtherFile(ctx context.Context, dir string) string {
 	return ""
 }
 
-// runLocked takes the lock in a directory, runs the command while it holds that, and releases it.
-func (inv *invocation) runLocked(
-	ctx context.Context,
-	dir string,
-	wait bool,
-	take func(context.Context, *client.Session) (*client.Lock, error),
-) error {
-	if err := checkPath(dir, false); err != nil {
-		return err
-	}
-	return inv.withSession(ctx, wait, func(ctx context.Context, h *heldCommand) error {
-		stop := inv.explainWait(ctx, dir)
-		l, err := take(ctx, h.session)
-		stop()
-		if errors.Is(err, client.ErrNotDir) {
-			return fmt.Errorf("%w: there is a file, and a directory is needed", err)
-		}
-		if err != nil {
+// setupLocking is the setup of lock and elect. An election is a lock with a value, which is the
+// second argument.
+func setupLocking(fs *flag.FlagSet) action {
+	try := fs.Bool("n", false, "do not wait")
+	return func(ctx context.Context, inv *invocation, args []string) error {
+		if err := checkPath(args[0], false); err != nil {
 			return err
 		}
-
-		h.env = append(h.env, fmt.Sprint("DOOZER_LOCK_TOKEN=", l.Token()), "DOOZER_LOCK_FILE="+l.Path())
-		err = h.whileHeld(l, h.runCommand)
-		if l.Err() == nil { // otherwise it is lost
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), closing)
-			defer cancel()
-			_ = l.Unlock(ctx) // after an error it ends with the session, which reports that
+		if len(args) > 1 {
+			inv.warnOfNoValue(args[1])
 		}
+		return inv.withSession(ctx, !*try, func(h *heldCommand) error { return h.runLocked(ctx, args, !*try) })
+	}
+}
+
+// runLocked takes a lock or wins an election, runs the command while it holds that, and releases
+// it.
+func (h *heldCommand) runLocked(ctx context.Context, args []string, wait bool) (err error) {
+	var l *client.Lock
+	dir, elects := args[0], len(args) > 1
+	stop := h.inv.explainWait(ctx, dir)
+	switch {
+	case elects:
+		l, err = campaign(ctx, h.inv.client.Election(dir), h.session, args[1], wait)
+	case wait:
+		l, err = h.session.Lock(ctx, dir)
+	default:
+		l, err = h.session.TryLock(ctx, dir)
+	}
+	stop()
+
+	switch err = nameRequest(h.inv.verb.name+" "+dir, err); {
+	case errors.Is(err, client.ErrLocked):
+		if elects {
+			err = fmt.Errorf("elect %s: another process is the leader", dir)
+		}
+		return exitError{exitLocked, err}
+	case errors.Is(err, client.ErrNotDir):
+		return fmt.Errorf("%w: there is a file, and a directory is needed", err)
+	case err != nil:
 		return err
-	})
+	}
+
+	h.env = append(h.env, fmt.Sprint("DOOZER_LOCK_TOKEN=", l.Token()), "DOOZER_LOCK_FILE="+l.Path())
+	err = h.whileHeld(l, h.runCommand)
+	if l.Err() == nil { // otherwise it is lost
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), closing)
+		defer cancel()
+		_ = l.Unlock(ctx) // after an error it ends with the session, which reports that
+	}
+	return err
 }
 
 var electVerb = verb{
@@ -135,64 +139,38 @@ can read the value, usually an address, with "doozer leader".
 
 - The election needs a directory of its own. Everything else is as with lock.
 `,
-	setup: func(fs *flag.FlagSet) action {
-		try := fs.Bool("n", false, "do not wait")
-		return func(ctx context.Context, inv *invocation, args []string) error {
-			if checkPath(args[0], false) == nil {
-				inv.warnOfNoValue(args[1])
-			}
-			return inv.runLocked(ctx, args[0], !*try,
-				func(ctx context.Context, s *client.Session) (*client.Lock, error) {
-					l, err := campaign(ctx, inv.client.Election(args[0]), s, []byte(args[1]), !*try)
-					if errors.Is(err, client.ErrLocked) {
-						return nil, exitError{
-							exitLocked,
-							fmt.Errorf("elect %s: another process is the leader", args[0]),
-						}
-					}
-					if err != nil {
-						return nil, nameRequest("elect "+args[0], err)
-					}
-					return l.Lock, nil
-				})
-		}
-	},
+	setup: setupLocking,
 }
 
 // campaign makes a session the leader. Without wait it returns client.ErrLocked if there is another
 // leader, or if another candidate was faster.
 func campaign(
-	ctx context.Context,
-	e *client.Election,
-	s *client.Session,
-	value []byte,
-	wait bool,
-) (*client.Leadership, error) {
-	if wait {
-		return e.Campaign(ctx, s, value)
-	}
-	now, err := e.Leader(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if now.Token != 0 {
-		return nil, client.ErrLocked
+	ctx context.Context, e *client.Election, s *client.Session, value string, wait bool,
+) (*client.Lock, error) {
+	if !wait {
+		if now, err := e.Leader(ctx); err != nil || now.Token != 0 {
+			return nil, cmp.Or(err, client.ErrLocked)
+		}
+		var stop context.CancelCauseFunc
+		ctx, stop = context.WithCancelCause(ctx)
+		defer stop(nil)
+		go func() {
+			for l, err := range e.Observe(ctx) {
+				if err == nil && l.Token != 0 && lockOf(l.Path, s.Name()) == "" {
+					stop(client.ErrLocked)
+				}
+			}
+		}()
 	}
 
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	go func() {
-		for l, err := range e.Observe(ctx) {
-			if err == nil && l.Token != 0 && lockOf(l.Path, s.Name()) == "" {
-				stop(client.ErrLocked)
-			}
-		}
-	}()
-	l, err := e.Campaign(ctx, s, value)
-	if err != nil && errors.Is(context.Cause(ctx), client.ErrLocked) {
-		err = client.ErrLocked
+	l, err := e.Campaign(ctx, s, []byte(value))
+	switch {
+	case err == nil:
+		return l.Lock, nil
+	case context.Cause(ctx) == client.ErrLocked:
+		return nil, client.ErrLocked
 	}
-	return l, err
+	return nil, err
 }
 
 var leaderVerb = verb{
@@ -242,7 +220,7 @@ func (inv *invocation) verifyLeader(ctx context.Context, l client.Leader) (clien
 	if l.Token == 0 {
 		return l, nil
 	}
-	_, rev, err := inv.client.Stat(ctx, store.LinkDir+l.Path)
+	_, rev, err := inv.client.Stat(ctx, ctl.Links+l.Path)
 	if err == nil && rev == client.Missing {
 		l = client.Leader{}
 	}
@@ -393,7 +371,7 @@ func (inv *invocation) readQueue(ctx context.Context, o *owners, dir string) (qu
 		if session == "" {
 			continue
 		}
-		h := holder{Session: session, Label: o.sessions[session].Label, Token: f.Rev}
+		h := holder{Session: session, Label: o.known[session].Label, Token: f.Rev}
 		h.at, _ = f.Origin()
 		if string(f.Value) != session {
 			h.Body = jsonlines.NewBody(f.Value)

@@ -57,7 +57,7 @@ func (inv *invocation) runInSession(ctx context.Context, files []string) error {
 	if inv.force {
 		rev = client.Clobber
 	}
-	return inv.withSession(ctx, true, func(ctx context.Context, h *heldCommand) error {
+	return inv.withSession(ctx, true, func(h *heldCommand) error {
 		for _, file := range files {
 			path, value, _ := strings.Cut(file, "=")
 			if _, err := h.session.Set(ctx, path, rev, []byte(value)); err != nil {
@@ -95,12 +95,15 @@ func printSessions(ctx context.Context, inv *invocation, _ []string) error {
 		files[o.links[path]] = append(files[o.links[path]], path)
 	}
 
-	if o.partial {
+	if !o.listed {
 		inv.report("this user sees only the sessions of files that it may read")
 	}
 	t := inv.newTable("SESSION", "FILES", "ENDS", "LABEL")
-	for _, name := range slices.Sorted(maps.Keys(o.sessions)) {
-		of := o.sessions[name]
+	for _, name := range slices.Sorted(maps.Keys(o.known)) {
+		of := o.known[name]
+		if of == nil {
+			continue
+		}
 		object := struct {
 			Session  string    `json:"session"`
 			Label    string    `json:"label,omitempty"`
@@ -116,30 +119,29 @@ func printSessions(ctx context.Context, inv *invocation, _ []string) error {
 
 // owners are the sessions and the files that belong to them, as of one revision.
 type owners struct {
-	at       []client.ReadOption
-	sessions map[string]ctl.Session
-
-	links   map[string]string // from the path of a file to its session
-	files   []string          // with a link, in order
-	partial bool              // the user cannot list sessions, so only those of files that it may read are here
+	*sessionSet
+	links map[string]string // from the path of a file to its session
+	files []string          // with a link, in order
 }
 
 // readOwners reads all sessions and links. Users may not list the sessions, but ask for one whose
 // name they know from a link.
 func (inv *invocation) readOwners(ctx context.Context) (*owners, error) {
-	o := &owners{at: inv.readOptions(), sessions: make(map[string]ctl.Session), links: make(map[string]string)}
-	if len(o.at) == 0 {
+	at := inv.readOptions()
+	if len(at) == 0 {
 		rev, err := inv.presentRev(ctx)
 		if err != nil {
 			return nil, err
 		}
-		o.at = []client.ReadOption{client.At(rev)}
+		at = append(at, client.At(rev))
 	}
-	sessions, err := inv.sessionsIn(ctx, ctl.Sessions, o.at)
+	sessions, err := inv.sessionsIn(ctx, ctl.Sessions, at)
 	if err != nil {
 		return nil, err
 	}
-	for f, err := range inv.client.Walk(ctx, ctl.Links+"/**", o.at...) {
+
+	o := &owners{sessionSet: sessions, links: make(map[string]string)}
+	for f, err := range inv.client.Walk(ctx, ctl.Links+"/**", at...) {
 		if err != nil {
 			return nil, err
 		}
@@ -153,14 +155,6 @@ func (inv *invocation) readOwners(ctx context.Context) (*owners, error) {
 			o.files = append(o.files, path)
 		}
 	}
-	for name, text := range sessions.known {
-		if text != nil {
-
-			o.sessions[name] = ctl.ParseSession(string(text))
-		}
-	}
-
-	o.partial = !sessions.listed
 	return o, nil
 }
 
@@ -170,13 +164,13 @@ type sessionSet struct {
 	c      *client.Client
 	dir    string
 	at     []client.ReadOption
-	known  map[string][]byte // the contents of their files; nil: there is no such session
-	listed bool              // all that exist are known; false: the user may not list them
+	known  map[string]*ctl.Session // by name; nil: there is no such session
+	listed bool                    // all that exist are known; false: the user may not list them
 }
 
 // sessionsIn reads the sessions in a directory, if the user may list them.
 func (inv *invocation) sessionsIn(ctx context.Context, dir string, at []client.ReadOption) (*sessionSet, error) {
-	l := &sessionSet{c: inv.client, dir: dir, at: at, known: make(map[string][]byte), listed: true}
+	l := &sessionSet{c: inv.client, dir: dir, at: at, known: make(map[string]*ctl.Session), listed: true}
 	for f, err := range inv.client.Walk(ctx, dir+"/*", at...) {
 		switch {
 		case errors.Is(err, client.ErrPermission):
@@ -185,30 +179,27 @@ func (inv *invocation) sessionsIn(ctx context.Context, dir string, at []client.R
 		case err != nil:
 			return nil, err
 		}
-		l.known[strings.TrimPrefix(f.Path, dir+"/")] = append([]byte{}, f.Value...)
+		l.known[strings.TrimPrefix(f.Path, dir+"/")] = new(ctl.ParseSession(string(f.Value)))
 	}
 	return l, nil
 }
 
 // has reports whether a session is in the set. The name can be any text.
 func (l *sessionSet) has(ctx context.Context, name string) (bool, error) {
-	text, known := l.known[name]
 	path := l.dir + "/" + name
-	if known || l.listed || strings.Contains(name, "/") || store.CheckPath(path) != nil {
-		return text != nil, nil
+	if s, known := l.known[name]; known || l.listed || strings.Contains(name, "/") || store.CheckPath(path) != nil {
+		return s != nil, nil
 	}
 
-	text, rev, err := l.c.Get(ctx, path, l.at...)
-	switch {
+	switch text, rev, err := l.c.Get(ctx, path, l.at...); {
 	case errors.Is(err, client.ErrPermission), errors.Is(err, client.ErrIsDir), err == nil && rev == client.Missing:
-		text, err = nil, nil
+		l.known[name] = nil
 	case err != nil:
 		return false, err
 	default:
-		text = append([]byte{}, text...)
+		l.known[name] = new(ctl.ParseSession(string(text)))
 	}
-	l.known[name] = text
-	return text != nil, err
+	return l.known[name] != nil, nil
 }
 
 var esetVerb = verb{

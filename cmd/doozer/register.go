@@ -46,35 +46,50 @@ and appears again after the next success. Meanwhile the file
 - See also "doozer help commands".
 `,
 	setup: func(fs *flag.FlagSet) action {
-		var checks checkFlags
-		checks.add(fs)
-		return checks.runRegistered
+		var s service
+		s.check.Interval, s.check.Timeout = client.DefaultCheckInterval, client.DefaultCheckTimeout
+		fs.StringVar(&s.http, "check-http", "", "list the service only while it answers a GET request for this `URL`")
+		fs.StringVar(&s.tcp, "check-tcp", "",
+			"list the service only while this `address`, host:port, accepts connections")
+		fs.StringVar(&s.command, "check", "", "list the service only while this `command` succeeds")
+		fs.Var(limitFlag(&s.check.Interval), "check-interval", "the `time` between two checks")
+		fs.Var(limitFlag(&s.check.Timeout), "check-timeout", "the `time` after which a check has failed")
+		fs.IntVar(&s.check.Failures, "check-failures", client.DefaultCheckFailures,
+			"remove the service from the list after this `number` of failed checks in a row")
+		return s.runRegistered
 	},
 }
 
+// service is a service to register, with the flags for its health check.
+type service struct {
+	inv                *invocation
+	http, tcp, command string
+	check              client.HealthCheck // without one, its function is nil
+	checking           sync.WaitGroup     // runs of the command
+}
+
 // runRegistered runs the command while the service is registered.
-func (f *checkFlags) runRegistered(ctx context.Context, inv *invocation, args []string) error {
+func (s *service) runRegistered(ctx context.Context, inv *invocation, args []string) error {
 	if err := checkPath(args[0], false); err != nil {
 		return err
 	}
 	inv.warnOfNoValue(args[1])
-	command := &checkCommand{inv: inv, line: f.command}
-	defer command.running.Wait()
-	check, err := f.healthCheck(command)
-	if err != nil {
+	s.inv, s.check.Changed = inv, inv.reportHealth
+	defer s.checking.Wait()
+	if err := s.chooseCheck(); err != nil {
 		return usageError(err.Error())
 	}
 
 	if err := inv.connect(ctx, true); err != nil {
 		return err
 	}
-	service, id := path.Split(args[0])
+	dir, id := path.Split(args[0])
 	var r *client.Registration
-	err = inv.startWithQuorum(ctx, true, func(ctx context.Context) (err error) {
-		if check.Run == nil {
-			r, err = inv.client.Register(ctx, service, id, []byte(args[1]))
+	err := inv.startWithQuorum(ctx, true, func(ctx context.Context) (err error) {
+		if s.check.Run == nil {
+			r, err = inv.client.Register(ctx, dir, id, []byte(args[1]))
 		} else {
-			r, err = inv.client.RegisterChecked(ctx, service, id, []byte(args[1]), check)
+			r, err = inv.client.RegisterChecked(ctx, dir, id, []byte(args[1]), s.check)
 		}
 		return err
 	})
@@ -94,49 +109,23 @@ func (inv *invocation) warnOfNoValue(value string) {
 	}
 }
 
-// checkFlags are the flags for the health check of a service.
-type checkFlags struct {
-	http, tcp, command string
-	interval, timeout  time.Duration
-	failures           int
-}
-
-func (f *checkFlags) add(fs *flag.FlagSet) {
-	f.interval, f.timeout, f.failures = client.DefaultCheckInterval, client.DefaultCheckTimeout,
-		client.DefaultCheckFailures
-	fs.StringVar(&f.http, "check-http", "", "list the service only while it answers a GET request for this `URL`")
-	fs.StringVar(&f.tcp, "check-tcp", "", "list the service only while this `address`, host:port, accepts connections")
-	fs.StringVar(&f.command, "check", "", "list the service only while this `command` succeeds")
-	fs.Var(limitFlag(&f.interval), "check-interval", "the `time` between two checks")
-	fs.Var(limitFlag(&f.timeout), "check-timeout", "the `time` after which a check has failed")
-	fs.IntVar(&f.failures, "check-failures", f.failures,
-		"remove the service from the list after this `number` of failed checks in a row")
-}
-
-// healthCheck returns the check that the flags describe. Without one, its function is nil.
-func (f *checkFlags) healthCheck(command *checkCommand) (check client.HealthCheck, err error) {
-	check = client.HealthCheck{
-		Interval: f.interval,
-		Timeout:  f.timeout,
-		Failures: f.failures,
-		Changed:  command.inv.reportHealth,
-	}
-
+// chooseCheck sets the function of the check that the flags describe, if there is one.
+func (s *service) chooseCheck() (err error) {
 	switch {
-	case f.http != "" && f.tcp != "", f.command != "" && (f.http != "" || f.tcp != ""):
+	case s.http != "" && s.tcp != "", s.command != "" && (s.http != "" || s.tcp != ""):
 		err = errors.New("-check, -check-http and -check-tcp exclude each other")
-	case f.http != "":
-		check.Run, err = client.CheckHTTP(f.http)
-	case f.tcp != "":
-		check.Run, err = client.CheckTCP(f.tcp)
-	case f.command != "":
-		check.Run = command.run
+	case s.http != "":
+		s.check.Run, err = client.CheckHTTP(s.http)
+	case s.tcp != "":
+		s.check.Run, err = client.CheckTCP(s.tcp)
+	case s.command != "":
+		s.check.Run = s.runCheck
 	}
 
-	if err == nil && f.failures < 1 { // the flags with times refuse 0 themselves
+	if err == nil && s.check.Failures < 1 { // the flags with times refuse 0 themselves
 		err = errors.New("-check-interval, -check-timeout and -check-failures must be above 0")
 	}
-	return check, err
+	return err
 }
 
 func (inv *invocation) reportHealth(reason error) {
@@ -147,24 +136,17 @@ func (inv *invocation) reportHealth(reason error) {
 	inv.report("the service is unhealthy, and not listed: %.500s", cli.OneLine(reason))
 }
 
-// checkCommand is a health check by a command.
-type checkCommand struct {
-	inv     *invocation
-	line    string
-	running sync.WaitGroup
-}
-
 const (
 	checkOutput  = 300                    // bytes at the end of a command's output that can appear in the reason
 	pipePatience = 100 * time.Millisecond // for the output, after the command has ended
 )
 
-// run runs the command once. It kills all processes in the command's group when ctx ends, and those
-// that the command has left behind.
-func (c *checkCommand) run(ctx context.Context) error {
-	c.running.Add(1)
-	defer c.running.Done()
-	cmd := c.inv.newCommand(ctx, []string{"sh", "-c", c.line}, nil)
+// runCheck runs the command of -check once. It kills all processes in the command's group when ctx
+// ends, and those that the command has left behind.
+func (s *service) runCheck(ctx context.Context) error {
+	s.checking.Add(1)
+	defer s.checking.Done()
+	cmd := s.inv.newCommand(ctx, []string{"sh", "-c", s.command}, nil)
 	useOwnGroup(cmd)
 	output := &lastBytes{limit: checkOutput}
 	cmd.Stdout, cmd.Stderr = output, output
@@ -173,9 +155,9 @@ func (c *checkCommand) run(ctx context.Context) error {
 
 	runtime.LockOSThread() // see dieWithParent
 	defer runtime.UnlockOSThread()
-	err := c.inv.children.Start(cmd)
+	err := s.inv.children.Start(cmd)
 	if err == nil {
-		err = c.inv.children.Wait(cmd)
+		err = s.inv.children.Wait(cmd)
 		_ = killGroup(cmd.Process)
 	}
 

@@ -80,9 +80,11 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 		r.away, r.reported = nil, false
 	}
 
-	switch {
-	case rec.Message == "another cluster answers" && !r.inv.verb.waits:
-		r.reportMove(attribute(rec, "why"))
+	switch moved := rec.Message == "another cluster answers"; {
+	case moved && r.inv.verb.patient:
+		r.inv.report("%s; going on with the files of the other cluster", attribute(rec, "why"))
+	case moved && !r.inv.verb.waits: // a verb that waits for changes ends, since it may miss one
+		r.inv.report("%s", attribute(rec, "why"))
 	case rec.Message == "a service cannot be registered":
 		r.inv.report("the service is not listed: %s; trying again", attribute(rec, "err"))
 	}
@@ -98,14 +100,6 @@ func attribute(rec slog.Record, key string) (text string) {
 		return true
 	})
 	return text
-}
-
-// reportMove prints why another cluster answers.
-func (r *reachLog) reportMove(why string) {
-	if r.inv.verb.patient {
-		why += "; going on with the files of the other cluster"
-	}
-	r.inv.report("%s", why)
 }
 
 func (r *reachLog) reportAway() {
@@ -240,8 +234,7 @@ func (inv *invocation) readAt(ctx context.Context, read func() error) error {
 func (inv *invocation) readAtTime(ctx context.Context) error {
 	rev, err := inv.client.RevAt(ctx, inv.at, inv.readOptions()...)
 	inv.rev = &rev
-	if refused := (*client.Error)(nil); errors.Is(err, client.ErrTooLate) && errors.As(err, &refused) &&
-		refused.Detail != "" {
+	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Is(client.ErrTooLate) && refused.Detail != "" {
 		return errorLike(client.ErrTooLate, "%s", refused.Detail)
 	}
 	return err

@@ -14,22 +14,17 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 )
 
-// Exit statuses besides the protocol's error codes, which go from 1 to 22,
-// and 127.
+// Exit statuses besides those of package cli and the protocol's error codes (1 to 22, and 127).
 const (
-	exitUsage       = cli.ExitUsage
-	exitData        = 65 // invalid input
-	exitUnreachable = cli.ExitUnreachable
-	exitRefused     = 73 // it would cost the quorum
-	exitIO          = cli.ExitIO
-	exitLost        = 75  // the session was lost, or the lock, leadership or registration
-	exitLocked      = 76  // another process has the lock, or is the leader
-	exitNotDurable  = 77  // the write was applied, but is not known to be on disk
-	exitLate        = 124 // the time limit passed
-	exitNoRun       = 126 // a command cannot be run
-	exitNoCommand   = 127 // there is no such command
-	exitOther       = 127 // none of these
-	exitInterrupted = cli.ExitInterrupted
+	exitData       = 65  // invalid input
+	exitRefused    = 73  // it would cost the quorum
+	exitLost       = 75  // the session was lost, or the lock, leadership or registration
+	exitLocked     = 76  // another process has the lock, or is the leader
+	exitNotDurable = 77  // the write was applied, but is not known to be on disk
+	exitLate       = 124 // the time limit passed
+	exitNoRun      = 126 // a command cannot be run
+	exitNoCommand  = 127 // there is no such command
+	exitOther      = 127 // none of these
 )
 
 // usageError says what is wrong with the command line.
@@ -59,7 +54,7 @@ func lateError(err error) error {
 
 // inTime marks err if the time limit caused it.
 func inTime(ctx context.Context, err error) error {
-	if err != nil && errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
 		return lateError(err)
 	}
 	return err
@@ -71,8 +66,7 @@ func reportError(stderr io.Writer, err error) int {
 		return 0
 	}
 
-	if refused := (*client.Error)(nil); errors.As(err, &refused) && refused.Is(client.ErrBadPath) &&
-		refused.Detail == "" {
+	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Is(client.ErrBadPath) && refused.Detail == "" {
 		err = fmt.Errorf(`%w (a path begins with "/", ends with a name, and each name has one or more letters, digits or . - _ : @ %% + ,)`,
 			err)
 	}
@@ -90,24 +84,24 @@ func exitStatus(err error) int {
 	case errors.As(err, &own):
 		return own.status
 	case errors.As(err, new(usageError)):
-		return exitUsage
+		return cli.ExitUsage
 
 	case errors.As(err, new(dataError)):
 		return exitData
 	case errors.Is(err, context.DeadlineExceeded):
 		return exitLate
 	case errors.Is(err, cli.ErrInterrupted), errors.Is(err, context.Canceled):
-		return exitInterrupted
+		return cli.ExitInterrupted
 	case errors.Is(err, client.ErrNotDurable):
 		return exitNotDurable
 	case errors.As(err, &refused):
 		return int(refused.Code)
 	case errors.Is(err, client.ErrUnreachable), errors.Is(err, client.ErrLost), errors.Is(err, client.ErrNoCluster):
-		return exitUnreachable
+		return cli.ExitUnreachable
 	case errors.Is(err, client.ErrSessionLost), errors.Is(err, client.ErrLockLost), errors.Is(err, client.ErrReplaced):
 		return exitLost
 	case isIO(err):
-		return exitIO
+		return cli.ExitIO
 	}
 	return exitOther
 }
@@ -159,41 +153,29 @@ const mostProblems = 10
 
 // problems collects the errors of several files. The first one decides the exit status.
 type problems struct {
-	first []error
-	more  int // how many others there are
+	first error // with the texts of those that follow it, up to mostProblems
+	count int
 }
 
 // add adds a problem, if there is one.
 func (p *problems) add(err error) {
-	switch {
-	case err == nil:
-	case len(p.first) < mostProblems:
-		p.first = append(p.first, err)
-	default:
-		p.more++
+	if err == nil {
+		return
+	}
+	if p.count++; p.count == 1 {
+		p.first = err
+	} else if p.count <= mostProblems {
+		p.first = fmt.Errorf("%w; %v", p.first, err)
 	}
 }
 
 // err returns all problems as one error, or nil.
 func (p *problems) err() error {
-	if len(p.first) == 0 {
-		return nil
+	if p.count > mostProblems {
+		return fmt.Errorf("%w; and %d more", p.first, p.count-mostProblems)
 	}
-	return p
+	return p.first
 }
-
-func (p *problems) Error() string {
-	texts := make([]string, len(p.first))
-	for i, err := range p.first {
-		texts[i] = err.Error()
-	}
-	if p.more > 0 {
-		texts = append(texts, fmt.Sprintf("and %d more", p.more))
-	}
-	return strings.Join(texts, "; ")
-}
-
-func (p *problems) Unwrap() error { return p.first[0] }
 
 // addAt adds a problem, if there is one, with the place that has it.
 func (p *problems) addAt(where string, err error) {

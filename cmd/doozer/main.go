@@ -20,12 +20,13 @@ import (
 
 // invocation is one run of doozer, with its settings, its output and its client.
 type invocation struct {
-	client *client.Client // nil until it is connected
-	in     io.Reader
-	out    *bufio.Writer // flushed when the verb has ended
-	stdout io.Writer     // the writer below out
-	errs   io.Writer
-	life   context.Context // ends by a signal, but not by -t
+	client   *client.Client // nil until it is connected
+	in       io.Reader
+	out      *bufio.Writer // flushed when the verb has ended
+	stdout   io.Writer     // the writer below out
+	terminal bool          // stdout is one
+	errs     io.Writer
+	life     context.Context // ends by a signal, but not by -t
 
 	verb     verb // that it executes
 	addr     string
@@ -39,7 +40,7 @@ type invocation struct {
 	force    bool          // -f
 	lifetime time.Duration // -ttl; 0: none
 	format   string        // -o
-	color    colors        // -color
+	color    string        // -color
 	command  []string      // to run, of a verb that runs one
 	grace    time.Duration // for that to end, once it was asked to
 	lease    time.Duration // of its session; 0: that of the cluster
@@ -59,17 +60,16 @@ func main() {
 }
 
 func newInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {
-	inv := &invocation{
-		in:     in,
-		out:    bufio.NewWriter(stdout),
-		stdout: stdout,
-		errs:   stderr,
-		life:   context.Background(),
-		format: inText,
-		grace:  childGrace,
+	return &invocation{
+		in:       in,
+		out:      bufio.NewWriter(stdout),
+		stdout:   stdout,
+		terminal: cli.IsTerminal(stdout),
+		errs:     stderr,
+		life:     context.Background(),
+		format:   inText,
+		grace:    childGrace,
 	}
-	inv.color.terminal = cli.IsTerminal(stdout)
-	return inv
 }
 
 // run executes a command line, or completes it for a shell. It returns the exit status, and the

@@ -21,6 +21,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/testenv"
 )
 
@@ -167,7 +168,7 @@ func TestWatchIsPrompt(t *testing.T) {
 	pr.Close()
 	_, err = c.Set(t.Context(), "/m", client.Clobber, nil)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, exitIO, <-status)
+	assert.Equal(t, cli.ExitIO, <-status)
 }
 
 // touch takes no other write back, however many there are.

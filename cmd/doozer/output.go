@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"text/tabwriter"
@@ -84,7 +83,7 @@ func (inv *invocation) printValue(object entry, head string, value []byte) error
 		return inv.printf("%s", value)
 	}
 	length := len(value)
-	if inv.color.terminal {
+	if inv.terminal {
 		value = []byte(cli.PrintableText(string(value)))
 	}
 	return inv.printLine(object, "%s %d\n%s", head, length, value)
@@ -97,23 +96,16 @@ func (inv *invocation) printFile(head string, f client.File) error {
 
 // printEvent prints a change: "<path> <rev> <set|del> <len>", LF, the value, LF.
 func (inv *invocation) printEvent(ev client.Event) error {
-	return inv.printValue(newChange(ev), fmt.Sprintf("%s %d %s", inv.color.paintPath(ev.Path), ev.Rev, eventName(ev)),
-		ev.Value)
+	e := newChange(ev)
+	return inv.printValue(e, fmt.Sprintf("%s %d %s", inv.paint(pathColor, e.Path), ev.Rev, e.Event), ev.Value)
 }
 
 func newChange(ev client.Event) entry {
-	e := entry{Path: ev.Path, Rev: &ev.Rev, Event: eventName(ev), JSON: origin.ToJSON(ev.Fields)}
+	e := entry{Path: ev.Path, Rev: &ev.Rev, Event: "del", JSON: origin.ToJSON(ev.Fields)}
 	if !ev.Del {
-		e.Body = jsonlines.NewBody(ev.Value)
+		e.Event, e.Body = "set", jsonlines.NewBody(ev.Value)
 	}
 	return e
-}
-
-func eventName(ev client.Event) string {
-	if ev.Del {
-		return "del"
-	}
-	return "set"
 }
 
 // readOptions returns the options for -r, -at and -local.
@@ -154,13 +146,11 @@ func (inv *invocation) warnOfDirectory(ctx context.Context, args []string) {
 type table struct {
 	inv     *invocation
 	columns int
-	rows    strings.Builder // with a tab between two cells
+	rows    []string // with a tab between two cells
 }
 
 func (inv *invocation) newTable(titles ...string) *table {
-	t := &table{inv: inv, columns: len(titles)}
-	t.rows.WriteString(strings.Join(titles, "\t") + "\n")
-	return t
+	return &table{inv, len(titles), []string{strings.Join(titles, "\t")}}
 }
 
 // addRow adds a row. Only the last cell can have spaces or a colour, since both would change the
@@ -177,7 +167,7 @@ func (t *table) addRow(object any, cells ...any) {
 			texts[i] = quotedWord(texts[i])
 		}
 	}
-	t.rows.WriteString(strings.Join(texts, "\t") + "\n")
+	t.rows = append(t.rows, strings.Join(texts, "\t"))
 }
 
 // print prints all rows as text. Objects have been printed already.
@@ -187,7 +177,7 @@ func (t *table) print() {
 	}
 	var aligned strings.Builder
 	w := tabwriter.NewWriter(&aligned, 0, 0, 2, ' ', 0)
-	io.WriteString(w, t.rows.String())
+	fmt.Fprintln(w, strings.Join(t.rows, "\n"))
 	w.Flush()
 	for line := range strings.Lines(aligned.String()) {
 		t.inv.printf("%s\n", strings.TrimRight(line, " \n"))
@@ -206,33 +196,19 @@ func quotedWord(text string) string {
 	return text
 }
 
-// colors decides whether to print with colours: by -color, or else by the kind of output.
-type colors struct {
-	terminal bool
-	asked    string
-}
+// The colours, as parameters of the terminal's escape sequence.
+const (
+	pathColor  = "1"  // bold
+	dirColor   = "34" // blue
+	errorColor = "31" // red
+)
 
-// enabled reports whether to print with colours. -color takes precedence over NO_COLOR, which
-// disables them with any value.
-func (c *colors) enabled() bool {
-	switch c.asked {
-	case "always":
-		return true
-	case "never":
-		return false
+// paint returns a text in a colour, if -color or else the kind of output asks for colours. -color
+// takes precedence over NO_COLOR, which disables them with any value.
+func (inv *invocation) paint(color, text string) string {
+	auto := inv.terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+	if inv.color == "always" || inv.color != "never" && auto {
+		return "\x1b[" + color + "m" + text + "\x1b[0m"
 	}
-	return c.terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
-}
-
-func (c *colors) paintPath(s string) string { return c.paint("1", s) } // bold
-
-func (c *colors) paintDir(s string) string { return c.paint("34", s) } // blue
-
-func (c *colors) paintError(s string) string { return c.paint("31", s) } // red
-
-func (c *colors) paint(code, s string) string {
-	if !c.enabled() {
-		return s
-	}
-	return "\x1b[" + code + "m" + s + "\x1b[0m"
+	return text
 }

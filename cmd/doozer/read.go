@@ -136,13 +136,13 @@ file that matches the glob, or for every file.
 
 func printFiles(ctx context.Context, inv *invocation, args []string) error {
 	return inv.printWalk(ctx, args, func(f client.File) error {
-		return inv.printFile(fmt.Sprintf("%s %d", inv.color.paintPath(f.Path), f.Rev), f)
+		return inv.printFile(fmt.Sprintf("%s %d", inv.paint(pathColor, f.Path), f.Rev), f)
 	})
 }
 
 // hidesCtl reports whether a verb leaves out the cluster's own files: for a person who has not said
 // which files to show. A program gets all of them.
-func (inv *invocation) hidesCtl(args []string) bool { return len(args) == 0 && inv.color.terminal }
+func (inv *invocation) hidesCtl(args []string) bool { return len(args) == 0 && inv.terminal }
 
 // printWalk calls print for the files that match the glob in args, or for every file.
 func (inv *invocation) printWalk(ctx context.Context, args []string, print func(client.File) error) error {
@@ -223,7 +223,7 @@ func (inv *invocation) drawSubtree(t *subtree) {
 	if t.single {
 		inv.printf("%s\n", t.path)
 	} else {
-		inv.printf("%s\n", inv.color.paintDir(t.path))
+		inv.printf("%s\n", inv.paint(dirColor, t.path))
 		dirs = inv.drawDirectory(dirPrefix(t.path), "", t.files)
 	}
 	inv.printf("\n%s, %s\n", cli.Plural(dirs, "directory", "directories"), filesText(len(t.files)))
@@ -244,7 +244,7 @@ func (inv *invocation) drawDirectory(dir, indent string, files []client.File) (d
 			branch, more = "└── ", "    "
 		}
 		if deeper {
-			inv.printf("%s%s\n", indent+branch, inv.color.paintDir(name))
+			inv.printf("%s%s\n", indent+branch, inv.paint(dirColor, name))
 			dirs += 1 + inv.drawDirectory(dir+name+"/", indent+more, files[:n])
 		} else {
 			inv.printf("%s%s\n", indent+branch, name)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/proc"
 )
 
@@ -128,7 +129,7 @@ func (inv *invocation) endedBy(err error) os.Signal {
 		return command.signal
 	}
 	var doozer proc.Interrupted
-	if err != nil && exitStatus(err) == exitInterrupted && errors.As(context.Cause(inv.life), &doozer) {
+	if err != nil && exitStatus(err) == cli.ExitInterrupted && errors.As(context.Cause(inv.life), &doozer) {
 		return doozer.Signal
 	}
 	return nil

@@ -128,7 +128,7 @@ func (cl *cluster) latest() *client.Status {
 // does not answer, old reports do not count.
 func (inv *invocation) answers(n *node) (writes, lease, answers string) {
 	if !n.Answers {
-		return "", "", inv.color.paintError("no: " + n.Error)
+		return "", "", inv.paint(errorColor, "no: "+n.Error)
 	}
 	return yesOrNo(n.Writable), yesOrNo(n.Says.LeaseMS != 0), "yes"
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -92,8 +91,7 @@ func (s *steps) addArgs(args []string) error {
 			return cli.Usagef("step %d is only %q: quote each step, as in 'set /a 0 value'", s.txn.Len()+1, arg)
 		}
 		if err := s.addStep(arg); err != nil {
-			where := fmt.Sprint("step ", s.txn.Len()+1)
-			return wrongStep(where, err, usageError(where+": "+err.Error()))
+			return wrongStep(cli.ExitUsage, fmt.Errorf("step %d: %w", s.txn.Len()+1, err))
 		}
 	}
 	return nil
@@ -115,8 +113,7 @@ func (s *steps) addLines(in io.ReadCloser) error {
 			err = s.addStep(line)
 		}
 		if err != nil {
-			where := fmt.Sprint("line ", n)
-			return wrongStep(where, err, dataError(where+": "+err.Error()))
+			return wrongStep(exitData, fmt.Errorf("line %d: %w", n, err))
 		}
 	}
 
@@ -131,13 +128,13 @@ var errCROnly = errors.New("the lines end with a carriage return alone: save the
 // loneCR finds the beginning of another step in a line.
 var loneCR = regexp.MustCompile(`\r\s*(check|set|del|\{)`)
 
-// wrongStep returns marked. But if a node would refuse the step for the same reason, it returns an
-// error with the status of that refusal.
-func wrongStep(where string, err, marked error) error {
+// wrongStep gives err an exit status. But if a node would refuse the step for the same reason, err
+// keeps the status of that refusal.
+func wrongStep(status int, err error) error {
 	if errors.Is(err, client.ErrValueTooLarge) {
-		return fmt.Errorf("%s: %w", where, err)
+		return err
 	}
-	return marked
+	return exitError{status, err}
 }
 
 func (s *steps) addStep(line string) error {
@@ -157,43 +154,25 @@ func (s *steps) addStep(line string) error {
 		return client.ErrValueTooLarge
 	}
 
-	switch st.Op {
-	case "check":
+	r := client.Range{Dir: st.Path, From: st.From, To: st.To}
+	of, is := client.Property(st.parsed.Of), client.Order(st.parsed.Is)
+	switch kind := st.parsed.Kind; {
+	case kind == store.Check:
 		s.txn.Check(st.Path, *st.Rev)
-	case "set":
-		s.txn.Set(st.Path, *st.Rev, value)
-	case "set-persistent":
+	case st.parsed.Persistent:
 		s.txn.SetPersistent(st.Path, *st.Rev, value)
-	case "del":
+	case kind == store.Set:
+		s.txn.Set(st.Path, *st.Rev, value)
+	case kind == store.Del:
 		s.txn.Del(st.Path, *st.Rev)
-	default:
-		return s.addRangeStep(&st)
-	}
-	return nil
-}
-
-// addRangeStep adds a comparison, or a step about a range.
-func (s *steps) addRangeStep(st *step) error {
-	parsed, err := st.Step()
-	if err != nil {
-		return err
-	}
-
-	r, of, is := client.Range{
-		Dir:  st.Path,
-		From: st.From,
-		To:   st.To,
-	}, client.Property(parsed.Of), client.Order(parsed.Is)
-
-	switch {
-	case parsed.Kind == store.DelRange:
+	case kind == store.DelRange:
 		s.txn.DelRange(r, *st.Rev)
-	case parsed.Kind == store.CompareRange && parsed.Of == store.Value:
-		s.txn.CompareRangeValue(r, is, st.Bytes())
-	case parsed.Kind == store.CompareRange:
+	case kind == store.CompareRange && st.parsed.Of == store.Value:
+		s.txn.CompareRangeValue(r, is, value)
+	case kind == store.CompareRange:
 		s.txn.CompareRange(r, of, is, *st.Rev)
-	case parsed.Of == store.Value:
-		s.txn.CompareValue(st.Path, is, st.Bytes())
+	case st.parsed.Of == store.Value:
+		s.txn.CompareValue(st.Path, is, value)
 	default:
 		s.txn.Compare(st.Path, of, is, *st.Rev)
 	}
@@ -206,26 +185,48 @@ type step struct {
 	Path string
 	Rev  *int64
 	jsonlines.Body
+
+	parsed store.Step // what StepKind stands for
 }
 
-// parseStep parses a step in the form of words or of a JSON object.
+// parseStep parses a step in the form of words or of a JSON object. It returns an error if a part
+// of the step is missing or superfluous.
 func parseStep(line string) (st step, err error) {
 	line = strings.TrimLeft(line, " \t")
-	if strings.HasPrefix(line, "{") {
-		err = strictjson.Read([]byte(line), st.jsonFields())
+	isObject := strings.HasPrefix(line, "{")
+	if isObject {
+		fields := st.Fields()
+		fields["path"], fields["rev"], fields["value"], fields["base64"] = &st.Path, &st.Rev, &st.Value, &st.Base64
+		err = strictjson.Read([]byte(line), fields)
 	} else {
 		err = st.parseWords(line)
 	}
-	if err == nil {
-		err = st.validate(line)
+	if err != nil {
+		return st, err
+	}
+
+	st.parsed, err = st.Step()
+	switch kind := st.parsed.Kind; {
+	case !isObject && kind > store.Del:
+		err = fmt.Errorf("%s has to be a JSON object (doozer help txn): %.80q", st.Op, line)
+	case err != nil && isObject && st.Op != "":
+	case err != nil:
+		err = fmt.Errorf("neither check <path> <rev>, set or set-persistent <path> <rev> <value>, nor del <path> <rev>: %.80q",
+			line)
+	case st.parsed.Of == store.Value:
+		err = st.Check()
+	case kind != store.Set && (st.Value != nil || st.Base64 != nil):
+		err = fmt.Errorf("this step takes no value: %.80q", line)
+	case st.Rev == nil:
+		err = fmt.Errorf("there is no revision: %.80q", line)
+	case *st.Rev < client.Clobber:
+		err = fmt.Errorf(`"%d" is not a revision`, *st.Rev)
+	case kind == store.Set && !isObject && st.Value == nil:
+		err = errors.New("there is no value (an empty one comes after a space as well)")
+	case kind == store.Set:
+		err = st.Check()
 	}
 	return st, err
-}
-
-func (st *step) jsonFields() map[string]any {
-	fields := st.Fields()
-	maps.Copy(fields, map[string]any{"path": &st.Path, "rev": &st.Rev, "value": &st.Value, "base64": &st.Base64})
-	return fields
 }
 
 // parseWords parses a step whose parts have blanks between them. The value is everything after one
@@ -251,32 +252,4 @@ func cutWord(line string) (word, rest string, found bool) {
 		return line[:i], line[i+1:], true
 	}
 	return line, "", false
-}
-
-// validate returns an error if a part of the step is missing or superfluous.
-func (st *step) validate(line string) error {
-	is, err := st.Step()
-	isObject := strings.HasPrefix(line, "{")
-	switch {
-	case !isObject && is.Kind > store.Del:
-		return fmt.Errorf("%s has to be a JSON object (doozer help txn): %.80q", st.Op, line)
-	case err != nil && isObject && st.Op != "":
-		return err
-	case err != nil:
-		return fmt.Errorf("neither check <path> <rev>, set or set-persistent <path> <rev> <value>, nor del <path> <rev>: %.80q",
-			line)
-	case is.Of == store.Value:
-		return st.Check()
-	case is.Kind != store.Set && (st.Value != nil || st.Base64 != nil):
-		return fmt.Errorf("this step takes no value: %.80q", line)
-	case st.Rev == nil:
-		return fmt.Errorf("there is no revision: %.80q", line)
-	case *st.Rev < client.Clobber:
-		return fmt.Errorf(`"%d" is not a revision`, *st.Rev)
-	case is.Kind == store.Set && !isObject && st.Value == nil:
-		return errors.New("there is no value (an empty one comes after a space as well)")
-	case is.Kind == store.Set:
-		return st.Check()
-	}
-	return nil
 }

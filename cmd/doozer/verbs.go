@@ -118,7 +118,7 @@ func (inv *invocation) globalFlags(fs *flag.FlagSet) {
 			"doozer takes one that answers (default: DOOZER_URI, or else "+cli.DefaultAddr+")")
 	inv.tls.Flags(fs)
 	fs.Var(limitFlag(&inv.limit), "t", "give up after this `time`: seconds, or with a unit, as in 300ms or 2m")
-	fs.Var(choiceFlag(&inv.color.asked, "auto", "auto", "always", "never"), "color",
+	fs.Var(choiceFlag(&inv.color, "auto", "auto", "always", "never"), "color",
 		"`when` to print colours: always, never, or auto, which is on a terminal without NO_COLOR")
 }
 

@@ -1,12 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -74,7 +72,7 @@ func waitDurable(ctx context.Context, inv *invocation, args []string) error {
 // revision.
 func (inv *invocation) isRestored(ctx context.Context, id *[]byte) bool {
 	origin, _, err := inv.client.Get(ctx, ctl.Origin, client.Local())
-	if err != nil || !bytes.HasPrefix(origin, append(slices.Clone(*id), ' ')) {
+	if err != nil || !strings.HasPrefix(string(origin), string(*id)+" ") {
 		return false
 	}
 	*id, _, err = inv.client.Get(ctx, ctl.ID, client.Local())

@@ -125,7 +125,7 @@ func (inv *invocation) execNext(ctx context.Context, w *client.Watch) error {
 	if err != nil {
 		return err
 	}
-	return inv.execFor(ctx, ev.Rev, ev.Value, "DOOZER_PATH="+ev.Path, "DOOZER_EVENT="+eventName(ev))
+	return inv.execFor(ctx, ev.Rev, ev.Value, "DOOZER_PATH="+ev.Path, "DOOZER_EVENT="+newChange(ev).Event)
 }
 
 // execBatch runs the command for all changes that are waiting.

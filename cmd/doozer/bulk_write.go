@@ -209,7 +209,7 @@ func (inv *invocation) syncWrites(ctx context.Context) error {
 	if !inv.durable {
 		return nil
 	}
-	return inv.client.Durable().Nop(ctx)
+	return inv.writer().Nop(ctx)
 }
 
 // writeEach writes each pending file on its own, until ctx ends or a write fails.
@@ -239,13 +239,9 @@ func (p *bulkWrite) reportOutcomes(ctx context.Context) error {
 	var failure error
 	for _, f := range p.files {
 		count[f.Outcome]++
-		if failure == nil {
-			failure = f.Err
-		}
+		failure = cmp.Or(failure, f.Err)
 	}
-	if failure == nil {
-		failure = interruptionError(ctx)
-	}
+	failure = cmp.Or(failure, interruptionError(ctx))
 
 	written, unknown := count[putfiles.Written], count[putfiles.Unknown]
 	unwritten := count[putfiles.Failed] + count[putfiles.NotTried]

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -186,10 +187,7 @@ func (im *importer) readFolder(ctx context.Context, folder string) error {
 
 	var wrong problems
 	err = filepath.WalkDir(folder, func(name string, d fs.DirEntry, err error) error {
-		if err == nil {
-			err = interruptionError(ctx)
-		}
-		if err != nil || d.IsDir() {
+		if err = cmp.Or(err, interruptionError(ctx)); err != nil || d.IsDir() {
 			return err
 		}
 		rel, err := filepath.Rel(folder, name)
@@ -199,10 +197,7 @@ func (im *importer) readFolder(ctx context.Context, folder string) error {
 		wrong.add(err)
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return wrong.err()
+	return cmp.Or(err, wrong.err())
 }
 
 // readFile adds a regular file. Everything else, such as a link, is an error.

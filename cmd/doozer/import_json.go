@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -47,7 +48,7 @@ func (im *importer) readLines(in io.ReadCloser, name string) error {
 	var wrong problems
 	for lines.Scan() {
 		n++
-		if len(strings.TrimSpace(lines.Text())) == 0 {
+		if strings.TrimSpace(lines.Text()) == "" {
 			continue
 		}
 		where := fmt.Sprintf("%s, line %d", name, n)
@@ -115,27 +116,17 @@ func (im *importer) addLine(line []byte, where string) error {
 		o.Value = o.apiValue
 	}
 
-	if o.Path == "" && o.key == "" {
-		var etcd struct{ Header, More json.RawMessage }
-		_ = json.Unmarshal(line, &etcd) // it is an object
-		im.leftOut.beyondLimit = im.leftOut.beyondLimit || string(etcd.More) == "true"
-		if etcd.Header != nil && o.kvs == nil {
-			return dataError(`this answer of etcd has no keys: "etcdctl get --prefix '' -w json" prints all`)
+	switch {
+	case o.Path != "":
+	case o.key == "" || o.kvs != nil:
+		return im.addEtcdAnswer(line, &o)
+	default:
+		if err := o.convert(); err != nil {
+			return err
 		}
-	}
-	if o.Path == "" && o.kvs != nil {
-		return im.readArray(bytes.NewReader(o.kvs), `"kvs"`)
-	}
-
-	isConsul := o.isFromConsul()
-	if err := o.convert(); err != nil {
-		return err
-	}
-	if o.Path == "" {
-		return dataError(`there is no "path"`)
-	}
-	if isConsul {
-		return im.addConsulKey(&o, where)
+		if o.etcdRev == nil {
+			return im.addConsulKey(&o, where)
+		}
 	}
 
 	if err := o.Check(); err != nil {
@@ -148,15 +139,28 @@ func (im *importer) addLine(line []byte, where string) error {
 	lives := life{session: o.Session, lifetime: jsonlines.LifetimeOf(o.Event)}
 	if o.ttl != nil {
 		var err error
-		if lives.lifetime, err = quantity.ParseSeconds(*o.ttl); err == nil {
-			err = ctl.CheckLifetime(lives.lifetime)
-		}
-		if err != nil {
+		lives.lifetime, err = quantity.ParseSeconds(*o.ttl)
+		if err = cmp.Or(err, ctl.CheckLifetime(lives.lifetime)); err != nil {
 			return dataError(`"ttl": ` + err.Error())
 		}
 	}
 	im.addFile(im.under+o.Path, where, o.Bytes(), lives)
 	return nil
+}
+
+// addEtcdAnswer adds the keys in an answer of etcd. Any other object without a path is an error.
+func (im *importer) addEtcdAnswer(line []byte, o *importedObject) error {
+	var etcd struct{ Header, More json.RawMessage }
+	_ = json.Unmarshal(line, &etcd) // it is an object
+	im.leftOut.beyondLimit = im.leftOut.beyondLimit || o.key == "" && string(etcd.More) == "true"
+
+	switch {
+	case o.kvs != nil:
+		return im.readArray(bytes.NewReader(o.kvs), `"kvs"`)
+	case etcd.Header != nil:
+		return dataError(`this answer of etcd has no keys: "etcdctl get --prefix '' -w json" prints all`)
+	}
+	return dataError(`there is no "path"`)
 }
 
 // importedObject is an object of an import: one that a program of Doozer has printed, or an entry
@@ -211,12 +215,8 @@ func isMisspelt(key string, known map[string]any) bool {
 }
 
 // convert turns an entry of Consul or etcd into one of Doozer.
-func (o *importedObject) convert() error {
-	if o.Path != "" || o.key == "" {
-		return nil
-	}
+func (o *importedObject) convert() (err error) {
 	var value []byte
-	var err error
 	key := []byte(o.key)
 	if o.etcdRev != nil {
 		key, err = base64.StdEncoding.DecodeString(o.key)
@@ -261,12 +261,6 @@ func explainLine(line string, err error) dataError {
 
 // consulLockFlags are the flags of the keys that Consul's own locks and semaphores consist of.
 var consulLockFlags = map[string]bool{"3304740253564472344": true, "16210313421097356768": true}
-
-// isFromConsul reports whether the object is a key of Consul, from "consul kv export" or its HTTP
-// API.
-func (o *importedObject) isFromConsul() bool {
-	return o.Path == "" && o.key != "" && o.etcdRev == nil
-}
 
 // addConsulKey adds a converted key of Consul. A key that ends in a slash is a directory.
 func (im *importer) addConsulKey(o *importedObject, where string) error {

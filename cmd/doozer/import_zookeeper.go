@@ -3,10 +3,13 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
+	"log"
 	"path"
 	"slices"
 	"strconv"
@@ -153,11 +156,6 @@ func (n *znode) readField(line string) (err error) {
 // zookeeper://10.0.0.5,10.0.0.6:2181/app.
 const zooKeeperScheme = "zookeeper://"
 
-// silentLogger is for a library whose errors are returned, too.
-type silentLogger struct{}
-
-func (silentLogger) Printf(string, ...any) {}
-
 // readZooKeeper reads the nodes of a running ZooKeeper: all, or those below the path in the
 // address.
 func (im *importer) readZooKeeper(ctx context.Context, address string) error {
@@ -165,7 +163,8 @@ func (im *importer) readZooKeeper(ctx context.Context, address string) error {
 	if hosts == "" {
 		return usageError(address + " has no server: zookeeper://10.0.0.5:2181 has one")
 	}
-	c, _, err := zk.Connect(strings.Split(hosts, ","), 10*time.Second, zk.WithLogger(silentLogger{}))
+	silent := log.New(io.Discard, "", 0) // the library returns its errors, too
+	c, _, err := zk.Connect(strings.Split(hosts, ","), 10*time.Second, zk.WithLogger(silent))
 	if err != nil {
 		return fmt.Errorf("%s: %w", address, err)
 	}
@@ -179,10 +178,7 @@ func (im *importer) readZooKeeper(ctx context.Context, address string) error {
 	if ctx.Err() != nil {
 		return interruptionError(ctx)
 	}
-	if err == nil {
-		err = w.wrong.err()
-	}
-	if err != nil {
+	if err = cmp.Or(err, w.wrong.err()); err != nil {
 		return fmt.Errorf("%s: %w", address, err)
 	}
 	return im.addZnodes(w.nodes, address)

@@ -222,8 +222,8 @@ func findSwapped(is, was []client.File) string {
 	}
 
 	for _, f := range all {
-		for dir := f.Path; dir != ""; {
-			if dir = dir[:strings.LastIndexByte(dir, '/')]; isFile[dir] {
+		for dir := range dirsAbove(f.Path) {
+			if isFile[dir] {
 				return dir
 			}
 		}

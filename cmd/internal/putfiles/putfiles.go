@@ -66,37 +66,29 @@ func (w Writer) PutAll(ctx context.Context, files []File, done func(i int, r Res
 	feed, stop := context.WithCancel(ctx)
 	defer stop()
 
-	var mu sync.Mutex // locked for a call of done, and to take the next file
-	next := 0
-	take := func() (i int, ok bool) {
-		mu.Lock()
-		defer mu.Unlock()
-		if feed.Err() != nil || next == len(files) {
-			return 0, false
-		}
-		next++
-		return next - 1, true
-	}
-
+	var mu sync.Mutex // locked for a call of done
 	var writers sync.WaitGroup
-	for range min(outstanding, len(files)) {
+	writing := make(chan struct{}, outstanding) // an element for each file that is being written
+	for i := range files {
+		if writing <- struct{}{}; feed.Err() != nil {
+			break
+		}
 		writers.Go(func() {
-			for i, ok := take(); ok; i, ok = take() {
-				r := w.Put(calls, &files[i])
-				mu.Lock()
-				if !done(i, r) {
-					stop()
-				}
-				mu.Unlock()
+			r := w.put(calls, &files[i])
+			mu.Lock()
+			defer mu.Unlock()
+			if !done(i, r) {
+				stop()
 			}
+			<-writing
 		})
 	}
 	writers.Wait()
 }
 
-// Put writes one file. Each write is a compare-and-set with the revision that the file had before.
+// put writes one file. Each write is a compare-and-set with the revision that the file had before.
 // So if the outcome of a write is unknown, reading the file again shows it.
-func (w Writer) Put(ctx context.Context, f *File) Result {
+func (w Writer) put(ctx context.Context, f *File) Result {
 	known, last := f.Known, Result{Outcome: Failed}
 	for range attempts {
 		rev, err := w.write(ctx, f, known)

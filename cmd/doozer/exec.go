@@ -236,12 +236,8 @@ func (l *liveFiles) toEnvironment(dir string) (env environment, err error) {
 
 // isReserved reports whether a variable can change which program runs, or how doozer works.
 func isReserved(name string) bool {
-	for _, prefix := range []string{"LD_", "DYLD_", "DOOZER_"} {
-		if strings.HasPrefix(name, prefix) {
-			return true
-		}
-	}
-	return name == "PATH"
+	prefix, _, cut := strings.Cut(name, "_")
+	return name == "PATH" || cut && slices.Contains([]string{"LD", "DYLD", "DOOZER"}, prefix)
 }
 
 // execRoom is how much room the kernel has for the arguments and the environment of a program
@@ -261,7 +257,11 @@ const (
 // checkFits returns an error if the kernel would refuse to start a command because of the files in
 // its environment. args and vars are everything that the command gets.
 func (r execRoom) checkFits(env environment, args, vars []string) error {
+	largest := 0
 	for i, v := range env.vars {
+		if len(v) > len(env.vars[largest]) {
+			largest = i
+		}
 		if len(v)+1 > r.each {
 			name, _, _ := strings.Cut(v, "=")
 			return dataErrorf("%s is too large for a variable: %s with its value has %s, and may have %s",
@@ -276,12 +276,6 @@ func (r execRoom) checkFits(env environment, args, vars []string) error {
 
 	if size <= r.total || len(env.vars) == 0 {
 		return nil
-	}
-	largest := 0
-	for i, v := range env.vars {
-		if len(v) > len(env.vars[largest]) {
-			largest = i
-		}
 	}
 	return dataErrorf("the environment is too large: %s with the arguments, and the limit is %s (ulimit -s); the largest file is %s, with %s",
 		humanize.IBytes(uint64(size)), humanize.IBytes(uint64(r.total)), env.paths[largest],

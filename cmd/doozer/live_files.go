@@ -118,11 +118,7 @@ func (l *liveFiles) next(ctx context.Context) error {
 // reload loads the files again after an error of next. It retries until ctx ends. The files are
 // then followed until life ends.
 func (l *liveFiles) reload(ctx, life context.Context) error {
-	for {
-		wait.Sleep(ctx, reloadPause)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
+	for wait.Sleep(ctx, reloadPause) {
 		following, end := context.WithCancel(life)
 		stop := context.AfterFunc(ctx, end)
 		if err := l.load(following); stop() && err == nil {
@@ -130,6 +126,7 @@ func (l *liveFiles) reload(ctx, life context.Context) error {
 		}
 		end()
 	}
+	return ctx.Err()
 }
 
 // reloadPause is the time between two attempts to follow files that a node refuses to show.

@@ -107,9 +107,9 @@ func (inv *invocation) printMembers(cl *cluster) error {
 // findSlot returns the slot with that name, or the slot of the node with that id, or nil.
 func (cl *cluster) findSlot(word string) *slot {
 	word = strings.TrimPrefix(word, ctl.Slots+"/")
-	for i := range cl.slots {
-		if sl := &cl.slots[i]; sl.Name == word || sl.ID == word && word != "" {
-			return sl
+	for _, sl := range cl.slots {
+		if sl.Name == word || sl.ID == word && word != "" {
+			return &sl
 		}
 	}
 	return nil

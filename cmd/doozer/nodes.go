@@ -31,6 +31,7 @@ type node struct {
 
 	Says *client.Status `json:"says,omitempty"`
 
+	inTree ctl.Node
 	slow   bool          // as most of the other members say
 	answer time.Duration // how long it usually takes to answer the nearest member; 0: unknown
 }
@@ -91,13 +92,13 @@ func (inv *invocation) surveyNodes(ctx context.Context, patience time.Duration) 
 
 // readNodes reads the nodes and slots from /ctl.
 func (cl *cluster) readNodes(ctx context.Context, c *client.Client, opt client.ReadOption) error {
-	known := map[string]*node{}
 	of := func(id string) *node {
-		if known[id] == nil {
-			known[id] = &node{ID: id, Role: "follower"}
-			cl.nodes = append(cl.nodes, known[id])
+		n := cl.findNode(id)
+		if n == nil {
+			n = &node{ID: id, Role: "follower"}
+			cl.nodes = append(cl.nodes, n)
 		}
-		return known[id]
+		return n
 	}
 
 	for f, err := range c.Walk(ctx, ctl.Slots+"/*", opt) {
@@ -124,10 +125,9 @@ func (cl *cluster) readNodes(ctx context.Context, c *client.Client, opt client.R
 
 // setEntry sets the field for an entry of the node's directory.
 func (n *node) setEntry(entry, value string) {
-	known := ctl.Node{Addr: n.Addr, Hostname: n.Host, Version: n.Version, Applied: n.Applied, Writable: n.Writable}
-	known.Set(entry, value)
-	n.Addr, n.Host, n.Version, n.Applied, n.Writable = known.Addr, known.Hostname, known.Version, known.Applied,
-		known.Writable
+	t := &n.inTree
+	t.Set(entry, value)
+	n.Addr, n.Host, n.Version, n.Applied, n.Writable = t.Addr, t.Hostname, t.Version, t.Applied, t.Writable
 }
 
 // findNode returns the node with an id, or nil.

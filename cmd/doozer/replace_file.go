@@ -17,13 +17,11 @@ import (
 // and the check, if there is one, accepts it. Some files cannot be replaced: those that are mounts
 // of their own, or lie in a folder that accepts no new file. They are written in place.
 func replaceFile(name string, mode cli.FileMode, text []byte, check func(staged string) error) error {
-	old, err := os.Stat(name)
-	switch {
-	case err == nil && !old.Mode().IsRegular():
-		return notRegular(name)
-	case absentOr(err) != nil:
+	old, err := statRegular(name)
+	if absentOr(err) != nil {
 		return err
 	}
+
 	dir := filepath.Dir(name)
 	staged, err := stageFile(dir, mode.Of(old), old, text)
 	inPlace := old != nil && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS))
@@ -147,7 +145,8 @@ func resolveLinks(name string) (string, error) {
 		name = filepath.Join(dir, filepath.Base(name))
 		link, err := os.Readlink(name)
 		if err != nil {
-			return name, absentOr(checkRegular(name))
+			_, err = statRegular(name)
+			return name, absentOr(err)
 		}
 		if !filepath.IsAbs(link) {
 			link = filepath.Join(dir, link)
@@ -157,14 +156,14 @@ func resolveLinks(name string) (string, error) {
 	return "", dataError(name + ": too many links")
 }
 
-// checkRegular returns an error if a file is not regular. It does not open the file: opening a pipe
-// could block.
-func checkRegular(name string) error {
+// statRegular is os.Stat, but returns an error if the file is not regular. It does not open the
+// file: opening a pipe could block.
+func statRegular(name string) (fs.FileInfo, error) {
 	st, err := os.Stat(name)
 	if err == nil && !st.Mode().IsRegular() {
 		err = notRegular(name)
 	}
-	return err
+	return st, err
 }
 
 func notRegular(name string) error { return dataError(name + " is not a regular file") }

@@ -30,7 +30,7 @@ type signals struct {
 func (inv *invocation) handleSignals(runs bool) (stop func()) {
 	life, end := context.WithCancelCause(inv.life)
 	inv.life, inv.signals = life, &signals{end: end}
-	caught := endingSignals()
+	caught := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} // they end a verb
 	if runs {
 		caught = append(caught, passedSignals()...)
 	}
@@ -53,11 +53,6 @@ func (inv *invocation) handleSignals(runs bool) (stop func()) {
 		close(received)
 		end(nil)
 	}
-}
-
-// endingSignals returns the signals that end doozer while it runs no command.
-func endingSignals() []os.Signal {
-	return []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}
 }
 
 // handleSignal passes a signal on, or ends doozer. The first SIGTERM does not go to the command

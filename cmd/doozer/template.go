@@ -84,11 +84,12 @@ type rendering struct {
 func (r *rendering) run(ctx context.Context, inv *invocation, args []string) error {
 	source := args[0]
 	r.inv, r.name = inv, args[1]
-	if err := checkRegular(source); err != nil { // opening a pipe could block
+	from, err := statRegular(source) // opening a pipe could block
+	if err != nil {
 		return err
 	}
-	if err := r.checkApart(source); err != nil {
-		return err
+	if to, err := os.Stat(r.name); err == nil && os.SameFile(from, to) { // the write reports a wrong name
+		return cli.Usagef("%s and %s are the same file: the template would be lost", source, r.name)
 	}
 
 	text, err := textfile.Read(source)
@@ -122,19 +123,6 @@ func (r *rendering) run(ctx context.Context, inv *invocation, args []string) err
 			return inv.orInterrupted(err)
 		}
 	}
-}
-
-// checkApart returns an error if the template and its target are the same file.
-func (r *rendering) checkApart(source string) error {
-	from, err := os.Stat(source)
-	if err != nil {
-		return err
-	}
-	to, err := os.Stat(r.name)
-	if err == nil && os.SameFile(from, to) {
-		return cli.Usagef("%s and %s are the same file: the template would be lost", source, r.name)
-	}
-	return nil // the write reports a wrong name
 }
 
 // execute returns the text of the template. It reads the files for which the template asks, and

@@ -267,18 +267,14 @@ func (inv *invocation) readJoined(ctx context.Context, name string) (*rights.Use
 		return nil, err
 	}
 
-	var failed error
-	u.JoinGroups(func(name string) *rights.User {
-		text, rev, err := inv.client.Get(ctx, rights.FilePath(name))
-		if err != nil || rev <= 0 {
-			failed = err
-			return nil
-		}
-		group, err := parseUser(name, text, rev)
-		failed = err
+	u.JoinGroups(func(name string) (group *rights.User) {
+		group, err = inv.readUser(ctx, name)
 		return group
 	})
-	return u, failed
+	if errors.Is(err, client.ErrNoEnt) { // see MissingGroup
+		return u, nil
+	}
+	return u, err
 }
 
 // readGroup returns a group, and then the users in it.

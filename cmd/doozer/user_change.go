@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -149,10 +150,7 @@ func (c *userChange) changeRule(ctx context.Context, u *rights.User, right, glob
 		if err != nil {
 			return err
 		}
-		place := len(others)
-		if c.place != 0 {
-			place = c.place - 1
-		}
+		place := cmp.Or(c.place, len(others)+1) - 1
 		if place < 0 || place > len(others) {
 			return cli.Usagef("-at %d is no place among the rules: that is from 1 to %d", c.place, len(others)+1)
 		}
@@ -219,17 +217,14 @@ func (c *userChange) removeSecret(ctx context.Context, u *rights.User, args []st
 }
 
 func (c *userChange) remove(ctx context.Context, name string) error {
-	if rights.IsGroup(name) {
-		if err := c.checkUnused(ctx, name); err != nil {
-			return err
-		}
-	}
-
 	path := rights.FilePath(name)
 	u, err := c.inv.readUser(ctx, name)
-	if errors.As(err, new(dataError)) { // an invalid file can be removed, too
+	switch {
+	case errors.As(err, new(dataError)): // an invalid file grants nothing, and can be removed, too
 		u = &rights.User{Name: name}
 		_, u.Rev, err = c.inv.client.Get(ctx, path)
+	case err == nil && rights.IsGroup(name):
+		err = c.checkUnused(ctx, name)
 	}
 	if err != nil {
 		return err
@@ -382,12 +377,8 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 	return err
 }
 
-// checkUnused returns an error if a group has users, who could do nothing without it. That is so
-// already if its file is invalid.
+// checkUnused returns an error if a group has users, who could do nothing without it.
 func (c *userChange) checkUnused(ctx context.Context, group string) error {
-	if _, err := c.inv.readUser(ctx, group); errors.As(err, new(dataError)) {
-		return nil
-	}
 	users, err := c.inv.readGroup(ctx, group)
 	if err != nil || len(users) == 1 {
 		return err

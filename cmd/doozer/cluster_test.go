@@ -14,6 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/proc"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/testcluster"
 	"github.com/ha/doozer/proto/access"
@@ -89,7 +90,8 @@ func signalNode(ts *testscript.TestScript, _ bool, args []string) {
 			n.Kill()
 		case "STOP": // on a busy machine its threads still run for a while
 			n.Signal(syscall.SIGSTOP)
-			ts.Check(n.Await(ctx, "it stops", func() bool { return !seesStops || stoppedBy(n.Cmd.Process.Pid) != 0 }))
+			stopped := func() bool { return !seesStops || proc.StoppedBy(n.Cmd.Process.Pid) != 0 }
+			ts.Check(n.Await(ctx, "it stops", stopped))
 		case "CONT":
 			n.Signal(syscall.SIGCONT)
 		default:

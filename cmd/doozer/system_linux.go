@@ -51,28 +51,7 @@ func swapAction(sig syscall.Signal, action, old *[32]uintptr) bool {
 	return errno == 0
 }
 
-const seesStops = true // stoppedBy tells
-
-// childInfo is a siginfo_t about a child, and some room: all of one is 128 bytes.
-type childInfo struct {
-	signo, _, _ int32
-	_           [0]uintptr // aligns the next field like a pointer
-	_, _        int32
-	status      int32
-	_           [128]byte
-}
-
-// stoppedBy returns the signal that has stopped a command, such as SIGTSTP by Ctrl-Z, or 0 if it is
-// not stopped. It reports a stop once, and leaves the command's end to the goroutine that waits for
-// it.
-func stoppedBy(pid int) syscall.Signal {
-	var info childInfo
-	err := unix.Waitid(unix.P_PID, pid, (*unix.Siginfo)(unsafe.Pointer(&info)), unix.WSTOPPED|unix.WNOHANG, nil)
-	if err != nil || info.signo == 0 {
-		return 0
-	}
-	return syscall.Signal(info.status)
-}
+const seesStops = true // proc.StoppedBy tells
 
 // roomForExec returns the room that Linux gives (bprm_stack_limits in its fs/exec.c): 32 pages for
 // a string; for all a quarter of the stack's limit, but at least 128 KiB and at most 6 MiB.

@@ -20,8 +20,5 @@ func stopsProcess(syscall.Signal) (restore func()) { return func() {} }
 
 const seesStops = false
 
-// stoppedBy cannot ask here: the question would also consume the command's end.
-func stoppedBy(int) syscall.Signal { return 0 }
-
 // roomForExec returns the least that systems other than Linux give: 256 KiB in all.
 func roomForExec() execRoom { return execRoom{each: 256 << 10, total: 256 << 10} }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ha/doozer/cmd/internal/proc"
 )
 
 // terminal is doozer's terminal, which it lends to a command, as a shell does. The command has a
@@ -83,7 +85,7 @@ func (t *terminal) relayStops() {
 	for {
 		select {
 		case <-t.stops:
-			t.handleStop(stoppedBy(t.group))
+			t.handleStop(proc.StoppedBy(t.group))
 		case <-t.asked:
 			_ = syscall.Kill(-t.group, syscall.SIGTSTP)
 		case <-t.goesOn:
@@ -100,7 +102,7 @@ func (t *terminal) lendAtStart() {
 	if t.file == nil {
 		return
 	}
-	by := stoppedBy(t.group)
+	by := proc.StoppedBy(t.group)
 	if by == 0 && t.lent {
 		t.resume()
 	}

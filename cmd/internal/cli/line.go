@@ -27,19 +27,19 @@ type line struct {
 type setting struct{ name, value string }
 
 func (l *line) takeArgs(args []string) error {
+	onlyWords := false // after "--"
 	for i, arg := range args {
-		switch {
-		case l.commandIsNext() && !isFlag(arg):
+		switch isWord := onlyWords || !isFlag(arg); {
+		case isWord && l.commandIsNext():
 			l.command = args[i:]
 			return nil
 		case l.pending != "":
 			l.flags = append(l.flags, setting{l.pending, arg})
 			l.pending = ""
-		case arg == "--":
-			l.takeWords(args[i+1:])
-			return nil
-		case !isFlag(arg):
+		case isWord:
 			l.words = append(l.words, arg)
+		case arg == "--":
+			onlyWords = true
 		default:
 			runs, err := l.takeFlag(arg)
 			if err != nil {
@@ -52,17 +52,6 @@ func (l *line) takeArgs(args []string) error {
 		}
 	}
 	return nil
-}
-
-// takeWords takes arguments that are not flags, whatever they look like.
-func (l *line) takeWords(args []string) {
-	for i, arg := range args {
-		if l.commandIsNext() {
-			l.command = args[i:]
-			return
-		}
-		l.words = append(l.words, arg)
-	}
 }
 
 // commandIsNext reports whether the next argument begins a command to run.

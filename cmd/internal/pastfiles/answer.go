@@ -54,11 +54,7 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err := json.NewEncoder(out).Encode(a); err != nil || t == nil {
 		return err
 	}
-	all, err := store.CompileGlob("/**")
-	if err != nil {
-		return err
-	}
-	return journal.WriteSnapshot(out, t.Head, t.Match(all))
+	return journal.WriteSnapshot(out, t.Head, t.Match(store.MustCompileGlob("/**")))
 }
 
 // reading is the search for an answer.

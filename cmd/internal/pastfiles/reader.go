@@ -203,7 +203,7 @@ func (p *process) explain(why error) error {
 		return err
 	}
 
-	if exit := (*exec.ExitError)(nil); errors.As(p.err, &exit) && exit.ExitCode() == cli.ExitUsage {
+	if exit, ok := errors.AsType[*exec.ExitError](p.err); ok && exit.ExitCode() == cli.ExitUsage {
 		return &past.JournalError{
 			Why: "the journal cannot be read, because doozer-backup is of another release than the node",
 		}

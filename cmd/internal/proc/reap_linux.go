@@ -30,7 +30,7 @@ func (c *Children) reapDead() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
-		pid := deadChild()
+		pid := int(askAboutChild(unix.P_ALL, 0, unix.WEXITED|unix.WNOWAIT).pid) // it stays a zombie
 		if pid == 0 || c.started[pid] {
 			return
 		}
@@ -41,19 +41,21 @@ func (c *Children) reapDead() {
 // childInfo is the part of a siginfo_t that is about a child, and room for the rest: the kernel
 // writes 128 bytes.
 type childInfo struct {
-	signo, _, _ int32
-	_           [0]uintptr // the union after these is aligned like a pointer
-	pid         int32
-	_           [128]byte
+	_              [3]int32
+	_              [0]uintptr // the union after these is aligned like a pointer
+	pid, _, status int32
+	_              [128]byte
 }
 
-// deadChild returns the pid of a zombie, which it leaves as it is, or 0.
-func deadChild() int {
-	var info childInfo
-	err := unix.Waitid(unix.P_ALL, 0, (*unix.Siginfo)(unsafe.Pointer(&info)), unix.WEXITED|unix.WNOHANG|unix.WNOWAIT,
-		nil)
-	if err != nil || info.signo == 0 {
-		return 0
-	}
-	return int(info.pid)
+// askAboutChild is waitid(2) without waiting. If no child has news, all fields are 0.
+func askAboutChild(kind, pid, options int) (info childInfo) {
+	_ = unix.Waitid(kind, pid, (*unix.Siginfo)(unsafe.Pointer(&info)), options|unix.WNOHANG, nil) // an error is no news
+	return info
+}
+
+// StoppedBy returns the signal that has stopped a child, such as SIGTSTP by Ctrl-Z, or 0 if it is
+// not stopped. It reports a stop once, and leaves the child's end to the goroutine that waits for
+// it.
+func StoppedBy(pid int) syscall.Signal {
+	return syscall.Signal(askAboutChild(unix.P_PID, pid, unix.WSTOPPED).status)
 }

@@ -18,15 +18,15 @@ func TestMissing(t *testing.T) {
 		addr, rw, ro string
 		want         string
 	}{
-		{get, "", "", "", " (DOOZER_RWSECRET is not set; DOOZER_ROSECRET is enough for reads)"},
-		{get, "127.0.0.1", "", "ro", " (DOOZER_RWSECRET is not set: DOOZER_ROSECRET only allows reads)"},
-		{get, withSecret, "", "", " (sk in the address is the secret for reads: this takes the one for writes)"},
-		{access, withSecret, "rw", "", " (sk in the address is not a secret of this cluster)"},
-		{access, "", "rw", "ro", " (DOOZER_RWSECRET is not a secret of this cluster)"},
-		{access, "", "", "ro", " (DOOZER_ROSECRET is not a secret of this cluster)"},
+		{get, "", "", "", "DOOZER_RWSECRET is not set; DOOZER_ROSECRET is enough for reads"},
+		{get, "127.0.0.1", "", "ro", "DOOZER_RWSECRET is not set: DOOZER_ROSECRET only allows reads"},
+		{get, withSecret, "", "", "sk in the address is the secret for reads: this takes the one for writes"},
+		{access, withSecret, "rw", "", "sk in the address is not a secret of this cluster"},
+		{access, "", "rw", "ro", "DOOZER_RWSECRET is not a secret of this cluster"},
+		{access, "", "", "ro", "DOOZER_ROSECRET is not a secret of this cluster"},
 		{client.ErrNoEnt, "", "", "", ""},
 		{errors.New("other"), "", "", "", ""},
-		{get, "doozer:?ca=127.0.0.1:8046&sk=web:x", "", "", " (sk in the address does not allow this)"},
+		{get, "doozer:?ca=127.0.0.1:8046&sk=web:x", "", "", "sk in the address does not allow this"},
 		{nil, "", "", "", ""},
 	} {
 		env := map[string]string{"DOOZER_RWSECRET": c.rw, "DOOZER_ROSECRET": c.ro}
@@ -39,9 +39,15 @@ func TestMissingForUser(t *testing.T) {
 		return map[string]string{"DOOZER_USER": "web:x", "DOOZER_RWSECRET": "rw"}[name]
 	}
 	for err, want := range map[string]string{
-		"get /x": ` (the rules of the user web decide; "doozer user list web" shows them to administrators)`,
-		"access": " (DOOZER_USER names no user of this cluster, or has a wrong secret)",
+		"get /x": `the rules of the user web decide; "doozer user list web" shows them to administrators`,
+		"access": "DOOZER_USER names no user of this cluster, or has a wrong secret",
 	} {
 		assert.Equal(t, want, missingSecretHint(fmt.Errorf("%s: %w", err, client.ErrPermission), "127.0.0.1", getenv))
 	}
+}
+
+func TestExplain(t *testing.T) {
+	err := Explain(fmt.Errorf("access: %w", client.ErrPermission), "doozer:?ca=127.0.0.1:8046&sk=x")
+	assert.Equal(t, "access: permission denied (sk in the address is not a secret of this cluster)", err.Error())
+	assert.T(t, errors.Is(err, client.ErrPermission))
 }

@@ -84,14 +84,13 @@ func WarnOfOpenKeys(warn func(text string)) func(path string) error {
 // cluster at an address.
 func Explain(err error, addr string) error {
 	if hint := missingSecretHint(err, addr, os.Getenv); hint != "" {
-		return fmt.Errorf("%w%s", err, hint)
+		return fmt.Errorf("%w (%s)", err, hint)
 	}
 	return err
 }
 
-// missingSecretHint explains client.ErrPermission. It returns which secret the client needs, in
-// parentheses after a space. For any other error it returns "". The address is the one that the
-// client dialed.
+// missingSecretHint explains client.ErrPermission. It returns which secret the client needs, or ""
+// for any other error. The address is the one that the client dialed.
 func missingSecretHint(err error, addr string, getenv func(string) string) string {
 	if !errors.Is(err, client.ErrPermission) {
 		return ""
@@ -107,22 +106,22 @@ func missingSecretHint(err error, addr string, getenv func(string) string) strin
 	user, _, byUser := strings.Cut(getenv(access.UserVariable), ":")
 	switch {
 	case refused && named != "":
-		return " (sk in the address is not a secret of this cluster)"
+		return "sk in the address is not a secret of this cluster"
 	case refused && byUser:
-		return " (" + access.UserVariable + " names no user of this cluster, or has a wrong secret)"
+		return access.UserVariable + " names no user of this cluster, or has a wrong secret"
 	case refused && getenv(access.RWVariable) != "":
-		return " (" + access.RWVariable + " is not a secret of this cluster)"
+		return access.RWVariable + " is not a secret of this cluster"
 	case refused:
-		return " (" + access.ROVariable + " is not a secret of this cluster)"
+		return access.ROVariable + " is not a secret of this cluster"
 	case strings.Contains(named, ":"):
-		return " (sk in the address does not allow this)"
+		return "sk in the address does not allow this"
 	case named != "":
-		return " (sk in the address is the secret for reads: this takes the one for writes)"
+		return "sk in the address is the secret for reads: this takes the one for writes"
 	case byUser:
-		return " (the rules of the user " + user + ` decide; "doozer user list ` + user +
-			`" shows them to administrators)`
+		return "the rules of the user " + user + ` decide; "doozer user list ` + user +
+			`" shows them to administrators`
 	case getenv(access.ROVariable) != "":
-		return " (" + access.RWVariable + " is not set: " + access.ROVariable + " only allows reads)"
+		return access.RWVariable + " is not set: " + access.ROVariable + " only allows reads"
 	}
-	return " (" + access.RWVariable + " is not set; " + access.ROVariable + " is enough for reads)"
+	return access.RWVariable + " is not set; " + access.ROVariable + " is enough for reads"
 }

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,7 +27,7 @@ func TestCluster(t *testing.T) {
 		Dir: filepath.Join("testdata", "cluster"),
 		Setup: func(env *testscript.Env) error {
 			env.Values[theProcesses] = map[string]*testcluster.Node{}
-			return nil
+			return errors.Join(reserveAddr(env, "NOBODY"), reserveAddr(env, "DOOZER_URI"))
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"fails":  fails,

@@ -22,6 +22,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/freeaddr"
 	"github.com/ha/doozer/internal/testenv"
 )
 
@@ -76,7 +77,7 @@ func TestScripts(t *testing.T) {
 			env.Setenv("DOOZER_URI", addr)
 			env.Setenv("ADDR", addr)
 			env.Values[aNode] = n
-			return nil
+			return errors.Join(reserveAddr(env, "NOBODY"), reserveAddr(env, "NOBODY2"))
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"fails":  fails,
@@ -94,6 +95,15 @@ func TestScripts(t *testing.T) {
 			return false, fmt.Errorf("unknown condition %q", cond)
 		},
 	})
+}
+
+// reserveAddr sets a variable of a script to an address that refuses connections.
+func reserveAddr(env *testscript.Env, name string) error {
+	addrs, err := freeaddr.Reserve("127.0.0.1")
+	if err == nil {
+		env.Setenv(name, addrs[0])
+	}
+	return err
 }
 
 // fails <status> <command...>: the command ends with that exit status, one

@@ -99,6 +99,7 @@ func TestRegisterCheckCommand(t *testing.T) {
 }
 
 func TestCheckFlags(t *testing.T) {
+	t.Setenv("DOOZER_URI", mustServe(t))
 	for _, args := range []string{
 		"-check-http http://a/ -check true",
 		"-check-http localhost",

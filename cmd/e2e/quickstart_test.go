@@ -115,7 +115,7 @@ func TestExitStatus(t *testing.T) {
 		{"doozer juggle", 64},
 		{"doozer set /d/file </dev/null", 64},
 		{"doozer get -x /d/file", 64},
-		{"doozer -a 127.0.0.1:1 get /d/file", 69},
+		{"doozer -a " + freeAddr(t) + " get /d/file", 69},
 	} {
 		out, errs, status := shell(t, n.addr, c.line)
 		if status != c.status || out != "" || !oneLine(errs, "doozer: ") {

@@ -143,7 +143,9 @@ const awaitLimit = time.Minute
 func until(ts *testscript.TestScript, _ bool, args []string) {
 	want := regexp.MustCompile("(?m)" + args[0])
 	var out string
-	for end := time.Now().Add(awaitLimit); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	begun := time.Now()
+	// Each attempt starts a process, so the pauses grow with the time that has passed.
+	for ; time.Since(begun) < awaitLimit; time.Sleep(10*time.Millisecond + time.Since(begun)/8) {
 		_ = ts.Exec(args[1], args[2:]...) // its output tells
 		if out = ts.ReadFile("stdout"); want.MatchString(out) {
 			return
@@ -164,7 +166,7 @@ func TestWatchIsPrompt(t *testing.T) {
 	var stderr bytes.Buffer
 	status := make(chan int, 1)
 	go func() {
-		status <- run([]string{"-a", addr, "-t", "20", "watch", "-r", "1", "/m"}, nil, pw, &stderr)
+		status <- run([]string{"-a", addr, "-t", "60", "watch", "-r", "1", "/m"}, nil, pw, &stderr)
 	}()
 	lines := bufio.NewReader(pr)
 	for rev := int64(1); rev < 4; rev++ {

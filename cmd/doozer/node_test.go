@@ -2,8 +2,11 @@ package main
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"net"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -45,7 +48,34 @@ func (n *loner) Propose(ps []server.Proposal) {
 			errs := n.store.Apply([]store.Entry{{Seqn: seqn, Mutation: p.Mutation}}, seqn, nil)
 			p.To.Complete(p.Tag, seqn, errs[0])
 			p.To.Flush()
+			n.clearSessions()
 		}
+	}
+}
+
+// clearSessions deletes the files of the sessions that have ended, and then the notes about them.
+// Otherwise doozer would wait for that each time it closes a session.
+func (n *loner) clearSessions() {
+	var paths, notes []string
+	v := n.store.View()
+	v.Walk(store.MustCompileGlob(ctl.Ended+"/*"), func(note string, _ []byte, _ int64) bool {
+		notes = append(notes, note)
+		return true
+	})
+	if len(notes) == 0 {
+		return
+	}
+	v.Walk(store.MustCompileGlob(ctl.Links+"/**"), func(link string, session []byte, _ int64) bool {
+		if slices.Contains(notes, ctl.Ended+"/"+string(session)) {
+			paths = append(paths, strings.TrimPrefix(link, ctl.Links))
+		}
+		return true
+	})
+
+	for _, path := range append(paths, notes...) {
+		m, _ := store.EncodeDel(path, store.Clobber)
+		seqn := n.store.View().Applied() + 1
+		n.store.Apply([]store.Entry{{Seqn: seqn, Mutation: m}}, seqn, nil)
 	}
 }
 
@@ -116,5 +146,16 @@ func mustServe(t *testing.T) (addr string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(end)
+	return addr
+}
+
+// serveSessions is mustServe for commands that hold a session. Its lease outlasts a stall of the
+// machine. The file /up has revision 1.
+func serveSessions(t *testing.T) (addr string) {
+	addr = mustServe(t)
+	write(t, addr, "/up")
+	if status := run([]string{"-a", addr, "put", ctl.Lease, "1m"}, nil, io.Discard, t.Output()); status != 0 {
+		t.Fatal("the lease was not set: exit status", status)
+	}
 	return addr
 }

@@ -78,8 +78,7 @@ func TestTerminalIsNotSteered(t *testing.T) {
 
 // Ctrl-C on a terminal ends a script that runs doozer, and reaches the command of doozer once.
 func TestCtrlC(t *testing.T) {
-	addr := mustServe(t)
-	write(t, addr, "/up")
+	addr := serveSessions(t)
 	for name, c := range map[string]struct {
 		script, want string
 		ends         bool // the script, by SIGINT

@@ -49,7 +49,7 @@ func testReaps(t *testing.T, status int, prefix []string, args ...string) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir, cmd.WaitDelay = t.TempDir(), time.Second
-	cmd.Env = append(os.Environ(), "DOOZER_URI="+mustServe(t))
+	cmd.Env = append(os.Environ(), "DOOZER_URI="+serveSessions(t))
 	out, _ := cmd.CombinedOutput() // ProcessState tells
 	assert.Equal(t, "clean\n", string(out))
 	assert.Equal(t, status, cmd.ProcessState.ExitCode())

@@ -40,7 +40,7 @@ func expectFile(t *testing.T, addr, path, want string) {
 // A service is in the list while its HTTP server says that it is well, and the tree says why it is
 // not.
 func TestRegisterCheckHTTP(t *testing.T) {
-	addr := mustServe(t)
+	addr := serveSessions(t)
 	var sick atomic.Bool
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if sick.Load() {
@@ -52,7 +52,7 @@ func TestRegisterCheckHTTP(t *testing.T) {
 	sick.Store(true)
 	d := startDoozer(t, addr, "register", "-check-http", service.URL+"/health?key=secret",
 		"-check-interval", "0.05", "-check-failures", "2",
-		"/services/web/a", "10.0.0.1:80", "sleep", "600")
+		"-check-timeout", "1m", "/services/web/a", "10.0.0.1:80", "sleep", "600")
 	reason := "GET " + service.URL + "/health: 503 Service Unavailable: no database"
 	for range 2 {
 		assert.Equal(t, "doozer: the service is unhealthy, and not listed: "+reason, d.until(t, "healthy"))
@@ -71,7 +71,7 @@ func TestRegisterCheckHTTP(t *testing.T) {
 // A check command that hangs is killed, with all that it has started. One that ends well can leave
 // nothing behind.
 func TestRegisterCheckCommand(t *testing.T) {
-	addr := mustServe(t)
+	addr := serveSessions(t)
 	pids, healthy := filepath.Join(t.TempDir(), "pids"), filepath.Join(t.TempDir(), "healthy")
 	check := fmt.Sprintf(`sleep 600 & echo $! >>%s; test -e %s || { echo it hangs; sleep 600; }`, pids, healthy)
 	d := startDoozer(t, addr, "register", "-check", check, "-check-timeout", "0.5", "-check-interval", "0.05",

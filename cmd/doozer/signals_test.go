@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -65,7 +66,7 @@ while :; do sleep 0.01; done`
 
 // The command that doozer runs gets the signals that doozer gets, each once.
 func TestSignalsReachCommand(t *testing.T) {
-	addr := mustServe(t)
+	addr := serveSessions(t)
 	write(t, addr, "/config/a")
 	for _, verb := range []string{
 		"register /s/a x",
@@ -111,8 +112,7 @@ func TestSignalsBetweenRuns(t *testing.T) {
 
 // Doozer ends by the signal that ended it, or its command, after it has given up what it held.
 func TestEndsByTheSameSignal(t *testing.T) {
-	addr := mustServe(t)
-	write(t, addr, "/up")
+	addr := serveSessions(t)
 	template := t.TempDir() + "/t"
 	assert.Equal(t, nil, os.WriteFile(template, []byte("x"), 0o600))
 	for name, args := range map[string][]string{
@@ -121,11 +121,14 @@ func TestEndsByTheSameSignal(t *testing.T) {
 		"template": {"template", "-reload", "echo up", template, "out"},
 		"leader":   {"leader", "-follow", "/up"},
 		"lock":     {"lock", "/l", "sh", "-c", "echo up; exec sleep 600"},
-		"register": {"register", "/s/a", "x", "sh", "-c", "echo up; exec sleep 600"},
+		"register": {"register", "/s/$signal", "x", "sh", "-c", "echo up; exec sleep 600"},
 	} {
 		for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
 			t.Run(name+" "+sig.String(), func(t *testing.T) {
 				t.Parallel()
+				args := slices.Clone(args)
+				// A registration would replace that of a parallel test at the same path.
+				args[1] = strings.Replace(args[1], "$signal", sig.String(), 1)
 				d := startDoozer(t, addr, args...)
 				first := "up"
 				if name == "leader" {

@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"slices"
+	"sort"
 	"strings"
 	"sync"
 )
@@ -23,12 +24,7 @@ func (v View) Oldest(dir string, fn func(path string, rev int64) bool) {
 // next lower one.
 func (v View) LatestUpTo(rev int64, dir string, fn func(path string, rev int64) bool) {
 	v.inArrivals(dir, func(files []arrival) {
-		n, found := slices.BinarySearchFunc(files, rev, func(a arrival, rev int64) int {
-			return cmp.Compare(a.rev, rev)
-		})
-		for found && n < len(files) && files[n].rev == rev { // a transaction can create several
-			n++
-		}
+		n := sort.Search(len(files), func(i int) bool { return files[i].rev > rev })
 		for i := n - 1; i >= 0; i-- {
 			if v.isAt(&files[i]) && !fn(files[i].path, files[i].rev) {
 				return
@@ -62,7 +58,7 @@ type arrivals struct {
 // finds the one before its own place without a look at all others.
 type arrivalCache struct {
 	mu    sync.Mutex
-	byDir map[string]*arrivals
+	byDir dirMap[arrivals]
 }
 
 const (
@@ -83,23 +79,10 @@ func (v View) inArrivals(dir string, fn func(files []arrival)) {
 			return
 		}
 		a = fresh
-		c.put(dir, a)
+		c.byDir.put(dir, a, maxArrivals)
 	}
 	a.dropGone(v)
 	fn(a.files)
-}
-
-func (c *arrivalCache) put(dir string, a *arrivals) {
-	if c.byDir == nil {
-		c.byDir = make(map[string]*arrivals)
-	}
-	if c.byDir[dir] == nil && len(c.byDir) == maxArrivals {
-		for other := range c.byDir {
-			delete(c.byDir, other)
-			break
-		}
-	}
-	c.byDir[strings.Clone(dir)] = a
 }
 
 // sortArrivals reads a directory.

@@ -52,29 +52,27 @@ func (s *Step) isComparison() bool {
 	return false
 }
 
-// holds reports whether a Compare or CompareRange succeeds in the newest tree. The path of a
-// Compare must not be a directory.
-func (s *Step) holds(v View) bool {
-	plain := *s
-	plain.Is &^= Not
-	holds := false
-	if s.Kind == CompareRange {
-		holds = plain.holdsInRange(v)
-	} else if f := v.versionOf(s.Path); f.isFile() {
-		holds = plain.holdsFor(f)
-	} else {
-		holds = plain.holdsFor(nil)
+// holds reports whether a Compare, CompareRange or DelRange succeeds in the newest tree. The path
+// of a Compare must not be a directory.
+func (s *Step) holds(v View) (holds bool) {
+	switch s.Kind {
+	case Compare:
+		holds = s.holdsFor(v.versionOf(s.Path))
+	case CompareRange:
+		holds = s.holdsInRange(v)
+	case DelRange:
+		holds = s.Rev == Clobber || !v.hasNewer(s.Range(), s.Rev)
 	}
 	return holds != (s.Is&Not != 0)
 }
 
-// holdsFor reports whether a comparison succeeds for a file, or for a missing one if f is nil.
+// holdsFor reports whether a comparison without Not succeeds for a file, which may be missing.
 func (s *Step) holdsFor(f *version) bool {
 	var number int64
 	switch {
 	case s.Of == Value:
-		return f != nil && s.Is.includes(bytes.Compare(f.record().value(), s.Value))
-	case f == nil:
+		return f.isFile() && s.Is.includes(bytes.Compare(f.record().value(), s.Value))
+	case !f.isFile():
 	case s.Of == Rev:
 		number = f.seqn
 	case f.created == 0:
@@ -87,16 +85,16 @@ func (s *Step) holdsFor(f *version) bool {
 	return s.Is.includes(cmp.Compare(number, s.Rev))
 }
 
-// holdsInRange reports whether a comparison succeeds for each file of a range in the newest tree. A
-// range without files counts as one missing file.
+// holdsInRange is holdsFor for each file of a range in the newest tree. A range without files
+// counts as one missing file.
 func (s *Step) holdsInRange(v View) bool {
 	r := s.Range()
-	switch {
+	switch is := s.Is &^ Not; {
 	case s.Of == Files:
 		return s.Is.includes(cmp.Compare(int64(v.countFiles(r)), s.Rev))
-	case s.Of == Rev && s.Is == Less|Equal:
+	case s.Of == Rev && is == Less|Equal:
 		return !v.hasNewer(r, s.Rev)
-	case s.Of == Rev && s.Is == Less:
+	case s.Of == Rev && is == Less:
 		return s.Rev > 0 && !v.hasNewer(r, s.Rev-1)
 	}
 
@@ -126,8 +124,7 @@ func (s *Step) recordValue() []byte {
 		b = append(b, byte(s.Of), byte(s.Is))
 	}
 	if s.Kind != Compare {
-		b = append(binary.AppendUvarint(b, uint64(len(s.From))), s.From...)
-		b = append(binary.AppendUvarint(b, uint64(len(s.To))), s.To...)
+		b = appendSized(appendSized(b, s.From), s.To)
 	}
 	return append(b, s.Value...)
 }
@@ -141,22 +138,13 @@ func (s *Step) setRecordValue(b []byte) (ok bool) {
 		s.Of, s.Is, b = Property(b[0]), Order(b[1]), b[2:]
 	}
 	if s.Kind > Compare {
-		if s.From, b, ok = cutText(b); !ok {
+		from, rest, _ := cutSized(b)
+		to, rest, ok := cutSized(rest) // fails, too, if from is missing
+		if !ok {
 			return false
 		}
-		if s.To, b, ok = cutText(b); !ok {
-			return false
-		}
+		s.From, s.To, b = asString(from), asString(to), rest
 	}
 	s.Value = b
 	return s.Kind != DelRange || len(b) == 0
-}
-
-// cutText returns a text that begins with its length, and the bytes after it.
-func cutText(b []byte) (text string, rest []byte, ok bool) {
-	size, n := binary.Uvarint(b)
-	if n <= 0 || size > uint64(len(b)-n) || n != uvarintLen(int(size)) {
-		return "", nil, false
-	}
-	return asString(b[n : n+int(size)]), b[n+int(size):], true
 }

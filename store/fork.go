@@ -78,9 +78,7 @@ func (w *writer) dropHistory(rev int64) {
 		w.hist.dropOldest()
 	}
 	w.removeTombstones(w.hist.next - w.hist.tidied)
-	at := w.hist.next
-	at += -at & (chunkSize - 1)
-	w.hist = history{base: at >> chunkBits, first: at, next: at, tidied: at, floor: rev, last: rev}
+	w.hist = emptyHistory(w.hist.next, rev)
 }
 
 // Totals returns the number of files in the newest tree, and their size with the weights of

@@ -22,7 +22,7 @@ import (
 //
 // A new kind needs these places:
 //
-//   - mutation.go: the encoding, decodeRecord, which gets the format, and CheckSets, which guards
+//   - mutation.go: the encoding, decodeStep, which gets the format, and CheckSets, which guards
 //     the values below /ctl
 //   - writer.go, txn.go: how it is applied, alone and as a step
 //   - quota.go, fileGrowths: how much it adds

@@ -105,7 +105,7 @@ func FuzzApply(f *testing.F) {
 
 func stepsOf(ops []op) (steps []Step) {
 	for _, o := range ops {
-		s, _ := o.rec.toStep(o.rev)
+		s, _ := o.toStep()
 		steps = append(steps, s)
 	}
 	return steps

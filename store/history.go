@@ -22,6 +22,13 @@ type history struct {
 	bytes  int64 // the sum of the kept slots' costs
 }
 
+// emptyHistory returns a history without changes that begins after revision rev. Its first slot is
+// the first one of a chunk, from slot number from on.
+func emptyHistory(from, rev int64) history {
+	at := (from + chunkSize - 1) &^ (chunkSize - 1)
+	return history{base: at >> chunkBits, first: at, next: at, tidied: at, floor: rev, last: rev}
+}
+
 // chunkSize is small because memory is freed by the chunk. So the history stays
 // close to its limit in bytes, with large values too.
 const (

@@ -113,7 +113,7 @@ func (v View) LastChangeOf(rev int64, look int, matches func(path string) bool) 
 }
 
 const (
-	maxNotes   = 1024 // in a changeNotes; a new one replaces any other
+	maxNotes   = 1024 // in a changeNotes
 	fewChanges = 512  // are looked at in some microseconds
 )
 
@@ -121,7 +121,7 @@ const (
 // only once for each of them.
 type changeNotes struct {
 	mu    sync.Mutex // is not held while changes are looked at
-	byDir map[string]*changeNote
+	byDir dirMap[changeNote]
 }
 
 // changeNote says that the latest change in a directory before slot end was at revision rev.
@@ -143,22 +143,28 @@ func (c *changeNotes) find(v View, dir string, end int64) (from, rev int64) {
 func (c *changeNotes) put(dir string, n changeNote) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if old := c.byDir[dir]; old != nil {
-		if old.end < n.end {
-			*old = n
-		}
-		return
+	if old := c.byDir[dir]; old == nil {
+		c.byDir.put(dir, &n, maxNotes)
+	} else if old.end < n.end {
+		*old = n
 	}
-	if c.byDir == nil {
-		c.byDir = make(map[string]*changeNote)
+}
+
+// dirMap remembers something about a limited number of directories.
+type dirMap[T any] map[string]*T
+
+// put adds or replaces an entry. If there are limit entries, a new one replaces any other.
+func (m *dirMap[T]) put(dir string, entry *T, limit int) {
+	if *m == nil {
+		*m = make(dirMap[T])
 	}
-	if len(c.byDir) == maxNotes {
-		for other := range c.byDir {
-			delete(c.byDir, other)
+	if (*m)[dir] == nil && len(*m) == limit {
+		for other := range *m {
+			delete(*m, other)
 			break
 		}
 	}
-	c.byDir[strings.Clone(dir)] = &n // dir can be a part of a long text
+	(*m)[strings.Clone(dir)] = entry // dir can be a part of a long text
 }
 
 // lastChangeIn returns the revision of the latest change of a file in a directory, or of its mark,

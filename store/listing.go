@@ -31,12 +31,7 @@ func (v View) Entries(dir string, offset int) (iter.Seq[string], error) {
 	if err != nil {
 		return nil, err
 	}
-	prefix := dirPrefix(dir)
-	return func(yield func(string) bool) {
-		v.eachLiving(prefix, from, func(path string, _ *version) bool {
-			return yield(path[len(prefix):])
-		})
-	}, nil
+	return v.namesFrom(dirPrefix(dir), from), nil
 }
 
 // EntriesAfter yields the names in dir that follow name in byte order. The entry name may be
@@ -46,11 +41,14 @@ func (v View) EntriesAfter(dir, name string) (iter.Seq[string], error) {
 		return nil, err
 	}
 	prefix := dirPrefix(dir)
+	return v.namesFrom(prefix, prefix+name+"\x00"), nil
+}
+
+// namesFrom yields the names in the directory with a prefix, starting with the path from.
+func (v View) namesFrom(prefix, from string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		v.eachLiving(prefix, prefix+name+"\x00", func(path string, _ *version) bool {
-			return yield(path[len(prefix):])
-		})
-	}, nil
+		v.eachLiving(prefix, from, func(path string, _ *version) bool { return yield(path[len(prefix):]) })
+	}
 }
 
 // Filter selects paths, for listings that leave out others. Positions in a listing are remembered
@@ -77,7 +75,7 @@ func (v View) FilteredEntries(dir string, f *Filter, offset int) (iter.Seq[strin
 	if offset < 0 {
 		return nil, ErrRange
 	}
-	l, prefix := v.filteredListing(dir, f), dirPrefix(dir)
+	l, prefix := v.dirListing(dir, f), dirPrefix(dir)
 	return func(yield func(string) bool) {
 		if from, ok := v.pages.findNth(l, offset); ok {
 			l.scan(from, func(path string) bool { return yield(path[len(prefix):]) })
@@ -87,33 +85,20 @@ func (v View) FilteredEntries(dir string, f *Filter, offset int) (iter.Seq[strin
 
 // CountFiltered returns how many entries of a directory a filter selects.
 func (v View) CountFiltered(dir string, f *Filter) int {
-	return v.pages.countPaths(v.filteredListing(dir, f))
-}
-
-func (v View) filteredListing(dir string, f *Filter) listing {
-	l := v.dirListing(dir)
-	all, has := l.scan, l.has
-	l.key.filter, l.ended = f.Key, f.ended
-	l.scan = func(from string, yield func(path string) bool) {
-		all(from, func(path string) bool {
-			shown := f.shows(v, path)
-			return !f.ended() && (!shown || yield(path))
-		})
-	}
-	l.has = func(v View, path string) bool { return has(v, path) && f.shows(v, path) }
-	return l
+	return v.pages.countPaths(v.dirListing(dir, f))
 }
 
 func (f *Filter) ended() bool { return f != nil && f.Ended != nil && f.Ended() }
 
-func (f *Filter) shows(v View, path string) bool {
-	if f.ShowsIn != nil {
+func (f *Filter) selects(v View, path string) bool {
+	switch {
+	case f == nil:
+		return true
+	case f.ShowsIn != nil:
 		return f.ShowsIn(v, path)
 	}
 	return f.Shows(path)
 }
-
-func (f *Filter) selects(v View, path string) bool { return f == nil || f.shows(v, path) }
 
 func (f *Filter) key() any {
 	if f == nil {
@@ -141,7 +126,7 @@ func (v View) entryPath(dir string, i int) (path string, err error) {
 		return "", ErrRange
 	}
 	if !v.isNewest() {
-		if path, ok := v.pages.findNth(v.dirListing(dir), i); ok {
+		if path, ok := v.pages.findNth(v.dirListing(dir, nil), i); ok {
 			return path, nil
 		}
 		return "", ErrRange
@@ -164,18 +149,20 @@ func (v View) countEntries(dir string) int {
 		_, _, n := v.st.tree.entryRange(dir)
 		return n
 	}
-	return v.pages.countPaths(v.dirListing(dir))
+	return v.pages.countPaths(v.dirListing(dir, nil))
 }
 
-// dirListing returns the listing of the entries of dir.
-func (v View) dirListing(dir string) listing {
+// dirListing returns the listing of the entries of dir that a filter selects, which may be nil.
+func (v View) dirListing(dir string, f *Filter) listing {
 	prefix := dirPrefix(dir)
 	return listing{
-		view: v,
-		key:  pageKey{rev: v.st.hist.lastChange(v.at), text: dir},
+		view:   v,
+		key:    pageKey{rev: v.st.hist.lastChange(v.at), text: dir, filter: f.key()},
+		filter: f,
 		scan: func(from string, yield func(path string) bool) {
 			v.eachLiving(prefix, max(from, prefix), func(path string, _ *version) bool {
-				return yield(path)
+				shown := f.selects(v, path)
+				return !f.ended() && (!shown || yield(path))
 			})
 		},
 		pathFor: func(changed string) string {
@@ -184,7 +171,7 @@ func (v View) dirListing(dir string) listing {
 			}
 			return upToName(changed, len(prefix))
 		},
-		has:     func(v View, path string) bool { return v.versionOf(path).isLiving() },
+		is:      (*version).isLiving,
 		compare: strings.Compare,
 	}
 }
@@ -228,17 +215,20 @@ type listingMarks struct {
 // listing is a listing and a way to read it. scan yields the paths in order, starting with from,
 // which must be one of them, or "" for the first.
 type listing struct {
-	view  View
-	key   pageKey
-	scan  func(from string, yield func(path string) bool)
-	ended func() bool // see Filter.Ended; nil: never
+	view   View
+	key    pageKey
+	scan   func(from string, yield func(path string) bool)
+	filter *Filter // nil: none
 
 	pathFor func(changed string) string       // the path that can appear or disappear in the listing with a file, or ""
-	has     func(v View, path string) bool    // whether the listing has such a path in a view
+	is      func(*version) bool               // whether a version of such a path belongs to the listing
 	compare func(path, other string) (by int) // the order
 }
 
-func (l *listing) hasEnded() bool { return l.ended != nil && l.ended() }
+// has reports whether the listing has a path that pathFor has returned, in a view.
+func (l *listing) has(v View, path string) bool {
+	return l.is(v.versionOf(path)) && l.filter.selects(v, path)
+}
 
 // findNth returns path number n. ok is false if there are fewer.
 func (c *listingCache) findNth(l listing, n int) (path string, ok bool) {
@@ -269,7 +259,7 @@ func (c *listingCache) scanTo(l listing, n int) (path string, ok bool, total int
 
 	l.scan(from, func(next string) bool {
 		if at == len(p.marks)*pageEvery {
-			p.marks = append(p.marks[:len(p.marks):len(p.marks)], next)
+			p.marks = append(slices.Clip(p.marks), next)
 		}
 		if at == n {
 			path, ok = next, true
@@ -279,7 +269,7 @@ func (c *listingCache) scanTo(l listing, n int) (path string, ok bool, total int
 		return true
 	})
 
-	if !ok && !l.hasEnded() {
+	if !ok && !l.filter.ended() {
 		p.total = at
 	}
 	c.putMarks(p)
@@ -326,7 +316,7 @@ func (c *listingCache) getMarks(key pageKey) listingMarks {
 		return listingMarks{key: key, total: -1}
 	}
 	p := c.recent[best]
-	c.recent = append(append(c.recent[:best], c.recent[best+1:]...), p)
+	c.recent = append(slices.Delete(c.recent, best, best+1), p)
 	return p
 }
 
@@ -354,7 +344,7 @@ func (p *listingMarks) update(l listing) bool {
 	slices.SortFunc(changed, l.compare)
 	for _, path := range slices.Compact(changed) {
 		had, has := l.has(then, path), l.has(v, path)
-		if l.hasEnded() {
+		if l.filter.ended() {
 			return false
 		}
 		if had == has {
@@ -389,7 +379,7 @@ func (c *listingCache) putMarks(p listingMarks) {
 	}
 
 	if len(c.recent) == maxPages {
-		c.recent = append(c.recent[:0], c.recent[1:]...)
+		c.recent = slices.Delete(c.recent, 0, 1)
 	}
 	c.recent = append(c.recent, p)
 }

@@ -15,14 +15,14 @@ func (v View) Log(g, but Glob, before int64, limit, look int) Log {
 	h := &v.st.hist
 	l := Log{First: h.floor + 1}
 	before = min(before, v.at+1)
-	if before <= l.First || g.String() == "" || g.String() == "/" {
+	if before <= l.First {
 		return l
 	}
 
 	i, next := h.firstSlotFrom(before)-1, func(i int64) int64 { return i - 1 }
 	if !g.hasWildcard() {
-		i, next = h.asOf(v.st.tree.newestVersion(g.String()),
-			before-1).slotIndex(), func(i int64) int64 { return h.slot(i).old.slotIndex() }
+		i = h.asOf(v.st.tree.newestVersion(g.String()), before-1).slotIndex()
+		next = func(i int64) int64 { return h.slot(i).old.slotIndex() }
 	}
 
 	seqn := int64(0)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 	"strings"
 	"unsafe"
@@ -40,12 +41,7 @@ func encodeOne(kind byte, path string, fields, value []byte, rev int64) ([]byte,
 		return nil, err
 	}
 
-	size := 2 + binary.MaxVarintLen16 + len(path) + len(value)
-	if len(fields) > 0 {
-		format = max(format, 1)
-		size += uvarintLen(len(fields)) + len(fields)
-	}
-	if len(value) > MaxValue || kind&persistent != 0 {
+	if len(fields) > 0 || len(value) > MaxValue || kind&persistent != 0 {
 		format = max(format, 1)
 	}
 	if len(value) > LargestValue {
@@ -54,7 +50,7 @@ func encodeOne(kind byte, path string, fields, value []byte, rev int64) ([]byte,
 
 	var few [maxFormatLen + 1 + binary.MaxVarintLen64]byte
 	head := binary.AppendVarint(append(appendFormat(few[:0], format), formOne), rev)
-	b := append(make([]byte, 0, len(head)+size), head...)
+	b := append(make([]byte, 0, len(head)+recordSize(path, fields, value)), head...)
 	return appendRecord(b, kind, path, fields, value), nil
 }
 
@@ -76,32 +72,14 @@ type decoded struct {
 // decodeMutation decodes any bytes, which may come from an untrusted source. It allocates memory
 // only for transactions.
 func decodeMutation(b []byte) (d decoded) {
-	if len(b) == 0 {
-		return decoded{err: ErrBadMutation}
-	}
-	switch form, rest := b[0], b[1:]; {
-	case form == formNop && len(rest) == 0:
-	case form == formOne:
-		d.op, d.err = decodeOne(rest, 0)
-	case form == formTxn:
-		d.steps, d.err = decodeTxn(rest, 0)
-	case form == formNumbered:
-		return decodeNumbered(b)
-	default:
-		d.err = ErrBadMutation
-	}
-	return d
-}
-
-// decodeNumbered decodes a mutation that needs a format.
-func decodeNumbered(b []byte) (d decoded) {
 	format, plain, ok := cutFormat(b)
 	d.format = format
 	switch {
 	case !ok || format > Format || len(plain) == 0:
 		d.err = ErrBadMutation
+	case len(b) == 1 && b[0] == formNop:
 	case plain[0] == formOne:
-		d.op, d.err = decodeOne(plain[1:], format)
+		d.op, d.err = decodeStep(plain[1:], format, kindDel)
 	case plain[0] == formTxn:
 		d.steps, d.err = decodeTxn(plain[1:], format)
 	default:
@@ -110,36 +88,34 @@ func decodeNumbered(b []byte) (d decoded) {
 	return d
 }
 
-func decodeOne(b []byte, format int) (op, error) {
-	rev, n := binary.Varint(b)
-	if n <= 0 || n != varintLen(rev) || n == len(b) || b[n]&^kindBits >= kindCheck { // only a transaction has these
-		return op{}, ErrBadMutation
+// ops returns the steps of a transaction, or the only change of another mutation.
+func (d *decoded) ops() []op {
+	if d.op.rec != nil {
+		return []op{d.op}
 	}
-	return decodeRecord(b[n:], rev, format)
+	return d.steps
 }
 
-// decodeRecord returns the op of a record, which must be a set, a deletion or a check in a mutation
-// of that format.
-func decodeRecord(r record, rev int64, format int) (op, error) {
-	path, value, ok := r.split()
-	extra := 0
-	if ok && r[0] >= persistent {
-		if format == 0 || !r.canHaveBits() {
-			return op{}, ErrBadMutation
-		}
-		if n := len(r.fields()); n > 0 {
-			extra = uvarintLen(n) + n
-		}
+// decodeStep decodes a revision and a record in a mutation of that format. The kinds of records
+// above lastKind cannot be in that place.
+func decodeStep(b []byte, format int, lastKind byte) (op, error) {
+	rev, n := binary.Varint(b)
+	if n <= 0 || n != varintLen(rev) {
+		return op{}, ErrBadMutation
 	}
-	if !ok || len(r)-len(path)-len(value)-extra != 1+uvarintLen(len(path)) {
+	r := record(b[n:])
+	path, value, ok := r.split()
+	if !ok || r.kind() > lastKind || len(r) != recordSize(path, r.fields(), value) ||
+		r[0]&kindBits != 0 && (format == 0 || !r.canHaveBits()) {
 		return op{}, ErrBadMutation
 	}
 
+	o := op{r[:len(r):len(r)], path, rev}
 	switch kind := r.kind(); {
 	case kind == kindSet:
 	case (kind == kindDel || kind == kindCheck) && len(value) == 0:
 	case format > 0 && kind > kindCheck:
-		if s, ok := r.toStep(rev); !ok {
+		if s, ok := o.toStep(); !ok {
 			return op{}, ErrBadMutation
 		} else if err := s.checkArgs(format); err != nil {
 			return op{}, err
@@ -154,7 +130,10 @@ func decodeRecord(r record, rev int64, format int) (op, error) {
 	if len(path) > MaxPath || !isPath(path, format) || nameCount(path) > MaxNames {
 		return op{}, ErrBadPath
 	}
-	return op{rec: r[:len(r):len(r)], path: path, rev: rev}, nil
+	if r.kind() == kindCheck && rev < Clobber {
+		return op{}, ErrBadStep
+	}
+	return o, nil
 }
 
 // Each mutation has exactly one encoding. Lengths that use more bytes than necessary are rejected.
@@ -163,9 +142,22 @@ func varintLen(x int64) int {
 	return binary.PutVarint(b[:], x)
 }
 
-func uvarintLen(x int) int {
-	var b [binary.MaxVarintLen64]byte
-	return binary.PutUvarint(b[:], uint64(x))
+func uvarintLen(x int) int { return (bits.Len(uint(x)|1) + 6) / 7 }
+
+// cutSized splits b into a part that begins with its length as a uvarint, and the rest. ok is false
+// if b does not begin so.
+func cutSized(b []byte) (part, rest []byte, ok bool) {
+	size, n := binary.Uvarint(b)
+	if n <= 0 || size > uint64(len(b)-n) || n != uvarintLen(int(size)) {
+		return nil, nil, false
+	}
+	end := n + int(size)
+	return b[n:end:end], b[end:], true
+}
+
+// appendSized is the inverse of cutSized.
+func appendSized[T string | []byte](b []byte, part T) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(part))), part...)
 }
 
 // A record is the encoding of one change: a kind, the length of the path as a uvarint, the path,
@@ -202,21 +194,21 @@ func makeRecord(kind byte, path string, fields, value []byte) record {
 	return appendRecord(make([]byte, 0, recordSize(path, fields, value)), kind, path, fields, value)
 }
 
-// recordSize returns the room that a record needs at most.
+// recordSize returns the length of a record.
 func recordSize(path string, fields, value []byte) int {
-	return 1 + 2*binary.MaxVarintLen16 + len(path) + len(fields) + len(value)
+	size := 1 + uvarintLen(len(path)) + len(path) + len(value)
+	if len(fields) > 0 {
+		size += uvarintLen(len(fields)) + len(fields)
+	}
+	return size
 }
 
 func appendRecord(b []byte, kind byte, path string, fields, value []byte) record {
-	if len(fields) > 0 {
-		kind |= withFields
-	}
-	b = append(b, kind)
-	b = binary.AppendUvarint(b, uint64(len(path)))
-	b = append(b, path...)
-	if len(fields) > 0 {
-		b = binary.AppendUvarint(b, uint64(len(fields)))
-		b = append(b, fields...)
+	if len(fields) == 0 {
+		b = appendSized(append(b, kind), path)
+	} else {
+		b = appendSized(append(b, kind|withFields), path)
+		b = appendSized(b, fields)
 	}
 	return append(b, value...)
 }
@@ -237,22 +229,16 @@ func (r record) split() (path string, value []byte, ok bool) {
 
 	end := 1 + n + int(size)
 	if path = asString(r[1+n : end]); r[0] >= withFields {
-		_, value, ok = cutFields(r[end:len(r):len(r)])
-		return path, value, ok
+		fields, value, ok := cutSized(r[end:len(r):len(r)])
+		return path, value, ok && len(fields) > 0 && len(fields) <= MaxFields
 	}
 	return path, r[end:len(r):len(r)], true
 }
 
-// cutFields splits the part of a record after its path.
-func cutFields(b []byte) (fields, value []byte, ok bool) {
-	size, n := binary.Uvarint(b)
-	if n <= 0 || size == 0 || size > MaxFields || size > uint64(len(b)-n) || n != uvarintLen(int(size)) {
-		return nil, nil, false
-	}
-	return b[n : n+int(size) : n+int(size)], b[n+int(size):], true
-}
-
 func (r record) kind() byte { return r[0] &^ kindBits }
+
+// changesFile reports whether the record sets or deletes one file.
+func (r record) changesFile() bool { return r.kind() == kindSet || r.kind() == kindDel }
 
 // isPersistent reports whether the record sets a file as Step.Persistent says.
 func (r record) isPersistent() bool { return r[0]&persistent != 0 }
@@ -268,7 +254,8 @@ func (r record) fields() []byte {
 	if r[0] < withFields {
 		return nil
 	}
-	fields, _, _ := cutFields(r[1+uvarintLen(len(r.path()))+len(r.path()):])
+	_, rest, _ := cutSized(r[1:]) // after the path
+	fields, _, _ := cutSized(rest)
 	return fields
 }
 
@@ -300,43 +287,49 @@ func CheckSets(mutation []byte, check func(path string, value []byte) error) err
 	if !ok || len(plain) > 0 && plain[0] != formNop && plain[0] != formOne && plain[0] != formTxn {
 		return ErrBadMutation
 	}
-	return eachStep(mutation, func(step []byte) error { return checkSet(step, check) })
+	return eachStep(mutation, func(o op, value []byte) error {
+		switch kind := o.rec.kind(); {
+		case kind == kindSet:
+			return check(o.path, value)
+		case !slices.Contains(recordKinds[:], kind):
+			return ErrBadMutation
+		}
+		return nil
+	})
 }
 
 // CheckRevs calls check for each revision on which a mutation depends, and returns its first error.
 // For a transaction that is a *StepError. Mutations that are cut off pass, as in CheckSets.
 func CheckRevs(mutation []byte, check func(rev int64) error) error {
-	return eachStep(mutation, func(step []byte) error {
-		if rev, ok := revOfStep(step); ok {
-			return check(rev)
+	return eachStep(mutation, func(o op, _ []byte) error {
+		if kind := o.rec.kind(); kind == kindCompare || kind == kindCompareRange {
+			if s, ok := o.toStep(); !ok || s.Of != Rev && s.Of != Created {
+				return nil // its number is no revision
+			}
 		}
-		return nil
+		return check(o.rev)
 	})
 }
 
 // EachStepIs reports whether a mutation needs no format, and consists of sets, deletions and checks
-// of a revision, and is returns true for the path and the revision of each.
+// of a revision, and is returns true for the path and the revision of each. It ignores steps that
+// are cut off, as CheckSets does.
 func EachStepIs(mutation []byte, is func(path string, rev int64) bool) bool {
 	if len(mutation) == 0 || mutation[0] != formOne && mutation[0] != formTxn {
 		return false
 	}
-	return nil == eachStep(mutation, func(step []byte) error {
-		rev, n := binary.Varint(step)
-		if n <= 0 || n == len(step) {
-			return errFound
-		}
-		r := record(step[n:])
-		path, _, ok := r.split()
-		if kind := r.kind(); !ok || kind != kindSet && kind != kindDel && kind != kindCheck || !is(path, rev) {
+	return nil == eachStep(mutation, func(o op, _ []byte) error {
+		if !o.rec.changesFile() && o.rec.kind() != kindCheck || !is(o.path, o.rev) {
 			return errFound
 		}
 		return nil
 	})
 }
 
-// eachStep calls check for the revision and the record of each step of a mutation, or of its only
-// change. It returns the first error, for a transaction as a *StepError.
-func eachStep(mutation []byte, check func(step []byte) error) error {
+// eachStep calls check for each step of a mutation, or for its only change, with the value of the
+// record. It skips steps that are cut off, and checks nothing else. It returns the first error, for
+// a transaction as a *StepError.
+func eachStep(mutation []byte, check func(o op, value []byte) error) error {
 	_, plain, _ := cutFormat(mutation)
 	if len(plain) == 0 {
 		return nil
@@ -344,17 +337,24 @@ func eachStep(mutation []byte, check func(step []byte) error) error {
 
 	switch form, rest := plain[0], plain[1:]; form {
 	case formOne:
-		return check(rest)
+		return visitStep(rest, check)
 	case formTxn:
 		for i := 0; len(rest) > 0; i++ {
-			size, n := binary.Uvarint(rest)
-			if n <= 0 || size > uint64(len(rest)-n) {
-				return nil
-			}
-			if err := check(rest[n : n+int(size)]); err != nil {
+			var step []byte
+			step, rest, _ = cutSized(rest)
+			if err := visitStep(step, check); err != nil {
 				return &StepError{i, err}
 			}
-			rest = rest[n+int(size):]
+		}
+	}
+	return nil
+}
+
+// visitStep calls check if b is a revision and a record.
+func visitStep(b []byte, check func(o op, value []byte) error) error {
+	if rev, n := binary.Varint(b); n > 0 {
+		if path, value, ok := record(b[n:]).split(); ok {
+			return check(op{b[n:], path, rev}, value)
 		}
 	}
 	return nil
@@ -364,16 +364,8 @@ func eachStep(mutation []byte, check func(step []byte) error) error {
 // false. The path and the value of a step are parts of the mutation. EachChange ignores what Apply
 // rejects.
 func EachChange(mutation []byte, note func(Step) bool) {
-	_ = eachStep(mutation, func(step []byte) error {
-		rev, n := binary.Varint(step)
-		if n <= 0 || n == len(step) {
-			return nil
-		}
-		r := record(step[n:])
-		if _, _, ok := r.split(); !ok {
-			return nil
-		}
-		if s, ok := r.toStep(rev); ok && !s.Kind.IsCheck() && !note(s) {
+	_ = eachStep(mutation, func(o op, _ []byte) error {
+		if s, ok := o.toStep(); ok && !s.Kind.IsCheck() && !note(s) {
 			return errFound
 		}
 		return nil
@@ -389,14 +381,8 @@ func MayChange(mutation []byte, dir string) bool {
 // MayChangeAny reports whether a mutation sets or deletes a file whose path matches. It leaves out
 // the ranges of DelRange.
 func MayChangeAny(mutation []byte, matches func(path string) bool) bool {
-	return nil != eachStep(mutation, func(step []byte) error {
-		_, n := binary.Varint(step)
-		if n <= 0 || n == len(step) {
-			return nil
-		}
-		r := record(step[n:])
-		path, _, ok := r.split()
-		if ok && (r.kind() == kindSet || r.kind() == kindDel) && matches(path) {
+	return nil != eachStep(mutation, func(o op, _ []byte) error {
+		if o.rec.changesFile() && matches(o.path) {
 			return errFound
 		}
 		return nil
@@ -404,37 +390,3 @@ func MayChangeAny(mutation []byte, matches func(path string) bool) bool {
 }
 
 var errFound = errors.New("found")
-
-// revOfStep returns the revision of a step, which is a revision and a record. ok is false if the
-// number is none.
-func revOfStep(b []byte) (rev int64, ok bool) {
-	rev, n := binary.Varint(b)
-	if n <= 0 || n == len(b) {
-		return 0, n > 0
-	}
-	if r := record(b[n:]); r.kind() == kindCompare || r.kind() == kindCompareRange {
-		s, ok := r.toStep(rev)
-		return rev, ok && (s.Of == Rev || s.Of == Created)
-	}
-	return rev, true
-}
-
-// checkSet calls check if b, a revision and a record, is a set.
-func checkSet(b []byte, check func(path string, value []byte) error) error {
-	_, n := binary.Varint(b)
-	if n <= 0 || n == len(b) {
-		return nil
-	}
-
-	r := record(b[n:])
-	path, value, ok := r.split()
-	switch {
-	case !ok:
-		return nil
-	case r.kind() == kindSet:
-		return check(path, value)
-	case !slices.Contains(recordKinds[:], r.kind()):
-		return ErrBadMutation
-	}
-	return nil
-}

@@ -2,8 +2,10 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -78,10 +80,14 @@ func isBelow(path, dir string) bool {
 	return len(path) > n && path[:n] == dir && (n == 1 || path[n] == '/')
 }
 
-// bytesUsed returns the size of the directory. ok is false until the first count is complete.
-func (u *usage) bytesUsed() (n int64, ok bool) {
-	n = u.existing.Load()
-	return n + u.added, n >= 0
+// counted yields the quotas whose first count is complete.
+func (q *quotas) counted(yield func(Quota) bool) {
+	for i := range q.all {
+		u := &q.all[i]
+		if n := u.existing.Load(); n >= 0 && !yield(Quota{u.file, u.dir, u.max, n + u.added}) {
+			return
+		}
+	}
 }
 
 // readQuotas reads the files below QuotaDir into st, which is not published yet.
@@ -116,11 +122,7 @@ func (s *Store) readQuotas(st *state) {
 // startCounting starts to count the size of the directory that a quota file is for. Only one count
 // runs at a time, even if quotas are created and deleted quickly.
 func (s *Store) startCounting(v View, file string) usage {
-	dir := strings.TrimSuffix(file[len(QuotaDir):], "/.")
-	if dir == "" {
-		dir = "/"
-	}
-
+	dir := cmp.Or(strings.TrimSuffix(file[len(QuotaDir):], "/."), "/")
 	a := usage{file: file, dir: dir, existing: new(atomic.Int64)}
 	a.existing.Store(uncounted)
 	go func() {
@@ -147,14 +149,7 @@ func (v View) weightBelow(dir string) (sum int64) {
 
 // Quotas returns the quotas of the newest tree, except those whose directory is still being
 // counted.
-func (s *Store) Quotas() (list []Quota) {
-	for _, a := range s.now.Load().tree.quotas.all {
-		if used, ok := a.bytesUsed(); ok {
-			list = append(list, Quota{a.file, a.dir, a.max, used})
-		}
-	}
-	return list
-}
+func (s *Store) Quotas() []Quota { return slices.Collect(s.now.Load().tree.quotas.counted) }
 
 // Charge is the number of bytes that a mutation adds to something with a limit.
 type Charge struct {
@@ -192,11 +187,8 @@ func (s *Store) Charges(mutation []byte) (charges []Charge) {
 	v := s.View()
 	grows := v.fileGrowths(few[:0], decodeMutation(mutation))
 	charges = appendCharge(nil, Quota{"", "/", s.maxBytes.Load(), v.st.tree.bytes}, grows)
-	for i := range v.st.tree.quotas.all {
-		a := &v.st.tree.quotas.all[i]
-		if used, ok := a.bytesUsed(); ok {
-			charges = appendCharge(charges, Quota{a.file, a.dir, a.max, used}, grows)
-		}
+	for q := range v.st.tree.quotas.counted {
+		charges = appendCharge(charges, q, grows)
 	}
 	return charges
 }
@@ -209,17 +201,11 @@ type growth struct {
 
 // fileGrowths appends to list the growth of each file that a mutation changes.
 func (v View) fileGrowths(list []growth, d decoded) []growth {
-	one := [1]op{d.op}
-	steps := d.steps
-	switch {
-	case d.err != nil:
+	if d.err != nil {
 		return nil // it would fail
-	case d.op.rec != nil:
-		steps = one[:]
 	}
 
-	for i := range steps {
-		o := &steps[i]
+	for _, o := range d.ops() {
 		more := int64(0)
 		switch kind := o.rec.kind(); kind {
 		case kindCheck, kindCompare, kindCompareRange, kindDelRange: // a range shrinks, which counts once it is applied

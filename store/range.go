@@ -1,7 +1,6 @@
 package store
 
 import (
-	"encoding/binary"
 	"iter"
 	"math"
 	"math/bits"
@@ -18,9 +17,11 @@ type Range struct{ Dir, From, To string }
 
 // Contains reports whether a file is in the range.
 func (r Range) Contains(path string) bool {
-	if !isBelow(path, r.Dir) || ctl.Contains(path) {
-		return false
-	}
+	return isBelow(path, r.Dir) && !ctl.Contains(path) && r.hasNameOf(path)
+}
+
+// hasNameOf reports whether a path below r.Dir is at or below one of the names of the range.
+func (r Range) hasNameOf(path string) bool {
 	name, _, _ := strings.Cut(path[len(dirPrefix(r.Dir)):], "/")
 	return r.hasName(name)
 }
@@ -48,7 +49,7 @@ func (r Range) check(format int) error {
 			return ErrBadPath
 		}
 	}
-	if r.Dir == ctl.Dir || ctl.Contains(r.Dir) {
+	if ctl.Contains(r.Dir) {
 		return ErrBadStep
 	}
 	return nil
@@ -253,19 +254,13 @@ func (v View) countFlat(s *Search) (n int, ok bool) {
 
 // selects reports whether the glob and the names of a search select a path.
 func (s *Search) selects(path string) bool {
-	dir := s.Glob.Dir()
-	if !s.Glob.Match(path) {
-		return false
-	}
-	name, _, _ := strings.Cut(path[len(dirPrefix(dir)):], "/")
-	return Range{dir, s.From, s.To}.hasName(name)
+	return s.Glob.Match(path) && Range{s.Glob.Dir(), s.From, s.To}.hasNameOf(path)
 }
 
 // hasSubdirs reports whether a directory contains others. The view must be the newest one.
 func (v View) hasSubdirs(dir string) bool {
-	below := v.st.tree.levelRoot(nameCount(dir) + 2)
 	within := spanBelow(dir)
-	return below.CountBetween(within.from, within.to).Living > 0
+	return v.st.tree.levelRoot(nameCount(dir)+2).CountBetween(within.from, within.to).Living > 0
 }
 
 // hasNewer reports whether a file in the range has a revision above rev. It searches the shorter
@@ -303,15 +298,14 @@ func (v View) hasChangesFrom(r Range, i int64) bool {
 // file that is in one of its ranges, and of each step above MaxSteps.
 func (s *Store) ExtraCost(mutation []byte) (cost int) {
 	v, steps := s.View(), 0
-	_ = eachStep(mutation, func(step []byte) error {
+	_ = eachStep(mutation, func(o op, _ []byte) error {
 		if steps++; steps > MaxSteps {
 			cost += EntryWeight
 		}
-		_, n := binary.Varint(step)
-		if n <= 0 || n == len(step) || record(step[n:]).kind() < kindCompareRange {
+		if o.rec.kind() < kindCompareRange {
 			return nil
 		}
-		if st, ok := record(step[n:]).toStep(0); ok {
+		if st, ok := o.toStep(); ok {
 			cost += EntryWeight * v.countFiles(st.Range())
 		}
 		return nil
@@ -388,7 +382,7 @@ func (w *writer) deleteSiblings(seqn int64, files []rangeFile, fields []byte) {
 
 	for i, f := range files {
 		w.renewEpoch()
-		w.hist.add(&versions[i], old[i]) // before the tree: see replaceVersion
+		w.hist.add(&versions[i], old[i]) // before the tree: see putVersion
 		w.tree.versions.set(f.id, &versions[i], w.tree.epoch, w.tree.edit)
 	}
 	w.tree.markDeleted(files[0].path, len(files))

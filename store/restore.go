@@ -97,10 +97,7 @@ func (s *Store) loadFiles(at, applied, rev int64, files iter.Seq[File]) error {
 		return err
 	}
 
-	at += -at & (chunkSize - 1)
-	// all revisions above rev are nops
-	h := history{base: at >> chunkBits, first: at, next: at, tidied: at, floor: rev, last: rev}
-	st := &state{t, h, applied, rev}
+	st := &state{t, emptyHistory(at, rev), applied, rev} // all revisions above rev are nops
 	s.readQuotas(st)
 	s.now.Store(st)
 	return nil

@@ -19,6 +19,9 @@ func (w *writer) cascade(seqn int64, o op) {
 	switch {
 	case o.rec.kind() == kindDel:
 		w.cascadeDelete(seqn, o)
+	case o.rec.kind() == kindDelRange:
+		s, _ := o.toStep()
+		w.deleteLinks(seqn, s.Range())
 	case o.rec.isPersistent():
 		w.deleteLink(seqn, o.path)
 	}
@@ -86,22 +89,14 @@ type SessionFiles struct {
 // Note records a file in SessDir, GoneDir or LinkDir, and ignores all others. Call it for all these
 // files of the tree before the first call of Has.
 func (s *SessionFiles) Note(path string, value []byte) {
-	if file, ok := strings.CutPrefix(path, LinkDir+"/"); ok {
-		if s.links == nil {
-			s.links = make(map[string]string)
-		}
-		s.links["/"+file] = string(value)
-		return
+	if s.links == nil {
+		s.links, s.sessions = make(map[string]string), make(map[string]bool)
 	}
-
-	name, ok := strings.CutPrefix(path, SessDir+"/")
-	if !ok {
-		name, ok = strings.CutPrefix(path, GoneDir+"/")
-	}
-	if ok {
-		if s.sessions == nil {
-			s.sessions = make(map[string]bool)
-		}
+	switch dir, name := ctl.CutTop(path); {
+	case name == "":
+	case dir == LinkDir:
+		s.links["/"+name] = string(value)
+	case dir == SessDir, dir == GoneDir:
 		s.sessions[name] = true
 	}
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -26,24 +27,17 @@ const (
 	maxHistory          = 1 << 30
 )
 
+// check returns the configuration with its defaults, or an error.
 func (c Config) check() (Config, error) {
-	if c.History == 0 {
-		c.History = defaultHistory
-	}
-	if c.HistoryBytes == 0 {
-		c.HistoryBytes = defaultHistoryBytes
-	}
-	if c.MaxBytes == 0 {
-		c.MaxBytes = NoBound
-	}
-	if c.History < 0 || c.History > maxHistory {
+	c.History = cmp.Or(c.History, defaultHistory)
+	c.HistoryBytes = cmp.Or(c.HistoryBytes, defaultHistoryBytes)
+	c.MaxBytes = cmp.Or(c.MaxBytes, NoBound)
+	switch {
+	case c.History < 0 || c.History > maxHistory:
 		return c, fmt.Errorf("%w: history of %d changes, want 1 to %d", ErrBadConfig, c.History, maxHistory)
-	}
-
-	if c.HistoryBytes < 0 {
+	case c.HistoryBytes < 0:
 		return c, fmt.Errorf("%w: history of %d bytes, want 1 or more", ErrBadConfig, c.HistoryBytes)
-	}
-	if c.MaxBytes < 0 {
+	case c.MaxBytes < 0:
 		return c, fmt.Errorf("%w: %d bytes in all, want 1 or more", ErrBadConfig, c.MaxBytes)
 	}
 	return c, nil
@@ -72,23 +66,17 @@ type state struct {
 }
 
 // New returns an empty store at revision 0. Error: ErrBadConfig.
-func New(cfg Config) (*Store, error) {
+func New(cfg Config) (*Store, error) { return NewAt(cfg, 0) }
+
+// NewAt returns an empty store whose first revision is above first.
+func NewAt(cfg Config, first int64) (*Store, error) {
 	cfg, err := cfg.check()
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Store{cfg: cfg, ids: new(pathIDs)}
 	s.maxBytes.Store(cfg.MaxBytes)
-	s.now.Store(&state{tree: newTree()})
-	return s, nil
-}
-
-// NewAt returns an empty store whose first revision is above first.
-func NewAt(cfg Config, first int64) (*Store, error) {
-	s, err := New(cfg)
-	if err != nil || first == 0 {
-		return s, err
-	}
 	s.now.Store(&state{
 		tree:    newTree(),
 		hist:    history{founded: first, floor: first, last: first},
@@ -114,8 +102,11 @@ type Entry struct {
 func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 	old := s.now.Load()
 	w := writer{tree: old.tree.beginEdit(), hist: old.hist, ids: s.ids, cfg: s.cfg}
-	s.batch.decodeEntries(entries)
+	for _, e := range entries {
+		s.batch.ops = append(s.batch.ops, decodeMutation(e.Mutation))
+	}
 	s.batch.warmCaches(&w.tree)
+
 	applied, rev := old.applied, old.rev
 	for i, e := range entries {
 		if e.Seqn <= applied || e.Seqn > to {

@@ -196,7 +196,7 @@ func TestPages(t *testing.T) {
 		assert.T(t, ok && got == path && rev == int64(i+1), got)
 	}
 
-	for _, l := range []listing{v.dirListing("/bench"), v.matchListing(Search{Glob: g})} {
+	for _, l := range []listing{v.dirListing("/bench", nil), v.matchListing(Search{Glob: g})} {
 		for _, n := range []int{files - 1, files / 2, 5} {
 			steps := 0
 			scan := l.scan

@@ -27,8 +27,8 @@ func newTree() tree { return tree{cache: newPathCache()} }
 
 // beginEdit returns a copy of t for the next edit. t does not change.
 func (t tree) beginEdit() tree {
-	t.levels = append([]*btree.Node(nil), t.levels...)
-	t.versions.tops = append(t.versions.tops[:0:0], t.versions.tops...)
+	t.levels = slices.Clone(t.levels)
+	t.versions.tops = slices.Clone(t.versions.tops)
 	t.quotas.all = slices.Clone(t.quotas.all)
 	t.edit++
 	return t
@@ -42,7 +42,7 @@ func (t *tree) levelRoot(d int) *btree.Node {
 	return t.levels[d-1]
 }
 
-// newestVersion returns the newest version of a path, or nil.
+// newestVersion returns the newest version of a path, or nil. "/" and invalid paths have none.
 func (t *tree) newestVersion(path string) *version {
 	_, v := t.findPath(path)
 	return v
@@ -76,7 +76,12 @@ func (t *tree) pathID(path string, kind btree.Kind, ids *pathIDs) (id uint32, v 
 	var s btree.Cursor
 	if id, v = t.searchPath(&s, path); v == nil {
 		id = ids.takeID()
-		t.insertPath(&s, path, id, kind)
+		d := nameCount(path)
+		for len(t.levels) < d {
+			t.levels = append(t.levels, nil)
+		}
+		// The key is a copy, so that it does not keep the first mutation of the path in memory.
+		t.levels[d-1] = s.Insert(strings.Clone(path), id, kind, t.edit)
 		t.cache.growFor(ids.countUsed())
 		t.cache.storeID(path, id)
 	}
@@ -107,16 +112,6 @@ func (t *tree) setVersion(path string, id uint32, old, v *version) {
 func (t *tree) addBytes(path string, more int64) {
 	t.bytes += more
 	t.quotas.addBytes(path, more)
-}
-
-// insertPath adds a new path at the cursor. The key is a copy, so that it does not keep the first
-// mutation of the path in memory.
-func (t *tree) insertPath(s *btree.Cursor, path string, id uint32, kind btree.Kind) {
-	d := nameCount(path)
-	for len(t.levels) < d {
-		t.levels = append(t.levels, nil)
-	}
-	t.levels[d-1] = s.Insert(strings.Clone(path), id, kind, t.edit)
 }
 
 // markDeleted notes in the B-tree that n files are deleted, which follow each other from first on.

@@ -74,20 +74,16 @@ func EncodeTxn(steps []Step) ([]byte, error) {
 	if len(steps) == 0 || len(steps) > MostSteps {
 		return nil, fmt.Errorf("%w: %d", ErrTxnSteps, len(steps))
 	}
-	return encodeSteps(steps)
+	return EncodeCheckedTxn(steps)
 }
 
 // EncodeTxnAfter is EncodeTxn with one more step before the others, of which there can be none.
 func EncodeTxnAfter(first Step, steps []Step) ([]byte, error) {
-	return EncodeCheckedTxn(append(append(make([]Step, 0, len(steps)+1), first), steps...))
+	return EncodeCheckedTxn(append([]Step{first}, steps...))
 }
 
 // MaxChecks is how many more steps EncodeCheckedTxn takes than EncodeTxn.
 const MaxChecks = 16
-
-// EncodeCheckedTxn is EncodeTxn for the steps of a client after checks by the node. With more than
-// MostSteps+1 steps, the transaction needs format 2.
-func EncodeCheckedTxn(steps []Step) ([]byte, error) { return encodeSteps(steps) }
 
 // maxStepsIn returns the maximum number of steps of a mutation of that format, with the checks
 // before them.
@@ -101,8 +97,9 @@ func maxStepsIn(format int) int {
 	return MostSteps + MaxChecks
 }
 
-// encodeSteps returns a transaction in the lowest format that it can have.
-func encodeSteps(steps []Step) ([]byte, error) {
+// EncodeCheckedTxn is EncodeTxn for the steps of a client after checks by the node. With more than
+// MostSteps+1 steps, the transaction needs format 2. It gets the lowest format that it can have.
+func EncodeCheckedTxn(steps []Step) ([]byte, error) {
 	size, values, format := maxFormatLen+1, 0, 0
 	for i := range steps {
 		needs, err := steps[i].check()
@@ -152,26 +149,24 @@ func DecodeSteps(mutation []byte) ([]Step, error) {
 	if d.err != nil {
 		return nil, d.err
 	}
-	ops := d.steps
-	if d.op.rec != nil {
-		ops = []op{d.op}
-	}
+	ops := d.ops()
 	steps := make([]Step, len(ops))
 	for i, o := range ops {
-		steps[i], _ = o.rec.toStep(o.rev)
+		steps[i], _ = o.toStep()
 	}
 	return steps, nil
 }
 
-// toStep returns the step of a record. ok is false if there is none.
-func (r record) toStep(rev int64) (s Step, ok bool) {
+// toStep returns the step of an op. ok is false if there is none.
+func (o *op) toStep() (s Step, ok bool) {
+	r := o.rec
 	kind := slices.Index(recordKinds[:], r.kind())
 	if kind < 0 {
 		return s, false
 	}
-	path, value, ok := r.split()
-	s = Step{Kind: StepKind(kind), Path: path, Rev: rev, Fields: r.fields(), Persistent: r.isPersistent()}
-	return s, ok && s.setRecordValue(value)
+	s = Step{Kind: StepKind(kind), Path: o.path, Rev: o.rev, Fields: r.fields(), Persistent: r.isPersistent()}
+	ok = s.setRecordValue(r.value())
+	return s, ok
 }
 
 // recordKinds has the kind of record for each kind of step.
@@ -184,14 +179,12 @@ var recordKinds = [...]byte{
 	DelRange:     kindDelRange,
 }
 
-func (k StepKind) recordKind() byte { return recordKinds[k] }
-
 // recordKind returns the kind of the step's record, with the bit persistent if the step has that.
 func (s *Step) recordKind() byte {
 	if s.Persistent {
-		return s.Kind.recordKind() | persistent
+		return recordKinds[s.Kind] | persistent
 	}
-	return s.Kind.recordKind()
+	return recordKinds[s.Kind]
 }
 
 // check returns the format that the step needs, or an error if the step is invalid.
@@ -201,7 +194,7 @@ func (s *Step) check() (format int, err error) {
 		len(s.Value) > 0 && (s.Kind == Check || s.Kind == Del || s.Kind == DelRange) {
 		return 0, ErrBadStep
 	}
-	if format, err = formatOfRecord(s.Kind.recordKind(), s.Path); err != nil {
+	if format, err = formatOfRecord(recordKinds[s.Kind], s.Path); err != nil {
 		return 0, err
 	}
 	if len(s.Fields) > 0 || s.Persistent || s.Kind > Del {
@@ -227,16 +220,9 @@ func (s *Step) checkArgs(format int) error {
 
 // append appends the encoded step: the length of the rest, the revision, the record.
 func (s *Step) append(b []byte) []byte {
-	var rev [binary.MaxVarintLen64]byte
-	n := binary.PutVarint(rev[:], s.Rev)
 	value := s.recordValue()
-	size := n + 1 + uvarintLen(len(s.Path)) + len(s.Path) + len(value)
-	if len(s.Fields) > 0 {
-		size += uvarintLen(len(s.Fields)) + len(s.Fields)
-	}
-	b = binary.AppendUvarint(b, uint64(size))
-	b = append(b, rev[:n]...)
-	return appendRecord(b, s.recordKind(), s.Path, s.Fields, value)
+	b = binary.AppendUvarint(b, uint64(varintLen(s.Rev)+recordSize(s.Path, s.Fields, value)))
+	return appendRecord(binary.AppendVarint(b, s.Rev), s.recordKind(), s.Path, s.Fields, value)
 }
 
 // decodeTxn decodes the part of a transaction of that format after its form. It copies each record,
@@ -245,8 +231,8 @@ func decodeTxn(b []byte, format int) ([]op, error) {
 	var steps []op
 	values, names := 0, 0
 	for len(b) > 0 {
-		size, n := binary.Uvarint(b)
-		if n <= 0 || size > uint64(len(b)-n) || n != uvarintLen(int(size)) {
+		step, rest, ok := cutSized(b)
+		if !ok {
 			return nil, ErrBadMutation
 		}
 		if len(steps) == maxStepsIn(format) {
@@ -256,13 +242,12 @@ func decodeTxn(b []byte, format int) ([]op, error) {
 			return nil, ErrTxnSteps
 		}
 
-		o, err := decodeStep(slices.Clone(b[n:n+int(size)]), format)
+		o, err := decodeStep(slices.Clone(step), format, kindDelRange)
 		if err != nil {
 			return nil, &StepError{len(steps), err}
 		}
 
-		b = b[n+int(size):]
-		steps = append(steps, o)
+		steps, b = append(steps, o), rest
 		if values += len(o.rec.value()); values > maxValueIn(format) {
 			return nil, ErrValueTooLarge
 		}
@@ -277,24 +262,12 @@ func decodeTxn(b []byte, format int) ([]op, error) {
 	return steps, checkApart(steps)
 }
 
-func decodeStep(b []byte, format int) (op, error) {
-	rev, n := binary.Varint(b)
-	if n <= 0 || n != varintLen(rev) || n == len(b) {
-		return op{}, ErrBadMutation
-	}
-	o, err := decodeRecord(b[n:], rev, format)
-	if err == nil && o.rec.kind() == kindCheck && rev < Clobber {
-		err = ErrBadStep
-	}
-	return o, err
-}
-
 // checkApart returns an error if two steps write the same path, or if one sets a file where another
 // one needs a directory. Without such conflicts each step can be checked on its own.
 func checkApart(steps []op) error {
 	writes := make([]int, 0, len(steps))
 	for i := range steps {
-		if kind := steps[i].rec.kind(); kind == kindSet || kind == kindDel {
+		if steps[i].rec.changesFile() {
 			writes = append(writes, i)
 		}
 	}
@@ -327,7 +300,7 @@ func checkApart(steps []op) error {
 // checkOutside returns an error if one of the writes, which are sorted by their paths, sets a file
 // that step i, a deletion of a range, would delete.
 func checkOutside(steps []op, i int, writes []int) error {
-	s, _ := steps[i].rec.toStep(0)
+	s, _ := steps[i].toStep()
 	r := s.Range()
 	first, _ := slices.BinarySearchFunc(writes, dirPrefix(r.Dir)+r.From, func(k int, from string) int {
 		return compareNames(steps[k].path, from)

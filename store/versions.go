@@ -303,10 +303,14 @@ type epoch struct {
 // maxEpoch bounds an epoch's list, in chunks.
 const maxEpoch = 1 << 15
 
-// beginEpoch starts an epoch with the next slot. After this the writer has to copy every page
-// before it changes it.
-func (w *writer) beginEpoch() {
+// renewEpoch begins an epoch if the next slot needs one. After that the writer has to copy every
+// page before it changes it.
+func (w *writer) renewEpoch() {
 	h := &w.hist
+	if e := h.epoch; e != nil && h.first <= e.start && e.chunkIndex(h.next) < len(e.chunks) {
+		return
+	}
+
 	e := &epoch{start: h.next, chunks: make([]*chunk, min(w.cfg.History/chunkSize+64, maxEpoch))}
 	if h.next%chunkSize != 0 {
 		e.chunks[0] = h.chunks[len(h.chunks)-1]
@@ -314,12 +318,6 @@ func (w *writer) beginEpoch() {
 	h.epoch = e
 	w.tree.edit++
 	w.tree.epoch = w.tree.edit
-}
-
-// epochOver reports whether the next slot needs a new epoch.
-func (h *history) epochOver() bool {
-	e := h.epoch
-	return e == nil || h.first > e.start || e.chunkIndex(h.next) == len(e.chunks)
 }
 
 // chunkIndex returns the index in e.chunks of the chunk with slot i.

@@ -89,7 +89,7 @@ func (v View) Stat(path string) (size int, rev int64) {
 	return len(value), rev
 }
 
-// versionOf returns the version of path, which must not be "/", or nil.
+// versionOf returns the version of a path, or nil. "/" and invalid paths have none.
 func (v View) versionOf(path string) *version {
 	return v.asOf(v.st.tree.newestVersion(path))
 }

@@ -79,9 +79,9 @@ func (v View) matchListing(s Search) listing {
 	}
 
 	return listing{
-		view:  v,
-		key:   pageKey{rev: v.st.hist.lastChange(v.at), glob: true, text: text, filter: s.Filter.key()},
-		ended: s.Filter.ended,
+		view:   v,
+		key:    pageKey{rev: v.st.hist.lastChange(v.at), glob: true, text: text, filter: s.Filter.key()},
+		filter: s.Filter,
 		scan: func(from string, yield func(path string) bool) {
 			v.walkMatches(s, from, func(path string, _ *version) bool {
 				return !s.Filter.selects(v, path) || yield(path)
@@ -93,7 +93,7 @@ func (v View) matchListing(s Search) listing {
 			}
 			return changed
 		},
-		has:     func(v View, path string) bool { return v.versionOf(path).isFile() && s.Filter.selects(v, path) },
+		is:      (*version).isFile,
 		compare: compareNames,
 	}
 }
@@ -112,7 +112,6 @@ func (v View) walkMatches(s Search, from string, yield func(path string, f *vers
 	}
 
 	switch {
-	case text == "", text == "/":
 	case !s.Glob.hasWildcard():
 		if f := v.versionOf(text); f.isFile() && compareNames(text, from) >= 0 && (end == "" || text < end) {
 			yield(text, f)
@@ -125,15 +124,7 @@ func (v View) walkMatches(s Search, from string, yield func(path string, f *vers
 			}
 			from = ""
 		}
-		w := walker{
-			view:   v,
-			states: rest,
-			enter:  s.Enter,
-			pass:   s.Pass,
-			filter: s.Filter,
-			yield:  yield,
-			sets:   make([]uint64, rest.Words()),
-		}
+		w := walker{Search: s, view: v, states: rest, yield: yield, sets: make([]uint64, rest.Words())}
 		rest.Start(w.sets)
 		w.walkBelow(prefix, from, end)
 	}
@@ -141,11 +132,10 @@ func (v View) walkMatches(s Search, from string, yield func(path string, f *vers
 
 // walker walks down the directories in which a match is possible.
 type walker struct {
+	Search // its Filter only says whether the caller has given up; the paths are filtered elsewhere
+
 	view   View
 	states *glob.Automaton
-	enter  func(dir string) bool // nil: every directory
-	pass   func()                // see Search.Pass
-	filter *Filter               // says whether the caller has given up; the paths are filtered elsewhere
 	yield  func(path string, f *version) bool
 	sets   []uint64 // a stack of sets of states; the last one belongs to the current prefix
 }
@@ -164,10 +154,10 @@ func (w *walker) walkBelow(prefix, from, end string) bool {
 		if end != "" && path >= end {
 			return false
 		}
-		if w.pass != nil {
-			w.pass()
+		if w.Pass != nil {
+			w.Pass()
 		}
-		if w.filter.ended() {
+		if w.Filter.ended() {
 			return false
 		}
 
@@ -181,7 +171,7 @@ func (w *walker) walkBelow(prefix, from, end string) bool {
 		if f.isFile() {
 			return inside || !w.states.Accepts(set) || w.yield(path, f)
 		}
-		if !w.states.Step(set, "/") || w.enter != nil && !w.enter(path) {
+		if !w.states.Step(set, "/") || w.Enter != nil && !w.Enter(path) {
 			return true
 		}
 		if inside {

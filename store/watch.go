@@ -220,22 +220,17 @@ func (w *Watch) appendRevision(h *history, buf []Event, i int64) ([]Event, int64
 		s := h.slot(i)
 		if s.event && w.glob.Match(s.cur.record().path()) {
 			if len(buf)-begin == maxWhole {
-				markMore(buf[begin:], true)
 				return buf, i
 			}
-			buf = append(buf, w.eventOf(s))
+			buf = append(buf, w.eventOf(s)) // with More if any slot of the revision follows
 		}
 		joined = s.joined
 	}
-	markMore(buf[begin:], false)
-	return buf, i
-}
 
-// markMore sets More of some events of one revision. last says whether others follow.
-func markMore(events []Event, last bool) {
-	for i := range events {
-		events[i].More = last || i+1 < len(events)
+	if len(buf) > begin {
+		buf[len(buf)-1].More = false
 	}
+	return buf, i
 }
 
 // searchHistory appends the matching events of the slots [scan, until). For a single file it looks
@@ -316,9 +311,6 @@ func (st *state) changesOf(g Glob, from, until int64) (slots []int64, ok bool) {
 // nextChangeOf returns the first slot from slot i on that changes a path, or the one behind the
 // last slot.
 func (st *state) nextChangeOf(path string, i int64) int64 {
-	if path == "" || path == "/" {
-		return st.hist.next
-	}
 	v := st.hist.asOf(st.tree.newestVersion(path), st.hist.last)
 	if v == nil || v.idx < i {
 		return st.hist.next
@@ -403,9 +395,11 @@ func (ws *watchers) notify(h *history, lo int64) {
 func (ws *watchers) endBefore(applied, first int64) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	ws.index.eachWatch(func(w *Watch) {
-		if w.fromRev <= applied && w.sinceSlot < first {
-			w.setError(ErrTooLate)
+	for _, g := range ws.index.groups {
+		for _, w := range g.watches {
+			if w.fromRev <= applied && w.sinceSlot < first {
+				w.setError(ErrTooLate)
+			}
 		}
-	})
+	}
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/ha/doozer/store/internal/glob"
 )
@@ -39,14 +40,6 @@ func (x *watchIndex) notify(c change) {
 		g.notify(c)
 	}
 	x.search.notifyMatches(&x.root, c)
-}
-
-func (x *watchIndex) eachWatch(fn func(*Watch)) {
-	for _, g := range x.groups {
-		for _, w := range g.watches {
-			fn(w)
-		}
-	}
 }
 
 func (x *watchIndex) addWatch(w *Watch) {
@@ -149,10 +142,7 @@ func (n *globNode) liftGroup() (g *watchGroup) {
 
 // removeKid removes kid i, which has no group, and therefore no kids.
 func (n *globNode) removeKid(i int) {
-	last := len(n.kids) - 1
-	n.keys[i], n.kids[i] = n.keys[last], n.kids[last]
-	n.kids[last] = nil
-	n.keys, n.kids = n.keys[:last], n.kids[:last]
+	n.keys, n.kids = slices.Delete(n.keys, i, i+1), slices.Delete(n.kids, i, i+1)
 }
 
 // globSearch finds the globs in a trie that can match a path. Like a glob.Automaton, it follows all

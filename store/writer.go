@@ -40,15 +40,41 @@ func (w *writer) applyMutation(seqn int64, d decoded) error {
 	return err
 }
 
+// applyOp sets or deletes a file. It creates the parent directories that are missing, and removes
+// those that become empty. The slots of the directories come first, so the last slot of a revision
+// always belongs to a file.
 func (w *writer) applyOp(seqn int64, o op) error {
-	rev, err := w.revOf(o.path)
+	rev, dirs, err := w.checkOp(&o)
 	if err != nil {
 		return err
 	}
+
+	dirKind := kindDir
 	if o.rec.kind() == kindDel {
-		return w.deleteFile(seqn, o, rev)
+		if rev == Missing {
+			return nil
+		}
+		dirs, dirKind = w.lastDirs(o.path), kindGone
 	}
-	return w.setFile(seqn, o, rev)
+
+	for _, dir := range dirs {
+		w.putVersion(dir, newVersion(seqn, makeRecord(dirKind, dir, nil, nil)))
+	}
+	w.putVersion(o.path, newVersion(seqn, o.rec))
+	return nil
+}
+
+// checkOp returns an error if a set or deletion cannot be applied to the current tree. Otherwise it
+// returns the revision of the file, and the directories that a set has to create.
+func (w *writer) checkOp(o *op) (rev int64, missing []string, err error) {
+	rev, err = w.revOf(o.path)
+	if err == nil && rev == Missing && o.rec.kind() == kindSet {
+		missing, err = w.missingDirs(o.path)
+	}
+	if err == nil && o.rev != Clobber && rev > o.rev {
+		err = ErrRevMismatch
+	}
+	return rev, missing, err
 }
 
 // revOf returns the revision of the file at path, or Missing.
@@ -60,26 +86,6 @@ func (w *writer) revOf(path string) (int64, error) {
 		return v.seqn, nil
 	}
 	return Missing, nil
-}
-
-// setFile writes o's file, whose current revision is rev.
-func (w *writer) setFile(seqn int64, o op, rev int64) error {
-	var missing []string
-	if rev == Missing {
-		var err error
-		if missing, err = w.missingDirs(o.path); err != nil {
-			return err
-		}
-	}
-	if o.rev != Clobber && rev > o.rev {
-		return ErrRevMismatch
-	}
-
-	for _, dir := range missing {
-		w.recordDir(seqn, kindDir, dir)
-	}
-	w.putVersion(o.path, newVersion(seqn, o.rec))
-	return nil
 }
 
 // missingDirs returns the missing parent directories of path.
@@ -97,23 +103,6 @@ func (w *writer) missingDirs(path string) (missing []string, err error) {
 	return missing, nil
 }
 
-// deleteFile deletes o's file, whose current revision is rev, and the directories that this leaves
-// empty. The slots of the directories come first, so the last slot of a revision always belongs to
-// a file.
-func (w *writer) deleteFile(seqn int64, o op, rev int64) error {
-	if o.rev != Clobber && rev > o.rev {
-		return ErrRevMismatch
-	}
-	if rev == Missing {
-		return nil
-	}
-	for _, dir := range w.lastDirs(o.path) {
-		w.recordDir(seqn, kindGone, dir)
-	}
-	w.putVersion(o.path, newVersion(seqn, o.rec))
-	return nil
-}
-
 // lastDirs returns the parent directories of path that have no other entry.
 func (w *writer) lastDirs(path string) (last []string) {
 	for dir := parentDir(path); dir != "/"; dir = parentDir(dir) {
@@ -125,28 +114,12 @@ func (w *writer) lastDirs(path string) (last []string) {
 	return last
 }
 
-// recordDir records that a directory appeared or disappeared.
-func (w *writer) recordDir(seqn int64, kind byte, dir string) {
-	w.putVersion(dir, newVersion(seqn, makeRecord(kind, dir, nil, nil)))
-}
-
-// putVersion makes v the newest version of a path.
+// putVersion makes v the newest version of a path. It adds v to the history first and to the tree
+// second. Readers may find v in the tree before the state is published, and then need the version
+// that it replaced.
 func (w *writer) putVersion(path string, v *version) {
 	w.renewEpoch()
 	id, old := w.tree.pathID(path, v.entryKind(), w.ids)
-	w.replaceVersion(path, id, old, v)
-}
-
-// renewEpoch begins an epoch if the next slot needs one.
-func (w *writer) renewEpoch() {
-	if w.hist.epochOver() {
-		w.beginEpoch()
-	}
-}
-
-// replaceVersion adds v to the history first and to the tree second. Readers may find v in the tree
-// before the state is published, and then need the version that it replaced.
-func (w *writer) replaceVersion(path string, id uint32, old, v *version) {
 	switch v.kind() {
 	case kindSet:
 		if w.tree.format > 0 {
@@ -203,11 +176,6 @@ func (w *writer) applyTxn(seqn int64, steps []op) error {
 	}
 
 	for i := range steps {
-		if steps[i].rec.kind() == kindDelRange {
-			s, _ := steps[i].rec.toStep(0)
-			w.deleteLinks(seqn, s.Range())
-			continue
-		}
 		w.cascade(seqn, steps[i])
 	}
 
@@ -219,47 +187,23 @@ func (w *writer) applyTxn(seqn int64, steps []op) error {
 
 // checkStep returns an error if a step cannot be applied to the current tree.
 func (w *writer) checkStep(o *op) error {
-	if o.rec.kind() > kindCheck {
-		return w.checkComparison(o)
-	}
-	rev, err := w.revOf(o.path)
-	if err != nil {
+	switch o.rec.kind() {
+	case kindSet, kindDel:
+		_, _, err := w.checkOp(o)
 		return err
-	}
-	if o.rec.kind() == kindCheck {
-		if o.rev != rev && (o.rev != Clobber || rev == Missing) {
+	case kindCheck:
+		rev, err := w.revOf(o.path)
+		if err == nil && o.rev != rev && (o.rev != Clobber || rev == Missing) {
 			return ErrRevMismatch
 		}
-		return nil
-	}
-
-	if o.rec.kind() == kindSet && rev == Missing {
-		if _, err := w.missingDirs(o.path); err != nil {
-			return err
-		}
-	}
-	if o.rev != Clobber && rev > o.rev {
-		return ErrRevMismatch
-	}
-	return nil
-}
-
-// checkComparison is checkStep for the kinds of steps that format 1 has added.
-func (w *writer) checkComparison(o *op) error {
-	s, _ := o.rec.toStep(o.rev)
-	if s.Kind == Compare {
-		if _, err := w.revOf(s.Path); err != nil {
+		return err
+	case kindCompare:
+		if _, err := w.revOf(o.path); err != nil {
 			return err
 		}
 	}
 
-	holds := false
-	if s.Kind == DelRange {
-		holds = s.Rev == Clobber || !w.newest().hasNewer(s.Range(), s.Rev)
-	} else {
-		holds = s.holds(w.newest())
-	}
-	if !holds {
+	if s, _ := o.toStep(); !s.holds(w.newest()) {
 		return ErrRevMismatch
 	}
 	return nil
@@ -272,7 +216,7 @@ func (w *writer) checkComparison(o *op) error {
 func (w *writer) applyStep(seqn int64, o op) (deleted []string) {
 	switch kind := o.rec.kind(); {
 	case kind == kindDelRange:
-		s, _ := o.rec.toStep(0)
+		s, _ := o.toStep()
 		return w.deleteRange(seqn, s.Range(), s.Fields)
 	case kind >= kindCheck, kind == kindDel && !w.tree.newestVersion(o.path).isFile():
 		return nil
@@ -299,12 +243,6 @@ type lookup struct {
 
 // maxBatch is the largest batch, in mutations, whose memory is reused.
 const maxBatch = 4096
-
-func (b *batch) decodeEntries(entries []Entry) {
-	for i := range entries {
-		b.ops = append(b.ops, decodeMutation(entries[i].Mutation))
-	}
-}
 
 // warmCaches loads the data of the whole batch into the processor's caches: first the cached id of
 // each path, then each version, then each record. The loads of one step are independent, so the

@@ -7,6 +7,7 @@ package btree
 import (
 	"math/bits"
 	"runtime"
+	"slices"
 )
 
 // Fan is the maximum number of entries of a node. A leaf's bits for living entries fit one word.
@@ -76,13 +77,9 @@ func (n *Node) countFirst(entries int) Count {
 
 // clone returns a copy that belongs to edit. It shares the keyset, which is immutable.
 func (n *Node) clone(edit uint64) *Node {
-	c := &Node{edit: edit, keys: n.keys, live: n.live, files: n.files}
-	if n.isLeaf() {
-		c.ids = append([]uint32(nil), n.ids...)
-	} else {
-		c.kids = append([]kid(nil), n.kids...)
-	}
-	return c
+	c := *n
+	c.edit, c.ids, c.kids = edit, slices.Clone(n.ids), slices.Clone(n.kids)
+	return &c
 }
 
 // EachLeaf calls fn with the ids of each leaf, at most Fan, in the order of the keys, until fn
@@ -166,9 +163,9 @@ func (c *Cursor) makeWritable(edit uint64) *Node {
 func (c *Cursor) SetKind(kind Kind, edit uint64) *Node {
 	root := c.makeWritable(edit)
 	n, at := c.leafPosition()
-	before := n.countFirst(len(n.ids))
+	before := n.Count()
 	n.setKind(at, kind)
-	c.addToCounts(n.countFirst(len(n.ids)).minus(before))
+	c.addToCounts(n.Count().minus(before))
 	return root
 }
 
@@ -210,12 +207,10 @@ func (c *Cursor) addToCounts(more Count) {
 // Insert inserts an entry at the cursor, which Seek did not find, and returns the root.
 func (c *Cursor) Insert(key string, id uint32, kind Kind, edit uint64) *Node {
 	if c.height == 0 {
-		n := &Node{edit: edit, keys: newKeyset([]string{key}), ids: []uint32{id}}
-		n.setKind(0, kind)
-		return n
+		return newLeaf([]Entry{{key, id, kind}}, edit)
 	}
 
-	root := c.makeWritable(edit)
+	c.makeWritable(edit)
 	n, at := c.leafPosition()
 	n.keys = n.keys.insert(at, key)
 	if at == len(n.ids) {
@@ -224,14 +219,13 @@ func (c *Cursor) Insert(key string, id uint32, kind Kind, edit uint64) *Node {
 		n.ids = insertAt(n.ids, at, id)
 	}
 
-	before := n.countFirst(len(n.ids) - 1)
 	n.live, n.files = insertBit(n.live, at), insertBit(n.files, at)
-	n.setKind(at, kind)
-	c.addToCounts(n.countFirst(len(n.ids)).minus(before))
+	root := c.SetKind(kind, edit)
+
 	for i := c.height - 1; len(c.nodes[i].keys.keys) > Fan; i-- {
 		left, right := c.nodes[i], c.nodes[i].split(c.at[i])
 		if i == 0 {
-			return newRoot(left, right, edit)
+			return newInnerNode([]*Node{left, right}, edit)
 		}
 		up, at := c.nodes[i-1], c.at[i-1]
 		up.kids[at].count = left.Count()
@@ -240,14 +234,6 @@ func (c *Cursor) Insert(key string, id uint32, kind Kind, edit uint64) *Node {
 		c.at[i-1] = at + 1
 	}
 	return root
-}
-
-func newRoot(left, right *Node, edit uint64) *Node {
-	return &Node{
-		edit: edit,
-		keys: newKeyset([]string{left.keys.keys[0], right.keys.keys[0]}),
-		kids: []kid{{left, left.Count()}, {right, right.Count()}},
-	}
 }
 
 // split moves the upper half of n to a new node, after an insertion at position at. An insertion at
@@ -261,13 +247,11 @@ func (n *Node) split(at int) *Node {
 	right := &Node{edit: n.edit, live: n.live >> mid, files: n.files >> mid}
 	n.keys, right.keys = n.keys.splitAt(mid)
 	if n.isLeaf() {
-		right.ids = append([]uint32(nil), n.ids[mid:]...)
-		n.ids = append([]uint32(nil), n.ids[:mid]...)
+		n.ids, right.ids = slices.Clone(n.ids[:mid]), slices.Clone(n.ids[mid:])
 		n.live &= 1<<mid - 1
 		n.files &= 1<<mid - 1
 	} else {
-		right.kids = append([]kid(nil), n.kids[mid:]...)
-		n.kids = append([]kid(nil), n.kids[:mid]...)
+		n.kids, right.kids = slices.Clone(n.kids[:mid]), slices.Clone(n.kids[mid:])
 	}
 	return right
 }
@@ -350,11 +334,11 @@ func (n *Node) removeKid(i int) {
 func (n *Node) mergeWith(next *Node, bound string, edit uint64) *Node {
 	return &Node{
 		edit:  edit,
-		keys:  n.keys.concat(bound, next.keys.keys[1:]),
-		ids:   append(n.ids[:len(n.ids):len(n.ids)], next.ids...),
+		keys:  newKeyset(slices.Concat(n.keys.keys, []string{bound}, next.keys.keys[1:])),
+		ids:   slices.Concat(n.ids, next.ids),
 		live:  n.live | next.live<<len(n.ids),
 		files: n.files | next.files<<len(n.ids),
-		kids:  append(n.kids[:len(n.kids):len(n.kids)], next.kids...),
+		kids:  slices.Concat(n.kids, next.kids),
 	}
 }
 

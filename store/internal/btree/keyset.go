@@ -2,10 +2,11 @@ package btree
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 )
 
-// keyset is the sorted keys of one B-tree node. It is immutable. For each key it has a tag: the
+// keyset is the sorted keys of one B-tree node. They never change. For each key it has a tag: the
 // eight bytes after the common prefix, as a number. A search reads the small array of tags, and
 // then usually a single key.
 type keyset struct {
@@ -52,8 +53,8 @@ func (k *keyset) search(key string) (at int, found bool) {
 }
 
 // insert returns k with key at position at. Keys that arrive in order need no copy. They are
-// appended behind the end of k's slices, where k does not see them; the writer always continues
-// from the newest keyset.
+// appended behind the end of k's slices, where k does not see them. That works only once, because
+// several trees can be made from the same one.
 func (k *keyset) insert(at int, key string) *keyset {
 	if at == len(k.keys) && strings.HasPrefix(key, k.keys[0][:k.skip]) {
 		return &keyset{skip: k.skip, tags: append(k.tags, keyTag(key[k.skip:])), keys: append(k.keys, key)}
@@ -81,15 +82,7 @@ func (k *keyset) remove(at int) *keyset {
 
 // splitAt returns the keys before position at, and those from it on. Both parts must have keys.
 func (k *keyset) splitAt(at int) (left, right *keyset) {
-	return newKeyset(append([]string(nil), k.keys[:at]...)),
-		newKeyset(append([]string(nil), k.keys[at:]...))
-}
-
-// concat returns the keys of k, then key, then more. They must be in order.
-func (k *keyset) concat(key string, more []string) *keyset {
-	keys := make([]string, 0, len(k.keys)+1+len(more))
-	keys = append(append(keys, k.keys...), key)
-	return newKeyset(append(keys, more...))
+	return newKeyset(slices.Clone(k.keys[:at])), newKeyset(slices.Clone(k.keys[at:]))
 }
 
 func commonPrefix(a, b string) int {
@@ -104,8 +97,7 @@ func commonPrefix(a, b string) int {
 // with zeros, which no path contains.
 func keyTag(s string) uint64 {
 	if len(s) >= 8 {
-		return uint64(s[7]) | uint64(s[6])<<8 | uint64(s[5])<<16 | uint64(s[4])<<24 |
-			uint64(s[3])<<32 | uint64(s[2])<<40 | uint64(s[1])<<48 | uint64(s[0])<<56
+		return binary.BigEndian.Uint64([]byte(s[:8]))
 	}
 	var b [8]byte
 	copy(b[:], s)

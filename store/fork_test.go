@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -70,6 +71,24 @@ func TestFork(t *testing.T) {
 			}
 		}
 		assert.Equal(t, files, collectFiles(t, old.View()))
+	}
+}
+
+// Two forks of a store append different paths to the same node of a B-tree.
+func TestForksAreIndependent(t *testing.T) {
+	for files := 1; files < 20; files++ {
+		old, paths, _ := filled(t, Config{}, files)
+		var forks []*Store
+		for i := range 2 {
+			s, err := old.Fork(Config{}, 100, 100, []File{{Path: fmt.Sprint(paths[files-1], "-", i), Rev: 100}})
+			assert.Equal(t, nil, err)
+			forks = append(forks, s)
+		}
+
+		for i, s := range forks {
+			assert.Equal(t, append(paths, fmt.Sprint(paths[files-1], "-", i)), walkAll(s))
+			checkTree(t, s)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 	"strings"
+	"sync/atomic"
 )
 
 // keyset is the sorted keys of one B-tree node. They never change. For each key it has a tag: the
@@ -13,6 +14,8 @@ type keyset struct {
 	skip int // the length of the common prefix
 	tags []uint64
 	keys []string
+
+	extended atomic.Bool // another keyset uses the room behind the end of tags and keys
 }
 
 // newKeyset keeps keys, which must not be empty and must not be modified later.
@@ -56,7 +59,7 @@ func (k *keyset) search(key string) (at int, found bool) {
 // appended behind the end of k's slices, where k does not see them. That works only once, because
 // several trees can be made from the same one.
 func (k *keyset) insert(at int, key string) *keyset {
-	if at == len(k.keys) && strings.HasPrefix(key, k.keys[0][:k.skip]) {
+	if at == len(k.keys) && strings.HasPrefix(key, k.keys[0][:k.skip]) && !k.extended.Swap(true) {
 		return &keyset{skip: k.skip, tags: append(k.tags, keyTag(key[k.skip:])), keys: append(k.keys, key)}
 	}
 	return newKeyset(insertAt(k.keys, at, key))

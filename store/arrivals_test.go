@@ -46,12 +46,12 @@ func TestArrivals(t *testing.T) {
 			var got []arrival
 			add := func(path string, rev int64) bool { got = append(got, arrival{path, rev}); return true }
 			v.Oldest("/queue", add)
-			assert.Equal(t, fmt.Sprint(want), fmt.Sprint(got))
+			assert.T(t, slices.Equal(want, got), want, got)
 			if len(want) > 0 {
 				got, want = nil, want[:1+r.IntN(len(want))]
 				v.LatestUpTo(want[len(want)-1].rev, "/queue", add)
 				slices.Reverse(got)
-				assert.Equal(t, fmt.Sprint(want), fmt.Sprint(got))
+				assert.T(t, slices.Equal(want, got), want, got)
 			}
 		}
 	}

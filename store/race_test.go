@@ -3,11 +3,23 @@ package store
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
+	"slices"
 	"sync"
 	"testing"
 
 	"github.com/bmizerany/assert"
 )
+
+// rounds returns how often a test repeats what several goroutines do at once. The race detector
+// makes that twenty times slower, and finds a race without an unlucky order of events.
+func rounds(n int) int {
+	info, _ := debug.ReadBuildInfo()
+	if info != nil && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		return n / 10
+	}
+	return n
+}
 
 // TestConcurrent runs readers, watches and waiters concurrently with the writer. Each batch sets
 // all files to its own number, and creates or deletes /d/<number>. So all files in a view must have

@@ -443,13 +443,13 @@ func TestHoldsForAllReadsTheRange(t *testing.T) {
 	}
 
 	s, _ := rangeTest(t, paths...)
-	v := View{st: s.View().st, at: math.MaxInt64}
+	v, all := View{st: s.View().st, at: math.MaxInt64}, walkAll(s)
 	for _, dir := range []string{"/", "/d", "/e", "/a-", "/none"} {
 		for _, from := range append(names, "") {
 			for _, to := range append(names, "") {
 				r := Range{dir, from, to}
 				var want, got []string
-				for _, path := range walkAll(s) {
+				for _, path := range all {
 					if r.Contains(path) {
 						want = append(want, path)
 					}

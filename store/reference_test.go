@@ -2,21 +2,20 @@ package store
 
 import (
 	"bytes"
-	"maps"
 	"regexp"
 	"slices"
-	"sort"
 	"strings"
 )
 
-// refStore is a simple and slow reference model of the store. Each file keeps all its versions, and
-// every search goes through all of them.
+// refStore is a simple reference model of the store. Each file keeps all its versions, and each
+// directory all entries that it ever had. A directory exists while there is a file below it.
 type refStore struct {
-	files  map[string][]refVersion
-	events []Event
-	rev    int64
-	raised int               // mutations that needed a format, and had it
-	fields map[string][]byte // of the changes of the present mutation, by path
+	files   map[string][]refVersion
+	entries map[string][]string // the paths in each directory, sorted
+	events  []Event
+	rev     int64
+	raised  int               // mutations that needed a format, and had it
+	fields  map[string][]byte // of the changes of the present mutation, by path
 }
 
 type refVersion struct {
@@ -28,7 +27,9 @@ type refVersion struct {
 	created, writes int64
 }
 
-func newRefStore() *refStore { return &refStore{files: map[string][]refVersion{}} }
+func newRefStore() *refStore {
+	return &refStore{files: map[string][]refVersion{}, entries: map[string][]string{}}
+}
 
 func (s *refStore) get(path string, at int64) ([]byte, int64) {
 	versions := s.files[path]
@@ -40,7 +41,7 @@ func (s *refStore) get(path string, at int64) ([]byte, int64) {
 			break
 		}
 	}
-	if path == "/" || len(s.list(path, at)) > 0 {
+	if path == "/" || s.exists(path, at) {
 		return nil, Dir
 	}
 	return nil, Missing
@@ -69,20 +70,29 @@ func (s *refStore) versionOf(path string, at int64) refVersion {
 }
 
 // list returns the names in dir, sorted.
-func (s *refStore) list(dir string, at int64) []string {
-	names, prefix := map[string]bool{}, dirPrefix(dir)
-	for path := range s.files {
-		if rest, ok := strings.CutPrefix(path, prefix); ok && s.isFile(path, at) {
-			name, _, _ := strings.Cut(rest, "/")
-			names[name] = true
+func (s *refStore) list(dir string, at int64) (names []string) {
+	for _, path := range s.entries[dir] {
+		if s.exists(path, at) {
+			names = append(names, path[len(dirPrefix(dir)):])
 		}
 	}
-	var list []string
-	for name := range names {
-		list = append(list, name)
+	return names
+}
+
+// exists reports whether there is a file at a path, or below it.
+func (s *refStore) exists(path string, at int64) bool {
+	return s.isFile(path, at) ||
+		slices.ContainsFunc(s.entries[path], func(kid string) bool { return s.exists(kid, at) })
+}
+
+// addPath adds a path and its parents to their directories.
+func (s *refStore) addPath(path string) {
+	for ; path != "/"; path = parentDir(path) {
+		dir := parentDir(path)
+		if i, found := slices.BinarySearch(s.entries[dir], path); !found {
+			s.entries[dir] = slices.Insert(s.entries[dir], i, path)
+		}
 	}
-	sort.Strings(list)
-	return list
 }
 
 func (s *refStore) isFile(path string, at int64) bool {
@@ -97,14 +107,11 @@ func (s *refStore) isFile(path string, at int64) bool {
 
 // walk returns the matching files below dir, depth first.
 func (s *refStore) walk(dir string, glob *regexp.Regexp, at int64) (paths []string) {
-	for _, name := range s.list(dir, at) {
-		path := dirPrefix(dir) + name
-		if s.isFile(path, at) {
-			if glob.MatchString(path) {
-				paths = append(paths, path)
-			}
-		} else {
+	for _, path := range s.entries[dir] {
+		if !s.isFile(path, at) {
 			paths = append(paths, s.walk(path, glob, at)...)
+		} else if glob.MatchString(path) {
+			paths = append(paths, path)
 		}
 	}
 	return paths
@@ -194,9 +201,7 @@ func (s *refStore) checkStep(seqn int64, st Step) error {
 		return s.checkComparison(seqn, st)
 	}
 	if st.Kind != Check {
-		files, events := maps.Clone(s.files), s.events
-		defer func() { s.files, s.events = files, events }()
-		return s.do(seqn, st.Path, st.Value, st.Rev, st.Kind == Del)
+		return s.checkChange(seqn, st.Path, st.Rev, st.Kind == Del)
 	}
 
 	switch _, rev := s.get(st.Path, seqn); {
@@ -222,12 +227,9 @@ func (s *refStore) cascadeDelete(seqn int64, path string) {
 }
 
 func (s *refStore) cascadeChange(seqn int64, path string, del bool) {
-	for _, ev := range s.events {
-		if ev.Seqn == seqn && ev.Path == path {
-			return
-		}
+	if all := s.files[path]; len(all) == 0 || all[len(all)-1].seqn != seqn {
+		s.do(seqn, path, nil, Clobber, del)
 	}
-	s.do(seqn, path, nil, Clobber, del)
 }
 
 // end stores the result of seqn.
@@ -240,7 +242,8 @@ func (s *refStore) end(seqn int64, err error) error {
 	return err
 }
 
-func (s *refStore) do(seqn int64, path string, value []byte, rev int64, del bool) error {
+// checkChange returns the error of a set or deletion.
+func (s *refStore) checkChange(seqn int64, path string, rev int64, del bool) error {
 	_, cur := s.get(path, seqn)
 	if cur == Dir {
 		return ErrIsDir
@@ -255,8 +258,13 @@ func (s *refStore) do(seqn int64, path string, value []byte, rev int64, del bool
 	if rev != Clobber && cur > rev {
 		return ErrRevMismatch
 	}
-	if del && cur == Missing {
-		return nil
+	return nil
+}
+
+func (s *refStore) do(seqn int64, path string, value []byte, rev int64, del bool) error {
+	_, cur := s.get(path, seqn)
+	if err := s.checkChange(seqn, path, rev, del); err != nil || del && cur == Missing {
+		return err
 	}
 
 	e := Event{Seqn: seqn, Path: path, Del: del, Fields: s.fields[path]}
@@ -278,6 +286,7 @@ func (s *refStore) do(seqn int64, path string, value []byte, rev int64, del bool
 	e.Created, e.Writes = next.created, next.writes
 	s.events = append(s.events, e)
 	s.files[path] = append(s.files[path], next)
+	s.addPath(path)
 	return nil
 }
 
@@ -295,8 +304,20 @@ func (s *refStore) since(glob string, from, to int64) (list []Event) {
 	return list
 }
 
+// modelRegexps has the regular expressions that the models need all the time.
+var modelRegexps = map[string]*regexp.Regexp{}
+
+func init() {
+	for _, glob := range append(modelGlobs, QuotaDir+"/**") {
+		modelRegexps[glob] = toRegexp(glob)
+	}
+}
+
 // toRegexp translates a glob into a regular expression.
 func toRegexp(glob string) *regexp.Regexp {
+	if re := modelRegexps[glob]; re != nil {
+		return re
+	}
 	s := regexp.QuoteMeta(glob)
 	s = strings.ReplaceAll(s, `\*\*`, `.*`)
 	s = strings.ReplaceAll(s, `\*`, `[^/]*`)

@@ -143,9 +143,12 @@ func TestNops(t *testing.T) {
 func TestHistoryBytes(t *testing.T) {
 	const bound = 10 << 20
 	s, _ := New(Config{HistoryBytes: bound})
+	var sets [3][]byte
+	for i := range sets {
+		sets[i], _ = EncodeSet(fmt.Sprint("/", i), make([]byte, LargestValue/2), Clobber)
+	}
 	for at := int64(1); at <= 200; at++ {
-		m, _ := EncodeSet(fmt.Sprint("/", at%3), make([]byte, LargestValue/2), Clobber)
-		s.Apply([]Entry{{at, m}}, at, nil)
+		s.Apply([]Entry{{at, sets[at%3]}}, at, nil)
 	}
 	h := &s.now.Load().hist
 	assert.T(t, h.bytes <= bound && h.bytes > bound*9/10, h.bytes)
@@ -213,13 +216,14 @@ func TestPages(t *testing.T) {
 
 // TestCountsAtOnce counts more listings at a time than the cache remembers.
 func TestCountsAtOnce(t *testing.T) {
-	s, _, _ := filled(t, Config{}, 100)
+	const files = 3 // few, so that the goroutines spend their time in the cache
+	s, _, _ := filled(t, Config{}, files)
 	v, wrong, all := s.View(), atomic.Int64{}, sync.WaitGroup{}
 	for i := range 3 * maxPages {
 		l := v.matchListing(Search{Glob: mustGlob(t, "/bench/*"), To: strings.Repeat("~", i+1)})
 		all.Go(func() {
-			for range 2000 {
-				if s.pages.countPaths(l) != 100 {
+			for range rounds(2000) {
+				if s.pages.countPaths(l) != files {
 					wrong.Add(1)
 				}
 			}

@@ -91,6 +91,9 @@ func (p *modelTest) crowdedBatch() {
 // their other steps.
 func TestModelCrowded(t *testing.T) {
 	for seed := range uint64(60) {
+		if testing.Short() && seed%5 != 0 {
+			continue
+		}
 		p := fewNames(t, 500+seed, Config{History: 1 + int(seed)*7, HistoryBytes: 1 << 20})
 		if seed%2 == 0 {
 			p.raiseFormat()
@@ -131,12 +134,12 @@ func TestWatchWholeWhileWriting(t *testing.T) {
 		s, _ := New(Config{})
 		w, err := s.Watch(mustGlob(t, "/x/**"), 0)
 		assert.Equal(t, nil, err)
-		const txns = 3000
+		txns := rounds(3000)
 		want := make([]int, txns+1)
 		r := rand.New(rand.NewPCG(seed, 3))
 		var log []Entry
 
-		for at := int64(1); at <= txns; at++ {
+		for at := int64(1); at <= int64(txns); at++ {
 			var steps []Step
 			for k := range 1 + r.IntN(8) {
 				steps = append(steps, Step{

@@ -3,10 +3,12 @@ package store
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 )
@@ -225,7 +227,8 @@ func (x *watchIndex) empty() bool {
 // third goroutine while a writer writes and a reader reads, in bursts that force the watch to
 // search the history.
 func TestQuietWatchIsDone(t *testing.T) {
-	const batches, each = 700, 300
+	const each = 300
+	batches := int64(rounds(700))
 	s, err := New(Config{History: 1 << 30})
 	assert.Equal(t, nil, err)
 	w, err := s.Watch(mustGlob(t, "/q/*"), 1)
@@ -245,6 +248,7 @@ func TestQuietWatchIsDone(t *testing.T) {
 				done.Store(max(rev, done.Load()))
 				quiet++
 			}
+			runtime.Gosched()
 		}
 	})
 
@@ -270,17 +274,17 @@ func TestQuietWatchIsDone(t *testing.T) {
 		_, _ = w.Next(nil, 1)
 	})
 
-	var entries []Entry
-	for b := range int64(batches) {
-		entries = entries[:0]
+	var matching, others [each][]byte
+	for i := range each {
+		matching[i], others[i] = set(fmt.Sprint("/q/", i)), set(fmt.Sprint("/other/", i))
+	}
+	entries := make([]Entry, each)
+	for b := range batches {
 		for i := range int64(each) {
-			at, dir := b*each+i+1, "/other"
+			entries[i] = Entry{b*each + i + 1, others[i]}
 			if b%7 == 0 && i > 5 || i == each-1 {
-				dir = "/q"
+				entries[i].Mutation = matching[i]
 			}
-			m, err := EncodeSet(fmt.Sprintf("%s/%d", dir, i), nil, Clobber)
-			assert.Equal(t, nil, err)
-			entries = append(entries, Entry{at, m})
 		}
 		s.Apply(entries, (b+1)*each, nil)
 	}
@@ -288,6 +292,7 @@ func TestQuietWatchIsDone(t *testing.T) {
 	until := s.View().Applied()
 	for done.Load() < until {
 		assert.T(t, !t.Failed())
+		time.Sleep(time.Millisecond)
 	}
 	close(stop)
 	running.Wait()

@@ -12,27 +12,30 @@ import (
 // grow add some to all operations.
 const slackBytes = 64
 
-const runs = 1024
-
 // Check fails if op allocates twice as often as it should, or twice as many bytes and over 64 more.
 // The figures are averages of many runs, so an operation with 0 allocations may make one in a few
 // of them. Goroutines of earlier tests may still allocate something, so the better of several
 // measurements counts.
 func Check(t *testing.T, name string, allocs, bytes int, op func()) {
 	t.Helper()
-	gotAllocs, gotBytes := measureAllocs(op)
+	runs := 1024
+	if allocs >= runs { // then a few more in some runs do not matter
+		runs = 16
+	}
+
+	gotAllocs, gotBytes := measureAllocs(runs, op)
 	for range 4 {
 		if !exceedsUsual(gotAllocs, allocs, 0) && !exceedsUsual(gotBytes, bytes, slackBytes) {
 			t.Logf("%s: %d allocations, %d bytes", name, gotAllocs, gotBytes)
 			return
 		}
-		a, b := measureAllocs(op)
+		a, b := measureAllocs(runs, op)
 		gotAllocs, gotBytes = min(gotAllocs, a), min(gotBytes, b)
 	}
 	t.Errorf("%s: %d allocations with %d bytes, and %d with %d are usual", name, gotAllocs, gotBytes, allocs, bytes)
 }
 
-func measureAllocs(op func()) (allocs, bytes int) {
+func measureAllocs(runs int, op func()) (allocs, bytes int) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	allocs = int(testing.AllocsPerRun(runs, op))

@@ -12,7 +12,7 @@ var sink []byte
 
 func TestMeasure(t *testing.T) {
 	i := 0
-	allocs, bytes := measureAllocs(func() {
+	allocs, bytes := measureAllocs(1024, func() {
 		sink = make([]byte, 1024)
 		if i++; i%100 == 0 {
 			sink = make([]byte, 10)

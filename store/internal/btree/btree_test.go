@@ -45,7 +45,7 @@ func TestEdits(t *testing.T) {
 func testEdits(t *testing.T, r *rand.Rand, root *Node, model sorted) {
 	type moment struct {
 		root *Node
-		want []string
+		want []Entry
 	}
 
 	var held []moment
@@ -137,11 +137,11 @@ func removeKey(root *Node, model sorted, key string, edit uint64) *Node {
 	return s.Remove(edit)
 }
 
-func entriesOf(root *Node) (list []string) {
+func entriesOf(root *Node) (list []Entry) {
 	var s Cursor
 	for s.Seek(root, ""); s.SkipToEntry(); s.Next() {
 		key, id := s.Entry()
-		list = append(list, fmt.Sprint(key, id, s.Kind()))
+		list = append(list, Entry{key, id, s.Kind()})
 	}
 	return list
 }
@@ -176,37 +176,29 @@ func checkNode(t *testing.T, n *Node, low, high string) (height int, count Count
 }
 
 func compareTree(t *testing.T, root *Node, model sorted, r *rand.Rand) {
-	var keys, living, files, want []string
-	for key, e := range model {
-		keys = append(keys, key)
+	var want []Entry
+	var living, files []string
+	var wantIDs, fileIDs []uint32
+	for _, key := range slices.Sorted(maps.Keys(model)) {
+		e := model[key]
+		want, wantIDs = append(want, Entry{key, e.id, e.kind}), append(wantIDs, e.id)
 		if e.kind != Gone {
 			living = append(living, key)
 		}
 		if e.kind == File {
-			files = append(files, key)
+			files, fileIDs = append(files, key), append(fileIDs, e.id)
 		}
-	}
-
-	slices.Sort(keys)
-	slices.Sort(living)
-	slices.Sort(files)
-	for _, key := range keys {
-		e := model[key]
-		want = append(want, fmt.Sprint(key, e.id, e.kind))
 	}
 
 	assert.T(t, slices.Equal(want, entriesOf(root)))
 	assert.Equal(t, Count{len(living), len(files)}, root.Count())
 	checkNode(t, root, "", "\xff")
-	var ids, wantIDs []uint32
+	var ids []uint32
 	root.EachLeaf(func(some []uint32) bool {
 		ids = append(ids, some...)
 		return true
 	})
 
-	for _, key := range keys {
-		wantIDs = append(wantIDs, model[key].id)
-	}
 	assert.T(t, slices.Equal(wantIDs, ids))
 	for range 50 {
 		key := fmt.Sprintf("/dir-%d/%d", r.IntN(4), r.IntN(3000))
@@ -215,12 +207,9 @@ func compareTree(t *testing.T, root *Node, model sorted, r *rand.Rand) {
 		assert.Equal(t, Count{rank, fileRank}, root.CountBefore(key))
 
 		to := fmt.Sprintf("/dir-%d/%d", r.IntN(4), r.IntN(3000))
-		var between, wantBetween []uint32
-		for _, file := range files[fileRank:] {
-			if file < to {
-				wantBetween = append(wantBetween, model[file].id)
-			}
-		}
+		toRank, _ := slices.BinarySearch(files, to)
+		wantBetween := fileIDs[fileRank:max(fileRank, toRank)]
+		between := make([]uint32, 0, len(wantBetween))
 		assert.T(t, root.EachFileBetween(key, to, func(id uint32) bool { between = append(between, id); return true }))
 		assert.T(t, slices.Equal(wantBetween, between), key, to)
 		assert.Equal(t, len(between) == 0, root.EachFileBetween(key, to, func(uint32) bool { return false }))

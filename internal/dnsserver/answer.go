@@ -77,9 +77,8 @@ func (z *zone) findNode(q *dns.Msg, opt *dns.OPT, self func() netip.Addr) (rcode
 	}
 
 	question := q.Question[0]
-	switch {
-	case question.Qclass != dns.ClassINET, !dns.IsSubDomain(z.origin, question.Name),
-		question.Qtype == dns.TypeAXFR, question.Qtype == dns.TypeIXFR:
+	if question.Qclass != dns.ClassINET || !dns.IsSubDomain(z.origin, question.Name) ||
+		question.Qtype == dns.TypeAXFR || question.Qtype == dns.TypeIXFR {
 		return dns.RcodeRefused, nil
 	}
 
@@ -110,12 +109,9 @@ func (z *zone) packOther(buf []byte, q *dns.Msg, r reply, self func() netip.Addr
 	m := new(dns.Msg)
 	m.SetRcode(q, r.rcode&0xF) // an OPT record has the other bits
 	m.Truncated, m.Compress = r.truncated, true
-	if r.rcode == dns.RcodeSuccess || r.rcode == dns.RcodeNameError {
-		m.Authoritative = true
-		if !r.truncated {
-			m.Answer, m.Extra = z.ownRecords(q.Question[0], self)
-		}
-		if !r.truncated && len(m.Answer) == 0 {
+	m.Authoritative = r.rcode == dns.RcodeSuccess || r.rcode == dns.RcodeNameError
+	if m.Authoritative && !r.truncated {
+		if m.Answer, m.Extra = z.ownRecords(q.Question[0], self); len(m.Answer) == 0 {
 			m.Ns = []dns.RR{z.soa()}
 		}
 	}

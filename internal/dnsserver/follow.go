@@ -22,40 +22,30 @@ const (
 	changesAtOnce = 1024
 )
 
+// warner logs a line that any client of the cluster can cause, so it should drop some when there
+// are many.
+type warner = func(msg string, args ...any)
+
 // Follow answers for the services in a store until ctx ends. After that the server continues with
-// the latest zone, until Follow is called for another store. warn logs a line that any client of
-// the cluster can cause, so it should drop some when there are many.
-func (s *Server) Follow(ctx context.Context, st *store.Store, warn func(msg string, args ...any)) {
+// the latest zone, until Follow is called for another store.
+func (s *Server) Follow(ctx context.Context, st *store.Store, warn warner) {
 	s.following.Lock()
 	defer s.following.Unlock()
 	for ctx.Err() == nil {
-		if err := s.followZone(ctx, st, warn); err != nil {
-			s.log.Error("DNS does not follow the services", "err", err) // a bad glob, which is impossible
-			return
-		}
+		s.followZone(ctx, st, warn)
 	}
 }
 
 // followZone builds a zone, and keeps it up to date until ctx ends, the rules of the user change,
 // or the store no longer has the next change.
-func (s *Server) followZone(ctx context.Context, st *store.Store, warn func(msg string, args ...any)) error {
-	changes, err := st.Watch(s.files, 0)
-	if err != nil {
-		return err
-	}
+func (s *Server) followZone(ctx context.Context, st *store.Store, warn warner) {
+	changes, _ := st.Watch(s.files, 0) // a watch that begins now is never too late
 	defer changes.Close()
 
 	var replaced [2]<-chan struct{} // never without a user
 	if s.user != "" {
 		for i, name := range []string{s.user, ctl.GroupMark + "*"} { // one of these groups may be the user's
-			glob, err := store.CompileGlob(rights.FilePath(name))
-			if err != nil {
-				return err
-			}
-			rules, err := st.Watch(glob, 0)
-			if err != nil {
-				return err
-			}
+			rules, _ := st.Watch(store.MustCompileGlob(rights.FilePath(name)), 0)
 			defer rules.Close()
 			replaced[i] = rules.Ready()
 		}
@@ -65,28 +55,27 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, warn func(msg 
 	shown := s.visible(ctx, st.View())
 	z := newZone(s.origin, shown.Applied(), services.Files(shown, s.dir))
 	if shown.GaveUp() {
-		return nil
+		return
 	}
 
 	s.publish(z, warn)
 	for wait.Sleep(ctx, max(minRest, restFactor*time.Since(began))) {
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-replaced[0]:
-			return nil
+			return
 		case <-replaced[1]:
-			return nil
+			return
 		case <-changes.Ready():
 		}
 		began = time.Now()
 		changed, err := s.takeChanged(changes)
 		if err != nil {
-			return nil // the next zone has these changes
+			return // the next zone has these changes
 		}
 		s.update(ctx, z, st.View(), changed, warn)
 	}
-	return nil
 }
 
 // takeChanged takes all changes from a watch, and returns the directories of the services that have
@@ -106,13 +95,7 @@ func (s *Server) takeChanged(changes *store.Watch) (dirs map[string]bool, err er
 }
 
 // update replaces the services of a zone whose directories have changed.
-func (s *Server) update(
-	ctx context.Context,
-	z *zone,
-	v store.View,
-	changed map[string]bool,
-	warn func(msg string, args ...any),
-) {
+func (s *Server) update(ctx context.Context, z *zone, v store.View, changed map[string]bool, warn warner) {
 	dirsOf := make(map[string][]string)
 	for dir := range changed {
 		name := strings.ToLower(dir)
@@ -146,7 +129,7 @@ func (s *Server) visible(ctx context.Context, v store.View) sight.View {
 }
 
 // publish replaces the zone, and logs the instances that have become unusable.
-func (s *Server) publish(z *zone, warn func(msg string, args ...any)) {
+func (s *Server) publish(z *zone, warn warner) {
 	before := s.zone.Swap(z)
 	for name, now := range z.services {
 		var old *service
@@ -159,7 +142,7 @@ func (s *Server) publish(z *zone, warn func(msg string, args ...any)) {
 
 // warnIgnored logs the instances of a service that have become unusable. before is nil if there was
 // no such service.
-func (s *Server) warnIgnored(before, now *service, warn func(msg string, args ...any)) {
+func (s *Server) warnIgnored(before, now *service, warn warner) {
 	for file, err := range now.ignored {
 		if before == nil || before.ignored[file] == nil {
 			warn("DNS has no records for an instance", "file", s.dir+"/"+file.service+"/"+file.id, "why", err)

@@ -31,8 +31,7 @@ func describe(z *zone) map[string]string {
 	for tag := range z.tags {
 		all["_"+tag] = fmt.Sprint(z.find("_"+tag+"."+z.origin) != nil)
 	}
-	instances, ignored := z.sums()
-	all[""] = fmt.Sprint(z.serial, instances, ignored)
+	all[""] = fmt.Sprint(z.serial, z.sums)
 	return all
 }
 
@@ -143,12 +142,8 @@ func (f *following) register(n int, path func(i int) string) {
 
 // awaitInstances waits until the zone has n instances.
 func (f *following) awaitInstances(n int) {
-	for ; ; time.Sleep(time.Millisecond) {
-		if z := f.s.zone.Load(); z != nil {
-			if got, _ := z.sums(); got == n {
-				return
-			}
-		}
+	for f.s.zone.Load().currentSums().instances != n {
+		time.Sleep(time.Millisecond)
 	}
 }
 

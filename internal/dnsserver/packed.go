@@ -11,11 +11,16 @@ import (
 // optSize is how many bytes appendOPT appends.
 const optSize = 11
 
-// packedAnswers has the answers of a node as bytes: for each type of record, one for each size.
-// Each is packed when it is needed first.
-type packedAnswers struct {
-	srv, a, aaaa [3]atomic.Pointer[packedAnswer]
-}
+// recordTypes are the types of a node's records, in the order in which they answer a question for
+// any type.
+var recordTypes = [...]uint16{dns.TypeSRV, dns.TypeA, dns.TypeAAAA}
+
+// answerSizes are the only limits for which answers are packed, so that clients cannot cause more
+// work.
+var answerSizes = [...]int{minUDP, maxUDP, maxTCP}
+
+// packedAnswers has the answers of a node as bytes. Each is packed when it is needed first.
+type packedAnswers [len(recordTypes)][len(answerSizes)]atomic.Pointer[packedAnswer]
 
 // packedAnswer is an answer without an OPT record. The id, some flags and the case of letters
 // differ from query to query.
@@ -29,42 +34,25 @@ type packedAnswer struct {
 // answer returns the answer to a question for a type, in at most limit bytes, or nil if there are
 // no such records.
 func (n *node) answer(qtype uint16, limit int) *packedAnswer {
-	switch qtype {
-	case dns.TypeSRV:
-		return n.packOnce(&n.packed.srv, qtype, limit)
-	case dns.TypeA:
-		return n.packOnce(&n.packed.a, qtype, limit)
-	case dns.TypeAAAA:
-		return n.packOnce(&n.packed.aaaa, qtype, limit)
-	case dns.TypeANY: // one type is enough, says RFC 8482
-		for _, qtype := range []uint16{dns.TypeSRV, dns.TypeA, dns.TypeAAAA} {
-			if a := n.answer(qtype, limit); a != nil {
-				return a
-			}
+	size := len(answerSizes) - 1
+	for size > 0 && answerSizes[size] > limit {
+		size--
+	}
+
+	for i, rtype := range recordTypes {
+		if qtype != rtype && qtype != dns.TypeANY { // one type is enough for ANY, says RFC 8482
+			continue
+		}
+		a := n.packed[i][size].Load()
+		if a == nil {
+			a = n.pack(rtype, answerSizes[size]-optSize)
+			n.packed[i][size].Store(a)
+		}
+		if a.records > 0 {
+			return a
 		}
 	}
 	return nil
-}
-
-// packOnce returns the largest answer that limit admits. There are answers of three sizes only, so
-// that clients cannot cause more work.
-func (n *node) packOnce(packed *[3]atomic.Pointer[packedAnswer], qtype uint16, limit int) *packedAnswer {
-	i, size := 0, minUDP
-	if limit >= maxTCP {
-		i, size = 2, maxTCP
-	} else if limit >= maxUDP {
-		i, size = 1, maxUDP
-	}
-
-	a := packed[i].Load()
-	if a == nil {
-		a = n.pack(qtype, size-optSize)
-		packed[i].Store(a)
-	}
-	if a.records == 0 {
-		return nil
-	}
-	return a
 }
 
 // pack packs an answer of at most limit bytes. If it is too large, it first loses the addresses of

@@ -97,15 +97,15 @@ func Listen(cfg Config) (*Server, error) {
 	}
 
 	s := &Server{
-		origin: dns.CanonicalName(cfg.Zone),
-		files:  glob,
-		dir:    cfg.Dir,
-		user:   cfg.User,
-		log:    cfg.Log,
-		conns:  newConnLimit(),
+		origin:  dns.CanonicalName(cfg.Zone),
+		files:   glob,
+		dir:     cfg.Dir,
+		user:    cfg.User,
+		log:     cfg.Log,
+		conns:   newConnLimit(),
+		metrics: newMetrics(),
 	}
 
-	s.metrics = newMetrics(&s.zone)
 	if s.tcp, err = net.Listen("tcp", cfg.Addr); err != nil {
 		return nil, fmt.Errorf("-dns: %w", err)
 	}
@@ -164,19 +164,22 @@ func (s *Server) serveUDP(ctx context.Context) {
 			continue
 		}
 
-		size := 0
-		if client, ok := session.RemoteAddr().(*net.UDPAddr); ok && limit.allow(client.AddrPort().Addr(), time.Now()) {
+		client, size := session.RemoteAddr(), 0
+		if limit.allow(addrOf(client), time.Now()) {
 			size = maxUDP
 		}
-
-		r := s.zone.Load().answerQuery(answer, query[:n], size, rand.Int(), func() netip.Addr {
-			return s.addrFor(session.RemoteAddr())
-		})
-		s.metrics.countAnswer(r, size == 0)
-		if r.wire != nil {
-			_, _ = dns.WriteToSessionUDP(s.udp, r.wire, session) // the client asks again
+		if wire := s.answer(answer, query[:n], size, func() netip.Addr { return s.addrFor(client) }); wire != nil {
+			_, _ = dns.WriteToSessionUDP(s.udp, wire, session) // the client asks again
 		}
 	}
+}
+
+// answer returns the answer of the current zone to a query, or nil, and counts it. The arguments
+// are those of zone.answerQuery.
+func (s *Server) answer(buf, query []byte, limit int, self func() netip.Addr) []byte {
+	r := s.zone.Load().answerQuery(buf, query, limit, rand.Int(), self)
+	s.metrics.countAnswer(r, limit == 0)
+	return r.wire
 }
 
 // addrFor returns the address at which a client of the UDP socket reaches this server. If the

@@ -11,12 +11,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 	"github.com/miekg/dns"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ha/doozer/internal/testnet"
 	"github.com/ha/doozer/store"
 )
 
@@ -167,7 +169,7 @@ func TestFollowBeyondHistory(t *testing.T) {
 }
 
 // Clients that connect and send nothing, or half a query, or read no answers, delay no other
-// client, nor the end.
+// client.
 func TestSlowClients(t *testing.T) {
 	s, stop := startServer(t, "127.0.0.1:0")
 	s.zone.Store(zoneOf("web/a 10.0.0.1:80"))
@@ -182,11 +184,33 @@ func TestSlowClients(t *testing.T) {
 	m, err := query(s.Addr(), "tcp", "web.doozer.", dns.TypeA)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, 1, len(m.Answer))
-	began := time.Now()
 	stop()
-	assert.T(t, time.Since(began) < idleTimeout/2)
 	_, err = net.Dial("tcp", s.Addr())
 	assert.T(t, err != nil)
+}
+
+// A server ends at once, although it has a connection whose client sends nothing.
+func TestSlowClientDoesNotDelayTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithCancel(testnet.With(t.Context(), new(testnet.Network)))
+		defer stop()
+		l, err := testnet.Listen(ctx, "127.0.0.1:0")
+		assert.Equal(t, nil, err)
+		s := &Server{tcp: l, conns: newConnLimit()}
+		var serving sync.WaitGroup
+		serving.Go(func() { s.serveTCP(ctx) })
+
+		_, err = testnet.Dial(ctx, "tcp", s.Addr())
+		assert.Equal(t, nil, err)
+		synctest.Wait()
+		assert.Equal(t, 1, s.conns.open.Size())
+
+		began := time.Now()
+		stop()
+		l.Close()
+		serving.Wait()
+		assert.Equal(t, time.Duration(0), time.Since(began))
+	})
 }
 
 // A client with too many connections gets no other one. When all clients together have too many,

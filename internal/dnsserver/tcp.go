@@ -2,7 +2,6 @@ package dnsserver
 
 import (
 	"context"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"sync"
@@ -60,15 +59,12 @@ func (s *Server) serveConn(conn net.Conn) {
 			return
 		}
 
-		r := s.zone.Load().answerQuery(answer, query[:n], maxTCP, rand.Int(), func() netip.Addr {
-			return addrOf(conn.LocalAddr())
-		})
-		s.metrics.countAnswer(r, false)
-		if r.wire == nil || conn.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil {
+		wire := s.answer(answer, query[:n], maxTCP, func() netip.Addr { return addrOf(conn.LocalAddr()) })
+		if wire == nil || conn.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil {
 			return
 		}
 
-		if _, err := framed.Write(r.wire); err != nil {
+		if _, err := framed.Write(wire); err != nil {
 			return
 		}
 		s.conns.renew(conn)
@@ -87,7 +83,7 @@ func newConnLimit() *connLimit { return &connLimit{clients: make(map[netip.Addr]
 
 // admit adds a connection, unless its client has too many.
 func (l *connLimit) admit(conn net.Conn) bool {
-	client := clientOf(conn)
+	client := addrOf(conn.RemoteAddr())
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.clients[client] == maxClientConns {
@@ -114,16 +110,11 @@ func (l *connLimit) put(conn net.Conn) {
 
 // remove removes a connection that has ended.
 func (l *connLimit) remove(conn net.Conn) {
-	client := clientOf(conn)
+	client := addrOf(conn.RemoteAddr())
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.open.Remove(conn)
 	if l.clients[client]--; l.clients[client] == 0 {
 		delete(l.clients, client)
 	}
-}
-
-func clientOf(conn net.Conn) netip.Addr {
-	addr, _ := conn.RemoteAddr().(*net.TCPAddr)
-	return addr.AddrPort().Addr().Unmap()
 }

@@ -1,6 +1,7 @@
 package dnsserver
 
 import (
+	"cmp"
 	"errors"
 	"iter"
 	"net/netip"
@@ -28,13 +29,15 @@ var errServiceName = errors.New("the name of its service is no DNS label")
 type zone struct {
 	origin string // in lower case, with a dot at the end
 
-	mu        sync.RWMutex
-	serial    uint32              // of the zone; the lower bits of its revision
-	services  map[string]*service // by their names in lower case
-	tags      map[string]int      // how many services have names below the one of a tag, as in _tcp.doozer
-	instances int
-	ignored   int // instances without records
+	mu       sync.RWMutex
+	serial   uint32              // of the zone; the lower bits of its revision
+	services map[string]*service // by their names in lower case
+	tags     map[string]int      // how many services have names below the one of a tag, as in _tcp.doozer
+	sums
 }
+
+// sums says how many instances have records, and how many have none.
+type sums struct{ instances, ignored int }
 
 // service has the names of one service. They do not change.
 type service struct {
@@ -108,11 +111,14 @@ func (z *zone) count(s *service, sign int) {
 	}
 }
 
-// sums returns how many instances have records, and how many have none.
-func (z *zone) sums() (instances, ignored int) {
+// currentSums returns the sums of a zone, which may be nil.
+func (z *zone) currentSums() sums {
+	if z == nil {
+		return sums{}
+	}
 	z.mu.RLock()
 	defer z.mu.RUnlock()
-	return z.instances, z.ignored
+	return z.sums
 }
 
 // service returns a service, or nil.
@@ -195,15 +201,12 @@ func newService(origin, name string, files []services.File) *service {
 		if n := len(s.dirs); n == 0 || s.dirs[n-1] != f.Service {
 			s.dirs = append(s.dirs, f.Service)
 		}
-		switch {
-		case f.Err != nil:
-			s.ignored[version{f.Service, f.ID, f.Rev}] = f.Err
-		case !services.IsLabel(name):
-			s.ignored[version{f.Service, f.ID, f.Rev}] = errServiceName
-		default:
-			s.instances++
-			s.addInstance(strings.ToLower(f.ID), f.Instance)
+		if f.Err != nil || !services.IsLabel(name) {
+			s.ignored[version{f.Service, f.ID, f.Rev}] = cmp.Or(f.Err, errServiceName)
+			continue
 		}
+		s.instances++
+		s.addInstance(strings.ToLower(f.ID), f.Instance)
 	}
 	return s
 }

@@ -211,42 +211,30 @@ type File struct {
 // View is a view of a tree: a store.View, or what a user sees of one.
 type View interface {
 	Walk(g store.Glob, fn func(path string, value []byte, rev int64) bool)
-	Entries(dir string, offset int) (iter.Seq[string], error)
-	Get(path string) (value []byte, rev int64)
 }
 
-// Files returns the files of all instances below dir, in the order of their paths.
-func Files(v View, dir string) iter.Seq[File] {
+// Files returns the files of all instances below dir, in the order of their paths. dir must be one
+// that Glob accepts.
+func Files(v View, dir string) iter.Seq[File] { return filesMatching(v, dir, "*") }
+
+// FilesOf returns the files of the instances of one service, in the order of their paths.
+func FilesOf(v View, dir, service string) iter.Seq[File] {
+	if strings.ContainsAny(service, "/*?") {
+		return func(func(File) bool) {}
+	}
+	return filesMatching(v, dir, service)
+}
+
+// filesMatching returns the files of the services whose names match a pattern. If that is invalid,
+// there are none.
+func filesMatching(v View, dir, pattern string) iter.Seq[File] {
+	glob, _ := store.CompileGlob(dir + "/" + pattern + "/*") // the zero Glob matches nothing
 	return func(yield func(File) bool) {
-		glob, err := Glob(dir)
-		if err != nil {
-			return
-		}
 		v.Walk(glob, func(path string, value []byte, rev int64) bool {
 			service, id, _ := strings.Cut(path[len(dir)+1:], "/")
 			in, err := ParseInstance(value)
 			return yield(File{service, id, rev, in, err})
 		})
-	}
-}
-
-// FilesOf returns the files of the instances of one service, in the order of their paths.
-func FilesOf(v View, dir, service string) iter.Seq[File] {
-	return func(yield func(File) bool) {
-		names, err := v.Entries(dir+"/"+service, 0)
-		if err != nil || strings.Contains(service, "/") {
-			return
-		}
-		for id := range names {
-			value, rev := v.Get(dir + "/" + service + "/" + id)
-			if rev <= 0 {
-				continue // a directory
-			}
-			in, err := ParseInstance(value)
-			if !yield(File{service, id, rev, in, err}) {
-				return
-			}
-		}
 	}
 }
 

@@ -34,12 +34,13 @@ func firstRev(v store.View) int64 { return v.Log(store.Glob{}, store.Glob{}, 0, 
 // maxUntimed is how many changes without a time are skipped. Nodes write some of these.
 const maxUntimed = 1000
 
+var allFiles = store.MustCompileGlob("/**")
+
 // TimeUpTo returns the time of the latest change up to a revision, or the zero time if there is
 // none.
 func TimeUpTo(v store.View, rev int64) time.Time {
-	all, _ := store.CompileGlob("/**")
 	for before, looked := rev+1, 0; before > 0 && looked < maxUntimed; looked += 10 {
-		l := v.Log(all, store.Glob{}, before, 1, 10)
+		l := v.Log(allFiles, store.Glob{}, before, 1, 10)
 		for _, ev := range l.Events {
 			if from := origin.Of(ev.Fields); !from.Time.IsZero() {
 				return from.Time

@@ -40,8 +40,14 @@ func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) 
 		had, _ := s.count(ctx, then)
 		return had != files, ctx.Err()
 	}
+
+	moment := "the last change of " + path
 	for upTo := firstRev(v); r.journal != nil && upTo > last; {
-		changed, err := r.lastInJournal(ctx, path, last, upTo)
+		var changed int64
+		err := r.askJournal(ctx, moment, func(ctx context.Context) (err error) {
+			changed, err = r.journal.LastChange(ctx, AreaOf(path), last, upTo)
+			return err
+		})
 		if err != nil {
 			return 0, err
 		}
@@ -68,18 +74,9 @@ func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) 
 
 	missed, err := hadOthers(last)
 	if missed {
-		err = r.tooLate("the last change of "+path, "the journal lacks changes of that time")
+		err = r.tooLate(moment, "the journal lacks changes of that time")
 	}
 	return last, err
-}
-
-// lastInJournal asks the journal for the latest change at or below a path, in (after, upTo].
-func (r *Reader) lastInJournal(ctx context.Context, path string, after, upTo int64) (rev int64, err error) {
-	err = r.askJournal(ctx, "the last change of "+path, func(ctx context.Context) (err error) {
-		rev, err = r.journal.LastChange(ctx, AreaOf(path), after, upTo)
-		return err
-	})
-	return rev, err
 }
 
 // subtree is the files at or below a path that a user may read.

@@ -15,6 +15,12 @@ import (
 // write. Users cannot list all sessions. They see the names of those that own files which they may
 // read.
 
+// The beginnings of the links of files below ctl.Dir.
+const (
+	sessionLeases  = ctl.Links + ctl.Sessions + "/"
+	unhealthyLinks = ctl.Links + ctl.Unhealthy + "/"
+)
+
 // rightInCtl returns the right for a path below ctl.Dir.
 func (u *User) rightInCtl(path string) Right {
 	top, rest := ctl.CutTop(path)
@@ -29,12 +35,12 @@ func (u *User) rightInCtl(path string) Right {
 		return Read
 	case top == ctl.Ended: // tells the client that files of its earlier session are left
 		return Read
-	case top == ctl.Links && strings.HasPrefix("/"+rest, ctl.Sessions+"/"): // the lease of a session
+	case strings.HasPrefix(path, sessionLeases):
 		if u.Writes() {
 			return Write
 		}
 	// the session of a service that is unhealthy
-	case top == ctl.Links && strings.HasPrefix("/"+rest, ctl.Unhealthy+"/"),
+	case strings.HasPrefix(path, unhealthyLinks),
 		(top == ctl.Links || top == ctl.Unhealthy) && !ctl.Contains("/"+rest):
 		return u.rightFor("/" + rest)
 	}
@@ -70,9 +76,9 @@ func (u *User) extentInCtl(need Right, dir string) Extent {
 	switch {
 	case isPublic(top):
 		return extentOf(need <= Read, false)
-	case top == ctl.Links && "/"+rest == ctl.Dir: // it has the links of ctl.Unhealthy
+	case dir == ctl.Links+ctl.Dir: // it has the links of ctl.Unhealthy
 		return extentOf(u.extentBelow(need, "/") != Nowhere, true)
-	case top == ctl.Links && (dir == ctl.Links+ctl.Unhealthy || strings.HasPrefix("/"+rest, ctl.Unhealthy+"/")):
+	case strings.HasPrefix(dir+"/", unhealthyLinks):
 		return u.extentInCtl(need, "/"+rest)
 	case ctl.Contains("/" + rest): // the leases of sessions
 		return Nowhere
@@ -83,17 +89,15 @@ func (u *User) extentInCtl(need Right, dir string) Extent {
 }
 
 // isUserFile reports whether a path lies below ctl.Users.
-func isUserFile(path string) bool {
-	return strings.HasPrefix(path, ctl.Users) && strings.HasPrefix(path[len(ctl.Users):], "/")
-}
+func isUserFile(path string) bool { return strings.HasPrefix(path, ctl.Users+"/") }
 
 // isSessionFile reports whether the path of a file has the name of a session.
 func isSessionFile(path string) bool {
 	if !ctl.Contains(path) {
 		return false
 	}
-	top, rest := ctl.CutTop(path)
-	return top == ctl.Sessions || top == ctl.Ended || top == ctl.Links && strings.HasPrefix("/"+rest, ctl.Sessions+"/")
+	top, _ := ctl.CutTop(path)
+	return top == ctl.Sessions || top == ctl.Ended || strings.HasPrefix(path, sessionLeases)
 }
 
 // ownsSessionOf reports whether the user may take a step that changes a session: it is new, or the
@@ -109,11 +113,6 @@ func (u *User) ownsSessionOf(v store.View, s *store.Step) bool {
 	}
 	f, _ := v.File(path)
 	author := origin.Of(f.Fields).Author
-	return author == "" || u.isAuthor(author)
-}
-
-// isAuthor reports whether Login.Author returns this author for the user.
-func (u *User) isAuthor(author string) bool {
-	name, _, _ := strings.Cut(author, "@")
-	return name == u.Name
+	name, _, _ := strings.Cut(author, "@") // see Login.Author
+	return author == "" || name == u.Name
 }

@@ -85,9 +85,9 @@ func (u *User) mayStep(s *store.Step) bool {
 	case store.Set, store.Del:
 		ok, _ = u.May(Write, s.Path)
 	case store.CompareRange:
-		ok = u.extentIn(Read, store.Range{Dir: s.Path, From: s.From, To: s.To}) == Everywhere
+		ok = u.extentIn(Read, s.Range()) == Everywhere
 	case store.DelRange:
-		ok = u.extentIn(Write, store.Range{Dir: s.Path, From: s.From, To: s.To}) == Everywhere
+		ok = u.extentIn(Write, s.Range()) == Everywhere
 	}
 	return ok
 }
@@ -104,8 +104,7 @@ func (w *GuardedWrite) Guard() ([]byte, error) {
 // changed. It returns the mutation to propose, or the error of Decide. Both are nil if the result
 // stands.
 func (w *GuardedWrite) Again(v store.View, result error) ([]byte, error) {
-	var at *store.StepError
-	if w == nil || !errors.As(result, &at) || at.Step >= w.checks {
+	if at, ok := errors.AsType[*store.StepError](result); w == nil || !ok || at.Step >= w.checks {
 		return nil, nil
 	}
 	if w.decisions++; w.decisions == maxDecisions {

@@ -121,8 +121,6 @@ func (q *restQueue) rest(ctx context.Context, length time.Duration) (left time.D
 	q.free = q.free.Add(length)
 	end := q.free
 	q.mu.Unlock()
-	rested := time.NewTimer(end.Sub(now))
-	defer rested.Stop()
 
 	select {
 	case <-ctx.Done():
@@ -131,7 +129,7 @@ func (q *restQueue) rest(ctx context.Context, length time.Duration) (left time.D
 		left = max(0, min(length, time.Until(end)))
 		q.free = q.free.Add(-left)
 		return left, false
-	case <-rested.C:
+	case <-time.After(end.Sub(now)):
 		return 0, true
 	}
 }

@@ -200,20 +200,18 @@ func (u *User) checkParts() error {
 
 // Text returns the content of the file. Parse returns an equal user for it.
 func (u *User) Text() []byte {
-	var b strings.Builder
+	text := []byte{}
 	if u.Admin {
-		b.WriteString("admin\n")
+		text = []byte("admin\n")
 	}
-
 	for _, s := range u.Secrets {
-		b.WriteString(s.String() + "\n")
+		text = fmt.Appendln(text, s)
 	}
 	for _, group := range u.Groups {
-		b.WriteString(group + "\n")
+		text = fmt.Appendln(text, group)
 	}
-
 	for _, r := range u.Rules {
-		b.WriteString(r.String() + "\n")
+		text = fmt.Appendln(text, r)
 	}
-	return []byte(b.String())
+	return text
 }

@@ -1,6 +1,7 @@
 package rights
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -38,7 +39,7 @@ func (t *Users) Change(names []string, apply func() store.View) (invalid []error
 
 	for _, name := range names {
 		if err := t.readUser(v, name); err != nil {
-			invalid = append(invalid, &FileError{FilePath(name), err})
+			invalid = append(invalid, fmt.Errorf("%s: %w", FilePath(name), err))
 		}
 	}
 	return append(invalid, t.joinGroups(names)...)
@@ -70,21 +71,20 @@ func (t *Users) joinGroups(names []string) (lost []error) {
 	}
 
 	for group, users := range without {
-		lost = append(lost, &FileError{FilePath(group), lostGroupError(users)})
+		lost = append(lost, lostGroupError(group, users))
 	}
 	return lost
 }
 
 // lostGroupError says which users can do nothing, because their group has no valid file.
-type lostGroupError []string
-
-func (users lostGroupError) Error() string {
+func lostGroupError(group string, users []string) error {
 	slices.Sort(users)
 	names := strings.Join(users[:min(len(users), 5)], ", ")
 	if len(users) > 5 {
 		names += ", …"
 	}
-	return fmt.Sprintf("there is no such group, or it is invalid. Users in it: %d (%s)", len(users), names)
+	return fmt.Errorf("%s: there is no such group, or it is invalid. Users in it: %d (%s)",
+		FilePath(group), len(users), names)
 }
 
 // readUser updates the table from the file of a user, unless that is still the same.
@@ -136,41 +136,23 @@ func ChangedBy(mutation []byte) (names []string) {
 
 // UserIn returns the user whose file in a tree has this name. If that file or the one of a group is
 // missing or invalid, it returns Nobody.
-func UserIn(v store.View, name string) *User {
-	text, rev := v.Get(FilePath(name))
-	if rev <= 0 {
-		return nobody
-	}
+func UserIn(v store.View, name string) *User { return cmp.Or(findUser(v, name), nobody) }
 
+// findUser is UserIn with nil in place of Nobody.
+func findUser(v store.View, name string) *User {
+	text, rev := v.Get(FilePath(name))
 	u, err := Parse(name, text)
-	if err != nil {
-		return nobody
+	if rev <= 0 || err != nil {
+		return nil
 	}
 
 	u.Rev = rev
-	u.JoinGroups(func(name string) *User {
-		if group := UserIn(v, name); group != nobody {
-			return group
-		}
-		return nil
-	})
-
+	u.JoinGroups(func(group string) *User { return findUser(v, group) })
 	if u.missing != "" {
-		return nobody
+		return nil
 	}
 	return u
 }
-
-// FileError says why users can do nothing: their file or that of their group is invalid.
-type FileError struct {
-	Path string
-	Err  error
-}
-
-func (e *FileError) Error() string { return e.Path + ": " + e.Err.Error() }
-
-// Unwrap returns the reason.
-func (e *FileError) Unwrap() error { return e.Err }
 
 // Login is a client that has presented a secret. Its rights change with the files of users. A nil
 // Login may do everything.

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"context"
 	"iter"
-	"math"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -67,9 +67,7 @@ func (n *Node) Set(at time.Time, path, value string) (rev int64) {
 
 // timeOf returns the time of the change at a revision.
 func (n *Node) timeOf(rev int64) (at time.Time) {
-	all, err := store.CompileGlob("/**")
-	assert.Equal(n.t, nil, err)
-	for _, ev := range n.All.View().Log(all, store.Glob{}, rev+1, 1, 1).Events {
+	for _, ev := range n.All.View().Log(store.MustCompileGlob("/**"), store.Glob{}, rev+1, 1, 1).Events {
 		at = origin.Of(ev.Fields).Time
 	}
 	return at
@@ -90,13 +88,12 @@ func (n *Node) RevAt(ctx context.Context, at time.Time, kept int64) (rev int64, 
 // LastChange implements past.Journal.
 func (n *Node) LastChange(ctx context.Context, area past.Area, after, upTo int64) (int64, error) {
 	n.Asked.Add(1)
-	all, err := store.CompileGlob("/**")
-	for _, ev := range n.All.View().Log(all, store.Glob{}, upTo+1, math.MaxInt, math.MaxInt).Events {
-		if ev.Seqn > max(after, n.First) && ev.Seqn != n.Lacks && area.Contains(past.AreaOf(ev.Path)) {
+	for _, ev := range slices.Backward(n.All.Events(max(after, n.First)+1, upTo, nil)) {
+		if ev.Seqn != n.Lacks && area.Contains(past.AreaOf(ev.Path)) {
 			return ev.Seqn, nil
 		}
 	}
-	return 0, cmp.Or(err, ctx.Err())
+	return 0, ctx.Err()
 }
 
 // Files implements past.Journal.

@@ -16,8 +16,7 @@ import (
 // they have never allowed since. No change may come twice, and More has to be right for each one
 // that another one follows on its connection.
 func CheckWatch(st *store.Store, user, glob string, parts ...[]store.Event) error {
-	log := st.Events(1, st.View().Applied(), nil)
-	w := watchModel{glob: glob, log: log, rules: rulesIn(log, rights.FilePath(user)), sent: make(map[string]bool)}
+	sent := make(map[change]bool)
 	last := store.Event{}
 	for _, events := range parts {
 		for i, ev := range events {
@@ -27,66 +26,48 @@ func CheckWatch(st *store.Store, user, glob string, parts ...[]store.Event) erro
 					last.Seqn, ev.Path, ev.Seqn)
 			case last.Seqn > ev.Seqn || last.Seqn == ev.Seqn && !last.More:
 				return fmt.Errorf("after revision %d came %s of revision %d", last.Seqn, ev.Path, ev.Seqn)
-			case w.sent[keyOf(&ev)]:
+			case sent[change{ev.Seqn, ev.Path}]:
 				return fmt.Errorf("%s of revision %d came twice", ev.Path, ev.Seqn)
 			}
-			w.sent[keyOf(&ev)] = true
+			sent[change{ev.Seqn, ev.Path}] = true
 			last = ev
 		}
 	}
-	return w.check()
+	return checkSent(st.Events(1, st.View().Applied(), nil), rights.FilePath(user), glob, sent)
 }
 
-func keyOf(ev *store.Event) string { return fmt.Sprint(ev.Seqn, ev.Path) }
-
-// datedRules are the rules of a user from a revision on.
-type datedRules struct {
-	rev int64
-	compiledRules
+// change identifies the change of a file.
+type change struct {
+	rev  int64
+	path string
 }
 
-func rulesIn(log []store.Event, path string) (all []datedRules) {
+// checkSent compares the changes that a watch has sent with a log. The file at the path ruled has
+// the rules. checkSent empties sent.
+func checkSent(log []store.Event, ruled, glob string, sent map[change]bool) error {
+	rules := slices.DeleteFunc(slices.Clone(log), func(ev store.Event) bool { return ev.Path != ruled })
 	for _, ev := range log {
-		if ev.Path == path {
-			all = append(all, datedRules{ev.Seqn, Rules(ev.Value).compile()})
-		}
-	}
-	return all
-}
-
-// watchModel has what a watch should have sent, and what it has sent.
-type watchModel struct {
-	glob  string
-	log   []store.Event
-	rules []datedRules
-	sent  map[string]bool
-}
-
-func (w *watchModel) check() error {
-	match, changes := expression(w.glob), make(map[string]bool)
-	for _, ev := range w.log {
-		changes[keyOf(&ev)] = true
-		if !match.MatchString(ev.Path) {
+		wasSent := sent[change{ev.Seqn, ev.Path}]
+		delete(sent, change{ev.Seqn, ev.Path})
+		if !matches(glob, ev.Path) {
 			continue
 		}
-		first := 0 // the rules at that revision
-		for first+1 < len(w.rules) && w.rules[first+1].rev <= ev.Seqn {
-			first++
+
+		for len(rules) > 1 && rules[1].Seqn <= ev.Seqn {
+			rules = rules[1:] // they begin with those at the revision of ev
 		}
-		hidden := func(r datedRules) bool { return !r.mayRead(ev.Path) }
-		shown := func(r datedRules) bool { return r.mayRead(ev.Path) }
-		switch sent, since := w.sent[keyOf(&ev)], w.rules[first:]; {
-		case sent && !slices.ContainsFunc(since, shown):
+		agree := func(r store.Event) bool { return Rules(r.Value).MayRead(ev.Path) == wasSent }
+		switch {
+		case slices.ContainsFunc(rules, agree):
+		case wasSent:
 			return fmt.Errorf("%s of revision %d was sent, and was hidden", ev.Path, ev.Seqn)
-		case !sent && !slices.ContainsFunc(since, hidden):
+		default:
 			return fmt.Errorf("%s of revision %d was not sent", ev.Path, ev.Seqn)
 		}
 	}
 
-	for key := range w.sent {
-		if !changes[key] {
-			return fmt.Errorf("no such change: %s", key)
-		}
+	if len(sent) > 0 {
+		return fmt.Errorf("no such changes: %v", sent)
 	}
 	return nil
 }

@@ -82,8 +82,6 @@ func (w *watched) setRules(rules string) {
 	w.commit(store.Step{Kind: store.Set, Path: rights.FilePath(w.ruled), Rev: store.Clobber, Value: []byte(rules)})
 }
 
-func keyOf(ev *store.Event) string { return fmt.Sprint(ev.Seqn, " ", ev.Path) }
-
 // connect continues the watch after the changes that the client has, as package web does.
 func (w *watched) connect(glob string) {
 	at := w.at
@@ -132,7 +130,9 @@ func (w *watched) send(r *rand.Rand) bool {
 	}
 
 	part, ev := &w.parts[len(w.parts)-1], w.pending[0]
-	assert.Equal(w.t, keyOf(&w.awaited), keyOf(&ev))
+	if w.awaited.Seqn != ev.Seqn || w.awaited.Path != ev.Path {
+		w.t.Fatalf("it has waited for %v, and sends %v", w.awaited, ev)
+	}
 	*part, w.pending = append(*part, ev), w.pending[1:]
 	w.at = position{rev: ev.Seqn + 1}
 	if ev.More {
@@ -207,7 +207,11 @@ func TestWatchContinuesAfterWiderRules(t *testing.T) {
 // A watch returns a very large revision in parts. Some changes of it are hidden, among them the
 // last ones.
 func TestWatchOfLargeRevision(t *testing.T) {
-	modeltest.Run(t, 12, func(t *testing.T, seed uint64) {
+	seeds := uint64(12)
+	if testing.Short() {
+		seeds = 4
+	}
+	modeltest.Run(t, seeds, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 8))
 		w := newWatched(t, "/d/**", "u")
 		const files = 9000

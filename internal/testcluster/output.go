@@ -34,9 +34,6 @@ func (o *Output) String() string {
 	return o.text.String()
 }
 
-// CountLines returns the number of lines so far.
-func (o *Output) CountLines() int { return strings.Count(o.String(), "\n") }
-
 // Tail returns the end of the output, for messages.
 func (o *Output) Tail() string {
 	const most = 6000 // bytes

@@ -34,9 +34,8 @@ type Process struct {
 	Cmd            *exec.Cmd // its ProcessState is set once the process has ended
 	Stdout, Stderr *Output   // nil if the command had another writer
 
-	ended  chan struct{}
-	killed atomic.Bool
-	node   atomic.Pointer[Node]
+	ended chan struct{}
+	node  atomic.Pointer[Node]
 }
 
 // Start starts a command. If cmd.Stdout or cmd.Stderr is nil, the process keeps that output. On
@@ -72,24 +71,16 @@ func (p *Process) Signal(s syscall.Signal) {
 	if err := p.Cmd.Process.Signal(s); err != nil || s != syscall.SIGSTOP {
 		return
 	}
-	for end := time.Now().Add(stopTime); !standsStill(p.Cmd.Process.Pid) && time.Now().Before(end); {
-		select {
-		case <-p.ended:
-			return
-		case <-time.After(time.Millisecond):
-		}
+	for end := time.Now().Add(stopTime); p.Alive() && !standsStill(p.Cmd.Process.Pid) && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
 	}
 }
 
 // Kill sends SIGKILL, and returns when the process is gone.
 func (p *Process) Kill() {
-	p.killed.Store(true)
 	p.Signal(syscall.SIGKILL)
 	<-p.ended
 }
-
-// Killed reports whether Kill was called. The process did not end by itself then.
-func (p *Process) Killed() bool { return p.killed.Load() }
 
 // Stop sends SIGTERM, and returns when the process is gone. It kills a process that does not end
 // soon.
@@ -119,11 +110,10 @@ func (p *Process) Alive() bool {
 // first. It calls done again after the process has ended, because that may have logged something
 // last. The condition is for the message, as in "it listens".
 func (p *Process) Await(ctx context.Context, condition string, done func() bool) error {
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
+	tick := time.Tick(10 * time.Millisecond)
 	for !done() {
 		select {
-		case <-tick.C:
+		case <-tick:
 		case <-p.ended:
 			if done() {
 				return nil
@@ -151,17 +141,10 @@ type Slowness struct{ Stopped, Running time.Duration }
 // SlowDown stops and continues the process until end is called. The process runs when end returns.
 // Further calls of end do nothing.
 func (p *Process) SlowDown(s Slowness) (end func()) {
-	done := make(chan struct{})
+	var done atomic.Bool
 	var turns sync.WaitGroup
 	turns.Go(func() {
-		for {
-			select {
-			case <-done:
-				return
-			case <-p.ended:
-				return
-			default:
-			}
+		for !done.Load() && p.Alive() {
 			_ = p.Cmd.Process.Signal(syscall.SIGSTOP) // Signal would wait
 			sleep(s.Stopped)
 			p.Signal(syscall.SIGCONT)
@@ -169,8 +152,8 @@ func (p *Process) SlowDown(s Slowness) (end func()) {
 		}
 	})
 
-	return sync.OnceFunc(func() {
-		close(done)
+	return func() {
+		done.Store(true)
 		turns.Wait()
-	})
+	}
 }

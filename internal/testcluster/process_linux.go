@@ -1,12 +1,11 @@
 package testcluster
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 // dieWithParent makes the kernel kill a process when this program dies. The process has a group of
@@ -17,12 +16,9 @@ func dieWithParent() *syscall.SysProcAttr {
 
 // standsStill reports whether all threads of a process are stopped, or it has ended.
 func standsStill(pid int) bool {
-	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
-	for _, path := range threads {
-		stat, err := os.ReadFile(path)
-		_, state, found := strings.Cut(string(stat), ") ") // the name in parentheses comes before
-		if err == nil && found && !strings.HasPrefix(state, "T") && !strings.HasPrefix(state, "t") &&
-			!strings.HasPrefix(state, "Z") {
+	threads, _ := procfs.AllThreads(pid) // none if it has ended
+	for _, thread := range threads {
+		if stat, err := thread.Stat(); err == nil && !strings.ContainsAny(stat.State, "TtZ") {
 			return false
 		}
 	}

@@ -1,7 +1,6 @@
 package testcluster
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -9,29 +8,20 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 // CPUTime returns the processor time that a process has used. Only Linux has the file that it
 // reads.
 func CPUTime(pid int) (time.Duration, error) {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	p, err := procfs.NewProc(pid)
 	if err != nil {
 		return 0, err
 	}
-	return parseCPUTime(stat)
-}
-
-// parseCPUTime adds the user and the system time, which are the 14th and the 15th field. The second
-// field is a name, and may contain anything.
-func parseCPUTime(stat []byte) (time.Duration, error) {
 	const tick = 10 * time.Millisecond // USER_HZ is 100 on all systems that Go supports
-	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-	if len(fields) < 13 {
-		return 0, errors.New("the kernel does not report processor times")
-	}
-	user, err := strconv.Atoi(string(fields[11]))
-	system, err2 := strconv.Atoi(string(fields[12]))
-	return time.Duration(user+system) * tick, errors.Join(err, err2)
+	stat, err := p.Stat()
+	return time.Duration(stat.UTime+stat.STime) * tick, err
 }
 
 // Children returns the ids of the processes that a process has started, and that have not ended.
@@ -52,18 +42,13 @@ func Children(pid int) (pids []int) {
 // ResidentMemory returns how many bytes of memory a process occupies. Only Linux has the file that
 // it reads.
 func ResidentMemory(pid int) (int64, error) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	p, err := procfs.NewProc(pid)
 	if err != nil {
 		return 0, err
 	}
-	return parseResidentMemory(status)
-}
-
-func parseResidentMemory(status []byte) (int64, error) {
-	_, rest, _ := bytes.Cut(status, []byte("VmRSS:"))
-	var kib int64
-	if _, err := fmt.Sscan(string(rest), &kib); err != nil {
-		return 0, fmt.Errorf("the kernel does not report resident memory: %w", err)
+	status, err := p.NewStatus()
+	if err == nil && status.VmRSS == 0 {
+		err = errors.New("the kernel does not report resident memory")
 	}
-	return kib << 10, nil
+	return int64(status.VmRSS), err
 }

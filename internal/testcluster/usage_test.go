@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -20,18 +21,21 @@ func needsProc(t *testing.T) {
 }
 
 func TestCPUTime(t *testing.T) {
-	took, err := parseCPUTime([]byte("7 (a ) b) S 1 2 3 4 5 6 7 8 9 10 1 2 99"))
-	assert.Equal(t, nil, err)
-	assert.Equal(t, 30*time.Millisecond, took)
-	_, err = parseCPUTime([]byte("7 (a) S 1 2"))
-	assert.NotEqual(t, nil, err)
 	needsProc(t)
 	before, err := CPUTime(os.Getpid())
 	assert.Equal(t, nil, err)
-	for now := before; now == before; {
+	now := before
+	for now == before {
 		now, err = CPUTime(os.Getpid())
 		assert.Equal(t, nil, err)
 	}
+
+	var usage syscall.Rusage
+	assert.Equal(t, nil, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	exact := time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+	assert.T(t, now <= exact && exact < 2*now+100*time.Millisecond, now, exact)
+	_, err = CPUTime(-1)
+	assert.NotEqual(t, nil, err)
 }
 
 func TestChildren(t *testing.T) {
@@ -43,13 +47,10 @@ func TestChildren(t *testing.T) {
 }
 
 func TestResidentMemory(t *testing.T) {
-	n, err := parseResidentMemory([]byte("VmHWM:\t 9 kB\nVmRSS:\t  1000 kB\nThreads: 3\n"))
-	assert.Equal(t, nil, err)
-	assert.Equal(t, int64(1_024_000), n)
-	_, err = parseResidentMemory([]byte("VmHWM:\t 9 kB\n"))
-	assert.NotEqual(t, nil, err)
 	needsProc(t)
-	n, err = ResidentMemory(os.Getpid())
+	n, err := ResidentMemory(os.Getpid())
 	assert.Equal(t, nil, err)
-	assert.T(t, n > 1_000_000, n)
+	assert.T(t, n > 1_000_000 && n < 1_000_000_000, n)
+	_, err = ResidentMemory(-1)
+	assert.NotEqual(t, nil, err)
 }

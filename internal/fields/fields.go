@@ -67,10 +67,10 @@ func (r *Reader) nextLong() bool {
 	tag, n := protowire.ConsumeVarint(r.rest)
 	r.Number, r.typ = tag>>3, protowire.Type(tag&7)
 	if n < 0 {
-		return r.fail(protowire.ParseError(n))
+		return r.Fail(protowire.ParseError(n))
 	}
 	if r.Number-1 >= uint64(protowire.MaxValidNumber) { // also 0
-		return r.fail(errFieldNumber)
+		return r.Fail(errFieldNumber)
 	}
 
 	value := r.rest[n:]
@@ -84,7 +84,7 @@ func (r *Reader) nextLong() bool {
 	}
 
 	if n < 0 {
-		return r.fail(protowire.ParseError(n))
+		return r.Fail(protowire.ParseError(n))
 	}
 	r.rest = value[n:]
 	return true
@@ -93,7 +93,7 @@ func (r *Reader) nextLong() bool {
 // Varint returns the value of the current field, a number.
 func (r *Reader) Varint() uint64 {
 	if r.typ != protowire.VarintType {
-		r.fail(errWireType)
+		r.Fail(errWireType)
 		return 0
 	}
 	return r.varint
@@ -103,16 +103,14 @@ func (r *Reader) Varint() uint64 {
 // message that is read.
 func (r *Reader) Bytes() []byte {
 	if r.typ != protowire.BytesType {
-		r.fail(errWireType)
+		r.Fail(errWireType)
 		return nil
 	}
 	return r.bytes
 }
 
-// Fail ends the message with an error of the current field.
-func (r *Reader) Fail(err error) { r.fail(err) }
-
-func (r *Reader) fail(err error) bool {
+// Fail ends the message with an error of the current field. It returns false, as Next does then.
+func (r *Reader) Fail(err error) bool {
 	if r.err == nil {
 		r.err = fmt.Errorf("field %d: %w", r.Number, err)
 	}

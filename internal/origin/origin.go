@@ -44,13 +44,9 @@ func (o *Origin) AppendFields(b []byte) []byte {
 		b = protowire.AppendString(b, name)
 	}
 	if addr.IsValid() {
+		ip := addr.As16() // ends with the bytes of an IPv4 address
 		b = protowire.AppendTag(b, fieldAddr, protowire.BytesType)
-		b = protowire.AppendVarint(b, uint64(addr.BitLen()/8))
-		if ip := addr.As16(); addr.Is4() {
-			b = append(b, ip[12:]...)
-		} else {
-			b = append(b, ip[:]...)
-		}
+		b = protowire.AppendBytes(b, ip[len(ip)-addr.BitLen()/8:])
 	}
 	return b
 }

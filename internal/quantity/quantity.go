@@ -43,21 +43,12 @@ func parseWhole[T int64 | uint64](text string, bits int, parse func(string, int,
 
 // ParseDuration reads a time as Go writes it, 1h30m or 500ms, and also in days and weeks: 30d, 2w.
 func ParseDuration(text string) (time.Duration, error) {
-	d, ok := parseUnits(text)
-	if !ok {
-		return 0, wrongForm(text, "a time: write it as in 500ms, 90s, 12h or 30d", parseUnits)
-	}
-	return d, nil
+	return parseTime(text, "write it as in 500ms, 90s, 12h or 30d", parseUnits)
 }
 
 // ParseSeconds is ParseDuration for settings where a number without a unit means seconds.
 func ParseSeconds(text string) (time.Duration, error) {
-	d, ok := parseSecondsOrUnits(text)
-	if !ok {
-		return 0, wrongForm(text, "a time: write seconds, as in 90, or a unit, as in 500ms, 90s or 12h",
-			parseSecondsOrUnits)
-	}
-	return d, nil
+	return parseTime(text, "write seconds, as in 90, or a unit, as in 500ms, 90s or 12h", parseSecondsOrUnits)
 }
 
 // days matches the units that time.ParseDuration lacks.
@@ -101,13 +92,16 @@ func decimalComma(text string) (point string, ok bool) {
 	return strings.Replace(text, ",", ".", 1), strings.Contains(text, ",") && !thousands.MatchString(text)
 }
 
-// wrongForm returns the error for a text that parse rejects. It shows the right form. For a decimal
+// parseTime calls parse. If that rejects the text, the error shows the right form. For a decimal
 // comma, that is the same text with a point.
-func wrongForm(text, form string, parse func(string) (time.Duration, bool)) error {
+func parseTime(text, form string, parse func(string) (time.Duration, bool)) (time.Duration, error) {
+	if d, ok := parse(text); ok {
+		return d, nil
+	}
 	if point, isDecimal := decimalComma(text); isDecimal {
 		if _, ok := parse(point); ok {
-			return fmt.Errorf("%.40q has a comma: write %s", text, point)
+			return 0, fmt.Errorf("%.40q has a comma: write %s", text, point)
 		}
 	}
-	return fmt.Errorf("%.40q is not %s", text, form)
+	return 0, fmt.Errorf("%.40q is not a time: %s", text, form)
 }

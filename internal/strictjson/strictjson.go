@@ -104,38 +104,30 @@ func Parse(text []byte) (any, error) {
 // parseValue reads the next value. It calls itself for nested values. Their depth is limited by
 // encoding/json.
 func parseValue(dec *json.Decoder) (any, error) {
-	switch token, err := dec.Token(); token {
+	token, err := dec.Token()
+	switch token {
 	case json.Delim('{'):
-		return parseObject(dec)
+		object := map[string]any{}
+		return object, readKeys(dec, func(key string, repeated bool) (err error) {
+			if repeated {
+				return repeatedKey(key)
+			}
+			object[key], err = parseValue(dec)
+			return err
+		})
 	case json.Delim('['):
-		return parseArray(dec)
-	default:
-		return token, err
-	}
-}
-
-func parseObject(dec *json.Decoder) (any, error) {
-	object := map[string]any{}
-	return object, readKeys(dec, func(key string, repeated bool) (err error) {
-		if repeated {
-			return repeatedKey(key)
+		array := []any{}
+		for dec.More() {
+			value, err := parseValue(dec)
+			if err != nil {
+				return nil, err
+			}
+			array = append(array, value)
 		}
-		object[key], err = parseValue(dec)
-		return err
-	})
-}
-
-func parseArray(dec *json.Decoder) (any, error) {
-	array := []any{}
-	for dec.More() {
-		value, err := parseValue(dec)
-		if err != nil {
-			return nil, err
-		}
-		array = append(array, value)
+		_, err = dec.Token() // the end
+		return array, err
 	}
-	_, err := dec.Token() // the end
-	return array, err
+	return token, err
 }
 
 func repeatedKey(key string) error { return fmt.Errorf("%.80q is there twice", key) }

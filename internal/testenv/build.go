@@ -100,7 +100,7 @@ var moduleFolder = sync.OnceValues(func() (string, error) {
 
 func runGo(args ...string) (stdout string, err error) {
 	out, err := exec.Command("go", args...).Output()
-	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return "", fmt.Errorf("go %s: %w: %s", args[0], err, exit.Stderr)
 	}
 	return string(out), err

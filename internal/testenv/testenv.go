@@ -3,6 +3,7 @@
 package testenv
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -70,9 +71,6 @@ func AppendSkipped(path, missing, test string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintf(f, "%s\t%s\n", missing, test); err != nil {
-		f.Close()
-		return err
-	}
-	return f.Close()
+	_, err = fmt.Fprintf(f, "%s\t%s\n", missing, test)
+	return errors.Join(err, f.Close())
 }

@@ -5,8 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/transform"
 )
 
 // ErrEncoding is the error for a text that is neither in UTF-8, nor in UTF-16 with a byte order
@@ -24,9 +27,8 @@ type reader struct {
 	text io.Reader // nil until the encoding is known
 }
 
-func (r *reader) Read(p []byte) (int, error) {
+func (r *reader) Read(p []byte) (n int, err error) {
 	if r.text == nil {
-		var err error
 		if r.text, err = decodeText(r.in); err != nil {
 			return 0, err
 		}
@@ -41,7 +43,7 @@ func decodeText(in *bufio.Reader) (io.Reader, error) {
 		return nil, err
 	}
 
-	is := func(mark string) bool { return len(head) >= len(mark) && string(head[:len(mark)]) == mark }
+	is := func(mark string) bool { return strings.HasPrefix(string(head), mark) }
 	switch {
 	case is("\xff\xfe\x00\x00"), is("\x00\x00\xfe\xff"): // UTF-32
 		return nil, ErrEncoding
@@ -50,10 +52,10 @@ func decodeText(in *bufio.Reader) (io.Reader, error) {
 		return in, err
 	case is("\xff\xfe"):
 		_, err = in.Discard(2)
-		return &utf16Reader{in: in, order: binary.LittleEndian}, err
+		return transform.NewReader(in, fromUTF16{order: binary.LittleEndian}), err
 	case is("\xfe\xff"):
 		_, err = in.Discard(2)
-		return &utf16Reader{in: in, order: binary.BigEndian}, err
+		return transform.NewReader(in, fromUTF16{order: binary.BigEndian}), err
 	case len(head) == 4 && (head[0] == 0) != (head[1] == 0) && (head[0] == 0) == (head[2] == 0) &&
 		(head[1] == 0) == (head[3] == 0):
 		return nil, ErrEncoding // this looks like two Latin letters in UTF-16 without a mark
@@ -61,54 +63,42 @@ func decodeText(in *bufio.Reader) (io.Reader, error) {
 	return in, nil
 }
 
-// utf16Reader converts UTF-16 to UTF-8.
-type utf16Reader struct {
-	in    *bufio.Reader
+// fromUTF16 converts UTF-16 to UTF-8. Half a character is ErrEncoding. The decoder of x/text would
+// silently replace it.
+type fromUTF16 struct {
+	transform.NopResetter
 	order binary.ByteOrder
-	rest  []byte // of a character that did not fit into the last p
 }
 
-func (r *utf16Reader) Read(p []byte) (n int, err error) {
-	for n < len(p) {
-		if len(r.rest) == 0 {
-			if n > 0 && r.in.Buffered() < 4 {
-				return n, nil // another read may block
-			}
-			char, err := r.readChar()
-			if err != nil {
-				return n, err
-			}
-			r.rest = utf8.AppendRune(r.rest[:0], char)
+// Transform implements transform.Transformer.
+func (t fromUTF16) Transform(to, from []byte, atEOF bool) (written, read int, err error) {
+	for read < len(from) {
+		char, size := t.firstChar(from[read:])
+		switch {
+		case size == 0 && !atEOF:
+			return written, read, transform.ErrShortSrc
+		case size != 2 && char == utf8.RuneError:
+			return written, read, ErrEncoding
+		case len(to)-written < utf8.UTFMax:
+			return written, read, transform.ErrShortDst
 		}
-		copied := copy(p[n:], r.rest)
-		n, r.rest = n+copied, r.rest[copied:]
+		written, read = written+utf8.EncodeRune(to[written:], char), read+size
 	}
-	return n, nil
+	return written, read, nil
 }
 
-// readChar reads a character of one or two units.
-func (r *utf16Reader) readChar() (rune, error) {
-	high, err := r.readUnit()
-	if err != nil || !utf16.IsSurrogate(high) {
-		return high, err
+// firstChar returns the first character of a text, and its size: 2 or 4 bytes. If the text ends
+// within it, the size is 0. Then the character is utf8.RuneError, as it is for two halves that do
+// not fit together.
+func (t fromUTF16) firstChar(text []byte) (char rune, size int) {
+	if len(text) < 2 {
+		return utf8.RuneError, 0
 	}
-	low, err := r.readUnit()
-	if err != nil && err != io.EOF {
-		return 0, err
+	if char = rune(t.order.Uint16(text)); !utf16.IsSurrogate(char) {
+		return char, 2
 	}
-	char := utf16.DecodeRune(high, low)
-	if char == utf8.RuneError {
-		return 0, ErrEncoding
+	if len(text) < 4 {
+		return utf8.RuneError, 0
 	}
-	return char, nil
-}
-
-func (r *utf16Reader) readUnit() (rune, error) {
-	var b [2]byte
-	if _, err := io.ReadFull(r.in, b[:]); err == io.ErrUnexpectedEOF {
-		return 0, ErrEncoding
-	} else if err != nil {
-		return 0, err
-	}
-	return rune(r.order.Uint16(b[:])), nil
+	return utf16.DecodeRune(char, rune(t.order.Uint16(text[2:]))), 4
 }

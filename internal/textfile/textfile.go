@@ -28,12 +28,27 @@ const pipeTimeout = time.Minute
 func Read(path string) (string, error) { return readWithin(path, pipeTimeout) }
 
 func readWithin(path string, wait time.Duration) (string, error) {
-	f, err := openText(path, wait)
+	info, err := os.Stat(path)
+	isPipe := err == nil && info.Mode()&fs.ModeNamedPipe != 0
+	var f *os.File
+	switch {
+	case isPipe:
+		f, err = openPipe(path, wait)
+	case err == nil && info.IsDir():
+		err = fmt.Errorf("%s is a folder, not a file", path)
+	case err == nil && info.Size() > MaxBytes && info.Mode().IsRegular():
+		err = tooLarge(path)
+	default:
+		f, err = os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	}
 	if err != nil {
 		return "", err
 	}
 	defer f.Close()
 
+	if isPipe {
+		_ = f.SetReadDeadline(time.Now().Add(wait)) // fails only for pipes that cannot have one
+	}
 	text, err := io.ReadAll(io.LimitReader(NewReader(f), MaxBytes+1))
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -44,7 +59,7 @@ func readWithin(path string, wait time.Duration) (string, error) {
 		return "", fmt.Errorf("%s: %w", path, err)
 	case len(text) > MaxBytes:
 		return "", tooLarge(path)
-	case len(text) == 0 && isPipe(f):
+	case len(text) == 0 && isPipe:
 		return "", nothingWrites(path)
 	}
 	return string(text), nil
@@ -54,49 +69,13 @@ func nothingWrites(path string) error {
 	return fmt.Errorf("%s is a pipe, and nothing writes to it", path)
 }
 
-func isPipe(f *os.File) bool {
-	info, err := f.Stat()
-	return err == nil && info.Mode()&fs.ModeNamedPipe != 0
-}
-
 func tooLarge(path string) error {
 	return fmt.Errorf("%s is larger than %d MiB: is it the right file?", path, MaxBytes>>20)
 }
 
-// openText opens a file if it can be a text file.
-func openText(path string, wait time.Duration) (*os.File, error) {
-	f, err := openInTime(path, wait)
-	if err != nil {
-		return nil, err
-	}
-
-	info, err := f.Stat()
-	switch {
-	case err != nil:
-	case info.IsDir():
-		err = fmt.Errorf("%s is a folder, not a file", path)
-	case info.Size() > MaxBytes && info.Mode().IsRegular():
-		err = tooLarge(path)
-	case info.Mode()&fs.ModeNamedPipe != 0:
-		if err = f.SetReadDeadline(time.Now().Add(wait)); errors.Is(err, os.ErrNoDeadline) {
-			err = nil
-		}
-	}
-
-	if err != nil {
-		f.Close()
-		return nil, err
-	}
-	return f, nil
-}
-
-// openInTime opens a file. A pipe opens when another process opens it for writing.
-func openInTime(path string, wait time.Duration) (*os.File, error) {
-	info, err := os.Stat(path)
-	if err != nil || info.Mode()&fs.ModeNamedPipe == 0 {
-		return os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	}
-
+// openPipe opens a pipe, which succeeds when another process opens it for writing.
+func openPipe(path string, wait time.Duration) (*os.File, error) {
+	var err error
 	opened := make(chan *os.File, 1)
 	go func() {
 		var f *os.File

@@ -41,24 +41,18 @@ func ForChange[T any](ctx context.Context, change <-chan T, most time.Duration) 
 // also calls look after the time that the last call returned, unless that is 0.
 func Loop(ctx context.Context, log *slog.Logger, st *store.Store, glob string, look func() (again time.Duration)) {
 	g, err := store.CompileGlob(glob)
-	for err == nil && ctx.Err() == nil {
-		err = loopUntilLate(ctx, st, g, look)
-	}
 	if err != nil {
 		log.Error("changes are not attended to", "of", glob, "err", err) // a bad glob, which is impossible
+		return
 	}
-}
 
-// loopUntilLate is Loop until its watch falls behind the history. The watch is only used to wake
-// this goroutine, so no change is missed.
-func loopUntilLate(ctx context.Context, st *store.Store, g store.Glob, look func() time.Duration) error {
-	w, err := st.Watch(g, 0)
-	if err != nil {
-		return err // a watch that begins now is never too late
+	// The watch is only used to wake this goroutine. If it falls behind the history, another one
+	// takes its place, and no change is missed.
+	for ctx.Err() == nil {
+		w, err := st.Watch(g, 0) // a watch that begins now is never too late
+		for err == nil && ForChange(ctx, w.Ready(), look()) {
+			_, err = w.Next(nil, changesAtOnce)
+		}
+		w.Close()
 	}
-	defer w.Close()
-	for err == nil && ForChange(ctx, w.Ready(), look()) {
-		_, err = w.Next(nil, changesAtOnce)
-	}
-	return nil
 }

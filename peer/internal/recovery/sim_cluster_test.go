@@ -165,7 +165,7 @@ func (w *simWorld) agree(n *simNode, mutation []byte) error {
 	}
 
 	errs := c.st.Apply(entries, top, nil)
-	c.add(w.Now, bytes.Contains(mutation, []byte(ctl.Dir+"/")))
+	c.add(w.Now, changes, bytes.Contains(mutation, []byte(ctl.Dir+"/")))
 	if changes {
 		c.changeConfig(next)
 	}
@@ -174,13 +174,20 @@ func (w *simWorld) agree(n *simNode, mutation []byte) error {
 	return errors.Join(errs...)
 }
 
-// add adds the newest state to the log. changes says whether files under /ctl may have changed.
-func (c *simCluster) add(now int, changes bool) {
+// add adds the newest state to the log. ofNodes says whether slots or entries of nodes may have
+// changed, and ofCtl whether any files under /ctl may have.
+func (c *simCluster) add(now int, ofNodes, ofCtl bool) {
 	v := c.st.View()
 	next := &simState{view: v, at: now}
-	if changes {
+	switch {
+	case ofNodes:
 		next.state, next.serving, next.about = recovery.StateOf(v), recovery.IsServing(v), aboutNodes(v)
-	} else {
+	case ofCtl: // above all, reports of journals
+		about, status := *c.last().about, recovery.StatusOf(v)
+		status.Members, status.Spares, status.Free = about.status.Members, about.status.Spares, about.status.Free
+		about.status = status
+		next.state, next.serving, next.about = recovery.StateOf(v), status.Serving, &about
+	default:
 		last := c.last()
 		next.state, next.serving, next.about = last.state, last.serving, last.about
 		if recovery.IsRecorded(v) {
@@ -247,7 +254,7 @@ func (w *simWorld) beginCluster(id string, from simTree, st *store.Store, files 
 			w.fail("%s: %v", f.Path, err)
 		}
 	}
-	c.add(w.Now, true)
+	c.add(w.Now, true, true)
 	c.configs = []simConfig{{at + 1, c.last().about.members}}
 	return c
 }

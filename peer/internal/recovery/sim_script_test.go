@@ -293,9 +293,9 @@ func scriptLeave(w *simWorld, h []*simHost) {
 func scriptSiblings(w *simWorld, h []*simHost) {
 	a, b, c, d := h[0], h[1], h[2], h[3]
 	w.off(a)
-	w.until(func() bool { return hasGroups(b, 2, d) && inForce(b, 3) })
+	w.until(func() bool { return len(b.disk.state().Groups) == 2 && len(c.disk.state().Groups) == 2 })
 	b.keeps, c.keeps = false, false
-	w.until(func() bool { return hasGroups(b, 1, d) && d.disk.of != nil && len(d.disk.state().Groups) == 1 })
+	w.until(func() bool { return hasGroups(b, 1, d) && inForce(b, 3) && len(d.disk.state().Groups) == 1 })
 	w.off(b, c, d)
 	w.on(a, b, c)
 	b.keeps = false
@@ -327,6 +327,7 @@ func scriptOneRound(w *simWorld, h []*simHost) {
 	w.apart(a)
 	w.off(a, b)
 	w.on(a, b)
+	b.keeps = false // after a newer report, its early answer would count as one of a journal that has gone back
 	early := w.reply(b.node, a.node)
 	w.until(func() bool {
 		return b.node.tree.of != nil && inForce(b, 5) && slices.Contains(b.node.tree.now().about.members, b.node.id)
@@ -334,6 +335,7 @@ func scriptOneRound(w *simWorld, h []*simHost) {
 	w.off(c)
 	w.on(c)
 	w.apart()
+	a.node.asked = w.Now
 	w.decide(a.node, []recovery.Reply{w.reply(a.node, a.node), early, w.reply(c.node, a.node)})
 	w.wait()
 }

@@ -292,7 +292,7 @@ func newSimWorld(seed uint64, p simPlan) *simWorld {
 	}
 
 	c := w.beginCluster("cluster0", simTree{}, st, files)
-	c.add(0, true)
+	c.add(0, true, true)
 	for _, h := range w.hosts {
 		h.node.tree = simTree{c, 1}
 		if h.place < p.slots {

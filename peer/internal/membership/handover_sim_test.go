@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -53,14 +54,7 @@ type leaveRev struct {
 
 func (r *leaveRev) clone() *leaveRev {
 	c := *r
-	c.slots = slices.Clone(r.slots)
-	c.at, c.leaving = make(map[string]int), make(map[string]int64)
-	for id, place := range r.at {
-		c.at[id] = place
-	}
-	for id, rev := range r.leaving {
-		c.leaving[id] = rev
-	}
+	c.slots, c.at, c.leaving = slices.Clone(r.slots), maps.Clone(r.at), maps.Clone(r.leaving)
 	return &c
 }
 
@@ -145,11 +139,13 @@ func (w *leaveWorld) latest() *leaveRev { return w.revs[len(w.revs)-1] }
 
 func (w *leaveWorld) up(n *leaveNode) bool { return n != nil && !n.dead && n.away <= w.now }
 
+// node returns the process with an id, or nil if it has ended. The id begins with its place.
 func (w *leaveWorld) node(id string) *leaveNode {
-	for _, n := range w.at {
-		if n != nil && n.id == id {
-			return n
-		}
+	if id == "" {
+		return nil
+	}
+	if n := w.at[id[0]-'A']; n != nil && n.id == id {
+		return n
 	}
 	return nil
 }
@@ -273,7 +269,7 @@ func (w *leaveWorld) live(n *leaveNode) {
 	case n.out != nil:
 		w.leave(n)
 	case n.applied < len(w.revs)-1:
-	case last.at[n.id] != n.place || !registeredIn(last, n.id):
+	case !registeredIn(last, n.id):
 		w.commit(n, func(r *leaveRev) { r.at[n.id] = n.place })
 	default:
 		w.tend(n, last)

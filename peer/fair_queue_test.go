@@ -196,8 +196,8 @@ func TestFairQueueDoesNotGrow(t *testing.T) {
 func TestFairQueueRoomForInteractive(t *testing.T) {
 	for _, size := range []int{1, 1 << 20} {
 		var q fairQueue
-		heavy := &someone{0}
-		for q.push(0, server.Proposal{To: heavy, Mutation: make([]byte, size)}) {
+		heavy, mutation := &someone{0}, make([]byte, size)
+		for q.push(0, server.Proposal{To: heavy, Mutation: mutation}) {
 		}
 		light := &someone{1}
 		pushAll(t, &q, light, 0, maxInteractive)

@@ -28,6 +28,28 @@ func together(t *testing.T, n int, f func(i int) error) {
 	}
 }
 
+// ephemeralCluster starts members with n ephemeral files, of which file names the i-th. If
+// linksOnly is set, only their links exist. It restores them, which costs a part of writing them.
+func ephemeralCluster(t *testing.T, members, n int, linksOnly bool, file func(int) (path, owner string)) []*running {
+	t.Helper()
+	files := func(yield func(store.File, error) bool) {
+		more := yield(store.File{Path: ctl.Format, Value: []byte(ctl.FormatText(store.Format, store.Format))}, nil)
+		for i := 0; more && i < n; i++ {
+			path, session := file(i)
+			more = yield(store.File{Path: ctl.Links + path, Value: []byte(session)}, nil) &&
+				(linksOnly || yield(store.File{Path: path}, nil))
+		}
+	}
+
+	return cluster(t, members, func(attach ...string) Config {
+		cfg := testConfig(attach...)
+		if len(attach) == 0 {
+			cfg.Restore = &Restore{Rev: 1000, Files: files}
+		}
+		return cfg
+	})
+}
+
 // Many sessions that fall silent at once end after one session time, and not lot by lot. The time
 // in which the members end some of them does not count as a pause. If there is a single member, no
 // other can act for it.
@@ -41,17 +63,13 @@ func TestManySessionsExpireAtOnce(t *testing.T) {
 
 func expireMany(t *testing.T, members int) {
 	const lease, n, files = 2 * time.Second, 700, 20
-	nodes := leased(t, members, lease)
-	c := nodes[0].dial(t)
-	together(t, n, func(i int) error {
-		tx, name := new(client.Txn), fmt.Sprint("s", i)
-		for k := range files { // as ESETs do
-			tx.Set(fmt.Sprintf("/e/%s/%d", name, k), client.Missing, nil)
-			tx.Set(fmt.Sprintf("/ctl/link/e/%s/%d", name, k), client.Missing, []byte(name))
-		}
-		_, err := c.Commit(t.Context(), tx)
-		return err
+	nodes := ephemeralCluster(t, members, n*files, false, func(i int) (path, session string) {
+		session = fmt.Sprint("s", i/files)
+		return fmt.Sprintf("/e/%s/%d", session, i%files), session
 	})
+	c := nodes[0].dial(t)
+	setLease(t, c, lease)
+	assert.T(t, here(nodes[0], "/e/s0/0"))
 
 	together(t, n, func(i int) error { // as CHECKINs do
 		_, err := c.Set(t.Context(), fmt.Sprint("/ctl/sess/s", i), client.Clobber, nil)
@@ -77,16 +95,12 @@ func expireMany(t *testing.T, members int) {
 // all the time. To clear away what those left takes a while; that is no sleep.
 func TestExpiryWhileClearing(t *testing.T) {
 	const lease, links = proto.MinLease, 400_000
-	nodes := leased(t, 1, lease)
-	c := nodes[0].dial(t)
-	together(t, links/client.MostSteps, func(i int) error {
-		tx := new(client.Txn)
-		for k := range client.MostSteps {
-			tx.Set(fmt.Sprintf("/ctl/link/services/%d/%d", i, k), client.Missing, []byte("somebody"))
-		}
-		_, err := c.Commit(t.Context(), tx)
-		return err
+	nodes := ephemeralCluster(t, 1, links, true, func(i int) (path, session string) {
+		return fmt.Sprintf("/services/%03d/%04d", i/1000, i%1000), "somebody"
 	})
+	c := nodes[0].dial(t)
+	setLease(t, c, lease)
+	assert.T(t, here(nodes[0], "/ctl/link/services/399/0999"))
 
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -193,17 +207,11 @@ func TestDirectoryOfSessionsBlocksNoName(t *testing.T) {
 // each of those takes a revision and a place in the history.
 func TestOneMemberClears(t *testing.T) {
 	const files = 20_000
-	nodes := cluster(t, 3, testConfig) // whose small window makes it take some seconds
+	nodes := ephemeralCluster(t, 3, files, false, func(i int) (path, session string) {
+		return fmt.Sprintf("/e/%02d/%03d", i/500, i%500), "s"
+	})
 	c := nodes[0].dial(t)
-	for i := range files / (client.MostSteps / 2) {
-		tx := new(client.Txn)
-		for k := range client.MostSteps / 2 {
-			tx.Set(fmt.Sprintf("/e/%d/%d", i, k), client.Missing, nil)
-			tx.Set(fmt.Sprintf("/ctl/link/e/%d/%d", i, k), client.Missing, []byte("s"))
-		}
-		_, err := c.Commit(t.Context(), tx)
-		assert.Equal(t, nil, err)
-	}
+	assert.T(t, here(nodes[0], "/e/00/000"))
 
 	_, err := c.Set(t.Context(), "/ctl/sess/s", client.Missing, nil)
 	assert.Equal(t, nil, err)
@@ -224,6 +232,7 @@ func TestOneMemberClears(t *testing.T) {
 	})
 	t.Logf("%d files in %v, with %d failed transactions", files, time.Since(begun), failed)
 	assert.T(t, failed < files/100, failed)
+	assert.T(t, !here(nodes[0], "/e"))
 }
 
 // The note of a session's end stays until all files of the session are deleted, even if a client

@@ -20,10 +20,14 @@ import (
 func leased(t *testing.T, n int, lease time.Duration) []*running {
 	t.Helper()
 	nodes := cluster(t, n, testConfig)
-	c := nodes[0].dial(t)
+	setLease(t, nodes[0].dial(t), lease)
+	return nodes
+}
+
+func setLease(t *testing.T, c *client.Client, lease time.Duration) {
+	t.Helper()
 	_, err := c.Set(t.Context(), ctl.Lease, store.Clobber, []byte(lease.String()))
 	assert.Equal(t, nil, err)
-	return nodes
 }
 
 // alive renews a session through any node that answers until the context ends. It does so on each

@@ -12,19 +12,21 @@ import (
 
 // Status returns the state of this node, and of the members as this node sees them.
 func (n *node) Status(ctx context.Context) (*proto.Status, error) {
-	s, ok := askLoop(ctx, n, (*loop).status)
+	recovery := n.recovery.Status()
+	s, ok := askLoop(ctx, n, func(l *loop) *proto.Status { return l.status(recovery) })
 	if !ok {
 		return nil, cmp.Or(ctx.Err(), server.ErrReadonly) // or the node has ended
 	}
-	s.LeaseMS, s.Recovery = leaseLeft(n.lease.Load(), n.now()), n.recovery.Status()
+	s.LeaseMS = leaseLeft(n.lease.Load(), n.now())
 	if !s.Member {
 		s.Recovery.Spare = n.members.Reason()
 	}
 	return s, nil
 }
 
-// status returns the part of the status that takes the loop no time.
-func (l *loop) status() *proto.Status {
+// status returns what the loop knows of the status. It completes the part about recovery.
+func (l *loop) status(recovery *proto.RecoveryStatus) *proto.Status {
+	recovery.Awaits = l.survivor.awaits
 	info := l.machine.Info()
 	s := &proto.Status{
 		ID:       l.me.ID,
@@ -38,6 +40,7 @@ func (l *loop) status() *proto.Status {
 		Quorum:   info.Quorum,
 		Waiting:  l.clients.queue.n,
 		Proposed: l.clients.open.n,
+		Recovery: recovery,
 	}
 
 	for _, m := range info.Members {

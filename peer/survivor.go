@@ -91,7 +91,6 @@ func (l *loop) setAwaits(members []string) {
 		return
 	}
 	l.survivor.awaits = awaits
-	l.node.recovery.SetAwaits(awaits)
 	if awaits == "" {
 		l.cfg.Log.Info("no longer waiting for members")
 		return

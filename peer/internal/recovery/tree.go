@@ -308,21 +308,15 @@ type lostRevs struct{ after, before int64 }
 func LostIn(v store.View) (lost Lost) {
 	text, _ := v.Get(ctl.Lost)
 	for line := range strings.Lines(string(text)) {
-		after, before, _ := strings.Cut(strings.TrimSpace(line), " ")
-		l, err := parseLost(after, before)
-		if err == nil {
-			lost = append(lost, l)
+		first, second, _ := strings.Cut(strings.TrimSpace(line), " ")
+		after, err := strconv.ParseInt(first, 10, 64)
+		before, err2 := strconv.ParseInt(second, 10, 64)
+		if err == nil && err2 == nil {
+			lost = append(lost, lostRevs{after, before})
 		}
 	}
 	slices.SortFunc(lost, func(a, b lostRevs) int { return cmp.Compare(a.before, b.before) })
 	return lost
-}
-
-func parseLost(after, before string) (l lostRevs, err error) {
-	if l.after, err = strconv.ParseInt(after, 10, 64); err == nil {
-		l.before, err = strconv.ParseInt(before, 10, 64)
-	}
-	return l, err
 }
 
 // Has reports whether a revision is lost.

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/recoverytext"
@@ -28,22 +27,15 @@ type Reporter struct {
 
 	ages   Ages
 	logged logged
-	awaits atomic.Pointer[string]
 }
 
-// SetAwaits sets the addresses of the members for which this node waits: see proto.RecoveryStatus.
-func (r *Reporter) SetAwaits(members string) { r.awaits.Store(&members) }
-
-// Status returns the part of the node's status about recovery.
+// Status returns the part of the node's status about recovery, without Awaits and Spare.
 func (r *Reporter) Status() *proto.RecoveryStatus {
 	now := time.Duration(r.Now())
 	s := Describe(r.Store.View(), func(rev int64) time.Duration { return r.ages.SinceAfter(rev, now) })
 	s.Journal = r.Journal
 	if r.Own != nil {
 		s.Own = r.Own()
-	}
-	if awaits := r.awaits.Load(); awaits != nil {
-		s.Awaits = *awaits
 	}
 	return s
 }

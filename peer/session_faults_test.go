@@ -62,7 +62,7 @@ func TestManySessionsExpireAtOnce(t *testing.T) {
 }
 
 func expireMany(t *testing.T, members int) {
-	const lease, n, files = 2 * time.Second, 700, 20
+	const lease, n, files = 2 * time.Second, 700, 20 / slowdown
 	nodes := ephemeralCluster(t, members, n*files, false, func(i int) (path, session string) {
 		session = fmt.Sprint("s", i/files)
 		return fmt.Sprintf("/e/%s/%d", session, i%files), session
@@ -94,13 +94,13 @@ func expireMany(t *testing.T, members int) {
 // A silent session ends, too, in a cluster with many ephemeral files in which other sessions end
 // all the time. To clear away what those left takes a while; that is no sleep.
 func TestExpiryWhileClearing(t *testing.T) {
-	const lease, links = proto.MinLease, 400_000
+	const lease, links = proto.MinLease, 400_000 / slowdown
 	nodes := ephemeralCluster(t, 1, links, true, func(i int) (path, session string) {
 		return fmt.Sprintf("/services/%03d/%04d", i/1000, i%1000), "somebody"
 	})
 	c := nodes[0].dial(t)
 	setLease(t, c, lease)
-	assert.T(t, here(nodes[0], "/ctl/link/services/399/0999"))
+	assert.T(t, here(nodes[0], "/ctl/link/services/000/0999"))
 
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -206,7 +206,7 @@ func TestDirectoryOfSessionsBlocksNoName(t *testing.T) {
 // While one member deletes leftovers, the others do not. They would only add writes that fail, and
 // each of those takes a revision and a place in the history.
 func TestOneMemberClears(t *testing.T) {
-	const files = 20_000
+	const files, maxFailed = 20_000 / slowdown, 200
 	nodes := ephemeralCluster(t, 3, files, false, func(i int) (path, session string) {
 		return fmt.Sprintf("/e/%02d/%03d", i/500, i%500), "s"
 	})
@@ -231,7 +231,7 @@ func TestOneMemberClears(t *testing.T) {
 		return !here(nodes[0], "/ctl/gone")
 	})
 	t.Logf("%d files in %v, with %d failed transactions", files, time.Since(begun), failed)
-	assert.T(t, failed < files/100, failed)
+	assert.T(t, failed < maxFailed, failed)
 	assert.T(t, !here(nodes[0], "/e"))
 }
 

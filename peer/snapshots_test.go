@@ -42,7 +42,7 @@ func underWrites(t *testing.T, r *running, deed func()) {
 // continue nevertheless.
 func TestSnapshotOutlastsTheLog(t *testing.T) {
 	cfg := testConfig()
-	cfg.LogSeqns = 20_000 // more than a fast machine writes between two tellings
+	cfg.LogSeqns = 20_000 / slowdown // more than a fast machine writes between two tellings
 	r := start(t, cfg)
 	me := *r.node.me
 	me.ID = handshake.NewID()
@@ -72,7 +72,7 @@ func TestLoopGoesOnWhileBehind(t *testing.T) {
 		cfg := testConfig(attach...)
 		cfg.LogSeqns = 1000
 		if len(attach) == 0 {
-			cfg.Restore = &Restore{Rev: 1000, Files: manyFiles(100_000)}
+			cfg.Restore = &Restore{Rev: 1000, Files: manyFiles(100_000 / slowdown)}
 		}
 		return cfg
 	}

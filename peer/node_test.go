@@ -54,20 +54,22 @@ func TestOneNode(t *testing.T) {
 
 // A quiet cluster's log stands still but for the pulse.
 func TestQuiet(t *testing.T) {
-	quiet := func(attach ...string) Config {
-		cfg := testConfig(attach...)
-		cfg.Pulse = time.Hour
-		return cfg
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		quiet := func(attach ...string) Config {
+			cfg := testConfig(attach...)
+			cfg.Pulse = time.Hour
+			return cfg
+		}
 
-	nodes := cluster(t, 3, quiet)
-	rev := func() int64 { return nodes[0].Store.View().Rev() }
-	before := int64(0)
-	until(t, "the log to stand still", func() bool {
-		last := before
-		before = rev()
-		time.Sleep(100 * time.Millisecond)
-		return before == last && rev() == last
+		nodes := cluster(t, 3, quiet)
+		rev := func() int64 { return nodes[0].Store.View().Rev() }
+		before := int64(0)
+		until(t, "the log to stand still", func() bool {
+			last := before
+			before = rev()
+			time.Sleep(100 * time.Millisecond)
+			return before == last && rev() == last
+		})
 	})
 }
 

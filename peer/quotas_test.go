@@ -55,45 +55,47 @@ func fill(t *testing.T, nodes []*running, dir string, size int) (made int64) {
 // Writers at three members and a follower fill the store. Then it only takes writes that do not
 // make it larger, and those of the cluster itself. It takes all writes again when there is room.
 func TestFull(t *testing.T) {
-	nodes := cluster(t, 3, small)
-	nodes = append(nodes, start(t, small(nodes[0].Started.Addr)))
-	const size = 10_000
-	made := fill(t, nodes, "/f", size)
-	fill(t, nodes, "/rest", 0)
-	for _, r := range nodes {
-		assert.Equal(t, nil, r.Local.Sync(t.Context()))
-		used := r.Store.Sizes().Bytes
-		under := int64(len(nodes)) * 4 * (size + 200) // the writes that all writers can have in progress
-		assert.T(t, used > 1<<20-400 && used < 1<<20+under, used)
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := cluster(t, 3, small)
+		nodes = append(nodes, start(t, small(nodes[0].Started.Addr)))
+		const size = 10_000
+		made := fill(t, nodes, "/f", size)
+		fill(t, nodes, "/rest", 0)
+		for _, r := range nodes {
+			assert.Equal(t, nil, r.Local.Sync(t.Context()))
+			used := r.Store.Sizes().Bytes
+			under := int64(len(nodes)) * 4 * (size + 200) // the writes that all writers can have in progress
+			assert.T(t, used > 1<<20-400 && used < 1<<20+under, used)
+		}
 
-	for _, r := range nodes {
-		c := r.dial(t)
-		_, err := c.Set(t.Context(), "/f/0-0-0", client.Clobber, make([]byte, size))
-		assert.Equal(t, nil, err)
-		_, err = c.Set(t.Context(), "/f/0-0-0", client.Clobber, make([]byte, 2*size))
-		assert.T(t, errors.Is(err, client.ErrQuota), err)
-		assert.T(t, strings.Contains(err.Error(), "over quota: the store has "), err)
-		_, err = c.Commit(t.Context(), new(client.Txn).Set("/f/new", client.Missing, make([]byte, size)))
-		assert.T(t, errors.Is(err, client.ErrQuota), err)
-		s, err := c.NewSession(t.Context())
-		assert.Equal(t, nil, err)
-		_, err = s.Set(t.Context(), "/f/new", client.Missing, make([]byte, size))
-		assert.T(t, errors.Is(err, client.ErrQuota), err)
-		_, err = s.Lock(t.Context(), "/locks/import") // it says so, and does not wait
-		assert.T(t, errors.Is(err, client.ErrQuota), err)
-		assert.Equal(t, nil, s.Close(t.Context()))
-		pulse := r.file(ctl.NodeFile(r.ID, ctl.Applied))
-		until(t, "a pulse", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Applied)) != pulse })
-	}
+		for _, r := range nodes {
+			c := r.dial(t)
+			_, err := c.Set(t.Context(), "/f/0-0-0", client.Clobber, make([]byte, size))
+			assert.Equal(t, nil, err)
+			_, err = c.Set(t.Context(), "/f/0-0-0", client.Clobber, make([]byte, 2*size))
+			assert.T(t, errors.Is(err, client.ErrQuota), err)
+			assert.T(t, strings.Contains(err.Error(), "over quota: the store has "), err)
+			_, err = c.Commit(t.Context(), new(client.Txn).Set("/f/new", client.Missing, make([]byte, size)))
+			assert.T(t, errors.Is(err, client.ErrQuota), err)
+			s, err := c.NewSession(t.Context())
+			assert.Equal(t, nil, err)
+			_, err = s.Set(t.Context(), "/f/new", client.Missing, make([]byte, size))
+			assert.T(t, errors.Is(err, client.ErrQuota), err)
+			_, err = s.Lock(t.Context(), "/locks/import") // it says so, and does not wait
+			assert.T(t, errors.Is(err, client.ErrQuota), err)
+			assert.Equal(t, nil, s.Close(t.Context()))
+			pulse := r.file(ctl.NodeFile(r.ID, ctl.Applied))
+			until(t, "a pulse", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Applied)) != pulse })
+		}
 
-	c := nodes[3].dial(t)
-	for f, err := range c.Walk(t.Context(), "/f/*") {
-		assert.Equal(t, nil, err)
-		assert.Equal(t, nil, c.Del(t.Context(), f.Path, f.Rev))
-	}
-	again := fill(t, nodes, "/g", size)
-	assert.T(t, again > made-16 && again < made+16, made, again)
+		c := nodes[3].dial(t)
+		for f, err := range c.Walk(t.Context(), "/f/*") {
+			assert.Equal(t, nil, err)
+			assert.Equal(t, nil, c.Del(t.Context(), f.Path, f.Rev))
+		}
+		again := fill(t, nodes, "/g", size)
+		assert.T(t, again > made-16 && again < made+16, made, again)
+	})
 }
 
 // A directory's quota is that of the cluster, whatever each node's bound, and changes while it

@@ -455,54 +455,56 @@ func TestParkedGrants(t *testing.T) {
 // A member was cut off before recovery was turned on, and the others have recovered the cluster
 // since. It gives up its tree when it meets one of them.
 func TestCutOffBeforeRecovery(t *testing.T) {
-	seeds := freeAddrs(t, 2)
-	cfg := seekerConfig(seeds[0], seeds, 2)
-	cfg.Log = slog.New(slog.DiscardHandler)
-	gaveUp, served := make(chan error, 1), make(chan Started, 1)
-	cfg.GivesUp = func(why error) { gaveUp <- why }
-	cfg.Ready = func(s Started) { served <- s }
-	life, stop := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- Run(life, cfg) }()
-	defer func() {
-		stop()
-		assert.Equal(t, nil, <-ended)
-	}()
+	inVirtualTime(t, func(t *testing.T) {
+		seeds := freeAddrs(t, 2)
+		cfg := seekerConfig(seeds[0], seeds, 2)
+		cfg.Log = slog.New(slog.DiscardHandler)
+		gaveUp, served := make(chan error, 1), make(chan Started, 1)
+		cfg.GivesUp = func(why error) { gaveUp <- why }
+		cfg.Ready = func(s Started) { served <- s }
+		life, stop := context.WithCancel(nodeContext(t))
+		ended := make(chan error, 1)
+		go func() { ended <- Run(life, cfg) }()
+		defer func() {
+			stop()
+			assert.Equal(t, nil, <-ended)
+		}()
 
-	other := start(t, seekerConfig(seeds[1], seeds, 2))
-	<-served
-	until(t, "both are members", func() bool { return len(other.members()) == 2 })
-	root := other.file(ctl.ID)
-	other.kill(t)
-	l, err := testnet.Listen(nodeContext(t), seeds[1])
-	assert.Equal(t, nil, err)
-	defer l.Close()
+		other := start(t, seekerConfig(seeds[1], seeds, 2))
+		<-served
+		until(t, "both are members", func() bool { return len(other.members()) == 2 })
+		root := other.file(ctl.ID)
+		other.kill(t)
+		l, err := testnet.Listen(nodeContext(t), seeds[1])
+		assert.Equal(t, nil, err)
+		defer l.Close()
 
-	next := recovery.State{
-		Root:    root,
-		Cluster: "NEXT",
-		First:   1 << 60,
-		Rev:     1 << 60,
-		Groups:  []recovery.JournalGroup{{"A", "B"}},
-	}
+		next := recovery.State{
+			Root:    root,
+			Cluster: "NEXT",
+			First:   1 << 60,
+			Rev:     1 << 60,
+			Groups:  []recovery.JournalGroup{{"A", "B"}},
+		}
 
-	go answerHellos(l,
-		&handshake.Identity{
-			ID:      handshake.NewID(),
-			Cluster: DefaultCluster,
-			Alpha:   512,
-			Addr:    l.Addr().String(),
-			Secrets: access.Open(),
-			Stage:   proto.Stage_TREE,
-			Offer: func(*proto.Hello) *proto.Offer {
-				return &proto.Offer{Quorum: true, State: handshake.EncodeState(next)}
-			},
-		})
+		go answerHellos(l,
+			&handshake.Identity{
+				ID:      handshake.NewID(),
+				Cluster: DefaultCluster,
+				Alpha:   512,
+				Addr:    l.Addr().String(),
+				Secrets: access.Open(),
+				Stage:   proto.Stage_TREE,
+				Offer: func(*proto.Hello) *proto.Offer {
+					return &proto.Offer{Quorum: true, State: handshake.EncodeState(next)}
+				},
+			})
 
-	select {
-	case why := <-gaveUp:
-		assert.T(t, errors.Is(why, errContinued), why)
-	case <-time.After(patience):
-		t.Fatal("it keeps its tree")
-	}
+		select {
+		case why := <-gaveUp:
+			assert.T(t, errors.Is(why, errContinued), why)
+		case <-time.After(patience):
+			t.Fatal("it keeps its tree")
+		}
+	})
 }

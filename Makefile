@@ -15,6 +15,7 @@ TEST := test -vet=off -timeout 30m
 # Long tests in which one goroutine works at a time. The race detector finds nothing in them, and `make unit` runs them.
 SERIAL := Model|ModelCrowded|ModelRanges|IndexModel|Arrivals|ListingsFollowChanges|Fork|GlobRandom|FileList|HandOverSimulated
 SERIAL := $(SERIAL)|WatchModel|LogModel|IndexAsksFew|\w+AmongDeletedOnes|HoldsForAll\w+|KnowsLastChange|DeletionMark
+SERIAL := $(SERIAL)|HandOverRulesAreNeeded|ApplierModel|FairQueue\w+|Overload
 
 # The tests of doozer-etcd that run most goroutines, without the long ones.
 ETCD_RACY := Feed|Lease|Lock|Login|Metrics|Shutdown|WatchEnds|WatchOf|WatchWithout

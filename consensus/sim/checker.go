@@ -28,8 +28,6 @@ type checker struct {
 	addrs   uint64   // the nodes that have an address there
 	configs []config // ascending; they cover all seqns above base
 	ballots []ballot
-	places  []int64 // for each operation: the seqn of its mutation, or 0
-	latest  []*op   // for each node: the latest write of its clients that is in the log
 	buf     []store.Event
 }
 
@@ -159,6 +157,7 @@ func (k *checker) appendToLog(n *node, s int64, v []byte) {
 	}
 
 	k.buf = events
+	k.c.ops[mut.id-1].loggedCode = code
 	k.log = append(k.log, record{id: mut.id, code: code, rev: s, sum: k.model.sum, events: len(k.events)})
 	if mut.changesMembers() {
 		k.addrs = k.c.registeredNodes(k.model.get)
@@ -195,13 +194,10 @@ func (k *checker) checkValidity(n *node, s int64, v []byte) {
 		return
 	}
 
-	for len(k.places) < len(k.c.ops) {
-		k.places = append(k.places, 0)
-	}
 	o := k.c.ops[id-1]
-	switch before := k.places[id-1]; {
-	case before != 0:
-		k.c.fail("validity: #%d is applied at %d and again at %d", id, before, s)
+	switch {
+	case o.loggedAt != 0:
+		k.c.fail("validity: #%d is applied at %d and again at %d", id, o.loggedAt, s)
 	case !o.begun || o.read || !bytes.Equal(o.bytes, v):
 		k.c.fail("validity: %s applies %q at %d, which nobody proposed", n.id, v, s)
 	case o.status == consensus.Readonly && o.end != 0:
@@ -209,17 +205,8 @@ func (k *checker) checkValidity(n *node, s int64, v []byte) {
 	case s <= o.floor:
 		k.c.fail("order: #%d is applied at %d, but %d had been shown when it was proposed", id, s, o.floor)
 	}
-	k.places[id-1] = s
+	o.loggedAt = s
 	k.checkOrder(s, o)
-}
-
-// fateOf returns the seqn at which o's mutation is in the log, and its result.
-func (k *checker) fateOf(o *op) (seqn int64, code int32) {
-	if int(o.key) >= len(k.places) || k.places[o.key] == 0 {
-		return 0, 0
-	}
-	seqn = k.places[o.key]
-	return seqn, k.at(seqn).code
 }
 
 // checkAnswer checks an answer of n to a client.
@@ -237,8 +224,8 @@ func (k *checker) checkAnswer(n *node, o *op) {
 	case o.status == consensus.OK:
 		k.checkAcknowledged(n, o)
 	case o.status == consensus.Readonly:
-		if at, _ := k.fateOf(o); at != 0 {
-			k.c.fail("validity: #%d was applied at %d, and is refused", o.mut.id, at)
+		if o.loggedAt != 0 {
+			k.c.fail("validity: #%d was applied at %d, and is refused", o.mut.id, o.loggedAt)
 		}
 	case o.status != consensus.Unknown:
 		k.c.fail("%s: write %d ends with status %d", n.id, o.key, o.status)

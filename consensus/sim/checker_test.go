@@ -1,11 +1,14 @@
 package sim
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/anishathalye/porcupine"
 	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/store"
 )
@@ -225,7 +228,7 @@ func TestCheckerGoesOn(t *testing.T) {
 	assert.Equal(t, true, k.hasMajorities(0b1000, 10))
 }
 
-// TestRegisterHistory checks small histories of one register with porcupine.
+// TestRegisterHistory checks small histories of one register.
 func TestRegisterHistory(t *testing.T) {
 	write := func(id uint32, start, end, seqn int64) *op {
 		return &op{key: uint64(id - 1), mut: mutation{id: id, rev: clobber}, start: start, end: end, seqn: seqn}
@@ -235,7 +238,7 @@ func TestRegisterHistory(t *testing.T) {
 	}
 	cas := func(o *op, want int64, code int32) *op { o.mut.rev, o.code = want, code; return o }
 	del := func(o *op) *op { o.mut.op = opDel; return o }
-	lose := func(o *op) *op { o.status = consensus.Unknown; return o }
+	lose := func(o *op) *op { o.status, o.loggedAt = consensus.Unknown, 5; return o }
 	clears := func(o *op, code int32) *op { // writes another register, and deletes a range with this one
 		o.mut.arg, o.code = 1, code
 		o.mut.more = []store.Step{{Kind: store.DelRange, Path: "/", To: "b", Rev: clobber}}
@@ -309,12 +312,62 @@ func TestRegisterHistory(t *testing.T) {
 		},
 	}
 
-	fate := func(o *op) (int64, int32) { return 5, codeOK }
 	for _, tt := range tests {
-		steps := maxSearch
-		good := isLinearizable(registerHistory(tt.ops, 0, fate), &steps)
-		if good != tt.good {
-			t.Errorf("%s: linearizable: %v", tt.name, good)
-		}
+		assert.Equal(t, tt.good, isLinearizable(registerHistory(tt.ops, 0)), tt.name)
 	}
+}
+
+// TestLinearizableAgreesWithSearch compares the check with porcupine, which tries all orders.
+func TestLinearizableAgreesWithSearch(t *testing.T) {
+	type state struct {
+		reg  register
+		seqn int64 // of the last write
+	}
+	search := porcupine.Model{
+		Init: func() any { return state{} },
+		Step: func(before, input, _ any) (bool, any) {
+			st, a := before.(state), input.(access)
+			if a.seqn == 0 {
+				return a.fits(st.reg), st
+			}
+			return a.fits(st.reg) && a.seqn > st.seqn, state{a.reg, a.seqn}
+		},
+	}
+
+	r := rand.New(rand.NewPCG(1, 1))
+	verdicts := make(map[bool]int)
+	for range 3000 {
+		var ops []porcupine.Operation
+		history := drawHistory(r)
+		for _, a := range history {
+			ops = append(ops, porcupine.Operation{Input: a, Call: a.start, Return: a.end})
+		}
+		good := porcupine.CheckOperations(search, ops)
+		assert.Equal(t, good, isLinearizable(history), ops)
+		verdicts[good]++
+	}
+	assert.T(t, verdicts[true] > 500 && verdicts[false] > 500, verdicts)
+}
+
+// drawHistory returns a correct history, and moves some of its operations to other times. As in a
+// schedule, no operation starts at the time at which one ends.
+func drawHistory(r *rand.Rand) (history []access) {
+	var state register
+	for i := range int64(10) {
+		at := 10 * i
+		if chance(r, 0.2) {
+			at = r.Int64N(100)
+		}
+
+		a := access{start: 2 * (at - r.Int64N(20)), end: 2*(at+r.Int64N(20)) + 1, want: pick(r, clobber, r.Int64N(i+1))}
+		switch {
+		case chance(r, 0.5):
+			a.read, a.reg = true, state
+		case a.want == clobber || state.rev <= a.want:
+			state = pick(r, register{}, register{uint32(i), i + 1})
+			a.seqn, a.reg, a.end = i+1, state, pick(r, a.end, a.end, never)
+		}
+		history = append(history, a)
+	}
+	return history
 }

@@ -19,6 +19,9 @@ type op struct {
 	code       int32
 	got        [maxKeys]register
 	then       func(*op) // called with the answer
+
+	loggedAt   int64 // the seqn of its mutation in the checker's log, or 0
+	loggedCode int32 // its result there
 }
 
 // propose sends a mutation to a node, and calls then with the outcome. then may be nil.

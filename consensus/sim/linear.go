@@ -5,213 +5,92 @@ import (
 	"math"
 	"slices"
 
-	"github.com/anishathalye/porcupine"
-
 	"github.com/ha/doozer/consensus"
 )
 
-// regInput and regOutput are one operation on one register, for porcupine.
-type regInput struct {
-	read bool
-	cas  bool
-	want int64 // the highest revision with which a conditional write succeeds
-	prev int64 // the seqn of the write before this one, in the log
+// access is an operation on one register: a read, a write, or a write that failed.
+type access struct {
+	start, end int64
+	read       bool
+	seqn       int64    // of a write that succeeded; otherwise 0
+	want       int64    // of a write: the highest revision with which it succeeds
+	reg        register // the result of a read, or the state after a write
 }
-
-type regOutput struct {
-	failed bool     // a conditional write
-	reg    register // the result of a read, or the state after a write
-	seqn   int64    // of a write
-}
-
-// regState is a register, and the seqn of its last write.
-type regState struct {
-	reg  register
-	seqn int64
-}
-
-// regModel is a register whose writes must be in the order of the log. This is stricter than
-// linearizability alone, and finds mistakes much sooner.
-//
-// The search takes exponential time in the worst case. After the given number of steps and
-// comparisons it accepts the rest of the history. (A time limit would not do, because a seed must
-// always end in the same way.) This loses only a second check: the checker compares each operation
-// with the order of the log as it ends, a read with the tree at its revision and with what clients
-// had seen before, and a write with its seqn. Tally.Unfinished counts these cases.
-func regModel(steps *int) porcupine.Model {
-	step := func(state, input, output any) (bool, any) {
-		if *steps--; *steps < 0 {
-			return true, state
-		}
-		return state.(regState).after(input.(regInput), output.(regOutput))
-	}
-	same := func(a, b any) bool { // called for every earlier state
-		*steps--
-		return *steps >= 0 && a == b
-	}
-	return porcupine.Model{Init: func() any { return regState{} }, Step: step, Equal: same}
-}
-
-const maxSearch = 50000
 
 // never is the end of an operation without an answer.
 const never = math.MaxInt64
 
-// after returns the state after an operation, and whether it can have had this result.
-func (st regState) after(in regInput, out regOutput) (bool, regState) {
-	match := !in.cas || st.reg.rev <= in.want
-	switch {
-	case in.read:
-		return st.reg == out.reg, st
-	case out.failed:
-		return !match, st
+// fits reports whether the operation can have had its result at a register in that state.
+func (a *access) fits(state register) bool {
+	if a.read {
+		return a.reg == state
 	}
-	return match && in.prev == st.seqn, regState{out.reg, out.seqn}
+	succeeds := a.want == clobber || state.rev <= a.want
+	return succeeds == (a.seqn > 0)
 }
 
 // checkLinearizability checks the operations of a schedule, register by register.
 func (c *Cluster) checkLinearizability() {
 	for key := range uint8(c.p.Keys) {
-		steps := maxSearch
-		good := isLinearizable(registerHistory(c.ops, key, c.check.fateOf), &steps)
-		if steps < 0 {
-			c.tally.Unfinished++
-		}
-		if !good {
+		if !isLinearizable(registerHistory(c.ops, key)) {
 			c.fail("linearizability: the history of register %d is not linearizable", key)
-			return
 		}
 	}
 }
 
-// isLinearizable reports whether a history is linearizable, as far as that number of steps can
-// show.
-func isLinearizable(history []porcupine.Operation, steps *int) bool {
-	return narrowHistory(history) &&
-		(isInOrder(history) || porcupine.CheckOperations(regModel(steps), dropImplied(history)))
-}
-
-// isInOrder reports whether the results are correct in the order in which the operations started.
-// As this is a possible order, the history is linearizable then, and needs no search. It sorts the
-// history.
-func isInOrder(history []porcupine.Operation) bool {
-	slices.SortStableFunc(history, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
-	st, good := regState{}, true
-	for i := range history {
-		if good, st = st.after(history[i].Input.(regInput), history[i].Output.(regOutput)); !good {
+// isLinearizable reports whether a history has an order that explains all results, in which no
+// operation follows one that started after its end, and whose writes are in the order of the log.
+// The last rule is stricter than linearizability alone, and finds mistakes much sooner.
+//
+// It also makes a search unnecessary. Reads and failed writes change nothing, so it is never wrong
+// to take one as soon as it fits. If none fits, only the next write of the log can follow.
+//
+// The function overwrites the history.
+func isLinearizable(history []access) bool {
+	slices.SortFunc(history, func(a, b access) int { return cmp.Compare(a.seqn, b.seqn) })
+	var state register
+	for len(history) > 0 {
+		firstEnd := slices.MinFunc(history, func(a, b access) int { return cmp.Compare(a.end, b.end) }).end
+		possible := func(a access) bool { return a.start < firstEnd && a.fits(state) }
+		next := slices.IndexFunc(history, func(a access) bool { return a.seqn > 0 || possible(a) })
+		if next < 0 || !possible(history[next]) {
 			return false
 		}
+
+		if history[next].seqn > 0 {
+			state = history[next].reg
+		}
+		history = slices.Delete(history, next, next+1)
 	}
 	return true
 }
 
 // registerHistory returns the operations on one register. It leaves out operations without an
 // effect, writes that failed because of other registers, and reads without an answer. If a client
-// does not know the outcome of its write, fate returns it from the log. Such a write happened at
-// any time after its call.
-func registerHistory(ops []*op, key uint8, fate func(*op) (int64, int32)) []porcupine.Operation {
-	var out []porcupine.Operation
+// does not know the outcome of its write, the log has it. Such a write happened at any time after
+// its start.
+func registerHistory(ops []*op, key uint8) (history []access) {
 	for _, o := range ops {
 		known := o.end != 0 && o.status == consensus.OK
-		rec := porcupine.Operation{Call: o.start, Return: o.end}
+		part, writes := o.mut.partFor(key)
+		a, code := access{start: o.start, end: o.end, want: part.rev, seqn: o.seqn}, o.code
 		if !known {
-			rec.Return = never
+			a.end, a.seqn, code = never, o.loggedAt, o.loggedCode
 		}
 
-		part, writes := o.mut.partFor(key)
 		switch {
 		case o.read && known:
-			rec.Input, rec.Output = regInput{read: true}, regOutput{reg: o.got[key]}
-		case o.read, !writes:
+			a.read, a.seqn, a.reg = true, 0, o.got[key]
+		case o.read || !writes || a.seqn == 0:
 			continue
+		case code == codeOK:
+			a.reg = part.registerAfter(a.seqn)
+		case known && code == codeMismatch && o.mut.arg == key:
+			a.seqn = 0
 		default:
-			seqn, code := o.seqn, o.code
-			if !known {
-				seqn, code = fate(o)
-			}
-			failedHere := known && code == codeMismatch && o.mut.arg == key
-			if !known && seqn == 0 || code != codeOK && !failedHere {
-				continue
-			}
-			rec.Input = regInput{cas: part.rev != clobber, want: part.rev}
-			rec.Output = regOutput{failed: true}
-			if code == codeOK {
-				rec.Output = regOutput{reg: part.registerAfter(seqn), seqn: seqn}
-			}
+			continue
 		}
-		out = append(out, rec)
+		history = append(history, a)
 	}
-	return out
-}
-
-// The search for a linear order takes exponential time if many operations overlap. Most of them
-// have only one possible place. The functions below find it before the search.
-
-// narrowHistory sets the preceding write of each write. It also moves the start of each operation
-// to after those that it must follow: for a write, the preceding write and all reads that return
-// it; for a read, the write that it returns. It reports whether all operations still end after
-// their start.
-func narrowHistory(history []porcupine.Operation) bool {
-	var writes []*porcupine.Operation
-	reads := make(map[int64][]*porcupine.Operation) // by the revision that they return
-	for i := range history {
-		op := &history[i]
-		op.Call *= between
-		if op.Return < never {
-			op.Return *= between
-		}
-		if out := op.Output.(regOutput); out.seqn > 0 {
-			writes = append(writes, op)
-		} else if out.reg.rev > 0 {
-			reads[out.reg.rev] = append(reads[out.reg.rev], op)
-		}
-	}
-
-	slices.SortFunc(writes, func(a, b *porcupine.Operation) int {
-		return cmp.Compare(a.Output.(regOutput).seqn, b.Output.(regOutput).seqn)
-	})
-	good, earliest, prev := true, int64(0), int64(0)
-	follow := func(op *porcupine.Operation) int64 {
-		op.Call = max(op.Call, earliest)
-		good = good && op.Call < op.Return
-		return op.Call + 1
-	}
-
-	for _, w := range writes {
-		in, seqn := w.Input.(regInput), w.Output.(regOutput).seqn
-		in.prev, prev = prev, seqn
-		w.Input = in
-		earliest = follow(w)
-		last := earliest
-		for _, r := range reads[seqn] {
-			last = max(last, follow(r))
-		}
-		earliest = last
-	}
-	return good
-}
-
-// between is the number of points in time that narrowHistory has between two of the original ones.
-const between = 1 << 20
-
-// dropImplied removes operations that follow from others. If a read, or a failed write, lasts
-// longer than another operation that left the register in a suitable state, it may have happened
-// right after that one.
-func dropImplied(history []porcupine.Operation) []porcupine.Operation {
-	slices.SortStableFunc(history, func(a, b porcupine.Operation) int {
-		return cmp.Compare(a.Return, b.Return)
-	})
-	out := history[:0]
-	for _, op := range history {
-		in, shows := op.Input.(regInput), op.Output.(regOutput)
-		implied := func(o porcupine.Operation) bool {
-			left := o.Output.(regOutput)
-			fits := in.read && left.reg == shows.reg || shows.failed && left.reg.rev > in.want
-			return fits && !left.failed && op.Call <= o.Call && o.Return <= op.Return
-		}
-		if !slices.ContainsFunc(out, implied) {
-			out = append(out, op)
-		}
-	}
-	return out
+	return history
 }

@@ -42,6 +42,7 @@ type node struct {
 	applied  int64
 	settled  int64 // applied before the present run of the loop
 	writes   int64 // of its clients
+	latest   *op   // the latest of these that is in the log
 	dead     bool
 	stranger bool  // not a node of the cluster: see forge.go
 	asleep   int   // the number of faults that stop its loop

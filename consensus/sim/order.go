@@ -53,23 +53,20 @@ func (c *Cluster) noteCut(n *node) {
 // checkOrder checks that the write o, which is at the end of the log, was received after those of
 // the same node before it.
 func (k *checker) checkOrder(s int64, o *op) {
-	for len(k.latest) < len(k.c.nodes) {
-		k.latest = append(k.latest, nil)
-	}
 	if o.sent == 0 {
 		o.sent = k.c.now
 	}
 
-	last := k.latest[o.node.index]
+	last := o.node.latest
 	if last == nil || last.turn < o.turn {
-		k.latest[o.node.index] = o
+		o.node.latest = o
 		return
 	}
 
 	excused := o.end > 0 && o.answered <= last.sent || last.sent-o.received >= k.c.p.patience()
 	if k.c.p.Ordered && !excused && k.c.cutAt < o.received && !k.wasNominatedBelow(s, o.mut.id) {
 		k.c.fail("order: %s received #%d before #%d, and they are applied at %d and %d",
-			o.node.id, o.mut.id, last.mut.id, s, k.places[last.key])
+			o.node.id, o.mut.id, last.mut.id, s, last.loggedAt)
 	}
 }
 

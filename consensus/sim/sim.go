@@ -29,7 +29,9 @@ type Tally struct {
 	Leased        int // reads that were answered with a read lease
 	Events        int // changes that watchers saw
 	Snapshots     int // installed
-	Unfinished    int // registers whose history porcupine did not finish
+
+	// Unfinished is always 0: the check of linearizability decides every history.
+	Unfinished int
 }
 
 // Run runs the schedule of a seed. If trace is not nil, it receives a line for each event.
@@ -204,7 +206,6 @@ func (t *Tally) add(o *Tally) {
 	t.Leased += o.Leased
 	t.Events += o.Events
 	t.Snapshots += o.Snapshots
-	t.Unfinished += o.Unfinished
 }
 
 // Rate returns how many hours pass in simulated clusters in an hour of real time.

@@ -70,9 +70,8 @@ func report(t *testing.T, what string, sum Summary) {
 		what, sum.Schedules, sum.Live, sum.Steps, len(sum.Failed))
 	had := &sum.Tally
 	fmt.Printf("sim: %.2f hours of clusters in %.0f s, so %.0f in an hour; %d writes, %d reads (%d at once, with a read lease), "+
-		"%d changes watched, %d snapshots; porcupine gave up on %d histories\n",
-		sum.Time.Hours(), sum.Took.Seconds(), sum.Rate(), had.Writes, had.Reads, had.Leased, had.Events, had.Snapshots,
-		had.Unfinished)
+		"%d changes watched, %d snapshots\n",
+		sum.Time.Hours(), sum.Took.Seconds(), sum.Rate(), had.Writes, had.Reads, had.Leased, had.Events, had.Snapshots)
 	for _, res := range sum.Failed {
 		t.Errorf("%v\nreplay: go test ./consensus/... -run Sim -seed %d", res.Err, res.Seed)
 	}

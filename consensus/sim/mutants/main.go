@@ -20,7 +20,7 @@
 //	stale read       a read missed what was acknowledged, or shown to a reader, before it began
 //	tree             a node's files or their revisions differ from the log's
 //	watch            a watch missed a change, or returned one twice or out of order
-//	linearizability  no order explains the history of a register (porcupine)
+//	linearizability  no order explains the history of a register
 //	liveness, storm, hang
 //	                 the cluster does not continue after the faults, or does not come to rest
 //	assertion        the state machine checked itself

@@ -110,7 +110,7 @@ func (c *Cluster) disconnectAll(n *node) {
 // visitNode reads or writes at a node if it is not paused, while there are faults.
 func (c *Cluster) visitNode(n *node, read bool) {
 	switch {
-	case !c.faulty || n.dead || n.asleep > 0 || n.m == nil:
+	case !c.faulty || !n.isLive() || n.asleep > 0:
 	case read:
 		c.read(n, nil)
 	default:

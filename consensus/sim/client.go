@@ -32,7 +32,7 @@ func (c *Cluster) propose(n *node, mut mutation, then func(*op)) *op {
 	if c.trace != nil {
 		c.tracef("%s <- client %d: %v", n.id, o.key, o.mut)
 	}
-	c.addInput(n, input{kind: inOp, op: o})
+	c.addInput(n, input{op: o})
 	return o
 }
 
@@ -50,7 +50,7 @@ func (c *Cluster) read(n *node, then func(*op)) *op {
 		c.endOp(n, consensus.Done{Key: o.key, Read: true, Status: consensus.OK, Seqn: n.applied})
 		return o
 	}
-	c.addInput(n, input{kind: inOp, op: o})
+	c.addInput(n, input{op: o})
 	return o
 }
 
@@ -70,7 +70,9 @@ func (c *Cluster) startOp(n *node, now int64, o *op) {
 		n.m.Read(now, o.key)
 		return
 	}
-	c.noteReceived(o)
+
+	n.writes++
+	o.turn, o.received = n.writes, c.now
 	n.m.Propose(now, o.key, o.bytes)
 }
 

@@ -1,11 +1,11 @@
 package sim
 
 import (
-	"container/heap"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"slices"
+	"sort"
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
@@ -18,7 +18,7 @@ type Cluster struct {
 	rand   *rand.Rand
 	all    store.Glob // matches all files
 	now    int64
-	events eventQueue
+	events []event // the next one is the last
 	net    network
 	nodes  []*node
 	cutAt  int64    // when a node last lacked a connection
@@ -122,31 +122,29 @@ func (c *Cluster) indexOf(id consensus.ID) (int, bool) {
 	return i, i >= 0
 }
 
-// after calls fn when d has passed.
+// event is a function that is due at a virtual time.
+type event struct {
+	at int64
+	fn func()
+}
+
+// after calls fn when d has passed. Functions of the same time are called in the order in which
+// they were added. Most are due soon, so few events have to move.
 func (c *Cluster) after(d int64, fn func()) {
-	c.events.push(event{at: c.now + d, kind: evFunc, fn: fn})
+	at := c.now + d
+	i := sort.Search(len(c.events), func(i int) bool { return c.events[i].at <= at })
+	c.events = slices.Insert(c.events, i, event{at, fn})
 }
 
 // run handles events until virtual time t, until an error, or until stop returns true. stop may be
 // nil.
 func (c *Cluster) run(t int64, stop func() bool) {
-	for c.err == nil {
-		if at, ok := c.events.nextTime(); !ok || at > t {
-			break
-		}
-		e := c.events.pop()
+	for c.err == nil && len(c.events) > 0 && c.events[len(c.events)-1].at <= t {
+		e := c.events[len(c.events)-1]
+		c.events = c.events[:len(c.events)-1]
 		c.now = e.at
-		c.mixHash(uint64(e.at)<<8 | uint64(e.kind))
-		switch e.kind {
-		case evPacket:
-			c.deliverPacket(e.pkt)
-		case evTick:
-			c.tickNode(c.nodes[e.node])
-		case evWake:
-			c.runLoop(c.nodes[e.node])
-		case evFunc:
-			e.fn()
-		}
+		c.mixHash(uint64(e.at))
+		e.fn()
 
 		if c.p.MaxSteps > 0 && c.steps-c.ticks > c.p.MaxSteps {
 			c.fail("storm: %d steps, where some thousands are usual", c.steps-c.ticks)
@@ -175,7 +173,7 @@ func (c *Cluster) mixHash(x uint64) { c.hash = (c.hash ^ x) * 0x100000001b3 }
 func (c *Cluster) liveNodes() []*node {
 	var out []*node
 	for _, n := range c.nodes {
-		if !n.dead && n.m != nil {
+		if n.isLive() {
 			out = append(out, n)
 		}
 	}
@@ -202,64 +200,4 @@ func (c *Cluster) isViable(without uint64) bool {
 		}
 	}
 	return c.check.hasMajorities(live, reach+1)
-}
-
-// eventKind says what happens when an event is due.
-type eventKind uint8
-
-const (
-	evPacket eventKind = iota // a packet arrives
-	evTick                    // a node's ticker fires
-	evWake                    // a node's loop is no longer busy
-	evFunc                    // calls a function
-)
-
-// event is due at a virtual time.
-type event struct {
-	at   int64
-	seq  uint64 // how many events were added before it
-	kind eventKind
-	node int
-	pkt  *packet
-	fn   func()
-}
-
-// eventQueue returns events in the order of their times, and those of the same time in the order in
-// which they were added.
-type eventQueue struct {
-	heap  eventHeap
-	added uint64
-}
-
-// nextTime returns the time of the next event. ok is false if there is none.
-func (q *eventQueue) nextTime() (at int64, ok bool) {
-	if len(q.heap) == 0 {
-		return 0, false
-	}
-	return q.heap[0].at, true
-}
-
-func (q *eventQueue) push(e event) {
-	e.seq = q.added
-	q.added++
-	heap.Push(&q.heap, &e)
-}
-
-func (q *eventQueue) pop() *event { return heap.Pop(&q.heap).(*event) }
-
-// eventHeap is a heap.Interface.
-type eventHeap []*event
-
-func (h eventHeap) Len() int      { return len(h) }
-func (h eventHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h eventHeap) Less(i, j int) bool {
-	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].seq < h[j].seq
-}
-
-func (h *eventHeap) Push(e any) { *h = append(*h, e.(*event)) }
-
-func (h *eventHeap) Pop() any {
-	last := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
-	return last
 }

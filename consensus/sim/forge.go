@@ -32,10 +32,8 @@ func (c *Cluster) forgeMessage(from, to *node) {
 
 // deliverForged delivers a forged message at once.
 func (c *Cluster) deliverForged(from, to *node, msg consensus.Message) {
-	p := c.newPacket(from.index, to.index)
-	p.msgs = append(p.msgs, msg)
 	c.tracef("%s forges", from.id)
-	c.addInput(to, input{kind: inPacket, pkt: p})
+	c.addInput(to, input{pkt: &packet{from: from.index, to: to.index, msgs: []consensus.Message{msg}}})
 }
 
 // forgeAnswer lets a node that is no member answer a message that n sent to the members, before

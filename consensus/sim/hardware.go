@@ -131,12 +131,12 @@ func (c *Cluster) stepTurn(n *node) (w Work) {
 	if n.dead {
 		return w
 	}
-	for i := range n.inbox {
-		switch in := &n.inbox[i]; in.kind {
-		case inPacket:
+	for _, in := range n.inbox {
+		switch {
+		case in.pkt != nil:
 			w.Frames++
 			w.Messages += len(in.pkt.msgs)
-		case inOp:
+		case in.op != nil:
 			w.Requests++
 		}
 	}
@@ -166,6 +166,6 @@ func (c *Cluster) awaitTurn(n *node) {
 		c.startTurn(n)
 	case due != n.tickAt:
 		n.tickAt = due
-		c.events.push(event{at: c.now + due - n.clock(c.now), kind: evTick, node: n.index})
+		c.after(due-n.clock(c.now), func() { c.startTurn(n) })
 	}
 }

@@ -40,11 +40,8 @@ func kindsOf(list ...consensus.Kind) kinds {
 const allKinds = ^kinds(0)
 
 // newNetwork returns a network with room for that many nodes.
-func newNetwork(nodes int) network {
-	n, all := network{paths: make([][]path, nodes)}, make([]path, nodes*nodes)
-	for from := range n.paths {
-		n.paths[from] = all[from*nodes:][:nodes]
-	}
+func newNetwork(nodes int) (n network) {
+	n.paths = slices.Collect(slices.Chunk(make([]path, nodes*nodes), nodes))
 	return n
 }
 
@@ -55,83 +52,52 @@ type network struct {
 	frames int       // how often a node sent messages to another one
 	sent   int       // the messages in them
 	parked []*packet // packets of withheld kinds
-	free   []*packet
 }
 
-func (c *Cluster) newPacket(from, to int) *packet {
-	var p *packet
-	if n := len(c.net.free); n > 0 {
-		p, c.net.free = c.net.free[n-1], c.net.free[:n-1]
-	} else {
-		p = &packet{}
-	}
-	p.from, p.to, p.conn = from, to, c.net.paths[to][from].conn
-	return p
-}
-
-func (c *Cluster) recyclePacket(p *packet) {
-	clear(p.msgs)
-	p.msgs = p.msgs[:0]
-	c.net.free = append(c.net.free, p)
-}
-
-// sendMessages sends messages in one packet, or each in a packet of its own. It copies the slice.
+// sendMessages sends messages in one packet, or each in a packet of its own. It copies them, since
+// they belong to the machine.
 func (c *Cluster) sendMessages(from, to int, msgs []consensus.Message) {
-	path := &c.net.paths[from][to]
 	c.net.frames++
 	c.net.sent += len(msgs)
-	if path.withheld == 0 && !chance(c.rand, c.p.Split) {
-		p := c.newPacket(from, to)
-		for i := range msgs {
-			p.msgs = append(p.msgs, c.nodes[from].copyMessage(&msgs[i]))
-		}
-		c.sendPacket(p)
+	msgs = slices.Clone(msgs)
+	for i := range msgs {
+		msgs[i].IDs = slices.Clone(msgs[i].IDs)
+	}
+
+	conn, withheld := c.net.paths[to][from].conn, c.net.paths[from][to].withheld
+	if withheld == 0 && !chance(c.rand, c.p.Split) {
+		c.sendPacket(&packet{from, to, conn, msgs})
 		return
 	}
-
 	for i := range msgs {
-		p := c.newPacket(from, to)
-		p.msgs = append(p.msgs, c.nodes[from].copyMessage(&msgs[i]))
-		if path.withheld.has(msgs[i].Kind) {
+		if p := (&packet{from, to, conn, msgs[i : i+1]}); withheld.has(msgs[i].Kind) {
 			c.net.parked = append(c.net.parked, p)
-			continue
+		} else {
+			c.sendPacket(p)
 		}
-		c.sendPacket(p)
 	}
-}
-
-// copyMessage copies a message of n, because its IDs belong to the machine until the next Take.
-// Most lists repeat the previous one, and share its copy.
-func (n *node) copyMessage(msg *consensus.Message) consensus.Message {
-	out := *msg
-	if msg.IDs != nil {
-		if n.said == nil || !slices.Equal(n.said, msg.IDs) {
-			n.said = slices.Clone(msg.IDs)
-		}
-		out.IDs = n.said
-	}
-	return out
 }
 
 // sendPacket loses, duplicates or delays a packet.
 func (c *Cluster) sendPacket(p *packet) {
 	if c.faulty && chance(c.rand, c.p.Double) {
-		twin := c.newPacket(p.from, p.to)
-		twin.msgs = append(twin.msgs, p.msgs...)
-		c.delayPacket(twin)
+		c.delayPacket(&packet{p.from, p.to, p.conn, slices.Clone(p.msgs)})
 	}
 	if c.net.paths[p.from][p.to].cut > 0 || c.faulty && chance(c.rand, c.p.Loss) {
 		c.tracePacket("lost", p)
-		c.recyclePacket(p)
 		return
 	}
 	c.delayPacket(p)
 }
 
 func (c *Cluster) delayPacket(p *packet) {
+	c.after(c.drawArrival(p)-c.now, func() { c.deliverPacket(p) })
+}
+
+// drawArrival returns when a packet arrives.
+func (c *Cluster) drawArrival(p *packet) int64 {
 	if c.hardware != nil {
-		c.events.push(event{at: c.hardware.Send(p.from, p.to, p.msgs), kind: evPacket, node: p.to, pkt: p})
-		return
+		return c.hardware.Send(p.from, p.to, p.msgs)
 	}
 
 	d := span(c.rand, c.p.DelayLo, c.p.DelayHi) * max(1, c.nodes[p.from].slow, c.nodes[p.to].slow)
@@ -144,7 +110,7 @@ func (c *Cluster) delayPacket(p *packet) {
 		at = max(at, path.arrived)
 		path.arrived = at
 	}
-	c.events.push(event{at: at, kind: evPacket, node: p.to, pkt: p})
+	return at
 }
 
 // deliverPacket passes a packet to its node. A cut also drops packets that were sent before it.
@@ -157,52 +123,58 @@ func (c *Cluster) deliverPacket(p *packet) {
 	}
 	if n.dead || path.cut > 0 || path.conn != p.conn || p.conn == 0 {
 		c.tracePacket("lost", p)
-		c.recyclePacket(p)
 		return
 	}
-	c.addInput(n, input{kind: inPacket, pkt: p})
+	c.addInput(n, input{pkt: p})
 }
 
 // releasePackets sends the withheld packets of a path, in any order.
 func (c *Cluster) releasePackets(from, to int) {
 	c.net.paths[from][to].withheld = 0
-	rest := c.net.parked[:0]
-	for _, p := range c.net.parked {
-		if p.from == from && p.to == to {
+	c.net.parked = slices.DeleteFunc(c.net.parked, func(p *packet) bool {
+		released := p.from == from && p.to == to
+		if released {
 			c.delayPacket(p)
-		} else {
-			rest = append(rest, p)
 		}
-	}
-	clear(c.net.parked[len(rest):])
-	c.net.parked = rest
+		return released
+	})
 }
 
 // linkUp reports a connection with from to the driver of to. It replaces an older one.
 func (c *Cluster) linkUp(from, to, conn int) {
-	path := &c.net.paths[from][to]
-	if c.nodes[to].dead || c.nodes[from].dead || conn <= path.last {
+	path, x, n := &c.net.paths[from][to], c.nodes[from], c.nodes[to]
+	if n.dead || x.dead || conn <= path.last {
 		return
 	}
+
 	c.linkDown(from, to)
 	path.conn, path.last = conn, conn
-	c.addInput(c.nodes[to], input{kind: inLinkUp, id: c.nodes[from].id})
+	c.addInput(n, input{other: func(now int64) {
+		c.tracef("%s link up: %s", n.id, x.id)
+		n.m.LinkUp(now, x.id)
+		n.m.LearnsByVote(x.id)
+		c.vouchForLinks(n)
+	}})
 }
 
 // linkDown reports to the driver of to that its connection with from ended, and drops the packets
 // from it that are still among the inputs.
 func (c *Cluster) linkDown(from, to int) {
-	path, n := &c.net.paths[from][to], c.nodes[to]
+	path, x, n := &c.net.paths[from][to], c.nodes[from], c.nodes[to]
 	if n.dead || path.conn == 0 {
 		return
 	}
+
 	path.conn = 0
-	for i := range n.inbox {
-		if in := &n.inbox[i]; in.kind == inPacket && in.pkt.from == from {
-			in.kind = inNothing
+	for i, in := range n.inbox {
+		if in.pkt != nil && in.pkt.from == from {
+			n.inbox[i] = input{}
 		}
 	}
-	c.addInput(n, input{kind: inLinkDown, id: c.nodes[from].id})
+	c.addInput(n, input{other: func(now int64) {
+		c.tracef("%s link down: %s", n.id, x.id)
+		n.m.LinkDown(now, x.id)
+	}})
 }
 
 // disconnect ends the connection of two nodes. Each notices that after a time of its own, up to

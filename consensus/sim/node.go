@@ -7,25 +7,11 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// inputKind is the kind of an input to a node's loop.
-type inputKind uint8
-
-const (
-	inPacket inputKind = iota
-	inTick
-	inOp
-	inLinkUp
-	inLinkDown
-	inSnapshot
-	inNothing // withdrawn
-)
-
+// input is an input to a node's loop. One of its fields is set, or none if it was withdrawn.
 type input struct {
-	kind inputKind
-	pkt  *packet
-	op   *op
-	id   consensus.ID
-	snap *snapshot
+	pkt   *packet
+	op    *op
+	other func(now int64) // handles a tick, a snapshot, or a change of a link
 }
 
 // node is a process: a machine, its driver and its store.
@@ -35,8 +21,7 @@ type node struct {
 	addrFile string // the path of its address
 	m        *consensus.Machine
 	out      consensus.Output
-	dests    []int          // the nodes to which out.Messages go
-	said     []consensus.ID // the last list that it sent, which receivers do not modify
+	dests    []int // the nodes to which out.Messages go
 	store    replica
 
 	applied  int64
@@ -64,6 +49,9 @@ type node struct {
 	codes   []int32
 	changes []consensus.Membership
 }
+
+// isLive reports whether the node has started, and has not died.
+func (n *node) isLive() bool { return !n.dead && n.m != nil }
 
 // clock returns the node's own monotonic time.
 func (n *node) clock(now int64) int64 { return n.offset + int64(float64(now)*n.rate) }
@@ -93,7 +81,7 @@ func (c *Cluster) startNode(n *node, snap *snapshot) {
 		return
 	}
 	n.m = m
-	c.events.push(event{at: c.now + span(c.rand, 0, c.p.TickHi), kind: evTick, node: n.index})
+	c.after(span(c.rand, 0, c.p.TickHi), func() { c.tickNode(n) })
 }
 
 // tickNode adds a tick to the node's inputs if the machine says that one is due. At most one tick
@@ -106,10 +94,14 @@ func (c *Cluster) tickNode(n *node) {
 		c.startTurn(n)
 		return
 	}
-	c.events.push(event{at: c.now + span(c.rand, c.p.TickLo, c.p.TickHi), kind: evTick, node: n.index})
+	c.after(span(c.rand, c.p.TickLo, c.p.TickHi), func() { c.tickNode(n) })
 	if !n.ticked && n.clock(c.now) >= n.m.Due()-2*ms {
 		n.ticked = true
-		c.addInput(n, input{kind: inTick})
+		c.addInput(n, input{other: func(now int64) {
+			n.ticked = false
+			c.ticks++
+			n.tick(now)
+		}})
 	}
 }
 
@@ -136,7 +128,7 @@ func (c *Cluster) addInput(n *node, in input) {
 		c.runLoop(n)
 	case !n.waking:
 		n.waking = true
-		c.events.push(event{at: n.busy, kind: evWake, node: n.index})
+		c.after(n.busy-c.now, func() { c.runLoop(n) })
 	}
 }
 
@@ -144,7 +136,7 @@ func (c *Cluster) addInput(n *node, in input) {
 // answers and messages.
 func (c *Cluster) runLoop(n *node) {
 	n.waking = false
-	if n.dead || n.asleep > 0 || n.m == nil || len(n.inbox) == 0 {
+	if !n.isLive() || n.asleep > 0 || len(n.inbox) == 0 {
 		return
 	}
 
@@ -163,39 +155,20 @@ func (c *Cluster) runLoop(n *node) {
 }
 
 func (c *Cluster) stepInputs(n *node, now int64) {
-	for i := range n.inbox {
-		c.stepInput(n, now, &n.inbox[i])
+	for _, in := range n.inbox {
+		c.steps++
+		switch {
+		case in.pkt != nil:
+			c.tracePacket("", in.pkt)
+			n.m.Step(now, c.nodes[in.pkt.from].id, in.pkt.msgs)
+		case in.op != nil:
+			c.startOp(n, now, in.op)
+		case in.other != nil:
+			in.other(now)
+		}
 	}
 	clear(n.inbox)
 	n.inbox = n.inbox[:0]
-}
-
-func (c *Cluster) stepInput(n *node, now int64, in *input) {
-	c.steps++
-	switch in.kind {
-	case inPacket:
-		c.tracePacket("", in.pkt)
-		n.m.Step(now, c.nodes[in.pkt.from].id, in.pkt.msgs)
-		c.recyclePacket(in.pkt)
-	case inTick:
-		n.ticked = false
-		c.ticks++
-		n.tick(now)
-	case inOp:
-		c.startOp(n, now, in.op)
-	case inLinkUp:
-		if c.trace != nil {
-			c.tracef("%s link up: %s", n.id, in.id)
-		}
-		n.m.LinkUp(now, in.id)
-		n.m.LearnsByVote(in.id)
-		c.vouchForLinks(n)
-	case inLinkDown:
-		c.tracef("%s link down: %s", n.id, in.id)
-		n.m.LinkDown(now, in.id)
-	case inSnapshot:
-		c.installSnapshot(n, now, in.snap)
-	}
 }
 
 // applyLearned applies what the machine learned, and then takes its answers and messages.

@@ -19,12 +19,6 @@ type sending struct {
 	answered int64 // when its client got an answer
 }
 
-// noteReceived records that the machine of o's node receives the write.
-func (c *Cluster) noteReceived(o *op) {
-	o.node.writes++
-	o.turn, o.received = o.node.writes, c.now
-}
-
 // noteSent records that n nominates or forwards a write of its own clients.
 func (k *checker) noteSent(n *node, msg *consensus.Message) {
 	id := idOf(msg.Value)

@@ -10,7 +10,7 @@ func (c *Cluster) pauseNode(n *node) (undo func()) {
 	return func() {
 		if n.asleep--; n.asleep == 0 {
 			c.tracef("%s wakes", n.id)
-			if c.faulty && !n.dead && n.m != nil && chance(c.rand, c.p.PHeldBack) {
+			if c.faulty && n.isLive() && chance(c.rand, c.p.PHeldBack) {
 				c.read(n, nil) // its first input
 			}
 			c.runLoop(n)

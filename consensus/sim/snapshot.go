@@ -67,7 +67,7 @@ func (c *Cluster) fetchSnapshot(n *node, from consensus.ID) {
 	c.transferSnapshot(i, n.index, func(s *snapshot) {
 		n.loading = false
 		if s != nil {
-			c.addInput(n, input{kind: inSnapshot, snap: s})
+			c.addInput(n, input{other: func(now int64) { c.installSnapshot(n, now, s) }})
 		}
 	})
 }

@@ -137,7 +137,7 @@ func (c *Cluster) dumpState() string {
 	}
 	for _, n := range c.nodes {
 		fmt.Fprintf(&b, "%s: applied %d, dead %v, asleep %d\n", n.id, n.applied, n.dead, n.asleep)
-		if !n.dead && n.m != nil {
+		if n.isLive() {
 			pretty.Fprintf(&b, "%# v\n", n.m.Info())
 		}
 	}

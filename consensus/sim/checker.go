@@ -2,7 +2,7 @@ package sim
 
 import (
 	"bytes"
-	"cmp"
+	"hash/maphash"
 	"math/bits"
 	"slices"
 
@@ -20,15 +20,14 @@ type config struct {
 // checker compares all nodes with one log, their messages with one record of each seqn, and the
 // answers to clients with both.
 type checker struct {
+	model // the tree at the end of the log
+
 	c       *Cluster
 	base    int64
 	log     []record // log[0] is for base itself
-	events  []change // the changes of all mutations in the log, in order
-	model   *model   // the tree at the end of the log
-	addrs   uint64   // the nodes that have an address there
+	addrs   uint64   // the nodes that have an address in the model
 	configs []config // ascending; they cover all seqns above base
 	ballots []ballot
-	buf     []store.Event
 }
 
 // record is the log's entry for a seqn.
@@ -40,46 +39,34 @@ type record struct {
 	events int    // how many of checker.events are up to here
 }
 
-// change is what watchers see of a mutation.
-type change struct {
-	seqn int64
-	path string
-	hash uint64
-}
-
 func newChecker(c *Cluster, base int64, files []store.File, configs []config) *checker {
-	k := &checker{c: c, base: base, configs: configs, model: newModel()}
+	k := &checker{c: c, base: base, configs: configs}
+	k.seed, k.files = maphash.MakeSeed(), make(map[string]file)
 	for _, f := range files {
-		k.model.put(f.Path, f.Value, f.Rev)
-		k.model.rev = f.Rev
+		k.put(f.Path, f.Value, f.Rev)
+		k.rev = f.Rev
 	}
-	k.addrs = c.registeredNodes(k.model.get)
-	k.log = []record{{rev: k.model.rev, sum: k.model.sum}}
+	k.addrs = c.registeredNodes(k.get)
+	k.log = []record{{rev: k.rev, sum: k.sum}}
 	return k
 }
 
 // at returns the log's record of s, which must exist.
 func (k *checker) at(s int64) *record { return &k.log[s-k.base] }
 
-// memberships returns the initial configs.
-func (k *checker) memberships() []consensus.Membership {
-	var out []consensus.Membership
-	for _, cfg := range k.configs {
-		out = append(out, consensus.Membership{From: cfg.from, Members: k.c.nodeIDs(cfg.set)})
-	}
-	return out
-}
-
 func (k *checker) logEnd() int64 { return k.base + int64(len(k.log)) - 1 }
 
-// configOf returns config(s). s must be at most alpha beyond the end of the log.
-func (k *checker) configOf(s int64) *config {
+// configsFrom returns config(s), and the later ones.
+func (k *checker) configsFrom(s int64) []config {
 	i := len(k.configs) - 1
 	for i > 0 && k.configs[i].from > s {
 		i--
 	}
-	return &k.configs[i]
+	return k.configs[i:]
 }
+
+// configOf returns config(s). s must be at most alpha beyond the end of the log.
+func (k *checker) configOf(s int64) *config { return &k.configsFrom(s)[0] }
 
 // newestConfig returns the last known config.
 func (k *checker) newestConfig() *config { return &k.configs[len(k.configs)-1] }
@@ -94,21 +81,14 @@ func (cfg *config) majority(set uint64) bool {
 
 // hasMajorities reports whether the nodes in set are a majority of every config from s on.
 func (k *checker) hasMajorities(set uint64, s int64) bool {
-	for i := range k.configs {
-		over := i+1 < len(k.configs) && k.configs[i+1].from <= s
-		if !over && !k.configs[i].majority(set) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(k.configsFrom(s), func(cfg config) bool { return !cfg.majority(set) })
 }
 
 // membersBetween returns the members of all configs of [from, to].
 func (k *checker) membersBetween(from, to int64) (set uint64) {
-	for i := range k.configs {
-		over := i+1 < len(k.configs) && k.configs[i+1].from <= from
-		if !over && k.configs[i].from <= to {
-			set |= k.configs[i].set
+	for _, cfg := range k.configsFrom(from) {
+		if cfg.from <= to {
+			set |= cfg.set
 		}
 	}
 	return set
@@ -136,53 +116,38 @@ func (k *checker) checkApplied(n *node, lo, hi int64, v []byte) {
 
 // appendToLog adds an entry to the log. n is the first node that applied it.
 func (k *checker) appendToLog(n *node, s int64, v []byte) {
-	if v == nil {
-		k.log = append(k.log, record{rev: k.model.rev, sum: k.model.sum, events: len(k.events)})
-		return
-	}
-	if k.checkValidity(n, s, v); k.c.err != nil {
-		return
-	}
-
-	mut := k.c.ops[idOf(v)-1].mut
-	voters := uint64(0)
-	if mut.changesMembers() {
-		voters = k.c.findVoters(k.model.get)
-	}
-
-	path, value := k.c.targetFile(mut)
-	code, events := k.model.apply(s, mut, path, value, k.buf[:0])
-	for i := range events {
-		k.events = append(k.events, change{s, events[i].Path, k.model.eventHash(&events[i])})
-	}
-
-	k.buf = events
-	k.c.ops[mut.id-1].loggedCode = code
-	k.log = append(k.log, record{id: mut.id, code: code, rev: s, sum: k.model.sum, events: len(k.events)})
-	if mut.changesMembers() {
-		k.addrs = k.c.registeredNodes(k.model.get)
-		if after := k.c.findVoters(k.model.get); after != voters {
-			k.addConfig(s+k.c.p.Alpha, after)
+	rec := record{id: idOf(v)}
+	if v != nil {
+		if k.checkValidity(n, s, v); k.c.err != nil {
+			return
+		}
+		o := k.c.ops[rec.id-1]
+		o.loggedCode = k.apply(s, k.c.stepsOf(o.mut))
+		rec.code = o.loggedCode
+		if o.mut.changesMembers() {
+			k.updateMembers(s + k.c.p.Alpha)
 		}
 	}
+
+	rec.rev, rec.sum, rec.events = k.rev, k.sum, len(k.events)
+	k.log = append(k.log, rec)
 }
 
-func (k *checker) addConfig(from int64, set uint64) {
-	if set == 0 || set == k.newestConfig().set {
-		return
+// updateMembers reads the nodes from the model. If there are other voters, they are a config.
+func (k *checker) updateMembers(from int64) {
+	k.addrs = k.c.registeredNodes(k.get)
+	if set := k.c.findVoters(k.get); set != 0 && set != k.newestConfig().set {
+		k.configs = append(k.configs, k.c.newConfig(from, set))
+		k.c.tracef("config from %d: %v", from, k.c.nodeIDs(set))
 	}
-	k.configs = append(k.configs, k.c.newConfig(from, set))
-	k.c.tracef("config from %d: %v", from, k.c.nodeIDs(set))
 }
 
 func (c *Cluster) newConfig(from int64, set uint64) config {
 	cfg := config{from: from, set: set}
-	for i := range c.nodes {
-		if set>>i&1 != 0 {
-			cfg.members = append(cfg.members, i)
-		}
+	for _, id := range c.nodeIDs(set) {
+		i, _ := c.indexOf(id)
+		cfg.members = append(cfg.members, i)
 	}
-	slices.SortFunc(cfg.members, func(a, b int) int { return cmp.Compare(c.nodes[a].id, c.nodes[b].id) })
 	return cfg
 }
 
@@ -259,7 +224,7 @@ func (k *checker) checkChanges(n *node, codes []int32) {
 			k.c.fail("tree: %s applies %d with code %d, the log has %d", n.id, e.Seqn, codes[i], rec.code)
 		}
 		for _, want := range k.events[k.at(e.Seqn-1).events:rec.events] {
-			if len(seen) == 0 || seen[0].Seqn != e.Seqn || k.model.eventHash(&seen[0]) != want.hash {
+			if len(seen) == 0 || seen[0].Seqn != e.Seqn || k.eventHash(&seen[0]) != want.hash {
 				k.c.fail("tree: %s changed otherwise at %d: %v", n.id, e.Seqn, seen)
 				return
 			}
@@ -275,7 +240,7 @@ func (k *checker) checkChanges(n *node, codes []int32) {
 func (k *checker) checkTree(n *node, v store.View) {
 	sum := uint64(0)
 	v.Walk(k.c.all, func(path string, value []byte, rev int64) bool {
-		sum += k.model.hash(path, value, rev)
+		sum += k.hash(path, value, rev)
 		return true
 	})
 	if at := max(v.Applied(), k.base); sum != k.at(at).sum {

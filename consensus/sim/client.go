@@ -144,7 +144,7 @@ func (c *Cluster) recordAnswer(o *op) {
 
 // registerAfter returns the state of the register after m succeeded at seqn.
 func (m mutation) registerAfter(seqn int64) register {
-	if m.deletes() {
+	if m.op == opDel {
 		return register{}
 	}
 	return register{m.id, seqn}

@@ -66,16 +66,17 @@ func (c *Cluster) bootNodes(ids []consensus.ID, base int64, seats []int, configs
 	for _, id := range ids {
 		c.addNode(id)
 	}
+	state := consensus.State{Applied: base}
 	for i, cfg := range configs {
 		configs[i] = c.newConfig(cfg.from, cfg.set)
+		state.Configs = append(state.Configs, consensus.Membership{From: cfg.from, Members: c.nodeIDs(cfg.set)})
 	}
 
 	files := c.firstFiles(seats)
 	c.check = newChecker(c, base, files, configs)
 	c.shown = base
 	for _, n := range c.nodes {
-		state := consensus.State{Applied: base, Configs: c.check.memberships()}
-		c.startNode(n, &snapshot{at: state.Applied, rev: files[0].Rev, files: files, state: state})
+		c.startNode(n, &snapshot{at: base, rev: files[0].Rev, files: files, state: state})
 	}
 
 	for i := range c.nodes {

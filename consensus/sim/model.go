@@ -1,7 +1,10 @@
 package sim
 
 import (
+	"bytes"
+	"cmp"
 	"hash/maphash"
+	"slices"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -9,21 +12,26 @@ import (
 )
 
 // model is the reference model of the store: the tree that follows from the log, in a map. It does
-// not keep a copy for each revision, only a sum.
+// not use the store's code, and keeps no copy for each revision, only a sum.
 type model struct {
 	seed  maphash.Seed
 	files map[string]file
 	rev   int64  // the seqn of the last mutation
 	sum   uint64 // the sum of the hashes of all files
+
+	events []change // the changes of all mutations, in order
+}
+
+// change is what watchers see of a mutation.
+type change struct {
+	seqn int64
+	path string
+	hash uint64
 }
 
 type file struct {
 	value []byte
 	rev   int64
-}
-
-func newModel() *model {
-	return &model{seed: maphash.MakeSeed(), files: make(map[string]file)}
 }
 
 // hash returns a hash of a file or a change, for comparisons.
@@ -60,120 +68,116 @@ func (t *model) drop(path string) {
 	}
 }
 
-// apply applies m, whose first step concerns the file at path, at seqn. It returns the result's
-// code, and appends the changes that watchers see to changes.
-func (t *model) apply(
-	seqn int64,
-	m mutation,
-	path string,
-	value []byte,
-	changes []store.Event,
-) (code int32, _ []store.Event) {
+// apply applies the steps of a mutation at seqn, and returns the code of the result. All steps are
+// checked against the tree before them.
+func (t *model) apply(seqn int64, steps []store.Step) int32 {
 	t.rev = seqn
-	if err := t.allows(m, path); err != nil {
-		text := []byte(err.Error())
-		t.put(errPath, text, seqn)
-		return codeOf(err), append(changes, store.Event{Seqn: seqn, Path: errPath, Value: text})
+	for i := range steps {
+		if err := t.allowsStep(&steps[i]); err != nil {
+			if len(steps) > 1 {
+				err = &store.StepError{Step: i, Err: err}
+			}
+			t.setFile(ctl.Err, []byte(err.Error()))
+			return codeOf(err)
+		}
 	}
 
-	before := len(changes)
-	if m.deletes() {
-		changes = t.deleteFile(seqn, path, changes)
-	} else {
-		changes = t.setFile(seqn, path, value, changes)
-	}
-
-	for i := range m.more {
-		switch s := &m.more[i]; s.Kind {
+	before := len(t.events)
+	for i := range steps {
+		switch s := &steps[i]; s.Kind {
 		case store.Set:
-			changes = t.setFile(seqn, s.Path, s.Value, changes)
-		case store.DelRange:
-			for _, path := range t.findInRange(s) {
-				changes = t.deleteFile(seqn, path, changes)
+			t.setFile(s.Path, s.Value)
+		case store.Del, store.DelRange:
+			for _, path := range t.pathsOf(s) {
+				t.deleteFile(path)
 			}
 		}
 	}
 
-	for _, e := range changes[before:] {
-		if link := ctl.Links + e.Path; (e.Del || m.persistent && e.Path == path) && t.files[link].rev != seqn {
-			changes = t.deleteFile(seqn, link, changes)
+	for _, e := range t.events[before:] {
+		deleted, persists := t.files[e.path].rev == 0, steps[0].Persistent && e.path == steps[0].Path
+		if link := ctl.Links + e.path; (deleted || persists) && t.files[link].rev != seqn {
+			t.deleteFile(link)
 		}
 	}
-	return codeOK, changes
+	return codeOK
 }
 
-// setFile sets a file, and appends that change.
-func (t *model) setFile(seqn int64, path string, value []byte, changes []store.Event) []store.Event {
-	t.put(path, value, seqn)
-	return append(changes, store.Event{Seqn: seqn, Path: path, Value: value})
+// setFile sets a file, and records that change.
+func (t *model) setFile(path string, value []byte) {
+	t.put(path, value, t.rev)
+	t.events = append(t.events, change{t.rev, path, t.hash(path, value, t.rev)})
 }
 
-// deleteFile deletes a file, if there is one, and appends that change.
-func (t *model) deleteFile(seqn int64, path string, changes []store.Event) []store.Event {
-	if _, ok := t.files[path]; !ok {
-		return changes
+// deleteFile deletes a file, if there is one, and records that change.
+func (t *model) deleteFile(path string) {
+	if _, ok := t.files[path]; ok {
+		t.drop(path)
+		t.events = append(t.events, change{t.rev, path, t.hash(path, nil, -t.rev)})
 	}
-	t.drop(path)
-	return append(changes, store.Event{Seqn: seqn, Path: path, Del: true})
 }
 
-const errPath = ctl.Err
+func isRange(s *store.Step) bool { return s.Kind == store.DelRange || s.Kind == store.CompareRange }
 
-// allows returns the error of m, or nil. All steps of a transaction are checked against the tree
-// before it.
-func (t *model) allows(m mutation, path string) error {
-	err := t.allowsWrite(m, path)
-	if len(m.more) == 0 {
-		return err
+// pathsOf returns the path of a step, or those of the files in its range, sorted.
+func (t *model) pathsOf(s *store.Step) (paths []string) {
+	if !isRange(s) {
+		return []string{s.Path}
 	}
-	if err != nil {
-		return &store.StepError{Step: 0, Err: err}
-	}
-	for i := range m.more {
-		if err := t.allowsStep(&m.more[i]); err != nil {
-			return &store.StepError{Step: i + 1, Err: err}
+	for path := range t.files {
+		if hasInRange(s, path) {
+			paths = append(paths, path)
 		}
 	}
-	return nil
+	slices.Sort(paths)
+	return paths
 }
 
-// allowsWrite returns the error of a write of one file, or nil, by the documented rules of the
-// store.
-func (t *model) allowsWrite(m mutation, path string) error {
-	if !m.deletes() {
-		return t.allowsSet(path, m.rev)
-	}
-	if t.isDir(path) {
-		return store.ErrIsDir
-	}
-	return t.allowsRevision(path, m.rev)
-}
-
-func (t *model) allowsSet(path string, rev int64) error {
-	if t.isDir(path) {
-		return store.ErrIsDir
-	}
+// allowsStep returns the error of a step, or nil, by the documented rules of the store.
+func (t *model) allowsStep(s *store.Step) error {
 	for other := range t.files {
-		if strings.HasPrefix(path, other+"/") {
+		switch {
+		case !isRange(s) && isBelow(other, s.Path):
+			return store.ErrIsDir
+		case s.Kind == store.Set && isBelow(s.Path, other):
 			return store.ErrNotDir
 		}
 	}
-	return t.allowsRevision(path, rev)
-}
 
-func (t *model) allowsRevision(path string, rev int64) error {
-	if rev != clobber && t.files[path].rev > rev {
+	paths := t.pathsOf(s)
+	fails := slices.ContainsFunc(paths, func(path string) bool { return s.Rev != clobber && t.files[path].rev > s.Rev })
+	if s.Kind == store.Compare || s.Kind == store.CompareRange {
+		fails = t.comparesAll(s, paths) == (s.Is&store.Not != 0)
+	}
+	if fails {
 		return store.ErrRevMismatch
 	}
 	return nil
 }
 
-// isDir reports whether there are files below path.
-func (t *model) isDir(path string) bool {
-	for other := range t.files {
-		if strings.HasPrefix(other, path+"/") {
-			return true
-		}
+func isBelow(path, dir string) bool { return strings.HasPrefix(path, dir+"/") }
+
+// comparesAll reports whether a comparison without Not succeeds for these files of its range.
+func (t *model) comparesAll(s *store.Step, paths []string) bool {
+	if s.Of == store.Files {
+		return isOneOf(s.Is, cmp.Compare(int64(len(paths)), s.Rev))
 	}
-	return false
+	if len(paths) == 0 {
+		return t.compares(s, "")
+	}
+	return !slices.ContainsFunc(paths, func(path string) bool { return !t.compares(s, path) })
+}
+
+// compares reports whether a comparison without Not succeeds for a file, which may be missing.
+func (t *model) compares(s *store.Step, path string) bool {
+	f, ok := t.files[path]
+	if s.Of == store.Value {
+		return ok && isOneOf(s.Is, bytes.Compare(f.value, s.Value))
+	}
+	return isOneOf(s.Is, cmp.Compare(f.rev, s.Rev))
+}
+
+// isOneOf reports whether an order has the result of a comparison.
+func isOneOf(is store.Order, result int) bool {
+	return is&[...]store.Order{store.Less, store.Equal, store.Greater}[result+1] != 0
 }

@@ -41,8 +41,6 @@ type mutation struct {
 
 const clobber = store.Clobber
 
-func (m mutation) deletes() bool { return m.op == opDel || m.op == opGone }
-
 // changesMembers reports whether m may change the members.
 func (m mutation) changesMembers() bool { return m.op >= opSlot }
 
@@ -56,38 +54,35 @@ func slotPath(slot uint8) string {
 	return ctl.SlotFile(strconv.Itoa(int(slot)))
 }
 
-// targetFile returns the file that m writes, and its new value.
-func (c *Cluster) targetFile(m mutation) (path string, value []byte) {
+// stepsOf returns the steps of m for the store.
+func (c *Cluster) stepsOf(m mutation) []store.Step {
+	first := store.Step{Kind: store.Set, Rev: m.rev, Persistent: m.persistent}
 	switch m.op {
 	case opSet:
-		value = make([]byte, idBytes+m.pad)
-		binary.LittleEndian.PutUint32(value, m.id)
-		return keyPath(m.arg), value
+		first.Path, first.Value = keyPath(m.arg), make([]byte, idBytes+m.pad)
+		binary.LittleEndian.PutUint32(first.Value, m.id)
 	case opDel:
-		return keyPath(m.arg), nil
+		first.Kind, first.Path = store.Del, keyPath(m.arg)
 	case opSlot:
+		first.Path = slotPath(m.arg)
 		if m.node >= 0 {
-			value = []byte(c.nodes[m.node].id)
+			first.Value = []byte(c.nodes[m.node].id)
 		}
-		return slotPath(m.arg), value
 	case opAddr:
-		return c.nodes[m.arg].addrFile, []byte("here")
+		first.Path, first.Value = c.nodes[m.arg].addrFile, []byte("here")
+	case opGone:
+		first.Kind, first.Path = store.Del, c.nodes[m.arg].addrFile
 	}
-	return c.nodes[m.arg].addrFile, nil
+	return append([]store.Step{first}, m.more...)
 }
 
 // encodeMutation returns m as the machines receive it: the store's mutation, followed by the id,
 // which makes it unique.
 func (c *Cluster) encodeMutation(m mutation) []byte {
-	path, value := c.targetFile(m)
-	first := store.Step{Kind: store.Set, Path: path, Value: value, Rev: m.rev, Persistent: m.persistent}
-	if m.deletes() {
-		first = store.Step{Kind: store.Del, Path: path, Rev: m.rev}
-	}
-
-	b, err := store.EncodeStep(&first)
-	if len(m.more) > 0 {
-		b, err = store.EncodeTxn(append([]store.Step{first}, m.more...))
+	steps := c.stepsOf(m)
+	b, err := store.EncodeStep(&steps[0])
+	if len(steps) > 1 {
+		b, err = store.EncodeTxn(steps)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("sim: %v cannot be encoded: %v", m, err))
@@ -137,12 +132,10 @@ const (
 )
 
 func codeOf(err error) int32 {
-	if err == nil {
+	switch at, inTxn := errors.AsType[*store.StepError](err); {
+	case err == nil:
 		return codeOK
-	}
-	var at *store.StepError
-	switch {
-	case errors.As(err, &at) && at.Step > 0:
+	case inTxn && at.Step > 0:
 		return codeOtherStep
 	case errors.Is(err, store.ErrRevMismatch):
 		return codeMismatch

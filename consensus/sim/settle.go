@@ -77,7 +77,7 @@ func (c *Cluster) probeNode(n *node, read bool, quick int, left *int) {
 // hasConverged reports whether all live nodes applied the same mutations.
 func (c *Cluster) hasConverged() bool {
 	for _, n := range c.nodes {
-		if !n.dead && !n.stranger && (n.m == nil || n.store.View().Rev() != c.check.model.rev) {
+		if !n.dead && !n.stranger && (n.m == nil || n.store.View().Rev() != c.check.rev) {
 			return false
 		}
 	}

@@ -1,10 +1,7 @@
 package sim
 
 import (
-	"bytes"
-	"cmp"
 	"encoding/binary"
-	"slices"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -12,8 +9,7 @@ import (
 )
 
 // A write of a register may be a transaction. Its first step writes the register. The others
-// compare files, delete those of a range, or link the register to a session. This file also has
-// their rules for the reference model, which does not use the store's code for them.
+// compare files, delete those of a range, or link the register to a session.
 
 // drawLink lets a write link its register to a session, or delete that link, or both: then the link
 // stays.
@@ -86,68 +82,4 @@ func hasInRange(s *store.Step, path string) bool {
 	rest, below := strings.CutPrefix(path, strings.TrimSuffix(s.Path, "/")+"/")
 	name, _, _ := strings.Cut(rest, "/")
 	return below && !ctl.Contains(path) && s.From <= name && (s.To == "" || name < s.To)
-}
-
-// findInRange returns the paths of the files in the range of a step, sorted.
-func (t *model) findInRange(s *store.Step) (paths []string) {
-	for path := range t.files {
-		if hasInRange(s, path) {
-			paths = append(paths, path)
-		}
-	}
-	slices.Sort(paths)
-	return paths
-}
-
-// allowsStep returns the error of a step after the first one, or nil.
-func (t *model) allowsStep(s *store.Step) error {
-	holds := true
-	switch s.Kind {
-	case store.Set:
-		return t.allowsSet(s.Path, s.Rev)
-	case store.Compare:
-		if t.isDir(s.Path) {
-			return store.ErrIsDir
-		}
-		holds = t.compares(s, s.Path)
-	case store.CompareRange:
-		holds = t.comparesAll(s, t.findInRange(s))
-	case store.DelRange:
-		for _, path := range t.findInRange(s) {
-			if err := t.allowsRevision(path, s.Rev); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-
-	if holds == (s.Is&store.Not != 0) {
-		return store.ErrRevMismatch
-	}
-	return nil
-}
-
-// comparesAll reports whether a comparison without Not succeeds for these files of its range.
-func (t *model) comparesAll(s *store.Step, paths []string) bool {
-	if s.Of == store.Files {
-		return isOneOf(s.Is, cmp.Compare(int64(len(paths)), s.Rev))
-	}
-	if len(paths) == 0 {
-		return t.compares(s, "")
-	}
-	return !slices.ContainsFunc(paths, func(path string) bool { return !t.compares(s, path) })
-}
-
-// compares reports whether a comparison without Not succeeds for a file, which may be missing.
-func (t *model) compares(s *store.Step, path string) bool {
-	f, ok := t.files[path]
-	if s.Of == store.Value {
-		return ok && isOneOf(s.Is, bytes.Compare(f.value, s.Value))
-	}
-	return isOneOf(s.Is, cmp.Compare(f.rev, s.Rev))
-}
-
-// isOneOf reports whether an order has the result of a comparison.
-func isOneOf(is store.Order, result int) bool {
-	return is&[...]store.Order{store.Less, store.Equal, store.Greater}[result+1] != 0
 }

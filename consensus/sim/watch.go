@@ -120,7 +120,7 @@ func (c *Cluster) nextChange(w *watcher) *change {
 // checkChange checks a change that w received.
 func (c *Cluster) checkChange(w *watcher, got *store.Event) {
 	want := c.nextChange(w)
-	if want == nil || want.hash != c.check.model.eventHash(got) {
+	if want == nil || want.hash != c.check.eventHash(got) {
 		c.fail("watch: %s at %s shows %+v, and %+v was to come", w.below, w.node.id, *got, want)
 		return
 	}

@@ -1,13 +1,17 @@
 package sim
 
-import "github.com/ha/doozer/consensus"
+import (
+	"slices"
+
+	"github.com/ha/doozer/consensus"
+)
 
 // ballot records what the members said about one seqn in their messages. A coordinator's own vote
 // is not among them.
 type ballot struct {
 	noms    []nomination
-	accs    []acceptance
-	nop     bool // the owner skipped it, or a nop was learned without votes
+	accs    []acceptance // by node
+	nop     bool         // the owner skipped it, or a nop was learned without votes
 	learned bool
 	value   uint32
 }
@@ -18,10 +22,7 @@ type nomination struct {
 	votes uint64 // the nodes that voted, as bits
 }
 
-type acceptance struct {
-	node            int
-	promised, voted int64
-}
+type acceptance struct{ promised, voted int64 }
 
 func (b *ballot) nominationIn(round int64) *nomination {
 	for i := range b.noms {
@@ -32,22 +33,13 @@ func (b *ballot) nominationIn(round int64) *nomination {
 	return nil
 }
 
-func (b *ballot) acceptanceOf(node int) *acceptance {
-	for i := range b.accs {
-		if b.accs[i].node == node {
-			return &b.accs[i]
-		}
-	}
-	b.accs = append(b.accs, acceptance{node: node})
-	return &b.accs[len(b.accs)-1]
+// elementAt returns an element of a list, which it extends by zero values as far as necessary.
+func elementAt[T any](list *[]T, i int) *T {
+	*list = append(*list, make([]T, max(0, i+1-len(*list)))...)
+	return &(*list)[i]
 }
 
-func (k *checker) ballotOf(s int64) *ballot {
-	for int64(len(k.ballots)) < s-k.base {
-		k.ballots = append(k.ballots, ballot{})
-	}
-	return &k.ballots[s-k.base-1]
-}
+func (k *checker) ballotOf(s int64) *ballot { return elementAt(&k.ballots, int(s-k.base-1)) }
 
 // checkSent checks what n sends after one run of its loop: first nominations, votes and skips, then
 // the other messages. The order of messages to different nodes is unknown. But in one run a node
@@ -151,9 +143,9 @@ func (k *checker) checkNomination(n *node, s, r int64, value uint32) {
 
 // promisedIn returns the nodes that reported a promise of round r, or of a higher one.
 func (b *ballot) promisedIn(r int64) (set uint64) {
-	for _, acc := range b.accs {
+	for node, acc := range b.accs {
 		if acc.promised >= r {
-			set |= 1 << acc.node
+			set |= 1 << node
 		}
 	}
 	return set
@@ -172,7 +164,7 @@ func (k *checker) broughtInRound1(n *node, s int64, value uint32) bool {
 
 func (k *checker) checkVote(n *node, s, r int64) {
 	b := k.ballotOf(s)
-	nom, acc := b.nominationIn(r), b.acceptanceOf(n.index)
+	nom, acc := b.nominationIn(r), elementAt(&b.accs, n.index)
 	switch {
 	case nom == nil:
 		k.c.fail("%s: votes in round %d of %d, which nominated nothing", n.id, r, s)
@@ -188,7 +180,7 @@ func (k *checker) checkVote(n *node, s, r int64) {
 
 func (k *checker) checkPromise(n *node, s int64, msg *consensus.Message) {
 	b := k.ballotOf(s)
-	acc := b.acceptanceOf(n.index)
+	acc := elementAt(&b.accs, n.index)
 	if msg.VRound == 1 {
 		k.broughtInRound1(n, s, idOf(msg.Value))
 	}
@@ -231,7 +223,11 @@ func (k *checker) checkLearned(n *node, s int64, value uint32) {
 		return // the only member sends no messages
 	}
 
-	chosen := k.quorumFor(cfg, s, b, value, n)
+	// The quorum may include the coordinator's own vote, and that of n, which may apply a mutation
+	// before its vote leaves.
+	chosen := slices.ContainsFunc(b.noms, func(nom nomination) bool {
+		return nom.value == value && cfg.majority(nom.votes|1<<n.index|1<<cfg.coordinator(s, nom.round))
+	})
 	switch first := b.nominationIn(1); {
 	case chosen:
 	case value != 0:
@@ -241,16 +237,4 @@ func (k *checker) checkLearned(n *node, s int64, value uint32) {
 	default:
 		b.nop = true
 	}
-}
-
-// quorumFor reports whether a quorum may have voted for value in one round of s. It assumes the
-// coordinator's own vote, and that of n, which may apply a mutation before its vote leaves.
-func (k *checker) quorumFor(cfg *config, s int64, b *ballot, value uint32, n *node) bool {
-	for i := range b.noms {
-		nom := &b.noms[i]
-		if nom.value == value && cfg.majority(nom.votes|1<<n.index|1<<cfg.coordinator(s, nom.round)) {
-			return true
-		}
-	}
-	return false
 }

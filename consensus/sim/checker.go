@@ -215,9 +215,9 @@ func (k *checker) checkAcknowledged(n *node, o *op) {
 // compared at once, by its result and its event. The whole tree is compared by its sum whenever all
 // of it is read.
 
-// checkChanges is called when n's store has applied its entries, with their results.
-func (k *checker) checkChanges(n *node, codes []int32) {
-	seen := n.store.events
+// checkChanges is called when n's store has applied its entries, with their results and
+// the changes that watchers see.
+func (k *checker) checkChanges(n *node, codes []int32, seen []store.Event) {
 	for i, e := range n.store.entries {
 		rec := k.at(e.Seqn)
 		if codes[i] != rec.code {
@@ -236,16 +236,18 @@ func (k *checker) checkChanges(n *node, codes []int32) {
 	}
 }
 
-// checkTree compares all files of a view of n's store with the log.
-func (k *checker) checkTree(n *node, v store.View) {
+// checkTree compares all files of a view of n's store with the log, and returns them.
+func (k *checker) checkTree(n *node, v store.View) (files []store.File) {
 	sum := uint64(0)
 	v.Walk(k.c.all, func(path string, value []byte, rev int64) bool {
+		files = append(files, store.File{Path: path, Value: value, Rev: rev})
 		sum += k.hash(path, value, rev)
 		return true
 	})
 	if at := max(v.Applied(), k.base); sum != k.at(at).sum {
 		k.c.fail("tree: %s at %d differs from the log's", n.id, at)
 	}
+	return files
 }
 
 // checkPastTree compares the tree at an earlier revision, if n's store still has it.

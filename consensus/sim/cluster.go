@@ -181,6 +181,14 @@ func (c *Cluster) liveNodes() []*node {
 	return out
 }
 
+// liveSet returns the running nodes, as bits.
+func (c *Cluster) liveSet() (set uint64) {
+	for _, n := range c.liveNodes() {
+		set |= 1 << n.index
+	}
+	return set
+}
+
 // isViable reports whether the live nodes, except those in without, are a majority of every config
 // from the highest applied seqn on. Only then can the cluster be expected to continue.
 //
@@ -188,15 +196,9 @@ func (c *Cluster) liveNodes() []*node {
 // values from them. They may have to agree on it again, so the majorities are required from a lower
 // seqn on.
 func (c *Cluster) isViable(without uint64) bool {
-	var live uint64
-	var reach int64
-	for _, n := range c.liveNodes() {
-		bit := uint64(1) << n.index
-		if without&bit != 0 {
-			continue
-		}
-		live |= bit
-		if c.check.addrs&bit != 0 {
+	live, reach := c.liveSet()&^without, int64(0)
+	for i, n := range c.nodes {
+		if (live&c.check.addrs)>>i&1 != 0 {
 			reach = max(reach, n.applied)
 		}
 	}

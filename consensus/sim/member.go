@@ -143,12 +143,7 @@ func (c *Cluster) hasRoom(n *node) bool {
 func (c *Cluster) removeMember(by, n *node) {
 	slot, rev := by.slotOf(c, n.index)
 	rest := by.store.voters &^ (1 << n.index)
-	var live uint64
-	for _, x := range c.liveNodes() {
-		live |= 1 << x.index
-	}
-
-	if slot < 0 || rest == 0 || bits.OnesCount64(rest&live) <= bits.OnesCount64(rest)/2 {
+	if slot < 0 || bits.OnesCount64(rest&c.liveSet()) <= bits.OnesCount64(rest)/2 {
 		return
 	}
 	mut := mutation{op: opSlot, arg: uint8(slot), node: -1, rev: rev}

@@ -14,8 +14,6 @@ type replica struct {
 	addrs  uint64 // the nodes that have an address
 
 	entries []store.Entry // not applied yet
-	errs    []error
-	events  []store.Event
 }
 
 // reader returns a file's value and revision, from a view or from the model.
@@ -70,19 +68,13 @@ func (n *node) readRegisters() (got [maxKeys]register) {
 // flushEntries applies the waiting entries, up to seqn to. The checker compares the results, and
 // the changes that watchers see, with the log.
 func (c *Cluster) flushEntries(n *node, to int64) {
-	r := &n.store
-	r.errs = r.Apply(r.entries, to, r.errs[:0])
-	for _, err := range r.errs {
+	r, first := &n.store, len(n.codes)
+	for i, err := range r.Apply(r.entries, to, nil) {
 		n.codes = append(n.codes, codeOf(err))
+		c.shown = max(c.shown, r.entries[i].Seqn)
 	}
-	r.events = r.Events(n.applied+1, to, r.events[:0])
-	c.check.checkChanges(n, n.codes[len(n.codes)-len(r.errs):])
-	if last := len(r.entries); last > 0 {
-		c.shown = max(c.shown, r.entries[last-1].Seqn)
-	}
-	clear(r.entries)
-	r.entries = r.entries[:0]
-	n.applied = to
+	c.check.checkChanges(n, n.codes[first:], r.Events(n.applied+1, to, nil))
+	r.entries, n.applied = r.entries[:0], to
 }
 
 // updateVoters records the voters, and the seqn at which they change.

@@ -16,16 +16,6 @@ type snapshot struct {
 	state   consensus.State // after learned
 }
 
-// copyFiles returns the files of a view.
-func (c *Cluster) copyFiles(v store.View) []store.File {
-	var out []store.File
-	v.Walk(c.all, func(path string, value []byte, rev int64) bool {
-		out = append(out, store.File{Path: path, Value: value, Rev: rev})
-		return true
-	})
-	return out
-}
-
 // restoreTree replaces the tree of n by that of a snapshot.
 func (c *Cluster) restoreTree(n *node, snap *snapshot) {
 	var next *store.Store
@@ -98,11 +88,10 @@ func (c *Cluster) transferSnapshot(from, to int, done func(*snapshot)) {
 				done(nil)
 				return
 			}
-			snap.files = c.copyFiles(view)
+			snap.files = c.check.checkTree(src, view)
 			if src.asleep == 0 && chance(c.rand, 0.7) {
 				snap.addLearned(src)
 			}
-			c.check.checkTree(src, view)
 			done(snap)
 		})
 	})

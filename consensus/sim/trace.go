@@ -32,32 +32,38 @@ func formatTime(t int64) string { return fmt.Sprintf("%10.3fms", float64(t)/floa
 
 // showMessage returns a message in one line.
 func showMessage(msg *consensus.Message) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%-8s", msg.Kind)
-	switch msg.Kind {
-	case consensus.Beat:
-		fmt.Fprintf(&b, " applied %d use %d hears %v", msg.Lo, msg.Hi, msg.IDs)
-		if msg.Num > 0 {
-			fmt.Fprintf(&b, " asks at %s", formatTime(msg.Num))
+	text := fmt.Sprintf("%-8s", msg.Kind)
+	add := func(present bool, format string, args ...any) {
+		if present {
+			text += fmt.Sprintf(format, args...)
 		}
-	case consensus.Grant:
-		fmt.Fprintf(&b, " of %s: %d", formatTime(msg.Num), msg.Lo)
-	case consensus.Ask, consensus.ForwardRefused:
-		fmt.Fprintf(&b, " no. %d", msg.Num)
-	case consensus.Seen, consensus.ForwardApplied:
-		fmt.Fprintf(&b, " no. %d: %d", msg.Num, msg.Lo)
-	case consensus.Forward:
-		fmt.Fprintf(&b, " no. %d: #%d", msg.Num, idOf(msg.Value))
-	case consensus.Follow, consensus.Behind:
-		fmt.Fprintf(&b, " %d", msg.Lo)
-	default:
-		showRange(&b, msg)
 	}
 
-	if msg.Flag {
-		b.WriteString(" flag")
+	switch msg.Kind {
+	case consensus.Beat:
+		text += fmt.Sprintf(" applied %d use %d hears %v", msg.Lo, msg.Hi, msg.IDs)
+		add(msg.Num > 0, " asks at %s", formatTime(msg.Num))
+	case consensus.Grant:
+		text += fmt.Sprintf(" of %s: %d", formatTime(msg.Num), msg.Lo)
+	case consensus.Ask, consensus.ForwardRefused:
+		text += fmt.Sprintf(" no. %d", msg.Num)
+	case consensus.Seen, consensus.ForwardApplied:
+		text += fmt.Sprintf(" no. %d: %d", msg.Num, msg.Lo)
+	case consensus.Forward:
+		text += fmt.Sprintf(" no. %d: #%d", msg.Num, idOf(msg.Value))
+	case consensus.Follow, consensus.Behind:
+		text += fmt.Sprintf(" %d", msg.Lo)
+	default:
+		text += fmt.Sprintf(" %d", msg.Lo)
+		add(msg.Hi != msg.Lo+1, "..%d", msg.Hi-1)
+		add(msg.Round > 0, " round %d", msg.Round)
+		add(msg.VRound > 0, " vround %d", msg.VRound)
+		add(msg.Value != nil, " #%d", idOf(msg.Value))
+		add(msg.Num > 0, " holders %b", msg.Num)
 	}
-	return b.String()
+
+	add(msg.Flag, " flag")
+	return text
 }
 
 // String returns the names of the kinds in k.
@@ -69,25 +75,6 @@ func (k kinds) String() string {
 		}
 	}
 	return b.String()
-}
-
-func showRange(b *strings.Builder, msg *consensus.Message) {
-	fmt.Fprintf(b, " %d", msg.Lo)
-	if msg.Hi != msg.Lo+1 {
-		fmt.Fprintf(b, "..%d", msg.Hi-1)
-	}
-	if msg.Round > 0 {
-		fmt.Fprintf(b, " round %d", msg.Round)
-	}
-	if msg.VRound > 0 {
-		fmt.Fprintf(b, " vround %d", msg.VRound)
-	}
-	if msg.Value != nil {
-		fmt.Fprintf(b, " #%d", idOf(msg.Value))
-	}
-	if msg.Num > 0 {
-		fmt.Fprintf(b, " holders %b", msg.Num)
-	}
 }
 
 func (m mutation) String() string {

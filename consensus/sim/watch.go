@@ -11,20 +11,18 @@ import (
 // sometimes without a reason, it continues at another node.
 type watcher struct {
 	below string // a directory
-	glob  store.Glob
 	node  *node
 	watch *store.Watch
 
 	from int64 // it has not seen the changes from this revision on
 	next int   // the index in checker.events of the first change that it may not have seen
-	buf  []store.Event
 }
 
 // startWatchers starts the watchers.
 func (c *Cluster) startWatchers() {
 	for range c.p.Watchers {
 		below := pick(c.rand, "/", "/b/", "/ctl/")
-		w := &watcher{below: below, glob: store.MustCompileGlob(below + "**"), from: c.check.base + 1}
+		w := &watcher{below: below, from: c.check.base + 1}
 		c.watchers = append(c.watchers, w)
 		c.runWatcher(w)
 	}
@@ -58,8 +56,8 @@ func (c *Cluster) moveWatcher(w *watcher, n *node) {
 // subscribeWatcher opens w's watch. If the node no longer has all changes that w needs, w skips to
 // the present tree.
 func (c *Cluster) subscribeWatcher(w *watcher) {
-	st := w.node.store.Store
-	watch, err := st.Watch(w.glob, w.from)
+	st, glob := w.node.store, store.MustCompileGlob(w.below+"**")
+	watch, err := st.Watch(glob, w.from)
 	if errors.Is(err, store.ErrTooLate) {
 		if w.from > st.FirstKept() {
 			c.fail("watch: %s says that %d is too late, and keeps all after %d", w.node.id, w.from, st.FirstKept())
@@ -69,7 +67,7 @@ func (c *Cluster) subscribeWatcher(w *watcher) {
 		for w.next < len(c.check.events) && c.check.events[w.next].seqn < w.from {
 			w.next++
 		}
-		watch, err = st.Watch(w.glob, w.from)
+		watch, err = st.Watch(glob, w.from)
 	}
 	if err != nil {
 		c.fail("watch: %s from %d at %s: %v", w.below, w.from, w.node.id, err)
@@ -88,10 +86,9 @@ func (c *Cluster) pollWatcher(w *watcher, limit int) {
 		return
 	}
 
-	var err error
-	w.buf, err = w.watch.Next(w.buf[:0], limit)
-	for i := range w.buf {
-		c.checkChange(w, &w.buf[i])
+	changes, err := w.watch.Next(nil, limit)
+	for i := range changes {
+		c.checkChange(w, &changes[i])
 	}
 
 	switch {
@@ -99,7 +96,7 @@ func (c *Cluster) pollWatcher(w *watcher, limit int) {
 		c.moveWatcher(w, w.node)
 	case err != nil:
 		c.fail("watch: %s at %s: %v", w.below, w.node.id, err)
-	case len(w.buf) < limit:
+	case len(changes) < limit:
 		if e := c.nextChange(w); e != nil && e.seqn <= w.node.applied {
 			c.fail("watch: %s at %s, which applied %d, does not show the change of %s at %d",
 				w.below, w.node.id, w.node.applied, e.path, e.seqn)

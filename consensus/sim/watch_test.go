@@ -18,7 +18,7 @@ func watched(changes int) (*Cluster, *watcher) {
 		c.propose(c.nodes[0], mutation{op: opSet, rev: clobber}, nil)
 		c.run(c.now+10*ms, nil)
 	}
-	w := &watcher{below: "/", glob: c.all, from: c.check.base + 1}
+	w := &watcher{below: "/", from: c.check.base + 1}
 	c.moveWatcher(w, c.nodes[0])
 	return c, w
 }
@@ -87,11 +87,11 @@ func TestTrees(t *testing.T) {
 	assert.Equal(t, nil, c.err)
 
 	n.store.entries = append(n.store.entries, store.Entry{Seqn: n.applied})
-	n.store.events = n.store.Events(n.applied, n.applied, nil)
-	k.checkChanges(n, []int32{codeOK})
+	events := n.store.Events(n.applied, n.applied, nil)
+	k.checkChanges(n, []int32{codeOK}, events)
 	assert.Equal(t, nil, c.err)
-	n.store.events[0].Value = []byte("x")
-	k.checkChanges(n, []int32{codeOK})
+	events[0].Value = []byte("x")
+	k.checkChanges(n, []int32{codeOK}, events)
 	assert.T(t, c.err != nil && strings.Contains(c.err.Error(), "changed otherwise"))
 
 	c.err = nil

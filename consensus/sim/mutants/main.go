@@ -46,6 +46,8 @@ import (
 	"io/fs"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"sync"
 )
 
@@ -70,12 +72,7 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "mutants")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	groups, err := loadBugs(root)
+	groups, err := loadBugs()
 	if err != nil {
 		return err
 	}
@@ -87,8 +84,12 @@ func run(ctx context.Context) error {
 		}
 		rows = rowsOf(string(old))
 	}
-	b := &bench{root: root, dir: dir, starts: *starts, limit: *limit}
-	err = b.tryAll(ctx, chooseMutants(groups, flag.Args()), *workers, func(m *mutant, o *outcome) {
+	b := &bench{root: root, starts: *starts, limit: *limit}
+	named := chooseMutants(groups, func(m *mutant) bool {
+		has := func(part string) bool { return strings.Contains(m.name, part) }
+		return flag.NArg() == 0 || slices.ContainsFunc(flag.Args(), has)
+	})
+	err = b.tryAll(ctx, named, *workers, func(m *mutant, o *outcome) {
 		rows[m.name] = o.row(m, *limit)
 		if *verbose {
 			fmt.Fprintln(os.Stderr, rows[m.name])
@@ -107,34 +108,27 @@ func run(ctx context.Context) error {
 
 // tryAll tries the mutants, with that many workers, and passes each outcome to report. The first
 // error ends all of them.
-func (b *bench) tryAll(ctx context.Context, groups []group, workers int, report func(*mutant, *outcome)) error {
+func (b *bench) tryAll(ctx context.Context, all []*mutant, workers int, report func(*mutant, *outcome)) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 
 	var reporting sync.Mutex
 	var wg sync.WaitGroup
-	todo := make(chan *mutant)
-	for range workers {
+	places := make(chan struct{}, workers)
+	for _, m := range all {
+		places <- struct{}{}
 		wg.Go(func() {
-			for m := range todo {
-				o, err := b.tryMutant(ctx, m)
-				if err != nil {
-					fail(fmt.Errorf("%s: %w", m.name, err))
-					continue
-				}
-				reporting.Lock()
+			o, err := b.tryMutant(ctx, m)
+			<-places
+			reporting.Lock()
+			defer reporting.Unlock()
+			if err != nil {
+				fail(fmt.Errorf("%s: %w", m.name, err))
+			} else {
 				report(m, o)
-				reporting.Unlock()
 			}
 		})
 	}
-
-	for _, g := range groups {
-		for i := range g.mutants {
-			todo <- &g.mutants[i]
-		}
-	}
-	close(todo)
 	wg.Wait()
 	return context.Cause(ctx)
 }

@@ -1,11 +1,11 @@
 package main
 
 import (
+	"embed"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
@@ -57,20 +57,16 @@ func (m *mutant) applyEdits(root string) (map[string]string, error) {
 	return files, nil
 }
 
-// chooseMutants returns the mutants whose names contain one of parts, or all mutants if there are
-// no parts.
-func chooseMutants(groups []group, parts []string) []group {
-	var out []group
+// chooseMutants returns the wanted mutants of all groups.
+func chooseMutants(groups []group, wanted func(*mutant) bool) (chosen []*mutant) {
 	for _, g := range groups {
-		g.mutants = slices.DeleteFunc(slices.Clone(g.mutants), func(m mutant) bool {
-			return len(parts) > 0 &&
-				!slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(m.name, part) })
-		})
-		if len(g.mutants) > 0 {
-			out = append(out, g)
+		for _, m := range g.mutants {
+			if wanted(&m) {
+				chosen = append(chosen, &m)
+			}
 		}
 	}
-	return out
+	return chosen
 }
 
 // The bugs are in files of this form:
@@ -88,15 +84,18 @@ func chooseMutants(groups []group, parts []string) []group {
 // The first and the last line may be parts of lines. Each further edit, in the same file or in
 // another one, begins with its own "in".
 
+//go:embed bugs
+var bugFiles embed.FS
+
 // loadBugs reads all bugs. The first one is the unchanged code, as a control.
-func loadBugs(root string) ([]group, error) {
+func loadBugs() ([]group, error) {
 	groups := []group{{"Control", []mutant{{name: "none"}}}}
 	for _, file := range []string{
 		"words", "agreement", "coordinators", "proposals", "skips", "liveness",
 		"membership", "reads", "holds", "read_leases", "paces", "store",
 	} {
-		path := filepath.Join(root, "consensus", "sim", "mutants", "bugs", file+".txt")
-		text, err := os.ReadFile(path)
+		path := "bugs/" + file + ".txt"
+		text, err := bugFiles.ReadFile(path)
 		if err != nil {
 			return nil, err
 		}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"go/ast"
 	"go/importer"
 	"go/parser"
@@ -32,7 +31,7 @@ func TestMutantsApply(t *testing.T) {
 		"store":     newChecker(t, root, "store"),
 	}
 
-	groups, err := loadBugs(root)
+	groups, err := loadBugs()
 	assert.Equal(t, nil, err)
 	names := make(map[string]bool)
 	for _, g := range groups {
@@ -123,18 +122,13 @@ func TestMutantsAreCaught(t *testing.T) {
 	testenv.TrackSources(t, "./probe")
 	root, err := moduleRoot(t.Context())
 	assert.Equal(t, nil, err)
-	groups, err := loadBugs(root)
+	groups, err := loadBugs()
 	assert.Equal(t, nil, err)
-	quick := 0
+	quick := chooseMutants(groups, func(m *mutant) bool { return m.quick })
+	assert.T(t, len(quick) >= 8, len(quick))
 
-	for i, g := range groups {
-		groups[i].mutants = slices.DeleteFunc(g.mutants, func(m mutant) bool { return !m.quick })
-		quick += len(groups[i].mutants)
-	}
-
-	assert.T(t, quick >= 8, quick)
-	b := &bench{root: root, dir: t.TempDir(), starts: 1, limit: 400}
-	err = b.tryAll(context.Background(), groups, 2, func(m *mutant, o *outcome) {
+	b := &bench{root: root, starts: 1, limit: 400}
+	err = b.tryAll(t.Context(), quick, 2, func(m *mutant, o *outcome) {
 		t.Logf("%s: %d schedules, %s", m.name, o.median(), o.listKinds())
 		if len(o.found) == 0 {
 			t.Errorf("%s: not found in %d schedules", m.name, b.limit)
@@ -227,9 +221,7 @@ func TestReport(t *testing.T) {
 
 // TestFoundListsAllBugs: the report has a row for each planted bug, and no other rows.
 func TestFoundListsAllBugs(t *testing.T) {
-	root, err := moduleRoot(t.Context())
-	assert.Equal(t, nil, err)
-	groups, err := loadBugs(root)
+	groups, err := loadBugs()
 	assert.Equal(t, nil, err)
 	text, err := os.ReadFile("found.txt")
 	assert.Equal(t, nil, err)

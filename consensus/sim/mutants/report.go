@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/dustin/go-humanize"
 )
 
 // median returns the median of all starts, or 0 if half of them or more found nothing.
@@ -107,9 +109,4 @@ func rowsOf(report string) map[string]row {
 }
 
 // withCommas formats n with thousands separators.
-func withCommas(n int) string {
-	if n < 1000 {
-		return fmt.Sprint(n)
-	}
-	return fmt.Sprintf("%s,%03d", withCommas(n/1000), n%1000)
-}
+func withCommas(n int) string { return humanize.Comma(int64(n)) }

@@ -15,7 +15,6 @@ import (
 // bench builds and runs mutants.
 type bench struct {
 	root   string // the module's directory
-	dir    string // for temporary files
 	starts int    // the number of starting seeds
 	limit  int    // the most schedules from each
 }
@@ -41,7 +40,7 @@ func moduleRoot(ctx context.Context) (string, error) {
 // the starts found nothing, because then there is no median.
 func (b *bench) tryMutant(ctx context.Context, m *mutant) (*outcome, error) {
 	out := &outcome{by: make(map[string]int)}
-	dir, err := os.MkdirTemp(b.dir, "mutant")
+	dir, err := os.MkdirTemp("", "mutant")
 	if err != nil {
 		return nil, err
 	}
@@ -59,14 +58,19 @@ func (b *bench) tryMutant(ctx context.Context, m *mutant) (*outcome, error) {
 	}
 
 	for i := range b.starts {
-		v, err := b.runProbe(ctx, probe, 1+uint64(i)*1_000_000)
+		text, err := b.runCommand(ctx, probe, "-first", fmt.Sprint(1+i*1_000_000), "-count", fmt.Sprint(b.limit))
 		if err != nil {
 			return nil, err
 		}
+
 		out.starts++
-		if v.Err != "" {
-			out.found = append(out.found, v.Schedules)
-			out.by[findingKind(v.Err)]++
+		if count, finding, found := strings.Cut(string(text), " "); found {
+			schedules, err := strconv.Atoi(count)
+			if err != nil {
+				return nil, fmt.Errorf("the probe printed %q", text)
+			}
+			out.found = append(out.found, schedules)
+			out.by[findingKind(finding)]++
 		}
 		if 2*(out.starts-len(out.found)) > b.starts {
 			break
@@ -101,20 +105,6 @@ func (b *bench) writeOverlay(dir string, m *mutant) (string, error) {
 	}
 	overlay := filepath.Join(dir, "overlay.json")
 	return overlay, os.WriteFile(overlay, text, 0o600)
-}
-
-// verdict is the output of a probe.
-type verdict struct {
-	Schedules int
-	Err       string
-}
-
-func (b *bench) runProbe(ctx context.Context, path string, first uint64) (v verdict, err error) {
-	out, err := b.runCommand(ctx, path, "-first", strconv.FormatUint(first, 10), "-count", strconv.Itoa(b.limit))
-	if err != nil {
-		return v, err
-	}
-	return v, json.Unmarshal(out, &v)
 }
 
 // runScript reports whether m's script fails. Any other failure is an error.

@@ -1,9 +1,8 @@
-// Probe runs schedules of the simulator until one fails, and prints the result as a
-// line of JSON. Command mutants builds it with planted bugs.
+// Probe runs schedules of the simulator until one fails. Then it prints how many it ran, a space
+// and the error. If none fails, it prints nothing. Command mutants builds it with planted bugs.
 package main
 
 import (
-	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
@@ -13,37 +12,24 @@ import (
 	"github.com/ha/doozer/consensus/sim"
 )
 
-// verdict is the output of the probe.
-type verdict struct {
-	Schedules int    // the number of schedules, with the one that failed
-	Err       string // the error, or ""
-}
+// patience is how long a schedule may take.
+const patience = 15 * time.Second
 
 func main() {
 	first := flag.Uint64("first", 1, "the first seed")
-	count := flag.Int("count", 100, "how many seeds to try")
-	patience := flag.Duration("patience", 15*time.Second, "how long a schedule may take")
+	count := flag.Uint64("count", 100, "how many seeds to try")
 	flag.Parse()
 	debug.SetGCPercent(800) // there are many short-lived objects
 
 	for i := range *count {
-		watch := time.AfterFunc(*patience, func() {
-			report(verdict{i + 1, fmt.Sprintf("hang: a schedule took longer than %s", *patience)})
-		})
-		res := sim.Run(*first+uint64(i), nil)
-		watch.Stop()
-		if res.Err != nil {
-			report(verdict{i + 1, res.Err.Error()})
+		report := func(err error) {
+			fmt.Println(i+1, err)
+			os.Exit(0)
 		}
+		watch := time.AfterFunc(patience, func() { report(fmt.Errorf("hang: a schedule took longer than %s", patience)) })
+		if err := sim.Run(*first+i, nil).Err; err != nil {
+			report(err)
+		}
+		watch.Stop()
 	}
-	report(verdict{Schedules: *count})
-}
-
-// report prints v, and ends the process.
-func report(v verdict) {
-	if err := json.NewEncoder(os.Stdout).Encode(v); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	os.Exit(0)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -21,7 +20,6 @@ import (
 // its data.
 type campaign struct {
 	*options
-	out     io.Writer
 	dir     string // for logs, disks and histories
 	net     network
 	hosts   []*host
@@ -58,12 +56,12 @@ func (opt *options) runCampaign(ctx context.Context, members int) (err error) {
 	if opt.recoveries == 0 { // with or without a spare
 		hosts += rand.New(rand.NewPCG(opt.seed, uint64(members))).IntN(2)
 	}
-	w, why := newNetwork(ctx, hosts)
+	w, why := newNetwork(hosts)
 	if why != nil {
 		fmt.Printf("no namespaces: %v\n", why)
 	}
 	c := &campaign{
-		options: opt, out: os.Stdout, dir: dir, net: w, members: members, fast: opt.seed/2%2 == 1, hist: newHistory(),
+		options: opt, dir: dir, net: w, members: members, fast: opt.seed/2%2 == 1, hist: newHistory(),
 	}
 	if w.canCut() {
 		c.can = canCut
@@ -76,23 +74,24 @@ func (opt *options) runCampaign(ctx context.Context, members int) (err error) {
 	if c.fast {
 		mode = "fast"
 	}
-	fmt.Fprintf(c.out, "seed %d: %d members and %d spare in the %s mode, %s; %v\n",
+	fmt.Printf("seed %d: %d members and %d spare in the %s mode, %s; %v\n",
 		opt.seed, members, hosts-members, mode, secrets, w)
 
 	err = c.run(ctx, hosts)
 	for _, h := range c.hosts {
 		h.kill()
+		keepAs := ""
 		if err != nil {
-			err = errors.Join(err, h.disk.copyTo(filepath.Join(dir, "journal-"+h.String())))
+			keepAs = filepath.Join(dir, "journal-"+h.String())
 		}
-		err = errors.Join(err, h.disk.close(ctx))
+		err = errors.Join(err, h.disk.close(keepAs))
 	}
 	err = errors.Join(err, w.close())
-	fmt.Fprintf(c.out, "all: %v\n%s", c.total, summarizeLogs(c.hosts))
+	fmt.Printf("all: %v\n%s", c.total, summarizeLogs(c.hosts))
 	if err == nil {
 		return os.RemoveAll(dir)
 	}
-	fmt.Fprintf(c.out, "logs are in %s\n", dir)
+	fmt.Printf("logs are in %s\n", dir)
 	return err
 }
 
@@ -150,16 +149,16 @@ func (c *campaign) run(ctx context.Context, hosts int) error {
 // boot starts all hosts, which found a cluster.
 func (c *campaign) boot(ctx context.Context, hosts int) error {
 	for i := range hosts {
-		d, err := newDisk(ctx, filepath.Join(c.dir, "disk-"+hostName(i)), 64+8*int(c.tree>>20))
-		if d == nil {
+		d := &disk{dir: filepath.Join(c.dir, "disk-"+hostName(i))}
+		if err := os.Mkdir(d.dir, 0o700); err != nil {
 			return err
 		}
-		if err != nil && i == 0 {
-			fmt.Fprintln(c.out, err)
-		}
-		if d.mounted {
+		if err := d.mount(64 + 8*int(c.tree>>20)); err == nil {
 			c.can |= canFill
+		} else if i == 0 {
+			fmt.Println("no disks of their own:", err)
 		}
+
 		h := &host{index: i, disk: d}
 		c.hosts = append(c.hosts, h)
 		if err := h.changeAddress(c.net); err != nil {
@@ -302,7 +301,7 @@ func (c *campaign) runRound(ctx context.Context, round int, plan outage) error {
 	res, err := c.checkRound(ctx, run.known())
 	res.pause = pause
 	c.total.add(res)
-	fmt.Fprintf(c.out, "%4d %-21s %5.1f s; %v\n", round, plan.name, time.Since(began).Seconds(), res)
+	fmt.Printf("%4d %-21s %5.1f s; %v\n", round, plan.name, time.Since(began).Seconds(), res)
 	if err == nil && pause > c.bound {
 		err = fmt.Errorf("%w: it served %v after the last start that it needed", errViolated, pause)
 	}

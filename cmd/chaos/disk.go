@@ -1,13 +1,10 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 )
 
@@ -17,20 +14,12 @@ type disk struct {
 	mounted bool
 }
 
-// newDisk mounts a disk of the given size at dir. Without the right to mount, it returns a plain
-// folder, and the reason.
-func newDisk(ctx context.Context, dir string, megabytes int) (*disk, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, err
-	}
-	d := &disk{dir: dir}
-	size := fmt.Sprintf("size=%dm", megabytes)
-	out, err := exec.CommandContext(ctx, "mount", "-t", "tmpfs", "-o", size, "tmpfs", dir).CombinedOutput()
-	if err != nil {
-		return d, fmt.Errorf("no disks of their own: %w: %s", err, strings.TrimSpace(string(out)))
-	}
-	d.mounted = true
-	return d, nil
+// mount makes the folder a disk of the given size. Without the right to mount, it stays a plain
+// folder, and mount returns the reason.
+func (d *disk) mount(megabytes int) error {
+	_, err := runTool("mount", "-t", "tmpfs", "-o", fmt.Sprintf("size=%dm", megabytes), "tmpfs", d.dir)
+	d.mounted = err == nil
+	return err
 }
 
 func (d *disk) ballast() string { return filepath.Join(d.dir, "ballast") }
@@ -58,22 +47,15 @@ func (d *disk) fill() error {
 // clear makes space again.
 func (d *disk) clear() error { return os.Remove(d.ballast()) }
 
-// copyTo copies what is on the disk to a folder that outlives it.
-func (d *disk) copyTo(dir string) error {
+// close unmounts the disk. Unless keepAs is empty, it first copies the files to that folder.
+func (d *disk) close(keepAs string) (err error) {
 	if !d.mounted {
 		return nil
 	}
-	_ = d.clear()
-	return os.CopyFS(dir, os.DirFS(d.dir))
-}
-
-func (d *disk) close(ctx context.Context) error {
-	if !d.mounted {
-		return nil
+	if keepAs != "" {
+		_ = d.clear()
+		err = os.CopyFS(keepAs, os.DirFS(d.dir))
 	}
-	d.mounted = false
-	if out, err := exec.CommandContext(context.WithoutCancel(ctx), "umount", d.dir).CombinedOutput(); err != nil {
-		return fmt.Errorf("umount %s: %w: %s", d.dir, err, out)
-	}
-	return nil
+	_, failed := runTool("umount", d.dir)
+	return errors.Join(err, failed)
 }

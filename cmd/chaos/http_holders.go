@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/ha/doozer/proto/access"
 )
 
@@ -30,7 +32,7 @@ func (c *campaign) startWebHolders(ctx context.Context) {
 
 	c.background.Go(func() { (&httpHolder{holders: c.holders, holder: 3, urls: urls}).run(ctx) })
 	if _, err := os.Stat(pythonClient); err != nil {
-		fmt.Fprintf(c.out, "no client in Python takes the lock: %v\n", err)
+		fmt.Printf("no client in Python takes the lock: %v\n", err)
 		return
 	}
 
@@ -189,12 +191,12 @@ func (h *holders) runPython(ctx context.Context, holder int, urls string) error 
 		return err
 	}
 
-	clock, err := monotonicTime()
-	if err != nil {
+	var clock unix.Timespec // the one that Python reads
+	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &clock); err != nil {
 		return err
 	}
 
-	ahead := clock - h.hist.now()
+	ahead := clock.Nano() - h.hist.now()
 	if err := cmd.Start(); err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -126,19 +125,12 @@ func (r *outageRun) beginFault(h *host, s step, ready *readiness) error {
 		speedUp := h.node.latest().SlowDown(s.turns)
 		h.heal = func() error { speedUp(); return nil }
 	case unplug:
-		h.heal = func() error { return w.setPlugged(h.index, true) }
-		return w.setPlugged(h.index, false)
+		h.heal = func() error { return w.setPlug(h.index, "up") }
+		return w.setPlug(h.index, "down")
 	default:
 		links := s.links(len(r.c.hosts))
-		cut := func(on bool) error {
-			var errs []error
-			for _, l := range links {
-				errs = append(errs, w.setCut(l[0], l[1], on))
-			}
-			return errors.Join(errs...)
-		}
-		h.heal = func() error { return cut(false) }
-		return cut(true)
+		h.heal = func() error { return w.setCut(links, false) }
+		return w.setCut(links, true)
 	}
 	ready.node = never
 	return nil

@@ -109,23 +109,23 @@ type outageKind struct {
 
 // outageKinds are all kinds of outages.
 var outageKinds = []outageKind{
-	{"power cut", 0, (*outagePlanner).cutPower},
-	{"two die", 0, (*outagePlanner).killTwo},
-	{"all end", 0, (*outagePlanner).endAll},
-	{"one after the other", 0, (*outagePlanner).restartInTurn},
-	{"second power cut", 0, (*outagePlanner).cutPowerTwice},
-	{"host gone", 0, (*outagePlanner).loseHost},
-	{"journals first", 0, (*outagePlanner).killJournalsFirst},
-	{"full disks", canFill, (*outagePlanner).fillDisks},
-	{"frozen", 0, (*outagePlanner).freezeOne},
-	{"any order", 0, (*outagePlanner).mixAll},
-	{"one dies", 0, (*outagePlanner).killOne},
-	{"cut off", canCut, (*outagePlanner).cutOffOne},
-	{"cut while replacing", 0, (*outagePlanner).cutPowerWhileReplacing},
-	{"away for long", 0, (*outagePlanner).sendAway},
-	{"crash beside a cut", canCut, (*outagePlanner).crashBesideCut},
-	{"emptied journal", 0, (*outagePlanner).emptyOneJournal},
-	{"exchanged journals", 0, (*outagePlanner).exchangeJournals},
+	{"power cut", 0, cutPower},
+	{"two die", 0, killTwo},
+	{"all end", 0, endAll},
+	{"one after the other", 0, restartInTurn},
+	{"second power cut", 0, cutPowerTwice},
+	{"host gone", 0, loseHost},
+	{"journals first", 0, killJournalsFirst},
+	{"full disks", canFill, fillDisks},
+	{"frozen", 0, freezeOne},
+	{"any order", 0, mixAll},
+	{"one dies", 0, killOne},
+	{"cut off", canCut, cutOffOne},
+	{"cut while replacing", 0, cutPowerWhileReplacing},
+	{"away for long", 0, sendAway},
+	{"crash beside a cut", canCut, crashBesideCut},
+	{"emptied journal", 0, emptyOneJournal},
+	{"exchanged journals", 0, exchangeJournals},
 }
 
 // choose returns the kinds in a list of names, as in "power cut,host gone", that are possible with
@@ -161,9 +161,9 @@ func planOutage(kinds []outageKind, seed uint64, round, hosts int) outage {
 	kind := kinds[round%len(kinds)]
 	p := &outagePlanner{rand: r, hosts: hosts, longest: drawLongestPause(r)}
 	kind.plan(p)
-	p.steps[0].pause += time.Duration(r.Int64N(int64(time.Second))) // let the clients work
-	if r.IntN(100) < 3 {                                            // one step takes as long as a reboot
-		p.steps[r.IntN(len(p.steps))].pause = time.Duration(r.Int64N(int64(time.Minute)))
+	p.steps[0].pause += randomDuration(r, 0, time.Second) // let the clients work
+	if r.IntN(100) < 3 {                                  // one step takes as long as a reboot
+		p.steps[r.IntN(len(p.steps))].pause = randomDuration(r, 0, time.Minute)
 	}
 	return outage{name: kind.name, steps: p.steps}
 }
@@ -181,12 +181,25 @@ func drawLongestPause(r *rand.Rand) time.Duration {
 
 // do adds actions at a host. Only the first one comes after a pause.
 func (p *outagePlanner) do(host int, actions ...action) {
-	pause := time.Duration(p.rand.Int64N(int64(p.longest)))
+	pause := randomDuration(p.rand, 0, p.longest)
 	for _, a := range actions {
 		p.steps = append(p.steps, step{pause: pause, host: host, do: a})
 		pause = 0
 	}
 }
+
+// doAt adds the same actions at several hosts.
+func (p *outagePlanner) doAt(hosts []int, actions ...action) {
+	for _, h := range hosts {
+		p.do(h, actions...)
+	}
+}
+
+// shuffled returns all hosts in a random order.
+func (p *outagePlanner) shuffled() []int { return p.rand.Perm(p.hosts) }
+
+// coin returns true in half of the cases.
+func (p *outagePlanner) coin() bool { return p.rand.IntN(2) == 0 }
 
 // atOnce removes the pauses of the steps from the given one on.
 func (p *outagePlanner) atOnce(from int) {
@@ -195,59 +208,59 @@ func (p *outagePlanner) atOnce(from int) {
 	}
 }
 
+// perhapsAtOnce does that in half of the cases.
+func (p *outagePlanner) perhapsAtOnce(from int) {
+	if p.coin() {
+		p.atOnce(from)
+	}
+}
+
 // either returns one of two actions.
 func (p *outagePlanner) either(a, b action) action {
-	if p.rand.IntN(2) == 0 {
+	if p.coin() {
 		return a
 	}
 	return b
 }
 
-// start adds the start of a host. Its node and its journal start in any order.
-func (p *outagePlanner) start(host int) {
-	if p.rand.IntN(2) == 0 {
-		p.do(host, startJournal, startNode)
-	} else {
-		p.do(host, startNode, startJournal)
+// start adds the start of hosts. The node and the journal of each start in any order.
+func (p *outagePlanner) start(hosts ...int) {
+	for _, h := range hosts {
+		if p.coin() {
+			p.do(h, startJournal, startNode)
+		} else {
+			p.do(h, startNode, startJournal)
+		}
 	}
 }
 
 // replace adds the start of a new host in the place of one, at the same address or another one.
 func (p *outagePlanner) replace(host int) {
-	if p.rand.IntN(2) == 0 {
+	if p.coin() {
 		p.do(host, move, replaceHost, startJournal, startNode)
 	} else {
 		p.do(host, replaceHost, startJournal, startNode)
 	}
 }
 
-func (p *outagePlanner) startAll() {
-	for _, h := range p.rand.Perm(p.hosts) {
-		p.start(h)
-	}
-}
-
-func (p *outagePlanner) cutPower() {
-	for _, h := range p.rand.Perm(p.hosts) {
-		p.do(h, killNode, killJournal)
-	}
+func cutPower(p *outagePlanner) {
+	p.doAt(p.shuffled(), killNode, killJournal)
 	p.atOnce(0)
-	p.startAll()
+	p.start(p.shuffled()...)
 }
 
-func (p *outagePlanner) cutPowerTwice() {
-	p.cutPower()
+func cutPowerTwice(p *outagePlanner) {
+	cutPower(p)
 	for i := range p.steps { // the second cut meets the recovery
 		p.steps[i].pause = min(p.steps[i].pause, time.Second)
 	}
 	second := len(p.steps)
-	p.cutPower()
-	p.steps[second].pause = time.Duration(p.rand.Int64N(int64(2 * time.Second)))
+	cutPower(p)
+	p.steps[second].pause = randomDuration(p.rand, 0, 2*time.Second)
 }
 
-func (p *outagePlanner) killTwo() {
-	pair := p.rand.Perm(p.hosts)[:2]
-	journals := p.rand.IntN(2) == 0
+func killTwo(p *outagePlanner) {
+	pair, journals := p.shuffled()[:2], p.coin()
 	for _, h := range pair {
 		if journals {
 			p.do(h, killNode, p.either(killJournal, endJournal))
@@ -256,55 +269,45 @@ func (p *outagePlanner) killTwo() {
 		}
 	}
 
-	if p.rand.IntN(2) == 0 {
-		p.atOnce(0)
-	}
-	for _, h := range pair {
-		if journals {
-			p.start(h)
-		} else {
-			p.do(h, startNode)
-		}
+	p.perhapsAtOnce(0)
+	if journals {
+		p.start(pair...)
+	} else {
+		p.doAt(pair, startNode)
 	}
 }
 
-func (p *outagePlanner) killOne() {
+func killOne(p *outagePlanner) {
 	h := p.rand.IntN(p.hosts)
 	p.do(h, p.either(killNode, endNode), p.either(killJournal, endJournal))
 	p.start(h)
 }
 
-func (p *outagePlanner) endAll() {
+func endAll(p *outagePlanner) {
 	journals := p.rand.IntN(3) // 0: they continue; 1: each ends after its node; 2: each ends at the same time
-	for _, h := range p.rand.Perm(p.hosts) {
+	for _, h := range p.shuffled() {
 		p.do(h, endNode)
 		if journals == 2 {
 			p.do(h, endJournal)
 		}
 	}
 
-	if p.rand.IntN(2) == 0 {
-		p.atOnce(0)
-	}
+	p.perhapsAtOnce(0)
 	if journals == 1 {
-		for _, h := range p.rand.Perm(p.hosts) {
-			p.do(h, endJournal)
-		}
+		p.doAt(p.shuffled(), endJournal)
 	}
 
-	for _, h := range p.rand.Perm(p.hosts) {
-		if journals == 0 {
-			p.do(h, startNode)
-		} else {
-			p.start(h)
-		}
+	if journals == 0 {
+		p.doAt(p.shuffled(), startNode)
+	} else {
+		p.start(p.shuffled()...)
 	}
 }
 
-func (p *outagePlanner) restartInTurn() {
-	for _, h := range p.rand.Perm(p.hosts) {
+func restartInTurn(p *outagePlanner) {
+	for _, h := range p.shuffled() {
 		node := p.either(killNode, endNode)
-		if p.rand.IntN(2) == 0 {
+		if p.coin() {
 			p.do(h, node)
 			p.do(h, startNode)
 			continue
@@ -316,121 +319,91 @@ func (p *outagePlanner) restartInTurn() {
 
 // loseHost replaces a host, after all hosts have died or only this one. The new one starts before
 // or after the others.
-func (p *outagePlanner) loseHost() {
-	order := p.rand.Perm(p.hosts)
+func loseHost(p *outagePlanner) {
+	order := p.shuffled()
 	gone := order[0]
-	if p.rand.IntN(2) == 0 {
+	if p.coin() {
 		p.do(gone, killNode, killJournal)
 		p.replace(gone)
 		return
 	}
 
-	for _, h := range order {
-		p.do(h, killNode, killJournal)
-	}
+	p.doAt(order, killNode, killJournal)
 	p.atOnce(0)
-	first := p.rand.IntN(2) == 0
-	if first {
+	if p.coin() {
 		p.replace(gone)
-	}
-
-	for _, h := range order[1:] {
-		p.start(h)
-	}
-	if !first {
+		p.start(order[1:]...)
+	} else {
+		p.start(order[1:]...)
 		p.replace(gone)
 	}
 }
 
 // cutPowerWhileReplacing replaces a host, and cuts the power while the journals of the members
 // change.
-func (p *outagePlanner) cutPowerWhileReplacing() {
+func cutPowerWhileReplacing(p *outagePlanner) {
 	gone := p.rand.IntN(p.hosts)
 	p.do(gone, killNode, killJournal)
 	p.replace(gone)
 	second := len(p.steps)
-	p.cutPower()
-	p.steps[second].pause = time.Duration(p.rand.Int64N(int64(4 * time.Second)))
+	cutPower(p)
+	p.steps[second].pause = randomDuration(p.rand, 0, 4*time.Second)
 }
 
-func (p *outagePlanner) killJournalsFirst() {
-	for _, h := range p.rand.Perm(p.hosts) {
+func killJournalsFirst(p *outagePlanner) {
+	for _, h := range p.shuffled() {
 		p.do(h, p.either(killJournal, endJournal))
 	}
 	begin := len(p.steps)
-	for _, h := range p.rand.Perm(p.hosts) {
-		p.do(h, killNode)
-	}
-	if p.rand.IntN(2) == 0 {
-		p.atOnce(begin + 1)
-	}
-	p.startAll()
+	p.doAt(p.shuffled(), killNode)
+	p.perhapsAtOnce(begin + 1)
+	p.start(p.shuffled()...)
 }
 
-func (p *outagePlanner) fillDisks() {
-	full := p.rand.Perm(p.hosts)[:1+p.rand.IntN(2)]
-	for _, h := range full {
-		p.do(h, fillDisk)
-	}
+func fillDisks(p *outagePlanner) {
+	full := p.shuffled()[:1+p.rand.IntN(2)]
+	p.doAt(full, fillDisk)
 
 	begin := len(p.steps)
-	for _, h := range p.rand.Perm(p.hosts) {
-		p.do(h, killNode, killJournal)
-	}
+	p.doAt(p.shuffled(), killNode, killJournal)
 
 	p.atOnce(begin + 1)
-	early := p.rand.IntN(2) == 0
-	for _, h := range full {
-		if early {
-			p.do(h, heal)
-		}
-	}
-
-	p.startAll()
-	for _, h := range full {
-		if !early {
-			p.do(h, heal)
-		}
+	if p.coin() {
+		p.doAt(full, heal)
+		p.start(p.shuffled()...)
+	} else {
+		p.start(p.shuffled()...)
+		p.doAt(full, heal)
 	}
 }
 
 // freezeOne kills all hosts but one, which is frozen while the others start again.
-func (p *outagePlanner) freezeOne() {
-	order := p.rand.Perm(p.hosts)
+func freezeOne(p *outagePlanner) {
+	order := p.shuffled()
 	p.do(order[0], freeze)
-	for _, h := range order[1:] {
-		p.do(h, killNode, killJournal)
-	}
-	for _, h := range order[1:] {
-		p.start(h)
-	}
+	p.doAt(order[1:], killNode, killJournal)
+	p.start(order[1:]...)
 	p.do(order[0], heal)
 }
 
 // cutOffOne cuts one host off while the others lose their memory, or all hosts do. It has an old
 // tree when it returns.
-func (p *outagePlanner) cutOffOne() {
-	order := p.rand.Perm(p.hosts)
+func cutOffOne(p *outagePlanner) {
+	order := p.shuffled()
 	p.do(order[0], cutOff)
 	begin := len(p.steps)
 	dead := order[p.rand.IntN(2):]
-	for _, h := range dead {
-		p.do(h, killNode, killJournal)
-	}
+	p.doAt(dead, killNode, killJournal)
 
-	if p.rand.IntN(2) == 0 {
-		p.atOnce(begin + 1)
-	}
-	for _, h := range dead {
-		p.start(h)
-	}
+	p.perhapsAtOnce(begin + 1)
+	p.start(dead...)
 	p.do(order[0], heal)
 }
 
 // sendAway freezes a host, or several in turn, for so long that the others remove it. It must
 // become a member again.
-func (p *outagePlanner) sendAway() {
-	for _, h := range p.rand.Perm(p.hosts)[:1+p.rand.IntN(p.hosts-1)] {
+func sendAway(p *outagePlanner) {
+	for _, h := range p.shuffled()[:1+p.rand.IntN(p.hosts-1)] {
 		p.do(h, freeze)
 		p.do(h, heal)
 		p.steps[len(p.steps)-1].late = true
@@ -439,14 +412,12 @@ func (p *outagePlanner) sendAway() {
 
 // crashBesideCut cuts one host off, kills a second one, and lets the second one return to the first
 // one alone. The third host then lives, and may have the only copy of the latest writes.
-func (p *outagePlanner) crashBesideCut() {
-	order := p.rand.Perm(p.hosts)
+func crashBesideCut(p *outagePlanner) {
+	order := p.shuffled()
 	p.do(order[0], cutOff)
 	p.do(order[1], killNode, killJournal)
 	begin := len(p.steps)
-	for _, h := range order[2:] {
-		p.do(h, cutOff)
-	}
+	p.doAt(order[2:], cutOff)
 
 	p.do(order[0], heal)
 	p.start(order[1])
@@ -458,28 +429,26 @@ func (p *outagePlanner) crashBesideCut() {
 }
 
 // emptyOneJournal deletes the files of a journal that runs, and cuts the power sooner or later.
-func (p *outagePlanner) emptyOneJournal() {
+func emptyOneJournal(p *outagePlanner) {
 	p.do(p.rand.IntN(p.hosts), emptyJournal)
-	p.cutPower()
+	cutPower(p)
 }
 
 // exchangeJournals cuts the power, and starts two hosts with each other's disk.
-func (p *outagePlanner) exchangeJournals() {
-	for _, h := range p.rand.Perm(p.hosts) {
-		p.do(h, killNode, killJournal)
-	}
+func exchangeJournals(p *outagePlanner) {
+	p.doAt(p.shuffled(), killNode, killJournal)
 	p.atOnce(0)
 	p.do(p.rand.IntN(p.hosts), swapJournals)
-	p.startAll()
+	p.start(p.shuffled()...)
 }
 
 // mixAll stops each host in its own way, and mixes the steps of the hosts.
-func (p *outagePlanner) mixAll() {
+func mixAll(p *outagePlanner) {
 	var queues [][]step
 	for h := range p.hosts {
 		one := &outagePlanner{rand: p.rand, hosts: p.hosts, longest: p.longest}
 		one.do(h, p.either(killNode, endNode))
-		if p.rand.IntN(2) == 0 {
+		if p.coin() {
 			one.do(h, p.either(killJournal, endJournal))
 			one.do(h, startJournal)
 		}
@@ -491,7 +460,7 @@ func (p *outagePlanner) mixAll() {
 		i := p.rand.IntN(len(queues))
 		p.steps = append(p.steps, queues[i][0])
 		if queues[i] = queues[i][1:]; len(queues[i]) == 0 {
-			queues = append(queues[:i], queues[i+1:]...)
+			queues = slices.Delete(queues, i, i+1)
 		}
 	}
 }

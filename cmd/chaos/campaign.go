@@ -1,18 +1,21 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/proto/access"
 )
 
@@ -27,14 +30,14 @@ type campaign struct {
 	can     ability // to cause faults
 	fast    bool    // the cluster is in the fast mode, not in the durable one
 
-	hist       *history
-	load       *load
-	probe      *probe
-	holders    *holders
+	history
+	keys       keyring
+	workers    int          // how many there are
+	checking   sync.RWMutex // the workers do operations only while it is not locked
 	mirrors    []*client.Mirror
 	watchers   []*watcher
 	background sync.WaitGroup
-	seen       []rollback // all lines of /ctl/recovery/lost in earlier rounds
+	rollbacks  []rollback // all lines of /ctl/recovery/lost in earlier rounds
 	total      result
 }
 
@@ -60,9 +63,8 @@ func (opt *options) runCampaign(ctx context.Context, members int) (err error) {
 	if why != nil {
 		fmt.Printf("no namespaces: %v\n", why)
 	}
-	c := &campaign{
-		options: opt, dir: dir, net: w, members: members, fast: opt.seed/2%2 == 1, hist: newHistory(),
-	}
+	c := &campaign{options: opt, dir: dir, net: w, members: members, fast: opt.seed/2%2 == 1}
+	c.began = time.Now()
 	if w.canCut() {
 		c.can = canCut
 	}
@@ -79,7 +81,9 @@ func (opt *options) runCampaign(ctx context.Context, members int) (err error) {
 
 	err = c.run(ctx, hosts)
 	for _, h := range c.hosts {
-		h.kill()
+		for _, p := range h.processes() {
+			p.Kill()
+		}
 		keepAs := ""
 		if err != nil {
 			keepAs = filepath.Join(dir, "journal-"+h.String())
@@ -191,7 +195,7 @@ const (
 // outages undo that after sessions were renewed. If the lease were long more often, the sessions
 // that such outages end would keep the lock from all others.
 func changeLease(ctx context.Context, one *client.Client) {
-	for lease, most := shortLease, time.Second; pause(ctx, rand.N(most)); {
+	for lease, most := shortLease, time.Second; wait.Sleep(ctx, rand.N(most)); {
 		short, cancel := context.WithTimeout(ctx, opTime)
 		_, err := one.Set(short, ctl.Lease, client.Clobber, []byte(lease))
 		cancel()
@@ -209,7 +213,7 @@ func changeLease(ctx context.Context, one *client.Client) {
 func fillTree(ctx context.Context, one *client.Client, size int) error {
 	const part = 64 << 10
 	for i := range size / part {
-		value := []byte(strings.Repeat(fmt.Sprintf("%8d", i), part/8))
+		value := bytes.Repeat(fmt.Appendf(nil, "%8d", i), part/8)
 		if _, err := one.Set(ctx, fmt.Sprintf("/chaos/large/%d", i), client.Clobber, value); err != nil {
 			return err
 		}
@@ -219,9 +223,6 @@ func fillTree(ctx context.Context, one *client.Client, size int) error {
 
 // startClients starts everything that uses the cluster during the outages.
 func (c *campaign) startClients(ctx context.Context) error {
-	c.load = &load{hist: c.hist, keys: newKeyring(8), seed: c.seed}
-	c.probe = &probe{hist: c.hist}
-	c.holders = &holders{hist: c.hist, path: "/chaos/lock"}
 	for i, h := range c.hosts {
 		one, err := c.startClient(ctx, i)
 		if err != nil {
@@ -230,9 +231,10 @@ func (c *campaign) startClients(ctx context.Context) error {
 		w := &watcher{name: fmt.Sprintf("the watcher that began at host %v", h), one: one}
 		c.watchers = append(c.watchers, w)
 		c.background.Go(func() { w.run(ctx) })
-		c.background.Go(func() { c.probe.run(ctx, h) })
+		c.background.Go(func() { c.probe(ctx, h) })
 		for range 2 {
-			c.startWorker(ctx, link{h: h})
+			w := c.newWorker()
+			c.background.Go(func() { h.repeat(ctx, pace, opTime, w.doOperation) })
 		}
 	}
 
@@ -241,7 +243,7 @@ func (c *campaign) startClients(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		c.background.Go(func() { c.holders.run(ctx, i, one) })
+		c.background.Go(func() { c.runHolder(ctx, i, one) })
 	}
 
 	for range 2 {
@@ -249,7 +251,12 @@ func (c *campaign) startClients(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		c.startWorker(ctx, link{one: one})
+		w := c.newWorker()
+		c.background.Go(func() {
+			for wait.Sleep(ctx, pace) {
+				_ = w.doOperation(one) // this client finds another node itself
+			}
+		})
 		m, err := one.Mirror(ctx, tree+"**")
 		if err != nil {
 			return err
@@ -270,11 +277,14 @@ func (c *campaign) startClients(ctx context.Context) error {
 	return nil
 }
 
-// startClient returns a client that finds its nodes itself, and that is closed with the context.
+// startClient returns a client that finds its nodes itself, beginning with the host first. It is
+// closed with the context.
 func (c *campaign) startClient(ctx context.Context, first int) (*client.Client, error) {
 	short, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	one, err := c.dialAny(short, first)
+	all := c.addresses()
+	nodes := url.Values{"ca": slices.Concat(all[first:], all[:first])}
+	one, err := client.Config{Secret: access.Presented(os.Getenv)}.Dial(short, "doozer:?"+nodes.Encode())
 	if err == nil {
 		c.background.Go(func() {
 			<-ctx.Done()
@@ -286,8 +296,7 @@ func (c *campaign) startClient(ctx context.Context, first int) (*client.Client, 
 
 // runRound causes an outage, and checks everything after it.
 func (c *campaign) runRound(ctx context.Context, round int, plan outage) error {
-	began, begin := time.Now(), c.hist.now()
-	c.probe.takeServed()
+	begin := c.now()
 	run := newOutageRun(c, plan)
 	err := run.runSteps(ctx)
 	if err == nil {
@@ -297,11 +306,11 @@ func (c *campaign) runRound(ctx context.Context, round int, plan outage) error {
 		return errors.Join(ctx.Err(), fmt.Errorf("%v: %w", plan, err))
 	}
 
-	pause := longestGap(c.probe.takeServed(), max(begin, lastNeeded(run.ready)), c.hist.now())
+	pause := longestGap(c.served.take(), max(begin, lastNeeded(run.ready)), c.now())
 	res, err := c.checkRound(ctx, run.known())
 	res.pause = pause
 	c.total.add(res)
-	fmt.Printf("%4d %-21s %5.1f s; %v\n", round, plan.name, time.Since(began).Seconds(), res)
+	fmt.Printf("%4d %-21s %5.1f s; %v\n", round, plan.name, (c.now() - begin).Seconds(), res)
 	if err == nil && pause > c.bound {
 		err = fmt.Errorf("%w: it served %v after the last start that it needed", errViolated, pause)
 	}

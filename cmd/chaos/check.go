@@ -70,8 +70,7 @@ func stateAfterRead(f file, o op) (bool, file) {
 var model = porcupine.Model{
 	Init: func() any { return file{} },
 	Step: func(state, input, _ any) (bool, any) {
-		ok, next := stateAfter(state.(file), input.(op))
-		return ok, next
+		return stateAfter(state.(file), input.(op))
 	},
 	DescribeOperation: func(input, _ any) string { return input.(op).String() },
 }
@@ -96,24 +95,18 @@ func byFile(ops []op) map[string][]op {
 	return parts
 }
 
-// checkFile checks that the history of a file is linearizable: there is one order of the operations
-// that explains all answers, and in which each operation takes effect between its call and its
-// return.
-func checkFile(path string, ops []op, most time.Duration) verdict {
-	events := make([]porcupine.Operation, len(ops))
-	for i, o := range ops {
-		events[i] = porcupine.Operation{ClientId: o.client, Input: o, Call: o.call, Return: o.returns}
-	}
-	result, info := porcupine.CheckOperationsVerbose(model, events, most)
-	return verdict{path, ops, result, info}
-}
-
-// checkFiles checks the history of every file. It returns those that are not linearizable, or could
-// not be decided in time.
-func checkFiles(ops []op, most time.Duration) (bad []verdict) {
-	for path, part := range byFile(ops) {
-		if v := checkFile(path, part, most); v.result != porcupine.Ok {
-			bad = append(bad, v)
+// checkFiles checks that the history of every file is linearizable: there is one order of the
+// operations that explains all answers, and in which each operation takes effect between its call
+// and its return. It returns those that are not, or could not be decided in time.
+func checkFiles(all []op, most time.Duration) (bad []verdict) {
+	for path, ops := range byFile(all) {
+		var events []porcupine.Operation
+		for _, o := range ops {
+			events = append(events,
+				porcupine.Operation{ClientId: o.client, Input: o, Call: int64(o.call), Return: int64(o.returns)})
+		}
+		if result, info := porcupine.CheckOperationsVerbose(model, events, most); result != porcupine.Ok {
+			bad = append(bad, verdict{path, ops, result, info})
 		}
 	}
 	return bad

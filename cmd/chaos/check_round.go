@@ -4,31 +4,30 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/anishathalye/porcupine"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/wait"
 )
 
 // checkRound checks everything that the clients have seen, while the load pauses. The cluster is
 // whole. A majority of the hosts knew at least the revision known when the cluster began to start
 // again.
 func (c *campaign) checkRound(ctx context.Context, known int64) (res result, err error) {
-	c.load.pause.Lock()
-	defer c.load.pause.Unlock()
+	c.checking.Lock()
+	defer c.checking.Unlock()
 	last, err := c.writeLast(ctx)
 	if err != nil {
 		return res, fmt.Errorf("%w: %w", errViolated, err)
 	}
-	ops := c.hist.takeOps()
+	ops := c.ops.take()
 	reads, wrong, err := c.compareTrees(ctx, byFile(ops))
 	if err != nil {
 		return res, fmt.Errorf("%w: %w", errViolated, err)
@@ -40,29 +39,21 @@ func (c *campaign) checkRound(ctx context.Context, known int64) (res result, err
 	if err != nil {
 		return res, fmt.Errorf("%w: %w", errViolated, err)
 	}
-	c.seen = append(c.seen, list...)
+	c.rollbacks = append(c.rollbacks, list...)
 	ops = append(ops, reads...)
 	for i := range ops {
 		ops[i].durable = ops[i].durable || !c.fast
 	}
-	kept, lost := removeLost(ops, c.seen)
-	wrong = append(wrong, checkLost(lost, known)...)
-	wrong = append(wrong, checkComparisons(ops, c.seen)...)
-	wrong = append(wrong, c.checkWatchers(ctx, kept, last)...)
-	grants, err := c.holders.takeGrants()
-	if err != nil {
-		wrong = append(wrong, err.Error())
-	}
-	wrong = append(wrong, checkGrants(grants)...)
-	for _, h := range c.hosts {
-		wrong = append(wrong, h.findProblems()...)
-	}
+	kept, lost := removeLost(ops, c.rollbacks)
+	grants := c.takeGrants()
+	wrong = slices.Concat(wrong, checkLost(lost, known), checkComparisons(ops, c.rollbacks),
+		c.checkWatchers(ctx, kept, last), c.ended.take(), checkGrants(grants), c.findProblems())
 
 	res = result{recoveries: len(list), lost: len(lost), grants: len(grants)}
 	for _, o := range ops {
 		res.countOp(o)
 	}
-	c.load.keys.retireAll()
+	c.keys.retireAll()
 	return res, errors.Join(c.reportWrong(wrong, checkFiles(kept, undecided)), c.deleteFiles(ctx))
 }
 
@@ -80,7 +71,7 @@ func (c *campaign) writeLast(ctx context.Context) (rev int64, err error) {
 }
 
 // checkWatchers checks what the watchers have received up to the last write.
-func (c *campaign) checkWatchers(ctx context.Context, kept []op, last int64) (wrong []string) {
+func (c *campaign) checkWatchers(ctx context.Context, kept []op, last int64) (wrong problems) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var records []record
@@ -90,7 +81,7 @@ func (c *campaign) checkWatchers(ctx context.Context, kept []op, last int64) (wr
 			wrong = append(wrong, err.Error())
 		}
 		for i := range list {
-			list[i].changes = slices.DeleteFunc(list[i].changes, func(ch change) bool { return isLost(c.seen, ch.rev) })
+			list[i].changes = slices.DeleteFunc(list[i].changes, func(ch change) bool { return isLost(c.rollbacks, ch.rev) })
 		}
 		records = append(records, list...)
 	}
@@ -100,40 +91,31 @@ func (c *campaign) checkWatchers(ctx context.Context, kept []op, last int64) (wr
 
 // compareTrees compares the trees of all nodes, at one revision. It returns a read of each file of
 // the load at each node, for the history.
-func (c *campaign) compareTrees(ctx context.Context, paths map[string][]op) (reads []op, wrong []string, err error) {
+func (c *campaign) compareTrees(ctx context.Context, paths map[string][]op) (reads []op, wrong problems, err error) {
 	var rev int64
-	var first map[string]uint64
-	seed := maphash.MakeSeed()
-	call := c.hist.now()
+	call := c.now()
+	err = c.hosts[0].ask(ctx, patience, func(ctx context.Context, one *client.Client) (err error) {
+		rev, err = one.Rev(ctx)
+		return err
+	})
+
+	var first, files map[string]change
 	for i, h := range c.hosts {
-		sums, files := make(map[string]uint64), make(map[string]client.File)
-		err := h.ask(ctx, patience, func(ctx context.Context, one *client.Client) (err error) {
-			if i == 0 {
-				rev, err = one.Rev(ctx)
-			}
-			for f, err := range one.Walk(ctx, "/**", client.At(rev)) {
-				if err != nil {
-					return err
-				}
-				sums[f.Path] = maphash.Bytes(seed, f.Value) ^ uint64(f.Rev)
-				if paths[f.Path] != nil {
-					files[f.Path] = f
-				}
-			}
-			return err
-		})
+		if err == nil {
+			files, err = h.readFiles(ctx, "/**", client.At(rev))
+		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("reading the tree: %w", err)
 		}
 
 		if i == 0 {
-			first = sums
+			first = files
 		}
-		wrong = append(wrong, differingFiles(h.String(), first, sums)...)
+		wrong = append(wrong, differingFiles(h.String(), first, files)...)
 		for path := range paths {
 			reads = append(reads, op{
-				client: c.load.workers + i, node: h.address(), verb: get, path: path,
-				value: string(files[path].Value), at: files[path].Rev, call: call, returns: c.hist.now(),
+				client: c.workers + i, node: h.address(), verb: get, path: path,
+				value: files[path].value, at: files[path].rev, call: call, returns: c.now(),
 			})
 		}
 	}
@@ -141,25 +123,25 @@ func (c *campaign) compareTrees(ctx context.Context, paths map[string][]op) (rea
 }
 
 // differingFiles compares the tree of a host with that of the first one.
-func differingFiles[V comparable](name string, want, got map[string]V) (wrong []string) {
+func differingFiles[V comparable](name string, want, got map[string]V) (wrong problems) {
 	for path := range want {
 		if v, ok := got[path]; !ok || v != want[path] {
-			wrong = append(wrong, fmt.Sprintf("%s is not the same at %s as at host A", path, name))
+			wrong.add("%s is not the same at %s as at host A", path, name)
 		}
 	}
 	for path := range got {
 		if _, ok := want[path]; !ok {
-			wrong = append(wrong, fmt.Sprintf("%s is at %s, and not at host A", path, name))
+			wrong.add("%s is at %s, and not at host A", path, name)
 		}
 	}
 	return wrong
 }
 
-// readTree reads the files of the load at the first host.
-func (c *campaign) readTree(ctx context.Context) (files map[string]change, err error) {
-	files = make(map[string]change)
-	err = c.hosts[0].ask(ctx, patience, func(ctx context.Context, one *client.Client) error {
-		for f, err := range one.Walk(ctx, tree+"**") {
+// readFiles reads the files that match a glob.
+func (h *host) readFiles(ctx context.Context, glob string, at ...client.ReadOption) (map[string]change, error) {
+	files := make(map[string]change)
+	return files, h.ask(ctx, patience, func(ctx context.Context, one *client.Client) error {
+		for f, err := range one.Walk(ctx, glob, at...) {
 			if err != nil {
 				return err
 			}
@@ -167,16 +149,15 @@ func (c *campaign) readTree(ctx context.Context) (files map[string]change, err e
 		}
 		return nil
 	})
-	return files, err
 }
 
 // awaitMirror waits until a mirror is the same as the tree. It reads the tree again if they differ
 // for long, since a write of unknown outcome can still happen.
-func (c *campaign) awaitMirror(ctx context.Context, m *client.Mirror) (wrong []string) {
+func (c *campaign) awaitMirror(ctx context.Context, m *client.Mirror) (wrong problems) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
-		want, err := c.readTree(ctx)
+		want, err := c.hosts[0].readFiles(ctx, tree+"**")
 		if err != nil {
 			return append(wrong, err.Error())
 		}
@@ -192,7 +173,7 @@ func (c *campaign) awaitMirror(ctx context.Context, m *client.Mirror) (wrong []s
 			if wrong = differingFiles("a mirror", want, got); len(wrong) == 0 {
 				return nil
 			}
-			if !pause(ctx, 10*time.Millisecond) {
+			if !wait.Sleep(ctx, 10*time.Millisecond) {
 				return wrong
 			}
 		}
@@ -209,12 +190,12 @@ func (c *campaign) newRollbacks(ctx context.Context) (list []rollback, err error
 		list, err = parseRollbacks(string(text))
 		return err
 	})
-	return slices.DeleteFunc(list, func(r rollback) bool { return slices.Contains(c.seen, r) }), err
+	return slices.DeleteFunc(list, func(r rollback) bool { return slices.Contains(c.rollbacks, r) }), err
 }
 
 // deleteFiles deletes the files of the load, so that the tree does not grow.
 func (c *campaign) deleteFiles(ctx context.Context) error {
-	files, err := c.readTree(ctx)
+	files, err := c.hosts[0].readFiles(ctx, tree+"**")
 	if err != nil {
 		return err
 	}
@@ -235,25 +216,20 @@ func (c *campaign) deleteFiles(ctx context.Context) error {
 
 // reportWrong returns an error that lists what is wrong. It saves the histories that are not
 // linearizable, as text, and as a page that shows how much of them could be put in order.
-func (c *campaign) reportWrong(wrong []string, bad []verdict) error {
+func (c *campaign) reportWrong(wrong problems, bad []verdict) error {
 	var errs []error
 	for i, v := range bad {
 		what := "not linearizable"
 		if v.result == porcupine.Unknown {
 			what = "not decided in time"
 		}
-		wrong = append(wrong, v.path+": "+what)
-		var text strings.Builder
+		wrong.add("%s: %s", v.path, what)
+		var text []byte
 		for _, o := range v.ops {
-			fmt.Fprintln(&text, o)
+			text = fmt.Appendln(text, o)
 		}
 		name := filepath.Join(c.dir, fmt.Sprintf("history-%d", i))
-		errs = append(errs, os.WriteFile(name+".txt", []byte(text.String()), 0o644))
-		errs = append(errs, porcupine.VisualizePath(model, v.info, name+".html"))
+		errs = append(errs, os.WriteFile(name+".txt", text, 0o644), porcupine.VisualizePath(model, v.info, name+".html"))
 	}
-
-	if len(wrong) > 0 {
-		errs = append(errs, fmt.Errorf("%w:\n%s", errViolated, strings.Join(wrong[:min(len(wrong), 30)], "\n")))
-	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, wrong.err())...)
 }

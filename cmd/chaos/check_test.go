@@ -10,19 +10,19 @@ import (
 
 // These helpers make operations from the times of their call and their return.
 
-func gets(call, returns int64, value string, at int64) op {
+func gets(call, returns time.Duration, value string, at int64) op {
 	return op{verb: get, path: "/f", call: call, returns: returns, value: value, at: at}
 }
 
-func sets(call, returns int64, value string, at int64) op {
+func sets(call, returns time.Duration, value string, at int64) op {
 	return op{verb: set, path: "/f", rev: -1, call: call, returns: returns, value: value, at: at}
 }
 
-func compares(call, returns int64, rev int64, value string, at int64) op {
+func compares(call, returns time.Duration, rev int64, value string, at int64) op {
 	return op{verb: cas, path: "/f", rev: rev, call: call, returns: returns, value: value, at: at}
 }
 
-func deletes(call, returns int64) op {
+func deletes(call, returns time.Duration) op {
 	return op{verb: del, path: "/f", rev: -1, call: call, returns: returns}
 }
 
@@ -85,12 +85,9 @@ func TestLinearizable(t *testing.T) {
 			[]op{sets(1, 2, "a", 5), became(compares(3, 4, 4, "b", 0), unknown), gets(30, 31, "b", 7)},
 		},
 	} {
-		v := checkFile("/f", c.ops, 10*time.Second)
-		want := porcupine.Illegal
-		if c.ok {
-			want = porcupine.Ok
-		}
-		assert.Equal(t, want, v.result, name)
+		bad := checkFiles(c.ops, time.Minute)
+		assert.Equal(t, c.ok, len(bad) == 0, name)
+		assert.T(t, c.ok || bad[0].result == porcupine.Illegal, name)
 	}
 }
 
@@ -106,7 +103,7 @@ func TestWrongFileIsFound(t *testing.T) {
 		w.path, r.path = path, path
 		ops = append(ops, w, r)
 	}
-	bad := checkFiles(ops, time.Second)
+	bad := checkFiles(ops, time.Minute)
 	assert.Equal(t, 1, len(bad))
 	assert.Equal(t, "/b", bad[0].path)
 }
@@ -114,7 +111,7 @@ func TestWrongFileIsFound(t *testing.T) {
 // A file is retired before its history grows long.
 func TestKeyring(t *testing.T) {
 	t.Parallel()
-	k := newKeyring(2)
+	k := new(keyring)
 	count := make(map[string]int)
 	for range 5 * maxOps {
 		count[k.nextFile(3)]++

@@ -47,47 +47,51 @@ type op struct {
 	durable bool   // the answer of the write was to wait for a majority of the journals
 
 	out     outcome
-	at      int64 // of a write that is done: its revision, if the answer has it; of a GET: the file's revision
-	call    int64 // times of the call and of the return, in nanoseconds since the history began
-	returns int64
+	at      int64         // of a write that is done: its revision, if the answer has it; of a GET: the file's revision
+	call    time.Duration // times of the call and of the return, since the history began
+	returns time.Duration
 }
 
 func (o op) String() string {
 	returns := "never"
 	if o.returns != never {
-		returns = fmt.Sprintf("%.6f", time.Duration(o.returns).Seconds())
+		returns = fmt.Sprintf("%.6f", o.returns.Seconds())
 	}
 	asked := fmt.Sprintf("%v %s (compares with %d, durable %t) value %q", o.verb, o.path, o.rev, o.durable, o.value)
 	return fmt.Sprintf("%.6f %s client %d at %s: %s: %v, revision %d",
-		time.Duration(o.call).Seconds(), returns, o.client, o.node, asked, o.out, o.at)
+		o.call.Seconds(), returns, o.client, o.node, asked, o.out, o.at)
 }
 
-// history records the operations of all clients.
+// history is what all clients record, on one clock.
 type history struct {
-	began time.Time
-
-	mu  sync.Mutex
-	ops []op
+	began  time.Time
+	ops    notes[op]
+	served notes[time.Duration] // when writes of the probes were answered
+	grants notes[grant]
+	ended  notes[string] // why a program that takes the lock has ended
 }
-
-func newHistory() *history { return &history{began: time.Now()} }
 
 // now returns the time on the history's clock.
-func (h *history) now() int64 { return int64(time.Since(h.began)) }
+func (h *history) now() time.Duration { return time.Since(h.began) }
 
-func (h *history) add(o op) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.ops = append(h.ops, o)
+// notes is a list that is safe for concurrent use.
+type notes[T any] struct {
+	mu   sync.Mutex
+	list []T
 }
 
-// takeOps returns the history so far, and begins a new one on the same clock.
-func (h *history) takeOps() []op {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	ops := h.ops
-	h.ops = nil
-	return ops
+func (n *notes[T]) add(note T) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.list = append(n.list, note)
+}
+
+// take returns the notes so far, and forgets them.
+func (n *notes[T]) take() (list []T) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	list, n.list = n.list, nil
+	return list
 }
 
 // keyring names the files that the workers use. The time to check a history can grow exponentially
@@ -95,7 +99,7 @@ func (h *history) takeOps() []op {
 // some operations, and a new one takes its place.
 type keyring struct {
 	mu   sync.Mutex
-	keys []key
+	keys [ringSize]key
 }
 
 type key struct {
@@ -111,18 +115,19 @@ const (
 	maxUnknown = 4
 )
 
-func newKeyring(keys int) *keyring { return &keyring{keys: make([]key, keys)} }
+// ringSize is how many files are in use at a time.
+const ringSize = 8
 
 // nextFile returns the current file at a place in the ring, for one operation.
 func (k *keyring) nextFile(i int) string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	now := &k.keys[i%len(k.keys)]
+	now := &k.keys[i]
 	if now.ops >= maxOps || now.unknown >= maxUnknown {
 		*now = key{generation: now.generation + 1}
 	}
 	now.ops++
-	return fmt.Sprintf("%s%d/%d", tree, i%len(k.keys), now.generation)
+	return fmt.Sprintf("%s%d/%d", tree, i, now.generation)
 }
 
 // retireAll replaces all files by new ones.
@@ -138,7 +143,7 @@ func (k *keyring) retireAll() {
 func (k *keyring) countUnknown(i int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.keys[i%len(k.keys)].unknown++
+	k.keys[i].unknown++
 }
 
 // tree is the directory of all these files. The watchers watch everything below it.

@@ -16,7 +16,7 @@ while True:
                 with session.lock(path) as lock:
                     begun = held = time.monotonic_ns()
                     until = 0
-                    end = begun + random.randrange(random.choice([500_000_000] * 9 + [8_000_000_000]))  # as drawHoldTime
+                    end = begun + random.randrange(random.choice([500_000_000] * 9 + [8_000_000_000]))  # as holdLock
                     while session.alive and held < end:  # it was alive after the moment held
                         until = held
                         time.sleep(0.005)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -50,21 +51,27 @@ func (s service) awaitEnd() error {
 // hostName returns the name of a host in reports and logs: A, B and so on.
 func hostName(host int) string { return string(rune('A' + host)) }
 
-func (h *host) String() string        { return hostName(h.index) }
-func (h *host) address() string       { return *h.addr.Load() }
-func (h *host) services() [2]*service { return [2]*service{&h.node, &h.journal} }
+func (h *host) String() string  { return hostName(h.index) }
+func (h *host) address() string { return *h.addr.Load() }
+
+// processes returns all processes that ran on the host.
+func (h *host) processes() service { return slices.Concat(h.node, h.journal) }
 
 // folder returns the journal's folder.
 func (h *host) folder() string { return filepath.Join(h.disk.dir, fmt.Sprintf("journal-%d", h.moves)) }
 
-// startNode starts a node with the command line that all hosts share, except for its own address.
-func (c *campaign) startNode(h *host) error {
-	var all []string
+// addresses returns the addresses of all hosts.
+func (c *campaign) addresses() (all []string) {
 	for _, h := range c.hosts {
 		all = append(all, h.address())
 	}
+	return all
+}
+
+// startNode starts a node with the command line that all hosts share, except for its own address.
+func (c *campaign) startNode(h *host) error {
 	return c.start(h, &h.node, c.bin, "-l", h.address(), "-w", c.net.webOf(h.index),
-		"-a", strings.Join(all, ","), "-members", fmt.Sprint(c.members), "-recover", h.folder(),
+		"-a", strings.Join(c.addresses(), ","), "-members", fmt.Sprint(c.members), "-recover", h.folder(),
 		"-timeout", fmt.Sprint(c.timeout.Seconds()), fmt.Sprintf("-fast-writes=%t", c.fast))
 }
 
@@ -110,11 +117,11 @@ func (h *host) signal(sig syscall.Signal) {
 
 // changeAddress gives the host an address on a network at which nothing listens.
 func (h *host) changeAddress(w network) error {
-	addrs, err := testcluster.FreeAddrs("127.0.0.1")
+	free, err := testcluster.FreeAddr()
 	if err != nil {
 		return err
 	}
-	_, port, _ := net.SplitHostPort(addrs[0])
+	_, port, _ := net.SplitHostPort(free)
 	addr := net.JoinHostPort(w.hostOf(h.index), port)
 	h.addr.Store(&addr)
 	return nil
@@ -129,22 +136,18 @@ func (h *host) replace() error {
 
 // emptyJournal deletes the files with the data of the journal.
 func (h *host) emptyJournal() error {
-	var errs []error
-	for _, glob := range []string{"*.seg", "*.snap"} {
-		files, err := filepath.Glob(filepath.Join(h.folder(), glob))
-		errs = append(errs, err)
-		for _, file := range files {
-			if err := os.Remove(file); !errors.Is(err, os.ErrNotExist) { // the journal deletes old ones itself
-				errs = append(errs, err)
-			}
+	files, err := filepath.Glob(filepath.Join(h.folder(), "*"))
+	for _, file := range files {
+		if kind := filepath.Ext(file); kind == ".seg" || kind == ".snap" {
+			err = errors.Join(err, os.RemoveAll(file)) // the journal deletes old ones itself
 		}
 	}
-	return errors.Join(errs...)
+	return err
 }
 
 // swapJournals exchanges the disks of two hosts. Their processes have to be killed before.
 func (h *host) swapJournals(other *host) error {
-	for _, s := range []*service{&h.node, &h.journal, &other.node, &other.journal} {
+	for _, s := range []service{h.node, h.journal, other.node, other.journal} {
 		if err := s.awaitEnd(); err != nil {
 			return err
 		}
@@ -180,31 +183,22 @@ const maxOpenFiles = 200
 
 // findProblems returns what is wrong with the processes: each should run, and none may have
 // crashed.
-func (h *host) findProblems() (wrong []string) {
-	for _, s := range h.services() {
-		last := s.latest()
-		if !last.Alive() {
-			how := last.Cmd.ProcessState
-			wrong = append(wrong, fmt.Sprintf("%s ended by itself: %v: %s", last.Name, how, last.Stderr.Tail()))
+func (c *campaign) findProblems() (wrong problems) {
+	for _, h := range c.hosts {
+		for _, p := range (service{h.node.latest(), h.journal.latest()}) {
+			if !p.Alive() {
+				wrong.add("%s ended by itself: %v: %s", p.Name, p.Cmd.ProcessState, p.Stderr.Tail())
+			}
+			open, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", p.Cmd.Process.Pid)) // only Linux has it
+			if len(open) > maxOpenFiles {
+				wrong.add("%s has %d open files", p.Name, len(open))
+			}
 		}
-		open, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", last.Cmd.Process.Pid)) // only Linux has it
-		if len(open) > maxOpenFiles {
-			wrong = append(wrong, fmt.Sprintf("%s has %d open files", last.Name, len(open)))
-		}
-		for _, p := range *s {
+		for _, p := range h.processes() {
 			if err := p.Crashed(); err != nil {
-				wrong = append(wrong, err.Error())
+				wrong.add("%v", err)
 			}
 		}
 	}
 	return wrong
-}
-
-// kill kills all processes.
-func (h *host) kill() {
-	for _, s := range h.services() {
-		for _, p := range *s {
-			p.Kill()
-		}
-	}
 }

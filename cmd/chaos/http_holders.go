@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/proto/access"
 )
 
@@ -30,38 +31,34 @@ func (c *campaign) startWebHolders(ctx context.Context) {
 		urls = append(urls, "http://"+c.net.webOf(i))
 	}
 
-	c.background.Go(func() { (&httpHolder{holders: c.holders, holder: 3, urls: urls}).run(ctx) })
+	c.background.Go(func() { (&httpHolder{history: &c.history, holder: 3, urls: urls}).run(ctx) })
 	if _, err := os.Stat(pythonClient); err != nil {
 		fmt.Printf("no client in Python takes the lock: %v\n", err)
 		return
 	}
 
 	c.background.Go(func() {
-		if err := c.holders.runPython(ctx, 4, strings.Join(urls, ",")); err != nil {
-			c.holders.noteEnd(err)
+		if err := c.runPython(ctx, 4, strings.Join(urls, ",")); err != nil {
+			c.ended.add(err.Error())
 		}
 	})
 }
 
 // httpHolder takes the lock over HTTP, as a script with curl does.
 type httpHolder struct {
-	*holders
+	*history
 	holder int
 	urls   []string
-	client http.Client
 
 	session string
 	lease   time.Duration
-	renewed int64 // on the history's clock: when the latest renewal began that was answered
+	renewed time.Duration // on the history's clock: when the latest renewal began that was answered
 }
 
 // run takes the lock again and again until the context ends.
 func (h *httpHolder) run(ctx context.Context) {
-	for pause(ctx, time.Duration(rand.Int64N(int64(100*time.Millisecond)))) {
-		if err := h.renew(ctx, "POST", "/v1/sessions"); err != nil {
-			continue
-		}
-		for err := error(nil); err == nil; {
+	for wait.Sleep(ctx, rand.N(100*time.Millisecond)) {
+		for err := h.renew(ctx, "POST", "/v1/sessions"); err == nil; {
 			err = h.holdOnce(ctx)
 		}
 	}
@@ -69,7 +66,7 @@ func (h *httpHolder) run(ctx context.Context) {
 
 // renew begins or renews the session.
 func (h *httpHolder) renew(ctx context.Context, method, path string) error {
-	begun := h.hist.now()
+	begun := h.now()
 	var s struct {
 		Session string
 		Lease   int64 `json:"lease_ms"`
@@ -81,20 +78,15 @@ func (h *httpHolder) renew(ctx context.Context, method, path string) error {
 	return nil
 }
 
-// isAlive reports whether the cluster certainly keeps the session. It gives up in time, as
-// doc/proto.md asks of clients.
-func (h *httpHolder) isAlive() bool {
-	return time.Duration(h.hist.now()-h.renewed) < h.lease*4/5
-}
-
 var errSessionOver = errors.New("the session is over")
 
-// keepAlive renews the session if that is due.
+// keepAlive renews the session if that is due. It returns nil if the cluster certainly keeps the
+// session, and gives up in time, as doc/proto.md asks of clients.
 func (h *httpHolder) keepAlive(ctx context.Context) error {
-	if time.Duration(h.hist.now()-h.renewed) > h.lease/3 {
+	if h.now()-h.renewed > h.lease/3 {
 		_ = h.renew(ctx, "PUT", "/v1/sessions/"+h.session) // the next call tries again
 	}
-	if !h.isAlive() {
+	if h.now()-h.renewed >= h.lease*4/5 {
 		return errSessionOver
 	}
 	return ctx.Err()
@@ -103,7 +95,7 @@ func (h *httpHolder) keepAlive(ctx context.Context) error {
 // holdOnce waits for the lock, holds it for some time, and releases it. After an error the caller
 // needs a new session.
 func (h *httpHolder) holdOnce(ctx context.Context) error {
-	lock := "/v1/locks" + h.path + "?session=" + h.session
+	lock := "/v1/locks" + lockPath + "?session=" + h.session
 	var l struct {
 		Held  bool
 		Token int64
@@ -118,17 +110,7 @@ func (h *httpHolder) holdOnce(ctx context.Context) error {
 		}
 	}
 
-	g := grant{holder: h.holder, token: l.Token, from: h.hist.now()}
-	end := g.from + int64(drawHoldTime())
-	for held := g.from; h.isAlive() && held < end; held = h.hist.now() {
-		g.until = held
-		pause(ctx, 5*time.Millisecond)
-		if err := h.keepAlive(ctx); err != nil {
-			break
-		}
-	}
-
-	h.addGrant(g)
+	h.holdLock(ctx, h.holder, l.Token, func() bool { return h.keepAlive(ctx) == nil })
 	for { // until that is certain: the session would have the lock again
 		if err := h.ask(ctx, "DELETE", lock, 2*time.Second, nil); err == nil {
 			return nil
@@ -144,7 +126,7 @@ func (h *httpHolder) holdOnce(ctx context.Context) error {
 func (h *httpHolder) ask(ctx context.Context, method, path string, most time.Duration, answer any) (err error) {
 	defer func() {
 		if err != nil {
-			pause(ctx, 20*time.Millisecond)
+			wait.Sleep(ctx, 20*time.Millisecond)
 		}
 	}()
 
@@ -158,7 +140,7 @@ func (h *httpHolder) ask(ctx context.Context, method, path string, most time.Dur
 		req.SetBasicAuth("", secret)
 	}
 
-	resp, err := h.client.Do(req)
+	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return err
 	}
@@ -182,8 +164,8 @@ var pythonHolder string
 const pythonClient = "client/python/src"
 
 // runPython lets a program in Python take the lock until the context ends.
-func (h *holders) runPython(ctx context.Context, holder int, urls string) error {
-	cmd := exec.CommandContext(ctx, "python3", "-c", pythonHolder, urls, os.Getenv(access.RWVariable), h.path)
+func (h *history) runPython(ctx context.Context, holder int, urls string) error {
+	cmd := exec.CommandContext(ctx, "python3", "-c", pythonHolder, urls, os.Getenv(access.RWVariable), lockPath)
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+pythonClient)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
@@ -196,7 +178,7 @@ func (h *holders) runPython(ctx context.Context, holder int, urls string) error 
 		return err
 	}
 
-	ahead := clock.Nano() - h.hist.now()
+	ahead := time.Duration(clock.Nano()) - h.now()
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -207,7 +189,7 @@ func (h *holders) runPython(ctx context.Context, holder int, urls string) error 
 			return errors.Join(fmt.Errorf("%q: %w", lines.Text(), err), cmd.Wait())
 		}
 		g.from, g.until = g.from-ahead, g.until-ahead
-		h.addGrant(g)
+		h.grants.add(g)
 	}
 
 	if err := cmd.Wait(); ctx.Err() == nil {

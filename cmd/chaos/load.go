@@ -6,22 +6,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path"
-	"sync"
 	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 )
-
-// load is a group of workers that use the files of a keyring, and record what they see.
-type load struct {
-	hist    *history
-	keys    *keyring
-	seed    uint64
-	workers int
-
-	pause sync.RWMutex // the workers do operations only while it is not locked
-}
 
 // pace is the time between two operations of a worker.
 const pace = 4 * time.Millisecond
@@ -29,60 +18,49 @@ const pace = 4 * time.Millisecond
 // mix says how many of a hundred operations have each verb.
 var mix = [verbs]int{get: 45, cas: 25, set: 20, del: 10}
 
+// worker uses the files of the keyring, and records what it sees.
 type worker struct {
-	*load
+	*campaign
 	id   int
-	link link
 	rand *rand.Rand
 	seen map[string]int64 // the latest revision that it knows, by file
 	sent int              // SETs sent so far
 }
 
-// startWorker starts a worker that uses a link.
-func (c *campaign) startWorker(ctx context.Context, l link) {
-	id := c.load.workers
-	c.load.workers++
-	r := rand.New(rand.NewPCG(c.seed, uint64(id)))
-	w := &worker{load: c.load, id: id, link: l, rand: r, seen: make(map[string]int64)}
-	c.background.Go(func() {
-		defer w.link.close()
-		for pause(ctx, pace) {
-			if one, err := w.link.connect(ctx); err == nil {
-				w.doOperation(one)
-			} else {
-				pause(ctx, 50*time.Millisecond)
-			}
-		}
-	})
+// newWorker returns a worker with the next id.
+func (c *campaign) newWorker() *worker {
+	id := c.workers
+	c.workers++
+	return &worker{campaign: c, id: id, rand: rand.New(rand.NewPCG(c.seed, uint64(id))), seen: make(map[string]int64)}
 }
 
 // doOperation does one operation and waits for its result, so it may outlast the load by opTime.
-func (w *worker) doOperation(one *client.Client) {
-	w.load.pause.RLock()
-	defer w.load.pause.RUnlock()
-	i := w.rand.IntN(len(w.keys.keys))
+func (w *worker) doOperation(one *client.Client) error {
+	w.checking.RLock()
+	defer w.checking.RUnlock()
+	i := w.rand.IntN(ringSize)
 	o := w.drawOperation(w.keys.nextFile(i))
 	o.node = one.Addr()
 	ctx, cancel := context.WithTimeout(context.Background(), opTime)
 	defer cancel()
 
-	o.call = w.hist.now()
+	o.call = w.now()
 	err := sendOperation(ctx, one, &o)
-	o.returns = w.hist.now()
-	w.link.dropIfBroken(err)
+	o.returns = w.now()
 	if !setOutcome(&o, err) {
-		return
+		return err
 	}
 	if o.out == unknown {
 		w.keys.countUnknown(i)
 	}
-	if len(w.seen) > 4*len(w.keys.keys) {
+	if len(w.seen) > 4*ringSize {
 		clear(w.seen) // most of these files are retired
 	}
 	if o.out == done {
 		w.seen[o.path] = o.at
 	}
-	w.hist.add(o)
+	w.ops.add(o)
+	return err
 }
 
 // drawOperation returns a random operation on a file.
@@ -161,10 +139,8 @@ func setOutcome(o *op, err error) bool {
 	switch {
 	case err == nil:
 		o.out = done
-	case o.verb == get:
+	case o.verb == get, errors.Is(err, client.ErrOtherCluster): // the latter was not sent
 		return false
-	case errors.Is(err, client.ErrOtherCluster):
-		return false // it was not sent
 	case errors.Is(err, client.ErrRevMismatch):
 		o.out = refused
 	case errors.Is(err, client.ErrOutcomeUnknown):

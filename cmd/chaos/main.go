@@ -19,6 +19,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -76,16 +77,12 @@ func (opt *options) run(ctx context.Context) error {
 	if flag.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q", flag.Arg(0))
 	}
-	sizes := opt.nodes
-	switch {
-	case sizes != "":
-	case opt.recoveries > 0:
-		sizes = "3"
-	default:
-		sizes = "3,5"
+	usual := "3,5"
+	if opt.recoveries > 0 {
+		usual = "3"
 	}
 
-	for size := range strings.SplitSeq(sizes, ",") {
+	for size := range strings.SplitSeq(cmp.Or(opt.nodes, usual), ",") {
 		members, err := strconv.Atoi(size)
 		if err != nil || members < 3 {
 			return fmt.Errorf("-nodes: %q is not a number from 3 on", size)

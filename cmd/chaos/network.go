@@ -74,7 +74,7 @@ func (w network) String() string {
 	return fmt.Sprintf("%d network namespaces on the bridge %s, %s.0/24", w.places, w.bridge, w.subnet)
 }
 
-// hostOf returns the address of a place, without a port.
+// hostOf returns the address of a place, without a port. That of the tester ends with 1.
 func (w network) hostOf(place int) string {
 	if !w.canCut() {
 		return "127.0.0.1"

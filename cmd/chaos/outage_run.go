@@ -6,31 +6,34 @@ import (
 	"math"
 	"slices"
 	"syscall"
+	"time"
+
+	"github.com/ha/doozer/internal/wait"
 )
 
 // outageRun carries out the steps of an outage, and notes what the cluster has to continue with.
 type outageRun struct {
-	c       *campaign
+	*campaign
 	plan    outage
 	ready   []readiness
 	rev     []int64 // the latest revision that each host knew when the cluster began to start again
-	started []bool  // the node was started in this outage
+	started []*host // whose node was started in this outage
 }
 
 // readiness has the times when the parts of a host were last started, on the history's clock. 0
 // means that a part has run since before the outage. never means that it does not run, or cannot
 // take part in a recovery.
-type readiness struct{ node, journal int64 }
+type readiness struct{ node, journal time.Duration }
 
 func newOutageRun(c *campaign, plan outage) *outageRun {
 	n := len(c.hosts)
-	return &outageRun{c: c, plan: plan, ready: make([]readiness, n), rev: make([]int64, n), started: make([]bool, n)}
+	return &outageRun{campaign: c, plan: plan, ready: make([]readiness, n), rev: make([]int64, n)}
 }
 
 // lastNeeded returns when the last part started that the cluster needed to continue: a majority of
 // the hosts.
-func lastNeeded(hosts []readiness) int64 {
-	var ready []int64
+func lastNeeded(hosts []readiness) time.Duration {
+	var ready []time.Duration
 	for _, h := range hosts {
 		ready = append(ready, max(h.node, h.journal))
 	}
@@ -38,9 +41,10 @@ func lastNeeded(hosts []readiness) int64 {
 	return ready[len(ready)/2]
 }
 
-// known returns the revision up to which no write may be lost.
+// known returns the revision up to which no write may be lost. Unless at least half of the hosts
+// have lost their memory in this outage, the cluster has lost nothing.
 func (r *outageRun) known() int64 {
-	if r.plan.mild || !r.mostEnded() {
+	if r.plan.mild || 2*len(r.started) < len(r.hosts) {
 		return math.MaxInt64
 	}
 	return knownToMajorities(r.rev)
@@ -48,22 +52,21 @@ func (r *outageRun) known() int64 {
 
 func (r *outageRun) runSteps(ctx context.Context) error {
 	for _, s := range r.plan.steps {
-		if !pause(ctx, s.pause) {
+		if !wait.Sleep(ctx, s.pause) {
 			return ctx.Err()
 		}
-		if err := r.act(ctx, r.c.hosts[s.host], s); err != nil {
+		if err := r.act(ctx, r.hosts[s.host], s); err != nil {
 			return fmt.Errorf("%v: %w", s, err)
 		}
 	}
 	return nil
 }
 
-func (r *outageRun) act(ctx context.Context, h *host, s step) error {
-	now := r.c.hist.now
+func (r *outageRun) act(ctx context.Context, h *host, s step) (err error) {
 	ready := &r.ready[h.index]
 	switch s.do {
 	case awaitWhole:
-		return r.c.awaitWhole(ctx)
+		return r.awaitWhole(ctx)
 	case killNode:
 		h.node.latest().Kill()
 	case endNode:
@@ -76,44 +79,38 @@ func (r *outageRun) act(ctx context.Context, h *host, s step) error {
 		if err := r.noteKnown(ctx, h); err != nil {
 			return err
 		}
-		if err := r.c.startNode(h); err != nil {
-			return err
-		}
-		ready.node = max(ready.node, now())
+		err = r.startNode(h)
+		ready.node = max(ready.node, r.now())
 	case startJournal:
-		if err := r.c.startJournal(h); err != nil {
-			return err
-		}
-		ready.journal = max(ready.journal, now())
+		err = r.startJournal(h)
+		ready.journal = max(ready.journal, r.now())
 	case move:
-		return h.changeAddress(r.c.net)
+		return h.changeAddress(r.net)
 	case replaceHost:
 		ready.node, ready.journal = never, never
 		return h.replace()
 	case emptyJournal:
-		ready.journal = now()
+		ready.journal = r.now()
 		return h.emptyJournal()
 	case swapJournals:
-		return h.swapJournals(r.c.hosts[(h.index+1)%len(r.c.hosts)])
+		return h.swapJournals(r.hosts[(h.index+1)%len(r.hosts)])
 	case heal:
-		end := h.heal
+		err = h.heal()
 		h.heal = nil
-		err := end()
 		if ready.journal == never {
-			ready.journal = now()
+			ready.journal = r.now()
 		} else {
-			ready.node = now()
+			ready.node = r.now()
 		}
-		return err
 	default:
 		return r.beginFault(h, s, ready)
 	}
-	return nil
+	return err
 }
 
 // beginFault begins a fault that lasts until heal.
 func (r *outageRun) beginFault(h *host, s step, ready *readiness) error {
-	w := r.c.net
+	w := r.net
 	switch s.do {
 	case fillDisk:
 		ready.journal, h.heal = never, h.disk.clear
@@ -128,7 +125,7 @@ func (r *outageRun) beginFault(h *host, s step, ready *readiness) error {
 		h.heal = func() error { return w.setPlug(h.index, "up") }
 		return w.setPlug(h.index, "down")
 	default:
-		links := s.links(len(r.c.hosts))
+		links := s.links(len(r.hosts))
 		h.heal = func() error { return w.setCut(links, false) }
 		return w.setCut(links, true)
 	}
@@ -158,18 +155,6 @@ func (s step) links(hosts int) (list [][2]int) {
 	return list
 }
 
-// mostEnded reports whether at least half of the hosts have lost their memory in this outage.
-// Otherwise the cluster has lost nothing.
-func (r *outageRun) mostEnded() bool {
-	ended := 0
-	for _, started := range r.started {
-		if started {
-			ended++
-		}
-	}
-	return 2*ended >= len(r.started)
-}
-
 // noteKnown notes what the hosts know, before the node of a host starts: this one from its journal,
 // and the survivors from their memory. Only the first start of each node counts: later, its journal
 // can have revisions of a successor that has never served clients.
@@ -177,18 +162,18 @@ func (r *outageRun) noteKnown(ctx context.Context, h *host) error {
 	if err := h.node.awaitEnd(); err != nil {
 		return err
 	}
-	if r.started[h.index] {
+	if slices.Contains(r.started, h) {
 		return nil
 	}
-	if !slices.Contains(r.started, true) {
-		for i, other := range r.c.hosts {
+	if len(r.started) == 0 {
+		for i, other := range r.hosts {
 			if other != h && other.heal == nil && other.node.latest().Alive() {
 				r.rev[i] = other.memoryRev(ctx)
 			}
 		}
 	}
 
-	r.started[h.index] = true
+	r.started = append(r.started, h)
 	saved, err := h.savedRev()
 	r.rev[h.index] = saved
 	return err

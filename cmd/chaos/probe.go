@@ -3,59 +3,34 @@ package main
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ha/doozer/client"
 )
 
-// probe writes through each host all the time, to find out when the cluster serves.
-type probe struct {
-	hist *history
-
-	mu     sync.Mutex
-	served []int64 // when writes were answered, on the history's clock
-}
-
-// probeTime limits the time of one write. After it the next one begins, so the cluster cannot serve
-// for longer without being noticed.
+// probeTime limits the time of one write of a probe. After it the next one begins, so the cluster
+// cannot serve for longer without being noticed.
 const probeTime = 300 * time.Millisecond
 
-// run probes a host until the context ends.
-func (p *probe) run(ctx context.Context, h *host) {
-	l := link{h: h}
-	defer l.close()
-	for pause(ctx, 20*time.Millisecond) {
-		short, cancel := context.WithTimeout(ctx, probeTime)
-		one, err := l.connect(short)
+// probe writes through a host until the context ends, to find out when the cluster serves.
+func (c *campaign) probe(ctx context.Context, h *host) {
+	h.repeat(ctx, 20*time.Millisecond, probeTime, func(one *client.Client) error {
+		ctx, cancel := context.WithTimeout(ctx, probeTime)
+		defer cancel()
+		_, err := one.Set(ctx, "/chaos/serves/"+h.String(), client.Clobber, nil)
 		if err == nil {
-			_, err = one.Set(short, "/chaos/serves/"+h.String(), client.Clobber, nil)
-			l.dropIfBroken(err)
+			c.served.add(c.now())
 		}
-		cancel()
-		if err == nil {
-			p.mu.Lock()
-			p.served = append(p.served, p.hist.now())
-			p.mu.Unlock()
-		}
-	}
+		return err
+	})
 }
 
-// takeServed returns the times so far, in order, and forgets them.
-func (p *probe) takeServed() []int64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	list := p.served
-	p.served = nil
-	slices.Sort(list)
-	return list
-}
-
-// longestGap returns the longest time without one of the sorted times, within a span.
-func longestGap(times []int64, from, to int64) (longest time.Duration) {
+// longestGap returns the longest time without one of the times, within a span.
+func longestGap(times []time.Duration, from, to time.Duration) (longest time.Duration) {
+	slices.Sort(times)
 	for _, at := range append(times, to) {
 		if at = min(at, to); at > from {
-			longest, from = max(longest, time.Duration(at-from)), at
+			longest, from = max(longest, at-from), at
 		}
 	}
 	return longest

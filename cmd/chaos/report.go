@@ -8,6 +8,19 @@ import (
 	"time"
 )
 
+// problems are the broken promises that a check found, one in each line.
+type problems []string
+
+func (p *problems) add(format string, args ...any) { *p = append(*p, fmt.Sprintf(format, args...)) }
+
+// err returns an error that lists the first ones, or nil if there are none.
+func (p problems) err() error {
+	if len(p) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w:\n%s", errViolated, strings.Join(p[:min(len(p), 30)], "\n"))
+}
+
 // result is what an outage cost, or several of them.
 type result struct {
 	pause      time.Duration // the longest time without service after the last start that the cluster needed
@@ -51,11 +64,9 @@ var problemLine = regexp.MustCompile(`level=(WARN|ERROR) msg=("(?:[^"\\]|\\.)*"|
 func summarizeLogs(hosts []*host) string {
 	times := make(map[string]int)
 	for _, h := range hosts {
-		for _, s := range h.services() {
-			for _, p := range *s {
-				for _, m := range problemLine.FindAllStringSubmatch(p.Stderr.String(), -1) {
-					times[m[1]+" "+m[2]]++
-				}
+		for _, p := range h.processes() {
+			for _, m := range problemLine.FindAllStringSubmatch(p.Stderr.String(), -1) {
+				times[m[1]+" "+m[2]]++
 			}
 		}
 	}

@@ -11,19 +11,19 @@ import (
 )
 
 func TestLongestGap(t *testing.T) {
-	times := []int64{1, 10, 12, 30, 31, 60}
-	for _, c := range []struct{ from, to, want int64 }{
+	times := []time.Duration{1, 10, 12, 30, 31, 60}
+	for _, c := range []struct{ from, to, want time.Duration }{
 		{0, 70, 29}, {0, 40, 18}, {11, 13, 1},
 		{12, 29, 17}, // nothing before the end
 		{40, 50, 10}, {70, 99, 29}, {5, 5, 0},
 	} {
-		assert.Equal(t, time.Duration(c.want), longestGap(times, c.from, c.to), c)
+		assert.Equal(t, c.want, longestGap(times, c.from, c.to), c)
 	}
 }
 
 func TestSummarizeLogs(t *testing.T) {
 	var h host
-	for _, s := range h.services() {
+	for _, s := range []*service{&h.node, &h.journal} {
 		p, err := testcluster.Start("it", exec.Command("sh", "-c", `cat >&2 <<'END'
 time=1 level=WARN msg="a \"b\" c" err=x
 time=2 level=INFO msg=fine

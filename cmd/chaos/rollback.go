@@ -2,9 +2,9 @@ package main
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
+	"time"
 )
 
 // rollback is the loss of the latest revisions in a recovery: those above from and below to are in
@@ -32,11 +32,11 @@ func isLost(list []rollback, rev int64) bool {
 
 // doubt is the time on the history's clock during which an operation may have seen revisions that
 // were lost.
-type doubt struct{ from, to int64 }
+type doubt struct{ from, to time.Duration }
 
 // doubtOf derives the doubt of a rollback from the writes around it.
 func doubtOf(r rollback, ops []op) doubt {
-	d := doubt{0, math.MaxInt64}
+	d := doubt{0, never}
 	for _, o := range ops {
 		switch {
 		case o.verb == get || o.out != done || o.at == 0:
@@ -80,13 +80,13 @@ func removeLost(ops []op, list []rollback) (kept, lost []op) {
 // checkLost returns the mistakes among lost operations: durable ones, and ones that a node must
 // have known when the cluster recovered. Each recovery used the latest state of a majority of the
 // hosts, so it had at least the revision known.
-func checkLost(lost []op, known int64) (wrong []string) {
+func checkLost(lost []op, known int64) (wrong problems) {
 	for _, o := range lost {
 		switch {
 		case o.durable:
-			wrong = append(wrong, "it was durable, and is lost: "+o.String())
+			wrong.add("it was durable, and is lost: %v", o)
 		case o.at <= known:
-			wrong = append(wrong, fmt.Sprintf("lost, though most hosts knew at least revision %d: %v", known, o))
+			wrong.add("lost, though most hosts knew at least revision %d: %v", known, o)
 		}
 	}
 	return wrong
@@ -94,11 +94,11 @@ func checkLost(lost []op, known int64) (wrong []string) {
 
 // checkComparisons finds writes that succeeded after a recovery although they compare with a lost
 // revision.
-func checkComparisons(ops []op, list []rollback) (wrong []string) {
+func checkComparisons(ops []op, list []rollback) (wrong problems) {
 	for _, o := range ops {
 		for _, r := range list {
 			if o.verb != get && o.out == done && r.has(o.rev) && o.at >= r.to {
-				wrong = append(wrong, "it compared with a lost revision, and succeeded: "+o.String())
+				wrong.add("it compared with a lost revision, and succeeded: %v", o)
 			}
 		}
 	}

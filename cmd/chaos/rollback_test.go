@@ -4,16 +4,17 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 )
 
 // write returns an acknowledged write of a file.
-func write(path, value string, at, call, returns int64) op {
+func write(path, value string, at int64, call, returns time.Duration) op {
 	return op{verb: set, path: path, rev: -1, value: value, at: at, call: call, returns: returns}
 }
 
-func read(path, value string, at, call, returns int64) op {
+func read(path, value string, at int64, call, returns time.Duration) op {
 	return op{verb: get, path: path, value: value, at: at, call: call, returns: returns}
 }
 
@@ -134,7 +135,7 @@ func TestLastNeeded(t *testing.T) {
 	const off = math.MaxInt64
 	for _, c := range []struct {
 		hosts []readiness
-		want  int64
+		want  time.Duration
 	}{
 		{[]readiness{{5, 6}, {9, 8}, {70, 71}}, 9},     // two of three are enough
 		{[]readiness{{5, 60}, {9, 8}, {70, 71}}, 60},   // the first journal started late

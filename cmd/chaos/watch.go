@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/wait"
 )
 
 // change is an event of a watch, or a file.
@@ -44,7 +45,7 @@ type watcher struct {
 
 // run records changes until the context ends, or an error occurs that a program need not expect.
 func (w *watcher) run(ctx context.Context) {
-	for pause(ctx, 20*time.Millisecond) {
+	for wait.Sleep(ctx, 20*time.Millisecond) {
 		rev, err := w.one.Rev(ctx)
 		if errors.Is(err, client.ErrNoQuorum) {
 			continue
@@ -56,21 +57,15 @@ func (w *watcher) run(ctx context.Context) {
 			w.mu.Unlock()
 			err = w.follow(ctx, rev+1)
 		}
-		if ctx.Err() != nil {
-			return
-		}
 
 		w.mu.Lock()
-		if errors.Is(err, client.ErrTooLate) {
-			w.records[len(w.records)-1].upTo = w.next - 1
-		} else {
-			w.err = err
-		}
-
-		w.mu.Unlock()
 		if !errors.Is(err, client.ErrTooLate) {
+			w.err = err
+			w.mu.Unlock()
 			return
 		}
+		w.records[len(w.records)-1].upTo = w.next - 1
+		w.mu.Unlock()
 	}
 }
 
@@ -97,18 +92,16 @@ func (w *watcher) follow(ctx context.Context, from int64) error {
 // takeRecords waits until the watcher has received all changes up to a revision, at which there
 // must be one. It returns them, and forgets them.
 func (w *watcher) takeRecords(ctx context.Context, upTo int64) (list []record, err error) {
-	for {
-		w.mu.Lock()
-		if w.next > upTo || w.err != nil {
-			break
-		}
-		next := w.next
-		w.mu.Unlock()
-		if !pause(ctx, 10*time.Millisecond) {
-			return nil, fmt.Errorf("%s is at revision %d, and should be at %d: %w", w.name, next-1, upTo, ctx.Err())
-		}
-	}
+	w.mu.Lock()
 	defer w.mu.Unlock()
+	for w.next <= upTo && w.err == nil {
+		if ctx.Err() != nil {
+			return nil, fmt.Errorf("%s is at revision %d, and should be at %d: %w", w.name, w.next-1, upTo, ctx.Err())
+		}
+		w.mu.Unlock()
+		time.Sleep(10 * time.Millisecond)
+		w.mu.Lock()
+	}
 
 	if w.err != nil {
 		return nil, fmt.Errorf("%s ended: %w", w.name, w.err)
@@ -137,7 +130,7 @@ type place struct {
 // checkRecords returns all changes that watchers received. It also finds changes that came out of
 // order or twice, watchers that received different changes of the same file, and watchers that
 // missed one.
-func checkRecords(records []record) (all map[place]change, wrong []string) {
+func checkRecords(records []record) (all map[place]change, wrong problems) {
 	all = make(map[place]change)
 	received := make([]map[place]bool, len(records))
 	for i, r := range records {
@@ -146,10 +139,10 @@ func checkRecords(records []record) (all map[place]change, wrong []string) {
 		for _, c := range r.changes {
 			at := place{c.rev, c.path}
 			if c.rev < last || received[i][at] {
-				wrong = append(wrong, fmt.Sprintf("%s: revision %d of %s came after %d", r.name, c.rev, c.path, last))
+				wrong.add("%s: revision %d of %s came after %d", r.name, c.rev, c.path, last)
 			}
 			if old, known := all[at]; known && old != c {
-				wrong = append(wrong, fmt.Sprintf("%s received %+v, and another watcher %+v", r.name, c, old))
+				wrong.add("%s received %+v, and another watcher %+v", r.name, c, old)
 			}
 			last, received[i][at], all[at] = c.rev, true, c
 		}
@@ -158,7 +151,7 @@ func checkRecords(records []record) (all map[place]change, wrong []string) {
 	for i, r := range records {
 		for at, c := range all {
 			if r.covers(at.rev) && !received[i][at] {
-				wrong = append(wrong, fmt.Sprintf("%s missed %+v", r.name, c))
+				wrong.add("%s missed %+v", r.name, c)
 			}
 		}
 	}
@@ -168,7 +161,7 @@ func checkRecords(records []record) (all map[place]change, wrong []string) {
 // checkWrites compares the answers that writers got with the changes that watchers received. Every
 // acknowledged SET is there at its revision if a watcher should have received that, one of unknown
 // outcome is there at most once, and a refused one never.
-func checkWrites(ops []op, records []record, all map[place]change) (wrong []string) {
+func checkWrites(ops []op, records []record, all map[place]change) (wrong problems) {
 	times := make(map[string]int) // by value, since every value is unique
 	for _, c := range all {
 		if !c.del {
@@ -183,11 +176,11 @@ func checkWrites(ops []op, records []record, all map[place]change) (wrong []stri
 		covered := slices.ContainsFunc(records, func(r record) bool { return r.covers(o.at) })
 		switch n := times[o.value]; {
 		case o.out == done && covered && all[place{o.at, o.path}] != change{rev: o.at, path: o.path, value: o.value}:
-			wrong = append(wrong, "lost: "+o.String())
+			wrong.add("lost: %v", o)
 		case n > 1:
-			wrong = append(wrong, fmt.Sprintf("it happened %d times: %v", n, o))
+			wrong.add("it happened %d times: %v", n, o)
 		case o.out == refused && n > 0:
-			wrong = append(wrong, "it happened though it was refused: "+o.String())
+			wrong.add("it happened though it was refused: %v", o)
 		}
 	}
 	return wrong

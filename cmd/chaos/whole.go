@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/wait"
 )
 
 // awaitWhole waits until all hosts have nodes of one cluster, which has all its members, and whose
@@ -25,14 +26,10 @@ func (c *campaign) awaitWhole(ctx context.Context) error {
 		if why == nil || ctx.Err() == nil {
 			why = err
 		}
-		var wrong []string
-		for _, h := range c.hosts {
-			wrong = append(wrong, h.findProblems()...)
+		if err := c.findProblems().err(); err != nil {
+			return err
 		}
-		if len(wrong) > 0 {
-			return fmt.Errorf("%w: %s", errViolated, strings.Join(wrong, "\n"))
-		}
-		if !pause(ctx, 20*time.Millisecond) {
+		if !wait.Sleep(ctx, 20*time.Millisecond) {
 			return fmt.Errorf("%w: the cluster is not whole: %w", errViolated, why)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 )
 
@@ -15,92 +14,64 @@ type comparison struct {
 	table *table
 }
 
-// The builds of a comparison.
-const (
-	oldBuild = iota
-	newBuild
-)
-
-// turn measures a build in a round, and passes each sample to add.
-type turn func(build, round int, add func(row string, got sample)) error
-
 // runAgainst compares the selected parts. Long parts run only when they are named.
 func (b *bench) runAgainst(ctx context.Context) (err error) {
 	c := comparison{b, &table{columns: []string{"new to old", "a second", "rate", "p50", "p99", "CPU"}, spread: true}}
-	if slices.ContainsFunc([]string{"set", "get", "slow"}, b.only.selects) {
+	if len(b.only.selected("set", "get", "slow")) > 0 {
 		err = c.compareInMemory(ctx)
 	}
 	if err == nil && slices.Contains(b.only, "durable") {
 		err = c.compareDurable(ctx)
 	}
 	if err == nil && slices.Contains(b.only, "sessions") {
-		err = c.byTurns(func(build, round int, add func(string, sample)) error {
-			return c.measureWithSessions(ctx, build, round, add)
-		})
+		err = c.compareSessions(ctx)
 	}
 	fmt.Fprint(b.stdout, c.table)
 	return err
 }
 
 // byTurns measures both builds in each round, and adds the ratios to the table. They take turns in
-// being first.
-func (c comparison) byTurns(measure turn) error {
+// being first. Side 0 is the old build.
+func (c comparison) byTurns(measure func(side, round int, add func(row string, got sample)) error) error {
 	for round := range c.rounds {
 		var rows []string
-		got := make(map[string]*[2]sample)
-		for _, build := range []int{round % 2, 1 - round%2} {
-			err := measure(build, round, func(row string, s sample) {
-				if got[row] == nil {
-					rows, got[row] = append(rows, row), new([2]sample)
-				}
-				got[row][build] = s
+		var got [2][]sample
+		for _, side := range []int{round % 2, 1 - round%2} {
+			rows = nil // both sides have the same
+			err := measure(side, round, func(row string, s sample) {
+				rows, got[side] = append(rows, row), append(got[side], s)
 			})
 			if err != nil {
-				return fmt.Errorf("the %s build: %w", c.journaledBuild(build, false).name, err)
+				return fmt.Errorf("the %s build: %w", []string{"old", "new"}[side], err)
 			}
 		}
 
-		for _, row := range rows {
-			old, now := got[row][oldBuild], got[row][newBuild]
-			for i, value := range []float64{
-				now.rate, now.rate / old.rate, now.p50 / old.p50, now.p99 / old.p99, now.cpu / old.cpu,
-			} {
-				c.table.add(row, i+1, value)
-			}
+		for i, row := range rows {
+			old, now := got[0][i], got[1][i]
+			c.table.add(row, 1, now.rate, now.rate/old.rate, now.p50/old.p50, now.p99/old.p99, now.cpu/old.cpu)
 		}
 	}
 	return nil
 }
 
-// journaledBuild describes a cluster of a build with journals.
-func (c comparison) journaledBuild(build int, durable bool) journaled {
-	if build == oldBuild {
-		return journaled{name: "old", doozerd: c.against, backup: c.backup, durable: durable}
-	}
-	return journaled{name: "new", doozerd: c.doozerd, durable: durable}
-}
-
 // compareInMemory compares clusters without journals.
-func (c comparison) compareInMemory(ctx context.Context) (err error) {
-	var sides [2]*system
-	for build, program := range []string{oldBuild: c.against, newBuild: c.doozerd} {
-		if sides[build], err = c.startDoozer(ctx, program, 3); err != nil {
-			return fmt.Errorf("%s: %w", program, err)
-		}
-		defer sides[build].stop()
+func (c comparison) compareInMemory(ctx context.Context) error {
+	sides, err := startSystems(ctx, "", c.old.inMemory(3), c.inMemory(3))
+	if err != nil {
+		return err
 	}
+	defer sides.stop()
 
-	kinds := map[string]kind{"set": writes, "get": reads}
 	for _, part := range c.only.selected("set", "get") {
-		if err := c.compareLevels(ctx, sides, kinds[part], ""); err != nil {
+		if err := c.compareLevels(ctx, sides, kindOfPart[part], ""); err != nil {
 			return err
 		}
 	}
 	if !slices.Contains(c.only, "slow") {
 		return nil
 	}
-	return c.byTurns(func(build, round int, add func(string, sample)) error {
-		return sides[build].besideSlow(ctx, func(state string, healthy *system) error {
+	return c.byTurns(func(side, round int, add func(string, sample)) error {
+		return sides[side].besideSlow(ctx, func(state string, healthy *system) error {
 			return c.measureLevels(ctx, healthy, "%ss at one node, %v"+state, round, add)
 		})
 	})
@@ -108,29 +79,37 @@ func (c comparison) compareInMemory(ctx context.Context) (err error) {
 
 // compareDurable compares clusters in the durable mode.
 func (c comparison) compareDurable(ctx context.Context) error {
-	dir, err := os.MkdirTemp(c.disk, "doozer-bench-")
+	sides, err := startSystems(ctx, c.disk, c.old.journaled(true), c.journaled(true))
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
-
-	var sides [2]*system
-	for build := range sides {
-		if sides[build], err = c.journaledBuild(build, true).start(ctx, dir); err != nil {
-			return err
-		}
-		defer sides[build].stop()
-	}
+	defer sides.stop()
 
 	const state = ", in the durable mode"
 	return errors.Join(c.compareLevels(ctx, sides, writes, state), c.compareLevels(ctx, sides, reads, state))
 }
 
+// compareSessions compares clusters in the fast mode. Each runs for one round: the renewals of a
+// second one would take much of a small machine.
+func (c comparison) compareSessions(ctx context.Context) error {
+	return c.byTurns(func(side, round int, add func(string, sample)) error {
+		one, err := startSystems(ctx, c.disk, []build{c.old, c.build}[side].journaled(false))
+		if err != nil {
+			return err
+		}
+		defer one.stop()
+
+		return one[0].withSessions(ctx, func() error {
+			return c.measureLevels(ctx, one[0], "%ss, %v, with 10,000 sessions", round, add)
+		})
+	})
+}
+
 // compareLevels compares a kind of requests to two running clusters, at each level.
-func (c comparison) compareLevels(ctx context.Context, sides [2]*system, k kind, state string) error {
-	for _, at := range requestLevels() {
-		err := c.byTurns(func(build, round int, add func(string, sample)) error {
-			got, err := c.measureLevel(ctx, sides[build], k, at, round)
+func (c comparison) compareLevels(ctx context.Context, sides systems, k kind, state string) error {
+	for _, at := range requestLevels {
+		err := c.byTurns(func(side, round int, add func(string, sample)) error {
+			got, err := c.measureLevel(ctx, sides[side], k, at, round)
 			add(fmt.Sprintf("%ss, %v%s", k, at, state), got)
 			return err
 		})
@@ -145,7 +124,7 @@ func (c comparison) compareLevels(ctx context.Context, sides [2]*system, k kind,
 // format for the kind and the level.
 func (b *bench) measureLevels(ctx context.Context, s *system, row string, round int, add func(string, sample)) error {
 	for _, k := range []kind{writes, reads} {
-		for _, at := range []level{{1, 1}, {64, 16}, {256, 48}} {
+		for _, at := range []level{lone, {64, 16}, busy} {
 			got, err := b.measureLevel(ctx, s, k, at, round)
 			if err != nil {
 				return err
@@ -154,27 +133,4 @@ func (b *bench) measureLevels(ctx context.Context, s *system, row string, round 
 		}
 	}
 	return nil
-}
-
-// measureWithSessions starts a cluster in the fast mode for one round: the renewals of a second one
-// would take much of a small machine.
-func (c comparison) measureWithSessions(ctx context.Context, build, round int, add func(string, sample)) error {
-	dir, err := os.MkdirTemp(c.disk, "doozer-bench-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	s, err := c.journaledBuild(build, false).start(ctx, dir)
-	if err != nil {
-		return err
-	}
-	defer s.stop()
-
-	if err := s.startSessions(ctx); err != nil {
-		return err
-	}
-	if err := c.measureLevels(ctx, s, "%ss, %v, with 10,000 sessions", round, add); err != nil {
-		return err
-	}
-	return s.checkSessions(ctx)
 }

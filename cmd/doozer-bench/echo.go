@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,6 @@ import (
 	"sync/atomic"
 
 	"github.com/ha/doozer/internal/fsync"
-	"github.com/ha/doozer/internal/testcluster"
 )
 
 // The echo shows what the machine allows: a server that sends back what it receives. With a file,
@@ -28,7 +28,7 @@ type received struct {
 }
 
 // runEcho serves on a free port, which it prints.
-func runEcho(path string, stdout io.Writer) error {
+func runEcho(path string) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
@@ -43,7 +43,7 @@ func runEcho(path string, stdout io.Writer) error {
 		go func() { exitWith(saveAll(f, toSave)) }()
 	}
 
-	fmt.Fprintln(stdout, l.Addr())
+	fmt.Println(l.Addr())
 	for {
 		c, err := l.Accept()
 		if err != nil {
@@ -62,7 +62,7 @@ func serveEcho(c net.Conn, save bool, toSave chan<- received) {
 			return
 		}
 		if save {
-			toSave <- received{c, append([]byte(nil), buf[:n]...)}
+			toSave <- received{c, bytes.Clone(buf[:n])}
 		} else if _, err := c.Write(buf[:n]); err != nil {
 			return
 		}
@@ -93,29 +93,26 @@ func saveAll(f *os.File, toSave <-chan received) error {
 }
 
 // startEcho starts an echo without a file.
-func startEcho(ctx context.Context) (*system, error) {
-	p, addr, err := startSelf(ctx, echoCommand, "")
-	return &system{name: "echo", procs: []*testcluster.Process{p}, addrs: []string{addr}, echoes: true}, err
+func startEcho(ctx context.Context, s *system) error {
+	s.name, s.echoes = "echo", true
+	return errors.Join(s.startSelf(echoCommand, ""), s.awaitServers(ctx))
 }
 
 // startBareLoop starts the least that a durable write takes: three echoes, which each save the
 // write. It ends with the second answer. There is no agreement, no tree and no order.
-func startBareLoop(ctx context.Context, dir string) (_ *system, err error) {
-	s := &system{name: "bare loop"}
-	defer s.stopIf(&err)
-	for i := range 3 {
-		p, addr, err := startSelf(ctx, echoCommand, filepath.Join(dir, fmt.Sprint("echo", i)))
-		if err != nil {
-			return nil, err
-		}
-		s.procs, s.addrs = append(s.procs, p), append(s.addrs, addr)
-	}
+func startBareLoop(ctx context.Context, s *system) (err error) {
+	s.name = "bare loop"
 	s.dial = func(ctx context.Context, _ string) (libraryClient, error) { return dialAll(ctx, s.addrs) }
-	return s, nil
+	for i := range 3 {
+		err = errors.Join(err, s.startSelf(echoCommand, filepath.Join(s.dir, fmt.Sprint("echo", i))))
+	}
+	return errors.Join(err, s.awaitServers(ctx))
 }
 
 // bareClient sends each write to all echoes. These answer the writes of a connection in order.
 type bareClient struct {
+	libraryClient // nil: it neither reads nor watches
+
 	mu    sync.Mutex
 	conns []net.Conn
 	open  []chan *bareWrite // for each connection, the writes without an answer
@@ -169,16 +166,9 @@ func (c *bareClient) set(ctx context.Context, _ string, value []byte) error {
 	}
 }
 
-func (c *bareClient) get(context.Context, string) ([]byte, error) { return nil, errors.ErrUnsupported }
-
-func (c *bareClient) watch(context.Context, string) (func() ([][]byte, error), error) {
-	return nil, errors.ErrUnsupported
-}
-
-func (c *bareClient) Close() error {
-	var errs []error
+func (c *bareClient) Close() (err error) {
 	for _, conn := range c.conns {
-		errs = append(errs, conn.Close())
+		err = errors.Join(err, conn.Close())
 	}
-	return errors.Join(errs...)
+	return err
 }

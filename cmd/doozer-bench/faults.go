@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/ha/doozer/internal/testcluster"
@@ -16,40 +17,47 @@ const (
 	killPatience = 200 * time.Millisecond // for an answer; what a dead leader has received is answered late or never
 )
 
-// pauses are the longest times that a client was without an answer, in milliseconds.
-type pauses struct{ writes, reads, before float64 }
+// Rows that have goals.
+const (
+	writePause = "longest pause in writes after a kill, ms"
+	readPause  = "longest pause in reads after a kill, ms"
+)
 
-// killNode kills the leader while clients use the other nodes, and replaces it.
-func (s *system) killNode(ctx context.Context) (p pauses, err error) {
+// killNode kills the leader while clients use the other nodes, and replaces it. It adds the longest
+// times that a client was without an answer.
+func (s *system) killNode(ctx context.Context, add record) error {
 	victim, err := s.findLeader(ctx)
 	if err != nil {
-		return p, err
+		return err
 	}
-	others := s.at(s.without(victim)...)
-	got, clients := make(map[kind]*sample), newGroup(ctx)
-	for _, k := range []kind{writes, reads} {
-		answers := new(sample)
-		got[k] = answers
+
+	others := s.at(slices.Concat(s.addrs[:victim], s.addrs[victim+1:])...)
+	var written, read sample
+	clients := newGroup(ctx)
+	for k, got := range map[kind]*sample{writes: &written, reads: &read} {
 		clients.start(func(ctx context.Context) (err error) {
-			*answers, err = load{
-				on: others, kind: k, outstanding: killConns, conns: killConns,
+			*got, err = load{
+				on: others, kind: k, level: level{killConns, killConns},
 				time: killBefore + killAfter, traced: true, patience: killPatience,
 			}.measure(ctx)
 			return err
 		})
 	}
+
 	err = pauseFor(clients.ctx, killBefore)
 	killed := time.Now()
 	s.procs[victim].Kill()
 	if err := errors.Join(err, clients.wait()); err != nil {
-		return p, err
+		return err
 	}
 
-	longest := func(k kind, from, to time.Duration) float64 {
-		return inMicros(got[k].longestPause(killed.Add(from), killed.Add(to))) / 1e3
+	longest := func(got sample, from, to time.Duration) float64 {
+		return inMicros(got.longestPause(killed.Add(from), killed.Add(to))) / 1e3
 	}
-	p = pauses{longest(writes, 0, killAfter/2), longest(reads, 0, killAfter/2), longest(writes, -killBefore/2, 0)}
-	return p, s.replace(ctx, victim)
+	add(writePause, longest(written, 0, killAfter/2))
+	add(readPause, longest(read, 0, killAfter/2))
+	add("longest pause in writes before it, ms", longest(written, -killBefore/2, 0))
+	return s.replace(ctx, victim)
 }
 
 // A slow node is stopped for 9 of every 10 ms. The others need some time to notice that, and that

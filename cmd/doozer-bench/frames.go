@@ -7,8 +7,6 @@ import (
 	"net"
 	"time"
 
-	golang "google.golang.org/protobuf/proto"
-
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/proto"
 )
@@ -28,12 +26,6 @@ func fileValue(file int) []byte { return fmt.Appendf(nil, "%06d%058d", file, 0) 
 // many new requests at once. So most of the processor time is the system's.
 type frames struct{ net.Conn }
 
-func dialFrames(ctx context.Context, addr string) (conn, error) {
-	var d net.Dialer
-	c, err := d.DialContext(ctx, "tcp", addr)
-	return frames{c}, err
-}
-
 // Tags have two bytes, and tagAt is where they are in a frame, after its length and the field's
 // number.
 const (
@@ -49,9 +41,9 @@ func encodeRequests(k kind) (all []request) {
 	for file := range files {
 		value := fileValue(file)
 		path := filePath(file)
-		q := &proto.Request{Tag: golang.Int32(firstTag), Verb: proto.Request_GET.Enum(), Path: &path}
+		q := &proto.Request{Tag: new(int32(firstTag)), Verb: proto.Request_GET.Enum(), Path: &path}
 		if k == writes {
-			q.Verb, q.Value, q.Rev = proto.Request_SET.Enum(), value, golang.Int64(client.Clobber)
+			q.Verb, q.Value, q.Rev = proto.Request_SET.Enum(), value, new(int64(client.Clobber))
 		}
 		all = append(all, request{proto.AppendFrame(nil, q), value})
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
@@ -38,28 +37,33 @@ type growth struct {
 type operation func(i int) error
 
 // measureGrowth compares operations in a small and in a large store.
-func measureGrowth(ctx context.Context, b *bench) (*table, error) {
-	t := &table{columns: []string{"operation", "usual size, µs", "ten times that, µs", "ratio"}, counted: true}
+func (b *bench) measureGrowth(ctx context.Context, t *table) error {
+	t.columns, t.counted = append(t.columns, "usual size, µs", "ten times that, µs", "ratio"), true
 	for _, g := range growths() {
 		if err := g.addRow(ctx, b, t); err != nil {
-			return nil, fmt.Errorf("%s: %w", g.name(), err)
+			return fmt.Errorf("%s: %w", g.name(), err)
 		}
 	}
-	return t, nil
+	return nil
 }
 
 func (g *growth) name() string { return fmt.Sprintf(g.what, formatFigure(float64(g.usual))) }
 
 // addRow starts a node for each size, and measures them in turns: the machine is not always equally
 // fast.
-func (g *growth) addRow(ctx context.Context, b *bench, t *table) (err error) {
-	var nodes [2]growthNode
+func (g *growth) addRow(ctx context.Context, b *bench, t *table) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	nodes := [2]growthNode{{ctx: ctx, bench: b}, {ctx: ctx, bench: b}}
+	all, err := startSystems(ctx, "", nodes[0].start, nodes[1].start)
+	if err != nil {
+		return err
+	}
+	defer all.stop()
+	defer cancel() // first, so that the nodes have no requests to wait for
+
 	for i, size := range []int{g.usual, 10 * g.usual} {
 		n := &nodes[i]
-		defer n.close()
-		if err := n.start(ctx, b); err != nil {
-			return err
-		}
 		if n.op, err = g.prepare(n, size); err != nil {
 			return err
 		}
@@ -77,9 +81,8 @@ func (g *growth) addRow(ctx context.Context, b *bench, t *table) (err error) {
 			if took[i], err = nodes[i].measure(g.times); err != nil {
 				return err
 			}
-			t.add(name, 1+i, took[i])
 		}
-		t.add(name, 3, took[1]/took[0])
+		t.add(name, 1, took[0], took[1], took[1]/took[0])
 	}
 
 	t.goals = append(t.goals, goal{row: name, column: 3, most: g.most})
@@ -90,13 +93,12 @@ func (g *growth) addRow(ctx context.Context, b *bench, t *table) (err error) {
 // growthNode is a node that is alone in its cluster, and a client of it.
 type growthNode struct {
 	*client.Client
-	ctx    context.Context // ends with the node
-	cancel context.CancelFunc
-	bench  *bench
-	node   *testcluster.Node
-	dns    string                 // the address of its DNS server
-	folder string                 // for files, until the node ends
-	procs  []*testcluster.Process // the node and its helpers; their processor time counts
+	*system // the node and its helpers
+
+	ctx   context.Context // ends with the node
+	bench *bench
+	node  *testcluster.Node
+	dns   string // the address of its DNS server
 
 	op      operation
 	calls   int           // of op
@@ -107,41 +109,31 @@ type growthNode struct {
 // growthSecret is the secret of the nodes. Users need a cluster that has one.
 const growthSecret = "GROWTHBENCHMARKSECRET234567"
 
-func (n *growthNode) start(ctx context.Context, b *bench) (err error) {
-	n.bench = b
-	n.ctx, n.cancel = context.WithCancel(ctx)
-	if n.folder, err = os.MkdirTemp("", "growth"); err != nil {
-		return err
-	}
+func (n *growthNode) start(ctx context.Context, s *system) (err error) {
+	n.system, s.env = s, []string{access.RWVariable + "=" + growthSecret}
 	if n.dns, err = testcluster.FreeAddr(); err != nil {
 		return err
 	}
 
-	p, err := n.startProgram(b.doozerd, "-l", "127.0.0.1:0", "-w", "127.0.0.1:0", "-dns", n.dns, "-dns-open")
+	p, err := s.startProcess(n.bench.doozerd, "-l", "127.0.0.1:0", "-w", "127.0.0.1:0", "-dns", n.dns, "-dns-open")
 	if err != nil {
 		return err
 	}
-	if n.node, err = p.AwaitNode(n.ctx); err != nil {
+	if n.node, err = p.AwaitNode(ctx); err != nil {
 		return err
 	}
 
-	n.Client, err = n.node.Dial(n.ctx)
+	n.Client, err = n.dialNode(growthSecret)
 	return err
 }
 
-func (n *growthNode) close() {
-	if n.cancel == nil {
-		return
+// dialNode returns a client that is closed with the node.
+func (n *growthNode) dialNode(secret string) (*client.Client, error) {
+	c, err := client.Config{Pinned: true, Secret: secret}.Dial(n.ctx, n.node.Addr)
+	if err == nil {
+		n.clients = append(n.clients, c)
 	}
-
-	n.cancel()
-	if n.Client != nil {
-		n.Close()
-	}
-	for _, p := range n.procs {
-		p.Kill()
-	}
-	os.RemoveAll(n.folder)
+	return c, err
 }
 
 // measure returns the microseconds of processor time that one operation takes in all processes, or
@@ -187,22 +179,6 @@ func (n *growthNode) processorTime() (sum time.Duration) {
 	return sum
 }
 
-// command returns a command that has the secret.
-func (n *growthNode) command(program string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(n.ctx, program, args...)
-	cmd.Env = append(os.Environ(), access.RWVariable+"="+growthSecret)
-	return cmd
-}
-
-// startProgram starts a process that ends with the node.
-func (n *growthNode) startProgram(program string, args ...string) (*testcluster.Process, error) {
-	p, err := testcluster.Start(filepath.Base(program), n.command(program, args...))
-	if err == nil {
-		n.procs = append(n.procs, p)
-	}
-	return p, err
-}
-
 // tool returns the path of a program that is next to doozerd.
 func (n *growthNode) tool(name string) string {
 	return filepath.Join(filepath.Dir(n.bench.doozerd), name)
@@ -219,9 +195,7 @@ func (n *growthNode) runTool(name string, args ...string) ([]byte, error) {
 
 // await waits until a condition holds, for startTime at most.
 func (n *growthNode) await(condition string, holds func() bool) error {
-	ctx, cancel := context.WithTimeout(n.ctx, startTime)
-	defer cancel()
-	return n.procs[len(n.procs)-1].Await(ctx, condition, holds)
+	return await(n.ctx, n.procs[len(n.procs)-1], condition, holds)
 }
 
 // commit applies steps 0 to n-1 in large transactions.

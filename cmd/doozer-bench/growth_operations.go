@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -18,7 +17,6 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/testcluster"
 )
 
 func growths() []growth {
@@ -48,6 +46,9 @@ func growths() []growth {
 // fillHistory makes as many changes of other files as a node keeps, or fewer next to the few
 // directories of a test.
 func (n *growthNode) fillHistory(dirs int) error { return n.changeOthers(360 * min(dirs, 1_000)) }
+
+// dirFile returns a file of the directory that most operations use.
+var dirFile = numbered("/dir/%d")
 
 // scattered returns numbers below n that are far apart, and all different for i < n.
 func scattered(i, n int) int { return i * 7919 % n }
@@ -97,19 +98,14 @@ func statAsUser(n *growthNode, files int) (operation, error) {
 		return nil, err
 	}
 
-	user, err := client.Config{Pinned: true, Secret: strings.TrimSpace(string(secret))}.Dial(n.ctx, n.node.Addr)
-	if err != nil {
-		return nil, err
-	}
-	context.AfterFunc(n.ctx, func() { user.Close() })
-
+	user, err := n.dialNode(strings.TrimSpace(string(secret)))
 	return func(i int) error {
 		if _, err := n.Set(n.ctx, fmt.Sprintf("/dir/new%d-7", i), client.Missing, nil); err != nil {
 			return err
 		}
 		size, _, err := user.Stat(n.ctx, "/dir")
 		return expect(size, files/10+i+1, err)
-	}, n.write(files, numbered("/dir/%d"))
+	}, errors.Join(err, n.write(files, dirFile))
 }
 
 func lockAgain(n *growthNode, uses int) (operation, error) {
@@ -182,21 +178,11 @@ func passHTTPLock(n *growthNode, waiters int) (operation, error) {
 	}
 	web := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: waiters}}
 	ask := func(method, target string) (a answer, err error) {
-		r, err := http.NewRequestWithContext(n.ctx, method, n.node.Web+"v1/"+target, nil)
-		if err != nil {
-			return a, err
+		body, err := fetch(n.ctx, web, method, n.node.Web+"v1/"+target, growthSecret)
+		if err == nil {
+			err = json.Unmarshal(body, &a)
 		}
-		r.SetBasicAuth("", growthSecret)
-		got, err := web.Do(r)
-		if err != nil {
-			return a, err
-		}
-		defer got.Body.Close()
-		body, err := io.ReadAll(got.Body)
-		if err != nil || got.StatusCode >= 300 {
-			return a, errors.Join(err, fmt.Errorf("%s %s: %s", method, target, body))
-		}
-		return a, json.Unmarshal(body, &a)
+		return a, err
 	}
 
 	places := make([]string, waiters)
@@ -226,16 +212,15 @@ func findLeader(n *growthNode, candidates int) (operation, error) {
 }
 
 func listAmongDeleted(n *growthNode, deleted int) (operation, error) {
-	path := numbered("/dir/%d")
-	del := func(t *client.Txn, i int) { t.Del(path(i), client.Clobber) }
+	del := func(t *client.Txn, i int) { t.Del(dirFile(i), client.Clobber) }
 	return func(int) error {
 		for name, err := range n.Getdir(n.ctx, "/dir") {
-			if err := expect("/dir/"+name, path(deleted), err); err != nil {
+			if err := expect("/dir/"+name, dirFile(deleted), err); err != nil {
 				return err
 			}
 		}
 		return nil
-	}, errors.Join(n.write(deleted+1, path), n.commit(deleted, del))
+	}, errors.Join(n.write(deleted+1, dirFile), n.commit(deleted, del))
 }
 
 func watchOld(n *growthNode, changes int) (operation, error) {
@@ -257,14 +242,13 @@ func watchOld(n *growthNode, changes int) (operation, error) {
 }
 
 func followMirror(n *growthNode, files int) (operation, error) {
-	path := numbered("/dir/%d")
-	if err := n.write(files, path); err != nil {
+	if err := n.write(files, dirFile); err != nil {
 		return nil, err
 	}
 
 	m, err := n.Mirror(n.ctx, "/**")
 	return func(i int) error {
-		rev, err := n.Set(n.ctx, path(scattered(i, files)), client.Clobber, nil)
+		rev, err := n.Set(n.ctx, dirFile(scattered(i, files)), client.Clobber, nil)
 		if err == nil {
 			_, err = m.Await(n.ctx, rev)
 		}
@@ -274,10 +258,10 @@ func followMirror(n *growthNode, files int) (operation, error) {
 
 // renderValue changes another file, and then the one that the template shows.
 func renderValue(n *growthNode, files int) (operation, error) {
-	source, target := filepath.Join(n.folder, "template"), filepath.Join(n.folder, "rendered")
-	err := errors.Join(n.write(files, numbered("/dir/%d")), os.WriteFile(source, []byte(`{{getv "/dir/0"}}`), 0o600))
+	source, target := filepath.Join(n.dir, "template"), filepath.Join(n.dir, "rendered")
+	err := errors.Join(n.write(files, dirFile), os.WriteFile(source, []byte(`{{getv "/dir/0"}}`), 0o600))
 	if err == nil {
-		_, err = n.startProgram(n.tool("doozer"), "-a", n.node.Addr, "template", source, target)
+		_, err = n.startProcess(n.tool("doozer"), "-a", n.node.Addr, "template", source, target)
 	}
 
 	return func(i int) error {
@@ -344,22 +328,15 @@ func keyFile(i int) string { return fmt.Sprintf("/keys/k%07d", i) }
 
 // startEtcdAPI starts a doozer-etcd, and returns a client of it.
 func (n *growthNode) startEtcdAPI() (*clientv3.Client, error) {
-	addr, err := testcluster.FreeAddr()
+	addr, err := n.addEtcdAPI(n.ctx, n.bench.doozerEtcd, "-a", n.node.Addr, "-dir", "/keys")
 	if err != nil {
 		return nil, err
 	}
-	if _, err := n.startProgram(n.bench.doozerEtcd, "-a", n.node.Addr, "-l", addr, "-dir", "/keys"); err != nil {
-		return nil, err
+	c, err := newEtcdClient(addr)
+	if err == nil {
+		n.clients = append(n.clients, c)
 	}
-
-	c, err := clientv3.New(clientv3.Config{Endpoints: []string{addr}, Context: n.ctx})
-	if err != nil {
-		return nil, err
-	}
-	context.AfterFunc(n.ctx, func() { c.Close() })
-
-	log := n.procs[len(n.procs)-1].Stderr
-	return c, n.await("it serves", func() bool { return strings.Contains(log.String(), "doozer-etcd serves") })
+	return c, err
 }
 
 func getLastKey(n *growthNode, keys int) (operation, error) {
@@ -388,8 +365,8 @@ func deletePrefix(n *growthNode, keys int) (operation, error) {
 // showSaved finds a file in a snapshot. That is work on everything, since the tool checks all of
 // it.
 func showSaved(n *growthNode, files int) (operation, error) {
-	snapshot := filepath.Join(n.folder, "tree.snap")
-	err := n.write(files, numbered("/dir/%d"))
+	snapshot := filepath.Join(n.dir, "tree.snap")
+	err := n.write(files, dirFile)
 	if err == nil {
 		_, err = n.runTool("doozer-backup", "snapshot", "-a", n.node.Addr, "-o", snapshot)
 	}
@@ -403,12 +380,7 @@ func showSaved(n *growthNode, files int) (operation, error) {
 // deleteRange measures the time of the slowest read, while a range is deleted and the history drops
 // its changes.
 func deleteRange(n *growthNode, files int) (operation, error) {
-	reader, err := n.node.Dial(n.ctx)
-	if err != nil {
-		return nil, err
-	}
-	context.AfterFunc(n.ctx, func() { reader.Close() })
-
+	reader, err := n.dialNode(growthSecret)
 	n.reset = func() error { return n.write(files, numbered("/dir/%07d")) }
 	return func(int) error {
 		deleted := make(chan error, 1)
@@ -419,12 +391,9 @@ func deleteRange(n *growthNode, files int) (operation, error) {
 				return err
 			}
 			n.elapsed = max(n.elapsed, time.Since(begun))
-
-			select {
-			case err := <-deleted:
-				return err
-			default:
+			if len(deleted) > 0 {
+				return <-deleted
 			}
 		}
-	}, nil
+	}, err
 }

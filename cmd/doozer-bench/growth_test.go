@@ -24,8 +24,8 @@ func TestGrowth(t *testing.T) {
 		assert.Equal(t, nil, testenv.BuildProgramsIn(folder, dir, packages...))
 	}
 
-	o := options{doozerd: filepath.Join(dir, "doozerd"), doozerEtcd: filepath.Join(dir, "doozer-etcd"), rounds: 2}
-	b := &bench{options: o, progress: io.Discard}
+	b := &bench{doozerEtcd: filepath.Join(dir, "doozer-etcd"), rounds: 2, progress: io.Discard}
+	b.doozerd = filepath.Join(dir, "doozerd")
 	for _, g := range growths() {
 		g.usual, g.times = 10, min(g.times, 3)
 		prepare := g.prepare
@@ -42,9 +42,9 @@ func TestGrowth(t *testing.T) {
 			assert.Equal(t, nil, g.addRow(t.Context(), b, got))
 
 			assert.Equal(t, []goal{{row: g.name(), column: 3, most: g.most}}, got.goals)
-			cells := got.rows[0].cells
+			cells := func(column int) []float64 { return got.cells[cell{g.name(), column}] }
 			for round := range b.rounds {
-				assert.T(t, cells[1][round] > 0 && cells[3][round] == cells[2][round]/cells[1][round], cells)
+				assert.T(t, cells(1)[round] > 0 && cells(3)[round] == cells(2)[round]/cells(1)[round], got)
 			}
 		})
 	}

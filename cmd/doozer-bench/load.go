@@ -25,14 +25,13 @@ const (
 
 // load keeps requests outstanding on a system for some time, and measures the answers.
 type load struct {
-	on          *system
-	kind        kind
-	outstanding int
-	conns       int           // that they are divided over
-	round       int           // determines which address and file come first
-	warm, time  time.Duration // before answers count, and while they do
-	traced      bool          // the sample has the time of each answer
-	patience    time.Duration // not 0: a request that fails, or takes longer, does not end the load
+	on   *system
+	kind kind
+	level
+	round      int           // determines which address and file come first
+	warm, time time.Duration // before answers count, and while they do
+	traced     bool          // the sample has the time of each answer
+	patience   time.Duration // not 0: a request that fails, or takes longer, does not end the load
 
 	requests []request // for each file
 }

@@ -38,7 +38,7 @@ func echoAll(c net.Conn) { serveEcho(c, false, nil) }
 // start.
 func TestFrames(t *testing.T) {
 	l := load{
-		on: listen(t, echoAll), kind: writes, outstanding: 300, conns: 7,
+		on: listen(t, echoAll), kind: writes, level: level{300, 7},
 		warm: time.Millisecond, time: 100 * time.Millisecond, traced: true,
 	}
 	got, err := l.measure(t.Context())
@@ -69,14 +69,14 @@ func TestFramesFail(t *testing.T) {
 			c.Write(buf[:n])
 		},
 	} {
-		l := load{on: listen(t, serve), kind: writes, outstanding: 1, conns: 1, time: time.Minute}
+		l := load{on: listen(t, serve), kind: writes, level: level{1, 1}, time: time.Minute}
 		_, err := l.measure(t.Context())
 		assert.NotEqual(t, nil, err, name)
 	}
 
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
-	l := load{on: listen(t, func(net.Conn) {}), kind: writes, outstanding: 1, conns: 1, time: time.Hour}
+	l := load{on: listen(t, func(net.Conn) {}), kind: writes, level: level{1, 1}, time: time.Hour}
 	_, err := l.measure(ctx)
 	assert.T(t, errors.Is(err, context.DeadlineExceeded), err)
 }
@@ -128,7 +128,7 @@ func fakeLoad(answer func(context.Context, int32, []byte) error) load {
 	f := &fakeClient{answer: answer}
 	on := &system{addrs: []string{""}, dial: func(context.Context, string) (libraryClient, error) { return f, nil }}
 	return load{
-		on: on, kind: writes, outstanding: 6, conns: 3,
+		on: on, kind: writes, level: level{6, 3},
 		warm: 100 * time.Millisecond, time: time.Second, traced: true,
 	}
 }

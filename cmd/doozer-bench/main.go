@@ -26,27 +26,22 @@ import (
 	"github.com/ha/doozer/proto/access"
 )
 
-type options struct {
-	doozerd    string // the programs
-	backup     string
-	doozerEtcd string
+// bench is a run of the benchmark.
+type bench struct {
+	build             // that is measured
+	old        build  // to compare it with; without a doozerd: none
+	doozerEtcd string // the program
 	out        string // the page whose tables are replaced; empty: none
 	profile    string // the file for a profile of the nodes; empty: none
 	only       only
 	peers      bool
-	against    string // an older doozerd; empty: none
 	temp       string // a folder for data that need no disk
 	disk       string // a folder for data that do
-	command    string // that measures the same again
 	round      time.Duration
 	rounds     int
-}
 
-// bench is a run of the benchmark.
-type bench struct {
-	options
 	stdout, progress io.Writer
-	fastest          map[use]int // the numbers of connections with which the systems of a comparison are fastest
+	fastest          map[use]int // the numbers of connections with which systems are fastest
 }
 
 func (b *bench) printProgress(format string, args ...any) {
@@ -57,29 +52,30 @@ func main() {
 	if len(os.Args) == 3 { // as a server, in a process of its own
 		switch os.Args[1] {
 		case echoCommand:
-			exitWith(runEcho(os.Args[2], os.Stdout))
+			exitWith(runEcho(os.Args[2]))
 		case etcdCommand:
-			exitWith(runEtcd(os.Args[2], os.Stdout))
+			exitWith(runEtcd(os.Args[2]))
 		}
 	}
 
-	o := options{command: strings.Join(append([]string{"./bin/doozer-bench"}, os.Args[1:]...), " ")}
-	flag.StringVar(&o.doozerd, "doozerd", "bin/doozerd", "the `binary` to measure")
-	flag.StringVar(&o.backup, "backup", "",
+	b := &bench{build: build{name: "Doozer"}, stdout: os.Stdout, progress: os.Stderr, fastest: make(map[use]int)}
+	flag.StringVar(&b.doozerd, "doozerd", "bin/doozerd", "the `binary` to measure")
+	flag.StringVar(&b.old.backup, "backup", "",
 		"the `binary` of doozer-backup for -against, if that doozerd does not start its own")
-	flag.StringVar(&o.doozerEtcd, "doozer-etcd", "bin/doozer-etcd", "the `binary` of doozer-etcd")
-	flag.StringVar(&o.out, "o", "", "the `page` whose tables to replace, doc/bench.md")
-	flag.Var(&o.only, "only", "the `parts` to measure, as in set,get (default all): "+strings.Join(allParts(), ", "))
-	flag.BoolVar(&o.peers, "peers", false, "measure Doozer beside etcd")
-	flag.StringVar(&o.against, "against", "",
+	flag.StringVar(&b.doozerEtcd, "doozer-etcd", "bin/doozer-etcd", "the `binary` of doozer-etcd")
+	flag.StringVar(&b.out, "o", "", "the `page` whose tables to replace, doc/bench.md")
+	flag.Func("only", "the `parts` to measure, as in set,get (default all): "+strings.Join(allParts(), ", "),
+		b.only.Set)
+	flag.BoolVar(&b.peers, "peers", false, "measure Doozer beside etcd")
+	flag.StringVar(&b.old.doozerd, "against", "",
 		"compare doozerd with an older `binary`; -only knows set and get, and adds slow, durable and sessions")
-	flag.StringVar(&o.profile, "profile", "", "write a `file` with a CPU profile of the nodes, for the Go compiler")
-	flag.StringVar(&o.temp, "temp", "/dev/shm", "a `folder` for the data of etcd, best in memory")
-	flag.StringVar(&o.disk, "disk", "bin", "a `folder` on a disk, for the data of durable writes")
-	flag.DurationVar(&o.round, "round", 400*time.Millisecond, "how long to count answers, for each figure of a round")
-	flag.IntVar(&o.rounds, "rounds", 5, "how many rounds to take medians of")
+	flag.StringVar(&b.profile, "profile", "", "write a `file` with a CPU profile of the nodes, for the Go compiler")
+	flag.StringVar(&b.temp, "temp", "/dev/shm", "a `folder` for the data of etcd, best in memory")
+	flag.StringVar(&b.disk, "disk", "bin", "a `folder` on a disk, for the data of durable writes")
+	flag.DurationVar(&b.round, "round", 400*time.Millisecond, "how long to count answers, for each figure of a round")
+	flag.IntVar(&b.rounds, "rounds", 5, "how many rounds to take medians of")
 	flag.Parse()
-	if flag.NArg() > 0 || o.round <= 0 || o.rounds <= 0 {
+	if flag.NArg() > 0 || b.round <= 0 || b.rounds <= 0 {
 		fmt.Fprintln(os.Stderr, "doozer-bench: takes no arguments, and a positive -round and -rounds")
 		os.Exit(2)
 	}
@@ -87,12 +83,11 @@ func main() {
 	for _, secret := range []string{access.RWVariable, access.ROVariable, access.UserVariable} {
 		os.Unsetenv(secret) // the clusters have none
 	}
-	b := &bench{options: o, stdout: os.Stdout, progress: os.Stderr}
 	measure := b.runPlan
 	switch {
-	case o.against != "":
+	case b.old.doozerd != "":
 		measure = b.runAgainst
-	case o.profile != "":
+	case b.profile != "":
 		measure = b.writeProfile
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -121,8 +116,8 @@ func (b *bench) runPlan(ctx context.Context) error {
 		if ctx.Err() != nil {
 			break
 		}
-		begun := time.Now()
-		t, err := s.measure(ctx, b)
+		begun, t := time.Now(), &table{columns: []string{s.title}, goals: s.goals}
+		err := s.measure(ctx, t)
 		if err == nil {
 			b.printProgress("%s done, in %v", s.name, time.Since(begun).Round(time.Second))
 			err = b.publishTable(s.name, t)

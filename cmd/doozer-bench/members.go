@@ -7,61 +7,46 @@ import (
 
 // measureMembers compares writes to three nodes with those to larger clusters, and with those while
 // many sessions are renewed.
-func measureMembers(ctx context.Context, b *bench) (*table, error) {
-	base, err := b.startThree(ctx, "")
-	if err != nil {
-		return nil, err
-	}
-	defer base.stop()
-
-	t := &table{columns: []string{"a cluster", "writes a second", "of 3 members"}}
-	for _, members := range []int{5, 7} {
-		if err == nil && b.only.selects("members") {
-			err = b.compareLarger(ctx, t, base, members)
-		}
-	}
-	if err == nil && b.only.selects("sessions") {
-		err = b.compareSessions(ctx, t, base)
-	}
-	return t.withGoals(goal{row: "of 5 members", to: 2, least: 0.7}, goal{row: "of 7 members", to: 2, least: 0.5}), err
-}
-
-// compareLarger measures writes to a larger cluster and to the usual one in turn.
-func (b *bench) compareLarger(ctx context.Context, t *table, base *system, members int) error {
-	nodes, err := b.startDoozer(ctx, b.doozerd, members)
+func (b *bench) measureMembers(ctx context.Context, t *table) error {
+	t.columns = append(t.columns, "writes a second", "of 3 members")
+	usual, err := startSystems(ctx, "", b.inMemory(3))
 	if err != nil {
 		return err
 	}
-	defer nodes.stop()
+	defer usual.stop()
 
-	for round := range b.rounds {
-		for i, s := range []*system{nodes, base} {
-			got, err := b.measureLevel(ctx, s, writes, level{256, 48}, round)
-			if err != nil {
-				return err
-			}
-			t.add(fmt.Sprintf("of %d members", members), i+1, got.rate)
-		}
-	}
-	return nil
-}
-
-// compareSessions measures writes before a cluster has sessions, and afterwards. Turns are not
-// possible: the renewals would slow the other cluster down, too.
-func (b *bench) compareSessions(ctx context.Context, t *table, s *system) error {
-	for _, column := range []int{2, 1} {
-		if column == 1 {
-			if err := s.startSessions(ctx); err != nil {
-				return err
-			}
-		}
+	// inTurn measures writes to clusters in turn. Their columns begin at first.
+	inTurn := func(row string, first int, all ...*system) error {
 		for round := range b.rounds {
-			got, err := b.measureLevel(ctx, s, writes, level{256, 48}, round)
-			if err != nil {
-				return err
+			for i, s := range all {
+				got, err := b.measureLevel(ctx, s, writes, busy, round)
+				if err != nil {
+					return err
+				}
+				t.add(row, first+i, got.rate)
 			}
-			t.add("with 10,000 sessions", column, got.rate)
+		}
+		return nil
+	}
+
+	for members := 5; members <= 7 && b.only.selects("members"); members += 2 {
+		larger, err := startSystems(ctx, "", b.inMemory(members))
+		if err == nil {
+			err = inTurn(fmt.Sprintf("of %d members", members), 1, larger[0], usual[0])
+			larger.stop()
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return s.checkSessions(ctx)
+	if !b.only.selects("sessions") {
+		return nil
+	}
+
+	// Turns are not possible here: the renewals would slow the other cluster down, too.
+	const row = "with 10,000 sessions"
+	if err := inTurn(row, 2, usual...); err != nil {
+		return err
+	}
+	return usual[0].withSessions(ctx, func() error { return inTurn(row, 1, usual...) })
 }

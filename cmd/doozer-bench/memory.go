@@ -15,52 +15,45 @@ const (
 )
 
 // measureMemory measures what idle clients cost a node.
-func measureMemory(ctx context.Context, b *bench) (*table, error) {
-	node, err := b.startDoozer(ctx, b.doozerd, 1)
+func (b *bench) measureMemory(ctx context.Context, t *table) error {
+	t.columns = append(t.columns, "kB")
+	all, err := startSystems(ctx, "", b.inMemory(1))
 	if err != nil {
-		return nil, err
-	}
-	defer node.stop()
-
-	t := &table{columns: []string{"memory of a node for", "kB"}}
-	before := int64(0)
-	measure := func(what string, each int) error {
-		now, err := testcluster.ResidentMemory(node.procs[0].Cmd.Process.Pid)
-		if what != "" {
-			t.add(what, 1, float64(now-before)/1e3/float64(each))
-		}
-		before = now
 		return err
 	}
-	if err := measure("", 0); err != nil {
-		return nil, err
+	defer all.stop()
+
+	pid := all[0].procs[0].Cmd.Process.Pid
+	before, err := testcluster.ResidentMemory(pid)
+	if err != nil {
+		return err
 	}
-	var clients []*client.Client
-	for range idleClients {
-		c, err := client.Config{Pinned: true}.Dial(ctx, node.addrs[0])
-		if err != nil {
-			return nil, err
-		}
-		defer c.Close()
-		clients = append(clients, c)
-	}
-	if err := measure("an idle connection", idleClients); err != nil {
-		return nil, err
-	}
+
+	clients := make([]*client.Client, idleClients)
 	for _, more := range []struct {
 		what    string
 		watches int
-	}{{"its first watch", 1}, {"each further watch", furtherWatches}} {
-		for i, c := range clients {
+	}{{"an idle connection", 0}, {"its first watch", 1}, {"each further watch", furtherWatches}} {
+		for i := range clients {
+			if clients[i] == nil {
+				if clients[i], err = (client.Config{Pinned: true}).Dial(ctx, all[0].addrs[0]); err != nil {
+					return err
+				}
+				defer clients[i].Close()
+			}
 			for w := range more.watches {
-				if _, err := c.Watch(ctx, fmt.Sprintf("/idle/%d/%d/%d", i, more.watches, w), 0); err != nil {
-					return nil, err
+				if _, err := clients[i].Watch(ctx, fmt.Sprintf("/idle/%d/%d/%d", i, more.watches, w), 0); err != nil {
+					return err
 				}
 			}
 		}
-		if err := measure(more.what, idleClients*more.watches); err != nil {
-			return nil, err
+
+		now, err := testcluster.ResidentMemory(pid)
+		if err != nil {
+			return err
 		}
+		t.add(more.what, 1, float64(now-before)/1e3/float64(idleClients*max(more.watches, 1)))
+		before = now
 	}
-	return t, nil
+	return nil
 }

@@ -4,36 +4,76 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 )
+
+// measurement fills a table.
+type measurement func(ctx context.Context, t *table) error
 
 // section measures what a table of the page shows.
 type section struct {
 	name    string   // of the table's markers on the page
 	parts   []string // that -only selects
 	peers   bool     // it is for -peers
-	measure func(context.Context, *bench) (*table, error)
+	title   string   // of the column with the rows' names
+	measure measurement
+	goals   []goal
 }
 
-func plan() []section {
+// plan returns all sections. Of the peers, neither waits for a disk, except in "durable". There,
+// writes are on disk at a majority of the nodes.
+func (b *bench) plan() []section {
+	const (
+		someWrites, manyWrites = "writes a second, 64 outstanding", "writes a second, 256 outstanding"
+		loneWrite              = "a lone write, median, µs"
+	)
+	requests, faults := []string{"set", "get"}, []string{"watch", "kill", "slow"}
+	both := slices.Concat(requests, faults)
 	return []section{
-		{"requests", []string{"set", "get"}, false, measureRequests},
-		{"cluster", []string{"watch", "kill", "slow"}, false, measureCluster},
-		{"members", []string{"sessions", "members"}, false, measureMembers},
-		{"growth", []string{"growth"}, false, measureGrowth},
-		{"restarts", []string{"restarts"}, false, measureRestarts},
-		{"memory", []string{"memory"}, false, measureMemory},
-		{"peers", []string{"set", "get", "watch", "kill", "slow"}, true, measurePeers},
-		{"durable", []string{"durable"}, true, measureDurable},
-		{"etcdapi", []string{"etcdapi"}, true, measureEtcdAPI},
+		{"requests", requests, false, "outstanding requests", b.measureRequests, nil},
+		{"cluster", faults, false, "three nodes", b.compare("", b.only.selected(faults...), b.inMemory(3)), []goal{
+			{row: writePause, most: 150},
+			{row: readPause, most: 150},
+		}},
+		{"members", []string{"sessions", "members"}, false, "a cluster", b.measureMembers, []goal{
+			{row: "of 5 members", to: 2, least: 0.7},
+			{row: "of 7 members", to: 2, least: 0.5},
+		}},
+		{"growth", []string{"growth"}, false, "operation", b.measureGrowth, nil},
+		{"restarts", []string{"restarts"}, false, "seconds", b.measureRestarts, nil},
+		{"memory", []string{"memory"}, false, "memory of a node for", b.measureMemory, nil},
+		{"peers", both, true, "three nodes, in memory",
+			b.compare(b.temp, b.only.selected(both...), b.inMemory(3), startEtcd(true)), []goal{
+				{row: someWrites, to: 2, least: 10},
+				{row: "reads a second, 64 outstanding", to: 2, least: 15},
+				{row: loneWrite, to: 2, most: 0.25},
+				{row: watchRow, to: 2, least: 3},
+				{row: writePause, most: 150},
+			}},
+		{"durable", []string{"durable"}, true, "three nodes, on disk",
+			b.compare(b.disk, []string{"set"}, b.journaled(true), startEtcd(false), startBareLoop), []goal{
+				{row: someWrites, to: 2, least: 5},
+				{row: manyWrites, to: 2, least: 5},
+				{row: loneWrite, to: 2, most: 0.4},
+				{row: someWrites, to: 3, least: 0.8},
+				{row: manyWrites, to: 3, least: 0.8},
+				{row: loneWrite, to: 3, most: 1 / 0.8},
+			}},
+		{"etcdapi", []string{"etcdapi"}, true, "three nodes, by etcd's client",
+			b.compare(b.temp, []string{"set", "get", "watch"}, b.startEtcdAPI, startEtcd(true)), []goal{
+				{row: manyWrites, to: 2, least: 2},
+				{row: "reads a second, 256 outstanding", to: 2, least: 1.3},
+				{row: loneWrite, to: 2, most: 1},
+				{row: "a lone read, median, µs", to: 2, most: 1},
+				{row: watchRow, to: 2, least: 2},
+			}},
 	}
 }
 
 // allParts returns all names that -only accepts.
 func allParts() (names []string) {
-	for _, s := range plan() {
+	for _, s := range new(bench).plan() {
 		for _, part := range s.parts {
 			if !slices.Contains(names, part) {
 				names = append(names, part)
@@ -45,8 +85,6 @@ func allParts() (names []string) {
 
 // only is the parts that are selected; empty: all.
 type only []string
-
-func (o only) String() string { return strings.Join(o, ",") }
 
 // Set is for package flag.
 func (o *only) Set(list string) error {
@@ -63,35 +101,32 @@ func (o only) selects(part string) bool { return len(o) == 0 || slices.Contains(
 
 // selected returns those of some parts that are selected.
 func (o only) selected(parts ...string) []string {
-	return slices.DeleteFunc(parts, func(part string) bool { return !o.selects(part) })
+	return slices.DeleteFunc(slices.Clone(parts), func(part string) bool { return !o.selects(part) })
 }
 
 // selectSections returns the selected sections. If there is a page, it needs a place for the table
 // of each, and the table has to be complete.
 func (b *bench) selectSections() (sections []section, err error) {
-	for _, s := range plan() {
-		if s.peers != b.peers || !slices.ContainsFunc(s.parts, b.only.selects) {
+	for _, s := range b.plan() {
+		selected := len(b.only.selected(s.parts...))
+		if s.peers != b.peers || selected == 0 {
 			continue
 		}
-		for _, part := range s.parts {
-			if b.out != "" && !b.only.selects(part) {
-				return nil, fmt.Errorf("-o replaces whole tables, so -only needs all of %s", strings.Join(s.parts, ","))
-			}
-		}
 		sections = append(sections, s)
+		if b.out == "" {
+			continue
+		}
+
+		if selected < len(s.parts) {
+			return nil, fmt.Errorf("-o replaces whole tables, so -only needs all of %s", strings.Join(s.parts, ","))
+		}
+		if _, err := b.pageWith(s.name, ""); err != nil {
+			return nil, err
+		}
 	}
+
 	if len(sections) == 0 {
 		return nil, errors.New("nothing to measure: some parts need -peers, and others must not have it")
 	}
-	if b.out == "" {
-		return sections, nil
-	}
-
-	page, err := os.ReadFile(b.out)
-	for _, s := range sections {
-		if err == nil {
-			_, err = replaceBlock(string(page), s.name, "")
-		}
-	}
-	return sections, err
+	return sections, nil
 }

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"time"
@@ -18,14 +20,16 @@ const profileTime = 5 * time.Second
 // cmd/doozerd/default.pgo.
 func (b *bench) writeProfile(ctx context.Context) error {
 	b.round = profileTime * 5 / 4 // longer than the profile
-	nodes, err := b.startDoozer(ctx, b.doozerd, 3, "-w", "127.0.0.1:0", "-pprof")
+	started, err := startSystems(ctx, "", b.inMemory(3, "-w", "127.0.0.1:0", "-pprof"))
 	if err != nil {
 		return err
 	}
-	defer nodes.stop()
+	defer started.stop()
+
+	nodes := started[0]
 	var all []*profile.Profile
 	for _, k := range []kind{writes, reads} {
-		for round, at := range requestLevels() {
+		for round, at := range requestLevels {
 			profiles, measuring := make([]*profile.Profile, len(nodes.procs)), newGroup(ctx)
 			for i, p := range nodes.procs {
 				measuring.start(func(ctx context.Context) (err error) {
@@ -49,35 +53,43 @@ func (b *bench) writeProfile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.Create(b.profile)
-	if err != nil {
+	var file bytes.Buffer
+	if err := merged.Write(&file); err != nil {
 		return err
 	}
-	defer f.Close()
-	if err := merged.Write(f); err != nil {
-		return err
-	}
-	return f.Close()
+	return os.WriteFile(b.profile, file.Bytes(), 0o666)
 }
 
 // fetchProfile records which code of a node takes the processor time.
 func fetchProfile(ctx context.Context, page string) (*profile.Profile, error) {
 	url := fmt.Sprintf("%sdebug/pprof/profile?seconds=%.0f", page, profileTime.Seconds())
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	body, err := fetch(ctx, http.DefaultClient, "GET", url, "")
 	if err != nil {
 		return nil, err
 	}
+	return profile.ParseData(body)
+}
 
-	a, err := http.DefaultClient.Do(r)
+// fetch returns the body of the answer to a request over HTTP. The secret may be empty.
+func fetch(ctx context.Context, web *http.Client, method, url, secret string) ([]byte, error) {
+	r, err := http.NewRequestWithContext(ctx, method, url, nil)
 	if err != nil {
 		return nil, err
 	}
-	defer a.Body.Close()
-
-	if a.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s: %s", url, a.Status)
+	if secret != "" {
+		r.SetBasicAuth("", secret)
 	}
-	return profile.Parse(a.Body)
+
+	got, err := web.Do(r)
+	if err != nil {
+		return nil, err
+	}
+	defer got.Body.Close()
+	body, err := io.ReadAll(got.Body)
+	if got.StatusCode >= 300 {
+		err = fmt.Errorf("%s %s: %s: %s", method, url, got.Status, body)
+	}
+	return body, err
 }
 
 // mergeProfiles adds up profiles. It removes what the compiler does not need and the build machine

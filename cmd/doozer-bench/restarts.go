@@ -5,8 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"syscall"
 	"time"
 
@@ -22,31 +20,25 @@ const (
 )
 
 // measureRestarts measures how long three nodes with journals take to stop and to start.
-func measureRestarts(ctx context.Context, b *bench) (*table, error) {
-	t := &table{columns: []string{"seconds", "small tree", "100 MB", "1 GB"}, counted: true}
+func (b *bench) measureRestarts(ctx context.Context, t *table) error {
+	t.columns, t.counted = append(t.columns, "small tree", "100 MB", "1 GB"), true
 	for i, files := range []int{0, 100_000, 1_000_000} {
-		if err := b.timeRestarts(ctx, files, func(row string, value float64) { t.add(row, i+1, value) }); err != nil {
-			return nil, fmt.Errorf("%s: %w", t.columns[i+1], err)
+		if err := b.timeRestarts(ctx, files, t.column(i+1)); err != nil {
+			return fmt.Errorf("%s: %w", t.columns[i+1], err)
 		}
 	}
-	return t, nil
+	return nil
 }
 
 // timeRestarts stops and starts the nodes of a cluster that has some files. A start ends when the
 // nodes are members, take durable writes, and have all files.
-func (b *bench) timeRestarts(ctx context.Context, files int, add func(string, float64)) error {
-	dir, err := os.MkdirTemp(b.disk, "doozer-bench-")
+func (b *bench) timeRestarts(ctx context.Context, files int, add record) error {
+	all, err := startSystems(ctx, b.disk, b.journaled(true))
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
-
-	j := journaled{name: "Doozer", doozerd: b.doozerd, durable: true}
-	s, err := j.start(ctx, dir)
-	if err != nil {
-		return err
-	}
-	defer s.stop()
+	defer all.stop()
+	s := all[0]
 	if err := fillTree(ctx, s.addrs[0], files); err != nil {
 		return err
 	}
@@ -63,11 +55,11 @@ func (b *bench) timeRestarts(ctx context.Context, files int, add func(string, fl
 			{"start of all nodes", 3, 0, true},
 			{"recovery after all were killed", 3, syscall.SIGKILL, true},
 		} {
-			begun, procs := time.Now(), s.procs[:step.nodes]
+			begun := time.Now()
 			ctx, cancel := context.WithTimeout(ctx, restartTime)
-			err := endNodes(ctx, procs, step.signal)
+			err := endNodes(ctx, s.procs[:step.nodes], step.signal)
 			if err == nil && step.start {
-				err = restartNodes(ctx, procs, files)
+				err = s.restartNodes(ctx, step.nodes, files)
 			}
 			cancel()
 			if err != nil {
@@ -118,22 +110,15 @@ func endNodes(ctx context.Context, procs []*testcluster.Process, signal syscall.
 	return err
 }
 
-// restartNodes replaces nodes that have ended, and waits until they work.
-func restartNodes(ctx context.Context, procs []*testcluster.Process, files int) error {
-	for i, ended := range procs {
-		p, err := testcluster.Start(ended.Name, exec.Command(ended.Cmd.Path, ended.Cmd.Args[1:]...))
-		if err != nil {
-			return err
-		}
-		procs[i] = p
+// restartNodes replaces the first nodes, which have ended, and waits until they work.
+func (s *system) restartNodes(ctx context.Context, nodes, files int) (err error) {
+	for i := 0; i < nodes && err == nil; i++ {
+		err = s.startAgain(i)
 	}
-
-	for _, p := range procs {
-		if err := checkRestarted(ctx, p, files); err != nil {
-			return err
-		}
+	for i := 0; i < nodes && err == nil; i++ {
+		err = checkRestarted(ctx, s.procs[i], files)
 	}
-	return nil
+	return err
 }
 
 // checkRestarted waits until a node is a member, and checks that it has the files and can write.

@@ -17,7 +17,7 @@ func TestRestarts(t *testing.T) {
 	testenv.TrackSourcesIn(t, "../..", packages...)
 	assert.Equal(t, nil, testenv.BuildProgramsIn("../..", dir, packages...))
 
-	b := &bench{options: options{doozerd: filepath.Join(dir, "doozerd"), disk: dir, rounds: 1}, progress: io.Discard}
+	b := &bench{build: build{doozerd: filepath.Join(dir, "doozerd")}, disk: dir, rounds: 1, progress: io.Discard}
 	seconds := make(map[string]float64)
 	err := b.timeRestarts(t.Context(), 2*filesPerWrite, func(row string, value float64) { seconds[row] = value })
 	assert.Equal(t, nil, err)

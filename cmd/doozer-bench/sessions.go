@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -19,19 +20,23 @@ const (
 	renewalPeriod = proto.DefaultLease / 3
 )
 
-// startSessions starts sessions with a file each, which are renewed until the system stops. The
-// nodes receive what the Go client sends. That client itself would take most of a small machine.
-func (s *system) startSessions(ctx context.Context) error {
+// withSessions calls measure while sessions with a file each are renewed. The nodes receive what
+// the Go client sends. That client itself would take most of a small machine.
+func (s *system) withSessions(ctx context.Context, measure func() error) error {
 	for first := range sessionConns {
 		c, err := new(net.Dialer).DialContext(ctx, "tcp", s.addrs[first%len(s.addrs)])
 		if err != nil {
 			return err
 		}
-		s.renewing = append(s.renewing, c)
+		defer c.Close()
 		go io.Copy(io.Discard, c) // checkSessions notices what fails
 		go renewSessions(c, first)
 	}
-	return pauseFor(ctx, 2*renewalPeriod)
+
+	if err := pauseFor(ctx, 2*renewalPeriod); err != nil {
+		return err
+	}
+	return errors.Join(measure(), s.checkSessions(ctx))
 }
 
 // renewSessions creates the sessions of a connection, and renews them at an even pace until the

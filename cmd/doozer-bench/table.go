@@ -4,64 +4,74 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize"
 )
 
 // table has a row for each figure, and the values of all rounds in each cell.
 type table struct {
 	columns []string // the first one is that of the rows' names
-	rows    []*row
+	rows    []string
+	cells   map[cell][]float64
 	goals   []goal
 	spread  bool // the cells also show the least and the greatest value
 	counted bool // a round is a number of operations, and not a time
 }
 
-type row struct {
-	name  string
-	cells [][]float64 // for each column; the first one has the name instead
+// cell is a place in a table.
+type cell struct {
+	row    string
+	column int
 }
 
-// add adds the value of a round. The first value of a row adds the row.
-func (t *table) add(name string, column int, value float64) {
-	i := slices.IndexFunc(t.rows, func(r *row) bool { return r.name == name })
-	if i < 0 {
-		i = len(t.rows)
-		t.rows = append(t.rows, &row{name, make([][]float64, len(t.columns))})
+// add adds the values of a round, from a column on. The first value of a row adds the row.
+func (t *table) add(row string, column int, values ...float64) {
+	if t.cells == nil {
+		t.cells = make(map[cell][]float64)
 	}
-	t.rows[i].cells[column] = append(t.rows[i].cells[column], value)
+	if !slices.Contains(t.rows, row) {
+		t.rows = append(t.rows, row)
+	}
+	for i, value := range values {
+		at := cell{row, column + i}
+		t.cells[at] = append(t.cells[at], value)
+	}
+}
+
+// column returns a function that adds values to a column.
+func (t *table) column(column int) record {
+	return func(row string, value float64) { t.add(row, column, value) }
 }
 
 // String returns the table in Markdown.
 func (t *table) String() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "| %s |\n|---|%s\n", strings.Join(t.columns, " | "), strings.Repeat("---:|", len(t.columns)-1))
-	for _, r := range t.rows {
-		cells := []string{r.name}
-		for _, values := range r.cells[1:] {
-			cells = append(cells, t.formatCell(r, values))
+	text := fmt.Sprintf("| %s |\n|---|%s\n", strings.Join(t.columns, " | "), strings.Repeat("---:|", len(t.columns)-1))
+	for _, row := range t.rows {
+		text += "| " + row
+		for column := 1; column < len(t.columns); column++ {
+			switch values := t.cells[cell{row, column}]; {
+			case len(values) == 0:
+				text += " | -"
+			case t.spread:
+				text += " | " + formatSpread(values)
+			default:
+				text += " | " + formatFigure(summarize(row, values))
+			}
 		}
-		fmt.Fprintf(&b, "| %s |\n", strings.Join(cells, " | "))
+		text += " |\n"
 	}
-	return b.String()
-}
-
-func (t *table) formatCell(r *row, values []float64) string {
-	switch {
-	case len(values) == 0:
-		return "-"
-	case t.spread:
-		return formatSpread(values)
-	}
-	return formatFigure(r.summarize(values))
+	return text
 }
 
 // summarize returns the median, or the greatest value if the row has the longest pauses.
-func (r *row) summarize(values []float64) float64 {
-	if strings.HasPrefix(r.name, "longest") {
+func summarize(row string, values []float64) float64 {
+	if strings.HasPrefix(row, "longest") {
 		return slices.Max(values)
 	}
 	return median(values)
@@ -79,11 +89,7 @@ func formatFigure(v float64) string {
 		return strconv.FormatFloat(v, 'g', 3, 64)
 	}
 	unit := math.Pow10(int(math.Log10(v)) - 2)
-	s := strconv.FormatFloat(math.Round(v/unit)*unit, 'f', 0, 64)
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
+	return humanize.Commaf(math.Round(v/unit) * unit)
 }
 
 // formatSpread formats the median, the least and the greatest value.
@@ -100,31 +106,23 @@ type goal struct {
 	least, most float64 // one of them is set
 }
 
-func (t *table) withGoals(goals ...goal) *table {
-	if t != nil {
-		t.goals = goals
-	}
-	return t
-}
-
 // checkGoals returns a line for each goal whose row was measured.
 func (t *table) checkGoals() (text string) {
 	for _, g := range t.goals {
-		i := slices.IndexFunc(t.rows, func(r *row) bool { return r.name == g.row })
-		if i < 0 {
+		column := max(g.column, 1)
+		name, values := t.columns[column], slices.Clone(t.cells[cell{g.row, column}])
+		if len(values) == 0 {
 			continue
 		}
 
-		r, column := t.rows[i], max(g.column, 1)
-		name, values := t.columns[column], slices.Clone(r.cells[column])
 		if g.to > 0 {
 			name += " / " + t.columns[g.to]
-			for i, v := range r.cells[g.to] {
+			for i, v := range t.cells[cell{g.row, g.to}] {
 				values[i] /= v // of the same round: the machine is not always equally fast
 			}
 		}
 
-		is, bound, verdict := r.summarize(values), "at least "+formatFigure(g.least), "met"
+		is, bound, verdict := summarize(g.row, values), "at least "+formatFigure(g.least), "met"
 		if g.most > 0 {
 			bound = "at most " + formatFigure(g.most)
 		}
@@ -143,42 +141,38 @@ func (b *bench) publishTable(name string, t *table) error {
 		length = ""
 	}
 
+	command := strings.Join(append([]string{"./bin/doozer-bench"}, os.Args[1:]...), " ")
 	text := fmt.Sprintf("%s\n`%s`, %s: medians of %d rounds%s, %s\n",
-		t, b.command, time.Now().UTC().Format(time.DateOnly), b.rounds, length, describeMachine())
+		t, command, time.Now().UTC().Format(time.DateOnly), b.rounds, length, describeMachine())
 	fmt.Fprintf(b.stdout, "%s\n%s\n", text, t.checkGoals())
 	if b.out == "" {
 		return nil
 	}
-	page, err := os.ReadFile(b.out)
-	if err != nil {
-		return err
-	}
-	updated, err := replaceBlock(string(page), name, "\n\n"+text+"\n")
+	updated, err := b.pageWith(name, "\n\n"+text+"\n")
 	if err != nil {
 		return err
 	}
 	return os.WriteFile(b.out, []byte(updated), 0o644)
 }
 
-// replaceBlock replaces the text between the two comments in a page that have a name.
-func replaceBlock(page, name, text string) (string, error) {
+// pageWith returns the page, with another text between the two comments that have a name.
+func (b *bench) pageWith(name, text string) (string, error) {
+	page, err := os.ReadFile(b.out)
 	begin, end := "<!-- "+name+" -->", "<!-- end of "+name+" -->"
-	before, rest, _ := strings.Cut(page, begin)
+	before, rest, _ := strings.Cut(string(page), begin)
 	_, after, found := strings.Cut(rest, end)
-	if !found || strings.Contains(after, begin) {
-		return "", fmt.Errorf("the page needs %s and then %s, once", begin, end)
+	if err == nil && (!found || strings.Contains(after, begin)) {
+		err = fmt.Errorf("the page needs %s and then %s, once", begin, end)
 	}
-	return before + begin + text + end + after, nil
+	return before + begin + text + end + after, err
 }
 
 // describeMachine describes the machine, as far as figures depend on it.
 func describeMachine() string {
 	facts := fmt.Sprintf("%d cores", runtime.NumCPU())
 	info, _ := os.ReadFile("/proc/cpuinfo") // only Linux has it
-	for line := range strings.Lines(string(info)) {
-		if name, model, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(name) == "model name" {
-			return facts + " of " + strings.TrimSpace(model)
-		}
+	if model := regexp.MustCompile(`model name\s*:\s*(.*\S)`).FindSubmatch(info); model != nil {
+		facts += " of " + string(model[1])
 	}
 	return facts
 }

@@ -27,7 +27,7 @@ func TestTable(t *testing.T) {
 	}
 	want := "| three nodes | Doozer | etcd |\n|---|---:|---:|\n| writes | 2,000 | 200 |\n| longest pause | 2 | - |\n"
 	assert.Equal(t, want, b.String())
-	b.withGoals(goal{row: "writes", to: 2, least: 10}, goal{row: "longest pause", most: 1}, goal{row: "reads", most: 1})
+	b.goals = []goal{{row: "writes", to: 2, least: 10}, {row: "longest pause", most: 1}, {row: "reads", most: 1}}
 	assert.Equal(t, "goal met: writes, Doozer / etcd: at least 10, and it is 10 (10 to 10)\n"+
 		"goal MISSED: longest pause, Doozer: at most 1, and it is 1 (0 to 2)\n", b.checkGoals())
 	b.spread = true
@@ -37,12 +37,12 @@ func TestTable(t *testing.T) {
 // The page has a place for each table, and only a complete table replaces the old one.
 func TestPage(t *testing.T) {
 	for _, peers := range []bool{false, true} {
-		b := &bench{options: options{out: "../../doc/bench.md", peers: peers}}
+		b := &bench{out: "../../doc/bench.md", peers: peers}
 		sections, err := b.selectSections()
 		assert.Equal(t, nil, err)
 		assert.T(t, len(sections) >= 3)
 	}
-	b := &bench{options: options{out: "../../doc/bench.md", only: only{"set"}}}
+	b := &bench{out: "../../doc/bench.md", only: only{"set"}}
 	_, err := b.selectSections()
 	assert.T(t, err != nil && strings.Contains(err.Error(), "set,get"), err)
 	b.only = only{"durable"}

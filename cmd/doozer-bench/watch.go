@@ -15,6 +15,7 @@ const (
 	watchers     = 1000
 	watchWriters = 64
 	watchDir     = "/watched"
+	watchRow     = "changes a second to 1,000 watchers"
 )
 
 // fanout sends the changes of some writers to many watchers. A writer writes again when all
@@ -40,28 +41,28 @@ func newFanout(watchers int64) *fanout {
 	return f
 }
 
-// measureWatchers returns how many changes a second many watchers receive, each with a connection
+// measureWatchers adds how many changes a second many watchers receive, each with a connection
 // of its own.
-func (b *bench) measureWatchers(ctx context.Context, s *system) (rate float64, err error) {
+func (b *bench) measureWatchers(ctx context.Context, s *system, add record) error {
 	f, following := newFanout(watchers), newGroup(ctx)
 	defer following.running.Wait()
 	defer following.cancel(nil)
 	for i := range watchers {
 		c, err := s.dial(ctx, s.addrs[i%len(s.addrs)])
 		if err != nil {
-			return 0, err
+			return err
 		}
 		defer c.Close()
 		next, err := c.watch(following.ctx, watchDir)
 		if err != nil {
-			return 0, fmt.Errorf("watcher %d: %w", i, err)
+			return fmt.Errorf("watcher %d: %w", i, err)
 		}
 		following.start(func(context.Context) error { return f.follow(next) })
 	}
 
 	writer, err := s.dial(ctx, s.addrs[0])
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer writer.Close()
 	writing := newGroup(following.ctx)
@@ -71,9 +72,9 @@ func (b *bench) measureWatchers(ctx context.Context, s *system) (rate float64, e
 	err = pauseFor(writing.ctx, b.round/4)
 	before, begun := f.received.Load(), time.Now()
 	err = errors.Join(err, pauseFor(writing.ctx, b.round))
-	rate = float64(f.received.Load()-before) / time.Since(begun).Seconds()
+	add(watchRow, float64(f.received.Load()-before)/time.Since(begun).Seconds())
 	f.ending.Store(true)
-	return rate, errors.Join(err, writing.wait())
+	return errors.Join(err, writing.wait())
 }
 
 // follow receives changes until the watch ends.

@@ -62,7 +62,7 @@ func (c *Cluster) delayReadLeaseRequests(h, w *node) {
 	c.faultFor(late, asks...)
 	c.faultFor(3*length, rest...)
 	for range 4 {
-		c.after(span(c.rand, length/2, late), func() { c.visitNode(w, false) })
+		c.between(length/2, late, func() { c.visitNode(w, false) })
 	}
 	for range 6 {
 		c.after(late+span(c.rand, 0, 4*c.p.DelayHi), func() { c.visitNode(h, true) })
@@ -86,14 +86,14 @@ func (c *Cluster) writeBurst(h, w *node) {
 		c.visitNode(w, false)
 	}
 
-	c.after(span(c.rand, 0, 2*c.p.DelayHi), func() {
+	c.between(0, 2*c.p.DelayHi, func() {
 		if !w.dead {
 			c.disconnectAll(w)
 			c.faultFor(4*c.p.Fill, c.isolateNode(w, true, true)...)
 		}
 	})
 	for range 8 {
-		c.after(span(c.rand, 0, 3*c.p.Fill), func() { c.visitNode(h, true) })
+		c.between(0, 3*c.p.Fill, func() { c.visitNode(h, true) })
 	}
 }
 
@@ -136,7 +136,7 @@ func (p *Params) drawSnapshotsBelowVotes(r *rand.Rand) {
 // scheduleSnapshotsBelowVotes starts the fault at random times.
 func (c *Cluster) scheduleSnapshotsBelowVotes() {
 	for range c.p.SnapshotsBelowVotes {
-		c.after(span(c.rand, 0, c.p.FaultTime), c.snapshotBelowVotes)
+		c.between(0, c.p.FaultTime, c.snapshotBelowVotes)
 	}
 }
 

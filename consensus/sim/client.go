@@ -155,7 +155,7 @@ func (c *Cluster) scheduleOps() {
 	if !c.faulty || len(c.ops) >= c.p.Ops {
 		return
 	}
-	c.after(span(c.rand, 0, 2*c.p.OpEvery), c.scheduleOps)
+	c.between(0, 2*c.p.OpEvery, c.scheduleOps)
 	n := c.anyNode()
 	if n == nil {
 		return

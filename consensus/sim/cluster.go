@@ -137,6 +137,9 @@ func (c *Cluster) after(d int64, fn func()) {
 	c.events = slices.Insert(c.events, i, event{at, fn})
 }
 
+// between calls fn after a random time in [lo, hi].
+func (c *Cluster) between(lo, hi int64, fn func()) { c.after(span(c.rand, lo, hi), fn) }
+
 // run handles events until virtual time t, until an error, or until stop returns true. stop may be
 // nil.
 func (c *Cluster) run(t int64, stop func() bool) {

@@ -80,7 +80,7 @@ func (c *Cluster) flapLink(a, b *node, times int) {
 		c.disconnect(a.index, b.index, ms)
 	}
 	c.addFault(c.cutLink(a, b), func() {
-		c.after(span(c.rand, 0, c.p.FaultSpan/2), func() { c.flapLink(a, b, times-1) })
+		c.between(0, c.p.FaultSpan/2, func() { c.flapLink(a, b, times-1) })
 	})
 }
 

@@ -61,7 +61,7 @@ func (c *Cluster) scheduleFaults() {
 	if !c.faulty || total == 0 {
 		return
 	}
-	c.after(span(c.rand, 0, 2*c.p.FaultEvery), c.scheduleFaults)
+	c.between(0, 2*c.p.FaultEvery, c.scheduleFaults)
 	at := c.rand.IntN(total)
 	for kind := range numFaults {
 		if at -= *c.p.weight(kind); at < 0 {

@@ -75,7 +75,7 @@ func (c *Cluster) sendRandom(x *node) {
 	if x.dead {
 		return
 	}
-	c.after(span(c.rand, 0, 5*ms), func() { c.sendRandom(x) })
+	c.between(0, 5*ms, func() { c.sendRandom(x) })
 	to, _ := c.pickPair()
 	if to == nil || c.net.paths[to.index][x.index].conn == 0 {
 		return

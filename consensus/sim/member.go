@@ -15,7 +15,7 @@ func (c *Cluster) tryKill(n *node) {
 	}
 	c.killNode(n, chance(c.rand, 0.7))
 	if chance(c.rand, 0.8) {
-		c.after(span(c.rand, 0, 30*ms), func() { c.spawnNode(true) })
+		c.between(0, 30*ms, func() { c.spawnNode(true) })
 	}
 }
 
@@ -152,7 +152,7 @@ func (c *Cluster) removeMember(by, n *node) {
 			c.deleteAddress(by, n)
 		}
 		if chance(c.rand, 0.5) {
-			c.after(span(c.rand, 0, 50*ms), func() { c.takeSlot(n, 3) })
+			c.between(0, 50*ms, func() { c.takeSlot(n, 3) })
 		}
 	})
 }
@@ -162,7 +162,7 @@ func (c *Cluster) removeMember(by, n *node) {
 func (c *Cluster) deleteAddress(by, n *node) {
 	c.proposeMove(by, mutation{op: opGone, arg: uint8(n.index), node: -1, rev: clobber}, func(*op) {
 		if !n.dead {
-			c.after(span(c.rand, 0, 50*ms), func() { c.registerNode(n, false, 3) })
+			c.between(0, 50*ms, func() { c.registerNode(n, false, 3) })
 		}
 	})
 }
@@ -205,7 +205,7 @@ func (c *Cluster) replaceMany(left int) {
 		c.killNode(a, chance(c.rand, 0.7))
 		c.spawnNode(chance(c.rand, 0.8))
 	}
-	c.after(span(c.rand, 0, 20*ms), func() { c.replaceMany(left - 1) })
+	c.between(0, 20*ms, func() { c.replaceMany(left - 1) })
 }
 
 // addMembers starts nodes that become members, and then calls next.
@@ -216,7 +216,7 @@ func (c *Cluster) addMembers(more int, next func()) {
 	for range more {
 		c.spawnNode(true)
 	}
-	c.after(span(c.rand, 10*ms, 100*ms), next)
+	c.between(10*ms, 100*ms, next)
 }
 
 // removeMembers removes random members, but leaves three.
@@ -228,7 +228,7 @@ func (c *Cluster) removeMembers(fewer int) {
 	if bits.OnesCount64(b.store.voters) > 3 {
 		c.removeMember(b, a)
 	}
-	c.after(span(c.rand, 5*ms, 50*ms), func() { c.removeMembers(fewer - 1) })
+	c.between(5*ms, 50*ms, func() { c.removeMembers(fewer - 1) })
 }
 
 // replaceMembers replaces the members in old one by one. Each is removed before or after its
@@ -245,7 +245,7 @@ func (c *Cluster) replaceMembers(old uint64, first bool) {
 		if by, _ := c.pickPair(); by != nil && !n.dead {
 			c.removeMember(by, n)
 		}
-		c.after(span(c.rand, 5*ms, 60*ms), func() {
+		c.between(5*ms, 60*ms, func() {
 			if c.faulty && !n.dead && chance(c.rand, 0.5) && c.isViable(1<<n.index) {
 				c.killNode(n, chance(c.rand, 0.7))
 			}

@@ -182,10 +182,10 @@ func (c *Cluster) linkDown(from, to int) {
 func (c *Cluster) disconnect(a, b int, lag int64) {
 	for _, end := range [2][2]int{{a, b}, {b, a}} {
 		conn := c.net.paths[end[0]][end[1]].conn
-		c.after(span(c.rand, 0, lag), func() {
+		c.between(0, lag, func() {
 			if c.net.paths[end[0]][end[1]].conn == conn {
 				c.linkDown(end[0], end[1])
-				c.after(span(c.rand, ms, 20*ms), func() { c.connect(a, b) })
+				c.between(ms, 20*ms, func() { c.connect(a, b) })
 			}
 		})
 	}
@@ -199,6 +199,6 @@ func (c *Cluster) connect(a, b int) {
 	}
 	c.net.conns++
 	conn := c.net.conns
-	c.after(span(c.rand, 0, c.p.DelayHi), func() { c.linkUp(a, b, conn) })
-	c.after(span(c.rand, 0, c.p.DelayHi), func() { c.linkUp(b, a, conn) })
+	c.between(0, c.p.DelayHi, func() { c.linkUp(a, b, conn) })
+	c.between(0, c.p.DelayHi, func() { c.linkUp(b, a, conn) })
 }

@@ -81,7 +81,7 @@ func (c *Cluster) startNode(n *node, snap *snapshot) {
 		return
 	}
 	n.m = m
-	c.after(span(c.rand, 0, c.p.TickHi), func() { c.tickNode(n) })
+	c.between(0, c.p.TickHi, func() { c.tickNode(n) })
 }
 
 // tickNode adds a tick to the node's inputs if the machine says that one is due. At most one tick
@@ -94,7 +94,7 @@ func (c *Cluster) tickNode(n *node) {
 		c.startTurn(n)
 		return
 	}
-	c.after(span(c.rand, c.p.TickLo, c.p.TickHi), func() { c.tickNode(n) })
+	c.between(c.p.TickLo, c.p.TickHi, func() { c.tickNode(n) })
 	if !n.ticked && n.clock(c.now) >= n.m.Due()-2*ms {
 		n.ticked = true
 		c.addInput(n, input{other: func(now int64) {

@@ -70,7 +70,7 @@ func (c *Cluster) transferSnapshot(from, to int, done func(*snapshot)) {
 	lost := func() bool {
 		return src.dead || c.net.paths[from][to].cut > 0 || c.net.paths[to][from].cut > 0
 	}
-	c.after(span(c.rand, c.p.DelayLo, 3*c.p.DelayHi), func() {
+	c.between(c.p.DelayLo, 3*c.p.DelayHi, func() {
 		if lost() || src.asleep > 0 || src.m == nil {
 			c.after(20*ms, func() { done(nil) })
 			return
@@ -83,7 +83,7 @@ func (c *Cluster) transferSnapshot(from, to int, done func(*snapshot)) {
 			state: consensus.State{Applied: view.Applied(), Configs: src.m.Configs()},
 		}
 
-		c.after(span(c.rand, c.p.DelayLo, c.p.Transfer), func() {
+		c.between(c.p.DelayLo, c.p.Transfer, func() {
 			if lost() {
 				done(nil)
 				return

@@ -41,7 +41,7 @@ func (c *Cluster) runWatcher(w *watcher) {
 	if w.node != nil && w.node.asleep == 0 {
 		c.pollWatcher(w, 1+c.rand.IntN(6))
 	}
-	c.after(span(c.rand, ms/2, 20*ms), func() { c.runWatcher(w) })
+	c.between(ms/2, 20*ms, func() { c.runWatcher(w) })
 }
 
 // moveWatcher lets w continue at n.

@@ -67,7 +67,7 @@ func (c *cluster) passApart(d time.Duration, arrival func(from, to ID) int64, ea
 
 		for arrived := true; arrived; {
 			arrived = false
-			rest := c.coming[:0:0]
+			rest := c.coming[:0] // only c.run adds letters
 			for _, l := range c.coming {
 				if l.at > c.now {
 					rest = append(rest, l)

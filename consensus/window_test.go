@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"maps"
 	"math/rand/v2"
 	"testing"
 
@@ -18,7 +19,9 @@ func TestWindowIsAMap(t *testing.T) {
 		for range 400 {
 			for range r.IntN(50) {
 				s := w.lo + r.Int64N(w.hi-w.lo+1)
-				assert.Equal(t, twin[s], w.at(s).sent)
+				if w.at(s).sent != twin[s] {
+					t.Fatalf("seed %d: instance %d has %d, and not %d", seed, s, w.at(s).sent, twin[s])
+				}
 				w.at(s).sent = s
 				twin[s] = s
 			}
@@ -40,12 +43,14 @@ func TestWindowIsAMap(t *testing.T) {
 				used[s] = in.sent
 			}
 
-			assert.Equal(t, twin, used)
+			assert.T(t, maps.Equal(twin, used), twin, used)
 			assert.T(t, w.hi == w.lo+alpha-1)
 			for s := w.lo; s <= w.hi; s++ {
 				in := w.peek(s)
-				assert.T(t, in == nil && twin[s] == 0 || in != nil && in.sent == twin[s], s)
-				assert.Equal(t, learned[s], w.isLearned(s))
+				same := in == nil && twin[s] == 0 || in != nil && in.sent == twin[s]
+				if !same || w.isLearned(s) != learned[s] {
+					t.Fatalf("seed %d: instance %d is %+v, learned: %t", seed, s, in, w.isLearned(s))
+				}
 			}
 
 			from := w.lo + r.Int64N(alpha)

@@ -155,7 +155,10 @@ func (t *model) allowsStep(s *store.Step) error {
 	return nil
 }
 
-func isBelow(path, dir string) bool { return strings.HasPrefix(path, dir+"/") }
+func isBelow(path, dir string) bool {
+	rest, ok := strings.CutPrefix(path, dir)
+	return ok && strings.HasPrefix(rest, "/")
+}
 
 // comparesAll reports whether a comparison without Not succeeds for these files of its range.
 func (t *model) comparesAll(s *store.Step, paths []string) bool {

@@ -110,7 +110,7 @@ func TestScriptRates(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newScript(healthy(3, 0))
 			acked := c.load(8, tt.writers...)
-			before := c.rate(acked, 200*ms)
+			before := c.rate(acked, 40*ms) // a healthy cluster has a steady rate
 			tt.fault(c)
 			c.run(c.now+300*ms, nil)
 			after := c.rate(acked, 400*ms)

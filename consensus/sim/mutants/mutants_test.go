@@ -1,13 +1,14 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"go/ast"
 	"go/importer"
 	"go/parser"
 	"go/token"
 	"go/types"
 	"io"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -59,7 +60,35 @@ type checker struct {
 	dir    string
 	fset   *token.FileSet
 	config types.Config
-	parsed map[string]*ast.File // as they are, by path
+	files  map[string]source // as they are, by path
+}
+
+// source is a parsed file.
+type source struct {
+	whole   *ast.File
+	stubbed *ast.File // its functions have endless loops as bodies
+	outline string    // its text without the bodies
+}
+
+func (c *checker) parse(path, text string) (s source, err error) {
+	if s.whole, err = parser.ParseFile(c.fset, path, text, parser.SkipObjectResolution); err != nil {
+		return s, err
+	}
+
+	s.stubbed = new(*s.whole)
+	s.stubbed.Decls = slices.Clone(s.whole.Decls)
+	file, from := c.fset.File(s.whole.Pos()), 0
+	for i, decl := range s.whole.Decls {
+		if f, ok := decl.(*ast.FuncDecl); ok {
+			s.outline += text[from:file.Offset(f.Body.Pos())]
+			from = file.Offset(f.Body.End())
+			stub := *f
+			stub.Body = &ast.BlockStmt{List: []ast.Stmt{&ast.ForStmt{Body: new(ast.BlockStmt)}}}
+			s.stubbed.Decls[i] = &stub
+		}
+	}
+	s.outline += text[from:]
+	return s, nil
 }
 
 // newChecker also finds the compiled packages that the one in dir imports.
@@ -76,13 +105,15 @@ func newChecker(t *testing.T, root, dir string) *checker {
 	}
 
 	open := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
-	c := &checker{dir: filepath.Join(root, dir), fset: token.NewFileSet(), parsed: make(map[string]*ast.File)}
+	c := &checker{dir: filepath.Join(root, dir), fset: token.NewFileSet(), files: make(map[string]source)}
 	c.config.Importer = importer.ForCompiler(c.fset, "gc", open)
 	paths, err := filepath.Glob(filepath.Join(c.dir, "*.go"))
 	assert.Equal(t, nil, err)
 	for _, path := range paths {
 		if !strings.HasSuffix(path, "_test.go") {
-			c.parsed[path], err = parser.ParseFile(c.fset, path, nil, parser.SkipObjectResolution)
+			text, err := os.ReadFile(path)
+			assert.Equal(t, nil, err)
+			c.files[path], err = c.parse(path, string(text))
 			assert.Equal(t, nil, err)
 		}
 	}
@@ -90,27 +121,61 @@ func newChecker(t *testing.T, root, dir string) *checker {
 }
 
 // check checks the package with these files in place of its own. It does nothing if none of them
-// belongs to it.
-func (c *checker) check(files map[string]string) error {
-	parsed := maps.Clone(c.parsed)
-	changed := false
-	for path, text := range files {
+// belongs to it. Edits inside of functions cannot break other files, whose functions it skips then.
+func (c *checker) check(edited map[string]string) (failure error) {
+	var files []*ast.File
+	skips := true
+	for path, text := range edited {
 		if filepath.Dir(path) != c.dir {
 			continue
 		}
-		changed = true
-		f, err := parser.ParseFile(c.fset, path, text, parser.SkipObjectResolution)
+		s, err := c.parse(path, text)
 		if err != nil {
 			return err
 		}
-		parsed[path] = f
+		files, skips = append(files, s.whole), skips && s.outline == c.files[path].outline
 	}
-
-	if !changed {
+	if len(files) == 0 {
 		return nil
 	}
-	_, err := c.config.Check(c.dir, c.fset, slices.Collect(maps.Values(parsed)), nil)
-	return err
+
+	for path, s := range c.files {
+		switch {
+		case edited[path] != "":
+		case skips:
+			files = append(files, s.stubbed)
+		default:
+			files = append(files, s.whole)
+		}
+	}
+
+	c.config.Error = func(err error) {
+		at := c.fset.Position(err.(types.Error).Pos)
+		if !skips || edited[at.Filename] != "" { // stubs do not use their imports
+			failure = errors.Join(failure, err)
+		}
+	}
+	_, _ = c.config.Check(c.dir, c.fset, files, nil)
+	return failure
+}
+
+// TestCheckerFindsErrors: an edit can break its own file, or another one.
+func TestCheckerFindsErrors(t *testing.T) {
+	root, err := moduleRoot(t.Context())
+	assert.Equal(t, nil, err)
+	c := newChecker(t, root, "consensus/sim/mutants")
+	for _, tt := range []struct{ old, new, want string }{
+		{`return "conduct"`, `return "other"`, ""},
+		{`return "conduct"`, `return 1`, "cannot use 1"},
+		{`json.Marshal(`, `func(any) ([]byte, error) { return nil, nil }(`, "imported and not used"},
+		{`func moduleRoot(`, `func otherName(`, "undefined: moduleRoot"},
+	} {
+		m := mutant{edits: []edit{{"consensus/sim/mutants/run.go", []string{tt.old}, []string{tt.new}}}}
+		files, err := m.applyEdits(root)
+		assert.Equal(t, nil, err)
+		err = c.check(files)
+		assert.T(t, (err == nil) == (tt.want == "") && strings.Contains(fmt.Sprint(err), tt.want), tt, err)
+	}
 }
 
 // TestMutantsAreCaught runs schedules of the planted bugs that are found soon. `go run

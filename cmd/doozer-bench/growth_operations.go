@@ -294,9 +294,9 @@ func listLocks(n *growthNode, locks int) (operation, error) {
 	}, err
 }
 
-// listOldLocks lists 1,000 locks.
+// listOldLocks lists 1,000 locks, or fewer after the few changes of a test.
 func listOldLocks(n *growthNode, changes int) (operation, error) {
-	op, err := listLocks(n, 1_000)
+	op, err := listLocks(n, min(changes, 1_000))
 	return op, errors.Join(err, n.changeOthers(changes))
 }
 

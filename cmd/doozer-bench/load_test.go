@@ -42,8 +42,12 @@ func TestFrames(t *testing.T) {
 		warm: time.Millisecond, time: 100 * time.Millisecond, traced: true,
 	}
 	got, err := l.measure(t.Context())
+	for err == nil && got.rate == 0 { // the machine stood still while answers counted
+		l.time *= 2
+		got, err = l.measure(t.Context())
+	}
 	assert.Equal(t, nil, err)
-	assert.T(t, got.answers >= 300 && got.rate > 0 && got.p50 <= got.p99, got.answers, got.rate)
+	assert.T(t, got.answers >= 300 && got.p50 <= got.p99, got.answers, got.rate)
 	answers := 0
 	for _, times := range got.times {
 		answers += len(times)

@@ -183,9 +183,10 @@ func (c *cluster) propose(id ID, key uint64) {
 }
 
 func (c *cluster) ended(id ID, key uint64) *Done {
-	for i := range c.done[id] {
-		if c.done[id][i].Key == key {
-			return &c.done[id][i]
+	done := c.done[id]
+	for i := range done {
+		if done[i].Key == key {
+			return &done[i]
 		}
 	}
 	return nil

@@ -74,14 +74,16 @@ func (c *campaign) writeLast(ctx context.Context) (rev int64, err error) {
 func (c *campaign) checkWatchers(ctx context.Context, kept []op, last int64) (wrong problems) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
+
 	var records []record
+	undone := func(ch change) bool { return isLost(c.rollbacks, ch.rev) }
 	for _, w := range c.watchers {
 		list, err := w.takeRecords(ctx, last)
 		if err != nil {
 			wrong = append(wrong, err.Error())
 		}
 		for i := range list {
-			list[i].changes = slices.DeleteFunc(list[i].changes, func(ch change) bool { return isLost(c.rollbacks, ch.rev) })
+			list[i].changes = slices.DeleteFunc(list[i].changes, undone)
 		}
 		records = append(records, list...)
 	}
@@ -229,7 +231,8 @@ func (c *campaign) reportWrong(wrong problems, bad []verdict) error {
 			text = fmt.Appendln(text, o)
 		}
 		name := filepath.Join(c.dir, fmt.Sprintf("history-%d", i))
-		errs = append(errs, os.WriteFile(name+".txt", text, 0o644), porcupine.VisualizePath(model, v.info, name+".html"))
+		errs = append(errs, os.WriteFile(name+".txt", text, 0o644),
+			porcupine.VisualizePath(model, v.info, name+".html"))
 	}
 	return errors.Join(append(errs, wrong.err())...)
 }

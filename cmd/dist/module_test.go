@@ -119,7 +119,7 @@ func TestRequirements(t *testing.T) {
 		"github.com/kr/pretty":                 "the simulator, and assert",
 		"github.com/kr/text":                   "pretty",
 		"golang.org/x/tools":                   "go-internal",
-		"github.com/anishathalye/porcupine":    "the simulator",
+		"github.com/anishathalye/porcupine":    "chaos, and a test of the simulator",
 		"github.com/inconshreveable/mousetrap": "cobra, on Windows",
 	}
 

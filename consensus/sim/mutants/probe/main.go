@@ -26,7 +26,9 @@ func main() {
 			fmt.Println(i+1, err)
 			os.Exit(0)
 		}
-		watch := time.AfterFunc(patience, func() { report(fmt.Errorf("hang: a schedule took longer than %s", patience)) })
+		watch := time.AfterFunc(patience, func() {
+			report(fmt.Errorf("hang: a schedule took longer than %s", patience))
+		})
 		if err := sim.Run(*first+i, nil).Err; err != nil {
 			report(err)
 		}

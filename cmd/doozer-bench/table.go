@@ -126,7 +126,7 @@ func (t *table) checkGoals() (text string) {
 		if g.most > 0 {
 			bound = "at most " + formatFigure(g.most)
 		}
-		if is < g.least || g.most > 0 && is > g.most {
+		if is < g.least || g.most > 0 && is > g.most || math.IsNaN(is) { // NaN: neither side answered
 			verdict = "MISSED"
 		}
 		text += fmt.Sprintf("goal %s: %s, %s: %s, and it is %s\n", verdict, g.row, name, bound, formatSpread(values))

@@ -34,6 +34,13 @@ func TestTable(t *testing.T) {
 	assert.T(t, strings.Contains(b.String(), "| 2,000 (1,000 to 3,000) |"), b)
 }
 
+// A goal is not met by a round without any answers.
+func TestGoalWithoutAnswers(t *testing.T) {
+	b := &table{columns: []string{"three nodes", "Doozer", "etcd"}, goals: []goal{{row: "writes", to: 2, least: 10}}}
+	b.add("writes", 1, 0, 0)
+	assert.T(t, strings.HasPrefix(b.checkGoals(), "goal MISSED"), b.checkGoals())
+}
+
 // The page has a place for each table, and only a complete table replaces the old one.
 func TestPage(t *testing.T) {
 	for _, peers := range []bool{false, true} {

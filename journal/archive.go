@@ -40,12 +40,16 @@ func Read(dir string) (*Archive, error) {
 // a nil record: a *Gap for each range of revisions with missing changes, after the *Damage that
 // caused it, if any. A *Damage may also be the last value. Any other error ends the records.
 func (a *Archive) Records(from, to int64) iter.Seq2[*Record, error] {
-	return func(yield func(*Record, error) bool) { a.readRecords(&cursor{from: from, to: to, yield: yield}) }
+	return func(yield func(*Record, error) bool) {
+		if _, err := a.readRecords(&cursor{from: from, to: to, yield: yield}); err != nil {
+			yield(nil, err)
+		}
+	}
 }
 
 // readRecords moves c through the records. It returns the revision up to which no change after
-// c.from is missing.
-func (a *Archive) readRecords(c *cursor) (covered int64) {
+// c.from is missing, and the error of a segment that cannot be read any further.
+func (a *Archive) readRecords(c *cursor) (covered int64, err error) {
 	c.from = max(c.from, 1) // the first revision
 	c.at, c.covered = c.from-1, c.from-1
 	var segs []*Segment
@@ -61,40 +65,29 @@ func (a *Archive) readRecords(c *cursor) (covered int64) {
 
 	m := newMerger(segs, c.progress)
 	defer m.closeAll()
-	if c.takeAll(m) && c.at < c.to {
-		c.reportEnd(after)
+	for {
+		p, err := m.nextRecord()
+		c.bad = append(c.bad, p.bad...)
+		if err == nil && p.rec == nil && c.at < c.to {
+			c.reportEnd(after)
+		}
+		if err != nil || p.rec == nil || !c.takeRecord(p.rec, p.begun) {
+			return min(c.covered, c.to), err
+		}
 	}
-	return min(c.covered, c.to)
 }
 
 // cursor is a position in the records of a folder.
 type cursor struct {
 	from, to   int64
 	progress   Progress
-	yield      func(*Record, error) bool
-	onHarmless func(*Damage) bool // if not nil, gets the damage that caused no loss
+	yield      func(*Record, error) bool // gets a record, a *Gap or a *Damage
+	onHarmless func(*Damage) bool        // if not nil, gets the damage that caused no loss
 
 	at      int64     // the revision of the last record
 	covered int64     // no change up to here is missing
 	broken  bool      // there was a gap, so covered no longer grows
 	bad     []*Damage // damage after at
-}
-
-// takeAll takes all records of m. It returns false if it was stopped.
-func (c *cursor) takeAll(m *merger) bool {
-	for {
-		p, err := m.nextRecord()
-		c.bad = append(c.bad, p.bad...)
-		switch {
-		case err != nil:
-			c.yield(nil, err)
-			return false
-		case p.rec == nil:
-			return true
-		case !c.takeRecord(p.rec, p.begun):
-			return false
-		}
-	}
 }
 
 func (c *cursor) takeRecord(r *Record, begun *Segment) bool {
@@ -114,7 +107,12 @@ func (c *cursor) continueAfter(after int64, begun *Segment) bool {
 	bad := c.bad
 	c.bad = nil
 	if after <= c.at {
-		return c.reportHarmless(bad)
+		for _, d := range bad {
+			if c.onHarmless != nil && !c.onHarmless(d) {
+				return false
+			}
+		}
+		return true
 	}
 
 	gap := &Gap{After: c.at, UpTo: after, Stated: begun != nil && begun.After == after && begun.statesGap(c.at)}
@@ -141,15 +139,6 @@ func (c *cursor) reportEnd(after *Segment) {
 			return
 		}
 	}
-}
-
-func (c *cursor) reportHarmless(bad []*Damage) bool {
-	for _, d := range bad {
-		if c.onHarmless != nil && !c.onHarmless(d) {
-			return false
-		}
-	}
-	return true
 }
 
 // Bytes returns the size of all files. Verify reads that much.

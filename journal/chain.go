@@ -74,10 +74,10 @@ func (j *Journal) findChain() error {
 	}
 
 	if newest == 0 || newest < j.chain.snapshot {
-		return fmt.Errorf("%w: %s was removed", ErrLost, SnapshotPath(j.dir, max(j.chain.snapshot, newest)))
+		return fmt.Errorf("%w: %s was removed", ErrLost, SnapshotPath(j.dir, j.chain.snapshot))
 	}
 	j.chain.snapshot = newest
-	j.chain.dropUntil(newest, j.last, j.path, j.file != nil)
+	j.dropPartsUntil(newest)
 	for _, p := range j.chain.parts {
 		if !slices.ContainsFunc(segs, func(s Segment) bool { return s.Path == p.path }) {
 			return fmt.Errorf("%w: %s was removed", ErrLost, p.path)
@@ -86,20 +86,20 @@ func (j *Journal) findChain() error {
 	return nil
 }
 
-// dropUntil forgets the parts whose changes are in the snapshot of a revision, except for the open
-// one. last is the end of the last part.
-func (c *chain) dropUntil(rev, last int64, path string, open bool) {
-	kept := c.parts[:0]
-	for i, p := range c.parts {
-		end := last
-		if i+1 < len(c.parts) {
-			end = c.parts[i+1].after
+// dropPartsUntil forgets the parts whose changes are in the snapshot of a revision, except for the
+// open one.
+func (j *Journal) dropPartsUntil(rev int64) {
+	parts := j.chain.parts
+	j.chain.parts = parts[:0]
+	for i, p := range parts {
+		end := j.last
+		if i+1 < len(parts) {
+			end = parts[i+1].after
 		}
-		if end > rev || open && p.path == path {
-			kept = append(kept, p)
+		if end > rev || j.file != nil && p.path == j.path {
+			j.chain.add(p.path, p.after)
 		}
 	}
-	c.parts = kept
 }
 
 func (c *chain) add(path string, after int64) { c.parts = append(c.parts, part{path, after}) }

@@ -16,6 +16,9 @@ var (
 	ErrSegment    = errors.New("a part of a journal, not a snapshot: doozer-backup restore makes one of its folder")
 )
 
+// notWhole returns the error for a snapshot with damage.
+func notWhole(damage error) error { return fmt.Errorf("the snapshot is %w: %w", ErrNotWhole, damage) }
+
 // Damage is a damaged part of a file. Everything before and after it is intact.
 type Damage struct {
 	Path   string

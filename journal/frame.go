@@ -113,31 +113,30 @@ func newScanner(r io.Reader, path string, seq int64) *scanner {
 	return &scanner{r: r, path: path, seq: seq}
 }
 
-// nextFrame returns the kind, message and offset of the next frame. The message is valid until the
-// next call. For bytes that are no frame it returns one *Damage, and continues after them. At the
-// end it returns io.EOF.
-func (s *scanner) nextFrame() (kind byte, msg []byte, offset int64, err error) {
+// nextFrame returns the kind and the message of the next frame. The message is valid until the next
+// call. For bytes that are no frame it returns one *Damage, and continues after them. At the end it
+// returns io.EOF.
+func (s *scanner) nextFrame() (kind byte, msg []byte, err error) {
 	frame, size, why, err := s.readFrame()
 	switch {
 	case err != nil:
-		return 0, nil, 0, err
+		return 0, nil, err
 	case frame != nil:
-		offset = s.at
 		s.skip(len(frame))
-		return frame[3], frame[headerLen:], offset, nil
+		return frame[3], frame[headerLen:], nil
 	case why == "":
-		return 0, nil, 0, io.EOF
+		return 0, nil, io.EOF
 	}
 
 	if ended, err := s.atZeros(); ended || err != nil {
-		return 0, nil, 0, cmp.Or(err, io.EOF)
+		return 0, nil, cmp.Or(err, io.EOF)
 	}
 	d := &Damage{Path: s.path, Offset: s.at, What: why}
 	if d.Tail, err = s.skipDamage(size); err != nil {
-		return 0, nil, 0, err
+		return 0, nil, err
 	}
 	d.Len = s.at - d.Offset
-	return 0, nil, 0, d
+	return 0, nil, d
 }
 
 // atZeros reports whether a segment has only zeros from here on, which segmentFile has written
@@ -248,6 +247,13 @@ func (s *scanner) fill() error {
 		return fmt.Errorf("%s: offset %d: %w", s.path, s.at+int64(len(s.buf)-s.head), err)
 	}
 	return nil
+}
+
+// frameDamage returns the error for the latest frame, whose checksums are right, but whose message
+// is invalid.
+func (s *scanner) frameDamage(msg []byte, why error) error {
+	size := headerLen + int64(len(msg))
+	return &Damage{Path: s.path, Offset: s.at - size, Len: size, What: why.Error()}
 }
 
 func (s *scanner) skip(n int) {

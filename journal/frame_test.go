@@ -2,6 +2,7 @@ package journal
 
 import (
 	"bytes"
+	"io"
 	"math"
 	"path/filepath"
 	"syscall"
@@ -107,8 +108,10 @@ func FuzzScan(f *testing.F) {
 		a, err := Read(dir)
 		assert.Equal(t, nil, err)
 		var read int64
-		s := &a.Segments[0]
-		for r, err := range s.allRecords {
+		reader, err := a.Segments[0].openReader(nil)
+		assert.Equal(t, nil, err)
+		defer reader.close()
+		for r, err := reader.nextRecord(); err != io.EOF; r, err = reader.nextRecord() {
 			switch d := err.(type) {
 			case nil:
 				read += headerLen + int64(r.SizeVT())

@@ -28,15 +28,10 @@ func ReadID(dir string) (string, error) {
 		return "", err
 	}
 	id := strings.TrimSpace(string(b))
-	if !validID(id) {
+	if b, err := base32.StdEncoding.DecodeString(id); err != nil || len(b) != idBytes {
 		return "", fmt.Errorf("%s: %.40q is no id", filepath.Join(dir, idName), id)
 	}
 	return id, nil
-}
-
-func validID(id string) bool {
-	b, err := base32.StdEncoding.DecodeString(id)
-	return err == nil && len(b) == idBytes
 }
 
 const idBytes = 10

@@ -17,10 +17,11 @@ import (
 type Latest struct {
 	Head *Head // Rev is the revision of the tree, and Last the highest revision that the journal mentions
 
-	base    *packedSnapshot
-	changes map[string]int // by path: the index in changed
-	changed []store.File   // the files that were set after base; those with revision 0 were deleted
-	newCtl  bool           // the files below /ctl in base were deleted
+	base      *packedSnapshot
+	changes   map[string]int // by path: the index in changed
+	changed   []store.File   // the files that were set after base; those with revision 0 were deleted
+	time      int64          // of the last change; 0: unknown
+	successor string         // the id of a cluster that continues that of base, with new files below /ctl; "": none
 }
 
 // Files yields all files. Most of them are in the order of a walk. Their paths and values are parts
@@ -31,7 +32,7 @@ func (l *Latest) Files() iter.Seq[store.File] {
 		for f := range l.base.files() {
 			if i, ok := l.changes[f.Path]; ok {
 				f, seen[i] = l.changed[i], true
-			} else if l.newCtl && ctl.Contains(f.Path) {
+			} else if l.successor != "" && ctl.Contains(f.Path) {
 				continue
 			}
 			if f.Rev > 0 && !yield(f) {
@@ -39,23 +40,15 @@ func (l *Latest) Files() iter.Seq[store.File] {
 			}
 		}
 
-		for _, f := range l.newFiles(seen) {
-			if !yield(f) {
-				return
+		var added []store.File
+		for i, f := range l.changed {
+			if f.Rev > 0 && !seen[i] {
+				added = append(added, f)
 			}
 		}
+		slices.SortFunc(added, func(f, g store.File) int { return ComparePaths(f.Path, g.Path) })
+		slices.Values(added)(yield)
 	}
-}
-
-// newFiles returns the changed files that exist, and were not seen in the snapshot.
-func (l *Latest) newFiles(seen []bool) (files []store.File) {
-	for i, f := range l.changed {
-		if f.Rev > 0 && !seen[i] {
-			files = append(files, f)
-		}
-	}
-	slices.SortFunc(files, func(f, g store.File) int { return ComparePaths(f.Path, g.Path) })
-	return files
 }
 
 // LoadLatest returns the newest complete state of the journal in a folder, also while another
@@ -111,82 +104,52 @@ func loadLatest(dir string) (*Latest, error) {
 // loadFrom returns the state that follows from a snapshot and the changes after it. It reads both
 // at the same time.
 func (a *Archive) loadFrom(snap *Snapshot, durable int64) (*Latest, error) {
-	l := new(Latest)
+	l := &Latest{changes: make(map[string]int)}
 	var failure error
 	var reading sync.WaitGroup
 	reading.Go(func() { l.base, failure = snap.loadPacked() })
-	c := changeCollector{index: make(map[string]int)}
-	err := c.collect(a, snap.Rev)
+
+	var last lastSeen // of all records, also those after a gap, which need another snapshot
+	lost := ErrLost
+	c := &cursor{from: snap.Rev + 1, to: math.MaxInt64}
+	c.yield = func(r *Record, err error) bool {
+		if r != nil {
+			last.update(r.Rev, r.Time)
+			if !c.broken {
+				l.applyRecord(r)
+			}
+		} else if isDamage(err) {
+			lost = errors.Join(lost, err)
+		}
+		return true
+	}
+	rev, err := a.readRecords(c)
 	reading.Wait()
-	switch {
-	case failure != nil:
-		return nil, failure
-	case err != nil:
+	if err := cmp.Or(failure, err); err != nil {
 		return nil, err
-	case c.rev < durable:
-		return nil, fmt.Errorf("%s: revision %d was durable, and %d is the last: %w",
-			a.Dir, durable, c.rev, errors.Join(ErrLost, c.unreadable))
+	}
+	if rev < durable {
+		return nil, fmt.Errorf("%s: revision %d was durable, and %d is the last: %w", a.Dir, durable, rev, lost)
 	}
 
-	l.Head, l.changes, l.changed = l.base.head, c.index, c.files
-	l.Head.Id, l.newCtl = cmp.Or(c.id, l.Head.Id), c.id != ""
-	if l.Head.Rev = c.rev; c.time != 0 {
-		l.Head.Time = c.time
-	}
-	if end := a.endOf(c.last); end.rev > l.Head.Last {
+	l.Head = l.base.head
+	l.Head.Id, l.Head.Rev, l.Head.Time = cmp.Or(l.successor, l.Head.Id), rev, cmp.Or(l.time, l.Head.Time)
+	if end := a.endOf(last); end.rev > l.Head.Last {
 		l.Head.Last, l.Head.LastTime = end.rev, end.time
 	}
 	return l, nil
 }
 
-// changeCollector collects the latest change of each file.
-type changeCollector struct {
-	index map[string]int // by path
-	files []store.File   // those with revision 0 were deleted
-	rev   int64          // no change up to here is missing
-	time  int64          // of the last record up to rev
-	id    string         // of the cluster that continues the snapshot's; "": it is the same one
-	last  lastSeen       // the last record of all
-
-	unreadable error // the damage in the segments
-}
-
-// collect reads the records after a revision.
-func (c *changeCollector) collect(a *Archive, after int64) (failure error) {
-	r := &cursor{from: after + 1, to: math.MaxInt64}
-	r.yield = func(rec *Record, err error) bool {
-		switch {
-		case err == nil:
-			c.last.update(rec.Rev, rec.Time)
-			if !r.broken {
-				c.applyRecord(rec)
-			}
-		case errors.As(err, new(*Gap)): // the records after it need another snapshot
-		case isDamage(err):
-			c.unreadable = errors.Join(c.unreadable, err)
-		default:
-			failure = err
-		}
-		return failure == nil
-	}
-	c.rev = a.readRecords(r)
-	return failure
-}
-
-// dropCtl drops the files below /ctl, since a cluster that continues another one has new ones.
-func (c *changeCollector) dropCtl() {
-	for i := range c.files {
-		if ctl.Contains(c.files[i].Path) {
-			c.files[i].Rev = 0
-		}
-	}
-}
-
-func (c *changeCollector) applyRecord(r *Record) {
-	c.time = r.Time
+// applyRecord keeps the latest change of each file.
+func (l *Latest) applyRecord(r *Record) {
+	l.time = r.Time
 	if r.Id != "" {
-		c.id = r.Id
-		c.dropCtl()
+		l.successor = r.Id
+		for i, f := range l.changed {
+			if ctl.Contains(f.Path) {
+				l.changed[i].Rev = 0
+			}
+		}
 	}
 
 	for _, ch := range r.Changes {
@@ -194,12 +157,12 @@ func (c *changeCollector) applyRecord(r *Record) {
 		if ch.Del {
 			f.Rev = 0
 		}
-		if i, ok := c.index[ch.Path]; ok {
-			c.files[i] = f
+		if i, ok := l.changes[ch.Path]; ok {
+			l.changed[i] = f
 			continue
 		}
-		c.index[ch.Path] = len(c.files)
-		c.files = append(c.files, f)
+		l.changes[ch.Path] = len(l.changed)
+		l.changed = append(l.changed, f)
 	}
 }
 

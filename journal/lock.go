@@ -29,9 +29,7 @@ func lockFile(dir, name string) (*flock.Flock, error) {
 	defer cancel()
 	lock := flock.New(filepath.Join(dir, name))
 	switch ok, err := lock.TryLockContext(ctx, lockPause); {
-	case errors.Is(err, context.DeadlineExceeded):
-		return nil, fmt.Errorf("%s: %w", dir, ErrLocked)
-	case err != nil:
+	case err != nil && !errors.Is(err, context.DeadlineExceeded):
 		return nil, fmt.Errorf("%s: %w", lock.Path(), err)
 	case !ok:
 		return nil, fmt.Errorf("%s: %w", dir, ErrLocked)

@@ -26,8 +26,8 @@ type openSegment struct {
 	first bool      // it is the first record of the segment
 }
 
+// newMerger returns a merger, which takes over segs.
 func newMerger(segs []*Segment, p Progress) *merger {
-	segs = slices.Clone(segs)
 	slices.SortStableFunc(segs, func(a, b *Segment) int { return cmp.Compare(a.After, b.After) })
 	return &merger{todo: segs, p: p}
 }
@@ -124,5 +124,4 @@ func (m *merger) closeAll() {
 	for _, s := range m.open {
 		s.close()
 	}
-	m.open = nil
 }

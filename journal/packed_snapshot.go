@@ -48,27 +48,29 @@ func (s *Snapshot) loadPacked() (*packedSnapshot, error) {
 // parsePacked checks all frames of a snapshot. The path is used in errors.
 func parsePacked(b []byte, path string) (*packedSnapshot, error) {
 	p := new(packedSnapshot)
-	begin := 0
-	for at := 0; at < len(b); {
-		frame, err := frameAt(b, at, path)
-		if err != nil {
-			return nil, err
+	sc := &scanner{path: path, buf: b, eof: true} // it returns parts of b
+	for begin := 0; sc.head < len(b); {
+		frame, _, why, _ := sc.readFrame()
+		if frame == nil {
+			return nil, notWhole(&Damage{Path: path, Offset: sc.at, Len: int64(len(b)) - sc.at, What: why})
 		}
 
-		msg, end := frame[headerLen:], at+len(frame)
+		at, msg := sc.head, frame[headerLen:]
+		sc.skip(len(frame))
+		var err error
 		switch kind := frame[3]; {
 		case kind == kindHead && at == 0:
 			if p.head, err = parseHead(msg, path); err != nil {
 				return nil, err
 			}
-			begin = end
+			begin = sc.head
 		case kind == kindFile && p.head != nil:
 			var f store.File
 			if f, err = fileIn(msg); err == nil {
 				err = checkFile(f.Path, f.Value, f.Fields)
 			}
 			p.count++
-		case kind == kindFoot && end == len(b):
+		case kind == kindFoot && sc.head == len(b):
 			var foot Foot
 			if err = foot.UnmarshalVT(msg); err == nil && foot.Files == int64(p.count) {
 				p.frames = b[begin:at]
@@ -77,39 +79,11 @@ func parsePacked(b []byte, path string) (*packedSnapshot, error) {
 		default:
 			err = fmt.Errorf("a frame of kind %q", kind)
 		}
-
 		if err != nil {
-			return nil, fmt.Errorf("the snapshot is %w: %w", ErrNotWhole,
-				&Damage{Path: path, Offset: int64(at), Len: int64(len(frame)), What: err.Error()})
+			return nil, notWhole(sc.frameDamage(msg, err))
 		}
-		at = end
 	}
 	return nil, fmt.Errorf("%s: the snapshot is %w: %d files can be read", path, ErrNotWhole, p.count)
-}
-
-// frameAt returns the intact frame at an offset of a snapshot.
-func frameAt(b []byte, at int, path string) ([]byte, error) {
-	rest := b[at:]
-	why := "not a whole frame"
-	if len(rest) >= headerLen {
-		n, ok := frameLen(place{offset: int64(at)}, rest)
-		switch {
-		case !ok:
-			why = "no frame begins here"
-		case n > len(rest):
-		case !messageIntact(rest[:n]):
-			why = "the checksum is wrong"
-		default:
-			return rest[:n], nil
-		}
-	}
-
-	return nil, fmt.Errorf("the snapshot is %w: %w", ErrNotWhole, &Damage{
-		Path:   path,
-		Offset: int64(at),
-		Len:    int64(len(rest)),
-		What:   why,
-	})
 }
 
 // files yields the files, whose paths and values are parts of p.frames.

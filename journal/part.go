@@ -1,8 +1,8 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
-	"slices"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
@@ -10,69 +10,63 @@ import (
 
 // Selection selects files of a tree.
 type Selection struct {
-	Match func(path string) bool
-	Weigh func(f *store.File) int64 // how many bytes a file counts
+	Match func(path string) bool    // nil: all files
+	Weigh func(f *store.File) int64 // how many bytes a file counts; nil: there is no limit
 	Most  int64                     // bytes of all selected files
 }
 
 // ErrTooLarge is the error for files with more bytes than Selection.Most.
 var ErrTooLarge = errors.New("the files are larger than the limit")
 
-// partOfTree limits a tree to a selection. nil selects all files.
+// partOfTree is a tree with the selected files, to which changes are applied.
 type partOfTree struct {
+	Head  *Head
+	Files map[string]store.File // by path
 	Selection
-	size int64 // of the selected files that the tree has
+	size int64 // of the files that the tree has
 }
 
-func (p *partOfTree) selects(path string) bool { return p == nil || p.Match(path) }
+func (t *partOfTree) tree() *Tree { return &Tree{t.Head, t.Files} }
 
-func (p *partOfTree) isTooLarge() bool { return p != nil && p.size > p.Most }
+func (t *partOfTree) selects(path string) bool { return t.Match == nil || t.Match(path) }
 
-func (p *partOfTree) reset() {
-	if p != nil {
-		p.size = 0
+func (t *partOfTree) setFile(f store.File) {
+	if t.Weigh != nil {
+		t.deleteFile(f.Path)
+		t.size += t.Weigh(new(f))
 	}
+	t.Files[f.Path] = f
 }
 
-func (p *partOfTree) add(f *store.File) {
-	if p != nil {
-		p.size += p.Weigh(f)
+func (t *partOfTree) deleteFile(path string) {
+	if f, ok := t.Files[path]; ok && t.Weigh != nil {
+		t.size -= t.Weigh(new(f))
 	}
+	delete(t.Files, path)
 }
 
-// remove is called before the file at a path is replaced or deleted.
-func (p *partOfTree) remove(t *Tree, path string) {
-	if f, ok := t.Files[path]; ok {
-		p.size -= p.Weigh(&f)
-	}
-}
-
-// applyRecord applies the selected changes of a record to t. It may change the record.
-func (p *partOfTree) applyRecord(t *Tree, r *Record) error {
-	if p == nil {
-		t.applyRecord(r)
-		return nil
-	}
-	if r.Id != "" { // see Tree.applyRecord
+// applyRecord applies the selected changes of a record.
+func (t *partOfTree) applyRecord(r *Record) {
+	if r.Id != "" { // a cluster that continues another one has new files below /ctl
 		for path := range t.Files {
 			if ctl.Contains(path) {
-				p.remove(t, path)
+				t.deleteFile(path)
 			}
 		}
 	}
 
-	r.Changes = slices.DeleteFunc(r.Changes, func(c *Change) bool { return !p.selects(c.Path) })
 	for _, c := range r.Changes {
-		if r.Id == "" || !ctl.Contains(c.Path) {
-			p.remove(t, c.Path)
+		if !t.selects(c.Path) {
+			continue
 		}
-		if f := r.fileOf(c); !c.Del {
-			p.add(&f)
+		if c.Del {
+			t.deleteFile(c.Path)
+		} else {
+			t.setFile(r.fileOf(c))
+		}
+		if c.needsFormats() {
+			t.Head.Version = formatsVersion
 		}
 	}
-
-	if t.applyRecord(r); p.isTooLarge() {
-		return ErrTooLarge
-	}
-	return nil
+	t.Head.Rev, t.Head.Time, t.Head.Id = r.Rev, r.Time, cmp.Or(r.Id, t.Head.Id)
 }

@@ -45,8 +45,10 @@ func (a *Archive) Prune(r Retention, now time.Time) (removed []string, err error
 	for _, s := range a.Snapshots[:first] {
 		removed = append(removed, s.Path)
 	}
-	if err := removeFiles(removed); err != nil {
-		return nil, err
+	for _, path := range removed { // if this is interrupted, the end of the journal is left
+		if err := os.Remove(path); err != nil {
+			return nil, err
+		}
 	}
 	return removed, syncDir(a.Dir)
 }
@@ -56,16 +58,6 @@ func (a *Archive) Prune(r Retention, now time.Time) (removed []string, err error
 func (a *Archive) hasRest(r Retention) bool {
 	all := a.Bytes()
 	return len(a.Snapshots) > 0 && r.Bytes > 0 && all > r.Bytes && all > a.bytesFrom(0)
-}
-
-// removeFiles removes files in this order. If it is interrupted, the end of the journal is left.
-func removeFiles(paths []string) error {
-	for _, path := range paths {
-		if err := os.Remove(path); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // firstKept returns the index of the first snapshot to keep. 0 means that nothing can be removed.

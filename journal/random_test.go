@@ -108,7 +108,7 @@ func (w *cluster) end() int64 {
 }
 
 func (w *cluster) tree(rev int64) map[string]store.File {
-	t := &Tree{Head: new(Head), Files: map[string]store.File{}}
+	t := &partOfTree{Head: new(Head), Files: map[string]store.File{}}
 	for _, r := range w.recs {
 		if r.Rev > rev {
 			break
@@ -402,11 +402,11 @@ func TestRandomDamage(t *testing.T) {
 			where := map[int64]string{}
 			for i := range a.Segments {
 				s := &a.Segments[i]
-				for r, err := range s.allRecords {
-					if err == nil && r.Rev <= s.UpTo {
-						where[r.Rev] = s.Path
+				s.visitRecords(nil, func(rev, _ int64) {
+					if rev <= s.UpTo {
+						where[rev] = s.Path
 					}
-				}
+				})
 			}
 
 			hit := map[string]bool{}

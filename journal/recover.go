@@ -40,10 +40,7 @@ func (j *Journal) findState() error {
 		return err
 	}
 
-	if j.highest, err = a.highestRev(); err != nil {
-		return err
-	}
-	j.mark.rev = a.durable
+	j.highest, j.mark.rev = max(last.rev, a.highestHead()), a.durable
 	base, err := j.findBase(a)
 	if err != nil || base == nil {
 		return err
@@ -101,25 +98,19 @@ func writeAgain(path string) error {
 	}
 }
 
-// highestRev returns the highest revision that is mentioned inside a file, and not only in a name.
-func (a *Archive) highestRev() (int64, error) {
-	e, err := a.newest()
-	if err != nil {
-		return 0, err
-	}
-
+// highestHead returns the highest revision that is in the head of a file, and not only in a name.
+func (a *Archive) highestHead() (rev int64) {
 	for _, s := range a.Segments {
 		if h, err := s.Head(); err == nil && h.Rev == s.After {
-			e.update(h.Rev, 0)
+			rev = max(rev, h.Rev)
 		}
 	}
-
 	for _, s := range a.Snapshots {
 		if h, err := s.Head(); err == nil && h.Rev == s.Rev {
-			e.update(h.Rev, 0)
+			rev = max(rev, h.Rev)
 		}
 	}
-	return e.rev, nil
+	return rev
 }
 
 // findBase finds the newest complete snapshot, and sets the cluster of the journal. If there is
@@ -145,24 +136,22 @@ func (j *Journal) findBase(a *Archive) (*Snapshot, error) {
 }
 
 // findEnd reads the records after the base, up to the first gap.
-func (j *Journal) findEnd(a *Archive, base *Snapshot) (failure error) {
+func (j *Journal) findEnd(a *Archive, base *Snapshot) (err error) {
 	c := &cursor{from: base.Rev + 1, to: math.MaxInt64}
 	c.yield = func(r *Record, err error) bool {
-		switch {
-		case r != nil:
-			if !c.broken {
-				j.lastTime, j.head.Id = r.Time, cmp.Or(r.Id, j.head.Id)
-			}
-		case isContentError(err):
+		if err != nil {
 			j.cfg.Log.Warn("a part of the journal cannot be read", "err", err)
-		default:
-			failure = err
-			return false
+		} else if !c.broken {
+			j.lastTime, j.head.Id = r.Time, cmp.Or(r.Id, j.head.Id)
 		}
 		return true
 	}
+	if j.last, err = a.readRecords(c); isContentError(err) {
+		c.yield(nil, err)
+	} else if err != nil {
+		return err
+	}
 
-	j.last = a.readRecords(c)
 	j.chain.snapshot = base.Rev
 	for _, s := range a.Segments {
 		if s.UpTo > base.Rev && s.After <= j.last {
@@ -170,35 +159,23 @@ func (j *Journal) findEnd(a *Archive, base *Snapshot) (failure error) {
 		}
 	}
 
-	if failure == nil && j.last == base.Rev {
-		j.head.Gap, failure = a.beginsAfterGap(base.Rev)
+	if j.last > base.Rev {
+		return nil
 	}
-	return failure
+
+	// The next records follow a gap if the changes up to the base are missing.
+	c = &cursor{from: base.Rev, to: base.Rev, yield: func(*Record, error) bool { return true }}
+	covered, err := a.readRecords(c)
+	j.head.Gap = len(a.Segments) == 0 || covered < base.Rev
+	if isContentError(err) {
+		return nil
+	}
+	return err
 }
 
-// beginsAfterGap reports whether the changes before a snapshot's revision are missing. Then the
-// records after the snapshot follow a gap.
-func (a *Archive) beginsAfterGap(rev int64) (bool, error) {
-	if len(a.Segments) == 0 {
-		return true, nil
-	}
-	var failure error
-	c := &cursor{from: rev, to: rev, yield: func(_ *Record, err error) bool {
-		if err != nil && !isContentError(err) {
-			failure = err
-		}
-		return failure == nil
-	}}
-	return a.readRecords(c) < rev, failure
-}
-
-// isUnreadable reports whether the content of a file caused an error.
-func isUnreadable(err error) bool { return isDamage(err) || errors.Is(err, ErrNotJournal) }
-
-// isContentError is like isUnreadable, and includes the errors of snapshots and of ranges of
-// records.
+// isContentError reports whether the content of the files caused an error, and not reading them.
 func isContentError(err error) bool {
-	return isUnreadable(err) || errors.Is(err, ErrNotWhole) || errors.As(err, new(*Gap))
+	return isDamage(err) || errors.Is(err, ErrNotJournal) || errors.Is(err, ErrNotWhole) || errors.As(err, new(*Gap))
 }
 
 // removeTemps removes unfinished files.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"time"
 )
@@ -27,11 +26,7 @@ func (a *Archive) End() (rev int64, at time.Time, err error) {
 			e.update(h.Last, h.LastTime)
 		}
 	}
-
-	if e.time != 0 {
-		at = time.Unix(0, e.time)
-	}
-	return e.rev, at, nil
+	return e.rev, e.when(), nil
 }
 
 // Latest returns the revision of the newest tree: that of the last change, or of a newer snapshot.
@@ -51,23 +46,28 @@ func (a *Archive) Latest() (int64, error) {
 // After.
 func (s *Segment) End() (rev int64, at time.Time, err error) {
 	e := lastSeen{rev: s.After}
-	if err := e.readSegment(s); err != nil || e.time == 0 {
-		return e.rev, at, err
-	}
-	return e.rev, time.Unix(0, e.time), nil
+	err = s.visitRecords(nil, e.update)
+	return e.rev, e.when(), err
 }
 
 // findNewest finds the record with the highest revision.
 func (a *Archive) findNewest() (e lastSeen, err error) {
+	err = a.searchBackward(&e.rev, nil, e.update)
+	return e, err
+}
+
+// searchBackward visits the records of the segments, the newest segment first. It leaves out the
+// segments without a revision above found, which visit raises.
+func (a *Archive) searchBackward(found *int64, p Progress, visit func(rev, heard int64)) error {
 	for _, s := range slices.Backward(a.Segments) {
-		if s.UpTo <= e.rev {
+		if s.UpTo <= *found {
 			continue
 		}
-		if err := e.readSegment(&s); err != nil {
-			return e, err
+		if err := s.visitRecords(p, visit); err != nil {
+			return err
 		}
 	}
-	return e, nil
+	return nil
 }
 
 // lastSeen is the highest revision so far, and its time. 0 means unknown.
@@ -79,76 +79,46 @@ func (l *lastSeen) update(rev, heard int64) {
 	}
 }
 
-// readSegment reads all records of a segment.
-func (l *lastSeen) readSegment(s *Segment) error {
-	for r, err := range s.allRecords {
-		switch {
-		case err != nil && !isDamage(err):
-			return err
-		case r != nil:
-			l.update(r.Rev, r.Time)
-		}
+// when returns the time, or the zero time if it is unknown.
+func (l *lastSeen) when() time.Time {
+	if l.time == 0 {
+		return time.Time{}
 	}
-	return nil
+	return time.Unix(0, l.time)
 }
 
 // RevAt returns the highest revision whose time is t or earlier. If a clock was set back, a later
 // revision may have an earlier time, so RevAt examines all records, starting with the newest.
 // Error: ErrMissing if all are later.
 func (a *Archive) RevAt(t time.Time, p Progress) (int64, error) {
-	f := &timeSearch{at: t.UnixNano(), oldest: math.MaxInt64}
-	for _, s := range slices.Backward(a.Segments) {
-		if s.UpTo <= f.rev {
-			continue
+	found, oldest := int64(0), int64(math.MaxInt64)
+	consider := func(rev, heard int64) {
+		if heard == 0 {
+			return // unknown
 		}
-		if err := f.searchSegment(&s, p); err != nil {
-			return 0, err
+		oldest = min(oldest, heard)
+		if heard <= t.UnixNano() {
+			found = max(found, rev)
 		}
 	}
 
+	if err := a.searchBackward(&found, p, consider); err != nil {
+		return 0, err
+	}
 	for _, snap := range a.Snapshots {
 		if h, err := snap.Head(); err == nil {
-			f.considerRev(h.Rev, h.Time)
+			consider(h.Rev, h.Time)
 		}
 	}
 
 	switch {
-	case f.rev > 0:
-		return f.rev, nil
-	case f.oldest == math.MaxInt64:
+	case found > 0:
+		return found, nil
+	case oldest == math.MaxInt64:
 		return 0, fmt.Errorf("%s: the tree of %s is %w: it tells no times", a.Dir, t.Format(time.RFC3339), ErrMissing)
 	}
 	return 0, fmt.Errorf("%s: the tree of %s is %w: the oldest is of %s",
-		a.Dir, t.Format(time.RFC3339), ErrMissing, time.Unix(0, f.oldest).In(t.Location()).Format(time.RFC3339))
-}
-
-// timeSearch is the state of RevAt.
-type timeSearch struct {
-	at, oldest int64 // in nanoseconds since 1970
-	rev        int64
-}
-
-func (f *timeSearch) considerRev(rev, heard int64) {
-	if heard == 0 {
-		return // unknown
-	}
-	f.oldest = min(f.oldest, heard)
-	if heard <= f.at {
-		f.rev = max(f.rev, rev)
-	}
-}
-
-// searchSegment considers the records of a segment.
-func (f *timeSearch) searchSegment(s *Segment, p Progress) error {
-	for r, err := range s.readRecords(p) {
-		switch {
-		case err != nil && !isDamage(err):
-			return err
-		case r != nil:
-			f.considerRev(r.Rev, r.Time)
-		}
-	}
-	return nil
+		a.Dir, t.Format(time.RFC3339), ErrMissing, time.Unix(0, oldest).In(t.Location()).Format(time.RFC3339))
 }
 
 // Span is a range of revisions whose trees are all available.
@@ -183,7 +153,7 @@ func (a *Archive) Spans(p Progress) ([]Span, error) {
 }
 
 // completeRanges returns the ranges in which no change is missing.
-func (a *Archive) completeRanges(p Progress) (runs []Span, failure error) {
+func (a *Archive) completeRanges(p Progress) (runs []Span, err error) {
 	if len(a.Segments) == 0 {
 		return nil, nil
 	}
@@ -191,22 +161,16 @@ func (a *Archive) completeRanges(p Progress) (runs []Span, failure error) {
 	run := Span{first, first}
 	c := &cursor{from: first + 1, to: math.MaxInt64, progress: p}
 	c.yield = func(r *Record, err error) bool {
-		switch e := err.(type) {
-		case nil:
+		if r != nil {
 			run.Last = r.Rev
-		case *Damage:
-		case *Gap:
-			run.Last = e.After
-			runs = append(runs, run)
-			run = Span{e.UpTo, e.UpTo}
-		default:
-			failure = err
-			return false
+		} else if gap, ok := err.(*Gap); ok {
+			runs = append(runs, Span{run.First, gap.After})
+			run = Span{gap.UpTo, gap.UpTo}
 		}
 		return true
 	}
-	a.readRecords(c)
-	return append(runs, run), failure
+	_, err = a.readRecords(c)
+	return append(runs, run), err
 }
 
 // First returns the revision after which the changes of the segments begin, or 0 if there is no
@@ -216,25 +180,4 @@ func (a *Archive) First() int64 {
 		return 0
 	}
 	return slices.MinFunc(a.Segments, func(s, t Segment) int { return cmp.Compare(s.After, t.After) }).After
-}
-
-// checkWhole returns an error if a snapshot is damaged, incomplete, or has the wrong name.
-func (s *Snapshot) checkWhole(p Progress) error {
-	f, err := os.Open(s.Path)
-	if err != nil {
-		return asMissing(err)
-	}
-	defer f.Close()
-
-	r, err := NewSnapshotReader(p.Reader(&blockSkipper{src: f}), s.Path)
-	if err != nil {
-		return err
-	}
-
-	for _, err := range r.Files() {
-		if err != nil {
-			return err
-		}
-	}
-	return s.checkName(r.Head)
 }

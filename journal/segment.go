@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"os"
 	"strings"
 
@@ -30,7 +29,7 @@ func (s *Segment) statesGap(at int64) bool {
 }
 
 func readHead(sc *scanner) (*Head, error) {
-	kind, msg, _, err := sc.nextFrame()
+	kind, msg, err := sc.nextFrame()
 	switch {
 	case errors.Is(err, io.EOF):
 		return nil, fmt.Errorf("%s: %w: it is empty", sc.path, ErrNotJournal)
@@ -53,25 +52,22 @@ func parseHead(msg []byte, path string) (*Head, error) {
 	return h, nil
 }
 
-// allRecords is readRecords without progress.
-func (s *Segment) allRecords(yield func(*Record, error) bool) { s.readRecords(nil)(yield) }
+// visitRecords calls visit with the revision and the time of each intact record of the segment.
+func (s *Segment) visitRecords(p Progress, visit func(rev, heard int64)) error {
+	r, err := s.openReader(p)
+	if err != nil {
+		return err
+	}
+	defer r.close()
 
-// readRecords yields the records of the segment with ascending revisions, and a *Damage for each
-// damaged part. Any other error is the last value.
-func (s *Segment) readRecords(p Progress) iter.Seq2[*Record, error] {
-	return func(yield func(*Record, error) bool) {
-		r, err := s.openReader(p)
-		if err != nil {
-			yield(nil, err)
-			return
-		}
-		defer r.close()
-		for more := true; more; {
-			rec, err := r.nextRecord()
-			if errors.Is(err, io.EOF) {
-				return
-			}
-			more = yield(rec, err) && (err == nil || isDamage(err))
+	for {
+		switch rec, err := r.nextRecord(); {
+		case err == nil:
+			visit(rec.Rev, rec.Time)
+		case errors.Is(err, io.EOF):
+			return nil
+		case !isDamage(err):
+			return err
 		}
 	}
 }
@@ -111,7 +107,7 @@ func (r *segmentReader) close() {
 // nextRecord returns the next record, a *Damage, io.EOF, or another error.
 func (r *segmentReader) nextRecord() (*Record, error) {
 	for {
-		kind, msg, offset, err := r.sc.nextFrame()
+		kind, msg, err := r.sc.nextFrame()
 		if err != nil {
 			return nil, err
 		}
@@ -132,7 +128,7 @@ func (r *segmentReader) nextRecord() (*Record, error) {
 		}
 
 		if err != nil {
-			return nil, &Damage{Path: r.sc.path, Offset: offset, Len: headerLen + int64(len(msg)), What: err.Error()}
+			return nil, r.sc.frameDamage(msg, err)
 		}
 		r.last = rec.Rev
 		return rec, nil

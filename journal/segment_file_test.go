@@ -98,7 +98,7 @@ func TestZerosThatAreDamage(t *testing.T) {
 	last := func(src io.ReadSeeker) error {
 		sc := newScanner(&blockSkipper{src: src}, "x", 1)
 		for {
-			if _, _, _, err := sc.nextFrame(); err != nil {
+			if _, _, err := sc.nextFrame(); err != nil {
 				return err
 			}
 		}

@@ -25,7 +25,7 @@ func TestManyUnreadableBlocks(t *testing.T) {
 	sc := newScanner(&blockSkipper{src: failing{bytes.NewReader(b), bad}}, "x", 1)
 	good, passed := 0, int64(0)
 	for {
-		_, msg, _, err := sc.nextFrame()
+		_, msg, err := sc.nextFrame()
 		var d *Damage
 		if errors.Is(err, io.EOF) {
 			break
@@ -74,7 +74,8 @@ func TestUnreadableBlock(t *testing.T) {
 		sc := newScanner(&blockSkipper{src: failing{bytes.NewReader(b), bad}}, "x", 1)
 		good, passed := 0, int64(0)
 		for ended := false; !ended; {
-			_, msg, offset, err := sc.nextFrame()
+			offset := sc.at
+			_, msg, err := sc.nextFrame()
 			var d *Damage
 			switch {
 			case errors.Is(err, io.EOF):

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -19,8 +20,16 @@ func WriteSnapshot(w io.Writer, h *Head, files iter.Seq2[store.File, error]) err
 	out := bufio.NewWriterSize(w, 1<<20)
 	head := &Head{Version: max(h.Version, formatVersion), Cluster: h.Cluster, Id: h.Id, Rev: h.Rev, Time: h.Time,
 		Last: max(h.Last, h.Rev), LastTime: max(h.LastTime, h.Time)}
-	e := encoder{out: out}
-	e.writeFrame(kindHead, head)
+	var frame []byte
+	var at int64
+	writeFrame := func(kind byte, m message) error {
+		frame = appendFrame(frame[:0], place{offset: at}, kind, m)
+		at += int64(len(frame))
+		_, err := out.Write(frame)
+		return err
+	}
+
+	_ = writeFrame(kindHead, head) // out returns its first error again
 	foot := new(Foot)
 	var file File
 
@@ -33,30 +42,12 @@ func WriteSnapshot(w io.Writer, h *Head, files iter.Seq2[store.File, error]) err
 		}
 		file.Path, file.Value, file.Rev, file.Fields, file.Created, file.Writes = f.Path, f.Value, f.Rev, f.Fields,
 			f.Created, f.Writes
-		if e.writeFrame(kindFile, &file); e.err != nil {
-			return e.err
+		if err := writeFrame(kindFile, &file); err != nil {
+			return err
 		}
 		foot.Files++
 	}
-	e.writeFrame(kindFoot, foot)
-	return errors.Join(e.err, out.Flush())
-}
-
-// encoder writes the frames of one file.
-type encoder struct {
-	out *bufio.Writer
-	buf []byte
-	at  int64
-	err error
-}
-
-func (e *encoder) writeFrame(kind byte, m message) {
-	if e.err != nil {
-		return
-	}
-	e.buf = appendFrame(e.buf[:0], place{offset: e.at}, kind, m)
-	e.at += int64(len(e.buf))
-	_, e.err = e.out.Write(e.buf)
+	return cmp.Or(writeFrame(kindFoot, foot), out.Flush())
 }
 
 // SaveSnapshot writes a snapshot to a file. If it succeeds, the file is complete and durable. If it
@@ -69,10 +60,7 @@ func SaveSnapshot(path string, h *Head, files iter.Seq2[store.File, error]) erro
 // SaveSnapshotAs is SaveSnapshot with a mode for the file. 0 means the default.
 func SaveSnapshotAs(path string, mode fs.FileMode, h *Head, files iter.Seq2[store.File, error]) error {
 	dir, base := filepath.Split(path)
-	if dir == "" {
-		dir = "."
-	}
-
+	dir = cmp.Or(dir, ".")
 	f, err := os.CreateTemp(dir, "."+base+"-*"+tempSuffix)
 	if err != nil {
 		return err
@@ -90,10 +78,7 @@ func SaveSnapshotAs(path string, mode fs.FileMode, h *Head, files iter.Seq2[stor
 	if err == nil {
 		err = f.Sync()
 	}
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	if err == nil {
+	if err = cmp.Or(err, f.Close()); err == nil {
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
@@ -170,12 +155,12 @@ func (s *SnapshotReader) Files() iter.Seq2[store.File, error] {
 
 // atEnd reports whether the file ends here.
 func (s *SnapshotReader) atEnd() bool {
-	_, _, _, err := s.sc.nextFrame()
+	_, _, err := s.sc.nextFrame()
 	return errors.Is(err, io.EOF)
 }
 
 func (s *SnapshotReader) nextFile() (f store.File, foot *Foot, err error) {
-	kind, msg, offset, err := s.sc.nextFrame()
+	kind, msg, err := s.sc.nextFrame()
 	if err != nil {
 		return f, nil, err
 	}
@@ -202,12 +187,7 @@ func (s *SnapshotReader) nextFile() (f store.File, foot *Foot, err error) {
 	}
 
 	if err != nil {
-		return store.File{}, nil, &Damage{
-			Path:   s.sc.path,
-			Offset: offset,
-			Len:    headerLen + int64(len(msg)),
-			What:   err.Error(),
-		}
+		return store.File{}, nil, s.sc.frameDamage(msg, err)
 	}
 	return f, foot, nil
 }

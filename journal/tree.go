@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
 	"os"
 	"slices"
 	"strings"
 
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
 )
 
@@ -23,9 +21,15 @@ type Tree struct {
 
 // LoadSnapshot reads a whole snapshot. Errors: ErrNotWhole if it is damaged, ErrNotJournal if its
 // head is.
-func LoadSnapshot(path string) (*Tree, error) { return loadSnapshot(path, nil, nil) }
+func LoadSnapshot(path string) (*Tree, error) {
+	t, err := loadSnapshot(path, Selection{}, nil)
+	if err != nil {
+		return nil, err
+	}
+	return t.tree(), nil
+}
 
-func loadSnapshot(path string, part *partOfTree, p Progress) (*Tree, error) {
+func loadSnapshot(path string, selection Selection, p Progress) (*partOfTree, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -37,19 +41,18 @@ func loadSnapshot(path string, part *partOfTree, p Progress) (*Tree, error) {
 		return nil, err
 	}
 
-	t := &Tree{s.Head, make(map[string]store.File)}
+	t := &partOfTree{Head: s.Head, Files: make(map[string]store.File), Selection: selection}
 	for f, err := range s.Files() {
 		if isDamage(err) {
-			err = fmt.Errorf("the snapshot is %w: %w", ErrNotWhole, err)
+			err = notWhole(err)
 		}
 		if err != nil {
 			return nil, err
 		}
-		if part.selects(f.Path) {
-			t.Files[f.Path] = f
-			part.add(&f)
+		if t.selects(f.Path) {
+			t.setFile(f)
 		}
-		if part.isTooLarge() {
+		if t.size > t.Most {
 			return nil, ErrTooLarge
 		}
 	}
@@ -57,8 +60,8 @@ func loadSnapshot(path string, part *partOfTree, p Progress) (*Tree, error) {
 }
 
 // loadTree reads a snapshot in a folder.
-func (s *Snapshot) loadTree(part *partOfTree, p Progress) (*Tree, error) {
-	t, err := loadSnapshot(s.Path, part, p)
+func (s *Snapshot) loadTree(selection Selection, p Progress) (*partOfTree, error) {
+	t, err := loadSnapshot(s.Path, selection, p)
 	if err != nil {
 		return nil, asMissing(err)
 	}
@@ -72,23 +75,10 @@ func (s *Snapshot) checkName(h *Head) error {
 	return nil
 }
 
-// applyRecord applies the changes of a record to t.
-func (t *Tree) applyRecord(r *Record) {
-	if r.Id != "" { // a cluster that continues another one has new files below /ctl
-		maps.DeleteFunc(t.Files, func(path string, _ store.File) bool { return ctl.Contains(path) })
-	}
-	for _, c := range r.Changes {
-		if c.Del {
-			delete(t.Files, c.Path)
-		} else {
-			t.Files[c.Path] = r.fileOf(c)
-		}
-	}
-
-	t.Head.Rev, t.Head.Time, t.Head.Id = r.Rev, r.Time, cmp.Or(r.Id, t.Head.Id)
-	if versionOf([]*Record{r}) == formatsVersion {
-		t.Head.Version = formatsVersion
-	}
+// checkWhole returns an error if a snapshot is damaged, incomplete, or has the wrong name.
+func (s *Snapshot) checkWhole(p Progress) error {
+	_, err := s.loadTree(Selection{Match: func(string) bool { return false }}, p)
+	return err
 }
 
 // fileOf returns the file that a change of the record has set.
@@ -143,23 +133,18 @@ func ComparePaths(a, b string) int {
 // At returns the tree of a revision. It starts with the newest complete snapshot up to rev, and
 // applies the records after it. If something is missing for that, the error is ErrMissing and names
 // the nearest available revisions.
-func (a *Archive) At(rev int64, p Progress) (*Tree, error) { return a.treeAt(rev, nil, p) }
+func (a *Archive) At(rev int64, p Progress) (*Tree, error) { return a.SelectAt(rev, Selection{}, p) }
 
 // SelectAt is At for some of the files. It keeps no others in memory. Error: ErrTooLarge.
 func (a *Archive) SelectAt(rev int64, selection Selection, p Progress) (*Tree, error) {
-	return a.treeAt(rev, &partOfTree{Selection: selection}, p)
-}
-
-func (a *Archive) treeAt(rev int64, part *partOfTree, p Progress) (*Tree, error) {
 	var failure error
 	for _, snap := range slices.Backward(a.Snapshots) {
 		if snap.Rev > rev {
 			continue
 		}
-		part.reset()
-		t, err := snap.loadTree(part, p)
+		t, err := snap.loadTree(selection, p)
 		if err == nil {
-			return a.applyUntil(t, rev, part, failure, p)
+			return a.applyUntil(t, rev, failure, p)
 		}
 		if !isContentError(err) {
 			return nil, err
@@ -171,34 +156,30 @@ func (a *Archive) treeAt(rev int64, part *partOfTree, p Progress) (*Tree, error)
 
 // applyUntil moves t forward to revision rev. lost is the reason why later snapshots could not be
 // used.
-func (a *Archive) applyUntil(t *Tree, rev int64, part *partOfTree, lost error, p Progress) (*Tree, error) {
+func (a *Archive) applyUntil(t *partOfTree, rev int64, lost error, p Progress) (*Tree, error) {
 	if t.Head.Rev == rev {
-		return t, nil
+		return t.tree(), nil
 	}
-	var broken error
 	c := &cursor{from: t.Head.Rev + 1, to: rev, progress: p}
 	c.yield = func(r *Record, err error) bool {
-		switch {
-		case err == nil:
-			broken = part.applyRecord(t, r)
-			return broken == nil
-		case isContentError(err):
+		if err != nil {
 			lost = errors.Join(lost, err)
 			return isDamage(err)
 		}
-		broken = err
-		return false
+		t.applyRecord(r)
+		return t.size <= t.Most
 	}
 
-	covered := a.readRecords(c)
-	switch {
-	case broken != nil:
-		return nil, broken
+	switch covered, err := a.readRecords(c); {
+	case err != nil && !isContentError(err):
+		return nil, err
+	case t.size > t.Most:
+		return nil, ErrTooLarge
 	case covered < rev:
-		return nil, a.missingError(rev, lost, p)
+		return nil, a.missingError(rev, errors.Join(lost, err), p)
 	}
 	t.Head.Rev = rev
-	return t, nil
+	return t.tree(), nil
 }
 
 // missingError returns the error for a revision that is not available. why is the cause.

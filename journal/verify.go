@@ -41,10 +41,10 @@ type verifier struct {
 	*Archive
 	yield    func(Finding, error) bool
 	progress Progress
-	snaps    []Snapshot // not read yet
-	tree     *Tree      // after the latest change; nil if unknown
-	covered  int64      // no change between tree and here is missing
-	trees    int        // the number of complete snapshots
+	snaps    []Snapshot  // not read yet
+	tree     *partOfTree // after the latest change; nil if unknown
+	covered  int64       // no change between tree and here is missing
+	trees    int         // the number of complete snapshots
 	ended    bool
 }
 
@@ -77,7 +77,9 @@ func (v *verifier) checkChanges() bool {
 
 	c := &cursor{from: first + 1, to: math.MaxInt64, progress: v.progress, yield: v.takeRecord}
 	c.onHarmless = func(d *Damage) bool { return v.report(d, true) }
-	v.readRecords(c)
+	if _, err := v.readRecords(c); err != nil {
+		v.report(err, false)
+	}
 	return !v.ended
 }
 
@@ -112,9 +114,9 @@ func (v *verifier) skipTo(to int64) bool {
 // checkSnapshotsTo reads and compares the snapshots up to a revision.
 func (v *verifier) checkSnapshotsTo(rev int64) bool {
 	for len(v.snaps) > 0 && v.snaps[0].Rev <= rev {
-		t, err := v.snaps[0].loadTree(nil, v.progress)
+		t, err := v.snaps[0].loadTree(Selection{}, v.progress)
 		if err == nil && v.tree != nil && v.snaps[0].Rev <= v.covered {
-			err = compareTrees(v.tree, t, v.snaps[0].Path)
+			err = compareTrees(v.tree.tree(), t.tree(), v.snaps[0].Path)
 		}
 		if err == nil {
 			v.tree = t

@@ -40,10 +40,15 @@ func versionOf(records []*Record) uint32 {
 			version = max(version, successorVersion)
 		}
 		for _, c := range r.Changes {
-			if len(c.Fields) > 0 || c.Created > 0 || len(c.Value) > store.MaxValue || !store.IsPlainPath(c.Path) {
+			if c.needsFormats() {
 				return formatsVersion
 			}
 		}
 	}
 	return version
+}
+
+// needsFormats reports whether only a file of formatsVersion can have the change.
+func (c *Change) needsFormats() bool {
+	return len(c.Fields) > 0 || c.Created > 0 || len(c.Value) > store.MaxValue || !store.IsPlainPath(c.Path)
 }

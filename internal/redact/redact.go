@@ -3,6 +3,7 @@
 package redact
 
 import (
+	"io"
 	"log/slog"
 	"regexp"
 	"strings"
@@ -81,6 +82,15 @@ var password = regexp.MustCompile(`:[^\s:@/"']+@`)
 // which they end, since errors of libraries quote their input.
 func Message(text string) string {
 	return password.ReplaceAllString(secretOption.ReplaceAllString(text, "${1}"+hidden), ":"+hidden+"@")
+}
+
+// NewLog returns a log without secrets. It writes JSON if the format is "json", and otherwise text.
+func NewLog(w io.Writer, format string, level slog.Leveler) *slog.Logger {
+	opts := &slog.HandlerOptions{Level: level, ReplaceAttr: Attr}
+	if format == "json" {
+		return slog.New(slog.NewJSONHandler(w, opts))
+	}
+	return slog.New(slog.NewTextHandler(w, opts))
 }
 
 // Attr is slog.HandlerOptions.ReplaceAttr for logs without secrets.

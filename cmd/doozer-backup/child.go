@@ -26,7 +26,6 @@ import (
 // child is the connection of this tool to the node that has started it.
 type child struct {
 	link *childlink.Child
-	log  *slog.Logger
 	turn *journal.Turn // while it writes the journal
 }
 
@@ -38,10 +37,12 @@ const (
 
 // runChild writes the journal of the node that has started this process, until that node has ended.
 func runChild(cfg *runConfig, errs io.Writer) error {
-	log, err := newChildLog(errs, cfg.childLog)
-	if err != nil {
-		return err
+	name, format, _ := strings.Cut(cfg.childLog, ",") // as in INFO,json
+	var level slog.Level
+	if err := level.UnmarshalText([]byte(name)); err != nil {
+		return usageError("run: -child: " + err.Error())
 	}
+	log := redact.NewLog(errs, format, level).With("program", "doozer-backup")
 
 	// Ctrl-C and service managers send these to the node's children, too. SIGPIPE comes if the
 	// reader of the log has ended.
@@ -51,7 +52,7 @@ func runChild(cfg *runConfig, errs io.Writer) error {
 		return usageError("run: -child: only doozerd starts the tool in this way: " + err.Error())
 	}
 
-	cfg.child = &child{link: link, log: log}
+	cfg.child = &child{link: link}
 	told, pause := "", backoff(0)
 	for link.Life().Err() == nil {
 		err := runFollower(link.Life(), cfg, log)
@@ -68,22 +69,6 @@ func runChild(cfg *runConfig, errs io.Writer) error {
 		wait.Sleep(link.Life(), time.Duration(pause))
 	}
 	return nil
-}
-
-// newChildLog returns a log like that of the node. how has its level and its format, as in
-// INFO,json.
-func newChildLog(w io.Writer, how string) (*slog.Logger, error) {
-	name, format, _ := strings.Cut(how, ",")
-	var level slog.Level
-	if err := level.UnmarshalText([]byte(name)); err != nil {
-		return nil, usageError("run: -child: " + err.Error())
-	}
-	opts := &slog.HandlerOptions{Level: level, ReplaceAttr: redact.Attr}
-	handler := slog.Handler(slog.NewTextHandler(w, opts))
-	if format == "json" {
-		handler = slog.NewJSONHandler(w, opts)
-	}
-	return slog.New(handler).With("program", "doozer-backup"), nil
 }
 
 // takeTurn waits until the child may write the journal. The turn lasts until release is called.
@@ -131,7 +116,7 @@ func (c *child) followNode(m *member) error {
 	watching.Go(func() {
 		for c.tellDisk(m.state); wait.Sleep(ctx, turnCheck); c.tellDisk(m.state) {
 			if c.turn.IsOver() {
-				c.log.Info("another tool takes over the journal", "dir", m.dir)
+				m.log.Info("another tool takes over the journal", "dir", m.dir)
 				cancel()
 			}
 			if c.link.Life().Err() != nil && m.state.failure(diskComponent) != "" {

@@ -43,26 +43,20 @@ func (t *target) clientConfig() client.Config {
 // headOf asks a node for its cluster, and returns the head of a snapshot at a revision. heard is a
 // time at which the revision was known; the read happens after it.
 func headOf(ctx context.Context, c *client.Client, rev int64, heard time.Time) (*journal.Head, error) {
-	name, _, err := c.Get(ctx, ctl.Name, client.At(rev))
-	if err != nil {
-		return nil, err
+	files := make(map[string]string)
+	for _, path := range []string{ctl.Name, ctl.ID, ctl.Format} {
+		value, _, err := c.Get(ctx, path, client.At(rev))
+		if err != nil {
+			return nil, err
+		}
+		files[path] = string(value)
 	}
 
-	id, _, err := c.Get(ctx, ctl.ID, client.At(rev))
-	if err != nil {
-		return nil, err
-	}
-
-	format, _, err := c.Get(ctx, ctl.Format, client.At(rev))
-	if err != nil {
-		return nil, err
-	}
-
-	_, next := ctl.FormatNumbers(string(format))
+	_, next := ctl.FormatNumbers(files[ctl.Format])
 	return &journal.Head{
 		Version: journal.VersionFor(next),
-		Cluster: string(name),
-		Id:      string(id),
+		Cluster: files[ctl.Name],
+		Id:      files[ctl.ID],
 		Rev:     rev,
 		Time:    heard.UnixNano(),
 	}, nil

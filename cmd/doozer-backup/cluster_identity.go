@@ -15,12 +15,14 @@ import (
 // clusterIdentity knows which cluster a journal follows, and which ones it followed earlier: a
 // restored cluster has a new id.
 type clusterIdentity struct {
+	loadRoot func() string // reads root from a member's journal; nil: it is a backup alone
+
 	mu    sync.Mutex
 	name  string // "": the journal is empty
 	id    string // of the cluster that the journal follows; "": it has no id
 	since int64  // a revision of that one
 	known map[string]bool
-	roots *clusterRoots // of a member's journal; nil: it is a backup alone
+	root  string // the first cluster, from which all clusters of the journal descend; "": not known yet
 }
 
 // newClusterIdentity returns the identity for a journal. The archive a is the content of its
@@ -76,7 +78,7 @@ func (i *clusterIdentity) setCluster(name, id string, since int64) {
 // admitNode accepts only nodes of the journal's cluster, and of a cluster that was restored from
 // it. In another cluster the same revision is another change. It is the Admit function of
 // client.Config.
-func (i *clusterIdentity) admitNode(ctx context.Context, read func(path string) ([]byte, int64, error)) error {
+func (i *clusterIdentity) admitNode(_ context.Context, read func(path string) ([]byte, int64, error)) error {
 	if i.isEmpty() {
 		return nil
 	}
@@ -90,62 +92,35 @@ func (i *clusterIdentity) admitNode(ctx context.Context, read func(path string) 
 		return err
 	}
 
-	from, _, _ := strings.Cut(string(origin), " ")
-	if i.roots == nil {
-		return i.checkCluster(string(id), from, begun)
+	var mark []byte
+	if i.loadRoot != nil {
+		if mark, _, err = read(ctl.Begun); err != nil {
+			return err
+		}
 	}
 
-	mark, _, err := read(ctl.Begun)
-	if err != nil {
-		return err
-	}
-
-	root, _, _ := strings.Cut(string(mark), " ")
-	if from != "" && !i.isKnown(from) && i.roots.isOwn(root) {
-		from = i.currentID() // it continued that one over clusters that this journal has not seen
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	from, root := firstWord(origin), firstWord(mark)
+	if from != "" && root != "" && !i.known[from] {
+		if i.root == "" {
+			i.root = i.loadRoot()
+		}
+		if root == i.root {
+			from = i.id // it continued that one over clusters that this journal has not seen
+		}
 	}
 	if err := i.checkCluster(string(id), from, begun); err != nil {
 		return err
 	}
-	i.roots.setOwn(root)
+	i.root = cmp.Or(root, i.root)
 	return nil
 }
 
-func (i *clusterIdentity) isKnown(id string) bool {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	return i.known[id]
-}
-
-func (i *clusterIdentity) currentID() string {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	return i.id
-}
-
-// clusterRoots knows the first cluster, from which all clusters of a journal descend.
-type clusterRoots struct {
-	load func() string // reads it from the journal; "": it is not there
-
-	mu  sync.Mutex
-	own string
-}
-
-// isOwn reports whether root is the first cluster of the journal.
-func (r *clusterRoots) isOwn(root string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.own == "" {
-		r.own = r.load()
-	}
-	return root != "" && root == r.own
-}
-
-// setOwn sets the first cluster to that of a node which the journal follows.
-func (r *clusterRoots) setOwn(root string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.own = cmp.Or(root, r.own)
+// firstWord returns the cluster with which ctl.Origin and ctl.Begun begin.
+func firstWord(value []byte) string {
+	word, _, _ := strings.Cut(string(value), " ")
+	return word
 }
 
 // loadRoot reads the first cluster from a journal's tree of a revision.
@@ -158,8 +133,7 @@ func loadRoot(dir string, rev int64) string {
 	if err != nil {
 		return ""
 	}
-	root, _, _ := strings.Cut(string(t.Files[ctl.Begun].Value), " ")
-	return root
+	return firstWord(t.Files[ctl.Begun].Value)
 }
 
 func (i *clusterIdentity) isEmpty() bool {
@@ -171,10 +145,8 @@ func (i *clusterIdentity) isEmpty() bool {
 // checkCluster returns an error unless the journal can follow the cluster id. That cluster was
 // restored from another one and begins at about revision begun; without a restore, from is empty. A
 // cluster that was replaced is refused: either its id is known and is not the current one, or it
-// begins below the journal's last revision of the current cluster.
+// begins below the journal's last revision of the current cluster. The caller holds i.mu.
 func (i *clusterIdentity) checkCluster(id, from string, begun int64) error {
-	i.mu.Lock()
-	defer i.mu.Unlock()
 	switch {
 	case id == i.id:
 		return nil

@@ -15,36 +15,27 @@ import (
 
 	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/store"
 )
 
 // compactor saves snapshots that it makes from the journal, and removes old files. The cluster has
 // no work with these snapshots, and making them proves that the journal can be read.
 type compactor struct {
 	*follower
-	disk      disk
-	age       time.Duration // a snapshot as old is followed by another
-	bytes     int64         // so is one, no longer than the changes since, after as many bytes of those
-	retention journal.Retention
-	newKeep   bool // newMemberKeep replaces retention
-	ages      *snapshotAges
-	overdue   bool // the newest snapshot was old when the tool started
-	toPrune   bool // a snapshot was made, and old files have not been removed since
-	uptime    func() time.Duration
-	toCheck   bool // the journal was opened without reading all of it
+	cfg     *runConfig
+	disk    disk
+	newKeep bool // newMemberKeep replaces cfg.keep
+	ages    *snapshotAges
+	overdue bool // the newest snapshot was old when the tool started
+	toPrune bool // a snapshot was made, and old files have not been removed since
+	uptime  func() time.Duration
+	toCheck bool // the journal was opened without reading all of it
 }
 
 // newCompactor returns the compactor for a follower's folder. uptime is how long this process has
 // run, by the monotonic clock.
 func newCompactor(f *follower, cfg *runConfig, uptime func() time.Duration) *compactor {
-	k := &compactor{
-		follower:  f,
-		age:       cfg.snapshotAge,
-		bytes:     int64(cfg.snapshotBytes),
-		retention: cfg.keep,
-		toCheck:   cfg.member,
-	}
-
-	k.uptime = uptime
+	k := &compactor{follower: f, cfg: cfg, uptime: uptime, toCheck: cfg.member}
 	var err error
 	if k.ages, err = loadAges(f.dir, uptime); err != nil {
 		f.log.Warn("cannot read how old the snapshots are; they count as new, and are kept for longer", "err", err)
@@ -54,7 +45,7 @@ func newCompactor(f *follower, cfg *runConfig, uptime func() time.Duration) *com
 
 	k.newKeep = cfg.newKeep && k.ages.now.NewKeep
 	at := f.state.get(time.Now()).SnapshotTime
-	k.overdue = !at.IsZero() && time.Since(at) >= k.age
+	k.overdue = !at.IsZero() && time.Since(at) >= k.cfg.snapshotAge
 	return k
 }
 
@@ -101,9 +92,8 @@ func (k *compactor) reportFailure(err error) {
 // isJournalDefect reports whether the journal is incomplete or damaged. Otherwise only reading it
 // has failed.
 func isJournalDefect(err error) bool {
-	return errors.Is(err, journal.ErrMissing) || errors.Is(err, journal.ErrNotJournal) ||
-		errors.Is(err, fs.ErrNotExist) || errors.Is(err, journal.ErrLost) || errors.Is(err, journal.ErrNotWhole) ||
-		errors.As(err, new(*journal.Damage))
+	return errors.As(err, new(*journal.Damage)) ||
+		isAny(err, journal.ErrMissing, journal.ErrNotJournal, fs.ErrNotExist, journal.ErrLost, journal.ErrNotWhole)
 }
 
 // measure measures the disk, and reports when it is nearly full.
@@ -177,7 +167,7 @@ func (k *compactor) dropOldFiles() error {
 		return err
 	}
 
-	bounds := k.retention
+	bounds := k.cfg.keep
 	if k.newKeep {
 		bounds = limitKeep(newMemberKeep, k.disk.size)
 	}
@@ -218,21 +208,15 @@ func (k *compactor) isSnapshotDue(a *journal.Archive, durable int64) bool {
 		return false
 	}
 
-	var since int64
-	for _, s := range a.Segments {
-		if s.UpTo > last.Rev {
-			since += s.Size
-		}
-	}
-
-	limit := k.bytes
+	limit := int64(k.cfg.snapshotBytes)
 	if k.saved != nil && k.disk.size > 0 {
 		if k.disk.isCrowded() {
 			return true
 		}
 		limit = min(limit, k.disk.size/16)
 	}
-	return since >= max(limit, last.Size) || k.overdue || k.ages.ageOf(last.Rev) >= k.age
+	return changeBytesAfter(a, last.Rev) >= max(limit, last.Size) || k.overdue ||
+		k.ages.ageOf(last.Rev) >= k.cfg.snapshotAge
 }
 
 // saveSnapshot makes a snapshot of a revision from the journal's own files.
@@ -243,12 +227,8 @@ func (f *follower) saveSnapshot(ctx context.Context, a *journal.Archive, rev int
 		return err
 	}
 
-	g, err := parseGlob(all)
-	if err != nil {
-		return err
-	}
 	if err := journal.SaveSnapshotAs(journal.SnapshotPath(f.dir, rev), f.mode.Asked, t.Head,
-		filesUntil(ctx, t.Match(g))); err != nil {
+		filesUntil(ctx, t.Match(store.MustCompileGlob(all)))); err != nil {
 		return err
 	}
 	f.state.addSnapshot(t.Head)

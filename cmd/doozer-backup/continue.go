@@ -27,9 +27,8 @@ func (m *member) continueJournal(ctx context.Context, id string) (after int64, e
 	if err != nil {
 		return 0, err
 	}
-	if rev == 0 || string(origin) != fmt.Sprintf("%s %d", cluster, rev) {
-		return 0, fmt.Errorf("%w: it continues from %q, and the journal has %q",
-			errNewSnapshot, origin, fmt.Sprintf("%s %d", cluster, rev))
+	if has := fmt.Sprintf("%s %d", cluster, rev); rev == 0 || string(origin) != has {
+		return 0, fmt.Errorf("%w: it continues from %q, and the journal has %q", errNewSnapshot, origin, has)
 	}
 
 	heard := time.Now()
@@ -57,10 +56,10 @@ func (m *member) continueJournal(ctx context.Context, id string) (after int64, e
 	if now[ctl.ID] != id || now[ctl.Origin] != string(origin) || servesClients(now[ctl.Begun], id) {
 		return 0, fmt.Errorf("%w: it serves clients already", errNewSnapshot)
 	}
-	if err := m.j.Append(rec); err != nil {
-		return 0, fmt.Errorf("%w: %w", errNewSnapshot, err)
+	if err = m.j.Append(rec); err == nil {
+		err = m.j.Commit()
 	}
-	if err := m.j.Commit(); err != nil {
+	if err != nil {
 		return 0, fmt.Errorf("%w: %w", errNewSnapshot, err)
 	}
 

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"strings"
@@ -130,8 +129,7 @@ func (im *importer) writeFiles(ctx context.Context, e *env, c *client.Client, fi
 		}
 		bar.add(1)
 		// After these errors other files can succeed.
-		return r.Err == nil || errors.Is(r.Err, client.ErrIsDir) || errors.Is(r.Err, client.ErrNotDir) ||
-			errors.Is(r.Err, client.ErrRevMismatch)
+		return r.Err == nil || isAny(r.Err, client.ErrIsDir, client.ErrNotDir, client.ErrRevMismatch)
 	})
 	bar.done()
 

@@ -109,9 +109,13 @@ func listSegments(a *journal.Archive) (entries []entry, err error) {
 		if n := len(entries); n > 0 && known[i].GetGap() && s.After > entries[n-1].Rev {
 			entries = append(entries, entry{Kind: "gap", After: new(entries[n-1].Rev), Rev: s.After})
 		}
-		rev, at, err := segmentEnd(&s, known[i+1])
-		if err != nil {
-			return nil, err
+
+		next := known[i+1] // it usually knows the end, so the changes need not be read
+		rev, at := next.GetRev(), recordTime(next.GetTime())
+		if next == nil || next.Gap || rev != s.UpTo {
+			if rev, at, err = s.End(); err != nil {
+				return nil, err
+			}
 		}
 		entries = append(entries, entry{Kind: "segment", After: new(s.After), Rev: rev, Time: listTime(at),
 			Bytes: s.Size, File: filepath.Base(s.Path), Cluster: known[i].GetCluster(), ID: known[i].GetId()})
@@ -119,19 +123,10 @@ func listSegments(a *journal.Archive) (entries []entry, err error) {
 	return entries, nil
 }
 
-// segmentEnd returns the last revision of a segment, and its time. It takes them from the head of
-// the next segment if possible, and otherwise reads the changes.
-func segmentEnd(s *journal.Segment, next *journal.Head) (rev int64, at time.Time, err error) {
-	if next != nil && !next.Gap && next.Rev == s.UpTo {
-		return next.Rev, recordTime(next.Time), nil
-	}
-	return s.End()
-}
-
 // listTime formats a time, and returns "" for an unknown one.
 func listTime(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return t.UTC().Format(time.RFC3339)
+	return showTime(t)
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"syscall"
 
 	"github.com/ha/doozer/client"
@@ -46,10 +47,7 @@ func main() {
 // interrupted it. SIGTERM is the usual way to stop the verb run, so its status stays 0 then.
 func endBy(ctx context.Context, status int) (int, os.Signal) {
 	var by proc.Interrupted
-	if !errors.As(context.Cause(ctx), &by) {
-		return status, nil
-	}
-	if status == exitInterrupted || status == 0 && by.Signal == syscall.SIGINT {
+	if errors.As(context.Cause(ctx), &by) && (status == exitInterrupted || status == 0 && by.Signal == syscall.SIGINT) {
 		return proc.Status(by.Signal), by.Signal
 	}
 	return status, nil
@@ -116,20 +114,23 @@ func exitStatus(err error) int {
 	switch {
 	case errors.As(err, new(usageError)):
 		return exitUsage
-	case errors.Is(err, cli.ErrInterrupted), errors.Is(err, context.Canceled):
+	case isAny(err, cli.ErrInterrupted, context.Canceled):
 		return exitInterrupted
 	case errors.Is(err, journal.ErrLocked):
 		return exitLocked
-	case errors.Is(err, errDamaged), errors.Is(err, errUnwell), errors.Is(err, journal.ErrNotWhole),
-		errors.As(err, new(*journal.Damage)):
+	case isAny(err, errDamaged, errUnwell, journal.ErrNotWhole), errors.As(err, new(*journal.Damage)):
 		return exitDamage
-	case errors.Is(err, journal.ErrMissing), errors.Is(err, journal.ErrNotJournal), errors.Is(err, journal.ErrSegment),
-		errors.Is(err, errNoFolder):
+	case isAny(err, journal.ErrMissing, journal.ErrNotJournal, journal.ErrSegment, errNoFolder):
 		return exitMissing
-	case errors.Is(err, client.ErrUnreachable), errors.Is(err, client.ErrLost):
+	case isAny(err, client.ErrUnreachable, client.ErrLost):
 		return exitUnreachable
 	case errors.As(err, &refused):
 		return int(refused.Code)
 	}
 	return exitIO
+}
+
+// isAny is errors.Is for several kinds of errors.
+func isAny(err error, kinds ...error) bool {
+	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }

@@ -21,7 +21,6 @@ import (
 type member struct {
 	*follower
 	dial   func(ctx context.Context) (*client.Client, error)
-	node   string    // the id of the connected node
 	met    bool      // a node of its cluster has answered
 	why    string    // the latest reason for which there is no connection
 	when   time.Time // since when that is the reason; zero: it is logged
@@ -43,9 +42,10 @@ const (
 func newMember(f *follower, cfg *runConfig, id string) *member {
 	f.saved = newSavedReport(id)
 	f.every = time.Duration(cfg.every)
-	f.state.setJournal(id)
+	f.state.update(func(h *health) { h.Journal = id })
+	f.state.m.addJournal(id, f.state)
 	begun := f.j.Rev()
-	f.who.roots = &clusterRoots{load: func() string { return loadRoot(f.dir, begun) }}
+	f.who.loadRoot = func() string { return loadRoot(f.dir, begun) }
 	dialing := cfg.clientConfig()
 	dialing.Pinned, dialing.Journal, dialing.Keepalive = true, id, client.DefaultKeepalive
 	dialing.Admit = f.who.admitNode
@@ -55,8 +55,10 @@ func newMember(f *follower, cfg *runConfig, id string) *member {
 		if cfg.child != nil {
 			return cfg.child.dial(ctx, dialing)
 		}
-		if conn, err := dialSocket(ctx, cfg.socket); err == nil {
-			return dialThrough(ctx, dialing, func() (net.Conn, error) { return conn, nil })
+		if cfg.socket != "" { // a node of an earlier release does not listen there
+			if conn, err := new(net.Dialer).DialContext(ctx, "unix", cfg.socket); err == nil {
+				return dialThrough(ctx, dialing, func() (net.Conn, error) { return conn, nil })
+			}
 		}
 		if cfg.nodeCert != "" {
 			return dialNodeAt(ctx, dialing, cfg.addr, cfg.nodeCert)
@@ -164,7 +166,6 @@ func (m *member) followNode(ctx, work context.Context) error {
 		return err
 	}
 
-	m.node = node
 	after, err := m.nextStretch(work)
 	if err != nil {
 		return err
@@ -184,11 +185,9 @@ func (m *member) followNode(ctx, work context.Context) error {
 	})
 
 	beside.Go(func() {
-		select {
-		case <-ctx.Done():
-			m.settle(work)
+		if wait.ForChange(work, ctx.Done(), 0) {
+			m.settle(work, node)
 			cancel()
-		case <-work.Done():
 		}
 	})
 	return m.followStretches(work, after)
@@ -251,7 +250,7 @@ func (m *member) reportedBefore(ctx context.Context, cluster string) (rev int64,
 
 // settle waits until the cluster knows that everything is on disk which the node has. If the node
 // ends too, it waits until the connection is lost, because the node waits for the journals.
-func (m *member) settle(ctx context.Context) {
+func (m *member) settle(ctx context.Context, node string) {
 	begun := time.Now()
 	m.saved.hurry()
 	rev, err := m.c.Rev(ctx, client.Local())
@@ -261,9 +260,9 @@ func (m *member) settle(ctx context.Context) {
 
 	for wait.Sleep(ctx, 20*time.Millisecond) {
 		took := time.Since(begun)
-		leaving := m.isLeaving(ctx)
+		leaving, _, err := m.c.Get(ctx, ctl.NodeFile(node, ctl.Leaving), client.Local())
 		switch {
-		case leaving && took < leaveTime:
+		case err == nil && string(leaving) == "true" && took < leaveTime:
 		case took < lingerTime:
 		case m.saved.reportedRev() >= rev:
 			return
@@ -273,10 +272,4 @@ func (m *member) settle(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// isLeaving reports whether the node has announced that it ends.
-func (m *member) isLeaving(ctx context.Context) bool {
-	value, _, err := m.c.Get(ctx, ctl.NodeFile(m.node, ctl.Leaving), client.Local())
-	return err == nil && string(value) == "true"
 }

@@ -37,55 +37,47 @@ func newMetrics(s *state) *metrics {
 
 	m.registry.MustRegister(m.records, m.bytes, m.gaps, m.snapshots, m.commits,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	gauge := func(name, help string, of func(health) float64) {
-		opts := prometheus.GaugeOpts{Namespace: namespace, Name: name, Help: help}
-		m.registry.MustRegister(prometheus.NewGaugeFunc(opts, func() float64 { return of(s.get(time.Now())) }))
+	for i, g := range gaugesOf(health{}) {
+		m.addGauge(g.name, g.help, nil, func() float64 { return gaugesOf(s.get(time.Now()))[i].value })
 	}
-
-	gauge("durable_revision", "Up to this revision all is on disk.", func(n health) float64 {
-		return float64(n.Durable)
-	})
-	gauge("cluster_revision", "The cluster's revision, a moment ago.", func(n health) float64 {
-		return float64(n.ClusterRev)
-	})
-	gauge("lag_revisions", "By how many revisions the disk is behind the cluster.", func(n health) float64 {
-		return float64(n.LagRevs)
-	})
-	gauge("lag_seconds", "For how long the disk has been behind the cluster.", func(n health) float64 {
-		return n.LagSeconds
-	})
-	gauge("snapshot_revision", "The newest snapshot's revision.", func(n health) float64 { return float64(n.Snapshot) })
-	gauge("snapshot_timestamp_seconds",
-		"When the newest snapshot's revision was heard of; 0: there is none.", func(n health) float64 {
-			return unixSeconds(n.SnapshotTime)
-		})
-
-	gauge("journal_gaps", "How often the journal says that changes are missing.", func(n health) float64 {
-		return float64(n.JournalGaps)
-	})
 	for _, what := range allComponents() {
-		opts := prometheus.GaugeOpts{Namespace: namespace, Name: "failing", Help: "1 while that does not work.",
-			ConstLabels: prometheus.Labels{"source": string(what)}}
-		m.registry.MustRegister(prometheus.NewGaugeFunc(opts, func() float64 { return s.failingGauge(what) }))
+		m.addGauge("failing", "1 while that does not work.", prometheus.Labels{"source": string(what)},
+			func() float64 { return s.failingGauge(what) })
 	}
 	return m
 }
 
+// gauge is a metric with its present value.
+type gauge struct {
+	name, help string
+	value      float64
+}
+
+// gaugesOf returns the metrics that show a health.
+func gaugesOf(h health) []gauge {
+	return []gauge{
+		{"durable_revision", "Up to this revision all is on disk.", float64(h.Durable)},
+		{"cluster_revision", "The cluster's revision, a moment ago.", float64(h.ClusterRev)},
+		{"lag_revisions", "By how many revisions the disk is behind the cluster.", float64(h.LagRevs)},
+		{"lag_seconds", "For how long the disk has been behind the cluster.", h.LagSeconds},
+		{"snapshot_revision", "The newest snapshot's revision.", float64(h.Snapshot)},
+		{"snapshot_timestamp_seconds", "When the newest snapshot's revision was heard of; 0: there is none.",
+			unixSeconds(h.SnapshotTime)},
+		{"journal_gaps", "How often the journal says that changes are missing.", float64(h.JournalGaps)},
+	}
+}
+
+func (m *metrics) addGauge(name, help string, labels prometheus.Labels, value func() float64) {
+	opts := prometheus.GaugeOpts{Namespace: namespace, Name: name, Help: help, ConstLabels: labels}
+	m.registry.MustRegister(prometheus.NewGaugeFunc(opts, value))
+}
+
 // addJournal adds the metrics of a journal from which a node recovers.
 func (m *metrics) addJournal(id string, s *state) {
-	m.registry.MustRegister(
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Namespace:   namespace,
-			Name:        "journal_info",
-			Help:        "The id of the journal from which a node recovers.",
-			ConstLabels: prometheus.Labels{"journal": id},
-		}, func() float64 { return 1 }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Namespace: namespace,
-			Name:      "reported_revision",
-			Help:      "The cluster knows that all is on disk here up to this revision.",
-		},
-			func() float64 { return float64(s.get(time.Now()).Reported) }))
+	m.addGauge("journal_info", "The id of the journal from which a node recovers.", prometheus.Labels{"journal": id},
+		func() float64 { return 1 })
+	m.addGauge("reported_revision", "The cluster knows that all is on disk here up to this revision.", nil,
+		func() float64 { return float64(s.get(time.Now()).Reported) })
 }
 
 // unixSeconds returns a time in seconds since 1970, or 0 for an unknown time.

@@ -106,7 +106,7 @@ func isNew(dir string) bool {
 		return false
 	}
 	_, err := journal.Read(dir)
-	return errors.Is(err, journal.ErrNotJournal) || errors.Is(err, fs.ErrNotExist)
+	return isAny(err, journal.ErrNotJournal, fs.ErrNotExist)
 }
 
 // maxMountWait is how long a service waits. systemd gives it a view of the disks that can lack

@@ -39,26 +39,6 @@ func readNodeSettings(path string) (*nodeSettings, error) {
 	return n, nil
 }
 
-// localAddr returns the address at which the node's own machine reaches it.
-func (n *nodeSettings) localAddr() (string, error) {
-	host, port, err := net.SplitHostPort(n.addr)
-	if err != nil {
-		return "", fmt.Errorf("the address of the node: %w", err)
-	}
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		host = "127.0.0.1"
-	}
-	return net.JoinHostPort(host, port), nil
-}
-
-// clientFiles returns the files with which a client connects to the node.
-func (n *nodeSettings) clientFiles() secure.Files {
-	if n.clientKeys {
-		return n.tls
-	}
-	return secure.Files{CA: n.tls.CA}
-}
-
 // followNodeOf sets the flags that were not given from the settings of the node. It returns false
 // if that node has no journal.
 func (cfg *runConfig) followNodeOf(path string, given map[string]bool) (bool, error) {
@@ -70,13 +50,20 @@ func (cfg *runConfig) followNodeOf(path string, given map[string]bool) (bool, er
 		cfg.dir = n.recover
 	}
 	if !given["a"] {
-		if cfg.addr, err = n.localAddr(); err != nil {
-			return false, err
+		host, port, err := net.SplitHostPort(n.addr)
+		if err != nil {
+			return false, fmt.Errorf("the address of the node: %w", err)
 		}
-		cfg.nodeCert, cfg.socket = n.tls.Cert, n.socket
+		if host == "" || net.ParseIP(host).IsUnspecified() {
+			host = "127.0.0.1"
+		}
+		cfg.addr, cfg.nodeCert, cfg.socket = net.JoinHostPort(host, port), n.tls.Cert, n.socket
 	}
 	if cfg.tls == (secure.Files{}) {
-		cfg.tls = n.clientFiles()
+		cfg.tls.CA = n.tls.CA
+		if n.clientKeys {
+			cfg.tls = n.tls
+		}
 	}
 	cfg.member = true
 	return true, nil

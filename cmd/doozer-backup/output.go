@@ -49,7 +49,7 @@ const patience = 500 * time.Millisecond
 type progressBar struct {
 	what  string
 	total int64
-	errs  io.Writer // nil: there is no terminal
+	errs  io.Writer // nil: no bar is to be shown
 	begun time.Time
 
 	mu    sync.Mutex
@@ -61,7 +61,7 @@ type progressBar struct {
 // and -1 is an unknown number. Call done at the end.
 func (e *env) startProgress(what string, total int64) *progressBar {
 	e.bar = &progressBar{what: what, total: total, begun: time.Now()}
-	if e.tty {
+	if e.tty && total != 0 {
 		e.bar.errs = e.errs
 	}
 	return e.bar
@@ -73,7 +73,7 @@ func (p *progressBar) add(n int64) {
 	defer p.mu.Unlock()
 	p.count += n
 	switch {
-	case p.errs == nil || p.total == 0:
+	case p.errs == nil:
 	case p.bar != nil:
 		p.bar.Add64(n)
 	case time.Since(p.begun) >= patience:

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"net"
 	"syscall"
 
@@ -12,15 +11,6 @@ import (
 
 // A node has a private socket for the tool that writes its journal. There the tool needs no
 // address, certificate or secret, so none of them can keep it away.
-
-// dialSocket connects to the private socket at a path. It returns an error if no node listens
-// there: a node of an earlier release has none, and is reached at its address.
-func dialSocket(ctx context.Context, path string) (net.Conn, error) {
-	if path == "" {
-		return nil, errors.New("the node has no private socket")
-	}
-	return new(net.Dialer).DialContext(ctx, "unix", path)
-}
 
 // dialThrough returns a client for the node at the other end of a private connection.
 func dialThrough(ctx context.Context, cfg client.Config, connect func() (net.Conn, error)) (*client.Client, error) {

@@ -40,12 +40,9 @@ func (p *processors) addTask(n int) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	had := p.tasks > 0
-	p.tasks += n
-	switch has := p.tasks > 0; {
-	case has && !had:
+	if p.tasks += n; p.tasks > 0 {
 		runtime.GOMAXPROCS(p.all)
-	case had && !has:
+	} else {
 		runtime.GOMAXPROCS(1)
 	}
 }

@@ -31,7 +31,6 @@ type runConfig struct {
 	segment, snapshotBytes quantity.Size
 	snapshotAge            time.Duration
 	keep                   journal.Retention
-	keepBytes              quantity.Size
 	mode                   cli.FileMode
 	keepRevs               quantity.Int
 	member                 bool
@@ -79,7 +78,8 @@ It runs until it is interrupted.
 			fs.Var((*duration)(&cfg.snapshotAge), "snapshot-age", "write a snapshot after this `time`")
 			fs.Var((*duration)(&cfg.keep.Age), "keep-age", "keep what is needed to go back this `time`; 0: everything")
 			fs.Var(&cfg.keepRevs, "keep-revs", "keep what is needed to go back `N` revisions; 0: everything")
-			fs.Var(&cfg.keepBytes, "keep-size", "keep files of this `size` at most, as in 10GB; 0: everything")
+			fs.Var((*quantity.Size)(&cfg.keep.Bytes), "keep-size",
+				"keep files of this `size` at most, as in 10GB; 0: everything")
 			fs.Var(&cfg.mode, "mode",
 				"the `mode` of new files in DIR, as in 640 (default: 600, since values can be secret)")
 			fs.StringVar(&cfg.listen, "listen", "", "serve /metrics and /status at this `address`")
@@ -111,8 +111,7 @@ It runs until it is interrupted.
 				if cfg.childLog != "" {
 					return runChild(&cfg, e.errs)
 				}
-				return runFollower(ctx, &cfg,
-					slog.New(slog.NewTextHandler(e.errs, &slog.HandlerOptions{ReplaceAttr: redact.Attr})))
+				return runFollower(ctx, &cfg, redact.NewLog(e.errs, "text", slog.LevelInfo))
 			}
 		},
 	}
@@ -131,10 +130,8 @@ func (cfg *runConfig) validate() error {
 		return usageError("run: -keep-age and -keep-revs cannot be negative")
 	}
 
-	if cfg.report != "" {
-		if store.CheckPath(cfg.report) != nil || !strings.HasPrefix(cfg.report, reportDir) {
-			return usageError(fmt.Sprintf("run: -report: %q is not the path of a file below %s", cfg.report, reportDir))
-		}
+	if cfg.report != "" && (store.CheckPath(cfg.report) != nil || !strings.HasPrefix(cfg.report, reportDir)) {
+		return cli.Usagef("run: -report: %q is not the path of a file below %s", cfg.report, reportDir)
 	}
 
 	uri, err := client.ParseURI(cfg.addr)
@@ -142,12 +139,12 @@ func (cfg *runConfig) validate() error {
 	case err != nil:
 		return usageError("run: -a: " + err.Error())
 	case cfg.member && len(uri.Addrs) != 1:
-		return usageError(fmt.Sprintf("run: -member follows one node, which has this folder as -recover: -a has %d addresses",
-			len(uri.Addrs)))
+		return cli.Usagef("run: -member follows one node, which has this folder as -recover: -a has %d addresses",
+			len(uri.Addrs))
 	case cfg.member && cfg.report != "":
 		return usageError("run: -member reports by itself, so it does not go together with -report")
 	}
-	cfg.keep.Bytes, cfg.keep.Revs = int64(cfg.keepBytes), int64(cfg.keepRevs)
+	cfg.keep.Revs = int64(cfg.keepRevs)
 	return nil
 }
 
@@ -172,7 +169,7 @@ func (cfg *runConfig) setMemberDefaults(fs *flag.FlagSet) {
 		cfg.snapshotBytes = 16 << 20
 	}
 	if !given["keep-size"] {
-		cfg.keepBytes = 10 << 30
+		cfg.keep.Bytes = 10 << 30
 	}
 	cfg.newKeep = !given["keep-size"] && !given["keep-age"] && !given["keep-revs"]
 }
@@ -253,7 +250,6 @@ func (cfg *runConfig) reserveJournal(ctx context.Context) (release func() error,
 // until the context beside ends.
 func (f *follower) runWith(ctx, beside context.Context, cfg *runConfig, follow func(context.Context) error) error {
 	beside, cancel := context.WithCancel(beside)
-	defer cancel()
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,29 +29,27 @@ const (
 	treePace    = time.Second            // between two reports in the tree, if none is urgent
 )
 
-// isRoutine reports whether records have only the pulses of nodes and the reports of journals.
-func isRoutine(recs []*journal.Record) bool {
+// anyChange reports whether a change in the records meets a condition.
+func anyChange(recs []*journal.Record, meets func(*journal.Change) bool) bool {
 	for _, r := range recs {
-		for _, c := range r.Changes {
-			if !isRoutineFile(c.Path) {
-				return false
-			}
+		if slices.ContainsFunc(r.Changes, meets) {
+			return true
 		}
 	}
-	return true
+	return false
+}
+
+// isRoutine reports whether records have only the pulses of nodes and the reports of journals.
+func isRoutine(recs []*journal.Record) bool {
+	return !anyChange(recs, func(c *journal.Change) bool { return !isRoutineFile(c.Path) })
 }
 
 // isUrgent reports whether records have changes of members or recovery. The next step of such a
 // change can begin only when the tree reports that the records are on disk.
 func isUrgent(recs []*journal.Record) bool {
-	for _, r := range recs {
-		for _, c := range r.Changes {
-			if ctl.Contains(c.Path) && !isRoutineFile(c.Path) && !isSessionFile(c.Path) {
-				return true
-			}
-		}
-	}
-	return false
+	return anyChange(recs, func(c *journal.Change) bool {
+		return ctl.Contains(c.Path) && !isRoutineFile(c.Path) && !isSessionFile(c.Path)
+	})
 }
 
 // isSessionFile reports whether a file is a session, or says which files belong to one.
@@ -61,15 +60,10 @@ func isSessionFile(path string) bool {
 
 // onlyRenews reports whether records have only renewals of sessions, and routine changes.
 func onlyRenews(recs []*journal.Record) bool {
-	for _, r := range recs {
-		for _, c := range r.Changes {
-			renews := !c.Del && c.Writes > 1 && strings.HasPrefix(c.Path, ctl.Sessions+"/")
-			if !renews && !isRoutineFile(c.Path) {
-				return false
-			}
-		}
-	}
-	return true
+	return !anyChange(recs, func(c *journal.Change) bool {
+		renews := !c.Del && c.Writes > 1 && strings.HasPrefix(c.Path, ctl.Sessions+"/")
+		return !renews && !isRoutineFile(c.Path)
+	})
 }
 
 func isRoutineFile(path string) bool {
@@ -215,7 +209,7 @@ func (f *follower) reportSaved(ctx context.Context) {
 		case err == nil:
 			f.saved.setReported(rev, cluster)
 			f.saved.connected.Store(true)
-			f.state.setReported(rev)
+			f.state.update(func(h *health) { h.Reported = rev })
 			f.state.markWorking(reportComponent)
 		case ctx.Err() == nil:
 			f.log.Warn("cannot report what is on disk; trying again", "rev", rev, "err", err)

@@ -37,18 +37,31 @@ func measureDisk(a *journal.Archive) (disk, error) {
 	}
 
 	d := disk{size: int64(fs.Blocks) * int64(fs.Bsize), free: int64(fs.Bavail) * int64(fs.Bsize)}
-	var rev int64
+	var newest journal.Snapshot
 	if n := len(a.Snapshots); n > 0 {
-		d.snapshot, rev = a.Snapshots[n-1].Size, a.Snapshots[n-1].Rev
+		newest = a.Snapshots[n-1]
 	}
-
-	for _, s := range a.Segments {
-		if s.UpTo > rev {
-			d.changes += s.Size
-		}
-	}
+	d.snapshot, d.changes = newest.Size, changeBytesAfter(a, newest.Rev)
 	d.history = a.Bytes() - d.snapshot - d.changes
 	return d, nil
+}
+
+// readDisk opens the journal in a folder, and measures its disk.
+func readDisk(dir string) (a *journal.Archive, d disk, err error) {
+	if a, err = journal.Read(dir); err == nil {
+		d, err = measureDisk(a)
+	}
+	return a, d, err
+}
+
+// changeBytesAfter returns the size of the segments with changes after a revision.
+func changeBytesAfter(a *journal.Archive, rev int64) (n int64) {
+	for _, s := range a.Segments {
+		if s.UpTo > rev {
+			n += s.Size
+		}
+	}
+	return n
 }
 
 // needed returns the size of the files that the newest tree needs. The next snapshot is hardly
@@ -99,7 +112,7 @@ func (d disk) warning(member bool) error {
 	return nil
 }
 
-func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+func isFull(err error) bool { return isAny(err, syscall.ENOSPC, syscall.EDQUOT) }
 
 // checkRoom returns an error if a member's journal must not write n more bytes. It measures the
 // disk again after a second, or after a part of it was written.
@@ -108,17 +121,14 @@ func (w *writer) checkRoom(n int) error {
 		return nil
 	}
 	if w.written += int64(n); time.Since(w.measured) >= time.Second || w.written > w.disk.size/64 {
-		a, err := journal.Read(w.dir)
+		_, d, err := readDisk(w.dir)
 		if errors.Is(err, journal.ErrNotJournal) {
 			return nil // CheckFiles reports that
 		}
 		if err != nil {
 			return err
 		}
-		if w.disk, err = measureDisk(a); err != nil {
-			return err
-		}
-		w.measured, w.written = time.Now(), int64(n)
+		w.disk, w.measured, w.written = d, time.Now(), int64(n)
 	}
 
 	if w.disk.mayAdd(w.written) {
@@ -136,12 +146,7 @@ func (f *follower) makeRoom(ctx context.Context, n int64, full bool) (bool, erro
 	f.tidying.Lock()
 	defer f.tidying.Unlock()
 	splitErr := f.j.Split() // otherwise the segment that is being written could not be removed
-	a, err := journal.Read(f.dir)
-	if err != nil {
-		return false, err
-	}
-
-	d, err := measureDisk(a)
+	a, d, err := readDisk(f.dir)
 	if err != nil {
 		return false, err
 	}
@@ -177,10 +182,6 @@ func (f *follower) treeFits(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	a, err := journal.Read(f.dir)
-	if err != nil {
-		return false
-	}
-	d, err := measureDisk(a)
+	_, d, err := readDisk(f.dir)
 	return err == nil && s.Bytes+s.Bytes/8+d.size/64 <= d.free
 }

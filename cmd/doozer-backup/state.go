@@ -35,26 +35,16 @@ func newState(report string) *state {
 	return s
 }
 
+// update changes the health under the lock.
+func (s *state) update(change func(h *health)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.now)
+}
+
 // setCluster sets the cluster that the journal follows, and the journal's last revision.
 func (s *state) setCluster(name, id string, durable int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.now.Cluster, s.now.ID, s.now.Durable = name, id, durable
-}
-
-// setJournal sets the id of a member's journal.
-func (s *state) setJournal(id string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.now.Journal = id
-	s.m.addJournal(id, s)
-}
-
-// setReported sets the revision that the cluster knows to be on disk here.
-func (s *state) setReported(rev int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.now.Reported = rev
+	s.update(func(h *health) { h.Cluster, h.ID, h.Durable = name, id, durable })
 }
 
 // health is the content of status.json.
@@ -90,20 +80,9 @@ func (s *state) setDurable(rev int64, recs []*journal.Record) {
 	if s.report == "" {
 		return
 	}
-	s.wanted = s.wanted || recs == nil || hasUserChanges(recs)
+	ofUser := func(c *journal.Change) bool { return !ctl.Contains(c.Path) }
+	s.wanted = s.wanted || recs == nil || anyChange(recs, ofUser)
 	wakeReader(s.changed)
-}
-
-// hasUserChanges reports whether any of the changes is outside of /ctl.
-func hasUserChanges(recs []*journal.Record) bool {
-	for _, r := range recs {
-		for _, c := range r.Changes {
-			if !ctl.Contains(c.Path) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // toReport returns the durable revision, and whether a client may wait for it.
@@ -162,10 +141,8 @@ func (s *state) addSnapshot(h *journal.Head) {
 }
 
 // setNewestSnapshot sets the newest snapshot.
-func (s *state) setNewestSnapshot(h *journal.Head) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.now.Snapshot, s.now.SnapshotTime = h.Rev, time.Unix(0, h.Time).UTC()
+func (s *state) setNewestSnapshot(head *journal.Head) {
+	s.update(func(h *health) { h.Snapshot, h.SnapshotTime = head.Rev, time.Unix(0, head.Time).UTC() })
 }
 
 // readArchive sets the newest snapshot and the gaps from a folder's content, which may be nil.
@@ -190,9 +167,7 @@ func (s *state) gapsIn(a *journal.Archive) {
 			gaps++
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.now.JournalGaps = gaps
+	s.update(func(h *health) { h.JournalGaps = gaps })
 }
 
 // addGap reports that changes are missing before the next stretch.

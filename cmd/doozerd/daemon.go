@@ -59,17 +59,17 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		d.names = &nameService{opt.names, opt.tls, cfg.Cluster, log}
 		cfg.Locate = d.names.locateCluster
 	}
+	childEnv := childEnvironment(journalHeap)
 	if cfg.Recover != "" {
 		d.journal = &ownJournal{dir: cfg.Recover}
 		go d.journal.follow(life) // nothing waits for its end, because the disk may hang
 		cfg.OwnJournal = d.journal.state
-		cfg.OldFiles = pastfiles.NewReader(cfg.Recover, findBackup, childEnvironment(os.Environ(), journalHeap),
-			children)
+		cfg.OldFiles = pastfiles.NewReader(cfg.Recover, findBackup, childEnv, children)
 	}
 
 	d.page = openPage(begun, opt, cfg)
 	defer d.page.close()
-	writer, err := startJournal(opt, journalHeap, d.journal, log, d.nodeWaits)
+	writer, err := d.startJournal(opt, childEnv)
 	if err != nil {
 		return err
 	}

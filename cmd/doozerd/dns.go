@@ -16,15 +16,6 @@ type dnsOptions struct {
 	open bool // it answers even if reads take a secret or a certificate
 }
 
-// check returns an error for a wrong setting, also if Addr is empty.
-func (o *dnsOptions) check() error {
-	cfg := o.Config
-	if cfg.Addr == "" {
-		cfg.Addr = ":0"
-	}
-	return cfg.Check()
-}
-
 var errDNSNeedsNoSecret = errors.New("-dns: clients of DNS show neither secret nor certificate, and reads take one here. " +
 	"Name the user whose rights apply with -dns-user, or add -dns-open if everyone who reaches this address may see all services")
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -100,16 +101,16 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 // addLimitFlags adds the flags for times and sizes.
 func (opt *options) addLimitFlags(fs *flag.FlagSet) {
 	cfg := &opt.peer
-	fs.Var((*positiveTime)(withDefault(&cfg.Timeout, 60*time.Second)), "timeout",
+	fs.Var(timeFlag{withDefault(&cfg.Timeout, 60*time.Second), false}, "timeout",
 		"remove a member that has been silent for this `time`. Another node can take its slot")
-	fs.Var((*positiveTime)(withDefault(&cfg.Fill, 70*time.Millisecond)), "fill",
+	fs.Var(timeFlag{withDefault(&cfg.Fill, 70*time.Millisecond), false}, "fill",
 		"how long a member can be silent before writes continue without it, a `time`")
 	fs.StringVar((*string)(&cfg.Prefer), "prefer", "",
 		"what stays quick if members are far apart: writes, which then do not wait for the farthest ones, or reads, which every member then answers from its memory. "+
 			"All nodes need the same `choice` (default: writes, or reads if -fill is above its default)")
-	fs.Var((*positiveTime)(withDefault(&cfg.Pulse, time.Second)), "pulse",
+	fs.Var(timeFlag{withDefault(&cfg.Pulse, time.Second), false}, "pulse",
 		"the `time` between two heartbeats that the node writes to the tree")
-	fs.Var((*timeOrZero)(withDefault(&cfg.Drain, 10*time.Second)), "drain",
+	fs.Var(timeFlag{withDefault(&cfg.Drain, 10*time.Second), true}, "drain",
 		"when asked to end, wait up to this `time` until other nodes have taken over, and longer while one copies the tree; 0: end at once")
 	fs.Var((*quantity.Int)(withDefault(&cfg.History, 360_000)), "hist",
 		"the `number` of changes to keep, for watches and reads of the past")
@@ -180,11 +181,12 @@ func (opt *options) validate() error {
 		!slices.ContainsFunc(cfg.Attach, func(addr string) bool { return addr != cfg.Addr }):
 		return fmt.Errorf("-a: %.100s is the address of this very node (-l): name another one of the cluster, or leave it out to begin a new one",
 			cfg.Addr)
+	case opt.tls == secure.Files{} && cfg.ClientKeys:
+		return errors.New("-tlsclients: it takes -tlscert, -tlskey and -tlsca")
+	case opt.tls != secure.Files{} && (opt.tls.Cert == "" || opt.tls.Key == "" || opt.tls.CA == ""):
+		return errors.New("-tlscert, -tlskey and -tlsca go together: give all three")
 	}
 
-	if err := opt.checkTLS(); err != nil {
-		return err
-	}
 	if !opt.given["b"] {
 		opt.names = os.Getenv("DOOZER_BOOT_URI")
 	}
@@ -194,16 +196,17 @@ func (opt *options) validate() error {
 		}
 	}
 
-	if err := opt.checkRecover(); err != nil {
-		return err
+	switch {
+	case cfg.Recover == "":
+	case len(cfg.Attach) > 0 && cfg.Members == 0:
+		return errors.New("-recover: with -a it needs -members, too: without that the node can only join a cluster that lives")
+	case opt.names != "" && len(cfg.Attach) == 0:
+		return errors.New("-recover: give the addresses of all nodes with -a: the name service of -b may be lost at the same time")
 	}
-	if err := opt.placePage(); err != nil {
-		return err
-	}
-	if err := opt.dns.check(); err != nil {
-		return err
-	}
-	return cfg.Check()
+
+	dns := opt.dns.Config
+	dns.Addr = cmp.Or(dns.Addr, ":0") // its other settings are checked without -dns, too
+	return cmp.Or(opt.placePage(), dns.Check(), cfg.Check())
 }
 
 // placePage sets the page's address from -w, or else from the host of -l.
@@ -226,39 +229,24 @@ func (opt *options) placePage() error {
 	return nil
 }
 
-// positiveTime is a flag with a time above 0: a plain number of seconds, or with units.
-type positiveTime time.Duration
-
-func (f *positiveTime) String() string { return time.Duration(*f).String() }
-
-// Set reads the time.
-func (f *positiveTime) Set(text string) error {
-	d, err := quantity.ParseSeconds(text)
-	switch {
-	case err != nil:
-		return err
-	case d <= 0:
-		return fmt.Errorf("%.40q is not above zero, as in 90 or 500ms", text)
-	}
-	*f = positiveTime(d)
-	return nil
+// timeFlag is a flag with a time: a plain number of seconds, or with units.
+type timeFlag struct {
+	*time.Duration
+	mayBeZero bool
 }
 
-// timeOrZero is like positiveTime, but can be 0.
-type timeOrZero time.Duration
-
-func (f *timeOrZero) String() string { return time.Duration(*f).String() }
-
 // Set reads the time.
-func (f *timeOrZero) Set(text string) error {
+func (f timeFlag) Set(text string) error {
 	d, err := quantity.ParseSeconds(text)
 	switch {
 	case err != nil:
 		return err
+	case d <= 0 && !f.mayBeZero:
+		return fmt.Errorf("%.40q is not above zero, as in 90 or 500ms", text)
 	case d < 0:
 		return fmt.Errorf("%.40q is below zero: write 0 or more, as in 90 or 500ms", text)
 	}
-	*f = timeOrZero(d)
+	*f.Duration = d
 	return nil
 }
 
@@ -309,18 +297,6 @@ func (l *list) Set(text string) error {
 	return nil
 }
 
-// checkTLS returns an error if the settings of TLS are incomplete.
-func (opt *options) checkTLS() error {
-	files := opt.tls
-	switch {
-	case files == secure.Files{} && opt.peer.ClientKeys:
-		return errors.New("-tlsclients: it takes -tlscert, -tlskey and -tlsca")
-	case files != secure.Files{} && (files.Cert == "" || files.Key == "" || files.CA == ""):
-		return errors.New("-tlscert, -tlskey and -tlsca go together: give all three")
-	}
-	return nil
-}
-
 // openKeys reads the files of the TLS flags. It returns nil if there are none.
 func (opt *options) openKeys() (*secure.Keys, error) {
 	if opt.tls == (secure.Files{}) {
@@ -331,17 +307,4 @@ func (opt *options) openKeys() (*secure.Keys, error) {
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
 	return keys, nil
-}
-
-// checkRecover returns an error if -recover contradicts another flag.
-func (opt *options) checkRecover() error {
-	cfg := &opt.peer
-	switch {
-	case cfg.Recover == "":
-	case len(cfg.Attach) > 0 && cfg.Members == 0:
-		return errors.New("-recover: with -a it needs -members, too: without that the node can only join a cluster that lives")
-	case opt.names != "" && len(cfg.Attach) == 0:
-		return errors.New("-recover: give the addresses of all nodes with -a: the name service of -b may be lost at the same time")
-	}
-	return nil
 }

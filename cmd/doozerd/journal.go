@@ -40,56 +40,43 @@ type journalWriter struct {
 	log      *slog.Logger
 	state    *ownJournal
 
-	node    *childlink.Node // nil: the daemon starts no child
-	args    []string        // of the child
-	heap    int64           // the limit of the child
-	program string
-	settled context.Context // ends when the node need not wait for the child any longer
-	settle  context.CancelFunc
-	waits   func(why string)
+	node      *childlink.Node // nil: the daemon starts no child
+	args, env []string        // of the child
+	program   string
+	settled   context.Context // ends when the node need not wait for the child any longer
+	settle    context.CancelFunc
+	waits     func(why string)
 
 	ending  context.Context // ends with the node
 	end     context.CancelFunc
 	running sync.WaitGroup
 }
 
-// startJournal begins to write the journal of a node, with a program that has a heap of this size
-// at most. It calls waits with the reason for which the node has to wait for that.
-func startJournal(
-	opt *options,
-	heap int64,
-	state *ownJournal,
-	log *slog.Logger,
-	waits func(why string),
-) (*journalWriter, error) {
-	cfg := &opt.peer
-	w := &journalWriter{log: log, state: state, waits: waits}
-	w.settled, w.settle = context.WithCancel(context.Background())
+// startJournal begins to write the journal of the node, with a program that has this environment.
+func (d *daemon) startJournal(opt *options, env []string) (w *journalWriter, err error) {
+	dir := d.cfg.Recover
+	w = &journalWriter{log: d.cfg.Log, state: d.journal, waits: d.nodeWaits, env: env}
 	w.ending, w.end = context.WithCancel(context.Background())
-	if cfg.Recover == "" {
-		w.settle()
+	if dir == "" {
 		return w, nil
 	}
 	if opt.socket != "" {
-		w.settle()
-		var err error
 		w.listener, err = listenPrivate(opt.socket)
 		return w, err
 	}
 
-	program, err := findBackup()
-	if err != nil {
-		w.settle()
-		state.setFailure(err.Error())
-		if !journal.InUse(cfg.Recover) { // else the missing program is not needed
-			log.Error("cannot write the journal", "dir", cfg.Recover, "err", err)
+	if w.program, err = findBackup(); err != nil {
+		w.state.setFailure(err.Error())
+		if !journal.InUse(dir) { // else the missing program is not needed
+			w.log.Error("cannot write the journal", "dir", dir, "err", err)
 		}
 		return w, nil
 	}
 
-	w.program, w.heap, w.node = program, heap, childlink.Listen(w.hear)
+	w.settled, w.settle = context.WithCancel(context.Background())
+	w.node = childlink.Listen(w.hear)
 	w.listener = w.node
-	w.args = []string{"run", "-member", "-d", cfg.Recover, "-child", opt.level.String() + "," + opt.logFormat}
+	w.args = []string{"run", "-member", "-d", dir, "-child", opt.level.String() + "," + opt.logFormat}
 	w.running.Go(w.keepChild)
 	return w, nil
 }
@@ -131,7 +118,11 @@ func (w *journalWriter) hear(state childlink.State, why string) {
 }
 
 // await returns when the journal has everything that the node before this one has sent to it.
-func (w *journalWriter) await(ctx context.Context) { wait.ForChange(ctx, w.settled.Done(), 0) }
+func (w *journalWriter) await(ctx context.Context) {
+	if w.node != nil {
+		wait.ForChange(ctx, w.settled.Done(), 0)
+	}
+}
 
 // stop returns when the child has written everything that it got from the node, which has ended.
 func (w *journalWriter) stop() {
@@ -187,13 +178,13 @@ func (w *journalWriter) runChild() error {
 
 	cmd := exec.Command(w.program, w.args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = inherited, os.Stderr, os.Stderr // a container may have no /dev/null
-	cmd.Env, cmd.ExtraFiles = childEnvironment(os.Environ(), w.heap), []*os.File{inherited}
+	cmd.Env, cmd.ExtraFiles = w.env, []*os.File{inherited}
 	err = children.Start(cmd)
 	inherited.Close()
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(w.ending, link.Close)()
+	defer context.AfterFunc(w.ending, func() { link.Close() })()
 
 	err = children.Wait(cmd)
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && exit.ExitCode() == cli.ExitUsage {
@@ -204,8 +195,8 @@ func (w *journalWriter) runChild() error {
 
 // childEnvironment returns the environment without the variables that are for the node alone: its
 // secrets, its service manager, and the limit of its heap. The child has a limit of its own.
-func childEnvironment(all []string, heap int64) []string {
-	own := slices.DeleteFunc(slices.Clone(all), func(variable string) bool {
+func childEnvironment(heap int64) []string {
+	own := slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		name, _, _ := strings.Cut(variable, "=")
 		return strings.HasPrefix(name, "DOOZER") || strings.HasPrefix(name, "WATCHDOG_") || name == "NOTIFY_SOCKET" ||
 			name == goLimit

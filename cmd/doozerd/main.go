@@ -59,7 +59,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 	level := new(slog.LevelVar)
 	level.Set(opt.level)
-	log := newLog(stderr, opt.logFormat, level)
+	log := redact.NewLog(stderr, opt.logFormat, level)
 	secure.CheckKeyFiles(secrets.WarnOfOpenKeys(func(text string) { log.Warn(text) }))
 	for _, s := range opt.empty {
 		log.Warn("a setting has no value, and does not count", "setting", s.Flag, "at", s.From)
@@ -99,15 +99,6 @@ func reportCheck(stdout, stderr io.Writer, err error) int {
 	}
 	fmt.Fprintln(stdout, "ok")
 	return 0
-}
-
-// newLog returns a log in the format of -logformat.
-func newLog(w io.Writer, format string, level slog.Leveler) *slog.Logger {
-	opts := &slog.HandlerOptions{Level: level, ReplaceAttr: redact.Attr}
-	if format == "json" {
-		return slog.New(slog.NewJSONHandler(w, opts))
-	}
-	return slog.New(slog.NewTextHandler(w, opts))
 }
 
 // reportFailure prints an error, and returns the exit status.

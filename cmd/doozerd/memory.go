@@ -126,11 +126,8 @@ func (opt *options) fitMemory(cfg *peer.Config, limits []memoryLimit) (chosen []
 	}
 
 	return []any{
-		"max_bytes",
-		humanize.Bytes(uint64(r.tree)),
-		"memory",
-		humanize.Bytes(uint64(r.limit.Bytes)),
-		"by",
-		r.limit.Source,
+		"max_bytes", humanize.Bytes(uint64(r.tree)),
+		"memory", humanize.Bytes(uint64(r.limit.Bytes)),
+		"by", r.limit.Source,
 	}, r.journal
 }

@@ -19,22 +19,17 @@ type memoryLimit struct {
 
 // memoryLimits returns the limits that Linux reports in files below root. Without these files, no
 // limit is known.
-func memoryLimits(root fs.FS) []memoryLimit {
-	list := append(machineMemory(root), processLimits(root)...)
+func memoryLimits(root fs.FS) (list []memoryLimit) {
+	for _, fields := range fileLines(root, "proc/meminfo") {
+		if kilobytes, ok := parseField(fields, 1); ok && fields[0] == "MemTotal:" {
+			list = append(list, memoryLimit{kilobytes << 10, "the machine's memory", true})
+		}
+	}
+	list = append(list, processLimits(root)...)
 	for _, g := range findCgroups(root) {
 		list = append(list, g.limits(root)...)
 	}
 	return list
-}
-
-// machineMemory returns the memory of the machine.
-func machineMemory(root fs.FS) []memoryLimit {
-	for _, fields := range fileLines(root, "proc/meminfo") {
-		if kilobytes, ok := parseField(fields, 1); ok && fields[0] == "MemTotal:" {
-			return []memoryLimit{{kilobytes << 10, "the machine's memory", true}}
-		}
-	}
-	return nil
 }
 
 // heapPiece is the address space that Go reserves at a time for its heap, on 64-bit machines.

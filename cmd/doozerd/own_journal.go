@@ -65,11 +65,8 @@ func (j *ownJournal) explainWait(whom string) string {
 
 // follow reads the state each second until ctx ends. It can hang longer than that.
 func (j *ownJournal) follow(ctx context.Context) {
-	for {
+	for more := true; more; more = wait.Sleep(ctx, time.Second) {
 		j.latest.Store(&journalReading{time.Now(), readOwnJournal(j.dir)})
-		if !wait.Sleep(ctx, time.Second) {
-			return
-		}
 	}
 }
 

@@ -36,9 +36,6 @@ type Child struct {
 // Inherit returns the link that this process got from its node. Only one call may succeed.
 func Inherit() (*Child, error) {
 	f := os.NewFile(inheritedFile, "child link")
-	if f == nil {
-		return nil, errors.New("there is no link to a node")
-	}
 	unix.CloseOnExec(inheritedFile)
 	conn, err := connOf(f)
 	if err != nil {

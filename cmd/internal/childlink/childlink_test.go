@@ -12,7 +12,7 @@ import (
 )
 
 // open returns the two ends of a new link. The child is a part of this process.
-func open(t *testing.T, n *Node) (*Link, *Child) {
+func open(t *testing.T, n *Node) (io.Closer, *Child) {
 	t.Helper()
 	link, inherited, err := n.Open()
 	assert.Equal(t, nil, err)

@@ -2,10 +2,10 @@ package childlink
 
 import (
 	"bytes"
-	"errors"
+	"context"
+	"io"
 	"net"
 	"os"
-	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -13,26 +13,22 @@ import (
 // Node is the end of the node. It is the net.Listener for the connections of its child, also of one
 // that replaces an earlier child.
 type Node struct {
-	said func(State, string) // see Listen
-
-	mu       sync.Mutex
-	waiting  net.Conn      // the latest connection that Accept has not returned; nil: none
-	accepted chan struct{} // cap 1: waiting was set
-	closed   chan struct{}
-	once     sync.Once
+	said    func(State, string) // see Listen
+	waiting chan net.Conn       // cap 1: the latest connection that Accept has not returned
+	open    context.Context     // ends with Close
+	end     context.CancelFunc
 }
 
 // Listen returns a Node. It calls said with each message of a child.
 func Listen(said func(state State, why string)) *Node {
-	return &Node{said: said, accepted: make(chan struct{}, 1), closed: make(chan struct{})}
+	open, end := context.WithCancel(context.Background())
+	return &Node{said, make(chan net.Conn, 1), open, end}
 }
 
-// Link is the node's end of the link to one child.
-type Link struct{ conn *net.UnixConn }
-
 // Open returns a new link, and the file that the child has to inherit as the first one after its
-// standard streams. The caller closes the file when the child has it.
-func (n *Node) Open() (*Link, *os.File, error) {
+// standard streams. The caller closes the file when the child has it. The end of the link tells
+// the child that its node is gone.
+func (n *Node) Open() (io.Closer, *os.File, error) {
 	mine, theirs, err := newPair()
 	if err != nil {
 		return nil, nil, err
@@ -43,11 +39,8 @@ func (n *Node) Open() (*Link, *os.File, error) {
 		return nil, nil, err
 	}
 	go n.receive(conn)
-	return &Link{conn}, theirs, nil
+	return conn, theirs, nil
 }
-
-// Close tells the child that its node is gone.
-func (l *Link) Close() { l.conn.Close() }
 
 // receive takes the connections and messages of one child.
 func (n *Node) receive(link *net.UnixConn) {
@@ -98,51 +91,38 @@ func connIn(rights []byte) net.Conn {
 
 // offer makes a connection the next one that Accept returns. The child has given up an earlier one.
 func (n *Node) offer(conn net.Conn) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.waiting != nil {
-		n.waiting.Close()
-	}
-	n.waiting = conn
-	select {
-	case <-n.closed:
-		conn.Close()
-	case n.accepted <- struct{}{}:
-	default:
+	for {
+		select {
+		case earlier := <-n.waiting:
+			earlier.Close()
+		case n.waiting <- conn:
+			if n.open.Err() != nil {
+				n.Close() // again, for this connection
+			}
+			return
+		}
 	}
 }
 
 // Accept implements net.Listener.
 func (n *Node) Accept() (net.Conn, error) {
-	for {
-		select {
-		case <-n.accepted:
-		case <-n.closed:
-			return nil, net.ErrClosed
-		}
-		n.mu.Lock()
-		conn := n.waiting
-		n.waiting = nil
-		n.mu.Unlock()
-		if conn != nil {
-			return conn, nil
-		}
+	select {
+	case conn := <-n.waiting:
+		return conn, nil
+	case <-n.open.Done():
+		return nil, net.ErrClosed
 	}
 }
 
 // Close implements net.Listener. It leaves the links open.
 func (n *Node) Close() error {
-	err := errors.New("the listener is closed already")
-	n.once.Do(func() {
-		close(n.closed)
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		if n.waiting != nil {
-			n.waiting.Close()
-		}
-		err = nil
-	})
-	return err
+	n.end()
+	select {
+	case conn := <-n.waiting:
+		conn.Close()
+	default:
+	}
+	return nil
 }
 
 // Addr implements net.Listener.

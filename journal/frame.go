@@ -229,15 +229,16 @@ func (s *scanner) peek(n int) ([]byte, error) {
 	return b[:min(n, len(b))], nil
 }
 
-// fill reads more bytes.
+// fill reads more bytes. It begins with few, since many readers want only the head.
 func (s *scanner) fill() error {
-	if s.head > 0 && (s.head == len(s.buf) || cap(s.buf)-len(s.buf) < readBytes) {
+	size := int(min(readBytes, blockBytes+s.at+int64(len(s.buf)-s.head)))
+	if s.head > 0 && (s.head == len(s.buf) || cap(s.buf)-len(s.buf) < size) {
 		s.buf = s.buf[:copy(s.buf, s.buf[s.head:])]
 		s.head = 0
 	}
 
-	s.buf = slices.Grow(s.buf, readBytes)
-	n, err := s.r.Read(s.buf[len(s.buf) : len(s.buf)+readBytes])
+	s.buf = slices.Grow(s.buf, size)
+	n, err := s.r.Read(s.buf[len(s.buf) : len(s.buf)+size])
 	s.buf = s.buf[:len(s.buf)+n]
 	if errors.Is(err, io.EOF) {
 		s.eof = true

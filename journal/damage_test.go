@@ -20,7 +20,7 @@ type committed struct {
 
 func commit(t *testing.T, n int) *committed {
 	t.Helper()
-	c := &committed{dir: t.TempDir(), ends: []int64{0}}
+	c := &committed{dir: memoryDir(t), ends: []int64{0}}
 	j := based(t, c.dir, Config{})
 	for i := 1; i <= n; i++ {
 		put(t, j, i, i+1, 1)
@@ -63,6 +63,7 @@ func TestCutAnywhere(t *testing.T) {
 		assert.Equal(t, revisions(14), revs, size)
 		assert.Equal(t, 0, len(damage)+len(gaps), size)
 		sound(t, dir)
+		assert.Equal(t, nil, os.RemoveAll(dir))
 	}
 }
 
@@ -126,6 +127,7 @@ func TestFlipAnywhere(t *testing.T) {
 		assert.Equal(t, revisions(11), revs, at)
 		assert.Equal(t, 0, len(damage)+len(gaps), at)
 		sound(t, dir)
+		assert.Equal(t, nil, os.RemoveAll(dir))
 	}
 }
 
@@ -147,7 +149,7 @@ func damageIn(t *testing.T, dir string) (found []*Damage) {
 // on, stay available.
 func TestFlipInTheMiddle(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir := memoryDir(t)
 	j := based(t, dir, Config{SegmentBytes: 150})
 	put(t, j, 1, 31, 1)
 	saveModel(t, dir, 25)
@@ -193,7 +195,7 @@ func TestFlipInTheMiddle(t *testing.T) {
 
 // A snapshot that is damaged or cut anywhere is not used. An older one takes its place.
 func TestDamagedSnapshot(t *testing.T) {
-	dir := t.TempDir()
+	dir := memoryDir(t)
 	j := based(t, dir, Config{})
 	put(t, j, 1, 31, 1)
 	saveModel(t, dir, 20)

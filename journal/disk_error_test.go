@@ -62,7 +62,7 @@ func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	for room := range 3000 {
 		d := &disk{room: room, noCut: room%2 == 0}
-		dir := t.TempDir()
+		dir := memoryDir(t)
 		j := based(t, dir, Config{SegmentBytes: 250, create: d.create})
 		durable := 0
 		var err error
@@ -79,7 +79,7 @@ func TestDiskFull(t *testing.T) {
 		assert.T(t, errors.Is(err, syscall.ENOSPC), err)
 		assert.T(t, errors.Is(j.Commit(), syscall.ENOSPC))
 		assert.Equal(t, revision(durable), j.Rev())
-		revs, _, gaps := contents(t, copyOf(t, dir))
+		revs, _, gaps := contents(t, dir)
 		assert.Equal(t, fmt.Sprint(revisions(durable)), fmt.Sprint(revs[:durable]), room)
 		assert.Equal(t, 0, len(gaps))
 
@@ -91,6 +91,7 @@ func TestDiskFull(t *testing.T) {
 		assert.Equal(t, revisions(10), revs, room)
 		assert.Equal(t, 0, len(damage)+len(gaps), room)
 		sound(t, dir)
+		assert.Equal(t, nil, os.RemoveAll(dir))
 	}
 	t.Fatal("the disk was always full")
 }

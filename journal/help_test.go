@@ -175,11 +175,23 @@ func mustWrite(t *testing.T, path string, b []byte) {
 	assert.Equal(t, nil, os.WriteFile(path, b, 0o600))
 }
 
-// copyOf copies a folder's files into a new folder.
+// memoryDir is t.TempDir in memory, if the system has a place for that. It is for tests that write
+// thousands of files, and need no disk because they simulate its faults.
+func memoryDir(t *testing.T) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("/dev/shm", "journal-test-")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() { assert.Equal(t, nil, os.RemoveAll(dir)) })
+	return dir
+}
+
+// copyOf copies a folder's files into a new folder. A test that makes many copies removes them
+// early, since a container has little room in /dev/shm.
 func copyOf(t *testing.T, dir string) string {
 	t.Helper()
-	to, err := os.MkdirTemp(t.TempDir(), "")
-	assert.Equal(t, nil, err)
+	to := memoryDir(t)
 	paths, err := filepath.Glob(filepath.Join(dir, "*"))
 	assert.Equal(t, nil, err)
 	for _, path := range paths {

@@ -377,7 +377,7 @@ func runWorld(t *testing.T, seed uint64, power bool, readers int, alarms map[str
 	base := &cluster{
 		t:      t,
 		r:      rand.New(rand.NewPCG(seed, 77)),
-		dir:    t.TempDir(),
+		dir:    memoryDir(t),
 		synced: map[string]int64{},
 		have:   map[int64]bool{},
 	}

@@ -270,7 +270,7 @@ func newWorld(t *testing.T, seed uint64) *cluster {
 	w := &cluster{
 		t:      t,
 		r:      rand.New(rand.NewPCG(seed, 1)),
-		dir:    t.TempDir(),
+		dir:    memoryDir(t),
 		synced: map[string]int64{},
 		have:   map[int64]bool{},
 	}

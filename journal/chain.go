@@ -12,7 +12,8 @@ import (
 	"github.com/ha/doozer/internal/fsync"
 )
 
-// chain knows the files that the newest tree needs: a snapshot, and the segments after it.
+// chain knows the files that the newest tree needs: a snapshot, and the segments after it. From
+// Begin until Keep, it has all segments since Begin.
 type chain struct {
 	parts    []part
 	snapshot int64     // the revision of the newest snapshot that was seen in the folder

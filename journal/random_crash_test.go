@@ -306,10 +306,10 @@ func (w *killedCluster) step2(power bool) (what string) {
 	case op < 17:
 		what = "withdraw"
 		if w.provisional {
-			if w.r.IntN(3) == 0 && len(w.j.provisionalPaths) > 0 { // killed within
-				n := w.r.IntN(len(w.j.provisionalPaths))
-				for _, p := range w.j.provisionalPaths[:n] {
-					os.Remove(p)
+			if w.r.IntN(3) == 0 && len(w.j.chain.parts) > 0 { // killed within
+				n := w.r.IntN(len(w.j.chain.parts))
+				for _, p := range w.j.chain.parts[:n] {
+					os.Remove(p.path)
 				}
 				w.tripped = w.tripped || n > 0
 				panic(killed{})

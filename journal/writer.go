@@ -55,17 +55,16 @@ type Journal struct {
 	cfg  Config
 	lock *flock.Flock
 
-	head             Head  // of the next segment; beginSegment sets the rest
-	next             int64 // the number of the next segment
-	file             file  // nil if the next Commit has to begin a segment
-	path             string
-	seq              int64
-	version          uint32
-	size             int64    // the durable part of file
-	headOnly         bool     // file has no record yet
-	rotateNext       bool     // the next Commit has to begin a new segment
-	provisional      bool     // neither Keep nor Withdraw was called since Begin
-	provisionalPaths []string // the segments since Begin
+	head        Head  // of the next segment; beginSegment sets the rest
+	next        int64 // the number of the next segment
+	file        file  // nil if the next Commit has to begin a segment
+	path        string
+	seq         int64
+	version     uint32
+	size        int64 // the durable part of file
+	headOnly    bool  // file has no record yet
+	rotateNext  bool  // the next Commit has to begin a new segment
+	provisional bool  // neither Keep nor Withdraw was called since Begin
 
 	last     int64 // the revision of the last durable record, or of Begin
 	lastTime int64 // the time of that record; 0 if unknown
@@ -230,7 +229,12 @@ func (j *Journal) saveMark() {
 	if j.provisional {
 		return // Withdraw may still remove it
 	}
-	if err := j.mark.advance(j.dir, j.last, time.Now()); err != nil {
+	j.warnOfMark(j.mark.advance(j.dir, j.last, time.Now()))
+}
+
+// warnOfMark logs an error of the durable mark, if any. The journal works without the mark.
+func (j *Journal) warnOfMark(err error) {
+	if err != nil {
 		j.cfg.Log.Warn("cannot note what is durable", "err", err)
 	}
 }
@@ -239,9 +243,7 @@ func (j *Journal) saveMark() {
 func (j *Journal) Close() error {
 	j.closeSegment()
 	j.syncer.Close()
-	if err := j.mark.saveFile(j.dir); err != nil {
-		j.cfg.Log.Warn("cannot note what is durable", "err", err)
-	}
+	j.warnOfMark(j.mark.saveFile(j.dir))
 	return j.lock.Unlock()
 }
 
@@ -258,12 +260,10 @@ func (j *Journal) Begin(name, id string, rev int64) error {
 	}
 
 	j.mark.dirty = j.mark.rev > 0 // somebody may have removed the file with the others
-	if err := j.mark.saveFile(j.dir); err != nil {
-		j.cfg.Log.Warn("cannot note what is durable", "err", err)
-	}
+	j.warnOfMark(j.mark.saveFile(j.dir))
 
 	j.closeSegment()
-	j.pending, j.bytes, j.provisional, j.provisionalPaths = nil, 0, true, nil
+	j.pending, j.bytes, j.provisional = nil, 0, true
 	j.head = Head{Version: formatVersion, Cluster: name, Id: id, Gap: true}
 	j.last, j.lastTime = rev, 0
 	j.chain = chain{}
@@ -271,7 +271,7 @@ func (j *Journal) Begin(name, id string, rev int64) error {
 }
 
 // Keep confirms the last Begin, after its snapshot was saved.
-func (j *Journal) Keep() { j.provisional, j.provisionalPaths = false, nil }
+func (j *Journal) Keep() { j.provisional = false }
 
 // Withdraw reverts a Begin without Keep, and removes the segments since then, which are useless
 // without the snapshot. After that Begin must be called again.
@@ -282,8 +282,8 @@ func (j *Journal) Withdraw() error {
 	j.closeSegment()
 	j.pending, j.bytes, j.last = nil, 0, 0
 	var err error
-	for _, path := range slices.Backward(j.provisionalPaths) { // the segment that records the gap is removed last
-		err = errors.Join(err, os.Remove(path))
+	for _, p := range slices.Backward(j.chain.parts) { // the segment that records the gap is removed last
+		err = errors.Join(err, os.Remove(p.path))
 	}
 	j.Keep()
 	return errors.Join(err, syncDir(j.dir))
@@ -329,9 +329,6 @@ func (j *Journal) beginSegment(version uint32) error {
 	j.file, j.path, j.seq, j.version, j.size, j.headOnly, j.rotateNext = f, path, seq, version, int64(len(b)), true,
 		false
 	j.chain.add(path, j.last)
-	if j.provisional {
-		j.provisionalPaths = append(j.provisionalPaths, path)
-	}
 	return nil
 }
 
@@ -380,11 +377,9 @@ func cannotSync(err error) bool {
 func (j *Journal) abandonSegment() {
 	var err error
 	if j.headOnly {
-		err = os.Remove(j.path)
-		j.chain.remove(j.path)
-		j.provisionalPaths = slices.DeleteFunc(j.provisionalPaths, func(path string) bool {
-			return err == nil && path == j.path
-		})
+		if err = os.Remove(j.path); err == nil || !j.provisional { // otherwise Withdraw has to remove it
+			j.chain.remove(j.path)
+		}
 	} else {
 		err = j.file.Truncate(j.size)
 	}

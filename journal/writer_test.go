@@ -26,7 +26,7 @@ func TestWithdrawInterrupted(t *testing.T) {
 		j.Commit()
 	}
 
-	second := j.provisionalPaths[1]
+	second := j.chain.parts[1].path
 	os.Remove(second)
 	os.MkdirAll(filepath.Join(second, "x"), 0o700) // stands for one that cannot be removed, or a kill there
 	if j.Withdraw() == nil {

@@ -52,10 +52,7 @@ type exported struct {
 
 // exportFiles prints the files that the arguments select.
 func (e *env) exportFiles(ctx context.Context, args []string, withCtl bool) error {
-	if err := e.takeSource(args); err != nil {
-		return err
-	}
-	find, err := e.openFiles(ctx)
+	find, err := e.openArgs(ctx, args)
 	if err != nil {
 		return err
 	}

@@ -70,14 +70,14 @@ func (f *follower) followStretches(ctx context.Context, after int64) error {
 		durable := f.state.durableRev()
 		lost := errors.Is(err, client.ErrLost) // of a member's client, which has one connection
 		switch {
-		case ctx.Err() != nil, errors.Is(err, errStopped), errors.Is(err, client.ErrClosed):
+		case ctx.Err() != nil, isAny(err, errStopped, client.ErrClosed):
 			return err
 		case durable == 0:
 			f.baseFailed(err)
 			after = 0
 			pause.double()
 		case lost:
-		case errors.Is(err, client.ErrTooLate), errors.Is(err, errFresh):
+		case isAny(err, client.ErrTooLate, errFresh):
 			f.state.addGap()
 			if f.saved != nil && !errors.Is(err, errFresh) { // a node that has restarted has no earlier changes
 				f.log.Info("the node has no changes from before its start: the journal continues with a snapshot",
@@ -127,28 +127,20 @@ func (f *follower) followStretch(ctx context.Context, after int64) error {
 // pumpChanges moves the events of a watch to the journal until one of them fails. If base is not
 // nil, it reports whether the first snapshot was saved; without that snapshot the changes are
 // useless.
-func (f *follower) pumpChanges(
-	ctx context.Context,
-	cancel context.CancelFunc,
-	w *client.Watch,
-	base <-chan error,
-) error {
+func (f *follower) pumpChanges(ctx context.Context, cancel func(), w *client.Watch, base <-chan error) error {
 	q := newChangeQueue()
 	if f.saved != nil {
 		q.wait = f.saved.mayWait
 	}
 
-	read := make(chan struct{})
-	go func() {
-		defer close(read)
-		q.end(readWatch(ctx, w, q))
-	}()
+	var reading sync.WaitGroup
+	reading.Go(func() { q.end(readWatch(ctx, w, q)) })
 
 	wr := writer{follower: f, q: q, base: base}
 	err := wr.run(ctx)
 	cancel()
 	w.Close()
-	<-read
+	reading.Wait()
 	if wr.base != nil && <-wr.base == nil { // it came in time after all
 		f.baseSaved()
 	}
@@ -157,13 +149,8 @@ func (f *follower) pumpChanges(
 
 // beginJournal begins a new part of the journal after the cluster's current revision.
 func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
-	var how []client.ReadOption
-	if f.saved != nil {
-		how = append(how, client.Local()) // its cluster may wait for this journal
-	}
-
 	heard := time.Now()
-	rev, err := f.c.Rev(ctx, how...)
+	rev, err := f.clusterRev(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func mustServe(t *testing.T) (n *node, addr string) {
 
 // matching is how many files a node has.
 func (n *node) matching(t *testing.T, glob string) (files int) {
-	g, err := parseGlob(glob)
+	g, err := store.CompileGlob(glob)
 	assert.Equal(t, nil, err)
 	n.store.View().Walk(g, func(string, []byte, int64) bool {
 		files++

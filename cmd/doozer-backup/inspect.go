@@ -43,10 +43,7 @@ type shown struct {
 }
 
 func showFiles(ctx context.Context, e *env, args []string) error {
-	if err := e.takeSource(args); err != nil {
-		return err
-	}
-	find, err := e.openFiles(ctx)
+	find, err := e.openArgs(ctx, args)
 	if err != nil {
 		return err
 	}

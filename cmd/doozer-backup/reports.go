@@ -47,28 +47,31 @@ func (f *follower) publishStatus(ctx context.Context) {
 
 	polling.Wait()
 	service.sendState(notify.Stopping)
-	f.state.setEnded()
+	f.state.update(func(h *health) { h.PID = 0 })
 	f.saveStatus()
 }
 
-// pollRev asks the cluster for its revision. The journal of a member asks only its node: a
-// linearizable read would make the node hold a read lease, for which each write waits.
+// pollRev asks the cluster for its revision.
 func (f *follower) pollRev(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	begun := time.Now()
-	var how []client.ReadOption
-	if f.saved != nil {
-		how = append(how, client.Local())
-	}
-
-	rev, err := f.c.Rev(limited, how...)
-	switch {
+	switch rev, err := f.clusterRev(limited); {
 	case err == nil:
 		f.state.setClusterRev(rev, f.c.Addr(), begun)
 	case ctx.Err() == nil:
 		f.state.markFailing(clusterComponent, err)
 	}
+}
+
+// clusterRev returns the cluster's revision. The journal of a member asks only its node: the
+// cluster may wait for this journal, and a linearizable read would make the node hold a read lease,
+// for which each write waits.
+func (f *follower) clusterRev(ctx context.Context) (int64, error) {
+	if f.saved != nil {
+		return f.c.Rev(ctx, client.Local())
+	}
+	return f.c.Rev(ctx)
 }
 
 // statusBytes is the length of the status file. It is constant, and the file is overwritten in
@@ -116,7 +119,6 @@ const (
 // sendReports writes the durable revision to the store after each change of it, until ctx ends.
 func (f *follower) sendReports(ctx context.Context) {
 	var last time.Time
-	failed := false
 	for {
 		select {
 		case <-f.state.changed:
@@ -133,24 +135,22 @@ func (f *follower) sendReports(ctx context.Context) {
 		}
 
 		last = time.Now()
-		if err := f.sendReport(ctx, rev); err == nil {
-			failed = false
+		if err := f.writeReport(ctx, f.state.report, strconv.AppendInt(nil, rev, 10)); err == nil {
 			f.state.markWorking(reportComponent)
 		} else if ctx.Err() == nil {
-			if !failed {
+			if f.state.markFailing(reportComponent, err) {
 				f.log.Warn("cannot report the durable revision; trying again", "path", f.state.report, "err", err)
 			}
-			failed = true
-			f.state.markFailing(reportComponent, err)
 			f.state.requestReport()
 		}
 	}
 }
 
-func (f *follower) sendReport(ctx context.Context, rev int64) error {
+// writeReport sets the file of a report.
+func (f *follower) writeReport(ctx context.Context, path string, value []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	_, err := f.c.Set(ctx, f.state.report, client.Clobber, strconv.AppendInt(nil, rev, 10))
+	_, err := f.c.Set(ctx, path, client.Clobber, value)
 	return err
 }
 

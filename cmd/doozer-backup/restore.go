@@ -61,7 +61,7 @@ func (e *env) restoreTree(ctx context.Context, from string, to *destination) err
 	var t *journal.Tree
 	switch {
 	case from == "":
-		t, err = e.readTree(ctx, a, func(string) bool { return true })
+		t, err = e.readTree(ctx, a, nil)
 	case e.rev != 0 || !e.at.IsZero():
 		err = usageError("-from does not go together with -rev and -at: a snapshot shows one revision")
 	default:

@@ -202,7 +202,7 @@ func (f *follower) reportSaved(ctx context.Context) {
 	for f.saved.awaitReport(ctx, last) {
 		last = time.Now()
 		rev, cluster := f.saved.take()
-		err := f.writeSaved(ctx, rev, cluster)
+		err := f.writeReport(ctx, ctl.Saved+"/"+f.saved.journal, ctl.FormatSaved(rev, cluster, store.Format))
 		switch {
 		case errors.Is(err, client.ErrLost):
 			return // the next connection reports it
@@ -225,11 +225,4 @@ func (s *savedReport) retry() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.urgent = true
-}
-
-func (f *follower) writeSaved(ctx context.Context, rev int64, cluster string) error {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
-	_, err := f.c.Set(ctx, ctl.Saved+"/"+f.saved.journal, client.Clobber, ctl.FormatSaved(rev, cluster, store.Format))
-	return err
 }

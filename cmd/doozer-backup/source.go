@@ -51,8 +51,11 @@ func (s *source) openArchive() (*journal.Archive, error) {
 // errNoFolder is the error for a journal whose folder does not exist.
 var errNoFolder = errors.New("no such journal")
 
+// matcher selects files by their paths. nil selects all.
+type matcher = func(path string) bool
+
 // readTree returns the tree at the chosen revision or time, with only the files whose paths match.
-func (e *env) readTree(ctx context.Context, a *journal.Archive, match func(path string) bool) (*journal.Tree, error) {
+func (e *env) readTree(ctx context.Context, a *journal.Archive, match matcher) (*journal.Tree, error) {
 	rev, err := e.findRev(ctx, a)
 	if err != nil {
 		return nil, err
@@ -61,16 +64,10 @@ func (e *env) readTree(ctx context.Context, a *journal.Archive, match func(path 
 }
 
 // treeAt returns the tree of a revision, with only the files whose paths match.
-func (e *env) treeAt(
-	ctx context.Context,
-	a *journal.Archive,
-	rev int64,
-	match func(path string) bool,
-) (*journal.Tree, error) {
+func (e *env) treeAt(ctx context.Context, a *journal.Archive, rev int64, match matcher) (*journal.Tree, error) {
 	bar := e.startProgress("reading", a.BytesTo(rev))
 	defer bar.done()
-	anySize := func(*store.File) int64 { return 0 }
-	return a.SelectAt(rev, journal.Selection{Match: match, Weigh: anySize}, bar.journalProgress(ctx))
+	return a.SelectAt(rev, journal.Selection{Match: match}, bar.journalProgress(ctx))
 }
 
 // findRev returns the chosen revision. It warns if the one for a time may not be the intended one.
@@ -109,16 +106,18 @@ type files = iter.Seq2[store.File, error]
 // finder yields the files that match a glob, all from one revision. It can be called repeatedly.
 type finder func(g store.Glob) files
 
-// takeSource takes the arguments: a snapshot, unless there is -d, and a glob.
-func (s *source) takeSource(args []string) error {
-	if s.dir != "" {
-		return s.takeGlob(args)
+// openArgs is openFiles for the arguments: a snapshot, unless there is -d, and a glob.
+func (e *env) openArgs(ctx context.Context, args []string) (finder, error) {
+	if e.dir == "" {
+		if len(args) == 0 {
+			return nil, usageError("which journal (-d DIR), or which snapshot?")
+		}
+		e.snapshot, args = args[0], args[1:]
 	}
-	if len(args) == 0 {
-		return usageError("which journal (-d DIR), or which snapshot?")
+	if err := e.takeGlob(args); err != nil {
+		return nil, err
 	}
-	s.snapshot = args[0]
-	return s.takeGlob(args[1:])
+	return e.openFiles(ctx)
 }
 
 // openFiles opens the snapshot or the journal. In a journal it finds only files that match the
@@ -174,10 +173,8 @@ func (e *env) withProgress(what string, total int64, fs files) files {
 // eachFile calls do for each file, and reports whether there was one. It prints a warning for
 // damage, continues, and returns errDamaged at the end.
 func (e *env) eachFile(ctx context.Context, fs files, do func(store.File) error) (found bool, damaged error) {
-	for f, err := range fs {
+	for f, err := range filesUntil(ctx, fs) {
 		switch {
-		case ctx.Err() != nil:
-			err = cli.ErrInterrupted
 		case isDamage(err):
 			e.warn("%v", err)
 			damaged, err = errDamaged, nil
@@ -219,8 +216,10 @@ func (s *source) takeGlob(args []string) (err error) {
 	} else if len(args) == 1 {
 		s.pattern = args[0]
 	}
-	s.glob, err = parseGlob(s.pattern)
-	return err
+	if s.glob, err = store.CompileGlob(s.pattern); err != nil {
+		return cli.Usagef("%.80q is no glob like '/config/**'", s.pattern)
+	}
+	return nil
 }
 
 // warnOfNothing prints why a verb has found nothing.
@@ -238,12 +237,4 @@ func (e *env) warnOfNothing() {
 	default:
 		e.warn("nothing matches %s: if it is a directory, write '%s/**'", pattern, strings.TrimSuffix(pattern, "/"))
 	}
-}
-
-func parseGlob(pattern string) (store.Glob, error) {
-	g, err := store.CompileGlob(pattern)
-	if err != nil {
-		return g, cli.Usagef("%.80q is no glob like '/config/**'", pattern)
-	}
-	return g, nil
 }

@@ -180,13 +180,6 @@ func (s *state) addGap() {
 	s.now.Durable = 0
 }
 
-// setEnded reports that the tool has ended.
-func (s *state) setEnded() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.now.PID = 0
-}
-
 // get returns the state at a time.
 func (s *state) get(at time.Time) health {
 	s.mu.Lock()

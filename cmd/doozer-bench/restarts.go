@@ -136,7 +136,11 @@ func checkRestarted(ctx context.Context, p *testcluster.Process, files int) erro
 		return err
 	}
 
-	if _, err := c.Set(ctx, "/restarted", client.Clobber, nil); err != nil {
+	_, err = c.Set(ctx, "/restarted", client.Clobber, nil)
+	for errors.Is(err, client.ErrOutcomeUnknown) && ctx.Err() == nil { // a slow disk is part of the time
+		_, err = c.Set(ctx, "/restarted", client.Clobber, nil)
+	}
+	if err != nil {
 		return err
 	}
 	has, _, err := c.Stat(ctx, "/large")

@@ -76,7 +76,12 @@ func StartMembers(ctx context.Context, n int, start func(i int, flags ...string)
 
 	nodes := []*Node{first}
 	for i := 1; i < n; i++ {
-		if _, err := c.Set(ctx, ctl.SlotFile(strconv.Itoa(i)), client.Missing, nil); err != nil {
+		slot := ctl.SlotFile(strconv.Itoa(i))
+		_, err := c.Set(ctx, slot, client.Missing, nil)
+		if errors.Is(err, client.ErrOutcomeUnknown) { // after a stall of the machine
+			_, err = c.Settle(ctx, slot, client.Missing, nil)
+		}
+		if err != nil {
 			return nil, err
 		}
 		node, err := start(i, "-a", first.Addr)

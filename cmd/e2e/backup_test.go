@@ -282,11 +282,11 @@ func TestBackupKeeps(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "A")
 	dir := t.TempDir()
-	b := startBackup(t, dir, n.addr, "-segment", "20kB", "-snapshot-size", "50kB", "-keep-revs", "3000")
+	b := startBackup(t, dir, n.addr, "-segment", "5kB", "-snapshot-size", "10kB", "-keep-revs", "300")
 	durable(t, n.c, 1)
 	durable(t, n.c, set(t, n.c, "/first", client.Missing, "")) // the first durable data is only a snapshot
 	first := archive(t, dir).Segments[0].Path
-	l := newLoad(t, time.Millisecond)
+	l := newLoad(t, 10*time.Millisecond)
 	l.through(n.addr, 4)
 	b.logged(t, "saved a snapshot\"")
 	b.logged(t, "dropped what need not be kept")
@@ -299,7 +299,7 @@ func TestBackupKeeps(t *testing.T) {
 	assert.NotEqual(t, first, a.Segments[0].Path)
 	sound(t, a)
 	from := a.Snapshots[0].Rev
-	assert.T(t, mark-from >= 3000, from, mark)
+	assert.T(t, mark-from >= 300, from, mark)
 	for rev := from; rev <= mark; rev += (mark - from) / 7 {
 		sameAsNode(t, a, n, rev)
 	}

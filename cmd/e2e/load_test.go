@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/wait"
 )
 
 // write is a write that was sent. Its value is unique.
@@ -29,6 +31,8 @@ type load struct {
 	stop context.CancelFunc
 	ctx  context.Context
 	wg   sync.WaitGroup
+
+	restUntil atomic.Int64 // in nanoseconds since 1970: see restBefore
 
 	mu      sync.Mutex
 	writers int
@@ -66,6 +70,10 @@ func (l *load) through(addr string, writers int) {
 	}
 }
 
+// restBefore lets the writers rest until shortly before a time, at which the cluster can remove a
+// member at the earliest. Nothing happens until then, and the removal is under load again.
+func (l *load) restBefore(removal time.Time) { l.restUntil.Store(removal.Add(-time.Second).UnixNano()) }
+
 // end stops all writers after their last writes were answered.
 func (l *load) end() {
 	l.stop()
@@ -91,6 +99,9 @@ func (w *writer) run() {
 	}
 
 	for i := 0; w.load.ctx.Err() == nil; i++ {
+		if rest := time.Until(time.Unix(0, w.load.restUntil.Load())); rest > 0 {
+			wait.Sleep(w.load.ctx, rest)
+		}
 		if !w.write(i) {
 			return
 		}

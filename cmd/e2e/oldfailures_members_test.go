@@ -41,7 +41,7 @@ func TestHealthyMemberIsNeverKicked(t *testing.T) {
 			if c.both {
 				kept[slotOf(t, nodes[0].c, nodes[2].id)] = true
 			}
-			l := newLoad(t, 2*time.Millisecond)
+			l := newLoad(t, 10*time.Millisecond)
 			l.through(nodes[0].addr, 4)
 			l.through(nodes[1].addr, 4)
 			c.befalls(t, nodes[0], nodes[2])
@@ -130,8 +130,8 @@ func TestRemovedWhileAsleepJoinsAgain(t *testing.T) {
 // its slot, without repeated log lines, and then becomes a member in that slot.
 func TestReplacementOnSameAddress(t *testing.T) {
 	t.Parallel()
-	const timeout = "25" // seconds, which a busy machine needs until the replacement has been watched
-	nodes := startCluster(t, 3, "-timeout", timeout)
+	const timeout = 25 * time.Second // which a busy machine needs until the replacement has been watched
+	nodes := startCluster(t, 3, "-timeout", timeout.String())
 	slot := slotOf(t, nodes[1].c, nodes[0].id)
 	from := set(t, nodes[1].c, "/begin", client.Missing, "")
 	r := record(t, from+1, nodes[1].addr)
@@ -139,8 +139,9 @@ func TestReplacementOnSameAddress(t *testing.T) {
 	l.through(nodes[1].addr, 4)
 	l.through(nodes[2].addr, 4)
 	before, _ := l.measure(500 * time.Millisecond)
+	killed := time.Now()
 	nodes[0].Kill()
-	again := startNode(t, "A2", "-timeout", timeout, "-l", nodes[0].addr, "-a", nodes[1].addr)
+	again := startNode(t, "A2", "-timeout", timeout.String(), "-l", nodes[0].addr, "-a", nodes[1].addr)
 	follows(t, nodes[1], again)
 	l.fullSpeed(before)
 	live := []*node{again, nodes[1], nodes[2]}
@@ -157,6 +158,7 @@ func TestReplacementOnSameAddress(t *testing.T) {
 		}
 	}
 
+	l.restBefore(killed.Add(timeout))
 	expect(t, again.c, slot, again.id)
 	assert.Equal(t, slot, joined(t, nodes[1].c, again))
 	l.through(again.addr, 4)

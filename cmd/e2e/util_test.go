@@ -25,11 +25,13 @@ func skipIfShort(t *testing.T) {
 	}
 }
 
-// eventually calls try until it returns nil.
+// eventually calls try until it returns nil. It rests for longer after a try that takes long, as
+// one does that starts a program.
 func eventually(t *testing.T, what string, try func() error) {
 	t.Helper()
 	deadline := time.Now().Add(patience)
 	for {
+		began := time.Now()
 		err := try()
 		if err == nil {
 			return
@@ -37,7 +39,7 @@ func eventually(t *testing.T, what string, try func() error) {
 		if time.Now().After(deadline) {
 			t.Fatalf("not within %v: %s: %v", patience, what, err)
 		}
-		pause(10 * time.Millisecond)
+		pause(min(10*time.Millisecond+5*time.Since(began), 250*time.Millisecond))
 	}
 }
 

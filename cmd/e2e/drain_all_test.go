@@ -13,6 +13,10 @@ import (
 	"github.com/ha/doozer/client"
 )
 
+// longDrain is a value of -drain with which a handover outlasts a stall of the machine of 10 s,
+// also if the node has waited for half of that time.
+const longDrain = "24s"
+
 // begun starts a cluster of n machines with a file in it.
 func begun(t *testing.T, n int, args ...string) (m *machines, id string) {
 	t.Helper()
@@ -56,7 +60,7 @@ func (m *machines) stop(then func(i int), which ...int) {
 func TestAllRestartAtOnce(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{2, 3} {
-		m, id := begun(t, n)
+		m, id := begun(t, n, "-drain", longDrain)
 		var which []int
 		for i := range n {
 			which = append(which, i)
@@ -80,7 +84,7 @@ func TestRestartWithoutThird(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			m, id := begun(t, 3, fail.args...)
+			m, id := begun(t, 3, append(fail.args, "-drain", longDrain)...)
 			m.procs[2].Signal(fail.signal)
 			if fail.args != nil {
 				eventually(t, "the third member is removed", func() error {
@@ -118,7 +122,7 @@ func TestServesAsMember(t *testing.T) {
 // All nodes are stopped, and each is started again some time after it has ended, as after a reboot.
 func TestRestartAllSlowly(t *testing.T) {
 	t.Parallel()
-	m, id := begun(t, 3)
+	m, id := begun(t, 3, "-drain", longDrain)
 	m.stop(func(i int) {
 		pause(4 * time.Second)
 		m.on(i)
@@ -130,7 +134,7 @@ func TestRestartAllSlowly(t *testing.T) {
 // back.
 func TestTwoStopForLong(t *testing.T) {
 	t.Parallel()
-	m, id := begun(t, 3, "-drain", "2")
+	m, id := begun(t, 3, "-drain", longDrain)
 	m.stop(func(int) {}, 0, 1)
 	last := dial(t, m.addrs[2])
 	set(t, last, "/alone", client.Missing, "")

@@ -49,7 +49,7 @@ func linkedPrograms(t *testing.T) (bin string) {
 	t.Helper()
 	bin = t.TempDir()
 	for name, place := range map[string]func(old, new string) error{
-		"doozerd":       copyProgram,
+		"doozerd":       os.Link, // it would follow a symbolic link to the real folder
 		"doozer-backup": os.Symlink,
 	} {
 		program, err := exec.LookPath(name)
@@ -57,14 +57,6 @@ func linkedPrograms(t *testing.T) (bin string) {
 		assert.Equal(t, nil, place(program, filepath.Join(bin, name)))
 	}
 	return bin
-}
-
-func copyProgram(from, to string) error {
-	text, err := os.ReadFile(from)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(to, text, 0o700)
 }
 
 // Service managers end nodes that are not alive, and a node can have the only copy of a tree that
@@ -91,12 +83,14 @@ func TestNodeOutlivesItsJournal(t *testing.T) {
 			"read-only file system",
 			func(t *testing.T) string { return smallDisk(t, 4096) },
 			func(t *testing.T, _, dir, _ string) {
+				writer := journalWriter(t, dir)
+				assert.Equal(t, nil, syscall.Kill(writer, syscall.SIGSTOP)) // an open file would make the mount busy
 				out, err := exec.Command("sh", "-c", `mount --bind "$0" "$0" && mount -o remount,bind,ro "$0"`,
 					dir).CombinedOutput()
 				assert.Equal(t, nil, err, string(out))
 				t.Cleanup(func() { assert.Equal(t, nil, exec.Command("umount", "--lazy", dir).Run()) })
 				// it could still write to the files that it has open
-				assert.Equal(t, nil, syscall.Kill(journalWriter(t, dir), syscall.SIGKILL))
+				assert.Equal(t, nil, syscall.Kill(writer, syscall.SIGKILL))
 			},
 		},
 		{

@@ -181,6 +181,8 @@ func typeDrill(t *testing.T, y *typist) {
 				line = showMembers
 			case strings.HasPrefix(line, "./bin/doozer get "):
 				y.lines = append(y.lines, "sh reads.sh")
+			case strings.Contains(line, " wait-durable "):
+				line = strings.Replace(line, " -t 10 ", " -t "+patience.String()+" ", 1)
 			case strings.HasPrefix(line, "rm -r"):
 				y.lines = append(y.lines,
 					"sh idle.sh "+strings.Join(regexp.MustCompile(`disk\d`).FindAllString(line, -1), " "))

@@ -61,8 +61,7 @@ func journalWriter(t *testing.T, dir string) (pid int) {
 // saved waits until a change is on disk.
 func (n *loneNode) saved(path, value string) {
 	n.t.Helper()
-	_, err := n.c.Durable().Set(timed(n.t), path, client.Clobber, []byte(value))
-	assert.Equal(n.t, nil, err)
+	set(n.t, n.c.Durable(), path, client.Clobber, value)
 }
 
 // One program keeps its data. Ctrl-C sends SIGINT to both processes, and only the node answers it.
@@ -193,9 +192,7 @@ func TestJournalWithoutProgram(t *testing.T) {
 	bin, dir := t.TempDir(), filepath.Join(t.TempDir(), "journal")
 	program, err := exec.LookPath("doozerd")
 	assert.Equal(t, nil, err)
-	text, err := os.ReadFile(program)
-	assert.Equal(t, nil, err)
-	assert.Equal(t, nil, os.WriteFile(filepath.Join(bin, "doozerd"), text, 0o700))
+	assert.Equal(t, nil, os.Link(program, filepath.Join(bin, "doozerd")))
 	addr, err := testcluster.FreeAddr()
 	assert.Equal(t, nil, err)
 	cmd := exec.Command(filepath.Join(bin, "doozerd"), "-l", addr, "-w", "false", "-recover", dir)

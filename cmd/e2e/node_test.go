@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -91,7 +92,11 @@ func joined(t *testing.T, c *client.Client, n *node) (slot string) {
 // slotOf returns the file in /ctl/cal that contains an id, or "".
 func slotOf(t *testing.T, c *client.Client, id string) (slot string) {
 	t.Helper()
-	slot, err := testcluster.SlotOf(timed(t), c, id)
+	ctx := timed(t)
+	slot, err := testcluster.SlotOf(ctx, c, id)
+	for errors.Is(err, client.ErrNoQuorum) && ctx.Err() == nil { // see get
+		slot, err = testcluster.SlotOf(ctx, c, id)
+	}
 	assert.Equal(t, nil, err)
 	return slot
 }

@@ -21,7 +21,7 @@ func TestLaggardCatchesUp(t *testing.T) {
 	nodes := startCluster(t, 3, small...)
 	sleeper := nodes[2]
 	slot := slotOf(t, nodes[0].c, sleeper.id)
-	w, err := sleeper.c.Watch(timed(t), "/big", 0)
+	w, err := sleeper.c.Watch(t.Context(), "/big", 0)
 	assert.Equal(t, nil, err)
 	defer w.Close()
 
@@ -38,8 +38,9 @@ func TestLaggardCatchesUp(t *testing.T) {
 	_, at := get(t, sleeper.c, "/last")
 	t.Logf("it had caught up %v after it woke", ms(time.Since(woke)))
 	assert.Equal(t, rev, at)
-	got := 0
 
+	defer time.AfterFunc(patience, func() { w.Close() }).Stop()
+	got := 0
 	for err == nil {
 		_, err = w.Next()
 		got++

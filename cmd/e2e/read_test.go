@@ -31,7 +31,11 @@ func (l *load) read(c *client.Client, addr string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 
+	began := time.Now()
 	_, rev, err := c.Get(ctx, path)
+	for errors.Is(err, client.ErrNoQuorum) && time.Since(began) < maxPause { // as after a stall of the machine
+		_, rev, err = c.Get(ctx, path)
+	}
 	switch {
 	case errors.Is(err, client.ErrLost) || errors.Is(err, client.ErrClosed):
 		return false

@@ -72,7 +72,8 @@ func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consens
 		if concernsMembers(ctlPart) {
 			a.applyBatch(e.Seqn)
 			a.updateMembers(e.Seqn)
-			if mentions(ctlPart, "/"+ctl.Hostname) { // each registration of a node has such a file
+			// older releases write and delete the files of a registration one by one
+			if mentions(ctlPart, "/"+ctl.Hostname) || mentions(ctlPart, "/"+ctl.Journal) {
 				a.durable.UpdateNodes()
 			}
 		}

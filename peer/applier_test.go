@@ -9,6 +9,8 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
 )
@@ -88,6 +90,28 @@ func TestApplierModel(t *testing.T) {
 			assert.Equal(t, applied, a.st.View().Applied())
 		}
 	}
+}
+
+// Older releases write and delete the files of a node one by one. The reports of a node count
+// exactly while the tree names its journal.
+func TestReportsFollowTheJournalOfANode(t *testing.T) {
+	st := newStore(t, 0)
+	a := applier{st: st, durable: durable.New(st, recovery.DurableNow)}
+	apply := func(m []byte) {
+		seqn := st.View().Applied() + 1
+		a.apply([]consensus.Entry{{Seqn: seqn, Value: m}}, seqn)
+	}
+
+	apply(mustSet(t, ctl.Journals, "J"))
+	apply(mustSet(t, ctl.NodeFile("A", ctl.Hostname), "a"))
+	apply(mustSet(t, ctl.NodeFile("A", ctl.Journal), "J"))
+	a.durable.NoteSaved("A", 3)
+	assert.Equal(t, int64(3), a.durable.Rev())
+
+	apply(mustDel(t, ctl.NodeFile("A", ctl.Hostname)))
+	apply(mustDel(t, ctl.NodeFile("A", ctl.Journal)))
+	a.durable.NoteSaved("A", 5)
+	assert.T(t, a.durable.Rev() < 5, a.durable.Rev())
 }
 
 func TestConcernsMembers(t *testing.T) {

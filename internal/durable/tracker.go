@@ -147,8 +147,8 @@ func (t *Tracker) updateMode(v store.View) bool {
 	return t.rev.Load() < t.ends
 }
 
-// UpdateNodes reads which releases the registered nodes are of. The goroutine that applies changes
-// to the store has to call it after each registration, as it calls Update.
+// UpdateNodes reads the releases and the journals of the registered nodes. The goroutine that
+// applies changes to the store has to call it after each change of these, as it calls Update.
 func (t *Tracker) UpdateNodes() {
 	if t == nil {
 		return

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"runtime"
+	"sort"
 	"strings"
 	"testing"
 	"time"
@@ -30,7 +31,9 @@ func (p *fakeNode) serve(history []Event, files []File, burst func() int, asked 
 		}
 	}()
 
-	var out []*proto.Response // of the one open stream
+	var watch *proto.Request
+	var changes []Event       // the rest for that watch; answers are made late, since most are cancelled
+	var out []*proto.Response // the rest for a walk
 	for {
 		var q *proto.Request
 		select {
@@ -39,6 +42,11 @@ func (p *fakeNode) serve(history []Event, files []File, burst func() int, asked 
 				return
 			}
 		default:
+			if n := min(len(changes), burst()); n > 0 {
+				p.send(watchAnswers(watch, changes[:n])...)
+				changes = changes[n:]
+				continue
+			}
 			if len(out) > 0 {
 				n := min(len(out), burst())
 				p.send(out[:n]...)
@@ -52,11 +60,12 @@ func (p *fakeNode) serve(history []Event, files []File, burst func() int, asked 
 
 		switch q.GetVerb() {
 		case proto.Request_CANCEL:
-			out = nil
+			changes, out = nil, nil
 			p.send(answerTo(q, 3))
 		case proto.Request_WATCH:
 			asked <- q
-			out = watchAnswers(q, history)
+			first := sort.Search(len(history), func(i int) bool { return history[i].Rev >= q.GetRev() })
+			watch, changes = q, history[first:]
 		case proto.Request_WALK:
 			asked <- q
 			out = walkAnswers(q, files)
@@ -68,15 +77,13 @@ func (p *fakeNode) serve(history []Event, files []File, burst func() int, asked 
 	}
 }
 
-func watchAnswers(q *proto.Request, history []Event) (out []*proto.Response) {
-	for _, ev := range history {
-		if ev.Rev >= q.GetRev() {
-			flags := int32(5)
-			if ev.More {
-				flags |= 16
-			}
-			out = append(out, eventFor(q, flags, ev.Path, string(ev.Value), ev.Rev))
+func watchAnswers(q *proto.Request, changes []Event) (out []*proto.Response) {
+	for _, ev := range changes {
+		flags := int32(5)
+		if ev.More {
+			flags |= 16
 		}
+		out = append(out, eventFor(q, flags, ev.Path, string(ev.Value), ev.Rev))
 	}
 	return out
 }
@@ -200,8 +207,9 @@ func TestReaderWithoutProcessor(t *testing.T) {
 	w, err := c.Watch(shortContext(t), "/**", 1)
 	assert.Equal(t, nil, err)
 	for range history {
-		_, err := w.Next()
-		assert.Equal(t, nil, err)
+		if _, err := w.Next(); err != nil {
+			t.Fatal(err)
+		}
 	}
 
 	_, err = c.Rev(shortContext(t)) // all else is answered then

@@ -21,13 +21,16 @@ import (
 // patience is the time that a test waits for an expected event.
 const patience = time.Minute
 
-// waitUntil polls until cond is true, and fails the test if that takes too long.
+// waitUntil polls until cond is true, and fails the test if that takes too long. It polls less
+// often the longer it has waited.
 func waitUntil(t testing.TB, what string, cond func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !cond(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(end) {
+	for begun := time.Now(); !cond(); {
+		waited := time.Since(begun)
+		if waited > patience {
 			t.Fatalf("waited %v for: %s", patience, what)
 		}
+		time.Sleep(min(2*time.Millisecond+waited/20, 20*time.Millisecond))
 	}
 }
 

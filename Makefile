@@ -16,6 +16,7 @@ TEST := test -vet=off -timeout 30m
 SERIAL := Model|ModelCrowded|ModelRanges|IndexModel|Arrivals|ListingsFollowChanges|Fork|GlobRandom|FileList|HandOverSimulated
 SERIAL := $(SERIAL)|WatchModel|LogModel|IndexAsksFew|\w+AmongDeletedOnes|HoldsForAll\w+|KnowsLastChange|DeletionMark
 SERIAL := $(SERIAL)|HandOverRulesAreNeeded|ApplierModel|FairQueue\w+|Overload
+SERIAL := $(SERIAL)|UserCannotTellWhatIsHidden|UserWritesWhatRulesAllow|TxnDoesNoMoreThanItsVerbs
 
 # The tests of doozer-etcd that run most goroutines, without the long ones.
 ETCD_RACY := Feed|Lease|Lock|Login|Metrics|Shutdown|WatchEnds|WatchOf|WatchWithout

@@ -117,7 +117,8 @@ type Programs struct {
 // Run builds the programs into a new directory, which it puts first in the PATH. Then it runs the
 // tests, and returns their exit status.
 func (p Programs) Run() int {
-	dir, err := os.MkdirTemp("", "doozer-programs-")
+	// t.TempDir uses the same folder, and hard links to the programs need one file system.
+	dir, err := os.MkdirTemp(os.Getenv("GOTMPDIR"), "doozer-programs-")
 	if err == nil {
 		defer os.RemoveAll(dir)
 		err = BuildProgramsIn(cmp.Or(p.Folder, "."), dir, p.Packages...)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -58,10 +59,19 @@ func journalWriter(t *testing.T, dir string) (pid int) {
 	return pid
 }
 
-// saved waits until a change is on disk.
+// saved waits until a change is on disk. The first write has to get there, also while the journal
+// changes hands, unless the machine stalls.
 func (n *loneNode) saved(path, value string) {
 	n.t.Helper()
-	set(n.t, n.c.Durable(), path, client.Clobber, value)
+	ctx := timed(n.t)
+	for {
+		began := time.Now()
+		_, err := n.c.Durable().Set(ctx, path, client.Clobber, []byte(value))
+		if !errors.Is(err, client.ErrOutcomeUnknown) || !stalledSince(began) || ctx.Err() != nil {
+			assert.Equal(n.t, nil, err)
+			return
+		}
+	}
 }
 
 // One program keeps its data. Ctrl-C sends SIGINT to both processes, and only the node answers it.

@@ -33,7 +33,8 @@ func (l *load) read(c *client.Client, addr string) bool {
 
 	began := time.Now()
 	_, rev, err := c.Get(ctx, path)
-	for errors.Is(err, client.ErrNoQuorum) && time.Since(began) < maxPause { // as after a stall of the machine
+	for errors.Is(err, client.ErrNoQuorum) && stalledSince(began) && ctx.Err() == nil {
+		began = time.Now()
 		_, rev, err = c.Get(ctx, path)
 	}
 	switch {

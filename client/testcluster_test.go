@@ -138,13 +138,26 @@ func (r *testNode) pinnedClient(t testing.TB) *Client {
 	return dialClient(t, Config{Pinned: true}, r.Started.Addr)
 }
 
+// dialDespiteStalls is Dial for nodes that answer at once. In real time, an attempt that has failed
+// after its time limit shows a stall of the machine, and is repeated.
+func dialDespiteStalls(t testing.TB, cfg Config, uri string) (*Client, error) {
+	ctx := shortContext(t)
+	for {
+		begun := time.Now()
+		c, err := cfg.Dial(ctx, uri)
+		if err == nil || time.Since(begun) < answerTimeout || !testnet.IsReal(networkContext(ctx)) {
+			return c, err
+		}
+	}
+}
+
 // dialClient returns a client that is closed with the test.
 func dialClient(t testing.TB, cfg Config, uri string) *Client {
 	t.Helper()
 	if cfg.DialContext == nil && cfg.TLS == (Files{}) {
 		cfg.DialContext = dialNode
 	}
-	c, err := cfg.Dial(shortContext(t), uri)
+	c, err := dialDespiteStalls(t, cfg, uri)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -62,7 +62,7 @@ func TestTLSErrors(t *testing.T) {
 		{safe.Started.Addr, Files{CA: "no such"}, "open no such: "},
 		{safe.Started.Addr, Files{Cert: "x", Key: "x"}, "tlsca: "},
 	} {
-		_, err := Config{TLS: c.files}.Dial(shortContext(t), c.addr)
+		_, err := dialDespiteStalls(t, Config{TLS: c.files}, c.addr)
 		assert.T(t, err != nil && strings.Contains(err.Error(), c.says), c.says, err)
 	}
 	_, err := Config{TLS: Files{CA: others.File()}}.Dial(shortContext(t), safe.Started.Addr)

@@ -86,18 +86,20 @@ func TestLoneNodeMeasuresReads(t *testing.T) {
 // Traffic to other nodes is counted. A write that no majority accepts is shown as being in
 // progress.
 func TestOthersAreCounted(t *testing.T) {
-	nodes := cluster(t, 3, testConfig)
-	counts := nodes[0].Counts
-	until(t, "both snapshots were taken", func() bool { return counts.Snapshots.Load() >= 2 })
-	assert.T(t, counts.Nodes.Received.Load() > 0 && counts.Nodes.Sent.Load() > 0)
-	nodes[1].kill(t)
-	nodes[2].kill(t)
-	mutation, err := store.EncodeSet("/x", nil, store.Clobber)
-	assert.Equal(t, nil, err)
-	go nodes[0].Local.Commit(t.Context(), mutation)
-	until(t, "it is proposed", func() bool {
-		st, err := nodes[0].Local.Status(t.Context())
-		return err == nil && st.Proposed > 0 && st.Waiting == 0
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := cluster(t, 3, testConfig)
+		counts := nodes[0].Counts
+		until(t, "both snapshots were taken", func() bool { return counts.Snapshots.Load() >= 2 })
+		assert.T(t, counts.Nodes.Received.Load() > 0 && counts.Nodes.Sent.Load() > 0)
+		nodes[1].kill(t)
+		nodes[2].kill(t)
+		mutation, err := store.EncodeSet("/x", nil, store.Clobber)
+		assert.Equal(t, nil, err)
+		go nodes[0].Local.Commit(t.Context(), mutation)
+		until(t, "it is proposed", func() bool {
+			st, err := nodes[0].Local.Status(t.Context())
+			return err == nil && st.Proposed > 0 && st.Waiting == 0
+		})
 	})
 }
 

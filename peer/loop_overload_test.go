@@ -48,33 +48,35 @@ func (p *pipeliner) keep(n int, to *node) {
 // TestOverload: beside many who want more than the node can do, one who does one thing at a time is
 // served at once, and all of the many get their share.
 func TestOverload(t *testing.T) {
-	const turns, each = 400, 8
-	n := start(t, testConfig())
-	until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
-	l := n.loop
-	pauseLoops(t, n) // all turns are the test's
-	light := newPipeliner(t, "/light")
-	many := make([]*pipeliner, 2000)
+	inVirtualTime(t, func(t *testing.T) {
+		const turns, each = 400, 8
+		n := start(t, testConfig())
+		until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
+		l := n.loop
+		pauseLoops(t, n) // all turns are the test's
+		light := newPipeliner(t, "/light")
+		many := make([]*pipeliner, 2000)
 
-	for i := range many {
-		many[i] = newPipeliner(t, fmt.Sprint("/many/", i))
-	}
-	for range turns {
-		for _, p := range many {
-			p.keep(each, n.node)
+		for i := range many {
+			many[i] = newPipeliner(t, fmt.Sprint("/many/", i))
 		}
-		light.keep(1, n.node)
-		l.runOnce()
-	}
+		for range turns {
+			for _, p := range many {
+				p.keep(each, n.node)
+			}
+			light.keep(1, n.node)
+			l.runOnce()
+		}
 
-	assert.Equal(t, nil, light.failed)
-	assert.T(t, light.done >= turns/3, light.done)
-	least, most := many[0].done, many[0].done
-	for _, p := range many {
-		assert.Equal(t, nil, p.failed)
-		least, most = min(least, p.done), max(most, p.done)
-	}
-	assert.T(t, least > each && most-least <= 2*each, least, most)
+		assert.Equal(t, nil, light.failed)
+		assert.T(t, light.done >= turns/3, light.done)
+		least, most := many[0].done, many[0].done
+		for _, p := range many {
+			assert.Equal(t, nil, p.failed)
+			least, most = min(least, p.done), max(most, p.done)
+		}
+		assert.T(t, least > each && most-least <= 2*each, least, most)
+	})
 }
 
 func TestOpenLimitFor(t *testing.T) {
@@ -86,14 +88,16 @@ func TestOpenLimitFor(t *testing.T) {
 // TestWaitingGoesOn: what waits for its turn gets it as soon as there is room, though nothing else
 // comes.
 func TestWaitingGoesOn(t *testing.T) {
-	n := start(t, testConfig())
-	until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
-	l := n.loop
-	pauseLoops(t, n)
-	p := newPipeliner(t, "/much")
-	p.keep(10*minOpen, n.node)
-	for l.exec.pending.Load() {
-		l.runOnce()
-	}
-	assert.Equal(t, 10*minOpen, p.done)
+	inVirtualTime(t, func(t *testing.T) {
+		n := start(t, testConfig())
+		until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
+		l := n.loop
+		pauseLoops(t, n)
+		p := newPipeliner(t, "/much")
+		p.keep(10*minOpen, n.node)
+		for l.exec.pending.Load() {
+			l.runOnce()
+		}
+		assert.Equal(t, 10*minOpen, p.done)
+	})
 }

@@ -42,31 +42,33 @@ func TestNoTurnAfterTheLast(t *testing.T) {
 // TestLongDeletionLeavesTheTurn deletes a directory that takes milliseconds. The goroutine that has
 // brought the deletion does not apply it.
 func TestLongDeletionLeavesTheTurn(t *testing.T) {
-	const files = maxQuickCost/store.EntryWeight + 1
-	n := start(t, testConfig())
-	c := n.dial(t)
-	until(t, "the tree has ranges", func() bool { return n.file(ctl.Format) != "" })
-	for i := 0; i < files; {
-		txn := new(client.Txn)
-		for ; i < files && txn.Len() < store.MaxSteps; i++ {
-			txn.Set(fmt.Sprint("/dir/", i), client.Missing, nil)
+	inVirtualTime(t, func(t *testing.T) {
+		const files = maxQuickCost/store.EntryWeight + 1
+		n := start(t, testConfig())
+		c := n.dial(t)
+		until(t, "the tree has ranges", func() bool { return n.file(ctl.Format) != "" })
+		for i := 0; i < files; {
+			txn := new(client.Txn)
+			for ; i < files && txn.Len() < store.MaxSteps; i++ {
+				txn.Set(fmt.Sprint("/dir/", i), client.Missing, nil)
+			}
+			_, err := c.Commit(t.Context(), txn)
+			assert.Equal(t, nil, err)
 		}
-		_, err := c.Commit(t.Context(), txn)
-		assert.Equal(t, nil, err)
-	}
 
-	pauseLoops(t, n)
-	mutation, err := store.EncodeTxn([]store.Step{{Kind: store.DelRange, Path: "/dir", Rev: store.Clobber}})
-	assert.Equal(t, nil, err)
-	p := &pipeliner{mutation: mutation}
-	p.keep(1, n.node)
-	n.loop.runOnce()
-	assert.Equal(t, 0, p.done)
-	rest := n.loop.exec.rest
-	n.loop.exec.rest = nil
-	rest()
-	assert.Equal(t, 1, p.done)
-	assert.Equal(t, nil, p.failed)
-	size, _ := n.Store.View().Stat("/dir")
-	assert.Equal(t, 0, size)
+		pauseLoops(t, n)
+		mutation, err := store.EncodeTxn([]store.Step{{Kind: store.DelRange, Path: "/dir", Rev: store.Clobber}})
+		assert.Equal(t, nil, err)
+		p := &pipeliner{mutation: mutation}
+		p.keep(1, n.node)
+		n.loop.runOnce()
+		assert.Equal(t, 0, p.done)
+		rest := n.loop.exec.rest
+		n.loop.exec.rest = nil
+		rest()
+		assert.Equal(t, 1, p.done)
+		assert.Equal(t, nil, p.failed)
+		size, _ := n.Store.View().Stat("/dir")
+		assert.Equal(t, 0, size)
+	})
 }

@@ -15,24 +15,26 @@ import (
 // A node that ends refuses all writes. While recovery is on, it still takes the reports for which
 // it waits.
 func TestRefuseClients(t *testing.T) {
-	r := start(t, testConfig())
-	write := func(path, value string) error {
-		m, err := store.EncodeSet(path, []byte(value), client.Clobber)
-		assert.Equal(t, nil, err)
-		_, err = r.Local.Commit(t.Context(), m)
-		return err
-	}
-	assert.Equal(t, nil, write(ctl.NodeFile(r.ID, ctl.Journal), "J1"))
-	r.node.life.advance(phaseRefusing)
-	for _, path := range []string{"/a", ctl.Saved + "/J1", ctl.NodeFile("X", ctl.Leaving)} {
-		err := write(path, "true")
-		assert.T(t, errors.Is(err, server.ErrReadonly), path, err)
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, testConfig())
+		write := func(path, value string) error {
+			m, err := store.EncodeSet(path, []byte(value), client.Clobber)
+			assert.Equal(t, nil, err)
+			_, err = r.Local.Commit(t.Context(), m)
+			return err
+		}
+		assert.Equal(t, nil, write(ctl.NodeFile(r.ID, ctl.Journal), "J1"))
+		r.node.life.advance(phaseRefusing)
+		for _, path := range []string{"/a", ctl.Saved + "/J1", ctl.NodeFile("X", ctl.Leaving)} {
+			err := write(path, "true")
+			assert.T(t, errors.Is(err, server.ErrReadonly), path, err)
+		}
 
-	r.node.life.phase.Store(int32(phaseServing))
-	assert.Equal(t, nil, write(ctl.Journals, "J1"))
-	r.node.life.advance(phaseRefusing)
-	assert.T(t, errors.Is(write("/a", "1"), server.ErrReadonly))
-	assert.Equal(t, nil, write(ctl.Saved+"/J1", "1"))
-	assert.Equal(t, nil, write(ctl.NodeFile("X", ctl.Leaving), "true"))
+		r.node.life.phase.Store(int32(phaseServing))
+		assert.Equal(t, nil, write(ctl.Journals, "J1"))
+		r.node.life.advance(phaseRefusing)
+		assert.T(t, errors.Is(write("/a", "1"), server.ErrReadonly))
+		assert.Equal(t, nil, write(ctl.Saved+"/J1", "1"))
+		assert.Equal(t, nil, write(ctl.NodeFile("X", ctl.Leaving), "true"))
+	})
 }

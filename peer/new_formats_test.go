@@ -57,48 +57,50 @@ func TestFirstNewNames(t *testing.T) {
 // While a node does not know a new format, the error names it. Clients cannot write the format
 // themselves.
 func TestOldNodesAreNamed(t *testing.T) {
-	nodes := cluster(t, 2, upgradedConfig)
-	const oldAddr = "127.0.0.1:9"
-	c, old := nodes[0].dial(t), handshake.NewID() // it registers as an older release does
-	register := new(client.Txn).Set(ctl.NodeFile(old, ctl.Addr), client.Missing,
-		[]byte(oldAddr)).Set(ctl.NodeFile(old, ctl.Version), client.Missing, []byte("1"))
-	_, err := c.Commit(t.Context(), register)
-	assert.Equal(t, nil, err)
-	many := new(client.Txn)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := cluster(t, 2, upgradedConfig)
+		const oldAddr = "127.0.0.1:9"
+		c, old := nodes[0].dial(t), handshake.NewID() // it registers as an older release does
+		register := new(client.Txn).Set(ctl.NodeFile(old, ctl.Addr), client.Missing,
+			[]byte(oldAddr)).Set(ctl.NodeFile(old, ctl.Version), client.Missing, []byte("1"))
+		_, err := c.Commit(t.Context(), register)
+		assert.Equal(t, nil, err)
+		many := new(client.Txn)
 
-	for i := range store.MaxSteps + 1 {
-		many.Set(fmt.Sprint("/many/", i), client.Clobber, nil)
-	}
-	_, name := c.Set(t.Context(), "/a:b", client.Clobber, nil)
-	_, large := c.Set(t.Context(), "/large", client.Clobber, make([]byte, store.MaxValue+1))
-	_, long := c.Commit(t.Context(), many)
-	for _, err := range []error{name, large, long} {
-		assert.T(t, err != nil && strings.Contains(err.Error(), "too old") &&
-			strings.Contains(err.Error(), oldAddr), err)
-	}
+		for i := range store.MaxSteps + 1 {
+			many.Set(fmt.Sprint("/many/", i), client.Clobber, nil)
+		}
+		_, name := c.Set(t.Context(), "/a:b", client.Clobber, nil)
+		_, large := c.Set(t.Context(), "/large", client.Clobber, make([]byte, store.MaxValue+1))
+		_, long := c.Commit(t.Context(), many)
+		for _, err := range []error{name, large, long} {
+			assert.T(t, err != nil && strings.Contains(err.Error(), "too old") &&
+				strings.Contains(err.Error(), oldAddr), err)
+		}
 
-	for text, why := range map[string]string{
-		"1":        "too old",
-		"2":        "too old",
-		"3":        "the members write",
-		"0 next 1": "the members write",
-		"":         "the members write",
-	} {
-		_, err := c.Set(t.Context(), ctl.Format, client.Clobber, []byte(text))
-		assert.T(t, err != nil && strings.Contains(err.Error(), why), text, err)
-	}
+		for text, why := range map[string]string{
+			"1":        "too old",
+			"2":        "too old",
+			"3":        "the members write",
+			"0 next 1": "the members write",
+			"":         "the members write",
+		} {
+			_, err := c.Set(t.Context(), ctl.Format, client.Clobber, []byte(text))
+			assert.T(t, err != nil && strings.Contains(err.Error(), why), text, err)
+		}
 
-	_, err = c.Commit(t.Context(), new(client.Txn).Del(ctl.NodeFile(old, ctl.Addr),
-		client.Clobber).Del(ctl.NodeFile(old, ctl.Version), client.Clobber))
-	assert.Equal(t, nil, err)
-	_, err = c.Set(t.Context(), ctl.Format, client.Clobber, []byte("1"))
-	assert.Equal(t, nil, err)
-	_, err = c.Set(t.Context(), "/a:b", client.Missing, nil)
-	assert.Equal(t, nil, err)
-	_, err = c.Set(t.Context(), "/large", client.Clobber, make([]byte, store.LargestValue))
-	assert.Equal(t, nil, err)
-	_, err = c.Commit(t.Context(), many)
-	assert.Equal(t, nil, err)
-	err = c.Del(t.Context(), ctl.Format, client.Clobber)
-	assert.T(t, err != nil && !errors.Is(err, client.ErrReadonly), err)
+		_, err = c.Commit(t.Context(), new(client.Txn).Del(ctl.NodeFile(old, ctl.Addr),
+			client.Clobber).Del(ctl.NodeFile(old, ctl.Version), client.Clobber))
+		assert.Equal(t, nil, err)
+		_, err = c.Set(t.Context(), ctl.Format, client.Clobber, []byte("1"))
+		assert.Equal(t, nil, err)
+		_, err = c.Set(t.Context(), "/a:b", client.Missing, nil)
+		assert.Equal(t, nil, err)
+		_, err = c.Set(t.Context(), "/large", client.Clobber, make([]byte, store.LargestValue))
+		assert.Equal(t, nil, err)
+		_, err = c.Commit(t.Context(), many)
+		assert.Equal(t, nil, err)
+		err = c.Del(t.Context(), ctl.Format, client.Clobber)
+		assert.T(t, err != nil && !errors.Is(err, client.ErrReadonly), err)
+	})
 }

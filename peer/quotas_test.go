@@ -104,42 +104,44 @@ func TestFull(t *testing.T) {
 // Promise: A write that is refused with "over quota" changes nothing. Deletions, and writes that
 // add nothing, are never refused for space.
 func TestQuota(t *testing.T) {
-	nodes := cluster(t, 3, testConfig)
-	c := nodes[0].dial(t)
-	set := func(path, value string) error {
-		_, err := c.Set(t.Context(), path, client.Clobber, []byte(value))
-		return err
-	}
-
-	quota := func(size string) {
-		t.Helper()
-		assert.Equal(t, nil, set("/ctl/quota/config", size))
-		for _, r := range nodes {
-			assert.Equal(t, nil, r.Local.Sync(t.Context()))
-			until(t, "it is counted", func() bool { return len(r.Store.Quotas()) == 1 })
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := cluster(t, 3, testConfig)
+		c := nodes[0].dial(t)
+		set := func(path, value string) error {
+			_, err := c.Set(t.Context(), path, client.Clobber, []byte(value))
+			return err
 		}
-	}
 
-	assert.Equal(t, nil, set("/config/before", "x"))
-	quota("20kB")
-	fill(t, nodes, "/config", 1000)
-	err := set("/config/new", strings.Repeat("x", 1000))
-	assert.T(t, errors.Is(err, client.ErrQuota), err)
-	assert.T(t, strings.Contains(err.Error(), "of 20000 bytes (/ctl/quota/config), and this adds 1161"), err)
-	assert.Equal(t, nil, set("/conf", strings.Repeat("x", 30000)))
-	quota("60kB") // writers at several nodes may have passed it
-	assert.Equal(t, nil, set("/config/new", strings.Repeat("x", 1000)))
-	quota("10kB")
-	assert.Equal(t, nil, set("/config/new", "x"))
-	assert.T(t, errors.Is(set("/config/new", "xy"), client.ErrQuota))
-	assert.T(t, set("/ctl/quota/config", "as much as you like") != nil)
-	assert.T(t, errors.Is(set("/config/new", "xy"), client.ErrQuota)) // the quota is still in force
-	nodes[0].writeUnchecked(t, "/ctl/quota/config", "as much as you like")
-	until(t, "a complaint", func() bool { return nodes[1].logs.count("as much as you like") > 0 })
-	fill := strings.Repeat("x", 100_000)
-	assert.Equal(t, nil, set("/config/new", fill))
-	assert.Equal(t, nil, c.Del(t.Context(), "/ctl/quota/config", client.Clobber))
-	assert.Equal(t, nil, set("/config/newer", fill))
+		quota := func(size string) {
+			t.Helper()
+			assert.Equal(t, nil, set("/ctl/quota/config", size))
+			for _, r := range nodes {
+				assert.Equal(t, nil, r.Local.Sync(t.Context()))
+				until(t, "it is counted", func() bool { return len(r.Store.Quotas()) == 1 })
+			}
+		}
+
+		assert.Equal(t, nil, set("/config/before", "x"))
+		quota("20kB")
+		fill(t, nodes, "/config", 1000)
+		err := set("/config/new", strings.Repeat("x", 1000))
+		assert.T(t, errors.Is(err, client.ErrQuota), err)
+		assert.T(t, strings.Contains(err.Error(), "of 20000 bytes (/ctl/quota/config), and this adds 1161"), err)
+		assert.Equal(t, nil, set("/conf", strings.Repeat("x", 30000)))
+		quota("60kB") // writers at several nodes may have passed it
+		assert.Equal(t, nil, set("/config/new", strings.Repeat("x", 1000)))
+		quota("10kB")
+		assert.Equal(t, nil, set("/config/new", "x"))
+		assert.T(t, errors.Is(set("/config/new", "xy"), client.ErrQuota))
+		assert.T(t, set("/ctl/quota/config", "as much as you like") != nil)
+		assert.T(t, errors.Is(set("/config/new", "xy"), client.ErrQuota)) // the quota is still in force
+		nodes[0].writeUnchecked(t, "/ctl/quota/config", "as much as you like")
+		until(t, "a complaint", func() bool { return nodes[1].logs.count("as much as you like") > 0 })
+		fill := strings.Repeat("x", 100_000)
+		assert.Equal(t, nil, set("/config/new", fill))
+		assert.Equal(t, nil, c.Del(t.Context(), "/ctl/quota/config", client.Clobber))
+		assert.Equal(t, nil, set("/config/newer", fill))
+	})
 }
 
 // Writes in progress count. So a single node admits nothing above a quota, however many writes come

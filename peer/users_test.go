@@ -95,22 +95,24 @@ func second[T, U any](_ T, _ U, err error) error { return err }
 // TestUserLocks checks that the recipes of the Go client work for a user that may write their
 // files.
 func TestUserLocks(t *testing.T) {
-	r := start(t, guardedConfig(t, "rw", "ro")())
-	admin := r.enter(t, "rw")
-	c := r.enter(t, setUser(t, admin, "deploy", "write /app/**"))
-	s, err := c.NewSession(t.Context())
-	assert.Equal(t, nil, err)
-	lock, err := s.Lock(t.Context(), "/app/lock")
-	assert.Equal(t, nil, err)
-	_, err = c.Commit(t.Context(), lock.Check(new(client.Txn).Set("/app/job", client.Missing, nil)))
-	assert.Equal(t, nil, err)
-	_, err = s.Lock(t.Context(), "/other/lock")
-	assert.T(t, errors.Is(err, client.ErrPermission), err)
-	_, err = c.SetFor(t.Context(), "/app/short", client.Missing, nil, time.Minute)
-	assert.Equal(t, nil, err)
-	assert.Equal(t, nil, s.Close(t.Context()))
-	_, rev := r.Store.View().Get("/app/lock")
-	assert.Equal(t, store.Missing, rev)
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, guardedConfig(t, "rw", "ro")())
+		admin := r.enter(t, "rw")
+		c := r.enter(t, setUser(t, admin, "deploy", "write /app/**"))
+		s, err := c.NewSession(t.Context())
+		assert.Equal(t, nil, err)
+		lock, err := s.Lock(t.Context(), "/app/lock")
+		assert.Equal(t, nil, err)
+		_, err = c.Commit(t.Context(), lock.Check(new(client.Txn).Set("/app/job", client.Missing, nil)))
+		assert.Equal(t, nil, err)
+		_, err = s.Lock(t.Context(), "/other/lock")
+		assert.T(t, errors.Is(err, client.ErrPermission), err)
+		_, err = c.SetFor(t.Context(), "/app/short", client.Missing, nil, time.Minute)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, nil, s.Close(t.Context()))
+		_, rev := r.Store.View().Get("/app/lock")
+		assert.Equal(t, store.Missing, rev)
+	})
 }
 
 // TestRulesHoldAtOnce changes the rules at one node, while connections to another one are open.
@@ -209,9 +211,11 @@ func TestWritesGoOnWhileRulesChange(t *testing.T) {
 }
 
 func TestUsersNeedASecret(t *testing.T) {
-	r := start(t, testConfig())
-	_, err := r.dial(t).Set(t.Context(), rights.FilePath("deploy"), client.Clobber, []byte("read /a"))
-	assert.T(t, err != nil && strings.Contains(err.Error(), "DOOZER_RWSECRET"), err)
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, testConfig())
+		_, err := r.dial(t).Set(t.Context(), rights.FilePath("deploy"), client.Clobber, []byte("read /a"))
+		assert.T(t, err != nil && strings.Contains(err.Error(), "DOOZER_RWSECRET"), err)
+	})
 }
 
 // A change of the members can wait for the journals. If the rights of its author end meanwhile, it
@@ -334,30 +338,32 @@ func TestGroupRulesHoldAtOnce(t *testing.T) {
 
 // While a node does not know groups, the error names it. Users without a group work.
 func TestGroupsNeedNewNodes(t *testing.T) {
-	cfg := guardedConfig(t, "rw", "ro")()
-	cfg.Restore = &Restore{Rev: 1, Files: saved("/from/before")}
-	r := start(t, cfg)
-	admin := r.enter(t, "rw")
-	const oldAddr = "127.0.0.1:9"
-	old := handshake.NewID()
-	register := new(client.Txn).Set(ctl.NodeFile(old, ctl.Addr), client.Missing, []byte(oldAddr)).
-		Set(ctl.NodeFile(old, ctl.Version), client.Missing, []byte("1")).Set(ctl.NodeFile(old, ctl.Knows),
-		client.Missing, []byte("1"))
-	_, err := admin.Commit(t.Context(), register)
-	assert.Equal(t, nil, err)
-	_, group := admin.Set(t.Context(), rights.FilePath("@web"), client.Missing, []byte("read /app/**"))
-	_, member := admin.Set(t.Context(), rights.FilePath("one"), client.Missing, []byte("@web"))
+	inVirtualTime(t, func(t *testing.T) {
+		cfg := guardedConfig(t, "rw", "ro")()
+		cfg.Restore = &Restore{Rev: 1, Files: saved("/from/before")}
+		r := start(t, cfg)
+		admin := r.enter(t, "rw")
+		const oldAddr = "127.0.0.1:9"
+		old := handshake.NewID()
+		register := new(client.Txn).Set(ctl.NodeFile(old, ctl.Addr), client.Missing, []byte(oldAddr)).
+			Set(ctl.NodeFile(old, ctl.Version), client.Missing, []byte("1")).Set(ctl.NodeFile(old, ctl.Knows),
+			client.Missing, []byte("1"))
+		_, err := admin.Commit(t.Context(), register)
+		assert.Equal(t, nil, err)
+		_, group := admin.Set(t.Context(), rights.FilePath("@web"), client.Missing, []byte("read /app/**"))
+		_, member := admin.Set(t.Context(), rights.FilePath("one"), client.Missing, []byte("@web"))
 
-	for _, err := range []error{group, member} {
-		assert.T(t, err != nil && strings.Contains(err.Error(), "too old") &&
-			strings.Contains(err.Error(), oldAddr), err)
-	}
+		for _, err := range []error{group, member} {
+			assert.T(t, err != nil && strings.Contains(err.Error(), "too old") &&
+				strings.Contains(err.Error(), oldAddr), err)
+		}
 
-	_, err = admin.Commit(t.Context(), new(client.Txn).Del(ctl.NodeFile(old, ctl.Addr), client.Clobber).
-		Del(ctl.NodeFile(old, ctl.Version), client.Clobber).Del(ctl.NodeFile(old, ctl.Knows), client.Clobber))
-	assert.Equal(t, nil, err)
-	setUser(t, admin, "plain", "read /app/**")
-	assert.Equal(t, "1", r.file(ctl.Format), "a user needs no more")
-	setUser(t, admin, "one", "@web")
-	assert.Equal(t, "2", r.file(ctl.Format))
+		_, err = admin.Commit(t.Context(), new(client.Txn).Del(ctl.NodeFile(old, ctl.Addr), client.Clobber).
+			Del(ctl.NodeFile(old, ctl.Version), client.Clobber).Del(ctl.NodeFile(old, ctl.Knows), client.Clobber))
+		assert.Equal(t, nil, err)
+		setUser(t, admin, "plain", "read /app/**")
+		assert.Equal(t, "1", r.file(ctl.Format), "a user needs no more")
+		setUser(t, admin, "one", "@web")
+		assert.Equal(t, "2", r.file(ctl.Format))
+	})
 }

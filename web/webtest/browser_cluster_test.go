@@ -94,6 +94,7 @@ func serveFigures(w http.ResponseWriter, _ *http.Request) {
 }
 
 func TestBrowserShowsCluster(t *testing.T) {
+	t.Parallel()
 	p := startClusterPage(t)
 	b := browse(t, p.url+"/#cluster")
 	b.until(summary, "3 members, all well: it survives the loss of 1.")
@@ -128,6 +129,7 @@ func TestBrowserShowsCluster(t *testing.T) {
 
 // The page says what can be recovered. Nodes of older releases do not report it.
 func TestBrowserShowsRecovery(t *testing.T) {
+	t.Parallel()
 	const sentences = `[...document.querySelectorAll("#members .recovery li")].map((li) => li.textContent)`
 	p := startClusterPage(t)
 	b := browse(t, p.url+"/#cluster")
@@ -151,6 +153,7 @@ func TestBrowserShowsRecovery(t *testing.T) {
 }
 
 func TestBrowserShowsFigures(t *testing.T) {
+	t.Parallel()
 	p := startClusterPage(t)
 	b := browse(t, p.url+"/#cluster")
 	b.until(chartTexts, []any{
@@ -184,6 +187,7 @@ func TestBrowserShowsFigures(t *testing.T) {
 
 // Old information is marked as old: a node that is stopped sends no answer, and no error either.
 func TestBrowserShowsThatClusterIsOld(t *testing.T) {
+	t.Parallel()
 	p := startClusterPage(t)
 	b := browse(t, p.url+"/#cluster")
 	b.until(summary, "3 members, all well: it survives the loss of 1.")
@@ -203,6 +207,7 @@ func TestBrowserShowsThatClusterIsOld(t *testing.T) {
 }
 
 func TestBrowserShowsClusterOnPhone(t *testing.T) {
+	t.Parallel()
 	p := startClusterPage(t)
 	b := browse(t, p.url+"/#cluster")
 	b.do(chromedp.EmulateViewport(390, 844))

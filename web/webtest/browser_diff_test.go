@@ -32,6 +32,7 @@ const checkDiffs = `(async () => {
 })()`
 
 func TestBrowserFindsShortestDifference(t *testing.T) {
+	t.Parallel()
 	url := start(t, web.Config{Store: newWriter(t).Store})
 	b := browse(t, url)
 	b.until(checkDiffs, 6000.0)

@@ -24,6 +24,7 @@ const (
 )
 
 func TestBrowserEdits(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/a", "one\n")
 	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
@@ -85,6 +86,7 @@ func TestBrowserEdits(t *testing.T) {
 
 // The page writes and reads files whose names are escaped in addresses.
 func TestBrowserEscapesNames(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/ctl/format", "1")
 	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
@@ -105,6 +107,7 @@ func TestBrowserEscapesNames(t *testing.T) {
 
 // If others write the file meanwhile, the user can choose between both versions.
 func TestBrowserShowsConflict(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/a", "one")
 	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
@@ -142,6 +145,7 @@ func TestBrowserShowsConflict(t *testing.T) {
 
 // An edit survives while the user looks at other files, or at the past.
 func TestBrowserKeepsEdits(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/a", "one")
 	w.set("/b", "other")
@@ -170,6 +174,7 @@ type fickle struct {
 func (f *fickle) Commit(ctx context.Context, m []byte) (int64, error) { return f.commit(ctx, m) }
 
 func TestBrowserKeepsTextOfFailedWrites(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/a", "one")
 	node := &fickle{lone: lone{w}}
@@ -212,6 +217,7 @@ func TestBrowserKeepsTextOfFailedWrites(t *testing.T) {
 // If all clients may read, but writes require a secret, the browser asks for the secret when it is
 // needed.
 func TestBrowserAsksForSecret(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/a", "one")
 	secrets, err := access.New("open", "")
@@ -229,6 +235,7 @@ func TestBrowserAsksForSecret(t *testing.T) {
 
 // A browser that has received the secret once sends it with every request of the page.
 func TestBrowserWithSecret(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	long := strings.Repeat("0123456789", 50)
 	w.set("/long", long)
@@ -273,6 +280,7 @@ func (b *tab) giveSecret(secret string) *atomic.Int64 {
 
 // The focus stays in the panel after each step, and returns to the tree when the panel is closed.
 func TestBrowserKeepsFocus(t *testing.T) {
+	t.Parallel()
 	const focused = `document.activeElement.textContent`
 	w := newWriter(t)
 	w.set("/a", "one")
@@ -310,6 +318,7 @@ func (n returning) Status(ctx context.Context) (*proto.Status, error) {
 // While the node takes no writes, no file can be edited. Once it takes writes again, the buttons
 // return.
 func TestBrowserOffersNoEditWithoutMajority(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/a", "one")
 	w.set("/b", "two")

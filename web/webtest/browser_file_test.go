@@ -47,13 +47,20 @@ func (b *tab) typed(selector, text string) {
 	b.do(chromedp.KeyEvent(text))
 }
 
-// visit goes to another place on the page.
+// visit goes to another place on the page. It returns when the page has handled that: its listener
+// is older than this one.
 func (b *tab) visit(hash string) {
 	b.t.Helper()
-	b.eval(fmt.Sprintf(`location.hash = %q`, hash))
+	b.eval(fmt.Sprintf(`new Promise((arrived) => {
+	  const before = location.href;
+	  location.hash = %q;
+	  if (location.href === before) arrived();
+	  else addEventListener("hashchange", () => arrived(), { once: true });
+	})`, hash))
 }
 
 func TestBrowserShowsFile(t *testing.T) {
+	t.Parallel()
 	const markup = `<img src=x onerror="document.title='bad'"><script>document.title='bad'</script>&amp;` + "\n"
 	w := newWriter(t)
 	w.set("/config/db", "host = a\nport = 1\n")

@@ -25,6 +25,7 @@ const (
 // With many files, only those in sight have rows, an update changes only one row, and the tree is
 // right after a storm.
 func TestBrowserShowsTenThousandFiles(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	for i := range 10000 {
 		w.set(fmt.Sprintf("/dir%d/file%04d", i%10, i), fmt.Sprint("value ", i))
@@ -54,6 +55,7 @@ func TestBrowserShowsTenThousandFiles(t *testing.T) {
 
 // One directory may hold all files, and scrolling reaches each part of it.
 func TestBrowserShowsHundredThousandFiles(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	for i := range 100000 {
 		w.set(fmt.Sprintf("/all/%05d", i), fmt.Sprint("value ", i))

@@ -24,8 +24,8 @@ const pageOfExample = `<!doctype html><title>Example</title>
 // The examples of the TypeScript client's README run in a browser, on a page with the same address
 // as the node. The mirror follows the node through a restart.
 func TestMirrorInBrowser(t *testing.T) {
+	t.Parallel()
 	program := bundleExamples(t)
-	buildPrograms(t)
 	h := startHost(t)
 	node, err := url.Parse(h.url())
 	assert.Equal(t, nil, err)

@@ -13,6 +13,7 @@ import (
 
 // The history of a file says how long ago each change was made, and by whom.
 func TestHistoryNamesAuthors(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/x", "by a node")
 	w.set(ctl.Format, "1")

@@ -107,6 +107,7 @@ func serveDay(w http.ResponseWriter, _ *http.Request) {
 
 // The pictures of README can be made. With -screenshots this test writes them.
 func TestScreenshots(t *testing.T) {
+	t.Parallel()
 	w, url := startShop(t)
 	b := browse(t, url+"/#/deploy/orders")
 	b.until(texts("#file .diff .new"), []any{"version: 2.14.0", "share: 10%", "version: 2.13.4", "share: 100%"})

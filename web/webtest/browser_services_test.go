@@ -14,6 +14,7 @@ const serviceRows = `[...document.querySelectorAll("#services h2")].map((h2) => 
 })`
 
 func TestBrowserShowsServices(t *testing.T) {
+	t.Parallel()
 	p := startClusterPage(t)
 	b := browse(t, p.url+"/#services")
 	b.until(serviceRows, []any{"No service has registered", "Nobody has a lock", "There are no sessions"})

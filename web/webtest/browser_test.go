@@ -28,6 +28,7 @@ const (
 )
 
 func TestBrowserFollowsTree(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/ctl/name", "local")
 	url := start(t, web.Config{Store: w.Store, Name: "local", ID: "n1"})
@@ -66,6 +67,7 @@ func TestBrowserFollowsTree(t *testing.T) {
 
 // Promise: A value of a file cannot make the page run it as HTML or a script.
 func TestBrowserShowsValuesAsText(t *testing.T) {
+	t.Parallel()
 	const markup = `<img src=x onerror="document.title='bad'"><script>document.title='bad'</script>&amp;`
 	w := newWriter(t)
 	w.set("/markup", markup)
@@ -87,6 +89,7 @@ func TestBrowserShowsValuesAsText(t *testing.T) {
 }
 
 func TestBrowserComesBack(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/a", "1")
 	w.set("/b", "1")
@@ -146,6 +149,7 @@ func serve(t *testing.T, cfg web.Config, l net.Listener) (stop func()) {
 
 // A refused stream is requested again, although browsers give up after such an answer.
 func TestBrowserAsksAgainAfterRefusal(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/a", "1")
 	url := start(t, web.Config{Store: w.Store, MaxStreams: 1})
@@ -160,6 +164,7 @@ func TestBrowserAsksAgainAfterRefusal(t *testing.T) {
 
 // A page that is hidden for long closes its connection, and catches up when it is visible again.
 func TestBrowserPausesWhileHidden(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/a", "1")
 	url := start(t, web.Config{Store: w.Store, Node: &fakeNode{status: proto.Status{ID: "A"}}, MaxStreams: 1})

@@ -22,6 +22,7 @@ const (
 )
 
 func TestBrowserTravelsInTime(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/a", "one")
 	w.set("/b", "here for a while")
@@ -93,6 +94,7 @@ func (b *tab) enterMoment(typed string) {
 
 // The page goes to a time, as far back as the journal of the node has states.
 func TestBrowserGoesToTime(t *testing.T) {
+	t.Parallel()
 	n := pasttest.NewNode(t, 3)
 	begun := time.Now().Add(-3 * time.Hour).Truncate(time.Second)
 	n.First = n.Set(begun, "/ctl/node/n/applied", "0")
@@ -128,6 +130,7 @@ func TestBrowserGoesToTime(t *testing.T) {
 
 // A time without a zone is one of the browser.
 func TestMomentFunctions(t *testing.T) {
+	t.Parallel()
 	url := start(t, web.Config{Store: newWriter(t).Store})
 	b := browse(t, url)
 	for _, c := range []struct {
@@ -149,6 +152,7 @@ func TestMomentFunctions(t *testing.T) {
 }
 
 func TestBrowserLogsChanges(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	for i := range 250 {
 		w.set(fmt.Sprintf("/old/%d", i), "v")
@@ -184,6 +188,7 @@ func TestBrowserLogsChanges(t *testing.T) {
 // However fast the store changes, the page sends only a few requests a second, and shows a limited
 // number of lines.
 func TestBrowserLogsStorm(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
 	b := browse(t, url+"/#changes")
@@ -191,12 +196,14 @@ func TestBrowserLogsStorm(t *testing.T) {
 	stop := make(chan struct{})
 	var storm sync.WaitGroup
 	storm.Go(func() {
-		for {
+		for tick := time.Tick(10 * time.Millisecond); ; { // more often than the stream reports changes
 			select {
 			case <-stop:
 				return
-			default:
-				w.set("/storm", "v")
+			case <-tick:
+				for range 100 { // as many as the page shows
+					w.set("/storm", "v")
+				}
 			}
 		}
 	})

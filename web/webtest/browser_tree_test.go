@@ -75,6 +75,7 @@ func garden(t *testing.T, place string) (*writer, *tab, string) {
 }
 
 func TestBrowserFolds(t *testing.T) {
+	t.Parallel()
 	w, b, url := garden(t, "")
 	b.untilOutline("config/2", " db/2", "  host", "  port", " motd", "message", "svc/1", " api/2", "  1", "  2")
 	b.do(chromedp.Click(chromedp.CSS(".row:nth-child(2) .fold")))
@@ -97,6 +98,7 @@ func TestBrowserFolds(t *testing.T) {
 
 // The cluster's own files stay folded until the user asks for them.
 func TestBrowserFoldsClusterFiles(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/ctl/name", "local")
 	w.set("/ctl/node/n/applied", "1") // each node writes this every second
@@ -122,6 +124,7 @@ func TestBrowserFoldsClusterFiles(t *testing.T) {
 }
 
 func TestBrowserFilters(t *testing.T) {
+	t.Parallel()
 	w, b, url := garden(t, "")
 	b.untilOutline("config/2", " db/2", "  host", "  port", " motd", "message", "svc/1", " api/2", "  1", "  2")
 	b.slash()
@@ -151,6 +154,7 @@ func TestBrowserFilters(t *testing.T) {
 }
 
 func TestBrowserIsUsedByKeyboard(t *testing.T) {
+	t.Parallel()
 	_, b, url := garden(t, "")
 	b.untilOutline("config/2", " db/2", "  host", "  port", " motd", "message", "svc/1", " api/2", "  1", "  2")
 	b.slash()
@@ -198,6 +202,7 @@ func TestBrowserIsUsedByKeyboard(t *testing.T) {
 
 // An address leads to its file, wherever that is in the tree, and so do the browser's buttons.
 func TestBrowserGoesToAddress(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	for i := range 3000 {
 		w.set(fmt.Sprintf("/many/%04d", i), "x")
@@ -212,7 +217,7 @@ func TestBrowserGoesToAddress(t *testing.T) {
 	})()`
 	b.until(chosen, "2000")
 	b.until(inSight, true)
-	b.eval(`location.hash = "#/a"`)
+	b.visit("#/a")
 	b.until(chosen, "a")
 	b.until(inSight, true)
 	b.eval("history.back()")
@@ -236,6 +241,7 @@ func TestBrowserGoesToAddress(t *testing.T) {
 // The page shows how old a file is, also if it did not see the last change. It saves files whose
 // path browsers would shorten.
 func TestBrowserShowsAge(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	from := origin.Origin{Time: time.Now().Add(-150 * time.Minute), Author: "deploy"}
 	w.set("/ctl/format", "1") // changes can have a time
@@ -257,6 +263,7 @@ func TestBrowserShowsAge(t *testing.T) {
 }
 
 func TestBrowserFadesWhatIsDeleted(t *testing.T) {
+	t.Parallel()
 	w, b, url := garden(t, "")
 	b.untilShown("/config/db/host", "[1] of /config/db/host", "/config/db/port", "[2] of /config/db/port",
 		"/config/motd", "[3] of /config/motd",
@@ -278,6 +285,7 @@ func TestBrowserFadesWhatIsDeleted(t *testing.T) {
 }
 
 func TestBrowserOnPhone(t *testing.T) {
+	t.Parallel()
 	_, b, url := garden(t, "")
 	b.do(chromedp.EmulateViewport(390, 780, chromedp.EmulateMobile))
 	b.until(`document.querySelector(".row:nth-child(1)").offsetHeight >= 44`, true) // room for a finger
@@ -289,20 +297,21 @@ func TestBrowserOnPhone(t *testing.T) {
 }
 
 func TestBrowserShowsPast(t *testing.T) {
+	t.Parallel()
 	w, b, url := garden(t, "#/?rev=2")
 	b.untilShown("/config/db/host", "[1] of /config/db/host", "/config/db/port", "[2] of /config/db/port")
 	b.until(when, "The past, at revision 2")
 	w.set("/config/db/host", "now")
 	b.until(`document.getElementById("rev").textContent`, "rev 7")
 	b.untilShown("/config/db/host", "[1] of /config/db/host", "/config/db/port", "[2] of /config/db/port")
-	b.eval(`location.hash = "#/?rev=1"`)
+	b.visit("#/?rev=1")
 	b.untilShown("/config/db/host", "[1] of /config/db/host")
 
 	// If the user leaves a revision before it has loaded, the next one is shown.
 	b.eval(`location.hash = "#/?rev=3"; setTimeout(() => { location.hash = "#/?rev=2"; })`)
 	b.untilShown("/config/db/host", "[1] of /config/db/host", "/config/db/port", "[2] of /config/db/port")
 	b.until(note, "") // no error is left
-	b.eval(`location.hash = "#/?filter=host"`)
+	b.visit("#/?filter=host")
 	b.untilShown("/config/db/host", "[7] now")
 	b.until(note, "1 of 6")
 	b.assertClean(url)

@@ -17,6 +17,7 @@ const (
 
 // Undo shows the difference, asks, and brings back a file or a directory at one revision.
 func TestBrowserUndoes(t *testing.T) {
+	t.Parallel()
 	const markup = "<img src=x onerror=\"document.title='bad'\">\n"
 	w := newWriter(t)
 	w.set("/ctl/format", "1") // for steps about a whole directory

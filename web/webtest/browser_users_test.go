@@ -31,6 +31,7 @@ func (n withUsers) CommitAs(ctx context.Context, who *rights.Login, mutation []b
 
 // A user sees the files that it may read, and buttons only for what it may change.
 func TestBrowserShowsWhatTheUserMay(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	w.set("/app/port", "80")
 	w.set("/app/name", "web")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
@@ -43,28 +44,56 @@ func findChromium(t *testing.T) string {
 	return ""
 }
 
-// browse opens url in a new browser with a fresh profile.
+// sharedBrowser is the Chromium of all tests. Its start takes more CPU time than most tests.
+type sharedBrowser struct {
+	starting sync.Once
+	ctx      context.Context // nil before the start
+	cancel   context.CancelFunc
+	err      error
+}
+
+var browser sharedBrowser
+
+// start starts the program at a path, unless it runs, and returns its context.
+func (s *sharedBrowser) start(path string) (context.Context, error) {
+	s.starting.Do(func() {
+		s.ctx, s.cancel = chromedp.NewExecAllocator(context.Background(),
+			chromedp.ExecPath(path),
+			chromedp.Headless, chromedp.NoSandbox, chromedp.DisableGPU,
+			chromedp.WSURLReadTimeout(patience), // its first start reads much from the disk
+			chromedp.NoFirstRun, chromedp.NoDefaultBrowserCheck,
+			chromedp.Flag("disable-quic", true),
+			chromedp.Flag("disable-background-networking", true),
+			chromedp.Flag("disable-component-update", true),
+			chromedp.Flag("disable-sync", true),
+			chromedp.Flag("disable-dev-shm-usage", true),
+		)
+		s.ctx, _ = chromedp.NewContext(s.ctx) // it ends with its parent
+		s.err = chromedp.Do(s.ctx)
+	})
+	return s.ctx, s.err
+}
+
+// close waits for the browser to end, if it was started.
+func (s *sharedBrowser) close() {
+	if s.ctx != nil {
+		chromedp.Cancel(s.ctx)
+		s.cancel()
+	}
+}
+
+// browse opens url in a new window, which shares no cache, password or connection with others.
 func browse(t *testing.T, url string) *tab {
 	t.Helper()
-	opts := []chromedp.ExecAllocatorOption{
-		chromedp.ExecPath(findChromium(t)),
-		chromedp.Headless, chromedp.NoSandbox, chromedp.DisableGPU,
-		chromedp.WSURLReadTimeout(patience), // its first start reads much from the disk
-		chromedp.NoFirstRun, chromedp.NoDefaultBrowserCheck,
-		chromedp.Flag("disable-quic", true),
-		chromedp.Flag("disable-background-networking", true),
-		chromedp.Flag("disable-component-update", true),
-		chromedp.Flag("disable-sync", true),
-		chromedp.Flag("disable-dev-shm-usage", true),
+	ctx, err := browser.start(findChromium(t))
+	if err != nil {
+		t.Fatal(err)
 	}
 
-	ctx, cancel := context.WithTimeout(context.Background(), 5*patience)
+	ctx, cancel := context.WithTimeout(ctx, 5*patience)
 	t.Cleanup(cancel)
-	ctx, cancel = chromedp.NewExecAllocator(ctx, opts...)
-	t.Cleanup(cancel)
-	ctx, cancel = chromedp.NewContext(ctx)
-	t.Cleanup(cancel)
-	t.Cleanup(func() { chromedp.Cancel(ctx) }) // waits for the browser to end
+	ctx, cancel = chromedp.NewContext(ctx, chromedp.WithNewBrowserContext())
+	t.Cleanup(cancel) // waits for the window to close
 	b := &tab{t: t, ctx: ctx}
 	if err := chromedp.Listen(ctx, b.note); err != nil {
 		t.Fatal(err)
@@ -74,6 +103,10 @@ func browse(t *testing.T, url string) *tab {
 		t.Fatal(err)
 	}
 	if _, err := chromedp.Call(ctx, log.Enable, cdp.Empty{}); err != nil {
+		t.Fatal(err)
+	}
+	focused := emulation.SetFocusEmulationEnabledParams{Enabled: true} // also while other windows are open
+	if _, err := chromedp.Call(ctx, emulation.SetFocusEmulationEnabled, focused); err != nil {
 		t.Fatal(err)
 	}
 	b.do(chromedp.Navigate(url))

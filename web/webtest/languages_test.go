@@ -27,6 +27,7 @@ const clients = repository + "/client"
 // killed, and their examples run.
 
 func TestPythonClient(t *testing.T) {
+	t.Parallel()
 	usePython(t)
 	// with all warnings, such as for open files
 	checkCases(t, "python3", "-X", "dev", "-W", "error", clients+"/python/tests/cases.py")
@@ -36,8 +37,8 @@ func TestPythonClient(t *testing.T) {
 
 // The example of a worker takes its lock again after it has lost its session.
 func TestPythonWorker(t *testing.T) {
+	t.Parallel()
 	usePython(t)
-	buildPrograms(t)
 	node, err := testcluster.Start("doozerd", exec.Command("doozerd", "-l", "127.0.0.1:0", "-w", "127.0.0.1:0"))
 	assert.Equal(t, nil, err)
 	defer node.Kill()
@@ -63,9 +64,8 @@ func TestPythonWorker(t *testing.T) {
 
 // TestPythonPackage builds the package as pip does, without other tools, and uses it.
 func TestPythonPackage(t *testing.T) {
-	testenv.NeedsTool(t, "python3")
-	trackFolder(t, clients+"/python")
-	t.Setenv("PYTHONDONTWRITEBYTECODE", "1")
+	t.Parallel()
+	usePython(t)
 	run := func(path, code string) string {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), "python3", "-c", code)
@@ -83,19 +83,18 @@ func TestPythonPackage(t *testing.T) {
 }
 
 func TestTypeScriptClient(t *testing.T) {
+	t.Parallel()
 	dir := bundleTypeScript(t, "tests/cases.mjs", "tests/failover.mjs", "tests/stalls.mjs",
 		"examples/lock.mjs", "examples/health_check.mjs")
 	checkCases(t, "node", dir+"/cases.mjs")
 	useCluster(t, "node", dir+"/failover.mjs", dir+"/lock.mjs", dir+"/health_check.mjs")
 }
 
-// usePython lets Python programs import the client.
+// usePython begins a test with Python programs. These can import the client: see runTests.
 func usePython(t *testing.T) {
 	t.Helper()
 	testenv.NeedsTool(t, "python3")
 	trackFolder(t, clients+"/python")
-	t.Setenv("PYTHONPATH", absolute(t, clients+"/python/src"))
-	t.Setenv("PYTHONDONTWRITEBYTECODE", "1")
 }
 
 // bundleTypeScript returns a folder with programs of the client for TypeScript, which can import
@@ -133,7 +132,6 @@ func checkCases(t *testing.T, command ...string) {
 // useCluster runs programs that use a cluster. While the first one runs, it kills a node.
 func useCluster(t *testing.T, language, failover, lock, healthCheck string) {
 	t.Helper()
-	buildPrograms(t)
 	nodes, err := testcluster.StartMembers(t.Context(), 3, func(_ int, flags ...string) (*testcluster.Node, error) {
 		p, err := testcluster.Start("doozerd", exec.Command("doozerd",
 			append([]string{"-l", "127.0.0.1:0", "-w", "127.0.0.1:0"}, flags...)...))

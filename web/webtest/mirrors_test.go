@@ -20,6 +20,7 @@ import (
 // TestMirrorCases compares the mirrors of the clients for other languages with the table that they
 // share with Go.
 func TestMirrorCases(t *testing.T) {
+	t.Parallel()
 	t.Run("Python", func(t *testing.T) {
 		usePython(t)
 		checkCases(t, "python3", "-X", "dev", "-W", "error", clients+"/python/tests/mirror_cases.py")
@@ -33,9 +34,9 @@ func TestMirrorCases(t *testing.T) {
 // and after a recovery that has lost the latest changes. Meanwhile they report that they may be
 // behind.
 func TestMirrorsThroughOutages(t *testing.T) {
+	t.Parallel()
 	usePython(t)
 	scripts := bundleTypeScript(t, "tests/mirror.mjs")
-	buildPrograms(t)
 	h := startHost(t)
 	first := map[string]string{"/m/a": "1", "/m/long": strings.Repeat("x", 1000)}
 	for path, value := range first {

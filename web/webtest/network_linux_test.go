@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 			fmt.Fprintln(os.Stderr, "webtest:", err)
 			os.Exit(1)
 		}
-		os.Exit(m.Run())
+		os.Exit(runTests(m))
 	}
 
 	loadModules()
@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 	tests.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	err := tests.Run()
 	if tests.ProcessState == nil { // it did not start
-		os.Exit(m.Run())
+		os.Exit(runTests(m))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "webtest:", err)

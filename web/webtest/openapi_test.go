@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -52,8 +53,10 @@ func readDocument(t *testing.T) *openapi3.T {
 // TestAnswersAreAsDocumented runs the tests of package web, and checks all that they exchange with
 // the server.
 func TestAnswersAreAsDocumented(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "exchanges")
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", ".", "-exchanges", path)
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1",
+		fmt.Sprint("-short=", testing.Short()), ".", "-exchanges", path)
 	cmd.Dir = ".."
 	out, err := cmd.CombinedOutput()
 	assert.Equal(t, nil, err, string(out))

@@ -21,14 +21,6 @@ func programPackages() []string {
 
 func TestTrackPrograms(t *testing.T) { testenv.TrackSourcesIn(t, repository, programPackages()...) }
 
-// buildPrograms builds the programs, and puts them first in the PATH.
-func buildPrograms(t *testing.T) {
-	t.Helper()
-	dir := t.TempDir()
-	assert.Equal(t, nil, testenv.BuildProgramsIn(repository, dir, programPackages()...))
-	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
-}
-
 // startProgram starts a doozerd, and returns the addresses of the node and of its page.
 func startProgram(t *testing.T) (addr, url string) {
 	t.Helper()
@@ -53,8 +45,7 @@ func runLine(t *testing.T, addr, line string) string {
 // The page of an empty node shows the first command of README. Each change that README makes
 // flashes.
 func TestQuickStartInPage(t *testing.T) {
-	findChromium(t)
-	buildPrograms(t)
+	t.Parallel()
 	addr, url := startProgram(t)
 	b := browse(t, url)
 	const (

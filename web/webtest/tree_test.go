@@ -13,6 +13,7 @@ import (
 
 // The page's tree, which does not use the document, behaves like a plain map of files.
 func TestTreeAgainstMap(t *testing.T) {
+	t.Parallel()
 	script, err := os.ReadFile("testdata/tree.js")
 	assert.Equal(t, nil, err)
 	url := start(t, web.Config{Store: newWriter(t).Store})
@@ -23,6 +24,7 @@ func TestTreeAgainstMap(t *testing.T) {
 
 // The page's filter matches globs like the store.
 func TestFilterMatchesLikeStore(t *testing.T) {
+	t.Parallel()
 	type match struct {
 		Glob, Path string
 		Want       bool

@@ -8,6 +8,7 @@ import (
 
 // The pure functions of value.js are tested in a browser.
 func TestValueFunctions(t *testing.T) {
+	t.Parallel()
 	w := newWriter(t)
 	url := start(t, web.Config{Store: w.Store})
 	b := browse(t, url)
@@ -42,6 +43,7 @@ func TestValueFunctions(t *testing.T) {
 
 // The page says that nothing was written only if the status proves it, whatever the text is.
 func TestPageKnowsUnknownOutcomes(t *testing.T) {
+	t.Parallel()
 	url := start(t, web.Config{Store: newWriter(t).Store})
 	b := browse(t, url)
 	for answer, refused := range map[string]bool{

@@ -119,8 +119,9 @@ export class FilePanel {
     this.#undo.offer(isOffered, now.past, this.user !== "");
     this.#past.hidden = false;
     if (!now.past) this.#edits.see(path, now);
+    const hasEditor = this.#body.querySelector(".editor") !== null; // it may have ended since this content was first read
     if (this.#wanted === path && editable(now) && !now.rev && !now.fixed) this.#edit(this.#edits.has(path));
-    else if (!old || old.past !== now.past || old.rev !== now.rev || old.down !== now.down || old.fixed !== now.fixed || old.entries || now.entries) this.#draw();
+    else if (!old || hasEditor || old.past !== now.past || old.rev !== now.rev || old.down !== now.down || old.fixed !== now.fixed || old.entries || now.entries) this.#draw();
     this.#wanted = "";
   }
 

@@ -214,6 +214,30 @@ func TestBrowserKeepsTextOfFailedWrites(t *testing.T) {
 	b.assertClean(url, "503 (Service Unavailable)", "504 (Gateway Timeout)", "net::ERR_EMPTY_RESPONSE")
 }
 
+// The editor also closes if the page has read the new content before the write is answered.
+func TestBrowserClosesEditorAfterLateAnswer(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/a", "one")
+	held, answer := context.WithCancel(t.Context())
+	defer answer()
+	node := &fickle{lone{w}, func(ctx context.Context, m []byte) (int64, error) {
+		rev, err := lone{w}.Commit(ctx, m)
+		<-held.Done()
+		return rev, err
+	}}
+
+	url := start(t, web.Config{Store: w.Store, Node: node})
+	b := browse(t, url+"/#/a")
+	b.press("Edit")
+	b.typed(field, "late")
+	b.press("Save")
+	b.until(text("#file .facts"), "revision 2, 4 B")
+	answer()
+	b.until(text("#file .body .text"), "late")
+	b.assertClean(url)
+}
+
 // If all clients may read, but writes require a secret, the browser asks for the secret when it is
 // needed.
 func TestBrowserAsksForSecret(t *testing.T) {

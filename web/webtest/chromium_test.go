@@ -44,6 +44,10 @@ func findChromium(t *testing.T) string {
 	return ""
 }
 
+// unusedFeatures of Chromium load pages for its own address bar, and start processes ahead of time.
+// That takes as much CPU time as the tests. Releases without one of these names ignore it.
+const unusedFeatures = "WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,InitialWebUI,WebUIReloadButton,PreloadTopChromeWebUI,SpareRendererForSitePerProcess"
+
 // sharedBrowser is the Chromium of all tests. Its start takes more CPU time than most tests.
 type sharedBrowser struct {
 	starting sync.Once
@@ -67,6 +71,7 @@ func (s *sharedBrowser) start(path string) (context.Context, error) {
 			chromedp.Flag("disable-component-update", true),
 			chromedp.Flag("disable-sync", true),
 			chromedp.Flag("disable-dev-shm-usage", true),
+			chromedp.Flag("disable-features", unusedFeatures),
 		)
 		s.ctx, _ = chromedp.NewContext(s.ctx) // it ends with its parent
 		s.err = chromedp.Do(s.ctx)

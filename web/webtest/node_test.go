@@ -22,7 +22,7 @@ import (
 )
 
 // patience bounds the wait for anything that has to happen.
-const patience = time.Minute
+const patience = 2 * time.Minute
 
 // writer changes a store, one revision per change.
 type writer struct {

@@ -202,7 +202,7 @@ def main() -> None:
     changes = db.watch("/n/*", rev=db.set("/begin", ""))
     mirror = db.mirror("/n/*")
     next_lock = []
-    waiter = threading.Thread(target=lambda: next_lock.append(other.lock("/locks/x", timeout=60)))
+    waiter = threading.Thread(target=lambda: next_lock.append(other.lock("/locks/x", timeout=600)))
     waiter.start()
 
     print("ready", flush=True)

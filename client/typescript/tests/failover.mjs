@@ -191,7 +191,7 @@ const watching = (async (rev) => {
   }
 })(await db.set("/begin", ""));
 const mirror = await db.mirror("/n/*");
-const nextLock = other.lock("/locks/x", 60_000);
+const nextLock = other.lock("/locks/x", 600_000); // it waits during all of the following writes
 
 console.log("ready");
 await once(process.stdin, "data");

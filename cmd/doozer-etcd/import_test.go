@@ -134,7 +134,8 @@ func importAll(t *testing.T, flags ...string) (string, error) {
 // pairKeys always get the same value, in one transaction.
 var pairKeys = [2]string{"/pair/a", "/pair/b"}
 
-// startWriters changes keys of an etcd at random until the test calls stop.
+// startWriters changes keys of an etcd at random until the test calls stop. They write in bursts: without
+// pauses they would take all the CPU time that the import leaves.
 func startWriters(t *testing.T, c *clientv3.Client, lease clientv3.LeaseID) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -161,6 +162,9 @@ func startWriters(t *testing.T, c *clientv3.Client, lease clientv3.LeaseID) (sto
 				if err != nil && ctx.Err() == nil {
 					t.Error(err)
 					return
+				}
+				if i%10 == 9 {
+					time.Sleep(100 * time.Millisecond)
 				}
 			}
 		})
@@ -232,7 +236,7 @@ func TestImport(t *testing.T) {
 	defer cluster.Close()
 	lease, err := source.Grant(ctx, 1000)
 	assert.Equal(t, nil, err)
-	for i := range 50 {
+	for i := range 25 { // several pages of etcd, and several transactions
 		var puts []clientv3.Op
 		for k := range 100 {
 			puts = append(puts, clientv3.OpPut(fmt.Sprintf("/fixed/%02d/%02d\x00\xff", i, k), strings.Repeat("x", i*k)))

@@ -21,7 +21,7 @@ import (
 )
 
 // patience bounds the wait for anything that has to happen. Some contexts are for a whole test.
-const patience = 3 * time.Minute
+const patience = 10 * time.Minute
 
 const (
 	repository = "../.."

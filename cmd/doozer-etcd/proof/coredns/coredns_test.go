@@ -5,9 +5,11 @@ package coredns
 import (
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 	"github.com/coredns/caddy"
@@ -18,6 +20,9 @@ import (
 	"github.com/ha/doozer/cmd/doozer-etcd/proof/servers"
 	"github.com/ha/doozer/internal/testenv"
 )
+
+// patience bounds the wait for an answer.
+const patience = 2 * time.Minute
 
 func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }
 
@@ -34,7 +39,7 @@ func TestRecords(t *testing.T) {
 		{"/skydns/local/doozer/webmail", `{"host":"10.0.0.3"}`},
 		{"/skydns/arpa/in-addr/10/0/0/1", `{"host":"a.web.doozer.local"}`},
 	} {
-		run(t, "etcdctl", "--endpoints", etcds[0], "put", record[0], record[1])
+		etcdctl(t, etcds[0], "put", record[0], record[1])
 	}
 
 	for _, c := range []struct{ query, answer string }{
@@ -47,7 +52,7 @@ func TestRecords(t *testing.T) {
 	} {
 		assert.Equal(t, c.answer, dig(t, at, c.query), c.query)
 	}
-	run(t, "etcdctl", "--endpoints", etcds[0], "del", "/skydns/local/doozer/web/a")
+	etcdctl(t, etcds[0], "del", "/skydns/local/doozer/web/a")
 	assert.Equal(t, "10.0.0.2", dig(t, at, "web.doozer.local A"))
 }
 
@@ -69,21 +74,40 @@ func startCoreDNS(t *testing.T, etcds []string) string {
 	return server.Servers()[0].LocalAddr().String()
 }
 
-// dig returns the sorted answers to a query.
+// answered matches the header of an answer by dig, unless a time limit of dig or CoreDNS was over.
+var answered = regexp.MustCompile(`status: (NOERROR|NXDOMAIN)`)
+
+// dig returns the sorted records in the answer to a query. It asks until there is an answer.
 func dig(t *testing.T, at, query string) string {
 	t.Helper()
 	port := at[strings.LastIndex(at, ":")+1:]
-	lines := strings.Split(strings.TrimSpace(run(t, "dig",
-		append(strings.Fields(query), "@127.0.0.1", "-p", port, "+short")...)), "\n")
-	slices.Sort(lines)
-	return strings.Join(lines, " ")
+	args := append(strings.Fields(query), "@127.0.0.1", "-p", port, "+noall", "+comments", "+answer")
+	var out []byte
+	var err error
+	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		if out, err = exec.CommandContext(t.Context(), "dig", args...).CombinedOutput(); answered.Match(out) {
+			break
+		}
+		assert.T(t, time.Now().Before(end), query, err, string(out))
+	}
+	assert.Equal(t, nil, err, string(out))
+
+	var records []string
+	for line := range strings.Lines(string(out)) {
+		if words := strings.Fields(line); len(words) > 4 && line[0] != ';' {
+			records = append(records, strings.Join(words[4:], " ")) // after name, time to live, class and type
+		}
+	}
+	slices.Sort(records)
+	return strings.Join(records, " ")
 }
 
-func run(t *testing.T, program string, args ...string) string {
+// etcdctl runs a command of etcdctl, which must succeed.
+func etcdctl(t *testing.T, addr string, args ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), program, args...)
-	cmd.Env = append(os.Environ(), "ETCDCTL_API=3")
+	cmd := exec.CommandContext(t.Context(), "etcdctl", args...)
+	cmd.Env = append(os.Environ(), "ETCDCTL_API=3", "ETCDCTL_ENDPOINTS="+addr,
+		"ETCDCTL_DIAL_TIMEOUT="+patience.String(), "ETCDCTL_COMMAND_TIMEOUT="+patience.String())
 	out, err := cmd.CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
-	return string(out)
 }

@@ -65,6 +65,7 @@ func TestAnswersAreAsDocumented(t *testing.T) {
 	defer f.Close()
 
 	doc, answers, events := readDocument(t), 0, 0
+	checked := make(map[string]bool) // most exchanges occur several times
 	for lines := json.NewDecoder(f); ; {
 		var e exchange
 		err := lines.Decode(&e)
@@ -72,12 +73,16 @@ func TestAnswersAreAsDocumented(t *testing.T) {
 			break
 		}
 		assert.Equal(t, nil, err)
+
+		content := fmt.Sprintf("%s %s %v %q %d %v %q %s %s",
+			e.Method, e.URL, e.Asked, e.Body, e.Status, e.Header, e.Answer, e.EventKind, e.EventData)
+		check, count := checkAnswer, &answers
 		if e.EventKind != "" {
-			events++
-			checkEvent(t, doc, &e)
-		} else {
-			answers++
-			checkAnswer(t, doc, &e)
+			check, count = checkEvent, &events
+		}
+		if *count++; !checked[content] {
+			checked[content] = true
+			check(t, doc, &e)
 		}
 	}
 	assert.T(t, answers > 300 && events > 10, answers, events)

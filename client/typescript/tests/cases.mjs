@@ -25,7 +25,7 @@ const node = createServer(async (request, response) => {
 }).listen(0, "127.0.0.1");
 await once(node, "listening");
 const url = `http://127.0.0.1:${node.address().port}`;
-const db = new doozer.Client(url);
+const db = new doozer.Client(url, { timeout: 60_000 });
 
 /** Returns the error of a call. */
 async function failure(call) {

@@ -40,12 +40,16 @@ var simBugList = []struct {
 	{"a journal that has gone back counts", func(b *simBugs) { b.rewound = true }, scriptGoneBack, 3},
 }
 
-// TestRecoveryRulesAreNeeded runs each script without its bug, and with it, until a run notices it.
+// TestRecoveryRulesAreNeeded runs each script without its bug for several seeds, and with it until
+// a run notices it.
 func TestRecoveryRulesAreNeeded(t *testing.T) {
+	const leastSeeds = 4 // of the runs without a bug
+
 	for _, bug := range simBugList {
 		t.Run(bug.name, func(t *testing.T) {
 			t.Parallel()
-			for seed := range uint64(200) {
+			noticed := false
+			for seed := uint64(0); seed < leastSeeds || !noticed && seed < 200; seed++ {
 				p := simPlan{
 					slots:      bug.slots,
 					hosts:      bug.slots + 1,
@@ -63,15 +67,20 @@ func TestRecoveryRulesAreNeeded(t *testing.T) {
 				if testing.Short() {
 					return
 				}
+				if noticed {
+					continue
+				}
 
 				bug.plant(&p.simBugs)
 				w = newSimWorld(seed, p)
 				if bug.run(w, w.hosts); w.failed != nil {
 					t.Logf("noticed by seed %d:\n%s", seed, w.log())
-					return
+					noticed = true
 				}
 			}
-			t.Error("no run noticed it")
+			if !noticed {
+				t.Error("no run noticed it")
+			}
 		})
 	}
 }

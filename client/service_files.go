@@ -24,9 +24,16 @@ type wantedFile struct {
 	value []byte
 }
 
+// wantedFile returns the latest wish, and takes its token. A token that is left would make keepFile
+// repeat the write with a view from before it.
 func (r *Registration) wantedFile() wantedFile {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	select {
+	case <-r.wished:
+	default:
+	}
+
 	if r.unhealthy != "" {
 		return wantedFile{unlisted, []byte(r.unhealthy)}
 	}

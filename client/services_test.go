@@ -238,3 +238,15 @@ func TestRegistrationEndsWithItsFile(t *testing.T) {
 		expectServices(t, c, "/services/web", "b y")
 	})
 }
+
+// A new value that the registration has already read does not wake it again. It would repeat the
+// write with a view from before it.
+func TestWishIsTakenOnce(t *testing.T) {
+	r := &Registration{wished: make(chan struct{}, 1)}
+	r.Update([]byte("new"))
+	assert.Equal(t, "new", string(r.wantedFile().value))
+	assert.Equal(t, 0, len(r.wished))
+
+	r.setUnhealthy("its disk is full")
+	assert.Equal(t, 1, len(r.wished))
+}

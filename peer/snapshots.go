@@ -135,10 +135,11 @@ func (l *loop) installTree(s *snapshot.State) error {
 	if err != nil {
 		return err
 	}
+	l.applier.readMembers()
+
 	if err := l.machine.Restore(l.now, s.Consensus); err != nil {
 		return fmt.Errorf("the tree stands, but consensus does not: %w", err)
 	}
-	l.applier.readMembers()
 	l.closeOldLinks()
 	l.upkept = 0
 	l.cfg.Log.Info("took a snapshot", "rev", s.Consensus.Applied)

@@ -34,7 +34,8 @@ type output struct {
 //   - In outputIdle nothing is left. The writer looks for more output and enters outputIdle under
 //     one lock, so a Flush that finds a writer can leave its output to it.
 //   - In outputBlocked an event follows. The writer asks the kernel for it after the write that
-//     took too little, and the kernel also reports room that appeared in between.
+//     took too little, and the kernel also reports room that appeared in between. From then until
+//     outputIdle the poller is the writer, so it takes no event while a write returns.
 //   - Without a poller there is no outputBlocked: a goroutine waits until all is written.
 type outputState int
 
@@ -259,11 +260,12 @@ func (c *Conn) onWritable() {
 	if c.output.state != outputBlocked {
 		return
 	}
-	if c.output.short {
-		c.entry.poller.reportWritable(c.entry, false)
-	}
+
 	c.output.state = outputIdle
 	c.flushLocked()
+	if c.output.state == outputIdle {
+		c.entry.poller.reportWritable(c.entry, false)
+	}
 }
 
 // drainOutput writes all output, and waits for the other end.

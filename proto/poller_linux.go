@@ -61,6 +61,8 @@ type entry struct {
 	number  int32
 	kicked  bool // it is in Poller.kicked; protected by the poller's mutex
 
+	writable bool // see reportWritable; protected by the connection's mutex
+
 	// Only for Run.
 	events uint32 // the events for its next turn
 	turn   bool   // it is in Poller.turn or Poller.again, or has ended
@@ -185,6 +187,11 @@ func (p *Poller) addEntry(e *entry) error {
 // it does already, an event follows at once. The reports are off while no output waits, because a
 // Unix socket causes one each time the other end reads. The caller holds the connection's mutex.
 func (p *Poller) reportWritable(e *entry, on bool) {
+	if e.writable == on {
+		return
+	}
+	e.writable = on
+
 	ev := unix.EpollEvent{Events: inputEvents, Fd: e.number}
 	if on {
 		ev.Events |= unix.EPOLLOUT

@@ -134,8 +134,8 @@ func importAll(t *testing.T, flags ...string) (string, error) {
 // pairKeys always get the same value, in one transaction.
 var pairKeys = [2]string{"/pair/a", "/pair/b"}
 
-// startWriters changes keys of an etcd at random until the test calls stop. They write in bursts: without
-// pauses they would take all the CPU time that the import leaves.
+// startWriters changes keys of an etcd at random until the test calls stop. They write in bursts:
+// without pauses they would take all the CPU time that the import leaves.
 func startWriters(t *testing.T, c *clientv3.Client, lease clientv3.LeaseID) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup

@@ -153,7 +153,6 @@ func (f *frames) closeFiles() {
 	}
 }
 
-
 func (f *frames) flush() error {
 	f.closeFiles()
 	if f.err == nil {

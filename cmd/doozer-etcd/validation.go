@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -79,42 +80,62 @@ func checkOp(op *pb.RequestOp, ops int) error {
 	return rpctypes.ErrGRPCKeyNotFound // as etcd answers an empty request
 }
 
-// write is a key that a request can put, or a range that it can delete.
-type write struct {
-	keys  keyRange
-	isPut bool
+// writes is the keys that some requests can write, and the ranges that they can delete. Nested
+// transactions can have 100,000 keys, so these are in a set.
+type writes struct {
+	puts    map[string]bool
+	deleted []keyRange
+}
+
+func (w *writes) deletes(key string) bool {
+	return slices.ContainsFunc(w.deleted, func(r keyRange) bool { return r.contains(key) })
 }
 
 // overlaps reports whether both write the same key. Both can delete it.
-func (w write) overlaps(other write) bool {
-	return w.isPut && other.keys.contains(w.keys.from) || other.isPut && w.keys.contains(other.keys.from)
+func (w *writes) overlaps(other *writes) bool {
+	for key := range other.puts {
+		if w.puts[key] || w.deletes(key) {
+			return true
+		}
+	}
+	for key := range w.puts {
+		if other.deletes(key) {
+			return true
+		}
+	}
+	return false
+}
+
+func (w *writes) add(more *writes) {
+	maps.Copy(w.puts, more.puts)
+	w.deleted = append(w.deleted, more.deleted...)
 }
 
 // writesOf returns the writes of both branches of a transaction, or an error if a branch writes a
 // key twice. Only one branch is executed, so both can write the same key.
-func writesOf(q *pb.TxnRequest) (all []write, err error) {
+func writesOf(q *pb.TxnRequest) (*writes, error) {
+	all := &writes{puts: make(map[string]bool)}
 	for _, branch := range [][]*pb.RequestOp{q.Success, q.Failure} {
-		begin := len(all)
+		w := &writes{puts: make(map[string]bool)}
 		for _, op := range branch {
-			var more []write
+			more := new(writes)
 			switch q := op.Request.(type) {
 			case *pb.RequestOp_RequestPut:
-				more = []write{{rangeOf(q.RequestPut.Key, nil), true}}
+				more.puts = map[string]bool{string(q.RequestPut.Key): true}
 			case *pb.RequestOp_RequestDeleteRange:
-				more = []write{{rangeOf(q.RequestDeleteRange.Key, q.RequestDeleteRange.RangeEnd), false}}
+				more.deleted = []keyRange{rangeOf(q.RequestDeleteRange.Key, q.RequestDeleteRange.RangeEnd)}
 			case *pb.RequestOp_RequestTxn:
+				var err error
 				if more, err = writesOf(q.RequestTxn); err != nil {
 					return nil, err
 				}
 			}
-
-			for _, w := range more {
-				if slices.ContainsFunc(all[begin:], w.overlaps) {
-					return nil, rpctypes.ErrGRPCDuplicateKey
-				}
+			if w.overlaps(more) {
+				return nil, rpctypes.ErrGRPCDuplicateKey
 			}
-			all = append(all, more...)
+			w.add(more)
 		}
+		all.add(w)
 	}
 	return all, nil
 }

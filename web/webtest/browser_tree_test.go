@@ -270,11 +270,15 @@ func TestBrowserFadesWhatIsDeleted(t *testing.T) {
 		"/message", "[4] of /message", "/svc/api/1", "[5] of /svc/api/1", "/svc/api/2", "[6] of /svc/api/2")
 
 	// A busy browser can move the start of a transition, and then reports it again. It reports
-	// transitionrun once.
+	// transitionrun once, but only with its next frame. So the timer that removes the rows waits.
 	b.eval(`window.faded = [];
-	  document.addEventListener("transitionrun", (e) => {
+	  const reported = new Promise((resolve) => document.addEventListener("transitionrun", (e) => {
 	    if (e.propertyName === "opacity") faded.push(e.target.querySelector(".name").textContent);
-	  });`)
+	    if (faded.length === 4) resolve();
+	  }));
+	  const real = window.setTimeout;
+	  window.setTimeout = (act, ms) => real(() => reported.then(act), ms);
+	  undefined`)
 
 	w.del("/svc/api/1")
 	w.del("/svc/api/2")

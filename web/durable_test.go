@@ -26,8 +26,15 @@ func (n journaled) Durable() *durable.Tracker { return n.disk }
 
 func (n journaled) Commit(ctx context.Context, mutation []byte) (int64, error) {
 	rev, err := n.lone.Commit(ctx, mutation)
-	n.disk.Update()
+	n.update()
 	return rev, err
+}
+
+// update lets the tracker read the tree. Only one goroutine at a time may do that.
+func (n journaled) update() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.disk.Update()
 }
 
 const report = ctl.Saved + "/J"
@@ -35,7 +42,7 @@ const report = ctl.Saved + "/J"
 // save reports that the journal has everything up to a revision.
 func (n journaled) save(rev int64) {
 	n.set(report, strconv.FormatInt(rev, 10))
-	n.disk.Update()
+	n.update()
 }
 
 func startJournaled(t *testing.T) (journaled, string) {
@@ -67,7 +74,7 @@ func TestDurableWrites(t *testing.T) {
 	n, url := startJournaled(t)
 	n.set(ctl.Journals, "J")
 	n.set(ctl.Format, "1") // which the deletion of a directory needs
-	n.disk.Update()
+	n.update()
 	for _, c := range []struct{ method, path, body string }{
 		{"PUT", "/v1/files/a?durable=1", "x"},
 		{"DELETE", "/v1/files/a?durable=1", ""},

@@ -55,11 +55,10 @@ type node struct {
 	users        rights.Users
 }
 
-// newNode makes a node and its loop, which begin with a tree. No part works before daemon.serve
-// starts its goroutine.
-func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *snapshot.State) (*node, *loop, error) {
-	machine, err := consensus.New(consensus.Config{
-		Self:        me.ID,
+// newMachine returns the consensus of a node.
+func newMachine(cfg *Config, self consensus.ID, start consensus.State) (*consensus.Machine, error) {
+	return consensus.New(consensus.Config{
+		Self:        self,
 		Alpha:       cfg.Alpha,
 		Fill:        cfg.Fill,
 		ReadLease:   readLeaseTime,
@@ -67,7 +66,13 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		LogSeqns:    cfg.LogSeqns,
 		LogBytes:    cfg.LogBytes,
 		Seed:        rand.Uint64(),
-	}, start.Consensus)
+	}, start)
+}
+
+// newNode makes a node and its loop, which begin with a tree. No part works before daemon.serve
+// starts its goroutine.
+func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *snapshot.State) (*node, *loop, error) {
+	machine, err := newMachine(cfg, me.ID, start.Consensus)
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot begin: %w", err)
 	}

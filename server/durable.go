@@ -27,9 +27,9 @@ type delayedWrite struct {
 	err   error // of the store
 }
 
-// delayWriteLocked delays the answer to a write that used revision rev, if it has to wait. err is
-// the store's: then nothing was written. By default that answer waits, too, because it shows the
-// state that the error is about.
+// delayWriteLocked delays the answer to a write that used revision rev, if it has to wait. If err
+// is not nil, the store has refused the write. By default that answer waits, too, because it shows
+// the state that the error is about.
 func (c *conn) delayWriteLocked(i int32, rev int64, err error) bool {
 	t, s := c.cfg.Durable, &c.requests.all[i]
 	if rev == 0 || c.closed || s.silent || !t.MustWait(s.need, err) {

@@ -290,7 +290,7 @@ func (c *listingCache) marksFor(l listing) listingMarks {
 	return p
 }
 
-// replaceMarks stores p in place of what was known of an earlier revision. A reader of that one has
+// replaceMarks stores p in place of the marks of an earlier revision. A reader of that revision has
 // to begin again, but only once.
 func (c *listingCache) replaceMarks(old pageKey, p listingMarks) {
 	c.mu.Lock()

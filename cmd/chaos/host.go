@@ -145,7 +145,7 @@ func (h *host) emptyJournal() error {
 	return err
 }
 
-// swapJournals exchanges the disks of two hosts. Their processes have to be killed before.
+// swapJournals exchanges the disks of two hosts. Kill their processes first.
 func (h *host) swapJournals(other *host) error {
 	for _, s := range []service{h.node, h.journal, other.node, other.journal} {
 		if err := s.awaitEnd(); err != nil {

@@ -32,8 +32,8 @@ type journalStatus struct {
 // staleStatus is the age from which on a status says that the journal is not written.
 const staleStatus = 10 * time.Second
 
-// ownJournal knows the state of the journal in a folder, whichever program writes it. follow reads
-// the disk, and nobody else waits for that: a node stays alive when the disk of its journal hangs.
+// ownJournal knows the state of the journal in a folder, whichever program writes it. Only follow
+// reads the disk, so a node stays alive when the disk of its journal hangs.
 type ownJournal struct {
 	dir     string
 	latest  atomic.Pointer[journalReading]

@@ -206,7 +206,7 @@ func TestDirectoryOfSessionsBlocksNoName(t *testing.T) {
 // While one member deletes leftovers, the others do not. They would only add writes that fail, and
 // each of those takes a revision and a place in the history.
 func TestOneMemberClears(t *testing.T) {
-	const files, maxFailed = 20_000 / slowdown, 200
+	const files, maxFailed = 20_000 / slowdown, 200 / slowdown
 	nodes := ephemeralCluster(t, 3, files, false, func(i int) (path, session string) {
 		return fmt.Sprintf("/e/%02d/%03d", i/500, i%500), "s"
 	})

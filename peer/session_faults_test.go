@@ -205,8 +205,10 @@ func TestDirectoryOfSessionsBlocksNoName(t *testing.T) {
 
 // While one member deletes leftovers, the others do not. They would only add writes that fail, and
 // each of those takes a revision and a place in the history.
-func TestOneMemberClears(t *testing.T) {
-	const files, maxFailed = 20_000 / slowdown, 200 / slowdown
+func TestOneMemberClears(t *testing.T) { inVirtualTime(t, oneMemberClears) }
+
+func oneMemberClears(t *testing.T) {
+	const files = 20_000 / slowdown
 	nodes := ephemeralCluster(t, 3, files, false, func(i int) (path, session string) {
 		return fmt.Sprintf("/e/%02d/%03d", i/500, i%500), "s"
 	})
@@ -221,7 +223,6 @@ func TestOneMemberClears(t *testing.T) {
 	assert.Equal(t, nil, err)
 	defer w.Close()
 
-	begun := time.Now()
 	assert.Equal(t, nil, c.Del(t.Context(), "/ctl/sess/s", client.Clobber))
 	failed := 0
 	until(t, "it is cleared", func() bool {
@@ -230,8 +231,7 @@ func TestOneMemberClears(t *testing.T) {
 		failed += len(events)
 		return !here(nodes[0], "/ctl/gone")
 	})
-	t.Logf("%d files in %v, with %d failed transactions", files, time.Since(begun), failed)
-	assert.T(t, failed < maxFailed, failed)
+	assert.Equal(t, 0, failed)
 	assert.T(t, !here(nodes[0], "/e"))
 }
 

@@ -25,7 +25,6 @@ ETCD_RACY := Feed|Lease|Lock|Login|Metrics|Shutdown|WatchEnds|WatchOf|WatchWitho
 # the longest ones follow.
 PARTS     := lint e2e unit browser sim
 ALL_PARTS := lint race modules e2e unit browser packages shortchaos mutants sim api
-TIMED     := e2e,shortchaos
 
 # The Debian packages with the tools that some parts need.
 TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc haproxy iproute2 libc6-dev lintian man-db nginx nodejs openssl perl prometheus python3 python3-etcd3 rpm systemd zsh
@@ -77,11 +76,11 @@ run: product
 # The tests that find most errors.
 test: export SHORT = -short
 test:
-	@$(GO) run ./internal/testsuite -timed $(TIMED) $(PARTS)
+	@$(GO) run ./internal/testsuite $(PARTS)
 
 # All tests, also those of `make test`.
 test-all:
-	@$(GO) run ./internal/testsuite -timed $(TIMED) -needs "race=$$($(GO) env CC)" $(ALL_PARTS)
+	@$(GO) run ./internal/testsuite -needs "race=$$($(GO) env CC)" $(ALL_PARTS)
 
 # Install the tools that some tests need, on Debian, as root.
 tools:

@@ -3,14 +3,12 @@
 // that fails. At the end it names the tests that were skipped, and repeats the lines that say what
 // failed.
 //
-//	go run ./internal/testsuite -timed e2e,shortchaos -needs race=gcc lint e2e unit race
+//	go run ./internal/testsuite -needs race=gcc lint e2e unit race
 //
 // The first part compiles what the others need. If they began together, each would compile the same
 // packages.
 //
-// Parts that measure times run at normal priority. All others have a lower one, so they use the
-// processors while nodes wait, and hardly slow them down. A part that needs a program which the
-// machine lacks is skipped, too.
+// A part that needs a program which the machine lacks is skipped, too.
 package main
 
 import (
@@ -22,7 +20,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -38,7 +35,6 @@ const partsAtOnce = 3
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	timed := flag.String("timed", "", "the `parts` that measure times, with commas between them")
 	needs := make(map[string]string)
 	flag.Func("needs", "a `part=program` without which the part is skipped; may be repeated", func(need string) error {
 		part, program, ok := strings.Cut(need, "=")
@@ -50,13 +46,13 @@ func main() {
 	})
 
 	flag.Parse()
-	if err := runSuite(ctx, os.Stdout, strings.Split(*timed, ","), needs, flag.Args()); err != nil {
+	if err := runSuite(ctx, os.Stdout, needs, flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "testsuite:", err)
 		os.Exit(1)
 	}
 }
 
-func runSuite(ctx context.Context, out io.Writer, timed []string, needs map[string]string, parts []string) error {
+func runSuite(ctx context.Context, out io.Writer, needs map[string]string, parts []string) error {
 	skipped, err := os.CreateTemp("", "skipped-tests-")
 	if err != nil {
 		return err
@@ -69,10 +65,7 @@ func runSuite(ctx context.Context, out io.Writer, timed []string, needs map[stri
 		needs:        needs,
 		skippedTests: skipped.Name(),
 		command: func(ctx context.Context, part string) *exec.Cmd {
-			cmd := exec.CommandContext(ctx, "nice", "make", "--no-print-directory", part)
-			if slices.Contains(timed, part) {
-				cmd = exec.CommandContext(ctx, "make", "--no-print-directory", part)
-			}
+			cmd := exec.CommandContext(ctx, "make", "--no-print-directory", part)
 			cmd.Env = append(os.Environ(), testenv.SkippedTests+"="+skipped.Name())
 			return cmd
 		},

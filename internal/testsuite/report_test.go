@@ -71,7 +71,7 @@ lint:
 
 	assert.Equal(t, nil, os.WriteFile("Makefile", []byte(makefile), 0o600))
 	var out strings.Builder
-	assert.T(t, runSuite(t.Context(), &out, nil, nil, []string{"unit", "lint"}) != nil)
+	assert.T(t, runSuite(t.Context(), &out, nil, []string{"unit", "lint"}) != nil)
 	full, last, found := strings.Cut(out.String(), "\nFailures of unit:\n--- FAIL: TestOne (0.00s)\n")
 	assert.T(t, found, out.String())
 	assert.T(t, strings.Contains(full, "--- FAIL: TestOne"), full)

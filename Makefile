@@ -18,12 +18,15 @@ SERIAL := $(SERIAL)|WatchModel|LogModel|IndexAsksFew|\w+AmongDeletedOnes|HoldsFo
 SERIAL := $(SERIAL)|HandOverRulesAreNeeded|ApplierModel|FairQueue\w+|Overload
 SERIAL := $(SERIAL)|UserCannotTellWhatIsHidden|UserWritesWhatRulesAllow|TxnDoesNoMoreThanItsVerbs
 
+# The tests of the page and of the clients for other languages that run with SHORT. Chromium takes seconds for each page.
+WEB_SHORT := Browser(FollowsTree|Edits|ShowsValuesAsText|ShowsCluster)|(Python|TypeScript)Client
+
 # The tests of doozer-etcd that run most goroutines, without the long ones.
 ETCD_RACY := Feed|Lease|Lock|Login|Metrics|Shutdown|WatchEnds|WatchOf|WatchWithout
 
 # The parts of the test suite, in the order in which they begin. The first one runs alone, since it compiles what most others need. Then
 # the longest ones follow.
-PARTS     := lint e2e unit browser sim
+PARTS     := lint unit e2e browser sim
 ALL_PARTS := lint race modules e2e unit browser packages shortchaos mutants sim api
 
 # The Debian packages with the tools that some parts need.
@@ -92,12 +95,13 @@ lint:
 	$(GO) run $(STATIC) ./...
 	$(GO) $(TEST) -run Layout ./doc
 
+# Many tests wait for nodes, so more packages run at a time than there are cores.
 unit:
-	$(GO) $(TEST) $(SHORT) $$($(GO) list ./... | grep -v -e /consensus/sim -e /e2e)
+	$(GO) $(TEST) $(SHORT) -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) $$($(GO) list ./... | grep -v -e /consensus/sim -e /e2e)
 
 # Test the web page in Chromium.
 browser:
-	$(GO) -C $(WEBTEST) $(TEST) $(SHORT) ./...
+	$(GO) -C $(WEBTEST) $(TEST) $(if $(SHORT),-run '^Test($(WEB_SHORT))$$') ./...
 
 # Check the other modules.
 modules:

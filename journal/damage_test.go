@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // committed is a journal with the file offset after each commit.
@@ -149,6 +151,7 @@ func damageIn(t *testing.T, dir string) (found []*Damage) {
 // on, stay available.
 func TestFlipInTheMiddle(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	dir := memoryDir(t)
 	j := based(t, dir, Config{SegmentBytes: 150})
 	put(t, j, 1, 31, 1)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/testcluster"
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // freeAddr returns an address at which no program listens.
@@ -47,6 +48,7 @@ func replaceAll(t *testing.T, sleeper *node, others []*node, addr string) (all [
 // again under its old id.
 func TestAllOthersReplacedWhileAsleep(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	given := freeAddr(t)
 	for name, c := range map[string]struct {
 		sleeper int

@@ -7,11 +7,12 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // Nodes attach to a cluster under full load and become members, while the load continues.
 func TestAttachUnderLoad(t *testing.T) {
-	skipIfShort(t)
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	nodes := startCluster(t, 3)
 	from := set(t, nodes[0].c, "/begin", client.Missing, "")

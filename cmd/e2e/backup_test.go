@@ -17,6 +17,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 	"github.com/ha/doozer/journal"
 )
 
@@ -147,6 +148,7 @@ func transact(t *testing.T, uri string) (rounds *atomic.Int64) {
 // once, and nothing else.
 func TestBackupUnderFire(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	nodes := startCluster(t, 3)
 	dir := t.TempDir()
 	b := startBackup(t, dir, uri(nodes...), "-segment", "50kB")

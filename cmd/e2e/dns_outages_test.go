@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // Resolvers keep the answer that a service does not exist, and ask no other node. So a node gives
@@ -59,6 +60,7 @@ func answersOnly(t *testing.T, addr, want string, others ...string) {
 // one answers all the time.
 func TestDNSWhileClusterRecovers(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	h := startHosts(t, 3)
 	h.writeToDisks(t, "/services/web/a", "10.0.0.1:80")
 	id, addr := h.clusterID(t), freeAddr(t)

@@ -231,6 +231,7 @@ func TestDnsmasqForwardsQueries(t *testing.T) {
 
 // Prometheus follows a service, with the configuration in the manual.
 func TestPrometheusFollowsServices(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.NeedsTool(t, "prometheus")
 	t.Parallel()
 	n := startNode(t, "A", "-w", "127.0.0.1:0")

@@ -11,6 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // longDrain is a value of -drain with which a handover outlasts a stall of the machine of 10 s,
@@ -74,6 +75,7 @@ func TestAllRestartAtOnce(t *testing.T) {
 // whether the failed member was killed or only paused, and whether or not it was already removed.
 func TestRestartWithoutThird(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	for name, fail := range map[string]struct {
 		signal syscall.Signal
 		args   []string

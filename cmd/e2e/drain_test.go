@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // waits measures the longest time that clients waited for an answer, while they send a request in
@@ -141,7 +142,7 @@ func TestRollingRestart(t *testing.T) {
 
 // With a spare there are always three members.
 func TestRollingRestartWithSpare(t *testing.T) {
-	skipIfShort(t)
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	nodes := startCluster(t, 3)
 	startNode(t, "S", "-a", nodes[0].addr)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/testcluster"
+	"github.com/ha/doozer/internal/testenv"
 	"github.com/ha/doozer/journal"
 )
 
@@ -222,6 +223,7 @@ func typeDrill(t *testing.T, y *typist) {
 // they are restarted one by one, and then two of three are lost with their disks.
 func TestFireDrill(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	y := &typist{t: t, dir: t.TempDir(), ports: map[string]string{}}
 	t.Cleanup(func() { awaitJournals(t, y.dir) })
 	bin, err := exec.LookPath("doozerd")

@@ -13,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -21,6 +22,7 @@ import (
 // back: nodes of the previous release are refused then, and both logs say why.
 func TestNewNamesAfterUpgrade(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	old := previous(t)
 	u := &upgrade{t: t, members: startClusterOf(t, old, nil, 3), load: newLoad(t, time.Millisecond)}
 	u.record = record(t, set(t, u.members[0].c, "/begin", client.Missing, "")+1, u.members[0].addr)

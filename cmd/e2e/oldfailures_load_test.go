@@ -14,6 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // proposers are clients that all increment one counter by compare-and-set, as fast as they can.
@@ -63,6 +64,7 @@ func contend(t *testing.T, nodes []*node, n int, span time.Duration) (done, trie
 // 200 concurrent proposers never spin: they make progress, no increment is lost, and the nodes are
 // idle as soon as they stop. This test does not run in parallel with others.
 func TestManyProposersNeverSpin(t *testing.T) {
+	testenv.SkipIfShort(t)
 	nodes := startCluster(t, 3, "-pulse", "0.5")
 	const span = time.Second
 	const proposers = 200

@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // A healthy member is never removed because another one fails: the other one is restarted, is
@@ -130,6 +131,7 @@ func TestRemovedWhileAsleepJoinsAgain(t *testing.T) {
 // its slot, without repeated log lines, and then becomes a member in that slot.
 func TestReplacementOnSameAddress(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	const timeout = 25 * time.Second // which a busy machine needs until the replacement has been watched
 	nodes := startCluster(t, 3, "-timeout", timeout.String())
 	slot := slotOf(t, nodes[1].c, nodes[0].id)
@@ -174,6 +176,7 @@ func TestReplacementOnSameAddress(t *testing.T) {
 // Promise: When any member fails, the others continue after a short pause.
 func TestKillingTheFirstIsNoDifferent(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	short := []string{"-timeout", shortTimeout}
 	live := startCluster(t, 3, short...)
 	from := set(t, live[0].c, "/begin", client.Missing, "")

@@ -11,6 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // maxAnswer limits the wait for "outcome unknown" and "no quorum". Nodes answer after 4.5 s, and a
@@ -171,6 +172,7 @@ func cause(err error) string {
 // An empty slot that no spare takes does not affect writers.
 func TestEmptySlotWithoutSpareChangesNothing(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	nodes := startCluster(t, 3, "-timeout", shortTimeout)
 	from := set(t, nodes[0].c, "/begin", client.Missing, "")
 	r := record(t, from+1, addrs(nodes)...)

@@ -8,13 +8,14 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 	"github.com/ha/doozer/proto"
 )
 
 // Values of 3 KB, 1 MB and the maximum of 1 MiB work through every node. One byte more is a clear
 // error, and the connection stays open.
 func TestValuesOf3KBAnd1MB(t *testing.T) {
-	skipIfShort(t)
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	nodes := startCluster(t, 3)
 	nodes = append(nodes, startNode(t, "F", "-a", nodes[1].addr))

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // A host is lost with its disk in a power cut, and a new one has its address. Its node founds no
@@ -14,6 +16,7 @@ import (
 // then on its journal counts for a recovery.
 func TestNewHostAfterPowerCut(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	h := startHosts(t, 3, "-timeout", shortTimeout)
 	id := h.clusterID(t)
 	h.cutPower(0, 1, 2)
@@ -33,7 +36,7 @@ func TestNewHostAfterPowerCut(t *testing.T) {
 
 // The first kinds of outages, under load: see the command chaos.
 func TestOutages(t *testing.T) {
-	skipIfShort(t)
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	bin, err := exec.LookPath("doozerd")
 	assert.Equal(t, nil, err)

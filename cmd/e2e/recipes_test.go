@@ -9,6 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // One client holds a lock, and another waits for it. Their nodes fail: one is stopped, the other
@@ -16,6 +17,7 @@ import (
 // no change.
 func TestRecipesOutliveNodes(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	nodes := startCluster(t, 3)
 	set(t, nodes[0].c, "/ctl/lease", client.Missing, "15s")
 	a, its := follower(t, nodes, 0)

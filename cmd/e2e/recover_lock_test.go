@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // lockWatch checks that a lock has one holder at a time, and that its tokens increase.
@@ -68,7 +69,7 @@ func (w *lockWatch) contend(ctx context.Context, c *client.Client) {
 //
 // Promise: A lock that a client holds, or has released, is so after an outage, too.
 func TestLockThroughPowerCuts(t *testing.T) {
-	skipIfShort(t)
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	h := startHosts(t, 3)
 	id := h.clusterID(t)
@@ -113,6 +114,7 @@ func TestLockThroughPowerCuts(t *testing.T) {
 // though its session lives on.
 func TestUnlockThroughPowerCut(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	h := startHosts(t, 3, "-fast-writes")
 	id := h.clusterID(t)
 	set(t, h.c, "/ctl/lease", client.Missing, "60s") // an outage takes long on a busy machine

@@ -14,6 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // secretSettings returns the settings that a reader of the manual gives to all nodes in each step,
@@ -85,6 +86,7 @@ func startWriter(ctx context.Context, c *client.Client) *steadyWriter {
 // fails, a session and its lock survive, and the journals continue.
 func TestChangeSecret(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	steps := secretSettings(t)
 	h := startHostsWithSecret(t, 3, "old")
 	id := h.clusterID(t)
@@ -136,7 +138,7 @@ func TestChangeSecret(t *testing.T) {
 // A node that was forgotten in the first step keeps others from joining without it. Both logs say
 // why, and nothing is lost: the steps can be continued.
 func TestChangeSecretForgetsNode(t *testing.T) {
-	skipIfShort(t)
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	steps := secretSettings(t)
 	h := startHostsWithSecret(t, 3, "old")
@@ -167,7 +169,7 @@ func TestChangeSecretForgetsNode(t *testing.T) {
 
 // A cluster without secrets gets its first one while it runs.
 func TestFirstSecret(t *testing.T) {
-	skipIfShort(t)
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	h := startHosts(t, 3)
 	h.extendLeases(t)
@@ -207,7 +209,7 @@ func (h *hosts) restartAll(env []string, args ...string) {
 // The last secret is removed while the cluster runs: with the steps for the first one, in the
 // opposite order.
 func TestRemoveLastSecret(t *testing.T) {
-	skipIfShort(t)
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	h := startHostsWithSecret(t, 3, "old")
 	id := h.clusterID(t)
@@ -230,7 +232,7 @@ func TestRemoveLastSecret(t *testing.T) {
 // The secret for reads is set and then replaced while the cluster runs, with the steps of the
 // manual. A reader with the old one continues until the last step.
 func TestChangeReadSecret(t *testing.T) {
-	skipIfShort(t)
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	h := startHostsWithSecret(t, 3, "write")
 	id := h.clusterID(t)

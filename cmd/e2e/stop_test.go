@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // A member that sleeps for less than -timeout, which is a minute, catches up and keeps its slot.
@@ -44,7 +45,7 @@ func TestShortSleep(t *testing.T) {
 
 // A member can also sleep at full load. It catches up while the load continues.
 func TestSleepAtFullLoad(t *testing.T) {
-	skipIfShort(t)
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	nodes := startCluster(t, 3)
 	from := set(t, nodes[0].c, "/begin", client.Missing, "")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/testenv"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -116,6 +117,7 @@ func TestStrangersGarbage(t *testing.T) {
 // cluster down.
 func TestStrangersMessages(t *testing.T) {
 	t.Parallel()
+	testenv.SkipIfShort(t)
 	nodes := startCluster(t, 3)
 	n := nodes[1]
 	from := set(t, n.c, "/begin", client.Missing, "")

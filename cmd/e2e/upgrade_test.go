@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // upgrade is a cluster whose members are replaced one by one under load.
@@ -61,7 +62,7 @@ func TestUpgradeAndBack(t *testing.T) {
 	for _, commit := range []string{firstRelease, latestRelease} {
 		t.Run(commit[:8], func(t *testing.T) {
 			if commit != firstRelease {
-				skipIfShort(t)
+				testenv.SkipIfShort(t)
 			}
 			upgradeAndBack(t, released(t, commit))
 		})
@@ -115,7 +116,7 @@ func TestReleasesShareSecret(t *testing.T) {
 // Nodes of both releases are started together with the same command line. They form one cluster,
 // whichever release has the majority. Further nodes of the previous release can join.
 func TestReleasesFoundTogether(t *testing.T) {
-	skipIfShort(t)
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	old := previous(t)
 	for _, programs := range [][]string{{old, "doozerd", old}, {"doozerd", old, "doozerd"}} {

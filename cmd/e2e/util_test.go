@@ -16,15 +16,6 @@ import (
 // fraction of it.
 const patience = time.Minute
 
-// skipIfShort leaves a test to `make test-all`: it takes seconds of processor time, and another
-// test finds most of the same errors.
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("only make test-all runs it")
-	}
-}
-
 // eventually calls try until it returns nil. It rests for longer after a try that takes long, as
 // one does that starts a program.
 func eventually(t *testing.T, what string, try func() error) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // The scripts in this file are schedules that chance rarely or never finds. Those about
@@ -73,6 +74,7 @@ func (c *Cluster) rate(acked *int, span int64) float64 {
 // limits are a fifth below the measured rates. If the link between two members is cut, their rounds
 // take one more hop, through the third member.
 func TestScriptRates(t *testing.T) {
+	testenv.SkipIfShort(t)
 	cut := func(pairs ...int) func(c *Cluster) {
 		return func(c *Cluster) {
 			for i := 0; i < len(pairs); i += 2 {

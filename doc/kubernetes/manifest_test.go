@@ -16,6 +16,7 @@ import (
 // Each object of the manifests fits the schema of its kind, and the settings of the nodes have the
 // names of their pods.
 func TestManifest(t *testing.T) {
+	testenv.SkipIfShort(t)
 	testenv.NeedsTool(t, "node", "npm")
 	dir := t.TempDir()
 	for _, name := range []string{"package.json", "validate.js", "containers.js", "doozer.yaml", "doozer-etcd.yaml"} {

@@ -42,6 +42,15 @@ func HasTool(t testing.TB, name string) bool {
 	return err == nil
 }
 
+// SkipIfShort leaves a test to `make test-all`: it takes seconds of processor time, and another
+// test finds most of the same errors.
+func SkipIfShort(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("only make test-all runs it")
+	}
+}
+
 // SkipWithout skips the test because the machine lacks something other than a program, such as root
 // privileges.
 func SkipWithout(t testing.TB, missing string) {

@@ -55,8 +55,7 @@ func readDocument(t *testing.T) *openapi3.T {
 func TestAnswersAreAsDocumented(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "exchanges")
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1",
-		fmt.Sprint("-short=", testing.Short()), ".", "-exchanges", path)
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1", ".", "-exchanges", path)
 	cmd.Dir = ".."
 	out, err := cmd.CombinedOutput()
 	assert.Equal(t, nil, err, string(out))

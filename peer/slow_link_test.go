@@ -5,10 +5,12 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/testnet"
 )
 
 // A slow link delivers so many bytes of a connection in steps, and the rest at once.
@@ -19,7 +21,7 @@ const (
 
 // slowLink forwards connections to a node. It calls meanwhile before each step of the answer.
 func slowLink(t *testing.T, to string, meanwhile func()) (addr string) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := testnet.Listen(nodeContext(t), "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { l.Close() })
 	go func() {
@@ -28,7 +30,7 @@ func slowLink(t *testing.T, to string, meanwhile func()) (addr string) {
 			if err != nil {
 				return
 			}
-			up, err := net.Dial("tcp", to)
+			up, err := dialContext(t.Context(), "tcp", to)
 			if err != nil {
 				down.Close()
 				continue
@@ -64,7 +66,9 @@ func (s *slow) Write(b []byte) (int, error) {
 
 // While a tree arrives, twice as much is written as the log keeps. The new node can follow
 // nevertheless, and does not have to start again.
-func TestAttachByASlowLink(t *testing.T) {
+func TestAttachByASlowLink(t *testing.T) { inVirtualTime(t, attachByASlowLink) }
+
+func attachByASlowLink(t *testing.T) {
 	cfg := testConfig()
 	cfg.Addr, cfg.LogSeqns = freeAddrs(t, 1)[0], 10_000
 	cfg.Restore = &Restore{Rev: 1000, Files: manyFiles(30_000)}
@@ -83,7 +87,10 @@ func TestAttachByASlowLink(t *testing.T) {
 		return rev
 	}
 
-	cfg.Advertise = slowLink(t, cfg.Addr, func() { write() })
+	cfg.Advertise = slowLink(t, cfg.Addr, func() {
+		write()
+		time.Sleep(10 * time.Millisecond)
+	})
 	first := start(t, cfg)
 	second := start(t, testConfig(first.Started.Addr))
 	last := write()

@@ -65,7 +65,13 @@ func listenIn(ctx context.Context, t *testing.T, files secure.Files, clients boo
 
 func dial(t *testing.T, addr string) net.Conn {
 	t.Helper()
-	c, err := net.Dial("tcp", addr)
+	return dialIn(t.Context(), t, addr)
+}
+
+// dialIn is dial for the network of a context.
+func dialIn(ctx context.Context, t *testing.T, addr string) net.Conn {
+	t.Helper()
+	c, err := testnet.Dial(ctx, "tcp", addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
 	c.SetDeadline(time.Now().Add(time.Minute))
@@ -209,11 +215,13 @@ func TestOtherListeners(t *testing.T) {
 
 // A handshake that takes too long is ended, whether nothing or half of it arrived. If too many
 // connections send nothing, the oldest one is ended. Proper clients can connect all the time.
-func TestSlowHandshakes(t *testing.T) {
-	t.Parallel()
+func TestSlowHandshakes(t *testing.T) { synctest.Test(t, slowHandshakes) }
+
+func slowHandshakes(t *testing.T) {
+	ctx := testnet.With(t.Context(), new(testnet.Network))
 	ca := securetest.New(t, "ca")
-	e := listen(t, ca.Node(t), false)
-	silent, half := dial(t, e.addr), dial(t, e.addr)
+	e := listenIn(ctx, t, ca.Node(t), false)
+	silent, half := dialIn(ctx, t, e.addr), dialIn(ctx, t, e.addr)
 	half.Write([]byte{22, 3, 1, 0, 100, 1})
 	for _, c := range []net.Conn{silent, half} {
 		_, err := c.Read(make([]byte, 1))
@@ -222,7 +230,7 @@ func TestSlowHandshakes(t *testing.T) {
 		says(t, <-e.refused, "no handshake within")
 	}
 
-	slow := &slowReader{Conn: dial(t, e.addr), begun: make(chan struct{}), goOn: make(chan struct{})}
+	slow := &slowReader{Conn: dialIn(ctx, t, e.addr), begun: make(chan struct{}), goOn: make(chan struct{})}
 	called := make(chan error)
 	go func() {
 		_, err := secure.Files{CA: ca.File()}.Call(t.Context(), slow, e.addr)
@@ -231,11 +239,11 @@ func TestSlowHandshakes(t *testing.T) {
 
 	<-slow.begun // it has spoken, and was answered
 	for range 2 * maxSilent {
-		dial(t, e.addr)
+		dialIn(ctx, t, e.addr)
 	}
 
 	says(t, <-e.refused, "it began no handshake")
-	c, err := e.call(t, secure.Files{CA: ca.File()}, e.addr)
+	c, err := secure.Files{CA: ca.File()}.Call(ctx, dialIn(ctx, t, e.addr), e.addr)
 	assert.Equal(t, nil, err)
 	echoes(t, c, "hello")
 	close(slow.goOn)

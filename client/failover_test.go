@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"net"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/ctl"
 	doozerd "github.com/ha/doozer/peer"
 )
 
@@ -18,7 +21,7 @@ import (
 // Promise: A write happens once or not at all. Neither nodes nor the Go client repeat a write
 // whose outcome is unknown.
 func TestKillUnderFire(t *testing.T) {
-	nodes := startCluster(t, 3, quickConfig())
+	nodes := startCluster(t, 3, steadyConfig())
 	scribe := nodes[2]
 	nodes = nodes[:2]
 	cfg := allBut(scribe.Started.Addr)
@@ -34,15 +37,30 @@ func TestKillUnderFire(t *testing.T) {
 		f.calmly(func() { waitForNodes(t, a, len(nodes)+1) })
 		f.goesOn(200)
 		victim, others := nodeOf(t, a, nodes)
-		spare := startNode(t, quickConfig(), scribe.Started.Addr)
+		spare := startNode(t, steadyConfig(), scribe.Started.Addr)
 		victim.kill(t)
 		f.goesOn(200)
+		removeMember(t, scribe.pinnedClient(t), victim.ID)
 		nodes = append(others, spare)
 		f.calmly(func() { waitUntil(t, "the spare took the slot", spare.writable) })
 	}
 	f.verify(scribe.pinnedClient(t))
 	a.Close()
 	b.Close()
+}
+
+// removeMember frees the slot of a dead member, and deletes its address.
+func removeMember(t *testing.T, c *Client, id string) {
+	t.Helper()
+	for i := range 3 {
+		slot := ctl.SlotFile(strconv.Itoa(i))
+		owner, _, err := c.Get(shortContext(t), slot)
+		assert.Equal(t, nil, err)
+		if string(owner) == id {
+			setFile(t, c, slot, "")
+		}
+	}
+	assert.Equal(t, nil, c.Del(shortContext(t), ctl.NodeFile(id, ctl.Addr), Clobber))
 }
 
 // allBut is the configuration of clients that cannot reach one node: it lives

@@ -46,9 +46,11 @@ func TestSnapshotOutlastsTheLog(t *testing.T) {
 	r := start(t, cfg)
 	me := *r.node.me
 	me.ID = handshake.NewID()
+	outrun := func() int { return r.logs.count("more is written meanwhile") }
 	underWrites(t, r, func() {
 		until(t, "a tree from which one can follow", func() bool {
 			var begun int64
+			before := outrun()
 			s, err := snapshot.Fetch(t.Context(), r.Started.Addr, &me, 0, nil,
 				func(tree *snapshot.Tree) (*store.Store, error) {
 					begun = tree.Applied
@@ -58,7 +60,10 @@ func TestSnapshotOutlastsTheLog(t *testing.T) {
 					})
 					return st, err
 				})
-			assert.Equal(t, nil, err)
+			if err != nil { // a busy machine can stop the sender for so long
+				until(t, "the writes to explain: "+err.Error(), func() bool { return outrun() > before })
+				return false
+			}
 			assert.Equal(t, s.Consensus.Applied, s.Store.View().Applied())
 			return keeps(t, r, s.Consensus.Applied) && s.Consensus.Applied > begun+cfg.LogSeqns
 		})

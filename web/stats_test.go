@@ -51,14 +51,15 @@ func TestSamples(t *testing.T) {
 
 func TestStats(t *testing.T) {
 	w := newWriter(t, store.Config{})
-	s, url := start(t, Config{Store: w.Store})
+	s, err := New(Config{Store: w.Store}) // it does not run, so it takes no samples itself
+	assert.Equal(t, nil, err)
 	s.stats.addSample(sample{Writes: 1, Reads: 2, Events: 3, WriteP50: 4, WriteP99: 5, ReadP50: 6, ReadP99: 7})
 	var got struct {
 		EveryMS int64            `json:"every_ms"`
 		Samples []map[string]int `json:"samples"`
 	}
 
-	assert.Equal(t, nil, json.Unmarshal([]byte(call(t, "GET", url+"/v1/stats", "").body), &got))
+	assert.Equal(t, nil, json.Unmarshal([]byte(callDirectly(t, s, "GET", "/v1/stats", "").body), &got))
 	assert.Equal(t, int64(1000), got.EveryMS)
 	assert.Equal(t,
 		map[string]int{

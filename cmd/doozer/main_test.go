@@ -110,7 +110,7 @@ func reserveAddr(env *testscript.Env, name string) error {
 // line on standard error, and nothing on standard output.
 func fails(ts *testscript.TestScript, _ bool, args []string) {
 	ends(ts, args)
-	line := ts.ReadFile("stderr")
+	line := complaints(ts)
 	if !strings.HasPrefix(line, "doozer: ") || strings.Index(line, "\n") != len(line)-1 {
 		ts.Fatalf("standard error is not one line: %q", line)
 	}
@@ -122,9 +122,15 @@ func fails(ts *testscript.TestScript, _ bool, args []string) {
 // passes <status> <command...>: the command passes that exit status on, and says nothing.
 func passes(ts *testscript.TestScript, _ bool, args []string) {
 	ends(ts, args)
-	if said := ts.ReadFile("stdout") + ts.ReadFile("stderr"); said != "" {
+	if said := ts.ReadFile("stdout") + complaints(ts); said != "" {
 		ts.Fatalf("it says %q", said)
 	}
+}
+
+// complaints returns the standard error of the last command, without the note that a slow start
+// causes.
+func complaints(ts *testscript.TestScript) string {
+	return strings.TrimPrefix(ts.ReadFile("stderr"), "doozer: no quorum yet; waiting\n")
 }
 
 // ends <status> <command...>: the command ends with that exit status.

@@ -77,6 +77,12 @@ func TestRegisterCheckCommand(t *testing.T) {
 	d := startDoozer(t, addr, "register", "-check", check, "-check-timeout", "0.5", "-check-interval", "0.05",
 		"/services/web/a", "x", "sleep", "600")
 	expectFile(t, addr, "/ctl/unhealthy/services/web/a", "no result within 500ms")
+	for end := time.Now().Add(awaitLimit); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+		if list, _ := os.ReadFile(pids); len(list) > 0 { // a check can be killed before it starts anything
+			break
+		}
+	}
+
 	assert.Equal(t, nil, os.WriteFile(healthy, nil, 0o600))
 	expectFile(t, addr, "/services/web/a", "x")
 	assert.Equal(t, nil, d.Process.Signal(syscall.SIGTERM))

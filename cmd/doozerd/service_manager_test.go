@@ -58,7 +58,10 @@ func TestTellsServiceManager(t *testing.T) {
 	for last := ""; last != "STOPPING=1"; {
 		last = next()
 	}
-	assert.Equal(t, "EXTEND_TIMEOUT_USEC=960000000", next()) // -drain, and 11 minutes more
+	for line = next(); line == "WATCHDOG=1"; { // another goroutine sends these
+		line = next()
+	}
+	assert.Equal(t, "EXTEND_TIMEOUT_USEC=960000000", line) // -drain, and 11 minutes more
 	assert.Equal(t, 0, <-status)
 }
 

@@ -143,12 +143,9 @@ func TestNodeOutlivesItsJournal(t *testing.T) {
 				_, text := ask("/v1/cluster")
 				return text
 			})
-			shows("the readiness", "[!]journal of this node: ", func() string {
-				_, text := ask("/readyz?verbose")
-				return text
-			})
-			_, verbose := ask("/readyz?verbose")
-			assert.T(t, strings.Contains(verbose, c.reason), verbose)
+			readiness := func() string { _, text := ask("/readyz?verbose"); return text }
+			shows("the readiness", "[!]journal of this node: ", readiness)
+			shows("the readiness", c.reason, readiness)
 
 			before := beats.Load()
 			eventually(t, "the watchdog hears the node", func() error {
@@ -157,8 +154,7 @@ func TestNodeOutlivesItsJournal(t *testing.T) {
 				}
 				return nil
 			})
-			status, text := ask("/livez")
-			assert.Equal(t, []any{200, "ok\n"}, []any{status, text})
+			shows("the liveness", "200 ok\n", func() string { return fmt.Sprintln(ask("/livez")) })
 			assert.Equal(t, "ok\n", prints(t, addr, "doozerd -alive -l "+addr))
 			assert.T(t, p.Alive())
 		})

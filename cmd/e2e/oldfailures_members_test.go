@@ -87,6 +87,7 @@ func heardNowAndThen(t *testing.T, _, other *node) {
 		other.Signal(syscall.SIGSTOP)
 		pause(500 * time.Millisecond)
 		other.Signal(syscall.SIGCONT)
+		set(t, other.c, "/heard", client.Clobber, "") // a busy machine may not let it run at once
 		pause(330 * time.Millisecond)
 	}
 }

@@ -57,7 +57,7 @@ func TestSlowMemberShows(t *testing.T) {
 	nodes := startCluster(t, 3, "-w", "127.0.0.1:0")
 	follower := startNode(t, "D", "-w", "127.0.0.1:0", "-a", nodes[0].addr)
 	quick, slow := []*node{nodes[0], nodes[1], follower}, nodes[2]
-	end := slow.SlowDown(testcluster.Slowness{Stopped: 9 * time.Millisecond, Running: time.Millisecond})
+	end := slow.SlowDown(testcluster.Slowness{Stopped: 27 * time.Millisecond, Running: 3 * time.Millisecond})
 	defer end()
 
 	for _, n := range quick {

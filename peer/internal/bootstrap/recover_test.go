@@ -44,7 +44,8 @@ func TestRecoverAll(t *testing.T) {
 	newest := writeJournals(all, st, 3)
 	var nodes []*testNode
 	for _, h := range all.list {
-		nodes = append(nodes, h.start())
+		// the founder waits that long for a member that starts late
+		nodes = append(nodes, h.start(func(cfg *Config) { cfg.ReadersEnd = untilLimit }))
 	}
 
 	v := untilTogether(t, nodes...)
@@ -176,7 +177,8 @@ func TestFounderDies(t *testing.T) {
 	until(t, "the first one founds", func() bool { return a.cluster() != "" })
 	a.kill()
 	c := all.list[2].start()
-	if b.cluster() == "" { // otherwise it was fast, and its cluster continues with c if that is a member
+	until(t, "the second one has a tree", func() bool { return b.cluster() != "" })
+	if b.cluster() != a.cluster() { // otherwise it was fast, and its cluster continues with c if that is a member
 		assert.Equal(t, newest, valueOf(untilTogether(t, b, c), "/user"))
 	}
 }

@@ -95,9 +95,10 @@ lint:
 	$(GO) run $(STATIC) ./...
 	$(GO) $(TEST) -run Layout ./doc
 
-# Many tests wait for nodes, so more packages run at a time than there are cores.
+# With SHORT this is the longest part. Many tests wait for nodes, so more packages then run at a time than there are cores.
+unit: AT_ONCE = $(if $(SHORT),-p $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
 unit:
-	$(GO) $(TEST) $(SHORT) -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) $$($(GO) list ./... | grep -v -e /consensus/sim -e /e2e)
+	$(GO) $(TEST) $(SHORT) $(AT_ONCE) $$($(GO) list ./... | grep -v -e /consensus/sim -e /e2e)
 
 # Test the web page in Chromium.
 browser:

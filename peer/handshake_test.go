@@ -47,31 +47,33 @@ func (r *running) enter(t *testing.T, secret string) *client.Client {
 // Nodes that know the secret are a cluster like any other. The node that a client asks decides what
 // the client may do, even if it forwards the write. Values may be large.
 func TestGuardedCluster(t *testing.T) {
-	large := strings.Repeat("x", proto.LargestValue)
-	cfg := guardedConfig(t, "rw", "ro")
-	first := start(t, cfg())
-	nodes := []*running{first, start(t, cfg(first.Started.Addr))}
-	c := first.enter(t, "rw")
-	_, err := c.Set(t.Context(), ctl.SlotFile("1"), client.Missing, nil)
-	assert.Equal(t, nil, err)
-	until(t, "the second is a member", func() bool {
-		return nodes[1].file(ctl.NodeFile(nodes[1].ID, ctl.Writable)) == "true"
-	})
-	nodes = append(nodes, start(t, cfg(nodes[1].Started.Addr))) // no member
+	inVirtualTime(t, func(t *testing.T) {
+		large := strings.Repeat("x", proto.LargestValue)
+		cfg := guardedConfig(t, "rw", "ro")
+		first := start(t, cfg())
+		nodes := []*running{first, start(t, cfg(first.Started.Addr))}
+		c := first.enter(t, "rw")
+		_, err := c.Set(t.Context(), ctl.SlotFile("1"), client.Missing, nil)
+		assert.Equal(t, nil, err)
+		until(t, "the second is a member", func() bool {
+			return nodes[1].file(ctl.NodeFile(nodes[1].ID, ctl.Writable)) == "true"
+		})
+		nodes = append(nodes, start(t, cfg(nodes[1].Started.Addr))) // no member
 
-	for i, r := range nodes {
-		path := fmt.Sprintf("/by/%d", i)
-		_, err := r.enter(t, "rw").Set(t.Context(), path, client.Missing, []byte(large))
-		assert.Equal(t, nil, err)
-		value, _, err := first.enter(t, "ro").Get(t.Context(), path)
-		assert.Equal(t, nil, err)
-		assert.T(t, string(value) == large)
-		_, err = r.enter(t, "ro").Set(t.Context(), path, client.Clobber, nil)
-		assert.T(t, errors.Is(err, client.ErrOther), err)
-		_, _, err = r.dial(t).Get(t.Context(), path)
-		assert.T(t, errors.Is(err, client.ErrOther), err)
-	}
-	assert.Equal(t, 0, first.logs.count("refused a peer"))
+		for i, r := range nodes {
+			path := fmt.Sprintf("/by/%d", i)
+			_, err := r.enter(t, "rw").Set(t.Context(), path, client.Missing, []byte(large))
+			assert.Equal(t, nil, err)
+			value, _, err := first.enter(t, "ro").Get(t.Context(), path)
+			assert.Equal(t, nil, err)
+			assert.T(t, string(value) == large)
+			_, err = r.enter(t, "ro").Set(t.Context(), path, client.Clobber, nil)
+			assert.T(t, errors.Is(err, client.ErrOther), err)
+			_, _, err = r.dial(t).Get(t.Context(), path)
+			assert.T(t, errors.Is(err, client.ErrOther), err)
+		}
+		assert.Equal(t, 0, first.logs.count("refused a peer"))
+	})
 }
 
 // Two nodes with different secrets, or of which one has none, do not attach to each other. Both

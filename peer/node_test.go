@@ -104,56 +104,60 @@ func TestThreeNodes(t *testing.T) {
 
 // A node that is no member passes writes on, and reads what all acknowledged.
 func TestSpare(t *testing.T) {
-	nodes := cluster(t, 3, testConfig)
-	spare := start(t, testConfig(nodes[1].Started.Addr, nodes[2].Started.Addr))
-	c, other := spare.dial(t), nodes[0].dial(t)
-	for i := range 20 {
-		rev, err := c.Set(t.Context(), "/x", client.Clobber, []byte{byte(i)})
-		assert.Equal(t, nil, err)
-		value, at, err := other.Get(t.Context(), "/x")
-		assert.Equal(t, nil, err)
-		assert.Equal(t, rev, at)
-		assert.Equal(t, []byte{byte(i)}, value)
-		rev, err = other.Set(t.Context(), "/x", client.Clobber, []byte{byte(i), 1})
-		assert.Equal(t, nil, err)
-		value, at, err = c.Get(t.Context(), "/x")
-		assert.Equal(t, nil, err)
-		assert.Equal(t, rev, at)
-		assert.Equal(t, []byte{byte(i), 1}, value)
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := cluster(t, 3, testConfig)
+		spare := start(t, testConfig(nodes[1].Started.Addr, nodes[2].Started.Addr))
+		c, other := spare.dial(t), nodes[0].dial(t)
+		for i := range 20 {
+			rev, err := c.Set(t.Context(), "/x", client.Clobber, []byte{byte(i)})
+			assert.Equal(t, nil, err)
+			value, at, err := other.Get(t.Context(), "/x")
+			assert.Equal(t, nil, err)
+			assert.Equal(t, rev, at)
+			assert.Equal(t, []byte{byte(i)}, value)
+			rev, err = other.Set(t.Context(), "/x", client.Clobber, []byte{byte(i), 1})
+			assert.Equal(t, nil, err)
+			value, at, err = c.Get(t.Context(), "/x")
+			assert.Equal(t, nil, err)
+			assert.Equal(t, rev, at)
+			assert.Equal(t, []byte{byte(i), 1}, value)
+		}
 
-	_, err := c.Set(t.Context(), "/x", client.Missing, nil)
-	assert.T(t, errors.Is(err, client.ErrRevMismatch))
-	assert.Equal(t, 3, len(spare.members()))
-	assert.Equal(t, "", spare.file(ctl.NodeFile(spare.ID, ctl.Writable)))
+		_, err := c.Set(t.Context(), "/x", client.Missing, nil)
+		assert.T(t, errors.Is(err, client.ErrRevMismatch))
+		assert.Equal(t, 3, len(spare.members()))
+		assert.Equal(t, "", spare.file(ctl.NodeFile(spare.ID, ctl.Writable)))
+	})
 }
 
 // A new node gets the tree. Only the others have the history before it.
 func TestAttachAfterTrim(t *testing.T) {
-	cfg := testConfig()
-	cfg.History = 10
-	first := start(t, cfg)
-	c := first.dial(t)
-	large := make([]byte, store.LargestValue)
-	_, err := c.Set(t.Context(), "/large", client.Missing, large)
-	assert.Equal(t, nil, err)
-
-	for i := range 3000 { // more than consensus keeps for those who are behind
-		_, err := c.Set(t.Context(), "/f/"+strconv.Itoa(i%700), client.Clobber, []byte(strconv.Itoa(i)))
+	inVirtualTime(t, func(t *testing.T) {
+		cfg := testConfig()
+		cfg.History = 10
+		first := start(t, cfg)
+		c := first.dial(t)
+		large := make([]byte, store.LargestValue)
+		_, err := c.Set(t.Context(), "/large", client.Missing, large)
 		assert.Equal(t, nil, err)
-	}
 
-	second := start(t, testConfig(first.Started.Addr))
-	d := second.dial(t)
-	for i := 2300; i < 3000; i++ {
-		value, _, err := d.Get(t.Context(), "/f/"+strconv.Itoa(i%700))
+		for i := range 3000 { // more than consensus keeps for those who are behind
+			_, err := c.Set(t.Context(), "/f/"+strconv.Itoa(i%700), client.Clobber, []byte(strconv.Itoa(i)))
+			assert.Equal(t, nil, err)
+		}
+
+		second := start(t, testConfig(first.Started.Addr))
+		d := second.dial(t)
+		for i := 2300; i < 3000; i++ {
+			value, _, err := d.Get(t.Context(), "/f/"+strconv.Itoa(i%700))
+			assert.Equal(t, nil, err)
+			assert.Equal(t, strconv.Itoa(i), string(value))
+		}
+
+		value, _, err := d.Get(t.Context(), "/large")
 		assert.Equal(t, nil, err)
-		assert.Equal(t, strconv.Itoa(i), string(value))
-	}
-
-	value, _, err := d.Get(t.Context(), "/large")
-	assert.Equal(t, nil, err)
-	assert.Equal(t, len(large), len(value))
-	_, _, err = d.Get(t.Context(), "/f/0", client.At(600))
-	assert.T(t, errors.Is(err, client.ErrTooLate))
+		assert.Equal(t, len(large), len(value))
+		_, _, err = d.Get(t.Context(), "/f/0", client.At(600))
+		assert.T(t, errors.Is(err, client.ErrTooLate))
+	})
 }

@@ -197,26 +197,28 @@ func maxBytes(r *running) int64 { return r.Store.Sizes().MaxBytes }
 // All nodes go by the member that has the least room, and released members, which announce nothing,
 // do not matter.
 func TestSmallestMemberBoundsTheTree(t *testing.T) {
-	cfg := testConfig()
-	cfg.Members, cfg.MaxBytes, cfg.Pulse = 2, 3e6, 20*time.Millisecond
-	first := start(t, cfg)
-	other := testConfig(first.Started.Addr)
-	other.MaxBytes = 1e6
-	second := start(t, other)
-	until(t, "both know", func() bool { return maxBytes(first) == 1e6 && maxBytes(second) == 1e6 })
+	inVirtualTime(t, func(t *testing.T) {
+		cfg := testConfig()
+		cfg.Members, cfg.MaxBytes, cfg.Pulse = 2, 3e6, 20*time.Millisecond
+		first := start(t, cfg)
+		other := testConfig(first.Started.Addr)
+		other.MaxBytes = 1e6
+		second := start(t, other)
+		until(t, "both know", func() bool { return maxBytes(first) == 1e6 && maxBytes(second) == 1e6 })
 
-	spare := testConfig(first.Started.Addr)
-	spare.MaxBytes = 10
-	third := start(t, spare)
-	until(t, "a follower's own does not count", func() bool { return maxBytes(third) == 1e6 })
+		spare := testConfig(first.Started.Addr)
+		spare.MaxBytes = 10
+		third := start(t, spare)
+		until(t, "a follower's own does not count", func() bool { return maxBytes(third) == 1e6 })
 
-	c, err := client.Config{DialContext: dialContext}.Dial(t.Context(), first.Started.Addr)
-	assert.Equal(t, nil, err)
-	defer c.Close()
-	_, err = c.Set(t.Context(), ctl.NodeFile(second.ID, ctl.MaxBytes), client.Clobber, nil)
-	assert.Equal(t, nil, err)
-	until(t, "it is announced again", func() bool {
-		value, _, err := c.Get(t.Context(), ctl.NodeFile(second.ID, ctl.MaxBytes))
-		return err == nil && string(value) == "1000000"
+		c, err := client.Config{DialContext: dialContext}.Dial(t.Context(), first.Started.Addr)
+		assert.Equal(t, nil, err)
+		defer c.Close()
+		_, err = c.Set(t.Context(), ctl.NodeFile(second.ID, ctl.MaxBytes), client.Clobber, nil)
+		assert.Equal(t, nil, err)
+		until(t, "it is announced again", func() bool {
+			value, _, err := c.Get(t.Context(), ctl.NodeFile(second.ID, ctl.MaxBytes))
+			return err == nil && string(value) == "1000000"
+		})
 	})
 }

@@ -44,49 +44,51 @@ func setUser(t *testing.T, admin *client.Client, name string, rules ...string) s
 
 // TestUserReadsAndWritesByRules tries one allowed and one forbidden request of each kind.
 func TestUserReadsAndWritesByRules(t *testing.T) {
-	r := start(t, guardedConfig(t, "rw", "ro")())
-	admin := r.enter(t, "rw")
-	for _, path := range []string{"/app/a", "/app/keys/k", "/other/x"} {
-		_, err := admin.Set(t.Context(), path, client.Missing, []byte(path))
-		assert.Equal(t, nil, err)
-	}
-	c := r.enter(t, setUser(t, admin, "deploy", "write /app/**", "none /app/keys/**"))
-	value, _, err := c.Get(t.Context(), "/app/a")
-	assert.Equal(t, nil, err)
-	assert.Equal(t, "/app/a", string(value))
-	for what, err := range map[string]error{
-		"get":     second(c.Get(t.Context(), "/other/x")),
-		"missing": second(c.Get(t.Context(), "/other/none")),
-		"key":     second(c.Get(t.Context(), "/app/keys/k")),
-		"set":     first(c.Set(t.Context(), "/app/keys/new", client.Clobber, nil)),
-		"del":     c.Del(t.Context(), "/other/x", client.Clobber),
-		"user":    first(c.Set(t.Context(), rights.FilePath("deploy"), client.Clobber, nil)),
-		"lease":   first(c.Set(t.Context(), "/ctl/lease", client.Clobber, []byte("5s"))),
-		"watch":   first(c.Wait(t.Context(), "/other/**", 1)),
-	} {
-		assert.T(t, errors.Is(err, client.ErrPermission), what, err)
-	}
-	_, err = c.Commit(t.Context(), new(client.Txn).Set("/app/b", client.Missing, nil).Check("/other/x", client.Clobber))
-	step, _ := client.FailedStep(err)
-	assert.T(t, step == 1 && strings.Contains(err.Error(), "permission denied"), err)
-	_, err = c.Set(t.Context(), "/app/a", client.Missing, nil)
-	assert.T(t, errors.Is(err, client.ErrRevMismatch), err)
-	_, err = c.Commit(t.Context(),
-		new(client.Txn).Set("/app/b", client.Missing, nil).Set("/app/a", client.Missing, nil))
-	step, _ = client.FailedStep(err)
-	assert.Equal(t, 1, step)
-
-	var walked []string
-	for f, err := range c.Walk(t.Context(), "/**") {
-		assert.Equal(t, nil, err)
-		if !strings.HasPrefix(f.Path, "/ctl/") {
-			walked = append(walked, f.Path)
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, guardedConfig(t, "rw", "ro")())
+		admin := r.enter(t, "rw")
+		for _, path := range []string{"/app/a", "/app/keys/k", "/other/x"} {
+			_, err := admin.Set(t.Context(), path, client.Missing, []byte(path))
+			assert.Equal(t, nil, err)
 		}
-		assert.T(t, !strings.HasPrefix(f.Path, "/ctl/user"), f.Path)
-	}
-	assert.Equal(t, []string{"/app/a"}, walked)
-	_, _, err = r.enter(t, "ro").Get(t.Context(), rights.FilePath("deploy"))
-	assert.T(t, errors.Is(err, client.ErrPermission), err)
+		c := r.enter(t, setUser(t, admin, "deploy", "write /app/**", "none /app/keys/**"))
+		value, _, err := c.Get(t.Context(), "/app/a")
+		assert.Equal(t, nil, err)
+		assert.Equal(t, "/app/a", string(value))
+		for what, err := range map[string]error{
+			"get":     second(c.Get(t.Context(), "/other/x")),
+			"missing": second(c.Get(t.Context(), "/other/none")),
+			"key":     second(c.Get(t.Context(), "/app/keys/k")),
+			"set":     first(c.Set(t.Context(), "/app/keys/new", client.Clobber, nil)),
+			"del":     c.Del(t.Context(), "/other/x", client.Clobber),
+			"user":    first(c.Set(t.Context(), rights.FilePath("deploy"), client.Clobber, nil)),
+			"lease":   first(c.Set(t.Context(), "/ctl/lease", client.Clobber, []byte("5s"))),
+			"watch":   first(c.Wait(t.Context(), "/other/**", 1)),
+		} {
+			assert.T(t, errors.Is(err, client.ErrPermission), what, err)
+		}
+		_, err = c.Commit(t.Context(), new(client.Txn).Set("/app/b", client.Missing, nil).Check("/other/x", client.Clobber))
+		step, _ := client.FailedStep(err)
+		assert.T(t, step == 1 && strings.Contains(err.Error(), "permission denied"), err)
+		_, err = c.Set(t.Context(), "/app/a", client.Missing, nil)
+		assert.T(t, errors.Is(err, client.ErrRevMismatch), err)
+		_, err = c.Commit(t.Context(),
+			new(client.Txn).Set("/app/b", client.Missing, nil).Set("/app/a", client.Missing, nil))
+		step, _ = client.FailedStep(err)
+		assert.Equal(t, 1, step)
+
+		var walked []string
+		for f, err := range c.Walk(t.Context(), "/**") {
+			assert.Equal(t, nil, err)
+			if !strings.HasPrefix(f.Path, "/ctl/") {
+				walked = append(walked, f.Path)
+			}
+			assert.T(t, !strings.HasPrefix(f.Path, "/ctl/user"), f.Path)
+		}
+		assert.Equal(t, []string{"/app/a"}, walked)
+		_, _, err = r.enter(t, "ro").Get(t.Context(), rights.FilePath("deploy"))
+		assert.T(t, errors.Is(err, client.ErrPermission), err)
+	})
 }
 
 func first[T any](_ T, err error) error          { return err }
@@ -117,41 +119,43 @@ func TestUserLocks(t *testing.T) {
 
 // TestRulesHoldAtOnce changes the rules at one node, while connections to another one are open.
 func TestRulesHoldAtOnce(t *testing.T) {
-	nodes := guardedCluster(t, 2)
-	admin := nodes[0].enter(t, "rw")
-	_, err := admin.Set(t.Context(), "/app/a", client.Missing, nil)
-	assert.Equal(t, nil, err)
-	c := nodes[1].enterAsUser(t, setUser(t, admin, "deploy", "write /app/**"))
-	w, err := c.Watch(t.Context(), "/app/*", 0)
-	assert.Equal(t, nil, err)
-	defer w.Close()
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := guardedCluster(t, 2)
+		admin := nodes[0].enter(t, "rw")
+		_, err := admin.Set(t.Context(), "/app/a", client.Missing, nil)
+		assert.Equal(t, nil, err)
+		c := nodes[1].enterAsUser(t, setUser(t, admin, "deploy", "write /app/**"))
+		w, err := c.Watch(t.Context(), "/app/*", 0)
+		assert.Equal(t, nil, err)
+		defer w.Close()
 
-	_, err = admin.Set(t.Context(), "/app/a", client.Clobber, nil)
-	assert.Equal(t, nil, err)
-	ev, err := w.Next()
-	assert.Equal(t, nil, err)
-	assert.Equal(t, "/app/a", ev.Path)
-	for range 20 {
-		setUser(t, admin, "deploy", "read /app/**")
-		_, err = c.Set(t.Context(), "/app/a", client.Clobber, nil)
-		assert.T(t, errors.Is(err, client.ErrPermission), err)
-		setUser(t, admin, "deploy", "write /other/**")
-		_, _, err = c.Get(t.Context(), "/app/a")
-		assert.T(t, errors.Is(err, client.ErrPermission), err)
-		setUser(t, admin, "deploy", "write /app/**")
-		until(t, "the other node has applied the new right", func() bool {
+		_, err = admin.Set(t.Context(), "/app/a", client.Clobber, nil)
+		assert.Equal(t, nil, err)
+		ev, err := w.Next()
+		assert.Equal(t, nil, err)
+		assert.Equal(t, "/app/a", ev.Path)
+		for range 20 {
+			setUser(t, admin, "deploy", "read /app/**")
 			_, err = c.Set(t.Context(), "/app/a", client.Clobber, nil)
-			return err == nil
-		})
-	}
+			assert.T(t, errors.Is(err, client.ErrPermission), err)
+			setUser(t, admin, "deploy", "write /other/**")
+			_, _, err = c.Get(t.Context(), "/app/a")
+			assert.T(t, errors.Is(err, client.ErrPermission), err)
+			setUser(t, admin, "deploy", "write /app/**")
+			until(t, "the other node has applied the new right", func() bool {
+				_, err = c.Set(t.Context(), "/app/a", client.Clobber, nil)
+				return err == nil
+			})
+		}
 
-	assert.Equal(t, nil, admin.Del(t.Context(), rights.FilePath("deploy"), client.Clobber))
-	for err == nil {
-		_, err = w.Next()
-	}
-	assert.T(t, errors.Is(err, client.ErrPermission), err)
-	_, _, err = c.Get(t.Context(), "/ctl/name")
-	assert.T(t, errors.Is(err, client.ErrPermission), err)
+		assert.Equal(t, nil, admin.Del(t.Context(), rights.FilePath("deploy"), client.Clobber))
+		for err == nil {
+			_, err = w.Next()
+		}
+		assert.T(t, errors.Is(err, client.ErrPermission), err)
+		_, _, err = c.Get(t.Context(), "/ctl/name")
+		assert.T(t, errors.Is(err, client.ErrPermission), err)
+	})
 }
 
 // enterAsUser is enter for a user that another node has added.
@@ -221,39 +225,41 @@ func TestUsersNeedASecret(t *testing.T) {
 // A change of the members can wait for the journals. If the rights of its author end meanwhile, it
 // is not applied.
 func TestMemberChangeFollowsRules(t *testing.T) {
-	cfg, mine := journalConfig(t, 0)
-	cfg.Secrets, cfg.FastWrites = secrets(t, "rw", "ro"), true
-	r := start(t, cfg)
-	stopSaving := reportSaved(t, r, mine)
-	until(t, "recovery is on", func() bool { return r.file(ctl.Journals) != "" && recovery.IsOn(r.Store.View()) })
-	cfg, id := journalConfig(t, 0, r.Started.Addr)
-	cfg.Secrets = secrets(t, "rw", "ro")
-	spare := start(t, cfg)
-	reportSaved(t, spare, id)
+	inVirtualTime(t, func(t *testing.T) {
+		cfg, mine := journalConfig(t, 0)
+		cfg.Secrets, cfg.FastWrites = secrets(t, "rw", "ro"), true
+		r := start(t, cfg)
+		stopSaving := reportSaved(t, r, mine)
+		until(t, "recovery is on", func() bool { return r.file(ctl.Journals) != "" && recovery.IsOn(r.Store.View()) })
+		cfg, id := journalConfig(t, 0, r.Started.Addr)
+		cfg.Secrets = secrets(t, "rw", "ro")
+		spare := start(t, cfg)
+		reportSaved(t, spare, id)
 
-	admin := r.enter(t, "rw")
-	ann := r.enter(t, setUser(t, admin, "ann", "admin"))
-	until(t, "the new node is registered with its journal", func() bool {
-		return r.file(ctl.NodeFile(spare.ID, ctl.Journal)) != ""
+		admin := r.enter(t, "rw")
+		ann := r.enter(t, setUser(t, admin, "ann", "admin"))
+		until(t, "the new node is registered with its journal", func() bool {
+			return r.file(ctl.NodeFile(spare.ID, ctl.Journal)) != ""
+		})
+		stopSaving()
+		changed := make(chan error, 1)
+		go func() {
+			_, err := ann.Set(t.Context(), ctl.SlotFile("1"), client.Clobber, []byte(spare.ID))
+			changed <- err
+		}()
+		until(t, "the change waits for the journals", func() bool { return strings.Contains(r.file(ctl.Journals), "\n") })
+		setUser(t, admin, "ann", "write /app/**")
+		reportSaved(t, r, mine)
+		err := <-changed
+		assert.T(t, errors.Is(err, client.ErrPermission), err)
+		_, rev := r.Store.View().Get(ctl.SlotFile("1"))
+		assert.Equal(t, store.Missing, rev)
+
+		setUser(t, admin, "ann", "admin")
+		_, err = ann.Set(t.Context(), ctl.SlotFile("1"), client.Clobber, []byte(spare.ID))
+		assert.Equal(t, nil, err)
+		assert.Equal(t, 2, len(r.members()))
 	})
-	stopSaving()
-	changed := make(chan error, 1)
-	go func() {
-		_, err := ann.Set(t.Context(), ctl.SlotFile("1"), client.Clobber, []byte(spare.ID))
-		changed <- err
-	}()
-	until(t, "the change waits for the journals", func() bool { return strings.Contains(r.file(ctl.Journals), "\n") })
-	setUser(t, admin, "ann", "write /app/**")
-	reportSaved(t, r, mine)
-	err := <-changed
-	assert.T(t, errors.Is(err, client.ErrPermission), err)
-	_, rev := r.Store.View().Get(ctl.SlotFile("1"))
-	assert.Equal(t, store.Missing, rev)
-
-	setUser(t, admin, "ann", "admin")
-	_, err = ann.Set(t.Context(), ctl.SlotFile("1"), client.Clobber, []byte(spare.ID))
-	assert.Equal(t, nil, err)
-	assert.Equal(t, 2, len(r.members()))
 }
 
 // The cluster refuses a user above the limit, but not a change of the others. A user belongs to no
@@ -282,58 +288,60 @@ func TestUsersHaveLimits(t *testing.T) {
 // Users at two nodes have a group. A change of its file is a change of their rights at once: for
 // reads, writes and watches that are open.
 func TestGroupRulesHoldAtOnce(t *testing.T) {
-	nodes := guardedCluster(t, 2)
-	admin := nodes[0].enter(t, "rw")
-	setGroup := func(text string) {
-		t.Helper()
-		_, err := admin.Set(t.Context(), rights.FilePath("@web"), client.Clobber, []byte(text))
-		assert.Equal(t, nil, err)
-	}
-
-	setGroup("write /app/**")
-	users := make(map[string]*client.Client)
-	for i := range 4 {
-		name := fmt.Sprint("web", i)
-		users[name] = nodes[i%2].enterAsUser(t, setUser(t, admin, name, "@web", "write /"+name+"/**"))
-	}
-
-	_, err := admin.Set(t.Context(), "/app/a", client.Missing, nil)
-	assert.Equal(t, nil, err)
-	w, err := users["web1"].Watch(t.Context(), "/app/*", 0)
-	assert.Equal(t, nil, err)
-	defer w.Close()
-
-	for range 10 {
-		setGroup("read /app/**")
-		for name, c := range users {
-			_, err = c.Set(t.Context(), "/app/a", client.Clobber, nil)
-			assert.T(t, errors.Is(err, client.ErrPermission), name, err)
-			_, err = c.Set(t.Context(), "/"+name+"/own", client.Clobber, nil)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := guardedCluster(t, 2)
+		admin := nodes[0].enter(t, "rw")
+		setGroup := func(text string) {
+			t.Helper()
+			_, err := admin.Set(t.Context(), rights.FilePath("@web"), client.Clobber, []byte(text))
 			assert.Equal(t, nil, err)
 		}
 
-		setGroup("write /other/**")
-		for name, c := range users {
-			_, _, err = c.Get(t.Context(), "/app/a")
-			assert.T(t, errors.Is(err, client.ErrPermission), name, err)
-		}
-
 		setGroup("write /app/**")
-		for name, c := range users {
-			until(t, "its node has applied the new right of "+name, func() bool {
-				_, err = c.Set(t.Context(), "/app/a", client.Clobber, nil)
-				return err == nil
-			})
+		users := make(map[string]*client.Client)
+		for i := range 4 {
+			name := fmt.Sprint("web", i)
+			users[name] = nodes[i%2].enterAsUser(t, setUser(t, admin, name, "@web", "write /"+name+"/**"))
 		}
-	}
 
-	assert.Equal(t, nil, admin.Del(t.Context(), rights.FilePath("@web"), client.Clobber))
-	for err == nil {
-		_, err = w.Next()
-	}
-	assert.T(t, errors.Is(err, client.ErrPermission), err)
-	_, err = users["web2"].Set(t.Context(), "/web2/own", client.Clobber, nil)
-	assert.T(t, errors.Is(err, client.ErrPermission), "without its group a user can do nothing", err)
+		_, err := admin.Set(t.Context(), "/app/a", client.Missing, nil)
+		assert.Equal(t, nil, err)
+		w, err := users["web1"].Watch(t.Context(), "/app/*", 0)
+		assert.Equal(t, nil, err)
+		defer w.Close()
+
+		for range 10 {
+			setGroup("read /app/**")
+			for name, c := range users {
+				_, err = c.Set(t.Context(), "/app/a", client.Clobber, nil)
+				assert.T(t, errors.Is(err, client.ErrPermission), name, err)
+				_, err = c.Set(t.Context(), "/"+name+"/own", client.Clobber, nil)
+				assert.Equal(t, nil, err)
+			}
+
+			setGroup("write /other/**")
+			for name, c := range users {
+				_, _, err = c.Get(t.Context(), "/app/a")
+				assert.T(t, errors.Is(err, client.ErrPermission), name, err)
+			}
+
+			setGroup("write /app/**")
+			for name, c := range users {
+				until(t, "its node has applied the new right of "+name, func() bool {
+					_, err = c.Set(t.Context(), "/app/a", client.Clobber, nil)
+					return err == nil
+				})
+			}
+		}
+
+		assert.Equal(t, nil, admin.Del(t.Context(), rights.FilePath("@web"), client.Clobber))
+		for err == nil {
+			_, err = w.Next()
+		}
+		assert.T(t, errors.Is(err, client.ErrPermission), err)
+		_, err = users["web2"].Set(t.Context(), "/web2/own", client.Clobber, nil)
+		assert.T(t, errors.Is(err, client.ErrPermission), "without its group a user can do nothing", err)
+	})
 }
 
 // While a node does not know groups, the error names it. Users without a group work.

@@ -27,49 +27,51 @@ func (r *running) writeUnchecked(t *testing.T, path, value string) {
 // TestRefusesWrongValues tries each way of a client to write a quota. Other writes in the same
 // batch succeed.
 func TestRefusesWrongValues(t *testing.T) {
-	r := start(t, testConfig())
-	c := r.dial(t)
-	rev, err := c.Set(t.Context(), "/ctl/quota/a", client.Missing, []byte("10MB"))
-	assert.Equal(t, nil, err)
-	s, err := c.NewSession(t.Context())
-	assert.Equal(t, nil, err)
-	const wrong = `"10gigs" is not a size`
+	inVirtualTime(t, func(t *testing.T) {
+		r := start(t, testConfig())
+		c := r.dial(t)
+		rev, err := c.Set(t.Context(), "/ctl/quota/a", client.Missing, []byte("10MB"))
+		assert.Equal(t, nil, err)
+		s, err := c.NewSession(t.Context())
+		assert.Equal(t, nil, err)
+		const wrong = `"10gigs" is not a size`
 
-	for what, write := range map[string]func() error{
-		"set": func() error {
-			_, err := c.Set(t.Context(), "/ctl/quota/a", client.Clobber, []byte("10gigs"))
-			return err
-		},
-		"session set": func() error {
-			_, err := s.Set(t.Context(), "/ctl/quota/a", client.Clobber, []byte("10gigs"))
-			return err
-		},
-		"transaction": func() error {
-			_, err := c.Commit(t.Context(), new(client.Txn).Set("/b", client.Clobber, nil).Set("/ctl/quota/a",
-				client.Clobber, []byte("10gigs")))
-			if step, _ := client.FailedStep(err); step != 1 {
-				t.Error(err)
+		for what, write := range map[string]func() error{
+			"set": func() error {
+				_, err := c.Set(t.Context(), "/ctl/quota/a", client.Clobber, []byte("10gigs"))
+				return err
+			},
+			"session set": func() error {
+				_, err := s.Set(t.Context(), "/ctl/quota/a", client.Clobber, []byte("10gigs"))
+				return err
+			},
+			"transaction": func() error {
+				_, err := c.Commit(t.Context(), new(client.Txn).Set("/b", client.Clobber, nil).Set("/ctl/quota/a",
+					client.Clobber, []byte("10gigs")))
+				if step, _ := client.FailedStep(err); step != 1 {
+					t.Error(err)
+				}
+				return err
+			},
+			"own process": func() error {
+				m, _ := store.EncodeSet("/ctl/quota/a", []byte("10gigs"), store.Clobber)
+				_, err := r.Local.Commit(t.Context(), m)
+				return err
+			},
+		} {
+			other := make(chan error, 1)
+			go func() { _, err := c.Set(t.Context(), "/other", client.Clobber, nil); other <- err }()
+			if err := errors.Join(write()); err == nil || !strings.Contains(err.Error(), wrong) {
+				t.Errorf("%s: %v", what, err)
 			}
-			return err
-		},
-		"own process": func() error {
-			m, _ := store.EncodeSet("/ctl/quota/a", []byte("10gigs"), store.Clobber)
-			_, err := r.Local.Commit(t.Context(), m)
-			return err
-		},
-	} {
-		other := make(chan error, 1)
-		go func() { _, err := c.Set(t.Context(), "/other", client.Clobber, nil); other <- err }()
-		if err := errors.Join(write()); err == nil || !strings.Contains(err.Error(), wrong) {
-			t.Errorf("%s: %v", what, err)
+			assert.Equal(t, nil, <-other)
 		}
-		assert.Equal(t, nil, <-other)
-	}
 
-	_, now, err := c.Stat(t.Context(), "/ctl/quota/a")
-	assert.Equal(t, nil, err)
-	assert.Equal(t, rev, now)
-	_, now, err = c.Stat(t.Context(), "/b")
-	assert.Equal(t, nil, err)
-	assert.Equal(t, int64(client.Missing), now)
+		_, now, err := c.Stat(t.Context(), "/ctl/quota/a")
+		assert.Equal(t, nil, err)
+		assert.Equal(t, rev, now)
+		_, now, err = c.Stat(t.Context(), "/b")
+		assert.Equal(t, nil, err)
+		assert.Equal(t, int64(client.Missing), now)
+	})
 }

@@ -19,7 +19,7 @@ SERIAL := $(SERIAL)|HandOverRulesAreNeeded|ApplierModel|FairQueue\w+|Overload
 SERIAL := $(SERIAL)|UserCannotTellWhatIsHidden|UserWritesWhatRulesAllow|TxnDoesNoMoreThanItsVerbs
 
 # The tests of the page and of the clients for other languages that run with SHORT. Chromium takes seconds for each page.
-WEB_SHORT := Browser(FollowsTree|Edits|ShowsValuesAsText|ShowsCluster)|(Python|TypeScript)Client
+WEB_SHORT := Browser(FollowsTree|Edits|ShowsValuesAsText|ShowsCluster)|(Python|TypeScript)Client|TrackPrograms
 
 # The tests of doozer-etcd that run most goroutines, without the long ones.
 ETCD_RACY := Feed|Lease|Lock|Login|Metrics|Shutdown|WatchEnds|WatchOf|WatchWithout

@@ -89,7 +89,7 @@ func attachByASlowLink(t *testing.T) {
 
 	cfg.Advertise = slowLink(t, cfg.Addr, func() {
 		write()
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond) // the sender sends deltas only as time passes
 	})
 	first := start(t, cfg)
 	second := start(t, testConfig(first.Started.Addr))

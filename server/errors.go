@@ -31,7 +31,7 @@ const ownText = "<the text of the error>"
 // An error that arises when the store applies a write also needs a number in peer/result_codes.go,
 // to reach other nodes. A new code begins in proto/client.proto, and clients learn it in
 // client/errors.go and web/static/openapi.json. The clients for Python and TypeScript choose their
-// errors by the status. Errors that only HTTP has are in web/errors.go.
+// errors by the HTTP status. Errors that only HTTP has are in web/errors.go.
 var problems = []struct {
 	err    error
 	code   proto.Response_Err

@@ -107,7 +107,7 @@ func reserveAddr(env *testscript.Env, name string) error {
 }
 
 // fails <status> <command...>: the command ends with that exit status, one
-// line on standard error, and nothing on standard output.
+// line of complaints, and nothing on standard output.
 func fails(ts *testscript.TestScript, _ bool, args []string) {
 	ends(ts, args)
 	line := complaints(ts)
@@ -119,7 +119,8 @@ func fails(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// passes <status> <command...>: the command passes that exit status on, and says nothing.
+// passes <status> <command...>: the command passes that exit status on, with no output and no
+// complaints.
 func passes(ts *testscript.TestScript, _ bool, args []string) {
 	ends(ts, args)
 	if said := ts.ReadFile("stdout") + complaints(ts); said != "" {

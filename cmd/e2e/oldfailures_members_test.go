@@ -80,8 +80,8 @@ func silent(t *testing.T, _, other *node) {
 	})
 }
 
-// heardNowAndThen stops a node again and again for 10 s, so that it sends and receives only for
-// moments.
+// heardNowAndThen stops a node twelve times for 0.5 s. In between, the node runs until it has
+// completed a write, and for a moment longer.
 func heardNowAndThen(t *testing.T, _, other *node) {
 	for range 12 {
 		other.Signal(syscall.SIGSTOP)

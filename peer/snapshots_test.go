@@ -61,7 +61,8 @@ func TestSnapshotOutlastsTheLog(t *testing.T) {
 					return st, err
 				})
 			if err != nil { // a busy machine can pause the sender until the log has moved past it
-				until(t, "the sender to log that it was outrun, after: "+err.Error(), func() bool { return outrun() > before })
+				t.Log(err)
+				until(t, "the sender to log that it was outrun", func() bool { return outrun() > before })
 				return false
 			}
 			assert.Equal(t, s.Consensus.Applied, s.Store.View().Applied())

@@ -64,8 +64,8 @@ func (s *slow) Write(b []byte) (int, error) {
 	return s.Conn.Write(b)
 }
 
-// While a tree arrives, twice as much is written as the log keeps. The new node can follow
-// nevertheless, and does not have to start again.
+// While a tree arrives, twice as much is written as the log keeps. The new node still
+// follows without a second snapshot.
 func TestAttachByASlowLink(t *testing.T) { inVirtualTime(t, attachByASlowLink) }
 
 func attachByASlowLink(t *testing.T) {

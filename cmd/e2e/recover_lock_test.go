@@ -110,8 +110,8 @@ func TestLockThroughPowerCuts(t *testing.T) {
 	contenders.Wait()
 }
 
-// An outage loses a release that no disk has. It goes on until it is there, so the lock is free
-// though its session lives on.
+// An outage loses a release that no disk has. The client repeats the release until a disk has it,
+// so the lock is free although its session continues.
 func TestUnlockThroughPowerCut(t *testing.T) {
 	t.Parallel()
 	testenv.SkipIfShort(t)

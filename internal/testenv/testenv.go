@@ -42,8 +42,8 @@ func HasTool(t testing.TB, name string) bool {
 	return err == nil
 }
 
-// SkipIfShort leaves a test to `make test-all`: it takes seconds of processor time, and another
-// test finds most of the same errors.
+// SkipIfShort leaves a test to `make test-all`: it takes seconds of processor time, and
+// `make test` must end within four minutes.
 func SkipIfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {

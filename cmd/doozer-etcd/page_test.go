@@ -74,7 +74,7 @@ func TestPage(t *testing.T) {
 			if server != nil {
 				server.Stop()
 			}
-			server = start(line+" -l "+addr, node)
+			server = start(line+" -l 127.0.0.1:2379", node)
 			await(server, "it serves", func() bool {
 				return strings.Contains(server.Stderr.String(), "doozer-etcd serves")
 			})

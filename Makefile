@@ -27,14 +27,13 @@ ETCD_RACY := Feed|Lease|Lock|Login|Metrics|Shutdown|WatchEnds|WatchOf|WatchWitho
 # The parts of the test suite, in the order in which they begin. The first one runs alone, since it compiles what most others need. Then
 # the longest ones follow.
 PARTS     := lint unit e2e browser sim
-ALL_PARTS := lint race modules e2e unit browser packages shortchaos mutants sim api
+ALL_PARTS := lint race modules e2e unit packages browser shortchaos mutants sim api
 
 # The Debian packages with the tools that some parts need.
 TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc haproxy iproute2 libc6-dev lintian man-db nginx nodejs openssl perl prometheus python3 python3-etcd3 rpm systemd zsh
 
 # Tests need no default.pgo, and with it everything would be compiled once more.
 $(ALL_PARTS): export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
-race: export CGO_ENABLED = 1
 
 # The released commits.
 RELEASED := e4814d0 98bc8ec3
@@ -137,9 +136,11 @@ mutants:
 etcd-proof:
 	$(GO) -C $(PROOF) test -count=1 -v -timeout 1h -p 1 ./patroni ./kubernetes
 
+# Only the race detector needs cgo. The programs that its tests build share their packages with those of the other parts.
+race: RACE := -race -exec 'env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)'
 race:
-	$(GO) $(TEST) -race -skip '^Test($(SERIAL))$$' $(RACY)
-	$(GO) -C $(ETCD) $(TEST) -race -run '$(ETCD_RACY)' .
+	CGO_ENABLED=1 $(GO) $(TEST) $(RACE) -skip '^Test($(SERIAL))$$' $(RACY)
+	CGO_ENABLED=1 $(GO) -C $(ETCD) $(TEST) $(RACE) -run '$(ETCD_RACY)' .
 
 # Test real processes.
 e2e:

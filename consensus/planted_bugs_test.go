@@ -18,8 +18,8 @@ func TestPlantedBugsApply(t *testing.T) {
 	for _, list := range lists {
 		testenv.TrackFile(t, list)
 	}
-	out, err := exec.CommandContext(t.Context(), "go", "test", "./sim/mutants", "-run",
-		"^TestMutantsApply$").CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "./sim/mutants",
+		"-run", "^TestMutantsApply$").CombinedOutput()
 	if err != nil {
 		t.Errorf("go test ./consensus/sim/mutants -run Apply: %v\n%s", err, out)
 	}

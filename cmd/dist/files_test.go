@@ -4,9 +4,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/testenv"
 )
 
 // All files that a release names exist.
@@ -26,4 +29,12 @@ func TestFilesThatAreNamed(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Only a release is compiled with the profile of doozerd, so no other test would see it broken.
+func TestCompilerReadsProfile(t *testing.T) {
+	const path = "../doozerd/default.pgo"
+	testenv.TrackFile(t, path)
+	calls := says(t, "go", "tool", "preprofile", "-i", path)
+	assert.T(t, strings.Contains(calls, "\ngithub.com/ha/doozer/consensus."), "it has no call of package consensus")
 }

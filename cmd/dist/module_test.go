@@ -34,7 +34,7 @@ func publishModule(t *testing.T) (repository string) {
 			strings.ReplaceAll(env["GOPROXY"], "direct", "off"),
 		"GOMODCACHE": filepath.Join(dir, "modules"),
 		// with -trimpath, go reuses what was compiled from another module cache
-		"GOFLAGS":     "-modcacherw -trimpath",
+		"GOFLAGS":     env["GOFLAGS"] + " -modcacherw -trimpath",
 		"GOBIN":       filepath.Join(dir, "bin"),
 		"CGO_ENABLED": "0",
 	} {

@@ -27,7 +27,7 @@ ETCD_RACY := Feed|Lease|Lock|Login|Metrics|Shutdown|WatchEnds|WatchOf|WatchWitho
 # The parts of the test suite, in the order in which they begin. The first one runs alone, since it compiles what most others need. Then
 # the longest ones follow.
 PARTS     := lint unit e2e browser sim
-ALL_PARTS := lint race modules e2e unit packages browser shortchaos mutants sim api
+ALL_PARTS := lint race modules e2e packages unit browser shortchaos mutants sim api
 
 # The Debian packages with the tools that some parts need.
 TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc haproxy iproute2 libc6-dev lintian man-db nginx nodejs openssl perl prometheus python3 python3-etcd3 rpm systemd zsh

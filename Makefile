@@ -177,7 +177,7 @@ profile: build
 scale: build
 	./bin/doozer-bench -only growth -o doc/bench.md
 
-# Build packages for Debian and Red Hat in bin/packages, and test them. This omits -trimpath and default.pgo,
+# Build packages for Debian and Red Hat in bin/packages, and test them. This adds neither -trimpath nor default.pgo,
 # with which everything would be compiled again.
 packages: TRIM =
 packages: pack

@@ -31,7 +31,7 @@ func TestFilesThatAreNamed(t *testing.T) {
 	}
 }
 
-// Only a release is compiled with the profile of doozerd, so no other test would see it broken.
+// The test suite compiles doozerd without its profile, so no other test would see that broken.
 func TestCompilerReadsProfile(t *testing.T) {
 	const path = "../doozerd/default.pgo"
 	testenv.TrackFile(t, path)

@@ -162,15 +162,16 @@ func TestFiles(t *testing.T) {
 	assert.Equal(t, "/a/x 52 52\n/ctl/name second 40\n", got, err)
 }
 
+// script returns a function that finds a shell script in place of doozer-backup.
+func script(t *testing.T, text string) func() (string, error) {
+	path := filepath.Join(t.TempDir(), "doozer-backup")
+	assert.Equal(t, nil, os.WriteFile(path, []byte("#!/bin/sh\n"+text+"\n"), 0o700))
+	return func() (string, error) { return path, nil }
+}
+
 // Whatever the journal or its program lacks, the node gets an error that says so.
 func TestNoAnswer(t *testing.T) {
 	dir := t.TempDir()
-	script := func(text string) func() (string, error) {
-		path := filepath.Join(t.TempDir(), "doozer-backup")
-		assert.Equal(t, nil, os.WriteFile(path, []byte("#!/bin/sh\n"+text+"\n"), 0o700))
-		return func() (string, error) { return path, nil }
-	}
-
 	for _, c := range []struct {
 		find func() (string, error)
 		why  string
@@ -178,11 +179,11 @@ func TestNoAnswer(t *testing.T) {
 		{os.Executable, "the journal is empty"},
 		{func() (string, error) { return "", os.ErrNotExist }, "the journal cannot be read: file does not exist"},
 		{
-			script("echo usage >&2; exit 64"),
+			script(t, "echo usage >&2; exit 64"),
 			"the journal cannot be read, because doozer-backup is of another release than the node",
 		},
-		{script("echo doozer-backup: the disk is gone >&2; exit 1"), "the journal cannot be read: the disk is gone"},
-		{script(`echo '{}'; echo nonsense`), "the journal cannot be read: not a file of a journal"},
+		{script(t, "echo doozer-backup: the disk is gone >&2; exit 1"), "the journal cannot be read: the disk is gone"},
+		{script(t, `echo '{}'; echo nonsense`), "the journal cannot be read: not a file of a journal"},
 	} {
 		_, err := read(NewReader(dir, c.find, os.Environ(), nil).Files(t.Context(),
 			past.Wanted{Rev: 5, Area: past.AreaOf("/")}))
@@ -193,23 +194,35 @@ func TestNoAnswer(t *testing.T) {
 
 // A disk that hangs holds up neither the node nor more than a few processes.
 func TestDiskHangs(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "doozer-backup")
-	assert.Equal(t, nil, os.WriteFile(path, []byte("#!/bin/sh\nread question\nread end\n"), 0o700))
-	r := NewReader(t.TempDir(), func() (string, error) { return path, nil }, os.Environ(), nil)
+	r := NewReader(t.TempDir(), script(t, "read question; read end"), os.Environ(), nil)
 	ctx, cancel := context.WithCancel(t.Context())
-	results := make(chan error)
-	for range 10 {
-		go func() {
-			_, err := r.RevAt(ctx, noon, 1)
-			results <- err
-		}()
+	var hanging []*process
+	for range maxProcesses {
+		r.running <- struct{}{}
+		p, err := r.start(ctx, question{})
+		assert.Equal(t, nil, err)
+		hanging = append(hanging, p)
 	}
 
-	for range 10 - maxProcesses {
-		assert.Equal(t, "the disk of the journal does not answer", (<-results).Error())
-	}
+	soon, stop := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer stop()
+	_, err := r.RevAt(soon, noon, 1)
+	assert.Equal(t, "the disk of the journal does not answer", err.Error())
+
 	cancel()
-	for range maxProcesses {
-		assert.Equal(t, context.Canceled, <-results)
+	_, err = r.RevAt(ctx, noon, 1)
+	assert.Equal(t, context.Canceled, err)
+	for _, p := range hanging {
+		<-p.gone
+	}
+}
+
+// On a busy machine, processes that have answered end late. Later questions wait for that.
+func TestProcessesEndLate(t *testing.T) {
+	const endsLate = `sleep 1 & echo '{"rev":7}'` // sleep keeps standard error open
+	r := NewReader(t.TempDir(), script(t, endsLate), os.Environ(), nil)
+	for range maxProcesses + 1 {
+		rev, err := r.RevAt(t.Context(), noon, 1)
+		assert.Equal(t, int64(7), rev, err)
 	}
 }

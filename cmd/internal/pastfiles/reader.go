@@ -30,8 +30,8 @@ type Reader struct {
 	running  chan struct{} // one element for each process
 }
 
-// maxProcesses is how many processes there are at most. More than one means that the disk does not
-// answer the others.
+// maxProcesses is how many processes there are at most. All but one have been killed, and wait for
+// the disk or for a processor. Beyond it, a question waits until one has ended.
 const maxProcesses = 3
 
 // NewReader returns a Reader for the journal in a folder.
@@ -108,7 +108,10 @@ type process struct {
 func (r *Reader) ask(ctx context.Context, q question) (*process, error) {
 	select {
 	case r.running <- struct{}{}:
-	default:
+	case <-ctx.Done():
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return nil, ctx.Err()
+		}
 		return nil, &past.JournalError{Why: "the disk of the journal does not answer"}
 	}
 

@@ -196,6 +196,11 @@ func TestNoAnswer(t *testing.T) {
 func TestDiskHangs(t *testing.T) {
 	r := NewReader(t.TempDir(), script(t, "read question; read end"), os.Environ(), nil)
 	ctx, cancel := context.WithCancel(t.Context())
+	time.AfterFunc(10*time.Millisecond, cancel)
+	_, err := r.RevAt(ctx, noon, 1)
+	assert.Equal(t, context.Canceled, err)
+
+	ctx, cancel = context.WithCancel(t.Context())
 	var hanging []*process
 	for range maxProcesses {
 		r.running <- struct{}{}
@@ -206,7 +211,7 @@ func TestDiskHangs(t *testing.T) {
 
 	soon, stop := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer stop()
-	_, err := r.RevAt(soon, noon, 1)
+	_, err = r.RevAt(soon, noon, 1)
 	assert.Equal(t, "the disk of the journal does not answer", err.Error())
 
 	cancel()

@@ -221,17 +221,12 @@ func TestStreamLimit(t *testing.T) {
 	c.send(a(watch).tag(1).path("/a"), a(wait).tag(2).path("/a").rev(100), a(get).tag(3).path("/a").rev(100))
 	c.send(a(watch).tag(4).path("/a"))
 	c.expect("tag 4 flags 3 OTHER (too many streams)")
-	c.send(a(cancel).tag(5).otherTag(2))
-	c.expect("tag 5 flags 3")
-	c.expectSlots(h, 2)
-	until(t, "room for a stream", func() bool {
-		c.send(a(watch).tag(6).path("/b"), a(cancel).tag(7).otherTag(6))
-		r := c.recv()
-		if r.ErrCode != nil {
-			c.expect("tag 7 flags 3 OTHER (unknown tag)")
-		}
-		return r.ErrCode == nil
-	})
+
+	for range 20 { // the request after a CANCEL has the room of its stream
+		c.send(a(cancel).tag(5).otherTag(2), a(watch).tag(2).path("/b"), a(self).tag(6))
+		c.expect("tag 5 flags 3", `tag 6 flags 3 value "0123456789abcdef"`)
+	}
+	c.expectSlots(h, 3)
 	c.expectQuiet()
 }
 

@@ -141,6 +141,7 @@ func (c *conn) serveCancel(i int32) error {
 	}
 
 	c.requests.silence(target)
+	c.removeStreamLocked(target) // its goroutine ends later, maybe after the client's next WATCH
 	if stop := c.requests.all[target].stop; stop != nil {
 		stop()
 	}

@@ -83,7 +83,7 @@ func TestSearchContinues(t *testing.T) {
 // servePage answers a search at revision 7. After the first responses, it cuts the connection once.
 func servePage(t *testing.T, w *fakeCluster, files []string, cutAfter int) func(*proto.Request) []*proto.Response {
 	return func(q *proto.Request) []*proto.Response {
-		if q.GetVerb() != proto.Request_WALK {
+		if q.GetVerb() != proto.Request_WALK || q.GetPath() != "/k/*" { // the client also walks the list of nodes
 			return nil
 		}
 		head := answerTo(q, 1)

@@ -106,6 +106,7 @@ func TestWalkTooLateForGood(t *testing.T) {
 		_, err := walkFiles(t, c, func(int) {}, At(5))
 		assert.T(t, errors.Is(err, ErrTooLate), err)
 		w.do("a:1", serveHistory(1000, 5, nil, -1)) // it forgets too soon
+		synctest.Wait()
 		walks := w.got("a:1", proto.Request_WALK)
 		_, err = walkFiles(t, c, func(int) {})
 		assert.T(t, errors.Is(err, ErrTooLate), err)

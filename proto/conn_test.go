@@ -169,14 +169,15 @@ func TestProgressOfAPartOfAFrame(t *testing.T) {
 // Bytes that the network takes immediately are no progress. Bytes that it takes after the other end
 // has read are.
 func TestProgressOfOutput(t *testing.T) {
-	onEach(t, ConnConfig{}, func(t *testing.T, c *Conn, other net.Conn) {
+	onEach(t, ConnConfig{MaxOutput: 64 << 20}, func(t *testing.T, c *Conn, other net.Conn) {
 		small := len(AppendFrame(nil, request(1, nil)))
 		c.Queue(request(1, nil))
 		c.Flush()
 		io.ReadFull(other, make([]byte, small))
 		assert.Equal(t, uint64(0), c.Progress())
 
-		fillNetwork(t, c)
+		assert.Equal(t, nil, c.Queue(request(2, make([]byte, 16<<20)))) // more than the network holds
+		c.Flush()
 		was := c.Progress()
 		go io.Copy(io.Discard, other)
 		progressed(t, c, was)

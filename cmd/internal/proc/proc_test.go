@@ -15,13 +15,16 @@ import (
 	"github.com/bmizerany/assert"
 )
 
+// reaper starts only once, also with -count.
+var reaper = sync.OnceValue(Reap)
+
 // The reaper of this test waits for all children of the process: no other test may start any
 // without it.
 func TestReaperLeavesExitStatuses(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux has orphans that change their parent")
 	}
-	c := Reap()
+	c := reaper()
 	var all sync.WaitGroup
 	for range 50 {
 		all.Go(func() {

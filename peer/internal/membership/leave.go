@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
+	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/wait"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -61,7 +63,9 @@ func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 func (k *Keeper) isWholeCluster(ctx context.Context) bool {
 	c, ok := k.Node.Cluster(ctx)
 	v := k.Store.View()
-	return !ok || !recovery.IsOn(v) && len(registry.Slots(v)) <= 1 && c.Member && len(c.Followers) == 0
+	// c.Followers has a node only a moment after it has registered.
+	followed := slices.ContainsFunc(c.Linked, func(id consensus.ID) bool { return registry.Addr(v, id) != "" })
+	return !ok || !recovery.IsOn(v) && len(registry.Slots(v)) <= 1 && c.Member && !followed
 }
 
 // handOverSlot returns when this node is no longer a member, and the others can continue without

@@ -126,8 +126,8 @@ func (c *conn) serveAccess(i int32) error {
 }
 
 // serveCancel ends the stream and the responses of another request. That request stays outstanding
-// until it has been served, so clients cannot exceed the limits by cancelling. A write cannot be
-// undone.
+// until it has been served, so clients cannot exceed MaxOutstanding by cancelling. A write cannot
+// be undone.
 func (c *conn) serveCancel(i int32) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

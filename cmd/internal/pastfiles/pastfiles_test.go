@@ -169,7 +169,7 @@ func script(t *testing.T, text string) func() (string, error) {
 	return func() (string, error) { return path, nil }
 }
 
-// Whatever the journal or its program lacks, the node gets an error that says so.
+// If the journal or its program cannot answer, the node gets an error that names the cause.
 func TestNoAnswer(t *testing.T) {
 	dir := t.TempDir()
 	for _, c := range []struct {
@@ -196,29 +196,25 @@ func TestNoAnswer(t *testing.T) {
 func TestDiskHangs(t *testing.T) {
 	r := NewReader(t.TempDir(), script(t, "read question; read end"), os.Environ(), nil)
 	ctx, cancel := context.WithCancel(t.Context())
-	time.AfterFunc(10*time.Millisecond, cancel)
-	_, err := r.RevAt(ctx, noon, 1)
-	assert.Equal(t, context.Canceled, err)
-
-	ctx, cancel = context.WithCancel(t.Context())
-	var hanging []*process
-	for range maxProcesses {
-		r.running <- struct{}{}
-		p, err := r.start(ctx, question{})
-		assert.Equal(t, nil, err)
-		hanging = append(hanging, p)
+	results := make(chan error)
+	for range 10 {
+		go func() {
+			_, err := r.RevAt(ctx, noon, 1)
+			results <- err
+		}()
+	}
+	for deadline := time.Now().Add(time.Minute); len(r.running) < maxProcesses; time.Sleep(time.Millisecond) {
+		assert.T(t, time.Now().Before(deadline), "too few processes run")
 	}
 
 	soon, stop := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer stop()
-	_, err = r.RevAt(soon, noon, 1)
+	_, err := r.RevAt(soon, noon, 1)
 	assert.Equal(t, "the disk of the journal does not answer", err.Error())
 
 	cancel()
-	_, err = r.RevAt(ctx, noon, 1)
-	assert.Equal(t, context.Canceled, err)
-	for _, p := range hanging {
-		<-p.gone
+	for range 10 {
+		assert.Equal(t, context.Canceled, <-results)
 	}
 }
 

@@ -157,7 +157,7 @@ func TestUnlockThroughPowerCut(t *testing.T) {
 }
 
 // The lease becomes longer only when that is on disk. Otherwise an outage could undo it, and
-// clients would believe in their locks for too long. Meanwhile sessions go on with the present one.
+// clients would believe in their locks for too long. Until then sessions keep the old lease.
 func TestLongerLeaseWaitsForDisks(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, 3, "-fast-writes")

@@ -63,7 +63,7 @@ func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 func (k *Keeper) isWholeCluster(ctx context.Context) bool {
 	c, ok := k.Node.Cluster(ctx)
 	v := k.Store.View()
-	// c.Followers has a node only a moment after it has registered.
+	// c.Followers lacks a node that has only just registered.
 	followed := slices.ContainsFunc(c.Linked, func(id consensus.ID) bool { return registry.Addr(v, id) != "" })
 	return !ok || !recovery.IsOn(v) && len(registry.Slots(v)) <= 1 && c.Member && !followed
 }

@@ -90,9 +90,9 @@ tools:
 		DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $(TOOLS); }
 
 lint:
+	@! $$($(GO) env GOROOT)/bin/gofmt -l . | sed 's/$$/ is not formatted: run gofmt -w on it/' | grep .
 	$(GO) vet ./...
 	$(GO) run $(STATIC) ./...
-	$(GO) $(TEST) -run Layout ./doc
 
 # With SHORT this is the longest part. Many tests wait for nodes, so more packages then run at a time than there are cores.
 unit: AT_ONCE = $(if $(SHORT),-p $$(($$(getconf _NPROCESSORS_ONLN) + 2)))

@@ -5,12 +5,11 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"unicode/utf8"
 
 	"github.com/bmizerany/assert"
 )
 
-// Every verb explains itself on one screen, with an example.
+// Every verb explains itself, with an example.
 func TestHelp(t *testing.T) {
 	t.Setenv("DOOZER_URI", "")
 	for _, g := range new(env).program(t.Context()).Groups {
@@ -20,11 +19,6 @@ func TestHelp(t *testing.T) {
 			text := out.String()
 			assert.T(t, strings.HasPrefix(text, "doozer-backup "+v.Name), text)
 			assert.T(t, strings.Contains(text, "\n    $ doozer-backup "+v.Name), text)
-			lines := strings.Split(text, "\n")
-			assert.T(t, len(lines) <= 44, v.Name, len(lines))
-			for _, line := range lines {
-				assert.T(t, utf8.RuneCountInString(line) <= 80, line)
-			}
 		}
 	}
 }

@@ -2,7 +2,7 @@
 
 GO      ?= go
 STATIC  := -exec 'env GOGC=400 GOMEMLIMIT=3GiB' honnef.co/go/tools/cmd/staticcheck@v0.8.2
-RACY    := ./internal/dnsserver ./store ./server ./client ./peer ./peer/internal/membership ./peer/internal/sessions ./peer/internal/snapshot ./web ./cmd/doozer ./cmd/doozer-backup ./cmd/doozerd ./internal/testenv
+RACY    := ./internal/dnsserver ./store ./server ./client ./peer ./peer/internal/membership ./peer/internal/sessions ./peer/internal/snapshot ./web ./cmd/doozer ./cmd/doozer-backup ./cmd/doozerd ./internal/test/kit/testenv
 SIMTIME ?= 20s
 DATA    ?= data
 
@@ -41,7 +41,7 @@ RELEASED := e4814d0 98bc8ec3
 # For the packages and the image. Builds of the same commit are identical.
 NFPM      := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 SBOM      := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
-VERSION   ?= $(shell cmd/dist/version.sh)
+VERSION   ?= $(shell internal/release/version.sh)
 TRIM      := -trimpath
 STAMP      = -X github.com/ha/doozer/cmd/internal/version.release=$(VERSION)
 LDFLAGS    = -s -w $(STAMP)
@@ -52,7 +52,7 @@ ARCH      := $(shell $(GO) env GOARCH)
 SYSTEMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 windows/amd64
 
 # These directories are separate modules, so that Doozer does not depend on what they import.
-BENCH   := cmd/doozer-bench
+BENCH   := internal/test/doozer-bench
 ETCD    := cmd/doozer-etcd
 PROOF   := cmd/doozer-etcd/proof
 RULES   := doc/prometheus
@@ -68,7 +68,7 @@ build: product
 
 # All programs except doozer-bench and doozer-etcd.
 product:
-	$(GO) build -ldflags '$(STAMP)' -o bin/ ./cmd/...
+	$(GO) build -ldflags '$(STAMP)' -o bin/ ./cmd/... ./internal/test/chaos
 
 # One node, which keeps its data in the folder DATA. http://localhost:8080 shows its tree.
 run: product
@@ -78,11 +78,11 @@ run: product
 # The tests that find most errors.
 test: export SHORT = -short
 test:
-	@$(GO) run ./internal/testsuite $(PARTS)
+	@$(GO) run ./internal/test/suite $(PARTS)
 
 # All tests, also those of `make test`.
 test-all:
-	@$(GO) run ./internal/testsuite -needs "race=$$($(GO) env CC)" $(ALL_PARTS)
+	@$(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" $(ALL_PARTS)
 
 # Install the tools that some tests need, on Debian, as root.
 tools:
@@ -121,7 +121,7 @@ modules:
 
 # Check that programs written for the released commit still compile with the exported Go names.
 api:
-	for commit in $(RELEASED); do cmd/dist/api.sh $$commit || exit 1; done
+	for commit in $(RELEASED); do internal/release/api.sh $$commit || exit 1; done
 
 # Run the simulator: scripts, the same seeds every time, and then new ones.
 sim:
@@ -144,7 +144,7 @@ race:
 
 # Test real processes.
 e2e:
-	$(GO) $(TEST) $(SHORT) ./cmd/e2e
+	$(GO) $(TEST) $(SHORT) ./internal/test/e2e
 
 # Test real processes under a storm of faults, each host in a network namespace of its own. That needs
 # Linux and root; otherwise there are fewer faults. Options go into CHAOS, as in CHAOS="-seed 1 -nodes 3".
@@ -152,7 +152,7 @@ chaos: product
 	./bin/chaos $(CHAOS)
 
 shortchaos:
-	$(GO) build -o bin/test/ ./cmd/chaos ./cmd/doozerd ./cmd/doozer-backup
+	$(GO) build -o bin/test/ ./internal/test/chaos ./cmd/doozerd ./cmd/doozer-backup
 	./bin/test/chaos -doozerd ./bin/test/doozerd -nodes 3 -time 12s -timeout 1s $(CHAOS)
 	./bin/test/chaos -doozerd ./bin/test/doozerd -recoveries 5 -round 3 -longest 1s -bound 30s
 
@@ -181,7 +181,7 @@ scale: build
 # with which everything would be compiled again.
 packages: TRIM =
 packages: pack
-	$(GO) $(TEST) -count=1 ./cmd/dist -packages ../../bin/packages
+	$(GO) $(TEST) -count=1 ./internal/release -packages ../../bin/packages
 
 # Build the packages of a release. For another architecture: GOARCH=arm64 make pack.
 pack: static
@@ -189,8 +189,8 @@ pack: static
 		echo 'The history is not here, so these packages may count as older than others (git fetch --unshallow --tags).' >&2
 	rm -rf bin/doc && mkdir -p bin/packages bin/doc
 	for text in doc/man/* CHANGELOG.md; do gzip -9nc $$text >bin/doc/$${text##*/}.gz || exit; done
-	cmd/dist/changelog.sh $(VERSION) >bin/doc/changelog.yaml
-	for config in cmd/dist/nfpm.yaml cmd/dist/etcd/nfpm.yaml; do \
+	internal/release/changelog.sh $(VERSION) >bin/doc/changelog.yaml
+	for config in internal/release/nfpm.yaml internal/release/etcd/nfpm.yaml; do \
 		name=$$(sed -n 's/^name: //p' $$config); \
 		for kind in deb rpm; do \
 			VERSION=$(VERSION) ARCH=$(ARCH) SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct) GOARCH= \
@@ -206,12 +206,12 @@ image: TAG = $(subst +,_,$(VERSION))-$(ARCH)
 image: BUILD = build --build-arg TARGETPLATFORM=linux/$(ARCH)
 image: ABOUT = --label org.opencontainers.image.version=$(VERSION) $(if $(GOARCH),--platform linux/$(ARCH))
 image: static
-	$(CONTAINER) $(BUILD) -t doozer -t doozer:$(TAG) $(ABOUT) -f cmd/dist/Containerfile bin
-	$(CONTAINER) $(BUILD) -t doozer-etcd -t doozer-etcd:$(TAG) $(ABOUT) -f cmd/dist/etcd/Containerfile bin
+	$(CONTAINER) $(BUILD) -t doozer -t doozer:$(TAG) $(ABOUT) -f internal/release/Containerfile bin
+	$(CONTAINER) $(BUILD) -t doozer-etcd -t doozer-etcd:$(TAG) $(ABOUT) -f internal/release/etcd/Containerfile bin
 
 # Prepare all files of a release in bin/release. This publishes nothing: see "Release" in doc/hacking.md.
 release:
-	GO='$(GO)' SBOM=$(SBOM) LDFLAGS='$(LDFLAGS)' cmd/dist/release.sh $(VERSION) $(SYSTEMS)
+	GO='$(GO)' SBOM=$(SBOM) LDFLAGS='$(LDFLAGS)' internal/release/release.sh $(VERSION) $(SYSTEMS)
 
 # Copy the number in cmd/internal/version/VERSION to the clients' packages, whose formats cannot refer to it.
 version: NUMBER = $(shell cat cmd/internal/version/VERSION)
@@ -227,7 +227,7 @@ static:
 	mkdir -p bin/completion
 	for shell in bash zsh fish; do \
 		GOARCH= $(GO) run ./cmd/doozer completion $$shell >bin/completion/doozer.$$shell && \
-		sed s/doozerd/doozer-etcd/g cmd/dist/completion/doozerd.$$shell >bin/completion/doozer-etcd.$$shell || exit; \
+		sed s/doozerd/doozer-etcd/g internal/release/completion/doozerd.$$shell >bin/completion/doozer-etcd.$$shell || exit; \
 	done
 
 # Write the manual pages, from the same texts as the programs' help.

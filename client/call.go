@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozer/internal/verbs"
+	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/textfile"
+	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/store"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/verbs"
 )
 
 // otherClusterAnswers is the log message for nodes that belong to another cluster than the previous

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/ha/doozer/internal/secretenv"
-	"github.com/ha/doozer/internal/textfile"
+	"github.com/ha/doozer/internal/text/secretenv"
+	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
 )

@@ -10,7 +10,7 @@ import (
 	"runtime"
 	"sync"
 
-	"github.com/ha/doozer/internal/verbs"
+	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozer/internal/quantity"
-	"github.com/ha/doozer/internal/textfile"
+	"github.com/ha/doozer/internal/text/quantity"
+	"github.com/ha/doozer/internal/text/textfile"
 )
 
 // A DecodeError names a file whose content does not fit the field. For several files, the errors

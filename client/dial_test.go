@@ -13,7 +13,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/freeaddr"
+	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"github.com/ha/doozer/proto"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/proto"
 )
 
@@ -64,7 +64,7 @@ func TestQuietWatchOutlivesItsNode(t *testing.T) {
 // slowLink forwards connections to an address, at most rate bytes a second in
 // either direction. It returns its own address.
 func slowLink(t *testing.T, to string, rate int) (addr string) {
-	l, err := testnet.Listen(networkContext(t.Context()), "127.0.0.1:0")
+	l, err := netenv.Listen(networkContext(t.Context()), "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { l.Close() })
 	go func() {

@@ -3,7 +3,7 @@ package client
 import (
 	"bytes"
 
-	"github.com/ha/doozer/internal/verbs"
+	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
 )
 

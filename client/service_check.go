@@ -9,7 +9,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/ha/doozer/internal/redact"
+	"github.com/ha/doozer/internal/text/redact"
 )
 
 // Defaults of a HealthCheck.

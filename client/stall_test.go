@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
 )
 
 // network connects clients to nodes through proxies. A proxy can stop forwarding, as if the node
@@ -51,7 +51,7 @@ func (n *network) proxy(addr string) *proxy {
 	defer n.mu.Unlock()
 	p := n.proxies[addr]
 	if p == nil {
-		l, err := testnet.Listen(networkContext(context.Background()), "127.0.0.1:0")
+		l, err := netenv.Listen(networkContext(context.Background()), "127.0.0.1:0")
 		if err != nil {
 			n.t.Fatal(err)
 		}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
 	doozerd "github.com/ha/doozer/peer"
 )
 
@@ -47,7 +47,7 @@ func (l *logBuffer) Write(p []byte) (int, error) {
 }
 
 // memory is the network of the nodes and clients in virtual time.
-var memory testnet.Network
+var memory netenv.Network
 
 // inVirtualTime runs a test in which time passes only while all goroutines wait. So it takes no
 // time to wait for a lease, and the speed of the machine has no effect. Nodes and clients use a
@@ -65,14 +65,14 @@ func inVirtualTime(t *testing.T, test func(t *testing.T)) {
 // virtual time, which begins in the year 2000.
 func networkContext(ctx context.Context) context.Context {
 	if time.Now().Year() < 2020 {
-		return testnet.With(ctx, &memory)
+		return netenv.With(ctx, &memory)
 	}
 	return ctx
 }
 
 // dialNode connects to an address in the network of the test.
 func dialNode(ctx context.Context, network, addr string) (net.Conn, error) {
-	return testnet.Dial(networkContext(ctx), network, addr)
+	return netenv.Dial(networkContext(ctx), network, addr)
 }
 
 // testNode is a real node inside of the test.
@@ -145,7 +145,7 @@ func dialDespiteStalls(t testing.TB, cfg Config, uri string) (*Client, error) {
 	for {
 		begun := time.Now()
 		c, err := cfg.Dial(ctx, uri)
-		if err == nil || time.Since(begun) < answerTimeout || !testnet.IsReal(networkContext(ctx)) {
+		if err == nil || time.Since(begun) < answerTimeout || !netenv.IsReal(networkContext(ctx)) {
 			return c, err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ha/doozer/internal/redact"
+	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/proto"
 )
 

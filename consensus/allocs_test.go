@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ha/doozer/internal/alloctest"
+	"github.com/ha/doozer/internal/test/kit/alloctest"
 )
 
 // TestAllocs checks the operations that the benchmarks measure, in all machines of a cluster

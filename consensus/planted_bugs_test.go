@@ -7,7 +7,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestPlantedBugsApply fails if a change of this package breaks a planted bug, which quotes lines

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozer/internal/fsync"
+	"github.com/ha/doozer/internal/sys/fsync"
 )
 
 // chain knows the files that the newest tree needs: a snapshot, and the segments after it. From

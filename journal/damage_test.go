@@ -10,7 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // committed is a journal with the file offset after each commit.

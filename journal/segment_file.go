@@ -4,7 +4,7 @@ import (
 	"errors"
 	"os"
 
-	"github.com/ha/doozer/internal/fsync"
+	"github.com/ha/doozer/internal/sys/fsync"
 )
 
 // segmentFile is a segment on a disk that is being written.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/fsync"
+	"github.com/ha/doozer/internal/sys/fsync"
 )
 
 // createAhead creates a segment as Open does with Config.Ahead.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/ha/doozer/internal/fsync"
+	"github.com/ha/doozer/internal/sys/fsync"
 )
 
 // DefaultSegmentBytes is the default of Config.SegmentBytes.

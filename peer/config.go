@@ -12,8 +12,8 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/hostport"
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer/internal/bootstrap"
 	"github.com/ha/doozer/peer/internal/ctlvalue"
 	"github.com/ha/doozer/peer/internal/handshake"

@@ -12,7 +12,7 @@ import (
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -77,7 +77,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		return nil, nil, fmt.Errorf("cannot begin: %w", err)
 	}
 
-	st, now := start.Store, testnet.Clock(ctx, monotonicNow)
+	st, now := start.Store, netenv.Clock(ctx, monotonicNow)
 	n := &node{
 		cfg:         cfg,
 		me:          me,
@@ -127,7 +127,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 	n.exec = newExecutor(l.runOnce)
 	n.inbox = newInbox(n.exec)
 	l.setTick = func(d time.Duration) { l.ticks.Reset(d) }
-	if testnet.IsReal(ctx) {
+	if netenv.IsReal(ctx) {
 		l.openPollers()
 	}
 

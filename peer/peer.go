@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/past"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/bootstrap"
 	"github.com/ha/doozer/peer/internal/sessions"

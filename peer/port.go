@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/ha/doozer/internal/hostport"
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer/internal/bootstrap"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
@@ -20,7 +20,7 @@ import (
 // openPort listens at cfg.Addr. A node that gives up its cluster leaves the port open for the node
 // that Run starts next, so no client finds the address closed, and no other program takes it.
 func openPort(ctx context.Context, cfg *Config) (net.Listener, error) {
-	l, err := testnet.Listen(ctx, cfg.Addr)
+	l, err := netenv.Listen(ctx, cfg.Addr)
 	if err == nil && cfg.canStartAgain() {
 		l = proto.NewHandoffListener(l)
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/quantity"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/store"
 )
 

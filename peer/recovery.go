@@ -10,7 +10,7 @@ import (
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/bootstrap"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"

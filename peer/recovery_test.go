@@ -16,7 +16,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -475,7 +475,7 @@ func TestCutOffBeforeRecovery(t *testing.T) {
 		until(t, "both are members", func() bool { return len(other.members()) == 2 })
 		root := other.file(ctl.ID)
 		other.kill(t)
-		l, err := testnet.Listen(nodeContext(t), seeds[1])
+		l, err := netenv.Listen(nodeContext(t), seeds[1])
 		assert.Equal(t, nil, err)
 		defer l.Close()
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/testcluster"
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -242,7 +242,7 @@ func TestSeedsJoinOne(t *testing.T) {
 // for it.
 func TestSeedsOneSilent(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		l, err := testnet.Listen(nodeContext(t), "127.0.0.1:0") // it accepts, and says nothing
+		l, err := netenv.Listen(nodeContext(t), "127.0.0.1:0") // it accepts, and says nothing
 		assert.Equal(t, nil, err)
 		defer l.Close()
 		first := start(t, testConfig())

@@ -10,7 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
 )
 
 // A slow link delivers so many bytes of a connection in steps, and the rest at once.
@@ -21,7 +21,7 @@ const (
 
 // slowLink forwards connections to a node. It calls meanwhile before each step of the answer.
 func slowLink(t *testing.T, to string, meanwhile func()) (addr string) {
-	l, err := testnet.Listen(nodeContext(t), "127.0.0.1:0")
+	l, err := netenv.Listen(nodeContext(t), "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { l.Close() })
 	go func() {

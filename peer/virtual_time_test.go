@@ -7,11 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
 )
 
 // memory is the network of the nodes and clients in virtual time.
-var memory testnet.Network
+var memory netenv.Network
 
 // inVirtualTime runs a test in which time passes only while all goroutines wait. So it takes no
 // time to wait for a lease or a timeout, and the speed of the machine has no effect. Nodes and
@@ -31,7 +31,7 @@ func isVirtual() bool { return time.Now().Year() < 2020 }
 // nodeContext returns the context for the nodes of a test.
 func nodeContext(t *testing.T) context.Context {
 	if isVirtual() {
-		return testnet.With(t.Context(), &memory)
+		return netenv.With(t.Context(), &memory)
 	}
 	return t.Context()
 }
@@ -39,7 +39,7 @@ func nodeContext(t *testing.T) context.Context {
 // dialContext connects a client of a test to a node.
 func dialContext(ctx context.Context, network, addr string) (net.Conn, error) {
 	if isVirtual() {
-		ctx = testnet.With(ctx, &memory)
+		ctx = netenv.With(ctx, &memory)
 	}
-	return testnet.Dial(ctx, network, addr)
+	return netenv.Dial(ctx, network, addr)
 }

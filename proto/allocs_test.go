@@ -5,7 +5,7 @@ package proto
 import (
 	"testing"
 
-	"github.com/ha/doozer/internal/alloctest"
+	"github.com/ha/doozer/internal/test/kit/alloctest"
 )
 
 // TestFrameAllocs: common messages are encoded and decoded without an allocation.

@@ -3,7 +3,7 @@ package proto
 import (
 	"fmt"
 
-	"github.com/ha/doozer/internal/fields"
+	"github.com/ha/doozer/internal/sys/fields"
 )
 
 // Answer is a flat Response, as Call is a flat Request. Decoding one allocates nothing. Its byte

@@ -3,7 +3,7 @@ package proto
 import (
 	"fmt"
 
-	"github.com/ha/doozer/internal/fields"
+	"github.com/ha/doozer/internal/sys/fields"
 )
 
 // The bits of Call.Has. Bit n is field n of a Request.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ha/doozer/internal/socket"
+	"github.com/ha/doozer/internal/sys/socket"
 )
 
 // The sizes of a connection's buffers, in bytes.

@@ -37,6 +37,6 @@
 //   - Messages: client.proto, frame.go, call.go, answer.go.
 //   - Connections: conn.go, then one file for each direction, with its states: input.go and
 //     output.go, whose queue is in outgoing.go. Below them are tls.go, read_buffer_budget.go, and
-//     package internal/socket with the system calls.
+//     package internal/sys/socket with the system calls.
 //   - Polling: poller.go, poller_linux.go, alarm_linux.go.
 package proto

@@ -10,7 +10,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/ha/doozer/internal/socket"
+	"github.com/ha/doozer/internal/sys/socket"
 	"golang.org/x/sys/unix"
 )
 

@@ -5,7 +5,7 @@ package proto
 import (
 	"time"
 
-	"github.com/ha/doozer/internal/socket"
+	"github.com/ha/doozer/internal/sys/socket"
 )
 
 // Poller replaces the poller of poller_linux.go on other systems. Each reader has a goroutine

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/ha/doozer/internal/bounded"
+	"github.com/ha/doozer/internal/sys/bounded"
 )
 
 // ErrBulk ends the connection with the oldest incomplete frame if all such frames need too much

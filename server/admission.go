@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/ha/doozer/internal/bounded"
+	"github.com/ha/doozer/internal/sys/bounded"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/proto"
 )
 
@@ -89,7 +89,7 @@ type client struct {
 }
 
 func dial(tb testing.TB, h *testServer) *client {
-	conn, err := testnet.Dial(networkContext(), "tcp", h.addr)
+	conn, err := netenv.Dial(networkContext(), "tcp", h.addr)
 	if err != nil {
 		tb.Fatal(err)
 	}

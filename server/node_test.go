@@ -14,7 +14,7 @@ import (
 
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -231,7 +231,7 @@ func (h *testServer) listen(tb testing.TB, change func(*Config)) {
 		h.srv.verbs = h.verbs
 	}
 
-	l, err := testnet.Listen(networkContext(), "127.0.0.1:0")
+	l, err := netenv.Listen(networkContext(), "127.0.0.1:0")
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -252,13 +252,13 @@ func (h *testServer) listen(tb testing.TB, change func(*Config)) {
 }
 
 // memory is the network of the tests in virtual time.
-var memory testnet.Network
+var memory netenv.Network
 
 // networkContext returns a context for the network of a test: that in memory if the caller runs in
 // virtual time, which begins in the year 2000.
 func networkContext() context.Context {
 	if time.Now().Year() < 2020 {
-		return testnet.With(context.Background(), &memory)
+		return netenv.With(context.Background(), &memory)
 	}
 	return context.Background()
 }
@@ -288,7 +288,7 @@ func runOnce(t *testing.T) {
 func pollers(tb testing.TB) []*proto.Poller {
 	var ps []*proto.Poller
 	for range 2 {
-		if !polling || !testnet.IsReal(networkContext()) {
+		if !polling || !netenv.IsReal(networkContext()) {
 			break
 		}
 		p, err := proto.NewPoller(func() bool { return false })

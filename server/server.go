@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/verbs"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/server/tally"

@@ -1,7 +1,7 @@
 package server
 
 import (
-	"github.com/ha/doozer/internal/verbs"
+	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/verbs"
+	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ha/doozer/internal/alloctest"
+	"github.com/ha/doozer/internal/test/kit/alloctest"
 )
 
 const allocFiles = 1_000

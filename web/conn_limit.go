@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/ha/doozer/internal/bounded"
+	"github.com/ha/doozer/internal/sys/bounded"
 	"github.com/ha/doozer/server"
 )
 

@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/verbs"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server/tally"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/store"
 )
 

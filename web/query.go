@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/quantity"
+	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozer/internal/verbs"
+	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/server/tally"
 )
 

@@ -9,8 +9,8 @@ import (
 	"mime"
 	"net/http"
 
-	"github.com/ha/doozer/internal/strictjson"
-	"github.com/ha/doozer/internal/textfile"
+	"github.com/ha/doozer/internal/text/strictjson"
+	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )

@@ -15,8 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/internal/ownhosts"
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/sys/ownhosts"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"

@@ -14,8 +14,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/childlink"
-	"github.com/ha/doozer/internal/redact"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/journal"
 )
 

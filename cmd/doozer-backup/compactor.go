@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/pastfiles"
-	"github.com/ha/doozer/cmd/internal/proc"
 	"github.com/ha/doozer/cmd/internal/secrets"
+	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/journal"
 )
 

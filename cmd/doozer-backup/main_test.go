@@ -14,8 +14,8 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/ha/doozer/cmd/internal/proc"
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/sys/proc"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // awaitLimit is how long a test waits for an expected event.

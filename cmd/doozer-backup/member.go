@@ -12,7 +12,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/childlink"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"

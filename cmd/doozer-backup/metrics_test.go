@@ -12,7 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/ownhosts"
+	"github.com/ha/doozer/internal/sys/ownhosts"
 )
 
 // A name of another site's DNS that leads to the tool's port gets neither metrics nor the status.

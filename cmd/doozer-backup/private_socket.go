@@ -6,7 +6,7 @@ import (
 	"syscall"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/socket"
+	"github.com/ha/doozer/internal/sys/socket"
 )
 
 // A node has a private socket for the tool that writes its journal. There the tool needs no

@@ -16,9 +16,9 @@ import (
 	"github.com/ha/doozer/cmd/internal/notify"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/ownhosts"
-	"github.com/ha/doozer/internal/quantity"
-	"github.com/ha/doozer/internal/redact"
+	"github.com/ha/doozer/internal/sys/ownhosts"
+	"github.com/ha/doozer/internal/text/quantity"
+	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )

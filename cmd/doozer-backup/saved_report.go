@@ -11,7 +11,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ha/doozer/internal/quantity"
+	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/journal"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/quantity"
+	"github.com/ha/doozer/internal/text/quantity"
 )
 
 // program returns the verbs and texts of doozer-backup. When ctx ends, the verb ends.

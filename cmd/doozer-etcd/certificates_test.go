@@ -16,7 +16,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
 )

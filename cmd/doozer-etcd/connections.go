@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ha/doozer/internal/socket"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/socket"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
 )

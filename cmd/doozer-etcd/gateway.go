@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/ha/doozer/internal/ownhosts"
+	"github.com/ha/doozer/internal/sys/ownhosts"
 )
 
 // newHandler answers calls by HTTP as etcd does: those of the JSON API, and those of gRPC from

@@ -11,8 +11,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/testcluster"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 // TestHealth checks the answers of etcd 3.5.11 and later, while the cluster answers.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/secrets"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // importVerb is the first argument that imports keys instead of serving them.

@@ -25,8 +25,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/testcluster"
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto/secure/securetest"
 	"github.com/ha/doozer/store"
 )

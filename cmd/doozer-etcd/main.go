@@ -17,13 +17,13 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/proc"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/cmd/internal/version"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/hostport"
-	"github.com/ha/doozer/internal/redact"
+	"github.com/ha/doozer/internal/sys/proc"
+	"github.com/ha/doozer/internal/text/hostport"
+	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/store"
 )
 

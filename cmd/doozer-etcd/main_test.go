@@ -16,8 +16,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/testcluster"
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // patience bounds the wait for anything that has to happen. Some contexts are for a whole test.

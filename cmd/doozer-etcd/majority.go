@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // As etcd with its default settings, the program looks for a majority each second, and ends streams

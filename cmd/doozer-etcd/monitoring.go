@@ -16,7 +16,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/ownhosts"
+	"github.com/ha/doozer/internal/sys/ownhosts"
 )
 
 // metrics counts the calls of etcd's clients. gRPC could do that by a stats.Handler, for which it

@@ -12,7 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 
-	"github.com/ha/doozer/internal/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 // TestStartBeforeCluster checks that a server which waits for its cluster says why, and ends with a

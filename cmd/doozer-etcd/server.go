@@ -24,8 +24,8 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/notify"
 	"github.com/ha/doozer/cmd/internal/secrets"
-	"github.com/ha/doozer/internal/redact"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/redact"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/proc"
 	"github.com/ha/doozer/cmd/internal/putfiles"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/proc"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/store"
 )
 

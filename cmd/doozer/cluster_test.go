@@ -15,9 +15,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/internal/proc"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/testcluster"
+	"github.com/ha/doozer/internal/sys/proc"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto/access"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/proc"
+	"github.com/ha/doozer/internal/sys/proc"
 )
 
 // childGrace is how long a command has to end, once it was asked to, by default.

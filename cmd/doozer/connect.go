@@ -10,7 +10,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // connect dials the cluster. If patient, it waits while no node can be reached, now and after each

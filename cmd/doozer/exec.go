@@ -13,7 +13,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/textfile"
+	"github.com/ha/doozer/internal/text/textfile"
 )
 
 var execVerb = verb{

@@ -17,9 +17,9 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/quantity"
-	"github.com/ha/doozer/internal/strictjson"
-	"github.com/ha/doozer/internal/textfile"
+	"github.com/ha/doozer/internal/text/quantity"
+	"github.com/ha/doozer/internal/text/strictjson"
+	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/store"
 )
 

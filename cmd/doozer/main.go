@@ -14,8 +14,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/proc"
 	"github.com/ha/doozer/cmd/internal/secrets"
+	"github.com/ha/doozer/internal/sys/proc"
 )
 
 // invocation is one run of doozer, with its settings, its output and its client.

@@ -22,8 +22,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/freeaddr"
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/freeaddr"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // run runs doozer within the test's process, and returns its exit status.

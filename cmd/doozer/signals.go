@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/proc"
+	"github.com/ha/doozer/internal/sys/proc"
 )
 
 // signals handles signals while a verb runs that has to clean up. Each signal ends doozer, or goes

@@ -11,7 +11,7 @@ import (
 	"text/template"
 
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/textfile"
+	"github.com/ha/doozer/internal/text/textfile"
 )
 
 var templateVerb = verb{

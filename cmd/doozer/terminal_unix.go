@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/ha/doozer/cmd/internal/proc"
+	"github.com/ha/doozer/internal/sys/proc"
 )
 
 // terminal is doozer's terminal, which it lends to a command, as a shell does. The command has a

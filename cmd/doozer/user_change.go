@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/textfile"
+	"github.com/ha/doozer/internal/text/textfile"
 )
 
 // userChange is a change of a user, with the flags of the verb.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/quantity"
+	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/proto"
 )
 

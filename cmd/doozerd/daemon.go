@@ -8,7 +8,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/notify"
 	"github.com/ha/doozer/cmd/internal/pastfiles"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/settings"
-	"github.com/ha/doozer/internal/hostport"
-	"github.com/ha/doozer/internal/quantity"
 	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/text/hostport"
+	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"

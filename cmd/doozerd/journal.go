@@ -18,8 +18,8 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/childlink"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/proc"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/proc"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 )
 

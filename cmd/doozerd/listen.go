@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ha/doozer/internal/hostport"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer"
 )
 

@@ -16,10 +16,10 @@ import (
 	"syscall"
 
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/proc"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/version"
-	"github.com/ha/doozer/internal/redact"
+	"github.com/ha/doozer/internal/sys/proc"
+	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 // childVariable has this test program act as doozerd: "panic" or "serve".

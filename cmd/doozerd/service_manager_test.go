@@ -13,7 +13,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 )

@@ -14,7 +14,7 @@ import (
 	"syscall"
 
 	"github.com/ha/doozer/cmd/internal/settings"
-	"github.com/ha/doozer/internal/redact"
+	"github.com/ha/doozer/internal/text/redact"
 )
 
 // variables is the prefix of the variables that set flags.

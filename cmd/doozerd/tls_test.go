@@ -12,8 +12,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/cmd/internal/secrets"
-	"github.com/ha/doozer/internal/testcluster"
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
 )

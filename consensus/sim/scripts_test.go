@@ -6,7 +6,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // The scripts in this file are schedules that chance rarely or never finds. Those about

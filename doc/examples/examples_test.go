@@ -70,7 +70,7 @@ func TestConfig(t *testing.T) {
 }
 
 // TestQuotes compares the code in README.md with the programs. The section of an example quotes the
-// programs of its folder. The first section has a whole program instead, which cmd/e2e runs.
+// programs of its folder. The first section has a whole program instead, which internal/test/e2e runs.
 func TestQuotes(t *testing.T) {
 	sections := strings.Split(readFile(t, "README.md"), "\n## ")[1:]
 	folders := []string{"", "nameservice", "master", "config"}

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 func TestMain(m *testing.M) { os.Exit(testenv.Programs{Tests: m, Packages: programPackages()}.Run()) }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // Each object of the manifests fits the schema of its kind, and the settings of the nodes have the

@@ -17,8 +17,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/testcluster"
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // Without Kubernetes, this file runs the pods of the manifest as it would: each in a network
@@ -187,7 +187,7 @@ func (c *pods) env(name string, of container) []string {
 
 // imageEnv returns the environment in the Containerfile.
 func imageEnv(t *testing.T) []string {
-	text, err := os.ReadFile("../../cmd/dist/Containerfile")
+	text, err := os.ReadFile("../../internal/release/Containerfile")
 	assert.Equal(t, nil, err)
 	line := regexp.MustCompile(`(?m)^ENV (.*)$`).FindSubmatch(text)
 	assert.Equal(t, 2, len(line))

@@ -18,7 +18,7 @@ import (
 	"github.com/miekg/dns"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -192,15 +192,15 @@ func TestSlowClients(t *testing.T) {
 // A server ends at once, although it has a connection whose client sends nothing.
 func TestSlowClientDoesNotDelayTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, stop := context.WithCancel(testnet.With(t.Context(), new(testnet.Network)))
+		ctx, stop := context.WithCancel(netenv.With(t.Context(), new(netenv.Network)))
 		defer stop()
-		l, err := testnet.Listen(ctx, "127.0.0.1:0")
+		l, err := netenv.Listen(ctx, "127.0.0.1:0")
 		assert.Equal(t, nil, err)
 		s := &Server{tcp: l, conns: newConnLimit()}
 		var serving sync.WaitGroup
 		serving.Go(func() { s.serveTCP(ctx) })
 
-		_, err = testnet.Dial(ctx, "tcp", s.Addr())
+		_, err = netenv.Dial(ctx, "tcp", s.Addr())
 		assert.Equal(t, nil, err)
 		synctest.Wait()
 		assert.Equal(t, 1, s.conns.open.Size())

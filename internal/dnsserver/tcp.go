@@ -9,7 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/ha/doozer/internal/bounded"
+	"github.com/ha/doozer/internal/sys/bounded"
 )
 
 // Limits on TCP connections. A client may keep one open for its next queries.

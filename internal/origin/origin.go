@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/ha/doozer/internal/fields"
+	"github.com/ha/doozer/internal/sys/fields"
 	"github.com/ha/doozer/store"
 )
 

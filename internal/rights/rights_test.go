@@ -9,7 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/modeltest"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/store"
 )
 

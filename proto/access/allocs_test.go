@@ -5,7 +5,7 @@ package access
 import (
 	"testing"
 
-	"github.com/ha/doozer/internal/alloctest"
+	"github.com/ha/doozer/internal/test/kit/alloctest"
 	"github.com/ha/doozer/proto"
 )
 

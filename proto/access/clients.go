@@ -3,8 +3,8 @@ package access
 import (
 	"bytes"
 
+	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/verbs"
 	"github.com/ha/doozer/proto"
 )
 

@@ -2,7 +2,7 @@
 // is the only package that compares secrets, or proofs of them. While a secret is being replaced,
 // the one before it stays valid. The package does no I/O.
 //
-// There are three levels: Nothing, Read and Write. Package internal/verbs has the level that each
+// There are three levels: Nothing, Read and Write. Package internal/api/verbs has the level that each
 // verb needs. The server checks it for each request, and the web page for each HTTP request. A
 // secret that is not set counts as the empty secret, and every connection begins as if it had
 // presented that one. All other rules follow from this.

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/ha/doozer/internal/verbs"
+	"github.com/ha/doozer/internal/api/verbs"
 )
 
 // Level is what a client may do. A higher level includes the lower ones.

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ha/doozer/internal/textfile"
+	"github.com/ha/doozer/internal/text/textfile"
 )
 
 // Files are the PEM files that a program needs for TLS. The zero value means no TLS.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
@@ -41,7 +41,7 @@ func listenIn(ctx context.Context, t *testing.T, files secure.Files, clients boo
 	t.Helper()
 	keys, err := secure.Open(files)
 	assert.Equal(t, nil, err)
-	inner, err := testnet.Listen(ctx, "127.0.0.1:0")
+	inner, err := netenv.Listen(ctx, "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	e := &echo{addr: inner.Addr().String(), keys: keys, refused: make(chan error, 10_000)}
 	l := keys.Listen(inner, clients, func() int { return 2 * maxSilent }, func(_ net.Addr, why error) {
@@ -71,7 +71,7 @@ func dial(t *testing.T, addr string) net.Conn {
 // dialIn is dial for the network of a context.
 func dialIn(ctx context.Context, t *testing.T, addr string) net.Conn {
 	t.Helper()
-	c, err := testnet.Dial(ctx, "tcp", addr)
+	c, err := netenv.Dial(ctx, "tcp", addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
 	c.SetDeadline(time.Now().Add(time.Minute))
@@ -127,10 +127,10 @@ func TestExpired(t *testing.T) {
 		_, err := secure.Open(ca.Sign(t, -time.Minute, x509.ExtKeyUsageServerAuth, "127.0.0.1"))
 		says(t, err, "expired")
 
-		ctx := testnet.With(t.Context(), new(testnet.Network))
+		ctx := netenv.With(t.Context(), new(netenv.Network))
 		e := listenIn(ctx, t, ca.Sign(t, time.Minute, x509.ExtKeyUsageServerAuth, "127.0.0.1"), false)
 		time.Sleep(time.Minute + time.Second)
-		nc, err := testnet.Dial(ctx, "tcp", e.addr)
+		nc, err := netenv.Dial(ctx, "tcp", e.addr)
 		assert.Equal(t, nil, err)
 		_, err = secure.Files{CA: ca.File()}.Call(ctx, nc, e.addr)
 		says(t, err, "expired")
@@ -218,7 +218,7 @@ func TestOtherListeners(t *testing.T) {
 func TestSlowHandshakes(t *testing.T) { synctest.Test(t, slowHandshakes) }
 
 func slowHandshakes(t *testing.T) {
-	ctx := testnet.With(t.Context(), new(testnet.Network))
+	ctx := netenv.With(t.Context(), new(netenv.Network))
 	ca := securetest.New(t, "ca")
 	e := listenIn(ctx, t, ca.Node(t), false)
 	silent, half := dialIn(ctx, t, e.addr), dialIn(ctx, t, e.addr)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/ha/doozer/internal/textfile"
+	"github.com/ha/doozer/internal/text/textfile"
 )
 
 // marker matches the first or the last line of a part of a PEM file.

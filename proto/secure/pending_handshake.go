@@ -5,7 +5,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/ha/doozer/internal/bounded"
+	"github.com/ha/doozer/internal/sys/bounded"
 )
 
 // pendingHandshake is a connection whose handshake is not complete.

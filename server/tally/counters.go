@@ -3,7 +3,7 @@ package tally
 import (
 	"sync/atomic"
 
-	"github.com/ha/doozer/internal/verbs"
+	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
 )
 

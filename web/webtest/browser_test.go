@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
-	"github.com/ha/doozer/internal/freeaddr"
+	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/web"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // tab is a page in a real browser.

@@ -17,8 +17,8 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/evanw/esbuild/pkg/api"
 
-	"github.com/ha/doozer/internal/testcluster"
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 const clients = repository + "/client"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 // TestMirrorCases compares the mirrors of the clients for other languages with the table that they

@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/ha/doozer/internal/redact"
+	"github.com/ha/doozer/internal/text/redact"
 )
 
 // Exit statuses that more than one program has, besides a node's error codes (1 to 22, and 127).

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/proc"
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/internal/proc"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/proc"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // File is a file to write.

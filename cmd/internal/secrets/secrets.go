@@ -13,7 +13,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/settings"
-	"github.com/ha/doozer/internal/secretenv"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 )

@@ -15,8 +15,8 @@ import (
 
 	"github.com/agnivade/levenshtein"
 
-	"github.com/ha/doozer/internal/redact"
-	"github.com/ha/doozer/internal/textfile"
+	"github.com/ha/doozer/internal/text/redact"
+	"github.com/ha/doozer/internal/text/textfile"
 )
 
 // Setting is a value that was not given on the command line.

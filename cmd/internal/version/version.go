@@ -2,7 +2,7 @@
 //
 // The file VERSION is the one place for the number of a release. The tag, the programs, packages,
 // images and clients take it from there. A build before that release is named v1.0.0-DEV+..., which
-// sorts below the release and its candidates: see cmd/dist/version.sh.
+// sorts below the release and its candidates: see internal/release/version.sh.
 package version
 
 import (

@@ -18,7 +18,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestMutantsApply: the text that a planted bug replaces occurs once in the code, and the result

@@ -9,7 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/alloctest"
+	"github.com/ha/doozer/internal/test/kit/alloctest"
 	"github.com/ha/doozer/store"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/modeltest"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/rightstest"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/store"
 )
 

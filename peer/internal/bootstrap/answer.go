@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozer/internal/hostport"
+	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"

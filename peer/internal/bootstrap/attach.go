@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/snapshot"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
@@ -83,7 +83,7 @@ func (n *simNode) speaks(other *simNode) uint32 {
 
 type simWorld struct {
 	plan
-	testnet.Events
+	netenv.Events
 	rnd      *rand.Rand
 	at       []*simNode // by place; nil: no process
 	cut      map[[2]int]bool

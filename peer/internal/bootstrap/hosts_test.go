@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/freeaddr"
+	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"

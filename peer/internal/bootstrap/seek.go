@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ha/doozer/internal/hostport"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/snapshot"

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/hostport"
-	"github.com/ha/doozer/internal/quantity"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/text/hostport"
+	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"

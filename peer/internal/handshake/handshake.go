@@ -46,7 +46,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 )
@@ -98,7 +98,7 @@ func (me *Identity) Ask(ctx context.Context, addr string) (*proto.Hello, error) 
 // Connect dials addr, and uses TLS if this node does. A certificate that is not valid is a refusal,
 // because it stays so until an operator replaces it.
 func (me *Identity) Connect(ctx context.Context, addr string) (net.Conn, error) {
-	nc, err := testnet.Dial(ctx, "tcp", addr)
+	nc, err := netenv.Dial(ctx, "tcp", addr)
 	if err != nil || me.Keys == nil {
 		return nc, err
 	}

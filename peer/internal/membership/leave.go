@@ -9,7 +9,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/snapshot"

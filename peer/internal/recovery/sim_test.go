@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/testnet"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"
 )
@@ -66,7 +66,7 @@ type simBugs struct {
 
 type simWorld struct {
 	simPlan
-	testnet.Events
+	netenv.Events
 	rnd      *rand.Rand
 	hosts    []*simHost
 	nodes    map[string]*simNode

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/recoverytext"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )

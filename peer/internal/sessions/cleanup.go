@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/store"
 )

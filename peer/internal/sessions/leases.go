@@ -11,7 +11,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/internal/wait"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/leases"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/peer/internal/registry"

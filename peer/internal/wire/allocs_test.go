@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/internal/alloctest"
+	"github.com/ha/doozer/internal/test/kit/alloctest"
 	"github.com/ha/doozer/proto"
 )
 

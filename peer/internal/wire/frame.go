@@ -10,7 +10,7 @@ import (
 	"math/bits"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/internal/fields"
+	"github.com/ha/doozer/internal/sys/fields"
 )
 
 // The limits of a frame between nodes. A sender begins a new frame at splitBytes, so that a

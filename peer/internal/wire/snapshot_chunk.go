@@ -3,7 +3,7 @@ package wire
 import (
 	"unsafe"
 
-	"github.com/ha/doozer/internal/fields"
+	"github.com/ha/doozer/internal/sys/fields"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )

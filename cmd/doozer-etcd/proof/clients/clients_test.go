@@ -12,7 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/cmd/doozer-etcd/proof/servers"
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // patience bounds the time of a client's program.

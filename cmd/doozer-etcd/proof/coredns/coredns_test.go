@@ -18,7 +18,7 @@ import (
 	_ "github.com/coredns/coredns/plugin/etcd"
 
 	"github.com/ha/doozer/cmd/doozer-etcd/proof/servers"
-	"github.com/ha/doozer/internal/testenv"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // patience bounds the wait for an answer.

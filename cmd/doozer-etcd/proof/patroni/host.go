@@ -20,7 +20,7 @@ import (
 	"text/template"
 	"time"
 
-	"github.com/ha/doozer/internal/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
 // The settings of Patroni that decide how long a failover takes.

@@ -1,4 +1,0 @@
-// Package dist contains the files to distribute Doozer: packages for Debian and Red Hat, systemd
-// units, container images, and the scripts and texts of releases. "make pack", "make image" and
-// "make release" build them.
-package dist

@@ -1,0 +1,40 @@
+package release
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+// All files that a release names exist.
+func TestFilesThatAreNamed(t *testing.T) {
+	t.Chdir("../..")
+	named := regexp.MustCompile(` (?:\./)?((?:cmd|doc)/[\w./*-]+|LICENSE|[A-Z]+\.md)`)
+	for _, path := range []string{"internal/release/nfpm.yaml", "internal/release/etcd/nfpm.yaml"} {
+		text, err := os.ReadFile(path)
+		assert.Equal(t, nil, err)
+		all := named.FindAllSubmatch(text, -1)
+		assert.T(t, len(all) > 5, path, len(all))
+		for _, m := range all {
+			found, err := filepath.Glob(string(m[1]))
+			assert.Equal(t, nil, err)
+			if len(found) == 0 {
+				t.Errorf("%s names %s, and there is no such file", path, m[1])
+			}
+		}
+	}
+}
+
+// The test suite compiles doozerd without its profile, so no other test would see that broken.
+func TestCompilerReadsProfile(t *testing.T) {
+	const path = "../../cmd/doozerd/default.pgo"
+	testenv.TrackFile(t, path)
+	calls := says(t, "go", "tool", "preprofile", "-i", path)
+	assert.T(t, strings.Contains(calls, "\ngithub.com/ha/doozer/consensus."), "it has no call of package consensus")
+}

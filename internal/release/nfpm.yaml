@@ -1,0 +1,65 @@
+# The packages for Debian and Red Hat; "make packages" builds them. They start and restart nothing:
+# a node that starts without settings would begin a cluster of its own, and a restarted node must
+# copy the tree again.
+name: doozer
+arch: ${ARCH}
+version: ${VERSION}
+release: "1"
+changelog: bin/doc/changelog.yaml
+section: net
+maintainer: The Doozer maintainers <maintainers@users.noreply.github.com>
+description: |
+  small amounts of important data for many machines
+  Doozer keeps configuration, names, locks and elections on a cluster of a few
+  nodes. This package has the node (doozerd), the shell command (doozer) and the
+  backup (doozer-backup).
+homepage: https://github.com/ha/doozer
+license: MIT
+suggests: [doozer-etcd]
+rpm:
+  buildhost: localhost # instead of the name of the machine that builds the package
+scripts:
+  postinstall: internal/release/install.sh
+  preremove: internal/release/stop.sh
+  postremove: internal/release/remove.sh
+contents:
+  - {src: "bin/linux/${ARCH}/doozer", expand: true, dst: /usr/bin/doozer, file_info: &program {mode: 0755}}
+  - {src: "bin/linux/${ARCH}/doozerd", expand: true, dst: /usr/bin/doozerd, file_info: *program}
+  - {src: "bin/linux/${ARCH}/doozer-backup", expand: true, dst: /usr/bin/doozer-backup, file_info: *program}
+  - {src: internal/release/systemd/doozerd.service, dst: /usr/lib/systemd/system/doozerd.service, file_info: &file {mode: 0644}}
+  - {src: internal/release/systemd/doozer-backup.service, dst: /usr/lib/systemd/system/doozer-backup.service, file_info: *file}
+  - {src: internal/release/systemd/doozer-journal.service, dst: /usr/lib/systemd/system/doozer-journal.service, file_info: *file}
+  - {src: internal/release/systemd/sysusers.conf, dst: /usr/lib/sysusers.d/doozer.conf, file_info: *file}
+  - {src: internal/release/systemd/tmpfiles.conf, dst: /usr/lib/tmpfiles.d/doozer.conf, file_info: *file}
+  # install.sh copies the settings of a new node to /etc/doozer. An upgrade must not replace those of a node that runs.
+  - {src: internal/release/etc/doozerd.conf, dst: /usr/share/doozer/doozerd.conf, file_info: *file}
+  - {dst: /etc/doozer/doozerd.conf, type: ghost, file_info: *file}
+  - {src: internal/release/etc/backup, dst: /etc/doozer/backup, type: config|noreplace, file_info: *file}
+  - {src: internal/release/etc/journal, dst: /etc/doozer/journal, type: config|noreplace, file_info: *file}
+  - {src: internal/release/etc/secrets, dst: /etc/doozer/secrets, type: config|noreplace, file_info: {mode: 0600}}
+  - {src: internal/release/etc/needrestart.conf, dst: /etc/needrestart/conf.d/doozer.conf, type: config|noreplace, file_info: *file}
+  - {src: bin/doc/doozer.1.gz, dst: /usr/share/man/man1/doozer.1.gz, file_info: *file}
+  - {src: bin/doc/doozer-backup.1.gz, dst: /usr/share/man/man1/doozer-backup.1.gz, file_info: *file}
+  - {src: bin/doc/doozerd.8.gz, dst: /usr/share/man/man8/doozerd.8.gz, file_info: *file}
+  - {src: bin/completion/doozer.bash, dst: /usr/share/bash-completion/completions/doozer, file_info: *file}
+  - {src: bin/completion/doozer.zsh, dst: /usr/share/zsh/vendor-completions/_doozer, packager: deb, file_info: *file}
+  - {src: bin/completion/doozer.zsh, dst: /usr/share/zsh/site-functions/_doozer, packager: rpm, file_info: *file}
+  - {src: bin/completion/doozer.fish, dst: /usr/share/fish/vendor_completions.d/doozer.fish, file_info: *file}
+  - {src: internal/release/completion/doozerd.bash, dst: /usr/share/bash-completion/completions/doozerd, file_info: *file}
+  - {src: internal/release/completion/doozerd.zsh, dst: /usr/share/zsh/vendor-completions/_doozerd, packager: deb, file_info: *file}
+  - {src: internal/release/completion/doozerd.zsh, dst: /usr/share/zsh/site-functions/_doozerd, packager: rpm, file_info: *file}
+  - {src: internal/release/completion/doozerd.fish, dst: /usr/share/fish/vendor_completions.d/doozerd.fish, file_info: *file}
+  - {src: bin/doc/CHANGELOG.md.gz, dst: /usr/share/doc/doozer/changelog.gz, file_info: *file}
+  - {src: LICENSE, dst: /usr/share/doc/doozer/copyright, file_info: *file}
+  # rpm removes only directories that a package owns. Several packages may own the same one.
+  - {dst: /etc/doozer, type: dir, packager: rpm}
+  - {dst: /etc/needrestart, type: dir, packager: rpm}
+  - {dst: /etc/needrestart/conf.d, type: dir, packager: rpm}
+  - {dst: /usr/share/bash-completion, type: dir, packager: rpm}
+  - {dst: /usr/share/bash-completion/completions, type: dir, packager: rpm}
+  - {dst: /usr/share/doc/doozer, type: dir, packager: rpm}
+  - {dst: /usr/share/doozer, type: dir, packager: rpm}
+  - {dst: /usr/share/fish, type: dir, packager: rpm}
+  - {dst: /usr/share/fish/vendor_completions.d, type: dir, packager: rpm}
+  - {dst: /usr/share/zsh, type: dir, packager: rpm}
+  - {dst: /usr/share/zsh/site-functions, type: dir, packager: rpm}

@@ -1,0 +1,321 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/proto/access"
+)
+
+// campaign is one cluster under faults and load. After each outage it must continue by itself, with
+// its data.
+type campaign struct {
+	*options
+	dir     string // for logs, disks and histories
+	net     network
+	hosts   []*host
+	members int     // the other hosts are spares
+	can     ability // to cause faults
+	fast    bool    // the cluster is in the fast mode, not in the durable one
+
+	history
+	keys       keyring
+	workers    int          // how many there are
+	checking   sync.RWMutex // the workers do operations only while it is not locked
+	mirrors    []*client.Mirror
+	watchers   []*watcher
+	background sync.WaitGroup
+	rollbacks  []rollback // all lines of /ctl/recovery/lost in earlier rounds
+	total      result
+}
+
+// errViolated says that a promise was broken. The text after it says which.
+var errViolated = errors.New("VIOLATED")
+
+// patience limits the wait for anything that must happen by itself. On an idle machine it takes a
+// fraction of this time.
+const patience = 30 * time.Second
+
+// runCampaign runs a cluster of that many members. After a failure it prints how to repeat it, and
+// keeps the logs and journals.
+func (opt *options) runCampaign(ctx context.Context, members int) (err error) {
+	dir, err := os.MkdirTemp("", "chaos-")
+	if err != nil {
+		return err
+	}
+	hosts := members
+	if opt.recoveries == 0 { // with or without a spare
+		hosts += rand.New(rand.NewPCG(opt.seed, uint64(members))).IntN(2)
+	}
+	w, why := newNetwork(hosts)
+	if why != nil {
+		fmt.Printf("no namespaces: %v\n", why)
+	}
+	c := &campaign{options: opt, dir: dir, net: w, members: members, fast: opt.seed/2%2 == 1}
+	c.began = time.Now()
+	if w.canCut() {
+		c.can = canCut
+	}
+	secrets, err := setSecrets(opt.seed)
+	if err != nil {
+		return errors.Join(err, w.close())
+	}
+	mode := "durable"
+	if c.fast {
+		mode = "fast"
+	}
+	fmt.Printf("seed %d: %d members and %d spare in the %s mode, %s; %v\n",
+		opt.seed, members, hosts-members, mode, secrets, w)
+
+	err = c.run(ctx, hosts)
+	for _, h := range c.hosts {
+		for _, p := range h.processes() {
+			p.Kill()
+		}
+		keepAs := ""
+		if err != nil {
+			keepAs = filepath.Join(dir, "journal-"+h.String())
+		}
+		err = errors.Join(err, h.disk.close(keepAs))
+	}
+	err = errors.Join(err, w.close())
+	fmt.Printf("all: %v\n%s", c.total, summarizeLogs(c.hosts))
+	if err == nil {
+		return os.RemoveAll(dir)
+	}
+	fmt.Printf("logs are in %s\n", dir)
+	return err
+}
+
+// setSecrets gives this process and those that it starts the secrets of a cluster: none, one for
+// writes, or two.
+func setSecrets(seed uint64) (name string, err error) {
+	if seed%3 == 0 {
+		return "without secrets", nil
+	}
+	if err := os.Setenv(access.RWVariable, "write"); seed%3 == 1 || err != nil {
+		return "with a secret for writes", err
+	}
+	return "with secrets for reads and for writes", os.Setenv(access.ROVariable, "read")
+}
+
+func (c *campaign) run(ctx context.Context, hosts int) error {
+	if err := c.boot(ctx, hosts); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer c.background.Wait()
+	defer cancel()
+	if err := c.startClients(ctx); err != nil {
+		return err
+	}
+	if c.recoveries == 0 {
+		kinds, err := choose(stormFaults(), c.faults, c.can)
+		if err != nil {
+			return err
+		}
+		storm := planStorm(rand.New(rand.NewPCG(c.seed, uint64(c.members))), kinds, hosts, c.span, c.timeout)
+		return c.runRound(ctx, 0, storm)
+	}
+
+	kinds, err := choose(outageKinds, c.faults, c.can)
+	if err != nil {
+		return err
+	}
+	for round := c.round; round < c.round+c.recoveries; round++ {
+		plan := planOutage(kinds, c.seed, round, hosts)
+		for i := range plan.steps {
+			plan.steps[i].pause = min(plan.steps[i].pause, c.longest)
+			if plan.steps[i].late {
+				plan.steps[i].pause = c.timeout + 2*time.Second
+			}
+		}
+		if err := c.runRound(ctx, round, plan); err != nil {
+			return fmt.Errorf("%w\nrepeat it with -recoveries 1 -round %d -seed %d -nodes %d -longest %v -faults %q",
+				err, round, c.seed, c.members, c.longest, c.faults)
+		}
+	}
+	return nil
+}
+
+// boot starts all hosts, which found a cluster.
+func (c *campaign) boot(ctx context.Context, hosts int) error {
+	for i := range hosts {
+		d := &disk{dir: filepath.Join(c.dir, "disk-"+hostName(i))}
+		if err := os.Mkdir(d.dir, 0o700); err != nil {
+			return err
+		}
+		if err := d.mount(64 + 8*int(c.tree>>20)); err == nil {
+			c.can |= canFill
+		} else if i == 0 {
+			fmt.Println("no disks of their own:", err)
+		}
+
+		h := &host{index: i, disk: d}
+		c.hosts = append(c.hosts, h)
+		if err := h.changeAddress(c.net); err != nil {
+			return err
+		}
+	}
+
+	for _, h := range c.hosts {
+		if err := errors.Join(c.startNode(h), c.startJournal(h)); err != nil {
+			return err
+		}
+	}
+
+	if err := c.awaitWhole(ctx); err != nil {
+		return fmt.Errorf("at the start: %w", err)
+	}
+	return c.hosts[0].ask(ctx, 10*patience, func(ctx context.Context, one *client.Client) error {
+		return fillTree(ctx, one, int(c.tree))
+	})
+}
+
+// The lease of the lock's holders. Most outages outlast the short one, and few the long one. Then a
+// holder can still believe in a lock whose file the recovered tree lacks.
+const (
+	shortLease = "2s"
+	longLease  = "8s"
+)
+
+// changeLease makes the lease short, and long again for a moment, until the context ends. So some
+// outages undo that after sessions were renewed. If the lease were long more often, the sessions
+// that such outages end would keep the lock from all others.
+func changeLease(ctx context.Context, one *client.Client) {
+	for lease, most := shortLease, time.Second; wait.Sleep(ctx, rand.N(most)); {
+		short, cancel := context.WithTimeout(ctx, opTime)
+		_, err := one.Set(short, ctl.Lease, client.Clobber, []byte(lease))
+		cancel()
+		switch {
+		case err != nil: // as during outages
+		case lease == shortLease:
+			lease, most = longLease, 20*time.Second
+		default:
+			lease, most = shortLease, time.Second
+		}
+	}
+}
+
+// fillTree writes files of the given size together.
+func fillTree(ctx context.Context, one *client.Client, size int) error {
+	const part = 64 << 10
+	for i := range size / part {
+		value := bytes.Repeat(fmt.Appendf(nil, "%8d", i), part/8)
+		if _, err := one.Set(ctx, fmt.Sprintf("/chaos/large/%d", i), client.Clobber, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startClients starts everything that uses the cluster during the outages.
+func (c *campaign) startClients(ctx context.Context) error {
+	for i, h := range c.hosts {
+		one, err := c.startClient(ctx, i)
+		if err != nil {
+			return err
+		}
+		w := &watcher{name: fmt.Sprintf("the watcher that began at host %v", h), one: one}
+		c.watchers = append(c.watchers, w)
+		c.background.Go(func() { w.run(ctx) })
+		c.background.Go(func() { c.probe(ctx, h) })
+		for range 2 {
+			w := c.newWorker()
+			c.background.Go(func() { h.repeat(ctx, pace, opTime, w.doOperation) })
+		}
+	}
+
+	for i := range 3 {
+		one, err := c.startClient(ctx, i)
+		if err != nil {
+			return err
+		}
+		c.background.Go(func() { c.runHolder(ctx, i, one) })
+	}
+
+	for range 2 {
+		one, err := c.startClient(ctx, 0)
+		if err != nil {
+			return err
+		}
+		w := c.newWorker()
+		c.background.Go(func() {
+			for wait.Sleep(ctx, pace) {
+				_ = w.doOperation(one) // this client finds another node itself
+			}
+		})
+		m, err := one.Mirror(ctx, tree+"**")
+		if err != nil {
+			return err
+		}
+		c.mirrors = append(c.mirrors, m)
+	}
+
+	one, err := c.startClient(ctx, 0)
+	if err != nil {
+		return err
+	}
+	if c.seed%2 == 0 {
+		c.background.Go(func() { changeLease(ctx, one) })
+	} else if _, err := one.Set(ctx, ctl.Lease, client.Clobber, []byte(longLease)); err != nil {
+		return err
+	}
+	c.startWebHolders(ctx)
+	return nil
+}
+
+// startClient returns a client that finds its nodes itself, beginning with the host first. It is
+// closed with the context.
+func (c *campaign) startClient(ctx context.Context, first int) (*client.Client, error) {
+	short, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	all := c.addresses()
+	nodes := url.Values{"ca": slices.Concat(all[first:], all[:first])}
+	one, err := client.Config{Secret: access.Presented(os.Getenv)}.Dial(short, "doozer:?"+nodes.Encode())
+	if err == nil {
+		c.background.Go(func() {
+			<-ctx.Done()
+			one.Close()
+		})
+	}
+	return one, err
+}
+
+// runRound causes an outage, and checks everything after it.
+func (c *campaign) runRound(ctx context.Context, round int, plan outage) error {
+	begin := c.now()
+	run := newOutageRun(c, plan)
+	err := run.runSteps(ctx)
+	if err == nil {
+		err = c.awaitWhole(ctx)
+	}
+	if err != nil {
+		return errors.Join(ctx.Err(), fmt.Errorf("%v: %w", plan, err))
+	}
+
+	pause := longestGap(c.served.take(), max(begin, lastNeeded(run.ready)), c.now())
+	res, err := c.checkRound(ctx, run.known())
+	res.pause = pause
+	c.total.add(res)
+	fmt.Printf("%4d %-21s %5.1f s; %v\n", round, plan.name, (c.now() - begin).Seconds(), res)
+	if err == nil && pause > c.bound {
+		err = fmt.Errorf("%w: it served %v after the last start that it needed", errViolated, pause)
+	}
+	if err != nil {
+		return fmt.Errorf("%v: %w", plan, err)
+	}
+	return nil
+}

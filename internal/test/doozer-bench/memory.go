@@ -1,0 +1,59 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+)
+
+// How the memory for clients is measured.
+const (
+	idleClients    = 2000
+	furtherWatches = 10 // of each client, after the first
+)
+
+// measureMemory measures what idle clients cost a node.
+func (b *bench) measureMemory(ctx context.Context, t *table) error {
+	t.columns = append(t.columns, "kB")
+	all, err := startSystems(ctx, "", b.inMemory(1))
+	if err != nil {
+		return err
+	}
+	defer all.stop()
+
+	pid := all[0].procs[0].Cmd.Process.Pid
+	before, err := testcluster.ResidentMemory(pid)
+	if err != nil {
+		return err
+	}
+
+	clients := make([]*client.Client, idleClients)
+	for _, more := range []struct {
+		what    string
+		watches int
+	}{{"an idle connection", 0}, {"its first watch", 1}, {"each further watch", furtherWatches}} {
+		for i := range clients {
+			if clients[i] == nil {
+				if clients[i], err = (client.Config{Pinned: true}).Dial(ctx, all[0].addrs[0]); err != nil {
+					return err
+				}
+				defer clients[i].Close()
+			}
+			for w := range more.watches {
+				if _, err := clients[i].Watch(ctx, fmt.Sprintf("/idle/%d/%d/%d", i, more.watches, w), 0); err != nil {
+					return err
+				}
+			}
+		}
+
+		now, err := testcluster.ResidentMemory(pid)
+		if err != nil {
+			return err
+		}
+		t.add(more.what, 1, float64(now-before)/1e3/float64(idleClients*max(more.watches, 1)))
+		before = now
+	}
+	return nil
+}

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+func TestFormatFigure(t *testing.T) {
+	for v, want := range map[float64]string{
+		0: "0", 0.12345: "0.123", 7: "7", 57.04: "57", 999.4: "999", 999.6: "1,000",
+		86449: "86,400", 99960: "100,000", 1234567: "1,230,000",
+	} {
+		assert.Equal(t, want, formatFigure(v))
+	}
+}
+
+func TestTable(t *testing.T) {
+	b := &table{columns: []string{"three nodes", "Doozer", "etcd"}}
+	for round := range 3 {
+		b.add("writes", 1, float64(1000*round+1000))
+		b.add("writes", 2, float64(100*round+100))
+		b.add("longest pause", 1, float64(round))
+	}
+	want := "| three nodes | Doozer | etcd |\n|---|---:|---:|\n| writes | 2,000 | 200 |\n| longest pause | 2 | - |\n"
+	assert.Equal(t, want, b.String())
+	b.goals = []goal{{row: "writes", to: 2, least: 10}, {row: "longest pause", most: 1}, {row: "reads", most: 1}}
+	assert.Equal(t, "goal met: writes, Doozer / etcd: at least 10, and it is 10 (10 to 10)\n"+
+		"goal MISSED: longest pause, Doozer: at most 1, and it is 1 (0 to 2)\n", b.checkGoals())
+	b.spread = true
+	assert.T(t, strings.Contains(b.String(), "| 2,000 (1,000 to 3,000) |"), b)
+}
+
+// A goal is not met by a round without any answers.
+func TestGoalWithoutAnswers(t *testing.T) {
+	b := &table{columns: []string{"three nodes", "Doozer", "etcd"}, goals: []goal{{row: "writes", to: 2, least: 10}}}
+	b.add("writes", 1, 0, 0)
+	assert.T(t, strings.HasPrefix(b.checkGoals(), "goal MISSED"), b.checkGoals())
+}
+
+// The page has a place for each table, and only a complete table replaces the old one.
+func TestPage(t *testing.T) {
+	for _, peers := range []bool{false, true} {
+		b := &bench{out: "../../../doc/bench.md", peers: peers}
+		sections, err := b.selectSections()
+		assert.Equal(t, nil, err)
+		assert.T(t, len(sections) >= 3)
+	}
+	b := &bench{out: "../../../doc/bench.md", only: only{"set"}}
+	_, err := b.selectSections()
+	assert.T(t, err != nil && strings.Contains(err.Error(), "set,get"), err)
+	b.only = only{"durable"}
+	_, err = b.selectSections()
+	assert.T(t, err != nil && strings.Contains(err.Error(), "-peers"), err)
+	assert.NotEqual(t, nil, b.only.Set("set,nothing"))
+
+	b.out = filepath.Join(t.TempDir(), "page.md")
+	assert.Equal(t, nil, os.WriteFile(b.out, []byte("before\n<!-- a -->old<!-- end of a -->\nafter\n"), 0o600))
+	b.stdout = new(strings.Builder)
+	assert.Equal(t, nil, b.publishTable("a", &table{columns: []string{"of", "kB"}}))
+	assert.NotEqual(t, nil, b.publishTable("b", &table{columns: []string{"of", "kB"}}))
+	page, err := os.ReadFile(b.out)
+	assert.Equal(t, nil, err)
+	assert.T(t, strings.HasPrefix(string(page), "before\n<!-- a -->\n\n| of | kB |\n"), string(page))
+	assert.T(t, strings.HasSuffix(string(page), "\n<!-- end of a -->\nafter\n"), string(page))
+}

@@ -1,0 +1,279 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+	"github.com/ha/doozer/journal"
+)
+
+// page is the text of a page of the manual.
+type page struct{ text string }
+
+func readPage(t *testing.T, name string) *page {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("../../../doc", name))
+	assert.Equal(t, nil, err)
+	return &page{text: string(text)}
+}
+
+// section returns the text below a heading, up to the next heading of its level.
+func (p *page) section(t *testing.T, heading string) string {
+	t.Helper()
+	_, rest, found := strings.Cut(p.text, "\n## "+heading+"\n")
+	assert.T(t, found, heading)
+	section, _, _ := strings.Cut(rest, "\n## ")
+	return section
+}
+
+// commands returns the lines of a section that a reader would type: the indented blocks that begin
+// with a shell command, and not with "$ " or with output.
+func (p *page) commands(t *testing.T, heading string) (lines []string) {
+	t.Helper()
+	for block := range strings.SplitSeq(p.section(t, heading), "\n\n") {
+		if !typed.MatchString(block) {
+			continue
+		}
+		for line := range strings.SplitSeq(strings.TrimRight(block, "\n"), "\n") {
+			lines = append(lines, strings.TrimPrefix(line, "    "))
+		}
+	}
+	assert.T(t, len(lines) > 0, heading)
+	return lines
+}
+
+// prompted returns the lines that follow the prompt "$ ".
+func (p *page) prompted(t *testing.T) (lines []string) {
+	t.Helper()
+	for line := range strings.SplitSeq(p.text, "\n") {
+		if command, ok := strings.CutPrefix(line, "    $ "); ok {
+			lines = append(lines, command)
+		}
+	}
+	assert.T(t, len(lines) > 0)
+	return lines
+}
+
+var typed = regexp.MustCompile(`^    (\./bin/|openssl |[A-Z]+=|sleep |kill |rm |wait |while |export |printf )`)
+
+// typist is a shell into which commands are typed. It replaces the addresses on the page by free
+// ones. The nodes that it starts end with the test.
+type typist struct {
+	t     *testing.T
+	dir   string
+	ports map[string]string
+	lines []string
+}
+
+var portOnPage = regexp.MustCompile(`(127\.0\.0\.1):(80\d\d)`)
+
+// moved returns a line with the ports of this run.
+func (y *typist) moved(line string) string {
+	line = portOnPage.ReplaceAllStringFunc(line, func(addr string) string {
+		if y.ports[addr] == "" {
+			y.ports[addr] = freeAddr(y.t)
+		}
+		return y.ports[addr]
+	})
+
+	flags, isNode := strings.CutPrefix(line, "./bin/doozerd ")
+	if !isNode {
+		return line
+	}
+
+	hasPage := strings.Contains(flags, " -w ")
+	switch {
+	case !strings.Contains(" "+flags, " -l "): // the default addresses
+		flags = "-l " + y.moved("127.0.0.1:8046") + " " + flags
+		if !hasPage {
+			flags = "-w " + y.moved("127.0.0.1:8080") + " " + flags
+		}
+	case !hasPage:
+		flags = "-w 127.0.0.1:0 " + flags
+	}
+	return "./bin/doozerd " + flags
+}
+
+// run types all lines, and returns the output. Each line is printed before its own output.
+func (y *typist) run() string {
+	y.t.Helper()
+	script := "set -m\n"
+	for _, line := range y.lines {
+		script += fmt.Sprintf("echo %s\n%s\n", quote("$ "+line), line)
+	}
+
+	script += "kill -9 $(jobs -p) 2>/dev/null; wait\n"
+	cmd := exec.Command("bash", "-c", script)
+	cmd.Dir = y.dir
+	cmd.Env = append(cmd.Environ(), "DOOZER_URI="+y.moved("127.0.0.1:8046")) // the first node's address is the default
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	var out testcluster.Output
+	cmd.Stdout, cmd.Stderr = &out, &out
+	assert.Equal(y.t, nil, cmd.Start())
+	late := time.AfterFunc(5*patience, func() { _ = cmd.Process.Kill() })
+	defer late.Stop()
+	_ = cmd.Wait() // the last command kills the processes that the drill has started
+	return out.String()
+}
+
+func quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+
+// after returns the output of the n-th command that contains a text.
+func after(t *testing.T, shown, command string, n int) string {
+	t.Helper()
+	for part := range strings.SplitSeq("\n"+shown, "\n$ ") {
+		line, rest, _ := strings.Cut(part, "\n")
+		if strings.Contains(line, command) {
+			if n--; n == 0 {
+				return rest
+			}
+		}
+	}
+	t.Fatalf("%q was not typed so often:\n%s", command, shown)
+	return ""
+}
+
+// These scripts wait on a machine that is slower than the manual assumes, as a person would by
+// looking again.
+const (
+	threeMembers = `until [ "$(./bin/doozer members | grep -c 'yes     yes')" = 3 ]; do sleep 0.1; done`
+	clusterReads = `until ./bin/doozer rev >rev 2>&1; do sleep 0.1; done`
+	backupIsWell = `until ./bin/doozer-backup status -d backup >status 2>&1; do sleep 0.1; done`
+	journalsEnd  = `for disk in "$@"; do flock "$disk/lock" true; done`
+
+	// showMembers prints the list that ended the wait. The next one can have a late node again.
+	showMembers = `until ./bin/doozer members >members; [ "$(grep -c 'yes     yes' members)" = 3 ]; ` +
+		`do sleep 0.1; done; cat members`
+)
+
+// typeDrill adds all commands of the drill. Three nodes are started, killed and restarted. With a
+// backup, two of them fail permanently, and then all three.
+func typeDrill(t *testing.T, y *typist) {
+	t.Helper()
+	for name, script := range map[string]string{
+		"wait.sh":  threeMembers,
+		"reads.sh": clusterReads,
+		"well.sh":  backupIsWell,
+		"idle.sh":  journalsEnd,
+	} {
+		assert.Equal(t, nil, os.WriteFile(filepath.Join(y.dir, name), []byte(script), 0o600))
+	}
+
+	restored := false
+	note := func(lines []string) {
+		for _, line := range lines {
+			restored = restored || strings.Contains(line, " -restore ")
+			switch {
+			case line == "./bin/doozer members":
+				line = showMembers
+			case strings.HasPrefix(line, "./bin/doozer get "):
+				y.lines = append(y.lines, "sh reads.sh")
+			case strings.Contains(line, " wait-durable "):
+				line = strings.Replace(line, " -t 10 ", " -t "+patience.String()+" ", 1)
+			case strings.HasPrefix(line, "rm -r"):
+				y.lines = append(y.lines,
+					"sh idle.sh "+strings.Join(regexp.MustCompile(`disk\d`).FindAllString(line, -1), " "))
+			case line == "./bin/doozer-backup status -d backup" && restored: // until then the majority is gone
+				y.lines = append(y.lines, "sh well.sh")
+			}
+			y.lines = append(y.lines, y.moved(line))
+			// Killed nodes keep their ports until they have ended.
+			if nodes, ok := strings.CutPrefix(line, "kill -9 "); ok {
+				y.lines = append(y.lines, "wait "+nodes)
+			}
+			if strings.HasPrefix(line, "export DOOZER_URI=") {
+				y.lines = append(y.lines, "sh wait.sh")
+			}
+		}
+	}
+
+	start := readPage(t, "try.md").prompted(t)
+	last := len(start) - 1
+	assert.T(t, strings.HasPrefix(start[last], "kill $N1 $N2 $N3"), start[last]) // the drill needs them
+	note(start[:last])
+	for _, node := range []string{"1", "2", "3"} {
+		note([]string{fmt.Sprintf("kill $N%s && wait $N%s", node, node)})
+		note(start[slices.IndexFunc(start, func(line string) bool {
+			return strings.Contains(line, "-recover disk"+node)
+		}):][:1])
+		note([]string{"./bin/doozer members"})
+	}
+
+	backup := readPage(t, "backup.md")
+	for _, heading := range []string{"Run the backup", "Begin a new cluster with saved data"} {
+		note(backup.commands(t, heading))
+	}
+}
+
+// The manual's pages for operators, typed as they are printed: all nodes of a cluster lose power,
+// they are restarted one by one, and then two of three are lost with their disks.
+func TestFireDrill(t *testing.T) {
+	t.Parallel()
+	testenv.SkipIfShort(t)
+	y := &typist{t: t, dir: t.TempDir(), ports: map[string]string{}}
+	t.Cleanup(func() { awaitJournals(t, y.dir) })
+	bin, err := exec.LookPath("doozerd")
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, os.Symlink(filepath.Dir(bin), filepath.Join(y.dir, "bin")))
+	typeDrill(t, y)
+	y.lines = append(y.lines, "sh well.sh", "./bin/doozer-backup verify -d backup && echo verified",
+		"./bin/doozer-backup show survivor.snap '/config/**'",
+		"./bin/doozer walk '/ctl/origin'", "./bin/doozer get -r 16400 /config/precious",
+		"./bin/doozer-backup status -d backup && echo well", "echo new | ./bin/doozer set /config/precious 99999")
+
+	shown := y.run()
+	defer func() {
+		if t.Failed() {
+			logs, _ := filepath.Glob(filepath.Join(y.dir, "*.log"))
+			t.Log(shown)
+			for _, path := range logs {
+				text, err := os.ReadFile(path)
+				t.Logf("%s:\n%s%v", filepath.Base(path), text, err)
+			}
+		}
+	}()
+
+	for n := 1; n <= 5; n++ { // after a kill, three restarts and a restore
+		members := after(t, shown, "doozer members", n)
+		assert.Equal(t, 3, strings.Count(members, "yes     yes"), n, members)
+	}
+
+	got := after(t, shown, "get /config/precious", 1)
+	assert.T(t, strings.Contains(got, " 8\nprecious"), got)
+	assert.T(t, strings.Contains(after(t, shown, "wait-durable", 1), "/ctl/backup/a "))
+	assert.T(t, strings.Contains(after(t, shown, "verify -d backup", 1), "verified"))
+	assert.T(t, regexp.MustCompile(`/config/precious \d+ 8`).MatchString(after(t, shown, "show survivor.snap", 1)))
+	assert.T(t, strings.Contains(after(t, shown, "get -r 16400", 1), "too late"))
+	assert.T(t, strings.Contains(after(t, shown, "status -d backup && echo well", 1), "well"))
+	assert.T(t, strings.Contains(after(t, shown, "set /config/precious 99999", 1), client.ErrRevMismatch.Error()))
+}
+
+// awaitJournals returns when no program writes the journals in the folders of dir any longer, since
+// their nodes have ended.
+func awaitJournals(t *testing.T, dir string) {
+	t.Helper()
+	dirs, err := filepath.Glob(filepath.Join(dir, "*", "id"))
+	assert.Equal(t, nil, err)
+	for _, id := range dirs {
+		eventually(t, id+" is of a journal without a program", func() error {
+			if journal.InUse(filepath.Dir(id)) {
+				return errors.New("a program writes it")
+			}
+			return nil
+		})
+	}
+}

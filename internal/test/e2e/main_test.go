@@ -1,0 +1,31 @@
+package e2e
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"testing"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+// atOnce is how many tests run at the same time. Each has a cluster of its own, and waits most of
+// the time.
+const atOnce = "8"
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if err := flag.Set("test.parallel", atOnce); err != nil {
+		fmt.Fprintln(os.Stderr, "e2e:", err)
+		os.Exit(1)
+	}
+	go stalls.watch()
+	os.Exit(testenv.Programs{Tests: m, Packages: programPackages()}.Run())
+}
+
+// programPackages returns the packages of the programs under test.
+func programPackages() []string {
+	return []string{"../../../cmd/doozerd", "../../../cmd/doozer", "../../../cmd/doozer-backup", "../chaos"}
+}
+
+func TestTrackPrograms(t *testing.T) { testenv.TrackSources(t, programPackages()...) }

@@ -1,0 +1,509 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/journal"
+)
+
+// hosts each run a doozerd, and a doozer-backup that writes the journal from which the node
+// recovers.
+type hosts struct {
+	*machines
+	dir   string
+	tools []*process
+	c     *client.Client // it lives through all outages
+}
+
+// startHosts starts a cluster on n hosts, and waits until a file that it writes is on disk.
+func startHosts(t *testing.T, n int, args ...string) *hosts {
+	t.Helper()
+	return startHostsWithSecret(t, n, "", args...)
+}
+
+// startHostsWithSecret is startHosts for a cluster where writes take a secret, unless that is
+// empty.
+func startHostsWithSecret(t *testing.T, n int, secret string, args ...string) *hosts {
+	t.Helper()
+	h := &hosts{machines: newMachines(t, n), dir: t.TempDir(), tools: make([]*process, n)}
+	h.env = []string{"DOOZER_RWSECRET=" + secret}
+	for i := range n {
+		h.start(i, args...)
+	}
+	uri := "doozer:?ca=" + strings.Join(h.addrs, "&ca=")
+	var err error
+	h.c, err = client.Config{Patient: true, Secret: secret}.Dial(timed(t), uri)
+	assert.Equal(t, nil, err)
+	t.Cleanup(func() { h.c.Close() })
+	h.writeToDisks(t, "/kept", "1")
+	return h
+}
+
+func (h *hosts) journal(i int) string { return filepath.Join(h.dir, fmt.Sprint(i)) }
+
+// start switches a host on.
+func (h *hosts) start(i int, args ...string) {
+	h.t.Helper()
+	h.tools[i] = startProgram(h.t, "doozer-backup", h.env, "journal "+string(rune('A'+i)),
+		"run", "-member", "-d", h.journal(i), "-a", h.addrs[i])
+	h.on(i, append([]string{"-recover", h.journal(i)}, args...)...)
+}
+
+// cutPower ends both programs of hosts at once.
+func (h *hosts) cutPower(hosts ...int) {
+	for _, i := range hosts {
+		_ = h.procs[i].Cmd.Process.Kill()
+		_ = h.tools[i].Cmd.Process.Kill()
+	}
+	for _, i := range hosts {
+		h.off(i)
+		h.tools[i].Kill()
+	}
+}
+
+// stopJournals stops the programs that write the journals, as disks that hang do. If they ended,
+// each node would go on with its own.
+func (h *hosts) stopJournals() {
+	for _, tool := range h.tools {
+		tool.Signal(syscall.SIGSTOP)
+	}
+}
+
+// writeToDisks sets a file, and waits until all journals have it.
+func (h *hosts) writeToDisks(t *testing.T, path, value string) {
+	t.Helper()
+	rev := set(t, h.c, path, client.Clobber, value)
+	eventually(t, path+" is on all disks", func() error {
+		saved := 0
+		for f, err := range h.c.Walk(timed(t), "/ctl/recovery/saved/*") {
+			if err != nil {
+				return err
+			}
+			var upTo int64
+			if _, err := fmt.Sscan(string(f.Value), &upTo); err == nil && upTo >= rev {
+				saved++
+			}
+		}
+		if saved < len(h.tools) {
+			return fmt.Errorf("it is on %d", saved)
+		}
+		return nil
+	})
+}
+
+// continues checks that the cluster serves again with all durable files, and that it is another one
+// in which writes work.
+func (h *hosts) continues(t *testing.T, before string) (id string) {
+	t.Helper()
+	began := time.Now()
+	got, _ := get(t, h.c, "/kept") // the client waits for the cluster, and returns no error
+	assert.Equal(t, "1", got)
+	t.Logf("serves %v later", ms(time.Since(began)))
+	eventually(t, "another cluster serves", func() error {
+		// until its read lease ends, a survivor serves the one before
+		if id, _ = get(t, h.c, "/ctl/id"); id == before {
+			return fmt.Errorf("it is still %s", id)
+		}
+		return nil
+	})
+	set(t, h.c, "/after/"+id, client.Missing, "")
+	return id
+}
+
+func (h *hosts) clusterID(t *testing.T) string {
+	t.Helper()
+	id, _ := get(t, h.c, "/ctl/id")
+	return id
+}
+
+// After a power cut of all hosts, the data is back without a person.
+//
+// Promise: A durable write survives the end of all nodes, as long as a majority of the members'
+// journals is left.
+func TestPowerCut(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, 3)
+	id := h.clusterID(t)
+	for range 2 {
+		h.cutPower(0, 1, 2)
+		for i := range 3 {
+			h.start(i)
+		}
+		id = h.continues(t, id)
+	}
+}
+
+// The secret for writes changes nothing, though nodes compare their access for reads before they
+// join.
+func TestPowerCutWithSecret(t *testing.T) {
+	t.Parallel()
+	h := startHostsWithSecret(t, 3, "open-sesame-open-sesame")
+	id := h.clusterID(t)
+	h.cutPower(0, 1, 2)
+	for i := range 3 {
+		h.start(i)
+	}
+	h.continues(t, id)
+}
+
+// One of three hosts does not return after a power cut. The others continue, and its node has its
+// slot again when it does.
+func TestPowerCutLosesHost(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, 3)
+	id := h.clusterID(t)
+	h.cutPower(0, 1, 2)
+	h.start(2)
+	h.start(1)
+	h.continues(t, id)
+	h.start(0)
+	joined(t, h.c, serving(t, h.procs[0]))
+}
+
+// Two of three nodes are killed and start again. The third one gives up its place, and the cluster
+// has what only that one had in memory.
+func TestSurvivorOffersItsTree(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, 3, "-fast-writes")
+	id := h.clusterID(t)
+	h.stopJournals()
+	set(t, h.c, "/memory", client.Missing, "2")
+	third := dial(t, h.addrs[2])
+	expect(t, third, "/memory", "2")
+
+	for _, i := range []int{0, 1} {
+		h.off(i)
+	}
+	for i := range 3 {
+		h.tools[i].Kill()
+		h.tools[i] = startProgram(t, "doozer-backup", nil, "journal "+string(rune('A'+i)),
+			"run", "-member", "-d", h.journal(i), "-a", h.addrs[i])
+	}
+
+	for _, i := range []int{0, 1} {
+		h.on(i, "-recover", h.journal(i))
+	}
+	h.continues(t, id)
+	expect(t, h.c, "/memory", "2")
+	assert.T(t, h.procs[2].Alive())
+}
+
+// Two of three hosts lose their disks. The third one has the only copy, and too few journals are
+// there to continue. So it keeps its tree, and clients can read it. The cluster continues when a
+// new journal replaces a lost one by its id.
+func TestOnlyCopyStaysReadable(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, 3)
+	id := h.clusterID(t)
+	lost, err := journal.ReadID(h.journal(0))
+	assert.Equal(t, nil, err)
+	h.cutPower(0, 1)
+	for _, i := range []int{0, 1} {
+		assert.Equal(t, nil, os.RemoveAll(h.journal(i)))
+		h.start(i)
+	}
+	h.procs[0].logged(t, "a majority of the journals")
+	pause(3 * time.Second) // in which it would give up
+	third := dial(t, h.addrs[2])
+	value, _, err := third.Get(timed(t), "/kept", client.Local())
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "1", string(value))
+
+	h.cutPower(0)
+	assert.Equal(t, nil, os.RemoveAll(h.journal(0)))
+	assert.Equal(t, nil, os.Mkdir(h.journal(0), 0o700))
+	assert.Equal(t, nil, os.WriteFile(filepath.Join(h.journal(0), "id"), []byte(lost+"\n"), 0o600))
+	h.start(0)
+	h.continues(t, id)
+}
+
+// Two members end within seconds, and a service manager starts them again at once.
+func TestTwoOfThreeFail(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, 3)
+	id := h.clusterID(t)
+	for _, i := range []int{1, 0} {
+		h.off(i)
+	}
+
+	pause(time.Second)
+	for _, i := range []int{0, 1} {
+		h.on(i, "-recover", h.journal(i))
+	}
+
+	h.continues(t, id)
+	eventually(t, "all three are members", func() error {
+		members := 0
+		for _, err := range h.c.Walk(timed(t), "/ctl/node/*/writable") {
+			if err != nil {
+				return err
+			}
+			members++
+		}
+		if members != 3 {
+			return fmt.Errorf("%d are", members)
+		}
+		return nil
+	})
+}
+
+// Two of three hosts lose power, and return with other addresses. Their journals show the third one
+// that both members have ended. So it does not wait for them, in the fast mode either.
+func TestTwoOfThreeMove(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, 3)
+	h.setMode(t, "false")
+	id := h.clusterID(t)
+	h.cutPower(0, 1)
+	moved, err := testcluster.FreeAddrs("127.0.0.1", "127.0.0.2")
+	assert.Equal(t, nil, err)
+	copy(h.addrs, moved)
+	h.start(0)
+	h.start(1)
+	h.continues(t, id)
+}
+
+// setMode sets the mode of writes, and waits until that is on disk.
+func (h *hosts) setMode(t *testing.T, mode string) {
+	t.Helper()
+	h.writeToDisks(t, "/ctl/recovery/durable", mode)
+}
+
+// Two of three hosts lose power, and only one of them returns. No process answers for the other
+// one. In the fast mode, that one could have the only copy of a write, so the survivor waits for
+// it, until a person restarts the survivor.
+func TestSurvivorWaitsForHost(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, 3, "-drain", "1s")
+	h.setMode(t, "false")
+	id := h.clusterID(t)
+	set(t, h.c, "/last", client.Missing, "2")
+	expect(t, dial(t, h.addrs[2]), "/last", "2")
+	h.cutPower(0, 1)
+	h.start(0)
+	h.procs[2].logged(t, "waiting for a member that may have the only copy of the latest writes")
+	h.procs[0].logged(t, h.addrs[2]+" still runs")
+	says, err := dial(t, h.addrs[2]).Status(timed(t))
+	assert.Equal(t, nil, err)
+	assert.Equal(t, h.addrs[1], says.Recovery.Awaits)
+
+	h.procs[2].Signal(syscall.SIGTERM)
+	assert.Equal(t, 0, h.procs[2].status(t, patience))
+	h.on(2, "-recover", h.journal(2))
+	h.continues(t, id)
+	expect(t, h.c, "/last", "2")
+	h.start(1)
+	joined(t, h.c, serving(t, h.procs[1]))
+}
+
+// One host is cut off while the other two answer writes. Then one of these fails, returns, and
+// reaches only the first one. Together they have a majority of the journals, and not the latest
+// write. So they wait for the third one, which has it. Hosts are cut off here because their nodes
+// are stopped.
+//
+// Promise: In the fast mode an acknowledged write is lost only if a majority of the members has
+// ended before it was on disk.
+func TestHostFailsWhileAnotherIsCutOff(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, 3)
+	h.setMode(t, "false")
+	id := h.clusterID(t)
+	second := dial(t, h.addrs[1])
+	h.procs[0].Signal(syscall.SIGSTOP)
+	h.tools[2].Signal(syscall.SIGSTOP)
+	set(t, second, "/last", client.Missing, "2")
+	h.procs[1].Signal(syscall.SIGSTOP)
+	h.cutPower(2)
+	h.procs[0].Signal(syscall.SIGCONT)
+	h.start(2)
+	h.procs[0].logged(t, "waiting for a member that may have the only copy of the latest writes")
+
+	h.procs[1].Signal(syscall.SIGCONT)
+	expect(t, h.c, "/last", "2")
+	assert.Equal(t, id, h.clusterID(t))
+	joined(t, h.c, serving(t, h.procs[2]))
+}
+
+// As in TestSurvivorWaitsForHost, but in the durable mode. The survivor gives up its place, since
+// the two journals have all writes.
+func TestSurvivorAndOneHost(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, 3)
+	h.setMode(t, "true")
+	id := h.clusterID(t)
+	h.cutPower(0, 1)
+	h.start(0)
+	h.continues(t, id)
+	h.start(1)
+	joined(t, h.c, serving(t, h.procs[1]))
+}
+
+// A node that gives up its cluster is alive all the time, and not ready before the cluster serves
+// again. Otherwise a service manager would end it, and its memory may be the last copy.
+func TestHealthOfSurvivor(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, 3)
+	id := h.clusterID(t)
+	page, err := testcluster.FreeAddr()
+	assert.Equal(t, nil, err)
+	h.cutPower(2)
+	h.start(2, "-w", page)
+	joined(t, h.c, serving(t, h.procs[2]))
+	status := func(path string) int {
+		resp, err := http.Get("http://" + page + path)
+		if err != nil {
+			t.Errorf("%s: %v", path, err)
+			return 0
+		}
+		resp.Body.Close()
+		return resp.StatusCode
+	}
+
+	eventually(t, "it is ready", func() error {
+		if code := status("/readyz"); code != http.StatusOK {
+			return fmt.Errorf("status %d", code)
+		}
+		return nil
+	})
+
+	h.cutPower(0, 1)
+	lived := time.Now()
+	becomes := func(ready bool) {
+		t.Helper()
+		eventually(t, fmt.Sprintf("it is alive, and ready: %t", ready), func() error {
+			if status("/livez") == http.StatusOK {
+				lived = time.Now()
+			}
+			assert.T(t, time.Since(lived) < 20*time.Second) // service managers forgive a busy machine some checks
+			if code := status("/readyz"); (code == http.StatusOK) != ready {
+				return fmt.Errorf("status %d", code)
+			}
+			return nil
+		})
+	}
+
+	becomes(false)
+	h.procs[2].logged(t, "no majority of the members is heard")
+	lived = time.Now()
+	for _, i := range []int{0, 1} {
+		h.start(i)
+	}
+	becomes(true)
+	h.continues(t, id)
+}
+
+// All nodes end in good order, and stay away. The last write is there afterwards, though no client
+// waited for the disks.
+//
+// Promise: When all nodes are stopped in good order, the journals have everything.
+func TestAllStopInOrder(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, 3)
+	id := h.clusterID(t)
+	set(t, h.c, "/last", client.Missing, "2")
+	for _, p := range h.procs {
+		p.Signal(syscall.SIGTERM)
+	}
+
+	for _, p := range h.procs {
+		assert.Equal(t, 0, p.status(t, patience))
+	}
+	for _, tool := range h.tools {
+		tool.Signal(syscall.SIGTERM)
+		assert.Equal(t, 0, tool.status(t, patience))
+	}
+
+	pause(time.Second)
+	for i := range 3 {
+		h.start(i)
+	}
+	h.continues(t, id)
+	got, _ := get(t, h.c, "/last")
+	assert.Equal(t, "2", got)
+}
+
+// A watch gets "too late" after a recovery, a mirror shows the new tree, and a write that depends
+// on a lost revision fails.
+//
+// Promise: Sessions, locks, quotas and revisions continue after a recovery. Clients see the same
+// tree, or get "too late".
+func TestClientsThroughRecovery(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, 3, "-fast-writes")
+	id := h.clusterID(t)
+	w, err := h.c.Watch(timed(t), "/lost/*", 0)
+	assert.Equal(t, nil, err)
+	defer w.Close()
+
+	m, err := h.c.Mirror(timed(t), "/**")
+	assert.Equal(t, nil, err)
+	defer m.Close()
+	h.stopJournals()
+	rev := set(t, h.c, "/lost/a", client.Missing, "")
+	_, err = w.Next()
+	assert.Equal(t, nil, err)
+	h.cutPower(0, 1, 2)
+
+	for i := range 3 {
+		h.start(i)
+	}
+	h.continues(t, id)
+	_, err = w.Next()
+	fails(t, client.ErrTooLate, err)
+	for v, err := range m.Views(timed(t)) {
+		assert.Equal(t, nil, err)
+		_, lost := v.Get("/lost/a")
+		if _, ok := v.Get("/kept"); ok && !lost {
+			break
+		}
+	}
+
+	_, at := get(t, h.c, "/lost/a")
+	assert.Equal(t, int64(client.Missing), at)
+	for i, addr := range h.addrs {
+		// a node refuses all writes while it waits for its cluster
+		h.awaitMember(i)
+		_, err = dial(t, addr).Set(timed(t), "/lost/a", rev, nil) // this client has not seen the old cluster
+		fails(t, client.ErrRevMismatch, err)
+	}
+}
+
+// A node without others recovers from its own journal.
+func TestLoneNodeRecovers(t *testing.T) {
+	t.Parallel()
+	addr, err := testcluster.FreeAddr()
+	assert.Equal(t, nil, err)
+	dir := t.TempDir()
+	tool := startProgram(t, "doozer-backup", nil, "journal", "run", "-member", "-d", dir, "-a", addr)
+	n := startNode(t, "A", "-l", addr, "-recover", dir)
+	rev := set(t, n.c, "/a", client.Missing, "1")
+	eventually(t, "it is on disk", func() error {
+		for f, err := range n.c.Walk(timed(t), "/ctl/recovery/saved/*") {
+			var upTo int64
+			if _, bad := fmt.Sscan(string(f.Value), &upTo); err == nil && bad == nil && upTo >= rev {
+				return nil
+			}
+		}
+		return errors.New("no journal says so")
+	})
+
+	n.Kill()
+	tool.Kill()
+	startProgram(t, "doozer-backup", nil, "journal again", "run", "-member", "-d", dir, "-a", addr)
+	again := startNode(t, "A again", "-l", addr, "-recover", dir)
+	got, at := get(t, again.c, "/a")
+	assert.Equal(t, "1", got)
+	assert.Equal(t, rev, at)
+}

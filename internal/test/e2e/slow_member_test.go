@@ -1,0 +1,74 @@
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+)
+
+// slowPlaces are where operators see slow members. Each regular expression finds their addresses.
+var slowPlaces = map[string]*regexp.Regexp{
+	"doozer status":  regexp.MustCompile(`slow: (\S+), which answers in [0-9.]+[mµ]?s`),
+	"doozer members": regexp.MustCompile(`(\S+) +yes +yes \(slow: [0-9.]+[mµ]?s\)`),
+	"metrics":        regexp.MustCompile(`doozerd_member_slow\{addr="(\S+)",id="\w+"\} 1\n`),
+	"v1/cluster":     regexp.MustCompile(`"addr": ?"([^"]+)"[^{}]*"slow": ?true`),
+}
+
+// seesSlow returns an error unless all places that a node serves say whether a member is slow. On a
+// busy machine others can look slow, too.
+func seesSlow(t *testing.T, n *node, addr string, slow bool) error {
+	t.Helper()
+	for place, pattern := range slowPlaces {
+		var text string
+		if place == "metrics" || place == "v1/cluster" {
+			body, err := io.ReadAll(request(t, n.web+place).Body)
+			assert.Equal(t, nil, err)
+			text = string(body)
+		} else {
+			text = prints(t, n.addr, place)
+		}
+
+		found := []string{}
+		for _, match := range pattern.FindAllStringSubmatch(text, -1) {
+			found = append(found, match[1])
+		}
+
+		if place == "v1/cluster" && slow && !strings.Contains(text, " slow") { // as in "1 of 3 members is slow"
+			return fmt.Errorf("the summary names no slow member:\n%s", text)
+		}
+		if slices.Contains(found, addr) != slow {
+			return fmt.Errorf("%s names %v, and %s is slow: %t:\n%s", place, found, addr, slow, text)
+		}
+	}
+	return nil
+}
+
+// All places name a slow member soon, whichever node they ask, and stop when it is quick again.
+func TestSlowMemberShows(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, 3, "-w", "127.0.0.1:0")
+	follower := startNode(t, "D", "-w", "127.0.0.1:0", "-a", nodes[0].addr)
+	quick, slow := []*node{nodes[0], nodes[1], follower}, nodes[2]
+	end := slow.SlowDown(testcluster.Slowness{Stopped: 27 * time.Millisecond, Running: 3 * time.Millisecond})
+	defer end()
+
+	for _, n := range quick {
+		eventually(t, n.Name+" names the slow member", func() error { return seesSlow(t, n, slow.addr, true) })
+		n.logged(t, "a member is slow")
+		untilTold(t, n, "3 members, all well: it survives the loss of 1.")
+	}
+
+	end()
+	for _, n := range nodes {
+		eventually(t, n.Name+" no longer names the member", func() error { return seesSlow(t, n, slow.addr, false) })
+	}
+	quick[0].logged(t, "a slow member is quick again")
+}

@@ -1,0 +1,183 @@
+package e2e
+
+import (
+	"fmt"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+// upgrade is a cluster whose members are replaced one by one under load.
+type upgrade struct {
+	t       *testing.T
+	members []*node
+	load    *load
+	record  *recorder
+}
+
+// add lets the load use a node, too.
+func (u *upgrade) add(n *node) {
+	u.load.through(n.addr, 2)
+	u.load.readThrough(n.addr)
+	u.record.also(n.addr)
+}
+
+// replace starts a new node of a release in place of the i-th member. The new node attaches to the
+// next member. The old one hands its slot over when it is stopped.
+func (u *upgrade) replace(i int, program, name string) {
+	u.t.Helper()
+	old, next := u.members[i], u.members[(i+1)%len(u.members)]
+	n := startNodeOf(u.t, program, nil, name, "-a", next.addr)
+	u.add(n)
+	slot := slotOf(u.t, next.c, old.id)
+	old.Signal(syscall.SIGTERM)
+	assert.Equal(u.t, 0, old.status(u.t, patience))
+	assert.Equal(u.t, slot, joined(u.t, next.c, n))
+	u.members[i] = n
+}
+
+// nap stops a member for so long that the others act for it. Then it catches up with what it
+// missed.
+func (u *upgrade) nap(n *node) {
+	u.t.Helper()
+	n.Signal(syscall.SIGSTOP)
+	pause(300 * time.Millisecond)
+	n.Signal(syscall.SIGCONT)
+	rev := set(u.t, u.members[0].c, "/awake", client.Clobber, n.Name)
+	_, at := get(u.t, n.c, "/awake")
+	assert.Equal(u.t, rev, at)
+}
+
+// A cluster is upgraded from each earlier release to this one, and back, member by member and under
+// load. Nodes of the two releases form one cluster whichever has the majority, each can attach to
+// the other, and nothing is lost.
+func TestUpgradeAndBack(t *testing.T) {
+	t.Parallel()
+	for _, commit := range []string{firstRelease, latestRelease} {
+		t.Run(commit[:8], func(t *testing.T) {
+			if commit != firstRelease {
+				testenv.SkipIfShort(t)
+			}
+			upgradeAndBack(t, released(t, commit))
+		})
+	}
+}
+
+func upgradeAndBack(t *testing.T, old string) {
+	t.Parallel()
+	u := &upgrade{t: t, members: startClusterOf(t, old, nil, 3), load: newLoad(t, time.Millisecond)}
+	first := u.members[0]
+	from := set(t, first.c, "/begin", client.Missing, "")
+	u.record = record(t, from+1, first.addr)
+	for _, m := range u.members {
+		u.add(m)
+	}
+
+	_, before := get(t, first.c, "/ctl/format")
+	for _, to := range []struct{ program, name string }{{"doozerd", "new"}, {old, "again"}} {
+		_, format := get(t, u.members[0].c, "/ctl/format")
+		assert.Equal(t, before, format) // so there is a way back
+		for i := range u.members {
+			u.replace(i, to.program, fmt.Sprint(to.name, i))
+			u.nap(u.members[i])
+			u.nap(u.members[(i+1)%3]) // of the other release, except the last time
+		}
+	}
+	verify(t, u.load, u.record, u.members...)
+}
+
+// Nodes of both releases prove to each other that they know the secret, whichever one connects.
+func TestReleasesShareSecret(t *testing.T) {
+	t.Parallel()
+	old := previous(t)
+	env := secrets("rw", "")
+	a := startNodeOf(t, old, env, "old")
+	nodes := []*node{a}
+	for i, program := range []string{"doozerd", old} {
+		last := nodes[i]
+		set(t, last.c, fmt.Sprintf("/ctl/cal/%d", i+1), client.Missing, "")
+		n := startNodeOf(t, program, env, fmt.Sprint("after", i), "-a", last.addr)
+		joined(t, last.c, n)
+		nodes = append(nodes, n)
+	}
+
+	a.Kill() // now both remaining nodes are needed, one of each release
+	rev := set(t, nodes[1].c, "/by", client.Missing, "the new one")
+	_, at := get(t, nodes[2].c, "/by")
+	assert.Equal(t, rev, at)
+}
+
+// Nodes of both releases are started together with the same command line. They form one cluster,
+// whichever release has the majority. Further nodes of the previous release can join.
+func TestReleasesFoundTogether(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	old := previous(t)
+	for _, programs := range [][]string{{old, "doozerd", old}, {"doozerd", old, "doozerd"}} {
+		m := newMachines(t, len(programs))
+		m.programs = programs
+		for i := range programs {
+			m.on(i)
+		}
+
+		id, nodes := m.together()
+		rev := set(t, nodes[0].c, "/x", client.Missing, "kept")
+		for i, n := range nodes { // each one returns to the same cluster
+			n.Signal(syscall.SIGTERM)
+			assert.Equal(t, 0, n.status(t, patience))
+			m.on(i)
+			again, now := m.together()
+			assert.Equal(t, id, again)
+			value, at := get(t, now[i].c, "/x")
+			assert.Equal(t, "kept", value)
+			assert.Equal(t, rev, at)
+			nodes = now
+		}
+		startNodeOf(t, old, nil, "late", "-a", nodes[0].addr)
+	}
+}
+
+// Sessions are renewed through nodes of both releases, also after the lease was changed. So are
+// those whose clients send CHECKIN, as clients of 2011 do.
+func TestReleasesKeepSessions(t *testing.T) {
+	t.Parallel()
+	m := newMachines(t, 3)
+	m.programs = []string{previous(t), "doozerd", previous(t)}
+	for i := range m.programs {
+		m.on(i)
+	}
+
+	_, nodes := m.together()
+	var sessions []*client.Session
+	var checkins sync.WaitGroup
+	for _, n := range nodes {
+		s, err := n.c.NewSession(timed(t))
+		assert.Equal(t, nil, err)
+		sessions = append(sessions, s)
+		assert.Equal(t, nil, n.c.Checkin(timed(t), n.id, client.Missing))
+		checkins.Go(func() {
+			if err := n.c.Checkin(timed(t), n.id, client.Clobber); err != nil {
+				t.Errorf("%s: %v", n.Name, err)
+			}
+		})
+	}
+
+	changed := set(t, nodes[0].c, "/ctl/lease", client.Clobber, "12s")
+	for _, s := range sessions {
+		path, rev := "/ctl/sess/"+s.Name(), changed
+		for range 2 {
+			ev, err := nodes[0].c.Wait(timed(t), path, rev+1)
+			assert.Equal(t, nil, err)
+			rev = ev.Rev
+		}
+		assert.Equal(t, nil, s.Err())
+		assert.Equal(t, nil, s.Close(timed(t)))
+	}
+	checkins.Wait()
+}

@@ -1,0 +1,80 @@
+package manual_test
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+// Each link from a page to another file, or to a heading in it, has a target.
+func TestLinks(t *testing.T) {
+	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	count := 0
+	for _, from := range files(t, ".md") {
+		for _, m := range link.FindAllStringSubmatch(withoutCode(read(t, from)), -1) {
+			if strings.Contains(m[1], "://") {
+				continue
+			}
+			count++
+			to, heading, _ := strings.Cut(m[1], "#")
+			target := from
+			if to != "" {
+				target = filepath.Join(filepath.Dir(from), to)
+			}
+			if _, err := os.Stat(target); err != nil {
+				t.Errorf("%s: %s: there is no such file", from, m[1])
+			} else if heading != "" && strings.HasSuffix(target, ".md") && !anchors(read(t, target))[heading] {
+				t.Errorf("%s: %s: there is no such heading", from, m[1])
+			}
+		}
+	}
+	assert.T(t, count > 50, count)
+}
+
+// README.md has a link to each page.
+func TestEachPageIsFound(t *testing.T) {
+	index := read(t, filepath.Join(root, "README.md"))
+	pages, err := fs.Glob(os.DirFS(filepath.Join(root, "doc")), "*.md")
+	assert.Equal(t, nil, err)
+	for _, name := range pages {
+		if !strings.Contains(index, "](doc/"+name+")") {
+			t.Errorf("README.md does not lead to doc/%s", name)
+		}
+	}
+	for _, name := range []string{"CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "doc/examples/README.md"} {
+		if !strings.Contains(index, "]("+name+")") {
+			t.Errorf("README.md does not lead to %s", name)
+		}
+	}
+}
+
+// withoutCode removes the lines of code blocks.
+func withoutCode(text string) string {
+	var lines []string
+	fenced := false
+	for line := range strings.Lines(text) {
+		if strings.HasPrefix(line, "```") {
+			fenced = !fenced
+		} else if !fenced && !strings.HasPrefix(line, "    ") {
+			lines = append(lines, line)
+		}
+	}
+	return strings.Join(lines, "")
+}
+
+// anchors returns the anchors of a page's headings, as GitHub derives them.
+func anchors(text string) map[string]bool {
+	found := map[string]bool{}
+	heading := regexp.MustCompile(`(?m)^#+ +(.*)$`)
+	left := regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+	for _, m := range heading.FindAllStringSubmatch(withoutCode(text), -1) {
+		name := left.ReplaceAllString(strings.ToLower(m[1]), "")
+		found[strings.ReplaceAll(name, " ", "-")] = true
+	}
+	return found
+}

@@ -1,0 +1,55 @@
+package manual_test
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+// Packages and images do not contain the manual. So a message or a help text names a page by its
+// web address, and that page exists.
+func TestMessagesNamePagesByAddress(t *testing.T) {
+	const address = "https://github.com/ha/doozer/blob/main/"
+	pageName := regexp.MustCompile(`[\w:/.-]*doc/[\w/-]+\.md`)
+	count := 0
+	check := func(file, text string) {
+		for _, name := range pageName.FindAllString(text, -1) {
+			count++
+			path, isAddress := strings.CutPrefix(name, address)
+			if _, err := os.Stat(filepath.Join(root, path)); err != nil || !isAddress {
+				t.Errorf("%s names %s: name an existing page below %s", file, name, address)
+			}
+		}
+	}
+
+	for _, file := range files(t, ".go") {
+		if strings.HasSuffix(file, "_test.go") || strings.Contains(file, "internal/test/doozer-bench/") {
+			continue // these run in a clone
+		}
+		if source := read(t, file); strings.Contains(source, ".md") {
+			tree, err := parser.ParseFile(token.NewFileSet(), file, source, 0)
+			assert.Equal(t, nil, err)
+			for node := range ast.Preorder(tree) {
+				if literal, ok := node.(*ast.BasicLit); ok {
+					check(file, literal.Value)
+				}
+			}
+		}
+	}
+
+	for _, pattern := range []string{"web/static/*.json", "web/static/*.html", "internal/release/etc/*", "internal/release/systemd/*"} {
+		installed, err := filepath.Glob(filepath.Join(root, pattern))
+		assert.Equal(t, nil, err)
+		for _, file := range installed {
+			check(file, read(t, file))
+		}
+	}
+	assert.T(t, count >= 3, count)
+}

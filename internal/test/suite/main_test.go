@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+// A part that passes takes one line. One that fails shows its output, and the other parts continue.
+func TestRunParts(t *testing.T) {
+	var out strings.Builder
+	s := &suite{out: &out, command: func(ctx context.Context, part string) *exec.Cmd {
+		return exec.CommandContext(ctx, "sh", "-c", part)
+	}}
+	s.runParts(t.Context(), []string{"echo quiet", "echo loud; exit 3", "true"})
+	assert.Equal(t, 1, s.failed)
+	for _, line := range []string{
+		`ok +echo quiet +\d+ s\n`,
+		`FAIL +echo loud; exit 3 +\d+ s +exit status 3\nloud\n`,
+		`ok +true +\d+ s\n`,
+	} {
+		assert.T(t, regexp.MustCompile(line).MatchString(out.String()), out.String())
+	}
+	assert.Equal(t, 4, strings.Count(out.String(), "\n"), out.String())
+}
+
+// A part whose program is missing is skipped, and named at the end. If nothing may be skipped, it
+// fails.
+func TestPartWithoutItsProgram(t *testing.T) {
+	skipped := filepath.Join(t.TempDir(), "skipped")
+	for noSkip, want := range map[string]string{"": "skip  exit 3\n", "1": "FAIL  exit 3"} {
+		t.Setenv(testenv.NoSkip, noSkip)
+		var out strings.Builder
+		s := &suite{
+			out:          &out,
+			skippedTests: skipped,
+			needs:        map[string]string{"exit 3": "no-such-compiler -m64", "true": "sh"},
+			command: func(ctx context.Context, part string) *exec.Cmd {
+				return exec.CommandContext(ctx, "sh", "-c", part)
+			},
+		}
+		s.runParts(t.Context(), []string{"exit 3", "true"})
+		assert.T(t, strings.Contains(out.String(), want), out.String())
+		assert.T(t, strings.Contains(out.String(), "ok    true"), out.String())
+		assert.Equal(t, 1, s.skipped+s.failed)
+	}
+	record, err := os.ReadFile(skipped)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "no-such-compiler\tmake exit 3\n", string(record))
+}
+
+func TestReportSkipped(t *testing.T) {
+	var out strings.Builder
+	assert.Equal(t, nil, reportSkipped(&out, strings.NewReader("")))
+	assert.Equal(t, "", out.String())
+	assert.Equal(t, nil, reportSkipped(&out,
+		strings.NewReader("rpm\tTestRPM\nfish\tTestShells\nfish\tTestScripts\nfish\tTestShells\n")))
+	assert.Equal(t, `
+Skipped, because this machine lacks
+  fish: TestScripts, TestShells
+  rpm: TestRPM
+To run them too, install the tools as root: make tools
+`, out.String())
+}

@@ -1,0 +1,131 @@
+// Package secretenv reads secrets from environment variables, and from the files that such
+// variables name. The programs and the Go client read them in the same way.
+package secretenv
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"runtime"
+	"strings"
+
+	"github.com/ha/doozer/internal/text/textfile"
+	"github.com/ha/doozer/proto/access"
+)
+
+// Secret is the value of a variable. Both fields are empty if it is not set.
+type Secret struct {
+	Text string // without blanks, quotes and the name of a variable around it
+
+	// Literal is the whole line. Earlier releases took it for the secret, so a cluster may have
+	// been started with quotes or blanks around its secret. Nodes and clients accept and present it
+	// like a secret that is being replaced.
+	Literal string
+}
+
+// fileSuffix is added to the name of a variable for one that has the name of a file.
+const fileSuffix = "_FILE"
+
+// Find returns the secret in a variable. If that is not set, it reads the file that is named by the
+// variable with _FILE added. getenv is os.Getenv. The errors do not contain the secret.
+func Find(getenv func(string) string, variable string) (s Secret, err error) {
+	from := variable
+	s.Literal = strings.TrimRight(getenv(variable), "\r\n")
+	if s.Literal == "" {
+		path := textfile.Value(getenv(variable + fileSuffix))
+		if path == "" {
+			return s, nil
+		}
+		from += fileSuffix
+		if s.Literal, err = readLine(path); err != nil {
+			return Secret{}, fmt.Errorf("%s: %w", from, err)
+		}
+	}
+
+	if variable == access.OldRWVariable || variable == access.OldROVariable { // the other nodes may know the whole line
+		s.Text = s.Literal
+	} else if s.Text, err = meantBy(variable, s.Literal); err != nil {
+		return Secret{}, fmt.Errorf("%s: %w", from, err)
+	}
+	return s, nil
+}
+
+// readLine returns the only line of a secret file.
+func readLine(path string) (string, error) {
+	if err := CheckPrivate(path); err != nil {
+		return "", err
+	}
+	text, err := textfile.Read(path)
+	if err != nil {
+		return "", err
+	}
+
+	line := strings.TrimRight(text, "\r\n")
+	if strings.ContainsAny(line, "\r\n") {
+		line = strings.TrimSpace(line) // there may be empty lines
+	}
+	if line == "" || strings.ContainsAny(line, "\r\n\x00") {
+		return "", fmt.Errorf("%s must have one line, the secret", path)
+	}
+	return line, nil
+}
+
+// assignment matches the beginning of a line for a shell or an environment file.
+var assignment = regexp.MustCompile(`^(?:export[ \t]+)?(DOOZER_[A-Z_]+)[ \t]*=`)
+
+// meantBy returns the secret in a line.
+func meantBy(variable, line string) (string, error) {
+	text := textfile.Value(line)
+	if set := assignment.FindStringSubmatch(text); set != nil {
+		if set[1] != variable {
+			return "", fmt.Errorf("it sets %s, and not %s", set[1], variable)
+		}
+		text = textfile.Value(text[len(set[0]):])
+	}
+	if text == "" {
+		return "", errors.New("it has only blanks or quotes, and no secret")
+	}
+	return text, nil
+}
+
+// CheckPrivate returns an error if every user of the machine can use a secret file. On Windows the
+// mode of a file does not show that.
+func CheckPrivate(path string) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	if mode := info.Mode().Perm(); mode&0o007 != 0 && runtime.GOOS != "windows" {
+		return fmt.Errorf("%s is open to all users of this machine (mode %04o): type chmod o= %s, or for a secret of Kubernetes set its defaultMode to 0440",
+			path, mode, path)
+	}
+	return nil
+}
+
+// Presented returns the secret that a client presents: that of a user, or else the one for writes,
+// or else the one for reads. before is for nodes that refuse it, because they have not received it
+// yet. Both can be "". It reads no files that it does not need.
+func Presented(getenv func(string) string) (secret, before string, err error) {
+	for _, variable := range []string{access.UserVariable, access.RWVariable, access.ROVariable} {
+		s, err := Find(getenv, variable)
+		if err != nil {
+			return "", "", err
+		}
+		if s.Text == "" {
+			continue
+		}
+		if variable != access.UserVariable {
+			old, err := Find(getenv, variable+"_OLD")
+			if err != nil {
+				return "", "", err
+			}
+			before = old.Text
+		}
+		if before == "" && s.Literal != s.Text {
+			before = s.Literal
+		}
+		return s.Text, before, nil
+	}
+	return "", "", nil
+}

@@ -36,7 +36,7 @@ TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish 
 $(ALL_PARTS): export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
 
 # The released commits.
-RELEASED := e4814d0 98bc8ec3
+RELEASED := e4814d0 98bc8ec3 41324522
 
 # For the packages and the image. Builds of the same commit are identical.
 NFPM      := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0

@@ -18,9 +18,9 @@ GOBIN=$dir/bin go install "$tool"
 (cd "$dir" && bin/apidiff -m -w exported github.com/ha/doozer) >"$dir/log" 2>&1 || { cat "$dir/log"; exit 1; }
 changes=$("$dir/bin/apidiff" -m -incompatible "$dir/exported" github.com/ha/doozer 2>"$dir/log") || { cat "$dir/log"; exit 1; }
 
-# cmd/scale was a tool for development, which exported nothing. store.Format means "the highest
-# format that this release knows", so it rises.
-changes=$(echo "$changes" | grep -v -e '^- package github.com/ha/doozer/cmd/scale: removed$' \
+# These packages held tools and tests, and exported nothing. store.Format means "the highest format
+# that this release knows", so it rises.
+changes=$(echo "$changes" | grep -v -E -e '^- package github.com/ha/doozer/(cmd/(scale|chaos|dist|e2e)|doc): removed$' \
 	-e '^- ./store.Format: value changed from 1 to 2$' || true)
 if [ -n "$changes" ]; then
 	echo "incompatible with $1:"

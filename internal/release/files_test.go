@@ -15,7 +15,7 @@ import (
 // All files that a release names exist.
 func TestFilesThatAreNamed(t *testing.T) {
 	t.Chdir("../..")
-	named := regexp.MustCompile(` (?:\./)?((?:cmd|doc)/[\w./*-]+|LICENSE|[A-Z]+\.md)`)
+	named := regexp.MustCompile(` (?:\./)?((?:internal|doc)/[\w./*-]+|LICENSE|[A-Z]+\.md)`)
 	for _, path := range []string{"internal/release/nfpm.yaml", "internal/release/etcd/nfpm.yaml"} {
 		text, err := os.ReadFile(path)
 		assert.Equal(t, nil, err)

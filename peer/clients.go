@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/server/tally"
@@ -80,7 +81,7 @@ func (c *clients) propose(now int64, ps []server.Proposal, m *consensus.Machine)
 		case c.queue.n == 0 && !c.isFull():
 			c.proposeNow(now, p, nil, m)
 		case !c.queue.push(now, *p):
-			c.complete(p.To, p.Tag, 0, server.ErrReadonly)
+			c.complete(p.To, p.Tag, 0, api.ErrReadonly)
 		}
 	}
 	for range maxOpen { // refused writes are not open, and many may wait
@@ -141,7 +142,7 @@ func (c *clients) expire(now int64) {
 		if !ok {
 			return
 		}
-		c.complete(w.p.To, w.p.Tag, 0, server.ErrReadonly)
+		c.complete(w.p.To, w.p.Tag, 0, api.ErrReadonly)
 	}
 }
 
@@ -167,7 +168,7 @@ func (c *clients) finish(now int64, d *consensus.Done) {
 
 	var err error
 	if d.Status != consensus.OK {
-		err = server.ErrNoQuorum
+		err = api.ErrNoQuorum
 	}
 	c.answerReads(c.reads.take(d.Key), err)
 }
@@ -182,7 +183,7 @@ func (c *clients) decideAgain(now int64, p *openProposal, result error) error {
 	case mutation == nil:
 		return p.guarded.Result(result)
 	case !c.queue.push(now, server.Proposal{Mutation: mutation, Tag: p.tag, To: p.to, Guarded: p.guarded}):
-		return server.ErrReadonly
+		return api.ErrReadonly
 	}
 	return nil
 }
@@ -192,9 +193,9 @@ func errorOfDone(d *consensus.Done) error {
 	case consensus.OK:
 		return errorOf(d.Code)
 	case consensus.Readonly:
-		return server.ErrReadonly
+		return api.ErrReadonly
 	}
-	return server.ErrOutcomeUnknown
+	return api.ErrOutcomeUnknown
 }
 
 func (c *clients) complete(to server.Completer, tag uint64, seqn int64, err error) {
@@ -238,22 +239,22 @@ func (c *clients) flushAll() {
 // end answers all requests because the node ends.
 func (c *clients) end(rest *batch) {
 	for _, p := range rest.proposals {
-		c.complete(p.To, p.Tag, 0, server.ErrReadonly)
+		c.complete(p.To, p.Tag, 0, api.ErrReadonly)
 	}
 	for w, _, ok := c.queue.pop(); ok; w, _, ok = c.queue.pop() {
-		c.complete(w.p.To, w.p.Tag, 0, server.ErrReadonly)
+		c.complete(w.p.To, w.p.Tag, 0, api.ErrReadonly)
 	}
 
 	for _, p := range c.open.items {
 		if p.to != nil {
-			c.complete(p.to, p.tag, 0, server.ErrOutcomeUnknown)
+			c.complete(p.to, p.tag, 0, api.ErrOutcomeUnknown)
 		}
 	}
 
 	for _, rs := range c.reads.items {
-		c.answerReads(rs, server.ErrNoQuorum)
+		c.answerReads(rs, api.ErrNoQuorum)
 	}
-	c.answerReads(rest.reads, server.ErrNoQuorum)
+	c.answerReads(rest.reads, api.ErrNoQuorum)
 	c.flushAll()
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/peer/internal/ctlvalue"
@@ -120,7 +121,7 @@ func completeNow(p *server.Proposal, rev int64, err error) {
 // refuse answers writes that this node cannot propose. Their clients may try another node.
 func refuse(ps []server.Proposal) {
 	for i := range ps {
-		completeNow(&ps[i], 0, server.ErrReadonly)
+		completeNow(&ps[i], 0, api.ErrReadonly)
 	}
 }
 
@@ -167,7 +168,7 @@ func (n *node) checkLostRevs(mutation []byte) error {
 // journals after it has refused the writes of clients.
 func (n *node) refuseBeforeEnd(mutation []byte) error {
 	if n.life.reached(phaseRefusing) && !(recovery.IsOn(n.st.View()) && isReport(mutation)) {
-		return server.ErrReadonly
+		return api.ErrReadonly
 	}
 	return nil
 }

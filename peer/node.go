@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/sys/netenv"
@@ -188,7 +189,7 @@ func (n *node) Read(r server.Reader) {
 		r = &timedReader{r, now, n.now, &n.counts.Reads}
 	}
 	if !n.inbox.addReader(r) {
-		r.ReadReady(server.ErrNoQuorum)
+		r.ReadReady(api.ErrNoQuorum)
 		r.Flush()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -77,7 +78,7 @@ func (n *node) awaitFormat(p *server.Proposal) error {
 
 	first, ok := n.numbered.park(*p)
 	if !ok {
-		return server.ErrReadonly
+		return api.ErrReadonly
 	}
 	if first && !n.life.spawn(func() { n.raiseFormat(format) }) {
 		refuse(n.numbered.end())
@@ -155,7 +156,7 @@ func (n *node) takeMemberChange(p *server.Proposal) error {
 		}
 	})
 	if !begun {
-		return server.ErrReadonly
+		return api.ErrReadonly
 	}
 	return errParked
 }
@@ -202,7 +203,7 @@ func (n *node) awaitGrants(p *server.Proposal) error {
 	case n.granting.Load(): // since a moment ago
 		return nil
 	}
-	return server.ErrReadonly
+	return api.ErrReadonly
 }
 
 // createsEphemeral reports whether a mutation creates a file that ends with a session: one with a

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer/internal/bootstrap"
@@ -118,14 +119,14 @@ const (
 // files. Clients get at most three quarters of them, and unknown connections a sixteenth. The rest
 // is for other nodes, the web page, and snapshots.
 func connLimits(files, clients int) (most, strangers int) {
-	left := files - ownFiles - peerFiles - hostFiles - server.PageFiles(files)
+	left := files - ownFiles - peerFiles - hostFiles - api.PageFiles(files)
 	return min(clients, max(1, min(files/4*3, left))), min(maxStrangers, max(1, files/16))
 }
 
 // limitConns sets the limits for connections in the server's configuration. It logs a warning if
 // fewer clients are possible than were configured.
 func (cfg *Config) limitConns(srv *server.Config) {
-	files := server.OpenFiles()
+	files := api.OpenFiles()
 	srv.MaxClients, srv.MaxStrangers = connLimits(files, cmp.Or(cfg.MaxClients, server.DefaultMaxClients))
 	srv.MaxBulk, srv.MaxUnread = cfg.MaxBuffers, cfg.MaxBuffers
 	srv.MaxHostClients, srv.MaxAllStreams = cfg.MaxHostClients, cfg.MaxWatches

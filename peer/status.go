@@ -6,8 +6,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 )
 
 // Status returns the state of this node, and of the members as this node sees them.
@@ -15,7 +15,7 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 	recovery := n.recovery.Status()
 	s, ok := askLoop(ctx, n, func(l *loop) *proto.Status { return l.status(recovery) })
 	if !ok {
-		return nil, cmp.Or(ctx.Err(), server.ErrReadonly) // or the node has ended
+		return nil, cmp.Or(ctx.Err(), api.ErrReadonly) // or the node has ended
 	}
 	s.LeaseMS = leaseLeft(n.lease.Load(), n.now())
 	if !s.Member {

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/sys/bounded"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -157,7 +158,7 @@ func (c *conn) checkOpen() error {
 	if v := c.call.Verb; v == proto.Request_SELF || v == proto.Request_ACCESS {
 		return nil
 	}
-	return tryAgain(why)
+	return api.TryAgain(why)
 }
 
 // otherJournal stands for the id of the node's journal if the caller does not know that.

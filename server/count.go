@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
@@ -40,11 +41,11 @@ func (c *conn) countLocked(r *reply) {
 func (c *conn) countErrorLocked(err error) {
 	counts := c.cfg.Counts
 	switch {
-	case errors.Is(err, ErrNoQuorum):
+	case errors.Is(err, api.ErrNoQuorum):
 		counts.NoQuorum.Add(1)
 	case errors.Is(err, errFull):
 		counts.Crowded.Add(1)
-	case errors.Is(err, ErrOutcomeUnknown):
+	case errors.Is(err, api.ErrOutcomeUnknown):
 		counts.Unknown.Add(1)
 	case errors.Is(err, store.ErrQuota):
 		counts.Full.Add(1)

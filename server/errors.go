@@ -1,158 +1,25 @@
 package server
 
 import (
-	"errors"
-	"fmt"
 	"net/http"
-	"strings"
 
-	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/internal/past"
-	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/store"
 )
 
-// Problem is how a response reports an error. A *Problem is an error that is reported as it is.
-type Problem struct {
-	Code   proto.Response_Err
-	Detail string
-	Status int // over HTTP
-}
-
-func (p *Problem) Error() string { return p.Code.String() + ": " + p.Detail }
-
-// ownText is the detail in the table for errors that each have a text of their own.
-const ownText = "<the text of the error>"
-
-// problems has one row for each error of the store, of a Node and of the rights. Without a detail,
-// the code says enough. An error without a row has the code OTHER, its own text, and status 400.
-//
-// An error that arises when the store applies a write also needs a number in peer/result_codes.go,
-// to reach other nodes. A new code begins in proto/client.proto, and clients learn it in
-// client/errors.go and web/static/openapi.json. The clients for Python and TypeScript choose their
-// errors by the HTTP status. Errors that only HTTP has are in web/errors.go.
-var problems = []struct {
-	err    error
-	code   proto.Response_Err
-	detail string
-	status int
-}{
-	{store.ErrRevMismatch, proto.Response_REV_MISMATCH, "", http.StatusPreconditionFailed},
-	{store.ErrIsDir, proto.Response_ISDIR, "", http.StatusConflict},
-	{store.ErrNotDir, proto.Response_NOTDIR, "", http.StatusConflict},
-	{store.ErrNoEnt, proto.Response_NOENT, "", http.StatusNotFound},
-	{ErrNoSession, proto.Response_NOENT, "", http.StatusNotFound},
-	{store.ErrRange, proto.Response_RANGE, "", http.StatusNotFound},
-	{store.ErrTooLate, proto.Response_TOO_LATE, "", http.StatusGone},
-	{store.ErrBadPath, proto.Response_BAD_PATH, "", http.StatusBadRequest},
-	{ErrReadonly, proto.Response_READONLY, "", http.StatusServiceUnavailable},
-	{store.ErrValueTooLarge, proto.Response_OTHER, "value too large", http.StatusRequestEntityTooLarge},
-	{store.ErrTxnSteps, proto.Response_OTHER, store.ErrTxnSteps.Error(), http.StatusBadRequest},
-	{ErrOutcomeUnknown, proto.Response_OTHER, "outcome unknown", http.StatusGatewayTimeout},
-	{ErrNoQuorum, proto.Response_OTHER, "no quorum", http.StatusServiceUnavailable},
-	{durable.ErrNoState, proto.Response_OTHER, "no quorum", http.StatusServiceUnavailable},
-	{past.ErrBusy, proto.Response_OTHER, past.ErrBusy.Error(), http.StatusServiceUnavailable},
-	{past.ErrLarge, proto.Response_OTHER, past.ErrLarge.Error(), http.StatusRequestEntityTooLarge},
-	{store.ErrQuota, proto.Response_OTHER, ownText, http.StatusInsufficientStorage},
-	{durable.ErrNoJournals, proto.Response_OTHER, ownText, http.StatusNotImplemented},
-	{durable.ErrLate, proto.Response_OTHER, ownText, http.StatusGatewayTimeout},
-	{rights.ErrDenied, proto.Response_OTHER, ownText, http.StatusForbidden},
-}
-
-// ProblemOf returns how a response reports an error. If a step of a transaction failed, the detail
-// has its number, counted from 1.
-func ProblemOf(err error) Problem {
-	at, ok := errors.AsType[*store.StepError](err)
-	if !ok {
-		return problemOf(err)
-	}
-	p := problemOf(at.Err)
-	if p.Detail != "" {
-		p.Detail = ": " + p.Detail
-	}
-	p.Detail = fmt.Sprintf("step %d%s", at.Step+1, p.Detail)
-	return p
-}
-
-// problemOf is ProblemOf for an error without a step.
-func problemOf(err error) Problem {
-	for _, row := range problems {
-		if !errors.Is(err, row.err) {
-			continue
-		}
-		if letters, ok := errors.AsType[*store.LettersError](err); ok {
-			row.detail = letters.Why
-		} else if early, ok := errors.AsType[*past.TooLateError](err); ok {
-			row.detail = early.Error()
-		} else if row.detail == ownText {
-			row.detail = err.Error()
-		}
-		return Problem{row.code, row.detail, row.status}
-	}
-
-	if p, ok := errors.AsType[*Problem](err); ok {
-		return *p
-	}
-	if format, ok := errors.AsType[*FormatError](err); ok {
-		return format.problem()
-	}
-	return *otherError(err.Error())
-}
-
-// ErrorCode returns the code and detail by which a response reports an error of the store or of a
-// Node: see ProblemOf.
-func ErrorCode(err error) (code proto.Response_Err, detail string) {
-	p := ProblemOf(err)
-	return p.Code, p.Detail
-}
-
-// The errors of the protocol itself.
+// The errors that only TCP has. All others are in the table of package api.
 var (
-	errTagInUse       = &Problem{proto.Response_TAG_IN_USE, "", http.StatusBadRequest}
-	errUnknownVerb    = &Problem{proto.Response_UNKNOWN_VERB, "", http.StatusBadRequest}
+	errTagInUse       = newError(proto.Response_TAG_IN_USE, "")
+	errUnknownVerb    = newError(proto.Response_UNKNOWN_VERB, "")
 	errNoAccess       = otherError("permission denied")
 	errTooManyStreams = otherError("too many streams")
 	errFull           = otherError("node full") // of clients or streams; another node may have room
 )
 
-func missingArg(arg string) error {
-	return &Problem{proto.Response_MISSING_ARG, arg, http.StatusBadRequest}
+func newError(code proto.Response_Err, detail string) error {
+	return &api.Problem{Code: code, Detail: detail, Status: http.StatusBadRequest}
 }
 
-func otherError(detail string) *Problem {
-	return &Problem{proto.Response_OTHER, detail, http.StatusBadRequest}
-}
+func missingArg(arg string) error { return newError(proto.Response_MISSING_ARG, arg) }
 
-// tryAgain returns the problem for a state that ends by itself. Its code makes clients try again.
-func tryAgain(why string) *Problem {
-	return &Problem{proto.Response_READONLY, why, http.StatusServiceUnavailable}
-}
-
-// FormatError says why the cluster cannot use a newer format of mutations yet, which a write needs.
-// Nothing was proposed.
-type FormatError struct {
-	Old     []string // nodes that do not know the format
-	Release string   // the release to which the old nodes have to be upgraded
-	Silent  []string // if no node is old: nodes that have to answer first
-}
-
-// oldNodes is the beginning of the text of a FormatError about old nodes.
-const oldNodes = "some nodes are too old for this"
-
-func (e *FormatError) Error() string {
-	if len(e.Old) > 0 {
-		return fmt.Sprintf("%s: upgrade them to %s: %s", oldNodes, e.Release, strings.Join(e.Old, ", "))
-	}
-	return "nodes have to answer before the cluster can do this for the first time: " + strings.Join(e.Silent, ", ")
-}
-
-func (e *FormatError) problem() Problem {
-	if len(e.Old) > 0 {
-		return Problem{proto.Response_OTHER, e.Error(), http.StatusNotImplemented}
-	}
-	return *tryAgain(e.Error())
-}
-
-// IsOldNodes reports whether the detail of a response is that of a FormatError about old nodes.
-func IsOldNodes(detail string) bool { return strings.HasPrefix(detail, oldNodes) }
+func otherError(detail string) error { return newError(proto.Response_OTHER, detail) }

@@ -1,21 +1,6 @@
 package server
 
-import (
-	"errors"
-
-	"github.com/ha/doozer/internal/rights"
-)
-
-// The errors that a Node returns for proposals and reads, in addition to those of the store.
-var (
-	// ErrReadonly: nothing was proposed or forwarded, so the client can repeat the write at another
-	// node.
-	ErrReadonly = errors.New("read-only")
-	// ErrOutcomeUnknown: the write may have happened, or may still happen.
-	ErrOutcomeUnknown = errors.New("outcome unknown")
-	// ErrNoQuorum: no majority confirmed the read in time.
-	ErrNoQuorum = errors.New("no quorum")
-)
+import "github.com/ha/doozer/internal/rights"
 
 // Node is what the server needs from its node. The methods are called from many goroutines, and
 // never block.

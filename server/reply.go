@@ -1,6 +1,7 @@
 package server
 
 import (
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -71,7 +72,8 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	m.Flags = &a.flags
 	if r.err != nil {
 		a.flags = valid | done
-		a.code, a.detail = ErrorCode(r.err)
+		p := api.ProblemOf(r.err)
+		a.code, a.detail = p.Code, p.Detail
 		m.ErrCode = &a.code
 		if a.detail != "" {
 			m.ErrDetail = &a.detail

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -63,7 +64,7 @@ func (c *conn) delayReads(v store.View, reads []read, needed int64) {
 	h.waiter = durable.Waiter{Rev: needed, Wake: h.answerDurable}
 	h.limit = time.AfterFunc(c.cfg.Durable.ReadLimit, func() {
 		c.cfg.Durable.Remove(&h.waiter)
-		h.answer(ErrNoQuorum)
+		h.answer(api.ErrNoQuorum)
 	})
 	h.answerDurable()
 }

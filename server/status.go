@@ -3,8 +3,8 @@ package server
 import (
 	"context"
 	"encoding/json"
-	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
@@ -35,30 +35,6 @@ func (s *Server) Status(ctx context.Context) (*proto.Status, error) {
 	return st, nil
 }
 
-// leaseTime limits how long StatusAfterRead waits for a read lease. Members can be in different
-// regions.
-const leaseTime = 300 * time.Millisecond
-
-// StatusAfterRead returns a node's status, and whether the node can get a read lease. A node has
-// read leases only while clients read there. So if it has none, StatusAfterRead reads first. Health
-// checks use the status alone: they are frequent, and writes wait for nodes with read leases.
-func StatusAfterRead(
-	ctx context.Context,
-	status func(context.Context) (*proto.Status, error),
-	sync func(context.Context) error,
-) (*proto.Status, error) {
-	st, err := status(ctx)
-	if err != nil || st.LeaseMS != 0 || !st.Member || sync == nil {
-		return st, err
-	}
-	short, cancel := context.WithTimeout(ctx, leaseTime)
-	defer cancel()
-	if sync(short) != nil {
-		return st, nil // no majority answers
-	}
-	return status(ctx)
-}
-
 // statusLimit returns a limit in the form for proto.Status, where -1 stands for none.
 func statusLimit(limit int64) int64 {
 	if limit == store.NoBound {
@@ -75,7 +51,7 @@ func (c *conn) serveStatus(i int32) error {
 	c.startJob(func() {
 		r := reply{flags: valid | done}
 		var st *proto.Status
-		if st, r.err = StatusAfterRead(c.ctx, c.srv.Status, c.cfg.Sync); r.err == nil {
+		if st, r.err = api.StatusAfterRead(c.ctx, c.srv.Status, c.cfg.Sync); r.err == nil {
 			sight.HideStatus(st, who.User())
 			r.value, r.err = json.Marshal(st)
 		}

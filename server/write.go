@@ -8,6 +8,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
@@ -197,9 +198,9 @@ func writeError(verb proto.Request_Verb, err error) error {
 	case proto.Request_TXN:
 		return numberStep(err)
 	case proto.Request_CHECKIN:
-		return WithoutStep(err)
+		return api.WithoutStep(err)
 	case proto.Request_ESET:
-		return EphemeralError(err, 0)
+		return api.EphemeralError(err, 0)
 	}
 	return err
 }

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"net/http"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -60,7 +60,7 @@ func (rq *request) serveCluster() error {
 	if rq.cfg.Node == nil {
 		return otherError(http.StatusServiceUnavailable, errNoNode.Error())
 	}
-	status, err := server.StatusAfterRead(rq.ctx, rq.cfg.Node.Status, rq.cfg.Node.Sync)
+	status, err := api.StatusAfterRead(rq.ctx, rq.cfg.Node.Status, rq.cfg.Node.Sync)
 	if err != nil {
 		return err
 	}

@@ -13,9 +13,9 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -327,7 +327,7 @@ func TestClusterOverHTTP(t *testing.T) {
 	assert.T(t, !c.Nodes[3].Alive)
 
 	n.mu.Lock()
-	n.err = server.ErrReadonly // it is about to end
+	n.err = api.ErrReadonly // it is about to end
 	n.mu.Unlock()
 	assert.Equal(t, http.StatusServiceUnavailable, call(t, "GET", url+"/v1/cluster", "").status)
 }

@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"sync"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/sys/bounded"
-	"github.com/ha/doozer/server"
 )
 
 // connLimit limits the connections to the page. If a new connection exceeds the limit, the one that
@@ -27,7 +27,7 @@ type connLimit struct {
 
 func newConnLimit() *connLimit {
 	return &connLimit{
-		most:    server.PageFiles(server.OpenFiles()),
+		most:    api.PageFiles(api.OpenFiles()),
 		changed: make(chan struct{}, 1),
 		busy:    make(map[net.Conn]bool),
 	}

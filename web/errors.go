@@ -8,8 +8,8 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 )
 
 var (
@@ -23,9 +23,9 @@ var (
 	errWholeTree = forbidden("permission denied; this describes the whole tree, so the user needs the rule read /**")
 )
 
-// newError returns an error that only HTTP has. All others are in the table of package server.
+// newError returns an error that only HTTP has. All others are in the table of package api.
 func newError(status int, code proto.Response_Err, detail string) error {
-	return &server.Problem{Code: code, Detail: detail, Status: status}
+	return &api.Problem{Code: code, Detail: detail, Status: status}
 }
 
 func otherError(status int, detail string) error {
@@ -50,7 +50,7 @@ type problem struct {
 
 // problemOf returns an error in the form that the client receives.
 func problemOf(err error) problem {
-	p := server.ProblemOf(err)
+	p := api.ProblemOf(err)
 	return problem{p.Code.String(), cmp.Or(p.Detail, err.Error()), p.Status}
 }
 

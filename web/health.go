@@ -8,9 +8,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/recoverytext"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 )
 
 // healthTimeout limits the time for a health check's answer. Most checkers wait one second.
@@ -65,7 +65,7 @@ func (rq *request) isVerbose() bool { return rq.r.URL.Query().Has("verbose") }
 // serveLive reports whether the node's loop answers. A node that has ended is alive: its process
 // looks for the cluster again, or is about to end by itself.
 func (rq *request) serveLive() error {
-	if _, err := rq.statusInTime(); err != nil && !errors.Is(err, server.ErrReadonly) {
+	if _, err := rq.statusInTime(); err != nil && !errors.Is(err, api.ErrReadonly) {
 		return otherError(http.StatusServiceUnavailable, "not alive")
 	}
 	io.WriteString(rq.w, "ok\n")

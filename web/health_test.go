@@ -12,8 +12,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -73,7 +73,7 @@ func TestHealth(t *testing.T) {
 		},
 		{told{err: errors.New("it is broken")}, 503, 503, "[-]loop failed: it is broken\n"},
 		// it gives up its cluster
-		{told{err: server.ErrReadonly}, 200, 503, "[-]loop failed: " + server.ErrReadonly.Error() + "\n"},
+		{told{err: api.ErrReadonly}, 200, 503, "[-]loop failed: " + api.ErrReadonly.Error() + "\n"},
 		{told{}, 503, 503, "[-]loop failed: it takes no turns\n"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

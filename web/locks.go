@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -115,7 +115,7 @@ func (rq *request) parseLock(known ...string) (path string, q *query) {
 // false, it returns an error while others hold the lock or wait for it.
 func (rq *request) joinQueue(lock, file, session string, value []byte, waits bool) error {
 	if rq.cfg.Node == nil {
-		return server.ErrReadonly
+		return api.ErrReadonly
 	}
 	if err := rq.cfg.Node.Sync(rq.ctx); err != nil {
 		return err
@@ -131,8 +131,8 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 		return errLocked
 	}
 
-	_, err := rq.commitSteps(server.EphemeralSteps(file, value, store.Missing, session), false)
-	if err = server.EphemeralError(err, 0); errors.Is(err, store.ErrRevMismatch) {
+	_, err := rq.commitSteps(api.EphemeralSteps(file, value, store.Missing, session), false)
+	if err = api.EphemeralError(err, 0); errors.Is(err, store.ErrRevMismatch) {
 		return nil // the client has repeated its request, and the first one has created the file meanwhile
 	}
 	return err
@@ -152,10 +152,10 @@ func (rq *request) awaitLock(lock, file string, wait time.Duration) (state lockS
 	}
 
 	switch err := rq.endWait(lock+"/*", v); {
-	case err != nil && !errors.Is(err, server.ErrNoQuorum): // with ErrNoQuorum, this state is not on disk
-		return state, false, server.ErrOutcomeUnknown
+	case err != nil && !errors.Is(err, api.ErrNoQuorum): // with ErrNoQuorum, this state is not on disk
+		return state, false, api.ErrOutcomeUnknown
 	case token <= 0:
-		return state, false, server.ErrNoSession
+		return state, false, api.ErrNoSession
 	case !rq.may(rights.Write, file): // the rules may have changed meanwhile
 		return state, false, rights.ErrDenied
 	}

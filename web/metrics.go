@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
 )
@@ -44,7 +44,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	var st *proto.Status
 	err := errNoNode
 	if node := c.cfg.Node; node != nil {
-		st, err = server.StatusAfterRead(ctx, node.Status, node.Sync)
+		st, err = api.StatusAfterRead(ctx, node.Status, node.Sync)
 	}
 	if err != nil {
 		to <- prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(err), err)

@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/text/quantity"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -179,7 +179,7 @@ func (q *query) session() string {
 	name := q.values.Get("session")
 	if name == "" {
 		q.fail("name the session, as in ?session=<name>")
-	} else if err := server.CheckSession(name); err != nil {
+	} else if err := api.CheckSession(name); err != nil {
 		q.err = cmp.Or(q.err, fmt.Errorf("session %.40q: %w", name, err))
 	}
 	return name

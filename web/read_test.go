@@ -14,8 +14,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -30,8 +30,8 @@ func (n behind) Sync(context.Context) error {
 // cutOff is a node that hears no majority.
 type cutOff struct{ lone }
 
-func (cutOff) Sync(context.Context) error                    { return server.ErrNoQuorum }
-func (cutOff) Commit(context.Context, []byte) (int64, error) { return 0, server.ErrOutcomeUnknown }
+func (cutOff) Sync(context.Context) error                    { return api.ErrNoQuorum }
+func (cutOff) Commit(context.Context, []byte) (int64, error) { return 0, api.ErrOutcomeUnknown }
 func (cutOff) Status(context.Context) (*proto.Status, error) {
 	return &proto.Status{
 		Quorum:  2,

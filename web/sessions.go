@@ -8,9 +8,9 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -43,16 +43,16 @@ func (rq *request) renewSession() error {
 		return err
 	}
 	if err = rq.commitSession(name, store.Clobber, 0, ""); errors.Is(err, store.ErrRevMismatch) {
-		return server.ErrNoSession
+		return api.ErrNoSession
 	}
 	return err
 }
 
 func (rq *request) commitSession(name string, rev int64, lease time.Duration, label string) error {
-	if _, err := rq.commitSteps(server.SessionSteps(rq.cfg.Store.View(), name, rev, lease, label), false); err != nil {
-		return server.WithoutStep(err)
+	if _, err := rq.commitSteps(api.SessionSteps(rq.cfg.Store.View(), name, rev, lease, label), false); err != nil {
+		return api.WithoutStep(err)
 	}
-	return rq.send(session{name, server.LeaseOf(rq.cfg.Store.View(), name).Milliseconds()})
+	return rq.send(session{name, api.LeaseOf(rq.cfg.Store.View(), name).Milliseconds()})
 }
 
 // endSession ends a session, and waits for a while until its files are deleted. It succeeds if
@@ -80,5 +80,5 @@ func (rq *request) endSession() error {
 // parseSession returns the session that a URL without parameters names.
 func (rq *request) parseSession() (name string, err error) {
 	name = rq.r.PathValue("session")
-	return name, cmp.Or(server.CheckSession(name), rq.parseQuery().err)
+	return name, cmp.Or(api.CheckSession(name), rq.parseQuery().err)
 }

@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/rights/sight"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -191,17 +191,17 @@ func (rq *request) awaitChange(v store.View, until time.Time, globs ...string) b
 }
 
 // endWait returns when the client may see the state of the files that match a glob in the last view
-// of a wait. If that takes too long, it returns server.ErrNoQuorum, as for other reads.
+// of a wait. If that takes too long, it returns api.ErrNoQuorum, as for other reads.
 func (rq *request) endWait(glob string, last store.View) error {
 	switch {
 	case rq.ctx.Err() != nil:
 		return rq.ctx.Err()
 	case rq.serving.Err() != nil:
-		return server.ErrReadonly
+		return api.ErrReadonly
 	case rq.durable.SeesAll(glob):
 		return nil
 	}
-	ctx, cancel := context.WithTimeoutCause(rq.ctx, rq.durable.ReadLimit, server.ErrNoQuorum)
+	ctx, cancel := context.WithTimeoutCause(rq.ctx, rq.durable.ReadLimit, api.ErrNoQuorum)
 	defer cancel()
 	return rq.durable.AwaitShown(ctx, glob, last.Applied())
 }

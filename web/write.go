@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -58,16 +58,16 @@ func (rq *request) writeFile() error {
 	case !isPut:
 		steps[0].Kind = store.Del
 	case session != "":
-		steps = server.EphemeralSteps(path, value, store.Clobber, session)
+		steps = api.EphemeralSteps(path, value, store.Clobber, session)
 	case lifetime > 0:
-		steps = server.LimitedSteps(path, value, store.Clobber, lifetime)
+		steps = api.LimitedSteps(path, value, store.Clobber, lifetime)
 	}
 	rev, err := rq.commitSteps(append(condition, steps...), toDisk)
 	switch {
 	case err != nil && session != "":
-		return server.EphemeralError(err, len(condition))
+		return api.EphemeralError(err, len(condition))
 	case err != nil:
-		return server.WithoutStep(err)
+		return api.WithoutStep(err)
 	case isPut:
 		rq.w.Header().Set("ETag", etagOf(rev))
 	}
@@ -148,7 +148,7 @@ func writeCondition(h http.Header, path string) ([]store.Step, error) {
 // commitDeletion deletes a file, or a range.
 func (rq *request) commitDeletion(kind store.StepKind, path string, toDisk bool) (rev int64, err error) {
 	rev, err = rq.commitSteps([]store.Step{{Kind: kind, Path: path, Rev: store.Clobber}}, toDisk)
-	return rev, server.WithoutStep(err)
+	return rev, api.WithoutStep(err)
 }
 
 // commitSteps makes the cluster apply all steps, or none, if the sender may write them. With toDisk
@@ -160,7 +160,7 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 		return 0, err
 	}
 	if rq.cfg.Node == nil {
-		return 0, server.ErrReadonly
+		return 0, api.ErrReadonly
 	}
 	need, err := rq.durable.NeedOfWrite(mutation, toDisk)
 	if err != nil {
@@ -179,7 +179,7 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 		err = rq.awaitDurable(rev, err, need)
 	}
 	if err != nil && rq.ctx.Err() != nil {
-		err = server.ErrOutcomeUnknown
+		err = api.ErrOutcomeUnknown
 	}
 	return rev, err
 }

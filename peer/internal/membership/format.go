@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -47,8 +47,8 @@ func (e *formatFileError) Error() string {
 		ctl.Format, store.Format)
 }
 
-// RaiseFormat makes the cluster use a format of mutations. It returns a *server.FormatError if a
-// node does not know it, or has not answered in time, and server.ErrReadonly if the cluster cannot
+// RaiseFormat makes the cluster use a format of mutations. It returns a *api.FormatError if a
+// node does not know it, or has not answered in time, and api.ErrReadonly if the cluster cannot
 // write.
 func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 	ctx, cancel := context.WithTimeout(ctx, formatWait)
@@ -56,7 +56,7 @@ func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 	for {
 		v := k.Store.View()
 		text, late, err := nextFormat(v, format)
-		if old, ok := errors.AsType[*server.FormatError](err); ok {
+		if old, ok := errors.AsType[*api.FormatError](err); ok {
 			old.Release = k.Me.Release
 		}
 
@@ -79,9 +79,9 @@ func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 			continue
 		}
 		if late == nil {
-			return server.ErrReadonly
+			return api.ErrReadonly
 		}
-		return &server.FormatError{Silent: late}
+		return &api.FormatError{Silent: late}
 	}
 }
 
@@ -97,7 +97,7 @@ func nextFormat(v store.View, format int) (text string, late []string, err error
 
 	old, silent := nodesBelow(v, format)
 	if len(old) > 0 {
-		return "", nil, &server.FormatError{Old: old}
+		return "", nil, &api.FormatError{Old: old}
 	}
 	if len(silent) > 0 {
 		return "", silent, nil

@@ -7,8 +7,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -24,7 +24,7 @@ func TestNextFormat(t *testing.T) {
 	}
 	next := func() string {
 		text, late, err := nextFormat(st.View(), 1)
-		var old *server.FormatError
+		var old *api.FormatError
 		if errors.As(err, &old) {
 			return fmt.Sprint("old ", old.Old)
 		}

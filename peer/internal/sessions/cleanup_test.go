@@ -13,9 +13,9 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/membership"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -176,7 +176,7 @@ func TestFilesWhileSessionsEnd(t *testing.T) {
 			switch path := fmt.Sprint("/e/", r.IntN(1000)); {
 			case r.IntN(20) > 0:
 				_, rev := v.Get(path)
-				err := commit(server.EphemeralSteps(path, nil, store.Missing, session))
+				err := commit(api.EphemeralSteps(path, nil, store.Missing, session))
 				assert.Equal(t, live && rev == store.Missing, err == nil, err)
 				if err == nil {
 					files[session], written = append(files[session], path), written+1
@@ -184,7 +184,7 @@ func TestFilesWhileSessionsEnd(t *testing.T) {
 			case live:
 				l.apply([][]byte{mustDelete(t, ctl.Sessions+"/"+session)})
 				delete(files, session)
-			case commit(server.SessionSteps(v, session, store.Missing, 0, "")) == nil:
+			case commit(api.SessionSteps(v, session, store.Missing, 0, "")) == nil:
 				files[session] = nil
 			default:
 				refused++

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/leases"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/peer/internal/registry"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -123,13 +123,13 @@ func (k *Keeper) sessionExpirer() *expirer {
 func (s liveSessions) isEmpty() bool { return len(s.lives) == 0 }
 
 func (s liveSessions) pace() (pause, most time.Duration) {
-	return checkPause(s.Store), server.Lease(s.Store.View()) / 4
+	return checkPause(s.Store), api.Lease(s.Store.View()) / 4
 }
 
 // checkPause returns the time between two checks of sessions, which is a small part of the session
 // time.
 func checkPause(st *store.Store) time.Duration {
-	return min(max(server.Lease(st.View())/20, 10*time.Millisecond), 100*time.Millisecond)
+	return min(max(api.Lease(st.View())/20, 10*time.Millisecond), 100*time.Millisecond)
 }
 
 // readAll reads all sessions. The times of sessions that were not renewed since the last time stay.
@@ -165,7 +165,7 @@ func hasOwnLease(v store.View, session string) bool {
 // expireLot ends sessions that were not renewed for their lease, and longer if this node stands by.
 // A session that was renewed after all is not deleted, because its file has another revision.
 func (s liveSessions) expireLot(ctx context.Context, at membership.Turn, seen look) (more bool, err error) {
-	history, present := leases.Read(seen.v), int64(server.Lease(seen.v))
+	history, present := leases.Read(seen.v), int64(api.Lease(seen.v))
 	leaseAt := func(rev int64) int64 { return int64(history.At(rev)) }
 	over := s.takeExpired(seen.now, present, at.Delay(present), leaseAt, maxEnding)
 	var due []deletion

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/membership"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -174,7 +174,7 @@ func (s limitedFiles) applyEvents(events []store.Event, now int64) {
 // more.
 func (s limitedFiles) expireLot(ctx context.Context, at membership.Turn, seen look) (more bool, err error) {
 	v, now := seen.v, seen.now
-	grace := at.Delay(int64(server.Lease(v)))
+	grace := at.Delay(int64(api.Lease(v)))
 	var due []deletion
 	looks := 0
 	for f := s.nextDue(now); f != nil && looks < maxEnding; f = s.nextDue(now) {

@@ -10,12 +10,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -132,7 +132,7 @@ func (k *Keeper) encodeGroups(groups [][]deletion) (writes [][]byte, err error) 
 // isRefused reports whether the store refused a write. After other errors it may not have been
 // written at all.
 func isRefused(err error) bool {
-	return err != nil && !errors.Is(err, server.ErrReadonly) && !errors.Is(err, server.ErrOutcomeUnknown)
+	return err != nil && !errors.Is(err, api.ErrReadonly) && !errors.Is(err, api.ErrOutcomeUnknown)
 }
 
 // deleteLinked returns the deletion of an ephemeral file of revision rev, and with it that of its

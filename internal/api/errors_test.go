@@ -1,4 +1,4 @@
-package server
+package api
 
 import (
 	"errors"
@@ -42,8 +42,11 @@ func TestProblemOf(t *testing.T) {
 			&FormatError{Old: []string{"a:1"}, Release: "2"},
 			Problem{other, "some nodes are too old for this: upgrade them to 2: a:1", http.StatusNotImplemented},
 		},
-		{missingArg("path"), Problem{proto.Response_MISSING_ARG, "path", http.StatusBadRequest}},
-		{tryAgain("it stops"), Problem{proto.Response_READONLY, "it stops", http.StatusServiceUnavailable}},
+		{
+			&Problem{proto.Response_MISSING_ARG, "path", http.StatusBadRequest},
+			Problem{proto.Response_MISSING_ARG, "path", http.StatusBadRequest},
+		},
+		{TryAgain("it stops"), Problem{proto.Response_READONLY, "it stops", http.StatusServiceUnavailable}},
 		{durable.ErrNoState, Problem{other, "no quorum", http.StatusServiceUnavailable}},
 		{ErrNoSession, Problem{proto.Response_NOENT, "", http.StatusNotFound}},
 		{

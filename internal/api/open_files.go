@@ -1,4 +1,4 @@
-package server
+package api
 
 // PageFiles returns how many connections the web page may have, if the process may have so many
 // files open.

@@ -1,0 +1,2 @@
+// Package api says what a request means, whether it arrives over TCP or over HTTP.
+package api

@@ -1,0 +1,114 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// This file has what exists only for other programs: the exported names for package api, which they
+// cannot import. Code in this module uses package api itself.
+
+// The errors that a Node returns for proposals and reads, in addition to those of the store.
+var (
+	// ErrReadonly: nothing was proposed or forwarded, so the client can repeat the write at another
+	// node.
+	ErrReadonly = api.ErrReadonly
+	// ErrOutcomeUnknown: the write may have happened, or may still happen.
+	ErrOutcomeUnknown = api.ErrOutcomeUnknown
+	// ErrNoQuorum: no majority confirmed the read in time.
+	ErrNoQuorum = api.ErrNoQuorum
+)
+
+// ErrNoSession is the error for a request that needs a session which does not exist.
+var ErrNoSession = api.ErrNoSession
+
+// Problem is how a response reports an error: with a Code, a Detail, and over HTTP a Status. A
+// *Problem is an error that is reported as it is.
+type Problem = api.Problem
+
+// FormatError says why the cluster cannot use a newer format of mutations yet, which a write needs.
+// Nothing was proposed. The nodes in Old have to be upgraded to Release. If there are none, the
+// nodes in Silent have to answer first.
+type FormatError = api.FormatError
+
+// ProblemOf returns how a response reports an error. If a step of a transaction failed, the detail
+// has its number, counted from 1.
+func ProblemOf(err error) Problem { return api.ProblemOf(err) }
+
+// ErrorCode returns the code and detail by which a response reports an error of the store or of a
+// Node: see ProblemOf.
+func ErrorCode(err error) (code proto.Response_Err, detail string) {
+	p := ProblemOf(err)
+	return p.Code, p.Detail
+}
+
+// IsOldNodes reports whether the detail of a response is that of a FormatError about old nodes.
+func IsOldNodes(detail string) bool { return strings.HasPrefix(detail, api.OldNodes) }
+
+// Lease returns the session time in a view: how long a session lives after its last renewal.
+func Lease(v store.View) time.Duration { return api.Lease(v) }
+
+// LeaseOf returns how long a session lives after its last renewal.
+func LeaseOf(v store.View, session string) time.Duration { return api.LeaseOf(v, session) }
+
+// HoldsLong reports whether some steps give a file to a session whose lease is longer than that of
+// the cluster.
+//
+// Deprecated: The files of all sessions are durable.
+func HoldsLong(v store.View, steps []store.Step) bool {
+	return slices.ContainsFunc(steps, func(s store.Step) bool {
+		return s.Kind == store.Set && strings.HasPrefix(s.Path, ctl.Links+"/") && LeaseOf(v, string(s.Value)) > Lease(v)
+	})
+}
+
+// CheckSession returns an error if a session cannot have that name. It must be the name of a file.
+func CheckSession(name string) error { return api.CheckSession(name) }
+
+// SessionSteps returns the transaction that creates a session, if rev is store.Missing, or renews
+// it. With a lease of 0, the new session has the lease of the cluster.
+func SessionSteps(v store.View, name string, rev int64, lease time.Duration, label string) []store.Step {
+	return api.SessionSteps(v, name, rev, lease, label)
+}
+
+// LimitedSteps returns the steps that write a file with a lifetime.
+func LimitedSteps(path string, value []byte, rev int64, lifetime time.Duration) []store.Step {
+	return api.LimitedSteps(path, value, rev, lifetime)
+}
+
+// EphemeralSteps returns the transaction that sets a file which is deleted with a session. Its
+// first step fails if there is no such session.
+func EphemeralSteps(path string, value []byte, rev int64, session string) []store.Step {
+	return api.EphemeralSteps(path, value, rev, session)
+}
+
+// EphemeralError is WithoutStep for a transaction with EphemeralSteps after so many other steps. It
+// returns ErrNoSession if the session is missing.
+func EphemeralError(err error, before int) error { return api.EphemeralError(err, before) }
+
+// WithoutStep returns the error of a transaction without the number of the failed step.
+func WithoutStep(err error) error { return api.WithoutStep(err) }
+
+// StatusAfterRead returns a node's status. If the node has no read lease, it reads first, so that
+// the status shows whether the node can get one.
+func StatusAfterRead(
+	ctx context.Context,
+	status func(context.Context) (*proto.Status, error),
+	sync func(context.Context) error,
+) (*proto.Status, error) {
+	return api.StatusAfterRead(ctx, status, sync)
+}
+
+// OpenFiles returns how many files and sockets this process may have open, or math.MaxInt32 if no
+// limit is known.
+func OpenFiles() int { return api.OpenFiles() }
+
+// PageFiles returns how many connections the web page may have, if the process may have so many
+// files open.
+func PageFiles(files int) int { return api.PageFiles(files) }

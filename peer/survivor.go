@@ -8,7 +8,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/recoverytext"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
@@ -96,7 +96,7 @@ func (l *loop) setAwaits(members []string) {
 		return
 	}
 	l.cfg.Log.Warn("waiting for a member that may have the only copy of the latest writes",
-		"members", awaits, "what to do", recoverytext.HowToContinue)
+		"members", awaits, "what to do", status.HowToContinue)
 }
 
 // nameOf returns the address of a node, or its id.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozer/internal/recoverytext"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/proto"
 )
 
@@ -218,10 +218,10 @@ func areSilent(silent, members int) string {
 }
 
 // describeRecovery returns sentences about recovery for the page.
-func describeRecovery(status *proto.Status) (sentences []string) {
-	r := status.Recovery
-	lines := append([]string{recoverytext.Awaited("this node", r)}, recoverytext.Lines(r)...)
-	for _, line := range append(lines, recoverytext.OwnJournal("this node", r)) {
+func describeRecovery(st *proto.Status) (sentences []string) {
+	r := st.Recovery
+	lines := append([]string{status.Awaited("this node", r)}, status.Lines(r)...)
+	for _, line := range append(lines, status.OwnJournal("this node", r)) {
 		if line != "" {
 			sentences = append(sentences, strings.ToUpper(line[:1])+line[1:]+".")
 		}
@@ -230,13 +230,13 @@ func describeRecovery(status *proto.Status) (sentences []string) {
 }
 
 // summarizeJournals says in a sentence how many of the members' journals are behind or silent.
-func summarizeJournals(status *proto.Status) string {
-	recovery := recoveryOf(status)
-	late, all := len(recoverytext.Late(recovery)), len(recovery.Journals)
+func summarizeJournals(st *proto.Status) string {
+	recovery := recoveryOf(st)
+	late, all := len(status.Late(recovery)), len(recovery.Journals)
 	switch {
 	case late == 0:
 		return ""
-	case recoverytext.IsLate(recovery.BehindMS):
+	case status.IsLate(recovery.BehindMS):
 		return fmt.Sprintf(" %d of %d journals are behind or silent: a power cut loses the changes since.", late, all)
 	case late == 1:
 		return fmt.Sprintf(" 1 of %d journals is behind or silent.", all)

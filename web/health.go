@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/recoverytext"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/proto"
 )
 
@@ -51,7 +51,7 @@ func readinessChecks(st *proto.Status) []check {
 	if st.Leaving {
 		fail("leaving", "it hands over to others, and ends")
 	}
-	if recovery.Mode == proto.ModeDurable && recoverytext.IsLate(recovery.BehindMS) {
+	if recovery.Mode == proto.ModeDurable && status.IsLate(recovery.BehindMS) {
 		fail("journals", "writes wait until they are on disk at a majority of the members")
 	}
 	if own := recovery.Own; own != nil && own.Problem != "" {

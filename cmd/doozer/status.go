@@ -8,7 +8,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/recoverytext"
+	"github.com/ha/doozer/internal/journaling/status"
 )
 
 var statusVerb = verb{
@@ -90,11 +90,11 @@ func (inv *invocation) printStatus(cl *cluster) {
 		inv.printRoom(q.Dir, q.Bytes, q.MaxBytes)
 	}
 
-	lines := recoverytext.Lines(latest.Recovery)
+	lines := status.Lines(latest.Recovery)
 	for _, n := range cl.nodes {
 		if n.Says != nil {
-			lines = append(lines, recoverytext.Awaited(n.Addr, n.Says.Recovery),
-				recoverytext.OwnJournal(n.Addr, n.Says.Recovery))
+			lines = append(lines, status.Awaited(n.Addr, n.Says.Recovery),
+				status.OwnJournal(n.Addr, n.Says.Recovery))
 		}
 	}
 	for _, line := range lines {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozer/internal/recoverytext"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
@@ -189,4 +189,4 @@ func copiedJournals(now []seedReply) (text string) {
 }
 
 const operatorsDecision = "start the missing nodes with their journals; only if these are lost, decide to continue without them: " +
-	recoverytext.Manual
+	status.Manual

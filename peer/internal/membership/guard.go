@@ -8,8 +8,8 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/internal/recoverytext"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/leases"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -22,7 +22,7 @@ type membersFileError struct{ path string }
 
 func (e *membersFileError) Error() string {
 	if e.path == ctl.Journals {
-		return "the members write " + ctl.Journals + " themselves; how to turn recovery off: " + recoverytext.Manual
+		return "the members write " + ctl.Journals + " themselves; how to turn recovery off: " + status.Manual
 	}
 	return "only the members write " + e.path
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ha/doozer/internal/recoverytext"
+	"github.com/ha/doozer/internal/journaling/status"
 )
 
 // JournalGroup lists the journals of a cluster's members.
@@ -211,7 +211,7 @@ func continueNewest(self string, before, offers []Reply) Action {
 	if len(groups) == 0 {
 		return Action{
 			WaitFor: "a decision: the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " +
-				recoverytext.Manual,
+				status.Manual,
 		}
 	}
 

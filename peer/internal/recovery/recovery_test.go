@@ -7,7 +7,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/recoverytext"
+	"github.com/ha/doozer/internal/journaling/status"
 )
 
 func TestDecide(t *testing.T) {
@@ -130,7 +130,7 @@ func TestDecide(t *testing.T) {
 		{"recovery was off", []Reply{free("A", early), free("B", early)},
 			Action{
 				WaitFor: "a decision: the journals were written before recovery was on, so they do not name the members; begin a new cluster with the newest one: " +
-					recoverytext.Manual,
+					status.Manual,
 			}},
 		{"a survivor has the newest state", []Reply{free("A", state), free("B", state), survivor},
 			Action{

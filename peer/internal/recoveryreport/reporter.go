@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozer/internal/recoverytext"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -99,7 +99,7 @@ func (t *logged) logChanges(log *slog.Logger, s *proto.RecoveryStatus) {
 func (t *logged) logBehind(log *slog.Logger, s *proto.RecoveryStatus) {
 	behind := make(map[string]bool)
 	for _, j := range s.Journals {
-		behind[j.ID] = recoverytext.IsLate(j.BehindMS)
+		behind[j.ID] = status.IsLate(j.BehindMS)
 		switch {
 		case behind[j.ID] && !t.behind[j.ID]:
 			log.Warn("a member's journal is behind or silent", "journal", j.ID, "addr", j.Addr, "rev", j.Rev)

@@ -1,6 +1,6 @@
-// Package recoverytext describes the state of recovery in a few lines, for the web page and "doozer
+// Package status describes the state of recovery in a few lines, for the web page and "doozer
 // status".
-package recoverytext
+package status
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package recoverytext
+package status
 
 import (
 	"testing"

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/childlink"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/journal"
@@ -119,7 +120,7 @@ func (c *child) followNode(m *member) error {
 				m.log.Info("another tool takes over the journal", "dir", m.dir)
 				cancel()
 			}
-			if c.link.Life().Err() != nil && m.state.failure(diskComponent) != "" {
+			if c.link.Life().Err() != nil && m.state.failure(status.Disk) != "" {
 				cancel()
 			}
 		}
@@ -129,7 +130,7 @@ func (c *child) followNode(m *member) error {
 
 // tellDisk tells the node whether the journal can be written.
 func (c *child) tellDisk(s *state) {
-	if why := s.failure(diskComponent); why != "" {
+	if why := s.failure(status.Disk); why != "" {
 		c.link.Tell(childlink.Fails, why)
 	} else {
 		c.link.Tell(childlink.Writes, "")

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
@@ -69,7 +70,7 @@ func (k *compactor) run(ctx context.Context) {
 		switch err := k.compactIfDue(ctx); {
 		case ctx.Err() != nil:
 		case err == nil:
-			k.state.markWorking(snapshotComponent)
+			k.state.markWorking(status.Snapshot)
 		default:
 			k.reportFailure(err)
 			if pause = compactPause; isFull(err) {
@@ -80,7 +81,7 @@ func (k *compactor) run(ctx context.Context) {
 }
 
 func (k *compactor) reportFailure(err error) {
-	k.state.markFailing(snapshotComponent, err)
+	k.state.markFailing(status.Snapshot, err)
 	if isJournalDefect(err) {
 		k.log.Error("the journal cannot be read back", "err", err)
 		wakeReader(k.fresh)
@@ -105,8 +106,8 @@ func (k *compactor) measure(a *journal.Archive) error {
 	low := k.disk.warning(k.saved != nil)
 	switch {
 	case low == nil:
-		k.state.markWorking(spaceComponent)
-	case k.state.markFailing(spaceComponent, low):
+		k.state.markWorking(status.Space)
+	case k.state.markFailing(status.Space, low):
 		k.log.Warn(low.Error())
 	}
 	return nil

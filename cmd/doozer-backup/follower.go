@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 )
@@ -88,7 +89,7 @@ func (f *follower) followStretches(ctx context.Context, after int64) error {
 			}
 			after, pause = 0, 0
 		default:
-			f.state.markFailing(watchComponent, err)
+			f.state.markFailing(status.Watch, err)
 			f.log.Error("cannot follow; trying again", "err", err)
 			after, pause = durable, backoff(retryPause)
 		}
@@ -223,7 +224,7 @@ func (f *follower) setDurable(recs []*journal.Record) {
 // baseFailed reports that a stretch has ended before its snapshot was saved. Its changes cannot be
 // used.
 func (f *follower) baseFailed(err error) {
-	f.state.markFailing(watchComponent, err)
+	f.state.markFailing(status.Watch, err)
 	f.log.Error("cannot begin with a snapshot of the cluster; trying again", "err", err)
 	if err := f.j.Withdraw(); err != nil {
 		f.log.Warn("cannot remove an unfinished snapshot; it does no harm", "err", err)
@@ -332,7 +333,7 @@ func (w *writer) commitRetrying(ctx context.Context) error {
 			err = w.j.Commit()
 		}
 		if err == nil {
-			w.state.markWorking(diskComponent)
+			w.state.markWorking(status.Disk)
 			w.state.countCommit(len(w.recs), bytes, time.Since(begun))
 			if failed {
 				w.log.Info("the disk takes what is written again", "durable", w.j.Rev())
@@ -340,7 +341,7 @@ func (w *writer) commitRetrying(ctx context.Context) error {
 			return nil
 		}
 
-		w.state.markFailing(diskComponent, err)
+		w.state.markFailing(status.Disk, err)
 		if !failed {
 			w.log.Error("cannot write to the disk; trying again", "durable", w.j.Rev(), "err", err)
 		}

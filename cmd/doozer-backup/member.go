@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/childlink"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 )
@@ -42,7 +43,7 @@ const (
 func newMember(f *follower, cfg *runConfig, id string) *member {
 	f.saved = newSavedReport(id)
 	f.every = time.Duration(cfg.every)
-	f.state.update(func(h *health) { h.Journal = id })
+	f.state.update(func(h *status.Journal) { h.Journal = id })
 	f.state.m.addJournal(id, f.state)
 	begun := f.j.Rev()
 	f.who.loadRoot = func() string { return loadRoot(f.dir, begun) }
@@ -134,7 +135,7 @@ func (m *member) reportUnreachable(err error) {
 		err = m.damage
 	}
 
-	m.state.markFailing(watchComponent, err)
+	m.state.markFailing(status.Watch, err)
 	if lasting {
 		m.when = time.Time{}
 		m.log.Warn("cannot follow the node; trying again", "err", err)

@@ -7,6 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/ha/doozer/internal/journaling/status"
 )
 
 // metrics has what /metrics reports, in the format of Prometheus.
@@ -37,10 +39,10 @@ func newMetrics(s *state) *metrics {
 
 	m.registry.MustRegister(m.records, m.bytes, m.gaps, m.snapshots, m.commits,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	for i, g := range gaugesOf(health{}) {
+	for i, g := range gaugesOf(status.Journal{}) {
 		m.addGauge(g.name, g.help, nil, func() float64 { return gaugesOf(s.get(time.Now()))[i].value })
 	}
-	for _, what := range allComponents() {
+	for _, what := range status.Components() {
 		m.addGauge("failing", "1 while that does not work.", prometheus.Labels{"source": string(what)},
 			func() float64 { return s.failingGauge(what) })
 	}
@@ -53,8 +55,8 @@ type gauge struct {
 	value      float64
 }
 
-// gaugesOf returns the metrics that show a health.
-func gaugesOf(h health) []gauge {
+// gaugesOf returns the metrics that show a status.
+func gaugesOf(h status.Journal) []gauge {
 	return []gauge{
 		{"durable_revision", "Up to this revision all is on disk.", float64(h.Durable)},
 		{"cluster_revision", "The cluster's revision, a moment ago.", float64(h.ClusterRev)},
@@ -94,7 +96,8 @@ func metricsHandler(s *state) http.Handler {
 	mux.Handle("GET /metrics", promhttp.HandlerFor(s.m.registry, promhttp.HandlerOpts{}))
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		_ = writeJSON(w, s.get(time.Now())) // the reader is gone
+		now := s.get(time.Now())
+		_ = now.WriteJSON(w) // the reader is gone
 	})
 	return mux
 }

@@ -1,26 +1,20 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/notify"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
 const (
-	statusName  = "status.json"
 	statusEvery = time.Second
 	pollTimeout = 5 * time.Second
 )
@@ -42,12 +36,12 @@ func (f *follower) publishStatus(ctx context.Context) {
 
 	for more := true; more; more = wait.Sleep(ctx, statusEvery) {
 		f.saveStatus()
-		service.reportHealth(f.state.get(time.Now()))
+		service.reportStatus(f.state.get(time.Now()))
 	}
 
 	polling.Wait()
 	service.sendState(notify.Stopping)
-	f.state.update(func(h *health) { h.PID = 0 })
+	f.state.update(func(h *status.Journal) { h.PID = 0 })
 	f.saveStatus()
 }
 
@@ -60,7 +54,7 @@ func (f *follower) pollRev(ctx context.Context) {
 	case err == nil:
 		f.state.setClusterRev(rev, f.c.Addr(), begun)
 	case ctx.Err() == nil:
-		f.state.markFailing(clusterComponent, err)
+		f.state.markFailing(status.Cluster, err)
 	}
 }
 
@@ -74,40 +68,11 @@ func (f *follower) clusterRev(ctx context.Context) (int64, error) {
 	return f.c.Rev(ctx)
 }
 
-// statusBytes is the length of the status file. It is constant, and the file is overwritten in
-// place, so the status can be written while the disk is full.
-const statusBytes = 4096
-
 func (f *follower) saveStatus() {
-	if err := writeStatus(filepath.Join(f.dir, statusName), f.state.get(time.Now())); err != nil {
+	now := f.state.get(time.Now())
+	if err := now.Save(f.dir); err != nil {
 		f.log.Debug("cannot write the status", "err", err)
 	}
-}
-
-// writeStatus overwrites the file in place, and truncates it after the new text.
-func writeStatus(path string, h health) error {
-	var b bytes.Buffer
-	if err := writeJSON(&b, h); err != nil {
-		return err
-	}
-
-	b.Write(bytes.Repeat([]byte(" "), max(0, statusBytes-b.Len())))
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o644)
-	if err != nil {
-		return err
-	}
-
-	_, err = file.Write(b.Bytes())
-	if err == nil {
-		err = file.Truncate(int64(b.Len()))
-	}
-	return errors.Join(err, file.Close())
-}
-
-func writeJSON(w io.Writer, v any) error {
-	e := json.NewEncoder(w)
-	e.SetIndent("", "  ")
-	return e.Encode(v)
 }
 
 // The pace at which the durable revision is written to the store: each is a change there, too.
@@ -136,9 +101,9 @@ func (f *follower) sendReports(ctx context.Context) {
 
 		last = time.Now()
 		if err := f.writeReport(ctx, f.state.report, strconv.AppendInt(nil, rev, 10)); err == nil {
-			f.state.markWorking(reportComponent)
+			f.state.markWorking(status.Report)
 		} else if ctx.Err() == nil {
-			if f.state.markFailing(reportComponent, err) {
+			if f.state.markFailing(status.Report, err) {
 				f.log.Warn("cannot report the durable revision; trying again", "path", f.state.report, "err", err)
 			}
 			f.state.requestReport()
@@ -160,8 +125,8 @@ type serviceManager struct {
 	ready bool // the manager knows that
 }
 
-// reportHealth reports the state of the tool. It is ready as soon as the first snapshot is durable.
-func (m *serviceManager) reportHealth(h health) {
+// reportStatus reports the state of the tool. It is ready as soon as the first snapshot is durable.
+func (m *serviceManager) reportStatus(h status.Journal) {
 	if h.Durable == 0 {
 		m.sendState(notify.Status("the first snapshot of the cluster is on its way"))
 		return

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/journaling/status"
 )
 
 func TestTellsServiceManager(t *testing.T) {
@@ -21,12 +23,12 @@ func TestTellsServiceManager(t *testing.T) {
 	defer l.Close()
 
 	m := &serviceManager{log: slog.New(slog.DiscardHandler)}
-	for _, h := range []health{
+	for _, h := range []status.Journal{
 		{},
 		{Cluster: "c", Durable: 5, ClusterRev: 7},
 		{Cluster: "c", Durable: 8, ClusterRev: 7},
 	} {
-		m.reportHealth(h)
+		m.reportStatus(h)
 	}
 
 	for _, want := range []string{
@@ -56,7 +58,7 @@ func TestStatusWithoutAnswer(t *testing.T) {
 	defer publishing.Wait()
 	defer cancel()
 
-	file := filepath.Join(f.dir, statusName)
+	file := filepath.Join(f.dir, status.FileName)
 	written := func() time.Time {
 		info, err := os.Stat(file)
 		if err != nil {
@@ -73,7 +75,7 @@ func TestStatusWithoutAnswer(t *testing.T) {
 
 	n.work <- func() { <-silent }
 	times := make(map[time.Time]bool)
-	for f.state.get(time.Now()).Errors[clusterComponent] == "" {
+	for f.state.get(time.Now()).Errors[status.Cluster] == "" {
 		times[written()] = true
 		time.Sleep(time.Millisecond)
 	}

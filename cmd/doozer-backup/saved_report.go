@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
@@ -209,11 +210,11 @@ func (f *follower) reportSaved(ctx context.Context) {
 		case err == nil:
 			f.saved.setReported(rev, cluster)
 			f.saved.connected.Store(true)
-			f.state.update(func(h *health) { h.Reported = rev })
-			f.state.markWorking(reportComponent)
+			f.state.update(func(h *status.Journal) { h.Reported = rev })
+			f.state.markWorking(status.Report)
 		case ctx.Err() == nil:
 			f.log.Warn("cannot report what is on disk; trying again", "rev", rev, "err", err)
-			f.state.markFailing(reportComponent, err)
+			f.state.markFailing(status.Report, err)
 			f.saved.retry()
 			wait.Sleep(ctx, reportPause)
 		}

@@ -1,16 +1,15 @@
 package main
 
 import (
-	"fmt"
 	"maps"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/version"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/journal"
 )
 
@@ -22,7 +21,7 @@ type state struct {
 	m *metrics
 
 	mu     sync.Mutex
-	now    health
+	now    status.Journal
 	behind time.Time // since when the durable revision is below what the cluster had; zero: it is not
 	wanted bool      // of the changes since the last report some are the cluster's users'
 }
@@ -30,13 +29,13 @@ type state struct {
 func newState(report string) *state {
 	s := &state{report: report, changed: make(chan struct{}, 1)}
 	s.now.PID, s.now.Version = os.Getpid(), version.Short()
-	s.now.Errors = make(map[component]string)
+	s.now.Errors = make(map[status.Component]string)
 	s.m = newMetrics(s)
 	return s
 }
 
-// update changes the health under the lock.
-func (s *state) update(change func(h *health)) {
+// update changes the status under the lock.
+func (s *state) update(change func(h *status.Journal)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change(&s.now)
@@ -44,29 +43,7 @@ func (s *state) update(change func(h *health)) {
 
 // setCluster sets the cluster that the journal follows, and the journal's last revision.
 func (s *state) setCluster(name, id string, durable int64) {
-	s.update(func(h *health) { h.Cluster, h.ID, h.Durable = name, id, durable })
-}
-
-// health is the content of status.json.
-type health struct {
-	PID     int    `json:"pid"`               // 0: it has ended
-	Version string `json:"version"`           // of this program
-	Journal string `json:"journal,omitempty"` // the id, if a node recovers from this journal
-	// the cluster knows that this journal has this revision
-	Reported     int64                `json:"reported_rev,omitempty"`
-	Cluster      string               `json:"cluster"`
-	ID           string               `json:"cluster_id"`
-	Node         string               `json:"node"`          // the node that is followed
-	Durable      int64                `json:"durable_rev"`   // up to which all is on disk
-	ClusterRev   int64                `json:"cluster_rev"`   // the cluster's latest, a moment ago
-	LagRevs      int64                `json:"lag_revs"`      // by how much Durable is below it
-	LagSeconds   float64              `json:"lag_seconds"`   // for how long it has been
-	Snapshot     int64                `json:"snapshot_rev"`  // the newest snapshot's
-	SnapshotTime time.Time            `json:"snapshot_time"` // when its revision was heard of
-	JournalGaps  int                  `json:"journal_gaps"`  // known from the journal
-	Gaps         int                  `json:"gaps"`          // since the tool was started
-	Errors       map[component]string `json:"errors"`        // of parts that fail now
-	Updated      time.Time            `json:"updated"`       // when all this was so
+	s.update(func(h *status.Journal) { h.Cluster, h.ID, h.Durable = name, id, durable })
 }
 
 // setDurable sets the revision up to which everything is on disk. recs are the latest records; nil
@@ -75,7 +52,7 @@ func (s *state) setDurable(rev int64, recs []*journal.Record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.now.Durable = rev
-	delete(s.now.Errors, watchComponent)
+	delete(s.now.Errors, status.Watch)
 	s.updateLag(time.Now())
 	if s.report == "" {
 		return
@@ -112,7 +89,7 @@ func (s *state) setClusterRev(rev int64, node string, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.now.ClusterRev, s.now.Node = rev, node
-	delete(s.now.Errors, clusterComponent)
+	delete(s.now.Errors, status.Cluster)
 	s.updateLag(at)
 }
 
@@ -142,7 +119,7 @@ func (s *state) addSnapshot(h *journal.Head) {
 
 // setNewestSnapshot sets the newest snapshot.
 func (s *state) setNewestSnapshot(head *journal.Head) {
-	s.update(func(h *health) { h.Snapshot, h.SnapshotTime = head.Rev, time.Unix(0, head.Time).UTC() })
+	s.update(func(h *status.Journal) { h.Snapshot, h.SnapshotTime = head.Rev, time.Unix(0, head.Time).UTC() })
 }
 
 // readArchive sets the newest snapshot and the gaps from a folder's content, which may be nil.
@@ -167,7 +144,7 @@ func (s *state) gapsIn(a *journal.Archive) {
 			gaps++
 		}
 	}
-	s.update(func(h *health) { h.JournalGaps = gaps })
+	s.update(func(h *status.Journal) { h.JournalGaps = gaps })
 }
 
 // addGap reports that changes are missing before the next stretch.
@@ -181,7 +158,7 @@ func (s *state) addGap() {
 }
 
 // get returns the state at a time.
-func (s *state) get(at time.Time) health {
+func (s *state) get(at time.Time) status.Journal {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.now
@@ -193,35 +170,11 @@ func (s *state) get(at time.Time) health {
 	return now
 }
 
-// component is a part of the tool that can fail on its own. A success clears only the error of the
-// same component.
-type component string
-
-const (
-	diskComponent     component = "disk"    // changes from the watch cannot be written
-	clusterComponent  component = "cluster" // it does not tell its revision
-	watchComponent    component = "follow"  // the watch failed, or the snapshot that it begins with
-	snapshotComponent component = "keeper"  // the journal has no new snapshot, or its old files cannot be removed
-	spaceComponent    component = "space"   // the disk is nearly full
-	reportComponent   component = "report"  // the durable revision cannot be written to the store
-)
-
-func allComponents() []component {
-	return []component{
-		diskComponent,
-		clusterComponent,
-		watchComponent,
-		snapshotComponent,
-		spaceComponent,
-		reportComponent,
-	}
-}
-
 // maxErrorText is the maximum length of an error in the status.
 const maxErrorText = 500
 
 // markFailing sets the error of a component. It reports whether the component had none.
-func (s *state) markFailing(what component, err error) (first bool) {
+func (s *state) markFailing(what status.Component, err error) (first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	text := err.Error()
@@ -231,32 +184,23 @@ func (s *state) markFailing(what component, err error) (first bool) {
 }
 
 // markWorking clears the error of a component.
-func (s *state) markWorking(what component) {
+func (s *state) markWorking(what status.Component) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.now.Errors, what)
 }
 
 // failure returns the error of a component, or "" if it works.
-func (s *state) failure(what component) string {
+func (s *state) failure(what status.Component) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.now.Errors[what]
 }
 
 // failingGauge returns 1 if a component fails, and otherwise 0.
-func (s *state) failingGauge(what component) float64 {
+func (s *state) failingGauge(what status.Component) float64 {
 	if s.failure(what) != "" {
 		return 1
 	}
 	return 0
-}
-
-// errorText returns all errors in one line.
-func (h *health) errorText() string {
-	var texts []string
-	for _, what := range slices.Sorted(maps.Keys(h.Errors)) {
-		texts = append(texts, fmt.Sprintf("%s: %s", what, h.Errors[what]))
-	}
-	return strings.Join(texts, "; ")
 }

@@ -8,13 +8,14 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/journal"
 )
 
 // Each error stays until its own part works again, and the status shows all of them.
 func TestComponentErrors(t *testing.T) {
 	s := newState("")
-	for _, what := range allComponents() {
+	for _, what := range status.Components() {
 		s.markFailing(what, errors.New("no "+string(what)))
 		assert.Equal(t, 1.0, s.failingGauge(what))
 	}
@@ -22,23 +23,23 @@ func TestComponentErrors(t *testing.T) {
 	h := s.get(time.Now())
 	assert.Equal(t,
 		"cluster: no cluster; disk: no disk; follow: no follow; keeper: no keeper; report: no report; space: no space",
-		h.errorText())
-	s.markWorking(diskComponent)
-	s.markWorking(reportComponent)
+		h.ErrorText())
+	s.markWorking(status.Disk)
+	s.markWorking(status.Report)
 	s.setClusterRev(5, "node", time.Now())
 	s.setDurable(5, []*journal.Record{})
 	h = s.get(time.Now())
-	assert.Equal(t, "keeper: no keeper; space: no space", h.errorText())
-	assert.Equal(t, 0.0, s.failingGauge(diskComponent))
-	assert.Equal(t, 1.0, s.failingGauge(snapshotComponent))
-	s.markWorking(snapshotComponent)
-	s.markWorking(spaceComponent)
-	assert.Equal(t, "keeper: no keeper; space: no space", h.errorText()) // it is as it was
+	assert.Equal(t, "keeper: no keeper; space: no space", h.ErrorText())
+	assert.Equal(t, 0.0, s.failingGauge(status.Disk))
+	assert.Equal(t, 1.0, s.failingGauge(status.Snapshot))
+	s.markWorking(status.Snapshot)
+	s.markWorking(status.Space)
+	assert.Equal(t, "keeper: no keeper; space: no space", h.ErrorText()) // it is as it was
 	h = s.get(time.Now())
-	assert.Equal(t, "", h.errorText())
-	s.markFailing(diskComponent, errors.New(strings.Repeat("x", 10_000)))
+	assert.Equal(t, "", h.ErrorText())
+	s.markFailing(status.Disk, errors.New(strings.Repeat("x", 10_000)))
 	h = s.get(time.Now())
-	assert.Equal(t, len("disk: ")+maxErrorText, len(h.errorText()))
+	assert.Equal(t, len("disk: ")+maxErrorText, len(h.ErrorText()))
 }
 
 // A report is wanted when users' files changed, not for those of the cluster or reports.

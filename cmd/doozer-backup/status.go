@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -13,12 +12,9 @@ import (
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/journal"
 )
-
-// stale is the age above which a status file belongs to a process that hangs. The tool writes one
-// each second, or every five seconds while the cluster does not answer.
-const stale = 15 * time.Second
 
 func statusVerb() verb {
 	return verb{
@@ -36,14 +32,14 @@ behind the cluster.
 			maxLag := duration(time.Minute)
 			fs.Var(&maxLag, "max-lag", "the longest `time` to be behind the cluster")
 			return func(_ context.Context, e *env, _ []string) error {
-				h, err := readHealth(e.dir)
+				h, err := readStatus(e.dir)
 				if err != nil {
 					return err
 				}
-				if err := e.printHealth(h); err != nil {
+				if err := e.printStatus(h); err != nil {
 					return err
 				}
-				if trouble := h.findTrouble(journal.Locked(e.dir), time.Duration(maxLag), time.Now()); trouble != nil {
+				if trouble := h.FindTrouble(journal.Locked(e.dir), time.Duration(maxLag), time.Now()); trouble != nil {
 					return fmt.Errorf("%w: %w", errUnwell, trouble)
 				}
 				return nil
@@ -52,7 +48,8 @@ behind the cluster.
 	}
 }
 
-func readHealth(dir string) (*health, error) {
+// readStatus returns the status of the journal in a folder, or an error for people.
+func readStatus(dir string) (*status.Journal, error) {
 	if dir == "" {
 		return nil, usageError("which journal? (-d DIR)")
 	}
@@ -60,49 +57,21 @@ func readHealth(dir string) (*health, error) {
 		return nil, fmt.Errorf("%w: %w", errNoFolder, err)
 	}
 
-	path := filepath.Join(dir, statusName)
-	b, err := os.ReadFile(path)
-	if errors.Is(err, os.ErrNotExist) {
+	h, err := status.Read(dir)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
 		return nil, fmt.Errorf("%s: a status is %w: doozer-backup run does not run there, or has just begun",
 			dir, journal.ErrMissing)
+	case errors.Is(err, status.ErrIncomplete):
+		return nil, fmt.Errorf("%w: %s is not written yet: is the disk full?",
+			errUnwell, filepath.Join(dir, status.FileName))
 	}
-	if err != nil {
-		return nil, err
-	}
-
-	h := new(health)
-	if err := json.Unmarshal(b, h); err != nil { // a part of it, or nothing
-		return nil, fmt.Errorf("%w: %s is not written yet: is the disk full?", errUnwell, path)
-	}
-	return h, nil
+	return h, err
 }
 
-// findTrouble returns an error unless everything is fine. held is whether a process has locked the
-// folder. It is also true if that is unknown, as for a user who cannot open the lock.
-func (h *health) findTrouble(held bool, maxLag time.Duration, now time.Time) error {
-	age := now.Sub(h.Updated)
-	switch {
-	case h.PID == 0 && held:
-		return fmt.Errorf("it does not run, or has just begun: it ended at %s", showTime(h.Updated))
-	case h.PID == 0:
-		return fmt.Errorf("it does not run: it ended at %s", showTime(h.Updated))
-	case !held:
-		return fmt.Errorf("it does not run: its last sign of life was at %s", showTime(h.Updated))
-	case age > stale:
-		return fmt.Errorf("it hangs: its last sign of life was at %s", showTime(h.Updated))
-	case len(h.Errors) > 0:
-		return errors.New("failing: " + h.errorText())
-	case h.Durable == 0:
-		return errors.New("nothing is durable yet: the first snapshot is under way")
-	case h.LagSeconds > maxLag.Seconds():
-		return fmt.Errorf("it has been behind for %.0f s", h.LagSeconds)
-	}
-	return nil
-}
-
-func (e *env) printHealth(h *health) error {
+func (e *env) printStatus(h *status.Journal) error {
 	if e.json {
-		return writeJSON(e.out, h)
+		return h.WriteJSON(e.out)
 	}
 	who := cmp.Or(strings.TrimSpace(h.Cluster+" "+h.ID), "not known yet")
 	if h.Node != "" {

@@ -11,78 +11,44 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/journal"
 )
 
-func TestTrouble(t *testing.T) {
-	now := time.Now()
-	for _, c := range []struct {
-		spoil func(h *health)
-		free  bool // the journal is not locked
-		want  string
-	}{
-		{func(h *health) {}, false, ""},
-		{func(h *health) { h.LagSeconds = 60 }, false, ""},
-		{func(h *health) { h.PID = 0 }, true, "it does not run: it ended"},
-		{func(h *health) { h.PID = 0 }, false, "it does not run, or has just begun: it ended"},
-		{func(h *health) {}, true, "it does not run: its last sign"},
-		{func(h *health) { h.Updated = now.Add(-16 * time.Second) }, false, "it hangs"},
-		{
-			func(h *health) { h.Errors = map[component]string{diskComponent: "full", snapshotComponent: "x"} },
-			false,
-			"failing: disk: full; keeper: x",
-		},
-		{func(h *health) { h.Durable = 0 }, false, "nothing is durable yet"},
-		{func(h *health) { h.LagSeconds = 61 }, false, "it has been behind for 61 s"},
-	} {
-		h := &health{PID: 1, Durable: 5, Updated: now.Add(-time.Second)}
-		c.spoil(h)
-		err := h.findTrouble(!c.free, time.Minute, now)
-		if c.want == "" {
-			assert.Equal(t, nil, err)
-		} else {
-			assert.T(t, err != nil && strings.HasPrefix(err.Error(), c.want), err, c.want)
-		}
-	}
-}
-
 // asked is what status says of a folder.
-func asked(t *testing.T, dir string, flags ...string) (status int, out, errs string) {
+func asked(t *testing.T, dir string, flags ...string) (exit int, out, errs string) {
 	t.Helper()
 	var o, e bytes.Buffer
-	status = run(t.Context(), append([]string{"status", "-d", dir}, flags...), nil, &o, &e)
-	return status, o.String(), e.String()
+	exit = run(t.Context(), append([]string{"status", "-d", dir}, flags...), nil, &o, &e)
+	return exit, o.String(), e.String()
 }
 
 // A status is read back as it was written, whatever was there before. A missing or incomplete one
 // is an error.
 func TestStatusFile(t *testing.T) {
 	dir := t.TempDir()
-	path := filepath.Join(dir, statusName)
-	status, _, errs := asked(t, dir)
-	assert.Equal(t, exitMissing, status, errs)
+	path := filepath.Join(dir, status.FileName)
+	exit, _, errs := asked(t, dir)
+	assert.Equal(t, exitMissing, exit, errs)
 	assert.T(t, strings.Contains(errs, "does not run there, or has just begun"), errs)
 	for _, text := range []string{"", " ", `{"pid": 5, "clus`} {
 		assert.Equal(t, nil, os.WriteFile(path, []byte(text), 0o644))
-		status, _, errs = asked(t, dir)
-		assert.Equal(t, exitDamage, status, errs)
+		exit, _, errs = asked(t, dir)
+		assert.Equal(t, exitDamage, exit, errs)
 		assert.T(t, strings.Contains(errs, "is not written yet: is the disk full?"), errs)
 	}
 
 	assert.Equal(t, nil, os.WriteFile(path, bytes.Repeat([]byte("x"), 10_000), 0o644))
 	h := newState("").get(time.Now())
 	h.Cluster, h.Durable = "c", 7
-	assert.Equal(t, nil, writeStatus(path, h))
-	info, err := os.Stat(path)
-	assert.Equal(t, nil, err)
-	assert.Equal(t, int64(statusBytes), info.Size())
-	status, out, errs := asked(t, dir)
-	assert.Equal(t, 0, status, errs)
+	assert.Equal(t, nil, h.Save(dir))
+	exit, out, errs := asked(t, dir)
+	assert.Equal(t, 0, exit, errs)
 	assert.T(t, strings.Contains(out, "cluster    c\n") && strings.Contains(out, "durable    7, as of "), out)
 	h.LagSeconds = 5
-	assert.Equal(t, nil, writeStatus(path, h))
-	status, _, errs = asked(t, dir, "-max-lag", "4s")
-	assert.T(t, status == exitDamage && strings.Contains(errs, "behind for 5 s"), errs)
+	assert.Equal(t, nil, h.Save(dir))
+	exit, _, errs = asked(t, dir, "-max-lag", "4s")
+	assert.T(t, exit == exitDamage && strings.Contains(errs, "behind for 5 s"), errs)
 }
 
 // A status is of a tool that has the folder's lock.
@@ -92,12 +58,12 @@ func TestStatusOfTheDead(t *testing.T) {
 	assert.Equal(t, nil, err)
 	h := newState("").get(time.Now())
 	h.Durable = 7
-	assert.Equal(t, nil, writeStatus(filepath.Join(dir, statusName), h))
-	status, _, errs := asked(t, dir)
-	assert.Equal(t, 0, status, errs)
+	assert.Equal(t, nil, h.Save(dir))
+	exit, _, errs := asked(t, dir)
+	assert.Equal(t, 0, exit, errs)
 	assert.Equal(t, nil, j.Close())
-	status, _, errs = asked(t, dir)
-	assert.T(t, status == exitDamage && strings.Contains(errs, "it does not run"), errs)
+	exit, _, errs = asked(t, dir)
+	assert.T(t, exit == exitDamage && strings.Contains(errs, "it does not run"), errs)
 	assert.T(t, !journal.Locked(dir))
 }
 

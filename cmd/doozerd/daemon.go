@@ -8,6 +8,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/notify"
 	"github.com/ha/doozer/cmd/internal/pastfiles"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer"
 )
@@ -17,7 +18,7 @@ type daemon struct {
 	cfg     *peer.Config
 	room    []any // the limits of the tree, for the log
 	health  *health
-	journal *ownJournal // nil: there is none
+	journal *status.Monitor // nil: there is none
 	page    *pageServer
 	dns     *dnsPart
 	service *serviceManager
@@ -61,9 +62,9 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	}
 	childEnv := childEnvironment(journalHeap)
 	if cfg.Recover != "" {
-		d.journal = &ownJournal{dir: cfg.Recover}
-		go d.journal.follow(life) // nothing waits for its end, because the disk may hang
-		cfg.OwnJournal = d.journal.state
+		d.journal = status.NewMonitor(cfg.Recover)
+		go d.journal.Follow(life) // nothing waits for its end, because the disk may hang
+		cfg.OwnJournal = d.journal.State
 		cfg.OldFiles = pastfiles.NewReader(cfg.Recover, findBackup, childEnv, children)
 	}
 
@@ -94,7 +95,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 
 // nodeWaits shows what the node waits for.
 func (d *daemon) nodeWaits(whom string) {
-	whom = d.journal.explainWait(whom)
+	whom = d.journal.ExplainWait(whom)
 	d.page.waitFor(whom)
 	d.service.sendState(notify.Status("waits for " + whom))
 }

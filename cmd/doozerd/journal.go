@@ -18,6 +18,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/childlink"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
@@ -38,7 +39,7 @@ var children *proc.Children
 type journalWriter struct {
 	listener net.Listener // for peer.Config.Private
 	log      *slog.Logger
-	state    *ownJournal
+	state    *status.Monitor
 
 	node      *childlink.Node // nil: the daemon starts no child
 	args, env []string        // of the child
@@ -66,7 +67,7 @@ func (d *daemon) startJournal(opt *options, env []string) (w *journalWriter, err
 	}
 
 	if w.program, err = findBackup(); err != nil {
-		w.state.setFailure(err.Error())
+		w.state.SetFailure(err.Error())
 		if !journal.InUse(dir) { // else the missing program is not needed
 			w.log.Error("cannot write the journal", "dir", dir, "err", err)
 		}
@@ -105,9 +106,9 @@ func findBackup() (string, error) {
 // hear takes a message of the child.
 func (w *journalWriter) hear(state childlink.State, why string) {
 	if state == childlink.Fails {
-		w.state.setFailure(why)
+		w.state.SetFailure(why)
 	} else {
-		w.state.setFailure("")
+		w.state.SetFailure("")
 	}
 	if state == childlink.Follows { // it will write more of the state from which this node begins
 		w.log.Info("waiting", "for", "its journal: "+why)
@@ -160,7 +161,7 @@ func (w *journalWriter) keepChild() {
 		if time.Since(begun) >= steadyLife {
 			pause = firstPause
 		}
-		w.state.setFailure(fmt.Sprintf("%s has ended: %v", backupProgram, err))
+		w.state.SetFailure(fmt.Sprintf("%s has ended: %v", backupProgram, err))
 		w.log.Error("the program that writes the journal has ended; starting it again",
 			"program", w.program, "err", err, "in", pause)
 		wait.Sleep(w.ending, pause)

@@ -1,10 +1,7 @@
 package main
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/bmizerany/assert"
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,9 +10,9 @@ import (
 )
 
 func TestJournalMetrics(t *testing.T) {
-	dir := t.TempDir()
+	own := &proto.OwnJournal{Rev: 77, Free: 5e9}
 	r := prometheus.NewRegistry()
-	r.MustRegister(journalMetrics(func() *proto.OwnJournal { j := readOwnJournal(dir); return &j })...)
+	r.MustRegister(journalMetrics(func() *proto.OwnJournal { return own })...)
 	values := func() map[string]float64 {
 		families, err := r.Gather()
 		assert.Equal(t, nil, err)
@@ -26,20 +23,11 @@ func TestJournalMetrics(t *testing.T) {
 		return all
 	}
 
-	none := values()
-	assert.Equal(t, 0.0, none["doozerd_own_journal_working"])
-	assert.T(t, none["doozerd_own_journal_free_bytes"] > 0)
-	write := func(errors string, at time.Time) {
-		text := `{"durable_rev": 77, "errors": ` + errors + `, "updated": "` + at.Format(time.RFC3339Nano) + `"}`
-		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "status.json"), []byte(text), 0o600))
-	}
-
-	write("{}", time.Now().Add(time.Hour)) // a slow machine does not make it old
-	good := values()
-	assert.Equal(t, 1.0, good["doozerd_own_journal_working"])
-	assert.Equal(t, 77.0, good["doozerd_own_journal_revision"])
-	write(`{"disk": "full"}`, time.Now().Add(time.Hour))
-	assert.Equal(t, 0.0, values()["doozerd_own_journal_working"])
-	write("{}", time.Now().Add(-time.Minute))
+	assert.Equal(t, map[string]float64{
+		"doozerd_own_journal_working":    1,
+		"doozerd_own_journal_revision":   77,
+		"doozerd_own_journal_free_bytes": 5e9,
+	}, values())
+	own.Problem = "full"
 	assert.Equal(t, 0.0, values()["doozerd_own_journal_working"])
 }

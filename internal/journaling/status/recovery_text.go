@@ -1,5 +1,3 @@
-// Package status describes the state of recovery in a few lines, for the web page and "doozer
-// status".
 package status
 
 import (
@@ -13,9 +11,11 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// MaxBehind is how old a change may be that a journal lacks. A journal reports an idle cluster
+// This file describes the state of recovery in a few lines, for the web page and "doozer status".
+
+// maxBehind is how old a change may be that a journal lacks. A journal reports an idle cluster
 // every ten seconds.
-const MaxBehind = time.Minute
+const maxBehind = time.Minute
 
 // Manual is the address of the page about backup and recovery, for messages.
 const Manual = "https://github.com/ha/doozer/blob/main/doc/backup.md"
@@ -120,7 +120,7 @@ func Late(s *proto.RecoveryStatus) (late []proto.JournalStatus) {
 }
 
 // IsLate reports whether a change of this age, in milliseconds, should be on disk.
-func IsLate(behindMS int64) bool { return behindMS > MaxBehind.Milliseconds() }
+func IsLate(behindMS int64) bool { return behindMS > maxBehind.Milliseconds() }
 
 func lastLine(r *proto.Recovered) string {
 	state := fmt.Sprintf("revision %d", r.Rev)

@@ -1,0 +1,158 @@
+// Package status says how a journal is doing. It has the status file that the writer keeps
+// (journal.go), the node's view of that file (monitor.go), and the rule for a late journal with the
+// sentences about recovery (recovery_text.go).
+//
+// Nodes, the web page and the command line import it. It builds on every system, and depends on
+// neither the writer nor the journal's other files.
+package status
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// FileName is the name of the status file in the folder of a journal.
+const FileName = "status.json"
+
+// fileBytes is the length of the status file. It is constant, and the file is overwritten in place,
+// so the status can be written while the disk is full.
+const fileBytes = 4096
+
+// The writer saves its status each second. From these ages on, a status means that it hangs.
+const (
+	staleForNode = 10 * time.Second // see Monitor
+	staleForVerb = 15 * time.Second // see Journal.FindTrouble
+)
+
+// ErrIncomplete is returned by Read if the status file is empty, or has only a part of a status.
+var ErrIncomplete = errors.New("the status is incomplete")
+
+// Journal is the content of status.json: the state of a journal, as its writer reports it.
+type Journal struct {
+	PID     int    `json:"pid"`               // 0: it has ended
+	Version string `json:"version"`           // of the writer
+	Journal string `json:"journal,omitempty"` // the id, if a node recovers from this journal
+	// the cluster knows that this journal has this revision
+	Reported     int64                `json:"reported_rev,omitempty"`
+	Cluster      string               `json:"cluster"`
+	ID           string               `json:"cluster_id"`
+	Node         string               `json:"node"`          // the node that is followed
+	Durable      int64                `json:"durable_rev"`   // up to which all is on disk
+	ClusterRev   int64                `json:"cluster_rev"`   // the cluster's latest, a moment ago
+	LagRevs      int64                `json:"lag_revs"`      // by how much Durable is below it
+	LagSeconds   float64              `json:"lag_seconds"`   // for how long it has been
+	Snapshot     int64                `json:"snapshot_rev"`  // the newest snapshot's
+	SnapshotTime time.Time            `json:"snapshot_time"` // when its revision was heard of
+	JournalGaps  int                  `json:"journal_gaps"`  // known from the journal
+	Gaps         int                  `json:"gaps"`          // since the writer was started
+	Errors       map[Component]string `json:"errors"`        // of parts that fail now
+	Updated      time.Time            `json:"updated"`       // when all this was so
+}
+
+// Component is a part of the writer that can fail on its own. A success clears only the error of the
+// same component.
+type Component string
+
+// The components. Their values are keys in the status file, and labels of a metric.
+const (
+	Disk     Component = "disk"    // changes from the watch cannot be written
+	Cluster  Component = "cluster" // the cluster does not say its revision
+	Watch    Component = "follow"  // the watch failed, or the snapshot that it begins with
+	Snapshot Component = "keeper"  // the journal has no new snapshot, or its old files cannot be removed
+	Space    Component = "space"   // the disk is nearly full
+	Report   Component = "report"  // the durable revision cannot be written to the store
+)
+
+// Components returns all components.
+func Components() []Component { return []Component{Disk, Cluster, Watch, Snapshot, Space, Report} }
+
+// Read returns the status in the folder of a journal. Its error is ErrIncomplete, or that of the
+// file system.
+func Read(dir string) (*Journal, error) {
+	text, err := os.ReadFile(filepath.Join(dir, FileName))
+	if err != nil {
+		return nil, err
+	}
+
+	j := new(Journal)
+	if err := json.Unmarshal(text, j); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrIncomplete, err)
+	}
+	return j, nil
+}
+
+// Save overwrites the status file in a folder in place, and truncates it after the new text.
+func (j *Journal) Save(dir string) error {
+	var b bytes.Buffer
+	if err := j.WriteJSON(&b); err != nil {
+		return err
+	}
+
+	b.Write(bytes.Repeat([]byte(" "), max(0, fileBytes-b.Len())))
+	file, err := os.OpenFile(filepath.Join(dir, FileName), os.O_WRONLY|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+
+	_, err = file.Write(b.Bytes())
+	if err == nil {
+		err = file.Truncate(int64(b.Len()))
+	}
+	return errors.Join(err, file.Close())
+}
+
+// WriteJSON writes the status as indented JSON.
+func (j *Journal) WriteJSON(w io.Writer) error {
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	return e.Encode(j)
+}
+
+// FindTrouble returns an error unless everything is fine. held is whether a process has locked the
+// folder. It is also true if that is unknown, as for a user who cannot open the lock.
+func (j *Journal) FindTrouble(held bool, maxLag time.Duration, now time.Time) error {
+	age := now.Sub(j.Updated)
+	switch {
+	case j.PID == 0 && held:
+		return fmt.Errorf("it does not run, or has just begun: it ended at %s", formatTime(j.Updated))
+	case j.PID == 0:
+		return fmt.Errorf("it does not run: it ended at %s", formatTime(j.Updated))
+	case !held:
+		return fmt.Errorf("it does not run: its last sign of life was at %s", formatTime(j.Updated))
+	case age > staleForVerb:
+		return fmt.Errorf("it hangs: its last sign of life was at %s", formatTime(j.Updated))
+	case len(j.Errors) > 0:
+		return errors.New("failing: " + j.ErrorText())
+	case j.Durable == 0:
+		return errors.New("nothing is durable yet: the first snapshot is under way")
+	case j.LagSeconds > maxLag.Seconds():
+		return fmt.Errorf("it has been behind for %.0f s", j.LagSeconds)
+	}
+	return nil
+}
+
+// ErrorText returns all errors in one line.
+func (j *Journal) ErrorText() string {
+	var texts []string
+	for _, what := range slices.Sorted(maps.Keys(j.Errors)) {
+		texts = append(texts, fmt.Sprintf("%s: %s", what, j.Errors[what]))
+	}
+	return strings.Join(texts, "; ")
+}
+
+// formatTime formats a time for people, and returns "an unknown time" for the zero time.
+func formatTime(t time.Time) string {
+	if t.IsZero() {
+		return "an unknown time"
+	}
+	return t.UTC().Format(time.RFC3339)
+}

@@ -1,0 +1,93 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/proto"
+)
+
+// Monitor knows the state of the journal next to a node, whichever program writes it. Only Follow
+// reads the disk, so a node stays alive when the disk of its journal hangs. All goroutines can use
+// it.
+type Monitor struct {
+	dir     string
+	latest  atomic.Pointer[reading]
+	failure atomic.Value // a string: why the program that this one has started does not write the journal; "": it does
+}
+
+// reading is the state of a journal at a time.
+type reading struct {
+	at    time.Time
+	state proto.OwnJournal
+}
+
+// NewMonitor returns a Monitor for the journal in a folder. The caller runs Follow.
+func NewMonitor(dir string) *Monitor { return &Monitor{dir: dir} }
+
+// SetFailure notes why the journal is not written, or "".
+func (m *Monitor) SetFailure(why string) { m.failure.Store(why) }
+
+func (m *Monitor) reason() string {
+	why, _ := m.failure.Load().(string)
+	return why
+}
+
+// ExplainWait adds why the journal is not written to what a node waits for. m is nil for a node
+// without a journal.
+func (m *Monitor) ExplainWait(whom string) string {
+	if m == nil || m.reason() == "" {
+		return whom
+	}
+	return whom + "; the journal of this node fails: " + m.reason()
+}
+
+// Follow reads the state each second until ctx ends. It can hang longer than that.
+func (m *Monitor) Follow(ctx context.Context) {
+	for more := true; more; more = wait.Sleep(ctx, time.Second) {
+		m.latest.Store(&reading{time.Now(), readOwnJournal(m.dir)})
+	}
+}
+
+// State returns the latest state at once. If Follow has hung for staleForNode, the problem is that
+// the disk does not answer.
+func (m *Monitor) State() *proto.OwnJournal {
+	last := m.latest.Load()
+	if last == nil {
+		return &proto.OwnJournal{Problem: "its state is not known yet"}
+	}
+	s := last.state
+	if time.Since(last.at) >= staleForNode {
+		s.Problem = "its disk does not answer"
+	} else if s.Problem != "" { // the program may be unable to write the reason to the disk
+		s.Problem = cmp.Or(m.reason(), s.Problem)
+	}
+	return &s
+}
+
+// readOwnJournal reads the state of the journal in a folder.
+func readOwnJournal(dir string) proto.OwnJournal {
+	s, err := Read(dir)
+	if err != nil {
+		s = new(Journal)
+	}
+
+	j := proto.OwnJournal{Rev: s.Durable, BehindMS: int64(s.LagSeconds * 1000), Version: s.Version}
+	switch {
+	case len(s.Errors) > 0:
+		j.Problem = strings.Join(slices.Sorted(maps.Values(s.Errors)), "; ")
+	case s.Updated.IsZero():
+		j.Problem = "it has not begun"
+	case time.Since(s.Updated) >= staleForNode:
+		j.Problem = "the last sign of its program was at " + s.Updated.UTC().Format(time.DateTime) + " UTC"
+	}
+
+	j.Free = freeBytes(dir)
+	return j
+}

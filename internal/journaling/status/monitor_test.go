@@ -1,0 +1,68 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+	"golang.org/x/sys/unix"
+
+	"github.com/ha/doozer/proto"
+)
+
+// The state of a journal is there at once, although its disk hangs: nobody writes to this pipe.
+func TestJournalDiskHangs(t *testing.T) {
+	j := &Monitor{dir: t.TempDir()}
+	assert.Equal(t, nil, unix.Mkfifo(filepath.Join(j.dir, "status.json"), 0o600))
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan struct{})
+	go func() { j.Follow(ctx); close(ended) }()
+	assert.Equal(t, "its state is not known yet", j.State().Problem)
+
+	j.latest.Store(&reading{time.Now().Add(-time.Minute), proto.OwnJournal{Rev: 7}})
+	assert.Equal(t, &proto.OwnJournal{Rev: 7, Problem: "its disk does not answer"}, j.State())
+
+	stop()
+	w, err := unix.Open(filepath.Join(j.dir, "status.json"), unix.O_WRONLY, 0) // lets the reader go on
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, unix.Close(w))
+	<-ended
+	assert.Equal(t, "it has not begun", j.State().Problem)
+	assert.Equal(t, "x", j.ExplainWait("x"))
+	j.SetFailure("permission denied")
+	assert.Equal(t, "permission denied", j.State().Problem)
+	assert.Equal(t, "x; the journal of this node fails: permission denied", j.ExplainWait("x"))
+	j.latest.Store(&reading{at: time.Now()}) // a program that runs by itself writes it
+	assert.Equal(t, "", j.State().Problem)
+}
+
+// A journal works while its status is recent and has no errors.
+func TestReadOwnJournal(t *testing.T) {
+	dir := t.TempDir()
+	none := readOwnJournal(dir)
+	assert.Equal(t, "it has not begun", none.Problem)
+	assert.Tf(t, none.Free > 0, "%d bytes are free, want some", none.Free)
+
+	soon := time.Now().Add(time.Hour) // a slow machine does not make it old
+	old := time.Now().Add(-time.Minute).UTC()
+	for _, c := range []struct {
+		errors  string
+		updated time.Time
+		problem string
+	}{
+		{"{}", soon, ""},
+		{`{"disk": "full"}`, soon, "full"},
+		{"{}", old, "the last sign of its program was at " + old.Format(time.DateTime) + " UTC"},
+	} {
+		text := fmt.Sprintf(`{"durable_rev": 77, "errors": %s, "updated": %q}`,
+			c.errors, c.updated.Format(time.RFC3339Nano))
+		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, FileName), []byte(text), 0o600))
+		own := readOwnJournal(dir)
+		assert.Equal(t, c.problem, own.Problem)
+		assert.Equal(t, int64(77), own.Rev)
+	}
+}

@@ -240,7 +240,7 @@ func (cm *connManager) monitor(cn *conn) (next *conn) {
 		tick = time.Tick(max(cm.cfg.Keepalive/perPeriod, 1))
 	}
 
-	h := health{conns: cm, conn: cn}
+	h := connHealth{conns: cm, conn: cn}
 	var found chan *conn // the result of the move that is being made
 	for {
 		select {

@@ -167,7 +167,7 @@ func (n *node) checkLostRevs(mutation []byte) error {
 // on, those about nodes and journals pass: a member that ends and keeps its slot waits for the
 // journals after it has refused the writes of clients.
 func (n *node) refuseBeforeEnd(mutation []byte) error {
-	if n.life.reached(phaseRefusing) && !(recovery.IsOn(n.st.View()) && isReport(mutation)) {
+	if n.life.reached(phaseRefusing) && !(recovery.IsOn(n.st.View()) && changesOnlyReports(mutation)) {
 		return api.ErrReadonly
 	}
 	return nil
@@ -181,8 +181,9 @@ func guardWrite(p *server.Proposal) (err error) {
 	return err
 }
 
-// isReport reports whether a mutation changes only what nodes and journals say about themselves.
-func isReport(mutation []byte) bool {
+// changesOnlyReports reports whether a mutation changes only what nodes and journals say about
+// themselves.
+func changesOnlyReports(mutation []byte) bool {
 	steps, err := store.DecodeSteps(mutation)
 	return err == nil && len(steps) > 0 && !slices.ContainsFunc(steps, func(s store.Step) bool {
 		return !strings.HasPrefix(s.Path, ctl.Saved+"/") && !strings.HasPrefix(s.Path, ctl.Nodes+"/")

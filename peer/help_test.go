@@ -51,7 +51,7 @@ func (l *logs) count(part string) int {
 
 // running is a node inside of the test.
 type running struct {
-	*daemon
+	*instance
 	Started
 	logs *logs
 	stop context.CancelFunc
@@ -76,9 +76,9 @@ func start(t *testing.T, cfg Config, prepare ...func(*node)) *running {
 	assert.Equal(t, nil, err)
 	p, err := openPort(ctx, &cfg)
 	assert.Equal(t, nil, err)
-	d, err := openDaemon(ctx, cfg, p, cfg.bootstrap())
+	d, err := openInstance(ctx, cfg, p, cfg.bootstrap())
 	assert.Equal(t, nil, err)
-	r.daemon = d
+	r.instance = d
 	for _, change := range prepare {
 		change(d.node)
 	}

@@ -33,8 +33,8 @@ func TestLargeWritesThroughFollower(t *testing.T) {
 		ps = append(ps, server.Proposal{Mutation: mutation, To: ws[i]})
 	}
 
-	b.daemon.node.Propose(ps)
-	b.daemon.node.Hurry()
+	b.instance.node.Propose(ps)
+	b.instance.node.Hurry()
 	for _, w := range ws {
 		_, err := w.await(t.Context())
 		assert.T(t, err == nil || errors.Is(err, server.ErrOutcomeUnknown), err) // a busy machine may answer too late

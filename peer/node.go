@@ -50,10 +50,11 @@ type node struct {
 	serving      atomic.Bool          // clients are served: see isServing
 	isAlone      atomic.Bool          // no other member has a link to this node
 	granting     atomic.Bool          // new ephemeral files may be created: see awaitGrants
-	grants       parkedWrites
-	numbered     parkedWrites // that need a higher format: see awaitFormat
 	lost         recovery.Lost
 	users        rights.Users
+
+	parkedForLocks  parkedWrites // until the cluster grants locks: see awaitGrants
+	parkedForFormat parkedWrites // until the tree has a higher format: see awaitFormat
 }
 
 // newMachine returns the consensus of a node.
@@ -70,7 +71,7 @@ func newMachine(cfg *Config, self consensus.ID, start consensus.State) (*consens
 	}, start)
 }
 
-// newNode makes a node and its loop, which begin with a tree. No part works before daemon.serve
+// newNode makes a node and its loop, which begin with a tree. No part works before instance.serve
 // starts its goroutine.
 func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *snapshot.State) (*node, *loop, error) {
 	machine, err := newMachine(cfg, me.ID, start.Consensus)

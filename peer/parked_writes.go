@@ -76,12 +76,12 @@ func (n *node) awaitFormat(p *server.Proposal) error {
 		return nil
 	}
 
-	first, ok := n.numbered.park(*p)
+	first, ok := n.parkedForFormat.park(*p)
 	if !ok {
 		return api.ErrReadonly
 	}
 	if first && !n.life.spawn(func() { n.raiseFormat(format) }) {
-		refuse(n.numbered.end())
+		refuse(n.parkedForFormat.end())
 	}
 	return errParked
 }
@@ -123,7 +123,7 @@ func formatOfFile(path string, value []byte) int {
 // cannot, it completes those that need this format, with the reason.
 func (n *node) raiseFormat(format int) {
 	err := n.members.RaiseFormat(n.life.serving, format)
-	ps := n.numbered.takeAll()
+	ps := n.parkedForFormat.takeAll()
 	if n.life.serving.Err() != nil {
 		refuse(ps)
 		return
@@ -197,7 +197,7 @@ func (n *node) awaitGrants(p *server.Proposal) error {
 		return nil
 	}
 
-	switch _, ok := n.grants.park(*p); {
+	switch _, ok := n.parkedForLocks.park(*p); {
 	case ok:
 		return errParked
 	case n.granting.Load(): // since a moment ago
@@ -234,11 +234,11 @@ func (n *node) releaseGrants(context.Context) {
 	ctx := n.life.serving
 	n.awaitTree(ctx, ctl.Recovery+"/*", func() bool { return recovery.MayGrant(n.st.View()) })
 	if ctx.Err() != nil {
-		refuse(n.grants.end())
+		refuse(n.parkedForLocks.end())
 		return
 	}
 	n.granting.Store(true)
-	if ps := n.grants.end(); len(ps) > 0 {
+	if ps := n.parkedForLocks.end(); len(ps) > 0 {
 		n.passGates(gateLocks, ps)
 		n.Hurry()
 	}

@@ -51,7 +51,7 @@ func Run(ctx context.Context, cfg Config) error {
 		began := time.Now()
 		source := cfg.bootstrap()
 		source.Claim, source.Memory = claim, memory
-		d, err := openDaemon(ctx, cfg, port, source)
+		in, err := openInstance(ctx, cfg, port, source)
 		if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 			return nil
 		}
@@ -59,10 +59,10 @@ func Run(ctx context.Context, cfg Config) error {
 			return err
 		}
 
-		if err = d.serve(ctx); !errors.Is(err, errGivenUp) {
+		if err = in.serve(ctx); !errors.Is(err, errGivenUp) {
 			return err
 		}
-		memory = d.node.memory()
+		memory = in.node.memory()
 		cfg.Log.Warn("looking for the cluster again", "why", err)
 		pause = nextPause(pause, time.Since(began))
 		if !wait.Sleep(ctx, pause) {
@@ -86,8 +86,9 @@ const (
 	maxPause  = 2 * time.Second
 )
 
-// daemon is a node with its server and its listener.
-type daemon struct {
+// instance is a node with its server and its listener. Run opens another one each time a node has
+// given up its tree.
+type instance struct {
 	node     *node
 	loop     *loop
 	server   *server.Server
@@ -101,11 +102,13 @@ type daemon struct {
 	ending     bool // it may not be called any more
 }
 
-// openDaemon returns a daemon that has its tree, from source. Its goroutines do not run yet. cfg
-// has its defaults. After an error the port is closed.
-func openDaemon(ctx context.Context, cfg Config, port net.Listener, source *bootstrap.Config) (d *daemon, err error) {
-	d = &daemon{port: leasePort(ctx, port)}
-	l := net.Listener(d.port)
+// openInstance returns an instance that has its tree, from source. Its goroutines do not run yet.
+// cfg has its defaults. After an error the port is closed.
+func openInstance(
+	ctx context.Context, cfg Config, port net.Listener, source *bootstrap.Config,
+) (in *instance, err error) {
+	in = &instance{port: leasePort(ctx, port)}
+	l := net.Listener(in.port)
 	defer func() {
 		if err != nil {
 			l.Close()
@@ -120,9 +123,9 @@ func openDaemon(ctx context.Context, cfg Config, port net.Listener, source *boot
 		l = proto.NewHandoffListener(l)
 	}
 
-	d.listener = l
+	in.listener = l
 	me := cfg.newIdentity(dialableAddr(&cfg, l.Addr()))
-	if d.start, err = bootstrap.FindTree(ctx, source, me, l); err != nil {
+	if in.start, err = bootstrap.FindTree(ctx, source, me, l); err != nil {
 		return nil, err
 	}
 
@@ -130,12 +133,12 @@ func openDaemon(ctx context.Context, cfg Config, port net.Listener, source *boot
 	if err = cfg.checkCertificate(me.Addr); err != nil { // the address may have become known only now
 		return nil, err
 	}
-	if d.node, d.loop, err = newNode(ctx, &cfg, me, d.start); err != nil {
+	if in.node, in.loop, err = newNode(ctx, &cfg, me, in.start); err != nil {
 		return nil, err
 	}
 
-	n := d.node
-	d.past = past.New(n.st, cfg.OldFiles)
+	n := in.node
+	in.past = past.New(n.st, cfg.OldFiles)
 	srv := server.Config{
 		Node:    n,
 		Store:   n.st,
@@ -153,13 +156,13 @@ func openDaemon(ctx context.Context, cfg Config, port net.Listener, source *boot
 		Durable: n.durable,
 		Saved:   n.noteSaved,
 		Feed:    &n.feed,
-		Past:    d.past,
+		Past:    in.past,
 	}
 
 	cfg.limitConns(&srv)
-	d.server, err = server.New(srv)
-	started.Store(d.server)
-	return d, err
+	in.server, err = server.New(srv)
+	started.Store(in.server)
+	return in, err
 }
 
 // dialableAddr returns the address at which others reach a node: the advertised one, or the
@@ -175,22 +178,22 @@ func dialableAddr(cfg *Config, got net.Addr) string {
 }
 
 // serve runs all parts of a node until ctx ends, or the listener fails.
-func (d *daemon) serve(ctx context.Context) error {
-	n := d.node
+func (in *instance) serve(ctx context.Context) error {
+	n := in.node
 	var parts sync.WaitGroup
 	if n.isFounding() || !n.isServing() {
 		parts.Go(func() {
 			// The members agree on a first change without a client, once a majority is present.
 			agreed := func() bool { return !n.isFounding() }
 			if n.awaitTree(n.life.ctx, "/**", agreed) && n.awaitServing(n.life.ctx, n.cfg.Waiting) {
-				d.announceReady()
+				in.announceReady()
 			}
 		})
 	} else {
-		d.announceReady()
+		in.announceReady()
 	}
 
-	parts.Go(func() { d.loop.run(n.life.ctx) })
+	parts.Go(func() { in.loop.run(n.life.ctx) })
 	parts.Go(func() { n.members.Run(n.life.ctx, n.life.serving) })
 	keeper := &sessions.Keeper{Node: n, Store: n.st, Log: n.cfg.Log, Now: n.now}
 	for _, upkeep := range []func(context.Context){n.members.RemoveDeadNodes, n.members.LogSlowMembers,
@@ -204,10 +207,10 @@ func (d *daemon) serve(ctx context.Context) error {
 		parts.Go(p.Run)
 	}
 	served := make(chan error, 1)
-	parts.Go(func() { served <- d.server.Serve(d.listener) })
+	parts.Go(func() { served <- in.server.Serve(in.listener) })
 	if private, ok := n.cfg.Private.(*proto.HandoffListener); ok {
 		parts.Go(func() {
-			if err := d.server.ServePrivate(private.Until(n.life.ctx)); !errors.Is(err, server.ErrServerClosed) {
+			if err := in.server.ServePrivate(private.Until(n.life.ctx)); !errors.Is(err, server.ErrServerClosed) {
 				n.cfg.Log.Error("the private socket failed", "err", err)
 			}
 		})
@@ -217,56 +220,56 @@ func (d *daemon) serve(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		n.life.startLeaving()
-		n.members.Leave(n.life.ctx, d.moveClients) // hands over the slot, and then the clients
+		n.members.Leave(n.life.ctx, in.moveClients) // hands over the slot, and then the clients
 	case err = <-served:
 	case err = <-n.life.failed:
-		d.prepareNext(err)
+		in.prepareNext(err)
 	}
-	d.shutdown()
+	in.shutdown()
 	parts.Wait()
 	return err
 }
 
 // prepareNext leaves the port open for the next node if this one gives up its cluster.
-func (d *daemon) prepareNext(why error) {
+func (in *instance) prepareNext(why error) {
 	if !errors.Is(why, errGivenUp) {
 		return
 	}
-	d.port.keepOpen()
-	d.announcing.Lock()
-	defer d.announcing.Unlock()
-	d.ending = true
-	if d.announced && d.node.cfg.GivesUp != nil {
-		d.node.cfg.GivesUp(why)
+	in.port.keepOpen()
+	in.announcing.Lock()
+	defer in.announcing.Unlock()
+	in.ending = true
+	if in.announced && in.node.cfg.GivesUp != nil {
+		in.node.cfg.GivesUp(why)
 	}
 }
 
 // announceReady reports that the node serves.
-func (d *daemon) announceReady() {
-	d.announcing.Lock()
-	defer d.announcing.Unlock()
-	if d.ending {
+func (in *instance) announceReady() {
+	in.announcing.Lock()
+	defer in.announcing.Unlock()
+	if in.ending {
 		return
 	}
 
-	d.announced = true
-	n := d.node
+	in.announced = true
+	n := in.node
 	if n.cfg.Ready != nil {
 		n.cfg.Ready(Started{
 			ID:      n.me.ID,
 			Cluster: n.me.Cluster,
 			Addr:    n.me.Addr,
 			Store:   n.st,
-			Local:   &Local{n, d.server},
-			Past:    d.past,
+			Local:   &Local{n, in.server},
+			Past:    in.past,
 			Counts:  &n.counts,
-			Bulk:    d.server.Bulk(),
+			Bulk:    in.server.Bulk(),
 			Joined:  n.members.Joined(),
 		})
 	}
 
-	if d.start.From != "" {
-		n.cfg.Log.Info("attached", "to", d.start.From, "rev", d.start.Consensus.Applied)
+	if in.start.From != "" {
+		n.cfg.Log.Info("attached", "to", in.start.From, "rev", in.start.Consensus.Applied)
 	}
 	if n.cfg.usesSeeds() {
 		n.members.WarnFewSlots(n.cfg.Members)
@@ -280,25 +283,25 @@ const moveTime = 500 * time.Millisecond
 // moveClients waits until clients have moved to other nodes. Clients of this release do so when the
 // node is no longer registered. Others do when it refuses a write, which they may repeat. No client
 // loses an answer.
-func (d *daemon) moveClients(ctx context.Context) {
+func (in *instance) moveClients(ctx context.Context) {
 	for range 2 {
 		moving, cancel := context.WithTimeout(ctx, moveTime)
-		err := d.server.Retire(moving)
+		err := in.server.Retire(moving)
 		cancel()
 		if err == nil {
 			return
 		}
-		d.node.life.advance(phaseRefusing)
+		in.node.life.advance(phaseRefusing)
 	}
 }
 
 // shutdown closes the connections of clients, and then ends everything else.
-func (d *daemon) shutdown() {
+func (in *instance) shutdown() {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
-	_ = d.server.Shutdown(ctx) // requests that are late end with their connections
-	d.node.life.close()
-	for _, p := range d.node.pollers {
+	_ = in.server.Shutdown(ctx) // requests that are late end with their connections
+	in.node.life.close()
+	for _, p := range in.node.pollers {
 		p.Close()
 	}
 }

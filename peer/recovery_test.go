@@ -420,7 +420,7 @@ func TestParkedGrants(t *testing.T) {
 	set(ctl.Saved+"/J1", string(recovery.FormatSaved(1<<60, id)))
 	assert.T(t, !recovery.MayGrant(r.Store.View()) && recovery.MayGrant(v))
 	r.node.granting.Store(false)
-	held := &r.node.grants
+	held := &r.node.parkedForLocks
 	held.mu.Lock()
 	held.ended = false
 	held.mu.Unlock()

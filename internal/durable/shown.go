@@ -10,11 +10,11 @@ import (
 )
 
 // In the durable mode, clients see only what is durable. Otherwise they see everything that is
-// applied. Reports are an exception, and always shown: see isReport.
+// applied. Status files are always shown: see isStatusPath.
 
 // SeesAll reports whether clients see each change of files that match path, a path or a glob, as
 // soon as it is applied.
-func (t *Tracker) SeesAll(path string) bool { return !t.ByDefault() || isReport(path) }
+func (t *Tracker) SeesAll(path string) bool { return !t.ByDefault() || isStatusPath(path) }
 
 // IsShown reports whether clients may see a change of a file at a revision, or the state of the
 // file then.
@@ -70,7 +70,7 @@ func (t *Tracker) NeededFor(v store.View, path string) int64 {
 
 	finds := isIn(path)
 	if needed := v.LastChangeOf(at, maxLook, func(file string) bool {
-		return finds(file) && !isReport(file)
+		return finds(file) && !isStatusPath(file)
 	}); needed > rev {
 		return needed
 	}

@@ -69,19 +69,19 @@ type Tracker struct {
 	isOn      atomic.Bool  // the cluster has journals
 	byDefault atomic.Bool  // the cluster is in the durable mode
 	treeOnly  atomic.Bool  // in the durable mode, only reports in the tree count, because of a node of an older release
-	settled   atomic.Int64 // all changes up to this revision are durable, except for reports
+	settled   atomic.Int64 // all changes up to this revision are durable, except for status files
 	since     atomic.Int64 // the revision at which that began
 	ends      int64        // the revision that ends it when that is on disk; 0: none. Only Update uses it
 	begun     bool         // Update was called
 
-	told    told
+	reports reports
 	waiters waiters
 	waking  sync.Mutex // held to call waiters.wakeUpTo
 }
 
-// Rule returns the durable revision that a tree proves together with newer reports. told maps the
+// Rule returns the durable revision that a tree proves together with newer reports. saved maps the
 // id of a node to the revision up to which the journal next to that node is on disk.
-type Rule = func(told map[string]int64) int64
+type Rule = func(saved map[string]int64) int64
 
 // New returns a Tracker of a store.
 func New(st *store.Store, ruleOf func(store.View) Rule) *Tracker {
@@ -111,7 +111,7 @@ func (t *Tracker) Update() {
 	_, journals := v.Get(ctl.Journals)
 	rule := t.ruleOf(v)
 	t.rev.Store(max(t.rev.Load(), rule(nil)))
-	t.told.setRule(rule)
+	t.reports.setRule(rule)
 	t.isOn.Store(journals > 0)
 	byDefault := journals > 0 && t.updateMode(v)
 	if t.byDefault.Swap(byDefault) && !byDefault {
@@ -140,7 +140,8 @@ func (t *Tracker) updateMode(v store.View) bool {
 	case !t.byDefault.Load():
 		return false
 	case t.ends == 0:
-		if t.ends = rev; rev <= 0 { // the file was deleted
+		t.ends = rev
+		if rev <= 0 { // the file was deleted
 			t.ends = v.Applied()
 		}
 	}
@@ -155,7 +156,7 @@ func (t *Tracker) UpdateNodes() {
 	}
 	v := t.store.View()
 	t.treeOnly.Store(hasOlderNodes(v))
-	t.told.setRule(t.ruleOf(v)) // reports may have come from a node that is registered only now
+	t.reports.setRule(t.ruleOf(v)) // reports may have come from a node that is registered only now
 	t.wakeWaiters()
 }
 
@@ -205,7 +206,7 @@ func (t *Tracker) Rev() int64 {
 	if t.NeedsTree() {
 		return rev
 	}
-	return max(rev, t.told.durable.Load())
+	return max(rev, t.reports.durable.Load())
 }
 
 // NeededRev returns the revision that has to be durable before the client of a write may learn its
@@ -224,11 +225,11 @@ func (t *Tracker) NeededRev(rev int64, failed bool) int64 {
 // maxLook is how many changes LastChange examines.
 const maxLook = 256
 
-// LastChange returns the revision of the latest change up to rev of a file that is no report. The
+// LastChange returns the revision of the latest change up to rev that is not of a status file. The
 // journals save such changes at once. They save others later, among them their own reports. If
-// there are too many reports, the result is higher.
+// there are too many changes of status files, the result is higher.
 func (t *Tracker) LastChange(rev int64) int64 {
-	return t.store.View().LastChangeOf(rev, maxLook, func(path string) bool { return !isReport(path) })
+	return t.store.View().LastChangeOf(rev, maxLook, func(path string) bool { return !isStatusPath(path) })
 }
 
 // Await returns when revision rev is durable, or with the cause of the context's end.

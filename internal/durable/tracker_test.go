@@ -30,7 +30,7 @@ func newCluster(t *testing.T, cfg store.Config) *cluster {
 		value, _ := v.Get(report)
 		rev, _ := strconv.ParseInt(string(value), 10, 64)
 		journal, _ := v.Get(ctl.Journals)
-		return func(told map[string]int64) int64 { return max(rev, told["node of "+string(journal)]) }
+		return func(saved map[string]int64) int64 { return max(rev, saved["node of "+string(journal)]) }
 	})}
 	return c
 }
@@ -271,8 +271,8 @@ func TestNeededFor(t *testing.T) {
 
 func TestNoteSavedIsBounded(t *testing.T) {
 	c := newCluster(t, store.Config{})
-	for i := range 3 * maxTold {
+	for i := range 3 * maxReports {
 		c.NoteSaved(strconv.Itoa(i), 1)
-		assert.T(t, len(c.told.saved) <= maxTold)
+		assert.T(t, len(c.reports.saved) <= maxReports)
 	}
 }

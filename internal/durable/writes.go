@@ -87,7 +87,7 @@ func needOfChange(v store.View, s *store.Step, creates bool) Need {
 		}
 	}
 
-	if isReport(s.Path) {
+	if isStatusPath(s.Path) {
 		return AtOnce
 	}
 	return ByMode
@@ -119,10 +119,10 @@ func needOfLink(v store.View, s *store.Step, path string, creates bool) Need {
 	return OnDisk
 }
 
-// isReport reports whether path, a path or a glob, matches only files by which the cluster
-// describes itself. Clients see these as they are, in both modes: they say which nodes and journals
-// work, and so why nothing becomes durable, and what a renewal of a session needs.
-func isReport(path string) bool {
+// isStatusPath reports whether path, a path or a glob, matches only status files, by which
+// the cluster describes itself. Clients see these as they are, in both modes: they say which nodes
+// and journals work, and so why nothing becomes durable, and what a renewal of a session needs.
+func isStatusPath(path string) bool {
 	if !ctl.Contains(path) {
 		return false
 	}

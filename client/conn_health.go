@@ -24,9 +24,9 @@ const (
 	slowest = 256 << 10
 )
 
-// health checks a connection on each tick of a timer. It counts ticks instead of time, because a
-// stopped process gets no ticks.
-type health struct {
+// connHealth checks a connection on each tick of a timer. It counts ticks instead of time, because
+// a stopped process gets no ticks.
+type connHealth struct {
 	conns *connManager
 	conn  *conn
 
@@ -42,7 +42,7 @@ type health struct {
 //
 // It also checks now and then that the node reaches a majority. Otherwise a watch could wait there
 // without limit. In the other periods it asks how far the watches have come: see askProgress.
-func (h *health) tick() {
+func (h *connHealth) tick() {
 	h.ticks++
 	h.silent++
 	if progress := h.conn.frames.Progress(); progress != h.progress {
@@ -77,7 +77,7 @@ func (c *conn) transferTime() time.Duration {
 }
 
 // takeReply implements sink for the majority check.
-func (h *health) takeReply(r reply) {
+func (h *connHealth) takeReply(r reply) {
 	h.quorumAsked.Store(false)
 	if errors.Is(r.err, ErrNoQuorum) {
 		h.conns.suggestMove(h.conn, r.err)

@@ -1,0 +1,52 @@
+package durable
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// maxReports limits how many nodes are remembered. Each node has a new id when it starts again.
+const maxReports = 256
+
+// reports holds what nodes have sent about the journals next to them. These reports arrive sooner
+// than those in the tree.
+type reports struct {
+	durable atomic.Int64 // rule(saved)
+
+	mu    sync.Mutex
+	saved map[string]int64 // by the id of a node: up to which revision its journal is on disk
+	rule  Rule
+}
+
+// NoteSaved notes that the journal next to a node is on disk up to revision rev. The node must
+// belong to this cluster.
+func (t *Tracker) NoteSaved(node string, rev int64) {
+	if t != nil && t.reports.add(node, rev) {
+		t.wakeWaiters()
+	}
+}
+
+// add reports whether the revision is new.
+func (r *reports) add(node string, rev int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	before, has := r.saved[node]
+	if rev <= before {
+		return false
+	}
+	if r.saved == nil || !has && len(r.saved) >= maxReports {
+		r.saved = make(map[string]int64) // the nodes that still run will report again
+	}
+	r.saved[node] = rev
+	r.durable.Store(r.rule(r.saved))
+	return true
+}
+
+// setRule replaces the rule. The caller has to do this after each change of the journals that
+// count: a revision may be durable for the old journals, and not for the new ones.
+func (r *reports) setRule(rule Rule) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.rule = rule
+	r.durable.Store(rule(r.saved))
+}

@@ -72,8 +72,7 @@ func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consens
 		if concernsMembers(ctlPart) {
 			a.applyBatch(e.Seqn)
 			a.updateMembers(e.Seqn)
-			// older releases write and delete the files of a registration one by one
-			if mentions(ctlPart, "/"+ctl.Hostname) || mentions(ctlPart, "/"+ctl.Journal) {
+			if mayChangeRegistration(ctlPart) {
 				a.durable.UpdateNodes()
 			}
 		}

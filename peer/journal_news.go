@@ -3,7 +3,6 @@ package peer
 import (
 	"time"
 
-	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/wire"
 )
 
@@ -26,7 +25,7 @@ func (n *node) awaitNews() {
 	}
 	n.inbox.call(func(l *loop) {
 		for k := range l.allLinks {
-			k.sendNews(l.now, wire.News{Awaits: k.version >= handshake.VersionAwaits})
+			k.sendNews(l.now, wire.News{Awaits: k.asksForNews()})
 		}
 	})
 }
@@ -40,7 +39,7 @@ func (l *loop) noteAwaits(k *link) {
 // sendSaved sends what the journal has on disk at once if clients of the other node wait for it, or
 // if that node is of a release that does not say so.
 func (k *link) sendSaved(now int64) {
-	if k.version < handshake.VersionAwaits || now < k.awaits {
+	if !k.asksForNews() || now < k.awaits {
 		k.sendNews(now, k.takeNews())
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/wire"
 	"github.com/ha/doozer/proto"
@@ -220,7 +219,7 @@ func (l *loop) linkUp(k *link) {
 	k.lastHeard, k.lastSent = l.now, l.now
 	k.sendNews(l.now, wire.News{Saved: l.saved}) // the node has missed it, and there may be no other news soon
 	l.machine.LinkUp(l.now, k.id)
-	if k.version >= handshake.VersionAwaits {
+	if k.learnsByVote() {
 		l.machine.LearnsByVote(k.id)
 	}
 	l.vouchFor(k.id)

@@ -36,16 +36,12 @@ var ErrNoState = errors.New("no durable state in time")
 // files that it shows are durable: see NeededFor. So it never shows an older state than an earlier
 // read did.
 //
-// Nodes of older releases show the newest state of which their store proves that it is durable.
-// While such a node is registered, all nodes use only this proof: the reports of the journals in
-// the tree, at a revision s. A linearizable read that begins after the answer finds s, too. A node
-// that has not learned yet that an older one has registered may still answer by other reports. So
-// in its first moment the older node can miss a write.
+// While a node of an older release is registered, another rule applies: see compat.go.
 //
 // A change of the journal groups may lower the revision that the present reports prove. But Update
 // is called after each change of a file below ctl.Recovery, and keeps the highest result. So all
-// nodes that have applied s agree on it, except for one that began later, with a copy of the tree.
-// Its history begins at the copy, and it shows no state before that.
+// nodes that have applied the same revision agree on it, except for one that began later, with a
+// copy of the tree. Its history begins at the copy, and it shows no state before that.
 //
 // # The end of the durable mode
 //
@@ -68,7 +64,7 @@ type Tracker struct {
 	rev       atomic.Int64 // the durable revision that the tree proves; it never falls
 	isOn      atomic.Bool  // the cluster has journals
 	byDefault atomic.Bool  // the cluster is in the durable mode
-	treeOnly  atomic.Bool  // in the durable mode, only reports in the tree count, because of a node of an older release
+	treeOnly  atomic.Bool  // a node of an older release is registered: see NeedsTree
 	settled   atomic.Int64 // all changes up to this revision are durable, except for status files
 	since     atomic.Int64 // the revision at which that began
 	ends      int64        // the revision that ends it when that is on disk; 0: none. Only Update uses it
@@ -160,22 +156,6 @@ func (t *Tracker) UpdateNodes() {
 	t.wakeWaiters()
 }
 
-// hasOlderNodes reports whether a node may show the durable state of which its tree knows, and not
-// wait for a newer one.
-func hasOlderNodes(v store.View) bool {
-	nodes, err := v.Entries(ctl.Nodes, 0)
-	if err != nil {
-		return false // there are none
-	}
-	for id := range nodes {
-		reads, _ := v.Get(ctl.NodeFile(id, ctl.Reads))
-		if _, registered := v.Get(ctl.NodeFile(id, ctl.Hostname)); registered > 0 && string(reads) != ctl.NewestReads {
-			return true
-		}
-	}
-	return false
-}
-
 // wakeWaiters wakes the waiters for revisions that are durable.
 func (t *Tracker) wakeWaiters() {
 	if t.waiters.lowest.Load() > 0 {
@@ -195,9 +175,6 @@ func (t *Tracker) IsOn() bool { return t != nil && t.isOn.Load() }
 // ByDefault reports whether the cluster is in the durable mode: all writes are durable, and reads
 // show durable states only.
 func (t *Tracker) ByDefault() bool { return t != nil && t.byDefault.Load() }
-
-// NeedsTree reports whether writes wait for the reports of the journals in the tree.
-func (t *Tracker) NeedsTree() bool { return t.ByDefault() && t.treeOnly.Load() }
 
 // Rev returns the durable revision. A durable write is answered when Rev has reached the revision
 // of the write.

@@ -6,10 +6,8 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/store"
 )
 
 // How nodes that start with the same command line find their cluster, or found one. This file only
@@ -114,32 +112,6 @@ func reasonsToWait(round []seedReply) (reasons []string) {
 // sameNode reports whether the same node answered in two rounds, and had no tree.
 func sameNode(before, now seedReply) bool {
 	return before.Problem == nil && before.Stage == proto.Stage_NONE && before.ID == now.ID
-}
-
-// firstRev returns the revision at which this node founds a cluster with the nodes that answered
-// it. A node of an older release takes a tree that begins above alpha for one whose members have
-// agreed on a change. It would give such a tree to any node, and never abandon it. So with such a
-// node the cluster begins at 0.
-func firstRev(round []seedReply, clock int64) int64 {
-	for _, w := range round {
-		if w.Version < handshake.VersionFirstCommit {
-			return 0
-		}
-	}
-	return clock
-}
-
-// firstFormat returns the format of mutations with which this node founds a cluster with the nodes
-// that answered it. It is the highest format that all of these nodes know. So new nodes can use all
-// features at once, and a cluster with an older node can go back to the older release. The journals
-// need no check: the first release that writes journals for members knows format 1, and format 2
-// adds nothing that a journal stores.
-func firstFormat(round []seedReply) int {
-	format := store.Format
-	for _, w := range round {
-		format = min(format, handshake.KnownFormat(w.Version))
-	}
-	return format
 }
 
 // MajorityGone reports whether too few members are left for a majority.

@@ -64,45 +64,6 @@ func (t oldTree) view() (store.View, error) {
 	return st.View(), nil
 }
 
-// hasAllLocks reports whether a tree from the disks of a majority has all locks in which clients
-// believe. Only nodes of release 98bc8ec3 grant locks that are not on disk. In the fast mode such a
-// node can join, grant a lock, and end, before any disk has its registration. So there a tree has
-// all locks only if its cluster refuses these nodes.
-func hasAllLocks(v store.View) bool {
-	switch {
-	case !canBeRecovered(v): // while recovery is off, no lock waits for a disk
-		return false
-	case !recovery.MayGrant(v) && !recovery.HasAllLocks(v): // locks of the cluster before may be missing
-		return false
-	case refusesOldNodes(v):
-		return true
-	case recovery.StateOf(v).Fast:
-		return false
-	}
-
-	for id := range registry.Nodes(v) {
-		if registry.Entry(v, id, ctl.Locks) != ctl.DurableLocks {
-			return false
-		}
-	}
-	return true
-}
-
-// refusesOldNodes reports whether a cluster has had no node of release 98bc8ec3 since it wrote its
-// format of mutations. Such a node may have granted locks before, but they precede the format in
-// the log, so each tree with the format has them. A node of that release can found a cluster with
-// the files of a newer one. It then leaves the format as it was, with a revision from before the
-// new cluster: see beginCluster.
-func refusesOldNodes(v store.View) bool {
-	_, begun := v.Get(ctl.ID)
-	_, written := v.Get(ctl.Format)
-	return v.Format() >= formatWithDurableLocks && written > begun
-}
-
-// formatWithDurableLocks is the first format of mutations whose nodes grant and release locks only
-// on disk.
-const formatWithDurableLocks = 2
-
 // isRenewed reports whether a recovered cluster has no file of the old tree at this path.
 func isRenewed(path string) bool {
 	switch path {

@@ -200,23 +200,3 @@ func checkFormatText(v store.View, text string) error {
 	}
 	return &formatFileError{wanted: now}
 }
-
-// isLowerFormat reports whether a client asks for a format that the tree has long exceeded. Scripts
-// for earlier releases do so.
-func isLowerFormat(v store.View, text string) bool {
-	now, next := ctl.FormatNumbers(text)
-	return now == next && 0 < now && now < v.Format()
-}
-
-// keepFormat replaces a lower format that steps write by the present one. It returns the checks
-// that this needs.
-func keepFormat(v store.View, steps []store.Step) (checks []store.Step) {
-	for i, s := range steps {
-		if s.Kind == store.Set && s.Path == ctl.Format && isLowerFormat(v, string(s.Value)) {
-			present, rev := v.Get(ctl.Format)
-			steps[i].Value = present
-			checks = append(checks, store.Step{Kind: store.Check, Path: ctl.Format, Rev: rev})
-		}
-	}
-	return checks
-}

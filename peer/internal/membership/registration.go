@@ -167,25 +167,3 @@ func smallestLimit(v store.View, self consensus.ID) (least int64, silent bool) {
 	}
 	return least, silent
 }
-
-// raiseLimitToFit raises a default limit that leaves the tree less room than an eighth of its size,
-// as after an upgrade from a release without this limit. Otherwise the cluster would refuse writes.
-// The limit does not exceed those that all other members have announced, so it does not grow from
-// restart to restart.
-func (k *Keeper) raiseLimitToFit() {
-	used, fits := k.Store.Sizes().Bytes, k.MaxBytes
-	if !k.MaxBytesFits || used+used/8 <= fits {
-		return
-	}
-
-	k.MaxBytes = used + used/8
-	if least, silent := smallestLimit(k.Store.View(), ""); !silent {
-		k.MaxBytes = min(k.MaxBytes, max(used, fits, least))
-	}
-	if k.MaxBytes == fits {
-		return
-	}
-	k.Store.SetMaxBytes(k.MaxBytes)
-	k.Log.Warn("the tree needs more room than this node's memory has for it: give the machine more memory, or delete files",
-		"bytes", used, "fits", fits, "max_bytes", k.MaxBytes)
-}

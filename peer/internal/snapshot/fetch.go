@@ -41,7 +41,7 @@ func Fetch(
 	mine.Snapshot, mine.Has = true, has
 	var s *State
 	err := fetchFrom(ctx, addr, me, mine, func(in *fetch, hello *proto.Hello) error {
-		st, err := in.receive(above, handshake.Version(hello) >= handshake.VersionDeltas, build)
+		st, err := in.receive(above, hasDeltas(handshake.Version(hello)), build)
 		if err == nil {
 			// checks that a machine could begin there
 			_, err = consensus.New(consensus.Config{Self: me.ID, Alpha: me.Alpha}, in.delta.state)
@@ -84,17 +84,6 @@ func fetchFrom(
 		return fmt.Errorf("a snapshot from %s: %w", addr, err)
 	}
 	return nil
-}
-
-// FirstCommit returns the lowest revision that the members of a cluster can agree on, or 0 if they
-// have agreed on a change already. The node that sent the tree also sent this revision. A node of
-// an older release does not. Its cluster began at revision 0, and the members agree on the revision
-// after alpha nops.
-func FirstCommit(version uint32, said, alpha int64) int64 {
-	if version < handshake.VersionFirstCommit {
-		return alpha
-	}
-	return said
 }
 
 // fetch is a snapshot that is being fetched.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -104,7 +103,7 @@ func Send(conn *proto.Conn, version uint32, m Moment, learned Learned, copies *C
 		conn:       conn,
 		copies:     copies,
 		learned:    learned,
-		withDeltas: version >= handshake.VersionDeltas,
+		withDeltas: hasDeltas(version),
 		stall:      time.AfterFunc(maxStall, func() { conn.Close() }),
 		sentUpTo:   m.View.Applied(),
 		pace:       pace{urgent: m.Urgent, begun: time.Now()},

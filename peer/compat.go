@@ -1,0 +1,33 @@
+package peer
+
+import (
+	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/peer/internal/handshake"
+	"github.com/ha/doozer/store"
+)
+
+// These functions decide what nodes of older releases, and clients of 2011, need from a node.
+
+// asksForNews reports whether the node at the other end says when its clients wait for news about
+// journals. An older node does not.
+func (k *link) asksForNews() bool { return k.version >= handshake.VersionAwaits }
+
+// learnsByVote reports whether the node at the other end learns values by its own votes.
+func (k *link) learnsByVote() bool { return k.version >= handshake.VersionAwaits }
+
+// mayChangeRegistration reports whether a mutation may complete or end the registration of a node,
+// or name its journal. Older releases write and delete the files of a registration one by one.
+func mayChangeRegistration(ctlPart []byte) bool {
+	return mentions(ctlPart, "/"+ctl.Hostname) || mentions(ctlPart, "/"+ctl.Journal)
+}
+
+// isOldLock reports whether a step takes a lock as clients did in 2011.
+func isOldLock(v store.View, s *store.Step) bool {
+	if !strings.HasPrefix(s.Path, store.OldLockDir+"/") {
+		return false
+	}
+	_, rev := v.Get(ctl.Sessions + "/" + string(s.Value))
+	return rev > 0
+}

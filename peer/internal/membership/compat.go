@@ -1,0 +1,50 @@
+package membership
+
+import (
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/store"
+)
+
+// These rules keep the data and the scripts of older releases working after an upgrade.
+
+// raiseLimitToFit raises a default limit that leaves the tree less room than an eighth of its size,
+// as after an upgrade from a release without this limit. Otherwise the cluster would refuse writes.
+// The limit does not exceed those that all other members have announced, so it does not grow from
+// restart to restart.
+func (k *Keeper) raiseLimitToFit() {
+	used, fits := k.Store.Sizes().Bytes, k.MaxBytes
+	if !k.MaxBytesFits || used+used/8 <= fits {
+		return
+	}
+
+	k.MaxBytes = used + used/8
+	if least, silent := smallestLimit(k.Store.View(), ""); !silent {
+		k.MaxBytes = min(k.MaxBytes, max(used, fits, least))
+	}
+	if k.MaxBytes == fits {
+		return
+	}
+	k.Store.SetMaxBytes(k.MaxBytes)
+	k.Log.Warn("the tree needs more room than this node's memory has for it: give the machine more memory, or delete files",
+		"bytes", used, "fits", fits, "max_bytes", k.MaxBytes)
+}
+
+// isLowerFormat reports whether a client asks for a format that the tree has long exceeded. Scripts
+// for earlier releases do so.
+func isLowerFormat(v store.View, text string) bool {
+	now, next := ctl.FormatNumbers(text)
+	return now == next && 0 < now && now < v.Format()
+}
+
+// keepFormat replaces a lower format that steps write by the present one. It returns the checks
+// that this needs.
+func keepFormat(v store.View, steps []store.Step) (checks []store.Step) {
+	for i, s := range steps {
+		if s.Kind == store.Set && s.Path == ctl.Format && isLowerFormat(v, string(s.Value)) {
+			present, rev := v.Get(ctl.Format)
+			steps[i].Value = present
+			checks = append(checks, store.Step{Kind: store.Check, Path: ctl.Format, Rev: rev})
+		}
+	}
+	return checks
+}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/pastfiles"
 	"github.com/ha/doozer/cmd/internal/secrets"
+	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/journal"
 )
@@ -65,8 +65,8 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 
 // runLine executes a command line: that of a person, or the question of a node about its journal.
 func (e *env) runLine(ctx context.Context, args []string) error {
-	if len(args) == 1 && args[0] == pastfiles.Command {
-		return pastfiles.Answer(ctx, e.in, e.out)
+	if len(args) == 1 && args[0] == child.AnswerCommand {
+		return child.Answer(ctx, e.in, e.out)
 	}
 	return e.program(ctx).Run(args)
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/internal/childlink"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
@@ -53,8 +53,8 @@ func newMember(f *follower, cfg *runConfig, id string) *member {
 	return &member{follower: f, dial: func(ctx context.Context) (*client.Client, error) {
 		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 		defer cancel()
-		if cfg.child != nil {
-			return cfg.child.dial(ctx, dialing)
+		if cfg.parent != nil {
+			return cfg.parent.dial(ctx, dialing)
 		}
 		if cfg.socket != "" { // a node of an earlier release does not listen there
 			if conn, err := new(net.Dialer).DialContext(ctx, "unix", cfg.socket); err == nil {
@@ -79,8 +79,8 @@ func (m *member) run(ctx context.Context, cfg *runConfig) error {
 	defer cancel()
 	return m.runWith(ctx, work, cfg, func(ctx context.Context) error {
 		m.log.Info("follows the node next to it", "journal", m.saved.journal, "dir", m.dir, "after", m.j.Rev())
-		if cfg.child != nil {
-			return cfg.child.followNode(m)
+		if cfg.parent != nil {
+			return cfg.parent.followNode(m)
 		}
 		return m.followNodes(ctx, work)
 	})
@@ -99,7 +99,7 @@ func (m *member) followNodes(ctx, work context.Context) error {
 		}
 
 		switch {
-		case ctx.Err() != nil, errors.Is(err, childlink.ErrNodeGone):
+		case ctx.Err() != nil, errors.Is(err, child.ErrNodeGone):
 			return nil
 		case errors.Is(err, errStopped), errors.Is(err, client.ErrPermission):
 			return err

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/internal/childlink"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/notify"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/sys/ownhosts"
 	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/internal/text/redact"
@@ -41,7 +41,7 @@ type runConfig struct {
 	procs                  *processors
 	// doozerd has started the tool, and logs with this level and format; "": it runs by itself
 	childLog string
-	child    *child // the link to that doozerd; nil: there is none
+	parent   *parent // the link to that doozerd; nil: there is none
 }
 
 // reportDir is what reports are below: they are no users' files, of which there would be one more
@@ -196,7 +196,7 @@ func runFollower(ctx context.Context, cfg *runConfig, log *slog.Logger) (err err
 		Mode:         cfg.mode.Asked,
 		Log:          log,
 		Quick:        cfg.member,
-		Ahead:        cfg.child != nil,
+		Ahead:        cfg.parent != nil,
 	})
 	if err != nil {
 		return err
@@ -231,8 +231,8 @@ func runFollower(ctx context.Context, cfg *runConfig, log *slog.Logger) (err err
 
 // tellWaiting tells the program that has started this one why there is no journal yet.
 func (cfg *runConfig) tellWaiting(why string) {
-	if cfg.child != nil {
-		cfg.child.link.Tell(childlink.Fails, why)
+	if cfg.parent != nil {
+		cfg.parent.link.Tell(child.Fails, why)
 		return
 	}
 	_ = notify.Tell(notify.Status(why))
@@ -240,8 +240,8 @@ func (cfg *runConfig) tellWaiting(why string) {
 
 // reserveJournal returns when this tool may write the journal of a node, until it calls release.
 func (cfg *runConfig) reserveJournal(ctx context.Context) (release func() error, err error) {
-	if cfg.child != nil {
-		return cfg.child.takeTurn(ctx, cfg.dir)
+	if cfg.parent != nil {
+		return cfg.parent.takeTurn(ctx, cfg.dir)
 	}
 	return journal.Reserve(ctx, cfg.dir)
 }

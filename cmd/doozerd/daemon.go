@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/ha/doozer/cmd/internal/notify"
-	"github.com/ha/doozer/cmd/internal/pastfiles"
+	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer"
@@ -60,17 +60,17 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		d.names = &nameService{opt.names, opt.tls, cfg.Cluster, log}
 		cfg.Locate = d.names.locateCluster
 	}
-	childEnv := childEnvironment(journalHeap)
+	backup := backupProgram(journalHeap)
 	if cfg.Recover != "" {
 		d.journal = status.NewMonitor(cfg.Recover)
 		go d.journal.Follow(life) // nothing waits for its end, because the disk may hang
 		cfg.OwnJournal = d.journal.State
-		cfg.OldFiles = pastfiles.NewReader(cfg.Recover, findBackup, childEnv, children)
+		cfg.OldFiles = child.NewPastReader(cfg.Recover, backup)
 	}
 
 	d.page = openPage(begun, opt, cfg)
 	defer d.page.close()
-	writer, err := d.startJournal(opt, childEnv)
+	writer, err := d.startJournal(opt, backup)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer"
 )
@@ -59,7 +60,7 @@ func TestCheckJournal(t *testing.T) {
 	err = openJournal(&peer.Config{Recover: none}, true, "")
 	assert.T(t, err != nil &&
 		strings.HasPrefix(err.Error(), "-recover needs the program doozer-backup, which is neither in "), err)
-	assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, backupProgram), nil, 0o700))
+	assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, child.ProgramName), nil, 0o700))
 	assert.Equal(t, nil, openJournal(&peer.Config{Recover: none}, true, "")) // the program creates the folder
 	file := filepath.Join(dir, "id")
 	assert.Equal(t, "-recover: DIR/id is no folder", check(file, false))

@@ -1,4 +1,4 @@
-package childlink
+package child
 
 import (
 	"bytes"
@@ -10,25 +10,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Node is the end of the node. It is the net.Listener for the connections of its child, also of one
-// that replaces an earlier child.
-type Node struct {
-	said    func(State, string) // see Listen
+// listener is the node's end of the links. It is the net.Listener for the connections of its child,
+// also of one that replaces an earlier child.
+type listener struct {
+	said    func(State, string) // see newListener
 	waiting chan net.Conn       // cap 1: the latest connection that Accept has not returned
 	open    context.Context     // ends with Close
 	end     context.CancelFunc
 }
 
-// Listen returns a Node. It calls said with each message of a child.
-func Listen(said func(state State, why string)) *Node {
+// newListener returns a listener. It calls said with each message of a child.
+func newListener(said func(state State, why string)) *listener {
 	open, end := context.WithCancel(context.Background())
-	return &Node{said, make(chan net.Conn, 1), open, end}
+	return &listener{said, make(chan net.Conn, 1), open, end}
 }
 
-// Open returns a new link, and the file that the child has to inherit as the first one after its
-// standard streams. The caller closes the file when the child has it. The end of the link tells
+// openLink returns a new link, and the file that the child has to inherit as the first one after
+// its standard streams. The caller closes the file when the child has it. The end of the link tells
 // the child that its node is gone.
-func (n *Node) Open() (io.Closer, *os.File, error) {
+func (n *listener) openLink() (io.Closer, *os.File, error) {
 	mine, theirs, err := newPair()
 	if err != nil {
 		return nil, nil, err
@@ -43,7 +43,7 @@ func (n *Node) Open() (io.Closer, *os.File, error) {
 }
 
 // receive takes the connections and messages of one child.
-func (n *Node) receive(link *net.UnixConn) {
+func (n *listener) receive(link *net.UnixConn) {
 	var line []byte
 	text, rights := make([]byte, 1024), make([]byte, unix.CmsgSpace(4))
 	for {
@@ -90,7 +90,7 @@ func connIn(rights []byte) net.Conn {
 }
 
 // offer makes a connection the next one that Accept returns. The child has given up an earlier one.
-func (n *Node) offer(conn net.Conn) {
+func (n *listener) offer(conn net.Conn) {
 	for {
 		select {
 		case earlier := <-n.waiting:
@@ -105,7 +105,7 @@ func (n *Node) offer(conn net.Conn) {
 }
 
 // Accept implements net.Listener.
-func (n *Node) Accept() (net.Conn, error) {
+func (n *listener) Accept() (net.Conn, error) {
 	select {
 	case conn := <-n.waiting:
 		return conn, nil
@@ -115,7 +115,7 @@ func (n *Node) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener. It leaves the links open.
-func (n *Node) Close() error {
+func (n *listener) Close() error {
 	n.end()
 	select {
 	case conn := <-n.waiting:
@@ -126,4 +126,4 @@ func (n *Node) Close() error {
 }
 
 // Addr implements net.Listener.
-func (n *Node) Addr() net.Addr { return &net.UnixAddr{Name: "child", Net: "unix"} }
+func (n *listener) Addr() net.Addr { return &net.UnixAddr{Name: "child", Net: "unix"} }

@@ -1,5 +1,5 @@
 //go:build !linux
 
-package pastfiles
+package child
 
 func yieldToOthers() {}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/internal/childlink"
+	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/redact"
@@ -24,9 +24,9 @@ import (
 // lives. Then it writes what has arrived, and ends. A tool that runs by itself goes before the
 // child: see journal.Turn.
 
-// child is the connection of this tool to the node that has started it.
-type child struct {
-	link *childlink.Child
+// parent is the connection of this tool to the node that has started it.
+type parent struct {
+	link *child.Link
 	turn *journal.Turn // while it writes the journal
 }
 
@@ -48,12 +48,12 @@ func runChild(cfg *runConfig, errs io.Writer) error {
 	// Ctrl-C and service managers send these to the node's children, too. SIGPIPE comes if the
 	// reader of the log has ended.
 	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
-	link, err := childlink.Inherit()
+	link, err := child.Inherit()
 	if err != nil {
 		return usageError("run: -child: only doozerd starts the tool in this way: " + err.Error())
 	}
 
-	cfg.child = &child{link: link}
+	cfg.parent = &parent{link: link}
 	told, pause := "", backoff(0)
 	for link.Life().Err() == nil {
 		err := runFollower(link.Life(), cfg, log)
@@ -61,7 +61,7 @@ func runChild(cfg *runConfig, errs io.Writer) error {
 			pause = 0
 			continue
 		}
-		link.Tell(childlink.Fails, err.Error())
+		link.Tell(child.Fails, err.Error())
 		if text := err.Error(); text != told {
 			told = text
 			log.Error("cannot write the journal; trying again", "err", err)
@@ -74,18 +74,18 @@ func runChild(cfg *runConfig, errs io.Writer) error {
 
 // takeTurn waits until the child may write the journal. The turn lasts until release is called.
 // takeTurn returns an error if the node ends before.
-func (c *child) takeTurn(ctx context.Context, dir string) (release func() error, err error) {
+func (p *parent) takeTurn(ctx context.Context, dir string) (release func() error, err error) {
 	for {
-		c.turn, err = journal.TakeTurn(dir)
+		p.turn, err = journal.TakeTurn(dir)
 		switch {
 		case errors.Is(err, journal.ErrReserved):
-			c.link.Tell(childlink.StandBy, err.Error())
+			p.link.Tell(child.StandBy, err.Error())
 		case errors.Is(err, journal.ErrOtherTurn):
-			c.link.Tell(childlink.Follows, err.Error())
+			p.link.Tell(child.Follows, err.Error())
 		case err != nil:
 			return nil, err
 		default:
-			return c.turn.End, nil
+			return p.turn.End, nil
 		}
 		if !wait.Sleep(ctx, turnLook) {
 			return nil, ctx.Err()
@@ -94,13 +94,13 @@ func (c *child) takeTurn(ctx context.Context, dir string) (release func() error,
 }
 
 // dial connects to the node.
-func (c *child) dial(ctx context.Context, cfg client.Config) (*client.Client, error) {
+func (p *parent) dial(ctx context.Context, cfg client.Config) (*client.Client, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(c.link.Life(), cancel)()
-	cl, err := dialThrough(ctx, cfg, func() (net.Conn, error) { return c.link.Dial() })
-	if err != nil && c.link.Life().Err() != nil {
-		err = childlink.ErrNodeGone
+	defer context.AfterFunc(p.link.Life(), cancel)()
+	cl, err := dialThrough(ctx, cfg, func() (net.Conn, error) { return p.link.Dial() })
+	if err != nil && p.link.Life().Err() != nil {
+		err = child.ErrNodeGone
 	}
 	return cl, err
 }
@@ -108,19 +108,19 @@ func (c *child) dial(ctx context.Context, cfg client.Config) (*client.Client, er
 // followNode follows the node until that has ended, and everything that arrived is on disk. It
 // returns earlier if another tool wants the journal: that one asks the node for the rest. It also
 // returns if the disk fails when the node has ended.
-func (c *child) followNode(m *member) error {
+func (p *parent) followNode(m *member) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer cancel()
 
 	watching.Go(func() {
-		for c.tellDisk(m.state); wait.Sleep(ctx, turnCheck); c.tellDisk(m.state) {
-			if c.turn.IsOver() {
+		for p.tellDisk(m.state); wait.Sleep(ctx, turnCheck); p.tellDisk(m.state) {
+			if p.turn.IsOver() {
 				m.log.Info("another tool takes over the journal", "dir", m.dir)
 				cancel()
 			}
-			if c.link.Life().Err() != nil && m.state.failure(status.Disk) != "" {
+			if p.link.Life().Err() != nil && m.state.failure(status.Disk) != "" {
 				cancel()
 			}
 		}
@@ -129,10 +129,10 @@ func (c *child) followNode(m *member) error {
 }
 
 // tellDisk tells the node whether the journal can be written.
-func (c *child) tellDisk(s *state) {
+func (p *parent) tellDisk(s *state) {
 	if why := s.failure(status.Disk); why != "" {
-		c.link.Tell(childlink.Fails, why)
+		p.link.Tell(child.Fails, why)
 	} else {
-		c.link.Tell(childlink.Writes, "")
+		p.link.Tell(child.Writes, "")
 	}
 }

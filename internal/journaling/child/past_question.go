@@ -1,16 +1,9 @@
-// Package pastfiles lets a node read old files from its journal. doozerd starts a doozer-backup for
-// each question, which reads the folder and ends. So neither the node nor the program that writes
-// the journal waits for the disk, and the memory is free afterwards.
-//
-// The question is a line of JSON on standard input, which stays open until the node has the answer.
-// The answer is a line of JSON on standard output and, if the question is about files, a snapshot
-// with them.
-package pastfiles
+package child
 
 import "time"
 
-// Command is the only argument of the doozer-backup that answers a question.
-const Command = "answer-node"
+// AnswerCommand is the only argument of the doozer-backup that answers a question.
+const AnswerCommand = "answer-node"
 
 // question is about the revision of a time, about the latest change, or else about the files of
 // a revision.

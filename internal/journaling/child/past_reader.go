@@ -1,4 +1,4 @@
-package pastfiles
+package child
 
 import (
 	"bufio"
@@ -14,49 +14,39 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/past"
-	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
 
-// Reader is the past.Journal of a node.
-type Reader struct {
-	dir      string                 // of the journal
-	find     func() (string, error) // returns the path of doozer-backup
-	environ  []string               // of that
-	children *proc.Children
-	running  chan struct{} // one element for each process
+// PastReader is the past.Journal of a node.
+type PastReader struct {
+	dir     string // of the journal
+	program Program
+	running chan struct{} // one element for each process
 }
 
 // maxProcesses is how many processes there are at most. All but one have been killed, and wait for
 // the disk or for a processor. Beyond it, a question waits until one has ended.
 const maxProcesses = 3
 
-// NewReader returns a Reader for the journal in a folder.
-func NewReader(dir string, find func() (string, error), environ []string, children *proc.Children) *Reader {
-	return &Reader{
-		dir:      dir,
-		find:     find,
-		environ:  environ,
-		children: children,
-		running:  make(chan struct{}, maxProcesses),
-	}
+// NewPastReader returns a PastReader for the journal in a folder.
+func NewPastReader(dir string, program Program) *PastReader {
+	return &PastReader{dir: dir, program: program, running: make(chan struct{}, maxProcesses)}
 }
 
 // RevAt implements past.Journal.
-func (r *Reader) RevAt(ctx context.Context, at time.Time, kept int64) (int64, error) {
+func (r *PastReader) RevAt(ctx context.Context, at time.Time, kept int64) (int64, error) {
 	return r.askRev(ctx, question{Time: at, Kept: kept})
 }
 
 // LastChange implements past.Journal.
-func (r *Reader) LastChange(ctx context.Context, area past.Area, after, upTo int64) (int64, error) {
+func (r *PastReader) LastChange(ctx context.Context, area past.Area, after, upTo int64) (int64, error) {
 	return r.askRev(ctx, question{Change: true, Area: area.String(), After: after, Rev: upTo})
 }
 
 // askRev asks a question whose answer is a revision.
-func (r *Reader) askRev(ctx context.Context, q question) (int64, error) {
+func (r *PastReader) askRev(ctx context.Context, q question) (int64, error) {
 	a, err := r.ask(ctx, q)
 	if err != nil {
 		return 0, err
@@ -66,7 +56,7 @@ func (r *Reader) askRev(ctx context.Context, q question) (int64, error) {
 }
 
 // Files implements past.Journal.
-func (r *Reader) Files(ctx context.Context, w past.Wanted) iter.Seq2[store.File, error] {
+func (r *PastReader) Files(ctx context.Context, w past.Wanted) iter.Seq2[store.File, error] {
 	return func(yield func(store.File, error) bool) {
 		a, err := r.ask(ctx, question{Rev: w.Rev, Area: w.Area.String(), Most: w.Most})
 		if err != nil {
@@ -95,17 +85,18 @@ func (r *Reader) Files(ctx context.Context, w past.Wanted) iter.Seq2[store.File,
 // process is a doozer-backup that answers a question.
 type process struct {
 	answer
-	ctx  context.Context
-	out  *bufio.Reader
-	end  func()        // the caller needs nothing more
-	gone chan struct{} // closed when the process has ended: then errs and err are set
-	errs bytes.Buffer
-	err  error
+	program Program
+	ctx     context.Context
+	out     *bufio.Reader
+	end     func()        // the caller needs nothing more
+	gone    chan struct{} // closed when the process has ended: then errs and err are set
+	errs    bytes.Buffer
+	err     error
 }
 
 // ask starts a process for a question, and returns when that has the answer. The caller reads the
 // files, and calls end.
-func (r *Reader) ask(ctx context.Context, q question) (*process, error) {
+func (r *PastReader) ask(ctx context.Context, q question) (*process, error) {
 	select {
 	case r.running <- struct{}{}:
 	case <-ctx.Done():
@@ -141,8 +132,8 @@ func (r *Reader) ask(ctx context.Context, q question) (*process, error) {
 }
 
 // start starts a process. When that ends, there is room for another one.
-func (r *Reader) start(ctx context.Context, q question) (*process, error) {
-	program, err := r.find()
+func (r *PastReader) start(ctx context.Context, q question) (*process, error) {
+	path, err := r.program.Find()
 	if err != nil {
 		return nil, err
 	}
@@ -159,12 +150,12 @@ func (r *Reader) start(ctx context.Context, q question) (*process, error) {
 	}
 	defer theirs.Close()
 
-	p := &process{ctx: ctx, out: bufio.NewReaderSize(out, 1<<16), gone: make(chan struct{})}
-	cmd := exec.Command(program, Command)
-	cmd.Env, cmd.Stdout, cmd.Stderr = r.environ, theirs, &p.errs
+	p := &process{program: r.program, ctx: ctx, out: bufio.NewReaderSize(out, 1<<16), gone: make(chan struct{})}
+	cmd := exec.Command(path, AnswerCommand)
+	cmd.Env, cmd.Stdout, cmd.Stderr = r.program.Env, theirs, &p.errs
 	in, err := cmd.StdinPipe()
 	if err == nil {
-		err = r.children.Start(cmd)
+		err = r.program.Children.Start(cmd)
 	}
 	if err != nil {
 		out.Close()
@@ -172,7 +163,7 @@ func (r *Reader) start(ctx context.Context, q question) (*process, error) {
 	}
 
 	go func() {
-		p.err = r.children.Wait(cmd)
+		p.err = r.program.Children.Wait(cmd)
 		close(p.gone)
 		<-r.running
 	}()
@@ -206,7 +197,7 @@ func (p *process) explain(why error) error {
 		return err
 	}
 
-	if exit, ok := errors.AsType[*exec.ExitError](p.err); ok && exit.ExitCode() == cli.ExitUsage {
+	if p.program.isOtherRelease(p.err) {
 		return &past.JournalError{
 			Why: "the journal cannot be read, because doozer-backup is of another release than the node",
 		}

@@ -1,8 +1,4 @@
-// Package childlink connects doozerd to the doozer-backup that it starts. Each of the child's
-// connections is one half of a new socket pair, and the other half goes to the node through a first
-// pair, which the child inherits. So no other program can connect, and nothing is written to disk.
-// The first pair also tells the child when its node is gone, and the node what its child is doing.
-package childlink
+package child
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package childlink
+package child
 
 import (
 	"errors"
@@ -12,18 +12,18 @@ import (
 )
 
 // open returns the two ends of a new link. The child is a part of this process.
-func open(t *testing.T, n *Node) (io.Closer, *Child) {
+func open(t *testing.T, n *listener) (io.Closer, *Link) {
 	t.Helper()
-	link, inherited, err := n.Open()
+	link, inherited, err := n.openLink()
 	assert.Equal(t, nil, err)
 	conn, err := connOf(inherited)
 	assert.Equal(t, nil, err)
-	return link, newChild(conn)
+	return link, newLink(conn)
 }
 
 func TestLink(t *testing.T) {
 	said := make(chan string, 10)
-	n := Listen(func(s State, why string) { said <- string(s) + ":" + why })
+	n := newListener(func(s State, why string) { said <- string(s) + ":" + why })
 	link, c := open(t, n)
 	c.Tell(Fails, "no\nroom")
 	c.Tell(Fails, "no\nroom")

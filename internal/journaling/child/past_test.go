@@ -1,4 +1,4 @@
-package pastfiles
+package child
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 
 // TestMain runs the tests, or answers a question as doozer-backup does.
 func TestMain(m *testing.M) {
-	if len(os.Args) != 2 || os.Args[1] != Command {
+	if len(os.Args) != 2 || os.Args[1] != AnswerCommand {
 		os.Exit(m.Run())
 	}
 	if err := Answer(context.Background(), os.Stdin, os.Stdout); err != nil {
@@ -86,12 +86,13 @@ func newJournal(t *testing.T) *testJournal {
 	return j
 }
 
-func readerOf(dir string) *Reader {
-	return NewReader(dir, os.Executable, os.Environ(), nil)
+// readerOf returns a reader whose children run the program that find returns.
+func readerOf(dir string, find func() (string, error)) *PastReader {
+	return NewPastReader(dir, Program{Find: find, Env: os.Environ(), ExitUsage: 64})
 }
 
 func TestRevAt(t *testing.T) {
-	r := readerOf(newJournal(t).dir)
+	r := readerOf(newJournal(t).dir, os.Executable)
 	for _, c := range []struct {
 		at, kept, rev int64
 		why           string
@@ -128,7 +129,7 @@ func read(files iter.Seq2[store.File, error]) (text string, err error) {
 
 func TestFiles(t *testing.T) {
 	j := newJournal(t)
-	r := readerOf(j.dir)
+	r := readerOf(j.dir, os.Executable)
 	for _, c := range []struct {
 		rev  int64
 		area string
@@ -185,7 +186,7 @@ func TestNoAnswer(t *testing.T) {
 		{script(t, "echo doozer-backup: the disk is gone >&2; exit 1"), "the journal cannot be read: the disk is gone"},
 		{script(t, `echo '{}'; echo nonsense`), "the journal cannot be read: not a file of a journal"},
 	} {
-		_, err := read(NewReader(dir, c.find, os.Environ(), nil).Files(t.Context(),
+		_, err := read(readerOf(dir, c.find).Files(t.Context(),
 			past.Wanted{Rev: 5, Area: past.AreaOf("/")}))
 		why, ok := err.(*past.JournalError)
 		assert.T(t, ok && strings.HasPrefix(why.Why, c.why), c.why, err)
@@ -194,7 +195,7 @@ func TestNoAnswer(t *testing.T) {
 
 // A disk that hangs holds up neither the node nor more than a few processes.
 func TestDiskHangs(t *testing.T) {
-	r := NewReader(t.TempDir(), script(t, "read question; read end"), os.Environ(), nil)
+	r := readerOf(t.TempDir(), script(t, "read question; read end"))
 	ctx, cancel := context.WithCancel(t.Context())
 	results := make(chan error)
 	for range 10 {
@@ -221,7 +222,7 @@ func TestDiskHangs(t *testing.T) {
 // On a busy machine, processes that have answered end late. Later questions wait for that.
 func TestProcessesEndLate(t *testing.T) {
 	const endsLate = `sleep 1 & echo '{"rev":7}'` // sleep keeps standard error open
-	r := NewReader(t.TempDir(), script(t, endsLate), os.Environ(), nil)
+	r := readerOf(t.TempDir(), script(t, endsLate))
 	for range maxProcesses + 1 {
 		rev, err := r.RevAt(t.Context(), noon, 1)
 		assert.Equal(t, int64(7), rev, err)

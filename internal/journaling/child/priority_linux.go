@@ -1,4 +1,4 @@
-package pastfiles
+package child
 
 import (
 	"os"

@@ -1,4 +1,4 @@
-package childlink
+package child
 
 import (
 	"context"
@@ -26,25 +26,25 @@ const (
 // ErrNodeGone is returned by Dial when the node has ended.
 var ErrNodeGone = errors.New("the node has ended")
 
-// Child is the end of the child.
-type Child struct {
-	link *net.UnixConn
+// Link is the child's end of the link to its node.
+type Link struct {
+	conn *net.UnixConn
 	life context.Context // ends with the node
 	told string
 }
 
 // Inherit returns the link that this process got from its node. Only one call may succeed.
-func Inherit() (*Child, error) {
+func Inherit() (*Link, error) {
 	f := os.NewFile(inheritedFile, "child link")
 	unix.CloseOnExec(inheritedFile)
 	conn, err := connOf(f)
 	if err != nil {
 		return nil, fmt.Errorf("there is no link to a node: %w", err)
 	}
-	return newChild(conn), nil
+	return newLink(conn), nil
 }
 
-func newChild(conn *net.UnixConn) *Child {
+func newLink(conn *net.UnixConn) *Link {
 	life, end := context.WithCancelCause(context.Background())
 	go func() {
 		for { // the node sends nothing, so the first read lasts as long as the node
@@ -54,26 +54,26 @@ func newChild(conn *net.UnixConn) *Child {
 			}
 		}
 	}()
-	return &Child{link: conn, life: life}
+	return &Link{conn: conn, life: life}
 }
 
 // Life returns a context that ends with the node, however that ends.
-func (c *Child) Life() context.Context { return c.life }
+func (l *Link) Life() context.Context { return l.life }
 
 // Tell tells the node what this process is doing, and why. One goroutine at a time may call it.
 // Repeated messages are left out.
-func (c *Child) Tell(state State, why string) {
+func (l *Link) Tell(state State, why string) {
 	line := fmt.Sprintf("%s %.900s", state, strings.ReplaceAll(why, "\n", " "))
-	if line == c.told {
+	if line == l.told {
 		return
 	}
-	c.told = line
-	_, _ = c.link.Write([]byte(line + "\n")) // after an error the node is gone
+	l.told = line
+	_, _ = l.conn.Write([]byte(line + "\n")) // after an error the node is gone
 }
 
 // Dial connects to the node. The node answers when it serves.
-func (c *Child) Dial() (*net.UnixConn, error) {
-	if c.life.Err() != nil {
+func (l *Link) Dial() (*net.UnixConn, error) {
+	if l.life.Err() != nil {
 		return nil, ErrNodeGone
 	}
 	mine, theirs, err := newPair()
@@ -81,7 +81,7 @@ func (c *Child) Dial() (*net.UnixConn, error) {
 		return nil, err
 	}
 	defer theirs.Close()
-	if _, _, err = c.link.WriteMsgUnix([]byte("\n"), unix.UnixRights(int(theirs.Fd())), nil); err != nil {
+	if _, _, err = l.conn.WriteMsgUnix([]byte("\n"), unix.UnixRights(int(theirs.Fd())), nil); err != nil {
 		mine.Close()
 		return nil, fmt.Errorf("%w: %w", ErrNodeGone, err)
 	}

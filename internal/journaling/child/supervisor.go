@@ -1,0 +1,148 @@
+package child
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"os/exec"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/wait"
+)
+
+// Config is what a Supervisor needs. All fields are required.
+type Config struct {
+	Program   Program
+	Dir       string          // of the journal
+	LogLevel  slog.Level      // of the child's log
+	LogFormat string          // "text" or "json"
+	LogFile   *os.File        // receives the child's log
+	Log       *slog.Logger    // of the node
+	Monitor   *status.Monitor // receives the reason for which the journal is not written
+	Waits     func(string)    // is called with what the node waits for during Await
+}
+
+// Supervisor keeps the child running that writes the journal of a node.
+type Supervisor struct {
+	cfg      Config
+	path     string // of the program
+	listener *listener
+
+	settled context.Context // ends when the node need not wait for the child any longer
+	settle  context.CancelFunc
+	ending  context.Context // ends with the node
+	end     context.CancelFunc
+	running sync.WaitGroup
+}
+
+// Start starts the child, and keeps it running until Stop. It returns an error only if it cannot
+// find the program.
+func Start(cfg Config) (*Supervisor, error) {
+	path, err := cfg.Program.Find()
+	if err != nil {
+		return nil, err
+	}
+
+	s := &Supervisor{cfg: cfg, path: path}
+	s.settled, s.settle = context.WithCancel(context.Background())
+	s.ending, s.end = context.WithCancel(context.Background())
+	s.listener = newListener(s.hear)
+	s.running.Go(s.keepChild)
+	return s, nil
+}
+
+// Listener returns the listener for the child's connections. Stop closes it.
+func (s *Supervisor) Listener() net.Listener { return s.listener }
+
+// hear takes a message of the child.
+func (s *Supervisor) hear(state State, why string) {
+	if state == Fails {
+		s.cfg.Monitor.SetFailure(why)
+	} else {
+		s.cfg.Monitor.SetFailure("")
+	}
+	if state == Follows { // it will write more of the state from which this node begins
+		s.cfg.Log.Info("waiting", "for", "its journal: "+why)
+		s.cfg.Waits("its journal: " + why)
+		return
+	}
+	s.settle()
+}
+
+// Await returns when the journal has everything that the node before this one has sent to it.
+func (s *Supervisor) Await(ctx context.Context) {
+	wait.ForChange(ctx, s.settled.Done(), 0)
+}
+
+// Stop returns when the child has written everything that it got from the node, which has ended.
+func (s *Supervisor) Stop() {
+	s.end()
+	late := time.AfterFunc(time.Second, func() {
+		s.cfg.Log.Info("waiting until the journal is on disk; a second signal ends this program at once")
+	})
+	defer late.Stop()
+	s.running.Wait()
+	s.listener.Close()
+}
+
+// The pause before the child is started again: it doubles while the child lives for less than
+// steadyLife.
+const (
+	firstPause = 100 * time.Millisecond
+	lastPause  = 10 * time.Second
+	steadyLife = time.Minute
+)
+
+// keepChild runs the child, and starts it again when it ends before the node.
+func (s *Supervisor) keepChild() {
+	for pause := firstPause; ; {
+		begun := time.Now()
+		err := s.runChild()
+		s.settle()
+		if s.ending.Err() != nil {
+			if err != nil {
+				s.cfg.Log.Error("the journal may lack the latest changes", "program", s.path, "err", err)
+			}
+			return
+		}
+		if time.Since(begun) >= steadyLife {
+			pause = firstPause
+		}
+		s.cfg.Monitor.SetFailure(fmt.Sprintf("%s has ended: %v", ProgramName, err))
+		s.cfg.Log.Error("the program that writes the journal has ended; starting it again",
+			"program", s.path, "err", err, "in", pause)
+		wait.Sleep(s.ending, pause)
+		pause = min(2*pause, lastPause)
+	}
+}
+
+// runChild runs the child once. The child ends by itself when the node has ended.
+func (s *Supervisor) runChild() error {
+	link, inherited, err := s.listener.openLink()
+	if err != nil {
+		return err
+	}
+	defer link.Close()
+
+	logging := s.cfg.LogLevel.String() + "," + s.cfg.LogFormat
+	cmd := exec.Command(s.path, "run", "-member", "-d", s.cfg.Dir, "-child", logging)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = inherited, s.cfg.LogFile, s.cfg.LogFile // a container may have no /dev/null
+	cmd.Env = s.cfg.Program.Env
+	cmd.ExtraFiles = []*os.File{inherited}
+	err = s.cfg.Program.Children.Start(cmd)
+	inherited.Close()
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(s.ending, func() { link.Close() })()
+
+	err = s.cfg.Program.Children.Wait(cmd)
+	if s.cfg.Program.isOtherRelease(err) {
+		return fmt.Errorf("%w: it has to be of the same release as doozerd", err)
+	}
+	return err
+}

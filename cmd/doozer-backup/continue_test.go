@@ -7,6 +7,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -17,11 +18,11 @@ func TestContinueWithoutSnapshot(t *testing.T) {
 	dir := t.TempDir()
 	id, err := journal.CreateID(dir, 0)
 	assert.Equal(t, nil, err)
-	files := clusterFiles("A", "", "A")
+	files := fakenode.ClusterFiles("A", "", "A")
 	files[ctl.Dir+"/node/X/addr"] = "x:1"
-	n := startMember(t, "", id, 1000, files)
-	stop := runMember(t, dir, n.addr)
-	n.awaitSaved(t, dir, id, "A", n.put(t, "/x", "1"))
+	n := fakenode.StartMember(t, "", id, 1000, files)
+	stop := runMember(t, dir, n.Addr)
+	awaitSaved(t, n, dir, id, "A", n.Put(t, "/x", "1"))
 	first := int64(5000)
 
 	for _, c := range []struct {
@@ -33,15 +34,15 @@ func TestContinueWithoutSnapshot(t *testing.T) {
 		{"C", "B", 1, 1},
 	} {
 		assert.Equal(t, nil, stop())
-		n.end()
+		n.End()
 		before, snapshots := stateIn(t, dir)
-		files := clusterFiles(c.id, fmt.Sprintf("%s %d", c.from, before.Head.Rev+c.ahead), "")
+		files := fakenode.ClusterFiles(c.id, fmt.Sprintf("%s %d", c.from, before.Head.Rev+c.ahead), "")
 		files[ctl.Begun] = "A " + c.from + " 1" // clients are not served yet
 		files[ctl.Dir+"/node/Y/addr"] = "y:1"
-		n = startMember(t, n.addr, id, first, files)
-		stop = runMember(t, dir, n.addr)
-		n.awaitSaved(t, dir, id, c.id, first)
-		n.awaitSaved(t, dir, id, c.id, n.put(t, "/y", c.id)) // as a client once it is served
+		n = fakenode.StartMember(t, n.Addr, id, first, files)
+		stop = runMember(t, dir, n.Addr)
+		awaitSaved(t, n, dir, id, c.id, first)
+		awaitSaved(t, n, dir, id, c.id, n.Put(t, "/y", c.id)) // as a client once it is served
 		first += 5000
 
 		now, after := stateIn(t, dir)
@@ -57,7 +58,7 @@ func TestContinueWithoutSnapshot(t *testing.T) {
 		assert.Equal(t, c.snapshots == 0, tree["/x"].Rev > 0) // this node's tree lacks the file
 	}
 	assert.Equal(t, nil, stop())
-	n.end()
+	n.End()
 }
 
 // stateIn returns the newest state of a journal, and the number of snapshots.

@@ -12,6 +12,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/fakenode"
+	"github.com/ha/doozer/internal/test/kit/testjournal"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -72,12 +74,12 @@ func following(t *testing.T, addr string, log slog.Handler) *follower {
 // again after a pause, which becomes longer; and no changes are said to be missing where nothing
 // was there yet.
 func TestBaseFails(t *testing.T) {
-	n, addr, end, err := serveWith(store.Config{History: 10})
+	n, addr, end, err := fakenode.ServeWith(store.Config{History: 10})
 	assert.Equal(t, nil, err)
 	defer end()
-	n.do(func() {
-		err = n.write(ctl.Name, "c")
-		n.rush = 2000
+	n.Do(func() {
+		err = n.Write(ctl.Name, "c")
+		n.Rush = 2000
 	})
 
 	assert.Equal(t, nil, err)
@@ -87,7 +89,7 @@ func TestBaseFails(t *testing.T) {
 	second := log.next(t, "cannot begin with a snapshot").Time
 	h := f.state.get(time.Now())
 	assert.T(t, h.Gaps == 0 && h.Durable == 0, h)
-	n.do(func() { n.rush = 0 })
+	n.Do(func() { n.Rush = 0 })
 	third := log.next(t, "saved a snapshot of the cluster").Time
 	assert.T(t, second.Sub(first) >= retryPause && third.Sub(second) >= 2*retryPause, second.Sub(first),
 		third.Sub(second))
@@ -109,11 +111,11 @@ func writing(t *testing.T, every time.Duration) (*follower, *changeQueue) {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	dir := t.TempDir()
-	j, err := newMaker(dir)
+	j, err := testjournal.NewMaker(dir)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { j.Close() })
-	j.begin(1)
-	assert.Equal(t, nil, j.err)
+	j.BeginWith(1)
+	assert.Equal(t, nil, j.Err)
 	return &follower{
 		dir:   dir,
 		j:     j.Journal,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -30,19 +31,19 @@ func saveFiles(t *testing.T, n int, path func(i int) string) (snap string) {
 	return snap
 }
 
-func mustServe(t *testing.T) (n *node, addr string) {
+func mustServe(t *testing.T) (n *fakenode.Node, addr string) {
 	t.Helper()
-	n, addr, end, err := serve()
+	n, addr, end, err := fakenode.Serve()
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
 	return n, addr
 }
 
 // matching is how many files a node has.
-func (n *node) matching(t *testing.T, glob string) (files int) {
+func matching(t *testing.T, n *fakenode.Node, glob string) (files int) {
 	g, err := store.CompileGlob(glob)
 	assert.Equal(t, nil, err)
-	n.store.View().Walk(g, func(string, []byte, int64) bool {
+	n.Store.View().Walk(g, func(string, []byte, int64) bool {
 		files++
 		return true
 	})
@@ -55,7 +56,7 @@ func TestImportInterrupted(t *testing.T) {
 	snap := saveFiles(t, all, func(i int) string { return fmt.Sprintf("/f/%d", i) })
 	n, addr := mustServe(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	n.do(func() { n.faults = faults{cancel: 100, stop: cancel} })
+	n.Do(func() { n.Faults = fakenode.Faults{Cancel: 100, Stop: cancel} })
 	var out, errs bytes.Buffer
 	status := run(ctx, []string{"import", "-a", addr, "-from", snap}, nil, &out, &errs)
 	assert.Equal(t, exitInterrupted, status, errs.String())
@@ -65,13 +66,13 @@ func TestImportInterrupted(t *testing.T) {
 		&written, &there, &conflicts, &failed, &left)
 	assert.Equal(t, nil, err, out.String())
 	assert.T(t, written >= 100 && written < all && there+conflicts+failed == 0 && written+left == all, out.String())
-	assert.Equal(t, written, n.matching(t, "/f/*"))
+	assert.Equal(t, written, matching(t, n, "/f/*"))
 
 	out.Reset()
 	status = run(t.Context(), []string{"import", "-a", addr, "-from", snap}, nil, &out, io.Discard)
 	assert.Equal(t, 0, status)
 	assert.Equal(t, fmt.Sprintf("%d written, %d there already, 0 conflicts, 0 failed\n", left, written), out.String())
-	assert.Equal(t, all, n.matching(t, "/f/*"))
+	assert.Equal(t, all, matching(t, n, "/f/*"))
 }
 
 // A path that would be too long is found before anything is written.
@@ -84,21 +85,21 @@ func TestImportChecksFirst(t *testing.T) {
 		nil, io.Discard, &errs)
 	assert.Equal(t, exitUsage, status)
 	assert.T(t, strings.Contains(errs.String(), "a path has 4104 bytes"), errs.String())
-	assert.Equal(t, 0, n.matching(t, all))
+	assert.Equal(t, 0, matching(t, n, all))
 	assert.Equal(t, 0, run(t.Context(), []string{"import", "-a", addr, "-from", snap, "-to", "/deep"}, nil, io.Discard,
 		&errs))
-	assert.Equal(t, 2, n.matching(t, all))
+	assert.Equal(t, 2, matching(t, n, all))
 }
 
 // The status is that of a node that cannot be reached any more, and not every file is tried then.
 func TestImportGivesUp(t *testing.T) {
 	snap := saveFiles(t, 1000, func(i int) string { return fmt.Sprintf("/f/%d", i) })
 	n, addr := mustServe(t)
-	n.do(func() { n.faults.forget = 1 })
+	n.Do(func() { n.Faults.Forget = 1 })
 	var out, errs bytes.Buffer
 	status := run(t.Context(), []string{"import", "-a", addr, "-from", snap}, nil, &out, &errs)
 	assert.Equal(t, 127, status, errs.String())
 	assert.T(t, strings.Contains(out.String(), "not tried") && !strings.Contains(out.String(), "1000 failed"),
 		out.String())
-	assert.Equal(t, 0, n.matching(t, all))
+	assert.Equal(t, 0, matching(t, n, all))
 }

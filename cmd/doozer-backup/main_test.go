@@ -15,7 +15,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/ha/doozer/internal/sys/proc"
+	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/testenv"
+	"github.com/ha/doozer/internal/test/kit/testjournal"
 )
 
 // awaitLimit is how long a test waits for an expected event.
@@ -25,7 +27,7 @@ func TestMain(m *testing.M) {
 	testscript.Main(testenv.WithoutRaces{Tests: m}, map[string]func(){"doozer-backup": main})
 }
 
-// Each script has the journals good and gap (journal_test.go) in its folder, and a node of its own.
+// Each script has the journals good and gap (package testjournal) in its folder, and a node of its own.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:   "testdata",
@@ -40,10 +42,10 @@ func TestScripts(t *testing.T) {
 }
 
 func setup(env *testscript.Env) error {
-	if err := makeJournals(env.WorkDir); err != nil {
+	if err := testjournal.MakeAll(env.WorkDir); err != nil {
 		return err
 	}
-	n, addr, end, err := serve()
+	n, addr, end, err := fakenode.Serve()
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -28,26 +29,26 @@ func TestMemberKills(t *testing.T) {
 	dir := t.TempDir()
 	id, err := journal.CreateID(dir, 0)
 	assert.Equal(t, nil, err)
-	n := startMember(t, "", id, 1000, clusterFiles("A", "", "A"))
-	defer n.end()
+	n := fakenode.StartMember(t, "", id, 1000, fakenode.ClusterFiles("A", "", "A"))
+	defer n.End()
 
 	var stop atomic.Bool
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
 		for i := 0; !stop.Load(); i++ {
-			n.do(func() { n.write(fmt.Sprintf("/d/%d", i%50), fmt.Sprintf("%0100d", i)) })
+			n.Do(func() { n.Write(fmt.Sprintf("/d/%d", i%50), fmt.Sprintf("%0100d", i)) })
 			time.Sleep(time.Duration(i%3) * 100 * time.Microsecond)
 		}
 	}()
 
 	for i := range kills {
-		before := n.savedRev(id)
-		cmd := exec.Command("doozer-backup", "run", "-member", "-d", dir, "-a", n.addr, "-segment", "100kB",
+		before := savedRev(n, id)
+		cmd := exec.Command("doozer-backup", "run", "-member", "-d", dir, "-a", n.Addr, "-segment", "100kB",
 			"-snapshot-size", "200kB")
 		cmd.Stderr = os.Stderr
 		assert.Equal(t, nil, cmd.Start())
-		for late := time.Now().Add(awaitLimit); n.savedRev(id) == before; time.Sleep(time.Millisecond) {
+		for late := time.Now().Add(awaitLimit); savedRev(n, id) == before; time.Sleep(time.Millisecond) {
 			assert.T(t, time.Now().Before(late), "no report")
 		}
 
@@ -57,24 +58,24 @@ func TestMemberKills(t *testing.T) {
 			sig = syscall.SIGTERM
 		}
 
-		asked := n.store.View().Applied()
+		asked := n.Store.View().Applied()
 		assert.Equal(t, nil, cmd.Process.Signal(sig))
 		err := cmd.Wait()
 		assert.T(t, sig == syscall.SIGKILL || err == nil, err)
-		saved := n.savedRev(id)
+		saved := savedRev(n, id)
 		assert.T(t, sig == syscall.SIGKILL || saved >= asked, saved, asked)
 		l, err := journal.LoadLatest(dir)
 		assert.Equal(t, nil, err)
 		assert.T(t, l.Head.Rev >= saved, l.Head.Rev, saved)
-		assert.Equal(t, treeAt(t, n.store, l.Head.Rev), treeFiles(l))
+		assert.Equal(t, treeAt(t, n.Store, l.Head.Rev), treeFiles(l))
 	}
 	stop.Store(true)
 	<-written
 }
 
 // savedRev returns the revision that a journal has reported.
-func (n *memberNode) savedRev(id string) (rev int64) {
-	text, _ := n.store.View().Get(ctl.Saved + "/" + id)
+func savedRev(n *fakenode.Member, id string) (rev int64) {
+	text, _ := n.Store.View().Get(ctl.Saved + "/" + id)
 	fmt.Sscan(string(text), &rev) // 0 before the first report
 	return rev
 }

@@ -5,10 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"net"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,62 +13,18 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/fakenode"
+	"github.com/ha/doozer/internal/test/kit/testjournal"
 	"github.com/ha/doozer/journal"
-	"github.com/ha/doozer/server"
-	"github.com/ha/doozer/store"
 )
-
-// memberNode is a cluster of one node that recovers from a journal.
-type memberNode struct {
-	*node
-	addr string
-	end  func()
-}
-
-// startMember starts a node whose cluster has these files since revision first. An empty addr is a
-// new one, at which further nodes can start.
-func startMember(t *testing.T, addr, id string, first int64, files map[string]string) *memberNode {
-	t.Helper()
-	st, err := store.Restore(store.Config{}, first, first, func(yield func(store.File) bool) {
-		for _, path := range slices.Sorted(maps.Keys(files)) {
-			if !yield(store.File{Path: path, Value: []byte(files[path]), Rev: first}) {
-				return
-			}
-		}
-	})
-
-	assert.Equal(t, nil, err)
-	if addr == "" {
-		addr, err = testcluster.FreeAddr()
-		assert.Equal(t, nil, err)
-	}
-
-	l, err := net.Listen("tcp", addr)
-	assert.Equal(t, nil, err)
-	n, end, err := serveAt(l, server.Config{Store: st, Journal: id})
-	assert.Equal(t, nil, err)
-	return &memberNode{n, l.Addr().String(), end}
-}
-
-func (n *memberNode) put(t *testing.T, path, value string) (rev int64) {
-	t.Helper()
-	var err error
-	n.do(func() {
-		err = n.write(path, value)
-		rev = n.store.View().Applied()
-	})
-	assert.Equal(t, nil, err)
-	return rev
-}
 
 // awaitSaved waits until the journal has reported a revision of a cluster, and checks that it is on
 // disk.
-func (n *memberNode) awaitSaved(t *testing.T, dir, id, cluster string, rev int64) {
+func awaitSaved(t *testing.T, n *fakenode.Member, dir, id, cluster string, rev int64) {
 	t.Helper()
 	late := time.Now().Add(awaitLimit)
 	for time.Now().Before(late) {
-		text, _ := n.store.View().Get(ctl.Saved + "/" + id)
+		text, _ := n.Store.View().Get(ctl.Saved + "/" + id)
 		var saved int64
 		var of string
 		if n, _ := fmt.Sscan(string(text), &saved, &of); n == 2 && of == cluster && saved >= rev {
@@ -127,48 +80,37 @@ func awaitStatus(t *testing.T, dir, text string) {
 	}
 }
 
-func clusterFiles(id, origin, root string) map[string]string {
-	files := map[string]string{ctl.Name: "c", ctl.ID: id, "/data": "of " + id}
-	if origin != "" {
-		files[ctl.Origin] = origin
-	}
-	if root != "" {
-		files[ctl.Begun] = root + " " + id + " 1"
-	}
-	return files
-}
-
 // The journal reports what is on disk, also of the successors of its cluster, and of one that it
 // has not seen.
 func TestMember(t *testing.T) {
 	dir := t.TempDir()
 	id, err := journal.CreateID(dir, 0)
 	assert.Equal(t, nil, err)
-	n := startMember(t, "", id, 1000, clusterFiles("A", "", "A"))
-	stop := runMember(t, dir, n.addr)
-	n.awaitSaved(t, dir, id, "A", n.put(t, "/x", "1"))
-	n.awaitSaved(t, dir, id, "A", n.put(t, "/x", "2"))
-	n.end()
+	n := fakenode.StartMember(t, "", id, 1000, fakenode.ClusterFiles("A", "", "A"))
+	stop := runMember(t, dir, n.Addr)
+	awaitSaved(t, n, dir, id, "A", n.Put(t, "/x", "1"))
+	awaitSaved(t, n, dir, id, "A", n.Put(t, "/x", "2"))
+	n.End()
 
-	n = startMember(t, n.addr, id, 5000, clusterFiles("B", "A 1003", "A"))
-	n.awaitSaved(t, dir, id, "B", n.put(t, "/x", "3"))
+	n = fakenode.StartMember(t, n.Addr, id, 5000, fakenode.ClusterFiles("B", "A 1003", "A"))
+	awaitSaved(t, n, dir, id, "B", n.Put(t, "/x", "3"))
 	awaitStatus(t, dir, "journal    "+id+", from which the node recovers; reported up to 5")
-	last := n.put(t, "/x", "4")
+	last := n.Put(t, "/x", "4")
 	assert.Equal(t, nil, stop()) // it still reports what arrived
-	n.awaitSaved(t, dir, id, "B", last)
-	n.end()
+	awaitSaved(t, n, dir, id, "B", last)
+	n.End()
 
-	n = startMember(t, n.addr, id, 9000, clusterFiles("D", "C 7000", "A"))
-	stop = runMember(t, dir, n.addr)
-	n.awaitSaved(t, dir, id, "D", n.put(t, "/x", "5"))
+	n = fakenode.StartMember(t, n.Addr, id, 9000, fakenode.ClusterFiles("D", "C 7000", "A"))
+	stop = runMember(t, dir, n.Addr)
+	awaitSaved(t, n, dir, id, "D", n.Put(t, "/x", "5"))
 	assert.Equal(t, nil, stop())
-	n.end()
+	n.End()
 
-	n = startMember(t, n.addr, id, 12000, clusterFiles("X", "Y 1", "Y"))
-	err = runFollower(t.Context(), memberConfig(dir, n.addr), slog.New(slog.DiscardHandler))
+	n = fakenode.StartMember(t, n.Addr, id, 12000, fakenode.ClusterFiles("X", "Y 1", "Y"))
+	err = runFollower(t.Context(), memberConfig(dir, n.Addr), slog.New(slog.DiscardHandler))
 	assert.T(t, errors.Is(err, errOtherCluster), err)
 	assert.T(t, strings.Contains(err.Error(), "is of another cluster than the node"), err)
-	n.end()
+	n.End()
 }
 
 // A journal that went back to an older state begins again with a snapshot, and not with the changes
@@ -177,21 +119,21 @@ func TestMemberWentBack(t *testing.T) {
 	dir := t.TempDir() + "/j"
 	id, err := journal.CreateID(dir, 0)
 	assert.Equal(t, nil, err)
-	n := startMember(t, "", id, 1000, clusterFiles("A", "", "A"))
-	defer n.end()
-	stop := runMember(t, dir, n.addr)
-	n.awaitSaved(t, dir, id, "A", n.put(t, "/x", "1"))
+	n := fakenode.StartMember(t, "", id, 1000, fakenode.ClusterFiles("A", "", "A"))
+	defer n.End()
+	stop := runMember(t, dir, n.Addr)
+	awaitSaved(t, n, dir, id, "A", n.Put(t, "/x", "1"))
 	assert.Equal(t, nil, stop())
 	old := t.TempDir() + "/old"
 	assert.Equal(t, nil, os.CopyFS(old, os.DirFS(dir)))
 
-	stop = runMember(t, dir, n.addr)
-	lost := n.put(t, "/x", "2")
-	n.awaitSaved(t, dir, id, "A", lost)
+	stop = runMember(t, dir, n.Addr)
+	lost := n.Put(t, "/x", "2")
+	awaitSaved(t, n, dir, id, "A", lost)
 	assert.Equal(t, nil, stop())
 
-	stop = runMember(t, old, n.addr)
-	n.awaitSaved(t, old, id, "A", n.put(t, "/x", "3"))
+	stop = runMember(t, old, n.Addr)
+	awaitSaved(t, n, old, id, "A", n.Put(t, "/x", "3"))
 	assert.Equal(t, nil, stop())
 	a, err := journal.Read(old)
 	assert.Equal(t, nil, err)
@@ -204,19 +146,19 @@ func TestMemberWithoutNewSnapshot(t *testing.T) {
 	dir := t.TempDir()
 	id, err := journal.CreateID(dir, 0)
 	assert.Equal(t, nil, err)
-	n := startMember(t, "", id, 1000, clusterFiles("A", "", "A"))
-	defer n.end()
+	n := fakenode.StartMember(t, "", id, 1000, fakenode.ClusterFiles("A", "", "A"))
+	defer n.End()
 	j, err := journal.Open(dir, journal.Config{Log: slog.New(slog.DiscardHandler)})
 	assert.Equal(t, nil, err)
 	defer j.Close()
-	log, cfg := newTold(), memberConfig(dir, n.addr)
+	log, cfg := newTold(), memberConfig(dir, n.Addr)
 	f, err := newFollower(cfg, j, slog.New(log))
 	assert.Equal(t, nil, err)
 	m := newMember(f, cfg, id)
 	m.c, err = m.dial(t.Context())
 	assert.Equal(t, nil, err)
 	defer m.c.Close()
-	n.put(t, ctl.Saved+"/"+id, "1000 A 1")
+	n.Put(t, ctl.Saved+"/"+id, "1000 A 1")
 
 	m.saved.setRev(1000, "A", true)
 	assert.Equal(t, nil, j.Begin("c", "A", 1001))
@@ -235,12 +177,12 @@ func TestMemberWithoutFiles(t *testing.T) {
 	dir := t.TempDir() + "/j"
 	id, err := journal.CreateID(dir, 0)
 	assert.Equal(t, nil, err)
-	n := startMember(t, "", id, 1000, clusterFiles("A", "", "A"))
-	defer n.end()
-	stop := runMember(t, dir, n.addr)
-	n.awaitSaved(t, dir, id, "A", n.put(t, "/x", "1"))
+	n := fakenode.StartMember(t, "", id, 1000, fakenode.ClusterFiles("A", "", "A"))
+	defer n.End()
+	stop := runMember(t, dir, n.Addr)
+	awaitSaved(t, n, dir, id, "A", n.Put(t, "/x", "1"))
 	assert.Equal(t, nil, os.RemoveAll(dir))
-	n.awaitSaved(t, dir, id, "A", n.put(t, "/x", "2"))
+	awaitSaved(t, n, dir, id, "A", n.Put(t, "/x", "2"))
 	same, err := journal.ReadID(dir)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, id, same)
@@ -250,13 +192,13 @@ func TestMemberWithoutFiles(t *testing.T) {
 // The reason for which a node does not use a journal can be in the journal itself.
 func TestMemberWithoutTheEnd(t *testing.T) {
 	dir := t.TempDir()
-	assert.Equal(t, nil, makeJournals(dir))
+	assert.Equal(t, nil, testjournal.MakeAll(dir))
 	dir += "/good"
 	assert.Equal(t, nil, findDamage(dir))
 	assert.Equal(t, nil, os.Remove(dir+"/00000002-0000000000000108.seg"))
-	n := startMember(t, "", "", 1000, clusterFiles("ID", "", "ID"))
-	defer n.end()
-	stop := runMember(t, dir, n.addr)
+	n := fakenode.StartMember(t, "", "", 1000, fakenode.ClusterFiles("ID", "", "ID"))
+	defer n.End()
+	stop := runMember(t, dir, n.Addr)
 	awaitTrouble(t, dir,
 		"this journal is damaged, so the node does not use it; stop both, move the folder away, and start them again: ")
 	assert.Equal(t, nil, stop())
@@ -276,9 +218,9 @@ func awaitTrouble(t *testing.T, dir, text string) {
 // A node that does not use the journal is not followed, and the status has the reason.
 func TestMemberOfAnotherNode(t *testing.T) {
 	dir := t.TempDir()
-	n := startMember(t, "", "OTHER", 1000, clusterFiles("A", "", "A"))
-	defer n.end()
-	stop := runMember(t, dir, n.addr)
+	n := fakenode.StartMember(t, "", "OTHER", 1000, fakenode.ClusterFiles("A", "", "A"))
+	defer n.End()
+	stop := runMember(t, dir, n.Addr)
 	awaitStatus(t, dir, "reported up to 0")
 	awaitTrouble(t, dir, "it uses another one")
 	assert.Equal(t, nil, stop())

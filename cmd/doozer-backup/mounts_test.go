@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testjournal"
 )
 
 func TestMountPoints(t *testing.T) {
@@ -49,7 +51,7 @@ func TestMissingDisk(t *testing.T) {
 
 func TestIsNew(t *testing.T) {
 	dir := t.TempDir()
-	assert.Equal(t, nil, makeJournals(dir))
+	assert.Equal(t, nil, testjournal.MakeAll(dir))
 	assert.T(t, isNew(dir))
 	assert.T(t, isNew(dir+"/none"))
 	assert.T(t, !isNew(dir+"/good"))

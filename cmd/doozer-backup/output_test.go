@@ -13,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/test/kit/testjournal"
 )
 
 // A bar appears after half a second, and makes room for messages.
@@ -64,7 +65,7 @@ func TestReadingEnds(t *testing.T) {
 	assert.T(t, errors.Is(tell(10), cli.ErrInterrupted))
 	var errs bytes.Buffer
 	dir := t.TempDir()
-	assert.Equal(t, nil, makeJournals(dir))
+	assert.Equal(t, nil, testjournal.MakeAll(dir))
 
 	for _, args := range [][]string{
 		{"show", "-d", dir + "/good"}, {"verify", "-d", dir + "/good"}, {"log", "-d", dir + "/good"},

@@ -13,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/test/kit/fakenode"
 )
 
 func TestTellsServiceManager(t *testing.T) {
@@ -47,7 +48,7 @@ func TestTellsServiceManager(t *testing.T) {
 // TestStatusWithoutAnswer: the status file stays up to date while the cluster does not answer.
 func TestStatusWithoutAnswer(t *testing.T) {
 	t.Parallel()
-	n, addr, end, err := serve()
+	n, addr, end, err := fakenode.Serve()
 	assert.Equal(t, nil, err)
 	defer end()
 
@@ -73,7 +74,7 @@ func TestStatusWithoutAnswer(t *testing.T) {
 	silent := make(chan struct{})
 	defer close(silent)
 
-	n.work <- func() { <-silent }
+	n.DoLater(func() { <-silent })
 	times := make(map[time.Time]bool)
 	for f.state.get(time.Now()).Errors[status.Cluster] == "" {
 		times[written()] = true

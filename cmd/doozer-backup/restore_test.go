@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/testjournal"
 	"github.com/ha/doozer/journal"
 )
 
@@ -29,13 +30,13 @@ func restoredHead(t *testing.T, dir, rev string) *journal.Head {
 // cluster has to begin above that revision.
 func TestRestoredHead(t *testing.T) {
 	dir := t.TempDir()
-	assert.Equal(t, nil, makeJournals(dir))
+	assert.Equal(t, nil, testjournal.MakeAll(dir))
 	h := restoredHead(t, filepath.Join(dir, "gap"), "107")
 	assert.Equal(t, "local ID", h.Cluster+" "+h.Id)
 	assert.Equal(t, int64(107), h.Rev)
-	assert.Equal(t, heardOf(105), h.Time)
+	assert.Equal(t, testjournal.HeardOf(105), h.Time)
 	assert.Equal(t, int64(220), h.Last)
-	assert.Equal(t, heardOf(220), h.LastTime)
+	assert.Equal(t, testjournal.HeardOf(220), h.LastTime)
 
 	// The time of the last revision is unknown, so the earlier time of the restored one is used.
 	for _, name := range []string{"00000003-0000000000000200.seg", "0000000000000200.snap"} {
@@ -43,5 +44,5 @@ func TestRestoredHead(t *testing.T) {
 	}
 	h = restoredHead(t, filepath.Join(dir, "gap"), "120")
 	assert.Equal(t, int64(200), h.Last)
-	assert.Equal(t, heardOf(120), h.LastTime)
+	assert.Equal(t, testjournal.HeardOf(120), h.LastTime)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/server"
@@ -24,11 +25,11 @@ import (
 func TestSnapshotLocal(t *testing.T) {
 	start := func(id string, writes int) string {
 		n, addr := mustServe(t)
-		n.do(func() {
-			n.write(ctl.Name, "c")
-			n.write(ctl.ID, id)
+		n.Do(func() {
+			n.Write(ctl.Name, "c")
+			n.Write(ctl.ID, id)
 			for range writes {
-				n.write("/x", id)
+				n.Write("/x", id)
 			}
 		})
 		return addr
@@ -84,17 +85,17 @@ func TestCopiesOfUser(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	users := new(rights.Users)
-	n, end, err := serveAt(l, server.Config{Store: st, Secrets: secrets, Users: users})
+	n, end, err := fakenode.ServeAt(l, server.Config{Store: st, Secrets: secrets, Users: users})
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
 	plain := strings.Repeat("x", rights.MinSecret)
 	secret, err := rights.NewSecret("1", plain)
 	assert.Equal(t, nil, err)
-	n.do(func() {
-		n.write(ctl.Name, "c")
-		n.write(ctl.ID, "ID")
-		n.write(rights.FilePath("all"), secret.String()+"\nread /**")
-		n.write(rights.FilePath("admin"), secret.String()+"\nadmin")
+	n.Do(func() {
+		n.Write(ctl.Name, "c")
+		n.Write(ctl.ID, "ID")
+		n.Write(rights.FilePath("all"), secret.String()+"\nread /**")
+		n.Write(rights.FilePath("admin"), secret.String()+"\nadmin")
 		assert.Equal(t, 0, len(users.Change(nil, st.View)))
 	})
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/testjournal"
 	"github.com/ha/doozer/journal"
 )
 
@@ -79,7 +80,7 @@ func TestNewJournalsKeepLess(t *testing.T) {
 	}{{"new", false, true}, {"good", true, false}} {
 		dir := t.TempDir()
 		if c.old {
-			assert.Equal(t, nil, makeJournals(dir))
+			assert.Equal(t, nil, testjournal.MakeAll(dir))
 		}
 		dir += "/" + c.name
 		for i := range 2 { // also when it is not empty any longer
@@ -91,7 +92,7 @@ func TestNewJournalsKeepLess(t *testing.T) {
 			assert.Equal(t, nil, k.ages.save())
 			assert.Equal(t, nil, f.j.Close())
 			if c.new && i == 0 {
-				assert.Equal(t, nil, makeJournal(dir, false))
+				assert.Equal(t, nil, testjournal.Make(dir, false))
 			}
 		}
 	}
@@ -100,7 +101,7 @@ func TestNewJournalsKeepLess(t *testing.T) {
 // makeRoom replaces changes by a snapshot, and then has nothing to do.
 func TestMakeRoom(t *testing.T) {
 	dir := t.TempDir()
-	assert.Equal(t, nil, makeJournals(dir))
+	assert.Equal(t, nil, testjournal.MakeAll(dir))
 	dir += "/good"
 	f := quietFollower(t, memberConfig(dir, ""))
 	made, err := f.makeRoom(t.Context(), 10, false)

@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/test/kit/testjournal"
 	"github.com/ha/doozer/journal"
 )
 
@@ -71,7 +72,7 @@ func TestStatusOfTheDead(t *testing.T) {
 // nothing.
 func TestGapsOfJournal(t *testing.T) {
 	dir := t.TempDir()
-	assert.Equal(t, nil, makeJournals(dir))
+	assert.Equal(t, nil, testjournal.MakeAll(dir))
 	for name, want := range map[string]int{"good": 0, "gap": 1} {
 		a, err := journal.Read(filepath.Join(dir, name))
 		assert.Equal(t, nil, err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/writer"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -82,7 +83,7 @@ func (e *env) restoreTree(ctx context.Context, from string, to *destination) err
 		count, size = count+1, size+len(f.Value)
 		return true
 	})
-	if err := e.saveSnapshot(to, h, filesUntil(ctx, inheritedFiles(t, l, fs))); err != nil {
+	if err := e.saveSnapshot(to, h, writer.FilesUntil(ctx, inheritedFiles(t, l, fs))); err != nil {
 		return err
 	}
 

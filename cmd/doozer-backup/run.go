@@ -2,21 +2,22 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"log/slog"
+	"os/signal"
 	"strings"
-	"sync"
+	"syscall"
 	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/notify"
 	"github.com/ha/doozer/cmd/internal/settings"
+	"github.com/ha/doozer/cmd/internal/version"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/child"
-	"github.com/ha/doozer/internal/sys/ownhosts"
+	"github.com/ha/doozer/internal/journaling/writer"
 	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/journal"
@@ -37,11 +38,9 @@ type runConfig struct {
 	node                   string // the settings file of the node next to the journal; "": the flags say everything
 	nodeCert               string // the file with the certificate of that node; "": it is verified for the host in -a
 	socket                 string // of that node, for its journal alone; "": there is none
-	newKeep                bool   // a new journal has the limits of newMemberKeep
-	procs                  *processors
+	newKeep                bool   // no flag says what to keep
 	// doozerd has started the tool, and logs with this level and format; "": it runs by itself
 	childLog string
-	parent   *parent // the link to that doozerd; nil: there is none
 }
 
 // reportDir is what reports are below: they are no users' files, of which there would be one more
@@ -104,17 +103,70 @@ It runs until it is interrupted.
 				if err := cfg.validate(); err != nil {
 					return err
 				}
-				if cfg.member {
-					cfg.procs = newProcessors()
-					defer cfg.procs.restore()
-				}
-				if cfg.childLog != "" {
-					return runChild(&cfg, e.errs)
-				}
-				return runFollower(ctx, &cfg, redact.NewLog(e.errs, "text", slog.LevelInfo))
+				return cfg.runWriter(ctx, e.errs)
 			}
 		},
 	}
+}
+
+// runWriter writes the journal, and logs to errs.
+func (cfg *runConfig) runWriter(ctx context.Context, errs io.Writer) error {
+	w := cfg.writerConfig()
+	if cfg.member {
+		procs := newProcessors()
+		defer procs.restore()
+		w.RunLong = procs.runLong
+	}
+	if cfg.childLog != "" {
+		return runChild(w, cfg.childLog, errs)
+	}
+	w.Log = redact.NewLog(errs, "text", slog.LevelInfo)
+	return writer.Run(ctx, w)
+}
+
+// writerConfig returns the settings of the writer, without its log.
+func (cfg *runConfig) writerConfig() writer.Config {
+	return writer.Config{
+		Dir:           cfg.dir,
+		Mode:          cfg.mode.Asked,
+		Addr:          cfg.addr,
+		Client:        cfg.clientConfig(),
+		Member:        cfg.member,
+		Socket:        cfg.socket,
+		NodeCert:      cfg.nodeCert,
+		CommitEvery:   time.Duration(cfg.every),
+		SegmentBytes:  int64(cfg.segment),
+		SnapshotBytes: int64(cfg.snapshotBytes),
+		SnapshotAge:   cfg.snapshotAge,
+		Keep:          cfg.keep,
+		KeepIsDefault: cfg.newKeep,
+		Listen:        cfg.listen,
+		Report:        cfg.report,
+		Version:       version.Short(),
+		Service:       findServiceManager(),
+		Fstab:         "/etc/fstab",
+	}
+}
+
+// runChild writes the journal of the node that has started this process, until that node has ended.
+// logging is the value of -child, as in INFO,json.
+func runChild(cfg writer.Config, logging string, errs io.Writer) error {
+	name, format, _ := strings.Cut(logging, ",")
+	var level slog.Level
+	if err := level.UnmarshalText([]byte(name)); err != nil {
+		return usageError("run: -child: " + err.Error())
+	}
+	cfg.Log = redact.NewLog(errs, format, level).With("program", "doozer-backup")
+
+	// Ctrl-C and service managers send these to the node's children, too. SIGPIPE comes if the
+	// reader of the log has ended.
+	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+	link, err := child.Inherit()
+	if err != nil {
+		return usageError("run: -child: only doozerd starts the tool in this way: " + err.Error())
+	}
+	writer.RunChild(link, cfg)
+	return nil
 }
 
 // validate returns an error if the flags are wrong.
@@ -148,18 +200,6 @@ func (cfg *runConfig) validate() error {
 	return nil
 }
 
-// newMemberKeep is what a new journal of a member keeps, unless flags say otherwise. Journals of
-// earlier releases continue to keep 30 days and 10 GiB, while there is room.
-var newMemberKeep = journal.Retention{Age: 24 * time.Hour, Bytes: 2e9}
-
-// limitKeep returns the limits of a new journal on a disk of this size.
-func limitKeep(keep journal.Retention, size int64) journal.Retention {
-	if size > 0 {
-		keep.Bytes = min(keep.Bytes, size/4)
-	}
-	return keep
-}
-
 // setMemberDefaults changes the defaults of flags that were not given. A node has to load the
 // journal quickly, so there are at most about as many bytes of changes after a snapshot as in it.
 // Such a journal is a part of each installation, so its size has a limit.
@@ -174,164 +214,8 @@ func (cfg *runConfig) setMemberDefaults(fs *flag.FlagSet) {
 	cfg.newKeep = !given["keep-size"] && !given["keep-age"] && !given["keep-revs"]
 }
 
-// runFollower runs the verb run.
-func runFollower(ctx context.Context, cfg *runConfig, log *slog.Logger) (err error) {
-	if err := awaitDisk(ctx, cfg.dir, log, cfg.tellWaiting); err != nil {
-		return err
-	}
-	var id string
-	if cfg.member { // first of all, because the node waits for it
-		if id, err = journal.CreateID(cfg.dir, cfg.mode.Asked); err != nil {
-			return err
-		}
-		release, err := cfg.reserveJournal(ctx)
-		if err != nil {
-			return err
-		}
-		defer release()
-	}
-
-	j, err := journal.Open(cfg.dir, journal.Config{
-		SegmentBytes: int64(cfg.segment),
-		Mode:         cfg.mode.Asked,
-		Log:          log,
-		Quick:        cfg.member,
-		Ahead:        cfg.parent != nil,
-	})
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err := j.Close(); err != nil { // all that is durable is
-			log.Warn("cannot close the journal as it should be", "err", err)
-		}
-	}()
-
-	f, err := newFollower(cfg, j, log)
-	if err != nil {
-		return err
-	}
-	if cfg.member {
-		return newMember(f, cfg, id).run(ctx, cfg)
-	}
-
-	if err := f.dial(ctx, cfg); err != nil {
-		return err
-	}
-	defer f.c.Close()
-
-	return f.runWith(ctx, ctx, cfg, func(ctx context.Context) error {
-		log.Info("follows", "node", f.c.Addr(), "dir", cfg.dir, "after", j.Rev())
-		if seesPart(ctx, f.c) {
-			log.Warn(sawPart)
-		}
-		return f.run(ctx)
-	})
-}
-
-// tellWaiting tells the program that has started this one why there is no journal yet.
-func (cfg *runConfig) tellWaiting(why string) {
-	if cfg.parent != nil {
-		cfg.parent.link.Tell(child.Fails, why)
-		return
-	}
-	_ = notify.Tell(notify.Status(why))
-}
-
-// reserveJournal returns when this tool may write the journal of a node, until it calls release.
-func (cfg *runConfig) reserveJournal(ctx context.Context) (release func() error, err error) {
-	if cfg.parent != nil {
-		return cfg.parent.takeTurn(ctx, cfg.dir)
-	}
-	return journal.Reserve(ctx, cfg.dir)
-}
-
-// runWith calls follow with ctx. Meanwhile it saves snapshots, and publishes the state, at most
-// until the context beside ends.
-func (f *follower) runWith(ctx, beside context.Context, cfg *runConfig, follow func(context.Context) error) error {
-	beside, cancel := context.WithCancel(beside)
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer cancel()
-
-	if cfg.listen != "" {
-		serve, err := ownhosts.ListenForMetrics(cfg.listen, metricsHandler(f.state), f.log)
-		if err != nil {
-			return fmt.Errorf("-listen: %w", err)
-		}
-		running.Go(func() { serve(beside) })
-	}
-	if cfg.report != "" {
-		running.Go(func() { f.sendReports(beside) })
-	}
-
-	begun := time.Now()
-	k := newCompactor(f, cfg, func() time.Duration { return time.Since(begun) }) // of the monotonic clock
-	running.Go(func() { k.run(beside) })
-	running.Go(func() { f.publishStatus(beside) })
-	err := follow(ctx)
-	f.log.Info("ends", "durable", f.j.Rev())
-	return err
-}
-
-// newFollower returns a follower without a client.
-func newFollower(cfg *runConfig, j *journal.Journal, log *slog.Logger) (*follower, error) {
-	a, err := journal.Read(cfg.dir)
-	if err != nil && !errors.Is(err, journal.ErrNotJournal) { // that is an empty one
-		return nil, err
-	}
-
-	f := &follower{
-		dir:   cfg.dir,
-		mode:  cfg.mode,
-		j:     j,
-		who:   newClusterIdentity(j, a),
-		state: newState(cfg.report),
-		log:   log,
-		every: cfg.every.commitPause(),
-		procs: cfg.procs,
-		fresh: make(chan struct{}, 1),
-	}
-	f.state.setCluster(f.who.name, f.who.id, j.Rev())
-	f.state.readArchive(a)
-	return f, nil
-}
-
-// dial dials the cluster that the journal is of.
-func (f *follower) dial(ctx context.Context, cfg *runConfig) (err error) {
-	dialing := cfg.clientConfig()
-	dialing.Log, dialing.Admit = f.log, f.who.admitNode
-	if f.c, err = dialing.Dial(ctx, cfg.addr); errors.Is(err, errOtherCluster) {
-		err = fmt.Errorf("the journal in %s is of another cluster; give this one a folder of its own (-d): %w",
-			cfg.dir, err)
-	}
-	if err != nil {
-		return err
-	}
-	if err = mayRead(ctx, f.c); err != nil {
-		f.c.Close()
-	}
-	return err
-}
-
-// mayRead returns an error at once if a secret is needed to read. The follower retries after other
-// errors.
-func mayRead(ctx context.Context, c *client.Client) error {
-	if _, _, err := c.Get(ctx, ctl.Name, client.Local()); errors.Is(err, client.ErrPermission) {
-		return err
-	}
-	return nil
-}
-
 // fsyncFlag is the value of -fsync: the time between two commits, or 0 to commit after each batch.
 type fsyncFlag time.Duration
-
-// batchPause is the time from one batch to the next. Without it a busy cluster causes a thousand
-// commits a second. They take a third of the tool's CPU time, and the durable revision is not
-// reported that often.
-const batchPause = 5 * time.Millisecond
-
-func (f fsyncFlag) commitPause() time.Duration { return max(time.Duration(f), batchPause) }
 
 func (f *fsyncFlag) String() string {
 	if *f == 0 {

@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/writer"
 )
 
 func snapshotVerb() verb {
@@ -74,16 +75,16 @@ func (e *env) saveCluster(ctx context.Context, from *target, to *destination, lo
 	if rev == 0 {
 		return errors.New("nothing was ever written there")
 	}
-	head, err := headOf(ctx, c, rev, heard)
+	head, err := writer.HeadOf(ctx, c, rev, heard)
 	if err != nil {
 		return err
 	}
-	if err := e.saveSnapshot(to, head, e.withProgress("files", -1, filesAt(ctx, c, rev))); err != nil {
+	if err := e.saveSnapshot(to, head, e.withProgress("files", -1, writer.FilesAt(ctx, c, rev))); err != nil {
 		return err
 	}
 
-	if seesPart(ctx, c) {
-		e.warn("warning: %s", sawPart)
+	if writer.SeesPart(ctx, c) {
+		e.warn("warning: %s", writer.SawPart)
 	}
 	e.printMessage("revision %d of cluster %s, %s, by way of %s: %s",
 		rev, cli.PrintableValue(head.Cluster), head.Id, c.Addr(), cli.Plural(int(e.bar.count), "file", "files"))

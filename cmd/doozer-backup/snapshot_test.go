@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/writer"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
@@ -114,6 +115,6 @@ func TestCopiesOfUser(t *testing.T) {
 			[]string{"snapshot", "-a", l.Addr().String(), "-o", filepath.Join(t.TempDir(), "x.snap")}, nil, &errs,
 			&errs)
 		assert.Equal(t, 0, status, errs.String())
-		assert.Equal(t, c.part, strings.Contains(errs.String(), sawPart), c.secret, errs.String())
+		assert.Equal(t, c.part, strings.Contains(errs.String(), writer.SawPart), c.secret, errs.String())
 	}
 }

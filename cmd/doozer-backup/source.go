@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/writer"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -142,20 +143,6 @@ func (e *env) openFiles(ctx context.Context) (finder, error) {
 	return func(g store.Glob) files { return e.withProgress("writing", int64(total), t.Match(g)) }, nil
 }
 
-// filesUntil yields files until ctx ends.
-func filesUntil(ctx context.Context, fs files) files {
-	return func(yield func(store.File, error) bool) {
-		for f, err := range fs {
-			if ctx.Err() != nil {
-				err = cli.ErrInterrupted
-			}
-			if !yield(f, err) || err == cli.ErrInterrupted {
-				return
-			}
-		}
-	}
-}
-
 // withProgress yields files, and shows in a progress bar how many of the total it has yielded.
 func (e *env) withProgress(what string, total int64, fs files) files {
 	return func(yield func(store.File, error) bool) {
@@ -173,7 +160,7 @@ func (e *env) withProgress(what string, total int64, fs files) files {
 // eachFile calls do for each file, and reports whether there was one. It prints a warning for
 // damage, continues, and returns errDamaged at the end.
 func (e *env) eachFile(ctx context.Context, fs files, do func(store.File) error) (found bool, damaged error) {
-	for f, err := range filesUntil(ctx, fs) {
+	for f, err := range writer.FilesUntil(ctx, fs) {
 		switch {
 		case isDamage(err):
 			e.warn("%v", err)

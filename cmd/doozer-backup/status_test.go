@@ -12,7 +12,6 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/journaling/status"
-	"github.com/ha/doozer/internal/test/kit/testjournal"
 	"github.com/ha/doozer/journal"
 )
 
@@ -40,12 +39,17 @@ func TestStatusFile(t *testing.T) {
 	}
 
 	assert.Equal(t, nil, os.WriteFile(path, bytes.Repeat([]byte("x"), 10_000), 0o644))
-	h := newState("").get(time.Now())
+	h := status.Journal{PID: os.Getpid(), Updated: time.Now()}
 	h.Cluster, h.Durable = "c", 7
 	assert.Equal(t, nil, h.Save(dir))
 	exit, out, errs := asked(t, dir)
 	assert.Equal(t, 0, exit, errs)
 	assert.T(t, strings.Contains(out, "cluster    c\n") && strings.Contains(out, "durable    7, as of "), out)
+	h.Journal, h.Reported = "J", 5
+	assert.Equal(t, nil, h.Save(dir))
+	_, out, _ = asked(t, dir)
+	const journalLine = "journal    J, from which the node recovers; reported up to 5\n"
+	assert.Tf(t, strings.Contains(out, journalLine), "the status is %q, want the line %q", out, journalLine)
 	h.LagSeconds = 5
 	assert.Equal(t, nil, h.Save(dir))
 	exit, _, errs = asked(t, dir, "-max-lag", "4s")
@@ -57,7 +61,7 @@ func TestStatusOfTheDead(t *testing.T) {
 	dir := t.TempDir()
 	j, err := journal.Open(dir, journal.Config{Log: slog.New(slog.DiscardHandler)})
 	assert.Equal(t, nil, err)
-	h := newState("").get(time.Now())
+	h := status.Journal{PID: os.Getpid(), Updated: time.Now()}
 	h.Durable = 7
 	assert.Equal(t, nil, h.Save(dir))
 	exit, _, errs := asked(t, dir)
@@ -66,21 +70,4 @@ func TestStatusOfTheDead(t *testing.T) {
 	exit, _, errs = asked(t, dir)
 	assert.T(t, exit == exitDamage && strings.Contains(errs, "it does not run"), errs)
 	assert.T(t, !journal.Locked(dir))
-}
-
-// The status tells how often the journal itself says that changes are missing; a first segment says
-// nothing.
-func TestGapsOfJournal(t *testing.T) {
-	dir := t.TempDir()
-	assert.Equal(t, nil, testjournal.MakeAll(dir))
-	for name, want := range map[string]int{"good": 0, "gap": 1} {
-		a, err := journal.Read(filepath.Join(dir, name))
-		assert.Equal(t, nil, err)
-		s := newState("")
-		s.readArchive(a)
-		assert.Equal(t, want, s.get(time.Now()).JournalGaps)
-		s.addGap()
-		h := s.get(time.Now())
-		assert.T(t, h.JournalGaps == want+1 && h.Gaps == 1, h)
-	}
 }

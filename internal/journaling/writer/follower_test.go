@@ -1,4 +1,4 @@
-package main
+package writer
 
 import (
 	"context"
@@ -55,8 +55,8 @@ func following(t *testing.T, addr string, log slog.Handler) *follower {
 	dir := t.TempDir()
 	j, err := journal.Open(dir, journal.Config{Log: slog.New(log)})
 	assert.Equal(t, nil, err)
-	cfg := &runConfig{dir: dir, target: target{addr: addr}}
-	f, err := newFollower(cfg, j, slog.New(log))
+	cfg := &Config{Dir: dir, Addr: addr, Log: slog.New(log)}
+	f, err := newFollower(cfg, j)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, f.dial(t.Context(), cfg))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -119,7 +119,7 @@ func writing(t *testing.T, every time.Duration) (*follower, *changeQueue) {
 	return &follower{
 		dir:   dir,
 		j:     j.Journal,
-		state: newState(""),
+		state: newState("", ""),
 		log:   log,
 		every: every,
 		fresh: make(chan struct{}, 1),
@@ -130,9 +130,9 @@ func writing(t *testing.T, every time.Duration) (*follower, *changeQueue) {
 // commit each.
 func TestBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, q := writing(t, new(fsyncFlag).commitPause())
+		f, q := writing(t, new(Config).commitPause())
 		ended := make(chan error)
-		go func() { ended <- (&writer{follower: f, q: q}).run(t.Context()) }()
+		go func() { ended <- (&committer{follower: f, q: q}).run(t.Context()) }()
 		const busy = 1000
 		for rev := int64(2); rev < 2+busy; rev++ {
 			r := &journal.Record{Rev: rev, Changes: []*journal.Change{{Path: "/a"}}}
@@ -161,7 +161,7 @@ func TestLargeBatches(t *testing.T) {
 			assert.Equal(t, nil, q.put(t.Context(), []*journal.Record{r}))
 		}
 		ended := make(chan error)
-		go func() { ended <- (&writer{follower: f, q: q}).run(t.Context()) }()
+		go func() { ended <- (&committer{follower: f, q: q}).run(t.Context()) }()
 		synctest.Wait()
 		assert.Equal(t, int64(21), f.state.durableRev())
 		assert.Equal(t, 3, commitsOf(t, f.state.m))

@@ -1,4 +1,4 @@
-package main
+package writer
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/internal/notify"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 )
@@ -22,8 +21,8 @@ const (
 // publishStatus reads the cluster's revision, writes the status file and informs the service
 // manager. It does so every second until ctx ends, and once more at the end. The cluster may take
 // longer to answer, and the status does not wait for it.
-func (f *follower) publishStatus(ctx context.Context) {
-	service := &serviceManager{log: f.log}
+func (f *follower) publishStatus(ctx context.Context, manager ServiceManager) {
+	service := &serviceReporter{manager: manager, log: f.log}
 	var polling sync.WaitGroup
 	if f.saved == nil { // else each connection polls
 		f.pollRev(ctx)
@@ -40,7 +39,7 @@ func (f *follower) publishStatus(ctx context.Context) {
 	}
 
 	polling.Wait()
-	service.sendState(notify.Stopping)
+	service.reportStopping()
 	f.state.update(func(h *status.Journal) { h.PID = 0 })
 	f.saveStatus()
 }
@@ -119,28 +118,40 @@ func (f *follower) writeReport(ctx context.Context, path string, value []byte) e
 	return err
 }
 
-// serviceManager reports to the service manager that started the tool, if there is one.
-type serviceManager struct {
-	log   *slog.Logger
-	ready bool // the manager knows that
+// serviceReporter reports to the service manager that started the tool, if there is one.
+type serviceReporter struct {
+	manager ServiceManager // nil: there is none
+	log     *slog.Logger
+	ready   bool // the manager knows that
 }
 
 // reportStatus reports the state of the tool. It is ready as soon as the first snapshot is durable.
-func (m *serviceManager) reportStatus(h status.Journal) {
+func (m *serviceReporter) reportStatus(h status.Journal) {
+	if m.manager == nil {
+		return
+	}
 	if h.Durable == 0 {
-		m.sendState(notify.Status("the first snapshot of the cluster is on its way"))
+		m.logError(m.manager.Status("the first snapshot of the cluster is on its way"))
 		return
 	}
 	if !m.ready {
-		m.sendState(notify.Ready)
+		m.logError(m.manager.Ready())
 		m.ready = true
 	}
-	m.sendState(notify.Status(fmt.Sprintf("cluster %s is on disk up to revision %d of %d",
+	m.logError(m.manager.Status(fmt.Sprintf("cluster %s is on disk up to revision %d of %d",
 		h.Cluster, h.Durable, max(h.Durable, h.ClusterRev))))
 }
 
-func (m *serviceManager) sendState(state string) {
-	if err := notify.Tell(state); err != nil {
+// reportStopping reports that the tool ends.
+func (m *serviceReporter) reportStopping() {
+	if m.manager != nil {
+		m.logError(m.manager.Stopping())
+	}
+}
+
+// logError logs the error of a message to the manager, if there is one.
+func (m *serviceReporter) logError(err error) {
+	if err != nil {
 		m.log.Debug("cannot tell the service manager", "err", err)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package writer
 
 import (
 	"fmt"
@@ -49,8 +49,8 @@ func TestCompactorWithADamagedHead(t *testing.T) {
 		}
 	}
 
-	s := newState("")
-	cfg := &runConfig{snapshotAge: 24 * time.Hour, snapshotBytes: 64 << 10, keep: journal.Retention{Revs: 100}}
+	s := newState("", "")
+	cfg := &Config{SnapshotAge: 24 * time.Hour, SnapshotBytes: 64 << 10, Keep: journal.Retention{Revs: 100}}
 	k := newCompactor(&follower{dir: dir, state: s, log: log}, cfg, func() time.Duration { return 0 })
 	rounds := func() (made int) {
 		for range 10 { // as many times five seconds
@@ -98,8 +98,8 @@ func saveAt(t *testing.T, dir string, rev int64, heard time.Time) {
 func oldest(t *testing.T, dir string, ran time.Duration) int64 {
 	t.Helper()
 	var up time.Duration
-	f := &follower{dir: dir, state: newState(""), log: slog.New(slog.DiscardHandler)}
-	k := newCompactor(f, &runConfig{keep: journal.Retention{Age: 30 * day}}, func() time.Duration { return up })
+	f := &follower{dir: dir, state: newState("", ""), log: slog.New(slog.DiscardHandler)}
+	k := newCompactor(f, &Config{Keep: journal.Retention{Age: 30 * day}}, func() time.Duration { return up })
 	var a *journal.Archive
 	for _, up = range []time.Duration{0, ran} {
 		var err error

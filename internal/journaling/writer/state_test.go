@@ -1,7 +1,8 @@
-package main
+package writer
 
 import (
 	"errors"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -9,12 +10,13 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/test/kit/testjournal"
 	"github.com/ha/doozer/journal"
 )
 
 // Each error stays until its own part works again, and the status shows all of them.
 func TestComponentErrors(t *testing.T) {
-	s := newState("")
+	s := newState("", "")
 	for _, what := range status.Components() {
 		s.markFailing(what, errors.New("no "+string(what)))
 		assert.Equal(t, 1.0, s.failingGauge(what))
@@ -44,7 +46,7 @@ func TestComponentErrors(t *testing.T) {
 
 // A report is wanted when users' files changed, not for those of the cluster or reports.
 func TestReportWanted(t *testing.T) {
-	s := newState("/ctl/backup/a")
+	s := newState("/ctl/backup/a", "")
 	change := func(path string) []*journal.Record {
 		return []*journal.Record{{Rev: 1, Changes: []*journal.Change{{Path: path}}}}
 	}
@@ -67,7 +69,7 @@ func TestReportWanted(t *testing.T) {
 
 // The lag is how far, and for how long, the disk has been behind what the cluster had.
 func TestLag(t *testing.T) {
-	s := newState("")
+	s := newState("", "")
 	s.setDurable(100, nil)
 	at := time.Now()
 	s.setClusterRev(100, "n", at)
@@ -82,4 +84,21 @@ func TestLag(t *testing.T) {
 	s.setDurable(200, nil)
 	h = s.get(at.Add(20 * time.Second))
 	assert.T(t, h.LagRevs == 0 && h.LagSeconds == 0, h)
+}
+
+// The status tells how often the journal itself says that changes are missing; a first segment says
+// nothing.
+func TestGapsOfJournal(t *testing.T) {
+	dir := t.TempDir()
+	assert.Equal(t, nil, testjournal.MakeAll(dir))
+	for name, want := range map[string]int{"good": 0, "gap": 1} {
+		a, err := journal.Read(filepath.Join(dir, name))
+		assert.Equal(t, nil, err)
+		s := newState("", "")
+		s.readArchive(a)
+		assert.Equal(t, want, s.get(time.Now()).JournalGaps)
+		s.addGap()
+		h := s.get(time.Now())
+		assert.T(t, h.JournalGaps == want+1 && h.Gaps == 1, h)
+	}
 }

@@ -1,16 +1,17 @@
-package main
+package writer
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
@@ -35,7 +36,7 @@ func (b *backoff) double() {
 // change any longer, it begins with a new snapshot.
 type follower struct {
 	dir   string
-	mode  cli.FileMode // of snapshots
+	mode  fs.FileMode // of snapshots
 	j     *journal.Journal
 	c     *client.Client
 	who   *clusterIdentity
@@ -45,12 +46,20 @@ type follower struct {
 	saved *savedReport  // of a member's journal; nil: it is a backup alone
 	fresh chan struct{} // cap 1: a snapshot is wanted from the cluster
 
-	procs *processors // nil unless this is a member's tool
+	long func(task func() error) error // Config.RunLong
 
 	tidying sync.Mutex // held while files are replaced by a snapshot, or removed
 
 	rotate atomic.Bool // the next commit is to begin a segment
 	based  atomic.Bool // a snapshot of the cluster was saved, so older files may be removed
+}
+
+// runLong calls a task that needs the processor for more than a few milliseconds.
+func (f *follower) runLong(task func() error) error {
+	if f.long == nil {
+		return task()
+	}
+	return f.long(task)
 }
 
 // run follows the cluster until ctx ends, or until an error occurs that a retry cannot fix.
@@ -137,7 +146,7 @@ func (f *follower) pumpChanges(ctx context.Context, cancel func(), w *client.Wat
 	var reading sync.WaitGroup
 	reading.Go(func() { q.end(readWatch(ctx, w, q)) })
 
-	wr := writer{follower: f, q: q, base: base}
+	wr := committer{follower: f, q: q, base: base}
 	err := wr.run(ctx)
 	cancel()
 	w.Close()
@@ -156,7 +165,7 @@ func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
 		return nil, err
 	}
 
-	head, err := headOf(ctx, f.c, rev, heard)
+	head, err := HeadOf(ctx, f.c, rev, heard)
 	if err != nil {
 		return nil, err
 	}
@@ -181,9 +190,9 @@ var errStopped = errors.New("cannot go on")
 func (f *follower) takeBase(ctx context.Context, head *journal.Head) <-chan error {
 	done := make(chan error, 1)
 	go func() {
-		err := f.procs.runLong(func() error {
-			return journal.SaveSnapshotAs(journal.SnapshotPath(f.dir, head.Rev), f.mode.Asked, head,
-				filesAt(ctx, f.c, head.Rev))
+		err := f.runLong(func() error {
+			return journal.SaveSnapshotAs(journal.SnapshotPath(f.dir, head.Rev), f.mode, head,
+				FilesAt(ctx, f.c, head.Rev))
 		})
 		if err == nil {
 			f.log.Info("saved a snapshot of the cluster", "rev", head.Rev)
@@ -203,7 +212,7 @@ func (f *follower) baseSaved() {
 	f.j.Keep()
 	f.based.Store(true)
 	if f.saved != nil {
-		if err := journal.KeepID(f.dir, f.saved.journal, f.mode.Asked); err != nil {
+		if err := journal.KeepID(f.dir, f.saved.journal, f.mode); err != nil {
 			f.log.Error("cannot write the id of the journal again, which was removed", "err", err)
 		}
 	}
@@ -231,139 +240,7 @@ func (f *follower) baseFailed(err error) {
 	}
 }
 
-// writer moves records from a queue to the journal.
-type writer struct {
-	*follower
-	q    *changeQueue
-	base <-chan error // reports, once, that the snapshot before the records is saved; nil: it was there
-	recs []*journal.Record
-
-	disk     disk      // of a member's journal
-	measured time.Time // when disk was so
-	written  int64     // since then
-}
-
-// errFresh ends a stretch because a new snapshot of the cluster was requested.
-var errFresh = errors.New("a snapshot is to be taken of the cluster")
-
-// run commits all records, in batches of up to maxTake, until the queue ends. Then it returns the
-// queue's error.
-func (w *writer) run(ctx context.Context) error {
-	for {
-		fresh := w.fresh
-		if w.base != nil {
-			fresh = nil // it is under way
-		}
-
-		select {
-		case <-w.q.some:
-			if err := w.commitBatch(ctx); err != nil {
-				return err
-			}
-		case err := <-w.base:
-			w.base = nil
-			if err != nil {
-				return fmt.Errorf("cannot take a snapshot: %w", err)
-			}
-			w.baseSaved()
-		case <-fresh:
-			return errFresh
-		}
-	}
-}
-
-// commitBatch commits the records that are waiting.
-func (w *writer) commitBatch(ctx context.Context) (err error) {
-	begun, more := time.Now(), false
-	if w.recs, more, err = w.q.take(w.recs); err != nil {
-		return err
-	}
-	if len(w.recs) == 0 {
-		return nil
-	}
-
-	for _, r := range w.recs {
-		if err := w.j.Append(r); err != nil {
-			return fmt.Errorf("%w: %w", errStopped, err)
-		}
-	}
-
-	if err := w.commitRetrying(ctx); err != nil {
-		return err
-	}
-	if w.base == nil { // else all of it is worth nothing yet
-		if err := w.checkFiles(); err != nil {
-			return err
-		}
-		w.setDurable(w.recs)
-	}
-
-	pause := w.every
-	if w.saved != nil {
-		pause = max(pause, memberPause(len(w.recs)))
-	}
-
-	clear(w.recs)
-	if left := pause - time.Since(begun); !more && left > 0 { // if there is more, that is enough for one more
-		wait.Sleep(ctx, left)
-	}
-	return nil
-}
-
-// checkFiles returns errFresh if files of the journal were removed. Then nothing in it is durable.
-func (w *writer) checkFiles() error {
-	err := w.j.CheckFiles()
-	if errors.Is(err, journal.ErrLost) {
-		return fmt.Errorf("%w: somebody has removed files of the journal: %w", errFresh, err)
-	}
-	return err
-}
-
-// commitRetrying commits the appended records. It retries while the disk is full or fails, so that
-// no record is lost.
-func (w *writer) commitRetrying(ctx context.Context) error {
-	if w.rotate.Swap(false) {
-		w.j.Rotate()
-	}
-	for failed := false; ; failed = true {
-		begun, bytes := time.Now(), w.j.Pending()
-		err := w.checkRoom(bytes)
-		refused := err != nil
-		if err == nil {
-			err = w.j.Commit()
-		}
-		if err == nil {
-			w.state.markWorking(status.Disk)
-			w.state.countCommit(len(w.recs), bytes, time.Since(begun))
-			if failed {
-				w.log.Info("the disk takes what is written again", "durable", w.j.Rev())
-			}
-			return nil
-		}
-
-		w.state.markFailing(status.Disk, err)
-		if !failed {
-			w.log.Error("cannot write to the disk; trying again", "durable", w.j.Rev(), "err", err)
-		}
-		if err := w.checkFiles(); errors.Is(err, errFresh) {
-			return err
-		}
-		if w.saved != nil && isFull(err) {
-			if w.base != nil {
-				return err // there is no room for the snapshot either
-			}
-			made, roomErr := w.makeRoom(ctx, int64(bytes), !refused)
-			if made && roomErr == nil {
-				continue
-			}
-			if w.treeFits(ctx) {
-				return fmt.Errorf("%w: %w", errFresh, err)
-			}
-		}
-		if !wait.Sleep(ctx, retryPause) {
-			w.log.Warn("ends, and has not written what came last; the cluster will be asked for it again",
-				"durable", w.j.Rev(), "err", err)
-			return fmt.Errorf("the changes after revision %d are not written: %w", w.j.Rev(), err)
-		}
-	}
+// isAny is errors.Is for several kinds of errors.
+func isAny(err error, kinds ...error) bool {
+	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }

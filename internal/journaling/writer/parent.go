@@ -1,22 +1,16 @@
-package main
+package writer
 
 import (
 	"context"
 	"errors"
-	"io"
-	"log/slog"
 	"net"
-	"os/signal"
-	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
-	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/journal"
 )
 
@@ -36,27 +30,13 @@ const (
 	turnCheck = 50 * time.Millisecond // between two checks whether another tool wants the journal
 )
 
-// runChild writes the journal of the node that has started this process, until that node has ended.
-func runChild(cfg *runConfig, errs io.Writer) error {
-	name, format, _ := strings.Cut(cfg.childLog, ",") // as in INFO,json
-	var level slog.Level
-	if err := level.UnmarshalText([]byte(name)); err != nil {
-		return usageError("run: -child: " + err.Error())
-	}
-	log := redact.NewLog(errs, format, level).With("program", "doozer-backup")
-
-	// Ctrl-C and service managers send these to the node's children, too. SIGPIPE comes if the
-	// reader of the log has ended.
-	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
-	link, err := child.Inherit()
-	if err != nil {
-		return usageError("run: -child: only doozerd starts the tool in this way: " + err.Error())
-	}
-
+// RunChild writes the journal of the node that has started this process, until that node has ended.
+// cfg.Member must be set. RunChild reports errors to the node, and tries again.
+func RunChild(link *child.Link, cfg Config) {
 	cfg.parent = &parent{link: link}
 	told, pause := "", backoff(0)
 	for link.Life().Err() == nil {
-		err := runFollower(link.Life(), cfg, log)
+		err := runFollower(link.Life(), &cfg)
 		if err == nil || link.Life().Err() != nil {
 			pause = 0
 			continue
@@ -64,12 +44,11 @@ func runChild(cfg *runConfig, errs io.Writer) error {
 		link.Tell(child.Fails, err.Error())
 		if text := err.Error(); text != told {
 			told = text
-			log.Error("cannot write the journal; trying again", "err", err)
+			cfg.Log.Error("cannot write the journal; trying again", "err", err)
 		}
 		pause.double()
 		wait.Sleep(link.Life(), time.Duration(pause))
 	}
-	return nil
 }
 
 // takeTurn waits until the child may write the journal. The turn lasts until release is called.

@@ -1,4 +1,4 @@
-package main
+package writer
 
 import (
 	"fmt"
@@ -20,7 +20,7 @@ import (
 // Promise: The metrics of `doozer-backup run -listen` take no password. They show revisions,
 // errors and addresses, and no files.
 func TestMetricsHosts(t *testing.T) {
-	h := ownhosts.New("backup.example").Guard(metricsHandler(newState("")))
+	h := ownhosts.New("backup.example").Guard(metricsHandler(newState("", "")))
 	for path, says := range map[string]string{
 		"/metrics": "doozer_backup_durable_revision",
 		"/status":  `"durable_rev"`,
@@ -41,7 +41,7 @@ func TestMetricsHosts(t *testing.T) {
 
 // doc/prometheus/metrics.txt has all metrics, with their help texts.
 func TestMetricsAreDocumented(t *testing.T) {
-	s := newState("")
+	s := newState("", "")
 	s.m.addJournal("ID", s)
 	families, err := s.m.registry.Gather()
 	assert.Equal(t, nil, err)
@@ -58,7 +58,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 			f.GetHelp()))
 	}
 
-	list, err := os.ReadFile("../../doc/prometheus/metrics.txt")
+	list, err := os.ReadFile("../../../doc/prometheus/metrics.txt")
 	assert.Equal(t, nil, err)
 	got := regexp.MustCompile("(?m)^doozer_backup_.*$").FindAllString(string(list), -1)
 	slices.Sort(want)

@@ -1,7 +1,6 @@
-package main
+package writer
 
 import (
-	"log/slog"
 	"testing"
 	"time"
 
@@ -62,12 +61,11 @@ func TestLimitKeep(t *testing.T) {
 }
 
 // quietFollower returns a follower with an open journal, and without a cluster.
-func quietFollower(t *testing.T, cfg *runConfig) *follower {
+func quietFollower(t *testing.T, cfg *Config) *follower {
 	t.Helper()
-	log := slog.New(slog.DiscardHandler)
-	j, err := journal.Open(cfg.dir, journal.Config{Log: log})
+	j, err := journal.Open(cfg.Dir, journal.Config{Log: cfg.Log})
 	assert.Equal(t, nil, err)
-	f, err := newFollower(cfg, j, log)
+	f, err := newFollower(cfg, j)
 	assert.Equal(t, nil, err)
 	return f
 }
@@ -85,7 +83,7 @@ func TestNewJournalsKeepLess(t *testing.T) {
 		dir += "/" + c.name
 		for i := range 2 { // also when it is not empty any longer
 			cfg := memberConfig(dir, "")
-			cfg.newKeep = true
+			cfg.KeepIsDefault = true
 			f := quietFollower(t, cfg)
 			k := newCompactor(f, cfg, func() time.Duration { return 0 })
 			assert.Equal(t, c.new, k.newKeep, c.name)

@@ -1,4 +1,4 @@
-package main
+package writer
 
 import (
 	"context"
@@ -40,14 +40,14 @@ const (
 )
 
 // newMember returns the member of a follower without a client. id is that of its journal.
-func newMember(f *follower, cfg *runConfig, id string) *member {
+func newMember(f *follower, cfg *Config, id string) *member {
 	f.saved = newSavedReport(id)
-	f.every = time.Duration(cfg.every)
+	f.every = cfg.CommitEvery
 	f.state.update(func(h *status.Journal) { h.Journal = id })
 	f.state.m.addJournal(id, f.state)
 	begun := f.j.Rev()
 	f.who.loadRoot = func() string { return loadRoot(f.dir, begun) }
-	dialing := cfg.clientConfig()
+	dialing := cfg.Client
 	dialing.Pinned, dialing.Journal, dialing.Keepalive = true, id, client.DefaultKeepalive
 	dialing.Admit = f.who.admitNode
 	return &member{follower: f, dial: func(ctx context.Context) (*client.Client, error) {
@@ -56,16 +56,14 @@ func newMember(f *follower, cfg *runConfig, id string) *member {
 		if cfg.parent != nil {
 			return cfg.parent.dial(ctx, dialing)
 		}
-		if cfg.socket != "" { // a node of an earlier release does not listen there
-			if conn, err := new(net.Dialer).DialContext(ctx, "unix", cfg.socket); err == nil {
-				return dialThrough(ctx, dialing, func() (net.Conn, error) { return conn, nil })
-			}
+		if conn, ok := dialSocketIfServed(ctx, cfg.Socket); ok {
+			return dialThrough(ctx, dialing, func() (net.Conn, error) { return conn, nil })
 		}
-		if cfg.nodeCert != "" {
-			return dialNodeAt(ctx, dialing, cfg.addr, cfg.nodeCert)
+		if cfg.NodeCert != "" {
+			return dialNodeAt(ctx, dialing, cfg.Addr, cfg.NodeCert)
 		}
 
-		c, err := dialing.Dial(ctx, cfg.addr)
+		c, err := dialing.Dial(ctx, cfg.Addr)
 		if errors.As(err, new(x509.HostnameError)) {
 			err = fmt.Errorf("%w; give -a a host that it names, or the node's settings with -node", err)
 		}
@@ -74,7 +72,7 @@ func newMember(f *follower, cfg *runConfig, id string) *member {
 }
 
 // run follows the node until ctx ends. Then it still writes and reports what arrived.
-func (m *member) run(ctx context.Context, cfg *runConfig) error {
+func (m *member) run(ctx context.Context, cfg *Config) error {
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	return m.runWith(ctx, work, cfg, func(ctx context.Context) error {

@@ -1,4 +1,4 @@
-package main
+package writer
 
 import (
 	"cmp"
@@ -23,9 +23,9 @@ import (
 // no work with these snapshots, and making them proves that the journal can be read.
 type compactor struct {
 	*follower
-	cfg     *runConfig
+	cfg     *Config
 	disk    disk
-	newKeep bool // newMemberKeep replaces cfg.keep
+	newKeep bool // newMemberKeep replaces cfg.Keep
 	ages    *snapshotAges
 	overdue bool // the newest snapshot was old when the tool started
 	toPrune bool // a snapshot was made, and old files have not been removed since
@@ -35,18 +35,18 @@ type compactor struct {
 
 // newCompactor returns the compactor for a follower's folder. uptime is how long this process has
 // run, by the monotonic clock.
-func newCompactor(f *follower, cfg *runConfig, uptime func() time.Duration) *compactor {
-	k := &compactor{follower: f, cfg: cfg, uptime: uptime, toCheck: cfg.member}
+func newCompactor(f *follower, cfg *Config, uptime func() time.Duration) *compactor {
+	k := &compactor{follower: f, cfg: cfg, uptime: uptime, toCheck: cfg.Member}
 	var err error
 	if k.ages, err = loadAges(f.dir, uptime); err != nil {
 		f.log.Warn("cannot read how old the snapshots are; they count as new, and are kept for longer", "err", err)
-	} else if cfg.newKeep && f.j.Rev() == 0 {
-		k.ages.now.NewKeep = true
+	} else if cfg.KeepIsDefault {
+		k.ages.markIfNew(f.j)
 	}
 
-	k.newKeep = cfg.newKeep && k.ages.now.NewKeep
+	k.newKeep = cfg.KeepIsDefault && !k.ages.mayBeOfEarlierRelease()
 	at := f.state.get(time.Now()).SnapshotTime
-	k.overdue = !at.IsZero() && time.Since(at) >= k.cfg.snapshotAge
+	k.overdue = !at.IsZero() && time.Since(at) >= k.cfg.SnapshotAge
 	return k
 }
 
@@ -141,7 +141,7 @@ func (k *compactor) compactIfDue(ctx context.Context) error {
 	}
 	if k.isSnapshotDue(a, durable) {
 		k.rotate.Store(true)
-		if err := k.procs.runLong(func() error { return k.saveSnapshot(ctx, a, durable) }); err != nil {
+		if err := k.runLong(func() error { return k.saveSnapshot(ctx, a, durable) }); err != nil {
 			return err
 		}
 		k.ages.addSnapshot(durable)
@@ -154,11 +154,22 @@ func (k *compactor) compactIfDue(ctx context.Context) error {
 	if !k.toPrune {
 		return nil
 	}
-	if err := k.procs.runLong(k.dropOldFiles); err != nil {
+	if err := k.runLong(k.dropOldFiles); err != nil {
 		return err
 	}
 	k.toPrune = false
 	return nil
+}
+
+// newMemberKeep is what a new journal of a member keeps, unless flags say otherwise.
+var newMemberKeep = journal.Retention{Age: 24 * time.Hour, Bytes: 2e9}
+
+// limitKeep returns the limits of a new journal on a disk of this size.
+func limitKeep(keep journal.Retention, size int64) journal.Retention {
+	if size > 0 {
+		keep.Bytes = min(keep.Bytes, size/4)
+	}
+	return keep
 }
 
 // dropOldFiles removes the files that the retention settings do not require.
@@ -168,7 +179,7 @@ func (k *compactor) dropOldFiles() error {
 		return err
 	}
 
-	bounds := k.cfg.keep
+	bounds := k.cfg.Keep
 	if k.newKeep {
 		bounds = limitKeep(newMemberKeep, k.disk.size)
 	}
@@ -209,7 +220,7 @@ func (k *compactor) isSnapshotDue(a *journal.Archive, durable int64) bool {
 		return false
 	}
 
-	limit := int64(k.cfg.snapshotBytes)
+	limit := k.cfg.SnapshotBytes
 	if k.saved != nil && k.disk.size > 0 {
 		if k.disk.isCrowded() {
 			return true
@@ -217,7 +228,7 @@ func (k *compactor) isSnapshotDue(a *journal.Archive, durable int64) bool {
 		limit = min(limit, k.disk.size/16)
 	}
 	return changeBytesAfter(a, last.Rev) >= max(limit, last.Size) || k.overdue ||
-		k.ages.ageOf(last.Rev) >= k.cfg.snapshotAge
+		k.ages.ageOf(last.Rev) >= k.cfg.SnapshotAge
 }
 
 // saveSnapshot makes a snapshot of a revision from the journal's own files.
@@ -228,8 +239,8 @@ func (f *follower) saveSnapshot(ctx context.Context, a *journal.Archive, rev int
 		return err
 	}
 
-	if err := journal.SaveSnapshotAs(journal.SnapshotPath(f.dir, rev), f.mode.Asked, t.Head,
-		filesUntil(ctx, t.Match(store.MustCompileGlob(all)))); err != nil {
+	if err := journal.SaveSnapshotAs(journal.SnapshotPath(f.dir, rev), f.mode, t.Head,
+		FilesUntil(ctx, t.Match(store.MustCompileGlob(all)))); err != nil {
 		return err
 	}
 	f.state.addSnapshot(t.Head)

@@ -1,4 +1,4 @@
-package main
+package writer
 
 import (
 	"context"
@@ -116,7 +116,7 @@ func isFull(err error) bool { return isAny(err, syscall.ENOSPC, syscall.EDQUOT) 
 
 // checkRoom returns an error if a member's journal must not write n more bytes. It measures the
 // disk again after a second, or after a part of it was written.
-func (w *writer) checkRoom(n int) error {
+func (w *committer) checkRoom(n int) error {
 	if w.saved == nil || w.base != nil {
 		return nil
 	}
@@ -170,7 +170,7 @@ func (f *follower) makeRoom(ctx context.Context, n int64, full bool) (bool, erro
 	if last < 0 || a.Snapshots[last].Rev >= rev || d.free < d.needed() {
 		return false, splitErr
 	}
-	return true, f.procs.runLong(func() error { return f.saveSnapshot(ctx, a, rev) })
+	return true, f.runLong(func() error { return f.saveSnapshot(ctx, a, rev) })
 }
 
 // treeFits reports whether there is room for a snapshot of the node's present tree, next to the old

@@ -1,4 +1,4 @@
-package main
+package writer
 
 import (
 	"context"
@@ -13,10 +13,14 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/testjournal"
 	"github.com/ha/doozer/journal"
 )
+
+// awaitLimit is how long a test waits for an expected event.
+const awaitLimit = time.Minute
 
 // awaitSaved waits until the journal has reported a revision of a cluster, and checks that it is on
 // disk.
@@ -39,23 +43,24 @@ func awaitSaved(t *testing.T, n *fakenode.Member, dir, id, cluster string, rev i
 	t.Fatalf("revision %d of %s is not reported", rev, cluster)
 }
 
-func memberConfig(dir, addr string) *runConfig {
-	return &runConfig{
-		dir:           dir,
-		target:        target{addr: addr},
-		member:        true,
-		segment:       1 << 20,
-		snapshotBytes: 1 << 20,
-		snapshotAge:   time.Hour,
+func memberConfig(dir, addr string) *Config {
+	return &Config{
+		Dir:           dir,
+		Addr:          addr,
+		Member:        true,
+		SegmentBytes:  1 << 20,
+		SnapshotBytes: 1 << 20,
+		SnapshotAge:   time.Hour,
+		Log:           slog.New(slog.DiscardHandler),
 	}
 }
 
-// runMember runs "run -member" until stop is called, which returns its error.
+// runMember writes the journal of a member until stop is called, which returns its error.
 func runMember(t *testing.T, dir, addr string) (stop func() error) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- runFollower(ctx, memberConfig(dir, addr), slog.New(slog.DiscardHandler)) }()
+	go func() { ended <- Run(ctx, *memberConfig(dir, addr)) }()
 	t.Cleanup(cancel)
 	return func() error {
 		cancel()
@@ -68,16 +73,25 @@ func runMember(t *testing.T, dir, addr string) (stop func() error) {
 	}
 }
 
-// awaitStatus waits until the status, which is written each second, has a text.
-func awaitStatus(t *testing.T, dir, text string) {
+// awaitStatus waits until the status, which is written each second, is as wanted.
+func awaitStatus(t *testing.T, dir, want string, isWanted func(*status.Journal) bool) {
 	t.Helper()
 	for late := time.Now().Add(awaitLimit); ; time.Sleep(10 * time.Millisecond) {
-		_, out, errs := asked(t, dir)
-		if strings.Contains(out, text) {
+		s, err := status.Read(dir)
+		if err == nil && isWanted(s) {
 			return
 		}
-		assert.T(t, time.Now().Before(late), out, errs)
+		assert.Tf(t, time.Now().Before(late), "the status is %+v (error: %v), want %s", s, err, want)
 	}
+}
+
+// awaitTrouble waits until "doozer-backup status" would fail with a text.
+func awaitTrouble(t *testing.T, dir, text string) {
+	t.Helper()
+	awaitStatus(t, dir, "the trouble "+text, func(s *status.Journal) bool {
+		err := s.FindTrouble(journal.Locked(dir), time.Minute, time.Now())
+		return err != nil && strings.Contains(err.Error(), text)
+	})
 }
 
 // The journal reports what is on disk, also of the successors of its cluster, and of one that it
@@ -94,7 +108,9 @@ func TestMember(t *testing.T) {
 
 	n = fakenode.StartMember(t, n.Addr, id, 5000, fakenode.ClusterFiles("B", "A 1003", "A"))
 	awaitSaved(t, n, dir, id, "B", n.Put(t, "/x", "3"))
-	awaitStatus(t, dir, "journal    "+id+", from which the node recovers; reported up to 5")
+	awaitStatus(t, dir, "the journal's id and a report of B", func(s *status.Journal) bool {
+		return s.Journal == id && s.Reported/1000 == 5
+	})
 	last := n.Put(t, "/x", "4")
 	assert.Equal(t, nil, stop()) // it still reports what arrived
 	awaitSaved(t, n, dir, id, "B", last)
@@ -107,7 +123,7 @@ func TestMember(t *testing.T) {
 	n.End()
 
 	n = fakenode.StartMember(t, n.Addr, id, 12000, fakenode.ClusterFiles("X", "Y 1", "Y"))
-	err = runFollower(t.Context(), memberConfig(dir, n.Addr), slog.New(slog.DiscardHandler))
+	err = Run(t.Context(), *memberConfig(dir, n.Addr))
 	assert.T(t, errors.Is(err, errOtherCluster), err)
 	assert.T(t, strings.Contains(err.Error(), "is of another cluster than the node"), err)
 	n.End()
@@ -152,7 +168,8 @@ func TestMemberWithoutNewSnapshot(t *testing.T) {
 	assert.Equal(t, nil, err)
 	defer j.Close()
 	log, cfg := newTold(), memberConfig(dir, n.Addr)
-	f, err := newFollower(cfg, j, slog.New(log))
+	cfg.Log = slog.New(log)
+	f, err := newFollower(cfg, j)
 	assert.Equal(t, nil, err)
 	m := newMember(f, cfg, id)
 	m.c, err = m.dial(t.Context())
@@ -204,24 +221,15 @@ func TestMemberWithoutTheEnd(t *testing.T) {
 	assert.Equal(t, nil, stop())
 }
 
-func awaitTrouble(t *testing.T, dir, text string) {
-	t.Helper()
-	for late := time.Now().Add(awaitLimit); ; time.Sleep(10 * time.Millisecond) {
-		_, _, errs := asked(t, dir)
-		if strings.Contains(errs, text) {
-			return
-		}
-		assert.T(t, time.Now().Before(late), errs)
-	}
-}
-
 // A node that does not use the journal is not followed, and the status has the reason.
 func TestMemberOfAnotherNode(t *testing.T) {
 	dir := t.TempDir()
 	n := fakenode.StartMember(t, "", "OTHER", 1000, fakenode.ClusterFiles("A", "", "A"))
 	defer n.End()
 	stop := runMember(t, dir, n.Addr)
-	awaitStatus(t, dir, "reported up to 0")
+	awaitStatus(t, dir, "a journal's id and no report", func(s *status.Journal) bool {
+		return s.Journal != "" && s.Reported == 0
+	})
 	awaitTrouble(t, dir, "it uses another one")
 	assert.Equal(t, nil, stop())
 }

@@ -1,4 +1,4 @@
-package main
+package writer
 
 import (
 	"maps"
@@ -7,13 +7,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozer/cmd/internal/version"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/journal"
 )
 
-// state is the current state of the verb run, for its status file, metrics and reports.
+// state is the current state of the writer, for its status file, metrics and reports.
 type state struct {
 	report  string        // the file that the durable revision is written to; ""
 	changed chan struct{} // cap 1: the durable revision is to be reported
@@ -26,9 +25,10 @@ type state struct {
 	wanted bool      // of the changes since the last report some are the cluster's users'
 }
 
-func newState(report string) *state {
+func newState(report, version string) *state {
 	s := &state{report: report, changed: make(chan struct{}, 1)}
-	s.now.PID, s.now.Version = os.Getpid(), version.Short()
+	s.now.PID = os.Getpid()
+	s.now.Version = version
 	s.now.Errors = make(map[status.Component]string)
 	s.m = newMetrics(s)
 	return s

@@ -1,11 +1,10 @@
-package main
+package writer
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,8 +20,6 @@ import (
 // A journal that begins empty because its disk is not mounted yet hides the one on that disk. If
 // all journals of a cluster did that, it would begin empty, too. So a new journal waits for the
 // disk that /etc/fstab has for its folder.
-
-const fstabPath = "/etc/fstab"
 
 // mountPoints returns the folders, except for the root, at which a table in the form of fstab(5)
 // mounts disks. Folders that are only shown at a second place are left out: whether they are
@@ -113,29 +110,29 @@ func isNew(dir string) bool {
 // later ones, so it has to be started again.
 const maxMountWait = 30 * time.Second
 
-// awaitDisk waits until the disk of a new journal is mounted. It calls tell if that is not the
-// case. It returns an error if a service has to be started again for that.
-func awaitDisk(ctx context.Context, dir string, log *slog.Logger, tell func(why string)) error {
+// awaitDisk waits until the disk of a new journal is mounted. It says once that it waits. It
+// returns an error if a service has to be started again to see the disk.
+func awaitDisk(ctx context.Context, cfg *Config) error {
 	begun, told := time.Now(), false
 	for {
-		fstab, err := os.ReadFile(fstabPath)
-		if err != nil || !isNew(dir) {
+		fstab, err := os.ReadFile(cfg.Fstab)
+		if err != nil || !isNew(cfg.Dir) {
 			return nil
 		}
 
-		point, err := missingDisk(string(fstab), dir)
+		point, err := missingDisk(string(fstab), cfg.Dir)
 		if err != nil || point == "" {
 			return err
 		}
 
 		missing := fmt.Errorf("the disk for %s is not mounted, so the journal waits: mount it (mount %s), or remove its line from %s",
-			dir, point, fstabPath)
+			cfg.Dir, point, cfg.Fstab)
 		if !told {
-			log.Warn(missing.Error())
-			tell(missing.Error())
+			cfg.Log.Warn(missing.Error())
+			cfg.tellWaiting(missing.Error())
 			told = true
 		}
-		if os.Getenv("NOTIFY_SOCKET") != "" && time.Since(begun) >= maxMountWait {
+		if cfg.Service != nil && time.Since(begun) >= maxMountWait {
 			return missing
 		}
 		if !wait.Sleep(ctx, time.Second) {

@@ -1,4 +1,4 @@
-package main
+package writer
 
 import (
 	"testing"
@@ -80,7 +80,7 @@ func TestRoutineChangesWait(t *testing.T) {
 		f.saved.tell = func(rev int64, _ string) { told = rev }
 		q.wait = f.saved.mayWait
 		ended := make(chan error)
-		go func() { ended <- (&writer{follower: f, q: q}).run(t.Context()) }()
+		go func() { ended <- (&committer{follower: f, q: q}).run(t.Context()) }()
 		put := func(rev int64, path string) {
 			recs := changes(path)
 			recs[0].Rev = rev

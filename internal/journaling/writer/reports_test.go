@@ -1,9 +1,8 @@
-package main
+package writer
 
 import (
 	"context"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -16,14 +15,20 @@ import (
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 )
 
-func TestTellsServiceManager(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "notify")
-	t.Setenv("NOTIFY_SOCKET", path)
-	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
-	assert.Equal(t, nil, err)
-	defer l.Close()
+// recordedService is a ServiceManager that keeps its messages.
+type recordedService []string
 
-	m := &serviceManager{log: slog.New(slog.DiscardHandler)}
+func (s *recordedService) Ready() error    { return s.Status("(ready)") }
+func (s *recordedService) Stopping() error { return s.Status("(stopping)") }
+
+func (s *recordedService) Status(line string) error {
+	*s = append(*s, line)
+	return nil
+}
+
+func TestTellsServiceManager(t *testing.T) {
+	var got recordedService
+	m := &serviceReporter{manager: &got, log: slog.New(slog.DiscardHandler)}
 	for _, h := range []status.Journal{
 		{},
 		{Cluster: "c", Durable: 5, ClusterRev: 7},
@@ -31,18 +36,14 @@ func TestTellsServiceManager(t *testing.T) {
 	} {
 		m.reportStatus(h)
 	}
+	m.reportStopping()
 
-	for _, want := range []string{
-		"STATUS=the first snapshot of the cluster is on its way",
-		"READY=1", "STATUS=cluster c is on disk up to revision 5 of 7",
-		"STATUS=cluster c is on disk up to revision 8 of 8",
-	} {
-		assert.Equal(t, nil, l.SetReadDeadline(time.Now().Add(awaitLimit)))
-		buf := make([]byte, 200)
-		n, err := l.Read(buf)
-		assert.Equal(t, nil, err)
-		assert.Equal(t, want, string(buf[:n]))
-	}
+	assert.Equal(t, recordedService{
+		"the first snapshot of the cluster is on its way",
+		"(ready)", "cluster c is on disk up to revision 5 of 7",
+		"cluster c is on disk up to revision 8 of 8",
+		"(stopping)",
+	}, got)
 }
 
 // TestStatusWithoutAnswer: the status file stays up to date while the cluster does not answer.
@@ -55,7 +56,7 @@ func TestStatusWithoutAnswer(t *testing.T) {
 	f := following(t, addr, slog.DiscardHandler)
 	ctx, cancel := context.WithCancel(t.Context())
 	var publishing sync.WaitGroup
-	publishing.Go(func() { f.publishStatus(ctx) })
+	publishing.Go(func() { f.publishStatus(ctx, nil) })
 	defer publishing.Wait()
 	defer cancel()
 

@@ -1,0 +1,149 @@
+package writer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/journal"
+)
+
+// committer moves records from a queue to the journal.
+type committer struct {
+	*follower
+	q    *changeQueue
+	base <-chan error // reports, once, that the snapshot before the records is saved; nil: it was there
+	recs []*journal.Record
+
+	disk     disk      // of a member's journal
+	measured time.Time // when disk was so
+	written  int64     // since then
+}
+
+// errFresh ends a stretch because a new snapshot of the cluster was requested.
+var errFresh = errors.New("a snapshot is to be taken of the cluster")
+
+// run commits all records, in batches of up to maxTake, until the queue ends. Then it returns the
+// queue's error.
+func (w *committer) run(ctx context.Context) error {
+	for {
+		fresh := w.fresh
+		if w.base != nil {
+			fresh = nil // it is under way
+		}
+
+		select {
+		case <-w.q.some:
+			if err := w.commitBatch(ctx); err != nil {
+				return err
+			}
+		case err := <-w.base:
+			w.base = nil
+			if err != nil {
+				return fmt.Errorf("cannot take a snapshot: %w", err)
+			}
+			w.baseSaved()
+		case <-fresh:
+			return errFresh
+		}
+	}
+}
+
+// commitBatch commits the records that are waiting.
+func (w *committer) commitBatch(ctx context.Context) (err error) {
+	begun, more := time.Now(), false
+	if w.recs, more, err = w.q.take(w.recs); err != nil {
+		return err
+	}
+	if len(w.recs) == 0 {
+		return nil
+	}
+
+	for _, r := range w.recs {
+		if err := w.j.Append(r); err != nil {
+			return fmt.Errorf("%w: %w", errStopped, err)
+		}
+	}
+
+	if err := w.commitRetrying(ctx); err != nil {
+		return err
+	}
+	if w.base == nil { // else all of it is worth nothing yet
+		if err := w.checkFiles(); err != nil {
+			return err
+		}
+		w.setDurable(w.recs)
+	}
+
+	pause := w.every
+	if w.saved != nil {
+		pause = max(pause, memberPause(len(w.recs)))
+	}
+
+	clear(w.recs)
+	if left := pause - time.Since(begun); !more && left > 0 { // if there is more, that is enough for one more
+		wait.Sleep(ctx, left)
+	}
+	return nil
+}
+
+// checkFiles returns errFresh if files of the journal were removed. Then nothing in it is durable.
+func (w *committer) checkFiles() error {
+	err := w.j.CheckFiles()
+	if errors.Is(err, journal.ErrLost) {
+		return fmt.Errorf("%w: somebody has removed files of the journal: %w", errFresh, err)
+	}
+	return err
+}
+
+// commitRetrying commits the appended records. It retries while the disk is full or fails, so that
+// no record is lost.
+func (w *committer) commitRetrying(ctx context.Context) error {
+	if w.rotate.Swap(false) {
+		w.j.Rotate()
+	}
+	for failed := false; ; failed = true {
+		begun, bytes := time.Now(), w.j.Pending()
+		err := w.checkRoom(bytes)
+		refused := err != nil
+		if err == nil {
+			err = w.j.Commit()
+		}
+		if err == nil {
+			w.state.markWorking(status.Disk)
+			w.state.countCommit(len(w.recs), bytes, time.Since(begun))
+			if failed {
+				w.log.Info("the disk takes what is written again", "durable", w.j.Rev())
+			}
+			return nil
+		}
+
+		w.state.markFailing(status.Disk, err)
+		if !failed {
+			w.log.Error("cannot write to the disk; trying again", "durable", w.j.Rev(), "err", err)
+		}
+		if err := w.checkFiles(); errors.Is(err, errFresh) {
+			return err
+		}
+		if w.saved != nil && isFull(err) {
+			if w.base != nil {
+				return err // there is no room for the snapshot either
+			}
+			made, roomErr := w.makeRoom(ctx, int64(bytes), !refused)
+			if made && roomErr == nil {
+				continue
+			}
+			if w.treeFits(ctx) {
+				return fmt.Errorf("%w: %w", errFresh, err)
+			}
+		}
+		if !wait.Sleep(ctx, retryPause) {
+			w.log.Warn("ends, and has not written what came last; the cluster will be asked for it again",
+				"durable", w.j.Rev(), "err", err)
+			return fmt.Errorf("the changes after revision %d are not written: %w", w.j.Rev(), err)
+		}
+	}
+}

@@ -1,0 +1,25 @@
+// Package writer follows a cluster and writes its changes to a journal. It is the engine of
+// "doozer-backup run". The package comment of internal/journaling describes the whole path of a
+// write, and what happens when a disk fails.
+//
+// A journal is of one of two kinds. A backup follows any node of a cluster, and no write waits for
+// it. The journal of a member follows only the node next to it. It reports each commit, since
+// durable writes wait for that, and the node recovers from it.
+//
+// The package leaves the process alone: it handles no signals, reads no environment variables, and
+// uses neither the standard streams nor the settings of the runtime. All of that comes in through
+// [Config], so several writers can run in one process.
+//
+// # Reading order
+//
+//   - config.go, run.go: the settings, and the goroutines of a writer.
+//   - follower.go, cluster_files.go: the watch, and the snapshot with which a journal begins.
+//   - change_queue.go, committer.go: from the watch to the disk.
+//   - member.go, saved_report.go, continue.go: the journal of a member, its reports, and how it
+//     continues after a recovery.
+//   - parent.go, private_socket.go, node_certificate.go: the ways to reach that member.
+//   - cluster_identity.go: which clusters a journal may follow.
+//   - compactor.go, space.go, mounts.go: snapshots and old files, full disks, and missing disks.
+//   - state.go, reports.go, metrics.go: the status file, the report of a backup, and the metrics.
+//   - compat.go: journals and nodes of earlier releases.
+package writer

@@ -1,0 +1,171 @@
+package writer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/child"
+	"github.com/ha/doozer/internal/sys/ownhosts"
+	"github.com/ha/doozer/journal"
+)
+
+// Run writes a journal until ctx ends, or until an error occurs that a retry cannot fix. The journal
+// of a member then still writes and reports the changes that have arrived.
+func Run(ctx context.Context, cfg Config) error { return runFollower(ctx, &cfg) }
+
+// runFollower opens the journal, and follows the cluster.
+func runFollower(ctx context.Context, cfg *Config) (err error) {
+	log := cfg.Log
+	if err := awaitDisk(ctx, cfg); err != nil {
+		return err
+	}
+	var id string
+	if cfg.Member { // first of all, because the node waits for it
+		if id, err = journal.CreateID(cfg.Dir, cfg.Mode); err != nil {
+			return err
+		}
+		release, err := cfg.reserveJournal(ctx)
+		if err != nil {
+			return err
+		}
+		defer release()
+	}
+
+	j, err := journal.Open(cfg.Dir, journal.Config{
+		SegmentBytes: cfg.SegmentBytes,
+		Mode:         cfg.Mode,
+		Log:          log,
+		Quick:        cfg.Member,
+		Ahead:        cfg.parent != nil,
+	})
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err := j.Close(); err != nil { // all that is durable is
+			log.Warn("cannot close the journal as it should be", "err", err)
+		}
+	}()
+
+	f, err := newFollower(cfg, j)
+	if err != nil {
+		return err
+	}
+	if cfg.Member {
+		return newMember(f, cfg, id).run(ctx, cfg)
+	}
+
+	if err := f.dial(ctx, cfg); err != nil {
+		return err
+	}
+	defer f.c.Close()
+
+	return f.runWith(ctx, ctx, cfg, func(ctx context.Context) error {
+		log.Info("follows", "node", f.c.Addr(), "dir", cfg.Dir, "after", j.Rev())
+		if SeesPart(ctx, f.c) {
+			log.Warn(SawPart)
+		}
+		return f.run(ctx)
+	})
+}
+
+// tellWaiting tells the program that has started this one why there is no journal yet.
+func (cfg *Config) tellWaiting(why string) {
+	if cfg.parent != nil {
+		cfg.parent.link.Tell(child.Fails, why)
+		return
+	}
+	if cfg.Service != nil {
+		_ = cfg.Service.Status(why)
+	}
+}
+
+// reserveJournal returns when this tool may write the journal of a node, until it calls release.
+func (cfg *Config) reserveJournal(ctx context.Context) (release func() error, err error) {
+	if cfg.parent != nil {
+		return cfg.parent.takeTurn(ctx, cfg.Dir)
+	}
+	return journal.Reserve(ctx, cfg.Dir)
+}
+
+// runWith calls follow with ctx. Meanwhile it saves snapshots, and publishes the state, at most
+// until the context beside ends.
+func (f *follower) runWith(ctx, beside context.Context, cfg *Config, follow func(context.Context) error) error {
+	beside, cancel := context.WithCancel(beside)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+
+	if cfg.Listen != "" {
+		serve, err := ownhosts.ListenForMetrics(cfg.Listen, metricsHandler(f.state), f.log)
+		if err != nil {
+			return fmt.Errorf("-listen: %w", err)
+		}
+		running.Go(func() { serve(beside) })
+	}
+	if cfg.Report != "" {
+		running.Go(func() { f.sendReports(beside) })
+	}
+
+	begun := time.Now()
+	k := newCompactor(f, cfg, func() time.Duration { return time.Since(begun) }) // of the monotonic clock
+	running.Go(func() { k.run(beside) })
+	running.Go(func() { f.publishStatus(beside, cfg.Service) })
+	err := follow(ctx)
+	f.log.Info("ends", "durable", f.j.Rev())
+	return err
+}
+
+// newFollower returns a follower without a client.
+func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
+	a, err := journal.Read(cfg.Dir)
+	if err != nil && !errors.Is(err, journal.ErrNotJournal) { // that is an empty one
+		return nil, err
+	}
+
+	f := &follower{
+		dir:   cfg.Dir,
+		mode:  cfg.Mode,
+		j:     j,
+		who:   newClusterIdentity(j, a),
+		state: newState(cfg.Report, cfg.Version),
+		log:   cfg.Log,
+		every: cfg.commitPause(),
+		long:  cfg.RunLong,
+		fresh: make(chan struct{}, 1),
+	}
+	f.state.setCluster(f.who.name, f.who.id, j.Rev())
+	f.state.readArchive(a)
+	return f, nil
+}
+
+// dial dials the cluster that the journal is of.
+func (f *follower) dial(ctx context.Context, cfg *Config) (err error) {
+	dialing := cfg.Client
+	dialing.Log, dialing.Admit = f.log, f.who.admitNode
+	if f.c, err = dialing.Dial(ctx, cfg.Addr); errors.Is(err, errOtherCluster) {
+		err = fmt.Errorf("the journal in %s is of another cluster; give this one a folder of its own (-d): %w",
+			cfg.Dir, err)
+	}
+	if err != nil {
+		return err
+	}
+	if err = mayRead(ctx, f.c); err != nil {
+		f.c.Close()
+	}
+	return err
+}
+
+// mayRead returns an error at once if a secret is needed to read. The follower retries after other
+// errors.
+func mayRead(ctx context.Context, c *client.Client) error {
+	if _, _, err := c.Get(ctx, ctl.Name, client.Local()); errors.Is(err, client.ErrPermission) {
+		return err
+	}
+	return nil
+}

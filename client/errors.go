@@ -22,17 +22,17 @@ type Error struct {
 // written. Test for ErrOutcomeUnknown first: such an error can match others, too.
 var (
 	// the write may have happened, or may still happen: see Client.Settle
-	ErrOutcomeUnknown = &Error{Code: proto.Response_OTHER, Detail: "outcome unknown"}
+	ErrOutcomeUnknown = &Error{Code: proto.Response_OTHER, Detail: proto.DetailOutcomeUnknown}
 	// the write was applied, but is not known to be on disk: Durable().Nop waits for that
-	ErrNotDurable = &Error{Code: proto.Response_OTHER, Detail: "outcome unknown: not durable"}
+	ErrNotDurable = &Error{Code: proto.Response_OTHER, Detail: proto.DetailNotDurable}
 
 	// Later, or at another node, the same request may succeed.
 	// the node reaches no majority, is stopping, or has too much to do
 	ErrReadonly = &Error{Code: proto.Response_READONLY}
-	ErrNoQuorum = &Error{Code: proto.Response_OTHER, Detail: "no quorum"} // the node reaches no majority
-	ErrFull     = &Error{Code: proto.Response_OTHER, Detail: "node full"} // too many clients or watches
+	ErrNoQuorum = &Error{Code: proto.Response_OTHER, Detail: proto.DetailNoQuorum} // the node reaches no majority
+	ErrFull     = &Error{Code: proto.Response_OTHER, Detail: proto.DetailNodeFull} // too many clients or watches
 	// a quota is used up, which the detail names: make space first
-	ErrQuota = &Error{Code: proto.Response_OTHER, Detail: "over quota"}
+	ErrQuota = &Error{Code: proto.Response_OTHER, Detail: proto.DetailOverQuota}
 
 	// The state of the tree does not allow it: read again.
 	ErrRevMismatch = &Error{Code: proto.Response_REV_MISMATCH} // the file has changed, or a check failed
@@ -42,10 +42,10 @@ var (
 	ErrIsDir       = &Error{Code: proto.Response_ISDIR}        // a directory is where a file has to be
 
 	// The request is wrong, or not allowed.
-	ErrPermission = &Error{Code: proto.Response_OTHER, Detail: "permission denied"} // it needs a secret, or another one
+	ErrPermission = &Error{Code: proto.Response_OTHER, Detail: proto.DetailDenied} // it needs a secret, or another one
 	// a durable write needs journals, and the cluster has none
-	ErrNoJournals    = &Error{Code: proto.Response_OTHER, Detail: "recovery is off"}
-	ErrValueTooLarge = &Error{Code: proto.Response_OTHER, Detail: "value too large"}
+	ErrNoJournals    = &Error{Code: proto.Response_OTHER, Detail: proto.DetailNoJournals}
+	ErrValueTooLarge = &Error{Code: proto.Response_OTHER, Detail: proto.DetailValueTooLarge}
 	ErrBadPath       = &Error{Code: proto.Response_BAD_PATH}
 	ErrMissingArg    = &Error{Code: proto.Response_MISSING_ARG}
 	ErrRange         = &Error{Code: proto.Response_RANGE}        // a number is out of range
@@ -89,7 +89,7 @@ func (e *Error) Is(target error) bool {
 		return false
 	}
 	detail := e.Detail
-	if _, ofStep, ok := strings.Cut(detail, ": "); ok && strings.HasPrefix(detail, "step ") {
+	if _, ofStep, ok := strings.Cut(detail, ": "); ok && strings.HasPrefix(detail, proto.DetailStep) {
 		detail = ofStep
 	}
 	return t.Detail == "" || t.Detail == detail || strings.HasPrefix(detail, t.Detail+": ")

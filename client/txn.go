@@ -106,7 +106,7 @@ func FailedStep(err error) (step int, ok bool) {
 	if !ok {
 		return 0, false
 	}
-	if _, err := fmt.Sscanf(e.Detail, "step %d", &step); err != nil || step < 1 {
+	if _, err := fmt.Sscanf(e.Detail, proto.DetailStep+"%d", &step); err != nil || step < 1 {
 		return 0, false
 	}
 	return step - 1, true

@@ -50,7 +50,7 @@ func ErrorCode(err error) (code proto.Response_Err, detail string) {
 }
 
 // IsOldNodes reports whether the detail of a response is that of a FormatError about old nodes.
-func IsOldNodes(detail string) bool { return strings.HasPrefix(detail, api.OldNodes) }
+func IsOldNodes(detail string) bool { return strings.HasPrefix(detail, proto.DetailOldNodes) }
 
 // Lease returns the session time in a view: how long a session lives after its last renewal.
 func Lease(v store.View) time.Duration { return api.Lease(v) }

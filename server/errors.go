@@ -11,9 +11,9 @@ import (
 var (
 	errTagInUse       = newError(proto.Response_TAG_IN_USE, "")
 	errUnknownVerb    = newError(proto.Response_UNKNOWN_VERB, "")
-	errNoAccess       = otherError("permission denied")
+	errNoAccess       = otherError(proto.DetailDenied)
 	errTooManyStreams = otherError("too many streams")
-	errFull           = otherError("node full") // of clients or streams; another node may have room
+	errFull           = otherError(proto.DetailNodeFull) // of clients or streams; another node may have room
 )
 
 func newError(code proto.Response_Err, detail string) error {

@@ -19,9 +19,9 @@ var (
 	// node.
 	ErrReadonly = errors.New("read-only")
 	// ErrOutcomeUnknown: the write may have happened, or may still happen.
-	ErrOutcomeUnknown = errors.New("outcome unknown")
+	ErrOutcomeUnknown = errors.New(proto.DetailOutcomeUnknown)
 	// ErrNoQuorum: no majority confirmed the read in time.
-	ErrNoQuorum = errors.New("no quorum")
+	ErrNoQuorum = errors.New(proto.DetailNoQuorum)
 )
 
 // ErrNoSession is the error for a request that needs a session which does not exist.
@@ -44,9 +44,10 @@ const ownText = "<the text of the error>"
 //
 // An error that arises when the store applies a write also needs a number in peer/result_codes.go,
 // to reach other nodes. A new code begins in proto/client.proto, and clients learn it in
-// client/errors.go and web/static/openapi.json. The clients for Python and TypeScript choose their
-// errors by the HTTP status. Errors that only TCP has are in server/errors.go, and those that only
-// HTTP has in web/errors.go.
+// client/errors.go and web/static/openapi.json. A detail that clients have to recognize is a
+// constant in proto/error_details.go. The clients for Python and TypeScript choose their errors by
+// the HTTP status. Errors that only TCP has are in server/errors.go, and those that only HTTP has
+// in web/errors.go.
 var problems = []struct {
 	err    error
 	code   proto.Response_Err
@@ -62,11 +63,11 @@ var problems = []struct {
 	{store.ErrTooLate, proto.Response_TOO_LATE, "", http.StatusGone},
 	{store.ErrBadPath, proto.Response_BAD_PATH, "", http.StatusBadRequest},
 	{ErrReadonly, proto.Response_READONLY, "", http.StatusServiceUnavailable},
-	{store.ErrValueTooLarge, proto.Response_OTHER, "value too large", http.StatusRequestEntityTooLarge},
+	{store.ErrValueTooLarge, proto.Response_OTHER, proto.DetailValueTooLarge, http.StatusRequestEntityTooLarge},
 	{store.ErrTxnSteps, proto.Response_OTHER, store.ErrTxnSteps.Error(), http.StatusBadRequest},
-	{ErrOutcomeUnknown, proto.Response_OTHER, "outcome unknown", http.StatusGatewayTimeout},
-	{ErrNoQuorum, proto.Response_OTHER, "no quorum", http.StatusServiceUnavailable},
-	{durable.ErrNoState, proto.Response_OTHER, "no quorum", http.StatusServiceUnavailable},
+	{ErrOutcomeUnknown, proto.Response_OTHER, proto.DetailOutcomeUnknown, http.StatusGatewayTimeout},
+	{ErrNoQuorum, proto.Response_OTHER, proto.DetailNoQuorum, http.StatusServiceUnavailable},
+	{durable.ErrNoState, proto.Response_OTHER, proto.DetailNoQuorum, http.StatusServiceUnavailable},
 	{past.ErrBusy, proto.Response_OTHER, past.ErrBusy.Error(), http.StatusServiceUnavailable},
 	{past.ErrLarge, proto.Response_OTHER, past.ErrLarge.Error(), http.StatusRequestEntityTooLarge},
 	{store.ErrQuota, proto.Response_OTHER, ownText, http.StatusInsufficientStorage},
@@ -86,7 +87,7 @@ func ProblemOf(err error) Problem {
 	if p.Detail != "" {
 		p.Detail = ": " + p.Detail
 	}
-	p.Detail = fmt.Sprintf("step %d%s", at.Step+1, p.Detail)
+	p.Detail = fmt.Sprintf("%s%d%s", proto.DetailStep, at.Step+1, p.Detail)
 	return p
 }
 
@@ -128,12 +129,9 @@ type FormatError struct {
 	Silent  []string // if no node is old: nodes that have to answer first
 }
 
-// OldNodes is the beginning of the text of a FormatError about old nodes.
-const OldNodes = "some nodes are too old for this"
-
 func (e *FormatError) Error() string {
 	if len(e.Old) > 0 {
-		return fmt.Sprintf("%s: upgrade them to %s: %s", OldNodes, e.Release, strings.Join(e.Old, ", "))
+		return fmt.Sprintf("%s: upgrade them to %s: %s", proto.DetailOldNodes, e.Release, strings.Join(e.Old, ", "))
 	}
 	return "nodes have to answer before the cluster can do this for the first time: " + strings.Join(e.Silent, ", ")
 }

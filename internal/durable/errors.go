@@ -3,14 +3,17 @@ package durable
 import (
 	"errors"
 	"fmt"
+
+	"github.com/ha/doozer/proto"
 )
 
 var (
 	// ErrNoJournals means that nothing was written.
-	ErrNoJournals = errors.New("recovery is off: no write can be durable, because the nodes have no journals (doozerd -recover)")
+	ErrNoJournals = errors.New(proto.DetailNoJournals +
+		": no write can be durable, because the nodes have no journals (doozerd -recover)")
 
 	// ErrLate matches the errors of NotInTime.
-	ErrLate = errors.New("outcome unknown: not durable")
+	ErrLate = errors.New(proto.DetailNotDurable)
 )
 
 // NotInTime returns the error for a write that was applied at revision rev, and did not become

@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
 // ErrDenied is the error for requests that the rules do not allow. For a path it is the same
 // whether there is a file or not.
-var ErrDenied = errors.New("permission denied")
+var ErrDenied = errors.New(proto.DetailDenied)
 
 // maxDecisions is how often a node decides about one write, while the file of its user changes
 // again and again.

@@ -156,7 +156,7 @@ func deniesReads(ctx context.Context, me *handshake.Identity, addr string) (bool
 	}
 
 	switch code := answer.GetErrCode(); {
-	case code == proto.Response_OTHER && answer.GetErrDetail() == "permission denied":
+	case code == proto.Response_OTHER && answer.GetErrDetail() == proto.DetailDenied:
 		return true, nil
 	case code == proto.Response_BAD_PATH:
 		return false, nil

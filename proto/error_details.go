@@ -1,0 +1,20 @@
+package proto
+
+// The details by which clients recognize errors that have the code OTHER. Nodes and clients of all
+// releases have to agree on them, so they never change. In a response, a detail may follow the
+// number of a step, and continue after a colon: "step 2: over quota: /a has 8 of 10 bytes".
+const (
+	DetailOutcomeUnknown = "outcome unknown"                 // the write may have happened, or may still happen
+	DetailNotDurable     = "outcome unknown: not durable"    // the write was applied, but is not known to be on disk
+	DetailNoQuorum       = "no quorum"                       // no majority confirmed the read in time
+	DetailNodeFull       = "node full"                       // the node has too many clients or watches
+	DetailOverQuota      = "over quota"                      // the text of store.ErrQuota
+	DetailDenied         = "permission denied"               // the request needs a secret, or another one
+	DetailNoJournals     = "recovery is off"                 // a durable write needs journals
+	DetailValueTooLarge  = "value too large"                 // above LargestValue, or the node's own limit
+	DetailOldNodes       = "some nodes are too old for this" // the write needs a newer format of mutations
+)
+
+// DetailStep begins the detail of any error of one step of a transaction. The number of the step
+// follows, counted from 1.
+const DetailStep = "step "

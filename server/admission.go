@@ -46,7 +46,7 @@ func (s *Server) removePending(c *conn) {
 	s.admission.pending.Remove(c)
 }
 
-// admit makes a pending connection a client. The error is errFull, with the reason for the log.
+// admit makes a pending connection a client. The error is api.ErrFull, with the reason for the log.
 func (s *Server) admit(c *conn) error {
 	local, remote := hostAddr(c.pc.LocalAddr()), hostAddr(c.pc.RemoteAddr())
 	limit := s.cfg.MaxClients
@@ -57,10 +57,10 @@ func (s *Server) admit(c *conn) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n := s.admission.clients; n >= limit {
-		return fmt.Errorf("%w: %d clients", errFull, n)
+		return fmt.Errorf("%w: %d clients", api.ErrFull, n)
 	}
 	if n := s.admission.hosts[remote]; n >= s.cfg.MaxHostClients {
-		return fmt.Errorf("%w: %d clients of %v", errFull, n, remote)
+		return fmt.Errorf("%w: %d clients of %v", api.ErrFull, n, remote)
 	}
 
 	s.admission.pending.Remove(c)
@@ -108,7 +108,7 @@ func hostAddr(addr net.Addr) netip.Addr {
 
 // identify looks at a request of a pending connection before it is served. The request may show
 // that the connection is a node's, or make it a client. After an error the connection ends. If the
-// error is errFull, the client has received it.
+// error is api.ErrFull, the client has received it.
 func (c *conn) identify(frame []byte) error {
 	first := c.first
 	c.first = false

@@ -132,18 +132,18 @@ func TestStreamsInAll(t *testing.T) {
 	h := start(t, func(cfg *Config) { cfg.MaxAllStreams = 3 })
 	one, two := dial(t, h), dial(t, h)
 	one.send(a(watch).tag(1).path("/**"), a(wait).tag(2).path("/**").rev(100), a(get).tag(3).path("/a").rev(100))
-	until(t, "all three count", func() bool { return h.srv.streams.Load() == 3 })
+	until(t, "all three count", func() bool { return h.srv.streams.Open() == 3 })
 	two.send(a(watch).tag(4).path("/**"), a(checkin).tag(5).path("s").rev(-1))
 	two.expect("tag 4 "+full, "tag 5 "+full)
 	two.expectQuiet()
 	one.send(a(cancel).tag(4).otherTag(2))
 	one.expect("tag 4 flags 3")
-	assert.Equal(t, int64(2), h.srv.streams.Load())
+	assert.Equal(t, 2, h.srv.streams.Open())
 	two.send(a(watch).tag(6).path("/a").rev(1))
 	two.expectQuiet()
 	two.in.Close()
 	one.in.Close()
-	until(t, "none is left", func() bool { return h.srv.streams.Load() == 0 })
+	until(t, "none is left", func() bool { return h.srv.streams.Open() == 0 })
 }
 
 // The clients of one address have a limit of their own.

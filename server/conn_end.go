@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
 )
 
@@ -93,7 +94,7 @@ func (c *conn) noteEnd(err error) {
 	case errors.Is(err, proto.ErrBulk):
 		ended.Crowded.Add(1)
 		return
-	case errors.Is(err, errFull):
+	case errors.Is(err, api.ErrFull):
 		ended.Full.Add(1)
 	case errors.Is(err, proto.ErrSlowReader):
 		ended.Unread.Add(1)

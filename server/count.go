@@ -43,7 +43,7 @@ func (c *conn) countErrorLocked(err error) {
 	switch {
 	case errors.Is(err, api.ErrNoQuorum):
 		counts.NoQuorum.Add(1)
-	case errors.Is(err, errFull):
+	case errors.Is(err, api.ErrFull):
 		counts.Crowded.Add(1)
 	case errors.Is(err, api.ErrOutcomeUnknown):
 		counts.Unknown.Add(1)

@@ -9,11 +9,9 @@ import (
 
 // The errors that only TCP has. All others are in the table of package api.
 var (
-	errTagInUse       = newError(proto.Response_TAG_IN_USE, "")
-	errUnknownVerb    = newError(proto.Response_UNKNOWN_VERB, "")
-	errNoAccess       = otherError(proto.DetailDenied)
-	errTooManyStreams = otherError("too many streams")
-	errFull           = otherError(proto.DetailNodeFull) // of clients or streams; another node may have room
+	errTagInUse    = newError(proto.Response_TAG_IN_USE, "")
+	errUnknownVerb = newError(proto.Response_UNKNOWN_VERB, "")
+	errNoAccess    = otherError(proto.DetailDenied)
 )
 
 func newError(code proto.Response_Err, detail string) error {

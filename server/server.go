@@ -10,9 +10,9 @@ import (
 	"net"
 	"net/netip"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/past"
@@ -185,7 +185,7 @@ type Server struct {
 	live       sync.WaitGroup // connections, each with all its goroutines
 	private    sync.WaitGroup // the same for those of ServePrivate
 
-	streams atomic.Int64           // of all connections
+	streams *api.Watches           // of all connections
 	bulk    proto.ReadBufferBudget // memory for large requests
 }
 
@@ -200,6 +200,7 @@ func New(cfg Config) (*Server, error) {
 		listeners: make(map[net.Listener]bool),
 		conns:     make(map[*conn]bool),
 		admission: admission{hosts: make(map[netip.Addr]int)},
+		streams:   api.NewTCPWatches(cfg.MaxAllStreams, cfg.MaxStreams),
 		bulk:      proto.ReadBufferBudget{Most: cfg.MaxBulk},
 	}, nil
 }

@@ -31,7 +31,7 @@ func (s *Server) Status(ctx context.Context) (*proto.Status, error) {
 		st.Quotas = append(st.Quotas, proto.QuotaStatus{Dir: q.Dir, Bytes: q.Used, MaxBytes: statusLimit(q.Max)})
 	}
 	st.Clients, st.MaxClients = s.clientCount(), s.cfg.MaxClients
-	st.Streams, st.MaxStreams = int(s.streams.Load()), s.cfg.MaxAllStreams
+	st.Streams, st.MaxStreams = s.streams.Open(), s.cfg.MaxAllStreams
 	return st, nil
 }
 

@@ -3,6 +3,8 @@ package server
 import (
 	"context"
 	"io"
+
+	"github.com/ha/doozer/internal/api"
 )
 
 // startStream serves a request that may last without limit in a goroutine of its own. serve ends
@@ -36,18 +38,15 @@ func (c *conn) startStream(i int32, serve func(ctx context.Context) error) error
 }
 
 // addStreamLocked counts a request among the streams, until it ends or removeStreamLocked is
-// called. It returns an error if there may be no more streams on this connection, or on this node.
-// Connections that pass the node's limit at the same time may exceed it by one stream each.
+// called. api.Watches.Admit decides whether there may be another one. Only the reader may call it.
 func (c *conn) addStreamLocked(i int32) error {
-	switch {
-	case c.streams >= c.cfg.MaxStreams:
-		return errTooManyStreams
-	case c.srv.streams.Load() >= int64(c.cfg.MaxAllStreams):
-		return errFull
+	if err := c.srv.streams.Admit(api.Watcher{Who: c.who, OfConn: c.streams}); err != nil {
+		return err
 	}
-	c.requests.all[i].stream = true
+	s := &c.requests.all[i]
+	s.stream = true
+	s.watcher = c.who
 	c.streams++
-	c.srv.streams.Add(1)
 	return nil
 }
 
@@ -55,6 +54,6 @@ func (c *conn) removeStreamLocked(i int32) {
 	if s := &c.requests.all[i]; s.stream {
 		s.stream = false
 		c.streams--
-		c.srv.streams.Add(-1)
+		c.srv.streams.Release(s.watcher)
 	}
 }

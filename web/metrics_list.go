@@ -42,8 +42,8 @@ func (s *Server) nodeMetrics(to metrics, st *proto.Status) {
 	conns, _ := s.conns.connCount()
 	gauge(to, "page_connections", "HTTP connections.", conns)
 	gauge(to, "page_connections_max", "Limit on HTTP connections.", s.conns.most)
-	gauge(to, "page_streams", "Open web pages and watches over HTTP.", len(s.streams))
-	gauge(to, "page_streams_max", "Limit on open web pages and watches over HTTP.", cap(s.streams))
+	gauge(to, "page_streams", "Open web pages and watches over HTTP.", s.streams.Open())
+	gauge(to, "page_streams_max", "Limit on open web pages and watches over HTTP.", s.cfg.MaxStreams)
 }
 
 // storeMetrics sends the metrics of the tree and its history.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
 )
@@ -208,7 +209,7 @@ func waitForFile(t *testing.T, w *writer, path string) {
 // waitForWaiter waits until one request waits for a lock, or for another holder.
 func waitForWaiter(t *testing.T, s *Server) {
 	t.Helper()
-	waitUntil(t, "a request waits", func() bool { return len(s.streams) == 1 })
+	waitUntil(t, "a request waits", func() bool { return s.streams.Open() == 1 })
 }
 
 // A request that may not wait, because too many do, leaves nothing in the queue.
@@ -216,7 +217,7 @@ func TestNoRoomToWaitForLock(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set(ctl.Sessions+"/s", "")
 	s, url := start(t, Config{Store: w.Store, Node: lone{w}, MaxStreams: 1})
-	s.streams <- struct{}{}
+	assert.Equal(t, nil, s.streams.Admit(api.Watcher{}))
 	for _, method := range []string{"POST", "GET"} {
 		query := map[string]string{"POST": "?session=s&wait=9", "GET": "?wait=9"}[method]
 		got := call(t, method, url+"/v1/locks/l"+query, "")

@@ -7,17 +7,16 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/ha/doozer/internal/api"
 )
 
 // sendTimeout is how long the client may take to accept one part of a stream.
 const sendTimeout = 10 * time.Second
 
-var errTooManyStreams = otherError(http.StatusServiceUnavailable,
-	"too many streams are open; close some, or ask another node")
-
 // serveStream answers with a stream of events, which serve writes. The stream ends when serve
 // returns, when the client disconnects or accepts nothing for sendTimeout, and when the server
-// shuts down. The only error is errTooManyStreams, which the caller has to send.
+// shuts down. The only error is that of reserveStream, which the caller has to send.
 func (rq *request) serveStream(serve func(context.Context, frames) error) error {
 	if rq.r.Method == http.MethodHead {
 		setStreamHeaders(rq.w.Header())
@@ -46,22 +45,20 @@ func (rq *request) serveStream(serve func(context.Context, frames) error) error 
 	return nil
 }
 
-// reserveStream counts a request that can last among the streams, until it is answered. The error
-// is errTooManyStreams.
+// reserveStream counts a request that can last among the streams, until it is answered.
+// api.Watches.Admit decides whether there may be another one.
 func (rq *request) reserveStream() error {
-	select {
-	case rq.streams <- struct{}{}:
-		rq.isStream = true
-		return nil
-	default:
+	if err := rq.streams.Admit(api.Watcher{Who: rq.who}); err != nil {
 		rq.w.Header().Set("Retry-After", "5")
-		return errTooManyStreams
+		return err
 	}
+	rq.isStream = true
+	return nil
 }
 
 func (rq *request) releaseStream() {
 	if rq.isStream {
-		<-rq.streams
+		rq.streams.Release(rq.who)
 	}
 }
 

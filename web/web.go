@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/sys/ownhosts"
@@ -85,8 +86,8 @@ type Server struct {
 	hosts    ownhosts.Set
 	stats    sampler
 	began    time.Time
-	epoch    string        // distinguishes the event ids of this server from those of others
-	streams  chan struct{} // one element for each open stream
+	epoch    string // distinguishes the event ids of this server from those of others
+	streams  *api.Watches
 	conns    *connLimit
 	durable  *durable.Tracker // nil: writes cannot be durable
 	mux      http.ServeMux
@@ -119,7 +120,7 @@ func New(cfg Config) (*Server, error) {
 		hosts:   ownhosts.New(cfg.Hosts...),
 		epoch:   rand.Text()[:8],
 		began:   time.Now(),
-		streams: make(chan struct{}, cfg.MaxStreams),
+		streams: api.NewHTTPWatches(cfg.MaxStreams),
 		conns:   newConnLimit(),
 	}
 	s.serving, s.endStreams = context.WithCancel(context.Background())

@@ -4,12 +4,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/durable"
 )
 
 // This file is how the answers to writes wait until the writes are on disk at a majority of the
 // journals. A write is agreed on and applied as usual. Then its answer waits in the connection's
-// delayedWrites, and the node's durable.Tracker wakes the connection.
+// delayedWrites, and the node's durable.Tracker wakes the connection. api.DiskWait says which
+// answers wait, and for how long.
 
 // delayedWrites are the answers of a connection that wait until writes are durable.
 type delayedWrites struct {
@@ -20,33 +22,31 @@ type delayedWrites struct {
 }
 
 type delayedWrite struct {
-	slot  int32
-	rev   int64 // the write's own
-	until int64 // the answer waits until this revision is durable
-	since time.Time
-	err   error // of the store
+	api.DiskWait
+	slot int32
 }
 
 // delayWriteLocked delays the answer to a write that used revision rev, if it has to wait. If err
-// is not nil, the store has refused the write. By default that answer waits, too, because it shows
-// the state that the error is about.
+// is not nil, the store has refused the write.
 func (c *conn) delayWriteLocked(i int32, rev int64, err error) bool {
-	t, s := c.cfg.Durable, &c.requests.all[i]
-	if rev == 0 || c.closed || s.silent || !t.MustWait(s.need, err) {
+	s := &c.requests.all[i]
+	if c.closed || s.silent {
+		return false
+	}
+	wait, waits := api.BeginDiskWait(c.cfg.Durable, s.need, rev, err)
+	if !waits {
 		return false
 	}
 
-	until := t.NeededRev(rev, err != nil)
 	c.requests.setBytes(i, 0) // the cluster has the write, and this node no longer keeps it for the client
 	c.signalRoomLocked()
 	h := &c.delayed
-	w := delayedWrite{slot: i, rev: rev, until: until, since: time.Now(), err: err}
 	at := len(h.writes)
-	for at > 0 && h.writes[at-1].until > until {
+	for at > 0 && h.writes[at-1].Until > wait.Until {
 		at--
 	}
 
-	h.writes = slices.Insert(h.writes, at, w)
+	h.writes = slices.Insert(h.writes, at, delayedWrite{DiskWait: wait, slot: i})
 	if at == 0 {
 		c.answerDurableLocked()
 	}
@@ -69,7 +69,7 @@ func (c *conn) answerDurableLocked() {
 	for {
 		durable, byDefault := t.Rev(), t.ByDefault()
 		h.writes = slices.DeleteFunc(h.writes, func(w delayedWrite) bool {
-			if w.until > durable && t.MustWait(c.requests.all[w.slot].need, w.err) {
+			if w.Until > durable && (w.InBothModes() || t.ByDefault()) {
 				return false
 			}
 			c.answerWriteLocked(&w, true)
@@ -79,7 +79,7 @@ func (c *conn) answerDurableLocked() {
 			return
 		}
 
-		h.waiter.Rev = h.writes[0].until
+		h.waiter.Rev = h.writes[0].Until
 		if h.waiter.Wake == nil {
 			h.waiter.Wake = c.answerDurable
 		}
@@ -93,11 +93,12 @@ func (c *conn) answerDurableLocked() {
 
 // answerWriteLocked answers a delayed write, which is durable or has waited for too long.
 func (c *conn) answerWriteLocked(w *delayedWrite, inTime bool) {
-	r := reply{flags: valid | done, rev: w.rev, err: w.err}
+	r := reply{flags: valid | done, rev: w.Rev, err: w.Err}
 	switch {
-	case w.err == nil && !inTime:
-		r.err, r.applied = durable.NotInTime(w.rev), true
-	case c.requests.all[w.slot].need == durable.OnDisk:
+	case !inTime:
+		r.err = w.LateError()
+		r.applied = w.Err == nil
+	case w.InBothModes():
 		r.flags |= isDurable
 	}
 	c.finishLocked(w.slot, &r)
@@ -110,8 +111,8 @@ func (c *conn) limitDelayLocked() {
 		return
 	}
 	h.timed = true
-	oldest := slices.MinFunc(h.writes, func(a, b delayedWrite) int { return a.since.Compare(b.since) })
-	left := time.Until(oldest.since.Add(c.cfg.Durable.WriteLimit))
+	oldest := slices.MinFunc(h.writes, func(a, b delayedWrite) int { return a.Deadline.Compare(b.Deadline) })
+	left := time.Until(oldest.Deadline)
 	if h.limit == nil {
 		h.limit = time.AfterFunc(left, c.expireDelayed)
 	} else {
@@ -124,9 +125,9 @@ func (c *conn) expireDelayed() {
 	c.mu.Lock()
 	h := &c.delayed
 	h.timed = false
-	begun := time.Now().Add(-c.cfg.Durable.WriteLimit)
+	now := time.Now()
 	h.writes = slices.DeleteFunc(h.writes, func(w delayedWrite) bool {
-		if w.since.After(begun) {
+		if w.Deadline.After(now) {
 			return false
 		}
 		c.answerWriteLocked(&w, false)

@@ -23,10 +23,12 @@ func (c *conn) seesAll(path string) bool {
 
 // answerLocal answers a read that may show an old state. v is the present one.
 func (c *conn) answerLocal(v store.View, rd *read) {
-	if !c.seesAll(rd.path) && rd.verb != proto.Request_REV {
-		if shown, ok := c.cfg.Durable.View(); ok {
-			v = shown
-		} else if needed := c.neededFor(v, rd); needed > 0 {
+	ready := c.showsPresent(rd)
+	if !ready {
+		v, ready = api.LocalView(c.cfg.Durable, v, rd.path)
+	}
+	if !ready {
+		if needed := c.neededFor(v, rd); needed > 0 {
 			c.delayReads(v, []read{*rd}, needed)
 			return
 		}
@@ -34,11 +36,17 @@ func (c *conn) answerLocal(v store.View, rd *read) {
 	c.answerRead(v, rd)
 }
 
+// showsPresent reports whether a read is exempt from the durable mode. REV always returns the
+// present revision: a client can read files below ctl.Dir at it, and other reads at it wait until
+// it is durable.
+func (c *conn) showsPresent(rd *read) bool {
+	return rd.verb == proto.Request_REV || c.savesTree.Load()
+}
+
 // neededFor returns the revision that has to be durable before the client may see the answer to a
-// read from v, or 0. REV always returns the present revision: a client can read files below ctl.Dir
-// at it, and other reads at it wait until it is durable.
+// read from v, or 0.
 func (c *conn) neededFor(v store.View, rd *read) int64 {
-	if rd.verb == proto.Request_REV || c.savesTree.Load() {
+	if c.showsPresent(rd) {
 		return 0
 	}
 	if rd.full { // the answer has the latest change of the directory

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"time"
 	"unsafe"
 
 	"github.com/ha/doozer/internal/api"
@@ -44,10 +43,10 @@ func (c *conn) proposeChange(i int32, kind store.StepKind, value []byte) error {
 // changeFields returns the fields for the changes of the current request, or nil while the tree
 // cannot have any.
 func (c *conn) changeFields() []byte {
-	if c.cfg.Store.View().Format() == 0 {
+	from, ok := origin.Now(c.cfg.Store.View(), c.author)
+	if !ok {
 		return nil
 	}
-	from := origin.Origin{Time: time.Now(), Author: c.author}
 	c.fields = from.AppendFields(c.fields[:0])
 	return c.fields
 }

@@ -63,12 +63,13 @@ func (rq *request) presentView(path string, local bool) (store.View, error) {
 	if err := rq.syncUnless(local); err != nil {
 		return store.View{}, err
 	}
-	if local && !rq.durable.SeesAll(path) {
-		if v, ok := rq.durable.View(); ok {
+	present := rq.cfg.Store.View()
+	if local {
+		if v, ready := api.LocalView(rq.durable, present, path); ready {
 			return v, nil
 		}
 	}
-	return rq.durable.AwaitView(rq.ctx, rq.cfg.Store.View(), path, began)
+	return rq.durable.AwaitView(rq.ctx, present, path, began)
 }
 
 // syncUnless returns when the store is recent enough for a linearizable read. With local, the node

@@ -9,7 +9,6 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
@@ -175,8 +174,8 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 		return 0, rights.ErrDenied
 	}
 
-	if rev > 0 && rq.durable.IsOn() && rq.durable.MustWait(need, err) {
-		err = rq.awaitDurable(rev, err, need)
+	if wait, waits := api.BeginDiskWait(rq.durable, need, rev, err); waits {
+		err = rq.awaitDurable(&wait)
 	}
 	if err != nil && rq.ctx.Err() != nil {
 		err = api.ErrOutcomeUnknown
@@ -184,14 +183,13 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 	return rev, err
 }
 
-// awaitDurable returns when the client may learn that its write, at revision rev, had the result
-// err.
-func (rq *request) awaitDurable(rev int64, err error, need durable.Need) error {
-	ctx, cancel := context.WithTimeoutCause(rq.ctx, rq.durable.WriteLimit, durable.NotInTime(rev))
+// awaitDurable returns the result of a write when its client may learn it.
+func (rq *request) awaitDurable(w *api.DiskWait) error {
+	ctx, cancel := context.WithDeadlineCause(rq.ctx, w.Deadline, w.LateError())
 	defer cancel()
 	await := rq.durable.AwaitByDefault
-	if need == durable.OnDisk && err == nil {
+	if w.InBothModes() {
 		await = rq.durable.Await
 	}
-	return cmp.Or(err, await(ctx, rq.durable.NeededRev(rev, err != nil)))
+	return cmp.Or(w.Err, await(ctx, w.Until))
 }

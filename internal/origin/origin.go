@@ -61,10 +61,18 @@ func (o *Origin) AddTo(steps []store.Step) {
 	}
 }
 
-// Add notes the present time and an author in all changes among steps, if the tree can have that.
+// Now returns the origin of a change that an author asks for at present. It returns false while the
+// tree has format 0, in which changes have no fields.
+func Now(v store.View, author string) (o Origin, ok bool) {
+	if v.Format() == 0 {
+		return Origin{}, false
+	}
+	return Origin{Time: time.Now(), Author: author}, true
+}
+
+// Add notes the origin that Now returns in all changes among steps, if the tree can have that.
 func Add(v store.View, author string, steps []store.Step) {
-	if v.Format() > 0 {
-		now := Origin{Time: time.Now(), Author: author}
+	if now, ok := Now(v, author); ok {
 		now.AddTo(steps)
 	}
 }

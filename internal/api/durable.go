@@ -1,0 +1,67 @@
+package api
+
+import (
+	"time"
+
+	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/store"
+)
+
+// This file says when a client may learn about a change that is applied, but may not be on disk.
+// A durable.Tracker knows what is on disk; a nil one stands for a cluster without journals.
+
+// LocalView returns the state that a local read of path shows, a path or a glob. present is the
+// state that the node has applied. In the durable mode the result is the newest durable state, so
+// that the read need not wait.
+//
+// If the node cannot show such a state, LocalView returns present and false. Then the read has to
+// wait as a linearizable one does: see durable.Tracker.NeededFor.
+func LocalView(t *durable.Tracker, present store.View, path string) (v store.View, ready bool) {
+	if t.SeesAll(path) {
+		return present, true
+	}
+	if shown, ok := t.View(); ok {
+		return shown, true
+	}
+	return present, false
+}
+
+// DiskWait is the wait of a write's answer for the journals. The write is applied already.
+type DiskWait struct {
+	Rev  int64        // the write's own revision
+	Err  error        // why the store refused the write, or nil
+	Need durable.Need // of the write
+
+	Until    int64     // the answer waits until this revision is durable
+	Deadline time.Time // or until then: see LateError
+}
+
+// BeginDiskWait returns the wait of a write that has just ended with revision rev and the result
+// err. It returns false if the client may have its answer at once. A write that used no revision
+// never waits. In the durable mode a refused write waits, too, because its error shows the state
+// that it is about.
+func BeginDiskWait(t *durable.Tracker, need durable.Need, rev int64, err error) (w DiskWait, waits bool) {
+	if rev <= 0 || !t.IsOn() || !t.MustWait(need, err) {
+		return DiskWait{}, false
+	}
+	return DiskWait{
+		Rev:      rev,
+		Err:      err,
+		Need:     need,
+		Until:    t.NeededRev(rev, err != nil),
+		Deadline: time.Now().Add(t.WriteLimit),
+	}, true
+}
+
+// InBothModes reports whether the answer promises that the write is on disk, whatever the mode of
+// the cluster is. Other waits end together with the durable mode.
+func (w *DiskWait) InBothModes() bool { return w.Need == durable.OnDisk && w.Err == nil }
+
+// LateError returns the error for the client when the deadline has passed. A refused write keeps
+// its own error: it has changed nothing that could be lost.
+func (w *DiskWait) LateError() error {
+	if w.Err != nil {
+		return w.Err
+	}
+	return durable.NotInTime(w.Rev)
+}

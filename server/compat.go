@@ -12,8 +12,19 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file has what exists only for other programs: the exported names for package api, which they
-// cannot import. Code in this module uses package api itself.
+// This file has what keeps earlier programs working: the two forms of a request for a list, and the
+// exported names for the contents of internal/api. Other modules cannot import that package, so
+// these names stay. New code in this module uses internal/api.
+
+// listForm tells the forms of a GETDIR or WALK apart. With an offset and no limit, the request has
+// the form of 2012, and asks for the one entry at that offset. Otherwise it has the form of 2011,
+// and asks for a stream of entries, in which an offset below 0 counts as 0.
+func listForm(call *proto.Call) (stream bool, offset int) {
+	if call.All(proto.HasOffset) && !call.All(proto.HasLimit) {
+		return false, int(call.Offset)
+	}
+	return true, max(int(call.Offset), 0)
+}
 
 // The errors that a Node returns for proposals and reads, in addition to those of the store.
 var (

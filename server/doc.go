@@ -3,6 +3,9 @@
 // the other members. Clients of 2011 and of 2012 use the same port: the form of a request shows
 // which one it is.
 //
+// What a request means over both TCP and HTTP is in package internal/api: errors, the steps of
+// sessions, the limits on watches, and when an answer waits for the disks.
+//
 // # Goroutines
 //
 // A poller reads many connections (conn.go). Where polling is not possible, each connection has a
@@ -57,7 +60,7 @@
 // # Old clients
 //
 // Clients of the Doozer of 2011 and of 2012 work on the same port. Where they differ, the form of
-// the request decides:
+// the request decides (compat.go):
 //
 //   - GETDIR and WALK with an offset and no limit are of 2012, and return one entry, or RANGE
 //     outside the list. Others are of 2011, and return a stream: an offset below 0 counts as 0, and

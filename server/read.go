@@ -85,15 +85,11 @@ func (c *conn) serveWalk(i int32) error {
 	return c.serveRead(&rd)
 }
 
-// listRead returns the read of a GETDIR or WALK. With an offset and no limit, it has the form of
-// 2012 and asks for one entry. Otherwise it has the form of 2011 and asks for a stream of entries.
+// listRead returns the read of a GETDIR or WALK.
 func (c *conn) listRead(i int32) read {
 	call := &c.call
-	stream := !call.All(proto.HasOffset) || call.All(proto.HasLimit)
-	rd := read{index: i, verb: call.Verb, stream: stream, offset: int(call.Offset), limit: int(call.Limit)}
-	if stream {
-		rd.offset = max(rd.offset, 0)
-	}
+	stream, offset := listForm(call)
+	rd := read{index: i, verb: call.Verb, stream: stream, offset: offset, limit: int(call.Limit)}
 	rd.queued, rd.place = call.All(proto.HasPlace), call.Place
 	return rd
 }

@@ -76,13 +76,6 @@ func (rq *request) admit() error {
 	return nil
 }
 
-// userNode is a Node that knows the users in its tree. Other nodes have none.
-type userNode interface {
-	Users() *rights.Users
-	// CommitAs is Node.Commit for a client that may not write everything.
-	CommitAs(ctx context.Context, who *rights.Login, mutation []byte) (rev int64, err error)
-}
-
 // identify returns who the sender of a request is. Without a secret it is any client. Otherwise the
 // password of HTTP basic authentication is a secret of the cluster, with any name, or that of the
 // user with this name. If it is wrong, the sender may do nothing, not even what all clients may;
@@ -96,10 +89,7 @@ func (rq *request) identify() *rights.Login {
 		return rights.AsNobody()
 	}
 
-	users := new(rights.Users)
-	if node, ok := rq.cfg.Node.(userNode); ok {
-		users = node.Users()
-	}
+	users := usersOf(rq.cfg.Node)
 	who, ok := rq.cfg.Secrets.Identify(users, []byte(password))
 	if !ok {
 		who, _ = rq.cfg.Secrets.Identify(users, []byte(name+":"+password))

@@ -2,6 +2,9 @@
 // the revision and value of every file, kept up to date by a stream of server-sent events.
 // doc/http.md is the manual for scripts.
 //
+// What a request means over both TCP and HTTP is in package internal/api: errors, the steps of
+// sessions, the limits on watches, and when an answer waits for the disks.
+//
 // # What it serves
 //
 //	GET /             the page

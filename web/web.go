@@ -122,11 +122,9 @@ func New(cfg Config) (*Server, error) {
 		began:   time.Now(),
 		streams: api.NewHTTPWatches(cfg.MaxStreams),
 		conns:   newConnLimit(),
+		durable: trackerOf(cfg.Node),
 	}
 	s.serving, s.endStreams = context.WithCancel(context.Background())
-	if node, ok := cfg.Node.(interface{ Durable() *durable.Tracker }); ok {
-		s.durable = node.Durable()
-	}
 
 	s.addRoutes()
 	s.http = s.conns.newServer(s.completeAnswers(s.handlerOf((*request).route)), cfg.Log)

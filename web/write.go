@@ -165,15 +165,11 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 	if err != nil {
 		return 0, err
 	}
-
-	if node, ok := rq.cfg.Node.(userNode); ok {
-		rev, err = node.CommitAs(rq.ctx, rq.who, mutation)
-	} else if rq.who.User().IsAdmin() {
-		rev, err = rq.cfg.Node.Commit(rq.ctx, mutation)
-	} else {
+	if !canCommitAs(rq.cfg.Node, rq.who) {
 		return 0, rights.ErrDenied
 	}
 
+	rev, err = commitAs(rq.ctx, rq.cfg.Node, rq.who, mutation)
 	if wait, waits := api.BeginDiskWait(rq.durable, need, rev, err); waits {
 		err = rq.awaitDurable(&wait)
 	}

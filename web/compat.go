@@ -1,0 +1,50 @@
+package web
+
+import (
+	"context"
+
+	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/rights"
+)
+
+// Other programs implement Node, so that interface cannot get more methods. This file decides what
+// happens with a Node that lacks the methods for users or journals. peer.Local has all of them.
+
+// userNode is a Node that knows the users in its tree. Other nodes have none.
+type userNode interface {
+	Users() *rights.Users
+	// CommitAs is Node.Commit for a client that may not write everything.
+	CommitAs(ctx context.Context, who *rights.Login, mutation []byte) (rev int64, err error)
+}
+
+// usersOf returns the users in the tree of a node, which may be nil.
+func usersOf(node Node) *rights.Users {
+	if node, ok := node.(userNode); ok {
+		return node.Users()
+	}
+	return new(rights.Users)
+}
+
+// canCommitAs reports whether a node can take the writes of a client. A node that does not know
+// users checks no rights, so it takes only those of administrators.
+func canCommitAs(node Node, who *rights.Login) bool {
+	_, checksRights := node.(userNode)
+	return checksRights || who.User().IsAdmin()
+}
+
+// commitAs commits a mutation for a client for which canCommitAs is true.
+func commitAs(ctx context.Context, node Node, who *rights.Login, mutation []byte) (rev int64, err error) {
+	if node, ok := node.(userNode); ok {
+		return node.CommitAs(ctx, who, mutation)
+	}
+	return node.Commit(ctx, mutation)
+}
+
+// trackerOf returns the tracker of a node, which may be nil. The result is nil if the node does not
+// know journals. Then no write can be durable.
+func trackerOf(node Node) *durable.Tracker {
+	if node, ok := node.(interface{ Durable() *durable.Tracker }); ok {
+		return node.Durable()
+	}
+	return nil
+}

@@ -27,7 +27,8 @@ func TestMain(m *testing.M) {
 	testscript.Main(testenv.WithoutRaces{Tests: m}, map[string]func(){"doozer-backup": main})
 }
 
-// Each script has the journals good and gap (package testjournal) in its folder, and a node of its own.
+// Each script has the journals good and gap (package testjournal) in its folder, and a node of its
+// own.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:   "testdata",

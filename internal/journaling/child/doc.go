@@ -1,5 +1,6 @@
-// Package child starts doozer-backup as a child process of doozerd, and talks to it. A node does not
-// write its journal itself, so a disk that hangs cannot stop it. There are two kinds of children.
+// Package child starts doozer-backup as a child process of doozerd, and talks to it. A node does
+// not write its journal itself, so a disk that hangs cannot stop a running node. There are two
+// kinds of children.
 //
 // # The writer
 //

@@ -58,8 +58,8 @@ type Journal struct {
 	Updated      time.Time            `json:"updated"`       // when all this was so
 }
 
-// Component is a part of the writer that can fail on its own. A success clears only the error of the
-// same component.
+// Component is a part of the writer that can fail on its own. A success clears only the error of
+// the same component.
 type Component string
 
 // The components. Their values are keys in the status file, and labels of a metric.

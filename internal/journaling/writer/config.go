@@ -28,7 +28,7 @@ type Config struct {
 	SnapshotBytes int64             // a snapshot is due after changes of this size
 	SnapshotAge   time.Duration     // and after this time
 	Keep          journal.Retention // which old files stay
-	KeepIsDefault bool              // nobody has chosen Keep, so a member's new journal keeps less
+	KeepIsDefault bool              // Keep is only a default, so a member's new journal keeps less
 
 	Listen  string // the address at which to serve /metrics and /status; "": none
 	Report  string // the file of the tree to which a backup writes its revision; "": none
@@ -36,8 +36,8 @@ type Config struct {
 	Log     *slog.Logger
 	Service ServiceManager // nil: no service manager has started the program
 
-	// Fstab is the path of a table in the form of fstab(5). A new journal waits for the disk that the
-	// table has for Dir. "": it does not wait.
+	// Fstab is the path of a table in the form of fstab(5). A new journal waits for the disk that
+	// the table has for Dir. "": it does not wait.
 	Fstab string
 
 	// RunLong, if not nil, calls each task that needs the processor for more than a few

@@ -14,8 +14,8 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// Run writes a journal until ctx ends, or until an error occurs that a retry cannot fix. The journal
-// of a member then still writes and reports the changes that have arrived.
+// Run writes a journal until ctx ends, or until an error occurs that a retry cannot fix. After
+// the end of ctx, the writer of a member still writes and reports the changes that have arrived.
 func Run(ctx context.Context, cfg Config) error { return runFollower(ctx, &cfg) }
 
 // runFollower opens the journal, and follows the cluster.

@@ -1,5 +1,5 @@
-// Package fakenode serves a store without consensus, for tests of the programs that save and restore
-// a cluster.
+// Package fakenode serves a store without consensus, for tests of the programs that save and
+// restore a cluster.
 package fakenode
 
 import (

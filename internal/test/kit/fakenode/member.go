@@ -58,8 +58,8 @@ func (n *Member) Put(t *testing.T, path, value string) (rev int64) {
 	return rev
 }
 
-// ClusterFiles returns a small tree of the cluster id. origin is the content of ctl.Origin, and root
-// is the first cluster in ctl.Begun. An empty one leaves its file out.
+// ClusterFiles returns a small tree of the cluster id. origin is the content of ctl.Origin, and
+// root is the first cluster in ctl.Begun. An empty one leaves its file out.
 func ClusterFiles(id, origin, root string) map[string]string {
 	files := map[string]string{ctl.Name: "c", ctl.ID: id, "/data": "of " + id}
 	if origin != "" {

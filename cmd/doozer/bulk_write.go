@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/putfiles"
 	"github.com/ha/doozer/internal/ctl"
@@ -84,9 +85,9 @@ func (p *bulkWrite) checkFiles() error {
 		return strings.Compare(dirPrefix(a.Path), dirPrefix(b.Path))
 	})
 
-	var wrong problems
+	var wrong validate.Problems
 	for i, f := range p.files {
-		err := checkPath(f.Path, false)
+		err := validate.Path(f.Path, false)
 		switch {
 		case ctl.Contains(f.Path):
 			err = usageError(f.Path + ": the cluster keeps /ctl for itself")
@@ -94,13 +95,13 @@ func (p *bulkWrite) checkFiles() error {
 			err = client.ErrValueTooLarge
 		case err != nil || i == 0:
 		case f.Path == p.files[i-1].Path:
-			err = dataError("it is there twice")
+			err = validate.Error("it is there twice")
 		case strings.HasPrefix(f.Path, dirPrefix(p.files[i-1].Path)):
 			err = fmt.Errorf("%s: %w", p.files[i-1].Path, client.ErrNotDir)
 		}
-		wrong.addAt(f.from, err)
+		wrong.AddAt(f.from, err)
 	}
-	return wrong.err()
+	return wrong.Err()
 }
 
 // compareWithTree reads the existing files at one revision. A file that already has its new value

@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/text/textfile"
 )
@@ -61,7 +62,7 @@ type execution struct {
 
 func (x *execution) run(ctx context.Context, inv *invocation, args []string) error {
 	x.inv, x.dir = inv, args[0]
-	if err := checkPath(x.dir, true); err != nil {
+	if err := validate.Path(x.dir, true); err != nil {
 		return err
 	}
 
@@ -222,9 +223,9 @@ func (l *liveFiles) toEnvironment(dir string) (env environment, err error) {
 			env.left = append(env.left, path)
 			continue
 		case from[name] != "":
-			return environment{}, dataErrorf("%s and %s would both be %s", from[name], path, name)
+			return environment{}, validate.Errorf("%s and %s would both be %s", from[name], path, name)
 		case strings.Contains(value, "\x00"):
-			return environment{}, dataError(path +
+			return environment{}, validate.Error(path +
 				" has a zero byte, which no environment can have. Text has to be in UTF-8")
 		}
 		from[name] = path
@@ -264,7 +265,7 @@ func (r execRoom) checkFits(env environment, args, vars []string) error {
 		}
 		if len(v)+1 > r.each {
 			name, _, _ := strings.Cut(v, "=")
-			return dataErrorf("%s is too large for a variable: %s with its value has %s, and may have %s",
+			return validate.Errorf("%s is too large for a variable: %s with its value has %s, and may have %s",
 				env.paths[i], name, humanize.Comma(int64(len(v)))+" bytes", humanize.Comma(int64(r.each-1)))
 		}
 	}
@@ -277,7 +278,7 @@ func (r execRoom) checkFits(env environment, args, vars []string) error {
 	if size <= r.total || len(env.vars) == 0 {
 		return nil
 	}
-	return dataErrorf("the environment is too large: %s with the arguments, and the limit is %s (ulimit -s); the largest file is %s, with %s",
+	return validate.Errorf("the environment is too large: %s with the arguments, and the limit is %s (ulimit -s); the largest file is %s, with %s",
 		humanize.IBytes(uint64(size)), humanize.IBytes(uint64(r.total)), env.paths[largest],
 		humanize.IBytes(uint64(len(env.vars[largest]))))
 }

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 )
 
@@ -29,13 +30,6 @@ const (
 
 // usageError says what is wrong with the command line.
 type usageError = cli.UsageError
-
-// dataError says what is wrong with the input.
-type dataError string
-
-func (e dataError) Error() string { return string(e) }
-
-func dataErrorf(format string, args ...any) error { return dataError(fmt.Sprintf(format, args...)) }
 
 // exitError is an error with an exit status of its own. If it has no text, nothing is printed.
 type exitError struct {
@@ -86,7 +80,7 @@ func exitStatus(err error) int {
 	case errors.As(err, new(usageError)):
 		return cli.ExitUsage
 
-	case errors.As(err, new(dataError)):
+	case errors.As(err, new(validate.Error)):
 		return exitData
 	case errors.Is(err, context.DeadlineExceeded):
 		return exitLate
@@ -146,42 +140,6 @@ func (inv *invocation) orInterrupted(err error) error {
 		return cli.ErrInterrupted
 	}
 	return err
-}
-
-// mostProblems is the number of errors that are printed.
-const mostProblems = 10
-
-// problems collects the errors of several files. The first one decides the exit status.
-type problems struct {
-	first error // with the texts of those that follow it, up to mostProblems
-	count int
-}
-
-// add adds a problem, if there is one.
-func (p *problems) add(err error) {
-	if err == nil {
-		return
-	}
-	if p.count++; p.count == 1 {
-		p.first = err
-	} else if p.count <= mostProblems {
-		p.first = fmt.Errorf("%w; %v", p.first, err)
-	}
-}
-
-// err returns all problems as one error, or nil.
-func (p *problems) err() error {
-	if p.count > mostProblems {
-		return fmt.Errorf("%w; and %d more", p.first, p.count-mostProblems)
-	}
-	return p.first
-}
-
-// addAt adds a problem, if there is one, with the place that has it.
-func (p *problems) addAt(where string, err error) {
-	if err != nil {
-		p.add(fmt.Errorf("%s: %w", where, err))
-	}
 }
 
 // interruptionError returns the reason why ctx has ended, or nil.

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/store"
 )
 
@@ -63,7 +64,7 @@ type importer struct {
 
 func (im *importer) importFiles(ctx context.Context, inv *invocation, args []string) error {
 	from, dir := args[0], args[1]
-	if err := checkPath(dir, true); err != nil {
+	if err := validate.Path(dir, true); err != nil {
 		return err
 	}
 	im.invocation, im.dir, im.under = inv, dir, strings.TrimSuffix(dir, "/")
@@ -116,7 +117,7 @@ Prints how many files were written. With -at or -r it copies an old state.
 
 func (p *bulkWrite) copySubtree(ctx context.Context, inv *invocation, args []string) error {
 	p.invocation, p.dir = inv, args[1]
-	if err := checkPath(p.dir, true); err != nil {
+	if err := validate.Path(p.dir, true); err != nil {
 		return err
 	}
 	t, err := inv.readToCopy(ctx, args[0])
@@ -155,7 +156,7 @@ func (im *importer) placeDirValues() error {
 		}
 	}
 
-	var wrong problems
+	var wrong validate.Problems
 	var kept []*plannedFile
 	for _, f := range im.files {
 		switch {
@@ -166,7 +167,7 @@ func (im *importer) placeDirValues() error {
 			continue
 		case !hasFiles[f.Path] && !marked[f.Path]:
 		case im.dirValue == "":
-			wrong.add(fmt.Errorf("%s: %s has a value, but is a directory, too (-dir-value NAME writes the value to a file in it): %w",
+			wrong.Add(fmt.Errorf("%s: %s has a value, but is a directory, too (-dir-value NAME writes the value to a file in it): %w",
 				f.from, dirPrefix(f.Path), client.ErrNotDir))
 		default:
 			f.Path = dirPrefix(f.Path) + im.dirValue
@@ -174,7 +175,7 @@ func (im *importer) placeDirValues() error {
 		kept = append(kept, f)
 	}
 	im.files = kept
-	return wrong.err()
+	return wrong.Err()
 }
 
 // readFolder reads the files of a folder until ctx ends. The folder can be a link. The error lists
@@ -185,7 +186,7 @@ func (im *importer) readFolder(ctx context.Context, folder string) error {
 		return err
 	}
 
-	var wrong problems
+	var wrong validate.Problems
 	err = filepath.WalkDir(folder, func(name string, d fs.DirEntry, err error) error {
 		if err = cmp.Or(err, interruptionError(ctx)); err != nil || d.IsDir() {
 			return err
@@ -194,21 +195,21 @@ func (im *importer) readFolder(ctx context.Context, folder string) error {
 		if err == nil {
 			err = im.readFile(name, im.under+"/"+filepath.ToSlash(rel), d.Type())
 		}
-		wrong.add(err)
+		wrong.Add(err)
 		return nil
 	})
-	return cmp.Or(err, wrong.err())
+	return cmp.Or(err, wrong.Err())
 }
 
 // readFile adds a regular file. Everything else, such as a link, is an error.
 func (im *importer) readFile(name, path string, mode fs.FileMode) error {
 	switch {
 	case mode&fs.ModeSymlink != 0:
-		return dataError(name + " is a symbolic link, and none is followed")
+		return validate.Error(name + " is a symbolic link, and none is followed")
 	case !mode.IsRegular():
-		return dataError(name + " is neither a file nor a folder")
+		return validate.Error(name + " is neither a file nor a folder")
 	}
-	if err := checkPath(path, false); err != nil {
+	if err := validate.Path(path, false); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 

@@ -15,6 +15,7 @@ import (
 	"github.com/agnivade/levenshtein"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/text/quantity"
@@ -45,7 +46,7 @@ func (im *importer) readLines(in io.ReadCloser, name string) error {
 	}
 
 	n := 0
-	var wrong problems
+	var wrong validate.Problems
 	for lines.Scan() {
 		n++
 		if strings.TrimSpace(lines.Text()) == "" {
@@ -53,34 +54,34 @@ func (im *importer) readLines(in io.ReadCloser, name string) error {
 		}
 		where := fmt.Sprintf("%s, line %d", name, n)
 		err := im.addLine(lines.Bytes(), where)
-		wrong.addAt(where, err)
+		wrong.AddAt(where, err)
 		if errors.Is(err, errSplit) {
-			return wrong.err()
+			return wrong.Err()
 		}
 	}
 
 	switch err := lines.Err(); err {
 	case nil:
 	case bufio.ErrTooLong:
-		wrong.add(fmt.Errorf("%s, line %d: %w", name, n+1, client.ErrValueTooLarge))
+		wrong.Add(fmt.Errorf("%s, line %d: %w", name, n+1, client.ErrValueTooLarge))
 	default:
 		return err
 	}
-	return wrong.err()
+	return wrong.Err()
 }
 
 // readArray reads a JSON array of objects, as "consul kv export" prints it.
 func (im *importer) readArray(in io.Reader, name string) error {
 	dec := json.NewDecoder(in)
 	_, err := dec.Token()
-	var wrong problems
+	var wrong validate.Problems
 	for n := 1; err == nil && dec.More(); n++ {
 		var object json.RawMessage
 		if err = dec.Decode(&object); err != nil {
 			break
 		}
 		where := fmt.Sprintf("%s, object %d", name, n)
-		wrong.addAt(where, im.addLine(object, where))
+		wrong.AddAt(where, im.addLine(object, where))
 	}
 
 	if err == nil {
@@ -95,9 +96,9 @@ func (im *importer) readArray(in io.Reader, name string) error {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
-		wrong.add(dataErrorf("%s: %v", name, err))
+		wrong.Add(validate.Errorf("%s: %v", name, err))
 	}
-	return wrong.err()
+	return wrong.Err()
 }
 
 // addLine adds a file that is an object. The output of etcdctl is one object with many files.
@@ -111,7 +112,7 @@ func (im *importer) addLine(line []byte, where string) error {
 	}
 	if o.apiValue != nil {
 		if o.key == "" {
-			return dataError(`"Value" is no key of it`)
+			return validate.Error(`"Value" is no key of it`)
 		}
 		o.Value = o.apiValue
 	}
@@ -130,9 +131,9 @@ func (im *importer) addLine(line []byte, where string) error {
 	}
 
 	if err := o.Check(); err != nil {
-		return dataError(err.Error())
+		return validate.Error(err.Error())
 	}
-	if err := checkPath(o.Path, false); err != nil {
+	if err := validate.Path(o.Path, false); err != nil {
 		return err
 	}
 
@@ -141,7 +142,7 @@ func (im *importer) addLine(line []byte, where string) error {
 		var err error
 		lives.lifetime, err = quantity.ParseSeconds(*o.ttl)
 		if err = cmp.Or(err, ctl.CheckLifetime(lives.lifetime)); err != nil {
-			return dataError(`"ttl": ` + err.Error())
+			return validate.Error(`"ttl": ` + err.Error())
 		}
 	}
 	im.addFile(im.under+o.Path, where, o.Bytes(), lives)
@@ -158,9 +159,9 @@ func (im *importer) addEtcdAnswer(line []byte, o *importedObject) error {
 	case o.kvs != nil:
 		return im.readArray(bytes.NewReader(o.kvs), `"kvs"`)
 	case etcd.Header != nil:
-		return dataError(`this answer of etcd has no keys: "etcdctl get --prefix '' -w json" prints all`)
+		return validate.Error(`this answer of etcd has no keys: "etcdctl get --prefix '' -w json" prints all`)
 	}
-	return dataError(`there is no "path"`)
+	return validate.Error(`there is no "path"`)
 }
 
 // importedObject is an object of an import: one that a program of Doozer has printed, or an entry
@@ -226,7 +227,7 @@ func (o *importedObject) convert() (err error) {
 	}
 
 	if err != nil {
-		return dataError(`an object with a "key" has to be one of Consul or etcd, with the value in base64: ` +
+		return validate.Error(`an object with a "key" has to be one of Consul or etcd, with the value in base64: ` +
 			err.Error())
 	}
 
@@ -239,11 +240,11 @@ func (o *importedObject) convert() (err error) {
 
 // errSplit is the error of a line that does not hold a whole JSON object. The lines after it belong
 // to the same object.
-const errSplit = dataError(`the object does not end in this line: write one object a line, as "jq -c ." does`)
+const errSplit = validate.Error(`the object does not end in this line: write one object a line, as "jq -c ." does`)
 
 // explainLine returns err as an error of the input, or a better one if the line shows another form
 // of JSON.
-func explainLine(line string, err error) dataError {
+func explainLine(line string, err error) validate.Error {
 	line = strings.TrimSpace(line)
 	object, comma := strings.CutSuffix(line, ",")
 	switch {
@@ -256,7 +257,7 @@ func explainLine(line string, err error) dataError {
 	case strings.HasPrefix(line, "{") && err.Error() == "unexpected end of JSON input":
 		return errSplit
 	}
-	return dataError(err.Error())
+	return validate.Error(err.Error())
 }
 
 // consulLockFlags are the flags of the keys that Consul's own locks and semaphores consist of.
@@ -271,7 +272,7 @@ func (im *importer) addConsulKey(o *importedObject, where string) error {
 	}
 
 	path, isDir := strings.CutSuffix(o.Path, "/")
-	if err := checkPath(path, false); err != nil {
+	if err := validate.Path(path, false); err != nil {
 		return err
 	}
 	if flags != "" && flags != "0" {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/internal/ctl"
 )
 
@@ -62,7 +63,7 @@ func (im *importer) addZnodes(nodes []znode, source string) error {
 		}
 	}
 
-	var wrong problems
+	var wrong validate.Problems
 	for _, n := range nodes {
 		if n.isEphemeral() {
 			im.leftOut.session++
@@ -70,18 +71,18 @@ func (im *importer) addZnodes(nodes []znode, source string) error {
 		}
 		where := source + ", node " + n.path
 		lives := life{lifetime: n.lifetime()}
-		err := checkPath(n.path, true)
+		err := validate.Path(n.path, true)
 		if err == nil && lives.lifetime > 0 {
 			err = ctl.CheckLifetime(lives.lifetime)
 		}
 		if err != nil {
-			wrong.addAt(where, err)
+			wrong.AddAt(where, err)
 			continue
 		}
 		isDir := n.isRoot || parents[n.path] || n.owner == containerOwner || n.childChanges > 0 && len(n.value) == 0
 		im.addFile(strings.TrimSuffix(im.under+n.path, "/"), where, n.value, lives).isDir = isDir
 	}
-	return wrong.err()
+	return wrong.Err()
 }
 
 // dumpHeading begins the output of ZooKeeper's zkSnapShotToolkit.sh. Lines of its log can come
@@ -92,7 +93,7 @@ const dumpHeading = "ZNode Details (count="
 const mostLog = 64 << 10
 
 // errDumpWithoutValues is the error of a dump without -d, or with -json.
-const errDumpWithoutValues = dataError("the dump has no values: zkSnapShotToolkit.sh prints them with -d")
+const errDumpWithoutValues = validate.Error("the dump has no values: zkSnapShotToolkit.sh prints them with -d")
 
 // isZooKeeperDump reports whether a text, of which begin is the first part, is the output of
 // zkSnapShotToolkit.sh.
@@ -120,7 +121,7 @@ func (im *importer) readZooKeeperDump(lines *bufio.Scanner, name string) error {
 		case len(nodes) > 0:
 			n := &nodes[len(nodes)-1]
 			if err := n.readField(line); err != nil {
-				return dataErrorf("%s, node %s: %v", name, n.path, err)
+				return validate.Errorf("%s, node %s: %v", name, n.path, err)
 			}
 		}
 	}
@@ -129,7 +130,7 @@ func (im *importer) readZooKeeperDump(lines *bufio.Scanner, name string) error {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	if !isWhole {
-		return dataError(name + ": the end of the dump is missing")
+		return validate.Error(name + ": the end of the dump is missing")
 	}
 	nodes = slices.DeleteFunc(nodes, func(n znode) bool { return isZooKeepersOwn(n.path) })
 	return im.addZnodes(nodes, name)
@@ -178,7 +179,7 @@ func (im *importer) readZooKeeper(ctx context.Context, address string) error {
 	if ctx.Err() != nil {
 		return interruptionError(ctx)
 	}
-	if err = cmp.Or(err, w.wrong.err()); err != nil {
+	if err = cmp.Or(err, w.wrong.Err()); err != nil {
 		return fmt.Errorf("%s: %w", address, err)
 	}
 	return im.addZnodes(w.nodes, address)
@@ -189,7 +190,7 @@ type znodeWalk struct {
 	conn  *zk.Conn
 	root  string // "", or the path of the node to begin with
 	nodes []znode
-	wrong problems
+	wrong validate.Problems
 }
 
 // read reads a node and those below it. The path is relative to the root.
@@ -209,7 +210,7 @@ func (w *znodeWalk) read(name string) error {
 	case errors.Is(err, zk.ErrNoNode) && name != "/": // it has just been deleted
 		return nil
 	case errors.Is(err, zk.ErrNoAuth):
-		w.wrong.add(fmt.Errorf("no access to %s: import a dump, which has all nodes", full))
+		w.wrong.Add(fmt.Errorf("no access to %s: import a dump, which has all nodes", full))
 		return nil
 	case err != nil:
 		return fmt.Errorf("%s: %w", full, err)

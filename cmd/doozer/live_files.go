@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
 )
@@ -54,7 +55,7 @@ var errNotLoaded = errors.New("these files were not read yet")
 // need notes that the files that match a glob are needed. It returns errNotLoaded if they were not
 // read.
 func (l *liveFiles) need(glob string) error {
-	g, err := compileGlob(glob)
+	g, err := validate.Glob(glob)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/ctl"
@@ -81,7 +82,7 @@ func (inv *invocation) findOtherFile(ctx context.Context, dir string) string {
 func setupLocking(fs *flag.FlagSet) action {
 	try := fs.Bool("n", false, "do not wait")
 	return func(ctx context.Context, inv *invocation, args []string) error {
-		if err := checkPath(args[0], false); err != nil {
+		if err := validate.Path(args[0], false); err != nil {
 			return err
 		}
 		if len(args) > 1 {
@@ -329,7 +330,7 @@ func printLocks(ctx context.Context, inv *invocation, args []string) error {
 // readLocks returns the locks that match a glob. A directory is a lock if its files have the names
 // that the clients give to their places in a queue.
 func (inv *invocation) readLocks(ctx context.Context, o *owners, glob string) (locks []lock, err error) {
-	matches, err := compileGlob(glob)
+	matches, err := validate.Glob(glob)
 	if err != nil {
 		return nil, err
 	}

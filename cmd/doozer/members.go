@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 )
@@ -267,7 +268,7 @@ func (ch *memberChange) add(ctx context.Context, args []string) error {
 
 // checkNewSlot returns an error unless a slot with that name can be created.
 func (ch *memberChange) checkNewSlot(name string) error {
-	err := checkPath(ctl.SlotFile(name), false)
+	err := validate.Path(ctl.SlotFile(name), false)
 	if err == nil && (strings.Contains(name, "/") || name == "." || name == "..") {
 		err = errorLike(client.ErrBadPath, "%q is no name of a slot", name)
 	}

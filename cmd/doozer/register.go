@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 )
 
@@ -70,7 +71,7 @@ type service struct {
 
 // runRegistered runs the command while the service is registered.
 func (s *service) runRegistered(ctx context.Context, inv *invocation, args []string) error {
-	if err := checkPath(args[0], false); err != nil {
+	if err := validate.Path(args[0], false); err != nil {
 		return err
 	}
 	inv.warnOfNoValue(args[1])

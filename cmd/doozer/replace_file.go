@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 )
 
@@ -153,7 +154,7 @@ func resolveLinks(name string) (string, error) {
 		}
 		name = link
 	}
-	return "", dataError(name + ": too many links")
+	return "", validate.Error(name + ": too many links")
 }
 
 // statRegular is os.Stat, but returns an error if the file is not regular. It does not open the
@@ -166,7 +167,7 @@ func statRegular(name string) (fs.FileInfo, error) {
 	return st, err
 }
 
-func notRegular(name string) error { return dataError(name + " is not a regular file") }
+func notRegular(name string) error { return validate.Error(name + " is not a regular file") }
 
 // absentOr returns err, or nil if it says that a file does not exist.
 func absentOr(err error) error {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
@@ -48,7 +49,7 @@ func (inv *invocation) runInSession(ctx context.Context, files []string) error {
 		if !ok {
 			return cli.Usagef("-set: %q is not path=value", file)
 		}
-		if err := checkPath(path, false); err != nil {
+		if err := validate.Path(path, false); err != nil {
 			return err
 		}
 	}

@@ -170,23 +170,3 @@ func dirsAbove(path string) iter.Seq[string] {
 		}
 	}
 }
-
-// checkPath returns an error if a path is invalid. The root is valid only if root is set.
-func checkPath(path string, root bool) error {
-	if path == "/" && root {
-		return nil
-	}
-	if path == "/" || store.CheckPath(path) != nil {
-		return fmt.Errorf("%.100q: %w", path, client.ErrBadPath)
-	}
-	return nil
-}
-
-// compileGlob is store.CompileGlob with the error that a node would return.
-func compileGlob(glob string) (store.Glob, error) {
-	g, err := store.CompileGlob(glob)
-	if err != nil {
-		return g, fmt.Errorf("%q: %w", glob, client.ErrBadPath)
-	}
-	return g, nil
-}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"text/template"
 
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/text/textfile"
 )
@@ -101,7 +102,7 @@ func (r *rendering) run(ctx context.Context, inv *invocation, args []string) err
 	empty := template.New(filepath.Base(source)).Option("missingkey=error").Funcs(templateFunctions(r.live))
 	r.template, err = empty.Parse(text)
 	if err != nil {
-		return dataError(err.Error())
+		return validate.Error(err.Error())
 	}
 	if err := r.live.follow(ctx, r.inv, !r.once); err != nil {
 		return err
@@ -135,7 +136,7 @@ func (r *rendering) execute(ctx context.Context) (*bytes.Buffer, error) {
 		case err == nil:
 			return text, nil
 		case !errors.Is(err, errNotLoaded):
-			return nil, dataError(err.Error())
+			return nil, validate.Error(err.Error())
 		}
 		if err := r.live.loadPatiently(ctx, r.inv, !r.once); err != nil {
 			return nil, err

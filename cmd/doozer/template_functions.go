@@ -15,6 +15,7 @@ import (
 	"text/template"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/text/strictjson"
 	"github.com/ha/doozer/internal/text/textfile"
@@ -60,7 +61,7 @@ func newFile(f client.File) file { return file{f.Path, textfile.Text(f.Value), f
 // findFile returns the file at path, and whether it exists. It returns an error if the path is
 // invalid, or outside of the glob.
 func (l *liveFiles) findFile(path string) (client.File, bool, error) {
-	if err := checkPath(path, false); err != nil {
+	if err := validate.Path(path, false); err != nil {
 		return client.File{}, false, err
 	}
 	if !l.includesPath(path) {
@@ -102,7 +103,7 @@ func (l *liveFiles) getValue(path string, other ...string) (string, error) {
 }
 
 func (l *liveFiles) getFiles(glob string) (list []file, err error) {
-	g, err := compileGlob(glob)
+	g, err := validate.Glob(glob)
 	if err != nil {
 		return nil, err
 	}
@@ -153,7 +154,7 @@ func (l *liveFiles) getValues(glob string) (values []string, err error) {
 
 // listNames returns the names in a directory, or only those of directories.
 func (l *liveFiles) listNames(dir string, dirs bool) (list []string, err error) {
-	if err := checkPath(parentDir(dir), true); err != nil {
+	if err := validate.Path(parentDir(dir), true); err != nil {
 		return nil, err
 	}
 	prefix := dirPrefix(dir)

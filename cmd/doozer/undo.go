@@ -13,6 +13,7 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 )
@@ -100,7 +101,7 @@ func undoPaths(ctx context.Context, inv *invocation, paths []string) error {
 // another.
 func checkUndoPaths(paths []string) error {
 	for i, path := range paths {
-		switch err := checkPath(path, true); {
+		switch err := validate.Path(path, true); {
 		case err != nil:
 			return err
 		case path == "/":

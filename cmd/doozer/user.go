@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
@@ -139,7 +140,7 @@ func checkUserName(name string) error {
 func parseUser(name string, text []byte, rev int64) (*rights.User, error) {
 	u, err := rights.Parse(name, text)
 	if err != nil {
-		return nil, dataErrorf("%s: %v. Until the file is corrected or deleted, the %s has no rights",
+		return nil, validate.Errorf("%s: %v. Until the file is corrected or deleted, the %s has no rights",
 			rights.FilePath(name), err, kindOfUser(name))
 	}
 	u.Rev = rev
@@ -317,7 +318,7 @@ func printCan(ctx context.Context, inv *invocation, args []string) error {
 	if err != nil || need == rights.None {
 		return cli.Usagef("%.40q is not read or write", args[1])
 	}
-	if err := checkPath(args[2], false); err != nil {
+	if err := validate.Path(args[2], false); err != nil {
 		return err
 	}
 	u, err := inv.readJoined(ctx, args[0])

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
@@ -220,7 +221,7 @@ func (c *userChange) remove(ctx context.Context, name string) error {
 	path := rights.FilePath(name)
 	u, err := c.inv.readUser(ctx, name)
 	switch {
-	case errors.As(err, new(dataError)): // an invalid file grants nothing, and can be removed, too
+	case errors.As(err, new(validate.Error)): // an invalid file grants nothing, and can be removed, too
 		u = &rights.User{Name: name}
 		_, u.Rev, err = c.inv.client.Get(ctx, path)
 	case err == nil && rights.IsGroup(name):
@@ -253,7 +254,7 @@ func (c *userChange) addSecret(ctx context.Context, u *rights.User) error {
 	}
 	entry, err := rights.NewSecret(newSecretID(u, time.Now()), plain)
 	if err != nil {
-		return dataError(err.Error())
+		return validate.Error(err.Error())
 	}
 	u.Secrets = append(u.Secrets, entry)
 	if err := c.save(ctx, u); err != nil {
@@ -287,7 +288,7 @@ func (c *userChange) newSecret(ctx context.Context) (string, error) {
 
 	plain := textfile.Value(string(text)) // as programs will read it
 	if strings.ContainsAny(plain, "\r\n\x00") {
-		return "", dataError("a secret is one line of text")
+		return "", validate.Error("a secret is one line of text")
 	}
 	return plain, nil
 }
@@ -307,7 +308,7 @@ func newSecretID(u *rights.User, now time.Time) string {
 func (c *userChange) save(ctx context.Context, u *rights.User) error {
 	path, text := rights.FilePath(u.Name), u.Text()
 	if _, err := rights.Parse(u.Name, text); err != nil {
-		return dataError(u.Name + ": " + err.Error())
+		return validate.Error(u.Name + ": " + err.Error())
 	}
 
 	_, err := c.inv.writer().Set(ctx, path, u.Rev, text)
@@ -359,7 +360,7 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 			u.Groups = slices.DeleteFunc(u.Groups, func(g string) bool { return g == group })
 		}
 		if _, err := rights.Parse(name, u.Text()); err != nil {
-			return dataError(name + ": " + err.Error())
+			return validate.Error(name + ": " + err.Error())
 		}
 		changed = append(changed, u)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 )
@@ -150,7 +151,7 @@ does so at one revision, which it prints.
 
 func deleteDirectory(ctx context.Context, inv *invocation, args []string) error {
 	dir := args[0]
-	switch err := checkPath(dir, true); {
+	switch err := validate.Path(dir, true); {
 	case err != nil:
 		return err
 	case dir == "/":

@@ -1,0 +1,75 @@
+// Package validate checks the input of doozer before a node sees it, and has the errors for input
+// that is wrong. The verbs share it with the packages foreign and render.
+package validate
+
+import (
+	"fmt"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/store"
+)
+
+// Error says what is wrong with the input. Doozer ends with exit status 65 then.
+type Error string
+
+func (e Error) Error() string { return string(e) }
+
+// Errorf returns an Error with a formatted text.
+func Errorf(format string, args ...any) error { return Error(fmt.Sprintf(format, args...)) }
+
+// Path returns an error if a path is invalid. The root is valid only if root is set.
+func Path(path string, root bool) error {
+	if path == "/" && root {
+		return nil
+	}
+	if path == "/" || store.CheckPath(path) != nil {
+		return fmt.Errorf("%.100q: %w", path, client.ErrBadPath)
+	}
+	return nil
+}
+
+// Glob is store.CompileGlob with the error that a node would return.
+func Glob(glob string) (store.Glob, error) {
+	g, err := store.CompileGlob(glob)
+	if err != nil {
+		return g, fmt.Errorf("%q: %w", glob, client.ErrBadPath)
+	}
+	return g, nil
+}
+
+// mostProblems is the number of errors that are printed.
+const mostProblems = 10
+
+// Problems collects the errors of several files. The first one decides the exit status.
+type Problems struct {
+	first error // with the texts of those that follow it, up to mostProblems
+	count int
+}
+
+// Add adds a problem, if there is one.
+func (p *Problems) Add(err error) {
+	if err == nil {
+		return
+	}
+	p.count++
+	if p.count == 1 {
+		p.first = err
+	} else if p.count <= mostProblems {
+		p.first = fmt.Errorf("%w; %v", p.first, err)
+	}
+}
+
+// Err returns all problems as one error, or nil.
+func (p *Problems) Err() error {
+	if p.count > mostProblems {
+		return fmt.Errorf("%w; and %d more", p.first, p.count-mostProblems)
+	}
+	return p.first
+}
+
+// AddAt adds a problem, if there is one, with the place that has it.
+func (p *Problems) AddAt(where string, err error) {
+	if err != nil {
+		p.Add(fmt.Errorf("%s: %w", where, err))
+	}
+}

@@ -3,16 +3,20 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/foreign"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/store"
 )
 
@@ -71,15 +75,15 @@ func (im *importer) importFiles(ctx context.Context, inv *invocation, args []str
 
 	info, err := os.Stat(from)
 	switch {
-	case strings.HasPrefix(from, zooKeeperScheme):
+	case strings.HasPrefix(from, foreign.ZooKeeperScheme):
 		err = im.readZooKeeper(ctx, from)
 	case from == "-":
-		err = im.readLines(inv.readStdin(ctx), "standard input")
+		err = im.readDump(inv.readStdin(ctx), "standard input")
 	case err != nil:
 	case info.IsDir():
 		err = im.readFolder(ctx, from)
 	default:
-		err = im.readLines(openFile(ctx, from), from)
+		err = im.readDump(openFile(ctx, from), from)
 	}
 	if err == nil {
 		err = im.placeDirValues()
@@ -90,51 +94,40 @@ func (im *importer) importFiles(ctx context.Context, inv *invocation, args []str
 	return im.writeFiles(ctx)
 }
 
-var cpVerb = verb{
-	name: "cp", args: "<from> <to>", min: 2, max: 2, atRev: true, tidies: true, formats: "json", durable: true,
-	force: "overwrite existing files",
-	brief: "copy a file, or all below a directory",
-	help: `Copies a file to the path <to>, or all files below a directory to below <to>.
-Prints how many files were written. With -at or -r it copies an old state.
-
-    $ doozer cp /config /config-old
-    3 files written, 0 there already, 0 skipped
-    $ doozer cp -at "yesterday 14:00" /config /config-yesterday
-    3 files written, 0 there already, 0 skipped
-
-- Existing files and failed writes are treated as by import.
-- A copy of the root leaves out /ctl.
-- Copies have the lifetimes of the files. In a copy of a directory, files of a
-  session that lives, such as registered servers, belong to it, too.
-`,
-	setup: func(flags *flag.FlagSet) action {
-		var p bulkWrite
-		flags.BoolVar(&p.skip, "n", false, "keep existing files")
-		return p.copySubtree
-	},
-	complete: byPosition(treePath, treePath),
-}
-
-func (p *bulkWrite) copySubtree(ctx context.Context, inv *invocation, args []string) error {
-	p.invocation, p.dir = inv, args[1]
-	if err := validate.Path(p.dir, true); err != nil {
-		return err
-	}
-	t, err := inv.readToCopy(ctx, args[0])
+// readDump adds the files of a dump, and closes it.
+func (im *importer) readDump(in io.ReadCloser, name string) error {
+	defer in.Close()
+	contents, err := foreign.Read(in, name)
 	if err != nil {
 		return err
 	}
+	im.takeContents(contents)
+	return nil
+}
 
-	for _, f := range t.files {
-		path, lives := p.dir, t.lives[f.Path]
-		if t.single {
-			lives.session = "" // the copy of one value, such as an address, is to stay
-		} else {
-			path = dirPrefix(p.dir) + t.relativePath(f.Path)[1:]
-		}
-		p.addFile(path, f.Path, f.Value, lives)
+// readZooKeeper adds the nodes of a running ZooKeeper.
+func (im *importer) readZooKeeper(ctx context.Context, address string) error {
+	contents, err := foreign.ReadZooKeeper(ctx, address)
+	if errors.Is(err, context.Canceled) {
+		return cli.ErrInterrupted
 	}
-	return p.writeFiles(ctx)
+	if err != nil {
+		return err
+	}
+	im.takeContents(contents)
+	return nil
+}
+
+// takeContents moves the files of a source to the importer. It lets go of each one at once, so that
+// a large import is not in memory twice.
+func (im *importer) takeContents(c *foreign.Contents) {
+	im.leftOut = leftOut{session: c.LeftOut.OfSessions, flags: c.LeftOut.Flags, beyondLimit: c.LeftOut.BeyondLimit}
+	im.files = slices.Grow(im.files, len(c.Files))
+	for i, f := range c.Files {
+		planned := im.addFile(im.under+f.Path, f.From, f.Value, life{session: f.Session, lifetime: f.Lifetime})
+		planned.isDir = f.IsDir
+		c.Files[i] = nil
+	}
 }
 
 // placeDirValues finds the files that are directories, too. Other stores allow that, Doozer does

@@ -11,10 +11,15 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/go-zookeeper/zk"
+
+	"github.com/ha/doozer/cmd/doozer/internal/foreign"
 )
 
 // fakeZooKeeper answers requests for nodes as a server of ZooKeeper does.
-type fakeZooKeeper map[string]znode
+type fakeZooKeeper map[string]struct {
+	value []byte
+	owner uint64 // the session of an ephemeral node
+}
 
 // The numbers of requests and errors in ZooKeeper's protocol.
 const (
@@ -103,7 +108,7 @@ func (f fakeZooKeeper) listen(t *testing.T) string {
 			go f.serveConn(c)
 		}
 	}()
-	return zooKeeperScheme + l.Addr().String()
+	return foreign.ZooKeeperScheme + l.Addr().String()
 }
 
 // An import reads all nodes of a running ZooKeeper, or those below a path, except for its own

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/text/strictjson"
@@ -101,7 +102,7 @@ func (s *steps) addArgs(args []string) error {
 func (s *steps) addLines(in io.ReadCloser) error {
 	defer in.Close()
 	lines := bufio.NewScanner(textfile.NewReader(in))
-	lines.Buffer(nil, mostLine)
+	lines.Buffer(nil, validate.MaxLine)
 	n := 1
 	for ; lines.Scan(); n++ {
 		line := strings.TrimSuffix(lines.Text(), "\r")

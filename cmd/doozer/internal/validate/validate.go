@@ -9,6 +9,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
+// MaxLine is the limit for a line of input: more than a value takes, written in the longest way.
+const MaxLine = 8 * store.LargestValue
+
 // Error says what is wrong with the input. Doozer ends with exit status 65 then.
 type Error string
 

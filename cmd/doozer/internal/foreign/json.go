@@ -1,4 +1,4 @@
-package main
+package foreign
 
 import (
 	"bufio"
@@ -21,28 +21,24 @@ import (
 	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/internal/text/strictjson"
 	"github.com/ha/doozer/internal/text/textfile"
-	"github.com/ha/doozer/store"
 )
 
-// mostLine is more than a value takes in a line, written in the longest way.
-const mostLine = 8 * store.LargestValue
-
-func (im *importer) readLines(in io.ReadCloser, name string) error {
-	defer in.Close()
+// readDump reads a JSON array, a dump of ZooKeeper, or else one JSON object a line.
+func (c *Contents) readDump(in io.Reader, name string) error {
 	text := bufio.NewReaderSize(textfile.NewReader(in), mostLog)
 	begin, _ := text.Peek(mostLog)
 	if bytes.Contains(begin, []byte(`[1,0,{"progname":"SnapshotFormatter`)) {
 		return fmt.Errorf("%s: %w", name, errDumpWithoutValues)
 	}
 	if bytes.HasPrefix(bytes.TrimSpace(begin), []byte("[")) {
-		return im.readArray(text, name)
+		return c.readArray(text, name)
 	}
 
 	lines := bufio.NewScanner(text)
 	lines.Split(textfile.ScanLines)
-	lines.Buffer(nil, mostLine)
+	lines.Buffer(nil, validate.MaxLine)
 	if isZooKeeperDump(begin) {
-		return im.readZooKeeperDump(lines, name)
+		return c.readZooKeeperDump(lines, name)
 	}
 
 	n := 0
@@ -53,7 +49,7 @@ func (im *importer) readLines(in io.ReadCloser, name string) error {
 			continue
 		}
 		where := fmt.Sprintf("%s, line %d", name, n)
-		err := im.addLine(lines.Bytes(), where)
+		err := c.addLine(lines.Bytes(), where)
 		wrong.AddAt(where, err)
 		if errors.Is(err, errSplit) {
 			return wrong.Err()
@@ -71,7 +67,7 @@ func (im *importer) readLines(in io.ReadCloser, name string) error {
 }
 
 // readArray reads a JSON array of objects, as "consul kv export" prints it.
-func (im *importer) readArray(in io.Reader, name string) error {
+func (c *Contents) readArray(in io.Reader, name string) error {
 	dec := json.NewDecoder(in)
 	_, err := dec.Token()
 	var wrong validate.Problems
@@ -81,7 +77,7 @@ func (im *importer) readArray(in io.Reader, name string) error {
 			break
 		}
 		where := fmt.Sprintf("%s, object %d", name, n)
-		wrong.AddAt(where, im.addLine(object, where))
+		wrong.AddAt(where, c.addLine(object, where))
 	}
 
 	if err == nil {
@@ -102,7 +98,7 @@ func (im *importer) readArray(in io.Reader, name string) error {
 }
 
 // addLine adds a file that is an object. The output of etcdctl is one object with many files.
-func (im *importer) addLine(line []byte, where string) error {
+func (c *Contents) addLine(line []byte, where string) error {
 	var o importedObject
 	fields := o.jsonFields()
 	if err := strictjson.ReadKnown(line, fields, func(key string) bool {
@@ -120,13 +116,13 @@ func (im *importer) addLine(line []byte, where string) error {
 	switch {
 	case o.Path != "":
 	case o.key == "" || o.kvs != nil:
-		return im.addEtcdAnswer(line, &o)
+		return c.addEtcdAnswer(line, &o)
 	default:
 		if err := o.convert(); err != nil {
 			return err
 		}
 		if o.etcdRev == nil {
-			return im.addConsulKey(&o, where)
+			return c.addConsulKey(&o, where)
 		}
 	}
 
@@ -137,27 +133,27 @@ func (im *importer) addLine(line []byte, where string) error {
 		return err
 	}
 
-	lives := life{session: o.Session, lifetime: jsonlines.LifetimeOf(o.Event)}
+	lifetime := jsonlines.LifetimeOf(o.Event)
 	if o.ttl != nil {
 		var err error
-		lives.lifetime, err = quantity.ParseSeconds(*o.ttl)
-		if err = cmp.Or(err, ctl.CheckLifetime(lives.lifetime)); err != nil {
+		lifetime, err = quantity.ParseSeconds(*o.ttl)
+		if err = cmp.Or(err, ctl.CheckLifetime(lifetime)); err != nil {
 			return validate.Error(`"ttl": ` + err.Error())
 		}
 	}
-	im.addFile(im.under+o.Path, where, o.Bytes(), lives)
+	c.addFile(&File{Path: o.Path, Value: o.Bytes(), From: where, Session: o.Session, Lifetime: lifetime})
 	return nil
 }
 
 // addEtcdAnswer adds the keys in an answer of etcd. Any other object without a path is an error.
-func (im *importer) addEtcdAnswer(line []byte, o *importedObject) error {
+func (c *Contents) addEtcdAnswer(line []byte, o *importedObject) error {
 	var etcd struct{ Header, More json.RawMessage }
 	_ = json.Unmarshal(line, &etcd) // it is an object
-	im.leftOut.beyondLimit = im.leftOut.beyondLimit || o.key == "" && string(etcd.More) == "true"
+	c.LeftOut.BeyondLimit = c.LeftOut.BeyondLimit || o.key == "" && string(etcd.More) == "true"
 
 	switch {
 	case o.kvs != nil:
-		return im.readArray(bytes.NewReader(o.kvs), `"kvs"`)
+		return c.readArray(bytes.NewReader(o.kvs), `"kvs"`)
 	case etcd.Header != nil:
 		return validate.Error(`this answer of etcd has no keys: "etcdctl get --prefix '' -w json" prints all`)
 	}
@@ -167,7 +163,8 @@ func (im *importer) addEtcdAnswer(line []byte, o *importedObject) error {
 // importedObject is an object of an import: one that a program of Doozer has printed, or an entry
 // of Consul or etcd.
 type importedObject struct {
-	entry
+	Path, Event, Session string
+	jsonlines.Body
 	ttl *string
 
 	key          string          // of Consul and etcd, whose values are in base64
@@ -264,10 +261,10 @@ func explainLine(line string, err error) validate.Error {
 var consulLockFlags = map[string]bool{"3304740253564472344": true, "16210313421097356768": true}
 
 // addConsulKey adds a converted key of Consul. A key that ends in a slash is a directory.
-func (im *importer) addConsulKey(o *importedObject, where string) error {
+func (c *Contents) addConsulKey(o *importedObject, where string) error {
 	flags := string(o.consulFlags)
 	if o.Session != "" || consulLockFlags[flags] {
-		im.leftOut.session++
+		c.LeftOut.OfSessions++
 		return nil
 	}
 
@@ -276,8 +273,8 @@ func (im *importer) addConsulKey(o *importedObject, where string) error {
 		return err
 	}
 	if flags != "" && flags != "0" {
-		im.leftOut.flags++
+		c.LeftOut.Flags++
 	}
-	im.addFile(im.under+path, where, o.Bytes(), life{}).isDir = isDir
+	c.addFile(&File{Path: path, Value: o.Bytes(), From: where, IsDir: isDir})
 	return nil
 }

@@ -1,4 +1,4 @@
-package main
+package foreign
 
 import (
 	"bufio"
@@ -19,6 +19,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 )
 
@@ -55,7 +56,7 @@ func isZooKeepersOwn(path string) bool {
 
 // addZnodes adds the nodes that can become files, and marks the directories. An empty node that has
 // or had children is one: as a file it would be in the way of new children.
-func (im *importer) addZnodes(nodes []znode, source string) error {
+func (c *Contents) addZnodes(nodes []znode, source string) error {
 	parents := make(map[string]bool)
 	for _, n := range nodes {
 		if n.path != "/" {
@@ -66,21 +67,21 @@ func (im *importer) addZnodes(nodes []znode, source string) error {
 	var wrong validate.Problems
 	for _, n := range nodes {
 		if n.isEphemeral() {
-			im.leftOut.session++
+			c.LeftOut.OfSessions++
 			continue
 		}
 		where := source + ", node " + n.path
-		lives := life{lifetime: n.lifetime()}
+		lifetime := n.lifetime()
 		err := validate.Path(n.path, true)
-		if err == nil && lives.lifetime > 0 {
-			err = ctl.CheckLifetime(lives.lifetime)
+		if err == nil && lifetime > 0 {
+			err = ctl.CheckLifetime(lifetime)
 		}
 		if err != nil {
 			wrong.AddAt(where, err)
 			continue
 		}
 		isDir := n.isRoot || parents[n.path] || n.owner == containerOwner || n.childChanges > 0 && len(n.value) == 0
-		im.addFile(strings.TrimSuffix(im.under+n.path, "/"), where, n.value, lives).isDir = isDir
+		c.addFile(&File{Path: strings.TrimSuffix(n.path, "/"), Value: n.value, From: where, Lifetime: lifetime, IsDir: isDir})
 	}
 	return wrong.Err()
 }
@@ -103,7 +104,7 @@ func isZooKeeperDump(begin []byte) bool {
 
 // readZooKeeperDump reads the output of "zkSnapShotToolkit.sh -d". For each node it has the line
 // "----", the path, and fields such as " data = YQ==".
-func (im *importer) readZooKeeperDump(lines *bufio.Scanner, name string) error {
+func (c *Contents) readZooKeeperDump(lines *bufio.Scanner, name string) error {
 	for lines.Scan() && !strings.HasPrefix(lines.Text(), dumpHeading) {
 	}
 	var nodes []znode
@@ -133,7 +134,7 @@ func (im *importer) readZooKeeperDump(lines *bufio.Scanner, name string) error {
 		return validate.Error(name + ": the end of the dump is missing")
 	}
 	nodes = slices.DeleteFunc(nodes, func(n znode) bool { return isZooKeepersOwn(n.path) })
-	return im.addZnodes(nodes, name)
+	return c.addZnodes(nodes, name)
 }
 
 // readField reads one of a node's lines, if it is needed.
@@ -153,36 +154,41 @@ func (n *znode) readField(line string) (err error) {
 	return err
 }
 
-// zooKeeperScheme begins the address of ZooKeeper's servers, such as
+// ZooKeeperScheme begins the address of ZooKeeper's servers, such as
 // zookeeper://10.0.0.5,10.0.0.6:2181/app.
-const zooKeeperScheme = "zookeeper://"
+const ZooKeeperScheme = "zookeeper://"
 
-// readZooKeeper reads the nodes of a running ZooKeeper: all, or those below the path in the
-// address.
-func (im *importer) readZooKeeper(ctx context.Context, address string) error {
-	hosts, root, _ := strings.Cut(strings.TrimPrefix(address, zooKeeperScheme), "/")
+// ReadZooKeeper reads the nodes of a running ZooKeeper: all, or those below the path in the
+// address. If ctx ends first, it returns the error of ctx.
+func ReadZooKeeper(ctx context.Context, address string) (*Contents, error) {
+	hosts, root, _ := strings.Cut(strings.TrimPrefix(address, ZooKeeperScheme), "/")
 	if hosts == "" {
-		return usageError(address + " has no server: zookeeper://10.0.0.5:2181 has one")
+		return nil, cli.UsageError(address + " has no server: zookeeper://10.0.0.5:2181 has one")
 	}
 	silent := log.New(io.Discard, "", 0) // the library returns its errors, too
-	c, _, err := zk.Connect(strings.Split(hosts, ","), 10*time.Second, zk.WithLogger(silent))
+	conn, _, err := zk.Connect(strings.Split(hosts, ","), 10*time.Second, zk.WithLogger(silent))
 	if err != nil {
-		return fmt.Errorf("%s: %w", address, err)
+		return nil, fmt.Errorf("%s: %w", address, err)
 	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, c.Close)()
+	defer conn.Close()
+	defer context.AfterFunc(ctx, conn.Close)()
 
-	w := znodeWalk{conn: c, root: strings.TrimSuffix("/"+root, "/")}
-	if _, err = c.Sync("/"); err == nil { // this server can be behind the others
+	w := znodeWalk{conn: conn, root: strings.TrimSuffix("/"+root, "/")}
+	if _, err = conn.Sync("/"); err == nil { // this server can be behind the others
 		err = w.read("/")
 	}
 	if ctx.Err() != nil {
-		return interruptionError(ctx)
+		return nil, ctx.Err()
 	}
 	if err = cmp.Or(err, w.wrong.Err()); err != nil {
-		return fmt.Errorf("%s: %w", address, err)
+		return nil, fmt.Errorf("%s: %w", address, err)
 	}
-	return im.addZnodes(w.nodes, address)
+
+	c := new(Contents)
+	if err := c.addZnodes(w.nodes, address); err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
 // znodeWalk reads nodes one after the other.

@@ -2,7 +2,7 @@
 
 GO      ?= go
 STATIC  := -exec 'env GOGC=400 GOMEMLIMIT=3GiB' honnef.co/go/tools/cmd/staticcheck@v0.8.2
-RACY    := ./internal/dnsserver ./internal/journaling/... ./store ./server ./client ./peer ./peer/internal/membership ./peer/internal/sessions ./peer/internal/snapshot ./web ./cmd/doozer ./cmd/doozer-backup ./cmd/doozerd ./internal/test/kit/testenv
+RACY    := ./internal/dnsserver ./internal/journaling/... ./store ./server ./client ./peer ./peer/internal/membership ./peer/internal/sessions ./peer/internal/snapshot ./web ./cmd/doozer/... ./cmd/doozer-backup ./cmd/doozerd ./internal/test/kit/testenv
 SIMTIME ?= 20s
 DATA    ?= data
 

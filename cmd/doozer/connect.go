@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/render"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/sys/wait"
 )
@@ -167,6 +168,22 @@ func (inv *invocation) untilQuorum(ctx context.Context, start func() error) erro
 			wait.Sleep(ctx, pause)
 		}
 	})
+}
+
+// followFiles connects, and loads the files. If patient, it waits for a node and for a quorum.
+func (inv *invocation) followFiles(ctx context.Context, files *render.Files, patient bool) error {
+	if err := inv.connect(ctx, patient); err != nil {
+		return err
+	}
+	return inv.loadFiles(ctx, files, patient)
+}
+
+// loadFiles loads the files. If patient, it waits for a quorum.
+func (inv *invocation) loadFiles(ctx context.Context, files *render.Files, patient bool) error {
+	if !patient {
+		return files.Load(ctx, inv.client)
+	}
+	return inv.untilQuorum(ctx, func() error { return files.Load(ctx, inv.client) })
 }
 
 // presentRev returns the revision of the last change, once there is a quorum.

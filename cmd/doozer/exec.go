@@ -5,13 +5,13 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/dustin/go-humanize"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/render"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/text/textfile"
@@ -54,7 +54,7 @@ type execution struct {
 	dir   string
 	once  bool
 	empty bool // it runs without files, too
-	live  *liveFiles
+	live  *render.Files
 	env   environment // that it has, or is to have next
 	// before is the environment that the command had before env, or nil. It ran with that one.
 	before *environment
@@ -66,14 +66,11 @@ func (x *execution) run(ctx context.Context, inv *invocation, args []string) err
 		return err
 	}
 
-	x.live = &liveFiles{glob: dirPrefix(x.dir) + "**"}
-	if x.dir == "/" {
-		x.live = &liveFiles{needed: "/**"}
-	}
-	if err := x.live.follow(ctx, x.inv, !x.once); err != nil {
+	x.live = render.FilesBelow(x.dir)
+	if err := inv.followFiles(ctx, x.live, !x.once); err != nil {
 		return err
 	}
-	defer x.live.close()
+	defer x.live.Close()
 	if err := x.checkDir(ctx); err != nil {
 		return err
 	}
@@ -99,11 +96,11 @@ func (x *execution) run(ctx context.Context, inv *invocation, args []string) err
 // have it. Without files it returns an error, since the directory may be wrong, unless -empty was
 // given.
 func (x *execution) buildEnviron(ctx context.Context) (environment, error) {
-	if len(x.live.files) == 0 && !x.empty {
+	if x.live.Len() == 0 && !x.empty {
 		return environment{}, fmt.Errorf("there are no files below %s (-empty runs the command without): %w",
 			x.dir, client.ErrNoEnt)
 	}
-	env, err := x.live.toEnvironment(x.dir)
+	env, err := toEnvironment(x.live, x.dir)
 	if err != nil {
 		return environment{}, err
 	}
@@ -116,7 +113,7 @@ func (x *execution) buildEnviron(ctx context.Context) (environment, error) {
 
 // checkDir returns an error if the directory is a file.
 func (x *execution) checkDir(ctx context.Context) error {
-	if len(x.live.files) > 0 {
+	if x.live.Len() > 0 {
 		return nil
 	}
 	_, rev, err := x.inv.client.Stat(ctx, x.dir)
@@ -180,10 +177,10 @@ func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
 // that the next run of the command can use them.
 func (x *execution) nextEnviron(ctx, life context.Context) (environment, error) {
 	for {
-		err := x.live.next(ctx)
+		err := x.live.Next(ctx)
 		if err != nil && ctx.Err() == nil {
 			x.reportKept(ctx, err)
-			err = x.live.reload(ctx, life)
+			err = x.live.Reload(ctx, life, x.inv.client)
 		}
 		if err != nil {
 			return environment{}, err
@@ -213,11 +210,11 @@ type environment struct {
 }
 
 // toEnvironment returns the files below a directory as environment variables.
-func (l *liveFiles) toEnvironment(dir string) (env environment, err error) {
+func toEnvironment(files *render.Files, dir string) (env environment, err error) {
 	from := map[string]string{}
-	for _, path := range slices.Sorted(maps.Keys(l.files)) {
+	for _, path := range files.Paths() {
 		name := strings.ToUpper(strings.NewReplacer("/", "_", ".", "_", "-", "_").Replace(path[len(dirPrefix(dir)):]))
-		value := textfile.TrimEnd(textfile.Text(l.files[path].Value))
+		value := textfile.TrimEnd(textfile.Text(files.Value(path)))
 		switch {
 		case isReserved(name):
 			env.left = append(env.left, path)

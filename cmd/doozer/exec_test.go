@@ -7,6 +7,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/render"
 )
 
 // A node that refuses to show the files, as after a change of the secret, does not end the command
@@ -17,11 +18,11 @@ func TestExecFollowsAgain(t *testing.T) {
 	var errs bytes.Buffer
 	inv := newInvocation(nil, nil, &errs)
 	inv.addr, inv.command = addr, []string{"true"}
-	x := &execution{inv: inv, dir: "/config", live: &liveFiles{glob: "/config/**"}}
-	assert.Equal(t, nil, x.live.follow(t.Context(), inv, false))
+	x := &execution{inv: inv, dir: "/config", live: render.FilesBelow("/config")}
+	assert.Equal(t, nil, inv.followFiles(t.Context(), x.live, false))
 	defer inv.hangUp()
 
-	x.live.mirror.Close() // ends waiting calls with an error
+	x.live.Close() // ends waiting calls with an error
 	_, err := inv.client.Set(t.Context(), "/config/a", client.Clobber, []byte("new"))
 	assert.Equal(t, nil, err)
 	env, err := x.nextEnviron(t.Context(), t.Context())

@@ -8,9 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"text/template"
 
-	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/cmd/doozer/internal/render"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/text/textfile"
 )
@@ -72,13 +71,13 @@ that it reads, until it is interrupted. These functions read the tree:
 // rendering renders a template to a file, and again after each change.
 type rendering struct {
 	inv           *invocation
-	template      *template.Template
+	template      *render.Template
 	name          string // of the file
 	glob          string
 	once          bool
 	check, reload string
 	mode          cli.FileMode
-	live          *liveFiles
+	live          *render.Files
 	owed          bool // the file was replaced, and reload has not succeeded since
 }
 
@@ -98,16 +97,15 @@ func (r *rendering) run(ctx context.Context, inv *invocation, args []string) err
 		return err
 	}
 
-	r.live = &liveFiles{glob: r.glob}
-	empty := template.New(filepath.Base(source)).Option("missingkey=error").Funcs(templateFunctions(r.live))
-	r.template, err = empty.Parse(text)
+	r.live = render.FilesMatching(r.glob)
+	r.template, err = render.Parse(filepath.Base(source), text, r.live)
 	if err != nil {
-		return validate.Error(err.Error())
-	}
-	if err := r.live.follow(ctx, r.inv, !r.once); err != nil {
 		return err
 	}
-	defer r.live.close()
+	if err := inv.followFiles(ctx, r.live, !r.once); err != nil {
+		return err
+	}
+	defer r.live.Close()
 
 	for {
 		err := r.renderAndReload(ctx)
@@ -120,26 +118,8 @@ func (r *rendering) run(ctx context.Context, inv *invocation, args []string) err
 		if err != nil {
 			r.inv.report("%s", cli.OneLine(err))
 		}
-		if err := r.live.next(ctx); err != nil {
+		if err := r.live.Next(ctx); err != nil {
 			return inv.orInterrupted(err)
-		}
-	}
-}
-
-// execute returns the text of the template. It reads the files for which the template asks, and
-// begins again.
-func (r *rendering) execute(ctx context.Context) (*bytes.Buffer, error) {
-	for {
-		text := new(bytes.Buffer)
-		err := r.template.Execute(text, nil)
-		switch {
-		case err == nil:
-			return text, nil
-		case !errors.Is(err, errNotLoaded):
-			return nil, validate.Error(err.Error())
-		}
-		if err := r.live.loadPatiently(ctx, r.inv, !r.once); err != nil {
-			return nil, err
 		}
 	}
 }
@@ -147,7 +127,7 @@ func (r *rendering) execute(ctx context.Context) (*bytes.Buffer, error) {
 // renderAndReload renders the template. If the text has changed, it replaces the file, and runs the
 // command of -reload.
 func (r *rendering) renderAndReload(ctx context.Context) error {
-	text, err := r.execute(ctx)
+	text, err := r.template.Execute(func() error { return r.inv.loadFiles(ctx, r.live, !r.once) })
 	if err != nil {
 		return err
 	}
@@ -158,8 +138,8 @@ func (r *rendering) renderAndReload(ctx context.Context) error {
 	}
 
 	old, err := os.ReadFile(name)
-	if err != nil || !bytes.Equal(old, text.Bytes()) {
-		if err := r.replaceTarget(ctx, name, text.Bytes()); err != nil {
+	if err != nil || !bytes.Equal(old, text) {
+		if err := r.replaceTarget(ctx, name, text); err != nil {
 			return err
 		}
 		r.owed = true

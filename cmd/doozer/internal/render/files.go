@@ -1,9 +1,10 @@
-package main
+package render
 
 import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -14,10 +15,9 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
-// liveFiles has the current files that match a glob, all from one revision. Without a glob it
+// Files has the current files that match a glob, all from one revision. Without a glob it
 // begins with none, and reads more files as they are needed.
-type liveFiles struct {
-	c      *client.Client
+type Files struct {
 	glob   string // empty: all outside of /ctl that are needed
 	needed string // a glob that matches all files that were needed so far; empty: none were
 	mirror *client.Mirror
@@ -26,35 +26,57 @@ type liveFiles struct {
 	order  []string // see inOrder; nil: not sorted yet
 }
 
-// load reads all files, and begins to follow their changes.
-func (l *liveFiles) load(ctx context.Context) error {
+// FilesMatching returns the files that match a glob. With "" it returns those outside of /ctl that
+// a template asks for. They are empty until Load.
+func FilesMatching(glob string) *Files { return &Files{glob: glob} }
+
+// FilesBelow returns the files below a directory. Those of the root are without /ctl. They are
+// empty until Load.
+func FilesBelow(dir string) *Files {
+	if dir == "/" {
+		return &Files{needed: "/**"}
+	}
+	return &Files{glob: dirPrefix(dir) + "**"}
+}
+
+// Len returns the number of files.
+func (l *Files) Len() int { return len(l.files) }
+
+// Paths returns the paths of all files, sorted.
+func (l *Files) Paths() []string { return slices.Sorted(maps.Keys(l.files)) }
+
+// Value returns the value of the file at one of the Paths.
+func (l *Files) Value(path string) []byte { return l.files[path].Value }
+
+// Load reads all files, and follows their changes until ctx ends.
+func (l *Files) Load(ctx context.Context, c *client.Client) error {
 	glob := cmp.Or(l.glob, l.needed)
 	if glob == "" {
 		return nil
 	}
 
-	m, err := l.c.Mirror(ctx, glob)
+	m, err := c.Mirror(ctx, glob)
 	if l.glob == "" && errors.Is(err, client.ErrPermission) {
 		l.needed = "/**" // files that the user may not read are missing there, and no error
-		m, err = l.c.Mirror(ctx, l.needed)
+		m, err = c.Mirror(ctx, l.needed)
 	}
 	if err != nil {
 		return err
 	}
 
-	l.close()
+	l.Close()
 	l.mirror, l.files, l.order = m, nil, nil
 	l.takeView(m.View())
 	return nil
 }
 
-// errNotLoaded means that files are needed that were not read. After another load the caller can
+// errNotLoaded means that files are needed that were not read. After another Load the caller can
 // repeat what it did.
 var errNotLoaded = errors.New("these files were not read yet")
 
 // need notes that the files that match a glob are needed. It returns errNotLoaded if they were not
 // read.
-func (l *liveFiles) need(glob string) error {
+func (l *Files) need(glob string) error {
 	g, err := validate.Glob(glob)
 	if err != nil {
 		return err
@@ -72,6 +94,9 @@ func (l *liveFiles) need(glob string) error {
 	return errNotLoaded
 }
 
+// dirPrefix returns the common prefix of all paths in a directory.
+func dirPrefix(dir string) string { return strings.TrimSuffix(dir, "/") + "/" }
+
 // commonDir returns the longest text up to a slash with which both paths begin.
 func commonDir(a, b string) string {
 	n := 0
@@ -81,26 +106,8 @@ func commonDir(a, b string) string {
 	return a[:1+strings.LastIndexByte(a[:n], '/')]
 }
 
-// follow connects, and loads the files. With wait it waits for a quorum. Without wait it returns an
-// error if there is none.
-func (l *liveFiles) follow(ctx context.Context, inv *invocation, wait bool) error {
-	if err := inv.connect(ctx, wait); err != nil {
-		return err
-	}
-	l.c = inv.client
-	return l.loadPatiently(ctx, inv, wait)
-}
-
-// loadPatiently loads the files. With wait it waits for a quorum.
-func (l *liveFiles) loadPatiently(ctx context.Context, inv *invocation, wait bool) error {
-	if !wait {
-		return l.load(ctx)
-	}
-	return inv.untilQuorum(ctx, func() error { return l.load(ctx) })
-}
-
-// next waits for a change, and updates the files. Without files it waits for the end of ctx.
-func (l *liveFiles) next(ctx context.Context) error {
+// Next waits for a change, and updates the files. Without files it waits for the end of ctx.
+func (l *Files) Next(ctx context.Context) error {
 	if l.mirror == nil {
 		<-ctx.Done()
 		return ctx.Err()
@@ -116,13 +123,13 @@ func (l *liveFiles) next(ctx context.Context) error {
 	}
 }
 
-// reload loads the files again after an error of next. It retries until ctx ends. The files are
+// Reload loads the files again after an error of Next. It retries until ctx ends. The files are
 // then followed until life ends.
-func (l *liveFiles) reload(ctx, life context.Context) error {
+func (l *Files) Reload(ctx, life context.Context, c *client.Client) error {
 	for wait.Sleep(ctx, reloadPause) {
 		following, end := context.WithCancel(life)
 		stop := context.AfterFunc(ctx, end)
-		if err := l.load(following); stop() && err == nil {
+		if err := l.Load(following, c); stop() && err == nil {
 			return nil
 		}
 		end()
@@ -135,7 +142,7 @@ const reloadPause = time.Second
 
 // takeView replaces the files by those of a view, and reports whether they differ. It looks only at
 // the changes.
-func (l *liveFiles) takeView(v *client.View) (differ bool) {
+func (l *Files) takeView(v *client.View) (differ bool) {
 	if l.files == nil {
 		l.view, l.files = new(client.View), make(map[string]client.File, v.Len())
 	}
@@ -158,7 +165,7 @@ func (l *liveFiles) takeView(v *client.View) (differ bool) {
 }
 
 // reorder adds a path to l.order, or removes it.
-func (l *liveFiles) reorder(path string) {
+func (l *Files) reorder(path string) {
 	if l.order == nil {
 		return
 	}
@@ -169,7 +176,8 @@ func (l *liveFiles) reorder(path string) {
 	}
 }
 
-func (l *liveFiles) close() {
+// Close stops following the files.
+func (l *Files) Close() {
 	if l.mirror != nil {
 		l.mirror.Close()
 	}

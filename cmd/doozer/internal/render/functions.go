@@ -1,4 +1,4 @@
-package main
+package render
 
 import (
 	"cmp"
@@ -31,7 +31,7 @@ type file struct {
 
 // templateFunctions returns the functions that a template can call. Those that read the tree read
 // from l.
-func templateFunctions(l *liveFiles) template.FuncMap {
+func templateFunctions(l *Files) template.FuncMap {
 	funcs := comparisonFunctions()
 	maps.Copy(funcs, template.FuncMap{
 		"get":      l.getFile,
@@ -60,7 +60,7 @@ func newFile(f client.File) file { return file{f.Path, textfile.Text(f.Value), f
 
 // findFile returns the file at path, and whether it exists. It returns an error if the path is
 // invalid, or outside of the glob.
-func (l *liveFiles) findFile(path string) (client.File, bool, error) {
+func (l *Files) findFile(path string) (client.File, bool, error) {
 	if err := validate.Path(path, false); err != nil {
 		return client.File{}, false, err
 	}
@@ -73,7 +73,7 @@ func (l *liveFiles) findFile(path string) (client.File, bool, error) {
 }
 
 // includesPath reports whether the glob matches a path.
-func (l *liveFiles) includesPath(path string) bool {
+func (l *Files) includesPath(path string) bool {
 	if l.glob == "" {
 		return !ctl.Contains(path)
 	}
@@ -81,12 +81,12 @@ func (l *liveFiles) includesPath(path string) bool {
 	return err == nil && g.Match(path)
 }
 
-func (l *liveFiles) fileExists(path string) (bool, error) {
+func (l *Files) fileExists(path string) (bool, error) {
 	_, ok, err := l.findFile(path)
 	return ok, err
 }
 
-func (l *liveFiles) getFile(path string) (file, error) {
+func (l *Files) getFile(path string) (file, error) {
 	f, ok, err := l.findFile(path)
 	if err == nil && !ok {
 		err = fmt.Errorf("%s: %w", path, client.ErrNoEnt)
@@ -94,7 +94,7 @@ func (l *liveFiles) getFile(path string) (file, error) {
 	return newFile(f), err
 }
 
-func (l *liveFiles) getValue(path string, other ...string) (string, error) {
+func (l *Files) getValue(path string, other ...string) (string, error) {
 	f, err := l.getFile(path)
 	if errors.Is(err, client.ErrNoEnt) && len(other) > 0 {
 		return other[0], nil
@@ -102,7 +102,7 @@ func (l *liveFiles) getValue(path string, other ...string) (string, error) {
 	return f.Value, err
 }
 
-func (l *liveFiles) getFiles(glob string) (list []file, err error) {
+func (l *Files) getFiles(glob string) (list []file, err error) {
 	g, err := validate.Glob(glob)
 	if err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func (l *liveFiles) getFiles(glob string) (list []file, err error) {
 
 // inOrder returns the paths of all files in byte order, with a slash after each, so that the files
 // of a directory are neighbours. It sorts them at the first call.
-func (l *liveFiles) inOrder() []string {
+func (l *Files) inOrder() []string {
 	if l.order == nil {
 		l.order = make([]string, 0, len(l.files))
 		for path := range l.files {
@@ -144,7 +144,7 @@ func firstFrom(order []string, from string) int {
 	return i
 }
 
-func (l *liveFiles) getValues(glob string) (values []string, err error) {
+func (l *Files) getValues(glob string) (values []string, err error) {
 	list, err := l.getFiles(glob)
 	for _, f := range list {
 		values = append(values, f.Value)
@@ -153,9 +153,11 @@ func (l *liveFiles) getValues(glob string) (values []string, err error) {
 }
 
 // listNames returns the names in a directory, or only those of directories.
-func (l *liveFiles) listNames(dir string, dirs bool) (list []string, err error) {
-	if err := validate.Path(parentDir(dir), true); err != nil {
-		return nil, err
+func (l *Files) listNames(dir string, dirs bool) (list []string, err error) {
+	if dir != "/" {
+		if err := validate.Path(strings.TrimSuffix(dir, "/"), true); err != nil {
+			return nil, err
+		}
 	}
 	prefix := dirPrefix(dir)
 	if err := l.need(prefix + "**"); err != nil {

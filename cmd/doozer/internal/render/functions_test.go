@@ -1,4 +1,4 @@
-package main
+package render
 
 import (
 	"strings"
@@ -11,7 +11,7 @@ import (
 )
 
 // rendered returns the text of a template, or its error.
-func rendered(t *testing.T, l *liveFiles, text string) string {
+func rendered(t *testing.T, l *Files, text string) string {
 	t.Helper()
 	tmpl, err := template.New("t").Funcs(templateFunctions(l)).Parse(text)
 	assert.Equal(t, nil, err, text)
@@ -27,7 +27,7 @@ func rendered(t *testing.T, l *liveFiles, text string) string {
 func TestTemplateNumbers(t *testing.T) {
 	value := `{"max":1048576,"id":9007199254740993,"next":9007199254740994,"version":1.10,"tiny":1e-7,"neg":-5,"zero":0,"none":0.0,` +
 		`"huge":123456789012345678901234567890,"list":[2592000,"x",null,true,{"deep":1000000}]}`
-	l := &liveFiles{needed: "/**", files: map[string]client.File{"/j": {Path: "/j", Value: []byte(value)}}}
+	l := &Files{needed: "/**", files: map[string]client.File{"/j": {Path: "/j", Value: []byte(value)}}}
 	for text, want := range map[string]string{
 		`{{.max}} {{.id}} {{.huge}} {{.version}} {{.tiny}} {{.neg}} {{.zero}} {{.none}}`:                        "1048576 9007199254740993 123456789012345678901234567890 1.10 1e-7 -5 0 0",
 		`{{.list}} {{(index .list 4).deep}}`:                                                                    "[2592000 x <nil> true map[deep:1000000]] 1000000",
@@ -60,7 +60,7 @@ func TestTemplateRefusesLossyJSON(t *testing.T) {
 		`{"name":"\ud83d"}`:                          `half a character (\ud800 to \udfff)`,
 		"{\"name\":\"caf\xe9\"}":                     `it is no UTF-8`,
 	} {
-		l := &liveFiles{needed: "/**", files: map[string]client.File{"/j": {Path: "/j", Value: []byte(value)}}}
+		l := &Files{needed: "/**", files: map[string]client.File{"/j": {Path: "/j", Value: []byte(value)}}}
 		got := rendered(t, l, `{{json (getv "/j")}}`)
 		assert.T(t, strings.HasSuffix(got, "error calling json: "+why), got)
 	}
@@ -68,7 +68,7 @@ func TestTemplateRefusesLossyJSON(t *testing.T) {
 
 // The index function finds a file in a directory, whatever other names there are.
 func TestTemplateIndex(t *testing.T) {
-	l := &liveFiles{needed: "/**", files: map[string]client.File{}}
+	l := &Files{needed: "/**", files: map[string]client.File{}}
 	for _, path := range strings.Fields("/a /t/a/x /t/a/y/z /t/a-b /t/a.b/x /t/a0 /t/ab/x /t/b /t0/x /u") {
 		l.files[path] = client.File{Path: path, Value: []byte(path)}
 	}
@@ -96,7 +96,7 @@ func TestTemplateNeeds(t *testing.T) {
 		`{{gets "/a*/**"}} {{exists "/app/web/port"}}`:                                 "/**",
 		`{{exists (print "/app/" (getv "/name" "x"))}}`:                                "/**",
 	} {
-		l, tries := &liveFiles{}, 0
+		l, tries := &Files{}, 0
 		for strings.Contains(rendered(t, l, text), errNotLoaded.Error()) {
 			tries++
 			assert.T(t, tries < 5, text)

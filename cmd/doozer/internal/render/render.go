@@ -1,0 +1,47 @@
+// Package render turns files of the tree into text. Files follows a part of the tree, always at one
+// revision, and a Template reads from it. functions.go has the functions that templates can call.
+//
+// The verb template writes the text to a file, and exec makes an environment of Files. They also
+// decide how long to wait for the cluster.
+package render
+
+import (
+	"bytes"
+	"errors"
+	"text/template"
+
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+)
+
+// Template is a text/template whose functions read Files.
+type Template struct {
+	parsed *template.Template
+}
+
+// Parse parses the text of a template, which has name in messages. Its error is a validate.Error.
+func Parse(name, text string, files *Files) (*Template, error) {
+	parsed, err := template.New(name).Option("missingkey=error").Funcs(templateFunctions(files)).Parse(text)
+	if err != nil {
+		return nil, validate.Error(err.Error())
+	}
+	return &Template{parsed}, nil
+}
+
+// Execute returns the text of the template. If the template asks for files that were not read yet,
+// Execute calls load, which has to Load the Files, and begins again. Its error is that of load, or
+// a validate.Error.
+func (t *Template) Execute(load func() error) ([]byte, error) {
+	for {
+		var text bytes.Buffer
+		err := t.parsed.Execute(&text, nil)
+		switch {
+		case err == nil:
+			return text.Bytes(), nil
+		case !errors.Is(err, errNotLoaded):
+			return nil, validate.Error(err.Error())
+		}
+		if err := load(); err != nil {
+			return nil, err
+		}
+	}
+}

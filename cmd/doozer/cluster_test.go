@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -91,7 +92,7 @@ func signalNode(ts *testscript.TestScript, _ bool, args []string) {
 			n.Kill()
 		case "STOP": // on a busy machine its threads still run for a while
 			n.Signal(syscall.SIGSTOP)
-			stopped := func() bool { return !seesStops || proc.StoppedBy(n.Cmd.Process.Pid) != 0 }
+			stopped := func() bool { return runtime.GOOS != "linux" || proc.StoppedBy(n.Cmd.Process.Pid) != 0 }
 			ts.Check(n.Await(ctx, "it stops", stopped))
 		case "CONT":
 			n.Signal(syscall.SIGCONT)

@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/child"
 	"github.com/ha/doozer/cmd/doozer/internal/render"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
@@ -105,7 +106,7 @@ func (x *execution) buildEnviron(ctx context.Context) (environment, error) {
 		return environment{}, err
 	}
 	cmd := x.inv.newCommand(ctx, x.inv.command, env.vars)
-	if err := roomForExec().checkFits(env, cmd.Args, cmd.Environ()); err != nil {
+	if err := checkFits(child.RoomForExec(), env, cmd.Args, cmd.Environ()); err != nil {
 		return environment{}, exitError{exitNoRun, err}
 	}
 	return env, nil
@@ -157,7 +158,7 @@ func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
 	ended := run.Err() == nil || ctx.Err() != nil // by itself, or with doozer
 	stop()
 	next, changed := <-changes
-	failed := x.before != nil && errors.As(err, new(exitError)) // it did not start
+	failed := x.before != nil && errors.As(err, new(child.StartError))
 	switch {
 	case ended && !failed:
 		return false, err
@@ -238,13 +239,6 @@ func isReserved(name string) bool {
 	return name == "PATH" || cut && slices.Contains([]string{"LD", "DYLD", "DOOZER"}, prefix)
 }
 
-// execRoom is how much room the kernel has for the arguments and the environment of a program
-// (execve(2)).
-type execRoom struct {
-	each  int // one string, with the zero byte that ends it
-	total int // all strings, with the pointers to them
-}
-
 const (
 	pointerSize = 8
 	// childRoom is left for variables that a shell or the command adds for the programs that it
@@ -254,16 +248,16 @@ const (
 
 // checkFits returns an error if the kernel would refuse to start a command because of the files in
 // its environment. args and vars are everything that the command gets.
-func (r execRoom) checkFits(env environment, args, vars []string) error {
+func checkFits(room child.ExecRoom, env environment, args, vars []string) error {
 	largest := 0
 	for i, v := range env.vars {
 		if len(v) > len(env.vars[largest]) {
 			largest = i
 		}
-		if len(v)+1 > r.each {
+		if len(v)+1 > room.Each {
 			name, _, _ := strings.Cut(v, "=")
 			return validate.Errorf("%s is too large for a variable: %s with its value has %s, and may have %s",
-				env.paths[i], name, humanize.Comma(int64(len(v)))+" bytes", humanize.Comma(int64(r.each-1)))
+				env.paths[i], name, humanize.Comma(int64(len(v)))+" bytes", humanize.Comma(int64(room.Each-1)))
 		}
 	}
 
@@ -272,10 +266,10 @@ func (r execRoom) checkFits(env environment, args, vars []string) error {
 		size += len(text) + 1 + pointerSize
 	}
 
-	if size <= r.total || len(env.vars) == 0 {
+	if size <= room.Total || len(env.vars) == 0 {
 		return nil
 	}
 	return validate.Errorf("the environment is too large: %s with the arguments, and the limit is %s (ulimit -s); the largest file is %s, with %s",
-		humanize.IBytes(uint64(size)), humanize.IBytes(uint64(r.total)), env.paths[largest],
+		humanize.IBytes(uint64(size)), humanize.IBytes(uint64(room.Total)), env.paths[largest],
 		humanize.IBytes(uint64(len(env.vars[largest]))))
 }

@@ -11,8 +11,10 @@ import (
 	"syscall"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/child"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/sys/proc"
 )
 
 // Exit statuses besides those of package cli and the protocol's error codes (1 to 22, and 127).
@@ -71,10 +73,15 @@ func reportError(stderr io.Writer, err error) int {
 func exitStatus(err error) int {
 	var refused *client.Error
 	var own exitError
-	var ended endedError
+	var ended child.EndedError
+	var unstarted child.StartError
 	switch {
 	case errors.As(err, &ended):
-		return ended.status
+		return ended.Status
+	case errors.As(err, &unstarted) && unstarted.IsNotFound():
+		return exitNoCommand
+	case errors.As(err, &unstarted):
+		return exitNoRun
 	case errors.As(err, &own):
 		return own.status
 	case errors.As(err, new(usageError)):
@@ -98,6 +105,20 @@ func exitStatus(err error) int {
 		return cli.ExitIO
 	}
 	return exitOther
+}
+
+// endedBy returns the signal by which doozer has to end after err: the one that interrupted it, or
+// that ended the command that it was given. It is nil if there was none.
+func (inv *invocation) endedBy(err error) os.Signal {
+	var command child.EndedError
+	if errors.As(err, &command) && command.IsGiven && command.Signal != nil {
+		return command.Signal
+	}
+	var doozer proc.Interrupted
+	if err != nil && exitStatus(err) == cli.ExitInterrupted && errors.As(context.Cause(inv.life), &doozer) {
+		return doozer.Signal
+	}
+	return nil
 }
 
 // isIO reports whether a file, or standard input or output, failed.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/child"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/internal/sys/proc"
@@ -27,6 +28,7 @@ type invocation struct {
 	terminal bool          // stdout is one
 	errs     io.Writer
 	life     context.Context // ends by a signal, but not by -t
+	runner   *child.Runner   // runs commands, and handles signals
 
 	verb     verb // that it executes
 	addr     string
@@ -42,12 +44,7 @@ type invocation struct {
 	format   string        // -o
 	color    string        // -color
 	command  []string      // to run, of a verb that runs one
-	grace    time.Duration // for that to end, once it was asked to
 	lease    time.Duration // of its session; 0: that of the cluster
-	held     func() error  // if not nil: whether what it needs is held still, at once
-
-	signals  *signals       // of a verb that has something to clean up
-	children *proc.Children // reaps the processes that doozer inherits
 }
 
 func main() {
@@ -55,7 +52,7 @@ func main() {
 		os.Exit(reportError(os.Stderr, err))
 	}
 	inv := newInvocation(os.Stdin, os.Stdout, os.Stderr)
-	inv.children = proc.Reap()
+	inv.runner.Starter = proc.Reap()
 	proc.Exit(inv.run(os.Args[1:]))
 }
 
@@ -68,7 +65,7 @@ func newInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {
 		errs:     stderr,
 		life:     context.Background(),
 		format:   inText,
-		grace:    childGrace,
+		runner:   child.NewRunner(),
 	}
 }
 
@@ -114,7 +111,9 @@ func (inv *invocation) runVerb(words []string) (err error) {
 		}
 	}
 	if v.tidies || v.runs {
-		defer inv.handleSignals(v.runs)()
+		life, stop := inv.runner.HandleSignals(inv.life, v.runs)
+		defer stop()
+		inv.life = life
 	}
 
 	ctx := inv.life

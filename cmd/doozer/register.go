@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os/exec"
 	"path"
-	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -148,20 +147,11 @@ func (s *service) runCheck(ctx context.Context) error {
 	s.checking.Add(1)
 	defer s.checking.Done()
 	cmd := s.inv.newCommand(ctx, []string{"sh", "-c", s.command}, nil)
-	useOwnGroup(cmd)
 	output := &lastBytes{limit: checkOutput}
 	cmd.Stdout, cmd.Stderr = output, output
-	cmd.Cancel = func() error { return killGroup(cmd.Process) }
 	cmd.WaitDelay = pipePatience // a process that was left behind can keep the output open
 
-	runtime.LockOSThread() // see dieWithParent
-	defer runtime.UnlockOSThread()
-	err := s.inv.children.Start(cmd)
-	if err == nil {
-		err = s.inv.children.Wait(cmd)
-		_ = killGroup(cmd.Process)
-	}
-
+	err := s.inv.runner.RunCheck(cmd)
 	var ended *exec.ExitError
 	switch {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay) && cmd.ProcessState.Success():

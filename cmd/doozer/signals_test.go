@@ -95,21 +95,6 @@ func TestSignalsReachCommand(t *testing.T) {
 	}
 }
 
-// While exec ends one run of its command to start the next, SIGHUP does not end the service, and
-// SIGINT does.
-func TestSignalsBetweenRuns(t *testing.T) {
-	g := &signals{end: func(error) {}}
-	assert.Equal(t, nil, g.startGiven(exec.Command("true"), (*exec.Cmd).Run))
-	assert.Equal(t, false, g.endsDoozer(syscall.SIGINT))
-	g.askedToEnd()
-	assert.Equal(t, true, g.endsDoozer(syscall.SIGINT))
-	assert.Equal(t, true, g.endsDoozer(syscall.SIGQUIT))
-	assert.Equal(t, false, g.endsDoozer(syscall.SIGHUP))
-	g.commandEnded()
-	assert.Equal(t, false, g.endsDoozer(syscall.SIGHUP))
-	assert.Equal(t, true, g.endsDoozer(syscall.SIGTERM))
-}
-
 // Doozer ends by the signal that ended it, or its command, after it has given up what it held.
 func TestEndsByTheSameSignal(t *testing.T) {
 	addr := serveSessions(t)

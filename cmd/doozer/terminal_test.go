@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"runtime"
 	"strings"
 	"time"
+
+	"github.com/ha/doozer/cmd/doozer/internal/child"
 )
 
 // lateLoan is a program that runs a command as doozer does, but is late: it lends it the
@@ -15,23 +16,33 @@ import (
 //
 //	lateloan <now|asked> <command...>
 func lateLoan() {
-	runtime.LockOSThread() // the command dies with it
 	ctx, cancel := context.WithTimeout(context.Background(), awaitLimit)
 	defer cancel()
+	runner := child.NewRunner()
+	runner.Starter = lateStarter{runner.Starter}
+	ctx, stop := runner.HandleSignals(ctx, true)
+	defer stop()
+
 	cmd := exec.CommandContext(ctx, os.Args[2], os.Args[3:]...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	useOwnGroup(cmd)
-	if err := cmd.Start(); err != nil {
-		panic(err)
+	run := runner.Run
+	if os.Args[1] == "now" {
+		run = runner.RunGiven
 	}
+	os.Exit(reportError(os.Stderr, run(ctx, cmd)))
+}
 
+// lateStarter returns from Start only when the command has stopped.
+type lateStarter struct{ child.Starter }
+
+func (s lateStarter) Start(cmd *exec.Cmd) error {
+	if err := s.Starter.Start(cmd); err != nil {
+		return err
+	}
 	for !isStopped(cmd.Process.Pid) {
 		time.Sleep(time.Millisecond)
 	}
-	takeBack := lendTerminal(cmd.Process.Pid, os.Args[1] == "now", nil)
-	_ = cmd.Wait() // its status tells
-	_ = takeBack(cmd.ProcessState)
-	os.Exit(endStatus(cmd.ProcessState))
+	return nil
 }
 
 // isStopped leaves the news of a stop to the program under test.

@@ -155,7 +155,7 @@ func (v *verb) addFlags(fs *flag.FlagSet, inv *invocation) {
 	}
 
 	if v.runs {
-		fs.Var(limitFlag(&inv.grace), "grace", "kill the command this `time` after it was asked to end")
+		fs.Var(limitFlag(&inv.runner.Grace), "grace", "kill the command this `time` after it was asked to end")
 	}
 	if v.holds {
 		fs.Func("lease",

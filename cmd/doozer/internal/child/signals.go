@@ -1,15 +1,13 @@
-package main
+package child
 
 import (
 	"context"
-	"errors"
 	"os"
 	"os/exec"
 	"os/signal"
 	"sync"
 	"syscall"
 
-	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/sys/proc"
 )
 
@@ -25,11 +23,12 @@ type signals struct {
 	stopped bool        // it was sent SIGINT or SIGQUIT
 }
 
-// handleSignals handles signals until stop is called. They end inv.life, or go to the command if
-// the verb runs one.
-func (inv *invocation) handleSignals(runs bool) (stop func()) {
-	life, end := context.WithCancelCause(inv.life)
-	inv.life, inv.signals = life, &signals{end: end}
+// HandleSignals handles signals until stop is called. They go to the given command, or end life,
+// with a proc.Interrupted as the cause. runs says that there will be a given command: then signals
+// that mean nothing to doozer are caught, too.
+func (r *Runner) HandleSignals(parent context.Context, runs bool) (life context.Context, stop func()) {
+	life, end := context.WithCancelCause(parent)
+	r.signals = &signals{end: end}
 	caught := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} // they end a verb
 	if runs {
 		caught = append(caught, passedSignals()...)
@@ -44,11 +43,11 @@ func (inv *invocation) handleSignals(runs bool) (stop func()) {
 
 	go func() {
 		for sig := range received {
-			inv.signals.handleSignal(sig)
+			r.signals.handleSignal(sig)
 		}
 	}()
 
-	return func() {
+	return life, func() {
 		signal.Stop(received)
 		close(received)
 		end(nil)
@@ -56,7 +55,7 @@ func (inv *invocation) handleSignals(runs bool) (stop func()) {
 }
 
 // handleSignal passes a signal on, or ends doozer. The first SIGTERM does not go to the command
-// from here: it ends doozer, and runCommand then asks all that the command has started to end.
+// from here: it ends doozer, and Runner.run then asks all that the command has started to end.
 func (g *signals) handleSignal(sig os.Signal) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -114,18 +113,4 @@ func (g *signals) askedToEnd() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.asked = true
-}
-
-// endedBy returns the signal by which doozer has to end after err: the one that interrupted it, or
-// that ended the command that it was given. It is nil if there was none.
-func (inv *invocation) endedBy(err error) os.Signal {
-	var command endedError
-	if errors.As(err, &command) && command.isGiven && command.signal != nil {
-		return command.signal
-	}
-	var doozer proc.Interrupted
-	if err != nil && exitStatus(err) == cli.ExitInterrupted && errors.As(context.Cause(inv.life), &doozer) {
-		return doozer.Signal
-	}
-	return nil
 }

@@ -1,6 +1,6 @@
 //go:build !unix
 
-package main
+package child
 
 import (
 	"os"
@@ -32,6 +32,3 @@ func endRest(int, time.Time) {}
 
 // endSignal is nil: a signal ends no process here.
 func endSignal(*os.ProcessState) os.Signal { return nil }
-
-// keepOwner does nothing here: files have no owner.
-func keepOwner(*os.File, os.FileInfo) {}

@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package child
 
 import (
 	"os"
@@ -76,11 +76,4 @@ func endSignal(st *os.ProcessState) os.Signal {
 func passedSignals() []os.Signal {
 	return append([]os.Signal{syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGALRM, syscall.SIGIO},
 		passedHere()...)
-}
-
-// keepOwner gives a file the owner of another, if this process may.
-func keepOwner(f *os.File, old os.FileInfo) {
-	if st, ok := old.Sys().(*syscall.Stat_t); ok {
-		_ = f.Chown(int(st.Uid), int(st.Gid)) // only root may, as a rule
-	}
 }

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package main
+package child
 
 import (
 	"os"
@@ -20,5 +20,5 @@ func stopsProcess(syscall.Signal) (restore func()) { return func() {} }
 
 const seesStops = false
 
-// roomForExec returns the least that systems other than Linux give: 256 KiB in all.
-func roomForExec() execRoom { return execRoom{each: 256 << 10, total: 256 << 10} }
+// RoomForExec returns the least that systems other than Linux give: 256 KiB in all.
+func RoomForExec() ExecRoom { return ExecRoom{Each: 256 << 10, Total: 256 << 10} }

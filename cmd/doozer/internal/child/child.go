@@ -1,0 +1,127 @@
+// Package child runs commands for doozer, and treats them as a shell does. Each command has a
+// process group of its own, so that all of its processes can be ended. It can use doozer's terminal,
+// and stops and continues together with doozer.
+//
+// There are three kinds of command:
+//
+//   - RunGiven runs the command that doozer was asked to run, as in "doozer lock /l ./job". It gets
+//     the terminal at once, and the signals that doozer receives.
+//   - Run runs a step of a verb, such as the command of -reload. It gets the terminal when it asks
+//     for it. Signals end the verb, and thereby the command.
+//   - RunCheck runs a health check next to the given command. It gets neither.
+//
+// The package knows no cluster. The files system_*.go have what differs between operating systems.
+package child
+
+import (
+	"context"
+	"os/exec"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/internal/sys/proc"
+)
+
+// defaultGrace is the Grace of a new Runner.
+const defaultGrace = 10 * time.Second
+
+// Runner runs commands. HandleSignals must be called before Run or RunGiven, of which one call runs
+// at a time.
+type Runner struct {
+	Grace   time.Duration // for a command to end, once it was asked to
+	Starter Starter
+
+	// Held, if not nil, returns an error if something that the command needs was lost, such as a
+	// lock. A stopped command is not continued then. Held must not block.
+	Held func() error
+
+	signals *signals
+}
+
+// Starter starts processes, and waits for them. A program that reaps the processes that it inherits
+// has to use its proc.Children.
+type Starter interface {
+	Start(*exec.Cmd) error
+	Wait(*exec.Cmd) error
+}
+
+// NewRunner returns a Runner that reaps no processes besides its commands.
+func NewRunner() *Runner {
+	var withoutReaper *proc.Children
+	return &Runner{Grace: defaultGrace, Starter: withoutReaper}
+}
+
+// Run runs a command until it ends. cmd is from exec.CommandContext with ctx. When ctx ends, Run
+// asks the command and all processes that it has started to end, and kills them after r.Grace.
+//
+// The error is an EndedError, a StartError, or wraps the error of ctx if that ended before the
+// start.
+func (r *Runner) Run(ctx context.Context, cmd *exec.Cmd) error { return r.run(ctx, cmd, false) }
+
+// RunGiven is Run for the command that doozer was asked to run.
+func (r *Runner) RunGiven(ctx context.Context, cmd *exec.Cmd) error { return r.run(ctx, cmd, true) }
+
+func (r *Runner) run(ctx context.Context, cmd *exec.Cmd, given bool) error {
+	cmd.WaitDelay = r.Grace
+	useOwnGroup(cmd)
+	var deadline time.Time
+	cmd.Cancel = sync.OnceValue(func() error {
+		deadline = time.Now().Add(r.Grace)
+		r.signals.askedToEnd()
+		return askToEnd(cmd.Process)
+	})
+
+	err := r.runAttended(cmd, given)
+	if cmd.Process != nil && (ctx.Err() != nil || r.signals.wasStopped()) {
+		_ = cmd.Cancel() // if the command ended by itself or by a signal, its other processes have not been asked yet
+		endRest(cmd.Process.Pid, deadline)
+	}
+	return commandError(cmd, given, err)
+}
+
+// runAttended runs a command, and gives it the terminal. The given command also receives signals.
+func (r *Runner) runAttended(cmd *exec.Cmd, given bool) (err error) {
+	runtime.LockOSThread() // see dieWithParent
+	defer runtime.UnlockOSThread()
+
+	if given {
+		err = r.signals.startGiven(cmd, r.Starter.Start)
+	} else {
+		err = r.Starter.Start(cmd)
+	}
+	if err != nil {
+		return err
+	}
+	takeBack := lendTerminal(cmd.Process.Pid, given, r.Held)
+	err = r.Starter.Wait(cmd)
+	r.signals.commandEnded()
+	if sig := takeBack(cmd.ProcessState); sig != nil {
+		r.signals.handleSignal(sig)
+	}
+	return err
+}
+
+// RunCheck runs a command from exec.CommandContext, and returns what cmd.Run would. It kills all
+// processes in the command's group when the context ends, and those that the command has left
+// behind.
+func (r *Runner) RunCheck(cmd *exec.Cmd) error {
+	useOwnGroup(cmd)
+	cmd.Cancel = func() error { return killGroup(cmd.Process) }
+
+	runtime.LockOSThread() // see dieWithParent
+	defer runtime.UnlockOSThread()
+	if err := r.Starter.Start(cmd); err != nil {
+		return err
+	}
+	err := r.Starter.Wait(cmd)
+	_ = killGroup(cmd.Process) // an error says that nothing is left
+	return err
+}
+
+// ExecRoom is how much room the kernel has for the arguments and the environment of a program
+// (execve(2)).
+type ExecRoom struct {
+	Each  int // one string, with the zero byte that ends it
+	Total int // all strings, with the pointers to them
+}

@@ -20,7 +20,7 @@ import (
 )
 
 var benchVerb = verb{
-	name: "bench", tidies: true, formats: "json", durable: true,
+	name: "bench", cleansUpOnSignal: true, formats: "json", durable: true,
 	brief: "measure how fast the cluster is",
 	help: `Writes and then reads files below a new directory, /bench-<random>, over one
 connection. Prints how many operations there were in a second, and how long they

@@ -82,7 +82,7 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 	}
 
 	switch moved := rec.Message == "another cluster answers"; {
-	case moved && r.inv.verb.patient:
+	case moved && r.inv.verb.survivesOutage:
 		r.inv.report("%s; going on with the files of the other cluster", attribute(rec, "why"))
 	case moved && !r.inv.verb.waits: // a verb that waits for changes ends, since it may miss one
 		r.inv.report("%s", attribute(rec, "why"))
@@ -107,7 +107,7 @@ func (r *reachLog) reportAway() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	meanwhile := "waiting"
-	if r.inv.verb.patient {
+	if r.inv.verb.survivesOutage {
 		meanwhile = "going on without it"
 	}
 	if r.away != nil {

@@ -8,7 +8,8 @@ import (
 )
 
 var cpVerb = verb{
-	name: "cp", args: "<from> <to>", min: 2, max: 2, atRev: true, tidies: true, formats: "json", durable: true,
+	name: "cp", args: "<from> <to>", min: 2, max: 2,
+	atRev: true, cleansUpOnSignal: true, formats: "json", durable: true,
 	force: "overwrite existing files",
 	brief: "copy a file, or all below a directory",
 	help: `Copies a file to the path <to>, or all files below a directory to below <to>.

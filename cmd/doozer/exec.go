@@ -19,7 +19,7 @@ import (
 )
 
 var execVerb = verb{
-	name: "exec", args: "<dir> <command...>", min: 1, max: 1, runs: true, patient: true,
+	name: "exec", args: "<dir> <command...>", min: 1, max: 1, runs: true, survivesOutage: true,
 	brief: "run a command with files as environment",
 	help: `Runs a command with the files below the directory as variables: the file
 <dir>/db/host is DB_HOST. When one of them changes, the command is asked to end,

@@ -20,7 +20,8 @@ import (
 )
 
 var exportVerb = verb{
-	name: "export", args: "<path> <dir|file.jsonl|->", min: 2, max: 2, atRev: true, atNode: true, tidies: true,
+	name: "export", args: "<path> <dir|file.jsonl|->", min: 2, max: 2,
+	atRev: true, atNode: true, cleansUpOnSignal: true,
 	force: "overwrite existing files",
 	brief: "write files of the tree into a folder",
 	help: `Writes the file, or all files below the directory, into a folder, and prints how

@@ -21,7 +21,8 @@ import (
 )
 
 var importVerb = verb{
-	name: "import", args: "<dir|file.jsonl|-> <path>", min: 2, max: 2, tidies: true, formats: "json", durable: true,
+	name: "import", args: "<dir|file.jsonl|-> <path>", min: 2, max: 2,
+	cleansUpOnSignal: true, formats: "json", durable: true,
 	force: "overwrite existing files",
 	brief: "write a folder's files into the tree",
 	help: `Writes the files of a folder below <path>, and prints how many. It also reads

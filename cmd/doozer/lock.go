@@ -19,7 +19,7 @@ import (
 )
 
 var lockVerb = verb{
-	name: "lock", args: "<path> <command...>", min: 1, max: 1, runs: true, holds: true,
+	name: "lock", args: "<path> <command...>", min: 1, max: 1, runs: true, hasSession: true,
 	brief: "run a command while holding a lock",
 	help: `Waits for the lock, and runs the command while holding it. The command finds a
 fencing token in DOOZER_LOCK_TOKEN. It is higher than the token of every earlier
@@ -131,7 +131,7 @@ func (h *heldCommand) runLocked(ctx context.Context, args []string, wait bool) (
 }
 
 var electVerb = verb{
-	name: "elect", args: "<path> <value> <command...>", min: 2, max: 2, runs: true, holds: true,
+	name: "elect", args: "<path> <value> <command...>", min: 2, max: 2, runs: true, hasSession: true,
 	brief: "run a command while being the leader",
 	help: `Joins an election, and runs the command while this process is the leader. Others
 can read the value, usually an address, with "doozer leader".
@@ -175,7 +175,7 @@ func campaign(
 }
 
 var leaderVerb = verb{
-	name: "leader", args: "<path>", min: 1, max: 1, tidies: true, connects: true, formats: "json, raw",
+	name: "leader", args: "<path>", min: 1, max: 1, cleansUpOnSignal: true, connects: true, formats: "json, raw",
 	brief: "print who won an election",
 	help: `Prints "<token> <value>" of the leader that "doozer elect" made at this path.
 

@@ -110,7 +110,7 @@ func (inv *invocation) runVerb(words []string) (err error) {
 			return err
 		}
 	}
-	if v.tidies || v.runs {
+	if v.cleansUpOnSignal || v.runs {
 		life, stop := inv.runner.HandleSignals(inv.life, v.runs)
 		defer stop()
 		inv.life = life

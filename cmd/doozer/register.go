@@ -17,7 +17,8 @@ import (
 )
 
 var registerVerb = verb{
-	name: "register", args: "<path> <value> <command...>", min: 2, max: 2, runs: true, patient: true, holds: true,
+	name: "register", args: "<path> <value> <command...>", min: 2, max: 2,
+	runs: true, survivesOutage: true, hasSession: true,
 	brief: "register a service while it runs",
 	help: `Keeps the value, usually an address, in the file while the command runs. The
 file is deleted when the command ends, or when doozer or its machine dies.

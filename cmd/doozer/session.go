@@ -18,7 +18,7 @@ import (
 )
 
 var sessionVerb = verb{
-	name: "session", args: "<command...>", runs: true, holds: true,
+	name: "session", args: "<command...>", runs: true, hasSession: true,
 	force: "overwrite existing files",
 	brief: "hold a session while a command runs",
 	help: `Creates a session, writes the files of -set, and runs the command. The session

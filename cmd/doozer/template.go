@@ -15,7 +15,8 @@ import (
 )
 
 var templateVerb = verb{
-	name: "template", args: "<template> <file>", min: 2, max: 2, tidies: true, connects: true, patient: true,
+	name: "template", args: "<template> <file>", min: 2, max: 2,
+	cleansUpOnSignal: true, connects: true, survivesOutage: true,
 	brief: "render a file again at each change",
 	help:  templateHelp,
 	setup: func(fs *flag.FlagSet) action {

@@ -1,3 +1,19 @@
+// To add a verb to the command line:
+//
+//  1. Declare a variable of type verb in the file of its subject, or in a new file. Give it name,
+//     args, min, max, brief, help and run. Its help needs an example: an indented line that begins
+//     with "$ doozer <name>". revVerb in status.go is a short model. cpVerb in cp.go has a flag of
+//     its own, which must take a value if a flag of that name does in another verb.
+//  2. In run, use inv.client, which is connected, and write with inv.writer(). Print with
+//     inv.printLine or another function of output.go. Return errors: exit.go prints them, and
+//     chooses the exit status.
+//  3. List the variable in a group in program, below. The help and the completion follow from that.
+//  4. Run "make man", which writes doc/man/doozer.1.
+//  5. Test it with a script in testdata, or in testdata/cluster if it needs real nodes:
+//     go test ./cmd/doozer -run TestScripts/<script>
+//
+// A new verb of the protocol is another matter: see internal/api/verbs.
+
 package main
 
 import (
@@ -56,29 +72,32 @@ func (inv *invocation) program() *cli.Program {
 	return p
 }
 
-// verb describes a verb. To add one, write it into the file of its subject, list that in
-// program, and run "make man".
+// verb describes a verb. The steps for a new one are at the top of this file.
 type verb struct {
 	name     string
 	args     string // as its help shows them
 	min, max int    // number of arguments; max below 0: any
-	atRev    bool   // it takes -r
-	rev      string // the meaning of -r, if not the usual one
-	atNode   bool   // it takes -local
-	durable  bool   // it writes, and takes -durable
-	force    string // the meaning of -f, if it takes that
-	expires  bool   // it takes -ttl
-	holds    bool   // it has a session, and takes -lease
-	compares bool   // the second argument is a revision, for invocation.rev
-	connects bool   // it connects itself, after it has checked its arguments, or needs no node
-	patient  bool   // its command or rendering continues when no node can be reached
-	waits    bool   // it waits while no node can be reached; one that connects itself decides that itself
-	tidies   bool   // it cleans up when a signal ends it
-	formats  string // the formats of -o besides text
-	runs     bool   // a command to run follows the arguments. It takes -grace, connects and tidies
-	after    string // the flag that is followed by a command to run
 	brief    string // one line
 	help     string // the output, an example, and special cases as a list
+
+	// The flags that it shares with other verbs: see addFlags.
+	atRev      bool   // it takes -r
+	rev        string // the meaning of -r, if not the usual one
+	atNode     bool   // it takes -local
+	durable    bool   // it writes, and takes -durable
+	force      string // the meaning of -f, if it takes that
+	expires    bool   // it takes -ttl
+	hasSession bool   // it takes -lease
+	formats    string // the formats of -o besides text
+
+	// How it is run: see runVerb.
+	compares         bool   // the second argument is a revision, for invocation.rev
+	connects         bool   // it connects itself, after it has checked its arguments, or needs no node
+	waits            bool   // it waits while no node can be reached; one that connects itself decides that itself
+	survivesOutage   bool   // its command or rendering continues when no node can be reached
+	cleansUpOnSignal bool   // a signal ends its context, in place of the process
+	runs             bool   // a command follows the arguments. Implies -grace, connects and cleansUpOnSignal
+	after            string // the flag that is followed by a command to run
 
 	run      action
 	setup    func(fs *flag.FlagSet) action // in place of run, for a verb with flags of its own
@@ -157,7 +176,7 @@ func (v *verb) addFlags(fs *flag.FlagSet, inv *invocation) {
 	if v.runs {
 		fs.Var(limitFlag(&inv.runner.Grace), "grace", "kill the command this `time` after it was asked to end")
 	}
-	if v.holds {
+	if v.hasSession {
 		fs.Func("lease",
 			"how long the session lives after its last renewal: a `time` from 1 s to a day, in place of /ctl/lease",
 			inv.setLease)

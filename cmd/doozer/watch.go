@@ -12,15 +12,15 @@ import (
 )
 
 var watchVerb = verb{
-	name:    "watch",
-	args:    "[glob]",
-	max:     1,
-	atRev:   true,
-	tidies:  true,
-	after:   "exec",
-	waits:   true,
-	formats: "json, raw",
-	brief:   "print changes as they happen",
+	name:             "watch",
+	args:             "[glob]",
+	max:              1,
+	atRev:            true,
+	cleansUpOnSignal: true,
+	after:            "exec",
+	waits:            true,
+	formats:          "json, raw",
+	brief:            "print changes as they happen",
 	help: `Prints each change to a file that matches the glob (doozer help find), or to any
 file: "<path> <rev> <set|del> <len>", a line feed, the new value and a line
 feed.

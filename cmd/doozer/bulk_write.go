@@ -196,7 +196,7 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 	if err := p.syncWrites(calls); err != nil {
 		return nothingWritten(err)
 	}
-	if oneTxn(p.pendingFiles()) {
+	if fitsOneTxn(p.pendingFiles()) {
 		p.writeAtOnce(calls)
 	} else {
 		p.writeEach(ctx)
@@ -288,23 +288,6 @@ func (p *bulkWrite) printOutcome(f *plannedFile) {
 // pendingFiles returns the files that are still to be written.
 func (p *bulkWrite) pendingFiles() []*plannedFile {
 	return slices.DeleteFunc(slices.Clone(p.files), func(f *plannedFile) bool { return f.Outcome != putfiles.NotTried })
-}
-
-// oneTxn reports whether one transaction can write all of files. It keeps to what nodes of older
-// releases know.
-func oneTxn(files []*plannedFile) bool {
-	size, names, steps := 0, 0, 0
-	for _, f := range files {
-		size += len(f.Value)
-		names += strings.Count(f.Path, "/")
-		steps++
-		if f.Session != "" || f.Lifetime > 0 { // it has a link, and a session is checked
-			size += len(f.Session) + len("for 8784h0m0s")
-			names += strings.Count(ctl.Links+f.Path+ctl.Sessions+"/", "/")
-			steps += 2
-		}
-	}
-	return steps <= store.MaxSteps && size <= store.MaxValue && names <= store.MaxTxnNames
 }
 
 // writeAtOnce writes all files in one transaction, so either all are written or none.

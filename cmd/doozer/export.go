@@ -63,7 +63,7 @@ func (inv *invocation) exportFiles(ctx context.Context, from, to string, mode cl
 	}
 
 	folder := to != "-" && !isLines(to)
-	if folder || from == "/" { // neither a folder nor an import of release 98bc8ec3 knows about sessions
+	if folder || exportOmitsSessionFiles(from) { // a folder cannot say that a file belongs to a session
 		all := len(t.files)
 		t.files = slices.DeleteFunc(t.files, func(f client.File) bool { return t.lives[f.Path].session != "" })
 		if n := all - len(t.files); n > 0 {

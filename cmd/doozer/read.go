@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -78,12 +77,12 @@ func statPath(ctx context.Context, inv *invocation, args []string) error {
 // deleted, it prints only the revision and the length that the caller has read.
 func (inv *invocation) printFileStat(ctx context.Context, path string, rev int64, length int) error {
 	e := entry{Path: path, Rev: &rev, Len: &length}
-	f, _, err := inv.client.GetFile(ctx, path, inv.readOptions()...)
-	switch {
-	case err == nil && f.Rev != client.Missing:
-		rev, length, e.Created, e.Writes = f.Rev, len(f.Value), f.Created, f.Writes
-	case err != nil && !errors.Is(err, client.ErrUnknownVerb):
+	f, err := inv.getFileIfSupported(ctx, path)
+	if err != nil {
 		return err
+	}
+	if f.Rev != client.Missing {
+		rev, length, e.Created, e.Writes = f.Rev, len(f.Value), f.Created, f.Writes
 	}
 	return inv.printJSON(e)
 }

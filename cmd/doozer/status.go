@@ -83,7 +83,7 @@ func (inv *invocation) printStatus(cl *cluster) {
 		countAlive(members), cli.Plural(latest.Sessions, "session", "sessions"),
 		cl.describeFreeSlots()+cl.describeSlowMembers())
 
-	if latest.Bytes > 0 { // otherwise no node reports it
+	if reportsStoreSize(latest) {
 		inv.printRoom("the store", latest.Bytes, latest.MaxBytes)
 	}
 	for _, q := range latest.Quotas {

@@ -142,7 +142,7 @@ func (inv *invocation) readLives(ctx context.Context, t *subtree) error {
 	}
 
 	for _, f := range t.files {
-		if strings.HasPrefix(f.Path, store.OldLockDir+"/") && t.lives[f.Path] == (life{}) {
+		if mayBeOldLock(f.Path) && t.lives[f.Path] == (life{}) {
 			if err := noteOwner(f.Path, string(f.Value)); err != nil {
 				return err
 			}

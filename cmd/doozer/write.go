@@ -206,10 +206,8 @@ func (inv *invocation) countFilesBelow(ctx context.Context, dir string) (*client
 	}
 
 	all, err := inv.client.Search(ctx, client.Search{Glob: dir + "/**", Count: true, NoFiles: true, NoValues: true})
-	if errors.Is(err, client.ErrUnknownVerb) {
-		return nil,
-			fmt.Errorf("deldir %s: all nodes need a newer release for this, and the one that answers has an older one",
-				dir)
+	if tooOld := needsNewerRelease("deldir "+dir, err); tooOld != nil {
+		return nil, tooOld
 	}
 	return all, nameRequest("deldir "+dir, err)
 }

@@ -81,7 +81,9 @@ func (c *Contents) addZnodes(nodes []znode, source string) error {
 			continue
 		}
 		isDir := n.isRoot || parents[n.path] || n.owner == containerOwner || n.childChanges > 0 && len(n.value) == 0
-		c.addFile(&File{Path: strings.TrimSuffix(n.path, "/"), Value: n.value, From: where, Lifetime: lifetime, IsDir: isDir})
+		c.addFile(&File{
+			Path: strings.TrimSuffix(n.path, "/"), Value: n.value, From: where, Lifetime: lifetime, IsDir: isDir,
+		})
 	}
 	return wrong.Err()
 }

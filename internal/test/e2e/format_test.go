@@ -114,11 +114,11 @@ func TestAuthorsAfterUpgrade(t *testing.T) {
 	assert.Equal(t, "127.0.0.1", author("/after"))
 }
 
-// While a node of the latest release is left, a cluster takes users, but no groups: the error names
+// While a node of the second release is left, a cluster takes users, but no groups: the error names
 // that node. The first group after that ends the way back.
 func TestGroupsAfterUpgrade(t *testing.T) {
 	t.Parallel()
-	old, env := released(t, latestRelease), secrets("rw", "")
+	old, env := released(t, secondRelease), secrets("rw", "")
 	first := startNodeOf(t, old, env, "old")
 	n := startNodeOf(t, "doozerd", env, "new", "-a", first.addr)
 	set(t, n.c, "/ctl/cal/1", client.Missing, "")

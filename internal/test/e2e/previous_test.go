@@ -12,11 +12,14 @@ import (
 )
 
 // The commits of the earlier releases. Their nodes and those of this release can form one cluster.
-// After each release, add its commit.
+// After each release, add its commit here and to releases.
 const (
 	firstRelease  = "e4814d0e27cb593278e676c99f4f3ac3c4ca901d"
-	latestRelease = "98bc8ec3a691593944940760558a87ff256b4a97"
+	secondRelease = "98bc8ec3a691593944940760558a87ff256b4a97" // the first with journals for members, and users
+	release100    = "413245224e227abfc6880d9d595f58e50b2d0744"
 )
+
+var releases = []string{firstRelease, secondRelease, release100}
 
 // previous returns the doozerd of the first release.
 func previous(t *testing.T) (program string) {
@@ -24,8 +27,8 @@ func previous(t *testing.T) (program string) {
 	return released(t, firstRelease)
 }
 
-// released returns the doozerd of a release, built from the history in this clone. The test is
-// skipped if the clone does not have that commit.
+// released returns the doozerd of a release, built from the history in this clone. Its
+// doozer-backup is next to it. The test is skipped if the clone does not have that commit.
 func released(t *testing.T, commit string) (program string) {
 	t.Helper()
 	if out, err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
@@ -39,10 +42,14 @@ func released(t *testing.T, commit string) (program string) {
 	return program
 }
 
-var builds = map[string]func() (program string, err error){
-	firstRelease:  sync.OnceValues(func() (string, error) { return buildRelease(firstRelease) }),
-	latestRelease: sync.OnceValues(func() (string, error) { return buildRelease(latestRelease) }),
-}
+// builds build each release once, when a test needs it.
+var builds = func() map[string]func() (program string, err error) {
+	builds := make(map[string]func() (string, error))
+	for _, commit := range releases {
+		builds[commit] = sync.OnceValues(func() (string, error) { return buildRelease(commit) })
+	}
+	return builds
+}()
 
 // buildRelease builds that program in a folder next to this release's programs. Its sources stay in
 // the user's cache, because Go compiles packages again if their path is new.
@@ -72,5 +79,5 @@ func buildRelease(commit string) (program string, err error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", err
 	}
-	return filepath.Join(dir, "doozerd"), testenv.BuildProgramsIn(source, dir, "./cmd/doozerd")
+	return filepath.Join(dir, "doozerd"), testenv.BuildProgramsIn(source, dir, "./cmd/doozerd", "./cmd/doozer-backup")
 }

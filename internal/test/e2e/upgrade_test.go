@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"path/filepath"
 	"sync"
 	"syscall"
 	"testing"
@@ -59,7 +60,7 @@ func (u *upgrade) nap(n *node) {
 // the other, and nothing is lost.
 func TestUpgradeAndBack(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{firstRelease, latestRelease} {
+	for _, commit := range releases {
 		t.Run(commit[:8], func(t *testing.T) {
 			if commit != firstRelease {
 				testenv.SkipIfShort(t)
@@ -90,6 +91,39 @@ func upgradeAndBack(t *testing.T, old string) {
 		}
 	}
 	verify(t, u.load, u.record, u.members...)
+}
+
+// After a power cut, a cluster of release 1.0.0 continues from its journals with this release, with
+// both releases mixed, and with 1.0.0 again.
+func TestUpgradeAfterPowerCut(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	old, dir := released(t, release100), t.TempDir()
+	m := newMachines(t, 3)
+	written := map[string]int64{}
+	for round, programs := range [][]string{
+		{old, old, old}, {"doozerd", "doozerd", "doozerd"}, {old, "doozerd", old}, {old, old, old},
+	} {
+		m.programs = programs
+		for i := range programs {
+			m.on(i, "-recover", filepath.Join(dir, fmt.Sprint(i)))
+		}
+
+		_, nodes := m.together()
+		for path, want := range written {
+			value, rev := get(t, nodes[0].c, path)
+			assert.Equal(t, path, value)
+			assert.Equal(t, want, rev)
+		}
+		path := fmt.Sprint("/round", round)
+		eventually(t, path+" is on disk", func() (err error) {
+			written[path], err = nodes[0].c.Durable().Set(timed(t), path, client.Clobber, []byte(path))
+			return err
+		})
+		for i := range programs {
+			m.off(i)
+		}
+	}
 }
 
 // Nodes of both releases prove to each other that they know the secret, whichever one connects.

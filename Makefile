@@ -9,6 +9,12 @@ DATA    ?= data
 # With SHORT=-short, tests leave out what takes long and finds few errors: see "Test" in doc/hacking.md.
 SHORT ?=
 
+# With REST=1, only the tests run that SHORT leaves out or shortens.
+REST ?=
+
+# The arguments for `go test` that select the tests in the folders $(1), by REST.
+tests_in = $(if $(REST),$$($(GO) run ./internal/test/longtests $(1) || echo -no-tests),$(1))
+
 # Go's default time for the tests of a package, 10 minutes, is too short on a busy machine. `make lint` and `make modules` run vet.
 TEST := test -vet=off -timeout 30m
 
@@ -26,14 +32,20 @@ ETCD_RACY := Feed|Lease|Lock|Login|Metrics|Shutdown|WatchEnds|WatchOf|WatchWitho
 
 # The parts of the test suite, in the order in which they begin. The first one runs alone, since it compiles what most others need. Then
 # the longest ones follow.
-PARTS     := lint unit e2e browser sim
-ALL_PARTS := lint race modules e2e packages unit browser shortchaos mutants sim api
+PARTS      := lint unit e2e browser sim
+REST_PARTS := api race modules e2e packages unit browser shortchaos mutants sim
 
 # The Debian packages with the tools that some parts need.
-TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc haproxy iproute2 libc6-dev lintian man-db nginx nodejs openssl perl prometheus python3 python3-etcd3 rpm systemd zsh
+TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc haproxy iproute2 libc6-dev lintian man-db mypy nginx nodejs openssl perl prometheus python3 python3-etcd3 rpm shellcheck systemd zsh
+
+# The checkers that Debian lacks, and the folder in which `make tools` installs them.
+RUFF         := ruff==0.16.9
+NPM_CHECKERS := @biomejs/biome@2.6.11 typescript@5.9.3 @types/node@20.19.0
+CHECKERS     ?= /opt/doozer-checkers
+export PATH  := $(CHECKERS)/bin:$(PATH)
 
 # Tests need no default.pgo, and with it everything would be compiled once more.
-$(ALL_PARTS): export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
+$(PARTS) $(REST_PARTS): export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
 
 # The released commits.
 RELEASED := e4814d0 98bc8ec3 41324522
@@ -58,7 +70,7 @@ PROOF   := cmd/doozer-etcd/proof
 RULES   := doc/prometheus
 WEBTEST := web/webtest
 
-.PHONY: all build product run test test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers profile scale etcd-proof packages pack image static release version man proto clean
+.PHONY: all build product run test test-rest test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers profile scale etcd-proof packages pack image static release version man proto clean
 
 all: build
 
@@ -80,28 +92,38 @@ test: export SHORT = -short
 test:
 	@$(GO) run ./internal/test/suite $(PARTS)
 
-# All tests, also those of `make test`.
-test-all:
-	@$(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" $(ALL_PARTS)
+# The tests that `make test` leaves out.
+test-rest: export REST = 1
+test-rest:
+	@$(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" $(REST_PARTS)
 
-# Install the tools that some tests need, on Debian, as root.
+test-all: test test-rest
+
+# Install the tools that some tests need, on Debian, as root. ruff comes from conda-forge if micromamba is there, and otherwise by pip.
 tools:
 	dpkg -s $(TOOLS) >/dev/null 2>&1 || { apt-get update -q && \
 		DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $(TOOLS); }
+	command -v npm >/dev/null || DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends npm
+	npm install --global --prefix $(CHECKERS) --ignore-scripts --no-audit --no-fund $(NPM_CHECKERS)
+	if command -v micromamba >/dev/null; then micromamba create -q -y -p $(CHECKERS)/ruff -c conda-forge --no-deps $(RUFF); \
+	else apt-get install -y -q python3-venv && python3 -m venv $(CHECKERS)/ruff && $(CHECKERS)/ruff/bin/pip install -q $(RUFF); fi
+	ln -sf ../ruff/bin/ruff $(CHECKERS)/bin/ruff
 
+# Check the Go code of the main module, and the files in other languages.
 lint:
 	@! $$($(GO) env GOROOT)/bin/gofmt -l . | sed 's/$$/ is not formatted: run gofmt -w on it/' | grep .
 	$(GO) vet ./...
 	$(GO) run $(STATIC) ./...
+	$(GO) run ./internal/test/lint
 
 # With SHORT this is the longest part. Many tests wait for nodes, so more packages then run at a time than there are cores.
 unit: AT_ONCE = $(if $(SHORT),-p $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
 unit:
-	$(GO) $(TEST) $(SHORT) $(AT_ONCE) $$($(GO) list ./... | grep -v -e /consensus/sim -e /e2e)
+	$(GO) $(TEST) $(SHORT) $(AT_ONCE) $(call tests_in,$$($(GO) list ./... | sed 's|^github.com/ha/doozer|.|' | grep -v -e /consensus/sim -e /e2e))
 
 # Test the web page in Chromium.
 browser:
-	$(GO) -C $(WEBTEST) $(TEST) $(if $(SHORT),-run '^Test($(WEB_SHORT))$$') ./...
+	$(GO) -C $(WEBTEST) $(TEST) $(if $(SHORT),-run '^Test($(WEB_SHORT))$$') $(if $(REST),-skip '^Test($(WEB_SHORT))$$') ./...
 
 # Check the other modules.
 modules:
@@ -125,7 +147,7 @@ api:
 
 # Run the simulator: scripts, the same seeds every time, and then new ones.
 sim:
-	$(GO) $(TEST) $(SHORT) -count=1 -v ./consensus/sim -simtime $(SIMTIME)
+	$(GO) $(TEST) $(SHORT) -count=1 -v $(call tests_in,./consensus/sim) -simtime $(SIMTIME)
 
 # Check that the simulator finds planted bugs.
 mutants:
@@ -144,7 +166,7 @@ race:
 
 # Test real processes.
 e2e:
-	$(GO) $(TEST) $(SHORT) ./internal/test/e2e
+	$(GO) $(TEST) $(SHORT) $(call tests_in,./internal/test/e2e)
 
 # Test real processes under a storm of faults, each host in a network namespace of its own. That needs
 # Linux and root; otherwise there are fewer faults. Options go into CHAOS, as in CHAOS="-seed 1 -nodes 3".

@@ -42,12 +42,12 @@ func HasTool(t testing.TB, name string) bool {
 	return err == nil
 }
 
-// SkipIfShort leaves a test to `make test-all`: it takes seconds of processor time, and
+// SkipIfShort leaves a test to `make test-rest`: it takes seconds of processor time, and
 // `make test` must end within four minutes.
 func SkipIfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("only make test-all runs it")
+		t.Skip("only make test-rest runs it")
 	}
 }
 

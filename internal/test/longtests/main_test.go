@@ -1,0 +1,49 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+func TestArguments(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for path, source := range map[string]string{
+		"a/a_test.go": `
+			func TestQuick(t *testing.T) { other.Run(t) }
+			func TestSkipped(t *testing.T) { testenv.SkipIfShort(t) }
+			func TestSeeds(t *testing.T) { modeltest.Run(t, 1, nil) }
+			func TestByHelper(t *testing.T) { inVirtualTime(t, steps[0]) }
+			func BenchmarkLarge(b *testing.B) { testing.Short() }`,
+		"a/help_test.go": `
+			var steps = []func(){func() { new(load).size() }}
+			func (l *load) size() bool { return testing.Short() }`,
+		"b/b_test.go": `func TestOnlyQuick(t *testing.T) {}`,
+		"c/c_test.go": `
+			func TestMain(m *testing.M) { testing.Short() }
+			func TestTwice(t *testing.T) {}`,
+	} {
+		assert.Equal(t, nil, os.MkdirAll(filepath.Dir(path), 0o700))
+		assert.Equal(t, nil, os.WriteFile(path, []byte("package p\n"+source), 0o600))
+	}
+
+	args, err := testArguments([]string{"a", "b", "c"})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []string{"-run", "^(TestByHelper|TestSeeds|TestSkipped|TestTwice)$", "a", "c"}, args)
+	_, err = testArguments([]string{"b"})
+	assert.NotEqual(t, nil, err)
+}
+
+// Tests know of -short only by the functions that longTests names. A further one, outside of a test
+// file, would keep the long tests that use it out of CI.
+func TestAllWaysToAskAreKnown(t *testing.T) {
+	grep := exec.Command("git", "grep", "-l", "-E", `testing\.Short\(|SkipIfShort\(`, "--", "*.go", ":!*_test.go")
+	grep.Dir = "../../.."
+	out, err := grep.Output()
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "internal/test/kit/modeltest/modeltest.go\ninternal/test/kit/testenv/testenv.go\n", string(out),
+		"add the function that asks for -short to longTests")
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
@@ -56,5 +57,26 @@ func TestProblemOf(t *testing.T) {
 		{errors.New("new"), Problem{other, "new", http.StatusBadRequest}},
 	} {
 		assert.Equal(t, c.want, ProblemOf(c.err), c.err)
+	}
+}
+
+// The client recognizes these errors by their details, also in a step of a transaction. The store
+// cannot use the constants of package proto, so only this test keeps its texts equal to them.
+func TestClientRecognizesErrors(t *testing.T) {
+	for err, want := range map[error]error{
+		ErrOutcomeUnknown:      client.ErrOutcomeUnknown,
+		ErrNoQuorum:            client.ErrNoQuorum,
+		ErrFull:                client.ErrFull,
+		durable.NotInTime(7):   client.ErrNotDurable,
+		durable.ErrNoJournals:  client.ErrNoJournals,
+		durable.ErrNoState:     client.ErrNoQuorum,
+		rights.ErrDenied:       client.ErrPermission,
+		store.ErrQuota:         client.ErrQuota,
+		store.ErrValueTooLarge: client.ErrValueTooLarge,
+	} {
+		for _, p := range []Problem{ProblemOf(err), ProblemOf(&store.StepError{Step: 1, Err: err})} {
+			got := &client.Error{Code: p.Code, Detail: p.Detail}
+			assert.Tf(t, errors.Is(got, want), "the client receives %q, want an error that matches %q", got, want)
+		}
 	}
 }

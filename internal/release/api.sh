@@ -22,6 +22,12 @@ changes=$("$dir/bin/apidiff" -m -incompatible "$dir/exported" github.com/ha/dooz
 # that this release knows", so it rises.
 changes=$(echo "$changes" | grep -v -E -e '^- package github.com/ha/doozer/(cmd/(scale|chaos|dist|e2e)|doc): removed$' \
 	-e '^- ./store.Format: value changed from 1 to 2$' || true)
+# These two types are aliases, and ProblemOf returns one. apidiff calls that a change, although
+# programs still compile. server/compat_test.go checks their fields and the function.
+changes=$(echo "$changes" | grep -v -F -x \
+	-e '- ./server.FormatError: changed from FormatError to github.com/ha/doozer/internal/api.FormatError' \
+	-e '- ./server.Problem: changed from Problem to github.com/ha/doozer/internal/api.Problem' \
+	-e '- ./server.ProblemOf: changed from func(error) Problem to func(error) Problem' || true)
 if [ -n "$changes" ]; then
 	echo "incompatible with $1:"
 	echo "$changes"

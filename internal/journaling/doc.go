@@ -24,7 +24,8 @@
 //
 //  1. The members agree on the write, and each node applies it to its store.
 //  2. The node of the client holds the answer back (server/durable.go: delayWriteLocked), if the
-//     write has to wait for the disks (internal/durable/writes.go: NeedOfWrite, MustWait).
+//     write has to wait for the disks (internal/durable/writes.go: NeedOfWrite). TCP and HTTP share
+//     that decision (internal/api/durable.go: BeginDiskWait).
 //  3. Each node sends the change to its writer (server/journal_feed.go: Send).
 //  4. The writer makes one record of each revision, and queues it (writer/change_queue.go:
 //     readWatch).
@@ -51,7 +52,7 @@
 // (writer/follower.go: followStretches). A commit has no time limit.
 //
 // If no majority keeps up, the writes that wait for the disks fail after 10 s with "outcome
-// unknown" (internal/durable/errors.go: NotInTime). They stay applied, and can still become
+// unknown" (internal/api/durable.go: LateError). They stay applied, and can still become
 // durable. In the durable mode, a linearizable read of such a change fails after 5 s. Both limits
 // are fields of the Tracker (internal/durable/tracker.go: New).
 //

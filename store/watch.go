@@ -319,6 +319,8 @@ func (st *state) nextChangeOf(path string, i int64) int64 {
 }
 
 // Event is one change of a file. A failed mutation has the event that sets /ctl/err.
+//
+// Package internal/origin has the steps to add a field that reaches the clients.
 type Event struct {
 	Seqn  int64
 	Path  string

@@ -1,5 +1,21 @@
 // Package origin says when a client has asked for a change, and which client. The store keeps the
 // origin with each change, as one or more fields: see store.Step.
+//
+// # A new field of an event
+//
+// A fact that is noted when a change is made belongs here. The store, journals, snapshots and the
+// TCP protocol carry the fields of a change as bytes, so they need no edit, and older releases keep
+// the new field.
+//
+//  1. Add it to Origin, with a new number below, and to AppendFields and Of. Set it in Now.
+//  2. Add it to JSON and ToJSON. HTTP, the page and `doozer watch -o json` print that.
+//  3. Add it to client.Event, in newEvent in client/watch.go, and to Change in the clients for
+//     Python (_watch.py) and TypeScript (watch.ts).
+//  4. Describe it in web/static/openapi.json and doc/http.md.
+//
+// A fact that the store derives, as it does Created, begins at store.Event instead. It then needs a
+// field in proto/client.proto and proto/answer.go, which server/watch.go and server/reply.go fill,
+// one in web/watch.go, and steps 3 and 4.
 package origin
 
 import (

@@ -126,7 +126,7 @@ func TestCmdHasOnlyProgramsForUsers(t *testing.T) {
 		pages, err := filepath.Glob(filepath.Join(root, "doc/man", path.Base(name)+".[1-8]"))
 		assert.Equal(t, nil, err)
 		if len(pages) == 0 {
-			t.Errorf("%s has no page in doc/man; want one, or the program in internal/test if it is for developers", name)
+			t.Errorf("%s has no page in doc/man; want one, or a developers' tool in internal/test", name)
 		}
 	}
 }

@@ -17,21 +17,25 @@ type Archive struct {
 	Segments  []Segment  // in the order of their creation
 	Snapshots []Snapshot // by revision
 
+	disk    Disk
 	durable int64                    // this revision was durable before the folder was opened
 	newest  func() (lastSeen, error) // finds the highest revision; the result is kept
 }
 
 // Read opens a folder. It returns ErrNotJournal if the folder has no file of a journal.
-func Read(dir string) (*Archive, error) {
-	durable := loadMark(dir) // read first, because the writer may continue while the files are listed
-	segs, snaps, err := listFiles(dir)
+func Read(dir string) (*Archive, error) { return Disk{}.Read(dir) }
+
+// Read is the function Read for a folder on d.
+func (d Disk) Read(dir string) (*Archive, error) {
+	durable := d.loadMark(dir) // read first, because the writer may continue while the files are listed
+	segs, snaps, err := d.listFiles(dir)
 	if err != nil {
 		return nil, err
 	}
 	if len(segs) == 0 && len(snaps) == 0 {
 		return nil, fmt.Errorf("%s: %w: neither a segment nor a snapshot is in it", dir, ErrNotJournal)
 	}
-	a := &Archive{Dir: filepath.Clean(dir), Segments: segs, Snapshots: snaps, durable: durable}
+	a := &Archive{Dir: filepath.Clean(dir), Segments: segs, Snapshots: snaps, disk: d, durable: durable}
 	a.newest = sync.OnceValues(a.findNewest)
 	return a, nil
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
 // After a failed write that could not be cut off, a segment has records beyond the start of the
@@ -15,7 +17,7 @@ func TestUpToOfAnUncutTail(t *testing.T) {
 	dir := t.TempDir()
 	synced := map[string]int64{}
 	var failSync, failTrunc, killWrite bool
-	mk := func(path string) (file, error) {
+	mk := func(path string) (fsenv.File, error) {
 		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		return &sickFile{
 			File:      f,
@@ -27,7 +29,7 @@ func TestUpToOfAnUncutTail(t *testing.T) {
 		}, err
 	}
 
-	j := based(t, dir, Config{create: mk})
+	j := based(t, dir, Config{Disk: Disk{hooks{create: mk}}})
 	put(t, j, 1, 4, 1)
 	failSync, failTrunc = true, true
 	for i := 4; i < 8; i++ {
@@ -43,7 +45,7 @@ func TestUpToOfAnUncutTail(t *testing.T) {
 	<-done
 	j.lock.Unlock()
 	killWrite, failTrunc = false, false
-	j = open(t, dir, Config{create: mk})
+	j = open(t, dir, Config{Disk: Disk{hooks{create: mk}}})
 	if j.Rev() != revision(7) {
 		t.Fatalf("after the kill the journal ends at %d, want %d", j.Rev(), revision(7))
 	}

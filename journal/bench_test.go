@@ -19,7 +19,7 @@ func benchRecord(rev int64, files int64) *Record {
 func benchJournal(b *testing.B, files int64) (dir string) {
 	b.Helper()
 	dir = b.TempDir()
-	j, err := Open(dir, Config{Log: quiet, create: create})
+	j, err := Open(dir, Config{Log: quiet, Disk: Disk{hooks{}}})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func perRecord(b *testing.B) {
 
 // BenchmarkAppend measures appending without the disk.
 func BenchmarkAppend(b *testing.B) {
-	j, err := Open(b.TempDir(), Config{Log: quiet, create: create})
+	j, err := Open(b.TempDir(), Config{Log: quiet, Disk: Disk{hooks{}}})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -125,7 +125,7 @@ func BenchmarkLoadLatest(b *testing.B) {
 
 // saveLargeJournal writes a snapshot with a number of files, and changes of half of its size.
 func saveLargeJournal(dir string, files, size int) error {
-	j, err := Open(dir, Config{Log: quiet, create: create})
+	j, err := Open(dir, Config{Log: quiet, Disk: Disk{hooks{}}})
 	if err != nil {
 		return err
 	}

@@ -4,12 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
-
-	"github.com/ha/doozer/internal/sys/fsync"
 )
 
 // chain knows the files that the newest tree needs: a snapshot, and the segments after it. From
@@ -36,7 +33,7 @@ func (j *Journal) CheckFiles() error {
 	if j.last == 0 || j.provisional {
 		return nil // there is no snapshot yet
 	}
-	changed, statErr := fsync.ModTime(j.dir)
+	changed, statErr := j.disk.FS().ModTime(j.dir)
 	if statErr == nil && changed.Equal(j.chain.checked) {
 		return nil
 	}
@@ -59,7 +56,7 @@ func (j *Journal) CheckFiles() error {
 // findChain checks that all needed files exist, and forgets the segments that a newer snapshot
 // replaces.
 func (j *Journal) findChain() error {
-	segs, snaps, err := listFiles(j.dir)
+	segs, snaps, err := j.disk.listFiles(j.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %w", ErrLost, err)
 	}
@@ -130,7 +127,7 @@ func (j *Journal) ExpectRev(rev int64) error {
 	if err := j.mark.saveFile(j.dir); err != nil {
 		return err
 	}
-	return errors.Join(j.cfg.sync(filepath.Join(j.dir, markName)), syncDir(j.dir))
+	return errors.Join(j.disk.syncFile(filepath.Join(j.dir, markName)), j.disk.syncDir(j.dir))
 }
 
 // reviveFolder creates the folder and its lock again if somebody has removed them. Error:
@@ -140,14 +137,14 @@ func (j *Journal) reviveFolder() error {
 	if err != nil {
 		return err
 	}
-	if now, err := os.Stat(j.lock.Path()); err == nil && os.SameFile(held, now) {
+	if now, err := j.disk.FS().Stat(j.lock.Path()); err == nil && j.disk.FS().SameFile(held, now) {
 		return nil
 	}
 
-	if err := makeDir(j.dir, &j.cfg); err != nil {
+	if err := j.disk.makeDir(j.dir, j.cfg.Mode); err != nil {
 		return err
 	}
-	lock, err := lockDir(j.dir)
+	lock, err := j.disk.lockDir(j.dir)
 	if err != nil {
 		return err
 	}

@@ -150,7 +150,7 @@ func TestWriteAgain(t *testing.T) {
 		want[i] = byte(i >> 8)
 	}
 	assert.Equal(t, nil, os.WriteFile(path, want, 0o600))
-	assert.Equal(t, nil, writeAgain(path))
+	assert.Equal(t, nil, Disk{}.writeAgain(path))
 	got, err := os.ReadFile(path)
 	assert.Equal(t, nil, err)
 	assert.T(t, string(got) == string(want))

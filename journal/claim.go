@@ -4,11 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"syscall"
 
-	"github.com/gofrs/flock"
+	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
 // ErrClaimed reports that another process has claimed a journal.
@@ -18,30 +17,33 @@ var ErrClaimed = errors.New("another node uses this journal, and each needs its 
 // nodes that have ended, so each journal must belong to one process. The operating system releases
 // a claim when the process ends. A nil Claim claims nothing.
 type Claim struct {
-	lock *flock.Flock // nil: nothing is claimed
-	file fs.FileInfo  // the one that is locked
+	lock fsenv.Lock  // nil: nothing is claimed
+	file fs.FileInfo // the one that is locked
 }
 
 // Take claims the journal in a folder, and returns its id. If another journal has taken the place
 // of the claimed one, it claims that instead. It writes nothing. Errors: ErrNoID, ErrClaimed.
-func (c *Claim) Take(dir string) (id string, err error) {
+func (c *Claim) Take(dir string) (id string, err error) { return c.TakeOn(Disk{}, dir) }
+
+// TakeOn is Take for a folder on a disk.
+func (c *Claim) TakeOn(d Disk, dir string) (id string, err error) {
 	if c != nil {
-		err = c.lockID(filepath.Join(dir, idName))
+		err = c.lockID(d.FS(), filepath.Join(dir, idName))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("%s: %w", dir, err)
 	}
 
-	id, err = ReadID(dir)
+	id, err = d.ReadID(dir)
 	if errors.Is(err, fs.ErrPermission) && c != nil && c.lock != nil {
 		err = fmt.Errorf("%w: locks keep readers away on this file system, as on SMB: use a local disk, or NFS", err)
 	}
 	return id, err
 }
 
-func (c *Claim) lockID(path string) error {
-	info, err := os.Stat(path)
-	if err == nil && c.lock != nil && os.SameFile(c.file, info) {
+func (c *Claim) lockID(fsys fsenv.FS, path string) error {
+	info, err := fsys.Stat(path)
+	if err == nil && c.lock != nil && fsys.SameFile(c.file, info) {
 		return nil
 	}
 
@@ -50,7 +52,7 @@ func (c *Claim) lockID(path string) error {
 		return err
 	}
 
-	lock := flock.New(path, flock.SetFlag(os.O_RDONLY))
+	lock := fsys.NewLock(path, false)
 	if ok, err := lock.TryLock(); errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("%w: on a network file system the node has to be able to write to its journal's folder (ReadWritePaths= in a unit of systemd)",
 			err)
@@ -61,7 +63,7 @@ func (c *Claim) lockID(path string) error {
 	}
 
 	c.lock, c.file = lock, info
-	if now, err := os.Stat(path); err != nil || !os.SameFile(info, now) {
+	if now, err := fsys.Stat(path); err != nil || !fsys.SameFile(info, now) {
 		c.Release()
 		return errors.New("the journal was replaced a moment ago")
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
 // disk accepts a limited number of bytes, and sometimes fails to sync.
@@ -22,13 +24,13 @@ type diskFile struct {
 	d *disk
 }
 
-func (d *disk) create(path string) (file, error) {
+func (d *disk) create(path string) (fsenv.File, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	return &diskFile{f, d}, err
 }
 
-func (f *diskFile) Write(b []byte) (int, error) {
-	n, err := f.File.Write(b[:min(len(b), f.d.room)])
+func (f *diskFile) WriteAt(b []byte, at int64) (int, error) {
+	n, err := f.File.WriteAt(b[:min(len(b), f.d.room)], at)
 	f.d.room -= n
 	if err == nil && n < len(b) {
 		err = syscall.ENOSPC
@@ -63,7 +65,7 @@ func TestDiskFull(t *testing.T) {
 	for room := range 3000 {
 		d := &disk{room: room, noCut: room%2 == 0}
 		dir := memoryDir(t)
-		j := based(t, dir, Config{SegmentBytes: 250, create: d.create})
+		j := based(t, dir, Config{SegmentBytes: 250, Disk: Disk{hooks{create: d.create}}})
 		durable := 0
 		var err error
 		for i := 1; i <= 10; i++ {
@@ -103,7 +105,7 @@ func TestFailedSync(t *testing.T) {
 		for _, noCut := range []bool{false, true} {
 			d := &disk{room: 1 << 20, noCut: noCut}
 			dir := t.TempDir()
-			j := based(t, dir, Config{create: d.create})
+			j := based(t, dir, Config{Disk: Disk{hooks{create: d.create}}})
 			put(t, j, 1, 6, 2)
 			d.failSyncs = failed
 			for i := 6; i < 9; i++ {

@@ -37,6 +37,7 @@
 // # Reading order
 //
 //   - frame.go, skip_bad_blocks.go: frames, and how readers get past damage.
+//   - disk.go: the file system, through which all access to files goes.
 //   - names.go, segment.go, snapshot.go: the two kinds of files.
 //   - archive.go, merge.go, tree.go, part.go: all changes of a folder, the tree of a revision or a
 //     part of it, and differences of trees.

@@ -3,11 +3,12 @@ package journal
 import (
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
 // durableMark is a file with a revision that is known to have been durable. If the journal ends
@@ -18,6 +19,7 @@ type durableMark struct {
 	dirty bool  // the file has a lower one
 	saved time.Time
 	mode  fs.FileMode // of the file
+	disk  Disk
 }
 
 const (
@@ -45,10 +47,10 @@ func (m *durableMark) saveFile(dir string) error {
 		return nil
 	}
 	path := filepath.Join(dir, markName)
-	if err := os.WriteFile(path+tempSuffix, []byte(markText(m.rev)), m.mode); err != nil {
+	if err := fsenv.WriteFile(m.disk.FS(), path+tempSuffix, []byte(markText(m.rev)), m.mode); err != nil {
 		return err
 	}
-	if err := os.Rename(path+tempSuffix, path); err != nil {
+	if err := m.disk.FS().Rename(path+tempSuffix, path); err != nil {
 		return err
 	}
 	m.dirty = false
@@ -63,8 +65,8 @@ func markText(rev int64) string {
 
 // loadMark returns the saved revision, or 0 if there is none or it cannot be read. The journal
 // works without it.
-func loadMark(dir string) int64 {
-	b, err := os.ReadFile(filepath.Join(dir, markName))
+func (d Disk) loadMark(dir string) int64 {
+	b, err := d.FS().ReadFile(filepath.Join(dir, markName))
 	if err != nil {
 		return 0
 	}

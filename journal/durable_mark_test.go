@@ -75,7 +75,7 @@ func TestMarkNeverDecreases(t *testing.T) {
 	os.Truncate(path, int64(len(b)/2)) // the disk lost it
 	j = open(t, dir, Config{})
 	j.Close()
-	rev := loadMark(dir)
+	rev := Disk{}.loadMark(dir)
 	if rev < revision(30) {
 		t.Errorf("the mark was %d, and is %d after an Open and a Close", revision(30), rev)
 	}

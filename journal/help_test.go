@@ -2,6 +2,7 @@ package journal
 
 import (
 	"fmt"
+	"io/fs"
 	"iter"
 	"log/slog"
 	"math"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -81,16 +83,44 @@ type unsynced struct{ *os.File }
 
 func (unsynced) Sync() error { return nil }
 
-func create(path string) (file, error) {
+func create(path string) (fsenv.File, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	return unsynced{f}, err
 }
 
+// hooks is the machine's file system, on which a test replaces two operations.
+type hooks struct {
+	fsenv.OS
+	create func(path string) (fsenv.File, error) // creates a segment; nil: one without fsync
+	sync   func(path string) error               // syncs a file or folder that is open for reading; nil: fsync
+}
+
+func (h hooks) OpenFile(path string, flag int, mode fs.FileMode) (fsenv.File, error) {
+	switch {
+	case flag&os.O_EXCL != 0 && h.create != nil:
+		return h.create(path)
+	case flag&os.O_EXCL != 0:
+		return create(path)
+	}
+	f, err := h.OS.OpenFile(path, flag, mode)
+	if err != nil || h.sync == nil {
+		return f, err
+	}
+	return hookedFile{f, h.sync}, nil
+}
+
+type hookedFile struct {
+	fsenv.File
+	sync func(path string) error
+}
+
+func (f hookedFile) Sync() error { return f.sync(f.Name()) }
+
 // open opens a folder's journal. The test has to close it.
 func open(t *testing.T, dir string, cfg Config) *Journal {
 	t.Helper()
-	if cfg.create == nil {
-		cfg.create = create
+	if cfg.Disk == (Disk{}) && !cfg.Ahead { // tests of Ahead are about the real system calls
+		cfg.Disk = Disk{hooks{}}
 	}
 	if cfg.Log == nil {
 		cfg.Log = quiet
@@ -155,7 +185,7 @@ func revisions(n int) (revs []int64) {
 // segments returns the paths of a folder's segments.
 func segments(t *testing.T, dir string) (paths []string) {
 	t.Helper()
-	segs, _, err := listFiles(dir)
+	segs, _, err := Disk{}.listFiles(dir)
 	assert.Equal(t, nil, err)
 	for _, s := range segs {
 		paths = append(paths, s.Path)

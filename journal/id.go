@@ -7,9 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
 const idName = "id"
@@ -19,8 +20,11 @@ var ErrNoID = errors.New("the journal has no id")
 
 // ReadID returns the id of the journal in a folder. A cluster counts a majority of its members'
 // journals by their ids. A journal without an id is a backup alone. Error: ErrNoID.
-func ReadID(dir string) (string, error) {
-	b, err := os.ReadFile(filepath.Join(dir, idName))
+func ReadID(dir string) (string, error) { return Disk{}.ReadID(dir) }
+
+// ReadID is the function ReadID for a folder on d.
+func (d Disk) ReadID(dir string) (string, error) {
+	b, err := d.FS().ReadFile(filepath.Join(dir, idName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("%s: %w", dir, ErrNoID)
 	}
@@ -40,55 +44,63 @@ const idBytes = 10
 // default mode for files.
 // Error: ErrLocked, if another process writes to a journal without an id.
 func CreateID(dir string, mode fs.FileMode) (id string, err error) {
-	if id, err = ReadID(dir); !errors.Is(err, ErrNoID) {
+	return Disk{}.CreateID(dir, mode)
+}
+
+// CreateID is the function CreateID for a folder on d.
+func (d Disk) CreateID(dir string, mode fs.FileMode) (id string, err error) {
+	if id, err = d.ReadID(dir); !errors.Is(err, ErrNoID) {
 		return id, err
 	}
 	mode = cmp.Or(mode, 0o600)
-	if err := makeDir(dir, &Config{Mode: mode, sync: syncFile}); err != nil {
+	if err := d.makeDir(dir, mode); err != nil {
 		return "", err
 	}
 
-	lock, err := lockDir(dir)
+	lock, err := d.lockDir(dir)
 	if err != nil {
-		if id, readErr := ReadID(dir); readErr == nil { // the process that writes there has created it
+		if id, readErr := d.ReadID(dir); readErr == nil { // the process that writes there has created it
 			return id, nil
 		}
 		return "", err
 	}
 	defer func() { err = errors.Join(err, lock.Unlock()) }()
 
-	if id, err = ReadID(dir); !errors.Is(err, ErrNoID) { // another process may have created it
+	if id, err = d.ReadID(dir); !errors.Is(err, ErrNoID) { // another process may have created it
 		return id, err
 	}
 	var b [idBytes]byte
 	rand.Read(b[:]) // never fails
 	id = base32.StdEncoding.EncodeToString(b[:])
-	return id, writeID(dir, id, mode)
+	return id, d.writeID(dir, id, mode)
 }
 
 // KeepID writes the id of a journal again if somebody has removed it while the journal was in use.
 // Do that only when the folder has everything that the journal has reported.
-func KeepID(dir, id string, mode fs.FileMode) error {
-	if _, err := ReadID(dir); !errors.Is(err, ErrNoID) {
+func KeepID(dir, id string, mode fs.FileMode) error { return Disk{}.KeepID(dir, id, mode) }
+
+// KeepID is the function KeepID for a folder on d.
+func (d Disk) KeepID(dir, id string, mode fs.FileMode) error {
+	if _, err := d.ReadID(dir); !errors.Is(err, ErrNoID) {
 		return err
 	}
-	return writeID(dir, id, cmp.Or(mode, 0o600))
+	return d.writeID(dir, id, cmp.Or(mode, 0o600))
 }
 
-func writeID(dir, id string, mode fs.FileMode) error {
+func (d Disk) writeID(dir, id string, mode fs.FileMode) error {
 	path := filepath.Join(dir, idName)
-	if err := os.WriteFile(path+tempSuffix, []byte(id+"\n"), mode); err != nil {
+	if err := fsenv.WriteFile(d.FS(), path+tempSuffix, []byte(id+"\n"), mode); err != nil {
 		return err
 	}
-	if err := os.Chmod(path+tempSuffix, mode); err != nil { // like the other files, whatever the umask is
+	if err := d.FS().Chmod(path+tempSuffix, mode); err != nil { // like the other files, whatever the umask is
 		return err
 	}
 
-	if err := syncFile(path + tempSuffix); err != nil {
+	if err := d.syncFile(path + tempSuffix); err != nil {
 		return err
 	}
-	if err := os.Rename(path+tempSuffix, path); err != nil {
+	if err := d.FS().Rename(path+tempSuffix, path); err != nil {
 		return err
 	}
-	return syncDir(dir)
+	return d.syncDir(dir)
 }

@@ -38,7 +38,7 @@ func TestDamagedID(t *testing.T) {
 // folder.
 func TestIDOfOtherProcess(t *testing.T) {
 	dir := t.TempDir()
-	lock, err := lockDir(dir)
+	lock, err := Disk{}.lockDir(dir)
 	assert.Equal(t, nil, err)
 	defer lock.Unlock()
 
@@ -53,6 +53,6 @@ func TestIDOfOtherProcess(t *testing.T) {
 		got <- id
 	}()
 	const id = "6EJ2XHF7WMRS5UPT"
-	assert.Equal(t, nil, writeID(dir, id, 0o600))
+	assert.Equal(t, nil, Disk{}.writeID(dir, id, 0o600))
 	assert.Equal(t, id, <-got)
 }

@@ -55,12 +55,15 @@ func (l *Latest) Files() iter.Seq[store.File] {
 // process writes to it. If the newest part of the journal still lacks its snapshot, that is the
 // state before this part. Errors: ErrNoSnapshot if the journal is empty, and ErrLost if it lacks
 // revisions that were durable.
-func LoadLatest(dir string) (*Latest, error) {
+func LoadLatest(dir string) (*Latest, error) { return Disk{}.LoadLatest(dir) }
+
+// LoadLatest is the function LoadLatest for a folder on d.
+func (d Disk) LoadLatest(dir string) (*Latest, error) {
 	const attempts, lostAttempts = 10, 3
 	for i := 1; ; i++ {
-		before, _ := Stamp(dir) // an error occurs again below
-		l, err := loadLatest(dir)
-		after, _ := Stamp(dir)
+		before, _ := d.Stamp(dir) // an error occurs again below
+		l, err := d.loadLatest(dir)
+		after, _ := d.Stamp(dir)
 		switch {
 		case errors.Is(err, ErrMissing) && i < attempts: // files were dropped meanwhile
 		case errors.Is(err, ErrLost) && i < lostAttempts && before != after:
@@ -71,10 +74,10 @@ func LoadLatest(dir string) (*Latest, error) {
 	}
 }
 
-func loadLatest(dir string) (*Latest, error) {
-	a, err := Read(dir)
+func (d Disk) loadLatest(dir string) (*Latest, error) {
+	a, err := d.Read(dir)
 	if errors.Is(err, ErrNotJournal) {
-		if rev := loadMark(dir); rev > 0 {
+		if rev := d.loadMark(dir); rev > 0 {
 			return nil, fmt.Errorf("%s: revision %d was durable, and the folder is empty: %w", dir, rev, ErrLost)
 		}
 		return nil, fmt.Errorf("%s: %w", dir, ErrNoSnapshot)
@@ -204,8 +207,11 @@ func (a *Archive) LatestID() string {
 // Stamp returns a text that changes whenever the journal in a folder grows. It reads hardly any
 // content, so callers can compare stamps to find out whether LoadLatest would return a newer state.
 // Take it before LoadLatest.
-func Stamp(dir string) (string, error) {
-	segs, snaps, err := listFiles(dir)
+func Stamp(dir string) (string, error) { return Disk{}.Stamp(dir) }
+
+// Stamp is the function Stamp for a folder on d.
+func (d Disk) Stamp(dir string) (string, error) {
+	segs, snaps, err := d.listFiles(dir)
 	if err != nil {
 		return "", err
 	}
@@ -213,7 +219,7 @@ func Stamp(dir string) (string, error) {
 	var text []byte
 	for _, s := range segs {
 		if s.newest {
-			if s.Size, err = contentSize(s.Path, s.Size); err != nil {
+			if s.Size, err = d.contentSize(s.Path, s.Size); err != nil {
 				return "", err
 			}
 		}

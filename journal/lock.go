@@ -1,14 +1,11 @@
 package journal
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/gofrs/flock"
+	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
 const lockName = "lock"
@@ -21,25 +18,29 @@ const (
 )
 
 // lockDir locks a folder until Unlock, or until the process ends. Error: ErrLocked.
-func lockDir(dir string) (*flock.Flock, error) { return lockFile(dir, lockName) }
+func (d Disk) lockDir(dir string) (fsenv.Lock, error) { return d.lockFile(dir, lockName) }
 
 // lockFile is lockDir for one of the files that stand for different rights in a folder.
-func lockFile(dir, name string) (*flock.Flock, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), lockPatience)
-	defer cancel()
-	lock := flock.New(filepath.Join(dir, name))
-	switch ok, err := lock.TryLockContext(ctx, lockPause); {
-	case err != nil && !errors.Is(err, context.DeadlineExceeded):
-		return nil, fmt.Errorf("%s: %w", lock.Path(), err)
-	case !ok:
-		return nil, fmt.Errorf("%s: %w", dir, ErrLocked)
+func (d Disk) lockFile(dir, name string) (fsenv.Lock, error) {
+	lock := d.FS().NewLock(filepath.Join(dir, name), true)
+	for begun := time.Now(); ; time.Sleep(lockPause) {
+		switch ok, err := lock.TryLock(); {
+		case err != nil:
+			return nil, fmt.Errorf("%s: %w", lock.Path(), err)
+		case ok:
+			return lock, nil
+		case time.Since(begun) >= lockPatience:
+			return nil, fmt.Errorf("%s: %w", dir, ErrLocked)
+		}
 	}
-	return lock, nil
 }
 
 // Locked reports whether a folder has an open Journal. It returns true if it cannot find out.
-func Locked(dir string) bool {
-	lock := flock.New(filepath.Join(dir, lockName), flock.SetFlag(os.O_RDONLY))
+func Locked(dir string) bool { return Disk{}.Locked(dir) }
+
+// Locked is the function Locked for a folder on d.
+func (d Disk) Locked(dir string) bool {
+	lock := d.FS().NewLock(filepath.Join(dir, lockName), false)
 	free, err := lock.TryRLock()
 	return err != nil || lock.Unlock() != nil || !free
 }

@@ -28,6 +28,7 @@ type Segment struct {
 	UpTo  int64 // math.MaxInt64 if unknown
 	Size  int64 // bytes
 
+	disk   Disk
 	beyond int64 // the highest revision in earlier segments, if that is above After
 	newest bool  // it was the last one when the folder was read
 }
@@ -37,11 +38,13 @@ type Snapshot struct {
 	Path string
 	Rev  int64
 	Size int64 // bytes
+
+	disk Disk
 }
 
 // listFiles finds a folder's segments and snapshots by their names. It ignores all other files.
-func listFiles(dir string) (segs []Segment, snaps []Snapshot, err error) {
-	entries, err := os.ReadDir(dir)
+func (d Disk) listFiles(dir string) (segs []Segment, snaps []Snapshot, err error) {
+	entries, err := d.FS().ReadDir(dir)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -52,10 +55,10 @@ func listFiles(dir string) (segs []Segment, snaps []Snapshot, err error) {
 		}
 		path := filepath.Join(dir, e.Name())
 		if s, ok := parseSegment(e.Name()); ok {
-			s.Path, s.Size = path, fileSize(e)
+			s.Path, s.Size, s.disk = path, fileSize(e), d
 			segs = append(segs, s)
 		} else if rev, ok := parseSnapshot(e.Name()); ok {
-			snaps = append(snaps, Snapshot{Path: path, Rev: rev, Size: fileSize(e)})
+			snaps = append(snaps, Snapshot{Path: path, Rev: rev, Size: fileSize(e), disk: d})
 		}
 	}
 
@@ -117,17 +120,4 @@ func fileSize(e os.DirEntry) int64 {
 		return 0
 	}
 	return info.Size()
-}
-
-// syncDir makes the list of files in a folder durable.
-func syncDir(dir string) error { return syncFile(dir) }
-
-// syncFile makes the content of a file durable, no matter which process wrote it.
-func syncFile(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return f.Sync()
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"os"
 	"unsafe"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -22,7 +21,7 @@ type packedSnapshot struct {
 
 // loadPacked reads a snapshot, and checks all of it.
 func (s *Snapshot) loadPacked() (*packedSnapshot, error) {
-	f, err := os.Open(s.Path)
+	f, err := s.disk.openFile(s.Path)
 	if err != nil {
 		return nil, asMissing(err)
 	}

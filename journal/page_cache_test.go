@@ -5,6 +5,8 @@ import (
 	"os"
 	"runtime"
 	"testing"
+
+	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
 // A write could not be synced or cut off. The journal begins again after a gap, and is killed
@@ -14,7 +16,7 @@ func TestPageCacheBeforeBegin(t *testing.T) {
 	dir := t.TempDir()
 	synced := map[string]int64{}
 	var failSync, failTrunc, killWrite bool
-	mk := func(path string) (file, error) {
+	mk := func(path string) (fsenv.File, error) {
 		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		return &sickFile{
 			File:      f,
@@ -26,7 +28,7 @@ func TestPageCacheBeforeBegin(t *testing.T) {
 		}, err
 	}
 
-	j := based(t, dir, Config{create: mk})
+	j := based(t, dir, Config{Disk: Disk{hooks{create: mk}}})
 	j.Keep()
 	put(t, j, 1, 4, 1)
 	failSync, failTrunc = true, true
@@ -42,11 +44,11 @@ func TestPageCacheBeforeBegin(t *testing.T) {
 	}
 
 	j.lock.Unlock() // kill -9
-	j = open(t, dir, Config{create: mk, sync: func(path string) error {
+	j = open(t, dir, Config{Disk: Disk{hooks{create: mk, sync: func(path string) error {
 		info, err := os.Stat(path)
 		synced[path] = info.Size()
 		return err
-	}})
+	}}}})
 
 	durable := j.Rev()
 	j.lock.Unlock()
@@ -69,11 +71,11 @@ type sickFile struct {
 	writes              int
 }
 
-func (f *sickFile) Write(b []byte) (int, error) {
+func (f *sickFile) WriteAt(b []byte, at int64) (int, error) {
 	if f.writes++; *f.killWrite && f.writes == 2 {
 		runtime.Goexit()
 	}
-	return f.File.Write(b)
+	return f.File.WriteAt(b, at)
 }
 
 func (f *sickFile) Sync() error {
@@ -99,7 +101,7 @@ func TestPageCacheOfTheLastButOne(t *testing.T) {
 	dir := t.TempDir()
 	synced := map[string]int64{}
 	var failSync, failTrunc, killWrite bool
-	mk := func(path string) (file, error) {
+	mk := func(path string) (fsenv.File, error) {
 		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		return &sickFile{
 			File:      f,
@@ -111,7 +113,7 @@ func TestPageCacheOfTheLastButOne(t *testing.T) {
 		}, err
 	}
 
-	j := based(t, dir, Config{create: mk})
+	j := based(t, dir, Config{Disk: Disk{hooks{create: mk}}})
 	put(t, j, 1, 4, 1)
 	failSync, failTrunc = true, true
 	j.Append(record(revision(4)))
@@ -125,11 +127,11 @@ func TestPageCacheOfTheLastButOne(t *testing.T) {
 	<-done
 	j.lock.Unlock()
 	killWrite, failTrunc = false, false
-	j = open(t, dir, Config{create: mk, sync: func(path string) error {
+	j = open(t, dir, Config{Disk: Disk{hooks{create: mk, sync: func(path string) error {
 		info, err := os.Stat(path)
 		synced[path] = info.Size()
 		return err
-	}})
+	}}}})
 
 	durable := j.Rev()
 	put(t, j, 5, 8, 1)
@@ -169,10 +171,10 @@ func TestPageCacheIsNotDisk(t *testing.T) {
 	dir := t.TempDir()
 	var synced int64
 	kill := false
-	j := based(t, dir, Config{create: func(path string) (file, error) {
+	j := based(t, dir, Config{Disk: Disk{hooks{create: func(path string) (fsenv.File, error) {
 		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		return stopped{f, &synced, &kill}, err
-	}})
+	}}}})
 	put(t, j, 1, 4, 1)
 	path := j.path
 	kill = true
@@ -185,11 +187,13 @@ func TestPageCacheIsNotDisk(t *testing.T) {
 	<-done
 	j.lock.Unlock()
 
-	j = open(t, dir, Config{sync: func(path string) error {
+	j = open(t, dir, Config{Disk: Disk{hooks{sync: func(path string) error {
 		info, err := os.Stat(path)
-		synced = info.Size()
+		if !info.IsDir() {
+			synced = info.Size()
+		}
 		return err
-	}})
+	}}}})
 	durable := j.Rev() // reported: status, metrics, wait-durable
 	put(t, j, 5, 8, 1) // reported, too: in a new segment, which is synced
 	last := j.Rev()

@@ -2,7 +2,6 @@ package journal
 
 import (
 	"fmt"
-	"os"
 	"time"
 )
 
@@ -46,11 +45,11 @@ func (a *Archive) Prune(r Retention, now time.Time) (removed []string, err error
 		removed = append(removed, s.Path)
 	}
 	for _, path := range removed { // if this is interrupted, the end of the journal is left
-		if err := os.Remove(path); err != nil {
+		if err := a.disk.FS().Remove(path); err != nil {
 			return nil, err
 		}
 	}
-	return removed, syncDir(a.Dir)
+	return removed, a.disk.syncDir(a.Dir)
 }
 
 // hasRest reports whether r has no room for changes from before the first snapshot. No tree needs

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
 // killedCluster extends cluster: it also calls Keep, Withdraw and Prune, kills the process during
@@ -44,19 +46,19 @@ type w2file struct {
 	w *killedCluster
 }
 
-func (f *w2file) Write(b []byte) (int, error) {
+func (f *w2file) WriteAt(b []byte, at int64) (int, error) {
 	if f.w.kill == 1 && f.w.r.IntN(2) == 0 {
-		f.wfile.File.Write(b[:f.w.r.IntN(len(b)+1)])
+		f.wfile.File.WriteAt(b[:f.w.r.IntN(len(b)+1)], at)
 	}
 	f.w.hit()
-	return f.wfile.Write(b)
+	return f.wfile.WriteAt(b, at)
 }
 
 func (f *w2file) Sync() error { f.w.hit(); return f.wfile.Sync() }
 
 func (f *w2file) Truncate(n int64) error { f.w.hit(); return f.wfile.Truncate(n) }
 
-func (w *killedCluster) mk(path string) (file, error) {
+func (w *killedCluster) mk(path string) (fsenv.File, error) {
 	w.hit()
 	if w.fail > 0 && w.r.IntN(4) == 0 {
 		w.fail--
@@ -72,7 +74,7 @@ func (w *killedCluster) mk(path string) (file, error) {
 func (w *killedCluster) open2() {
 	{
 		w.kill = 0
-		j, err := Open(w.dir, Config{Log: quiet, SegmentBytes: 300, create: w.mk, sync: w.sync})
+		j, err := Open(w.dir, Config{Log: quiet, SegmentBytes: 300, Disk: Disk{hooks{create: w.mk, sync: w.sync}}})
 		if err != nil {
 			w.t.Fatal("open: ", err)
 		}
@@ -204,7 +206,7 @@ func (w *killedCluster) prune2() string {
 
 func (w *killedCluster) snapshotFiles() {
 	// keep a copy of each segment, to restore removed names
-	segs, _, _ := listFiles(w.dir)
+	segs, _, _ := Disk{}.listFiles(w.dir)
 	now := map[string][]byte{}
 	for _, s := range segs {
 		b, err := os.ReadFile(s.Path)
@@ -233,11 +235,11 @@ func (w *killedCluster) snapshotFiles() {
 
 func (w *killedCluster) crash2(power bool) {
 	if w.j.file != nil {
-		w.j.file.(*w2file).Close()
+		w.j.file.File.Close()
 	}
 	w.j.lock.Unlock()
 	if power {
-		segs, _, _ := listFiles(w.dir)
+		segs, _, _ := Disk{}.listFiles(w.dir)
 		for _, s := range segs {
 			if keep := w.synced[s.Path]; keep < s.Size {
 				os.Truncate(s.Path, keep+w.r.Int64N(s.Size-keep+1))
@@ -252,7 +254,7 @@ func (w *killedCluster) crash2(power bool) {
 	}
 
 	w.gone = map[string][]byte{}
-	segs, _, _ := listFiles(w.dir)
+	segs, _, _ := Disk{}.listFiles(w.dir)
 	for _, s := range segs { // what survived a power cut is on the disk
 		if power {
 			w.synced[s.Path] = s.Size

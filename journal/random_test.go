@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -35,13 +36,13 @@ type wfile struct {
 	path string
 }
 
-func (f *wfile) Write(b []byte) (int, error) {
+func (f *wfile) WriteAt(b []byte, at int64) (int, error) {
 	if f.w.fail > 0 && f.w.r.IntN(2) == 0 {
 		f.w.fail--
-		n, _ := f.File.Write(b[:f.w.r.IntN(len(b)+1)])
+		n, _ := f.File.WriteAt(b[:f.w.r.IntN(len(b)+1)], at)
 		return n, errors.New("full")
 	}
-	return f.File.Write(b)
+	return f.File.WriteAt(b, at)
 }
 
 func (f *wfile) Sync() error {
@@ -62,7 +63,7 @@ func (f *wfile) Truncate(n int64) error {
 	return f.File.Truncate(n)
 }
 
-func (w *cluster) create(path string) (file, error) {
+func (w *cluster) create(path string) (fsenv.File, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	path = strings.TrimSuffix(path, tempSuffix)
 	w.synced[path] = 0
@@ -172,7 +173,7 @@ func (w *cluster) note() {
 }
 
 func (w *cluster) open() {
-	j, err := Open(w.dir, Config{Log: quiet, SegmentBytes: 300, create: w.create, sync: w.sync})
+	j, err := Open(w.dir, Config{Log: quiet, SegmentBytes: 300, Disk: Disk{hooks{create: w.create, sync: w.sync}}})
 	if err != nil {
 		w.t.Fatal("open: ", err)
 	}
@@ -189,10 +190,10 @@ func (w *cluster) open() {
 // crash ends the process. If the power fails too, a part of the unsynced data is lost.
 func (w *cluster) crash(power bool) {
 	if w.j.file != nil {
-		w.j.file.(*wfile).Close()
+		w.j.file.File.Close()
 	}
 	w.j.lock.Unlock()
-	segs, _, _ := listFiles(w.dir)
+	segs, _, _ := Disk{}.listFiles(w.dir)
 	for _, s := range segs {
 		if keep := w.synced[s.Path]; power && keep < s.Size {
 			os.Truncate(s.Path, keep+w.r.Int64N(s.Size-keep+1))
@@ -397,7 +398,7 @@ func TestRandomDamage(t *testing.T) {
 				return m
 			}
 
-			before, durable := seen(), loadMark(w.dir)
+			before, durable := seen(), Disk{}.loadMark(w.dir)
 			// where each record is
 			where := map[int64]string{}
 			for i := range a.Segments {
@@ -507,7 +508,7 @@ func TestRandomDamage(t *testing.T) {
 
 			// the journal can continue
 			w.synced = map[string]int64{}
-			j, err := Open(w.dir, Config{Log: quiet, SegmentBytes: 300, create: w.create, sync: w.sync})
+			j, err := Open(w.dir, Config{Log: quiet, SegmentBytes: 300, Disk: Disk{hooks{create: w.create, sync: w.sync}}})
 			if err != nil {
 				if !errors.Is(err, ErrNotJournal) {
 					t.Fatal(err)

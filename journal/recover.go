@@ -21,10 +21,10 @@ func SnapshotPath(dir string, rev int64) string {
 // change is missing since a complete snapshot. It removes and repairs nothing. Records after a gap
 // stay, and are read too.
 func (j *Journal) findState() error {
-	if err := removeTemps(j.dir); err != nil {
+	if err := j.disk.removeTemps(j.dir); err != nil {
 		return err
 	}
-	a, err := Read(j.dir)
+	a, err := j.disk.Read(j.dir)
 	if errors.Is(err, ErrNotJournal) {
 		return nil
 	}
@@ -63,20 +63,20 @@ func (j *Journal) syncAll(a *Archive, killed bool) (err error) {
 		s := &a.Segments[i]
 		j.next = max(j.next, s.Seq+1)
 		if killed && s.UpTo > a.durable {
-			if err := writeAgain(s.Path); err != nil {
+			if err := j.disk.writeAgain(s.Path); err != nil {
 				j.cfg.Log.Warn("cannot write the end of the journal again; it is only synced",
 					"path", s.Path, "err", err)
 			}
 		}
-		err = errors.Join(err, j.cfg.sync(s.Path))
+		err = errors.Join(err, j.disk.syncFile(s.Path))
 	}
-	return errors.Join(err, syncDir(j.dir))
+	return errors.Join(err, j.disk.syncDir(j.dir))
 }
 
 // writeAgain writes the content of a file over itself. After a failed fsync, Linux takes pages for
 // written that are only in memory, so that the next fsync succeeds without them.
-func writeAgain(path string) error {
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
+func (d Disk) writeAgain(path string) error {
+	f, err := d.FS().OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
@@ -179,13 +179,13 @@ func isContentError(err error) bool {
 }
 
 // removeTemps removes unfinished files.
-func removeTemps(dir string) error {
-	entries, err := os.ReadDir(dir)
+func (d Disk) removeTemps(dir string) error {
+	entries, err := d.FS().ReadDir(dir)
 	for _, e := range entries {
 		name := strings.TrimSuffix(e.Name(), tempSuffix)
 		_, segment := parseSegment(name)
 		if name != e.Name() && (segment || isTemp(name)) {
-			err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))
+			err = errors.Join(err, d.FS().Remove(filepath.Join(dir, e.Name())))
 		}
 	}
 	return err

@@ -7,13 +7,14 @@ import (
 	"os"
 	"strings"
 
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/store"
 )
 
 // Head reads the first frame of a segment. A *Damage or ErrNotJournal means that the head is
 // unreadable. The records after it may still be readable.
 func (s *Segment) Head() (*Head, error) {
-	f, err := os.Open(s.Path)
+	f, err := s.disk.openFile(s.Path)
 	if err != nil {
 		return nil, asMissing(err)
 	}
@@ -74,13 +75,13 @@ func (s *Segment) visitRecords(p Progress, visit func(rev, heard int64)) error {
 
 // segmentReader reads the records of a segment one by one.
 type segmentReader struct {
-	f    *os.File // nil if the file is gone
+	f    fsenv.File // nil if the file is gone
 	sc   *scanner
 	last int64 // the revision of the last record
 }
 
 func (s *Segment) openReader(p Progress) (*segmentReader, error) {
-	f, err := os.Open(s.Path)
+	f, err := s.disk.openFile(s.Path)
 	if s.newest && errors.Is(err, os.ErrNotExist) { // the writer removed it after a write error
 		return &segmentReader{nil, newScanner(strings.NewReader(""), s.Path, s.Seq), s.After}, nil
 	}

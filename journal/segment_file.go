@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/sys/fsync"
 )
 
@@ -13,7 +14,7 @@ import (
 // content alone. So Config.Ahead writes zeros after the content of short batches, which the next
 // ones replace. A segment that was not closed may end with such zeros.
 type segmentFile struct {
-	*os.File
+	fsenv.File
 	syncer  *fsync.Syncer
 	ahead   bool
 	content int64 // the length of the content
@@ -31,11 +32,11 @@ const maxZeros = 64 << 10
 
 var zeros [maxZeros]byte
 
-// Write implements file.
+// Write adds to the content.
 func (f *segmentFile) Write(b []byte) (n int, err error) {
 	short := f.written+len(b) <= shortBatch
-	if short {
-		n, err = f.syncer.WriteShort(f.File, b, f.content)
+	if direct, ok := f.File.(*os.File); ok && short {
+		n, err = f.syncer.WriteShort(direct, b, f.content)
 	} else {
 		n, err = f.File.WriteAt(b, f.content)
 	}
@@ -54,20 +55,23 @@ func (f *segmentFile) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// Sync implements file.
+// Sync makes the content durable.
 func (f *segmentFile) Sync() error {
 	short, grown := f.written <= shortBatch, f.grown
 	f.written, f.grown = 0, false
+	direct, ok := f.File.(*os.File)
 	switch {
+	case !ok:
+		return f.File.Sync()
 	case short && !grown:
-		return f.syncer.SyncShortContent(f.File)
+		return f.syncer.SyncShortContent(direct)
 	case short:
-		return f.syncer.SyncShort(f.File)
+		return f.syncer.SyncShort(direct)
 	}
-	return f.syncer.Sync(f.File)
+	return f.syncer.Sync(direct)
 }
 
-// Truncate implements file.
+// Truncate shortens the content.
 func (f *segmentFile) Truncate(size int64) error {
 	err := f.File.Truncate(size)
 	if err == nil {
@@ -76,7 +80,7 @@ func (f *segmentFile) Truncate(size int64) error {
 	return err
 }
 
-// Close implements file. It removes the zeros after the content.
+// Close removes the zeros after the content, and closes the file.
 func (f *segmentFile) Close() error {
 	var err error
 	if f.length > f.content {
@@ -86,8 +90,8 @@ func (f *segmentFile) Close() error {
 }
 
 // contentSize returns the length of a segment without zeros at its end. It grows with each record.
-func contentSize(path string, size int64) (int64, error) {
-	f, err := os.Open(path)
+func (d Disk) contentSize(path string, size int64) (int64, error) {
+	f, err := d.openFile(path)
 	if err != nil {
 		return 0, err
 	}

@@ -9,15 +9,7 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
-
-	"github.com/ha/doozer/internal/sys/fsync"
 )
-
-// createAhead creates a segment as Open does with Config.Ahead.
-func createAhead(path string) (file, error) {
-	f, err := createFile(path, 0o600)
-	return &segmentFile{File: f, syncer: new(fsync.Syncer), ahead: true}, err
-}
 
 // writeZeros appends zeros to a segment, as they remain when its process is killed.
 func writeZeros(path string, r *rand.Rand) {
@@ -33,7 +25,7 @@ func writeZeros(path string, r *rand.Rand) {
 // process was killed. A segment that was closed has none.
 func TestAhead(t *testing.T) {
 	dir := t.TempDir()
-	j := based(t, dir, Config{create: createAhead})
+	j := based(t, dir, Config{Ahead: true})
 	sizes, stamps := map[int]bool{}, map[string]bool{}
 	for i := 1; i <= 50; i++ {
 		put(t, j, i, i+1, 1)
@@ -51,7 +43,7 @@ func TestAhead(t *testing.T) {
 	assert.Equal(t, 50, len(stamps))
 
 	killed := copyOf(t, dir)
-	next := open(t, killed, Config{create: createAhead})
+	next := open(t, killed, Config{Ahead: true})
 	assert.Equal(t, revision(50), next.Rev())
 	put(t, next, 51, 53, 1)
 	assert.Equal(t, nil, next.Close())
@@ -68,7 +60,7 @@ func TestAhead(t *testing.T) {
 // Of a record that was not written to its end, the zeros are a part.
 func TestTornRecordBeforeZeros(t *testing.T) {
 	dir := t.TempDir()
-	j := based(t, dir, Config{create: createAhead})
+	j := based(t, dir, Config{Ahead: true})
 	put(t, j, 1, 4, 1)
 	path, end := segments(t, dir)[0], int(j.size)
 	put(t, j, 4, 5, 1)
@@ -87,7 +79,7 @@ func TestTornRecordBeforeZeros(t *testing.T) {
 // are blocks that cannot be read.
 func TestZerosThatAreDamage(t *testing.T) {
 	dir := t.TempDir()
-	j := based(t, dir, Config{create: createAhead})
+	j := based(t, dir, Config{Ahead: true})
 	r := record(revision(1))
 	r.Changes[0].Value = make([]byte, 2*maxZeros)
 	assert.Equal(t, nil, j.Append(r))

@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"iter"
-	"os"
 	"path/filepath"
 
 	"github.com/ha/doozer/store"
@@ -59,13 +58,18 @@ func SaveSnapshot(path string, h *Head, files iter.Seq2[store.File, error]) erro
 
 // SaveSnapshotAs is SaveSnapshot with a mode for the file. 0 means the default.
 func SaveSnapshotAs(path string, mode fs.FileMode, h *Head, files iter.Seq2[store.File, error]) error {
+	return Disk{}.SaveSnapshotAs(path, mode, h, files)
+}
+
+// SaveSnapshotAs is the function SaveSnapshotAs for a file on d.
+func (d Disk) SaveSnapshotAs(path string, mode fs.FileMode, h *Head, files iter.Seq2[store.File, error]) error {
 	dir, base := filepath.Split(path)
 	dir = cmp.Or(dir, ".")
-	f, err := os.CreateTemp(dir, "."+base+"-*"+tempSuffix)
+	f, err := d.FS().CreateTemp(dir, "."+base+"-*"+tempSuffix)
 	if err != nil {
 		return err
 	}
-	if old, err := os.Stat(path); err == nil && mode == 0 {
+	if old, err := d.FS().Stat(path); err == nil && mode == 0 {
 		mode = old.Mode().Perm()
 	}
 	if mode != 0 {
@@ -79,12 +83,12 @@ func SaveSnapshotAs(path string, mode fs.FileMode, h *Head, files iter.Seq2[stor
 		err = f.Sync()
 	}
 	if err = cmp.Or(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
+		err = d.FS().Rename(f.Name(), path)
 	}
 	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
+		return errors.Join(err, d.FS().Remove(f.Name()))
 	}
-	return syncDir(dir)
+	return d.syncDir(dir)
 }
 
 // SnapshotReader reads the files of a snapshot one by one.
@@ -117,7 +121,7 @@ func Salvage(r io.Reader, name string) *SnapshotReader {
 
 // Head reads the first frame of a snapshot.
 func (s Snapshot) Head() (*Head, error) {
-	f, err := os.Open(s.Path)
+	f, err := s.disk.openFile(s.Path)
 	if err != nil {
 		return nil, asMissing(err)
 	}

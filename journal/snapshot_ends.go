@@ -2,7 +2,6 @@ package journal
 
 import (
 	"fmt"
-	"os"
 )
 
 // checkSnapshot returns an error if a snapshot is damaged or incomplete, as far as c wants to know.
@@ -27,7 +26,7 @@ func (s *Snapshot) checkEnds() error {
 		return err
 	}
 
-	f, err := os.Open(s.Path)
+	f, err := s.disk.openFile(s.Path)
 	if err != nil {
 		return asMissing(err)
 	}

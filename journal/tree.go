@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"os"
 	"slices"
 	"strings"
 
@@ -22,15 +21,15 @@ type Tree struct {
 // LoadSnapshot reads a whole snapshot. Errors: ErrNotWhole if it is damaged, ErrNotJournal if its
 // head is.
 func LoadSnapshot(path string) (*Tree, error) {
-	t, err := loadSnapshot(path, Selection{}, nil)
+	t, err := Disk{}.loadSnapshot(path, Selection{}, nil)
 	if err != nil {
 		return nil, err
 	}
 	return t.tree(), nil
 }
 
-func loadSnapshot(path string, selection Selection, p Progress) (*partOfTree, error) {
-	f, err := os.Open(path)
+func (d Disk) loadSnapshot(path string, selection Selection, p Progress) (*partOfTree, error) {
+	f, err := d.openFile(path)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +60,7 @@ func loadSnapshot(path string, selection Selection, p Progress) (*partOfTree, er
 
 // loadTree reads a snapshot in a folder.
 func (s *Snapshot) loadTree(selection Selection, p Progress) (*partOfTree, error) {
-	t, err := loadSnapshot(s.Path, selection, p)
+	t, err := s.disk.loadSnapshot(s.Path, selection, p)
 	if err != nil {
 		return nil, asMissing(err)
 	}

@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/gofrs/flock"
+	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
 // Two programs can want to write the journal of a node: one that runs by itself, and one that the
@@ -32,11 +31,16 @@ var (
 // when no program of a node writes the journal. The reservation lasts until release is called.
 // Error: ErrLocked, if another program that runs by itself has it.
 func Reserve(ctx context.Context, dir string) (release func() error, err error) {
-	reserved, err := lockFile(dir, reservedName)
+	return Disk{}.Reserve(ctx, dir)
+}
+
+// Reserve is the function Reserve for a folder on d.
+func (d Disk) Reserve(ctx context.Context, dir string) (release func() error, err error) {
+	reserved, err := d.lockFile(dir, reservedName)
 	if err != nil {
 		return nil, err
 	}
-	for isLocked(dir, turnName) {
+	for d.isLocked(dir, turnName) {
 		select {
 		case <-ctx.Done():
 			return nil, errors.Join(ctx.Err(), reserved.Unlock())
@@ -48,19 +52,23 @@ func Reserve(ctx context.Context, dir string) (release func() error, err error) 
 
 // Turn is the time in which the program of a node may write a journal.
 type Turn struct {
+	disk Disk
 	dir  string
-	lock *flock.Flock
+	lock fsenv.Lock
 }
 
 // TakeTurn begins a turn in an existing folder. Errors: ErrReserved, ErrOtherTurn.
-func TakeTurn(dir string) (*Turn, error) {
-	if isLocked(dir, reservedName) {
+func TakeTurn(dir string) (*Turn, error) { return Disk{}.TakeTurn(dir) }
+
+// TakeTurn is the function TakeTurn for a folder on d.
+func (d Disk) TakeTurn(dir string) (*Turn, error) {
+	if d.isLocked(dir, reservedName) {
 		return nil, ErrReserved
 	}
-	lock := flock.New(filepath.Join(dir, turnName))
+	lock := d.FS().NewLock(filepath.Join(dir, turnName), true)
 	ok, err := lock.TryLock()
 	if err != nil {
-		if InUse(dir) { // this process cannot write there, and another one does
+		if d.isLocked(dir, lockName) { // this process cannot write there, and another one does
 			return nil, ErrReserved
 		}
 		return nil, fmt.Errorf("%s: %w", lock.Path(), err)
@@ -69,8 +77,8 @@ func TakeTurn(dir string) (*Turn, error) {
 		return nil, ErrOtherTurn
 	}
 
-	t := &Turn{dir, lock}
-	if t.IsOver() || InUse(dir) { // the folder may have been reserved meanwhile
+	t := &Turn{d, dir, lock}
+	if t.IsOver() || d.isLocked(dir, lockName) { // the folder may have been reserved meanwhile
 		return nil, errors.Join(ErrReserved, t.End())
 	}
 	return t, nil
@@ -78,22 +86,22 @@ func TakeTurn(dir string) (*Turn, error) {
 
 // IsOver reports whether the program has to stop writing, because another one has reserved the
 // journal.
-func (t *Turn) IsOver() bool { return isLocked(t.dir, reservedName) }
+func (t *Turn) IsOver() bool { return t.disk.isLocked(t.dir, reservedName) }
 
 // End ends the turn. The journal has to be closed before.
 func (t *Turn) End() error { return t.lock.Unlock() }
 
 // InUse reports whether a program writes the journal in a folder. Unlike Locked, it returns false
 // if it cannot find out.
-func InUse(dir string) bool { return isLocked(dir, lockName) }
+func InUse(dir string) bool { return Disk{}.isLocked(dir, lockName) }
 
 // isLocked reports whether a process has locked a file. It returns false if there is none.
-func isLocked(dir, name string) bool {
+func (d Disk) isLocked(dir, name string) bool {
 	path := filepath.Join(dir, name)
-	if _, err := os.Stat(path); err != nil {
+	if _, err := d.FS().Stat(path); err != nil {
 		return false
 	}
-	lock := flock.New(path, flock.SetFlag(os.O_RDONLY))
+	lock := d.FS().NewLock(path, false)
 	free, err := lock.TryRLock()
 	return err == nil && (!free || lock.Unlock() != nil)
 }

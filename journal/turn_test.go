@@ -54,7 +54,7 @@ func TestTurn(t *testing.T) {
 // A release that does not know turns keeps the journal, too.
 func TestTurnNextToOldRelease(t *testing.T) {
 	dir := t.TempDir()
-	old, err := lockDir(dir)
+	old, err := Disk{}.lockDir(dir)
 	assert.Equal(t, nil, err)
 	_, err = TakeTurn(dir)
 	assert.T(t, errors.Is(err, ErrReserved), err)

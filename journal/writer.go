@@ -12,8 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gofrs/flock"
-
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/sys/fsync"
 )
 
@@ -31,17 +30,7 @@ type Config struct {
 	// sync lone records sooner: see segmentFile. Nodes of older releases must not read the journal
 	// meanwhile
 	Ahead bool
-
-	create func(path string) (file, error) // for tests; nil for the disk
-	sync   func(path string) error         // for tests; syncs a folder, or a file of another process
-}
-
-// file is the part of *os.File that a journal needs.
-type file interface {
-	Write(b []byte) (int, error)
-	Sync() error
-	Truncate(size int64) error
-	Close() error
+	Disk  Disk // that the folder is on
 }
 
 // Journal appends to the journal in a folder, which it keeps locked. One goroutine at a time may
@@ -53,11 +42,12 @@ type file interface {
 type Journal struct {
 	dir  string
 	cfg  Config
-	lock *flock.Flock
+	disk Disk
+	lock fsenv.Lock
 
-	head        Head  // of the next segment; beginSegment sets the rest
-	next        int64 // the number of the next segment
-	file        file  // nil if the next Commit has to begin a segment
+	head        Head         // of the next segment; beginSegment sets the rest
+	next        int64        // the number of the next segment
+	file        *segmentFile // nil if the next Commit has to begin a segment
 	path        string
 	seq         int64
 	version     uint32
@@ -84,21 +74,10 @@ func Open(dir string, cfg Config) (*Journal, error) {
 		cfg.SegmentBytes = DefaultSegmentBytes
 	}
 	cfg.Mode = cmp.Or(cfg.Mode, 0o600)
-	syncer := new(fsync.Syncer)
-	if cfg.create == nil {
-		cfg.create = func(path string) (file, error) {
-			f, err := createFile(path, cfg.Mode)
-			return &segmentFile{File: f, syncer: syncer, ahead: cfg.Ahead}, err
-		}
-	}
-	if cfg.sync == nil {
-		cfg.sync = syncFile
-	}
-
-	if err := makeDir(dir, &cfg); err != nil {
+	if err := cfg.Disk.makeDir(dir, cfg.Mode); err != nil {
 		return nil, err
 	}
-	lock, err := lockDir(dir)
+	lock, err := cfg.Disk.lockDir(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -106,10 +85,11 @@ func Open(dir string, cfg Config) (*Journal, error) {
 	j := &Journal{
 		dir:    filepath.Clean(dir),
 		cfg:    cfg,
+		disk:   cfg.Disk,
 		lock:   lock,
 		next:   1,
-		mark:   durableMark{mode: cfg.Mode},
-		syncer: syncer,
+		mark:   durableMark{mode: cfg.Mode, disk: cfg.Disk},
+		syncer: new(fsync.Syncer),
 	}
 
 	if err := j.findState(); err != nil {
@@ -119,13 +99,13 @@ func Open(dir string, cfg Config) (*Journal, error) {
 }
 
 // createFile creates a file with exactly this mode.
-func createFile(path string, mode fs.FileMode) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+func (d Disk) createFile(path string, mode fs.FileMode) (fsenv.File, error) {
+	f, err := d.FS().OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil || mode == 0o600 {
 		return f, err
 	}
 	if err := f.Chmod(mode); err != nil {
-		return nil, errors.Join(err, f.Close(), os.Remove(path))
+		return nil, errors.Join(err, f.Close(), d.FS().Remove(path))
 	}
 	return f, nil
 }
@@ -283,10 +263,10 @@ func (j *Journal) Withdraw() error {
 	j.pending, j.bytes, j.last = nil, 0, 0
 	var err error
 	for _, p := range slices.Backward(j.chain.parts) { // the segment that records the gap is removed last
-		err = errors.Join(err, os.Remove(p.path))
+		err = errors.Join(err, j.disk.FS().Remove(p.path))
 	}
 	j.Keep()
-	return errors.Join(err, syncDir(j.dir))
+	return errors.Join(err, j.disk.syncDir(j.dir))
 }
 
 // beginSegment creates a segment. It renames the file after the head is durable, so each segment
@@ -295,10 +275,11 @@ func (j *Journal) beginSegment(version uint32) error {
 	seq := j.next
 	j.next++ // a name that failed is not used again
 	path := filepath.Join(j.dir, nameSegment(seq, j.last, j.highest))
-	f, err := j.cfg.create(path + tempSuffix)
+	created, err := j.disk.createFile(path+tempSuffix, j.cfg.Mode)
 	if err != nil {
 		return err
 	}
+	f := &segmentFile{File: created, syncer: j.syncer, ahead: j.cfg.Ahead}
 
 	head := Head{
 		Version: version,
@@ -314,15 +295,15 @@ func (j *Journal) beginSegment(version uint32) error {
 
 	b := appendFrame(nil, place{seq: seq}, kindHead, &head)
 	if err = writeAndSync(f, b); err == nil {
-		err = os.Rename(path+tempSuffix, path)
+		err = j.disk.FS().Rename(path+tempSuffix, path)
 	}
 	if err == nil {
-		err = syncDir(j.dir)
+		err = j.disk.syncDir(j.dir)
 	}
 	if err != nil {
 		_ = f.Close()
-		_ = os.Remove(path + tempSuffix) // at most one of the two exists; a head without records is harmless
-		_ = os.Remove(path)
+		_ = j.disk.FS().Remove(path + tempSuffix) // at most one of the two exists; a head without records is harmless
+		_ = j.disk.FS().Remove(path)
 		return fmt.Errorf("%s: %w", path, err)
 	}
 
@@ -332,8 +313,8 @@ func (j *Journal) beginSegment(version uint32) error {
 	return nil
 }
 
-// write writes and syncs.
-func writeAndSync(f file, b []byte) error {
+// writeAndSync writes and syncs.
+func writeAndSync(f *segmentFile, b []byte) error {
 	if _, err := f.Write(b); err != nil {
 		return err
 	}
@@ -343,22 +324,19 @@ func writeAndSync(f file, b []byte) error {
 // makeDir creates a folder with its parents, and makes all of them durable. It always syncs all
 // parents, because an earlier process may have been killed between creating a folder and syncing
 // the parent.
-func makeDir(dir string, cfg *Config) error {
-	if err := os.MkdirAll(dir, 0o700|cfg.Mode|cfg.Mode&0o444>>2); err != nil {
+func (d Disk) makeDir(dir string, mode fs.FileMode) error {
+	if err := d.FS().MkdirAll(dir, 0o700|mode|mode&0o444>>2); err != nil {
 		// users who may read the files may also enter the folder
 		return err
 	}
 
-	dir, err := filepath.Abs(dir)
-	if err == nil {
-		dir, err = filepath.EvalSymlinks(dir)
-	}
+	dir, err := d.FS().Resolve(dir)
 	if err != nil {
 		return err
 	}
 
 	for parent := filepath.Dir(dir); parent != dir; dir, parent = parent, filepath.Dir(parent) {
-		if err := cfg.sync(parent); err != nil && !cannotSync(err) {
+		if err := d.syncFile(parent); err != nil && !cannotSync(err) {
 			return err
 		}
 	}
@@ -377,7 +355,7 @@ func cannotSync(err error) bool {
 func (j *Journal) abandonSegment() {
 	var err error
 	if j.headOnly {
-		if err = os.Remove(j.path); err == nil || !j.provisional { // otherwise Withdraw has to remove it
+		if err = j.disk.FS().Remove(j.path); err == nil || !j.provisional { // otherwise Withdraw has to remove it
 			j.chain.remove(j.path)
 		}
 	} else {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/store"
 )
 
@@ -134,10 +135,10 @@ func TestNewFoldersLast(t *testing.T) {
 	assert.Equal(t, nil, err)
 	for range 2 { // the second time as after a process that was killed before it synced
 		synced := map[string]bool{}
-		j := open(t, filepath.Join(top, "a", "b", "c"), Config{sync: func(path string) error {
+		j := open(t, filepath.Join(top, "a", "b", "c"), Config{Disk: Disk{hooks{sync: func(path string) error {
 			synced[path] = true
-			return syncFile(path)
-		}})
+			return Disk{}.syncFile(path)
+		}}}})
 		assert.Equal(t, nil, j.Close())
 		for _, dir := range []string{"", "a", "a/b"} {
 			assert.T(t, synced[filepath.Join(top, dir)], dir)
@@ -150,14 +151,14 @@ func TestNewFoldersLast(t *testing.T) {
 func TestCreateMadeIt(t *testing.T) {
 	dir := t.TempDir()
 	fail := true
-	j := based(t, dir, Config{create: func(path string) (file, error) {
+	j := based(t, dir, Config{Disk: Disk{hooks{create: func(path string) (fsenv.File, error) {
 		f, err := create(path)
 		if fail && err == nil {
 			fail = false
 			return nil, syscall.EIO
 		}
 		return f, err
-	}})
+	}}}})
 
 	j.Append(record(revision(1)))
 	j.Commit()

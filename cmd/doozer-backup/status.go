@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/journal"
 )
 
@@ -57,7 +58,7 @@ func readStatus(dir string) (*status.Journal, error) {
 		return nil, fmt.Errorf("%w: %w", errNoFolder, err)
 	}
 
-	h, err := status.Read(dir)
+	h, err := status.Read(fsenv.OS{}, dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return nil, fmt.Errorf("%s: a status is %w: doozer-backup run does not run there, or has just begun",

@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/journal"
 )
 
@@ -41,17 +42,17 @@ func TestStatusFile(t *testing.T) {
 	assert.Equal(t, nil, os.WriteFile(path, bytes.Repeat([]byte("x"), 10_000), 0o644))
 	h := status.Journal{PID: os.Getpid(), Updated: time.Now()}
 	h.Cluster, h.Durable = "c", 7
-	assert.Equal(t, nil, h.Save(dir))
+	assert.Equal(t, nil, h.Save(fsenv.OS{}, dir))
 	exit, out, errs := asked(t, dir)
 	assert.Equal(t, 0, exit, errs)
 	assert.T(t, strings.Contains(out, "cluster    c\n") && strings.Contains(out, "durable    7, as of "), out)
 	h.Journal, h.Reported = "J", 5
-	assert.Equal(t, nil, h.Save(dir))
+	assert.Equal(t, nil, h.Save(fsenv.OS{}, dir))
 	_, out, _ = asked(t, dir)
 	const journalLine = "journal    J, from which the node recovers; reported up to 5\n"
 	assert.Tf(t, strings.Contains(out, journalLine), "the status is %q, want the line %q", out, journalLine)
 	h.LagSeconds = 5
-	assert.Equal(t, nil, h.Save(dir))
+	assert.Equal(t, nil, h.Save(fsenv.OS{}, dir))
 	exit, _, errs = asked(t, dir, "-max-lag", "4s")
 	assert.T(t, exit == exitDamage && strings.Contains(errs, "behind for 5 s"), errs)
 }
@@ -63,7 +64,7 @@ func TestStatusOfTheDead(t *testing.T) {
 	assert.Equal(t, nil, err)
 	h := status.Journal{PID: os.Getpid(), Updated: time.Now()}
 	h.Durable = 7
-	assert.Equal(t, nil, h.Save(dir))
+	assert.Equal(t, nil, h.Save(fsenv.OS{}, dir))
 	exit, _, errs := asked(t, dir)
 	assert.Equal(t, 0, exit, errs)
 	assert.Equal(t, nil, j.Close())

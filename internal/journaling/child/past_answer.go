@@ -38,7 +38,7 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 	}()
 
 	yieldToOthers()
-	r := &reading{question: q, progress: func(int64) error { return ctx.Err() }}
+	r := &reading{question: q, disk: journal.DiskOf(ctx), progress: func(int64) error { return ctx.Err() }}
 	t, err := r.repeatWhilePruned()
 	var lacks *past.JournalError
 	a := answer{Rev: r.found}
@@ -60,6 +60,7 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 // reading is the search for an answer.
 type reading struct {
 	question
+	disk     journal.Disk
 	progress journal.Progress
 	archive  *journal.Archive
 	found    int64
@@ -68,7 +69,7 @@ type reading struct {
 // repeatWhilePruned reads again if files of the journal were dropped meanwhile.
 func (r *reading) repeatWhilePruned() (t *journal.Tree, err error) {
 	for first := int64(-1); ; {
-		if r.archive, err = journal.Read(r.Dir); errors.Is(err, journal.ErrNotJournal) {
+		if r.archive, err = r.disk.Read(r.Dir); errors.Is(err, journal.ErrNotJournal) {
 			return nil, &past.JournalError{Why: "the journal is empty"}
 		}
 		if err != nil {

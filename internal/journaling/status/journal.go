@@ -18,6 +18,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
 // FileName is the name of the status file in the folder of a journal.
@@ -77,8 +79,8 @@ func Components() []Component { return []Component{Disk, Cluster, Watch, Snapsho
 
 // Read returns the status in the folder of a journal. Its error is ErrIncomplete, or that of the
 // file system.
-func Read(dir string) (*Journal, error) {
-	text, err := os.ReadFile(filepath.Join(dir, FileName))
+func Read(fsys fsenv.FS, dir string) (*Journal, error) {
+	text, err := fsys.ReadFile(filepath.Join(dir, FileName))
 	if err != nil {
 		return nil, err
 	}
@@ -91,14 +93,14 @@ func Read(dir string) (*Journal, error) {
 }
 
 // Save overwrites the status file in a folder in place, and truncates it after the new text.
-func (j *Journal) Save(dir string) error {
+func (j *Journal) Save(fsys fsenv.FS, dir string) error {
 	var b bytes.Buffer
 	if err := j.WriteJSON(&b); err != nil {
 		return err
 	}
 
 	b.Write(bytes.Repeat([]byte(" "), max(0, fileBytes-b.Len())))
-	file, err := os.OpenFile(filepath.Join(dir, FileName), os.O_WRONLY|os.O_CREATE, 0o644)
+	file, err := fsys.OpenFile(filepath.Join(dir, FileName), os.O_WRONLY|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/sys/fsenv"
 )
 
 func TestTrouble(t *testing.T) {
@@ -78,12 +80,12 @@ func TestFileFormat(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "status.json")
 	assert.Equal(t, nil, os.WriteFile(path, bytes.Repeat([]byte("x"), 10_000), 0o644))
-	assert.Equal(t, nil, j.Save(dir))
+	assert.Equal(t, nil, j.Save(fsenv.OS{}, dir))
 	text, err := os.ReadFile(path)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, want+strings.Repeat(" ", 4096-len(want)), string(text))
 
-	read, err := Read(dir)
+	read, err := Read(fsenv.OS{}, dir)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, j, read)
 }

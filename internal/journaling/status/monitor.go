@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 )
@@ -51,7 +52,7 @@ func (m *Monitor) ExplainWait(whom string) string {
 // Follow reads the state each second until ctx ends. It can hang longer than that.
 func (m *Monitor) Follow(ctx context.Context) {
 	for more := true; more; more = wait.Sleep(ctx, time.Second) {
-		m.latest.Store(&reading{time.Now(), readOwnJournal(m.dir)})
+		m.latest.Store(&reading{time.Now(), readOwnJournal(fsenv.Of(ctx), m.dir)})
 	}
 }
 
@@ -72,8 +73,8 @@ func (m *Monitor) State() *proto.OwnJournal {
 }
 
 // readOwnJournal reads the state of the journal in a folder.
-func readOwnJournal(dir string) proto.OwnJournal {
-	s, err := Read(dir)
+func readOwnJournal(fsys fsenv.FS, dir string) proto.OwnJournal {
+	s, err := Read(fsys, dir)
 	if err != nil {
 		s = new(Journal)
 	}
@@ -88,6 +89,6 @@ func readOwnJournal(dir string) proto.OwnJournal {
 		j.Problem = "the last sign of its program was at " + s.Updated.UTC().Format(time.DateTime) + " UTC"
 	}
 
-	j.Free = freeBytes(dir)
+	_, j.Free, _ = fsys.Space(dir) // 0 stands for unknown
 	return j
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 	"golang.org/x/sys/unix"
 
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/proto"
 )
 
@@ -43,7 +44,7 @@ func TestJournalDiskHangs(t *testing.T) {
 // A journal works while its status is recent and has no errors.
 func TestReadOwnJournal(t *testing.T) {
 	dir := t.TempDir()
-	none := readOwnJournal(dir)
+	none := readOwnJournal(fsenv.OS{}, dir)
 	assert.Equal(t, "it has not begun", none.Problem)
 	assert.Tf(t, none.Free > 0, "%d bytes are free, want some", none.Free)
 
@@ -61,7 +62,7 @@ func TestReadOwnJournal(t *testing.T) {
 		text := fmt.Sprintf(`{"durable_rev": 77, "errors": %s, "updated": %q}`,
 			c.errors, c.updated.Format(time.RFC3339Nano))
 		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, FileName), []byte(text), 0o600))
-		own := readOwnJournal(dir)
+		own := readOwnJournal(fsenv.OS{}, dir)
 		assert.Equal(t, c.problem, own.Problem)
 		assert.Equal(t, int64(77), own.Rev)
 	}

@@ -124,8 +124,8 @@ func firstWord(value []byte) string {
 }
 
 // loadRoot reads the first cluster from a journal's tree of a revision.
-func loadRoot(dir string, rev int64) string {
-	a, err := journal.Read(dir)
+func loadRoot(d journal.Disk, dir string, rev int64) string {
+	a, err := d.Read(dir)
 	if err != nil {
 		return ""
 	}

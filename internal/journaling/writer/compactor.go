@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
@@ -38,7 +38,7 @@ type compactor struct {
 func newCompactor(f *follower, cfg *Config, uptime func() time.Duration) *compactor {
 	k := &compactor{follower: f, cfg: cfg, uptime: uptime, toCheck: cfg.Member}
 	var err error
-	if k.ages, err = loadAges(f.dir, uptime); err != nil {
+	if k.ages, err = loadAges(f.storage.FS(), f.dir, uptime); err != nil {
 		f.log.Warn("cannot read how old the snapshots are; they count as new, and are kept for longer", "err", err)
 	} else if cfg.KeepIsDefault {
 		k.ages.markIfNew(f.j)
@@ -100,7 +100,7 @@ func isJournalDefect(err error) bool {
 // measure measures the disk, and reports when it is nearly full.
 func (k *compactor) measure(a *journal.Archive) error {
 	var err error
-	if k.disk, err = measureDisk(a); err != nil {
+	if k.disk, err = k.measureDisk(a); err != nil {
 		return err
 	}
 	low := k.disk.warning(k.saved != nil)
@@ -122,13 +122,13 @@ func (k *compactor) compactIfDue(ctx context.Context) error {
 		return nil
 	}
 	if k.toCheck && k.uptime() >= checkAfter {
-		if _, err := journal.LoadLatest(k.dir); err != nil {
+		if _, err := k.storage.LoadLatest(k.dir); err != nil {
 			return err
 		}
 		k.toCheck = false
 	}
 
-	a, err := journal.Read(k.dir)
+	a, err := k.storage.Read(k.dir)
 	if err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func limitKeep(keep journal.Retention, size int64) journal.Retention {
 
 // dropOldFiles removes the files that the retention settings do not require.
 func (k *compactor) dropOldFiles() error {
-	a, err := journal.Read(k.dir)
+	a, err := k.storage.Read(k.dir)
 	if err != nil {
 		return err
 	}
@@ -199,7 +199,7 @@ func (k *compactor) dropOldFiles() error {
 	if len(removed) > 0 {
 		k.log.Info("dropped what need not be kept", "files", len(removed), "last", removed[len(removed)-1])
 	}
-	if a, err := journal.Read(k.dir); err == nil {
+	if a, err := k.storage.Read(k.dir); err == nil {
 		k.state.gapsIn(a)
 	}
 	return err
@@ -239,7 +239,7 @@ func (f *follower) saveSnapshot(ctx context.Context, a *journal.Archive, rev int
 		return err
 	}
 
-	if err := journal.SaveSnapshotAs(journal.SnapshotPath(f.dir, rev), f.mode, t.Head,
+	if err := f.storage.SaveSnapshotAs(journal.SnapshotPath(f.dir, rev), f.mode, t.Head,
 		FilesUntil(ctx, t.Match(store.MustCompileGlob(all)))); err != nil {
 		return err
 	}
@@ -252,6 +252,7 @@ func (f *follower) saveSnapshot(ctx context.Context, a *journal.Archive, rev int
 // ignores the system's clock, which can be set, and the times in the snapshots, which came from
 // such clocks. So a snapshot never seems older than it is.
 type snapshotAges struct {
+	fsys    fsenv.FS
 	path    string
 	uptime  func() time.Duration // of this process
 	counted time.Duration        // the part of uptime that is in now.Ran
@@ -272,9 +273,9 @@ const (
 )
 
 // loadAges reads the ages that the last run saved. Without that file all snapshots count as new.
-func loadAges(dir string, uptime func() time.Duration) (*snapshotAges, error) {
-	a := &snapshotAges{path: filepath.Join(dir, agesName), uptime: uptime, counted: uptime()}
-	b, err := os.ReadFile(a.path)
+func loadAges(fsys fsenv.FS, dir string, uptime func() time.Duration) (*snapshotAges, error) {
+	a := &snapshotAges{fsys: fsys, path: filepath.Join(dir, agesName), uptime: uptime, counted: uptime()}
+	b, err := fsys.ReadFile(a.path)
 	if err == nil {
 		err = json.Unmarshal(b, &a.now)
 	}
@@ -323,10 +324,10 @@ func (a *snapshotAges) save() error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(a.path+".tmp", b, 0o600); err != nil {
+	if err := fsenv.WriteFile(a.fsys, a.path+".tmp", b, 0o600); err != nil {
 		return err
 	}
-	return os.Rename(a.path+".tmp", a.path)
+	return a.fsys.Rename(a.path+".tmp", a.path)
 }
 
 // ageOf returns the age of a snapshot, or 0 if it did not exist at the last update.

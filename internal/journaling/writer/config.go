@@ -44,7 +44,8 @@ type Config struct {
 	// milliseconds, and returns its error. Several tasks can run at a time.
 	RunLong func(task func() error) error
 
-	parent *parent // set by RunChild
+	parent  *parent      // set by RunChild
+	storage journal.Disk // of the context that the writer runs with
 }
 
 // ServiceManager receives the state of the writer, as systemd does for a unit of type notify.

@@ -35,20 +35,21 @@ func (b *backoff) double() {
 // watch for each. A stretch continues after the last change in the journal. If no node has the next
 // change any longer, it begins with a new snapshot.
 type follower struct {
-	dir   string
-	mode  fs.FileMode // of snapshots
-	j     *journal.Journal
-	c     *client.Client
-	who   *clusterIdentity
-	state *state
-	log   *slog.Logger
-	every time.Duration // between two commits, at least
-	saved *savedReport  // of a member's journal; nil: it is a backup alone
-	fresh chan struct{} // cap 1: a snapshot is wanted from the cluster
+	storage journal.Disk // that dir is on
+	dir     string
+	mode    fs.FileMode // of snapshots
+	j       *journal.Journal
+	c       *client.Client
+	who     *clusterIdentity
+	state   *state
+	log     *slog.Logger
+	every   time.Duration // between two commits, at least
+	saved   *savedReport  // of a member's journal; nil: it is a backup alone
+	fresh   chan struct{} // cap 1: a snapshot is wanted from the cluster
 
 	long func(task func() error) error // Config.RunLong
 
-	tidying sync.Mutex // held while files are replaced by a snapshot, or removed
+	tidying wait.Mutex // held while files are replaced by a snapshot, or removed
 
 	rotate atomic.Bool // the next commit is to begin a segment
 	based  atomic.Bool // a snapshot of the cluster was saved, so older files may be removed
@@ -191,7 +192,7 @@ func (f *follower) takeBase(ctx context.Context, head *journal.Head) <-chan erro
 	done := make(chan error, 1)
 	go func() {
 		err := f.runLong(func() error {
-			return journal.SaveSnapshotAs(journal.SnapshotPath(f.dir, head.Rev), f.mode, head,
+			return f.storage.SaveSnapshotAs(journal.SnapshotPath(f.dir, head.Rev), f.mode, head,
 				FilesAt(ctx, f.c, head.Rev))
 		})
 		if err == nil {
@@ -212,7 +213,7 @@ func (f *follower) baseSaved() {
 	f.j.Keep()
 	f.based.Store(true)
 	if f.saved != nil {
-		if err := journal.KeepID(f.dir, f.saved.journal, f.mode); err != nil {
+		if err := f.storage.KeepID(f.dir, f.saved.journal, f.mode); err != nil {
 			f.log.Error("cannot write the id of the journal again, which was removed", "err", err)
 		}
 	}

@@ -46,7 +46,7 @@ func newMember(f *follower, cfg *Config, id string) *member {
 	f.state.update(func(h *status.Journal) { h.Journal = id })
 	f.state.m.addJournal(id, f.state)
 	begun := f.j.Rev()
-	f.who.loadRoot = func() string { return loadRoot(f.dir, begun) }
+	f.who.loadRoot = func() string { return loadRoot(f.storage, f.dir, begun) }
 	dialing := cfg.Client
 	dialing.Pinned, dialing.Journal, dialing.Keepalive = true, id, client.DefaultKeepalive
 	dialing.Admit = f.who.admitNode
@@ -127,7 +127,7 @@ func (m *member) reportUnreachable(err error) {
 	}
 	lasting := !m.when.IsZero() && time.Since(m.when) >= quietTime
 	if lasting && errors.Is(err, client.ErrOtherJournal) {
-		m.damage = findDamage(m.dir)
+		m.damage = findDamage(m.storage, m.dir)
 	}
 	if m.damage != nil {
 		err = m.damage
@@ -142,8 +142,8 @@ func (m *member) reportUnreachable(err error) {
 
 // findDamage returns an error if a journal lacks revisions that were durable. A node does not use
 // it then.
-func findDamage(dir string) error {
-	_, err := journal.LoadLatest(dir)
+func findDamage(d journal.Disk, dir string) error {
+	_, err := d.LoadLatest(dir)
 	if !errors.Is(err, journal.ErrLost) {
 		return nil
 	}

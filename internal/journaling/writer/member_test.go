@@ -14,6 +14,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/testjournal"
 	"github.com/ha/doozer/journal"
@@ -77,7 +78,7 @@ func runMember(t *testing.T, dir, addr string) (stop func() error) {
 func awaitStatus(t *testing.T, dir, want string, isWanted func(*status.Journal) bool) {
 	t.Helper()
 	for late := time.Now().Add(awaitLimit); ; time.Sleep(10 * time.Millisecond) {
-		s, err := status.Read(dir)
+		s, err := status.Read(fsenv.OS{}, dir)
 		if err == nil && isWanted(s) {
 			return
 		}
@@ -211,7 +212,7 @@ func TestMemberWithoutTheEnd(t *testing.T) {
 	dir := t.TempDir()
 	assert.Equal(t, nil, testjournal.MakeAll(dir))
 	dir += "/good"
-	assert.Equal(t, nil, findDamage(dir))
+	assert.Equal(t, nil, findDamage(journal.Disk{}, dir))
 	assert.Equal(t, nil, os.Remove(dir+"/00000002-0000000000000108.seg"))
 	n := fakenode.StartMember(t, "", "", 1000, fakenode.ClusterFiles("ID", "", "ID"))
 	defer n.End()

@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 )
@@ -53,23 +51,10 @@ func mountPointOf(points []string, dir string) (point string) {
 	return point
 }
 
-// isMounted reports whether a file system is mounted at a folder: its parent is on another one.
-func isMounted(point string) (bool, error) {
-	var here, above unix.Stat_t
-	err := unix.Stat(point, &here)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	if err == nil {
-		err = unix.Stat(filepath.Dir(point), &above)
-	}
-	return here.Dev != above.Dev, err
-}
-
 // missingDisk returns the folder at which a disk for dir should be mounted, or "" if nothing is
 // missing.
-func missingDisk(fstab, dir string) (string, error) {
-	dir, err := resolve(dir)
+func missingDisk(fsys fsenv.FS, fstab, dir string) (string, error) {
+	dir, err := resolve(fsys, dir)
 	if err != nil {
 		return "", err
 	}
@@ -77,32 +62,32 @@ func missingDisk(fstab, dir string) (string, error) {
 	if point == "" {
 		return "", nil
 	}
-	if mounted, err := isMounted(point); err != nil || mounted {
+	if mounted, err := fsys.IsMounted(point); err != nil || mounted {
 		return "", err
 	}
 	return point, nil
 }
 
 // resolve returns a path without symbolic links. Its end need not exist.
-func resolve(path string) (string, error) {
+func resolve(fsys fsenv.FS, path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return "", err
 	}
-	real, err := filepath.EvalSymlinks(path)
+	real, err := fsys.Resolve(path)
 	if !errors.Is(err, fs.ErrNotExist) || path == "/" {
 		return real, err
 	}
-	dir, err := resolve(filepath.Dir(path))
+	dir, err := resolve(fsys, filepath.Dir(path))
 	return filepath.Join(dir, filepath.Base(path)), err
 }
 
 // isNew reports whether a folder has no journal.
-func isNew(dir string) bool {
-	if _, err := journal.ReadID(dir); !errors.Is(err, journal.ErrNoID) {
+func isNew(d journal.Disk, dir string) bool {
+	if _, err := d.ReadID(dir); !errors.Is(err, journal.ErrNoID) {
 		return false
 	}
-	_, err := journal.Read(dir)
+	_, err := d.Read(dir)
 	return isAny(err, journal.ErrNotJournal, fs.ErrNotExist)
 }
 
@@ -115,12 +100,12 @@ const maxMountWait = 30 * time.Second
 func awaitDisk(ctx context.Context, cfg *Config) error {
 	begun, told := time.Now(), false
 	for {
-		fstab, err := os.ReadFile(cfg.Fstab)
-		if err != nil || !isNew(cfg.Dir) {
+		fstab, err := cfg.storage.FS().ReadFile(cfg.Fstab)
+		if err != nil || !isNew(cfg.storage, cfg.Dir) {
 			return nil
 		}
 
-		point, err := missingDisk(string(fstab), cfg.Dir)
+		point, err := missingDisk(cfg.storage.FS(), string(fstab), cfg.Dir)
 		if err != nil || point == "" {
 			return err
 		}

@@ -7,7 +7,9 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/test/kit/testjournal"
+	"github.com/ha/doozer/journal"
 )
 
 func TestMountPoints(t *testing.T) {
@@ -43,7 +45,7 @@ func TestMissingDisk(t *testing.T) {
 		{"x " + dir + "/disk ext4", dir + "/j", ""},
 		{"x /proc proc", "/proc/j", ""},
 	} {
-		point, err := missingDisk(c.fstab, c.dir)
+		point, err := missingDisk(fsenv.OS{}, c.fstab, c.dir)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, c.want, point, c.fstab, c.dir)
 	}
@@ -52,7 +54,7 @@ func TestMissingDisk(t *testing.T) {
 func TestIsNew(t *testing.T) {
 	dir := t.TempDir()
 	assert.Equal(t, nil, testjournal.MakeAll(dir))
-	assert.T(t, isNew(dir))
-	assert.T(t, isNew(dir+"/none"))
-	assert.T(t, !isNew(dir+"/good"))
+	assert.T(t, isNew(journal.Disk{}, dir))
+	assert.T(t, isNew(journal.Disk{}, dir+"/none"))
+	assert.T(t, !isNew(journal.Disk{}, dir+"/good"))
 }

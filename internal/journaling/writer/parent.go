@@ -53,9 +53,9 @@ func RunChild(link *child.Link, cfg Config) {
 
 // takeTurn waits until the child may write the journal. The turn lasts until release is called.
 // takeTurn returns an error if the node ends before.
-func (p *parent) takeTurn(ctx context.Context, dir string) (release func() error, err error) {
+func (p *parent) takeTurn(ctx context.Context, d journal.Disk, dir string) (release func() error, err error) {
 	for {
-		p.turn, err = journal.TakeTurn(dir)
+		p.turn, err = d.TakeTurn(dir)
 		switch {
 		case errors.Is(err, journal.ErrReserved):
 			p.link.Tell(child.StandBy, err.Error())

@@ -69,7 +69,7 @@ func (f *follower) clusterRev(ctx context.Context) (int64, error) {
 
 func (f *follower) saveStatus() {
 	now := f.state.get(time.Now())
-	if err := now.Save(f.dir); err != nil {
+	if err := now.Save(f.storage.FS(), f.dir); err != nil {
 		f.log.Debug("cannot write the status", "err", err)
 	}
 }

@@ -21,12 +21,13 @@ func Run(ctx context.Context, cfg Config) error { return runFollower(ctx, &cfg) 
 // runFollower opens the journal, and follows the cluster.
 func runFollower(ctx context.Context, cfg *Config) (err error) {
 	log := cfg.Log
+	cfg.storage = journal.DiskOf(ctx)
 	if err := awaitDisk(ctx, cfg); err != nil {
 		return err
 	}
 	var id string
 	if cfg.Member { // first of all, because the node waits for it
-		if id, err = journal.CreateID(cfg.Dir, cfg.Mode); err != nil {
+		if id, err = cfg.storage.CreateID(cfg.Dir, cfg.Mode); err != nil {
 			return err
 		}
 		release, err := cfg.reserveJournal(ctx)
@@ -42,6 +43,7 @@ func runFollower(ctx context.Context, cfg *Config) (err error) {
 		Log:          log,
 		Quick:        cfg.Member,
 		Ahead:        cfg.parent != nil,
+		Disk:         cfg.storage,
 	})
 	if err != nil {
 		return err
@@ -88,9 +90,9 @@ func (cfg *Config) tellWaiting(why string) {
 // reserveJournal returns when this tool may write the journal of a node, until it calls release.
 func (cfg *Config) reserveJournal(ctx context.Context) (release func() error, err error) {
 	if cfg.parent != nil {
-		return cfg.parent.takeTurn(ctx, cfg.Dir)
+		return cfg.parent.takeTurn(ctx, cfg.storage, cfg.Dir)
 	}
-	return journal.Reserve(ctx, cfg.Dir)
+	return cfg.storage.Reserve(ctx, cfg.Dir)
 }
 
 // runWith calls follow with ctx. Meanwhile it saves snapshots, and publishes the state, at most
@@ -123,21 +125,22 @@ func (f *follower) runWith(ctx, beside context.Context, cfg *Config, follow func
 
 // newFollower returns a follower without a client.
 func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
-	a, err := journal.Read(cfg.Dir)
+	a, err := cfg.storage.Read(cfg.Dir)
 	if err != nil && !errors.Is(err, journal.ErrNotJournal) { // that is an empty one
 		return nil, err
 	}
 
 	f := &follower{
-		dir:   cfg.Dir,
-		mode:  cfg.Mode,
-		j:     j,
-		who:   newClusterIdentity(j, a),
-		state: newState(cfg.Report, cfg.Version),
-		log:   cfg.Log,
-		every: cfg.commitPause(),
-		long:  cfg.RunLong,
-		fresh: make(chan struct{}, 1),
+		storage: cfg.storage,
+		dir:     cfg.Dir,
+		mode:    cfg.Mode,
+		j:       j,
+		who:     newClusterIdentity(j, a),
+		state:   newState(cfg.Report, cfg.Version),
+		log:     cfg.Log,
+		every:   cfg.commitPause(),
+		long:    cfg.RunLong,
+		fresh:   make(chan struct{}, 1),
 	}
 	f.state.setCluster(f.who.name, f.who.id, j.Rev())
 	f.state.readArchive(a)

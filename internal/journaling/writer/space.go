@@ -7,8 +7,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/journal"
 )
@@ -30,13 +28,13 @@ type disk struct {
 }
 
 // measureDisk returns the state of the file system with a journal.
-func measureDisk(a *journal.Archive) (disk, error) {
-	var fs unix.Statfs_t
-	if err := unix.Statfs(a.Dir, &fs); err != nil {
+func (f *follower) measureDisk(a *journal.Archive) (disk, error) {
+	size, free, err := f.storage.FS().Space(a.Dir)
+	if err != nil {
 		return disk{}, err
 	}
 
-	d := disk{size: int64(fs.Blocks) * int64(fs.Bsize), free: int64(fs.Bavail) * int64(fs.Bsize)}
+	d := disk{size: size, free: free}
 	var newest journal.Snapshot
 	if n := len(a.Snapshots); n > 0 {
 		newest = a.Snapshots[n-1]
@@ -46,10 +44,10 @@ func measureDisk(a *journal.Archive) (disk, error) {
 	return d, nil
 }
 
-// readDisk opens the journal in a folder, and measures its disk.
-func readDisk(dir string) (a *journal.Archive, d disk, err error) {
-	if a, err = journal.Read(dir); err == nil {
-		d, err = measureDisk(a)
+// readDisk opens the journal, and measures its disk.
+func (f *follower) readDisk() (a *journal.Archive, d disk, err error) {
+	if a, err = f.storage.Read(f.dir); err == nil {
+		d, err = f.measureDisk(a)
 	}
 	return a, d, err
 }
@@ -121,7 +119,7 @@ func (w *committer) checkRoom(n int) error {
 		return nil
 	}
 	if w.written += int64(n); time.Since(w.measured) >= time.Second || w.written > w.disk.size/64 {
-		_, d, err := readDisk(w.dir)
+		_, d, err := w.readDisk()
 		if errors.Is(err, journal.ErrNotJournal) {
 			return nil // CheckFiles reports that
 		}
@@ -146,7 +144,7 @@ func (f *follower) makeRoom(ctx context.Context, n int64, full bool) (bool, erro
 	f.tidying.Lock()
 	defer f.tidying.Unlock()
 	splitErr := f.j.Split() // otherwise the segment that is being written could not be removed
-	a, d, err := readDisk(f.dir)
+	a, d, err := f.readDisk()
 	if err != nil {
 		return false, err
 	}
@@ -182,6 +180,6 @@ func (f *follower) treeFits(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	_, d, err := readDisk(f.dir)
+	_, d, err := f.readDisk()
 	return err == nil && s.Bytes+s.Bytes/8+d.size/64 <= d.free
 }

@@ -33,10 +33,10 @@ var errOtherName = errors.New("it is the journal of another cluster")
 
 // readOffer returns the offer of a node with the journal in a folder, and a tree in memory, or nil.
 // A journal that is damaged does not count. This takes long if the tree is large.
-func readOffer(dir, id, cluster string, memory *store.Store) *offer {
+func readOffer(disk journal.Disk, dir, id, cluster string, memory *store.Store) *offer {
 	o := &offer{journal: id}
-	onDisk, head, err := loadJournal(dir, cluster)
-	if now, other := journal.ReadID(dir); err == nil && (other != nil || now != id) {
+	onDisk, head, err := loadJournal(disk, dir, cluster)
+	if now, other := disk.ReadID(dir); err == nil && (other != nil || now != id) {
 		err = errors.New("another journal took its place while it was read")
 	}
 	if err != nil {
@@ -70,8 +70,8 @@ func (o *offer) addTree(st *store.Store, at int64) {
 }
 
 // loadJournal returns the newest state of a journal, or nil if it is empty.
-func loadJournal(dir, cluster string) (*store.Store, *journal.Head, error) {
-	latest, err := journal.LoadLatest(dir)
+func loadJournal(disk journal.Disk, dir, cluster string) (*store.Store, *journal.Head, error) {
+	latest, err := disk.LoadLatest(dir)
 	switch {
 	case errors.Is(err, journal.ErrNoSnapshot) && !errors.Is(err, journal.ErrLost):
 		return nil, nil, nil

@@ -32,7 +32,7 @@ const readDelay = 100 * time.Millisecond
 
 // update begins to read the journal if that is necessary, and returns the progress.
 func (r *offerReader) update(ctx context.Context) ownState {
-	dir := r.cfg.Recover
+	disk, dir := journal.DiskOf(ctx), r.cfg.Recover
 	if dir == "" {
 		if r.current == nil {
 			r.current = &offer{}
@@ -41,7 +41,7 @@ func (r *offerReader) update(ctx context.Context) ownState {
 		return ownState{}
 	}
 
-	id, err := r.cfg.Claim.Take(dir) // each time: a person may have put a new journal in its place
+	id, err := r.cfg.Claim.TakeOn(disk, dir) // each time: a person may have put a new journal in its place
 	if err != nil {
 		r.current = nil
 	}
@@ -60,7 +60,7 @@ func (r *offerReader) update(ctx context.Context) ownState {
 		r.id, r.current, r.results = id, nil, nil
 	}
 	if first {
-		if heads, err := journal.Read(dir); err == nil { // this reads only the heads of files
+		if heads, err := disk.Read(dir); err == nil { // this reads only the heads of files
 			r.inside = heads.LatestID()
 		}
 		r.read(ctx, readDelay)
@@ -73,7 +73,7 @@ func (r *offerReader) update(ctx context.Context) ownState {
 	}
 
 	if r.results == nil {
-		if stamp, _ := journal.Stamp(dir); r.current == nil || stamp != r.stamp {
+		if stamp, _ := disk.Stamp(dir); r.current == nil || stamp != r.stamp {
 			r.read(ctx, 0)
 		}
 	}
@@ -91,16 +91,17 @@ func (r *offerReader) update(ctx context.Context) ownState {
 
 // read reads the journal after a delay. The tree of an earlier offer is released before.
 func (r *offerReader) read(ctx context.Context, delay time.Duration) {
+	disk := journal.DiskOf(ctx)
 	results := make(chan *offer, 1)
 	r.current, r.results = nil, results
-	r.stamp, _ = journal.Stamp(r.cfg.Recover) // without it the journal is read again
+	r.stamp, _ = disk.Stamp(r.cfg.Recover) // without it the journal is read again
 	id, begun := r.id, new(atomic.Bool)
 	r.begun = begun
 	go func() {
 		if !wait.Sleep(ctx, delay) || begun.Swap(true) {
 			return
 		}
-		o := readOffer(r.cfg.Recover, id, r.cluster, r.cfg.Memory)
+		o := readOffer(disk, r.cfg.Recover, id, r.cluster, r.cfg.Memory)
 		if len(r.cfg.seeds()) <= 1 { // no other node may found the cluster
 			o.countLoneJournal()
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
 )
@@ -30,11 +31,11 @@ func BenchmarkRecover100MB(b *testing.B) {
 	o, log = nil, nil
 	b.Run("read", func(b *testing.B) {
 		for range b.N {
-			must(b, readOffer(dir, id, "c", nil).problem)
+			must(b, readOffer(journal.Disk{}, dir, id, "c", nil).problem)
 		}
 	})
 
-	offer := readOffer(dir, id, "c", nil)
+	offer := readOffer(journal.Disk{}, dir, id, "c", nil)
 	b.Run("continue", func(b *testing.B) {
 		for range b.N {
 			me := identityOf(members[0])

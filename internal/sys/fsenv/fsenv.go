@@ -1,0 +1,100 @@
+// Package fsenv lets a journal run on a disk of a test. All access to a journal's files goes
+// through an FS. A context carries it to a node and to a writer, as it carries the network of
+// package netenv. Without one in the context, they use OS, by the same system calls as if this
+// package did not exist.
+package fsenv
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"io/fs"
+	"os"
+	"time"
+)
+
+// FS is a file system, as one process sees it. Methods without a comment are those of package os.
+// Any goroutine may use it.
+type FS interface {
+	OpenFile(path string, flag int, mode fs.FileMode) (File, error)
+	CreateTemp(dir, pattern string) (File, error)
+	ReadFile(path string) ([]byte, error)
+	ReadDir(dir string) ([]fs.DirEntry, error)
+	MkdirAll(dir string, mode fs.FileMode) error
+	Chmod(path string, mode fs.FileMode) error
+	Rename(from, to string) error
+	Remove(path string) error
+	Stat(path string) (fs.FileInfo, error)
+	SameFile(a, b fs.FileInfo) bool
+
+	// ModTime returns when a file or a folder changed last. It is cheaper than Stat.
+	ModTime(path string) (time.Time, error)
+	// Resolve returns the absolute path of an existing file, without symbolic links.
+	Resolve(path string) (string, error)
+	// Space returns the size of the file system with a folder, and how much of it is free, in bytes.
+	Space(dir string) (size, free int64, err error)
+	// IsMounted reports whether a file system is mounted at a folder: its parent is on another one.
+	IsMounted(dir string) (bool, error)
+	// NewLock returns a Lock that is not held. With create, locking creates a missing file.
+	NewLock(path string, create bool) Lock
+}
+
+// File is the part of *os.File that a journal needs.
+type File interface {
+	io.ReadWriteSeeker
+	io.ReaderAt
+	io.WriterAt
+	io.Closer
+	Name() string
+	Stat() (fs.FileInfo, error)
+	Chmod(mode fs.FileMode) error
+	Truncate(size int64) error
+	Sync() error
+}
+
+// Lock is an advisory lock of a file: see flock(2). It ends with its process. The methods are those
+// of github.com/gofrs/flock.
+type Lock interface {
+	TryLock() (bool, error)
+	TryRLock() (bool, error)
+	Unlock() error
+	Path() string
+	Stat() (fs.FileInfo, error)
+}
+
+type key struct{}
+
+// With returns a context whose nodes and writers use fsys instead of the machine's file system.
+func With(ctx context.Context, fsys FS) context.Context { return context.WithValue(ctx, key{}, fsys) }
+
+// Of returns the file system of a context. That is OS, unless the context comes from With.
+func Of(ctx context.Context) FS {
+	if fsys, ok := ctx.Value(key{}).(FS); ok {
+		return fsys
+	}
+	return OS{}
+}
+
+// Open is os.Open.
+func Open(fsys FS, path string) (File, error) { return fsys.OpenFile(path, os.O_RDONLY, 0) }
+
+// WriteFile is os.WriteFile.
+func WriteFile(fsys FS, path string, b []byte, mode fs.FileMode) error {
+	f, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(b)
+	return cmp.Or(err, f.Close())
+}
+
+// Sync makes the content of a file durable, no matter which process wrote it. For a folder, that is
+// the list of its files.
+func Sync(fsys FS, path string) error {
+	f, err := Open(fsys, path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return f.Sync()
+}

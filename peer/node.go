@@ -91,7 +91,9 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		lost:        recovery.LostIn(st.View()), // it changes only between two clusters
 	}
 	n.remoteErrors.To, n.links.To = cfg.Log, cfg.Log
-	n.recovery = &recoveryreport.Reporter{Store: st, Journal: me.Journal, Own: cfg.OwnJournal, Log: cfg.Log, Now: now}
+	n.recovery = &recoveryreport.Reporter{
+		Store: st, Node: me.ID, Journal: me.Journal, Own: cfg.OwnJournal, Log: cfg.Log, Now: now,
+	}
 	n.durable.Awaited = n.awaitNews
 	n.life.init(ctx)
 	me.Offer, me.Tree = n.offerTree, st.View

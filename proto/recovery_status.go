@@ -8,8 +8,10 @@ type RecoveryStatus struct {
 	On      bool   `json:"on"`                // the tree lists the journals of the members
 	Journal string `json:"journal,omitempty"` // the id of the journal next to this node; "": it has none that counts
 	// the state of that journal, as its program says; nil: there is none
-	Own     *OwnJournal `json:"own_journal,omitempty"`
-	Durable int64       `json:"durable"` // a majority of the members' journals has the tree up to this revision on disk
+	Own *OwnJournal `json:"own_journal,omitempty"`
+	// that journal has saved nothing since this node started, so the node is not ready
+	Unsaved bool  `json:"unsaved,omitempty"`
+	Durable int64 `json:"durable"` // a majority of the members' journals has the tree up to this revision on disk
 	// the age of the oldest revision above Durable, in milliseconds; 0 if there is none
 	BehindMS int64           `json:"behind_ms"`
 	Journals []JournalStatus `json:"journals,omitempty"` // of the members

@@ -54,7 +54,9 @@ func readinessChecks(st *proto.Status) []check {
 	if recovery.Mode == proto.ModeDurable && status.IsLate(recovery.BehindMS) {
 		fail("journals", "writes wait until they are on disk at a majority of the members")
 	}
-	if own := recovery.Own; own != nil && own.Problem != "" {
+	if why := status.WhyUnsaved(recovery); why != "" {
+		fail("journal of this node", why)
+	} else if own := recovery.Own; own != nil && own.Problem != "" {
 		checks = append(checks, check{name: "journal of this node", why: own.Problem, warning: true})
 	}
 	return checks

@@ -24,6 +24,8 @@ func TestHealth(t *testing.T) {
 	closed.Recovery.Closed = "its journals are missing"
 	full, waits := threeMembers(), threeMembers()
 	full.Recovery.Own = &proto.OwnJournal{Problem: "disk: no space left"}
+	unsaved := threeMembers()
+	unsaved.Recovery.Own, unsaved.Recovery.Unsaved = full.Recovery.Own, true
 	waits.Recovery.Mode, waits.Recovery.BehindMS = proto.ModeDurable, 61_000
 	deaf.Members[1].Suspect = true
 	late.Members[1].Applied = late.Applied + maxLag + 1
@@ -64,6 +66,12 @@ func TestHealth(t *testing.T) {
 			200,
 			200,
 			"[+]loop ok\n[+]quorum ok\n[+]lag ok\n[!]journal of this node: disk: no space left\n",
+		},
+		{
+			told{status: unsaved},
+			200,
+			503,
+			"[+]loop ok\n[+]quorum ok\n[+]lag ok\n[-]journal of this node failed: it has saved nothing since the node started: disk: no space left\n",
 		},
 		{
 			told{status: waits},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/notify"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 )
@@ -48,26 +49,30 @@ func (m *serviceManager) reportStart(ctx context.Context, attach []string, drain
 	m.sendState(notify.ExtendTimeout(drain + stopMargin))
 }
 
+// readyLook is the time between two looks at a node that is not ready yet.
+const readyLook = 100 * time.Millisecond
+
 // reportStatus reports the node's state until ctx ends. The node is ready as soon as its tree is up
-// to date. It is alive while its loop runs, not while this goroutine does.
+// to date, and its journal has saved something. It is alive while its loop runs, not while this
+// goroutine does.
 func (m *serviceManager) reportStatus(ctx context.Context, node statusSource) {
 	every := 2 * time.Second
 	if m.watchdog > 0 {
 		every = min(every, m.watchdog/4)
 	}
 
-	ready, reported := false, ""
-	for ; ctx.Err() == nil; wait.Sleep(ctx, every) {
-		if !ready && node.Sync(ctx) == nil {
-			m.sendState(notify.Ready)
-			ready = true
-		}
-
+	current, ready, reported := false, false, ""
+	for pause := min(every, readyLook); ctx.Err() == nil; wait.Sleep(ctx, pause) {
+		current = current || node.Sync(ctx) == nil
 		asking, cancel := context.WithTimeout(ctx, every)
 		now, err := node.Status(asking) // which comes from its loop
 		cancel()
 		if err != nil {
 			continue
+		}
+		if !ready && current && status.WhyUnsaved(now.Recovery) == "" {
+			m.sendState(notify.Ready)
+			ready, pause = true, every
 		}
 		if line := statusLine(now); line != reported {
 			m.sendState(notify.Status(line))
@@ -106,6 +111,9 @@ func statusLine(s *proto.Status) string {
 		role, s.Cluster, s.Addr, heard, len(s.Members))
 	if heard < s.Quorum {
 		line += fmt.Sprintf(", and writes take %d", s.Quorum)
+	}
+	if why := status.WhyUnsaved(s.Recovery); why != "" {
+		line += "; waits for its journal: " + why
 	}
 	return line
 }

@@ -8,6 +8,8 @@ import (
 	"net"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -110,4 +112,27 @@ func TestTellsNoLies(t *testing.T) {
 			}
 		}
 	}
+}
+
+// unsavedNode is an up-to-date node whose journal has saved nothing yet, until saved is set.
+type unsavedNode struct{ saved atomic.Bool }
+
+func (*unsavedNode) Sync(context.Context) error { return nil }
+
+func (n *unsavedNode) Status(context.Context) (*proto.Status, error) {
+	return &proto.Status{Cluster: "c", Addr: "h:1", Recovery: &proto.RecoveryStatus{Unsaved: !n.saved.Load()}}, nil
+}
+
+func TestReadyWhenJournalHasSaved(t *testing.T) {
+	next := heardBy(t)
+	node := new(unsavedNode)
+	var reporting sync.WaitGroup
+	t.Cleanup(reporting.Wait)
+	reporting.Go(func() { (&serviceManager{log: slog.New(slog.DiscardHandler)}).reportStatus(t.Context(), node) })
+
+	const line = "STATUS=spare node of cluster c at h:1; 0 of 0 members are heard"
+	assert.Equal(t, line+"; waits for its journal: it has saved nothing since the node started", next())
+	node.saved.Store(true)
+	assert.Equal(t, "READY=1", next())
+	assert.Equal(t, line, next())
 }

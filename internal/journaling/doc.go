@@ -69,6 +69,8 @@
 //     Follow). If that read hangs for 10 s, the node says that the disk does not answer. If the
 //     file is 10 s old, it says when the writer last wrote it (status/monitor.go: State,
 //     readOwnJournal). Both are warnings, which fail no health check.
+//   - A node is not ready until its journal has saved something since the start
+//     (status/recovery_text.go: WhyUnsaved).
 //
 // # A full disk
 //

@@ -87,6 +87,19 @@ func Awaited(node string, s *proto.RecoveryStatus) string {
 		node, s.Awaits, HowToContinue)
 }
 
+// WhyUnsaved returns why a node is not ready if its journal has saved nothing since its start, and
+// otherwise "". Such a node would let a rolling restart go on until no write becomes durable.
+func WhyUnsaved(s *proto.RecoveryStatus) string {
+	const unsaved = "it has saved nothing since the node started"
+	switch {
+	case s == nil || !s.Unsaved:
+		return ""
+	case s.Own == nil || s.Own.Problem == "":
+		return unsaved
+	}
+	return unsaved + ": " + s.Own.Problem
+}
+
 // OwnJournal describes the journal next to a node, as Lines does. It returns "" if the node does
 // not say anything about it.
 func OwnJournal(node string, s *proto.RecoveryStatus) string {

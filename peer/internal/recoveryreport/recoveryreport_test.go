@@ -35,6 +35,31 @@ func setFiles(t *testing.T, st *store.Store, files ...string) {
 	}
 }
 
+// Only a report that includes the node's registration shows that the journal works since the start.
+func TestUnsaved(t *testing.T) {
+	st := storeOf(t, ctl.ID, "c", ctl.Saved+"/j", "1 c")
+	now := func() int64 { return 0 }
+	r := &Reporter{Store: st, Node: "n", Journal: "j", Now: now}
+	for _, step := range []struct {
+		path, value string
+		unsaved     bool
+	}{
+		{"/other", "", true},
+		{ctl.NodeFile("n", ctl.Addr), "a:1", true}, // at revision 4
+		{ctl.Saved + "/j", "3 c", true},
+		{ctl.Saved + "/j", "9 another", true},
+		{ctl.Saved + "/k", "9 c", true},
+		{ctl.Saved + "/j", "4 c", false},
+		{ctl.NodeFile("n", ctl.Addr), "a:1", false}, // a later failure does not count
+	} {
+		setFiles(t, st, step.path, step.value)
+		assert.Equal(t, step.unsaved, r.Status().Unsaved, step)
+	}
+
+	withoutJournal := &Reporter{Store: st, Node: "m", Now: now}
+	assert.Equal(t, false, withoutJournal.Status().Unsaved)
+}
+
 func TestAges(t *testing.T) {
 	var a Ages
 	assert.Equal(t, time.Duration(0), a.SinceAfter(0, 5))

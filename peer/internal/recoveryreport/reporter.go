@@ -9,10 +9,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -20,24 +23,38 @@ import (
 // Reporter reports the state of recovery at one node.
 type Reporter struct {
 	Store   *store.Store
+	Node    string                   // the id of the node
 	Journal string                   // the id of the journal next to the node; "": none
 	Own     func() *proto.OwnJournal // the state of that journal; nil: unknown
 	Now     func() int64             // a clock that does not jump, in nanoseconds
 	Log     *slog.Logger
 
-	ages   Ages
-	logged logged
+	ages     Ages
+	hasSaved atomic.Bool // see journalHasSaved
+	logged   logged
 }
 
 // Status returns the part of the node's status about recovery, without Awaits and Spare.
 func (r *Reporter) Status() *proto.RecoveryStatus {
 	now := time.Duration(r.Now())
-	s := Describe(r.Store.View(), func(rev int64) time.Duration { return r.ages.SinceAfter(rev, now) })
+	v := r.Store.View()
+	s := Describe(v, func(rev int64) time.Duration { return r.ages.SinceAfter(rev, now) })
 	s.Journal = r.Journal
+	s.Unsaved = r.Journal != "" && !r.journalHasSaved(v)
 	if r.Own != nil {
 		s.Own = r.Own()
 	}
 	return s
+}
+
+// journalHasSaved reports whether the journal has ever reported that it has the registration of
+// this node on disk. An older report may be from before the node's start, and proves nothing.
+func (r *Reporter) journalHasSaved(v store.View) bool {
+	_, registered := v.Get(ctl.NodeFile(r.Node, ctl.Addr))
+	if registered > 0 && recovery.SavedBy(v, r.Journal) >= registered {
+		r.hasSaved.Store(true)
+	}
+	return r.hasSaved.Load()
 }
 
 const (

@@ -16,7 +16,6 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/sys/proc"
-	"github.com/ha/doozer/journal"
 )
 
 // The journal of -recover is written by doozer-backup. The daemon starts that as a child, and stops
@@ -49,7 +48,7 @@ func (d *daemon) startJournal(opt *options, program child.Program) (journalWrite
 		return journalWriter{listener: l}, err
 	}
 
-	s, err := child.Start(child.Config{
+	s := child.Start(child.Config{
 		Program:   program,
 		Dir:       dir,
 		LogLevel:  opt.level,
@@ -59,13 +58,6 @@ func (d *daemon) startJournal(opt *options, program child.Program) (journalWrite
 		Monitor:   d.journal,
 		Waits:     d.nodeWaits,
 	})
-	if err != nil {
-		d.journal.SetFailure(err.Error())
-		if !journal.InUse(dir) { // else the missing program is not needed
-			d.cfg.Log.Error("cannot write the journal", "dir", dir, "err", err)
-		}
-		return journalWriter{}, nil
-	}
 	return journalWriter{listener: s.Listener(), child: s}, nil
 }
 
@@ -101,8 +93,8 @@ func findBackup() (string, error) {
 
 	path, err := exec.LookPath(child.ProgramName)
 	if err != nil {
-		return "", fmt.Errorf("-recover needs the program %s, which is neither in %s nor in PATH: install it there",
-			child.ProgramName, filepath.Dir(own))
+		return "", fmt.Errorf("-recover needs the program %s, which is neither in %s nor in PATH: install it there, "+
+			"for instance by `go install github.com/ha/doozer/cmd/%[1]s@latest`", child.ProgramName, filepath.Dir(own))
 	}
 	return path, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/journal"
 )
 
 // Config is what a Supervisor needs. All fields are required.
@@ -29,7 +30,6 @@ type Config struct {
 // Supervisor keeps the child running that writes the journal of a node.
 type Supervisor struct {
 	cfg      Config
-	path     string // of the program
 	listener *listener
 
 	settled context.Context // ends when the node need not wait for the child any longer
@@ -39,20 +39,15 @@ type Supervisor struct {
 	running sync.WaitGroup
 }
 
-// Start starts the child, and keeps it running until Stop. It returns an error only if it cannot
-// find the program.
-func Start(cfg Config) (*Supervisor, error) {
-	path, err := cfg.Program.Find()
-	if err != nil {
-		return nil, err
-	}
-
-	s := &Supervisor{cfg: cfg, path: path}
+// Start starts the child, and keeps it running until Stop. It looks for the program before each
+// attempt, so an operator can install that later.
+func Start(cfg Config) *Supervisor {
+	s := &Supervisor{cfg: cfg}
 	s.settled, s.settle = context.WithCancel(context.Background())
 	s.ending, s.end = context.WithCancel(context.Background())
 	s.listener = newListener(s.hear)
 	s.running.Go(s.keepChild)
-	return s, nil
+	return s
 }
 
 // Listener returns the listener for the child's connections. Stop closes it.
@@ -100,12 +95,17 @@ const (
 // keepChild runs the child, and starts it again when it ends before the node.
 func (s *Supervisor) keepChild() {
 	for pause := firstPause; ; {
+		path, found := s.awaitProgram()
+		if !found {
+			return
+		}
+
 		begun := time.Now()
-		err := s.runChild()
+		err := s.runChild(path)
 		s.settle()
 		if s.ending.Err() != nil {
 			if err != nil {
-				s.cfg.Log.Error("the journal may lack the latest changes", "program", s.path, "err", err)
+				s.cfg.Log.Error("the journal may lack the latest changes", "program", path, "err", err)
 			}
 			return
 		}
@@ -114,14 +114,37 @@ func (s *Supervisor) keepChild() {
 		}
 		s.cfg.Monitor.SetFailure(fmt.Sprintf("%s has ended: %v", ProgramName, err))
 		s.cfg.Log.Error("the program that writes the journal has ended; starting it again",
-			"program", s.path, "err", err, "in", pause)
+			"program", path, "err", err, "in", pause)
 		wait.Sleep(s.ending, pause)
 		pause = min(2*pause, lastPause)
 	}
 }
 
+// programLook is the time between two searches for a program that is missing.
+const programLook = time.Second
+
+// awaitProgram returns the path of the program when that is installed, or false when the node has
+// ended. The node does not wait for it: a tool that runs by itself may write the journal.
+func (s *Supervisor) awaitProgram() (path string, found bool) {
+	for logged := false; ; {
+		path, err := s.cfg.Program.Find()
+		if err == nil {
+			return path, true
+		}
+		s.cfg.Monitor.SetFailure(err.Error())
+		if !logged && !journal.InUse(s.cfg.Dir) {
+			s.cfg.Log.Error("cannot write the journal", "dir", s.cfg.Dir, "err", err)
+			logged = true
+		}
+		s.settle()
+		if !wait.Sleep(s.ending, programLook) {
+			return "", false
+		}
+	}
+}
+
 // runChild runs the child once. The child ends by itself when the node has ended.
-func (s *Supervisor) runChild() error {
+func (s *Supervisor) runChild(path string) error {
 	link, inherited, err := s.listener.openLink()
 	if err != nil {
 		return err
@@ -129,7 +152,7 @@ func (s *Supervisor) runChild() error {
 	defer link.Close()
 
 	logging := s.cfg.LogLevel.String() + "," + s.cfg.LogFormat
-	cmd := exec.Command(s.path, "run", "-member", "-d", s.cfg.Dir, "-child", logging)
+	cmd := exec.Command(path, "run", "-member", "-d", s.cfg.Dir, "-child", logging)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = inherited, s.cfg.LogFile, s.cfg.LogFile // a container may have no /dev/null
 	cmd.Env = s.cfg.Program.Env
 	cmd.ExtraFiles = []*os.File{inherited}

@@ -195,10 +195,25 @@ func TestOwnJournalTakesOver(t *testing.T) {
 	assert.Equal(t, own.Cmd.Process.Pid, journalWriter(t, n.dir))
 }
 
-// Without doozer-backup the node says what is missing, and where it looked. A journal that runs by
-// itself is enough.
+// Without doozer-backup the node says what is missing, and where it looked. It continues when the
+// program is installed. A journal that runs by itself is enough, too.
 func TestJournalWithoutProgram(t *testing.T) {
 	t.Parallel()
+	t.Run("installed", func(t *testing.T) {
+		journalWithoutProgram(t, func(bin, _, _ string) {
+			program, err := exec.LookPath("doozer-backup")
+			assert.Equal(t, nil, err)
+			assert.Equal(t, nil, os.Link(program, filepath.Join(bin, "doozer-backup")))
+		})
+	})
+	t.Run("by itself", func(t *testing.T) {
+		journalWithoutProgram(t, func(_, dir, addr string) {
+			startProgram(t, "doozer-backup", nil, "journal", "run", "-member", "-d", dir, "-a", addr)
+		})
+	})
+}
+
+func journalWithoutProgram(t *testing.T, cure func(bin, dir, addr string)) {
 	bin, dir := t.TempDir(), filepath.Join(t.TempDir(), "journal")
 	program, err := exec.LookPath("doozerd")
 	assert.Equal(t, nil, err)
@@ -209,7 +224,8 @@ func TestJournalWithoutProgram(t *testing.T) {
 	cmd.Env = []string{"PATH=/nowhere"}
 	p := startCommand(t, "A", cmd)
 	p.logged(t, "-recover needs the program doozer-backup, which is neither in "+bin+" nor in PATH")
-	startProgram(t, "doozer-backup", nil, "journal", "run", "-member", "-d", dir, "-a", addr)
+	p.logged(t, "go install github.com/ha/doozer/cmd/doozer-backup")
+	cure(bin, dir, addr)
 	_, err = p.AwaitNode(timed(t))
 	assert.Equal(t, nil, err)
 }

@@ -3,7 +3,6 @@ package bootstrap
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -46,10 +45,7 @@ func (r *offerReader) update(ctx context.Context) ownState {
 		r.current = nil
 	}
 	if errors.Is(err, journal.ErrNoID) {
-		return ownState{
-			waitFor: fmt.Sprintf("its journal: there is none in %s; start doozer-backup run -member -d %s, or correct -recover",
-				dir, dir),
-		}
+		return ownState{waitFor: "its journal: there is none in " + dir + ", until doozer-backup creates it"}
 	}
 	if err != nil {
 		return ownState{waitFor: "its journal: " + err.Error()}

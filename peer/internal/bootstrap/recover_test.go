@@ -244,7 +244,7 @@ func TestJournalGrows(t *testing.T) {
 	st := all.lastTree(2)
 	must(t, os.Remove(all.list[0].dir+"/id"))
 	a := all.list[0].start()
-	until(t, "there is no journal", func() bool { return a.waited("there is none in", "doozer-backup run -member") })
+	until(t, "there is no journal", func() bool { return a.waited("there is none in", "until doozer-backup creates it") })
 	must(t, os.WriteFile(all.list[0].dir+"/id", []byte(all.list[0].journal+"\n"), 0o600))
 	set(t, st, "/user", "1")
 	writeJournal(t, all.list[0].dir, st.View())

@@ -95,6 +95,13 @@ func (t *Turn) End() error { return t.lock.Unlock() }
 // if it cannot find out.
 func InUse(dir string) bool { return Disk{}.isLocked(dir, lockName) }
 
+// IsReserved reports whether a program that runs by itself writes the journal in a folder, or is
+// about to. It returns false if it cannot find out.
+func IsReserved(dir string) bool {
+	var d Disk
+	return d.isLocked(dir, reservedName) || InUse(dir) && !d.isLocked(dir, turnName)
+}
+
 // isLocked reports whether a process has locked a file. It returns false if there is none.
 func (d Disk) isLocked(dir, name string) bool {
 	path := filepath.Join(dir, name)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,7 +9,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/version"
 	"github.com/ha/doozer/internal/dnsserver"
 	"github.com/ha/doozer/journal"
@@ -53,7 +51,7 @@ func (p *prepared) openParts(opt *options) (err error) {
 		return err
 	}
 
-	if err := openJournal(&p.cfg, opt.check, opt.socket); err != nil {
+	if err := openJournal(&p.cfg); err != nil {
 		return err
 	}
 	if opt.restore != "" {
@@ -82,70 +80,15 @@ func (p *prepared) close() {
 	}
 }
 
-// checkStart returns an error if a node with these options could not start. If a doozerd already
-// listens at its address, addresses in use are no error: that node will be restarted.
-func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
-	running := doozerdListens(ctx, opt.peer.Addr, opt.tls)
-	if running {
-		opt.web = ""
-		if opt.dns.Addr != "" {
-			opt.dns.Addr = "127.0.0.1:0" // so that its other settings are checked
-		}
-	}
-
-	begun, err := prepareNode(opt, log)
-	if err != nil {
-		return err
-	}
-
-	err = begun.cfg.CheckRestore(ctx)
-	begun.close()
-	if err != nil {
-		return err
-	}
-	if begun.cfg.Keys != nil {
-		begun.cfg.Keys.Remind(log)
-	}
-	if running {
-		return nil
-	}
-	return cannotListen(opt.peer.Addr)
-}
-
-// doozerdListens reports whether a doozerd listens at an address. It looks for the node's health
-// socket first, because a connection fails if the certificate does not name the host of -l. That is
-// usual with ":8046".
-func doozerdListens(ctx context.Context, addr string, files client.Files) bool {
-	if names, _ := listHealthSockets(); isTaken(addr) && len(healthSocketsOf(names, addr)) > 0 {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	c, err := client.Config{Pinned: true, TLS: files}.Dial(ctx, addr)
-	if err != nil {
-		return false
-	}
-	defer c.Close()
-	_, err = c.Self(ctx)
-	return err == nil
-}
-
 // openJournal returns an error if a node could never read the journal in the folder of -recover.
-// doozer-backup may not have created that yet: a node waits for it, and -check looks whether it can
-// come. socket is the one of -journal-socket.
-func openJournal(cfg *peer.Config, check bool, socket string) error {
+// doozer-backup may not have created that yet: a node waits for it.
+func openJournal(cfg *peer.Config) error {
 	if cfg.Recover == "" {
 		return nil
 	}
-	info, err := os.Stat(cfg.Recover)
-	switch missing := errors.Is(err, fs.ErrNotExist); {
-	case missing && !check:
+	switch info, err := os.Stat(cfg.Recover); {
+	case errors.Is(err, fs.ErrNotExist):
 		return nil
-	case missing && socket != "":
-		return errors.New("-recover: there is no folder " + cfg.Recover + ": doozer-backup run -member -d creates it")
-	case missing:
-		_, err = findBackup() // which creates the folder
-		return err
 	case err != nil:
 		return fmt.Errorf("-recover: %w", err)
 	case !info.IsDir():

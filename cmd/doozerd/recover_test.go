@@ -9,7 +9,6 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer"
 )
@@ -41,7 +40,10 @@ func TestRecoverFlag(t *testing.T) {
 func TestCheckJournal(t *testing.T) {
 	dir := t.TempDir()
 	check := func(path string, checks bool) string {
-		err := openJournal(&peer.Config{Recover: path}, checks, "/s")
+		err := openJournal(&peer.Config{Recover: path})
+		if err == nil && checks {
+			err = checkWriter(path, "/s")
+		}
 		if err == nil {
 			return ""
 		}
@@ -56,12 +58,6 @@ func TestCheckJournal(t *testing.T) {
 	none := filepath.Join(dir, "none")
 	assert.Equal(t, "-recover: there is no folder DIR/none: doozer-backup run -member -d creates it", check(none, true))
 	assert.Equal(t, "", check(none, false)) // a node waits for it
-	t.Setenv("PATH", dir)
-	err = openJournal(&peer.Config{Recover: none}, true, "")
-	assert.T(t, err != nil &&
-		strings.HasPrefix(err.Error(), "-recover needs the program doozer-backup, which is neither in "), err)
-	assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, child.ProgramName), nil, 0o700))
-	assert.Equal(t, nil, openJournal(&peer.Config{Recover: none}, true, "")) // the program creates the folder
 	file := filepath.Join(dir, "id")
 	assert.Equal(t, "-recover: DIR/id is no folder", check(file, false))
 	assert.Equal(t, nil, os.WriteFile(file, []byte("x"), 0o600))

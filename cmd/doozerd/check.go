@@ -1,0 +1,185 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/text/hostport"
+	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/peer"
+)
+
+// -check opens what a start opens, in prepareNode. This file adds the faults with which a node
+// would start, and then wait without limit.
+
+// checkStart returns an error if a node with these options could not start. If a doozerd already
+// listens at its address, addresses in use are no error: that node will be restarted.
+func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
+	running := doozerdListens(ctx, opt.peer.Addr, opt.tls)
+	if running {
+		opt.web = ""
+		if opt.dns.Addr != "" {
+			opt.dns.Addr = "127.0.0.1:0" // so that its other settings are checked
+		}
+	}
+
+	begun, err := prepareNode(opt, log)
+	if err != nil {
+		return err
+	}
+
+	err = cmp.Or(checkWriter(opt.peer.Recover, opt.socket), begun.cfg.CheckRestore(ctx))
+	begun.close()
+	if err != nil {
+		return err
+	}
+	if begun.cfg.Keys != nil {
+		begun.cfg.Keys.Remind(log)
+	}
+	if running {
+		return nil
+	}
+	if err := cannotListen(opt.peer.Addr); err != nil {
+		return err
+	}
+	return reachability{net.ResolveTCPAddr, net.InterfaceAddrs}.checkOwnSeed(ctx, &begun.cfg)
+}
+
+// doozerdListens reports whether a doozerd listens at an address. It looks for the node's health
+// socket first, because a connection fails if the certificate does not name the host of -l. That is
+// usual with ":8046".
+func doozerdListens(ctx context.Context, addr string, files client.Files) bool {
+	if names, _ := listHealthSockets(); isTaken(addr) && len(healthSocketsOf(names, addr)) > 0 {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	c, err := client.Config{Pinned: true, TLS: files}.Dial(ctx, addr)
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	_, err = c.Self(ctx)
+	return err == nil
+}
+
+// checkWriter returns an error if no program would write the journal in dir, the folder of
+// -recover. socket is the one of -journal-socket: with it the writer is a service of its own, which
+// may run as another user.
+func checkWriter(dir, socket string) error {
+	if dir == "" || journal.IsReserved(dir) {
+		return nil
+	}
+	if socket != "" {
+		if _, err := os.Stat(dir); err != nil {
+			return errors.New("-recover: there is no folder " + dir + ": doozer-backup run -member -d creates it")
+		}
+		return nil
+	}
+
+	if _, err := findBackup(); err != nil {
+		return err
+	}
+	if err := checkWritable(dir); err != nil {
+		return fmt.Errorf("-recover: the journal cannot be written: %w", err)
+	}
+	return nil
+}
+
+// checkWritable returns an error if this user cannot write the files in a folder, or cannot create
+// the folder. It changes nothing.
+func checkWritable(dir string) error {
+	existing, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	for _, err := os.Lstat(existing); errors.Is(err, fs.ErrNotExist); _, err = os.Lstat(existing) {
+		existing = filepath.Dir(existing)
+	}
+	if _, err := os.Stat(existing); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s is a link to a folder that does not exist", existing)
+	}
+	if err := unix.Access(existing, unix.W_OK|unix.X_OK); err != nil {
+		return fmt.Errorf("%s: %w", existing, err)
+	}
+
+	entries, _ := os.ReadDir(dir) // it may be missing, and openJournal has found other errors
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name())
+		// A running writer may have removed the file since.
+		if err := unix.Access(path, unix.R_OK); e.Type().IsRegular() && err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	return nil
+}
+
+// seedWait is how long -check waits for a connection from a seed to this node.
+const seedWait = 2 * time.Second
+
+// checkOwnSeed returns an error if a node that listens at all addresses, as with "-l :8046", could
+// not find out where other nodes dial it. Without -advertise, that is the seed which leads to the
+// node itself, and a spare has none. The address of -l must be free.
+func (r reachability) checkOwnSeed(ctx context.Context, cfg *peer.Config) error {
+	host, port, err := net.SplitHostPort(cfg.Addr)
+	if err != nil || !hostport.IsWildcard(host) || cfg.Advertise != "" || len(cfg.Attach) == 0 {
+		return nil
+	}
+	for _, seed := range cfg.Attach {
+		if _, err := r.resolve("tcp", seed); err != nil {
+			return nil // the name may appear when the node starts, as in Kubernetes
+		}
+		if _, at, _ := net.SplitHostPort(seed); at == port && r.isOwn(seed) {
+			return nil
+		}
+	}
+
+	// A router or a container's host may forward the port of a seed to this machine.
+	if reached, err := isReachedAt(ctx, cfg.Addr, cfg.Attach); err != nil || reached {
+		return err
+	}
+	return fmt.Errorf("no address of -a leads to this node, so %q is %w", cfg.Addr, peer.ErrNotDialable)
+}
+
+// isReachedAt listens at addr, dials the seeds, and reports whether a connection arrives.
+func isReachedAt(ctx context.Context, addr string, seeds []string) (bool, error) {
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return false, fmt.Errorf("-l: %w", err)
+	}
+	var dialing sync.WaitGroup
+	defer dialing.Wait()
+	ctx, cancel := context.WithTimeout(ctx, seedWait)
+	defer cancel()
+	dialing.Go(func() {
+		<-ctx.Done()
+		l.Close()
+	})
+
+	for _, seed := range seeds {
+		dialing.Go(func() {
+			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", seed); err == nil {
+				<-ctx.Done() // a proxy may forward only a connection that stays open
+				conn.Close()
+			}
+		})
+	}
+	conn, err := l.Accept()
+	if err != nil {
+		return false, nil
+	}
+	conn.Close()
+	return true, nil
+}

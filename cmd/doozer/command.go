@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"sync"
-	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
@@ -62,9 +61,6 @@ func (inv *invocation) newHeld() *heldCommand {
 	h.life, h.end = context.WithCancelCause(inv.life)
 	return h
 }
-
-// closing is the time to release something in the cluster. If that fails, it expires.
-const closing = 2 * time.Second
 
 // withSession creates a session, calls use with it, and ends it. ctx limits the time until the
 // command runs. Without wait it waits neither for a node nor for a quorum. With wait it tries again
@@ -128,7 +124,7 @@ func (h *heldCommand) runCommand() error {
 // release closes the session or registration. err is the error of the command. The result is the
 // error of the verb.
 func (h *heldCommand) release(err error, giveUp func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), closing)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), h.inv.patience.closing)
 	defer cancel()
 	lost, isLost := context.Cause(h.life).(exitError)
 	closeErr := giveUp(ctx)

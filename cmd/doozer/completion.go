@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -131,9 +130,6 @@ func (v *verb) cliCompleter(inv *invocation) cli.Completer {
 	}
 }
 
-// patience is how long a person who pressed the key waits for the cluster.
-const patience = 500 * time.Millisecond
-
 // mostPaths bounds how many names are looked at to tell directories from files.
 const mostPaths = 200
 
@@ -168,7 +164,7 @@ func treePath(c *completing, word string) (list []string) {
 // askCluster calls ask if a node answers, with a context that ends after the time that a person
 // waits.
 func (c *completing) askCluster(ask func(context.Context, *client.Client)) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), c.inv.patience.completion)
 	defer cancel()
 	if cl, err := dialCluster(ctx, c.inv.clientConfig(false), c.inv.addr); err == nil {
 		defer cl.Close()

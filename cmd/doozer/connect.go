@@ -52,10 +52,6 @@ func (inv *invocation) hangUp() {
 	}
 }
 
-// awayReported is the time after which an unreachable cluster is reported. Usually another node is
-// found sooner.
-const awayReported = 2 * time.Second
-
 // reachLog is the log of a client that never gives up. It reports when the cluster cannot be
 // reached, and when it can be reached again.
 type reachLog struct {
@@ -72,7 +68,7 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 	defer r.mu.Unlock()
 	switch {
 	case rec.Message == "connection lost" && r.away == nil:
-		r.away = time.AfterFunc(awayReported, r.reportAway)
+		r.away = time.AfterFunc(r.inv.patience.away, r.reportAway)
 	case rec.Message == "connected" && r.away != nil:
 		r.away.Stop()
 		if r.reported {
@@ -122,11 +118,6 @@ func (r *reachLog) Enabled(context.Context, slog.Level) bool { return true }
 func (r *reachLog) WithAttrs([]slog.Attr) slog.Handler { return r }
 
 func (r *reachLog) WithGroup(string) slog.Handler { return r }
-
-const (
-	quorumReported = time.Second     // until doozer reports that there is no quorum
-	quorumLimit    = 6 * time.Second // until who does not wait gives up: about as long as a read takes
-)
 
 // startWithQuorum calls start, which writes something. While there is no quorum it waits, and
 // prints that. If not patient, it returns an error instead.
@@ -206,23 +197,19 @@ func (inv *invocation) lacksQuorum(ctx context.Context, patient bool) bool {
 	case patient:
 		inv.report("no quorum yet; waiting")
 	default:
-		wait.Sleep(ctx, quorumLimit-quorumReported)
+		wait.Sleep(ctx, inv.patience.quorumLimit-inv.patience.quorum)
 	}
 	return true
 }
 
 // hasQuorum waits for a moment, and then reports whether the cluster answers a read.
 func (inv *invocation) hasQuorum(ctx context.Context) bool {
-	wait.Sleep(ctx, quorumReported/2)
-	ctx, cancel := context.WithTimeout(ctx, quorumReported/2)
+	wait.Sleep(ctx, inv.patience.quorum/2)
+	ctx, cancel := context.WithTimeout(ctx, inv.patience.quorum/2)
 	defer cancel()
 	_, err := inv.client.Rev(ctx)
 	return err == nil
 }
-
-// futureReported is how long doozer waits for the revision of -r before it says so. A node that
-// lags behind has it sooner.
-const futureReported = time.Second
 
 // readAt calls read, which reads at the revision of -r. If that revision is in the future, it waits
 // without a limit, even while no node can be reached.
@@ -238,7 +225,9 @@ func (inv *invocation) readAt(ctx context.Context, read func() error) error {
 	}
 
 	future := fmt.Sprintf("revision %d is in the future (the latest is %d)", *inv.rev, latest)
-	timer := time.AfterFunc(futureReported, func() { inv.report("%s; waiting for it, and -t limits that", future) })
+	timer := time.AfterFunc(inv.patience.future, func() {
+		inv.report("%s; waiting for it, and -t limits that", future)
+	})
 	defer timer.Stop()
 	if err = read(); errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("%s: %w", future, err)

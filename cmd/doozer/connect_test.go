@@ -6,7 +6,6 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -22,17 +21,16 @@ func (f readerFunc) Read(p []byte) (int, error) { return copy(p, f()), io.EOF }
 // twoClusters are clusters of one node each. The second one begins when the first one ends.
 type twoClusters struct {
 	t             *testing.T
-	node          *loner // of the first one
 	first, second string // addresses
 	replace       func() // ends the first cluster, and begins the second one
 }
 
 func startTwoClusters(t *testing.T) *twoClusters {
-	n, first, end, err := serve()
+	_, first, end, err := serve()
 	assert.Equal(t, nil, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0") // clients choose the first cluster, because nothing answers here yet
 	assert.Equal(t, nil, err)
-	c := &twoClusters{t: t, node: n, first: first, second: l.Addr().String()}
+	c := &twoClusters{t: t, first: first, second: l.Addr().String()}
 	c.set(first, ctl.ID, "A")
 	c.replace = func() {
 		end()
@@ -65,13 +63,15 @@ func (c *twoClusters) explanation() string {
 // or restored its files, or runs at its address.
 func TestWriteStaysInItsCluster(t *testing.T) {
 	c := startTwoClusters(t)
-	input := readerFunc(func() string {
+	var errs strings.Builder
+	inv := newPatientInvocation(nil, io.Discard, &errs)
+	inv.in = readerFunc(func() string {
 		c.replace()
-		time.Sleep(500 * time.Millisecond) // usually the command's client has moved by then
+		await(t, "the client has moved to the second cluster", func() bool { return inv.client.Addr() == c.second })
 		return "late"
 	})
-	var errs strings.Builder
-	assert.Equal(t, 5, run([]string{"-a", c.first + "," + c.second, "set", "/x", "-1"}, input, io.Discard, &errs))
+	status, _ := inv.run([]string{"-a", c.first + "," + c.second, "set", "/x", "-1"})
+	assert.Equal(t, 5, status)
 	assert.Equal(t, "doozer: set /x: "+c.explanation()+"\n", errs.String())
 	assert.Equal(t, 22, run([]string{"-a", c.second, "get", "/x"}, nil, io.Discard, io.Discard))
 }

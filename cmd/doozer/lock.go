@@ -44,12 +44,15 @@ revision, so a write can depend on it:
 	setup: setupLocking,
 }
 
+// otherFileReported is the time after which explainWait looks for a file that is in the way.
+const otherFileReported = 2 * time.Second
+
 // explainWait prints a warning if the command still waits for a lock after some time, and the
 // lock's directory has a file that belongs to no session: nothing deletes that. Call stop when the
 // wait ends.
 func (inv *invocation) explainWait(ctx context.Context, dir string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	later := time.AfterFunc(awayReported, func() {
+	later := time.AfterFunc(otherFileReported, func() {
 		if file := inv.findOtherFile(ctx, dir); file != "" {
 			inv.report("waiting until %s is deleted: a lock or an election needs a directory of its own", file)
 		}
@@ -123,7 +126,7 @@ func (h *heldCommand) runLocked(ctx context.Context, args []string, wait bool) (
 	h.env = append(h.env, fmt.Sprint("DOOZER_LOCK_TOKEN=", l.Token()), "DOOZER_LOCK_FILE="+l.Path())
 	err = h.whileHeld(l, h.runCommand)
 	if l.Err() == nil { // otherwise it is lost
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), closing)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(h.life), h.inv.patience.closing)
 		defer cancel()
 		_ = l.Unlock(ctx) // after an error it ends with the session, which reports that
 	}

@@ -28,7 +28,8 @@ type invocation struct {
 	terminal bool          // stdout is one
 	errs     io.Writer
 	life     context.Context // ends by a signal, but not by -t
-	runner   *child.Runner   // runs commands, and handles signals
+	patience patience
+	runner   *child.Runner // runs commands, and handles signals
 
 	verb     verb // that it executes
 	addr     string
@@ -47,11 +48,13 @@ type invocation struct {
 	lease    time.Duration // of its session; 0: that of the cluster
 }
 
-func main() {
+func main() { newInvocation(os.Stdin, os.Stdout, os.Stderr).runProcess() }
+
+// runProcess executes the command line of this process, and ends the process.
+func (inv *invocation) runProcess() {
 	if err := secrets.FromFiles(); err != nil {
 		os.Exit(reportError(os.Stderr, err))
 	}
-	inv := newInvocation(os.Stdin, os.Stdout, os.Stderr)
 	inv.runner.Starter = proc.Reap()
 	proc.Exit(inv.run(os.Args[1:]))
 }
@@ -65,6 +68,7 @@ func newInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {
 		errs:     stderr,
 		life:     context.Background(),
 		format:   inText,
+		patience: defaultPatience(),
 		runner:   child.NewRunner(),
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -28,16 +29,37 @@ import (
 
 // run runs doozer within the test's process, and returns its exit status.
 func run(args []string, in io.Reader, stdout, stderr io.Writer) int {
-	status, _ := newInvocation(in, stdout, stderr).run(args)
+	status, _ := newPatientInvocation(in, stdout, stderr).run(args)
 	return status
 }
+
+// newPatientInvocation returns a doozer that a stall of the machine does not disturb: each time of
+// its patience is awaitLimit. A script that waits for one of these times to pass names it in the
+// variable IMPATIENT, as in "env IMPATIENT=away,quorum", and gets the time that users get.
+func newPatientInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {
+	inv := newInvocation(in, stdout, stderr)
+	p := &inv.patience
+	impatient := strings.Split(os.Getenv("IMPATIENT"), ",")
+	for name, limit := range map[string]*time.Duration{
+		"closing": &p.closing, "completion": &p.completion, "node": &p.node, "silence": &p.silence,
+		"away": &p.away, "quorum": &p.quorum, "future": &p.future, "quorumLimit": &p.quorumLimit,
+	} {
+		if !slices.Contains(impatient, name) {
+			*limit = awaitLimit
+		}
+	}
+	return inv
+}
+
+// patientMain is the program doozer of the tests.
+func patientMain() { newPatientInvocation(os.Stdin, os.Stdout, os.Stderr).runProcess() }
 
 // aDoozerd is the package of the program that some tests start.
 const aDoozerd = "github.com/ha/doozer/cmd/doozerd"
 
 func TestMain(m *testing.M) {
 	tests := testenv.Programs{Tests: signaled{m}, Packages: []string{aDoozerd}}
-	testscript.Main(testenv.WithoutRaces{Tests: tests}, map[string]func(){"doozer": main, "lateloan": lateLoan})
+	testscript.Main(testenv.WithoutRaces{Tests: tests}, map[string]func(){"doozer": patientMain, "lateloan": lateLoan})
 }
 
 // signaled is the tests, which run with SIGHUP and SIGINT not ignored.
@@ -84,6 +106,7 @@ func TestScripts(t *testing.T) {
 			"passes": passes,
 			"ends":   func(ts *testscript.TestScript, _ bool, args []string) { ends(ts, args) },
 			"until":  until,
+			"late":   late,
 			"alone": func(ts *testscript.TestScript, _ bool, _ []string) {
 				ts.Value(aNode).(*loner).alone.Store(true)
 			},
@@ -110,7 +133,7 @@ func reserveAddr(env *testscript.Env, name string) error {
 // line of complaints, and nothing on standard output.
 func fails(ts *testscript.TestScript, _ bool, args []string) {
 	ends(ts, args)
-	line := complaints(ts)
+	line := ts.ReadFile("stderr")
 	if !strings.HasPrefix(line, "doozer: ") || strings.Index(line, "\n") != len(line)-1 {
 		ts.Fatalf("standard error is not one line: %q", line)
 	}
@@ -123,28 +146,54 @@ func fails(ts *testscript.TestScript, _ bool, args []string) {
 // complaints.
 func passes(ts *testscript.TestScript, _ bool, args []string) {
 	ends(ts, args)
-	if said := ts.ReadFile("stdout") + complaints(ts); said != "" {
+	if said := ts.ReadFile("stdout") + ts.ReadFile("stderr"); said != "" {
 		ts.Fatalf("it says %q", said)
 	}
 }
 
-// complaints returns the standard error of the last command, without the note that a slow start
-// causes.
-func complaints(ts *testscript.TestScript) string {
-	return strings.TrimPrefix(ts.ReadFile("stderr"), "doozer: no quorum yet; waiting\n")
-}
-
 // ends <status> <command...>: the command ends with that exit status.
 func ends(ts *testscript.TestScript, args []string) {
-	err := ts.Exec(args[1], args[2:]...)
+	checkStatus(ts, args[1:], ts.Exec(args[1], args[2:]...), args[0])
+}
+
+// checkStatus ends the script unless err, of a command, has that exit status.
+func checkStatus(ts *testscript.TestScript, command []string, err error, status string) {
 	var exit *exec.ExitError
-	if !errors.As(err, &exit) || strconv.Itoa(exit.ExitCode()) != args[0] {
-		ts.Fatalf("%v: got %v, want exit status %s", args[1:], err, args[0])
+	if !errors.As(err, &exit) || strconv.Itoa(exit.ExitCode()) != status {
+		ts.Fatalf("%v: got %v, want exit status %s", command, err, status)
 	}
+}
+
+// late <status> <early> <arguments...>: doozer waits for something that never happens, until the
+// limit of -t passes, and ends with that exit status. On a slow machine the limit can pass before
+// doozer begins to wait: while it connects, or in a step that the regexp early matches. Only then it
+// runs again, with twice the limit.
+func late(ts *testscript.TestScript, _ bool, args []string) {
+	early := regexp.MustCompile(`^doozer: the time limit passed: (no node can be reached.*|` + args[1] + `)\n$`)
+	for limit := 300 * time.Millisecond; limit < awaitLimit; limit *= 2 {
+		command := append([]string{"doozer", "-t", limit.String()}, args[2:]...)
+		err := ts.Exec(command[0], command[1:]...)
+		if !early.MatchString(ts.ReadFile("stderr")) {
+			checkStatus(ts, command, err, args[0])
+			return
+		}
+		checkStatus(ts, command, err, strconv.Itoa(exitLate))
+	}
+	ts.Fatalf("%v: each limit passed before doozer began to wait", args[2:])
 }
 
 // awaitLimit is how long a test waits for an expected event.
 const awaitLimit = time.Minute
+
+// await waits until a condition holds. It may be called from any goroutine.
+func await(t *testing.T, what string, holds func() bool) {
+	for end := time.Now().Add(awaitLimit); !holds(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Errorf("waited %v in vain until %s", awaitLimit, what)
+			return
+		}
+	}
+}
 
 // until <regexp> <command...>: runs a command until its output matches.
 func until(ts *testscript.TestScript, _ bool, args []string) {
@@ -236,8 +285,9 @@ func TestLimitOnInput(t *testing.T) {
 	defer pw.Close()
 	addr := mustServe(t)
 	const want = "doozer: the time limit passed: standard input\n"
-	said := ""
-	for limit := 20 * time.Millisecond; said != want && limit < awaitLimit; limit *= 2 {
+	const early = "doozer: the time limit passed: no node can be reached"
+	said := early
+	for limit := 20 * time.Millisecond; strings.HasPrefix(said, early) && limit < awaitLimit; limit *= 2 {
 		var stderr bytes.Buffer
 		status := run([]string{"-a", addr, "-t", limit.String(), "set", "/m", "0"}, pr, io.Discard, &stderr)
 		assert.Equal(t, exitLate, status)

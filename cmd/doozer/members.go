@@ -75,7 +75,7 @@ func (ch *memberChange) run(ctx context.Context, inv *invocation, args []string)
 	}
 
 	ch.inv = inv
-	ch.cluster, err = inv.surveyNodes(ctx, nodePatience)
+	ch.cluster, err = inv.surveyNodes(ctx, inv.patience.node)
 	switch {
 	case err != nil:
 		return err

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -21,7 +22,6 @@ type loner struct {
 	work  chan func()
 	alone atomic.Bool  // it has lost the others of its cluster
 	takes atomic.Int64 // if not 0, so many writes less one, and then it is alone
-	reads atomic.Int64 // that took a majority
 	rival atomic.Bool  // another client writes /rival before each write
 }
 
@@ -83,7 +83,6 @@ func (n *loner) clearSessions() {
 func (n *loner) Hurry() {}
 
 func (n *loner) Read(r server.Reader) {
-	n.reads.Add(1)
 	n.work <- func() {
 		if n.alone.Load() {
 			r.ReadReady(server.ErrNoQuorum)
@@ -127,7 +126,8 @@ func serveOn(l net.Listener, id string) (n *loner, end func(), err error) {
 		}
 	}()
 
-	s, err := server.New(server.Config{Node: n, Store: st, Log: slog.New(slog.DiscardHandler)})
+	status := func(context.Context) (*proto.Status, error) { return &proto.Status{ID: n.ID()}, nil }
+	s, err := server.New(server.Config{Node: n, Store: st, Status: status, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -51,23 +51,18 @@ type slot struct {
 	rev  int64
 }
 
-const (
-	nodePatience = 2 * time.Second // for how long a node, or the cluster, may think
-	quick        = nodePatience / 8
-)
-
 // surveyNodes reads the nodes from the tree, and asks each of them. If the cluster does not answer
-// in time, it reads the tree of one node, which can be old.
-func (inv *invocation) surveyNodes(ctx context.Context, patience time.Duration) (*cluster, error) {
+// within the time fresh, it reads the tree of one node, which can be old.
+func (inv *invocation) surveyNodes(ctx context.Context, fresh time.Duration) (*cluster, error) {
 	c, cl := inv.client, &cluster{}
-	asking, cancel := context.WithTimeout(ctx, nodePatience)
+	asking, cancel := context.WithTimeout(ctx, inv.patience.node)
 	defer cancel()
 	asked := make(chan struct{})
 	go func() {
 		defer close(asked)
 		cl.rev, cl.quorum = c.Rev(asking)
 		if cl.quorum != nil && asking.Err() != nil {
-			cl.quorum = fmt.Errorf("no answer within %v: %w", nodePatience, client.ErrNoQuorum)
+			cl.quorum = fmt.Errorf("no answer within %v: %w", inv.patience.node, client.ErrNoQuorum)
 		}
 	}()
 
@@ -77,7 +72,7 @@ func (inv *invocation) surveyNodes(ctx context.Context, patience time.Duration) 
 		if cl.quorum == nil && cl.rev > 0 {
 			opt = client.At(cl.rev)
 		}
-	case <-time.After(patience):
+	case <-time.After(fresh):
 	}
 
 	if err := cl.readNodes(ctx, c, opt); err != nil {
@@ -172,7 +167,7 @@ func countAlive(nodes []*node) (count int) {
 
 // askNodes asks all nodes for their status at the same time.
 func (cl *cluster) askNodes(ctx context.Context, inv *invocation) {
-	ctx, cancel := context.WithTimeout(ctx, nodePatience)
+	ctx, cancel := context.WithTimeout(ctx, inv.patience.node)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, n := range cl.nodes {
@@ -181,7 +176,7 @@ func (cl *cluster) askNodes(ctx context.Context, inv *invocation) {
 			var system syscall.Errno
 			switch {
 			case err != nil && ctx.Err() != nil:
-				n.Error = fmt.Sprintf("no answer within %v", nodePatience)
+				n.Error = fmt.Sprintf("no answer within %v", inv.patience.node)
 			case errors.As(err, &system):
 				n.Error = system.Error() // the address stands beside it
 			case err != nil:
@@ -237,24 +232,21 @@ func (n *node) askStatus(ctx context.Context, inv *invocation) error {
 		return errors.New("another node answers there: " + quotedWord(says.ID))
 	}
 	n.Says, n.Answers = says, true
-	n.Applied, n.Writable, n.Version = says.Applied, says.Writable && hearsMajority(says), says.Version
+	n.Applied, n.Version = says.Applied, says.Version
+	n.Writable = says.Writable && hearsMajority(says, inv.patience.silence)
 	return nil
 }
 
 // hearsMajority reports whether a node hears from a majority. Without that it cannot write.
-func hearsMajority(says *client.Status) bool {
+func hearsMajority(says *client.Status, within time.Duration) bool {
 	count := 0
 	for _, m := range says.Members {
-		if m.HeardMS >= 0 && m.HeardMS < stalled.Milliseconds() {
+		if m.HeardMS >= 0 && m.HeardMS < within.Milliseconds() {
 			count++
 		}
 	}
 	return count >= says.Quorum
 }
-
-// stalled is for how long a node that takes writes may hear nothing of a majority. When all is
-// well it hears all others many times in a second.
-const stalled = time.Second
 
 // isID reports whether text has the form of a node's id.
 func isID(id string) bool {

@@ -47,7 +47,7 @@ which journals are late.
 }
 
 func showStatus(ctx context.Context, inv *invocation, _ []string) error {
-	cl, err := inv.surveyNodes(ctx, quick)
+	cl, err := inv.surveyNodes(ctx, inv.patience.node/8)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -47,19 +46,24 @@ func TestLostError(t *testing.T) {
 func TestWaitDurableStaysInItsCluster(t *testing.T) {
 	c := startTwoClusters(t)
 	c.set(c.first, ctl.Backups+"/b", "5")
-	before := c.node.reads.Load()
+	var out, errs strings.Builder
+	status := make(chan int, 1)
 	go func() {
-		for c.node.reads.Load() == before { // the command has not asked the first cluster yet
-			time.Sleep(time.Millisecond)
-		}
-		time.Sleep(time.Second) // usually it waits by then
-		c.replace()
-		c.set(c.second, ctl.Backups+"/b", "2000")
+		status <- run([]string{"-a", c.first + "," + c.second, "-t", "60", "wait-durable", "1000"}, nil, &out, &errs)
 	}()
 
-	var out, errs strings.Builder
-	assert.Equal(t, 4, run([]string{"-a", c.first + "," + c.second, "-t", "60", "wait-durable", "1000"}, nil, &out,
-		&errs))
+	observer, err := client.Config{Pinned: true}.Dial(t.Context(), c.first) // it opens no stream
+	assert.Equal(t, nil, err)
+	await(t, "the command waits at the first cluster", func() bool {
+		says, err := observer.Status(t.Context())
+		assert.Equal(t, nil, err)
+		return says.Streams == 2 // the other one follows the list of nodes
+	})
+	observer.Close()
+	c.replace()
+	c.set(c.second, ctl.Backups+"/b", "2000")
+
+	assert.Equal(t, 4, <-status)
 	assert.Equal(t, "", out.String())
 	assert.T(t, strings.Contains(errs.String(), c.explanation()), errs.String())
 }

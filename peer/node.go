@@ -106,6 +106,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		Changed:      changed,
 		Copies:       n.copies,
 		Timeout:      cfg.Timeout,
+		Fill:         cfg.Fill,
 		Pulse:        cfg.Pulse,
 		Drain:        cfg.Drain,
 		MaxBytes:     cfg.MaxBytes,

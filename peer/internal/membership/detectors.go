@@ -55,6 +55,7 @@ type deadNodeDetector struct {
 	timeout int64 // how long a member may be cut off, and a spare show no sign of life
 	members conditionTimer
 	spares  conditionTimer
+	applied map[consensus.ID]int64 // by each member that was cut off at the latest check
 }
 
 func newDeadNodeDetector(self consensus.ID, timeout, every time.Duration) *deadNodeDetector {
@@ -71,12 +72,28 @@ func (d *deadNodeDetector) wait(at Turn) int64 { return d.timeout + at.Delay(d.t
 func (d *deadNodeDetector) membersToRemove(info *consensus.Info) []consensus.ID {
 	at, ok := TurnOf(d.self, info)
 	cutOff := make(map[consensus.ID]int64)
+	d.applied = make(map[consensus.ID]int64)
 	for _, m := range info.Members {
 		if ok && m.ID != d.self && m.Links < info.Quorum {
 			cutOff[m.ID] = 0
+			d.applied[m.ID] = m.Applied
 		}
 	}
 	return d.members.due(info.Now, d.wait(at), cutOff)
+}
+
+// hasCutOff reports whether a member was cut off at the latest check, and has not returned since.
+func (d *deadNodeDetector) hasCutOff() bool { return len(d.members.nodes) > 0 }
+
+// noteReturns takes the state between two checks. The time of a member begins again if the member
+// is no longer cut off, and has applied more. Links alone are not enough here: a node whose loop
+// hangs still accepts new links, and each counts as heard for a moment.
+func (d *deadNodeDetector) noteReturns(info *consensus.Info) {
+	for _, m := range info.Members {
+		if m.Links >= info.Quorum && m.Applied > d.applied[m.ID] {
+			delete(d.members.nodes, m.ID)
+		}
+	}
 }
 
 // sparesToForget takes the spares that have no link to this node, with the highest revision of

@@ -56,6 +56,31 @@ func TestMemberFailureDetector(t *testing.T) {
 	}))
 }
 
+// Between two checks, a member has returned only if it has its links and has applied more.
+func TestMemberReturnsBetweenChecks(t *testing.T) {
+	for _, c := range []struct {
+		links   int
+		applied int64
+		removed string
+	}{{3, 8, ""}, {3, 7, "c101 "}, {1, 8, "c101 "}} {
+		d := newDeadNodeDetector("a", 100, 1)
+		removed := ""
+		for now := int64(1); now <= 140; now++ {
+			check := sight(now, 2, 2, 1)
+			check.Members[2].Applied = 7
+			for _, id := range d.membersToRemove(check) {
+				removed += fmt.Sprint(id, now, " ")
+			}
+			if now == 50 {
+				between := sight(now, 3, 3, c.links)
+				between.Members[2].Applied = c.applied
+				d.noteReturns(between)
+			}
+		}
+		assert.Equal(t, c.removed, removed, c)
+	}
+}
+
 // A node that was paused itself does not blame other nodes for it.
 func TestMemberFailureDetectorPaused(t *testing.T) {
 	w := newDeadNodeDetector("a", 100, 1)

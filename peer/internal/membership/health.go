@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -27,6 +28,7 @@ func (k *Keeper) RemoveDeadNodes(ctx context.Context) {
 		if !recovery.IsServing(c.View) {
 			return // a recovered cluster keeps its members until it serves clients
 		}
+		next := k.Now() + int64(every)
 		for _, id := range detector.membersToRemove(&c.Info) {
 			k.removeMember(ctx, id)
 		}
@@ -37,7 +39,22 @@ func (k *Keeper) RemoveDeadNodes(ctx context.Context) {
 		for _, id := range detector.sparesToForget(c.Now, at, silentSpares(c)) {
 			k.forgetSpare(ctx, c.View, id)
 		}
+		k.watchForReturns(ctx, detector, next)
 	})
+}
+
+// watchForReturns checks often whether members that are cut off have returned, until the time of
+// the next regular check. A member counts as heard for the time Fill after a message. The regular
+// checks are further apart, so they can miss every return of a member that runs only for moments.
+func (k *Keeper) watchForReturns(ctx context.Context, detector *deadNodeDetector, next int64) {
+	pause := cmp.Or(k.Fill, consensus.DefaultFill) / 2
+	for detector.hasCutOff() && k.Now()+int64(pause) < next && wait.Sleep(ctx, pause) {
+		c, ok := k.Node.Cluster(ctx)
+		if !ok {
+			return
+		}
+		detector.noteReturns(&c.Info)
+	}
 }
 
 // watchCluster calls f with the state of the cluster at regular times until ctx ends.

@@ -68,6 +68,7 @@ type Config struct {
 
 	// As in peer.Config.
 	Timeout      time.Duration
+	Fill         time.Duration
 	Pulse        time.Duration
 	Drain        time.Duration
 	MaxBytes     int64

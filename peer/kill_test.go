@@ -76,7 +76,7 @@ func TestKill(t *testing.T) {
 				assert.T(t, len(w.acked) > 0)
 				acked = append(acked, w.acked...)
 				t.Logf("kill %d: writer at node %d: %d acknowledged, longest pause %v", turn, i, len(w.acked), w.pause)
-				assert.T(t, i == 0 || w.pause < 5*time.Second, w.pause)
+				assert.Tf(t, i == 0 || w.pause < time.Second, "writes paused for %v, want less than a second", w.pause)
 			}
 
 			for _, r := range nodes {

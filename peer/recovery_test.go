@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,6 +35,8 @@ type journalHost struct {
 	cfg     Config
 	journal string
 	logs    logs
+
+	diskHangs atomic.Bool // report sends nothing while this is set
 
 	served  chan Started
 	gaveUp  chan error
@@ -95,6 +98,9 @@ func (h *journalHost) off() {
 func (h *journalHost) report() {
 	ctx := h.t.Context()
 	report := func(c *client.Client) error {
+		if h.diskHangs.Load() {
+			return ctx.Err()
+		}
 		rev, err := c.Rev(ctx)
 		if err != nil {
 			return err

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -154,25 +153,4 @@ func TestUnlockThroughPowerCut(t *testing.T) {
 	t.Logf("granted after %v", ms(time.Since(began)))
 	assert.T(t, again.Token() > l.Token())
 	renewed(t, &node{c: h.c}, s, 1) // which depends on the revision of /ctl/lease
-}
-
-// The lease becomes longer only when that is on disk. Otherwise an outage could undo it, and
-// clients would believe in their locks for too long. Until then sessions keep the old lease.
-func TestLongerLeaseWaitsForDisks(t *testing.T) {
-	t.Parallel()
-	h := startHosts(t, 3, "-fast-writes")
-	set(t, h.c, "/ctl/lease", client.Missing, "8s")
-	s, err := h.c.NewSession(timed(t))
-	assert.Equal(t, nil, err)
-	h.stopJournals()
-	_, err = h.c.Set(timed(t), "/ctl/lease", client.Clobber, []byte("20s"))
-	assert.T(t, err != nil && strings.Contains(err.Error(), "longer lease on disk first"), err)
-	lease, _ := get(t, h.c, "/ctl/lease")
-	assert.Equal(t, "8s", lease)
-	renewed(t, &node{c: h.c}, s, 3)
-	for _, tool := range h.tools {
-		tool.Signal(syscall.SIGCONT)
-	}
-	set(t, h.c, "/ctl/lease", client.Clobber, "20s")
-	assert.Equal(t, nil, s.Err())
 }

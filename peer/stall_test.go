@@ -1,0 +1,56 @@
+package peer
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+)
+
+// After a stall of one, two or all members, the first write at each member succeeds within half a
+// second. Writes are under way when the stalls begin, and a long stall costs the links.
+func TestWritesContinueAfterStalls(t *testing.T) {
+	const soon = 500 * time.Millisecond
+	for stalled := 1; stalled <= 3; stalled++ {
+		t.Run(fmt.Sprint(stalled, " of 3"), func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				nodes := cluster(t, 3, testConfig)
+				var clients []*client.Client
+				for _, r := range nodes {
+					clients = append(clients, r.dial(t))
+					go keepWriting(t.Context(), r.dial(t))
+				}
+
+				for _, d := range []time.Duration{200 * time.Millisecond, 3 * time.Second, 8 * time.Second} {
+					time.Sleep(rand.N(200 * time.Millisecond))
+					var stalls sync.WaitGroup
+					for _, i := range rand.Perm(3)[:stalled] {
+						stalls.Go(func() { stall(t, nodes[i], d) })
+					}
+					stalls.Wait()
+
+					began := time.Now()
+					for _, c := range clients {
+						_, err := c.Set(t.Context(), "/after", client.Clobber, nil)
+						assert.Equal(t, nil, err)
+					}
+					took := time.Since(began)
+					assert.Tf(t, took < soon, "writes took %v after a stall of %v, want less than %v", took, d, soon)
+				}
+			})
+		})
+	}
+}
+
+// keepWriting writes until ctx ends, whatever the outcomes are.
+func keepWriting(ctx context.Context, c *client.Client) {
+	for ; ctx.Err() == nil; time.Sleep(40 * time.Millisecond) {
+		_, _ = c.Set(ctx, "/load", client.Clobber, nil)
+	}
+}

@@ -1,10 +1,13 @@
 package peer
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"runtime"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,7 +20,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// underWrites has clients write through a node, as quickly as they can, while deed is done.
+// underWrites has clients write through a node while deed is done: 64 times in 5 ms.
 func underWrites(t *testing.T, r *running, deed func()) {
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -31,6 +34,7 @@ func underWrites(t *testing.T, r *running, deed func()) {
 				for n := 0; ctx.Err() == nil; n++ {
 					_, err := c.Set(ctx, fmt.Sprint("/w/", i, "-", j), client.Clobber, []byte(strconv.Itoa(n)))
 					assert.T(t, err == nil || ctx.Err() != nil, err)
+					time.Sleep(5 * time.Millisecond)
 				}
 			})
 		}
@@ -40,75 +44,67 @@ func underWrites(t *testing.T, r *running, deed func()) {
 
 // While a snapshot arrives and becomes a tree, more is written than the log keeps. The receiver can
 // continue nevertheless.
-func TestSnapshotOutlastsTheLog(t *testing.T) {
+func TestSnapshotOutlastsTheLog(t *testing.T) { inVirtualTime(t, snapshotOutlastsTheLog) }
+
+func snapshotOutlastsTheLog(t *testing.T) {
 	cfg := testConfig()
-	cfg.LogSeqns = 20_000 / slowdown // more than a fast machine writes between two tellings
+	cfg.LogSeqns = 2000 // more than is written between two deltas
 	r := start(t, cfg)
 	me := *r.node.me
 	me.ID = handshake.NewID()
-	outrun := func() int { return r.logs.count("more is written meanwhile") }
+	var begun int64
+	buildSlowly := func(tree *snapshot.Tree) (*store.Store, error) {
+		begun = tree.Applied
+		st, err := store.Restore(store.Config{}, begun, tree.Rev, tree.Files())
+		until(t, "the log to have moved on", func() bool { return r.Store.View().Applied() > begun+2*cfg.LogSeqns })
+		return st, err
+	}
+
 	underWrites(t, r, func() {
-		until(t, "a tree from which one can follow", func() bool {
-			var begun int64
-			before := outrun()
-			s, err := snapshot.Fetch(t.Context(), r.Started.Addr, &me, 0, nil,
-				func(tree *snapshot.Tree) (*store.Store, error) {
-					begun = tree.Applied
-					st, err := store.Restore(store.Config{}, begun, tree.Rev, tree.Files())
-					until(t, "the log to have moved on", func() bool {
-						return r.Store.View().Applied() > begun+2*cfg.LogSeqns
-					})
-					return st, err
-				})
-			if err != nil { // a busy machine can pause the sender until the log has moved past it
-				t.Log(err)
-				until(t, "the sender to log that it was outrun", func() bool { return outrun() > before })
-				return false
-			}
-			assert.Equal(t, s.Consensus.Applied, s.Store.View().Applied())
-			return keeps(t, r, s.Consensus.Applied) && s.Consensus.Applied > begun+cfg.LogSeqns
-		})
+		s, err := snapshot.Fetch(nodeContext(t), r.Started.Addr, &me, 0, nil, buildSlowly)
+		assert.Equal(t, nil, err)
+		applied := s.Consensus.Applied
+		assert.Equal(t, applied, s.Store.View().Applied())
+		assert.Tf(t, applied > begun+cfg.LogSeqns, "the snapshot is at %d, want it a log beyond %d", applied, begun)
+		assert.Tf(t, keeps(t, r, applied), "the log no longer has the entries after %d, want them kept", applied)
 	})
 }
 
-// A node that fell behind takes a large tree, and its loop continues: no turn takes as long as
-// building the tree.
-func TestLoopGoesOnWhileBehind(t *testing.T) {
-	large := func(attach ...string) Config {
-		cfg := testConfig(attach...)
-		cfg.LogSeqns = 1000
-		if len(attach) == 0 {
-			cfg.Restore = &Restore{Rev: 1000, Files: manyFiles(100_000 / slowdown)}
+// A node that fell behind takes a large tree, and its loop continues: it runs turns while another
+// goroutine builds the tree.
+func TestLoopGoesOnWhileBehind(t *testing.T) { inVirtualTime(t, loopGoesOnWhileBehind) }
+
+func loopGoesOnWhileBehind(t *testing.T) {
+	var behind atomic.Pointer[running]
+	var turns atomic.Int64 // while the tree is built
+	cfg := testConfig()
+	cfg.Addr, cfg.LogSeqns = freeAddrs(t, 1)[0], 1000
+	cfg.Restore = &Restore{Rev: 1000, Files: manyFiles(10_000)}
+	cfg.Advertise = slowLink(t, cfg.Addr, func() {
+		time.Sleep(time.Millisecond) // the receiver takes what has come
+		r := behind.Load()
+		if r == nil {
+			return
 		}
-		return cfg
-	}
-
-	first := start(t, large())
-	spare := start(t, large(first.Started.Addr))
-	v := first.Store.View()
-	begun := time.Now()
-	_, err := store.Restore(store.Config{}, v.Applied(), v.Rev(), func(yield func(store.File) bool) {
-		v.Files(func(path string, value []byte, rev int64) bool {
-			return yield(store.File{Path: path, Value: value, Rev: rev})
-		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if builds, _ := askLoop(ctx, r.node, func(*loop) bool { return isBuildingTree() }); builds {
+			turns.Add(1)
+		}
 	})
 
-	assert.Equal(t, nil, err)
-	planting := time.Since(begun)
-	until(t, "a short break", func() bool {
-		taken := spare.logs.count("took a snapshot")
-		fallBehind(t, first, spare)
-		longest := time.Duration(0)
-		until(t, "the spare to catch up", func() bool {
-			asked := time.Now()
-			_, ok := askLoop(t.Context(), spare.node, func(*loop) bool { return true })
-			assert.T(t, ok)
-			longest = max(longest, time.Since(asked))
-			return spare.logs.count("took a snapshot") > taken
-		})
-		t.Logf("the loop's longest turn: %v, and to plant the tree takes %v", longest, planting)
-		return longest < planting/2
-	})
+	first := start(t, cfg)
+	spare := start(t, testConfig(first.Started.Addr))
+	fallBehind(t, first, spare)
+	behind.Store(spare)
+	until(t, "the spare to catch up", func() bool { return spare.logs.count("took a snapshot") > 0 })
+	assert.Tf(t, turns.Load() > 0, "the loop ran no turn while the tree was built, want some")
+}
+
+// isBuildingTree reports whether a goroutine is building the tree that replaces a node's own.
+func isBuildingTree() bool {
+	stacks := make([]byte, 1<<20)
+	return bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("store.(*Store).Successor("))
 }
 
 // manyFiles are n small files in a thousand directories.

@@ -231,7 +231,9 @@ func (c *campaign) startClients(ctx context.Context) error {
 		w := &watcher{name: fmt.Sprintf("the watcher that began at host %v", h), one: one}
 		c.watchers = append(c.watchers, w)
 		c.background.Go(func() { w.run(ctx) })
-		c.background.Go(func() { c.probe(ctx, h) })
+		for _, p := range probes() {
+			c.background.Go(func() { c.runProbe(ctx, h, p) })
+		}
 		for range 2 {
 			w := c.newWorker()
 			c.background.Go(func() { h.repeat(ctx, pace, opTime, w.doOperation) })

@@ -8,14 +8,26 @@ import (
 	"github.com/ha/doozer/client"
 )
 
-// probeTime limits the time of one write of a probe. After it the next one begins, so the cluster
-// cannot serve for longer without being noticed.
-const probeTime = 300 * time.Millisecond
+// probe writes through a host, to find out when the cluster serves.
+type probe struct {
+	limit time.Duration // of one write, and of a connection attempt
+	pause time.Duration // between two writes
+}
 
-// probe writes through a host until the context ends, to find out when the cluster serves.
-func (c *campaign) probe(ctx context.Context, h *host) {
-	h.repeat(ctx, 20*time.Millisecond, probeTime, func(one *client.Client) error {
-		ctx, cancel := context.WithTimeout(ctx, probeTime)
+// probes returns the probes of each host. The first one soon gives up a write and begins the next,
+// so the cluster cannot serve for long without being noticed. On a slow machine none of its writes
+// may be answered in time. The second one waits as long as a node does.
+func probes() []probe {
+	return []probe{
+		{limit: 300 * time.Millisecond, pause: 20 * time.Millisecond},
+		{limit: 5 * time.Second, pause: 300 * time.Millisecond},
+	}
+}
+
+// runProbe runs a probe until the context ends.
+func (c *campaign) runProbe(ctx context.Context, h *host, p probe) {
+	h.repeat(ctx, p.pause, p.limit, func(one *client.Client) error {
+		ctx, cancel := context.WithTimeout(ctx, p.limit)
 		defer cancel()
 		_, err := one.Set(ctx, "/chaos/serves/"+h.String(), client.Clobber, nil)
 		if err == nil {

@@ -117,7 +117,7 @@ func sound(t *testing.T, a *journal.Archive) {
 // transactions, and by sessions whose end deletes their files. It uses any node. rounds counts the
 // first transactions, which change two files each.
 func transact(t *testing.T, uri string) (rounds *atomic.Int64) {
-	c, err := client.Dial(timed(t), uri)
+	c, err := client.Config{Patient: true}.Dial(timed(t), uri)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
 	ctx, stop := context.WithCancel(context.Background())

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -59,19 +58,26 @@ func journalWriter(t *testing.T, dir string) (pid int) {
 	return pid
 }
 
-// saved waits until a change is on disk. The first write has to get there, also while the journal
-// changes hands, unless the machine stalls.
+// saved writes a file once, and waits until that write is on disk. It has to get there, also while
+// the journal changes hands. That can take longer than the node waits for the disk. Then reads tell
+// when it is there, because a node in the durable mode shows only changes that are on disk.
 func (n *loneNode) saved(path, value string) {
 	n.t.Helper()
-	ctx := timed(n.t)
-	for {
-		began := time.Now()
-		_, err := n.c.Durable().Set(ctx, path, client.Clobber, []byte(value))
-		if !errors.Is(err, client.ErrOutcomeUnknown) || !stalledSince(began) || ctx.Err() != nil {
-			assert.Equal(n.t, nil, err)
-			return
-		}
+	_, before := get(n.t, n.c, path)
+	_, err := n.c.Durable().Set(timed(n.t), path, client.Clobber, []byte(value))
+	if !errors.Is(err, client.ErrOutcomeUnknown) {
+		assert.Equal(n.t, nil, err)
+		return
 	}
+
+	expect(n.t, n.c, ctl.Durable, ctl.DurableOn)
+	eventually(n.t, "the write to "+path+" is on disk", func() error {
+		got, rev, err := n.c.Get(timed(n.t), path)
+		if err == nil && (rev == before || string(got) != value) {
+			err = fmt.Errorf("it is %q at revision %d", got, rev)
+		}
+		return err
+	})
 }
 
 // One program keeps its data. Ctrl-C sends SIGINT to both processes, and only the node answers it.

@@ -10,17 +10,21 @@ import (
 	"testing"
 	"time"
 
+	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // write is a write that was sent. Its value is unique.
 type write struct {
+	addr  string // of the node
 	path  string
 	value string
 	rev   int64     // as acknowledged
 	sent  time.Time // before it was sent
-	at    time.Time // when it was acknowledged
+	at    time.Time // when it was answered
 }
 
 // load is a group of writers that write without end through any number of nodes, and record the
@@ -114,7 +118,7 @@ func (w *writer) run() {
 // write sends the i-th write and waits for its answer, which must come. It reports whether the
 // writer should continue.
 func (w *writer) write(i int) bool {
-	sent := write{value: fmt.Sprintf("%d.%d", w.id, i), sent: time.Now()}
+	sent := write{addr: w.addr, value: fmt.Sprintf("%d.%d", w.id, i), sent: time.Now()}
 	compare := int64(client.Missing)
 	switch i % 3 {
 	case 0:
@@ -161,6 +165,22 @@ func (l *load) note(addr string, sent write, err error) {
 	}
 }
 
+// couldNotAnswer reports whether a node was right to give up on a request: its time for the request
+// had passed, and it completed no write in the middle of that time either. That is so after a stall
+// of the machine. A node that gives up earlier, or while it serves others, has lost the request.
+func (l *load) couldNotAnswer(addr string, sent, answered time.Time) bool {
+	if answered.Sub(sent) < consensus.DefaultTimeout {
+		return false
+	}
+
+	from, to := sent.Add(time.Second), sent.Add(consensus.DefaultTimeout-time.Second)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !slices.ContainsFunc(l.acked, func(w write) bool {
+		return w.addr == addr && w.sent.After(from) && w.at.Before(to)
+	})
+}
+
 // rate returns the acknowledged writes per second in a span of time, and the longest pause between
 // two of them.
 func (l *load) rate(from, to time.Time) (perSecond int, longest time.Duration) {
@@ -184,4 +204,14 @@ func (l *load) measure(span time.Duration) (perSecond int, longest time.Duration
 	from := time.Now()
 	pause(span)
 	return l.rate(from, time.Now())
+}
+
+func TestCouldNotAnswer(t *testing.T) {
+	t.Parallel()
+	start := time.Now()
+	at := func(seconds int) time.Time { return start.Add(time.Duration(seconds) * time.Second) }
+	l := &load{acked: []write{{addr: "A", sent: at(2), at: at(3)}, {addr: "B", sent: at(0), at: at(8)}}}
+	assert.Tf(t, l.couldNotAnswer("B", at(0), at(8)), "a node that completed nothing for 8 s may give up")
+	assert.Tf(t, !l.couldNotAnswer("B", at(0), at(4)), "a node may not give up before its time limit")
+	assert.Tf(t, !l.couldNotAnswer("A", at(0), at(8)), "a node may not give up while it completes later writes")
 }

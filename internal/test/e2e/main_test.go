@@ -19,7 +19,6 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "e2e:", err)
 		os.Exit(1)
 	}
-	go stalls.watch()
 	os.Exit(testenv.Programs{Tests: m, Packages: programPackages()}.Run())
 }
 

@@ -33,13 +33,11 @@ func (l *load) read(c *client.Client, addr string) bool {
 
 	began := time.Now()
 	_, rev, err := c.Get(ctx, path)
-	for errors.Is(err, client.ErrNoQuorum) && stalledSince(began) && ctx.Err() == nil {
-		began = time.Now()
-		_, rev, err = c.Get(ctx, path)
-	}
 	switch {
 	case errors.Is(err, client.ErrLost) || errors.Is(err, client.ErrClosed):
 		return false
+	case errors.Is(err, client.ErrNoQuorum) && l.couldNotAnswer(addr, began, time.Now()):
+		return true
 	case err != nil:
 		l.t.Errorf("reading from %s: %v", addr, err)
 		return false

@@ -51,10 +51,11 @@ func (h *hosts) awaitMember(i int) {
 	joined(h.t, n.c, n)
 }
 
-// extendLeases gives sessions a lease that also lasts while a busy machine restarts a node.
+// extendLeases gives sessions a lease that also lasts while a busy machine restarts a node. A client
+// gives up its session if it stands still for almost half of the lease.
 func (h *hosts) extendLeases(t *testing.T) {
 	t.Helper()
-	set(t, h.c, "/ctl/lease", client.Missing, "20s")
+	set(t, h.c, "/ctl/lease", client.Missing, (2 * patience).String())
 }
 
 // steadyWriter writes again and again. It notes each error, and the longest time of a write.
@@ -225,6 +226,8 @@ func TestRemoveLastSecret(t *testing.T) {
 	h.restartAll([]string{"DOOZER_RWSECRET="})
 	assert.Equal(t, nil, session.Err())
 	set(t, open, "/open", client.Missing, "")
+	_, rev := get(t, open, "/ctl/sess/"+session.Name())
+	assert.Tf(t, rev != client.Missing, "the cluster has ended the session, want it to continue")
 	got, _ := get(t, open, "/ctl/id")
 	assert.Equal(t, id, got)
 }

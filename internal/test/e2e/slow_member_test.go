@@ -33,7 +33,11 @@ func seesSlow(t *testing.T, n *node, addr string, slow bool) error {
 			assert.Equal(t, nil, err)
 			text = string(body)
 		} else {
-			text = prints(t, n.addr, place)
+			out, errs, status := shell(t, n.addr, place)
+			if status != 0 || errs != "" { // it gives each node 2 s
+				return fmt.Errorf("%s: status %d: %s", place, status, errs)
+			}
+			text = out
 		}
 
 		found := []string{}

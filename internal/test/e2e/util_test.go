@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/consensus"
 )
 
 // patience limits the wait for anything that must happen. On an idle machine, all tests need only a
@@ -45,31 +46,37 @@ func timed(t *testing.T) context.Context {
 	return ctx
 }
 
-// dial opens a client that is closed at the end of the test.
+// dial opens a client that is closed at the end of the test. It waits for the node, because a busy
+// machine can use up the time of one attempt to connect.
 func dial(t *testing.T, addr string) *client.Client {
 	t.Helper()
-	c, err := client.Config{Pinned: true}.Dial(timed(t), addr)
+	c, err := client.Config{Pinned: true, Patient: true}.Dial(timed(t), addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
-// set writes a file. On a busy machine a write can take longer than nodes wait for its outcome,
-// which is 4.5 s. Then set finds that out as programs do.
+// set writes a file. On a busy machine a write can take longer than nodes wait for it, which is
+// 4.5 s. Then set continues as programs do: it settles an unknown outcome, and sends a write again
+// that had no effect. A refusal before that time is a failure.
 func set(t *testing.T, c *client.Client, path string, rev int64, value string) int64 {
 	t.Helper()
-	ctx := timed(t)
-	got, err := c.Set(ctx, path, rev, []byte(value))
-	for rev == client.Clobber && errors.Is(err, client.ErrOutcomeUnknown) && ctx.Err() == nil {
-		got, err = c.Set(ctx, path, rev, []byte(value))
+	ctx, send := timed(t), c.Set
+	for {
+		began := time.Now()
+		got, err := send(ctx, path, rev, []byte(value))
+		unknown := errors.Is(err, client.ErrOutcomeUnknown)
+		expired := errors.Is(err, client.ErrReadonly) && time.Since(began) >= consensus.DefaultTimeout
+		switch {
+		case err == nil:
+			return got
+		case !unknown && !expired || ctx.Err() != nil:
+			t.Fatalf("%s: %v", c.Addr(), err)
+		case unknown && rev != client.Clobber:
+			send = c.Settle
+			pause(10 * time.Millisecond)
+		}
 	}
-	if errors.Is(err, client.ErrOutcomeUnknown) {
-		got, err = c.Settle(ctx, path, rev, []byte(value))
-	}
-	if err != nil {
-		t.Fatalf("%s: %v", c.Addr(), err)
-	}
-	return got
 }
 
 // get reads a file. It asks again if the other members do not answer in time.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"regexp"
 	"slices"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"github.com/ha/doozer/proto/access"
 )
 
@@ -45,9 +45,19 @@ func (p *Process) AwaitNode(ctx context.Context) (*Node, error) {
 }
 
 // Dial connects to this node and no other. It presents the secret that the node has in its
-// environment.
+// environment. A busy machine can use up the time of one attempt to connect, so Dial waits until
+// the node answers, the node ends, or ctx ends.
 func (n *Node) Dial(ctx context.Context) (*client.Client, error) {
-	return client.Config{Pinned: true, Secret: access.Presented(n.getenv)}.Dial(ctx, n.Addr)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-n.ended:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return client.Config{Pinned: true, Patient: true, Secret: access.Presented(n.getenv)}.Dial(ctx, n.Addr)
 }
 
 func (n *Node) getenv(name string) (value string) {
@@ -78,7 +88,7 @@ func StartMembers(ctx context.Context, n int, start func(i int, flags ...string)
 	for i := 1; i < n; i++ {
 		slot := ctl.SlotFile(strconv.Itoa(i))
 		_, err := c.Set(ctx, slot, client.Missing, nil)
-		if errors.Is(err, client.ErrOutcomeUnknown) { // after a stall of the machine
+		for errors.Is(err, client.ErrOutcomeUnknown) && ctx.Err() == nil { // after a stall of the machine
 			_, err = c.Settle(ctx, slot, client.Missing, nil)
 		}
 		if err != nil {

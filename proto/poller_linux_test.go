@@ -50,7 +50,15 @@ func TestPollerLetsOthersRun(t *testing.T) {
 	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 
-	p, _ := startPoller(t, idle)
+	var polling atomic.Pointer[Poller]
+	var lingers atomic.Bool
+	p, _ := startPoller(t, func() bool {
+		if p := polling.Load(); p != nil && p.brisk {
+			lingers.Store(true)
+		}
+		return false
+	})
+	polling.Store(p)
 	_, other := polledPair(t, p, ConnConfig{})
 	f, err := other.(*net.TCPConn).File()
 	assert.Equal(t, nil, err)
@@ -64,26 +72,30 @@ func TestPollerLetsOthersRun(t *testing.T) {
 	assert.Equal(t, nil, child.Start())
 	_, err = io.ReadFull(stdout, make([]byte, 1)) // it is at it
 	assert.Equal(t, nil, err)
-	late := time.Hour
-
-	for end := time.Now().Add(time.Minute); late >= 5*time.Millisecond && time.Now().Before(end); {
-		// other programs may be in the way
-		late = medianSleep()
-	}
+	used := medianWorkInSleep(t)
 
 	stdin.Close()
 	io.Copy(io.Discard, stdout)
 	assert.Equal(t, nil, child.Wait())
-	assert.T(t, late < 5*time.Millisecond, late) // the runtime takes it away after 10
+	assert.Tf(t, !lingers.Load(), "the poller keeps the only processor between two messages, want it to sleep")
+	// the runtime takes the processor away after 10 ms
+	assert.Tf(t, used < 5*time.Millisecond, "a goroutine waits for %v of other work, want less than 5 ms", used)
 }
 
-// medianSleep returns how long it usually takes to sleep for 0.1 ms.
-func medianSleep() time.Duration {
+// medianWorkInSleep returns how much processor time this process usually uses while a goroutine
+// sleeps for 0.1 ms. Unlike the duration of the sleep, that does not grow on a busy machine.
+func medianWorkInSleep(t *testing.T) time.Duration {
+	used := func() time.Duration {
+		var ts unix.Timespec
+		assert.Equal(t, nil, unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &ts))
+		return time.Duration(ts.Nano())
+	}
+
 	var all []time.Duration
 	for range 101 {
-		begun := time.Now()
+		before := used()
 		time.Sleep(100 * time.Microsecond)
-		all = append(all, time.Since(begun))
+		all = append(all, used()-before)
 	}
 	slices.Sort(all)
 	return all[50]

@@ -54,7 +54,8 @@ func survivorsKnow(t *testing.T, l *load, nodes []*node) {
 		if n.lookedSlow() {
 			report = t.Logf
 		}
-		report("%s did not know what became of %d writes", n.Name, len(ws))
+		report("%s did not know what became of %d writes; it gave up the first one at %s, after %v",
+			n.Name, len(ws), ws[0].at.Format(time.StampMilli), ms(ws[0].at.Sub(ws[0].sent)))
 	}
 }
 

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -38,7 +39,7 @@ func (p *proposers) run(c *client.Client) {
 		switch {
 		case err == nil:
 			p.done.Add(1)
-		case expired && errors.Is(err, client.ErrOutcomeUnknown):
+		case errors.Is(err, client.ErrOutcomeUnknown):
 			p.unknown.Add(1)
 		case expired && errors.Is(err, client.ErrReadonly):
 		case !errors.Is(err, client.ErrRevMismatch):
@@ -88,6 +89,10 @@ func TestManyProposersNeverSpin(t *testing.T) {
 	// each increment makes every other proposer fail at most once
 	assert.Tf(t, (done-before+unknown)*many >= writes, "%d increments, want at least %d", done-before, writes/many)
 
+	// A stall of the machine that lets writes expire also ends links, with the writes that they carry.
+	assert.Tf(t, unknown == 0 || slices.ContainsFunc(nodes, (*node).closedSilentLink),
+		"%d writes have an unknown outcome, want none while all links last", unknown)
+
 	for _, n := range nodes {
 		text, _ := get(t, n.c, counter)
 		got, err := strconv.ParseInt(text, 10, 64)
@@ -96,6 +101,11 @@ func TestManyProposersNeverSpin(t *testing.T) {
 	}
 	settle(t, nodes[0].c)
 	checkRest(t, nodes, 1500*time.Millisecond)
+}
+
+// closedSilentLink reports whether a node has logged that it heard nothing on a link for seconds.
+func (n *node) closedSilentLink() bool {
+	return strings.Contains(n.Stderr.String(), "closing a silent link")
 }
 
 // checkRest checks that nodes use almost no processor time and no additional memory for a while.

@@ -78,8 +78,8 @@ func startCheckedLoad(t *testing.T, nodes ...*running) (end func()) {
 		for k := range 2 {
 			clients.Go(func() {
 				for n := 0; ctx.Err() == nil; n++ {
-					err := writeAndRead(context.WithoutCancel(ctx), writer, reader, fmt.Sprintf("/load/%d/%d/%d", i, k, n))
-					if err != nil {
+					path := fmt.Sprintf("/load/%d/%d/%d", i, k, n)
+					if err := writeAndRead(context.WithoutCancel(ctx), writer, reader, path); err != nil {
 						t.Error(err)
 						return
 					}
@@ -180,7 +180,8 @@ func TestBrieflyHeardMemberStays(t *testing.T) {
 				nodes[2].kill(t)
 				until(t, "the silent member is removed", func() bool { return len(nodes[0].members()) == 2 })
 				took := time.Since(began)
-				assert.Tf(t, took >= timeout && took < 2*timeout, "removed after %v, want a little over %v", took, timeout)
+				assert.Tf(t, took >= timeout && took < 2*timeout,
+					"removed after %v, want a little over %v", took, timeout)
 			})
 		})
 	}

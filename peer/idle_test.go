@@ -49,6 +49,7 @@ func TestIdleClusterOnlyPulses(t *testing.T) {
 			rev = e.Rev
 		}
 		want := len(nodes) * int(span/pulse)
-		assert.Tf(t, max(len(changes)-want, want-len(changes)) <= len(nodes), "%d pulses, want about %d", len(changes), want)
+		assert.Tf(t, max(len(changes)-want, want-len(changes)) <= len(nodes),
+			"%d pulses, want about %d", len(changes), want)
 	})
 }

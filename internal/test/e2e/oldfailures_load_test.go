@@ -73,8 +73,8 @@ func (p *proposers) contend(nodes []*node, n int, writes int64) time.Duration {
 }
 
 // 200 concurrent proposers never spin: they make progress, their writes cost about as much as those
-// of 6, no increment is lost, and the nodes are idle as soon as they stop. This test does not run in
-// parallel with others.
+// of 6, no increment is lost, and the nodes are idle as soon as they stop. This test does not run
+// in parallel with others.
 func TestManyProposersNeverSpin(t *testing.T) {
 	testenv.SkipIfShort(t)
 	nodes := startCluster(t, 3, "-pulse", "0.5")
@@ -89,7 +89,7 @@ func TestManyProposersNeverSpin(t *testing.T) {
 	// each increment makes every other proposer fail at most once
 	assert.Tf(t, (done-before+unknown)*many >= writes, "%d increments, want at least %d", done-before, writes/many)
 
-	// A stall of the machine that lets writes expire also ends links, with the writes that they carry.
+	// A stall of the machine that lets writes expire also ends links, with their writes.
 	assert.Tf(t, unknown == 0 || slices.ContainsFunc(nodes, (*node).closedSilentLink),
 		"%d writes have an unknown outcome, want none while all links last", unknown)
 
@@ -97,7 +97,8 @@ func TestManyProposersNeverSpin(t *testing.T) {
 		text, _ := get(t, n.c, counter)
 		got, err := strconv.ParseInt(text, 10, 64)
 		assert.Equal(t, nil, err)
-		assert.Tf(t, done <= got && got <= done+unknown, "%s counts %d, want %d and up to %d more", n.Name, got, done, unknown)
+		assert.Tf(t, done <= got && got <= done+unknown,
+			"%s counts %d, want %d and up to %d more", n.Name, got, done, unknown)
 	}
 	settle(t, nodes[0].c)
 	checkRest(t, nodes, 1500*time.Millisecond)
@@ -124,7 +125,8 @@ func checkRest(t *testing.T, nodes []*node, span time.Duration) {
 	for i, n := range nodes {
 		used, grown := n.cpuTime(t)-cpu[i], n.memory(t)-mem[i]
 		took := time.Since(began)
-		t.Logf("%s used %.1f %% of a processor; memory %d MiB, %+d", n.Name, 100*used.Seconds()/took.Seconds(), mem[i], grown)
+		t.Logf("%s used %.1f %% of a processor; memory %d MiB, %+d",
+			n.Name, 100*used.Seconds()/took.Seconds(), mem[i], grown)
 		assert.Tf(t, used < took/10, "%s used the processor for %v of %v, want less than a tenth", n.Name, used, took)
 		assert.Tf(t, grown < restGrowth, "%s grew by %d MiB, want less than %d", n.Name, grown, restGrowth)
 	}

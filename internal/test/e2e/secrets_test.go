@@ -51,8 +51,8 @@ func (h *hosts) awaitMember(i int) {
 	joined(h.t, n.c, n)
 }
 
-// extendLeases gives sessions a lease that also lasts while a busy machine restarts a node. A client
-// gives up its session if it stands still for almost half of the lease.
+// extendLeases gives sessions a lease that also lasts while a busy machine restarts a node. A
+// client gives up its session if it stands still for almost half of the lease.
 func (h *hosts) extendLeases(t *testing.T) {
 	t.Helper()
 	set(t, h.c, "/ctl/lease", client.Missing, (2 * patience).String())

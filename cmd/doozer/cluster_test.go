@@ -104,7 +104,8 @@ func signalNode(ts *testscript.TestScript, _ bool, args []string) {
 
 // startNode starts a doozerd with the script's secrets, and waits until it serves.
 func startNode(ctx context.Context, ts *testscript.TestScript, name string, flags ...string) *testcluster.Node {
-	// Nodes close a link that is silent for 20 times -fill. That must outlast a stall of the machine.
+	// Nodes close a link that is silent for 20 times -fill. That must outlast a stall of the
+	// machine.
 	usual := []string{"-l", "127.0.0.1:0", "-w", "false", "-pulse", "0.1", "-fill", "0.5"}
 	cmd := exec.Command("doozerd", append(usual, flags...)...)
 	cmd.Env = append(os.Environ(), access.RWVariable+"="+ts.Getenv(access.RWVariable),

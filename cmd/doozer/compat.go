@@ -14,8 +14,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// fitsOneTxn reports whether one transaction can write all of files. It keeps to what nodes of older
-// releases know.
+// fitsOneTxn reports whether one transaction can write all of files. It keeps to what nodes of
+// older releases know.
 func fitsOneTxn(files []*plannedFile) bool {
 	size, names, steps := 0, 0, 0
 	for _, f := range files {
@@ -54,8 +54,9 @@ func needsNewerRelease(what string, err error) error {
 // does not.
 func reportsStoreSize(s *client.Status) bool { return s.Bytes > 0 }
 
-// exportOmitsSessionFiles reports whether the JSON lines of an export of a path leave out files that
-// belong to sessions. Those of the root do, since an import of release 98bc8ec3 knows no sessions.
+// exportOmitsSessionFiles reports whether the JSON lines of an export of a path leave out files
+// that belong to sessions. Those of the root do, since an import of release 98bc8ec3 knows no
+// sessions.
 func exportOmitsSessionFiles(path string) bool { return path == "/" }
 
 // mayBeOldLock reports whether a file can be the lock of a client from 2011. Such a file has no

@@ -166,8 +166,8 @@ func checkStatus(ts *testscript.TestScript, command []string, err error, status 
 
 // late <status> <early> <arguments...>: doozer waits for something that never happens, until the
 // limit of -t passes, and ends with that exit status. On a slow machine the limit can pass before
-// doozer begins to wait: while it connects, or in a step that the regexp early matches. Only then it
-// runs again, with twice the limit.
+// doozer begins to wait: while it connects, or in a step that the regexp early matches. Only then
+// it runs again, with twice the limit.
 func late(ts *testscript.TestScript, _ bool, args []string) {
 	early := regexp.MustCompile(`^doozer: the time limit passed: (no node can be reached.*|` + args[1] + `)\n$`)
 	for limit := 300 * time.Millisecond; limit < awaitLimit; limit *= 2 {

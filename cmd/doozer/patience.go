@@ -4,8 +4,8 @@ import (
 	"time"
 )
 
-// patience has the short times after which doozer stops waiting, or says that it waits. Users cannot
-// change them. They are variables so that tests do not depend on a quick machine.
+// patience has the short times after which doozer stops waiting, or says that it waits. Users
+// cannot change them. They are variables so that tests do not depend on a quick machine.
 type patience struct {
 	closing    time.Duration // to release something in the cluster. If that fails, it expires
 	completion time.Duration // how long a person who pressed the key waits for the cluster

@@ -1,6 +1,6 @@
 // Package child runs commands for doozer, and treats them as a shell does. Each command has a
-// process group of its own, so that all of its processes can be ended. It can use doozer's terminal,
-// and stops and continues together with doozer.
+// process group of its own, so that all of its processes can be ended. It can use doozer's
+// terminal, and stops and continues together with doozer.
 //
 // There are three kinds of command:
 //

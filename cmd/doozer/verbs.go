@@ -4,10 +4,11 @@
 //     args, min, max, brief, help and run. Its help needs an example: an indented line that begins
 //     with "$ doozer <name>". revVerb in status.go is a short model. cpVerb in cp.go has a flag of
 //     its own, which must take a value if a flag of that name does in another verb.
-//  2. In run, use inv.client, which is connected, and write with inv.writer(). Print with
-//     inv.printLine or another function of output.go. Return errors: exit.go prints them, and
-//     chooses the exit status.
+//  2. In run, use inv.client, which is connected, and print with inv.printLine or another function
+//     of output.go. A verb that writes sets durable, and uses inv.writer(). Return errors: exit.go
+//     prints them, and chooses the exit status.
 //  3. List the variable in a group in program, below. The help and the completion follow from that.
+//     Only a verb that survives an outage is also named in help.go.
 //  4. Run "make man", which writes doc/man/doozer.1.
 //  5. Test it with a script in testdata, or in testdata/cluster if it needs real nodes:
 //     go test ./cmd/doozer -run TestScripts/<script>

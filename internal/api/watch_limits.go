@@ -50,7 +50,7 @@ type Watcher struct {
 }
 
 // Admit decides whether a client may begin another watch, and counts the watch if so. Otherwise it
-// returns the error for the client. Each watch over TCP or HTTP begins here, so this is the place
+// returns the error for the client. Each watch over TCP or HTTP asks here, so this is the place
 // for any limit on watches, such as one for each user. Release has to follow a nil result.
 func (w *Watches) Admit(client Watcher) error {
 	w.mu.Lock()

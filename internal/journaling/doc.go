@@ -53,8 +53,9 @@
 //
 // If no majority keeps up, the writes that wait for the disks fail after 10 s with "outcome
 // unknown" (internal/api/durable.go: LateError). They stay applied, and can still become
-// durable. In the durable mode, a linearizable read of such a change fails after 5 s. Both limits
-// are fields of the Tracker (internal/durable/tracker.go: New).
+// durable. In the durable mode, a linearizable read of such a change fails after 5 s with "no
+// quorum" (server/shown.go: delayReads) (internal/durable/shown.go: AwaitView). Both limits are
+// fields of the Tracker (internal/durable/tracker.go: New).
 //
 // People learn of a slow disk in these ways:
 //

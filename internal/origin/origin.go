@@ -7,15 +7,17 @@
 // TCP protocol carry the fields of a change as bytes, so they need no edit, and older releases keep
 // the new field.
 //
-//  1. Add it to Origin, with a new number below, and to AppendFields and Of. Set it in Now.
-//  2. Add it to JSON and ToJSON. HTTP, the page and `doozer watch -o json` print that.
-//  3. Add it to client.Event, in newEvent in client/watch.go, and to Change in the clients for
-//     Python (_watch.py) and TypeScript (watch.ts).
+//  1. Add it to Origin, with a new number below, and to AppendFields and Of. Set it in Now, whose
+//     callers have the request. The files of a new cluster get theirs in peer/internal/bootstrap.
+//  2. Add it to JSON and ToJSON. HTTP and `doozer watch -o json` print that. The page receives it,
+//     and shows the fields that web/static/filehistory.js names.
+//  3. Add it to client.Event: in newEvent (client/watch.go) and setEvent (client/view.go). The
+//     clients for Python and TypeScript keep only path, value and revision, in their type Change.
 //  4. Describe it in web/static/openapi.json and doc/http.md.
 //
-// A fact that the store derives, as it does Created, begins at store.Event instead. It then needs a
-// field in proto/client.proto and proto/answer.go, which server/watch.go and server/reply.go fill,
-// one in web/watch.go, and steps 3 and 4.
+// A fact that the store derives begins at store.Event instead, and each layer has to pass it on.
+// Writes is such a field: `git grep -w Writes` lists the places in store, journal, the journal's
+// writer, proto, server and client. Run `make proto` after a change of a .proto file.
 package origin
 
 import (

@@ -15,12 +15,12 @@ const sectorBytes = 512
 type inode struct {
 	mode    fs.FileMode
 	changed time.Time
+	locks   map[*file]bool // the holders of locks, and whether each is exclusive
 
 	// Of a file:
 	data        []byte
 	durableData []byte
 	dirty       map[int64]bool // the sectors that the next sync saves, by number
-	locks       map[*file]bool // the holders of locks, and whether each is exclusive
 
 	// Of a folder:
 	entries        map[string]*inode
@@ -53,6 +53,7 @@ func newFolder(mode fs.FileMode) *inode {
 	return &inode{
 		mode:           mode.Perm() | fs.ModeDir,
 		changed:        time.Now(),
+		locks:          make(map[*file]bool),
 		entries:        make(map[string]*inode),
 		durableEntries: make(map[string]*inode),
 	}

@@ -162,3 +162,27 @@ func saveLargeJournal(dir string, files, size int) error {
 	}
 	return j.Commit()
 }
+
+// BenchmarkCommit makes one record at a time durable, as the journal of a quiet node does.
+func BenchmarkCommit(b *testing.B) {
+	j, err := Open(b.TempDir(), Config{Log: quiet, Ahead: true})
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer j.Close()
+
+	if err := j.Begin("c", "i", 1); err != nil {
+		b.Fatal(err)
+	}
+	r := benchRecord(1, 1)
+	b.ReportAllocs()
+	for b.Loop() {
+		r.Rev++
+		if err := j.Append(r); err != nil {
+			b.Fatal(err)
+		}
+		if err := j.Commit(); err != nil {
+			b.Fatal(err)
+		}
+	}
+}

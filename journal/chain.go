@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"slices"
 	"time"
 )
@@ -123,11 +122,8 @@ func (j *Journal) ExpectRev(rev int64) error {
 	if rev <= j.mark.rev {
 		return nil
 	}
-	j.mark.rev, j.mark.dirty = rev, true
-	if err := j.mark.saveFile(j.dir); err != nil {
-		return err
-	}
-	return errors.Join(j.disk.syncFile(filepath.Join(j.dir, markName)), j.disk.syncDir(j.dir))
+	j.mark.rev = rev
+	return j.mark.syncFile(j.dir)
 }
 
 // reviveFolder creates the folder and its lock again if somebody has removed them. Error:

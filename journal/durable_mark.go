@@ -41,7 +41,7 @@ func (m *durableMark) advance(dir string, rev int64, now time.Time) error {
 }
 
 // saveFile replaces the file atomically. It does not sync it. After a power failure the file may be
-// older, which is harmless.
+// older or unreadable. That is harmless while the journal has the revision of the mark.
 func (m *durableMark) saveFile(dir string) error {
 	if !m.dirty {
 		return nil
@@ -55,6 +55,17 @@ func (m *durableMark) saveFile(dir string) error {
 	}
 	m.dirty = false
 	return nil
+}
+
+// syncFile is saveFile for a revision that the journal may lack. Then only this file shows that
+// something was lost, so it has to survive a power failure.
+func (m *durableMark) syncFile(dir string) error {
+	if m.rev == 0 {
+		return nil
+	}
+	err := fsenv.ReplaceFile(m.disk.FS(), filepath.Join(dir, markName), []byte(markText(m.rev)), m.mode)
+	m.dirty = err != nil
+	return err
 }
 
 // markText returns the content of the file: the revision and a checksum.

@@ -239,8 +239,7 @@ func (j *Journal) Begin(name, id string, rev int64) error {
 		return err
 	}
 
-	j.mark.dirty = j.mark.rev > 0 // somebody may have removed the file with the others
-	j.warnOfMark(j.mark.saveFile(j.dir))
+	j.warnOfMark(j.mark.syncFile(j.dir)) // somebody may have removed the file with the others
 
 	j.closeSegment()
 	j.pending, j.bytes, j.provisional = nil, 0, true

@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"time"
 )
 
@@ -86,6 +87,27 @@ func WriteFile(fsys FS, path string, b []byte, mode fs.FileMode) error {
 	}
 	_, err = f.Write(b)
 	return cmp.Or(err, f.Close())
+}
+
+// ReplaceFile writes a file atomically and durably: a power cut leaves the old content or the new
+// one. It uses the path with ".tmp" appended meanwhile.
+func ReplaceFile(fsys FS, path string, b []byte, mode fs.FileMode) error {
+	temp := path + ".tmp"
+	f, err := fsys.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
+	if err != nil {
+		return err
+	}
+	if _, err = f.Write(b); err == nil {
+		err = f.Sync()
+	}
+	if err := cmp.Or(err, f.Close()); err != nil {
+		return err
+	}
+
+	if err := fsys.Rename(temp, path); err != nil {
+		return err
+	}
+	return Sync(fsys, filepath.Dir(path))
 }
 
 // Sync makes the content of a file durable, no matter which process wrote it. For a folder, that is

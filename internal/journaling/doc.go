@@ -87,6 +87,9 @@
 //  2. It begins again with a snapshot of the node, if that fits (writer/space.go: treeFits).
 //  3. It waits for a second, and tries again.
 //
+// If a snapshot of the node does not fit, as after a start, the writer removes the history before
+// it tries again (writer/follower.go: baseFailed).
+//
 // Meanwhile the cluster sees a slow disk. The error is in status.json, which needs no new space
 // (status/journal.go: Save). A child also sends it to its node (writer/parent.go: tellDisk).
 //

@@ -40,8 +40,11 @@ func newCompactor(f *follower, cfg *Config, uptime func() time.Duration) *compac
 	var err error
 	if k.ages, err = loadAges(f.storage.FS(), f.dir, uptime); err != nil {
 		f.log.Warn("cannot read how old the snapshots are; they count as new, and are kept for longer", "err", err)
-	} else if cfg.KeepIsDefault {
-		k.ages.markIfNew(f.j)
+	}
+	if cfg.KeepIsDefault {
+		if err := k.ages.markIfNew(f.j); err != nil { // the next save of the ages has the mark, too
+			f.log.Warn("cannot note the limits of the journal in its folder", "err", err)
+		}
 	}
 
 	k.newKeep = cfg.KeepIsDefault && !k.ages.mayBeOfEarlierRelease()
@@ -317,17 +320,13 @@ func (a *snapshotAges) update(snapshots []journal.Snapshot) error {
 // addSnapshot adds a snapshot that the tool has made since the last update.
 func (a *snapshotAges) addSnapshot(rev int64) { a.now.Snapshots[rev] = a.now.Ran }
 
-// save replaces the file. It does not sync it: if a power failure destroys the file, snapshots are
-// kept for longer.
+// save replaces the file durably. Without it, all snapshots would count as new again.
 func (a *snapshotAges) save() error {
 	b, err := json.Marshal(a.now)
 	if err != nil {
 		return err
 	}
-	if err := fsenv.WriteFile(a.fsys, a.path+".tmp", b, 0o600); err != nil {
-		return err
-	}
-	return a.fsys.Rename(a.path+".tmp", a.path)
+	return fsenv.ReplaceFile(a.fsys, a.path, b, 0o600)
 }
 
 // ageOf returns the age of a snapshot, or 0 if it did not exist at the last update.

@@ -3,15 +3,27 @@ package writer
 import (
 	"context"
 	"net"
+	"path/filepath"
 
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/journal"
 )
 
-// markIfNew notes that this release begins the journal, if that is empty.
-func (a *snapshotAges) markIfNew(j *journal.Journal) {
-	if j.Rev() == 0 {
-		a.now.NewKeep = true
+// newKeepName is an empty file in the folder of a journal that began with newMemberKeep. The ages
+// have the same mark, which earlier releases read. This one stays if those become unreadable.
+const newKeepName = "keep.less"
+
+// markIfNew notes that this release begins the journal, if that is empty. The mark has to be
+// durable before the first snapshot is, because the journal no longer looks new then.
+func (a *snapshotAges) markIfNew(j *journal.Journal) error {
+	path := filepath.Join(filepath.Dir(a.path), newKeepName)
+	_, err := a.fsys.Stat(path)
+	isMarked := err == nil
+	a.now.NewKeep = a.now.NewKeep || isMarked || j.Rev() == 0
+	if isMarked || !a.now.NewKeep {
+		return nil
 	}
+	return fsenv.ReplaceFile(a.fsys, path, nil, 0o600)
 }
 
 // mayBeOfEarlierRelease reports whether the journal lacks the mark of markIfNew. Such a journal

@@ -84,7 +84,7 @@ func (f *follower) followStretches(ctx context.Context, after int64) error {
 		case ctx.Err() != nil, isAny(err, errStopped, client.ErrClosed):
 			return err
 		case durable == 0:
-			f.baseFailed(err)
+			f.baseFailed(ctx, err)
 			after = 0
 			pause.double()
 		case lost:
@@ -232,12 +232,18 @@ func (f *follower) setDurable(recs []*journal.Record) {
 }
 
 // baseFailed reports that a stretch has ended before its snapshot was saved. Its changes cannot be
-// used.
-func (f *follower) baseFailed(err error) {
+// used. If the disk of a member was full, the history gives way to the next attempt.
+func (f *follower) baseFailed(ctx context.Context, err error) {
 	f.state.markFailing(status.Watch, err)
 	f.log.Error("cannot begin with a snapshot of the cluster; trying again", "err", err)
 	if err := f.j.Withdraw(); err != nil {
 		f.log.Warn("cannot remove an unfinished snapshot; it does no harm", "err", err)
+	}
+	if f.saved == nil || !isFull(err) {
+		return
+	}
+	if _, err := f.makeRoom(ctx, 0, true); err != nil && !errors.Is(err, journal.ErrNotJournal) {
+		f.log.Warn("cannot remove history to make room", "err", err)
 	}
 }
 

@@ -63,7 +63,7 @@ func TestLimitKeep(t *testing.T) {
 // quietFollower returns a follower with an open journal, and without a cluster.
 func quietFollower(t *testing.T, cfg *Config) *follower {
 	t.Helper()
-	j, err := journal.Open(cfg.Dir, journal.Config{Log: cfg.Log})
+	j, err := journal.Open(cfg.Dir, journal.Config{Log: cfg.Log, Disk: cfg.storage})
 	assert.Equal(t, nil, err)
 	f, err := newFollower(cfg, j)
 	assert.Equal(t, nil, err)

@@ -20,8 +20,8 @@ import (
 // machineDir is the folder of the journal on a disk in memory.
 const machineDir = "/var/lib/journal"
 
-// machine runs one writer after the other on a disk in memory. Each ends at a random call, by a kill
-// or a power cut. The records are those of the function record.
+// machine runs one writer after the other on a disk in memory. Each ends at a random call, by a
+// kill or a power cut. The records are those of the function record.
 type machine struct {
 	random *rand.Rand
 	disk   *memdisk.Disk

@@ -508,7 +508,8 @@ func TestRandomDamage(t *testing.T) {
 
 			// the journal can continue
 			w.synced = map[string]int64{}
-			j, err := Open(w.dir, Config{Log: quiet, SegmentBytes: 300, Disk: Disk{hooks{create: w.create, sync: w.sync}}})
+			hooked := Disk{hooks{create: w.create, sync: w.sync}}
+			j, err := Open(w.dir, Config{Log: quiet, SegmentBytes: 300, Disk: hooked})
 			if err != nil {
 				if !errors.Is(err, ErrNotJournal) {
 					t.Fatal(err)

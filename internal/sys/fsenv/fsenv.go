@@ -32,7 +32,7 @@ type FS interface {
 	ModTime(path string) (time.Time, error)
 	// Resolve returns the absolute path of an existing file, without symbolic links.
 	Resolve(path string) (string, error)
-	// Space returns the size of the file system with a folder, and how much of it is free, in bytes.
+	// Space returns the size and the free bytes of the file system with a folder.
 	Space(dir string) (size, free int64, err error)
 	// IsMounted reports whether a file system is mounted at a folder: its parent is on another one.
 	IsMounted(dir string) (bool, error)

@@ -56,8 +56,8 @@ type Faults struct {
 	// WriteErrors is the chance that a change of a file or a folder fails. A write has then written
 	// a part of its bytes.
 	WriteErrors float64
-	// SyncErrors is the chance that a sync fails. As on Linux, the file's content can still be read,
-	// but later syncs no longer save it.
+	// SyncErrors is the chance that a sync fails. As on Linux, the file's content can still be
+	// read, but later syncs no longer save it.
 	SyncErrors float64
 }
 
@@ -80,8 +80,8 @@ func (d *Disk) SetFaults(f Faults) {
 }
 
 // Intercept sets a function that runs before each call of a process, or removes it with nil. It may
-// sleep and use the Disk, for example to cut the power at an exact step. If it returns an error, the
-// call fails with that and changes nothing. See also ErrSkipSync.
+// sleep and use the Disk, for example to cut the power at an exact step. If it returns an error,
+// the call fails with that and changes nothing. See also ErrSkipSync.
 func (d *Disk) Intercept(before func(Call) error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -279,7 +279,8 @@ func TestSameSeedGivesSameFaults(t *testing.T) {
 		return fmt.Sprint(errs, contents(t, d))
 	}
 	for seed := range uint64(20) {
-		assert.T(t, run(seed) == run(seed), "want the same results twice for seed", seed)
+		first, second := run(seed), run(seed)
+		assert.T(t, first == second, "want the same results twice for seed", seed)
 	}
 	assert.T(t, run(1) != run(2), "want other results for another seed")
 }

@@ -102,8 +102,8 @@ func (p *Process) Resume() {
 	}
 }
 
-// call is the way of each call to the disk. It waits as long as the faults require, and then runs do
-// with the mutex held. Errors are of type *fs.PathError.
+// call is the way of each call to the disk. It waits as long as the faults require, and then runs
+// do with the mutex held. Errors are of type *fs.PathError.
 func (p *Process) call(op Op, path string, do func() error) error {
 	err := p.prepare(Call{op, path})
 	if err == nil {

@@ -2,7 +2,7 @@
 
 GO      ?= go
 STATIC  := -exec 'env GOGC=400 GOMEMLIMIT=3GiB' honnef.co/go/tools/cmd/staticcheck@v0.8.2
-RACY    := ./internal/dnsserver ./internal/journaling/... ./store ./server ./client ./peer ./peer/internal/membership ./peer/internal/sessions ./peer/internal/snapshot ./web ./cmd/doozer/... ./cmd/doozer-backup ./cmd/doozerd ./internal/test/kit/testenv
+RACY    := ./internal/api ./internal/dnsserver ./internal/journaling/... ./store ./server ./client ./peer ./peer/internal/membership ./peer/internal/sessions ./peer/internal/snapshot ./web ./cmd/doozer/... ./cmd/doozer-backup ./cmd/doozerd ./internal/test/kit/testenv
 SIMTIME ?= 20s
 DATA    ?= data
 
@@ -89,10 +89,12 @@ run: product
 
 # The tests that find most errors.
 test: export SHORT = -short
+test: export REST =
 test:
 	@$(GO) run ./internal/test/suite $(PARTS)
 
 # The tests that `make test` leaves out.
+test-rest: export SHORT =
 test-rest: export REST = 1
 test-rest:
 	@$(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" $(REST_PARTS)
@@ -111,7 +113,7 @@ tools:
 
 # Check the Go code of the main module, and the files in other languages.
 lint:
-	@! $$($(GO) env GOROOT)/bin/gofmt -l . | sed 's/$$/ is not formatted: run gofmt -w on it/' | grep .
+	@files=$$("$$($(GO) env GOROOT)/bin/gofmt" -l .) && { [ -z "$$files" ] || { echo "FAIL: run gofmt -w" $$files; false; }; }
 	$(GO) vet ./...
 	$(GO) run $(STATIC) ./...
 	$(GO) run ./internal/test/lint

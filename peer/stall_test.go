@@ -39,7 +39,8 @@ func TestWritesContinueAfterStalls(t *testing.T) {
 					began := time.Now()
 					for _, c := range clients {
 						_, err := c.Set(t.Context(), "/after", client.Clobber, nil)
-						if errors.Is(err, client.ErrOutcomeUnknown) { // it was passed on by a link that has ended
+						// The write may have been passed on by a link that the stall has ended.
+						if errors.Is(err, client.ErrOutcomeUnknown) && d >= maxSilence(nodes[0].node.cfg) {
 							_, err = c.Set(t.Context(), "/after", client.Clobber, nil)
 						}
 						assert.Equal(t, nil, err)

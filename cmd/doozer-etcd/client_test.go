@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
 )
 
 // dialClient returns etcd's own client for some servers.
@@ -140,33 +142,44 @@ func TestTransactionalMemory(t *testing.T) {
 	assert.Equal(t, 50*accounts, sum)
 }
 
-// grantShortest returns the shortest lease, after it has put some keys with it. On a busy machine
-// the lease can end before that, so it may take several attempts.
-func grantShortest(ctx context.Context, t *testing.T, c *clientv3.Client, keys ...string) (
-	lease *clientv3.LeaseGrantResponse, rev int64,
-) {
-	t.Helper()
-	for {
-		lease, err := c.Grant(ctx, 1)
-		assert.Equal(t, nil, err)
-		var puts []clientv3.Op
-		for _, key := range keys {
-			puts = append(puts, clientv3.OpPut(key, "x", clientv3.WithLease(lease.ID)))
-		}
+// TestShortestLease checks that a lease which is too short gets the shortest time, and then ends.
+func TestShortestLease(t *testing.T) {
+	t.Parallel()
+	ctx := patientContext(t)
+	c := dialClient(t, startServer(t, startNode(t)))
+	begun := time.Now()
+	lease, err := c.Grant(ctx, 1)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, int64(minTTL), lease.TTL)
 
-		a, err := c.Txn(ctx).Then(puts...).Commit()
-		if !errors.Is(err, rpctypes.ErrLeaseNotFound) {
-			assert.Equal(t, nil, err)
-			return lease, a.Header.Revision
-		}
+	for left := lease.TTL; left >= 0; time.Sleep(20 * time.Millisecond) {
+		state, err := c.TimeToLive(ctx, lease.ID)
+		assert.Equal(t, nil, err)
+		left = state.TTL
+		assert.Tf(t, left < 0 || state.GrantedTTL == minTTL, "the lease has %d s, want %d", state.GrantedTTL, minTTL)
 	}
+	lived := time.Since(begun)
+	assert.Tf(t, lived >= minTTL*time.Second, "the lease ended after %v, want %d s or more", lived, minTTL)
+}
+
+// shortenLease gives a lease the shortest time to live. A lease that was granted with that time
+// could end before a test has put its keys.
+func shortenLease(t *testing.T, node string, id clientv3.LeaseID) {
+	t.Helper()
+	ctx := patientContext(t)
+	cluster, err := client.Config{Patient: true}.Dial(ctx, node)
+	assert.Equal(t, nil, err)
+	defer cluster.Close()
+	file := ctl.SessionLease(keyDir("/etcd").session(int64(id)))
+	_, err = cluster.Set(ctx, file, client.Clobber, ctl.FormatLifetime(minTTL*time.Second))
+	assert.Equal(t, nil, err)
 }
 
 // TestLeaseEnds checks that the cluster deletes the keys of an expired lease, and no others.
 func TestLeaseEnds(t *testing.T) {
 	t.Parallel()
-	ctx := patientContext(t)
-	c := dialClient(t, startServer(t, startNode(t)))
+	ctx, node := patientContext(t), startNode(t)
+	c := dialClient(t, startServer(t, node))
 	const ttl = 1000
 	lease, err := c.Grant(ctx, ttl)
 	assert.Equal(t, nil, err)
@@ -180,15 +193,10 @@ func TestLeaseEnds(t *testing.T) {
 	assert.Equal(t, "/kept /leased", string(state.Keys[0])+" "+string(state.Keys[1]))
 	assert.T(t, state.TTL <= ttl && state.GrantedTTL == ttl, state)
 
-	var rev int64
-	for inTime := false; !inTime; { // until one key has left the lease before its end
-		lease, rev = grantShortest(ctx, t, c, "/leased", "/kept")
-		assert.Equal(t, int64(minTTL), lease.TTL)
-		kept, err := c.Put(ctx, "/kept", "without a lease", clientv3.WithPrevKV())
-		assert.Equal(t, nil, err)
-		inTime = kept.PrevKv != nil
-	}
-	for a := range c.Watch(ctx, "/leased", clientv3.WithRev(rev+1)) {
+	kept, err := c.Put(ctx, "/kept", "without a lease")
+	assert.Equal(t, nil, err)
+	shortenLease(t, node, lease.ID)
+	for a := range c.Watch(ctx, "/leased", clientv3.WithRev(kept.Header.Revision+1)) {
 		assert.Equal(t, nil, a.Err())
 		if len(a.Events) > 0 {
 			assert.Equal(t, clientv3.EventTypeDelete, a.Events[0].Type)
@@ -198,6 +206,7 @@ func TestLeaseEnds(t *testing.T) {
 
 	a, err := c.Get(ctx, "/", clientv3.WithPrefix())
 	assert.Equal(t, nil, err)
+	assert.Equal(t, int64(1), a.Count)
 	assert.Equal(t, "without a lease", string(a.Kvs[0].Value))
 	state, err = c.TimeToLive(ctx, lease.ID)
 	assert.Equal(t, nil, err)

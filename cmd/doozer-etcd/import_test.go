@@ -394,26 +394,92 @@ func TestImportFromTwin(t *testing.T) {
 	assert.Equal(t, allKeys(t, twin), allKeys(t, target))
 }
 
-// TestImportWhileLeaseEnds finishes an import when a lease is about to end. Its key must not stay
-// without the lease.
+// endingLease gives etcd's answers for a lease at its end, which a real lease passes too quickly.
+type endingLease struct {
+	clientv3.Lease
+
+	// hasEnded makes the answers say that the lease has ended, while its keys are still there.
+	// Otherwise the lease stays in its last second.
+	hasEnded bool
+	id       clientv3.LeaseID
+	lists    int // that were asked for
+}
+
+func (l *endingLease) TimeToLive(
+	ctx context.Context,
+	id clientv3.LeaseID,
+	opts ...clientv3.LeaseOption,
+) (*clientv3.LeaseTimeToLiveResponse, error) {
+	a, err := l.Lease.TimeToLive(ctx, id, opts...)
+	if err != nil {
+		return nil, err
+	}
+	a.TTL = 0
+	if l.hasEnded {
+		a.TTL, a.GrantedTTL = -1, 0
+	}
+	return a, nil
+}
+
+// Leases deletes the keys of a lease that has ended, but late: the first comparison of an import
+// copies the keys, and the second one finds no difference.
+func (l *endingLease) Leases(ctx context.Context) (*clientv3.LeaseLeasesResponse, error) {
+	l.lists++
+	if l.hasEnded && l.lists == 3 {
+		if _, err := l.Revoke(ctx, l.id); err != nil {
+			return nil, err
+		}
+	}
+	return l.Lease.Leases(ctx)
+}
+
+// TestImportWhileLeaseEnds finishes an import when a lease is about to end, and when it has just
+// ended. Its key must not stay without the lease.
 func TestImportWhileLeaseEnds(t *testing.T) {
 	t.Parallel()
-	ctx, etcd, node := patientContext(t), startEtcd(t), startNode(t)
-	source, target := dialClient(t, etcd), dialClient(t, startServer(t, node))
+	for name, hasEnded := range map[string]bool{"last second": false, "ended": true} {
+		t.Run(name, func(t *testing.T) {
+			ctx, etcd, node := patientContext(t), startEtcd(t), startNode(t)
+			source, target := dialClient(t, etcd), dialClient(t, startServer(t, node))
+			lease, err := source.Grant(ctx, 1000)
+			assert.Equal(t, nil, err)
+			_, err = source.Put(ctx, "/lock", "x", clientv3.WithLease(lease.ID))
+			assert.Equal(t, nil, err)
+			want := allKeys(t, source)
+			if hasEnded {
+				want = nil
+			}
 
-	lease, _ := grantShortest(ctx, t, source, "/lock")
-	for left := lease.TTL; left > 0; {
-		time.Sleep(20 * time.Millisecond)
-		a, err := source.TimeToLive(ctx, lease.ID)
-		assert.Equal(t, nil, err)
-		left = a.TTL
+			finishImportWith(t, etcd, node, &endingLease{Lease: source.Lease, id: lease.ID, hasEnded: hasEnded})
+			assert.Equal(t, want, allKeys(t, target))
+		})
 	}
+}
 
-	_, err := importAll(t, "-a", node, "-endpoints", etcd, "-finish")
+// finishImportWith runs an import with -finish, which asks leases for the leases of etcd.
+func finishImportWith(t *testing.T, etcd, node string, leases clientv3.Lease) {
+	t.Helper()
+	ctx := patientContext(t)
+	opt := &options{etcd: etcdFlags{timeout: patience}}
+	assert.Equal(t, nil, opt.parseImport([]string{"-a", node, "-endpoints", etcd, "-finish"}))
+	source, err := dialEtcd(ctx, opt.etcd, "")
 	assert.Equal(t, nil, err)
-	a, err := target.Get(ctx, "/lock")
+	defer source.Close()
+	defer source.Lease.Close()
+	source.Lease = leases
+	cluster, err := client.Config{Patient: true}.Dial(ctx, node)
 	assert.Equal(t, nil, err)
-	assert.T(t, len(a.Kvs) == 0 || a.Kvs[0].Lease == int64(lease.ID), a.Kvs)
+	defer cluster.Close()
+
+	im := &importer{
+		keyStore: &keyStore{client: cluster, dir: keyDir(opt.dir)},
+		opt:      opt,
+		source:   source,
+		out:      io.Discard,
+		log:      slog.New(slog.DiscardHandler),
+	}
+	assert.Equal(t, nil, im.prepare(ctx))
+	assert.Equal(t, nil, im.run(ctx))
 }
 
 // TestImportSnapshot copies the file of "etcdctl snapshot save", and refuses a damaged one.

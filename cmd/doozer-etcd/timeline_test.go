@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 func TestTimeline(t *testing.T) {
@@ -46,8 +47,10 @@ func TestTimeline(t *testing.T) {
 // TestLeaseOfOtherClock renews a lease as a doozer-etcd does whose clock is wrong.
 func TestLeaseOfOtherClock(t *testing.T) {
 	t.Parallel()
+	begun := time.Now()
 	ctx, node := patientContext(t), startNode(t)
-	c := dialClient(t, startServer(t, node))
+	addr, s := startServerWith(t, node, &options{dir: "/etcd"})
+	c := dialClient(t, addr)
 	other, err := client.Dial(ctx, node)
 	assert.Equal(t, nil, err)
 	defer other.Close()
@@ -55,21 +58,23 @@ func TestLeaseOfOtherClock(t *testing.T) {
 	const ttl = 10_000 // seconds
 	lease, err := c.Grant(ctx, ttl)
 	assert.Equal(t, nil, err)
+	// The server can limit the age only of changes after a revision that it has asked for.
+	for {
+		if _, most := s.times.bounds(math.MaxInt64, time.Now()); most < math.MaxInt64 {
+			break
+		}
+		assert.T(t, wait.Sleep(ctx, 10*time.Millisecond), "the server does not ask for the revision")
+	}
+
 	for _, wrong := range []time.Duration{-10 * ttl * time.Second, 10 * ttl * time.Second} {
-		ttlIsRight := func() bool {
-			file := keyDir("/etcd").sessionFile(int64(lease.ID))
-			text := (&ctl.Session{Deadline: time.Now().Add(wrong + ttl*time.Second)}).Text()
-			_, err := other.Set(ctx, file, client.Clobber, text)
-			assert.Equal(t, nil, err)
-			began := time.Now()
-			a, err := c.TimeToLive(ctx, lease.ID)
-			assert.Equal(t, nil, err)
-			return a.TTL >= ttl-int64(time.Since(began)/time.Second)-60 && a.TTL <= ttl
-		}
-		for !ttlIsRight() { // until the server has asked the cluster for its revision
-			assert.Equal(t, nil, ctx.Err())
-			time.Sleep(10 * time.Millisecond)
-		}
+		file := keyDir("/etcd").sessionFile(int64(lease.ID))
+		text := (&ctl.Session{Deadline: time.Now().Add(wrong + ttl*time.Second)}).Text()
+		_, err := other.Set(ctx, file, client.Clobber, text)
+		assert.Equal(t, nil, err)
+		a, err := c.TimeToLive(ctx, lease.ID)
+		assert.Equal(t, nil, err)
+		least := ttl - int64(time.Since(begun)/time.Second) - 1
+		assert.Tf(t, a.TTL >= least && a.TTL <= ttl, "%d s are left, want %d to %d", a.TTL, least, ttl)
 	}
 	_, err = c.Revoke(ctx, clientv3.LeaseID(lease.ID))
 	assert.Equal(t, nil, err)

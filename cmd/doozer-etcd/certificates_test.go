@@ -41,8 +41,8 @@ func TestTLS(t *testing.T) {
 		},
 		{`curl -sS --cacert $CA --cert $CERT --key $KEY https://$ADDR/health`, `"true"`},
 		{`curl -sS --cacert $CA https://$ADDR/health 2>&1 || true`, "certificate required"},
-		{`ETCDCTL_COMMAND_TIMEOUT=1s etcdctl --cacert $CA get a 2>&1 || true`, "rror"},
-		{`ETCDCTL_ENDPOINTS=http://$ADDR ETCDCTL_COMMAND_TIMEOUT=1s etcdctl get a 2>&1 || true`, "rror"},
+		{`etcdctl --command-timeout=1s --cacert $CA get a 2>&1 || true`, "rror"},
+		{`ETCDCTL_ENDPOINTS=http://$ADDR etcdctl --command-timeout=1s get a 2>&1 || true`, "rror"},
 	} {
 		out := runScript(t, "https://"+addr, strings.NewReplacer("$CA", own.CA, "$CERT", own.Cert, "$KEY", own.Key,
 			"$ADDR", addr).Replace(c.script))

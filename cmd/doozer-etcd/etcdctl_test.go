@@ -69,7 +69,7 @@ func checkElection(t *testing.T, addr string) {
 
 func startEtcdctl(t *testing.T, addr string, args ...string) *testcluster.Process {
 	t.Helper()
-	cmd := exec.Command("etcdctl", args...)
+	cmd := exec.Command("etcdctl", append([]string{patientFlag()}, args...)...)
 	cmd.Env = etcdctlEnv(cmd, addr)
 	p, err := testcluster.Start("etcdctl", cmd)
 	assert.Equal(t, nil, err)
@@ -79,12 +79,17 @@ func startEtcdctl(t *testing.T, addr string, args ...string) *testcluster.Proces
 
 func etcdctlEnv(cmd *exec.Cmd, addr string) []string {
 	return append(cmd.Environ(), "ETCDCTL_API=3", "ETCDCTL_ENDPOINTS="+addr,
-		"ETCDCTL_DIAL_TIMEOUT="+patience.String(), "ETCDCTL_COMMAND_TIMEOUT="+patience.String())
+		"ETCDCTL_DIAL_TIMEOUT="+patience.String())
 }
+
+// patientFlag returns the time limit of a command of etcdctl. That has to be a flag: etcdctl begins
+// to count before it reads its environment.
+func patientFlag() string { return "--command-timeout=" + patience.String() }
 
 func runScript(t *testing.T, addr, script string) string {
 	t.Helper()
-	cmd := exec.CommandContext(patientContext(t), "sh", "-c", script)
+	alias := "alias etcdctl='etcdctl " + patientFlag() + "'\n"
+	cmd := exec.CommandContext(patientContext(t), "sh", "-c", alias+script)
 	cmd.Env = etcdctlEnv(cmd, addr)
 	out, err := cmd.CombinedOutput()
 	assert.Equal(t, nil, err, script, string(out))

@@ -3,6 +3,8 @@
 package coredns
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
@@ -15,7 +17,8 @@ import (
 	"github.com/coredns/caddy"
 	"github.com/coredns/coredns/core/dnsserver"
 	_ "github.com/coredns/coredns/plugin/bind"
-	_ "github.com/coredns/coredns/plugin/etcd"
+	"github.com/coredns/coredns/plugin/etcd"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/ha/doozer/cmd/doozer-etcd/proof/servers"
 	"github.com/ha/doozer/internal/test/kit/testenv"
@@ -24,7 +27,32 @@ import (
 // patience bounds the wait for an answer.
 const patience = 2 * time.Minute
 
-func TestMain(m *testing.M) { os.Exit(servers.Run(m)) }
+func TestMain(m *testing.M) {
+	caddy.RegisterPlugin("patient", caddy.Plugin{ServerType: "dns", Action: setUpPatience})
+	dnsserver.Directives = append(dnsserver.Directives, "patient")
+	os.Exit(servers.Run(m))
+}
+
+// setUpPatience is the directive "patient". The plugin etcd has a fixed limit of 5 s for a read,
+// which a stall of the machine can use up. The directive replaces that limit by patience.
+func setUpPatience(c *caddy.Controller) error {
+	config := dnsserver.GetConfig(c)
+	c.OnStartup(func() error {
+		client := config.Handler("etcd").(*etcd.Etcd).Client
+		client.KV = patientKV{client.KV}
+		return nil
+	})
+	return nil
+}
+
+// patientKV reads with the limit patience instead of that of its caller.
+type patientKV struct{ clientv3.KV }
+
+func (kv patientKV) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	defer cancel()
+	return kv.KV.Get(ctx, key, opts...)
+}
 
 func TestTrackPrograms(t *testing.T) { servers.Track(t) }
 
@@ -64,6 +92,7 @@ func startCoreDNS(t *testing.T, etcds []string) string {
 		ServerTypeName: "dns",
 		Contents: []byte(`doozer.local:0 in-addr.arpa:0 {
 		bind 127.0.0.1
+		patient
 		etcd {
 			endpoint http://` + strings.Join(etcds, " http://") + `
 		}
@@ -74,23 +103,18 @@ func startCoreDNS(t *testing.T, etcds []string) string {
 	return server.Servers()[0].LocalAddr().String()
 }
 
-// answered matches the header of an answer by dig, unless a time limit of dig or CoreDNS was over.
+// answered matches the header of an answer by dig, unless CoreDNS has failed.
 var answered = regexp.MustCompile(`status: (NOERROR|NXDOMAIN)`)
 
-// dig returns the sorted records in the answer to a query. It asks until there is an answer.
+// dig returns the sorted records in the answer to a query. It asks only once.
 func dig(t *testing.T, at, query string) string {
 	t.Helper()
 	port := at[strings.LastIndex(at, ":")+1:]
 	args := append(strings.Fields(query), "@127.0.0.1", "-p", port, "+noall", "+comments", "+answer")
-	var out []byte
-	var err error
-	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		if out, err = exec.CommandContext(t.Context(), "dig", args...).CombinedOutput(); answered.Match(out) {
-			break
-		}
-		assert.T(t, time.Now().Before(end), query, err, string(out))
-	}
+	args = append(args, "+tries=1", fmt.Sprint("+time=", patience.Seconds()))
+	out, err := exec.CommandContext(t.Context(), "dig", args...).CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
+	assert.Tf(t, answered.Match(out), "%s: want the status NOERROR or NXDOMAIN:\n%s", query, out)
 
 	var records []string
 	for line := range strings.Lines(string(out)) {
@@ -105,9 +129,12 @@ func dig(t *testing.T, at, query string) string {
 // etcdctl runs a command of etcdctl, which must succeed.
 func etcdctl(t *testing.T, addr string, args ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "etcdctl", args...)
-	cmd.Env = append(os.Environ(), "ETCDCTL_API=3", "ETCDCTL_ENDPOINTS="+addr,
-		"ETCDCTL_DIAL_TIMEOUT="+patience.String(), "ETCDCTL_COMMAND_TIMEOUT="+patience.String())
+	// etcdctl begins to count before it reads its environment, so the limits have to be flags.
+	flags := []string{
+		"--endpoints=" + addr, "--dial-timeout=" + patience.String(), "--command-timeout=" + patience.String(),
+	}
+	cmd := exec.CommandContext(t.Context(), "etcdctl", append(flags, args...)...)
+	cmd.Env = append(os.Environ(), "ETCDCTL_API=3")
 	out, err := cmd.CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
 }

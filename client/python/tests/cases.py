@@ -10,7 +10,7 @@ import threading
 import time
 
 import doozer
-from stalls import despite_stalls
+from stalls import ignore_stalls
 
 with open(sys.argv[1], encoding="utf-8") as table:
     CASES = json.load(table)
@@ -182,6 +182,7 @@ def failure(call, *args, **named) -> Exception:
 
 
 def main() -> None:
+    ignore_stalls()
     url = serve(Node)
     file = {"status": 200, "ETag": '"1"'}
 
@@ -222,10 +223,10 @@ def main() -> None:
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))  # without listening
         for case in CASES["calls"]:
-            despite_stalls(lambda: check_call(case, url, f"http://127.0.0.1:{closed.getsockname()[1]}"))
+            check_call(case, url, f"http://127.0.0.1:{closed.getsockname()[1]}")
     Node.over.set()
-    despite_stalls(check_locks)
-    despite_stalls(lambda: check_time_limits(url))
+    check_locks()
+    check_time_limits(url)
     print("all is well")
 
 

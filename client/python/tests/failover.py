@@ -10,7 +10,9 @@ import threading
 import time
 
 import doozer
-from stalls import despite_stalls
+from stalls import ignore_stalls, skip
+
+LEASE = 600  # seconds; the nodes count a stall against a lease
 
 
 def expect(condition: bool, *what: object) -> None:
@@ -60,7 +62,7 @@ def check_hung_node(urls: str) -> None:
 
 def check_registration(db: doozer.Client) -> None:
     """After the loss of its session, a registration writes the file again, also if the first attempt fails. A later one keeps the name."""
-    registration = despite_stalls(lambda: db.register("/services/web", "2", "10.0.0.8:80"))
+    registration = db.register("/services/web", "2", "10.0.0.8:80")
     owner = registration._session.name
     send = db.send
 
@@ -69,8 +71,8 @@ def check_registration(db: doozer.Client) -> None:
         raise doozer.Unavailable("a test")
 
     db.send = fail_once
-    db.set("/ctl/lease", "30s")  # later sessions outlive a stall of the machine; this one soon notices its end
     db.delete("/ctl/sess/" + owner)
+    skip(LEASE / 3)  # the next renewal notices the end
     end = time.monotonic() + 60
     while True:
         expect(time.monotonic() < end, "the file is not written again")
@@ -186,15 +188,17 @@ def write_on(db: doozer.Client, count: int) -> None:
 
 
 def main() -> None:
+    ignore_stalls()
     db = doozer.Client(sys.argv[1], timeout=60)
+    db.set("/ctl/lease", f"{LEASE}s")
     check_files(db)
-    despite_stalls(lambda: check_hung_node(sys.argv[1]))
+    check_hung_node(sys.argv[1])
     check_registration(db)
     check_health(db)
     check_probes()
     session = db.session()
     lock = session.lock("/locks/x")
-    other = db.session(lease=60, label="the other one")
+    other = db.session(lease=LEASE, label="the other one")
     raises(doozer.Locked, other.lock, "/locks/x", timeout=0)
     leader = session.campaign("/boss", "me")
     expect(db.leader("/boss") == doozer.Leader(b"me", leader.token))

@@ -6,7 +6,10 @@ import { createServer } from "node:http";
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as doozer from "doozer-client";
-import { despiteStalls } from "./stalls.mjs";
+import { ignoreStalls } from "./stalls.mjs";
+
+ignoreStalls();
+const keepsConnections = { keepAliveTimeout: 0 }; // after a stall, a server would close one just when the client uses it
 
 const cases = JSON.parse(readFileSync(process.argv[2], "utf8"));
 const file = { status: 200, ETag: '"1"' };
@@ -14,7 +17,7 @@ let answers = [];
 let requests = [];
 
 /** Sends the answers of a case, one for each request, and notes the requests. */
-const node = createServer(async (request, response) => {
+const node = createServer(keepsConnections, async (request, response) => {
   requests.push(request);
   for await (const _ of request); // the value
   const { status, type = "text/html", body = "", hangs, delay = 0, ...headers } = answers.shift();
@@ -115,7 +118,7 @@ async function checkCall(test, closed) {
 const holder = connect(node.address().port, "127.0.0.1"); // no program can listen at its own port
 await once(holder, "connect");
 const closed = `http://127.0.0.1:${holder.localPort}`;
-for (const test of cases.calls) await despiteStalls(() => checkCall(test, closed));
+for (const test of cases.calls) await checkCall(test, closed);
 holder.destroy();
 answers = [file];
 await new doozer.Client(url, { timeout: Infinity }).get("/a");
@@ -132,7 +135,7 @@ globalThis.fetch = fetch;
 
 /** Answers requests for a lock as a case says, the last answer again and again. A session can do everything else. */
 const left = []; // the places in the queue that were deleted
-const queue = createServer(async (request, response) => {
+const queue = createServer(keepsConnections, async (request, response) => {
   let body = "";
   for await (const part of request) body += part;
   let told = { status: 200, session: "s", lease_ms: 60_000, rev: 9 };
@@ -158,7 +161,7 @@ async function checkLock(test) {
   await session.close();
 }
 
-for (const test of cases.locks) await despiteStalls(() => checkLock(test));
+for (const test of cases.locks) await checkLock(test);
 queue.close();
 queue.closeAllConnections();
 node.close();

@@ -6,8 +6,11 @@ import { createServer as createHTTPServer } from "node:http";
 import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as doozer from "doozer-client";
-import { despiteStalls } from "./stalls.mjs";
+import { ignoreStalls, skip } from "./stalls.mjs";
 
+const LEASE = 600; // seconds; the nodes count a stall against a lease
+
+ignoreStalls();
 const db = new doozer.Client(process.argv[2], { timeout: 60_000 });
 
 async function checkFiles() {
@@ -37,17 +40,15 @@ async function checkHungNode(urls) {
     client.nodes.first = 0;
     return client;
   };
-  await despiteStalls(async () => {
-    assert.equal((await beginAtHung(12_000).get("/f/c")).text, "three");
-    const session = await beginAtHung(12_000).session({ lease: 4 });
-    assert.ok(session.alive, "the session was made in time");
-    await session.close();
-    const client = beginAtHung(1000);
-    await assert.rejects(client.set("/f/c", "four"), doozer.OutcomeUnknown);
-    assert.notEqual(client.nodes.first, 0, "the next request begins with another node");
-    client.timeout = 60_000;
-    assert.equal((await client.get("/f/c")).text, "three");
-  });
+  assert.equal((await beginAtHung(12_000).get("/f/c")).text, "three");
+  const session = await beginAtHung(12_000).session({ lease: 4 });
+  assert.ok(session.alive, "the session was made in time");
+  await session.close();
+  const client = beginAtHung(1000);
+  await assert.rejects(client.set("/f/c", "four"), doozer.OutcomeUnknown);
+  assert.notEqual(client.nodes.first, 0, "the next request begins with another node");
+  client.timeout = 60_000;
+  assert.equal((await client.get("/f/c")).text, "three");
   for (const connection of connections) connection.destroy();
   hung.close();
 }
@@ -58,15 +59,15 @@ async function checkHungNode(urls) {
  */
 async function checkRegistration() {
   const link = "/ctl/link/services/web/2";
-  const registration = await despiteStalls(() => db.register("/services/web", "2", "10.0.0.8:80"));
+  const registration = await db.register("/services/web", "2", "10.0.0.8:80");
   const owner = registration.session.name;
   const send = db.send;
   db.send = async () => {
     db.send = send;
     throw new doozer.Unavailable("a test");
   };
-  await db.set("/ctl/lease", "30s"); // later sessions outlive a stall of the machine; this one soon notices its end
   await db.delete("/ctl/sess/" + owner);
+  skip((1000 * LEASE) / 3); // the next renewal notices the end
   for (const end = performance.now() + 60_000; ; await sleep(50)) {
     assert.ok(performance.now() < end, "the file is not written again");
     const now = await db.get(link).catch((why) => assert.ok(why instanceof doozer.NotFound, why));
@@ -135,7 +136,7 @@ async function checkHealth() {
 /** The ready-made check fails for a server that is ill, and for one that is not there. */
 async function checkProbe() {
   let status = 204;
-  const server = createHTTPServer((_, answer) => {
+  const server = createHTTPServer({ keepAliveTimeout: 0 }, (_, answer) => {
     answer.writeHead(status, "Ill", { "Content-Type": "text/plain" });
     answer.end(status === 204 ? undefined : "no disk");
   }).listen(0, "127.0.0.1");
@@ -168,6 +169,7 @@ async function writeOn(count) {
   }
 }
 
+await db.set("/ctl/lease", `${LEASE}s`);
 await checkFiles();
 await checkHungNode(process.argv[2]);
 await checkRegistration();
@@ -179,7 +181,7 @@ Date.now = () => now() - 3_600_000;
 assert.ok(session.alive, "the session outlives a clock that is set back");
 Date.now = now;
 const lock = await session.lock("/locks/x");
-const other = await db.session({ lease: 60, label: "the other one" });
+const other = await db.session({ lease: LEASE, label: "the other one" });
 await assert.rejects(other.lock("/locks/x", 0), doozer.Locked);
 const boss = await session.campaign("/boss", "me");
 assert.deepEqual({ ...(await db.leader("/boss")), value: 0 }, { value: 0, text: "me", token: boss.token });

@@ -1,27 +1,50 @@
-// Checks of the client's time limits run in real time. They prove nothing if the machine stands still meanwhile.
-import { setTimeout as sleep } from "node:timers/promises";
+// A clock that stands still while the machine does. So a stall uses up no time limit of the client, or of a check.
 
-const STALL = 300; // milliseconds without a turn for this process; less than the shortest limit in a check
-const ATTEMPTS = 4;
+const TICK = 10; // milliseconds between two readings of the real clock
+const MOST = 50; // milliseconds that count of the time between two readings; far less than the shortest limit in a check
 
-let beat = performance.now(); // the latest turn
-let stalled = 0; // the end of the latest stall
+const real = { now: performance.now.bind(performance), setTimeout, clearTimeout };
+const continued = new WeakMap(); // for a timer that has ended early: the one that waits for the rest
 
-setInterval(() => {
-  const before = beat;
-  beat = performance.now();
-  if (beat - before > STALL) stalled = beat;
-}, STALL / 4).unref();
+let read = real.now(); // the latest reading
+let awake = read;
 
-/** Returns the result of a check. Runs it again if it has failed while the machine stood still. */
-export async function despiteStalls(check) {
-  for (let attempt = 1; ; attempt++) {
-    const begun = performance.now();
-    try {
-      return await check();
-    } catch (why) {
-      await sleep(STALL); // for the timer above, and for requests that are on their way
-      if (stalled < begun || attempt === ATTEMPTS) throw why;
-    }
-  }
+function now() {
+  const before = read;
+  read = real.now();
+  awake += Math.min(read - before, MOST);
+  return awake;
+}
+
+function setAwakeTimeout(call, ms = 0, ...args) {
+  const end = now() + ms;
+  const callAtEnd = () => {
+    const left = end - now();
+    if (left <= 0) return call(...args);
+    const rest = real.setTimeout(callAtEnd, left);
+    if (!timer.hasRef()) rest.unref();
+    continued.set(timer, rest);
+  };
+  const timer = real.setTimeout(callAtEnd, ms);
+  return timer;
+}
+
+function clearAwakeTimeout(timer) {
+  real.clearTimeout(timer);
+  real.clearTimeout(continued.get(timer));
+}
+
+/** Lets this process use the clock from now on. */
+export function ignoreStalls() {
+  const origin = Date.now() - now();
+  performance.now = now;
+  Date.now = () => Math.floor(origin + now());
+  globalThis.setTimeout = setAwakeTimeout;
+  globalThis.clearTimeout = clearAwakeTimeout;
+  setInterval(now, TICK).unref();
+}
+
+/** Lets so many milliseconds pass at once. Timers that are set do not end earlier. */
+export function skip(ms) {
+  awake += ms;
 }

@@ -11,13 +11,20 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/proto"
 )
 
 // listen serves every connection with a function.
 func listen(t *testing.T, serve func(net.Conn)) *system {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	return listenIn(t.Context(), t, serve)
+}
+
+// listenIn is listen in the network of a context.
+func listenIn(ctx context.Context, t *testing.T, serve func(net.Conn)) *system {
+	t.Helper()
+	l, err := netenv.Listen(ctx, "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { l.Close() })
 	go func() {
@@ -37,25 +44,28 @@ func echoAll(c net.Conn) { serveEcho(c, false, nil) }
 // The load counts the echoes of all its requests, which are a multiple of those outstanding at the
 // start.
 func TestFrames(t *testing.T) {
-	l := load{
-		on: listen(t, echoAll), kind: writes, level: level{300, 7},
-		warm: time.Millisecond, time: 100 * time.Millisecond, traced: true,
-	}
-	got, err := l.measure(t.Context())
-	for err == nil && got.rate == 0 { // the machine stood still while answers counted
-		l.time *= 2
-		got, err = l.measure(t.Context())
-	}
-	assert.Equal(t, nil, err)
-	assert.T(t, got.answers >= 300 && got.p50 <= got.p99, got.answers, got.rate)
-	answers := 0
-	for _, times := range got.times {
-		answers += len(times)
-	}
-	assert.Equal(t, got.answers, answers)
+	synctest.Test(t, func(t *testing.T) {
+		ctx := netenv.With(t.Context(), new(netenv.Network))
+		l := load{
+			on: listenIn(ctx, t, echoAll), kind: writes, level: level{300, 7},
+			warm: time.Millisecond, time: 10 * time.Millisecond, traced: true,
+		}
+		got, err := l.measure(ctx)
+		assert.Equal(t, nil, err)
+		assert.Tf(t, got.rate > 0, "the rate is %v, want more than 0", got.rate)
+		assert.T(t, got.answers >= 300 && got.p50 <= got.p99, got.answers, got.rate)
+		answers := 0
+		for _, times := range got.times {
+			answers += len(times)
+		}
+		assert.Equal(t, got.answers, answers)
+	})
 }
 
-func TestFramesFail(t *testing.T) {
+func TestFramesFail(t *testing.T) { synctest.Test(t, testFramesFail) }
+
+func testFramesFail(t *testing.T) {
+	ctx := netenv.With(t.Context(), new(netenv.Network))
 	for name, serve := range map[string]func(net.Conn){
 		"closed": func(c net.Conn) { c.Close() },
 		"other frames": func(c net.Conn) {
@@ -73,14 +83,14 @@ func TestFramesFail(t *testing.T) {
 			c.Write(buf[:n])
 		},
 	} {
-		l := load{on: listen(t, serve), kind: writes, level: level{1, 1}, time: time.Minute}
-		_, err := l.measure(t.Context())
+		l := load{on: listenIn(ctx, t, serve), kind: writes, level: level{1, 1}, time: time.Minute}
+		_, err := l.measure(ctx)
 		assert.NotEqual(t, nil, err, name)
 	}
 
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
 	defer cancel()
-	l := load{on: listen(t, func(net.Conn) {}), kind: writes, level: level{1, 1}, time: time.Hour}
+	l := load{on: listenIn(ctx, t, func(net.Conn) {}), kind: writes, level: level{1, 1}, time: time.Hour}
 	_, err := l.measure(ctx)
 	assert.T(t, errors.Is(err, context.DeadlineExceeded), err)
 }

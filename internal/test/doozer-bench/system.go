@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -137,7 +137,7 @@ func freeAddrs(count int) (addrs []string, err error) {
 
 func (s *system) connect(ctx context.Context, addr string) (conn, error) {
 	if s.dial == nil {
-		c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		c, err := netenv.Dial(ctx, "tcp", addr)
 		return frames{c}, err
 	}
 	c, err := s.dial(ctx, addr)

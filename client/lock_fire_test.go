@@ -254,34 +254,25 @@ func TestLockFences(t *testing.T) {
 
 		_, err := a.Commit(shortContext(t), first.Check(new(Txn).Set("/guarded", rev, nil)))
 		assert.T(t, errors.Is(err, ErrRevMismatch), err)
-		_ = second.Unlock(shortContext(t)) // it may have ended with its session
+		assert.Equal(t, nil, second.Unlock(shortContext(t)))
 		writeUnderLock(t, b, rev)
 	})
 }
 
-// mustLock takes the lock /l with a new session. The leases of these tests are short: if the
-// machine stands still for as long, the session is lost, and another one tries.
-func mustLock(t *testing.T, c *Client) (l *Lock) {
+// mustLock takes the lock /l with a new session.
+func mustLock(t *testing.T, c *Client) *Lock {
 	t.Helper()
-	waitUntil(t, "a session has the lock", func() bool {
-		var err error
-		l, err = newSession(t, c).Lock(shortContext(t), "/l")
-		assert.T(t, err == nil || errors.Is(err, ErrSessionLost), err)
-		return err == nil
-	})
+	l, err := newSession(t, c).Lock(shortContext(t), "/l")
+	assert.Equal(t, nil, err)
 	return l
 }
 
-// writeUnderLock writes a file while it holds the lock, and tries again if that was lost before.
+// writeUnderLock takes the lock, and writes a file while it holds the lock.
 func writeUnderLock(t *testing.T, c *Client, rev int64) (l *Lock, newRev int64) {
 	t.Helper()
-	waitUntil(t, "a holder of the lock writes", func() bool {
-		l = mustLock(t, c)
-		var err error
-		newRev, err = c.Commit(shortContext(t), l.Check(new(Txn).Set("/guarded", rev, nil)))
-		assert.T(t, err == nil || errors.Is(err, ErrRevMismatch) && l.Err() != nil, err)
-		return err == nil
-	})
+	l = mustLock(t, c)
+	newRev, err := c.Commit(shortContext(t), l.Check(new(Txn).Set("/guarded", rev, nil)))
+	assert.Equal(t, nil, err)
 	return l, newRev
 }
 

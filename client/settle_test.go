@@ -211,9 +211,11 @@ func TestSettleOfTheImpossible(t *testing.T) {
 
 // The file of a session that was lost may have been there before.
 func TestSettleOfALostSession(t *testing.T) {
-	c := startNode(t, steadyConfig()).pinnedClient(t)
-	s := newSession(t, c)
-	assert.Equal(t, nil, s.Close(shortContext(t)))
-	_, err := s.Settle(shortContext(t), "/f", Missing, []byte("x"))
-	assert.T(t, errors.Is(err, ErrOutcomeUnknown) && errors.Is(err, ErrSessionClosed), err)
+	inVirtualTime(t, func(t *testing.T) {
+		c := startNode(t, steadyConfig()).pinnedClient(t)
+		s := newSession(t, c)
+		assert.Equal(t, nil, s.Close(shortContext(t)))
+		_, err := s.Settle(shortContext(t), "/f", Missing, []byte("x"))
+		assert.T(t, errors.Is(err, ErrOutcomeUnknown) && errors.Is(err, ErrSessionClosed), err)
+	})
 }

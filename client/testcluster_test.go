@@ -138,26 +138,16 @@ func (r *testNode) pinnedClient(t testing.TB) *Client {
 	return dialClient(t, Config{Pinned: true}, r.Started.Addr)
 }
 
-// dialDespiteStalls is Dial for nodes that answer at once. In real time, an attempt that has failed
-// after its time limit shows a stall of the machine, and is repeated.
-func dialDespiteStalls(t testing.TB, cfg Config, uri string) (*Client, error) {
-	ctx := shortContext(t)
-	for {
-		begun := time.Now()
-		c, err := cfg.Dial(ctx, uri)
-		if err == nil || time.Since(begun) < answerTimeout || !netenv.IsReal(networkContext(ctx)) {
-			return c, err
-		}
-	}
-}
-
-// dialClient returns a client that is closed with the test.
+// dialClient returns a client that is closed with the test. In real time it waits until a node
+// answers, because a stall of the machine can outlast answerTimeout.
 func dialClient(t testing.TB, cfg Config, uri string) *Client {
 	t.Helper()
 	if cfg.DialContext == nil && cfg.TLS == (Files{}) {
 		cfg.DialContext = dialNode
 	}
-	c, err := dialDespiteStalls(t, cfg, uri)
+	ctx := shortContext(t)
+	cfg.Patient = cfg.Patient || netenv.IsReal(networkContext(ctx))
+	c, err := cfg.Dial(ctx, uri)
 	if err != nil {
 		t.Fatal(err)
 	}

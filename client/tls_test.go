@@ -49,23 +49,25 @@ func TestTLS(t *testing.T) {
 
 // Errors say why a TLS connection fails.
 func TestTLSErrors(t *testing.T) {
-	ours, others := securetest.New(t, "ours"), securetest.New(t, "others")
-	safe, plain := startNode(t, configWithTLS(t, ours, "")), startNode(t, doozerd.Config{})
-	for _, c := range []struct {
-		addr  string
-		files Files
-		says  string
-	}{
-		{safe.Started.Addr, Files{}, "this node speaks TLS alone"},
-		{plain.Started.Addr, Files{CA: ours.File()}, "it speaks no TLS"},
-		{safe.Started.Addr, Files{CA: others.File()}, "certificate signed by unknown authority"},
-		{safe.Started.Addr, Files{CA: "no such"}, "open no such: "},
-		{safe.Started.Addr, Files{Cert: "x", Key: "x"}, "tlsca: "},
-	} {
-		_, err := dialDespiteStalls(t, Config{TLS: c.files}, c.addr)
-		assert.T(t, err != nil && strings.Contains(err.Error(), c.says), c.says, err)
-	}
-	_, err := Config{TLS: Files{CA: others.File()}}.Dial(shortContext(t), safe.Started.Addr)
-	assert.T(t, errors.Is(err, ErrUnreachable), err)
-	noneLeft(t)
+	inVirtualTime(t, func(t *testing.T) {
+		ours, others := securetest.New(t, "ours"), securetest.New(t, "others")
+		safe, plain := startNode(t, configWithTLS(t, ours, "")), startNode(t, doozerd.Config{})
+		for _, c := range []struct {
+			addr  string
+			files Files
+			says  string
+		}{
+			{safe.Started.Addr, Files{}, "this node speaks TLS alone"},
+			{plain.Started.Addr, Files{CA: ours.File()}, "it speaks no TLS"},
+			{safe.Started.Addr, Files{CA: others.File()}, "certificate signed by unknown authority"},
+			{safe.Started.Addr, Files{CA: "no such"}, "open no such: "},
+			{safe.Started.Addr, Files{Cert: "x", Key: "x"}, "tlsca: "},
+		} {
+			_, err := Config{TLS: c.files, DialContext: dialNode}.Dial(shortContext(t), c.addr)
+			assert.T(t, err != nil && strings.Contains(err.Error(), c.says), c.says, err)
+		}
+		_, err := Config{TLS: Files{CA: others.File()}, DialContext: dialNode}.Dial(shortContext(t), safe.Started.Addr)
+		assert.T(t, errors.Is(err, ErrUnreachable), err)
+		noneLeft(t)
+	})
 }

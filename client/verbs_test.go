@@ -197,31 +197,33 @@ func TestNodeErrors(t *testing.T) {
 }
 
 func TestStatus(t *testing.T) {
-	alone, err := startNode(t, steadyConfig()).pinnedClient(t).Status(shortContext(t))
-	assert.T(t, err == nil && alone.Quorum == 1 && alone.LeaseMS == -1, alone)
-	nodes := startCluster(t, 3, steadyConfig())
-	spare := startNode(t, steadyConfig(), nodes[0].Started.Addr)
-	c := nodes[1].pinnedClient(t)
-	assert.Equal(t, nil, c.Checkin(shortContext(t), "s", Missing))
-	rev, err := c.Rev(shortContext(t))
-	assert.Equal(t, nil, err)
-	s, err := c.Status(shortContext(t))
-	assert.Equal(t, nil, err)
-	assert.T(t, s.ID == nodes[1].ID && s.Addr == nodes[1].Started.Addr && s.Cluster == "local", s)
-	assert.T(t, s.Member && s.Writable && s.Quorum == 2 && s.Sessions == 1 && s.Clients >= 1, s)
-	assert.T(t, s.Rev >= rev && s.Applied >= s.Rev && s.FirstKept >= 1, s)
-	assert.Equal(t, 3, len(s.Members))
-	waitUntil(t, "each member has said whom it hears", func() bool { // by a heartbeat
+	inVirtualTime(t, func(t *testing.T) {
+		alone, err := startNode(t, steadyConfig()).pinnedClient(t).Status(shortContext(t))
+		assert.T(t, err == nil && alone.Quorum == 1 && alone.LeaseMS == -1, alone)
+		nodes := startCluster(t, 3, steadyConfig())
+		spare := startNode(t, steadyConfig(), nodes[0].Started.Addr)
+		c := nodes[1].pinnedClient(t)
+		assert.Equal(t, nil, c.Checkin(shortContext(t), "s", Missing))
+		rev, err := c.Rev(shortContext(t))
+		assert.Equal(t, nil, err)
 		s, err := c.Status(shortContext(t))
-		return err == nil && !slices.ContainsFunc(s.Members, func(m MemberStatus) bool {
-			return m.Links != 3 || m.Suspect || m.HeardMS < 0 || m.HeardMS >= 5000
+		assert.Equal(t, nil, err)
+		assert.T(t, s.ID == nodes[1].ID && s.Addr == nodes[1].Started.Addr && s.Cluster == "local", s)
+		assert.T(t, s.Member && s.Writable && s.Quorum == 2 && s.Sessions == 1 && s.Clients >= 1, s)
+		assert.T(t, s.Rev >= rev && s.Applied >= s.Rev && s.FirstKept >= 1, s)
+		assert.Equal(t, 3, len(s.Members))
+		waitUntil(t, "each member has said whom it hears", func() bool { // by a heartbeat
+			s, err := c.Status(shortContext(t))
+			return err == nil && !slices.ContainsFunc(s.Members, func(m MemberStatus) bool {
+				return m.Links != 3 || m.Suspect || m.HeardMS < 0 || m.HeardMS >= 5000
+			})
 		})
-	})
 
-	waitUntil(t, "it holds leases", func() bool {
-		s, err := c.Status(shortContext(t))
-		return err == nil && s.LeaseMS > 0 && s.LeaseMS < 1000
+		waitUntil(t, "it holds leases", func() bool {
+			s, err := c.Status(shortContext(t))
+			return err == nil && s.LeaseMS > 0 && s.LeaseMS < 1000
+		})
+		s, err = spare.pinnedClient(t).Status(shortContext(t))
+		assert.T(t, err == nil && s.ID == spare.ID && !s.Member && !s.Writable && s.LeaseMS == 0, s)
 	})
-	s, err = spare.pinnedClient(t).Status(shortContext(t))
-	assert.T(t, err == nil && s.ID == spare.ID && !s.Member && !s.Writable && s.LeaseMS == 0, s)
 }

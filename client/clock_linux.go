@@ -15,12 +15,26 @@ type moment struct {
 	slept time.Duration // since the machine started
 }
 
-// now returns a moment between the begin and the end of the call, also if it is interrupted: Go's
-// clock is read first, and the one that counts sleeps last.
+// now returns a moment between the begin and the end of the call, also if it is interrupted.
 func now() moment {
 	at := time.Now()
-	awake := readClock(unix.CLOCK_MONOTONIC)
-	return moment{at, readClock(unix.CLOCK_BOOTTIME) - awake}
+	return moment{at, timeSlept(readClock)}
+}
+
+// maxSleepError is how much timeSlept may return too much.
+const maxSleepError = time.Millisecond
+
+// timeSlept returns how long the machine has slept: the difference between two clocks. An
+// interruption between the two readings would count as a sleep. In virtual time that would age a
+// session although no time has passed. So timeSlept reads both clocks again after an interruption.
+func timeSlept(read func(clock uintptr) time.Duration) time.Duration {
+	for {
+		awake := read(unix.CLOCK_MONOTONIC)
+		total := read(unix.CLOCK_BOOTTIME)
+		if read(unix.CLOCK_MONOTONIC)-awake <= maxSleepError {
+			return total - awake
+		}
+	}
 }
 
 // readClock reads a clock of the kernel. That never blocks, so the runtime need not know of it.

@@ -11,7 +11,9 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -50,7 +52,7 @@ type node struct {
 	serving      atomic.Bool          // clients are served: see isServing
 	isAlone      atomic.Bool          // no other member has a link to this node
 	granting     atomic.Bool          // new ephemeral files may be created: see awaitGrants
-	lost         recovery.Lost
+	lost         ctl.LostRevs
 	users        rights.Users
 
 	parkedForLocks  parkedWrites // until the cluster grants locks: see awaitGrants
@@ -88,7 +90,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		st:          st,
 		durable:     durable.New(st, recovery.DurableNow),
 		copies:      snapshot.NewCopies(now),
-		lost:        recovery.LostIn(st.View()), // it changes only between two clusters
+		lost:        past.LostIn(st.View()), // it changes only between two clusters
 	}
 	n.remoteErrors.To, n.links.To = cfg.Log, cfg.Log
 	n.recovery = &recoveryreport.Reporter{

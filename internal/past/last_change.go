@@ -31,9 +31,11 @@ func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) 
 		return last, ctx.Err()
 	}
 
+	lost := LostIn(v)
+
 	// hadOthers reports whether files of a revision were deleted later. No file is newer than it.
 	hadOthers := func(rev int64) (bool, error) {
-		then, err := r.View(ctx, rev, path)
+		then, err := r.View(ctx, lost.LastKept(rev), path)
 		if err != nil {
 			return false, err
 		}
@@ -53,6 +55,10 @@ func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) 
 		}
 		if changed == 0 {
 			break
+		}
+		if lost.Has(changed) {
+			upTo = lost.LastKept(changed)
+			continue
 		}
 
 		// It is a deletion, a change of hidden files, or a write whose deletion the journal lacks.

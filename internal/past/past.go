@@ -118,6 +118,10 @@ func (r *Reader) View(ctx context.Context, rev int64, path string) (store.View, 
 		return v, err
 	}
 
+	if LostIn(r.store.View()).Has(rev) { // the journal may have changes that the cluster has dropped
+		return store.View{}, &TooLateError{fmt.Sprintf("revision %d was lost when the cluster recovered", rev)}
+	}
+
 	area := AreaOf(path)
 	t := r.findTree(rev, area)
 	if t == nil {
@@ -135,7 +139,7 @@ func (r *Reader) View(ctx context.Context, rev int64, path string) (store.View, 
 }
 
 // RevAt returns the revision that the tree had at a time. Its changes count by the clocks of the
-// nodes. Errors: store.ErrTooLate, ErrBusy.
+// nodes, and those that a recovery has dropped do not count. Errors: store.ErrTooLate, ErrBusy.
 func (r *Reader) RevAt(ctx context.Context, at time.Time) (rev int64, err error) {
 	if rev = findRev(r.store.View(), at); rev > 0 {
 		return rev, nil
@@ -144,7 +148,13 @@ func (r *Reader) RevAt(ctx context.Context, at time.Time) (rev int64, err error)
 		rev, err = r.journal.RevAt(ctx, at, r.store.FirstKept())
 		return err
 	})
-	return rev, err
+	return LostIn(r.store.View()).LastKept(rev), err
+}
+
+// LostIn returns the revisions that recoveries have lost before a state.
+func LostIn(v store.View) ctl.LostRevs {
+	text, _ := v.Get(ctl.Lost)
+	return ctl.ParseLost(text)
 }
 
 // askJournal calls ask when it is the request's turn. moment is the revision or time that the

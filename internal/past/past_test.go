@@ -14,6 +14,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
 	"github.com/ha/doozer/internal/rights/rightstest"
@@ -241,4 +242,37 @@ func TestJournalHangs(t *testing.T) {
 		_, err := r.View(t.Context(), 18, "/a")
 		assert.Equal(t, nil, err)
 	})
+}
+
+// A journal can have changes that a recovery has dropped. No read of the past shows them.
+func TestDroppedChanges(t *testing.T) {
+	n := pasttest.NewNode(t, 2)
+	kept := n.Set(noon, "/a/x", "kept")
+	dropped := n.Set(noon.Add(time.Minute), "/a/dropped", "")
+	n.Commit(noon.Add(time.Minute), store.Step{Kind: store.Del, Path: "/a/dropped", Rev: store.Clobber})
+	began := n.Commit(noon)
+	n.Set(noon.Add(time.Hour), ctl.Lost, fmt.Sprint(kept, " ", began))
+	for range 5 {
+		n.Set(noon.Add(time.Hour), "/other", "")
+	}
+	r := past.New(n.Store, droppingJournal{n, dropped})
+
+	_, err := r.View(t.Context(), dropped, "/a")
+	assert.Tf(t, errors.Is(err, store.ErrTooLate), "a read of a lost revision: got %v, want too late", err)
+	rev, err := r.RevAt(t.Context(), noon.Add(2*time.Minute))
+	assert.Equal(t, nil, err)
+	assert.Equal(t, kept, rev)
+	rev, err = r.LastChange(t.Context(), "/a", nil)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, kept, rev)
+}
+
+// droppingJournal finds a dropped revision for each time.
+type droppingJournal struct {
+	past.Journal
+	dropped int64
+}
+
+func (j droppingJournal) RevAt(context.Context, time.Time, int64) (int64, error) {
+	return j.dropped, nil
 }

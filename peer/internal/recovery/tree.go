@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -294,40 +293,4 @@ func StatusOf(v store.View) Status {
 		Serving:  IsServing(v),
 		Grants:   MayGrant(v),
 	}
-}
-
-// Lost lists the revisions that recoveries have lost, the oldest first. Clients may remember them,
-// though the tree has nothing of them. A write that depends on such a revision must fail: its file
-// may have had a later value than the tree shows.
-type Lost []lostRevs
-
-// lostRevs are the revisions above after and below before.
-type lostRevs struct{ after, before int64 }
-
-// LostIn returns the revisions that are lost in a tree.
-func LostIn(v store.View) (lost Lost) {
-	text, _ := v.Get(ctl.Lost)
-	for line := range strings.Lines(string(text)) {
-		first, second, _ := strings.Cut(strings.TrimSpace(line), " ")
-		after, err := strconv.ParseInt(first, 10, 64)
-		before, err2 := strconv.ParseInt(second, 10, 64)
-		if err == nil && err2 == nil {
-			lost = append(lost, lostRevs{after, before})
-		}
-	}
-	slices.SortFunc(lost, func(a, b lostRevs) int { return cmp.Compare(a.before, b.before) })
-	return lost
-}
-
-// Has reports whether a revision is lost.
-func (l Lost) Has(rev int64) bool {
-	for _, revs := range slices.Backward(l) {
-		if rev >= revs.before {
-			return false // as almost always, since clients remember recent revisions
-		}
-		if rev > revs.after {
-			return true
-		}
-	}
-	return false
 }

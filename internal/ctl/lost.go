@@ -1,0 +1,44 @@
+package ctl
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// LostRevs lists the revisions that recoveries have lost, the oldest first. Clients may remember
+// them, and journals may still have them, though the tree has nothing of them. A write that depends
+// on such a revision must fail: its file may have had a later value than the tree shows.
+type LostRevs []lostRange
+
+// lostRange is the revisions above after and below before.
+type lostRange struct{ after, before int64 }
+
+// ParseLost reads the content of the file Lost.
+func ParseLost(text []byte) (lost LostRevs) {
+	for line := range strings.Lines(string(text)) {
+		first, second, _ := strings.Cut(strings.TrimSpace(line), " ")
+		after, err := strconv.ParseInt(first, 10, 64)
+		before, err2 := strconv.ParseInt(second, 10, 64)
+		if err == nil && err2 == nil {
+			lost = append(lost, lostRange{after, before})
+		}
+	}
+	slices.SortFunc(lost, func(a, b lostRange) int { return cmp.Compare(a.before, b.before) })
+	return lost
+}
+
+// Has reports whether a revision is lost.
+func (l LostRevs) Has(rev int64) bool { return l.LastKept(rev) != rev }
+
+// LastKept returns the latest revision up to rev that is not lost.
+func (l LostRevs) LastKept(rev int64) int64 {
+	for _, revs := range slices.Backward(l) {
+		if rev >= revs.before {
+			break // as almost always, since clients remember recent revisions
+		}
+		rev = min(rev, revs.after)
+	}
+	return rev
+}

@@ -201,6 +201,12 @@ func TestReadOfChangeThatIsNotDurable(t *testing.T) {
 		c.send(a(get).path("/a"))
 		c.expect("flags 3 OTHER (no quorum)")
 	}
+
+	// Lists are read at the latest revision. They also wait only for their own files, and not long.
+	c.send(a(walk).path("/a*").rev(5).offset(0))
+	c.expect("flags 3 OTHER (no quorum)")
+	c.send(a(walk).path("/b*").rev(5).offset(0))
+	c.expect("flags 3 RANGE")
 	h.save(t, 5)
 	c.send(a(get).path("/a"))
 	c.expect(`flags 3 rev 5 value "new"`)

@@ -17,13 +17,15 @@ import (
 func (c *conn) readAtRev(rd *read) error {
 	v, err := c.cfg.Store.At(rd.rev)
 	switch {
-	case errors.Is(err, store.ErrFuture), err == nil && !c.isShown(rd.path, rd.rev):
-		return c.readLater(rd, c.awaitView)
+	case errors.Is(err, store.ErrFuture), err == nil && c.neededFor(v, rd) > 0:
+		return c.readLater(rd, func(ctx context.Context) (store.View, error) { return c.awaitView(ctx, rd) })
 	case errors.Is(err, store.ErrTooLate) && c.call.Past:
 		if err := rd.checkRights(sight.New(c.ctx, c.cfg.Store.View(), rd.who.User())); err != nil {
 			return err
 		}
-		return c.readLater(rd, c.cfg.Past.View)
+		return c.readLater(rd, func(ctx context.Context) (store.View, error) {
+			return c.cfg.Past.View(ctx, rd.rev, rd.path)
+		})
 	case err == nil:
 		c.answerRead(v, rd)
 	}
@@ -31,9 +33,9 @@ func (c *conn) readAtRev(rd *read) error {
 }
 
 // readLater answers a read from the view that await returns.
-func (c *conn) readLater(rd *read, await func(ctx context.Context, rev int64, path string) (store.View, error)) error {
+func (c *conn) readLater(rd *read, await func(context.Context) (store.View, error)) error {
 	return c.startStream(rd.index, func(ctx context.Context) error {
-		v, err := await(ctx, rd.rev, rd.path)
+		v, err := await(ctx)
 		if err = cmp.Or(err, ctx.Err()); err == nil {
 			c.answerLongRead(ctx, v, rd)
 		}
@@ -41,15 +43,16 @@ func (c *conn) readLater(rd *read, await func(ctx context.Context, rev int64, pa
 	})
 }
 
-// awaitView returns the state at a revision, when the client may see what it has at path.
-func (c *conn) awaitView(ctx context.Context, rev int64, path string) (store.View, error) {
-	if err := c.cfg.Store.Await(ctx, rev); err != nil {
+// awaitView returns the state at the revision of a read, when the client may see the answer.
+func (c *conn) awaitView(ctx context.Context, rd *read) (store.View, error) {
+	if err := c.cfg.Store.Await(ctx, rd.rev); err != nil {
 		return store.View{}, err
 	}
-	if err := c.awaitShown(ctx, path, rev); err != nil {
-		return store.View{}, err
+	v, err := c.cfg.Store.At(rd.rev)
+	if err != nil || c.showsPresent(rd) {
+		return v, err
 	}
-	return c.cfg.Store.At(rev)
+	return c.cfg.Durable.AwaitView(ctx, v, rd.shownPath(), time.Now())
 }
 
 // servePastRev answers a REV with the revision that the tree had at a time, or else with that of

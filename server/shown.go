@@ -38,7 +38,7 @@ func (c *conn) answerLocal(v store.View, rd *read) {
 
 // showsPresent reports whether a read is exempt from the durable mode. REV always returns the
 // present revision: a client can read files below ctl.Dir at it, and other reads at it wait until
-// it is durable.
+// their files are durable.
 func (c *conn) showsPresent(rd *read) bool {
 	return rd.verb == proto.Request_REV || c.savesTree.Load()
 }
@@ -49,10 +49,15 @@ func (c *conn) neededFor(v store.View, rd *read) int64 {
 	if c.showsPresent(rd) {
 		return 0
 	}
+	return c.cfg.Durable.NeededFor(v, rd.shownPath())
+}
+
+// shownPath returns the path or the glob of the files that the answer to a read tells about.
+func (rd *read) shownPath() string {
 	if rd.full { // the answer has the latest change of the directory
-		return c.cfg.Durable.NeededFor(v, path.Dir(rd.path))
+		return path.Dir(rd.path)
 	}
-	return c.cfg.Durable.NeededFor(v, rd.path)
+	return rd.path
 }
 
 // delayedReads are reads that arrived together, and wait until what they show is durable.
@@ -105,7 +110,7 @@ func (h *delayedReads) answer(err error) {
 	h.c.pc.Flush()
 }
 
-// isShown reports whether the client may see the state at a revision, or a change.
+// isShown reports whether the client may see a change.
 func (c *conn) isShown(path string, rev int64) bool {
 	return c.savesTree.Load() || c.cfg.Durable.IsShown(path, rev)
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"iter"
 	"math"
 	"strings"
 	"sync"
@@ -91,6 +92,19 @@ func (v View) lastDeletionMark(dir string) int64 {
 		}
 	}
 	return 0
+}
+
+// ChangedPaths yields the revision and the path of each change in the history up to the view, the
+// latest first. It also returns the revision after which the history has all changes.
+func (v View) ChangedPaths() (changes iter.Seq2[int64, string], floor int64) {
+	h := &v.st.hist
+	return func(yield func(int64, string) bool) {
+		for i := h.firstSlotFrom(v.at+1) - 1; i >= h.first; i-- {
+			if s := h.slot(i); s.event && !yield(s.cur.seqn, s.cur.record().path()) {
+				return
+			}
+		}
+	}, h.floor
 }
 
 // LastChangeOf returns the revision of the latest change up to rev of a file whose path matches. It

@@ -125,6 +125,7 @@ func TestDurableByDefault(t *testing.T) {
 
 	assert.Equal(t, "old", call(t, "GET", url+"/v1/files/a?local=1", "").body)
 	assert.Equal(t, http.StatusNotFound, call(t, "GET", url+"/v1/files/b", "").status)
+	assert.Equal(t, http.StatusOK, call(t, "GET", fmt.Sprint(url, "/v1/walk?glob=/b*&rev=", before+1), "").status)
 	assert.Equal(t, http.StatusOK, call(t, "PUT", url+"/v1/files/ctl/backup/a", "9").status)
 	assert.Equal(t, "9", call(t, "GET", url+"/v1/files/ctl/backup/a", "").body)
 	assert.Equal(t, 0, len(answered)+len(reads))

@@ -152,7 +152,7 @@ func (rq *request) awaitLock(lock, file string, wait time.Duration) (state lockS
 	}
 
 	switch err := rq.endWait(lock+"/*", v); {
-	case err != nil && !errors.Is(err, api.ErrNoQuorum): // with ErrNoQuorum, this state is not on disk
+	case err != nil && !errors.Is(err, durable.ErrNoState): // with ErrNoState, this state is not on disk
 		return state, false, api.ErrOutcomeUnknown
 	case token <= 0:
 		return state, false, api.ErrNoSession

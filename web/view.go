@@ -103,9 +103,6 @@ func (rq *request) viewAt(path string, rev int64) (store.View, error) {
 	ctx, cancel := context.WithTimeout(rq.ctx, awaitMax)
 	defer cancel()
 	err := rq.cfg.Store.Await(ctx, rev)
-	if err == nil {
-		err = rq.durable.AwaitShown(ctx, path, rev)
-	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = otherError(http.StatusServiceUnavailable,
 			fmt.Sprintf("revision %d is not reached; this node is at %d", rev, rq.cfg.Store.View().Applied()))
@@ -113,7 +110,11 @@ func (rq *request) viewAt(path string, rev int64) (store.View, error) {
 	if err != nil {
 		return store.View{}, err
 	}
-	return rq.cfg.Store.At(rev)
+	v, err := rq.cfg.Store.At(rev)
+	if err != nil {
+		return v, err
+	}
+	return rq.durable.AwaitView(rq.ctx, v, path, time.Now())
 }
 
 // checkReached refuses a client that knows a revision which this cluster has not reached. That
@@ -192,17 +193,14 @@ func (rq *request) awaitChange(v store.View, until time.Time, globs ...string) b
 }
 
 // endWait returns when the client may see the state of the files that match a glob in the last view
-// of a wait. If that takes too long, it returns api.ErrNoQuorum, as for other reads.
+// of a wait. If that takes too long, it fails as other reads do.
 func (rq *request) endWait(glob string, last store.View) error {
 	switch {
 	case rq.ctx.Err() != nil:
 		return rq.ctx.Err()
 	case rq.serving.Err() != nil:
 		return api.ErrReadonly
-	case rq.durable.SeesAll(glob):
-		return nil
 	}
-	ctx, cancel := context.WithTimeoutCause(rq.ctx, rq.durable.ReadLimit, api.ErrNoQuorum)
-	defer cancel()
-	return rq.durable.AwaitShown(ctx, glob, last.Applied())
+	_, err := rq.durable.AwaitView(rq.ctx, last, glob, time.Now())
+	return err
 }

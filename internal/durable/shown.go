@@ -16,8 +16,7 @@ import (
 // soon as it is applied.
 func (t *Tracker) SeesAll(path string) bool { return !t.ByDefault() || isStatusPath(path) }
 
-// IsShown reports whether clients may see a change of a file at a revision, or the state of the
-// file then.
+// IsShown reports whether a watch may pass on a change of a file at a revision.
 func (t *Tracker) IsShown(path string, rev int64) bool {
 	return t.SeesAll(path) || rev <= t.Rev() || t.LastChange(rev) <= t.Rev()
 }
@@ -68,10 +67,7 @@ func (t *Tracker) NeededFor(v store.View, path string) int64 {
 		return 0
 	}
 
-	finds := isIn(path)
-	if needed := v.LastChangeOf(at, maxLook, func(file string) bool {
-		return finds(file) && !isStatusPath(file)
-	}); needed > rev {
+	if needed := t.unsaved.lastChangeOf(v, rev, isIn(path)); needed > rev {
 		return needed
 	}
 	return 0
@@ -95,17 +91,17 @@ func isIn(path string) func(file string) bool {
 	}
 }
 
-// AwaitView returns newest, the present state, when a client may see what it has at path, a path or
-// a glob. When ReadLimit has passed since began, it returns ErrNoState.
-func (t *Tracker) AwaitView(ctx context.Context, newest store.View, path string, began time.Time) (store.View, error) {
-	needed := t.NeededFor(newest, path)
+// AwaitView returns v when a client may see what it has at path, a path or a glob. When ReadLimit
+// has passed since began, it returns ErrNoState.
+func (t *Tracker) AwaitView(ctx context.Context, v store.View, path string, began time.Time) (store.View, error) {
+	needed := t.NeededFor(v, path)
 	if needed == 0 {
-		return newest, nil
+		return v, nil
 	}
 	ctx, cancel := context.WithDeadlineCause(ctx, began.Add(t.ReadLimit), ErrNoState)
 	defer cancel()
 	if err := t.AwaitByDefault(ctx, needed); err != nil {
 		return store.View{}, err
 	}
-	return newest, nil
+	return v, nil
 }

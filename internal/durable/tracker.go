@@ -71,6 +71,7 @@ type Tracker struct {
 	begun     bool         // Update was called
 
 	reports reports
+	unsaved unsavedChanges
 	waiters waiters
 	waking  sync.Mutex // held to call waiters.wakeUpTo
 }

@@ -1,0 +1,76 @@
+package durable
+
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/ha/doozer/store"
+)
+
+// maxUnsaved limits the changes in an unsavedChanges. While more wait for the disks, reads of all
+// directories and missing files wait, too.
+const maxUnsaved = 4096
+
+// unsavedChanges lists the changes that are not durable, except those of status files. While the
+// journals stall, pulses and renewals fill the history. With this list, only one read has to pass
+// each of them.
+type unsavedChanges struct {
+	mu       sync.Mutex
+	from, to int64    // the list has all such changes in (from, to]
+	changes  []change // by revision
+}
+
+// change is the change of a file at a revision.
+type change struct {
+	rev  int64
+	path string
+}
+
+// lastChangeOf returns the revision of the latest change in v of a file that matches, and is no
+// status file. The result can be higher than that revision, but is above durable only if such a
+// change is, or if the list is full or the history too short to tell.
+func (u *unsavedChanges) lastChangeOf(v store.View, durable int64, matches func(path string) bool) int64 {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.from = max(u.from, durable)
+	u.extendTo(v)
+	for len(u.changes) > 0 && u.changes[0].rev <= u.from {
+		u.changes = u.changes[1:]
+	}
+
+	for _, c := range slices.Backward(u.changes) {
+		if c.rev <= v.Applied() && matches(c.path) {
+			return c.rev
+		}
+	}
+	return min(u.from, v.Applied())
+}
+
+// extendTo adds the changes that v has beyond the list. It raises from if some do not fit, or if the
+// history has dropped them.
+func (u *unsavedChanges) extendTo(v store.View) {
+	known := max(u.from, u.to)
+	if v.Applied() <= known {
+		return
+	}
+	history, floor := v.ChangedPaths()
+	if floor > known {
+		u.from = floor
+	}
+
+	old := len(u.changes)
+	for rev, path := range history {
+		if rev <= known || len(u.changes)-old > maxUnsaved {
+			break
+		}
+		if !isStatusPath(path) {
+			u.changes = append(u.changes, change{rev, strings.Clone(path)}) // without the file's value
+		}
+	}
+	slices.Reverse(u.changes[old:])
+	u.to = v.Applied()
+	if beyond := len(u.changes) - maxUnsaved; beyond > 0 {
+		u.from = max(u.from, u.changes[beyond-1].rev)
+	}
+}

@@ -139,6 +139,27 @@ func TestDurableByDefault(t *testing.T) {
 	assert.Equal(t, "new", call(t, "GET", url+"/v1/files/a", "").body)
 }
 
+// A directory can be deleted while its changes are not on disk. The answer waits for the disks.
+func TestDeleteDirWhileJournalsStall(t *testing.T) {
+	n, url := startJournaled(t)
+	n.set(ctl.Format, "1")
+	n.set(ctl.Journals, "J")
+	n.save(n.set(ctl.Durable, "true"))
+	n.set("/big/a", "fills the disk")
+	answered := make(chan said, 1)
+	go func() { answered <- call(t, "DELETE", url+"/v1/files/big?recurse=1", "") }()
+
+	for _, rev := n.View().Get("/big/a"); rev > 0; _, rev = n.View().Get("/big/a") {
+		if len(answered) > 0 {
+			t.Fatalf("the directory is still there, and the answer is %v", <-answered)
+		}
+		time.Sleep(time.Millisecond)
+	}
+	assert.Equal(t, 0, len(answered))
+	n.save(n.View().Applied())
+	assert.Equal(t, http.StatusOK, (<-answered).status)
+}
+
 // In both modes, a session holds a lock only when that is on disk.
 func TestLocksAreDurable(t *testing.T) {
 	for _, mode := range []string{ctl.DurableOn, ctl.DurableOff} {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
@@ -91,12 +92,8 @@ func (rq *request) deleteDir(path string, toDisk bool) error {
 	if err != nil {
 		return err
 	}
-	v, err := rq.presentView(path, false)
-	if err != nil {
+	if err := rq.refuseFile(path); err != nil {
 		return err
-	}
-	if _, rev := rq.visible(v).Stat(path); rev > 0 {
-		return store.ErrNotDir
 	}
 
 	rev, err := rq.commitDeletion(store.DelRange, path, toDisk)
@@ -108,6 +105,21 @@ func (rq *request) deleteDir(path string, toDisk bool) error {
 		answer.Files = new(rq.visible(before).Count(store.Search{Glob: all}))
 	}
 	return rq.send(answer)
+}
+
+// refuseFile returns store.ErrNotDir if a path is that of a file. Only this refusal waits until its
+// state is on disk: the directory may have filled the disks, and then its deletion makes room.
+func (rq *request) refuseFile(path string) error {
+	began := time.Now()
+	if err := rq.syncUnless(false); err != nil {
+		return err
+	}
+	v := rq.cfg.Store.View()
+	if _, rev := rq.visible(v).Stat(path); rev <= 0 {
+		return nil
+	}
+	_, err := rq.durable.AwaitView(rq.ctx, v, path, began)
+	return cmp.Or(err, store.ErrNotDir)
 }
 
 // etagOf returns a file's entity tag: its revision, which no other value of the file ever had.

@@ -23,8 +23,10 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"github.com/ha/doozer/internal/test/kit/testenv"
+	"github.com/ha/doozer/store"
 )
 
 // run runs doozer within the test's process, and returns its exit status.
@@ -294,6 +296,22 @@ func TestLimitOnInput(t *testing.T) {
 		said = stderr.String()
 	}
 	assert.Equal(t, want, said)
+}
+
+// deldir -f deletes a directory that cannot be read, because it has filled the disks.
+func TestDeldirWithoutRead(t *testing.T) {
+	n, addr, end, err := serve()
+	assert.Equal(t, nil, err)
+	defer end()
+	assert.Equal(t, 0, run([]string{"-a", addr, "put", ctl.Format, "1"}, nil, io.Discard, t.Output()))
+	write(t, addr, "/big/a")
+	n.stall.Store(true)
+
+	var stderr bytes.Buffer
+	assert.Equal(t, 0, run([]string{"-a", addr, "deldir", "-f", "/big"}, nil, io.Discard, &stderr), stderr.String())
+	assert.Equal(t, "doozer: deleting the files below /big, which cannot be counted now\n", stderr.String())
+	_, rev := n.store.View().Get("/big/a")
+	assert.Equal(t, store.Missing, rev)
 }
 
 // write makes an empty file.

@@ -23,6 +23,7 @@ type loner struct {
 	alone atomic.Bool  // it has lost the others of its cluster
 	takes atomic.Int64 // if not 0, so many writes less one, and then it is alone
 	rival atomic.Bool  // another client writes /rival before each write
+	stall atomic.Bool  // reads fail, as those of changed files do while the journals stall
 }
 
 func (n *loner) ID() string { return "5e5f0ac1bd7a7ea4" }
@@ -84,7 +85,7 @@ func (n *loner) Hurry() {}
 
 func (n *loner) Read(r server.Reader) {
 	n.work <- func() {
-		if n.alone.Load() {
+		if n.alone.Load() || n.stall.Load() {
 			r.ReadReady(server.ErrNoQuorum)
 		} else {
 			r.ReadReady(nil)

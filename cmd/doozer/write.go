@@ -142,6 +142,7 @@ does so at one revision, which it prints.
 - Without a terminal, -f is necessary.
 - If the files have changed since the question, nothing is deleted, and the exit
   status is 5. With -f, files that are written meanwhile are deleted, too.
+- With -f it also works while the journals' disks are full.
 - The root and /ctl cannot be deleted.
 - Exit status 1: you have not said yes. 20: it is a file. 22: there is no such
   directory; with -f, that is no error.
@@ -162,18 +163,19 @@ func deleteDirectory(ctx context.Context, inv *invocation, args []string) error 
 		return usageError("standard input is no terminal, so deldir cannot ask: -f deletes without a question")
 	}
 
-	all, err := inv.countFilesBelow(ctx, dir)
-	if err != nil {
-		return err
-	}
-
 	files := client.Range{Dir: dir}
 	txn := new(client.Txn)
-	what := fmt.Sprintf("%s below %s", filesText(all.Count), dir)
-	if inv.force {
-		inv.report("deleting %s", what)
-	} else {
-		if err := inv.confirm(ctx, "Delete "+what+"?", "nothing was deleted"); err != nil {
+	switch all, err := inv.countFilesBelow(ctx, dir); {
+	case inv.force && errors.Is(err, client.ErrNoQuorum):
+		// The directory may have filled the disks. Then it cannot be read, and its deletion makes room.
+		inv.report("deleting the files below %s, which cannot be counted now", dir)
+	case err != nil:
+		return err
+	case inv.force:
+		inv.report("deleting %s below %s", filesText(all.Count), dir)
+	default:
+		question := fmt.Sprintf("Delete %s below %s?", filesText(all.Count), dir)
+		if err := inv.confirm(ctx, question, "nothing was deleted"); err != nil {
 			return err
 		}
 		txn.CheckRange(files, all.Rev, all.Count)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/memnet"
 	doozerd "github.com/ha/doozer/peer"
 )
 
@@ -47,7 +48,7 @@ func (l *logBuffer) Write(p []byte) (int, error) {
 }
 
 // memory is the network of the nodes and clients in virtual time.
-var memory netenv.Network
+var memory memnet.Network
 
 // inVirtualTime runs a test in which time passes only while all goroutines wait. So it takes no
 // time to wait for a lease, and the speed of the machine has no effect. Nodes and clients use a

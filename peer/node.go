@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/sys/netenv"
@@ -40,6 +41,7 @@ type node struct {
 	inbox        *inbox
 	exec         *executor
 	now          func() int64 // nanoseconds by the monotonic clock
+	wall         origin.Clock
 	pollers      []*proto.Poller
 	life         lifecycle
 	copies       *snapshot.Copies
@@ -86,6 +88,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		cfg:         cfg,
 		me:          me,
 		now:         now,
+		wall:        netenv.WallClock(ctx),
 		firstCommit: start.FirstCommit,
 		st:          st,
 		durable:     durable.New(st, recovery.DurableNow),
@@ -107,6 +110,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		Store:        st,
 		Log:          cfg.Log,
 		Now:          now,
+		Wall:         n.wall,
 		Changed:      changed,
 		Copies:       n.copies,
 		Timeout:      cfg.Timeout,

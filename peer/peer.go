@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/bootstrap"
@@ -50,7 +51,7 @@ func Run(ctx context.Context, cfg Config) error {
 	for pause := time.Duration(0); ; {
 		began := time.Now()
 		source := cfg.bootstrap()
-		source.Claim, source.Memory = claim, memory
+		source.Claim, source.Memory, source.Wall = claim, memory, netenv.WallClock(ctx)
 		in, err := openInstance(ctx, cfg, port, source)
 		if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 			return nil
@@ -157,6 +158,7 @@ func openInstance(
 		Saved:   n.noteSaved,
 		Feed:    &n.feed,
 		Past:    in.past,
+		Wall:    n.wall,
 	}
 
 	cfg.limitConns(&srv)
@@ -195,7 +197,7 @@ func (in *instance) serve(ctx context.Context) error {
 
 	parts.Go(func() { in.loop.run(n.life.ctx) })
 	parts.Go(func() { n.members.Run(n.life.ctx, n.life.serving) })
-	keeper := &sessions.Keeper{Node: n, Store: n.st, Log: n.cfg.Log, Now: n.now}
+	keeper := &sessions.Keeper{Node: n, Store: n.st, Log: n.cfg.Log, Now: n.now, Wall: n.wall}
 	for _, upkeep := range []func(context.Context){n.members.RemoveDeadNodes, n.members.LogSlowMembers,
 		n.reattachWhenLost, n.warnBadQuotas, n.keepAnnouncing, n.giveUpWithoutCommit, n.releaseGrants,
 		n.onceServing(keeper.Expire), n.onceServing(keeper.ExpireFiles), n.onceServing(keeper.CleanUp),

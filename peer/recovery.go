@@ -9,7 +9,6 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/bootstrap"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -244,7 +243,7 @@ func (n *node) noteSaved(rev int64, cluster string) {
 		},
 	}
 
-	origin.AddTime(n.st.View(), report)
+	n.wall.AddTime(n.st.View(), report)
 	if m, err := store.EncodeStep(&report[0]); err == nil {
 		n.Propose([]server.Proposal{{Mutation: m, To: newWaiter()}}) // if it fails, the tool's next report follows soon
 	}

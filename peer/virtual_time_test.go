@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/memnet"
 )
 
 // memory is the network of the nodes and clients in virtual time.
-var memory netenv.Network
+var memory memnet.Network
 
 // inVirtualTime runs a test in which time passes only while all goroutines wait. So it takes no
 // time to wait for a lease or a timeout, and the speed of the machine has no effect. Nodes and

@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -252,7 +253,7 @@ func (h *testServer) listen(tb testing.TB, change func(*Config)) {
 }
 
 // memory is the network of the tests in virtual time.
-var memory netenv.Network
+var memory memnet.Network
 
 // networkContext returns a context for the network of a test: that in memory if the caller runs in
 // virtual time, which begins in the year 2000.

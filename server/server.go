@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
@@ -80,6 +81,9 @@ type Config struct {
 	// Past answers reads with Request.past, and finds the revision of a time. nil: from the history
 	// alone.
 	Past *past.Reader
+
+	// Wall gives changes their times. nil: the machine's clock.
+	Wall origin.Clock
 
 	// Pollers read the connections, which are spread over them evenly. Their after function must do
 	// what Node.Hurry does. None: each connection has a goroutine that reads it.

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -54,7 +53,7 @@ func (c *conn) serveESet(i int32) error {
 
 // proposeSteps proposes a transaction that the server has made for a CHECKIN or ESET.
 func (c *conn) proposeSteps(i int32, steps []store.Step) error {
-	origin.Add(c.cfg.Store.View(), c.author, steps)
+	c.cfg.Wall.Add(c.cfg.Store.View(), c.author, steps)
 	m, err := store.EncodeTxn(steps)
 	return c.propose(i, m, api.WithoutStep(err))
 }

@@ -43,7 +43,7 @@ func (c *conn) proposeChange(i int32, kind store.StepKind, value []byte) error {
 // changeFields returns the fields for the changes of the current request, or nil while the tree
 // cannot have any.
 func (c *conn) changeFields() []byte {
-	from, ok := origin.Now(c.cfg.Store.View(), c.author)
+	from, ok := c.cfg.Wall.Now(c.cfg.Store.View(), c.author)
 	if !ok {
 		return nil
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/store"
 )
 
@@ -192,7 +193,7 @@ func TestSlowClients(t *testing.T) {
 // A server ends at once, although it has a connection whose client sends nothing.
 func TestSlowClientDoesNotDelayTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, stop := context.WithCancel(netenv.With(t.Context(), new(netenv.Network)))
+		ctx, stop := context.WithCancel(netenv.With(t.Context(), new(memnet.Network)))
 		defer stop()
 		l, err := netenv.Listen(ctx, "127.0.0.1:0")
 		assert.Equal(t, nil, err)

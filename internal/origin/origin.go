@@ -79,24 +79,38 @@ func (o *Origin) AddTo(steps []store.Step) {
 	}
 }
 
+// Clock is the wall clock of a node. nil is that of the machine.
+type Clock func() time.Time
+
+// Time returns the present time.
+func (c Clock) Time() time.Time {
+	if c == nil {
+		return time.Now()
+	}
+	return c()
+}
+
 // Now returns the origin of a change that an author asks for at present. It returns false while the
 // tree has format 0, in which changes have no fields.
-func Now(v store.View, author string) (o Origin, ok bool) {
+func (c Clock) Now(v store.View, author string) (o Origin, ok bool) {
 	if v.Format() == 0 {
 		return Origin{}, false
 	}
-	return Origin{Time: time.Now(), Author: author}, true
+	return Origin{Time: c.Time(), Author: author}, true
 }
 
 // Add notes the origin that Now returns in all changes among steps, if the tree can have that.
-func Add(v store.View, author string, steps []store.Step) {
-	if now, ok := Now(v, author); ok {
+func (c Clock) Add(v store.View, author string, steps []store.Step) {
+	if now, ok := c.Now(v, author); ok {
 		now.AddTo(steps)
 	}
 }
 
 // AddTime is Add for changes that a node itself is about to write.
-func AddTime(v store.View, steps []store.Step) { Add(v, "", steps) }
+func (c Clock) AddTime(v store.View, steps []store.Step) { c.Add(v, "", steps) }
+
+// Add is Clock.Add with the machine's clock.
+func Add(v store.View, author string, steps []store.Step) { Clock(nil).Add(v, author, steps) }
 
 // cutAddr splits an author into the name of the user and the address. If the part after the name is
 // no plain IP address, all of it is the name.

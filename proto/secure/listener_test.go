@@ -16,6 +16,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
@@ -127,7 +128,7 @@ func TestExpired(t *testing.T) {
 		_, err := secure.Open(ca.Sign(t, -time.Minute, x509.ExtKeyUsageServerAuth, "127.0.0.1"))
 		says(t, err, "expired")
 
-		ctx := netenv.With(t.Context(), new(netenv.Network))
+		ctx := netenv.With(t.Context(), new(memnet.Network))
 		e := listenIn(ctx, t, ca.Sign(t, time.Minute, x509.ExtKeyUsageServerAuth, "127.0.0.1"), false)
 		time.Sleep(time.Minute + time.Second)
 		nc, err := netenv.Dial(ctx, "tcp", e.addr)
@@ -218,7 +219,7 @@ func TestOtherListeners(t *testing.T) {
 func TestSlowHandshakes(t *testing.T) { synctest.Test(t, slowHandshakes) }
 
 func slowHandshakes(t *testing.T) {
-	ctx := netenv.With(t.Context(), new(netenv.Network))
+	ctx := netenv.With(t.Context(), new(memnet.Network))
 	ca := securetest.New(t, "ca")
 	e := listenIn(ctx, t, ca.Node(t), false)
 	silent, half := dialIn(ctx, t, e.addr), dialIn(ctx, t, e.addr)

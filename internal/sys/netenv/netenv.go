@@ -1,9 +1,9 @@
 // Package netenv lets a whole cluster run in the time of a test, without sockets. A context
-// carries the network and the clock to the nodes. Without one in the context, nodes use the real
+// carries the network and the clocks to the nodes. Without one in the context, nodes use the real
 // ones, by the same system calls as if this package did not exist.
 //
 // With package testing/synctest, a test that waits for a lease or a timeout then takes no time, and
-// does not depend on the speed of the machine.
+// does not depend on the speed of the machine. internal/test/kit/memnet has such a network.
 package netenv
 
 import (
@@ -12,16 +12,22 @@ import (
 	"time"
 )
 
+// Env is what a test puts in the place of the machine's network and wall clock.
+type Env interface {
+	Listen(addr string) (net.Listener, error)
+	Dial(ctx context.Context, addr string) (net.Conn, error)
+	WallTime() time.Time
+}
+
 type key struct{}
 
-// With returns a context whose nodes use a network instead of the machine's, and time.Now instead
-// of its clock.
-func With(ctx context.Context, n *Network) context.Context { return context.WithValue(ctx, key{}, n) }
+// With returns a context whose nodes use env, and time.Now as their monotonic clock.
+func With(ctx context.Context, env Env) context.Context { return context.WithValue(ctx, key{}, env) }
 
-// of returns the network in a context, or nil.
-func of(ctx context.Context) *Network {
-	n, _ := ctx.Value(key{}).(*Network)
-	return n
+// of returns the Env in a context, or nil.
+func of(ctx context.Context) Env {
+	env, _ := ctx.Value(key{}).(Env)
+	return env
 }
 
 // IsReal reports whether a context has no network of a test.
@@ -29,25 +35,33 @@ func IsReal(ctx context.Context) bool { return of(ctx) == nil }
 
 // Listen listens at a TCP address.
 func Listen(ctx context.Context, addr string) (net.Listener, error) {
-	if n := of(ctx); n != nil {
-		return n.Listen(addr)
+	if env := of(ctx); env != nil {
+		return env.Listen(addr)
 	}
 	return new(net.ListenConfig).Listen(ctx, "tcp", addr)
 }
 
 // Dial connects to a TCP address. It is for the field DialContext of a client, too.
 func Dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	if n := of(ctx); n != nil {
-		return n.dial(addr)
+	if env := of(ctx); env != nil {
+		return env.Dial(ctx, addr)
 	}
 	return new(net.Dialer).DialContext(ctx, network, addr)
 }
 
-// Clock returns the clock for the nodes of a context: real, or that of a test. Both count
+// Clock returns the monotonic clock for the nodes of a context: real, or that of a test. Both count
 // nanoseconds.
 func Clock(ctx context.Context, realNow func() int64) func() int64 {
 	if IsReal(ctx) {
 		return realNow
 	}
 	return func() int64 { return time.Now().UnixNano() }
+}
+
+// WallClock returns the clock that tells the nodes of a context the date and the time.
+func WallClock(ctx context.Context) func() time.Time {
+	if env := of(ctx); env != nil {
+		return env.WallTime
+	}
+	return time.Now
 }

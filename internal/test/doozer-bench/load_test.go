@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/proto"
 )
 
@@ -45,7 +46,7 @@ func echoAll(c net.Conn) { serveEcho(c, false, nil) }
 // start.
 func TestFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx := netenv.With(t.Context(), new(netenv.Network))
+		ctx := netenv.With(t.Context(), new(memnet.Network))
 		l := load{
 			on: listenIn(ctx, t, echoAll), kind: writes, level: level{300, 7},
 			warm: time.Millisecond, time: 10 * time.Millisecond, traced: true,
@@ -65,7 +66,7 @@ func TestFrames(t *testing.T) {
 func TestFramesFail(t *testing.T) { synctest.Test(t, testFramesFail) }
 
 func testFramesFail(t *testing.T) {
-	ctx := netenv.With(t.Context(), new(netenv.Network))
+	ctx := netenv.With(t.Context(), new(memnet.Network))
 	for name, serve := range map[string]func(net.Conn){
 		"closed": func(c net.Conn) { c.Close() },
 		"other frames": func(c net.Conn) {

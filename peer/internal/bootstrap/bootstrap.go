@@ -22,6 +22,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/snapshot"
@@ -46,6 +47,7 @@ type Config struct {
 	Log             *slog.Logger
 	Waiting         func(whom string)
 	Limits          store.Config // of the tree
+	Wall            origin.Clock // for the times of changes, and the first revision
 }
 
 // FindTree returns the tree with which the node me begins. This is the only place that decides

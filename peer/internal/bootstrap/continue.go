@@ -135,13 +135,14 @@ func (s *seeker) continueCluster(
 			return fmt.Errorf("%s offers another state than it did", next.From.Addr)
 		}
 
-		report := recoveryreport.FormatRecovered(recoveryreport.DescribeRecovery(next, v, repliesOf(round), time.Now()))
+		now := s.cfg.Wall.Time()
+		report := recoveryreport.FormatRecovered(recoveryreport.DescribeRecovery(next, v, repliesOf(round), now))
 		own := append(registry.NewFiles(me), store.File{Path: ctl.Last, Value: report})
 		tree, err := continueTree(old, first, members, own, !next.MayLack)
 		if err != nil {
 			return err
 		}
-		o, err = tree.build(s.cfg.Limits, me)
+		o, err = tree.build(s.cfg.Limits, me, now)
 		return err
 	}
 	if next.From.ID == me.ID {

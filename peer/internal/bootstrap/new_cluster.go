@@ -54,19 +54,19 @@ func (cfg *Config) foundCluster(
 		file.Rev = first + 1
 		files = append(files, file)
 	}
-	return beginCluster(st, me, files)
+	return beginCluster(st, me, files, cfg.Wall.Time())
 }
 
 // beginCluster adds the entries of a new cluster to its first tree. Each entry takes a revision,
 // and replaces that of the file, if it has one. Then alpha nops follow, so that the configuration
 // in these entries is in force. If the tree has a format of mutations from an earlier cluster, that
 // is written again, after the id: see refusesOldNodes.
-func beginCluster(st *store.Store, me *handshake.Identity, files []store.File) (*snapshot.State, error) {
+func beginCluster(st *store.Store, me *handshake.Identity, files []store.File, at time.Time) (*snapshot.State, error) {
 	if format, rev := st.View().Get(ctl.Format); rev > 0 {
 		files = append(slices.Clip(files), store.File{Path: ctl.Format, Value: format, Rev: rev})
 	}
 	base, hasTimes := st.View().Applied(), st.View().Format() > 0
-	now := origin.Origin{Time: time.Now()}
+	now := origin.Origin{Time: at}
 	var log []store.Entry
 	for i, f := range files {
 		set := store.Step{Kind: store.Set, Path: f.Path, Value: f.Value, Rev: f.Rev}
@@ -139,7 +139,7 @@ func (cfg *Config) journalFiles(root, id string, first int64, members []founder)
 
 // clockRev returns the revision at which a new cluster begins, by this machine's clock.
 func (cfg *Config) clockRev() int64 {
-	now := time.Now()
+	now := cfg.Wall.Time()
 	first := store.FirstRev(now)
 	if first == 0 {
 		cfg.Log.Warn("the clock is wrong: clients may take the new cluster for an earlier one, because its revisions begin at 0",

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/registry"
@@ -41,7 +42,7 @@ func BenchmarkRecover100MB(b *testing.B) {
 			me := identityOf(members[0])
 			next, err := continueTree(treeIn(offer.tree), 1<<40, members, registry.NewFiles(me), true)
 			must(b, err)
-			_, err = next.build(store.Config{}, me)
+			_, err = next.build(store.Config{}, me, time.Now())
 			must(b, err)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -167,7 +168,7 @@ func firstGroup(v store.View, own string) recovery.JournalGroup {
 }
 
 // build makes the tree with which the founder begins.
-func (s *recoveredTree) build(limits store.Config, me *handshake.Identity) (*snapshot.State, error) {
+func (s *recoveredTree) build(limits store.Config, me *handshake.Identity, now time.Time) (*snapshot.State, error) {
 	var st *store.Store
 	var err error
 	if s.old != nil {
@@ -178,7 +179,7 @@ func (s *recoveredTree) build(limits store.Config, me *handshake.Identity) (*sna
 	if err != nil {
 		return nil, err
 	}
-	return beginCluster(st, me, s.added)
+	return beginCluster(st, me, s.added, now)
 }
 
 // renewedFiles returns the paths of the files that a recovered cluster does not keep, as changes

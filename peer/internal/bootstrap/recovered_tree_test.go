@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -54,7 +55,7 @@ func continueAt(t *testing.T, old store.View, first int64, members []founder) *s
 	me := identityOf(members[0])
 	next, err := continueTree(treeOf(old), first, members, registry.NewFiles(me), true)
 	assert.Equal(t, nil, err)
-	o, err := next.build(store.Config{}, me)
+	o, err := next.build(store.Config{}, me, time.Now())
 	assert.Equal(t, nil, err)
 	_, err = consensus.New(consensus.Config{Self: me.ID, Alpha: 512}, o.Consensus)
 	assert.Equal(t, nil, err)
@@ -270,7 +271,7 @@ func TestForkedRecoveredTree(t *testing.T) {
 		s, err := continueTree(tree, 5000, next, registry.NewFiles(me), true)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, tree.store, s.old)
-		o, err := s.build(store.Config{}, me)
+		o, err := s.build(store.Config{}, me, time.Now())
 		assert.Equal(t, nil, err)
 		files := make(map[string]store.File)
 		for f := range treeOf(o.Store.View()).files {
@@ -371,7 +372,7 @@ func TestRecoveredClusterHasAllLocks(t *testing.T) {
 		}
 		next, err := continueTree(treeOf(st.View()), 5000, []founder{me}, nil, !c.fromOthers)
 		assert.Equal(t, nil, err)
-		o, err := next.build(store.Config{}, identityOf(me))
+		o, err := next.build(store.Config{}, identityOf(me), time.Now())
 		assert.Equal(t, nil, err)
 		assert.Equal(t, c.want, recovery.HasAllLocks(o.Store.View()), name)
 

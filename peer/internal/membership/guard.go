@@ -95,7 +95,7 @@ func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 	if len(checks) == 0 {
 		return mutation, false, nil
 	}
-	origin.AddTime(v, checks)
+	origin.Add(v, "", checks)
 	guarded, err = store.EncodeTxn(append(slices.Clip(steps), checks...))
 	return guarded, true, err
 }

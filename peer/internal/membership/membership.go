@@ -24,6 +24,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -63,6 +64,7 @@ type Config struct {
 	Store   *store.Store
 	Log     *slog.Logger
 	Now     func() int64     // the time in nanoseconds, by a clock that is never set
+	Wall    origin.Clock     // for the times of changes
 	Changed <-chan struct{}  // has an element when a file under /ctl may have changed
 	Copies  *snapshot.Copies // those that other nodes take of the tree
 

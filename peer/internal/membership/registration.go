@@ -11,7 +11,6 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
 )
@@ -121,7 +120,7 @@ func (k *Keeper) writeSteps(ctx context.Context, steps []store.Step) error {
 // encodeSteps returns a transaction. Its changes have a time, as those of clients do. With the
 // pulses, the time of each revision is known, even if no client writes.
 func (k *Keeper) encodeSteps(steps []store.Step) ([]byte, error) {
-	origin.AddTime(k.Store.View(), steps)
+	k.Wall.AddTime(k.Store.View(), steps)
 	return store.EncodeTxn(steps)
 }
 

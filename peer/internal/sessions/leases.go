@@ -11,7 +11,6 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/leases"
 	"github.com/ha/doozer/peer/internal/membership"
@@ -224,7 +223,7 @@ func (k *Keeper) TidyLeases(ctx context.Context) {
 			return tidyRetry
 		}
 
-		origin.AddTime(v, steps)
+		k.Wall.AddTime(v, steps)
 		m, err := store.EncodeTxn(steps)
 		if err == nil {
 			_, err = k.Node.WriteChecked(ctx, m)

@@ -40,6 +40,7 @@ type Keeper struct {
 	Store *store.Store
 	Log   *slog.Logger
 	Now   func() int64 // the time in nanoseconds, by a clock that is never set
+	Wall  origin.Clock // for the times of changes
 }
 
 // WarnBadTime logs a warning, until ctx ends, whenever the text in ctl.Lease is not a valid session
@@ -115,7 +116,7 @@ func (k *Keeper) encodeGroups(groups [][]deletion) (writes [][]byte, err error) 
 	for _, group := range groups {
 		var m []byte
 		steps := slices.Concat(group...)
-		origin.AddTime(v, steps)
+		k.Wall.AddTime(v, steps)
 		if len(steps) == 1 {
 			m, err = store.EncodeStep(&steps[0])
 		} else {

@@ -1,4 +1,4 @@
-package netenv
+package memnet
 
 import (
 	"context"
@@ -12,16 +12,18 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/sys/netenv"
 )
 
 // connect returns both ends of a connection.
 func connect(t *testing.T, n *Network) (client, server net.Conn) {
 	t.Helper()
-	ctx := With(t.Context(), n)
-	l, err := Listen(ctx, "127.0.0.1:0")
+	ctx := netenv.With(t.Context(), n)
+	l, err := netenv.Listen(ctx, "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	defer l.Close()
-	client, err = Dial(ctx, "tcp", l.Addr().String())
+	client, err = netenv.Dial(ctx, "tcp", l.Addr().String())
 	assert.Equal(t, nil, err)
 	server, err = l.Accept()
 	assert.Equal(t, nil, err)
@@ -84,7 +86,7 @@ func TestAddresses(t *testing.T) {
 	assert.Equal(t, nil, l.Close())
 	_, err = l.Accept()
 	assert.T(t, errors.Is(err, net.ErrClosed), err)
-	_, err = Dial(With(t.Context(), n), "tcp", "127.0.0.1:7")
+	_, err = netenv.Dial(netenv.With(t.Context(), n), "tcp", "127.0.0.1:7")
 	assert.T(t, errors.Is(err, syscall.ECONNREFUSED), err)
-	assert.T(t, IsReal(context.Background()))
+	assert.T(t, netenv.IsReal(context.Background()))
 }

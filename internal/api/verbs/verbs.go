@@ -30,7 +30,7 @@
 //     HTTP and `doozer txn` also internal/text/strictjson, cmd/doozer/txn.go, and Step in
 //     web/static/openapi.json and in the clients for Python and TypeScript.
 //   - The simulator and chaos, if there is a new kind of mutation: consensus/sim/mutation.go,
-//     consensus/sim/model.go and internal/test/chaos/load.go.
+//     consensus/sim/model.go and internal/test/kit/consistency/send.go.
 package verbs
 
 import (

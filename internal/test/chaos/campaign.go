@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/consistency"
 	"github.com/ha/doozer/proto/access"
 )
 
@@ -31,13 +32,13 @@ type campaign struct {
 	fast    bool    // the cluster is in the fast mode, not in the durable one
 
 	history
-	keys       keyring
+	keys       consistency.Keyring
 	workers    int          // how many there are
 	checking   sync.RWMutex // the workers do operations only while it is not locked
 	mirrors    []*client.Mirror
-	watchers   []*watcher
+	watchers   []*consistency.Watcher
 	background sync.WaitGroup
-	rollbacks  []rollback // all lines of /ctl/recovery/lost in earlier rounds
+	rollbacks  []consistency.Rollback // all lines of /ctl/recovery/lost in earlier rounds
 	total      result
 }
 
@@ -228,9 +229,9 @@ func (c *campaign) startClients(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		w := &watcher{name: fmt.Sprintf("the watcher that began at host %v", h), one: one}
+		w := &consistency.Watcher{Name: fmt.Sprintf("the watcher that began at host %v", h), One: one}
 		c.watchers = append(c.watchers, w)
-		c.background.Go(func() { w.run(ctx) })
+		c.background.Go(func() { w.Run(ctx) })
 		for _, p := range probes() {
 			c.background.Go(func() { c.runProbe(ctx, h, p) })
 		}
@@ -259,7 +260,7 @@ func (c *campaign) startClients(ctx context.Context) error {
 				_ = w.doOperation(one) // this client finds another node itself
 			}
 		})
-		m, err := one.Mirror(ctx, tree+"**")
+		m, err := one.Mirror(ctx, consistency.Tree+"**")
 		if err != nil {
 			return err
 		}
@@ -308,7 +309,7 @@ func (c *campaign) runRound(ctx context.Context, round int, plan outage) error {
 		return errors.Join(ctx.Err(), fmt.Errorf("%v: %w", plan, err))
 	}
 
-	pause := longestGap(c.served.take(), max(begin, lastNeeded(run.ready)), c.now())
+	pause := longestGap(c.served.Take(), max(begin, lastNeeded(run.ready)), c.now())
 	res, err := c.checkRound(ctx, run.known())
 	res.pause = pause
 	c.total.add(res)

@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/consistency"
 )
 
 // checkRound checks everything that the clients have seen, while the load pauses. The cluster is
@@ -27,8 +28,8 @@ func (c *campaign) checkRound(ctx context.Context, known int64) (res result, err
 	if err != nil {
 		return res, fmt.Errorf("%w: %w", errViolated, err)
 	}
-	ops := c.ops.take()
-	reads, wrong, err := c.compareTrees(ctx, byFile(ops))
+	ops := c.ops.Take()
+	reads, wrong, err := c.compareTrees(ctx, consistency.ByFile(ops))
 	if err != nil {
 		return res, fmt.Errorf("%w: %w", errViolated, err)
 	}
@@ -42,19 +43,20 @@ func (c *campaign) checkRound(ctx context.Context, known int64) (res result, err
 	c.rollbacks = append(c.rollbacks, list...)
 	ops = append(ops, reads...)
 	for i := range ops {
-		ops[i].durable = ops[i].durable || !c.fast
+		ops[i].Durable = ops[i].Durable || !c.fast
 	}
-	kept, lost := removeLost(ops, c.rollbacks)
+	kept, lost := consistency.RemoveLost(ops, c.rollbacks)
 	grants := c.takeGrants()
-	wrong = slices.Concat(wrong, checkLost(lost, known), checkComparisons(ops, c.rollbacks),
-		c.checkWatchers(ctx, kept, last), c.ended.take(), checkGrants(grants), c.findProblems())
+	wrong = slices.Concat(wrong, consistency.CheckLost(lost, known), consistency.CheckComparisons(ops, c.rollbacks),
+		c.checkWatchers(ctx, kept, last), c.ended.Take(), consistency.CheckGrants(grants), c.findProblems())
 
 	res = result{recoveries: len(list), lost: len(lost), grants: len(grants)}
 	for _, o := range ops {
 		res.countOp(o)
 	}
-	c.keys.retireAll()
-	return res, errors.Join(c.reportWrong(wrong, checkFiles(kept, undecided)), c.deleteFiles(ctx))
+	c.keys.RetireAll()
+	bad := consistency.CheckFiles(kept, consistency.Undecided)
+	return res, errors.Join(c.reportWrong(wrong, bad), c.deleteFiles(ctx))
 }
 
 // writeLast writes a file through the client of each watcher: clients that lived through all faults
@@ -63,7 +65,7 @@ func (c *campaign) writeLast(ctx context.Context) (rev int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for i, w := range c.watchers {
-		if rev, err = w.one.Set(ctx, tree+"last", client.Clobber, fmt.Append(nil, i)); err != nil {
+		if rev, err = w.One.Set(ctx, consistency.Tree+"last", client.Clobber, fmt.Append(nil, i)); err != nil {
 			return 0, fmt.Errorf("a last write: %w", err)
 		}
 	}
@@ -71,29 +73,31 @@ func (c *campaign) writeLast(ctx context.Context) (rev int64, err error) {
 }
 
 // checkWatchers checks what the watchers have received up to the last write.
-func (c *campaign) checkWatchers(ctx context.Context, kept []op, last int64) (wrong problems) {
+func (c *campaign) checkWatchers(ctx context.Context, kept []consistency.Op, last int64) (wrong consistency.Problems) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 
-	var records []record
-	undone := func(ch change) bool { return isLost(c.rollbacks, ch.rev) }
+	var records []consistency.Record
+	undone := func(ch consistency.Change) bool { return consistency.IsLost(c.rollbacks, ch.Rev) }
 	for _, w := range c.watchers {
-		list, err := w.takeRecords(ctx, last)
+		list, err := w.TakeRecords(ctx, last)
 		if err != nil {
 			wrong = append(wrong, err.Error())
 		}
 		for i := range list {
-			list[i].changes = slices.DeleteFunc(list[i].changes, undone)
+			list[i].Changes = slices.DeleteFunc(list[i].Changes, undone)
 		}
 		records = append(records, list...)
 	}
-	all, differ := checkRecords(records)
-	return slices.Concat(wrong, differ, checkWrites(kept, records, all))
+	all, differ := consistency.CheckRecords(records)
+	return slices.Concat(wrong, differ, consistency.CheckWrites(kept, records, all))
 }
 
 // compareTrees compares the trees of all nodes, at one revision. It returns a read of each file of
 // the load at each node, for the history.
-func (c *campaign) compareTrees(ctx context.Context, paths map[string][]op) (reads []op, wrong problems, err error) {
+func (c *campaign) compareTrees(
+	ctx context.Context, paths map[string][]consistency.Op,
+) (reads []consistency.Op, wrong consistency.Problems, err error) {
 	var rev int64
 	call := c.now()
 	err = c.hosts[0].ask(ctx, patience, func(ctx context.Context, one *client.Client) (err error) {
@@ -101,7 +105,7 @@ func (c *campaign) compareTrees(ctx context.Context, paths map[string][]op) (rea
 		return err
 	})
 
-	var first, files map[string]change
+	var first, files map[string]consistency.Change
 	for i, h := range c.hosts {
 		if err == nil {
 			files, err = h.readFiles(ctx, "/**", client.At(rev))
@@ -115,9 +119,9 @@ func (c *campaign) compareTrees(ctx context.Context, paths map[string][]op) (rea
 		}
 		wrong = append(wrong, differingFiles(h.String(), first, files)...)
 		for path := range paths {
-			reads = append(reads, op{
-				client: c.workers + i, node: h.address(), verb: get, path: path,
-				value: files[path].value, at: files[path].rev, call: call, returns: c.now(),
+			reads = append(reads, consistency.Op{
+				Client: c.workers + i, Node: h.address(), Verb: consistency.Get, Path: path,
+				Value: files[path].Value, At: files[path].Rev, Call: call, Returns: c.now(),
 			})
 		}
 	}
@@ -125,29 +129,31 @@ func (c *campaign) compareTrees(ctx context.Context, paths map[string][]op) (rea
 }
 
 // differingFiles compares the tree of a host with that of the first one.
-func differingFiles[V comparable](name string, want, got map[string]V) (wrong problems) {
+func differingFiles[V comparable](name string, want, got map[string]V) (wrong consistency.Problems) {
 	for path := range want {
 		if v, ok := got[path]; !ok || v != want[path] {
-			wrong.add("%s is not the same at %s as at host A", path, name)
+			wrong.Add("%s is not the same at %s as at host A", path, name)
 		}
 	}
 	for path := range got {
 		if _, ok := want[path]; !ok {
-			wrong.add("%s is at %s, and not at host A", path, name)
+			wrong.Add("%s is at %s, and not at host A", path, name)
 		}
 	}
 	return wrong
 }
 
 // readFiles reads the files that match a glob.
-func (h *host) readFiles(ctx context.Context, glob string, at ...client.ReadOption) (map[string]change, error) {
-	files := make(map[string]change)
+func (h *host) readFiles(
+	ctx context.Context, glob string, at ...client.ReadOption,
+) (map[string]consistency.Change, error) {
+	files := make(map[string]consistency.Change)
 	return files, h.ask(ctx, patience, func(ctx context.Context, one *client.Client) error {
 		for f, err := range one.Walk(ctx, glob, at...) {
 			if err != nil {
 				return err
 			}
-			files[f.Path] = change{rev: f.Rev, path: f.Path, value: string(f.Value)}
+			files[f.Path] = consistency.Change{Rev: f.Rev, Path: f.Path, Value: string(f.Value)}
 		}
 		return nil
 	})
@@ -155,11 +161,11 @@ func (h *host) readFiles(ctx context.Context, glob string, at ...client.ReadOpti
 
 // awaitMirror waits until a mirror is the same as the tree. It reads the tree again if they differ
 // for long, since a write of unknown outcome can still happen.
-func (c *campaign) awaitMirror(ctx context.Context, m *client.Mirror) (wrong problems) {
+func (c *campaign) awaitMirror(ctx context.Context, m *client.Mirror) (wrong consistency.Problems) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
-		want, err := c.hosts[0].readFiles(ctx, tree+"**")
+		want, err := c.hosts[0].readFiles(ctx, consistency.Tree+"**")
 		if err != nil {
 			return append(wrong, err.Error())
 		}
@@ -168,9 +174,9 @@ func (c *campaign) awaitMirror(ctx context.Context, m *client.Mirror) (wrong pro
 			if err := m.Err(); err != nil {
 				return []string{fmt.Sprintf("a mirror ended: %v", err)}
 			}
-			got := make(map[string]change)
+			got := make(map[string]consistency.Change)
 			for f := range m.All() {
-				got[f.Path] = change{rev: f.Rev, path: f.Path, value: string(f.Value)}
+				got[f.Path] = consistency.Change{Rev: f.Rev, Path: f.Path, Value: string(f.Value)}
 			}
 			if wrong = differingFiles("a mirror", want, got); len(wrong) == 0 {
 				return nil
@@ -183,21 +189,21 @@ func (c *campaign) awaitMirror(ctx context.Context, m *client.Mirror) (wrong pro
 }
 
 // newRollbacks returns the rollbacks that the tree lists, except those of earlier rounds.
-func (c *campaign) newRollbacks(ctx context.Context) (list []rollback, err error) {
+func (c *campaign) newRollbacks(ctx context.Context) (list []consistency.Rollback, err error) {
 	err = c.hosts[0].ask(ctx, patience, func(ctx context.Context, one *client.Client) error {
 		text, _, err := one.Get(ctx, ctl.Lost)
 		if err != nil {
 			return err
 		}
-		list, err = parseRollbacks(string(text))
+		list, err = consistency.ParseRollbacks(string(text))
 		return err
 	})
-	return slices.DeleteFunc(list, func(r rollback) bool { return slices.Contains(c.rollbacks, r) }), err
+	return slices.DeleteFunc(list, func(r consistency.Rollback) bool { return slices.Contains(c.rollbacks, r) }), err
 }
 
 // deleteFiles deletes the files of the load, so that the tree does not grow.
 func (c *campaign) deleteFiles(ctx context.Context) error {
-	files, err := c.hosts[0].readFiles(ctx, tree+"**")
+	files, err := c.hosts[0].readFiles(ctx, consistency.Tree+"**")
 	if err != nil {
 		return err
 	}
@@ -218,21 +224,27 @@ func (c *campaign) deleteFiles(ctx context.Context) error {
 
 // reportWrong returns an error that lists what is wrong. It saves the histories that are not
 // linearizable, as text, and as a page that shows how much of them could be put in order.
-func (c *campaign) reportWrong(wrong problems, bad []verdict) error {
+func (c *campaign) reportWrong(wrong consistency.Problems, bad []consistency.Verdict) error {
 	var errs []error
 	for i, v := range bad {
 		what := "not linearizable"
-		if v.result == porcupine.Unknown {
+		if v.Result == porcupine.Unknown {
 			what = "not decided in time"
 		}
-		wrong.add("%s: %s", v.path, what)
+		wrong.Add("%s: %s", v.Path, what)
 		var text []byte
-		for _, o := range v.ops {
+		for _, o := range v.Ops {
 			text = fmt.Appendln(text, o)
 		}
 		name := filepath.Join(c.dir, fmt.Sprintf("history-%d", i))
 		errs = append(errs, os.WriteFile(name+".txt", text, 0o644),
-			porcupine.VisualizePath(model, v.info, name+".html"))
+			porcupine.VisualizePath(consistency.Model, v.Info, name+".html"))
 	}
-	return errors.Join(append(errs, wrong.err())...)
+	return errors.Join(append(errs, violation(wrong))...)
+}
+
+// knownToMajorities returns the revision that every majority of the hosts knows, given the latest
+// one that each knows.
+func knownToMajorities(known []int64) int64 {
+	return slices.Sorted(slices.Values(known))[len(known)/2]
 }

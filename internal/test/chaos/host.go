@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/consistency"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/journal"
 )
@@ -183,20 +184,20 @@ const maxOpenFiles = 200
 
 // findProblems returns what is wrong with the processes: each should run, and none may have
 // crashed.
-func (c *campaign) findProblems() (wrong problems) {
+func (c *campaign) findProblems() (wrong consistency.Problems) {
 	for _, h := range c.hosts {
 		for _, p := range (service{h.node.latest(), h.journal.latest()}) {
 			if !p.Alive() {
-				wrong.add("%s ended by itself: %v: %s", p.Name, p.Cmd.ProcessState, p.Stderr.Tail())
+				wrong.Add("%s ended by itself: %v: %s", p.Name, p.Cmd.ProcessState, p.Stderr.Tail())
 			}
 			open, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", p.Cmd.Process.Pid)) // only Linux has it
 			if len(open) > maxOpenFiles {
-				wrong.add("%s has %d open files", p.Name, len(open))
+				wrong.Add("%s has %d open files", p.Name, len(open))
 			}
 		}
 		for _, p := range h.processes() {
 			if err := p.Crashed(); err != nil {
-				wrong.add("%v", err)
+				wrong.Add("%v", err)
 			}
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/consistency"
 	"github.com/ha/doozer/proto/access"
 )
 
@@ -39,7 +40,7 @@ func (c *campaign) startWebHolders(ctx context.Context) {
 
 	c.background.Go(func() {
 		if err := c.runPython(ctx, 4, strings.Join(urls, ",")); err != nil {
-			c.ended.add(err.Error())
+			c.ended.Add(err.Error())
 		}
 	})
 }
@@ -184,12 +185,12 @@ func (h *history) runPython(ctx context.Context, holder int, urls string) error 
 	}
 
 	for lines := bufio.NewScanner(out); lines.Scan(); {
-		g := grant{holder: holder}
-		if _, err := fmt.Sscan(lines.Text(), &g.token, &g.from, &g.until); err != nil {
+		g := consistency.Grant{Holder: holder}
+		if _, err := fmt.Sscan(lines.Text(), &g.Token, &g.From, &g.Until); err != nil {
 			return errors.Join(fmt.Errorf("%q: %w", lines.Text(), err), cmd.Wait())
 		}
-		g.from, g.until = g.from-ahead, g.until-ahead
-		h.grants.add(g)
+		g.From, g.Until = g.From-ahead, g.Until-ahead
+		h.grants.Add(g)
 	}
 
 	if err := cmd.Wait(); ctx.Err() == nil {

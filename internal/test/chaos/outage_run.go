@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/consistency"
 )
 
 // outageRun carries out the steps of an outage, and notes what the cluster has to continue with.
@@ -87,7 +88,7 @@ func (r *outageRun) act(ctx context.Context, h *host, s step) (err error) {
 	case move:
 		return h.changeAddress(r.net)
 	case replaceHost:
-		ready.node, ready.journal = never, never
+		ready.node, ready.journal = consistency.Never, consistency.Never
 		return h.replace()
 	case emptyJournal:
 		ready.journal = r.now()
@@ -97,7 +98,7 @@ func (r *outageRun) act(ctx context.Context, h *host, s step) (err error) {
 	case heal:
 		err = h.heal()
 		h.heal = nil
-		if ready.journal == never {
+		if ready.journal == consistency.Never {
 			ready.journal = r.now()
 		} else {
 			ready.node = r.now()
@@ -113,7 +114,7 @@ func (r *outageRun) beginFault(h *host, s step, ready *readiness) error {
 	w := r.net
 	switch s.do {
 	case fillDisk:
-		ready.journal, h.heal = never, h.disk.clear
+		ready.journal, h.heal = consistency.Never, h.disk.clear
 		return h.disk.fill()
 	case freeze:
 		h.signal(syscall.SIGSTOP)
@@ -129,7 +130,7 @@ func (r *outageRun) beginFault(h *host, s step, ready *readiness) error {
 		h.heal = func() error { return w.setCut(links, false) }
 		return w.setCut(links, true)
 	}
-	ready.node = never
+	ready.node = consistency.Never
 	return nil
 }
 

@@ -31,7 +31,7 @@ func (c *campaign) runProbe(ctx context.Context, h *host, p probe) {
 		defer cancel()
 		_, err := one.Set(ctx, "/chaos/serves/"+h.String(), client.Clobber, nil)
 		if err == nil {
-			c.served.add(c.now())
+			c.served.Add(c.now())
 		}
 		return err
 	})

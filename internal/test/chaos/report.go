@@ -6,15 +6,12 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ha/doozer/internal/test/kit/consistency"
 )
 
-// problems are the broken promises that a check found, one in each line.
-type problems []string
-
-func (p *problems) add(format string, args ...any) { *p = append(*p, fmt.Sprintf(format, args...)) }
-
-// err returns an error that lists the first ones, or nil if there are none.
-func (p problems) err() error {
+// violation returns an error that lists the first problems, or nil if there are none.
+func violation(p consistency.Problems) error {
 	if len(p) == 0 {
 		return nil
 	}
@@ -32,12 +29,12 @@ type result struct {
 }
 
 // countOp adds an operation.
-func (r *result) countOp(o op) {
-	if o.verb == get || o.out != done {
+func (r *result) countOp(o consistency.Op) {
+	if o.Verb == consistency.Get || o.Out != consistency.Done {
 		return
 	}
 	r.writes++
-	if o.durable {
+	if o.Durable {
 		r.durable++
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math"
 	"os/exec"
 	"testing"
 	"time"
@@ -42,5 +43,25 @@ func TestDifferingFiles(t *testing.T) {
 	assert.Equal(t, 0, len(differingFiles("B", want, map[string]uint64{"/a": 1, "/b": 2})))
 	for _, got := range []map[string]uint64{{"/a": 1, "/b": 3}, {"/a": 1}, {"/a": 1, "/b": 2, "/c": 0}} {
 		assert.Equal(t, 1, len(differingFiles("B", want, got)), got)
+	}
+}
+
+func TestKnownToMajorities(t *testing.T) {
+	assert.Equal(t, int64(7), knownToMajorities([]int64{9, 0, 7}))
+	assert.Equal(t, int64(3), knownToMajorities([]int64{9, 0, 7, 3, 2}))
+}
+
+func TestLastNeeded(t *testing.T) {
+	const off = math.MaxInt64
+	for _, c := range []struct {
+		hosts []readiness
+		want  time.Duration
+	}{
+		{[]readiness{{5, 6}, {9, 8}, {70, 71}}, 9},     // two of three are enough
+		{[]readiness{{5, 60}, {9, 8}, {70, 71}}, 60},   // the first journal started late
+		{[]readiness{{5, 0}, {9, 0}, {0, 0}}, 5},       // a survivor counts
+		{[]readiness{{off, off}, {9, 8}, {4, 71}}, 71}, // a host never returned
+	} {
+		assert.Equal(t, c.want, lastNeeded(c.hosts), c.hosts)
 	}
 }

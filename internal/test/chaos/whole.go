@@ -26,7 +26,7 @@ func (c *campaign) awaitWhole(ctx context.Context) error {
 		if why == nil || ctx.Err() == nil {
 			why = err
 		}
-		if err := c.findProblems().err(); err != nil {
+		if err := violation(c.findProblems()); err != nil {
 			return err
 		}
 		if !wait.Sleep(ctx, 20*time.Millisecond) {

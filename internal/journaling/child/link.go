@@ -72,7 +72,7 @@ func (l *Link) Tell(state State, why string) {
 }
 
 // Dial connects to the node. The node answers when it serves.
-func (l *Link) Dial() (*net.UnixConn, error) {
+func (l *Link) Dial() (net.Conn, error) {
 	if l.life.Err() != nil {
 		return nil, ErrNodeGone
 	}
@@ -85,5 +85,9 @@ func (l *Link) Dial() (*net.UnixConn, error) {
 		mine.Close()
 		return nil, fmt.Errorf("%w: %w", ErrNodeGone, err)
 	}
-	return connOf(mine)
+	conn, err := connOf(mine)
+	if err != nil {
+		return nil, err
+	}
+	return conn, nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -37,7 +38,9 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 		cancel()
 	}()
 
-	yieldToOthers()
+	if netenv.IsReal(ctx) { // a StandIn has no process of its own
+		yieldToOthers()
+	}
 	r := &reading{question: q, disk: journal.DiskOf(ctx), progress: func(int64) error { return ctx.Err() }}
 	t, err := r.repeatWhilePruned()
 	var lacks *past.JournalError

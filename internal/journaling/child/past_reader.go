@@ -144,6 +144,11 @@ func (r *PastReader) start(ctx context.Context, q question) (*process, error) {
 		return nil, err
 	}
 
+	text = append(text, '\n')
+	if r.program.StandIn != nil {
+		return r.startStandIn(ctx, text), nil
+	}
+
 	out, theirs, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -178,7 +183,7 @@ func (r *PastReader) start(ctx context.Context, q question) (*process, error) {
 		stop()
 		end()
 	}
-	_, _ = in.Write(append(text, '\n')) // if this fails, there is no answer
+	_, _ = in.Write(text) // if this fails, there is no answer
 	return p, nil
 }
 

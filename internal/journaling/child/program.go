@@ -11,4 +11,5 @@ type Program struct {
 	Env       []string               // its environment
 	Children  *proc.Children         // starts it, and waits for it
 	ExitUsage int                    // its exit status if the command line is wrong
+	StandIn   StandIn                // if not nil, it runs in place of a process
 }

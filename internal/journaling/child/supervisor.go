@@ -145,6 +145,10 @@ func (s *Supervisor) awaitProgram() (path string, found bool) {
 
 // runChild runs the child once. The child ends by itself when the node has ended.
 func (s *Supervisor) runChild(path string) error {
+	if standIn := s.cfg.Program.StandIn; standIn != nil {
+		return standIn.Write(Parent{Life: s.ending, Hear: s.hear, Offer: s.listener.offer})
+	}
+
 	link, inherited, err := s.listener.openLink()
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/journal"
 )
 
@@ -132,7 +133,7 @@ func wakeReader(c chan struct{}) {
 
 // readWatch reads the events of a watch, and puts them into a queue as records, until the watch
 // ends.
-func readWatch(ctx context.Context, w *client.Watch, q *changeQueue) error {
+func readWatch(ctx context.Context, w *client.Watch, q *changeQueue, wall origin.Clock) error {
 	var g grouper
 	var events []client.Event
 	for {
@@ -141,7 +142,7 @@ func readWatch(ctx context.Context, w *client.Watch, q *changeQueue) error {
 		if events, err = w.NextBatch(events[:0]); err != nil {
 			return err
 		}
-		recs := g.groupEvents(events, time.Now())
+		recs := g.groupEvents(events, wall.Time())
 		if len(recs) == 0 {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/journal"
 )
 
@@ -46,6 +47,7 @@ type Config struct {
 
 	parent  *parent      // set by RunChild
 	storage journal.Disk // of the context that the writer runs with
+	wall    origin.Clock // of the same context
 }
 
 // ServiceManager receives the state of the writer, as systemd does for a unit of type notify.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
@@ -31,7 +30,7 @@ func (m *member) continueJournal(ctx context.Context, id string) (after int64, e
 		return 0, fmt.Errorf("%w: it continues from %q, and the journal has %q", errNewSnapshot, origin, has)
 	}
 
-	heard := time.Now()
+	heard := m.wall.Time()
 	if after, err = m.c.Rev(ctx, client.Local()); err != nil {
 		return 0, err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 )
@@ -36,6 +37,7 @@ func (b *backoff) double() {
 // change any longer, it begins with a new snapshot.
 type follower struct {
 	storage journal.Disk // that dir is on
+	wall    origin.Clock // for the times of records and snapshots
 	dir     string
 	mode    fs.FileMode // of snapshots
 	j       *journal.Journal
@@ -145,7 +147,7 @@ func (f *follower) pumpChanges(ctx context.Context, cancel func(), w *client.Wat
 	}
 
 	var reading sync.WaitGroup
-	reading.Go(func() { q.end(readWatch(ctx, w, q)) })
+	reading.Go(func() { q.end(readWatch(ctx, w, q, f.wall)) })
 
 	wr := committer{follower: f, q: q, base: base}
 	err := wr.run(ctx)
@@ -160,7 +162,7 @@ func (f *follower) pumpChanges(ctx context.Context, cancel func(), w *client.Wat
 
 // beginJournal begins a new part of the journal after the cluster's current revision.
 func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
-	heard := time.Now()
+	heard := f.wall.Time()
 	rev, err := f.clusterRev(ctx)
 	if err != nil {
 		return nil, err

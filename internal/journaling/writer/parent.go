@@ -18,9 +18,17 @@ import (
 // lives. Then it writes what has arrived, and ends. A tool that runs by itself goes before the
 // child: see journal.Turn.
 
+// Link is a child's end of the link to its node. Outside of simulations it is a *child.Link, which
+// describes the methods.
+type Link interface {
+	Life() context.Context
+	Tell(state child.State, why string)
+	Dial() (net.Conn, error)
+}
+
 // parent is the connection of this tool to the node that has started it.
 type parent struct {
-	link *child.Link
+	link Link
 	turn *journal.Turn // while it writes the journal
 }
 
@@ -32,7 +40,7 @@ const (
 
 // RunChild writes the journal of the node that has started this process, until that node has ended.
 // cfg.Member must be set. RunChild reports errors to the node, and tries again.
-func RunChild(link *child.Link, cfg Config) {
+func RunChild(link Link, cfg Config) {
 	cfg.parent = &parent{link: link}
 	told, pause := "", backoff(0)
 	for link.Life().Err() == nil {
@@ -77,7 +85,7 @@ func (p *parent) dial(ctx context.Context, cfg client.Config) (*client.Client, e
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.link.Life(), cancel)()
-	cl, err := dialThrough(ctx, cfg, func() (net.Conn, error) { return p.link.Dial() })
+	cl, err := dialThrough(ctx, cfg, p.link.Dial)
 	if err != nil && p.link.Life().Err() != nil {
 		err = child.ErrNodeGone
 	}

@@ -20,7 +20,10 @@ func dialThrough(ctx context.Context, cfg client.Config, connect func() (net.Con
 		if err != nil {
 			return nil, err
 		}
-		return privateConn{socket.Quiet(conn.(*net.UnixConn))}, nil
+		if unix, ok := conn.(*net.UnixConn); ok { // a simulation has another kind
+			conn = privateConn{socket.Quiet(unix)}
+		}
+		return conn, nil
 	}
 	return cfg.Dial(ctx, "localhost") // any address will do
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/child"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/sys/ownhosts"
 	"github.com/ha/doozer/journal"
 )
@@ -21,7 +22,7 @@ func Run(ctx context.Context, cfg Config) error { return runFollower(ctx, &cfg) 
 // runFollower opens the journal, and follows the cluster.
 func runFollower(ctx context.Context, cfg *Config) (err error) {
 	log := cfg.Log
-	cfg.storage = journal.DiskOf(ctx)
+	cfg.storage, cfg.wall = journal.DiskOf(ctx), netenv.WallClock(ctx)
 	if err := awaitDisk(ctx, cfg); err != nil {
 		return err
 	}
@@ -132,6 +133,7 @@ func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
 
 	f := &follower{
 		storage: cfg.storage,
+		wall:    cfg.wall,
 		dir:     cfg.Dir,
 		mode:    cfg.Mode,
 		j:       j,

@@ -23,6 +23,9 @@ func ParseRollbacks(text string) (list []Rollback, err error) {
 	return list, nil
 }
 
+// LastKept returns the revision from which the cluster continued.
+func (r Rollback) LastKept() int64 { return r.from }
+
 func (r Rollback) has(rev int64) bool { return rev > r.from && rev < r.to }
 
 // IsLost reports whether a revision is in any of the rollbacks.

@@ -121,7 +121,7 @@ lint:
 # With SHORT this is the longest part. Many tests wait for nodes, so more packages then run at a time than there are cores.
 unit: AT_ONCE = $(if $(SHORT),-p $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
 unit:
-	$(GO) $(TEST) $(SHORT) $(AT_ONCE) $(call tests_in,$$($(GO) list ./... | sed 's|^github.com/ha/doozer|.|' | grep -v -e /consensus/sim -e /e2e))
+	$(GO) $(TEST) $(SHORT) $(AT_ONCE) $(call tests_in,$$($(GO) list ./... | sed 's|^github.com/ha/doozer|.|' | grep -v -e /consensus/sim -e /nodesim -e /e2e))
 
 # Test the web page in Chromium.
 browser:
@@ -147,9 +147,10 @@ modules:
 api:
 	for commit in $(RELEASED); do internal/release/api.sh $$commit || exit 1; done
 
-# Run the simulator: scripts, the same seeds every time, and then new ones.
+# Run the simulators of consensus and of whole nodes: scripts, the same seeds every time, and then new ones.
 sim:
 	$(GO) $(TEST) $(SHORT) -count=1 -v $(call tests_in,./consensus/sim) -simtime $(SIMTIME)
+	$(GO) $(TEST) $(SHORT) -count=1 -v $(call tests_in,./internal/test/nodesim) -simtime $(SIMTIME)
 
 # Check that the simulator finds planted bugs.
 mutants:

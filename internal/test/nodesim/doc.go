@@ -1,0 +1,65 @@
+// Package nodesim simulates clusters of whole nodes: package peer with its server, the writer of
+// each journal, a backup, and Go clients. They are the real code, wired as cmd/doozerd and
+// cmd/doozer-backup wire it (programs.go). They run in the virtual time of testing/synctest, on the
+// network of kit/memnet and the disks of kit/memdisk. The page, DNS and TLS are not part of it.
+//
+//	go test ./internal/test/nodesim -simtime 5m                          # scripts, and fresh seeds
+//	go test ./internal/test/nodesim -run RandomFaults -seed 7 -count 20  # one seed
+//	go test ./internal/test/nodesim -run RandomFaults -open A2,A5        # with open faults, or all
+//	go test ./internal/test/nodesim -run Scripts/power_cut -v -log       # print the logs
+//
+// # Scenarios
+//
+// A scenario is a layout (layout.go) and a list of steps (step.go): faults, their ends, changes by
+// an operator, and checks. Scripts are written out, in script_test.go. A seed draws a random
+// scenario (schedule.go), within the assumptions of doc/guarantees.md: until the cluster is whole
+// again, only a minority of the members loses its journal, and no journal is copied or goes back.
+//
+// The same seed gives the same steps, and the same operations for each client. A run is no exact
+// replay: goroutines are scheduled by chance, and nodes draw their ids and pauses themselves. So a
+// failure may take several runs to return. It prints the seed, the steps with their times, and a
+// file with the logs of all processes. To shorten it, copy the steps into a script, and remove some.
+//
+// # Checks
+//
+// Clients read, write, watch and compete for a lock during all steps (load.go). After the last one,
+// all faults end, and observed.go checks what they have seen, mostly with kit/consistency:
+//
+//   - The history of each file is linearizable.
+//   - No recovery has dropped a durable write, or in the durable mode anything that a client saw.
+//   - The lock had one holder at a time, and its tokens rose.
+//   - A watch missed no change, unless it ended with "too late".
+//   - Reads of old revisions agree with the writes, and with each other (past.go).
+//   - All nodes, all journals and the backup have the same files at the last revision.
+//
+// Other checks are steps. They are about the times of changes, watches from an old revision,
+// lifetimes, and progress (progress.go): once a majority of the journals works, the cluster serves.
+// Once all faults have ended, each node serves, each slot has a member, and each journal and the
+// backup follow. Only the service manager helps with that: it starts a program again that has
+// failed. checks_test.go shows that the checks fail when they should.
+//
+// # Open faults
+//
+// A script has the right expectation, even if the product fails it today. It is then marked with the
+// name of that fault, and its test passes only while it fails in the known way. open_faults.go lists
+// these faults, each with the steps that random scenarios leave out for it, or with the remedy that
+// they apply. When a fault is fixed, its test says to remove the mark and the entry.
+//
+// # What is not modeled
+//
+// A goroutine cannot be killed or frozen, so faults act on the input and output of a process.
+//
+//   - After a kill, nothing that the process does reaches a network or a disk. For all others it has
+//     ended. But computing takes no virtual time, so a kill or a power cut falls only where the
+//     process waits: for a timer, a packet or a sync. It never falls between two writes that follow
+//     each other at once.
+//   - During a pause, the input and output of the process wait, but its timers fire. So it notices
+//     the silence while it lasts. A real process would find all its timers expired at once. No
+//     pause falls between the check of a lease and the read that relies on it.
+//   - All monotonic clocks have the same rate. A wrong wall clock affects the times of changes and
+//     of a journal's records, and the first revision of a cluster. Status files, the deadlines in
+//     sessions' files and the ages of files have the right time.
+//   - Each connection has a goroutine, since pollers need sockets. The writer is always a child of
+//     its node, and their link is no socket pair.
+//   - There is no limit of memory or processor time, and trees are small.
+package nodesim

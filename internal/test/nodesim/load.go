@@ -1,0 +1,161 @@
+package nodesim
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/test/kit/consistency"
+)
+
+// load is the clients that run during all steps.
+type load struct {
+	processes []*process
+	clients   []*client.Client
+	watchers  []*consistency.Watcher
+	stop      context.CancelFunc // ends the operations and the locks, but not the watches
+	running   sync.WaitGroup
+
+	keys   consistency.Keyring
+	ops    consistency.Notes[consistency.Op]
+	grants consistency.Notes[consistency.Grant]
+	served atomic.Int64 // how many seconds had a write that was acknowledged
+}
+
+// pace is the longest pause between two operations of a client.
+const pace = 200 * time.Millisecond
+
+// startLoad starts a client for each node that reads and writes only there. Each of clientHosts
+// gets a client that uses any node: it reads and writes, watches, and competes for a lock.
+func (w *world) startLoad() error {
+	l := &w.load
+	ctx, stop := context.WithCancel(context.Background())
+	l.stop = stop
+	for id, name := range clientHosts {
+		p := w.hosts[name].newProcess("client")
+		l.processes = append(l.processes, p)
+		c, err := w.dialCluster(p)
+		if err != nil {
+			return err
+		}
+		l.clients = append(l.clients, c)
+
+		watcher := &consistency.Watcher{Name: fmt.Sprintf("the watcher on %c", name), One: c}
+		l.watchers = append(l.watchers, watcher)
+		go watcher.Run(p.ctx)
+		l.running.Go(func() { w.operate(ctx, id, func() (*client.Client, error) { return c, nil }) })
+		l.running.Go(func() { w.competeForLock(ctx, id, c) })
+	}
+
+	for i, name := range w.layout.withNodes() {
+		l.running.Go(func() { w.operateAt(ctx, len(clientHosts)+i, w.hosts[name]) })
+	}
+	l.running.Go(func() { w.countServed(ctx) })
+	return nil
+}
+
+// close ends all clients.
+func (l *load) close() {
+	if l.stop != nil {
+		l.stop()
+	}
+	for _, c := range l.clients {
+		c.Close()
+	}
+	for _, p := range l.processes {
+		p.kill()
+	}
+}
+
+// operate does random operations until ctx ends, each with the client that connect returns.
+func (w *world) operate(ctx context.Context, id int, connect func() (*client.Client, error)) {
+	drawer := consistency.NewDrawer(w.seed, id)
+	pauses := rand.New(rand.NewPCG(w.seed, ^uint64(id)))
+	for wait.Sleep(ctx, time.Duration(pauses.Int64N(int64(pace)))) {
+		if c, err := connect(); err == nil {
+			limited, cancel := context.WithTimeout(ctx, requestTime)
+			_ = drawer.Do(limited, c, &w.load.keys, w.now, &w.load.ops) // the history has what counts
+			cancel()
+		}
+	}
+}
+
+// operateAt is operate with the node on a host. So a node that is cut off from the others still
+// gets reads and writes.
+func (w *world) operateAt(ctx context.Context, id int, h *host) {
+	var c *client.Client
+	hangUp := func() {
+		if c != nil {
+			c.Close()
+		}
+	}
+	defer hangUp()
+
+	w.operate(ctx, id, func() (_ *client.Client, err error) {
+		limited, cancel := context.WithTimeout(ctx, requestTime)
+		defer cancel()
+		if c != nil {
+			if _, err := c.Rev(limited, client.Local()); err == nil {
+				return c, nil
+			}
+		}
+		hangUp()
+		c, err = w.dialNode(limited, h)
+		return c, err
+	})
+}
+
+// countServed counts the seconds in which the cluster acknowledges a write, until ctx ends.
+func (w *world) countServed(ctx context.Context) {
+	for wait.Sleep(ctx, time.Second) {
+		limited, cancel := context.WithTimeout(ctx, time.Second)
+		if _, err := w.admin.Set(limited, "/sim/served", client.Clobber, nil); err == nil {
+			w.load.served.Add(1)
+		}
+		cancel()
+	}
+}
+
+// competeForLock takes the lock again and again, until ctx ends. Sometimes it keeps the lock for
+// longer than a session lives without renewals.
+func (w *world) competeForLock(ctx context.Context, id int, c *client.Client) {
+	times := rand.New(rand.NewPCG(^w.seed, uint64(id)))
+	for wait.Sleep(ctx, pace) {
+		s, err := c.NewSession(ctx)
+		if err != nil {
+			continue
+		}
+		for err == nil {
+			longest := []time.Duration{time.Second, time.Second, 20 * time.Second}[times.IntN(3)]
+			err = w.holdLock(ctx, id, s, 1+time.Duration(times.Int64N(int64(longest))))
+		}
+
+		limited, cancel := context.WithTimeout(ctx, requestTime)
+		_ = s.Close(limited) // otherwise it ends with its lease
+		cancel()
+	}
+}
+
+// holdLock takes the lock, keeps it for a time or until it is lost, and notes the grant.
+func (w *world) holdLock(ctx context.Context, id int, s *client.Session, d time.Duration) error {
+	lock, err := s.Lock(ctx, "/sim/lock")
+	if err != nil {
+		return err
+	}
+	g := consistency.Grant{Holder: id, Token: lock.Token(), From: w.now()}
+	if lock.Err() == nil {
+		wait.ForChange(ctx, lock.Done(), d)
+		g.Until = w.now()
+		w.load.grants.Add(g)
+	}
+
+	limited, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	return cmp.Or(lock.Unlock(limited), ctx.Err())
+}

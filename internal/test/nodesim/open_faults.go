@@ -1,0 +1,138 @@
+package nodesim
+
+import "slices"
+
+// openFault is a fault of the product that is known, and not fixed yet.
+type openFault struct {
+	name string
+	what string
+
+	// trigger reports whether the next step of a random scenario can cause the fault, or fail because
+	// of it. That step is left out, unless the flag -open names the fault.
+	trigger func(soFar) bool
+
+	// remedy, if not nil, is what a person does about the fault. It comes before the step, which stays.
+	remedy []step
+}
+
+// openFaults is everything that random scenarios leave out. When a fault is fixed, remove it here,
+// and remove the fields open and symptom of its scripts.
+var openFaults = []openFault{
+	{
+		name: "A1", what: "a member that leaves writes a group with a failed journal",
+		trigger: func(s soFar) bool { return s.needsOnlyMajority() && s.mayLeave() && has(s.round, delaysJournal...) },
+	},
+	{
+		name: "A2", what: "members that leave shrink the group, so a majority of the journals is not enough",
+		trigger: func(s soFar) bool { return (s.needsOnlyMajority() || has(s.round, emptyDisk)) && s.mayLeave() },
+	},
+	{
+		name: "A4", what: "a journal that fills half of its disk has no room for a recovery",
+		trigger: func(s soFar) bool { return s.next.action == growTree },
+	},
+	{
+		name: "A5", what: "a backup that misses two recoveries refuses the cluster",
+		trigger: func(s soFar) bool { return s.next.action == expectWhole && s.mayRecoverTwice() },
+		remedy:  []step{emptyDisk.on(backupHost), start.on(backupHost)},
+	},
+	{
+		name: "A6", what: "a journal refuses its cluster after an interrupted recovery",
+		trigger: func(s soFar) bool { return false },
+	},
+	{
+		name: "A7", what: "deleting the list of journals acknowledges writes that are on no disk",
+		trigger: func(s soFar) bool { return s.next.action == deleteJournals },
+	},
+	{
+		name: "A8", what: "a node that restarts has no history, so watches end",
+		trigger: func(s soFar) bool { return s.next.action == expectWatch && has(s.round, silencesNode...) },
+	},
+	{
+		name: "A9", what: "a node without -a answers no other node during a recovery",
+		trigger: func(s soFar) bool { return s.layout.founderAlone && len(s.layout.withJournals()) > 1 && s.mayRecover() },
+	},
+	{
+		name: "A10", what: "a follower without -members does not join a recovered cluster",
+		trigger: func(s soFar) bool { return s.next.action == expectWhole && s.layout.followerAlone && s.mayRecover() },
+		remedy:  []step{kill.on(followerHost), start.on(followerHost)},
+	},
+	{
+		name: "A11", what: "a recovery undoes the removal of a member",
+		trigger: func(s soFar) bool { return s.next.action == expectWhole && has(s.run, removeMember) && s.mayRecover() },
+		remedy:  []step{removeAgain.on("")},
+	},
+	{
+		name: "A12", what: "a lifetime begins again at a node that restarts",
+		trigger: func(s soFar) bool { return s.next.action == expectExpired && has(s.round, silencesNode...) },
+	},
+	{
+		name: "A13", what: "a journal gives a change the time at which it heard of it",
+		trigger: func(s soFar) bool { return s.next.action == mark && has(s.round, delaysJournal...) },
+	},
+	{
+		name: "A14", what: "a read of a dropped revision shows a dropped write",
+		trigger: func(s soFar) bool { return s.next.action == readDropped },
+	},
+	{
+		name: "A15", what: "one wrong clock spoils the search for a time",
+		trigger: func(s soFar) bool { return s.next.action == expectTimes && has(s.run, setClock) },
+	},
+	{
+		name: "A16", what: "a list waits for the journals, although its files have not changed",
+		trigger: func(s soFar) bool { return s.next.action == expectList },
+	},
+}
+
+// soFar is a random scenario up to a step that may be added.
+type soFar struct {
+	layout layout
+	slots  int
+	run    []step // all steps, with next as the last one
+	round  []step // those since the cluster was whole
+	next   step
+}
+
+// Kinds of actions.
+var (
+	endsNode      = []action{stop, kill, cutPower, emptyDisk, exchangeDisks}
+	hidesNode     = []action{pause, isolate, mute, cutLink, slowNetwork} // it runs, and others may not hear it
+	silencesNode  = slices.Concat(endsNode, hidesNode)
+	delaysJournal = []action{pauseJournal, killJournal, fillDisk, slowDisk, breakDisk, growTree}
+)
+
+// has reports whether one of some steps has one of some actions.
+func has(steps []step, actions ...action) bool {
+	return slices.ContainsFunc(steps, func(s step) bool { return slices.Contains(actions, s.action) })
+}
+
+// needsOnlyMajority reports whether the next step expects service while some hosts have faults.
+func (s soFar) needsOnlyMajority() bool {
+	return s.next.action == expectServing && s.next.hosts != s.layout.withJournals()
+}
+
+// mayLeave reports whether a member may have given up its slot in this round, or lost it.
+func (s soFar) mayLeave() bool {
+	return has(s.round, stop) || s.layout.shortTimeout && has(s.round, silencesNode...)
+}
+
+// ends returns how many nodes with journals have ended in this round, and in how many steps.
+func (s soFar) ends() (nodes, steps int) {
+	for _, st := range s.round {
+		if n := len(without(st.hosts, followerHost+backupHost)); n > 0 && slices.Contains(endsNode, st.action) {
+			nodes, steps = nodes+n, steps+1
+		}
+	}
+	return nodes, steps
+}
+
+// mayRecover reports whether the cluster may have lost its majority in this round.
+func (s soFar) mayRecover() bool {
+	nodes, _ := s.ends()
+	return nodes > (s.slots-1)/2 || nodes > 0 && (has(s.round, hidesNode...) || has(s.round, addSlot, replaceMember))
+}
+
+// mayRecoverTwice reports whether it may have lost its majority more than once.
+func (s soFar) mayRecoverTwice() bool {
+	_, steps := s.ends()
+	return steps > 1 && s.mayRecover()
+}

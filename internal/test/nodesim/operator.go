@@ -1,0 +1,153 @@
+package nodesim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// membership is what the tree says about the members.
+type membership struct {
+	files   tree     // all below ctl.Dir
+	slots   []string // the paths of their files, sorted
+	members []string // the ids in the slots
+}
+
+func readMembership(ctx context.Context, c *client.Client) (m membership, err error) {
+	if m.files, err = readTree(ctx, c, ctl.Dir+"/**"); err != nil {
+		return m, err
+	}
+	for _, file := range slices.Sorted(maps.Keys(m.files)) {
+		if path.Dir(file) == ctl.Slots {
+			m.slots, m.members = append(m.slots, file), append(m.members, m.files[file].Value)
+		}
+	}
+	return m, nil
+}
+
+// entry returns an entry of a node, or "".
+func (m membership) entry(id, name string) string { return m.files[ctl.NodeFile(id, name)].Value }
+
+// addSlot is "doozer members add".
+func (w *world) addSlot() error {
+	w.slots++
+	return w.administer(func(ctx context.Context, c *client.Client) error {
+		m, err := readMembership(ctx, c)
+		if err != nil || len(m.slots) >= w.slots {
+			return err
+		}
+		name := 0
+		for slices.Contains(m.slots, ctl.SlotFile(strconv.Itoa(name))) {
+			name++
+		}
+		_, err = c.Set(ctx, ctl.SlotFile(strconv.Itoa(name)), client.Missing, nil)
+		return err
+	})
+}
+
+// removeSurplus is "doozer members remove", until there are as many slots as the operator wants.
+// The nodes become spares.
+func (w *world) removeSurplus() error {
+	return w.administer(func(ctx context.Context, c *client.Client) error {
+		for {
+			m, err := readMembership(ctx, c)
+			if err != nil || len(m.slots) <= w.slots {
+				return err
+			}
+			last := m.slots[len(m.slots)-1]
+			if err := c.Del(ctx, last, m.files[last].Rev); err != nil {
+				return err
+			}
+		}
+	})
+}
+
+// replaceMember is "doozer members replace".
+func (w *world) replaceMember() error {
+	return w.administer(func(ctx context.Context, c *client.Client) error {
+		m, err := readMembership(ctx, c)
+		if err != nil {
+			return err
+		}
+		for _, name := range w.layout.withJournals() {
+			id, err := w.idOf(w.hosts[name])
+			if err != nil {
+				return err
+			}
+			if !slices.Contains(m.members, id) {
+				_, err = c.Set(ctx, m.slots[0], m.files[m.slots[0]].Rev, []byte(id))
+				return err
+			}
+		}
+		return errors.New("there is no spare")
+	})
+}
+
+// idOf returns the id of the node on a host.
+func (w *world) idOf(h *host) (id string, err error) {
+	err = w.ask(h, func(ctx context.Context, c *client.Client) (err error) {
+		id, err = c.Self(ctx)
+		return err
+	})
+	return id, err
+}
+
+// deleteJournals tries to delete the file that lists the journals. The cluster may refuse that.
+func (w *world) deleteJournals() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	w.log.add("operator", fmt.Sprint("the deletion returns ", w.admin.Del(ctx, ctl.Journals, client.Clobber)))
+}
+
+const (
+	largeDir  = "/sim/large" // has the files of growTree
+	smallDisk = 2 << 20      // bytes
+)
+
+// growTree makes the disks of the nodes small, and writes files until a write fails: first large
+// ones, and then small ones.
+func (w *world) growTree() {
+	for _, name := range w.layout.withJournals() {
+		w.hosts[name].disk.SetCapacity(smallDisk)
+	}
+	for i := 0; ; i++ {
+		value := make([]byte, 2000)
+		if i < 9 {
+			value = make([]byte, smallDisk/25)
+		}
+		for j := range value {
+			value[j] = byte(w.rand.Uint32()) // so that it cannot be compressed
+		}
+
+		ctx, cancel := context.WithTimeout(context.Background(), requestTime)
+		_, err := w.admin.Durable().Set(ctx, fmt.Sprint(largeDir, "/", i), client.Clobber, value)
+		cancel()
+		if err != nil {
+			w.log.add("operator", fmt.Sprintf("file %d: %v", i, err))
+			return
+		}
+	}
+}
+
+// shrinkTree deletes the files of growTree. When that is acknowledged, the disks are large again.
+func (w *world) shrinkTree() error {
+	err := w.administer(func(ctx context.Context, c *client.Client) error {
+		_, err := c.Durable().Commit(ctx, new(client.Txn).DelRange(client.Range{Dir: largeDir}, client.Clobber))
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("the files cannot be deleted: %w%s", err, w.problems())
+	}
+	for _, name := range w.layout.withJournals() {
+		w.hosts[name].disk.SetCapacity(1 << 40)
+	}
+	return nil
+}

@@ -1,0 +1,198 @@
+package nodesim
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/wait"
+)
+
+// problems returns a line for each service that has said why it does not serve.
+func (w *world) problems() (lines string) {
+	for _, name := range w.layout.servers() {
+		if why := w.hosts[name].lastProblem(); why != "" {
+			lines += fmt.Sprintf("\n\t%c %s", name, why)
+		}
+	}
+	return lines
+}
+
+// awaitEnd waits until a service that was stopped has ended.
+func (w *world) awaitEnd(h *host) error {
+	p := h.disable()
+	if wait.Sleep(p.life, w.patience) {
+		return fmt.Errorf("%c still runs after %v; want it to end", h.name, w.patience)
+	}
+	return nil
+}
+
+// expectServing waits until the node on a host acknowledges a durable write.
+func (w *world) expectServing(h *host) error {
+	err := w.eventually(func() error {
+		return w.ask(h, func(ctx context.Context, c *client.Client) error {
+			_, err := c.Durable().Set(ctx, "/sim/ping", client.Clobber, nil)
+			return err
+		})
+	})
+	if err != nil {
+		return fmt.Errorf("%c does not serve after %v: %w%s", h.name, w.patience, err, w.problems())
+	}
+	return nil
+}
+
+// expectWhole waits until all nodes serve, the slots that the operator wants have living members,
+// their journals are the ones that count, and all journals and the backup have a new write.
+func (w *world) expectWhole() error {
+	for _, name := range w.layout.withNodes() {
+		if err := w.expectServing(w.hosts[name]); err != nil {
+			return err
+		}
+	}
+	rev, err := w.write("/sim/ping", "")
+	if err != nil {
+		return fmt.Errorf("the operator's client cannot write: %w", err)
+	}
+
+	err = w.administer(func(ctx context.Context, c *client.Client) error {
+		m, err := readMembership(ctx, c)
+		if err != nil {
+			return err
+		}
+		return cmp.Or(w.checkMembers(m), w.checkJournals(m, rev))
+	})
+	if err != nil {
+		return fmt.Errorf("after %v: %w", w.patience, err)
+	}
+	return nil
+}
+
+// checkMembers returns an error unless the slots that the operator wants have nodes that run, and
+// there is one group, which has their journals.
+func (w *world) checkMembers(m membership) error {
+	if len(m.slots) != w.slots {
+		return fmt.Errorf("there are %d slots; want %d", len(m.slots), w.slots)
+	}
+	running := make(map[string]bool)
+	for _, name := range w.layout.withJournals() {
+		id, err := w.idOf(w.hosts[name])
+		if err != nil {
+			return err
+		}
+		running[id] = true
+	}
+
+	var journals []string
+	for i, id := range m.members {
+		if !running[id] || m.entry(id, ctl.Writable) != "true" {
+			return fmt.Errorf("%s has %q; want a node that runs and takes writes", m.slots[i], id)
+		}
+		journals = append(journals, m.entry(id, ctl.Journal))
+	}
+	groups := m.files[ctl.Journals].Value
+	isMissing := func(journal string) bool { return !slices.Contains(strings.Fields(groups), journal) }
+	if strings.Contains(strings.TrimSpace(groups), "\n") || slices.ContainsFunc(journals, isMissing) {
+		return fmt.Errorf("the journals that count are %q; want one group with those of the members, %q", groups, journals)
+	}
+	return nil
+}
+
+// checkJournals returns an error unless the journals and the backup have a revision on disk.
+func (w *world) checkJournals(m membership, rev int64) error {
+	for _, name := range w.layout.withJournals() + backupHost {
+		h := w.hosts[name]
+		s, err := h.readStatus()
+		switch {
+		case err != nil:
+			return fmt.Errorf("the journal on %c has no status: %w", name, err)
+		case s.Durable < rev:
+			return fmt.Errorf("the journal on %c does not follow: it has revision %d; want %d: %v %s",
+				name, s.Durable, rev, s.Errors, cmp.Or(h.lastProblem(), h.writerProblem()))
+		}
+	}
+	for _, id := range m.members {
+		var reported int64
+		report := m.files[ctl.Saved+"/"+m.entry(id, ctl.Journal)].Value
+		if _, err := fmt.Sscan(report, &reported); err != nil || reported < rev {
+			return fmt.Errorf("the journal of %s reports %q; want revision %d", m.entry(id, ctl.Addr), report, rev)
+		}
+	}
+	return nil
+}
+
+// readStatus reads the status file of the journal on a host.
+func (h *host) readStatus() (*status.Journal, error) {
+	p := h.disk.Start()
+	defer p.Kill()
+	return status.Read(p, journalDir)
+}
+
+// quietDir has a file that never changes.
+const quietDir = "/sim/quiet"
+
+// expectList lists quietDir at the node on a host. That needs no disk.
+func (w *world) expectList(h *host) error {
+	return w.ask(h, func(ctx context.Context, c *client.Client) error {
+		names := 0
+		for _, err := range c.Getdir(ctx, quietDir) {
+			if err != nil {
+				return fmt.Errorf("%c does not list files that have not changed: %w", h.name, err)
+			}
+			names++
+		}
+		if names != 1 {
+			return fmt.Errorf("%c lists %d files; want 1", h.name, names)
+		}
+		return nil
+	})
+}
+
+// lifetime is the file of setLifetime.
+type lifetime struct {
+	length time.Duration
+	asked  time.Duration // when the write was sent
+	served int64         // load.served when it was acknowledged
+}
+
+const lifetimeFile = "/sim/lifetime"
+
+// setLifetime writes a file with a lifetime.
+func (w *world) setLifetime(d time.Duration) error {
+	return w.administer(func(ctx context.Context, c *client.Client) error {
+		asked := w.now()
+		_, err := c.Durable().SetFor(ctx, lifetimeFile, client.Clobber, []byte("x"), d)
+		w.lifetime = lifetime{d, asked, w.load.served.Load()}
+		return err
+	})
+}
+
+// expectExpired waits for the end of the file of setLifetime. That must not come early. It may come
+// a sixteenth and some seconds late, counting only the time in which the cluster served.
+func (w *world) expectExpired() error {
+	l := w.lifetime
+	latest := l.length*17/16 + 3*time.Second
+	for ; ; time.Sleep(250 * time.Millisecond) {
+		served := time.Duration(w.load.served.Load()-l.served) * time.Second
+		var rev int64
+		err := w.administer(func(ctx context.Context, c *client.Client) (err error) {
+			_, rev, err = c.Get(ctx, lifetimeFile)
+			return err
+		})
+		switch lived := w.now() - l.asked; {
+		case err != nil:
+			return err
+		case rev == client.Missing && lived < l.length:
+			return fmt.Errorf("a lifetime ended after %v; want %v", lived, l.length)
+		case rev == client.Missing:
+			return nil
+		case served > latest || lived > latest+10*w.patience:
+			return fmt.Errorf("a lifetime has not ended after %v of service; want %v", served, l.length)
+		}
+	}
+}

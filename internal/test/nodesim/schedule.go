@@ -1,0 +1,239 @@
+package nodesim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// draft is a scenario while it is drawn. It consists of rounds. Each begins with a whole cluster,
+// adds faults, ends them, and expects a whole cluster again.
+type draft struct {
+	scenario
+	rand    *rand.Rand
+	avoided []openFault
+
+	roundBegins int // an index of steps
+	slots       int
+	// How many more journals may be lost in this round. The guarantees assume that a majority keeps
+	// what it has reported.
+	spareJournals int
+}
+
+// rounds is the number of rounds in a random scenario.
+const rounds = 3
+
+// draw returns the scenario of a seed, without the steps that trigger some open faults. It is a
+// pure function.
+func draw(seed uint64, avoided []openFault) scenario {
+	d := &draft{rand: rand.New(rand.NewPCG(seed, 1)), avoided: avoided}
+	d.patience = 100 * time.Second // the members may first have to remove a dead one, after a minute
+	d.drawLayout()
+	for range rounds {
+		d.drawRound()
+	}
+	return d.scenario
+}
+
+func (d *draft) drawLayout() {
+	d.layout = layout{
+		members:        oneOf(d, 1, 3, 3, 3, 3, 3, 5),
+		spares:         oneOf(d, 0, 0, 1),
+		follower:       d.oneIn(3),
+		fast:           d.oneIn(4),
+		shortTimeout:   d.oneIn(2),
+		smallRetention: d.oneIn(3),
+	}
+	d.layout.followerAlone = d.layout.follower && d.oneIn(2)
+	d.layout.founderAlone = d.oneIn(8)
+	if d.oneIn(2) {
+		d.layout.idOrder = d.some(d.layout.withJournals(), len(journalHosts))
+	}
+	d.slots = d.layout.members
+}
+
+func (d *draft) drawRound() {
+	l := d.layout
+	d.roundBegins, d.spareJournals = len(d.steps), (d.slots-1)/2
+	d.add(mark.on(""))
+	withLifetime := d.oneIn(4)
+	if withLifetime {
+		d.add(setLifetime.on("").by(10 * time.Second))
+	}
+	if d.oneIn(3) {
+		d.drawMemberChange()
+	}
+
+	oneOf(d, d.drawStorm, d.drawStorm, d.drawStorm, d.drawStorm, d.drawOutages, d.drawOutages, d.drawRestarts,
+		d.drawRestarts, d.drawStall, d.drawLargeTree)()
+
+	// A majority is enough. In the fast mode, a member that runs may wait for one that does not.
+	if left := d.some(l.withJournals(), d.spareJournals); left != "" && !l.fast && d.oneIn(2) {
+		d.addTogether(heal.on(without(l.servers(), left)), expectServing.on(without(l.withJournals(), left)))
+	}
+	d.add(heal.on(l.servers()), expectServing.on(l.withJournals()), expectWhole.on(""))
+
+	d.add(readPast.on(l.withNodes()), readDropped.on(l.withJournals()), expectTimes.on(l.withNodes()))
+	if !l.fast && !l.smallRetention {
+		d.add(expectWatch.on(""))
+	}
+	if withLifetime {
+		d.add(expectExpired.on(""))
+	}
+}
+
+// drawMemberChange changes the members. The faults of the round follow at once.
+func (d *draft) drawMemberChange() {
+	hasSpare := d.slots < len(d.layout.withJournals())
+	switch {
+	case hasSpare && d.oneIn(2):
+		d.add(replaceMember.on(""))
+	case hasSpare:
+		if d.addTogether(addSlot.on("")) {
+			d.slots++
+		}
+	case d.slots > 1:
+		if d.addTogether(removeMember.on("")) {
+			d.slots--
+			d.spareJournals = (d.slots - 1) / 2
+		}
+	}
+}
+
+// drawStorm adds faults of all kinds, which overlap.
+func (d *draft) drawStorm() {
+	for range 3 + d.rand.IntN(8) {
+		d.drawFault()
+		d.add(sleep(d.upTo(4 * time.Second)))
+	}
+}
+
+// drawFault adds a fault, or the end of some.
+func (d *draft) drawFault() {
+	l := d.layout
+	servers := d.some(l.servers(), oneOf(d, 1, 1, 1, 2, 3))
+	journals := d.some(l.withJournals(), oneOf(d, 1, 1, 2))
+	disks := d.some(l.withJournals()+backupHost, oneOf(d, 1, 1, 2))
+	s := oneOf(d,
+		stop.on(servers), kill.on(servers), cutPower.on(servers), pause.on(servers),
+		killJournal.on(journals), pauseJournal.on(journals),
+		isolate.on(servers), isolate.on(d.some(clientHosts, 1)), mute.on(servers), cutLink.on(d.some(l.servers(), 2)),
+		slowNetwork.on(servers).by(d.upTo(100*time.Millisecond)),
+		fillDisk.on(disks), breakDisk.on(disks), slowDisk.on(disks).by(d.upTo(3*time.Second)),
+		emptyDisk.on(journals[:1]), exchangeDisks.on(d.some(l.withJournals(), 2)),
+		setClock.on(servers[:1]).by(oneOf(d, -time.Hour, -3*time.Second, 3*time.Second, time.Hour)),
+		start.on(l.servers()), start.on(l.servers()), start.on(servers), resume.on(l.servers()), reconnect.on(""),
+		repairDisk.on(disks),
+	)
+
+	switch {
+	case s.action == exchangeDisks && len(s.hosts) < 2:
+	case l.founderAlone && (s.action == emptyDisk || s.action == exchangeDisks):
+		// A node without -a can only begin a new cluster if its journal knows no members.
+	case s.action != emptyDisk:
+		d.add(s)
+	case d.spareJournals > 0 && d.addTogether(s):
+		d.spareJournals--
+	}
+}
+
+// drawOutages ends most or all nodes, up to three times. An outage can interrupt the recovery from
+// the one before.
+func (d *draft) drawOutages() {
+	l := d.layout
+	if d.oneIn(2) {
+		d.drawFault()
+		d.add(sleep(d.upTo(3 * time.Second)))
+	}
+	for range 1 + d.rand.IntN(3) {
+		most := d.some(l.withJournals(), len(l.withJournals())-d.rand.IntN(len(l.withJournals())/2+1))
+		d.add(oneOf(d, cutPower, cutPower, kill, stop).on(most), sleep(d.upTo(2*time.Second)))
+		for _, name := range d.some(most, len(most)) {
+			d.add(start.on(string(name)), sleep(d.upTo(time.Second)))
+		}
+		d.add(sleep(d.upTo(3 * time.Second)))
+	}
+}
+
+// drawRestarts stops the nodes one after the other. Each starts again before the next one stops, or
+// at the end of the round.
+func (d *draft) drawRestarts() {
+	rolling := d.oneIn(2)
+	if d.oneIn(3) {
+		d.add(oneOf(d, fillDisk, breakDisk).on(d.some(d.layout.withJournals(), min(1, d.spareJournals))))
+	}
+	d.add(sleep(d.upTo(8 * time.Second)))
+	for _, name := range d.some(d.layout.withNodes(), len(d.layout.withNodes())) {
+		d.addTogether(stop.on(string(name)), awaitEnd.on(string(name)))
+		if rolling {
+			d.add(start.on(string(name)))
+		}
+		d.add(sleep(d.upTo(3 * time.Second)))
+	}
+}
+
+// drawStall lets one journal lag, or all of them, while the nodes run.
+func (d *draft) drawStall() {
+	all := d.layout.withJournals()
+	if d.spareJournals > 0 && d.oneIn(2) {
+		d.add(pauseJournal.on(d.some(all, 1)), mark.on(""), sleep(d.upTo(3*time.Second)))
+		return
+	}
+	d.add(pauseJournal.on(all), sleep(time.Second+d.upTo(3*time.Second)), expectList.on(d.some(all, 1)))
+	d.add(deleteJournals.on(""), oneOf(d, cutPower, resume).on(all))
+}
+
+// drawLargeTree lets the tree grow until the disks take no more, and then deletes the files.
+func (d *draft) drawLargeTree() {
+	all := d.layout.withJournals()
+	if !d.addTogether(growTree.on(""), cutPower.on(all), start.on(all), shrinkTree.on("")) {
+		d.drawStorm()
+	}
+}
+
+// add adds each of some steps, unless it triggers an open fault that is avoided.
+func (d *draft) add(steps ...step) {
+	for _, s := range steps {
+		d.addTogether(s)
+	}
+}
+
+// addTogether adds all steps, or none of them if one triggers an open fault that is avoided. It
+// reports whether it has added them.
+func (d *draft) addTogether(steps ...step) bool {
+	all := d.steps
+	for _, s := range steps {
+		run := append(slices.Clip(all), s)
+		so := soFar{layout: d.layout, slots: d.slots, run: run, round: run[d.roundBegins:], next: s}
+		for _, f := range d.avoided {
+			switch {
+			case !f.trigger(so):
+			case f.remedy == nil:
+				return false
+			default:
+				all = append(all, f.remedy...)
+			}
+		}
+		all = append(all, s)
+	}
+	d.steps = all
+	return true
+}
+
+// some returns n of some hosts, or all if there are fewer, in a random order.
+func (d *draft) some(hosts string, n int) string {
+	names := []byte(hosts)
+	d.rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	return string(names[:min(n, len(names))])
+}
+
+// upTo returns a time below most. Half of the times are short, so that steps meet what the step
+// before has set off.
+func (d *draft) upTo(most time.Duration) time.Duration {
+	most /= oneOf[time.Duration](d, 1, 1, 10, 100)
+	return (time.Duration(d.rand.Int64N(int64(most))) + time.Millisecond).Truncate(time.Millisecond)
+}
+
+func (d *draft) oneIn(n int) bool { return d.rand.IntN(n) == 0 }
+
+func oneOf[T any](d *draft, choices ...T) T { return choices[d.rand.IntN(len(choices))] }

@@ -1,0 +1,194 @@
+package nodesim
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// script is a scenario with the right expectations.
+type script struct {
+	name string
+	scenario
+
+	// While the product fails the script, open names that fault in openFaults, and symptom matches
+	// the failure.
+	open, symptom string
+}
+
+func on(l layout, steps ...step) scenario { return scenario{l, steps, 15 * time.Second} }
+
+func seconds(n time.Duration) step { return sleep(n * time.Second) }
+
+var (
+	one   = layout{members: 1}
+	three = layout{members: 3}
+)
+
+// stopped stops some services, and waits for their end.
+func stopped(hosts string) []step { return []step{stop.on(hosts), awaitEnd.on(hosts)} }
+
+// restarted restarts some nodes, one after the other.
+func restarted(hosts string) (steps []step) {
+	for _, name := range strings.Split(hosts, "") {
+		steps = append(steps, stop.on(name), awaitEnd.on(name), start.on(name), expectWhole.on(""))
+	}
+	return steps
+}
+
+// then returns the scenario with more steps.
+func (s scenario) then(steps ...step) scenario {
+	s.steps = slices.Concat(s.steps, steps)
+	return s
+}
+
+var scripts = []script{
+	{
+		name:     "a power cut loses nothing",
+		scenario: on(three, seconds(2), cutPower.on("abcz"), start.on("ab"), expectServing.on("ab")),
+	},
+	{
+		name: "one failed journal and two kills",
+		scenario: on(three, fillDisk.on("c"), seconds(2), kill.on("a"), seconds(2), kill.on("b"),
+			start.on("ab"), expectServing.on("ab")),
+	},
+	{
+		name: "one failed journal and two stops",
+		scenario: on(three, pauseJournal.on("c")).then(stopped("a")...).then(seconds(2)).then(stopped("b")...).
+			then(start.on("ab"), expectServing.on("ab")),
+		open: "A1", symptom: "a does not serve",
+	},
+	{
+		name: "a majority returns after three stops",
+		scenario: on(three).then(stopped("a")...).then(seconds(2)).then(stopped("b")...).then(seconds(2)).
+			then(stopped("c")...).then(start.on("ab"), expectServing.on("ab")),
+		open: "A2", symptom: "a waits for a majority of the journals",
+	},
+	{
+		name:     "a tree of half the disk starts again",
+		scenario: on(one, growTree.on(""), cutPower.on("a"), start.on("a"), shrinkTree.on("")),
+		open:     "A4", symptom: "the files cannot be deleted",
+	},
+	{
+		name: "a backup misses two recoveries",
+		scenario: on(one).then(stopped("z")...).then(kill.on("a"), start.on("a"), expectServing.on("a"), seconds(2),
+			kill.on("a"), start.on("a"), expectServing.on("a"), start.on("z"), expectWhole.on("")),
+		open: "A5", symptom: "journal on z does not follow.* another cluster",
+	},
+	{
+		name: "a journal follows after an interrupted recovery",
+		scenario: on(three, setClock.on("abc").by(-time.Hour), cutPower.on("abc"),
+			start.on("b"), seconds(1), pauseJournal.on("b"), start.on("a"), seconds(3), cutPower.on("ab"),
+			start.on("bc"), expectServing.on("bc"), start.on("a"), expectWhole.on("")),
+		open: "A6", symptom: "journal on a does not follow.* another cluster",
+	},
+	{
+		name:     "the list of journals is deleted",
+		scenario: on(three, pauseJournal.on("abc"), seconds(2), deleteJournals.on(""), cutPower.on("abc")),
+		open:     "A7", symptom: "it was durable, and is lost",
+	},
+	{
+		name:     "a watch continues after a rolling restart",
+		scenario: on(three, mark.on("")).then(restarted("abc")...).then(expectWatch.on("")),
+		open:     "A8", symptom: "a watch does not continue.* too late",
+	},
+	{
+		name:     "a watch continues after a power cut",
+		scenario: on(three, mark.on(""), cutPower.on("abc"), start.on("abc"), expectWhole.on(""), expectWatch.on("")),
+		open:     "A8", symptom: "a watch does not continue.* too late",
+	},
+	{
+		name: "the node without -a returns with one other, whose journal is first",
+		scenario: on(layout{members: 3, founderAlone: true, idOrder: "bac"},
+			cutPower.on("abc"), start.on("ab"), expectServing.on("ab")),
+		open: "A9", symptom: "a does not serve",
+	},
+	{
+		name: "the node without -a returns with one other, whose journal is second",
+		scenario: on(layout{members: 3, founderAlone: true, idOrder: "abc"},
+			cutPower.on("abc"), start.on("ab"), expectServing.on("ab")),
+	},
+	{
+		name: "a follower without -members joins after a recovery",
+		scenario: on(layout{members: 3, follower: true, followerAlone: true},
+			cutPower.on("abc"), start.on("abc"), expectServing.on("ay")),
+		open: "A10", symptom: "y does not serve",
+	},
+	{
+		name:     "a member stays removed after a power cut",
+		scenario: on(three, removeMember.on(""), cutPower.on("abc"), start.on("abc"), expectWhole.on("")),
+		open:     "A11", symptom: "there are 3 slots; want 2",
+	},
+	{
+		name: "a lifetime counts on after a rolling restart",
+		scenario: on(three, setLifetime.on("").by(20*time.Second), seconds(12)).then(restarted("abc")...).
+			then(expectExpired.on("")),
+		open: "A12", symptom: "a lifetime has not ended",
+	},
+	{
+		name: "a journal that lagged knows the times of changes",
+		scenario: on(three, mark.on(""), pauseJournal.on("a"), mark.on(""), resume.on("a"), seconds(1),
+			expectTimes.on("a"), cutPower.on("abc"), start.on("abc"), expectWhole.on(""), expectTimes.on("a")),
+		open: "A13", symptom: "a has the wrong state for the time",
+	},
+	{
+		name: "a dropped write is not in the past",
+		scenario: on(three, pauseJournal.on("bc"), seconds(2), cutPower.on("abc"), start.on("bc"),
+			expectServing.on("b"), start.on("a"), expectWhole.on(""), readDropped.on("abc")),
+		open: "A14", symptom: "shows a write that is later or was dropped",
+	},
+	{
+		name: "one wrong clock spoils no time",
+		scenario: on(three, setClock.on("c").by(time.Hour)).then(slices.Repeat([]step{mark.on("")}, 12)...).
+			then(expectTimes.on("a")),
+		open: "A15", symptom: "a has the wrong state for the time",
+	},
+	{
+		name:     "files are listed while the journals stall",
+		scenario: on(three, pauseJournal.on("ab"), seconds(2), expectList.on("c")),
+		open:     "A16", symptom: "c does not list",
+	},
+}
+
+// Each script passes, or fails in the way of its open fault.
+func TestScripts(t *testing.T) {
+	for _, s := range scripts {
+		t.Run(s.name, func(t *testing.T) {
+			o := runLogged(t, s.scenario, 0)
+			switch {
+			case s.open == "" && o.failure != nil:
+				t.Fatal(describe(s.scenario, 0, o))
+			case s.open == "":
+			case o.failure == nil:
+				t.Fatalf("the script passes; want the open fault %s. If that is fixed, remove it from openFaults, "+
+					"and remove open and symptom from this script", s.open)
+			case !regexp.MustCompile(s.symptom).MatchString(o.failure.Error()):
+				t.Fatalf("want the open fault %s, with a failure that matches %q; got another one\n%s",
+					s.open, s.symptom, describe(s.scenario, 0, o))
+			default:
+				t.Logf("open fault %s: %v", s.open, o.failure)
+			}
+		})
+	}
+}
+
+// Each open fault has a script that shows it, and no script names a fault that is not open.
+func TestOpenFaultsHaveScripts(t *testing.T) {
+	shown := make(map[string]bool)
+	for _, s := range scripts {
+		if s.open != "" {
+			shown[s.open] = true
+		}
+	}
+	for _, f := range openFaults {
+		if !shown[f.name] {
+			t.Errorf("no script shows %s (%s); want one, or the fault removed from openFaults", f.name, f.what)
+		}
+		delete(shown, f.name)
+	}
+	for name := range shown {
+		t.Errorf("a script is marked with %s; want that fault in openFaults", name)
+	}
+}

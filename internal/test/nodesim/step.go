@@ -1,0 +1,251 @@
+package nodesim
+
+import (
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/memdisk"
+)
+
+// step is a fault, the end of one, a change by an operator, or a check. Scripts and random
+// schedules are lists of steps. A step that does not apply, such as the start of a node that runs,
+// does nothing.
+type step struct {
+	action action
+	hosts  string        // their names
+	time   time.Duration // for the actions that say so
+}
+
+// action is what a step does.
+type action string
+
+// on returns the step that does an action on some hosts.
+func (a action) on(hosts string) step { return step{action: a, hosts: hosts} }
+
+// by returns the step with a time.
+func (s step) by(d time.Duration) step {
+	s.time = d
+	return s
+}
+
+// sleep returns a step that lets time pass.
+func sleep(d time.Duration) step { return step{action: passTime, time: d} }
+
+func (s step) String() string {
+	text := strings.TrimSpace(string(s.action) + " " + s.hosts)
+	if s.time != 0 {
+		text += " " + s.time.String()
+	}
+	return text
+}
+
+// Faults of processes. A service that is stopped, killed or without power stays down until start.
+const (
+	passTime     action = "sleep"
+	start        action = "start"
+	stop         action = "stop"              // SIGTERM; the step does not wait
+	awaitEnd     action = "await the end of"  // a service that was stopped
+	kill         action = "kill"              // the service
+	cutPower     action = "cut the power of"  // all these hosts at the same moment
+	pause        action = "pause"             // the service
+	killJournal  action = "kill journal of"   // the node starts another writer
+	pauseJournal action = "pause journal of"  // the writer
+	resume       action = "resume"            // the service and the writer
+	setClock     action = "set the clock of"  // ahead by a time
+	heal         action = "end the faults of" // also of the whole network; it starts the services
+)
+
+// Faults of the network.
+const (
+	isolate     action = "isolate"     // these hosts reach each other, and no other server
+	mute        action = "mute"        // the same, but they still receive
+	cutLink     action = "cut between" // two hosts
+	slowNetwork action = "delay"       // each packet, by a time
+	reconnect   action = "reconnect"   // ends all cuts
+)
+
+// Faults of disks.
+const (
+	fillDisk      action = "fill the disk of"
+	slowDisk      action = "slow the disk of"  // each sync takes up to a time
+	breakDisk     action = "break the disk of" // many calls fail
+	repairDisk    action = "repair the disk of"
+	emptyDisk     action = "empty the disk of"     // with a power cut
+	exchangeDisks action = "exchange the disks of" // two hosts, with a power cut
+	skipSyncs     action = "skip the syncs of"     // outside of the assumptions: the disk reports syncs and does none
+)
+
+// Changes by an operator. They need a cluster that serves.
+const (
+	addSlot        action = "add a slot"
+	removeMember   action = "remove a member"        // the last one, with its slot
+	removeAgain    action = "remove surplus members" // if there are more than the operator wants
+	replaceMember  action = "replace a member"       // the first one, by a spare
+	deleteJournals action = "delete " + ctl.Journals
+	growTree       action = "grow the tree" // on small disks, until a write fails
+	shrinkTree     action = "shrink the tree"
+)
+
+// Checks, and the writes that prepare them. The load's history is checked after the last step.
+const (
+	expectServing action = "expect service at"
+	expectWhole   action = "expect a whole cluster" // all nodes serve, all slots are taken, all journals follow
+	expectList    action = "expect a list at"       // of files that have not changed
+
+	mark          action = "mark"                       // writes a file, and notes the revision and a time after it
+	readPast      action = "read past revisions at"     // of writes of the load
+	readDropped   action = "read dropped revisions at"  // those after each recovery's last one
+	expectTimes   action = "expect the marks' times at" // each leads to the state of that time
+	expectWatch   action = "expect a watch from the mark"
+	setLifetime   action = "write a file with a lifetime of"
+	expectExpired action = "expect the end of the lifetime"
+)
+
+// do does a step.
+func (w *world) do(s step) error {
+	switch s.action {
+	case passTime:
+		time.Sleep(s.time)
+	case isolate, mute:
+		w.cut(s.hosts, without(w.layout.servers(), s.hosts), s.action == isolate)
+	case cutLink:
+		w.cut(s.hosts[:1], s.hosts[1:], true)
+	case reconnect:
+		w.net.Reconnect()
+	case exchangeDisks:
+		a, b := w.hosts[rune(s.hosts[0])], w.hosts[rune(s.hosts[1])]
+		a.cutPower()
+		b.cutPower()
+		memdisk.Exchange(a.disk, b.disk)
+
+	case addSlot:
+		return w.addSlot()
+	case removeMember:
+		w.slots--
+		return w.removeSurplus()
+	case removeAgain:
+		return w.removeSurplus()
+	case replaceMember:
+		return w.replaceMember()
+	case deleteJournals:
+		w.deleteJournals()
+	case growTree:
+		w.growTree()
+	case shrinkTree:
+		return w.shrinkTree()
+
+	case expectWhole:
+		return w.expectWhole()
+	case mark:
+		return w.mark()
+	case expectWatch:
+		return w.expectWatch()
+	case setLifetime:
+		return w.setLifetime(s.time)
+	case expectExpired:
+		return w.expectExpired()
+
+	default:
+		if s.action == heal {
+			w.net.Reconnect()
+		}
+		for _, name := range s.hosts {
+			if err := w.doOn(w.hosts[name], s); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// doOn does a step on one of its hosts.
+func (w *world) doOn(h *host, s step) error {
+	switch s.action {
+	case start:
+		h.start()
+	case stop:
+		h.stop()
+	case awaitEnd:
+		return w.awaitEnd(h)
+	case kill:
+		h.kill()
+	case cutPower:
+		h.cutPower()
+	case pause:
+		h.setPaused(true)
+	case killJournal:
+		h.killWriters()
+	case pauseJournal:
+		h.setWritersPaused(true)
+	case resume:
+		h.setPaused(false)
+		h.setWritersPaused(false)
+	case setClock:
+		h.net.SetClock(s.time)
+	case slowNetwork:
+		h.net.SetDelay(s.time)
+	case heal:
+		h.heal()
+
+	case fillDisk:
+		h.disk.Fill(0)
+	case slowDisk:
+		h.disk.SetFaults(memdisk.Faults{MinSync: s.time / 4, MaxSync: s.time})
+	case breakDisk:
+		faults := healthyDisk
+		faults.ReadErrors, faults.WriteErrors, faults.SyncErrors = 0.1, 0.3, 0.3
+		h.disk.SetFaults(faults)
+	case repairDisk:
+		h.repairDisk()
+	case emptyDisk:
+		h.cutPower()
+		h.disk.Empty()
+	case skipSyncs:
+		h.disk.Intercept(skipSync)
+
+	case expectServing:
+		return w.expectServing(h)
+	case expectList:
+		return w.expectList(h)
+	case readPast:
+		w.readPast(h)
+	case readDropped:
+		return w.readDropped(h)
+	case expectTimes:
+		return w.expectTimes(h)
+	default:
+		panic("nodesim: no such action: " + s.action)
+	}
+	return nil
+}
+
+// skipSync is a function for memdisk.Disk.Intercept.
+func skipSync(c memdisk.Call) error {
+	if c.Op == memdisk.Sync {
+		return memdisk.ErrSkipSync
+	}
+	return nil
+}
+
+// cut lets nothing pass from some hosts to others, or in both directions.
+func (w *world) cut(from, to string, both bool) {
+	for _, a := range from {
+		for _, b := range to {
+			w.net.Cut(w.hosts[a].net, w.hosts[b].net)
+			if both {
+				w.net.Cut(w.hosts[b].net, w.hosts[a].net)
+			}
+		}
+	}
+}
+
+// without returns the hosts of all that are not among some.
+func without(all, some string) string {
+	return strings.Map(func(name rune) rune {
+		if strings.ContainsRune(some, name) {
+			return -1
+		}
+		return name
+	}, all)
+}

@@ -3,6 +3,7 @@ package nodesim
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -90,9 +91,8 @@ func TestChecksFindFalsifiedHistories(t *testing.T) {
 	}
 }
 
-// Each check of progress fails if a fault does not end, and a disk that breaks the assumptions
-// loses durable writes.
-func TestChecksFindPlantedFaults(t *testing.T) {
+// Each check of progress fails if a fault does not end.
+func TestChecksFindMissingProgress(t *testing.T) {
 	withSpare := layout{members: 1, spares: 1}
 	for want, s := range map[string]scenario{
 		"a does not serve":             on(three, kill.on("bc"), expectServing.on("a")),
@@ -103,5 +103,17 @@ func TestChecksFindPlantedFaults(t *testing.T) {
 	} {
 		s.patience = 5 * time.Second
 		expectFailure(t, runLogged(t, s, 0).failure, want)
+	}
+}
+
+// A planted bug: a journal that never syncs loses durable writes in a power cut. A cut can spare
+// all of them, so there are several.
+func TestChecksFindMissingSyncs(t *testing.T) {
+	round := []step{seconds(1), cutPower.on("a"), start.on("a"), expectServing.on("a")}
+	s := on(one, skipSyncs.on("a")).then(slices.Repeat(round, 8)...)
+	err := runLogged(t, s, 0).failure
+	found := regexp.MustCompile("it was durable, and is lost|is not linearizable|its journal does not count|damaged")
+	if err == nil || !found.MatchString(err.Error()) {
+		t.Errorf("the checks return %v; want a failure that matches %q", err, found)
 	}
 }

@@ -144,6 +144,7 @@ func (h *host) setWritersPaused(paused bool) { h.forWriters(func(p *process) { p
 // repairDisk ends the faults of the disk. What it has lost stays lost.
 func (h *host) repairDisk() {
 	h.disk.Unfill()
+	h.disk.Intercept(nil)
 	h.disk.SetFaults(healthyDisk)
 }
 

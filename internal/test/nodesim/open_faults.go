@@ -57,9 +57,11 @@ var openFaults = []openFault{
 		remedy:  []step{kill.on(followerHost), start.on(followerHost)},
 	},
 	{
-		name: "A11", what: "a recovery undoes the removal of a member",
-		trigger: func(s soFar) bool { return s.next.action == expectWhole && has(s.run, removeMember) && s.mayRecover() },
-		remedy:  []step{removeAgain.on("")},
+		name: "A11", what: "a recovery gives a slot to a member that was removed or replaced",
+		trigger: func(s soFar) bool {
+			return s.next.action == expectWhole && (has(s.run, removeMember) || s.layout.spares > 0) && s.mayRecover()
+		},
+		remedy: []step{removeAgain.on("")},
 	},
 	{
 		name: "A12", what: "a lifetime begins again at a node that restarts",
@@ -81,6 +83,10 @@ var openFaults = []openFault{
 		name: "A16", what: "a list waits for the journals, although its files have not changed",
 		trigger: func(s soFar) bool { return s.next.action == expectList },
 	},
+	{
+		name: "N1", what: "after read errors that have ended, a node does not read its journal again",
+		trigger: func(s soFar) bool { return has(s.round, failReads) && s.mayRecover() },
+	},
 }
 
 // soFar is a random scenario up to a step that may be added.
@@ -97,7 +103,7 @@ var (
 	endsNode      = []action{stop, kill, cutPower, emptyDisk, exchangeDisks}
 	hidesNode     = []action{pause, isolate, mute, cutLink, slowNetwork} // it runs, and others may not hear it
 	silencesNode  = slices.Concat(endsNode, hidesNode)
-	delaysJournal = []action{pauseJournal, killJournal, fillDisk, slowDisk, breakDisk, growTree}
+	delaysJournal = []action{pauseJournal, killJournal, fillDisk, slowDisk, breakDisk, failReads, growTree}
 )
 
 // has reports whether one of some steps has one of some actions.
@@ -115,24 +121,28 @@ func (s soFar) mayLeave() bool {
 	return has(s.round, stop) || s.layout.shortTimeout && has(s.round, silencesNode...)
 }
 
-// ends returns how many nodes with journals have ended in this round, and in how many steps.
-func (s soFar) ends() (nodes, steps int) {
+// count returns how many nodes with journals some actions have hit in this round, and in how many
+// steps.
+func (s soFar) count(actions []action) (nodes, steps int) {
 	for _, st := range s.round {
-		if n := len(without(st.hosts, followerHost+backupHost)); n > 0 && slices.Contains(endsNode, st.action) {
+		n := len(without(st.hosts, clientHosts+followerHost+backupHost))
+		if n > 0 && slices.Contains(actions, st.action) {
 			nodes, steps = nodes+n, steps+1
 		}
 	}
 	return nodes, steps
 }
 
-// mayRecover reports whether the cluster may have lost its majority in this round.
+// mayRecover reports whether the cluster may have recovered in this round. Members that run can
+// give up their trees, too, if they do not hear each other.
 func (s soFar) mayRecover() bool {
-	nodes, _ := s.ends()
-	return nodes > (s.slots-1)/2 || nodes > 0 && (has(s.round, hidesNode...) || has(s.round, addSlot, replaceMember))
+	ended, _ := s.count(endsNode)
+	hidden, _ := s.count(hidesNode)
+	return hidden > 0 || ended > (s.slots-1)/2 || ended > 0 && has(s.round, addSlot, replaceMember)
 }
 
-// mayRecoverTwice reports whether it may have lost its majority more than once.
+// mayRecoverTwice reports whether it may have recovered more than once.
 func (s soFar) mayRecoverTwice() bool {
-	_, steps := s.ends()
+	_, steps := s.count(silencesNode)
 	return steps > 1 && s.mayRecover()
 }

@@ -150,6 +150,12 @@ var scripts = []script{
 		scenario: on(three, pauseJournal.on("ab"), seconds(2), expectList.on("c")),
 		open:     "A16", symptom: "c does not list",
 	},
+	{
+		name: "a node reads its journal again when the disk works again",
+		scenario: on(one, failSnapshots.on("a"), kill.on("a"), start.on("a"), seconds(3), repairDisk.on("a"),
+			expectServing.on("a")),
+		open: "N1", symptom: "a waits for a decision: its journal does not count",
+	},
 }
 
 // Each script passes, or fails in the way of its open fault.

@@ -2,6 +2,7 @@ package nodesim
 
 import (
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -69,7 +70,9 @@ const (
 const (
 	fillDisk      action = "fill the disk of"
 	slowDisk      action = "slow the disk of"  // each sync takes up to a time
-	breakDisk     action = "break the disk of" // many calls fail
+	breakDisk     action = "break the disk of" // many writes and syncs fail
+	failReads     action = "fail some reads of"
+	failSnapshots action = "fail snapshot reads of" // all of them, and no others
 	repairDisk    action = "repair the disk of"
 	emptyDisk     action = "empty the disk of"     // with a power cut
 	exchangeDisks action = "exchange the disks of" // two hosts, with a power cut
@@ -194,8 +197,14 @@ func (w *world) doOn(h *host, s step) error {
 		h.disk.SetFaults(memdisk.Faults{MinSync: s.time / 4, MaxSync: s.time})
 	case breakDisk:
 		faults := healthyDisk
-		faults.ReadErrors, faults.WriteErrors, faults.SyncErrors = 0.1, 0.3, 0.3
+		faults.WriteErrors, faults.SyncErrors = 0.3, 0.3
 		h.disk.SetFaults(faults)
+	case failReads:
+		faults := healthyDisk
+		faults.ReadErrors = 0.1
+		h.disk.SetFaults(faults)
+	case failSnapshots:
+		h.disk.Intercept(failSnapshotRead)
 	case repairDisk:
 		h.repairDisk()
 	case emptyDisk:
@@ -216,6 +225,14 @@ func (w *world) doOn(h *host, s step) error {
 		return w.expectTimes(h)
 	default:
 		panic("nodesim: no such action: " + s.action)
+	}
+	return nil
+}
+
+// failSnapshotRead is a function for memdisk.Disk.Intercept.
+func failSnapshotRead(c memdisk.Call) error {
+	if c.Op == memdisk.Read && strings.HasSuffix(c.Path, ".snap") {
+		return syscall.EIO
 	}
 	return nil
 }

@@ -18,7 +18,8 @@
 // The same seed gives the same steps, and the same operations for each client. A run is no exact
 // replay: goroutines are scheduled by chance, and nodes draw their ids and pauses themselves. So a
 // failure may take several runs to return. It prints the seed, the steps with their times, and a
-// file with the logs of all processes. To shorten it, copy the steps into a script, and remove some.
+// file with the logs of all processes. To shorten it, copy the steps into a script, and remove
+// some.
 //
 // # Checks
 //
@@ -40,17 +41,18 @@
 //
 // # Open faults
 //
-// A script has the right expectation, even if the product fails it today. It is then marked with the
-// name of that fault, and its test passes only while it fails in the known way. open_faults.go lists
-// these faults, each with the steps that random scenarios leave out for it, or with the remedy that
-// they apply. When a fault is fixed, its test says to remove the mark and the entry.
+// A script has the right expectation, even if the product fails it today. It is then marked with
+// the name of that fault, and its test passes only while it fails in the known way. open_faults.go
+// lists these faults, each with the steps that random scenarios leave out for it, or with the
+// remedy that they apply, or with the line in the log for which they skip a run. When a fault is
+// fixed, its test says to remove the mark and the entry.
 //
 // # What is not modeled
 //
 // A goroutine cannot be killed or frozen, so faults act on the input and output of a process.
 //
-//   - After a kill, nothing that the process does reaches a network or a disk. For all others it has
-//     ended. But computing takes no virtual time, so a kill or a power cut falls only where the
+//   - After a kill, nothing that the process does reaches a network or a disk. For all others it
+//     has ended. But computing takes no virtual time, so a kill or a power cut falls only where the
 //     process waits: for a timer, a packet or a sync. It never falls between two writes that follow
 //     each other at once.
 //   - During a pause, the input and output of the process wait, but its timers fire. So it notices

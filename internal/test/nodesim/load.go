@@ -111,6 +111,24 @@ func (w *world) operateAt(ctx context.Context, id int, h *host) {
 	})
 }
 
+// sendWrite begins a write of a new file at the node on a host. So a script can be sure that a
+// write waits during a fault, whatever the other clients do.
+func (w *world) sendWrite(h *host) {
+	name := fmt.Sprintf("%c-%d", h.name, w.now())
+	o := consistency.Op{Node: string(h.name), Verb: consistency.Set, Rev: client.Clobber, Call: w.now()}
+	o.Path, o.Value = consistency.Tree+name, name
+	w.load.running.Go(func() {
+		err := w.ask(h, func(ctx context.Context, c *client.Client) (err error) {
+			o.At, err = c.Set(ctx, o.Path, o.Rev, []byte(o.Value))
+			return err
+		})
+		if o.Returns = w.now(); err != nil {
+			o.Out, o.At, o.Returns = consistency.Unknown, 0, consistency.Never
+		}
+		w.load.ops.Add(o)
+	})
+}
+
 // countServed counts the seconds in which the cluster acknowledges a write, until ctx ends.
 func (w *world) countServed(ctx context.Context) {
 	for wait.Sleep(ctx, time.Second) {

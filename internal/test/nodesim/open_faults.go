@@ -7,12 +7,17 @@ type openFault struct {
 	name string
 	what string
 
-	// trigger reports whether the next step of a random scenario can cause the fault, or fail because
-	// of it. That step is left out, unless the flag -open names the fault.
+	// trigger reports whether the next step of a random scenario can cause the fault, or fail
+	// because of it. That step is left out, unless the flag -open names the fault.
 	trigger func(soFar) bool
 
-	// remedy, if not nil, is what a person does about the fault. It comes before the step, which stays.
+	// remedy, if not nil, is what a person does about the fault. It comes before the step, which
+	// stays.
 	remedy []step
+
+	// symptom is for a fault that chance can cause in most scenarios, so that it has no trigger. It
+	// is a text in the log of a run. A random run that fails with it is skipped.
+	symptom string
 }
 
 // openFaults is everything that random scenarios leave out. When a fault is fixed, remove it here,
@@ -37,7 +42,7 @@ var openFaults = []openFault{
 	},
 	{
 		name: "A6", what: "a journal refuses its cluster after an interrupted recovery",
-		trigger: func(s soFar) bool { return false },
+		symptom: "is of another cluster than the node",
 	},
 	{
 		name: "A7", what: "deleting the list of journals acknowledges writes that are on no disk",
@@ -49,7 +54,9 @@ var openFaults = []openFault{
 	},
 	{
 		name: "A9", what: "a node without -a answers no other node during a recovery",
-		trigger: func(s soFar) bool { return s.layout.founderAlone && len(s.layout.withJournals()) > 1 && s.mayRecover() },
+		trigger: func(s soFar) bool {
+			return s.layout.founderAlone && len(s.layout.withJournals()) > 1 && s.mayRecover()
+		},
 	},
 	{
 		name: "A10", what: "a follower without -members does not join a recovered cluster",

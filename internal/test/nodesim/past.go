@@ -108,7 +108,7 @@ func (w *world) readDropped(h *host) error {
 		return err
 	}
 	for _, r := range w.seen.rollbacks {
-		for _, later := range []int64{1, 10, 100, 1000} {
+		for later := int64(1); later <= 1024; later *= 2 {
 			w.readAt(h, r.LastKept()+later)
 		}
 	}

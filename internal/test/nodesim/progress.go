@@ -98,7 +98,8 @@ func (w *world) checkMembers(m membership) error {
 	groups := m.files[ctl.Journals].Value
 	isMissing := func(journal string) bool { return !slices.Contains(strings.Fields(groups), journal) }
 	if strings.Contains(strings.TrimSpace(groups), "\n") || slices.ContainsFunc(journals, isMissing) {
-		return fmt.Errorf("the journals that count are %q; want one group with those of the members, %q", groups, journals)
+		return fmt.Errorf("the journals that count are %q; want one group with those of the members, %q",
+			groups, journals)
 	}
 	return nil
 }

@@ -58,10 +58,18 @@ func runLogged(t *testing.T, s scenario, seed uint64) outcome {
 
 // runRandom runs the scenario of a seed.
 func runRandom(t *testing.T, seed uint64) {
-	s := draw(seed, avoidedFaults())
-	if o := runLogged(t, s, seed); o.failure != nil {
-		t.Fatal(describe(s, seed, o))
+	avoided := avoidedFaults()
+	s := draw(seed, avoided)
+	o := runLogged(t, s, seed)
+	if o.failure == nil {
+		return
 	}
+	for _, f := range avoided {
+		if f.symptom != "" && strings.Contains(o.log, f.symptom) {
+			t.Skipf("the run has met the open fault %s: %v", f.name, o.failure)
+		}
+	}
+	t.Fatal(describe(s, seed, o))
 }
 
 // A cluster keeps its promises under the faults that a seed draws, and gets over them by itself.

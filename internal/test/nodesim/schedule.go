@@ -180,8 +180,9 @@ func (d *draft) drawStall() {
 		d.add(pauseJournal.on(d.some(all, 1)), mark.on(""), sleep(d.upTo(3*time.Second)))
 		return
 	}
-	d.add(pauseJournal.on(all), sleep(time.Second+d.upTo(3*time.Second)), expectList.on(d.some(all, 1)))
-	d.add(deleteJournals.on(""), oneOf(d, cutPower, resume).on(all))
+	d.add(pauseJournal.on(all), sendWrite.on(d.some(all, 1)))
+	d.add(sleep(time.Second+d.upTo(3*time.Second)), expectList.on(d.some(all, 1)))
+	d.add(deleteJournals.on(""), sleep(d.upTo(time.Second)), oneOf(d, cutPower, resume).on(all))
 }
 
 // drawLargeTree lets the tree grow until the disks take no more, and then deletes the files.
@@ -208,7 +209,7 @@ func (d *draft) addTogether(steps ...step) bool {
 		so := soFar{layout: d.layout, slots: d.slots, run: run, round: run[d.roundBegins:], next: s}
 		for _, f := range d.avoided {
 			switch {
-			case !f.trigger(so):
+			case f.trigger == nil || !f.trigger(so):
 			case f.remedy == nil:
 				return false
 			default:

@@ -17,8 +17,8 @@ func TestDrawIsPure(t *testing.T) {
 	}
 }
 
-// Random scenarios have every kind of step that is within the assumptions. Only the open faults keep
-// some out.
+// Random scenarios have every kind of step that is within the assumptions. Only the open faults
+// keep some out.
 func TestDrawHasAllActions(t *testing.T) {
 	var all, avoiding []step
 	for seed := range uint64(200) {
@@ -56,7 +56,8 @@ func TestDrawKeepsMajorityOfJournals(t *testing.T) {
 			case expectWhole:
 				fewest, emptied = slots, 0
 			}
-			assert.Tf(t, 2*emptied < fewest, "seed %d empties %d of %d journals; want a minority", seed, emptied, fewest)
+			assert.Tf(t, 2*emptied < fewest, "seed %d empties %d of %d journals; want a minority",
+				seed, emptied, fewest)
 		}
 	}
 }

@@ -85,9 +85,10 @@ var scripts = []script{
 		open: "A6", symptom: "journal on a does not follow.* another cluster",
 	},
 	{
-		name:     "the list of journals is deleted",
-		scenario: on(three, pauseJournal.on("abc"), seconds(2), deleteJournals.on(""), cutPower.on("abc")),
-		open:     "A7", symptom: "it was durable, and is lost",
+		name: "the list of journals is deleted",
+		scenario: on(three, pauseJournal.on("abc"), sendWrite.on("b"), seconds(2), deleteJournals.on(""),
+			sleep(100*time.Millisecond), cutPower.on("abc")),
+		open: "A7", symptom: "it was durable, and is lost",
 	},
 	{
 		name:     "a watch continues after a rolling restart",
@@ -135,8 +136,8 @@ var scripts = []script{
 	},
 	{
 		name: "a dropped write is not in the past",
-		scenario: on(three, pauseJournal.on("bc"), seconds(2), cutPower.on("abc"), start.on("bc"),
-			expectServing.on("b"), start.on("a"), expectWhole.on(""), readDropped.on("abc")),
+		scenario: on(three, pauseJournal.on("bc"), sendWrite.on("a"), seconds(2), cutPower.on("abc"),
+			start.on("bc"), expectServing.on("b"), start.on("a"), expectWhole.on(""), readDropped.on("abc")),
 		open: "A14", symptom: "shows a write that is later or was dropped",
 	},
 	{
@@ -162,22 +163,35 @@ var scripts = []script{
 func TestScripts(t *testing.T) {
 	for _, s := range scripts {
 		t.Run(s.name, func(t *testing.T) {
-			o := runLogged(t, s.scenario, 0)
-			switch {
-			case s.open == "" && o.failure != nil:
+			if s.open != "" {
+				expectOpenFault(t, s)
+			} else if o := runLogged(t, s.scenario, 0); o.failure != nil {
 				t.Fatal(describe(s.scenario, 0, o))
-			case s.open == "":
-			case o.failure == nil:
-				t.Fatalf("the script passes; want the open fault %s. If that is fixed, remove it from openFaults, "+
-					"and remove open and symptom from this script", s.open)
-			case !regexp.MustCompile(s.symptom).MatchString(o.failure.Error()):
-				t.Fatalf("want the open fault %s, with a failure that matches %q; got another one\n%s",
-					s.open, s.symptom, describe(s.scenario, 0, o))
-			default:
-				t.Logf("open fault %s: %v", s.open, o.failure)
 			}
 		})
 	}
+}
+
+// attempts is how often a script has to pass before its open fault counts as fixed. Some faults do
+// not show in each run.
+const attempts = 8
+
+func expectOpenFault(t *testing.T, s script) {
+	for seed := range uint64(attempts) {
+		o := runLogged(t, s.scenario, seed)
+		if o.failure == nil {
+			continue
+		}
+		if !regexp.MustCompile(s.symptom).MatchString(o.failure.Error()) {
+			t.Fatalf("want the open fault %s, with a failure that matches %q; got another one\n%s",
+				s.open, s.symptom, describe(s.scenario, seed, o))
+		}
+		first, _, _ := strings.Cut(o.failure.Error(), "\n")
+		t.Logf("open fault %s, in run %d: %.160s", s.open, seed+1, first)
+		return
+	}
+	t.Fatalf("the script has passed %d times; want the open fault %s. If that is fixed, remove it from openFaults, "+
+		"and remove the fields open and symptom of this script", attempts, s.open)
 }
 
 // Each open fault has a script that shows it, and no script names a fault that is not open.

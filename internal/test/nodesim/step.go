@@ -97,6 +97,7 @@ const (
 	expectList    action = "expect a list at"       // of files that have not changed
 
 	mark          action = "mark"                       // writes a file, and notes the revision and a time after it
+	sendWrite     action = "send a write to"            // for the history; the step does not wait
 	readPast      action = "read past revisions at"     // of writes of the load
 	readDropped   action = "read dropped revisions at"  // those after each recovery's last one
 	expectTimes   action = "expect the marks' times at" // each leads to the state of that time
@@ -217,6 +218,8 @@ func (w *world) doOn(h *host, s step) error {
 		return w.expectServing(h)
 	case expectList:
 		return w.expectList(h)
+	case sendWrite:
+		w.sendWrite(h)
 	case readPast:
 		w.readPast(h)
 	case readDropped:

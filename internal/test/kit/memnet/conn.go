@@ -85,13 +85,18 @@ func (s *stream) release() {
 		return
 	}
 
-	at := time.Now().Add(delay)
+	at := time.Now()
 	if s.from.host != s.to.host {
 		at = at.Add(s.from.host.delay + s.to.host.delay)
 	}
 	for _, p := range s.held {
-		if p.at = at; p.end != nil && s.forgotten {
+		switch {
+		case p.end == nil:
+			p.at = at.Add(delay)
+		case s.forgotten:
 			p.end, p.at = syscall.ECONNRESET, at.Add(keepalive)
+		default: // time stops at the end of a test, and readers still have to see that end
+			p.at = at
 		}
 		s.packets = append(s.packets, p)
 	}

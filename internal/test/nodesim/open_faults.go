@@ -79,16 +79,8 @@ var openFaults = []openFault{
 		trigger: func(s soFar) bool { return s.next.action == mark && has(s.round, delaysJournal...) },
 	},
 	{
-		name: "A14", what: "a read of a dropped revision shows a dropped write",
-		trigger: func(s soFar) bool { return s.next.action == readDropped },
-	},
-	{
 		name: "A15", what: "one wrong clock spoils the search for a time",
 		trigger: func(s soFar) bool { return s.next.action == expectTimes && has(s.run, setClock) },
-	},
-	{
-		name: "A16", what: "a list waits for the journals, although its files have not changed",
-		trigger: func(s soFar) bool { return s.next.action == expectList },
 	},
 	{
 		name: "N1", what: "after read errors that have ended, a node does not read its journal again",

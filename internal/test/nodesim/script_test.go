@@ -138,7 +138,6 @@ var scripts = []script{
 		name: "a dropped write is not in the past",
 		scenario: on(three, pauseJournal.on("bc"), sendWrite.on("a"), seconds(2), cutPower.on("abc"),
 			start.on("bc"), expectServing.on("b"), start.on("a"), expectWhole.on(""), readDropped.on("abc")),
-		open: "A14", symptom: "shows a write that is later or was dropped",
 	},
 	{
 		name: "one wrong clock spoils no time",
@@ -149,7 +148,6 @@ var scripts = []script{
 	{
 		name:     "files are listed while the journals stall",
 		scenario: on(three, pauseJournal.on("ab"), seconds(2), expectList.on("c")),
-		open:     "A16", symptom: "c does not list",
 	},
 	{
 		name: "a node reads its journal again when the disk works again",

@@ -23,9 +23,7 @@ func (c *conn) readAtRev(rd *read) error {
 		if err := rd.checkRights(sight.New(c.ctx, c.cfg.Store.View(), rd.who.User())); err != nil {
 			return err
 		}
-		return c.readLater(rd, func(ctx context.Context) (store.View, error) {
-			return c.cfg.Past.View(ctx, rd.rev, rd.path)
-		})
+		return c.readLater(rd, func(ctx context.Context) (store.View, error) { return c.pastView(ctx, rd) })
 	case err == nil:
 		c.answerRead(v, rd)
 	}
@@ -53,6 +51,17 @@ func (c *conn) awaitView(ctx context.Context, rd *read) (store.View, error) {
 		return v, err
 	}
 	return c.cfg.Durable.AwaitView(ctx, v, rd.shownPath(), time.Now())
+}
+
+// pastView returns the state at the revision of a read from the journal of this node, which may
+// have changes that are on no other disk.
+func (c *conn) pastView(ctx context.Context, rd *read) (store.View, error) {
+	if !c.showsPresent(rd) {
+		if err := c.cfg.Durable.AwaitRev(ctx, rd.rev, rd.path, time.Now()); err != nil {
+			return store.View{}, err
+		}
+	}
+	return c.cfg.Past.View(ctx, rd.rev, rd.path)
 }
 
 // servePastRev answers a REV with the revision that the tree had at a time, or else with that of

@@ -8,6 +8,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
 	"github.com/ha/doozer/internal/rights"
@@ -149,4 +151,22 @@ func TestPastOfUsers(t *testing.T) {
 	c.send(a(proto.Request_WALK).path("/*").rev(3).past())
 	c.expect(`flags 5 rev 3 path /b value "old" created 3 writes 1`)
 	c.expect("flags 2")
+}
+
+// The journal of a node can be ahead of the majority. Its changes are shown when they are durable.
+func TestPastThatIsNotDurable(t *testing.T) {
+	p := newPast(t, time.Now())
+	p.Set(time.Now(), ctl.Journals, "J")
+	p.Set(time.Now(), ctl.Durable, ctl.DurableOn)
+	disks := durable.New(p.Store, func(store.View) durable.Rule {
+		return func(saved map[string]int64) int64 { return saved["n"] }
+	})
+	disks.ReadLimit = time.Millisecond
+	c := dial(t, start(t, func(cfg *Config) { cfg.Store, cfg.Past, cfg.Durable = p.Store, past.New(p.Store, p), disks }))
+
+	c.send(a(get).path("/a/x").rev(2).past())
+	c.expect("flags 3 OTHER (no quorum)")
+	disks.NoteSaved("n", 2)
+	c.send(a(get).path("/a/x").rev(2).past())
+	assert.Equal(t, "old", string(c.recv().Value))
 }

@@ -10,8 +10,11 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
+	"github.com/ha/doozer/store"
 )
 
 // Reads with the parameter at reach back to the beginning of the journal, and those with rev to
@@ -97,4 +100,25 @@ func TestUserReadsThePast(t *testing.T) {
 		assert.T(t, strings.Contains(got.body, shows) && !strings.Contains(got.body, "secret"), request, got.body)
 	}
 	assert.T(t, p.Asked.Load() > 0)
+}
+
+// The journal of a node can be ahead of the majority. Its changes are shown when they are durable.
+func TestPastThatIsNotDurable(t *testing.T) {
+	n := pasttest.NewNode(t, 2)
+	old := n.Set(time.Now(), "/a", "old")
+	n.Set(time.Now(), "/a", "new")
+	n.Set(time.Now(), ctl.Journals, "J")
+	n.Set(time.Now(), ctl.Durable, ctl.DurableOn)
+	disks := durable.New(n.Store, func(store.View) durable.Rule {
+		return func(saved map[string]int64) int64 { return saved["n"] }
+	})
+	disks.ReadLimit = time.Millisecond
+	node, _ := startJournaled(t)
+	node.disk = disks
+	_, address := start(t, Config{Store: n.Store, Past: past.New(n.Store, n), Node: node})
+
+	read := fmt.Sprint(address, "/v1/files/a?at=", old)
+	assert.Equal(t, http.StatusServiceUnavailable, call(t, "GET", read, "").status)
+	disks.NoteSaved("n", old)
+	assert.Equal(t, "old", call(t, "GET", read, "").body)
 }

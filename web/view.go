@@ -92,10 +92,14 @@ func (rq *request) pastView(path string, rev int64, at time.Time, local bool) (v
 			return v, err
 		}
 	}
-	if v, err = rq.viewAt(path, rev); errors.Is(err, store.ErrTooLate) {
-		return rq.cfg.Past.View(rq.ctx, rev, path)
+	if v, err = rq.viewAt(path, rev); !errors.Is(err, store.ErrTooLate) {
+		return v, err
 	}
-	return v, err
+	// The journal of this node may have changes that are on no other disk.
+	if err := rq.durable.AwaitRev(rq.ctx, rev, path, time.Now()); err != nil {
+		return v, err
+	}
+	return rq.cfg.Past.View(rq.ctx, rev, path)
 }
 
 // viewAt returns the state at a revision from the history.

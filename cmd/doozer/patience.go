@@ -9,7 +9,7 @@ import (
 type patience struct {
 	closing    time.Duration // to release something in the cluster. If that fails, it expires
 	completion time.Duration // how long a person who pressed the key waits for the cluster
-	node       time.Duration // for a node, or the cluster, to answer status and members
+	node       time.Duration // for a node, or the cluster, to answer status, members and deldir -f
 
 	// silence is for how long a node that takes writes may hear nothing of a majority. When all is
 	// well it hears all others many times in a second.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -165,9 +166,15 @@ func deleteDirectory(ctx context.Context, inv *invocation, args []string) error 
 
 	files := client.Range{Dir: dir}
 	txn := new(client.Txn)
-	switch all, err := inv.countFilesBelow(ctx, dir); {
-	case inv.force && errors.Is(err, client.ErrNoQuorum):
-		// The directory may have filled the disks. Then it cannot be read, and its deletion makes room.
+	counting, stop := ctx, context.CancelFunc(func() {})
+	if inv.force {
+		counting, stop = context.WithTimeoutCause(ctx, inv.patience.node, client.ErrNoQuorum)
+	}
+	defer stop()
+	switch all, err := inv.countFilesBelow(counting, dir); {
+	case inv.force && err != nil && errors.Is(cmp.Or(context.Cause(counting), err), client.ErrNoQuorum):
+		// The directory may have filled the disks. Then it cannot be read, and its deletion makes
+		// room.
 		inv.report("deleting the files below %s, which cannot be counted now", dir)
 	case err != nil:
 		return err

@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"sync"
 	"time"
 
@@ -48,13 +49,17 @@ func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
 	if begun.cfg.Keys != nil {
 		begun.cfg.Keys.Remind(log)
 	}
-	if running {
+	system := reachability{net.ResolveTCPAddr, net.InterfaceAddrs}
+	if running { // it has the port, so a forwarded one cannot be tried
+		if system.mayLackOwnSeed(&begun.cfg) {
+			log.Warn("no address of -a is of this machine: unless one is forwarded here, the node needs -advertise")
+		}
 		return nil
 	}
 	if err := cannotListen(opt.peer.Addr); err != nil {
 		return err
 	}
-	return reachability{net.ResolveTCPAddr, net.InterfaceAddrs}.checkOwnSeed(ctx, &begun.cfg)
+	return system.checkOwnSeed(ctx, &begun.cfg)
 }
 
 // doozerdListens reports whether a doozerd listens at an address. It looks for the node's health
@@ -98,6 +103,9 @@ func checkWriter(dir, socket string) error {
 	return nil
 }
 
+// journalFile matches the names of the files that a writer has to open. It ignores other files.
+var journalFile = regexp.MustCompile(`^(id|lock(\..*)?|[\d-]+\.(seg|snap))$`)
+
 // checkWritable returns an error if this user cannot write the files in a folder, or cannot create
 // the folder. It changes nothing.
 func checkWritable(dir string) error {
@@ -117,9 +125,12 @@ func checkWritable(dir string) error {
 
 	entries, _ := os.ReadDir(dir) // it may be missing, and openJournal has found other errors
 	for _, e := range entries {
+		if !journalFile.MatchString(e.Name()) {
+			continue
+		}
 		path := filepath.Join(dir, e.Name())
 		// A running writer may have removed the file since.
-		if err := unix.Access(path, unix.R_OK); e.Type().IsRegular() && err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := unix.Access(path, unix.R_OK); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 	}
@@ -133,17 +144,8 @@ const seedWait = 2 * time.Second
 // not find out where other nodes dial it. Without -advertise, that is the seed which leads to the
 // node itself, and a spare has none. The address of -l must be free.
 func (r reachability) checkOwnSeed(ctx context.Context, cfg *peer.Config) error {
-	host, port, err := net.SplitHostPort(cfg.Addr)
-	if err != nil || !hostport.IsWildcard(host) || cfg.Advertise != "" || len(cfg.Attach) == 0 {
+	if !r.mayLackOwnSeed(cfg) {
 		return nil
-	}
-	for _, seed := range cfg.Attach {
-		if _, err := r.resolve("tcp", seed); err != nil {
-			return nil // the name may appear when the node starts, as in Kubernetes
-		}
-		if _, at, _ := net.SplitHostPort(seed); at == port && r.isOwn(seed) {
-			return nil
-		}
 	}
 
 	// A router or a container's host may forward the port of a seed to this machine.
@@ -151,6 +153,24 @@ func (r reachability) checkOwnSeed(ctx context.Context, cfg *peer.Config) error 
 		return err
 	}
 	return fmt.Errorf("no address of -a leads to this node, so %q is %w", cfg.Addr, peer.ErrNotDialable)
+}
+
+// mayLackOwnSeed reports whether a node needs a seed that leads to itself, and none is an address
+// of this machine.
+func (r reachability) mayLackOwnSeed(cfg *peer.Config) bool {
+	host, port, err := net.SplitHostPort(cfg.Addr)
+	if err != nil || !hostport.IsWildcard(host) || cfg.Advertise != "" || len(cfg.Attach) == 0 {
+		return false
+	}
+	for _, seed := range cfg.Attach {
+		if _, err := r.resolve("tcp", seed); err != nil {
+			return false // the name may appear when the node starts, as in Kubernetes
+		}
+		if _, at, _ := net.SplitHostPort(seed); at == port && r.isOwn(seed) {
+			return false
+		}
+	}
+	return true
 }
 
 // isReachedAt listens at addr, dials the seeds, and reports whether a connection arrives.

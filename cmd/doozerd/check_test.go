@@ -43,6 +43,8 @@ func TestCheckWriter(t *testing.T) {
 	assertRefused(filepath.Join(link, "below"), link+" is a link to a folder that does not exist")
 
 	if os.Getuid() != 0 { // root may write everywhere
+		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "note"), nil, 0))
+		assert.Equal(t, nil, checkWriter(dir, ""))
 		file := filepath.Join(dir, "id")
 		assert.Equal(t, nil, os.WriteFile(file, nil, 0))
 		assertRefused(dir, file+": permission denied")

@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/version"
 	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/sys/proc"
 )
@@ -94,7 +95,8 @@ func findBackup() (string, error) {
 	path, err := exec.LookPath(child.ProgramName)
 	if err != nil {
 		return "", fmt.Errorf("-recover needs the program %s, which is neither in %s nor in PATH: install it there, "+
-			"for instance by `go install github.com/ha/doozer/cmd/%[1]s@latest`", child.ProgramName, filepath.Dir(own))
+			"for instance by `go install github.com/ha/doozer/cmd/%[1]s@%[3]s`",
+			child.ProgramName, filepath.Dir(own), version.Short())
 	}
 	return path, nil
 }

@@ -94,14 +94,21 @@ func isIn(path string) func(file string) bool {
 // AwaitView returns v when a client may see what it has at path, a path or a glob. When ReadLimit
 // has passed since began, it returns ErrNoState.
 func (t *Tracker) AwaitView(ctx context.Context, v store.View, path string, began time.Time) (store.View, error) {
-	needed := t.NeededFor(v, path)
-	if needed == 0 {
-		return v, nil
+	if needed := t.NeededFor(v, path); needed > 0 {
+		if err := t.AwaitRev(ctx, needed, path, began); err != nil {
+			return store.View{}, err
+		}
+	}
+	return v, nil
+}
+
+// AwaitRev is AwaitView for a revision that the history no longer has. Its changes are unknown, so
+// all of them have to be durable.
+func (t *Tracker) AwaitRev(ctx context.Context, rev int64, path string, began time.Time) error {
+	if t.SeesAll(path) {
+		return nil
 	}
 	ctx, cancel := context.WithDeadlineCause(ctx, began.Add(t.ReadLimit), ErrNoState)
 	defer cancel()
-	if err := t.AwaitByDefault(ctx, needed); err != nil {
-		return store.View{}, err
-	}
-	return v, nil
+	return t.AwaitByDefault(ctx, rev)
 }

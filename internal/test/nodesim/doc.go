@@ -8,6 +8,11 @@
 //	go test ./internal/test/nodesim -run RandomFaults -open A2,A5        # with open faults, or all
 //	go test ./internal/test/nodesim -run Scripts/power_cut -v -log       # print the logs
 //
+// The scripts and some 30 seeds reach 77 % of the statements of these packages:
+//
+//	go test ./internal/test/nodesim -simtime 1m \
+//		-coverpkg ./peer/...,./server,./internal/durable,./internal/journaling/...
+//
 // # Scenarios
 //
 // A scenario is a layout (layout.go) and a list of steps (step.go): faults, their ends, changes by

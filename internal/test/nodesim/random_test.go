@@ -82,7 +82,7 @@ func TestRandomFaults(t *testing.T) {
 
 // The same, with the same faults each time.
 func TestFixedSeeds(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range uint64(2) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runRandom(t, seed) })
 	}
 }

@@ -22,6 +22,9 @@ type quietConn struct {
 // when a socket is writable, and a Unix socket says so each time the other end reads. So a process
 // that waits for the next request would wake up once more for each of its answers.
 //
+// Writes after the end of the other process are dropped without an error. An error would make the
+// caller close the connection, and lose the input that it has not read yet.
+//
 // The new connection has no deadlines, and a write that has to wait occupies a thread. If the
 // system lacks the descriptors for it, Quiet returns c.
 func Quiet(c *net.UnixConn) net.Conn {

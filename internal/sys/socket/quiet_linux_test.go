@@ -102,3 +102,20 @@ func TestQuietAsksOnlyForInput(t *testing.T) {
 	}
 	assert.Equal(t, []uint32{syscall.EPOLLIN}, asked)
 }
+
+// The writer of a journal may write before it has read the last changes of a node that was killed.
+func TestQuietKeepsInputAfterEnd(t *testing.T) {
+	quiet, other := connectQuiet(t)
+	_, err := other.Write([]byte("last"))
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, other.Close())
+
+	var calls Conn
+	calls.Init(quiet)
+	n, err := calls.TryWrite([]byte("late"))
+	assert.Equal(t, nil, err)
+	assert.Equal(t, 4, n)
+	got, err := io.ReadAll(quiet)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "last", string(got))
+}

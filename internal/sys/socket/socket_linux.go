@@ -17,6 +17,7 @@ import (
 type Conn struct {
 	rc      syscall.RawConn
 	in, out call
+	quiet   bool // see Quiet
 }
 
 // call is the system call of one direction. It is kept so that its closure is created once per
@@ -37,6 +38,7 @@ func (c *Conn) Init(sc syscall.Conn) {
 		return // the connection then uses net.Conn, which will report the problem
 	}
 	c.rc = rc
+	_, c.quiet = rc.(quietRaw)
 	c.in = call{trap: syscall.SYS_READ, wait: true}
 	c.in.do = c.in.tryOnce
 	c.out = call{trap: syscall.SYS_WRITE}
@@ -113,6 +115,9 @@ func (c *Conn) writeSome(b []byte, wait bool) (int, error) {
 	c.out.buf = nil // the buffer may be large, and the next write far off
 	if err != nil {
 		return 0, err
+	}
+	if c.quiet && (c.out.err == syscall.EPIPE || c.out.err == syscall.ECONNRESET) {
+		return len(b), nil // the reader finds the end after the last input
 	}
 	return c.out.n, c.out.err
 }

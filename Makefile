@@ -147,10 +147,11 @@ modules:
 api:
 	for commit in $(RELEASED); do internal/release/api.sh $$commit || exit 1; done
 
-# Run the simulators of consensus and of whole nodes: scripts, the same seeds every time, and then new ones.
+# Run the simulators of consensus and of whole nodes: scripts, the same seeds every time, and then new ones. With REST,
+# whole nodes get new seeds for only a second.
 sim:
 	$(GO) $(TEST) $(SHORT) -count=1 -v $(call tests_in,./consensus/sim) -simtime $(SIMTIME)
-	$(GO) $(TEST) $(SHORT) -count=1 -v $(call tests_in,./internal/test/nodesim) -simtime $(SIMTIME)
+	$(GO) $(TEST) $(SHORT) -count=1 -v $(call tests_in,./internal/test/nodesim) $(if $(REST),,-simtime $(SIMTIME))
 
 # Check that the simulator finds planted bugs.
 mutants:

@@ -1,37 +1,38 @@
 package writer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"sync"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/store"
 )
 
-// clusterIdentity knows which cluster a journal follows, and which ones it followed earlier: a
-// restored cluster has a new id.
+// clusterIdentity knows which cluster a journal follows, and which ones it followed earlier: each
+// recovery and each restore begins a cluster with a new id.
 type clusterIdentity struct {
-	loadRoot func() string // reads root from a member's journal; nil: it is a backup alone
+	// load returns the cluster of the newest tree on disk, or the zero Cluster. That can take long.
+	load func() lineage.Cluster
 
 	mu    sync.Mutex
 	name  string // "": the journal is empty
-	id    string // of the cluster that the journal follows; "": it has no id
-	since int64  // a revision of that one
-	known map[string]bool
-	root  string // the first cluster, from which all clusters of the journal descend; "": not known yet
+	place lineage.Place
 }
 
 // newClusterIdentity returns the identity for a journal. The archive a is the content of its
 // folder, or nil.
-func newClusterIdentity(j *journal.Journal, a *journal.Archive) *clusterIdentity {
-	i := &clusterIdentity{known: map[string]bool{}}
+func newClusterIdentity(j *journal.Journal, a *journal.Archive, load func() lineage.Cluster) *clusterIdentity {
+	i := &clusterIdentity{load: load}
 	var newest *journal.Head
 	for _, h := range allHeads(a) {
-		i.known[h.Id] = true
+		i.addEarlier(h.Id)
 		if newest == nil || h.Rev >= newest.Rev {
 			newest = h
 		}
@@ -71,94 +72,112 @@ func allHeads(a *journal.Archive) (heads []*journal.Head) {
 func (i *clusterIdentity) setCluster(name, id string, since int64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.name, i.id, i.since = name, id, since
-	i.known[id] = true
+	i.addEarlier(i.place.ID)
+	i.name, i.place.ID, i.place.Rev = name, id, since
 }
 
-// admitNode accepts only nodes of the journal's cluster, and of a cluster that was restored from
-// it. In another cluster the same revision is another change. It is the Admit function of
-// client.Config.
-func (i *clusterIdentity) admitNode(_ context.Context, read func(path string) ([]byte, int64, error)) error {
-	if i.isEmpty() {
+// addEarlier notes a cluster that the journal has followed. The caller holds i.mu, or is alone.
+func (i *clusterIdentity) addEarlier(id string) {
+	if id != "" && !slices.Contains(i.place.Earlier, id) {
+		i.place.Earlier = append(i.place.Earlier, id)
+	}
+}
+
+// currentPlace returns how far the journal has followed. ok is false if it is empty.
+func (i *clusterIdentity) currentPlace() (p lineage.Place, ok bool) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	p = i.place
+	p.Earlier = slices.Clone(p.Earlier)
+	return p, i.name != ""
+}
+
+// fileReader reads a file at one node.
+type fileReader = func(path string) (value []byte, rev int64, err error)
+
+// admitNode accepts only nodes of the journal's cluster, and of a cluster that continues it. In
+// another cluster the same revision is another change. It is the Admit function of client.Config.
+func (i *clusterIdentity) admitNode(_ context.Context, read fileReader) error {
+	place, ok := i.currentPlace()
+	if !ok {
 		return nil
 	}
-	id, _, err := read(ctl.ID)
+	next, err := readCluster(read)
 	if err != nil {
 		return err
 	}
-
-	origin, begun, err := read(ctl.Origin)
-	if err != nil {
-		return err
+	if next.ID == place.ID || next.Continues(place) {
+		return nil
 	}
 
-	var mark []byte
-	if i.loadRoot != nil {
-		if mark, _, err = read(ctl.Begun); err != nil {
-			return err
-		}
-	}
-
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	from, root := firstWord(origin), firstWord(mark)
-	if from != "" && root != "" && !i.known[from] {
-		if i.root == "" {
-			i.root = i.loadRoot()
-		}
-		if root == i.root {
-			from = i.id // it continued that one over clusters that this journal has not seen
-		}
-	}
-	if err := i.checkCluster(string(id), from, begun); err != nil {
-		return err
-	}
-	i.root = cmp.Or(root, i.root)
-	return nil
-}
-
-// firstWord returns the cluster with which ctl.Origin and ctl.Begun begin.
-func firstWord(value []byte) string {
-	word, _, _ := strings.Cut(string(value), " ")
-	return word
-}
-
-// loadRoot reads the first cluster from a journal's tree of a revision.
-func loadRoot(d journal.Disk, dir string, rev int64) string {
-	a, err := d.Read(dir)
-	if err != nil {
-		return ""
-	}
-	t, err := a.At(rev, nil)
-	if err != nil {
-		return ""
-	}
-	return firstWord(t.Files[ctl.Begun].Value)
-}
-
-func (i *clusterIdentity) isEmpty() bool {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	return i.name == ""
-}
-
-// checkCluster returns an error unless the journal can follow the cluster id. That cluster was
-// restored from another one and begins at about revision begun; without a restore, from is empty. A
-// cluster that was replaced is refused: either its id is known and is not the current one, or it
-// begins below the journal's last revision of the current cluster. The caller holds i.mu.
-func (i *clusterIdentity) checkCluster(id, from string, begun int64) error {
+	own := i.load() // the heads of the files do not name the root
+	place.Earlier = append(place.Earlier, own.Root)
 	switch {
-	case id == i.id:
+	case next.Continues(place):
 		return nil
-	case i.known[id]:
-		return fmt.Errorf("%w: the journal went on from %q to %q", errOtherCluster, id, i.id)
-	case from == "" || !i.known[from]:
-		return fmt.Errorf("%w: its id is %q, and the journal is of %q", errOtherCluster, id, i.id)
-	case begun <= i.since:
-		return fmt.Errorf("%w: %q begins at revision %d, and the journal has %d of %q",
-			errOtherCluster, id, begun, i.since, i.id)
+	case !next.Descends(place):
+		return fmt.Errorf("%w: its id is %q, and the journal is of %q", errOtherCluster, next.ID, place.ID)
 	}
-	return nil
+	return fmt.Errorf("%w: %q begins at revision %d, and the journal has %d of %q",
+		errOtherCluster, next.ID, next.Began, place.Rev, place.ID)
+}
+
+// readCluster asks a node for its cluster.
+func readCluster(read fileReader) (lineage.Cluster, error) {
+	var failure error
+	c := lineage.Parse(func(path string) ([]byte, int64) {
+		if failure != nil {
+			return nil, 0
+		}
+		value, rev, err := read(path)
+		if top, _ := ctl.CutTop(path); top == ctl.Recovery && errors.Is(err, client.ErrPermission) {
+			return nil, 0 // a user that sees a part of the tree has only the origin to go by
+		}
+		failure = err
+		return value, rev
+	})
+	return c, failure
+}
+
+// clusterOnDisk reads the cluster of a journal's newest tree, again only if the journal has changed.
+type clusterOnDisk struct {
+	storage journal.Disk
+	dir     string
+
+	mu      wait.Mutex // held while the journal is read
+	stamp   string     // of the journal when it was read
+	cluster lineage.Cluster
+}
+
+// load returns the cluster, or the zero Cluster if the journal has no complete tree.
+func (d *clusterOnDisk) load() lineage.Cluster {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	stamp, _ := d.storage.Stamp(d.dir) // an error occurs again below
+	if stamp == d.stamp {
+		return d.cluster
+	}
+
+	latest, err := d.storage.LoadLatest(d.dir)
+	if err != nil {
+		return lineage.Cluster{}
+	}
+	files := make(map[string]store.File)
+	for f := range latest.Files() {
+		if slices.Contains(lineage.Files, f.Path) {
+			files[f.Path] = f
+		}
+	}
+	d.stamp = stamp
+	d.cluster = lineage.Parse(func(path string) ([]byte, int64) { return files[path].Value, files[path].Rev })
+	return d.cluster
+}
+
+// wasRead reports whether load has read the journal. It waits for a call that is under way.
+func (d *clusterOnDisk) wasRead() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.stamp != ""
 }
 
 var errOtherCluster = errors.New("a node of another cluster")

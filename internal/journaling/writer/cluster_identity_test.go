@@ -1,14 +1,19 @@
 package writer
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -38,7 +43,7 @@ func TestAdmit(t *testing.T) {
 		{"c", "OURS", "OLD", "NEW", "OLD 5", begun, true},   // restored a second time, or from older data
 		{"c", "OURS", "OLD", "NEW", "OLD 5", before, false}, // it was there before ours, and the tool never heard of it
 		{"c", "OURS", "OLD", "OLD", "", 0, false},           // a survivor
-		{"c", "OURS", "OLD", "OLD", "OURS 5", begun, false}, // cannot be
+		{"c", "OURS", "OLD", "OLD", "OURS 5", before, false},
 		{"c", "OURS", "OLD", "OURS", "OLD 5", before, true},
 	} {
 		files := map[string]string{ctl.ID: c.id, ctl.Origin: c.origin}
@@ -48,7 +53,7 @@ func TestAdmit(t *testing.T) {
 			}
 			return []byte(files[path]), c.at, nil
 		}
-		who := &clusterIdentity{known: map[string]bool{}}
+		who := &clusterIdentity{load: func() lineage.Cluster { return lineage.Cluster{} }}
 		if c.known != "" {
 			who.setCluster(c.name, c.known, 50)
 		}
@@ -66,11 +71,11 @@ func TestIdentityOfFolder(t *testing.T) {
 		j, err := journal.Open(dir, journal.Config{Log: slog.New(slog.DiscardHandler)})
 		assert.Equal(t, nil, err)
 		a, _ := journal.Read(dir) // nil: empty
-		return j, newClusterIdentity(j, a)
+		return j, newClusterIdentity(j, a, nil)
 	}
 
 	j, who := open()
-	assert.T(t, who.isEmpty())
+	assert.T(t, who.name == "")
 	for i, rev := range []int64{100, 1000, 2000} {
 		id := fmt.Sprint("ID", i)
 		err := journal.SaveSnapshot(journal.SnapshotPath(dir, rev), &journal.Head{Cluster: "c", Id: id, Rev: rev},
@@ -83,8 +88,8 @@ func TestIdentityOfFolder(t *testing.T) {
 		}
 		assert.Equal(t, nil, j.Close())
 		j, who = open()
-		assert.Equal(t, id, who.id)
-		assert.T(t, who.name == "c" && who.since >= rev && len(who.known) == i+1, who)
+		assert.Equal(t, id, who.place.ID)
+		assert.T(t, who.name == "c" && who.place.Rev >= rev && len(who.place.Earlier) == i+1, who)
 	}
 	assert.Equal(t, nil, j.Close())
 }
@@ -100,6 +105,58 @@ func TestIdentityOfSnapshot(t *testing.T) {
 	defer j.Close()
 	a, err := journal.Read(dir)
 	assert.Equal(t, nil, err)
-	who := newClusterIdentity(j, a)
-	assert.T(t, who.name == "c" && who.id == "ID" && who.since == 7, who)
+	who := newClusterIdentity(j, a, nil)
+	assert.T(t, who.name == "c" && who.place.ID == "ID" && who.place.Rev == 7, who)
+}
+
+// A journal follows a cluster with its root after any number of recoveries that it has missed, also
+// if it has never seen that root itself. It follows no earlier cluster.
+func TestFollowsAfterMissedRecoveries(t *testing.T) {
+	for _, member := range []bool{false, true} {
+		dir := t.TempDir()
+		id, err := journal.CreateID(dir, 0)
+		assert.Equal(t, nil, err)
+		n := fakenode.StartMember(t, "", id, 1000, servingFiles("B", "A 500", 1000))
+		cfg := memberConfig(dir, n.Addr)
+		cfg.Member = member
+		stop := runWriter(t, cfg)
+		awaitOnDisk(t, dir, "B", n.Put(t, "/x", "1"))
+		n.End()
+
+		n = fakenode.StartMember(t, n.Addr, id, 5000, servingFiles("D", "C 3000", 5000))
+		awaitOnDisk(t, dir, "D", n.Put(t, "/x", "2"))
+		assert.Equal(t, nil, stop())
+		n.End()
+
+		n = fakenode.StartMember(t, n.Addr, id, 9000, servingFiles("F", "E 7000", 9000))
+		stop = runWriter(t, cfg)
+		awaitOnDisk(t, dir, "F", n.Put(t, "/x", "3"))
+		assert.Equal(t, nil, stop())
+		n.End()
+
+		n = fakenode.StartMember(t, n.Addr, id, 6000, servingFiles("E", "D 5500", 6000))
+		err = Run(t.Context(), *cfg)
+		assert.Tf(t, errors.Is(err, errOtherCluster), "got %v, want the earlier cluster to be refused", err)
+		n.End()
+	}
+}
+
+// servingFiles returns the tree of a recovered cluster with the root A that serves clients.
+func servingFiles(id, origin string, first int64) map[string]string {
+	files := fakenode.ClusterFiles(id, origin, "")
+	files[ctl.Begun] = fmt.Sprintf("A %s %d serving", id, first)
+	files[ctl.Lost] = fmt.Sprint(strings.Fields(origin)[1], " ", first)
+	return files
+}
+
+// awaitOnDisk waits until the newest tree of a journal is of a cluster, and has a revision.
+func awaitOnDisk(t *testing.T, dir, cluster string, rev int64) {
+	t.Helper()
+	for late := time.Now().Add(awaitLimit); ; time.Sleep(5 * time.Millisecond) {
+		l, err := journal.LoadLatest(dir)
+		if err == nil && l.Head.Id == cluster && l.Head.Rev >= rev {
+			return
+		}
+		assert.Tf(t, time.Now().Before(late), "want revision %d of %s on disk (error: %v)", rev, cluster, err)
+	}
 }

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/journal"
 )
 
@@ -22,26 +22,26 @@ var errNewSnapshot = errors.New("the successor needs a new snapshot")
 func (m *member) continueJournal(ctx context.Context, id string) (after int64, err error) {
 	rev := m.j.Rev()
 	name, cluster := m.j.Cluster()
-	origin, _, err := m.c.Get(ctx, ctl.Origin, client.Local())
-	if err != nil {
-		return 0, err
-	}
-	if has := fmt.Sprintf("%s %d", cluster, rev); rev == 0 || string(origin) != has {
-		return 0, fmt.Errorf("%w: it continues from %q, and the journal has %q", errNewSnapshot, origin, has)
-	}
-
 	heard := m.wall.Time()
 	if after, err = m.c.Rev(ctx, client.Local()); err != nil {
 		return 0, err
 	}
 
+	next, err := m.clusterAt(ctx, client.At(after))
+	switch {
+	case err != nil:
+		return 0, err
+	case rev == 0 || !next.StartsFrom(cluster, rev):
+		return 0, fmt.Errorf("%w: it did not recover revision %d of %q", errNewSnapshot, rev, cluster)
+	case next.ID != id || next.Serves:
+		return 0, fmt.Errorf("%w: it serves clients already", errNewSnapshot)
+	}
+
 	rec := &journal.Record{Rev: after, Time: heard.UnixNano(), Id: id}
-	now := make(map[string]string)
 	for f, err := range m.c.Walk(ctx, ctl.Dir+"/**", client.At(after)) {
 		if err != nil {
 			return 0, err
 		}
-		now[f.Path] = string(f.Value)
 		rec.Changes = append(rec.Changes, &journal.Change{
 			Path:    f.Path,
 			Value:   f.Value,
@@ -52,9 +52,6 @@ func (m *member) continueJournal(ctx context.Context, id string) (after int64, e
 		})
 	}
 
-	if now[ctl.ID] != id || now[ctl.Origin] != string(origin) || servesClients(now[ctl.Begun], id) {
-		return 0, fmt.Errorf("%w: it serves clients already", errNewSnapshot)
-	}
 	if err = m.j.Append(rec); err == nil {
 		err = m.j.Commit()
 	}
@@ -68,9 +65,7 @@ func (m *member) continueJournal(ctx context.Context, id string) (after int64, e
 	return after, nil
 }
 
-// servesClients reports whether a successor with this content of ctl.Begun may have taken writes
-// from clients.
-func servesClients(begun, id string) bool {
-	f := strings.Fields(begun) // the first cluster, the marked one, its first revision, and "serving" once it does
-	return len(f) < 3 || f[1] == id && (f[0] == id || len(f) > 3)
+// clusterAt asks the connected node for its cluster.
+func (f *follower) clusterAt(ctx context.Context, when client.ReadOption) (lineage.Cluster, error) {
+	return readCluster(func(path string) ([]byte, int64, error) { return f.c.Get(ctx, path, when) })
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // A journal follows a successor without a new snapshot if it has exactly the state from which that
-// continues.
+// continues. A restored cluster has other revisions, so it needs a snapshot.
 func TestContinueWithoutSnapshot(t *testing.T) {
 	dir := t.TempDir()
 	id, err := journal.CreateID(dir, 0)
@@ -29,15 +29,21 @@ func TestContinueWithoutSnapshot(t *testing.T) {
 		id, from  string
 		ahead     int64 // of the journal
 		snapshots int   // new ones
+		restored  bool
 	}{
-		{"B", "A", 0, 0},
-		{"C", "B", 1, 1},
+		{"B", "A", 0, 0, false},
+		{"C", "B", 1, 1, false},
+		{"D", "C", 0, 1, true},
 	} {
 		assert.Equal(t, nil, stop())
 		n.End()
 		before, snapshots := stateIn(t, dir)
 		files := fakenode.ClusterFiles(c.id, fmt.Sprintf("%s %d", c.from, before.Head.Rev+c.ahead), "")
 		files[ctl.Begun] = "A " + c.from + " 1" // clients are not served yet
+		files[ctl.Lost] = fmt.Sprint(before.Head.Rev+c.ahead, " ", first)
+		if c.restored {
+			delete(files, ctl.Lost)
+		}
 		files[ctl.Dir+"/node/Y/addr"] = "y:1"
 		n = fakenode.StartMember(t, n.Addr, id, first, files)
 		stop = runMember(t, dir, n.Addr)
@@ -69,21 +75,4 @@ func stateIn(t *testing.T, dir string) (*journal.Latest, int) {
 	a, err := journal.Read(dir)
 	assert.Equal(t, nil, err)
 	return l, len(a.Snapshots)
-}
-
-func TestServesClients(t *testing.T) {
-	for begun, serves := range map[string]bool{
-		"":                         true,
-		"A A 1":                    false,
-		"A B 1":                    false,
-		"A B 1 serving":            true,
-		"A B 1 serving granting":   true,
-		"B B 1":                    true,
-		"A A 1 serving granting":   false,
-		"A other 1 serving":        false,
-		"unreadable":               true,
-		"B B 1 serving granting  ": true,
-	} {
-		assert.Equal(t, serves, servesClients(begun, "B"), begun)
-	}
 }

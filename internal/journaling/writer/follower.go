@@ -43,6 +43,7 @@ type follower struct {
 	j       *journal.Journal
 	c       *client.Client
 	who     *clusterIdentity
+	onDisk  *clusterOnDisk
 	state   *state
 	log     *slog.Logger
 	every   time.Duration // between two commits, at least

@@ -45,8 +45,6 @@ func newMember(f *follower, cfg *Config, id string) *member {
 	f.every = cfg.CommitEvery
 	f.state.update(func(h *status.Journal) { h.Journal = id })
 	f.state.m.addJournal(id, f.state)
-	begun := f.j.Rev()
-	f.who.loadRoot = func() string { return loadRoot(f.storage, f.dir, begun) }
 	dialing := cfg.Client
 	dialing.Pinned, dialing.Journal, dialing.Keepalive = true, id, client.DefaultKeepalive
 	dialing.Admit = f.who.admitNode

@@ -59,9 +59,15 @@ func memberConfig(dir, addr string) *Config {
 // runMember writes the journal of a member until stop is called, which returns its error.
 func runMember(t *testing.T, dir, addr string) (stop func() error) {
 	t.Helper()
+	return runWriter(t, memberConfig(dir, addr))
+}
+
+// runWriter is runMember for any settings.
+func runWriter(t *testing.T, cfg *Config) (stop func() error) {
+	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- Run(ctx, *memberConfig(dir, addr)) }()
+	go func() { ended <- Run(ctx, *cfg) }()
 	t.Cleanup(cancel)
 	return func() error {
 		cancel()

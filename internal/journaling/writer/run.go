@@ -131,20 +131,22 @@ func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
 		return nil, err
 	}
 
+	onDisk := &clusterOnDisk{storage: cfg.storage, dir: cfg.Dir}
 	f := &follower{
 		storage: cfg.storage,
 		wall:    cfg.wall,
 		dir:     cfg.Dir,
 		mode:    cfg.Mode,
 		j:       j,
-		who:     newClusterIdentity(j, a),
+		who:     newClusterIdentity(j, a, onDisk.load),
+		onDisk:  onDisk,
 		state:   newState(cfg.Report, cfg.Version),
 		log:     cfg.Log,
 		every:   cfg.commitPause(),
 		long:    cfg.RunLong,
 		fresh:   make(chan struct{}, 1),
 	}
-	f.state.setCluster(f.who.name, f.who.id, j.Rev())
+	f.state.setCluster(f.who.name, f.who.place.ID, j.Rev())
 	f.state.readArchive(a)
 	return f, nil
 }
@@ -153,7 +155,11 @@ func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
 func (f *follower) dial(ctx context.Context, cfg *Config) (err error) {
 	dialing := cfg.Client
 	dialing.Log, dialing.Admit = f.log, f.who.admitNode
-	if f.c, err = dialing.Dial(ctx, cfg.Addr); errors.Is(err, errOtherCluster) {
+	f.c, err = dialing.Dial(ctx, cfg.Addr)
+	if err != nil && !errors.Is(err, errOtherCluster) && f.onDisk.wasRead() {
+		f.c, err = dialing.Dial(ctx, cfg.Addr) // to read a large journal takes longer than an attempt may
+	}
+	if errors.Is(err, errOtherCluster) {
 		err = fmt.Errorf("the journal in %s is of another cluster; give this one a folder of its own (-d): %w",
 			cfg.Dir, err)
 	}

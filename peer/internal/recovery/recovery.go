@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/lineage"
 )
 
 // JournalGroup lists the journals of a cluster's members.
@@ -68,7 +69,8 @@ func (s State) Compare(other State) int {
 
 // IsContinuedBy reports whether next is a state of a cluster that continues the one of s.
 func (s State) IsContinuedBy(next State) bool {
-	return s.Root != "" && next.Root == s.Root && next.Cluster != s.Cluster && next.First > s.First
+	later := lineage.Cluster{ID: next.Cluster, Root: next.Root, Began: next.First}
+	return later.Continues(lineage.Place{ID: s.Cluster, Rev: s.First, Earlier: []string{s.Root}})
 }
 
 // MayBeFollowedBy reports whether a node that offered s may send the state next instead. The node

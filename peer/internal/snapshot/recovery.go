@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
@@ -51,11 +52,7 @@ func SendOffered(conn *proto.Conn, v store.View, copies *Copies) error {
 // SharesFiles reports whether the files outside of /ctl in v are those of has: the state of an
 // older cluster that a node sends in its hello, or nil.
 func SharesFiles(v store.View, has *proto.TreeState) bool {
-	if has == nil || has.Cluster == "" || recovery.IsServing(v) {
-		return false
-	}
-	origin, _ := v.Get(ctl.Origin)
-	return string(origin) == fmt.Sprintf("%s %d", has.Cluster, has.Rev)
+	return !recovery.IsServing(v) && lineage.Of(v).StartsFrom(has.GetCluster(), has.GetRev())
 }
 
 // StateToShare returns the state to send as Hello.has for a tree, or nil if the cluster that

@@ -41,7 +41,8 @@ func recoveredFrom(t *testing.T, old *store.Store) *store.Store {
 	v := old.View()
 	st, err := old.Fork(store.Config{}, 1000, 1000, []store.File{{Path: ctl.Dir + "/node/X/addr"}})
 	assert.Equal(t, nil, err)
-	set(t, st, ctl.ID, "SECOND", ctl.Origin, fmt.Sprintf("FIRST %d", v.Rev()), ctl.Dir+"/node/Y/addr", "y:1")
+	set(t, st, ctl.ID, "SECOND", ctl.Origin, fmt.Sprintf("FIRST %d", v.Rev()), ctl.Dir+"/node/Y/addr", "y:1",
+		ctl.Lost, fmt.Sprint(v.Rev(), " 1000"))
 	return st
 }
 
@@ -79,6 +80,17 @@ func TestSharedFiles(t *testing.T) {
 	assert.T(t, SharesFiles(next.View(), has))
 	set(t, next, ctl.Begun, string(recovery.FormatServing(mark)))
 	assert.T(t, !SharesFiles(next.View(), has))
+}
+
+// The files of a restored cluster have new revisions, so a node with the tree from which it was
+// restored copies all of them.
+func TestRestoredClusterSharesNoFiles(t *testing.T) {
+	old := recoverable(t)
+	restored, err := store.NewAt(store.Config{}, 1000)
+	assert.Equal(t, nil, err)
+	set(t, restored, ctl.ID, "SECOND", ctl.Origin, fmt.Sprintf("FIRST %d", old.View().Rev()),
+		ctl.Journals, "D", ctl.Begun, string(recovery.FormatBegun("FIRST", "SECOND", 1001)))
+	assert.T(t, !SharesFiles(restored.View(), StateToShare(old.View())), "want the whole tree to be sent")
 }
 
 // TestFilesThatAreNotShared: a node notices that it has other files than the sender meant.

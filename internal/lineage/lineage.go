@@ -1,0 +1,90 @@
+// Package lineage says whether one cluster continues another. Nodes, journals and backups all ask
+// it, so they agree.
+//
+// Each recovery and each restore begins a cluster with a new id, above the revisions of the cluster
+// before. All these clusters have the same root: the id of the first one. So a program can miss any
+// number of them, and still tell a later cluster from an earlier or a foreign one: see
+// Cluster.Continues.
+//
+// A recovered cluster keeps the files of the one before, with their revisions. A restored cluster
+// has the same root and another past: its files have new revisions, and may be older or fewer. So
+// only a recovered cluster can use a tree or a journal from before: see Cluster.StartsFrom.
+package lineage
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/store"
+)
+
+// Cluster is what a tree says about the descent of its cluster.
+type Cluster struct {
+	ID    string // "": it has none
+	Root  string // the first cluster, from which this one descends
+	Began int64  // the revision that wrote its id
+
+	From      string // the cluster whose files it began with; "": none
+	FromRev   int64  // the revision of that cluster which these files show
+	Recovered bool   // it has recovered these files, and not restored them
+
+	// A recovered cluster first gets its founding record, and then serves clients. Until it has the
+	// record, its tree counts as that of From at FromRev.
+	Recorded, Serves bool
+}
+
+// Files are the paths of the files that Parse reads.
+var Files = []string{ctl.ID, ctl.Origin, ctl.Begun, ctl.Lost}
+
+// Parse returns the cluster that has some files. get returns the revision 0 for a missing one.
+func Parse(get func(path string) (value []byte, rev int64)) Cluster {
+	id, began := get(ctl.ID)
+	c := Cluster{ID: string(id), Root: string(id), Began: began, Recorded: true, Serves: true}
+
+	origin, _ := get(ctl.Origin)
+	from, rev, _ := strings.Cut(string(origin), " ")
+	c.From = from
+	c.FromRev, _ = strconv.ParseInt(rev, 10, 64) // 0 if it is no number
+
+	_, lost := get(ctl.Lost) // each recovery writes it, and no restore keeps it
+	c.Recovered = lost > 0
+
+	begun, _ := get(ctl.Begun)
+	if words := strings.Fields(string(begun)); len(words) >= 3 {
+		c.Root = words[0]
+		c.Recorded = words[1] == c.ID
+		c.Serves = c.Recorded && (c.Root == c.ID || len(words) > 3)
+	}
+	return c
+}
+
+// Of returns the cluster that has a tree.
+func Of(v store.View) Cluster { return Parse(v.Get) }
+
+// Place is how far a node or a journal has followed a line of clusters.
+type Place struct {
+	ID      string   // of the latest cluster
+	Rev     int64    // a revision of that one
+	Earlier []string // the clusters before it, as far as they are known. The root is enough
+}
+
+// Descends reports whether c is of the same line of clusters as p. Clusters without journals name
+// no root but themselves, so the cluster that c was restored from counts, too.
+func (c Cluster) Descends(p Place) bool {
+	isKnown := func(id string) bool { return id != "" && (id == p.ID || slices.Contains(p.Earlier, id)) }
+	return isKnown(c.Root) || isKnown(c.From)
+}
+
+// Continues reports whether c comes after the cluster of p, by any number of recoveries and
+// restores.
+func (c Cluster) Continues(p Place) bool {
+	return c.ID != p.ID && c.Descends(p) && c.Began > p.Rev
+}
+
+// StartsFrom reports whether c began with the files of a cluster at a revision, unchanged outside
+// of /ctl. They stay so until c serves clients.
+func (c Cluster) StartsFrom(id string, rev int64) bool {
+	return c.Recovered && id != "" && c.From == id && c.FromRev == rev
+}

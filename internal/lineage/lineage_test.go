@@ -1,0 +1,69 @@
+package lineage
+
+import (
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// parse returns the cluster B, whose files have the revision 900.
+func parse(files map[string]string) Cluster {
+	files[ctl.ID] = "B"
+	return Parse(func(path string) ([]byte, int64) {
+		if value, ok := files[path]; ok {
+			return []byte(value), 900
+		}
+		return nil, 0
+	})
+}
+
+func TestFoundingRecord(t *testing.T) {
+	for begun, want := range map[string]Cluster{
+		"":                         {Root: "B", Recorded: true, Serves: true},
+		"unreadable":               {Root: "B", Recorded: true, Serves: true},
+		"B B 1":                    {Root: "B", Recorded: true, Serves: true},
+		"B B 1 serving granting  ": {Root: "B", Recorded: true, Serves: true},
+		"A A 1":                    {Root: "A"},
+		"A A 1 serving granting":   {Root: "A"},
+		"A other 1 serving":        {Root: "A"},
+		"A B 1":                    {Root: "A", Recorded: true},
+		"A B 1 serving":            {Root: "A", Recorded: true, Serves: true},
+		"A B 1 serving granting":   {Root: "A", Recorded: true, Serves: true},
+	} {
+		want.ID, want.Began = "B", 900
+		assert.Equal(t, want, parse(map[string]string{ctl.Begun: begun}), begun)
+	}
+}
+
+func TestContinues(t *testing.T) {
+	b := parse(map[string]string{ctl.Begun: "ROOT B 890 serving", ctl.Origin: "A 500"})
+	for _, c := range []struct {
+		what  string
+		place Place
+		want  bool
+	}{
+		{"the cluster before", Place{ID: "A", Rev: 400}, true},
+		{"the root", Place{ID: "ROOT", Rev: 10}, true},
+		{"a cluster in between", Place{ID: "X", Rev: 100, Earlier: []string{"ROOT"}}, true},
+		{"itself", Place{ID: "B", Rev: 890, Earlier: []string{"ROOT"}}, false},
+		{"a later cluster", Place{ID: "C", Rev: 2000, Earlier: []string{"ROOT", "B"}}, false},
+		{"a cluster that has reached its revisions", Place{ID: "A", Rev: 900}, false},
+		{"a foreign cluster", Place{ID: "X", Rev: 100, Earlier: []string{"Y"}}, false},
+		{"a cluster without an id", Place{Rev: 100}, false},
+	} {
+		assert.Equalf(t, c.want, b.Continues(c.place), "whether B continues %s", c.what)
+	}
+}
+
+// A restored cluster names its origin as a recovered one does, but its files have other revisions.
+func TestStartsFrom(t *testing.T) {
+	files := map[string]string{ctl.Begun: "A B 890", ctl.Origin: "A 500"}
+	assert.T(t, !parse(files).StartsFrom("A", 500), "want no restored cluster to start from an earlier tree")
+
+	files[ctl.Lost] = "500 890"
+	assert.T(t, parse(files).StartsFrom("A", 500), "want a recovered cluster to start from its origin")
+	assert.T(t, !parse(files).StartsFrom("A", 499), "want no other revision")
+	assert.T(t, !parse(files).StartsFrom("X", 500), "want no other cluster")
+}

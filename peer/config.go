@@ -369,7 +369,7 @@ func (cfg *Config) readersEnd() time.Duration {
 func (cfg *Config) usesSeeds() bool { return cfg.bootstrap().UsesSeeds() }
 
 // canStartAgain reports whether Run can start another node when this one gives up its cluster.
-func (cfg *Config) canStartAgain() bool { return cfg.usesSeeds() || cfg.Recover != "" }
+func (cfg *Config) canStartAgain() bool { return cfg.bootstrap().MeetsOthers() }
 
 // Restore is the state with which a new cluster begins instead of an empty tree. It holds the files
 // of a cluster that was lost, all at one revision above any of that cluster's. So clients that

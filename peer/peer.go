@@ -120,7 +120,7 @@ func openInstance(
 	if cfg.Keys != nil {
 		l = listenTLS(l, &cfg, &started)
 	}
-	if cfg.usesSeeds() {
+	if source.MeetsOthers() {
 		l = proto.NewHandoffListener(l)
 	}
 

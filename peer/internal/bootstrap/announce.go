@@ -36,7 +36,7 @@ func (cfg *Config) KeepAnnouncing(
 	st *store.Store,
 	info func(context.Context) (consensus.Info, bool),
 ) {
-	if !cfg.UsesSeeds() {
+	if !cfg.MeetsOthers() {
 		return
 	}
 

@@ -60,8 +60,8 @@ type Config struct {
 //	Restore       from files, for a new cluster of this node. It is an error if the journal has data
 //	none of them  a new cluster of this node, with an empty tree
 //
-// It sets cfg.Attach to the addresses that Locate has returned. If the node uses seeds, l is a
-// *proto.HandoffListener, at which this node answers the other seeds. FindTree then stores the
+// It sets cfg.Attach to the addresses that Locate has returned. If MeetsOthers, l is a
+// *proto.HandoffListener, at which this node answers the other nodes. FindTree then stores the
 // address at which the node can be dialed in me.
 func FindTree(ctx context.Context, cfg *Config, me *handshake.Identity, l net.Listener) (*snapshot.State, error) {
 	if handoff, ok := l.(*proto.HandoffListener); ok {
@@ -93,6 +93,10 @@ func FindTree(ctx context.Context, cfg *Config, me *handshake.Identity, l net.Li
 // UsesSeeds reports whether the node finds or founds its cluster by the addresses in Attach, the
 // seeds.
 func (cfg *Config) UsesSeeds() bool { return cfg.Members > 0 && len(cfg.Attach) > 0 }
+
+// MeetsOthers reports whether the node can found or recover a cluster together with others. A node
+// that began alone with a journal has no seeds, but its cluster may have grown.
+func (cfg *Config) MeetsOthers() bool { return cfg.UsesSeeds() || cfg.Recover != "" }
 
 // seeds returns the seeds in an order that is the same at all nodes.
 func (cfg *Config) seeds() []string {

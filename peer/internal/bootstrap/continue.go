@@ -56,6 +56,9 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 	}
 	s.offered.Store(tree)
 	s.me.Store(&me)
+	if !s.lone || o != nil && len(recovery.Union(o.state.Groups)) > 1 {
+		s.answer()
+	}
 	return own
 }
 

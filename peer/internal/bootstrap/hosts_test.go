@@ -151,7 +151,7 @@ func (h *host) start(change ...func(*Config)) *testNode {
 	})
 
 	var from net.Listener = l
-	if cfg.UsesSeeds() {
+	if cfg.MeetsOthers() {
 		from = proto.NewHandoffListener(l)
 	}
 	go n.run(ctx, cfg, from)

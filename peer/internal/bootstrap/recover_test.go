@@ -59,6 +59,21 @@ func TestRecoverAll(t *testing.T) {
 	assert.T(t, valueOf(v, ctl.Last) != "")
 }
 
+// A cluster began with a node without seeds, and grew. That node and one other continue it, whichever
+// of them founds it, and whichever has the newest state.
+func TestRecoverWithNodeWithoutSeeds(t *testing.T) {
+	for lone := range 2 {
+		all := newHosts(t, 3)
+		newest := writeJournals(all, all.lastTree(3), 2)
+		first := all.list[lone].start(func(cfg *Config) { cfg.Attach, cfg.Members = nil, 0 })
+		other := all.list[1-lone].start()
+
+		v := untilTogether(t, first, other)
+		assert.Equal(t, newest, valueOf(v, "/user"))
+		assert.Equal(t, 2, membersIn(v, first, other))
+	}
+}
+
 // Empty journals are those of a new cluster.
 func TestFoundWithEmptyJournals(t *testing.T) {
 	all := newHosts(t, 3)

@@ -38,10 +38,11 @@ const (
 type seeker struct {
 	cfg     *Config
 	seeds   []string
-	lone    bool                               // it has no seeds, and answers no other node
+	lone    bool                               // it has no seeds
 	me      atomic.Pointer[handshake.Identity] // its present hello is made from this
 	strange handshake.LimitedLog
 	callers *callers
+	answer  func() // lets this node answer others from now on
 
 	// For recoveries.
 	reader  *offerReader
@@ -56,8 +57,9 @@ type seeker struct {
 
 // findCluster finds the cluster of cfg.Attach, or founds or recovers it with the other nodes there.
 // It continues until ctx ends, and answers other nodes at l meanwhile. It stores the address at
-// which the node can be dialed in me, and the id of its journal. Without seeds l is nil, and the
-// node can only recover or found a cluster by itself.
+// which the node can be dialed in me, and the id of its journal. A node without seeds answers only
+// once its journal names other journals. Until then it may be about to found or restore a cluster
+// of its own, which no caller may prevent. l can be nil for such a node.
 func findCluster(
 	ctx context.Context,
 	cfg *Config,
@@ -76,11 +78,12 @@ func findCluster(
 	asking.Seeds, asking.Members, asking.Stage = s.seeds, cfg.Members, proto.Stage_TAKING
 	s.me.Store(&asking)
 	ctx, end := context.WithCancel(ctx)
-	s.updateOffer(ctx)
 	var answering sync.WaitGroup
-	if l != nil {
-		answering.Go(func() { s.answerOthers(ctx, l) })
-	}
+	s.answer = sync.OnceFunc(func() {
+		if l != nil {
+			answering.Go(func() { s.answerOthers(ctx, l) })
+		}
+	})
 
 	o, err := s.askUntilFound(ctx)
 	end()

@@ -129,6 +129,13 @@ func (j *Journal) Append(r *Record) error {
 		last = j.pending[n-1].Rev
 	}
 
+	if r.Id != "" && j.highest > last {
+		// A power cut can leave records behind a hole. The same cluster fills that hole. Another
+		// one does not, so readers would stop there.
+		return fmt.Errorf("cannot continue with another cluster after revision %d: a file has revision %d",
+			last, j.highest)
+	}
+
 	r.Step = r.Rev - last
 	if err := r.check(last); err != nil {
 		return fmt.Errorf("cannot append: %w", err)

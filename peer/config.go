@@ -8,6 +8,7 @@ import (
 	"iter"
 	"log/slog"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/ha/doozer/consensus"
@@ -368,8 +369,14 @@ func (cfg *Config) readersEnd() time.Duration {
 // usesSeeds reports whether the node finds or founds its cluster by the addresses in Attach.
 func (cfg *Config) usesSeeds() bool { return cfg.bootstrap().UsesSeeds() }
 
-// canStartAgain reports whether Run can start another node when this one gives up its cluster.
-func (cfg *Config) canStartAgain() bool { return cfg.bootstrap().MeetsOthers() }
+// meetsOthers reports whether the node can found or recover a cluster together with others.
+func (cfg *Config) meetsOthers() bool { return cfg.bootstrap().MeetsOthers() }
+
+// attachOnlyTo lets the next node attach to the cluster at addr, and never begin one of its own.
+func (cfg *Config) attachOnlyTo(addr string) {
+	others := slices.DeleteFunc(slices.Clone(cfg.Attach), func(other string) bool { return other == addr })
+	cfg.Attach, cfg.Members, cfg.Restore = slices.Insert(others, 0, addr), 0, nil
+}
 
 // Restore is the state with which a new cluster begins instead of an empty tree. It holds the files
 // of a cluster that was lost, all at one revision above any of that cluster's. So clients that

@@ -63,7 +63,13 @@ func Run(ctx context.Context, cfg Config) error {
 		if err = in.serve(ctx); !errors.Is(err, errGivenUp) {
 			return err
 		}
-		memory = in.node.memory()
+		if cfg.meetsOthers() {
+			memory = in.node.memory()
+		} else if next, ok := errors.AsType[continuedError](err); ok {
+			cfg.attachOnlyTo(next.addr)
+		} else {
+			return err // the next node could begin an empty cluster
+		}
 		cfg.Log.Warn("looking for the cluster again", "why", err)
 		pause = nextPause(pause, time.Since(began))
 		if !wait.Sleep(ctx, pause) {
@@ -106,7 +112,7 @@ type instance struct {
 // openInstance returns an instance that has its tree, from source. Its goroutines do not run yet.
 // cfg has its defaults. After an error the port is closed.
 func openInstance(
-	ctx context.Context, cfg Config, port net.Listener, source *bootstrap.Config,
+	ctx context.Context, cfg Config, port *proto.HandoffListener, source *bootstrap.Config,
 ) (in *instance, err error) {
 	in = &instance{port: leasePort(ctx, port)}
 	l := net.Listener(in.port)

@@ -20,39 +20,35 @@ import (
 
 // openPort listens at cfg.Addr. A node that gives up its cluster leaves the port open for the node
 // that Run starts next, so no client finds the address closed, and no other program takes it.
-func openPort(ctx context.Context, cfg *Config) (net.Listener, error) {
+func openPort(ctx context.Context, cfg *Config) (*proto.HandoffListener, error) {
 	l, err := netenv.Listen(ctx, cfg.Addr)
-	if err == nil && cfg.canStartAgain() {
-		l = proto.NewHandoffListener(l)
+	if err != nil {
+		return nil, err
 	}
-	return l, err
+	return proto.NewHandoffListener(l), nil
 }
 
 // portLease is a port in the hands of one node. To close it closes the port, unless keepOpen was
 // called.
 type portLease struct {
 	net.Listener
-	handoff *proto.HandoffListener // the same listener; nil: only one node uses the port
+	handoff *proto.HandoffListener // the same listener
 	ctx     context.Context
 	end     context.CancelFunc
 	kept    atomic.Bool
 }
 
-func leasePort(ctx context.Context, port net.Listener) *portLease {
-	l := &portLease{Listener: port}
-	l.handoff, _ = port.(*proto.HandoffListener)
+func leasePort(ctx context.Context, port *proto.HandoffListener) *portLease {
+	l := &portLease{Listener: port, handoff: port}
 	l.ctx, l.end = context.WithCancel(context.WithoutCancel(ctx))
 	return l
 }
 
 // keepOpen leaves the port open for the next node.
-func (l *portLease) keepOpen() { l.kept.Store(l.handoff != nil) }
+func (l *portLease) keepOpen() { l.kept.Store(true) }
 
 // Accept implements net.Listener.
 func (l *portLease) Accept() (net.Conn, error) {
-	if l.handoff == nil {
-		return l.Listener.Accept()
-	}
 	conn, err := l.handoff.Next(l.ctx)
 	if l.ctx.Err() == nil {
 		return conn, err

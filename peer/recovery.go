@@ -39,6 +39,12 @@ var (
 	errNoFirstCommit = fmt.Errorf("%w: its members have agreed on nothing within %v", errGivenUp, firstCommitTime)
 )
 
+// continuedError is errContinued with the address of a node of the cluster that continues.
+type continuedError struct{ addr string }
+
+func (continuedError) Error() string { return errContinued.Error() }
+func (continuedError) Unwrap() error { return errContinued }
+
 // firstCommitTime is how long the members of a recovered cluster have to agree on a first change.
 // Otherwise too many of them have ended since it was founded.
 const firstCommitTime = 10 * time.Second
@@ -183,7 +189,7 @@ func (l *loop) giveUpIfOver() {
 
 	var awaits []string
 	switch {
-	case !l.cfg.canStartAgain() || !founding && !recovers:
+	case !l.cfg.meetsOthers() || !founding && !recovers:
 	case founding && over && !recovers:
 		l.node.life.fail(errNeverBegan)
 	case founding && over:
@@ -202,11 +208,9 @@ func (l *loop) giveUpIfOver() {
 
 // giveUpIfContinued ends this node if the node at an address is in a cluster that continues this
 // one. This node may have been cut off since before recovery was turned on. Then its tree has no
-// journal groups, and nothing else tells it that its cluster is over.
+// journal groups, and nothing else tells it that its cluster is over. A node that takes no part in
+// recoveries keeps its tree until this moment, too.
 func (n *node) giveUpIfContinued(addr string) {
-	if !n.cfg.canStartAgain() {
-		return
-	}
 	hello, err := n.me.Ask(n.life.ctx, addr)
 	if err != nil || hello.Offer == nil || !hello.Offer.Quorum {
 		return // the next attempt to link to the member asks again
@@ -215,7 +219,7 @@ func (n *node) giveUpIfContinued(addr string) {
 	// This node may only be behind, and not know the founding record of its own cluster yet.
 	v, next := n.st.View(), handshake.DecodeState(hello.Offer.State)
 	if next.Cluster != recovery.ClusterOf(v) && recovery.StateOf(v).IsContinuedBy(next) {
-		n.life.fail(errContinued)
+		n.life.fail(continuedError{addr})
 	}
 }
 

@@ -179,7 +179,8 @@ type Config struct {
 
 	// Ready, if not nil, is called when the node has its tree and begins to serve. It must not
 	// block. If the node gives up its cluster later (see Recover), GivesUp is called with the
-	// reason before the node ends, and Ready again when the next node serves.
+	// reason before the node ends, and Ready again when the next node serves. A node without
+	// Recover gives up its cluster, too, if others have recovered it.
 	Ready   func(Started)
 	GivesUp func(why error)
 }

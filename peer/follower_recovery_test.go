@@ -53,6 +53,65 @@ func TestFollowerJoinsRecoveredCluster(t *testing.T) {
 	})
 }
 
+// The recovered cluster can be gone again when a follower has given up its tree for it. The
+// follower then attaches to no older cluster and to no new one, however long it has to wait.
+func TestFollowerRejoinsNoOtherCluster(t *testing.T) {
+	for _, other := range []string{"older", "empty"} {
+		t.Run(other, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) { testRejoinsNoOtherCluster(t, other == "older") })
+		})
+	}
+}
+
+func testRejoinsNoOtherCluster(t *testing.T, isOlder bool) {
+	hosts := newJournalHosts(t, 4)
+	member, moved, other, follower := hosts[0], hosts[1], hosts[2], hosts[3]
+	for _, h := range hosts {
+		h.cfg.Attach, h.cfg.Members = nil, 0
+	}
+	moved.cfg.Recover, moved.journal = member.cfg.Recover, member.journal
+	other.cfg.Recover, follower.cfg.Recover = "", ""
+	if isOlder {
+		other.cfg.Attach = []string{member.cfg.Addr} // so it never finds the recovered cluster
+	}
+	follower.cfg.Attach = []string{member.cfg.Addr, other.cfg.Addr, moved.cfg.Addr}
+	resume := make(chan struct{})
+	follower.cfg.GivesUp = func(why error) {
+		follower.gaveUp <- why
+		select {
+		case <-resume:
+		case <-t.Context().Done():
+		}
+	}
+
+	member.on()
+	member.report()
+	moved.report()
+	first := member.await()
+	follower.on()
+	follower.await()
+	other.on()
+	other.await()
+
+	member.saveTree(first.Store.View(), nil)
+	member.off()
+	moved.on()
+	second := moved.await()
+	time.Sleep(time.Minute)
+	assert.Equal(t, 1, len(follower.gaveUp), "want the follower to give up its tree")
+
+	member.saveTree(second.Store.View(), nil)
+	moved.off()
+	close(resume)
+	time.Sleep(3 * time.Minute)
+	assert.Equal(t, 0, len(follower.served), "want the follower to wait for the recovered cluster")
+
+	moved.on()
+	want := recovery.ClusterOf(moved.await().Store.View())
+	got := recovery.ClusterOf(follower.await().Store.View())
+	assert.Equal(t, want, got, "want the follower in the cluster that continues the recovered one")
+}
+
 // A node that began its cluster begins no other one when it joins the recovered cluster.
 func TestAttachOnlyTo(t *testing.T) {
 	cfg := Config{Members: 3, Restore: &Restore{}}

@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/bootstrap"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/sessions"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
@@ -47,11 +48,13 @@ func Run(ctx context.Context, cfg Config) error {
 
 	claim := new(journal.Claim)
 	defer claim.Release()
-	var memory *store.Store // the tree of the node that gave up
+	var memory *store.Store    // the tree of the node that gave up
+	var rejoin *recovery.State // of the cluster for which it gave up, if the next node only attaches
 	for pause := time.Duration(0); ; {
 		began := time.Now()
 		source := cfg.bootstrap()
 		source.Claim, source.Memory, source.Wall = claim, memory, netenv.WallClock(ctx)
+		source.Rejoin = rejoin
 		in, err := openInstance(ctx, cfg, port, source)
 		if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 			return nil
@@ -66,7 +69,9 @@ func Run(ctx context.Context, cfg Config) error {
 		if cfg.meetsOthers() {
 			memory = in.node.memory()
 		} else if next, ok := errors.AsType[continuedError](err); ok {
+			cfg.Attach = source.Attach // with the addresses that Locate has returned
 			cfg.attachOnlyTo(next.addr)
+			rejoin = &next.state
 		} else {
 			return err // the next node could begin an empty cluster
 		}

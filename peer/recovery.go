@@ -39,8 +39,11 @@ var (
 	errNoFirstCommit = fmt.Errorf("%w: its members have agreed on nothing within %v", errGivenUp, firstCommitTime)
 )
 
-// continuedError is errContinued with the address of a node of the cluster that continues.
-type continuedError struct{ addr string }
+// continuedError is errContinued with a node of the cluster that continues.
+type continuedError struct {
+	addr  string
+	state recovery.State // that the node has offered
+}
 
 func (continuedError) Error() string { return errContinued.Error() }
 func (continuedError) Unwrap() error { return errContinued }
@@ -219,7 +222,7 @@ func (n *node) giveUpIfContinued(addr string) {
 	// This node may only be behind, and not know the founding record of its own cluster yet.
 	v, next := n.st.View(), handshake.DecodeState(hello.Offer.State)
 	if next.Cluster != recovery.ClusterOf(v) && recovery.StateOf(v).IsContinuedBy(next) {
-		n.life.fail(continuedError{addr})
+		n.life.fail(continuedError{addr: addr, state: next})
 	}
 }
 

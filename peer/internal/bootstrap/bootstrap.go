@@ -2,6 +2,7 @@
 // from. Each source has a file of its own:
 //
 //   - another node of the cluster (attach.go)
+//   - a node of the cluster for which this process has given up its tree (rejoin.go)
 //   - the seeds, which have a tree already, or found a cluster together (seek.go, by the rules in
 //     founding.go)
 //   - the journals and the memory of a cluster whose nodes have lost their trees: recovering.go
@@ -25,6 +26,7 @@ import (
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/handshake"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -38,11 +40,12 @@ type Config struct {
 	Locate          func(ctx context.Context, id, addr string) ([]string, error)
 	Members         int
 	Restore         *Restore
-	Recover         string         // the folder of the journal next to this node; "": it recovers nothing
-	Claim           *journal.Claim // of that journal, for as long as this process runs nodes
-	Memory          *store.Store   // the tree of this process from before it gave up its cluster; nil: none
-	FastWrites      bool           // a new cluster begins in the fast mode
-	ReadersEnd      time.Duration  // how long a member may read from memory after a majority of the others has ended
+	Recover         string          // the folder of the journal next to this node; "": it recovers nothing
+	Claim           *journal.Claim  // of that journal, for as long as this process runs nodes
+	Memory          *store.Store    // the tree of this process from before it gave up its cluster; nil: none
+	Rejoin          *recovery.State // of the cluster for which a node without MeetsOthers gave up; nil: none
+	FastWrites      bool            // a new cluster begins in the fast mode
+	ReadersEnd      time.Duration   // how long a member may read from memory after a majority of the others has ended
 	OpenReads       bool
 	Log             *slog.Logger
 	Waiting         func(whom string)
@@ -53,6 +56,7 @@ type Config struct {
 // FindTree returns the tree with which the node me begins. This is the only place that decides
 // where it comes from:
 //
+//	Rejoin        from a node at Attach that is of this cluster, or of one that continues it
 //	UsesSeeds     from a seed that has a tree; if none has one, the seeds recover or found a cluster together
 //	Attach        from another node of the cluster
 //	Locate        as for Attach, if it returns addresses; otherwise as below
@@ -64,6 +68,9 @@ type Config struct {
 // *proto.HandoffListener, at which this node answers the other nodes. FindTree then stores the
 // address at which the node can be dialed in me.
 func FindTree(ctx context.Context, cfg *Config, me *handshake.Identity, l net.Listener) (*snapshot.State, error) {
+	if cfg.Rejoin != nil {
+		return rejoinCluster(ctx, cfg, me)
+	}
 	if handoff, ok := l.(*proto.HandoffListener); ok {
 		return findCluster(ctx, cfg, me, handoff)
 	}

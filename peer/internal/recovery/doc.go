@@ -136,6 +136,10 @@
 // of the other: a node asks its seeds, the members in its journal, and the nodes that have asked
 // it. Safety does not depend on addresses.
 //
+// A node without seeds answers the others once its journal names other journals. A node with
+// neither seeds nor a journal takes no part in a recovery. It keeps its tree until it meets a
+// cluster that continues its own, and then attaches only to that cluster or to a later one.
+//
 // To simulate this for longer, or to replay a failure:
 //
 //	go test ./peer/internal/recovery -run Recovery -v -simtime 5m

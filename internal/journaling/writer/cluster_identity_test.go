@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -139,6 +140,27 @@ func TestFollowsAfterMissedRecoveries(t *testing.T) {
 		assert.Tf(t, errors.Is(err, errOtherCluster), "got %v, want the earlier cluster to be refused", err)
 		n.End()
 	}
+}
+
+// A backup whose first snapshot is unfinished has records, but no tree that names its root. It
+// still refuses a foreign cluster.
+func TestRefusesForeignClusterBeforeFirstSnapshot(t *testing.T) {
+	dir := t.TempDir()
+	j, err := journal.Open(dir, journal.Config{Log: slog.New(slog.DiscardHandler)})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, j.Begin("c", "OURS", 100))
+	assert.Equal(t, nil, j.Append(&journal.Record{Rev: 101, Changes: []*journal.Change{{Path: "/x"}}}))
+	assert.Equal(t, nil, j.Commit())
+	assert.Equal(t, nil, j.Close())
+
+	n := fakenode.StartMember(t, "", "", 5000, servingFiles("B", "A 500", 5000))
+	defer n.End()
+	cfg := memberConfig(dir, n.Addr)
+	cfg.Member = false
+	ctx, cancel := context.WithTimeout(t.Context(), awaitLimit)
+	defer cancel()
+	err = Run(ctx, *cfg)
+	assert.Tf(t, errors.Is(err, errOtherCluster), "got %v, want the foreign cluster to be refused", err)
 }
 
 // servingFiles returns the tree of a recovered cluster with the root A that serves clients.

@@ -4,7 +4,8 @@
 // Each recovery and each restore begins a cluster with a new id, above the revisions of the cluster
 // before. All these clusters have the same root: the id of the first one. So a program can miss any
 // number of them, and still tell a later cluster from an earlier or a foreign one: see
-// Cluster.Continues.
+// Cluster.Continues. An interrupted recovery is the exception: it can leave revisions in a journal
+// that the next recovery does not begin above. That journal then refuses its cluster.
 //
 // A recovered cluster keeps the files of the one before, with their revisions. A restored cluster
 // has the same root and another past: its files have new revisions, and may be older or fewer. So
@@ -30,9 +31,7 @@ type Cluster struct {
 	FromRev   int64  // the revision of that cluster which these files show
 	Recovered bool   // it has recovered these files, and not restored them
 
-	// A recovered cluster first gets its founding record, and then serves clients. Until it has the
-	// record, its tree counts as that of From at FromRev.
-	Recorded, Serves bool
+	Serves bool // a recovered cluster first gets its founding record, and then serves clients
 }
 
 // Files are the paths of the files that Parse reads.
@@ -41,7 +40,7 @@ var Files = []string{ctl.ID, ctl.Origin, ctl.Begun, ctl.Lost}
 // Parse returns the cluster that has some files. get returns the revision 0 for a missing one.
 func Parse(get func(path string) (value []byte, rev int64)) Cluster {
 	id, began := get(ctl.ID)
-	c := Cluster{ID: string(id), Root: string(id), Began: began, Recorded: true, Serves: true}
+	c := Cluster{ID: string(id), Root: string(id), Began: began, Serves: true}
 
 	origin, _ := get(ctl.Origin)
 	from, rev, _ := strings.Cut(string(origin), " ")
@@ -54,8 +53,7 @@ func Parse(get func(path string) (value []byte, rev int64)) Cluster {
 	begun, _ := get(ctl.Begun)
 	if words := strings.Fields(string(begun)); len(words) >= 3 {
 		c.Root = words[0]
-		c.Recorded = words[1] == c.ID
-		c.Serves = c.Recorded && (c.Root == c.ID || len(words) > 3)
+		c.Serves = words[1] == c.ID && (c.Root == c.ID || len(words) > 3)
 	}
 	return c
 }

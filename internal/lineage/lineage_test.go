@@ -21,16 +21,16 @@ func parse(files map[string]string) Cluster {
 
 func TestFoundingRecord(t *testing.T) {
 	for begun, want := range map[string]Cluster{
-		"":                         {Root: "B", Recorded: true, Serves: true},
-		"unreadable":               {Root: "B", Recorded: true, Serves: true},
-		"B B 1":                    {Root: "B", Recorded: true, Serves: true},
-		"B B 1 serving granting  ": {Root: "B", Recorded: true, Serves: true},
+		"":                         {Root: "B", Serves: true},
+		"unreadable":               {Root: "B", Serves: true},
+		"B B 1":                    {Root: "B", Serves: true},
+		"B B 1 serving granting  ": {Root: "B", Serves: true},
 		"A A 1":                    {Root: "A"},
 		"A A 1 serving granting":   {Root: "A"},
 		"A other 1 serving":        {Root: "A"},
-		"A B 1":                    {Root: "A", Recorded: true},
-		"A B 1 serving":            {Root: "A", Recorded: true, Serves: true},
-		"A B 1 serving granting":   {Root: "A", Recorded: true, Serves: true},
+		"A B 1":                    {Root: "A"},
+		"A B 1 serving":            {Root: "A", Serves: true},
+		"A B 1 serving granting":   {Root: "A", Serves: true},
 	} {
 		want.ID, want.Began = "B", 900
 		assert.Equal(t, want, parse(map[string]string{ctl.Begun: begun}), begun)

@@ -36,11 +36,6 @@ var openFaults = []openFault{
 		trigger: func(s soFar) bool { return s.next.action == growTree },
 	},
 	{
-		name: "A5", what: "a backup that misses two recoveries refuses the cluster",
-		trigger: func(s soFar) bool { return s.next.action == expectWhole && s.mayRecoverTwice() },
-		remedy:  []step{emptyDisk.on(backupHost), start.on(backupHost)},
-	},
-	{
 		name: "A6", what: "a journal refuses its cluster after an interrupted recovery",
 		symptom: "is of another cluster than the node",
 	},
@@ -51,17 +46,6 @@ var openFaults = []openFault{
 	{
 		name: "A8", what: "a node that restarts has no history, so watches end",
 		trigger: func(s soFar) bool { return s.next.action == expectWatch && has(s.round, silencesNode...) },
-	},
-	{
-		name: "A9", what: "a node without -a answers no other node during a recovery",
-		trigger: func(s soFar) bool {
-			return s.layout.founderAlone && len(s.layout.withJournals()) > 1 && s.mayRecover()
-		},
-	},
-	{
-		name: "A10", what: "a follower without -members does not join a recovered cluster",
-		trigger: func(s soFar) bool { return s.next.action == expectWhole && s.layout.followerAlone && s.mayRecover() },
-		remedy:  []step{kill.on(followerHost), start.on(followerHost)},
 	},
 	{
 		name: "A11", what: "a recovery gives a slot to a member that was removed or replaced",
@@ -120,28 +104,20 @@ func (s soFar) mayLeave() bool {
 	return has(s.round, stop) || s.layout.shortTimeout && has(s.round, silencesNode...)
 }
 
-// count returns how many nodes with journals some actions have hit in this round, and in how many
-// steps.
-func (s soFar) count(actions []action) (nodes, steps int) {
+// count returns how many nodes with journals some actions have hit in this round.
+func (s soFar) count(actions []action) (nodes int) {
 	for _, st := range s.round {
-		n := len(without(st.hosts, clientHosts+followerHost+backupHost))
-		if n > 0 && slices.Contains(actions, st.action) {
-			nodes, steps = nodes+n, steps+1
+		if slices.Contains(actions, st.action) {
+			nodes += len(without(st.hosts, clientHosts+followerHost+backupHost))
 		}
 	}
-	return nodes, steps
+	return nodes
 }
 
 // mayRecover reports whether the cluster may have recovered in this round. Members that run can
 // give up their trees, too, if they do not hear each other.
 func (s soFar) mayRecover() bool {
-	ended, _ := s.count(endsNode)
-	hidden, _ := s.count(hidesNode)
+	ended := s.count(endsNode)
+	hidden := s.count(hidesNode)
 	return hidden > 0 || ended > (s.slots-1)/2 || ended > 0 && has(s.round, addSlot, replaceMember)
-}
-
-// mayRecoverTwice reports whether it may have recovered more than once.
-func (s soFar) mayRecoverTwice() bool {
-	_, steps := s.count(silencesNode)
-	return steps > 1 && s.mayRecover()
 }

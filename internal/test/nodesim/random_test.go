@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	admitted = flag.String("open", "", "let random scenarios trigger these open `faults`, as in A1,A5, or all")
+	admitted = flag.String("open", "", "let random scenarios trigger these open `faults`, as in A1,A4, or all")
 	showLog  = flag.Bool("log", false, "print the log of each run")
 )
 

@@ -75,7 +75,6 @@ var scripts = []script{
 		name: "a backup misses two recoveries",
 		scenario: on(one).then(stopped("z")...).then(kill.on("a"), start.on("a"), expectServing.on("a"), seconds(2),
 			kill.on("a"), start.on("a"), expectServing.on("a"), start.on("z"), expectWhole.on("")),
-		open: "A5", symptom: "journal on z does not follow.* another cluster",
 	},
 	{
 		name: "a journal follows after an interrupted recovery",
@@ -104,7 +103,6 @@ var scripts = []script{
 		name: "the node without -a returns with one other, whose journal is first",
 		scenario: on(layout{members: 3, founderAlone: true, idOrder: "bac"},
 			cutPower.on("abc"), start.on("ab"), expectServing.on("ab")),
-		open: "A9", symptom: "a does not serve",
 	},
 	{
 		name: "the node without -a returns with one other, whose journal is second",
@@ -115,7 +113,6 @@ var scripts = []script{
 		name: "a follower without -members joins after a recovery",
 		scenario: on(layout{members: 3, follower: true, followerAlone: true},
 			cutPower.on("abc"), start.on("abc"), expectServing.on("ay")),
-		open: "A10", symptom: "y does not serve",
 	},
 	{
 		name:     "a member stays removed after a power cut",

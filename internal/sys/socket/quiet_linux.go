@@ -3,6 +3,7 @@ package socket
 import (
 	"net"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"unsafe"
 
@@ -16,6 +17,7 @@ type quietConn struct {
 	sock     *FD
 	input    *os.File // an epoll that is readable when sock is
 	awaiter  syscall.RawConn
+	closing  atomic.Bool // Close has begun
 }
 
 // Quiet replaces c with a connection that wakes the process only for input. The runtime also asks
@@ -77,8 +79,15 @@ func (q *quietConn) Write(b []byte) (written int, err error) {
 	return written, err
 }
 
+// isEndOfOther reports whether a write has failed because the other process has ended. Close causes
+// the same errors.
+func (q *quietConn) isEndOfOther(err error) bool {
+	return (err == syscall.EPIPE || err == syscall.ECONNRESET) && !q.closing.Load()
+}
+
 // Close implements net.Conn.
 func (q *quietConn) Close() error {
+	q.closing.Store(true)
 	err := q.input.Close()
 	_ = quietRaw{q}.Control(func(fd uintptr) { unix.Shutdown(int(fd), unix.SHUT_RDWR) }) // ends a write that waits
 	q.sock.Close()

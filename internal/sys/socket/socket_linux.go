@@ -17,7 +17,6 @@ import (
 type Conn struct {
 	rc      syscall.RawConn
 	in, out call
-	quiet   bool // see Quiet
 }
 
 // call is the system call of one direction. It is kept so that its closure is created once per
@@ -38,7 +37,6 @@ func (c *Conn) Init(sc syscall.Conn) {
 		return // the connection then uses net.Conn, which will report the problem
 	}
 	c.rc = rc
-	_, c.quiet = rc.(quietRaw)
 	c.in = call{trap: syscall.SYS_READ, wait: true}
 	c.in.do = c.in.tryOnce
 	c.out = call{trap: syscall.SYS_WRITE}
@@ -116,7 +114,7 @@ func (c *Conn) writeSome(b []byte, wait bool) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if c.quiet && (c.out.err == syscall.EPIPE || c.out.err == syscall.ECONNRESET) {
+	if q, ok := c.rc.(quietRaw); ok && q.isEndOfOther(c.out.err) {
 		return len(b), nil // the reader finds the end after the last input
 	}
 	return c.out.n, c.out.err

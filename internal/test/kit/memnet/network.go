@@ -26,11 +26,15 @@ type Network struct {
 	cuts     map[way]bool
 	conns    map[*conn]bool // the ends of all connections that can still carry something
 	dialing  map[chan struct{}]bool
-	lastPort int
+	lastPort int // that a listener got for port 0
+	accepted int // how many connections were made
 }
 
 // way is one direction between two hosts.
 type way struct{ from, to *Host }
+
+// Connections come from these ports, in turn.
+const firstDialPort, dialPorts = 32768, 32768
 
 // maxBacklog is how many connections a listener keeps that are not accepted yet.
 const maxBacklog = 1024
@@ -159,12 +163,14 @@ func (p *Process) tryDial(addr string) (c *conn, retry chan struct{}, err error)
 		return nil, retry, nil
 	}
 
-	n.lastPort++
 	l := to.listeners[port]
 	if l == nil || len(l.backlog) == maxBacklog {
 		return nil, nil, syscall.ECONNREFUSED
 	}
-	mine, other := newPair(p, l.owner, address(fmt.Sprint(p.host.ip, ":", n.lastPort)), l.addr)
+	// The tests of a package may share a network, and make more connections than there are ports.
+	from := address(fmt.Sprint(p.host.ip, ":", firstDialPort+n.accepted%dialPorts))
+	n.accepted++
+	mine, other := newPair(p, l.owner, from, l.addr)
 	l.backlog <- other
 	return mine, nil, nil
 }

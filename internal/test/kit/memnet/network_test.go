@@ -90,3 +90,15 @@ func TestAddresses(t *testing.T) {
 	assert.T(t, errors.Is(err, syscall.ECONNREFUSED), err)
 	assert.T(t, netenv.IsReal(context.Background()))
 }
+
+func TestDialsUseUpNoPorts(t *testing.T) {
+	ctx := netenv.With(t.Context(), new(Network))
+	for range 1 << 16 {
+		_, err := netenv.Dial(ctx, "tcp", "127.0.0.1:9")
+		assert.NotEqual(t, nil, err)
+	}
+	l, err := netenv.Listen(ctx, "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	defer l.Close()
+	assert.Equal(t, "127.0.0.1:1", l.Addr().String())
+}

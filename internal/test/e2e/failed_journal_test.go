@@ -135,6 +135,8 @@ func TestNodeOutlivesItsJournal(t *testing.T) {
 			}
 			metrics := func() string { _, text := ask("/metrics"); return text }
 			shows("a metric", "\ndoozerd_own_journal_working 1\n", metrics)
+			// Only a failure after the journal has saved something is a warning.
+			shows("the readiness", "200 ok\n", func() string { return fmt.Sprintln(ask("/readyz")) })
 			c.spoil(t, bin, dir, addr)
 
 			shows("a metric", "\ndoozerd_own_journal_working 0\n", metrics)

@@ -20,7 +20,9 @@ func packageVersion(version string) string {
 func assertNewer(t *testing.T, newer, older string) {
 	t.Helper()
 	newer, older = packageVersion(newer), packageVersion(older)
-	says(t, "dpkg", "--compare-versions", newer+"-1", "gt", older+"-1")
+	if testenv.HasTool(t, "dpkg") {
+		says(t, "dpkg", "--compare-versions", newer+"-1", "gt", older+"-1")
+	}
 	if !testenv.HasTool(t, "rpm") {
 		return
 	}

@@ -39,6 +39,7 @@ func TestCluster(t *testing.T) {
 			"signal": signalNode,
 			"until":  until,
 		},
+		Condition: hasTool(t),
 	})
 }
 

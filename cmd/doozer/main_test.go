@@ -113,13 +113,19 @@ func TestScripts(t *testing.T) {
 				ts.Value(aNode).(*loner).alone.Store(true)
 			},
 		},
-		Condition: func(cond string) (bool, error) {
-			if name, ok := strings.CutPrefix(cond, "tool:"); ok {
-				return testenv.HasTool(t, name), nil
-			}
-			return false, fmt.Errorf("unknown condition %q", cond)
-		},
+		Condition: hasTool(t),
 	})
+}
+
+// hasTool decides the condition [tool:name] of a script. Unlike [exec:name], it names a missing
+// program in the summary of the suite.
+func hasTool(t *testing.T) func(cond string) (bool, error) {
+	return func(cond string) (bool, error) {
+		if name, ok := strings.CutPrefix(cond, "tool:"); ok {
+			return testenv.HasTool(t, name), nil
+		}
+		return false, fmt.Errorf("unknown condition %q", cond)
+	}
 }
 
 // reserveAddr sets a variable of a script to an address that refuses connections.

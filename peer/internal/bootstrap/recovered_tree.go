@@ -1,12 +1,10 @@
 package bootstrap
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"iter"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -156,17 +154,6 @@ func continueTree(
 	return next, nil
 }
 
-// firstGroup returns the journal group of a recovered cluster that has recovery, though the tree
-// before had not: see recovery.GroupsBefore and offer.countLoneJournal.
-func firstGroup(v store.View, own string) recovery.JournalGroup {
-	journals := recovery.JournalsOf(v, registry.Members(v))
-	if len(journals) < 2 {
-		return recovery.JournalGroup{own}
-	}
-	slices.Sort(journals)
-	return slices.Compact(journals)
-}
-
 // build makes the tree with which the founder begins.
 func (s *recoveredTree) build(limits store.Config, me *handshake.Identity, now time.Time) (*snapshot.State, error) {
 	var st *store.Store
@@ -192,75 +179,6 @@ func renewedFiles(v store.View) (deleted []store.File) {
 		return true
 	})
 	return deleted
-}
-
-// withAbsent returns a member for each journal of a group, in this order. If no process has
-// answered for a journal, the member has a new id, and the address that the journal's node had. So
-// its host can claim the slot later.
-func withAbsent(v store.View, group recovery.JournalGroup, members []founder) (all []founder) {
-	for _, journal := range group {
-		i := slices.IndexFunc(members, func(m founder) bool { return m.journal == journal })
-		if i >= 0 {
-			all = append(all, members[i])
-			continue
-		}
-		all = append(all, founder{handshake.NewID(), cmp.Or(lastAddr(v, journal), ctl.NoAddr), journal})
-	}
-	return all
-}
-
-// lastAddr returns the address of the node next to a journal: that of the member, if several were.
-func lastAddr(v store.View, journal string) (addr string) {
-	for id := range registry.Nodes(v) {
-		if recovery.JournalOf(v, id) == journal && (addr == "" || registry.HasSlot(v, id)) {
-			addr = registry.Addr(v, id)
-		}
-	}
-	return addr
-}
-
-// fillSlots returns the slots of the old tree with the new members. A member has the slot of its
-// predecessor, if that had one.
-func fillSlots(v store.View, members []founder) (files []store.File) {
-	var rest []int // free slots, as indices of files
-	for _, slot := range registry.Slots(v) {
-		f := store.File{Path: slot.Path}
-		journal := recovery.JournalOf(v, slot.ID)
-		i := slices.IndexFunc(members, func(m founder) bool { return journal != "" && m.journal == journal })
-		if i >= 0 {
-			f.Value = []byte(members[i].id)
-			members = slices.Delete(slices.Clone(members), i, i+1)
-		} else {
-			rest = append(rest, len(files))
-		}
-		files = append(files, f)
-	}
-
-	for number := 0; len(rest) < len(members); number++ {
-		path := ctl.SlotFile(strconv.Itoa(number))
-		if !slices.ContainsFunc(files, func(f store.File) bool { return f.Path == path }) {
-			rest, files = append(rest, len(files)), append(files, store.File{Path: path})
-		}
-	}
-	for i, m := range members {
-		files[rest[i]].Value = []byte(m.id)
-	}
-	return files
-}
-
-// maxLost limits the lines of ctl.Lost.
-const maxLost = 64
-
-// addLost returns the content of ctl.Lost with a further line. Clients may remember revisions
-// between from and to, and the recovered cluster lacks their changes. If the line before begins
-// there too, the cluster that wrote it never served clients.
-func addLost(v store.View, from, to int64) []byte {
-	text, _ := v.Get(ctl.Lost)
-	lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool {
-		return strings.TrimSpace(line) == "" || strings.HasPrefix(line, fmt.Sprint(from, " "))
-	})
-	lines = append(lines, fmt.Sprint(from, " ", to))
-	return []byte(strings.Join(lines[max(0, len(lines)-maxLost):], "\n"))
 }
 
 // A recovered cluster begins at the time's revision if that leaves a distance to the highest known

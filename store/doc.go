@@ -49,4 +49,7 @@
 //   - watch.go, await.go: watches. watch_index.go: which watches a change concerns. Only globs
 //     whose beginning fits the path are compared.
 //   - restore.go, bulk_load.go: a store built from the files of another node.
+//   - replay.go: a store built from another one and later changes, as journals and watches have
+//     them. So a node that restarts keeps its history. succeed.go, gap.go: how the history continues
+//     into a recovered cluster, and which revisions cannot be read there.
 package store

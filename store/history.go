@@ -1,6 +1,9 @@
 package store
 
-import "sort"
+import (
+	"slices"
+	"sort"
+)
 
 // history is the list of kept changes, in order. Slot i is change number i since the store began. A
 // history is a value: the writer works on its own copy and publishes it with the state. Published
@@ -13,6 +16,7 @@ type history struct {
 	tidied int64 // the tree still has the tombstones of the dropped slots [tidied, first)
 
 	epoch *epoch // covers the slots from next on
+	gaps  []Gap  // in order, none begins below the floor. Its elements are never written again
 
 	founded int64 // the value of floor if the history has all changes since the cluster was founded
 
@@ -27,6 +31,17 @@ type history struct {
 func emptyHistory(from, rev int64) history {
 	at := (from + chunkSize - 1) &^ (chunkSize - 1)
 	return history{base: at >> chunkBits, first: at, next: at, tidied: at, floor: rev, last: rev}
+}
+
+// clone returns a history with the same changes, to which a writer can add others than to h.
+func (h history) clone() history {
+	h.chunks, h.epoch = slices.Clone(h.chunks), nil
+	if h.next%chunkSize != 0 {
+		last := new(chunk)
+		copy(last[:h.next%chunkSize], h.chunks[len(h.chunks)-1][:])
+		h.chunks[len(h.chunks)-1] = last
+	}
+	return h
 }
 
 // chunkSize is small because memory is freed by the chunk. So the history stays

@@ -136,7 +136,8 @@ func (p *modelTest) bound() string {
 // raiseFormat gives both trees format 1, which they keep.
 func (p *modelTest) raiseFormat() {
 	m, _ := EncodeSet("/ctl/format", []byte("1"), Clobber)
-	p.s.Apply([]Entry{{1, m}}, 1, nil)
+	p.log = append(p.log, Entry{1, m})
+	p.s.Apply(p.log, 1, nil)
 	p.ref.apply(1, Step{Kind: Set, Path: "/ctl/format", Value: []byte("1"), Rev: Clobber})
 	p.raised = true
 }

@@ -19,17 +19,25 @@ type File struct {
 
 // toRecord returns the record that sets the file, or an error if no tree can have the file.
 func (f *File) toRecord() (record, error) {
-	switch err := CheckStoredPath(f.Path); {
-	case err != nil:
+	if err := f.check(); err != nil {
 		return nil, err
-	case len(f.Value) > LargestValue, len(f.Fields) > MaxFields:
-		return nil, ErrValueTooLarge
-	case f.Path == "/":
-		return nil, ErrIsDir
-	case f.Created < 0, f.Created > f.Rev, f.Writes < 0, f.Writes > maxWrites, (f.Created == 0) != (f.Writes == 0):
-		return nil, fmt.Errorf("created at revision %d and written %d times, at last at %d", f.Created, f.Writes, f.Rev)
 	}
 	return makeRecord(kindSet, f.Path, f.Fields, f.Value), nil
+}
+
+// check returns an error if no tree can have the file.
+func (f *File) check() error {
+	switch err := CheckStoredPath(f.Path); {
+	case err != nil:
+		return err
+	case len(f.Value) > LargestValue, len(f.Fields) > MaxFields:
+		return ErrValueTooLarge
+	case f.Path == "/":
+		return ErrIsDir
+	case f.Created < 0, f.Created > f.Rev, f.Writes < 0, f.Writes > maxWrites, (f.Created == 0) != (f.Writes == 0):
+		return fmt.Errorf("created at revision %d and written %d times, at last at %d", f.Created, f.Writes, f.Rev)
+	}
+	return nil
 }
 
 // Restore returns a store with the files of another store's view at revision applied, whose

@@ -21,8 +21,8 @@ func (s *Store) View() View {
 	return View{st, st.applied, &s.pages}
 }
 
-// At returns the state as of rev. Errors: ErrTooLate below FirstKept, ErrFuture above the applied
-// revision. The view stays valid when FirstKept rises above rev.
+// At returns the state as of rev. Errors: ErrTooLate below FirstKept and in a Gap, ErrFuture above
+// the applied revision. The view stays valid when FirstKept rises above rev.
 func (s *Store) At(rev int64) (View, error) {
 	st := s.now.Load()
 	if rev < st.firstKept() {
@@ -30,6 +30,9 @@ func (s *Store) At(rev int64) (View, error) {
 	}
 	if rev > st.applied {
 		return View{}, fmt.Errorf("%w: revision %d, applied up to %d", ErrFuture, rev, st.applied)
+	}
+	if err := st.hist.checkNoGap(rev); err != nil {
+		return View{}, err
 	}
 	return View{st, rev, &s.pages}, nil
 }
@@ -43,7 +46,13 @@ func (v View) Rev() int64 {
 	if v.at >= v.st.rev {
 		return v.st.rev
 	}
-	return v.st.hist.lastChange(v.at)
+	rev := v.st.hist.lastChange(v.at)
+	for _, g := range v.st.hist.gaps {
+		if g.Before <= v.at {
+			rev = max(rev, g.Before) // so the result can be read, and is of the same cluster
+		}
+	}
+	return rev
 }
 
 // Get returns a file's value, which must not be modified, and its revision. For a missing file it

@@ -60,9 +60,9 @@ func (s *Store) Watch(g Glob, from int64) (*Watch, error) {
 		from = st.hist.founded + 1
 	}
 
-	if from <= st.hist.floor {
+	if floor := st.hist.floorFor(g); from <= floor {
 		ws.count.Add(-1)
-		return nil, fmt.Errorf("%w: events from revision %d, kept from %d on", ErrTooLate, from, st.hist.floor+1)
+		return nil, fmt.Errorf("%w: events from revision %d, kept from %d on", ErrTooLate, from, floor+1)
 	}
 
 	w := &Watch{store: s, glob: g, fromRev: from, sinceSlot: st.hist.next, ready: make(chan struct{}, 1)}

@@ -141,6 +141,7 @@ func (w *writer) trimHistory(keep int64) {
 	for h.first < keep && (h.events > w.cfg.History || h.bytes > w.cfg.HistoryBytes) {
 		h.dropOldest()
 	}
+	h.dropOldGaps()
 	if h.tidied < h.first {
 		w.removeTombstones(h.next - keep + max(minTidied, (h.first-h.tidied)/128))
 		h.freeChunks()

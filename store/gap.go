@@ -1,0 +1,75 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// Gap is the place in a history where a recovered cluster continues another one. The revisions above
+// After and below Before cannot be read. The old cluster may have used them for changes that the
+// recovery has dropped, so a client may know another state of them.
+type Gap struct {
+	After, Before int64
+
+	// Summary says that the recovered cluster made changes below /ctl before revision Before, and
+	// that the history has only the last one of each file. Watches of these files cannot pass it.
+	Summary bool
+}
+
+func (g Gap) has(rev int64) bool { return g.After < rev && rev < g.Before }
+
+// gapAt returns the gap that has a revision.
+func (h *history) gapAt(rev int64) (g Gap, ok bool) {
+	for _, g := range h.gaps {
+		if g.has(rev) {
+			return g, true
+		}
+	}
+	return g, false
+}
+
+// checkNoGap returns ErrTooLate if a revision is in a gap.
+func (h *history) checkNoGap(rev int64) error {
+	if g, ok := h.gapAt(rev); ok {
+		return fmt.Errorf("%w: revision %d, and a recovery went from %d to %d", ErrTooLate, rev, g.After, g.Before)
+	}
+	return nil
+}
+
+// floorFor returns the revision after which the history has all changes of the files that match g.
+func (h *history) floorFor(g Glob) int64 {
+	for _, gap := range slices.Backward(h.gaps) {
+		if !gap.Summary {
+			continue
+		}
+		if some, _ := g.Below(ctl.Dir); some {
+			return max(h.floor, gap.Before)
+		}
+		break
+	}
+	return h.floor
+}
+
+// addGap appends a gap, which must end up to revision rev.
+func (h *history) addGap(g Gap, rev int64) error {
+	if n := len(h.gaps); g.After < 0 || g.After >= g.Before || g.Before > rev || n > 0 && g.After < h.gaps[n-1].Before {
+		return fmt.Errorf("%w: a gap from revision %d to %d", ErrBadSnapshot, g.After, g.Before)
+	}
+	h.gaps = append(slices.Clip(h.gaps), g)
+	h.founded = 0 // a watch from the foundation would not know that it passes a recovery
+	return nil
+}
+
+// dropOldGaps drops the gaps that begin below the floor, with the rest of their changes. So the
+// floor can always be read.
+func (h *history) dropOldGaps() {
+	for len(h.gaps) > 0 && h.gaps[0].After < h.floor {
+		end := h.gaps[0].Before
+		for h.first < h.next && h.slot(h.first).cur.seqn <= end {
+			h.dropOldest()
+		}
+		h.floor, h.last, h.gaps = max(h.floor, end), max(h.last, end), h.gaps[1:]
+	}
+}

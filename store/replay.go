@@ -1,0 +1,169 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// Changes returns the changes above revision after, up to that of the view, in order, and the gaps
+// among them. A Replayer needs both. Error: ErrTooLate if the history does not have the state of
+// revision after.
+func (v View) Changes(after int64) (iter.Seq[Event], []Gap, error) {
+	h := &v.st.hist
+	if after < h.floor {
+		return nil, nil, fmt.Errorf("%w: changes after revision %d, kept after %d", ErrTooLate, after, h.floor)
+	}
+	if err := h.checkNoGap(after); err != nil {
+		return nil, nil, err
+	}
+
+	gaps := slices.DeleteFunc(slices.Clone(h.gaps), func(g Gap) bool { return g.Before <= after || g.Before > v.at })
+	return func(yield func(Event) bool) {
+		for i, end := h.firstSlotFrom(after+1), h.firstSlotFrom(v.at+1); i < end; i++ {
+			if s := h.slot(i); s.event && !yield(s.toEvent()) {
+				return
+			}
+		}
+	}, gaps, nil
+}
+
+// Replayer builds a store from another one and later changes, as watches and journals have them.
+// The result equals a store that has applied their mutations. Only one goroutine may use it.
+//
+// Its errors are ErrBadSnapshot, and final: all later calls return the same one.
+type Replayer struct {
+	w    writer
+	at   int64 // the latest revision
+	more bool  // further changes of that revision follow
+	kept int64 // the first slot of that revision, which is not trimmed
+	err  error
+}
+
+// Replay returns a Replayer that begins with the newest tree and the history of s. It shares them
+// with s, so this takes no longer for a large tree. s does not change, whatever is replayed, but
+// nothing may be applied to it after the first Replay. Error: ErrBadConfig.
+func (s *Store) Replay(cfg Config) (*Replayer, error) {
+	cfg, err := cfg.check()
+	if err != nil {
+		return nil, err
+	}
+	old := s.now.Load()
+	ids := &pathIDs{next: s.ids.next, free: slices.Clone(s.ids.free)}
+	w := writer{tree: old.tree.beginEdit(), hist: old.hist.clone(), ids: ids, cfg: cfg}
+	w.tree.quotas = quotas{} // readQuotas counts again
+	return &Replayer{w: w, at: old.applied, kept: old.hist.next}, nil
+}
+
+// Add adds the next change, and copies its bytes. Event.More must be set if another change of the
+// same revision follows. Event.Rev and Event.Previous do not count.
+func (r *Replayer) Add(e *Event) error {
+	if r.err != nil {
+		return r.err
+	}
+	if err := r.addChange(e); err != nil {
+		r.err = fmt.Errorf("revision %d: %w", e.Seqn, snapshotError(e.Path, err))
+	}
+	return r.err
+}
+
+func (r *Replayer) addChange(e *Event) error {
+	switch {
+	case r.more && e.Seqn != r.at:
+		return fmt.Errorf("changes of revision %d are missing", r.at)
+	case !r.more && e.Seqn <= r.at, e.Seqn > MaxRev:
+		return fmt.Errorf("it cannot follow revision %d", r.at)
+	case !r.more:
+		r.kept = r.w.hist.next
+	}
+
+	if err := r.w.replayChange(e); err != nil {
+		return err
+	}
+	if r.at, r.more = e.Seqn, e.More; !r.more {
+		r.w.trimHistory(r.kept)
+	}
+	return nil
+}
+
+var errMissed = errors.New("an earlier change of the file is missing")
+
+// replayChange makes one change, without the changes that belong to it: these are events, too.
+func (w *writer) replayChange(e *Event) error {
+	f := File{Path: e.Path, Value: e.Value, Rev: e.Seqn, Fields: e.Fields, Created: e.Created, Writes: e.Writes}
+	if err := f.check(); err != nil {
+		return err
+	}
+
+	old := w.tree.newestVersion(e.Path)
+	if e.Del {
+		if !old.isFile() {
+			return ErrNoEnt
+		}
+		rec := makeRecord(kindDel, e.Path, e.Fields, nil)
+		return w.applyOp(e.Seqn, op{rec, rec.path(), Clobber})
+	}
+
+	if !followsOrigin(old, e) && !ctl.Contains(e.Path) { // see Gap.Summary
+		return errMissed
+	}
+	if len(e.Value) > maxValueIn(w.tree.format) {
+		return ErrValueTooLarge
+	}
+	rec := makeRecord(kindSet, e.Path, e.Fields, e.Value)
+	if err := w.applyOp(e.Seqn, op{rec, rec.path(), Clobber}); err != nil {
+		return err
+	}
+	w.hist.slot(w.hist.next-1).cur.setOrigin(e.Created, e.Writes)
+	return nil
+}
+
+// followsOrigin reports whether the change e can be the next write after old, as far as both know
+// when the file was created.
+func followsOrigin(old *version, e *Event) bool {
+	switch {
+	case e.Created == 0:
+		return true
+	case !old.isFile():
+		return e.Created == e.Seqn && e.Writes == 1
+	}
+	return old.created == 0 || e.Created == old.created && e.Writes == min(old.writes()+1, maxWrites)
+}
+
+// Store returns the store. applied and rev are as in Restore, and gaps are those that View.Changes
+// has returned with the changes. The Replayer must not be used afterwards.
+func (r *Replayer) Store(applied, rev int64, gaps ...Gap) (*Store, error) {
+	if err := r.checkWhole(); err != nil {
+		return nil, err
+	}
+	w := &r.w
+	if rev < w.hist.last || rev > applied || applied < r.at {
+		return nil, fmt.Errorf("%w: revision %d with the last mutation at %d, on top of %d with the last change at %d",
+			ErrBadSnapshot, applied, rev, r.at, w.hist.last)
+	}
+	for _, g := range gaps {
+		if err := w.hist.addGap(g, rev); err != nil {
+			return nil, err
+		}
+	}
+	w.trimHistory(r.kept)
+
+	s := &Store{cfg: w.cfg, ids: w.ids}
+	s.maxBytes.Store(w.cfg.MaxBytes)
+	st := &state{w.tree, w.hist, applied, rev}
+	s.readQuotas(st)
+	s.now.Store(st)
+	r.err = fmt.Errorf("%w: the replay has ended", ErrBadSnapshot)
+	return s, nil
+}
+
+// checkWhole returns an error if the replay has failed, or lacks the end of a revision.
+func (r *Replayer) checkWhole() error {
+	if r.err == nil && r.more {
+		r.err = fmt.Errorf("%w: changes of revision %d are missing", ErrBadSnapshot, r.at)
+	}
+	return r.err
+}

@@ -66,10 +66,6 @@ var openFaults = []openFault{
 		name: "A15", what: "one wrong clock spoils the search for a time",
 		trigger: func(s soFar) bool { return s.next.action == expectTimes && has(s.run, setClock) },
 	},
-	{
-		name: "N1", what: "after read errors that have ended, a node does not read its journal again",
-		trigger: func(s soFar) bool { return has(s.round, failReads) && s.mayRecover() },
-	},
 }
 
 // soFar is a random scenario up to a step that may be added.

@@ -150,7 +150,6 @@ var scripts = []script{
 		name: "a node reads its journal again when the disk works again",
 		scenario: on(one, failSnapshots.on("a"), kill.on("a"), start.on("a"), seconds(3), repairDisk.on("a"),
 			expectServing.on("a")),
-		open: "N1", symptom: "a waits for a decision: its journal does not count",
 	},
 }
 

@@ -19,6 +19,7 @@ type offerReader struct {
 	id      string          // of the journal, once it has one
 	stamp   string          // of the journal when it was read
 	results chan *offer     // gets what is read; nil: nothing is read
+	retry   chan *offer     // the same for a journal that does not count; current stays meanwhile
 	begun   *atomic.Bool    // the journal is being read, or is not to be read now
 	wake    chan<- struct{} // gets an element with each result
 	current *offer          // nil: not read yet
@@ -28,6 +29,10 @@ type offerReader struct {
 // readDelay is the time that a living cluster has to answer before the journal is read. Then that
 // is not needed.
 const readDelay = 100 * time.Millisecond
+
+// retryDelay is the time until a journal that does not count is read again. Read errors look like
+// damage, and can end while the files stay the same.
+const retryDelay = 5 * time.Second
 
 // update begins to read the journal if that is necessary, and returns the progress.
 func (r *offerReader) update(ctx context.Context) ownState {
@@ -53,7 +58,7 @@ func (r *offerReader) update(ctx context.Context) ownState {
 
 	first := r.id == ""
 	if id != r.id {
-		r.id, r.current, r.results = id, nil, nil
+		r.id, r.current, r.results, r.retry = id, nil, nil, nil
 	}
 	if first {
 		if heads, err := disk.Read(dir); err == nil { // this reads only the heads of files
@@ -65,12 +70,18 @@ func (r *offerReader) update(ctx context.Context) ownState {
 	select {
 	case r.current = <-r.results:
 		r.results = nil
+	case o := <-r.retry:
+		if r.retry = nil; o.problem == nil {
+			r.current = o
+		}
 	default:
 	}
 
 	if r.results == nil {
 		if stamp, _ := disk.Stamp(dir); r.current == nil || stamp != r.stamp {
 			r.read(ctx, 0)
+		} else if r.current.problem != nil && r.retry == nil {
+			r.retry = r.readLater(ctx, retryDelay)
 		}
 	}
 
@@ -87,10 +98,16 @@ func (r *offerReader) update(ctx context.Context) ownState {
 
 // read reads the journal after a delay. The tree of an earlier offer is released before.
 func (r *offerReader) read(ctx context.Context, delay time.Duration) {
+	r.holdBack()
+	r.current, r.retry = nil, nil
+	r.stamp, _ = journal.DiskOf(ctx).Stamp(r.cfg.Recover) // without it the journal is read again
+	r.results = r.readLater(ctx, delay)
+}
+
+// readLater returns a channel that gets the offer, which is read after a delay.
+func (r *offerReader) readLater(ctx context.Context, delay time.Duration) chan *offer {
 	disk := journal.DiskOf(ctx)
 	results := make(chan *offer, 1)
-	r.current, r.results = nil, results
-	r.stamp, _ = disk.Stamp(r.cfg.Recover) // without it the journal is read again
 	id, begun := r.id, new(atomic.Bool)
 	r.begun = begun
 	go func() {
@@ -107,12 +124,13 @@ func (r *offerReader) read(ctx context.Context, delay time.Duration) {
 		default:
 		}
 	}()
+	return results
 }
 
 // holdBack does not let this node begin to read its journal, because it is about to get a tree. The
 // next update does that, if it still has none.
 func (r *offerReader) holdBack() {
-	if r.results != nil && !r.begun.Swap(true) {
-		r.results = nil
+	if r.begun != nil && !r.begun.Swap(true) {
+		r.results, r.retry = nil, nil
 	}
 }

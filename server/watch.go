@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
@@ -94,7 +95,7 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 
 // open begins the watch. With previous, its changes say what they have replaced.
 func (w *watchStream) open(g store.Glob, from int64, who *rights.Login, previous bool) (err error) {
-	if w.watch, err = w.cfg.Store.Watch(g, from); err != nil {
+	if w.watch, err = api.Watch(w.cfg.Store, g, from); err != nil {
 		return err
 	}
 	if previous {

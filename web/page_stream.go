@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
@@ -156,7 +157,7 @@ func (st *stream) endFiles(ctx context.Context, rev int64, sent int) error {
 // sendChanges sends all changes, beginning with those of revision from. It ends with ctx, a failed
 // write, or store.ErrTooLate.
 func (st *stream) sendChanges(ctx context.Context, from int64) error {
-	w, err := st.store.Watch(allFiles, from)
+	w, err := api.Watch(st.store, allFiles, from)
 	if err != nil {
 		return err
 	}

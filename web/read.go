@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
@@ -38,7 +39,7 @@ func (rq *request) getFile() error {
 // awaitNewer waits until a file has a revision above newer, or is missing although newer is not 0.
 // It returns the state then, or when the time is over.
 func (rq *request) awaitNewer(path string, newer int64, wait time.Duration) (sight.View, error) {
-	if err := rq.checkReached(rq.ctx, newer); err != nil {
+	if err := cmp.Or(api.CheckKnownRev(rq.cfg.Store.View(), path, newer), rq.checkReached(rq.ctx, newer)); err != nil {
 		return sight.View{}, err
 	}
 	var rev int64
@@ -154,6 +155,7 @@ func (rq *request) serveChanges() error {
 	}
 
 	now, log := rq.cfg.Store.View(), v.Log(glob, except, cmp.Or(before, v.Applied()+1), limit, maxLook)
+	log = api.TrimLog(now, glob, except, log)
 	answer := changed{Rev: v.Applied(), Changes: make([]file, len(log.Events)), Next: log.Next, Floor: log.First}
 	for i, ev := range log.Events {
 		answer.Changes[i] = newChange(ev)

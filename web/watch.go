@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
@@ -36,7 +37,7 @@ func (rq *request) serveWatch() error {
 		return err
 	}
 
-	watch, err := rq.cfg.Store.Watch(glob, begin.rev+1)
+	watch, err := api.Watch(rq.cfg.Store, glob, begin.rev+1)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@
 // # Where a rule is
 //
 //	may another watch begin?                       watch_limits.go: Watches.Admit
+//	may a watch cross a recovery?                  watch_start.go: Watch
 //	which code, detail and status has an error?    errors.go: the table problems
 //	which steps begin, renew and use a session?    sessions.go
 //	which state does a local read show?            durable.go: LocalView

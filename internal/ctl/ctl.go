@@ -18,6 +18,8 @@ const (
 	Name   = Dir + "/name"   // the cluster's name
 	ID     = Dir + "/id"     // its id
 	Origin = Dir + "/origin" // of a restored cluster: the id of the original, and the last revision that was restored
+	// the latest recoveries in a row that have lost no acknowledged write: see Lossless
+	Continues = Dir + "/continues"
 	// how long a session lives after its last renewal. With journals, it becomes longer when that
 	// is on disk
 	Lease = Dir + "/lease"
@@ -122,7 +124,7 @@ func FormatDurable(on bool) []byte {
 // that name.
 func IsMembersFile(path string) bool {
 	return slices.ContainsFunc([]string{
-		ID, Origin, LeaseHistory, Journals, Begun, Lost, Last, AllLocks, SlotCount, Ended,
+		ID, Origin, Continues, LeaseHistory, Journals, Begun, Lost, Last, AllLocks, SlotCount, Ended,
 	}, func(file string) bool {
 		return strings.HasPrefix(path, file) && (len(path) == len(file) || path[len(file)] == '/')
 	})

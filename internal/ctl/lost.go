@@ -42,3 +42,13 @@ func (l LostRevs) LastKept(rev int64) int64 {
 	}
 	return rev
 }
+
+// LatestBelow returns the highest revision below limit above which a recovered cluster began, or 0.
+func (l LostRevs) LatestBelow(limit int64) int64 {
+	for _, revs := range slices.Backward(l) {
+		if revs.before < limit {
+			return revs.before
+		}
+	}
+	return 0
+}

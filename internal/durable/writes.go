@@ -2,6 +2,7 @@ package durable
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -126,10 +127,22 @@ func isStatusPath(path string) bool {
 	if !ctl.Contains(path) {
 		return false
 	}
-	switch top, _ := ctl.CutTop(path); top {
-	case ctl.Name, ctl.ID, ctl.Origin, ctl.Format, ctl.Err, ctl.Lease, ctl.Slots, ctl.Nodes, ctl.Sessions, ctl.Backups,
-		ctl.Deletions, ctl.Recovery:
-		return true
+	top, _ := ctl.CutTop(path)
+	return slices.Contains(statusFiles(), top)
+}
+
+// statusFiles returns the paths at and below which all files are status files.
+func statusFiles() []string {
+	return []string{
+		ctl.Sessions, ctl.Recovery, ctl.Nodes, ctl.Name, ctl.ID, ctl.Origin, ctl.Continues, ctl.Format, ctl.Err,
+		ctl.Lease, ctl.Slots, ctl.Backups, ctl.Deletions,
 	}
-	return false
+}
+
+// MatchesStatusFiles reports whether a glob can match a status file: see isStatusPath.
+func MatchesStatusFiles(g store.Glob) bool {
+	return slices.ContainsFunc(statusFiles(), func(path string) bool {
+		below, _ := g.Below(path)
+		return below || g.Match(path)
+	})
 }

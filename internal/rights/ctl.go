@@ -61,7 +61,8 @@ func (u *User) rightFor(path string) Right {
 // find and compare nodes, and to learn what backups have on disk.
 func isPublic(top string) bool {
 	switch top {
-	case ctl.Name, ctl.ID, ctl.Origin, ctl.Lease, ctl.Format, ctl.Slots, ctl.Nodes, ctl.Services, ctl.Backups:
+	case ctl.Name, ctl.ID, ctl.Origin, ctl.Continues, ctl.Lease, ctl.Format, ctl.Slots, ctl.Nodes, ctl.Services,
+		ctl.Backups:
 		return true
 	}
 	return false

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"
 )
 
@@ -22,4 +23,28 @@ func addLost(v store.View, from, to int64) []byte {
 	})
 	lines = append(lines, fmt.Sprint(from, " ", to))
 	return []byte(strings.Join(lines[max(0, len(lines)-maxLost):], "\n"))
+}
+
+// hasAllWrites reports whether a tree from the disks of a majority has all writes that clients have
+// seen. It has if the durable mode was in force. The tree of an interrupted recovery lacks whatever
+// that recovery lacked.
+//
+// No tree shows a ctl.DurableOffNow that reached no disk.
+func hasAllWrites(v store.View) bool {
+	if !canBeRecovered(v) || recovery.StateOf(v).Fast { // while recovery is off, no write waits for a disk
+		return false
+	}
+	text, _ := v.Get(ctl.Continues)
+	return recovery.IsRecorded(v) || len(ctl.ParseContinues(text, recovery.ClusterOf(v))) > 0
+}
+
+// addLossless returns the content of ctl.Continues for the cluster id, which continues v above
+// revision first. It has fewer lines than ctl.Lost can have. So if it omits a recovery, ctl.Lost
+// still has that one, and watches do not cross it.
+func addLossless(v store.View, id string, first int64) []byte {
+	state := recovery.StateOf(v)
+	text, _ := v.Get(ctl.Continues)
+	chain := append(ctl.ParseContinues(text, state.Cluster),
+		ctl.Lossless{From: state.Cluster, Last: state.Rev, To: id, First: first})
+	return ctl.FormatContinues(chain[max(0, len(chain)-(maxLost-1)):])
 }

@@ -66,7 +66,7 @@ func (t oldTree) view() (store.View, error) {
 // isRenewed reports whether a recovered cluster has no file of the old tree at this path.
 func isRenewed(path string) bool {
 	switch path {
-	case ctl.ID, ctl.Origin, ctl.Lost, ctl.Last, ctl.AllLocks, ctl.Err:
+	case ctl.ID, ctl.Origin, ctl.Continues, ctl.Lost, ctl.Last, ctl.AllLocks, ctl.Err:
 		return true
 	}
 	top, _ := ctl.CutTop(path)
@@ -121,10 +121,14 @@ func continueTree(
 		next.added = append(next.added, store.File{Path: ctl.AllLocks, Value: origin})
 	}
 
+	id := handshake.NewID()
 	next.added = append(next.added,
-		store.File{Path: ctl.ID, Value: []byte(handshake.NewID())},
+		store.File{Path: ctl.ID, Value: []byte(id)},
 		store.File{Path: ctl.Origin, Value: origin},
 		store.File{Path: ctl.Lost, Value: addLost(v, state.Rev, first)})
+	if fromMajority && hasAllWrites(v) {
+		next.added = append(next.added, store.File{Path: ctl.Continues, Value: addLossless(v, id, first)})
+	}
 
 	slots := fillSlots(v, members)
 	next.added = append(next.added, slots...)

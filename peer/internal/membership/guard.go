@@ -110,7 +110,7 @@ func isGuarded(path string) bool {
 		return false
 	}
 	switch top, _ := ctl.CutTop(path); top {
-	case ctl.Slots, ctl.Lease, ctl.LeaseHistory, ctl.Format, ctl.ID, ctl.Origin, ctl.Ended:
+	case ctl.Slots, ctl.Lease, ctl.LeaseHistory, ctl.Format, ctl.ID, ctl.Origin, ctl.Continues, ctl.Ended:
 		return true
 	case ctl.Recovery:
 		return !strings.HasPrefix(path, ctl.Saved+"/")

@@ -1,0 +1,95 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/store"
+)
+
+// This file says which recoveries a watch may cross. The history of a recovered cluster can have
+// changes of the clusters before it, so the store alone would allow too much.
+//
+// A client that watches from revision r has built its state from all changes before r. A recovery
+// keeps the changes up to some revision, and drops the later ones. The client's state stays right
+// if it has seen no dropped change, and if the recovery changes none of its files without an event.
+// So a watch crosses a recovery only if both of these hold:
+//
+//   - The recovery is a ctl.Lossless one. Then clients have seen durable changes only, and it has
+//     kept these. r may be a dropped revision: the client knows only its number.
+//   - The glob matches no status file. Clients see their changes before they are durable, and a
+//     recovery replaces the files of the nodes without events.
+//
+// No watch crosses a restore: a restored cluster has no earlier history, and none of these files.
+
+// RecoveryError says that a watch cannot cross a recovery. It matches store.ErrTooLate.
+type RecoveryError struct {
+	First int64 // the lowest revision that no recovery rules out for this watch
+}
+
+func (e *RecoveryError) Error() string {
+	return fmt.Sprintf("%v: the cluster has recovered, and has these changes from revision %d on",
+		store.ErrTooLate, e.First)
+}
+
+// Unwrap returns store.ErrTooLate.
+func (e *RecoveryError) Unwrap() error { return store.ErrTooLate }
+
+// Watch is store.Store.Watch for a client. It can also return a *RecoveryError.
+func Watch(st *store.Store, g store.Glob, from int64) (*store.Watch, error) {
+	if err := checkCrossing(st.View(), g, from); err != nil {
+		return nil, err
+	}
+	return st.Watch(g, from)
+}
+
+// checkCrossing returns a *RecoveryError unless a watch from a revision may cross all recoveries
+// since then. v is the present state.
+func checkCrossing(v store.View, g store.Glob, from int64) error {
+	if _, recovered := v.Get(ctl.Lost); recovered <= 0 || from == 0 || from > recovered {
+		return nil // as almost always
+	}
+	if first := firstWatchable(v, durable.MatchesStatusFiles(g)); from < first {
+		return &RecoveryError{first}
+	}
+	return nil
+}
+
+// firstWatchable returns the revision after the latest recovery that a watch may not cross, or 1.
+func firstWatchable(v store.View, hasStatusFiles bool) int64 {
+	limit := int64(store.MaxRev)
+	if !hasStatusFiles {
+		id, _ := v.Get(ctl.ID)
+		text, _ := v.Get(ctl.Continues)
+		if chain := ctl.ParseContinues(text, string(id)); len(chain) > 0 {
+			limit = chain[0].First
+		}
+	}
+	return past.LostIn(v).LatestBelow(limit) + 1
+}
+
+// CheckKnownRev returns a *RecoveryError if a client that waits for a file to be newer than a
+// revision may have seen a state of it that a recovery has dropped. Such a client needs no history,
+// so a revision that was kept is good after any recovery.
+func CheckKnownRev(v store.View, path string, rev int64) error {
+	g, err := store.CompileGlob(path)
+	if err != nil || !past.LostIn(v).Has(rev) {
+		return nil // no file has a bad path, as the read will say
+	}
+	return checkCrossing(v, g, rev)
+}
+
+// TrimLog removes the changes that a watch of the same files could not have from a part of the log.
+// v is the present state. The log is of the files that match g and do not match except.
+func TrimLog(v store.View, g, except store.Glob, log store.Log) store.Log {
+	_, withoutCtl := except.Below(ctl.Dir)
+	log.First = max(log.First, firstWatchable(v, !withoutCtl && durable.MatchesStatusFiles(g)))
+	log.Events = slices.DeleteFunc(log.Events, func(ev store.Event) bool { return ev.Seqn < log.First })
+	if log.Next < log.First {
+		log.Next = 0
+	}
+	return log
+}

@@ -1,0 +1,31 @@
+package server
+
+import (
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
+)
+
+// The cluster C has the history of A and B. The recovery of A has lost writes, and that of B none.
+// "Too late" names the first revision that would do.
+func TestWatchesAfterRecoveries(t *testing.T) {
+	h := start(t, nil)
+	for range 7 {
+		h.node.write(t, set(t, "/a", ""))
+	}
+	h.node.write(t, set(t, ctl.ID, "C"), set(t, ctl.Lost, "1 3\n4 6"), set(t, ctl.Continues, "B 4 C 6"))
+
+	for _, verb := range []proto.Request_Verb{proto.Request_WAIT, proto.Request_WATCH} {
+		for glob, first := range map[string]int64{"/a": 4, "/**": 7} {
+			c := dial(t, h)
+			c.send(a(verb).path(glob).rev(first - 1))
+			r := c.recv()
+			assert.Equal(t, []any{proto.Response_TOO_LATE, first}, []any{r.GetErrCode(), r.GetAt()}, verb, glob)
+			c.send(a(verb).path(glob).rev(first))
+			assert.Equal(t, first, c.recv().GetRev(), verb, glob)
+		}
+	}
+}

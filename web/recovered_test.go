@@ -1,0 +1,46 @@
+package web
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/store"
+)
+
+// The cluster C has the history of A and B. The recovery of A has lost writes, and that of B none.
+func TestWatchesAfterRecoveries(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	for _, first := range []int64{10, 100, 200} {
+		w.seqn = first
+		w.set("/a", "")
+	}
+	w.set(ctl.ID, "C")
+	w.set(ctl.Lost, "20 100\n120 200")
+	w.set(ctl.Continues, "B 120 C 200")
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
+
+	for target, status := range map[string]int{
+		"/v1/watch?glob=/a&rev=11":           http.StatusGone,
+		"/v1/watch?glob=/a&rev=50":           http.StatusGone,
+		"/v1/watch?glob=/a&rev=101":          http.StatusOK,
+		"/v1/watch?glob=/a&rev=150":          http.StatusOK,
+		"/v1/watch?glob=/**&rev=150":         http.StatusGone,
+		"/v1/watch?glob=/**&rev=201":         http.StatusOK,
+		"/v1/files/a?newer=11&wait=50":       http.StatusOK,
+		"/v1/files/a?newer=50&wait=50":       http.StatusGone,
+		"/v1/files/a?newer=150&wait=50":      http.StatusOK,
+		"/v1/files/ctl/id?newer=150&wait=50": http.StatusGone,
+	} {
+		assert.Equal(t, status, get(t, url+target).StatusCode, target)
+	}
+	assert.Equal(t, http.StatusGone, get(t, url+"/v1/watch?glob=/a", "Last-Event-ID", "99").StatusCode)
+
+	log := body(t, get(t, url+"/v1/changes?glob=/a"))
+	assert.T(t, strings.Count(log, `"/a"`) == 2 && strings.Contains(log, `"floor":101`), log)
+	first, err := open(t, url, "?last=150").next()
+	assert.Equal(t, []any{"reset", nil}, []any{first.kind, err})
+}

@@ -24,16 +24,21 @@ func ReadID(dir string) (string, error) { return Disk{}.ReadID(dir) }
 
 // ReadID is the function ReadID for a folder on d.
 func (d Disk) ReadID(dir string) (string, error) {
-	b, err := d.FS().ReadFile(filepath.Join(dir, idName))
+	id, err := d.readIDFile(filepath.Join(dir, idName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("%s: %w", dir, ErrNoID)
 	}
+	return id, err
+}
+
+func (d Disk) readIDFile(path string) (string, error) {
+	b, err := d.FS().ReadFile(path)
 	if err != nil {
 		return "", err
 	}
 	id := strings.TrimSpace(string(b))
 	if b, err := base32.StdEncoding.DecodeString(id); err != nil || len(b) != idBytes {
-		return "", fmt.Errorf("%s: %.40q is no id", filepath.Join(dir, idName), id)
+		return "", fmt.Errorf("%s: %.40q is no id", path, id)
 	}
 	return id, nil
 }
@@ -69,6 +74,13 @@ func (d Disk) CreateID(dir string, mode fs.FileMode) (id string, err error) {
 	if id, err = d.ReadID(dir); !errors.Is(err, ErrNoID) { // another process may have created it
 		return id, err
 	}
+	temp := filepath.Join(dir, idName+tempSuffix)
+	if id, err = d.readIDFile(temp); err == nil { // see publishID
+		if err := d.writeAgain(temp); err != nil {
+			return "", err
+		}
+		return id, d.publishID(dir, mode)
+	}
 	var b [idBytes]byte
 	rand.Read(b[:]) // never fails
 	id = base32.StdEncoding.EncodeToString(b[:])
@@ -88,15 +100,25 @@ func (d Disk) KeepID(dir, id string, mode fs.FileMode) error {
 }
 
 func (d Disk) writeID(dir, id string, mode fs.FileMode) error {
-	path := filepath.Join(dir, idName)
-	if err := fsenv.WriteFile(d.FS(), path+tempSuffix, []byte(id+"\n"), mode); err != nil {
+	if err := fsenv.WriteFile(d.FS(), filepath.Join(dir, idName+tempSuffix), []byte(id+"\n"), mode); err != nil {
 		return err
 	}
+	return d.publishID(dir, mode)
+}
+
+// publishID renames the temporary file with the id. A node can read the id at once, and its cluster
+// then counts on it. So the temporary file is durable before, and CreateID takes the id from there
+// if a power cut has undone the renaming.
+func (d Disk) publishID(dir string, mode fs.FileMode) error {
+	path := filepath.Join(dir, idName)
 	if err := d.FS().Chmod(path+tempSuffix, mode); err != nil { // like the other files, whatever the umask is
 		return err
 	}
 
 	if err := d.syncFile(path + tempSuffix); err != nil {
+		return err
+	}
+	if err := d.syncDir(dir); err != nil {
 		return err
 	}
 	if err := d.FS().Rename(path+tempSuffix, path); err != nil {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/memdisk"
 )
 
 func TestID(t *testing.T) {
@@ -55,4 +57,27 @@ func TestIDOfOtherProcess(t *testing.T) {
 	const id = "6EJ2XHF7WMRS5UPT"
 	assert.Equal(t, nil, Disk{}.writeID(dir, id, 0o600))
 	assert.Equal(t, id, <-got)
+}
+
+// A node can read a new id at once. No power cut after that gives the journal another one.
+func TestIDSurvivesOnceItIsVisible(t *testing.T) {
+	for seed := range uint64(20) {
+		disk := memdisk.New(seed)
+		node, seen := Disk{disk.Start()}, ""
+		disk.Intercept(func(c memdisk.Call) error {
+			if c.Op == memdisk.Sync {
+				if seen, _ = node.ReadID(machineDir); seen != "" {
+					disk.CutPower()
+				}
+			}
+			return nil
+		})
+		_, err := Disk{disk.Start()}.CreateID(machineDir, 0)
+		assert.Tf(t, errors.Is(err, memdisk.ErrKilled), "got %v, want a power cut before the last sync", err)
+
+		disk.Intercept(nil)
+		id, err := Disk{disk.Start()}.CreateID(machineDir, 0)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, seen, id)
+	}
 }

@@ -46,6 +46,7 @@
 //   - revisions.go: the last revision, the revision of a time, and the available ranges.
 //   - writer.go, segment_file.go, recover.go, durable_mark.go, lock.go: appending, and how a
 //     journal continues after any failure.
+//   - supersede.go: how it continues after a recovery that was interrupted.
 //   - verify.go, prune.go, restore.go: checking, dropping old files, and the first revision of a
 //     restored cluster.
 package journal

@@ -15,7 +15,7 @@ import (
 // below it, something was lost. If the journal ends above it, any damage at the end may be an
 // unfinished write.
 type durableMark struct {
-	rev   int64 // never decreases
+	rev   int64 // only lower decreases it
 	dirty bool  // the file has a lower one
 	saved time.Time
 	mode  fs.FileMode // of the file
@@ -63,6 +63,12 @@ func (m *durableMark) syncFile(dir string) error {
 	if m.rev == 0 {
 		return nil
 	}
+	return m.lower(dir, m.rev)
+}
+
+// lower limits the mark to a revision, and makes the file durable.
+func (m *durableMark) lower(dir string, rev int64) error {
+	m.rev = min(m.rev, rev)
 	err := fsenv.ReplaceFile(m.disk.FS(), filepath.Join(dir, markName), []byte(markText(m.rev)), m.mode)
 	m.dirty = err != nil
 	return err

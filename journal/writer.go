@@ -239,8 +239,8 @@ func (j *Journal) Close() error {
 // missing. Begin drops records that were not committed. When the snapshot exists call Keep,
 // otherwise Withdraw.
 func (j *Journal) Begin(name, id string, rev int64) error {
-	if rev < max(j.last, j.highest) {
-		return fmt.Errorf("%s: cannot begin at revision %d: it has %d", j.dir, rev, max(j.last, j.highest))
+	if rev < j.Highest() {
+		return fmt.Errorf("%s: cannot begin at revision %d: it has %d", j.dir, rev, j.Highest())
 	}
 	if err := j.reviveFolder(); err != nil {
 		return err

@@ -4,8 +4,8 @@
 // Each recovery and each restore begins a cluster with a new id, above the revisions of the cluster
 // before. All these clusters have the same root: the id of the first one. So a program can miss any
 // number of them, and still tell a later cluster from an earlier or a foreign one: see
-// Cluster.Continues. An interrupted recovery is the exception: it can leave revisions in a journal
-// that the next recovery does not begin above. That journal then refuses its cluster.
+// Cluster.Continues. An interrupted recovery can leave revisions in a journal that the next recovery
+// does not begin above. So its tree counts as the one that it continues: see Cluster.Place.
 //
 // A recovered cluster keeps the files of the one before, with their revisions. A restored cluster
 // has the same root and another past: its files have new revisions, and may be older or fewer. So
@@ -31,7 +31,9 @@ type Cluster struct {
 	FromRev   int64  // the revision of that cluster which these files show
 	Recovered bool   // it has recovered these files, and not restored them
 
-	Serves bool // a recovered cluster first gets its founding record, and then serves clients
+	// A recovered cluster first gets its founding record, and then serves clients.
+	Unrecorded bool
+	Serves     bool
 }
 
 // Files are the paths of the files that Parse reads.
@@ -53,6 +55,7 @@ func Parse(get func(path string) (value []byte, rev int64)) Cluster {
 	begun, _ := get(ctl.Begun)
 	if words := strings.Fields(string(begun)); len(words) >= 3 {
 		c.Root = words[0]
+		c.Unrecorded = c.Recovered && words[1] != c.ID
 		c.Serves = words[1] == c.ID && (c.Root == c.ID || len(words) > 3)
 	}
 	return c
@@ -66,6 +69,15 @@ type Place struct {
 	ID      string   // of the latest cluster
 	Rev     int64    // a revision of that one
 	Earlier []string // the clusters before it, as far as they are known. The root is enough
+}
+
+// Place returns the place of c's tree at a revision. A recovered cluster without its founding
+// record has no place of its own, because another recovery can use the same revisions.
+func (c Cluster) Place(rev int64) Place {
+	if c.Unrecorded {
+		return Place{ID: c.From, Rev: c.FromRev, Earlier: []string{c.Root}}
+	}
+	return Place{ID: c.ID, Rev: rev, Earlier: []string{c.Root}}
 }
 
 // Descends reports whether c is of the same line of clusters as p. Clusters without journals name

@@ -37,6 +37,24 @@ func TestFoundingRecord(t *testing.T) {
 	}
 }
 
+// Only a recovered cluster without its founding record counts as the one that it continues.
+func TestPlace(t *testing.T) {
+	for _, c := range []struct {
+		begun, lost string
+		want        Place
+	}{
+		{"ROOT A 100 serving", "500 890", Place{"A", 500, []string{"ROOT"}}},
+		{"ROOT B 890", "500 890", Place{"B", 950, []string{"ROOT"}}},
+		{"ROOT A 100", "", Place{"B", 950, []string{"ROOT"}}},
+	} {
+		files := map[string]string{ctl.Begun: c.begun, ctl.Origin: "A 500"}
+		if c.lost != "" {
+			files[ctl.Lost] = c.lost
+		}
+		assert.Equal(t, c.want, parse(files).Place(950), c)
+	}
+}
+
 func TestContinues(t *testing.T) {
 	b := parse(map[string]string{ctl.Begun: "ROOT B 890 serving", ctl.Origin: "A 500"})
 	for _, c := range []struct {

@@ -18,8 +18,9 @@ import (
 // clusterIdentity knows which cluster a journal follows, and which ones it followed earlier: each
 // recovery and each restore begins a cluster with a new id.
 type clusterIdentity struct {
-	// load returns the cluster of the newest tree on disk, or the zero Cluster. That can take long.
-	load func() lineage.Cluster
+	// load reads the journal of a member, which can take long. It is nil for a backup, which gives
+	// up no revisions, and has time to read its root before it dials.
+	load func() savedTree
 
 	mu    sync.Mutex
 	name  string // "": the journal is empty
@@ -28,8 +29,8 @@ type clusterIdentity struct {
 
 // newClusterIdentity returns the identity for a journal. The archive a is the content of its
 // folder, or nil.
-func newClusterIdentity(j *journal.Journal, a *journal.Archive, load func() lineage.Cluster) *clusterIdentity {
-	i := &clusterIdentity{load: load}
+func newClusterIdentity(j *journal.Journal, a *journal.Archive) *clusterIdentity {
+	i := new(clusterIdentity)
 	var newest *journal.Head
 	for _, h := range allHeads(a) {
 		i.addEarlier(h.Id)
@@ -76,6 +77,13 @@ func (i *clusterIdentity) setCluster(name, id string, since int64) {
 	i.name, i.place.ID, i.place.Rev = name, id, since
 }
 
+// addRoot notes the root of the journal's cluster, which the heads of its files do not name.
+func (i *clusterIdentity) addRoot(id string) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.addEarlier(id)
+}
+
 // addEarlier notes a cluster that the journal has followed. The caller holds i.mu, or is alone.
 func (i *clusterIdentity) addEarlier(id string) {
 	if id != "" && !slices.Contains(i.place.Earlier, id) {
@@ -110,12 +118,14 @@ func (i *clusterIdentity) admitNode(_ context.Context, read fileReader) error {
 		return nil
 	}
 
-	own := i.load() // the heads of the files do not name the root
-	place.Earlier = append(place.Earlier, own.Root)
-	switch {
-	case next.Continues(place):
-		return nil
-	case !next.Descends(place):
+	if i.load != nil {
+		own := i.load()
+		place.Earlier = append(place.Earlier, own.cluster.Root)
+		if next.Continues(place) || own.yieldsTo(next) {
+			return nil
+		}
+	}
+	if !next.Descends(place) {
 		return fmt.Errorf("%w: its id is %q, and the journal is of %q", errOtherCluster, next.ID, place.ID)
 	}
 	return fmt.Errorf("%w: %q begins at revision %d, and the journal has %d of %q",
@@ -139,28 +149,40 @@ func readCluster(read fileReader) (lineage.Cluster, error) {
 	return c, failure
 }
 
-// clusterOnDisk reads the cluster of a journal's newest tree, again only if the journal has changed.
-type clusterOnDisk struct {
+// savedTree describes the newest complete tree of a journal. It is zero if that cannot be read.
+type savedTree struct {
+	cluster lineage.Cluster
+	rev     int64
+	isNone  bool // the journal has never had one
+}
+
+func (t savedTree) place() lineage.Place { return t.cluster.Place(t.rev) }
+
+// yieldsTo reports whether the journal of a member with this tree may follow a cluster, whatever
+// later revisions its files have. Its node has decided by the same tree.
+func (t savedTree) yieldsTo(next lineage.Cluster) bool { return t.isNone || next.Continues(t.place()) }
+
+// treeOnDisk reads the newest tree of a journal, again only if the journal has changed.
+type treeOnDisk struct {
 	storage journal.Disk
 	dir     string
 
-	mu      wait.Mutex // held while the journal is read
-	stamp   string     // of the journal when it was read
-	cluster lineage.Cluster
+	mu    wait.Mutex // held while the journal is read
+	stamp string     // of the journal when it was read
+	tree  savedTree
 }
 
-// load returns the cluster, or the zero Cluster if the journal has no complete tree.
-func (d *clusterOnDisk) load() lineage.Cluster {
+func (d *treeOnDisk) load() savedTree {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	stamp, _ := d.storage.Stamp(d.dir) // an error occurs again below
-	if stamp == d.stamp {
-		return d.cluster
+	if stamp != "" && stamp == d.stamp {
+		return d.tree
 	}
 
 	latest, err := d.storage.LoadLatest(d.dir)
 	if err != nil {
-		return lineage.Cluster{}
+		return savedTree{isNone: errors.Is(err, journal.ErrNoSnapshot) && !errors.Is(err, journal.ErrLost)}
 	}
 	files := make(map[string]store.File)
 	for f := range latest.Files() {
@@ -168,16 +190,9 @@ func (d *clusterOnDisk) load() lineage.Cluster {
 			files[f.Path] = f
 		}
 	}
-	d.stamp = stamp
-	d.cluster = lineage.Parse(func(path string) ([]byte, int64) { return files[path].Value, files[path].Rev })
-	return d.cluster
-}
-
-// wasRead reports whether load has read the journal. It waits for a call that is under way.
-func (d *clusterOnDisk) wasRead() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.stamp != ""
+	cluster := lineage.Parse(func(path string) ([]byte, int64) { return files[path].Value, files[path].Rev })
+	d.stamp, d.tree = stamp, savedTree{cluster: cluster, rev: latest.Head.Rev}
+	return d.tree
 }
 
 var errOtherCluster = errors.New("a node of another cluster")

@@ -13,7 +13,6 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
@@ -54,7 +53,7 @@ func TestAdmit(t *testing.T) {
 			}
 			return []byte(files[path]), c.at, nil
 		}
-		who := &clusterIdentity{load: func() lineage.Cluster { return lineage.Cluster{} }}
+		who := new(clusterIdentity)
 		if c.known != "" {
 			who.setCluster(c.name, c.known, 50)
 		}
@@ -72,7 +71,7 @@ func TestIdentityOfFolder(t *testing.T) {
 		j, err := journal.Open(dir, journal.Config{Log: slog.New(slog.DiscardHandler)})
 		assert.Equal(t, nil, err)
 		a, _ := journal.Read(dir) // nil: empty
-		return j, newClusterIdentity(j, a, nil)
+		return j, newClusterIdentity(j, a)
 	}
 
 	j, who := open()
@@ -106,12 +105,15 @@ func TestIdentityOfSnapshot(t *testing.T) {
 	defer j.Close()
 	a, err := journal.Read(dir)
 	assert.Equal(t, nil, err)
-	who := newClusterIdentity(j, a, nil)
+	who := newClusterIdentity(j, a)
 	assert.T(t, who.name == "c" && who.place.ID == "ID" && who.place.Rev == 7, who)
 }
 
 // A journal follows a cluster with its root after any number of recoveries that it has missed, also
 // if it has never seen that root itself. It follows no earlier cluster.
+//
+// Promise: Backups, journals and followers follow the cluster through any number of recoveries,
+// also interrupted ones, and never return to an older cluster.
 func TestFollowsAfterMissedRecoveries(t *testing.T) {
 	for _, member := range []bool{false, true} {
 		dir := t.TempDir()

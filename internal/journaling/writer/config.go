@@ -46,6 +46,7 @@ type Config struct {
 	RunLong func(task func() error) error
 
 	parent  *parent      // set by RunChild
+	failure error        // of a child's last attempt; its status has that until the journal follows
 	storage journal.Disk // of the context that the writer runs with
 	wall    origin.Clock // of the same context
 }

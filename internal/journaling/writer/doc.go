@@ -18,7 +18,8 @@
 //   - member.go, saved_report.go, continue.go: the journal of a member, its reports, and how it
 //     continues after a recovery.
 //   - parent.go, private_socket.go, node_certificate.go: the ways to reach that member.
-//   - cluster_identity.go: which clusters a journal may follow.
+//   - cluster_identity.go, interrupted.go: which clusters a journal may follow, also after an
+//     interrupted recovery.
 //   - compactor.go, space.go, mounts.go: snapshots and old files, full disks, and missing disks.
 //   - state.go, reports.go, metrics.go: the status file, the report of a backup, and the metrics.
 //   - compat.go: journals and nodes of earlier releases.

@@ -43,7 +43,6 @@ type follower struct {
 	j       *journal.Journal
 	c       *client.Client
 	who     *clusterIdentity
-	onDisk  *clusterOnDisk
 	state   *state
 	log     *slog.Logger
 	every   time.Duration // between two commits, at least
@@ -173,6 +172,10 @@ func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
 	if err != nil {
 		return nil, err
 	}
+	cluster, err := f.clusterAt(ctx, client.At(rev))
+	if err != nil {
+		return nil, err
+	}
 	if err := f.j.Begin(head.Cluster, head.Id, rev); err != nil {
 		if f.saved != nil { // the node may still be behind
 			return nil, err
@@ -182,6 +185,7 @@ func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
 
 	f.log.Info("begins with a snapshot", "cluster", head.Cluster, "id", head.Id, "rev", rev)
 	f.who.setCluster(head.Cluster, head.Id, rev)
+	f.who.addRoot(cluster.Root)
 	f.state.setCluster(head.Cluster, head.Id, 0)
 	return head, nil
 }

@@ -163,6 +163,9 @@ func (m *member) followNode(ctx, work context.Context) error {
 		return err
 	}
 
+	if err := m.supersedeInterrupted(work, node); err != nil {
+		return err
+	}
 	after, err := m.nextStretch(work)
 	if err != nil {
 		return err
@@ -220,6 +223,7 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 	if string(id) != cluster {
 		if rev, err = m.continueJournal(ctx, string(id)); errors.Is(err, errNewSnapshot) {
 			m.log.Info("begins again with a snapshot", "why", err)
+			m.state.update(func(h *status.Journal) { h.Durable = 0 }) // a retry must not watch from there
 			return 0, nil
 		}
 		if err != nil {

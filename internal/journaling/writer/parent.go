@@ -45,7 +45,7 @@ func RunChild(link Link, cfg Config) {
 	told, pause := "", backoff(0)
 	for link.Life().Err() == nil {
 		err := runFollower(link.Life(), &cfg)
-		if err == nil || link.Life().Err() != nil {
+		if cfg.failure = err; err == nil || link.Life().Err() != nil {
 			pause = 0
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/child"
+	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/sys/ownhosts"
 	"github.com/ha/doozer/journal"
@@ -120,6 +121,9 @@ func (f *follower) runWith(ctx, beside context.Context, cfg *Config, follow func
 	running.Go(func() { k.run(beside) })
 	running.Go(func() { f.publishStatus(beside, cfg.Service) })
 	err := follow(ctx)
+	if err != nil { // else the last status would look like that of a journal that works
+		f.state.markFailing(status.Watch, err)
+	}
 	f.log.Info("ends", "durable", f.j.Rev())
 	return err
 }
@@ -131,15 +135,13 @@ func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
 		return nil, err
 	}
 
-	onDisk := &clusterOnDisk{storage: cfg.storage, dir: cfg.Dir}
 	f := &follower{
 		storage: cfg.storage,
 		wall:    cfg.wall,
 		dir:     cfg.Dir,
 		mode:    cfg.Mode,
 		j:       j,
-		who:     newClusterIdentity(j, a, onDisk.load),
-		onDisk:  onDisk,
+		who:     newClusterIdentity(j, a),
 		state:   newState(cfg.Report, cfg.Version),
 		log:     cfg.Log,
 		every:   cfg.commitPause(),
@@ -148,6 +150,16 @@ func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
 	}
 	f.state.setCluster(f.who.name, f.who.place.ID, j.Rev())
 	f.state.readArchive(a)
+	if cfg.failure != nil {
+		f.state.markFailing(status.Watch, cfg.failure)
+	}
+
+	onDisk := &treeOnDisk{storage: cfg.storage, dir: cfg.Dir}
+	if cfg.Member {
+		f.who.load = onDisk.load
+	} else {
+		f.who.addRoot(onDisk.load().cluster.Root)
+	}
 	return f, nil
 }
 
@@ -156,9 +168,6 @@ func (f *follower) dial(ctx context.Context, cfg *Config) (err error) {
 	dialing := cfg.Client
 	dialing.Log, dialing.Admit = f.log, f.who.admitNode
 	f.c, err = dialing.Dial(ctx, cfg.Addr)
-	if err != nil && !errors.Is(err, errOtherCluster) && f.onDisk.wasRead() {
-		f.c, err = dialing.Dial(ctx, cfg.Addr) // to read a large journal takes longer than an attempt may
-	}
 	if errors.Is(err, errOtherCluster) {
 		err = fmt.Errorf("the journal in %s is of another cluster; give this one a folder of its own (-d): %w",
 			cfg.Dir, err)

@@ -36,10 +36,6 @@ var openFaults = []openFault{
 		trigger: func(s soFar) bool { return s.next.action == growTree },
 	},
 	{
-		name: "A6", what: "a journal refuses its cluster after an interrupted recovery",
-		symptom: "is of another cluster than the node",
-	},
-	{
 		name: "A7", what: "deleting the list of journals acknowledges writes that are on no disk",
 		trigger: func(s soFar) bool { return s.next.action == deleteJournals },
 	},

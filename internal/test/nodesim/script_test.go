@@ -81,7 +81,13 @@ var scripts = []script{
 		scenario: on(three, setClock.on("abc").by(-time.Hour), cutPower.on("abc"),
 			start.on("b"), seconds(1), pauseJournal.on("b"), start.on("a"), seconds(3), cutPower.on("ab"),
 			start.on("bc"), expectServing.on("bc"), start.on("a"), expectWhole.on("")),
-		open: "A6", symptom: "journal on a does not follow.* another cluster",
+	},
+	{
+		name: "the next recovery needs the journal that has an interrupted one",
+		scenario: on(three, setClock.on("abc").by(-time.Hour), cutPower.on("abc"),
+			start.on("b"), seconds(1), pauseJournal.on("b"), start.on("a"), seconds(3), cutPower.on("ab"),
+			start.on("b"), seconds(1), pauseJournal.on("b"), start.on("c"), seconds(3),
+			start.on("a"), expectServing.on("ac")),
 	},
 	{
 		name: "the list of journals is deleted",

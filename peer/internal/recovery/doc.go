@@ -96,6 +96,14 @@
 // So the clusters that serve clients form a chain. Each continues the one before, with all durable
 // writes.
 //
+// A cluster D that never gets the founding record can be on a minority of the journals alone. Then
+// E may use the same revisions, or lower ones. A journal with the tree of D replaces it by that of
+// E, once E has registered its node. So E has agreed on something after D was founded. If D is the
+// later one, it then agrees on nothing. If E is, its founder has seen nothing of D at a majority of
+// S. In both cases D never gets the record, and its tree only stands for X. The tree of E has all
+// that was durable in X. Package lineage tells journals, backups and nodes which cluster comes after
+// which.
+//
 // # Before the first group
 //
 // The entry that writes the first group turns recovery on. After a power cut at this moment, no

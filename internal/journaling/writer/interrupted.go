@@ -1,0 +1,66 @@
+package writer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// A recovery that was interrupted can leave its cluster in a minority of the journals. The next
+// recovery does not know of it, and may use the same revisions. Such a journal replaces that part
+// by a snapshot of its node. Package recovery says why no recovery can need the part any longer.
+
+// supersedeInterrupted begins the journal again if it has revisions of an interrupted recovery that
+// the cluster of its node uses, too. Otherwise it does nothing.
+func (m *member) supersedeInterrupted(ctx context.Context, node string) error {
+	id, _, err := m.c.Get(ctx, ctl.ID, client.Local())
+	if place, ok := m.who.currentPlace(); err != nil || !ok || place.ID == string(id) {
+		return err
+	}
+	heard := m.wall.Time()
+	rev, err := m.clusterRev(ctx)
+	if err != nil {
+		return err
+	}
+	next, err := m.clusterAt(ctx, client.At(rev))
+	if err != nil || next.Began > m.j.Highest() {
+		return err
+	}
+	own := m.who.load()
+	if !own.yieldsTo(next) {
+		return nil
+	}
+
+	_, registered, err := m.c.Get(ctx, ctl.NodeFile(node, ctl.Addr), client.At(rev))
+	if err != nil {
+		return err
+	}
+	if registered <= 0 {
+		return fmt.Errorf("the journal has an interrupted recovery, and waits until %q has registered the node", id)
+	}
+	head, err := HeadOf(ctx, m.c, rev, heard)
+	if err != nil {
+		return err
+	}
+
+	m.log.Info("replaces an interrupted recovery by a snapshot", "id", next.ID, "rev", rev, "had", m.j.Highest())
+	m.tidying.Lock()
+	err = m.runLong(func() error { return m.j.Supersede(own.place().Rev, next.Began, head, FilesAt(ctx, m.c, rev)) })
+	m.tidying.Unlock()
+	if errors.Is(err, client.ErrLost) {
+		return err
+	}
+	if err != nil { // the files may be of either cluster now, so the writer has to read them again
+		m.baseFailed(ctx, err)
+		return fmt.Errorf("%w: %w", errStopped, err)
+	}
+
+	m.who.setCluster(head.Cluster, next.ID, rev)
+	m.state.setCluster(head.Cluster, next.ID, rev)
+	m.state.addSnapshot(head)
+	m.based.Store(true)
+	return nil
+}

@@ -1,0 +1,105 @@
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/ha/doozer/store"
+)
+
+// The revisions of a folder only rise. A recovery that was interrupted can break that: it leaves a
+// cluster in a few journals, and the next recovery uses the same revisions, or lower ones. Readers
+// would mix the two, so the files of the first one have to go.
+//
+// All trees of such a cluster count as the state that it continues. The steps of Supersede keep one
+// of these trees, or that state itself, until the new snapshot is durable. So the journal counts
+// for a recovery after a power cut at any moment.
+
+// Highest returns the highest revision in the journal, also of a part that lacks its snapshot.
+func (j *Journal) Highest() int64 { return max(j.last, j.highest) }
+
+// Supersede continues the journal with a snapshot of a cluster that began at a revision which the
+// journal has already. It removes the files with that revision or a higher one. The caller has to
+// know that these are of clusters which never served clients, and that the journal's newest tree
+// counts as the one of revision kept. After an error, Supersede can be repeated.
+func (j *Journal) Supersede(kept, began int64, h *Head, files iter.Seq2[store.File, error]) error {
+	if kept >= began || began > h.Rev {
+		return fmt.Errorf("%s: a cluster that began at revision %d cannot follow %d with a snapshot of %d",
+			j.dir, began, kept, h.Rev)
+	}
+	j.closeSegment()
+	j.clearPending()
+	err := j.replaceFiles(kept, began, h, files)
+
+	j.head, j.chain, j.provisional = Head{}, chain{}, false
+	j.last, j.lastTime, j.highest = 0, 0, 0
+	if failure := j.findState(); failure != nil {
+		j.last, j.highest = 0, store.MaxRev // neither Append nor Begin may rely on what it has not read
+		return errors.Join(err, failure)
+	}
+	return err
+}
+
+// replaceFiles does the steps of Supersede. Each is durable before the next one begins.
+func (j *Journal) replaceFiles(kept, began int64, h *Head, files iter.Seq2[store.File, error]) error {
+	segs, snaps, err := j.disk.listFiles(j.dir)
+	if err != nil {
+		return err
+	}
+	void, end, err := segmentsFrom(segs, kept, began)
+	if err != nil {
+		return err
+	}
+	if err := j.mark.lower(j.dir, end); err != nil { // a journal that ends below its mark is damaged
+		return err
+	}
+	if err := j.removeInOrder(void); err != nil { // readers would apply them to the new snapshot
+		return err
+	}
+	if err := j.disk.SaveSnapshotAs(SnapshotPath(j.dir, h.Rev), j.cfg.Mode, h, files); err != nil {
+		return err
+	}
+
+	void = nil
+	for _, s := range snaps {
+		if s.Rev >= began && s.Rev != h.Rev {
+			void = append(void, s.Path)
+		}
+	}
+	return j.removeInOrder(void)
+}
+
+// segmentsFrom returns the segments with revisions from began on, the newest first, and the highest
+// revision in the others. For those that begin after the revision kept it goes by their names,
+// because a read error would hide their records.
+func segmentsFrom(segs []Segment, kept, began int64) (paths []string, end int64, err error) {
+	for _, s := range slices.Backward(segs) {
+		last := s.UpTo
+		if s.UpTo > end && (s.After < kept || s.UpTo < began) {
+			if last, _, err = s.End(); err != nil && !isContentError(err) {
+				return nil, 0, err
+			}
+		}
+		if last >= began {
+			paths = append(paths, s.Path)
+		} else {
+			end = max(end, last)
+		}
+	}
+	return paths, end, nil
+}
+
+// removeInOrder removes files, so that a power cut leaves the last ones of them.
+func (j *Journal) removeInOrder(paths []string) error {
+	for _, path := range paths {
+		if err := j.disk.FS().Remove(path); err != nil {
+			return err
+		}
+		if err := j.disk.syncDir(j.dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -113,11 +113,31 @@ func (w *writer) replayChange(e *Event) error {
 	if len(e.Value) > maxValueIn(w.tree.format) {
 		return ErrValueTooLarge
 	}
-	rec := makeRecord(kindSet, e.Path, e.Fields, e.Value)
-	if err := w.applyOp(e.Seqn, op{rec, rec.path(), Clobber}); err != nil {
+	v := newVersion(e.Seqn, makeRecord(kindSet, e.Path, e.Fields, e.Value))
+	if err := w.putFile(v, old); err != nil {
 		return err
 	}
-	w.hist.slot(w.hist.next-1).cur.setOrigin(e.Created, e.Writes)
+	v.setOrigin(e.Created, e.Writes)
+	return nil
+}
+
+// putFile is applyOp for a set without a condition. old is the newest version of its path, which
+// saves a search.
+func (w *writer) putFile(v, old *version) error {
+	path := v.record().path()
+	if old.isDir() {
+		return ErrIsDir
+	}
+	if !old.isFile() {
+		dirs, err := w.missingDirs(path)
+		if err != nil {
+			return err
+		}
+		for _, dir := range dirs {
+			w.putVersion(dir, newVersion(v.seqn, makeRecord(kindDir, dir, nil, nil)))
+		}
+	}
+	w.putVersion(path, v)
 	return nil
 }
 

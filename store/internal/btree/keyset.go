@@ -59,10 +59,15 @@ func (k *keyset) search(key string) (at int, found bool) {
 // appended behind the end of k's slices, where k does not see them. That works only once, because
 // several trees can be made from the same one.
 func (k *keyset) insert(at int, key string) *keyset {
-	if at == len(k.keys) && strings.HasPrefix(key, k.keys[0][:k.skip]) && !k.extended.Swap(true) {
-		return &keyset{skip: k.skip, tags: append(k.tags, keyTag(key[k.skip:])), keys: append(k.keys, key)}
+	if !strings.HasPrefix(key, k.keys[0][:k.skip]) {
+		return newKeyset(insertAt(k.keys, at, key))
 	}
-	return newKeyset(insertAt(k.keys, at, key))
+	tag := keyTag(key[k.skip:])
+	if at == len(k.keys) && !k.extended.Swap(true) {
+		return &keyset{skip: k.skip, tags: append(k.tags, tag), keys: append(k.keys, key)}
+	}
+	// The other tags stay. Their keys are not in the processor's caches.
+	return &keyset{skip: k.skip, tags: insertAt(k.tags, at, tag), keys: insertAt(k.keys, at, key)}
 }
 
 // splitEntry returns k with right after position at. The first key of an inner node is no bound,

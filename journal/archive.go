@@ -68,6 +68,7 @@ func (a *Archive) readRecords(c *cursor) (covered int64, err error) {
 	}
 
 	m := newMerger(segs, c.progress)
+	m.borrows = c.borrows
 	defer m.closeAll()
 	for {
 		p, err := m.nextRecord()
@@ -87,6 +88,7 @@ type cursor struct {
 	progress   Progress
 	yield      func(*Record, error) bool // gets a record, a *Gap or a *Damage
 	onHarmless func(*Damage) bool        // if not nil, gets the damage that caused no loss
+	borrows    bool                      // a record is valid only until yield returns
 
 	at      int64     // the revision of the last record
 	covered int64     // no change up to here is missing

@@ -42,7 +42,8 @@
 //   - names.go, segment.go, snapshot.go: the two kinds of files.
 //   - archive.go, merge.go, tree.go, part.go: all changes of a folder, the tree of a revision or a
 //     part of it, and differences of trees.
-//   - latest.go, packed_snapshot.go: the newest complete state, which a node loads quickly.
+//   - latest.go, packed_snapshot.go: the newest complete state, which loads quickly.
+//   - history.go, borrowed_record.go: that state with the latest changes, as the store of a node.
 //   - revisions.go: the last revision, the revision of a time, and the available ranges.
 //   - writer.go, segment_file.go, recover.go, durable_mark.go, lock.go: appending, and how a
 //     journal continues after any failure.

@@ -84,11 +84,17 @@ func messageIntact(frame []byte) bool {
 	return binary.BigEndian.Uint32(frame[12:]) == messageSum(sum, frame[headerLen:])
 }
 
+// headerSum computes the checksum itself: package crc32 would move its argument to the heap.
 func headerSum(p place, header []byte) uint32 {
-	var at [16]byte
-	binary.BigEndian.PutUint64(at[:8], uint64(p.seq))
-	binary.BigEndian.PutUint64(at[8:], uint64(p.offset))
-	return messageSum(messageSum(0, at[:]), header[3:8])
+	var b [16 + 5]byte
+	binary.BigEndian.PutUint64(b[:], uint64(p.seq))
+	binary.BigEndian.PutUint64(b[8:], uint64(p.offset))
+	copy(b[16:], header[3:8])
+	table, sum := crc32.MakeTable(crc32.Castagnoli), ^uint32(0)
+	for _, c := range b {
+		sum = table[byte(sum)^c] ^ sum>>8
+	}
+	return ^sum
 }
 
 func messageSum(sum uint32, b []byte) uint32 {

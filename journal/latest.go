@@ -59,10 +59,15 @@ func LoadLatest(dir string) (*Latest, error) { return Disk{}.LoadLatest(dir) }
 
 // LoadLatest is the function LoadLatest for a folder on d.
 func (d Disk) LoadLatest(dir string) (*Latest, error) {
+	return retryWhileWritten(d, dir, func() (*Latest, error) { return d.loadLatest(dir) })
+}
+
+// retryWhileWritten calls load, and again if the writer of the folder may have made it fail.
+func retryWhileWritten[T any](d Disk, dir string, load func() (T, error)) (T, error) {
 	const attempts, lostAttempts = 10, 3
 	for i := 1; ; i++ {
 		before, _ := d.Stamp(dir) // an error occurs again below
-		l, err := d.loadLatest(dir)
+		l, err := load()
 		after, _ := d.Stamp(dir)
 		switch {
 		case errors.Is(err, ErrMissing) && i < attempts: // files were dropped meanwhile
@@ -112,35 +117,60 @@ func (a *Archive) loadFrom(snap *Snapshot, durable int64) (*Latest, error) {
 	var reading sync.WaitGroup
 	reading.Go(func() { l.base, failure = snap.loadPacked() })
 
-	var last lastSeen // of all records, also those after a gap, which need another snapshot
-	lost := ErrLost
-	c := &cursor{from: snap.Rev + 1, to: math.MaxInt64}
-	c.yield = func(r *Record, err error) bool {
-		if r != nil {
-			last.update(r.Rev, r.Time)
-			if !c.broken {
-				l.applyRecord(r)
-			}
-		} else if isDamage(err) {
-			lost = errors.Join(lost, err)
-		}
-		return true
-	}
-	rev, err := a.readRecords(c)
+	end, err := a.readAfter(snap.Rev, durable, false, func(r *Record) error {
+		l.applyRecord(r)
+		return nil
+	})
 	reading.Wait()
 	if err := cmp.Or(failure, err); err != nil {
 		return nil, err
 	}
-	if rev < durable {
-		return nil, fmt.Errorf("%s: revision %d was durable, and %d is the last: %w", a.Dir, durable, rev, lost)
-	}
-
 	l.Head = l.base.head
-	l.Head.Id, l.Head.Rev, l.Head.Time = cmp.Or(l.successor, l.Head.Id), rev, cmp.Or(l.time, l.Head.Time)
-	if end := a.endOf(last); end.rev > l.Head.Last {
-		l.Head.Last, l.Head.LastTime = end.rev, end.time
-	}
+	end.updateHead(l.Head, l.successor, l.time)
 	return l, nil
+}
+
+// recordsEnd is where the records after a snapshot end.
+type recordsEnd struct {
+	rev  int64    // no change up to here is missing
+	last lastSeen // the highest revision that the journal mentions
+}
+
+// readAfter calls apply for the records after a revision, up to the first gap. If borrows is set,
+// each is valid until apply returns. Error: ErrLost if they end before revision durable.
+func (a *Archive) readAfter(rev, durable int64, borrows bool, apply func(*Record) error) (recordsEnd, error) {
+	var last lastSeen // of all records, also those after a gap, which need another snapshot
+	var failure error
+	lost := ErrLost
+	c := &cursor{from: rev + 1, to: math.MaxInt64, borrows: borrows}
+	c.yield = func(r *Record, err error) bool {
+		if r != nil {
+			last.update(r.Rev, r.Time)
+			if !c.broken {
+				failure = apply(r)
+			}
+		} else if isDamage(err) {
+			lost = errors.Join(lost, err)
+		}
+		return failure == nil
+	}
+	rev, err := a.readRecords(c)
+	if err := cmp.Or(failure, err); err != nil {
+		return recordsEnd{}, err
+	}
+	if rev < durable {
+		return recordsEnd{}, fmt.Errorf("%s: revision %d was durable, and %d is the last: %w", a.Dir, durable, rev, lost)
+	}
+	return recordsEnd{rev, a.endOf(last)}, nil
+}
+
+// updateHead turns the head of a snapshot into that of the state at e. id and time are those of the
+// records, or zero.
+func (e recordsEnd) updateHead(h *Head, id string, time int64) {
+	h.Id, h.Rev, h.Time = cmp.Or(id, h.Id), e.rev, cmp.Or(time, h.Time)
+	if e.last.rev > h.Last {
+		h.Last, h.LastTime = e.last.rev, e.last.time
+	}
 }
 
 // applyRecord keeps the latest change of each file.

@@ -15,6 +15,8 @@ type merger struct {
 	open []*openSegment
 	p    Progress
 	bad  []*Damage // damage after the last record of a finished segment
+
+	borrows bool // a record is valid only until the next call of nextRecord
 }
 
 // openSegment is a segment that is being read.
@@ -85,6 +87,10 @@ func (m *merger) lowestSource() (low *openSegment, err error) {
 		r, err := m.todo[0].openReader(m.p)
 		if err != nil {
 			return nil, err
+		}
+
+		if m.borrows {
+			r.borrowed = new([2]borrowedRecord)
 		}
 
 		s := &openSegment{segmentReader: r, seg: m.todo[0]}

@@ -6,8 +6,6 @@ import (
 	"iter"
 	"unsafe"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"github.com/ha/doozer/store"
 )
 
@@ -110,42 +108,26 @@ const (
 )
 
 // fileIn decodes a File without copying its path and value.
-func fileIn(msg []byte) (f store.File, err error) {
+func fileIn(msg []byte) (file store.File, err error) {
 	for len(msg) > 0 {
-		field, kind, n := protowire.ConsumeTag(msg)
-		if n < 0 {
-			return f, protowire.ParseError(n)
+		var f field
+		if msg, err = f.cutFrom(msg); err != nil {
+			return file, err
 		}
-
-		msg = msg[n:]
-		switch {
-		case field == filePath && kind == protowire.BytesType:
-			var path []byte
-			path, n = protowire.ConsumeBytes(msg)
-			f.Path = unsafe.String(unsafe.SliceData(path), len(path))
-		case field == fileValue && kind == protowire.BytesType:
-			f.Value, n = protowire.ConsumeBytes(msg)
-		case field == fileFields && kind == protowire.BytesType:
-			f.Fields, n = protowire.ConsumeBytes(msg)
-		case kind == protowire.VarintType:
-			var number uint64
-			number, n = protowire.ConsumeVarint(msg)
-			switch field {
-			case fileRev:
-				f.Rev = int64(number)
-			case fileCreated:
-				f.Created = int64(number)
-			case fileWrites:
-				f.Writes = int64(number)
-			}
-		default:
-			n = protowire.ConsumeFieldValue(field, kind, msg)
+		switch f.number {
+		case filePath:
+			file.Path = unsafe.String(unsafe.SliceData(f.bytes), len(f.bytes))
+		case fileValue:
+			file.Value = f.bytes
+		case fileRev:
+			file.Rev = f.value
+		case fileFields:
+			file.Fields = f.bytes
+		case fileCreated:
+			file.Created = f.value
+		case fileWrites:
+			file.Writes = f.value
 		}
-
-		if n < 0 {
-			return f, protowire.ParseError(n)
-		}
-		msg = msg[n:]
 	}
-	return f, nil
+	return file, nil
 }

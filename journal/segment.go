@@ -78,17 +78,21 @@ type segmentReader struct {
 	f    fsenv.File // nil if the file is gone
 	sc   *scanner
 	last int64 // the revision of the last record
+
+	// If not nil, the memory of the records, by turns: a merger reads one record ahead.
+	borrowed *[2]borrowedRecord
+	turn     int
 }
 
 func (s *Segment) openReader(p Progress) (*segmentReader, error) {
 	f, err := s.disk.openFile(s.Path)
 	if s.newest && errors.Is(err, os.ErrNotExist) { // the writer removed it after a write error
-		return &segmentReader{nil, newScanner(strings.NewReader(""), s.Path, s.Seq), s.After}, nil
+		return &segmentReader{sc: newScanner(strings.NewReader(""), s.Path, s.Seq), last: s.After}, nil
 	}
 	if err != nil {
 		return nil, asMissing(err)
 	}
-	return &segmentReader{f, newScanner(p.Reader(&blockSkipper{src: f}), s.Path, s.Seq), s.After}, nil
+	return &segmentReader{f: f, sc: newScanner(p.Reader(&blockSkipper{src: f}), s.Path, s.Seq), last: s.After}, nil
 }
 
 // asMissing turns the error for a file that no longer exists into ErrMissing.
@@ -113,7 +117,7 @@ func (r *segmentReader) nextRecord() (*Record, error) {
 			return nil, err
 		}
 
-		rec := new(Record)
+		var rec *Record
 		switch kind {
 		case kindHead:
 			if _, err := parseHead(msg, r.sc.path); err != nil {
@@ -121,7 +125,7 @@ func (r *segmentReader) nextRecord() (*Record, error) {
 			}
 			continue
 		case kindRecord:
-			if err = rec.UnmarshalVT(msg); err == nil {
+			if rec, err = r.decodeRecord(msg); err == nil {
 				err = rec.check(r.last)
 			}
 		default:
@@ -131,9 +135,18 @@ func (r *segmentReader) nextRecord() (*Record, error) {
 		if err != nil {
 			return nil, r.sc.frameDamage(msg, err)
 		}
-		r.last = rec.Rev
+		r.last, r.turn = rec.Rev, 1-r.turn
 		return rec, nil
 	}
+}
+
+func (r *segmentReader) decodeRecord(msg []byte) (*Record, error) {
+	if r.borrowed != nil {
+		b := &r.borrowed[r.turn]
+		return &b.Record, b.decode(msg)
+	}
+	rec := new(Record)
+	return rec, rec.UnmarshalVT(msg)
 }
 
 // check returns an error if a record is invalid, or cannot follow revision last.

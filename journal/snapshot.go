@@ -93,8 +93,9 @@ func (d Disk) SaveSnapshotAs(path string, mode fs.FileMode, h *Head, files iter.
 
 // SnapshotReader reads the files of a snapshot one by one.
 type SnapshotReader struct {
-	Head *Head
-	sc   *scanner
+	Head    *Head
+	sc      *scanner
+	borrows bool // each file is valid until the next one, and the caller checks it
 }
 
 // NewSnapshotReader reads the head. The name is used in errors.
@@ -110,13 +111,13 @@ func NewSnapshotReader(r io.Reader, name string) (*SnapshotReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &SnapshotReader{h, sc}, nil
+	return &SnapshotReader{Head: h, sc: sc}, nil
 }
 
 // Salvage reads the remaining files of a snapshot with an unreadable head. The reader's Head is
 // nil.
 func Salvage(r io.Reader, name string) *SnapshotReader {
-	return &SnapshotReader{nil, newScanner(r, name, 0)}
+	return &SnapshotReader{sc: newScanner(r, name, 0)}
 }
 
 // Head reads the first frame of a snapshot.
@@ -171,6 +172,10 @@ func (s *SnapshotReader) nextFile() (f store.File, foot *Foot, err error) {
 
 	switch kind {
 	case kindFile:
+		if s.borrows {
+			f, err = fileIn(msg)
+			break
+		}
 		var m File
 		if err = m.UnmarshalVT(msg); err == nil {
 			f = store.File{

@@ -1,0 +1,261 @@
+package journal
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/store"
+)
+
+// This file loads a journal into a store with a history. It begins with a snapshot that is old
+// enough for the history, and replays all later records. So it reads one snapshot, as LoadLatest
+// does, and keeps nothing in memory but the store.
+
+// Loaded is the newest complete state of a journal, in a store.
+type Loaded struct {
+	Store     *store.Store
+	Head      *Head // as in Latest
+	Shortened error // why the history lacks changes that the journal should have; nil: it lacks none
+}
+
+// LoadStore is LoadLatest into a store, which also gets the latest changes of the journal as its
+// history, within the limits of cfg. The history begins after the last gap or damage. These never
+// change the tree, nor cause an error that LoadLatest does not have.
+func (d Disk) LoadStore(dir string, cfg store.Config) (*Loaded, error) {
+	empty, err := store.New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	l, shortened := retryWhileWritten(d, dir, func() (*Loaded, error) { return d.loadStore(dir, cfg, empty.Sizes()) })
+	if shortened == nil {
+		return l, nil
+	}
+
+	latest, err := d.LoadLatest(dir) // it alone decides what a damaged journal has
+	if err != nil {
+		return nil, err
+	}
+	st, err := store.Restore(cfg, latest.Head.Rev, latest.Head.Rev, latest.Files())
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	return &Loaded{st, latest.Head, shortened}, nil
+}
+
+// loadStore replays the journal from the snapshot that the history needs, or else from a later one.
+func (d Disk) loadStore(dir string, cfg store.Config, limits store.Sizes) (*Loaded, error) {
+	a, err := d.Read(dir)
+	if err != nil {
+		return nil, err
+	}
+	if len(a.Snapshots) == 0 {
+		return nil, ErrNoSnapshot
+	}
+
+	var shortened error
+	for i := a.firstForHistory(limits); ; {
+		l, reached, err := a.replayFrom(&a.Snapshots[i], cfg)
+		if err == nil {
+			l.Shortened = shortened
+			return l, nil
+		}
+		shortened = errors.Join(shortened, err)
+		i = slices.IndexFunc(a.Snapshots, func(s Snapshot) bool { return s.Rev > reached })
+		if i < 0 || errors.Is(err, ErrMissing) {
+			return nil, shortened
+		}
+	}
+}
+
+// firstForHistory returns the index of the newest snapshot whose later changes fill a history. If
+// there is none, it is the oldest one that leads to the newest.
+func (a *Archive) firstForHistory(limits store.Sizes) int {
+	i := len(a.Snapshots) - 1
+	most := a.bytesFrom(i) + limits.MaxHistoryBytes // a larger tree has lost more since than a history holds
+	var count changeCount
+	for upTo := int64(math.MaxInt64); i > 0; i-- {
+		snap := &a.Snapshots[i]
+		if a.Snapshots[i-1].Size > most || a.beginsAgainAt(snap.Rev) {
+			break
+		}
+		c := &cursor{from: snap.Rev + 1, to: upTo, borrows: true}
+		c.yield = func(r *Record, _ error) bool {
+			count.add(r)
+			return !count.fills(limits)
+		}
+		if _, err := a.readRecords(c); err != nil || count.fills(limits) {
+			break
+		}
+		upTo = snap.Rev
+	}
+	return i
+}
+
+// beginsAgainAt reports whether the snapshot of a revision may have come from the cluster, and not
+// from the records before it. These can be of another past, or lack what the cluster has.
+func (a *Archive) beginsAgainAt(rev int64) bool {
+	return slices.ContainsFunc(a.Segments, func(s Segment) bool {
+		if s.After != rev {
+			return false
+		}
+		h, err := s.Head()
+		return err != nil || h.Gap
+	})
+}
+
+// changeCount estimates how much of a history some records fill.
+type changeCount struct {
+	changes   int
+	replacing int64 // changes that overwrite or delete a file, or may do so
+	sets      int64
+	setBytes  int64
+}
+
+// add counts a record, which may be nil.
+func (c *changeCount) add(r *Record) {
+	if r.GetId() != "" {
+		return // most of its files have not changed
+	}
+	for _, ch := range r.GetChanges() {
+		c.changes++
+		if ch.Writes != 1 {
+			c.replacing++
+		}
+		if !ch.Del {
+			c.sets++
+			c.setBytes += int64(len(ch.Path) + len(ch.Value))
+		}
+	}
+}
+
+// fills reports whether the changes reach a limit of the history. Its bytes are those of replaced
+// files, which records do not have. They count as large as the average file that was set.
+func (c *changeCount) fills(limits store.Sizes) bool {
+	return c.changes >= limits.MaxChanges || c.sets > 0 && c.replacing*(c.setBytes/c.sets) >= limits.MaxHistoryBytes
+}
+
+// replayFrom loads a snapshot and all records after it. If that fails, it is of no use to begin with
+// another snapshot up to revision reached.
+func (a *Archive) replayFrom(snap *Snapshot, cfg store.Config) (l *Loaded, reached int64, err error) {
+	newest := a.Snapshots[len(a.Snapshots)-1]
+	head, err := newest.Head()
+	if err == nil {
+		err = newest.checkName(head)
+	}
+	if err != nil {
+		return nil, newest.Rev, err
+	}
+	r, err := snap.beginReplay(cfg)
+	if err != nil {
+		return nil, snap.Rev, err
+	}
+
+	idAtNewest, time := r.id, int64(0)
+	end, err := a.readAfter(snap.Rev, max(a.durable, newest.Rev), true, func(rec *Record) error {
+		if err := r.addRecord(rec); err != nil {
+			return fmt.Errorf("%s: %w", a.Dir, err)
+		}
+		if rec.Rev <= newest.Rev {
+			idAtNewest = r.id
+		} else {
+			time = rec.Time
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, r.rev, err
+	}
+	if idAtNewest != head.Id {
+		return nil, max(snap.Rev, newest.Rev-1), fmt.Errorf("%s is of another cluster than the changes before it", newest.Path)
+	}
+
+	st, err := r.Store(end.rev, end.rev)
+	if err != nil {
+		return nil, r.rev, err
+	}
+	end.updateHead(head, r.id, time)
+	return &Loaded{Store: st, Head: head}, r.rev, nil
+}
+
+// replay is a store to which records are added.
+type replay struct {
+	*store.Replayer
+	id  string // of the cluster
+	rev int64  // the latest one that was added
+}
+
+// beginReplay loads a snapshot, and checks all of it.
+func (s *Snapshot) beginReplay(cfg store.Config) (*replay, error) {
+	f, err := s.disk.openFile(s.Path)
+	if err != nil {
+		return nil, asMissing(err)
+	}
+	defer f.Close()
+
+	files, err := NewSnapshotReader(&blockSkipper{src: f}, s.Path)
+	if err != nil {
+		return nil, err
+	}
+	files.borrows = true
+	unread := s.checkName(files.Head)
+	st, err := store.Restore(cfg, s.Rev, s.Rev, func(yield func(store.File) bool) {
+		for f, err := range files.Files() {
+			if unread = cmp.Or(unread, err); unread != nil || !yield(f) {
+				return
+			}
+		}
+	})
+	if err := cmp.Or(unread, err); err != nil {
+		return nil, err
+	}
+
+	r, err := st.Replay(cfg)
+	return &replay{r, files.Head.Id, s.Rev}, err
+}
+
+// addRecord adds the next record.
+func (r *replay) addRecord(rec *Record) (err error) {
+	if rec.Id != "" {
+		err = r.addSuccessor(rec)
+	} else {
+		err = r.addChanges(rec)
+	}
+	if err == nil {
+		r.id, r.rev = cmp.Or(rec.Id, r.id), rec.Rev
+	}
+	return err
+}
+
+func (r *replay) addChanges(rec *Record) error {
+	for i, c := range rec.Changes {
+		err := r.Add(&store.Event{
+			Seqn: cmp.Or(c.Rev, rec.Rev), Path: c.Path, Value: c.Value, Del: c.Del, More: i+1 < len(rec.Changes),
+			Fields: c.Fields, Created: c.Created, Writes: c.Writes,
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addSuccessor adds the first record of a recovered cluster. Its files say which of the revisions
+// before it are lost.
+func (r *replay) addSuccessor(rec *Record) error {
+	from := r.rev
+	var files []store.File
+	for _, c := range rec.Changes {
+		if c.Del && ctl.Contains(c.Path) {
+			continue
+		}
+		files = append(files, rec.fileOf(c))
+		if c.Path == ctl.Lost {
+			from = ctl.ParseLost(c.Value).LastKept(r.rev)
+		}
+	}
+	return r.Succeed(from, rec.Rev, files)
+}

@@ -36,7 +36,7 @@ func (t *Tracker) FirstChange(path string) int64 {
 	if t.SeesAll(path) {
 		return 0
 	}
-	return max(t.Rev(), t.store.FirstKept()) + 1
+	return max(t.Rev(), t.first, t.store.FirstKept()) + 1
 }
 
 // View returns the store at the durable revision, for reads that may show an old state. It is not
@@ -45,6 +45,9 @@ func (t *Tracker) View() (v store.View, ok bool) {
 	rev := min(t.Rev(), t.store.View().Applied())
 	if rev < t.since.Load() {
 		return v, false // earlier writes were answered before they were durable
+	}
+	if rev < t.first {
+		return v, false // other nodes may know that a later one is durable
 	}
 	v, err := t.store.At(rev)
 	return v, err == nil

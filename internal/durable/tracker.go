@@ -40,8 +40,8 @@ var ErrNoState = errors.New("no durable state in time")
 //
 // A change of the journal groups may lower the revision that the present reports prove. But Update
 // is called after each change of a file below ctl.Recovery, and keeps the highest result. So all
-// nodes that have applied the same revision agree on it, except for one that began later, with a
-// copy of the tree. Its history begins at the copy, and it shows no state before that.
+// nodes that have applied the same revision agree on it, except for one that began later. It shows
+// no state before the one that it began with, even if its history has these.
 //
 // # The end of the durable mode
 //
@@ -60,6 +60,7 @@ type Tracker struct {
 	store  *store.Store
 	ruleOf func(store.View) Rule
 	all    store.Glob // every file
+	first  int64      // the revision that the store had at the beginning
 
 	rev       atomic.Int64 // the durable revision that the tree proves; it never falls
 	isOn      atomic.Bool  // the cluster has journals
@@ -83,7 +84,7 @@ type Rule = func(saved map[string]int64) int64
 // New returns a Tracker of a store.
 func New(st *store.Store, ruleOf func(store.View) Rule) *Tracker {
 	t := &Tracker{WriteLimit: defaultWriteLimit, ReadLimit: defaultReadLimit,
-		store: st, ruleOf: ruleOf, all: mustCompile("/**")}
+		store: st, ruleOf: ruleOf, all: mustCompile("/**"), first: st.View().Rev()}
 	t.Update()
 	t.UpdateNodes()
 	return t

@@ -103,7 +103,6 @@ var scripts = []script{
 	{
 		name:     "a watch continues after a power cut",
 		scenario: on(three, mark.on(""), cutPower.on("abc"), start.on("abc"), expectWhole.on(""), expectWatch.on("")),
-		open:     "A8", symptom: "a watch does not continue.* too late",
 	},
 	{
 		name: "the node without -a returns with one other, whose journal is first",

@@ -73,6 +73,9 @@ func (s *seeker) logOffer(o *offer) {
 		s.cfg.Log.Info("this node can recover a tree",
 			"cluster", o.state.Cluster, "rev", o.state.Rev, "journal", o.journal)
 	}
+	if o.short != nil {
+		s.cfg.Log.Info("a part of the journal is of no use for the history", "why", o.short)
+	}
 }
 
 // releaseOffer releases the tree that this node offers, because it is about to get another one. If

@@ -25,6 +25,7 @@ type offer struct {
 	known   []string          // the addresses of the members in this state
 	hosts   map[string]string // by journal, the address of the node that was next to it
 	problem error             // why the journal does not count
+	short   error             // why the history of the tree is shorter than the journal should make it
 	memory  bool              // the journal does not have this state: only the memory of this process has it
 }
 
@@ -32,10 +33,11 @@ type offer struct {
 var errOtherName = errors.New("it is the journal of another cluster")
 
 // readOffer returns the offer of a node with the journal in a folder, and a tree in memory, or nil.
-// A journal that is damaged does not count. This takes long if the tree is large.
-func readOffer(disk journal.Disk, dir, id, cluster string, memory *store.Store) *offer {
+// The tree from the journal has a history, within the limits. A journal that is damaged does not
+// count. This takes long if the tree is large.
+func readOffer(disk journal.Disk, dir, id, cluster string, limits store.Config, memory *store.Store) *offer {
 	o := &offer{journal: id}
-	onDisk, head, err := loadJournal(disk, dir, cluster)
+	onDisk, err := loadJournal(disk, dir, cluster, limits)
 	if now, other := disk.ReadID(dir); err == nil && (other != nil || now != id) {
 		err = errors.New("another journal took its place while it was read")
 	}
@@ -43,8 +45,8 @@ func readOffer(disk journal.Disk, dir, id, cluster string, memory *store.Store) 
 		o.journal, o.problem = "", err
 	}
 	if onDisk != nil {
-		o.highest = head.Last
-		o.addTree(onDisk, head.Time)
+		o.highest, o.short = onDisk.Head.Last, onDisk.Shortened
+		o.addTree(onDisk.Store, onDisk.Head.Time)
 	}
 	o.addTree(memory, time.Now().UnixNano()) // until a moment ago
 	o.memory = memory != nil && o.tree == memory
@@ -70,26 +72,18 @@ func (o *offer) addTree(st *store.Store, at int64) {
 }
 
 // loadJournal returns the newest state of a journal, or nil if it is empty.
-func loadJournal(disk journal.Disk, dir, cluster string) (*store.Store, *journal.Head, error) {
-	latest, err := disk.LoadLatest(dir)
+func loadJournal(disk journal.Disk, dir, cluster string, limits store.Config) (*journal.Loaded, error) {
+	l, err := disk.LoadStore(dir, limits)
 	switch {
 	case errors.Is(err, journal.ErrNoSnapshot) && !errors.Is(err, journal.ErrLost):
-		return nil, nil, nil
+		return nil, nil
 	case err != nil:
-		return nil, nil, err
+		return nil, err
+	case l.Head.Cluster != "" && l.Head.Cluster != cluster:
+		return nil, fmt.Errorf("%s: %w, %.40q, and this node belongs to %.40q",
+			dir, errOtherName, l.Head.Cluster, cluster)
 	}
-
-	h := latest.Head
-	if h.Cluster != "" && h.Cluster != cluster {
-		return nil, nil, fmt.Errorf("%s: %w, %.40q, and this node belongs to %.40q",
-			dir, errOtherName, h.Cluster, cluster)
-	}
-
-	st, err := store.Restore(store.Config{}, h.Rev, h.Rev, latest.Files())
-	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", dir, err)
-	}
-	return st, h, nil
+	return l, nil
 }
 
 // noteMembers stores where the members were, and the nodes next to the journals that count.

@@ -114,7 +114,7 @@ func (r *offerReader) readLater(ctx context.Context, delay time.Duration) chan *
 		if !wait.Sleep(ctx, delay) || begun.Swap(true) {
 			return
 		}
-		o := readOffer(disk, r.cfg.Recover, id, r.cluster, r.cfg.Memory)
+		o := readOffer(disk, r.cfg.Recover, id, r.cluster, r.cfg.Limits, r.cfg.Memory)
 		if len(r.cfg.seeds()) <= 1 { // no other node may found the cluster
 			o.countLoneJournal()
 		}

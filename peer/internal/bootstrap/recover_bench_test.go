@@ -32,11 +32,11 @@ func BenchmarkRecover100MB(b *testing.B) {
 	o, log = nil, nil
 	b.Run("read", func(b *testing.B) {
 		for range b.N {
-			must(b, readOffer(journal.Disk{}, dir, id, "c", nil).problem)
+			must(b, readOffer(journal.Disk{}, dir, id, "c", store.Config{}, nil).problem)
 		}
 	})
 
-	offer := readOffer(journal.Disk{}, dir, id, "c", nil)
+	offer := readOffer(journal.Disk{}, dir, id, "c", store.Config{}, nil)
 	b.Run("continue", func(b *testing.B) {
 		for range b.N {
 			me := identityOf(members[0])

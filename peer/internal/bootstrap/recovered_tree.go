@@ -22,6 +22,9 @@ import (
 // Users' files keep their revisions, and so do sessions, links, quotas and settings. Everything
 // about nodes is new. The files /ctl/recovery/journals and begun stay as they are, so the recovered
 // cluster has no founding record yet: see package recovery.
+//
+// The history of the old tree goes on, after a store.Gap. Package api decides which watches may
+// cross that.
 
 // oldTree is a state of the tree of an older cluster.
 type oldTree struct {
@@ -63,6 +66,16 @@ func (t oldTree) view() (store.View, error) {
 	return st.View(), nil
 }
 
+// hasUsersFilesAbove reports whether a file outside of /ctl is newer than a revision.
+func (t oldTree) hasUsersFilesAbove(rev int64) bool {
+	for f := range t.files {
+		if f.Rev > rev && !ctl.Contains(f.Path) {
+			return true
+		}
+	}
+	return false
+}
+
 // isRenewed reports whether a recovered cluster has no file of the old tree at this path.
 func isRenewed(path string) bool {
 	switch path {
@@ -78,7 +91,8 @@ type recoveredTree struct {
 	first int64                // its own revisions are above this
 	kept  iter.Seq[store.File] // of the old tree
 	added []store.File         // each takes a revision
-	old   *store.Store         // if not nil, kept are its files except for those that are renewed
+	old   *store.Store         // if not nil, its files outside of /ctl are those of kept
+	from  int64                // the revision of the old tree that counts
 }
 
 // continueTree returns the first tree of a recovered cluster. The members are those processes that
@@ -100,7 +114,7 @@ func continueTree(
 
 	state := recovery.StateOf(v)
 	groups := state.Groups
-	next := &recoveredTree{first: first, added: slices.Clone(own)}
+	next := &recoveredTree{first: first, from: state.Rev, added: slices.Clone(own)}
 	if len(groups) == 0 {
 		groups = []recovery.JournalGroup{firstGroup(v, members[0].journal)}
 		record := recovery.FormatBegun(state.Root, state.Cluster, state.First)
@@ -136,21 +150,13 @@ func continueTree(
 	if before := len(registry.Slots(v)); len(slots) > before && counted <= 0 {
 		next.added = append(next.added, store.File{Path: ctl.SlotCount, Value: fmt.Append(nil, before)})
 	}
-	if old.rev == state.Rev {
+	if old.store != nil && (old.rev == state.Rev || !old.hasUsersFilesAbove(state.Rev)) {
 		next.old = old.store
 	}
 
 	next.kept = func(yield func(store.File) bool) {
 		for f := range old.files {
-			if isRenewed(f.Path) {
-				continue
-			}
-			if f.Rev > state.Rev {
-				// of a recovered cluster that never served clients, and whose revisions count as
-				// lost
-				f.Rev = first
-			}
-			if !yield(f) {
+			if next.keepFile(&f) && !yield(f) {
 				return
 			}
 		}
@@ -158,12 +164,22 @@ func continueTree(
 	return next, nil
 }
 
+// keepFile reports whether the recovered cluster has a file of the old tree, and gives f the
+// revision that it has there.
+func (s *recoveredTree) keepFile(f *store.File) bool {
+	if f.Rev > s.from {
+		// of a recovered cluster that never served clients, and whose revisions count as lost
+		f.Rev = s.first
+	}
+	return !isRenewed(f.Path)
+}
+
 // build makes the tree with which the founder begins.
 func (s *recoveredTree) build(limits store.Config, me *handshake.Identity, now time.Time) (*snapshot.State, error) {
 	var st *store.Store
 	var err error
 	if s.old != nil {
-		st, err = s.old.Fork(limits, s.first, s.first, renewedFiles(s.old.View()))
+		st, err = s.continueStore(limits)
 	} else {
 		st, err = store.Restore(limits, s.first, s.first, s.kept)
 	}
@@ -173,16 +189,25 @@ func (s *recoveredTree) build(limits store.Config, me *handshake.Identity, now t
 	return beginCluster(st, me, s.added, now)
 }
 
-// renewedFiles returns the paths of the files that a recovered cluster does not keep, as changes
-// for Store.Fork.
-func renewedFiles(v store.View) (deleted []store.File) {
+// continueStore returns a store with the kept files, and with the history of the old one.
+func (s *recoveredTree) continueStore(limits store.Config) (*store.Store, error) {
+	var kept []store.File
+	v := s.old.View()
 	v.Walk(snapshot.CtlFiles, func(path string, _ []byte, _ int64) bool {
-		if isRenewed(path) {
-			deleted = append(deleted, store.File{Path: path})
+		if f, _ := v.File(path); s.keepFile(&f) {
+			kept = append(kept, f)
 		}
 		return true
 	})
-	return deleted
+
+	r, err := s.old.Replay(limits)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.Succeed(s.from, s.first, kept); err != nil {
+		return nil, err
+	}
+	return r.Store(s.first, s.first)
 }
 
 // A recovered cluster begins at the time's revision if that leaves a distance to the highest known

@@ -71,33 +71,28 @@ var ErrNotShared = errors.New("the files of the tree from before differ from the
 // IsShared reports whether the tree has only the files below /ctl.
 func (t *Tree) IsShared() bool { return t.shared != nil }
 
-// BuildShared builds a store from a tree with only the files below /ctl, and the other files of
-// old. Error: ErrNotShared.
+// BuildShared builds a store from a tree with only the files below /ctl, and the other files and
+// the history of old. Error: ErrNotShared.
 func (t *Tree) BuildShared(cfg store.Config, old *store.Store) (*store.Store, error) {
-	if err := t.Collect(); err != nil { // present and changes refer to the files
+	if err := t.Collect(); err != nil { // ctlFiles refers to the files
 		return nil, err
 	}
-	v := old.View()
-	present := make(map[string]bool)
-	var changes []store.File
+	var ctlFiles []store.File
 	for f := range t.Files() {
 		if !ctl.Contains(f.Path) {
 			return nil, fmt.Errorf("%w: %.100q is not below %s", ErrMalformed, f.Path, ctl.Dir)
 		}
-		present[f.Path] = true
-		if _, rev := v.Get(f.Path); rev != f.Rev {
-			changes = append(changes, f)
-		}
+		ctlFiles = append(ctlFiles, f)
 	}
 
-	v.Walk(CtlFiles, func(path string, _ []byte, _ int64) bool {
-		if !present[path] {
-			changes = append(changes, store.File{Path: path})
-		}
-		return true
-	})
-
-	st, err := old.Fork(cfg, t.Applied, t.Rev, changes)
+	r, err := old.Replay(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.Succeed(old.View().Rev(), t.Rev, ctlFiles); err != nil {
+		return nil, err
+	}
+	st, err := r.Store(t.Applied, t.Rev)
 	if err != nil {
 		return nil, err
 	}

@@ -148,8 +148,8 @@ func (c *Client) moveForCall(ctx context.Context, from *conn, cl *call, why erro
 	if !errors.Is(why, ErrTooLate) || cl.asksPastRev() {
 		return c.conns.moveAway(ctx, from, why)
 	}
-	if rev := cl.historyRev(); rev > 0 {
-		return c.conns.moveForHistory(ctx, from, rev, false)
+	if cl.historyRev() > 0 && !errors.Is(why, errRecovered) {
+		return c.conns.moveForHistory(ctx, from, &cl.request, cl.info.Does == verbs.Follows)
 	}
 	return nil, nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -48,6 +49,8 @@ type cluster struct {
 	// the id of the cluster whose files this one has recovered or restored; known only if there is
 	// a previous cluster
 	origin string
+	// the recoveries in a row by which it continues earlier clusters without a loss; known as origin is
+	lossless []ctl.Lossless
 }
 
 // setID sets the id of the cluster, if it is unknown.
@@ -77,7 +80,33 @@ func (c *cluster) recovers(earlier *cluster) bool {
 	id, _ := earlier.getID()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return id != "" && c.origin == id
+	return id != "" && c.origin == id || slices.ContainsFunc(c.lossless, isFrom(id))
+}
+
+// continues reports whether only lossless recoveries lie between an earlier cluster and this one,
+// and all revisions that the client knows of that one are lower than those of the next.
+func (c *cluster) continues(earlier *cluster) bool {
+	id, _ := earlier.getID()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i := slices.IndexFunc(c.lossless, isFrom(id))
+	return i >= 0 && earlier.seen.Load() <= c.lossless[i].First
+}
+
+func isFrom(id string) func(ctl.Lossless) bool {
+	return func(r ctl.Lossless) bool { return r.From == id }
+}
+
+// isOrContinues reports whether the cluster has all acknowledged writes of another one.
+func (c *cluster) isOrContinues(other *cluster) bool { return c == other || c.continues(other) }
+
+// hasDropped reports whether one of the lossless recoveries has dropped a revision. A client sees a
+// change at such a revision only after a ctl.DurableOffNow that reached no disk. The nodes cannot
+// know of that, so the client has to check it.
+func (c *cluster) hasDropped(rev int64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(c.lossless, func(r ctl.Lossless) bool { return rev > r.Last && rev <= r.First })
 }
 
 // noteRev notes a revision in an answer.
@@ -91,19 +120,32 @@ func (c *cluster) noteRev(rev int64) {
 func (c *cluster) isPast(rev int64) bool { return rev <= c.past && rev > c.seen.Load() }
 
 // readClusterID asks the node for the id of its cluster.
-func (c *conn) readClusterID(ctx context.Context) {
-	if r := c.readLocal(ctx, ctl.ID); r.err == nil && r.rev > 0 {
+// The error is that of a node that does not serve yet.
+func (c *conn) readClusterID(ctx context.Context) error {
+	r := c.readLocal(ctx, ctl.ID)
+	if r.err == nil && r.rev > 0 {
 		c.cluster.setID(string(r.value), r.rev)
 	}
+	if errors.Is(r.err, ErrReadonly) {
+		return r.err
+	}
+	return nil
 }
 
-// readOrigin asks the node whose files its cluster has recovered or restored.
-func (c *conn) readOrigin(ctx context.Context) {
-	r := c.readLocal(ctx, ctl.Origin) // "<id> <revision>"
-	id, _, _ := bytes.Cut(r.value, []byte(" "))
+// readOrigin asks the node whose files its cluster has recovered or restored, and which recoveries
+// were lossless. All users may read both. The error says why the node did not answer.
+func (c *conn) readOrigin(ctx context.Context) error {
+	origin := c.readLocal(ctx, ctl.Origin) // "<id> <revision>"
+	id, _, _ := bytes.Cut(origin.value, []byte(" "))
+	continues := c.readLocal(ctx, ctl.Continues)
+
 	c.cluster.mu.Lock()
 	defer c.cluster.mu.Unlock()
-	c.cluster.origin = string(id)
+	c.cluster.origin, c.cluster.lossless = string(id), ctl.ParseContinues(continues.value, c.cluster.id)
+	if isAnswer(continues.err) {
+		return nil
+	}
+	return continues.err
 }
 
 // joinCluster makes the connection share the cluster of the previous one. It returns true if the
@@ -145,6 +187,8 @@ func (q *request) checkCluster(from, to *cluster) error {
 		return nil
 	case rev == 0 && (to.replaced == from || to.recovers(from)):
 		return nil
+	case q.info.Does == verbs.Follows && to.continues(from) && !to.hasDropped(q.shown):
+		return nil // the node decides by the glob
 	case q.repeatable():
 		return otherCluster{ErrTooLate, to.move}
 	}

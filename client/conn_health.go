@@ -155,8 +155,11 @@ func (cl *call) skipTo(rev int64) { cl.setRev(max(cl.rev, rev+1)) }
 func (f *subscription) skipTo(rev int64) {
 	f.mu.Lock()
 	cur, ok := f.cursor.(*watchCursor)
-	tell := ok && f == f.stream.latest && cur.skipTo(rev) && cur.forOthers && f.state == streamOpen &&
-		f.head == len(f.queue)
+	moved := ok && f == f.stream.latest && cur.skipTo(rev)
+	if moved {
+		f.refusals, f.from = 0, f.conn.cluster
+	}
+	tell := moved && cur.forOthers && f.state == streamOpen && f.head == len(f.queue)
 	if tell {
 		f.queue = append(f.queue, reply{rev: rev})
 	}

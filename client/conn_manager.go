@@ -68,7 +68,7 @@ func newConnManager(cfg Config, addrs []string) *connManager {
 		lastFailure: ErrUnreachable,
 	}
 	cm.ctx, cm.stop = context.WithCancel(context.Background())
-	cm.dialer = &dialer{cfg: cfg, nodes: cm.nodes, isOurs: cm.isOurs}
+	cm.dialer = &dialer{cfg: cfg, nodes: cm.nodes, isOurs: cm.isOurs, isOver: cm.isOver}
 	cm.dialer.secret.Store(&cfg.Secret)
 	return cm
 }
@@ -150,10 +150,17 @@ func (cm *connManager) clusterOf(q *request, cn *conn) *cluster {
 }
 
 // isOurs reports whether a new connection may lead to the current cluster: it is false only if the
-// ids differ.
+// ids differ, and the other cluster does not continue this one.
 func (cm *connManager) isOurs(cn *conn) bool {
 	cur := cm.current.Load()
-	return cur == nil || !cur.cluster.isOther(cn.cluster)
+	return cur == nil || !cur.cluster.isOther(cn.cluster) || cn.cluster.continues(cur.cluster)
+}
+
+// isOver reports whether a new connection leads to a cluster that the current one continues. The
+// client never goes back there, which would end its watches.
+func (cm *connManager) isOver(cn *conn) bool {
+	cur := cm.current.Load()
+	return cur != nil && cur.cluster.continues(cn.cluster)
 }
 
 // noteFailure keeps the error of a round of attempts, for calls that end while they wait. It

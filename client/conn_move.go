@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"github.com/ha/doozer/internal/api/verbs"
+	"github.com/ha/doozer/internal/ctl"
 )
 
 const (
@@ -25,6 +28,7 @@ var errNodeLeaves = errors.New("the node is about to stop")
 type move struct {
 	why    error
 	rev    int64         // if not 0, skip nodes that are known not to have this revision
+	probes bool          // rev is that of a watch, so ask each node where its history begins
 	urgent bool          // the node is about to stop, so moveLimiter does not count
 	done   chan struct{} // closed when the move has ended, with another node or without
 }
@@ -39,11 +43,27 @@ func (cm *connManager) moveAway(ctx context.Context, from *conn, why error) (*co
 
 // moveForHistory is moveAway for a read or a stream whose node no longer has a revision. It also
 // returns nil if enough nodes have been asked for that revision. A patient call waits until the
-// next move is allowed, while other nodes may have it.
-func (cm *connManager) moveForHistory(ctx context.Context, from *conn, rev int64, patient bool) (*conn, error) {
+// next move is allowed, while other nodes may have it. It also tries a second time, because a node
+// may have been about to start.
+func (cm *connManager) moveForHistory(ctx context.Context, from *conn, q *request, patient bool) (*conn, error) {
+	cn, err := cm.tryMoveForHistory(ctx, from, q, patient)
+	if cn == nil && err == nil && patient {
+		return cm.tryMoveForHistory(ctx, from, q, patient)
+	}
+	return cn, err
+}
+
+// wantsAll is the highest revision with which a watch asks for all changes of its cluster. A node
+// may have these although its history begins at a higher revision.
+const wantsAll = 16384
+
+// tryMoveForHistory is one attempt of moveForHistory.
+func (cm *connManager) tryMoveForHistory(ctx context.Context, from *conn, q *request, patient bool) (*conn, error) {
+	rev := max(q.rev, 1)
+	probes := q.info.Does == verbs.Follows && rev > wantsAll
 	cm.nodes.noteForgotten(from.id, rev)
-	for !cm.nodes.allForgot(rev) {
-		m := cm.requestMove(from, &move{why: ErrTooLate, rev: rev})
+	for !cm.nodes.allForgot(rev, !probes) {
+		m := cm.requestMove(from, &move{why: ErrTooLate, rev: rev, probes: probes})
 		cm.mu.Lock()
 		pause, changed, err := time.Until(cm.moveLimiter.notBefore), cm.changed, cm.err
 		cm.mu.Unlock()
@@ -156,7 +176,7 @@ func (cm *connManager) findBetterNode(ctx context.Context, cn *conn, m *move) *c
 	defer cancel()
 	cm.nodes.noteFailureOf(cn)
 	next, err := cm.dialer.dialAny(ctx, cm.nodes.dialOrder(cn), func(next *conn) bool {
-		return next.id != cn.id && !cm.nodes.hasForgotten(next.id, m.rev) && cm.isOurs(next)
+		return next.id != cn.id && cm.isOurs(next) && cm.mayHaveRev(ctx, next, m)
 	})
 	if err != nil {
 		cm.cfg.Log.Debug("no better node", "addr", cn.addr, "why", m.why, "err", err)
@@ -164,6 +184,21 @@ func (cm *connManager) findBetterNode(ctx context.Context, cn *conn, m *move) *c
 	}
 	cm.cfg.Log.Info("leaving", "addr", cn.addr, "why", m.why)
 	return next
+}
+
+// mayHaveRev reports whether a node may have the revision that a move is for. With probes, a single
+// move finds a node that has it, however many others do not.
+func (cm *connManager) mayHaveRev(ctx context.Context, cn *conn, m *move) bool {
+	if m.probes {
+		ctx, cancel := context.WithTimeout(ctx, quorumWait)
+		defer cancel()
+		probe := localGet(ctl.ID)
+		probe.setRev(-1) // too late at each node
+		if kept, ok := FirstKept(cn.roundTrip(ctx, probe).err); ok && m.rev <= kept {
+			cm.nodes.noteForgotten(cn.id, m.rev)
+		}
+	}
+	return !cm.nodes.hasForgotten(cn.id, m.rev)
 }
 
 const (

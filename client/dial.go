@@ -132,6 +132,7 @@ type dialer struct {
 	cfg        Config
 	nodes      *nodes           // receives failures, and the first list of nodes
 	isOurs     func(*conn) bool // whether a connection may lead to the client's cluster
+	isOver     func(*conn) bool // whether it leads to a cluster that the client's one continues
 	stragglers sync.WaitGroup   // attempts that are being closed
 
 	secret  atomic.Pointer[string] // presented with ACCESS; "": none
@@ -213,10 +214,10 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 func (d *dialer) askAboutCluster(ctx context.Context, a *attempt) error {
 	cn := a.conn
 	var asking sync.WaitGroup
+	var unknown error // without these answers, the client would mistake the cluster
 	asking.Go(func() {
-		cn.readClusterID(ctx)
-		if !d.isOurs(cn) {
-			cn.readOrigin(ctx)
+		if unknown = cn.readClusterID(ctx); !d.isOurs(cn) {
+			unknown = cn.readOrigin(ctx)
 		}
 	})
 
@@ -237,6 +238,12 @@ func (d *dialer) askAboutCluster(ctx context.Context, a *attempt) error {
 		return cn.wrapError(r.err)
 	case !isAnswer(r.err):
 		return orCause(ctx, cn.wrapError(r.err))
+	}
+	if unknown != nil {
+		return orCause(ctx, cn.wrapError(unknown))
+	}
+	if d.isOver(cn) {
+		return fmt.Errorf("%s: the node has missed a recovery of its cluster", cn.addr)
 	}
 
 	ours := d.cluster.Load()

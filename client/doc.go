@@ -87,6 +87,9 @@
 // everything built on it, continues with the files of the new cluster. With Config.OneCluster, all
 // writes fail after the move.
 //
+// Watch and Wait continue in a cluster that has recovered from the journals, if no acknowledged
+// write can be lost: see [Client.Watch].
+//
 // # Watches and mirrors
 //
 // A [Watch] returns every change, and ends with [ErrTooLate] if it cannot. Use it if each change

@@ -55,6 +55,9 @@ var (
 	ErrOther = &Error{Code: proto.Response_OTHER} // matches all errors that have no code of their own: see their text
 )
 
+// errRecovered is the refusal of a watch that cannot cross a recovery, at any node.
+var errRecovered = &Error{Code: proto.Response_TOO_LATE, Detail: proto.DetailRecovered}
+
 // Errors of connections.
 var (
 	ErrUnreachable = errors.New("no node can be reached")
@@ -83,7 +86,11 @@ func (e *Error) Error() string {
 
 // Is reports whether target is an *Error with the same code and, if it has a detail, the same
 // detail. The detail of e may begin with the step of a transaction, and continue after a colon.
+// The refusal of a watch from before a recovery also matches [ErrOtherCluster].
 func (e *Error) Is(target error) bool {
+	if target == ErrOtherCluster {
+		target = errRecovered
+	}
 	t, ok := target.(*Error)
 	if !ok || t.Code != e.Code {
 		return false

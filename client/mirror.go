@@ -36,8 +36,8 @@ type Mirror struct {
 //
 // If the nodes no longer have the changes that follow ([ErrTooLate]), the mirror reads all files
 // again. The differences then appear as changes, so every reader still gets the latest state. It
-// does the same when another cluster has replaced its own. In that case revisions can be lower than
-// before.
+// does the same when another cluster has replaced its own, unless a [Watch] continues there. In
+// that case revisions can be lower than before.
 func (c *Client) Mirror(ctx context.Context, glob string) (*Mirror, error) {
 	return c.newMirror(ctx, glob, isTooLate)
 }
@@ -122,8 +122,13 @@ func (m *Mirror) awaitView(ctx context.Context, do func(*View) bool) (*View, err
 // [ErrOtherCluster] if another cluster has replaced the one that made the change.
 func (m *Mirror) Await(ctx context.Context, rev int64) (*View, error) {
 	from := m.client.conns.currentCluster()
-	lost := func() bool { return from.isPast(rev) || from != m.client.conns.currentCluster() }
-	view, err := m.awaitView(ctx, func(v *View) bool { return v.cluster == from && v.rev >= rev || lost() })
+	lost := func() bool {
+		now := m.client.conns.currentCluster()
+		return from.isPast(rev) || now != from && (!now.continues(from) || now.hasDropped(rev))
+	}
+	view, err := m.awaitView(ctx, func(v *View) bool {
+		return (v.cluster.isOrContinues(from) || from.continues(v.cluster)) && v.rev >= rev || lost()
+	})
 	if err == nil && lost() {
 		return nil, m.wrapError(otherCluster{ErrTooLate, m.client.conns.currentCluster().move})
 	}
@@ -258,7 +263,8 @@ func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection
 // requests.
 func (m *Mirror) applyChanges(ctx context.Context) error {
 	from := m.View()
-	w, err := m.client.newWatch(ctx, from.cluster, &watchCursor{glob: m.glob, from: from.rev + 1, noMove: true})
+	cur := &watchCursor{glob: m.glob, from: from.rev + 1, shown: from.rev, noMove: true}
+	w, err := m.client.newWatch(ctx, from.cluster, cur)
 	if err != nil {
 		return err
 	}
@@ -270,7 +276,9 @@ func (m *Mirror) applyChanges(ctx context.Context) error {
 			return err
 		}
 		if n := wholeTransactions(batch); n > 0 {
-			m.setView(m.View().withChanges(batch[:n]))
+			next := m.View().withChanges(batch[:n])
+			next.cluster = w.stream.latestCluster()
+			m.setView(next)
 			batch = slices.Delete(batch, 0, n)
 		}
 	}

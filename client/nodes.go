@@ -137,9 +137,9 @@ func (n *nodes) hasForgotten(id string, rev int64) bool {
 	return rev > 0 && n.forgottenRev[id] >= rev
 }
 
-// allForgot reports whether to stop looking for a revision: maxRefusals nodes, or all nodes of the
-// cluster, no longer have it.
-func (n *nodes) allForgot(rev int64) bool {
+// allForgot reports whether to stop looking for a revision: all nodes of the cluster no longer have
+// it, or maxRefusals nodes if that is enough, or if the nodes are unknown.
+func (n *nodes) allForgot(rev int64, fewAreEnough bool) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	count := 0
@@ -155,7 +155,10 @@ func (n *nodes) allForgot(rev int64) bool {
 			left--
 		}
 	}
-	return count >= maxRefusals || left == 0 && len(n.found) > 0
+	if len(n.found) == 0 {
+		return count >= maxRefusals
+	}
+	return left == 0 || fewAreEnough && count >= maxRefusals
 }
 
 // dialOrder returns the addresses in the order in which to try them, without the node of but.

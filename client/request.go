@@ -23,13 +23,14 @@ type request struct {
 	limit      int32
 	idempotent bool     // the request may be sent twice, even if its verb writes
 	from       *cluster // the cluster that its revisions are from; nil: the current one
+	shown      int64    // of a watch: the latest revision whose files or changes the caller has seen
 }
 
 // setVerb makes q a new request for verb, without arguments.
 func (q *request) setVerb(verb proto.Request_Verb) {
 	q.msg.Reset()
 	q.verb, q.info, q.path, q.from, q.idempotent = verb, verbs.Protocol().Info(verb), "", nil, false
-	q.msg.Tag, q.msg.Verb = &q.tag, &q.verb
+	q.msg.Tag, q.msg.Verb, q.shown = &q.tag, &q.verb, 0
 }
 
 func (q *request) setPath(path string) {

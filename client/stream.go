@@ -71,7 +71,6 @@ type stream struct {
 	life   context.Context // ends with ctx, or when the stream is closed
 	cancel context.CancelFunc
 	conns  *connManager
-	from   *cluster      // the cluster that the cursor's revisions are from
 	detach func() bool   // stops waiting for the end of ctx
 	ready  chan struct{} // cap 1: the queue or the state has changed
 
@@ -83,6 +82,7 @@ type stream struct {
 	refusals  int           // in a row
 	latest    *subscription // the latest request
 	cursor    cursor
+	from      *cluster  // the cluster that the cursor's latest revision is from
 	slow      bool      // the queue was full since the latest request was sent
 	dedicated *conn     // a connection for this stream alone, or nil
 	drained   sync.Cond // signalled when the queue is empty, or the state changes
@@ -121,7 +121,7 @@ func (s *stream) sendRequest() error {
 		if errors.Is(refused, ErrFull) {
 			cn, err = s.conns.moveAway(s.life, s.latest.conn, refused)
 		} else {
-			cn, err = s.conns.moveForHistory(s.life, s.latest.conn, s.req.rev, true)
+			cn, err = s.conns.moveForHistory(s.life, s.latest.conn, &s.req, true)
 		}
 		if err != nil {
 			return err
@@ -166,9 +166,9 @@ func (s *stream) sendOn(cn *conn) error {
 	if s.state != streamEnded {
 		s.state = streamOpen
 	}
-
+	from := s.from
 	s.mu.Unlock()
-	if err := s.req.checkCluster(s.from, cn.cluster); err != nil {
+	if err := s.req.checkCluster(from, cn.cluster); err != nil {
 		return err
 	}
 
@@ -264,6 +264,13 @@ func (c *Client) replies(ctx context.Context, from *cluster, cur cursor) iter.Se
 	}
 }
 
+// latestCluster returns the cluster that sent the latest answer.
+func (s *stream) latestCluster() *cluster {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.from
+}
+
 // hasPending reports whether next would return at once.
 func (s *stream) hasPending() bool {
 	s.mu.Lock()
@@ -324,7 +331,7 @@ func (sub *subscription) cancelIfFull(tag int32) {
 // is held.
 func (s *stream) handleError(err error) {
 	switch {
-	case s.conns.cfg.Pinned:
+	case s.conns.cfg.Pinned, errors.Is(err, errRecovered):
 		s.endLocked(err)
 	case errors.Is(err, ErrLost):
 		s.state = streamIdle
@@ -338,7 +345,7 @@ func (s *stream) handleError(err error) {
 
 // pushReply queues an answer unless it is a repeated one. mu is held.
 func (s *stream) pushReply(r reply) {
-	s.refusals = 0
+	s.refusals, s.from = 0, s.latest.conn.cluster
 	if r.has(proto.Response_VALID) && s.cursor.noteReply(&r) {
 		if s.head >= maxQueue {
 			s.compactQueue()

@@ -64,11 +64,15 @@ type Watch struct {
 // returned. If that node lags behind, the watch waits. While there are no changes, the client asks
 // the node every Config.Keepalive how far the watch has come, and later continues from there.
 //
-// Nodes keep a limited history, and a new node has none from before it joined. A watch ends with
-// [ErrTooLate] if neither its node nor two others have the changes that follow, for example because
-// its reader was too slow. It also ends if another cluster has replaced its own
-// ([ErrOtherCluster]). To recover, read the current state and watch from there: Rev, Walk with [At]
-// that revision, and Watch from the next one (see the example). [Client.Mirror] does this for you.
+// It also survives a recovery of the cluster that can have lost no acknowledged write, unless glob
+// matches files by which the cluster describes itself, as "/**" does: see doc/guarantees.md.
+//
+// Nodes keep a limited history, and a node that had to copy the tree has none from before. A watch
+// ends with [ErrTooLate] if no node that answers has the changes that follow, for example because
+// its reader was too slow. It also ends after other recoveries, and if another cluster has replaced
+// its own ([ErrOtherCluster]). To recover, read the current state and watch from there: Rev, Walk
+// with [At] that revision, and Watch from the next one (see the example). [Client.Mirror] does this
+// for you.
 //
 // Errors in glob or rev are returned by the first call of Next.
 func (c *Client) Watch(ctx context.Context, glob string, rev int64) (*Watch, error) {
@@ -206,6 +210,7 @@ type watchCursor struct {
 	noMove    bool            // do not try other nodes for a lost history
 	forOthers bool            // see Client.WatchPrevious
 	from      int64           // the next revision to request
+	shown     int64           // see request.shown
 	until     *int64          // the last one; nil: the watch has no end
 	seen      []uint64        // hashes of the paths noted of revision from, if more may follow
 	repeated  map[uint64]bool // those that the new request may repeat
@@ -216,7 +221,7 @@ func (w *watchCursor) fillRequest(q *request) {
 	q.setVerb(proto.Request_WATCH)
 	q.setPath(w.glob)
 	q.setRev(w.from)
-	q.msg.Until = w.until
+	q.msg.Until, q.shown = w.until, w.shown
 	if w.forOthers {
 		q.msg.Previous = &isTrue
 	}
@@ -236,6 +241,7 @@ func (w *watchCursor) noteReply(r *reply) bool {
 	if r.rev != w.from {
 		w.seen, w.repeated = w.seen[:0], nil
 	}
+	w.shown = r.rev
 
 	repeated := len(w.repeated) > 0 && w.repeated[w.hashOf(r.path)] // noted before the latest request
 	if !r.has(proto.Response_MORE) {
@@ -268,5 +274,5 @@ func (w *watchCursor) skipTo(rev int64) (isNews bool) {
 	return true
 }
 
-// mayMove: nodes keep history from their start, so another node may have more.
+// mayMove: the histories of nodes differ in length, so another node may have more.
 func (w *watchCursor) mayMove() bool { return w.from > 0 && !w.noMove }

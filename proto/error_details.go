@@ -18,3 +18,7 @@ const (
 // DetailStep begins the detail of any error of one step of a transaction. The number of the step
 // follows, counted from 1.
 const DetailStep = "step "
+
+// DetailRecovered is the detail of TOO_LATE for a watch that cannot cross a recovery. All nodes
+// answer the same, so a client need not ask another one.
+const DetailRecovered = "the cluster has recovered since"

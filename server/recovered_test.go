@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -24,6 +25,7 @@ func TestWatchesAfterRecoveries(t *testing.T) {
 			c.send(a(verb).path(glob).rev(first - 1))
 			r := c.recv()
 			assert.Equal(t, []any{proto.Response_TOO_LATE, first}, []any{r.GetErrCode(), r.GetAt()}, verb, glob)
+			assert.T(t, strings.HasPrefix(r.GetErrDetail(), proto.DetailRecovered+": "), r.GetErrDetail())
 			c.send(a(verb).path(glob).rev(first))
 			assert.Equal(t, first, c.recv().GetRev(), verb, glob)
 		}

@@ -105,6 +105,8 @@ func problemOf(err error) Problem {
 			row.detail = letters.Why
 		} else if early, ok := errors.AsType[*past.TooLateError](err); ok {
 			row.detail = early.Error()
+		} else if recovered, ok := errors.AsType[*RecoveryError](err); ok {
+			row.detail = recovered.Error()
 		} else if row.detail == ownText {
 			row.detail = err.Error()
 		}

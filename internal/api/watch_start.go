@@ -7,6 +7,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -31,8 +32,7 @@ type RecoveryError struct {
 }
 
 func (e *RecoveryError) Error() string {
-	return fmt.Sprintf("%v: the cluster has recovered, and has these changes from revision %d on",
-		store.ErrTooLate, e.First)
+	return fmt.Sprintf("%s: a watch of these files can begin at revision %d", proto.DetailRecovered, e.First)
 }
 
 // Unwrap returns store.ErrTooLate.

@@ -186,9 +186,12 @@ func TestHalfRequests(t *testing.T) {
 	slow.raw(header)
 	dripping.raw(header)
 	steady.raw(header)
-	deaf.send(times(40, a(get).path("/big"))...)
 	another := proto.AppendFrame(nil, &a(get).path("/big").m)
-	deaf.raw(another[:7])
+	var requests []byte
+	for _, q := range times(40, a(get).path("/big")) {
+		requests = proto.AppendFrame(requests, &q.m)
+	}
+	deaf.raw(append(requests, another[:7]...)) // in one write: the server reads nothing more once it is stuck
 	owing := func() (n int) {
 		for c := range h.conns() {
 			if c.pc.Owed() != 0 {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // orphans is a command that leaves processes without a parent, and waits until all that have ended
@@ -20,6 +22,7 @@ echo clean; exit 5`
 // As process 1 of a container doozer reaps every process that loses its parent, and still gets the
 // exit status of its own command.
 func TestReapsAsProcess1(t *testing.T) {
+	testenv.NeedsTool(t, "setsid")
 	testReaps(t, 5, inContainer(t), "doozer", "lock", "/l", "sh", "-c", orphans)
 }
 
@@ -30,6 +33,7 @@ func TestSignalToProcess1(t *testing.T) {
 
 // inContainer returns the command line that runs a command as process 1.
 func inContainer(t *testing.T) []string {
+	testenv.NeedsTool(t, "unshare")
 	unshare := []string{"unshare", "--user", "--map-root-user", "--pid", "--fork", "--mount-proc"}
 	if out, err := exec.Command(unshare[0], append(unshare[1:], "true")...).CombinedOutput(); err != nil {
 		t.Skipf("no process namespace can be made here: %v: %s", err, out)
@@ -39,6 +43,7 @@ func inContainer(t *testing.T) []string {
 
 // A shell that replaces itself by doozer leaves its children to it.
 func TestReapsInherited(t *testing.T) {
+	testenv.NeedsTool(t, "setsid")
 	testReaps(t, 5, nil, "sh", "-c", `sleep 0.05 & sleep 0.05 & exec doozer lock /l sh -c "$0"`, orphans)
 }
 

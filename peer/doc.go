@@ -4,9 +4,10 @@
 //
 // # The life of a node
 //
-//   - Start. Package bootstrap returns the tree with which a node begins: that of another node, or
-//     of a new cluster. A cluster that several nodes found together begins when they have agreed on
-//     a first change (recovery.go).
+//   - Start. Package bootstrap returns the tree with which a node begins: that of its journal with
+//     the changes that it has missed, that of another node, or that of a new cluster. A cluster
+//     that several nodes found together begins when they have agreed on a first change
+//     (recovery.go).
 //   - Join. A node links to all members, registers under /ctl/node, and takes a free slot in
 //     /ctl/cal when there is one (package membership). Until then it is a follower: it forwards
 //     writes, and asks the members before it reads.
@@ -54,6 +55,10 @@
 // A node that is behind copies the tree of another one over a separate connection, while both loops
 // continue (snapshots.go, package snapshot). So does a node that hears no majority, if one of the
 // addresses that it knows leads to its cluster.
+//
+// A node that starts with a journal names the journal's cluster and revision in its request. If the
+// sender's history has that state, the snapshot has only the changes since then, and a digest of
+// the tree that they must give. The state of consensus and the entries follow as after a copy.
 //
 // # Limits
 //

@@ -63,6 +63,7 @@ func Run(ctx context.Context, cfg Config) error {
 			return err
 		}
 
+		memory, source.Memory = nil, nil // they would keep a second tree in memory
 		if err = in.serve(ctx); !errors.Is(err, errGivenUp) {
 			return err
 		}
@@ -282,7 +283,7 @@ func (in *instance) announceReady() {
 	}
 
 	if in.start.From != "" {
-		n.cfg.Log.Info("attached", "to", in.start.From, "rev", in.start.Consensus.Applied)
+		n.cfg.Log.Info("attached", "to", in.start.From, "rev", in.start.Consensus.Applied, "bytes", in.start.Bytes)
 	}
 	if n.cfg.usesSeeds() {
 		n.members.WarnFewSlots(n.cfg.Members)

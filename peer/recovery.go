@@ -133,7 +133,7 @@ func (n *node) offerTree(asker *proto.Hello) *proto.Offer {
 
 	return &proto.Offer{
 		Quorum: quorum && !n.isFounding(), Member: member, Highest: v.Applied(),
-		State: handshake.EncodeState(recovery.StateOf(v)),
+		State: handshake.EncodeState(recovery.StateOf(v)), FirstKept: n.st.FirstKept(),
 	}
 }
 

@@ -37,11 +37,17 @@ func (n *node) sendSnapshot(conn *proto.Conn, hello *proto.Hello) {
 		return // the node may try again when the cluster has begun
 	}
 
-	m.Shared, m.Urgent = snapshot.SharesFiles(m.View, hello.Has), n.isCopyUrgent
+	m.Urgent = n.isCopyUrgent
+	m.StartFrom(n.st, hello.Base)
 	begun := time.Now()
 	learned := func(after int64) (*proto.Learned, error) { return n.learnedFor(hello, after) }
 	if err := snapshot.Send(conn, handshake.Version(hello), m, learned, n.copies); err != nil {
 		n.links.Info("a snapshot was not taken to its end", "by", conn.RemoteAddr(), "err", err)
+		return
+	}
+	if !m.IsWhole() {
+		n.links.Info("sent the changes that a node has missed", "to", conn.RemoteAddr(), "after", hello.Base.Rev,
+			"rev", m.View.Applied(), "took", time.Since(begun))
 		return
 	}
 	n.counts.Snapshots.Add(1)

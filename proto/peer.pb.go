@@ -100,12 +100,13 @@ type Hello struct {
 	Offer           *Offer                 `protobuf:"bytes,19,opt,name=offer,proto3" json:"offer,omitempty"`                                               // in answers: what a node without a tree has to know to recover the cluster
 	Offered         bool                   `protobuf:"varint,20,opt,name=offered,proto3" json:"offered,omitempty"`                                          // the snapshot is to have the state in the offer of the other node
 	Tree            string                 `protobuf:"bytes,21,opt,name=tree,proto3" json:"tree,omitempty"`                                                 // the id of the sender's cluster, if recovery is on there: nodes of two successors do not link
-	Has             *TreeState             `protobuf:"bytes,22,opt,name=has,proto3" json:"has,omitempty"`                                                   // in requests for a snapshot: a state that the sender has, and that the cluster may continue
+	Has             *TreeState             `protobuf:"bytes,22,opt,name=has,proto3" json:"has,omitempty"`                                                   // older releases send it in place of base; this one ignores it
 	// While the secret for writes is being set or replaced: see doc/security.md.
 	Proofs        [][]byte   `protobuf:"bytes,23,rep,name=proofs,proto3" json:"proofs,omitempty"`                                     // further proofs, by newer secrets than that of proof
 	OfferedNonce  []byte     `protobuf:"bytes,24,opt,name=offered_nonce,json=offeredNonce,proto3" json:"offered_nonce,omitempty"`     // takes the place of nonce if the sender also accepts nodes without a secret
 	SecretChanges bool       `protobuf:"varint,25,opt,name=secret_changes,json=secretChanges,proto3" json:"secret_changes,omitempty"` // in answers: the sender also accepts nodes that do not know the new secret
 	Offers        *TreeState `protobuf:"bytes,26,opt,name=offers,proto3" json:"offers,omitempty"`                                     // of a sender without a tree: the state that it offers
+	Base          *Base      `protobuf:"bytes,27,opt,name=base,proto3" json:"base,omitempty"`                                         // in requests for a snapshot: a tree that the sender has; older releases ignore it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -308,21 +309,82 @@ func (x *Hello) GetOffers() *TreeState {
 	return nil
 }
 
+func (x *Hello) GetBase() *Base {
+	if x != nil {
+		return x.Base
+	}
+	return nil
+}
+
+// Base names a tree from a journal. If it is an earlier state of the other node's tree, that node sends only the changes since.
+type Base struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"` // the id in the tree
+	Rev           int64                  `protobuf:"varint,2,opt,name=rev,proto3" json:"rev,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Base) Reset() {
+	*x = Base{}
+	mi := &file_peer_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Base) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Base) ProtoMessage() {}
+
+func (x *Base) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Base.ProtoReflect.Descriptor instead.
+func (*Base) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Base) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *Base) GetRev() int64 {
+	if x != nil {
+		return x.Rev
+	}
+	return 0
+}
+
 // Offer is what a node can contribute to the recovery of a cluster.
 type Offer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Quorum        bool                   `protobuf:"varint,1,opt,name=quorum,proto3" json:"quorum,omitempty"`   // the sender has a tree, and hears a majority of its members
-	Member        bool                   `protobuf:"varint,2,opt,name=member,proto3" json:"member,omitempty"`   // the sender's tree names the receiver as a member
-	Highest       int64                  `protobuf:"varint,3,opt,name=highest,proto3" json:"highest,omitempty"` // the highest revision that the sender knows of, of any cluster
-	State         *TreeState             `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`      // the state that the sender offers; of a sender with a tree: the state of that tree
-	Time          int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`       // when the sender received the latest revision of that state, in nanoseconds since 1970; 0 if unknown
+	Quorum        bool                   `protobuf:"varint,1,opt,name=quorum,proto3" json:"quorum,omitempty"`                        // the sender has a tree, and hears a majority of its members
+	Member        bool                   `protobuf:"varint,2,opt,name=member,proto3" json:"member,omitempty"`                        // the sender's tree names the receiver as a member
+	Highest       int64                  `protobuf:"varint,3,opt,name=highest,proto3" json:"highest,omitempty"`                      // the highest revision that the sender knows of, of any cluster
+	State         *TreeState             `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`                           // the state that the sender offers; of a sender with a tree: the state of that tree
+	Time          int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`                            // when the sender received the latest revision of that state, in nanoseconds since 1970; 0 if unknown
+	FirstKept     int64                  `protobuf:"varint,6,opt,name=first_kept,json=firstKept,proto3" json:"first_kept,omitempty"` // of a sender with a tree: the lowest revision of a Base that its history has; 0: it takes no Base
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_peer_proto_msgTypes[1]
+	mi := &file_peer_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -334,7 +396,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[1]
+	mi := &file_peer_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -347,7 +409,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{1}
+	return file_peer_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Offer) GetQuorum() bool {
@@ -385,6 +447,13 @@ func (x *Offer) GetTime() int64 {
 	return 0
 }
 
+func (x *Offer) GetFirstKept() int64 {
+	if x != nil {
+		return x.FirstKept
+	}
+	return 0
+}
+
 // TreeState identifies a state of the tree. package recovery explains the fields.
 type TreeState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -401,7 +470,7 @@ type TreeState struct {
 
 func (x *TreeState) Reset() {
 	*x = TreeState{}
-	mi := &file_peer_proto_msgTypes[2]
+	mi := &file_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -413,7 +482,7 @@ func (x *TreeState) String() string {
 func (*TreeState) ProtoMessage() {}
 
 func (x *TreeState) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[2]
+	mi := &file_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -426,7 +495,7 @@ func (x *TreeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TreeState.ProtoReflect.Descriptor instead.
 func (*TreeState) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{2}
+	return file_peer_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *TreeState) GetRoot() string {
@@ -497,7 +566,7 @@ type Msg struct {
 
 func (x *Msg) Reset() {
 	*x = Msg{}
-	mi := &file_peer_proto_msgTypes[3]
+	mi := &file_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -509,7 +578,7 @@ func (x *Msg) String() string {
 func (*Msg) ProtoMessage() {}
 
 func (x *Msg) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[3]
+	mi := &file_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -522,7 +591,7 @@ func (x *Msg) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Msg.ProtoReflect.Descriptor instead.
 func (*Msg) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{3}
+	return file_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Msg) GetKind() uint32 {
@@ -600,7 +669,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_peer_proto_msgTypes[4]
+	mi := &file_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -612,7 +681,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[4]
+	mi := &file_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -625,7 +694,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{4}
+	return file_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Frame) GetMsgs() []*Msg {
@@ -654,22 +723,27 @@ func (x *Frame) GetAwaits() bool {
 // on, chunks with learned come in between and after the last one, until the receiver
 // closes the connection.
 type SnapshotChunk struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Applied       int64                  `protobuf:"varint,1,opt,name=applied,proto3" json:"applied,omitempty"`
-	Configs       []*Membership          `protobuf:"bytes,2,rep,name=configs,proto3" json:"configs,omitempty"`
-	Files         []*File                `protobuf:"bytes,3,rep,name=files,proto3" json:"files,omitempty"`
-	Rev           int64                  `protobuf:"varint,4,opt,name=rev,proto3" json:"rev,omitempty"` // the highest applied seqn that has a mutation
-	Done          bool                   `protobuf:"varint,5,opt,name=done,proto3" json:"done,omitempty"`
-	Learned       *Learned               `protobuf:"bytes,6,opt,name=learned,proto3" json:"learned,omitempty"`
-	Begins        int64                  `protobuf:"varint,7,opt,name=begins,proto3" json:"begins,omitempty"` // in the first chunk, from version 5 on: the lowest revision that the members can choose; 0 if they have chosen one
-	Shared        *Shared                `protobuf:"bytes,8,opt,name=shared,proto3" json:"shared,omitempty"`  // in the first chunk, if the receiver has most files already: see Hello.has
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Applied int64                  `protobuf:"varint,1,opt,name=applied,proto3" json:"applied,omitempty"`
+	Configs []*Membership          `protobuf:"bytes,2,rep,name=configs,proto3" json:"configs,omitempty"`
+	Files   []*File                `protobuf:"bytes,3,rep,name=files,proto3" json:"files,omitempty"`
+	Rev     int64                  `protobuf:"varint,4,opt,name=rev,proto3" json:"rev,omitempty"` // the highest applied seqn that has a mutation
+	Done    bool                   `protobuf:"varint,5,opt,name=done,proto3" json:"done,omitempty"`
+	Learned *Learned               `protobuf:"bytes,6,opt,name=learned,proto3" json:"learned,omitempty"`
+	Begins  int64                  `protobuf:"varint,7,opt,name=begins,proto3" json:"begins,omitempty"` // in the first chunk, from version 5 on: the lowest revision that the members can choose; 0 if they have chosen one
+	Shared  *Shared                `protobuf:"bytes,8,opt,name=shared,proto3" json:"shared,omitempty"`  // older releases send it, and only in answers to Hello.has
+	// In answers to Hello.base.
+	Missed        *Missed   `protobuf:"bytes,9,opt,name=missed,proto3" json:"missed,omitempty"`                      // in the first chunk: the others have the changes since the base, and no files
+	WhyWhole      string    `protobuf:"bytes,10,opt,name=why_whole,json=whyWhole,proto3" json:"why_whole,omitempty"` // in the first chunk: why the others have all files
+	Changes       []*Change `protobuf:"bytes,11,rep,name=changes,proto3" json:"changes,omitempty"`                   // in order
+	Digest        uint32    `protobuf:"varint,12,opt,name=digest,proto3" json:"digest,omitempty"`                    // with done, after changes: of the whole tree; see peer/internal/snapshot/digest.go
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_peer_proto_msgTypes[5]
+	mi := &file_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -681,7 +755,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[5]
+	mi := &file_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -694,7 +768,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{5}
+	return file_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SnapshotChunk) GetApplied() int64 {
@@ -753,8 +827,35 @@ func (x *SnapshotChunk) GetShared() *Shared {
 	return nil
 }
 
-// Shared says that the chunks have only the files below /ctl. All other files are those of the state in Hello.has. The totals
-// are of the whole tree, so the receiver can check the result.
+func (x *SnapshotChunk) GetMissed() *Missed {
+	if x != nil {
+		return x.Missed
+	}
+	return nil
+}
+
+func (x *SnapshotChunk) GetWhyWhole() string {
+	if x != nil {
+		return x.WhyWhole
+	}
+	return ""
+}
+
+func (x *SnapshotChunk) GetChanges() []*Change {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *SnapshotChunk) GetDigest() uint32 {
+	if x != nil {
+		return x.Digest
+	}
+	return 0
+}
+
+// Shared says that the chunks have only the files below /ctl. This release neither asks for that nor sends it.
 type Shared struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Files         int64                  `protobuf:"varint,1,opt,name=files,proto3" json:"files,omitempty"`
@@ -765,7 +866,7 @@ type Shared struct {
 
 func (x *Shared) Reset() {
 	*x = Shared{}
-	mi := &file_peer_proto_msgTypes[6]
+	mi := &file_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +878,7 @@ func (x *Shared) String() string {
 func (*Shared) ProtoMessage() {}
 
 func (x *Shared) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[6]
+	mi := &file_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +891,7 @@ func (x *Shared) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shared.ProtoReflect.Descriptor instead.
 func (*Shared) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{6}
+	return file_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Shared) GetFiles() int64 {
@@ -807,6 +908,213 @@ func (x *Shared) GetBytes() int64 {
 	return 0
 }
 
+// Missed says that a snapshot has the changes since the receiver's base.
+type Missed struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Gaps          []*Gap                 `protobuf:"bytes,1,rep,name=gaps,proto3" json:"gaps,omitempty"` // the recoveries since then
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Missed) Reset() {
+	*x = Missed{}
+	mi := &file_peer_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Missed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Missed) ProtoMessage() {}
+
+func (x *Missed) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Missed.ProtoReflect.Descriptor instead.
+func (*Missed) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Missed) GetGaps() []*Gap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+// Gap is the revisions between two clusters: see store.Gap.
+type Gap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         int64                  `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"`
+	Before        int64                  `protobuf:"varint,2,opt,name=before,proto3" json:"before,omitempty"`
+	Summary       bool                   `protobuf:"varint,3,opt,name=summary,proto3" json:"summary,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Gap) Reset() {
+	*x = Gap{}
+	mi := &file_peer_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Gap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Gap) ProtoMessage() {}
+
+func (x *Gap) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Gap.ProtoReflect.Descriptor instead.
+func (*Gap) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Gap) GetAfter() int64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *Gap) GetBefore() int64 {
+	if x != nil {
+		return x.Before
+	}
+	return 0
+}
+
+func (x *Gap) GetSummary() bool {
+	if x != nil {
+		return x.Summary
+	}
+	return false
+}
+
+// Change is the change of one file: see store.Event.
+type Change struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	Rev           int64                  `protobuf:"varint,3,opt,name=rev,proto3" json:"rev,omitempty"` // of the change, also for a deletion
+	Fields        []byte                 `protobuf:"bytes,4,opt,name=fields,proto3" json:"fields,omitempty"`
+	Created       int64                  `protobuf:"varint,5,opt,name=created,proto3" json:"created,omitempty"`
+	Writes        int64                  `protobuf:"varint,6,opt,name=writes,proto3" json:"writes,omitempty"`
+	Del           bool                   `protobuf:"varint,7,opt,name=del,proto3" json:"del,omitempty"`
+	More          bool                   `protobuf:"varint,8,opt,name=more,proto3" json:"more,omitempty"` // the next change has the same revision
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Change) Reset() {
+	*x = Change{}
+	mi := &file_peer_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Change) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Change) ProtoMessage() {}
+
+func (x *Change) ProtoReflect() protoreflect.Message {
+	mi := &file_peer_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Change.ProtoReflect.Descriptor instead.
+func (*Change) Descriptor() ([]byte, []int) {
+	return file_peer_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Change) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Change) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *Change) GetRev() int64 {
+	if x != nil {
+		return x.Rev
+	}
+	return 0
+}
+
+func (x *Change) GetFields() []byte {
+	if x != nil {
+		return x.Fields
+	}
+	return nil
+}
+
+func (x *Change) GetCreated() int64 {
+	if x != nil {
+		return x.Created
+	}
+	return 0
+}
+
+func (x *Change) GetWrites() int64 {
+	if x != nil {
+		return x.Writes
+	}
+	return 0
+}
+
+func (x *Change) GetDel() bool {
+	if x != nil {
+		return x.Del
+	}
+	return false
+}
+
+func (x *Change) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
 // Learned is the mutations that were applied after the previous Learned, or after the snapshot.
 type Learned struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -821,7 +1129,7 @@ type Learned struct {
 
 func (x *Learned) Reset() {
 	*x = Learned{}
-	mi := &file_peer_proto_msgTypes[7]
+	mi := &file_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -833,7 +1141,7 @@ func (x *Learned) String() string {
 func (*Learned) ProtoMessage() {}
 
 func (x *Learned) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[7]
+	mi := &file_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -846,7 +1154,7 @@ func (x *Learned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Learned.ProtoReflect.Descriptor instead.
 func (*Learned) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{7}
+	return file_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Learned) GetApplied() int64 {
@@ -895,7 +1203,7 @@ type Membership struct {
 
 func (x *Membership) Reset() {
 	*x = Membership{}
-	mi := &file_peer_proto_msgTypes[8]
+	mi := &file_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -907,7 +1215,7 @@ func (x *Membership) String() string {
 func (*Membership) ProtoMessage() {}
 
 func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[8]
+	mi := &file_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -920,7 +1228,7 @@ func (x *Membership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Membership.ProtoReflect.Descriptor instead.
 func (*Membership) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{8}
+	return file_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Membership) GetFrom() int64 {
@@ -952,7 +1260,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_peer_proto_msgTypes[9]
+	mi := &file_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1272,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_peer_proto_msgTypes[9]
+	mi := &file_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1285,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_peer_proto_rawDescGZIP(), []int{9}
+	return file_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *File) GetPath() string {
@@ -1027,7 +1335,7 @@ var File_peer_proto protoreflect.FileDescriptor
 const file_peer_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"peer.proto\x12\x06doozer\"\x9d\x05\n" +
+	"peer.proto\x12\x06doozer\"\xbf\x05\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +
@@ -1053,13 +1361,19 @@ const file_peer_proto_rawDesc = "" +
 	"\x06proofs\x18\x17 \x03(\fR\x06proofs\x12#\n" +
 	"\roffered_nonce\x18\x18 \x01(\fR\fofferedNonce\x12%\n" +
 	"\x0esecret_changes\x18\x19 \x01(\bR\rsecretChanges\x12)\n" +
-	"\x06offers\x18\x1a \x01(\v2\x11.doozer.TreeStateR\x06offers\"\x8e\x01\n" +
+	"\x06offers\x18\x1a \x01(\v2\x11.doozer.TreeStateR\x06offers\x12 \n" +
+	"\x04base\x18\x1b \x01(\v2\f.doozer.BaseR\x04base\"2\n" +
+	"\x04Base\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
+	"\x03rev\x18\x02 \x01(\x03R\x03rev\"\xad\x01\n" +
 	"\x05Offer\x12\x16\n" +
 	"\x06quorum\x18\x01 \x01(\bR\x06quorum\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\bR\x06member\x12\x18\n" +
 	"\ahighest\x18\x03 \x01(\x03R\ahighest\x12'\n" +
 	"\x05state\x18\x04 \x01(\v2\x11.doozer.TreeStateR\x05state\x12\x12\n" +
-	"\x04time\x18\x05 \x01(\x03R\x04time\"\x9f\x01\n" +
+	"\x04time\x18\x05 \x01(\x03R\x04time\x12\x1d\n" +
+	"\n" +
+	"first_kept\x18\x06 \x01(\x03R\tfirstKept\"\x9f\x01\n" +
 	"\tTreeState\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\tR\x04root\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +
@@ -1081,7 +1395,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x05Frame\x12\x1f\n" +
 	"\x04msgs\x18\x01 \x03(\v2\v.doozer.MsgR\x04msgs\x12\x14\n" +
 	"\x05saved\x18\x02 \x01(\x03R\x05saved\x12\x16\n" +
-	"\x06awaits\x18\x03 \x01(\bR\x06awaits\"\x8c\x02\n" +
+	"\x06awaits\x18\x03 \x01(\bR\x06awaits\"\x93\x03\n" +
 	"\rSnapshotChunk\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x03R\aapplied\x12,\n" +
 	"\aconfigs\x18\x02 \x03(\v2\x12.doozer.MembershipR\aconfigs\x12\"\n" +
@@ -1090,10 +1404,30 @@ const file_peer_proto_rawDesc = "" +
 	"\x04done\x18\x05 \x01(\bR\x04done\x12)\n" +
 	"\alearned\x18\x06 \x01(\v2\x0f.doozer.LearnedR\alearned\x12\x16\n" +
 	"\x06begins\x18\a \x01(\x03R\x06begins\x12&\n" +
-	"\x06shared\x18\b \x01(\v2\x0e.doozer.SharedR\x06shared\"4\n" +
+	"\x06shared\x18\b \x01(\v2\x0e.doozer.SharedR\x06shared\x12&\n" +
+	"\x06missed\x18\t \x01(\v2\x0e.doozer.MissedR\x06missed\x12\x1b\n" +
+	"\twhy_whole\x18\n" +
+	" \x01(\tR\bwhyWhole\x12(\n" +
+	"\achanges\x18\v \x03(\v2\x0e.doozer.ChangeR\achanges\x12\x16\n" +
+	"\x06digest\x18\f \x01(\rR\x06digest\"4\n" +
 	"\x06Shared\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x03R\x05files\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\x99\x01\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\")\n" +
+	"\x06Missed\x12\x1f\n" +
+	"\x04gaps\x18\x01 \x03(\v2\v.doozer.GapR\x04gaps\"M\n" +
+	"\x03Gap\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\x03R\x05after\x12\x16\n" +
+	"\x06before\x18\x02 \x01(\x03R\x06before\x12\x18\n" +
+	"\asummary\x18\x03 \x01(\bR\asummary\"\xb4\x01\n" +
+	"\x06Change\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\x12\x10\n" +
+	"\x03rev\x18\x03 \x01(\x03R\x03rev\x12\x16\n" +
+	"\x06fields\x18\x04 \x01(\fR\x06fields\x12\x18\n" +
+	"\acreated\x18\x05 \x01(\x03R\acreated\x12\x16\n" +
+	"\x06writes\x18\x06 \x01(\x03R\x06writes\x12\x10\n" +
+	"\x03del\x18\a \x01(\bR\x03del\x12\x12\n" +
+	"\x04more\x18\b \x01(\bR\x04more\"\x99\x01\n" +
 	"\aLearned\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x03R\aapplied\x12,\n" +
 	"\aconfigs\x18\x02 \x03(\v2\x12.doozer.MembershipR\aconfigs\x12\x14\n" +
@@ -1130,37 +1464,45 @@ func file_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_peer_proto_goTypes = []any{
 	(Stage)(0),            // 0: doozer.Stage
 	(*Hello)(nil),         // 1: doozer.Hello
-	(*Offer)(nil),         // 2: doozer.Offer
-	(*TreeState)(nil),     // 3: doozer.TreeState
-	(*Msg)(nil),           // 4: doozer.Msg
-	(*Frame)(nil),         // 5: doozer.Frame
-	(*SnapshotChunk)(nil), // 6: doozer.SnapshotChunk
-	(*Shared)(nil),        // 7: doozer.Shared
-	(*Learned)(nil),       // 8: doozer.Learned
-	(*Membership)(nil),    // 9: doozer.Membership
-	(*File)(nil),          // 10: doozer.File
+	(*Base)(nil),          // 2: doozer.Base
+	(*Offer)(nil),         // 3: doozer.Offer
+	(*TreeState)(nil),     // 4: doozer.TreeState
+	(*Msg)(nil),           // 5: doozer.Msg
+	(*Frame)(nil),         // 6: doozer.Frame
+	(*SnapshotChunk)(nil), // 7: doozer.SnapshotChunk
+	(*Shared)(nil),        // 8: doozer.Shared
+	(*Missed)(nil),        // 9: doozer.Missed
+	(*Gap)(nil),           // 10: doozer.Gap
+	(*Change)(nil),        // 11: doozer.Change
+	(*Learned)(nil),       // 12: doozer.Learned
+	(*Membership)(nil),    // 13: doozer.Membership
+	(*File)(nil),          // 14: doozer.File
 }
 var file_peer_proto_depIdxs = []int32{
 	0,  // 0: doozer.Hello.stage:type_name -> doozer.Stage
-	2,  // 1: doozer.Hello.offer:type_name -> doozer.Offer
-	3,  // 2: doozer.Hello.has:type_name -> doozer.TreeState
-	3,  // 3: doozer.Hello.offers:type_name -> doozer.TreeState
-	3,  // 4: doozer.Offer.state:type_name -> doozer.TreeState
-	4,  // 5: doozer.Frame.msgs:type_name -> doozer.Msg
-	9,  // 6: doozer.SnapshotChunk.configs:type_name -> doozer.Membership
-	10, // 7: doozer.SnapshotChunk.files:type_name -> doozer.File
-	8,  // 8: doozer.SnapshotChunk.learned:type_name -> doozer.Learned
-	7,  // 9: doozer.SnapshotChunk.shared:type_name -> doozer.Shared
-	9,  // 10: doozer.Learned.configs:type_name -> doozer.Membership
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	3,  // 1: doozer.Hello.offer:type_name -> doozer.Offer
+	4,  // 2: doozer.Hello.has:type_name -> doozer.TreeState
+	4,  // 3: doozer.Hello.offers:type_name -> doozer.TreeState
+	2,  // 4: doozer.Hello.base:type_name -> doozer.Base
+	4,  // 5: doozer.Offer.state:type_name -> doozer.TreeState
+	5,  // 6: doozer.Frame.msgs:type_name -> doozer.Msg
+	13, // 7: doozer.SnapshotChunk.configs:type_name -> doozer.Membership
+	14, // 8: doozer.SnapshotChunk.files:type_name -> doozer.File
+	12, // 9: doozer.SnapshotChunk.learned:type_name -> doozer.Learned
+	8,  // 10: doozer.SnapshotChunk.shared:type_name -> doozer.Shared
+	9,  // 11: doozer.SnapshotChunk.missed:type_name -> doozer.Missed
+	11, // 12: doozer.SnapshotChunk.changes:type_name -> doozer.Change
+	10, // 13: doozer.Missed.gaps:type_name -> doozer.Gap
+	13, // 14: doozer.Learned.configs:type_name -> doozer.Membership
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_peer_proto_init() }
@@ -1174,7 +1516,7 @@ func file_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_peer_proto_rawDesc), len(file_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   10,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

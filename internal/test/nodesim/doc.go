@@ -37,6 +37,7 @@
 //   - A watch missed no change, unless it ended with "too late".
 //   - Reads of old revisions agree with the writes, and with each other (past.go).
 //   - All nodes, all journals and the backup have the same files at the last revision.
+//   - No node has found a wrong digest when it started from its journal (restart.go).
 //
 // Other checks are steps. They are about the times of changes, watches from an old revision,
 // lifetimes, and progress (progress.go): once a majority of the journals works, the cluster serves.

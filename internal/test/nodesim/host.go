@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/test/kit/memdisk"
 	"github.com/ha/doozer/internal/test/kit/memnet"
+	"github.com/ha/doozer/peer"
 )
 
 // host is a machine with a disk, and with one service: a node, or the backup. As systemd does, the
@@ -26,6 +27,7 @@ type host struct {
 	writers []*process
 	monitor *status.Monitor // of the latest node; nil: it has no journal
 	problem string          // what the node waits for, or why the service has ended
+	restore *peer.Restore   // for the next node; nil: none
 }
 
 // healthyDisk is a disk without faults. Its syncs take time, so that a power cut can fall into one.

@@ -40,10 +40,6 @@ var openFaults = []openFault{
 		trigger: func(s soFar) bool { return s.next.action == deleteJournals },
 	},
 	{
-		name: "A8", what: "a node that restarts has no history, so watches end",
-		trigger: func(s soFar) bool { return s.next.action == expectWatch && has(s.round, silencesNode...) },
-	},
-	{
 		name: "A11", what: "a recovery gives a slot to a member that was removed or replaced",
 		trigger: func(s soFar) bool {
 			return s.next.action == expectWhole && (has(s.run, removeMember) || s.layout.spares > 0) && s.mayRecover()
@@ -53,10 +49,6 @@ var openFaults = []openFault{
 	{
 		name: "A12", what: "a lifetime begins again at a node that restarts",
 		trigger: func(s soFar) bool { return s.next.action == expectExpired && has(s.round, silencesNode...) },
-	},
-	{
-		name: "A13", what: "a journal gives a change the time at which it heard of it",
-		trigger: func(s soFar) bool { return s.next.action == mark && has(s.round, delaysJournal...) },
 	},
 	{
 		name: "A15", what: "one wrong clock spoils the search for a time",

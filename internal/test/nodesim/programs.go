@@ -16,6 +16,7 @@ import (
 // runNode is runNode of cmd/doozerd, without the page, DNS and the service manager.
 func (h *host) runNode(p *process) error {
 	cfg := h.world.layout.nodeConfig(h.name)
+	h.useRestore(&cfg)
 	cfg.Log = p.log
 	cfg.Waiting = func(whom string) { h.setProblem(p, "waits for "+whom) }
 	cfg.Ready = func(peer.Started) { h.setProblem(p, "") }

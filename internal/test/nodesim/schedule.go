@@ -74,7 +74,8 @@ func (d *draft) drawRound() {
 	d.add(heal.on(l.servers()), expectServing.on(l.withJournals()), expectWhole.on(""))
 
 	d.add(readPast.on(l.withNodes()), readDropped.on(l.withJournals()), expectTimes.on(l.withNodes()))
-	if !l.fast && !l.smallRetention {
+	// A history survives as far as the journals have it, and can be read.
+	if !l.fast && !l.smallRetention && !has(d.steps[d.roundBegins:], failReads, fillDisk, growTree) {
 		d.add(expectWatch.on(""))
 	}
 	if withLifetime {

@@ -98,7 +98,6 @@ var scripts = []script{
 	{
 		name:     "a watch continues after a rolling restart",
 		scenario: on(three, mark.on("")).then(restarted("abc")...).then(expectWatch.on("")),
-		open:     "A8", symptom: "a watch does not continue.* too late",
 	},
 	{
 		name:     "a watch continues after a power cut",
@@ -134,7 +133,6 @@ var scripts = []script{
 		name: "a journal that lagged knows the times of changes",
 		scenario: on(three, mark.on(""), pauseJournal.on("a"), mark.on(""), resume.on("a"), seconds(1),
 			expectTimes.on("a"), cutPower.on("abc"), start.on("abc"), expectWhole.on(""), expectTimes.on("a")),
-		open: "A13", symptom: "a has the wrong state for the time",
 	},
 	{
 		name: "a dropped write is not in the past",

@@ -90,6 +90,16 @@ const (
 	shrinkTree     action = "shrink the tree"
 )
 
+// Steps that decide whether a node can start from its journal: see restart.go. Those with a journal
+// need a host whose service has ended.
+const (
+	addBallast     action = "add ballast"
+	outrunHistory  action = "outrun the history"
+	damageJournal  action = "damage the journal of"
+	forgeJournal   action = "forge the journal of"
+	restoreJournal action = "restore the journal of"
+)
+
 // Checks, and the writes that prepare them. The load's history is checked after the last step.
 const (
 	expectServing action = "expect service at"
@@ -138,6 +148,10 @@ func (w *world) do(s step) error {
 		w.growTree()
 	case shrinkTree:
 		return w.shrinkTree()
+	case addBallast:
+		return w.addBallast()
+	case outrunHistory:
+		return w.outrunHistory()
 
 	case expectWhole:
 		return w.expectWhole()
@@ -213,6 +227,12 @@ func (w *world) doOn(h *host, s step) error {
 		h.disk.Empty()
 	case skipSyncs:
 		h.disk.Intercept(skipSync)
+	case damageJournal:
+		return h.withJournal(damageSnapshots)
+	case forgeJournal:
+		return h.withJournal(forgeSnapshots)
+	case restoreJournal:
+		return h.withJournal(h.restoreFromJournal)
 
 	case expectServing:
 		return w.expectServing(h)

@@ -1,6 +1,7 @@
 package nodesim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -66,7 +67,7 @@ func run(t *testing.T, s scenario, seed uint64) (o outcome) {
 		o.log, o.seen = w.log.String(), w.seen
 	})
 	if o.failure == nil {
-		o.failure = o.seen.check() // its time limit needs the real clock
+		o.failure = cmp.Or(checkDigests(o.log, s.steps), o.seen.check()) // its time limit needs the real clock
 	}
 	return o
 }

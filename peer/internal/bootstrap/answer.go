@@ -78,10 +78,10 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn) {
 		switch {
 		case req.Verb == nil:
 		case *req.Verb == proto.Request_PEER:
-			if s.answerPeer(conn, &req) {
+			if hello, wantsOffered := s.answerPeer(conn, &req); wantsOffered {
 				stop() // a tree takes longer
 				stop = context.AfterFunc(ended, func() { conn.Close() })
-				s.sendOffered(conn)
+				s.sendOffered(conn, hello.Base)
 			}
 			return
 		case *req.Verb == proto.Request_SELF:
@@ -98,12 +98,12 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn) {
 }
 
 // answerPeer answers a node's hello, unless the node wants a link. It will try that again.
-// answerPeer reports whether the node asks for the tree that this one offers.
-func (s *seeker) answerPeer(conn *proto.Conn, req *proto.Request) (wantsOffered bool) {
+// answerPeer returns the hello, and whether the node asks for the tree that this one offers.
+func (s *seeker) answerPeer(conn *proto.Conn, req *proto.Request) (said *proto.Hello, wantsOffered bool) {
 	me := s.me.Load()
 	var hello proto.Hello
 	if hello.UnmarshalVT(req.Value) == nil && hello.Want == me.ID {
-		return false
+		return nil, false
 	}
 	said, err := handshake.Answer(conn, req, me)
 	switch {
@@ -112,18 +112,18 @@ func (s *seeker) answerPeer(conn *proto.Conn, req *proto.Request) (wantsOffered 
 	case !me.IsExpected(said, err):
 		s.strange.Warn("refused a peer", "from", conn.RemoteAddr(), "err", err)
 	}
-	return err == nil && said.Snapshot && said.Offered
+	return said, err == nil && said.Snapshot && said.Offered
 }
 
 // sendOffered sends the tree that this node offers, if it still has it.
-func (s *seeker) sendOffered(conn *proto.Conn) {
+func (s *seeker) sendOffered(conn *proto.Conn, base *proto.Base) {
 	st := s.offered.Load()
 	if st == nil || s.copies.Begin() != nil {
 		return // the other node tries again
 	}
 	defer s.copies.End()
 	begun := time.Now()
-	err := snapshot.SendOffered(conn, st.View(), s.copies)
+	err := snapshot.SendOffered(conn, st, base, s.copies)
 	s.cfg.Log.Info("sent the tree from before to the node that recovers the cluster",
 		"to", conn.RemoteAddr(), "took", time.Since(begun), "err", err)
 }

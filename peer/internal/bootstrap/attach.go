@@ -25,7 +25,7 @@ const attachPause = 200 * time.Millisecond
 func attachToCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (*snapshot.State, error) {
 	deadline := time.Now().Add(cfg.AttachTimeout)
 	for first := true; ; first = false {
-		o, err := attachOnce(ctx, cfg, me, cfg.Attach, nil, func() {})
+		o, err := attachOnce(ctx, cfg, me, cfg.Attach, new(ownTree))
 		switch {
 		case err == nil:
 			return o, nil
@@ -48,19 +48,17 @@ func attachToCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (
 }
 
 // attachOnce tries each address. If a node refused, the error is that refusal, because an operator
-// can fix its cause. It calls received when the files have come, before it builds a tree from them.
-// If the cluster continues the one of the tree old, which may be nil, it copies only what differs.
+// can fix its cause.
 func attachOnce(
 	ctx context.Context,
 	cfg *Config,
 	me *handshake.Identity,
 	addrs []string,
-	old *store.Store,
-	received func(),
+	own *ownTree,
 ) (*snapshot.State, error) {
 	var failure error
 	for _, addr := range addrs {
-		o, err := attachTo(ctx, cfg, me, addr, old, received)
+		o, err := attachTo(ctx, cfg, me, addr, own)
 		if err == nil {
 			err = checkSecrets(ctx, me, o)
 		}
@@ -79,35 +77,16 @@ func attachTo(
 	cfg *Config,
 	me *handshake.Identity,
 	addr string,
-	old *store.Store,
-	received func(),
-) (*snapshot.State, error) {
+	own *ownTree,
+) (s *snapshot.State, err error) {
 	if err := cfg.checkReads(ctx, me, addr); err != nil {
 		return nil, err
 	}
-	if old != nil {
-		has := snapshot.StateToShare(old.View())
-		o, err := snapshot.Fetch(ctx, addr, me, 0, has, func(t *snapshot.Tree) (*store.Store, error) {
-			if err := t.Collect(); err != nil {
-				return nil, err
-			}
-			received()
-			if t.IsShared() {
-				return t.BuildShared(cfg.Limits, old)
-			}
-			old = nil // frees its memory
-			return store.Restore(cfg.Limits, t.Applied, t.Rev, t.Files())
-		})
-		if !errors.Is(err, snapshot.ErrNotShared) {
-			return o, err
-		}
-		cfg.Log.Warn("copies the whole tree", "why", err)
-	}
-
-	return snapshot.Fetch(ctx, addr, me, 0, nil, func(t *snapshot.Tree) (*store.Store, error) {
-		defer received()
-		return store.Restore(cfg.Limits, t.Applied, t.Rev, t.Files())
+	err = own.fetch(cfg, func(base *store.Store, build snapshot.Builder) (err error) {
+		s, err = snapshot.Fetch(ctx, addr, me, 0, base, build)
+		return err
 	})
+	return s, err
 }
 
 // checkReads refuses to join a cluster through the node at addr if reads take a secret there, but

@@ -2,6 +2,8 @@
 // from. Each source has a file of its own:
 //
 //   - another node of the cluster (attach.go)
+//   - the journal or the memory of this node, with the later changes from another node, if that
+//     confirms them as an earlier state of its tree (own_tree.go)
 //   - a node of the cluster for which this process has given up its tree (rejoin.go)
 //   - the seeds, which have a tree already, or found a cluster together (seek.go, by the rules in
 //     founding.go)

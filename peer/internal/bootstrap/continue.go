@@ -151,15 +151,24 @@ func (s *seeker) continueCluster(
 		o, err = tree.build(s.cfg.Limits, me, now)
 		return err
 	}
-	if next.From.ID == me.ID {
-		err = found(treeIn(s.reader.current.tree))
-	} else {
-		err = snapshot.FetchOffered(ctx, next.From.Addr, me, func(t *snapshot.Tree) error {
-			s.releaseOffer()
-			return found(oldTree{rev: t.Rev, files: t.Files()})
-		})
+	from, err := s.offeredBy(ctx, next.From)
+	if err == nil {
+		err = found(treeIn(from))
 	}
 	return o, err
+}
+
+// offeredBy returns the tree that a node offers, which may be this one.
+func (s *seeker) offeredBy(ctx context.Context, from recovery.Reply) (st *store.Store, err error) {
+	me, own := s.me.Load(), s.ownTree()
+	if from.ID == me.ID {
+		return own.st, nil
+	}
+	err = own.fetch(s.cfg, func(base *store.Store, build snapshot.Builder) (err error) {
+		st, err = snapshot.FetchOffered(ctx, from.Addr, me, base, build)
+		return err
+	})
+	return st, err
 }
 
 var errMoreOffers = errors.New("a moment: other nodes may have newer changes")

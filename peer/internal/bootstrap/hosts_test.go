@@ -248,6 +248,8 @@ func (n *testNode) offer(asker *proto.Hello) *proto.Offer {
 		Member:  slices.Contains(registry.Members(v), asker.Id),
 		Highest: v.Applied(),
 		State:   handshake.EncodeState(recovery.StateOf(v)),
+
+		FirstKept: n.tree.Store.FirstKept(),
 	}
 }
 
@@ -272,8 +274,8 @@ func (n *testNode) serve(ctx context.Context, nc net.Conn) {
 		View:        v,
 		Configs:     n.tree.Consensus.Configs,
 		FirstCommit: n.tree.FirstCommit,
-		Shared:      snapshot.SharesFiles(v, hello.Has),
 	}
+	m.StartFrom(n.tree.Store, hello.Base)
 
 	nothing := func(after int64) (*proto.Learned, error) {
 		return &proto.Learned{

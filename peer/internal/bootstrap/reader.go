@@ -1,8 +1,10 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -26,13 +28,16 @@ type offerReader struct {
 	inside  string          // the id of the cluster in the journal, while that is read
 }
 
-// readDelay is the time that a living cluster has to answer before the journal is read. Then that
-// is not needed.
+// readDelay is the time that a living cluster has to answer before the journal is read. That is not
+// needed if the journal is too old for the cluster's history.
 const readDelay = 100 * time.Millisecond
 
 // retryDelay is the time until a journal that does not count is read again. Read errors look like
 // damage, and can end while the files stay the same.
 const retryDelay = 5 * time.Second
+
+// readsJournal is the reason to wait while the journal is read.
+const readsJournal = "its journal, which it reads"
 
 // update begins to read the journal if that is necessary, and returns the progress.
 func (r *offerReader) update(ctx context.Context) ownState {
@@ -87,7 +92,7 @@ func (r *offerReader) update(ctx context.Context) ownState {
 
 	switch {
 	case r.results != nil:
-		return ownState{waitFor: "its journal, which it reads", cluster: r.inside}
+		return ownState{waitFor: readsJournal, cluster: r.inside}
 	case errors.Is(r.current.problem, errOtherName):
 		return ownState{waitFor: "a decision: " + r.current.problem.Error()}
 	case r.current.problem != nil && r.current.tree == nil:
@@ -108,13 +113,13 @@ func (r *offerReader) read(ctx context.Context, delay time.Duration) {
 func (r *offerReader) readLater(ctx context.Context, delay time.Duration) chan *offer {
 	disk := journal.DiskOf(ctx)
 	results := make(chan *offer, 1)
-	id, begun := r.id, new(atomic.Bool)
+	id, memory, begun := r.id, r.cfg.Memory, new(atomic.Bool)
 	r.begun = begun
 	go func() {
 		if !wait.Sleep(ctx, delay) || begun.Swap(true) {
 			return
 		}
-		o := readOffer(disk, r.cfg.Recover, id, r.cluster, r.cfg.Limits, r.cfg.Memory)
+		o := readOffer(disk, r.cfg.Recover, id, r.cluster, r.cfg.Limits, memory)
 		if len(r.cfg.seeds()) <= 1 { // no other node may found the cluster
 			o.countLoneJournal()
 		}
@@ -133,4 +138,50 @@ func (r *offerReader) holdBack() {
 	if r.begun != nil && !r.begun.Swap(true) {
 		r.results, r.retry = nil, nil
 	}
+}
+
+// lastRev returns the revision of this node's tree, or 0 if there is none. Before the journal is
+// read, that is a guess from the end of its files.
+func (r *offerReader) lastRev(ctx context.Context) (rev int64) {
+	switch o := r.current; {
+	case o != nil && o.tree != nil:
+		return o.tree.View().Rev()
+	case o != nil || r.results == nil:
+		return 0
+	case r.cfg.Memory != nil:
+		rev = r.cfg.Memory.View().Rev()
+	}
+
+	if a, err := journal.DiskOf(ctx).Read(r.cfg.Recover); err == nil {
+		end, _ := a.Latest() // 0 if it is damaged
+		rev = max(rev, end)
+	}
+	return rev
+}
+
+// maxReadWait limits the wait for the journal while the cluster lives, since a failing disk must
+// not keep a node from voting.
+const maxReadWait = 2 * time.Minute
+
+// await reads the journal at once, unless that has begun, and waits for the offer. The error says
+// why there is no tree.
+func (r *offerReader) await(ctx context.Context) error {
+	if r.holdBack(); r.results == nil {
+		r.read(ctx, 0)
+	}
+	late := time.NewTimer(maxReadWait)
+	defer late.Stop()
+
+	select {
+	case r.current = <-r.results:
+		r.results = nil
+	case <-late.C:
+		return fmt.Errorf("the journal was not read within %v", maxReadWait)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if r.current.tree == nil {
+		return cmp.Or(r.current.problem, journal.ErrNoSnapshot)
+	}
+	return nil
 }

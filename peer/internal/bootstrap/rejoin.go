@@ -54,7 +54,7 @@ func rejoinAt(ctx context.Context, cfg *Config, me *handshake.Identity, addr str
 		return nil, err
 	}
 
-	s, err := attachOnce(ctx, cfg, me, []string{addr}, nil, func() {})
+	s, err := attachOnce(ctx, cfg, me, []string{addr}, new(ownTree))
 	if err != nil {
 		return nil, err
 	}

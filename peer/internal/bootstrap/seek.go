@@ -138,7 +138,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			}
 			next.WaitFor = err.Error()
 		case next.AttachTo != nil:
-			o, err := s.takeTree(ctx, next.AttachTo)
+			o, err := s.takeTree(ctx, next.AttachTo, now)
 			if err == nil {
 				return o, nil
 			}
@@ -336,20 +336,15 @@ func (s *seeker) checkOwnAddr() error {
 	return nil
 }
 
-// takeTree copies the tree from one of the addresses. Meanwhile no cluster is founded with this
-// node.
-func (s *seeker) takeTree(ctx context.Context, addrs []string) (*snapshot.State, error) {
+// takeTree gets the tree from one of the addresses, which have answered in a round. Meanwhile no
+// cluster is founded with this node.
+func (s *seeker) takeTree(ctx context.Context, addrs []string, round []seedReply) (*snapshot.State, error) {
 	if err := s.checkOwnAddr(); err != nil {
 		return nil, err
 	}
 	s.setStage(proto.Stage_TAKING)
-	s.reader.holdBack()
-	var old *store.Store
-	if s.reader.current != nil {
-		old = s.reader.current.tree
-	}
-
-	o, err := attachOnce(ctx, s.cfg, s.me.Load(), addrs, old, s.releaseOffer)
+	addrs = s.prepareOwnTree(ctx, addrs, round)
+	o, err := attachOnce(ctx, s.cfg, s.me.Load(), addrs, s.ownTree())
 	if err != nil {
 		s.setStage(proto.Stage_NONE)
 	}

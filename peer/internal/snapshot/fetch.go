@@ -27,18 +27,18 @@ type Builder func(*Tree) (*store.Store, error)
 // Fetch asks the node at addr for a snapshot of a revision above the given one, and builds a store
 // from it as it arrives. Then it applies the entries that were learned meanwhile. This takes long.
 //
-// has is the state of an older cluster whose tree this node has, or nil. If the cluster at addr
-// continues it, the tree that build gets may lack the files outside of /ctl: see BuildShared.
+// base is a tree that this node has, or nil. If it is an earlier state of the other node's tree,
+// the Tree that build gets is not whole.
 func Fetch(
 	ctx context.Context,
 	addr string,
 	me *handshake.Identity,
 	above int64,
-	has *proto.TreeState,
+	base *store.Store,
 	build Builder,
 ) (*State, error) {
 	mine := me.Hello()
-	mine.Snapshot, mine.Has = true, has
+	mine.Snapshot, mine.Base = true, baseOf(base)
 	var s *State
 	err := fetchFrom(ctx, addr, me, mine, func(in *fetch, hello *proto.Hello) error {
 		st, err := in.receive(above, hasDeltas(handshake.Version(hello)), build)
@@ -51,6 +51,7 @@ func Fetch(
 			Consensus:     in.delta.state,
 			From:          addr,
 			FirstCommit:   FirstCommit(handshake.Version(hello), in.firstCommit, me.Alpha),
+			Bytes:         in.bytes,
 			SecretChanges: hello.SecretChanges,
 		}
 		return err
@@ -78,7 +79,7 @@ func fetchFrom(
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 
-	in := fetch{conn: conn, stall: time.AfterFunc(maxStall, func() { conn.Close() })}
+	in := fetch{conn: conn, hasBase: mine.Base != nil, stall: time.AfterFunc(maxStall, func() { conn.Close() })}
 	defer in.stall.Stop()
 	if err := receive(&in, hello); err != nil {
 		return fmt.Errorf("a snapshot from %s: %w", addr, err)
@@ -90,16 +91,19 @@ func fetchFrom(
 type fetch struct {
 	conn        *proto.Conn
 	stall       *time.Timer
+	hasBase     bool // the request has one
 	tree        Tree
 	firstCommit int64 // the lowest revision that the members can agree on; 0: they have agreed on a change already
 	begun       time.Time
 	delta       delta
 
-	files      []store.File // the memory for the files of a chunk
-	size       int64        // bytes of all files so far
-	complete   bool         // all files have come
-	onComplete func()       // called when all files have come
-	failed     error        // why the files ended too soon
+	memory     wire.Chunk // for the files and changes of a chunk
+	size       int64      // bytes of all files or changes so far
+	bytes      int64      // of all frames so far
+	complete   bool       // all files or changes have come
+	digest     uint32     // of the sender's tree, once all changes have come
+	onComplete func()     // called when all files have come
+	failed     error      // why the files ended too soon
 }
 
 // receive builds a store from the files. If the sender also sends the entries that it learns, it
@@ -119,7 +123,7 @@ func (in *fetch) receive(above int64, tells bool, build Builder) (*store.Store, 
 func (in *fetch) buildTree(build Builder) (*store.Store, error) {
 	st, err := build(&in.tree)
 	if err == nil {
-		for range in.receiveFiles(false) { // that were not used
+		for range in.receiveChunks(false) { // that were not used
 		}
 	}
 	in.tree = Tree{} // its files are in the store by now
@@ -129,22 +133,35 @@ func (in *fetch) buildTree(build Builder) (*store.Store, error) {
 	return st, err
 }
 
-// receiveFiles receives the files that are still to come, and yields them in chunks. Each chunk is
-// valid until the next one, unless it is to be kept.
-func (in *fetch) receiveFiles(keep bool) iter.Seq[[]store.File] {
-	return func(yield func([]store.File) bool) {
+// receiveChunks receives the files or changes that are still to come. Each chunk is valid until the
+// next one, unless it is to be kept.
+func (in *fetch) receiveChunks(keep bool) iter.Seq[wire.Chunk] {
+	return func(yield func(wire.Chunk) bool) {
 		for more := in.failed == nil; more && !in.complete; {
-			c, err := in.receiveChunk(in.files, keep)
+			c, err := in.receiveChunk(in.memory, keep)
 			if err != nil {
 				in.failed = err
 				return
 			}
-			if in.files = c.Files; keep && len(c.Files) > 0 {
-				in.files = make([]store.File, 0, len(c.Files)) // most chunks have the same size
-			}
-			more = yield(c.Files)
+			in.memory = c
+			more = yield(c)
 			if in.complete = c.Done; c.Done {
+				in.digest = c.Digest
 				in.onComplete()
+			}
+		}
+	}
+}
+
+// receiveFiles is receiveChunks for the files.
+func (in *fetch) receiveFiles(keep bool) iter.Seq[[]store.File] {
+	return func(yield func([]store.File) bool) {
+		for c := range in.receiveChunks(keep) {
+			if keep && len(c.Files) > 0 {
+				in.memory.Files = make([]store.File, 0, len(c.Files)) // most chunks have the same size
+			}
+			if !yield(c.Files) {
+				return
 			}
 		}
 	}
@@ -154,6 +171,7 @@ func (in *fetch) receiveFiles(keep bool) iter.Seq[[]store.File] {
 func (in *fetch) readFrame() ([]byte, error) {
 	b, err := handshake.ReadFrame(in.conn)
 	if err == nil {
+		in.bytes += int64(len(b))
 		in.stall.Reset(maxStall)
 	}
 	return b, err
@@ -172,10 +190,13 @@ func (in *fetch) receiveHead(above int64) error {
 	}
 
 	in.begun, in.firstCommit = time.Now(), head.Begins
-	in.tree = Tree{Applied: head.Applied, Rev: head.Rev, chunks: in.receiveFiles(false), from: in, shared: head.Shared}
+	in.tree = Tree{
+		Applied: head.Applied, Rev: head.Rev, chunks: in.receiveFiles(false), from: in,
+		missed: head.Missed, whyWhole: head.WhyWhole,
+	}
 	in.delta.state = consensus.State{Applied: head.Applied, Configs: decodeConfigs(head.Configs)}
 	switch {
-	case len(head.Configs) == 0:
+	case len(head.Configs) == 0, head.Missed != nil && !in.hasBase:
 		return ErrMalformed
 	case head.Applied <= above:
 		return errNotAhead
@@ -183,9 +204,9 @@ func (in *fetch) receiveHead(above int64) error {
 	return nil
 }
 
-// receiveChunk receives another frame. Its files are in the memory of files, and valid until the
-// next call, unless they are to be kept. Entries are added to the delta.
-func (in *fetch) receiveChunk(files []store.File, keep bool) (c wire.Chunk, err error) {
+// receiveChunk receives another frame. Its files and changes are in the memory of old, and valid
+// until the next call, unless they are to be kept. Entries are added to the delta.
+func (in *fetch) receiveChunk(old wire.Chunk, keep bool) (c wire.Chunk, err error) {
 	b, err := in.readFrame()
 	if err != nil {
 		return c, err
@@ -194,7 +215,7 @@ func (in *fetch) receiveChunk(files []store.File, keep bool) (c wire.Chunk, err 
 		b = bytes.Clone(b)
 	}
 
-	if c, err = wire.DecodeChunk(b, files); err != nil {
+	if c, err = wire.DecodeChunk(b, old); err != nil {
 		return c, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	if c.Learned != nil {
@@ -336,7 +357,7 @@ func (in *fetch) buildWithDeltas(build Builder) (*store.Store, error) {
 func (in *fetch) receiveDeltas(deltas chan<- delta) error {
 	begun := time.Now()
 	for {
-		if _, err := in.receiveChunk(nil, false); err != nil {
+		if _, err := in.receiveChunk(wire.Chunk{}, false); err != nil {
 			return err
 		}
 		if in.delta.state.Configs == nil {

@@ -10,10 +10,11 @@ import (
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/store"
 )
 
 func TestOfferedState(t *testing.T) {
-	st := treeOf(t, "/a", "/b/c", "/d")
+	st := clusterTree(t, store.Config{})
 	identity := func(stage proto.Stage) *handshake.Identity {
 		return &handshake.Identity{
 			ID:      handshake.NewID(),
@@ -49,24 +50,18 @@ func TestOfferedState(t *testing.T) {
 				}
 			}
 			if err == nil {
-				_ = SendOffered(conn, st, NewCopies(func() int64 { return 1 })) // it ends with the connection
+				_ = SendOffered(conn, st, nil, NewCopies(func() int64 { return 1 })) // it ends with the connection
 			}
 			sent <- err
 		}()
 
-		count := 0
-		err = FetchOffered(t.Context(), l.Addr().String(), identity(proto.Stage_TAKING), func(tree *Tree) error {
-			assert.Equal(t, st.Rev(), tree.Rev)
-			for f := range tree.Files() {
-				value, rev := st.Get(f.Path)
-				assert.Equal(t, string(value), string(f.Value))
-				assert.Equal(t, rev, f.Rev)
-				count++
-			}
-			return nil
-		})
+		got, err := FetchOffered(t.Context(), l.Addr().String(), identity(proto.Stage_TAKING), nil,
+			func(tree *Tree) (*store.Store, error) {
+				return store.Restore(store.Config{}, tree.Applied, tree.Rev, tree.Files())
+			})
 		assert.Equal(t, nil, err)
-		assert.Equal(t, 3, count)
+		assert.Equal(t, st.View().Rev(), got.View().Rev())
+		assert.Equal(t, filesIn(st.View()), filesIn(got.View()))
 		assert.Equal(t, nil, <-sent)
 	}
 }

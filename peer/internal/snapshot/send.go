@@ -70,8 +70,10 @@ type Moment struct {
 	Configs []consensus.Membership // in force, and to come
 	// the lowest revision that the members can agree on; 0: they have agreed on a change already
 	FirstCommit int64
-	Shared      bool        // the receiver has all files outside of /ctl: see SharesFiles
 	Urgent      func() bool // reports whether the copy matters more than the speed of clients; nil: it does
+
+	missed   *missed // nil: all files are sent; see StartFrom
+	whyWhole string
 }
 
 // Learned returns the entries after a seqn. It returns nil if the log no longer has them, and an
@@ -112,32 +114,24 @@ func Send(conn *proto.Conn, version uint32, m Moment, learned Learned, copies *C
 	defer time.AfterFunc(MaxTime, func() { conn.Close() }).Stop()
 
 	head := &proto.SnapshotChunk{
-		Applied: s.sentUpTo,
-		Rev:     m.View.Rev(),
-		Configs: encodeConfigs(m.Configs),
-		Begins:  m.FirstCommit,
+		Applied:  s.sentUpTo,
+		Rev:      m.View.Rev(),
+		Configs:  encodeConfigs(m.Configs),
+		Begins:   m.FirstCommit,
+		WhyWhole: m.whyWhole,
 	}
-	files := m.View.FilesWithFields
-	count, bytes := m.View.Totals()
-	s.pace.total = count
-	if m.Shared {
-		s.pace.total = 0
-		head.Shared = &proto.Shared{Files: int64(count), Bytes: bytes}
-		files = func(fn func(*store.File) bool) {
-			m.View.Walk(CtlFiles, func(path string, _ []byte, _ int64) bool {
-				f, _ := m.View.File(path)
-				return fn(&f)
-			})
-		}
+	if !m.IsWhole() {
+		head.Missed = m.missed.head()
 	}
-
 	if err := s.sendChunk(head); err != nil {
 		return err
 	}
-	if err := s.sendFiles(files); err != nil {
+
+	digest, err := s.sendTree(m)
+	if err != nil {
 		return err
 	}
-	if err := s.sendChunk(&proto.SnapshotChunk{Done: true}); err != nil {
+	if err := s.sendChunk(&proto.SnapshotChunk{Done: true, Digest: digest}); err != nil {
 		return err
 	}
 	if s.withDeltas {
@@ -173,6 +167,19 @@ func (s *send) sendChunk(c *proto.SnapshotChunk) error {
 	return err
 }
 
+// sendTree sends the files, or the changes that the receiver has missed. After changes it returns
+// the digest of the tree.
+func (s *send) sendTree(m Moment) (digest uint32, err error) {
+	if m.IsWhole() {
+		s.pace.total, _ = m.View.Totals()
+		return 0, s.sendFiles(m.View.FilesWithFields)
+	}
+	if err := s.sendChanges(m.missed.changes); err != nil {
+		return 0, err
+	}
+	return digestOf(m.View, s.sendDeltaIfDue)
+}
+
 // sendFiles sends the tree in chunks, and between them the entries that were learned.
 func (s *send) sendFiles(each func(func(*store.File) bool)) error {
 	var err error
@@ -205,11 +212,8 @@ func (s *send) sendFiles(each func(func(*store.File) bool)) error {
 // that takes no entries gets the files at full speed, because the log has to cover the whole copy.
 func (s *send) endChunk(files, bytes int) error {
 	now := time.Now()
-	if !now.Before(s.nextDelta) {
-		if err := s.sendDelta(); err != nil {
-			return err
-		}
-		s.nextDelta = now.Add(deltaPause)
+	if err := s.sendDeltaIfDue(); err != nil {
+		return err
 	}
 	time.Sleep(s.pace.addFiles(now, files, bytes))
 	return nil
@@ -230,6 +234,16 @@ func encodeConfigs(configs []consensus.Membership) (list []*proto.Membership) {
 const deltaPause = 20 * time.Millisecond
 
 var errOutrun = errors.New("more is written meanwhile than the connection takes")
+
+// sendDeltaIfDue calls sendDelta if the last call began deltaPause ago.
+func (s *send) sendDeltaIfDue() error {
+	now := time.Now()
+	if now.Before(s.nextDelta) {
+		return nil
+	}
+	s.nextDelta = now.Add(deltaPause)
+	return s.sendDelta()
+}
 
 // sendDelta sends all entries that were learned since the last call.
 func (s *send) sendDelta() error {

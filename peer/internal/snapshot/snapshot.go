@@ -4,6 +4,8 @@
 // The sender reads the files from a View of the store. Entries that are learned while it sends
 // follow on the same connection, after each chunk of files. The receiver applies them once its tree
 // is complete. So the log that nodes keep need not cover the time that a copy takes.
+//
+// A receiver that has an earlier state of the tree gets only the changes since then (changes.go).
 package snapshot
 
 import (
@@ -41,6 +43,8 @@ type State struct {
 	From        string // the address of the node that sent the tree; "": it is that of a new cluster
 	FirstCommit int64  // the lowest revision that the members can agree on; 0: they have agreed on a change already
 
+	Bytes int64 // that the other node has sent
+
 	SecretChanges bool // the node that sent the tree also accepts nodes that do not know the newest secret
 }
 
@@ -50,7 +54,9 @@ type Tree struct {
 	Rev     int64                  // the highest revision that holds a mutation
 	chunks  iter.Seq[[]store.File] // the files
 	from    *fetch                 // that receives them; nil: they are there
-	shared  *proto.Shared          // nil: all files are sent
+
+	missed   *proto.Missed // nil: all files are sent
+	whyWhole string        // as the sender says
 }
 
 // Files yields the files as they arrive. Unless Collect was called, each file is valid until the

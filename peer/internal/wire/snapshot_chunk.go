@@ -11,14 +11,17 @@ import (
 // Chunk is a frame of a snapshot after the first.
 type Chunk struct {
 	Files   []store.File
+	Changes []store.Event
 	Learned *proto.Learned
 	Done    bool
+	Digest  uint32
 }
 
-// DecodeChunk decodes a chunk, and puts its files into the memory of files. They refer to b, so
-// they are valid until b changes. The generated code would allocate three times for each file.
-func DecodeChunk(b []byte, files []store.File) (c Chunk, err error) {
-	c.Files = files[:0]
+// DecodeChunk decodes a chunk, and puts its files and changes into the memory of those in old. They
+// refer to b, so they are valid until b changes. The generated code would allocate three times for
+// each file.
+func DecodeChunk(b []byte, old Chunk) (c Chunk, err error) {
+	c.Files, c.Changes = old.Files[:0], old.Changes[:0]
 	r := fields.Read(b)
 	for r.Next() {
 		switch r.Number {
@@ -39,9 +42,43 @@ func DecodeChunk(b []byte, files []store.File) (c Chunk, err error) {
 			if err := c.Learned.UnmarshalVT(r.Bytes()); err != nil {
 				r.Fail(err)
 			}
+		case 11:
+			change, err := decodeChange(r.Bytes())
+			if err != nil {
+				r.Fail(err)
+			}
+			c.Changes = append(c.Changes, change)
+		case 12:
+			c.Digest = uint32(r.Varint())
 		}
 	}
 	return c, r.Err()
+}
+
+func decodeChange(b []byte) (e store.Event, err error) {
+	r := fields.Read(b)
+	for r.Next() {
+		switch r.Number {
+		case 1:
+			path := r.Bytes()
+			e.Path = unsafe.String(unsafe.SliceData(path), len(path))
+		case 2:
+			e.Value = r.Bytes()
+		case 3:
+			e.Seqn = int64(r.Varint())
+		case 4:
+			e.Fields = r.Bytes()
+		case 5:
+			e.Created = int64(r.Varint())
+		case 6:
+			e.Writes = int64(r.Varint())
+		case 7:
+			e.Del = r.Varint() != 0
+		case 8:
+			e.More = r.Varint() != 0
+		}
+	}
+	return e, r.Err()
 }
 
 func decodeFile(b []byte) (f store.File, err error) {

@@ -1,0 +1,121 @@
+package nodesim
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/bmizerany/assert"
+)
+
+// passed runs a scenario, and returns its log from the first start of a service by a step.
+func passed(t *testing.T, s scenario) string {
+	t.Helper()
+	o := runLogged(t, s, 0)
+	if o.failure != nil {
+		t.Fatal(describe(s, 0, o))
+	}
+	_, log, _ := strings.Cut(o.log, "STEP      start")
+	return log
+}
+
+// matches returns the first group of each line of a log that matches a pattern.
+func matches(log, pattern string) (found []string) {
+	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(log, -1) {
+		found = append(found, m[1])
+	}
+	return found
+}
+
+// fetched returns the bytes with which nodes have attached.
+func fetched(t *testing.T, log string) (bytes []int) {
+	t.Helper()
+	for _, text := range matches(log, `msg=attached .*bytes=(\d+)`) {
+		n, err := strconv.Atoi(text)
+		assert.Equal(t, nil, err)
+		bytes = append(bytes, n)
+	}
+	return bytes
+}
+
+// expectNoCopy checks that no node has copied the tree, and that no journal has.
+func expectNoCopy(t *testing.T, log string) {
+	t.Helper()
+	assert.Equal(t, []string(nil), matches(log, `(.*(copies the whole tree|sent a snapshot).*)`))
+	assert.Equal(t, []string(nil), matches(log, `(.*/journal .*begins with a snapshot.*)`))
+}
+
+// expectCopy checks that the node on c has copied the tree, and that its log has a reason.
+func expectCopy(t *testing.T, log, why string) {
+	t.Helper()
+	reasons := matches(log, `c/doozerd .*"copies the whole tree" why=(.*)`)
+	if len(reasons) != 1 || !strings.Contains(reasons[0], why) {
+		t.Errorf("c copies the tree for the reasons %q; want one with %q", reasons, why)
+	}
+}
+
+// The bytes that a node fetches depend on what it has missed, and not on the tree.
+func TestRestartFetchesWhatWasMissed(t *testing.T) {
+	log := passed(t, on(three, addBallast.on(""), addBallast.on("")).then(restarted("c")...).
+		then(kill.on("c"), seconds(1), addBallast.on(""), start.on("c"), expectWhole.on("")))
+	expectNoCopy(t, log)
+	bytes := fetched(t, log)
+	assert.Equal(t, 2, len(bytes))
+	assert.T(t, bytes[0] < ballastBytes/4, bytes)
+	assert.T(t, ballastBytes < bytes[1] && bytes[1] < ballastBytes*5/4, bytes)
+}
+
+// After a power cut no node copies the tree, whichever journal is behind. The node on a founds the
+// recovered cluster.
+func TestRecoveryCopiesNothing(t *testing.T) {
+	for _, behind := range []string{"a", "c"} {
+		log := passed(t, on(layout{members: 3, idOrder: "abc"}, addBallast.on(""), seconds(1),
+			pauseJournal.on(behind), mark.on(""), cutPower.on("abc"), start.on("abc"), expectWhole.on("")))
+		assert.Equal(t, []string(nil), matches(log, `(.*(copies the whole tree|sent a snapshot).*)`), behind)
+		assert.Equal(t, 2, len(matches(log, `(sent the changes that a node has missed)`)), behind)
+	}
+}
+
+// A node copies the tree if its journal is no earlier state of the cluster, or is too old.
+func TestJournalThatIsOfNoUse(t *testing.T) {
+	down := on(three, seconds(1)).then(stopped("c")...)
+	for name, c := range map[string]struct {
+		scenario
+		why string
+	}{
+		"damaged": {down.then(damageJournal.on("c")), "no snapshot is complete"},
+		"forged":  {down.then(forgeJournal.on("c")), "do not give the tree of the cluster"},
+		"too old": {
+			on(layout{members: 3, smallRetention: true}).then(stopped("c")...).then(outrunHistory.on("")),
+			"no node has the changes",
+		},
+		"with dropped changes": {
+			on(three, pauseJournal.on("ab"), sendWrite.on("c"), seconds(2), cutPower.on("abc"),
+				start.on("ab"), expectServing.on("ab")),
+			"too late",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			expectCopy(t, passed(t, c.then(start.on("c"), expectWhole.on(""))), c.why)
+		})
+	}
+}
+
+// No node starts from its journal in a restored cluster, though that has the same files.
+func TestJournalFromBeforeRestore(t *testing.T) {
+	synctest.Test(t, func(*testing.T) {
+		time.Sleep(time.Until(firstDay))
+		s := on(three, seconds(1), cutPower.on("abc"), restoreJournal.on("a"), start.on("a"), expectServing.on("a"),
+			start.on("bc"), expectServing.on("bc"))
+		w := newWorld(s, 0)
+		defer w.close()
+		assert.Equal(t, nil, w.begin())
+		for _, next := range s.steps {
+			assert.Equal(t, nil, w.do(next), next)
+		}
+		expectCopy(t, w.log.String(), "too late")
+	})
+}

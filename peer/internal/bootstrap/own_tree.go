@@ -1,0 +1,104 @@
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+
+	"github.com/ha/doozer/peer/internal/snapshot"
+	"github.com/ha/doozer/store"
+)
+
+// This file lets a node start from the tree that it has, in its journal or in its memory, so that
+// it fetches only the changes that it has missed. Package snapshot decides whether that tree is an
+// earlier state of the cluster's.
+
+// ownTree is the tree that a node has before it fetches that of its cluster. The zero ownTree is
+// that of a node without one.
+type ownTree struct {
+	st      *store.Store // nil: there is none, or it is of no use
+	release func()       // drops all other references to st
+}
+
+// giveUp logs why the node copies all files, and frees the memory of its own tree for them.
+func (own *ownTree) giveUp(log *slog.Logger, why string) {
+	if own.st != nil {
+		logWholeCopy(log, why)
+		own.st = nil
+		own.release()
+	}
+}
+
+func logWholeCopy(log *slog.Logger, why string) { log.Info("copies the whole tree", "why", why) }
+
+// fetch calls fetchFrom with the node's tree as the base. If the changes since then give a wrong
+// result, it calls fetchFrom again without a base.
+func (own *ownTree) fetch(cfg *Config, fetchFrom func(base *store.Store, build snapshot.Builder) error) error {
+	build := func(t *snapshot.Tree) (*store.Store, error) {
+		if !t.IsWhole() {
+			return t.Replay(cfg.Limits, own.st)
+		}
+		own.giveUp(cfg.Log, t.WhyWhole())
+		return store.Restore(cfg.Limits, t.Applied, t.Rev, t.Files())
+	}
+
+	err := fetchFrom(own.st, build)
+	if !errors.Is(err, snapshot.ErrWrongBase) {
+		return err
+	}
+	cfg.Log.Warn("the journal differs from the cluster; check the disk and the memory", "err", err)
+	own.giveUp(cfg.Log, snapshot.ErrWrongBase.Error())
+	return fetchFrom(nil, build)
+}
+
+// ownTree returns the tree that this node offers, if it has read one.
+func (s *seeker) ownTree() *ownTree {
+	own := &ownTree{release: s.releaseOffer}
+	if o := s.reader.current; o != nil {
+		own.st = o.tree
+	}
+	return own
+}
+
+// prepareOwnTree reads the journal, unless the nodes at addrs have said in a round that their
+// histories do not reach back to it. Then reading would only delay the copy. It returns addrs with
+// those first whose histories do.
+func (s *seeker) prepareOwnTree(ctx context.Context, addrs []string, round []seedReply) []string {
+	rev := s.reader.lastRev(ctx)
+	if rev == 0 {
+		s.reader.holdBack()
+		return addrs
+	}
+
+	addrs, useful := historiesFirst(addrs, round, rev)
+	switch {
+	case s.reader.current != nil: // the sender says what is wrong with it
+	case !useful:
+		s.reader.holdBack()
+		logWholeCopy(s.cfg.Log, "no node has the changes since the end of the journal, or can send them")
+	default:
+		s.logWait(readsJournal)
+		if err := s.reader.await(ctx); err != nil && ctx.Err() == nil {
+			logWholeCopy(s.cfg.Log, err.Error())
+		}
+	}
+	return addrs
+}
+
+// historiesFirst returns addrs, beginning with the nodes that can send the changes after a revision
+// by their replies. useful reports whether there is one.
+func historiesFirst(addrs []string, round []seedReply, rev int64) (sorted []string, useful bool) {
+	var others []string
+	for _, addr := range addrs {
+		if slices.ContainsFunc(round, func(w seedReply) bool {
+			first := w.Offer.GetFirstKept()
+			return w.Addr == addr && 0 < first && first <= rev && rev <= w.Offer.Highest
+		}) {
+			sorted = append(sorted, addr)
+		} else {
+			others = append(others, addr)
+		}
+	}
+	return append(sorted, others...), sorted != nil
+}

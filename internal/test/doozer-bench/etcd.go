@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
 	"path/filepath"
+	"syscall"
 
 	"go.etcd.io/etcd/server/v3/embed"
 )
@@ -72,7 +74,8 @@ func (s *system) findEtcdLeader(ctx context.Context) (int, error) {
 	return 0, errors.New("etcd has no leader")
 }
 
-// runEtcd runs a member. It prints its address when it serves.
+// runEtcd runs a member. It prints its address when it serves. After SIGTERM it stops in good
+// order, as the program etcd does.
 func runEtcd(path string) error {
 	cfg, err := embed.ConfigFromFile(path)
 	if err != nil {
@@ -85,11 +88,16 @@ func runEtcd(path string) error {
 	}
 	defer e.Close()
 
-	select {
-	case <-e.Server.ReadyNotify():
-		fmt.Println(e.Clients[0].Addr())
-	case err := <-e.Err():
-		return err
+	stop := make(chan os.Signal, 1)
+	signal.Notify(stop, syscall.SIGTERM)
+	for ready := e.Server.ReadyNotify(); ; ready = nil {
+		select {
+		case <-ready:
+			fmt.Println(e.Clients[0].Addr())
+		case err := <-e.Err():
+			return err
+		case <-stop:
+			return nil
+		}
 	}
-	return <-e.Err()
 }

@@ -21,8 +21,8 @@ type section struct {
 	goals   []goal
 }
 
-// plan returns all sections. Of the peers, neither waits for a disk, except in "durable". There,
-// writes are on disk at a majority of the nodes.
+// plan returns all sections. Of the peers, neither waits for a disk, except in "durable" and in
+// restarts. There, writes are on disk at a majority of the nodes.
 func (b *bench) plan() []section {
 	const (
 		someWrites, manyWrites = "writes a second, 64 outstanding", "writes a second, 256 outstanding"
@@ -30,6 +30,7 @@ func (b *bench) plan() []section {
 	)
 	requests, faults := []string{"set", "get"}, []string{"watch", "kill", "slow"}
 	both := slices.Concat(requests, faults)
+	restart := []goal{{row: restartRow, to: 2, most: 1}, {row: restartBytesRow, most: 100}}
 	return []section{
 		{"requests", requests, false, "outstanding requests", b.measureRequests, nil},
 		{"cluster", faults, false, "three nodes", b.compare("", b.only.selected(faults...), b.inMemory(3)), []goal{
@@ -60,6 +61,8 @@ func (b *bench) plan() []section {
 				{row: manyWrites, to: 3, least: 0.8},
 				{row: loneWrite, to: 3, most: 1 / 0.8},
 			}},
+		{"restart100mb", []string{"restart100mb"}, true, "three nodes with 100 MB", b.compareRestarts(100_000), restart},
+		{"restart1gb", []string{"restart1gb"}, true, "three nodes with 1 GB", b.compareRestarts(1_000_000), restart},
 		{"etcdapi", []string{"etcdapi"}, true, "three nodes, by etcd's client",
 			b.compare(b.temp, []string{"set", "get", "watch"}, b.startEtcdAPI, startEtcd(true)), []goal{
 				{row: manyWrites, to: 2, least: 2},

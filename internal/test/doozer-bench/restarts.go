@@ -85,7 +85,7 @@ func fillTree(ctx context.Context, addr string, files int) error {
 		for n := range filesPerWrite {
 			value := make([]byte, largeValue)
 			rand.Read(value) // snapshots are compressed
-			txn.Set(fmt.Sprint("/large/", first+n), client.Missing, value)
+			txn.Set(fmt.Sprint("/large/", first+n), client.Clobber, value)
 		}
 		_, err = c.Commit(ctx, txn)
 	}
@@ -111,18 +111,22 @@ func endNodes(ctx context.Context, procs []*testcluster.Process, signal syscall.
 }
 
 // restartNodes replaces the first nodes, which have ended, and waits until they work.
-func (s *system) restartNodes(ctx context.Context, nodes, files int) (err error) {
-	for i := 0; i < nodes && err == nil; i++ {
-		err = s.startAgain(i)
+func (s *system) restartNodes(ctx context.Context, nodes, files int) error {
+	for i := range nodes {
+		if err := s.startAgain(i); err != nil {
+			return err
+		}
 	}
-	for i := 0; i < nodes && err == nil; i++ {
-		err = checkRestarted(ctx, s.procs[i], files)
+
+	c := doozerRestarter{s}
+	if err := c.awaitNodes(ctx, nodes); err != nil {
+		return err
 	}
-	return err
+	return checkCount(ctx, c, files)
 }
 
-// checkRestarted waits until a node is a member, and checks that it has the files and can write.
-func checkRestarted(ctx context.Context, p *testcluster.Process, files int) error {
+// awaitRestarted waits until a node is a member, and has taken a write.
+func awaitRestarted(ctx context.Context, p *testcluster.Process) error {
 	n, err := p.AwaitNode(ctx)
 	if err != nil {
 		return err
@@ -139,13 +143,6 @@ func checkRestarted(ctx context.Context, p *testcluster.Process, files int) erro
 	_, err = c.Set(ctx, "/restarted", client.Clobber, nil)
 	for errors.Is(err, client.ErrOutcomeUnknown) && ctx.Err() == nil { // a slow disk is part of the time
 		_, err = c.Set(ctx, "/restarted", client.Clobber, nil)
-	}
-	if err != nil {
-		return err
-	}
-	has, _, err := c.Stat(ctx, "/large")
-	if err == nil && int(has) != files {
-		err = fmt.Errorf("%w: %s has %d of %d files", errWrong, n.Addr, has, files)
 	}
 	return err
 }

@@ -150,6 +150,11 @@ var scripts = []script{
 		scenario: on(three, pauseJournal.on("ab"), seconds(2), expectList.on("c")),
 	},
 	{
+		name: "a node reads its journal again when read errors have hidden its end",
+		scenario: on(three, seconds(3), cutPower.on("abc"), failChanges.on("a"), start.on("ab"), seconds(3),
+			repairDisk.on("a"), expectServing.on("ab")),
+	},
+	{
 		name: "a node reads its journal again when the disk works again",
 		scenario: on(one, failSnapshots.on("a"), kill.on("a"), start.on("a"), seconds(3), repairDisk.on("a"),
 			expectServing.on("a")),

@@ -72,7 +72,8 @@ const (
 	slowDisk      action = "slow the disk of"  // each sync takes up to a time
 	breakDisk     action = "break the disk of" // many writes and syncs fail
 	failReads     action = "fail some reads of"
-	failSnapshots action = "fail snapshot reads of" // all of them, and no others
+	failSnapshots action = "fail snapshot reads of"  // all of them, and no others
+	failChanges   action = "fail the other reads of" // those of segments, and of the durable revision
 	repairDisk    action = "repair the disk of"
 	emptyDisk     action = "empty the disk of"     // with a power cut
 	exchangeDisks action = "exchange the disks of" // two hosts, with a power cut
@@ -220,6 +221,8 @@ func (w *world) doOn(h *host, s step) error {
 		h.disk.SetFaults(faults)
 	case failSnapshots:
 		h.disk.Intercept(failSnapshotRead)
+	case failChanges:
+		h.disk.Intercept(failChangeRead)
 	case repairDisk:
 		h.repairDisk()
 	case emptyDisk:
@@ -255,6 +258,14 @@ func (w *world) doOn(h *host, s step) error {
 // failSnapshotRead is a function for memdisk.Disk.Intercept.
 func failSnapshotRead(c memdisk.Call) error {
 	if c.Op == memdisk.Read && strings.HasSuffix(c.Path, ".snap") {
+		return syscall.EIO
+	}
+	return nil
+}
+
+// failChangeRead is a function for memdisk.Disk.Intercept.
+func failChangeRead(c memdisk.Call) error {
+	if c.Op == memdisk.Read && (strings.HasSuffix(c.Path, ".seg") || strings.HasSuffix(c.Path, "/durable")) {
 		return syscall.EIO
 	}
 	return nil

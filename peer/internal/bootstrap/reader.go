@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/peer/internal/recovery"
 )
 
 // offerReader reads the offer of a node in the background, and again whenever the journal has
@@ -85,8 +87,8 @@ func (r *offerReader) update(ctx context.Context) ownState {
 	if r.results == nil {
 		if stamp, _ := disk.Stamp(dir); r.current == nil || stamp != r.stamp {
 			r.read(ctx, 0)
-		} else if r.current.problem != nil && r.retry == nil {
-			r.retry = r.readLater(ctx, retryDelay)
+		} else if r.current.problem != nil {
+			r.retryLater(ctx)
 		}
 	}
 
@@ -99,6 +101,23 @@ func (r *offerReader) update(ctx context.Context) ownState {
 		return ownState{waitFor: "a decision: its journal does not count: " + r.current.problem.Error(), damaged: true}
 	}
 	return ownState{damaged: r.current.problem != nil}
+}
+
+// retryLater reads a journal that does not count again, unless that is planned already.
+func (r *offerReader) retryLater(ctx context.Context) {
+	if r.retry == nil {
+		r.retry = r.readLater(ctx, retryDelay)
+	}
+}
+
+// retryIfGoneBack calls retryLater if a reply shows that the journal had more than was read. Read
+// errors at its end look like a write that was never finished.
+func (r *offerReader) retryIfGoneBack(ctx context.Context, replies []recovery.Reply) {
+	o := r.current
+	showsMore := func(other recovery.Reply) bool { return other.State.HasGoneBack(o.journal, o.state) }
+	if o != nil && slices.ContainsFunc(replies, showsMore) {
+		r.retryLater(ctx)
+	}
 }
 
 // read reads the journal after a delay. The tree of an earlier offer is released before.

@@ -113,6 +113,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		}
 
 		s.learnAddr(now)
+		s.reader.retryIfGoneBack(ctx, repliesOf(now))
 		next := decideNext(own, len(s.seeds), before, now)
 		before = now
 		if next.Continue == nil && !next.AtOnce {

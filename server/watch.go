@@ -95,7 +95,12 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 
 // open begins the watch. With previous, its changes say what they have replaced.
 func (w *watchStream) open(g store.Glob, from int64, who *rights.Login, previous bool) (err error) {
-	if w.watch, err = api.Watch(w.cfg.Store, g, from); err != nil {
+	if w.ends {
+		w.watch, err = api.WatchUntil(w.cfg.Store, g, from, w.until)
+	} else {
+		w.watch, err = api.Watch(w.cfg.Store, g, from)
+	}
+	if err != nil {
 		return err
 	}
 	if previous {

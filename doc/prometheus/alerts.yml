@@ -176,7 +176,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "changes are missing in the backup at {{ $labels.instance }}"
-          cure: "the backup continues with a new snapshot. One gap after a recovery of the cluster is expected. If the backup was away for too long, raise -hist and -histbytes of the nodes"
+          cure: "the backup continues with a new snapshot. One gap is expected after a restore of the cluster, and after a recovery that lost writes. If the backup was away for too long, raise -hist and -histbytes of the nodes"
 
   - name: doozer-etcd
     rules:

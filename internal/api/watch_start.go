@@ -46,6 +46,15 @@ func Watch(st *store.Store, g store.Glob, from int64) (*store.Watch, error) {
 	return st.Watch(g, from)
 }
 
+// WatchUntil is Watch for a client that wants no change after a revision. If no recovery lies
+// between the two revisions, it crosses none.
+func WatchUntil(st *store.Store, g store.Glob, from, until int64) (*store.Watch, error) {
+	if lost := past.LostIn(st.View()); !lost.Has(until) && lost.LatestBelow(min(until, store.MaxRev)+1) < from {
+		return st.Watch(g, from)
+	}
+	return Watch(st, g, from)
+}
+
 // checkCrossing returns a *RecoveryError unless a watch from a revision may cross all recoveries
 // since then. v is the present state.
 func checkCrossing(v store.View, g store.Glob, from int64) error {

@@ -58,6 +58,20 @@ func TestWatchCrossesOnlyLosslessRecoveries(t *testing.T) {
 	}
 }
 
+func TestWatchWithinAnEarlierCluster(t *testing.T) {
+	n := afterRecoveries(t, "")
+	for revs, ok := range map[[2]int64]bool{
+		{11, 20}: true, {101, 120}: true, {301, 302}: true,
+		{11, 21}: false, {11, 100}: false, {21, 120}: false, {100, 120}: false, {101, 302}: false,
+	} {
+		w, err := WatchUntil(n.store, store.MustCompileGlob("/**"), revs[0], revs[1])
+		assert.Equal(t, ok, err == nil, revs, err)
+		if ok {
+			w.Close()
+		}
+	}
+}
+
 func TestKnownRevIsGoodUnlessItWasLost(t *testing.T) {
 	v := afterRecoveries(t, "C 220 D 300").store.View()
 	for rev, good := range map[int64]bool{0: true, 11: true, 21: false, 120: true, 121: false, 221: true, 301: true} {

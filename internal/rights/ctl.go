@@ -25,7 +25,7 @@ const (
 func (u *User) rightInCtl(path string) Right {
 	top, rest := ctl.CutTop(path)
 	switch {
-	case isPublic(top):
+	case isPublic(top), isLineageFile(path):
 		return Read
 	case rest == "":
 	case top == ctl.Sessions:
@@ -68,6 +68,10 @@ func isPublic(top string) bool {
 	return false
 }
 
+// isLineageFile reports whether a file says which clusters came before this one. It has only their
+// ids and revisions, which the backup of any user needs to follow recoveries.
+func isLineageFile(path string) bool { return path == ctl.Begun || path == ctl.Lost }
+
 // extentInCtl is extentBelow for ctl.Dir and the directories below it.
 func (u *User) extentInCtl(need Right, dir string) Extent {
 	if dir == ctl.Dir {
@@ -77,6 +81,8 @@ func (u *User) extentInCtl(need Right, dir string) Extent {
 	switch {
 	case isPublic(top):
 		return extentOf(need <= Read, false)
+	case dir == ctl.Recovery:
+		return extentOf(need <= Read, true)
 	case dir == ctl.Links+ctl.Dir: // it has the links of ctl.Unhealthy
 		return extentOf(u.extentBelow(need, "/") != Nowhere, true)
 	case strings.HasPrefix(dir+"/", unhealthyLinks):

@@ -56,6 +56,9 @@ func TestRightsInCtl(t *testing.T) {
 		{ctl.Name, Read, Read, Read},
 		{ctl.NodeFile("X", ctl.Addr), Read, Read, Read},
 		{ctl.SlotFile("1"), Read, Read, Read},
+		{ctl.Begun, Read, Read, Read},
+		{ctl.Lost, Read, Read, Read},
+		{ctl.Journals, None, Read, None},
 		{ctl.Err, None, Read, None},
 		{ctl.Quotas + "/app", None, Read, None},
 		{FilePath("deploy"), None, None, None},
@@ -165,6 +168,8 @@ func TestExtentsAreExact(t *testing.T) {
 		"/one/file":   Nowhere,
 		ctl.Dir:       Somewhere,
 		ctl.Nodes:     Everywhere,
+		ctl.Recovery:  Somewhere,
+		ctl.Saved:     Nowhere,
 		ctl.Users:     Nowhere,
 		ctl.Sessions:  Nowhere,
 	} {
@@ -196,7 +201,8 @@ func testPaths() map[string][]string {
 	names := []string{"a", "b", "ab"}
 	files := []string{ctl.ID, ctl.Err, ctl.NodeFile("N", ctl.Addr), FilePath("x"), ctl.Sessions + "/S",
 		ctl.SessionLease("S"), ctl.Links + "/a/b",
-		ctl.Links + "/b", ctl.Unhealthy + "/a/b", ctl.Links + ctl.Unhealthy + "/a/b", ctl.Ended + "/S"}
+		ctl.Links + "/b", ctl.Unhealthy + "/a/b", ctl.Links + ctl.Unhealthy + "/a/b", ctl.Ended + "/S",
+		ctl.Begun, ctl.Journals}
 	for _, x := range names {
 		for _, y := range names {
 			for _, z := range names {

@@ -141,7 +141,7 @@ func readCluster(read fileReader) (lineage.Cluster, error) {
 		}
 		value, rev, err := read(path)
 		if top, _ := ctl.CutTop(path); top == ctl.Recovery && errors.Is(err, client.ErrPermission) {
-			return nil, 0 // a user that sees a part of the tree has only the origin to go by
+			return nil, 0 // nodes of earlier releases hide these files from users with rules
 		}
 		failure = err
 		return value, rev

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
@@ -21,7 +22,7 @@ var errNewSnapshot = errors.New("the successor needs a new snapshot")
 // revision after that. Error: errNewSnapshot if the journal cannot continue without one.
 func (m *member) continueJournal(ctx context.Context, id string) (after int64, err error) {
 	rev := m.j.Rev()
-	name, cluster := m.j.Cluster()
+	_, cluster := m.j.Cluster()
 	heard := m.wall.Time()
 	if after, err = m.c.Rev(ctx, client.Local()); err != nil {
 		return 0, err
@@ -36,33 +37,40 @@ func (m *member) continueJournal(ctx context.Context, id string) (after int64, e
 	case next.ID != id || next.Serves:
 		return 0, fmt.Errorf("%w: it serves clients already", errNewSnapshot)
 	}
+	return after, m.commitSuccessor(ctx, id, after, heard)
+}
 
-	rec := &journal.Record{Rev: after, Time: heard.UnixNano(), Id: id}
-	for f, err := range m.c.Walk(ctx, ctl.Dir+"/**", client.At(after)) {
+// commitSuccessor commits the record with which the journal continues with the cluster id: the
+// files below /ctl at a revision. Error: errNewSnapshot if the journal does not take it.
+func (f *follower) commitSuccessor(ctx context.Context, id string, rev int64, heard time.Time) error {
+	rec := &journal.Record{Rev: rev, Time: heard.UnixNano(), Id: id}
+	for file, err := range f.c.Walk(ctx, ctl.Dir+"/**", client.At(rev)) {
 		if err != nil {
-			return 0, err
+			return err
 		}
 		rec.Changes = append(rec.Changes, &journal.Change{
-			Path:    f.Path,
-			Value:   f.Value,
-			Rev:     f.Rev,
-			Fields:  f.Fields,
-			Created: f.Created,
-			Writes:  f.Writes,
+			Path:    file.Path,
+			Value:   file.Value,
+			Rev:     file.Rev,
+			Fields:  file.Fields,
+			Created: file.Created,
+			Writes:  file.Writes,
 		})
 	}
 
-	if err = m.j.Append(rec); err == nil {
-		err = m.j.Commit()
+	err := f.j.Append(rec)
+	if err == nil {
+		err = f.j.Commit()
 	}
 	if err != nil {
-		return 0, fmt.Errorf("%w: %w", errNewSnapshot, err)
+		return fmt.Errorf("%w: %w", errNewSnapshot, err)
 	}
 
-	m.who.setCluster(name, id, after)
-	m.state.setCluster(name, id, after)
-	m.log.Info("continues with the successor of its cluster", "id", id, "rev", after, "files", len(rec.Changes))
-	return after, nil
+	name, _ := f.j.Cluster()
+	f.who.setCluster(name, id, rev)
+	f.state.setCluster(name, id, rev)
+	f.log.Info("continues with the successor of its cluster", "id", id, "rev", rev, "files", len(rec.Changes))
+	return nil
 }
 
 // clusterAt asks the connected node for its cluster.

@@ -80,6 +80,18 @@ func (f *follower) followStretches(ctx context.Context, after int64) error {
 	var pause backoff
 	for {
 		err := f.followStretch(ctx, after)
+		if f.saved == nil && f.state.durableRev() > 0 && errors.Is(err, client.ErrTooLate) {
+			switch failure := f.crossRecoveries(ctx); {
+			case failure == nil:
+				after, pause = f.j.Rev(), 0
+				continue
+			case isOutage(failure): // %v: it may match ErrTooLate, too
+				err = fmt.Errorf("it is not known yet whether changes are missing: %v", failure)
+			default:
+				f.log.Debug("cannot continue without a gap", "why", failure)
+			}
+		}
+
 		durable := f.state.durableRev()
 		lost := errors.Is(err, client.ErrLost) // of a member's client, which has one connection
 		switch {

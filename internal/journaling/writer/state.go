@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/journal"
 )
@@ -57,8 +56,7 @@ func (s *state) setDurable(rev int64, recs []*journal.Record) {
 	if s.report == "" {
 		return
 	}
-	ofUser := func(c *journal.Change) bool { return !ctl.Contains(c.Path) }
-	s.wanted = s.wanted || recs == nil || anyChange(recs, ofUser)
+	s.wanted = s.wanted || recs == nil || anyChange(recs, isOutsideCtl)
 	wakeReader(s.changed)
 }
 

@@ -87,8 +87,8 @@ func (f *follower) followStretches(ctx context.Context, after int64) error {
 				continue
 			case isOutage(failure): // %v: it may match ErrTooLate, too
 				err = fmt.Errorf("it is not known yet whether changes are missing: %v", failure)
-			default:
-				f.log.Debug("cannot continue without a gap", "why", failure)
+			case !errors.Is(failure, errNoRecovery):
+				err = fmt.Errorf("%w: another cluster has begun: %v", client.ErrTooLate, failure)
 			}
 		}
 

@@ -19,8 +19,10 @@ import (
 // of a member does. So it notes a gap only if that history lacks something, or if the backup has a
 // change outside of /ctl that the recovery has dropped.
 
+var errNoRecovery = errors.New("the cluster is the same")
+
 // crossRecoveries lets a backup follow all recoveries since its last revision. Errors:
-// errNewSnapshot if there was none, and those of isOutage if it is worth another attempt.
+// errNoRecovery if there was none, and those of isOutage if it is worth another attempt.
 func (f *follower) crossRecoveries(ctx context.Context) error {
 	now, err := f.c.Rev(ctx)
 	if err != nil {
@@ -30,8 +32,11 @@ func (f *follower) crossRecoveries(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, own := f.j.Cluster(); head.Id == own || head.Version == journal.VersionFor(0) {
-		return errNewSnapshot // without a format, all releases can read the backup, and some no successor
+	if _, own := f.j.Cluster(); head.Id == own {
+		return errNoRecovery
+	}
+	if head.Version == journal.VersionFor(0) { // all releases read such a backup, and not all know successors
+		return fmt.Errorf("%w: %s is 0", errNewSnapshot, ctl.Format)
 	}
 
 	missed, err := f.missedClusters(ctx, now)

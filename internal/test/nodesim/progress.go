@@ -127,6 +127,15 @@ func (w *world) checkJournals(m membership, rev int64) error {
 	return nil
 }
 
+// expectNoGap returns an error if the backup, which has caught up, says that it lacks changes.
+func (w *world) expectNoGap() error {
+	s, err := w.hosts[rune(backupHost[0])].readStatus()
+	if err == nil && s.JournalGaps > 0 {
+		err = fmt.Errorf("the backup has %d gaps; want none", s.JournalGaps)
+	}
+	return err
+}
+
 // readStatus reads the status file of the journal on a host.
 func (h *host) readStatus() (*status.Journal, error) {
 	p := h.disk.Start()

@@ -105,7 +105,8 @@ const (
 const (
 	expectServing action = "expect service at"
 	expectWhole   action = "expect a whole cluster" // all nodes serve, all slots are taken, all journals follow
-	expectList    action = "expect a list at"       // of files that have not changed
+	expectNoGap   action = "expect no gap in the backup"
+	expectList    action = "expect a list at" // of files that have not changed
 
 	mark          action = "mark"                       // writes a file, and notes the revision and a time after it
 	sendWrite     action = "send a write to"            // for the history; the step does not wait
@@ -156,6 +157,8 @@ func (w *world) do(s step) error {
 
 	case expectWhole:
 		return w.expectWhole()
+	case expectNoGap:
+		return w.expectNoGap()
 	case mark:
 		return w.mark()
 	case expectWatch:

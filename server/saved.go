@@ -11,6 +11,7 @@ func (c *conn) serveSaved(i int32) error {
 	if !c.call.All(proto.HasRev | proto.HasValue) {
 		return missingArg("rev or value")
 	}
+	c.cfg.Store.Hold(c.call.Rev)
 	c.cfg.Saved(c.call.Rev, string(c.call.Value))
 	c.release(i)
 	return nil

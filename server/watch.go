@@ -27,6 +27,7 @@ func (c *conn) serveWatch(i int32) error {
 		from = c.cfg.Durable.FirstChange(glob)
 	}
 	if c.savesTree.Load() {
+		c.cfg.Store.Hold(max(from-1, 0))
 		return c.startWatch(i, from, (*watchStream).sendToJournal)
 	}
 	return c.startWatch(i, from, (*watchStream).sendEvents)

@@ -38,10 +38,11 @@ func (h *history) checkNoGap(rev int64) error {
 	return nil
 }
 
-// floorFor returns the revision after which the history has all changes of the files that match g.
-func (h *history) floorFor(g Glob) int64 {
+// floorFor returns the revision after which the history has all changes of the files that match g,
+// up to revision until.
+func (h *history) floorFor(g Glob, until int64) int64 {
 	for _, gap := range slices.Backward(h.gaps) {
-		if !gap.Summary {
+		if !gap.Summary || gap.After >= until {
 			continue
 		}
 		if some, _ := g.Below(ctl.Dir); some {

@@ -51,6 +51,7 @@ type Store struct {
 	now      atomic.Pointer[state]
 	ids      *pathIDs // only for the writer, like batch
 	batch    batch
+	hold     hold
 	watchers watchers
 	waiters  waiters
 	pages    listingCache
@@ -121,6 +122,7 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 		panic(fmt.Sprintf("store: revision %d applied after %d", to, applied))
 	}
 
+	w.room = s.hold.roomFor(&old.hist, &w.hist)
 	w.trimHistory(old.hist.next)
 	st := &state{tree: w.tree, hist: w.hist, applied: to, rev: rev}
 	if st.tree.quotas.stale {

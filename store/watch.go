@@ -44,7 +44,11 @@ const neverGivenOut = 16384
 // next revision. If from is at most neverGivenOut, it starts with the foundation of the cluster. A
 // future revision is waited for.
 // Error: ErrTooLate if changes from there on are no longer kept.
-func (s *Store) Watch(g Glob, from int64) (*Watch, error) {
+func (s *Store) Watch(g Glob, from int64) (*Watch, error) { return s.WatchUntil(g, from, MaxRev) }
+
+// WatchUntil is Watch for a caller that ignores the changes after revision until. So these need not
+// be complete.
+func (s *Store) WatchUntil(g Glob, from, until int64) (*Watch, error) {
 	ws := &s.watchers
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -60,7 +64,7 @@ func (s *Store) Watch(g Glob, from int64) (*Watch, error) {
 		from = st.hist.founded + 1
 	}
 
-	if floor := st.hist.floorFor(g); from <= floor {
+	if floor := st.hist.floorFor(g, until); from <= floor {
 		ws.count.Add(-1)
 		return nil, fmt.Errorf("%w: events from revision %d, kept from %d on", ErrTooLate, from, floor+1)
 	}

@@ -12,6 +12,7 @@ type writer struct {
 	hist history
 	ids  *pathIDs
 	cfg  Config
+	room room   // of the history, beyond the limits in cfg
 	link []byte // the path that deleteLink has looked for last; its memory is used again
 }
 
@@ -138,7 +139,7 @@ func (w *writer) putVersion(path string, v *version) {
 // trimHistory drops the oldest changes until the limits are met. It drops no slot from keep on.
 func (w *writer) trimHistory(keep int64) {
 	h := &w.hist
-	for h.first < keep && (h.events > w.cfg.History || h.bytes > w.cfg.HistoryBytes) {
+	for h.first < keep && (h.events > w.cfg.History || h.bytes > w.cfg.HistoryBytes) && !w.room.keepsOldest(h, w.cfg) {
 		h.dropOldest()
 	}
 	h.dropOldGaps()

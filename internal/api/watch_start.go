@@ -50,7 +50,7 @@ func Watch(st *store.Store, g store.Glob, from int64) (*store.Watch, error) {
 // between the two revisions, it crosses none.
 func WatchUntil(st *store.Store, g store.Glob, from, until int64) (*store.Watch, error) {
 	if lost := past.LostIn(st.View()); !lost.Has(until) && lost.LatestBelow(min(until, store.MaxRev)+1) < from {
-		return st.Watch(g, from)
+		return st.WatchUntil(g, from, until)
 	}
 	return Watch(st, g, from)
 }

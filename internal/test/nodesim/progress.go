@@ -136,6 +136,46 @@ func (w *world) expectNoGap() error {
 	return err
 }
 
+// deleteMany writes more files than a small history has changes, and deletes them at one revision.
+// The journal on one host is slow to read that. Each journal has to have the revision, and not only
+// a snapshot after it.
+func (w *world) deleteMany(slow *host) error {
+	const dir, txns, perTxn = "/sim/many", 50, 100
+	var rev int64
+	commit := func(txn *client.Txn) error {
+		return w.administer(func(ctx context.Context, c *client.Client) (err error) {
+			rev, err = c.Durable().Commit(ctx, txn)
+			return err
+		})
+	}
+	for i := range txns {
+		txn := new(client.Txn)
+		for k := range perTxn { // with long names, since no buffer may hold all deletions
+			txn.Set(fmt.Sprintf("%s/%0700d", dir, i*perTxn+k), client.Clobber, nil)
+		}
+		if err := commit(txn); err != nil {
+			return err
+		}
+	}
+
+	slow.setWritersPaused(true)
+	if err := commit(new(client.Txn).DelRange(client.Range{Dir: dir}, client.Clobber)); err != nil {
+		return err
+	}
+	time.Sleep(100 * time.Millisecond)
+	slow.setWritersPaused(false)
+
+	if err := w.expectWhole(); err != nil {
+		return err
+	}
+	for _, name := range w.layout.withJournals() {
+		if _, err := w.hosts[name].readJournal(rev); err != nil {
+			return fmt.Errorf("the journal on %c lacks a large deletion: %w", name, err)
+		}
+	}
+	return nil
+}
+
 // readStatus reads the status file of the journal on a host.
 func (h *host) readStatus() (*status.Journal, error) {
 	p := h.disk.Start()

@@ -97,6 +97,10 @@ var scripts = []script{
 			start.on("a"), expectServing.on("ac")),
 	},
 	{
+		name:     "a deletion is larger than the history",
+		scenario: on(layout{members: 3, smallRetention: true}, deleteMany.on("c")),
+	},
+	{
 		name: "the list of journals is deleted",
 		scenario: on(three, pauseJournal.on("abc"), sendWrite.on("b"), seconds(2), deleteJournals.on(""),
 			sleep(100*time.Millisecond), cutPower.on("abc")),

@@ -106,6 +106,7 @@ const (
 	expectServing action = "expect service at"
 	expectWhole   action = "expect a whole cluster" // all nodes serve, all slots are taken, all journals follow
 	expectNoGap   action = "expect no gap in the backup"
+	deleteMany    action = "expect a large deletion in the slow journal of"
 	expectList    action = "expect a list at" // of files that have not changed
 
 	mark          action = "mark"                       // writes a file, and notes the revision and a time after it
@@ -242,6 +243,8 @@ func (w *world) doOn(h *host, s step) error {
 
 	case expectServing:
 		return w.expectServing(h)
+	case deleteMany:
+		return w.deleteMany(h)
 	case expectList:
 		return w.expectList(h)
 	case sendWrite:

@@ -1,0 +1,50 @@
+package store
+
+import "sync/atomic"
+
+// One deletion of a directory can have more changes than the history keeps. The next Apply would
+// drop them, long before the node's journal has read them. So the limits of the history do not
+// count the largest Apply that the journal lacks. That bounds the memory, also if the journal hangs.
+
+// Hold says up to which revision the node's journal has the changes. The history exceeds its limits
+// by at most one Apply to keep the later ones.
+func (s *Store) Hold(after int64) { s.hold.after.Store(after) }
+
+// hold is the state of Store.Hold.
+type hold struct {
+	after atomic.Int64 // 0: there is no journal
+
+	// Only for the writer.
+	largest room
+	rev     int64 // of the latest Apply that has raised largest
+}
+
+// room is by how much the history may exceed its limits to keep the changes above a revision.
+type room struct {
+	after  int64
+	events int
+	bytes  int64
+}
+
+// roomFor notes an Apply that has made the history now of the one before, and returns the room.
+func (o *hold) roomFor(before, now *history) room {
+	after := o.after.Load()
+	if after == 0 {
+		return room{}
+	}
+	if o.rev <= max(after, before.floor) {
+		o.largest = room{}
+	}
+	events, bytes := now.events-before.events, now.bytes-before.bytes
+	if events > o.largest.events || bytes > o.largest.bytes {
+		o.largest.events, o.largest.bytes, o.rev = max(o.largest.events, events), max(o.largest.bytes, bytes), now.last
+	}
+	o.largest.after = after
+	return o.largest
+}
+
+// keepsOldest reports whether the room lets a history that exceeds its limits keep its oldest change.
+func (r room) keepsOldest(h *history, limits Config) bool {
+	return h.events-r.events <= limits.History && h.bytes-r.bytes <= limits.HistoryBytes &&
+		h.slot(h.first).cur.seqn > r.after
+}

@@ -31,10 +31,11 @@ type Head struct {
 	Cluster       string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`                    // the cluster's name, /ctl/name
 	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`                              // the cluster's id, /ctl/id; empty if it has none
 	Rev           int64                  `protobuf:"varint,4,opt,name=rev,proto3" json:"rev,omitempty"`                           // in a snapshot: its revision; in a segment: the revision after which it has every change
-	Time          int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`                         // when that revision was received, in nanoseconds since 1970
+	Time          int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`                         // when that revision was received, in nanoseconds since 1970, by the writer's clock: for the age of the file
 	Gap           bool                   `protobuf:"varint,6,opt,name=gap,proto3" json:"gap,omitempty"`                           // in a segment: the changes between the previous segment and rev are missing
 	Last          int64                  `protobuf:"varint,7,opt,name=last,proto3" json:"last,omitempty"`                         // in a snapshot: the highest known revision of the cluster; in a segment after a gap: the last durable revision
 	LastTime      int64                  `protobuf:"varint,8,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"` // when last was received
+	Changed       int64                  `protobuf:"varint,15,opt,name=changed,proto3" json:"changed,omitempty"`                  // the time of the change of that revision, in nanoseconds since 1970; 0: unknown, and time stands in
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -125,11 +126,18 @@ func (x *Head) GetLastTime() int64 {
 	return 0
 }
 
+func (x *Head) GetChanged() int64 {
+	if x != nil {
+		return x.Changed
+	}
+	return 0
+}
+
 // Record is all changes of one revision.
 type Record struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rev           int64                  `protobuf:"varint,1,opt,name=rev,proto3" json:"rev,omitempty"`
-	Time          int64                  `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"` // when it was received, in nanoseconds since 1970, by a clock that may be wrong
+	Time          int64                  `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"` // when it was received, in nanoseconds since 1970, by the writer's clock. It is the time of the revision only if no change has one in its fields
 	Changes       []*Change              `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
 	Step          int64                  `protobuf:"varint,4,opt,name=step,proto3" json:"step,omitempty"` // the distance from the previous record, or from the start of the segment; there is no change in between
 	Id            string                 `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`      // the id of the cluster from here on, if it continues the one before. Then changes has all files below /ctl
@@ -429,7 +437,7 @@ var File_journal_proto protoreflect.FileDescriptor
 
 const file_journal_proto_rawDesc = "" +
 	"\n" +
-	"\rjournal.proto\x12\x0edoozer.journal\"\xb3\x01\n" +
+	"\rjournal.proto\x12\x0edoozer.journal\"\xcd\x01\n" +
 	"\x04Head\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x0e\n" +
@@ -438,7 +446,8 @@ const file_journal_proto_rawDesc = "" +
 	"\x04time\x18\x05 \x01(\x03R\x04time\x12\x10\n" +
 	"\x03gap\x18\x06 \x01(\bR\x03gap\x12\x12\n" +
 	"\x04last\x18\a \x01(\x03R\x04last\x12\x1b\n" +
-	"\tlast_time\x18\b \x01(\x03R\blastTime\"\x84\x01\n" +
+	"\tlast_time\x18\b \x01(\x03R\blastTime\x12\x18\n" +
+	"\achanged\x18\x0f \x01(\x03R\achanged\"\x84\x01\n" +
 	"\x06Record\x12\x10\n" +
 	"\x03rev\x18\x01 \x01(\x03R\x03rev\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x120\n" +

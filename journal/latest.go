@@ -132,14 +132,16 @@ func (a *Archive) loadFrom(snap *Snapshot, durable int64) (*Latest, error) {
 
 // recordsEnd is where the records after a snapshot end.
 type recordsEnd struct {
-	rev  int64    // no change up to here is missing
-	last lastSeen // the highest revision that the journal mentions
+	rev     int64    // no change up to here is missing
+	last    lastSeen // the highest revision that the journal mentions
+	changed int64    // the time of the change at rev; 0: unknown
 }
 
 // readAfter calls apply for the records after a revision, up to the first gap. If borrows is set,
 // each is valid until apply returns. Error: ErrLost if they end before revision durable.
 func (a *Archive) readAfter(rev, durable int64, borrows bool, apply func(*Record) error) (recordsEnd, error) {
 	var last lastSeen // of all records, also those after a gap, which need another snapshot
+	var changed int64
 	var failure error
 	lost := ErrLost
 	c := &cursor{from: rev + 1, to: math.MaxInt64, borrows: borrows}
@@ -147,6 +149,7 @@ func (a *Archive) readAfter(rev, durable int64, borrows bool, apply func(*Record
 		if r != nil {
 			last.update(r.Rev, r.Time)
 			if !c.broken {
+				changed = r.changedAfter(changed)
 				failure = apply(r)
 			}
 		} else if isDamage(err) {
@@ -161,13 +164,14 @@ func (a *Archive) readAfter(rev, durable int64, borrows bool, apply func(*Record
 	if rev < durable {
 		return recordsEnd{}, fmt.Errorf("%s: revision %d was durable, and %d is the last: %w", a.Dir, durable, rev, lost)
 	}
-	return recordsEnd{rev, a.endOf(last)}, nil
+	return recordsEnd{rev, a.endOf(last), changed}, nil
 }
 
 // updateHead turns the head of a snapshot into that of the state at e. id and time are those of the
 // records, or zero.
 func (e recordsEnd) updateHead(h *Head, id string, time int64) {
 	h.Id, h.Rev, h.Time = cmp.Or(id, h.Id), e.rev, cmp.Or(time, h.Time)
+	h.Changed = cmp.Or(e.changed, h.Changed)
 	if e.last.rev > h.Last {
 		h.Last, h.LastTime = e.last.rev, e.last.time
 	}

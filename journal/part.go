@@ -69,4 +69,5 @@ func (t *partOfTree) applyRecord(r *Record) {
 		}
 	}
 	t.Head.Rev, t.Head.Time, t.Head.Id = r.Rev, r.Time, cmp.Or(r.Id, t.Head.Id)
+	t.Head.Changed = r.changedAfter(t.Head.Changed)
 }

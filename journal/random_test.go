@@ -403,10 +403,11 @@ func TestRandomDamage(t *testing.T) {
 			where := map[int64]string{}
 			for i := range a.Segments {
 				s := &a.Segments[i]
-				s.visitRecords(nil, func(rev, _ int64) {
-					if rev <= s.UpTo {
-						where[rev] = s.Path
+				s.visitRecords(nil, func(r *Record) bool {
+					if r.Rev <= s.UpTo {
+						where[r.Rev] = s.Path
 					}
+					return true
 				})
 			}
 

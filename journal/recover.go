@@ -142,7 +142,7 @@ func (j *Journal) findEnd(a *Archive, base *Snapshot) (err error) {
 		if err != nil {
 			j.cfg.Log.Warn("a part of the journal cannot be read", "err", err)
 		} else if !c.broken {
-			j.lastTime, j.head.Id = r.Time, cmp.Or(r.Id, j.head.Id)
+			j.lastTime, j.head.Id, j.head.Changed = r.Time, cmp.Or(r.Id, j.head.Id), r.changedAfter(j.head.Changed)
 		}
 		return true
 	}

@@ -2,14 +2,13 @@ package journal
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"time"
 )
 
-// End returns the highest revision that any file mentions, readable or not, and its time. The time
-// is zero if it cannot be read.
+// End returns the highest revision that any file mentions, readable or not, and when it was
+// received. The time is zero if it cannot be read.
 func (a *Archive) End() (rev int64, at time.Time, err error) {
 	e, err := a.newest()
 	if err != nil {
@@ -42,32 +41,33 @@ func (a *Archive) Latest() (int64, error) {
 	return e.rev, nil
 }
 
-// End returns the revision and the time of the segment's last record. If there is none it returns
-// After.
+// End returns the revision of the segment's last record, and the time of its change. If there is
+// none it returns After.
 func (s *Segment) End() (rev int64, at time.Time, err error) {
 	e := lastSeen{rev: s.After}
-	err = s.visitRecords(nil, e.update)
+	err = s.visitRecords(nil, func(r *Record) bool {
+		e = lastSeen{r.Rev, cmp.Or(r.changedAfter(e.time), r.Time)}
+		return true
+	})
 	return e.rev, e.when(), err
 }
 
-// findNewest finds the record with the highest revision.
+// findNewest finds the record with the highest revision. It reads the newest segment first, and
+// leaves out those without a higher revision.
 func (a *Archive) findNewest() (e lastSeen, err error) {
-	err = a.searchBackward(&e.rev, nil, e.update)
-	return e, err
-}
-
-// searchBackward visits the records of the segments, the newest segment first. It leaves out the
-// segments without a revision above found, which visit raises.
-func (a *Archive) searchBackward(found *int64, p Progress, visit func(rev, heard int64)) error {
 	for _, s := range slices.Backward(a.Segments) {
-		if s.UpTo <= *found {
+		if s.UpTo <= e.rev {
 			continue
 		}
-		if err := s.visitRecords(p, visit); err != nil {
-			return err
+		err := s.visitRecords(nil, func(r *Record) bool {
+			e.update(r.Rev, r.Time)
+			return true
+		})
+		if err != nil {
+			return e, err
 		}
 	}
-	return nil
+	return e, nil
 }
 
 // lastSeen is the highest revision so far, and its time. 0 means unknown.
@@ -85,40 +85,6 @@ func (l *lastSeen) when() time.Time {
 		return time.Time{}
 	}
 	return time.Unix(0, l.time)
-}
-
-// RevAt returns the highest revision whose time is t or earlier. If a clock was set back, a later
-// revision may have an earlier time, so RevAt examines all records, starting with the newest.
-// Error: ErrMissing if all are later.
-func (a *Archive) RevAt(t time.Time, p Progress) (int64, error) {
-	found, oldest := int64(0), int64(math.MaxInt64)
-	consider := func(rev, heard int64) {
-		if heard == 0 {
-			return // unknown
-		}
-		oldest = min(oldest, heard)
-		if heard <= t.UnixNano() {
-			found = max(found, rev)
-		}
-	}
-
-	if err := a.searchBackward(&found, p, consider); err != nil {
-		return 0, err
-	}
-	for _, snap := range a.Snapshots {
-		if h, err := snap.Head(); err == nil {
-			consider(h.Rev, h.Time)
-		}
-	}
-
-	switch {
-	case found > 0:
-		return found, nil
-	case oldest == math.MaxInt64:
-		return 0, fmt.Errorf("%s: the tree of %s is %w: it tells no times", a.Dir, t.Format(time.RFC3339), ErrMissing)
-	}
-	return 0, fmt.Errorf("%s: the tree of %s is %w: the oldest is of %s",
-		a.Dir, t.Format(time.RFC3339), ErrMissing, time.Unix(0, oldest).In(t.Location()).Format(time.RFC3339))
 }
 
 // Span is a range of revisions whose trees are all available.

@@ -53,8 +53,8 @@ func parseHead(msg []byte, path string) (*Head, error) {
 	return h, nil
 }
 
-// visitRecords calls visit with the revision and the time of each intact record of the segment.
-func (s *Segment) visitRecords(p Progress, visit func(rev, heard int64)) error {
+// visitRecords calls visit with each intact record of the segment, until visit returns false.
+func (s *Segment) visitRecords(p Progress, visit func(*Record) bool) error {
 	r, err := s.openReader(p)
 	if err != nil {
 		return err
@@ -64,7 +64,9 @@ func (s *Segment) visitRecords(p Progress, visit func(rev, heard int64)) error {
 	for {
 		switch rec, err := r.nextRecord(); {
 		case err == nil:
-			visit(rec.Rev, rec.Time)
+			if !visit(rec) {
+				return nil
+			}
 		case errors.Is(err, io.EOF):
 			return nil
 		case !isDamage(err):

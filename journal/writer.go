@@ -184,7 +184,7 @@ func (j *Journal) Commit() error {
 	}
 
 	j.size += int64(len(j.buf))
-	j.last, j.lastTime = latest.Rev, latest.Time
+	j.last, j.lastTime, j.head.Changed = latest.Rev, latest.Time, latest.changedAfter(j.head.Changed)
 	j.head.Gap, j.headOnly = false, false
 	for _, r := range j.pending {
 		if r.Id != "" {
@@ -293,6 +293,7 @@ func (j *Journal) beginSegment(version uint32) error {
 		Id:      j.head.Id,
 		Rev:     j.last,
 		Time:    j.lastTime,
+		Changed: j.head.Changed,
 		Gap:     j.head.Gap,
 	}
 	if head.Gap {

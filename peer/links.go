@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/wire"
 	"github.com/ha/doozer/proto"
@@ -20,13 +21,14 @@ const maxQueued = 16 << 20
 
 // link is the connection between this node and another one.
 type link struct {
-	id        string // of the other node
-	addr      string // the other node's, as it says
-	dialed    bool   // by this node
-	version   uint32 // of the peer protocol, as both nodes speak it
-	conn      *proto.Conn
-	roundTrip time.Duration // of the network, when the link began
-	ended     error         // why its reader has ended
+	id         string // of the other node
+	addr       string // the other node's, as it says
+	dialed     bool   // by this node
+	version    uint32 // of the peer protocol, as both nodes speak it
+	tellsClock bool   // the other node does; older releases do not
+	conn       *proto.Conn
+	roundTrip  time.Duration // of the network, when the link began
+	ended      error         // why its reader has ended
 
 	// Used by the reader alone.
 	node *node
@@ -34,12 +36,21 @@ type link struct {
 	done chan error // the poller sends why it has ended
 
 	// Used by the loop alone.
-	frame     wire.Frame
-	lastHeard int64 // when the last message came
-	lastSent  int64 // when the last message was sent
-	dropped   int64 // messages
-	saved     int64 // what the journal next to this node has on disk, if the other node does not know that yet; or 0
-	awaits    int64 // until then the other node receives such news at once
+	frame      wire.Frame
+	lastHeard  int64 // when the last message came
+	lastSent   int64 // when the last message was sent
+	dropped    int64 // messages
+	saved      int64 // what the journal next to this node has on disk, if the other node does not know that yet; or 0
+	awaits     int64 // until then the other node receives such news at once
+	askClockAt int64 // when to ask the other node for its clock
+}
+
+// newLink returns the link to the node at addr that has sent a hello.
+func newLink(conn *proto.Conn, hello *proto.Hello, addr string, dialed bool) *link {
+	return &link{
+		id: hello.Id, addr: addr, dialed: dialed, conn: conn,
+		version: handshake.Version(hello), tellsClock: hello.Clock != 0,
+	}
 }
 
 // replaces reports whether k replaces old, another link to the same node. Both ends decide alike,
@@ -111,6 +122,9 @@ func (k *link) takeFrames() error {
 		}
 		if news.Awaits {
 			k.node.inbox.addLinkEvent(k, (*loop).noteAwaits)
+		}
+		if news.Clocks != (wire.Clocks{}) {
+			k.takeClocks(news.Clocks)
 		}
 		size += len(b) + msgCost*(len(k.msgs)-before)
 		if len(k.msgs) >= wire.SplitMessages {

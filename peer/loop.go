@@ -39,6 +39,8 @@ type loop struct {
 	survivor survivor
 	fetching bool  // a snapshot is being fetched
 	fetchAt  int64 // no snapshot is fetched before
+
+	hasWrongClock bool // the log has said so
 }
 
 // run runs turns until ctx ends, and then ends the loop.
@@ -103,6 +105,7 @@ func (l *loop) tick() {
 		l.upkept = l.now
 		l.clients.expire(l.now)
 		l.keepLinks()
+		l.keepTime()
 	}
 }
 

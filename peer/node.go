@@ -41,7 +41,7 @@ type node struct {
 	inbox        *inbox
 	exec         *executor
 	now          func() int64 // nanoseconds by the monotonic clock
-	wall         origin.Clock
+	wall         origin.Clock // the cluster's time
 	pollers      []*proto.Poller
 	life         lifecycle
 	copies       *snapshot.Copies
@@ -88,7 +88,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		cfg:         cfg,
 		me:          me,
 		now:         now,
-		wall:        netenv.WallClock(ctx),
+		wall:        me.Clock.Time,
 		firstCommit: start.FirstCommit,
 		st:          st,
 		durable:     durable.New(st, recovery.DurableNow),
@@ -240,7 +240,7 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 	case hello.Snapshot:
 		n.sendSnapshot(conn, hello)
 	default:
-		n.readLink(&link{id: hello.Id, addr: hello.Addr, version: handshake.Version(hello), conn: conn})
+		n.readLink(newLink(conn, hello, hello.Addr, false))
 	}
 }
 
@@ -270,7 +270,7 @@ func (n *node) dialNode(id consensus.ID, addr string) {
 	default:
 		defer context.AfterFunc(n.life.ctx, func() { conn.Close() })()
 		conn.SetTraffic(&n.counts.Nodes)
-		n.readLink(&link{id: id, addr: addr, version: handshake.Version(hello), conn: conn, dialed: true})
+		n.readLink(newLink(conn, hello, addr, true))
 	}
 }
 

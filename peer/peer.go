@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/bootstrap"
+	"github.com/ha/doozer/peer/internal/clock"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/sessions"
 	"github.com/ha/doozer/peer/internal/snapshot"
@@ -138,6 +139,7 @@ func openInstance(
 
 	in.listener = l
 	me := cfg.newIdentity(dialableAddr(&cfg, l.Addr()))
+	me.Clock = clock.New(me.ID, source.Wall)
 	if in.start, err = bootstrap.FindTree(ctx, source, me, l); err != nil {
 		return nil, err
 	}
@@ -276,6 +278,7 @@ func (in *instance) announceReady() {
 			Store:   n.st,
 			Local:   &Local{n, in.server},
 			Past:    in.past,
+			Now:     n.wall,
 			Counts:  &n.counts,
 			Bulk:    in.server.Bulk(),
 			Joined:  n.members.Joined(),

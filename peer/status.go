@@ -18,6 +18,7 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 		return nil, cmp.Or(ctx.Err(), api.ErrReadonly) // or the node has ended
 	}
 	s.LeaseMS = leaseLeft(n.lease.Load(), n.now())
+	s.Time, s.ClockAheadMS = n.wall.Time().UTC(), n.me.Clock.Ahead().Milliseconds()
 	if !s.Member {
 		s.Recovery.Spare = n.members.Reason()
 	}

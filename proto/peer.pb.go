@@ -107,6 +107,9 @@ type Hello struct {
 	SecretChanges bool       `protobuf:"varint,25,opt,name=secret_changes,json=secretChanges,proto3" json:"secret_changes,omitempty"` // in answers: the sender also accepts nodes that do not know the new secret
 	Offers        *TreeState `protobuf:"bytes,26,opt,name=offers,proto3" json:"offers,omitempty"`                                     // of a sender without a tree: the state that it offers
 	Base          *Base      `protobuf:"bytes,27,opt,name=base,proto3" json:"base,omitempty"`                                         // in requests for a snapshot: a tree that the sender has; older releases ignore it
+	// The sender's clocks, in nanoseconds since 1970: see peer/internal/clock. Older releases send neither.
+	Clock         int64 `protobuf:"varint,40,opt,name=clock,proto3" json:"clock,omitempty"` // that of its machine
+	Time          int64 `protobuf:"varint,41,opt,name=time,proto3" json:"time,omitempty"`   // the time of its cluster; 0 if it knows none yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -316,6 +319,20 @@ func (x *Hello) GetBase() *Base {
 	return nil
 }
 
+func (x *Hello) GetClock() int64 {
+	if x != nil {
+		return x.Clock
+	}
+	return 0
+}
+
+func (x *Hello) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
 // Base names a tree from a journal. If it is an earlier state of the other node's tree, that node sends only the changes since.
 type Base struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -376,7 +393,7 @@ type Offer struct {
 	Member        bool                   `protobuf:"varint,2,opt,name=member,proto3" json:"member,omitempty"`                        // the sender's tree names the receiver as a member
 	Highest       int64                  `protobuf:"varint,3,opt,name=highest,proto3" json:"highest,omitempty"`                      // the highest revision that the sender knows of, of any cluster
 	State         *TreeState             `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`                           // the state that the sender offers; of a sender with a tree: the state of that tree
-	Time          int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`                            // when the sender received the latest revision of that state, in nanoseconds since 1970; 0 if unknown
+	Time          int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`                            // the time of the latest revision of that state, in nanoseconds since 1970; 0 if unknown
 	FirstKept     int64                  `protobuf:"varint,6,opt,name=first_kept,json=firstKept,proto3" json:"first_kept,omitempty"` // of a sender with a tree: the lowest revision of a Base that its history has; 0: it takes no Base
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -659,10 +676,15 @@ func (x *Msg) GetFlag() bool {
 
 // Frame is one frame between two nodes, with all messages that were ready.
 type Frame struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Msgs          []*Msg                 `protobuf:"bytes,1,rep,name=msgs,proto3" json:"msgs,omitempty"`
-	Saved         int64                  `protobuf:"varint,2,opt,name=saved,proto3" json:"saved,omitempty"`   // the journal next to the sender has the tree on disk up to this revision; 0: no news
-	Awaits        bool                   `protobuf:"varint,3,opt,name=awaits,proto3" json:"awaits,omitempty"` // clients of the sender wait for such news, so the receiver sends its own at once; from version 8 on
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Msgs   []*Msg                 `protobuf:"bytes,1,rep,name=msgs,proto3" json:"msgs,omitempty"`
+	Saved  int64                  `protobuf:"varint,2,opt,name=saved,proto3" json:"saved,omitempty"`   // the journal next to the sender has the tree on disk up to this revision; 0: no news
+	Awaits bool                   `protobuf:"varint,3,opt,name=awaits,proto3" json:"awaits,omitempty"` // clients of the sender wait for such news, so the receiver sends its own at once; from version 8 on
+	// Nodes compare their clocks, if their hellos have one.
+	Asks          int64 `protobuf:"varint,12,opt,name=asks,proto3" json:"asks,omitempty"`       // the sender asks for the receiver's clocks; the value is its own monotonic time
+	Answers       int64 `protobuf:"varint,13,opt,name=answers,proto3" json:"answers,omitempty"` // the value of asks to which the next two fields are the answer
+	Clock         int64 `protobuf:"varint,14,opt,name=clock,proto3" json:"clock,omitempty"`     // as in Hello
+	Time          int64 `protobuf:"varint,15,opt,name=time,proto3" json:"time,omitempty"`       // as in Hello
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -716,6 +738,34 @@ func (x *Frame) GetAwaits() bool {
 		return x.Awaits
 	}
 	return false
+}
+
+func (x *Frame) GetAsks() int64 {
+	if x != nil {
+		return x.Asks
+	}
+	return 0
+}
+
+func (x *Frame) GetAnswers() int64 {
+	if x != nil {
+		return x.Answers
+	}
+	return 0
+}
+
+func (x *Frame) GetClock() int64 {
+	if x != nil {
+		return x.Clock
+	}
+	return 0
+}
+
+func (x *Frame) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
 }
 
 // SnapshotChunk is one frame of a snapshot. The first one has applied, rev and
@@ -1335,7 +1385,7 @@ var File_peer_proto protoreflect.FileDescriptor
 const file_peer_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"peer.proto\x12\x06doozer\"\xbf\x05\n" +
+	"peer.proto\x12\x06doozer\"\xe9\x05\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +
@@ -1362,7 +1412,9 @@ const file_peer_proto_rawDesc = "" +
 	"\roffered_nonce\x18\x18 \x01(\fR\fofferedNonce\x12%\n" +
 	"\x0esecret_changes\x18\x19 \x01(\bR\rsecretChanges\x12)\n" +
 	"\x06offers\x18\x1a \x01(\v2\x11.doozer.TreeStateR\x06offers\x12 \n" +
-	"\x04base\x18\x1b \x01(\v2\f.doozer.BaseR\x04base\"2\n" +
+	"\x04base\x18\x1b \x01(\v2\f.doozer.BaseR\x04base\x12\x14\n" +
+	"\x05clock\x18( \x01(\x03R\x05clock\x12\x12\n" +
+	"\x04time\x18) \x01(\x03R\x04time\"2\n" +
 	"\x04Base\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
 	"\x03rev\x18\x02 \x01(\x03R\x03rev\"\xad\x01\n" +
@@ -1391,11 +1443,15 @@ const file_peer_proto_rawDesc = "" +
 	"\x03num\x18\x06 \x01(\x03R\x03num\x12\x14\n" +
 	"\x05value\x18\a \x01(\fR\x05value\x12\x10\n" +
 	"\x03ids\x18\b \x03(\tR\x03ids\x12\x12\n" +
-	"\x04flag\x18\t \x01(\bR\x04flag\"V\n" +
+	"\x04flag\x18\t \x01(\bR\x04flag\"\xae\x01\n" +
 	"\x05Frame\x12\x1f\n" +
 	"\x04msgs\x18\x01 \x03(\v2\v.doozer.MsgR\x04msgs\x12\x14\n" +
 	"\x05saved\x18\x02 \x01(\x03R\x05saved\x12\x16\n" +
-	"\x06awaits\x18\x03 \x01(\bR\x06awaits\"\x93\x03\n" +
+	"\x06awaits\x18\x03 \x01(\bR\x06awaits\x12\x12\n" +
+	"\x04asks\x18\f \x01(\x03R\x04asks\x12\x18\n" +
+	"\aanswers\x18\r \x01(\x03R\aanswers\x12\x14\n" +
+	"\x05clock\x18\x0e \x01(\x03R\x05clock\x12\x12\n" +
+	"\x04time\x18\x0f \x01(\x03R\x04time\"\x93\x03\n" +
 	"\rSnapshotChunk\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x03R\aapplied\x12,\n" +
 	"\aconfigs\x18\x02 \x03(\v2\x12.doozer.MembershipR\aconfigs\x12\"\n" +

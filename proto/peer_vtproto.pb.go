@@ -46,6 +46,20 @@ func (m *Hello) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Time != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Time))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xc8
+	}
+	if m.Clock != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Clock))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xc0
+	}
 	if m.Base != nil {
 		size, err := m.Base.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -604,6 +618,26 @@ func (m *Frame) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Time != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Time))
+		i--
+		dAtA[i] = 0x78
+	}
+	if m.Clock != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Clock))
+		i--
+		dAtA[i] = 0x70
+	}
+	if m.Answers != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Answers))
+		i--
+		dAtA[i] = 0x68
+	}
+	if m.Asks != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Asks))
+		i--
+		dAtA[i] = 0x60
 	}
 	if m.Awaits {
 		i--
@@ -1303,6 +1337,12 @@ func (m *Hello) SizeVT() (n int) {
 		l = m.Base.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Clock != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Clock))
+	}
+	if m.Time != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Time))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1451,6 +1491,18 @@ func (m *Frame) SizeVT() (n int) {
 	}
 	if m.Awaits {
 		n += 2
+	}
+	if m.Asks != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Asks))
+	}
+	if m.Answers != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Answers))
+	}
+	if m.Clock != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Clock))
+	}
+	if m.Time != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Time))
 	}
 	n += len(m.unknownFields)
 	return n

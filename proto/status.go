@@ -1,5 +1,7 @@
 package proto
 
+import "time"
+
 // Status is the state of a node: the value of the response to STATUS, as JSON. Fields may be added.
 type Status struct {
 	ID       string `json:"id"`
@@ -17,6 +19,12 @@ type Status struct {
 	// how long the node can read without contacting others, in milliseconds; 0 if it has to contact
 	// them; -1 if there are none
 	LeaseMS int64 `json:"lease_ms"`
+
+	// Time is the time of the cluster, which changes get: the middle of the members' clocks. It is
+	// zero from older releases.
+	Time time.Time `json:"time,omitzero"`
+	// how far the clock of the node's machine is ahead of Time, in milliseconds; negative: behind
+	ClockAheadMS int64 `json:"clock_ahead_ms,omitempty"`
 
 	Quorum   int            `json:"quorum"`  // of the members
 	Members  []MemberStatus `json:"members"` // as this node sees them

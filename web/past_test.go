@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
 	"github.com/ha/doozer/store"
@@ -67,6 +68,22 @@ func TestPastFromTheJournal(t *testing.T) {
 	}
 	walked := call(t, "GET", address+"/v1/walk?glob=/a/*&at="+moment, "")
 	assert.Equal(t, http.StatusOK, walked.status, walked.body)
+}
+
+// Changes get the time of the cluster, and ages count from it, whatever this machine's clock shows.
+func TestTimeOfCluster(t *testing.T) {
+	p := pasttest.NewNode(t, 10)
+	now := time.Now().Add(24 * time.Hour).Truncate(time.Second)
+	p.Set(now.Add(-time.Hour), "/x", "old")
+	p.Set(now.Add(-time.Minute), "/x", "new")
+	n := newGuardedNode(t, p.Store)
+	n.web.cfg.Now = func() time.Time { return now }
+	n.setRules("write /**\n")
+
+	assert.Equal(t, "old", n.ask(userPassword, "GET", "/v1/files/x?at=5m", "").body)
+	n.ask(userPassword, "PUT", "/v1/files/y", "")
+	f, _ := p.View().File("/y")
+	assert.Equal(t, now.UnixNano(), origin.TimeOf(f.Fields))
 }
 
 // The present rules of a user hold for the past, whatever they were then. A user without rights

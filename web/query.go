@@ -84,8 +84,8 @@ func (q *query) limit(most int) int {
 }
 
 // moment returns the parameter at: a revision, or a time in UTC. Without the parameter, both are
-// zero.
-func (q *query) moment() (rev int64, at time.Time) {
+// zero. An age counts from now.
+func (q *query) moment(now time.Time) (rev int64, at time.Time) {
 	text := q.values.Get("at")
 	if text == "" {
 		return 0, at
@@ -97,7 +97,7 @@ func (q *query) moment() (rev int64, at time.Time) {
 	if rev, err := strconv.ParseInt(text, 10, 64); err == nil && rev > 0 {
 		return rev, at
 	}
-	at, err := quantity.ParsePast(text, time.Now().UTC())
+	at, err := quantity.ParsePast(text, now.UTC())
 	if err != nil {
 		q.fail("at: %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/store"
 )
@@ -34,7 +35,7 @@ func (rq *request) viewOfGlob(q *query, g store.Glob) (sight.View, error) {
 // an error if the sender may read none of them.
 func (rq *request) selectView(q *query, path string, check func(sight.View) error) (sight.View, error) {
 	rev, local := q.number("rev"), q.flag("local")
-	pastRev, pastTime := q.moment()
+	pastRev, pastTime := q.moment(origin.Clock(rq.cfg.Now).Time())
 
 	all, err := rq.cfg.Store.View(), q.err
 	switch {

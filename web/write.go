@@ -165,7 +165,7 @@ func (rq *request) commitDeletion(kind store.StepKind, path string, toDisk bool)
 // commitSteps makes the cluster apply all steps, or none, if the sender may write them. With toDisk
 // it returns when that is durable.
 func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err error) {
-	origin.Add(rq.cfg.Store.View(), rq.who.Author(rq.remoteHost()), steps)
+	origin.Clock(rq.cfg.Now).Add(rq.cfg.Store.View(), rq.who.Author(rq.remoteHost()), steps)
 	mutation, err := store.EncodeTxn(steps)
 	if err != nil {
 		return 0, err

@@ -160,10 +160,10 @@ revision, its time, "set" or "del", the path, and the length of the new value.
     49102 2026-10-01T12:00:00Z set /config/db/host 8
     49105 2026-10-01T12:00:03Z del /config/db/port 0
 
-- The time is that at which the journal received the change. -by adds the time
-  at which a client asked for the change, and the author: a user, an address, or
-  both. They are "-" for changes by nodes, and for those from before /ctl/format
-  was 1. -o json has them as "asked" and "by".
+- The time is that of the change, or of its arrival if it has none. -by adds the
+  exact time at which a client asked for the change, and the author: a user, an
+  address, or both. They are "-" for changes by nodes, and for those from before
+  /ctl/format was 1. -o json has them as "asked" and "by".
 - Missing or damaged changes are reported on standard error, between the others.
 - Exit status 65: there were some. Changes that are known to be missing do not
   count, nor does an incomplete end, which may still be written.
@@ -246,7 +246,7 @@ func (l *changeLog) printChange(e *env, r *journal.Record, c *journal.Change) er
 	from := origin.Of(c.Fields)
 	one := logged{
 		Rev:  r.Rev,
-		Time: showTime(recordTime(r.Time)),
+		Time: showTime(recordTime(r.ChangeTime())),
 		Op:   "set",
 		Path: c.Path,
 		Len:  len(c.Value),

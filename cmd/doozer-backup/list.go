@@ -84,7 +84,7 @@ func listEntries(a *journal.Archive) ([]entry, error) {
 	for _, s := range a.Snapshots {
 		n := entry{Kind: "snapshot", Rev: s.Rev, Bytes: s.Size, File: filepath.Base(s.Path)}
 		if h, err := s.Head(); err == nil {
-			n.Time, n.Cluster, n.ID = listTime(recordTime(h.Time)), h.Cluster, h.Id
+			n.Time, n.Cluster, n.ID = listTime(recordTime(h.ChangeTime())), h.Cluster, h.Id
 		}
 		entries = append(entries, n)
 	}
@@ -111,7 +111,7 @@ func listSegments(a *journal.Archive) (entries []entry, err error) {
 		}
 
 		next := known[i+1] // it usually knows the end, so the changes need not be read
-		rev, at := next.GetRev(), recordTime(next.GetTime())
+		rev, at := next.GetRev(), recordTime(next.ChangeTime())
 		if next == nil || next.Gap || rev != s.UpTo {
 			if rev, at, err = s.End(); err != nil {
 				return nil, err

@@ -88,7 +88,7 @@ func (e *env) restoreTree(ctx context.Context, from string, to *destination) err
 	}
 
 	e.printMessage("revision %d of %s: %s, %d bytes",
-		h.Rev, showTime(recordTime(h.Time)), cli.Plural(count, "file", "files"), size)
+		h.Rev, showTime(recordTime(h.ChangeTime())), cli.Plural(count, "file", "files"), size)
 	if at.IsZero() {
 		e.warn("when the cluster got to its last known revision, %d, is not known: the new one begins far above",
 			h.Last)

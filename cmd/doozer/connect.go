@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/render"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/quantity"
 )
 
 // connect dials the cluster. If patient, it waits while no node can be reached, now and after each
@@ -235,9 +236,22 @@ func (inv *invocation) readAt(ctx context.Context, read func() error) error {
 	return err
 }
 
+// countAgeFromCluster reads -at again with the cluster's time as the present, so that an age does
+// not depend on the clock of this machine. Nodes of older releases tell no time.
+func (inv *invocation) countAgeFromCluster(ctx context.Context) {
+	st, err := inv.client.Status(ctx)
+	if err != nil || st.Time.IsZero() { // the next request reports an error that lasts
+		return
+	}
+	if at, err := quantity.ParsePast(inv.atText, st.Time.Local()); err == nil {
+		inv.at = at
+	}
+}
+
 // readAtTime selects the revision of -at. Then the verb reads it as that of -r, also from the
 // journal of a node.
 func (inv *invocation) readAtTime(ctx context.Context) error {
+	inv.countAgeFromCluster(ctx)
 	rev, err := inv.client.RevAt(ctx, inv.at, inv.readOptions()...)
 	inv.rev = &rev
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Is(client.ErrTooLate) && refused.Detail != "" {

@@ -38,6 +38,7 @@ type invocation struct {
 	limit    time.Duration // -t; 0: none
 	rev      *int64        // -r, or the revision that a write compares with; nil: not given
 	at       time.Time     // -at; zero: not given
+	atText   string        // as it was typed
 	local    bool          // -local
 	durable  bool          // -durable
 	force    bool          // -f

@@ -125,6 +125,7 @@ func (f *pageServer) serveNode(s peer.Started) error {
 		Store:      s.Store,
 		Node:       s.Local,
 		Past:       s.Past,
+		Now:        s.Now,
 		Name:       s.Cluster,
 		ID:         s.ID,
 		Log:        f.cfg.Log,

@@ -26,6 +26,9 @@ const (
 	// the leases that a session can still have, each with the revision at which it ended: see
 	// package leases
 	LeaseHistory = Dir + "/lease-history"
+	// how long the cluster has served since some revisions, for the lifetimes of files: see package
+	// served
+	Served = Dir + "/served"
 	// the format of mutations that all nodes know, and the next one while that is prepared: see
 	// FormatNumbers
 	Format = Dir + "/format"
@@ -124,7 +127,7 @@ func FormatDurable(on bool) []byte {
 // that name.
 func IsMembersFile(path string) bool {
 	return slices.ContainsFunc([]string{
-		ID, Origin, Continues, LeaseHistory, Journals, Begun, Lost, Last, AllLocks, SlotCount, Ended,
+		ID, Origin, Continues, LeaseHistory, Served, Journals, Begun, Lost, Last, AllLocks, SlotCount, Ended,
 	}, func(file string) bool {
 		return strings.HasPrefix(path, file) && (len(path) == len(file) || path[len(file)] == '/')
 	})

@@ -1,5 +1,6 @@
 // Package origin says when a client has asked for a change, and which client. The store keeps the
-// origin with each change, as one or more fields: see store.Step.
+// origin with each change, as one or more fields: see store.Step. RevAt finds the revision that the
+// tree had at a time.
 //
 // # A new field of an event
 //
@@ -35,7 +36,7 @@ import (
 // store itself makes, such as of /ctl/err, have no time either. Changes from before the tree had
 // format 1 have no origin.
 type Origin struct {
-	Time   time.Time // by the clock of the node that took the request, to the millisecond
+	Time   time.Time // the cluster's time when a node took the request, to the millisecond
 	Author string    // the client's address, after the name and "@" of a user
 }
 
@@ -47,7 +48,10 @@ const (
 	fieldAddr   = 4 // the IP address of the author, in 4 or 16 bytes to keep the history small
 )
 
-var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
+const epoch = 1_767_225_600_000 // the beginning of 2026, in milliseconds since 1970
+
+// Earliest is the time before which changes get none, in nanoseconds since 1970.
+const Earliest = epoch * int64(time.Millisecond)
 
 // AppendFields appends the fields of a change for store.Step. A time before 2026 is left out.
 func (o *Origin) AppendFields(b []byte) []byte {
@@ -79,7 +83,7 @@ func (o *Origin) AddTo(steps []store.Step) {
 	}
 }
 
-// Clock is the wall clock of a node. nil is that of the machine.
+// Clock tells the date and the time. nil is the clock of the machine.
 type Clock func() time.Time
 
 // Time returns the present time.
@@ -108,9 +112,6 @@ func (c Clock) Add(v store.View, author string, steps []store.Step) {
 
 // AddTime is Add for changes that a node itself is about to write.
 func (c Clock) AddTime(v store.View, steps []store.Step) { c.Add(v, "", steps) }
-
-// Add is Clock.Add with the machine's clock.
-func Add(v store.View, author string, steps []store.Step) { Clock(nil).Add(v, author, steps) }
 
 // cutAddr splits an author into the name of the user and the address. If the part after the name is
 // no plain IP address, all of it is the name.

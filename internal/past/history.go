@@ -1,6 +1,8 @@
 package past
 
 import (
+	"cmp"
+	"iter"
 	"sort"
 	"time"
 
@@ -8,17 +10,38 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// findRev returns the revision of the latest change up to a time, as far as the history of a view
-// has times. If all of them are later, it returns 0. It searches by halves: except for differences
-// between the clocks of nodes, later changes have later times.
-func findRev(v store.View, at time.Time) int64 {
-	first := firstRev(v)
-	n := sort.Search(int(v.Applied()-first), func(i int) bool { return TimeUpTo(v, first+int64(i)+1).After(at) })
-	rev := first + int64(n)
-	if TimeUpTo(v, rev).IsZero() {
-		return 0
+// findRev returns the revision that the tree had at a time, or 0 if the history of a view does not
+// go back so far.
+func findRev(v store.View, at time.Time) int64 { return origin.RevAt(stampsBackward(v), at) }
+
+// stampsBackward yields the stamps of the revisions in the history of a view, the highest first.
+func stampsBackward(v store.View) iter.Seq[origin.Stamp] {
+	return func(yield func(origin.Stamp) bool) {
+		for before := v.Applied() + 1; before > 0; {
+			l := v.Log(allFiles, store.Glob{}, before, stampsAtOnce, stampsAtOnce)
+			for events := l.Events; len(events) > 0; {
+				stamp, n := stampOf(events)
+				if !yield(stamp) {
+					return
+				}
+				events = events[n:]
+			}
+			before = l.Next
+		}
 	}
-	return rev
+}
+
+// stampsAtOnce is how many changes are copied from the history at a time.
+const stampsAtOnce = 64
+
+// stampOf returns the stamp of the first revision in a log, and the number of its changes.
+func stampOf(newestFirst []store.Event) (stamp origin.Stamp, n int) {
+	last := &newestFirst[0]
+	for ; n < len(newestFirst) && newestFirst[n].Seqn == last.Seqn; n++ {
+		stamp.Time = cmp.Or(origin.TimeOf(newestFirst[n].Fields), stamp.Time)
+	}
+	stamp.Rev, stamp.Pulse = last.Seqn, n == 1 && origin.IsPulse(last.Path, last.Del)
+	return stamp, n
 }
 
 // HistoryBegins returns the earliest time in the history of a view, or the zero time.

@@ -138,8 +138,8 @@ func (r *Reader) View(ctx context.Context, rev int64, path string) (store.View, 
 	return t.store.At(rev)
 }
 
-// RevAt returns the revision that the tree had at a time. Its changes count by the clocks of the
-// nodes, and those that a recovery has dropped do not count. Errors: store.ErrTooLate, ErrBusy.
+// RevAt returns the revision that the tree had at a time. It follows the rule of origin.RevAt.
+// Changes that a recovery has dropped do not count. Errors: store.ErrTooLate, ErrBusy.
 func (r *Reader) RevAt(ctx context.Context, at time.Time) (rev int64, err error) {
 	if rev = findRev(r.store.View(), at); rev > 0 {
 		return rev, nil

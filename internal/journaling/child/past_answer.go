@@ -103,12 +103,9 @@ func (r *reading) read() (t *journal.Tree, err error) {
 	if err != nil {
 		return nil, err
 	}
-	early := &past.JournalError{Begins: time.Unix(0, begins.Time)}
+	early := &past.JournalError{Begins: time.Unix(0, begins.ChangeTime())}
 	if !r.Time.IsZero() {
-		if r.Time.Before(early.Begins) {
-			return nil, early
-		}
-		r.found, err = r.findRev()
+		r.found, err = r.findRev(begins.Rev, early)
 		return nil, err
 	}
 	if r.Rev < begins.Rev {
@@ -121,16 +118,19 @@ func (r *reading) read() (t *journal.Tree, err error) {
 	return r.archive.SelectAt(r.Rev, journal.Selection{Match: matches, Weigh: past.Weight, Most: r.Most}, r.progress)
 }
 
-// findRev returns the latest revision at the time of the question. The journal or the node must
-// have the next change, because the tree can have changed before that time otherwise.
-func (r *reading) findRev() (int64, error) {
+// findRev returns the latest revision at the time of the question, or the error early if that is
+// before the revision first. The journal or the node must have the next change, because the tree
+// can have changed before that time otherwise.
+func (r *reading) findRev(first int64, early error) (int64, error) {
 	begun := *r.archive
 	begun.Segments = slices.DeleteFunc(slices.Clone(begun.Segments), func(s journal.Segment) bool {
-		h, err := s.Head()
-		return err == nil && h.Time > r.Time.UnixNano() // a day can have gigabytes
+		return s.BeginsAfter(r.Time) // a day can have gigabytes
 	})
 
 	rev, err := begun.RevAt(r.Time, r.progress)
+	if errors.Is(err, journal.ErrTooEarly) || err == nil && rev < first {
+		return 0, early
+	}
 	if err != nil || rev >= r.Kept {
 		return rev, err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -33,7 +34,23 @@ func HeadOf(ctx context.Context, c *client.Client, rev int64, heard time.Time) (
 		Id:      files[ctl.ID],
 		Rev:     rev,
 		Time:    heard.UnixNano(),
+		Changed: changeTimeOf(ctx, c, rev),
 	}, nil
+}
+
+// changeTimeWait limits the wait for the change of a revision. A node does not show it before it is
+// durable, and never to a user who may not read the file.
+const changeTimeWait = time.Second
+
+// changeTimeOf returns the time of the change of a revision, or 0 if the node does not show it.
+func changeTimeOf(ctx context.Context, c *client.Client, rev int64) int64 {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeWait)
+	defer cancel()
+	ev, err := c.Wait(ctx, all, rev)
+	if err != nil || ev.Rev != rev {
+		return 0
+	}
+	return origin.TimeOf(ev.Fields)
 }
 
 // FilesAt yields all files of a cluster as of a revision.

@@ -64,9 +64,9 @@
 //   - During a pause, the input and output of the process wait, but its timers fire. So it notices
 //     the silence while it lasts. A real process would find all its timers expired at once. No
 //     pause falls between the check of a lease and the read that relies on it.
-//   - All monotonic clocks have the same rate. A wrong wall clock affects the times of changes and
-//     of a journal's records, and the first revision of a cluster. Status files, the deadlines in
-//     sessions' files and the ages of files have the right time.
+//   - All monotonic clocks have the same rate. A wrong wall clock affects the cluster's time,
+//     the arrival of a journal's records, and the first revision of a cluster. Status files, the
+//     deadlines in sessions' files and the ages of files have the right time.
 //   - Each connection has a goroutine, since pollers need sockets. The writer is always a child of
 //     its node, and their link is no socket pair.
 //   - There is no limit of memory or processor time, and trees are small.

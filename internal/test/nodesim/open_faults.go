@@ -46,14 +46,6 @@ var openFaults = []openFault{
 		},
 		remedy: []step{removeAgain.on("")},
 	},
-	{
-		name: "A12", what: "a lifetime begins again at a node that restarts",
-		trigger: func(s soFar) bool { return s.next.action == expectExpired && has(s.round, silencesNode...) },
-	},
-	{
-		name: "A15", what: "one wrong clock spoils the search for a time",
-		trigger: func(s soFar) bool { return s.next.action == expectTimes && has(s.run, setClock) },
-	},
 }
 
 // soFar is a random scenario up to a step that may be added.

@@ -36,6 +36,9 @@ func (w *world) mark() error {
 // expectTimes reads markFile at the time of each mark, at the node on a host. The node may say that
 // it is too late.
 func (w *world) expectTimes(h *host) error {
+	if w.timesSpoiled {
+		return nil
+	}
 	for _, m := range w.marks {
 		var rev int64
 		err := w.ask(h, func(ctx context.Context, c *client.Client) error {

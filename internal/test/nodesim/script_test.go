@@ -138,12 +138,22 @@ var scripts = []script{
 		name: "a lifetime counts on after a rolling restart",
 		scenario: on(three, setLifetime.on("").by(20*time.Second), seconds(12)).then(restarted("abc")...).
 			then(expectExpired.on("")),
-		open: "A12", symptom: "a lifetime has not ended",
+	},
+	{
+		name: "a lifetime counts on after a power cut, whatever the clocks show",
+		scenario: on(three, setLifetime.on("").by(30*time.Second), seconds(20), cutPower.on("abc"),
+			setClock.on("abc").by(24*time.Hour), start.on("abc"), expectServing.on("abc"), expectExpired.on("")),
 	},
 	{
 		name: "a journal that lagged knows the times of changes",
 		scenario: on(three, mark.on(""), pauseJournal.on("a"), mark.on(""), resume.on("a"), seconds(1),
 			expectTimes.on("a"), cutPower.on("abc"), start.on("abc"), expectWhole.on(""), expectTimes.on("a")),
+	},
+	{
+		name: "nodes, journals and the backup agree on times",
+		scenario: on(three, setClock.on("bz").by(-time.Hour), mark.on(""), pauseJournal.on("a"), pause.on("z"),
+			mark.on(""), resume.on("az"), seconds(2), expectSameRevisions.on(""),
+			cutPower.on("abc"), start.on("abc"), expectWhole.on(""), expectSameRevisions.on("")),
 	},
 	{
 		name: "a dropped write is not in the past",
@@ -154,7 +164,21 @@ var scripts = []script{
 		name: "one wrong clock spoils no time",
 		scenario: on(three, setClock.on("c").by(time.Hour)).then(slices.Repeat([]step{mark.on("")}, 12)...).
 			then(expectTimes.on("a")),
-		open: "A15", symptom: "a has the wrong state for the time",
+	},
+	{
+		name: "a node and a follower with wrong clocks give the right time, from their start on",
+		scenario: on(layout{members: 3, follower: true}, setClock.on("c").by(time.Hour), setClock.on("y").by(-time.Hour),
+			expectStamp.on("cy"), seconds(1), kill.on("cy"), start.on("cy"), expectServing.on("cy"), expectStamp.on("cy")),
+	},
+	{
+		name: "two members recover with a clock that is ahead",
+		scenario: on(layout{members: 3, idOrder: "abc"}, seconds(2), setClock.on("a").by(time.Hour), cutPower.on("abc"),
+			start.on("ab"), expectServing.on("ab"), expectStamp.on("ab"), seconds(15), expectStamp.on("ab")),
+	},
+	{
+		name: "two members recover with a clock that is behind",
+		scenario: on(layout{members: 3, idOrder: "abc"}, seconds(2), setClock.on("a").by(-time.Hour), cutPower.on("abc"),
+			start.on("ab"), expectServing.on("ab"), expectStamp.on("ab"), seconds(15), expectStamp.on("ab")),
 	},
 	{
 		name:     "files are listed while the journals stall",
@@ -173,6 +197,12 @@ var scripts = []script{
 }
 
 // Each script passes, or fails in the way of its open fault.
+//
+// Promise: A change has one time. Nodes, journals and backups give the same revision for a time,
+// also if a journal has lagged.
+//
+// Promise: That time is the middle one of the members' clocks. One wrong clock among three or more
+// changes it at no node.
 func TestScripts(t *testing.T) {
 	for _, s := range scripts {
 		t.Run(s.name, func(t *testing.T) {

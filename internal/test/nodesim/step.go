@@ -109,14 +109,16 @@ const (
 	deleteMany    action = "expect a large deletion in the slow journal of"
 	expectList    action = "expect a list at" // of files that have not changed
 
-	mark          action = "mark"                       // writes a file, and notes the revision and a time after it
-	sendWrite     action = "send a write to"            // for the history; the step does not wait
-	readPast      action = "read past revisions at"     // of writes of the load
-	readDropped   action = "read dropped revisions at"  // those after each recovery's last one
-	expectTimes   action = "expect the marks' times at" // each leads to the state of that time
-	expectWatch   action = "expect a watch from the mark"
-	setLifetime   action = "write a file with a lifetime of"
-	expectExpired action = "expect the end of the lifetime"
+	mark                action = "mark"                       // writes a file, and notes the revision and a time after it
+	sendWrite           action = "send a write to"            // for the history; the step does not wait
+	readPast            action = "read past revisions at"     // of writes of the load
+	readDropped         action = "read dropped revisions at"  // those after each recovery's last one
+	expectTimes         action = "expect the marks' times at" // each leads to the state of that time
+	expectStamp         action = "expect the right time at"   // of a new change, and of those by nodes
+	expectSameRevisions action = "expect one revision for a time"
+	expectWatch         action = "expect a watch from the mark"
+	setLifetime         action = "write a file with a lifetime of"
+	expectExpired       action = "expect the end of the lifetime"
 )
 
 // do does a step.
@@ -162,6 +164,8 @@ func (w *world) do(s step) error {
 		return w.expectNoGap()
 	case mark:
 		return w.mark()
+	case expectSameRevisions:
+		return w.expectSameRevisions()
 	case expectWatch:
 		return w.expectWatch()
 	case setLifetime:
@@ -205,7 +209,7 @@ func (w *world) doOn(h *host, s step) error {
 		h.setPaused(false)
 		h.setWritersPaused(false)
 	case setClock:
-		h.net.SetClock(s.time)
+		w.setClock(h, s.time)
 	case slowNetwork:
 		h.net.SetDelay(s.time)
 	case heal:
@@ -253,6 +257,8 @@ func (w *world) doOn(h *host, s step) error {
 		w.readPast(h)
 	case readDropped:
 		return w.readDropped(h)
+	case expectStamp:
+		return w.expectStamp(h)
 	case expectTimes:
 		return w.expectTimes(h)
 	default:

@@ -39,10 +39,11 @@ type world struct {
 	admin    *client.Client // the operator's
 	load     load
 
-	slots    int // how many the operator wants
-	marks    []marked
-	lifetime lifetime
-	seen     observed
+	slots        int // how many the operator wants
+	marks        []marked
+	timesSpoiled bool // see setClock
+	lifetime     lifetime
+	seen         observed
 }
 
 // outcome is the result of a run.

@@ -52,7 +52,7 @@ type Config struct {
 	Log             *slog.Logger
 	Waiting         func(whom string)
 	Limits          store.Config // of the tree
-	Wall            origin.Clock // for the times of changes, and the first revision
+	Wall            origin.Clock // of this machine, for the first revision
 }
 
 // FindTree returns the tree with which the node me begins. This is the only place that decides

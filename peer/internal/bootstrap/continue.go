@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/peer/internal/clock"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/recoveryreport"
@@ -141,7 +142,7 @@ func (s *seeker) continueCluster(
 			return fmt.Errorf("%s offers another state than it did", next.From.Addr)
 		}
 
-		now := s.cfg.Wall.Time()
+		now := me.Clock.FoundingTime(clock.PassedIn(v))
 		report := recoveryreport.FormatRecovered(recoveryreport.DescribeRecovery(next, v, repliesOf(round), now))
 		own := append(registry.NewFiles(me), store.File{Path: ctl.Last, Value: report})
 		tree, err := continueTree(old, first, members, own, !next.MayLack)

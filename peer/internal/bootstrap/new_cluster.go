@@ -54,7 +54,7 @@ func (cfg *Config) foundCluster(
 		file.Rev = first + 1
 		files = append(files, file)
 	}
-	return beginCluster(st, me, files, cfg.Wall.Time())
+	return beginCluster(st, me, files, me.Clock.FoundingTime(0))
 }
 
 // beginCluster adds the entries of a new cluster to its first tree. Each entry takes a revision,

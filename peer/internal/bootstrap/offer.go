@@ -46,7 +46,7 @@ func readOffer(disk journal.Disk, dir, id, cluster string, limits store.Config, 
 	}
 	if onDisk != nil {
 		o.highest, o.short = onDisk.Head.Last, onDisk.Shortened
-		o.addTree(onDisk.Store, onDisk.Head.Time)
+		o.addTree(onDisk.Store, onDisk.Head.ChangeTime())
 	}
 	o.addTree(memory, time.Now().UnixNano()) // until a moment ago
 	o.memory = memory != nil && o.tree == memory

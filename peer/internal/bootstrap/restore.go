@@ -64,7 +64,7 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 	if begun == nil && handshake.ValidID(root) {
 		begun = []store.File{{Path: ctl.Begun, Value: recovery.FormatBegun(root, id, r.Rev+1)}}
 	}
-	return beginCluster(st, me, append(files, begun...), cfg.Wall.Time())
+	return beginCluster(st, me, append(files, begun...), me.Clock.FoundingTime(0))
 }
 
 // buildTree builds a store from the files that belong to users, and counts them. root is the first

@@ -47,6 +47,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/sys/netenv"
+	"github.com/ha/doozer/peer/internal/clock"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 )
@@ -121,7 +122,7 @@ func Greet(conn *proto.Conn, me *Identity, mine *proto.Hello) (*proto.Hello, err
 		mine.Nonce = access.Nonce()
 	}
 
-	said := encodeHello(mine)
+	said, asked := encodeHello(mine), me.Clock.Elapsed()
 	hello, challenge, err := requestPeer(conn, said)
 	if err != nil {
 		return nil, err
@@ -137,6 +138,7 @@ func Greet(conn *proto.Conn, me *Identity, mine *proto.Hello) (*proto.Hello, err
 	if err != nil {
 		return nil, err
 	}
+	me.Clock.Note(hello.Id, asked, clock.Answer{Wall: hello.Clock, Time: hello.Time})
 	return hello, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/peer/internal/clock"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/wire"
 	"github.com/ha/doozer/proto"
@@ -34,6 +35,7 @@ type Identity struct {
 	Release string // the program's version
 	Secrets *access.Secrets
 	Keys    *secure.Keys // nil: no TLS
+	Clock   *clock.Clock // nil: the node tells no clock
 
 	// Used while the node looks for its cluster: see package bootstrap.
 	Stage   proto.Stage
@@ -58,6 +60,8 @@ func (me *Identity) Hello() *proto.Hello {
 		Stage: me.Stage, Seeds: me.Seeds, Members: uint32(me.Members), ReadsTakeSecret: me.ReadsTakeSecret(),
 		Journal: me.Journal, Offers: me.Offers, Tree: me.recoverableCluster()}
 	me.versions().writeTo(h)
+	own := me.Clock.Answer()
+	h.Clock, h.Time = own.Wall, own.Time
 	return h
 }
 

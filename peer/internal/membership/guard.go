@@ -95,9 +95,21 @@ func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 	if len(checks) == 0 {
 		return mutation, false, nil
 	}
-	origin.Add(v, "", checks)
+	if at := origin.Of(fieldsOfChange(steps)).Time; !at.IsZero() { // a revision has one time
+		(&origin.Origin{Time: at}).AddTo(checks)
+	}
 	guarded, err = store.EncodeTxn(append(slices.Clip(steps), checks...))
 	return guarded, true, err
+}
+
+// fieldsOfChange returns the fields of the first step that has any.
+func fieldsOfChange(steps []store.Step) []byte {
+	for _, s := range steps {
+		if len(s.Fields) > 0 {
+			return s.Fields
+		}
+	}
+	return nil
 }
 
 // ctlPrefix is in all mutations that concern GuardWrite, because mutations hold their paths
@@ -110,7 +122,7 @@ func isGuarded(path string) bool {
 		return false
 	}
 	switch top, _ := ctl.CutTop(path); top {
-	case ctl.Slots, ctl.Lease, ctl.LeaseHistory, ctl.Format, ctl.ID, ctl.Origin, ctl.Continues, ctl.Ended:
+	case ctl.Slots, ctl.Lease, ctl.LeaseHistory, ctl.Served, ctl.Format, ctl.ID, ctl.Origin, ctl.Continues, ctl.Ended:
 		return true
 	case ctl.Recovery:
 		return !strings.HasPrefix(path, ctl.Saved+"/")

@@ -65,14 +65,14 @@ func (g *guardedTree) file(path string) string {
 func TestMembersFiles(t *testing.T) {
 	for _, journals := range []string{"", "J"} {
 		g := newGuardedTree(t, ctl.Begun, "ROOT ID 1", ctl.Lost, "1 2", ctl.Last, "{}", ctl.SlotCount, "3",
-			ctl.LeaseHistory, "6s", ctl.ID, "ID", ctl.Origin, "ROOT 1", ctl.Ended+"/s", "")
+			ctl.LeaseHistory, "6s", ctl.Served, "1 0", ctl.ID, "ID", ctl.Origin, "ROOT 1", ctl.Ended+"/s", "")
 		if journals != "" {
 			assert.Equal(t, nil, g.apply(mustEncode(t, ctl.Journals, journals)))
 		}
 
 		refused := new(*membersFileError)
 		for _, path := range []string{
-			ctl.ID, ctl.Origin, ctl.Continues, ctl.Begun, ctl.Lost, ctl.Last, ctl.LeaseHistory, ctl.Ended + "/s",
+			ctl.ID, ctl.Origin, ctl.Continues, ctl.Begun, ctl.Lost, ctl.Last, ctl.LeaseHistory, ctl.Served, ctl.Ended + "/s",
 		} {
 			assert.T(t, errors.As(g.del(path), refused), path)
 			assert.T(t, errors.As(g.set(path, "x"), refused), path)

@@ -69,7 +69,8 @@ func (m member) WriteAll(_ context.Context, writes [][]byte) ([]error, error) {
 
 func (m member) WriteChecked(_ context.Context, write []byte) (int64, error) {
 	time.Sleep(m.delay)
-	return 0, m.tree.apply([][]byte{write})[0]
+	err := m.tree.apply([][]byte{write})[0]
+	return m.tree.st.View().Rev(), err
 }
 
 func (m member) Turn(context.Context) (membership.Turn, bool) { return m.at, true }

@@ -16,7 +16,7 @@ import (
 // A file can have a lifetime instead of a session: its link says how long it lives after it was
 // last written. Each member looks at such a file several times in its lifetime, and counts from the
 // look that found a new revision. So a plain write renews the file, and no write costs more for
-// this.
+// this. served_time.go adds the time from before a restart.
 
 // looksPerLife is how often a member looks at a file in its lifetime. The file is deleted late by
 // such a part at most.
@@ -29,7 +29,7 @@ const lookPause = 100 * time.Millisecond
 type limitedFile struct {
 	path     string
 	lifetime int64
-	rev      int64 // at the latest look
+	rev      int64 // of the file or its link, whichever is higher, at the latest look
 	seen     int64 // the first look at that revision
 	next     int64 // the time of the next look
 	index    int   // in fileTable.queue
@@ -39,12 +39,12 @@ type limitedFile struct {
 const unknownRev = -100
 
 // isOver looks at the file, which has the revision rev now. It reports whether the file was not
-// written for its lifetime plus grace.
-func (f *limitedFile) isOver(now, rev, grace int64) bool {
+// written for its lifetime plus grace. age is how old that revision is known to be, at least.
+func (f *limitedFile) isOver(now, rev, age, grace int64) bool {
 	if rev != f.rev {
 		f.rev, f.seen = rev, now
 	}
-	end := f.seen + f.lifetime + grace
+	end := min(f.seen, now-age) + f.lifetime + grace
 	f.next = now + f.lifetime/looksPerLife
 	if now < end {
 		f.next = min(f.next, end)
@@ -127,13 +127,14 @@ func (q *lookQueue) Pop() any {
 type limitedFiles struct {
 	*Keeper
 	*fileTable
+	served *servedTime
 }
 
 // ExpireFiles deletes files at the end of their lifetimes, until ctx ends.
 func (k *Keeper) ExpireFiles(ctx context.Context) {
 	e := &expirer{
 		Keeper: k,
-		all:    limitedFiles{k, newFileTable()},
+		all:    limitedFiles{k, newFileTable(), new(servedTime)},
 		name:   "files with a lifetime",
 		glob:   ctl.Links + "/**",
 	}
@@ -144,7 +145,14 @@ func (s limitedFiles) isEmpty() bool { return len(s.files) == 0 }
 
 func (s limitedFiles) pace() (pause, most time.Duration) { return lookPause, 5 * lookPause }
 
-// readAll reads all links. Each file gets a new lifetime.
+// renewAll is called while this member is not healthy. From then on, only the time that is written
+// down counts for the age of a file.
+func (s limitedFiles) renewAll(now int64) {
+	s.fileTable.renewAll(now)
+	s.served.healthy = false
+}
+
+// readAll reads all links. This member counts the age of each file from 0 again.
 func (s limitedFiles) readAll(seen look, links store.Glob) {
 	*s.fileTable = *newFileTable()
 	seen.v.Walk(links, func(link string, text []byte, _ int64) bool {
@@ -158,6 +166,7 @@ func (s limitedFiles) noteLink(link, text string, now int64) {
 	path := strings.TrimPrefix(link, ctl.Links)
 	if lifetime, ok := ctl.ParseLifetime(text); ok {
 		s.add(path, int64(lifetime), now)
+		s.served.noteLifetime(s.files[path])
 	} else {
 		s.remove(path)
 	}
@@ -175,15 +184,17 @@ func (s limitedFiles) applyEvents(events []store.Event, now int64) {
 func (s limitedFiles) expireLot(ctx context.Context, at membership.Turn, seen look) (more bool, err error) {
 	v, now := seen.v, seen.now
 	grace := at.Delay(int64(api.Lease(v)))
+	s.served.count(seen)
 	var due []deletion
 	looks := 0
 	for f := s.nextDue(now); f != nil && looks < maxEnding; f = s.nextDue(now) {
 		looks++
 		_, rev := v.Get(f.path)
-		over := f.isOver(now, rev, grace)
+		_, linkRev := v.Get(ctl.Links + f.path)
+		written := max(rev, linkRev)
+		over := f.isOver(now, written, int64(s.served.ageOf(f, written)), grace)
 		s.reschedule(f)
 		if over {
-			_, linkRev := v.Get(ctl.Links + f.path)
 			due = append(due, deleteLinked(v, f.path, rev, linkRev))
 		}
 	}
@@ -193,6 +204,9 @@ func (s limitedFiles) expireLot(ctx context.Context, at membership.Turn, seen lo
 		if result != nil && !errors.Is(result, store.ErrRevMismatch) {
 			err = errors.Join(err, result)
 		}
+	}
+	if looks < maxEnding {
+		s.writeCheckpoint(ctx, at, v)
 	}
 	return looks == maxEnding, err
 }

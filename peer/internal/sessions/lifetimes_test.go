@@ -137,12 +137,12 @@ func TestLifetimesOnBusyMachine(t *testing.T) {
 // A member that stands by deletes a file only if the first one does not.
 func TestLifetimeStandby(t *testing.T) {
 	f := &limitedFile{lifetime: 16, rev: unknownRev}
-	assert.T(t, !f.isOver(100, 7, 4))
+	assert.T(t, !f.isOver(100, 7, 0, 4))
 	assert.Equal(t, int64(101), f.next)
-	assert.T(t, !f.isOver(119, 7, 4))
+	assert.T(t, !f.isOver(119, 7, 0, 4))
 	assert.Equal(t, int64(120), f.next)
-	assert.T(t, f.isOver(120, 7, 4))
-	assert.T(t, !f.isOver(121, 8, 4), "it was written")
+	assert.T(t, f.isOver(120, 7, 0, 4))
+	assert.T(t, !f.isOver(121, 8, 0, 4), "it was written")
 }
 
 // The memory for files depends on their number, and not on how often each was written with its
@@ -152,7 +152,7 @@ func TestWritesWithLifetimeTakeNoRoom(t *testing.T) {
 	for now := range int64(10_000) {
 		table.add("/a", int64(ctl.MaxLifetime), now)
 		for f := table.nextDue(now); f != nil; f = table.nextDue(now) {
-			assert.T(t, !f.isOver(now, now+1, 0))
+			assert.T(t, !f.isOver(now, now+1, 0, 0))
 			table.reschedule(f)
 		}
 		assert.Equal(t, 1, len(table.queue))

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
+	"slices"
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/sys/fields"
@@ -26,18 +27,27 @@ const (
 // IDLen is the length of a node's id in bytes: 80 bits in base32.
 const IDLen = 16
 
-// Frame holds messages and news about journals, and encodes them as proto.Frame does.
+// Frame holds messages and news, and encodes them as proto.Frame does.
 type Frame struct {
 	msgs []consensus.Message
 	news News
 	size int // in bytes, encoded
 }
 
-// News is what a frame says about journals.
+// News is what a frame says about journals and clocks.
 type News struct {
 	Saved  int64 // the journal next to the sender has the tree on disk up to this revision; 0: no news
 	Awaits bool  // clients of the sender wait for such news
+	Clocks Clocks
 }
+
+// Clocks is a question for the clocks of a node, or its answer: see proto.Frame.
+type Clocks struct{ Asks, Answers, Wall, Time int64 }
+
+// firstClockField is the number of the field for the first value of Clocks.values. The others follow.
+const firstClockField = 12
+
+func (c *Clocks) values() [4]*int64 { return [...]*int64{&c.Asks, &c.Answers, &c.Wall, &c.Time} }
 
 // AddNews adds news to a frame that has none.
 func (f *Frame) AddNews(n News) {
@@ -47,6 +57,13 @@ func (f *Frame) AddNews(n News) {
 	}
 	if n.Awaits {
 		f.size += 2
+	}
+	if n.Clocks != (Clocks{}) {
+		for _, v := range f.news.Clocks.values() {
+			if *v != 0 {
+				f.size += 1 + uvarintSize(uint64(*v))
+			}
+		}
 	}
 }
 
@@ -73,6 +90,12 @@ func (f *Frame) SizeVT() int { return f.size }
 // length is computed once.
 func (f *Frame) MarshalToSizedBufferVT(b []byte) (int, error) {
 	w := backward{b: b, at: len(b)}
+	if f.news.Clocks != (Clocks{}) {
+		values := f.news.Clocks.values()
+		for i, v := range slices.Backward(values[:]) {
+			w.writeNumber(firstClockField+byte(i), *v)
+		}
+	}
 	if f.news.Awaits {
 		w.writeNumber(3, 1)
 	}
@@ -184,6 +207,8 @@ func DecodeFrame(b []byte, msgs []consensus.Message) (_ []consensus.Message, new
 			news.Saved = int64(r.Varint())
 		case 3:
 			news.Awaits = r.Varint() != 0
+		case firstClockField, firstClockField + 1, firstClockField + 2, firstClockField + 3:
+			*news.Clocks.values()[r.Number-firstClockField] = int64(r.Varint())
 		}
 	}
 

@@ -67,12 +67,16 @@ func TestNews(t *testing.T) {
 		{Saved: 128, Awaits: true},
 		{Saved: 1 << 55},
 		{Awaits: true},
+		{Clocks: Clocks{Asks: 1}},
+		{Saved: 5, Clocks: Clocks{Answers: 300, Wall: -1, Time: 1 << 60}},
 	} {
 		for _, msgs := range [][]consensus.Message{nil, someMsgs} {
 			f, _ := NextFrame(msgs)
 			f.AddNews(news)
 			frame := toProto(msgs)
 			frame.Saved, frame.Awaits = news.Saved, news.Awaits
+			frame.Asks, frame.Answers = news.Clocks.Asks, news.Clocks.Answers
+			frame.Clock, frame.Time = news.Clocks.Wall, news.Clocks.Time
 			exp, err := frame.MarshalVT()
 			assert.Equal(t, nil, err)
 			assert.Equal(t, exp, encode(&f))

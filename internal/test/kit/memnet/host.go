@@ -31,6 +31,9 @@ func (n *Network) AddHost(ip string) *Host {
 	return n.hosts[ip]
 }
 
+// Clock returns how far the host's wall clock is ahead of time.Now.
+func (h *Host) Clock() time.Duration { return time.Duration(h.ahead.Load()) }
+
 // SetClock sets the host's wall clock ahead of time.Now, or behind it for a negative value.
 func (h *Host) SetClock(ahead time.Duration) { h.ahead.Store(int64(ahead)) }
 

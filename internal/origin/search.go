@@ -1,0 +1,121 @@
+package origin
+
+import (
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/fields"
+)
+
+// Stamp is a revision with its time: that of its first change that has one.
+type Stamp struct {
+	Rev   int64
+	Time  int64 // in nanoseconds since 1970; 0: the revision has none
+	Pulse bool  // the revision is the pulse of a node
+}
+
+// TimeOf returns the time in the fields of a change, in nanoseconds since 1970, or 0. It allocates
+// nothing.
+func TimeOf(change []byte) int64 {
+	for r := fields.Read(change); r.Next(); {
+		if r.Number == fieldTime {
+			return (epoch + int64(r.Varint())) * int64(time.Millisecond)
+		}
+	}
+	return 0
+}
+
+// IsPulse reports whether a change is the pulse of a node.
+func IsPulse(path string, deleted bool) bool {
+	return !deleted && strings.HasSuffix(path, "/"+ctl.Applied) && strings.HasPrefix(path, ctl.Nodes+"/")
+}
+
+// Witnesses is the number of pulses that show whether the time of the change after them is
+// plausible. All nodes write pulses equally often. So one of three nodes has written two of them,
+// and one of two nodes three.
+const Witnesses = 6
+
+// MaxToWitnesses limits the revisions that are read to find these pulses. Nodes can be configured
+// to write very few.
+const MaxToWitnesses = 1 << 20
+
+// RevAt returns the revision that the tree had at a time, or 0 if the stamps do not go back so far.
+// The history, journals and backups all use it, so they give the same answer.
+//
+// That is the highest revision with a plausible time that is not after at. So a revision without
+// such a time counts from the next revision that has one, usually the next pulse.
+//
+// A node of an older release gives changes the time of its own clock, which can be wrong. If it is
+// ahead, the change counts from the next pulse of another node, by the rule above. If it is behind,
+// the change would pull all earlier ones into the past. So a time is not plausible if it is before
+// that of most of the preceding pulses. The oldest stamps have too few preceding pulses. They count
+// as plausible, unless a later one was not.
+func RevAt(newestFirst iter.Seq[Stamp], at time.Time) int64 {
+	var s search
+	for stamp := range newestFirst {
+		if stamp.Time == 0 {
+			continue
+		}
+		if stamp.Pulse {
+			s.addWitness(stamp.Time)
+		}
+		if found, ok := s.decideCandidates(); ok {
+			return found
+		}
+		if !time.Unix(0, stamp.Time).After(at) {
+			s.addCandidate(stamp)
+		}
+	}
+
+	if len(s.open) == 0 || s.refuted {
+		return 0
+	}
+	return s.open[0].Rev
+}
+
+// search is the state of RevAt.
+type search struct {
+	open    []candidate // the highest revision first
+	read    int         // stamps so far
+	refuted bool        // the time of a candidate was not plausible
+}
+
+// candidate is a revision whose time is early enough, and the pulses before it that are known.
+type candidate struct {
+	Stamp
+	pulses []int64
+	readAt int // search.read when it was added
+}
+
+// addCandidate adds a candidate, unless one with a higher revision has the same witnesses and a
+// time that is at least as plausible. So few are open at a time.
+func (s *search) addCandidate(stamp Stamp) {
+	if n := len(s.open); n == 0 || len(s.open[n-1].pulses) > 0 || s.open[n-1].Time < stamp.Time {
+		s.open = append(s.open, candidate{Stamp: stamp, readAt: s.read})
+	}
+}
+
+func (s *search) addWitness(pulse int64) {
+	for i := range s.open {
+		s.open[i].pulses = append(s.open[i].pulses, pulse)
+	}
+}
+
+// decideCandidates counts a stamp, and examines the candidates that have all their witnesses. It
+// returns the first plausible one.
+func (s *search) decideCandidates() (rev int64, ok bool) {
+	s.read++
+	for ; len(s.open) > 0; s.open, s.refuted = s.open[1:], true {
+		c := &s.open[0]
+		if len(c.pulses) < Witnesses {
+			return c.Rev, s.read-c.readAt > MaxToWitnesses
+		}
+		if slices.Sort(c.pulses); c.Time >= c.pulses[Witnesses/2-1] {
+			return c.Rev, true
+		}
+	}
+	return 0, false
+}

@@ -1,0 +1,133 @@
+// Package served says for how long a cluster has served since a revision, across restarts of its
+// nodes. That is the age of a file with a lifetime.
+//
+// The members count the time in which they have a majority, by their monotonic clocks. From time to
+// time one of them adds a checkpoint to the file ctl.Served: a revision that it has applied, and
+// the total so far. It adds only time that it has counted after it saw the previous checkpoint, and
+// the write compares the revision of the file. So no time counts twice, and
+//
+//	age(rev) >= last.Total - c.Total, for each checkpoint c with c.Rev >= rev
+//
+// Time that no member has written down is lost, and so is that between a revision and its
+// checkpoint. So a lifetime may end late, and never early. No wall clock is involved.
+//
+// Only the members write the file. Nodes of older releases let administrators write it, who may
+// also delete every file.
+package served
+
+import (
+	"fmt"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/store"
+)
+
+// Checkpoint says that a revision was applied when the cluster had served for a total time.
+type Checkpoint struct {
+	Rev   int64
+	Total time.Duration // from an arbitrary beginning, in whole milliseconds
+}
+
+// Checkpoints is the content of ctl.Served. Neither revisions nor totals fall.
+type Checkpoints []Checkpoint
+
+// Read returns the checkpoints of a tree, and the revision of their file. There are none if the
+// file is not as Text writes it.
+func Read(v store.View) (list Checkpoints, rev int64) {
+	text, rev := v.Get(ctl.Served)
+	var before Checkpoint
+	for line := range strings.Lines(string(text)) {
+		c, ok := parseLine(line)
+		if !ok || c.Rev < before.Rev || c.Total < before.Total || c.Rev >= rev {
+			return nil, rev
+		}
+		list, before = append(list, c), c
+	}
+	return list, rev
+}
+
+// maxTotal is more than any cluster serves, and leaves room to add to it.
+const maxTotal = 200 * 365 * 24 * time.Hour
+
+func parseLine(line string) (c Checkpoint, ok bool) {
+	first, second, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
+	rev, revErr := strconv.ParseInt(first, 10, 64)
+	ms, msErr := strconv.ParseInt(second, 10, 64)
+	return Checkpoint{rev, time.Duration(ms) * time.Millisecond},
+		revErr == nil && msErr == nil && ms >= 0 && ms < maxTotal.Milliseconds()
+}
+
+// Text returns the content of the file: a line for each checkpoint, with the revision and the total
+// in milliseconds.
+func (list Checkpoints) Text() (text []byte) {
+	for _, c := range list {
+		text = fmt.Appendf(text, "%d %d\n", c.Rev, c.Total.Milliseconds())
+	}
+	return text
+}
+
+// Index returns the index of the checkpoint from which the age of a revision counts, or len(list).
+func (list Checkpoints) Index(rev int64) int {
+	return sort.Search(len(list), func(i int) bool { return list[i].Rev >= rev })
+}
+
+// Age returns for how long the cluster has served since a revision, at least. since is the time
+// that it has served since the last checkpoint was written, or less.
+func (list Checkpoints) Age(rev int64, since time.Duration) time.Duration {
+	i := list.Index(rev)
+	if i == len(list) {
+		return 0
+	}
+	return list[len(list)-1].Total - list[i].Total + since
+}
+
+// Add returns the list with a checkpoint for an applied revision. since is as for Age.
+func (list Checkpoints) Add(rev int64, since time.Duration) Checkpoints {
+	next := Checkpoint{Rev: rev}
+	if n := len(list); n > 0 {
+		next.Total = list[n-1].Total + since.Truncate(time.Millisecond)
+	}
+	return append(slices.Clip(list), next)
+}
+
+// Precision is the number of checkpoints in a lifetime that are worth writing and keeping. A file
+// ends late by about the time between two of them.
+const Precision = 32
+
+// maxCheckpoints limits the size of the file to about 6 KB.
+const maxCheckpoints = 256
+
+// Thin returns the checkpoints that files need, and the last one. shortest has, for each
+// checkpoint, the shortest lifetime of the files that count from it, or 0 if there are none. The
+// files of a checkpoint that is dropped count from a later one, so they never end earlier.
+func (list Checkpoints) Thin(shortest []time.Duration) Checkpoints {
+	for parts := time.Duration(Precision); ; parts /= 2 {
+		kept := list.thinTo(shortest, parts)
+		if parts == 1 || len(kept) <= maxCheckpoints {
+			return kept[max(0, len(kept)-maxCheckpoints):]
+		}
+	}
+}
+
+// thinTo drops each checkpoint without files, and each whose files lose at most one of some parts
+// of their lifetime by that. Its files were written after the previous checkpoint.
+func (list Checkpoints) thinTo(shortest []time.Duration, parts time.Duration) (kept Checkpoints) {
+	var lifetime time.Duration // the shortest one among the files that have no kept checkpoint yet
+	for i, c := range list {
+		if lifetime == 0 || shortest[i] != 0 && shortest[i] < lifetime {
+			lifetime = shortest[i]
+		}
+		switch n := len(kept); {
+		case i == len(list)-1:
+		case lifetime == 0, n > 0 && list[i+1].Total-kept[n-1].Total <= lifetime/parts:
+			continue
+		}
+		kept, lifetime = append(kept, c), 0
+	}
+	return kept
+}

@@ -1,0 +1,150 @@
+package journal
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
+)
+
+// A journal knows two times of a revision. The time of the change is in its fields, and is the same
+// in the history and in all journals. The time of arrival is by the clock of the writer, and is
+// later if the journal lagged. It serves for the age of files, and stands in for the time of a
+// change that has none, as in a tree of format 0.
+
+// ChangeTime returns the time of the record's revision, in nanoseconds since 1970.
+func (r *Record) ChangeTime() int64 { return cmp.Or(r.timeInFields(), r.Time) }
+
+// ChangeTime returns the time of the head's revision, in nanoseconds since 1970, or 0 if it is
+// unknown.
+func (h *Head) ChangeTime() int64 { return cmp.Or(h.GetChanged(), h.GetTime()) }
+
+// timeInFields returns the time of the first change that has one, or 0. The record that continues a
+// cluster also has files of earlier revisions, of which the latest counts.
+func (r *Record) timeInFields() (at int64) {
+	latest := int64(0)
+	for _, c := range r.Changes {
+		if rev := cmp.Or(c.Rev, r.Rev); rev > latest {
+			if t := origin.TimeOf(c.Fields); t != 0 {
+				latest, at = rev, t
+			}
+		}
+	}
+	return at
+}
+
+// isFailure reports whether a record has only the error of a failed write. That has no time in any
+// tree, so its arrival does not stand in.
+func (r *Record) isFailure() bool { return len(r.Changes) == 1 && r.Changes[0].Path == ctl.Err }
+
+// stamp returns what the search for a time needs of a record.
+func (r *Record) stamp() origin.Stamp {
+	if r.isFailure() {
+		return origin.Stamp{Rev: r.Rev, Time: r.timeInFields()}
+	}
+	c := r.Changes[0]
+	return origin.Stamp{Rev: r.Rev, Time: r.ChangeTime(), Pulse: len(r.Changes) == 1 && origin.IsPulse(c.Path, c.Del)}
+}
+
+// changedAfter returns Head.Changed after the record. before is its value before the record.
+func (r *Record) changedAfter(before int64) int64 {
+	if r.isFailure() {
+		return before
+	}
+	return r.timeInFields()
+}
+
+// RevAt returns the revision that the tree had at a time: the highest one whose change was made at
+// t or earlier. Nodes search their history by the same rule, which ignores the times of a single
+// wrong clock. If all clocks were set back, a later revision may have an earlier time, so RevAt
+// examines all records, starting with the newest. Error: ErrTooEarly if all are later.
+func (a *Archive) RevAt(t time.Time, p Progress) (int64, error) {
+	var failure error
+	oldest := int64(0) // the time of the lowest revision
+	found := origin.RevAt(func(yield func(origin.Stamp) bool) {
+		for stamp, err := range a.stampsBackward(p) {
+			oldest = cmp.Or(stamp.Time, oldest)
+			if failure = err; err != nil || !yield(stamp) {
+				return
+			}
+		}
+	}, t)
+
+	switch {
+	case failure != nil:
+		return 0, failure
+	case found > 0:
+		return found, nil
+	case oldest == 0:
+		return 0, fmt.Errorf("%s: the tree of %s is %w: it tells no times", a.Dir, t.Format(time.RFC3339), ErrTooEarly)
+	}
+	return 0, fmt.Errorf("%s: the tree of %s is %w: the oldest is of %s",
+		a.Dir, t.Format(time.RFC3339), ErrTooEarly, time.Unix(0, oldest).In(t.Location()).Format(time.RFC3339))
+}
+
+// ErrTooEarly is the ErrMissing for a time before all changes of a journal.
+var ErrTooEarly = fmt.Errorf("%w", ErrMissing)
+
+// stampsBackward yields the stamps of all revisions, each once, the highest first. It reads a
+// segment when the first of its stamps is due. A snapshot counts if no record has its revision. An
+// error is the last value.
+func (a *Archive) stampsBackward(p Progress) iter.Seq2[origin.Stamp, error] {
+	return func(yield func(origin.Stamp, error) bool) {
+		segments := slices.SortedStableFunc(slices.Values(a.Segments), func(s, t Segment) int {
+			return cmp.Compare(s.UpTo, t.UpTo)
+		})
+		var due []origin.Stamp // by revision; of two with the same revision, the later one counts
+		for _, snap := range a.Snapshots {
+			if h, err := snap.Head(); err == nil {
+				due = append(due, origin.Stamp{Rev: h.Rev, Time: h.ChangeTime()})
+			}
+		}
+
+		for below := int64(math.MaxInt64); len(due)+len(segments) > 0; {
+			if n := len(segments); n > 0 && (len(due) == 0 || segments[n-1].UpTo >= due[len(due)-1].Rev) {
+				err := segments[n-1].visitRecords(p, func(r *Record) bool {
+					due = append(due, r.stamp())
+					return true
+				})
+				if err != nil {
+					yield(origin.Stamp{}, err)
+					return
+				}
+				slices.SortStableFunc(due, func(s, t origin.Stamp) int { return cmp.Compare(s.Rev, t.Rev) })
+				segments = segments[:n-1]
+				continue
+			}
+
+			next := due[len(due)-1]
+			due = due[:len(due)-1]
+			if next.Rev < below && !yield(next, nil) {
+				return
+			}
+			below = min(below, next.Rev)
+		}
+	}
+}
+
+// BeginsAfter reports whether the first changes of a segment were all made after t. It reads until
+// several nodes have written a pulse, because the clock of one can be ahead. Unless all clocks were
+// set back, Archive.RevAt then does not need the segment.
+func (s *Segment) BeginsAfter(t time.Time) bool {
+	after, pulses, read := false, 0, 0
+	err := s.visitRecords(nil, func(r *Record) bool {
+		stamp := r.stamp()
+		if stamp.Time == 0 {
+			return true
+		}
+		if read++; stamp.Pulse {
+			pulses++
+		}
+		after = time.Unix(0, stamp.Time).After(t)
+		return after && pulses < origin.Witnesses && read < origin.MaxToWitnesses
+	})
+	return after && err == nil
+}

@@ -1,0 +1,71 @@
+package peer
+
+import (
+	"time"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/peer/internal/clock"
+	"github.com/ha/doozer/peer/internal/wire"
+)
+
+// The loop compares the clock of this machine with those of the members: see package clock. The
+// questions and answers are frames of their own, so they add nothing to a write.
+
+// The log warns when the clock of this machine is wrong by more than wrongClock, and says when it is
+// within rightClock again.
+const (
+	wrongClock = 2 * time.Second
+	rightClock = time.Second
+)
+
+// keepTime asks the members for their clocks when that is due, and updates the cluster's time.
+func (l *loop) keepTime() {
+	configs := l.machine.Configs()
+	if len(configs) == 0 {
+		return
+	}
+	var members []clock.Member
+	for _, id := range configs[len(configs)-1].Members {
+		m := clock.Member{ID: id}
+		switch k := l.linkTo(id); {
+		case k == nil:
+		case !k.tellsClock:
+			pulse, _ := l.st.View().File(ctl.NodeFile(id, ctl.Applied))
+			m.Old, m.Pulse = true, origin.TimeOf(pulse.Fields)
+		case l.now >= k.askClockAt:
+			k.askClockAt = l.now + int64(clock.AskEvery)
+			k.sendNews(l.now, wire.News{Clocks: wire.Clocks{Asks: l.me.Clock.Elapsed()}})
+		}
+		members = append(members, m)
+	}
+	l.me.Clock.Update(members)
+	l.logWrongClock()
+}
+
+// logWrongClock logs when the clock of this machine becomes wrong, and when it is right again.
+func (l *loop) logWrongClock() {
+	switch ahead := l.me.Clock.Ahead().Round(time.Millisecond); {
+	case !l.hasWrongClock && ahead.Abs() > wrongClock:
+		l.hasWrongClock = true
+		l.cfg.Log.Warn("the clock of this machine differs from those of the members: changes get the members' time",
+			"ahead", ahead)
+	case l.hasWrongClock && ahead.Abs() < rightClock:
+		l.hasWrongClock = false
+		l.cfg.Log.Info("the clock of this machine agrees with those of the members again")
+	}
+}
+
+// takeClocks notes the answer of the other node, and has the loop answer its question. The reader
+// of the link calls it.
+func (k *link) takeClocks(c wire.Clocks) {
+	if c.Answers != 0 {
+		k.node.me.Clock.Note(k.id, c.Answers, clock.Answer{Wall: c.Wall, Time: c.Time})
+	}
+	if c.Asks != 0 {
+		k.node.inbox.addLinkEvent(k, func(l *loop, k *link) {
+			a := l.me.Clock.Answer()
+			k.sendNews(l.now, wire.News{Clocks: wire.Clocks{Answers: c.Asks, Wall: a.Wall, Time: a.Time}})
+		})
+	}
+}

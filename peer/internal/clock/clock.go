@@ -1,0 +1,205 @@
+// Package clock tells a node the time of its cluster: the middle of the members' wall clocks.
+// Changes get that time, so one wrong clock spoils nothing, even at the node that has it.
+//
+// A node reads the clock of another node in each handshake that it begins, and asks each member
+// again every second. Between two updates, the time advances by the monotonic clock. So a wall
+// clock that jumps has no effect before it has been compared with the others.
+//
+// Nothing but the times of changes depends on this package. Writes, sessions and lifetimes use no
+// wall clock.
+package clock
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/store"
+)
+
+// AskEvery is the time between two questions to a member.
+const AskEvery = time.Second
+
+const (
+	maxRoundTrip = 2 * time.Second  // an answer that took longer says too little
+	maxAge       = 10 * time.Second // of an answer; the rates of two clocks differ
+)
+
+// Answer is what a node says about its clocks, in nanoseconds since 1970.
+type Answer struct {
+	Wall int64 // the clock of its machine; 0: it is of an older release
+	Time int64 // the time of its cluster; 0: it knows none yet
+}
+
+// Member is a member of the cluster, as this node sees it.
+type Member struct {
+	ID string
+
+	// Old says that the member has a link to this node, and is of a release that tells no clock.
+	Old bool
+	// Pulse is the time of the latest pulse of an old member, in nanoseconds since 1970; 0: unknown.
+	Pulse int64
+}
+
+// Clock is the time of a cluster at one node. Any goroutine may use it. A nil Clock notes and tells
+// nothing in a handshake, and founds clusters by the clock of the machine.
+type Clock struct {
+	self  string
+	wall  origin.Clock
+	began time.Time    // for the monotonic clock
+	zero  atomic.Int64 // the cluster's time at began: see reading
+
+	mu       sync.Mutex
+	readings map[string]reading // of other nodes, by id
+	hasTree  bool               // Update was called
+	isKnown  bool               // the node has taken the time of a cluster, or has chosen its first one
+}
+
+// New returns the clock of the node with the id self. It shows the time of wall until it has the
+// answers of other nodes.
+func New(self string, wall origin.Clock) *Clock {
+	c := &Clock{self: self, wall: wall, began: time.Now(), readings: make(map[string]reading)}
+	c.zero.Store(c.readOwn().lo)
+	return c
+}
+
+// Time returns the time of the cluster. It reads the monotonic clock once, and takes no lock.
+func (c *Clock) Time() time.Time { return time.Unix(0, c.zero.Load()+c.Elapsed()) }
+
+// Elapsed returns the nanoseconds since New by the monotonic clock, plus one, so that it is never
+// 0.
+func (c *Clock) Elapsed() int64 {
+	if c == nil {
+		return 0
+	}
+	return 1 + int64(time.Since(c.began))
+}
+
+// Ahead returns how far the clock of this machine is ahead of the cluster's time.
+func (c *Clock) Ahead() time.Duration {
+	present := c.zero.Load()
+	return time.Duration(c.readOwn().nearestTo(present) - present)
+}
+
+// readOwn reads the clock of this machine. The goroutine can be interrupted meanwhile, so this is
+// an interval, too.
+func (c *Clock) readOwn() reading {
+	before := c.Elapsed()
+	wall := c.wall.Time().UnixNano()
+	return reading{id: c.self, lo: wall - c.Elapsed(), hi: wall - before}
+}
+
+// Answer returns what this node tells another one.
+func (c *Clock) Answer() (a Answer) {
+	if c == nil {
+		return a
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if a.Wall = c.wall.Time().UnixNano(); c.isKnown {
+		a.Time = c.Time().UnixNano()
+	}
+	return a
+}
+
+// Note notes the answer of a node that has just arrived. asked is the value of Elapsed before the
+// question was sent.
+func (c *Clock) Note(id string, asked int64, a Answer) {
+	now := c.Elapsed()
+	if c == nil || a.Wall == 0 || id == c.self || asked > now || now-asked > int64(maxRoundTrip) {
+		return
+	}
+	r := reading{id: id, lo: a.Wall - now, hi: a.Wall - asked, at: now}
+	if a.Time != 0 {
+		r.time = a.Time - (asked+now)/2
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.dropOldReadings()
+	c.readings[id] = r
+	if !c.hasTree && a.Time != 0 { // this node is about to join that cluster, and does not know its members
+		c.zero.Store(reading{lo: a.Time - now, hi: a.Time - asked}.timeFor(c.readOwn(), r.time))
+		c.isKnown = true
+	}
+}
+
+// FoundingTime returns the time for the first changes of a cluster that this node founds or
+// recovers: the middle of the clocks of all nodes that have answered. passed is a time before the
+// present, in nanoseconds since 1970, or 0. It decides between two clocks that differ.
+func (c *Clock) FoundingTime(passed int64) time.Time {
+	if c == nil {
+		return time.Now()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.dropOldReadings()
+	own := c.readOwn()
+	all := append(slices.Collect(maps.Values(c.readings)), own)
+	passed = max(passed, origin.Earliest) - c.Elapsed()
+	c.zero.Store(firstMiddle(all, passed).timeFor(own, c.zero.Load()))
+	c.isKnown = true
+	return c.Time()
+}
+
+// PassedIn returns a time that has passed according to a tree, in nanoseconds since 1970, or 0: the
+// middle one among the latest pulses of the nodes.
+func PassedIn(v store.View) int64 {
+	var pulses []int64
+	v.Walk(store.MustCompileGlob(ctl.NodeFile("*", ctl.Applied)), func(path string, _ []byte, _ int64) bool {
+		f, _ := v.File(path)
+		pulses = append(pulses, origin.TimeOf(f.Fields))
+		return true
+	})
+	if len(pulses) == 0 {
+		return 0
+	}
+	slices.Sort(pulses)
+	return pulses[(len(pulses)-1)/2]
+}
+
+func (c *Clock) dropOldReadings() {
+	now := c.Elapsed()
+	maps.DeleteFunc(c.readings, func(_ string, r reading) bool { return now-r.at > int64(maxAge) })
+}
+
+// Update sets the time to the middle of the members' clocks. A node that has a tree calls it
+// several times a second. Without the answers of a majority the time only advances, since the
+// clocks that are left may be the wrong ones.
+func (c *Clock) Update(members []Member) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.hasTree, c.isKnown = true, true
+	c.dropOldReadings()
+
+	own, present := c.readOwn(), c.zero.Load()
+	own.time = present
+	var clocks []reading
+	var old int
+	var hint int64
+	for _, m := range members {
+		switch r, ok := c.readings[m.ID]; {
+		case m.ID == c.self:
+			clocks = append(clocks, own)
+		case ok:
+			clocks = append(clocks, r)
+		case m.Old:
+			if old++; m.Pulse != 0 {
+				hint = m.Pulse - c.Elapsed()
+			}
+		}
+	}
+
+	switch {
+	case len(clocks)+old <= len(members)/2:
+	case len(clocks) == 0: // a follower of old members
+		c.zero.Store(own.nearestTo(present))
+	default:
+		c.zero.Store(middleNear(clocks, cmp.Or(hint, firstTime(clocks), present)).timeFor(own, present))
+	}
+}

@@ -1,0 +1,75 @@
+package clock
+
+import (
+	"cmp"
+	"slices"
+)
+
+// reading is what a node knows about a wall clock. A clock is represented by the time that it would
+// have shown when Clock.Elapsed was 0, in nanoseconds since 1970. That value stays the same while
+// the clock only advances.
+type reading struct {
+	id     string // of the node
+	lo, hi int64  // lo <= clock <= hi; they differ by the round trip
+	time   int64  // that node's time of the cluster, represented in the same way; 0: it has none
+	at     int64  // Clock.Elapsed when the answer arrived
+}
+
+func (r reading) center() int64 { return r.lo + (r.hi-r.lo)/2 }
+
+// nearestTo returns the time within the reading that is nearest to t.
+func (r reading) nearestTo(t int64) int64 { return min(max(t, r.lo), r.hi) }
+
+// distanceTo returns how far a time is outside of the reading.
+func (r reading) distanceTo(t int64) int64 { return max(r.lo-t, t-r.hi, 0) }
+
+// timeFor returns the cluster's time if r is the middle clock. That is the node's own clock unless
+// r proves it wrong, so a slow network does not shift the time of right clocks. Otherwise it is the
+// present time, corrected as little as r requires.
+func (r reading) timeFor(own reading, present int64) int64 {
+	if own.lo <= r.hi && r.lo <= own.hi {
+		return own.nearestTo(present)
+	}
+	return r.nearestTo(present)
+}
+
+// middles sorts at least one clock, and returns the two in the middle. For an odd number they are
+// the same.
+func middles(clocks []reading) (lower, upper reading) {
+	slices.SortFunc(clocks, func(a, b reading) int { return cmp.Compare(a.center(), b.center()) })
+	return clocks[(len(clocks)-1)/2], clocks[len(clocks)/2]
+}
+
+// middleNear returns the middle clock. Of two, it returns the one that is nearer to a time. Their
+// mean would be wrong if one of them is.
+func middleNear(clocks []reading, t int64) reading {
+	lower, upper := middles(clocks)
+	if upper.distanceTo(t) < lower.distanceTo(t) {
+		return upper
+	}
+	return lower
+}
+
+// firstMiddle returns the middle clock for a cluster that has no time yet. Of two, it returns the
+// earlier one, unless that is before a time which has passed. So after a short outage, the right
+// one of two clocks wins, whether the other is ahead or behind.
+func firstMiddle(clocks []reading, passed int64) reading {
+	lower, upper := middles(clocks)
+	if lower.hi < passed {
+		return upper
+	}
+	return lower
+}
+
+// firstTime returns the cluster's time according to the member with the lowest id that has one, or
+// 0. All nodes choose between two middle clocks by it. So they choose the same one, and keep it if
+// the other one jumps.
+func firstTime(clocks []reading) (t int64) {
+	var first string
+	for _, r := range clocks {
+		if r.time != 0 && (t == 0 || r.id < first) {
+			first, t = r.id, r.time
+		}
+	}
+	return t
+}

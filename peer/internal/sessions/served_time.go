@@ -1,0 +1,133 @@
+package sessions
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/served"
+	"github.com/ha/doozer/peer/internal/membership"
+	"github.com/ha/doozer/peer/internal/recovery"
+	"github.com/ha/doozer/store"
+)
+
+// A member forgets the ages of files when it restarts. So in a cluster with journals, the members
+// also write down how long they have served: see package served. They do so only while files have
+// a lifetime.
+
+// The limits of the time between two checkpoints. Within them it is a part of the shortest
+// lifetime. A restart of all members loses that time at most.
+const (
+	minCheckpointPause = 2 * time.Second
+	maxCheckpointPause = 10 * time.Minute
+)
+
+// servedTime is the time in which the cluster has served, as one member knows it.
+type servedTime struct {
+	counted time.Duration // in which this member was healthy, since its start
+	last    int64         // the latest look, by the clock of the expirer
+	healthy bool          // at that look
+
+	list served.Checkpoints
+	rev  int64         // of the file with list
+	seen time.Duration // counted when this member first saw that revision
+
+	shortest time.Duration // no file has a shorter lifetime; 0: there is no file
+}
+
+// count adds the time up to a look at which this member is healthy, and reads the checkpoints if
+// they have changed.
+func (t *servedTime) count(seen look) {
+	if t.healthy {
+		t.counted += time.Duration(seen.now - t.last)
+	}
+	t.last, t.healthy = seen.now, true
+	if _, rev := seen.v.Get(ctl.Served); rev != t.rev {
+		t.list, t.rev = served.Read(seen.v)
+		t.seen = t.counted
+	}
+}
+
+// ageOf returns for how long the cluster has served since a file was written at a revision, at
+// least.
+func (t *servedTime) ageOf(f *limitedFile, rev int64) time.Duration {
+	if !f.countsAcrossRestarts() {
+		return 0
+	}
+	return t.list.Age(rev, t.counted-t.seen)
+}
+
+// countsAcrossRestarts reports whether the checkpoints count for a file. They do not for a session
+// with a lease of its own, such as a lease of etcd's API. Its client needs a full lease after an
+// outage to find a node again.
+func (f *limitedFile) countsAcrossRestarts() bool {
+	return !strings.HasPrefix(f.path, ctl.Sessions+"/")
+}
+
+// noteLifetime notes a file, so that checkpoints are frequent enough for it.
+func (t *servedTime) noteLifetime(f *limitedFile) {
+	if f.countsAcrossRestarts() {
+		t.shortest = shorter(t.shortest, time.Duration(f.lifetime))
+	}
+}
+
+// shorter returns the shorter of two lifetimes. The first one can be 0 for none.
+func shorter(a, b time.Duration) time.Duration {
+	if a == 0 {
+		return b
+	}
+	return min(a, b)
+}
+
+// isDue reports whether this member has to write a checkpoint. After a start the pauses begin short
+// and double, so that a cluster which restarts often still counts half of its time. The members
+// after the first one stand by, because that one can be of an older release.
+func (t *servedTime) isDue(at membership.Turn) bool {
+	pause := max(minCheckpointPause, min(t.shortest/served.Precision, t.seen, maxCheckpointPause))
+	return t.shortest > 0 && t.counted-t.seen >= pause+time.Duration(at.Delay(int64(pause)))
+}
+
+// nextCheckpoints returns the checkpoints with one for the revision rev, which is that of the latest
+// look, and without those that no file needs. It also updates shortest.
+func (t *servedTime) nextCheckpoints(rev int64, files []*limitedFile) served.Checkpoints {
+	list := t.list.Add(rev, t.counted-t.seen)
+	shortest := make([]time.Duration, len(list))
+	t.shortest = 0
+	for _, f := range files {
+		t.noteLifetime(f)
+		if i := list.Index(f.rev); i < len(list) && f.countsAcrossRestarts() {
+			shortest[i] = shorter(shortest[i], time.Duration(f.lifetime))
+		}
+	}
+	return list.Thin(shortest)
+}
+
+// writeCheckpoint writes a checkpoint if one is due. Each file has to have had its first look.
+func (s limitedFiles) writeCheckpoint(ctx context.Context, at membership.Turn, v store.View) {
+	t := s.served
+	if !t.isDue(at) || !recovery.IsOn(v) {
+		return
+	}
+	list := t.nextCheckpoints(v.Rev(), s.queue)
+	if !t.isDue(at) { // the files with short lifetimes are gone
+		return
+	}
+
+	steps := []store.Step{{Kind: store.Set, Path: ctl.Served, Value: list.Text(), Rev: max(t.rev, store.Missing)}}
+	s.Wall.AddTime(v, steps)
+	var rev int64
+	m, err := store.EncodeStep(&steps[0])
+	if err == nil {
+		rev, err = s.Node.WriteChecked(ctx, m)
+	}
+	if err == nil {
+		t.list, t.rev = list, rev
+	} else {
+		s.Log.Debug("the time that the cluster has served is not written", "err", err)
+	}
+
+	// The time of the write itself counts for the next checkpoint. After an error, this member
+	// pauses before the next attempt, and gives up what it has counted.
+	t.seen = t.counted
+}

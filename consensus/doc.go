@@ -120,6 +120,7 @@
 //   - owner.go: how unused entries are skipped
 //   - pace.go, forward.go: slow and distant members
 //   - heartbeat.go, fill.go: silent members, and how their entries are filled
+//   - retire.go: how a member ends without a change of the members
 //   - read.go, read_lease.go: linearizable reads, with a question or a read lease, and why they are
 //     correct
 //   - log.go, catchup.go: how nodes catch up

@@ -77,6 +77,9 @@ func (m *Machine) openRound(s int64, in *instance, c *config) {
 // fillTimeout: those of the owner that blocks the log, and those of suspect members. The timeouts
 // of the members differ, so that their rounds do not compete.
 func (m *Machine) fillStalled() {
+	if m.retirement.abstains {
+		return // it would vote for the mutation that it finds
+	}
 	s := m.learnedIndex + 1
 	if s > m.highestInUse || !m.win.has(s) || m.now < m.filling.next || m.now-m.progressAt <= m.fillTimeout(s) {
 		return

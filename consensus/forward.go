@@ -110,7 +110,7 @@ func (m *Machine) onForward(x *node, msg *Message) {
 	}
 	p := &proposal{value: msg.Value, from: x, num: msg.Num}
 	x.openForwards++
-	if m.isFollower() || x.openForwards > MaxForwards || msg.overtakes(x.refusalSent) {
+	if m.retirement.begun || m.isFollower() || x.openForwards > MaxForwards || msg.overtakes(x.refusalSent) {
 		m.refuseQueued(x)
 		m.refuseForward(p)
 		return

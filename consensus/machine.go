@@ -144,6 +144,8 @@ type Machine struct {
 	catchUp   catchUp
 	future    futureMessages
 
+	retirement retirement
+
 	contradictions int64
 	out            Output
 }

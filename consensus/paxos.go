@@ -240,6 +240,8 @@ func (m *Machine) onNominate(x *node, msg *Message) {
 				m.sendTaken(x, s)
 			}
 		case c.self < 0:
+		case m.abstainsFrom(s, msg.Value):
+			m.noteUse(s, x)
 		case in.nominate(msg.Round, msg.Value):
 			if msg.Value != nil {
 				m.sawMutation(s)

@@ -85,14 +85,16 @@ func (m *Machine) mayRequestReadLeases() bool {
 	return m.cfg.ReadLease > 0 && m.inAllConfigs(m.self)
 }
 
-// wantsReadLeases reports whether this node reads, or did so lately.
-func (m *Machine) wantsReadLeases() bool { return m.now-m.leases.readAt < int64(m.cfg.LeaseIdle) }
+// wantsReadLeases reports whether this node reads, or did so lately, and has not retired.
+func (m *Machine) wantsReadLeases() bool {
+	return m.now-m.leases.readAt < int64(m.cfg.LeaseIdle) && !m.retirement.begun
+}
 
 // NoteReads says that this node reads now. The driver calls it before a tick if it has read without
 // the machine since the last one. The first read after a pause requests read leases at once.
 func (m *Machine) NoteReads(now int64) {
 	m.advanceClock(now)
-	if !m.wantsReadLeases() && m.mayRequestReadLeases() {
+	if !m.wantsReadLeases() && m.mayRequestReadLeases() && !m.retirement.begun {
 		m.beats.early, m.beats.tickDue = true, m.now
 	}
 	m.leases.readAt = m.now

@@ -95,8 +95,8 @@ type Config struct {
 	// clusters refuse each other.
 	Cluster string
 
-	// Timeout is how long a member may be cut off before the others free its slot. It is at least
-	// ten times Fill.
+	// Timeout is how long a member may be cut off before the others free its slot. With journals
+	// they give the slot to a spare, or leave it as it is. It is at least ten times Fill.
 	Timeout time.Duration
 
 	// Fill is how long a member may be silent before writes continue without it, from 10 ms to 10

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -137,16 +138,16 @@ func TestStopTogetherWithJournals(t *testing.T) {
 	})
 }
 
-// A member that stops alone leaves its slot free, and its recovered cluster takes that with the
-// same journal.
+// A member that stops alone keeps its slot, and the next node with its journal takes that over.
 func TestRestartWithJournal(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes, ids := recoverableCluster(t, 2*time.Second)
 		cfg := *nodes[2].node.cfg
 		cfg.Attach = []string{nodes[0].Started.Addr}
 		nodes[2].kill(t)
-		assert.Equal(t, 0, nodes[2].logs.count("keeps its slot"))
-		until(t, "the others know that it has left", func() bool { return len(nodes[0].members()) == 2 })
+		assert.Equal(t, 1, nodes[2].logs.count("keeps its slot"))
+		assert.Equal(t, 3, len(nodes[0].members()))
+		assert.Equal(t, nodes[2].Started.Addr, nodes[0].file(ctl.NodeFile(nodes[2].ID, ctl.Addr)))
 		r := start(t, cfg)
 		reportSaved(t, r, ids[2])
 		until(t, "it is a member", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Writable)) == "true" })
@@ -171,9 +172,66 @@ func TestRestartWithJournal(t *testing.T) {
 
 		err = spare.dial(t).Del(t.Context(), ctl.Begun, client.Clobber)
 		assert.T(t, err != nil && strings.Contains(err.Error(), "only the members write"), err)
+		err = spare.dial(t).Del(t.Context(), ctl.Journals, client.Clobber)
+		assert.T(t, err != nil && strings.Contains(err.Error(), "members write"), err)
+	})
+}
 
-		// With a node that has no journal, recovery can be turned off.
-		assert.Equal(t, nil, spare.dial(t).Del(t.Context(), ctl.Journals, client.Clobber))
-		until(t, "the node without a journal is a member", func() bool { return len(nodes[0].members()) == 4 })
+// A client that sends nothing moves to another node, too, before a member ends in its slot.
+func TestIdleClientLeavesStoppedMember(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes, _ := recoverableCluster(t, 10*time.Second)
+		stopped := nodes[2]
+		var c *client.Client
+		for at := ""; at != stopped.ID; {
+			var err error
+			c, err = client.Config{DialContext: dialContext}.Dial(t.Context(), stopped.Started.Addr)
+			assert.Equal(t, nil, err)
+			defer c.Close()
+			time.Sleep(time.Second) // until it follows the list of nodes
+			at, err = c.Self(t.Context())
+			assert.Equal(t, nil, err)
+		}
+
+		stopped.stop()
+		time.Sleep(moveTime / 2)
+		at, err := c.Self(t.Context())
+		assert.Equal(t, nil, err)
+		assert.NotEqual(t, stopped.ID, at)
+		assert.T(t, !stopped.node.life.reached(phaseRefusing))
+	})
+}
+
+// A node does not join while a member runs with a copy of its journal, also if it does not know
+// the address of that member.
+func TestNodeWithCopiedJournalGivesUp(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes, ids := recoverableCluster(t, 0)
+		h := newJournalHosts(t, 1)[0]
+		h.cfg.Attach, h.cfg.Members, h.cfg.Recover = []string{nodes[0].Started.Addr}, 3, t.TempDir()
+		assert.Equal(t, nil, journal.KeepID(h.cfg.Recover, ids[2], 0o700))
+		h.on()
+		until(t, "it waits", func() bool { return h.logs.count("has the same one") > 0 })
+		assert.Equal(t, 0, h.logs.count("msg=registered"))
+		assert.T(t, slices.Contains(nodes[0].members(), nodes[2].ID))
+	})
+}
+
+// The files that say which journals count stay when a session ends that owns them. Their deletion
+// would be refused, and hold up that of all other files.
+func TestSessionOwnsJournalEntry(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes, ids := recoverableCluster(t, 0)
+		r, entry := nodes[0], ctl.NodeFile(nodes[1].ID, ctl.Journal)
+		c := r.dial(t)
+		for _, f := range [][2]string{{ctl.Sessions + "/s", ""}, {ctl.Links + entry, "s"}} {
+			_, err := c.Set(t.Context(), f[0], client.Missing, []byte(f[1]))
+			assert.Equal(t, nil, err)
+		}
+		until(t, "the session has ended, and nothing is left of it", func() bool {
+			_, ended := r.Store.View().Get(ctl.Ended)
+			return r.file(ctl.Links+entry) == "" && ended == store.Missing
+		})
+		assert.Equal(t, ids[1], r.file(entry))
 	})
 }

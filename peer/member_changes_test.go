@@ -31,7 +31,8 @@ func TestRefuseClients(t *testing.T) {
 		}
 
 		r.node.life.phase.Store(int32(phaseServing))
-		assert.Equal(t, nil, write(ctl.Journals, "J1"))
+		_, err := r.node.WriteChecked(t.Context(), mustSet(t, ctl.Journals, "J1"))
+		assert.Equal(t, nil, err)
 		r.node.life.advance(phaseRefusing)
 		assert.T(t, errors.Is(write("/a", "1"), server.ErrReadonly))
 		assert.Equal(t, nil, write(ctl.Saved+"/J1", "1"))

@@ -113,6 +113,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		Wall:         n.wall,
 		Changed:      changed,
 		Copies:       n.copies,
+		GiveUp:       n.giveUp,
 		Timeout:      cfg.Timeout,
 		Fill:         cfg.Fill,
 		Pulse:        cfg.Pulse,

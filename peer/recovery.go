@@ -209,6 +209,9 @@ func (l *loop) giveUpIfOver() {
 	l.setAwaits(awaits)
 }
 
+// giveUp ends this node for a reason, so that the next one of its process looks for the cluster.
+func (n *node) giveUp(why error) { n.life.fail(fmt.Errorf("%w: %w", errGivenUp, why)) }
+
 // giveUpIfContinued ends this node if the node at an address is in a cluster that continues this
 // one. This node may have been cut off since before recovery was turned on. Then its tree has no
 // journal groups, and nothing else tells it that its cluster is over. A node that takes no part in
@@ -256,15 +259,16 @@ func (n *node) noteSaved(rev int64, cluster string) {
 	}
 }
 
-// hasEnded reports whether a member has certainly ended: another node has its address or its
-// journal.
+// hasEnded reports whether a member has certainly ended: it was stopped, or another node has its
+// address or its journal.
 func (l *loop) hasEnded(id consensus.ID) bool {
 	r := l.remotes[id]
 	if id == l.me.ID || r == nil || r.link != nil {
 		return false
 	}
 	journal := recovery.JournalOf(l.st.View(), id)
-	return r.replaced || r.addr != "" && l.addressTaken(r.addr) || journal != "" && journal == l.me.Journal
+	return r.replaced || r.addr != "" && l.addressTaken(r.addr) ||
+		journal != "" && (journal == l.me.Journal || registry.HasStopped(l.st.View(), id))
 }
 
 // isFounding reports whether the tree is as it was when several nodes founded the cluster. They

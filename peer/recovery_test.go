@@ -309,8 +309,7 @@ func TestRecoverDuringReplacement(t *testing.T) {
 			until(t, "the slots are as before", func() bool {
 				v := served[h].Store.View()
 				groups, _ := recovery.GroupsOf(v)
-				_, surplus := v.Get(ctl.SlotCount)
-				return len(groups) == 1 && surplus <= 0 && len(registry.Slots(v)) == 3 && len(registry.Members(v)) == 3
+				return len(groups) == 1 && len(registry.Slots(v)) == 3 && len(registry.Members(v)) == 3
 			})
 			pinned, err := client.Config{Pinned: true, DialContext: dialContext}.Dial(t.Context(), h.cfg.Addr)
 			assert.Equal(t, nil, err)

@@ -247,7 +247,8 @@ func TestMemberChangeFollowsRules(t *testing.T) {
 			_, err := ann.Set(t.Context(), ctl.SlotFile("1"), client.Clobber, []byte(spare.ID))
 			changed <- err
 		}()
-		until(t, "the change waits for the journals", func() bool { return strings.Contains(r.file(ctl.Journals), "\n") })
+		time.Sleep(time.Second) // of virtual time: the change waits for the journals
+		assert.Equal(t, 0, len(changed))
 		setUser(t, admin, "ann", "write /app/**")
 		reportSaved(t, r, mine)
 		err := <-changed

@@ -24,7 +24,9 @@ when the command ends:
   members add <slot>
       create a free slot. If a node has none, wait until it has taken this one
   members remove <slot|id>
-      delete a slot, and its member's vote. Then the node can be stopped
+      delete a slot, its member's vote, and its journal from those that count.
+      Then the node can be stopped. With journals, a node that is only stopped
+      keeps its slot
   members replace <slot|id> [id]
       give the slot of a member, dead or alive, to a node without a slot: the
       one with the second id, or the one that has applied most. This is one
@@ -197,6 +199,9 @@ func (ch *memberChange) remove(ctx context.Context, args []string) error {
 	if err := ch.inv.client.Del(ctx, ctl.SlotFile(sl.Name), sl.rev); err != nil {
 		return err
 	}
+	if err := ch.awaitJournals(ctx, len(ch.slots)-1); err != nil {
+		return err
+	}
 	if sl.ID == "" {
 		return ch.inv.printf("slot %s is gone\n", sl.Name)
 	}
@@ -225,6 +230,9 @@ func (ch *memberChange) replace(ctx context.Context, args []string) error {
 		return err
 	}
 	if err := ch.awaitNewMember(ctx, next.ID); err != nil {
+		return err
+	}
+	if err := ch.awaitJournals(ctx, len(ch.slots)); err != nil {
 		return err
 	}
 
@@ -309,19 +317,37 @@ func (ch *memberChange) awaitFormerMember(ctx context.Context, id string) error 
 	return nil
 }
 
+// awaitJournals waits until one group of journals counts, with at most one for each slot. Until
+// then writes and recoveries may still need the journal of a former member.
+func (ch *memberChange) awaitJournals(ctx context.Context, slots int) error {
+	err := ch.awaitValue(ctx, ctl.Journals, func(groups string) bool {
+		return !strings.Contains(strings.TrimSpace(groups), "\n") && len(strings.Fields(groups)) <= slots
+	})
+	if err != nil && !errors.Is(err, client.ErrPermission) { // a user may have rights for the slots alone
+		return fmt.Errorf("the change is made, but the earlier journals still count, until the others work (doozer status): %w",
+			err)
+	}
+	return nil
+}
+
 // awaitWritable waits until a node has written to the tree that it accepts writes, or that it does
 // not.
 func (ch *memberChange) awaitWritable(ctx context.Context, id string, writable bool) error {
+	return ch.awaitValue(ctx, ctl.NodeFile(id, ctl.Writable), func(value string) bool {
+		return (value == "true") == writable
+	})
+}
+
+// awaitValue waits until a file has a wanted value, which is "" while it is missing.
+func (ch *memberChange) awaitValue(ctx context.Context, path string, isWanted func(string) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, inForce)
 	defer cancel()
-	path := ctl.NodeFile(id, ctl.Writable)
 	rev, err := ch.inv.client.Rev(ctx)
 	if err != nil {
 		return err
 	}
 
 	value, _, err := ch.inv.client.Get(ctx, path, client.At(rev))
-	isWanted := func(value string) bool { return (value == "true") == writable }
 	if err != nil || isWanted(string(value)) {
 		return err
 	}

@@ -31,9 +31,10 @@ type node struct {
 
 	Says *client.Status `json:"says,omitempty"`
 
-	inTree ctl.Node
-	slow   bool          // as most of the other members say
-	answer time.Duration // how long it usually takes to answer the nearest member; 0: unknown
+	inTree  ctl.Node
+	journal string        // the id of the journal next to it; "": none
+	slow    bool          // as most of the other members say
+	answer  time.Duration // how long it usually takes to answer the nearest member; 0: unknown
 }
 
 // cluster has the state of all nodes.
@@ -122,6 +123,9 @@ func (cl *cluster) readNodes(ctx context.Context, c *client.Client, opt client.R
 func (n *node) setEntry(entry, value string) {
 	t := &n.inTree
 	t.Set(entry, value)
+	if entry == ctl.Journal {
+		n.journal = value
+	}
 	n.Addr, n.Host, n.Version, n.Applied, n.Writable = t.Addr, t.Hostname, t.Version, t.Applied, t.Writable
 }
 

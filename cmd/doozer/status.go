@@ -3,12 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/dustin/go-humanize"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/proto"
 )
 
 var statusVerb = verb{
@@ -34,6 +36,8 @@ which journals are late.
   answer, that it last wrote to the tree, if any. LAG: how far that is behind
   the highest one.
 - A line such as "1 slot is free" says that a member is missing.
+- A line such as "slot 2 has no node that answers" names a slot whose journal
+  still counts for the majority.
 - A line such as "slow: b:8046, which answers in 9ms" names members that answer
   much later than the others. Their own clients wait longer.
 - WRITES: the node accepts writes, since it hears from a majority.
@@ -81,7 +85,7 @@ func (inv *invocation) printStatus(cl *cluster) {
 	members, latest := cl.members(), cl.latest()
 	inv.printf("\n%s; %s, %d of them answering; %s\n%s", rev, cli.Plural(len(members), "member", "members"),
 		countAlive(members), cli.Plural(latest.Sessions, "session", "sessions"),
-		cl.describeFreeSlots()+cl.describeSlowMembers())
+		cl.describeFreeSlots()+cl.describeForgottenSlots(latest.Recovery)+cl.describeSlowMembers())
 
 	if reportsStoreSize(latest) {
 		inv.printRoom("the store", latest.Bytes, latest.MaxBytes)
@@ -161,6 +165,35 @@ func (cl *cluster) describeFreeSlots() string {
 		return ""
 	}
 	return cli.Plural(free, "slot is", "slots are") + " free\n"
+}
+
+// describeForgottenSlots returns a line for each slot whose journal counts, though no node answers
+// for it. The cluster never drops such a journal by itself, so it has one failure less to spare.
+func (cl *cluster) describeForgottenSlots(recovery *proto.RecoveryStatus) (lines string) {
+	if recovery == nil || !recovery.On {
+		return ""
+	}
+	var vacant []string // the journals that count, and have no member: older releases leave slots free
+	for _, j := range recovery.Journals {
+		if !slices.ContainsFunc(cl.members(), func(n *node) bool { return n.journal == j.ID }) {
+			vacant = append(vacant, j.ID)
+		}
+	}
+
+	for _, sl := range cl.slots {
+		var journal string
+		switch n := cl.findNode(sl.ID); {
+		case sl.ID == "" && len(vacant) > 0:
+			journal, vacant = vacant[0], vacant[1:]
+		case sl.ID != "" && !n.Answers && n.journal != "":
+			journal = n.journal + " of " + n.Addr
+		default:
+			continue
+		}
+		lines += fmt.Sprintf("slot %s has no node that answers, and its journal %s still counts: "+
+			"start a node for it, or take it away by doozer members remove %[1]s\n", sl.Name, journal)
+	}
+	return lines
 }
 
 var revVerb = verb{

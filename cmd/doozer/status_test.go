@@ -7,6 +7,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/proto"
 )
 
 // A majority that does not answer is no quorum, though one node tells a revision still,
@@ -55,6 +56,23 @@ func TestDescribeFreeSlots(t *testing.T) {
 	assert.Equal(t, "1 slot is free\n", cl.describeFreeSlots())
 	cl.slots = append(cl.slots, slot{Name: "2"})
 	assert.Equal(t, "2 slots are free\n", cl.describeFreeSlots())
+}
+
+// With journals, status names each slot whose journal counts without a node.
+func TestDescribeForgottenSlots(t *testing.T) {
+	cl := &cluster{
+		slots: []slot{{Name: "0", ID: "A"}, {Name: "1", ID: "B"}, {Name: "2"}, {Name: "3"}},
+		nodes: []*node{
+			{ID: "A", Slot: "0", Addr: "a:1", journal: "JA", Answers: true},
+			{ID: "B", Slot: "1", Addr: "b:1", journal: "JB"},
+		},
+	}
+	recovery := &proto.RecoveryStatus{Journals: []proto.JournalStatus{{ID: "JA"}, {ID: "JB"}, {ID: "JC"}}}
+	assert.Equal(t, "", cl.describeForgottenSlots(nil)+cl.describeForgottenSlots(recovery))
+	recovery.On = true
+	const advice = " still counts: start a node for it, or take it away by doozer members remove "
+	assert.Equal(t, "slot 1 has no node that answers, and its journal JB of b:1"+advice+"1\n"+
+		"slot 2 has no node that answers, and its journal JC"+advice+"2\n", cl.describeForgottenSlots(recovery))
 }
 
 // A dead node that never reported a revision has an unknown one, not 0.

@@ -102,7 +102,7 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 func (opt *options) addLimitFlags(fs *flag.FlagSet) {
 	cfg := &opt.peer
 	fs.Var(timeFlag{withDefault(&cfg.Timeout, 60*time.Second), false}, "timeout",
-		"remove a member that has been silent for this `time`. Another node can take its slot")
+		"remove a member that has been silent for this `time`. With journals, only if a spare takes its slot")
 	fs.Var(timeFlag{withDefault(&cfg.Fill, 70*time.Millisecond), false}, "fill",
 		"how long a member can be silent before writes continue without it, a `time`")
 	fs.StringVar((*string)(&cfg.Prefer), "prefer", "",

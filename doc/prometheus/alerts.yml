@@ -43,13 +43,13 @@ groups:
           summary: "the cluster lost a majority of its members {{ $value | humanizeDuration }} ago, and continues"
           cure: "find out why the nodes ended. doozer status says whether acknowledged writes can be missing"
 
-      # A member that stays silent loses its slot after a minute (-timeout). Then the alert ends.
+      # A member that stays silent loses its slot after a minute (-timeout), with journals only to a spare. Then the alert ends.
       - alert: DoozerMemberSilent
         expr: max by (job, id, addr) (doozerd_member_silent_seconds) > 10
         labels: {severity: warning}
         annotations:
           summary: "the member {{ $labels.addr }} has been silent for {{ $value | humanizeDuration }}"
-          cure: "check its machine and its network. After -timeout, a minute, it loses its slot to a spare node"
+          cure: "check its machine and its network. After -timeout, a minute, a spare node takes its slot. If it is gone for good: doozer members remove"
 
       # Each node reports what it sees. A member that Prometheus cannot reach is still reported by the others.
       - alert: DoozerMemberSlow

@@ -94,11 +94,6 @@ const (
 	// that was recovered.
 	Last = Recovery + "/last"
 
-	// SlotCount is the number of slots before a recovery that needed more. The members delete free
-	// slots until there are as many again, and then this file. The names of slots that people add
-	// follow after a "/", and these slots stay. Without the file all stay.
-	SlotCount = Recovery + "/slots"
-
 	// AllLocks is equal to Origin if the recovered tree has all locks in which clients believe.
 	AllLocks = Recovery + "/locks"
 
@@ -127,7 +122,7 @@ func FormatDurable(on bool) []byte {
 // that name.
 func IsMembersFile(path string) bool {
 	return slices.ContainsFunc([]string{
-		ID, Origin, Continues, LeaseHistory, Served, Journals, Begun, Lost, Last, AllLocks, SlotCount, Ended,
+		ID, Origin, Continues, LeaseHistory, Served, Journals, Begun, Lost, Last, AllLocks, Ended,
 	}, func(file string) bool {
 		return strings.HasPrefix(path, file) && (len(path) == len(file) || path[len(file)] == '/')
 	})

@@ -400,8 +400,8 @@ func cutOffOne(p *outagePlanner) {
 	p.do(order[0], heal)
 }
 
-// sendAway freezes a host, or several in turn, for so long that the others remove it. It must
-// become a member again.
+// sendAway freezes a host, or several in turn, for so long that a spare may replace it. It must
+// serve again.
 func sendAway(p *outagePlanner) {
 	for _, h := range p.shuffled()[:1+p.rand.IntN(p.hosts-1)] {
 		p.do(h, freeze)

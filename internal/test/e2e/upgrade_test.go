@@ -126,6 +126,35 @@ func TestUpgradeAfterPowerCut(t *testing.T) {
 	}
 }
 
+// A cluster with journals is upgraded node by node, and goes back. Nodes of the earlier release
+// free their slots when they stop, and these keep them. No recovery is necessary.
+func TestUpgradeWithJournals(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	old, dir := released(t, release100), t.TempDir()
+	m := newMachines(t, 3)
+	m.programs = []string{old, old, old}
+	for i := range m.programs {
+		m.on(i, "-recover", filepath.Join(dir, fmt.Sprint(i)))
+	}
+	id, nodes := m.together()
+	journals, _ := get(t, nodes[0].c, "/ctl/recovery/journals")
+
+	for _, program := range []string{"doozerd", old} {
+		for i := range m.programs {
+			nodes[i].Signal(syscall.SIGTERM)
+			assert.Equal(t, 0, nodes[i].status(t, patience))
+			set(t, nodes[(i+1)%3].c, "/meanwhile", client.Clobber, program)
+			m.programs[i] = program
+			m.on(i, "-recover", filepath.Join(dir, fmt.Sprint(i)))
+			var same string
+			same, nodes = m.together()
+			assert.Equal(t, id, same)
+			expect(t, nodes[i].c, "/ctl/recovery/journals", journals)
+		}
+	}
+}
+
 // Nodes of both releases prove to each other that they know the secret, whichever one connects.
 func TestReleasesShareSecret(t *testing.T) {
 	t.Parallel()

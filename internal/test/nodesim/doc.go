@@ -16,7 +16,7 @@
 // # Scenarios
 //
 // A scenario is a layout (layout.go) and a list of steps (step.go): faults, their ends, changes by
-// an operator, and checks. Scripts are written out, in script_test.go. A seed draws a random
+// an operator, and checks. Scripts are written out, in script*_test.go. A seed draws a random
 // scenario (schedule.go), within the assumptions of doc/guarantees.md: until the cluster is whole
 // again, only a minority of the members loses its journal, and no journal is copied or goes back.
 //
@@ -50,8 +50,8 @@
 // A script has the right expectation, even if the product fails it today. It is then marked with
 // the name of that fault, and its test passes only while it fails in the known way. open_faults.go
 // lists these faults, each with the steps that random scenarios leave out for it, or with the
-// remedy that they apply, or with the line in the log for which they skip a run. When a fault is
-// fixed, its test says to remove the mark and the entry.
+// line in the log for which they skip a run. When a fault is fixed, its test says to remove the
+// mark and the entry.
 //
 // # What is not modeled
 //

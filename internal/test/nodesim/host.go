@@ -3,6 +3,7 @@ package nodesim
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -167,4 +168,12 @@ func (h *host) writeJournalID(id string) error {
 	err := cmp.Or(p.MkdirAll(journalDir, 0o700), fsenv.WriteFile(p, journalDir+"/id", []byte(id+"\n"), 0o600))
 	h.disk.Restore(h.disk.Image()) // makes it durable
 	return err
+}
+
+// readJournalID returns the id of the journal on the disk.
+func (h *host) readJournalID() (string, error) {
+	p := h.disk.Start()
+	defer p.Kill()
+	id, err := p.ReadFile(journalDir + "/id")
+	return strings.TrimSpace(string(id)), err
 }

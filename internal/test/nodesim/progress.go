@@ -47,6 +47,39 @@ func (w *world) expectServing(h *host) error {
 	return nil
 }
 
+// expectNoService checks that the node on a host acknowledges no write.
+func (w *world) expectNoService(h *host) error {
+	err := w.ask(h, func(ctx context.Context, c *client.Client) error {
+		_, err := c.Set(ctx, "/sim/ping", client.Clobber, nil)
+		return err
+	})
+	if err == nil {
+		return fmt.Errorf("%c serves; want it to need a majority of the journals", h.name)
+	}
+	return nil
+}
+
+// expectJournals waits until the journals on some hosts are the ones that count.
+func (w *world) expectJournals(hosts string) error {
+	var want []string
+	for _, name := range hosts {
+		id, err := w.hosts[name].readJournalID()
+		if err != nil {
+			return err
+		}
+		want = append(want, id)
+	}
+	slices.Sort(want)
+
+	return w.administer(func(ctx context.Context, c *client.Client) error {
+		groups, _, err := c.Get(ctx, ctl.Journals)
+		if err == nil && !slices.Equal(slices.Sorted(strings.FieldsSeq(string(groups))), want) {
+			return fmt.Errorf("the journals that count are %q; want %q", groups, want)
+		}
+		return err
+	})
+}
+
 // expectWhole waits until all nodes serve, the slots that the operator wants have living members,
 // their journals are the ones that count, and all journals and the backup have a new write.
 func (w *world) expectWhole() error {
@@ -74,7 +107,7 @@ func (w *world) expectWhole() error {
 }
 
 // checkMembers returns an error unless the slots that the operator wants have nodes that run, and
-// there is one group, which has their journals.
+// there is one group, which has their journals and no others.
 func (w *world) checkMembers(m membership) error {
 	if len(m.slots) != w.slots {
 		return fmt.Errorf("there are %d slots; want %d", len(m.slots), w.slots)
@@ -96,8 +129,8 @@ func (w *world) checkMembers(m membership) error {
 		journals = append(journals, m.entry(id, ctl.Journal))
 	}
 	groups := m.files[ctl.Journals].Value
-	isMissing := func(journal string) bool { return !slices.Contains(strings.Fields(groups), journal) }
-	if strings.Contains(strings.TrimSpace(groups), "\n") || slices.ContainsFunc(journals, isMissing) {
+	slices.Sort(journals)
+	if !slices.Equal(slices.Sorted(strings.FieldsSeq(groups)), journals) {
 		return fmt.Errorf("the journals that count are %q; want one group with those of the members, %q",
 			groups, journals)
 	}

@@ -27,7 +27,7 @@ const rounds = 3
 // pure function.
 func draw(seed uint64, avoided []openFault) scenario {
 	d := &draft{rand: rand.New(rand.NewPCG(seed, 1)), avoided: avoided}
-	d.patience = 100 * time.Second // the members may first have to remove a dead one, after a minute
+	d.patience = 100 * time.Second // the members may first have to replace a dead one, after a minute
 	d.drawLayout()
 	for range rounds {
 		d.drawRound()
@@ -209,12 +209,8 @@ func (d *draft) addTogether(steps ...step) bool {
 		run := append(slices.Clip(all), s)
 		so := soFar{layout: d.layout, slots: d.slots, run: run, round: run[d.roundBegins:], next: s}
 		for _, f := range d.avoided {
-			switch {
-			case f.trigger == nil || !f.trigger(so):
-			case f.remedy == nil:
+			if f.trigger != nil && f.trigger(so) {
 				return false
-			default:
-				all = append(all, f.remedy...)
 			}
 		}
 		all = append(all, s)

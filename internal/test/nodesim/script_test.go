@@ -58,13 +58,11 @@ var scripts = []script{
 		name: "one failed journal and two stops",
 		scenario: on(three, pauseJournal.on("c")).then(stopped("a")...).then(seconds(2)).then(stopped("b")...).
 			then(start.on("ab"), expectServing.on("ab")),
-		open: "A1", symptom: "a does not serve",
 	},
 	{
 		name: "a majority returns after three stops",
 		scenario: on(three).then(stopped("a")...).then(seconds(2)).then(stopped("b")...).then(seconds(2)).
 			then(stopped("c")...).then(start.on("ab"), expectServing.on("ab")),
-		open: "A2", symptom: "a waits for a majority of the journals",
 	},
 	{
 		name:     "a tree of half the disk starts again",
@@ -104,7 +102,6 @@ var scripts = []script{
 		name: "the list of journals is deleted",
 		scenario: on(three, pauseJournal.on("abc"), sendWrite.on("b"), seconds(2), deleteJournals.on(""),
 			sleep(100*time.Millisecond), cutPower.on("abc")),
-		open: "A7", symptom: "it was durable, and is lost",
 	},
 	{
 		name:     "a watch continues after a rolling restart",
@@ -132,7 +129,6 @@ var scripts = []script{
 	{
 		name:     "a member stays removed after a power cut",
 		scenario: on(three, removeMember.on(""), cutPower.on("abc"), start.on("abc"), expectWhole.on("")),
-		open:     "A11", symptom: "there are 3 slots; want 2",
 	},
 	{
 		name: "a lifetime counts on after a rolling restart",

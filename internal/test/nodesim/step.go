@@ -83,9 +83,8 @@ const (
 // Changes by an operator. They need a cluster that serves.
 const (
 	addSlot        action = "add a slot"
-	removeMember   action = "remove a member"        // the last one, with its slot
-	removeAgain    action = "remove surplus members" // if there are more than the operator wants
-	replaceMember  action = "replace a member"       // the first one, by a spare
+	removeMember   action = "remove a member"  // the last one, with its slot
+	replaceMember  action = "replace a member" // the first one, by a spare
 	deleteJournals action = "delete " + ctl.Journals
 	growTree       action = "grow the tree" // on small disks, until a write fails
 	shrinkTree     action = "shrink the tree"
@@ -103,11 +102,13 @@ const (
 
 // Checks, and the writes that prepare them. The load's history is checked after the last step.
 const (
-	expectServing action = "expect service at"
-	expectWhole   action = "expect a whole cluster" // all nodes serve, all slots are taken, all journals follow
-	expectNoGap   action = "expect no gap in the backup"
-	deleteMany    action = "expect a large deletion in the slow journal of"
-	expectList    action = "expect a list at" // of files that have not changed
+	expectServing   action = "expect service at"
+	expectWhole     action = "expect a whole cluster" // all nodes serve, all slots are taken, all journals follow
+	expectNoGap     action = "expect no gap in the backup"
+	deleteMany      action = "expect a large deletion in the slow journal of"
+	expectNoService action = "expect no service at"
+	expectJournals  action = "expect one group, with the journals of"
+	expectList      action = "expect a list at" // of files that have not changed
 
 	mark                action = "mark"                       // writes a file, and notes the revision and a time after it
 	sendWrite           action = "send a write to"            // for the history; the step does not wait
@@ -119,6 +120,10 @@ const (
 	expectWatch         action = "expect a watch from the mark"
 	setLifetime         action = "write a file with a lifetime of"
 	expectExpired       action = "expect the end of the lifetime"
+
+	startWriter   action = "start a steady writer at"
+	expectNoPause action = "expect that no write of it took longer than"
+	expectWritten action = "expect all its acknowledged writes"
 )
 
 // do does a step.
@@ -143,8 +148,6 @@ func (w *world) do(s step) error {
 	case removeMember:
 		w.slots--
 		return w.removeSurplus()
-	case removeAgain:
-		return w.removeSurplus()
 	case replaceMember:
 		return w.replaceMember()
 	case deleteJournals:
@@ -162,6 +165,12 @@ func (w *world) do(s step) error {
 		return w.expectWhole()
 	case expectNoGap:
 		return w.expectNoGap()
+	case expectJournals:
+		return w.expectJournals(s.hosts)
+	case expectNoPause:
+		return w.expectNoPause(s.time)
+	case expectWritten:
+		return w.expectWritten()
 	case mark:
 		return w.mark()
 	case expectSameRevisions:
@@ -249,6 +258,10 @@ func (w *world) doOn(h *host, s step) error {
 		return w.expectServing(h)
 	case deleteMany:
 		return w.deleteMany(h)
+	case expectNoService:
+		return w.expectNoService(h)
+	case startWriter:
+		return w.startWriter(h)
 	case expectList:
 		return w.expectList(h)
 	case sendWrite:

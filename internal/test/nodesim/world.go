@@ -43,6 +43,7 @@ type world struct {
 	marks        []marked
 	timesSpoiled bool // see setClock
 	lifetime     lifetime
+	writer       *steadyWriter
 	seen         observed
 }
 

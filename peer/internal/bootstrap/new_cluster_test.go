@@ -61,7 +61,7 @@ func TestFoundWithJournals(t *testing.T) {
 		assert.Equal(t, int64(5001), s.First)
 		assert.T(t, recovery.IsRecorded(v))
 		members := o.Consensus.Configs[0].Members
-		assert.T(t, recovery.MayHaveMembers(v, members), members)
+		assert.T(t, groupsAllow(v, members), members)
 		assert.T(t, slices.Contains(members, me.ID))
 	}
 }

@@ -3,7 +3,6 @@ package bootstrap
 import (
 	"cmp"
 	"slices"
-	"strconv"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -51,30 +50,30 @@ func lastAddr(v store.View, journal string) (addr string) {
 }
 
 // fillSlots returns the slots of the old tree with the new members. A member has the slot of its
-// predecessor, if that had one.
-func fillSlots(v store.View, members []founder) (files []store.File) {
-	var rest []int // free slots, as indices of files
+// predecessor, if that had one. Otherwise it gets a free slot if its journal is in the last group.
+// The other members were leaving the cluster, or had not replaced a member yet. They get slots that
+// the cluster deletes when it serves, so no recovery undoes the deletion of a slot.
+func fillSlots(v store.View, members []founder, last recovery.JournalGroup) (files []store.File) {
+	var free []int // indices of files
 	for _, slot := range registry.Slots(v) {
-		f := store.File{Path: slot.Path}
 		journal := recovery.JournalOf(v, slot.ID)
 		i := slices.IndexFunc(members, func(m founder) bool { return journal != "" && m.journal == journal })
-		if i >= 0 {
-			f.Value = []byte(members[i].id)
+		switch {
+		case recovery.IsSurplusSlot(slot.Path): // it is made again if it is needed
+		case i >= 0:
+			files = append(files, store.File{Path: slot.Path, Value: []byte(members[i].id)})
 			members = slices.Delete(slices.Clone(members), i, i+1)
-		} else {
-			rest = append(rest, len(files))
+		default:
+			free, files = append(free, len(files)), append(files, store.File{Path: slot.Path})
 		}
-		files = append(files, f)
 	}
 
-	for number := 0; len(rest) < len(members); number++ {
-		path := ctl.SlotFile(strconv.Itoa(number))
-		if !slices.ContainsFunc(files, func(f store.File) bool { return f.Path == path }) {
-			rest, files = append(rest, len(files)), append(files, store.File{Path: path})
+	for _, m := range members {
+		if len(free) > 0 && slices.Contains(last, m.journal) {
+			files[free[0]].Value, free = []byte(m.id), free[1:]
+		} else {
+			files = append(files, store.File{Path: recovery.SurplusSlot(m.journal), Value: []byte(m.id)})
 		}
-	}
-	for i, m := range members {
-		files[rest[i]].Value = []byte(m.id)
 	}
 	return files
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
-	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/store"
 )
@@ -144,12 +143,7 @@ func continueTree(
 		next.added = append(next.added, store.File{Path: ctl.Continues, Value: addLossless(v, id, first)})
 	}
 
-	slots := fillSlots(v, members)
-	next.added = append(next.added, slots...)
-	_, counted := v.Get(ctl.SlotCount)
-	if before := len(registry.Slots(v)); len(slots) > before && counted <= 0 {
-		next.added = append(next.added, store.File{Path: ctl.SlotCount, Value: fmt.Append(nil, before)})
-	}
+	next.added = append(next.added, fillSlots(v, members, groups[len(groups)-1])...)
 	if old.store != nil && (old.rev == state.Rev || !old.hasUsersFilesAbove(state.Rev)) {
 		next.old = old.store
 	}

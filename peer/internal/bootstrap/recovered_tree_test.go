@@ -118,7 +118,7 @@ func TestRecoveredClusterKeepsFiles(t *testing.T) {
 	assert.Equal(t, slots(before), slots(v))
 	members := registry.Members(v)
 	assert.Equal(t, 3, len(members))
-	assert.T(t, recovery.MayHaveMembers(v, members))
+	assert.T(t, groupsAllow(v, members))
 	for _, m := range now {
 		assert.T(t, slices.Contains(members, m.id))
 		assert.Equal(t, m.addr, registry.Addr(v, m.id))
@@ -183,7 +183,15 @@ func idOf(v store.View, journal string) string {
 	return ""
 }
 
-// The members are those of all journal groups, whatever the slots are at the moment.
+// groupsAllow reports whether the journal groups in a tree allow some nodes as the members.
+func groupsAllow(v store.View, members []string) bool {
+	s := recovery.StatusOf(v)
+	s.Serving = true
+	return s.Allows(recovery.JournalsOf(v, members))
+}
+
+// The members are those of all journal groups, whatever the slots are at the moment. The slots of
+// the old tree stay as many, and the others are marked for deletion.
 func TestRecoveredClusterSlots(t *testing.T) {
 	was := foundersOf("A", "B", "C", "D")
 	ids := map[string]string{"": ""}
@@ -196,14 +204,15 @@ func TestRecoveredClusterSlots(t *testing.T) {
 		slots  []string // journals
 		want   []string
 	}{
-		"one has left":                     {"A B C", []string{"A", "", "C"}, []string{"A", "B", "C"}},
-		"all but one have left":            {"A B C", []string{"", "", "C"}, []string{"A", "B", "C"}},
-		"a slot was always free":           {"A B C", []string{"C", "", "A", "B"}, []string{"C", "", "A", "B"}},
-		"a spare has replaced a member":    {"A B C\nA B D", []string{"A", "B", "D"}, []string{"A", "B", "D", "C"}},
-		"a spare is about to replace one":  {"A B C\nA B D", []string{"A", "B", "C"}, []string{"A", "B", "C", "D"}},
-		"slots were deleted":               {"A B C", []string{"C"}, []string{"C", "A", "B"}},
-		"a member is in two slots":         {"A B C", []string{"A", "A", "B"}, []string{"A", "C", "B"}},
-		"the last slot is free, and first": {"A B", []string{"", "B", ""}, []string{"A", "B", ""}},
+		"one has left":                         {"A B C", []string{"A", "", "C"}, []string{"A", "B", "C"}},
+		"all but one have left":                {"A B C", []string{"", "", "C"}, []string{"A", "B", "C"}},
+		"a slot was always free":               {"A B C", []string{"C", "", "A", "B"}, []string{"C", "", "A", "B"}},
+		"a spare has replaced a member":        {"A B C\nA B D", []string{"A", "B", "D"}, []string{"A", "B", "D", "C"}},
+		"a spare is about to replace one":      {"A B C\nA B D", []string{"A", "B", "C"}, []string{"A", "B", "C", "D"}},
+		"slots were deleted":                   {"A B C", []string{"C"}, []string{"C", "A", "B"}},
+		"a replaced member takes no free slot": {"A B C\nA B D", []string{"A", "B", "D", ""}, []string{"A", "B", "D", "", "C"}},
+		"a member is in two slots":             {"A B C", []string{"A", "A", "B"}, []string{"A", "C", "B"}},
+		"the last slot is free, and first":     {"A B", []string{"", "B", ""}, []string{"A", "B", ""}},
 	} {
 		st := foundAt(t, 1000, was).Store
 		for i, journal := range c.slots {
@@ -218,10 +227,15 @@ func TestRecoveredClusterSlots(t *testing.T) {
 		set(t, st, ctl.Journals, c.groups)
 		v := continueAt(t, st.View(), 1_000_000, foundersOf("B")).Store.View()
 		assert.Equal(t, c.want, slots(v), name)
+		for i, slot := range registry.Slots(v) {
+			assert.Equal(t, i >= len(c.slots), recovery.IsSurplusSlot(slot.Path), name, slot.Path)
+		}
+		again := continueAt(t, v, 2_000_000, foundersOf("B")).Store.View()
+		assert.Equal(t, c.want, slots(again), name, "after an interrupted recovery")
 		members := registry.Members(v)
 		groups, _ := recovery.GroupsOf(v)
 		assert.Equal(t, len(recovery.Union(groups)), len(members), name)
-		assert.Equal(t, len(groups) == 1, recovery.MayHaveMembers(v, members), name)
+		assert.Equal(t, len(groups) == 1, groupsAllow(v, members), name)
 	}
 }
 

@@ -25,6 +25,7 @@ type conditionTimer struct {
 type condition struct {
 	version int64 // while it holds, this stays the same
 	since   int64
+	isDue   bool // whatever the time is
 }
 
 // due takes the nodes for which the condition holds, with its versions. It returns the nodes whose
@@ -36,16 +37,24 @@ func (t *conditionTimer) due(now, wait int64, versions map[consensus.ID]int64) (
 	for id, version := range versions {
 		c, known := before[id]
 		if !known || paused || c.version != version {
-			c = condition{version, now}
+			c = condition{version: version, since: now}
 		}
-		if now-c.since >= wait {
+		if c.isDue || now-c.since >= wait {
 			ids = append(ids, id)
-			c.since = now
+			c.since, c.isDue = now, false
 		}
 		t.nodes[id] = c
 	}
 	slices.Sort(ids)
 	return ids
+}
+
+// keepDue lets due return a node again without a wait, if its condition still holds.
+func (t *conditionTimer) keepDue(id consensus.ID) {
+	if c, ok := t.nodes[id]; ok {
+		c.isDue = true
+		t.nodes[id] = c
+	}
 }
 
 // deadNodeDetector finds members that were cut off for too long, and spares that have ended. Of the
@@ -81,6 +90,10 @@ func (d *deadNodeDetector) membersToRemove(info *consensus.Info) []consensus.ID 
 	}
 	return d.members.due(info.Now, d.wait(at), cutOff)
 }
+
+// keepDue lets the next check return a member again that the latest one has returned, if it is
+// still cut off then.
+func (d *deadNodeDetector) keepDue(id consensus.ID) { d.members.keepDue(id) }
 
 // hasCutOff reports whether a member was cut off at the latest check, and has not returned since.
 func (d *deadNodeDetector) hasCutOff() bool { return len(d.members.nodes) > 0 }

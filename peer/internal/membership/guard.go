@@ -22,7 +22,8 @@ type membersFileError struct{ path string }
 
 func (e *membersFileError) Error() string {
 	if e.path == ctl.Journals {
-		return "the members write " + ctl.Journals + " themselves; how to turn recovery off: " + status.Manual
+		return "the members write " + ctl.Journals + " themselves: it changes with the slots (doozer members), " +
+			"and only a new cluster can be without it: " + status.Manual
 	}
 	return "only the members write " + e.path
 }
@@ -36,7 +37,7 @@ var errNoMode = errors.New("with recovery on, " + ctl.Durable + " is needed: wri
 // Each write of a client to a file below /ctl that concerns the members passes GuardWrite:
 //
 //   - Some files only the members write. They do so by Node.WriteChecked.
-//   - A change of the lease notes the earlier one, and one of the slots keeps their number right.
+//   - A change of the lease notes the earlier one.
 //   - A lower format of mutations than that of the tree becomes the present one.
 //   - While recovery is on, a longer lease is noted on disk first: see leases.Announce.
 //   - While recovery is on, the journal groups decide which nodes may be members: see
@@ -52,7 +53,7 @@ type GroupsError struct {
 func (e *GroupsError) Error() string {
 	if e.Next.Do == recovery.AddGroup {
 		return "recovery is on, and a majority of the journals " + e.Next.Groups[0].String() +
-			" must have the change to " + e.Next.Groups[1].String() + " on disk first"
+			" must have the change to " + e.Next.Groups[1].String() + " on disk first, and a majority of these must work"
 	}
 	return "recovery is on: " + e.Next.Why
 }
@@ -85,7 +86,7 @@ func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 		}
 	}
 
-	checks := slices.Concat(leases.NoteChange(v, steps), countNewSlots(v, steps), keepFormat(v, steps))
+	checks := slices.Concat(leases.NoteChange(v, steps), keepFormat(v, steps))
 	if recovery.IsOn(v) && slices.ContainsFunc(steps, changesMembers) {
 		if err := checkMembers(v, steps); err != nil {
 			return nil, false, err
@@ -134,26 +135,17 @@ func isGuarded(path string) bool {
 }
 
 // checkMembersFiles returns a *membersFileError if a client's steps change a file that only the
-// members write, and errNoMode if they delete ctl.Durable. A client may delete ctl.Journals, which
-// has an effect if a node has no journal, because otherwise the members write the file again. It
-// may also delete ctl.SlotCount, to keep all slots.
+// members write, and errNoMode if they delete ctl.Durable. ctl.Journals is such a file: without it,
+// the writes that wait for the journals would be acknowledged.
 func checkMembersFiles(v store.View, steps []store.Step) error {
 	for _, s := range steps {
-		switch path := s.Path; {
+		switch {
 		case s.Kind.IsCheck():
-			continue
-		case path == ctl.Journals:
-			if next := recovery.ParseGroups(strings.Split(string(s.Value), "\n")); statusOf(v).AllowsGroups(next) {
-				continue
-			}
-		case path == ctl.SlotCount && s.Kind == store.Del:
-			continue
-		case path == ctl.Durable && s.Kind == store.Del && recovery.IsOn(v):
+		case s.Path == ctl.Durable && s.Kind == store.Del && recovery.IsOn(v):
 			return errNoMode
-		case !ctl.IsMembersFile(path):
-			continue
+		case ctl.IsMembersFile(s.Path):
+			return &membersFileError{s.Path}
 		}
-		return &membersFileError{s.Path}
 	}
 	return nil
 }
@@ -166,22 +158,41 @@ func checkMembers(v store.View, steps []store.Step) error {
 		return nil
 	}
 	s.Settled = true // the caller waits for that
-	if next := s.Change(journals); next.Do != recovery.Nothing {
+	next := s.Change(journals)
+	switch {
+	case slices.Equal(registry.Members(v), ids):
+		next = recovery.Step{Do: recovery.Refuse, Why: "a member keeps its journal until it ends"}
+	case len(ids) < len(s.Members) && !deletesSlot(v, steps):
+		next = s.Vacate(journals)
+	}
+	if next.Do != recovery.Nothing {
 		return &GroupsError{next}
 	}
 	return nil
 }
 
-// changesMembers reports whether a step can change the members: they are the nodes in slots that
-// have an address.
-func changesMembers(s store.Step) bool {
-	if s.Kind.IsCheck() {
-		return false
-	}
-	top, below := ctl.CutTop(s.Path)
-	_, entry := ctl.CutNodeFile(s.Path)
+// deletesSlot reports whether steps delete the slot of a member.
+func deletesSlot(v store.View, steps []store.Step) bool {
+	return slices.ContainsFunc(registry.Slots(v), func(slot registry.Slot) bool {
+		return slot.ID != "" &&
+			slices.ContainsFunc(steps, func(s store.Step) bool { return s.Kind == store.Del && s.Path == slot.Path })
+	})
+}
+
+// changesMembers reports whether a step can change the members.
+func changesMembers(s store.Step) bool { return !s.Kind.IsCheck() && namesMembers(s.Path) }
+
+// namesMembers reports whether a file says which nodes are members, or which journals they have.
+// The members are the nodes in slots that have an address.
+func namesMembers(path string) bool {
+	top, below := ctl.CutTop(path)
+	_, entry := ctl.CutNodeFile(path)
 	return top == ctl.Slots && below != "" || top == ctl.Nodes && (entry == ctl.Addr || entry == ctl.Journal)
 }
+
+// IsConfiguration reports whether the set of journals depends on a file. Such a file does not end
+// with a session or a lifetime: GuardWrite may refuse its deletion, which would never complete.
+func IsConfiguration(v store.View, path string) bool { return namesMembers(path) && recovery.IsOn(v) }
 
 // membersAfter returns the members after some steps of a mutation, as registry.Members does, and
 // the journal next to each.
@@ -238,19 +249,34 @@ func membersChecks(v store.View) []store.Step {
 	return checks
 }
 
-// statusOf returns what a tree says about the members and their journals. It leaves Settled and
-// Stale as they are.
+// statusOf returns what a tree says about the members and their journals. It leaves Heard, Settled
+// and Stale as they are.
 func statusOf(v store.View) *recovery.Status {
 	s := recovery.StatusOf(v)
 	members := registry.Members(v)
 	s.Members = recovery.JournalsOf(v, members)
-	s.Free = len(freeSlots(v))
+	s.Slots, s.Free = len(registry.Slots(v)), len(freeSlots(v))
+	for _, slot := range surplusSlots(v) {
+		s.Surplus = append(s.Surplus, recovery.JournalOf(v, slot.ID))
+	}
 	for id := range registry.Nodes(v) {
 		if !slices.Contains(members, id) && registry.Addr(v, id) != "" {
 			s.Spares = append(s.Spares, recovery.JournalOf(v, id))
 		}
 	}
 	return &s
+}
+
+// freeSlots returns the slots that a node can take.
+func freeSlots(v store.View) []registry.Slot {
+	return slices.DeleteFunc(registry.Slots(v), func(s registry.Slot) bool {
+		return s.ID != "" || recovery.IsSurplusSlot(s.Path)
+	})
+}
+
+// surplusSlots returns the slots that a recovery has made, and that the members delete.
+func surplusSlots(v store.View) []registry.Slot {
+	return slices.DeleteFunc(registry.Slots(v), func(s registry.Slot) bool { return !recovery.IsSurplusSlot(s.Path) })
 }
 
 // fileStep returns the step that writes a file if it is as in v.

@@ -2,7 +2,7 @@ package membership
 
 import (
 	"errors"
-	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -10,7 +10,6 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/leases"
 	"github.com/ha/doozer/peer/internal/recovery"
-	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
 )
 
@@ -64,7 +63,7 @@ func (g *guardedTree) file(path string) string {
 // or not.
 func TestMembersFiles(t *testing.T) {
 	for _, journals := range []string{"", "J"} {
-		g := newGuardedTree(t, ctl.Begun, "ROOT ID 1", ctl.Lost, "1 2", ctl.Last, "{}", ctl.SlotCount, "3",
+		g := newGuardedTree(t, ctl.Begun, "ROOT ID 1", ctl.Lost, "1 2", ctl.Last, "{}",
 			ctl.LeaseHistory, "6s", ctl.Served, "1 0", ctl.ID, "ID", ctl.Origin, "ROOT 1", ctl.Ended+"/s", "")
 		if journals != "" {
 			assert.Equal(t, nil, g.apply(mustEncode(t, ctl.Journals, journals)))
@@ -72,15 +71,14 @@ func TestMembersFiles(t *testing.T) {
 
 		refused := new(*membersFileError)
 		for _, path := range []string{
-			ctl.ID, ctl.Origin, ctl.Continues, ctl.Begun, ctl.Lost, ctl.Last, ctl.LeaseHistory, ctl.Served, ctl.Ended + "/s",
+			ctl.ID, ctl.Origin, ctl.Continues, ctl.Journals, ctl.Begun, ctl.Lost, ctl.Last, ctl.LeaseHistory,
+			ctl.Served, ctl.Ended + "/s",
 		} {
 			assert.T(t, errors.As(g.del(path), refused), path)
 			assert.T(t, errors.As(g.set(path, "x"), refused), path)
 			assert.T(t, errors.As(g.set(path+"/x", "x"), refused), path)
 		}
 
-		assert.T(t, errors.As(g.set(ctl.SlotCount, "1"), refused))
-		assert.Equal(t, nil, g.del(ctl.SlotCount))
 		for _, path := range []string{ctl.Durable, ctl.Saved + "/J", "/ctl/recovery/notes", "/a"} {
 			assert.Equal(t, nil, g.set(path, "true"), path)
 			if path == ctl.Durable && journals != "" {
@@ -147,34 +145,30 @@ func TestLongerLeaseIsOnDiskFirst(t *testing.T) {
 	assert.Equal(t, "20s 20s", g.file(ctl.Lease)+" "+g.file(ctl.LeaseHistory))
 }
 
-// The members delete the slots that a recovery has added, and not those of people.
-func TestSlotsOfPeopleStay(t *testing.T) {
-	slots := func(names string) (files []string) {
-		for _, name := range names {
-			files = append(files, ctl.SlotFile(string(name)), "AAAAAAAAAAAAAAAA")
-		}
-		return files
+// treeOfMembers returns a tree with recovery on, and a member for each of some journals. Its id is
+// made of the journal's letter, which is also the name of its slot.
+func treeOfMembers(t *testing.T, journals string) *guardedTree {
+	files := []string{ctl.ID, "ID", ctl.Begun, "ID ID 1", ctl.Journals, journals}
+	for journal := range strings.FieldsSeq(journals) {
+		id := strings.Repeat(journal, 16)
+		files = append(files, ctl.SlotFile(journal), id, ctl.NodeFile(id, ctl.Addr), "h:1",
+			ctl.NodeFile(id, ctl.Journal), journal)
 	}
-
-	g := newGuardedTree(t, append(slots("0123"), ctl.SlotCount, "3")...)
-	assert.Equal(t, nil, g.set(ctl.SlotFile("0x"), ""))
-	assert.Equal(t, "4/0x", g.file(ctl.SlotCount))
-	assert.Equal(t, 0, len(deletionOfSurplus(g.st.View())))
-	assert.Equal(t, 1, len(freeSlots(g.st.View())))
-	assert.Equal(t, nil, g.set(ctl.SlotFile("2"), ""))
-	assert.Equal(t, "[/ctl/cal/0x]", fmt.Sprint(paths(freeSlots(g.st.View()))))
-	steps := deletionOfSurplus(g.st.View())
-	assert.Equal(t, "/ctl/cal/2 /ctl/recovery/slots", steps[0].Path+" "+steps[1].Path)
-	assert.Equal(t, nil, g.set(ctl.SlotFile("y"), ""))
-	assert.Equal(t, "5/0x/y", g.file(ctl.SlotCount))
-	assert.Equal(t, nil, g.del(ctl.SlotFile("0x")))
-	assert.Equal(t, "4/y", g.file(ctl.SlotCount))
-	assert.Equal(t, "/ctl/cal/2", deletionOfSurplus(g.st.View())[0].Path)
+	return newGuardedTree(t, files...)
 }
 
-func paths(slots []registry.Slot) (all []string) {
-	for _, s := range slots {
-		all = append(all, s.Path)
+// Of the writes of clients, only the deletion of a slot leads to a smaller group.
+func TestOnlyDeletedSlotsShrinkGroups(t *testing.T) {
+	g, id := treeOfMembers(t, "A B C D"), strings.Repeat("D", 16)
+	stepFor := func(err error) recovery.Do {
+		late, ok := errors.AsType[*GroupsError](err)
+		assert.T(t, ok, err)
+		return late.Next.Do
 	}
-	return all
+	assert.Equal(t, recovery.Refuse, stepFor(g.set(ctl.SlotFile("D"), "")))
+	assert.Equal(t, recovery.Refuse, stepFor(g.del(ctl.NodeFile(id, ctl.Addr))))
+	assert.Equal(t, recovery.Refuse, stepFor(g.del(ctl.NodeFile(id, ctl.Journal))))
+	assert.Equal(t, recovery.Refuse, stepFor(g.set(ctl.NodeFile(id, ctl.Journal), "X")))
+	assert.Equal(t, recovery.AddGroup, stepFor(g.del(ctl.SlotFile("D"))))
+	assert.Equal(t, nil, treeOfMembers(t, "A B D").set(ctl.SlotFile("D"), ""), "the group allows two members")
 }

@@ -32,11 +32,13 @@ import (
 //     members from them, so that the others have a majority.
 //  4. The last member waits for -drain, and while a node copies its tree, longer.
 //
-//  5. While recovery is on, the journals have the tree, too. So a member for which no other one
-//     stays keeps its slot, and ends as soon as a majority of the journals has the last change: see
-//     leave_saved.go. If others stay, it gives up the slot as above, but the journal groups have to
-//     allow that. That can take a change of the groups, which is better avoided when all members
-//     are stopped one after the other. So it waits for a moment first.
+// While recovery is on, the journals have the tree, too, and each slot has a journal. So a member
+// keeps its slot, and the node that returns with the journal takes it over. Two rules replace those
+// above:
+//
+//  5. If members stay, and need this one for a majority because another one is missing, it waits
+//     for that one, for up to half of -drain.
+//  6. It ends when a majority of the journals has the writes that it voted for: see leave_saved.go.
 //
 // A member counts only if it has applied the announcement that this node leaves: a member that was
 // heard just before may have failed since, for the same reason that stops this node.
@@ -52,7 +54,6 @@ const (
 	leaveSoon   = 3 * time.Second      // rule 3 waits for this time at most, and for a quarter of -drain
 	copyGrace   = 3 * time.Second      // for a node that has read the tree to become a member
 	leavePaused = 4 * handoverStepTime // without an observation: this node was paused
-	leaveGroups = time.Second          // before the journal groups change
 )
 
 // observation is what a leaving node sees of its cluster at one moment.
@@ -68,7 +69,6 @@ type observation struct {
 	copied  int64                  // when a node was last copying this node's tree
 
 	recoverable bool // the journals of the members can replace their memory
-	fits        bool // the journal groups allow the members without this node
 	stays       bool // another member is in touch with a majority, and not about to end
 }
 
@@ -91,7 +91,7 @@ const (
 	giveSlot                       // give the slot to a spare, or free it
 	handedOver                     // the others can continue without this node
 	noTakeover                     // no other node can continue or has joined: this node may hold the last copy
-	keepSlot                       // no other node can continue, but the journals have the tree
+	keepSlot                       // end as a member: the journals have the tree
 )
 
 // handoverStep is an action with its details.
@@ -114,7 +114,7 @@ func (d *departure) next(o *observation) handoverStep {
 	if len(others) > 0 { // they can continue soon
 		limit += int64(copyGrace)
 	}
-	if s.do != handedOver && o.now >= limit {
+	if s.do != handedOver && s.do != keepSlot && o.now >= limit {
 		return handoverStep{do: noTakeover}
 	}
 	return s
@@ -135,10 +135,9 @@ func (d *departure) extendDeadline(o *observation, last bool) {
 // chooseStep decides without regard to the deadline. others are the other healthy members.
 func (d *departure) chooseStep(o *observation, others map[consensus.ID]bool) handoverStep {
 	has, free := o.slotsOf(d.self)
-	alone := !o.healthy[d.self] && len(others) == 0 // it hears no majority
 	switch announced := o.leaving[d.self] > 0; {
-	case o.recoverable && has && alone && o.now-d.begun >= int64(leaveGroups):
-		return handoverStep{do: keepSlot}
+	case o.recoverable && has:
+		return d.chooseEnd(o, others)
 	case announced && o.settled:
 		return handoverStep{do: handedOver}
 	case !announced:
@@ -147,14 +146,34 @@ func (d *departure) chooseStep(o *observation, others map[consensus.ID]bool) han
 		return handoverStep{why: "the other members have not confirmed yet that it has left"}
 	case o.pending: // until then a new member does not count as healthy
 		return handoverStep{why: "a change of the members is not in force yet"}
-	case o.recoverable && !o.stays:
-		return handoverStep{do: keepSlot}
-	case o.recoverable && !o.fits && o.now-d.begun < int64(leaveGroups):
-		return handoverStep{why: "the journals of the members would change"}
 	case len(o.spares) > 0 && free == 0: // otherwise the spare takes the free one
 		return handoverStep{do: giveSlot, to: o.spares[0]}
 	}
 	return d.chooseRelease(o, others)
+}
+
+// chooseEnd decides when a member ends that keeps its slot.
+func (d *departure) chooseEnd(o *observation, others map[consensus.ID]bool) handoverStep {
+	waited := time.Duration(o.now - d.begun)
+	alone := !o.healthy[d.self] && len(others) == 0 // it hears no majority
+	members, rest := len(o.otherMembers(d.self))+1, 0
+	for id := range others {
+		if since := o.leaving[id]; since == 0 || since > o.leaving[d.self] {
+			rest++
+		}
+	}
+
+	switch {
+	case waited >= d.drain/2 || alone && waited >= endedMoment:
+	case o.leaving[d.self] == 0:
+		return handoverStep{do: announceLeaving}
+	case !o.stays || len(o.slots) <= 2: // no other node can help
+	case o.pending:
+		return handoverStep{why: "a change of the members is not in force yet"}
+	case rest <= members/2:
+		return handoverStep{why: fmt.Sprintf("%d of %d members would be left", rest, members)}
+	}
+	return handoverStep{do: keepSlot}
 }
 
 // chooseRelease decides whether a member can leave its slot free.
@@ -248,8 +267,6 @@ func observe(v store.View, self consensus.ID, info *consensus.Info, alpha int64)
 		recoverable: recovery.IsOn(v),
 	}
 
-	o.fits = recovery.MayHaveMembers(v,
-		slices.DeleteFunc(registry.Members(v), func(id consensus.ID) bool { return id == self }))
 	if len(o.slots) == 0 {
 		return o
 	}
@@ -273,8 +290,7 @@ func observe(v store.View, self consensus.ID, info *consensus.Info, alpha int64)
 		return cmp.Compare(b.Applied, a.Applied)
 	})
 	for _, f := range followers {
-		if f.Suspect || slotted[f.ID] || o.leaving[f.ID] > 0 || registry.Addr(v, f.ID) == "" ||
-			o.recoverable && recovery.JournalOf(v, f.ID) == "" {
+		if f.Suspect || slotted[f.ID] || o.leaving[f.ID] > 0 || registry.Addr(v, f.ID) == "" {
 			continue
 		}
 		o.joining = true

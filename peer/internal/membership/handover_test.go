@@ -84,6 +84,35 @@ func TestDeparture(t *testing.T) {
 	}
 }
 
+// While recovery is on, a member keeps its slot. It waits only if a missing member may return, and
+// the others need one of the two.
+func TestDepartureWithJournals(t *testing.T) {
+	for slots, want := range map[string]handoverAction{
+		"A B C":        announceLeaving,
+		"A1":           keepSlot,
+		"A1 B":         keepSlot,
+		"A1 B C":       keepSlot,
+		"A1 B C D":     keepSlot,
+		"A1 B C D E*":  keepSlot,
+		"A1 B2 C":      keepSlot,
+		"A2 B1 C3":     keepSlot, // no member stays
+		"A2 B1 C":      keepWaiting,
+		"A1 B C*":      keepWaiting,
+		"A1 B -":       keepWaiting,
+		"A1 B C D*":    keepWaiting,
+		"A1 B C D* E*": keepWaiting,
+	} {
+		o := observationFrom(slots, "S")
+		o.recoverable = true
+		for id := range o.healthyOthers("A") {
+			o.stays = o.stays || o.leaving[id] == 0
+		}
+		assert.Equal(t, want, after(0, slots, o).do, slots)
+		assert.Equal(t, keepSlot, after(5*time.Second, slots, o).do, slots)
+		assert.Equal(t, keepSlot, after(time.Minute, slots, o).do, slots)
+	}
+}
+
 // A member that is stopped together with others goes when those that were faster are back.
 func TestDepartureReplaced(t *testing.T) {
 	assert.Equal(t, keepWaiting, after(time.Second, "A B -", observationFrom("A2 B -")).do)

@@ -16,7 +16,8 @@ import (
 )
 
 // RemoveDeadNodes removes members that were cut off for the time Timeout, so that a spare can take
-// their slots. It also deletes the entries of spares that have ended. It continues until ctx ends.
+// their slots. While recovery is on, it removes a member only by giving its slot to a spare. It
+// also deletes the entries of spares that have ended. It continues until ctx ends.
 //
 // A removal is a write, so it needs a majority, and one broken link is not enough. A node that was
 // removed while it was paused can return as a member under its id: its memory as an acceptor is
@@ -30,7 +31,11 @@ func (k *Keeper) RemoveDeadNodes(ctx context.Context) {
 		}
 		next := k.Now() + int64(every)
 		for _, id := range detector.membersToRemove(&c.Info) {
-			k.removeMember(ctx, id)
+			if !recovery.IsOn(c.View) {
+				k.removeMember(ctx, id)
+			} else if !k.replaceMember(ctx, id) {
+				detector.keepDue(id)
+			}
 		}
 		at, ok := TurnOf(k.Me.ID, &c.Info)
 		if !ok {
@@ -68,8 +73,7 @@ func (k *Keeper) watchCluster(ctx context.Context, every time.Duration, f func(*
 	}
 }
 
-// removeMember removes a silent member. While recovery is on, the journals have to allow it: see
-// ChangeMembers.
+// removeMember removes a silent member.
 func (k *Keeper) removeMember(ctx context.Context, id consensus.ID) {
 	v := k.Store.View()
 	slot, has := registry.SlotOf(v, id)

@@ -48,6 +48,11 @@ func (k *Keeper) nextStep(ctx context.Context, old consensus.ID) (recovery.Step,
 
 	s := statusOf(c.View)
 	s.Settled = len(c.Configs) == 1
+	for _, m := range c.Members {
+		if isInTouch(&m, &c.Info) {
+			s.Heard = append(s.Heard, recovery.JournalOf(c.View, m.ID))
+		}
+	}
 	_, rev := c.View.Get(ctl.Journals)
 	if k.groups.rev != rev || k.groups.since == 0 {
 		k.groups.rev, k.groups.since = rev, c.Now
@@ -92,18 +97,20 @@ func (k *Keeper) keepPlaceByGroups(ctx context.Context) (time.Duration, error) {
 }
 
 // replaceByGroups returns the node whose slot this node can take, because it has ended, or "". It
-// removes the predecessors whose slots it does not need.
+// deletes the entries of predecessors that have no slot. Another predecessor keeps its slot, since
+// its journal may return at another address.
 func (k *Keeper) replaceByGroups(ctx context.Context) (consensus.ID, error) {
 	if k.returned || k.Me.Journal == "" || !recovery.IsServing(k.Store.View()) {
 		return "", nil
 	}
 	for _, id := range k.endedPredecessors(ctx) {
-		v := k.Store.View()
-		if registry.HasSlot(v, id) && !registry.HasSlot(v, k.Me.ID) {
+		switch v := k.Store.View(); {
+		case !registry.HasSlot(v, id):
+			if err := k.removeNode(ctx, v, id); err != nil {
+				return "", ignoreRace(err)
+			}
+		case !registry.HasSlot(v, k.Me.ID):
 			return id, nil
-		}
-		if err := k.removeNode(ctx, v, id); err != nil {
-			return "", ignoreRace(err)
 		}
 	}
 	k.returned = true
@@ -123,23 +130,20 @@ func (k *Keeper) keepGroups(ctx context.Context, old consensus.ID) (again time.D
 	}
 
 	k.explain(next, &c)
-	switch next.Do {
-	case recovery.Nothing:
+	switch {
+	case next.Do == recovery.Nothing:
 		k.groups.due = next.Do
-		if steps := deletionOfSurplus(c.View); steps != nil && c.Member && recovery.IsServing(c.View) {
-			return soon, ignoreRace(k.writeChecked(ctx, c.View, steps))
-		}
 		if !recovery.MayGrant(c.View) {
 			return groupsRecall, nil
 		}
 		return 0, nil
-	case recovery.Wait:
+	case next.Do == recovery.Wait:
 		k.groups.due = next.Do
-		if !recovery.IsServing(c.View) {
-			return groupsRetry, nil // clients wait for that
+		if !recovery.IsServing(c.View) || len(c.Configs) > 1 || c.Now-k.groups.since < int64(groupsRecall) {
+			return groupsRetry, nil // clients wait for that, or it is likely to end soon
 		}
 		return groupsRecall, nil
-	case recovery.TakeSlot, recovery.AddGroup:
+	case !registry.HasSlot(c.View, k.Me.ID): // it takes one, or asks for it
 		if err := k.Node.CatchUp(ctx); err != nil {
 			return 0, err
 		}
@@ -168,8 +172,15 @@ func (k *Keeper) untilTurn(do recovery.Do, info *consensus.Info) time.Duration {
 	return time.Duration(k.groups.dueSince + at.Before*int64(groupsTurn) - info.Now)
 }
 
-// takeGroupsStep writes a step, if the journal groups and all slots are as in v.
+// takeGroupsStep writes a step, if the journal groups and all slots are as in v. It adds a group
+// only when probeJournals has shown that this works.
 func (k *Keeper) takeGroupsStep(ctx context.Context, v store.View, next recovery.Step, old consensus.ID) error {
+	if next.Do == recovery.AddGroup {
+		if works, err := k.probeJournals(ctx, next.Groups[1]); !works {
+			return err
+		}
+	}
+
 	var steps []store.Step
 	begun, _ := v.Get(ctl.Begun)
 	switch next.Do {
@@ -183,6 +194,9 @@ func (k *Keeper) takeGroupsStep(ctx context.Context, v store.View, next recovery
 		steps = []store.Step{fileStep(v, ctl.Begun, recovery.FormatGranting(begun))}
 	case recovery.AddGroup, recovery.KeepNew, recovery.KeepOld, recovery.KeepAll:
 		steps = []store.Step{fileStep(v, ctl.Journals, recovery.FormatGroups(next.Groups))}
+	case recovery.DeleteSlot:
+		slot := surplusSlots(v)[0]
+		steps = []store.Step{{Kind: store.Del, Path: slot.Path, Rev: slot.Rev}}
 	case recovery.TakeSlot:
 		slot, ok := registry.SlotOf(v, old)
 		if free := freeSlots(v); old == "" && len(free) > 0 {
@@ -208,6 +222,8 @@ func (k *Keeper) takeGroupsStep(ctx context.Context, v store.View, next recovery
 		} else {
 			k.Log.Info("took a slot", "slot", steps[0].Path)
 		}
+	case recovery.DeleteSlot:
+		k.Log.Info("deleted a slot that only the recovery needed", "slot", steps[0].Path)
 	case recovery.WriteRecord, recovery.Serve, recovery.Grant: // each node logs the end of a recovery
 	default:
 		k.Log.Info("the journals of the members change", "sets", strings.Join(recovery.Lines(next.Groups), "; "))

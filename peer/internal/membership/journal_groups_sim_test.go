@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,6 +53,7 @@ type keeperNode struct {
 	paused  chan struct{} // closed when the node goes on; nil: it is not paused
 	journal string
 	changes chan struct{}
+	gaveUp  atomic.Bool
 	leave   context.CancelFunc
 	kill    context.CancelFunc
 }
@@ -154,6 +156,7 @@ func (w *keeperWorld) newNode(journal string) *keeperNode {
 		Store:   st,
 		Log:     slog.New(slog.DiscardHandler),
 		Changed: n.changes,
+		GiveUp:  func(error) { n.gaveUp.Store(true) },
 		Pulse:   time.Hour,
 		Timeout: 3 * time.Second,
 		Drain:   10 * time.Second,
@@ -270,6 +273,16 @@ func fingerprint(v store.View) string {
 	return b.String()
 }
 
+func (n *keeperNode) Retire(context.Context) time.Duration { return 0 }
+
+func (n *keeperNode) Abstain(context.Context) int64 { return n.st.View().Applied() }
+
+// IsSaved reports whether the journals have the file that tests write last.
+func (n *keeperNode) IsSaved(int64) bool {
+	_, last := n.st.View().Get("/last")
+	return recovery.Durable(n.st.View()) >= last
+}
+
 func (n *keeperNode) CatchUp(context.Context) error {
 	n.awaitResume()
 	defer n.mu.Unlock()
@@ -309,7 +322,7 @@ func (n *keeperNode) tryWrite(mutation []byte) (rev int64, err error, ok bool) {
 	if members := registry.Members(v); !slices.Equal(members, registry.Members(before)) {
 		n.configs = append(n.configs[len(n.configs)-1:], consensus.Membership{From: v.Applied(), Members: members})
 		n.changed = time.Now()
-		if !recovery.MayHaveMembers(before, members) {
+		if !statusOf(before).Allows(recovery.JournalsOf(v, members)) {
 			n.t.Errorf("members %v with journals %v are against the Sets %v",
 				members, statusOf(v).Members, groupsText(before))
 		}
@@ -380,6 +393,24 @@ func (w *keeperWorld) await(what, journals, groups string) {
 	w.t.Fatalf("%s: %s, expected %s by %s", what, now, journals, groups)
 }
 
+// awaitSlot waits until a node has a slot.
+func (w *keeperWorld) awaitSlot(n *keeperNode) {
+	w.t.Helper()
+	for end := time.Now().Add(time.Minute); !registry.HasSlot(w.st.View(), n.k.Me.ID); time.Sleep(soon) {
+		assert.T(w.t, time.Now().Before(end), "no slot for", n.journal)
+	}
+}
+
+// deleteSlot has a client of one node delete the slot of another one.
+func (w *keeperWorld) deleteSlot(at, of *keeperNode) {
+	w.t.Helper()
+	slot, _ := registry.SlotOf(w.st.View(), of.k.Me.ID)
+	m, err := store.EncodeDel(slot.Path, slot.Rev)
+	assert.Equal(w.t, nil, err)
+	_, err = at.Write(w.t.Context(), m)
+	assert.Equal(w.t, nil, err)
+}
+
 func (w *keeperWorld) nodeOf(journal string) *keeperNode {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -410,24 +441,29 @@ func inWorld(t *testing.T, f func(t *testing.T, w *keeperWorld), journals ...str
 	})
 }
 
-// Members that were paused for longer than the timeout are removed. They come back with their
-// journals, one after the other. They wake at all moments of their removal, and with a tree from
-// before it.
+// Members that were paused for longer than the timeout are replaced, and come back as spares. They
+// wake at all moments of their replacement, and with a tree from before it.
 func TestPausedMembersReturn(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.await("recovery turns on", "A B C", "A B C")
-		removed := 0
+		w.start("D")
+		replaced := 0
 		for i := range 12 {
-			n := w.nodeOf(string("ABC"[i%3]))
+			time.Sleep(time.Minute)
+			n := w.nodeOf(statusOf(w.st.View()).Members[i%3])
 			n.pause(2900*time.Millisecond + time.Duration(i)*90*time.Millisecond)
-			if _, has := registry.SlotOf(w.st.View(), n.k.Me.ID); !has {
-				removed++
+			time.Sleep(time.Minute)
+			v := w.st.View()
+			if !registry.HasSlot(v, n.k.Me.ID) {
+				replaced++
 			}
-			w.await("it is a member again", "A B C", "A B C")
-			assert.T(t, n.k.isRegistered(w.st.View()))
+			members := strings.Join(slices.Sorted(slices.Values(statusOf(v).Members)), " ")
+			assert.Equal(t, members, groupsText(v))
+			assert.Equal(t, 3, len(registry.Members(v)))
+			assert.T(t, n.k.isRegistered(v))
 		}
-		t.Logf("%d times, a member had lost its slot", removed)
-		assert.T(t, removed > 3 && removed < 12, removed)
+		t.Logf("%d times, a member had lost its slot", replaced)
+		assert.T(t, replaced > 3 && replaced < 12, replaced)
 	}, "A", "B", "C")
 }
 
@@ -453,9 +489,9 @@ func TestGroupsFollowMembers(t *testing.T) {
 		w.await("recovery turns on", "A B C", "A B C")
 		assert.T(t, recovery.IsRecorded(w.st.View()))
 		w.nodeOf("C").stop()
-		w.await("a dead member is removed", "A B", "A B C")
-		w.start("C")
-		w.await("it returns", "A B C", "A B C")
+		time.Sleep(time.Minute)
+		w.await("a dead member stays", "A B C", "A B C")
+		w.awaitSlot(w.start("C"))
 		w.start("D")
 		w.nodeOf("B").stop()
 		w.await("a spare takes its place", "A C D", "A C D")
@@ -466,8 +502,14 @@ func TestGroupsFollowMembers(t *testing.T) {
 		none := w.start("")
 		w.nodeOf("B").stop()
 		w.nodeOf("A").stop()
-		w.await("a node without a journal stays a spare", "C D", "A C D")
+		time.Sleep(time.Minute)
+		w.await("a node without a journal stays a spare", "A C D", "A C D")
 		assert.T(t, strings.Contains(none.k.Reason(), "no journal"), none.k.Reason())
+
+		began := time.Now()
+		w.awaitSlot(w.start("E"))
+		assert.T(t, time.Since(began) < time.Second, "the member has been silent for long", time.Since(began))
+		w.await("a late spare takes its place", "C D E", "C D E")
 	}, "A", "B", "C")
 }
 
@@ -481,58 +523,72 @@ func TestGroupsAwaitJournals(t *testing.T) {
 		w.diskOff = true
 		w.mu.Unlock()
 		w.nodeOf("B").stop()
-		w.await("the spare asks", "A C", "A B C/A C D")
-		time.Sleep(10 * time.Second)
-		w.await("it waits", "A C", "A B C/A C D")
-		assert.T(t, strings.Contains(spare.k.Reason(), "on disk"), spare.k.Reason())
-		w.start("B")
-		w.await("the member returns, and the change is pointless", "A B C", "A B C")
+		time.Sleep(time.Minute)
+		w.await("the groups stay", "A B C", "A B C")
+		w.mu.Lock()
+		w.diskOff = false
+		w.mu.Unlock()
+		w.awaitSlot(spare)
 	}, "A", "B", "C")
 }
 
-// Two of five members end one after the other. Then a third one can.
-func TestGroupsShrinkTwice(t *testing.T) {
+// Dead members keep their journals until their slots are deleted.
+func TestGroupsShrinkWithSlots(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.await("recovery turns on", "A B C D E", "A B C D E")
-		w.nodeOf("E").stop()
-		w.await("a dead member is removed", "A B C D", "A B C D E")
-		w.nodeOf("D").stop()
-		w.await("another one is removed", "A B C", "A B C")
-		w.nodeOf("C").stop()
-		w.await("a third one is removed", "A B", "A B C")
+		a, d, e := w.nodeOf("A"), w.nodeOf("D"), w.nodeOf("E")
+		d.stop()
+		e.stop()
+		time.Sleep(time.Minute)
+		w.await("dead members stay", "A B C D E", "A B C D E")
+		for _, n := range []*keeperNode{e, d, w.nodeOf("C"), w.nodeOf("B")} {
+			w.deleteSlot(a, n)
+			rest, _, _ := strings.Cut("A B C D E", " "+n.journal)
+			w.await("a slot is deleted", rest, rest)
+		}
 	}, "A", "B", "C", "D", "E")
 }
 
-// Of four members, three have a smaller majority. So the journal group changes before one leaves.
-func TestGroupsShrink(t *testing.T) {
+// A node of an older release frees its slot when it stops, and adds a smaller group for that. The
+// other members complete the change, and begin none.
+func TestChangesOfOlderNodes(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.await("recovery turns on", "A B C D", "A B C D")
-		w.nodeOf("D").stop()
-		w.await("a dead member is removed", "A B C", "A B C")
+		leave := func(journal string) {
+			n := w.nodeOf(journal)
+			n.leave()
+			slot, _ := registry.SlotOf(w.st.View(), n.k.Me.ID)
+			_, err := n.WriteChecked(t.Context(), mustEncode(t, slot.Path, ""))
+			assert.Equal(t, nil, err)
+			time.Sleep(time.Second)
+			n.stop()
+		}
+		w.apply(ctl.Journals, "A B C D\nA B C")
+		time.Sleep(time.Second)
+		leave("D")
+		w.await("the change is completed", "A B C", "A B C")
+		leave("C")
+		time.Sleep(time.Minute)
+		w.await("the journal of a free slot counts", "A B", "A B C")
+		w.start("C")
+		w.await("it returns", "A B C", "A B C")
 		w.start("D")
-		w.await("it returns", "A B C D", "A B C D")
+		w.await("so does the other one", "A B C D", "A B C D")
 	}, "A", "B", "C", "D")
 }
 
-// A recovery has added a slot, and a person adds another one. Only the first one is deleted.
-func TestSlotAfterRecovery(t *testing.T) {
+// A node gives up if another one has taken its slot with a copy of its journal.
+func TestReplacedByCopy(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
-		w.await("recovery turns on", "A B C D", "A B C D")
-		w.apply(ctl.SlotCount, "3")
-		m, err := store.EncodeSet(ctl.SlotFile("x"), nil, store.Missing)
-		assert.Equal(t, nil, err)
-		_, err = w.nodeOf("A").Write(t.Context(), m)
-		assert.Equal(t, nil, err)
-		time.Sleep(time.Minute)
-		w.start("E")
-		w.await("a node takes the new slot", "A B C D E", "A B C D E")
-		w.nodeOf("D").stop()
-		w.await("a member ends", "A B C E", "A B C D E")
-		time.Sleep(time.Minute)
-		_, rev := w.st.View().Get(ctl.SlotCount)
-		assert.Equal(t, int64(store.Missing), rev)
-		assert.Equal(t, 4, len(registry.Slots(w.st.View())))
-	}, "A", "B", "C", "D")
+		w.await("recovery turns on", "A B C", "A B C")
+		time.Sleep(time.Second)
+		original := w.nodeOf("C")
+		clone := w.start("C") // it gets no answer from the original
+		w.awaitSlot(clone)
+		time.Sleep(time.Second)
+		assert.T(t, original.gaveUp.Load() && !clone.gaveUp.Load())
+		assert.T(t, !original.k.isRegistered(w.st.View()))
+	}, "A", "B", "C")
 }
 
 func TestClientsChangeMembers(t *testing.T) {
@@ -600,15 +656,20 @@ func TestRecoveredClusterServesSoon(t *testing.T) {
 	}, "A", recoveredFrom+"A")
 }
 
-// A recovered cluster that began during a change of the journal groups has the members of both. A
-// dead one of them is removed later.
+// A recovered cluster that began during a change of the journal groups has the members of both. It
+// deletes the slot that the recovery has made.
 func TestRecoveredWithTwoGroups(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
-		w.nodeOf("C").stop()
+		slot, _ := registry.SlotOf(w.st.View(), w.nodeOf("C").k.Me.ID)
+		w.apply(recovery.SurplusSlot("C"), slot.ID)
+		m, err := store.EncodeDel(slot.Path, slot.Rev)
+		assert.Equal(t, nil, err)
 		w.mu.Lock()
+		assert.Equal(t, nil, w.applyMutation(m))
 		w.diskOff = false
 		w.mu.Unlock()
-		w.await("the dead member is removed", "A B D", "A B D")
+		w.await("the replaced member leaves again", "A B D", "A B D")
+		assert.Equal(t, 3, len(registry.Slots(w.st.View())))
 	}, "A", "B", "C", "D", recoveredFrom+"A B C/A B D")
 }
 
@@ -648,21 +709,19 @@ func TestAllStopWithJournals(t *testing.T) {
 	}
 }
 
-// One member after the other is restarted. The others continue, even if there is only one.
+// One member after the other is restarted. The members and their journals stay as they are.
 func TestRollingRestartWithJournals(t *testing.T) {
-	for _, journals := range []string{"A B", "A B C", "A B C D"} {
+	for _, journals := range []string{"A B C", "A B C D"} {
 		inWorld(t, func(t *testing.T, w *keeperWorld) {
 			w.await("recovery turns on", journals, journals)
 			for journal := range strings.FieldsSeq(journals) {
 				took := w.stopInOrder(w.nodeOf(journal))
 				t.Logf("%s of %s: stopped within %v", journal, journals, took)
 				assert.T(t, took < 4*time.Second, journals, took)
-				rest := strings.Join(strings.Fields(strings.ReplaceAll(journals, journal, "")), " ")
 				time.Sleep(5 * time.Second)
-				assert.Equal(t, rest,
-					strings.Join(slices.Sorted(slices.Values(statusOf(w.st.View()).Members)), " "))
-				w.start(journal)
-				w.await("it returns", journals, journals)
+				w.await("it keeps its slot", journals, journals)
+				w.awaitSlot(w.start(journal))
+				time.Sleep(time.Second)
 			}
 		}, strings.Fields(journals)...)
 	}

@@ -25,12 +25,13 @@ const (
 // errLastCopy ends a departure in which no other node took over the data.
 var errLastCopy = errors.New("no other node has taken over: unless one that is still running has the data, it is lost")
 
-// errKeepsSlot ends a departure in which no other member stays, and the journals have the tree.
+// errKeepsSlot ends a departure of a member while recovery is on.
 var errKeepsSlot = errors.New("this node keeps its slot")
 
 // Leave hands over this node's slot, and deletes its entries. Then it calls moveClients with the
-// time that is left, so that clients do not notice the node's end. It does nothing if there is no
-// time, or no other node. The rules, and how long this may take, are in handover.go.
+// time that is left, so that clients do not notice the node's end. While recovery is on, a member
+// keeps its slot and its entries. Leave does nothing if there is no time, or no other node. The
+// rules, and how long this may take, are in handover.go.
 func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 	whole := k.isWholeCluster(ctx)
 	if whole && ctx.Err() == nil && snapshot.HoldsData(k.Store.View()) {

@@ -2,26 +2,24 @@ package membership
 
 import (
 	"context"
+	"net"
+	"slices"
 	"time"
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
-	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
-	"github.com/ha/doozer/store"
 )
 
-// How a member ends for which no other one stays, while recovery is on. All members may be stopping
-// at the same moment. Then none of them can wait for all others, because the last ones have no
-// majority. So each member goes through these steps:
+// How a member ends while recovery is on. It keeps its slot, so the members and their journals stay
+// as they are, and its end is as safe as a kill. These steps ensure that clients notice nothing:
 //
-//  1. It deletes its entry ctl.Writable, moves its clients, and refuses further writes of clients.
-//  2. It waits until the other members that leave have done so, too. After that the tree has all
-//     writes of clients.
-//  3. It writes to the tree once more. A majority of the journals has to have that change on disk.
-//  4. If the other members have ended before that, they were at this point already, so the journals
-//     have everything.
+//  1. It retires, so that no write of the others waits for it: see consensus.Machine.Retire.
+//  2. It moves its clients, refuses their further writes, and deletes its entry ctl.Writable.
+//  3. If no member stays, it waits until the others have done so, too. They need it for a majority.
+//  4. It stops voting, and waits until a majority of the journals has the writes that it voted for.
+//     If the others lose their majority with this member, these are all that they acknowledge.
 
 // endedMoment is for how long a member has to hear no majority before it concludes that the others
 // have ended.
@@ -33,78 +31,96 @@ func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients
 	begun := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, max(drain, handoverStepTime))
 	defer cancel()
-	k.tryWrite(ctx, k.deleteWritable)
+	retired := begun.Add(k.Node.Retire(ctx))
+	k.writeIfHeard(ctx, k.sendClientsAway)
 	moveClients(ctx)
-	last, saved := int64(0), false
-	alone := int64(0) // since when this node has heard no majority
+	k.writeIfHeard(ctx, k.deleteWritable)
+	wait.Sleep(ctx, time.Until(retired))
+	k.awaitCluster(ctx, func(c *Cluster) bool { return !isNeededToLeave(c, k.Me.ID) })
 
-	for !saved {
-		c, ok := k.Node.Cluster(ctx)
-		if !ok {
-			break
-		}
-
-		healthy := healthyMembers(&c.Info)
-		switch {
-		case !healthy[k.Me.ID]:
-			if alone == 0 {
-				alone = c.Now
-			}
-			saved = c.Now-alone > int64(endedMoment) && othersHaveStopped(c.View, k.Me.ID, nil)
-		case last > 0:
-			alone, saved = 0, recovery.Durable(c.View) >= last
-		case othersHaveStopped(c.View, k.Me.ID, healthy):
-			alone = 0
-			if k.tryWrite(ctx, k.writeLeaving) {
-				_, last = k.Store.View().Get(ctl.NodeFile(k.Me.ID, ctl.Leaving))
-			}
-		}
-		if !saved && !wait.ForChange(ctx, k.Changed, leaveLook) {
-			break
-		}
-	}
-
-	if saved {
+	if rev, saved := k.awaitSaved(ctx); saved {
 		k.Log.Info("this node ends and keeps its slot: the journals have the whole tree",
-			"rev", max(last, recovery.Durable(k.Store.View())), "took", time.Since(begun))
-		return
+			"rev", rev, "took", time.Since(begun))
+	} else {
+		k.Log.Warn("this node ends before a majority of the journals has the whole tree",
+			"rev", rev, "after", time.Since(begun))
 	}
-	v := k.Store.View()
-	k.Log.Warn("this node ends before a majority of the journals has the whole tree",
-		"rev", v.Rev(), "on disk", recovery.Durable(v), "after", time.Since(begun))
 }
 
-// tryWrite calls write with a limit for its time, and reports whether it has succeeded.
-func (k *Keeper) tryWrite(ctx context.Context, write func(context.Context) error) bool {
+// sendClientsAway lets the Go clients of this node move at once, also those that write nothing.
+// They leave a node whose entry ctl.Addr is deleted, or has no port. Without the entry this node
+// would be no member. So it writes its host alone, and then its address again.
+func (k *Keeper) sendClientsAway(ctx context.Context) error {
+	host, _, err := net.SplitHostPort(k.Me.Addr)
+	if err != nil {
+		return err
+	}
+	_ = k.setOwnEntry(ctx, ctl.Addr, []byte(host)) // after an error it may still be applied
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handoverStepTime)
+	defer cancel()
+	return k.setOwnEntry(ctx, ctl.Addr, []byte(k.Me.Addr))
+}
+
+// writeIfHeard calls write with a limit for its time, unless this node hears no majority.
+func (k *Keeper) writeIfHeard(ctx context.Context, write func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(ctx, handoverStepTime)
 	defer cancel()
-	err := write(ctx)
-	if err != nil {
+	if c, ok := k.Node.Cluster(ctx); !ok || !hearsMajority(&c.Info, k.Me.ID) {
+		return
+	}
+	if err := write(ctx); err != nil {
 		k.Log.Debug("leaving: cannot write", "err", err)
 	}
-	return err == nil
 }
 
-// healthyMembers returns the members that are in touch with a majority.
-func healthyMembers(info *consensus.Info) map[consensus.ID]bool {
-	healthy := make(map[consensus.ID]bool)
-	for _, m := range info.Members {
-		healthy[m.ID] = isInTouch(&m, info)
-	}
-	return healthy
+// awaitSaved ends this node's votes. It reports whether a majority of the journals has the writes
+// that it voted for, which are those up to rev.
+func (k *Keeper) awaitSaved(ctx context.Context) (rev int64, saved bool) {
+	lastVote := k.Node.Abstain(ctx)
+	begun := k.Now()
+	// A write that is not chosen by then has lost its majority.
+	k.awaitCluster(ctx, func(c *Cluster) bool { return c.Applied >= lastVote || k.Now()-begun > int64(endedMoment) })
+
+	rev = k.Store.View().Applied()
+	heard := k.Now()
+	k.awaitCluster(ctx, func(c *Cluster) bool {
+		if hearsMajority(&c.Info, k.Me.ID) {
+			heard = k.Now()
+		}
+		return k.Node.IsSaved(rev) || k.Now()-heard > int64(endedMoment)
+	})
+	return rev, k.Node.IsSaved(rev)
 }
 
-// othersHaveStopped reports whether the other members have announced that they leave, and take no
-// writes of clients. If healthy is not nil, only those in it count that leave.
-func othersHaveStopped(v store.View, self consensus.ID, healthy map[consensus.ID]bool) bool {
-	for _, id := range registry.Members(v) {
-		_, leaving := v.Get(ctl.NodeFile(id, ctl.Leaving))
-		_, writable := v.Get(ctl.NodeFile(id, ctl.Writable))
-		switch {
-		case id == self || healthy != nil && (!healthy[id] || leaving <= 0):
-		case leaving <= 0 || writable > 0:
-			return false
+// awaitCluster waits until a condition holds, or ctx ends.
+func (k *Keeper) awaitCluster(ctx context.Context, holds func(*Cluster) bool) {
+	for {
+		c, ok := k.Node.Cluster(ctx)
+		if !ok || holds(&c) || !wait.ForChange(ctx, k.Changed, leaveLook) {
+			return
 		}
 	}
-	return true
+}
+
+// hearsMajority reports whether this node is a member that is in touch with a majority.
+func hearsMajority(info *consensus.Info, self consensus.ID) bool {
+	return slices.ContainsFunc(info.Members, func(m consensus.MemberInfo) bool {
+		return m.ID == self && isInTouch(&m, info)
+	})
+}
+
+// isNeededToLeave reports whether all other members that this node hears leave, too, and one of
+// them still has clients.
+func isNeededToLeave(c *Cluster, self consensus.ID) (needed bool) {
+	for _, m := range c.Members {
+		switch {
+		case m.ID == self || !isInTouch(&m, &c.Info):
+		case registry.Entry(c.View, m.ID, ctl.Leaving) == "":
+			return false
+		case !registry.HasStopped(c.View, m.ID):
+			needed = true
+		}
+	}
+	return needed
 }

@@ -5,12 +5,15 @@
 //     (membership.go)
 //   - a node that restarts takes over the slot of its predecessor (predecessor.go)
 //   - while recovery is on, members change only as the journals allow it (journal_groups.go,
-//     guard.go)
+//     guard.go, journal_probe.go)
 //   - the members agree on the size of the tree (registration.go)
 //   - the members remove nodes that have ended, each node logs which members are slow, and a node
 //     that hears no majority looks for its cluster (health.go, by the rules in detectors.go)
+//   - while recovery is on, they replace a member that has ended, and never just remove it
+//     (replace.go)
 //   - one member acts for all, and the others stand by (turns.go)
-//   - a node that stops hands over its slot (leave.go, by the rules in handover.go)
+//   - a node that stops hands over its slot (leave.go, by the rules in handover.go); while
+//     recovery is on, it keeps the slot (leave_saved.go)
 package membership
 
 import (
@@ -47,6 +50,17 @@ type Node interface {
 
 	// Cluster returns the state of the cluster. It is not ok if ctx or the node has ended.
 	Cluster(ctx context.Context) (c Cluster, ok bool)
+
+	// Retire prepares the end of a member that keeps its slot. After the time that it returns, the
+	// writes of the others do not wait for this node.
+	Retire(ctx context.Context) time.Duration
+
+	// Abstain ends this node's votes for writes. It returns the highest revision of a write that
+	// may have its vote.
+	Abstain(ctx context.Context) (lastVote int64)
+
+	// IsSaved reports whether a majority of the journals has the writes of clients up to a revision.
+	IsSaved(rev int64) bool
 }
 
 // Cluster is what a node sees of its cluster at one moment.
@@ -67,6 +81,7 @@ type Config struct {
 	Wall    origin.Clock     // for the times of changes
 	Changed <-chan struct{}  // has an element when a file under /ctl may have changed
 	Copies  *snapshot.Copies // those that other nodes take of the tree
+	GiveUp  func(why error)  // ends this node, so that another one of its process looks for the cluster
 
 	// As in peer.Config.
 	Timeout      time.Duration
@@ -88,6 +103,7 @@ type Keeper struct {
 	joined  chan struct{}
 	stopped chan struct{} // closed when Run has ended
 	reason  atomic.Value  // a string: see Reason
+	probe   journalProbe
 
 	// Only keepMembership uses these.
 	returned bool // no predecessor is left that this node replaces
@@ -151,6 +167,10 @@ func (k *Keeper) keepMembership(ctx, serving context.Context) {
 // latest, or 0 for the next change.
 func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 	k.updateLimit()
+	if err := k.checkJournalIsOwn(ctx); err != nil {
+		k.GiveUp(err)
+		return retryAfter, nil
+	}
 	if err := k.registerSelf(ctx); err != nil {
 		return 0, err
 	}

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/ha/doozer/consensus"
@@ -52,14 +53,20 @@ func (k *Keeper) replaceNode(ctx context.Context, id consensus.ID) error {
 }
 
 // endedPredecessors returns the nodes that this node replaces, because they have ended. They are
-// registered with its journal or, if Returns is set, at its address.
+// registered with its journal or, if Returns is set, at its address. Those with its journal come
+// first, since the journal groups need not change for their slots.
 func (k *Keeper) endedPredecessors(ctx context.Context) (ids []consensus.ID) {
 	v := k.Store.View()
 	for _, id := range slices.Collect(registry.Nodes(v)) {
 		addr := registry.Addr(v, id)
 		sameAddr := k.Returns && addr == k.Me.Addr
 		sameJournal := k.Me.Journal != "" && recovery.JournalOf(v, id) == k.Me.Journal
-		if id != k.Me.ID && (sameAddr || sameJournal) && k.hasEnded(ctx, id, addr) {
+		switch {
+		case id == k.Me.ID || !sameAddr && !sameJournal:
+		case !(sameJournal && registry.HasStopped(v, id)) && !k.hasEnded(ctx, id, addr):
+		case sameJournal:
+			ids = slices.Insert(ids, 0, id)
+		default:
 			ids = append(ids, id)
 		}
 	}
@@ -76,9 +83,30 @@ func (k *Keeper) hasEnded(ctx context.Context, id consensus.ID, addr string) boo
 		return errors.Is(err, handshake.ErrItself)
 	case err != nil:
 		return ctx.Err() == nil
-	case hello.Id == id:
-		k.Log.Warn("another node has the same journal: each needs its own",
-			"node", id, "addr", addr, "journal", k.Me.Journal)
 	}
 	return hello.Id != id
+}
+
+// checkJournalIsOwn returns an error if another node of the cluster runs with a copy of this node's
+// journal. The reports of both would count as those of one disk. A node that looks for its cluster
+// asks only the addresses that it knows, so it can have missed the other one.
+//
+// Before this node registers, it asks the other node. Later, a member with its journal has taken
+// the slot after this node's start, so that member runs, too.
+func (k *Keeper) checkJournalIsOwn(ctx context.Context) error {
+	v := k.Store.View()
+	if k.Me.Journal == "" || registry.HasSlot(v, k.Me.ID) {
+		return nil
+	}
+	for id := range registry.Nodes(v) {
+		addr := registry.Addr(v, id)
+		if addr == k.Me.Addr || recovery.JournalOf(v, id) != k.Me.Journal || registry.HasStopped(v, id) {
+			continue
+		}
+		if k.returned && registry.HasSlot(v, id) || !k.isRegistered(v) && !k.hasEnded(ctx, id, addr) {
+			return fmt.Errorf("the node at %s has the same journal, %s: stop the node with the copy, and delete the copy",
+				addr, k.Me.Journal)
+		}
+	}
+	return nil
 }

@@ -59,6 +59,20 @@
 //     acknowledged write. See Choose.
 //  10. A change of the mode, durable or fast, counts when it is on disk.
 //
+// # Which journals count
+//
+// The set of journals is configuration. A member keeps its slot while it is stopped or silent, so
+// the members are next to all journals of the group. The group changes when a slot is deleted, a
+// node takes a free slot, or a node with another journal replaces a member. So any majority of the
+// journals that the operator has chosen continues the cluster, in whatever order the nodes ended.
+//
+// Safety needs only rules 3 to 5. They also allow the changes of older releases, whose members free
+// their slots and add smaller groups for that. The simulation runs nodes of both kinds.
+//
+// By rule 2 a recovered cluster can have a member that had no slot: one that was being removed, or
+// was about to replace another one. It gets a SurplusSlot, whose deletion is an ordinary change of
+// the members. So a recovery neither adds a slot nor undoes the deletion of one.
+//
 // # K is over
 //
 // Between the two rounds there was a moment t at which all these processes were free. So the
@@ -137,6 +151,9 @@
 // that time until this argument holds for it.
 //
 // # Progress
+//
+// A group is added only if a majority of its journals has just reported: from then on, writes and
+// recoveries need that majority.
 //
 // In the durable mode, a majority of the journals is enough to continue. In the fast mode, a
 // majority of the members also has to end or to meet. Recovered clusters that agree on nothing for

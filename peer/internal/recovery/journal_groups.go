@@ -16,13 +16,19 @@ import (
 //     disk, and serves clients when they have the record on disk as well. Its members do not change
 //     before. It grants locks at once if its tree has all of them, and otherwise after the lease of
 //     a session.
-//  3. A node takes a free slot if the groups allow it. Otherwise it adds a second group, with the
-//     journals of all members after the change, and takes the slot once a majority of the first
-//     group has the second one on disk.
-//  4. The members remove the first group when the second one is on disk, and all members belong to
-//     it.
-//  5. They remove the second group if it has not been used for long, such as when the member to be
-//     replaced has returned.
+//  3. A node takes a free slot, or that of a member that has ended, if the groups allow it.
+//     Otherwise it adds a second group, with the journals of all members after the change, and
+//     takes the slot once a majority of the first group has the second one on disk.
+//  4. If the group has more journals than there are slots, the members add a second group with
+//     their own. A group becomes smaller only for a slot that is deleted: see Vacate.
+//  5. The members remove the first group when the second one is on disk, and all members belong to
+//     it. They remove the second group if it has not been used for long, such as when the member to
+//     be replaced has returned.
+//  6. A recovered cluster has a member for each journal of the groups, also for one that had no
+//     slot. The members delete the slot that the recovery has made for it.
+//
+// Nodes of older releases also leave their slots free, and add smaller groups for that. The steps
+// above complete such a change, since it is as safe as any other.
 
 // Status is what a tree says about the members and their journals.
 type Status struct {
@@ -36,7 +42,10 @@ type Status struct {
 	Grants   bool           // new ephemeral files may be created
 	Members  []string       // the journal of each node that has a slot; "": it has none
 	Spares   []string       // the journal of each other registered node
-	Free     int            // the slots without a node
+	Heard    []string       // those of Members whose nodes are in touch with a majority
+	Slots    int            // their number
+	Free     int            // the slots that a node can take
+	Surplus  []string       // the journal in each slot that a recovery has made; "": it is free
 	Settled  bool           // the nodes in the slots are the members in force
 	Stale    bool           // the groups have not changed for long
 }
@@ -53,8 +62,8 @@ type Candidate struct {
 // Do is what a node does next.
 type Do uint8
 
-// The steps. A node without a slot takes one by TakeSlot or asks for it by AddGroup. The other
-// steps are those of members.
+// The steps. A node without a slot takes one by TakeSlot or asks for it by AddGroup. Members take
+// all steps but TakeSlot.
 const (
 	Nothing     Do = iota // until the tree changes
 	Wait                  // for the reason in Step.Why
@@ -67,6 +76,7 @@ const (
 	KeepOld               // write the first group alone
 	KeepAll               // write the journals of both groups as the only group
 	TakeSlot              // take a free slot, or that of the member that has ended
+	DeleteSlot            // delete the first slot of Status.Surplus
 	Refuse                // the members must not change in this way, for the reason in Step.Why
 )
 
@@ -102,8 +112,10 @@ func NextStep(s *Status, c *Candidate) Step {
 		return s.beginToServe(c)
 	case c.Member && s.Served && !s.Grants:
 		return Step{Do: Grant}
+	case c.Member && len(s.Surplus) > 0:
+		return s.deleteSurplus()
 	case c.Member:
-		return s.dropGroup()
+		return s.settleGroups()
 	}
 	return s.join(c)
 }
@@ -148,13 +160,32 @@ func (s *Status) turnOn(c *Candidate) Step {
 	return Step{Do: TurnOn, Groups: []JournalGroup{newGroup(s.Members)}}
 }
 
-// dropGroup ends a change of the groups.
-func (s *Status) dropGroup() Step {
+// deleteSurplus is the next step towards the deletion of a slot that a recovery has made. Its
+// member stays while the others need it for a majority.
+func (s *Status) deleteSurplus() Step {
+	rest, heard := without(s.Members, s.Surplus[0]), without(s.Heard, s.Surplus[0])
+	switch next := s.Change(rest); {
+	case !s.Settled:
+		return awaitMembers
+	case len(heard) <= len(rest)/2:
+		return Step{Do: Wait, Why: "the members need the node with the journal " + s.Surplus[0] + " for a majority"}
+	case next.Do == Nothing:
+		return Step{Do: DeleteSlot}
+	case next.Do == AddGroup:
+		return next
+	}
+	return s.settleGroups()
+}
+
+// settleGroups is the next step towards one group, with no more journals than there are slots.
+func (s *Status) settleGroups() Step {
 	switch {
-	case len(s.Groups) == 1:
+	case len(s.Groups) == 1 && (len(s.Groups[0]) <= s.Slots || !s.Groups[0].allows(s.Members)):
 		return Step{}
 	case !s.Settled:
 		return awaitMembers
+	case len(s.Groups) == 1:
+		return s.addGroup(newGroup(s.Members))
 	case s.OnDisk && s.Groups[1].allows(s.Members):
 		return Step{Do: KeepNew, Groups: s.Groups[1:]}
 	case s.Stale && s.Groups[0].allows(s.Members):
@@ -223,6 +254,18 @@ func (s *Status) Change(members []string) Step {
 	return s.awaitChange()
 }
 
+// Vacate is Change for members that are fewer than the present ones, while all slots stay. The
+// groups do not change for that: the journal of a slot counts until a node with another one takes
+// the slot, or the slot is deleted.
+func (s *Status) Vacate(members []string) Step {
+	next := s.Change(members)
+	if next.Do == AddGroup {
+		return Step{Do: Refuse, Why: "too few members would be left for the journals " + s.Groups[0].String() +
+			": delete the slot, or give it to another node (doozer members remove, or replace)"}
+	}
+	return next
+}
+
 // addGroup returns the step to a next group. If too many journals would change at a time, the
 // present members come first.
 func (s *Status) addGroup(next JournalGroup) Step {
@@ -248,26 +291,6 @@ func (s JournalGroup) meets(next JournalGroup) bool {
 // cluster keeps its members until it serves clients.
 func (s *Status) Allows(members []string) bool {
 	return len(s.Groups) == 0 || s.Serving && allowedBy(s.Groups, s.OnDisk, members)
-}
-
-// AllowsGroups reports whether the groups may be followed by these: the steps TurnOn, AddGroup,
-// KeepNew, KeepOld and KeepAll write them.
-func (s *Status) AllowsGroups(next []JournalGroup) bool {
-	same := slices.Equal[JournalGroup]
-	switch {
-	case len(next) == 0 || slices.EqualFunc(s.Groups, next, same):
-		return true // without any, recovery is off
-	case len(s.Groups) == 0:
-		return len(next) == 1 && slices.Equal(next[0], newGroup(s.Members)) && !slices.Contains(next[0], "")
-	case len(s.Groups) == 1:
-		return len(next) == 2 && same(next[0], s.Groups[0]) && s.Groups[0].meets(next[1])
-	case len(next) > 1:
-		return false
-	case same(next[0], Union(s.Groups)) && same(next[0], newGroup(s.Members)):
-		return true // KeepAll
-	}
-	return same(next[0], s.Groups[0]) && next[0].allows(s.Members) ||
-		same(next[0], s.Groups[1]) && s.OnDisk && next[0].allows(s.Members)
 }
 
 // allowedBy reports whether the groups allow the nodes next to these journals as members. A group

@@ -13,7 +13,8 @@ func groupsFrom(text string) []JournalGroup { return ParseGroups(strings.Split(t
 func TestNextStep(t *testing.T) {
 	members := func(journals string) []string { return strings.Fields(journals) }
 	on := func(groups, journals string) Status {
-		return Status{Groups: groupsFrom(groups), Serving: true, Members: members(journals), Settled: true}
+		return Status{Groups: groupsFrom(groups), Serving: true, Members: members(journals), Heard: members(journals),
+			Slots: 3, Settled: true}
 	}
 	with := func(s Status, change func(*Status)) Status {
 		change(&s)
@@ -26,6 +27,8 @@ func TestNextStep(t *testing.T) {
 	newDisk := Candidate{Journal: "D", Saved: true, Replaces: true, Old: "C"}
 	free := func(s *Status) { s.Free = 1 }
 	onDisk := func(s *Status) { s.OnDisk = true }
+	twoSlots := func(s *Status) { s.Slots = 2 }
+	surplus := func(s *Status) { s.Surplus = []string{"C"} }
 	for _, c := range []struct {
 		name   string
 		s      Status
@@ -106,6 +109,20 @@ func TestNextStep(t *testing.T) {
 		{"the second Set is on disk", with(with(on("A B C/A B D", "A B"), free), onDisk), spare, TakeSlot, ""},
 		{"another spare has asked", with(with(on("A B C/A B E", "A B"), free), onDisk), spare, Wait, ""},
 
+		{"a journal stays while its slot is free", with(on("A B C", "A B"), free), member, Nothing, ""},
+		{"a slot was deleted", with(on("A B C", "A B"), twoSlots), member, AddGroup, "A B C/A B"},
+		{"a recovery has made a slot", with(on("A B C", "A B C"), surplus), member, DeleteSlot, ""},
+		{"that slot is free", with(on("A B C", "A B"), func(s *Status) { s.Surplus = []string{""} }), member, DeleteSlot, ""},
+		{"the group has to change for it", with(on("A B C D", "A B C D"), surplus), member, AddGroup, "A B C D/A B D"},
+		{"it is of a replaced member", with(with(on("A B C/A B D", "A B C D"), surplus), onDisk), member, DeleteSlot, ""},
+		{
+			"its member is needed",
+			with(with(on("A B C", "A B C"), surplus), func(s *Status) { s.Heard = members("A C") }),
+			member,
+			Wait,
+			"",
+		},
+
 		{"the members belong to both, not on disk", on("A B C/A B D", "A B"), member, Wait, ""},
 		{"the members belong to both", with(on("A B C/A B D", "A B"), onDisk), member, KeepNew, "A B D"},
 		{"the members belong to the second", with(on("A B C/A B D", "A B D"), onDisk), member, KeepNew, "A B D"},
@@ -139,6 +156,7 @@ func TestChange(t *testing.T) {
 	assert.Equal(t, Step{}, s.Change([]string{"A", "B", "C", "D"}))
 	smaller := s.Change([]string{"C", "B", "A"}) // a majority of three is smaller than one of four
 	assert.Equal(t, Step{Do: AddGroup, Groups: groupsFrom("A B C D/A B C")}, smaller)
+	assert.Equal(t, Refuse, s.Vacate([]string{"C", "B", "A"}).Do, "only for a slot that is deleted")
 	s.Groups = smaller.Groups
 	assert.Equal(t, Wait, s.Change([]string{"A", "B", "C"}).Do)
 	s.OnDisk = true
@@ -149,35 +167,6 @@ func TestChange(t *testing.T) {
 	}
 	s = Status{Groups: groupsFrom("A"), Serving: true, Settled: true, Members: []string{"A"}}
 	assert.Equal(t, Refuse, s.Change(nil).Do)
-}
-
-func TestAllowsGroups(t *testing.T) {
-	for _, c := range []struct {
-		from, members, to string
-		onDisk, allowed   bool
-	}{
-		{"", "B A", "A B", false, true},
-		{"", "A B", "A", false, false},
-		{"", "A B", "A B/A C", false, false},
-		{"A B", "A B", "", false, true},
-		{"A B", "A B", "A C", true, false},
-		{"A B", "A B", "A B/A C", false, true},
-		{"A B", "A B", "A C/A B", false, false},
-		{"A B/A C", "A C", "A C", true, true},
-		{"A B/A C", "A C", "A C", false, false},
-		{"A B/A C", "A B", "A C", true, false},
-		{"A B/A C", "A B", "A B", false, true},
-		{"A B/A C", "A C", "A B", true, false},
-		{"A B/A C", "A B", "A B/A D", true, false},
-		{"A B/A C", "A B C", "A B C", false, true},
-		{"A B/A C", "A B", "A B C", true, false},
-		{"A B C/B C D", "A B C D", "A B C D", false, true},
-		{"A B C/B C D", "A B C", "A B C D", false, false},
-		{"A B C", "A B C", "A B C/A D E", false, false},
-	} {
-		s := Status{Groups: groupsFrom(c.from), Members: strings.Fields(c.members), OnDisk: c.onDisk}
-		assert.Equal(t, c.allowed, s.AllowsGroups(groupsFrom(c.to)), c.from, "to", c.to)
-	}
 }
 
 // TestGroupsOfRecoveredClusters: a recovered cluster that began with two groups keeps the journals

@@ -59,10 +59,13 @@ func aboutNodes(v store.View) *simAbout {
 		a.status.Members = append(a.status.Members, recovery.JournalOf(v, id))
 	}
 	for _, slot := range a.slots {
-		if slot.ID == "" {
+		if isSurplus(slot) {
+			a.status.Surplus = append(a.status.Surplus, recovery.JournalOf(v, slot.ID))
+		} else if slot.ID == "" {
 			a.status.Free++
 		}
 	}
+	a.status.Slots = len(a.slots)
 
 	var journals []string
 	for id := range registry.Nodes(v) {
@@ -185,6 +188,7 @@ func (c *simCluster) add(now int, ofNodes, ofCtl bool) {
 	case ofCtl: // above all, reports of journals
 		about, status := *c.last().about, recovery.StatusOf(v)
 		status.Members, status.Spares, status.Free = about.status.Members, about.status.Spares, about.status.Free
+		status.Slots, status.Surplus = about.status.Slots, about.status.Surplus
 		about.status = status
 		next.state, next.serving, next.about = recovery.StateOf(v), status.Serving, &about
 	default:
@@ -259,12 +263,15 @@ func (w *simWorld) beginCluster(id string, from simTree, st *store.Store, files 
 	return c
 }
 
-// memberFiles returns the slots of a new cluster, and the entries of its members.
+// memberFiles returns the slots of a new cluster, and the entries of its members. The last members
+// get surplus slots if there are too few.
 func memberFiles(members []simMember, slots int) (files []store.File) {
 	for i := range max(slots, len(members)) {
 		slot := store.File{Path: ctl.SlotFile(fmt.Sprint(i))}
 		if i < len(members) {
-			slot.Value = []byte(members[i].id)
+			if slot.Value = []byte(members[i].id); i >= slots {
+				slot.Path = recovery.SurplusSlot(members[i].journal)
+			}
 			files = append(files, members[i].files()...)
 		}
 		files = append(files, slot)

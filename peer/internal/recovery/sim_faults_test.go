@@ -23,6 +23,7 @@ const (
 	swapTwoDisks
 	returnApart
 	changeAddress
+	changeSlots
 	simFaults
 )
 
@@ -77,6 +78,8 @@ func (w *simWorld) breakSomething() {
 		w.swapDisks(h, w.hosts[w.rnd.IntN(len(w.hosts))])
 	case changeAddress:
 		w.moveHost(h, pause)
+	case changeSlots:
+		w.changeSlots(h)
 	case returnApart: // hosts without a tree return, and are cut off from the others
 		w.split(3*pause, func(h *simHost) bool { return h.node == nil || h.node.tree.of == nil })
 		for _, h := range w.hosts {
@@ -86,9 +89,9 @@ func (w *simWorld) breakSomething() {
 	}
 }
 
-// stop ends a node in good order: it leaves its slot free if it may.
+// stop ends a node in good order. One of an older release leaves its slot free if it may.
 func (w *simWorld) stop(h *simHost) {
-	if n := h.node; n != nil && n.tree.of != nil && n.tree.of.hasBegun() {
+	if n := h.node; n != nil && n.tree.of != nil && n.tree.of.hasBegun() && w.freesSlots(n) {
 		w.release(n, n.id)
 	}
 	w.kill(h)

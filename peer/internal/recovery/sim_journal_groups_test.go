@@ -1,6 +1,7 @@
 package recovery_test
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -21,6 +22,11 @@ func (w *simWorld) statusOf(n *simNode) *recovery.Status {
 	s.Settled = len(n.tree.of.configsAfter(v.Applied())) == 1 || w.unsettled
 	_, rev := v.Get(ctl.Journals)
 	s.Stale = w.Now-n.tree.of.timeOf(rev) > simStale
+	for i, id := range n.tree.now().about.members {
+		if m := w.nodes[id]; m != nil && !m.dead && w.connected(n.host, m.host) {
+			s.Heard = append(s.Heard, s.Members[i])
+		}
+	}
 	s.OnDisk = s.OnDisk || w.eagerGroup
 	s.Kept = s.Kept || w.early
 	_, rev = v.Get(ctl.Begun)
@@ -83,6 +89,9 @@ func (w *simWorld) keepGroups(n *simNode) {
 	case recovery.Grant:
 		begun, _ := v.Get(ctl.Begun)
 		steps = append(steps, setStep(v, ctl.Begun, string(recovery.FormatGranting(begun))))
+	case recovery.DeleteSlot:
+		slot := about.slots[slices.IndexFunc(about.slots, isSurplus)]
+		steps = append(steps, store.Step{Kind: store.Del, Path: slot.Path, Rev: slot.Rev})
 	case recovery.TakeSlot:
 		slot, ok := registry.SlotOf(v, old)
 		if !ok {
@@ -111,17 +120,86 @@ func withChecks(v store.View, steps []store.Step) []store.Step {
 	return steps
 }
 
-// removeSilent frees the slot of a member that has been silent for long, if the groups allow the
-// rest.
+func isSurplus(slot registry.Slot) bool { return recovery.IsSurplusSlot(slot.Path) }
+
+// removeSilent gives the slot of a member that has been silent for long to a spare. A node of an
+// older release frees the slot instead, and so does every node while recovery is off.
 func (w *simWorld) removeSilent(n *simNode) {
 	for _, slot := range n.tree.now().about.slots {
 		m := w.nodes[slot.ID]
 		if slot.ID == "" || m != nil && w.isHeard(n, m) || w.rnd.IntN(20) > 0 {
 			continue
 		}
-		w.release(n, slot.ID)
+		if w.freesSlots(n) {
+			w.release(n, slot.ID)
+		} else {
+			w.replace(n, slot)
+		}
 		return
 	}
+}
+
+// freesSlots reports whether a node lets the members shrink when one stops or is silent.
+func (w *simWorld) freesSlots(n *simNode) bool {
+	return n.host.place < w.olderHosts || !recovery.IsOn(n.tree.view())
+}
+
+// replace gives a slot to a spare, if there is one and the groups allow it.
+func (w *simWorld) replace(n *simNode, slot registry.Slot) {
+	v, about := n.tree.view(), n.tree.now().about
+	for _, h := range w.hosts {
+		m := h.node
+		if m == nil || about.addrs[m.id] == "" || slices.Contains(about.members, m.id) ||
+			!w.connected(n.host, h) || recovery.SavedBy(v, h.journal) == 0 {
+			continue
+		}
+		if w.changeMembers(n, append(journalsWithout(v, slot.ID), h.journal), setStep(v, slot.Path, m.id)) {
+			return
+		}
+	}
+}
+
+// changeSlots has an operator delete a slot, or add one for a spare.
+func (w *simWorld) changeSlots(h *simHost) {
+	n := h.node
+	if n == nil || n.tree.of == nil || !n.tree.now().serving || !recovery.IsOn(n.tree.view()) {
+		return
+	}
+	v, slots := n.tree.view(), n.tree.now().about.slots
+	if len(slots) < len(w.hosts) && w.rnd.IntN(2) == 0 {
+		w.propose(n, []store.Step{setStep(v, ctl.SlotFile(fmt.Sprint("added", w.Now)), "")})
+		return
+	}
+
+	slot := slots[w.rnd.IntN(len(slots))]
+	var try func(left int)
+	try = func(left int) {
+		deletion := store.Step{Kind: store.Del, Path: slot.Path, Rev: slot.Rev}
+		if !n.dead && left > 0 && !w.changeMembers(n, journalsWithout(n.tree.view(), slot.ID), deletion) {
+			w.After(simTick, func() { try(left - 1) })
+		}
+	}
+	try(40)
+}
+
+// journalsWithout returns the journals of the members except for one.
+func journalsWithout(v store.View, id string) []string {
+	return recovery.JournalsOf(v, slices.DeleteFunc(registry.Members(v), func(other string) bool { return other == id }))
+}
+
+// changeMembers writes a step after which the members have these journals. It reports whether the
+// groups allow that. Otherwise it may add a group.
+func (w *simWorld) changeMembers(n *simNode, journals []string, step store.Step) bool {
+	v := n.tree.view()
+	switch next := w.statusOf(n).Change(journals); {
+	case next.Do == recovery.Nothing || w.freeLeave:
+		w.propose(n, withChecks(v, []store.Step{step}))
+		return true
+	case next.Do == recovery.AddGroup && w.rnd.IntN(w.changeTime) == 0:
+		w.changes++
+		w.propose(n, withChecks(v, []store.Step{setStep(v, ctl.Journals, string(recovery.FormatGroups(next.Groups)))}))
+	}
+	return false
 }
 
 // isHeard reports whether a member does not count as silent.
@@ -136,23 +214,5 @@ func (w *simWorld) isHeard(n, m *simNode) bool {
 func (w *simWorld) release(n *simNode, id string) bool {
 	v := n.tree.view()
 	slot, has := registry.SlotOf(v, id)
-	if !has {
-		return true
-	}
-
-	var rest []string
-	for _, other := range registry.Members(v) {
-		if other != id {
-			rest = append(rest, recovery.JournalOf(v, other))
-		}
-	}
-
-	switch next := w.statusOf(n).Change(rest); {
-	case next.Do == recovery.Nothing || w.freeLeave:
-		w.propose(n, withChecks(v, []store.Step{{Kind: store.Set, Path: slot.Path, Rev: slot.Rev}}))
-		return true
-	case next.Do == recovery.AddGroup && w.rnd.IntN(w.changeTime) == 0:
-		w.propose(n, withChecks(v, []store.Step{setStep(v, ctl.Journals, string(recovery.FormatGroups(next.Groups)))}))
-	}
-	return false
+	return !has || w.changeMembers(n, journalsWithout(v, id), store.Step{Kind: store.Set, Path: slot.Path, Rev: slot.Rev})
 }

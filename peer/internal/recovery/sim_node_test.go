@@ -417,7 +417,7 @@ func (w *simWorld) found(n *simNode, next *recovery.RecoveredCluster) bool {
 	w.checkOver(from, n.asked)
 	old := from.view()
 	first := next.Above + 1 + int64(w.rnd.IntN(w.jump))
-	slots := len(registry.Slots(old))
+	slots := from.now().about.status.Slots - len(from.now().about.status.Surplus)
 
 	var members []simMember
 	var set recovery.JournalGroup
@@ -450,6 +450,13 @@ func (w *simWorld) found(n *simNode, next *recovery.RecoveredCluster) bool {
 		}
 		members = append(members, member)
 	}
+
+	hadSlot := func(m simMember) bool {
+		s := &from.now().about.status
+		return slices.Contains(s.Members, m.journal) && !slices.Contains(s.Surplus, m.journal)
+	}
+	others := slices.DeleteFunc(slices.Clone(members), hadSlot)
+	members = append(slices.DeleteFunc(members, func(m simMember) bool { return !hadSlot(m) }), others...)
 
 	id := fmt.Sprint("cluster", w.clusters)
 	state := from.state()

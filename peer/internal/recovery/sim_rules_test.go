@@ -34,6 +34,7 @@ func planOf(seed uint64) simPlan {
 		changeTime: 1 + rnd.IntN(20),
 		alpha:      []int{1, 8, 64, 1000}[rnd.IntN(4)],
 		jump:       1 + rnd.IntN(2)*rnd.IntN(1000),
+		olderHosts: rnd.IntN(2) * rnd.IntN(slots+3),
 	}
 }
 

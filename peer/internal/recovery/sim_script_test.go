@@ -282,7 +282,8 @@ func scriptNoRecord(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptLeave: c and then b end in good order, and restart apart from a.
+// scriptLeave: c and then b end in good order, as nodes of an older release do. They restart apart
+// from a.
 func scriptLeave(w *simWorld, h []*simHost) {
 	a, b, c := h[0], h[1], h[2]
 	w.off(h[3])

@@ -36,6 +36,7 @@ type simPlan struct {
 	mode         string     // of writes, at first: a value of ctl.Durable; "": there is no such file
 	modeTime     int        // after about so many writes a person changes the mode; 0: never
 	seedsOnly    int        // so many hosts are seeds; 0: all
+	olderHosts   int        // so many hosts run a release whose nodes free the slots of stopped and silent members
 	simBugs
 }
 

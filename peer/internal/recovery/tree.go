@@ -51,6 +51,16 @@ func Lines(groups []JournalGroup) (lines []string) {
 // FormatGroups returns the content of ctl.Journals.
 func FormatGroups(groups []JournalGroup) []byte { return []byte(strings.Join(Lines(groups), "\n")) }
 
+// surplusSlots begins the paths of the slots that a recovery makes.
+const surplusSlots = ctl.Slots + "/recovery-surplus-"
+
+// SurplusSlot returns the path of the slot that a recovered cluster makes for a journal which is in
+// a group, and has no slot: see DeleteSlot.
+func SurplusSlot(journal string) string { return surplusSlots + journal }
+
+// IsSurplusSlot reports whether SurplusSlot has made a path.
+func IsSurplusSlot(path string) bool { return strings.HasPrefix(path, surplusSlots) }
+
 // FormatBegun returns the content of ctl.Begun, the founding record.
 func FormatBegun(root, cluster string, first int64) []byte {
 	return fmt.Appendf(nil, "%s %s %d", root, cluster, first)
@@ -214,6 +224,11 @@ func DurableNow(v store.View) func(reported map[string]int64) int64 {
 	}
 }
 
+// HasSaved reports whether a majority of a group has a revision on disk, as far as v shows.
+func HasSaved(v store.View, group JournalGroup, rev int64) bool {
+	return durableIn(v, []JournalGroup{group}) >= rev
+}
+
 // durableIn returns the durable revision for some groups, as far as v shows.
 func durableIn(v store.View, groups []JournalGroup) int64 {
 	return savedByMajorities(groups, func(journal string) int64 { return SavedBy(v, journal) })
@@ -267,12 +282,6 @@ func JournalsOf(v store.View, nodes []string) (journals []string) {
 		journals = append(journals, JournalOf(v, id))
 	}
 	return journals
-}
-
-// MayHaveMembers reports whether the nodes may be the members of the cluster, by the groups in v.
-func MayHaveMembers(v store.View, members []string) bool {
-	groups, rev := GroupsOf(v)
-	return len(groups) == 0 || allowedBy(groups, durableIn(v, groups[:1]) >= rev, JournalsOf(v, members))
 }
 
 // StatusOf returns what the files under ctl.Recovery say. It leaves the fields about the members as

@@ -93,14 +93,20 @@ func TestDurable(t *testing.T) {
 		Durable(treeOf(t, append(files, ctl.Journals, "A B C\nB C D E", ctl.Saved+"/D", "5 ID1")...)))
 }
 
-func TestMayHaveMembers(t *testing.T) {
+// The groups in a tree decide which nodes may be members.
+func TestGroupsOfTreeAllow(t *testing.T) {
+	allows := func(v store.View, members []string) bool {
+		s := StatusOf(v)
+		s.Serving = true
+		return s.Allows(JournalsOf(v, members))
+	}
 	nodes := []string{ctl.ID, "ID1"}
 	for _, id := range []string{"A", "B", "C", "D"} {
 		nodes = append(nodes, ctl.NodeFile(id+"1", ctl.Journal), id)
 	}
 
 	off := treeOf(t, nodes...)
-	assert.T(t, MayHaveMembers(off, []string{"D1", "X1"}))
+	assert.T(t, allows(off, []string{"D1", "X1"}))
 	one := treeOf(t, append(nodes, ctl.Journals, "A B C")...)
 	changing := append(nodes, ctl.Journals, "A B C\nA B D")
 	written := treeOf(t, append(changing, ctl.Saved+"/A", "5 ID1", ctl.Saved+"/B", "6 ID1")...)
@@ -121,6 +127,6 @@ func TestMayHaveMembers(t *testing.T) {
 		{"once the next Set is on disk", saved, []string{"A1", "B1", "D1"}, true},
 		{"a mix of both Sets", saved, []string{"A1", "C1", "D1"}, false},
 	} {
-		assert.Equal(t, c.may, MayHaveMembers(c.v, c.members), c.name)
+		assert.Equal(t, c.may, allows(c.v, c.members), c.name)
 	}
 }

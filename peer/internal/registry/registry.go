@@ -66,6 +66,12 @@ func Members(v store.View) []consensus.ID {
 	return slices.Compact(ids)
 }
 
+// HasStopped reports whether a node that leaves has done its last write. A member stays registered
+// after that while recovery is on.
+func HasStopped(v store.View, id consensus.ID) bool {
+	return Entry(v, id, ctl.Leaving) != "" && Entry(v, id, ctl.Writable) == ""
+}
+
 // Nodes yields the ids of all registered nodes, in order.
 func Nodes(v store.View) iter.Seq[consensus.ID] { return Names(v, ctl.Nodes) }
 

@@ -140,7 +140,7 @@ func isRefused(err error) bool {
 // link, of revision linkRev. If there is no such file, it is the deletion of the link alone.
 func deleteLinked(v store.View, path string, rev, linkRev int64) deletion {
 	link := ctl.Links + path
-	if _, is := v.Get(path); is <= 0 || neverEnds(path) {
+	if _, is := v.Get(path); is <= 0 || neverEnds(path) || membership.IsConfiguration(v, path) {
 		return deletion{{Kind: store.Del, Path: link, Rev: linkRev}}
 	}
 	return deletion{

@@ -1,0 +1,45 @@
+package consensus
+
+import "time"
+
+// A member can end without a change of the members. The others notice the end of its links at once,
+// and fill its slots within a few round trips. Two things would cost them more, so the member
+// retires first:
+//
+//   - Writes wait for a silent holder until its read lease ends. A retired member requests none.
+//   - The outcome of a forwarded mutation is unknown if its nominator ends. A retired member
+//     refuses such mutations, so that they go to another member.
+//
+// Safety does not depend on this file: a refusal and a lost vote can always happen.
+
+// retirement is the part of a Machine that says how far it is on the way to its end.
+type retirement struct {
+	begun    bool
+	abstains bool  // this node votes for no mutation above lastVote
+	lastVote int64 // highestVoted when it began to abstain
+}
+
+// Retire prepares the end of a member that stays in the config. It returns the time after which no
+// write waits for this node, unless the others need it for a quorum.
+func (m *Machine) Retire() time.Duration {
+	m.retirement.begun = true
+	if m.cfg.ReadLease <= 0 || len(m.currentConfig().nodes) == 1 {
+		return 0
+	}
+	return time.Duration(scaleDuration(m.readLeaseLength(), 1+ClockError) + m.health.farthest)
+}
+
+// Abstain ends this node's votes for new mutations of other members. It returns the highest seqn at
+// which one may be chosen with its vote. So a driver that saves the log up to that seqn has saved
+// every write that depends on this node. The node still learns, and skips its slots.
+func (m *Machine) Abstain() (lastVote int64) {
+	if !m.retirement.abstains {
+		m.retirement.abstains, m.retirement.lastVote = true, m.highestVoted
+	}
+	return m.retirement.lastVote
+}
+
+// abstainsFrom reports whether this node ignores the nomination of a value at s.
+func (m *Machine) abstainsFrom(s int64, value []byte) bool {
+	return m.retirement.abstains && value != nil && s > m.retirement.lastVote
+}

@@ -1,0 +1,60 @@
+package consensus
+
+import (
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+// A member that has retired can end without a pause: no time passes in this test after its end.
+func TestRetiredMemberCostsNoPause(t *testing.T) {
+	for _, retires := range []bool{true, false} {
+		c := newCluster(t, 256, "a", "b", "c")
+		if retires {
+			c.pass(c.ms["a"].Retire())
+		}
+		c.kill("a")
+		for key := range uint64(10) {
+			c.propose("b", key)
+			c.run()
+		}
+		assert.Equal(t, retires, c.ended("b", 9) != nil, "otherwise the writes wait for its read lease")
+	}
+}
+
+// Followers pass their writes on to the members that have not retired.
+func TestRetiredMemberRefusesForwards(t *testing.T) {
+	ids := []ID{"a", "b", "c"}
+	c := newCluster(t, 256, ids...)
+	c.join("f", 256, State{Configs: []Membership{{From: 1, Members: ids}}})
+	write := func(key uint64) ID {
+		c.propose("f", key)
+		c.pass(DefaultFill)
+		c.mustEnd("f", key, OK)
+		return c.ms["f"].forwards.via.id
+	}
+	first := write(1)
+	c.ms[first].Retire()
+	assert.NotEqual(t, first, write(2))
+}
+
+// A member that abstains holds up no write while the others are a quorum, and completes no quorum.
+func TestAbstain(t *testing.T) {
+	c := newCluster(t, 256, "a", "b", "c")
+	c.propose("b", 1)
+	c.run()
+	c.pass(c.ms["a"].Retire())
+	assert.Equal(t, c.mustEnd("b", 1, OK).Seqn, c.ms["a"].Abstain())
+	for key := uint64(2); key < 10; key++ {
+		c.propose("b", key)
+		c.run()
+		c.mustEnd("b", key, OK)
+	}
+
+	c.kill("c")
+	c.propose("b", 10)
+	c.pass(DefaultFill / 2)
+	assert.T(t, c.ended("b", 10) == nil)
+	c.pass(DefaultTimeout)
+	c.mustEnd("b", 10, Unknown)
+}

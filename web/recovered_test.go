@@ -12,6 +12,8 @@ import (
 )
 
 // The cluster C has the history of A and B. The recovery of A has lost writes, and that of B none.
+//
+// Promise: After any other recovery, and after a restore, a watch from before ends with "too late".
 func TestWatchesAfterRecoveries(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	for _, first := range []int64{10, 100, 200} {
@@ -38,6 +40,9 @@ func TestWatchesAfterRecoveries(t *testing.T) {
 		assert.Equal(t, status, get(t, url+target).StatusCode, target)
 	}
 	assert.Equal(t, http.StatusGone, get(t, url+"/v1/watch?glob=/a", "Last-Event-ID", "99").StatusCode)
+	for seen, status := range map[string]int{"101": http.StatusOK, "121": http.StatusGone, "x": http.StatusBadRequest} {
+		assert.Equal(t, status, get(t, url+"/v1/watch?glob=/a", "Last-Event-ID", "150", seenHeader, seen).StatusCode)
+	}
 
 	log := body(t, get(t, url+"/v1/changes?glob=/a"))
 	assert.T(t, strings.Count(log, `"/a"`) == 2 && strings.Contains(log, `"floor":101`), log)

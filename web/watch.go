@@ -36,6 +36,9 @@ func (rq *request) serveWatch() error {
 	if err := rq.checkReached(rq.ctx, max(begin.rev, begin.rules)); err != nil {
 		return err
 	}
+	if err := rq.checkSeen(); err != nil {
+		return err
+	}
 
 	watch, err := api.Watch(rq.cfg.Store, glob, begin.rev+1)
 	if err != nil {
@@ -64,6 +67,20 @@ func (rq *request) watchStart(glob store.Glob, rev int64) (watchPosition, error)
 	}
 	first := cmp.Or(rev, rq.durable.FirstChange(glob.String()), rq.cfg.Store.View().Applied()+1)
 	return watchPosition{rev: first - 1}, nil
+}
+
+// seenHeader has the revision of the latest change that the client of a watch has received. An id
+// does not tell that, since beats advance it. It is no parameter, which older nodes would refuse.
+const seenHeader = "Doozer-Seen"
+
+// checkSeen refuses a client that has received a change which a recovery has dropped.
+func (rq *request) checkSeen() error {
+	text := rq.r.Header.Get(seenHeader)
+	rev, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 63)
+	if err != nil {
+		return badRequest("%s is %.40q, which is no revision", seenHeader, text)
+	}
+	return api.CheckSeen(rq.cfg.Store.View(), int64(rev))
 }
 
 // userAt returns the rights by which a position counts changes.

@@ -91,6 +91,16 @@ func CheckKnownRev(v store.View, path string, rev int64) error {
 	return checkCrossing(v, g, rev)
 }
 
+// CheckSeen returns a *RecoveryError if a recovery has dropped a revision whose changes a client
+// says it has received. Even a lossless one can have, after a ctl.DurableOffNow that reached no
+// disk: only the client knows that then.
+func CheckSeen(v store.View, rev int64) error {
+	if rev > 0 && past.LostIn(v).Has(rev) {
+		return &RecoveryError{firstWatchable(v, true)}
+	}
+	return nil
+}
+
 // TrimLog removes the changes that a watch of the same files could not have from a part of the log.
 // v is the present state. The log is of the files that match g and do not match except.
 func TrimLog(v store.View, g, except store.Glob, log store.Log) store.Log {

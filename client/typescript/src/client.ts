@@ -178,20 +178,26 @@ export class Client {
   /**
    * Yields every change of the files that match a glob, from the revision `rev` on, or from this call on. It continues at another
    * node when one fails, as soon as there is one, and leaves out nothing. The error `TooLate` means that no node has the next change
-   * any more: then read the files again, or use `follow`, which does that.
+   * any more, or that the cluster has recovered in a way that this watch cannot cross: then read the files again, or use `follow`,
+   * which does that.
    */
   watch(glob = "/**", options: { rev?: number; signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
     checkOptions(options, "rev: 7");
+    return this.watchAfter(glob, options, 0);
+  }
+
+  /** Is `watch` for a program that has the files of the revision `seen`. */
+  private watchAfter(glob: string, options: { rev?: number; signal?: AbortSignal }, seen: number): AsyncGenerator<Change, void, undefined> {
     const end = new AbortController();
     const stop = () => end.abort(options.signal?.reason);
     options.signal?.addEventListener("abort", stop);
     if (options.signal?.aborted) stop();
     end.signal.addEventListener("abort", () => options.signal?.removeEventListener("abort", stop));
-    const begun = beginWatch(this, glob, options.rev, undefined, end.signal);
+    const begun = beginWatch(this, glob, options.rev, undefined, end.signal, seen);
     if (options.rev === undefined) this.beginning.add(begun);
     const note = () => void this.beginning.delete(begun);
     begun.then(note, note); // next throws the error
-    const changes = changesOf(this, glob, begun, end);
+    const changes = changesOf(this, glob, begun, end, { seen });
     const finish = changes.return.bind(changes);
     changes.return = (value) => {
       end.abort(); // a generator alone would first wait for the next change
@@ -213,7 +219,7 @@ export class Client {
         known = new Map(files.map((file) => [file.path, file.rev]));
         for (const path of before.keys()) if (!known.has(path)) yield { path, rev };
         for (const file of files) if (before.get(file.path) !== file.rev) yield { path: file.path, value: file.value, rev: file.rev };
-        for await (const change of this.watch(glob, { ...options, rev: rev + 1 })) {
+        for await (const change of this.watchAfter(glob, { ...options, rev: rev + 1 }, rev)) {
           if (change.value) known.set(change.path, change.rev);
           else known.delete(change.path);
           yield change;

@@ -155,8 +155,8 @@ export class Mirror {
     const stop = () => end.abort();
     this.closed.signal.addEventListener("abort", stop);
     try {
-      const begun = await beginWatch(this.client, this.glob, this.rev + 1, undefined, end.signal);
-      const progress: Progress = (this.progress = {});
+      const begun = await beginWatch(this.client, this.glob, this.rev + 1, undefined, end.signal, this.rev);
+      const progress: Progress = (this.progress = { seen: this.rev });
       this.outage = undefined;
       let changed = new Map<string, File | undefined>();
       for await (const { path, value, rev } of changesOf(this.client, this.glob, Promise.resolve(begun), end, progress)) {

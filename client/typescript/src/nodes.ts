@@ -19,6 +19,8 @@ export interface Request {
   signal?: AbortSignal | undefined;
 }
 
+const lateTime = 1000; // milliseconds after a "too late" in which the nodes that have not said so are asked again: they may be starting
+const recovered = "the cluster has recovered since"; // a "too late" that all nodes say
 const reachTime = 5000; // milliseconds that a node waits for a revision which it has not reached
 const shortest = 100; // milliseconds for another attempt. One that is cut off while it connects looks as if it was sent
 const maxPause = 1000; // milliseconds between two rounds through all nodes
@@ -86,7 +88,15 @@ export class Nodes {
     const tooLate = new Map<number, DoozerError>(); // from the nodes whose history does not reach back far enough
     let mayBeDone = false; // a node may have done a write, and its answer was lost
     let last: DoozerError = new Unavailable("no time to ask a node");
-    for (let attempt = 0; performance.now() < end - (attempt && shortest); attempt++) {
+    let lateEnd = end; // until when other nodes are asked after the first of these
+    let attempt = 0;
+    for (; performance.now() < end - (attempt && shortest); attempt++) {
+      if (attempt && attempt % count === 0) {
+        for (const late of tooLate.values()) if (attempt >= 2 * count && performance.now() >= lateEnd) throw late;
+        const pause = Math.min(maxPause, 20 * 2 ** Math.min((attempt - 1) / count, 10));
+        await sleep(Math.min(pause * (0.5 + Math.random() / 2), end - performance.now()), r.signal);
+        if (performance.now() >= end - shortest) break;
+      }
       r.signal?.throwIfAborted();
       const index = (first + attempt) % count;
       if (tooLate.has(index)) continue;
@@ -112,14 +122,13 @@ export class Nodes {
           mayBeDone ||= r.method === "PUT" || r.method === "DELETE";
         }
       }
-      if (last instanceof TooLate) tooLate.set(index, last);
-      else if (last.status !== 0 && last.status !== 503 && !(last.status === 504 && r.repeatable)) throw last;
-      for (const late of tooLate.values()) if (tooLate.size === count || attempt + 1 >= 2 * count) throw late;
-      if ((attempt + 1) % count === 0) {
-        const pause = Math.min(maxPause, 20 * 2 ** Math.min(attempt / count, 10));
-        await sleep(Math.min(pause * (0.5 + Math.random() / 2), end - performance.now()), r.signal);
-      }
+      if (last instanceof TooLate) {
+        tooLate.set(index, last);
+        lateEnd = Math.min(lateEnd, performance.now() + lateTime);
+        if (tooLate.size === count || last.detail.startsWith(recovered)) throw last;
+      } else if (last.status !== 0 && last.status !== 503 && !(last.status === 504 && r.repeatable)) throw last;
     }
+    for (const late of tooLate.values()) if (attempt >= 2 * count) throw late;
     throw mayBeDone ? new OutcomeUnknown(last.detail, last.code, last.status) : last;
   }
 }

@@ -14,6 +14,8 @@ export interface Change {
 export interface Progress {
   /** The transaction of the latest change has more of them. */
   hasMore?: boolean;
+  /** The latest revision whose files or changes the program has. No node continues the watch if it was lost. */
+  seen?: number;
   /** Why there may be changes that are not known yet. */
   problem?: Unavailable | undefined;
 }
@@ -21,8 +23,9 @@ export interface Progress {
 const silence = 30_000; // milliseconds after which a watch counts as broken; a node sends something every 10 s
 
 /** Begins a watch at a node: after the event with the id `last`, at the revision `rev`, or now. */
-export function beginWatch(client: Client, glob: string, rev: number | undefined, last: string | undefined, signal: AbortSignal): Promise<Stream> {
+export function beginWatch(client: Client, glob: string, rev: number | undefined, last: string | undefined, signal: AbortSignal, seen = 0): Promise<Stream> {
   const headers: Record<string, string> = last === undefined ? {} : { "Last-Event-ID": last };
+  headers["Doozer-Seen"] = String(seen);
   const query = { glob, rev: last === undefined ? rev : undefined };
   const timeout = last === undefined ? client.timeout : Math.max(client.timeout, client.nodes.roundTime);
   return client.nodes.open({ path: "/v1/watch", query, headers, timeout, repeatable: true, signal }, silence);
@@ -67,13 +70,14 @@ export async function* changesOf(
         if (data === undefined) continue;
         const told = JSON.parse(data) as { path: string; rev: number; value?: string; base64?: string; more?: boolean };
         progress.hasMore = told.more === true;
+        progress.seen = told.rev;
         const value = valueIn(told);
         yield value === undefined ? { path: told.path, rev: told.rev } : { path: told.path, rev: told.rev, value };
         continue;
       }
       progress.problem ??= new Unavailable("the connection to the node has ended");
       stream?.close(); // if the node no longer has the next change, another one can still have it
-      stream = await beginWatch(client, glob, undefined, last, signal).catch((why) => {
+      stream = await beginWatch(client, glob, undefined, last, signal, progress.seen).catch((why) => {
         if (!(why instanceof Unavailable)) throw why;
         progress.problem = why;
         return undefined; // an outage

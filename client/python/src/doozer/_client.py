@@ -168,7 +168,8 @@ class Client:
         """Return every change of the files that match glob, from the revision rev on, or from this call on, as an iterator.
 
         It continues at another node when one fails, and leaves out nothing. The error TooLate means that no node has the next
-        change any more. Then read the files again, or use follow, which does that.
+        change any more, or that the cluster has recovered in a way that this watch cannot cross. Then read the files again,
+        or use follow, which does that.
         """
         return Watch(self, glob, rev)
 
@@ -185,7 +186,7 @@ class Client:
                 yield from [Change(path, None, rev) for path in known or {} if path not in now]
                 yield from [Change(*file) for file in files if (known or {}).get(file.path) != file.rev]
                 known = now
-                with self.watch(glob, rev + 1) as changes:
+                with Watch(self, glob, rev + 1, seen=rev) as changes:
                     for change in changes:
                         if change.value is None:
                             known.pop(change.path, None)

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar, overload
 from ._errors import Denied, DoozerError, NotFound, TooLate, Unavailable, error_of
 from ._nodes import check_path
 from ._values import check_rev, wait_limit
-from ._watch import check_glob
+from ._watch import Watch, check_glob
 
 if TYPE_CHECKING:
     from ._client import Client, File, Walk
-    from ._watch import Change, Watch
+    from ._watch import Change
 
 PAUSE = 0.1  # seconds between two attempts to read the files
 
@@ -187,7 +187,7 @@ class Mirror:
 
     def _follow(self) -> None:
         """Apply transactions when they are complete."""
-        with self._client.watch(self._glob, self._rev + 1) as watch:
+        with Watch(self._client, self._glob, self._rev + 1, seen=self._rev) as watch:
             self._watch, self._outage = watch, None
             if self._end is not None:  # close did not see the watch
                 return

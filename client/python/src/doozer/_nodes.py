@@ -23,10 +23,12 @@ T = TypeVar("T")
 
 MAX_PAUSE = 1.0  # seconds between two rounds through all nodes
 REACH_TIME = 5.0  # seconds that a node waits for a revision which it has not reached
+LATE_TIME = 1.0  # seconds after a "too late" in which the nodes that have not said so are asked again: they may be starting
 MAX_REFUSAL = 1 << 20  # bytes of an error that are read
 
 _TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
 _ERROR_NAME = re.compile("[A-Z_]+")  # as in the protocol; proxies that send JSON have texts such as "Bad Gateway"
+_RECOVERED = "the cluster has recovered since"  # a "too late" that all nodes say
 _WITH_REV = ("/v1/files", "/v1/txn", "/v1/walk")  # the endpoints whose JSON always has a revision
 
 
@@ -157,7 +159,13 @@ class Nodes:
         last: DoozerError = Unavailable("no time to ask a node")
         may_be_done = False  # a node may have done a write, and its answer was lost
         too_late: dict[int, DoozerError] = {}  # from the nodes whose history does not reach back far enough
+        late_end = end  # until when other nodes are asked after the first of these
         for attempt in itertools.count():
+            if attempt and attempt % count == 0:
+                if too_late and attempt >= 2 * count and time.monotonic() >= late_end:
+                    raise next(iter(too_late.values()))
+                pause = min(MAX_PAUSE, 0.02 * 2 ** min(attempt // count - 1, 10))
+                time.sleep(max(0.0, min(pause * random.uniform(0.5, 1), end - time.monotonic())))
             left = end - time.monotonic()
             if left <= 0:
                 break
@@ -189,13 +197,13 @@ class Nodes:
                     connection.close()
             if isinstance(last, TooLate):
                 too_late[index] = last
+                late_end = min(late_end, time.monotonic() + LATE_TIME)
+                if len(too_late) == count or last.detail.startswith(_RECOVERED):
+                    raise next(iter(too_late.values()))
             elif last.status not in (0, 503) and not (last.status == 504 and request.repeatable):
                 raise last
-            if len(too_late) == count or too_late and attempt + 1 >= 2 * count:
-                raise next(iter(too_late.values()))
-            if (attempt + 1) % count == 0:
-                pause = min(MAX_PAUSE, 0.02 * 2 ** min(attempt // count, 10))
-                time.sleep(max(0.0, min(pause * random.uniform(0.5, 1), end - time.monotonic())))
+        if too_late and attempt >= 2 * count:
+            raise next(iter(too_late.values()))
         raise OutcomeUnknown(last.detail, last.code, last.status) if may_be_done else last
 
 

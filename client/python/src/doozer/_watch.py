@@ -36,10 +36,11 @@ class Watch(Iterator[Change]):
     When a node fails, it continues at another one, as soon as there is one, and leaves out nothing.
     """
 
-    def __init__(self, client: Client, glob: str, rev: int | None) -> None:
+    def __init__(self, client: Client, glob: str, rev: int | None, seen: int = 0) -> None:
         check_glob(glob)
         self._client, self._glob, self._rev = client, glob, rev
         self._last = ""  # the position after the last event, from which any node can continue
+        self._seen = seen  # the latest revision whose files or changes the program has: no node continues if it was lost
         self._closed = False
         self.has_more = False  # the transaction of the latest change has more of them
         self.problem: Unavailable | None = None  # why there may be changes that are not known yet
@@ -73,6 +74,7 @@ class Watch(Iterator[Change]):
         if self._stream is None:
             query = {"glob": self._glob, "rev": None if self._last else self._rev}
             headers = {"Last-Event-ID": self._last} if self._last else {}
+            headers["Doozer-Seen"] = str(self._seen)
             nodes, timeout = self._client.nodes, self._client.timeout
             self._stream = nodes.open("/v1/watch", query, headers, max(timeout, nodes.round_time) if self._last else timeout, SILENCE)
             self._is_new = True
@@ -94,7 +96,7 @@ class Watch(Iterator[Change]):
             return None
         self.problem, self._is_new = None, False
         told = json.loads(event["data"])
-        self.has_more = told.get("more", False)
+        self.has_more, self._seen = told.get("more", False), told["rev"]
         return _change(event["event"], told)
 
     def _check_node(self) -> None:

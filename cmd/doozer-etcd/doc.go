@@ -44,6 +44,7 @@
 // # Compaction
 //
 // A node keeps a limited history, and reads and watches of earlier revisions fail as if etcd had
-// compacted these. A Compact also writes its revision to a file next to the keys, and all
-// doozer-etcd refuse earlier revisions from then on.
+// compacted these. A watch continues if the keys show what it has missed: see watch_older.go. A
+// Compact also writes its revision to a file next to the keys, and all doozer-etcd refuse earlier
+// revisions from then on.
 package main

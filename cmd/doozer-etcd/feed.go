@@ -48,6 +48,7 @@ type feed struct {
 	first     int64     // the number of changes[0], counted from the start of the feed
 	bytes     int
 	floor     int64 // all changes after this revision are kept
+	began     int64 // the revision of the cluster after which the feed has watched it
 	rev       int64 // the latest change
 	compacted int64 // the revision of the latest Compact
 }
@@ -57,6 +58,8 @@ type feedRun struct {
 	stop  context.CancelFunc
 	ready chan struct{} // closed when the feed keeps all later changes, or err is set
 	err   error
+
+	replaced bool // another cluster has ended its latest watch; only followUntil and begin use it
 }
 
 // maxOlder limits how many watches read older changes from the cluster at a time, about, in all
@@ -145,6 +148,7 @@ func (f *feed) followUntil(ctx context.Context, run *feedRun) {
 			f.fail(run, err)
 			return
 		}
+		run.replaced = run.replaced || errors.Is(err, client.ErrOtherCluster)
 	}
 }
 
@@ -182,7 +186,7 @@ func (f *feed) follow(ctx context.Context, run *feedRun) error {
 	if err != nil {
 		return err
 	}
-	if !f.begin(ctx, run, is.Changed, compacted) {
+	if !f.begin(ctx, run, is, compacted) {
 		return ctx.Err()
 	}
 
@@ -206,17 +210,23 @@ func (f *feed) follow(ctx context.Context, run *feedRun) error {
 	}
 }
 
-// begin drops all changes. From now on the feed keeps those after revision rev. It returns false if
-// the feed was stopped.
-func (f *feed) begin(ctx context.Context, run *feedRun, rev, compacted int64) bool {
+// begin drops all changes. From now on the feed keeps those after a state. It returns false if the
+// feed was stopped.
+//
+// If another cluster has ended the watch of the feed, those of the clients end, too. They continue
+// only if the latest change is still the same one: then nothing was lost.
+func (f *feed) begin(ctx context.Context, run *feedRun, is client.State, compacted int64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if ctx.Err() != nil {
 		return false
 	}
-	f.index.all(func(w *watch) { w.fallBehind(f.rev + 1) })
+	f.index.all(func(w *watch) {
+		w.fallBehind(f.rev + 1)
+		w.lost = w.lost || run.replaced && is.Changed != f.rev && w.next <= f.rev+1
+	})
 	f.dropAll()
-	f.floor, f.rev, f.compacted = rev, rev, compacted
+	f.floor, f.began, f.rev, f.compacted, run.replaced = is.Changed, is.Rev, is.Changed, compacted, false
 	run.announce(nil)
 	return true
 }

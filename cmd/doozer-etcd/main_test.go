@@ -28,7 +28,9 @@ const (
 	manPage    = repository + "/doc/man/doozer-etcd.1"
 )
 
-func programPackages() []string { return []string{"./cmd/doozerd", "./cmd/doozer"} }
+func programPackages() []string {
+	return []string{"./cmd/doozerd", "./cmd/doozer", "./cmd/doozer-backup"}
+}
 
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "4") // many tests mostly wait; the command line takes precedence

@@ -34,6 +34,7 @@ type watch struct {
 	queued  bool    // it is in watchStream.ready
 	spoke   bool    // it has sent something since the latest report of progress
 	reading bool    // it reads older changes from the cluster
+	lost    bool    // it may have sent changes that the cluster has lost
 }
 
 // wants reports whether the client wants to see a change of one of its keys.
@@ -94,7 +95,9 @@ func (f *feed) take(w *watch) (changes []*change, last *pb.WatchResponse) {
 		return f.takeNoted(w), nil
 	case w.next < f.compacted:
 		return nil, &pb.WatchResponse{CompactRevision: f.compacted}
-	case w.next <= f.floor:
+	case w.lost:
+		return nil, &pb.WatchResponse{CompactRevision: f.began}
+	case f.needsCluster(w.next):
 		w.reading = true
 		w.running.Go(w.readOlder)
 		return nil, nil

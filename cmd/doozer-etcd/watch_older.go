@@ -1,0 +1,161 @@
+package main
+
+import (
+	"errors"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// This file serves watches from revisions that the feed does not cover. A watch that ends as
+// "compacted" does harm: etcd's Barrier.Wait, for one, then passes a barrier that is held. So it
+// ends only if neither the history of any node nor the keys themselves show what has changed.
+
+// needsCluster reports whether only the cluster can say how a watch continues from a revision. It
+// can if the feed lacks changes from there on. It also has to if that revision is after the latest
+// change, and before the feed began: a recovery may have dropped changes that the client has seen.
+// The caller holds feed.mu.
+func (f *feed) needsCluster(next int64) bool {
+	return next <= f.floor || next > f.floor+1 && next <= f.began
+}
+
+// readOlder sends the changes that the feed does not keep. Then the watch continues with those of
+// the feed.
+func (w *watch) readOlder() {
+	f := w.feed
+	weight := int64(min(f.memory.runCount(), maxOlder))
+	if f.older.Acquire(w.ctx, weight) != nil {
+		return
+	}
+
+	defer f.older.Release(weight)
+	f.mu.Lock()
+	next, floor, until := w.next, f.floor, max(f.rev, f.began)
+	if next > floor { // no key has changed between the floor and the beginning of the feed
+		until = max(f.began, next-1)
+	}
+	f.mu.Unlock()
+	if err := w.sendOlder(next, floor, until); err != nil {
+		last := canceled(err)
+		if errors.Is(err, client.ErrTooLate) {
+			first, ok := client.FirstKept(err)
+			if !ok {
+				first = until + 1
+			}
+			last = &pb.WatchResponse{CompactRevision: first}
+		}
+		_ = w.endWith(last) // if that fails, the stream has ended
+		return
+	}
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	w.next, w.reading = until+1, false
+	w.queue()
+}
+
+// sendOlder sends the changes from one revision to another, from the history or else from the keys.
+// floor is that of the feed.
+func (w *watch) sendOlder(from, floor, to int64) error {
+	begun, late := w.sendPast(from, to)
+	if begun || !errors.Is(late, client.ErrTooLate) {
+		return late
+	}
+
+	v := w.latest(w.ctx)
+	if from != floor { // that is a change which the cluster has, so the client has seen none that was dropped
+		if errors.Is(late, client.ErrOtherCluster) || !v.keptAllSince(from) {
+			return late
+		}
+		if from > floor {
+			return nil
+		}
+	}
+	changes, ok := w.changesByKeys(v, from)
+	if !ok {
+		return late
+	}
+	return w.sendChanges(changes)
+}
+
+// sendPast sends the changes from one revision to another, as the cluster has them. begun says
+// whether it has sent any before an error.
+func (w *watch) sendPast(from, to int64) (begun bool, err error) {
+	var changes []*change
+	size := 0
+	for ev, err := range w.client.PastChanges(w.ctx, w.dir.glob(w.keys), from, to) {
+		if err != nil || w.ended.Load() {
+			return begun, err
+		}
+		if c := w.dir.newChange(&ev); c != nil && w.keys.contains(c.key) && w.wants(c) {
+			changes, size = append(changes, c), size+c.cost
+		}
+		if !ev.More && size > maxAnswer {
+			if err := w.sendChanges(changes); err != nil {
+				return true, err
+			}
+			changes, size, begun = nil, 0, true
+		}
+	}
+	return true, w.sendChanges(changes)
+}
+
+// keptAllSince reports whether a node that says "too late" for a revision would also have said so
+// if a recovery had lost writes since then. Nodes of older releases give the same answer for both.
+func (v *view) keptAllSince(rev int64) bool {
+	origin, err := v.file(ctl.Origin)
+	if err != nil || origin.Rev < rev {
+		return err == nil
+	}
+	id, err := v.file(ctl.ID)
+	continues, err2 := v.file(ctl.Continues)
+	return err == nil && err2 == nil && len(ctl.ParseContinues(continues.Value, string(id.Value))) > 0
+}
+
+// changesByKeys returns all changes of a watch from a revision on, if the present keys prove what
+// these are: no key was deleted since then, and none has changed later. So each change is a put at
+// that revision. ok is false without a proof.
+func (w *watch) changesByKeys(v *view, from int64) (changes []*change, ok bool) {
+	files := w.dir.files(w.keys)
+	search := client.Search{Glob: w.dir.all(), From: files.From, To: files.To, Limit: fewKeys, NoValues: true}
+	for more := true; more; {
+		page, err := w.client.Search(w.ctx, search, v.opts...)
+		if err != nil {
+			return nil, false
+		}
+		v.choose(page.State)
+		for _, f := range page.Files {
+			if search.After = f.Path; f.Rev < from {
+				continue
+			}
+			c, ok := w.putOf(v, f.Path, from)
+			if !ok {
+				return nil, false
+			}
+			if w.wants(c) {
+				changes = append(changes, c)
+			}
+		}
+		more = page.More
+	}
+
+	// After a deletion, a single key would have a later revision. 1 is that of an etcd without changes.
+	if w.keys.isSingle() && search.After != "" || v.is.Changed == 1 {
+		return changes, true
+	}
+	mark, err := v.file(ctl.DeletionMark(string(w.dir)))
+	return changes, err == nil && mark.Rev > 0 && mark.Rev < from
+}
+
+// putOf returns the latest change of a key's file. ok is false unless it is of revision rev, and has
+// all that the client wants.
+func (w *watch) putOf(v *view, path string, rev int64) (c *change, ok bool) {
+	f, err := v.file(path)
+	if err != nil || f.Rev != rev || w.q.PrevKv && f.Created != rev {
+		return nil, false
+	}
+	c = w.dir.newChange(&client.Event{Path: path, Value: f.Value, Rev: f.Rev, Fields: f.Fields, Since: f.Since})
+	return c, c != nil
+}

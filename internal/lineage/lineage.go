@@ -9,7 +9,7 @@
 //
 // A recovered cluster keeps the files of the one before, with their revisions. A restored cluster
 // has the same root and another past: its files have new revisions, and may be older or fewer. So
-// only a recovered cluster can use a tree or a journal from before: see Cluster.StartsFrom.
+// only a recovered cluster can use a tree or a journal from before: see Cluster.Recovered.
 package lineage
 
 import (
@@ -91,10 +91,4 @@ func (c Cluster) Descends(p Place) bool {
 // restores.
 func (c Cluster) Continues(p Place) bool {
 	return c.ID != p.ID && c.Descends(p) && c.Began > p.Rev
-}
-
-// StartsFrom reports whether c began with the files of a cluster at a revision, unchanged outside
-// of /ctl. They stay so until c serves clients.
-func (c Cluster) StartsFrom(id string, rev int64) bool {
-	return c.Recovered && id != "" && c.From == id && c.FromRev == rev
 }

@@ -76,12 +76,11 @@ func TestContinues(t *testing.T) {
 }
 
 // A restored cluster names its origin as a recovered one does, but its files have other revisions.
-func TestStartsFrom(t *testing.T) {
+func TestRecovered(t *testing.T) {
 	files := map[string]string{ctl.Begun: "A B 890", ctl.Origin: "A 500"}
-	assert.T(t, !parse(files).StartsFrom("A", 500), "want no restored cluster to start from an earlier tree")
+	assert.T(t, !parse(files).Recovered, "want a restored cluster not to count as recovered")
 
 	files[ctl.Lost] = "500 890"
-	assert.T(t, parse(files).StartsFrom("A", 500), "want a recovered cluster to start from its origin")
-	assert.T(t, !parse(files).StartsFrom("A", 499), "want no other revision")
-	assert.T(t, !parse(files).StartsFrom("X", 500), "want no other cluster")
+	c := parse(files)
+	assert.Equal(t, []any{true, "A", int64(500)}, []any{c.Recovered, c.From, c.FromRev})
 }

@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
+	"slices"
+	"sync"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
@@ -12,38 +13,119 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// After a power cut, the cluster usually continues from the state that all journals have. Then a
-// journal needs no new snapshot: it continues with one record, which has all files below /ctl. The
-// others do not differ, because a successor takes no writes from clients until it serves them.
+// This file lets a journal continue after recoveries without a snapshot, and without a gap. No watch
+// of all files crosses a recovery. But a recovered cluster keeps the history of the clusters before
+// it. For each recovery, the journal takes the last changes of the old cluster from there. Then it
+// continues with one record, which has all files below /ctl. The others do not differ, because a
+// successor takes no writes from clients until it serves them.
+//
+// So a journal needs a snapshot only if that history lacks something, or if the journal has a
+// change outside of /ctl that the recovery has dropped.
 
-var errNewSnapshot = errors.New("the successor needs a new snapshot")
+var (
+	errNoRecovery  = errors.New("the cluster is the same")
+	errNewSnapshot = errors.New("the successor needs a new snapshot")
+)
 
-// continueJournal lets the journal continue with the successor id of its cluster, and returns the
-// revision after that. Error: errNewSnapshot if the journal cannot continue without one.
-func (m *member) continueJournal(ctx context.Context, id string) (after int64, err error) {
-	rev := m.j.Rev()
-	_, cluster := m.j.Cluster()
-	heard := m.wall.Time()
-	if after, err = m.c.Rev(ctx, client.Local()); err != nil {
-		return 0, err
+// crossRecoveries lets the journal follow all recoveries since its last revision. After an error it
+// may have followed some of them. Errors: errNoRecovery if there was none, and those of isOutage if
+// another attempt may succeed.
+func (f *follower) crossRecoveries(ctx context.Context) error {
+	now, err := f.clusterRev(ctx)
+	if err != nil {
+		return err
+	}
+	missed, err := f.missedClusters(ctx, now)
+	if err != nil {
+		return err
+	}
+	if f.saved == nil {
+		if err := f.checkFormat(ctx, now); err != nil {
+			return err
+		}
 	}
 
-	next, err := m.clusterAt(ctx, client.At(after))
-	switch {
-	case err != nil:
-		return 0, err
-	case rev == 0 || !next.StartsFrom(cluster, rev):
-		return 0, fmt.Errorf("%w: it did not recover revision %d of %q", errNewSnapshot, rev, cluster)
-	case next.ID != id || next.Serves:
-		return 0, fmt.Errorf("%w: it serves clients already", errNewSnapshot)
+	for _, next := range slices.Backward(missed) {
+		if err := f.reachOrigin(ctx, next.FromRev); err != nil {
+			return err
+		}
+		if err := f.commitSuccessor(ctx, next.ID, next.closed); err != nil {
+			return err
+		}
+		f.state.setDurable(next.closed, nil)
 	}
-	return after, m.commitSuccessor(ctx, id, after, heard)
+	return nil
+}
+
+// checkFormat returns errNewSnapshot for a tree without a format. All releases can read a backup of
+// such a tree, and not all know the record of a successor.
+func (f *follower) checkFormat(ctx context.Context, rev int64) error {
+	text, _, err := f.c.Get(ctx, ctl.Format, client.At(rev))
+	if _, format := ctl.FormatNumbers(string(text)); err == nil && format == 0 {
+		return fmt.Errorf("%w: %s is 0", errNewSnapshot, ctl.Format)
+	}
+	return err
+}
+
+// isOutage reports whether a read has failed because the cluster does not serve, or has ended again.
+func isOutage(err error) bool {
+	return isAny(err, client.ErrNoQuorum, client.ErrUnreachable, client.ErrReadonly, client.ErrOtherCluster,
+		client.ErrLost)
+}
+
+// missedCluster is a recovered cluster that the journal has nothing of.
+type missedCluster struct {
+	lineage.Cluster
+	closed int64 // its last revision before it served clients
+}
+
+// missedClusters returns the clusters after the journal's, from the one with a revision backwards.
+// Error: errNewSnapshot if something else than recoveries lies in between.
+func (f *follower) missedClusters(ctx context.Context, rev int64) (missed []missedCluster, err error) {
+	_, own := f.j.Cluster()
+	for want := ""; missed == nil || want != own; {
+		c, err := f.clusterAt(ctx, client.At(rev))
+		if err != nil {
+			return nil, err
+		}
+		if c.ID == own && missed == nil {
+			return nil, errNoRecovery
+		}
+		if !c.Recovered || want != "" && c.ID != want || c.Began <= max(f.j.Rev(), c.FromRev) {
+			return nil, fmt.Errorf("%w: %q does not continue %q by recoveries alone", errNewSnapshot, c.ID, own)
+		}
+		closed, err := f.lastClosedRev(ctx, c, rev)
+		if err != nil {
+			return nil, err
+		}
+		missed = append(missed, missedCluster{c, closed})
+		want, rev = c.From, c.FromRev
+	}
+	return missed, nil
+}
+
+// lastClosedRev returns the last revision at which a recovered cluster did not serve clients yet. c
+// is that cluster as of the revision rev.
+func (f *follower) lastClosedRev(ctx context.Context, c lineage.Cluster, rev int64) (int64, error) {
+	for began := c.Began; c.Serves; {
+		_, written, err := f.c.Get(ctx, ctl.Begun, client.At(rev))
+		if err != nil {
+			return 0, err
+		}
+		if rev = written - 1; rev < began {
+			return 0, fmt.Errorf("%w: %q has served clients from its start", errNewSnapshot, c.ID)
+		}
+		if c, err = f.clusterAt(ctx, client.At(rev)); err != nil {
+			return 0, err
+		}
+	}
+	return rev, nil
 }
 
 // commitSuccessor commits the record with which the journal continues with the cluster id: the
 // files below /ctl at a revision. Error: errNewSnapshot if the journal does not take it.
-func (f *follower) commitSuccessor(ctx context.Context, id string, rev int64, heard time.Time) error {
-	rec := &journal.Record{Rev: rev, Time: heard.UnixNano(), Id: id}
+func (f *follower) commitSuccessor(ctx context.Context, id string, rev int64) error {
+	rec := &journal.Record{Rev: rev, Time: f.wall.Time().UnixNano(), Id: id}
 	for file, err := range f.c.Walk(ctx, ctl.Dir+"/**", client.At(rev)) {
 		if err != nil {
 			return err
@@ -77,3 +159,71 @@ func (f *follower) commitSuccessor(ctx context.Context, id string, rev int64, he
 func (f *follower) clusterAt(ctx context.Context, when client.ReadOption) (lineage.Cluster, error) {
 	return readCluster(func(path string) ([]byte, int64, error) { return f.c.Get(ctx, path, when) })
 }
+
+// reachOrigin ensures that the journal's files outside of /ctl are those of a revision of its
+// cluster, which the next one has recovered.
+func (f *follower) reachOrigin(ctx context.Context, origin int64) error {
+	switch rev := f.j.Rev(); {
+	case rev < origin:
+		return f.commitPast(ctx, rev+1, origin)
+	case rev > origin:
+		return f.checkOnlyCtl(origin+1, rev)
+	}
+	return nil
+}
+
+var errPastEnds = errors.New("all changes up to the revision have arrived")
+
+// commitPast commits the changes of a range of revisions.
+func (f *follower) commitPast(ctx context.Context, from, to int64) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	defer cancel()
+
+	q := newChangeQueue()
+	reading.Go(func() { q.end(f.readPast(ctx, q, from, to)) })
+	wr := committer{follower: f, q: q}
+	if err := wr.run(ctx); !errors.Is(err, errPastEnds) {
+		return err
+	}
+	return nil
+}
+
+// readPast is readWatch for a range of revisions. At its end it returns errPastEnds.
+func (f *follower) readPast(ctx context.Context, q *changeQueue, from, to int64) error {
+	var g grouper
+	for ev, err := range f.c.PastChanges(ctx, all, from, to) {
+		if err != nil {
+			return err
+		}
+		if recs := g.groupEvents([]client.Event{ev}, f.wall.Time()); len(recs) > 0 {
+			if err := q.put(ctx, recs); err != nil {
+				return err
+			}
+		}
+	}
+	return errPastEnds
+}
+
+// checkOnlyCtl returns errNewSnapshot unless the journal has all changes of a range of revisions,
+// and these are below /ctl. The record of a successor replaces such files.
+func (f *follower) checkOnlyCtl(from, to int64) error {
+	a, err := f.storage.Read(f.dir)
+	if err != nil {
+		return err
+	}
+	var reached int64
+	for r, err := range a.Records(from, to) {
+		if err != nil || slices.ContainsFunc(r.Changes, isOutsideCtl) {
+			break
+		}
+		reached = r.Rev
+	}
+	if reached < to {
+		return fmt.Errorf("%w: the recovery has dropped changes after revision %d", errNewSnapshot, from-1)
+	}
+	return nil
+}
+
+func isOutsideCtl(c *journal.Change) bool { return !ctl.Contains(c.Path) }

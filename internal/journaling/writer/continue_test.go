@@ -7,6 +7,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
@@ -75,4 +77,105 @@ func stateIn(t *testing.T, dir string) (*journal.Latest, int) {
 	a, err := journal.Read(dir)
 	assert.Equal(t, nil, err)
 	return l, len(a.Snapshots)
+}
+
+// recovering is a node whose cluster recovers, and keeps its history.
+type recovering struct {
+	*fakenode.Member
+	t        *testing.T
+	id, lost string
+	written  map[int64]string // the values of /x that no recovery has dropped
+}
+
+// write writes /x.
+func (n *recovering) write() {
+	value := fmt.Sprint(n.id, len(n.written))
+	n.written[n.Put(n.t, "/x", value)] = value
+}
+
+// succeed begins a cluster that lacks the last revisions of this one. Without isRecovery it is a
+// restored one.
+func (n *recovering) succeed(dropped int64, isRecovery bool) {
+	origin := n.Store.View().Applied() - dropped
+	first, from := origin+1000, n.id
+	n.Do(func() { n.Store.Apply(nil, first, nil) })
+	n.id += "'"
+	n.Put(n.t, ctl.ID, n.id)
+	n.Put(n.t, ctl.Origin, fmt.Sprint(from, " ", origin))
+	if isRecovery {
+		n.lost += fmt.Sprintln(origin, first)
+		n.Put(n.t, ctl.Lost, n.lost)
+	}
+
+	record := fmt.Sprint("A ", n.id, " ", first)
+	n.Put(n.t, ctl.Begun, record)
+	n.Put(n.t, ctl.Begun, record+" serving")
+	n.write()
+	n.Put(n.t, ctl.Begun, record+" serving granting")
+}
+
+// Promise: A backup notes a gap at a recovery only if it lacks changes that no node has in its
+// history, or has a write that the recovery dropped.
+func TestBackupGapAfterRecoveries(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		format   string
+		meantime func(n *recovering)
+		gaps     int
+	}{
+		{"the same revision", "2", func(n *recovering) { n.succeed(0, true) }, 0},
+		{"later writes", "2", func(n *recovering) { n.write(); n.write(); n.succeed(0, true) }, 0},
+		{"a dropped change of a node", "2", func(n *recovering) { n.succeed(1, true) }, 0},
+		{"three recoveries", "2", func(n *recovering) {
+			n.succeed(1, true)
+			n.succeed(0, true)
+			n.write()
+			n.succeed(0, true)
+		}, 0},
+		{"a dropped write", "2", func(n *recovering) { n.succeed(2, true) }, 1},
+		{"a tree without a format", "0", func(n *recovering) { n.succeed(0, true) }, 1},
+		{"a restore, and a recovery", "2", func(n *recovering) { n.succeed(0, false); n.succeed(0, true) }, 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			files := fakenode.ClusterFiles("A", "", "A")
+			files[ctl.Format] = c.format
+			n := &recovering{fakenode.StartMember(t, "", "", 100_000, files), t, "A", "", map[int64]string{}}
+			defer n.End()
+			cfg := memberConfig(dir, n.Addr)
+			cfg.Member = false
+			stop := runWriter(t, cfg)
+			awaitOnDisk(t, dir, "A", 100_000)
+			n.write()
+			awaitOnDisk(t, dir, "A", n.Put(t, ctl.NodeFile("X", ctl.Applied), "1"))
+			assert.Equal(t, nil, stop())
+
+			c.meantime(n)
+			stop = runWriter(t, cfg)
+			awaitOnDisk(t, dir, n.id, n.Put(t, "/y", ""))
+			assert.Equal(t, nil, stop())
+
+			s, err := status.Read(fsenv.OS{}, dir)
+			assert.Equal(t, nil, err)
+			assert.Equal(t, c.gaps, int(s.Gaps))
+			assertSound(t, dir)
+			if c.gaps == 0 {
+				assertValues(t, dir, n.written)
+			}
+		})
+	}
+}
+
+// assertValues fails the test unless a journal has these values of /x, by revision.
+func assertValues(t *testing.T, dir string, values map[int64]string) {
+	t.Helper()
+	a, err := journal.Read(dir)
+	assert.Equal(t, nil, err)
+	for rev, want := range values {
+		tree, err := a.At(rev, nil)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, want, string(tree.Files["/x"].Value))
+		assert.Equal(t, string(tree.Files[ctl.ID].Value), tree.Head.Id)
+	}
 }

@@ -15,9 +15,8 @@
 //   - config.go, run.go: the settings, and the goroutines of a writer.
 //   - follower.go, cluster_files.go: the watch, and the snapshot with which a journal begins.
 //   - change_queue.go, committer.go: from the watch to the disk.
-//   - member.go, saved_report.go, continue.go: the journal of a member, its reports, and how it
-//     continues after a recovery.
-//   - missed_recoveries.go: how a backup continues after recoveries.
+//   - member.go, saved_report.go: the journal of a member, and its reports.
+//   - continue.go: how a journal continues after recoveries.
 //   - parent.go, private_socket.go, node_certificate.go: the ways to reach that member.
 //   - cluster_identity.go, interrupted.go: which clusters a journal may follow, also after an
 //     interrupted recovery.

@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -163,11 +164,13 @@ func (m *member) followNode(ctx, work context.Context) error {
 		return err
 	}
 
+	stop := context.AfterFunc(ctx, cancel) // these steps can wait for the disk, and nothing is to be reported yet
+	defer stop()
 	if err := m.supersedeInterrupted(work, node); err != nil {
 		return err
 	}
 	after, err := m.nextStretch(work)
-	if err != nil {
+	if stop(); err != nil {
 		return err
 	}
 
@@ -194,8 +197,8 @@ func (m *member) followNode(ctx, work context.Context) error {
 }
 
 // nextStretch returns the revision after which the journal continues. It returns 0 if the journal
-// is empty, or if the node is of a successor of its cluster that has other changes: then the
-// journal continues with a snapshot.
+// is empty, or cannot reach the node's cluster by crossRecoveries: then the journal continues with
+// a snapshot.
 func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 	id, _, err := m.c.Get(ctx, ctl.ID, client.Local())
 	if err != nil {
@@ -221,14 +224,15 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 		return 0, nil
 	}
 	if string(id) != cluster {
-		if rev, err = m.continueJournal(ctx, string(id)); errors.Is(err, errNewSnapshot) {
+		switch err := m.crossRecoveries(ctx); {
+		case isOutage(err), ctx.Err() != nil:
+			return 0, cmp.Or(err, ctx.Err())
+		case err != nil:
 			m.log.Info("begins again with a snapshot", "why", err)
 			m.state.update(func(h *status.Journal) { h.Durable = 0 }) // a retry must not watch from there
 			return 0, nil
 		}
-		if err != nil {
-			return 0, err
-		}
+		rev = m.j.Rev()
 	}
 	m.state.setDurable(rev, nil)
 	m.saved.setRev(rev, string(id), true)

@@ -3,7 +3,9 @@ package nodesim
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/journal"
 )
 
 // problems returns a line for each service that has said why it does not serve.
@@ -160,13 +163,16 @@ func (w *world) checkJournals(m membership, rev int64) error {
 	return nil
 }
 
-// expectNoGap returns an error if the backup, which has caught up, says that it lacks changes.
-func (w *world) expectNoGap() error {
-	s, err := w.hosts[rune(backupHost[0])].readStatus()
-	if err == nil && s.JournalGaps > 0 {
-		err = fmt.Errorf("the backup has %d gaps; want none", s.JournalGaps)
-	}
-	return err
+// expectNoGap returns an error if a journal or the backup, which has caught up, lacks changes.
+func (h *host) expectNoGap() error {
+	return h.withJournal(func(_ journal.Disk, a *journal.Archive) error {
+		for _, err := range a.Records(a.First()+1, math.MaxInt64) {
+			if errors.As(err, new(*journal.Gap)) {
+				return fmt.Errorf("the journal on %c: %w; want no gap", h.name, err)
+			}
+		}
+		return nil
+	})
 }
 
 // deleteMany writes more files than a small history has changes, and deletes them at one revision.

@@ -72,14 +72,14 @@ var scripts = []script{
 	{
 		name: "a backup misses two recoveries",
 		scenario: on(one).then(stopped("z")...).then(kill.on("a"), start.on("a"), expectServing.on("a"), seconds(2),
-			kill.on("a"), start.on("a"), expectServing.on("a"), start.on("z"), expectWhole.on(""), expectNoGap.on("")),
+			kill.on("a"), start.on("a"), expectServing.on("a"), start.on("z"), expectWhole.on(""), expectNoGap.on("z")),
 	},
 	{
-		name: "a backup has no gap after power cuts",
+		name: "journals and the backup have no gap after power cuts",
 		scenario: on(three, seconds(1), cutPower.on("abc"), start.on("abc"), expectWhole.on(""),
 			pause.on("z"), seconds(2), cutPower.on("abcz"), start.on("abcz"), expectWhole.on(""),
 			cutPower.on("abc"), start.on("ab"), expectServing.on("ab"), start.on("c"), expectWhole.on(""),
-			expectNoGap.on("")),
+			expectNoGap.on("abcz")),
 	},
 	{
 		name: "a journal follows after an interrupted recovery",

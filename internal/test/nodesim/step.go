@@ -104,7 +104,7 @@ const (
 const (
 	expectServing   action = "expect service at"
 	expectWhole     action = "expect a whole cluster" // all nodes serve, all slots are taken, all journals follow
-	expectNoGap     action = "expect no gap in the backup"
+	expectNoGap     action = "expect no gap in the journal of"
 	deleteMany      action = "expect a large deletion in the slow journal of"
 	expectNoService action = "expect no service at"
 	expectJournals  action = "expect one group, with the journals of"
@@ -163,8 +163,6 @@ func (w *world) do(s step) error {
 
 	case expectWhole:
 		return w.expectWhole()
-	case expectNoGap:
-		return w.expectNoGap()
 	case expectJournals:
 		return w.expectJournals(s.hosts)
 	case expectNoPause:
@@ -256,6 +254,8 @@ func (w *world) doOn(h *host, s step) error {
 
 	case expectServing:
 		return w.expectServing(h)
+	case expectNoGap:
+		return h.expectNoGap()
 	case deleteMany:
 		return w.deleteMany(h)
 	case expectNoService:

@@ -247,6 +247,7 @@ type lifetime struct {
 	length time.Duration
 	asked  time.Duration // when the write was sent
 	served int64         // load.served when it was acknowledged
+	starts int           // the steps since then that may have started nodes
 }
 
 const lifetimeFile = "/sim/lifetime"
@@ -256,16 +257,17 @@ func (w *world) setLifetime(d time.Duration) error {
 	return w.administer(func(ctx context.Context, c *client.Client) error {
 		asked := w.now()
 		_, err := c.Durable().SetFor(ctx, lifetimeFile, client.Clobber, []byte("x"), d)
-		w.lifetime = lifetime{d, asked, w.load.served.Load()}
+		w.lifetime = lifetime{d, asked, w.load.served.Load(), 0}
 		return err
 	})
 }
 
 // expectExpired waits for the end of the file of setLifetime. That must not come early. It may come
-// a sixteenth and some seconds late, counting only the time in which the cluster served.
+// a sixteenth and some seconds late, counting only the time in which the cluster served. The time
+// between two checkpoints can be lost after the write, and at each restart.
 func (w *world) expectExpired() error {
 	l := w.lifetime
-	latest := l.length*17/16 + 3*time.Second
+	latest := l.length*17/16 + 3*time.Second + time.Duration(1+l.starts)*2*time.Second
 	for ; ; time.Sleep(250 * time.Millisecond) {
 		served := time.Duration(w.load.served.Load()-l.served) * time.Second
 		var rev int64

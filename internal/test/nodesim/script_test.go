@@ -132,7 +132,7 @@ var scripts = []script{
 	},
 	{
 		name: "a lifetime counts on after a rolling restart",
-		scenario: on(three, setLifetime.on("").by(20*time.Second), seconds(12)).then(restarted("abc")...).
+		scenario: on(three, setLifetime.on("").by(30*time.Second), seconds(20)).then(restarted("abc")...).
 			then(expectExpired.on("")),
 	},
 	{

@@ -181,6 +181,9 @@ func (w *world) do(s step) error {
 		return w.expectExpired()
 
 	default:
+		if s.action == start || s.action == heal {
+			w.lifetime.starts++
+		}
 		if s.action == heal {
 			w.net.Reconnect()
 		}

@@ -164,7 +164,12 @@ var scripts = []script{
 	{
 		name: "a node and a follower with wrong clocks give the right time, from their start on",
 		scenario: on(layout{members: 3, follower: true}, setClock.on("c").by(time.Hour), setClock.on("y").by(-time.Hour),
-			expectStamp.on("cy"), seconds(1), kill.on("cy"), start.on("cy"), expectServing.on("cy"), expectStamp.on("cy")),
+			seconds(2), expectStamp.on("cy"), kill.on("cy"), start.on("cy"), expectServing.on("cy"), expectStamp.on("cy")),
+	},
+	{
+		name: "the time follows when most clocks are corrected",
+		scenario: on(three, setClock.on("abc").by(-time.Hour), cutPower.on("abc"), start.on("abc"),
+			expectWhole.on(""), setClock.on("ab").by(0), seconds(2), expectStamp.on("abc")),
 	},
 	{
 		name: "two members recover with a clock that is ahead",

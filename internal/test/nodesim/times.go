@@ -3,6 +3,7 @@ package nodesim
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -42,13 +43,16 @@ func (w *world) expectStamp(h *host) error {
 					return err
 				}
 				at, _ := f.Origin()
-				if at.IsZero() && f.Path != stampFile {
+				if f.Path != stampFile && (at.IsZero() || w.timesSpoiled) {
 					continue
 				}
 				if at.Before(earliest.Add(-stampMargin)) || time.Until(at) > stampMargin {
 					return fmt.Errorf("at %c, %s has the wrong time %v; it is %v", h.name, f.Path, at, time.Now().UTC())
 				}
 			}
+		}
+		if h.net.Clock() != 0 && !strings.Contains(w.log.String(), "the clock of this machine differs") {
+			return fmt.Errorf("the log does not say that the clock of %c is wrong", h.name)
 		}
 		return expectClockInStatus(ctx, c, h.net.Clock())
 	})

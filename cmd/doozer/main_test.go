@@ -320,6 +320,20 @@ func TestDeldirWithoutRead(t *testing.T) {
 	assert.Equal(t, store.Missing, rev)
 }
 
+// An age counts from the cluster's time. By the clock of this machine, it is before the history.
+func TestAgeCountsFromCluster(t *testing.T) {
+	n, addr, end, err := serve()
+	assert.Equal(t, nil, err)
+	defer end()
+	assert.Equal(t, 0, run([]string{"-a", addr, "put", ctl.Format, "1"}, nil, io.Discard, t.Output()))
+	write(t, addr, "/a")
+
+	get := []string{"-a", addr, "get", "-at", "30m", "/a"}
+	assert.NotEqual(t, 0, run(get, nil, io.Discard, t.Output()))
+	n.ahead.Store(int64(time.Hour))
+	assert.Equal(t, 0, run(get, nil, io.Discard, t.Output()))
+}
+
 // write makes an empty file.
 func write(t *testing.T, addr, path string) {
 	t.Helper()

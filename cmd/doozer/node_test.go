@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
@@ -18,6 +19,7 @@ import (
 
 // loner is a cluster of one, that agrees with itself.
 type loner struct {
+	ahead atomic.Int64 // how far the time in its status is ahead, in nanoseconds
 	store *store.Store
 	work  chan func()
 	alone atomic.Bool  // it has lost the others of its cluster
@@ -127,7 +129,9 @@ func serveOn(l net.Listener, id string) (n *loner, end func(), err error) {
 		}
 	}()
 
-	status := func(context.Context) (*proto.Status, error) { return &proto.Status{ID: n.ID()}, nil }
+	status := func(context.Context) (*proto.Status, error) {
+		return &proto.Status{ID: n.ID(), Time: time.Now().Add(time.Duration(n.ahead.Load()))}, nil
+	}
 	s, err := server.New(server.Config{Node: n, Store: st, Status: status, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, nil, err

@@ -29,6 +29,7 @@
 //     is missing.
 //   - ages.json: how long the tool has run, and when each snapshot appeared.
 //   - keep.less: an empty file. The journal has the lower default limits of a member's journal.
+//   - reserve: holds space for a recovery, in the journal of a member. Its content means nothing.
 //   - status.json: the state that "doozer-backup status" prints.
 //   - lock: locked by the running tool.
 //   - lock.turn, lock.reserved: locked by the tool of a member, if its node has started it, and if

@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
 )
@@ -28,9 +29,15 @@ type applier struct {
 	format  bool // ctl.Format may have changed since the loop has looked
 }
 
-// readMembers reads the members and the durable revision from the present tree.
-func (a *applier) readMembers() {
+// readRecovery reads the durable revision and the room on the disks from the present tree.
+func (a *applier) readRecovery() {
 	a.durable.Update()
+	a.st.SetRoom(recovery.Room(a.st.View()))
+}
+
+// readMembers reads the members, and all that readRecovery reads, from the present tree.
+func (a *applier) readMembers() {
+	a.readRecovery()
 	a.durable.UpdateNodes()
 	a.members = registry.Members(a.st.View())
 	a.signalChange()
@@ -80,7 +87,7 @@ func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consens
 		a.format = a.format || mentions(ctlPart, ctl.Format)
 		if mentions(ctlPart, ctl.Recovery) {
 			a.applyBatch(e.Seqn)
-			a.durable.Update()
+			a.readRecovery()
 		}
 		if mentions(ctlPart, ctl.Users) && store.MayChange(e.Value, ctl.Users) {
 			// each write of a user checks such a file

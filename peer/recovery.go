@@ -244,15 +244,10 @@ func (n *node) noteSaved(rev int64, cluster string) {
 		return
 	}
 
-	report := []store.Step{
-		{
-			Kind:  store.Set,
-			Path:  ctl.Saved + "/" + n.me.Journal,
-			Value: recovery.FormatSaved(rev, cluster),
-			Rev:   store.Clobber,
-		},
-	}
-
+	path := ctl.Saved + "/" + n.me.Journal
+	before, _ := n.st.View().Get(path)
+	text := ctl.FormatSaved(rev, cluster, store.Format, ctl.RoomIn(before))
+	report := []store.Step{{Kind: store.Set, Path: path, Value: text, Rev: store.Clobber}}
 	n.wall.AddTime(n.st.View(), report)
 	if m, err := store.EncodeStep(&report[0]); err == nil {
 		n.Propose([]server.Proposal{{Mutation: m, To: newWaiter()}}) // if it fails, the tool's next report follows soon

@@ -25,8 +25,7 @@ func (s *Server) Status(ctx context.Context) (*proto.Status, error) {
 		st.Sessions = n
 	}
 
-	sizes := s.cfg.Store.Sizes()
-	st.Bytes, st.MaxBytes = sizes.Bytes, statusLimit(sizes.MaxBytes)
+	st.Bytes, st.MaxBytes = s.cfg.Store.Sizes().Bytes, statusLimit(s.cfg.Store.Limit())
 	for _, q := range s.cfg.Store.Quotas() {
 		st.Quotas = append(st.Quotas, proto.QuotaStatus{Dir: q.Dir, Bytes: q.Used, MaxBytes: statusLimit(q.Max)})
 	}

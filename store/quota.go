@@ -28,7 +28,7 @@ const NoBound = math.MaxInt64
 
 // Quota is a directory with a limit, and its current size.
 type Quota struct {
-	File string // the file with the limit; "" for Config.MaxBytes
+	File string // the file with the limit; "" for Config.MaxBytes, /ctl/recovery/saved for SetRoom
 	Dir  string
 	Max  int64
 	Used int64
@@ -162,9 +162,12 @@ type QuotaError struct{ Charge }
 
 // Error names the full store or directory, its size and limit, and the size of the mutation.
 func (e *QuotaError) Error() string {
-	what, bound := "the store", "-max-bytes"
-	if e.File != "" {
-		what, bound = e.Dir, e.File
+	what, bound := e.Dir, e.File
+	switch e.File {
+	case "":
+		what, bound = "the store", "-max-bytes"
+	case ctl.Saved:
+		what, bound = "the store", "the room on the disks of the journals"
 	}
 	return fmt.Sprintf("%v: %s has %d of %d bytes (%s), and this adds %d", ErrQuota, what, e.Used, e.Max, bound, e.Adds)
 }
@@ -172,11 +175,20 @@ func (e *QuotaError) Error() string {
 // Unwrap returns ErrQuota.
 func (e *QuotaError) Unwrap() error { return ErrQuota }
 
+// wholeQuota returns the lower one of the two limits for the whole tree.
+func (s *Store) wholeQuota(st *state) Quota {
+	q := Quota{Dir: "/", Max: s.maxBytes.Load(), Used: st.tree.bytes}
+	if room := s.room.Load(); room > 0 && room < q.Max {
+		q.File, q.Max = ctl.Saved, room
+	}
+	return q
+}
+
 // Bounded reports whether any limit could be reached if so many more bytes were stored. It is much
 // cheaper than Charges.
 func (s *Store) Bounded(more int64) bool {
 	st := s.now.Load()
-	return len(st.tree.quotas.all) > 0 || st.tree.bytes > s.maxBytes.Load()-more
+	return len(st.tree.quotas.all) > 0 || st.tree.bytes > s.wholeQuota(st).Max-more
 }
 
 // Charges returns what a mutation adds to the newest tree, for each limit. Files below /ctl add
@@ -186,7 +198,7 @@ func (s *Store) Charges(mutation []byte) (charges []Charge) {
 	var few [4]growth
 	v := s.View()
 	grows := v.fileGrowths(few[:0], decodeMutation(mutation))
-	charges = appendCharge(nil, Quota{"", "/", s.maxBytes.Load(), v.st.tree.bytes}, grows)
+	charges = appendCharge(nil, s.wholeQuota(v.st), grows)
 	for q := range v.st.tree.quotas.counted {
 		charges = appendCharge(charges, q, grows)
 	}

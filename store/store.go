@@ -48,6 +48,7 @@ func (c Config) check() (Config, error) {
 type Store struct {
 	cfg      Config
 	maxBytes atomic.Int64 // see SetMaxBytes
+	room     atomic.Int64 // see SetRoom
 	now      atomic.Pointer[state]
 	ids      *pathIDs // only for the writer, like batch
 	batch    batch
@@ -155,6 +156,14 @@ type Sizes struct {
 
 // SetMaxBytes replaces Config.MaxBytes.
 func (s *Store) SetMaxBytes(n int64) { s.maxBytes.Store(n) }
+
+// SetRoom limits the newest tree to what the disks of the journals have room for, if that is less
+// than MaxBytes. 0 ends this limit.
+func (s *Store) SetRoom(n int64) { s.room.Store(n) }
+
+// Limit returns the size of the newest tree above which writes are over quota: Sizes.MaxBytes, or
+// less by SetRoom.
+func (s *Store) Limit() int64 { return s.wholeQuota(s.now.Load()).Max }
 
 // Sizes returns the current sizes. It is cheap.
 func (s *Store) Sizes() Sizes {

@@ -111,7 +111,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.dir }} has used {{ $value | humanizePercentage }} of its limit: above it, writes are refused"
-          cure: "delete files, or raise the limit: -max-bytes on all nodes, or the file below /ctl/quota"
+          cure: "delete files, or raise the limit: -max-bytes on all nodes, the disks of the journals, or the file below /ctl/quota"
 
       - alert: DoozerNodeFull
         expr: doozerd_clients > 0.9 * doozerd_clients_max or doozerd_client_watches > 0.9 * doozerd_client_watches_max

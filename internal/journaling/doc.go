@@ -80,6 +80,13 @@
 // checkRoom). The writer removes history early to keep that room, and warns before the disk is full
 // (writer/compactor.go: dropOldFiles, measure).
 //
+// The writer measures each second for how large a tree it has room, and adds that to its report in
+// the tree (writer/room.go: tendDisk). The nodes refuse writes as "over quota" beyond the room of a
+// majority (peer/internal/recovery/room.go: Room). So a growing tree stalls only a minority.
+//
+// A recovered cluster serves only when its journals have saved its first changes. These may exceed
+// half of the disk, and a file holds space for them (writer/reserve.go: fillReserve).
+//
 // If a batch does not fit, the writer keeps it and tries these steps in order (writer/committer.go:
 // commitRetrying):
 //

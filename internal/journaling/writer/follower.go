@@ -55,6 +55,8 @@ type follower struct {
 
 	rotate atomic.Bool // the next commit is to begin a segment
 	based  atomic.Bool // a snapshot of the cluster was saved, so older files may be removed
+
+	recovering atomic.Bool // the cluster of a member waits for its journals before it serves
 }
 
 // runLong calls a task that needs the processor for more than a few milliseconds.

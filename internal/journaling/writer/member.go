@@ -27,6 +27,7 @@ type member struct {
 	why    string    // the latest reason for which there is no connection
 	when   time.Time // since when that is the reason; zero: it is logged
 	damage error     // of the journal, if that is why the node does not use it
+	gauge  roomGauge
 }
 
 // dialPause is the time between two attempts to reach the node. It is short, because its cluster
@@ -166,6 +167,10 @@ func (m *member) followNode(ctx, work context.Context) error {
 
 	stop := context.AfterFunc(ctx, cancel) // these steps can wait for the disk, and nothing is to be reported yet
 	defer stop()
+	if err := m.prepareDisk(work); err != nil {
+		return err
+	}
+
 	if err := m.supersedeInterrupted(work, node); err != nil {
 		return err
 	}
@@ -181,6 +186,7 @@ func (m *member) followNode(ctx, work context.Context) error {
 	defer cancel()
 
 	beside.Go(func() { m.reportSaved(work) })
+	beside.Go(func() { m.tendDisk(work) })
 	beside.Go(func() {
 		for more := true; more; more = wait.Sleep(work, statusEvery) {
 			m.pollRev(work)

@@ -98,6 +98,8 @@ type savedReport struct {
 	urgent   bool   // something may wait until the tree has rev
 	hurried  bool   // the tool is to end, so nothing is routine
 	reported int64  // the cluster has this one
+	room     int64  // for the tree on this disk; 0: unknown
+	toldRoom int64  // in the latest report that has begun
 }
 
 func newSavedReport(id string) *savedReport {
@@ -146,6 +148,23 @@ func (s *savedReport) setRev(rev int64, cluster string, urgent bool) {
 	wakeReader(s.changed)
 }
 
+// setRoom sets the room on the disk.
+func (s *savedReport) setRoom(room int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.room = room
+	wakeReader(s.changed)
+}
+
+// hasNews reports whether the cluster lacks the latest revision, or knows a room that is far off. A
+// journal that stalls has only the room to report.
+func (s *savedReport) hasNews() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	off := max(s.room-s.toldRoom, s.toldRoom-s.room)
+	return s.rev > s.reported || s.connected.Load() && off > s.room/16
+}
+
 // next returns the revision to report, with its cluster, and whether that is urgent.
 func (s *savedReport) next() (rev int64, cluster string, urgent bool) {
 	s.mu.Lock()
@@ -153,12 +172,12 @@ func (s *savedReport) next() (rev int64, cluster string, urgent bool) {
 	return s.rev, s.cluster, s.urgent || s.hurried
 }
 
-// take is like next, for a report that begins now.
-func (s *savedReport) take() (rev int64, cluster string) {
+// take returns the content of a report that begins now.
+func (s *savedReport) take() (rev int64, cluster string, room int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.urgent = false
-	return s.rev, s.cluster
+	s.urgent, s.toldRoom = false, s.room
+	return s.rev, s.cluster, s.room
 }
 
 // setReported notes that the cluster has a report.
@@ -183,8 +202,7 @@ func (s *savedReport) awaitReport(ctx context.Context, last time.Time) bool {
 	defer due.Stop()
 	ripe := false
 	for ctx.Err() == nil {
-		rev, _, urgent := s.next()
-		if rev > s.reportedRev() && (urgent || ripe) {
+		if _, _, urgent := s.next(); s.hasNews() && (urgent || ripe) {
 			return true
 		}
 		select {
@@ -202,8 +220,8 @@ func (f *follower) reportSaved(ctx context.Context) {
 	var last time.Time
 	for f.saved.awaitReport(ctx, last) {
 		last = time.Now()
-		rev, cluster := f.saved.take()
-		err := f.writeReport(ctx, ctl.Saved+"/"+f.saved.journal, ctl.FormatSaved(rev, cluster, store.Format))
+		rev, cluster, room := f.saved.take()
+		err := f.writeReport(ctx, ctl.Saved+"/"+f.saved.journal, ctl.FormatSaved(rev, cluster, store.Format, room))
 		switch {
 		case errors.Is(err, client.ErrLost):
 			return // the next connection reports it
@@ -225,5 +243,5 @@ func (f *follower) reportSaved(ctx context.Context) {
 func (s *savedReport) retry() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.urgent = true
+	s.urgent, s.toldRoom = true, 0
 }

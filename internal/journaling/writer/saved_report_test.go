@@ -47,7 +47,8 @@ func TestWhenReportsAreDue(t *testing.T) {
 			begun := time.Now()
 			assert.T(t, s.awaitReport(t.Context(), last))
 			last = time.Now()
-			s.setReported(s.take())
+			rev, cluster, _ := s.take()
+			s.setReported(rev, cluster)
 			return last.Sub(begun)
 		}
 

@@ -14,8 +14,9 @@ import (
 // A member's journal must be able to replace its snapshot at any time, since only that makes room.
 // The new snapshot is complete before the old one is removed, so a power cut in between does no
 // harm. Therefore the newest tree and its changes take at most half of the disk, and the history
-// gives way to them. If the tree has grown beyond that, the journal waits. It begins again with a
-// snapshot of its node as soon as the tree fits.
+// gives way to them. The nodes keep the tree below that at a majority of the journals (room.go). If
+// it is larger here, the journal waits. It begins again with a snapshot of its node as soon as the
+// tree fits.
 //
 // A backup removes nothing early: its history is what it is for.
 
@@ -113,9 +114,10 @@ func (d disk) warning(member bool) error {
 func isFull(err error) bool { return isAny(err, syscall.ENOSPC, syscall.EDQUOT) }
 
 // checkRoom returns an error if a member's journal must not write n more bytes. It measures the
-// disk again after a second, or after a part of it was written.
+// disk again after a second, or after a part of it was written. The few changes of a recovery are
+// always allowed: until it ends, nobody can delete files.
 func (w *committer) checkRoom(n int) error {
-	if w.saved == nil || w.base != nil {
+	if w.saved == nil || w.base != nil || w.recovering.Load() {
 		return nil
 	}
 	if w.written += int64(n); time.Since(w.measured) >= time.Second || w.written > w.disk.size/64 {

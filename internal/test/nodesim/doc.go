@@ -5,7 +5,7 @@
 //
 //	go test ./internal/test/nodesim -simtime 5m                          # scripts, and fresh seeds
 //	go test ./internal/test/nodesim -run RandomFaults -seed 7 -count 20  # one seed
-//	go test ./internal/test/nodesim -run RandomFaults -open A2,A4        # with open faults, or all
+//	go test ./internal/test/nodesim -run RandomFaults -open A2,A7        # with open faults, or all
 //	go test ./internal/test/nodesim -run Scripts/power_cut -v -log       # print the logs
 //
 // The scripts and some 30 seeds reach 77 % of the statements of these packages:

@@ -18,12 +18,7 @@ type openFault struct {
 
 // openFaults is everything that random scenarios leave out. When a fault is fixed, remove it here,
 // and remove the fields open and symptom of its scripts.
-var openFaults = []openFault{
-	{
-		name: "A4", what: "a journal that fills half of its disk has no room for a recovery",
-		trigger: func(s soFar) bool { return s.next.action == growTree },
-	},
-}
+var openFaults = []openFault{}
 
 // soFar is a random scenario up to a step that may be added.
 type soFar struct {
@@ -39,7 +34,7 @@ var (
 	endsNode      = []action{stop, kill, cutPower, emptyDisk, exchangeDisks}
 	hidesNode     = []action{pause, isolate, mute, cutLink, slowNetwork} // it runs, and others may not hear it
 	silencesNode  = slices.Concat(endsNode, hidesNode)
-	delaysJournal = []action{pauseJournal, killJournal, fillDisk, slowDisk, breakDisk, failReads, growTree}
+	delaysJournal = []action{pauseJournal, killJournal, fillDisk, slowDisk, breakDisk, failReads, growTree, shrinkDisk}
 )
 
 // has reports whether one of some steps has one of some actions.

@@ -189,9 +189,12 @@ func (d *draft) drawStall() {
 // drawLargeTree lets the tree grow until the disks take no more, and then deletes the files.
 func (d *draft) drawLargeTree() {
 	all := d.layout.withJournals()
-	if !d.addTogether(growTree.on(""), cutPower.on(all), start.on(all), shrinkTree.on("")) {
-		d.drawStorm()
+	if d.rand.IntN(2) == 0 {
+		d.add(growTree.on(""))
+	} else {
+		d.add(shrinkDisk.on(all), expectQuota.on(""))
 	}
+	d.add(cutPower.on(all), start.on(all), shrinkTree.on(""))
 }
 
 // add adds each of some steps, unless it triggers an open fault that is avoided.

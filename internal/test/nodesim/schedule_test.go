@@ -28,12 +28,12 @@ func TestDrawHasAllActions(t *testing.T) {
 
 	faults := slices.Concat(silencesNode, []action{
 		killJournal, pauseJournal, fillDisk, slowDisk, breakDisk, failReads, setClock,
-		addSlot, removeMember, replaceMember,
+		addSlot, removeMember, replaceMember, growTree, expectQuota,
 	})
 	for _, a := range append(faults, expectServing, expectWhole, readPast, expectTimes, expectWatch, expectExpired) {
 		assert.Tf(t, has(avoiding, a), "no scenario has %q; want some, in spite of the open faults", a)
 	}
-	for _, a := range []action{deleteJournals, growTree, readDropped, expectList} {
+	for _, a := range []action{deleteJournals, readDropped, expectList} {
 		assert.Tf(t, has(all, a), "no scenario has %q; want some if no fault is avoided", a)
 	}
 	assert.Tf(t, !has(all, skipSyncs), "a scenario has %q; want only disks that keep what they report", skipSyncs)

@@ -67,7 +67,21 @@ var scripts = []script{
 	{
 		name:     "a tree of half the disk starts again",
 		scenario: on(one, growTree.on(""), cutPower.on("a"), start.on("a"), shrinkTree.on("")),
-		open:     "A4", symptom: "the files cannot be deleted",
+	},
+	{
+		name: "small disks are over quota",
+		scenario: on(three, shrinkDisk.on("ab"), expectQuota.on(""), seconds(20), expectServing.on("abc"),
+			cutPower.on("abc"), start.on("ab"), expectServing.on("ab"), shrinkTree.on("")),
+	},
+	{
+		name:     "one small disk does not limit the tree",
+		scenario: on(three, shrinkDisk.on("c"), expectRoom.on(""), shrinkTree.on("")),
+	},
+	{
+		name: "a node on a full disk recovers, again and again",
+		scenario: on(one, seconds(3), fillDisk.on("a"), sendWrite.on("a"), seconds(20),
+			cutPower.on("a"), start.on("a"), seconds(5), expectList.on("a"), seconds(20),
+			cutPower.on("a"), start.on("a"), seconds(5), expectList.on("a")),
 	},
 	{
 		name: "a backup misses two recoveries",

@@ -88,6 +88,7 @@ const (
 	deleteJournals action = "delete " + ctl.Journals
 	growTree       action = "grow the tree" // on small disks, until a write fails
 	shrinkTree     action = "shrink the tree"
+	shrinkDisk     action = "shrink the disk of" // and wait until the nodes know
 )
 
 // Steps that decide whether a node can start from its journal: see restart.go. Those with a journal
@@ -108,7 +109,9 @@ const (
 	deleteMany      action = "expect a large deletion in the slow journal of"
 	expectNoService action = "expect no service at"
 	expectJournals  action = "expect one group, with the journals of"
-	expectList      action = "expect a list at" // of files that have not changed
+	expectList      action = "expect a list at"  // of files that have not changed
+	expectQuota     action = "expect over quota" // for a growing tree, before a write fails otherwise
+	expectRoom      action = "expect room"       // for a tree that is larger than a small disk
 
 	mark                action = "mark"                       // writes a file, and notes the revision and a time after it
 	sendWrite           action = "send a write to"            // for the history; the step does not wait
@@ -154,6 +157,13 @@ func (w *world) do(s step) error {
 		w.deleteJournals()
 	case growTree:
 		w.growTree()
+	case shrinkDisk:
+		w.shrinkDisks(s.hosts)
+		time.Sleep(roomTime)
+	case expectQuota:
+		return w.expectQuota()
+	case expectRoom:
+		return w.expectRoom()
 	case shrinkTree:
 		return w.shrinkTree()
 	case addBallast:

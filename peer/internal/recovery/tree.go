@@ -175,9 +175,10 @@ func MayServe(v store.View) bool {
 	return IsRecorded(v) && Durable(v) >= rev
 }
 
-// FormatSaved returns the content of a file in ctl.Saved, as the journals of this release write it.
+// FormatSaved returns the content of a file in ctl.Saved, for a journal of this release whose room is
+// unknown.
 func FormatSaved(rev int64, cluster string) []byte {
-	return ctl.FormatSaved(rev, cluster, store.Format)
+	return ctl.FormatSaved(rev, cluster, store.Format, 0)
 }
 
 // Durable returns the revision up to which a majority of each group has the tree on disk, as far as

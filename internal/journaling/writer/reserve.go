@@ -1,0 +1,60 @@
+package writer
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// A recovered cluster serves only after its journals have saved its files below /ctl. Other
+// programs can fill a disk, so a member's journal holds that space in a file, and removes the file
+// when a recovery begins.
+
+const (
+	reserveName = "reserve"
+	minReserve  = 256 << 10 // for the changes until the cluster serves
+	maxReserve  = 16 << 20  // the files of some 50,000 sessions
+)
+
+// reserve returns the size of the reserve. The snapshot contains the files below /ctl, so they are
+// no larger. A small tree fits as a whole, in case the journal has to begin with a snapshot.
+func (d disk) reserve() int64 {
+	return min(minReserve+d.snapshot, maxReserve, d.size/32)
+}
+
+// fillReserve lets the reserve grow to its size, as far as the disk has room.
+func (f *follower) fillReserve() error {
+	_, d, err := f.readDisk()
+	if err != nil || d.snapshot == 0 { // the first snapshot needs the space more
+		return nil // the compactor reports a journal that cannot be read
+	}
+
+	path, had := filepath.Join(f.dir, reserveName), int64(0)
+	if info, err := f.storage.FS().Stat(path); err == nil {
+		had = info.Size()
+	}
+	missing := min(d.reserve()-had, d.free)
+	if missing <= 0 {
+		return nil
+	}
+
+	file, err := f.storage.FS().OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.CopyN(io.NewOffsetWriter(file, had), rand.Reader, missing) // zeros could be compressed
+	return cmp.Or(err, file.Sync(), file.Close())
+}
+
+// releaseReserve gives the space of the reserve to the journal.
+func (f *follower) releaseReserve() error {
+	err := f.storage.FS().Remove(filepath.Join(f.dir, reserveName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

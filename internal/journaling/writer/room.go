@@ -1,0 +1,87 @@
+package writer
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/sys/wait"
+)
+
+// A member's journal reports for how large a tree its disk has room. The nodes refuse writes beyond
+// the room that a majority has, so that the tree stops growing before the journals stall.
+
+// measureEvery is the time between two measurements of the room.
+const measureEvery = time.Second
+
+// roomFor returns the size of the largest tree for a journal that can use so many bytes. The tree
+// and its changes may take half of them (space.go), and an eighth is left for the changes.
+func roomFor(usable int64) int64 { return max(1, usable/8*3) }
+
+// roomGauge holds the latest measurements of the room. The highest one counts: after a file was
+// removed, its space is neither free nor the journal's for a moment.
+type roomGauge [3]int64
+
+// add notes a measurement, and returns the room.
+func (g *roomGauge) add(room int64) int64 {
+	copy(g[1:], g[:])
+	g[0] = room
+	return slices.Max(g[:])
+}
+
+// usableBytes returns the free space of the journal's disk plus the size of all its files,
+// including an unfinished snapshot. ok is false if that is unknown.
+func (f *follower) usableBytes() (n int64, ok bool) {
+	size, free, err := f.storage.FS().Space(f.dir)
+	if err != nil || size == 0 {
+		return 0, false
+	}
+	entries, err := f.storage.FS().ReadDir(f.dir)
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil { // otherwise it was removed meanwhile
+			free += info.Size()
+		}
+	}
+	return free, err == nil
+}
+
+// measureRoom measures the room for the next report.
+func (m *member) measureRoom() {
+	if usable, ok := m.usableBytes(); ok {
+		m.saved.setRoom(m.gauge.add(roomFor(usable)))
+	}
+}
+
+// prepareDisk lets the journal use its reserve if the connected node is of a cluster that recovers.
+// It measures the room, so that the first report has it.
+func (m *member) prepareDisk(ctx context.Context) error {
+	cluster, err := m.clusterAt(ctx, client.Local())
+	if err != nil {
+		return err
+	}
+	m.recovering.Store(!cluster.Serves)
+	if !cluster.Serves {
+		if err := m.releaseReserve(); err != nil {
+			m.log.Warn("cannot use the reserve for a recovery", "err", err)
+		}
+	}
+	m.measureRoom()
+	return nil
+}
+
+// tendDisk measures the room until ctx ends. While the cluster serves, it also keeps the reserve.
+func (m *member) tendDisk(ctx context.Context) {
+	for warned := false; wait.Sleep(ctx, measureEvery); {
+		m.measureRoom()
+		if m.recovering.Load() {
+			cluster, err := m.clusterAt(ctx, client.Local())
+			m.recovering.Store(err != nil || !cluster.Serves)
+			continue
+		}
+		if err := m.fillReserve(); err != nil && !isFull(err) && !warned {
+			m.log.Warn("cannot keep a reserve for a recovery; trying again", "err", err)
+			warned = true
+		}
+	}
+}

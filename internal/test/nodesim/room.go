@@ -1,0 +1,86 @@
+package nodesim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ha/doozer/client"
+)
+
+// This file has the steps about the size of the tree, and the room on the disks.
+
+const (
+	largeDir  = "/sim/large"    // has the files of writeLargeFiles
+	smallDisk = 2 << 20         // bytes
+	roomTime  = 6 * time.Second // until the nodes know that a disk has become smaller
+)
+
+// shrinkDisks makes the disks of some hosts small.
+func (w *world) shrinkDisks(hosts string) {
+	for _, name := range hosts {
+		w.hosts[name].disk.SetCapacity(smallDisk)
+	}
+}
+
+// writeLargeFiles writes so many large files, and then small ones. It returns nil when they exceed
+// a small disk, or the error of the first write that fails.
+func (w *world) writeLargeFiles(large int) error {
+	for i, sum := 0, 0; sum <= smallDisk; i++ {
+		value := make([]byte, 2000)
+		if i < large {
+			value = make([]byte, smallDisk/25)
+		}
+		for j := range value {
+			value[j] = byte(w.rand.Uint32()) // so that it cannot be compressed
+		}
+
+		ctx, cancel := context.WithTimeout(context.Background(), requestTime)
+		_, err := w.admin.Durable().Set(ctx, fmt.Sprint(largeDir, "/", i), client.Clobber, value)
+		cancel()
+		if err != nil {
+			return fmt.Errorf("file %d: %w", i, err)
+		}
+		sum += len(value)
+	}
+	return nil
+}
+
+// growTree makes the disks of the nodes small, and writes files until a write fails. It is faster
+// than the reports of the journals, so the tree can outgrow the disks.
+func (w *world) growTree() {
+	w.shrinkDisks(w.layout.withJournals())
+	w.log.add("operator", fmt.Sprint("the tree grows until: ", w.writeLargeFiles(9)))
+}
+
+// expectQuota expects that small disks end the growth of the tree with "over quota".
+func (w *world) expectQuota() error {
+	if err := w.writeLargeFiles(8); !errors.Is(err, client.ErrQuota) {
+		return fmt.Errorf("a tree that grows on small disks gets %v, want over quota%s", err, w.problems())
+	}
+	return nil
+}
+
+// expectRoom expects that the tree can become larger than a small disk.
+func (w *world) expectRoom() error {
+	if err := w.writeLargeFiles(30); err != nil {
+		return fmt.Errorf("the tree cannot grow: %w%s", err, w.problems())
+	}
+	return nil
+}
+
+// shrinkTree deletes the files of writeLargeFiles. When that is acknowledged, the disks are large again.
+func (w *world) shrinkTree() error {
+	err := w.administer(func(ctx context.Context, c *client.Client) error {
+		_, err := c.Durable().Commit(ctx, new(client.Txn).DelRange(client.Range{Dir: largeDir}, client.Clobber))
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("the files cannot be deleted: %w%s", err, w.problems())
+	}
+	for _, name := range w.layout.withJournals() {
+		w.hosts[name].disk.SetCapacity(1 << 40)
+	}
+	return nil
+}

@@ -26,23 +26,29 @@ func (d disk) reserve() int64 {
 	return min(minReserve+d.snapshot, maxReserve, d.size/32)
 }
 
-// fillReserve lets the reserve grow to its size, as far as the disk has room.
+// reserved returns the size that the reserve has now.
+func (f *follower) reserved() int64 {
+	info, err := f.storage.FS().Stat(filepath.Join(f.dir, reserveName))
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
+// fillReserve lets the reserve grow to its size, as far as that leaves room for the next snapshot.
 func (f *follower) fillReserve() error {
 	_, d, err := f.readDisk()
-	if err != nil || d.snapshot == 0 { // the first snapshot needs the space more
+	if err != nil {
 		return nil // the compactor reports a journal that cannot be read
 	}
 
-	path, had := filepath.Join(f.dir, reserveName), int64(0)
-	if info, err := f.storage.FS().Stat(path); err == nil {
-		had = info.Size()
-	}
-	missing := min(d.reserve()-had, d.free)
+	had := f.reserved()
+	missing := min(d.reserve()-had, d.free-d.needed())
 	if missing <= 0 {
 		return nil
 	}
 
-	file, err := f.storage.FS().OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
+	file, err := f.storage.FS().OpenFile(filepath.Join(f.dir, reserveName), os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}

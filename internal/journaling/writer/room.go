@@ -79,6 +79,9 @@ func (m *member) tendDisk(ctx context.Context) {
 			m.recovering.Store(err != nil || !cluster.Serves)
 			continue
 		}
+		if m.state.durableRev() == 0 { // the snapshot to begin with may need all space
+			continue
+		}
 		if err := m.fillReserve(); err != nil && !isFull(err) && !warned {
 			m.log.Warn("cannot keep a reserve for a recovery; trying again", "err", err)
 			warned = true

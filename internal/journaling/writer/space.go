@@ -22,7 +22,7 @@ import (
 
 // disk is the state of the file system that a journal is on, in bytes.
 type disk struct {
-	size, free int64 // of the file system; size 0: unknown
+	size, free int64 // of the file system, without the reserve; size 0: unknown
 	history    int64 // files of the journal that only the past needs
 	snapshot   int64 // the newest snapshot
 	changes    int64 // the segments after it
@@ -35,7 +35,7 @@ func (f *follower) measureDisk(a *journal.Archive) (disk, error) {
 		return disk{}, err
 	}
 
-	d := disk{size: size, free: free}
+	d := disk{size: max(0, size-f.reserved()), free: free}
 	var newest journal.Snapshot
 	if n := len(a.Snapshots); n > 0 {
 		newest = a.Snapshots[n-1]

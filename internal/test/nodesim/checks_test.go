@@ -69,6 +69,8 @@ func TestChecksFindFalsifiedHistories(t *testing.T) {
 		{"the watcher on u missed", func(o *observed) {
 			o.records[0].Changes = slices.DeleteFunc(o.records[0].Changes, isWrite)
 		}},
+		{"has ended with", func(o *observed) { o.records[0].UpTo = write.At }},
+		{"has crossed a recovery", func(o *observed) { o.fast, o.rollbacks = true, dropWrite }},
 		{"lost: ", func(o *observed) {
 			for i := range o.records {
 				o.records[i].Changes = slices.DeleteFunc(o.records[i].Changes, isWrite)

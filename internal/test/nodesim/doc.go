@@ -34,7 +34,8 @@
 //   - The history of each file is linearizable.
 //   - No recovery has dropped a durable write, or in the durable mode anything that a client saw.
 //   - The lock had one holder at a time, and its tokens rose.
-//   - A watch missed no change, unless it ended with "too late".
+//   - A watch missed no change, unless it ended with "too late". It ended at each recovery in the
+//     fast mode, and in the durable mode only if the journals could lack history (watches.go).
 //   - Reads of old revisions agree with the writes, and with each other (past.go).
 //   - All nodes, all journals and the backup have the same files at the last revision.
 //   - No node has found a wrong digest when it started from its journal (restart.go).

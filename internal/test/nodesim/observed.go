@@ -19,13 +19,14 @@ import (
 
 // observed is everything that the clients have seen in a run.
 type observed struct {
-	fast      bool // the mode of the cluster
-	ops       []consistency.Op
-	grants    []consistency.Grant
-	records   []consistency.Record // of the watchers
-	past      []pastRead
-	rollbacks []consistency.Rollback
-	trees     map[string]tree // the load's files at the last revision, by the node or journal that has them
+	fast         bool // the mode of the cluster
+	keepsWatches bool // see scenario.keepsWatches
+	ops          []consistency.Op
+	grants       []consistency.Grant
+	records      []consistency.Record // of the watchers
+	past         []pastRead
+	rollbacks    []consistency.Rollback
+	trees        map[string]tree // the load's files at the last revision, by the node or journal that has them
 }
 
 // takeOps moves the operations of the load to w.seen.
@@ -135,6 +136,7 @@ func (o *observed) check() error {
 		consistency.CheckComparisons(o.ops, o.rollbacks),
 		consistency.CheckGrants(o.grants),
 		o.checkWatches(kept),
+		o.checkWatchEnds(),
 		checkPast(o.past, kept, o.rollbacks),
 		o.checkTrees(),
 	)

@@ -126,6 +126,16 @@ var scripts = []script{
 		scenario: on(three, mark.on(""), cutPower.on("abc"), start.on("abc"), expectWhole.on(""), expectWatch.on("")),
 	},
 	{
+		name: "a watch continues after recoveries that its client has missed",
+		scenario: on(three, mark.on(""), isolate.on(clientHosts[:1]), cutPower.on("abc"), start.on("abc"),
+			expectWhole.on(""), cutPower.on("abc"), start.on("ab"), expectServing.on("ab"), expectWatch.on("")),
+	},
+	{
+		name: "a watch ends after a power cut in the fast mode",
+		scenario: on(layout{members: 3, fast: true}, mark.on(""), seconds(2), cutPower.on("abc"), start.on("abc"),
+			expectWhole.on(""), expectTooLate.on("abc")),
+	},
+	{
 		name: "the node without -a returns with one other, whose journal is first",
 		scenario: on(layout{members: 3, founderAlone: true, idOrder: "bac"},
 			cutPower.on("abc"), start.on("ab"), expectServing.on("ab")),

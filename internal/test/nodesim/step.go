@@ -121,6 +121,7 @@ const (
 	expectStamp         action = "expect the right time at"   // of a new change, and of those by nodes
 	expectSameRevisions action = "expect one revision for a time"
 	expectWatch         action = "expect a watch from the mark"
+	expectTooLate       action = "expect no watch from the mark at"
 	setLifetime         action = "write a file with a lifetime of"
 	expectExpired       action = "expect the end of the lifetime"
 
@@ -285,6 +286,8 @@ func (w *world) doOn(h *host, s step) error {
 		return w.readDropped(h)
 	case expectStamp:
 		return w.expectStamp(h)
+	case expectTooLate:
+		return w.expectTooLate(h)
 	case expectTimes:
 		return w.expectTimes(h)
 	default:

@@ -67,6 +67,7 @@ func run(t *testing.T, s scenario, seed uint64) (o outcome) {
 		defer w.close()
 		o.steps, o.failure = w.play(s.steps)
 		o.log, o.seen = w.log.String(), w.seen
+		o.seen.keepsWatches = s.keepsWatches()
 	})
 	if o.failure == nil {
 		o.failure = cmp.Or(checkDigests(o.log, s.steps), o.seen.check()) // its time limit needs the real clock

@@ -26,6 +26,9 @@ func ParseRollbacks(text string) (list []Rollback, err error) {
 // LastKept returns the revision from which the cluster continued.
 func (r Rollback) LastKept() int64 { return r.from }
 
+// Resumed returns the revision above which the recovered cluster began.
+func (r Rollback) Resumed() int64 { return r.to }
+
 func (r Rollback) has(rev int64) bool { return rev > r.from && rev < r.to }
 
 // IsLost reports whether a revision is in any of the rollbacks.

@@ -270,3 +270,20 @@ func TestSessionsAreDurable(t *testing.T) {
 		}
 	}
 }
+
+// A page has the latest change of its directory, also of files that its glob does not match.
+func TestPageShowsDurableChangeOfDirectory(t *testing.T) {
+	h := startWithJournal(t, func(cfg *Config) { cfg.Durable.ReadLimit = time.Millisecond })
+	h.node.write(t, set(t, ctl.Durable, "true"))
+	h.save(t, 3)
+	h.node.write(t, set(t, "/d/b", "")) // revision 5
+	c := dial(t, h)
+	count := a(walk).path("/d/a*").page("", "", "", proto.Page_COUNT)
+	c.send(count)
+	c.expect("flags 3 OTHER (no quorum)")
+	h.save(t, 5)
+	c.send(count)
+	if r := c.recv(); r.GetChanged() != 5 {
+		t.Error(show(r), r.GetChanged())
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -84,7 +85,7 @@ func (c *conn) servePastRev(i int32) error {
 		if byTime {
 			rev, err = c.cfg.Past.RevAt(ctx, at)
 		} else {
-			rev, err = c.cfg.Past.LastChange(ctx, path, who.User())
+			rev, err = api.LastChange(ctx, c.cfg.Past, c.cfg.Durable, c.cfg.Store, path, who.User())
 		}
 		if err == nil {
 			c.awaitFinish(i, &reply{flags: valid | done, rev: rev, at: rev})

@@ -57,6 +57,9 @@ func (rd *read) shownPath() string {
 	if rd.full { // the answer has the latest change of the directory
 		return path.Dir(rd.path)
 	}
+	if rd.page != nil { // so has a page
+		return rd.glob.Dir()
+	}
 	return rd.path
 }
 

@@ -171,7 +171,7 @@ func (rq *request) serveLastChange() error {
 		return err
 	}
 
-	rev, err := rq.cfg.Past.LastChange(rq.ctx, q.values.Get("path"), rq.who.User())
+	rev, err := api.LastChange(rq.ctx, rq.cfg.Past, rq.durable, rq.cfg.Store, q.values.Get("path"), rq.who.User())
 	if err != nil {
 		return err
 	}

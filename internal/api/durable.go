@@ -1,9 +1,12 @@
 package api
 
 import (
+	"context"
 	"time"
 
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
 )
 
@@ -24,6 +27,21 @@ func LocalView(t *durable.Tracker, present store.View, path string) (v store.Vie
 		return shown, true
 	}
 	return present, false
+}
+
+// LastChange is past.Reader.LastChange for a client. It returns when the client may see that change.
+func LastChange(
+	ctx context.Context,
+	r *past.Reader,
+	t *durable.Tracker,
+	st *store.Store,
+	path string,
+	who *rights.User,
+) (rev int64, err error) {
+	if rev, err = r.LastChange(ctx, path, who); err == nil {
+		_, err = t.AwaitView(ctx, st.View(), path, time.Now()) // it has all changes that r has seen
+	}
+	return rev, err
 }
 
 // DiskWait is the wait of a write's answer for the journals. The write is applied already.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/store"
 )
 
@@ -124,4 +125,21 @@ func TestDecisionsDoNotAllocate(t *testing.T) {
 		}
 	})
 	assert.Equal(t, 0.0, allocs)
+}
+
+func TestLastChangeIsDurable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, ctl.DurableOn)
+		saved := n.set("/quiet/a", "")
+		n.save(saved)
+		unsaved := n.set("/busy/a", "")
+		lastChange := func(path string) []any {
+			rev, err := LastChange(t.Context(), past.New(n.store, nil), n.tracker, n.store, path, nil)
+			return []any{rev, err}
+		}
+		assert.Equal(t, []any{saved, nil}, lastChange("/quiet"))
+		assert.Equal(t, durable.ErrNoState, lastChange("/busy")[1])
+		n.save(unsaved)
+		assert.Equal(t, []any{unsaved, nil}, lastChange("/busy"))
+	})
 }

@@ -6,7 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/internal/services"
@@ -20,6 +22,7 @@ const (
 	minRest    = 10 * time.Millisecond
 
 	changesAtOnce = 1024
+	rulesEvery    = 100 * time.Millisecond // how often to look for new rules while the journals stall
 )
 
 // warner logs a line that any client of the cluster can cause, so it should drop some when there
@@ -27,19 +30,25 @@ const (
 type warner = func(msg string, args ...any)
 
 // Follow answers for the services in a store until ctx ends. After that the server continues with
-// the latest zone, until Follow is called for another store.
-func (s *Server) Follow(ctx context.Context, st *store.Store, warn warner) {
+// the latest zone, until Follow is called for another store. In the durable mode of disks, which may
+// be nil, the answers show durable changes only, as other reads do.
+func (s *Server) Follow(ctx context.Context, st *store.Store, disks *durable.Tracker, warn warner) {
 	s.following.Lock()
 	defer s.following.Unlock()
 	for ctx.Err() == nil {
-		s.followZone(ctx, st, warn)
+		s.followZone(ctx, st, disks, warn)
 	}
 }
 
 // followZone builds a zone, and keeps it up to date until ctx ends, the rules of the user change,
 // or the store no longer has the next change.
-func (s *Server) followZone(ctx context.Context, st *store.Store, warn warner) {
-	changes, _ := st.Watch(s.files, 0) // a watch that begins now is never too late
+func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable.Tracker, warn warner) {
+	// If the node cannot show a durable state, the present one is better than no answer.
+	first, _ := api.LocalView(disks, st.View(), s.dir)
+	changes, err := st.Watch(s.files, first.Applied()+1)
+	if err != nil {
+		return // the history has moved on meanwhile
+	}
 	defer changes.Close()
 
 	var replaced [2]<-chan struct{} // never without a user
@@ -52,7 +61,7 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, warn warner) {
 	}
 
 	began := time.Now()
-	shown := s.visible(ctx, st.View())
+	shown := s.visible(ctx, first, st.View())
 	z := newZone(s.origin, shown.Applied(), services.Files(shown, s.dir))
 	if shown.GaveUp() {
 		return
@@ -69,13 +78,34 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, warn warner) {
 			return
 		case <-changes.Ready():
 		}
-		began = time.Now()
 		changed, err := s.takeChanged(changes)
 		if err != nil {
 			return // the next zone has these changes
 		}
-		s.update(ctx, z, st.View(), changed, warn)
+		v := st.View()
+		if !awaitDurable(ctx, disks, disks.NeededFor(v, s.dir), replaced) {
+			return
+		}
+		began = time.Now()
+		s.update(ctx, z, v, changed, warn)
 	}
+}
+
+// awaitDurable waits until clients may see a revision. It returns false if ctx ends first, or the
+// rules of the user change: these apply at once.
+func awaitDurable(ctx context.Context, disks *durable.Tracker, rev int64, replaced [2]<-chan struct{}) bool {
+	for rev > 0 {
+		limited, cancel := context.WithTimeout(ctx, rulesEvery)
+		err := disks.AwaitByDefault(limited, rev)
+		cancel()
+		if err == nil {
+			break
+		}
+		if ctx.Err() != nil || len(replaced[0])+len(replaced[1]) > 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // takeChanged takes all changes from a watch, and returns the directories of the services that have
@@ -102,7 +132,7 @@ func (s *Server) update(ctx context.Context, z *zone, v store.View, changed map[
 		dirsOf[name] = append(dirsOf[name], dir)
 	}
 
-	shown := s.visible(ctx, v)
+	shown := s.visible(ctx, v, v)
 	for name, dirs := range dirsOf {
 		if before := z.service(name); before != nil {
 			dirs = append(dirs, before.dirs...)
@@ -120,12 +150,12 @@ func (s *Server) update(ctx context.Context, z *zone, v store.View, changed map[
 	}
 }
 
-// visible returns the part of a tree that DNS may show.
-func (s *Server) visible(ctx context.Context, v store.View) sight.View {
+// visible returns the part of a tree that DNS may show, by the rules in another state of it.
+func (s *Server) visible(ctx context.Context, v, rules store.View) sight.View {
 	if s.user == "" {
 		return sight.New(ctx, v, nil)
 	}
-	return sight.New(ctx, v, rights.UserIn(v, s.user))
+	return sight.New(ctx, v, rights.UserIn(rules, s.user))
 }
 
 // publish replaces the zone, and logs the instances that have become unusable.

@@ -43,7 +43,7 @@ func TestZoneAfterChanges(t *testing.T) {
 	s.files, err = services.Glob(s.dir)
 	assert.Equal(t, nil, err)
 	tr, r := newTree(t), rand.New(rand.NewPCG(1, 2))
-	z := newZone(s.origin, 0, services.Files(s.visible(t.Context(), tr.View()), s.dir))
+	z := newZone(s.origin, 0, services.Files(s.visible(t.Context(), tr.View(), tr.View()), s.dir))
 	changes, err := tr.Watch(s.files, 0)
 	assert.Equal(t, nil, err)
 	defer changes.Close()
@@ -61,7 +61,8 @@ func TestZoneAfterChanges(t *testing.T) {
 		changed, err := s.takeChanged(changes)
 		assert.Equal(t, nil, err)
 		s.update(t.Context(), z, tr.View(), changed, func(string, ...any) {})
-		want := newZone(s.origin, int64(z.serial), services.Files(s.visible(t.Context(), tr.View()), s.dir))
+		v := tr.View()
+		want := newZone(s.origin, int64(z.serial), services.Files(s.visible(t.Context(), v, v), s.dir))
 		assert.T(t, maps.Equal(describe(want), describe(z)), describe(want), describe(z))
 	}
 }
@@ -120,7 +121,7 @@ func startFollowing(b *testing.B) *following {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		s.Follow(ctx, st, func(string, ...any) {})
+		s.Follow(ctx, st, nil, func(string, ...any) {})
 	}()
 
 	return &following{b: b, s: s, st: st, end: func() {

@@ -18,6 +18,8 @@ import (
 	"github.com/miekg/dns"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/store"
@@ -127,7 +129,7 @@ func TestFollow(t *testing.T) {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			s.Follow(ctx, tr.Store, warn)
+			s.Follow(ctx, tr.Store, nil, warn)
 		}()
 		return func() {
 			cancel()
@@ -162,7 +164,7 @@ func TestFollowBeyondHistory(t *testing.T) {
 	s, _ := startServer(t, "127.0.0.1:0")
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	go s.Follow(ctx, tr.Store, func(string, ...any) {})
+	go s.Follow(ctx, tr.Store, nil, func(string, ...any) {})
 	for i := range 5000 {
 		tr.set(t, fmt.Sprintf("/services/web/%d", i%3), fmt.Sprintf("10.0.%d.%d:80", i/250, i%250))
 	}
@@ -371,7 +373,7 @@ func TestDNSShowsWhatUserMayRead(t *testing.T) {
 	tr.set(t, "/ctl/user/resolver", "read /services/web/*\n")
 	ctx, cancel := context.WithCancel(t.Context())
 	var following sync.WaitGroup
-	following.Go(func() { s.Follow(ctx, tr.Store, func(string, ...any) {}) })
+	following.Go(func() { s.Follow(ctx, tr.Store, nil, func(string, ...any) {}) })
 	defer following.Wait()
 	defer cancel()
 	awaitAddrs(t, s.Addr(), "web.doozer.", "10.0.0.1")
@@ -389,4 +391,36 @@ func TestDNSShowsWhatUserMayRead(t *testing.T) {
 	awaitAddrs(t, s.Addr(), "web.doozer.")
 	tr.del(t, "/ctl/user/resolver")
 	awaitAddrs(t, s.Addr(), "db.doozer.")
+}
+
+// In the durable mode, neither the first zone nor a later one has a change that is not on disk.
+func TestFollowShowsDurableChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tr, saved := newTree(t), int64(0)
+		disks := durable.New(tr.Store, func(store.View) durable.Rule {
+			rev := saved
+			return func(map[string]int64) int64 { return rev }
+		})
+		save := func() { saved = tr.rev; disks.Update() }
+		tr.set(t, ctl.Journals, "J")
+		tr.set(t, ctl.Durable, ctl.DurableOn)
+		tr.set(t, "/services/a/x", "10.0.0.1:80")
+		save()
+		tr.set(t, "/services/b/x", "10.0.0.2:80")
+
+		s := &Server{origin: "doozer.", dir: "/services", files: store.MustCompileGlob("/services/*/*")}
+		go s.Follow(t.Context(), tr.Store, disks, func(string, ...any) {})
+		expectServices := func(want int) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			assert.Equal(t, want, len(s.zone.Load().services))
+		}
+		expectServices(1)
+		save()
+		expectServices(2)
+		tr.del(t, "/services/a/x")
+		expectServices(2)
+		save()
+		expectServices(1)
+	})
 }

@@ -47,8 +47,8 @@
 //   - view.go, living.go, listing.go, walk.go, arrivals.go: reads. log.go: the latest changes
 //     first. Package store/internal/glob matches paths with patterns, and glob.go checks these.
 //   - watch.go, await.go: watches. watch_index.go: which watches a change concerns. Only globs
-//     whose beginning fits the path are compared. hold.go: the changes that the node's journal still
-//     lacks.
+//     whose beginning fits the path are compared. hold.go: the changes that the node's journal
+//     still lacks.
 //   - restore.go, bulk_load.go: a store built from the files of another node.
 //   - replay.go: a store built from another one and later changes, as journals and watches have
 //     them. So a node that restarts keeps its history. succeed.go, gap.go: how the history continues

@@ -4,7 +4,8 @@ import "sync/atomic"
 
 // One deletion of a directory can have more changes than the history keeps. The next Apply would
 // drop them, long before the node's journal has read them. So the limits of the history do not
-// count the largest Apply that the journal lacks. That bounds the memory, also if the journal hangs.
+// count the largest Apply that the journal lacks. That bounds the memory, also if the journal
+// hangs.
 
 // Hold says up to which revision the node's journal has the changes. The history exceeds its limits
 // by at most one Apply to keep the later ones.
@@ -43,7 +44,8 @@ func (o *hold) roomFor(before, now *history) room {
 	return o.largest
 }
 
-// keepsOldest reports whether the room lets a history that exceeds its limits keep its oldest change.
+// keepsOldest reports whether the room lets a history that exceeds its limits keep its oldest
+// change.
 func (r room) keepsOldest(h *history, limits Config) bool {
 	return h.events-r.events <= limits.History && h.bytes-r.bytes <= limits.HistoryBytes &&
 		h.slot(h.first).cur.seqn > r.after

@@ -4,8 +4,9 @@
 // Each recovery and each restore begins a cluster with a new id, above the revisions of the cluster
 // before. All these clusters have the same root: the id of the first one. So a program can miss any
 // number of them, and still tell a later cluster from an earlier or a foreign one: see
-// Cluster.Continues. An interrupted recovery can leave revisions in a journal that the next recovery
-// does not begin above. So its tree counts as the one that it continues: see Cluster.Place.
+// Cluster.Continues. An interrupted recovery can leave revisions in a journal that the next
+// recovery does not begin above. So its tree counts as the one that it continues: see
+// Cluster.Place.
 //
 // A recovered cluster keeps the files of the one before, with their revisions. A restored cluster
 // has the same root and another past: its files have new revisions, and may be older or fewer. So

@@ -13,11 +13,11 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
-// This file lets a journal continue after recoveries without a snapshot, and without a gap. No watch
-// of all files crosses a recovery. But a recovered cluster keeps the history of the clusters before
-// it. For each recovery, the journal takes the last changes of the old cluster from there. Then it
-// continues with one record, which has all files below /ctl. The others do not differ, because a
-// successor takes no writes from clients until it serves them.
+// This file lets a journal continue after recoveries without a snapshot, and without a gap. No
+// watch of all files crosses a recovery. But a recovered cluster keeps the history of the clusters
+// before it. For each recovery, the journal takes the last changes of the old cluster from there.
+// Then it continues with one record, which has all files below /ctl. The others do not differ,
+// because a successor takes no writes from clients until it serves them.
 //
 // So a journal needs a snapshot only if that history lacks something, or if the journal has a
 // change outside of /ctl that the recovery has dropped.
@@ -67,7 +67,8 @@ func (f *follower) checkFormat(ctx context.Context, rev int64) error {
 	return err
 }
 
-// isOutage reports whether a read has failed because the cluster does not serve, or has ended again.
+// isOutage reports whether a read has failed because the cluster does not serve, or has ended
+// again.
 func isOutage(err error) bool {
 	return isAny(err, client.ErrNoQuorum, client.ErrUnreachable, client.ErrReadonly, client.ErrOtherCluster,
 		client.ErrLost)

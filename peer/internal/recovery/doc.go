@@ -115,8 +115,8 @@
 // E, once E has registered its node. So E has agreed on something after D was founded. If D is the
 // later one, it then agrees on nothing. If E is, its founder has seen nothing of D at a majority of
 // S. In both cases D never gets the record, and its tree only stands for X. The tree of E has all
-// that was durable in X. Package lineage tells journals, backups and nodes which cluster comes after
-// which.
+// that was durable in X. Package lineage tells journals, backups and nodes which cluster comes
+// after which.
 //
 // # Before the first group
 //

@@ -68,15 +68,22 @@ func TestRestartFetchesWhatWasMissed(t *testing.T) {
 	assert.T(t, ballastBytes < bytes[1] && bytes[1] < ballastBytes*5/4, bytes)
 }
 
-// After a power cut no node copies the tree, whichever journal is behind. The node on a founds the
-// recovered cluster.
+// After a power cut no node and no journal copies the tree, whichever journal is behind. The node on
+// a founds the recovered cluster.
 func TestRecoveryCopiesNothing(t *testing.T) {
 	for _, behind := range []string{"a", "c"} {
 		log := passed(t, on(layout{members: 3, idOrder: "abc"}, addBallast.on(""), seconds(1),
 			pauseJournal.on(behind), mark.on(""), cutPower.on("abc"), start.on("abc"), expectWhole.on("")))
-		assert.Equal(t, []string(nil), matches(log, `(.*(copies the whole tree|sent a snapshot).*)`), behind)
+		expectNoCopy(t, log)
 		assert.Equal(t, 2, len(matches(log, `(sent the changes that a node has missed)`)), behind)
 	}
+}
+
+// Neither does a node that was down during two recoveries. Its journal serves the next start, too.
+func TestMissedRecoveriesCopyNothing(t *testing.T) {
+	recovery := []step{mark.on(""), cutPower.on("ab"), start.on("ab"), expectServing.on("ab")}
+	expectNoCopy(t, passed(t, on(three, mark.on(""), cutPower.on("c")).then(recovery...).then(recovery...).
+		then(start.on("c"), expectWhole.on("")).then(restarted("c")...)))
 }
 
 // A node copies the tree if its journal is no earlier state of the cluster, or is too old.

@@ -79,6 +79,14 @@ func TestRecoveryCopiesNothing(t *testing.T) {
 	}
 }
 
+// Neither does a survivor that gives up its tree, and the others fetch only changes from it.
+func TestSurvivorCopiesNothing(t *testing.T) {
+	for _, idOrder := range []string{"abc", "bca"} {
+		expectNoCopy(t, passed(t, on(layout{members: 3, idOrder: idOrder}, seconds(1), pauseJournal.on("b"),
+			mark.on(""), cutPower.on("bc"), start.on("bc"), expectWhole.on(""))))
+	}
+}
+
 // Neither does a node that was down during two recoveries. Its journal serves the next start, too.
 func TestMissedRecoveriesCopyNothing(t *testing.T) {
 	recovery := []step{mark.on(""), cutPower.on("ab"), start.on("ab"), expectServing.on("ab")}

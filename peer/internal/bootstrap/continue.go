@@ -132,31 +132,19 @@ func (s *seeker) continueCluster(
 	s.cfg.Log.Info("recovering the cluster", "cluster", next.From.State.Cluster, "rev", next.From.State.Rev,
 		"from", next.From.Addr,
 		"members", addrsOf(members), "of", len(next.Members), "first", first)
-	var o *snapshot.State
-	found := func(old oldTree) error {
-		v, err := old.view()
-		if err != nil {
-			return err
-		}
-		if now := recovery.StateOf(v); !next.From.State.MayBeFollowedBy(now) {
-			return fmt.Errorf("%s offers another state than it did", next.From.Addr)
-		}
+	st, err := s.offeredBy(ctx, next.From)
+	if err != nil {
+		return nil, err
+	}
+	v := st.View()
+	if !next.From.State.MayBeFollowedBy(recovery.StateOf(v)) {
+		return nil, fmt.Errorf("%s offers another state than it did", next.From.Addr)
+	}
 
-		now := me.Clock.FoundingTime(clock.PassedIn(v))
-		report := recoveryreport.FormatRecovered(recoveryreport.DescribeRecovery(next, v, repliesOf(round), now))
-		own := append(registry.NewFiles(me), store.File{Path: ctl.Last, Value: report})
-		tree, err := continueTree(old, first, members, own, !next.MayLack)
-		if err != nil {
-			return err
-		}
-		o, err = tree.build(s.cfg.Limits, me, now)
-		return err
-	}
-	from, err := s.offeredBy(ctx, next.From)
-	if err == nil {
-		err = found(treeIn(from))
-	}
-	return o, err
+	now := me.Clock.FoundingTime(clock.PassedIn(v))
+	report := recoveryreport.FormatRecovered(recoveryreport.DescribeRecovery(next, v, repliesOf(round), now))
+	own := append(registry.NewFiles(me), store.File{Path: ctl.Last, Value: report})
+	return continueTree(treeIn(st), first, members, own, !next.MayLack).build(s.cfg.Limits, me, now)
 }
 
 // offeredBy returns the tree that a node offers, which may be this one.

@@ -11,7 +11,6 @@ import (
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
-	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/store"
 )
 
@@ -26,8 +25,7 @@ func serveIn(t *testing.T, st *store.Store, mode string) {
 func recoverTree(t *testing.T, st *store.Store, fromMajority bool) *store.Store {
 	members := foundersOf("A")
 	me := identityOf(members[0])
-	next, err := continueTree(treeOf(st.View()), st.View().Applied()+1000, members, registry.NewFiles(me), fromMajority)
-	assert.Equal(t, nil, err)
+	next := continueTree(treeOf(st.View()), st.View().Applied()+1000, members, registry.NewFiles(me), fromMajority)
 	o, err := next.build(store.Config{}, me, time.Now())
 	assert.Equal(t, nil, err)
 	return o.Store
@@ -98,7 +96,7 @@ func TestRenewedFilesAreStatusFiles(t *testing.T) {
 	st = recoverTree(t, st, true)
 	serveIn(t, st, ctl.DurableOn)
 	count := 0
-	st.View().Walk(snapshot.CtlFiles, func(path string, _ []byte, _ int64) bool {
+	st.View().Walk(ctlFiles, func(path string, _ []byte, _ int64) bool {
 		if isRenewed(path) {
 			count++
 			assert.T(t, durable.MatchesStatusFiles(store.MustCompileGlob(path)), path)

@@ -40,9 +40,8 @@ func BenchmarkRecover100MB(b *testing.B) {
 	b.Run("continue", func(b *testing.B) {
 		for range b.N {
 			me := identityOf(members[0])
-			next, err := continueTree(treeIn(offer.tree), 1<<40, members, registry.NewFiles(me), true)
-			must(b, err)
-			_, err = next.build(store.Config{}, me, time.Now())
+			next := continueTree(treeIn(offer.tree), 1<<40, members, registry.NewFiles(me), true)
+			_, err := next.build(store.Config{}, me, time.Now())
 			must(b, err)
 		}
 	})

@@ -27,14 +27,14 @@ import (
 
 // oldTree is a state of the tree of an older cluster.
 type oldTree struct {
-	rev   int64
-	files iter.Seq[store.File] // can be used several times
-	store *store.Store         // with these files; nil: only files were received
+	view  store.View
+	files iter.Seq[store.File] // of view; can be used several times
+	store *store.Store         // whose newest view that is; nil: the history does not go on
 }
 
 // treeOf returns the tree of a view.
 func treeOf(v store.View) oldTree {
-	return oldTree{rev: v.Rev(), files: func(yield func(store.File) bool) {
+	return oldTree{view: v, files: func(yield func(store.File) bool) {
 		v.FilesWithFields(func(f *store.File) bool { return yield(*f) })
 	}}
 }
@@ -44,25 +44,6 @@ func treeIn(st *store.Store) oldTree {
 	t := treeOf(st.View())
 	t.store = st
 	return t
-}
-
-// view returns a view that has at least those files which say what a tree is, and name its nodes.
-func (t oldTree) view() (store.View, error) {
-	if t.store != nil {
-		return t.store.View(), nil
-	}
-	st, err := store.Restore(store.Config{}, t.rev, t.rev, func(yield func(store.File) bool) {
-		for f := range t.files {
-			if (isRenewed(f.Path) || strings.HasPrefix(f.Path, ctl.Recovery+"/") || f.Path == ctl.Name ||
-				f.Path == ctl.Format) && !yield(f) {
-				return
-			}
-		}
-	})
-	if err != nil {
-		return store.View{}, err
-	}
-	return st.View(), nil
 }
 
 // hasUsersFilesAbove reports whether a file outside of /ctl is newer than a revision.
@@ -105,12 +86,8 @@ func continueTree(
 	members []founder,
 	own []store.File,
 	fromMajority bool,
-) (*recoveredTree, error) {
-	v, err := old.view()
-	if err != nil {
-		return nil, err
-	}
-
+) *recoveredTree {
+	v := old.view
 	state := recovery.StateOf(v)
 	groups := state.Groups
 	next := &recoveredTree{first: first, from: state.Rev, added: slices.Clone(own)}
@@ -144,7 +121,7 @@ func continueTree(
 	}
 
 	next.added = append(next.added, fillSlots(v, members, groups[len(groups)-1])...)
-	if old.store != nil && (old.rev == state.Rev || !old.hasUsersFilesAbove(state.Rev)) {
+	if old.store != nil && (v.Rev() == state.Rev || !old.hasUsersFilesAbove(state.Rev)) {
 		next.old = old.store
 	}
 
@@ -155,7 +132,7 @@ func continueTree(
 			}
 		}
 	}
-	return next, nil
+	return next
 }
 
 // keepFile reports whether the recovered cluster has a file of the old tree, and gives f the
@@ -183,11 +160,14 @@ func (s *recoveredTree) build(limits store.Config, me *handshake.Identity, now t
 	return beginCluster(st, me, s.added, now)
 }
 
+// ctlFiles matches the files below /ctl.
+var ctlFiles = store.MustCompileGlob(ctl.Dir + "/**")
+
 // continueStore returns a store with the kept files, and with the history of the old one.
 func (s *recoveredTree) continueStore(limits store.Config) (*store.Store, error) {
 	var kept []store.File
 	v := s.old.View()
-	v.Walk(snapshot.CtlFiles, func(path string, _ []byte, _ int64) bool {
+	v.Walk(ctlFiles, func(path string, _ []byte, _ int64) bool {
 		if f, _ := v.File(path); s.keepFile(&f) {
 			kept = append(kept, f)
 		}

@@ -53,8 +53,7 @@ func identityOf(m founder) *handshake.Identity {
 func continueAt(t *testing.T, old store.View, first int64, members []founder) *snapshot.State {
 	t.Helper()
 	me := identityOf(members[0])
-	next, err := continueTree(treeOf(old), first, members, registry.NewFiles(me), true)
-	assert.Equal(t, nil, err)
+	next := continueTree(treeOf(old), first, members, registry.NewFiles(me), true)
 	o, err := next.build(store.Config{}, me, time.Now())
 	assert.Equal(t, nil, err)
 	_, err = consensus.New(consensus.Config{Self: me.ID, Alpha: 512}, o.Consensus)
@@ -282,8 +281,7 @@ func TestForkedRecoveredTree(t *testing.T) {
 	me := identityOf(next[0])
 	var trees []map[string]store.File
 	for _, tree := range []oldTree{treeOf(old.View()), treeIn(old)} {
-		s, err := continueTree(tree, 5000, next, registry.NewFiles(me), true)
-		assert.Equal(t, nil, err)
+		s := continueTree(tree, 5000, next, registry.NewFiles(me), true)
 		assert.Equal(t, tree.store, s.old)
 		o, err := s.build(store.Config{}, me, time.Now())
 		assert.Equal(t, nil, err)
@@ -384,8 +382,7 @@ func TestRecoveredClusterHasAllLocks(t *testing.T) {
 			at := st.View().Applied() + 1
 			assert.Equal(t, []error{nil}, st.Apply([]store.Entry{{Seqn: at, Mutation: m}}, at, nil))
 		}
-		next, err := continueTree(treeOf(st.View()), 5000, []founder{me}, nil, !c.fromOthers)
-		assert.Equal(t, nil, err)
+		next := continueTree(treeOf(st.View()), 5000, []founder{me}, nil, !c.fromOthers)
 		o, err := next.build(store.Config{}, identityOf(me), time.Now())
 		assert.Equal(t, nil, err)
 		assert.Equal(t, c.want, recovery.HasAllLocks(o.Store.View()), name)

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -43,6 +42,3 @@ func SendOffered(conn *proto.Conn, st *store.Store, base *proto.Base, copies *Co
 	m.StartFrom(st, base)
 	return Send(conn, handshake.VersionRecovery, m, nothing, copies)
 }
-
-// CtlFiles matches the files below /ctl.
-var CtlFiles = store.MustCompileGlob(ctl.Dir + "/**")

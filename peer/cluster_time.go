@@ -12,8 +12,8 @@ import (
 // The loop compares the clock of this machine with those of the members: see package clock. The
 // questions and answers are frames of their own, so they add nothing to a write.
 
-// The log warns when the clock of this machine is wrong by more than wrongClock, and says when it is
-// within rightClock again.
+// The log warns when the clock of this machine is wrong by more than wrongClock, and says when it
+// is within rightClock again.
 const (
 	wrongClock = 2 * time.Second
 	rightClock = time.Second

@@ -46,8 +46,8 @@ type Config struct {
 	Log   *slog.Logger // nil: nothing is logged
 	Past  *past.Reader // answers reads with the parameter at; nil: from the history of the store alone
 
-	// Now returns the time of the cluster. Changes get it, and an age in the parameter at counts from
-	// it. nil: the clock of this machine.
+	// Now returns the time of the cluster. Changes get it, and an age in the parameter at counts
+	// from it. nil: the clock of this machine.
 	Now func() time.Time
 
 	// Warn logs a line that any client can cause, so it should drop some when there are many. nil:

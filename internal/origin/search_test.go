@@ -11,9 +11,9 @@ import (
 
 var noon = time.Date(2026, 10, 1, 12, 0, 0, 0, time.UTC)
 
-// stampsOf returns ten minutes of a cluster whose nodes stamp with their own clocks, which are ahead
-// by some times. The nodes write pulses in turn, and each writes after each pulse. Node 0 has a
-// right clock, and writes least. right has the revisions of its changes.
+// stampsOf returns ten minutes of a cluster whose nodes stamp with their own clocks, which are
+// ahead by some times. The nodes write pulses in turn, and each writes after each pulse. Node 0 has
+// a right clock, and writes least. right has the revisions of its changes.
 func stampsOf(ahead ...time.Duration) (stamps, right []Stamp) {
 	add := func(node int, at time.Time, pulse bool) {
 		stamps = append(stamps, Stamp{int64(len(stamps) + 1), at.Add(ahead[node]).UnixNano(), pulse})
@@ -44,7 +44,8 @@ func revAt(stamps []Stamp, at time.Time) int64 {
 }
 
 // Promise: A node of an older release gives changes the time of its own clock. If that is wrong by
-// more than 3 s, and most clocks are right, the changes of other nodes still count from their times.
+// more than 3 s, and most clocks are right, the changes of other nodes still count from their
+// times.
 func TestRevAtIgnoresWrongClock(t *testing.T) {
 	for _, ahead := range [][]time.Duration{
 		{0, 0, time.Minute}, {0, 0, -time.Minute}, {0, 0, 3 * time.Second}, {0, 0, -3 * time.Second},

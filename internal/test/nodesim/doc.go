@@ -40,11 +40,11 @@
 //   - All nodes, all journals and the backup have the same files at the last revision.
 //   - No node has found a wrong digest when it started from its journal (restart.go).
 //
-// Other checks are steps. They are about the times of changes, watches from an old revision,
-// lifetimes, and progress (progress.go): once a majority of the journals works, the cluster serves.
-// Once all faults have ended, each node serves, each slot has a member, and each journal and the
-// backup follow. Only the service manager helps with that: it starts a program again that has
-// failed. checks_test.go shows that the checks fail when they should.
+// Other checks are steps. They are about the times of changes (times.go), watches from an old
+// revision, lifetimes, and progress (progress.go): once a majority of the journals works, the
+// cluster serves. Once all faults have ended, each node serves, each slot has a member, and each
+// journal and the backup follow. Only the service manager helps with that: it starts a program
+// again that has failed. checks_test.go shows that the checks fail when they should.
 //
 // # Open faults
 //

@@ -187,8 +187,9 @@ var scripts = []script{
 	},
 	{
 		name: "a node and a follower with wrong clocks give the right time, from their start on",
-		scenario: on(layout{members: 3, follower: true}, setClock.on("c").by(time.Hour), setClock.on("y").by(-time.Hour),
-			seconds(2), expectStamp.on("cy"), kill.on("cy"), start.on("cy"), expectServing.on("cy"), expectStamp.on("cy")),
+		scenario: on(layout{members: 3, follower: true}, setClock.on("c").by(time.Hour),
+			setClock.on("y").by(-time.Hour), seconds(2), expectStamp.on("cy"),
+			kill.on("cy"), start.on("cy"), expectServing.on("cy"), expectStamp.on("cy")),
 	},
 	{
 		name: "the time follows when most clocks are corrected",
@@ -202,8 +203,9 @@ var scripts = []script{
 	},
 	{
 		name: "two members recover with a clock that is behind",
-		scenario: on(layout{members: 3, idOrder: "abc"}, seconds(2), setClock.on("a").by(-time.Hour), cutPower.on("abc"),
-			start.on("ab"), expectServing.on("ab"), expectStamp.on("ab"), seconds(15), expectStamp.on("ab")),
+		scenario: on(layout{members: 3, idOrder: "abc"}, seconds(2), setClock.on("a").by(-time.Hour),
+			cutPower.on("abc"), start.on("ab"), expectServing.on("ab"), expectStamp.on("ab"),
+			seconds(15), expectStamp.on("ab")),
 	},
 	{
 		name:     "files are listed while the journals stall",

@@ -113,7 +113,7 @@ const (
 	expectQuota     action = "expect over quota" // for a growing tree, before a write fails otherwise
 	expectRoom      action = "expect room"       // for a tree that is larger than a small disk
 
-	mark                action = "mark"                       // writes a file, and notes the revision and a time after it
+	mark                action = "mark"                       // writes a file; notes its revision, and a later time
 	sendWrite           action = "send a write to"            // for the history; the step does not wait
 	readPast            action = "read past revisions at"     // of writes of the load
 	readDropped         action = "read dropped revisions at"  // those after each recovery's last one

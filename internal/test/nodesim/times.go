@@ -78,7 +78,7 @@ func (w *world) expectSameRevisions() error {
 	for _, m := range w.marks {
 		want, err := w.hosts[rune(backupHost[0])].revInJournal(m.at)
 		if err != nil || want < m.rev {
-			return fmt.Errorf("the backup has revision %d for the mark of revision %d, and the error %v", want, m.rev, err)
+			return fmt.Errorf("the backup has revision %d and %v for the mark of %d", want, err, m.rev)
 		}
 		for _, name := range w.layout.withJournals() {
 			h := w.hosts[name]

@@ -42,7 +42,8 @@ type Member struct {
 
 	// Old says that the member has a link to this node, and is of a release that tells no clock.
 	Old bool
-	// Pulse is the time of the latest pulse of an old member, in nanoseconds since 1970; 0: unknown.
+	// Pulse is the time of the latest pulse of an old member, in nanoseconds since 1970; 0:
+	// unknown.
 	Pulse int64
 }
 

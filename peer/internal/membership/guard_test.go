@@ -72,7 +72,8 @@ func TestMembersFiles(t *testing.T) {
 		refused := new(*membersFileError)
 		for _, path := range []string{
 			ctl.ID, ctl.Origin, ctl.Continues, ctl.Journals, ctl.Begun, ctl.Lost, ctl.Last, ctl.LeaseHistory,
-			ctl.Served, ctl.Ended + "/s",
+			ctl.Served,
+			ctl.Ended + "/s",
 		} {
 			assert.T(t, errors.As(g.del(path), refused), path)
 			assert.T(t, errors.As(g.set(path, "x"), refused), path)

@@ -88,8 +88,8 @@ func (t *servedTime) isDue(at membership.Turn) bool {
 	return t.shortest > 0 && t.counted-t.seen >= pause+time.Duration(at.Delay(int64(pause)))
 }
 
-// nextCheckpoints returns the checkpoints with one for the revision rev, which is that of the latest
-// look, and without those that no file needs. It also updates shortest.
+// nextCheckpoints returns the checkpoints with one for the revision rev, which is that of the
+// latest look, and without those that no file needs. It also updates shortest.
 func (t *servedTime) nextCheckpoints(rev int64, files []*limitedFile) served.Checkpoints {
 	list := t.list.Add(rev, t.counted-t.seen)
 	shortest := make([]time.Duration, len(list))

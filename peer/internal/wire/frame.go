@@ -44,7 +44,8 @@ type News struct {
 // Clocks is a question for the clocks of a node, or its answer: see proto.Frame.
 type Clocks struct{ Asks, Answers, Wall, Time int64 }
 
-// firstClockField is the number of the field for the first value of Clocks.values. The others follow.
+// firstClockField is the number of the field for the first value of Clocks.values. The others
+// follow.
 const firstClockField = 12
 
 func (c *Clocks) values() [4]*int64 { return [...]*int64{&c.Asks, &c.Answers, &c.Wall, &c.Time} }

@@ -320,17 +320,17 @@ func TestBorrowedRecord(t *testing.T) {
 // the changes are as large as the last one, and at least 16 MB.
 func BenchmarkLoadStore(b *testing.B) {
 	for _, c := range []struct {
-		name                string
-		files, writes, size int
+		name                        string
+		files, writes, size, perTxn int
 	}{
-		{"100MB", 100_000, 100_000, 1000},
-		{"100MB-overwritten", 100_000, 550_000, 1000},
-		{"small-values", 1000, 1_000_000, 50},
-		{"1GB", 1_000_000, 1_000_000, 1000},
+		{"100MB", 100_000, 100_000, 825, 250},
+		{"1GB", 1_000_000, 1_000_000, 825, 250},
+		{"100MB-overwritten", 100_000, 550_000, 825, 1},
+		{"small-values", 1000, 1_000_000, 50, 1},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			dir := b.TempDir()
-			writeMemberJournal(b, dir, c.files, c.writes, c.size)
+			writeMemberJournal(b, dir, c.files, c.writes, c.size, c.perTxn)
 			b.Run("tree", func(b *testing.B) {
 				for b.Loop() {
 					l, err := LoadLatest(dir)
@@ -355,18 +355,21 @@ func BenchmarkLoadStore(b *testing.B) {
 	}
 }
 
-// writeMemberJournal writes to files in a scattered order.
-func writeMemberJournal(b *testing.B, dir string, files, writes, size int) {
+// writeMemberJournal writes the files in turn, so many in each transaction.
+func writeMemberJournal(b *testing.B, dir string, files, writes, size, perTxn int) {
 	n := newJournaled(b, dir, store.Config{History: 1})
 	value, since, due := make([]byte, size), 0, 16<<20
-	for i := range writes {
-		k := i * 7919 % files
-		n.write(store.Step{Kind: store.Set, Path: fmt.Sprintf("/d%d/f%d", k/1000, k%1000), Value: value,
-			Fields: []byte("who and when"), Rev: store.Clobber})
+	steps := make([]store.Step, perTxn)
+	for i := 0; i < writes; i += perTxn {
+		for k := range steps {
+			steps[k] = store.Step{Kind: store.Set, Path: fmt.Sprint("/large/", (i+k)%files), Value: value,
+				Fields: []byte("who and when"), Rev: store.Clobber}
+		}
+		n.write(steps...)
 		if i%1000 == 0 {
 			n.must(n.j.Commit())
 		}
-		if since += size + 80; since >= due {
+		if since += perTxn * (size + 60); since >= due {
 			n.saveSnapshot()
 			since, due = 0, max(due, min(i, files)*(size+60))
 		}

@@ -18,6 +18,14 @@
 // writer never touches. A View always shows the same state, whatever is written or trimmed
 // meanwhile. The garbage collector frees what only that View needed.
 //
+// # A history across restarts
+//
+// A Replayer adds changes to a store in place of mutations, so a node can read its history from a
+// journal, or from another node. A recovered cluster continues the history of the one before. The
+// revisions in between are a Gap: At refuses them, and a watch gets no change of them. Whether a
+// client's watch may cross a gap depends on what the recovery has lost, which the store does not
+// know: see package internal/api.
+//
 // # Data structures
 //
 // The store keeps one chain of versions for each path, and a list of changes. One immutable root
@@ -51,6 +59,5 @@
 //     still lacks.
 //   - restore.go, bulk_load.go: a store built from the files of another node.
 //   - replay.go: a store built from another one and later changes, as journals and watches have
-//     them. So a node that restarts keeps its history. succeed.go, gap.go: how the history continues
-//     into a recovered cluster, and which revisions cannot be read there.
+//     them. succeed.go, gap.go: how its history continues into a recovered cluster.
 package store

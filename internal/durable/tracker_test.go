@@ -276,3 +276,23 @@ func TestNoteSavedIsBounded(t *testing.T) {
 		assert.T(t, len(c.reports.saved) <= maxReports)
 	}
 }
+
+// A node that restarts has a history, but does not know how far the others found it durable.
+func TestNothingIsShownFromBeforeTheStart(t *testing.T) {
+	c := newCluster(t, store.Config{})
+	c.set(ctl.Journals, "J")
+	c.save(c.set(ctl.Durable, ctl.DurableOn))
+	c.set("/a", "1")
+	start := c.set("/a", "2")
+	_, ok := c.View()
+	assert.T(t, ok)
+
+	c.Tracker = New(c.store, c.ruleOf)
+	_, ok = c.View()
+	assert.T(t, !ok)
+	assert.Equal(t, start+1, c.FirstChange("/a"))
+
+	c.save(start)
+	v, ok := c.View()
+	assert.T(t, ok && v.Applied() == start)
+}

@@ -28,6 +28,8 @@ func deepCopy(o observed) *observed {
 	for i := range o.records {
 		o.records[i].Changes = slices.Clone(o.records[i].Changes)
 	}
+	o.histories = slices.Clone(o.histories)
+	o.histories[0].Changes = slices.Clone(o.histories[0].Changes)
 	for i := range o.past {
 		o.past[i].files = maps.Clone(o.past[i].files)
 	}
@@ -71,7 +73,14 @@ func TestChecksFindFalsifiedHistories(t *testing.T) {
 		}},
 		{"has ended with", func(o *observed) { o.records[0].UpTo = write.At }},
 		{"has crossed a recovery", func(o *observed) { o.fast, o.rollbacks = true, dropWrite }},
+		{"the history of a missed", func(o *observed) {
+			o.histories[0].Changes = slices.DeleteFunc(o.histories[0].Changes, isWrite)
+		}},
+		{"the history of a has a change that was dropped", func(o *observed) {
+			o.fast, o.rollbacks = true, dropWrite
+		}},
 		{"lost: ", func(o *observed) {
+			o.histories = nil
 			for i := range o.records {
 				o.records[i].Changes = slices.DeleteFunc(o.records[i].Changes, isWrite)
 			}

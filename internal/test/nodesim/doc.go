@@ -36,6 +36,8 @@
 //   - The lock had one holder at a time, and its tokens rose.
 //   - A watch missed no change, unless it ended with "too late". It ended at each recovery in the
 //     fast mode, and in the durable mode only if the journals could lack history (watches.go).
+//   - The history of each node has the same changes, as far as it goes back, and none that a recovery
+//     has dropped (history.go).
 //   - Reads of old revisions agree with the writes, and with each other (past.go).
 //   - All nodes, all journals and the backup have the same files at the last revision.
 //   - No node has found a wrong digest when it started from its journal (restart.go).

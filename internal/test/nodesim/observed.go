@@ -24,6 +24,7 @@ type observed struct {
 	ops          []consistency.Op
 	grants       []consistency.Grant
 	records      []consistency.Record // of the watchers
+	histories    []consistency.Record // of the nodes, after the last step
 	past         []pastRead
 	rollbacks    []consistency.Rollback
 	trees        map[string]tree // the load's files at the last revision, by the node or journal that has them
@@ -53,7 +54,7 @@ func (w *world) collect() error {
 	if err != nil {
 		return fmt.Errorf("the last write: %w", err)
 	}
-	if err := cmp.Or(w.collectRecords(last), w.collectTrees(last), w.readRollbacks()); err != nil {
+	if err := cmp.Or(w.collectRecords(last), w.collectHistories(last), w.collectTrees(last), w.readRollbacks()); err != nil {
 		return err
 	}
 
@@ -137,6 +138,7 @@ func (o *observed) check() error {
 		consistency.CheckGrants(o.grants),
 		o.checkWatches(kept),
 		o.checkWatchEnds(),
+		o.checkHistories(),
 		checkPast(o.past, kept, o.rollbacks),
 		o.checkTrees(),
 	)
@@ -166,7 +168,7 @@ func lines[T any](list []T) string {
 // checkWatches finds gaps in the watches, and writes that they contradict. Only in the fast mode
 // may a recovery drop a change that was reported.
 func (o *observed) checkWatches(kept []consistency.Op) (wrong consistency.Problems) {
-	records := slices.Clone(o.records)
+	records := slices.Concat(o.records, o.histories)
 	for i, r := range records {
 		records[i].Changes = slices.DeleteFunc(slices.Clone(r.Changes), func(c consistency.Change) bool {
 			dropped := consistency.IsLost(o.rollbacks, c.Rev)

@@ -38,6 +38,12 @@ func restarted(hosts string) (steps []step) {
 	return steps
 }
 
+// outage kills some services at once, and starts them again. Unlike a power cut, that tears no
+// write, which can cost a journal its history.
+func outage(hosts string) []step {
+	return []step{kill.on(hosts), start.on(hosts), expectWhole.on("")}
+}
+
 // then returns the scenario with more steps.
 func (s scenario) then(steps ...step) scenario {
 	s.steps = slices.Concat(s.steps, steps)
@@ -134,6 +140,42 @@ var scripts = []script{
 		name: "a watch ends after a power cut in the fast mode",
 		scenario: on(layout{members: 3, fast: true}, mark.on(""), seconds(2), cutPower.on("abc"), start.on("abc"),
 			expectWhole.on(""), expectTooLate.on("abc")),
+	},
+	{
+		name: "each node has its history after a rolling restart",
+		scenario: on(three, mark.on("")).then(restarted("ab")...).then(mark.on("")).then(restarted("ca")...).
+			then(expectHistory.on("abc")),
+	},
+	{
+		name: "each node has its history after a power cut",
+		scenario: on(three, mark.on(""), cutPower.on("abc"), start.on("abc"), expectWhole.on(""), mark.on(""),
+			expectHistory.on("abc")),
+	},
+	{
+		name: "each node has its history after outages and restarts",
+		scenario: on(three, mark.on("")).then(outage("abc")...).then(mark.on(""), expectHistory.on("abc")).
+			then(outage("abc")...).then(mark.on("")).then(restarted("abc")...).then(expectHistory.on("abc")),
+	},
+	{
+		name: "a journal that is behind in an outage keeps the history",
+		scenario: on(three, mark.on(""), kill.on("c"), mark.on("")).then(outage("abc")...).
+			then(restarted("c")...).then(expectHistory.on("c")),
+	},
+	{
+		name: "a journal that misses two recoveries keeps the history",
+		scenario: on(three, mark.on(""), kill.on("abc"), start.on("ab"), expectServing.on("ab"), mark.on("")).
+			then(outage("abc")...).then(restarted("c")...).then(expectHistory.on("c")),
+	},
+	{
+		name: "no history has what a recovery dropped",
+		scenario: on(three, mark.on(""), pauseJournal.on("ab"), sendWrite.on("c"), seconds(2), cutPower.on("abc"),
+			start.on("ab"), expectServing.on("ab"), start.on("c"), expectWhole.on(""), readDropped.on("abc"),
+			expectHistory.on("ab")).then(outage("abc")...).then(readDropped.on("abc")),
+	},
+	{
+		name: "a single node has its history after outages",
+		scenario: on(one, mark.on("")).then(outage("a")...).then(mark.on("")).then(outage("a")...).
+			then(expectHistory.on("a"), readDropped.on("a")),
 	},
 	{
 		name: "the node without -a returns with one other, whose journal is first",

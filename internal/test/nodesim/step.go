@@ -124,6 +124,7 @@ const (
 	expectTooLate       action = "expect no watch from the mark at"
 	setLifetime         action = "write a file with a lifetime of"
 	expectExpired       action = "expect the end of the lifetime"
+	expectHistory       action = "expect all marks in the history of"
 
 	startWriter   action = "start a steady writer at"
 	expectNoPause action = "expect that no write of it took longer than"
@@ -288,6 +289,8 @@ func (w *world) doOn(h *host, s step) error {
 		return w.expectStamp(h)
 	case expectTooLate:
 		return w.expectTooLate(h)
+	case expectHistory:
+		return w.expectHistory(h)
 	case expectTimes:
 		return w.expectTimes(h)
 	default:

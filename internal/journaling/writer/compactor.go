@@ -228,7 +228,7 @@ func (k *compactor) isSnapshotDue(a *journal.Archive, durable int64) bool {
 		if k.disk.isCrowded() {
 			return true
 		}
-		limit = min(limit, k.disk.size/16)
+		limit = min(limit, k.disk.usable/16)
 	}
 	return changeBytesAfter(a, last.Rev) >= max(limit, last.Size) || k.overdue ||
 		k.ages.ageOf(last.Rev) >= k.cfg.SnapshotAge

@@ -35,15 +35,19 @@ func (f *follower) reserved() int64 {
 	return info.Size()
 }
 
-// fillReserve lets the reserve grow to its size, as far as that leaves room for the next snapshot.
+// fillReserve lets the reserve grow to its size. It leaves the room for the next snapshot, if there
+// is so much.
 func (f *follower) fillReserve() error {
 	_, d, err := f.readDisk()
 	if err != nil {
 		return nil // the compactor reports a journal that cannot be read
 	}
 
-	had := f.reserved()
-	missing := min(d.reserve()-had, d.free-d.needed())
+	had, spare := f.reserved(), d.free
+	if spare >= d.needed() {
+		spare -= d.needed()
+	}
+	missing := min(d.reserve()-had, spare)
 	if missing <= 0 {
 		return nil
 	}

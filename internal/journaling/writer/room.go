@@ -30,26 +30,15 @@ func (g *roomGauge) add(room int64) int64 {
 	return slices.Max(g[:])
 }
 
-// usableBytes returns the free space of the journal's disk plus the size of all its files,
-// including an unfinished snapshot. ok is false if that is unknown.
-func (f *follower) usableBytes() (n int64, ok bool) {
-	size, free, err := f.storage.FS().Space(f.dir)
-	if err != nil || size == 0 {
-		return 0, false
-	}
-	entries, err := f.storage.FS().ReadDir(f.dir)
-	for _, e := range entries {
-		if info, err := e.Info(); err == nil { // otherwise it was removed meanwhile
-			free += info.Size()
-		}
-	}
-	return free, err == nil
-}
-
-// measureRoom measures the room for the next report.
+// measureRoom measures the room for the next report. After an error the room stays as it is, and
+// the compactor reports the cause.
 func (m *member) measureRoom() {
-	if usable, ok := m.usableBytes(); ok {
-		m.saved.setRoom(m.gauge.add(roomFor(usable)))
+	size, free, err := m.storage.FS().Space(m.dir)
+	if err != nil || size == 0 {
+		return
+	}
+	if own, err := m.folderBytes(); err == nil {
+		m.saved.setRoom(m.gauge.add(roomFor(free + own - m.reserved())))
 	}
 }
 

@@ -13,16 +13,18 @@ import (
 
 // A member's journal must be able to replace its snapshot at any time, since only that makes room.
 // The new snapshot is complete before the old one is removed, so a power cut in between does no
-// harm. Therefore the newest tree and its changes take at most half of the disk, and the history
-// gives way to them. The nodes keep the tree below that at a majority of the journals (room.go). If
-// it is larger here, the journal waits. It begins again with a snapshot of its node as soon as the
-// tree fits.
+// harm. Therefore the newest tree and its changes take at most half of the space that other
+// programs leave on the disk, and the history gives way to them.
+//
+// The nodes keep the tree below that at a majority of the journals (room.go). If it is larger here,
+// the journal waits. It begins again with a snapshot of its node as soon as the tree fits.
 //
 // A backup removes nothing early: its history is what it is for.
 
 // disk is the state of the file system that a journal is on, in bytes.
 type disk struct {
-	size, free int64 // of the file system, without the reserve; size 0: unknown
+	size, free int64 // of the file system; size 0: unknown
+	usable     int64 // free, and the files of the journal except for the reserve
 	history    int64 // files of the journal that only the past needs
 	snapshot   int64 // the newest snapshot
 	changes    int64 // the segments after it
@@ -35,7 +37,12 @@ func (f *follower) measureDisk(a *journal.Archive) (disk, error) {
 		return disk{}, err
 	}
 
-	d := disk{size: max(0, size-f.reserved()), free: free}
+	own, err := f.folderBytes()
+	if err != nil {
+		return disk{}, err
+	}
+
+	d := disk{size: size, free: free, usable: free + own - f.reserved()}
 	var newest journal.Snapshot
 	if n := len(a.Snapshots); n > 0 {
 		newest = a.Snapshots[n-1]
@@ -43,6 +50,17 @@ func (f *follower) measureDisk(a *journal.Archive) (disk, error) {
 	d.snapshot, d.changes = newest.Size, changeBytesAfter(a, newest.Rev)
 	d.history = a.Bytes() - d.snapshot - d.changes
 	return d, nil
+}
+
+// folderBytes returns the size of all files of the journal, including an unfinished snapshot.
+func (f *follower) folderBytes() (n int64, err error) {
+	entries, err := f.storage.FS().ReadDir(f.dir)
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil { // otherwise it was removed meanwhile
+			n += info.Size()
+		}
+	}
+	return n, err
 }
 
 // readDisk opens the journal, and measures its disk.
@@ -70,7 +88,7 @@ func (d disk) needed() int64 { return d.snapshot + d.changes }
 // mayAdd reports whether a member's journal may write n bytes of changes. A tree that is larger
 // than half of the disk can never be replaced, so then the rest of the disk is used, too.
 func (d disk) mayAdd(n int64) bool {
-	return d.size == 0 || d.snapshot > d.size/2 || d.needed()+n <= d.size/2
+	return d.size == 0 || d.snapshot > d.usable/2 || d.needed()+n <= d.usable/2
 }
 
 // excess returns by how much the history has to shrink, so that n bytes and the next snapshot fit.
@@ -78,13 +96,13 @@ func (d disk) excess(n int64) int64 {
 	if d.size == 0 {
 		return 0
 	}
-	return min(d.history, max(0, d.needed()+n+d.size/16-d.free))
+	return min(d.history, max(0, d.needed()+n+d.usable/16-d.free))
 }
 
 // isCrowded reports whether a new snapshot is due only because the changes take much of a small
 // disk.
 func (d disk) isCrowded() bool {
-	return d.changes > d.size/32 && d.needed() > d.size*3/8 && d.needed() <= d.free
+	return d.changes > d.usable/32 && d.needed() > roomFor(d.usable) && d.needed() <= d.free
 }
 
 // maxMargin limits the free space that counts as too little, so that a large disk is not reported
@@ -103,10 +121,9 @@ func (d disk) warning(member bool) error {
 			quantity.FormatSize(d.free), quantity.FormatSize(d.snapshot))
 	}
 
-	usable := d.free + d.history + d.needed()
-	if member && (usable < 3*d.snapshot || usable-d.needed() < margin) {
+	if member && (d.usable < 3*d.snapshot || d.usable-d.needed() < margin) {
 		return fmt.Errorf("the disk is nearly full: a tree of %s needs twice its size, and the journal can use %s: make the disk larger, or delete files from the tree",
-			quantity.FormatSize(d.snapshot), quantity.FormatSize(usable))
+			quantity.FormatSize(d.snapshot), quantity.FormatSize(d.usable))
 	}
 	return nil
 }
@@ -120,7 +137,7 @@ func (w *committer) checkRoom(n int) error {
 	if w.saved == nil || w.base != nil || w.recovering.Load() {
 		return nil
 	}
-	if w.written += int64(n); time.Since(w.measured) >= time.Second || w.written > w.disk.size/64 {
+	if w.written += int64(n); time.Since(w.measured) >= time.Second || w.written > w.disk.usable/64 {
 		_, d, err := w.readDisk()
 		if errors.Is(err, journal.ErrNotJournal) {
 			return nil // CheckFiles reports that
@@ -136,7 +153,7 @@ func (w *committer) checkRoom(n int) error {
 	}
 	w.measured = time.Time{}
 	return fmt.Errorf("the tree and its changes take half of the disk (%s of %s), and the other half is for the next snapshot: %w",
-		quantity.FormatSize(w.disk.needed()), quantity.FormatSize(w.disk.size), syscall.ENOSPC)
+		quantity.FormatSize(w.disk.needed()), quantity.FormatSize(w.disk.usable), syscall.ENOSPC)
 }
 
 // makeRoom makes room for n bytes in a member's journal: it removes the oldest history, or replaces
@@ -183,5 +200,5 @@ func (f *follower) treeFits(ctx context.Context) bool {
 		return false
 	}
 	_, d, err := f.readDisk()
-	return err == nil && s.Bytes+s.Bytes/8+d.size/64 <= d.free
+	return err == nil && s.Bytes+s.Bytes/8+d.usable/64 <= d.free
 }

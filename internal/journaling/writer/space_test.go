@@ -14,13 +14,16 @@ const mb = 1 << 20
 
 // The newest tree and its changes take half of a disk, so that the next snapshot always fits.
 func TestDiskHasRoomForTheNextSnapshot(t *testing.T) {
-	d := disk{size: 1000 * mb, free: 600 * mb, snapshot: 300 * mb, changes: 100 * mb}
+	d := disk{size: 1000 * mb, usable: 1000 * mb, free: 600 * mb, snapshot: 300 * mb, changes: 100 * mb}
 	assert.T(t, d.mayAdd(100*mb))
 	assert.T(t, !d.mayAdd(101*mb))
 	assert.Equal(t, int64(0), d.excess(100*mb))
 	assert.T(t, d.isCrowded())
 	d.free = 399 * mb
 	assert.T(t, !d.isCrowded())
+
+	d.size *= 100 // other programs have the rest
+	assert.T(t, !d.mayAdd(101*mb))
 
 	d.snapshot, d.free = 501*mb, 399*mb // as an earlier release has left it
 	assert.T(t, d.mayAdd(200*mb))
@@ -29,7 +32,7 @@ func TestDiskHasRoomForTheNextSnapshot(t *testing.T) {
 
 // The history gives way only as far as the next snapshot needs.
 func TestDiskGivesUpHistory(t *testing.T) {
-	d := disk{size: 1600 * mb, free: 700 * mb, history: 500 * mb, snapshot: 300 * mb, changes: 100 * mb}
+	d := disk{size: 1600 * mb, usable: 1600 * mb, free: 700 * mb, history: 500 * mb, snapshot: 300 * mb, changes: 100 * mb}
 	assert.Equal(t, int64(0), d.excess(0))
 	d.free = 450 * mb
 	assert.Equal(t, int64(50*mb), d.excess(0))
@@ -44,10 +47,10 @@ func TestDiskWarning(t *testing.T) {
 		member, backup bool // there is a warning
 	}{
 		{disk{}, false, false},
-		{disk{size: 10000 * mb, free: 9000 * mb, snapshot: 1000 * mb}, false, false},
-		{disk{size: 10000 * mb, free: 6500 * mb, snapshot: 3500 * mb}, true, false}, // it can grow by 1500 MB
-		{disk{size: 10000 * mb, free: 100 * mb, history: 8900 * mb, snapshot: 1000 * mb}, false, true},
-		{disk{size: 10000 * mb, free: 100 * mb, snapshot: 10 * mb}, true, true}, // other programs fill it
+		{disk{size: 10000 * mb, usable: 10000 * mb, free: 9000 * mb, snapshot: 1000 * mb}, false, false},
+		{disk{size: 10000 * mb, usable: 10000 * mb, free: 6500 * mb, snapshot: 3500 * mb}, true, false}, // it can grow by 1500 MB
+		{disk{size: 10000 * mb, usable: 10000 * mb, free: 100 * mb, history: 8900 * mb, snapshot: 1000 * mb}, false, true},
+		{disk{size: 10000 * mb, usable: 110 * mb, free: 100 * mb, snapshot: 10 * mb}, true, true}, // other programs fill it
 	} {
 		assert.Equal(t, c.member, c.d.warning(true) != nil, c.d)
 		assert.Equal(t, c.backup, c.d.warning(false) != nil, c.d)

@@ -28,21 +28,33 @@ func (w *world) shrinkDisks(hosts string) {
 // a small disk, or the error of the first write that fails.
 func (w *world) writeLargeFiles(large int) error {
 	for i, sum := 0, 0; sum <= smallDisk; i++ {
-		value := make([]byte, 2000)
+		size := 2000
 		if i < large {
-			value = make([]byte, smallDisk/25)
+			size = smallDisk / 25
 		}
-		for j := range value {
-			value[j] = byte(w.rand.Uint32()) // so that it cannot be compressed
+		if err := w.writeLargeFile(i, size); err != nil {
+			return err
 		}
+		sum += size
+	}
+	return nil
+}
 
-		ctx, cancel := context.WithTimeout(context.Background(), requestTime)
-		_, err := w.admin.Durable().Set(ctx, fmt.Sprint(largeDir, "/", i), client.Clobber, value)
-		cancel()
-		if err != nil {
-			return fmt.Errorf("file %d: %w", i, err)
+// writeLargeFile writes the file with a number durably.
+func (w *world) writeLargeFile(number, size int) error {
+	ctx, cancel := context.WithTimeout(context.Background(), requestTime)
+	defer cancel()
+	_, err := w.admin.Durable().Set(ctx, fmt.Sprint(largeDir, "/", number), client.Clobber, make([]byte, size))
+	return err
+}
+
+// overwriteOften overwrites one file, with more bytes in all than a small disk has.
+func (w *world) overwriteOften() error {
+	for i := range 60 {
+		if err := w.writeLargeFile(0, smallDisk/40); err != nil {
+			return fmt.Errorf("write %d of a file that does not grow fails: %w%s", i, err, w.problems())
 		}
-		sum += len(value)
+		time.Sleep(200 * time.Millisecond)
 	}
 	return nil
 }

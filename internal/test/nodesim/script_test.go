@@ -84,6 +84,10 @@ var scripts = []script{
 		scenario: on(three, shrinkDisk.on("c"), expectRoom.on(""), shrinkTree.on("")),
 	},
 	{
+		name:     "changes do not fill a shared disk",
+		scenario: on(one, seconds(3), shareDisk.on("a"), sleep(roomTime), overwriteOften.on(""), expectQuota.on("")),
+	},
+	{
 		name: "a node on a full disk recovers, again and again",
 		scenario: on(one, seconds(3), fillDisk.on("a"), sendWrite.on("a"), seconds(20),
 			cutPower.on("a"), start.on("a"), seconds(5), expectList.on("a"), seconds(20),

@@ -69,6 +69,7 @@ const (
 // Faults of disks.
 const (
 	fillDisk      action = "fill the disk of"
+	shareDisk     action = "share the disk of" // other programs leave as much as a small disk has
 	slowDisk      action = "slow the disk of"  // each sync takes up to a time
 	breakDisk     action = "break the disk of" // many writes and syncs fail
 	failReads     action = "fail some reads of"
@@ -88,6 +89,7 @@ const (
 	deleteJournals action = "delete " + ctl.Journals
 	growTree       action = "grow the tree" // on small disks, until a write fails
 	shrinkTree     action = "shrink the tree"
+	overwriteOften action = "overwrite a large file often"
 	shrinkDisk     action = "shrink the disk of" // and wait until the nodes know
 )
 
@@ -162,6 +164,8 @@ func (w *world) do(s step) error {
 	case shrinkDisk:
 		w.shrinkDisks(s.hosts)
 		time.Sleep(roomTime)
+	case overwriteOften:
+		return w.overwriteOften()
 	case expectQuota:
 		return w.expectQuota()
 	case expectRoom:
@@ -237,6 +241,8 @@ func (w *world) doOn(h *host, s step) error {
 	case heal:
 		h.heal()
 
+	case shareDisk:
+		h.disk.Fill(smallDisk)
 	case fillDisk:
 		h.disk.Fill(0)
 	case slowDisk:

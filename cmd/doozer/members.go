@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -13,6 +14,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 var membersVerb = verb{
@@ -123,6 +125,8 @@ const (
 	mostMembers = 16
 	// inForce is for how long a change of members may take to come into force.
 	inForce = 10 * time.Second
+	// journalsLook is the time between two looks at journals that change.
+	journalsLook = 20 * time.Millisecond
 )
 
 // memberChange is a change of the cluster's members.
@@ -317,37 +321,47 @@ func (ch *memberChange) awaitFormerMember(ctx context.Context, id string) error 
 	return nil
 }
 
-// awaitJournals waits until one group of journals counts, with at most one for each slot. Until
-// then writes and recoveries may still need the journal of a former member.
+// awaitJournals waits until one group of journals counts, with at most one for each slot, and that
+// is on disk. Until then writes and recoveries may still need the journal of a former member.
 func (ch *memberChange) awaitJournals(ctx context.Context, slots int) error {
-	err := ch.awaitValue(ctx, ctl.Journals, func(groups string) bool {
-		return !strings.Contains(strings.TrimSpace(groups), "\n") && len(strings.Fields(groups)) <= slots
-	})
-	if err != nil && !errors.Is(err, client.ErrPermission) { // a user may have rights for the slots alone
-		return fmt.Errorf("the change is made, but the earlier journals still count, until the others work (doozer status): %w",
-			err)
+	ctx, cancel := context.WithTimeout(ctx, inForce)
+	defer cancel()
+	for {
+		groups, rev, err := ch.inv.client.Get(ctx, ctl.Journals)
+		if errors.Is(err, client.ErrPermission) || err == nil && rev == client.Missing {
+			return nil // a user may have rights for the slots alone; or recovery is off
+		}
+		if err == nil && isOneGroup(string(groups), slots) {
+			var s *client.Status
+			if s, err = ch.inv.client.Status(ctx); err == nil && s.Recovery != nil && s.Recovery.Durable >= rev {
+				return nil
+			}
+		}
+		if err != nil || !wait.Sleep(ctx, journalsLook) {
+			return fmt.Errorf("the change is made, but the earlier journals count until the others work (doozer status): %w",
+				cmp.Or(err, ctx.Err()))
+		}
 	}
-	return nil
+}
+
+// isOneGroup reports whether a content of ctl.Journals has one line, with no more than most ids.
+func isOneGroup(groups string, most int) bool {
+	return !strings.Contains(strings.TrimSpace(groups), "\n") && len(strings.Fields(groups)) <= most
 }
 
 // awaitWritable waits until a node has written to the tree that it accepts writes, or that it does
 // not.
 func (ch *memberChange) awaitWritable(ctx context.Context, id string, writable bool) error {
-	return ch.awaitValue(ctx, ctl.NodeFile(id, ctl.Writable), func(value string) bool {
-		return (value == "true") == writable
-	})
-}
-
-// awaitValue waits until a file has a wanted value, which is "" while it is missing.
-func (ch *memberChange) awaitValue(ctx context.Context, path string, isWanted func(string) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, inForce)
 	defer cancel()
+	path := ctl.NodeFile(id, ctl.Writable)
 	rev, err := ch.inv.client.Rev(ctx)
 	if err != nil {
 		return err
 	}
 
 	value, _, err := ch.inv.client.Get(ctx, path, client.At(rev))
+	isWanted := func(value string) bool { return (value == "true") == writable }
 	if err != nil || isWanted(string(value)) {
 		return err
 	}

@@ -507,3 +507,29 @@ func TestLoneNodeRecovers(t *testing.T) {
 	assert.Equal(t, "1", got)
 	assert.Equal(t, rev, at)
 }
+
+// A member was stopped for good, and not removed before. doozer status names its slot. After doozer
+// members remove, no journal on disk counts it.
+func TestForgottenSlot(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, 3)
+	id, nodes := h.together()
+	slot := filepath.Base(slotOf(t, h.c, nodes[2].id))
+	h.procs[2].Signal(syscall.SIGTERM)
+	assert.Equal(t, 0, h.procs[2].status(t, patience))
+
+	out, errs, status := runs(t, nil, "", "doozer", "-a", h.addrs[0], "status")
+	assert.Equal(t, 0, status, errs)
+	assert.T(t, strings.Contains(out, "take it away by doozer members remove "+slot+"\n"), out)
+	_, errs, status = runs(t, nil, "", "doozer", "-a", h.addrs[0], "members", "remove", slot)
+	assert.Equal(t, 0, status, errs)
+
+	h.cutPower(0, 1)
+	h.start(0)
+	h.start(1)
+	h.continues(t, id)
+	journals, _ := get(t, h.c, "/ctl/recovery/journals")
+	assert.Equal(t, 2, len(strings.Fields(journals)), journals)
+	out, _, _ = runs(t, nil, "", "doozer", "-a", h.addrs[0], "status")
+	assert.T(t, strings.Contains(out, "; 2 members, 2 of them answering") && !strings.Contains(out, "slot"), out)
+}

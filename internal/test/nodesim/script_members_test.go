@@ -28,8 +28,8 @@ var memberScripts = map[string]scenario{
 		startWriter.on("y")).then(stopped("cd")...).then(expectNoPause.on("").by(noPause)),
 
 	"the journals have what was acknowledged in the fast mode": on(layout{members: 3, fast: true}).
-		then(stopped("a")...).then(slowDisk.on("bc").by(400*time.Millisecond), seconds(1), stop.on("b"), seconds(4),
-		startWriter.on("c"), awaitEnd.on("b"), cutPower.on("bc"), start.on("ab"), expectWritten.on("")),
+		then(stopped("a")...).then(slowDisk.on("c").by(400*time.Millisecond), seconds(1), stop.on("b"), seconds(4),
+		startWriter.on("c"), awaitEnd.on("b"), cutPower.on("c"), start.on("ac"), expectWritten.on("")),
 	"in the fast mode no node waits for a member that was stopped": on(layout{members: 3, fast: true}).
 		then(stopped("a")...).then(stopped("b")...).then(start.on("a"), expectServing.on("ac")),
 

@@ -174,7 +174,9 @@ func scriptNewGroup(w *simWorld, h []*simHost) {
 	w.until(func() bool { return len(w.servedBy) > 0 && d.disk.of != nil })
 	w.off(a)
 	b.keeps, c.keeps = false, false
-	w.until(func() bool { return hasGroups(b, 2, d) && inForce(c, 3) })
+	w.until(func() bool {
+		return hasGroups(b, 2, d) && inForce(c, 3) && slices.Contains(c.node.tree.now().about.members, d.node.id)
+	})
 	w.apart(a, b)
 	w.off(b)
 	w.on(a, b)

@@ -19,8 +19,7 @@ func continueWithHistory(t *testing.T, st *store.Store, first int64) *store.Stor
 	t.Helper()
 	members := foundersOf("A")
 	me := identityOf(members[0])
-	next, err := continueTree(treeIn(st), first, members, registry.NewFiles(me), true)
-	assert.Equal(t, nil, err)
+	next := continueTree(treeIn(st), first, members, registry.NewFiles(me), true)
 	o, err := next.build(store.Config{}, me, time.Now())
 	assert.Equal(t, nil, err)
 

@@ -138,8 +138,8 @@ func (c *changeCount) fills(limits store.Sizes) bool {
 	return c.changes >= limits.MaxChanges || c.sets > 0 && c.replacing*(c.setBytes/c.sets) >= limits.MaxHistoryBytes
 }
 
-// replayFrom loads a snapshot and all records after it. If that fails, it is of no use to begin with
-// another snapshot up to revision reached.
+// replayFrom loads a snapshot and all records after it. If that fails, it is of no use to begin
+// with another snapshot up to revision reached.
 func (a *Archive) replayFrom(snap *Snapshot, cfg store.Config) (l *Loaded, reached int64, err error) {
 	newest := a.Snapshots[len(a.Snapshots)-1]
 	head, err := newest.Head()
@@ -170,7 +170,8 @@ func (a *Archive) replayFrom(snap *Snapshot, cfg store.Config) (l *Loaded, reach
 		return nil, r.rev, err
 	}
 	if idAtNewest != head.Id {
-		return nil, max(snap.Rev, newest.Rev-1), fmt.Errorf("%s is of another cluster than the changes before it", newest.Path)
+		err := fmt.Errorf("%s is of another cluster than the changes before it", newest.Path)
+		return nil, max(snap.Rev, newest.Rev-1), err
 	}
 
 	st, err := r.Store(end.rev, end.rev)

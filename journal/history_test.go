@@ -29,7 +29,8 @@ type journaled struct {
 func newJournaled(tb testing.TB, dir string, cfg store.Config) *journaled {
 	n := &journaled{tb: tb, dir: dir, id: "ID", rng: rand.New(rand.NewPCG(1, 2))}
 	var err error
-	n.st, err = store.Restore(cfg, begin, begin, slices.Values([]store.File{{Path: ctl.Format, Value: []byte("1"), Rev: 7}}))
+	files := []store.File{{Path: ctl.Format, Value: []byte("1"), Rev: 7}}
+	n.st, err = store.Restore(cfg, begin, begin, slices.Values(files))
 	n.must(err)
 	j, err := Open(dir, Config{Disk: Disk{hooks{}}, Log: quiet})
 	n.must(err)
@@ -86,8 +87,8 @@ func (n *journaled) write(steps ...store.Step) {
 func (n *journaled) writeSome(revs int) {
 	for range revs {
 		n.write(
-			store.Step{Kind: store.Set, Path: fmt.Sprint("/a/", n.rng.IntN(9)), Value: fmt.Appendf(nil, "%0200d", n.rev()),
-				Fields: fmt.Append(nil, "by ", n.rev()), Rev: store.Clobber},
+			store.Step{Kind: store.Set, Path: fmt.Sprint("/a/", n.rng.IntN(9)), Rev: store.Clobber,
+				Value: fmt.Appendf(nil, "%0200d", n.rev()), Fields: fmt.Append(nil, "by ", n.rev())},
 			store.Step{Kind: store.Set + store.StepKind(n.rng.IntN(2)), Path: fmt.Sprintf("/b/%d/c", n.rng.IntN(3)),
 				Rev: store.Clobber})
 	}

@@ -162,7 +162,8 @@ func (a *Archive) readAfter(rev, durable int64, borrows bool, apply func(*Record
 		return recordsEnd{}, err
 	}
 	if rev < durable {
-		return recordsEnd{}, fmt.Errorf("%s: revision %d was durable, and %d is the last: %w", a.Dir, durable, rev, lost)
+		return recordsEnd{}, fmt.Errorf("%s: revision %d was durable, and %d is the last: %w",
+			a.Dir, durable, rev, lost)
 	}
 	return recordsEnd{rev, a.endOf(last), changed}, nil
 }

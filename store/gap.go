@@ -7,9 +7,9 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// Gap is the place in a history where a recovered cluster continues another one. The revisions above
-// After and below Before cannot be read. The old cluster may have used them for changes that the
-// recovery has dropped, so a client may know another state of them.
+// Gap is the place in a history where a recovered cluster continues another one. The revisions
+// above After and below Before cannot be read. The old cluster may have used them for changes that
+// the recovery has dropped, so a client may know another state of them.
 type Gap struct {
 	After, Before int64
 

@@ -47,7 +47,8 @@ func (r *Replayer) Succeed(from, rev int64, files []File) error {
 // checkSuccessor returns an error if the arguments of Succeed are wrong.
 func (r *Replayer) checkSuccessor(from, rev int64, files []File) error {
 	if from < 0 || from > r.at || rev <= r.at || rev > MaxRev {
-		return fmt.Errorf("%w: revision %d of a cluster that continues %d, on top of %d", ErrBadSnapshot, rev, from, r.at)
+		return fmt.Errorf("%w: revision %d of a cluster that continues %d, on top of %d",
+			ErrBadSnapshot, rev, from, r.at)
 	}
 	paths := make(map[string]bool, len(files))
 	for _, f := range files {

@@ -26,18 +26,18 @@ import (
 
 // journaled is a cluster with journals, whose nodes keep their addresses when they restart.
 type journaled struct {
-	t     *testing.T
-	addrs []string
-	pages []string
-	dir   string
-	flags []string
-	nodes []*testcluster.Process
-	admin *client.Client
+	t      *testing.T
+	addrs  []string
+	pages  []string
+	dir    string
+	secret string // for writes; "": none
+	nodes  []*testcluster.Process
+	admin  *client.Client
 }
 
 // startJournaled returns a cluster of n nodes, when its mode is on disk.
-func startJournaled(t *testing.T, n int, flags ...string) *journaled {
-	j := &journaled{t: t, dir: t.TempDir(), flags: flags, nodes: make([]*testcluster.Process, n)}
+func startJournaled(t *testing.T, n int, secret string) *journaled {
+	j := &journaled{t: t, dir: t.TempDir(), secret: secret, nodes: make([]*testcluster.Process, n)}
 	for range n {
 		for _, list := range []*[]string{&j.addrs, &j.pages} {
 			addr, err := testcluster.FreeAddr()
@@ -49,7 +49,7 @@ func startJournaled(t *testing.T, n int, flags ...string) *journaled {
 	j.startAll()
 
 	var err error
-	j.admin, err = client.Config{Patient: true}.Dial(patientContext(t), j.uri())
+	j.admin, err = client.Config{Patient: true, Secret: secret}.Dial(patientContext(t), j.uri())
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { j.admin.Close() })
 	first := j.set("/first", "")
@@ -60,11 +60,13 @@ func startJournaled(t *testing.T, n int, flags ...string) *journaled {
 func (j *journaled) uri() string { return "doozer:?ca=" + strings.Join(j.addrs, "&ca=") }
 
 func (j *journaled) start(i int) {
+	cmd := exec.Command("doozerd", "-l", j.addrs[i], "-w", j.pages[i], "-a", strings.Join(j.addrs, ","),
+		"-members", fmt.Sprint(len(j.addrs)), "-recover", fmt.Sprint(j.dir, "/", i))
+	if j.secret != "" {
+		cmd.Env = append(os.Environ(), "DOOZER_RWSECRET="+j.secret, "DOOZER_ROSECRET=the secret for reads")
+	}
 	var err error
-	j.nodes[i], err = testcluster.Start("doozerd", exec.Command("doozerd", append([]string{
-		"-l", j.addrs[i], "-w", j.pages[i], "-a", strings.Join(j.addrs, ","), "-members", fmt.Sprint(len(j.addrs)),
-		"-recover", fmt.Sprint(j.dir, "/", i),
-	}, j.flags...)...))
+	j.nodes[i], err = testcluster.Start("doozerd", cmd)
 	assert.Equal(j.t, nil, err)
 }
 
@@ -239,7 +241,7 @@ func TestWatchesAndSessionsSurviveRestarts(t *testing.T) {
 	testenv.SkipIfShort(t)
 	testenv.NeedsTool(t, "python3")
 	t.Parallel()
-	ctx, j := patientContext(t), startJournaled(t, 3)
+	ctx, j := patientContext(t), startJournaled(t, 3, "")
 	j.set(ctl.Lease, patience.String()) // so that no outage is too long for a session
 	front, stopFront := startStoppable(t, j.uri())
 	etcd, writer := dialClient(t, front), dialClient(t, startServer(t, j.uri()))
@@ -293,6 +295,28 @@ func TestWatchesAndSessionsSurviveRestarts(t *testing.T) {
 	assert.Equal(t, nil, <-passed)
 }
 
+// A user who may read only some files watches these through two power cuts.
+func TestWatchOfUserCrossesRecoveries(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	ctx, j := patientContext(t), startJournaled(t, 1, rootSecret)
+	setUser(t, j.admin, appSecret)
+	c, err := client.Config{Secret: "app:" + appSecret}.Dial(ctx, j.uri())
+	assert.Equal(t, nil, err)
+	defer c.Close()
+	w, err := c.Watch(ctx, "/etcd/*", 0)
+	assert.Equal(t, nil, err)
+
+	for range 2 { // the watch is not read meanwhile, so it crosses both at once
+		j.cutPower()
+		j.startAll()
+	}
+	j.set("/etcd/.hidden", "")
+	j.set("/etcd/.app.a", "")
+	ev, err := w.Next()
+	assert.Equal(t, []any{"/etcd/.app.a", nil}, []any{ev.Path, err})
+}
+
 // A recovery in the fast mode loses a change that a watch has reported. The journal stands still,
 // so that is certain.
 func TestWatchEndsAfterLostChange(t *testing.T) {
@@ -300,7 +324,7 @@ func TestWatchEndsAfterLostChange(t *testing.T) {
 	t.Parallel()
 	for name, mode := range map[string]string{"on disk": ctl.DurableOff, "on no disk": ctl.DurableOffNow} {
 		t.Run(name, func(t *testing.T) {
-			ctx, j := patientContext(t), startJournaled(t, 1)
+			ctx, j := patientContext(t), startJournaled(t, 1, "")
 			etcd := dialClient(t, startServer(t, j.uri()))
 			kept, err := etcd.Put(ctx, "/a", "kept")
 			assert.Equal(t, nil, err)

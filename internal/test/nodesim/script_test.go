@@ -259,8 +259,8 @@ var scripts = []script{
 	},
 	{
 		name: "a node reads its journal again when read errors have hidden its end",
-		scenario: on(three, seconds(3), cutPower.on("abc"), failChanges.on("a"), start.on("ab"), seconds(3),
-			repairDisk.on("a"), expectServing.on("ab")),
+		scenario: on(three, killJournal.on("a"), seconds(3), cutPower.on("abc"), failChanges.on("a"), start.on("ab"),
+			seconds(3), repairDisk.on("a"), expectServing.on("ab")),
 	},
 	{
 		name: "a node reads its journal again when the disk works again",

@@ -73,8 +73,8 @@ const (
 	slowDisk      action = "slow the disk of"  // each sync takes up to a time
 	breakDisk     action = "break the disk of" // many writes and syncs fail
 	failReads     action = "fail some reads of"
-	failSnapshots action = "fail snapshot reads of"  // all of them, and no others
-	failChanges   action = "fail the other reads of" // those of segments, and of the durable revision
+	failSnapshots action = "fail snapshot reads of"    // all of them, and no others
+	failChanges   action = "fail the first changes of" // all reads of the first segment, and of the durable revision
 	repairDisk    action = "repair the disk of"
 	emptyDisk     action = "empty the disk of"     // with a power cut
 	exchangeDisks action = "exchange the disks of" // two hosts, with a power cut
@@ -315,7 +315,7 @@ func failSnapshotRead(c memdisk.Call) error {
 
 // failChangeRead is a function for memdisk.Disk.Intercept.
 func failChangeRead(c memdisk.Call) error {
-	if c.Op == memdisk.Read && (strings.HasSuffix(c.Path, ".seg") || strings.HasSuffix(c.Path, "/durable")) {
+	if c.Op == memdisk.Read && (strings.Contains(c.Path, "/00000001-") || strings.HasSuffix(c.Path, "/durable")) {
 		return syscall.EIO
 	}
 	return nil

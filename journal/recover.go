@@ -82,9 +82,14 @@ func (d Disk) writeAgain(path string) error {
 	}
 	defer f.Close()
 
+	info, err := f.Stat() // reads that fail do not show the end
+	if err != nil {
+		return err
+	}
+
 	const page = 4096
 	buf := make([]byte, 256*page)
-	for at := int64(0); ; {
+	for at := int64(0); at < info.Size(); {
 		n, readErr := f.ReadAt(buf, at)
 		if _, err := f.WriteAt(buf[:n], at); err != nil {
 			return err
@@ -96,6 +101,7 @@ func (d Disk) writeAgain(path string) error {
 			at = (at/page + 1) * page // the disk cannot read this page
 		}
 	}
+	return nil
 }
 
 // highestHead returns the highest revision that is in the head of a file, and not only in a name.

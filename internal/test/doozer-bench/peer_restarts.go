@@ -90,7 +90,9 @@ type restartStep struct {
 const restTime = 2 * time.Second
 
 // measure does the step on the system s, whose restarter is c, and checks the number of files.
-func (r restartStep) measure(ctx context.Context, s *system, c restarter, files int, add record) (time.Duration, error) {
+func (r restartStep) measure(
+	ctx context.Context, s *system, c restarter, files int, add record,
+) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, restartTime)
 	defer cancel()
 	if err := pauseFor(ctx, restTime); err != nil {

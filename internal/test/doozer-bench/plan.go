@@ -61,8 +61,8 @@ func (b *bench) plan() []section {
 				{row: manyWrites, to: 3, least: 0.8},
 				{row: loneWrite, to: 3, most: 1 / 0.8},
 			}},
-		{"restart100mb", []string{"restart100mb"}, true, "three nodes with 100 MB", b.compareRestarts(100_000), restart},
-		{"restart1gb", []string{"restart1gb"}, true, "three nodes with 1 GB", b.compareRestarts(1_000_000), restart},
+		{"restart100mb", []string{"restart100mb"}, true, "three nodes, 100 MB", b.compareRestarts(100_000), restart},
+		{"restart1gb", []string{"restart1gb"}, true, "three nodes, 1 GB", b.compareRestarts(1_000_000), restart},
 		{"etcdapi", []string{"etcdapi"}, true, "three nodes, by etcd's client",
 			b.compare(b.temp, []string{"set", "get", "watch"}, b.startEtcdAPI, startEtcd(true)), []goal{
 				{row: manyWrites, to: 2, least: 2},

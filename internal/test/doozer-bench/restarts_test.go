@@ -23,3 +23,13 @@ func TestRestarts(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.Equal(t, 4, len(seconds), seconds)
 }
+
+// The bytes of both systems are the sum of the matching lines, and no line is an error.
+func TestSumNumbers(t *testing.T) {
+	const pattern = `(?m)^received\S* (\S+)$`
+	sum, err := sumNumbers(pattern, "received{From=\"a\"} 2\nsent 4\nreceived{From=\"b\"} 1e+06\n")
+	assert.Equal(t, nil, err)
+	assert.Equal(t, 1_000_002.0, sum)
+	_, err = sumNumbers(pattern, "sent 4\n")
+	assert.NotEqual(t, nil, err)
+}

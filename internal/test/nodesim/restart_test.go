@@ -68,8 +68,8 @@ func TestRestartFetchesWhatWasMissed(t *testing.T) {
 	assert.T(t, ballastBytes < bytes[1] && bytes[1] < ballastBytes*5/4, bytes)
 }
 
-// After a power cut no node and no journal copies the tree, whichever journal is behind. The node on
-// a founds the recovered cluster.
+// After a power cut no node and no journal copies the tree, whichever journal is behind. The node
+// on a founds the recovered cluster.
 func TestRecoveryCopiesNothing(t *testing.T) {
 	for _, behind := range []string{"a", "c"} {
 		log := passed(t, on(layout{members: 3, idOrder: "abc"}, addBallast.on(""), seconds(1),

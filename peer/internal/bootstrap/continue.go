@@ -74,6 +74,11 @@ func (s *seeker) logOffer(o *offer) {
 		s.cfg.Log.Info("this node can recover a tree",
 			"cluster", o.state.Cluster, "rev", o.state.Rev, "journal", o.journal)
 	}
+	s.logShortHistory(o)
+}
+
+// logShortHistory logs why the tree of an offer lacks a part of the journal's history, if it does.
+func (s *seeker) logShortHistory(o *offer) {
 	if o.short != nil {
 		s.cfg.Log.Info("a part of the journal is of no use for the history", "why", o.short)
 	}

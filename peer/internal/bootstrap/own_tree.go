@@ -79,7 +79,9 @@ func (s *seeker) prepareOwnTree(ctx context.Context, addrs []string, round []see
 		logWholeCopy(s.cfg.Log, "no node has the changes since the end of the journal, or can send them")
 	default:
 		s.logWait(readsJournal)
-		if err := s.reader.await(ctx); err != nil && ctx.Err() == nil {
+		if err := s.reader.await(ctx); err == nil {
+			s.logShortHistory(s.reader.current)
+		} else if ctx.Err() == nil {
 			logWholeCopy(s.cfg.Log, err.Error())
 		}
 	}

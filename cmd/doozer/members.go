@@ -338,8 +338,8 @@ func (ch *memberChange) awaitJournals(ctx context.Context, slots int) error {
 			}
 		}
 		if err != nil || !wait.Sleep(ctx, journalsLook) {
-			return fmt.Errorf("the change is made, but the earlier journals count until the others work (doozer status): %w",
-				cmp.Or(err, ctx.Err()))
+			return fmt.Errorf("the change is made, but the earlier journals count until the others work "+
+				"(doozer status): %w", cmp.Or(err, ctx.Err()))
 		}
 	}
 }

@@ -203,15 +203,17 @@ func TestRecoveredClusterSlots(t *testing.T) {
 		slots  []string // journals
 		want   []string
 	}{
-		"one has left":                         {"A B C", []string{"A", "", "C"}, []string{"A", "B", "C"}},
-		"all but one have left":                {"A B C", []string{"", "", "C"}, []string{"A", "B", "C"}},
-		"a slot was always free":               {"A B C", []string{"C", "", "A", "B"}, []string{"C", "", "A", "B"}},
-		"a spare has replaced a member":        {"A B C\nA B D", []string{"A", "B", "D"}, []string{"A", "B", "D", "C"}},
-		"a spare is about to replace one":      {"A B C\nA B D", []string{"A", "B", "C"}, []string{"A", "B", "C", "D"}},
-		"slots were deleted":                   {"A B C", []string{"C"}, []string{"C", "A", "B"}},
-		"a replaced member takes no free slot": {"A B C\nA B D", []string{"A", "B", "D", ""}, []string{"A", "B", "D", "", "C"}},
-		"a member is in two slots":             {"A B C", []string{"A", "A", "B"}, []string{"A", "C", "B"}},
-		"the last slot is free, and first":     {"A B", []string{"", "B", ""}, []string{"A", "B", ""}},
+		"one has left":                    {"A B C", []string{"A", "", "C"}, []string{"A", "B", "C"}},
+		"all but one have left":           {"A B C", []string{"", "", "C"}, []string{"A", "B", "C"}},
+		"a slot was always free":          {"A B C", []string{"C", "", "A", "B"}, []string{"C", "", "A", "B"}},
+		"a spare has replaced a member":   {"A B C\nA B D", []string{"A", "B", "D"}, []string{"A", "B", "D", "C"}},
+		"a spare is about to replace one": {"A B C\nA B D", []string{"A", "B", "C"}, []string{"A", "B", "C", "D"}},
+		"slots were deleted":              {"A B C", []string{"C"}, []string{"C", "A", "B"}},
+		"a replaced member takes no free slot": {
+			"A B C\nA B D", []string{"A", "B", "D", ""}, []string{"A", "B", "D", "", "C"},
+		},
+		"a member is in two slots":         {"A B C", []string{"A", "A", "B"}, []string{"A", "C", "B"}},
+		"the last slot is free, and first": {"A B", []string{"", "B", ""}, []string{"A", "B", ""}},
 	} {
 		st := foundAt(t, 1000, was).Store
 		for i, journal := range c.slots {

@@ -53,7 +53,8 @@ type GroupsError struct {
 func (e *GroupsError) Error() string {
 	if e.Next.Do == recovery.AddGroup {
 		return "recovery is on, and a majority of the journals " + e.Next.Groups[0].String() +
-			" must have the change to " + e.Next.Groups[1].String() + " on disk first, and a majority of these must work"
+			" must have the change to " + e.Next.Groups[1].String() + " on disk first" +
+			", and a majority of these must work"
 	}
 	return "recovery is on: " + e.Next.Why
 }

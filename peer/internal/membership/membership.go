@@ -59,7 +59,7 @@ type Node interface {
 	// may have its vote.
 	Abstain(ctx context.Context) (lastVote int64)
 
-	// IsSaved reports whether a majority of the journals has the writes of clients up to a revision.
+	// IsSaved reports whether a majority of the journals has the clients' writes up to rev.
 	IsSaved(rev int64) bool
 }
 

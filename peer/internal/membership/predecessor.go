@@ -104,7 +104,8 @@ func (k *Keeper) checkJournalIsOwn(ctx context.Context) error {
 			continue
 		}
 		if k.returned && registry.HasSlot(v, id) || !k.isRegistered(v) && !k.hasEnded(ctx, id, addr) {
-			return fmt.Errorf("the node at %s has the same journal, %s: stop the node with the copy, and delete the copy",
+			return fmt.Errorf("the node at %s has the same journal, %s: "+
+				"stop the node with the copy, and delete the copy",
 				addr, k.Me.Journal)
 		}
 	}

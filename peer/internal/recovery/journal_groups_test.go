@@ -28,6 +28,7 @@ func TestNextStep(t *testing.T) {
 	free := func(s *Status) { s.Free = 1 }
 	onDisk := func(s *Status) { s.OnDisk = true }
 	twoSlots := func(s *Status) { s.Slots = 2 }
+	freeSurplus := func(s *Status) { s.Surplus = []string{""} }
 	surplus := func(s *Status) { s.Surplus = []string{"C"} }
 	for _, c := range []struct {
 		name   string
@@ -112,9 +113,9 @@ func TestNextStep(t *testing.T) {
 		{"a journal stays while its slot is free", with(on("A B C", "A B"), free), member, Nothing, ""},
 		{"a slot was deleted", with(on("A B C", "A B"), twoSlots), member, AddGroup, "A B C/A B"},
 		{"a recovery has made a slot", with(on("A B C", "A B C"), surplus), member, DeleteSlot, ""},
-		{"that slot is free", with(on("A B C", "A B"), func(s *Status) { s.Surplus = []string{""} }), member, DeleteSlot, ""},
+		{"that slot is free", with(on("A B C", "A B"), freeSurplus), member, DeleteSlot, ""},
 		{"the group has to change for it", with(on("A B C D", "A B C D"), surplus), member, AddGroup, "A B C D/A B D"},
-		{"it is of a replaced member", with(with(on("A B C/A B D", "A B C D"), surplus), onDisk), member, DeleteSlot, ""},
+		{"it was replaced", with(with(on("A B C/A B D", "A B C D"), surplus), onDisk), member, DeleteSlot, ""},
 		{
 			"its member is needed",
 			with(with(on("A B C", "A B C"), surplus), func(s *Status) { s.Heard = members("A C") }),

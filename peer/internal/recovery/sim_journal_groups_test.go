@@ -184,7 +184,8 @@ func (w *simWorld) changeSlots(h *simHost) {
 
 // journalsWithout returns the journals of the members except for one.
 func journalsWithout(v store.View, id string) []string {
-	return recovery.JournalsOf(v, slices.DeleteFunc(registry.Members(v), func(other string) bool { return other == id }))
+	others := slices.DeleteFunc(registry.Members(v), func(other string) bool { return other == id })
+	return recovery.JournalsOf(v, others)
 }
 
 // changeMembers writes a step after which the members have these journals. It reports whether the
@@ -214,5 +215,5 @@ func (w *simWorld) isHeard(n, m *simNode) bool {
 func (w *simWorld) release(n *simNode, id string) bool {
 	v := n.tree.view()
 	slot, has := registry.SlotOf(v, id)
-	return !has || w.changeMembers(n, journalsWithout(v, id), store.Step{Kind: store.Set, Path: slot.Path, Rev: slot.Rev})
+	return !has || w.changeMembers(n, journalsWithout(v, id), setStep(v, slot.Path, ""))
 }

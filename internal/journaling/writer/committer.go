@@ -18,6 +18,8 @@ type committer struct {
 	base <-chan error // reports, once, that the snapshot before the records is saved; nil: it was there
 	recs []*journal.Record
 
+	backlog bool // the records are of a cluster that has ended
+
 	disk     disk      // of a member's journal
 	measured time.Time // when disk was so
 	written  int64     // since then
@@ -136,7 +138,7 @@ func (w *committer) commitRetrying(ctx context.Context) error {
 			if made && roomErr == nil {
 				continue
 			}
-			if w.treeFits(ctx) {
+			if w.backlog && w.recovering.Load() || w.treeFits(ctx) { // in a recovery no tree shrinks
 				return fmt.Errorf("%w: %w", errFresh, err)
 			}
 		}

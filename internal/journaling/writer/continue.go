@@ -175,7 +175,8 @@ func (f *follower) reachOrigin(ctx context.Context, origin int64) error {
 
 var errPastEnds = errors.New("all changes up to the revision have arrived")
 
-// commitPast commits the changes of a range of revisions.
+// commitPast commits the changes of a range of revisions. Error: errNewSnapshot if the journal has
+// no room for them, or cannot take them.
 func (f *follower) commitPast(ctx context.Context, from, to int64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var reading sync.WaitGroup
@@ -184,11 +185,15 @@ func (f *follower) commitPast(ctx context.Context, from, to int64) error {
 
 	q := newChangeQueue()
 	reading.Go(func() { q.end(f.readPast(ctx, q, from, to)) })
-	wr := committer{follower: f, q: q}
-	if err := wr.run(ctx); !errors.Is(err, errPastEnds) {
+	wr := committer{follower: f, q: q, backlog: true}
+	switch err := wr.run(ctx); {
+	case errors.Is(err, errPastEnds):
+		return nil
+	case isAny(err, errFresh, errStopped):
+		return fmt.Errorf("%w: %v", errNewSnapshot, err) // %v: the writer does not end
+	default:
 		return err
 	}
-	return nil
 }
 
 // readPast is readWatch for a range of revisions. At its end it returns errPastEnds.

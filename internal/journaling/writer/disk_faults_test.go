@@ -101,3 +101,52 @@ func TestHistoryGivesWayToFirstSnapshot(t *testing.T) {
 	log.next(t, "cannot begin with a snapshot")
 	log.next(t, "saved a snapshot of the cluster")
 }
+
+// While a cluster recovers, a journal without room takes the changes of the recovery, and a backlog
+// of half its reserve. The changes of clients leave the space of the reserve alone.
+func TestRoomInRecovery(t *testing.T) {
+	const reserve = 2 * mb / 32
+	for _, c := range []struct {
+		name     string
+		snapshot int
+	}{{"the tree takes half of the space", reserve}, {"the tree takes most of it", mb}} {
+		disk := memdisk.New(1)
+		disk.SetCapacity(2 * mb)
+		f := compactorOn(t, disk, new(time.Duration)).follower
+		f.saved = newSavedReport("J")
+		f.recovering.Store(true)
+		saveSnapshotOn(t, f.storage, 100, c.snapshot)
+		disk.Fill(reserve) // as after releaseReserve
+
+		takes := func(backlog bool, path string, n int) bool {
+			recs := []*journal.Record{{Changes: []*journal.Change{{Path: path}}}}
+			return (&committer{follower: f, backlog: backlog, recs: recs}).checkRoom(n) == nil
+		}
+		assert.T(t, !takes(false, "/x", 1000), "want no change of a client;", c.name)
+		assert.T(t, !takes(true, "/ctl/x", reserve), "want no large backlog;", c.name)
+		assert.T(t, takes(true, "/x", reserve/3), "want a small backlog;", c.name)
+		assert.T(t, !takes(true, "/x", reserve/3), "want its parts to add up;", c.name)
+		assert.T(t, takes(false, "/ctl/x", reserve), "want the changes of the recovery;", c.name)
+	}
+}
+
+// A reserve that has its size costs no read of the journal, until there is a new snapshot.
+func TestFullReserveReadsNothing(t *testing.T) {
+	disk := memdisk.New(1)
+	disk.SetCapacity(1000 * mb)
+	f := compactorOn(t, disk, new(time.Duration)).follower
+	var goal reserveGoal
+	for rev, size := range []int{1, mb} {
+		saveSnapshotOn(t, f.storage, int64(100+rev), size)
+		f.state.setNewestSnapshot(&journal.Head{Rev: int64(100 + rev)})
+		assert.Equal(t, nil, f.fillReserve(&goal))
+		assert.T(t, f.reserved() > int64(minReserve+size), f.reserved())
+
+		disk.Intercept(func(c memdisk.Call) error {
+			assert.Equal(t, reserveName, filepath.Base(c.Path))
+			return nil
+		})
+		assert.Equal(t, nil, f.fillReserve(&goal))
+		disk.Intercept(nil)
+	}
+}

@@ -57,6 +57,7 @@ type follower struct {
 	based  atomic.Bool // a snapshot of the cluster was saved, so older files may be removed
 
 	recovering atomic.Bool // the cluster of a member waits for its journals before it serves
+	overdrawn  int64       // the bytes of a backlog that were written for that recovery, though there was no room
 }
 
 // runLong calls a task that needs the processor for more than a few milliseconds.

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 )
 
 // A recovered cluster serves only after its journals have saved its files below /ctl. Other
@@ -35,20 +36,33 @@ func (f *follower) reserved() int64 {
 	return info.Size()
 }
 
-// fillReserve lets the reserve grow to its size. It leaves the room for the next snapshot, if there
-// is so much.
-func (f *follower) fillReserve() error {
+// reserveGrowth returns by how much the reserve can grow towards its size. It leaves the room for
+// the next snapshot, if there is so much.
+func (d disk) reserveGrowth() int64 {
+	spare := d.free
+	if spare >= d.needed() {
+		spare -= d.needed()
+	}
+	return max(0, min(d.reserve()-d.reserved, spare))
+}
+
+// reserveGoal is the size that the reserve needs while a snapshot is the newest one.
+type reserveGoal struct{ snapshot, size int64 }
+
+// fillReserve lets the reserve grow to its size. It reads the journal only if the reserve is below
+// the goal, or there is a new snapshot. Then it updates the goal.
+func (f *follower) fillReserve(goal *reserveGoal) error {
+	snapshot := f.state.get(time.Now()).Snapshot
+	if snapshot == goal.snapshot && goal.size > 0 && f.reserved() >= goal.size {
+		return nil
+	}
 	_, d, err := f.readDisk()
 	if err != nil {
 		return nil // the compactor reports a journal that cannot be read
 	}
-
-	had, spare := f.reserved(), d.free
-	if spare >= d.needed() {
-		spare -= d.needed()
-	}
-	missing := min(d.reserve()-had, spare)
-	if missing <= 0 {
+	*goal = reserveGoal{snapshot, d.reserve()}
+	growth := d.reserveGrowth()
+	if growth == 0 {
 		return nil
 	}
 
@@ -56,7 +70,7 @@ func (f *follower) fillReserve() error {
 	if err != nil {
 		return err
 	}
-	_, err = io.CopyN(io.NewOffsetWriter(file, had), rand.Reader, missing) // zeros could be compressed
+	_, err = io.CopyN(io.NewOffsetWriter(file, d.reserved), rand.Reader, growth) // zeros could be compressed
 	return cmp.Or(err, file.Sync(), file.Close())
 }
 

@@ -50,6 +50,7 @@ func (m *member) prepareDisk(ctx context.Context) error {
 		return err
 	}
 	m.recovering.Store(!cluster.Serves)
+	m.overdrawn = 0
 	if !cluster.Serves {
 		if err := m.releaseReserve(); err != nil {
 			m.log.Warn("cannot use the reserve for a recovery", "err", err)
@@ -61,6 +62,7 @@ func (m *member) prepareDisk(ctx context.Context) error {
 
 // tendDisk measures the room until ctx ends. While the cluster serves, it also keeps the reserve.
 func (m *member) tendDisk(ctx context.Context) {
+	var goal reserveGoal
 	for warned := false; wait.Sleep(ctx, measureEvery); {
 		m.measureRoom()
 		if m.recovering.Load() {
@@ -71,7 +73,7 @@ func (m *member) tendDisk(ctx context.Context) {
 		if m.state.durableRev() == 0 { // the snapshot to begin with may need all space
 			continue
 		}
-		if err := m.fillReserve(); err != nil && !isFull(err) && !warned {
+		if err := m.fillReserve(&goal); err != nil && !isFull(err) && !warned {
 			m.log.Warn("cannot keep a reserve for a recovery; trying again", "err", err)
 			warned = true
 		}

@@ -52,7 +52,7 @@ func TestReserve(t *testing.T) {
 
 	path := filepath.Join(f.dir, reserveName)
 	assert.Equal(t, nil, os.WriteFile(path, []byte("a part"), 0o600))
-	assert.Equal(t, nil, f.fillReserve())
+	assert.Equal(t, nil, f.fillReserve(new(reserveGoal)))
 	info, err := os.Stat(path)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, d.reserve(), info.Size())

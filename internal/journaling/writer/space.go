@@ -25,6 +25,7 @@ import (
 type disk struct {
 	size, free int64 // of the file system; size 0: unknown
 	usable     int64 // free, and the files of the journal except for the reserve
+	reserved   int64 // the size that the reserve has
 	history    int64 // files of the journal that only the past needs
 	snapshot   int64 // the newest snapshot
 	changes    int64 // the segments after it
@@ -42,7 +43,8 @@ func (f *follower) measureDisk(a *journal.Archive) (disk, error) {
 		return disk{}, err
 	}
 
-	d := disk{size: size, free: free, usable: free + own - f.reserved()}
+	reserved := f.reserved()
+	d := disk{size: size, free: free, usable: free + own - reserved, reserved: reserved}
 	var newest journal.Snapshot
 	if n := len(a.Snapshots); n > 0 {
 		newest = a.Snapshots[n-1]
@@ -86,8 +88,12 @@ func changeBytesAfter(a *journal.Archive, rev int64) (n int64) {
 func (d disk) needed() int64 { return d.snapshot + d.changes }
 
 // mayAdd reports whether a member's journal may write n bytes of changes. A tree that is larger
-// than half of the disk can never be replaced, so then the rest of the disk is used, too.
+// than half of the disk can never be replaced, so then the rest of the disk is used, too. Changes
+// never take the space into which the reserve is about to grow.
 func (d disk) mayAdd(n int64) bool {
+	if growth := d.reserveGrowth(); growth > 0 && n > d.free-growth {
+		return false
+	}
 	return d.size == 0 || d.snapshot > d.usable/2 || d.needed()+n <= d.usable/2
 }
 
@@ -131,10 +137,12 @@ func (d disk) warning(member bool) error {
 func isFull(err error) bool { return isAny(err, syscall.ENOSPC, syscall.EDQUOT) }
 
 // checkRoom returns an error if a member's journal must not write n more bytes. It measures the
-// disk again after a second, or after a part of it was written. The few changes of a recovery are
-// always allowed: until it ends, nobody can delete files.
+// disk again after a second, or after a part of it was written. Until a recovery ends, nobody can
+// delete files. So its own few changes are always allowed, and so is a small backlog of the cluster
+// before it.
 func (w *committer) checkRoom(n int) error {
-	if w.saved == nil || w.base != nil || w.recovering.Load() {
+	recovering := w.recovering.Load()
+	if w.saved == nil || w.base != nil || recovering && !w.backlog && !anyChange(w.recs, isOutsideCtl) {
 		return nil
 	}
 	if w.written += int64(n); time.Since(w.measured) >= time.Second || w.written > w.disk.usable/64 {
@@ -149,6 +157,10 @@ func (w *committer) checkRoom(n int) error {
 	}
 
 	if w.disk.mayAdd(w.written) {
+		return nil
+	}
+	if recovering && w.backlog && w.overdrawn+int64(n) <= w.disk.reserve()/2 { // the rest is for the recovery
+		w.overdrawn += int64(n)
 		return nil
 	}
 	w.measured = time.Time{}

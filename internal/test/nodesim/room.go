@@ -48,9 +48,9 @@ func (w *world) writeLargeFile(number, size int) error {
 	return err
 }
 
-// overwriteOften overwrites one file, with more bytes in all than a small disk has.
-func (w *world) overwriteOften() error {
-	for i := range 60 {
+// overwriteFile overwrites one file until it has written some bytes in all.
+func (w *world) overwriteFile(bytes int) error {
+	for i := range bytes / (smallDisk / 40) {
 		if err := w.writeLargeFile(0, smallDisk/40); err != nil {
 			return fmt.Errorf("write %d of a file that does not grow fails: %w%s", i, err, w.problems())
 		}

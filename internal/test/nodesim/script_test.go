@@ -94,6 +94,12 @@ var scripts = []script{
 			cutPower.on("a"), start.on("a"), seconds(5), expectList.on("a")),
 	},
 	{
+		name: "the changes that a journal has missed do not fill its disk in a recovery",
+		scenario: on(three, shrinkDisk.on("c"), addBallast.on(""), addBallast.on(""), addBallast.on(""), seconds(3),
+			pauseJournal.on("c"), overwriteHalf.on(""), cutPower.on("abc"), start.on("ac"), expectServing.on("ac"),
+			seconds(5), overwriteOften.on("")),
+	},
+	{
 		name: "a backup misses two recoveries",
 		scenario: on(one).then(stopped("z")...).then(kill.on("a"), start.on("a"), expectServing.on("a"), seconds(2),
 			kill.on("a"), start.on("a"), expectServing.on("a"), start.on("z"), expectWhole.on(""), expectNoGap.on("z")),

@@ -90,6 +90,7 @@ const (
 	growTree       action = "grow the tree" // on small disks, until a write fails
 	shrinkTree     action = "shrink the tree"
 	overwriteOften action = "overwrite a large file often"
+	overwriteHalf  action = "overwrite a large file with half of a small disk"
 	shrinkDisk     action = "shrink the disk of" // and wait until the nodes know
 )
 
@@ -165,7 +166,9 @@ func (w *world) do(s step) error {
 		w.shrinkDisks(s.hosts)
 		time.Sleep(roomTime)
 	case overwriteOften:
-		return w.overwriteOften()
+		return w.overwriteFile(smallDisk * 3 / 2)
+	case overwriteHalf:
+		return w.overwriteFile(smallDisk / 2)
 	case expectQuota:
 		return w.expectQuota()
 	case expectRoom:

@@ -34,7 +34,9 @@
 //   - lock: locked by the running tool.
 //   - lock.turn, lock.reserved: locked by the tool of a member, if its node has started it, and if
 //     it runs by itself.
-//   - *.tmp: an unfinished file, which the next run deletes.
+//   - id.tmp: an id that a node may have read before a power cut. The next run takes it if it is
+//     complete, and the file id is missing.
+//   - other *.tmp: an unfinished file. The next run deletes it, or overwrites it.
 //
 // # Reading order
 //

@@ -112,11 +112,12 @@
 //
 // A cluster D that never gets the founding record can be on a minority of the journals alone. Then
 // E may use the same revisions, or lower ones. A journal with the tree of D replaces it by that of
-// E, once E has registered its node. So E has agreed on something after D was founded. If D is the
-// later one, it then agrees on nothing. If E is, its founder has seen nothing of D at a majority of
-// S. In both cases D never gets the record, and its tree only stands for X. The tree of E has all
-// that was durable in X. Package lineage tells journals, backups and nodes which cluster comes
-// after which.
+// E, once E has registered its node. That node is no founding member of E: it would have offered the
+// tree of D, and E begins above the Highest of each founding member. So E has agreed on the
+// registration, after D was founded. If D is the later one, it then agrees on nothing. If E is, its
+// founder has seen nothing of D at a majority of S. In both cases D never gets the record, and its
+// tree only stands for X. The tree of E has all that was durable in X. Package lineage tells
+// journals, backups and nodes which cluster comes after which.
 //
 // # Before the first group
 //

@@ -18,13 +18,13 @@ import (
 // clusterIdentity knows which cluster a journal follows, and which ones it followed earlier: each
 // recovery and each restore begins a cluster with a new id.
 type clusterIdentity struct {
-	// load reads the journal of a member, which can take long. It is nil for a backup, which gives
-	// up no revisions, and has time to read its root before it dials.
-	load func() savedTree
+	load   func() savedTree // reads the journal, which can take long
+	member bool             // a backup gives up no revisions
 
-	mu    sync.Mutex
-	name  string // "": the journal is empty
-	place lineage.Place
+	mu      sync.Mutex
+	name    string // "": the journal is empty
+	place   lineage.Place
+	hasRoot bool // place names it
 }
 
 // newClusterIdentity returns the identity for a journal. The archive a is the content of its
@@ -82,6 +82,14 @@ func (i *clusterIdentity) addRoot(id string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.addEarlier(id)
+	i.hasRoot = i.hasRoot || id != ""
+}
+
+// knowsRoot reports whether addRoot has noted a root.
+func (i *clusterIdentity) knowsRoot() bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.hasRoot
 }
 
 // addEarlier notes a cluster that the journal has followed. The caller holds i.mu, or is alone.
@@ -118,10 +126,11 @@ func (i *clusterIdentity) admitNode(_ context.Context, read fileReader) error {
 		return nil
 	}
 
-	if i.load != nil {
+	if i.member || !i.knowsRoot() {
 		own := i.load()
+		i.addRoot(own.cluster.Root)
 		place.Earlier = append(place.Earlier, own.cluster.Root)
-		if next.Continues(place) || own.yieldsTo(next) {
+		if next.Continues(place) || i.member && own.yieldsTo(next) {
 			return nil
 		}
 	}

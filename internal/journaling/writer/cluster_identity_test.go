@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
+	"github.com/ha/doozer/internal/test/kit/memdisk"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -53,7 +55,7 @@ func TestAdmit(t *testing.T) {
 			}
 			return []byte(files[path]), c.at, nil
 		}
-		who := new(clusterIdentity)
+		who := &clusterIdentity{load: func() savedTree { return savedTree{isNone: true} }}
 		if c.known != "" {
 			who.setCluster(c.name, c.known, 50)
 		}
@@ -144,6 +146,31 @@ func TestFollowsAfterMissedRecoveries(t *testing.T) {
 	}
 }
 
+// A backup that could not read its root at the start reads it when a cluster needs it.
+func TestBackupReadsRootAgain(t *testing.T) {
+	disk := memdisk.New(1)
+	cfg := memberConfig(memoryDir, "")
+	cfg.Member, cfg.storage = false, startOn(t, disk)
+	assert.Equal(t, nil, cfg.storage.FS().MkdirAll(memoryDir, 0o700))
+	saveSnapshotIn(t, cfg.storage, memoryDir, "B", 1000, servingFiles("B", "A 500", 1000))
+	j, err := journal.Open(memoryDir, journal.Config{Log: cfg.Log, Disk: cfg.storage})
+	assert.Equal(t, nil, err)
+	defer j.Close()
+
+	disk.Intercept(func(c memdisk.Call) error {
+		if c.Op == memdisk.Read {
+			return syscall.EIO
+		}
+		return nil
+	})
+	f, err := newFollower(cfg, j)
+	assert.Equal(t, nil, err)
+	disk.Intercept(nil)
+	files := servingFiles("D", "C 3000", 5000)
+	read := func(path string) ([]byte, int64, error) { return []byte(files[path]), 5000, nil }
+	assert.Equal(t, nil, f.who.admitNode(t.Context(), read))
+}
+
 // A backup whose first snapshot is unfinished has records, but no tree that names its root. It
 // still refuses a foreign cluster.
 func TestRefusesForeignClusterBeforeFirstSnapshot(t *testing.T) {
@@ -176,8 +203,14 @@ func servingFiles(id, origin string, first int64) map[string]string {
 // awaitOnDisk waits until the newest tree of a journal is of a cluster, and has a revision.
 func awaitOnDisk(t *testing.T, dir, cluster string, rev int64) {
 	t.Helper()
+	awaitOn(t, journal.Disk{}, dir, cluster, rev)
+}
+
+// awaitOn is awaitOnDisk for any disk.
+func awaitOn(t *testing.T, d journal.Disk, dir, cluster string, rev int64) {
+	t.Helper()
 	for late := time.Now().Add(awaitLimit); ; time.Sleep(5 * time.Millisecond) {
-		l, err := journal.LoadLatest(dir)
+		l, err := d.LoadLatest(dir)
 		if err == nil && l.Head.Id == cluster && l.Head.Rev >= rev {
 			return
 		}

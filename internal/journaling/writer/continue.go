@@ -19,8 +19,15 @@ import (
 // Then it continues with one record, which has all files below /ctl. The others do not differ,
 // because a successor takes no writes from clients until it serves them.
 //
-// So a journal needs a snapshot only if that history lacks something, or if the journal has a
-// change outside of /ctl that the recovery has dropped.
+// A journal needs a snapshot instead in these cases:
+//
+//   - The node's history lacks a part of that, or a restore lies in between.
+//   - The journal has a change outside of /ctl that the recovery has dropped.
+//   - It has an interrupted recovery, and lacks changes from before that. If it has the revisions of
+//     the next cluster, too, see interrupted.go.
+//   - It lacks revisions that were durable, or its node has found its tree to be wrong.
+//   - It is a member's, and has no room for the changes that it has missed, or its disk fails.
+//   - It is a backup of a tree without a format.
 
 var (
 	errNoRecovery  = errors.New("the cluster is the same")
@@ -28,8 +35,8 @@ var (
 )
 
 // crossRecoveries lets the journal follow all recoveries since its last revision. After an error it
-// may have followed some of them. Errors: errNoRecovery if there was none, and those of isOutage if
-// another attempt may succeed.
+// may have followed some of them. Errors: errNoRecovery if there was none, and those of
+// needsSnapshot. After others, a further attempt may succeed.
 func (f *follower) crossRecoveries(ctx context.Context) error {
 	now, err := f.clusterRev(ctx)
 	if err != nil {
@@ -38,6 +45,9 @@ func (f *follower) crossRecoveries(ctx context.Context) error {
 	missed, err := f.missedClusters(ctx, now)
 	if err != nil {
 		return err
+	}
+	if f.j.Pending() > 0 { // a recovery may have dropped these changes
+		return fmt.Errorf("%w: the disk has not taken the last changes", errNewSnapshot)
 	}
 	if f.saved == nil {
 		if err := f.checkFormat(ctx, now); err != nil {
@@ -52,6 +62,7 @@ func (f *follower) crossRecoveries(ctx context.Context) error {
 		if err := f.commitSuccessor(ctx, next.ID, next.closed); err != nil {
 			return err
 		}
+		f.who.addRoot(next.Root)
 		f.state.setDurable(next.closed, nil)
 	}
 	return nil
@@ -74,6 +85,12 @@ func isOutage(err error) bool {
 		client.ErrLost)
 }
 
+// needsSnapshot reports whether an error of crossRecoveries means that the journal cannot get the
+// changes which it has missed.
+func needsSnapshot(err error) bool {
+	return !isOutage(err) && isAny(err, errNewSnapshot, client.ErrTooLate, client.ErrPermission)
+}
+
 // missedCluster is a recovered cluster that the journal has nothing of.
 type missedCluster struct {
 	lineage.Cluster
@@ -84,7 +101,7 @@ type missedCluster struct {
 // Error: errNewSnapshot if something else than recoveries lies in between.
 func (f *follower) missedClusters(ctx context.Context, rev int64) (missed []missedCluster, err error) {
 	_, own := f.j.Cluster()
-	for want := ""; missed == nil || want != own; {
+	for want := ""; ; {
 		c, err := f.clusterAt(ctx, client.At(rev))
 		if err != nil {
 			return nil, err
@@ -100,9 +117,22 @@ func (f *follower) missedClusters(ctx context.Context, rev int64) (missed []miss
 			return nil, err
 		}
 		missed = append(missed, missedCluster{c, closed})
+		if c.From == own || f.hasInterruptedBefore(c) {
+			return missed, nil
+		}
 		want, rev = c.From, c.FromRev
 	}
-	return missed, nil
+}
+
+// hasInterruptedBefore reports whether the journal ends with a recovery that was interrupted, and
+// next continues the same cluster as that did. The journal's changes after next's origin are then
+// dropped ones. If that origin is later, the journal lacks changes, which it can no longer insert.
+func (f *follower) hasInterruptedBefore(next lineage.Cluster) bool {
+	if next.FromRev >= f.j.Rev() { // it takes long to load the tree
+		return false
+	}
+	own := f.who.load()
+	return own.cluster.Unrecorded && own.cluster.From == next.From && next.FromRev <= own.cluster.FromRev
 }
 
 // lastClosedRev returns the last revision at which a recovered cluster did not serve clients yet. c
@@ -141,12 +171,20 @@ func (f *follower) commitSuccessor(ctx context.Context, id string, rev int64) er
 		})
 	}
 
-	err := f.j.Append(rec)
-	if err == nil {
+	if err := f.j.Append(rec); err != nil {
+		return fmt.Errorf("%w: %w", errNewSnapshot, err)
+	}
+	var err error
+	if f.saved != nil { // its cluster may wait for it, and the history can give way to a snapshot
 		err = f.j.Commit()
+	} else {
+		err = (&committer{follower: f, recs: []*journal.Record{rec}}).commitRetrying(ctx)
+	}
+	if errors.Is(err, errFresh) {
+		return fmt.Errorf("%w: %v", errNewSnapshot, err)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", errNewSnapshot, err)
+		return err
 	}
 
 	name, _ := f.j.Cluster()
@@ -216,11 +254,17 @@ func (f *follower) readPast(ctx context.Context, q *changeQueue, from, to int64)
 // and these are below /ctl. The record of a successor replaces such files.
 func (f *follower) checkOnlyCtl(from, to int64) error {
 	a, err := f.storage.Read(f.dir)
+	if isJournalDefect(err) {
+		return fmt.Errorf("%w: %w", errNewSnapshot, err)
+	}
 	if err != nil {
 		return err
 	}
 	var reached int64
 	for r, err := range a.Records(from, to) {
+		if err != nil && !isJournalDefect(err) && !errors.As(err, new(*journal.Gap)) {
+			return err
+		}
 		if err != nil || slices.ContainsFunc(r.Changes, isOutsideCtl) {
 			break
 		}

@@ -1,7 +1,15 @@
 package writer
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -10,6 +18,7 @@ import (
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
+	"github.com/ha/doozer/internal/test/kit/memdisk"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -177,5 +186,118 @@ func assertValues(t *testing.T, dir string, values map[int64]string) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, want, string(tree.Files["/x"].Value))
 		assert.Equal(t, string(tree.Files[ctl.ID].Value), tree.Head.Id)
+	}
+}
+
+// onMessage is a slog.Handler that calls a function when a message is logged.
+type onMessage struct {
+	told
+	message string
+	call    func()
+}
+
+func (h onMessage) Handle(ctx context.Context, r slog.Record) error {
+	if r.Message == h.message {
+		h.call()
+	}
+	return h.told.Handle(ctx, r)
+}
+
+// A backup notes no gap because its own disk has failed once.
+func TestNoGapAfterPassingError(t *testing.T) {
+	for _, op := range []memdisk.Op{memdisk.List, memdisk.Write} {
+		t.Run(string(op), func(t *testing.T) {
+			t.Parallel()
+			files := fakenode.ClusterFiles("A", "", "A")
+			files[ctl.Format] = "2"
+			n := &recovering{fakenode.StartMember(t, "", "", 100_000, files), t, "A", "", map[int64]string{}}
+			defer n.End()
+			disk := memdisk.New(1)
+			d := startOn(t, disk)
+			run := func(log slog.Handler) (stop func() error) {
+				cfg := memberConfig(memoryDir, n.Addr)
+				cfg.Member, cfg.Log = false, slog.New(log)
+				return runWriterIn(fsenv.With(t.Context(), disk.Start()), t, cfg)
+			}
+			stop := run(slog.DiscardHandler)
+			awaitOn(t, d, memoryDir, "A", 100_000)
+			awaitOn(t, d, memoryDir, "A", n.Put(t, ctl.NodeFile("X", ctl.Applied), "1"))
+			assert.Equal(t, nil, stop())
+
+			n.succeed(1, true)
+			var failed atomic.Bool
+			failOnce := func(c memdisk.Call) error {
+				if c.Op != op || strings.Contains(c.Path, "status") || failed.Swap(true) {
+					return nil
+				}
+				return syscall.EIO
+			}
+			log := onMessage{newTold(), "follows", func() { disk.Intercept(failOnce) }}
+			stop = run(log)
+			log.next(t, "with") // a snapshot, or the successor. Until then, only the backup uses the disk
+			awaitOn(t, d, memoryDir, n.id, n.Put(t, "/y", ""))
+			assert.Equal(t, nil, stop())
+
+			assert.T(t, failed.Load(), "want a failure of the disk")
+			s, err := status.Read(disk.Start(), memoryDir)
+			assert.Equal(t, nil, err)
+			assert.Equal(t, 0, int(s.Gaps))
+		})
+	}
+}
+
+// A journal does not cross a recovery with changes that its disk has not taken. The recovery may
+// have dropped them.
+func TestPendingChangesCrossNoRecovery(t *testing.T) {
+	dir := t.TempDir()
+	saveSnapshotIn(t, journal.Disk{}, dir, "A", 1000, fakenode.ClusterFiles("A", "", "A"))
+	files := servingFiles("B", "A 1000", 5000)
+	files[ctl.Begun], files[ctl.Format] = "A A 1", "2"
+	n := fakenode.StartMember(t, "", "", 5000, files)
+	defer n.End()
+
+	cfg := memberConfig(dir, n.Addr)
+	f := quietFollower(t, cfg)
+	defer f.j.Close()
+	assert.Equal(t, nil, f.dial(t.Context(), cfg))
+	defer f.c.Close()
+	assert.Equal(t, nil, f.j.Append(&journal.Record{Rev: 1001, Changes: []*journal.Change{{Path: "/dropped"}}}))
+	err := f.crossRecoveries(t.Context())
+	assert.T(t, errors.Is(err, errNewSnapshot), err)
+}
+
+// saveSnapshotIn saves a snapshot of a cluster, with files by their paths.
+func saveSnapshotIn(t *testing.T, d journal.Disk, dir, id string, rev int64, files map[string]string) {
+	t.Helper()
+	head := &journal.Head{Cluster: "c", Id: id, Rev: rev}
+	err := d.SaveSnapshotAs(journal.SnapshotPath(dir, rev), 0, head, func(yield func(store.File, error) bool) {
+		for _, path := range slices.SortedFunc(maps.Keys(files), journal.ComparePaths) {
+			if !yield(store.File{Path: path, Value: []byte(files[path]), Rev: rev}, nil) {
+				return
+			}
+		}
+	})
+	assert.Equal(t, nil, err)
+}
+
+// A journal whose recovery was interrupted crosses the next one only if it has that one's origin.
+func TestCrossesAfterInterruptedRecovery(t *testing.T) {
+	for later, snapshots := range []int{1, 2} {
+		dir := t.TempDir()
+		id, addr, origin := followRecovery(t, dir, "A A 1", 0)
+		var rev int
+		_, err := fmt.Sscanf(origin, "A %d", &rev)
+		assert.Equal(t, nil, err)
+		files := servingFiles("C", fmt.Sprint("A ", rev+later), 200_000)
+		files[ctl.Begun] = "A A 1"
+		n := fakenode.StartMember(t, addr, id, 200_000, files)
+		stop := runMember(t, dir, addr)
+		awaitSaved(t, n, dir, id, "C", 200_000)
+		assert.Equal(t, nil, stop())
+		n.End()
+
+		_, got := stateIn(t, dir)
+		assert.Equal(t, snapshots, got)
+		assertSound(t, dir)
 	}
 }

@@ -88,10 +88,10 @@ func (f *follower) followStretches(ctx context.Context, after int64) error {
 			case failure == nil:
 				after, pause = f.j.Rev(), 0
 				continue
-			case isOutage(failure): // %v: it may match ErrTooLate, too
-				err = fmt.Errorf("it is not known yet whether changes are missing: %v", failure)
-			case !errors.Is(failure, errNoRecovery):
+			case needsSnapshot(failure):
 				err = fmt.Errorf("%w: another cluster has begun: %v", client.ErrTooLate, failure)
+			case !errors.Is(failure, errNoRecovery): // %v: it may match ErrTooLate, too
+				err = fmt.Errorf("it is not known yet whether changes are missing: %v", failure)
 			}
 		}
 
@@ -107,8 +107,8 @@ func (f *follower) followStretches(ctx context.Context, after int64) error {
 		case lost:
 		case isAny(err, client.ErrTooLate, errFresh):
 			f.state.addGap()
-			if f.saved != nil && !errors.Is(err, errFresh) { // a node that has restarted has no earlier changes
-				f.log.Info("the node has no changes from before its start: the journal continues with a snapshot",
+			if f.saved != nil && !errors.Is(err, errFresh) { // a node that has copied the tree has no earlier changes
+				f.log.Info("the node's history lacks the next changes: the journal continues with a snapshot",
 					"after", f.j.Rev())
 			} else {
 				f.log.Warn("changes are missing in the journal from here on; going on with a snapshot",

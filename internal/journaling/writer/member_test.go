@@ -65,7 +65,13 @@ func runMember(t *testing.T, dir, addr string) (stop func() error) {
 // runWriter is runMember for any settings.
 func runWriter(t *testing.T, cfg *Config) (stop func() error) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
+	return runWriterIn(t.Context(), t, cfg)
+}
+
+// runWriterIn is runWriter for the disk of a context.
+func runWriterIn(ctx context.Context, t *testing.T, cfg *Config) (stop func() error) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- Run(ctx, *cfg) }()
 	t.Cleanup(cancel)

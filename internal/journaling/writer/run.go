@@ -154,11 +154,9 @@ func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
 		f.state.markFailing(status.Watch, cfg.failure)
 	}
 
-	onDisk := &treeOnDisk{storage: cfg.storage, dir: cfg.Dir}
-	if cfg.Member {
-		f.who.load = onDisk.load
-	} else {
-		f.who.addRoot(onDisk.load().cluster.Root)
+	f.who.load, f.who.member = (&treeOnDisk{storage: cfg.storage, dir: cfg.Dir}).load, cfg.Member
+	if !cfg.Member { // a dial may not last long enough for that. After an error, admitNode reads again
+		f.who.addRoot(f.who.load().cluster.Root)
 	}
 	return f, nil
 }

@@ -118,6 +118,13 @@ var scripts = []script{
 			start.on("bc"), expectServing.on("bc"), start.on("a"), expectWhole.on("")),
 	},
 	{
+		name: "a journal has no gap after an interrupted recovery",
+		scenario: on(three, kill.on("c"), mark.on(""), kill.on("ab"),
+			start.on("b"), seconds(1), pauseJournal.on("b"), start.on("a"), seconds(3), cutPower.on("ab"),
+			start.on("ab"), expectServing.on("ab"), start.on("c"), expectWhole.on(""), expectNoGap.on("abc")).
+			then(restarted("a")...).then(expectHistory.on("a"), readDropped.on("a")),
+	},
+	{
 		name: "the next recovery needs the journal that has an interrupted one",
 		scenario: on(three, setClock.on("abc").by(-time.Hour), cutPower.on("abc"),
 			start.on("b"), seconds(1), pauseJournal.on("b"), start.on("a"), seconds(3), cutPower.on("ab"),

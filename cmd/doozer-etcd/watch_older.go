@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // This file serves watches from revisions that the feed does not cover. A watch that ends as
@@ -57,27 +58,50 @@ func (w *watch) readOlder() {
 }
 
 // sendOlder sends the changes from one revision to another, from the history or else from the keys.
-// floor is that of the feed.
+// floor is that of the feed. It waits while the cluster does not serve.
 func (w *watch) sendOlder(from, floor, to int64) error {
-	begun, late := w.sendPast(from, to)
-	if begun || !errors.Is(late, client.ErrTooLate) {
+	for {
+		begun, err := w.sendPast(from, to)
+		if !begun && errors.Is(err, client.ErrTooLate) {
+			err = w.sendByKeys(from, floor, err)
+		}
+		if begun || !isOutage(err) || w.ended.Load() || !wait.Sleep(w.ctx, feedRetry) {
+			return err
+		}
+	}
+}
+
+// isOutage reports whether an error says only that the cluster does not serve at present.
+func isOutage(err error) bool {
+	return errors.Is(err, client.ErrNoQuorum) || errors.Is(err, client.ErrReadonly) ||
+		errors.Is(err, client.ErrUnreachable)
+}
+
+// sendByKeys sends the changes from a revision on, which the history has refused with the error
+// late. It returns late if the keys do not prove what they are, or if the user may not read the
+// proof.
+func (w *watch) sendByKeys(from, floor int64, late error) error {
+	if from != floor && errors.Is(late, client.ErrOtherCluster) {
 		return late
 	}
-
-	v := w.latest(w.ctx)
-	if from != floor { // that is a change which the cluster has, so the client has seen none that was dropped
-		if errors.Is(late, client.ErrOtherCluster) || !v.keptAllSince(from) {
-			return late
-		}
-		if from > floor {
-			return nil
-		}
-	}
-	changes, ok := w.changesByKeys(v, from)
-	if !ok {
+	changes, ok, err := w.provenChanges(w.latest(w.ctx), from, floor)
+	switch {
+	case err != nil && !errors.Is(err, client.ErrPermission):
+		return err
+	case !ok:
 		return late
 	}
 	return w.sendChanges(changes)
+}
+
+// provenChanges is changesByKeys, unless the client may have seen a change that the cluster lacks.
+func (w *watch) provenChanges(v *view, from, floor int64) (changes []*change, ok bool, err error) {
+	if from != floor { // that is a change which the cluster has, so the client has seen none that was dropped
+		if kept, err := v.keptAllSince(from, floor); !kept || from > floor {
+			return nil, kept, err
+		}
+	}
+	return w.changesByKeys(v, from)
 }
 
 // sendPast sends the changes from one revision to another, as the cluster has them. begun says
@@ -102,37 +126,52 @@ func (w *watch) sendPast(from, to int64) (begun bool, err error) {
 	return true, w.sendChanges(changes)
 }
 
-// keptAllSince reports whether a node that says "too late" for a revision would also have said so
-// if a recovery had lost writes since then. Nodes of older releases give the same answer for both.
-func (v *view) keptAllSince(rev int64) bool {
-	origin, err := v.file(ctl.Origin)
-	if err != nil || origin.Rev < rev {
-		return err == nil
+// noChange is the revision of an etcd in which no key has ever changed.
+const noChange = 1
+
+// keptAllSince reports whether the cluster has all that a client has seen before a revision: the
+// revision is its own, or only lossless recoveries have followed. A plain "too late" does not tell
+// that, since nodes of older releases have no other answer. floor is that of the feed.
+func (v *view) keptAllSince(rev, floor int64) (bool, error) {
+	if rev <= noChange+1 { // the client has seen nothing
+		return true, nil
 	}
 	id, err := v.file(ctl.ID)
-	continues, err2 := v.file(ctl.Continues)
-	return err == nil && err2 == nil && len(ctl.ParseContinues(continues.Value, string(id.Value))) > 0
+	if err != nil || id.Rev < rev {
+		return err == nil, err
+	}
+	if floor == noChange { // so the client has seen another cluster
+		return false, nil
+	}
+
+	continues, err := v.file(ctl.Continues)
+	chain := ctl.ParseContinues(continues.Value, string(id.Value))
+	if err != nil || len(chain) == 0 {
+		return false, err
+	}
+	lost, err := v.file(ctl.Lost)
+	return err == nil && ctl.ParseLost(lost.Value).LatestBelow(chain[0].First) < rev, err
 }
 
 // changesByKeys returns all changes of a watch from a revision on, if the present keys prove what
 // these are: no key was deleted since then, and none has changed later. So each change is a put at
 // that revision. ok is false without a proof.
-func (w *watch) changesByKeys(v *view, from int64) (changes []*change, ok bool) {
+func (w *watch) changesByKeys(v *view, from int64) (changes []*change, ok bool, err error) {
 	files := w.dir.files(w.keys)
 	search := client.Search{Glob: w.dir.all(), From: files.From, To: files.To, Limit: fewKeys, NoValues: true}
 	for more := true; more; {
 		page, err := w.client.Search(w.ctx, search, v.opts...)
 		if err != nil {
-			return nil, false
+			return nil, false, err
 		}
 		v.choose(page.State)
 		for _, f := range page.Files {
 			if search.After = f.Path; f.Rev < from {
 				continue
 			}
-			c, ok := w.putOf(v, f.Path, from)
-			if !ok {
-				return nil, false
+			c, err := w.putOf(v, f.Path, from)
+			if c == nil {
+				return nil, false, err
 			}
 			if w.wants(c) {
 				changes = append(changes, c)
@@ -141,21 +180,21 @@ func (w *watch) changesByKeys(v *view, from int64) (changes []*change, ok bool) 
 		more = page.More
 	}
 
-	// After a deletion, a single key would have a later revision. 1 is that of an etcd without changes.
-	if w.keys.isSingle() && search.After != "" || v.is.Changed == 1 {
-		return changes, true
+	// After a deletion, a single key would have a later revision.
+	if w.keys.isSingle() && search.After != "" || v.is.Changed == noChange {
+		return changes, true, nil
 	}
+	// Users with rules may not read the mark: it would tell them when hidden keys are deleted.
 	mark, err := v.file(ctl.DeletionMark(string(w.dir)))
-	return changes, err == nil && mark.Rev > 0 && mark.Rev < from
+	return changes, err == nil && mark.Rev > 0 && mark.Rev < from, err
 }
 
-// putOf returns the latest change of a key's file. ok is false unless it is of revision rev, and has
-// all that the client wants.
-func (w *watch) putOf(v *view, path string, rev int64) (c *change, ok bool) {
+// putOf returns the latest change of a key's file. It returns nil unless that is of revision rev,
+// and has all that the client wants.
+func (w *watch) putOf(v *view, path string, rev int64) (*change, error) {
 	f, err := v.file(path)
 	if err != nil || f.Rev != rev || w.q.PrevKv && f.Created != rev {
-		return nil, false
+		return nil, err
 	}
-	c = w.dir.newChange(&client.Event{Path: path, Value: f.Value, Rev: f.Rev, Fields: f.Fields, Since: f.Since})
-	return c, c != nil
+	return w.dir.newChange(&client.Event{Path: path, Value: f.Value, Rev: f.Rev, Fields: f.Fields, Since: f.Since}), nil
 }

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"errors"
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/bmizerany/assert"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/fakenode"
+	nodeserver "github.com/ha/doozer/server"
+	"github.com/ha/doozer/store"
+)
+
+// refusingNode refuses some reads, and answers the later ones.
+type refusingNode struct {
+	*fakenode.Node
+	refusals atomic.Int64
+	why      error
+}
+
+func (n *refusingNode) Read(r nodeserver.Reader) {
+	if n.refusals.Add(-1) < 0 {
+		n.Node.Read(r)
+		return
+	}
+	n.DoLater(func() {
+		r.ReadReady(n.why)
+		r.Flush()
+	})
+}
+
+// watchWithoutHistory returns a watch of the key /barrier, at a node that has these files and no
+// changes up to revision 9000.
+func watchWithoutHistory(t *testing.T, files ...store.File) (*watch, *refusingNode) {
+	slices.SortFunc(files, func(a, b store.File) int { return strings.Compare(a.Path, b.Path) })
+	st, err := store.Restore(store.Config{}, 9000, 9000, slices.Values(files))
+	assert.Equal(t, nil, err)
+	fake, _, end, err := fakenode.Serve()
+	assert.Equal(t, nil, err)
+	t.Cleanup(end)
+
+	node := &refusingNode{Node: fake}
+	s, err := nodeserver.New(nodeserver.Config{Store: st, Node: node, Log: slog.New(slog.DiscardHandler)})
+	assert.Equal(t, nil, err)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	go s.Serve(l)
+	t.Cleanup(func() { s.Shutdown(t.Context()) })
+
+	ctx := patientContext(t)
+	c, err := client.Dial(ctx, l.Addr().String())
+	assert.Equal(t, nil, err)
+	t.Cleanup(func() { c.Close() })
+	stream := &watchStream{watchServer: &watchServer{keyStore: &keyStore{client: c, dir: "/etcd"}}, ctx: ctx}
+	return &watch{watchStream: stream, q: new(pb.WatchCreateRequest), keys: rangeOf([]byte("/barrier"), nil)}, node
+}
+
+func fileAt(rev int64, path, value string) store.File {
+	return store.File{Path: path, Value: []byte(value), Rev: rev}
+}
+
+// The keys prove that the watch has missed nothing, but for a moment they cannot be read.
+func TestWatchOutlastsMomentWithoutMajority(t *testing.T) {
+	t.Parallel()
+	for _, why := range []error{nodeserver.ErrNoQuorum, nodeserver.ErrReadonly} {
+		for _, from := range []int64{2001, 3000} {
+			t.Run(why.Error(), func(t *testing.T) {
+				t.Parallel()
+				w, node := watchWithoutHistory(t, fileAt(1000, ctl.ID, "A"),
+					fileAt(2000, keyDir("/etcd").path("/barrier"), ""), fileAt(3000, keyDir("/etcd").path("/b"), ""))
+				node.why = why
+				node.refusals.Store(2)
+				assert.Equal(t, nil, w.sendOlder(from, 3000, 9000))
+				assert.T(t, node.refusals.Load() < 0)
+			})
+		}
+	}
+}
+
+// An empty cluster has taken the place of the one in which the client has seen a key.
+func TestWatchEndsInEmptyCluster(t *testing.T) {
+	t.Parallel()
+	w, _ := watchWithoutHistory(t, fileAt(5000, ctl.ID, "B"))
+	err := w.sendOlder(3000, 1, 9000)
+	assert.T(t, errors.Is(err, client.ErrTooLate), err)
+}
+
+// A released node says only "too late", whatever the reason is.
+func TestWhichRevisionsClusterHasKept(t *testing.T) {
+	t.Parallel()
+	recovered := func(lost, continues string) []store.File {
+		return []store.File{
+			fileAt(5001, ctl.ID, "C"), fileAt(5002, ctl.Origin, "B 4500"),
+			fileAt(5003, ctl.Lost, lost), fileAt(5004, ctl.Continues, continues),
+		}
+	}
+	first := []store.File{fileAt(5001, ctl.ID, "A")}
+	for name, c := range map[string]struct {
+		files      []store.File
+		rev, floor int64
+		kept       bool
+	}{
+		"of this cluster":         {first, 6000, 5500, true},
+		"of a quiet cluster":      {first, 6000, 1, true},
+		"no change was seen":      {first, 2, 1, true},
+		"of another cluster":      {first, 3000, 1, false},
+		"lossless":                {recovered("4500 5000", "B 4500 C 5000"), 3000, 2000, true},
+		"lossy":                   {recovered("4500 5000", ""), 3000, 2000, false},
+		"before a lossy one":      {recovered("2500 4000\n4500 5000", "B 4500 C 5000"), 3000, 2000, false},
+		"after a lossy one":       {recovered("2500 4000\n4500 5000", "B 4500 C 5000"), 4200, 2000, true},
+		"no key has ever changed": {recovered("4500 5000", "B 4500 C 5000"), 3000, 1, false},
+	} {
+		w, _ := watchWithoutHistory(t, c.files...)
+		kept, err := w.latest(w.ctx).keptAllSince(c.rev, c.floor)
+		assert.Equal(t, []any{c.kept, nil}, []any{kept, err}, name)
+	}
+}
+
+// A user with rules may not learn when keys were deleted. So only a key that exists is a proof.
+func TestKeysStandInForHistoryOfUser(t *testing.T) {
+	t.Parallel()
+	ctx := patientContext(t)
+	_, node := startNodeIn(t,
+		append(os.Environ(), "DOOZER_RWSECRET="+rootSecret, "DOOZER_ROSECRET=the secret for reads"), "-hist", "100")
+	admin, err := client.Config{Secret: rootSecret}.Dial(ctx, node)
+	assert.Equal(t, nil, err)
+	defer admin.Close()
+	setUser(t, admin, appSecret)
+	uri := "doozer:?ca=" + node + "&sk=" + strings.ReplaceAll(rootSecret, " ", "%20")
+	app, err := logIn(t, "app", appSecret, startServer(t, uri))
+	assert.Equal(t, nil, err)
+
+	put, err := app.Put(ctx, "/app/a", "old")
+	assert.Equal(t, nil, err)
+	await(t, func() bool {
+		_, err := admin.Set(ctx, "/other", client.Clobber, nil)
+		status, _ := admin.Status(ctx)
+		return err == nil && status != nil && status.FirstKept > put.Header.Revision
+	})
+	from := clientv3.WithRev(put.Header.Revision)
+	assert.Equal(t, 1, len((<-app.Watch(ctx, "/app/a", from)).Events))
+	assert.NotEqual(t, int64(0), (<-app.Watch(ctx, "/app/absent", from)).CompactRevision)
+}

@@ -6,8 +6,10 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 )
 
 // The cluster C has the history of A and B. The recovery of A has lost writes, and that of B none.
@@ -30,4 +32,24 @@ func TestWatchesAfterRecoveries(t *testing.T) {
 			assert.Equal(t, first, c.recv().GetRev(), verb, glob)
 		}
 	}
+}
+
+// A history from a journal lacks changes of status files from before the cluster served.
+func TestRefusalNamesTheEndOfASummary(t *testing.T) {
+	old, err := store.NewAt(store.Config{}, 2)
+	assert.Equal(t, nil, err)
+	r, err := old.Replay(store.Config{})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, r.Succeed(2, 15, []store.File{{Path: ctl.Lost, Value: []byte("2 10"), Rev: 12}}))
+	st, err := r.Store(15, 15)
+	assert.Equal(t, nil, err)
+
+	a := scratch{store: st, code: proto.Response_TOO_LATE}
+	all := store.MustCompileGlob("/**")
+	for _, from := range []int64{3, 11, 15} {
+		_, err := api.Watch(st, all, from)
+		assert.Equal(t, int64(16), a.revOfError(&request{verb: proto.Request_WATCH}, &reply{err: err}), from)
+	}
+	_, err = api.Watch(st, all, 16)
+	assert.Equal(t, nil, err)
 }

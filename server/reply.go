@@ -1,8 +1,6 @@
 package server
 
 import (
-	"errors"
-
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -129,10 +127,7 @@ func (a *scratch) revOfError(s *request, r *reply) int64 {
 	case a.code != proto.Response_TOO_LATE:
 		return r.rev
 	case s.verb == proto.Request_WATCH || s.verb == proto.Request_WAIT:
-		if recovered, ok := errors.AsType[*api.RecoveryError](r.err); ok {
-			return max(recovered.First, a.store.FirstKept()+1)
-		}
-		return a.store.FirstKept() + 1
+		return max(api.FirstAfter(r.err), a.store.FirstKept()+1)
 	}
 	return a.store.FirstKept()
 }

@@ -13,8 +13,8 @@ import (
 type Gap struct {
 	After, Before int64
 
-	// Summary says that the recovered cluster made changes below /ctl before revision Before, and
-	// that the history has only the last one of each file. Watches of these files cannot pass it.
+	// Summary says that the recovered cluster changed status files before revision Before, and that
+	// the history has only the last change of each. Watches of status files cannot pass it.
 	Summary bool
 }
 
@@ -38,6 +38,21 @@ func (h *history) checkNoGap(rev int64) error {
 	return nil
 }
 
+// MatchesStatusFiles reports whether the glob can match one of ctl.StatusFiles. No watch of such a
+// glob crosses a recovery.
+func (g Glob) MatchesStatusFiles() bool {
+	return slices.ContainsFunc(ctl.StatusFiles(), func(path string) bool {
+		below, _ := g.Below(path)
+		return below || g.Match(path)
+	})
+}
+
+// FirstWatchable returns the lowest revision from which WatchUntil can follow g. It may rise at any
+// time.
+func (s *Store) FirstWatchable(g Glob, until int64) int64 {
+	return s.now.Load().hist.floorFor(g, until) + 1
+}
+
 // floorFor returns the revision after which the history has all changes of the files that match g,
 // up to revision until.
 func (h *history) floorFor(g Glob, until int64) int64 {
@@ -45,7 +60,7 @@ func (h *history) floorFor(g Glob, until int64) int64 {
 		if !gap.Summary || gap.After >= until {
 			continue
 		}
-		if some, _ := g.Below(ctl.Dir); some {
+		if g.MatchesStatusFiles() {
 			return max(h.floor, gap.Before)
 		}
 		break

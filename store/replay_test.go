@@ -215,7 +215,7 @@ func TestSuccessorKeepsTheHistoryAroundAGap(t *testing.T) {
 	assert.Equal(t, oldChanges, changesText(old))
 }
 
-func TestSummaryEndsOnlyWatchesBelowCtl(t *testing.T) {
+func TestSummaryEndsOnlyWatchesOfStatusFiles(t *testing.T) {
 	old := oldCluster(t)
 	files := []File{{Path: "/ctl/node/a/addr/dir", Rev: 12}, {Path: "/ctl/id", Rev: 11, Created: 10, Writes: 2}}
 	s := succeeded(t, old, Config{}, 5, 14, files...)
@@ -225,6 +225,10 @@ func TestSummaryEndsOnlyWatchesBelowCtl(t *testing.T) {
 		assert.Equal(t, []int64{1, 2, 3, 4, 5, 14, 15, 16}, readable(t, s))
 		events, err := watched(s, "/x", 4)
 		assert.T(t, err == nil && len(events) == 3, events, err)
+		for _, glob := range []string{"/*/config", "/ctl/user/*", "/ctl/link/**"} {
+			_, err = watched(s, glob, 1)
+			assert.Equal(t, nil, err, glob)
+		}
 		for _, glob := range []string{"/**", "/ctl/id", "/*/id"} {
 			_, err = watched(s, glob, 14)
 			assert.T(t, errors.Is(err, ErrTooLate), glob, err)

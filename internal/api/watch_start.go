@@ -1,11 +1,11 @@
 package api
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -40,19 +40,48 @@ func (e *RecoveryError) Unwrap() error { return store.ErrTooLate }
 
 // Watch is store.Store.Watch for a client. It can also return a *RecoveryError.
 func Watch(st *store.Store, g store.Glob, from int64) (*store.Watch, error) {
-	if err := checkCrossing(st.View(), g, from); err != nil {
-		return nil, err
+	if err, ok := errors.AsType[*RecoveryError](checkCrossing(st.View(), g, from)); ok {
+		return nil, &RecoveryError{max(err.First, st.FirstWatchable(g, store.MaxRev))}
 	}
-	return st.Watch(g, from)
+	return watchHistory(st, g, from, store.MaxRev)
 }
 
 // WatchUntil is Watch for a client that wants no change after a revision. If no recovery lies
 // between the two revisions, it crosses none.
 func WatchUntil(st *store.Store, g store.Glob, from, until int64) (*store.Watch, error) {
 	if lost := past.LostIn(st.View()); !lost.Has(until) && lost.LatestBelow(min(until, store.MaxRev)+1) < from {
-		return st.WatchUntil(g, from, until)
+		return watchHistory(st, g, from, until)
 	}
 	return Watch(st, g, from)
+}
+
+// historyError is a store.ErrTooLate with the lowest revision at which the watch can begin.
+type historyError struct {
+	error
+	first int64
+}
+
+func (e *historyError) Unwrap() error { return e.error }
+
+// watchHistory is store.Store.WatchUntil with an error that FirstAfter can read.
+func watchHistory(st *store.Store, g store.Glob, from, until int64) (*store.Watch, error) {
+	w, err := st.WatchUntil(g, from, until)
+	if err != nil {
+		return nil, &historyError{err, st.FirstWatchable(g, until)}
+	}
+	return w, nil
+}
+
+// FirstAfter returns the lowest revision at which a watch can begin that was refused with err, or 0
+// if err does not say that.
+func FirstAfter(err error) int64 {
+	if recovered, ok := errors.AsType[*RecoveryError](err); ok {
+		return recovered.First
+	}
+	if short, ok := errors.AsType[*historyError](err); ok {
+		return short.first
+	}
+	return 0
 }
 
 // checkCrossing returns a *RecoveryError unless a watch from a revision may cross all recoveries
@@ -61,7 +90,7 @@ func checkCrossing(v store.View, g store.Glob, from int64) error {
 	if _, recovered := v.Get(ctl.Lost); recovered <= 0 || from == 0 || from > recovered {
 		return nil // as almost always
 	}
-	if first := firstWatchable(v, durable.MatchesStatusFiles(g)); from < first {
+	if first := firstWatchable(v, g.MatchesStatusFiles()); from < first {
 		return &RecoveryError{first}
 	}
 	return nil
@@ -105,7 +134,7 @@ func CheckSeen(v store.View, rev int64) error {
 // v is the present state. The log is of the files that match g and do not match except.
 func TrimLog(v store.View, g, except store.Glob, log store.Log) store.Log {
 	_, withoutCtl := except.Below(ctl.Dir)
-	log.First = max(log.First, firstWatchable(v, !withoutCtl && durable.MatchesStatusFiles(g)))
+	log.First = max(log.First, firstWatchable(v, !withoutCtl && g.MatchesStatusFiles()))
 	log.Events = slices.DeleteFunc(log.Events, func(ev store.Event) bool { return ev.Seqn < log.First })
 	if log.Next < log.First {
 		log.Next = 0

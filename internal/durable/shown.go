@@ -6,15 +6,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
 )
 
 // In the durable mode, clients see only what is durable. Otherwise they see everything that is
-// applied. Status files are always shown: see isStatusPath.
+// applied. Status files are always shown: see ctl.IsStatusPath.
 
 // SeesAll reports whether clients see each change of files that match path, a path or a glob, as
 // soon as it is applied.
-func (t *Tracker) SeesAll(path string) bool { return !t.ByDefault() || isStatusPath(path) }
+func (t *Tracker) SeesAll(path string) bool { return !t.ByDefault() || ctl.IsStatusPath(path) }
 
 // IsShown reports whether a watch may pass on a change of a file at a revision.
 func (t *Tracker) IsShown(path string, rev int64) bool {

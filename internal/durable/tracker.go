@@ -208,7 +208,7 @@ const maxLook = 256
 // journals save such changes at once. They save others later, among them their own reports. If
 // there are too many changes of status files, the result is higher.
 func (t *Tracker) LastChange(rev int64) int64 {
-	return t.store.View().LastChangeOf(rev, maxLook, func(path string) bool { return !isStatusPath(path) })
+	return t.store.View().LastChangeOf(rev, maxLook, func(path string) bool { return !ctl.IsStatusPath(path) })
 }
 
 // Await returns when revision rev is durable, or with the cause of the context's end.

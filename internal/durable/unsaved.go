@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
 )
 
@@ -64,7 +65,7 @@ func (u *unsavedChanges) extendTo(v store.View) {
 		if rev <= known || len(u.changes)-old > maxUnsaved {
 			break
 		}
-		if !isStatusPath(path) {
+		if !ctl.IsStatusPath(path) {
 			u.changes = append(u.changes, change{rev, strings.Clone(path)}) // without the file's value
 		}
 	}

@@ -37,6 +37,16 @@ func TestReadsAfterManyPulses(t *testing.T) {
 	assert.Equal(t, maxUnsaved, len(c.unsaved.changes))
 }
 
+// The members write these files by themselves, also while the journals stall.
+func TestRootIsListedAfterTheMembersUpkeep(t *testing.T) {
+	c := newStalledCluster(t, store.Config{})
+	for _, path := range []string{ctl.Served, ctl.LeaseHistory} {
+		c.set(path, "")
+		assert.Equal(t, int64(0), c.NeededFor(c.store.View(), "/"), path)
+		assert.Equal(t, int64(0), c.NeededFor(c.store.View(), "/**"), path)
+	}
+}
+
 // A read waits for each change of its files that is not durable. While the history has all of
 // these, it waits for no other.
 func TestNeededForModel(t *testing.T) {

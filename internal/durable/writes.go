@@ -2,7 +2,6 @@ package durable
 
 import (
 	"bytes"
-	"slices"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -88,7 +87,7 @@ func needOfChange(v store.View, s *store.Step, creates bool) Need {
 		}
 	}
 
-	if isStatusPath(s.Path) {
+	if ctl.IsStatusPath(s.Path) {
 		return AtOnce
 	}
 	return ByMode
@@ -118,31 +117,4 @@ func needOfLink(v store.View, s *store.Step, path string, creates bool) Need {
 		return ByMode // its owner gives the file another value
 	}
 	return OnDisk
-}
-
-// isStatusPath reports whether path, a path or a glob, matches only status files, by which
-// the cluster describes itself. Clients see these as they are, in both modes: they say which nodes
-// and journals work, and so why nothing becomes durable, and what a renewal of a session needs.
-func isStatusPath(path string) bool {
-	if !ctl.Contains(path) {
-		return false
-	}
-	top, _ := ctl.CutTop(path)
-	return slices.Contains(statusFiles(), top)
-}
-
-// statusFiles returns the paths at and below which all files are status files.
-func statusFiles() []string {
-	return []string{
-		ctl.Sessions, ctl.Recovery, ctl.Nodes, ctl.Name, ctl.ID, ctl.Origin, ctl.Continues, ctl.Format, ctl.Err,
-		ctl.Lease, ctl.Slots, ctl.Backups, ctl.Deletions,
-	}
-}
-
-// MatchesStatusFiles reports whether a glob can match a status file: see isStatusPath.
-func MatchesStatusFiles(g store.Glob) bool {
-	return slices.ContainsFunc(statusFiles(), func(path string) bool {
-		below, _ := g.Below(path)
-		return below || g.Match(path)
-	})
 }

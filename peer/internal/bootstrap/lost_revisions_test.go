@@ -7,7 +7,6 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
@@ -99,7 +98,7 @@ func TestRenewedFilesAreStatusFiles(t *testing.T) {
 	st.View().Walk(ctlFiles, func(path string, _ []byte, _ int64) bool {
 		if isRenewed(path) {
 			count++
-			assert.T(t, durable.MatchesStatusFiles(store.MustCompileGlob(path)), path)
+			assert.T(t, ctl.IsStatusPath(path), path)
 		}
 		return true
 	})

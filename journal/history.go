@@ -109,10 +109,10 @@ func (a *Archive) beginsAgainAt(rev int64) bool {
 
 // changeCount estimates how much of a history some records fill.
 type changeCount struct {
-	changes   int
-	replacing int64 // changes that overwrite or delete a file, or may do so
-	sets      int64
-	setBytes  int64
+	changes     int
+	sets        int64
+	setBytes    int64
+	overwritten int64 // bytes of the sets that overwrite a file, or may do so
 }
 
 // add counts a record, which may be nil.
@@ -122,20 +122,24 @@ func (c *changeCount) add(r *Record) {
 	}
 	for _, ch := range r.GetChanges() {
 		c.changes++
-		if ch.Writes != 1 {
-			c.replacing++
+		if ch.Del {
+			continue
 		}
-		if !ch.Del {
-			c.sets++
-			c.setBytes += int64(len(ch.Path) + len(ch.Value))
+		size := int64(len(ch.Path) + len(ch.Value))
+		c.sets++
+		c.setBytes += size
+		if ch.Writes != 1 {
+			c.overwritten += size
 		}
 	}
 }
 
 // fills reports whether the changes reach a limit of the history. Its bytes are those of replaced
-// files, which records do not have. They count as large as the average file that was set.
+// files, which records do not have. An overwritten file counts as large as its new value, and a
+// deleted one as large as the average file that was set.
 func (c *changeCount) fills(limits store.Sizes) bool {
-	return c.changes >= limits.MaxChanges || c.sets > 0 && c.replacing*(c.setBytes/c.sets) >= limits.MaxHistoryBytes
+	deleted := (int64(c.changes) - c.sets) * (c.setBytes / max(c.sets, 1))
+	return c.changes >= limits.MaxChanges || c.overwritten+deleted >= limits.MaxHistoryBytes
 }
 
 // replayFrom loads a snapshot and all records after it. If that fails, it is of no use to begin
@@ -255,8 +259,15 @@ func (r *replay) addSuccessor(rec *Record) error {
 		}
 		files = append(files, rec.fileOf(c))
 		if c.Path == ctl.Lost {
-			from = ctl.ParseLost(c.Value).LastKept(r.rev)
+			from = originOf(ctl.ParseLost(c.Value), r.rev, rec.Rev)
 		}
 	}
 	return r.Succeed(from, rec.Rev, files)
+}
+
+// originOf returns the revision whose state a recovered cluster continues. Its first record has the
+// revision next, and follows one of revision last. The origin can be above last: a revision that
+// changed nothing has no record.
+func originOf(lost ctl.LostRevs, last, next int64) int64 {
+	return lost.LastKept(max(last, lost.LatestBelow(next+1)-1))
 }

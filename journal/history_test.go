@@ -167,6 +167,22 @@ func TestLoadStoreReadsNoMoreThanTheHistoryNeeds(t *testing.T) {
 	assert.Equal(t, 5, first(100, 1000)) // the tree before was much larger
 }
 
+// New files replace nothing, and pulses replace little.
+func TestLargeNewFilesDoNotFillTheHistory(t *testing.T) {
+	cfg := store.Config{HistoryBytes: 50_000}
+	n := newJournaled(t, t.TempDir(), cfg)
+	n.writeSome(3)
+	n.saveSnapshot()
+	for i := range 10 {
+		n.write(store.Step{Kind: store.Set, Path: fmt.Sprint("/new/", i), Value: make([]byte, 10_000)})
+	}
+	for range 100 {
+		n.write(store.Step{Kind: store.Set, Path: "/pulse", Rev: store.Clobber})
+	}
+	n.must(n.j.Commit())
+	assert.Equal(t, int64(begin), loadBoth(t, n.dir, cfg).Store.FirstKept())
+}
+
 func TestHistoryBeginsAtASnapshotFromTheCluster(t *testing.T) {
 	for name, between := range map[string]func(n *journaled){
 		"the same revision": func(n *journaled) {},
@@ -298,6 +314,20 @@ func TestHistoryGoesThroughRecoveries(t *testing.T) {
 		100: true, 110: true, 111: false, 1004: false, 1005: true, 1015: true, 1016: false, 2007: false, 3005: true,
 	} {
 		_, err := l.Store.At(rev)
+		assert.Equal(t, has, err == nil, rev, err)
+	}
+}
+
+// The last revision of a cluster may have changed nothing, so that no journal has a record of it.
+func TestHistoryReachesAnOriginWithoutAChange(t *testing.T) {
+	n := newJournaled(t, t.TempDir(), store.Config{})
+	n.writeSome(5)
+	n.succeed("B", "113 1000")
+	st := loadBoth(t, n.dir, store.Config{}).Store
+	_, err := st.WatchUntil(store.MustCompileGlob("/**"), 105, 113)
+	assert.Equal(t, nil, err)
+	for rev, has := range map[int64]bool{110: true, 113: true, 114: false} {
+		_, err := st.At(rev)
 		assert.Equal(t, has, err == nil, rev, err)
 	}
 }

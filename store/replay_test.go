@@ -271,7 +271,7 @@ func TestSucceedRefusesWrongArguments(t *testing.T) {
 		from, rev int64
 		files     []File
 	}{
-		"changes are missing":  {6, 10, nil},
+		"no revision between":  {10, 10, nil},
 		"an applied revision":  {4, 5, nil},
 		"a file outside /ctl":  {5, 10, []File{{Path: "/y", Rev: 9}}},
 		"a later file":         {5, 10, []File{{Path: "/ctl/id", Rev: 11}}},

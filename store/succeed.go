@@ -11,7 +11,8 @@ import (
 
 // Succeed goes on to revision rev of a recovered cluster, which continues the state of revision
 // from. files are all its files below /ctl, in any order. The other files stay as they are, because
-// such a cluster takes no writes from clients at first.
+// such a cluster takes no writes from clients at first. All changes up to from must have been
+// added.
 //
 // The history gets a Gap from from to rev, and loses the changes above from: those of a recovery
 // that was interrupted. If the history cannot lead to the files, it begins again at rev.
@@ -46,7 +47,7 @@ func (r *Replayer) Succeed(from, rev int64, files []File) error {
 
 // checkSuccessor returns an error if the arguments of Succeed are wrong.
 func (r *Replayer) checkSuccessor(from, rev int64, files []File) error {
-	if from < 0 || from > r.at || rev <= r.at || rev > MaxRev {
+	if from < 0 || rev <= max(from, r.at) || rev > MaxRev {
 		return fmt.Errorf("%w: revision %d of a cluster that continues %d, on top of %d",
 			ErrBadSnapshot, rev, from, r.at)
 	}

@@ -1,13 +1,17 @@
 package bootstrap
 
 import (
+	"log/slog"
 	"os"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -40,4 +44,25 @@ func TestJournalIsReplaced(t *testing.T) {
 	next, err := journal.CreateID(dir, 0)
 	assert.Equal(t, nil, err)
 	await(next, false)
+}
+
+func TestShortenedHistoryIsLoggedAtARestart(t *testing.T) {
+	dir := t.TempDir() + "/j"
+	_, err := journal.CreateID(dir, 0)
+	assert.Equal(t, nil, err)
+	for _, rev := range []int64{10, 20} { // the changes between them are missing
+		h := &journal.Head{Cluster: "c", Id: "A", Rev: rev}
+		err := journal.SaveSnapshot(journal.SnapshotPath(dir, rev), h, func(func(store.File, error) bool) {})
+		assert.Equal(t, nil, err)
+	}
+
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		cfg := &Config{Recover: dir, Log: slog.New(slog.NewTextHandler(&log, nil))}
+		s := &seeker{cfg: cfg, reader: &offerReader{cfg: cfg, cluster: "c"}}
+		s.reader.update(t.Context())
+		round := []seedReply{{Addr: "a", Offer: &proto.Offer{FirstKept: 1, Highest: 30}}}
+		s.prepareOwnTree(t.Context(), []string{"a"}, round)
+		assert.Equal(t, 1, strings.Count(log.String(), "of no use for the history"), log.String())
+	})
 }

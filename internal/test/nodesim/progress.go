@@ -244,10 +244,11 @@ func (w *world) expectList(h *host) error {
 
 // lifetime is the file of setLifetime.
 type lifetime struct {
-	length time.Duration
-	asked  time.Duration // when the write was sent
-	served int64         // load.served when it was acknowledged
-	starts int           // the steps since then that may have started nodes
+	length  time.Duration
+	cluster int64         // the revision of ctl.ID after the write
+	asked   time.Duration // when the write was sent
+	served  int64         // load.served when it was acknowledged
+	starts  int           // the steps since then that may have started nodes
 }
 
 const lifetimeFile = "/sim/lifetime"
@@ -257,22 +258,39 @@ func (w *world) setLifetime(d time.Duration) error {
 	return w.administer(func(ctx context.Context, c *client.Client) error {
 		asked := w.now()
 		_, err := c.Durable().SetFor(ctx, lifetimeFile, client.Clobber, []byte("x"), d)
-		w.lifetime = lifetime{d, asked, w.load.served.Load(), 0}
+		if err != nil {
+			return err
+		}
+		w.lifetime = lifetime{length: d, asked: asked, served: w.load.served.Load()}
+		_, w.lifetime.cluster, err = c.Get(ctx, ctl.ID)
+		return err
+	})
+}
+
+// renewLifetime writes the file of setLifetime again. In the fast mode that waits for no disk.
+func (w *world) renewLifetime() error {
+	return w.administer(func(ctx context.Context, c *client.Client) error {
+		w.lifetime.asked = w.now()
+		_, err := c.Set(ctx, lifetimeFile, client.Clobber, []byte("y"))
+		w.lifetime.served = w.load.served.Load()
 		return err
 	})
 }
 
 // expectExpired waits for the end of the file of setLifetime. That must not come early. It may come
 // a sixteenth and some seconds late, counting only the time in which the cluster served. The time
-// between two checkpoints can be lost after the write, and at each restart.
+// between two checkpoints can be lost after the write, and at each restart. In the fast mode, a
+// lifetime begins again with each recovery.
 func (w *world) expectExpired() error {
 	l := w.lifetime
 	latest := l.length*17/16 + 3*time.Second + time.Duration(1+l.starts)*2*time.Second
 	for ; ; time.Sleep(250 * time.Millisecond) {
 		served := time.Duration(w.load.served.Load()-l.served) * time.Second
-		var rev int64
+		var rev, cluster int64
 		err := w.administer(func(ctx context.Context, c *client.Client) (err error) {
-			_, rev, err = c.Get(ctx, lifetimeFile)
+			if _, rev, err = c.Get(ctx, lifetimeFile); err == nil {
+				_, cluster, err = c.Get(ctx, ctl.ID)
+			}
 			return err
 		})
 		switch lived := w.now() - l.asked; {
@@ -282,6 +300,8 @@ func (w *world) expectExpired() error {
 			return fmt.Errorf("a lifetime ended after %v; want %v", lived, l.length)
 		case rev == client.Missing:
 			return nil
+		case w.layout.fast && cluster != l.cluster:
+			l.cluster, l.served = cluster, w.load.served.Load()
 		case served > latest || lived > latest+10*w.patience:
 			return fmt.Errorf("a lifetime has not ended after %v of service; want %v", served, l.length)
 		}

@@ -224,6 +224,12 @@ var scripts = []script{
 			setClock.on("abc").by(24*time.Hour), start.on("abc"), expectServing.on("abc"), expectExpired.on("")),
 	},
 	{
+		name: "a lifetime does not end early after its renewal was lost",
+		scenario: on(layout{members: 3, fast: true}, setLifetime.on("").by(15*time.Second), seconds(10),
+			pauseJournal.on("abc"), renewLifetime.on(""), cutPower.on("abc"), start.on("abc"),
+			expectServing.on("abc"), expectExpired.on("")),
+	},
+	{
 		name: "a journal that lagged knows the times of changes",
 		scenario: on(three, mark.on(""), pauseJournal.on("a"), mark.on(""), resume.on("a"), seconds(1),
 			expectTimes.on("a"), cutPower.on("abc"), start.on("abc"), expectWhole.on(""), expectTimes.on("a")),

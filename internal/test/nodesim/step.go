@@ -126,6 +126,7 @@ const (
 	expectWatch         action = "expect a watch from the mark"
 	expectTooLate       action = "expect no watch from the mark at"
 	setLifetime         action = "write a file with a lifetime of"
+	renewLifetime       action = "renew the file with a lifetime"
 	expectExpired       action = "expect the end of the lifetime"
 	expectHistory       action = "expect all marks in the history of"
 
@@ -196,6 +197,8 @@ func (w *world) do(s step) error {
 		return w.expectWatch()
 	case setLifetime:
 		return w.setLifetime(s.time)
+	case renewLifetime:
+		return w.renewLifetime()
 	case expectExpired:
 		return w.expectExpired()
 

@@ -78,6 +78,20 @@ func TestWhichRecoveriesAreLossless(t *testing.T) {
 	}
 }
 
+// Promise: After a recovery that is not lossless, each lifetime begins again, since a lost write
+// may have renewed its file.
+func TestOnlyLosslessRecoveryKeepsTheServedTime(t *testing.T) {
+	for _, c := range []struct {
+		mode               string
+		fromMajority, kept bool
+	}{{ctl.DurableOn, true, true}, {ctl.DurableOn, false, false}, {ctl.DurableOff, true, false}} {
+		st := foundAt(t, 1000, foundersOf("A")).Store
+		set(t, st, ctl.Served, "1 0")
+		serveIn(t, st, c.mode)
+		assert.Equal(t, c.kept, valueOf(recoverTree(t, st, c.fromMajority).View(), ctl.Served) != "", c)
+	}
+}
+
 // Watches cross each recovery that ctl.Lost does not have, so it has to go further back.
 func TestLostHasOneMoreRecovery(t *testing.T) {
 	st := foundAt(t, 1000, foundersOf("A")).Store

@@ -73,6 +73,7 @@ type recoveredTree struct {
 	added []store.File         // each takes a revision
 	old   *store.Store         // if not nil, its files outside of /ctl are those of kept
 	from  int64                // the revision of the old tree that counts
+	lossy bool                 // writes that clients have seen may be missing
 }
 
 // continueTree returns the first tree of a recovered cluster. The members are those processes that
@@ -91,6 +92,7 @@ func continueTree(
 	state := recovery.StateOf(v)
 	groups := state.Groups
 	next := &recoveredTree{first: first, from: state.Rev, added: slices.Clone(own)}
+	next.lossy = !fromMajority || !hasAllWrites(v)
 	if len(groups) == 0 {
 		groups = []recovery.JournalGroup{firstGroup(v, members[0].journal)}
 		record := recovery.FormatBegun(state.Root, state.Cluster, state.First)
@@ -116,7 +118,7 @@ func continueTree(
 		store.File{Path: ctl.ID, Value: []byte(id)},
 		store.File{Path: ctl.Origin, Value: origin},
 		store.File{Path: ctl.Lost, Value: addLost(v, state.Rev, first)})
-	if fromMajority && hasAllWrites(v) {
+	if !next.lossy {
 		next.added = append(next.added, store.File{Path: ctl.Continues, Value: addLossless(v, id, first)})
 	}
 
@@ -141,6 +143,9 @@ func (s *recoveredTree) keepFile(f *store.File) bool {
 	if f.Rev > s.from {
 		// of a recovered cluster that never served clients, and whose revisions count as lost
 		f.Rev = s.first
+	}
+	if s.lossy && f.Path == ctl.Served {
+		return false // a lost write may have renewed any file, so all lifetimes begin again
 	}
 	return !isRenewed(f.Path)
 }

@@ -70,7 +70,7 @@ func TestBootRestore(t *testing.T) {
 		o, err := bootWith(t.Context(), &Restore{Rev: rev, FromID: from, FromRev: rev - 1,
 			Files: saved("/b", "/ctl", "/a/x", "/ctl/id", "/ctl/cal/0", "/ctl/node/ABC/addr", "/ctlx/y",
 				"/ctl/sess/s", "/ctl/gone/s", "/ctl/gone/t", "/ctl/deleted/a/-", "/ctl/link/a/x", "/ctl/link",
-				"/ctl/lease", "/ctl/format")})
+				"/ctl/lease", "/ctl/format", ctl.Served)})
 		assert.Equal(t, nil, err)
 		v := o.Store.View()
 		assert.Equal(t, []entry{

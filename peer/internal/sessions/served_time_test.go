@@ -43,7 +43,7 @@ func (l *tree) runMember(t *testing.T, node Node, path string, most time.Duratio
 }
 
 // Promise: With journals, a lifetime counts the time in which the cluster served, across restarts
-// and recoveries. It may end late, but never early, whatever the wall clocks show.
+// and lossless recoveries. It may end late, but never early, whatever the wall clocks show.
 func TestLifetimeCountsAcrossRestarts(t *testing.T) {
 	const lifetime = time.Hour
 	for run, latest := range map[time.Duration]time.Duration{

@@ -23,6 +23,7 @@ type committer struct {
 	disk     disk      // of a member's journal
 	measured time.Time // when disk was so
 	written  int64     // since then
+	segment  int64     // the bytes since limitSegment began a segment
 }
 
 // errFresh ends a stretch because a new snapshot of the cluster was requested.
@@ -107,6 +108,7 @@ func (w *committer) commitRetrying(ctx context.Context) error {
 	if w.rotate.Swap(false) {
 		w.j.Rotate()
 	}
+	w.limitSegment(w.j.Pending())
 	for failed := false; ; failed = true {
 		begun, bytes := time.Now(), w.j.Pending()
 		err := w.checkRoom(bytes)

@@ -168,13 +168,45 @@ func (w *committer) checkRoom(n int) error {
 		quantity.FormatSize(w.disk.needed()), quantity.FormatSize(w.disk.usable), syscall.ENOSPC)
 }
 
+// limitSegment keeps the segments of a member's journal small in comparison with its disk, before
+// n bytes are written. A snapshot replaces a segment only if it has all of its changes.
+func (w *committer) limitSegment(n int) {
+	if w.segment += int64(n); w.disk.size > 0 && w.segment > w.disk.usable/32 {
+		w.j.Rotate()
+		w.segment = int64(n)
+	}
+}
+
 // makeRoom makes room for n bytes in a member's journal: it removes the oldest history, or replaces
 // changes by a snapshot. It returns false if there is nothing of that kind. full is whether the
 // disk itself has refused to take more.
 func (f *follower) makeRoom(ctx context.Context, n int64, full bool) (bool, error) {
 	f.tidying.Lock()
 	defer f.tidying.Unlock()
+
+	// History goes first. After a failed write, the name of the next segment says that all earlier
+	// ones may have its revision, and then they are needed until the next snapshot.
+	if made, err := f.removeHistory(n, full); made || err != nil {
+		return made, err
+	}
 	splitErr := f.j.Split() // otherwise the segment that is being written could not be removed
+	if made, err := f.removeHistory(n, full); made || err != nil {
+		return made, err
+	}
+
+	a, d, err := f.readDisk()
+	if err != nil {
+		return false, err
+	}
+	rev, last := f.j.Rev(), len(a.Snapshots)-1
+	if last < 0 || a.Snapshots[last].Rev >= rev || d.free < d.needed() {
+		return false, splitErr
+	}
+	return true, f.runLong(func() error { return f.saveSnapshot(ctx, a, rev) })
+}
+
+// removeHistory is the part of makeRoom that removes the oldest history.
+func (f *follower) removeHistory(n int64, full bool) (bool, error) {
 	a, d, err := f.readDisk()
 	if err != nil {
 		return false, err
@@ -184,22 +216,14 @@ func (f *follower) makeRoom(ctx context.Context, n int64, full bool) (bool, erro
 	if full {
 		excess = d.history // a quota may be less than what the disk has
 	}
-	if excess > 0 {
-		removed, err := a.Prune(journal.Retention{Bytes: max(1, a.Bytes()-excess)}, time.Time{})
-		if err != nil {
-			return false, err
-		}
-		if len(removed) > 0 {
-			f.log.Info("removed history to make room", "files", len(removed), "last", removed[len(removed)-1])
-			return true, nil
-		}
+	if excess == 0 {
+		return false, nil
 	}
-
-	rev, last := f.j.Rev(), len(a.Snapshots)-1
-	if last < 0 || a.Snapshots[last].Rev >= rev || d.free < d.needed() {
-		return false, splitErr
+	removed, err := a.Prune(journal.Retention{Bytes: max(1, a.Bytes()-excess)}, time.Time{})
+	if len(removed) > 0 {
+		f.log.Info("removed history to make room", "files", len(removed), "last", removed[len(removed)-1])
 	}
-	return true, f.runLong(func() error { return f.saveSnapshot(ctx, a, rev) })
+	return len(removed) > 0, err
 }
 
 // treeFits reports whether there is room for a snapshot of the node's present tree, next to the old

@@ -60,7 +60,8 @@ func (w *world) overwriteFile(bytes int) error {
 }
 
 // growTree makes the disks of the nodes small, and writes files until a write fails. It is faster
-// than the reports of the journals, so the tree can outgrow the disks.
+// than the reports of the journals, so the tree can outgrow the disks. Such a cluster recovers only
+// if no journal needs a new snapshot, so random scenarios do not have this step.
 func (w *world) growTree() {
 	w.shrinkDisks(w.layout.withJournals())
 	w.log.add("operator", fmt.Sprint("the tree grows until: ", w.writeLargeFiles(9)))

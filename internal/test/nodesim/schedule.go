@@ -189,11 +189,7 @@ func (d *draft) drawStall() {
 // drawLargeTree lets the tree grow until the disks take no more, and then deletes the files.
 func (d *draft) drawLargeTree() {
 	all := d.layout.withJournals()
-	if d.rand.IntN(2) == 0 {
-		d.add(growTree.on(""))
-	} else {
-		d.add(shrinkDisk.on(all), expectQuota.on(""))
-	}
+	d.add(shrinkDisk.on(all), expectQuota.on(""))
 	d.add(cutPower.on(all), start.on(all), shrinkTree.on(""))
 }
 

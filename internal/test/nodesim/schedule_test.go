@@ -28,7 +28,7 @@ func TestDrawHasAllActions(t *testing.T) {
 
 	faults := slices.Concat(silencesNode, []action{
 		killJournal, pauseJournal, fillDisk, slowDisk, breakDisk, failReads, setClock,
-		addSlot, removeMember, replaceMember, growTree, expectQuota,
+		addSlot, removeMember, replaceMember, expectQuota,
 	})
 	for _, a := range append(faults, expectServing, expectWhole, readPast, expectTimes, expectWatch, expectExpired) {
 		assert.Tf(t, has(avoiding, a), "no scenario has %q; want some, in spite of the open faults", a)

@@ -111,8 +111,13 @@ func (d *Disk) Unfill() {
 	d.foreign = 0
 }
 
-// freeBytes returns the free space. A file that was removed takes space until it is closed.
+// freeBytes returns the free space.
 func (d *Disk) freeBytes() int64 {
+	return max(0, d.capacity-d.foreign-d.usedBytes()) / blockBytes * blockBytes
+}
+
+// usedBytes returns the space of all files. A file that was removed takes space until it is closed.
+func (d *Disk) usedBytes() (used int64) {
 	files := make(map[*inode]bool)
 	d.root.collectFiles(files)
 	for p := range d.processes {
@@ -121,11 +126,10 @@ func (d *Disk) freeBytes() int64 {
 		}
 	}
 
-	free := d.capacity - d.foreign
 	for n := range files {
-		free -= wholeBlocks(n.size())
+		used += wholeBlocks(n.size())
 	}
-	return max(0, free) / blockBytes * blockBytes
+	return used
 }
 
 // wholeBlocks returns the space that a file of a size takes.

@@ -23,6 +23,10 @@ func (d *Disk) CutPower() {
 		p.end()
 	}
 	d.root.losePower(d.random)
+
+	// A real disk reuses the space of a removed or shortened file only when that change is durable.
+	// So what returns here cannot make it more than full.
+	d.foreign = min(d.foreign, d.capacity-d.usedBytes())
 }
 
 // losePower leaves only a durable state of n and of everything below it.

@@ -22,9 +22,10 @@ const (
 )
 
 // reserve returns the size of the reserve. The snapshot contains the files below /ctl, so they are
-// no larger. A small tree fits as a whole, in case the journal has to begin with a snapshot.
+// no larger. A small tree fits as a whole, in case the journal has to begin with a snapshot,
+// unless that would take much of the room.
 func (d disk) reserve() int64 {
-	return min(minReserve+d.snapshot, maxReserve, d.size/32)
+	return min(minReserve+min(d.snapshot, d.usable/32), maxReserve, d.size/32)
 }
 
 // reserved returns the size that the reserve has now.

@@ -39,9 +39,10 @@ func TestStalledJournalReportsItsRoom(t *testing.T) {
 }
 
 func TestReserve(t *testing.T) {
-	assert.Equal(t, int64(mb+minReserve), disk{size: 1000 * mb, snapshot: mb}.reserve())
-	assert.Equal(t, int64(maxReserve), disk{size: 1000 * mb, snapshot: 100 * mb}.reserve())
-	assert.Equal(t, int64(mb/4), disk{size: 8 * mb, snapshot: mb}.reserve())
+	assert.Equal(t, int64(mb+minReserve), disk{size: 1000 * mb, usable: 1000 * mb, snapshot: mb}.reserve())
+	assert.Equal(t, int64(maxReserve), disk{size: 1000 * mb, usable: 1000 * mb, snapshot: 100 * mb}.reserve())
+	assert.Equal(t, int64(mb+minReserve), disk{size: 1000 * mb, usable: 32 * mb, snapshot: 10 * mb}.reserve())
+	assert.Equal(t, int64(mb/4), disk{size: 8 * mb, usable: 8 * mb, snapshot: mb}.reserve())
 
 	dir := t.TempDir()
 	assert.Equal(t, nil, testjournal.MakeAll(dir))

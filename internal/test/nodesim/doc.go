@@ -5,7 +5,6 @@
 //
 //	go test ./internal/test/nodesim -simtime 5m                          # scripts, and fresh seeds
 //	go test ./internal/test/nodesim -run RandomFaults -seed 7 -count 20  # one seed
-//	go test ./internal/test/nodesim -run RandomFaults -open A2,A7        # with open faults, or all
 //	go test ./internal/test/nodesim -run Scripts/power_cut -v -log       # print the logs
 //
 // The scripts and some 30 seeds reach 77 % of the statements of these packages:
@@ -47,14 +46,6 @@
 // cluster serves. Once all faults have ended, each node serves, each slot has a member, and each
 // journal and the backup follow. Only the service manager helps with that: it starts a program
 // again that has failed. checks_test.go shows that the checks fail when they should.
-//
-// # Open faults
-//
-// A script has the right expectation, even if the product fails it today. It is then marked with
-// the name of that fault, and its test passes only while it fails in the known way. open_faults.go
-// lists these faults, each with the steps that random scenarios leave out for it, or with the
-// line in the log for which they skip a run. When a fault is fixed, its test says to remove the
-// mark and the entry.
 //
 // # What is not modeled
 //

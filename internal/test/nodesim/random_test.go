@@ -6,29 +6,16 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/ha/doozer/internal/test/kit/modeltest"
 )
 
-var (
-	admitted = flag.String("open", "", "let random scenarios trigger these open `faults`, as in A1,A4, or all")
-	showLog  = flag.Bool("log", false, "print the log of each run")
-)
+var showLog = flag.Bool("log", false, "print the log of each run")
 
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400) // the heap is small, and changes quickly
 	os.Exit(m.Run())
-}
-
-// avoidedFaults returns the open faults that -open does not name.
-func avoidedFaults() []openFault {
-	names := strings.Split(*admitted, ",")
-	return slices.DeleteFunc(slices.Clone(openFaults), func(f openFault) bool {
-		return *admitted == "all" || slices.Contains(names, f.name)
-	})
 }
 
 // describe returns the failure of a run with its steps, and saves the log in a file that stays.
@@ -58,18 +45,10 @@ func runLogged(t *testing.T, s scenario, seed uint64) outcome {
 
 // runRandom runs the scenario of a seed.
 func runRandom(t *testing.T, seed uint64) {
-	avoided := avoidedFaults()
-	s := draw(seed, avoided)
-	o := runLogged(t, s, seed)
-	if o.failure == nil {
-		return
+	s := draw(seed)
+	if o := runLogged(t, s, seed); o.failure != nil {
+		t.Fatal(describe(s, seed, o))
 	}
-	for _, f := range avoided {
-		if f.symptom != "" && strings.Contains(o.log, f.symptom) {
-			t.Skipf("the run has met the open fault %s: %v", f.name, o.failure)
-		}
-	}
-	t.Fatal(describe(s, seed, o))
 }
 
 // A cluster keeps its promises under the faults that a seed draws, and gets over them by itself.

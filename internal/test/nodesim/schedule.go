@@ -10,8 +10,7 @@ import (
 // adds faults, ends them, and expects a whole cluster again.
 type draft struct {
 	scenario
-	rand    *rand.Rand
-	avoided []openFault
+	rand *rand.Rand
 
 	roundBegins int // an index of steps
 	slots       int
@@ -23,10 +22,9 @@ type draft struct {
 // rounds is the number of rounds in a random scenario.
 const rounds = 3
 
-// draw returns the scenario of a seed, without the steps that trigger some open faults. It is a
-// pure function.
-func draw(seed uint64, avoided []openFault) scenario {
-	d := &draft{rand: rand.New(rand.NewPCG(seed, 1)), avoided: avoided}
+// draw returns the scenario of a seed. It is a pure function.
+func draw(seed uint64) scenario {
+	d := &draft{rand: rand.New(rand.NewPCG(seed, 1))}
 	d.patience = 100 * time.Second // the members may first have to replace a dead one, after a minute
 	d.drawLayout()
 	for range rounds {
@@ -69,13 +67,13 @@ func (d *draft) drawRound() {
 
 	// A majority is enough. In the fast mode, a member that runs may wait for one that does not.
 	if left := d.some(l.withJournals(), d.spareJournals); left != "" && !l.fast && d.oneIn(2) {
-		d.addTogether(heal.on(without(l.servers(), left)), expectServing.on(without(l.withJournals(), left)))
+		d.add(heal.on(without(l.servers(), left)), expectServing.on(without(l.withJournals(), left)))
 	}
 	d.add(heal.on(l.servers()), expectServing.on(l.withJournals()), expectWhole.on(""))
 
 	d.add(readPast.on(l.withNodes()), readDropped.on(l.withJournals()), expectTimes.on(l.withNodes()))
 	// A history survives as far as the journals have it, and can be read.
-	if !l.fast && !l.smallRetention && !has(d.steps[d.roundBegins:], failReads, fillDisk, growTree) {
+	if !l.fast && !l.smallRetention && !has(d.steps[d.roundBegins:], failReads, fillDisk, shrinkDisk) {
 		d.add(expectWatch.on(""))
 	}
 	if withLifetime {
@@ -90,14 +88,12 @@ func (d *draft) drawMemberChange() {
 	case hasSpare && d.oneIn(2):
 		d.add(replaceMember.on(""))
 	case hasSpare:
-		if d.addTogether(addSlot.on("")) {
-			d.slots++
-		}
+		d.add(addSlot.on(""))
+		d.slots++
 	case d.slots > 1:
-		if d.addTogether(removeMember.on("")) {
-			d.slots--
-			d.spareJournals = (d.slots - 1) / 2
-		}
+		d.add(removeMember.on(""))
+		d.slots--
+		d.spareJournals = (d.slots - 1) / 2
 	}
 }
 
@@ -134,7 +130,8 @@ func (d *draft) drawFault() {
 		// A node without -a can only begin a new cluster if its journal knows no members.
 	case s.action != emptyDisk:
 		d.add(s)
-	case d.spareJournals > 0 && d.addTogether(s):
+	case d.spareJournals > 0:
+		d.add(s)
 		d.spareJournals--
 	}
 }
@@ -166,7 +163,7 @@ func (d *draft) drawRestarts() {
 	}
 	d.add(sleep(d.upTo(8 * time.Second)))
 	for _, name := range d.some(d.layout.withNodes(), len(d.layout.withNodes())) {
-		d.addTogether(stop.on(string(name)), awaitEnd.on(string(name)))
+		d.add(stop.on(string(name)), awaitEnd.on(string(name)))
 		if rolling {
 			d.add(start.on(string(name)))
 		}
@@ -193,29 +190,12 @@ func (d *draft) drawLargeTree() {
 	d.add(cutPower.on(all), start.on(all), shrinkTree.on(""))
 }
 
-// add adds each of some steps, unless it triggers an open fault that is avoided.
-func (d *draft) add(steps ...step) {
-	for _, s := range steps {
-		d.addTogether(s)
-	}
-}
+// add adds some steps.
+func (d *draft) add(steps ...step) { d.steps = append(d.steps, steps...) }
 
-// addTogether adds all steps, or none of them if one triggers an open fault that is avoided. It
-// reports whether it has added them.
-func (d *draft) addTogether(steps ...step) bool {
-	all := d.steps
-	for _, s := range steps {
-		run := append(slices.Clip(all), s)
-		so := soFar{layout: d.layout, slots: d.slots, run: run, round: run[d.roundBegins:], next: s}
-		for _, f := range d.avoided {
-			if f.trigger != nil && f.trigger(so) {
-				return false
-			}
-		}
-		all = append(all, s)
-	}
-	d.steps = all
-	return true
+// has reports whether one of some steps has one of some actions.
+func has(steps []step, actions ...action) bool {
+	return slices.ContainsFunc(steps, func(s step) bool { return slices.Contains(actions, s.action) })
 }
 
 // some returns n of some hosts, or all if there are fewer, in a random order.

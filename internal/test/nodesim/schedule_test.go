@@ -1,7 +1,6 @@
 package nodesim
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -10,31 +9,26 @@ import (
 // The same seed gives the same scenario, and another seed another one.
 func TestDrawIsPure(t *testing.T) {
 	for seed := range uint64(100) {
-		for _, avoided := range [][]openFault{nil, openFaults} {
-			assert.Equal(t, draw(seed, avoided), draw(seed, avoided), seed)
-			assert.NotEqual(t, draw(seed, avoided), draw(seed+1, avoided), seed)
-		}
+		assert.Equal(t, draw(seed), draw(seed), seed)
+		assert.NotEqual(t, draw(seed), draw(seed+1), seed)
 	}
 }
 
-// Random scenarios have every kind of step that is within the assumptions. Only the open faults
-// keep some out.
+// Random scenarios have every kind of step that is within the assumptions.
 func TestDrawHasAllActions(t *testing.T) {
-	var all, avoiding []step
+	var all []step
 	for seed := range uint64(200) {
-		all = append(all, draw(seed, nil).steps...)
-		avoiding = append(avoiding, draw(seed, openFaults).steps...)
+		all = append(all, draw(seed).steps...)
 	}
 
-	faults := slices.Concat(silencesNode, []action{
-		killJournal, pauseJournal, fillDisk, slowDisk, breakDisk, failReads, setClock,
-		addSlot, removeMember, replaceMember, expectQuota,
-	})
-	for _, a := range append(faults, expectServing, expectWhole, readPast, expectTimes, expectWatch, expectExpired) {
-		assert.Tf(t, has(avoiding, a), "no scenario has %q; want some, in spite of the open faults", a)
-	}
-	for _, a := range []action{deleteJournals, readDropped, expectList} {
-		assert.Tf(t, has(all, a), "no scenario has %q; want some if no fault is avoided", a)
+	for _, a := range []action{
+		stop, kill, cutPower, emptyDisk, exchangeDisks, pause, isolate, mute, cutLink, slowNetwork,
+		killJournal, pauseJournal, fillDisk, shrinkDisk, slowDisk, breakDisk, failReads, setClock,
+		addSlot, removeMember, replaceMember, deleteJournals,
+		expectServing, expectWhole, expectList, expectQuota, expectTimes, expectWatch, expectExpired,
+		readPast, readDropped,
+	} {
+		assert.Tf(t, has(all, a), "no scenario has %q; want some", a)
 	}
 	assert.Tf(t, !has(all, skipSyncs), "a scenario has %q; want only disks that keep what they report", skipSyncs)
 }
@@ -42,7 +36,7 @@ func TestDrawHasAllActions(t *testing.T) {
 // Until the cluster is whole again, only a minority of the members loses its journal.
 func TestDrawKeepsMajorityOfJournals(t *testing.T) {
 	for seed := range uint64(1000) {
-		s := draw(seed, nil)
+		s := draw(seed)
 		slots, fewest, emptied := s.layout.members, s.layout.members, 0
 		for _, st := range s.steps {
 			switch st.action {

@@ -1,7 +1,6 @@
 package nodesim
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -12,10 +11,6 @@ import (
 type script struct {
 	name string
 	scenario
-
-	// While the product fails the script, open names that fault in openFaults, and symptom matches
-	// the failure.
-	open, symptom string
 }
 
 func on(l layout, steps ...step) scenario { return scenario{l, steps, 15 * time.Second} }
@@ -288,8 +283,6 @@ var scripts = []script{
 	},
 }
 
-// Each script passes, or fails in the way of its open fault.
-//
 // Promise: A change has one time. Nodes, journals and backups give the same revision for a time,
 // also if a journal has lagged.
 //
@@ -298,52 +291,9 @@ var scripts = []script{
 func TestScripts(t *testing.T) {
 	for _, s := range scripts {
 		t.Run(s.name, func(t *testing.T) {
-			if s.open != "" {
-				expectOpenFault(t, s)
-			} else if o := runLogged(t, s.scenario, 0); o.failure != nil {
+			if o := runLogged(t, s.scenario, 0); o.failure != nil {
 				t.Fatal(describe(s.scenario, 0, o))
 			}
 		})
-	}
-}
-
-// attempts is how often a script has to pass before its open fault counts as fixed. Some faults do
-// not show in each run.
-const attempts = 8
-
-func expectOpenFault(t *testing.T, s script) {
-	for seed := range uint64(attempts) {
-		o := runLogged(t, s.scenario, seed)
-		if o.failure == nil {
-			continue
-		}
-		if !regexp.MustCompile(s.symptom).MatchString(o.failure.Error()) {
-			t.Fatalf("want the open fault %s, with a failure that matches %q; got another one\n%s",
-				s.open, s.symptom, describe(s.scenario, seed, o))
-		}
-		first, _, _ := strings.Cut(o.failure.Error(), "\n")
-		t.Logf("open fault %s, in run %d: %.160s", s.open, seed+1, first)
-		return
-	}
-	t.Fatalf("the script has passed %d times; want the open fault %s. If that is fixed, remove it from openFaults, "+
-		"and remove the fields open and symptom of this script", attempts, s.open)
-}
-
-// Each open fault has a script that shows it, and no script names a fault that is not open.
-func TestOpenFaultsHaveScripts(t *testing.T) {
-	shown := make(map[string]bool)
-	for _, s := range scripts {
-		if s.open != "" {
-			shown[s.open] = true
-		}
-	}
-	for _, f := range openFaults {
-		if !shown[f.name] {
-			t.Errorf("no script shows %s (%s); want one, or the fault removed from openFaults", f.name, f.what)
-		}
-		delete(shown, f.name)
-	}
-	for name := range shown {
-		t.Errorf("a script is marked with %s; want that fault in openFaults", name)
 	}
 }

@@ -29,7 +29,8 @@ func TestWatchesAfterRecoveries(t *testing.T) {
 		"/v1/watch?glob=/a&rev=11":           http.StatusGone,
 		"/v1/watch?glob=/a&rev=50":           http.StatusGone,
 		"/v1/watch?glob=/a&rev=101":          http.StatusOK,
-		"/v1/watch?glob=/a&rev=150":          http.StatusOK,
+		"/v1/watch?glob=/a&rev=121":          http.StatusOK,
+		"/v1/watch?glob=/a&rev=122":          http.StatusGone,
 		"/v1/watch?glob=/**&rev=150":         http.StatusGone,
 		"/v1/watch?glob=/**&rev=201":         http.StatusOK,
 		"/v1/files/a?newer=11&wait=50":       http.StatusOK,
@@ -39,7 +40,14 @@ func TestWatchesAfterRecoveries(t *testing.T) {
 	} {
 		assert.Equal(t, status, get(t, url+target).StatusCode, target)
 	}
-	assert.Equal(t, http.StatusGone, get(t, url+"/v1/watch?glob=/a", "Last-Event-ID", "99").StatusCode)
+	for id, status := range map[string]int{ // a client without the header may have seen all up to there
+		"99": http.StatusGone, "120": http.StatusOK, "121.1": http.StatusGone, "150": http.StatusGone,
+	} {
+		assert.Equal(t, status, get(t, url+"/v1/watch?glob=/a", "Last-Event-ID", id).StatusCode, id)
+	}
+	assert.Equal(t, http.StatusOK, get(t, url+"/v1/watch?glob=/a&rev=150", seenHeader, "0").StatusCode)
+	assert.Equal(t, http.StatusGone, get(t, url+"/v1/watch?glob=/**&rev=150", seenHeader, "0").StatusCode)
+	assert.Equal(t, http.StatusGone, get(t, url+"/v1/watch?glob=/a&rev=50", seenHeader, "0").StatusCode)
 	for seen, status := range map[string]int{"101": http.StatusOK, "121": http.StatusGone, "x": http.StatusBadRequest} {
 		assert.Equal(t, status, get(t, url+"/v1/watch?glob=/a", "Last-Event-ID", "150", seenHeader, seen).StatusCode)
 	}

@@ -36,7 +36,7 @@ func (rq *request) serveWatch() error {
 	if err := rq.checkReached(rq.ctx, max(begin.rev, begin.rules)); err != nil {
 		return err
 	}
-	if err := rq.checkSeen(); err != nil {
+	if err := rq.checkSeen(begin); err != nil {
 		return err
 	}
 
@@ -73,10 +73,14 @@ func (rq *request) watchStart(glob store.Glob, rev int64) (watchPosition, error)
 // does not tell that, since beats advance it. It is no parameter, which older nodes would refuse.
 const seenHeader = "Doozer-Seen"
 
-// checkSeen refuses a client that has received a change which a recovery has dropped.
-func (rq *request) checkSeen() error {
+// checkSeen refuses a client that has received a change which a recovery has dropped. Without
+// seenHeader, the client may have received any change before the position where the watch begins.
+func (rq *request) checkSeen(begin watchPosition) error {
 	text := rq.r.Header.Get(seenHeader)
-	rev, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 63)
+	if text == "" {
+		return api.CheckSeen(rq.cfg.Store.View(), begin.lastRev())
+	}
+	rev, err := strconv.ParseUint(text, 10, 63)
 	if err != nil {
 		return badRequest("%s is %.40q, which is no revision", seenHeader, text)
 	}
@@ -213,6 +217,14 @@ type watchPosition struct {
 	rev   int64
 	part  int
 	rules int64
+}
+
+// lastRev returns the latest revision of which a change can lie before the position.
+func (p watchPosition) lastRev() int64 {
+	if p.part > 0 {
+		return p.rev + 1
+	}
+	return p.rev
 }
 
 func (p watchPosition) String() string {

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 
@@ -38,6 +39,8 @@ feed.
 - It ends when it is interrupted, after -t, or when its output is closed.
 - Exit status 4: changes may have been missed. No node has the history that is
   needed, or another cluster has taken the place of this one.
+- A watch of your own files, such as '/config/**', continues after a recovery
+  that has lost nothing. One without a glob includes /ctl, and ends at each.
 - -exec <command...> comes last, after a glob. It runs the command for each
   change, one after the other, instead of printing it. Standard input is the new
   value, and DOOZER_PATH, DOOZER_REV and DOOZER_EVENT describe the change. A
@@ -86,6 +89,10 @@ func (o *watching) run(ctx context.Context, inv *invocation, args []string) erro
 		default:
 			err = inv.printNext(w, hides)
 		}
+	}
+	if errors.Is(err, client.ErrOtherCluster) && globArg(args) == globArg(nil) {
+		inv.report("this watch includes %s, so each recovery ends it; a watch of your own files, such as '/config/**', continues if nothing was lost",
+			ctl.Dir)
 	}
 	return inv.orInterrupted(err)
 }

@@ -148,11 +148,26 @@ func (c *Client) moveForCall(ctx context.Context, from *conn, cl *call, why erro
 	if !errors.Is(why, ErrTooLate) || cl.asksPastRev() {
 		return c.conns.moveAway(ctx, from, why)
 	}
-	if cl.historyRev() > 0 && !errors.Is(why, errRecovered) {
-		return c.conns.moveForHistory(ctx, from, &cl.request, cl.info.Does == verbs.Follows)
+	if cl.historyRev() == 0 || errors.Is(why, errRecovered) {
+		return nil, nil
 	}
-	return nil, nil
+
+	limited, cancel := context.WithTimeout(ctx, waitPatience)
+	defer cancel()
+	next, err := c.conns.moveForHistory(ctx, from, &cl.request, false)
+	if next != nil || err != nil || cl.info.Does != verbs.Follows {
+		return next, err
+	}
+	next, err = c.conns.moveForHistory(limited, from, &cl.request, true)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return nil, nil
+	}
+	return next, err
 }
+
+// waitPatience is how long a WAIT that is too late at its node waits for another node to start. It
+// is enough for one more move after a vain one.
+const waitPatience = vainPause + vainPause/4
 
 // maxRefusals is the number of nodes that may refuse a request before their refusal is the answer.
 // Lost connections do not count.

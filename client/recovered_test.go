@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -185,6 +186,33 @@ func TestWatchFindsNodeWithHistory(t *testing.T) {
 			expectChange(t, watch, rev)
 		})
 	}
+}
+
+// One node is down, and the client has moved so often that it may not move again for long.
+func TestWaitIsTooLateSoon(t *testing.T) {
+	const rev = 100_000
+	synctest.Test(t, func(t *testing.T) {
+		addrs := []string{"a:1", "b:1"}
+		w := newWorld(t, addrs...)
+		c := w.client(w.config(), addrs[0])
+		defer c.Close()
+		synctest.Wait()
+		for _, addr := range addrs {
+			c.conns.nodes.setAddr(addr, addr)
+		}
+		w.do("a:1", keepsFrom(rev))
+		w.do("b:1", func(a *fakeMember) { a.refuse = true })
+
+		for _, pause := range []time.Duration{0, maxPause} {
+			c.conns.mu.Lock()
+			c.conns.moveLimiter.notBefore = time.Now().Add(pause)
+			c.conns.mu.Unlock()
+			began := time.Now()
+			_, err := c.Wait(t.Context(), "/x", rev)
+			assert.T(t, errors.Is(err, ErrTooLate), err)
+			assert.T(t, time.Since(began) <= 3*vainPause/2, time.Since(began))
+		}
+	})
 }
 
 // keepsFrom has a node keep the changes after a revision. /x has changed at each.

@@ -11,7 +11,7 @@ import (
 // seconds to answer, and usually goes back a day. Nodes of older releases have only their history.
 func Past(rev int64) ReadOption { return ReadOption{rev: rev, at: true, past: true} }
 
-// RevAt returns the revision that the tree had at a time, by the clocks of the nodes. Read the
+// RevAt returns the revision that the tree had at a moment of the cluster's time. Read the
 // files with [Past]. If neither the history nor the journal of the node goes back so far, the
 // client asks other nodes, and then returns [ErrTooLate], whose text says how far they go. A node
 // of an older release causes [ErrUnknownVerb].

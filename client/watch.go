@@ -20,7 +20,7 @@ type Event struct {
 	Del   bool   // the file was deleted, not set
 	More  bool   // more changes of the same transaction follow
 
-	// When a client asked for the change, by the clock of its node, and the address of that client,
+	// When a client asked for the change, in the cluster's time, and the address of that client,
 	// after the name and "@" of a user. They are zero for changes from before the cluster noted
 	// them. Those by nodes have no Author, and not all have a Time.
 	Time   time.Time

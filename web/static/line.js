@@ -57,7 +57,7 @@ export class Line {
     this.element.ariaSetSize = of;
   }
 
-  // Shows the time since the last change. If the page did not see that change, the time is by the clock of a node.
+  // Shows the time since the last change. If the page did not see that change, the time is the cluster's.
   age(now) {
     const { changed, file, before } = this.node;
     if (!file) return;

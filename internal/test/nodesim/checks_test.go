@@ -125,3 +125,9 @@ func TestChecksFindMissingSyncs(t *testing.T) {
 		t.Error("the checks pass; want a lost write, or a journal that lacks changes")
 	}
 }
+
+// No session of the Go client survives an outage that is longer than its lease.
+func TestChecksFindEndedSession(t *testing.T) {
+	s := on(one, holdSessions.on(""), cutPower.on("a"), seconds(10), start.on("a"), expectSessions.on(""))
+	expectFailure(t, runLogged(t, s, 0).failure, "the session of client 0 has ended")
+}

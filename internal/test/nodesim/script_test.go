@@ -143,6 +143,12 @@ var scripts = []script{
 		name:     "a watch continues after a power cut",
 		scenario: on(three, mark.on(""), cutPower.on("abc"), start.on("abc"), expectWhole.on(""), expectWatch.on("")),
 	},
+	{ // checkWatchEnds covers the watches of the load
+		name: "sessions and watches survive a rolling restart and a short power cut",
+		scenario: on(three, holdSessions.on(""), mark.on(""), seconds(1)).then(restarted("abc")...).
+			then(seconds(10), expectSessions.on(""), cutPower.on("abc"), seconds(1), start.on("abc"),
+				expectWhole.on(""), seconds(10), expectSessions.on(""), expectWatch.on("")),
+	},
 	{
 		name: "a watch continues after recoveries that its client has missed",
 		scenario: on(three, mark.on(""), isolate.on(clientHosts[:1]), cutPower.on("abc"), start.on("abc"),

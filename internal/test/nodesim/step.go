@@ -130,6 +130,9 @@ const (
 	expectExpired       action = "expect the end of the lifetime"
 	expectHistory       action = "expect all marks in the history of"
 
+	holdSessions   action = "hold sessions"
+	expectSessions action = "expect the sessions"
+
 	startWriter   action = "start a steady writer at"
 	expectNoPause action = "expect that no write of it took longer than"
 	expectWritten action = "expect all its acknowledged writes"
@@ -189,6 +192,10 @@ func (w *world) do(s step) error {
 		return w.expectNoPause(s.time)
 	case expectWritten:
 		return w.expectWritten()
+	case holdSessions:
+		return w.holdSessions()
+	case expectSessions:
+		return w.expectSessions()
 	case mark:
 		return w.mark()
 	case expectSameRevisions:

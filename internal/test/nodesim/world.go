@@ -44,6 +44,7 @@ type world struct {
 	timesSpoiled bool // see setClock
 	lifetime     lifetime
 	writer       *steadyWriter
+	sessions     []*client.Session // see holdSessions
 	seen         observed
 }
 

@@ -48,6 +48,8 @@ type conn struct {
 	ended   chan struct{} // closed when err is set
 	wg      sync.WaitGroup
 
+	wrongUpTo int64 // see Client.JournalWrongUpTo
+
 	mu            sync.Mutex
 	draining      bool                  // new requests are refused: see drain
 	secret        string                // the latest secret that the node accepted; "": none

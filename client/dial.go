@@ -176,7 +176,7 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 		return cn.wrapError(r.err)
 	}
 
-	cn.id = string(r.value)
+	cn.id, cn.wrongUpTo = string(r.value), r.at
 	if err := d.checkJournal(cn, r.path); err != nil {
 		return err
 	}

@@ -35,6 +35,11 @@ func (d *dialer) checkJournal(cn *conn, used string) error {
 	return notAdmittedError{fmt.Errorf("%s: %w: %s", cn.addr, ErrOtherJournal, why)}
 }
 
+// JournalWrongUpTo returns a revision if the node has found at its start that the client's journal,
+// Config.Journal, has another tree than the cluster. A journal that ends at this revision or before
+// it has to begin again with a snapshot. Otherwise it returns 0.
+func (c *Client) JournalWrongUpTo() int64 { return c.conns.current.Load().wrongUpTo }
+
 // ReportSaved tells the node that the client's journal, Config.Journal, has the tree of a cluster
 // on disk up to revision rev. It does not wait for the node.
 func (c *Client) ReportSaved(rev int64, cluster string) {

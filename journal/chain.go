@@ -126,6 +126,9 @@ func (j *Journal) ExpectRev(rev int64) error {
 	return j.mark.syncFile(j.dir)
 }
 
+// EndsEarly reports whether the journal ends before a revision that was durable, or was expected.
+func (j *Journal) EndsEarly() bool { return j.last < j.mark.rev }
+
 // reviveFolder creates the folder and its lock again if somebody has removed them. Error:
 // ErrLocked, if another process was faster.
 func (j *Journal) reviveFolder() error {

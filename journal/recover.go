@@ -49,7 +49,7 @@ func (j *Journal) findState() error {
 	if err := j.findEnd(a, base); err != nil {
 		return err
 	}
-	if j.last < j.mark.rev {
+	if j.EndsEarly() {
 		j.cfg.Log.Error("the journal lacks what was durable; the cluster may still have it",
 			"durable", j.mark.rev, "found", j.last)
 	}

@@ -51,11 +51,12 @@ func Run(ctx context.Context, cfg Config) error {
 	defer claim.Release()
 	var memory *store.Store    // the tree of the node that gave up
 	var rejoin *recovery.State // of the cluster for which it gave up, if the next node only attaches
+	var wrongUpTo int64        // the writer of the journal may not have heard it from that node
 	for pause := time.Duration(0); ; {
 		began := time.Now()
 		source := cfg.bootstrap()
 		source.Claim, source.Memory, source.Wall = claim, memory, netenv.WallClock(ctx)
-		source.Rejoin = rejoin
+		source.Rejoin, source.WrongUpTo = rejoin, wrongUpTo
 		in, err := openInstance(ctx, cfg, port, source)
 		if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 			return nil
@@ -64,6 +65,7 @@ func Run(ctx context.Context, cfg Config) error {
 			return err
 		}
 
+		wrongUpTo = source.WrongUpTo
 		memory, source.Memory = nil, nil // they would keep a second tree in memory
 		if err = in.serve(ctx); !errors.Is(err, errGivenUp) {
 			return err
@@ -173,6 +175,8 @@ func openInstance(
 		Feed:    &n.feed,
 		Past:    in.past,
 		Wall:    n.wall,
+
+		JournalWrongUpTo: source.WrongUpTo,
 	}
 
 	cfg.limitConns(&srv)

@@ -570,7 +570,7 @@ type Request struct {
 	Local         *bool                  `protobuf:"varint,17,opt,name=local" json:"local,omitempty"` // read what this node has, at once
 	Steps         []*Step                `protobuf:"bytes,18,rep,name=steps" json:"steps,omitempty"`
 	Durable       *bool                  `protobuf:"varint,19,opt,name=durable" json:"durable,omitempty"`   // of a write: answer when a majority of the journals has it on disk
-	Journal       *string                `protobuf:"bytes,20,opt,name=journal" json:"journal,omitempty"`    // of SELF: the caller writes the journal with this id
+	Journal       *string                `protobuf:"bytes,20,opt,name=journal" json:"journal,omitempty"`    // of SELF: the caller writes the journal with this id. If the response has at, the journal is wrong unless it has a later revision
 	Page          *Page                  `protobuf:"bytes,21,opt,name=page" json:"page,omitempty"`          // of WALK: a part of the files, together with their number
 	Full          *bool                  `protobuf:"varint,22,opt,name=full" json:"full,omitempty"`         // of GET: answer with the fields from 16 on, too
 	Previous      *bool                  `protobuf:"varint,25,opt,name=previous" json:"previous,omitempty"` // of WATCH: events also have the file that the change replaced or deleted

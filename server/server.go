@@ -66,6 +66,10 @@ type Config struct {
 	// writes that journal, and is served while the node is closed for others. "": there is none.
 	Journal string
 
+	// JournalWrongUpTo is for the client that writes that journal. If the journal ends at this
+	// revision or before it, its tree differs from the cluster's. 0: nothing like that is known.
+	JournalWrongUpTo int64
+
 	// Saved receives the reports of the tool that writes the journal: the tree of a cluster is on
 	// disk up to a revision. It must not block. nil: SAVED is refused.
 	Saved func(rev int64, cluster string)

@@ -103,7 +103,11 @@ func (c *conn) allows(needs access.Level) bool {
 }
 
 func (c *conn) serveSelf(i int32) error {
-	c.finish(i, &reply{flags: valid | done, value: []byte(c.cfg.Node.ID()), path: c.nameJournal()})
+	r := reply{flags: valid | done, value: []byte(c.cfg.Node.ID()), path: c.nameJournal()}
+	if r.path == c.cfg.Journal {
+		r.at = c.cfg.JournalWrongUpTo
+	}
+	c.finish(i, &r)
 	return nil
 }
 

@@ -25,7 +25,7 @@ import (
 //   - The journal has a change outside of /ctl that the recovery has dropped.
 //   - It has an interrupted recovery, and lacks changes from before that. If it has the revisions of
 //     the next cluster, too, see interrupted.go.
-//   - It lacks revisions that were durable, or its node has found its tree to be wrong.
+//   - It is a member's, and lacks revisions that were durable, or its node has found it to be wrong.
 //   - It is a member's, and has no room for the changes that it has missed, or its disk fails.
 //   - It is a backup of a tree without a format.
 
@@ -48,6 +48,9 @@ func (f *follower) crossRecoveries(ctx context.Context) error {
 	}
 	if f.j.Pending() > 0 { // a recovery may have dropped these changes
 		return fmt.Errorf("%w: the disk has not taken the last changes", errNewSnapshot)
+	}
+	if f.saved != nil && f.j.EndsEarly() { // the record of a successor would let it count again
+		return fmt.Errorf("%w: the journal does not count", errNewSnapshot)
 	}
 	if f.saved == nil {
 		if err := f.checkFormat(ctx, now); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,6 +21,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/memdisk"
 	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -300,4 +302,49 @@ func TestCrossesAfterInterruptedRecovery(t *testing.T) {
 		assert.Equal(t, snapshots, got)
 		assertSound(t, dir)
 	}
+}
+
+// A journal that its node has found to be wrong crosses no recovery, though it has the origin. It
+// does not count until it has a new snapshot, also if the next node knows nothing of that.
+func TestWrongJournalCrossesNoRecovery(t *testing.T) {
+	disk := memdisk.New(1)
+	d := startOn(t, disk)
+	id, err := d.CreateID(memoryDir, 0)
+	assert.Equal(t, nil, err)
+	saveSnapshotIn(t, d, memoryDir, "A", 1000, fakenode.ClusterFiles("A", "", "A"))
+	files := servingFiles("B", "A 1000", 5000)
+	files[ctl.Begun] = "A A 1"
+	n := fakenode.StartMember(t, "", id, 5000, files)
+	defer n.End()
+
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	_, end, err := fakenode.ServeAt(l, server.Config{Store: n.Store, Journal: id, JournalWrongUpTo: 1000})
+	assert.Equal(t, nil, err)
+	defer end()
+	disk.Intercept(func(c memdisk.Call) error {
+		if c.Op == memdisk.Create && strings.Contains(c.Path, ".snap") {
+			return syscall.EIO
+		}
+		return nil
+	})
+	log, cfg := newTold(), memberConfig(memoryDir, l.Addr().String())
+	cfg.Log = slog.New(log)
+	stop := runWriterIn(fsenv.With(t.Context(), disk.Start()), t, cfg)
+	log.next(t, "cannot begin with a snapshot")
+	assert.Equal(t, nil, stop())
+	disk.Intercept(nil)
+	disk.CutPower()
+	d = startOn(t, disk)
+	_, err = d.LoadLatest(memoryDir)
+	assert.T(t, errors.Is(err, journal.ErrLost), err)
+
+	stop = runWriterIn(fsenv.With(t.Context(), disk.Start()), t, memberConfig(memoryDir, n.Addr))
+	awaitOn(t, d, memoryDir, "B", 5000)
+	assert.Equal(t, nil, stop())
+	a, err := d.Read(memoryDir)
+	assert.Equal(t, nil, err)
+	tree, err := a.At(5000, nil)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "of B", string(tree.Files["/data"].Value))
 }

@@ -179,6 +179,9 @@ func (m *member) followNode(ctx, work context.Context) error {
 		return err
 	}
 
+	if after == 0 {
+		m.state.update(func(h *status.Journal) { h.Durable = 0 }) // a retry must not watch from there
+	}
 	m.log.Info("follows the node", "node", m.c.Addr(), "after", after)
 	var beside sync.WaitGroup
 	defer m.saved.connected.Store(false)
@@ -203,8 +206,8 @@ func (m *member) followNode(ctx, work context.Context) error {
 }
 
 // nextStretch returns the revision after which the journal continues. It returns 0 if the journal
-// is empty, or cannot reach the node's cluster by crossRecoveries: then the journal continues with
-// a snapshot.
+// is empty or wrong, or cannot reach the node's cluster by crossRecoveries: then the journal
+// continues with a snapshot.
 func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 	id, _, err := m.c.Get(ctx, ctl.ID, client.Local())
 	if err != nil {
@@ -212,6 +215,9 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 	}
 
 	rev := m.j.Rev()
+	if 0 < rev && rev <= m.c.JournalWrongUpTo() {
+		return 0, m.distrustJournal(ctx)
+	}
 	_, cluster := m.j.Cluster()
 	known, err := m.reportedBefore(ctx, string(id))
 	if err != nil {
@@ -235,7 +241,6 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 			return 0, cmp.Or(err, ctx.Err())
 		case err != nil:
 			m.log.Info("begins again with a snapshot", "why", err)
-			m.state.update(func(h *status.Journal) { h.Durable = 0 }) // a retry must not watch from there
 			return 0, nil
 		}
 		rev = m.j.Rev()
@@ -243,6 +248,25 @@ func (m *member) nextStretch(ctx context.Context) (after int64, err error) {
 	m.state.setDurable(rev, nil)
 	m.saved.setRev(rev, string(id), true)
 	return rev, nil
+}
+
+// distrustJournal makes the journal count for no recovery until it has a later snapshot. It returns
+// an error while the node has no later revision.
+func (m *member) distrustJournal(ctx context.Context) error {
+	end := m.j.Rev()
+	if err := m.j.ExpectRev(end + 1); err != nil {
+		return err
+	}
+	rev, err := m.clusterRev(ctx)
+	if err != nil {
+		return err
+	}
+	if rev <= end {
+		return fmt.Errorf("the journal differs from the cluster, and waits for a revision after %d", end)
+	}
+	m.log.Warn("the node has found another tree in the journal than the cluster has; it begins again with a snapshot",
+		"has", end)
+	return nil
 }
 
 // reportedBefore returns the revision of a cluster up to which this journal has reported to be on

@@ -119,6 +119,14 @@ func TestJournalThatIsOfNoUse(t *testing.T) {
 	}
 }
 
+// The journal that a node has found to be wrong begins again, and serves the next start.
+func TestWrongJournalBeginsAgain(t *testing.T) {
+	log := passed(t, on(three, seconds(1)).then(stopped("c")...).
+		then(forgeJournal.on("c"), start.on("c"), expectWhole.on("")).then(restarted("c")...))
+	expectCopy(t, log, "do not give the tree of the cluster")
+	assert.Equal(t, []string{"c"}, matches(log, `(.)/journal .*the node has found another tree in the journal`))
+}
+
 // No node starts from its journal in a restored cluster, though that has the same files.
 func TestJournalFromBeforeRestore(t *testing.T) {
 	synctest.Test(t, func(*testing.T) {

@@ -53,6 +53,10 @@ type Config struct {
 	Waiting         func(whom string)
 	Limits          store.Config // of the tree
 	Wall            origin.Clock // of this machine, for the first revision
+
+	// WrongUpTo is set by FindTree if the node's own tree has turned out to differ from the cluster's.
+	// A journal that ends at this revision or before it must not be continued.
+	WrongUpTo int64
 }
 
 // FindTree returns the tree with which the node me begins. This is the only place that decides

@@ -33,11 +33,15 @@ func (own *ownTree) giveUp(log *slog.Logger, why string) {
 func logWholeCopy(log *slog.Logger, why string) { log.Info("copies the whole tree", "why", why) }
 
 // fetch calls fetchFrom with the node's tree as the base. If the changes since then give a wrong
-// result, it calls fetchFrom again without a base.
+// result, it calls fetchFrom again without a base, and sets cfg.WrongUpTo.
 func (own *ownTree) fetch(cfg *Config, fetchFrom func(base *store.Store, build snapshot.Builder) error) error {
 	build := func(t *snapshot.Tree) (*store.Store, error) {
 		if !t.IsWhole() {
-			return t.Replay(cfg.Limits, own.st)
+			st, err := t.Replay(cfg.Limits, own.st)
+			if errors.Is(err, snapshot.ErrWrongBase) {
+				cfg.WrongUpTo = max(cfg.WrongUpTo, t.Applied)
+			}
+			return st, err
 		}
 		own.giveUp(cfg.Log, t.WhyWhole())
 		return store.Restore(cfg.Limits, t.Applied, t.Rev, t.Files())

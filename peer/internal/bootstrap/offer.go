@@ -27,6 +27,7 @@ type offer struct {
 	problem error             // why the journal does not count
 	short   error             // why the history of the tree is shorter than the journal should make it
 	memory  bool              // the journal does not have this state: only the memory of this process has it
+	took    time.Duration     // to read the journal
 }
 
 // errOtherName reports that the tree in a journal is of a cluster with another name.

@@ -23,7 +23,7 @@ type offerReader struct {
 	id      string          // of the journal, once it has one
 	stamp   string          // of the journal when it was read
 	results chan *offer     // gets what is read; nil: nothing is read
-	retry   chan *offer     // the same for a journal that does not count; current stays meanwhile
+	retry   chan *offer     // the same for a journal that does not count, or nil if it has no news; current stays meanwhile
 	begun   *atomic.Bool    // the journal is being read, or is not to be read now
 	wake    chan<- struct{} // gets an element with each result
 	current *offer          // nil: not read yet
@@ -34,9 +34,12 @@ type offerReader struct {
 // needed if the journal is too old for the cluster's history.
 const readDelay = 100 * time.Millisecond
 
-// retryDelay is the time until a journal that does not count is read again. Read errors look like
-// damage, and can end while the files stay the same.
-const retryDelay = 5 * time.Second
+// retryDelay returns the time until a journal that does not count is read again. Read errors look
+// like damage, and can end while the files stay the same. The time grows with that of the last
+// read, so that a large journal seldom takes the processor, and the memory for a second tree.
+func retryDelay(took time.Duration) time.Duration {
+	return min(max(5*time.Second, 10*took), 10*time.Minute)
+}
 
 // readsJournal is the reason to wait while the journal is read.
 const readsJournal = "its journal, which it reads"
@@ -78,7 +81,7 @@ func (r *offerReader) update(ctx context.Context) ownState {
 	case r.current = <-r.results:
 		r.results = nil
 	case o := <-r.retry:
-		if r.retry = nil; o.problem == nil {
+		if r.retry = nil; o != nil && o.problem == nil {
 			r.current = o
 		}
 	default:
@@ -105,9 +108,14 @@ func (r *offerReader) update(ctx context.Context) ownState {
 
 // retryLater reads a journal that does not count again, unless that is planned already.
 func (r *offerReader) retryLater(ctx context.Context) {
-	if r.retry == nil {
-		r.retry = r.readLater(ctx, retryDelay)
+	if r.retry != nil {
+		return
 	}
+	var had int64
+	if r.current.problem == nil {
+		had = r.current.state.Rev
+	}
+	r.retry = r.readLater(ctx, retryDelay(r.current.took), had)
 }
 
 // retryIfGoneBack calls retryLater if a reply shows that the journal had more than was read. Read
@@ -125,11 +133,12 @@ func (r *offerReader) read(ctx context.Context, delay time.Duration) {
 	r.holdBack()
 	r.current, r.retry = nil, nil
 	r.stamp, _ = journal.DiskOf(ctx).Stamp(r.cfg.Recover) // without it the journal is read again
-	r.results = r.readLater(ctx, delay)
+	r.results = r.readLater(ctx, delay, 0)
 }
 
-// readLater returns a channel that gets the offer, which is read after a delay.
-func (r *offerReader) readLater(ctx context.Context, delay time.Duration) chan *offer {
+// readLater returns a channel that gets the offer, which is read after a delay. If had is not
+// 0, and the journal has no later revision, the channel gets nil instead.
+func (r *offerReader) readLater(ctx context.Context, delay time.Duration, had int64) chan *offer {
 	disk := journal.DiskOf(ctx)
 	results := make(chan *offer, 1)
 	id, memory, begun := r.id, r.cfg.Memory, new(atomic.Bool)
@@ -138,7 +147,13 @@ func (r *offerReader) readLater(ctx context.Context, delay time.Duration) chan *
 		if !wait.Sleep(ctx, delay) || begun.Swap(true) {
 			return
 		}
+		if had > 0 && endOf(disk, r.cfg.Recover) <= had {
+			results <- nil
+			return
+		}
+		start := time.Now()
 		o := readOffer(disk, r.cfg.Recover, id, r.cluster, r.cfg.Limits, memory)
+		o.took = time.Since(start)
 		if len(r.cfg.seeds()) <= 1 { // no other node may found the cluster
 			o.countLoneJournal()
 		}
@@ -170,12 +185,18 @@ func (r *offerReader) lastRev(ctx context.Context) (rev int64) {
 	case r.cfg.Memory != nil:
 		rev = r.cfg.Memory.View().Rev()
 	}
+	return max(rev, endOf(journal.DiskOf(ctx), r.cfg.Recover))
+}
 
-	if a, err := journal.DiskOf(ctx).Read(r.cfg.Recover); err == nil {
-		end, _ := a.Latest() // 0 if it is damaged
-		rev = max(rev, end)
+// endOf returns the last revision in the files of a journal, or 0 if they cannot be read. It loads
+// no tree.
+func endOf(disk journal.Disk, dir string) int64 {
+	a, err := disk.Read(dir)
+	if err != nil {
+		return 0
 	}
-	return rev
+	end, _ := a.Latest() // 0 if it is damaged
+	return end
 }
 
 // maxReadWait limits the wait for the journal while the cluster lives, since a failing disk must

@@ -1,16 +1,23 @@
 package bootstrap
 
 import (
+	"context"
 	"log/slog"
 	"os"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/fsenv"
+	"github.com/ha/doozer/internal/test/kit/memdisk"
 	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -65,4 +72,56 @@ func TestShortenedHistoryIsLoggedAtARestart(t *testing.T) {
 		s.prepareOwnTree(t.Context(), []string{"a"}, round)
 		assert.Equal(t, 1, strings.Count(log.String(), "of no use for the history"), log.String())
 	})
+}
+
+// A journal that has really gone back is not loaded again. One that cannot be read is, and the less
+// often the longer that takes.
+func TestRetriesAreCheap(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		err   error         // of each read of the snapshot
+		takes time.Duration // as if the first load had taken so long
+		again bool          // it is loaded again within a minute
+	}{
+		{"gone back", nil, 0, false},
+		{"small and damaged", syscall.EIO, 0, true},
+		{"large and damaged", syscall.EIO, 10 * time.Second, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			disk := memdisk.New(1)
+			ctx, cancel := context.WithCancel(fsenv.With(t.Context(), disk.Start()))
+			defer cancel()
+			d := journal.DiskOf(ctx)
+			id, err := d.CreateID("/j", 0)
+			assert.Equal(t, nil, err)
+			begun := store.File{Path: ctl.Begun, Value: []byte("A A 1"), Rev: 1}
+			err = d.SaveSnapshotAs(journal.SnapshotPath("/j", 10), 0, &journal.Head{Cluster: "c", Id: "A", Rev: 10},
+				func(yield func(store.File, error) bool) { yield(begun, nil) })
+			assert.Equal(t, nil, err)
+			var reads atomic.Int64
+			disk.Intercept(func(call memdisk.Call) error {
+				if call.Op != memdisk.Read || !strings.HasSuffix(call.Path, ".snap") {
+					return nil
+				}
+				reads.Add(1)
+				return c.err
+			})
+
+			r := &offerReader{cfg: &Config{Recover: "/j"}, cluster: "c"}
+			for r.update(ctx); r.current == nil; r.update(ctx) {
+				time.Sleep(maxSeekPause)
+			}
+			r.current.took, r.retry = c.takes, nil
+			r.holdBack()
+			reads.Store(0)
+			newer := r.current.state
+			newer.Saved = map[string]int64{id: 20}
+			assert.Equal(t, c.err == nil, newer.HasGoneBack(r.current.journal, r.current.state), c.name)
+			for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(maxSeekPause) {
+				r.update(ctx)
+				r.retryIfGoneBack(ctx, []recovery.Reply{{State: newer}})
+			}
+			assert.Equal(t, c.again, reads.Load() > 0, c.name)
+		})
+	}
 }

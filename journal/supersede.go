@@ -71,6 +71,28 @@ func (j *Journal) replaceFiles(kept, began int64, h *Head, files iter.Seq2[store
 	return j.removeInOrder(void)
 }
 
+// FinishSupersede removes the snapshots that Supersede has left if it was interrupted after saving
+// its own. Readers would take them for trees of the journal's cluster, which began at a revision.
+func (j *Journal) FinishSupersede(began int64) error {
+	if j.last == 0 || j.chain.snapshot <= began {
+		return nil
+	}
+	_, snaps, err := j.disk.listFiles(j.dir)
+	if err != nil {
+		return err
+	}
+	var void []string
+	for _, s := range snaps {
+		if s.Rev < began || s.Rev >= j.chain.snapshot {
+			continue
+		}
+		if h, err := s.Head(); err == nil && h.Id != j.head.Id { // no reader uses one without a head
+			void = append(void, s.Path)
+		}
+	}
+	return j.removeInOrder(void)
+}
+
 // segmentsFrom returns the segments with revisions from began on, the newest first, and the highest
 // revision in the others. For those that begin after the revision kept it goes by their names,
 // because a read error would hide their records.

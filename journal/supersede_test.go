@@ -81,7 +81,7 @@ func supersede(d Disk, began, rev int64) error {
 			return err
 		}
 	}
-	return errors.Join(j.Append(markedAs("E", j.Rev()+1)), j.Commit())
+	return errors.Join(j.FinishSupersede(began), j.Append(markedAs("E", j.Rev()+1)), j.Commit())
 }
 
 // assertOneCluster returns the newest tree, which has to be complete, and of one cluster.
@@ -142,6 +142,10 @@ func (c interrupted) supersedeUntil(t *testing.T, cutAt int, began, rev int64) (
 	assert.Equal(t, nil, err)
 	for finding, err := range a.Verify(nil) {
 		assert.Tf(t, err == nil && finding.Harmless, "got %v (error: %v), want a sound journal", finding.Err, err)
+	}
+	for _, s := range a.Snapshots {
+		h, err := s.Head()
+		assert.Tf(t, err == nil && (h.Id == "E" || s.Rev < began), "got %v (error: %v), want none of D", h, err)
 	}
 	if !c.pruned {
 		_, err = a.At(endOfK, nil)

@@ -64,3 +64,20 @@ func (m *member) supersedeInterrupted(ctx context.Context, node string) error {
 	m.based.Store(true)
 	return nil
 }
+
+// finishSupersede removes the snapshots that supersedeInterrupted has left in a power cut. That may
+// have ended the cluster, too, so the node can be of the next one.
+func (m *member) finishSupersede(ctx context.Context) error {
+	c, err := m.clusterAt(ctx, client.Local())
+	if err != nil || !c.Recovered {
+		return err
+	}
+	began := c.Began
+	if _, own := m.j.Cluster(); c.ID != own {
+		lost, _, err := m.c.Get(ctx, ctl.Lost, client.Local())
+		if began = ctl.ParseLost(lost).LatestBelow(c.FromRev); err != nil || c.From != own || began == 0 {
+			return err
+		}
+	}
+	return m.j.FinishSupersede(began) // without m.tidying: a recovery must not wait for a snapshot
+}

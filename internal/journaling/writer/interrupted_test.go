@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -116,5 +117,35 @@ func assertSound(t *testing.T, dir string) {
 	assert.Equal(t, nil, err)
 	for finding, err := range a.Verify(nil) {
 		assert.Tf(t, err == nil && finding.Harmless, "got %v (error: %v), want a sound journal", finding.Err, err)
+	}
+}
+
+// The power was cut before the snapshot of the interrupted recovery B was removed. The journal has
+// continued with C. It removes that snapshot when it meets C, or the cluster after it.
+func TestRemovesSnapshotOfInterruptedRecovery(t *testing.T) {
+	next := servingFiles("D", "C 6000", 9000)
+	next[ctl.Lost] = "1000 5000\n6000 9000"
+	for _, c := range []struct {
+		first int64
+		files map[string]string
+	}{{5000, servingFiles("C", "A 1000", 5000)}, {9000, next}} {
+		dir := t.TempDir()
+		id, err := journal.CreateID(dir, 0)
+		assert.Equal(t, nil, err)
+		saveSnapshotIn(t, journal.Disk{}, dir, "A", 1000, fakenode.ClusterFiles("A", "", "A"))
+		saveSnapshotIn(t, journal.Disk{}, dir, "B", 5500, servingFiles("B", "A 1000", 5500))
+		saveSnapshotIn(t, journal.Disk{}, dir, "C", 6000, servingFiles("C", "A 1000", 5000))
+
+		n := fakenode.StartMember(t, "", id, c.first, c.files)
+		n.Do(func() { n.Store.Apply(nil, 10_000, nil) })
+		stop := runMember(t, dir, n.Addr)
+		awaitSaved(t, n, dir, id, c.files[ctl.ID], n.Put(t, "/x", ""))
+		assert.Equal(t, nil, stop())
+		n.End()
+
+		for rev, want := range map[int64]bool{1000: true, 5500: false, 6000: true} {
+			_, err := os.Stat(journal.SnapshotPath(dir, rev))
+			assert.Equal(t, want, err == nil, rev, err)
+		}
 	}
 }

@@ -171,6 +171,9 @@ func (m *member) followNode(ctx, work context.Context) error {
 		return err
 	}
 
+	if err := m.finishSupersede(work); err != nil && !isOutage(err) && work.Err() == nil {
+		m.log.Warn("cannot look for snapshots of an interrupted recovery; the newest tree is right", "err", err)
+	}
 	if err := m.supersedeInterrupted(work, node); err != nil {
 		return err
 	}

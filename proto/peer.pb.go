@@ -478,9 +478,10 @@ type TreeState struct {
 	Cluster       string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	First         int64                  `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`
 	Rev           int64                  `protobuf:"varint,4,opt,name=rev,proto3" json:"rev,omitempty"`
-	Sets          []string               `protobuf:"bytes,5,rep,name=sets,proto3" json:"sets,omitempty"`           // the ids of a set's journals, separated by spaces
-	Fast          bool                   `protobuf:"varint,6,opt,name=fast,proto3" json:"fast,omitempty"`          // older releases do not send it
-	Saved         []int64                `protobuf:"varint,7,rep,packed,name=saved,proto3" json:"saved,omitempty"` // of each journal in any of the sets, in the order of their ids; 0: unknown
+	Sets          []string               `protobuf:"bytes,5,rep,name=sets,proto3" json:"sets,omitempty"`                       // the ids of a set's journals, separated by spaces
+	Fast          bool                   `protobuf:"varint,6,opt,name=fast,proto3" json:"fast,omitempty"`                      // older releases do not send it
+	Saved         []int64                `protobuf:"varint,7,rep,packed,name=saved,proto3" json:"saved,omitempty"`             // of each journal in any of the sets, in the order of their ids; 0: unknown
+	MayLack       bool                   `protobuf:"varint,8,opt,name=may_lack,json=mayLack,proto3" json:"may_lack,omitempty"` // older releases do not send it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -562,6 +563,13 @@ func (x *TreeState) GetSaved() []int64 {
 		return x.Saved
 	}
 	return nil
+}
+
+func (x *TreeState) GetMayLack() bool {
+	if x != nil {
+		return x.MayLack
+	}
+	return false
 }
 
 // Msg is one message of consensus. consensus.Message documents which fields each
@@ -1425,7 +1433,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x05state\x18\x04 \x01(\v2\x11.doozer.TreeStateR\x05state\x12\x12\n" +
 	"\x04time\x18\x05 \x01(\x03R\x04time\x12\x1d\n" +
 	"\n" +
-	"first_kept\x18\x06 \x01(\x03R\tfirstKept\"\x9f\x01\n" +
+	"first_kept\x18\x06 \x01(\x03R\tfirstKept\"\xba\x01\n" +
 	"\tTreeState\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\tR\x04root\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +
@@ -1433,7 +1441,8 @@ const file_peer_proto_rawDesc = "" +
 	"\x03rev\x18\x04 \x01(\x03R\x03rev\x12\x12\n" +
 	"\x04sets\x18\x05 \x03(\tR\x04sets\x12\x12\n" +
 	"\x04fast\x18\x06 \x01(\bR\x04fast\x12\x14\n" +
-	"\x05saved\x18\a \x03(\x03R\x05saved\"\xb9\x01\n" +
+	"\x05saved\x18\a \x03(\x03R\x05saved\x12\x19\n" +
+	"\bmay_lack\x18\b \x01(\bR\amayLack\"\xb9\x01\n" +
 	"\x03Msg\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x0e\n" +
 	"\x02lo\x18\x02 \x01(\x03R\x02lo\x12\x12\n" +

@@ -433,6 +433,16 @@ func (m *TreeState) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MayLack {
+		i--
+		if m.MayLack {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
+	}
 	if len(m.Saved) > 0 {
 		var pksize2 int
 		for _, num := range m.Saved {
@@ -1428,6 +1438,9 @@ func (m *TreeState) SizeVT() (n int) {
 			l += protohelpers.SizeOfVarint(uint64(e))
 		}
 		n += 1 + protohelpers.SizeOfVarint(uint64(l)) + l
+	}
+	if m.MayLack {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n

@@ -38,6 +38,13 @@ func hasAllWrites(v store.View) bool {
 	return recovery.IsRecorded(v) || len(ctl.ParseContinues(text, recovery.ClusterOf(v))) > 0
 }
 
+// isDoubtfulRecovery reports whether a tree is of an interrupted recovery that has neither all
+// writes nor all locks, although a majority of journals with data could have given it one of them.
+func isDoubtfulRecovery(v store.View) bool {
+	return !recovery.IsRecorded(v) && !hasAllWrites(v) && !hasAllLocks(v) &&
+		(!recovery.StateOf(v).Fast || refusesOldNodes(v))
+}
+
 // addLossless returns the content of ctl.Continues for the cluster id, which continues v above
 // revision first. It has fewer lines than ctl.Lost can have. So if it omits a recovery, ctl.Lost
 // still has that one, and watches do not cross it.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
@@ -117,4 +118,27 @@ func TestRenewedFilesAreStatusFiles(t *testing.T) {
 		return true
 	})
 	assert.T(t, count > 5, count)
+}
+
+// The journal B has got the tree of a recovery that was interrupted before A had it. If B was empty
+// before, it only has a copy of A's state, and no proof that this lacks nothing.
+func TestInterruptedRecoveryFillsNoEmptyJournal(t *testing.T) {
+	for _, mode := range []string{ctl.DurableOn, ctl.DurableOff} {
+		for _, wasEmpty := range []bool{false, true} {
+			st := foundAt(t, 1000, foundersOf("A")).Store
+			set(t, st, ctl.Format, "2") // so that the fast mode has all locks
+			serveIn(t, st, mode)
+			var replies []recovery.Reply
+			for i, tree := range []*store.Store{st, recoverTree(t, st, !wasEmpty)} {
+				journal := "AB"[i : i+1]
+				var o offer
+				o.addTree(tree, 0)
+				o.state.Groups = []recovery.JournalGroup{{"A", "B", "C"}}
+				state := handshake.DecodeState(handshake.EncodeState(o.state))
+				replies = append(replies, recovery.Reply{ID: journal, Journal: journal, State: state})
+			}
+			next := recovery.Decide("A", replies, replies).Continue
+			assert.Equal(t, []any{"A", wasEmpty}, []any{next.From.Journal, next.MayLack}, mode)
+		}
+	}
 }

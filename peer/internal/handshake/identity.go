@@ -273,6 +273,7 @@ func EncodeState(s recovery.State) *proto.TreeState {
 		Rev:     s.Rev,
 		Sets:    recovery.Lines(s.Groups),
 		Fast:    s.Fast,
+		MayLack: s.MayLack,
 	}
 	if len(s.Saved) > 0 {
 		for _, journal := range recovery.Union(s.Groups) {
@@ -294,6 +295,7 @@ func DecodeState(t *proto.TreeState) recovery.State {
 		Rev:     t.Rev,
 		Groups:  recovery.ParseGroups(t.Sets),
 		Fast:    t.Fast,
+		MayLack: t.MayLack,
 	}
 
 	for i, journal := range recovery.Union(s.Groups) {

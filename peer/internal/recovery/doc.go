@@ -93,6 +93,10 @@
 // as new. A report that is not in the log may arrive after t. But its sender had ended before, too,
 // and the journal had the entry before it was reported.
 //
+// That does not hold for an empty journal to which a person has given the id of a lost one. If a
+// recovery needs it, that recovery counts as one that may have lost writes. So does the next one,
+// if the first was interrupted: the journal then only has a copy of X. See State.MayLack.
+//
 // # One recovered cluster after the other
 //
 // Let D and E continue K, from the states X and Y. By the same argument, the later one of these

@@ -57,6 +57,11 @@ type State struct {
 
 	Fast  bool             // the cluster may have answered writes that are not on disk
 	Saved map[string]int64 // by journal: up to which revision of Cluster it has reported to be on disk
+
+	// The tree is of an interrupted recovery that may have lost durable writes. A journal with it
+	// may have been empty before, so it does not show that no later state was durable. Only
+	// the offers of free processes say so.
+	MayLack bool
 }
 
 // Compare returns a positive number if s is newer than other, and a negative one if it is older. Of
@@ -243,7 +248,7 @@ func continueNewest(self string, before, offers []Reply) Action {
 	filled := maps.Clone(free)
 	for _, r := range offers {
 		next.Above = max(next.Above, r.Highest)
-		if r.State.Root == "" {
+		if r.State.Root == "" || r.State.MayLack {
 			filled[r.Journal] = ""
 		}
 	}

@@ -78,7 +78,7 @@ func (m *Machine) openRound(s int64, in *instance, c *config) {
 // of the members differ, so that their rounds do not compete.
 func (m *Machine) fillStalled() {
 	if m.retirement.abstains {
-		return // it would vote for the mutation that it finds
+		return // its rounds would only disturb those of members that vote
 	}
 	s := m.learnedIndex + 1
 	if s > m.highestInUse || !m.win.has(s) || m.now < m.filling.next || m.now-m.progressAt <= m.fillTimeout(s) {

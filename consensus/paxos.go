@@ -220,7 +220,7 @@ func (m *Machine) countRsvp(s int64, in *instance, x *node, r, vrnd int64, vval 
 	}
 
 	m.broadcast(c, Message{Kind: Nominate, Lo: s, Hi: s + 1, Round: r, Value: v})
-	if in.nominate(r, v) {
+	if !m.abstainsFrom(s, v) && in.nominate(r, v) {
 		m.countVote(s, in, c, c.self, r, m.readLeaseHolders(c))
 	}
 }

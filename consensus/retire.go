@@ -10,7 +10,9 @@ import "time"
 //   - The outcome of a forwarded mutation is unknown if its nominator ends. A retired member
 //     refuses such mutations, so that they go to another member.
 //
-// Safety does not depend on this file: a refusal and a lost vote can always happen.
+// Safety does not depend on this file: a refusal and a lost vote can always happen. That includes
+// read leases. A holder that abstains does not raise its highestVoted, but it sends no vote either,
+// so by the holder rule the mutation is not chosen while its read leases count.
 
 // retirement is the part of a Machine that says how far it is on the way to its end.
 type retirement struct {
@@ -39,7 +41,7 @@ func (m *Machine) Abstain() (lastVote int64) {
 	return m.retirement.lastVote
 }
 
-// abstainsFrom reports whether this node ignores the nomination of a value at s.
+// abstainsFrom reports whether this node gives no vote to a value at s, also in its own rounds.
 func (m *Machine) abstainsFrom(s int64, value []byte) bool {
 	return m.retirement.abstains && value != nil && s > m.retirement.lastVote
 }

@@ -122,8 +122,7 @@ func (c *Cluster) visitNode(n *node, read bool) {
 // faults rarely do that: a member that needs a snapshot has seldom voted above it, and then other
 // members seldom ask for its votes.
 
-// drawSnapshotsBelowVotes draws how often the fault occurs. It is the last draw, so the schedules
-// without the fault are the same as before it was added.
+// drawSnapshotsBelowVotes draws how often the fault occurs.
 func (p *Params) drawSnapshotsBelowVotes(r *rand.Rand) {
 	if !chance(r, 0.05) {
 		return

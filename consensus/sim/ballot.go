@@ -17,9 +17,10 @@ type ballot struct {
 }
 
 type nomination struct {
-	round int64
-	value uint32
-	votes uint64 // the nodes that voted, as bits
+	round  int64
+	value  uint32
+	votes  uint64 // the nodes that voted, as bits
+	absent uint64 // the coordinator, as a bit, if it abstains
 }
 
 type acceptance struct{ promised, voted int64 }
@@ -54,6 +55,7 @@ func (k *checker) checkSent(n *node, out []consensus.Outbound) {
 		}
 		n.dests = append(n.dests, to)
 		for j := range out[i].Msgs {
+			k.checkRetired(n, &out[i].Msgs[j])
 			switch msg := &out[i].Msgs[j]; msg.Kind {
 			case consensus.Nominate:
 				k.noteSent(n, msg)
@@ -136,6 +138,8 @@ func (k *checker) checkNomination(n *node, s, r int64, value uint32) {
 		k.c.fail("%s: round %d of %d nominates #%d, which round 1 did not", n.id, r, s, value)
 	case r > 1 && !k.configOf(s).majority(b.promisedIn(r)|1<<n.index):
 		k.c.fail("%s: nominates in round %d of %d without a quorum of promises", n.id, r, s)
+	case r > 1 && n.retirement.abstainsFrom(s, value):
+		b.noms = append(b.noms, nomination{round: r, value: value, absent: 1 << n.index})
 	default:
 		b.noms = append(b.noms, nomination{round: r, value: value})
 	}
@@ -171,6 +175,8 @@ func (k *checker) checkVote(n *node, s, r int64) {
 		return
 	case s <= n.settled:
 		k.c.fail("%s: votes at %d, having applied %d", n.id, s, n.settled)
+	case n.retirement.abstainsFrom(s, nom.value):
+		k.c.fail("%s: votes at %d, having abstained above %d", n.id, s, n.retirement.lastVote)
 	case acc.promised > r:
 		k.c.fail("%s: votes in round %d of %d, having promised %d", n.id, r, s, acc.promised)
 	}
@@ -226,7 +232,8 @@ func (k *checker) checkLearned(n *node, s int64, value uint32) {
 	// The quorum may include the coordinator's own vote, and that of n, which may apply a mutation
 	// before its vote leaves.
 	chosen := slices.ContainsFunc(b.noms, func(nom nomination) bool {
-		return nom.value == value && cfg.majority(nom.votes|1<<n.index|1<<cfg.coordinator(s, nom.round))
+		voters := nom.votes | 1<<n.index | 1<<cfg.coordinator(s, nom.round)
+		return nom.value == value && cfg.majority(voters&^nom.absent)
 	})
 	switch first := b.nominationIn(1); {
 	case chosen:

@@ -11,7 +11,7 @@
 //     node.go: the driver of one machine; replica.go, snapshot.go: its store
 //   - network.go: loss, duplicates, delays, order, withheld messages; faults.go: which fault occurs
 //     when; cuts.go, slow.go, aim.go: the faults; member.go: starting, killing and replacing nodes;
-//     forge.go: messages from processes that may not send them
+//     retire.go: members that retire; forge.go: messages from processes that may not send them
 //   - mutation.go, steps.go: what clients write; client.go: proposals and reads; watch.go: watches
 //   - checker.go, ballot.go: the log, and what the messages say about it; model.go: the tree;
 //     order.go, linear.go: the history of the clients; settle.go: progress without faults

@@ -41,6 +41,8 @@ type node struct {
 	inbox    []input
 	loading  bool // it is fetching a snapshot
 
+	retirement retirement
+
 	slow    int64   // its packets take this many times as long; 0: no such fault
 	lazy    int64   // its loop collects inputs for this long after each run
 	rate    float64 // of its clock

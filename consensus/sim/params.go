@@ -52,6 +52,7 @@ type Params struct {
 	Sways      int     // and of nodes that change between quick and slow
 
 	SnapshotsBelowVotes int // how often a member gets a snapshot that ends below its votes
+	Retirements         int // how many nodes retire, abstain and end
 
 	Forge    float64 // the probability that a node that is no member answers for a member
 	Stranger bool    // a process outside the cluster sends random messages
@@ -126,6 +127,7 @@ func Draw(seed uint64) Params {
 	p.PSteps = pick(r, 0, 0, 0, 0.3)
 	p.LeaseIdle = pick(r, 0, 0, span(r, p.Fill/8, 4*p.Fill), int64(always))
 	p.drawSnapshotsBelowVotes(r)
+	p.drawRetirements(r)
 	return p
 }
 

@@ -67,6 +67,7 @@ func (p Params) Run(trace io.Writer) (res Result) {
 	}
 
 	c.scheduleSnapshotsBelowVotes()
+	c.scheduleRetirements()
 	c.run(p.FaultTime, nil)
 	c.endFaults()
 	res.Live = c.checkLiveness()

@@ -56,6 +56,8 @@ type running struct {
 	logs *logs
 	stop context.CancelFunc
 	done chan error
+
+	stopSaving func() // ends its journal in a recoverableCluster
 }
 
 // testConfig is that of a node for tests: a small window, a free port.

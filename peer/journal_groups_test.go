@@ -41,7 +41,8 @@ func reportSaved(t *testing.T, r *running, id string) (stop func()) {
 		r.Started.Addr)
 	assert.Equal(t, nil, err)
 	ctx, cancel := context.WithCancel(t.Context())
-	t.Cleanup(func() { cancel(); c.Close() })
+	stop = func() { cancel(); c.Close() }
+	t.Cleanup(stop)
 	g, err := store.CompileGlob("/**")
 	assert.Equal(t, nil, err)
 	w, err := r.Store.Watch(g, 0)
@@ -68,7 +69,7 @@ func reportSaved(t *testing.T, r *running, id string) (stop func()) {
 			}
 		}
 	}()
-	return cancel
+	return stop
 }
 
 // recoverableCluster starts three members with journals next to them.
@@ -77,7 +78,7 @@ func recoverableCluster(t *testing.T, drain time.Duration) (nodes []*running, id
 	for i := range 3 {
 		cfg, id := journalConfig(t, drain, addr...)
 		r := start(t, cfg)
-		reportSaved(t, r, id)
+		r.stopSaving = reportSaved(t, r, id)
 		nodes, ids = append(nodes, r), append(ids, id)
 		addr = []string{nodes[0].Started.Addr}
 		if i > 0 {

@@ -14,7 +14,7 @@ const (
 	// hands over its slot and its clients; it writes no entries of its own under /ctl, so it takes
 	// no slot
 	phaseLeaving
-	phaseRefusing // refuses writes: clients are left that have not moved to another node
+	phaseRefusing // refuses writes: clients have moved to other nodes, or had time for that
 	phaseClosed   // all goroutines end, and none begins
 )
 

@@ -303,8 +303,10 @@ const moveTime = 500 * time.Millisecond
 
 // moveClients waits until clients have moved to other nodes. Clients of this release do so when the
 // node is no longer registered. Others do when it refuses a write, which they may repeat. No client
-// loses an answer.
+// loses an answer. Afterwards the node always refuses writes: those of the page need no connection,
+// and the journals might not get them before this node ends.
 func (in *instance) moveClients(ctx context.Context) {
+	defer in.node.life.advance(phaseRefusing)
 	for range 2 {
 		moving, cancel := context.WithTimeout(ctx, moveTime)
 		err := in.server.Retire(moving)

@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/store"
 )
@@ -30,5 +31,29 @@ func TestStoppedMemberRefusesLocalWrites(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		assert.T(t, errors.Is(err, api.ErrReadonly), err)
+	})
+}
+
+// An outage can leave any revision in the journals, so each one has the address of a member that
+// sends its clients away.
+func TestStoppedMemberKeepsItsAddress(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes, _ := recoverableCluster(t, 10*time.Second)
+		st, stopped := nodes[0].Store, nodes[2]
+		from := st.View().Rev()
+		stopped.stop()
+		until(t, "it has stopped", func() bool { return registry.HasStopped(st.View(), stopped.ID) })
+
+		for rev := from; rev <= st.View().Rev(); rev++ {
+			v, err := st.At(rev)
+			assert.Equal(t, nil, err)
+			assert.Equal(t, stopped.Started.Addr, registry.Addr(v, stopped.ID))
+
+			var shown ctl.Node
+			for entry := range registry.Names(v, ctl.Nodes+"/"+stopped.ID) {
+				shown.Set(entry, registry.Entry(v, stopped.ID, entry))
+			}
+			assert.Equal(t, stopped.Started.Addr, shown.Addr)
+		}
 	})
 }

@@ -153,7 +153,7 @@ func shortText(value []byte) string { return string(value[:min(len(value), previ
 
 func readNode(v store.View, id string) registered {
 	n := registered{id: id}
-	for _, entry := range []string{ctl.Addr, ctl.Hostname, ctl.Version, ctl.Writable, ctl.Applied} {
+	for _, entry := range []string{ctl.Addr, ctl.FullAddr, ctl.Hostname, ctl.Version, ctl.Writable, ctl.Applied} {
 		value, rev := v.Get(ctl.NodeFile(id, entry))
 		n.Set(entry, shortText(value))
 		n.sign = max(n.sign, rev)

@@ -98,7 +98,8 @@ func (s *Server) memberMetrics(to metrics, st *proto.Status) {
 
 	for _, m := range st.Members {
 		addr, _ := v.Get(ctl.NodeFile(m.ID, ctl.Addr))
-		labels := []string{"id", m.ID, "addr", labelText(addr)}
+		full, _ := v.Get(ctl.NodeFile(m.ID, ctl.FullAddr))
+		labels := []string{"id", m.ID, "addr", labelText([]byte(ctl.WholeAddr(string(addr), string(full))))}
 		gauge(to, "member_lag_revisions",
 			"Revisions that a member is behind the most advanced one, by its latest report.",
 			newestRev(st)-m.Applied, labels...)

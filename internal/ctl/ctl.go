@@ -143,6 +143,18 @@ const (
 	Reads    = "reads"     // NewestReads, if its reads in the durable mode wait for the disks, and show no older state
 )
 
+// FullAddr is an entry of a member that is stopped while recovery is on. It has the address, while
+// Addr has the host alone for a moment: that makes Go clients move to other nodes.
+const FullAddr = "full-addr"
+
+// WholeAddr returns the address of a node from its entries Addr and FullAddr.
+func WholeAddr(addr, full string) string {
+	if port := strings.LastIndexByte(full, ':'); port > 0 && addr == strings.Trim(full[:port], "[]") {
+		return full
+	}
+	return addr
+}
+
 // DurableLocks is the value of Locks.
 const DurableLocks = "durable"
 
@@ -239,13 +251,16 @@ type Node struct {
 	Writable, Leaving       bool
 }
 
-// Set stores the value of an entry. It ignores entries for which Node has no field.
+// Set stores the value of an entry. It ignores entries for which Node has no field. Addr has to
+// come before FullAddr, as in a listing.
 func (n *Node) Set(entry, value string) {
 	switch entry {
 	case Addr:
 		if n.Addr = value; value == NoAddr {
 			n.Addr = UnknownAddr
 		}
+	case FullAddr:
+		n.Addr = WholeAddr(n.Addr, value)
 	case Hostname:
 		n.Hostname = value
 	case Version:

@@ -90,7 +90,9 @@ func Entry(v store.View, id consensus.ID, entry string) string {
 }
 
 // Addr returns the address at which a node can be dialed, or "".
-func Addr(v store.View, id consensus.ID) string { return Entry(v, id, ctl.Addr) }
+func Addr(v store.View, id consensus.ID) string {
+	return ctl.WholeAddr(Entry(v, id, ctl.Addr), Entry(v, id, ctl.FullAddr))
+}
 
 // FilesOf returns the files by which a node is registered, its address first.
 func FilesOf(v store.View, id consensus.ID) (files []store.File) {

@@ -70,6 +70,23 @@ func (w *world) removeSurplus() error {
 	})
 }
 
+// removeSlotOf is "doozer members remove" for the member on a host, which need not run.
+func (w *world) removeSlotOf(h *host) error {
+	journal, err := h.readJournalID()
+	if err != nil {
+		return err
+	}
+	w.slots--
+	return w.administer(func(ctx context.Context, c *client.Client) error {
+		m, err := readMembership(ctx, c)
+		i := slices.IndexFunc(m.members, func(id string) bool { return m.entry(id, ctl.Journal) == journal })
+		if err != nil || i < 0 {
+			return err
+		}
+		return c.Del(ctx, m.slots[i], m.files[m.slots[i]].Rev)
+	})
+}
+
 // replaceMember is "doozer members replace".
 func (w *world) replaceMember() error {
 	return w.administer(func(ctx context.Context, c *client.Client) error {

@@ -84,7 +84,8 @@ const (
 // Changes by an operator. They need a cluster that serves.
 const (
 	addSlot        action = "add a slot"
-	removeMember   action = "remove a member"  // the last one, with its slot
+	removeMember   action = "remove a member" // the last one, with its slot
+	removeSlotOf   action = "remove the member on"
 	replaceMember  action = "replace a member" // the first one, by a spare
 	deleteJournals action = "delete " + ctl.Journals
 	growTree       action = "grow the tree" // on small disks, until a write fails
@@ -285,6 +286,9 @@ func (w *world) doOn(h *host, s step) error {
 		return h.withJournal(forgeSnapshots)
 	case restoreJournal:
 		return h.withJournal(h.restoreFromJournal)
+
+	case removeSlotOf:
+		return w.removeSlotOf(h)
 
 	case expectServing:
 		return w.expectServing(h)

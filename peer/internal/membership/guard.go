@@ -54,7 +54,7 @@ func (e *GroupsError) Error() string {
 	if e.Next.Do == recovery.AddGroup {
 		return "recovery is on, and a majority of the journals " + e.Next.Groups[0].String() +
 			" must have the change to " + e.Next.Groups[1].String() + " on disk first" +
-			", and a majority of these must work"
+			", and a majority of these must work, with each new one"
 	}
 	return "recovery is on: " + e.Next.Why
 }
@@ -165,6 +165,8 @@ func checkMembers(v store.View, steps []store.Step) error {
 		next = recovery.Step{Do: recovery.Refuse, Why: "a member keeps its journal until it ends"}
 	case len(ids) < len(s.Members) && !deletesSlot(v, steps):
 		next = s.Vacate(journals)
+	case len(ids) < len(s.Members):
+		next = s.Remove(journals, slotsAfter(v, steps))
 	}
 	if next.Do != recovery.Nothing {
 		return &GroupsError{next}
@@ -178,6 +180,22 @@ func deletesSlot(v store.View, steps []store.Step) bool {
 		return slot.ID != "" &&
 			slices.ContainsFunc(steps, func(s store.Step) bool { return s.Kind == store.Del && s.Path == slot.Path })
 	})
+}
+
+// slotsAfter returns the number of slots after some steps.
+func slotsAfter(v store.View, steps []store.Step) int {
+	count := len(registry.Slots(v))
+	for _, s := range steps {
+		top, _ := ctl.CutTop(s.Path)
+		switch _, rev := v.Get(s.Path); {
+		case top != ctl.Slots:
+		case s.Kind == store.Del && rev > 0:
+			count--
+		case s.Kind == store.Set && rev == store.Missing:
+			count++
+		}
+	}
+	return count
 }
 
 // changesMembers reports whether a step can change the members.

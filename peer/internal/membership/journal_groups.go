@@ -176,7 +176,7 @@ func (k *Keeper) untilTurn(do recovery.Do, info *consensus.Info) time.Duration {
 // only when probeJournals has shown that this works.
 func (k *Keeper) takeGroupsStep(ctx context.Context, v store.View, next recovery.Step, old consensus.ID) error {
 	if next.Do == recovery.AddGroup {
-		if works, err := k.probeJournals(ctx, next.Groups[1]); !works {
+		if works, err := k.probeJournals(ctx, next.Groups[0], next.Groups[1]); !works {
 			return err
 		}
 	}

@@ -2,16 +2,19 @@ package membership
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/recovery"
+	"github.com/ha/doozer/store"
 )
 
 // From the moment at which a group is added, writes and recoveries need a majority of its journals.
-// If too many of these have failed, the change would stop a cluster that works. Old reports say
-// little about that, since the journals of an idle cluster report rarely. So a node first writes a
-// probe: one of its own entries, with the same value. Journals report such a change at once.
+// If too many of these have failed, the change would stop a cluster that works. And a new journal
+// that has failed must not replace one that may return. Old reports say little about that, since
+// the journals of an idle cluster report rarely. So a node first writes a probe: one of its own
+// entries, with the same value. Journals report such a change at once.
 
 // journalProbe is the latest probe of a Keeper. Any goroutine may change the members.
 type journalProbe struct {
@@ -20,22 +23,23 @@ type journalProbe struct {
 	at  int64
 }
 
-// probeJournals reports whether a majority of a group has saved a probe that is no older than
-// groupsWait. It writes a new one if necessary, and does not wait for the journals.
-func (k *Keeper) probeJournals(ctx context.Context, group recovery.JournalGroup) (works bool, err error) {
+// probeJournals reports whether the journals work for a change from one group to the next, by a
+// probe that is no older than groupsWait. It writes a new one if necessary, and does not wait for
+// the journals.
+func (k *Keeper) probeJournals(ctx context.Context, from, next recovery.JournalGroup) (works bool, err error) {
 	p := &k.probe
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.rev > 0 && k.Now()-p.at < int64(groupsWait) {
-		if works = recovery.HasSaved(k.Store.View(), group, p.rev); works {
+		if works = hasSavedProbe(k.Store.View(), from, next, p.rev); works {
 			p.rev = 0
 		}
 		return works, nil
 	}
 
-	if p.rev > 0 && !recovery.HasSaved(k.Store.View(), group, p.rev) {
-		k.Log.Warn("the journals of the members do not change, because no majority of the next ones works",
-			"next", group.String())
+	if p.rev > 0 && !hasSavedProbe(k.Store.View(), from, next, p.rev) {
+		k.Log.Warn("the journals of the members do not change, because a new one fails, or half of the next ones",
+			"next", next.String())
 	}
 	if err := k.setOwnEntry(ctx, ctl.Version, []byte(k.Me.Release)); err != nil {
 		return false, err
@@ -43,4 +47,12 @@ func (k *Keeper) probeJournals(ctx context.Context, group recovery.JournalGroup)
 	_, p.rev = k.Store.View().Get(ctl.NodeFile(k.Me.ID, ctl.Version))
 	p.at = k.Now()
 	return false, nil
+}
+
+// hasSavedProbe reports whether a majority of the next group has a revision on disk, and so has
+// each journal that is new in it.
+func hasSavedProbe(v store.View, from, next recovery.JournalGroup, rev int64) bool {
+	return recovery.HasSaved(v, next, rev) && !slices.ContainsFunc(next, func(journal string) bool {
+		return !slices.Contains(from, journal) && recovery.SavedBy(v, journal) < rev
+	})
 }

@@ -20,7 +20,7 @@ import (
 //     Otherwise it adds a second group, with the journals of all members after the change, and
 //     takes the slot once a majority of the first group has the second one on disk.
 //  4. If the group has more journals than there are slots, the members add a second group with
-//     their own. A group becomes smaller only for a slot that is deleted: see Vacate.
+//     their own. A group becomes smaller only for a slot that is deleted: see Vacate, and Remove.
 //  5. The members remove the first group when the second one is on disk, and all members belong to
 //     it. They remove the second group if it has not been used for long, such as when the member to
 //     be replaced has returned.
@@ -264,6 +264,22 @@ func (s *Status) Vacate(members []string) Step {
 			": delete the slot, or give it to another node (doozer members remove, or replace)"}
 	}
 	return next
+}
+
+// Remove is Change for members that are fewer because slots are deleted, so that the given number
+// of slots is left. If the group has no more journals than that, nothing would show afterwards that
+// it has to shrink: a free slot would count as that of the removed journal. Then the smaller group
+// comes first.
+func (s *Status) Remove(members []string, slots int) Step {
+	next, last := s.Change(members), s.Groups[len(s.Groups)-1]
+	stays := func(journal string) bool { return slices.Contains(last, journal) && !slices.Contains(members, journal) }
+	switch {
+	case next.Do != Nothing || len(last) > slots || !slices.ContainsFunc(s.Members, stays):
+		return next
+	case len(s.Groups) > 1:
+		return s.awaitChange()
+	}
+	return s.addGroup(newGroup(members))
 }
 
 // addGroup returns the step to a next group. If too many journals would change at a time, the

@@ -170,6 +170,18 @@ func TestChange(t *testing.T) {
 	assert.Equal(t, Refuse, s.Change(nil).Do)
 }
 
+// TestRemove: a free slot does not keep the journal of a deleted one in the group.
+func TestRemove(t *testing.T) {
+	s := Status{Groups: groupsFrom("A B C"), Serving: true, Settled: true, Members: strings.Fields("A B C")}
+	rest := strings.Fields("A B")
+	assert.Equal(t, Step{}, s.Remove(rest, 2), "the members shrink the group afterwards")
+	assert.Equal(t, Step{Do: AddGroup, Groups: groupsFrom("A B C/A B")}, s.Remove(rest, 3))
+	s.Groups = groupsFrom("A B C/A B")
+	assert.Equal(t, Step{}, s.Remove(rest, 3))
+	s.Groups = groupsFrom("A B C/A B C D")
+	assert.Equal(t, Wait, s.Remove(rest, 4).Do)
+}
+
 // TestGroupsOfRecoveredClusters: a recovered cluster that began with two groups keeps the journals
 // of both.
 func TestGroupsOfRecoveredClusters(t *testing.T) {

@@ -22,35 +22,33 @@ var slowPlaces = map[string]*regexp.Regexp{
 	"v1/cluster":     regexp.MustCompile(`"addr": ?"([^"]+)"[^{}]*"slow": ?true`),
 }
 
-// seesSlow returns an error unless all places that a node serves say whether a member is slow. On a
-// busy machine others can look slow, too.
-func seesSlow(t *testing.T, n *node, addr string, slow bool) error {
+// seesSlow returns an error unless a place that a node serves says whether a member is slow. On a
+// busy machine others can look slow, too, and the verdicts change from moment to moment.
+func seesSlow(t *testing.T, n *node, place, addr string, slow bool) error {
 	t.Helper()
-	for place, pattern := range slowPlaces {
-		var text string
-		if place == "metrics" || place == "v1/cluster" {
-			body, err := io.ReadAll(request(t, n.web+place).Body)
-			assert.Equal(t, nil, err)
-			text = string(body)
-		} else {
-			out, errs, status := shell(t, n.addr, place)
-			if status != 0 || errs != "" { // it gives each node 2 s
-				return fmt.Errorf("%s: status %d: %s", place, status, errs)
-			}
-			text = out
+	var text string
+	if place == "metrics" || place == "v1/cluster" {
+		body, err := io.ReadAll(request(t, n.web+place).Body)
+		assert.Equal(t, nil, err)
+		text = string(body)
+	} else {
+		out, errs, status := shell(t, n.addr, place)
+		if status != 0 || errs != "" { // it gives each node 2 s
+			return fmt.Errorf("%s: status %d: %s", place, status, errs)
 		}
+		text = out
+	}
 
-		found := []string{}
-		for _, match := range pattern.FindAllStringSubmatch(text, -1) {
-			found = append(found, match[1])
-		}
+	found := []string{}
+	for _, match := range slowPlaces[place].FindAllStringSubmatch(text, -1) {
+		found = append(found, match[1])
+	}
 
-		if place == "v1/cluster" && slow && !strings.Contains(text, " slow") { // as in "1 of 3 members is slow"
-			return fmt.Errorf("the summary names no slow member:\n%s", text)
-		}
-		if slices.Contains(found, addr) != slow {
-			return fmt.Errorf("%s names %v, and %s is slow: %t:\n%s", place, found, addr, slow, text)
-		}
+	if place == "v1/cluster" && slow && !strings.Contains(text, " slow") { // as in "1 of 3 members is slow"
+		return fmt.Errorf("the summary names no slow member:\n%s", text)
+	}
+	if slices.Contains(found, addr) != slow {
+		return fmt.Errorf("%s names %v, and %s is slow: %t:\n%s", place, found, addr, slow, text)
 	}
 	return nil
 }
@@ -65,24 +63,36 @@ func TestSlowMemberShows(t *testing.T) {
 	end, since := slow.SlowDown(slowness), time.Now()
 	defer func() { end() }()
 
+	// A member is slow only in comparison, and a busy machine delays the others, too.
+	slowDownMore := func() {
+		if time.Since(since) > 5*time.Second && slowness.Stopped < 400*time.Millisecond {
+			end()
+			slowness.Stopped *= 2
+			end, since = slow.SlowDown(slowness), time.Now()
+		}
+	}
+
 	for _, n := range quick {
-		eventually(t, n.Name+" names the slow member", func() error {
-			err := seesSlow(t, n, slow.addr, true)
-			// A member is slow only in comparison, and a busy machine delays the others, too.
-			if err != nil && time.Since(since) > 5*time.Second && slowness.Stopped < 400*time.Millisecond {
-				end()
-				slowness.Stopped *= 2
-				end, since = slow.SlowDown(slowness), time.Now()
-			}
-			return err
-		})
+		for place := range slowPlaces {
+			eventually(t, n.Name+" names the slow member", func() error {
+				err := seesSlow(t, n, place, slow.addr, true)
+				if err != nil {
+					slowDownMore()
+				}
+				return err
+			})
+		}
 		n.logged(t, "a member is slow")
 		untilTold(t, n, "3 members, all well: it survives the loss of 1.")
 	}
 
 	end()
 	for _, n := range nodes {
-		eventually(t, n.Name+" no longer names the member", func() error { return seesSlow(t, n, slow.addr, false) })
+		for place := range slowPlaces {
+			eventually(t, n.Name+" no longer names the member", func() error {
+				return seesSlow(t, n, place, slow.addr, false)
+			})
+		}
 	}
 	quick[0].logged(t, "a slow member is quick again")
 }

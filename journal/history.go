@@ -153,27 +153,36 @@ func (a *Archive) replayFrom(snap *Snapshot, cfg store.Config) (l *Loaded, reach
 	if err != nil {
 		return nil, newest.Rev, err
 	}
+
+	var end recordsEnd
+	var id, idAtNewest string // of the latest successor; "": none
+	var time int64
+	ahead := beginReadAhead(func(add func(*Record) error) (err error) {
+		end, err = a.readAfter(snap.Rev, max(a.durable, newest.Rev), true, func(rec *Record) error {
+			if id = cmp.Or(rec.Id, id); rec.Rev <= newest.Rev {
+				idAtNewest = id
+			} else {
+				time = rec.Time
+			}
+			return add(rec)
+		})
+		return err
+	})
+	defer ahead.stop()
+
 	r, err := snap.beginReplay(cfg)
 	if err != nil {
 		return nil, snap.Rev, err
 	}
-
-	idAtNewest, time := r.id, int64(0)
-	end, err := a.readAfter(snap.Rev, max(a.durable, newest.Rev), true, func(rec *Record) error {
-		if err := r.addRecord(rec); err != nil {
-			return fmt.Errorf("%s: %w", a.Dir, err)
+	for steps := range ahead.batches {
+		if err := r.addSteps(steps); err != nil {
+			return nil, r.rev, fmt.Errorf("%s: %w", a.Dir, err)
 		}
-		if rec.Rev <= newest.Rev {
-			idAtNewest = r.id
-		} else {
-			time = rec.Time
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, r.rev, err
 	}
-	if idAtNewest != head.Id {
+	if ahead.err != nil {
+		return nil, r.rev, ahead.err
+	}
+	if cmp.Or(idAtNewest, r.id) != head.Id {
 		err := fmt.Errorf("%s is of another cluster than the changes before it", newest.Path)
 		return nil, max(snap.Rev, newest.Rev-1), err
 	}
@@ -182,14 +191,14 @@ func (a *Archive) replayFrom(snap *Snapshot, cfg store.Config) (l *Loaded, reach
 	if err != nil {
 		return nil, r.rev, err
 	}
-	end.updateHead(head, r.id, time)
+	end.updateHead(head, cmp.Or(id, r.id), time)
 	return &Loaded{Store: st, Head: head}, r.rev, nil
 }
 
 // replay is a store to which records are added.
 type replay struct {
 	*store.Replayer
-	id  string // of the cluster
+	id  string // of the cluster in the snapshot
 	rev int64  // the latest one that was added
 }
 
@@ -222,28 +231,18 @@ func (s *Snapshot) beginReplay(cfg store.Config) (*replay, error) {
 	return &replay{r, files.Head.Id, s.Rev}, err
 }
 
-// addRecord adds the next record.
-func (r *replay) addRecord(rec *Record) (err error) {
-	if rec.Id != "" {
-		err = r.addSuccessor(rec)
-	} else {
-		err = r.addChanges(rec)
-	}
-	if err == nil {
-		r.id, r.rev = cmp.Or(rec.Id, r.id), rec.Rev
-	}
-	return err
-}
-
-func (r *replay) addChanges(rec *Record) error {
-	for i, c := range rec.Changes {
-		err := r.Add(&store.Event{
-			Seqn: cmp.Or(c.Rev, rec.Rev), Path: c.Path, Value: c.Value, Del: c.Del, More: i+1 < len(rec.Changes),
-			Fields: c.Fields, Created: c.Created, Writes: c.Writes,
-		})
+// addSteps adds the next changes.
+func (r *replay) addSteps(steps []replayStep) (err error) {
+	for _, s := range steps {
+		if s.successor != nil {
+			err = r.addSuccessor(s.successor)
+		} else {
+			err = r.AddChange(s.change)
+		}
 		if err != nil {
 			return err
 		}
+		r.rev = max(r.rev, s.ends)
 	}
 	return nil
 }

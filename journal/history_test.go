@@ -8,10 +8,12 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/store"
 )
 
@@ -264,6 +266,31 @@ func TestChangeThatCannotFollowCostsOnlyTheHistory(t *testing.T) {
 	assert.Equal(t, n.rev()+1, l.Store.FirstKept())
 }
 
+// The records take more batches than are read ahead. A failed replay ends the reading, too.
+func TestLongReplay(t *testing.T) {
+	n := newJournaled(t, t.TempDir(), store.Config{})
+	steps := make([]store.Step, 100)
+	fill := func() {
+		for range 3 * maxBatches * batchSteps / 2 / len(steps) {
+			for i := range steps {
+				steps[i] = store.Step{Kind: store.Set, Path: fmt.Sprint("/", i), Rev: store.Clobber}
+			}
+			n.write(steps...)
+		}
+		n.must(n.j.Commit())
+	}
+	fill()
+	l := loadBoth(t, n.dir, store.Config{})
+	assert.Equal(t, nil, l.Shortened)
+	assert.Equal(t, int64(begin), l.Store.FirstKept())
+	n.checkHistory(t, l.Store)
+
+	n.must(n.j.Append(&Record{Rev: n.rev() + 1, Changes: []*Change{{Path: "/missing", Del: true}}}))
+	fill()
+	l = loadBoth(t, n.dir, store.Config{})
+	assert.T(t, errors.Is(l.Shortened, store.ErrBadSnapshot), l.Shortened)
+}
+
 // succeed lets the journal continue with a recovered cluster, whose first revision is the next
 // multiple of 1000. lost is the content of its file ctl.Lost.
 func (n *journaled) succeed(id, lost string) {
@@ -390,11 +417,12 @@ func BenchmarkLoadStore(b *testing.B) {
 func writeMemberJournal(b *testing.B, dir string, files, writes, size, perTxn int) {
 	n := newJournaled(b, dir, store.Config{History: 1})
 	value, since, due := make([]byte, size), 0, 16<<20
+	fields := (&origin.Origin{Time: time.Now(), Author: "someone"}).AppendFields(nil)
 	steps := make([]store.Step, perTxn)
 	for i := 0; i < writes; i += perTxn {
 		for k := range steps {
 			steps[k] = store.Step{Kind: store.Set, Path: fmt.Sprint("/large/", (i+k)%files), Value: value,
-				Fields: []byte("who and when"), Rev: store.Clobber}
+				Fields: fields, Rev: store.Clobber}
 		}
 		n.write(steps...)
 		if i%1000 == 0 {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -58,32 +59,63 @@ func (s *Store) Replay(cfg Config) (*Replayer, error) {
 	return &Replayer{w: w, at: old.applied, kept: old.hist.next}, nil
 }
 
-// Add adds the next change, and copies its bytes. Event.More must be set if another change of the
-// same revision follows. Event.Rev and Event.Previous do not count.
-func (r *Replayer) Add(e *Event) error {
-	if r.err != nil {
+// Change is a checked copy of an event. Making it is half of the work of a replay, and needs no
+// Replayer, so another goroutine can do that.
+type Change struct {
+	v               *version // nil if err is set
+	err             error
+	created, writes int64
+	more            bool
+}
+
+// NewChange copies an event. Event.More must be set if another change of the same revision follows.
+// Event.Rev and Event.Previous do not count. If the event is invalid, AddChange says so.
+func NewChange(e *Event) Change {
+	f := File{Path: e.Path, Value: e.Value, Rev: e.Seqn, Fields: e.Fields, Created: e.Created, Writes: e.Writes}
+	if err := f.check(); err != nil {
+		return Change{err: changeError(e.Seqn, e.Path, err)}
+	}
+	kind, value := kindSet, e.Value
+	if e.Del {
+		kind, value = kindDel, nil
+	}
+	v := newVersion(e.Seqn, makeRecord(kind, e.Path, e.Fields, value))
+	return Change{v: v, created: e.Created, writes: e.Writes, more: e.More}
+}
+
+func changeError(rev int64, path string, err error) error {
+	return fmt.Errorf("revision %d: %w", rev, snapshotError(path, err))
+}
+
+// Add is AddChange of NewChange.
+func (r *Replayer) Add(e *Event) error { return r.AddChange(NewChange(e)) }
+
+// AddChange adds the next change. The store keeps it, so it can be added only once.
+func (r *Replayer) AddChange(c Change) error {
+	if r.err = cmp.Or(r.err, c.err); r.err != nil {
 		return r.err
 	}
-	if err := r.addChange(e); err != nil {
-		r.err = fmt.Errorf("revision %d: %w", e.Seqn, snapshotError(e.Path, err))
+	if err := r.addChange(c); err != nil {
+		r.err = changeError(c.v.seqn, c.v.record().path(), err)
 	}
 	return r.err
 }
 
-func (r *Replayer) addChange(e *Event) error {
+func (r *Replayer) addChange(c Change) error {
+	seqn := c.v.seqn
 	switch {
-	case r.more && e.Seqn != r.at:
+	case r.more && seqn != r.at:
 		return fmt.Errorf("changes of revision %d are missing", r.at)
-	case !r.more && e.Seqn <= r.at, e.Seqn > MaxRev:
+	case !r.more && seqn <= r.at, seqn > MaxRev:
 		return fmt.Errorf("it cannot follow revision %d", r.at)
 	case !r.more:
 		r.kept = r.w.hist.next
 	}
 
-	if err := r.w.replayChange(e); err != nil {
+	if err := r.w.replayChange(c); err != nil {
 		return err
 	}
-	if r.at, r.more = e.Seqn, e.More; !r.more {
+	if r.at, r.more = seqn, c.more; !r.more {
 		r.w.trimHistory(r.kept)
 	}
 	return nil
@@ -92,32 +124,29 @@ func (r *Replayer) addChange(e *Event) error {
 var errMissed = errors.New("an earlier change of the file is missing")
 
 // replayChange makes one change, without the changes that belong to it: these are events, too.
-func (w *writer) replayChange(e *Event) error {
-	f := File{Path: e.Path, Value: e.Value, Rev: e.Seqn, Fields: e.Fields, Created: e.Created, Writes: e.Writes}
-	if err := f.check(); err != nil {
-		return err
+func (w *writer) replayChange(c Change) error {
+	if c.err != nil {
+		return c.err
 	}
-
-	old := w.tree.newestVersion(e.Path)
-	if e.Del {
+	path, value, _ := c.v.record().split()
+	old := w.tree.newestVersion(path)
+	if !c.v.isFile() {
 		if !old.isFile() {
 			return ErrNoEnt
 		}
-		rec := makeRecord(kindDel, e.Path, e.Fields, nil)
-		return w.applyOp(e.Seqn, op{rec, rec.path(), Clobber})
+		return w.applyOp(c.v.seqn, op{c.v.record(), path, Clobber})
 	}
 
-	if !followsOrigin(old, e) && !ctl.Contains(e.Path) { // see Gap.Summary
+	if !c.followsOrigin(old) && !ctl.Contains(path) { // see Gap.Summary
 		return errMissed
 	}
-	if len(e.Value) > maxValueIn(w.tree.format) {
+	if len(value) > maxValueIn(w.tree.format) {
 		return ErrValueTooLarge
 	}
-	v := newVersion(e.Seqn, makeRecord(kindSet, e.Path, e.Fields, e.Value))
-	if err := w.putFile(v, old); err != nil {
+	if err := w.putFile(c.v, old); err != nil {
 		return err
 	}
-	v.setOrigin(e.Created, e.Writes)
+	c.v.setOrigin(c.created, c.writes)
 	return nil
 }
 
@@ -141,16 +170,16 @@ func (w *writer) putFile(v, old *version) error {
 	return nil
 }
 
-// followsOrigin reports whether the change e can be the next write after old, as far as both know
+// followsOrigin reports whether the change can be the next write after old, as far as both know
 // when the file was created.
-func followsOrigin(old *version, e *Event) bool {
+func (c Change) followsOrigin(old *version) bool {
 	switch {
-	case e.Created == 0:
+	case c.created == 0:
 		return true
 	case !old.isFile():
-		return e.Created == e.Seqn && e.Writes == 1
+		return c.created == c.v.seqn && c.writes == 1
 	}
-	return old.created == 0 || e.Created == old.created && e.Writes == min(old.writes()+1, maxWrites)
+	return old.created == 0 || c.created == old.created && c.writes == min(old.writes()+1, maxWrites)
 }
 
 // Store returns the store. applied and rev are as in Restore, and gaps are those that View.Changes

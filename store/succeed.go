@@ -102,7 +102,7 @@ func (w *writer) goBackTo(rev int64) error {
 			return err
 		}
 		for e := range changes {
-			if err := w.replayChange(&e); err != nil {
+			if err := w.replayChange(NewChange(&e)); err != nil {
 				return snapshotError(e.Path, err)
 			}
 		}
@@ -151,13 +151,13 @@ func (w *writer) addSuccessor(from, rev int64, deleted, set []File) error {
 		first = set[0].Rev
 	}
 	for _, f := range deleted {
-		if err := w.replayChange(&Event{Seqn: first, Path: f.Path, Del: true}); err != nil {
+		if err := w.replayChange(NewChange(&Event{Seqn: first, Path: f.Path, Del: true})); err != nil {
 			return snapshotError(f.Path, err)
 		}
 	}
 	for _, f := range set {
 		e := Event{Seqn: f.Rev, Path: f.Path, Value: f.Value, Fields: f.Fields, Created: f.Created, Writes: f.Writes}
-		if err := w.replayChange(&e); err != nil {
+		if err := w.replayChange(NewChange(&e)); err != nil {
 			return snapshotError(f.Path, err)
 		}
 	}

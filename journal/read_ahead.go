@@ -1,0 +1,107 @@
+package journal
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/ha/doozer/store"
+)
+
+// This file reads, checks and copies the records of a replay on a goroutine of its own. That is
+// more than half of the work, and needs no store.
+
+// replayStep is one change of a record, or the whole first record of a recovered cluster.
+type replayStep struct {
+	change    store.Change
+	successor *Record // if not nil, change does not count
+	ends      int64   // the revision of the record, if this is its last step; or 0
+}
+
+// The limits of what is read ahead. A batch ends with the step that reaches one of its limits.
+const (
+	batchSteps = 512
+	batchBytes = 256 << 10
+	maxBatches = 32
+)
+
+// readAhead turns records into batches of steps.
+type readAhead struct {
+	batches chan []replayStep // each is valid until the next is received; closed at the end
+	err     error             // of the reading; valid once batches is closed
+	stopped chan struct{}
+
+	batch []replayStep // not sent yet
+	bytes int          // of batch
+
+	// The memory of the batches, by turns: those in the channel, one that is replayed, and batch.
+	memory [maxBatches + 2][]replayStep
+	turn   int
+}
+
+var errStopped = errors.New("the replay has ended")
+
+// beginReadAhead calls read on another goroutine. read passes each record to add, which keeps
+// nothing of it. The caller has to call stop.
+func beginReadAhead(read func(add func(*Record) error) error) *readAhead {
+	r := &readAhead{batches: make(chan []replayStep, maxBatches), stopped: make(chan struct{})}
+	go func() {
+		defer close(r.batches)
+		err := read(r.addRecord)
+		r.err = cmp.Or(err, r.sendBatch()) // also after an error: the replay goes as far as it can
+	}()
+	return r
+}
+
+// stop returns when the reading has ended.
+func (r *readAhead) stop() {
+	close(r.stopped)
+	for range r.batches {
+	}
+}
+
+func (r *readAhead) addRecord(rec *Record) error {
+	if rec.Id != "" {
+		msg, err := rec.MarshalVT()
+		own := new(Record)
+		if err = cmp.Or(err, own.UnmarshalVT(msg)); err != nil {
+			return err
+		}
+		return r.addStep(replayStep{successor: own, ends: rec.Rev}, len(msg))
+	}
+
+	for i, c := range rec.Changes {
+		more := i+1 < len(rec.Changes)
+		s := replayStep{change: store.NewChange(&store.Event{
+			Seqn: cmp.Or(c.Rev, rec.Rev), Path: c.Path, Value: c.Value, Del: c.Del, More: more,
+			Fields: c.Fields, Created: c.Created, Writes: c.Writes,
+		})}
+		if !more {
+			s.ends = rec.Rev
+		}
+		if err := r.addStep(s, len(c.Path)+len(c.Value)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *readAhead) addStep(s replayStep, bytes int) error {
+	r.batch, r.bytes = append(r.batch, s), r.bytes+bytes
+	if len(r.batch) < batchSteps && r.bytes < batchBytes {
+		return nil
+	}
+	return r.sendBatch()
+}
+
+// sendBatch passes the batch to the replay. Error: errStopped.
+func (r *readAhead) sendBatch() error {
+	select {
+	case <-r.stopped:
+		return errStopped
+	default:
+		r.batches <- r.batch // stop receives, too
+		r.memory[r.turn], r.turn = r.batch, (r.turn+1)%len(r.memory)
+		r.batch, r.bytes = r.memory[r.turn][:0], 0
+		return nil
+	}
+}

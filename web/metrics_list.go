@@ -57,7 +57,7 @@ func (s *Server) storeMetrics(to metrics, st *proto.Status) {
 	gauge(to, "files", "Files in the tree.", sizes.Files)
 	gauge(to, "stored_bytes", "Size of the tree: values, paths, and 150 bytes for each file and directory.",
 		sizes.Bytes)
-	gauge(to, "stored_max_bytes", "Limit on the size of the tree, by -max-bytes or the journals' disks; +Inf without a limit.",
+	gauge(to, "stored_max_bytes", "Limit on the size of the tree (-max-bytes, or the disks); +Inf without a limit.",
 		mostBytes(s.cfg.Store.Limit()))
 	gauge(to, "history_changes", "Changes in the history.", sizes.Changes)
 	gauge(to, "history_max_changes", "Limit on the changes in the history (-hist).", sizes.MaxChanges)

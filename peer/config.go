@@ -193,7 +193,6 @@ type Started struct {
 	Store   *store.Store            // its tree, for any reader
 	Local   *Local                  // for requests from this process
 	Past    *past.Reader            // reads old states of the tree
-	Now     func() time.Time        // the time of the cluster, which changes get
 	Counts  *tally.Counters         // its metrics
 	Bulk    *proto.ReadBufferBudget // the memory for large requests, which other servers of the process share
 

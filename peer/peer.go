@@ -282,7 +282,6 @@ func (in *instance) announceReady() {
 			Store:   n.st,
 			Local:   &Local{n, in.server},
 			Past:    in.past,
-			Now:     n.wall,
 			Counts:  &n.counts,
 			Bulk:    in.server.Bulk(),
 			Joined:  n.members.Joined(),

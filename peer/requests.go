@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"time"
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
@@ -183,3 +184,6 @@ func (l *Local) Warn(msg string, args ...any) { l.node.remoteErrors.Warn(msg, ar
 
 // Status returns the node's answer to STATUS.
 func (l *Local) Status(ctx context.Context) (*proto.Status, error) { return l.server.Status(ctx) }
+
+// Now returns the time of the cluster, which changes get.
+func (l *Local) Now() time.Time { return l.node.wall.Time() }

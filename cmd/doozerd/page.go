@@ -125,7 +125,7 @@ func (f *pageServer) serveNode(s peer.Started) error {
 		Store:      s.Store,
 		Node:       s.Local,
 		Past:       s.Past,
-		Now:        s.Now,
+		Now:        s.Local.Now,
 		Name:       s.Cluster,
 		ID:         s.ID,
 		Log:        f.cfg.Log,

@@ -330,6 +330,7 @@ func TestWatchEndsAfterLostChange(t *testing.T) {
 			assert.Equal(t, nil, err)
 			if mode == ctl.DurableOff {
 				j.set(ctl.Durable, mode)
+				await(t, func() bool { return j.status().Mode == proto.ModeFast }) // before the journal stops
 			}
 			answers := etcd.Watch(ctx, "/a", clientv3.WithCreatedNotify())
 			assert.T(t, (<-answers).Created)

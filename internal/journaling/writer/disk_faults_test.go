@@ -130,6 +130,24 @@ func TestRoomInRecovery(t *testing.T) {
 	}
 }
 
+// The reserve that a journal has released counts for its backlog, although other programs have left
+// too little space for a new one of that size.
+func TestBacklogUsesTheReleasedReserve(t *testing.T) {
+	disk := memdisk.New(1)
+	disk.SetCapacity(1000 * mb)
+	f := compactorOn(t, disk, new(time.Duration)).follower
+	f.saved = newSavedReport("J")
+	saveSnapshotOn(t, f.storage, 100, 2*mb)
+	assert.Equal(t, nil, f.fillReserve(new(reserveGoal)))
+	disk.Fill(0)
+	f.recovering.Store(true)
+	assert.Equal(t, nil, f.releaseReserve())
+
+	w := &committer{follower: f, backlog: true}
+	assert.Equal(t, nil, w.checkRoom(mb))
+	assert.NotEqual(t, nil, w.checkRoom(mb))
+}
+
 // A reserve that has its size costs no read of the journal, until there is a new snapshot.
 func TestFullReserveReadsNothing(t *testing.T) {
 	disk := memdisk.New(1)

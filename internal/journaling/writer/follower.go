@@ -57,6 +57,7 @@ type follower struct {
 	based  atomic.Bool // a snapshot of the cluster was saved, so older files may be removed
 
 	recovering atomic.Bool // the cluster of a member waits for its journals before it serves
+	released   int64       // the size of the reserve when it was last released for a recovery
 	overdrawn  int64       // the bytes of a backlog that were written for that recovery, though there was no room
 }
 

@@ -77,6 +77,7 @@ func (f *follower) fillReserve(goal *reserveGoal) error {
 
 // releaseReserve gives the space of the reserve to the journal.
 func (f *follower) releaseReserve() error {
+	f.released = cmp.Or(f.reserved(), f.released)
 	err := f.storage.FS().Remove(filepath.Join(f.dir, reserveName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -159,7 +159,8 @@ func (w *committer) checkRoom(n int) error {
 	if w.disk.mayAdd(w.written) {
 		return nil
 	}
-	if recovering && w.backlog && w.overdrawn+int64(n) <= w.disk.reserve()/2 { // the rest is for the recovery
+	allowed := max(w.released, w.disk.reserve()) / 2 // the rest is for the recovery
+	if recovering && w.backlog && w.overdrawn+int64(n) <= allowed {
 		w.overdrawn += int64(n)
 		return nil
 	}

@@ -413,7 +413,10 @@ func TestFollowShowsDurableChanges(t *testing.T) {
 		expectServices := func(want int) {
 			t.Helper()
 			time.Sleep(time.Minute)
-			assert.Equal(t, want, len(s.zone.Load().services))
+			z := s.zone.Load()
+			z.mu.RLock()
+			defer z.mu.RUnlock()
+			assert.Equal(t, want, len(z.services))
 		}
 		expectServices(1)
 		save()

@@ -10,8 +10,8 @@ var (
 	impatient = layout{members: 3, spares: 1, shortTimeout: true}
 )
 
-// noPause is less than half of the time for which a member may be silent, or hold a read lease.
-const noPause = 25 * time.Millisecond
+// noPause is less than the 45 ms and more for which writes wait if a member ends without a word.
+const noPause = 40 * time.Millisecond
 
 // stoppedUnderLoad stops the node on a host while a client writes at another one.
 func stoppedUnderLoad(l layout, leaves, writes string) scenario {

@@ -103,7 +103,8 @@ var scripts = []script{
 		name: "journals and the backup have no gap after power cuts",
 		scenario: on(three, seconds(1), cutPower.on("abc"), start.on("abc"), expectWhole.on(""),
 			pause.on("z"), seconds(2), cutPower.on("abcz"), start.on("abcz"), expectWhole.on(""),
-			cutPower.on("abc"), start.on("ab"), expectServing.on("ab"), start.on("c"), expectWhole.on(""),
+			cutPower.on("c"), mark.on(""), // c has no change that the next recovery drops
+			cutPower.on("ab"), start.on("ab"), expectServing.on("ab"), start.on("c"), expectWhole.on(""),
 			expectNoGap.on("abcz")),
 	},
 	{

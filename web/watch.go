@@ -69,8 +69,9 @@ func (rq *request) watchStart(glob store.Glob, rev int64) (watchPosition, error)
 	return watchPosition{rev: first - 1}, nil
 }
 
-// seenHeader has the revision of the latest change that the client of a watch has received. An id
-// does not tell that, since beats advance it. It is no parameter, which older nodes would refuse.
+// seenHeader has the revision of the latest change that the client of a watch has received. An
+// event's id can be higher, since heartbeats advance it. It is a header because older nodes refuse
+// unknown parameters.
 const seenHeader = "Doozer-Seen"
 
 // checkSeen refuses a client that has received a change which a recovery has dropped. Without

@@ -130,8 +130,9 @@ func (w *watch) sendPast(from, to int64) (begun bool, err error) {
 const noChange = 1
 
 // keptAllSince reports whether the cluster has all that a client has seen before a revision: the
-// revision is its own, or only lossless recoveries have followed. A plain "too late" does not tell
-// that, since nodes of older releases have no other answer. floor is that of the feed.
+// revision is its own, or only lossless recoveries have followed. Nodes of older releases answer
+// a plain "too late" also after a lossy recovery, so that answer proves nothing. floor is that of
+// the feed.
 func (v *view) keptAllSince(rev, floor int64) (bool, error) {
 	if rev <= noChange+1 { // the client has seen nothing
 		return true, nil

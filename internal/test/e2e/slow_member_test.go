@@ -63,11 +63,14 @@ func TestSlowMemberShows(t *testing.T) {
 	end, since := slow.SlowDown(slowness), time.Now()
 	defer func() { end() }()
 
-	// A member is slow only in comparison, and a busy machine delays the others, too.
-	slowDownMore := func() {
-		if time.Since(since) > 5*time.Second && slowness.Stopped < 400*time.Millisecond {
+	// A member is slow only in comparison, and a busy machine delays the others, too. After
+	// longer stops it counts as silent instead, so the lengths take turns.
+	varySlowness := func() {
+		if time.Since(since) > 5*time.Second {
 			end()
-			slowness.Stopped *= 2
+			if slowness.Stopped *= 2; slowness.Stopped > 110*time.Millisecond {
+				slowness.Stopped = 27 * time.Millisecond
+			}
 			end, since = slow.SlowDown(slowness), time.Now()
 		}
 	}
@@ -77,7 +80,7 @@ func TestSlowMemberShows(t *testing.T) {
 			eventually(t, n.Name+" names the slow member", func() error {
 				err := seesSlow(t, n, place, slow.addr, true)
 				if err != nil {
-					slowDownMore()
+					varySlowness()
 				}
 				return err
 			})

@@ -44,7 +44,7 @@ func TestTimesOfAllFiles(t *testing.T) {
 	got := httptest.NewRecorder()
 	s.ServeHTTP(got, httptest.NewRequest("GET", "http://localhost/v1/walk", nil))
 	assert.Equal(t, http.StatusOK, got.Code)
-	var answer walked
+	var answer walkPart[file]
 	assert.Equal(t, nil, json.Unmarshal(got.Body.Bytes(), &answer))
 	times := map[string]*time.Time{}
 	for _, f := range answer.Files {

@@ -101,36 +101,59 @@ func newEntry(v sight.View, dir, name string) entry {
 	return entry{Name: name, Len: &size, Rev: rev}
 }
 
-// walked holds the files that match a glob, at a revision.
-type walked struct {
+// walkPart holds files that match a glob, at a revision.
+type walkPart[F any] struct {
 	Rev   int64  `json:"rev"`
-	Files []file `json:"files"`
+	Files []F    `json:"files"`
 	Next  string `json:"next,omitempty"` // the last file here, if more files follow
 }
 
-// serveWalk serves files with the beginnings of their values, in the order of the verb WALK.
+// wholeFile is a file with its whole value.
+type wholeFile struct {
+	Path string `json:"path"`
+	Rev  int64  `json:"rev"`
+	wholeValue
+	origin.JSON
+}
+
+// serveWalk serves files in the order of the verb WALK: with the beginnings of their values, or
+// with the parameter values whole.
 func (rq *request) serveWalk() error {
-	q := rq.parseQuery("glob", "at", "rev", "local", "after", "limit")
-	glob, after, limit := q.glob(), q.values.Get("after"), q.limit(maxWalk)
-	v, err := rq.viewOfGlob(q, glob)
+	q := rq.parseQuery("glob", "at", "rev", "local", "after", "limit", "values")
+	search := store.Search{Glob: q.glob(), After: q.values.Get("after")}
+	limit, whole := q.limit(maxWalk), q.flag("values")
+	v, err := rq.viewOfGlob(q, search.Glob)
 	if err != nil {
 		return err
 	}
+	if whole {
+		return rq.sendFound(v, collectFiles(v, search, limit, func(f *store.File) (wholeFile, int) {
+			return wholeFile{f.Path, f.Rev, newWholeValue(f.Value), origin.ToJSON(f.Fields)}, len(f.Value)
+		}))
+	}
 
 	now := rq.cfg.Store.View()
-	answer, size := walked{Rev: v.Applied(), Files: []file{}}, 0
-	v.Search(store.Search{Glob: glob, After: after}, func(f *store.File) bool {
-		if n := len(answer.Files); n == limit || size > maxAnswer {
-			answer.Next = answer.Files[n-1].Path
-			return false
-		}
+	return rq.sendFound(v, collectFiles(v, search, limit, func(f *store.File) (file, int) {
 		found := newPageFile(f)
 		found.addTime(now)
-		answer.Files = append(answer.Files, found)
-		size += len(f.Path) + min(len(f.Value), previewLen)
+		return found, min(len(f.Value), previewLen)
+	}))
+}
+
+// collectFiles returns the first files of a search: at most limit, and none after the one that
+// exceeds maxAnswer. convert returns a file for the answer, and the bytes of its value in there.
+func collectFiles[F any](v sight.View, s store.Search, limit int, convert func(*store.File) (F, int)) walkPart[F] {
+	part, size, last := walkPart[F]{Rev: v.Applied(), Files: []F{}}, 0, ""
+	v.Search(s, func(f *store.File) bool {
+		if len(part.Files) == limit || size > maxAnswer {
+			part.Next = last
+			return false
+		}
+		found, n := convert(f)
+		part.Files, size, last = append(part.Files, found), size+len(f.Path)+n, f.Path
 		return true
 	})
-	return rq.sendFound(v, answer)
+	return part
 }
 
 // maxLook is how many changes are examined for one answer, whether they match or not: some 10 ms of

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -232,6 +233,8 @@ func TestWalkAndChanges(t *testing.T) {
 		{"walk?glob=/*&limit=1", `{"rev":5,"files":[{"path":"/b","rev":3,"hex":"00","len":1}],"next":"/b"}`},
 		{"walk?glob=/*&limit=1&after=/b", `{"rev":5,"files":[{"path":"/c","rev":5,"text":""}]}`},
 		{"walk?glob=/none", `{"rev":5,"files":[]}`},
+		{"walk?values=1", `{"rev":5,"files":[{"path":"/b","rev":3,"value":"\u0000"},{"path":"/c","rev":5,"value":""}]}`},
+		{"walk?values=1&rev=2", `{"rev":2,"files":[{"path":"/a/x","rev":2,"value":"two"}]}`},
 		{"walk?glob=x", `{"error":"BAD_PATH","detail":"bad path: glob \"x\""}`},
 		{
 			"changes?glob=/a/x",
@@ -251,6 +254,33 @@ func TestWalkAndChanges(t *testing.T) {
 	}
 }
 
+// A walk with values has each file whole, in parts of limited size. A larger file still arrives.
+func TestWalkWithValues(t *testing.T) {
+	w, url := loneNode(t, store.Config{})
+	want := map[string]string{"/binary": strings.Repeat("\xff", 300), "/large": strings.Repeat("x", maxAnswer)}
+	for i := range 300 {
+		want[fmt.Sprintf("/small/%d", i)] = strings.Repeat("é", 150)
+	}
+	for path, value := range want {
+		w.set(path, value)
+	}
+
+	got, sizes := map[string]string{}, []int{}
+	for after := ""; len(sizes) == 0 || after != ""; {
+		var part walkPart[wholeFile]
+		answer := call(t, "GET", url+"/v1/walk?values=1&after="+after, "")
+		assert.Equal(t, nil, json.Unmarshal([]byte(answer.body), &part))
+		for _, f := range part.Files {
+			if got[f.Path] = string(f.Base64); f.Value != nil {
+				got[f.Path] = *f.Value
+			}
+		}
+		after, sizes = part.Next, append(sizes, len(part.Files))
+	}
+	assert.Equal(t, []int{2, 300}, sizes)
+	assert.T(t, maps.Equal(want, got))
+}
+
 // A client that reads a long list in pieces gets every entry exactly once.
 func TestPieces(t *testing.T) {
 	w, url := loneNode(t, store.Config{})
@@ -259,9 +289,9 @@ func TestPieces(t *testing.T) {
 	}
 
 	seen := map[string]bool{}
-	var walk walked
+	var walk walkPart[file]
 	for next := ""; next != "" || len(seen) == 0; next = walk.Next {
-		walk = walked{}
+		walk = walkPart[file]{}
 		got := call(t, "GET", url+"/v1/walk?after="+next, "")
 		assert.Equal(t, nil, json.Unmarshal([]byte(got.body), &walk))
 		for _, f := range walk.Files {

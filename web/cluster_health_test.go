@@ -357,7 +357,7 @@ func (full) Commit(context.Context, []byte) (int64, error) {
 func TestWithoutRoom(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	_, url := start(t, Config{Store: w.Store, Node: full{lone{w}}})
-	const says = `{"error":"OTHER","detail":"over quota: /x has 8 of 10 bytes (/ctl/quota/x), and this adds 3"}`
+	const says = `{"error":"OTHER","detail":"over quota: /x has 8 of 10 bytes (/ctl/quota/x), and this adds 3","reason":"OVER_QUOTA"}`
 	got := call(t, "PUT", url+"/v1/files/x/y", "abc")
 	assert.Equal(t, 507, got.status)
 	assert.Equal(t, says, got.body)

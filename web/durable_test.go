@@ -58,7 +58,7 @@ func startJournaled(t *testing.T) (journaled, string) {
 }
 
 func TestDurableNeedsJournals(t *testing.T) {
-	const refused = `{"error":"OTHER","detail":"recovery is off: no write can be durable, because the nodes have no journals (doozerd -recover)"}`
+	const refused = `{"error":"OTHER","detail":"recovery is off: no write can be durable, because the nodes have no journals (doozerd -recover)","reason":"NO_JOURNALS"}`
 	w, without := loneNode(t, store.Config{})
 	_, off := startJournaled(t)
 	for _, url := range []string{without, off} {

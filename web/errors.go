@@ -44,6 +44,7 @@ func badRequest(format string, args ...any) error {
 type problem struct {
 	Error  string `json:"error"` // its name in the protocol
 	Detail string `json:"detail,omitempty"`
+	Reason string `json:"reason,omitempty"` // see api.ReasonOf
 
 	status int
 }
@@ -51,7 +52,7 @@ type problem struct {
 // problemOf returns an error in the form that the client receives.
 func problemOf(err error) problem {
 	p := api.ProblemOf(err)
-	return problem{p.Code.String(), cmp.Or(p.Detail, err.Error()), p.Status}
+	return problem{p.Code.String(), cmp.Or(p.Detail, err.Error()), api.ReasonOf(p), p.Status}
 }
 
 // writeError sends an error as JSON.

@@ -62,19 +62,19 @@ func TestWithoutQuorum(t *testing.T) {
 		status        int
 		body          string
 	}{
-		{"GET", "", 503, `{"error":"OTHER","detail":"no quorum"}`},
+		{"GET", "", 503, `{"error":"OTHER","detail":"no quorum","reason":"NO_QUORUM"}`},
 		{"GET", "?local=1", 200, "old"},
 		{"GET", "?rev=1", 200, "old"},
 		{"GET", "?at=1", 200, "old"},
-		{"GET", "?at=2026-01-01T00:00:00Z", 503, `{"error":"OTHER","detail":"no quorum"}`},
+		{"GET", "?at=2026-01-01T00:00:00Z", 503, `{"error":"OTHER","detail":"no quorum","reason":"NO_QUORUM"}`},
 		{
 			"GET",
 			"?at=2026-01-01T00:00:00Z&local=1",
 			410,
 			`{"error":"TOO_LATE","detail":"2026-01-01T00:00:00Z is before the history of this node; the node has no journal"}`,
 		},
-		{"PUT", "", 504, `{"error":"OTHER","detail":"outcome unknown"}`},
-		{"DELETE", "", 504, `{"error":"OTHER","detail":"outcome unknown"}`},
+		{"PUT", "", 504, `{"error":"OTHER","detail":"outcome unknown","reason":"OUTCOME_UNKNOWN"}`},
+		{"DELETE", "", 504, `{"error":"OTHER","detail":"outcome unknown","reason":"OUTCOME_UNKNOWN"}`},
 	} {
 		got := call(t, c.method, url+"/v1/files/x"+c.query, "")
 		assert.Equal(t, c.status, got.status, c.method, c.query)

@@ -281,7 +281,7 @@ func TestWritesOfUsers(t *testing.T) {
 	assert.Equal(t, http.StatusOK, n.ask("rw", "PUT", "/v1/files/ctl/format", "1").status)
 	got := n.ask(userPassword, "POST", "/v1/txn",
 		`{"steps":[{"op":"set","path":"/app/port","rev":-1,"value":"2"},{"op":"set","path":"/other","rev":-1,"value":"2"}]}`)
-	assert.Equal(t, `{"error":"OTHER","detail":"step 2: permission denied"}`, got.body)
+	assert.Equal(t, `{"error":"OTHER","detail":"step 2: permission denied","reason":"PERMISSION_DENIED"}`, got.body)
 	assert.Equal(t, http.StatusForbidden, got.status)
 	assert.Equal(t, "1", n.ask("ro", "GET", "/v1/files/app/port", "").body)
 	assert.Equal(t, http.StatusOK, n.ask(userPassword, "PUT", "/v1/files/app/port", "2").status)
@@ -372,7 +372,7 @@ func TestWatchFollowsTheRules(t *testing.T) {
 	n.ask("rw", "PUT", "/v1/files/app/port", "2")
 	assert.T(t, strings.Contains(next(), "/app/port"))
 	n.setRules("read /other")
-	assert.Equal(t, `data: {"error":"OTHER","detail":"permission denied"}`, next())
+	assert.Equal(t, `data: {"error":"OTHER","detail":"permission denied","reason":"PERMISSION_DENIED"}`, next())
 	assert.Equal(t, "the end", next())
 }
 

@@ -167,7 +167,7 @@ func TestValueLimit(t *testing.T) {
 	large := strings.Repeat("x", store.LargestValue)
 	assert.Equal(t, http.StatusOK, call(t, "PUT", url+"/v1/files/x", large).status)
 	assert.Equal(t, large, call(t, "GET", url+"/v1/files/x", "").body)
-	const tooLarge = `{"error":"OTHER","detail":"value too large"}`
+	const tooLarge = `{"error":"OTHER","detail":"value too large","reason":"VALUE_TOO_LARGE"}`
 	got := call(t, "PUT", url+"/v1/files/x", large+"x")
 	assert.Equal(t, http.StatusRequestEntityTooLarge, got.status)
 	assert.Equal(t, tooLarge, got.body)

@@ -49,9 +49,9 @@ const ownText = "<the text of the error>"
 // An error that arises when the store applies a write also needs a number in peer/result_codes.go,
 // to reach other nodes. A new code begins in proto/client.proto, and clients learn it in
 // client/errors.go and web/static/openapi.json. A detail that clients have to recognize is a
-// constant in proto/error_details.go. The clients for Python and TypeScript choose their errors by
-// the HTTP status. Errors that only TCP has are in server/errors.go, and those that only HTTP has
-// in web/errors.go.
+// constant in proto/error_details.go, and has a name in reasons.go. The clients for Python and
+// TypeScript choose their errors by the HTTP status and that name. Errors that only TCP has are in
+// server/errors.go, and those that only HTTP has in web/errors.go.
 var problems = []struct {
 	err    error
 	code   proto.Response_Err

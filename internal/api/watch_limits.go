@@ -12,9 +12,10 @@ import (
 // The errors of Watches.Admit, in addition to ErrFull.
 var (
 	errConnWatches = &Problem{proto.Response_OTHER, "too many streams", http.StatusBadRequest}
-	errHTTPWatches = &Problem{proto.Response_OTHER, "too many streams are open; close some, or ask another node",
-		http.StatusServiceUnavailable}
+	errHTTPWatches = &Problem{proto.Response_OTHER, detailHTTPWatches, http.StatusServiceUnavailable}
 )
+
+const detailHTTPWatches = "too many streams are open; close some, or ask another node"
 
 // Watches limits the watches that are open at one port of a node. Other requests that can wait for
 // long count as watches, too: reads of future and old revisions, delayed renewals of sessions,

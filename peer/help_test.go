@@ -68,11 +68,17 @@ func testConfig(attach ...string) Config {
 // start starts a node; the test ends it. prepare may change the node before its goroutines run.
 func start(t *testing.T, cfg Config, prepare ...func(*node)) *running {
 	t.Helper()
+	return startIn(nodeContext(t), t, cfg, prepare...)
+}
+
+// startIn is start on the network of a context.
+func startIn(ctx context.Context, t *testing.T, cfg Config, prepare ...func(*node)) *running {
+	t.Helper()
 	r := &running{logs: new(logs), done: make(chan error, 1)}
 	cfg.Log = slog.New(slog.NewTextHandler(r.logs, nil))
 	ready := make(chan Started, 1)
 	cfg.Ready = func(s Started) { ready <- s }
-	ctx, stop := context.WithCancel(nodeContext(t))
+	ctx, stop := context.WithCancel(ctx)
 	r.stop = stop
 	cfg, err := cfg.withDefaults()
 	assert.Equal(t, nil, err)

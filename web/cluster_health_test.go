@@ -394,3 +394,18 @@ func TestSummaryOfRoom(t *testing.T) {
 		assert.Equal(t, c.says != "", health == weak)
 	}
 }
+
+func TestClusterNamesSlowMember(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	n := &fakeNode{status: proto.Status{ID: "A"}}
+	n.hears(0, 3, 3)
+	n.status.Members[2].Slow = true
+	_, url := start(t, Config{Store: w.Store, Node: n})
+	for i, id := range []string{"A", "B", "C"} {
+		register(w, id)
+		w.set(fmt.Sprint("/ctl/cal/", i), id)
+	}
+	c := clusterOf(t, url)
+	assert.Equal(t, []bool{false, false, true}, []bool{c.Nodes[0].Slow, c.Nodes[1].Slow, c.Nodes[2].Slow})
+	assert.Equal(t, weak, c.Health)
+}

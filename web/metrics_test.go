@@ -59,7 +59,7 @@ func threeMembers() *proto.Status {
 		Proposed:  8,
 		Members: []proto.MemberStatus{
 			{ID: "A", Applied: 95, Links: 2},
-			{ID: "B", Applied: 100, HeardMS: 250, Links: 2},
+			{ID: "B", Applied: 100, HeardMS: 250, Links: 2, Slow: true},
 			{ID: "C", Applied: 20, HeardMS: -1, Suspect: true},
 		},
 		Recovery: &proto.RecoveryStatus{
@@ -132,6 +132,7 @@ func TestMetrics(t *testing.T) {
 		"writes_waiting":       {"": 6},
 		"member_lag_revisions": {"10.0.0.1:8046 A": 5, "10.0.0.2\uFFFD B": 0, " C": 80},
 		"member_suspect":       {"10.0.0.1:8046 A": 0, "10.0.0.2\uFFFD B": 0, " C": 1},
+		"member_slow":          {"10.0.0.1:8046 A": 0, "10.0.0.2\uFFFD B": 1, " C": 0},
 		"sent_bytes_total":     {"clients": 0, "nodes": 9},
 
 		"recovery_on":                 {"": 1},

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bufio"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -62,4 +64,24 @@ func TestFindSlowMembers(t *testing.T) {
 		cl.findSlowMembers()
 		assert.Equal(t, c.line, cl.describeSlowMembers(), c.name)
 	}
+}
+
+func TestStatusAndMembersNameSlowMember(t *testing.T) {
+	cl := &cluster{}
+	for i, id := range []string{"a", "b", "c"} {
+		n := &node{ID: id, Addr: id + ":1", Slot: "012"[i : i+1], Says: reports("--s", 200, 200, 9000), Answers: true}
+		n.Says.Recovery = new(proto.RecoveryStatus)
+		cl.nodes, cl.slots = append(cl.nodes, n), append(cl.slots, slot{Name: n.Slot, ID: id})
+	}
+	cl.findSlowMembers()
+
+	var b strings.Builder
+	inv := &invocation{out: bufio.NewWriter(&b)}
+	assert.Equal(t, nil, inv.printMembers(cl))
+	inv.out.Flush()
+	assert.T(t, strings.HasSuffix(b.String(), "yes (slow: 9ms)\n") && strings.Count(b.String(), "slow") == 1, b.String())
+
+	inv.printStatus(cl)
+	inv.out.Flush()
+	assert.T(t, strings.Contains(b.String(), "\nslow: c:1, which answers in 9ms\n"), b.String())
 }

@@ -33,6 +33,7 @@ func (rq *request) getFile() error {
 	case store.Dir:
 		return rq.getDir(v, path, after, limit)
 	}
+	setLifetimeHeaders(rq.w.Header(), rq.lifetimesFor(q, v).Of(path, rev))
 	return rq.sendBytes(value, "application/octet-stream", etagOf(rev)) // so that a browser neither shows nor runs it
 }
 
@@ -132,11 +133,11 @@ func (rq *request) serveWalk() error {
 		}))
 	}
 
-	now := rq.cfg.Store.View()
-	return rq.sendFound(v, collectFiles(v, search, limit, func(f *store.File) (file, int) {
+	now, lifetimes := rq.cfg.Store.View(), rq.lifetimesFor(q, v)
+	return rq.sendFound(v, collectFiles(v, search, limit, func(f *store.File) (listedFile, int) {
 		found := newPageFile(f)
 		found.addTime(now)
-		return found, min(len(f.Value), previewLen)
+		return listedFile{found, lifetimes.Of(f.Path, f.Rev).ToJSON()}, min(len(f.Value), previewLen)
 	}))
 }
 

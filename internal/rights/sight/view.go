@@ -6,8 +6,10 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/served"
 	"github.com/ha/doozer/store"
 )
 
@@ -59,6 +61,10 @@ func (v View) Rev() int64 { return v.all.Rev() }
 
 // LastChange returns the latest change in a directory, also if that is hidden.
 func (v View) LastChange(dir string) int64 { return v.all.LastChange(dir) }
+
+// Lifetimes returns the lifetimes of all files at the cluster's time now. They depend on files
+// below /ctl that the user may not read. Ask only about files that this view shows.
+func (v View) Lifetimes(now time.Time) *served.Lifetimes { return served.NewLifetimes(v.all, now) }
 
 // Get returns a file's value and revision. For a missing or hidden file it returns nil and
 // store.Missing, for a directory nil and store.Dir.

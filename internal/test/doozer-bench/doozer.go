@@ -105,12 +105,16 @@ func (b build) journaled(durable bool) starter {
 
 		for i, addr := range s.addrs {
 			journal := filepath.Join(s.dir, fmt.Sprint("journal", i))
+			web := "false"
+			if s.httpAddrs != nil {
+				web = s.httpAddrs[i]
+			}
 			if b.backup != "" {
 				_, err = s.startProcess(b.backup, "run", "-member", "-d", journal, "-a", addr)
 			}
 			if err == nil {
 				_, err = s.startProcess(b.doozerd,
-					"-l", addr, "-w", "false", "-a", strings.Join(s.addrs, ","), "-members", "3", "-recover", journal)
+					"-l", addr, "-w", web, "-a", strings.Join(s.addrs, ","), "-members", "3", "-recover", journal)
 			}
 			if err != nil {
 				return err

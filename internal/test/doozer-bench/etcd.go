@@ -41,6 +41,7 @@ func startEtcd(noFsync bool) starter {
 			return err
 		}
 
+		s.httpAddrs = addrs[3:]
 		all := fmt.Sprintf("m0=http://%s,m1=http://%s,m2=http://%s", addrs[0], addrs[1], addrs[2])
 		for i, name := range []string{"m0", "m1", "m2"} {
 			dir := filepath.Join(s.dir, name)

@@ -196,6 +196,26 @@ func (g *group) wait() error {
 	return err
 }
 
+// atOnce is how many calls forEach makes at the same time.
+const atOnce = 32
+
+// forEach calls f with each number below count, and returns the first error.
+func forEach(ctx context.Context, count int, f func(number int) error) error {
+	var next atomic.Int64
+	calls := newGroup(ctx)
+	for range atOnce {
+		calls.start(func(ctx context.Context) error {
+			for i := int(next.Add(1)) - 1; i < count && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+				if err := f(i); err != nil {
+					return fmt.Errorf("number %d of %d: %w", i+1, count, err)
+				}
+			}
+			return nil
+		})
+	}
+	return calls.wait()
+}
+
 // pauseFor waits. If the context ends first, it returns the cause.
 func pauseFor(ctx context.Context, d time.Duration) error {
 	select {

@@ -39,6 +39,7 @@ type bench struct {
 	disk       string // a folder for data that do
 	round      time.Duration
 	rounds     int
+	programs   int // of a fleet, and watchers over HTTP
 
 	stdout, progress io.Writer
 	fastest          map[use]int // the numbers of connections with which systems are fastest
@@ -74,9 +75,11 @@ func main() {
 	flag.StringVar(&b.disk, "disk", "bin", "a `folder` on a disk, for the data of durable writes")
 	flag.DurationVar(&b.round, "round", 400*time.Millisecond, "how long to count answers, for each figure of a round")
 	flag.IntVar(&b.rounds, "rounds", 5, "how many rounds to take medians of")
+	flag.IntVar(&b.programs, "programs", 10_000, "how many watchers there are over HTTP, and programs in a fleet")
 	flag.Parse()
-	if flag.NArg() > 0 || b.round <= 0 || b.rounds <= 0 {
-		fmt.Fprintln(os.Stderr, "doozer-bench: takes no arguments, and a positive -round and -rounds")
+	if flag.NArg() > 0 || b.round <= 0 || b.rounds <= 0 || b.programs < 10 {
+		fmt.Fprintln(os.Stderr,
+			"doozer-bench: takes no arguments, a positive -round and -rounds, and at least 10 -programs")
 		os.Exit(2)
 	}
 

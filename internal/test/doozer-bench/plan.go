@@ -21,8 +21,8 @@ type section struct {
 	goals   []goal
 }
 
-// plan returns all sections. Of the peers, neither waits for a disk, except in "durable" and in
-// restarts. There, writes are on disk at a majority of the nodes.
+// plan returns all sections. Of the peers, neither waits for a disk, except in "durable", "httpwatch"
+// and restarts. There, writes are on disk at a majority of the nodes.
 func (b *bench) plan() []section {
 	const (
 		someWrites, manyWrites = "writes a second, 64 outstanding", "writes a second, 256 outstanding"
@@ -61,6 +61,12 @@ func (b *bench) plan() []section {
 				{row: manyWrites, to: 3, least: 0.8},
 				{row: loneWrite, to: 3, most: 1 / 0.8},
 			}},
+		{"httpwatch", []string{"httpwatch"}, true, "three nodes, on disk", b.compareHTTPWatchers, []goal{
+			{row: rowOfWatchers(b.programs, lastWatcherRow), to: 2, most: 0.5},
+			{row: rowOfWatchers(b.programs, watcherMemoryRow), to: 2, most: 1},
+			{row: tenfoldTimeRow, most: 10},
+			{row: tenfoldCPURow, most: 10},
+		}},
 		{"restart100mb", []string{"restart100mb"}, true, "three nodes, 100 MB", b.compareRestarts(100_000), restart},
 		{"restart1gb", []string{"restart1gb"}, true, "three nodes, 1 GB", b.compareRestarts(1_000_000), restart},
 		{"etcdapi", []string{"etcdapi"}, true, "three nodes, by etcd's client",

@@ -25,6 +25,8 @@ type system struct {
 	dial   func(ctx context.Context, addr string) (libraryClient, error) // nil: loads are frames
 	echoes bool                                                          // it answers with what it receives
 
+	httpAddrs []string // of the nodes, if they serve HTTP
+
 	clients []io.Closer // that stay until it stops
 
 	// These are set for clusters whose nodes can fail. Each process is a node then.
@@ -169,6 +171,21 @@ func (s *system) cpuTime() (sum time.Duration) {
 	return sum
 }
 
+// residentMemory returns the bytes of memory that all processes and their children occupy.
+func (s *system) residentMemory() (sum int64, err error) {
+	for _, p := range s.procs {
+		pid := p.Cmd.Process.Pid
+		for _, one := range append(testcluster.Children(pid), pid) {
+			size, err := testcluster.ResidentMemory(one)
+			if err != nil {
+				return 0, err
+			}
+			sum += size
+		}
+	}
+	return sum, nil
+}
+
 // writeFiles writes all files, so that they can be read.
 func (s *system) writeFiles(ctx context.Context) error {
 	c, err := s.dial(ctx, s.addrs[0])
@@ -176,10 +193,5 @@ func (s *system) writeFiles(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	for file := range files {
-		if err := c.set(ctx, filePath(file), fileValue(file)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return forEach(ctx, files, func(file int) error { return c.set(ctx, filePath(file), fileValue(file)) })
 }

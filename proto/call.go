@@ -28,6 +28,8 @@ const (
 	HasPlace    = 1 << 27
 	HasPast     = 1 << 28
 	HasTime     = 1 << 29
+
+	HasSameRights = 1 << 30
 )
 
 // Call is a flat Request. The generated message has a pointer for each optional number, and so
@@ -55,6 +57,8 @@ type Call struct {
 	Journal  []byte
 	Page     []byte     // for CallPage.Decode
 	Steps    []CallStep // valid until the next Decode
+
+	SameRights bool
 }
 
 // keepSteps is how many steps a Call keeps memory for. Longer transactions are rare.
@@ -122,6 +126,8 @@ func (c *Call) Decode(frame []byte) error {
 			c.Past = r.Varint() != 0
 		case 29:
 			c.Time = int64(r.Varint())
+		case 30:
+			c.SameRights = r.Varint() != 0
 		default:
 			continue
 		}

@@ -31,6 +31,8 @@ func full() *Request {
 		Place:    proto.Int64(0),
 		Past:     proto.Bool(true),
 		Time:     proto.Int64(1 << 40),
+
+		SameRights: proto.Bool(true),
 		Page: &Page{
 			From:  proto.String("a"),
 			To:    proto.String("b"),
@@ -77,6 +79,8 @@ func flat(m *Request) Call {
 		HasPlace:    m.Place != nil,
 		HasPast:     m.Past != nil,
 		HasTime:     m.Time != nil,
+
+		HasSameRights: m.SameRights != nil,
 	} {
 		if is {
 			has |= bit
@@ -120,6 +124,8 @@ func flat(m *Request) Call {
 		Place:    m.GetPlace(),
 		Past:     m.GetPast(),
 		Time:     m.GetTime(),
+
+		SameRights: m.GetSameRights(),
 	}
 }
 
@@ -153,7 +159,7 @@ func sameCall(a, b Call) bool {
 	return bytesSame && slices.EqualFunc(a.Steps, b.Steps, sameStep) && a.Has == b.Has && a.Verb == b.Verb &&
 		a.Tag == b.Tag && a.OtherTag == b.OtherTag &&
 		a.Offset == b.Offset && a.Limit == b.Limit && a.Rev == b.Rev && a.Local == b.Local && a.Durable == b.Durable &&
-		a.Full == b.Full && a.Previous == b.Previous && a.Until == b.Until
+		a.Full == b.Full && a.Previous == b.Previous && a.Until == b.Until && a.SameRights == b.SameRights
 }
 
 func TestDecodeFull(t *testing.T) {

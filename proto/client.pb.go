@@ -569,15 +569,16 @@ type Request struct {
 	Session       *string                `protobuf:"bytes,16,opt,name=session" json:"session,omitempty"`
 	Local         *bool                  `protobuf:"varint,17,opt,name=local" json:"local,omitempty"` // read what this node has, at once
 	Steps         []*Step                `protobuf:"bytes,18,rep,name=steps" json:"steps,omitempty"`
-	Durable       *bool                  `protobuf:"varint,19,opt,name=durable" json:"durable,omitempty"`   // of a write: answer when a majority of the journals has it on disk
-	Journal       *string                `protobuf:"bytes,20,opt,name=journal" json:"journal,omitempty"`    // of SELF: the caller writes the journal with this id. If the response has at, the journal is wrong unless it has a later revision
-	Page          *Page                  `protobuf:"bytes,21,opt,name=page" json:"page,omitempty"`          // of WALK: a part of the files, together with their number
-	Full          *bool                  `protobuf:"varint,22,opt,name=full" json:"full,omitempty"`         // of GET: answer with the fields from 16 on, too
-	Previous      *bool                  `protobuf:"varint,25,opt,name=previous" json:"previous,omitempty"` // of WATCH: events also have the file that the change replaced or deleted
-	Until         *int64                 `protobuf:"varint,26,opt,name=until" json:"until,omitempty"`       // of WATCH: end after the changes up to this revision
-	Place         *int64                 `protobuf:"varint,27,opt,name=place" json:"place,omitempty"`       // of WALK, for a queue: only the file with this revision and the one before it; 0: only the first
-	Past          *bool                  `protobuf:"varint,28,opt,name=past" json:"past,omitempty"`         // of a read with rev: if the history of the node does not go back so far, answer from its journal. Of REV with path: answer with the latest change at or below it
-	Time          *int64                 `protobuf:"varint,29,opt,name=time" json:"time,omitempty"`         // of REV: answer with the revision at this time, in milliseconds since 1970
+	Durable       *bool                  `protobuf:"varint,19,opt,name=durable" json:"durable,omitempty"`                         // of a write: answer when a majority of the journals has it on disk
+	Journal       *string                `protobuf:"bytes,20,opt,name=journal" json:"journal,omitempty"`                          // of SELF: the caller writes the journal with this id. If the response has at, the journal is wrong unless it has a later revision
+	Page          *Page                  `protobuf:"bytes,21,opt,name=page" json:"page,omitempty"`                                // of WALK: a part of the files, together with their number
+	Full          *bool                  `protobuf:"varint,22,opt,name=full" json:"full,omitempty"`                               // of GET: answer with the fields from 16 on, too
+	Previous      *bool                  `protobuf:"varint,25,opt,name=previous" json:"previous,omitempty"`                       // of WATCH: events also have the file that the change replaced or deleted
+	Until         *int64                 `protobuf:"varint,26,opt,name=until" json:"until,omitempty"`                             // of WATCH: end after the changes up to this revision
+	Place         *int64                 `protobuf:"varint,27,opt,name=place" json:"place,omitempty"`                             // of WALK, for a queue: only the file with this revision and the one before it; 0: only the first
+	Past          *bool                  `protobuf:"varint,28,opt,name=past" json:"past,omitempty"`                               // of a read with rev: if the history of the node does not go back so far, answer from its journal. Of REV with path: answer with the latest change at or below it
+	Time          *int64                 `protobuf:"varint,29,opt,name=time" json:"time,omitempty"`                               // of REV: answer with the revision at this time, in milliseconds since 1970
+	SameRights    *bool                  `protobuf:"varint,30,opt,name=same_rights,json=sameRights" json:"same_rights,omitempty"` // of WATCH: end with TOO_LATE if what the user may read of the glob changes at or after the first revision
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -750,6 +751,13 @@ func (x *Request) GetTime() int64 {
 		return *x.Time
 	}
 	return 0
+}
+
+func (x *Request) GetSameRights() bool {
+	if x != nil && x.SameRights != nil {
+		return *x.SameRights
+	}
+	return false
 }
 
 // Page selects a part of the files that a WALK finds. Request.limit is the number of files.
@@ -1083,7 +1091,7 @@ var File_client_proto protoreflect.FileDescriptor
 
 const file_client_proto_rawDesc = "" +
 	"\n" +
-	"\fclient.proto\x12\x06doozer\"\xd6\x05\n" +
+	"\fclient.proto\x12\x06doozer\"\xf7\x05\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -1104,7 +1112,9 @@ const file_client_proto_rawDesc = "" +
 	"\x05until\x18\x1a \x01(\x03R\x05until\x12\x14\n" +
 	"\x05place\x18\x1b \x01(\x03R\x05place\x12\x12\n" +
 	"\x04past\x18\x1c \x01(\bR\x04past\x12\x12\n" +
-	"\x04time\x18\x1d \x01(\x03R\x04time\"\xd9\x01\n" +
+	"\x04time\x18\x1d \x01(\x03R\x04time\x12\x1f\n" +
+	"\vsame_rights\x18\x1e \x01(\bR\n" +
+	"sameRights\"\xd9\x01\n" +
 	"\x04Verb\x12\v\n" +
 	"\aCHECKIN\x10\x00\x12\a\n" +
 	"\x03GET\x10\x01\x12\a\n" +

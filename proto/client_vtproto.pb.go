@@ -46,6 +46,18 @@ func (m *Request) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SameRights != nil {
+		i--
+		if *m.SameRights {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xf0
+	}
 	if m.Time != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.Time))
 		i--
@@ -570,6 +582,9 @@ func (m *Request) SizeVT() (n int) {
 	}
 	if m.Time != nil {
 		n += 2 + protohelpers.SizeOfVarint(uint64(*m.Time))
+	}
+	if m.SameRights != nil {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n

@@ -22,3 +22,7 @@ const DetailStep = "step "
 // DetailRecovered is the detail of TOO_LATE for a watch that cannot cross a recovery. All nodes
 // answer the same, so a client need not ask another one.
 const DetailRecovered = "the cluster has recovered since"
+
+// DetailRightsChanged is the detail of TOO_LATE for a watch that has asked to end when its user may
+// read other files. All nodes answer the same.
+const DetailRightsChanged = "the rights of the user have changed"

@@ -6,8 +6,8 @@ import (
 
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/store"
 )
 
 // This file is how requests begin and end. Every response is queued here, under the connection's
@@ -179,7 +179,7 @@ type request struct {
 	bytes   int32              // size of the mutation that it proposed
 	next    int32              // in its tag's chain, or in the free list
 	stop    context.CancelFunc // ends its stream, its search, or the wait of a delayed response; nil: there is none
-	watch   *store.Watch       // what its stream follows; nil: nothing
+	watch   *sight.Changes     // what its stream follows; nil: nothing
 	watcher *rights.Login      // for whom its stream is counted
 }
 

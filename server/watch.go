@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"io"
@@ -49,6 +50,9 @@ type watchStream struct {
 	ends    bool           // the stream ends after revision until
 	until   int64
 	sent    int64 // changes that are not counted yet
+
+	previous   bool // its changes say what they have replaced
+	sameRights bool // it ends when the user may read other files
 }
 
 // startWatch serves a stream from a watch of the request's glob. A watch that ends at a revision
@@ -59,18 +63,19 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 	if err != nil {
 		return err
 	}
-	who, previous := c.who, c.call.Previous
+	who := c.who
 	if !who.User().MaySearch(g) {
 		return rights.ErrDenied
 	}
 
-	w := &watchStream{conn: c, index: i, until: c.call.Until}
+	w := &watchStream{conn: c, index: i, until: c.call.Until, previous: c.call.Previous}
+	w.sameRights = c.call.Verb == proto.Request_WATCH && c.call.SameRights
 	if w.ends = c.call.Verb == proto.Request_WATCH && c.call.All(proto.HasUntil); w.ends {
 		return c.startStream(i, func(ctx context.Context) error {
 			if err := c.cfg.Store.Await(ctx, w.until); err != nil {
 				return err
 			}
-			if err := w.open(g, from, who, previous); err != nil {
+			if err := w.open(g, from, who); err != nil {
 				return err
 			}
 			defer w.watch.Close()
@@ -78,11 +83,11 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 		})
 	}
 
-	if err := w.open(g, from, who, previous); err != nil {
+	if err := w.open(g, from, who); err != nil {
 		return err
 	}
 	c.mu.Lock()
-	c.requests.all[i].watch = w.watch
+	c.requests.all[i].watch = w.changes
 	c.mu.Unlock()
 	err = c.startStream(i, func(ctx context.Context) error {
 		defer w.watch.Close()
@@ -94,8 +99,9 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 	return err
 }
 
-// open begins the watch. With previous, its changes say what they have replaced.
-func (w *watchStream) open(g store.Glob, from int64, who *rights.Login, previous bool) (err error) {
+// open begins the watch.
+func (w *watchStream) open(g store.Glob, from int64, who *rights.Login) (err error) {
+	first := cmp.Or(from, w.cfg.Store.View().Applied()+1)
 	if w.ends {
 		w.watch, err = api.WatchUntil(w.cfg.Store, g, from, w.until)
 	} else {
@@ -104,11 +110,16 @@ func (w *watchStream) open(g store.Glob, from int64, who *rights.Login, previous
 	if err != nil {
 		return err
 	}
-	if previous {
+	if w.previous {
 		w.watch.IncludePrevious()
 	}
 	w.changes = sight.NewChanges(w.watch, g, who)
-	return nil
+	if w.sameRights {
+		if err = w.changes.EndWithRights(w.cfg.Store, first); err != nil {
+			w.watch.Close()
+		}
+	}
+	return err
 }
 
 // sendEvents answers a WATCH with every change, in order, until the watch ends, is cancelled, or

@@ -376,6 +376,30 @@ func TestWatchFollowsTheRules(t *testing.T) {
 	assert.Equal(t, "the end", next())
 }
 
+// A watch that asks for it ends when its user may read other files, also if it was disconnected.
+func TestWatchUntilRightsChange(t *testing.T) {
+	n := newUserNode(t, "read /app/**")
+	header := []string{"Authorization", basic("deploy", userPassword), "Doozer-Until", "rights-change"}
+	next := watch(t, n.url, "?glob=/app/**", header...)
+	n.setRules("write /app/**\nread /other")
+	n.ask("rw", "PUT", "/v1/files/app/port", "2")
+	last := next()
+	assert.Equal(t, "set", last.kind)
+
+	n.setRules("read /app/port")
+	n.ask("rw", "PUT", "/v1/files/app/port", "3")
+	const ended = `{"error":"TOO_LATE","detail":"the rights of the user have changed","reason":"RIGHTS_CHANGED"}`
+	assert.Equal(t, ended, next().data)
+	refused := call(t, "GET", n.url+"/v1/watch?glob=/app/**", "", append(header, "Last-Event-ID", last.id)...)
+	assert.Equal(t, http.StatusGone, refused.status)
+	assert.Equal(t, ended, refused.body)
+
+	next = watch(t, n.url, fmt.Sprint("?glob=/app/**&rev=", n.node.View().Applied()), header...)
+	assert.Equal(t, "set", next().kind)
+	header[3] = "tomorrow"
+	assert.Equal(t, http.StatusBadRequest, call(t, "GET", n.url+"/v1/watch", "", header...).status)
+}
+
 // TestWatchesWhileRulesChange changes the rules while a watch sends transactions, and breaks its
 // connection again and again. The client receives each change that it may see once.
 func TestWatchesWhileRulesChange(t *testing.T) {

@@ -47,11 +47,13 @@ func (rq *request) serveWatch() error {
 	defer watch.Close()
 	changes := sight.NewChanges(watch, glob, rq.who)
 	changes.SkipReceived(begin.rev+1, begin.part, rq.userAt(begin))
+	if err := rq.applyUntil(changes, begin); err != nil {
+		return err
+	}
 	return rq.serveStream(func(ctx context.Context, out frames) error {
 		w := watchStream{
 			store:   rq.cfg.Store,
 			durable: rq.durable,
-			watch:   watch,
 			changes: changes,
 			sent:    begin,
 			out:     out,
@@ -88,6 +90,21 @@ func (rq *request) checkSeen(begin watchPosition) error {
 	return api.CheckSeen(rq.cfg.Store.View(), int64(rev))
 }
 
+// untilHeader names an event that ends a watch. Older nodes ignore it.
+const untilHeader = "Doozer-Until"
+
+// applyUntil makes a watch end as untilHeader asks.
+func (rq *request) applyUntil(changes *sight.Changes, begin watchPosition) error {
+	switch until := rq.r.Header.Get(untilHeader); until {
+	case "":
+		return nil
+	case "rights-change":
+		return changes.EndWithRights(rq.cfg.Store, begin.rev+1)
+	default:
+		return badRequest("%s is %.40q, and can only be rights-change", untilHeader, until)
+	}
+}
+
 // userAt returns the rights by which a position counts changes.
 func (rq *request) userAt(p watchPosition) *rights.User {
 	if p.rules > 0 {
@@ -104,8 +121,7 @@ func (rq *request) userAt(p watchPosition) *rights.User {
 type watchStream struct {
 	store   *store.Store
 	durable *durable.Tracker
-	watch   *store.Watch
-	changes *sight.Changes // those of watch that the client may see
+	changes *sight.Changes // those that the client may see
 	sent    watchPosition  // position after the last change that the client has
 	out     frames
 
@@ -197,7 +213,7 @@ func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 	w.beatAt = time.Now().Add(beatEvery)
 	w.beat.Reset(beatEvery)
 
-	if known := w.store.Offered(); w.watch.Quiet() && known > w.sent.rev {
+	if known := w.store.Offered(); w.changes.Quiet() && known > w.sent.rev {
 		w.sent = watchPosition{rev: known}
 	}
 	w.addBeat()

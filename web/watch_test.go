@@ -90,7 +90,6 @@ func TestQuietWatchKnowsItsPlace(t *testing.T) {
 		var said []string
 		f := watchStream{
 			store:   w.Store,
-			watch:   changes,
 			changes: sight.NewChanges(changes, g, nil),
 			out: frames{write: func(p []byte) error {
 				said = append(said, string(p))
@@ -127,7 +126,6 @@ func TestWatchTooLate(t *testing.T) {
 	var said []string
 	f := watchStream{
 		store:   w.Store,
-		watch:   changes,
 		changes: sight.NewChanges(changes, all, nil),
 		out: frames{write: func(p []byte) error {
 			for range 300 { // meanwhile the history moves past the client

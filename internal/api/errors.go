@@ -64,6 +64,7 @@ var problems = []struct {
 	{store.ErrNoEnt, proto.Response_NOENT, "", http.StatusNotFound},
 	{ErrNoSession, proto.Response_NOENT, "", http.StatusNotFound},
 	{store.ErrRange, proto.Response_RANGE, "", http.StatusNotFound},
+	{rights.ErrChanged, proto.Response_TOO_LATE, proto.DetailRightsChanged, http.StatusGone},
 	{store.ErrTooLate, proto.Response_TOO_LATE, "", http.StatusGone},
 	{store.ErrBadPath, proto.Response_BAD_PATH, "", http.StatusBadRequest},
 	{ErrReadonly, proto.Response_READONLY, "", http.StatusServiceUnavailable},

@@ -26,6 +26,7 @@ var reasons = []struct {
 	{proto.Response_OTHER, proto.DetailValueTooLarge, "VALUE_TOO_LARGE"},
 	{proto.Response_OTHER, proto.DetailOldNodes, "OLD_NODES"},
 	{proto.Response_TOO_LATE, proto.DetailRecovered, "RECOVERED"},
+	{proto.Response_TOO_LATE, proto.DetailRightsChanged, "RIGHTS_CHANGED"},
 }
 
 // ReasonOf returns the stable name of a problem's cause, or "" if its code says all that a program

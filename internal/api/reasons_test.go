@@ -28,6 +28,7 @@ func TestReasons(t *testing.T) {
 		store.ErrValueTooLarge:               "VALUE_TOO_LARGE",
 		&FormatError{Old: []string{"a:1"}}:   "OLD_NODES",
 		&RecoveryError{7}:                    "RECOVERED",
+		rights.ErrChanged:                    "RIGHTS_CHANGED",
 		store.ErrTooLate:                     "",
 		store.ErrRevMismatch:                 "",
 		TryAgain("no quorum yet"):            "",

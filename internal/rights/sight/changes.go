@@ -26,6 +26,7 @@ type Changes struct {
 	who   *rights.Login
 	user  *rights.User // the rules that selected the latest changes
 	read  *rights.User // the rules at the latest Next, which number the changes of new revisions
+	same  *sameRights  // nil unless EndWithRights was called
 
 	numbers  []int    // of the changes that Next or Send has returned last: the last number belongs to the last change
 	counted  numbered // the latest revision that Next has read
@@ -65,12 +66,16 @@ func (c *Changes) SkipReceived(rev int64, n int, by *rights.User) { c.received =
 
 // Next appends the visible changes that are available to buf[:0]: see store.Watch.Next. There can
 // be none although Ready has received. It returns rights.ErrDenied once the client may see none.
+// For rights.ErrChanged, see EndWithRights.
 func (c *Changes) Next(buf []store.Event, limit int) ([]store.Event, error) {
 	events, err := c.watch.Next(buf[:0], limit)
 	c.user = c.who.User() // after the changes were read: see rights.Users.Change
 	c.read = c.user
 	if !c.user.MaySearch(c.glob) {
 		return nil, rights.ErrDenied
+	}
+	if err := c.same.check(c.user, c.glob); err != nil {
+		return nil, err
 	}
 	if err != nil || len(events) == 0 {
 		return events, err

@@ -1,0 +1,114 @@
+package rights
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// This file decides whether a change of users concerns a client that keeps a copy of the files that
+// match a glob. A wrong "no" leaves the copy wrong. A wrong "yes" only makes the client read again,
+// but it does so for a whole fleet. So changes of secrets, of the right to write, and of the rules
+// for other files do not count.
+
+// ErrChanged ends a watch whose client has asked to learn that it may read other files now. It
+// matches store.ErrTooLate, because the client has to read its files again.
+var ErrChanged = fmt.Errorf("%w: %s", store.ErrTooLate, proto.DetailRightsChanged)
+
+// maxVersions is how many earlier versions of a user CheckReading compares. More count as a change.
+const maxVersions = 256
+
+// CheckReading returns ErrChanged if the user may read other matches of a glob than it could at any
+// time from just before revision from on. A change that was taken back counts too, because the
+// client may have read meanwhile. known is an earlier version of the user, or nil. It only saves
+// work.
+func (u *User) CheckReading(st *store.Store, g store.Glob, from int64, known *User) error {
+	for n := 0; u != nil && u.LatestRev() >= max(from, 1); n++ {
+		v, err := st.At(u.LatestRev() - 1)
+		if err != nil || n == maxVersions {
+			return ErrChanged
+		}
+		before := known
+		if known == nil || !known.isIn(v) {
+			before = UserIn(v, u.Name)
+		}
+		if !readSame(before, u, g) {
+			return ErrChanged
+		}
+		u = before
+	}
+	return nil
+}
+
+// isIn reports whether a tree has this version of the user and of its groups.
+func (u *User) isIn(v store.View) bool {
+	_, rev := v.Get(FilePath(u.Name))
+	return rev == u.Rev && !slices.ContainsFunc(u.joined, func(group *User) bool { return !group.isIn(v) })
+}
+
+// readSame reports whether two users may read the same paths among those that a glob matches. If it
+// cannot tell, it returns false.
+func readSame(a, b *User, g store.Glob) bool {
+	_, exact := g.Path()
+	if same := readAllOrNone(a, b, g); same || exact || a.IsAdmin() || b.IsAdmin() || a == nobody || b == nobody {
+		return same
+	}
+	if some, _ := g.Below(ctl.Dir); some {
+		g = store.MustCompileGlob("/**") // the rules for any path decide about its links below ctl.Dir
+	}
+
+	// The other rules are the same ones in the same order. So they decide alike about each path
+	// that none of these matches.
+	ofA, ofB := differingRules(a.rulesNear(g), b.rulesNear(g))
+	return !slices.ContainsFunc(slices.Concat(ofA, ofB), func(r *Rule) bool { return !readAllOrNone(a, b, r.Glob) })
+}
+
+// readAllOrNone reports whether two users may both read all matches of a glob, or both none. If it
+// cannot tell, it returns false.
+func readAllOrNone(a, b *User, g store.Glob) bool {
+	if path, exact := g.Path(); exact {
+		mayA, _ := a.May(Read, path)
+		mayB, _ := b.May(Read, path)
+		return mayA == mayB
+	}
+	extent := a.Below(g.Dir())
+	return extent != Somewhere && extent == b.Below(g.Dir())
+}
+
+// rulesNear returns the rules that may match a path which a glob matches, the last one first.
+func (u *User) rulesNear(g store.Glob) (rules []*Rule) {
+	for r := range u.lastRulesFirst() {
+		if mayMatchSame(r.Glob, g) && mayMatchSame(g, r.Glob) {
+			rules = append(rules, r)
+		}
+	}
+	return rules
+}
+
+// mayMatchSame returns false if g matches nothing in the place where the matches of another glob
+// are.
+func mayMatchSame(g, other store.Glob) bool {
+	if path, exact := other.Path(); exact {
+		return g.Match(path)
+	}
+	some, _ := g.Below(other.Dir())
+	return some
+}
+
+// differingRules returns two lists of rules without their common beginning and end. Rules are the
+// same if they allow the same reads.
+func differingRules(a, b []*Rule) (ofA, ofB []*Rule) {
+	same := func(x, y *Rule) bool {
+		return (x.Right >= Read) == (y.Right >= Read) && x.Glob.String() == y.Glob.String()
+	}
+	for len(a) > 0 && len(b) > 0 && same(a[0], b[0]) {
+		a, b = a[1:], b[1:]
+	}
+	for len(a) > 0 && len(b) > 0 && same(a[len(a)-1], b[len(b)-1]) {
+		a, b = a[:len(a)-1], b[:len(b)-1]
+	}
+	return a, b
+}

@@ -58,6 +58,9 @@ add, rule, list and remove take it in place of a user's name:
 
 - The rules of groups come before those of the user, which can thus be
   exceptions. If a group is missing, its users can do nothing.
+- Groups count in the order in which the user has joined them: the last one with
+  a rule for a path decides. A change warns if a group then takes away a right
+  of an earlier one, or lifts its none. "user join -at 1" puts a group first.
 - To change the place of a rule, add it again: as the last one, or at -at.
 - To change a secret without a gap: "user secret", give the new one to all
   programs, "user secret <name> remove".
@@ -66,7 +69,7 @@ add, rule, list and remove take it in place of a user's name:
 	setup: func(fs *flag.FlagSet) action {
 		var c userChange
 		fs.BoolVar(&c.admin, "admin", false, "with add: an administrator, who may do everything")
-		fs.IntVar(&c.place, "at", 0, "with rule: the `place` of the rule, from 1 (default: the last one)")
+		fs.IntVar(&c.place, "at", 0, "with rule and join: the `place` of the rule or group, from 1 (default: the last)")
 		fs.StringVar(&c.secretFile, "secret", "",
 			"with add and secret: the `file` that has the secret, or - for standard input (default: a random one)")
 		return c.run

@@ -76,8 +76,8 @@ func (c *userChange) checkFlags(what string) error {
 	switch {
 	case c.admin && what != "add":
 		return usageError("-admin is for user add")
-	case c.place != 0 && what != "rule":
-		return usageError("-at is for user rule")
+	case c.place != 0 && what != "rule" && what != "join":
+		return usageError("-at is for user rule and user join")
 	case c.secretFile != "" && what != "add" && what != "secret":
 		return usageError("-secret is for user add and user secret")
 	}
@@ -116,7 +116,7 @@ func (c *userChange) add(ctx context.Context, name string, words []string) error
 			return err
 		}
 	} else {
-		if err := c.save(ctx, u); err != nil {
+		if err := c.saveAndWarn(ctx, u); err != nil {
 			return err
 		}
 		c.inv.printRules(u)
@@ -164,7 +164,7 @@ func (c *userChange) changeRule(ctx context.Context, u *rights.User, right, glob
 	if u.Rules = others; len(u.Rules) > rights.MaxRules {
 		return cli.Usagef("a %s has at most %d rules", kindOfUser(u.Name), rights.MaxRules)
 	}
-	if err := c.save(ctx, u); err != nil {
+	if err := c.saveAndWarn(ctx, u); err != nil {
 		return err
 	}
 	if right != "remove" {
@@ -257,7 +257,7 @@ func (c *userChange) addSecret(ctx context.Context, u *rights.User) error {
 		return validate.Error(err.Error())
 	}
 	u.Secrets = append(u.Secrets, entry)
-	if err := c.save(ctx, u); err != nil {
+	if err := c.saveAndWarn(ctx, u); err != nil {
 		return err
 	}
 	object := struct {
@@ -351,13 +351,14 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 		if err != nil {
 			return err
 		}
-		if slices.Contains(u.Groups, group) == add {
+		if slices.Contains(u.Groups, group) == add && c.place == 0 {
 			continue
 		}
-		if add {
-			u.Groups = append(u.Groups, group)
-		} else {
-			u.Groups = slices.DeleteFunc(u.Groups, func(g string) bool { return g == group })
+		u.Groups = slices.DeleteFunc(u.Groups, func(g string) bool { return g == group })
+		if last := len(u.Groups) + 1; c.place < 0 || c.place > last {
+			return cli.Usagef("-at %d is no place among the groups of %s: that is from 1 to %d", c.place, name, last)
+		} else if add {
+			u.Groups = slices.Insert(u.Groups, cmp.Or(c.place, last)-1, group)
 		}
 		if _, err := rights.Parse(name, u.Text()); err != nil {
 			return validate.Error(name + ": " + err.Error())
@@ -365,10 +366,8 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 		changed = append(changed, u)
 	}
 
-	for _, u := range changed {
-		if err := c.save(ctx, u); err != nil {
-			return err
-		}
+	if err := c.saveAndWarn(ctx, changed...); err != nil {
+		return err
 	}
 
 	err := c.inv.listUsers(ctx, []string{group})

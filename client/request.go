@@ -122,6 +122,8 @@ type reply struct {
 	since    Since  // of these, too
 	changed  int64  // with at: the latest change in the directory
 	at       int64  // of a read of one file: the revision of the state that was read
+	lifetime int64  // of a file, in milliseconds
+	timeLeft int64  // of that
 	previous *File  // of an event, if the request asked for it: the file before the change
 	err      error  // *Error if the node refused; otherwise the call or its connection ended
 	sent     bool   // the request was given to the connection, so the node may have received it
@@ -130,15 +132,17 @@ type reply struct {
 // newReply copies the answer, because its memory is used again.
 func newReply(a *proto.Answer) reply {
 	r := reply{
-		tag:     a.Tag,
-		flags:   a.Flags,
-		len:     a.Len,
-		rev:     a.Rev,
-		path:    string(a.Path),
-		since:   Since{a.Created, a.Writes},
-		at:      a.At,
-		changed: a.Changed,
-		sent:    true,
+		tag:      a.Tag,
+		flags:    a.Flags,
+		len:      a.Len,
+		rev:      a.Rev,
+		path:     string(a.Path),
+		since:    Since{a.Created, a.Writes},
+		at:       a.At,
+		changed:  a.Changed,
+		lifetime: a.Lifetime,
+		timeLeft: a.TimeLeft,
+		sent:     true,
 	}
 	if len(a.Origin) > 0 { // one allocation has both
 		n := len(a.Value)

@@ -59,6 +59,20 @@ func (c *Client) Stat(ctx context.Context, path string, opts ...ReadOption) (len
 	return int(r.len), r.rev, err
 }
 
+// TimeLeft returns for how long a file stays at least if no client writes it, and its whole
+// lifetime: see [Client.SetFor]. Both are 0 if the file is missing or has no lifetime, for a read
+// of the past, and from a node of an older release.
+func (c *Client) TimeLeft(
+	ctx context.Context,
+	path string,
+	opts ...ReadOption,
+) (left, lifetime time.Duration, err error) {
+	cl := c.readCall(proto.Request_STAT, path, opts)
+	cl.msg.Full = &isTrue
+	r, err := c.do(ctx, cl)
+	return time.Duration(r.timeLeft) * time.Millisecond, time.Duration(r.lifetime) * time.Millisecond, err
+}
+
 // Entry returns the name of a directory's entry number i, counted from 0 in byte order. If there
 // are not so many, the error is [ErrRange]. At the latest revision this costs the node little,
 // however long the directory is.
@@ -73,7 +87,7 @@ func (c *Client) Entry(ctx context.Context, dir string, i int, opts ...ReadOptio
 // Set writes a file, and creates missing directories above it, if the file's revision is at most
 // rev. Pass the revision from Get to compare-and-set, [Missing] to create a file, or [Clobber] to
 // write in any case. Set returns the new revision. If the file is newer than rev, the error is
-// [ErrRevMismatch].
+// [ErrRevMismatch]. A file keeps its session or its lifetime, which begins again.
 func (c *Client) Set(ctx context.Context, path string, rev int64, value []byte) (newRev int64, err error) {
 	r, err := c.do(ctx, c.callAt(proto.Request_SET, path, rev, value))
 	return r.rev, err

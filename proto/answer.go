@@ -21,6 +21,8 @@ type Answer struct {
 	At       int64
 	Previous []byte // a Response
 	Changed  int64
+	Lifetime int64 // in milliseconds
+	TimeLeft int64
 	Failed   bool // the response has an ErrCode
 	ErrCode  Response_Err
 	Detail   []byte // of the error
@@ -57,6 +59,10 @@ func (a *Answer) Decode(frame []byte) error {
 			a.Previous = r.Bytes()
 		case 26:
 			a.Changed = int64(r.Varint())
+		case 30:
+			a.Lifetime = int64(r.Varint())
+		case 31:
+			a.TimeLeft = int64(r.Varint())
 		case 100:
 			a.Failed, a.ErrCode = true, Response_Err(r.Varint())
 		case 101:

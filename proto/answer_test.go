@@ -25,22 +25,26 @@ func fullAnswer() *Response {
 		Writes:    proto.Int64(300),
 		Previous:  &Response{Rev: proto.Int64(7)},
 		Changed:   proto.Int64(8),
+		Lifetime:  proto.Int64(9),
+		TimeLeft:  proto.Int64(10),
 	}
 }
 
 // flatAnswer is a simple reference for Decode: it copies the generated message field by field.
 func flatAnswer(m *Response) Answer {
 	a := Answer{
-		Tag:     m.GetTag(),
-		Flags:   m.GetFlags(),
-		Len:     m.GetLen(),
-		Rev:     m.GetRev(),
-		Value:   m.Value,
-		Failed:  m.ErrCode != nil,
-		Origin:  m.Origin,
-		Created: m.GetCreated(),
-		Writes:  m.GetWrites(),
-		Changed: m.GetChanged(),
+		Tag:      m.GetTag(),
+		Flags:    m.GetFlags(),
+		Len:      m.GetLen(),
+		Rev:      m.GetRev(),
+		Value:    m.Value,
+		Failed:   m.ErrCode != nil,
+		Origin:   m.Origin,
+		Created:  m.GetCreated(),
+		Writes:   m.GetWrites(),
+		Changed:  m.GetChanged(),
+		Lifetime: m.GetLifetime(),
+		TimeLeft: m.GetTimeLeft(),
 	}
 	if m.Previous != nil {
 		a.Previous, _ = proto.Marshal(m.Previous)
@@ -62,7 +66,7 @@ func sameAnswer(a, b Answer) bool {
 	same := func(a, b []byte) bool { return bytes.Equal(a, b) && (a == nil) == (b == nil) }
 	return same(a.Path, b.Path) && same(a.Value, b.Value) && same(a.Detail, b.Detail) && same(a.Origin, b.Origin) &&
 		same(a.Previous, b.Previous) && a.Created == b.Created && a.Changed == b.Changed && a.Writes == b.Writes &&
-		a.Tag == b.Tag &&
+		a.Tag == b.Tag && a.Lifetime == b.Lifetime && a.TimeLeft == b.TimeLeft &&
 		a.Flags == b.Flags && a.Len == b.Len && a.Rev == b.Rev && a.Failed == b.Failed && a.ErrCode == b.ErrCode
 }
 

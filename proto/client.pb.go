@@ -572,7 +572,7 @@ type Request struct {
 	Durable       *bool                  `protobuf:"varint,19,opt,name=durable" json:"durable,omitempty"`                         // of a write: answer when a majority of the journals has it on disk
 	Journal       *string                `protobuf:"bytes,20,opt,name=journal" json:"journal,omitempty"`                          // of SELF: the caller writes the journal with this id. If the response has at, the journal is wrong unless it has a later revision
 	Page          *Page                  `protobuf:"bytes,21,opt,name=page" json:"page,omitempty"`                                // of WALK: a part of the files, together with their number
-	Full          *bool                  `protobuf:"varint,22,opt,name=full" json:"full,omitempty"`                               // of GET: answer with the fields from 16 on, too
+	Full          *bool                  `protobuf:"varint,22,opt,name=full" json:"full,omitempty"`                               // of GET: answer with the fields from 16 to 26, too. Of STAT: with lifetime and time_left
 	Previous      *bool                  `protobuf:"varint,25,opt,name=previous" json:"previous,omitempty"`                       // of WATCH: events also have the file that the change replaced or deleted
 	Until         *int64                 `protobuf:"varint,26,opt,name=until" json:"until,omitempty"`                             // of WATCH: end after the changes up to this revision
 	Place         *int64                 `protobuf:"varint,27,opt,name=place" json:"place,omitempty"`                             // of WALK, for a queue: only the file with this revision and the one before it; 0: only the first
@@ -945,14 +945,16 @@ type Response struct {
 	Flags         *int32                 `protobuf:"varint,2,opt,name=flags" json:"flags,omitempty"` // the sum of the bits
 	Rev           *int64                 `protobuf:"varint,3,opt,name=rev" json:"rev,omitempty"`     // the revision of a file or a change
 	Path          *string                `protobuf:"bytes,5,opt,name=path" json:"path,omitempty"`
-	Value         []byte                 `protobuf:"bytes,6,opt,name=value" json:"value,omitempty"`        // present and empty for an empty file, missing for a missing one
-	Len           *int32                 `protobuf:"varint,8,opt,name=len" json:"len,omitempty"`           // the length of a file in bytes, or the number of entries of a directory
-	Origin        []byte                 `protobuf:"bytes,16,opt,name=origin" json:"origin,omitempty"`     // of an event or of a file in a WALK: when a client has asked for the change, and which client; see internal/origin
-	Created       *int64                 `protobuf:"varint,17,opt,name=created" json:"created,omitempty"`  // as origin: the revision that created the file; missing if that is unknown
-	Writes        *int64                 `protobuf:"varint,18,opt,name=writes" json:"writes,omitempty"`    // how often the file was set, with its creation; missing if created is
-	At            *int64                 `protobuf:"varint,19,opt,name=at" json:"at,omitempty"`            // of a GET with Request.full: the revision of the state that was read; of some errors: see doc/proto.md
-	Previous      *Response              `protobuf:"bytes,25,opt,name=previous" json:"previous,omitempty"` // of an event: the file before the change, with value, rev, origin, created and writes
-	Changed       *int64                 `protobuf:"varint,26,opt,name=changed" json:"changed,omitempty"`  // with at, and in the first response with a page: the latest change of a file in that directory
+	Value         []byte                 `protobuf:"bytes,6,opt,name=value" json:"value,omitempty"`                         // present and empty for an empty file, missing for a missing one
+	Len           *int32                 `protobuf:"varint,8,opt,name=len" json:"len,omitempty"`                            // the length of a file in bytes, or the number of entries of a directory
+	Origin        []byte                 `protobuf:"bytes,16,opt,name=origin" json:"origin,omitempty"`                      // of an event or of a file in a WALK: when a client has asked for the change, and which client; see internal/origin
+	Created       *int64                 `protobuf:"varint,17,opt,name=created" json:"created,omitempty"`                   // as origin: the revision that created the file; missing if that is unknown
+	Writes        *int64                 `protobuf:"varint,18,opt,name=writes" json:"writes,omitempty"`                     // how often the file was set, with its creation; missing if created is
+	At            *int64                 `protobuf:"varint,19,opt,name=at" json:"at,omitempty"`                             // of a GET with Request.full: the revision of the state that was read; of some errors: see doc/proto.md
+	Previous      *Response              `protobuf:"bytes,25,opt,name=previous" json:"previous,omitempty"`                  // of an event: the file before the change, with value, rev, origin, created and writes
+	Changed       *int64                 `protobuf:"varint,26,opt,name=changed" json:"changed,omitempty"`                   // with at, and in the first response with a page: the latest change of a file in that directory
+	Lifetime      *int64                 `protobuf:"varint,30,opt,name=lifetime" json:"lifetime,omitempty"`                 // of a STAT with Request.full and without rev: in milliseconds; missing if the file has none
+	TimeLeft      *int64                 `protobuf:"varint,31,opt,name=time_left,json=timeLeft" json:"time_left,omitempty"` // with lifetime: the file stays at least so many milliseconds
 	ErrCode       *Response_Err          `protobuf:"varint,100,opt,name=err_code,json=errCode,enum=doozer.Response_Err" json:"err_code,omitempty"`
 	ErrDetail     *string                `protobuf:"bytes,101,opt,name=err_detail,json=errDetail" json:"err_detail,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1073,6 +1075,20 @@ func (x *Response) GetChanged() int64 {
 	return 0
 }
 
+func (x *Response) GetLifetime() int64 {
+	if x != nil && x.Lifetime != nil {
+		return *x.Lifetime
+	}
+	return 0
+}
+
+func (x *Response) GetTimeLeft() int64 {
+	if x != nil && x.TimeLeft != nil {
+		return *x.TimeLeft
+	}
+	return 0
+}
+
 func (x *Response) GetErrCode() Response_Err {
 	if x != nil && x.ErrCode != nil {
 		return *x.ErrCode
@@ -1180,7 +1196,7 @@ const file_client_proto_rawDesc = "" +
 	"\x04LESS\x10\x01\x12\t\n" +
 	"\x05EQUAL\x10\x02\x12\v\n" +
 	"\aGREATER\x10\x04\x12\a\n" +
-	"\x03NOT\x10\b\"\xf3\x04\n" +
+	"\x03NOT\x10\b\"\xac\x05\n" +
 	"\bResponse\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12\x14\n" +
 	"\x05flags\x18\x02 \x01(\x05R\x05flags\x12\x10\n" +
@@ -1193,7 +1209,9 @@ const file_client_proto_rawDesc = "" +
 	"\x06writes\x18\x12 \x01(\x03R\x06writes\x12\x0e\n" +
 	"\x02at\x18\x13 \x01(\x03R\x02at\x12,\n" +
 	"\bprevious\x18\x19 \x01(\v2\x10.doozer.ResponseR\bprevious\x12\x18\n" +
-	"\achanged\x18\x1a \x01(\x03R\achanged\x12/\n" +
+	"\achanged\x18\x1a \x01(\x03R\achanged\x12\x1a\n" +
+	"\blifetime\x18\x1e \x01(\x03R\blifetime\x12\x1b\n" +
+	"\ttime_left\x18\x1f \x01(\x03R\btimeLeft\x12/\n" +
 	"\berr_code\x18d \x01(\x0e2\x14.doozer.Response.ErrR\aerrCode\x12\x1d\n" +
 	"\n" +
 	"err_detail\x18e \x01(\tR\terrDetail\"\xac\x01\n" +

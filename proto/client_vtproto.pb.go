@@ -423,6 +423,20 @@ func (m *Response) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xa0
 	}
+	if m.TimeLeft != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.TimeLeft))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xf8
+	}
+	if m.Lifetime != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.Lifetime))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xf0
+	}
 	if m.Changed != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.Changed))
 		i--
@@ -702,6 +716,12 @@ func (m *Response) SizeVT() (n int) {
 	}
 	if m.Changed != nil {
 		n += 2 + protohelpers.SizeOfVarint(uint64(*m.Changed))
+	}
+	if m.Lifetime != nil {
+		n += 2 + protohelpers.SizeOfVarint(uint64(*m.Lifetime))
+	}
+	if m.TimeLeft != nil {
+		n += 2 + protohelpers.SizeOfVarint(uint64(*m.TimeLeft))
 	}
 	if m.ErrCode != nil {
 		n += 2 + protohelpers.SizeOfVarint(uint64(*m.ErrCode))

@@ -22,6 +22,7 @@ type read struct {
 	glob   *store.Glob // of a WALK
 	page   *page       // of a WALK that asks for one
 	full   bool        // a GET that is answered as WALK does
+	timed  bool        // a STAT that asks for the lifetime
 	queued bool        // a WALK that asks for a place in a queue
 	place  int64       // the revision of the file at that place; 0: the first
 	rev    int64       // the revision that the client wants; 0: the present state
@@ -43,7 +44,8 @@ func (c *conn) serveGetOrStat(i int32) error {
 	if err := store.CheckPath(borrowString(c.call.Path)); err != nil {
 		return err
 	}
-	return c.serveRead(&read{index: i, verb: c.call.Verb, full: c.call.Full})
+	full, isGet := c.call.Full, c.call.Verb == proto.Request_GET
+	return c.serveRead(&read{index: i, verb: c.call.Verb, full: full && isGet, timed: full && !isGet})
 }
 
 // serveRev ignores the fields that it does not use, a revision included.
@@ -121,7 +123,7 @@ func (c *conn) serveRead(rd *read) error {
 // worker does it. answerRead never blocks.
 func (c *conn) answerRead(v store.View, rd *read) {
 	if user := rd.who.User(); !rd.isLong(v, user) { // by the rules of v, or later ones
-		r := lookUp(sight.New(c.ctx, v, user), rd)
+		r := c.lookUp(sight.New(c.ctx, v, user), rd)
 		if c.tryFinish(rd.index, &r) {
 			return
 		}
@@ -130,7 +132,7 @@ func (c *conn) answerRead(v store.View, rd *read) {
 }
 
 // lookUp returns the response to a read of one file or entry.
-func lookUp(v sight.View, rd *read) reply {
+func (c *conn) lookUp(v sight.View, rd *read) reply {
 	r := reply{flags: valid | done}
 	if r.err = rd.checkRights(v); r.err != nil {
 		return r
@@ -142,6 +144,9 @@ func lookUp(v sight.View, rd *read) reply {
 	case proto.Request_STAT:
 		n, rev := v.Stat(rd.path)
 		r.length, r.hasLen, r.rev = int32(n), true, rev
+		if rd.timed && rev > 0 && rd.rev == 0 {
+			r.lifetime = v.Lifetimes(c.cfg.Wall.Time()).Of(rd.path, rev)
+		}
 	case proto.Request_REV:
 		r.rev = v.Rev()
 	case proto.Request_GETDIR:

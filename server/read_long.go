@@ -72,7 +72,7 @@ func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 	switch {
 	case last.err != nil:
 	case !rd.stream:
-		last = lookUp(v, rd)
+		last = c.lookUp(v, rd)
 	case rd.verb == proto.Request_GETDIR:
 		last.err = c.streamDir(v, rd)
 	case rd.page != nil:

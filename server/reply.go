@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/served"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -24,15 +25,16 @@ type reply struct {
 	flags    int32
 	rev      int64 // sent if the table of verbs says that the verb's responses have one
 	length   int32
-	hasLen   bool        // false: length is missing
-	path     string      // empty: missing, since no response has an empty path
-	value    []byte      // nil: missing
-	origin   []byte      // nil: missing
-	since    since       // zero: missing
-	at       int64       // 0: missing
-	changed  int64       // 0: missing
-	previous *store.File // of an event; nil: missing
-	err      error       // not nil: an error response, without any of the fields above
+	hasLen   bool            // false: length is missing
+	path     string          // empty: missing, since no response has an empty path
+	value    []byte          // nil: missing
+	origin   []byte          // nil: missing
+	since    since           // zero: missing
+	at       int64           // 0: missing
+	changed  int64           // 0: missing
+	lifetime served.Lifetime // zero: missing
+	previous *store.File     // of an event; nil: missing
+	err      error           // not nil: an error response, without any of the fields above
 
 	applied bool // the write of an error response was applied, at rev
 }
@@ -45,18 +47,20 @@ func failed(err error) *reply { return &reply{err: err} }
 // scratch holds the Response that a connection encodes, with the variables that its fields point
 // to. All responses use the same one, so they cost no allocations.
 type scratch struct {
-	store   *store.Store // knows how old its history is
-	msg     proto.Response
-	tag     int32
-	flags   int32
-	length  int32
-	rev     int64
-	since   since
-	changed int64
-	at      int64
-	path    string
-	code    proto.Response_Err
-	detail  string
+	store    *store.Store // knows how old its history is
+	msg      proto.Response
+	tag      int32
+	flags    int32
+	length   int32
+	rev      int64
+	since    since
+	changed  int64
+	at       int64
+	lifetime int64
+	timeLeft int64
+	path     string
+	code     proto.Response_Err
+	detail   string
 }
 
 // fill returns the message for a reply to the request s. It is valid until the next call.
@@ -64,6 +68,7 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	m := &a.msg
 	m.Tag, m.Rev, m.Path, m.Value, m.Len, m.Origin, m.Created = nil, nil, nil, nil, nil, nil, nil
 	m.Writes, m.Previous, m.At, m.Changed, m.ErrCode, m.ErrDetail = nil, nil, nil, nil, nil, nil
+	m.Lifetime, m.TimeLeft = nil, nil
 	if s.hasTag {
 		a.tag = s.tag
 		m.Tag = &a.tag
@@ -113,6 +118,10 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	if r.at > 0 {
 		a.at = r.at
 		m.At = &a.at
+	}
+	if r.lifetime.Whole > 0 {
+		a.lifetime, a.timeLeft = r.lifetime.Whole.Milliseconds(), r.lifetime.Left.Milliseconds()
+		m.Lifetime, m.TimeLeft = &a.lifetime, &a.timeLeft
 	}
 	if r.previous != nil {
 		m.Previous = messageOf(r.previous)

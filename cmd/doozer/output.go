@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/served"
 )
 
 // The formats of -o.
@@ -36,6 +37,7 @@ type entry struct {
 	Created int64 `json:"created,omitempty"` // see client.Since
 	Writes  int64 `json:"writes,omitempty"`
 
+	served.LifetimeJSON
 	origin.JSON
 	jsonlines.Body
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/served"
 )
 
 var getVerb = verb{
@@ -50,8 +52,10 @@ var statVerb = verb{
     $ doozer stat /ctl
     d 3
 
+- If the file has a lifetime, a line on standard error says how much is left.
 - With -o json, a file also has the revision that created it, and how often it
-  was written since, if the cluster knows them.
+  was written since, if the cluster knows them. A lifetime is in "lifetime_ms"
+  and "time_left_ms".
 - Exit status 22: there is no such file or directory.
 `,
 	run: statPath,
@@ -67,16 +71,33 @@ func statPath(ctx context.Context, inv *invocation, args []string) error {
 		return fmt.Errorf("stat %s: %w", args[0], client.ErrNoEnt)
 	case rev == client.Dir:
 		return inv.printLine(entry{Path: args[0], Dir: &length}, "d %d", length)
-	case inv.format == inJSON:
-		return inv.printFileStat(ctx, args[0], rev, length)
 	}
-	return inv.printf("%d %d\n", rev, length)
+
+	var lifetime served.Lifetime
+	if lifetime.Left, lifetime.Whole, err = inv.client.TimeLeft(ctx, args[0], inv.readOptions()...); err != nil {
+		return err
+	}
+	if inv.format == inJSON {
+		return inv.printFileStat(ctx, args[0], rev, length, lifetime)
+	}
+	inv.printf("%d %d\n", rev, length)
+	return inv.reportTimeLeft(args[0], lifetime)
+}
+
+// reportTimeLeft says how much of a lifetime is left, after the output. Scripts parse that output,
+// so it is the same for all files.
+func (inv *invocation) reportTimeLeft(path string, l served.Lifetime) error {
+	err := inv.out.Flush()
+	if l.Whole > 0 {
+		inv.report("%s has %v left of its lifetime of %v", path, l.Left.Truncate(time.Second), l.Whole)
+	}
+	return err
 }
 
 // printFileStat prints a file as JSON. If the node has an older release, or the file has just been
 // deleted, it prints only the revision and the length that the caller has read.
-func (inv *invocation) printFileStat(ctx context.Context, path string, rev int64, length int) error {
-	e := entry{Path: path, Rev: &rev, Len: &length}
+func (inv *invocation) printFileStat(ctx context.Context, path string, rev int64, length int, l served.Lifetime) error {
+	e := entry{Path: path, Rev: &rev, Len: &length, LifetimeJSON: l.ToJSON()}
 	f, err := inv.getFileIfSupported(ctx, path)
 	if err != nil {
 		return err

@@ -22,6 +22,8 @@ line feed is added. If the value is -, it is standard input.
     19
 
 - Missing directories are created.
+- Without -ttl, a file keeps the lifetime that it has, which begins again.
+  "doozer stat" shows it. The step set-persistent of "doozer txn" removes it.
 - Before a value that begins with a dash, write --, as in: put /flags -- -v
 - Two programs that use put can overwrite each other's changes. "doozer set"
   writes only if nobody has changed the file since you read it.
@@ -53,7 +55,8 @@ the new revision. With 0 the file must not exist; with -1 any revision will do.
     17
 
 - Missing directories are created.
-- With -ttl, any later write renews the file. -ttl sets another lifetime.
+- Without -ttl, a file keeps the lifetime that it has, which begins again.
+  "doozer stat" shows it. The step set-persistent of "doozer txn" removes it.
 - Exit status 5: the file is newer than <rev>, or exists though <rev> is 0.
 `,
 	run: func(ctx context.Context, inv *invocation, args []string) error {

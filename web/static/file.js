@@ -14,6 +14,7 @@ import { format } from "./route.js";
 import { Undo } from "./undoview.js";
 
 const REST = 200; // ms between two requests for a file that changes all the time
+const TICK = 1000; // ms between two updates of the time that a file has left
 
 export class FilePanel {
   user = ""; // the name of the user, whose rules decide about writes; "" for clients with a secret of the cluster, or none
@@ -54,6 +55,7 @@ export class FilePanel {
       e.preventDefault();
       this.#close();
     });
+    setInterval(() => this.#now?.lifetime && this.#place.path && this.#drawFacts(), TICK);
   }
 
   show({ path, rev }) {
@@ -70,7 +72,8 @@ export class FilePanel {
 
   changed(files) {
     const { path } = this.#place;
-    if (this.#failed || this.#down || files.some((file) => file.path === path || file.path.startsWith(path + "/"))) this.#latest.soon();
+    const concerns = (file) => file.path === path || file.path.startsWith(path + "/") || file.path === `/ctl/link${path}`;
+    if (this.#failed || this.#down || files.some(concerns)) this.#latest.soon();
   }
 
   // Switches to another path.
@@ -122,6 +125,7 @@ export class FilePanel {
     const hasEditor = this.#body.querySelector(".editor") !== null; // it may have ended since this content was first read
     if (this.#wanted === path && editable(now) && !now.rev && !now.fixed) this.#edit(this.#edits.has(path));
     else if (!old || hasEditor || old.past !== now.past || old.rev !== now.rev || old.down !== now.down || old.fixed !== now.fixed || old.entries || now.entries) this.#draw();
+    else this.#drawFacts();
     this.#wanted = "";
   }
 
@@ -132,11 +136,17 @@ export class FilePanel {
     if (held && !this.#element.contains(document.activeElement)) this.#name.focus();
   }
 
+  // An equal text is not set again, because that would end a selection in it.
+  #drawFacts() {
+    const facts = factsOf(this.#now);
+    if (facts !== this.#facts.textContent) this.#facts.textContent = facts;
+  }
+
   #fill() {
     const { path } = this.#place;
     const now = this.#now;
     const editor = now.past ? undefined : this.#edits.open(path);
-    this.#facts.textContent = factsOf(now);
+    this.#drawFacts();
     this.#tools.replaceChildren(...(editor ? [] : this.#offers(path, now)));
     if (editor?.element.isConnected) return; // inserting it again would take the focus from the text field
     if (editor) this.#body.replaceChildren(editor.element);

@@ -5,6 +5,7 @@ import { place } from "./files.js";
 import { element } from "./line.js";
 import { written } from "./shown.js";
 import { prettyJSON } from "./text.js";
+import { timeLeft } from "./timeleft.js";
 import { hexDump, size } from "./value.js";
 
 const MOST = 128 << 10; // characters of a value shown at once; a browser takes long to lay out more
@@ -57,9 +58,9 @@ export function entriesOf({ entries, more }) {
 }
 
 // A line about the content of a path, now or at a past revision.
-export function factsOf({ rev, past, bytes, entries, fixed }) {
+export function factsOf({ rev, past, bytes, entries, fixed, lifetime }) {
   if (entries) return "";
-  if (rev) return `revision ${rev}, ${size(bytes.length)}${fixed ? ", read only" : ""}`;
+  if (rev) return `revision ${rev}, ${size(bytes.length)}${lifetime ? `, ${timeLeft(lifetime)}` : ""}${fixed ? ", read only" : ""}`;
   if (past) return `There was no file here at revision ${past}.`;
   return fixed ? "There is no file here, and you may not create it." : "There is no file here.";
 }

@@ -3,6 +3,7 @@
 import { ApiError, getJSON, request, revisionOf } from "./api.js";
 import { localize } from "./moment.js";
 import { textOf } from "./text.js";
+import { lifetimeOf } from "./timeleft.js";
 
 const PATIENCE = 30_000; // ms to wait for a value; the node itself gives up after some 5 s, and its journal after 25 s
 
@@ -12,7 +13,7 @@ export function place(path) {
   return `files${names.map(encodeURIComponent).join(names.some((name) => /^\.\.?$/.test(name)) ? "%2F" : "/")}`;
 }
 
-// Reads a path: { rev, bytes, text } for a file, where text is null if it is binary; { entries } for a directory,
+// Reads a path: { rev, bytes, text, lifetime } for a file, where text is null if it is binary; { entries } for a directory,
 // with more if these are not all; { rev: 0 } if there is nothing. It reads what the cluster agreed on last. With
 // local it reads the state of this node, which the tree shows, and with rev that revision.
 export async function read(path, { rev = 0, local = false, signal } = {}) {
@@ -22,7 +23,8 @@ export async function read(path, { rev = 0, local = false, signal } = {}) {
   // Search for the path before requesting it, because browsers log "not found" as an error of the page.
   const find = async (glob) => (await getJSON("walk", { glob, limit: 1, ...query }, signal)).files[0];
   const file = path === "/" ? undefined : await find(path);
-  if (file?.text !== undefined && !file.cut) return { rev: file.rev, text: file.text, bytes: new TextEncoder().encode(file.text) };
+  const lifetime = lifetimeOf(file);
+  if (file?.text !== undefined && !file.cut) return { rev: file.rev, text: file.text, bytes: new TextEncoder().encode(file.text), lifetime };
   if (!file && path !== "/" && !(await find(`${path}/**`))) return { rev: 0 };
   const answer = await request("GET", place(path), { query, signal });
   if (!answer.headers.get("ETag")) {
@@ -30,7 +32,7 @@ export async function read(path, { rev = 0, local = false, signal } = {}) {
     return { rev: 0, entries, more: next !== undefined };
   }
   const bytes = new Uint8Array(await answer.arrayBuffer());
-  return { rev: revisionOf(answer), bytes, text: textOf(bytes) };
+  return { rev: revisionOf(answer), bytes, text: textOf(bytes), lifetime };
 }
 
 // Writes bytes to a path if its revision is still rev; 0: if there is no file. Returns the new revision. It has no

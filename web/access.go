@@ -32,7 +32,7 @@ func (rq *request) route() error {
 	h.Set("Cache-Control", "no-store")
 
 	switch path := rq.r.URL.Path; {
-	case !rq.hosts.Allows(rq.r.Host):
+	case !rq.isForOwnHost():
 		return errHost
 	case path == "/livez":
 		return rq.serveLive()
@@ -47,6 +47,12 @@ func (rq *request) route() error {
 	admitted.URL = asOneName(*admitted.URL)
 	rq.mux.ServeHTTP(rq.w, admitted)
 	return nil
+}
+
+// isForOwnHost reports whether the request uses a name of this node. The certificate is asked each
+// time, since it can be replaced.
+func (rq *request) isForOwnHost() bool {
+	return rq.hosts.Allows(rq.r.Host) || rq.cfg.Keys != nil && rq.cfg.Keys.Names((&url.URL{Host: rq.r.Host}).Hostname())
 }
 
 // admit finds out who the sender is. It returns an error unless the sender has shown a certificate,

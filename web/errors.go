@@ -17,7 +17,7 @@ var (
 		"permission denied; the password is a secret of the cluster, with any user name, or that of a user")
 	errOnlyReads = otherError(http.StatusUnauthorized, "permission denied; this secret allows only reads")
 	errPanic     = otherError(http.StatusInternalServerError, "the node made a mistake; its log has the details")
-	errHost      = forbidden("this host name is not allowed; ask by IP address, as localhost, or by the name in -w or -advertise")
+	errHost      = forbidden("this host name is not allowed; ask by IP address, or add the name to the node's certificate or its setting hosts")
 	errRules     = forbidden("permission denied; the rules of the user do not allow this")
 	errForeign   = forbidden("pages of other origins may not ask for this")
 	errWholeTree = forbidden("permission denied; this describes the whole tree, so the user needs the rule read /**")

@@ -63,7 +63,7 @@ type Config struct {
 	Profile bool
 
 	// Hosts are the names, without a port, at which browsers may open the page, in addition to IP
-	// addresses, localhost and this machine's host name.
+	// addresses, localhost, this machine's host name and the names in the certificate of Keys.
 	Hosts []string
 
 	// Secrets decides which clients may read, and so see the page; nil: all.

@@ -100,6 +100,9 @@ It runs until it is interrupted.
 					cfg.setMemberDefaults(fs)
 				}
 
+				if err := settings.CheckNewFolder(cfg.dir); err != nil {
+					return cli.Usagef("%v", err)
+				}
 				if err := cfg.validate(); err != nil {
 					return err
 				}

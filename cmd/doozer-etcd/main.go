@@ -54,6 +54,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	default:
 		if err = opt.parse(args); err == nil && opt.version {
 			_, err = fmt.Fprintln(stdout, "doozer-etcd", version.Long())
+		} else if err == nil && opt.unitFile != "" {
+			err = secrets.CheckUnitFile(opt.unitFile)
 		} else if err == nil {
 			err = serve(ctx, opt, log)
 		}
@@ -90,6 +92,7 @@ type options struct {
 
 	// Those of a server.
 	listen, advertise, metrics string
+	unitFile                   string // only check this file of secrets
 	server                     serverFiles
 	usersOnly, version         bool
 	progressEvery              time.Duration
@@ -144,6 +147,8 @@ func (opt *options) flagSet() *flag.FlagSet {
 		"also serve /metrics and /health at this `address`, for monitoring (default: only at -l)")
 	fs.DurationVar(&opt.progressEvery, "watch-progress-notify-interval", defaultProgressEvery,
 		"how often quiet watches report their progress, if clients ask for that. Kubernetes needs 5s")
+	fs.StringVar(&opt.unitFile, "check-secrets", "",
+		"only check that systemd would read each line of this `file` of secrets. The service does that before it starts")
 	fs.BoolVar(&opt.version, "v", false, "print the version")
 	fs.BoolVar(&opt.version, "version", false, "the same as -v")
 	return fs
@@ -246,7 +251,7 @@ func program() *cli.Program {
 			flags("the cluster", "a", "tlsca", "tlscert", "tlskey", "dir", "durable"),
 			flags("etcd's clients", "l", "advertise", "users-only", "cert-file", "key-file", "trusted-ca-file",
 				"metrics", "watch-progress-notify-interval"),
-			flags("more", "v", "version"),
+			flags("more", "check-secrets", "v", "version"),
 			importTopic(),
 			{Name: pathVerb, Title: "Files of keys", Text: aboutPath, Items: pathFlags("prefix")},
 			cli.Environment(""),

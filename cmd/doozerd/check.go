@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer"
@@ -28,6 +29,12 @@ import (
 // checkStart returns an error if a node with these options could not start. If a doozerd already
 // listens at its address, addresses in use are no error: that node will be restarted.
 func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
+	if err := secrets.CheckUnitFile(secrets.UnitFile); errors.Is(err, fs.ErrPermission) {
+		log.Info("only root can check the secrets: sudo doozerd -check-secrets " + secrets.UnitFile)
+	} else if err != nil {
+		return err
+	}
+
 	running := doozerdListens(ctx, opt.peer.Addr, opt.tls)
 	if running {
 		opt.web = ""

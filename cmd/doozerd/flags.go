@@ -9,12 +9,14 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/internal/text/hostport"
@@ -28,6 +30,7 @@ import (
 type options struct {
 	peer       peer.Config
 	web        string          // the address of the page; "": none
+	hosts      hostList        // further names of the page
 	webGiven   bool            // -w was given: no other port will do
 	socket     string          // for a journal that is a service of its own; "": the daemon starts one
 	restore    string          // the snapshot to begin with; "": none
@@ -41,6 +44,7 @@ type options struct {
 	version    bool
 	alive      bool               // ask the node that runs here whether it is alive
 	check      bool               // see whether a node could begin, and begin none
+	unitFile   string             // check this file of secrets, and begin no node
 	level      slog.Level         // of the log
 	logFormat  string             // text or json
 	file       string             // of settings; "": none
@@ -75,6 +79,9 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.web, "w", "",
 		"the `address` of the web page, metrics and health checks; false: none (default: the host of -l, port "+
 			webPort+" or the next free one)")
+	fs.Var(&opt.hosts, "hosts",
+		"further `names` by which HTTP clients reach this node, such as that of a load balancer, with commas between them. "+
+			"IP addresses, the machine's name, and the names in the node's addresses and certificate always work")
 	fs.StringVar(&opt.dns.Addr, "dns", "",
 		"answer DNS queries for the registered services at this `address` (default: no DNS)")
 	fs.StringVar(&opt.dns.Zone, "dns-zone", "doozer", "the `domain` of the services, as in web.doozer")
@@ -148,7 +155,9 @@ func (opt *options) addProcessFlags(fs *flag.FlagSet) {
 	fs.Var((*level)(&opt.level), "loglevel", "log messages of this `level` and above: debug, info, warn or error")
 	fs.StringVar(&opt.logFormat, "logformat", "text", "the `format` of the log: text or json")
 	fs.StringVar(&opt.file, "config", "", "read settings from this `file`, now and on SIGHUP")
-	fs.BoolVar(&opt.check, "check", false, "check the settings, print what is wrong, and exit")
+	fs.BoolVar(&opt.check, "check", false, "check the settings and "+secrets.UnitFile+", print what is wrong, and exit")
+	fs.StringVar(&opt.unitFile, "check-secrets", "",
+		"only check that systemd would read each line of this `file` of secrets, and exit. The services do that before they start")
 	fs.BoolVar(&opt.pprof, "pprof", false, "serve profiles under /debug/pprof of the web page, to this machine alone")
 	fs.BoolVar(&opt.alive, "alive", false,
 		"ask the node in this container, or on this machine, whether it is alive, and exit. This health check works with any other settings. Of several nodes it asks the one with the same -l")
@@ -196,6 +205,9 @@ func (opt *options) validate() error {
 		}
 	}
 
+	if err := settings.CheckNewFolder(cfg.Recover); err != nil {
+		return fmt.Errorf("-recover: %w", err)
+	}
 	switch {
 	case cfg.Recover == "":
 	case len(cfg.Attach) > 0 && cfg.Members == 0:
@@ -289,12 +301,39 @@ func (l *list) String() string { return fmt.Sprint(*l) }
 
 // Set adds them.
 func (l *list) Set(text string) error {
-	values := strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	values := splitList(text)
 	if len(values) == 0 {
 		return errors.New("it names no node: write host:port, as in 10.0.0.1:8046")
 	}
 	*l = append(*l, values...)
 	return nil
+}
+
+// hostList is a list of host names.
+type hostList []string
+
+var hostName = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*\.?$`)
+
+func (l *hostList) String() string { return fmt.Sprint(*l) }
+
+// Set adds names.
+func (l *hostList) Set(text string) error {
+	names := splitList(text)
+	if len(names) == 0 {
+		return errors.New("it has no name: write one as in doozer.example.com")
+	}
+	for _, name := range names {
+		if !hostName.MatchString(name) && net.ParseIP(name) == nil {
+			return fmt.Errorf("%.100q is no host name: write it without scheme, port and *, as in doozer.example.com", name)
+		}
+	}
+	*l = append(*l, names...)
+	return nil
+}
+
+// splitList returns the values between commas or blanks.
+func splitList(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }
 
 // openKeys reads the files of the TLS flags. It returns nil if there are none.

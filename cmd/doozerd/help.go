@@ -16,8 +16,8 @@ func flagTopics() []topic {
 		{
 			"the cluster",
 			[]string{
-				"a", "members", "l", "advertise", "w", "c", "b", "recover", "journal-socket", "fast-writes", "restore",
-				"prefer", "open-reads", "open-writes",
+				"a", "members", "l", "advertise", "w", "hosts", "c", "b", "recover", "journal-socket", "fast-writes",
+				"restore", "prefer", "open-reads", "open-writes",
 			},
 		},
 		{"DNS", []string{"dns", "dns-zone", "dns-dir", "dns-user", "dns-open"}},
@@ -26,7 +26,7 @@ func flagTopics() []topic {
 		{"TLS", []string{"tlscert", "tlskey", "tlsca", "tlsclients"}},
 		{
 			"settings, log and more",
-			[]string{"config", "check", "loglevel", "logformat", "pprof", "alive", "v", "version"},
+			[]string{"config", "check", "check-secrets", "loglevel", "logformat", "pprof", "alive", "v", "version"},
 		},
 	}
 }

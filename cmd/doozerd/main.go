@@ -52,6 +52,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return 0
 	case opt.alive:
 		return reportCheck(stdout, stderr, askAlive(ctx, opt.peer.Addr))
+	case opt.unitFile != "":
+		return reportCheck(stdout, stderr, secrets.CheckUnitFile(opt.unitFile))
 	}
 	if err := opt.readSecrets(); err != nil {
 		return reportFailure(stderr, err, 1)

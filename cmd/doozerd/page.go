@@ -129,7 +129,7 @@ func (f *pageServer) serveNode(s peer.Started) error {
 		Name:       s.Cluster,
 		ID:         s.ID,
 		Log:        f.cfg.Log,
-		Hosts:      pageHosts(f.opt.web, f.cfg.Addr, f.cfg.Advertise),
+		Hosts:      append(pageHosts(f.opt.web, f.cfg.Addr, f.cfg.Advertise), f.opt.hosts...),
 		Secrets:    f.cfg.Secrets,
 		Counts:     s.Counts,
 		Bulk:       s.Bulk,

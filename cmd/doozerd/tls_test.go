@@ -1,7 +1,9 @@
 package main
 
 import (
+	"crypto/tls"
 	"crypto/x509"
+	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -111,5 +113,38 @@ func TestCertificateOfOtherMachine(t *testing.T) {
 			"-members", "2",
 			"-tlsca", files.CA, "-tlscert", files.Cert, "-tlskey", files.Key)
 		assert.T(t, strings.Contains(says, want), says)
+	}
+}
+
+func TestNamesOfThePage(t *testing.T) {
+	files := securetest.New(t, "ca").Sign(t, time.Hour, x509.ExtKeyUsageServerAuth,
+		"127.0.0.1", "doozer.example.com", "*.nodes.example.com")
+	page, err := testcluster.FreeAddr()
+	assert.Equal(t, nil, err)
+	startNode(t, "-l", "127.0.0.1:0", "-w", page, "-hosts", "a.example.org, B.example.org",
+		"-tlsca", files.CA, "-tlscert", files.Cert, "-tlskey", files.Key).addr()
+	authority, err := os.ReadFile(files.CA)
+	assert.Equal(t, nil, err)
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(authority)
+	browser := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
+	defer browser.CloseIdleConnections()
+
+	for host, want := range map[string]int{
+		"doozer.example.com": 200, "Doozer.example.com.:8080": 200, "x.nodes.example.com": 200, "b.example.org:80": 200,
+		"example.com": 403, "x.doozer.example.com": 403, "c.example.org": 403, "a.example.org.example.net": 403,
+	} {
+		req, err := http.NewRequest("GET", "https://"+page+"/v1/cluster", nil)
+		assert.Equal(t, nil, err)
+		req.Host = host
+		resp, err := browser.Do(req)
+		assert.Equal(t, nil, err)
+		resp.Body.Close()
+		assert.Equal(t, want, resp.StatusCode, host)
+	}
+
+	for _, wrong := range []string{"https://a.example.org", "a.example.org:8080", "*.example.org", ","} {
+		status, says := exit(t, "-check", "-hosts", wrong)
+		assert.T(t, status == 2 && strings.Contains(says, "as in doozer.example.com"), wrong, says)
 	}
 }

@@ -1,6 +1,6 @@
 # The packages for Debian and Red Hat; "make packages" builds them. They start and restart nothing:
-# a node that starts without settings would begin a cluster of its own, and a restarted node must
-# copy the tree again.
+# a node that starts without settings would begin a cluster of its own, and the nodes of a cluster
+# have to restart one by one.
 name: doozer
 arch: ${ARCH}
 version: ${VERSION}
@@ -50,6 +50,18 @@ contents:
   - {src: internal/release/completion/doozerd.zsh, dst: /usr/share/zsh/site-functions/_doozerd, packager: rpm, file_info: *file}
   - {src: internal/release/completion/doozerd.fish, dst: /usr/share/fish/vendor_completions.d/doozerd.fish, file_info: *file}
   - {src: bin/doc/CHANGELOG.md.gz, dst: /usr/share/doc/doozer/changelog.gz, file_info: *file}
+  # Small systems leave /usr/share/doc out, so the files for other programs are elsewhere.
+  - {src: doc/prometheus/alerts.yml, dst: /usr/share/doozer/alerts.yml, file_info: *file}
+  - {src: doc/grafana/doozer.json, dst: /usr/share/doozer/doozer.json, file_info: *file}
+  # The manual, in the folders of the repository, so that its links work.
+  - {src: README.md, dst: /usr/share/doc/doozer/README.md, file_info: *file}
+  - {src: doc/*.md, dst: /usr/share/doc/doozer/doc/, file_info: *file}
+  - {src: doc/images/*.png, dst: /usr/share/doc/doozer/doc/images/, file_info: *file}
+  - {src: doc/prometheus/metrics.txt, dst: /usr/share/doc/doozer/doc/prometheus/metrics.txt, file_info: *file}
+  - {src: ../../../../doozer/alerts.yml, dst: /usr/share/doc/doozer/doc/prometheus/alerts.yml, type: symlink}
+  - {src: ../../../../doozer/doozer.json, dst: /usr/share/doc/doozer/doc/grafana/doozer.json, type: symlink}
+  - {src: client/python/README.md, dst: /usr/share/doc/doozer/client/python/README.md, file_info: *file}
+  - {src: client/typescript/README.md, dst: /usr/share/doc/doozer/client/typescript/README.md, file_info: *file}
   - {src: LICENSE, dst: /usr/share/doc/doozer/copyright, file_info: *file}
   # rpm removes only directories that a package owns. Several packages may own the same one.
   - {dst: /etc/doozer, type: dir, packager: rpm}
@@ -58,6 +70,13 @@ contents:
   - {dst: /usr/share/bash-completion, type: dir, packager: rpm}
   - {dst: /usr/share/bash-completion/completions, type: dir, packager: rpm}
   - {dst: /usr/share/doc/doozer, type: dir, packager: rpm}
+  - {dst: /usr/share/doc/doozer/client, type: dir, packager: rpm}
+  - {dst: /usr/share/doc/doozer/client/python, type: dir, packager: rpm}
+  - {dst: /usr/share/doc/doozer/client/typescript, type: dir, packager: rpm}
+  - {dst: /usr/share/doc/doozer/doc, type: dir, packager: rpm}
+  - {dst: /usr/share/doc/doozer/doc/grafana, type: dir, packager: rpm}
+  - {dst: /usr/share/doc/doozer/doc/images, type: dir, packager: rpm}
+  - {dst: /usr/share/doc/doozer/doc/prometheus, type: dir, packager: rpm}
   - {dst: /usr/share/doozer, type: dir, packager: rpm}
   - {dst: /usr/share/fish, type: dir, packager: rpm}
   - {dst: /usr/share/fish/vendor_completions.d, type: dir, packager: rpm}

@@ -101,6 +101,19 @@ func TestSettingsFiles(t *testing.T) {
 	assert.Equal(t, "/etc/doozer/etcd\n", says(t, "dpkg-deb", "-I", made(t, "doozer-etcd", "deb"), "conffiles"))
 }
 
+func TestAlertsDashboardAndManual(t *testing.T) {
+	root := installed(t) + "/usr/share/"
+	pages, err := filepath.Glob("../../doc/*.md")
+	assert.T(t, err == nil && len(pages) > 10, pages)
+	for _, source := range append(pages, "../../README.md", "../../doc/prometheus/alerts.yml", "../../doc/grafana/doozer.json") {
+		want, err := os.ReadFile(source)
+		assert.Equal(t, nil, err)
+		got, err := os.ReadFile(root + "doc/doozer/" + strings.TrimPrefix(source, "../../"))
+		assert.T(t, err == nil && string(got) == string(want), source, err)
+	}
+	says(t, "ls", root+"doozer/alerts.yml", root+"doozer/doozer.json")
+}
+
 func TestManualPages(t *testing.T) {
 	testenv.NeedsTool(t, "man")
 	root := installed(t)

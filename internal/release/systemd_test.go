@@ -227,6 +227,43 @@ func TestRecoveryUnderSystemd(t *testing.T) {
 	}
 }
 
+// No service starts with a line in the file of secrets that systemd ignores. The check agrees with
+// this systemd about which lines those are.
+func TestIgnoredSecretsUnderSystemd(t *testing.T) {
+	b := boot(t)
+	write := func(format string) { b.mustRun("sh", "-c", `printf "$0" >/etc/doozer/secrets`, format) }
+	for _, format := range []string{
+		`DOOZER_RWSECRET=a\n`, ` DOOZER_RWSECRET = 'a'\r\n`, `A=1\rDOOZER_RWSECRET=a`, `# caf\351\nDOOZER_RWSECRET=a\n`,
+		`\357\273\277# it's a note\nDOOZER_RWSECRET=a\n`, `A=it's\nDOOZER_RWSECRET=a\n`,
+		`export DOOZER_RWSECRET=a\n`, `\357\273\277DOOZER_RWSECRET=a\n`, `DOOZER_RWSECRET: a\n`,
+		`A='1\nDOOZER_RWSECRET=a\n`, `A=1\\\nDOOZER_RWSECRET=a\n`, `A=\351\nDOOZER_RWSECRET=a\n`, `\0\nDOOZER_RWSECRET=a\n`,
+	} {
+		write(format)
+		_, ignored := b.run("systemd-run", "--wait", "-p", "EnvironmentFile=-/etc/doozer/secrets", "printenv", "DOOZER_RWSECRET")
+		out, refused := b.run("doozerd", "-check-secrets", "/etc/doozer/secrets")
+		assert.Equal(t, ignored != nil, refused != nil, format, out)
+	}
+
+	write(`export DOOZER_RWSECRET=0123456789abcdef\n`)
+	out, err := b.run("doozerd", "-check", "-config", "/etc/doozer/doozerd.conf")
+	assert.T(t, err != nil && strings.Contains(out, `secrets:1: systemd ignores a line that begins with "export"`), out)
+	for _, unit := range []string{"doozerd", "doozer-journal", "doozer-backup", "doozer-etcd"} {
+		b.mustRun("systemctl", "--no-block", "start", unit)
+		b.until("the check of "+unit+" has failed", func() bool {
+			return strings.Contains(b.showUnit(unit, "ExecStartPre"), "status=1")
+		})
+		b.mustRun("systemctl", "stop", unit)
+		assert.Equal(t, "ExecMainStartTimestampMonotonic=0", b.showUnit(unit, "ExecMainStartTimestampMonotonic"), unit)
+	}
+
+	write(`DOOZER_RWSECRET=0123456789abcdef\n`)
+	b.mustRun("systemctl", "reset-failed")
+	b.mustRun("systemctl", "start", "doozerd")
+	b.mustRun("systemctl", "reload", "doozerd")
+	out, _ = b.run("doozer", "put", "/a", "1")
+	assert.T(t, strings.Contains(out, "permission denied"), out)
+}
+
 // The service of doozer-etcd has started when it answers. A node without settings begins a cluster
 // for it.
 func TestEtcdUnderSystemd(t *testing.T) {

@@ -57,6 +57,9 @@ func (k *Keys) At(host string) error {
 // Expires returns when others stop accepting the node's certificate.
 func (k *Keys) Expires() time.Time { return k.keys.Load().expires }
 
+// Names reports whether the node's certificate is valid for a host.
+func (k *Keys) Names(host string) bool { return k.keys.Load().own[0].Leaf.VerifyHostname(host) == nil }
+
 // Refused returns how many connections failed because of a missing or wrong handshake.
 func (k *Keys) Refused() int64 { return k.count.Load() }
 

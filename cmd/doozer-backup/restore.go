@@ -20,11 +20,14 @@ func restoreVerb() verb {
 		brief:   "make a snapshot that begins a new cluster",
 		journal: true, moment: true,
 		help: `Writes the tree of the journal in DIR to the file SNAP (- is standard output),
-without the cluster's own files under /ctl. "doozerd -restore SNAP" begins a new
-cluster with it.
+with its users, groups, quotas and /ctl/lease, and without nodes and sessions.
+"doozerd -restore SNAP" begins a new cluster with it. For a node with a journal,
+"doozerd -restore-journal" takes SNAP, or DIR itself.
 
     $ doozer-backup restore -d /var/lib/doozer -o prod.snap
     revision 49541 of 2026-10-01T12:00:00Z: 812 files, 9034 bytes
+    also: 3 users, 1 group, 2 quotas, /ctl/lease
+    left out: members, sessions and their locks, the mode of writes
     next: doozerd -restore prod.snap
 
 - The new cluster begins above every revision that the old one can have used.
@@ -89,6 +92,7 @@ func (e *env) restoreTree(ctx context.Context, from string, to *destination) err
 
 	e.printMessage("revision %d of %s: %s, %d bytes",
 		h.Rev, showTime(recordTime(h.ChangeTime())), cli.Plural(count, "file", "files"), size)
+	e.reportSettings(t)
 	if at.IsZero() {
 		e.warn("when the cluster got to its last known revision, %d, is not known: the new one begins far above",
 			h.Last)
@@ -101,8 +105,26 @@ func (e *env) restoreTree(ctx context.Context, from string, to *destination) err
 	return nil
 }
 
+// reportSettings says which files below /ctl a cluster gets that is restored from a tree.
+func (e *env) reportSettings(t *journal.Tree) {
+	var c ctl.SettingCounts
+	for f := range t.Match(store.MustCompileGlob(ctl.Dir + "/**")) {
+		c.Add(f.Path)
+	}
+	lease := ""
+	if c.HasLease {
+		lease = ", " + ctl.Lease
+	}
+	e.printMessage("also: %s, %s, %s%s", cli.Plural(c.Users, "user", "users"), cli.Plural(c.Groups, "group", "groups"),
+		cli.Plural(c.Quotas, "quota", "quotas"), lease)
+	e.printMessage("left out: members, sessions and their locks, the mode of writes")
+	if c.Users > 0 {
+		e.warn("%s", ctl.OldUsersWarning)
+	}
+}
+
 // inheritedFiles yields files, and then those below /ctl that a restored cluster needs: the first
-// cluster from which it descends, the format of its names, and the lifetimes of files.
+// cluster from which it descends, the format of its names, its settings, and the lifetimes of files.
 func inheritedFiles(t *journal.Tree, l *lives, fs files) files {
 	return func(yield func(store.File, error) bool) {
 		for f, err := range fs {
@@ -113,8 +135,8 @@ func inheritedFiles(t *journal.Tree, l *lives, fs files) files {
 		for f := range t.Match(store.MustCompileGlob(ctl.Dir + "/**")) {
 			path := f.Path
 			file, isLink := strings.CutPrefix(path, ctl.Links)
-			inherited := path == ctl.Begun || path == ctl.Format || strings.HasPrefix(path, ctl.Deletions+"/") ||
-				isLink && l.lifetimeOf(file) > 0
+			inherited := path == ctl.Begun || path == ctl.Format || ctl.IsSetting(path) ||
+				strings.HasPrefix(path, ctl.Deletions+"/") || isLink && l.lifetimeOf(file) > 0
 			if inherited && !yield(f, nil) {
 				return
 			}

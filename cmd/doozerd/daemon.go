@@ -24,6 +24,8 @@ type daemon struct {
 	service *serviceManager
 	names   *nameService // nil: there is none
 
+	endsWhenSaved bool // it only restores a journal
+
 	phase phase
 	end   context.CancelCauseFunc // ends the node
 	tasks sync.WaitGroup
@@ -52,6 +54,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		phase:   phase{life: life},
 		end:     end,
 	}
+	d.endsWhenSaved = opt.endWhenSaved
 	cfg.Waiting, cfg.Ready, cfg.GivesUp = d.nodeWaits, d.nodeStarted, d.nodeGivesUp
 	if cfg.Keys != nil {
 		go cfg.Keys.Watch(life, log)
@@ -108,6 +111,9 @@ func (d *daemon) nodeStarted(s peer.Started) {
 		return
 	}
 	d.health.watchNode(s.Local)
+	if d.endsWhenSaved {
+		d.tasks.Go(func() { d.endWhenSaved(ctx, s.Local) })
+	}
 
 	d.tasks.Go(func() {
 		if wait.ForChange(ctx, s.Joined, 0) {

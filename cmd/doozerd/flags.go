@@ -34,6 +34,7 @@ type options struct {
 	webGiven   bool            // -w was given: no other port will do
 	socket     string          // for a journal that is a service of its own; "": the daemon starts one
 	restore    string          // the snapshot to begin with; "": none
+	snapshot   *os.File        // that snapshot, if it is open already
 	man        bool            // print the manual page
 	given      map[string]bool // the flags that were given, by name, wherever
 	names      string          // the URI of the name service; "": none
@@ -50,6 +51,9 @@ type options struct {
 	file       string             // of settings; "": none
 	values     map[string]string  // by the names of the flags
 	empty      []settings.Setting // lines of the settings file without a value, which do not count
+
+	restoreJournal string // only write the journal of a new cluster, from this snapshot or backup
+	endWhenSaved   bool   // the node ends when its journal has its tree
 }
 
 const webPort = "8080"
@@ -95,6 +99,9 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 			"or begins it if there is none (default: DOOZER_BOOT_URI)")
 	fs.StringVar(&opt.restore, "restore", "",
 		"begin a new cluster with the tree in this `file`, a snapshot of doozer-backup")
+	fs.StringVar(&opt.restoreJournal, "restore-journal", "",
+		"write the tree of the backup or snapshot at this `path` to the node's empty journal, and exit. "+
+			"The next ordinary start begins a new cluster with it")
 	fs.StringVar(&cfg.Recover, "recover", "",
 		"keep a journal of the data in this `folder`. doozerd starts doozer-backup for that, and stops it last. "+
 			"If a majority of the members loses its memory, the nodes continue the cluster with the newest state in their journals")
@@ -184,6 +191,8 @@ func (opt *options) validate() error {
 		return errors.New("-histbytes: at least 1 byte")
 	case opt.restore != "" && len(cfg.Attach) > 0:
 		return errors.New("-restore begins a new cluster, and -a attaches to one that is there: give one of them")
+	case opt.restoreJournal != "" && (opt.restore != "" || opt.check):
+		return errors.New("-restore-journal does not go together with -restore or -check")
 	case opt.given["members"] && cfg.Members < 1:
 		return errors.New("-members: at least 1")
 	case len(cfg.Attach) > 0 && cfg.Members == 0 &&

@@ -54,6 +54,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return reportCheck(stdout, stderr, askAlive(ctx, opt.peer.Addr))
 	case opt.unitFile != "":
 		return reportCheck(stdout, stderr, secrets.CheckUnitFile(opt.unitFile))
+	case opt.restoreJournal != "":
+		if err := restoreJournal(ctx, opt, stdout, stderr); err != nil {
+			return reportFailure(stderr, fmt.Errorf("-restore-journal: %w", err), 1)
+		}
+		return 0
 	}
 	if err := opt.readSecrets(); err != nil {
 		return reportFailure(stderr, err, 1)

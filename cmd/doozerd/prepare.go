@@ -108,11 +108,13 @@ func openJournal(cfg *peer.Config) error {
 // computed now, not when the snapshot was made: the old cluster may have continued after that. The
 // cluster keeps its name, unless another one was given.
 func (p *prepared) openSnapshot(opt *options) (err error) {
-	if p.snap, err = os.Open(opt.restore); err != nil {
-		return err
+	if p.snap = opt.snapshot; p.snap == nil {
+		if p.snap, err = os.Open(opt.restore); err != nil {
+			return err
+		}
 	}
 	if info, err := p.snap.Stat(); err == nil && info.IsDir() {
-		return fmt.Errorf("%s is a folder: doozer-backup restore makes a snapshot of it", opt.restore)
+		return fmt.Errorf("%s is a folder: doozer-backup restore makes a snapshot of it, and -restore-journal takes it as it is", opt.restore)
 	}
 	s, err := journal.NewSnapshotReader(p.snap, opt.restore)
 	if err != nil {

@@ -227,6 +227,20 @@ func TestRecoveryUnderSystemd(t *testing.T) {
 	}
 }
 
+// Root restores a journal with one command. The services can read it, and no setting changes.
+func TestRestoreUnderSystemd(t *testing.T) {
+	b := boot(t)
+	b.mustRun("systemctl", "start", "doozerd")
+	b.mustRun("doozer", "put", "/value", "kept")
+	b.mustRun("systemctl", "stop", "doozerd", "doozer-journal")
+	b.mustRun("sh", "-c", "mkdir -m 700 /root/saved && mv /var/lib/doozer-journal/* /root/saved")
+
+	b.mustRun("doozerd", "-config", "/etc/doozer/doozerd.conf", "-restore-journal", "/root/saved")
+	assert.Equal(t, "", b.mustRun("find", "/var/lib/doozer-journal", "!", "-user", "doozer"))
+	b.mustRun("systemctl", "start", "doozerd")
+	assert.T(t, strings.HasSuffix(b.mustRun("doozer", "get", "/value"), "\nkept\n"))
+}
+
 // No service starts with a line in the file of secrets that systemd ignores. The check agrees with
 // this systemd about which lines those are.
 func TestIgnoredSecretsUnderSystemd(t *testing.T) {

@@ -348,6 +348,6 @@ func TestRestoreNextToJournal(t *testing.T) {
 	writeJournal(t, h.dir, v)
 	again := h.start(restored)
 	<-again.ended
-	assert.T(t, again.err != nil && strings.Contains(again.err.Error(), "has data already: leave out -restore"),
+	assert.T(t, again.err != nil && strings.Contains(again.err.Error(), "has data already: start the node as usual"),
 		again.err)
 }

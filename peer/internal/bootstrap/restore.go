@@ -50,7 +50,16 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 	if err != nil {
 		return nil, fmt.Errorf("restore: %w", err)
 	}
-	cfg.Log.Info("restored", "files", count, "rev", r.Rev, "of", r.FromID, "at", r.FromRev)
+	var settings ctl.SettingCounts
+	st.View().Walk(store.MustCompileGlob(ctl.Dir+"/**"), func(path string, _ []byte, _ int64) bool {
+		settings.Add(path)
+		return true
+	})
+	cfg.Log.Info("restored", "files", count, "rev", r.Rev, "of", r.FromID, "at", r.FromRev, "users", settings.Users,
+		"groups", settings.Groups, "quotas", settings.Quotas, "lease", settings.HasLease)
+	if settings.Users > 0 {
+		cfg.Log.Warn(ctl.OldUsersWarning, "users", settings.Users)
+	}
 	id := handshake.NewID()
 	members := []founder{self}
 	files := cfg.firstFiles(me, id, members)
@@ -97,10 +106,10 @@ func (r *Restore) buildTree(
 }
 
 // isRestored reports whether f is restored. Most files under /ctl describe nodes and sessions that
-// have ended. But the files can have names that need the format of the lost cluster.
+// have ended. Settings stay, and the files can have names that need the format of the lost cluster.
 func isRestored(f *store.File, ended map[string]bool) bool {
-	if !ctl.Contains(f.Path) || f.Path == ctl.Format || strings.HasPrefix(f.Path, ctl.Links+"/") ||
-		strings.HasPrefix(f.Path, ctl.Deletions+"/") {
+	if !ctl.Contains(f.Path) || ctl.IsSetting(f.Path) || f.Path == ctl.Format ||
+		strings.HasPrefix(f.Path, ctl.Links+"/") || strings.HasPrefix(f.Path, ctl.Deletions+"/") {
 		return true
 	}
 

@@ -99,7 +99,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		own := s.updateOffer(ctx)
 		if o := s.reader.current; s.cfg.Restore != nil && o != nil && (o.tree != nil || o.problem != nil) {
 			return nil,
-				fmt.Errorf("restore: the journal in %s has data already: leave out -restore to continue with that, or move the journal away",
+				fmt.Errorf("restore: the journal in %s has data already: start the node as usual to continue with that, or move the journal away",
 					s.cfg.Recover)
 		}
 

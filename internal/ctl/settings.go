@@ -1,0 +1,33 @@
+package ctl
+
+import "strings"
+
+// IsSetting reports whether a file below Dir is one that administrators set, and that a restored
+// cluster therefore keeps: a user, a group, a quota or the lease.
+func IsSetting(path string) bool {
+	return path == Lease || strings.HasPrefix(path, Users+"/") || strings.HasPrefix(path, Quotas+"/")
+}
+
+// SettingCounts says how many settings of each kind a tree has.
+type SettingCounts struct {
+	Users, Groups, Quotas int
+	HasLease              bool
+}
+
+// Add counts a file if it is a setting.
+func (c *SettingCounts) Add(path string) {
+	switch {
+	case path == Lease:
+		c.HasLease = true
+	case strings.HasPrefix(path, Users+"/"+GroupMark):
+		c.Groups++
+	case strings.HasPrefix(path, Users+"/"):
+		c.Users++
+	case IsSetting(path):
+		c.Quotas++
+	}
+}
+
+// OldUsersWarning is for a person who restores users.
+const OldUsersWarning = "users and secrets that were removed or replaced since the backup work again: " +
+	`check them with "doozer user list"`

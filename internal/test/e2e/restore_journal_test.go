@@ -1,0 +1,87 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+// All machines are lost. One command on one new machine, and ordinary starts, bring back the files,
+// users, groups, quotas and the lease. The backup follows, and the new cluster survives a power cut.
+func TestRestoreAfterLossOfAllMachines(t *testing.T) {
+	t.Parallel()
+	testenv.SkipIfShort(t)
+	h := startHostsWithSecret(t, 3, "the secret of all nodes")
+	all := strings.Join(h.addrs, ",")
+	env := append(h.env, "DOOZER_URI="+all)
+	must := func(args ...string) (out, errs string) {
+		t.Helper()
+		out, errs, status := runs(t, env, "", args[0], args[1:]...)
+		assert.Equal(t, 0, status, args, errs)
+		return out, errs
+	}
+	backup := filepath.Join(t.TempDir(), "backup")
+	startProgram(t, "doozer-backup", env, "backup", "run", "-d", backup)
+	untilInBackup := func(path string) {
+		t.Helper()
+		eventually(t, path+" is in the backup", func() error {
+			if out, errs, _ := runs(t, nil, "", "doozer-backup", "export", "-d", backup); !strings.Contains(out, path) {
+				return fmt.Errorf("%s%s", out, errs)
+			}
+			return nil
+		})
+	}
+	must("doozer", "user", "add", "@app", "write", "/app/**")
+	credential, _ := must("doozer", "user", "add", "web", "@app")
+	set(t, h.c, "/ctl/quota/app", client.Missing, "1kB")
+	set(t, h.c, "/ctl/lease", client.Clobber, "7s")
+	set(t, h.c, "/app/port", client.Missing, "80")
+	untilInBackup("/app/port")
+	id := h.clusterID(t)
+
+	restore := []string{"-l", h.addrs[1], "-a", all, "-members", "3", "-recover", h.journal(1), "-restore-journal", backup}
+	_, errs, status := runs(t, env, "", "doozerd", restore...)
+	assert.T(t, status == 1 && strings.Contains(errs, "stop it first"), errs)
+	h.cutPower(0, 1, 2)
+	_, errs, status = runs(t, env, "", "doozerd", restore...)
+	assert.T(t, status == 1 && strings.Contains(errs, "has data already"), errs)
+	for i := range 3 {
+		assert.Equal(t, nil, os.RemoveAll(h.journal(i)))
+	}
+
+	h.start(0) // the others may start before or after
+	_, errs = must(append([]string{"doozerd"}, restore...)...)
+	assert.T(t, strings.Contains(errs, "also: 1 user, 1 group, 1 quota, /ctl/lease\n"), errs)
+	assert.T(t, strings.Contains(errs, "removed or replaced since the backup work again"), errs)
+	h.start(1)
+	h.start(2)
+	id = h.continues(t, id)
+	for i := range 3 {
+		joined(t, h.c, serving(t, h.procs[i]))
+	}
+
+	expect(t, h.c, "/ctl/lease", "7s")
+	web, err := client.Config{Secret: strings.TrimSpace(credential)}.Dial(timed(t), h.addrs[2])
+	assert.Equal(t, nil, err)
+	defer web.Close()
+	expect(t, web, "/app/port", "80")
+	set(t, web, "/app/later", client.Missing, "")
+	_, err = web.Set(timed(t), "/other", client.Missing, nil)
+	fails(t, client.ErrPermission, err)
+	_, err = web.Set(timed(t), "/app/large", client.Missing, make([]byte, 2000))
+	fails(t, client.ErrQuota, err)
+	untilInBackup("/app/later")
+
+	h.cutPower(0, 1, 2)
+	for i := range 3 {
+		h.start(i)
+	}
+	h.continues(t, id)
+}

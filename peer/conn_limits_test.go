@@ -21,7 +21,7 @@ func TestLimitsFitOpenFiles(t *testing.T) {
 		{1024, 50_000, 768, 64},
 		{1024, 100, 100, 64},
 		{1, 9, 1, 1},
-		{64, 50_000, 7, 4},
+		{64, 50_000, 3, 4},
 	} {
 		clients, strangers := connLimits(c.files, c.asked)
 		assert.Equal(t, []int{c.clients, c.strangers}, []int{clients, strangers}, c)
@@ -65,4 +65,6 @@ func TestFullNodeTakesNodes(t *testing.T) {
 	st, err := first.Started.Local.Status(t.Context())
 	assert.Equal(t, nil, err)
 	assert.Equal(t, []int{1 + 16, 1, 0, 2}, []int{st.Clients, st.MaxClients, st.Streams, st.MaxStreams})
+	assert.T(t, st.RefusesClients(), st)
+	assert.Equal(t, st.Clients, first.Started.Local.Limits().Usage().Clients)
 }

@@ -115,7 +115,7 @@ const (
 // files. Clients get at most three quarters of them, and unknown connections a sixteenth. The rest
 // is for other nodes, the web page, and snapshots.
 func connLimits(files, clients int) (most, strangers int) {
-	left := files - ownFiles - peerFiles - hostFiles - api.PageFiles(files)
+	left := files - ownFiles - peerFiles - hostFiles - api.PageFiles(files) - api.SpareFiles(files)
 	return min(clients, max(1, min(files/4*3, left))), min(maxStrangers, max(1, files/16))
 }
 

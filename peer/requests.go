@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
@@ -177,6 +178,15 @@ func (l *Local) Durable() *durable.Tracker {
 		return nil
 	}
 	return l.node.durable
+}
+
+// Limits returns the node's limits on clients and watches, which its server for HTTP shares. A nil
+// Local has none.
+func (l *Local) Limits() *api.Limits {
+	if l == nil {
+		return nil
+	}
+	return l.server.Limits()
 }
 
 // Warn logs an event that other programs can cause. It leaves out lines beyond a limit.

@@ -31,11 +31,16 @@ type Status struct {
 	Sessions int            `json:"sessions"`
 	Waiting  int            `json:"waiting"`  // queued writes
 	Proposed int            `json:"proposed"` // writes of this node's clients that the members are agreeing on
-	Clients  int            `json:"clients"`  // client connections to this node
+	Clients  int            `json:"clients"`  // connections of TCP clients, and of HTTP requests that wait
 
 	MaxClients int `json:"max_clients"` // the limit of Clients
 	Streams    int `json:"streams"`     // requests without an end, mostly watches
 	MaxStreams int `json:"max_streams"` // the limit of Streams
+
+	// how many clients, watches and requests the node has refused since its start, because it was
+	// full, and the time since the last one, in milliseconds
+	Refused   int64 `json:"refused,omitempty"`
+	RefusedMS int64 `json:"refused_ms,omitempty"`
 
 	// the size of the tree: values, paths, and a fixed amount for each file and directory
 	Bytes    int64         `json:"bytes"`
@@ -43,6 +48,11 @@ type Status struct {
 	Quotas   []QuotaStatus `json:"quotas,omitempty"` // of directories
 
 	Recovery *RecoveryStatus `json:"recovery,omitempty"` // nil from older releases
+}
+
+// RefusesClients reports whether the node has refused a client or a watch in the last five minutes.
+func (s *Status) RefusesClients() bool {
+	return s.Refused > 0 && s.RefusedMS < (5*time.Minute).Milliseconds()
 }
 
 // QuotaStatus is the state of a directory with a quota.

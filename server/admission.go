@@ -6,95 +6,61 @@ import (
 	"net/netip"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/sys/bounded"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 )
 
-// localReserve is how many clients on the node's own machine are admitted beyond MaxClients, so
-// that an administrator can still connect to a full node.
-const localReserve = 16
-
-// admission decides which connections the node accepts, and which of them it closes when there are
-// too many.
-//
 // A new connection is pending. Its first request makes it a client; if reads need a secret, that
-// takes the right secret. It may also turn out to be another node. Pending connections may use the
-// places that clients have left, and MaxStrangers more. When all of these are taken, the oldest
-// pending connection is closed for a new one. So thousands of connections without a secret keep
-// nobody out, and thousands of clients that arrive together, after the failure of another node,
-// have time to make their first requests.
-//
-// The fields are under the server's mutex.
-type admission struct {
-	pending bounded.Set[*conn]
-	clients int
-	hosts   map[netip.Addr]int // the clients by their address
+// takes the right secret. It may also turn out to be another node. api.Limits decides which
+// connections the node accepts, and which of them it closes when there are too many.
+
+// newLimits returns the limits of a node, with the places that HTTP has for itself.
+func newLimits(cfg *Config) *api.Limits {
+	files := api.OpenFiles()
+	return api.NewLimits(api.LimitsConfig{
+		Clients:     cfg.MaxClients,
+		HostClients: cfg.MaxHostClients,
+		Watches:     cfg.MaxAllStreams,
+		Unread:      cfg.MaxUnread,
+		ConnWatches: cfg.MaxStreams,
+		Strangers:   cfg.MaxStrangers,
+		Requests:    api.PageFiles(files),
+		Waits:       api.HTTPWatches,
+		Spare:       api.SpareFiles(files),
+		Pages:       api.SpareFiles(files) / 4,
+	})
 }
 
-// addPendingLocked adds a new connection, and closes the oldest pending one if there are too many.
-func (s *Server) addPendingLocked(c *conn) {
-	for _, oldest := range s.admission.pending.Put(c, 1, s.cfg.MaxClients+s.cfg.MaxStrangers-s.admission.clients) {
-		s.cfg.Counts.Ended.Crowded.Add(1)
-		oldest.close()
-	}
+// Limits returns the limits on clients and watches, to share them with the node's server for HTTP.
+func (s *Server) Limits() *api.Limits { return s.limits }
+
+// Room returns how many more connections the server takes at the moment, for callers that accept
+// them one by one. It is never 0, since old pending connections make room.
+func (s *Server) Room() int { return s.limits.Room() }
+
+// Evict implements api.Pending.
+func (c *conn) Evict() {
+	c.cfg.Counts.Ended.Crowded.Add(1)
+	c.close()
 }
 
-func (s *Server) removePending(c *conn) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.admission.pending.Remove(c)
-}
+func (s *Server) removePending(c *conn) { s.limits.RemovePending(api.TCP, c) }
 
 // admit makes a pending connection a client. The error is api.ErrFull, with the reason for the log.
 func (s *Server) admit(c *conn) error {
 	local, remote := hostAddr(c.pc.LocalAddr()), hostAddr(c.pc.RemoteAddr())
-	limit := s.cfg.MaxClients
-	if remote.IsLoopback() || remote == local {
-		limit += localReserve
-	}
-
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n := s.admission.clients; n >= limit {
-		return fmt.Errorf("%w: %d clients", api.ErrFull, n)
-	}
-	if n := s.admission.hosts[remote]; n >= s.cfg.MaxHostClients {
-		return fmt.Errorf("%w: %d clients of %v", api.ErrFull, n, remote)
-	}
-
-	s.admission.pending.Remove(c)
-	s.admission.clients++
-	s.admission.hosts[remote]++
-	c.admitted = true
-	return nil
+	err := s.limits.AdmitClient(c, remote, remote.IsLoopback() || remote == local)
+	c.admitted = err == nil
+	return err
 }
 
-// clientCount returns the number of clients' connections.
-func (s *Server) clientCount() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.admission.clients
-}
-
-// Room returns how many more connections the server takes at the moment, for callers that accept
-// them one by one. It is never 0, since old pending connections make room.
-func (s *Server) Room() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return max(s.cfg.MaxStrangers/2, s.cfg.MaxClients+s.cfg.MaxStrangers-s.admission.clients-s.admission.pending.Size())
-}
-
-// removeClientLocked undoes addPendingLocked and admit for a connection that has ended.
+// removeClientLocked frees the place of a connection that has ended.
 func (s *Server) removeClientLocked(c *conn) {
-	s.admission.pending.Remove(c)
-	if !c.admitted {
-		return
-	}
-	s.admission.clients--
-	host := hostAddr(c.pc.RemoteAddr())
-	if s.admission.hosts[host]--; s.admission.hosts[host] == 0 {
-		delete(s.admission.hosts, host)
+	s.removePending(c)
+	if c.admitted {
+		s.limits.ReleaseClient(hostAddr(c.pc.RemoteAddr()))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
@@ -16,20 +17,19 @@ import (
 
 const full = "flags 3 OTHER (node full)"
 
+// localReserve is how many clients from its own machine a full node admits.
+const localReserve = 16
+
 // expectClients waits until there are n clients.
 func (h *testServer) expectClients(t *testing.T, n int) {
 	t.Helper()
-	until(t, "clients", func() bool { return h.srv.clientCount() == n })
+	until(t, "clients", func() bool { return h.srv.limits.Usage().Clients == n })
 }
 
 // expectPending waits until there are n pending connections.
 func (h *testServer) expectPending(t *testing.T, n int) {
 	t.Helper()
-	until(t, "pending connections", func() bool {
-		h.srv.mu.Lock()
-		defer h.srv.mu.Unlock()
-		return h.srv.admission.pending.Size() == n
-	})
+	until(t, "pending connections", func() bool { return h.srv.limits.Usage().Pending[api.TCP] == n })
 }
 
 // A full node refuses the next client, and ends its connection. It continues to serve the others,
@@ -124,7 +124,7 @@ func TestStrangersMakeRoom(t *testing.T) {
 	client.expectQuiet()
 	dial(t, h).expectQuiet()
 	assert.Equal(t, int64(2+1), h.srv.cfg.Counts.Ended.Crowded.Load())
-	assert.Equal(t, 2, h.srv.clientCount())
+	assert.Equal(t, 2, h.srv.limits.Usage().Clients)
 }
 
 // The watches of all clients have a common limit.
@@ -132,18 +132,19 @@ func TestStreamsInAll(t *testing.T) {
 	h := start(t, func(cfg *Config) { cfg.MaxAllStreams = 3 })
 	one, two := dial(t, h), dial(t, h)
 	one.send(a(watch).tag(1).path("/**"), a(wait).tag(2).path("/**").rev(100), a(get).tag(3).path("/a").rev(100))
-	until(t, "all three count", func() bool { return h.srv.streams.Open() == 3 })
+	until(t, "all three count", func() bool { return h.srv.limits.Usage().Watches == 3 })
 	two.send(a(watch).tag(4).path("/**"), a(checkin).tag(5).path("s").rev(-1))
 	two.expect("tag 4 "+full, "tag 5 "+full)
+	assert.T(t, strings.Contains(fmt.Sprint(h.log.all()), "node full: 3 watches (-max-watches)"), h.log.all())
 	two.expectQuiet()
 	one.send(a(cancel).tag(4).otherTag(2))
 	one.expect("tag 4 flags 3")
-	assert.Equal(t, 2, h.srv.streams.Open())
+	assert.Equal(t, 2, h.srv.limits.Usage().Watches)
 	two.send(a(watch).tag(6).path("/a").rev(1))
 	two.expectQuiet()
 	two.in.Close()
 	one.in.Close()
-	until(t, "none is left", func() bool { return h.srv.streams.Open() == 0 })
+	until(t, "none is left", func() bool { return h.srv.limits.Usage().Watches == 0 })
 }
 
 // The clients of one address have a limit of their own.

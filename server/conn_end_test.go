@@ -14,6 +14,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
 )
 
@@ -236,12 +237,17 @@ func TestHalfRequests(t *testing.T) {
 	deaf.recv()
 }
 
+// reaperFor returns a reaper that allows so many unread bytes. The server's own one allows more.
+func (h *testServer) reaperFor(unread int) reaper {
+	return reaper{srv: h.srv, limits: api.NewLimits(api.LimitsConfig{Unread: unread}), samples: map[*conn]connSample{}}
+}
+
 // When unread responses fill the memory, the server ends connections whose clients do not read.
 // Slow readers stay.
 func TestUnreadAnswersOfAll(t *testing.T) {
 	h := start(t, nil)
 	h.node.write(t, set(t, "/big", string(make([]byte, 1_000_000))))
-	r := reaper{srv: h.srv, maxUnread: 1}
+	r := h.reaperFor(1)
 	deaf := dial(t, h)
 	deaf.expectQuiet()
 	served := h.conns() // of deaf
@@ -299,7 +305,7 @@ func TestSluggish(t *testing.T) {
 // clients as necessary.
 func TestRelieve(t *testing.T) {
 	h := start(t, nil)
-	r := reaper{srv: h.srv, maxUnread: 550, samples: make(map[*conn]connSample)}
+	r := h.reaperFor(550)
 	for range 4 {
 		dial(t, h).expectQuiet()
 	}

@@ -127,7 +127,7 @@ func TestDurableWritesOfEndedConnections(t *testing.T) {
 	gone.expect("flags 3 rev 4")
 	gone.conn.(*net.TCPConn).SetLinger(0) // a reset: otherwise the client could still read
 	gone.conn.Close()
-	until(t, "the server notices it", func() bool { return h.srv.clientCount() == 0 })
+	until(t, "the server notices it", func() bool { return h.srv.limits.Usage().Clients == 0 })
 	done.send(a(write).path("/a").rev(-1).durable(), a(write).path("/b").rev(-1))
 	done.expect("flags 3 rev 6")
 	done.closeWrite()

@@ -78,7 +78,7 @@ func TestJournalFeedOfTwoConnections(t *testing.T) {
 	}
 
 	newer.conn.Close()
-	until(t, "the server notices it", func() bool { return h.srv.clientCount() == 1 })
+	until(t, "the server notices it", func() bool { return h.srv.limits.Usage().Clients == 1 })
 	write("/a", "3")
 	older.expect(`flags 5 rev 10 path /a value "3"`)
 }

@@ -34,7 +34,7 @@ func TestServePrivate(t *testing.T) {
 		c.send(a(write).path("/new").rev(-1).value("x"))
 		assert.T(t, c.recv().ErrCode == nil)
 	}
-	assert.Equal(t, 0, h.srv.clientCount())
+	assert.Equal(t, 0, h.srv.limits.Usage().Clients)
 	assert.Equal(t, nil, h.srv.Shutdown(t.Context()))
 	assert.T(t, errors.Is(<-served, ErrServerClosed))
 }

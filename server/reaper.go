@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/ha/doozer/internal/api"
 )
 
 const (
@@ -29,9 +31,9 @@ const (
 //     that the client has stopped sending.
 //   - One checks the memory of unread responses, with limitMemory.
 type reaper struct {
-	srv       *Server
-	maxUnread int                  // bytes of unread responses, for limitMemory
-	samples   map[*conn]connSample // of the latest check
+	srv     *Server
+	limits  *api.Limits          // for limitMemory
+	samples map[*conn]connSample // of the latest check
 }
 
 // connSample is the state of a connection at a check.
@@ -61,7 +63,7 @@ func (s connSample) sendsSlowly(since connSample) bool {
 
 // runReapers runs both reapers until ended is closed.
 func (s *Server) runReapers(ended <-chan struct{}) {
-	stalled, memory := reaper{srv: s}, reaper{srv: s, maxUnread: s.cfg.MaxUnread}
+	stalled, memory := reaper{srv: s}, reaper{srv: s, limits: s.limits}
 	slow, fast := time.Tick(stallTimeout), time.Tick(memoryCheck)
 	for {
 		select {
@@ -124,13 +126,15 @@ func (r *reaper) endSlowReaders(slow []*conn) {
 		unread += s.unread
 	}
 	slices.SortFunc(slow, func(a, b *conn) int { return cmp.Compare(r.samples[b].unread, r.samples[a].unread) })
+	room := r.limits.UnreadRoom(api.TCP, unread)
 	for _, c := range slow {
-		if unread <= r.maxUnread {
-			return
+		if unread <= room {
+			break
 		}
 		unread -= r.samples[c].unread
 		r.endConn(c, &r.srv.cfg.Counts.Ended.Unread)
 	}
+	r.limits.UnreadRoom(api.TCP, unread)
 }
 
 func (r *reaper) endConn(c *conn, counter *atomic.Int64) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
 )
@@ -180,7 +179,6 @@ type request struct {
 	next    int32              // in its tag's chain, or in the free list
 	stop    context.CancelFunc // ends its stream, its search, or the wait of a delayed response; nil: there is none
 	watch   *sight.Changes     // what its stream follows; nil: nothing
-	watcher *rights.Login      // for whom its stream is counted
 }
 
 // requestTable has the outstanding requests of a connection: an array, and a hash table from tags

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"math"
 	"net"
-	"net/netip"
 	"sync"
 	"time"
 
@@ -113,7 +112,8 @@ type Config struct {
 	MaxStreams     int // of these, watches and reads of future revisions; beyond it "too many streams". Default 1024
 	MaxWriting     int // bytes of writes that are not answered; at the limit the connection is not read. Default 16 MiB
 
-	// Limits of all connections.
+	// Limits of all connections. Those on clients, streams and unread responses also count HTTP, if
+	// its server shares Server.Limits.
 	MaxClients     int // clients, without nodes; beyond it "node full". Default DefaultMaxClients
 	MaxHostClients int // clients from one address; beyond it "node full". Default: no limit
 	// pending connections, in addition to the places that clients leave; the oldest makes room.
@@ -188,13 +188,12 @@ type Server struct {
 	ended      bool // Shutdown was
 	listeners  map[net.Listener]bool
 	conns      map[*conn]bool
-	admission  admission
 	nextPoller int
 	live       sync.WaitGroup // connections, each with all its goroutines
 	private    sync.WaitGroup // the same for those of ServePrivate
 
-	streams *api.Watches           // of all connections
-	bulk    proto.ReadBufferBudget // memory for large requests
+	limits *api.Limits            // of all connections
+	bulk   proto.ReadBufferBudget // memory for large requests
 }
 
 // New returns a Server. Its error names the wrong field of cfg.
@@ -207,8 +206,7 @@ func New(cfg Config) (*Server, error) {
 		verbs:     newVerbTable(verbs.Protocol(), handlers()),
 		listeners: make(map[net.Listener]bool),
 		conns:     make(map[*conn]bool),
-		admission: admission{hosts: make(map[netip.Addr]int)},
-		streams:   api.NewTCPWatches(cfg.MaxAllStreams, cfg.MaxStreams),
+		limits:    newLimits(&cfg),
 		bulk:      proto.ReadBufferBudget{Most: cfg.MaxBulk},
 	}, nil
 }
@@ -302,7 +300,7 @@ func (s *Server) startConn(nc net.Conn, private bool) {
 	}
 
 	if c.pending {
-		s.addPendingLocked(c)
+		s.limits.AddPending(api.TCP, c)
 	}
 	s.conns[c] = true
 	c.live.Add(1)

@@ -175,7 +175,7 @@ func TestHeldCheckinsAtRandom(t *testing.T) {
 		})
 	}
 	all.Wait()
-	until(t, "nothing is left", func() bool { return h.srv.clientCount() == 0 })
+	until(t, "nothing is left", func() bool { return h.srv.limits.Usage().Clients == 0 })
 }
 
 // ESET refuses the same requests as SET, with the same errors.

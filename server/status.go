@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
@@ -29,8 +30,13 @@ func (s *Server) Status(ctx context.Context) (*proto.Status, error) {
 	for _, q := range s.cfg.Store.Quotas() {
 		st.Quotas = append(st.Quotas, proto.QuotaStatus{Dir: q.Dir, Bytes: q.Used, MaxBytes: statusLimit(q.Max)})
 	}
-	st.Clients, st.MaxClients = s.clientCount(), s.cfg.MaxClients
-	st.Streams, st.MaxStreams = s.streams.Open(), s.cfg.MaxAllStreams
+
+	used := s.limits.Usage()
+	st.Clients, st.MaxClients = used.Clients, s.cfg.MaxClients
+	st.Streams, st.MaxStreams = used.Watches, s.cfg.MaxAllStreams
+	if st.Refused = used.Refused; st.Refused > 0 {
+		st.RefusedMS = time.Since(used.RefusedAt).Milliseconds()
+	}
 	return st, nil
 }
 

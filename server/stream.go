@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"io"
 
 	"github.com/ha/doozer/internal/api"
@@ -38,14 +39,15 @@ func (c *conn) startStream(i int32, serve func(ctx context.Context) error) error
 }
 
 // addStreamLocked counts a request among the streams, until it ends or removeStreamLocked is
-// called. api.Watches.Admit decides whether there may be another one. Only the reader may call it.
+// called. api.Limits decides whether there may be another one. Only the reader may call it.
 func (c *conn) addStreamLocked(i int32) error {
-	if err := c.srv.streams.Admit(api.Watcher{Who: c.who, OfConn: c.streams}); err != nil {
+	if err := c.srv.limits.AdmitWatch(api.Watcher{OfConn: c.streams, IsTool: c.live == &c.srv.private}); err != nil {
+		if errors.Is(err, api.ErrFull) {
+			c.cfg.Warn("refused a request", "client", c.pc.RemoteAddr(), "err", err)
+		}
 		return err
 	}
-	s := &c.requests.all[i]
-	s.stream = true
-	s.watcher = c.who
+	c.requests.all[i].stream = true
 	c.streams++
 	return nil
 }
@@ -54,6 +56,6 @@ func (c *conn) removeStreamLocked(i int32) {
 	if s := &c.requests.all[i]; s.stream {
 		s.stream = false
 		c.streams--
-		c.srv.streams.Release(s.watcher)
+		c.srv.limits.ReleaseWatch()
 	}
 }

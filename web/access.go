@@ -31,19 +31,27 @@ func (rq *request) route() error {
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
 
+	rq.place = rq.newPlace()
+	defer rq.limits.EndRequest(rq.place)
+
 	switch path := rq.r.URL.Path; {
 	case !rq.isForOwnHost():
 		return errHost
 	case path == "/livez":
+		rq.limits.BeginLook(rq.place)
 		return rq.serveLive()
 	case path == "/readyz" && !rq.isVerbose():
+		rq.limits.BeginLook(rq.place)
 		return rq.serveReady()
 	}
 
 	if err := rq.admit(); err != nil {
 		return err
 	}
-	admitted := rq.r.WithContext(context.WithValue(rq.ctx, senderKey{}, rq.who))
+	if err := rq.takePlace(); err != nil { // only now: a stranger gets none
+		return err
+	}
+	admitted := rq.r.WithContext(context.WithValue(rq.ctx, admittedKey{}, rq))
 	admitted.URL = asOneName(*admitted.URL)
 	rq.mux.ServeHTTP(rq.w, admitted)
 	return nil

@@ -139,7 +139,7 @@ func summarizeSlots(slots []slotInfo) (sentences string) {
 // alert uses the same value.
 const nearlyFull = 90
 
-// summarizeRoom names what is nearly full: the store, or directories with a quota.
+// summarizeRoom names what is nearly full: the store, directories with a quota, or this node.
 func summarizeRoom(status *proto.Status) (sentences string) {
 	mention := func(what string, used, most int64) {
 		if part := float64(used) / float64(max(most, 1)) * 100; most >= 0 && part >= nearlyFull {
@@ -149,6 +149,9 @@ func summarizeRoom(status *proto.Status) (sentences string) {
 	mention("The store", status.Bytes, status.MaxBytes)
 	for _, q := range status.Quotas {
 		mention(q.Dir, q.Bytes, q.MaxBytes)
+	}
+	if status.RefusesClients() {
+		sentences += " This node has refused clients in the last minutes, because it was full."
 	}
 	return sentences
 }

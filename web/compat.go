@@ -1,14 +1,17 @@
 package web
 
 import (
+	"cmp"
 	"context"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
 )
 
 // Other programs implement Node, so that interface cannot get more methods. This file decides what
-// happens with a Node that lacks the methods for users or journals. peer.Local has all of them.
+// happens with a Node that lacks the methods for users, journals or limits. peer.Local has all of
+// them.
 
 // userNode is a Node that knows the users in its tree. Other nodes have none.
 type userNode interface {
@@ -47,4 +50,13 @@ func trackerOf(node Node) *durable.Tracker {
 		return node.Durable()
 	}
 	return nil
+}
+
+// limitsOf returns the limits of a node, which may be nil. If it has none, or maxStreams is set, the
+// server gets limits of its own.
+func limitsOf(node Node, maxStreams int) *api.Limits {
+	if node, ok := node.(interface{ Limits() *api.Limits }); ok && maxStreams == 0 && node.Limits() != nil {
+		return node.Limits()
+	}
+	return ownLimits(cmp.Or(maxStreams, DefaultMaxStreams))
 }

@@ -2,94 +2,158 @@ package web
 
 import (
 	"context"
+	"crypto/tls"
 	"log/slog"
 	"math"
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/sys/bounded"
 )
 
-// connLimit limits the connections to the page. If a new connection exceeds the limit, the one that
-// has waited longest for a request is closed; its browser opens another when it needs one. So a
-// client that only connects cannot lock out others. If all others are busy, the new one is closed.
-type connLimit struct {
-	most    int
-	changed chan struct{} // cap 1: a connection has another state
+// ownUnread limits the bytes of unread answers for a server with limits of its own.
+const ownUnread = 512 << 20
 
-	mu      sync.Mutex
-	busy    map[net.Conn]bool     // a request is being answered
-	waiting bounded.Set[net.Conn] // connections without a request
-	closed  int64                 // how many were closed to make room
+// ownLimits returns the limits for a server that shares none with a node.
+func ownLimits(streams int) *api.Limits {
+	files := api.OpenFiles()
+	return api.NewLimits(api.LimitsConfig{
+		HostClients: math.MaxInt,
+		Unread:      ownUnread,
+		Requests:    api.PageFiles(files),
+		Waits:       streams,
+		Spare:       api.SpareFiles(files),
+	})
 }
 
-func newConnLimit() *connLimit {
-	return &connLimit{
-		most:    api.PageFiles(api.OpenFiles()),
-		changed: make(chan struct{}, 1),
-		busy:    make(map[net.Conn]bool),
+// connSet has the connections of a server, and reports them to its limits. These close the one that
+// has waited longest for a request when they need its place; its client opens another when it needs
+// one. So a client that only connects cannot lock out others.
+type connSet struct {
+	limits  *api.Limits
+	began   time.Time
+	changed chan struct{} // cap 1: a connection has ended
+	evicted atomic.Int64  // how many were closed to make room
+
+	mu  sync.Mutex
+	all map[net.Conn]*conn
+}
+
+func newConnSet(limits *api.Limits) *connSet {
+	return &connSet{limits: limits, began: time.Now(), changed: make(chan struct{}, 1), all: make(map[net.Conn]*conn)}
+}
+
+// conn is a connection of a client.
+type conn struct {
+	set *connSet
+	nc  net.Conn
+
+	// Only for the answer in progress: see slow_readers.go.
+	unread    atomic.Int64 // bytes
+	partBegan atomic.Int64 // when the write of the present part began, since connSet.began
+}
+
+// Evict implements api.Pending.
+func (c *conn) Evict() {
+	c.set.evicted.Add(1)
+	c.cut()
+}
+
+// cut closes the connection without the last message of TLS, which could wait for the client. The
+// goroutine that serves the connection notices.
+func (c *conn) cut() {
+	if secured, ok := c.nc.(*tls.Conn); ok {
+		secured.NetConn().Close()
+	} else {
+		c.nc.Close()
 	}
 }
 
-// newServer returns a server with this limit on its connections, and the limits on one request.
-func (l *connLimit) newServer(h http.Handler, log *slog.Logger) *http.Server {
+// connKey is the key of the *conn in the context of a request.
+type connKey struct{}
+
+// connOf returns the connection of a request, or nil if another server has accepted it.
+func connOf(r *http.Request) *conn {
+	c, _ := r.Context().Value(connKey{}).(*conn)
+	return c
+}
+
+// newServer returns a server whose connections are in this set, with the limits on one request.
+func (s *connSet) newServer(h http.Handler, log *slog.Logger) *http.Server {
 	return &http.Server{
 		Handler:        h,
 		ReadTimeout:    readTimeout,
 		WriteTimeout:   writeTimeout,
 		IdleTimeout:    idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes,
-		ConnState:      l.setState,
 		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+		ConnContext: func(ctx context.Context, nc net.Conn) context.Context {
+			return context.WithValue(ctx, connKey{}, s.add(nc))
+		},
+		ConnState: func(nc net.Conn, state http.ConnState) {
+			if state == http.StateClosed {
+				s.remove(nc)
+			}
+		},
 	}
 }
 
-// setState is called as http.Server.ConnState.
-func (l *connLimit) setState(c net.Conn, state http.ConnState) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.busy, c)
-	l.waiting.Remove(c)
-	switch state {
-	case http.StateNew, http.StateIdle:
-		l.waiting.Put(c, 1, math.MaxInt)
-	case http.StateActive:
-		l.busy[c] = true
-	}
+func (s *connSet) add(nc net.Conn) *conn {
+	c := &conn{set: s, nc: nc}
+	s.mu.Lock()
+	s.all[nc] = c
+	s.mu.Unlock()
+	s.limits.AddPending(api.HTTP, c)
+	return c
+}
 
-	if state == http.StateNew {
-		for _, oldest := range l.waiting.Trim(l.most - len(l.busy)) {
-			oldest.Close() // its http.Server notices
-			l.closed++
-		}
-	}
-
+// remove removes a connection that is closed, and whose request has ended.
+func (s *connSet) remove(nc net.Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.limits.RemovePending(api.HTTP, s.all[nc])
+	delete(s.all, nc)
 	select {
-	case l.changed <- struct{}{}:
+	case s.changed <- struct{}{}:
 	default:
 	}
 }
 
+// list returns the connections for which keep is true.
+func (s *connSet) list(keep func(*conn) bool) (conns []*conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.all {
+		if keep(c) {
+			conns = append(conns, c)
+		}
+	}
+	return conns
+}
+
+func (s *connSet) count() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.all)
+}
+
 // shutdown ends each connection of server after its present request. If ctx ends first, it closes
 // the rest. (Shutdown of http.Server does not answer a request that has not arrived completely.)
-func (l *connLimit) shutdown(ctx context.Context, server *http.Server) error {
+func (s *connSet) shutdown(ctx context.Context, server *http.Server) error {
 	defer server.Close()
 	server.SetKeepAlivesEnabled(false)
-	for n, _ := l.connCount(); n > 0; n, _ = l.connCount() {
+	for s.count() > 0 {
 		select {
-		case <-l.changed:
+		case <-s.changed:
 		case <-ctx.Done():
+			for _, c := range s.list(func(*conn) bool { return true }) {
+				c.cut() // server does not know the ones that watches have taken over
+			}
 			return ctx.Err()
 		}
 	}
 	return nil
-}
-
-// connCount returns the number of connections, and how many were closed to make room.
-func (l *connLimit) connCount() (n int, closed int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.busy) + l.waiting.Size(), l.closed
 }

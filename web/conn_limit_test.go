@@ -1,67 +1,211 @@
 package web
 
 import (
+	"context"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
 
-// Connections without a request make room for new ones, also after an answer. Streams are requests
-// in progress, so they stay.
+// limited is a node with limits, as peer.Local is.
+type limited struct {
+	lone
+	limits *api.Limits
+}
+
+func (n limited) Limits() *api.Limits { return n.limits }
+
+// withLimits returns the configuration for a node with few places for HTTP alone.
+func withLimits(w *writer, clients, unread int) Config {
+	return Config{Store: w.Store, Node: limited{lone{w}, api.NewLimits(api.LimitsConfig{
+		Clients: clients, HostClients: 1 << 20, Watches: 1 << 20, Unread: unread,
+		Requests: 4, Waits: 1, Spare: 8, Pages: 1,
+	})}}
+}
+
+// send opens a connection, and sends some text.
+func send(t *testing.T, url, text string) net.Conn {
+	t.Helper()
+	c, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
+	assert.Equal(t, nil, err)
+	t.Cleanup(func() { c.Close() })
+	_, err = io.WriteString(c, text)
+	assert.Equal(t, nil, err)
+	return c
+}
+
+// Connections without a request make room for new ones. Streams are requests in progress, so they
+// stay.
 func TestOldestConnMakesRoom(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set("/a", "1")
-	s, url := start(t, Config{Store: w.Store})
-	s.conns.mu.Lock()
-	s.conns.most = 3
-	s.conns.mu.Unlock()
-	p := open(t, url, "")
+	s, url := start(t, withLimits(w, 1, 1<<20))
+	p, next := open(t, url, ""), watch(t, url, "")
 	p.until(t, map[string]string{"/a": "1 1"})
-	silent := func() net.Conn {
-		c, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
-		assert.Equal(t, nil, err)
-		t.Cleanup(func() { c.Close() })
-		return c
-	}
 
-	first := silent()
-	for range 10 {
-		silent()
+	first := send(t, url, "")
+	for range 20 {
+		send(t, url, "")
 	}
-
 	_, err := io.Copy(io.Discard, first) // until it is closed
 	assert.Equal(t, nil, err)
 	assert.Equal(t, http.StatusOK, get(t, url+"/").StatusCode)
 	w.set("/a", "2")
 	p.until(t, map[string]string{"/a": "2 2"})
-	n, closed := s.conns.connCount()
-	assert.T(t, n <= 3 && closed >= 9, n, closed)
+	assert.Equal(t, "2", next().id)
+	waitUntil(t, "the others have ended", func() bool { return s.conns.count() == 1+4+8 })
+	assert.Equal(t, int64(2+21+1-13), s.conns.evicted.Load())
 }
 
-// If all connections are busy, only the new one is closed.
-func TestBusyConnStays(t *testing.T) {
-	l := newConnLimit()
-	l.most = 1
-	mine, theirs := net.Pipe()
-	l.setState(mine, http.StateNew)
-	l.setState(mine, http.StateActive)
-	late, other := net.Pipe()
-	l.setState(late, http.StateNew)
-	_, err := other.Read(make([]byte, 1))
-	assert.Equal(t, io.EOF, err)
-	l.setState(late, http.StateClosed)
-	go theirs.Write([]byte("x"))
-	_, err = mine.Read(make([]byte, 1))
+// A request without the secret takes no place, even while its body is missing.
+func TestStrangersTakeNoPlace(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	cfg := withLimits(w, 1, 1<<20)
+	var err error
+	cfg.Secrets, err = access.New("rw", "ro")
 	assert.Equal(t, nil, err)
-	l.setState(mine, http.StateIdle)
-	l.setState(mine, http.StateClosed)
-	n, _ := l.connCount()
-	assert.Equal(t, 0, n)
-	assert.Equal(t, 0, l.waiting.Size())
+	s, url := start(t, cfg)
+	for range 30 {
+		send(t, url, "PUT /v1/files/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n")
+	}
+	assert.Equal(t, 200, call(t, "PUT", strings.Replace(url, "//", "//:rw@", 1)+"/v1/files/a", "x").status)
+	assert.Equal(t, int64(0), s.limits.Usage().Refused)
+}
+
+// A full node refuses only the requests that would wait.
+func TestOnlyWaitingTakesPlaces(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	w.set(ctl.Sessions+"/s", "")
+	rev := w.set("/taken/first", "")
+	s, url := start(t, withLimits(w, 3, 1<<20))
+	for range 3 {
+		watch(t, url, "")
+	}
+
+	for _, c := range []struct {
+		method, path string
+		status       int
+	}{
+		{"POST", "locks/free?session=s&wait=9", 200},
+		{"POST", "locks/free?session=s&wait=9", 200},
+		{"GET", "locks/taken?wait=9", 200},
+		{"GET", "files/taken/first?newer=0&wait=9", 200},
+		{"PUT", "sessions/s", 200},
+		{"POST", "locks/taken?session=s", 423},
+		{"POST", "locks/taken?session=s&wait=9", 503},
+		{"GET", fmt.Sprint("locks/taken?wait=9&token=", rev), 503},
+		{"GET", fmt.Sprint("files/taken/first?wait=9&newer=", rev), 503},
+		{"GET", "watch", 503},
+	} {
+		got := call(t, c.method, url+"/v1/"+c.path, "")
+		assert.Equal(t, c.status, got.status, c, got.body)
+		assert.Equal(t, c.status == 503, strings.Contains(got.body, `"reason":"NODE_FULL"`), c, got.body)
+	}
+	_, place := w.View().Stat("/taken/s" + ownPlace)
+	assert.Equal(t, store.Missing, place)
+	assert.Equal(t, int64(4), s.limits.Usage().Refused)
+}
+
+// When programs hold all their places, a node says so, and can still be looked at.
+func TestFullNodeCanBeLookedAt(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	w.set("/a", "1")
+	cfg := withLimits(w, 2, 1<<20)
+	warnings := make(chan string, 100)
+	cfg.Warn = func(msg string, args ...any) { warnings <- fmt.Sprintln(msg, args) }
+	s, url := start(t, cfg)
+	for range 2 {
+		watch(t, url, "")
+	}
+	for range 4 {
+		assert.Equal(t, nil, s.limits.BeginRequest(new(api.Request)))
+	}
+
+	got := call(t, "GET", url+"/v1/files/a", "")
+	assert.Equal(t, `{"error":"OTHER","detail":"node full","reason":"NODE_FULL"}`, got.body)
+	assert.Equal(t, []any{503, "5"}, []any{got.status, got.header.Get("Retry-After")})
+	assert.T(t, strings.Contains(<-warnings, "node full: 2 clients (-max-clients"))
+
+	open(t, url, "").until(t, map[string]string{"/a": "1 1"})
+	for _, path := range []string{"/", "/static/main.js", "/livez", "/readyz", "/metrics", "/v1/cluster", "/v1/stats"} {
+		assert.Equal(t, 200, call(t, "GET", url+path, "").status, path)
+	}
+}
+
+// The page also opens a watch, to step through the history.
+func TestWatchOfPageHasPlaceOfPage(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	_, url := start(t, withLimits(w, 1, 1<<20))
+	watch(t, url, "")
+	watch(t, url, "", "User-Agent", "Mozilla/5.0")
+}
+
+// When unread answers fill the memory, slow readers are disconnected: the largest answer first, and
+// only as many as necessary.
+func TestSlowReadersMakeRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWriter(t, store.Config{})
+		for _, size := range []int{200, 400, 900} {
+			w.set(fmt.Sprint("/", size), strings.Repeat("x", size<<10))
+		}
+		s, l := serveOnPipes(t, withLimits(w, 9, 1200<<10))
+		ask := func(size int) net.Conn {
+			c := l.dial()
+			t.Cleanup(func() { c.Close() })
+			fmt.Fprintf(c, "GET /v1/watch?rev=1&glob=/%d HTTP/1.1\r\nHost: localhost\r\n\r\n", size)
+			_, err := io.ReadFull(c, make([]byte, 1000))
+			assert.Equal(t, nil, err)
+			return c
+		}
+		small, large, reading := ask(200), ask(400), ask(900)
+
+		for range 6 {
+			time.Sleep(memoryCheck / 2)
+			_, err := io.ReadFull(reading, make([]byte, chunk))
+			assert.Equal(t, nil, err)
+		}
+		assert.Equal(t, int64(1), s.cfg.Counts.Ended.Unread.Load())
+		_, err := large.Read(make([]byte, 1))
+		assert.Equal(t, io.EOF, err)
+		_, err = small.Read(make([]byte, 1))
+		assert.Equal(t, nil, err)
+	})
+}
+
+// Proxies give up after a minute.
+func TestLongestWaitEndsWithinAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWriter(t, store.Config{})
+		w.set("/a", "1")
+		_, l := serveOnPipes(t, Config{Store: w.Store})
+		c, began := l.dial(), time.Now()
+		io.WriteString(c, "GET /v1/files/a?newer=1&wait=60 HTTP/1.0\r\nHost: localhost\r\n\r\n")
+		answer, err := io.ReadAll(c)
+		assert.Equal(t, nil, err)
+		assert.T(t, strings.HasPrefix(string(answer), "HTTP/1.0 200"), string(answer))
+		assert.Equal(t, 55*time.Second, time.Since(began))
+	})
+}
+
+// serveOnPipes starts a server in a synctest bubble.
+func serveOnPipes(t *testing.T, cfg Config) (*Server, pipes) {
+	t.Helper()
+	s, err := New(cfg)
+	assert.Equal(t, nil, err)
+	l := newPipes()
+	go s.Serve(l)
+	t.Cleanup(func() { s.Shutdown(context.Background()) })
+	return s, l
 }

@@ -3,7 +3,7 @@
 // doc/http.md is the manual for scripts.
 //
 // What a request means over both TCP and HTTP is in package internal/api: errors, the steps of
-// sessions, the limits on watches, and when an answer waits for the disks.
+// sessions, the limits on clients and watches, and when an answer waits for the disks.
 //
 // # What it serves
 //
@@ -22,7 +22,7 @@
 // the rows of it that are in sight.
 //
 // For /v1: query.go (parameters), view.go (the state of the store that they select), read.go,
-// write.go, txn.go and watch.go.
+// write.go, txn.go and watch.go. For the limits: conn_limit.go, places.go and slow_readers.go.
 //
 // # The stream
 //

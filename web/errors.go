@@ -89,7 +89,7 @@ func isAPI(r *http.Request) bool { return r.URL.Path == "/v1" || strings.HasPref
 // an error is sent as JSON.
 func (s *Server) completeAnswers(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		a := &answer{ResponseWriter: w, api: isAPI(r)}
+		a := &answer{ResponseWriter: w, conn: connOf(r), api: isAPI(r)}
 		defer func() {
 			why := recover()
 			if why == nil {
@@ -112,6 +112,7 @@ func (s *Server) completeAnswers(next http.Handler) http.Handler {
 // with JSON.
 type answer struct {
 	http.ResponseWriter
+	conn     *conn // may be nil
 	api      bool
 	begun    bool
 	replaced bool // JSON has replaced the body, so later writes are dropped
@@ -139,7 +140,7 @@ func (a *answer) Write(p []byte) (int, error) {
 	if a.replaced {
 		return len(p), nil
 	}
-	return a.ResponseWriter.Write(p)
+	return a.conn.writeCounted(p, a.ResponseWriter.Write)
 }
 
 // errorOfStatus returns the error that net/http means by a status.

@@ -67,10 +67,8 @@ func (rq *request) takeLock() error {
 	if !rq.may(rights.Write, file) {
 		return rights.ErrDenied
 	}
-	if err := rq.reserveWait(wait); err != nil {
-		return err
-	}
 
+	rq.allowWait(wait)
 	waitEnds := time.Now().Add(wait)
 	if err := rq.joinQueue(path, file, name, value, wait > 0); err != nil && !errors.Is(err, durable.ErrLate) {
 		return err
@@ -111,8 +109,9 @@ func (rq *request) parseLock(known ...string) (path string, q *query) {
 	return path, q
 }
 
-// joinQueue creates a session's file in the queue of a lock, unless the file exists. If waits is
-// false, it returns an error while others hold the lock or wait for it.
+// joinQueue creates a session's file in the queue of a lock, unless the file exists. While others
+// hold the lock or wait for it, it returns an error if waits is false, or if the node has no room
+// for a request that waits. Nothing is written then.
 func (rq *request) joinQueue(lock, file, session string, value []byte, waits bool) error {
 	if rq.cfg.Node == nil {
 		return api.ErrReadonly
@@ -121,14 +120,21 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 		return err
 	}
 
-	v, isFree := rq.cfg.Store.View(), true // also places that the sender may not see come first
-	if _, rev := v.Stat(file); rev > 0 {
-		return nil
+	v := rq.cfg.Store.View() // also places that the sender may not see come first
+	token, before := placeOf(v, lock, file)
+	if token <= 0 {
+		v.Oldest(lock, func(path string, _ int64) bool { before = path; return false })
 	}
-
-	v.Oldest(lock, func(string, int64) bool { isFree = false; return false })
-	if !waits && !isFree {
+	switch {
+	case before != "" && waits:
+		if err := rq.reserveWait(); err != nil {
+			return err
+		}
+	case before != "" && token <= 0:
 		return errLocked
+	}
+	if token > 0 {
+		return nil
 	}
 
 	_, err := rq.commitSteps(api.EphemeralSteps(file, value, store.Missing, session), false)
@@ -144,7 +150,9 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 func (rq *request) awaitLock(lock, file string, wait time.Duration) (state lockState, first bool, err error) {
 	until, v := time.Now().Add(wait), rq.cfg.Store.View()
 	token, before := placeOf(v, lock, file)
-	for waits := true; waits && before != ""; {
+	// reserveWait can fail only if another session has taken a free lock first. The file is written,
+	// so the answer is that the time is over.
+	for waits := wait > 0; waits && before != "" && rq.reserveWait() == nil; {
 		// so a release wakes only the next session, and not the whole queue
 		waits = rq.awaitChange(v, until, file, before)
 		v = rq.cfg.Store.View()

@@ -31,19 +31,22 @@ func (s *Server) nodeMetrics(to metrics, st *proto.Status) {
 	gauge(to, "certificate_expires_seconds",
 		"Time at which the node's certificate expires, in seconds since 1970; +Inf without TLS.", expires)
 
-	gauge(to, "clients", "Client connections.", st.Clients)
+	gauge(to, "clients", "Client connections: those over TCP, and those over HTTP whose request waits.", st.Clients)
 	gauge(to, "clients_max", "Limit on client connections (-max-clients).", st.MaxClients)
 	gauge(to, "client_watches", "Watches of clients, and their other requests that can wait without limit.", st.Streams)
 	gauge(to, "client_watches_max", "Limit on the watches of clients (-max-watches).", st.MaxStreams)
+	counter(to, "clients_refused_total",
+		"Clients, watches and requests that the node has refused because it was full, over TCP and HTTP.", st.Refused)
 	gauge(to, "sessions", "Sessions in the cluster.", st.Sessions)
 	gauge(to, "writes_waiting", "Writes waiting to be proposed.", st.Waiting)
 	gauge(to, "writes_proposed", "Writes that this node has proposed and the members have not decided.", st.Proposed)
 
-	conns, _ := s.conns.connCount()
-	gauge(to, "page_connections", "HTTP connections.", conns)
-	gauge(to, "page_connections_max", "Limit on HTTP connections.", s.conns.most)
-	gauge(to, "page_streams", "Open web pages and watches over HTTP.", s.streams.Open())
-	gauge(to, "page_streams_max", "Limit on open web pages and watches over HTTP.", s.cfg.MaxStreams)
+	used := s.limits.Usage()
+	gauge(to, "page_connections", "HTTP connections.", s.conns.count())
+	gauge(to, "page_connections_max", "Limit on HTTP connections, if TCP clients take no places.", used.MaxHTTPConns)
+	gauge(to, "page_streams", "Open web pages and watches over HTTP.", used.HTTPStreams)
+	gauge(to, "page_streams_max", "Limit on open web pages and watches over HTTP, if TCP clients take no places.",
+		used.MaxHTTPStreams)
 }
 
 // storeMetrics sends the metrics of the tree and its history.
@@ -190,7 +193,7 @@ func (s *Server) countedMetrics(to metrics, c *tally.Counters) {
 		"malformed": c.Ended.Malformed.Load(),
 		"tls":       0,
 	}
-	_, ended["page crowded"] = s.conns.connCount()
+	ended["page crowded"] = s.conns.evicted.Load()
 	if s.cfg.Keys != nil {
 		ended["tls"] = s.cfg.Keys.Refused()
 	}

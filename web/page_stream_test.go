@@ -191,7 +191,7 @@ func TestShutdownEndsStreams(t *testing.T) {
 		}
 		assert.Equal(t, "EOF", err.Error())
 	}
-	assert.Equal(t, 0, s.streams.Open())
+	assert.Equal(t, 0, s.limits.Usage().HTTPStreams)
 }
 
 // wire is the browser's end of a stream, without a network. It records what was written.

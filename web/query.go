@@ -185,8 +185,9 @@ func (q *query) session() string {
 	return name
 }
 
-// maxWait is how long a request may wait for a lock, or for another holder.
-const maxWait = time.Minute
+// maxWait is how long a request may wait for a change, a lock, or another holder. Proxies such as
+// nginx give up after a minute by default, and the answer can need some seconds more than the wait.
+const maxWait = 55 * time.Second
 
 // wait returns the parameter wait, in seconds, at most maxWait.
 func (q *query) wait() time.Duration {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/store"
@@ -19,25 +20,23 @@ type request struct {
 	ctx context.Context // of r
 	who *rights.Login   // the sender: see admit
 
-	isStream bool // it counts among the streams until it is answered
+	place *api.Request // what it holds of the limits: see route
 }
 
 // endpoint serves one kind of request. If it returns an error, it has sent no answer, and the
 // caller sends the error.
 type endpoint func(*request) error
 
-// senderKey is the key of request.who in the context of a request.
-type senderKey struct{}
+// admittedKey is the key of the *request that route has admitted, in the context that it passes on.
+type admittedKey struct{}
 
 // handlerOf returns the handler that serves requests with an endpoint.
 func (s *Server) handlerOf(serve endpoint) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		who, admitted := r.Context().Value(senderKey{}).(*rights.Login)
-		if !admitted {
-			who = rights.AsNobody()
+		rq := &request{Server: s, w: w, r: r, ctx: r.Context(), who: rights.AsNobody()}
+		if admitted, ok := rq.ctx.Value(admittedKey{}).(*request); ok {
+			rq.who, rq.place = admitted.who, admitted.place
 		}
-		rq := &request{Server: s, w: w, r: r, ctx: r.Context(), who: who}
-		defer rq.releaseStream()
 		if err := serve(rq); err != nil {
 			refuseRequest(w, r, err)
 		}

@@ -209,7 +209,7 @@ func waitForFile(t *testing.T, w *writer, path string) {
 // waitForWaiter waits until one request waits for a lock, or for another holder.
 func waitForWaiter(t *testing.T, s *Server) {
 	t.Helper()
-	waitUntil(t, "a request waits", func() bool { return s.streams.Open() == 1 })
+	waitUntil(t, "a request waits", func() bool { return s.limits.Usage().HTTPStreams == 1 })
 }
 
 // A request that may not wait, because too many do, leaves nothing in the queue.
@@ -217,13 +217,15 @@ func TestNoRoomToWaitForLock(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set(ctl.Sessions+"/s", "")
 	s, url := start(t, Config{Store: w.Store, Node: lone{w}, MaxStreams: 1})
-	assert.Equal(t, nil, s.streams.Admit(api.Watcher{}))
+	assert.Equal(t, nil, s.limits.BeginWait(new(api.Request)))
+	rev := w.set("/l/first", "")
 	for _, method := range []string{"POST", "GET"} {
-		query := map[string]string{"POST": "?session=s&wait=9", "GET": "?wait=9"}[method]
+		query := map[string]string{"POST": "?session=s&wait=9", "GET": fmt.Sprint("?wait=9&token=", rev)}[method]
 		got := call(t, method, url+"/v1/locks/l"+query, "")
 		assert.Equal(t, 503, got.status, method, got.body)
 	}
-	assert.Equal(t, 1, len(w.files()))
+	assert.Equal(t, 2, len(w.files()))
+	w.del("/l/first")
 	assert.Equal(t, 200, call(t, "POST", url+"/v1/locks/l?session=s", "").status)
 }
 

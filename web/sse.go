@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"time"
-
-	"github.com/ha/doozer/internal/api"
 )
 
 // sendTimeout is how long the client may take to accept one part of a stream.
@@ -16,13 +14,13 @@ const sendTimeout = 10 * time.Second
 
 // serveStream answers with a stream of events, which serve writes. The stream ends when serve
 // returns, when the client disconnects or accepts nothing for sendTimeout, and when the server
-// shuts down. The only error is that of reserveStream, which the caller has to send.
+// shuts down. The only error is that of reserveWait, which the caller has to send.
 func (rq *request) serveStream(serve func(context.Context, frames) error) error {
 	if rq.r.Method == http.MethodHead {
 		setStreamHeaders(rq.w.Header())
 		return nil
 	}
-	if err := rq.reserveStream(); err != nil {
+	if err := rq.reserveWait(); err != nil {
 		return err
 	}
 	setStreamHeaders(rq.w.Header())
@@ -39,41 +37,9 @@ func (rq *request) serveStream(serve func(context.Context, frames) error) error 
 
 	err := conn.SetReadDeadline(time.Time{})
 	if err == nil {
-		err = serve(ctx, frames{write: func(p []byte) error { return sendParts(ctx, rq.w, conn, p) }})
+		err = serve(ctx, frames{write: func(p []byte) error { return rq.sendParts(ctx, conn, p) }})
 	}
 	rq.cfg.Log.Debug("web: stream ended", "remote", rq.r.RemoteAddr, "err", err)
-	return nil
-}
-
-// reserveStream counts a request that can last among the streams, until it is answered.
-// api.Watches.Admit decides whether there may be another one.
-func (rq *request) reserveStream() error {
-	if err := rq.streams.Admit(api.Watcher{Who: rq.who}); err != nil {
-		rq.w.Header().Set("Retry-After", "5")
-		return err
-	}
-	rq.isStream = true
-	return nil
-}
-
-func (rq *request) releaseStream() {
-	if rq.isStream {
-		rq.streams.Release(rq.who)
-	}
-}
-
-// reserveWait is reserveStream for a request that may wait for some time. It moves the connection's
-// deadlines.
-func (rq *request) reserveWait(wait time.Duration) error {
-	if wait == 0 {
-		return nil
-	}
-	if err := rq.reserveStream(); err != nil {
-		return err
-	}
-	conn := http.NewResponseController(rq.w) // in tests there are no deadlines to set
-	_ = conn.SetReadDeadline(time.Time{})
-	_ = conn.SetWriteDeadline(time.Now().Add(wait + writeTimeout))
 	return nil
 }
 
@@ -86,19 +52,14 @@ func setStreamHeaders(h http.Header) {
 }
 
 // sendParts writes p in parts, and allows sendTimeout for each.
-func sendParts(ctx context.Context, w http.ResponseWriter, conn *http.ResponseController, p []byte) error {
-	for len(p) > 0 {
-		if err := conn.SetWriteDeadline(time.Now().Add(sendTimeout)); err != nil {
-			return err
+func (rq *request) sendParts(ctx context.Context, conn *http.ResponseController, p []byte) error {
+	if _, err := connOf(rq.r).writeCounted(p, func(part []byte) (int, error) {
+		if err := cmp.Or(conn.SetWriteDeadline(time.Now().Add(sendTimeout)), ctx.Err()); err != nil {
+			return 0, err
 		}
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		n, err := w.Write(p[:min(len(p), 2*chunk)])
-		if err != nil {
-			return err
-		}
-		p = p[n:]
+		return rq.w.Write(part)
+	}); err != nil {
+		return err
 	}
 	return conn.Flush()
 }

@@ -70,7 +70,7 @@ func stuck(t *testing.T) (s *Server, browser net.Conn, served chan error) {
 		got.Write(buf[:n])
 	}
 	synctest.Wait()
-	assert.Equal(t, 1, s.streams.Open())
+	assert.Equal(t, 1, s.limits.Usage().HTTPStreams)
 	return s, browser, served
 }
 
@@ -80,7 +80,7 @@ func TestShutdownEndsStuckStream(t *testing.T) {
 		began := time.Now()
 		assert.Equal(t, nil, s.Shutdown(t.Context()))
 		assert.T(t, time.Since(began) < 3*time.Second, time.Since(began))
-		assert.Equal(t, 0, s.streams.Open())
+		assert.Equal(t, 0, s.limits.Usage().HTTPStreams)
 		assert.Equal(t, http.ErrServerClosed, <-served)
 		browser.Close()
 	})
@@ -91,10 +91,10 @@ func TestStuckStreamIsGivenUp(t *testing.T) {
 		s, browser, served := stuck(t)
 		time.Sleep(sendTimeout - time.Second)
 		synctest.Wait()
-		assert.Equal(t, 1, s.streams.Open())
+		assert.Equal(t, 1, s.limits.Usage().HTTPStreams)
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
-		assert.Equal(t, 0, s.streams.Open())
+		assert.Equal(t, 0, s.limits.Usage().HTTPStreams)
 		_, err := io.Copy(io.Discard, browser)
 		assert.Equal(t, nil, err) // the connection is closed
 		assert.Equal(t, nil, s.Shutdown(t.Context()))

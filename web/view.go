@@ -140,14 +140,20 @@ func (s *Server) checkReached(ctx context.Context, rev int64) error {
 		store.ErrTooLate, rev, st.View().Applied())
 }
 
-// awaitVisible is awaitFiles for a read of path whose client asks to wait. It counts as a stream.
+// awaitVisible is awaitFiles for a read of path whose client asks to wait. It counts as a watch as
+// soon as it has to wait.
 func (rq *request) awaitVisible(path, glob string, most time.Duration, done func(sight.View) bool) (sight.View, error) {
-	if err := rq.reserveWait(most); err != nil {
-		return sight.View{}, err
-	}
-	last, err := rq.awaitFiles(glob, most, func(v store.View) bool { return done(rq.visible(v)) })
+	rq.allowWait(most)
+	var refused error
+	last, err := rq.awaitFiles(glob, most, func(v store.View) bool {
+		if done(rq.visible(v)) || most == 0 {
+			return true
+		}
+		refused = rq.reserveWait()
+		return refused != nil
+	})
 	v := rq.visible(last)
-	return v, cmp.Or(err, v.CheckPath(path)) // the rules may have changed meanwhile
+	return v, cmp.Or(refused, err, v.CheckPath(path)) // the rules may have changed meanwhile
 }
 
 // awaitFiles calls done with the store, and again when a file that matches the glob has changed,

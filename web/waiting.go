@@ -19,13 +19,13 @@ import (
 type Waiting struct {
 	whom  atomic.Value // a string: what the node waits for
 	http  *http.Server
-	conns *connLimit
+	conns *connSet
 	log   *slog.Logger
 }
 
 // NewWaiting returns a Waiting. If tell is true, its answers say what the node waits for.
 func NewWaiting(tell bool, log *slog.Logger) *Waiting {
-	w := &Waiting{log: log, conns: newConnLimit()}
+	w := &Waiting{log: log, conns: newConnSet(ownLimits(0))}
 	w.whom.Store("its cluster")
 	mux := http.NewServeMux()
 	mux.HandleFunc("/livez", func(out http.ResponseWriter, _ *http.Request) { io.WriteString(out, "ok\n") })

@@ -149,7 +149,7 @@ func TestWatchesAreStreams(t *testing.T) {
 	assert.Equal(t, http.StatusServiceUnavailable, got.status)
 	assert.Equal(t, "5", got.header.Get("Retry-After"))
 	assert.T(t, strings.HasPrefix(got.body, `{"error":"OTHER","detail":"too many streams`), got.body)
-	assert.Equal(t, 1, s.streams.Open())
+	assert.Equal(t, 1, s.limits.Usage().HTTPStreams)
 }
 
 func TestPlaces(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/sys/ownhosts"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
@@ -25,8 +26,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// DefaultMaxStreams is the limit on open streams if Config sets none.
-const DefaultMaxStreams = 256
+// DefaultMaxStreams is the limit on open streams if neither Config nor its Node sets one. With the
+// limits of a node, there is always room for so many.
+const DefaultMaxStreams = api.HTTPWatches
 
 // Limits on one request. A stream lifts the first two for itself, and sets its own deadline for
 // each write.
@@ -79,7 +81,8 @@ type Config struct {
 	// Metrics are shown under /metrics in addition to those of the node.
 	Metrics []prometheus.Collector
 
-	// MaxStreams limits the streams that are open at once. Further ones get status 503. 0:
+	// MaxStreams limits the streams that are open at once. Further ones get status 503. 0: the
+	// server shares the limits on clients and watches with Node, if that is a peer.Local. Otherwise
 	// DefaultMaxStreams.
 	MaxStreams int
 }
@@ -91,8 +94,8 @@ type Server struct {
 	stats    sampler
 	began    time.Time
 	epoch    string // distinguishes the event ids of this server from those of others
-	streams  *api.Watches
-	conns    *connLimit
+	limits   *api.Limits
+	conns    *connSet
 	durable  *durable.Tracker // nil: writes cannot be durable
 	mux      http.ServeMux
 	patterns []string // of mux, so that a test can compare them with the documentation
@@ -110,7 +113,6 @@ func New(cfg Config) (*Server, error) {
 	if cfg.MaxStreams < 0 {
 		return nil, errors.New("web: MaxStreams is negative")
 	}
-	cfg.MaxStreams = cmp.Or(cfg.MaxStreams, DefaultMaxStreams)
 	cfg.Secrets = cmp.Or(cfg.Secrets, access.Open())
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	cfg.Past = cmp.Or(cfg.Past, past.New(cfg.Store, nil))
@@ -124,10 +126,10 @@ func New(cfg Config) (*Server, error) {
 		hosts:   ownhosts.New(cfg.Hosts...),
 		epoch:   rand.Text()[:8],
 		began:   time.Now(),
-		streams: api.NewHTTPWatches(cfg.MaxStreams),
-		conns:   newConnLimit(),
+		limits:  limitsOf(cfg.Node, cfg.MaxStreams),
 		durable: trackerOf(cfg.Node),
 	}
+	s.conns = newConnSet(s.limits)
 	s.serving, s.endStreams = context.WithCancel(context.Background())
 
 	s.addRoutes()
@@ -150,6 +152,7 @@ func (s *Server) Serve(l net.Listener) error {
 	defer end()
 
 	sampling.Go(func() { s.stats.run(ctx, s.cfg.Counts) })
+	sampling.Go(func() { s.limitMemory(ctx) })
 	if s.cfg.Keys != nil {
 		// outermost, because http.Server checks the type of its connections
 		l = tls.NewListener(l, s.cfg.Keys.Page(s.cfg.ClientKeys))
@@ -163,6 +166,13 @@ func (s *Server) Serve(l net.Listener) error {
 		return http.ErrServerClosed
 	}
 	return err
+}
+
+// limitMemory frees memory that clients no longer need or use, until ctx ends.
+func (s *Server) limitMemory(ctx context.Context) {
+	for wait.Sleep(ctx, memoryCheck); ctx.Err() == nil; wait.Sleep(ctx, memoryCheck) {
+		s.conns.endSlowReaders(&s.cfg.Counts.Ended.Unread)
+	}
 }
 
 // onceListener is a listener that is closed only once.

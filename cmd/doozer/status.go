@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dustin/go-humanize"
 
@@ -40,6 +41,9 @@ which journals are late.
   still counts for the majority.
 - A line such as "slow: b:8046, which answers in 9ms" names members that answer
   much later than the others. Their own clients wait longer.
+- A line such as "full: b:8046 has refused 12 clients or watches" names a node
+  that has reached -max-clients, -max-clients-host or -max-watches in the last
+  five minutes. Its log says which.
 - WRITES: the node accepts writes, since it hears from a majority.
 - LEASE: the node can answer reads from memory, without asking others. A member
   that is more than 20 ms from the others can say "no" until clients read there.
@@ -85,7 +89,8 @@ func (inv *invocation) printStatus(cl *cluster) {
 	members, latest := cl.members(), cl.latest()
 	inv.printf("\n%s; %s, %d of them answering; %s\n%s", rev, cli.Plural(len(members), "member", "members"),
 		countAlive(members), cli.Plural(latest.Sessions, "session", "sessions"),
-		cl.describeFreeSlots()+cl.describeForgottenSlots(latest.Recovery)+cl.describeSlowMembers())
+		cl.describeFreeSlots()+cl.describeForgottenSlots(latest.Recovery)+cl.describeSlowMembers()+
+			cl.describeFullNodes())
 
 	if reportsStoreSize(latest) {
 		inv.printRoom("the store", latest.Bytes, latest.MaxBytes)
@@ -165,6 +170,18 @@ func (cl *cluster) describeFreeSlots() string {
 		return ""
 	}
 	return cli.Plural(free, "slot is", "slots are") + " free\n"
+}
+
+// describeFullNodes returns a line for each node that has refused clients lately.
+func (cl *cluster) describeFullNodes() (lines string) {
+	for _, n := range cl.nodes {
+		if st := n.Says; st != nil && st.RefusesClients() {
+			lines += fmt.Sprintf("full: %s has refused %s, the last %v ago; it has %d of %d clients and %d of %d watches\n",
+				n.Addr, cli.Plural(int(st.Refused), "client or watch", "clients or watches"),
+				time.Duration(st.RefusedMS/1000)*time.Second, st.Clients, st.MaxClients, st.Streams, st.MaxStreams)
+		}
+	}
+	return lines
 }
 
 // describeForgottenSlots returns a line for each slot whose journal counts, though no node answers

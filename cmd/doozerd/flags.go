@@ -133,12 +133,14 @@ func (opt *options) addLimitFlags(fs *flag.FlagSet) {
 	fs.Var((*quantity.Size)(withDefault(&cfg.MaxBytes, 1e9)), "max-bytes",
 		"the most `bytes` in the tree, as in 64MB; 0: no limit. Writes beyond it are refused. If it is not given, the machine's memory is a limit, too. The smallest limit of all members counts")
 	fs.Var((*countOrZero)(&cfg.MaxClients), "max-clients",
-		"serve at most this `number` of clients, and 16 more from this machine; "+
+		"serve at most this `number` of clients: TCP connections, and HTTP requests that wait. "+
+			"There is always room for 16 more TCP clients from this machine, and for 256 waiting HTTP requests; "+
 			"0: 50000, or three quarters of the files that the process can open, if that is less")
 	fs.Var((*countOrZero)(&cfg.MaxHostClients), "max-clients-host",
-		"serve at most this `number` of clients from one address; 0: only -max-clients counts")
+		"serve at most this `number` of clients from one address, over TCP and HTTP; 0: only -max-clients counts")
 	fs.Var((*countOrZero)(&cfg.MaxWatches), "max-watches",
-		"serve at most this `number` of watches, for all clients together; 0: 200000")
+		"serve at most this `number` of watches and other requests that wait, over TCP and HTTP together. "+
+			"There is always room for 256 over HTTP; 0: 200000")
 }
 
 // addAccessFlags adds the flags for TLS and secrets.

@@ -121,6 +121,13 @@ groups:
           summary: "{{ $labels.instance }} has nearly as many clients or watches as it accepts ({{ $value }}): above the limit it refuses new ones"
           cure: "look for a program that never closes its connections (ss -tn), limit it by -max-clients-host, or raise -max-clients or -max-watches"
 
+      - alert: DoozerNodeRefuses
+        expr: increase(doozerd_clients_refused_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is full, and has refused clients or watches in the last 5 minutes"
+          cure: "its log names the limit and the addresses. Raise -max-clients, ulimit -n, -max-clients-host or -max-watches, or give the programs more nodes"
+
       - alert: DoozerWrongSecrets
         expr: increase(doozerd_wrong_secrets_total[10m]) > 50
         labels: {severity: warning}

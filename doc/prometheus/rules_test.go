@@ -5,6 +5,7 @@ package prometheus
 import (
 	"encoding/json"
 	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -129,5 +130,16 @@ func TestDashboard(t *testing.T) {
 		if selector, ok := strings.CutPrefix(v.Query, "label_values("); ok {
 			check(t, known, selector[:strings.LastIndex(selector, ",")])
 		}
+	}
+}
+
+func TestAlertsFire(t *testing.T) {
+	promtool, err := exec.LookPath("promtool")
+	if err != nil {
+		t.Skip("needs promtool, of the package prometheus")
+	}
+	read(t, "alerts_test.yml") // so that go test runs again after a change
+	if out, err := exec.CommandContext(t.Context(), promtool, "test", "rules", "alerts_test.yml").CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -4,7 +4,7 @@
 //
 // # Where a rule is
 //
-//	may another watch begin?                       watch_limits.go: Watches.Admit
+//	may another client or watch begin?             limits.go: Limits
 //	may a watch cross a recovery?                  watch_start.go: Watch
 //	which code, detail and status has an error?    errors.go: the table problems
 //	which reason has an error over HTTP?           reasons.go
@@ -27,8 +27,8 @@
 //
 // This package decides, and its callers wait. The server answers by callbacks, and allocates
 // nothing for the decisions about an ordinary read or write. Package web blocks the goroutine of
-// the request. So the functions here start no goroutine and know no connection, and only
-// StatusAfterRead blocks.
+// the request. So the functions here start no goroutine, read and write no connection, and
+// only StatusAfterRead blocks.
 //
 // # Imports
 //

@@ -116,12 +116,12 @@ func TestEndOfDiskWait(t *testing.T) {
 func TestDecisionsDoNotAllocate(t *testing.T) {
 	n := newNode(t, ctl.DurableOffNow)
 	rev := n.set("/a", "")
-	watches := NewTCPWatches(1, 1)
+	watches := smallLimits(nil)
 	allocs := testing.AllocsPerRun(100, func() {
 		LocalView(n.tracker, n.store.View(), "/a")
 		BeginDiskWait(n.tracker, durable.ByMode, rev, nil)
-		if watches.Admit(Watcher{}) == nil {
-			watches.Release(nil)
+		if watches.AdmitWatch(Watcher{}) == nil {
+			watches.ReleaseWatch()
 		}
 	})
 	assert.Equal(t, 0.0, allocs)

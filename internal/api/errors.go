@@ -27,9 +27,8 @@ var (
 // ErrNoSession is the error for a request that needs a session which does not exist.
 var ErrNoSession = errors.New("there is no such session: it has ended, or never began")
 
-// ErrFull refuses a client or a watch over TCP, because the node has too many. Another node may
-// have room.
-var ErrFull error = &Problem{proto.Response_OTHER, proto.DetailNodeFull, http.StatusBadRequest}
+// ErrFull refuses a client or a watch, because the node has too many. Another node may have room.
+var ErrFull error = &Problem{proto.Response_OTHER, proto.DetailNodeFull, http.StatusServiceUnavailable}
 
 // Problem is how a response reports an error. A *Problem is an error that is reported as it is.
 type Problem struct {

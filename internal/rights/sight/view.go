@@ -2,11 +2,12 @@ package sight
 
 import (
 	"context"
-	"github.com/ha/doozer/proto"
 	"iter"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ha/doozer/proto"
 
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/served"
@@ -227,6 +228,7 @@ func HideStatus(st *proto.Status, who *rights.User) {
 	}
 	st.Bytes, st.MaxBytes, st.Sessions = 0, 0, 0
 	st.Clients, st.Streams, st.Waiting, st.Proposed = 0, 0, 0, 0
+	st.Refused, st.RefusedMS = 0, 0
 	st.Quotas = slices.DeleteFunc(st.Quotas, func(q proto.QuotaStatus) bool {
 		return who.Below(q.Dir) != rights.Everywhere
 	})

@@ -37,7 +37,7 @@ func TestLimitsAreDocumented(t *testing.T) {
 		"| Watches | " + number(server.DefaultMaxStreams) + ";",
 		"| A request | " + strings.Replace(size(proto.MaxFrame), "4.0", "4", 1) + ";",
 		fmt.Sprintf("| Agreement on a read or write | %.1f s |", consensus.DefaultTimeout.Seconds()),
-		fmt.Sprintf("| Open pages and watches | %d |", web.DefaultMaxStreams),
+		fmt.Sprintf("| Of these, watches and other requests that wait | %d |", web.DefaultMaxStreams),
 	} {
 		if !strings.Contains(section, "\n"+want) {
 			t.Errorf("doc/limits.md lacks a row that begins with %q", want)

@@ -1,0 +1,253 @@
+package api
+
+import (
+	"fmt"
+	"net/http"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/internal/sys/bounded"
+	"github.com/ha/doozer/proto"
+)
+
+// localReserve is how many TCP clients on the node's own machine are admitted beyond the limit, so
+// that an administrator can still connect to a full node.
+const localReserve = 16
+
+// HTTPWatches is how many requests may always wait over HTTP, whatever the other limits are.
+const HTTPWatches = 256
+
+// The errors for a watch that is refused, in addition to ErrFull.
+var (
+	errConnWatches = &Problem{proto.Response_OTHER, "too many streams", http.StatusBadRequest}
+	errHTTPWatches = &Problem{proto.Response_OTHER, detailHTTPWatches, http.StatusServiceUnavailable}
+)
+
+const detailHTTPWatches = "too many streams are open; close some, or ask another node"
+
+// Port is one of the two ports at which a node serves clients.
+type Port int
+
+// The ports.
+const (
+	TCP Port = iota
+	HTTP
+)
+
+// LimitsConfig has the sizes of a Limits. None has a default.
+type LimitsConfig struct {
+	// For both ports together.
+	Clients     int // -max-clients
+	HostClients int // -max-clients-host
+	Watches     int // -max-watches
+	Unread      int // bytes of answers that wait for their clients
+
+	// For TCP alone.
+	ConnWatches int // watches on one connection
+	Strangers   int // pending connections, in addition to the free places for clients
+
+	// For HTTP alone, in addition to the above.
+	Requests int // requests in progress
+	Waits    int // of these, the ones that wait
+	Spare    int // connections that no request of a program can take. Half of them are for looks
+	Pages    int // of these looks, open pages
+}
+
+// Limits decides which connections, clients and watches a node accepts, over TCP and HTTP together.
+//
+// A client is a connection that the node has to keep: a TCP connection after its first request, or
+// an HTTP connection while its request waits. If reads need a secret, that takes the right secret.
+// A watch is any request that can wait for long: also a read of a future or old revision, a delayed
+// renewal of a session, or a wait for a lock. The packages server and web call these streams.
+//
+// All other connections are pending, and are closed when their places are needed: see
+// limits_pending.go. limits_http.go has the places that HTTP has for itself.
+//
+// The methods may be called from any goroutine.
+type Limits struct {
+	most LimitsConfig
+
+	mu      sync.Mutex
+	tcp     int // clients over TCP, without local; tcp <= most.Clients
+	local   int // clients over TCP in the places of localReserve
+	watches int // over TCP
+	held    [places]int
+	hosts   map[netip.Addr]hostUse
+	pending [2]bounded.Set[Pending] // by Port
+	unread  [2]int                  // by Port
+
+	refused   int64
+	refusedAt time.Time
+}
+
+// hostUse is what the programs at one address hold.
+type hostUse struct{ clients, brief int }
+
+// NewLimits returns the Limits of a node without clients.
+func NewLimits(most LimitsConfig) *Limits {
+	return &Limits{most: most, hosts: make(map[netip.Addr]hostUse)}
+}
+
+// AdmitClient makes a pending TCP connection a client. isLocal says that host is the node's own
+// machine. The error matches ErrFull, and its text has the cause for the log. ReleaseClient has to
+// follow a nil result.
+func (l *Limits) AdmitClient(c Pending, host netip.Addr, isLocal bool) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	count := &l.tcp
+	if why := l.whyNoClient(); why != "" {
+		if !isLocal || l.local >= localReserve {
+			return l.refuse(ErrFull, why)
+		}
+		count = &l.local
+	}
+	if why := l.whyNotFrom(host, l.hosts[host].clients); why != "" {
+		return l.refuse(ErrFull, why)
+	}
+
+	l.pending[TCP].Remove(c)
+	*count++
+	l.addToHost(host, hostUse{clients: 1})
+	return nil
+}
+
+// ReleaseClient ends the count of a TCP client.
+func (l *Limits) ReleaseClient(host netip.Addr) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.local > 0 {
+		l.local--
+	} else {
+		l.tcp--
+	}
+	l.addToHost(host, hostUse{clients: -1})
+}
+
+// refillReserve moves clients from localReserve to places that have become free.
+func (l *Limits) refillReserve() {
+	n := min(l.local, max(0, l.most.Clients-l.tcp-l.httpClients()))
+	l.tcp, l.local = l.tcp+n, l.local-n
+}
+
+// Watcher is the TCP client that asks for a watch.
+type Watcher struct {
+	OfConn int  // how many watches its connection has already
+	IsTool bool // it is a tool of the node, such as its journal, which no client may keep out
+}
+
+// AdmitWatch decides whether a TCP client may begin another watch, and counts the watch if so. The
+// error matches ErrFull if another node may have room. ReleaseWatch has to follow a nil result.
+func (l *Limits) AdmitWatch(client Watcher) error {
+	if client.OfConn >= l.most.ConnWatches {
+		return errConnWatches
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if why := l.whyNoWatch(); why != "" && !client.IsTool {
+		return l.refuse(ErrFull, why)
+	}
+	l.watches++
+	return nil
+}
+
+// ReleaseWatch ends the count of a watch over TCP.
+func (l *Limits) ReleaseWatch() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.watches--
+}
+
+// UnreadRoom notes how many bytes of answers wait for the clients of a port, and returns how many
+// may. Beyond that, the port has to disconnect its slow readers.
+func (l *Limits) UnreadRoom(port Port, unread int) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.unread[port] = unread
+	return max(0, l.most.Unread-(l.unread[TCP]+l.unread[HTTP]-unread))
+}
+
+// Usage is the state of a Limits.
+type Usage struct {
+	Clients, Watches int    // of both ports
+	Pending          [2]int // by Port
+
+	HTTPStreams    int // waiting requests and open pages
+	MaxHTTPStreams int // their limit while there is no TCP client
+	MaxHTTPConns   int // the same for connections
+
+	Refused   int64     // clients, watches and requests that were refused since the start
+	RefusedAt time.Time // when the last one was
+}
+
+// Usage returns the present state.
+func (l *Limits) Usage() Usage {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return Usage{
+		Clients:        l.clients(),
+		Watches:        l.watches + l.held[waiting],
+		Pending:        [2]int{l.pending[TCP].Size(), l.pending[HTTP].Size()},
+		HTTPStreams:    l.held[waiting] + l.held[page],
+		MaxHTTPStreams: max(l.most.Waits, min(l.most.Clients, l.most.Watches)) + l.most.Pages,
+		MaxHTTPConns:   l.most.Clients + l.most.Requests + l.most.Spare,
+		Refused:        l.refused,
+		RefusedAt:      l.refusedAt,
+	}
+}
+
+// The methods below need the mutex.
+
+func (l *Limits) clients() int { return l.tcp + l.local + l.httpClients() }
+
+// whyNoClient returns the limit that another client would exceed, or "".
+func (l *Limits) whyNoClient() string {
+	if n := l.clients(); n >= l.most.Clients {
+		return fmt.Sprintf("%d clients (-max-clients, ulimit -n)", n)
+	}
+	return ""
+}
+
+// whyNotFrom is whyNoClient for an address that holds n places.
+func (l *Limits) whyNotFrom(host netip.Addr, n int) string {
+	if n >= l.most.HostClients {
+		return fmt.Sprintf("%d clients of %v (-max-clients-host)", n, host)
+	}
+	return ""
+}
+
+// whyNoWatch is whyNoClient for a watch.
+func (l *Limits) whyNoWatch() string {
+	if n := l.watches + l.held[waiting]; n >= l.most.Watches {
+		return fmt.Sprintf("%d watches (-max-watches)", n)
+	}
+	return ""
+}
+
+func (l *Limits) addToHost(host netip.Addr, more hostUse) {
+	use := l.hosts[host]
+	use.clients += more.clients
+	use.brief += more.brief
+	if use == (hostUse{}) {
+		delete(l.hosts, host)
+	} else {
+		l.hosts[host] = use
+	}
+}
+
+// refuse counts a refusal, and returns its error.
+func (l *Limits) refuse(answer error, why string) error {
+	l.refused++
+	l.refusedAt = time.Now()
+	return &refusal{answer, why}
+}
+
+// refusal is an error whose text is for the log. The client gets only the answer, since the numbers
+// describe other clients.
+type refusal struct {
+	answer error
+	why    string
+}
+
+func (r *refusal) Error() string { return proto.DetailNodeFull + ": " + r.why }
+func (r *refusal) Unwrap() error { return r.answer }

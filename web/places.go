@@ -1,0 +1,62 @@
+package web
+
+import (
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/internal/api"
+)
+
+// This file asks api.Limits for the place of a request.
+
+// newPlace returns the place of a request that has none yet.
+func (rq *request) newPlace() *api.Request {
+	place := &api.Request{Host: rq.remoteHost()}
+	if c := connOf(rq.r); c != nil {
+		place.Conn = c
+	}
+	return place
+}
+
+// isLook reports whether a request looks at the node: a health check, the metrics, or the page.
+func isLook(r *http.Request) bool {
+	switch r.URL.Path {
+	case "/v1/cluster", "/v1/stats":
+		return true
+	case "/v1/watch": // the page steps through the history with it
+		return strings.HasPrefix(r.UserAgent(), "Mozilla/")
+	}
+	return !isAPI(r)
+}
+
+// takePlace gives a place to a request that will be served.
+func (rq *request) takePlace() error {
+	if isLook(rq.r) {
+		rq.limits.BeginLook(rq.place)
+		return nil
+	}
+	return rq.noteRefusal(rq.limits.BeginRequest(rq.place))
+}
+
+// reserveWait counts a request among the clients and watches, until it is answered. Call it only
+// when the request has to wait, so that a full node answers all others.
+func (rq *request) reserveWait() error { return rq.noteRefusal(rq.limits.BeginWait(rq.place)) }
+
+// noteRefusal logs an error of the limits, and returns it. err may be nil.
+func (rq *request) noteRefusal(err error) error {
+	if err != nil {
+		rq.w.Header().Set("Retry-After", "5")
+		rq.cfg.Warn("refused a request", "client", rq.r.RemoteAddr, "by", "HTTP", "err", err)
+	}
+	return err
+}
+
+// allowWait moves the deadlines of the connection for a request that may wait for some time.
+func (rq *request) allowWait(wait time.Duration) {
+	if wait > 0 {
+		conn := http.NewResponseController(rq.w) // in tests there are no deadlines to set
+		_ = conn.SetReadDeadline(time.Time{})
+		_ = conn.SetWriteDeadline(time.Now().Add(wait + writeTimeout))
+	}
+}

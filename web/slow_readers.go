@@ -1,0 +1,61 @@
+package web
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/ha/doozer/internal/api"
+)
+
+// An answer stays in memory until its client has read it. If the answers of all clients, over TCP
+// and HTTP, exceed their limit, the slow readers are disconnected, the one with the most bytes
+// first. A reader is slow if it takes more than memoryCheck for chunk bytes, as over TCP.
+
+// memoryCheck is the time between two checks: the memory can fill up in seconds.
+const memoryCheck = time.Second
+
+// writeCounted passes p to write in parts of chunk bytes, and counts it as unread meanwhile. write
+// leads to the connection, and may call writeCounted itself. c may be nil.
+func (c *conn) writeCounted(p []byte, write func([]byte) (int, error)) (written int, err error) {
+	counts := c != nil && c.unread.Load() == 0
+	if counts {
+		defer c.unread.Store(0)
+	}
+	for written < len(p) && err == nil {
+		if counts {
+			c.partBegan.Store(int64(time.Since(c.set.began)))
+			c.unread.Store(int64(len(p))) // all of it stays in memory until the end
+		}
+		var n int
+		n, err = write(p[written:min(len(p), written+chunk)])
+		written += n
+	}
+	return written, err
+}
+
+// endSlowReaders makes one check, and adds the connections that it ends to a counter.
+func (s *connSet) endSlowReaders(ended *atomic.Int64) {
+	type reader struct {
+		*conn
+		bytes int
+	}
+	var slow []reader
+	all, now := 0, time.Since(s.began)
+	for _, c := range s.list(func(c *conn) bool { return c.unread.Load() > 0 }) {
+		r := reader{c, int(c.unread.Load())}
+		all += r.bytes
+		if now-time.Duration(c.partBegan.Load()) >= memoryCheck {
+			slow = append(slow, r)
+		}
+	}
+
+	slices.SortFunc(slow, func(a, b reader) int { return cmp.Compare(b.bytes, a.bytes) })
+	for room := s.limits.UnreadRoom(api.HTTP, all); all > room && len(slow) > 0; slow = slow[1:] {
+		all -= slow[0].bytes
+		ended.Add(1)
+		slow[0].cut()
+	}
+	s.limits.UnreadRoom(api.HTTP, all)
+}

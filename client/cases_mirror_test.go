@@ -58,7 +58,11 @@ func TestMirrorCases(t *testing.T) {
 func (c *mirrorCase) play(t *testing.T) {
 	client, node := pipeClient(t)
 	first := make(chan *proto.Request, 1)
-	go func() { first <- c.Steps[0].send(node, nil) }()
+	go func() {
+		watch := c.Steps[0].send(node, nil)
+		acceptWatch(node)
+		first <- watch
+	}()
 	m := startMirror(t, client, "/m/*")
 	watch := <-first
 	next, stop := iter.Pull2(m.Changes(shortContext(t)))

@@ -128,7 +128,8 @@ type Config struct {
 	// Log, if not nil, receives a record for each connection that is made or lost.
 	Log *slog.Logger
 
-	noSecret error // why WithEnv has found no secret
+	noSecret error       // why WithEnv has found no secret
+	denied   func(error) // if not nil, it is called for each node that refuses the secret
 }
 
 func (cfg Config) withDefaults() Config {

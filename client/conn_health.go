@@ -159,7 +159,7 @@ func (f *subscription) skipTo(rev int64) {
 	if moved {
 		f.refusals, f.from = 0, f.conn.cluster
 	}
-	tell := moved && cur.forOthers && f.state == streamOpen && f.head == len(f.queue)
+	tell := moved && (cur.forOthers || cur.progress) && f.state == streamOpen && f.head == len(f.queue)
 	if tell {
 		f.queue = append(f.queue, reply{rev: rev})
 	}

@@ -182,7 +182,10 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 	}
 	if secret := *d.secret.Load(); secret != "" {
 		if err := d.presentSecret(ctx, cn, secret); err != nil {
-			return callError(proto.Request_ACCESS, "", err)
+			if err = callError(proto.Request_ACCESS, "", err); d.cfg.denied != nil && errors.Is(err, ErrPermission) {
+				d.cfg.denied(err)
+			}
+			return err
 		}
 	}
 

@@ -98,6 +98,8 @@
 // A [Mirror] reads all files, then watches them, and starts again when it has to. It always shows a
 // complete state of the store. Readers can miss states in between, but never the last one. Use it
 // if only the current state matters. Load, Follow, Services and Observe use mirrors.
+// [Config.SavedMirror] keeps a copy in a file, so that a program can start while the cluster is
+// down.
 //
 // # Sessions, locks and elections
 //

@@ -58,6 +58,9 @@ var (
 // errRecovered is the refusal of a watch that cannot cross a recovery, at any node.
 var errRecovered = &Error{Code: proto.Response_TOO_LATE, Detail: proto.DetailRecovered}
 
+// errRightsChanged ends the watch of a mirror whose user may read other files now, at any node.
+var errRightsChanged = &Error{Code: proto.Response_TOO_LATE, Detail: proto.DetailRightsChanged}
+
 // Errors of connections.
 var (
 	ErrUnreachable = errors.New("no node can be reached")

@@ -20,7 +20,8 @@ import (
 // creates a new [View], which shares the unchanged files with the one before. Changes that arrive
 // faster than a reader takes them are applied together. A Mirror is safe for concurrent use.
 type Mirror struct {
-	client *Client
+	client *Client     // with a keeper, nil until the first view that is not from the saved copy
+	keeper *copyKeeper // nil without a saved copy
 	glob   string
 	stop   context.CancelFunc
 	done   chan struct{} // closed when err is final
@@ -31,30 +32,74 @@ type Mirror struct {
 	err     error         // why the mirror has ended; nil until then
 }
 
-// Mirror returns a live copy of the files that match glob, once all of them have been read. It
-// lasts until ctx ends or Close is called.
+// Mirror returns a live copy of the files that match glob, once all of them have been read and a
+// node has accepted to report their changes. If all nodes that it asks have too many watches, the
+// error is [ErrFull]. The mirror lasts until ctx ends or Close is called.
 //
 // If the nodes no longer have the changes that follow ([ErrTooLate]), the mirror reads all files
 // again. The differences then appear as changes, so every reader still gets the latest state. It
-// does the same when another cluster has replaced its own, unless a [Watch] continues there. In
-// that case revisions can be lower than before.
+// does the same when its user may read other files than before, and when another cluster has
+// replaced its own, unless a [Watch] continues there. In the last case revisions can be lower than
+// before.
+//
+// [Config.SavedMirror] returns a mirror that can start while the cluster is down.
 func (c *Client) Mirror(ctx context.Context, glob string) (*Mirror, error) {
-	return c.newMirror(ctx, glob, isTooLate)
+	return c.startMirror(ctx, glob, (*Mirror).readAndWatch)
 }
 
+// newMirror is Mirror for callers that follow it until it ends, so a refused watch reaches them as
+// its error. That saves a request. It repeats the first read while again returns true.
 func (c *Client) newMirror(ctx context.Context, glob string, again func(error) bool) (*Mirror, error) {
-	ctx, stop := context.WithCancel(ctx)
-	m := &Mirror{client: c, glob: glob, stop: stop, done: make(chan struct{}), changed: make(chan struct{})}
-	var err error
-	if m.view, err = c.readAll(ctx, selection{glob: glob}, 0, again); err != nil {
-		stop()
+	return c.startMirror(ctx, glob, func(_ *Mirror, ctx context.Context) (*View, *Watch, error) {
+		view, err := c.readAll(ctx, selection{glob: glob}, 0, again)
+		return view, nil, err
+	})
+}
+
+// startMirror returns a mirror that begins with the results of first.
+func (c *Client) startMirror(
+	ctx context.Context,
+	glob string,
+	first func(*Mirror, context.Context) (*View, *Watch, error),
+) (*Mirror, error) {
+	m, ctx := emptyMirror(ctx, glob)
+	m.client = c
+	view, w, err := first(m, ctx)
+	if m.view = view; err == nil && !c.conns.startBackground(func() { m.finish(m.follow(ctx, w)) }) {
+		err = ErrClosed
+	}
+	if err != nil {
+		m.stop()
 		return nil, m.wrapError(err)
 	}
-	if !c.conns.startBackground(func() { m.run(ctx) }) {
-		stop()
-		return nil, m.wrapError(ErrClosed)
-	}
 	return m, nil
+}
+
+// emptyMirror returns a mirror without a client and a view, and the context that ends with it.
+func emptyMirror(ctx context.Context, glob string) (*Mirror, context.Context) {
+	ctx, stop := context.WithCancel(ctx)
+	return &Mirror{glob: glob, stop: stop, done: make(chan struct{}), changed: make(chan struct{})}, ctx
+}
+
+// readAndWatch returns all files, and a watch of their changes that a node has accepted.
+func (m *Mirror) readAndWatch(ctx context.Context) (*View, *Watch, error) {
+	for round := 0; ; round++ {
+		view, err := m.client.readAll(ctx, selection{glob: m.glob}, round, isTooLate)
+		if err != nil {
+			return nil, nil, err
+		}
+		w, err := m.watchAfter(ctx, view)
+		if err == nil {
+			if err = w.stream.awaitAccepted(); err == nil {
+				return view, w, nil
+			}
+			w.Close()
+			err = callError(proto.Request_WATCH, m.glob, err)
+		}
+		if !isTooLate(err) {
+			return nil, nil, err
+		}
+	}
 }
 
 // Close ends the mirror. Its last state can still be read. Waiting calls return [ErrClosed].
@@ -69,7 +114,8 @@ func (m *Mirror) Done() <-chan struct{} { return m.done }
 
 // Err returns why the mirror has ended, or nil. It is [ErrClosed] after Close. Otherwise it is an
 // error that a new attempt would not solve: the end of the context, [ErrBadPath], [ErrPermission],
-// or [ErrUnreachable] if Config.GiveUp is set.
+// or [ErrUnreachable] if Config.GiveUp is set. It is [ErrFull] if the mirror has lost its node, and
+// the others had no room for its watch.
 func (m *Mirror) Err() error {
 	_, _, err := m.latestState()
 	return err
@@ -121,6 +167,9 @@ func (m *Mirror) awaitView(ctx context.Context, do func(*View) bool) (*View, err
 // it to see your own write in a mirror. The change must match the glob. The error matches
 // [ErrOtherCluster] if another cluster has replaced the one that made the change.
 func (m *Mirror) Await(ctx context.Context, rev int64) (*View, error) {
+	if _, err := m.awaitView(ctx, func(v *View) bool { return v.saved.IsZero() }); err != nil {
+		return nil, err
+	}
 	from := m.client.conns.currentCluster()
 	lost := func() bool {
 		now := m.client.conns.currentCluster()
@@ -166,26 +215,38 @@ func (m *Mirror) announceChange() {
 
 func (m *Mirror) wrapError(err error) error { return fmt.Errorf("mirror %s: %w", m.glob, err) }
 
-// run applies changes until a new attempt would not help.
-func (m *Mirror) run(ctx context.Context) {
-	defer close(m.done)
-	defer m.stop()
+// finish ends the mirror after its last work.
+func (m *Mirror) finish(why error) {
+	m.end(m.wrapError(why))
+	m.stop()
+	close(m.done)
+}
+
+// follow applies changes until a new attempt would not help. w has those after the present view; if
+// it is nil, follow opens a watch.
+func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 	for round := 0; ; round++ {
 		begun := time.Now()
-		err := m.applyChanges(ctx)
+		err := m.applyChanges(ctx, w)
+		if !isTooLate(err) {
+			return err
+		}
 		if time.Since(begun) > stableAfter {
 			round = 0
 		}
-		var view *View
-		if isTooLate(err) {
-			m.client.conns.cfg.Log.Info("a mirror begins anew", "glob", m.glob, "why", err)
-			view, err = m.client.readAll(ctx, selection{glob: m.glob}, round, isTransient)
+		if errors.Is(err, errRightsChanged) {
+			m.keeper.dropCopy() // it may have files that are hidden now
 		}
+
+		m.client.conns.cfg.Log.Info("a mirror begins anew", "glob", m.glob, "why", err)
+		begun = time.Now()
+		view, err := m.client.readAll(ctx, selection{glob: m.glob}, round, isTransient)
 		if err != nil {
-			m.end(m.wrapError(err))
-			return
+			return err
 		}
 		m.setView(view.asNextOf(m.View()))
+		m.keeper.noteRead(view, begun)
+		w = nil
 	}
 }
 
@@ -258,15 +319,21 @@ func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection
 	return &View{rev: rev, cluster: from, files: newFileList(found)}, nil
 }
 
-// applyChanges applies complete transactions as they arrive. If the node no longer has the changes,
-// it asks no other node: reading all files again is faster, and does not move the client's other
-// requests.
-func (m *Mirror) applyChanges(ctx context.Context) error {
-	from := m.View()
-	cur := &watchCursor{glob: m.glob, from: from.rev + 1, shown: from.rev, noMove: true}
-	w, err := m.client.newWatch(ctx, from.cluster, cur)
-	if err != nil {
-		return err
+// watchAfter opens the watch of the changes after a view. If the node no longer has them, it asks no
+// other node: reading all files again is faster, and does not move the client's other requests.
+func (m *Mirror) watchAfter(ctx context.Context, v *View) (*Watch, error) {
+	return m.client.newWatch(ctx, v.cluster, &watchCursor{
+		glob: m.glob, from: v.rev + 1, shown: v.rev, noMove: true, ofMirror: true, progress: m.keeper != nil,
+	})
+}
+
+// applyChanges applies the complete transactions of a watch as they arrive, and closes it. If w is
+// nil, it opens one.
+func (m *Mirror) applyChanges(ctx context.Context, w *Watch) (err error) {
+	if w == nil {
+		if w, err = m.watchAfter(ctx, m.View()); err != nil {
+			return err
+		}
 	}
 	defer w.Close()
 
@@ -275,12 +342,19 @@ func (m *Mirror) applyChanges(ctx context.Context) error {
 		if batch, err = w.NextBatch(batch); err != nil {
 			return err
 		}
-		if n := wholeTransactions(batch); n > 0 {
-			next := m.View().withChanges(batch[:n])
-			next.cluster = w.stream.latestCluster()
-			m.setView(next)
-			batch = slices.Delete(batch, 0, n)
+		n := wholeTransactions(batch)
+		if n == 0 {
+			continue
 		}
+
+		upTo, from := batch[n-1].Rev, w.stream.latestCluster()
+		if changes := slices.DeleteFunc(batch[:n], func(ev Event) bool { return ev.Path == "" }); len(changes) > 0 {
+			next := m.View().withChanges(changes)
+			next.cluster = from
+			m.setView(next)
+		}
+		m.keeper.noteApplied(from, upTo)
+		batch = slices.Delete(batch, 0, n)
 	}
 }
 

@@ -8,7 +8,9 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -175,6 +177,7 @@ func TestMirrorReadsAnew(t *testing.T) {
 		serveFiles(p, 5, "/m/a", "/m/b")
 		q := p.expect(proto.Request_WATCH)
 		assert.Equal(t, int64(6), q.GetRev())
+		acceptWatch(p)
 		p.send(eventFor(q, 5, "/m/c", "7", 7))
 		p.send(refusalOf(q, proto.Response_TOO_LATE, ""))
 		p.send(refusalOf(p.expect(proto.Request_REV), proto.Response_OTHER, "no quorum")) // for a while
@@ -211,12 +214,59 @@ func serveFiles(p *fakeNode, rev int64, paths ...string) {
 	p.send(answerTo(q, 2))
 }
 
+// acceptWatch answers the request by which a new mirror learns that its watch was not refused.
+func acceptWatch(p *fakeNode) { p.send(answerTo(p.expect(proto.Request_REV), 3)) }
+
+// A mirror is not returned while its watch is refused. If the refusal says to read again, it does.
+func TestMirrorNeedsItsWatch(t *testing.T) {
+	c, p := pipeClient(t)
+	go func() {
+		for i, refusal := range []*Error{errRightsChanged, ErrFull} {
+			serveFiles(p, int64(5+i), "/m/a")
+			q, after := p.expect(proto.Request_WATCH), p.expect(proto.Request_REV)
+			p.send(refusalOf(q, refusal.Code, refusal.Detail), answerTo(after, 3))
+		}
+	}()
+	_, err := c.Mirror(shortContext(t), "/m/*")
+	assert.T(t, errors.Is(err, ErrFull), err)
+}
+
+// A mirror reads large files with one request, and with one more if it was slower than the node.
+func TestMirrorLoadsInFewRequests(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		node := startNode(t, steadyConfig())
+		admin := node.pinnedClient(t)
+		for i := range 100 {
+			setFile(t, admin, fmt.Sprintf("/m/%d", i), strings.Repeat("x", 30_000))
+		}
+		var writes atomic.Int64
+		c := dialClient(t, Config{Pinned: true, DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			nc, err := dialNode(ctx, network, addr)
+			return countedWrites{nc, &writes}, err
+		}}, node.Started.Addr)
+		assert.Equal(t, 100, startMirror(t, c, "/m/*").View().Len())
+		assert.T(t, writes.Load() <= 10, writes.Load())
+	})
+}
+
+// countedWrites is a connection that counts its writes.
+type countedWrites struct {
+	net.Conn
+	n *atomic.Int64
+}
+
+func (c countedWrites) Write(b []byte) (int, error) {
+	c.n.Add(1)
+	return c.Conn.Write(b)
+}
+
 // The changes of one revision become visible together.
 func TestMirrorTransaction(t *testing.T) {
 	c, p := pipeClient(t)
 	go func() {
 		serveFiles(p, 5)
 		q := p.expect(proto.Request_WATCH)
+		acceptWatch(p)
 		p.send(eventFor(q, 5|16, "/m/a", "1", 7), eventFor(q, 5|16, "/m/b", "1", 7))
 		p.send(eventFor(q, 5, "/m/c", "1", 7), eventFor(q, 5|16, "/m/a", "2", 8))
 		p.send(eventFor(q, 9, "/m/b", "", 8))

@@ -175,7 +175,7 @@ func (r *Registration) keepFile() error {
 	defer cancel()
 	var mirrors [places]*Mirror
 	for at, path := range r.watchedPaths() {
-		m, err := r.client.Mirror(ctx, path)
+		m, err := r.client.newMirror(ctx, path, isTooLate)
 		if err != nil {
 			return err
 		}

@@ -187,6 +187,34 @@ func (s *stream) sendOn(cn *conn) error {
 	return nil
 }
 
+// awaitAccepted returns when a node has accepted the request of a watch, or with the reason why
+// none does. Only the reader may call it.
+//
+// A node does not acknowledge a watch. But it refuses one before it answers the next request of the
+// connection.
+func (s *stream) awaitAccepted() error {
+	for answered := false; ; {
+		hasAnswers, state, err := s.takeQueued(func() {})
+		switch {
+		case hasAnswers, err != nil, answered && state == streamOpen:
+			return err
+		case state != streamOpen:
+			if answered, err = false, s.sendRequest(); err != nil {
+				return err
+			}
+			continue
+		}
+
+		r := s.latest.conn.roundTrip(s.life, localCall(proto.Request_REV))
+		if answered = r.err == nil || isAnswer(r.err); !answered {
+			select {
+			case <-s.ready: // the stream learns of the lost connection, too
+			case <-s.life.Done():
+			}
+		}
+	}
+}
+
 // next waits for the next answer. At the end of the stream the error is io.EOF.
 func (s *stream) next() (r reply, err error) {
 	err = s.awaitReplies(func() { r = s.popReply() })

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // A View is the files that match a glob, as of one revision. It never changes, and any number of
@@ -15,7 +16,13 @@ type View struct {
 	files   fileList
 	cluster *cluster // the cluster that rev is from
 	pastRev int64    // the highest revision of the mirror's views from earlier clusters, or 0
+
+	saved time.Time // see Saved; zero if the view is from a node
 }
+
+// Saved reports whether the view is from the saved copy of a [Config.SavedMirror], and not from a
+// node. If so, its files may be old: they were current at the time confirmed.
+func (v *View) Saved() (confirmed time.Time, ok bool) { return v.saved, !v.saved.IsZero() }
 
 // asNextOf returns the view with pastRev set for a mirror whose last view was old.
 func (v *View) asNextOf(old *View) *View {

@@ -209,6 +209,8 @@ type watchCursor struct {
 	glob      string
 	noMove    bool            // do not try other nodes for a lost history
 	forOthers bool            // see Client.WatchPrevious
+	progress  bool            // only its events without a Path
+	ofMirror  bool            // end with errRightsChanged
 	from      int64           // the next revision to request
 	shown     int64           // see request.shown
 	until     *int64          // the last one; nil: the watch has no end
@@ -224,6 +226,9 @@ func (w *watchCursor) fillRequest(q *request) {
 	q.msg.Until, q.shown = w.until, w.shown
 	if w.forOthers {
 		q.msg.Previous = &isTrue
+	}
+	if w.ofMirror {
+		q.msg.SameRights = &isTrue
 	}
 	w.repeated = nil
 	if len(w.seen) > 0 {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/doozer/internal/render"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/quantity"
@@ -85,6 +84,8 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 		r.inv.report("%s", attribute(rec, "why"))
 	case rec.Message == "a service cannot be registered":
 		r.inv.report("the service is not listed: %s; trying again", attribute(rec, "err"))
+	default:
+		r.inv.reportSavedCopy(rec)
 	}
 	return nil
 }
@@ -160,22 +161,6 @@ func (inv *invocation) untilQuorum(ctx context.Context, start func() error) erro
 			wait.Sleep(ctx, pause)
 		}
 	})
-}
-
-// followFiles connects, and loads the files. If patient, it waits for a node and for a quorum.
-func (inv *invocation) followFiles(ctx context.Context, files *render.Files, patient bool) error {
-	if err := inv.connect(ctx, patient); err != nil {
-		return err
-	}
-	return inv.loadFiles(ctx, files, patient)
-}
-
-// loadFiles loads the files. If patient, it waits for a quorum.
-func (inv *invocation) loadFiles(ctx context.Context, files *render.Files, patient bool) error {
-	if !patient {
-		return files.Load(ctx, inv.client)
-	}
-	return inv.untilQuorum(ctx, func() error { return files.Load(ctx, inv.client) })
 }
 
 // presentRev returns the revision of the last change, once there is a quorum.

@@ -39,24 +39,25 @@ and runs again.
 - Files that would be PATH, LD_*, DYLD_* or DOOZER_* are left out, with a
   message: they could change which program runs. Other variables can influence
   the command too, so protect the directory from writes.
-- See also "doozer help commands".
+` + savedHelp + `- See also "doozer help commands".
 `,
 	setup: func(fs *flag.FlagSet) action {
 		var x execution
-		fs.BoolVar(&x.once, "once", false, "do not run the command again")
+		fs.BoolVar(&x.source.once, "once", false, "do not run the command again")
 		fs.BoolVar(&x.empty, "empty", false, "run the command even if there are no files")
+		x.source.addSavedFlags(fs)
 		return x.run
 	},
 }
 
 // execution runs a command with files as its environment.
 type execution struct {
-	inv   *invocation
-	dir   string
-	once  bool
-	empty bool // it runs without files, too
-	live  *render.Files
-	env   environment // that it has, or is to have next
+	inv    *invocation
+	dir    string
+	source fileSource
+	empty  bool // it runs without files, too
+	live   *render.Files
+	env    environment // that it has, or is to have next
 	// before is the environment that the command had before env, or nil. It ran with that one.
 	before *environment
 }
@@ -68,7 +69,7 @@ func (x *execution) run(ctx context.Context, inv *invocation, args []string) err
 	}
 
 	x.live = render.FilesBelow(x.dir)
-	if err := inv.followFiles(ctx, x.live, !x.once); err != nil {
+	if err := x.source.start(ctx, inv, x.live); err != nil {
 		return err
 	}
 	defer x.live.Close()
@@ -80,7 +81,7 @@ func (x *execution) run(ctx context.Context, inv *invocation, args []string) err
 		return err
 	}
 	x.useEnviron(env)
-	if x.once {
+	if x.source.once {
 		return inv.runGiven(ctx, env.vars)
 	}
 
@@ -117,7 +118,11 @@ func (x *execution) checkDir(ctx context.Context) error {
 	if x.live.Len() > 0 {
 		return nil
 	}
-	_, rev, err := x.inv.client.Stat(ctx, x.dir)
+	var rev int64
+	var err error
+	if x.inv.client != nil { // with -saved there is none
+		_, rev, err = x.inv.client.Stat(ctx, x.dir)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -181,7 +186,7 @@ func (x *execution) nextEnviron(ctx, life context.Context) (environment, error) 
 		err := x.live.Next(ctx)
 		if err != nil && ctx.Err() == nil {
 			x.reportKept(ctx, err)
-			err = x.live.Reload(ctx, life, x.inv.client)
+			err = x.live.Reload(ctx, life, x.source.mirror)
 		}
 		if err != nil {
 			return environment{}, err

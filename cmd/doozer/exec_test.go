@@ -19,7 +19,7 @@ func TestExecFollowsAgain(t *testing.T) {
 	inv := newInvocation(nil, nil, &errs)
 	inv.addr, inv.command = addr, []string{"true"}
 	x := &execution{inv: inv, dir: "/config", live: render.FilesBelow("/config")}
-	assert.Equal(t, nil, inv.followFiles(t.Context(), x.live, false))
+	assert.Equal(t, nil, x.source.start(t.Context(), inv, x.live))
 	defer inv.hangUp()
 
 	x.live.Close() // ends waiting calls with an error

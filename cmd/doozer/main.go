@@ -165,8 +165,16 @@ const noBoot = "it names no node (ca=<address>), and DOOZER_BOOT_URI, by which t
 
 // dialCluster dials an address. It returns a usage error if the address is invalid.
 func dialCluster(ctx context.Context, cfg client.Config, addr string) (*client.Client, error) {
-	if _, err := cfg.ParseURI(addr); err != nil {
-		return nil, usageError(strings.Replace(err.Error(), client.ErrNoBoot.Error(), noBoot, 1))
+	if err := checkAddress(cfg, addr); err != nil {
+		return nil, err
 	}
 	return cfg.Dial(ctx, addr)
+}
+
+// checkAddress returns a usage error if the address of a cluster is invalid.
+func checkAddress(cfg client.Config, addr string) error {
+	if _, err := cfg.ParseURI(addr); err != nil {
+		return usageError(strings.Replace(err.Error(), client.ErrNoBoot.Error(), noBoot, 1))
+	}
+	return nil
 }

@@ -21,12 +21,13 @@ var templateVerb = verb{
 	help:  templateHelp,
 	setup: func(fs *flag.FlagSet) action {
 		r := &rendering{}
-		fs.BoolVar(&r.once, "once", false, "render once, and end")
+		fs.BoolVar(&r.source.once, "once", false, "render once, and end")
 		fs.StringVar(&r.check, "check", "", "a shell `command` that fails if DOOZER_FILE is wrong")
 		fs.StringVar(&r.reload, "reload", "", "a shell `command` to run when the file has changed")
 		fs.StringVar(&r.glob, "glob", "",
 			"the files that the template may use, a `glob` (default: all outside of /ctl)")
 		fs.Var(&r.mode, "mode", cli.FileModeHelp)
+		r.source.addSavedFlags(fs)
 		return r.run
 	},
 	complete: byPosition(localFile, localFile),
@@ -67,6 +68,7 @@ that it reads, until it is interrupted. These functions read the tree:
 - A file that is a mount of its own, as in a container, or lies in a read-only
   folder, is written in place.
 - The file cannot be a pipe, a device or the template itself.
+` + savedHelp + `  -saved needs -glob, which says what the copy has.
 `
 
 // rendering renders a template to a file, and again after each change.
@@ -75,7 +77,7 @@ type rendering struct {
 	template      *render.Template
 	name          string // of the file
 	glob          string
-	once          bool
+	source        fileSource
 	check, reload string
 	mode          cli.FileMode
 	live          *render.Files
@@ -93,6 +95,10 @@ func (r *rendering) run(ctx context.Context, inv *invocation, args []string) err
 		return cli.Usagef("%s and %s are the same file: the template would be lost", source, r.name)
 	}
 
+	if err := r.checkSaved(source); err != nil {
+		return err
+	}
+
 	text, err := textfile.Read(source)
 	if err != nil {
 		return err
@@ -103,7 +109,7 @@ func (r *rendering) run(ctx context.Context, inv *invocation, args []string) err
 	if err != nil {
 		return err
 	}
-	if err := inv.followFiles(ctx, r.live, !r.once); err != nil {
+	if err := r.source.start(ctx, inv, r.live); err != nil {
 		return err
 	}
 	defer r.live.Close()
@@ -113,22 +119,52 @@ func (r *rendering) run(ctx context.Context, inv *invocation, args []string) err
 		if ctx.Err() != nil {
 			return inv.orInterrupted(interruptionError(ctx))
 		}
-		if r.once {
+		if r.source.once {
 			return err
 		}
 		if err != nil {
 			r.inv.report("%s", cli.OneLine(err))
 		}
-		if err := r.live.Next(ctx); err != nil {
+		if err = r.live.Next(ctx); r.live.MayLoadAgain(err) {
+			err = r.source.load(ctx, r.live)
+		}
+		if err != nil {
 			return inv.orInterrupted(err)
 		}
 	}
 }
 
+// checkSaved returns an error if -saved lacks -glob, or would overwrite the template or its result.
+func (r *rendering) checkSaved(template string) error {
+	saved := r.source.saved.File
+	if saved == "" {
+		return nil
+	}
+	if r.glob == "" {
+		return usageError("-saved needs -glob, which says what the copy has, as in -glob '/config/**'")
+	}
+	for _, other := range []string{template, r.name} {
+		if isSamePlace(saved, other) {
+			return cli.Usagef("%s and %s are the same file: -saved needs one of its own", saved, other)
+		}
+	}
+	return nil
+}
+
+// isSamePlace reports whether two names lead to the same file, which need not exist.
+func isSamePlace(a, b string) bool {
+	place := func(name string) string {
+		name, _ = filepath.Abs(name) // the use of a wrong name reports it
+		name, _ = resolveLinks(name)
+		return name
+	}
+	return place(a) != "" && place(a) == place(b)
+}
+
 // renderAndReload renders the template. If the text has changed, it replaces the file, and runs the
 // command of -reload.
 func (r *rendering) renderAndReload(ctx context.Context) error {
-	text, err := r.template.Execute(func() error { return r.inv.loadFiles(ctx, r.live, !r.once) })
+	text, err := r.template.Execute(func() error { return r.source.load(ctx, r.live) })
 	if err != nil {
 		return err
 	}

@@ -48,27 +48,74 @@ func (l *Files) Paths() []string { return slices.Sorted(maps.Keys(l.files)) }
 // Value returns the value of the file at one of the Paths.
 func (l *Files) Value(path string) []byte { return l.files[path].Value }
 
+// MirrorFunc returns a mirror of a glob that lasts until ctx ends, as client.Client.Mirror does.
+type MirrorFunc func(ctx context.Context, glob string) (*client.Mirror, error)
+
 // Load reads all files, and follows their changes until ctx ends.
-func (l *Files) Load(ctx context.Context, c *client.Client) error {
+func (l *Files) Load(ctx context.Context, mirror MirrorFunc) error {
+	return l.loadNeeded(func(glob string) error {
+		m, err := mirror(ctx, glob)
+		if err != nil {
+			return err
+		}
+		l.Close()
+		l.mirror, l.files, l.order = m, nil, nil
+		l.takeView(m.View())
+		return nil
+	})
+}
+
+// ReadOnce is Load for a caller that never calls Next. It needs no watch, so it also works at a
+// node that has no room for one.
+func (l *Files) ReadOnce(ctx context.Context, c *client.Client) error {
+	return l.loadNeeded(func(glob string) error {
+		for {
+			files, err := l.walkFiles(ctx, c, glob)
+			if err == nil {
+				l.files, l.order = files, nil
+			}
+			if !errors.Is(err, client.ErrTooLate) || !wait.Sleep(ctx, reloadPause) {
+				return err
+			}
+		}
+	})
+}
+
+func (l *Files) walkFiles(ctx context.Context, c *client.Client, glob string) (map[string]client.File, error) {
+	files := make(map[string]client.File)
+	for f, err := range c.Walk(ctx, glob) {
+		if err != nil {
+			return nil, err
+		}
+		if !l.leavesOut(f.Path) {
+			files[f.Path] = f
+		}
+	}
+	return files, nil
+}
+
+// loadNeeded calls load with a glob that matches all needed files, if there are any.
+func (l *Files) loadNeeded(load func(glob string) error) error {
 	glob := cmp.Or(l.glob, l.needed)
 	if glob == "" {
 		return nil
 	}
-
-	m, err := c.Mirror(ctx, glob)
-	if l.glob == "" && errors.Is(err, client.ErrPermission) {
+	err := load(glob)
+	if l.glob == "" && glob != "/**" && errors.Is(err, client.ErrPermission) {
 		l.needed = "/**" // files that the user may not read are missing there, and no error
-		m, err = c.Mirror(ctx, l.needed)
+		err = load(l.needed)
 	}
-	if err != nil {
-		return err
-	}
-
-	l.Close()
-	l.mirror, l.files, l.order = m, nil, nil
-	l.takeView(m.View())
-	return nil
+	return err
 }
+
+// MayLoadAgain reports whether Load can help after an error of Next: a node may have room later, or
+// the user may read other files than those that were needed.
+func (l *Files) MayLoadAgain(err error) bool {
+	return errors.Is(err, client.ErrFull) || l.glob == "" && l.needed != "/**" && errors.Is(err, client.ErrPermission)
+}
+
+// leavesOut reports whether a file is none of the Files, although the glob that was read matches it.
+func (l *Files) leavesOut(path string) bool { return l.glob == "" && ctl.Contains(path) }
 
 // errNotLoaded means that files are needed that were not read. After another Load the caller can
 // repeat what it did.
@@ -125,11 +172,11 @@ func (l *Files) Next(ctx context.Context) error {
 
 // Reload loads the files again after an error of Next. It retries until ctx ends. The files are
 // then followed until life ends.
-func (l *Files) Reload(ctx, life context.Context, c *client.Client) error {
+func (l *Files) Reload(ctx, life context.Context, mirror MirrorFunc) error {
 	for wait.Sleep(ctx, reloadPause) {
 		following, end := context.WithCancel(life)
 		stop := context.AfterFunc(ctx, end)
-		if err := l.Load(following, c); stop() && err == nil {
+		if err := l.Load(following, mirror); stop() && err == nil {
 			return nil
 		}
 		end()
@@ -147,7 +194,7 @@ func (l *Files) takeView(v *client.View) (differ bool) {
 		l.view, l.files = new(client.View), make(map[string]client.File, v.Len())
 	}
 	for _, ev := range v.ChangesSince(l.view) {
-		if l.glob == "" && ctl.Contains(ev.Path) {
+		if l.leavesOut(ev.Path) {
 			continue
 		}
 		differ = true

@@ -1,0 +1,303 @@
+// Package savedcopy reads and writes the file in which a mirror keeps its files. doc/data-model.md
+// describes the format.
+//
+// A new content replaces the file as a whole. Only the time changes in place, because it is renewed
+// every few seconds. It has a fixed length and lies in the first sector, so a power cut leaves the
+// old time or the new one.
+package savedcopy
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+const version = 1
+
+// Source says whose files a copy has. A copy is used only for the same source.
+type Source struct {
+	Addresses []string `json:"addresses"` // sorted
+	Glob      string   `json:"glob"`
+	User      string   `json:"user"`
+}
+
+// File is a file of the tree.
+type File struct {
+	Path  string
+	Rev   int64
+	Value []byte
+}
+
+// Content is a state of the tree.
+type Content struct {
+	Rev   int64
+	Time  time.Time // when a node last confirmed that the state was current
+	Files iter.Seq[File]
+}
+
+// header is the JSON of a copy without the files.
+type header struct {
+	Version int       `json:"version"`
+	Time    time.Time `json:"time"`
+	Source
+	Rev int64 `json:"rev"`
+}
+
+type jsonFile struct {
+	Path   string  `json:"path"`
+	Rev    int64   `json:"rev"`
+	Value  *string `json:"value,omitempty"`
+	Base64 []byte  `json:"base64,omitempty"`
+}
+
+// Copy is the place of a saved copy. One goroutine at a time may use it. Several processes may use
+// the same file: the last write wins.
+type Copy struct {
+	name   string
+	source Source
+
+	head []byte // how the file begins that Write has written last; nil: there is none
+	rev  int64  // of that file
+}
+
+// Open returns the copy with a name, which need not exist. Its folder has to. Open follows a link,
+// and deletes temporary files that killed processes have left.
+func Open(name string, source Source) (*Copy, error) {
+	if name == "" {
+		return nil, errors.New("the saved copy has no name")
+	}
+	name, err := resolveName(name)
+	if err != nil {
+		return nil, fmt.Errorf("the saved copy: %w", err)
+	}
+	c := &Copy{name: name, source: source}
+	c.removeTemporary(abandonedAfter)
+	return c, nil
+}
+
+// maxLinks is how many links there may be on the way to a file, as with the kernel.
+const maxLinks = 40
+
+// resolveName returns the absolute name of a regular or missing file, without links. A rename must
+// not replace a link or a device.
+func resolveName(name string) (string, error) {
+	name, err := filepath.Abs(name)
+	if err != nil {
+		return "", err
+	}
+	for range maxLinks {
+		dir, err := filepath.EvalSymlinks(filepath.Dir(name))
+		if err != nil {
+			return "", err
+		}
+		name = filepath.Join(dir, filepath.Base(name))
+		info, err := os.Lstat(name)
+		switch {
+		case errors.Is(err, fs.ErrNotExist), err == nil && info.Mode().IsRegular():
+			return name, nil
+		case err != nil:
+			return "", err
+		}
+		if name, err = os.Readlink(name); err != nil {
+			name = filepath.Join(dir, info.Name())
+			break
+		}
+		if !filepath.IsAbs(name) {
+			name = filepath.Join(dir, name)
+		}
+	}
+	return "", &fs.PathError{Op: "open", Path: name, Err: errors.New("not a regular file")}
+}
+
+// Name returns the absolute name of the file.
+func (c *Copy) Name() string { return c.name }
+
+// Read returns the content, or an error that says why the copy must not be used.
+func (c *Copy) Read() (Content, error) {
+	f, err := os.Open(c.name)
+	if err != nil {
+		return Content{}, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return Content{}, err
+	}
+	if othersCanWrite(info) {
+		return Content{}, fmt.Errorf("other users can write %s", c.name)
+	}
+
+	text, err := io.ReadAll(f)
+	if err != nil {
+		return Content{}, err
+	}
+	content, err := decodeCopy(text, c.source)
+	if err != nil {
+		return Content{}, fmt.Errorf("%s %w", c.name, err)
+	}
+	return content, nil
+}
+
+// decodeCopy returns the content of a copy of a source. Its error continues the name of the file.
+func decodeCopy(text []byte, source Source) (Content, error) {
+	var all struct {
+		header
+		Files []jsonFile
+	}
+	switch err := json.Unmarshal(text, &all); {
+	case all.Version > version:
+		return Content{}, fmt.Errorf("has version %d, of a later release", all.Version)
+	case err != nil:
+		return Content{}, fmt.Errorf("is damaged: %w", err)
+	case all.Version != version || all.Time.IsZero() || all.Rev < 0 || all.Files == nil:
+		return Content{}, errors.New("is no saved copy")
+	case !slices.Equal(all.Addresses, source.Addresses):
+		return Content{}, fmt.Errorf("is for other addresses: %.200q", strings.Join(all.Addresses, ","))
+	case all.Glob != source.Glob:
+		return Content{}, fmt.Errorf("is for another glob: %.200q", all.Glob)
+	case all.User != source.User:
+		return Content{}, fmt.Errorf("is for another user: %.80q", all.User)
+	}
+
+	files, seen := make([]File, len(all.Files)), make(map[string]bool, len(all.Files))
+	for i, f := range all.Files {
+		if !strings.HasPrefix(f.Path, "/") || seen[f.Path] || f.Rev <= 0 || (f.Value == nil) == (f.Base64 == nil) {
+			return Content{}, fmt.Errorf("is damaged at the file %.200q", f.Path)
+		}
+		files[i], seen[f.Path] = File{f.Path, f.Rev, f.Base64}, true
+		if f.Value != nil {
+			files[i].Value = []byte(*f.Value)
+		}
+	}
+	return Content{all.Rev, all.Time, slices.Values(files)}, nil
+}
+
+// Write replaces the file. After an error, the old one is unchanged.
+func (c *Copy) Write(content Content) error {
+	head, err := c.encodeHead(content.Rev, content.Time)
+	if err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(filepath.Dir(c.name), c.temporaryPrefix()+"*") // with mode 0600
+	if err != nil {
+		return err
+	}
+
+	err = errors.Join(writeFiles(f, head, content.Files), f.Sync(), f.Close())
+	if err == nil {
+		err = os.Rename(f.Name(), c.name)
+	}
+	if err != nil {
+		os.Remove(f.Name())
+		return err
+	}
+	c.head, c.rev = head, content.Rev
+	c.syncFolder()
+	return nil
+}
+
+// encodeHead returns the beginning of a copy, up to its first file. Its length does not depend on
+// the time, which is rounded down to seconds.
+func (c *Copy) encodeHead(rev int64, at time.Time) ([]byte, error) {
+	text, err := json.Marshal(header{version, at.UTC().Truncate(time.Second), c.source, rev})
+	return append(bytes.TrimSuffix(text, []byte("}")), `,"files":[`+"\n"...), err
+}
+
+// writeFiles writes a copy with one file on each line.
+func writeFiles(to io.Writer, head []byte, files iter.Seq[File]) error {
+	w := bufio.NewWriterSize(to, 64<<10) // Flush returns its first error
+	w.Write(head)
+	enc, separator := json.NewEncoder(w), ""
+	enc.SetEscapeHTML(false)
+	for f := range files {
+		one := jsonFile{Path: f.Path, Rev: f.Rev, Base64: f.Value}
+		if utf8.Valid(f.Value) {
+			one.Value, one.Base64 = new(string(f.Value)), nil
+		}
+		w.WriteString(separator)
+		if err := enc.Encode(one); err != nil {
+			return err
+		}
+		separator = ","
+	}
+	w.WriteString("]}\n")
+	return w.Flush()
+}
+
+// Renew sets the time of the content that Write has written last. It returns false if the file no
+// longer has that content, or cannot be written. Then the caller has to use Write.
+//
+// It does not sync: after a power cut the copy can seem older than it is, but never newer.
+func (c *Copy) Renew(at time.Time) bool {
+	head, err := c.encodeHead(c.rev, at)
+	if err != nil || len(head) != len(c.head) {
+		return false
+	}
+	f, err := os.OpenFile(c.name, os.O_RDWR, 0)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+
+	found := make([]byte, len(head))
+	if _, err := f.ReadAt(found, 0); err != nil || !bytes.Equal(found, c.head) {
+		return false
+	}
+	if _, err := f.WriteAt(head, 0); err != nil {
+		return false
+	}
+	c.head = head
+	return true
+}
+
+// Remove deletes the copy, and its temporary files. If the folder cannot be written, it empties the
+// file.
+func (c *Copy) Remove() error {
+	c.head = nil
+	c.removeTemporary(0)
+	err := os.Remove(c.name)
+	if errors.Is(err, fs.ErrNotExist) || err != nil && os.Truncate(c.name, 0) == nil {
+		return nil
+	}
+	c.syncFolder()
+	return err
+}
+
+// abandonedAfter is the age at which a temporary file is no longer that of a running process.
+const abandonedAfter = 10 * time.Minute
+
+func (c *Copy) temporaryPrefix() string { return "." + filepath.Base(c.name) + ".doozer-" }
+
+// removeTemporary deletes the temporary files that have at least an age. What it cannot delete does
+// no harm to the copy.
+func (c *Copy) removeTemporary(age time.Duration) {
+	dir := filepath.Dir(c.name)
+	entries, _ := os.ReadDir(dir)
+	for _, entry := range entries {
+		if !strings.HasPrefix(entry.Name(), c.temporaryPrefix()) {
+			continue
+		}
+		if info, err := entry.Info(); err == nil && (age == 0 || time.Since(info.ModTime()) >= age) {
+			os.Remove(filepath.Join(dir, entry.Name()))
+		}
+	}
+}
+
+// syncFolder makes a rename or a deletion durable. Not all systems can sync a folder.
+func (c *Copy) syncFolder() {
+	if dir, err := os.Open(filepath.Dir(c.name)); err == nil {
+		dir.Sync()
+		dir.Close()
+	}
+}

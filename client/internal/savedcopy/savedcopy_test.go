@@ -1,0 +1,106 @@
+//go:build unix
+
+package savedcopy
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+)
+
+var (
+	source = Source{Addresses: []string{"a:1"}, Glob: "/**", User: "web"}
+	noon   = time.Date(2026, 10, 1, 12, 0, 0, 0, time.UTC)
+	files  = []File{{"/a", 3, []byte("<é>\n")}, {"/b", 4, []byte{0xff}}, {"/c", 5, []byte{}}}
+)
+
+func writtenCopy(t *testing.T, name string) *Copy {
+	t.Helper()
+	c, err := Open(name, source)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, c.Write(Content{7, noon.Add(time.Millisecond), slices.Values(files)}))
+	return c
+}
+
+func TestWriteRenewAndRead(t *testing.T) {
+	c := writtenCopy(t, filepath.Join(t.TempDir(), "copy"))
+	info, err := os.Stat(c.Name())
+	assert.Equal(t, nil, err)
+	assert.Equal(t, os.FileMode(0o600), info.Mode())
+	assert.T(t, c.Renew(noon.Add(72*time.Hour)))
+	got, err := c.Read()
+	assert.Equal(t, nil, err)
+	assert.Equal(t, files, slices.Collect(got.Files))
+	assert.T(t, got.Rev == 7 && got.Time.Equal(noon.Add(72*time.Hour)), got)
+
+	// Another process writes an older state. That must not get the time of this one.
+	other, err := Open(c.Name(), source)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, other.Write(Content{6, noon, slices.Values(files[:0])}))
+	assert.T(t, !c.Renew(noon.Add(73*time.Hour)))
+	got, err = c.Read()
+	assert.T(t, err == nil && got.Time.Equal(noon), got, err)
+}
+
+func TestUnusableCopies(t *testing.T) {
+	c := writtenCopy(t, filepath.Join(t.TempDir(), "copy"))
+	text, err := os.ReadFile(c.Name())
+	assert.Equal(t, nil, err)
+	for n := range len(text) - 1 { // the last byte is a line end
+		_, err := decodeCopy(text[:n], source)
+		assert.NotEqual(t, nil, err, n)
+	}
+	for _, edit := range [][3]string{
+		{`"version":1`, `"version":2`, "later release"},
+		{`"time"`, `"when"`, "no saved copy"},
+		{`"files"`, `"paths"`, "no saved copy"},
+		{`"/b"`, `"/a"`, "damaged"},
+		{`"base64"`, `"hex"`, "damaged"},
+	} {
+		_, err := decodeCopy([]byte(strings.Replace(string(text), edit[0], edit[1], 1)), source)
+		assert.T(t, err != nil && strings.Contains(err.Error(), edit[2]), edit, err)
+	}
+
+	assert.Equal(t, nil, os.Chmod(c.Name(), 0o666))
+	_, err = c.Read()
+	assert.T(t, err != nil && strings.Contains(err.Error(), "other users"), err)
+}
+
+// A link stays a link, and nothing but a regular file is replaced.
+func TestNames(t *testing.T) {
+	dir := t.TempDir()
+	link := filepath.Join(dir, "link")
+	assert.Equal(t, nil, os.Symlink("target", link))
+	assert.Equal(t, "target", filepath.Base(writtenCopy(t, link).Name()))
+	assert.Equal(t, nil, os.Symlink("loop", filepath.Join(dir, "loop")))
+	for _, name := range []string{"", dir, filepath.Join(dir, "none", "copy"), filepath.Join(dir, "loop")} {
+		_, err := Open(name, source)
+		assert.NotEqual(t, nil, err, name)
+	}
+}
+
+// A killed process leaves a temporary file, which has the values, too.
+func TestTemporaryFilesGoAway(t *testing.T) {
+	dir := t.TempDir()
+	for name, age := range map[string]time.Duration{".copy.doozer-1": time.Hour, ".copy.doozer-2": 0, "other": time.Hour} {
+		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+		assert.Equal(t, nil, os.Chtimes(filepath.Join(dir, name), time.Time{}, time.Now().Add(-age)))
+	}
+	left := func() (names []string) {
+		entries, _ := os.ReadDir(dir)
+		for _, entry := range entries {
+			names = append(names, entry.Name())
+		}
+		return names
+	}
+
+	c := writtenCopy(t, filepath.Join(dir, "copy"))
+	assert.Equal(t, []string{".copy.doozer-2", "copy", "other"}, left())
+	assert.Equal(t, nil, c.Remove())
+	assert.Equal(t, []string{"other"}, left())
+}

@@ -1,0 +1,410 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/client/internal/savedcopy"
+)
+
+// DefaultSavedWait is the default of SavedCopy.Wait.
+const DefaultSavedWait = 3 * time.Second
+
+// SavedCopy says where a mirror keeps its files, and when it uses them.
+type SavedCopy struct {
+	// File is the name of the copy. Its folder has to exist. Each glob needs a file of its own.
+	File string
+
+	// Wait is how long the mirror tries to get the files from the cluster before it starts with the
+	// copy. Default: 3 s.
+	Wait time.Duration
+}
+
+// SavedMirror returns a [Mirror] that keeps a copy of its files on disk, so that the program can
+// start while the cluster is down. It dials uri itself, and closes that connection when it ends.
+// Pinned and a negative Keepalive have no effect.
+//
+// If the cluster does not give the files within saved.Wait, the mirror starts with the copy.
+// [View.Saved] says that, and how old the files are. The mirror keeps trying, and then gives the
+// differences as changes.
+//
+// It never uses a copy that was made with other addresses, another glob or another user. Without a
+// usable copy it returns an error after saved.Wait, or with Config.Patient waits until ctx ends.
+// When a node refuses the secret or the glob, the mirror deletes the copy. If it shows the copy at
+// that time, it ends with [ErrPermission].
+//
+// A copy that cannot be written does not end the mirror: see [Mirror.SaveErr]. Config.Log receives
+// a record for each of these events. doc/data-model.md describes the file.
+func (cfg Config) SavedMirror(ctx context.Context, uri, glob string, saved SavedCopy) (*Mirror, error) {
+	u, err := cfg.ParseURI(uri)
+	if err != nil {
+		return nil, err
+	}
+	file, err := savedcopy.Open(saved.File, cfg.sourceOf(u, glob))
+	if err != nil {
+		return nil, err
+	}
+
+	m, ctx := emptyMirror(ctx, glob)
+	m.keeper = &copyKeeper{
+		mirror: m, file: file, log: cfg.withDefaults().Log,
+		live: make(chan struct{}), failed: make(chan struct{}), wake: make(chan struct{}, 1),
+	}
+	own := cfg
+	own.Patient, own.Pinned, own.Keepalive, own.denied = false, false, max(cfg.Keepalive, 0), m.keeper.noteRefusal
+	go func() { m.finish(m.keeper.runMirror(ctx, own, uri)) }()
+
+	if err := m.keeper.awaitFirstView(cmp.Or(saved.Wait, DefaultSavedWait), cfg.Patient); err != nil {
+		m.Close()
+		return nil, err
+	}
+	return m, nil
+}
+
+// SaveErr returns why the latest attempt to write or delete the saved copy has failed, or nil. The
+// mirror tries again every few seconds.
+func (m *Mirror) SaveErr() error {
+	if m.keeper == nil {
+		return nil
+	}
+	m.keeper.mu.Lock()
+	defer m.keeper.mu.Unlock()
+	return m.keeper.saveErr
+}
+
+// sourceOf returns what a copy has to agree with. It has no secret.
+func (cfg Config) sourceOf(u *URI, glob string) savedcopy.Source {
+	addrs := slices.Clone(u.Addrs)
+	if boot, err := parseURI(cfg.Boot); err == nil && u.Cluster != "" {
+		for _, addr := range boot.Addrs {
+			addrs = append(addrs, u.Cluster+" at "+addr)
+		}
+	}
+	slices.Sort(addrs)
+	return savedcopy.Source{Addresses: slices.Compact(addrs), Glob: glob, User: userOf(cmp.Or(u.Secret, cfg.Secret))}
+}
+
+// minUserSecret is the length of the shortest secret that a user can have.
+const minUserSecret = 20
+
+// userOf returns the name in the secret of a user, or "". A secret of the cluster can have a colon,
+// too. The part that follows a name is always long enough to keep such a secret safe.
+func userOf(secret string) string {
+	if name, rest, _ := strings.Cut(secret, ":"); len(rest) >= minUserSecret {
+		return name
+	}
+	return ""
+}
+
+const (
+	confirmEvery = 5 * time.Second // how often a mirror asks whether its files are current
+	savePause    = time.Second     // the shortest time between two writes of a copy
+	saveShare    = 10              // the pause is at least so many times as long as the write before it
+)
+
+// copyKeeper connects a mirror that has a saved copy, and keeps that copy.
+//
+// The file only gets a view that a node has confirmed after the latest refusal, with the time of
+// that confirmation. A later view is at least as new, so the copy never seems newer than it is.
+type copyKeeper struct {
+	mirror *Mirror
+	log    *slog.Logger
+	live   chan struct{} // closed when the mirror has a view from a node, and has tried to save it
+	failed chan struct{} // closed when failure is set
+	wake   chan struct{} // cap 1: confirmed has changed
+
+	fileMu  sync.Mutex // held while the file is used; locked before mu
+	file    *savedcopy.Copy
+	written *View // the view in the file, or nil
+
+	mu        sync.Mutex
+	failure   error     // why the latest attempt to become live has failed
+	saveErr   error     // see Mirror.SaveErr
+	dropped   time.Time // when the copy was deleted last
+	confirmed time.Time // when the view was last known to be current; zero: not since dropped
+	applied   position  // the view has all changes up to here
+	asked     position  // the view was current at askedAt, once applied reaches this
+	askedAt   time.Time // zero: there is no open question
+}
+
+// position is a revision of a cluster.
+type position struct {
+	cluster *cluster
+	rev     int64
+}
+
+// awaitFirstView returns when the mirror has a view, from a node or from the copy.
+func (k *copyKeeper) awaitFirstView(wait time.Duration, patient bool) error {
+	timeout := time.After(wait)
+	var failed <-chan struct{}
+	var unusable error
+	for {
+		select {
+		case <-k.live:
+			return nil
+		case <-k.mirror.done:
+			return k.mirror.Err()
+		case <-failed:
+			return k.mirror.wrapError(fmt.Errorf("%w; no saved copy can be used: %v", k.latestFailure(), unusable))
+		case <-timeout:
+		}
+
+		if unusable = k.showCopy(); unusable == nil {
+			return k.mirror.Err()
+		}
+		if patient {
+			k.log.Warn("no saved copy can be used", "why", unusable, "err", k.latestFailure())
+		} else {
+			failed = k.failed
+		}
+	}
+}
+
+// showCopy makes the copy the view of the mirror, unless that has one by now.
+func (k *copyKeeper) showCopy() error {
+	k.fileMu.Lock()
+	defer k.fileMu.Unlock()
+	if k.mirror.View() != nil {
+		return nil
+	}
+	k.mu.Lock()
+	refused := !k.dropped.IsZero()
+	k.mu.Unlock()
+	if refused {
+		return errors.New("a node has refused the secret")
+	}
+	content, err := k.file.Read()
+	if err != nil {
+		return err
+	}
+
+	var files []File
+	for f := range content.Files {
+		files = append(files, File{Path: f.Path, Value: f.Value, Rev: f.Rev})
+	}
+	slices.SortFunc(files, func(a, b File) int { return comparePaths(a.Path, b.Path) })
+	k.mirror.setView(&View{rev: content.Rev, files: newFileList(files), cluster: new(cluster), saved: content.Time})
+	k.log.Warn("a mirror starts with its saved copy", "file", k.file.Name(), "confirmed", content.Time.Local(),
+		"age", max(time.Since(content.Time), 0).Truncate(time.Second), "err", k.latestFailure())
+	return nil
+}
+
+// runMirror connects the mirror, and follows the changes. It returns why the mirror has to end,
+// after the last write of the copy.
+func (k *copyKeeper) runMirror(ctx context.Context, cfg Config, uri string) (err error) {
+	m := k.mirror
+	ctx, stop := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	defer func() {
+		stop()
+		running.Wait()
+		if m.client != nil {
+			m.client.Close()
+		}
+		if errors.Is(err, ErrPermission) {
+			k.dropCopy()
+		}
+		k.saveView()
+	}()
+
+	w, err := k.becomeLive(ctx, cfg, uri)
+	if err != nil {
+		return err
+	}
+	k.saveView()
+	close(k.live)
+	running.Go(func() { k.askRegularly(ctx) })
+	running.Go(func() { k.saveChanges(ctx) })
+	return m.follow(ctx, w)
+}
+
+// becomeLive gives the mirror its first view from a node, and returns the watch of later changes.
+// It tries again as long as waiting can help.
+func (k *copyKeeper) becomeLive(ctx context.Context, cfg Config, uri string) (*Watch, error) {
+	for round := 0; sleep(ctx, backoff(round, cfg.withDefaults().MaxBackoff)); round++ {
+		w, err := k.tryLive(ctx, cfg, uri)
+		if ctx.Err() != nil {
+			break
+		}
+		if errors.Is(err, ErrPermission) || !isTransient(err) &&
+			!isAny(err, ErrUnreachable, ErrNoCluster, ErrFull, ErrLost, context.DeadlineExceeded) {
+			return w, err
+		}
+
+		k.mu.Lock()
+		if k.failure = err; round == 0 {
+			close(k.failed)
+		}
+		k.mu.Unlock()
+	}
+	return nil, fmt.Errorf("%w: %w", k.latestFailure(), ctx.Err())
+}
+
+// tryLive is one attempt of becomeLive.
+func (k *copyKeeper) tryLive(ctx context.Context, cfg Config, uri string) (_ *Watch, err error) {
+	m := k.mirror
+	if m.client == nil {
+		if m.client, err = cfg.Dial(ctx, uri); err != nil {
+			return nil, err
+		}
+	}
+	begun := time.Now()
+	view, w, err := m.readAndWatch(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	k.fileMu.Lock() // so that showCopy cannot replace the view
+	defer k.fileMu.Unlock()
+	if old := m.View(); old != nil {
+		view = view.asNextOf(old)
+		k.log.Info("a mirror has left its saved copy", "file", k.file.Name())
+	}
+	m.setView(view)
+	k.noteRead(view, begun)
+	return w, nil
+}
+
+// latestFailure returns why the mirror has no view from a node yet.
+func (k *copyKeeper) latestFailure() error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return cmp.Or(k.failure, errors.New("no node has given the files in time"))
+}
+
+// askRegularly asks for the cluster's revision until ctx ends. The answer needs a majority, so a
+// node that is cut off confirms nothing.
+func (k *copyKeeper) askRegularly(ctx context.Context) {
+	c := k.mirror.client
+	for sleep(ctx, jitter(confirmEvery)) {
+		at, from := time.Now(), c.conns.currentCluster()
+		rev, err := c.Rev(ctx)
+		if err != nil || from != c.conns.currentCluster() {
+			continue
+		}
+		k.mu.Lock()
+		if k.askedAt.IsZero() || k.asked.cluster != from { // a mirror that lags has to reach the old answer first
+			k.asked, k.askedAt = position{from, rev}, at
+		}
+		k.compareLocked()
+		k.mu.Unlock()
+	}
+}
+
+// noteApplied notes that the view has all changes up to a revision. k may be nil.
+func (k *copyKeeper) noteApplied(of *cluster, rev int64) {
+	if k == nil {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.applied = position{of, rev}
+	k.compareLocked()
+}
+
+// compareLocked confirms the view if it has reached the cluster's answer. mu is held.
+func (k *copyKeeper) compareLocked() {
+	if !k.askedAt.IsZero() && k.applied.cluster == k.asked.cluster && k.applied.rev >= k.asked.rev {
+		k.confirmLocked(k.askedAt)
+		k.askedAt = time.Time{}
+	}
+}
+
+// noteRead notes that the mirror shows a view from a read that began at a time. k may be nil.
+func (k *copyKeeper) noteRead(v *View, at time.Time) {
+	if k == nil {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.applied = position{v.cluster, v.rev}
+	k.confirmLocked(at)
+}
+
+func (k *copyKeeper) confirmLocked(at time.Time) {
+	if !at.Before(k.dropped) && at.After(k.confirmed) {
+		k.confirmed = at
+		notify(k.wake)
+	}
+}
+
+// saveChanges saves each new view and each confirmation, with pauses, until ctx ends.
+func (k *copyKeeper) saveChanges(ctx context.Context) {
+	for {
+		_, changed, _ := k.mirror.latestState()
+		begun := time.Now()
+		if k.saveView() && !sleep(ctx, max(savePause, saveShare*time.Since(begun))) {
+			return
+		}
+		select {
+		case <-changed:
+		case <-k.wake:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// saveView brings the file up to date, if the view is confirmed. It reports whether it has written
+// the files, or tried to.
+func (k *copyKeeper) saveView() bool {
+	k.fileMu.Lock()
+	defer k.fileMu.Unlock()
+	k.mu.Lock()
+	confirmed := k.confirmed
+	k.mu.Unlock()
+	view := k.mirror.View() // after confirmed, so it is at least as new
+	if confirmed.IsZero() || view == k.written && k.file.Renew(confirmed) {
+		return false
+	}
+
+	err := k.file.Write(savedcopy.Content{Rev: view.rev, Time: confirmed, Files: func(yield func(savedcopy.File) bool) {
+		view.All()(func(f File) bool { return yield(savedcopy.File{Path: f.Path, Rev: f.Rev, Value: f.Value}) })
+	}})
+	if k.noteResult(err); err == nil {
+		k.written = view
+	}
+	return true
+}
+
+// noteResult keeps the result of a change of the file, and logs the first failure in a row.
+func (k *copyKeeper) noteResult(err error) {
+	k.mu.Lock()
+	isFirst := err != nil && k.saveErr == nil
+	k.saveErr = err
+	k.mu.Unlock()
+	if isFirst {
+		k.log.Warn("a saved copy cannot be changed", "file", k.file.Name(), "err", err)
+	}
+}
+
+// dropCopy deletes the copy. There is no new one until a node confirms the view again. k may be nil.
+func (k *copyKeeper) dropCopy() {
+	if k == nil {
+		return
+	}
+	k.fileMu.Lock()
+	defer k.fileMu.Unlock()
+	k.mu.Lock()
+	k.dropped, k.confirmed = time.Now(), time.Time{}
+	k.mu.Unlock()
+	k.written = nil
+	k.noteResult(k.file.Remove())
+}
+
+// noteRefusal handles a node that has refused the secret, even if others may accept it. It ends a
+// mirror that shows the copy.
+func (k *copyKeeper) noteRefusal(why error) {
+	k.dropCopy()
+	if m, view := k.mirror, k.mirror.View(); view != nil && !view.saved.IsZero() {
+		m.end(m.wrapError(why))
+		m.stop()
+	}
+}

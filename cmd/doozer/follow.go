@@ -1,0 +1,113 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/render"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/sys/wait"
+)
+
+// fileSource gets the files of template and exec: from the cluster, or from a saved copy.
+type fileSource struct {
+	inv   *invocation
+	once  bool             // the verb follows no changes, and does not wait for the cluster
+	saved client.SavedCopy // its File is empty without -saved
+}
+
+// roomPause is the time between two attempts to get a watch at nodes that are full.
+const roomPause = time.Second
+
+const savedHelp = `- With -saved, doozer keeps a private copy of the files. If the cluster does not
+  give them within -saved-wait, it starts with that copy, prints how old it is,
+  and continues with the cluster when that answers. It never uses a copy of
+  other addresses, files or users, and deletes it when a node refuses the user.
+`
+
+// addSavedFlags adds the flags for a saved copy.
+func (s *fileSource) addSavedFlags(fs *flag.FlagSet) {
+	fs.Func("saved", "keep a copy in this `file`, to start while the cluster is down", func(name string) error {
+		if s.saved.File = name; name == "" {
+			return errors.New("it needs the name of a file")
+		}
+		return nil
+	})
+	fs.Var(limitFlag(&s.saved.Wait), "saved-wait",
+		fmt.Sprintf("use the copy of -saved after this `time` (default: %v)", client.DefaultSavedWait))
+}
+
+// start connects, and loads the files.
+func (s *fileSource) start(ctx context.Context, inv *invocation, files *render.Files) error {
+	s.inv = inv
+	switch {
+	case s.saved.File == "" && s.saved.Wait != 0:
+		return usageError("-saved-wait needs -saved")
+	case s.saved.File == "":
+		if err := inv.connect(ctx, !s.once); err != nil {
+			return err
+		}
+	}
+	return s.load(ctx, files)
+}
+
+// load loads the files. Unless once is set, it waits for a quorum, and for room at a node.
+func (s *fileSource) load(ctx context.Context, files *render.Files) error {
+	switch {
+	case s.saved.File != "":
+		return files.Load(ctx, s.mirror)
+	case s.once:
+		return files.ReadOnce(ctx, s.inv.client)
+	}
+
+	for first := true; ; first = false {
+		err := s.inv.untilQuorum(ctx, func() error { return files.Load(ctx, s.mirror) })
+		if !errors.Is(err, client.ErrFull) {
+			return err
+		}
+		if first {
+			s.inv.report("%s; waiting", cli.OneLine(err))
+		}
+		if !wait.Sleep(ctx, roomPause) {
+			return s.inv.orInterrupted(fmt.Errorf("%v: %w", err, ctx.Err()))
+		}
+	}
+}
+
+// mirror is a render.MirrorFunc. A mirror with a saved copy has a connection of its own.
+func (s *fileSource) mirror(ctx context.Context, glob string) (*client.Mirror, error) {
+	inv := s.inv
+	if s.saved.File == "" {
+		return inv.client.Mirror(ctx, glob)
+	}
+
+	cfg := inv.clientConfig(!s.once)
+	cfg.Patient, cfg.Log = !s.once, slog.New(&reachLog{inv: inv})
+	if err := checkAddress(cfg, inv.addr); err != nil {
+		return nil, err
+	}
+	m, err := cfg.SavedMirror(ctx, inv.addr, glob, s.saved)
+	if err != nil {
+		return nil, inv.orInterrupted(err)
+	}
+	return m, nil
+}
+
+// reportSavedCopy prints a record of the client's log, if it is about a saved copy.
+func (inv *invocation) reportSavedCopy(rec slog.Record) {
+	switch rec.Message {
+	case "a mirror starts with its saved copy":
+		inv.report("starting with the saved copy, which is %s old: %s", attribute(rec, "age"), attribute(rec, "err"))
+	case "a mirror has left its saved copy":
+		inv.report("the cluster is there, and the files are current")
+	case "no saved copy can be used":
+		inv.report("%s; no saved copy can be used: %s; waiting", attribute(rec, "err"), attribute(rec, "why"))
+	case "a saved copy cannot be changed":
+		inv.report("the saved copy %s cannot be changed: %s", attribute(rec, "file"), attribute(rec, "err"))
+	}
+}

@@ -21,9 +21,9 @@ func (c *Client) Access(ctx context.Context, secret string) error {
 		case err != nil && !errors.Is(err, ErrLost):
 			return callError(proto.Request_ACCESS, "", err)
 		}
-		next, err := c.conns.nextConn(ctx, cn)
+		next, err := c.conns.nextConn(ctx, cn, proto.Request_ACCESS)
 		if errors.Is(err, ErrPermission) && c.conns.retryWithSecret(secret) {
-			next, err = c.conns.nextConn(ctx, cn)
+			next, err = c.conns.nextConn(ctx, cn, proto.Request_ACCESS)
 		}
 		if err != nil {
 			return callError(proto.Request_ACCESS, "", err)

@@ -103,7 +103,7 @@ func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 			}
 			return r
 		case retryOnNextConn:
-			cn, err = c.conns.nextConn(ctx, cn)
+			cn, err = c.conns.nextConn(ctx, cn, cl.verb)
 		case retryOnOtherNode:
 			if refusals++; refusals == maxRefusals {
 				return r

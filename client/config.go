@@ -51,7 +51,9 @@ type Config struct {
 	Keepalive time.Duration
 
 	// MaxBackoff is the longest pause between two rounds of attempts to reach a node. The first
-	// round starts within 25 ms of the loss, and the second about 50 ms later. Default: 2 s.
+	// round starts within 25 ms of the loss, and the second about 50 ms later. It also limits the
+	// pause of a client that only watches, after the loss of a node with many clients.
+	// Default: 2 s.
 	MaxBackoff time.Duration
 
 	// GiveUp limits how long calls and watches wait while no node can be reached. They then return

@@ -9,6 +9,7 @@ import (
 	"net"
 	"runtime"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
@@ -49,6 +50,8 @@ type conn struct {
 	wg      sync.WaitGroup
 
 	wrongUpTo int64 // see Client.JournalWrongUpTo
+
+	spread atomic.Int64 // a time.Duration: see noteSpread
 
 	mu            sync.Mutex
 	draining      bool                  // new requests are refused: see drain

@@ -133,6 +133,7 @@ func (p *progressQuery) takeReply(r reply) {
 	}
 
 	c.progressAsked = false
+	c.noteSpread(r.len)
 	busy := make(map[int32]bool)
 	for b := r.value; len(b) > 0; {
 		tag, n := binary.Uvarint(b)

@@ -14,7 +14,6 @@ import (
 )
 
 const (
-	firstJitter  = 25 * time.Millisecond // random pause before the first round: a lost node has many clients
 	firstBackoff = 50 * time.Millisecond // after the first round of attempts
 	drainLimit   = 10 * time.Second      // for the answers to writes on a replaced connection; nodes take up to 5 s
 	stableAfter  = 5 * time.Second       // a connection or loop that lasted this long had no problem
@@ -51,6 +50,8 @@ type connManager struct {
 	home    atomic.Pointer[cluster] // the first cluster, or the latest one that has recovered its files
 	wake    chan struct{}           // cap 1: pendingMove was set
 
+	callWaits chan struct{} // cap 1: a call waits for the successor of current; see awaitTurn
+
 	mu          sync.Mutex
 	err         error         // why calls fail instead of waiting, or nil
 	changed     chan struct{} // closed and replaced when current or err changes
@@ -64,6 +65,7 @@ func newConnManager(cfg Config, addrs []string) *connManager {
 		cfg:         cfg,
 		nodes:       newNodes(addrs),
 		wake:        make(chan struct{}, 1),
+		callWaits:   make(chan struct{}, 1),
 		changed:     make(chan struct{}),
 		lastFailure: ErrUnreachable,
 	}
@@ -177,8 +179,11 @@ func (cm *connManager) noteFailure(err error) {
 	cm.lastFailure = err
 }
 
-// nextConn waits for a connection other than old.
-func (cm *connManager) nextConn(ctx context.Context, old *conn) (*conn, error) {
+// nextConn waits for a connection other than old, for a request with a verb.
+func (cm *connManager) nextConn(ctx context.Context, old *conn, verb proto.Request_Verb) (*conn, error) {
+	if verb != proto.Request_WATCH && verb != proto.Request_WAIT {
+		cm.hurry(old)
+	}
 	for {
 		cm.mu.Lock()
 		cn, err, changed := cm.current.Load(), cm.err, cm.changed
@@ -286,6 +291,7 @@ func (cm *connManager) reconnect(old *conn, short int) *conn {
 		defer timer.Stop()
 	}
 
+	cm.awaitTurn(old)
 	round := short
 	if !cm.nodes.allFailed() {
 		round = 0 // other nodes have not failed
@@ -359,6 +365,7 @@ func (cm *connManager) trySetCurrent(cn *conn) (missing string, ok bool) {
 	}
 
 	cm.joinCluster(cn)
+	cm.resetSpread(cn)
 	cm.current.Store(cn)
 	cm.endMoveLocked(true)
 	cm.lastFailure = ErrUnreachable

@@ -4,17 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/ctl"
 )
 
-const (
-	moveTimeout = 2 * time.Second        // for finding a better node
-	leaveSpread = 100 * time.Millisecond // the clients of a node leave it at different times
-)
+const moveTimeout = 2 * time.Second // for finding a better node
 
 var errNodeLeaves = errors.New("the node is about to stop")
 
@@ -116,7 +112,7 @@ func (cm *connManager) moveFromLeavingNode(id string) {
 		return
 	}
 	cm.startBackground(func() {
-		if sleep(cm.ctx, rand.N(leaveSpread)) {
+		if sleep(cm.ctx, from.pauseBeforeLeaving()) {
 			cm.requestMove(from, &move{why: errNodeLeaves, urgent: true})
 		}
 	})

@@ -52,12 +52,14 @@
 // (/ctl/node/*/addr), follows changes of that list, and keeps the addresses that it was given. It
 // refuses nodes of clusters with another name (/ctl/name). Config.Admit can refuse more.
 //
-// When the connection is lost, the client connects to another node within 25 ms. While no node
-// answers, it tries all of them in rounds, with growing, random pauses of up to Config.MaxBackoff.
-// A node that failed is tried last for the next 10 s. A node that stops without closing its
-// connections counts as lost after three times Config.Keepalive: 3 s by default, and a little more
-// while large values are on their way (see [Config]). The client also leaves a node that has lost
-// the majority of its cluster. This is how calls and watches notice it:
+// When the connection is lost, the client connects to another node within 25 ms. If the node had
+// many clients, they spread that over a longer time: 1 s for 2,000 clients, and at most
+// Config.MaxBackoff. Only watches and Wait notice this, since any other call ends the pause. While
+// no node answers, the client tries all of them in rounds, with growing, random pauses of up to
+// Config.MaxBackoff. A node that failed is tried last for the next 10 s. A node that stops without
+// closing its connections counts as lost after three times Config.Keepalive: 3 s by default, and a
+// little more while large values are on their way (see [Config]). The client also leaves a node
+// that has lost the majority of its cluster. This is how calls and watches notice it:
 //
 //   - A read (Get, Stat, Rev, Walk, Getdir, Wait, Nop) takes longer. The client repeats it until it
 //     is answered or its context ends.

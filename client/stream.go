@@ -139,7 +139,7 @@ func (s *stream) sendRequest() error {
 		if !errors.Is(err, ErrLost) {
 			return err
 		}
-		if cn, err = s.conns.nextConn(s.life, cn); err != nil {
+		if cn, err = s.conns.nextConn(s.life, cn, s.req.verb); err != nil {
 			return err
 		}
 	}

@@ -296,8 +296,8 @@ func (in *instance) announceReady() {
 	}
 }
 
-// moveTime is how long clients have to move to other nodes, and again after the node refuses
-// writes.
+// moveTime is how long clients have to move to other nodes, after the time over which they spread
+// that, and again after the node refuses writes.
 const moveTime = 500 * time.Millisecond
 
 // moveClients waits until clients have moved to other nodes. Clients of this release do so when the
@@ -306,8 +306,8 @@ const moveTime = 500 * time.Millisecond
 // and the journals might not get them before this node ends.
 func (in *instance) moveClients(ctx context.Context) {
 	defer in.node.life.advance(phaseRefusing)
-	for range 2 {
-		moving, cancel := context.WithTimeout(ctx, moveTime)
+	for _, limit := range []time.Duration{in.server.Spread() + moveTime, moveTime} {
+		moving, cancel := context.WithTimeout(ctx, limit)
 		err := in.server.Retire(moving)
 		cancel()
 		if err == nil {

@@ -200,11 +200,13 @@ func watchReply(e *store.Event) reply {
 // serveProgress answers with a revision up to which this connection's watches have sent all
 // changes, and with the tags of the watches for which that is not known at the moment. So a client
 // whose watch has been quiet for long can continue at another node, whose history may begin later
-// than the last change.
+// than the last change. The response also has the milliseconds of Server.Spread.
 func (c *conn) serveProgress(i int32) error {
+	spread := int32(c.srv.Spread().Milliseconds())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := reply{flags: valid | done, rev: c.cfg.Store.Offered()} // before the loop looks at any watch
+	r.length, r.hasLen = spread, spread > 0
 	for k := range c.requests.all {
 		if s := &c.requests.all[k]; s.watch != nil && s.linked && !s.watch.Quiet() {
 			r.value = binary.AppendUvarint(r.value, uint64(uint32(s.tag)))

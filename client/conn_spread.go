@@ -1,0 +1,65 @@
+package client
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+// The clients of a node that ends must not all arrive at the other nodes together: see
+// server.Server.Spread. The node says over which time they spread, and each client waits for a
+// random part of it. A call ends that pause, unless it only waits for changes. So the pause delays
+// no read, no write and no renewal of a session, and these come at their own times anyway.
+
+const (
+	firstJitter = 25 * time.Millisecond  // the spread after a loss, for all clients and calls
+	leaveSpread = 100 * time.Millisecond // the least spread when a node is about to stop
+	maxSpread   = 4 * time.Second        // whatever a node says
+)
+
+// noteSpread notes the spread in a node's answer to PROGRESS.
+func (c *conn) noteSpread(millis int32) {
+	c.spread.Store(int64(min(time.Duration(max(millis, 0))*time.Millisecond, maxSpread)))
+}
+
+// pauseBeforeLeaving returns how long the client stays at a node that is about to stop. The node
+// serves it meanwhile.
+func (c *conn) pauseBeforeLeaving() time.Duration {
+	return rand.N(leaveSpread + time.Duration(c.spread.Load()))
+}
+
+// awaitTurn waits for a random part of the spread of a lost connection, or until a call waits for
+// the next one.
+func (cm *connManager) awaitTurn(lost *conn) {
+	spread := min(time.Duration(lost.spread.Load()), cm.cfg.MaxBackoff)
+	if cm.cfg.GiveUp > 0 {
+		spread = min(spread, cm.cfg.GiveUp/4) // watches must not give up for this pause
+	}
+	if spread <= 0 {
+		return
+	}
+	select {
+	case <-time.After(rand.N(spread)):
+	case <-cm.callWaits:
+	case <-cm.ctx.Done():
+	}
+}
+
+// hurry ends the pause of awaitTurn after the loss of a connection, also if it has not begun yet.
+func (cm *connManager) hurry(lost *conn) {
+	cm.mu.Lock()
+	defer cm.mu.Unlock()
+	if cm.current.Load() == lost {
+		notify(cm.callWaits)
+	}
+}
+
+// resetSpread prepares the pause after the loss of next, which is about to become the current
+// connection. Until its node names a spread, that of the node before counts, because the other
+// clients of that node are moving, too. mu is held.
+func (cm *connManager) resetSpread(next *conn) {
+	next.spread.Store(cm.current.Load().spread.Load())
+	select {
+	case <-cm.callWaits:
+	default:
+	}
+}

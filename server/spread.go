@@ -1,0 +1,20 @@
+package server
+
+import "time"
+
+// When a node ends, all its clients connect to the other nodes. If thousands do so at the same
+// moment, their handshakes delay the renewals of all sessions there. A few clients should not wait
+// at all. Only the node knows how many they are, so it tells them in each response to PROGRESS.
+const (
+	spreadPerHundred = 50 * time.Millisecond // so 2,000 clients move in a second
+	maxSpread        = 4 * time.Second       // well within the time that a node waits before it ends
+)
+
+// spreadFor returns the time over which so many clients spread their reconnections.
+func spreadFor(clients int) time.Duration {
+	return min(time.Duration(clients/100)*spreadPerHundred, maxSpread)
+}
+
+// Spread returns the time over which the present clients spread their moves to other nodes. It is 0
+// for fewer than 100 clients.
+func (s *Server) Spread() time.Duration { return spreadFor(s.limits.Usage().Clients) }

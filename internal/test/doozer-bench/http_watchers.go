@@ -111,7 +111,7 @@ func (w jsonWatch) measure(ctx context.Context, folder string, count int) (got w
 	if err != nil {
 		return got, err
 	}
-	defer all.stop()
+	defer all.kill()
 	s := all[0]
 	writer, err := s.dial(ctx, s.addrs[0])
 	if err != nil {

@@ -8,7 +8,7 @@
 //
 // Reading order: load.go keeps requests outstanding on a system, by frames (frames.go) or with a
 // client library (library.go). doozer.go, etcd.go and echo.go start systems. compare.go measures
-// them, and table.go writes the results.
+// them, and table.go writes the results. fleet.go kills and restarts nodes under many programs.
 package main
 
 import (
@@ -50,12 +50,14 @@ func (b *bench) printProgress(format string, args ...any) {
 }
 
 func main() {
-	if len(os.Args) == 3 { // as a server, in a process of its own
+	if len(os.Args) == 3 { // as a server or a fleet, in a process of its own
 		switch os.Args[1] {
 		case echoCommand:
 			exitWith(runEcho(os.Args[2]))
 		case etcdCommand:
 			exitWith(runEtcd(os.Args[2]))
+		case fleetCommand:
+			exitWith(runFleet(os.Args[2]))
 		}
 	}
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/dustin/go-humanize"
 )
 
 // measurement fills a table.
@@ -43,6 +45,8 @@ func (b *bench) plan() []section {
 		}},
 		{"growth", []string{"growth"}, false, "operation", b.measureGrowth, nil},
 		{"restarts", []string{"restarts"}, false, "seconds", b.measureRestarts, nil},
+		{"fleet", []string{fleetOverTCP, fleetOverHTTP}, false, humanize.Comma(int64(b.programs)) + " programs",
+			b.measureFleet, fleetGoals()},
 		{"memory", []string{"memory"}, false, "memory of a node for", b.measureMemory, nil},
 		{"peers", both, true, "three nodes, in memory",
 			b.compare(b.temp, b.only.selected(both...), b.inMemory(3), startEtcd(true)), []goal{

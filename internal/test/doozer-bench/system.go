@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/ha/doozer/internal/sys/netenv"
@@ -66,6 +67,14 @@ func (all systems) stop() {
 		}
 		os.RemoveAll(s.dir)
 	}
+}
+
+// kill is stop without the seconds that the last members of a cluster wait for the others.
+func (all systems) kill() {
+	for _, s := range all {
+		_ = endNodes(context.Background(), s.procs, syscall.SIGKILL) // it fails only with its context
+	}
+	all.stop()
 }
 
 // command returns a command with the environment of the system.

@@ -22,6 +22,7 @@ type table struct {
 	goals   []goal
 	spread  bool // the cells also show the least and the greatest value
 	counted bool // a round is a number of operations, and not a time
+	once    bool // there is one round, whatever -rounds says
 }
 
 // cell is a place in a table.
@@ -103,7 +104,7 @@ type goal struct {
 	row         string
 	column      int     // 0: the first one after the names
 	to          int     // the column of the other cell; 0: no ratio
-	least, most float64 // one of them is set
+	least, most float64 // most counts if least is 0
 }
 
 // checkGoals returns a line for each goal whose row was measured.
@@ -123,10 +124,10 @@ func (t *table) checkGoals() (text string) {
 		}
 
 		is, bound, verdict := summarize(g.row, values), "at least "+formatFigure(g.least), "met"
-		if g.most > 0 {
+		if g.least == 0 {
 			bound = "at most " + formatFigure(g.most)
 		}
-		if is < g.least || g.most > 0 && is > g.most || math.IsNaN(is) { // NaN: neither side answered
+		if is < g.least || g.least == 0 && is > g.most || math.IsNaN(is) { // NaN: neither side answered
 			verdict = "MISSED"
 		}
 		text += fmt.Sprintf("goal %s: %s, %s: %s, and it is %s\n", verdict, g.row, name, bound, formatSpread(values))
@@ -136,14 +137,17 @@ func (t *table) checkGoals() (text string) {
 
 // publishTable prints a table, and replaces it in the page, if there is one.
 func (b *bench) publishTable(name string, t *table) error {
-	length := fmt.Sprint(" of ", b.round)
-	if t.counted {
-		length = ""
+	rounds := fmt.Sprintf("medians of %d rounds", b.rounds)
+	switch {
+	case t.once:
+		rounds = "one round"
+	case !t.counted:
+		rounds += fmt.Sprint(" of ", b.round)
 	}
 
 	command := strings.Join(append([]string{"./bin/doozer-bench"}, os.Args[1:]...), " ")
-	text := fmt.Sprintf("%s\n`%s`, %s: medians of %d rounds%s, %s\n",
-		t, command, time.Now().UTC().Format(time.DateOnly), b.rounds, length, describeMachine())
+	text := fmt.Sprintf("%s\n`%s`, %s: %s, %s\n",
+		t, command, time.Now().UTC().Format(time.DateOnly), rounds, describeMachine())
 	fmt.Fprintf(b.stdout, "%s\n%s\n", text, t.checkGoals())
 	if b.out == "" {
 		return nil

@@ -1,0 +1,231 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"runtime/debug"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/client"
+)
+
+// fleetCommand makes this program a part of a fleet. Its argument is a fleetPart in JSON. It prints
+// a fleetReport in JSON whenever that changes, and ends if a mirror fails or is wrong.
+const fleetCommand = "fleet"
+
+// fleetPart is the programs of one process.
+type fleetPart struct {
+	Addrs        []string // of the nodes
+	OverHTTP     bool
+	First, Count int           // the numbers of the programs
+	StartTime    time.Duration // they start at an even pace in this time, or later
+}
+
+// startingAtOnce limits the programs of a process that have not read the configuration yet.
+const startingAtOnce = 32
+
+// fleetReport is the state of some programs.
+type fleetReport struct {
+	Version   int // that all of them have; -1 until all have started
+	Rereads   int // how often a mirror has read its files again
+	Ended     int // sessions
+	Dials     int // attempts to connect since all have started
+	MostDials int // of these, between two reports
+}
+
+// reportPeriod is the time between two reports.
+const reportPeriod = 100 * time.Millisecond
+
+// lastReport returns the last complete report in the output of a process.
+func lastReport(output string) fleetReport {
+	lines := output[:max(strings.LastIndexByte(output, '\n'), 0)]
+	r := fleetReport{Version: -1}
+	_ = json.Unmarshal([]byte(lines[strings.LastIndexByte(lines, '\n')+1:]), &r) // there may be none yet
+	return r
+}
+
+// fleetTally counts what happens to programs. It is safe for concurrent use.
+type fleetTally struct {
+	programs int
+	started  chan struct{} // receives a value when a program has its first configuration
+
+	mu       sync.Mutex
+	report   fleetReport
+	reached  map[int]int // by version: how many programs have it, or a later one
+	reported int         // report.Dials at the last report
+}
+
+func newFleetTally(programs int) *fleetTally {
+	return &fleetTally{
+		programs: programs,
+		started:  make(chan struct{}, programs),
+		report:   fleetReport{Version: -1},
+		reached:  make(map[int]int),
+	}
+}
+
+// noteConfig checks the configuration that a program has now: the number of its files, and the text
+// of versionFile. had is the version of the program, at first -1. It receives the new one.
+func (t *fleetTally) noteConfig(had *int, files int, text string) error {
+	version, err := strconv.Atoi(text)
+	if err != nil || version < *had || files != configFiles {
+		return fmt.Errorf("%w: a mirror has %d files and version %q after version %d", errWrong, files, text, *had)
+	}
+	if *had < 0 {
+		t.started <- struct{}{}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for *had < version {
+		*had++
+		if t.reached[*had]++; t.reached[*had] == t.programs {
+			t.report.Version = *had
+		}
+	}
+	return nil
+}
+
+func (t *fleetTally) noteReread() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.report.Rereads++
+}
+
+func (t *fleetTally) noteEnded() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.report.Ended++
+}
+
+func (t *fleetTally) noteDial() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.report.Version >= 0 {
+		t.report.Dials++
+	}
+}
+
+// nextReport returns the present state. elapsed is the time since the last call, which is longer
+// than reportPeriod on a busy machine.
+func (t *fleetTally) nextReport(elapsed time.Duration) fleetReport {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	dials := time.Duration(t.report.Dials-t.reported) * reportPeriod / max(elapsed, reportPeriod)
+	t.report.MostDials, t.reported = max(t.report.MostDials, int(dials)), t.report.Dials
+	return t.report
+}
+
+// runFleet runs programs until one of them fails.
+func runFleet(arg string) error {
+	var part fleetPart
+	if err := json.Unmarshal([]byte(arg), &part); err != nil {
+		return err
+	}
+	// A collection delays all programs of this process together, which no real fleet suffers.
+	debug.SetGCPercent(400)
+	run := runGoProgram
+	if part.OverHTTP {
+		run = runHTTPProgram
+	}
+
+	tally, programs := newFleetTally(part.Count), newGroup(context.Background())
+	go func() {
+		begun := time.Now()
+		for i := range part.Count {
+			time.Sleep(time.Until(begun.Add(part.StartTime * time.Duration(i) / time.Duration(part.Count))))
+			if i >= startingAtOnce {
+				<-tally.started
+			}
+			file := fmt.Sprint(programsDir, "/", part.First+i)
+			programs.start(func(ctx context.Context) error {
+				return fmt.Errorf("%s: %w", file, run(ctx, part.Addrs, file, tally))
+			})
+		}
+	}()
+
+	out := json.NewEncoder(os.Stdout)
+	for printed := (fleetReport{Version: -1}); ; {
+		begun := time.Now()
+		if err := pauseFor(programs.ctx, reportPeriod); err != nil {
+			return err
+		}
+		if r := tally.nextReport(time.Since(begun)); r != printed {
+			if err := out.Encode(r); err != nil {
+				return err
+			}
+			printed = r
+		}
+	}
+}
+
+// runGoProgram runs a program that has a Go client of its own, with the default settings. It
+// returns when its mirror fails.
+func runGoProgram(ctx context.Context, addrs []string, file string, tally *fleetTally) error {
+	c, err := client.Config{
+		Log: slog.New(rereadCounter{slog.DiscardHandler, tally}),
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			tally.noteDial()
+			return new(net.Dialer).DialContext(ctx, network, addr)
+		},
+	}.Dial(ctx, uriOf(addrs))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+
+	session, err := c.NewSession(ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := session.Set(ctx, file, client.Missing, nil); err != nil {
+		return err
+	}
+	go func() {
+		<-session.Done()
+		tally.noteEnded()
+	}()
+
+	mirror, err := c.Mirror(ctx, configGlob)
+	if err != nil {
+		return err
+	}
+	version := -1
+	for view, err := range mirror.Views(ctx) {
+		if err != nil {
+			return err
+		}
+		f, _ := view.Get(versionFile)
+		if err := tally.noteConfig(&version, view.Len(), string(f.Value)); err != nil {
+			return err
+		}
+	}
+	return mirror.Err()
+}
+
+// rereadCounter is the log of a Go client. A mirror logs its glob when it reads its files again.
+type rereadCounter struct {
+	slog.Handler
+	tally *fleetTally
+}
+
+// Enabled implements slog.Handler.
+func (rereadCounter) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelInfo
+}
+
+// Handle implements slog.Handler.
+func (c rereadCounter) Handle(_ context.Context, r slog.Record) error {
+	for a := range r.Attrs {
+		if a.Equal(slog.String("glob", configGlob)) {
+			c.tally.noteReread()
+		}
+	}
+	return nil
+}

@@ -18,8 +18,9 @@ type Archive struct {
 	Snapshots []Snapshot // by revision
 
 	disk    Disk
-	durable int64                    // this revision was durable before the folder was opened
-	newest  func() (lastSeen, error) // finds the highest revision; the result is kept
+	durable int64                        // this revision was durable before the folder was opened
+	unread  error                        // why durable is unknown; nil: it is known
+	newest  func() (newestRecord, error) // the result is kept
 }
 
 // Read opens a folder. It returns ErrNotJournal if the folder has no file of a journal.
@@ -27,7 +28,7 @@ func Read(dir string) (*Archive, error) { return Disk{}.Read(dir) }
 
 // Read is the function Read for a folder on d.
 func (d Disk) Read(dir string) (*Archive, error) {
-	durable := d.loadMark(dir) // read first, because the writer may continue while the files are listed
+	durable, unread := d.loadMark(dir) // read first, because the writer may continue while the files are listed
 	segs, snaps, err := d.listFiles(dir)
 	if err != nil {
 		return nil, err
@@ -35,7 +36,7 @@ func (d Disk) Read(dir string) (*Archive, error) {
 	if len(segs) == 0 && len(snaps) == 0 {
 		return nil, fmt.Errorf("%s: %w: neither a segment nor a snapshot is in it", dir, ErrNotJournal)
 	}
-	a := &Archive{Dir: filepath.Clean(dir), Segments: segs, Snapshots: snaps, disk: d, durable: durable}
+	a := &Archive{Dir: filepath.Clean(dir), Segments: segs, Snapshots: snaps, disk: d, durable: durable, unread: unread}
 	a.newest = sync.OnceValues(a.findNewest)
 	return a, nil
 }
@@ -123,7 +124,7 @@ func (c *cursor) continueAfter(after int64, begun *Segment) bool {
 
 	gap := &Gap{After: c.at, UpTo: after, Stated: begun != nil && begun.After == after && begun.statesGap(c.at)}
 	for _, d := range bad {
-		d.Cut = gap.Stated && d.Tail
+		d.Cut = gap.Stated && d.Tail && !d.unread
 		if !c.yield(nil, d) {
 			return false
 		}
@@ -140,7 +141,7 @@ func (c *cursor) reportEnd(after *Segment) {
 		return
 	}
 	for _, d := range c.bad {
-		d.Cut = d.Tail
+		d.Cut = d.Tail && !d.unread
 		if !c.yield(nil, d) {
 			return
 		}

@@ -16,6 +16,9 @@
 // segment can be used with a snapshot of the revision after which it begins, such as
 // 0000000000164769.snap.
 //
+// A read error never counts as a missing file, nor as the end of one. If it hides the end of the
+// journal, LoadLatest returns ErrLost, and the writer continues with a snapshot.
+//
 // A file is a sequence of frames (frame.go). Each has checksums of its position, kind, length and
 // message. After a damaged part, reading continues at the next frame. The messages are those of
 // journal.proto. A segment is a head, and a record for each revision that changed anything. A

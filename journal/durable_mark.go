@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
@@ -41,7 +42,7 @@ func (m *durableMark) advance(dir string, rev int64, now time.Time) error {
 }
 
 // saveFile replaces the file atomically. It does not sync it. After a power failure the file may be
-// older or unreadable. That is harmless while the journal has the revision of the mark.
+// older or damaged. That is harmless while the journal has the revision of the mark.
 func (m *durableMark) saveFile(dir string) error {
 	if !m.dirty {
 		return nil
@@ -80,17 +81,20 @@ func markText(rev int64) string {
 	return fmt.Sprintf("%s %08x\n", text, messageSum(0, []byte(text)))
 }
 
-// loadMark returns the saved revision, or 0 if there is none or it cannot be read. The journal
-// works without it.
-func (d Disk) loadMark(dir string) int64 {
+// loadMark returns the saved revision. It is 0 if the file is missing or has a wrong content, as
+// after a power cut. Error: errHiddenEnd, if the file cannot be read.
+func (d Disk) loadMark(dir string) (int64, error) {
 	b, err := d.FS().ReadFile(filepath.Join(dir, markName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
 	if err != nil {
-		return 0
+		return 0, fmt.Errorf("%w: %w", errHiddenEnd, err)
 	}
 	text, _, _ := strings.Cut(string(b), " ")
 	rev, ok := parseNumber(text)
 	if !ok || string(b) != markText(rev) {
-		return 0
+		return 0, nil
 	}
-	return rev
+	return rev, nil
 }

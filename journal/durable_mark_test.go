@@ -29,7 +29,7 @@ func TestMarkAfterWithdraw(t *testing.T) {
 	j.Close()
 }
 
-// The journal works without a readable mark.
+// Without a readable mark, a tree can be restored, and the writer can begin again.
 func TestMarkUnreadable(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{})
@@ -75,7 +75,7 @@ func TestMarkNeverDecreases(t *testing.T) {
 	os.Truncate(path, int64(len(b)/2)) // the disk lost it
 	j = open(t, dir, Config{})
 	j.Close()
-	rev := Disk{}.loadMark(dir)
+	rev, _ := Disk{}.loadMark(dir)
 	if rev < revision(30) {
 		t.Errorf("the mark was %d, and is %d after an Open and a Close", revision(30), rev)
 	}

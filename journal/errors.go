@@ -16,6 +16,10 @@ var (
 	ErrSegment    = errors.New("a part of a journal, not a snapshot: doozer-backup restore makes one of its folder")
 )
 
+// errHiddenEnd is the ErrLost of a journal whose end is unknown because of a read error. What cannot
+// be read may have been durable, so it never counts as missing, nor as an unfinished write.
+var errHiddenEnd = fmt.Errorf("%w, or a read error hides it", ErrLost)
+
 // notWhole returns the error for a snapshot with damage.
 func notWhole(damage error) error { return fmt.Errorf("the snapshot is %w: %w", ErrNotWhole, damage) }
 
@@ -27,6 +31,16 @@ type Damage struct {
 	Tail   bool  // it reaches the end of the file, so it may be an unfinished write
 	What   string
 	Cut    bool // an unfinished write explains it, so there is no sign of a loss
+
+	unread bool // the disk cannot read it, so it may be intact
+}
+
+// hidesEnd returns errHiddenEnd if err is a *Damage that a read error has caused, and otherwise nil.
+func hidesEnd(err error) error {
+	if d, ok := err.(*Damage); ok && d.unread {
+		return fmt.Errorf("%w: %w", errHiddenEnd, d)
+	}
+	return nil
 }
 
 // Error names the file and the position.

@@ -111,12 +111,20 @@ type scanner struct {
 	buf  []byte
 	head int
 	eof  bool
+
+	skipper *blockSkipper // from which r reads; may be nil
 }
 
 const readBytes = 64 << 10
 
 func newScanner(r io.Reader, path string, seq int64) *scanner {
 	return &scanner{r: r, path: path, seq: seq}
+}
+
+// scanFile returns a scanner that continues after read errors, and marks their damage.
+func scanFile(f io.ReadSeeker, path string, seq int64, p Progress) *scanner {
+	skipper := &blockSkipper{src: f}
+	return &scanner{r: p.Reader(skipper), path: path, seq: seq, skipper: skipper}
 }
 
 // nextFrame returns the kind and the message of the next frame. The message is valid until the next
@@ -142,6 +150,9 @@ func (s *scanner) nextFrame() (kind byte, msg []byte, err error) {
 		return 0, nil, err
 	}
 	d.Len = s.at - d.Offset
+	if s.skipper != nil {
+		s.skipper.explain(d)
+	}
 	return 0, nil, d
 }
 

@@ -52,8 +52,8 @@ func (d Disk) loadStore(dir string, cfg store.Config, limits store.Sizes) (*Load
 	if err != nil {
 		return nil, err
 	}
-	if len(a.Snapshots) == 0 {
-		return nil, ErrNoSnapshot
+	if a.unread != nil || len(a.Snapshots) == 0 {
+		return nil, cmp.Or(a.unread, ErrNoSnapshot)
 	}
 
 	var shortened error

@@ -38,12 +38,14 @@ func (d Disk) readIDFile(path string) (string, error) {
 	}
 	id := strings.TrimSpace(string(b))
 	if b, err := base32.StdEncoding.DecodeString(id); err != nil || len(b) != idBytes {
-		return "", fmt.Errorf("%s: %.40q is no id", path, id)
+		return "", fmt.Errorf("%s: %.40q %w", path, id, errBadID)
 	}
 	return id, nil
 }
 
 const idBytes = 10
+
+var errBadID = errors.New("is no id")
 
 // CreateID returns the id of the journal in a folder. If there is none, it creates both. 0 is the
 // default mode for files.
@@ -80,6 +82,9 @@ func (d Disk) CreateID(dir string, mode fs.FileMode) (id string, err error) {
 			return "", err
 		}
 		return id, d.publishID(dir, mode)
+	}
+	if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errBadID) {
+		return "", err // a cluster may count on the id in it
 	}
 	var b [idBytes]byte
 	rand.Read(b[:]) // never fails

@@ -54,7 +54,7 @@ func (l *Latest) Files() iter.Seq[store.File] {
 // LoadLatest returns the newest complete state of the journal in a folder, also while another
 // process writes to it. If the newest part of the journal still lacks its snapshot, that is the
 // state before this part. Errors: ErrNoSnapshot if the journal is empty, and ErrLost if it lacks
-// revisions that were durable.
+// revisions that were durable, or if a read error hides whether it does.
 func LoadLatest(dir string) (*Latest, error) { return Disk{}.LoadLatest(dir) }
 
 // LoadLatest is the function LoadLatest for a folder on d.
@@ -82,13 +82,19 @@ func retryWhileWritten[T any](d Disk, dir string, load func() (T, error)) (T, er
 func (d Disk) loadLatest(dir string) (*Latest, error) {
 	a, err := d.Read(dir)
 	if errors.Is(err, ErrNotJournal) {
-		if rev := d.loadMark(dir); rev > 0 {
+		if rev, err := d.loadMark(dir); err != nil {
+			return nil, err
+		} else if rev > 0 {
 			return nil, fmt.Errorf("%s: revision %d was durable, and the folder is empty: %w", dir, rev, ErrLost)
 		}
 		return nil, fmt.Errorf("%s: %w", dir, ErrNoSnapshot)
 	}
 	if err != nil {
 		return nil, err
+	}
+
+	if a.unread != nil {
+		return nil, a.unread
 	}
 
 	durable := a.durable
@@ -138,7 +144,8 @@ type recordsEnd struct {
 }
 
 // readAfter calls apply for the records after a revision, up to the first gap. If borrows is set,
-// each is valid until apply returns. Error: ErrLost if they end before revision durable.
+// each is valid until apply returns. Error: ErrLost if they end before revision durable,
+// or at a read error.
 func (a *Archive) readAfter(rev, durable int64, borrows bool, apply func(*Record) error) (recordsEnd, error) {
 	var last lastSeen // of all records, also those after a gap, which need another snapshot
 	var changed int64
@@ -153,7 +160,9 @@ func (a *Archive) readAfter(rev, durable int64, borrows bool, apply func(*Record
 				failure = apply(r)
 			}
 		} else if isDamage(err) {
-			lost = errors.Join(lost, err)
+			if lost = errors.Join(lost, err); !c.broken {
+				failure = hidesEnd(err)
+			}
 		}
 		return failure == nil
 	}

@@ -398,7 +398,8 @@ func TestRandomDamage(t *testing.T) {
 				return m
 			}
 
-			before, durable := seen(), Disk{}.loadMark(w.dir)
+			before := seen()
+			durable, _ := Disk{}.loadMark(w.dir)
 			// where each record is
 			where := map[int64]string{}
 			for i := range a.Segments {

@@ -20,6 +20,9 @@ func SnapshotPath(dir string, rev int64) string {
 // findState finds the revision after which the journal continues: the last one up to which no
 // change is missing since a complete snapshot. It removes and repairs nothing. Records after a gap
 // stay, and are read too.
+//
+// If a read error hides that revision, Begin must be called. Otherwise the next records could
+// contradict hidden ones, and the durable mark could go back.
 func (j *Journal) findState() error {
 	if err := j.disk.removeTemps(j.dir); err != nil {
 		return err
@@ -46,7 +49,11 @@ func (j *Journal) findState() error {
 		return err
 	}
 
-	if err := j.findEnd(a, base); err != nil {
+	if err := cmp.Or(a.CheckEnd(), j.findEnd(a, base)); errors.Is(err, errHiddenEnd) {
+		j.cfg.Log.Error("cannot read the end of the journal; it continues with a snapshot", "err", err)
+		j.last, j.lastTime, j.chain = 0, 0, chain{}
+		return nil
+	} else if err != nil {
 		return err
 	}
 	if j.EndsEarly() {
@@ -141,12 +148,15 @@ func (j *Journal) findBase(a *Archive) (*Snapshot, error) {
 	return nil, nil
 }
 
-// findEnd reads the records after the base, up to the first gap.
+// findEnd reads the records after the base, up to the first gap. Error: errHiddenEnd if a read
+// error ends them.
 func (j *Journal) findEnd(a *Archive, base *Snapshot) (err error) {
-	c := &cursor{from: base.Rev + 1, to: math.MaxInt64}
+	var hidden error
+	c := &cursor{from: base.Rev + 1, to: math.MaxInt64, borrows: true}
 	c.yield = func(r *Record, err error) bool {
 		if err != nil {
 			j.cfg.Log.Warn("a part of the journal cannot be read", "err", err)
+			hidden = cmp.Or(hidden, hidesEnd(err))
 		} else if !c.broken {
 			j.lastTime, j.head.Id, j.head.Changed = r.Time, cmp.Or(r.Id, j.head.Id), r.changedAfter(j.head.Changed)
 		}
@@ -156,6 +166,10 @@ func (j *Journal) findEnd(a *Archive, base *Snapshot) (err error) {
 		c.yield(nil, err)
 	} else if err != nil {
 		return err
+	}
+
+	if hidden != nil {
+		return hidden
 	}
 
 	j.chain.snapshot = base.Rev
@@ -170,7 +184,7 @@ func (j *Journal) findEnd(a *Archive, base *Snapshot) (err error) {
 	}
 
 	// The next records follow a gap if the changes up to the base are missing.
-	c = &cursor{from: base.Rev, to: base.Rev, yield: func(*Record, error) bool { return true }}
+	c = &cursor{from: base.Rev, to: base.Rev, borrows: true, yield: func(*Record, error) bool { return true }}
 	covered, err := a.readRecords(c)
 	j.head.Gap = len(a.Segments) == 0 || covered < base.Rev
 	if isContentError(err) {

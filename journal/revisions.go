@@ -52,19 +52,38 @@ func (s *Segment) End() (rev int64, at time.Time, err error) {
 	return e.rev, e.when(), err
 }
 
+// CheckEnd returns ErrLost if a read error may hide later revisions than those of End and Latest.
+func (a *Archive) CheckEnd() error {
+	e, err := a.newest()
+	return cmp.Or(err, e.hidden, a.unread)
+}
+
+// newestRecord is the highest revision in the records of a folder.
+type newestRecord struct {
+	lastSeen
+	hidden error // errHiddenEnd if there may be a higher one
+}
+
 // findNewest finds the record with the highest revision. It reads the newest segment first, and
 // leaves out those without a higher revision.
-func (a *Archive) findNewest() (e lastSeen, err error) {
+func (a *Archive) findNewest() (e newestRecord, err error) {
+	var covered int64 // by a snapshot
+	if n := len(a.Snapshots); n > 0 {
+		covered = a.Snapshots[n-1].Rev
+	}
 	for _, s := range slices.Backward(a.Segments) {
 		if s.UpTo <= e.rev {
 			continue
 		}
-		err := s.visitRecords(nil, func(r *Record) bool {
+		hidden, err := s.visitToEnd(nil, func(r *Record) bool {
 			e.update(r.Rev, r.Time)
 			return true
 		})
 		if err != nil {
 			return e, err
+		}
+		if s.UpTo > covered {
+			e.hidden = cmp.Or(e.hidden, hidden)
 		}
 	}
 	return e, nil

@@ -19,7 +19,7 @@ func (s *Segment) Head() (*Head, error) {
 		return nil, asMissing(err)
 	}
 	defer f.Close()
-	return readHead(newScanner(&blockSkipper{src: f}, s.Path, s.Seq))
+	return readHead(scanFile(f, s.Path, s.Seq, nil))
 }
 
 // statesGap reports whether the head records a gap before this segment, and that nothing after
@@ -53,24 +53,34 @@ func parseHead(msg []byte, path string) (*Head, error) {
 	return h, nil
 }
 
-// visitRecords calls visit with each intact record of the segment, until visit returns false.
+// visitRecords calls visit with each intact record of the segment, until visit returns false. A
+// record is valid until visit returns.
 func (s *Segment) visitRecords(p Progress, visit func(*Record) bool) error {
+	_, err := s.visitToEnd(p, visit)
+	return err
+}
+
+// visitToEnd is visitRecords. hidden is errHiddenEnd if a read error follows the last record.
+func (s *Segment) visitToEnd(p Progress, visit func(*Record) bool) (hidden, err error) {
 	r, err := s.openReader(p)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer r.close()
+	r.borrowed = new([2]borrowedRecord)
 
 	for {
 		switch rec, err := r.nextRecord(); {
 		case err == nil:
-			if !visit(rec) {
-				return nil
+			if hidden = nil; !visit(rec) {
+				return nil, nil
 			}
 		case errors.Is(err, io.EOF):
-			return nil
+			return hidden, nil
 		case !isDamage(err):
-			return err
+			return nil, err
+		case hidden == nil:
+			hidden = hidesEnd(err)
 		}
 	}
 }
@@ -94,7 +104,7 @@ func (s *Segment) openReader(p Progress) (*segmentReader, error) {
 	if err != nil {
 		return nil, asMissing(err)
 	}
-	return &segmentReader{f: f, sc: newScanner(p.Reader(&blockSkipper{src: f}), s.Path, s.Seq), last: s.After}, nil
+	return &segmentReader{f: f, sc: scanFile(f, s.Path, s.Seq, p), last: s.After}, nil
 }
 
 // asMissing turns the error for a file that no longer exists into ErrMissing.

@@ -20,6 +20,14 @@ type blockSkipper struct {
 	src    io.ReadSeeker
 	fill   int64 // filler that is still to be returned
 	stride int64 // the length of the last skip; 0 if something was read since
+	upTo   int64 // the offset at which the last skip ends
+}
+
+// explain marks damage that a skip may have caused.
+func (s *blockSkipper) explain(d *Damage) {
+	if d.Offset < s.upTo {
+		d.unread, d.What = true, "the disk reports a read error"
+	}
 }
 
 func (s *blockSkipper) Read(b []byte) (int, error) {
@@ -61,6 +69,7 @@ func (s *blockSkipper) skipBlock() error {
 	if s.fill <= 0 {
 		return io.EOF
 	}
-	_, err = s.src.Seek(at+s.fill, io.SeekStart)
+	s.upTo = at + s.fill
+	_, err = s.src.Seek(s.upTo, io.SeekStart)
 	return err
 }

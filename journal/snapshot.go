@@ -103,7 +103,10 @@ func NewSnapshotReader(r io.Reader, name string) (*SnapshotReader, error) {
 	if _, ok := parseSegment(filepath.Base(name)); ok {
 		return nil, fmt.Errorf("%s is %w", name, ErrSegment)
 	}
-	sc := newScanner(r, name, 0)
+	return beginSnapshot(newScanner(r, name, 0))
+}
+
+func beginSnapshot(sc *scanner) (*SnapshotReader, error) {
 	h, err := readHead(sc)
 	if isDamage(err) {
 		err = fmt.Errorf("%w, or its head is damaged: %w", ErrNotJournal, err)
@@ -127,7 +130,7 @@ func (s Snapshot) Head() (*Head, error) {
 		return nil, asMissing(err)
 	}
 	defer f.Close()
-	r, err := NewSnapshotReader(&blockSkipper{src: f}, s.Path)
+	r, err := beginSnapshot(scanFile(f, s.Path, 0, nil))
 	if err != nil {
 		return nil, err
 	}

@@ -86,7 +86,11 @@ func (j *Journal) FinishSupersede(began int64) error {
 		if s.Rev < began || s.Rev >= j.chain.snapshot {
 			continue
 		}
-		if h, err := s.Head(); err == nil && h.Id != j.head.Id { // no reader uses one without a head
+		h, err := s.Head()
+		if d, ok := errors.AsType[*Damage](err); ok && d.unread || err != nil && !isContentError(err) {
+			return err
+		}
+		if err == nil && h.Id != j.head.Id { // no reader uses one without a head
 			void = append(void, s.Path)
 		}
 	}

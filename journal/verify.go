@@ -138,6 +138,9 @@ func (v *verifier) checkEnd() bool {
 	if v.trees == 0 && !v.report(fmt.Errorf("%s: %w that is whole: no tree can be had", v.Dir, ErrNoSnapshot), false) {
 		return false
 	}
+	if v.unread != nil {
+		return v.report(v.unread, false)
+	}
 	return end >= v.durable ||
 		v.report(fmt.Errorf("%s: revision %d was durable, and %d is the last: %w",
 			v.Dir, v.durable, end, ErrLost), false)

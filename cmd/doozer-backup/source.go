@@ -77,6 +77,9 @@ func (e *env) findRev(ctx context.Context, a *journal.Archive) (int64, error) {
 	case e.rev != 0:
 		return e.rev, nil
 	case e.at.IsZero():
+		if err := a.CheckEnd(); errors.Is(err, journal.ErrLost) {
+			e.warn("there may be later revisions: %v", err)
+		}
 		return a.Latest()
 	}
 	bar := e.startProgress("looking for the time", a.Bytes())

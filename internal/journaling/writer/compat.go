@@ -19,7 +19,7 @@ func (a *snapshotAges) markIfNew(j *journal.Journal) error {
 	path := filepath.Join(filepath.Dir(a.path), newKeepName)
 	_, err := a.fsys.Stat(path)
 	isMarked := err == nil
-	a.now.NewKeep = a.now.NewKeep || isMarked || j.Rev() == 0
+	a.now.NewKeep = a.now.NewKeep || isMarked || j.Highest() == 0
 	if isMarked || !a.now.NewKeep {
 		return nil
 	}

@@ -118,8 +118,8 @@ func (r *offerReader) retryLater(ctx context.Context) {
 	r.retry = r.readLater(ctx, retryDelay(r.current.took), had)
 }
 
-// retryIfGoneBack calls retryLater if a reply shows that the journal had more than was read. Read
-// errors at its end look like a write that was never finished.
+// retryIfGoneBack calls retryLater if a reply shows that the journal had more than was read. A
+// disk that returns wrong bytes for its end makes that look like a write that was never finished.
 func (r *offerReader) retryIfGoneBack(ctx context.Context, replies []recovery.Reply) {
 	o := r.current
 	showsMore := func(other recovery.Reply) bool { return other.State.HasGoneBack(o.journal, o.state) }

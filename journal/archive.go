@@ -69,7 +69,7 @@ func (a *Archive) readRecords(c *cursor) (covered int64, err error) {
 	}
 
 	m := newMerger(segs, c.progress)
-	m.borrows = c.borrows
+	m.borrows, m.skims = c.borrows, c.skims
 	defer m.closeAll()
 	for {
 		p, err := m.nextRecord()
@@ -90,6 +90,7 @@ type cursor struct {
 	yield      func(*Record, error) bool // gets a record, a *Gap or a *Damage
 	onHarmless func(*Damage) bool        // if not nil, gets the damage that caused no loss
 	borrows    bool                      // a record is valid only until yield returns
+	skims      bool                      // records are not checked, which is enough for an estimate
 
 	at      int64     // the revision of the last record
 	covered int64     // no change up to here is missing

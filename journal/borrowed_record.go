@@ -32,12 +32,14 @@ const (
 )
 
 // decode replaces the record by a copy of msg.
-func (b *borrowedRecord) decode(msg []byte) (err error) {
-	b.msg, b.Record = append(b.msg[:0], msg...), Record{}
+func (b *borrowedRecord) decode(msg []byte) error {
+	b.msg = append(b.msg[:0], msg...)
+	b.Rev, b.Time, b.Step, b.Id = 0, 0, 0, ""
+	changes := 0
 	for rest := b.msg; len(rest) > 0; {
-		var f field
-		if rest, err = f.cutFrom(rest); err != nil {
-			return err
+		f := firstField(rest)
+		if f.end < 0 {
+			return protowire.ParseError(f.end)
 		}
 		switch f.number {
 		case recordRev:
@@ -47,78 +49,103 @@ func (b *borrowedRecord) decode(msg []byte) (err error) {
 		case recordStep:
 			b.Step = f.value
 		case recordID:
-			b.Id = string(f.bytes)
+			b.Id = string(f.bytesIn(rest))
 		case recordChanges:
-			n := len(b.Changes)
-			if n == len(b.changes) {
+			if changes == len(b.changes) {
 				b.changes = append(b.changes, new(Change))
 			}
-			b.Changes = b.changes[:n+1]
-			if err := b.Changes[n].borrowFrom(f.bytes); err != nil {
+			if err := b.changes[changes].borrowFrom(f.bytesIn(rest)); err != nil {
 				return err
 			}
+			changes++
 		}
+		rest = rest[f.end:]
 	}
+	b.Changes = b.changes[:changes]
 	return nil
 }
 
 // borrowFrom decodes a change without copying its bytes.
-func (c *Change) borrowFrom(msg []byte) (err error) {
-	*c = Change{}
+func (c *Change) borrowFrom(msg []byte) error {
+	c.Path, c.Value, c.Fields, c.Del, c.Rev, c.Created, c.Writes = "", nil, nil, false, 0, 0, 0
 	for len(msg) > 0 {
-		var f field
-		if msg, err = f.cutFrom(msg); err != nil {
-			return err
+		f := firstField(msg)
+		if f.end < 0 {
+			return protowire.ParseError(f.end)
 		}
 		switch f.number {
 		case changePath:
-			c.Path = unsafe.String(unsafe.SliceData(f.bytes), len(f.bytes))
+			c.Path = borrowString(f.bytesIn(msg))
 		case changeValue:
-			c.Value = f.bytes
+			c.Value = f.bytesIn(msg)
 		case changeDel:
 			c.Del = f.value != 0
 		case changeRev:
 			c.Rev = f.value
 		case changeFields:
-			c.Fields = f.bytes
+			c.Fields = f.bytesIn(msg)
 		case changeCreated:
 			c.Created = f.value
 		case changeWrites:
 			c.Writes = f.value
 		}
+		msg = msg[f.end:]
 	}
 	return nil
 }
 
-// field is one field of a message: an integer, or bytes.
+func borrowString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+
+// field is the first field of a message: an integer, or bytes. It is small enough to stay in the
+// processor's registers, which makes decoding twice as fast.
 type field struct {
-	number protowire.Number
-	value  int64
-	bytes  []byte
+	number     protowire.Number
+	value      int64
+	begin, end int // of its bytes in the message. end < 0: an error, for protowire.ParseError
 }
 
-// cutFrom reads the first field of a message, and returns the rest.
-func (f *field) cutFrom(msg []byte) (rest []byte, err error) {
-	number, kind, n := protowire.Number(msg[0]>>3), protowire.Type(msg[0]&7), 1
-	if msg[0] >= 0x80 || number == 0 { // no known field has such a tag
-		if number, kind, n = protowire.ConsumeTag(msg); n < 0 {
-			return nil, protowire.ParseError(n)
-		}
+func (f field) bytesIn(msg []byte) []byte { return msg[f.begin:f.end] }
+
+// firstField reads the first field of a message that is not empty. It reads the common forms itself:
+// a tag of one byte, and a varint of at most 9.
+func firstField(msg []byte) field {
+	number, kind := protowire.Number(msg[0]>>3), protowire.Type(msg[0]&7)
+	if msg[0] >= 0x80 || number == 0 {
+		return rareField(msg)
 	}
 
-	*f, msg = field{number: number}, msg[n:]
+	var value int64
+	for i := 1; i < min(len(msg), 10); i++ {
+		if value |= int64(msg[i]&0x7f) << ((7*i - 7) & 63); msg[i] >= 0x80 {
+			continue
+		}
+		end := i + 1
+		if kind == protowire.VarintType {
+			return field{number, value, end, end}
+		}
+		if kind == protowire.BytesType && value <= int64(len(msg)-end) {
+			return field{number, 0, end, end + int(value)}
+		}
+		break
+	}
+	return rareField(msg)
+}
+
+// rareField is firstField for all forms.
+func rareField(msg []byte) field {
+	number, kind, end := protowire.ConsumeField(msg)
+	f := field{number: number, begin: end, end: end}
+	if end < 0 {
+		return f
+	}
+	_, _, tag := protowire.ConsumeTag(msg)
 	switch kind {
 	case protowire.BytesType:
-		f.bytes, n = protowire.ConsumeBytes(msg)
+		b, _ := protowire.ConsumeBytes(msg[tag:])
+		f.begin -= len(b)
 	case protowire.VarintType:
-		var value uint64
-		value, n = protowire.ConsumeVarint(msg)
+		value, _ := protowire.ConsumeVarint(msg[tag:])
 		f.value = int64(value)
-	default:
-		n = protowire.ConsumeFieldValue(number, kind, msg)
 	}
-	if n < 0 {
-		return nil, protowire.ParseError(n)
-	}
-	return msg[n:], nil
+	return f
 }

@@ -71,7 +71,7 @@ func TestCutAnywhere(t *testing.T) {
 
 // headLen returns the length of a segment's head.
 func headLen(b []byte) int64 {
-	n, _ := frameLen(place{seq: 1}, b)
+	n, _ := new(sumBuffer).frameLen(place{seq: 1}, b)
 	return int64(n)
 }
 

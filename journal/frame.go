@@ -54,7 +54,7 @@ func appendFrame(dst []byte, p place, kind byte, m message) []byte {
 
 	at := len(dst)
 	end := at + headerLen + n
-	dst = slices.Grow(dst, headerLen+n)[:end]
+	dst = slices.Grow(dst, headerLen+n+len(sumBuffer{}))[:end]
 	if wrote, err := m.MarshalToSizedBufferVT(dst[at+headerLen:]); err != nil || wrote != n {
 		panic(fmt.Sprintf("journal: a message of %d bytes was encoded as %d: %v", n, wrote, err))
 	}
@@ -63,7 +63,7 @@ func appendFrame(dst []byte, p place, kind byte, m message) []byte {
 	copy(header, frameMark)
 	header[3] = kind
 	binary.BigEndian.PutUint32(header[4:], uint32(n))
-	sum := headerSum(p, header)
+	sum := (*sumBuffer)(dst[end:cap(dst)]).headerSum(p, header)
 	binary.BigEndian.PutUint32(header[8:], sum)
 	binary.BigEndian.PutUint32(header[12:], messageSum(sum, dst[at+headerLen:]))
 	return dst
@@ -71,10 +71,10 @@ func appendFrame(dst []byte, p place, kind byte, m message) []byte {
 
 // frameLen returns the length of the frame at p with that header. ok is false if the header is
 // invalid.
-func frameLen(p place, header []byte) (n int, ok bool) {
+func (b *sumBuffer) frameLen(p place, header []byte) (n int, ok bool) {
 	size := binary.BigEndian.Uint32(header[4:])
 	ok = string(header[:3]) == frameMark && size <= maxMessage &&
-		binary.BigEndian.Uint32(header[8:]) == headerSum(p, header)
+		binary.BigEndian.Uint32(header[8:]) == b.headerSum(p, header)
 	return headerLen + int(size), ok
 }
 
@@ -84,17 +84,15 @@ func messageIntact(frame []byte) bool {
 	return binary.BigEndian.Uint32(frame[12:]) == messageSum(sum, frame[headerLen:])
 }
 
-// headerSum computes the checksum itself: package crc32 would move its argument to the heap.
-func headerSum(p place, header []byte) uint32 {
-	var b [16 + 5]byte
+// sumBuffer is memory for the bytes that the checksum of a header covers. Package crc32 would move
+// a local variable to the heap.
+type sumBuffer [16 + 5]byte
+
+func (b *sumBuffer) headerSum(p place, header []byte) uint32 {
 	binary.BigEndian.PutUint64(b[:], uint64(p.seq))
 	binary.BigEndian.PutUint64(b[8:], uint64(p.offset))
 	copy(b[16:], header[3:8])
-	table, sum := crc32.MakeTable(crc32.Castagnoli), ^uint32(0)
-	for _, c := range b {
-		sum = table[byte(sum)^c] ^ sum>>8
-	}
-	return ^sum
+	return messageSum(0, b[:])
 }
 
 func messageSum(sum uint32, b []byte) uint32 {
@@ -111,7 +109,9 @@ type scanner struct {
 	buf  []byte
 	head int
 	eof  bool
+	sums sumBuffer
 
+	skims   bool          // messages are not checked, so they may be damaged
 	skipper *blockSkipper // from which r reads; may be nil
 }
 
@@ -180,7 +180,7 @@ func (s *scanner) readFrame() (frame []byte, size int, why string, err error) {
 		return nil, 0, "not a whole frame", nil
 	}
 
-	n, ok := frameLen(place{s.seq, s.at}, b)
+	n, ok := s.sums.frameLen(place{s.seq, s.at}, b)
 	if !ok {
 		return nil, 0, "no frame begins here", nil
 	}
@@ -191,7 +191,7 @@ func (s *scanner) readFrame() (frame []byte, size int, why string, err error) {
 	switch {
 	case len(b) < n:
 		return nil, len(b), "not a whole frame", nil
-	case !messageIntact(b):
+	case !s.skims && !messageIntact(b):
 		return nil, n, "the checksum is wrong", nil
 	}
 	return b, n, "", nil

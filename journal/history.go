@@ -82,7 +82,7 @@ func (a *Archive) firstForHistory(limits store.Sizes) int {
 		if a.Snapshots[i-1].Size > most || a.beginsAgainAt(snap.Rev) {
 			break
 		}
-		c := &cursor{from: snap.Rev + 1, to: upTo, borrows: true}
+		c := &cursor{from: snap.Rev + 1, to: upTo, borrows: true, skims: true}
 		c.yield = func(r *Record, _ error) bool {
 			count.add(r)
 			return !count.fills(limits)

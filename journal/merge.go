@@ -17,6 +17,7 @@ type merger struct {
 	bad  []*Damage // damage after the last record of a finished segment
 
 	borrows bool // a record is valid only until the next call of nextRecord
+	skims   bool // as in cursor
 }
 
 // openSegment is a segment that is being read.
@@ -89,7 +90,7 @@ func (m *merger) lowestSource() (low *openSegment, err error) {
 			return nil, err
 		}
 
-		if m.borrows {
+		if r.sc.skims = m.skims; m.borrows {
 			r.borrowed = new([2]borrowedRecord)
 		}
 

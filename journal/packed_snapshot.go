@@ -1,10 +1,12 @@
 package journal
 
 import (
+	"encoding/binary"
 	"fmt"
 	"io"
 	"iter"
-	"unsafe"
+
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/ha/doozer/store"
 )
@@ -87,7 +89,7 @@ func parsePacked(b []byte, path string) (*packedSnapshot, error) {
 func (p *packedSnapshot) files() iter.Seq[store.File] {
 	return func(yield func(store.File) bool) {
 		for b := p.frames; len(b) > 0; {
-			n, _ := frameLen(place{}, b) // parsePacked checked it
+			n := headerLen + binary.BigEndian.Uint32(b[4:]) // parsePacked checked it
 			f, _ := fileIn(b[headerLen:n])
 			if !yield(f) {
 				return
@@ -110,24 +112,25 @@ const (
 // fileIn decodes a File without copying its path and value.
 func fileIn(msg []byte) (file store.File, err error) {
 	for len(msg) > 0 {
-		var f field
-		if msg, err = f.cutFrom(msg); err != nil {
-			return file, err
+		f := firstField(msg)
+		if f.end < 0 {
+			return file, protowire.ParseError(f.end)
 		}
 		switch f.number {
 		case filePath:
-			file.Path = unsafe.String(unsafe.SliceData(f.bytes), len(f.bytes))
+			file.Path = borrowString(f.bytesIn(msg))
 		case fileValue:
-			file.Value = f.bytes
+			file.Value = f.bytesIn(msg)
 		case fileRev:
 			file.Rev = f.value
 		case fileFields:
-			file.Fields = f.bytes
+			file.Fields = f.bytesIn(msg)
 		case fileCreated:
 			file.Created = f.value
 		case fileWrites:
 			file.Writes = f.value
 		}
+		msg = msg[f.end:]
 	}
 	return file, nil
 }

@@ -137,7 +137,7 @@ func (r *segmentReader) nextRecord() (*Record, error) {
 			}
 			continue
 		case kindRecord:
-			if rec, err = r.decodeRecord(msg); err == nil {
+			if rec, err = r.decodeRecord(msg); err == nil && !r.sc.skims {
 				err = rec.check(r.last)
 			}
 		default:

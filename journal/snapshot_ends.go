@@ -43,7 +43,7 @@ func (s *Snapshot) checkEnds() error {
 	}
 
 	for ; len(b) >= headerLen; b = b[1:] {
-		n, ok := frameLen(place{offset: info.Size() - int64(len(b))}, b)
+		n, ok := new(sumBuffer).frameLen(place{offset: info.Size() - int64(len(b))}, b)
 		if ok && n == len(b) && b[3] == kindFoot && messageIntact(b) {
 			return nil
 		}

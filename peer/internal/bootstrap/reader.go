@@ -166,6 +166,14 @@ func (r *offerReader) readLater(ctx context.Context, delay time.Duration, had in
 	return results
 }
 
+// readAtOnce ends the delay before the first read, because no cluster lives that could make it
+// needless.
+func (r *offerReader) readAtOnce(ctx context.Context) {
+	if r.results != nil && !r.begun.Swap(true) {
+		r.read(ctx, 0)
+	}
+}
+
 // holdBack does not let this node begin to read its journal, because it is about to get a tree. The
 // next update does that, if it still has none.
 func (r *offerReader) holdBack() {

@@ -113,6 +113,9 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		}
 
 		s.learnAddr(now)
+		if !slices.ContainsFunc(now, seedReply.hasTree) {
+			s.reader.readAtOnce(ctx)
+		}
 		s.reader.retryIfGoneBack(ctx, repliesOf(now))
 		next := decideNext(own, len(s.seeds), before, now)
 		before = now
@@ -122,11 +125,12 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			s.ready = time.Now()
 		}
 
+		news := s.news()
 		switch {
 		case next.AtOnce || next.AskAgain && s.lone:
 			rest, next.WaitFor = time.Millisecond, s.logged
 		case next.AskAgain:
-			rest, next.WaitFor = settleTime, "a moment: all are there"
+			rest, news, next.WaitFor = settleTime, nil, "a moment: all are there"
 		case next.FoundWith != nil && s.cfg.Restore != nil:
 			me := s.me.Load()
 			return s.cfg.restoreCluster(ctx, me, founder{me.ID, me.Addr, s.reader.id})
@@ -137,13 +141,15 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			if err == nil {
 				return o, nil
 			}
-			next.WaitFor = err.Error()
+			if next.WaitFor = err.Error(); !errors.Is(err, errMoreOffers) {
+				news = nil // the attempt itself can cause news
+			}
 		case next.AttachTo != nil:
 			o, err := s.takeTree(ctx, next.AttachTo, now)
 			if err == nil {
 				return o, nil
 			}
-			next.WaitFor = err.Error()
+			news, next.WaitFor = nil, err.Error()
 		case own.waitFor == "" && recovery.HasData(repliesOf(now)):
 			next.WaitFor = explainWait(next.WaitFor, s.reader.current.hosts, now)
 			if s.reader.current.memory {
@@ -155,10 +161,19 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		}
 
 		s.logWait(next.WaitFor)
-		if !wait.Sleep(ctx, rest) {
+		if !wait.ForChange(ctx, news, rest) {
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// news returns a channel that gets an element when this node has read its journal, or another node
+// is in a new state. That ends a round, or the pause after it. Without recovery it is nil.
+func (s *seeker) news() <-chan struct{} {
+	if s.cfg.Recover == "" {
+		return nil
+	}
+	return s.callers.wake
 }
 
 // logWait logs the reason to wait when it changes, and from time to time.
@@ -198,11 +213,6 @@ func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (
 	}
 	round = append(round, s.ownReply(s.me.Load().Addr))
 
-	var interrupts <-chan struct{} // without recovery a round is always completed
-	if s.cfg.Recover != "" {
-		interrupts = s.callers.wake
-	}
-
 	var late <-chan time.Time
 	joins, isLate := false, false
 	for len(missing) > 0 && (!isLate || !joins && lacksKnown(before, missing)) {
@@ -221,7 +231,7 @@ func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (
 			}
 		case <-late:
 			isLate = true
-		case <-interrupts:
+		case <-s.news():
 			return round, false
 		case <-ctx.Done():
 			return round, false

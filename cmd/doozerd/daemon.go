@@ -69,6 +69,13 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		go d.journal.Follow(life) // nothing waits for its end, because the disk may hang
 		cfg.OwnJournal = d.journal.State
 		cfg.OldFiles = child.NewPastReader(cfg.Recover, backup)
+
+		resume := postponeCollection()
+		defer resume()
+		cfg.Ready = func(s peer.Started) {
+			resume()
+			d.nodeStarted(s)
+		}
 	}
 
 	d.page = openPage(begun, opt, cfg)

@@ -5,13 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
-	"github.com/ha/doozer/peer/internal/recovery"
 )
 
 // offerReader reads the offer of a node in the background, and again whenever the journal has
@@ -23,7 +21,7 @@ type offerReader struct {
 	id      string          // of the journal, once it has one
 	stamp   string          // of the journal when it was read
 	results chan *offer     // gets what is read; nil: nothing is read
-	retry   chan *offer     // the same for a journal that does not count, or nil if it has no news; current stays meanwhile
+	retry   chan *offer     // the same for a journal that does not count; current stays meanwhile
 	begun   *atomic.Bool    // the journal is being read, or is not to be read now
 	wake    chan<- struct{} // gets an element with each result
 	current *offer          // nil: not read yet
@@ -34,9 +32,9 @@ type offerReader struct {
 // needed if the journal is too old for the cluster's history.
 const readDelay = 100 * time.Millisecond
 
-// retryDelay returns the time until a journal that does not count is read again. Read errors look
-// like damage, and can end while the files stay the same. The time grows with that of the last
-// read, so that a large journal seldom takes the processor, and the memory for a second tree.
+// retryDelay returns the time until a journal that does not count is read again. Read errors can
+// end while the files stay the same. The time grows with that of the last read, so that a large
+// journal seldom takes the processor, and the memory for a second tree.
 func retryDelay(took time.Duration) time.Duration {
 	return min(max(5*time.Second, 10*took), 10*time.Minute)
 }
@@ -81,7 +79,7 @@ func (r *offerReader) update(ctx context.Context) ownState {
 	case r.current = <-r.results:
 		r.results = nil
 	case o := <-r.retry:
-		if r.retry = nil; o != nil && o.problem == nil {
+		if r.retry = nil; o.problem == nil {
 			r.current = o
 		}
 	default:
@@ -90,8 +88,8 @@ func (r *offerReader) update(ctx context.Context) ownState {
 	if r.results == nil {
 		if stamp, _ := disk.Stamp(dir); r.current == nil || stamp != r.stamp {
 			r.read(ctx, 0)
-		} else if r.current.problem != nil {
-			r.retryLater(ctx)
+		} else if r.current.problem != nil && r.retry == nil {
+			r.retry = r.readLater(ctx, retryDelay(r.current.took))
 		}
 	}
 
@@ -106,49 +104,22 @@ func (r *offerReader) update(ctx context.Context) ownState {
 	return ownState{damaged: r.current.problem != nil}
 }
 
-// retryLater reads a journal that does not count again, unless that is planned already.
-func (r *offerReader) retryLater(ctx context.Context) {
-	if r.retry != nil {
-		return
-	}
-	var had int64
-	if r.current.problem == nil {
-		had = r.current.state.Rev
-	}
-	r.retry = r.readLater(ctx, retryDelay(r.current.took), had)
-}
-
-// retryIfGoneBack calls retryLater if a reply shows that the journal had more than was read. A
-// disk that returns wrong bytes for its end makes that look like a write that was never finished.
-func (r *offerReader) retryIfGoneBack(ctx context.Context, replies []recovery.Reply) {
-	o := r.current
-	showsMore := func(other recovery.Reply) bool { return other.State.HasGoneBack(o.journal, o.state) }
-	if o != nil && slices.ContainsFunc(replies, showsMore) {
-		r.retryLater(ctx)
-	}
-}
-
 // read reads the journal after a delay. The tree of an earlier offer is released before.
 func (r *offerReader) read(ctx context.Context, delay time.Duration) {
 	r.holdBack()
 	r.current, r.retry = nil, nil
 	r.stamp, _ = journal.DiskOf(ctx).Stamp(r.cfg.Recover) // without it the journal is read again
-	r.results = r.readLater(ctx, delay, 0)
+	r.results = r.readLater(ctx, delay)
 }
 
-// readLater returns a channel that gets the offer, which is read after a delay. If had is not
-// 0, and the journal has no later revision, the channel gets nil instead.
-func (r *offerReader) readLater(ctx context.Context, delay time.Duration, had int64) chan *offer {
+// readLater returns a channel that gets the offer, which is read after a delay.
+func (r *offerReader) readLater(ctx context.Context, delay time.Duration) chan *offer {
 	disk := journal.DiskOf(ctx)
 	results := make(chan *offer, 1)
 	id, memory, begun := r.id, r.cfg.Memory, new(atomic.Bool)
 	r.begun = begun
 	go func() {
 		if !wait.Sleep(ctx, delay) || begun.Swap(true) {
-			return
-		}
-		if had > 0 && endOf(disk, r.cfg.Recover) <= had {
-			results <- nil
 			return
 		}
 		start := time.Now()

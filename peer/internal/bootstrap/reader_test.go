@@ -17,7 +17,6 @@ import (
 	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/test/kit/memdisk"
 	"github.com/ha/doozer/journal"
-	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -74,7 +73,7 @@ func TestShortenedHistoryIsLoggedAtARestart(t *testing.T) {
 	})
 }
 
-// A journal that has really gone back is not loaded again. One that cannot be read is, and the less
+// An intact journal is not loaded again. One that cannot be read is, and the less
 // often the longer that takes.
 func TestRetriesAreCheap(t *testing.T) {
 	for _, c := range []struct {
@@ -83,7 +82,7 @@ func TestRetriesAreCheap(t *testing.T) {
 		takes time.Duration // as if the first load had taken so long
 		again bool          // it is loaded again within a minute
 	}{
-		{"gone back", nil, 0, false},
+		{"intact", nil, 0, false},
 		{"small and damaged", syscall.EIO, 0, true},
 		{"large and damaged", syscall.EIO, 10 * time.Second, false},
 	} {
@@ -92,7 +91,7 @@ func TestRetriesAreCheap(t *testing.T) {
 			ctx, cancel := context.WithCancel(fsenv.With(t.Context(), disk.Start()))
 			defer cancel()
 			d := journal.DiskOf(ctx)
-			id, err := d.CreateID("/j", 0)
+			_, err := d.CreateID("/j", 0)
 			assert.Equal(t, nil, err)
 			begun := store.File{Path: ctl.Begun, Value: []byte("A A 1"), Rev: 1}
 			err = d.SaveSnapshotAs(journal.SnapshotPath("/j", 10), 0, &journal.Head{Cluster: "c", Id: "A", Rev: 10},
@@ -114,12 +113,8 @@ func TestRetriesAreCheap(t *testing.T) {
 			r.current.took, r.retry = c.takes, nil
 			r.holdBack()
 			reads.Store(0)
-			newer := r.current.state
-			newer.Saved = map[string]int64{id: 20}
-			assert.Equal(t, c.err == nil, newer.HasGoneBack(r.current.journal, r.current.state), c.name)
 			for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(maxSeekPause) {
 				r.update(ctx)
-				r.retryIfGoneBack(ctx, []recovery.Reply{{State: newer}})
 			}
 			assert.Equal(t, c.again, reads.Load() > 0, c.name)
 		})

@@ -116,7 +116,6 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		if !slices.ContainsFunc(now, seedReply.hasTree) {
 			s.reader.readAtOnce(ctx)
 		}
-		s.reader.retryIfGoneBack(ctx, repliesOf(now))
 		next := decideNext(own, len(s.seeds), before, now)
 		before = now
 		if next.Continue == nil && !next.AtOnce {

@@ -128,25 +128,8 @@ func (h *hosts) clusterID(t *testing.T) string {
 	return id
 }
 
-// After a power cut of all hosts, the data is back without a person.
-//
-// Promise: A durable write survives the end of all nodes, as long as a majority of the members'
-// journals is left.
-func TestPowerCut(t *testing.T) {
-	t.Parallel()
-	h := startHosts(t, 3)
-	id := h.clusterID(t)
-	for range 2 {
-		h.cutPower(0, 1, 2)
-		for i := range 3 {
-			h.start(i)
-		}
-		id = h.continues(t, id)
-	}
-}
-
-// The secret for writes changes nothing, though nodes compare their access for reads before they
-// join.
+// After a power cut of all hosts, the data is back without a person. The secret for writes changes
+// nothing, though nodes compare their access for reads before they join.
 func TestPowerCutWithSecret(t *testing.T) {
 	t.Parallel()
 	h := startHostsWithSecret(t, 3, "open-sesame-open-sesame")
@@ -156,20 +139,6 @@ func TestPowerCutWithSecret(t *testing.T) {
 		h.start(i)
 	}
 	h.continues(t, id)
-}
-
-// One of three hosts does not return after a power cut. The others continue, and its node has its
-// slot again when it does.
-func TestPowerCutLosesHost(t *testing.T) {
-	t.Parallel()
-	h := startHosts(t, 3)
-	id := h.clusterID(t)
-	h.cutPower(0, 1, 2)
-	h.start(2)
-	h.start(1)
-	h.continues(t, id)
-	h.start(0)
-	joined(t, h.c, serving(t, h.procs[0]))
 }
 
 // Two of three nodes are killed and start again. The third one gives up its place, and the cluster
@@ -227,36 +196,6 @@ func TestOnlyCopyStaysReadable(t *testing.T) {
 	assert.Equal(t, nil, os.WriteFile(filepath.Join(h.journal(0), "id"), []byte(lost+"\n"), 0o600))
 	h.start(0)
 	h.continues(t, id)
-}
-
-// Two members end within seconds, and a service manager starts them again at once.
-func TestTwoOfThreeFail(t *testing.T) {
-	t.Parallel()
-	h := startHosts(t, 3)
-	id := h.clusterID(t)
-	for _, i := range []int{1, 0} {
-		h.off(i)
-	}
-
-	pause(time.Second)
-	for _, i := range []int{0, 1} {
-		h.on(i, "-recover", h.journal(i))
-	}
-
-	h.continues(t, id)
-	eventually(t, "all three are members", func() error {
-		members := 0
-		for _, err := range h.c.Walk(timed(t), "/ctl/node/*/writable") {
-			if err != nil {
-				return err
-			}
-			members++
-		}
-		if members != 3 {
-			return fmt.Errorf("%d are", members)
-		}
-		return nil
-	})
 }
 
 // Two of three hosts lose power, and return with other addresses. Their journals show the third one
@@ -334,20 +273,6 @@ func TestHostFailsWhileAnotherIsCutOff(t *testing.T) {
 	expect(t, h.c, "/last", "2")
 	assert.Equal(t, id, h.clusterID(t))
 	joined(t, h.c, serving(t, h.procs[2]))
-}
-
-// As in TestSurvivorWaitsForHost, but in the durable mode. The survivor gives up its place, since
-// the two journals have all writes.
-func TestSurvivorAndOneHost(t *testing.T) {
-	t.Parallel()
-	h := startHosts(t, 3)
-	h.setMode(t, "true")
-	id := h.clusterID(t)
-	h.cutPower(0, 1)
-	h.start(0)
-	h.continues(t, id)
-	h.start(1)
-	joined(t, h.c, serving(t, h.procs[1]))
 }
 
 // A node that gives up its cluster is alive all the time, and not ready before the cluster serves

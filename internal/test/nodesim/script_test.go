@@ -51,6 +51,16 @@ var scripts = []script{
 		scenario: on(three, seconds(2), cutPower.on("abcz"), start.on("ab"), expectServing.on("ab")),
 	},
 	{
+		name:     "a survivor continues with one host that returns",
+		scenario: on(three, seconds(2), cutPower.on("ab"), start.on("a"), expectServing.on("ac")),
+	},
+	{
+		name: "a new host founds no cluster after a power cut, and counts in the next one",
+		scenario: on(layout{members: 3, shortTimeout: true}, seconds(2), cutPower.on("abc"), emptyDisk.on("a"),
+			start.on("a"), seconds(2), expectNoService.on("a"), start.on("bc"), expectWhole.on(""),
+			cutPower.on("abc"), start.on("ab"), expectServing.on("ab")),
+	},
+	{
 		name: "one failed journal and two kills",
 		scenario: on(three, fillDisk.on("c"), seconds(2), kill.on("a"), seconds(2), kill.on("b"),
 			start.on("ab"), expectServing.on("ab")),
@@ -284,12 +294,20 @@ var scripts = []script{
 			seconds(3), repairDisk.on("a"), expectServing.on("ab")),
 	},
 	{
+		name: "a single node recovers no older state when read errors hide the end of its journal",
+		scenario: on(one, seconds(3), kill.on("a"), failChanges.on("a"), start.on("a"), seconds(3),
+			expectNoService.on("a"), repairDisk.on("a"), expectServing.on("a")),
+	},
+	{
 		name: "a node reads its journal again when the disk works again",
 		scenario: on(one, failSnapshots.on("a"), kill.on("a"), start.on("a"), seconds(3), repairDisk.on("a"),
 			expectServing.on("a")),
 	},
 }
 
+// Promise: A durable write survives the end of all nodes, as long as a majority of the members'
+// journals is left.
+//
 // Promise: A change has one time. Nodes, journals and backups give the same revision for a time,
 // also if a journal has lagged.
 //

@@ -36,13 +36,16 @@ func withLimits(w *writer, clients, unread int) Config {
 }
 
 // send opens a connection, and sends some text.
-func send(t *testing.T, url, text string) net.Conn {
+func send(t testing.TB, url, text string) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
-	assert.Equal(t, nil, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(func() { c.Close() })
-	_, err = io.WriteString(c, text)
-	assert.Equal(t, nil, err)
+	if _, err := io.WriteString(c, text); err != nil {
+		t.Fatal(err)
+	}
 	return c
 }
 

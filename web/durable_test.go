@@ -46,6 +46,12 @@ func (n journaled) save(rev int64) {
 }
 
 func startJournaled(t *testing.T) (journaled, string) {
+	n := newJournaled(t)
+	_, url := start(t, Config{Store: n.Store, Node: n})
+	return n, url
+}
+
+func newJournaled(t *testing.T) journaled {
 	w := newWriter(t, store.Config{})
 	n := journaled{lone{w}, durable.New(w.Store, func(v store.View) durable.Rule {
 		value, _ := v.Get(report)
@@ -53,8 +59,7 @@ func startJournaled(t *testing.T) (journaled, string) {
 		return func(map[string]int64) int64 { return rev }
 	})}
 	n.disk.ReadLimit, n.disk.WriteLimit = patience, patience // a test can take that long to report
-	_, url := start(t, Config{Store: w.Store, Node: n})
-	return n, url
+	return n
 }
 
 func TestDurableNeedsJournals(t *testing.T) {

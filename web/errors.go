@@ -96,8 +96,7 @@ func (s *Server) completeAnswers(next http.Handler) http.Handler {
 				return
 			}
 			if why != http.ErrAbortHandler {
-				s.cfg.Log.Error("web: a request ended in a panic",
-					"path", r.URL.Path, "why", fmt.Sprint(why), "stack", string(debug.Stack()))
+				s.logPanic(r.URL.Path, why)
 			}
 			if a.begun || why == http.ErrAbortHandler {
 				panic(http.ErrAbortHandler) // the client must notice that the answer is incomplete
@@ -106,6 +105,11 @@ func (s *Server) completeAnswers(next http.Handler) http.Handler {
 		}()
 		next.ServeHTTP(a, r)
 	})
+}
+
+func (s *Server) logPanic(path string, why any) {
+	s.cfg.Log.Error("web: a request ended in a panic",
+		"path", path, "why", fmt.Sprint(why), "stack", string(debug.Stack()))
 }
 
 // answer is a ResponseWriter that replaces the errors of net/http, which are text or have no body,

@@ -23,14 +23,14 @@ const patience = time.Minute
 
 // writer changes a store, with one revision for each change.
 type writer struct {
-	t *testing.T
+	t testing.TB
 	*store.Store
 
 	mu   sync.Mutex
 	seqn int64
 }
 
-func newWriter(t *testing.T, cfg store.Config) *writer {
+func newWriter(t testing.TB, cfg store.Config) *writer {
 	t.Helper()
 	s, err := store.New(cfg)
 	if err != nil {

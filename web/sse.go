@@ -6,11 +6,16 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"sync"
 	"time"
 )
 
-// sendTimeout is how long the client may take to accept one part of a stream.
-const sendTimeout = 10 * time.Second
+// How long the client may take to accept one part of a stream, and the last one once the stream has
+// to end.
+const (
+	sendTimeout     = 10 * time.Second
+	lastSendTimeout = time.Second
+)
 
 // serveStream answers with a stream of events, which serve writes. The stream ends when serve
 // returns, when the client disconnects or accepts nothing for sendTimeout, and when the server
@@ -32,12 +37,13 @@ func (rq *request) serveStream(serve func(context.Context, frames) error) error 
 		cancel()
 		// A write in progress must not delay a shutdown. The order matters: sendParts sets its
 		// deadline first and checks ctx afterwards, so either that check or this deadline stops it.
-		conn.SetWriteDeadline(time.Now().Add(time.Second))
+		conn.SetWriteDeadline(time.Now().Add(lastSendTimeout))
 	})()
 
 	err := conn.SetReadDeadline(time.Time{})
 	if err == nil {
-		err = serve(ctx, frames{write: func(p []byte) error { return rq.sendParts(ctx, conn, p) }})
+		write := func(p []byte) error { return rq.sendParts(ctx, conn, p) }
+		err = serve(ctx, frames{write: write, pool: &rq.buffers})
 	}
 	rq.cfg.Log.Debug("web: stream ended", "remote", rq.r.RemoteAddr, "err", err)
 	return nil
@@ -67,11 +73,31 @@ func (rq *request) sendParts(ctx context.Context, conn *http.ResponseController,
 // chunk is the size in bytes at which a buffer is written out.
 const chunk = 64 << 10
 
+// bufferPool lends buffers to streams while they write. A nil one allocates them.
+type bufferPool struct{ free sync.Pool }
+
+func (p *bufferPool) take() *[]byte {
+	if p != nil {
+		if buf, ok := p.free.Get().(*[]byte); ok {
+			return buf
+		}
+	}
+	return new([]byte)
+}
+
+func (p *bufferPool) give(buf *[]byte) {
+	if p != nil && cap(*buf) <= 4*chunk { // larger ones are rare
+		p.free.Put(buf)
+	}
+}
+
 // frames encodes events into a buffer. It passes the buffer to write when it holds chunk bytes, and
 // on flush. write must not keep the buffer. As with a bufio.Writer, nothing is written after the
 // first error, and flush returns that.
 type frames struct {
 	write func([]byte) error
+	pool  *bufferPool
+	lent  *[]byte // from pool, for buf; may be nil
 	buf   []byte
 	open  bool // inside a files event
 	err   error
@@ -79,6 +105,7 @@ type frames struct {
 
 // addEvent adds an event with JSON as its data. id may be empty.
 func (f *frames) addEvent(kind, id string, data any) {
+	f.borrow()
 	f.closeFiles()
 	f.buf = fmt.Appendf(f.buf, "event: %s\n", kind)
 	if id != "" {
@@ -87,8 +114,33 @@ func (f *frames) addEvent(kind, id string, data any) {
 	f.addData("data: ", data, "\n\n")
 }
 
+// addChange adds an event of a watch. Its data is shared with other watches, so a large one is not
+// copied.
+func (f *frames) addChange(kind string, id watchPosition, data []byte) {
+	f.borrow()
+	f.buf = append(append(append(f.buf, "event: "...), kind...), "\nid: "...)
+	f.buf = append(id.appendTo(f.buf), "\ndata: "...)
+	if len(data) < chunk {
+		f.buf = append(f.buf, data...)
+	} else if f.flush() == nil {
+		f.err = f.write(data)
+	}
+	if f.buf = append(f.buf, "\n\n"...); len(f.buf) >= chunk {
+		f.flush()
+	}
+}
+
+// borrow takes a buffer from the pool, if there is none yet.
+func (f *frames) borrow() {
+	if f.buf == nil {
+		f.lent = f.pool.take()
+		f.buf = (*f.lent)[:0]
+	}
+}
+
 // addData adds JSON between two texts. It flushes if the buffer then holds chunk bytes.
 func (f *frames) addData(before string, data any, after string) {
+	f.borrow()
 	text, err := json.Marshal(data)
 	f.err = cmp.Or(f.err, err)
 	f.buf = append(append(append(f.buf, before...), text...), after...)
@@ -116,8 +168,10 @@ func (f *frames) flush() error {
 	if f.err == nil {
 		f.err = f.write(f.buf)
 	}
-	if f.buf = f.buf[:0]; cap(f.buf) > 4*chunk {
-		f.buf = nil // large values are rare, and a stream lasts long
+	if f.lent != nil { // a stream lasts long, and is mostly quiet
+		*f.lent = f.buf
+		f.pool.give(f.lent)
 	}
+	f.lent, f.buf = nil, nil
 	return f.err
 }

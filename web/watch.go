@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
@@ -44,22 +42,14 @@ func (rq *request) serveWatch() error {
 	if err != nil {
 		return err
 	}
-	defer watch.Close()
 	changes := sight.NewChanges(watch, glob, rq.who)
 	changes.SkipReceived(begin.rev+1, begin.part, rq.userAt(begin))
 	if err := rq.applyUntil(changes, begin); err != nil {
+		watch.Close()
 		return err
 	}
-	return rq.serveStream(func(ctx context.Context, out frames) error {
-		w := watchStream{
-			store:   rq.cfg.Store,
-			durable: rq.durable,
-			changes: changes,
-			sent:    begin,
-			out:     out,
-		}
-		return w.run(ctx)
-	})
+	w := &watchStream{Server: rq.Server, changes: changes, sent: begin}
+	return rq.serveDetached(w.run, watch.Close)
 }
 
 // watchStart returns the position after which a watch begins.
@@ -119,8 +109,7 @@ func (rq *request) userAt(p watchPosition) *rights.User {
 // watchStream sends the changes of a watch that the client may see, one event for each. It omits no
 // change and sends none twice. It is a sight.Receiver.
 type watchStream struct {
-	store   *store.Store
-	durable *durable.Tracker
+	*Server
 	changes *sight.Changes // those that the client may see
 	sent    watchPosition  // position after the last change that the client has
 	out     frames
@@ -157,8 +146,8 @@ const takeMax = 64
 
 // run sends until ctx ends, a write fails, or the client cannot have its next change. In the last
 // case it informs the client.
-func (w *watchStream) run(ctx context.Context) error {
-	w.beat = time.NewTimer(beatEvery)
+func (w *watchStream) run(ctx context.Context, out frames) error {
+	w.out, w.beat = out, time.NewTimer(beatEvery)
 	defer w.beat.Stop()
 	for {
 		ev, err := w.changes.Receive(ctx, w, takeMax)
@@ -179,24 +168,28 @@ func (w *watchStream) addChange(ev *store.Event) {
 		w.sent.part, w.sent.rules = w.changes.Part()
 	}
 
-	kind, c := "del", change{Path: ev.Path, Rev: ev.Seqn, More: ev.More, JSON: origin.ToJSON(ev.Fields)}
-	if !ev.Del {
-		kind, c.wholeValue = "set", newWholeValue(ev.Value)
+	kind := "set"
+	if ev.Del {
+		kind = "del"
 	}
-	w.out.addEvent(kind, w.sent.String(), c)
+	data, err := w.encoded.encode(ev)
+	w.out.err = cmp.Or(w.out.err, err)
+	w.out.addChange(kind, w.sent, data)
 }
 
 // AwaitShown implements sight.Receiver. Meanwhile it shows that the stream is alive.
 func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
-	for !w.durable.IsShown(ev.Path, ev.Seqn) {
-		if err := cmp.Or(ctx.Err(), w.Flush()); err != nil {
+	for waited := false; !w.durable.IsShown(ev.Path, ev.Seqn); waited = true {
+		if err := ctx.Err(); err != nil {
 			return err
 		}
-		untilBeat, cancel := context.WithTimeout(ctx, beatEvery)
-		if w.durable.AwaitShown(untilBeat, ev.Path, ev.Seqn) != nil {
+		if waited {
 			w.addBeat()
 		}
-		cancel()
+		if err := w.Flush(); err != nil {
+			return err
+		}
+		w.diskWaits.await(ctx, w.durable, ev)
 	}
 	return nil
 }
@@ -213,7 +206,7 @@ func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 	w.beatAt = time.Now().Add(beatEvery)
 	w.beat.Reset(beatEvery)
 
-	if known := w.store.Offered(); w.changes.Quiet() && known > w.sent.rev {
+	if known := w.cfg.Store.Offered(); w.changes.Quiet() && known > w.sent.rev {
 		w.sent = watchPosition{rev: known}
 	}
 	w.addBeat()
@@ -223,7 +216,8 @@ func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 // addBeat shows the client that the stream is alive. It adds a comment with an id: a browser
 // reports no event for it, but remembers the id.
 func (w *watchStream) addBeat() {
-	w.out.buf = fmt.Appendf(w.out.buf, ": up to here\nid: %s\n\n", w.sent)
+	w.out.borrow()
+	w.out.buf = append(w.sent.appendTo(append(w.out.buf, ": up to here\nid: "...)), "\n\n"...)
 }
 
 // watchPosition is a position in a watch. Before it are all changes up to revision rev, and part
@@ -244,14 +238,17 @@ func (p watchPosition) lastRev() int64 {
 	return p.rev
 }
 
-func (p watchPosition) String() string {
-	switch {
-	case p.part <= 0:
-		return strconv.FormatInt(p.rev, 10)
-	case p.rules == 0:
-		return fmt.Sprintf("%d.%d", p.rev+1, p.part)
+func (p watchPosition) String() string { return string(p.appendTo(nil)) }
+
+func (p watchPosition) appendTo(b []byte) []byte {
+	b = strconv.AppendInt(b, p.lastRev(), 10)
+	if p.part > 0 {
+		b = strconv.AppendInt(append(b, '.'), int64(p.part), 10)
+		if p.rules != 0 {
+			b = strconv.AppendInt(append(b, '@'), p.rules, 10)
+		}
 	}
-	return fmt.Sprintf("%d.%d@%d", p.rev+1, p.part, p.rules)
+	return b
 }
 
 func parsePosition(id string) (watchPosition, error) {

@@ -89,7 +89,7 @@ func TestQuietWatchKnowsItsPlace(t *testing.T) {
 		assert.Equal(t, nil, err)
 		var said []string
 		f := watchStream{
-			store:   w.Store,
+			Server:  &Server{cfg: Config{Store: w.Store}},
 			changes: sight.NewChanges(changes, g, nil),
 			out: frames{write: func(p []byte) error {
 				said = append(said, string(p))
@@ -97,7 +97,7 @@ func TestQuietWatchKnowsItsPlace(t *testing.T) {
 			}},
 		}
 
-		go f.run(t.Context())
+		go f.run(t.Context(), f.out)
 		synctest.Wait()
 		assert.Equal(t, []string{": up to here\nid: 0\n\n"}, said)
 		for range 100 {
@@ -125,7 +125,7 @@ func TestWatchTooLate(t *testing.T) {
 	assert.Equal(t, nil, err)
 	var said []string
 	f := watchStream{
-		store:   w.Store,
+		Server:  &Server{cfg: Config{Store: w.Store}},
 		changes: sight.NewChanges(changes, all, nil),
 		out: frames{write: func(p []byte) error {
 			for range 300 { // meanwhile the history moves past the client
@@ -135,7 +135,7 @@ func TestWatchTooLate(t *testing.T) {
 			return nil
 		}},
 	}
-	assert.Equal(t, nil, f.run(t.Context()))
+	assert.Equal(t, nil, f.run(t.Context(), f.out))
 	assert.Equal(t, 2, len(said))
 	assert.Equal(t, "event: set\nid: 20\ndata: {\"path\":\"/x\",\"rev\":20,\"value\":\"\"}\n\n", said[0])
 	assert.Equal(t, "event: end\ndata: {\"error\":\"TOO_LATE\",\"detail\":\"too late\"}\n\n", said[1])

@@ -18,7 +18,6 @@ import (
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/sys/ownhosts"
-	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
@@ -101,6 +100,11 @@ type Server struct {
 	patterns []string // of mux, so that a test can compare them with the documentation
 	http     *http.Server
 
+	// What all streams share.
+	buffers   bufferPool
+	encoded   encodedChanges
+	diskWaits diskWaits
+
 	serving    context.Context // ends with Shutdown, and ends every stream
 	endStreams func()          // ends serving
 }
@@ -170,8 +174,16 @@ func (s *Server) Serve(l net.Listener) error {
 
 // limitMemory frees memory that clients no longer need or use, until ctx ends.
 func (s *Server) limitMemory(ctx context.Context) {
-	for wait.Sleep(ctx, memoryCheck); ctx.Err() == nil; wait.Sleep(ctx, memoryCheck) {
-		s.conns.endSlowReaders(&s.cfg.Counts.Ended.Unread)
+	check, age := time.Tick(memoryCheck), time.Tick(sendTimeout)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-check:
+			s.conns.endSlowReaders(&s.cfg.Counts.Ended.Unread)
+		case <-age:
+			s.encoded.age()
+		}
 	}
 }
 

@@ -54,6 +54,9 @@ func (c *Changes) nextBatch(ctx context.Context, to Receiver, limit int) (err er
 		if c.pending = c.batch; err != nil || len(c.batch) > 0 {
 			return err
 		}
+		if cap(c.batch) > 2*limit { // one large revision must not stay in the memory of each watch
+			c.batch, c.pending, c.numbers = nil, nil, nil
+		}
 		wake, err := to.Idle()
 		if err != nil {
 			return err

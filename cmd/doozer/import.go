@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/foreign"
@@ -65,6 +66,7 @@ type importer struct {
 	bulkWrite
 	under    string // what the paths of the source are appended to
 	dirValue string // the name of the file for the value of a directory, if the source has one
+	caveat   string // what the source may lack
 }
 
 func (im *importer) importFiles(ctx context.Context, inv *invocation, args []string) error {
@@ -79,7 +81,7 @@ func (im *importer) importFiles(ctx context.Context, inv *invocation, args []str
 	case strings.HasPrefix(from, foreign.ZooKeeperScheme):
 		err = im.readZooKeeper(ctx, from)
 	case from == "-":
-		err = im.readDump(inv.readStdin(ctx), "standard input")
+		err = im.readDump(inv.readStdin(ctx), standardInput)
 	case err != nil:
 	case info.IsDir():
 		err = im.readFolder(ctx, from)
@@ -92,23 +94,46 @@ func (im *importer) importFiles(ctx context.Context, inv *invocation, args []str
 	if err != nil {
 		return nothingWritten(err)
 	}
-	return im.writeFiles(ctx)
+	if err := im.writeFiles(ctx); err != nil {
+		return err
+	}
+	if im.caveat != "" {
+		im.report("%s", im.caveat)
+	}
+	return nil
 }
+
+const standardInput = "standard input"
 
 // readDump adds the files of a dump, and closes it.
 func (im *importer) readDump(in io.ReadCloser, name string) error {
 	defer in.Close()
 	contents, err := foreign.Read(in, name)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case contents.HasText:
+	case name == standardInput: // a filter in a pipeline may select nothing
+		contents.Caveat = name + " is empty: has the export failed?"
+	default:
+		return validate.Error(name + " is empty: has the export failed?")
 	}
 	im.takeContents(contents)
 	return nil
 }
 
+// progressEvery is the time between two messages while a ZooKeeper is read.
+const progressEvery = 5 * time.Second
+
 // readZooKeeper adds the nodes of a running ZooKeeper.
 func (im *importer) readZooKeeper(ctx context.Context, address string) error {
-	contents, err := foreign.ReadZooKeeper(ctx, address)
+	shown := time.Now()
+	contents, err := foreign.ReadZooKeeper(ctx, address, func(nodes int) {
+		if time.Since(shown) >= progressEvery {
+			im.report("%d nodes read so far", nodes)
+			shown = time.Now()
+		}
+	})
 	if errors.Is(err, context.Canceled) {
 		return cli.ErrInterrupted
 	}
@@ -123,6 +148,7 @@ func (im *importer) readZooKeeper(ctx context.Context, address string) error {
 // a large import is not in memory twice.
 func (im *importer) takeContents(c *foreign.Contents) {
 	im.leftOut = leftOut{session: c.LeftOut.OfSessions, flags: c.LeftOut.Flags, beyondLimit: c.LeftOut.BeyondLimit}
+	im.caveat = c.Caveat
 	im.files = slices.Grow(im.files, len(c.Files))
 	for i, f := range c.Files {
 		planned := im.addFile(im.under+f.Path, f.From, f.Value, life{session: f.Session, lifetime: f.Lifetime})

@@ -132,7 +132,9 @@ func TestImportFromZooKeeper(t *testing.T) {
 		var out, errs bytes.Buffer
 		run([]string{"-a", addr, "import", test.from, test.to}, nil, &out, &errs)
 		assert.Equal(t, test.out, out.String())
-		assert.Equal(t, test.errs, errs.String())
+		left, caveat, _ := strings.Cut(errs.String(), "doozer: a running ZooKeeper does not show")
+		assert.Equal(t, test.errs, left)
+		assert.T(t, strings.Contains(caveat, "time to live"), errs.String())
 	}
 }
 
@@ -141,7 +143,7 @@ func TestImportFromZooKeeperFails(t *testing.T) {
 	addr := mustServe(t)
 	from := fakeZooKeeper{"/": {}, "/a": {}, "/secret": {}, "/secret2": {}}.listen(t)
 	for name, want := range map[string]string{
-		from:                "no access to /secret: import a dump, which has all nodes; ",
+		from:                "no access to /secret: restart ZooKeeper, and import a dump",
 		from + "/none":      "/none: zk: node does not exist",
 		"zookeeper://":      "has no server",
 		"zookeeper:///path": "has no server",

@@ -4,6 +4,7 @@
 package textfile
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -140,16 +141,26 @@ func Lines(text string) []string {
 	return strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 }
 
-// ScanLines is a bufio.SplitFunc for lines that end with LF, CR LF or CR.
-func ScanLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
-	end := bytes.IndexAny(data, "\r\n")
-	switch {
-	case end < 0 && atEOF && len(data) > 0:
-		return len(data), data, nil
-	case end < 0, data[end] == '\r' && end+1 == len(data) && !atEOF: // an LF may follow
-		return 0, nil, nil
-	case data[end] == '\r' && end+1 < len(data) && data[end+1] == '\n':
-		return end + 2, data[:end], nil
+// SplitLines returns a bufio.SplitFunc, for one Scanner, for lines that end with LF, CR LF or CR. It
+// searches each byte once, also if a long line arrives in many parts.
+func SplitLines() bufio.SplitFunc {
+	searched := 0
+	return func(data []byte, atEOF bool) (advance int, line []byte, err error) {
+		end := len(data)
+		if i := bytes.IndexAny(data[searched:], "\r\n"); i >= 0 {
+			end = searched + i
+		}
+		rest := data[end:]
+		if searched = 0; !atEOF && (len(rest) == 0 || string(rest) == "\r") { // an LF may follow
+			searched = end
+			return 0, nil, nil
+		}
+		switch {
+		case len(data) == 0:
+			return 0, nil, nil
+		case bytes.HasPrefix(rest, []byte("\r\n")):
+			return end + 2, data[:end], nil
+		}
+		return min(end+1, len(data)), data[:end], nil
 	}
-	return end + 1, data[:end], nil
 }

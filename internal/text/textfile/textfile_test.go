@@ -175,7 +175,7 @@ func TestLines(t *testing.T) {
 			continue
 		}
 		scanner, scanned := bufio.NewScanner(iotest.OneByteReader(strings.NewReader(text))), []string(nil)
-		for scanner.Split(ScanLines); scanner.Scan(); {
+		for scanner.Split(SplitLines()); scanner.Scan(); {
 			scanned = append(scanned, scanner.Text())
 		}
 		if !slices.Equal(scanned, want) {

@@ -8,12 +8,18 @@ package foreign
 import (
 	"io"
 	"time"
+
+	"github.com/ha/doozer/internal/text/textfile"
 )
 
 // Contents is what a source has.
 type Contents struct {
 	Files   []*File // in the order of the source
 	LeftOut LeftOut
+	Caveat  string // what the source may lack, for the person who imports it
+	HasText bool   // the input has more than blanks
+
+	emptyKeys []*File // of Consul and etcd
 }
 
 // File is a key or a node of a source.
@@ -37,7 +43,10 @@ type LeftOut struct {
 // input in messages. An error lists the entries that are wrong, as validate.Problems does.
 func Read(in io.Reader, name string) (*Contents, error) {
 	c := new(Contents)
-	if err := c.readDump(in, name); err != nil {
+	if err := c.readDump(textfile.NewReader(in), name); err != nil {
+		return nil, err
+	}
+	if err := c.placeEmptyKeys(); err != nil {
 		return nil, err
 	}
 	return c, nil

@@ -2,6 +2,7 @@ package foreign
 
 import (
 	"errors"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -81,4 +82,55 @@ func TestReadListsProblems(t *testing.T) {
 	_, err := Read(strings.NewReader(dump), "in")
 	assert.Tf(t, errors.Is(err, client.ErrBadPath), "the error is %v, want a bad path", err)
 	assert.Equal(t, `in, line 1: "/a b": bad path; in, line 3: there is no "path"`, err.Error())
+}
+
+func TestOnlyWrittenNamesAreChecked(t *testing.T) {
+	for _, dump := range []string{
+		`[{"key":"a b/","value":""},{"Key":"a b/lock","Value":"","Session":"S"}]`,
+		`{"header":{},"kvs":[{"key":"YSBi","create_revision":2,"value":"eA==","lease":5}]}`,
+		strings.ReplaceAll(strings.Replace(zooKeeperDump, "/app/lock", "/a$b\n----\n/a$b/lock", 1), "\n", " \n"),
+	} {
+		_, err := Read(strings.NewReader(dump), "in")
+		assert.Equal(t, nil, err, dump)
+	}
+	_, err := Read(strings.NewReader(`[{"key":"a b","value":""}]`), "in")
+	assert.T(t, errors.Is(err, client.ErrBadPath), err)
+}
+
+func TestEmptyKeyAboveOthersIsDirectory(t *testing.T) {
+	c, err := Read(strings.NewReader(`[{"key":"web","value":""},{"key":"web/a/b","value":""},{"key":"we","value":""}]`), "in")
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []bool{true, false, false}, []bool{c.Files[0].IsDir, c.Files[1].IsDir, c.Files[2].IsDir})
+}
+
+func TestLimitIsForEachValue(t *testing.T) {
+	entry := `{"key":"YQ==","create_revision":2,"value":"` + strings.Repeat("AAAA", 1<<18) + `"}`
+	entries := strings.Repeat(entry+",", 17) + entry
+	c, err := Read(strings.NewReader(`{"header":{},"kvs":[`+entries+`],"more":true,"count":9}`+"\n"+`{"path":"/b","value":""}`), "in")
+	assert.Equal(t, nil, err)
+	assert.Equal(t, 19, len(c.Files))
+	assert.T(t, c.LeftOut.BeyondLimit)
+
+	for _, begin := range []string{`[`, `{"header":{},"kvs":[`} {
+		_, err = Read(io.MultiReader(strings.NewReader(begin+entry+`,{"key":"a","value":"`), endless{}), "in")
+		assert.T(t, errors.Is(err, client.ErrValueTooLarge) && strings.HasPrefix(err.Error(), "in, object 2: "), err)
+	}
+}
+
+type endless struct{}
+
+func (endless) Read(p []byte) (int, error) { return copy(p, strings.Repeat("A", len(p))), nil }
+
+func TestOtherKindsOfInput(t *testing.T) {
+	for dump, says := range map[string]string{
+		"A=1\nB=2\n": "file of settings", "---\na: 1\n": "file of settings",
+		"db:\n  port: 1\n": "file of settings",
+	} {
+		_, err := Read(strings.NewReader(dump), "in")
+		assert.T(t, err != nil && strings.Count(err.Error(), says) == 1, dump, err)
+	}
+}
+
+func TestKnownServers(t *testing.T) {
+	assert.Equal(t, []string{"127.0.0.1:2181"}, knownServers(t.Context(), []string{"no..name", "127.0.0.1"}))
 }

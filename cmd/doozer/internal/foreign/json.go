@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -23,19 +24,24 @@ import (
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
-// readDump reads a JSON array, a dump of ZooKeeper, or else one JSON object a line.
+// readDump reads a JSON array, a long answer of etcd, a dump of ZooKeeper, or else one JSON object a
+// line. The text is in UTF-8.
 func (c *Contents) readDump(in io.Reader, name string) error {
-	text := bufio.NewReaderSize(textfile.NewReader(in), mostLog)
+	text := bufio.NewReaderSize(in, mostLog)
 	begin, _ := text.Peek(mostLog)
+	c.HasText = c.HasText || len(begin) == mostLog || len(bytes.TrimSpace(begin)) > 0
 	if bytes.Contains(begin, []byte(`[1,0,{"progname":"SnapshotFormatter`)) {
 		return fmt.Errorf("%s: %w", name, errDumpWithoutValues)
 	}
 	if bytes.HasPrefix(bytes.TrimSpace(begin), []byte("[")) {
 		return c.readArray(text, name)
 	}
+	if longEtcdAnswer.Match(begin) && len(begin) == mostLog {
+		return c.readEtcdAnswer(text, name)
+	}
 
 	lines := bufio.NewScanner(text)
-	lines.Split(textfile.ScanLines)
+	lines.Split(textfile.SplitLines())
 	lines.Buffer(nil, validate.MaxLine)
 	if isZooKeeperDump(begin) {
 		return c.readZooKeeperDump(lines, name)
@@ -51,7 +57,7 @@ func (c *Contents) readDump(in io.Reader, name string) error {
 		where := fmt.Sprintf("%s, line %d", name, n)
 		err := c.addLine(lines.Bytes(), where)
 		wrong.AddAt(where, err)
-		if errors.Is(err, errSplit) {
+		if errors.Is(err, errSplit) || errors.Is(err, errSettings) {
 			return wrong.Err()
 		}
 	}
@@ -62,37 +68,6 @@ func (c *Contents) readDump(in io.Reader, name string) error {
 		wrong.Add(fmt.Errorf("%s, line %d: %w", name, n+1, client.ErrValueTooLarge))
 	default:
 		return err
-	}
-	return wrong.Err()
-}
-
-// readArray reads a JSON array of objects, as "consul kv export" prints it.
-func (c *Contents) readArray(in io.Reader, name string) error {
-	dec := json.NewDecoder(in)
-	_, err := dec.Token()
-	var wrong validate.Problems
-	for n := 1; err == nil && dec.More(); n++ {
-		var object json.RawMessage
-		if err = dec.Decode(&object); err != nil {
-			break
-		}
-		where := fmt.Sprintf("%s, object %d", name, n)
-		wrong.AddAt(where, c.addLine(object, where))
-	}
-
-	if err == nil {
-		_, err = dec.Token() // the end of the array
-	}
-	if err == nil {
-		if _, more := dec.Token(); more != io.EOF {
-			err = errors.New("something follows the array")
-		}
-	}
-	if err == io.EOF {
-		err = io.ErrUnexpectedEOF
-	}
-	if err != nil {
-		wrong.Add(validate.Errorf("%s: %v", name, err))
 	}
 	return wrong.Err()
 }
@@ -128,6 +103,9 @@ func (c *Contents) addLine(line []byte, where string) error {
 
 	if err := o.Check(); err != nil {
 		return validate.Error(err.Error())
+	}
+	if o.etcdRev != nil {
+		return c.addKey(&File{Path: o.Path, Value: o.Bytes(), From: where, Session: o.Session})
 	}
 	if err := validate.Path(o.Path, false); err != nil {
 		return err
@@ -239,6 +217,12 @@ func (o *importedObject) convert() (err error) {
 // to the same object.
 const errSplit = validate.Error(`the object does not end in this line: write one object a line, as "jq -c ." does`)
 
+// errSettings is the error of a file with settings, as in .env, YAML or TOML.
+const errSettings = validate.Error(`this looks like a file of settings, and import reads JSON, as in ` +
+	`{"path":"/a","value":"1"}: to store the whole file as one value, use "doozer put <path> <file"`)
+
+var settingLine = regexp.MustCompile(`^(---|(export +)?[\w.-]+ *(=|:( |$)))`)
+
 // explainLine returns err as an error of the input, or a better one if the line shows another form
 // of JSON.
 func explainLine(line string, err error) validate.Error {
@@ -249,6 +233,8 @@ func explainLine(line string, err error) validate.Error {
 		return "this is a JSON array: write one object a line, as \"jq -c '.[]'\" does"
 	case strings.HasPrefix(line, "#"), strings.HasPrefix(line, "//"), strings.HasPrefix(line, "/*"):
 		return "this is a comment: write one object a line, and nothing else"
+	case settingLine.MatchString(line):
+		return errSettings
 	case comma && json.Valid([]byte(object)):
 		return "there is a comma after the object: write one object a line, and nothing else"
 	case strings.HasPrefix(line, "{") && err.Error() == "unexpected end of JSON input":
@@ -269,12 +255,46 @@ func (c *Contents) addConsulKey(o *importedObject, where string) error {
 	}
 
 	path, isDir := strings.CutSuffix(o.Path, "/")
-	if err := validate.Path(path, false); err != nil {
-		return err
-	}
 	if flags != "" && flags != "0" {
 		c.LeftOut.Flags++
 	}
-	c.addFile(&File{Path: path, Value: o.Bytes(), From: where, IsDir: isDir})
+	return c.addKey(&File{Path: path, Value: o.Bytes(), From: where, IsDir: isDir})
+}
+
+// addKey adds a key of Consul or etcd. Only the names of files that are written have to be valid,
+// and for an empty key that is known at the end: see placeEmptyKeys.
+func (c *Contents) addKey(f *File) error {
+	switch {
+	case f.Session != "": // the lease of an etcd, which does not live here
+	case len(f.Value) == 0:
+		c.emptyKeys = append(c.emptyKeys, f)
+	default:
+		if err := validate.Path(f.Path, false); err != nil {
+			return err
+		}
+	}
+	c.addFile(f)
 	return nil
+}
+
+// placeEmptyKeys marks the empty keys that have others below them as directories, and checks the
+// names of the rest.
+func (c *Contents) placeEmptyKeys() error {
+	parents := make(map[string]bool)
+	for _, f := range c.Files {
+		if f.IsDir {
+			parents[f.Path] = true
+		}
+		for i := strings.LastIndexByte(f.Path, '/'); i > 0; i = strings.LastIndexByte(f.Path[:i], '/') {
+			parents[f.Path[:i]] = true
+		}
+	}
+	var wrong validate.Problems
+	for _, f := range c.emptyKeys {
+		if f.IsDir = parents[f.Path]; !f.IsDir {
+			wrong.AddAt(f.From, validate.Path(f.Path, false))
+		}
+	}
+	c.emptyKeys = nil
+	return wrong.Err()
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"path"
 	"slices"
 	"strconv"
@@ -30,6 +31,8 @@ type znode struct {
 	owner        uint64 // the session that it belongs to, 0, or one of the special owners below
 	childChanges int64  // how often a child was created or deleted
 	isRoot       bool   // of ZooKeeper, which is a directory even if it is empty
+	changeID     uint64 // in a dump: the number of the latest change of its value
+	changeTime   string // as the dump prints it
 }
 
 const (
@@ -72,7 +75,11 @@ func (c *Contents) addZnodes(nodes []znode, source string) error {
 		}
 		where := source + ", node " + n.path
 		lifetime := n.lifetime()
-		err := validate.Path(n.path, true)
+		isDir := n.isRoot || parents[n.path] || n.owner == containerOwner || n.childChanges > 0 && len(n.value) == 0
+		var err error
+		if !isDir || len(n.value) > 0 { // only then it is written
+			err = validate.Path(n.path, true)
+		}
 		if err == nil && lifetime > 0 {
 			err = ctl.CheckLifetime(lifetime)
 		}
@@ -80,7 +87,6 @@ func (c *Contents) addZnodes(nodes []znode, source string) error {
 			wrong.AddAt(where, err)
 			continue
 		}
-		isDir := n.isRoot || parents[n.path] || n.owner == containerOwner || n.childChanges > 0 && len(n.value) == 0
 		c.addFile(&File{
 			Path: strings.TrimSuffix(n.path, "/"), Value: n.value, From: where, Lifetime: lifetime, IsDir: isDir,
 		})
@@ -112,7 +118,7 @@ func (c *Contents) readZooKeeperDump(lines *bufio.Scanner, name string) error {
 	var nodes []znode
 	isPath, isWhole := false, false
 	for !isWhole && lines.Scan() {
-		line := lines.Text()
+		line := strings.TrimRight(lines.Text(), " \t")
 		switch {
 		case line == "----":
 			isPath = true
@@ -135,8 +141,25 @@ func (c *Contents) readZooKeeperDump(lines *bufio.Scanner, name string) error {
 	if !isWhole {
 		return validate.Error(name + ": the end of the dump is missing")
 	}
+	c.Caveat = describeAge(nodes)
 	nodes = slices.DeleteFunc(nodes, func(n znode) bool { return isZooKeepersOwn(n.path) })
 	return c.addZnodes(nodes, name)
+}
+
+// describeAge says how old a dump is. ZooKeeper writes a snapshot seldom, and has all later changes
+// in its transaction log alone.
+func describeAge(nodes []znode) string {
+	newest := znode{}
+	for _, n := range nodes {
+		if n.changeID > newest.changeID {
+			newest = n
+		}
+	}
+	age := "the snapshot may be old"
+	if newest.changeTime != "" {
+		age = fmt.Sprintf("the newest value in the snapshot is of %.40s", newest.changeTime)
+	}
+	return age + ", and it lacks later changes: for a current one, restart ZooKeeper first"
 }
 
 // readField reads one of a node's lines, if it is needed.
@@ -148,6 +171,10 @@ func (n *znode) readField(line string) (err error) {
 		n.childChanges, err = strconv.ParseInt(text, 10, 64)
 	case "ephemeralOwner":
 		n.owner, err = strconv.ParseUint(text, 0, 64)
+	case "mZxid":
+		n.changeID, err = strconv.ParseUint(text, 0, 64)
+	case "mtime":
+		n.changeTime = text
 	case "data":
 		n.value, err = base64.StdEncoding.DecodeString(text)
 	case "dataLength":
@@ -161,21 +188,22 @@ func (n *znode) readField(line string) (err error) {
 const ZooKeeperScheme = "zookeeper://"
 
 // ReadZooKeeper reads the nodes of a running ZooKeeper: all, or those below the path in the
-// address. If ctx ends first, it returns the error of ctx.
-func ReadZooKeeper(ctx context.Context, address string) (*Contents, error) {
+// address. It calls progress with the number of nodes so far. If ctx ends first, it returns the error
+// of ctx.
+func ReadZooKeeper(ctx context.Context, address string, progress func(nodes int)) (*Contents, error) {
 	hosts, root, _ := strings.Cut(strings.TrimPrefix(address, ZooKeeperScheme), "/")
 	if hosts == "" {
 		return nil, cli.UsageError(address + " has no server: zookeeper://10.0.0.5:2181 has one")
 	}
 	silent := log.New(io.Discard, "", 0) // the library returns its errors, too
-	conn, _, err := zk.Connect(strings.Split(hosts, ","), 10*time.Second, zk.WithLogger(silent))
+	conn, _, err := zk.Connect(knownServers(ctx, strings.Split(hosts, ",")), 10*time.Second, zk.WithLogger(silent))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", address, err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, conn.Close)()
 
-	w := znodeWalk{conn: conn, root: strings.TrimSuffix("/"+root, "/")}
+	w := znodeWalk{conn: conn, root: strings.TrimSuffix("/"+root, "/"), progress: progress}
 	if _, err = conn.Sync("/"); err == nil { // this server can be behind the others
 		err = w.read("/")
 	}
@@ -186,11 +214,28 @@ func ReadZooKeeper(ctx context.Context, address string) (*Contents, error) {
 		return nil, fmt.Errorf("%s: %w", address, err)
 	}
 
-	c := new(Contents)
+	c := &Contents{Caveat: "a running ZooKeeper does not show which nodes have a time to live or are containers, " +
+		"so they have become lasting files: a dump has both"}
 	if err := c.addZnodes(w.nodes, address); err != nil {
 		return nil, err
 	}
 	return c, nil
+}
+
+// knownServers leaves out the servers whose names have no address, such as pods that are down. The
+// library gives up at the first such name. If none has an address, its error says so.
+func knownServers(ctx context.Context, servers []string) []string {
+	known := slices.DeleteFunc(zk.FormatServers(servers), func(server string) bool {
+		host, _, err := net.SplitHostPort(server)
+		if err == nil {
+			_, err = net.DefaultResolver.LookupHost(ctx, host)
+		}
+		return err != nil
+	})
+	if len(known) == 0 {
+		return servers
+	}
+	return known
 }
 
 // znodeWalk reads nodes one after the other.
@@ -199,6 +244,8 @@ type znodeWalk struct {
 	root  string // "", or the path of the node to begin with
 	nodes []znode
 	wrong validate.Problems
+
+	progress func(nodes int)
 }
 
 // read reads a node and those below it. The path is relative to the root.
@@ -218,7 +265,7 @@ func (w *znodeWalk) read(name string) error {
 	case errors.Is(err, zk.ErrNoNode) && name != "/": // it has just been deleted
 		return nil
 	case errors.Is(err, zk.ErrNoAuth):
-		w.wrong.Add(fmt.Errorf("no access to %s: import a dump, which has all nodes", full))
+		w.wrong.Add(fmt.Errorf("no access to %s: restart ZooKeeper, and import a dump of the snapshot that it then writes", full))
 		return nil
 	case err != nil:
 		return fmt.Errorf("%s: %w", full, err)
@@ -231,6 +278,8 @@ func (w *znodeWalk) read(name string) error {
 		childChanges: int64(stat.Cversion),
 		isRoot:       full == "/",
 	})
+
+	w.progress(len(w.nodes))
 
 	slices.Sort(children) // so that errors have an order
 	for _, child := range children {

@@ -4,6 +4,7 @@ package validate
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/store"
@@ -24,6 +25,12 @@ func Errorf(format string, args ...any) error { return Error(fmt.Sprintf(format,
 func Path(path string, root bool) error {
 	if path == "/" && root {
 		return nil
+	}
+	if len(path) > store.MaxPath || strings.Count(path, "/") > store.MaxNames {
+		return fmt.Errorf("%.100q: %w", path, &client.Error{
+			Code:   client.ErrBadPath.Code,
+			Detail: fmt.Sprintf("a path has at most %d bytes and %d names", store.MaxPath, store.MaxNames),
+		})
 	}
 	if path == "/" || store.CheckPath(path) != nil {
 		return fmt.Errorf("%.100q: %w", path, client.ErrBadPath)

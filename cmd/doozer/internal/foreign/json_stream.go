@@ -1,0 +1,112 @@
+package foreign
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
+)
+
+// jsonStream reads a JSON text of any size, with a limit for each of its entries.
+type jsonStream struct {
+	*json.Decoder
+	in    io.Reader
+	taken int64 // from in
+}
+
+func newJSONStream(in io.Reader) *jsonStream {
+	s := &jsonStream{in: in}
+	s.Decoder = json.NewDecoder(s)
+	return s
+}
+
+// Read gives the decoder its input. The decoder keeps all of an entry until that is complete.
+func (s *jsonStream) Read(p []byte) (int, error) {
+	room := validate.MaxLine - (s.taken - s.InputOffset())
+	if room <= 0 {
+		return 0, client.ErrValueTooLarge
+	}
+	n, err := s.in.Read(p[:min(int64(len(p)), room)])
+	s.taken += int64(n)
+	return n, err
+}
+
+// streamError returns an error of a jsonStream as one of the input.
+func streamError(where string, err error) error {
+	switch {
+	case errors.Is(err, client.ErrValueTooLarge):
+		return fmt.Errorf("%s: %w", where, err)
+	case err == io.EOF:
+		err = io.ErrUnexpectedEOF
+	}
+	return validate.Errorf("%s: %v", where, err)
+}
+
+// readArray reads a text that is a JSON array of objects, as "consul kv export" prints it.
+func (c *Contents) readArray(in io.Reader, name string) error {
+	s := newJSONStream(in)
+	var wrong validate.Problems
+	if c.addEntries(s, name, &wrong) {
+		if _, more := s.Token(); more != io.EOF {
+			wrong.Add(validate.Error(name + ": something follows the array"))
+		}
+	}
+	return wrong.Err()
+}
+
+// addEntries adds the objects of the array that comes next. It reports whether it has reached the
+// end of the array.
+func (c *Contents) addEntries(s *jsonStream, name string, wrong *validate.Problems) (ended bool) {
+	_, err := s.Token()
+	for n := 1; err == nil && s.More(); n++ {
+		where := fmt.Sprintf("%s, object %d", name, n)
+		var object json.RawMessage
+		if err = s.Decode(&object); err == nil {
+			wrong.AddAt(where, c.addLine(object, where))
+		} else if errors.Is(err, client.ErrValueTooLarge) {
+			name = where
+		}
+	}
+	if err == nil {
+		_, err = s.Token()
+	}
+	if err != nil {
+		wrong.Add(streamError(name, err))
+	}
+	return err == nil
+}
+
+// longEtcdAnswer matches the beginning of an answer of etcd whose line does not end there.
+var longEtcdAnswer = regexp.MustCompile(`^\s*\{"header":[^\r\n]*$`)
+
+// readEtcdAnswer reads an answer of etcd, which has all keys in one line, and then the lines after it.
+func (c *Contents) readEtcdAnswer(in io.Reader, name string) error {
+	s := newJSONStream(in)
+	var wrong validate.Problems
+	_, err := s.Token()
+	for err == nil && s.More() {
+		var key json.Token
+		if key, err = s.Token(); key == "kvs" {
+			if !c.addEntries(s, name, &wrong) {
+				return wrong.Err()
+			}
+		} else if err == nil {
+			var value json.RawMessage
+			err = s.Decode(&value)
+			c.LeftOut.BeyondLimit = c.LeftOut.BeyondLimit || key == "more" && string(value) == "true"
+		}
+	}
+	if err == nil {
+		_, err = s.Token()
+	}
+	if err != nil {
+		wrong.Add(streamError(name, err))
+	} else {
+		wrong.Add(c.readDump(io.MultiReader(s.Buffered(), in), name))
+	}
+	return wrong.Err()
+}

@@ -1,11 +1,13 @@
+import { Backoff } from "./backoff.js";
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
 import { checkHealthCheck, type HealthCheck } from "./health.js";
-import { Mirror } from "./mirror.js";
+import { Mirror, type MirrorOptions } from "./mirror.js";
 import { checkPath, fileURL, Nodes, revisionIn, type Query, type Request } from "./nodes.js";
 import { readLeader, Registration, Session, type Leader } from "./session.js";
-import { within } from "./time.js";
-import { condition, decode, encode, fromHex, toBase64, type Value } from "./values.js";
-import { beginWatch, changesOf, type Change } from "./watch.js";
+import { sleep, within } from "./time.js";
+import { checkLifetime, checkOptions, condition, encode, toBase64, type Value } from "./values.js";
+import { newFile, readFiles } from "./walk.js";
+import { beginWatch, changesOf, type Change, type Progress } from "./watch.js";
 
 /** A file with its value and revision. */
 export interface File {
@@ -14,6 +16,10 @@ export interface File {
   /** The value as text, without a byte order mark. Line ends stay: most editors, and `echo`, add one at the end. */
   text: string;
   rev: number;
+  /** The lifetime in seconds, if the file has one. Only `Client.get` sets it. */
+  lifetime?: number;
+  /** With `lifetime`: the file stays at least so many seconds. */
+  timeLeft?: number;
 }
 
 /** Files, as they were at a revision of the whole store. */
@@ -60,7 +66,7 @@ const any = -1; // any revision of a file
 /** Requires this revision of a file. 0: the file does not exist. -1: it exists. */
 export const check = (path: string, rev: number): Step => ({ op: "check", path, rev });
 
-/** Sets a file that is not newer than `rev`. */
+/** Sets a file that is not newer than `rev`. The file keeps its session or its lifetime. */
 export const put = (path: string, value: Value, rev = any): Step => ({ op: "set", path, rev, base64: toBase64(encode(value)) });
 
 /** Sets a file as `put` does. Afterwards neither a session nor a lifetime deletes it. */
@@ -101,11 +107,13 @@ export class Client {
     checkOptions(options, "rev: 7");
     const query = { rev: options.rev, local: options.local ? 1 : undefined };
     const answer = await this.ask("GET", fileURL("/v1/files", path), query).catch((why: unknown) => {
-      throw why instanceof NotFound ? new NotFound(`${path}: ${why.detail}`, why.code, why.status) : why;
+      throw why instanceof NotFound ? new NotFound(`${path}: ${why.detail}`, why.code, why.status, why.reason) : why;
     });
     const rev = revisionIn(answer);
     if (rev === undefined) throw errorOf(409, "ISDIR", `${path} is a directory`);
-    return newFile(path, new Uint8Array(await answer.arrayBuffer()), rev);
+    const file = newFile(path, new Uint8Array(await answer.arrayBuffer()), rev);
+    const [lifetime, left] = [answer.headers.get("Doozer-Lifetime"), answer.headers.get("Doozer-Time-Left")];
+    return lifetime && left ? { ...file, lifetime: Number(lifetime), timeLeft: Number(left) } : file;
   }
 
   /** Returns the entries of a directory, and none if it does not exist. */
@@ -130,10 +138,14 @@ export class Client {
   /**
    * Sets a file, and returns its new revision. With `rev`, the file must have exactly that revision, or not exist if that is 0;
    * otherwise the error is `Mismatch`. With `durable`, the call ends when the write is on disk at a majority.
+   *
+   * With `ttl`, the file is deleted when nobody has written it for so many seconds, from 1 to a year. A write without `ttl` keeps the
+   * lifetime that the file has, and lets it begin again. `putPersistent` removes it.
    */
-  async set(path: string, value: Value, options: { rev?: number; durable?: boolean } = {}): Promise<number> {
+  async set(path: string, value: Value, options: { rev?: number; durable?: boolean; ttl?: number } = {}): Promise<number> {
     checkOptions(options, "rev: 7");
-    const query = { durable: options.durable ? 1 : undefined };
+    if (options.ttl !== undefined) checkLifetime(options.ttl);
+    const query = { durable: options.durable ? 1 : undefined, ttl: options.ttl };
     const more = { body: encode(value), headers: condition(options.rev), repeatable: false };
     return revOf(await this.ask("PUT", fileURL("/v1/files", path), query, more));
   }
@@ -158,21 +170,7 @@ export class Client {
 
   /** Returns the files that match a glob, and the revision at which they were so. To follow them, watch from the next revision on. */
   async walk(glob = "/**"): Promise<Walk> {
-    const files: File[] = [];
-    for (let after: string | undefined, rev: number | undefined; ;) {
-      const told = (await (await this.ask("GET", "/v1/walk", { glob, after, rev })).json()) as {
-        rev: number;
-        next?: string;
-        files: { path: string; rev: number; text?: string; hex?: string; cut?: boolean }[];
-      };
-      [after, rev] = [told.next, told.rev];
-      for (const { path, rev: changed, text, hex, cut } of told.files) {
-        // A long value is cut.
-        const value = cut ? (await this.get(path, { rev })).value : hex === undefined ? encode(text ?? "") : fromHex(hex);
-        files.push(newFile(path, value, changed));
-      }
-      if (after === undefined) return { files, rev };
-    }
+    return readFiles(this, glob);
   }
 
   /**
@@ -183,21 +181,21 @@ export class Client {
    */
   watch(glob = "/**", options: { rev?: number; signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
     checkOptions(options, "rev: 7");
-    return this.watchAfter(glob, options, 0);
+    return this.watchAfter(glob, options, {});
   }
 
-  /** Is `watch` for a program that has the files of the revision `seen`. */
-  private watchAfter(glob: string, options: { rev?: number; signal?: AbortSignal }, seen: number): AsyncGenerator<Change, void, undefined> {
+  /** Is `watch` for a program that may have files already. */
+  private watchAfter(glob: string, options: { rev?: number; signal?: AbortSignal }, progress: Progress): AsyncGenerator<Change, void, undefined> {
     const end = new AbortController();
     const stop = () => end.abort(options.signal?.reason);
     options.signal?.addEventListener("abort", stop);
     if (options.signal?.aborted) stop();
     end.signal.addEventListener("abort", () => options.signal?.removeEventListener("abort", stop));
-    const begun = beginWatch(this, glob, options.rev, undefined, end.signal, seen);
+    const begun = beginWatch(this, glob, { rev: options.rev }, progress, end.signal);
     if (options.rev === undefined) this.beginning.add(begun);
     const note = () => void this.beginning.delete(begun);
     begun.then(note, note); // next throws the error
-    const changes = changesOf(this, glob, begun, end, { seen });
+    const changes = changesOf(this, glob, begun, end, progress);
     const finish = changes.return.bind(changes);
     changes.return = (value) => {
       end.abort(); // a generator alone would first wait for the next change
@@ -208,32 +206,38 @@ export class Client {
 
   /**
    * Yields every file that matches a glob, as a change, and then each change. It does not end by itself, and waits during an outage.
-   * If the nodes no longer have all changes, as after a long outage, it yields the difference that these have made.
+   * If the nodes no longer have all changes, as after a long outage, or if the rights of the user change, it yields the difference.
    */
   async *follow(glob = "/**", options: { signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
     let known: Map<string, number> | undefined;
-    while (!options.signal?.aborted) {
+    let seen: number | undefined; // the revision of the files; undefined: they have to be read
+    for (const backoff = new Backoff(); !options.signal?.aborted; await sleep(backoff.next(), options.signal)) {
       try {
-        const { files, rev } = await this.walk(glob);
-        const before = known ?? new Map<string, number>();
-        known = new Map(files.map((file) => [file.path, file.rev]));
-        for (const path of before.keys()) if (!known.has(path)) yield { path, rev };
-        for (const file of files) if (before.get(file.path) !== file.rev) yield { path: file.path, value: file.value, rev: file.rev };
-        for await (const change of this.watchAfter(glob, { ...options, rev: rev + 1 }, rev)) {
+        if (seen === undefined || !known) {
+          const { files, rev } = await this.walk(glob);
+          const before = known ?? new Map<string, number>();
+          [known, seen] = [new Map(files.map((file) => [file.path, file.rev])), rev];
+          for (const path of before.keys()) if (!known.has(path)) yield { path, rev };
+          for (const file of files) if (before.get(file.path) !== file.rev) yield { path: file.path, value: file.value, rev: file.rev };
+        }
+        for await (const change of this.watchAfter(glob, { ...options, rev: seen + 1 }, { seen, keepsCopy: true })) {
           if (change.value) known.set(change.path, change.rev);
           else known.delete(change.path);
           yield change;
         }
       } catch (why) {
-        const again = why instanceof TooLate || (known && why instanceof Unavailable);
-        if (!again) throw why;
+        if (why instanceof TooLate) seen = undefined;
+        else if (!(known && why instanceof Unavailable)) throw why; // a watch throws that only before its first change
       }
     }
   }
 
-  /** Returns a live copy of the files that match a glob, once it is complete. Close it when it is no longer needed. */
-  mirror(glob = "/**"): Promise<Mirror> {
-    return Mirror.begin(this, glob);
+  /**
+   * Returns a live copy of the files that match a glob, once it is complete and follows the changes. Close it when it is no longer
+   * needed. With the option `save`, the program can start while the cluster is down.
+   */
+  mirror(glob = "/**", options: MirrorOptions = {}): Promise<Mirror> {
+    return Mirror.begin(this, glob, options);
   }
 
   /**
@@ -264,12 +268,3 @@ export class Client {
 }
 
 const revOf = async (answer: Response): Promise<number> => ((await answer.json()) as { rev: number }).rev;
-
-/** Throws if options are no object. A revision in their place, as Python takes it, would be ignored. */
-function checkOptions(options: object, example: string): void {
-  if (typeof options !== "object" || options === null || options instanceof Promise) {
-    throw new TypeError(`the options are an object, as in { ${example} }`);
-  }
-}
-
-const newFile = (path: string, value: Uint8Array, rev: number): File => ({ path, value, text: decode(value), rev });

@@ -1,9 +1,13 @@
-/** A request failed. `code` is the error's name in Doozer's protocol, `status` the HTTP status, 0 without an answer. */
+/**
+ * A request failed. `code` is the error's name in Doozer's protocol, `status` the HTTP status, 0 without an answer. `reason` tells
+ * errors with the same code apart, such as "NODE_FULL": see doc/http.md. Most errors have "".
+ */
 export class DoozerError extends Error {
   constructor(
     readonly detail: string,
     readonly code = "OTHER",
     readonly status = 0,
+    readonly reason = "",
   ) {
     super(detail ? `${code}: ${detail}` : code);
     this.name = new.target.name;
@@ -22,6 +26,17 @@ export class Denied extends DoozerError {}
 export class Locked extends DoozerError {}
 /** No node could do it in time. Nothing was written. */
 export class Unavailable extends DoozerError {}
+/** The files of a mirror are from its saved copy. `time` is when a node last confirmed them, and `cause` why none does so now. */
+export class OldCopy extends Unavailable {
+  constructor(
+    path: string,
+    readonly time: Date,
+    override readonly cause: Error,
+  ) {
+    const age = Math.max(0, Math.round((Date.now() - time.getTime()) / 1000));
+    super(`the files are from the saved copy ${path}, which is ${age} s old (${time.toISOString()}): ${cause.message}`);
+  }
+}
 /** The write may have happened, or not. */
 export class OutcomeUnknown extends DoozerError {}
 /** The session has ended, and the cluster deletes its files and locks. */
@@ -38,8 +53,24 @@ const byStatus = new Map<number, typeof DoozerError>([
   [504, OutcomeUnknown],
 ]);
 
+/** Nodes of older releases send no reason. Their details begin with these texts. */
+const reasonsByText = Object.entries({
+  "permission denied": "PERMISSION_DENIED",
+  "the cluster has recovered since": "RECOVERED",
+  "node full": "NODE_FULL",
+  "too many streams": "NODE_FULL",
+  "recovery is off": "NO_JOURNALS",
+  "some nodes are too old": "OLD_NODES",
+  "no quorum": "NO_QUORUM",
+  "over quota": "OVER_QUOTA",
+  "value too large": "VALUE_TOO_LARGE",
+  "outcome unknown: not durable": "NOT_DURABLE",
+  "outcome unknown": "OUTCOME_UNKNOWN",
+});
+
 /** Returns the error for an answer of a node. */
-export function errorOf(status: number, code: string, detail: string): DoozerError {
+export function errorOf(status: number, code: string, detail: string, reason?: string): DoozerError {
+  reason ??= reasonsByText.find(([text]) => detail.startsWith(text))?.[1];
   const kind = code === "UNKNOWN_VERB" ? DoozerError : byStatus.get(status); // not a missing file, but a missing endpoint
-  return new (kind ?? DoozerError)(detail, code, status);
+  return new (kind ?? DoozerError)(detail, code, status, reason);
 }

@@ -1,3 +1,4 @@
+import { errorOf } from "./errors.js";
 import { after } from "./time.js";
 
 /** What came is not the answer of a node. Often a proxy says so that it has lost the node. */
@@ -57,6 +58,17 @@ export class Exchange {
 /** An event with its fields. A comment can come with an id alone. */
 export type Event = Map<string, string>;
 
+/** Returns the error in an event if that ends a watch because the rights of its user have changed. */
+export function rightsChangeIn(event: Event | undefined): Error | undefined {
+  if (event?.get("event") !== "end") return undefined;
+  try {
+    const told = JSON.parse(event.get("data") ?? "") as { error: string; detail?: string; reason?: string };
+    return told.reason === "RIGHTS_CHANGED" ? errorOf(410, told.error, told.detail ?? "", told.reason) : undefined;
+  } catch {
+    return undefined; // like any other end
+  }
+}
+
 /** A stream of events. */
 export class Stream {
   private constructor(
@@ -69,7 +81,7 @@ export class Stream {
   static async begin(exchange: Exchange, answer: Response, silence: number): Promise<Stream> {
     const events = eventsIn(exchange.parts(answer));
     const first = await events.next();
-    if (first.done || first.value.get("event") === "end") throw new NoAnswer("the stream has ended at once");
+    if (first.done || (first.value.get("event") === "end" && !rightsChangeIn(first.value))) throw new NoAnswer("the stream has ended at once");
     exchange.keep(silence);
     return new Stream(first.value, events, exchange);
   }

@@ -1,11 +1,23 @@
+import { Backoff } from "./backoff.js";
 import type { Client, File, Walk } from "./client.js";
-import { Denied, DoozerError, errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
+import type { Snapshot } from "./copy_format.js";
+import { Denied, DoozerError, errorOf, NotFound, OldCopy, TooLate, Unavailable } from "./errors.js";
 import { checkPath } from "./nodes.js";
-import { after, sleep } from "./time.js";
-import { checkRev, decode } from "./values.js";
-import { beginWatch, changesOf, type Progress } from "./watch.js";
+import { SavedCopy } from "./saved_copy.js";
+import { after, sleep, within } from "./time.js";
+import { checkOptions, checkRev } from "./values.js";
+import { newFile, readFiles } from "./walk.js";
+import { beginWatch, changesOf, type Change, type Progress } from "./watch.js";
 
-const pause = 100; // milliseconds between two attempts to read the files
+const pause = 100; // milliseconds between two attempts to read the files for the first time
+
+/** The options of a mirror. */
+export interface MirrorOptions {
+  /** The name of a file on this machine in which the mirror keeps a copy. Its folder has to exist. Each glob needs a file of its own. */
+  save?: string | undefined;
+  /** With `save`: after so many milliseconds without the files from a node, the mirror starts with the copy. 3,000 by default. */
+  wait?: number;
+}
 
 /** A file in two states of a mirror. `old` is undefined if the file is new, and `now` is undefined if it was deleted. */
 export interface Difference {
@@ -21,6 +33,7 @@ export interface View {
 }
 
 type Changed = Map<string, File | undefined>; // undefined: the file is deleted
+type Changes = AsyncIterable<Change>;
 
 /** Files by their paths. A view takes O(sqrt(n)) steps until its files are read, so one after each change stays cheap. */
 class Files {
@@ -88,18 +101,21 @@ class Loop {
 /**
  * A live copy of the files that match a glob. It is complete from the beginning, and shows the changes of a transaction together.
  *
- * It follows the changes, at another node when one fails. If the nodes no longer have all of them, or another cluster has replaced
- * this one, it reads the files again, and the differences appear as changes.
+ * It follows the changes, at another node when one fails. If the nodes no longer have all of them, if another cluster has replaced
+ * this one, or if the user may read other files than before, it reads the files again, and the differences appear as changes.
  *
  * During an outage the mirror keeps the latest files, and `problem` says why they may be old. After `close`, or an error that another
  * attempt would not solve, reads throw the reason.
  */
 export class Mirror {
   private readonly closed = new AbortController();
-  private readonly first: View;
+  private first: View | undefined; // undefined until the mirror has files
   private readonly loops = new Set<Loop>();
-  private readonly files: Files;
-  private rev: number;
+  private readonly files = new Files(new Map());
+  private rev = 0;
+  private confirmed = 0; // when the files were last known to be current, by Date.now()
+  private mustRead = true; // no watch can continue from the present files
+  private isFromDisk = false; // the files are those of the saved copy
   private latest: View | undefined; // of the present files, if there is one yet
   private end: Error | undefined; // why the mirror has ended
   private outage: Error | undefined; // why there is no watch
@@ -108,87 +124,166 @@ export class Mirror {
   private constructor(
     readonly client: Client,
     readonly glob: string,
-    { files, rev }: Walk,
-  ) {
-    this.files = new Files(new Map(files.map((file) => [file.path, file])));
-    this.rev = rev;
-    this.first = this.view;
-    void this.run();
-  }
+    private readonly copy: SavedCopy | undefined,
+  ) {}
 
-  /** Reads all files. If the history is short, the revision of the first ones can be gone before the last ones are read. */
-  static async begin(client: Client, glob: string): Promise<Mirror> {
+  /** Returns a mirror that has all files and a watch, or else the files of its saved copy. */
+  static async begin(client: Client, glob: string, options: MirrorOptions = {}): Promise<Mirror> {
+    checkOptions(options, 'save: "config.json"');
+    const { save, wait = 3000 } = options;
+    if (save !== undefined && (typeof save !== "string" || save === "")) throw new TypeError("save is the name of a file");
+    if (typeof wait !== "number" || !(wait >= 0)) throw new TypeError("wait is a number of milliseconds");
     // A node would take an empty glob, such as a variable that is not set, for all files.
     if (glob === "") throw errorOf(400, "BAD_PATH", 'the glob is empty: all files are "/**"');
 
+    const { addresses, user } = client.nodes;
+    const copy = save === undefined ? undefined : await SavedCopy.find(save, { addresses, glob, user });
+    const mirror = new Mirror(client, glob, copy);
+    await mirror.start(wait);
+    return mirror;
+  }
+
+  /** Gives the mirror its first files, and lets it follow them. */
+  private async start(wait: number): Promise<void> {
+    const connecting = this.connectFirst();
+    let isAnswered = false; // by the files, or by an error that is no outage
+    const ended = connecting.then(
+      () => (isAnswered = true),
+      (why) => (isAnswered = !(why instanceof Unavailable)),
+    );
+
+    let unusable: Error | undefined; // why the copy is of no help
+    if (this.copy) await within(ended, wait);
+    if (this.copy && !isAnswered) {
+      const saved = await this.copy.read().catch((why: Error) => void (unusable = why));
+      if (saved && !isAnswered) this.showSaved(saved);
+    }
+
+    try {
+      if (!this.isFromDisk) await connecting;
+    } catch (why) {
+      await this.fail(why as Error);
+      if (!unusable || !(why instanceof Unavailable)) throw why;
+      const detail = `${why.detail}; the saved copy ${this.copy?.path} cannot be used: ${unusable.message}`;
+      throw new Unavailable(detail, why.code, why.status, why.reason);
+    }
+    this.first = this.view;
+    void this.run(connecting);
+    if (!this.isFromDisk) await this.save(false); // so a program that ends soon has its copy, too
+  }
+
+  /** Connects for the first time. If the history is short, the revision of the first files can be gone before the watch begins. */
+  private async connectFirst(): Promise<Changes> {
     for (const begun = performance.now(); ; await sleep(pause)) {
       try {
-        const walk = await client.walk(glob);
-        if (walk.files.length === 0) await checkNoDirectory(client, glob);
-        return new Mirror(client, glob, walk);
+        return await this.connect();
       } catch (why) {
-        if (!(why instanceof TooLate) || performance.now() - begun > client.timeout) throw why;
+        if (!(why instanceof TooLate) || performance.now() - begun > this.client.timeout) throw why;
       }
     }
   }
 
+  private showSaved({ files, rev, time }: Snapshot): void {
+    for (const file of files) this.files.set(file.path, file);
+    [this.rev, this.confirmed, this.isFromDisk] = [rev, time, true];
+    this.outage = new Unavailable("no node has answered in time");
+  }
+
   /** Follows the files until another attempt would not help. */
-  private async run(): Promise<void> {
-    let isLate = false; // the next change is gone, so all files have to be read
-    while (!this.end) {
+  private async run(connecting: Promise<Changes>): Promise<void> {
+    for (const backoff = new Backoff(); ; connecting = this.connect()) {
       try {
-        if (isLate) await this.readAgain();
-        isLate = false;
-        await this.follow();
+        await this.follow(await connecting);
       } catch (why) {
-        if (!(why instanceof TooLate || why instanceof Unavailable)) return this.finish(why as Error);
-        isLate ||= why instanceof TooLate;
+        if (!(why instanceof TooLate || why instanceof Unavailable)) return this.fail(why as Error);
+        this.mustRead ||= why instanceof TooLate;
         [this.outage, this.progress] = [why, {}];
-        await sleep(pause, this.closed.signal);
       }
+      await sleep(backoff.next(), this.closed.signal);
+      if (this.end) return;
+    }
+  }
+
+  /** Reads the files if that is necessary, and begins a watch of the changes after them. */
+  private async connect(): Promise<Changes> {
+    const { client, glob } = this;
+    const [asked, inBackground] = [Date.now(), this.first !== undefined];
+    const read = this.mustRead ? await readFiles(client, glob, { signal: this.closed.signal, inBackground }) : undefined;
+    if (read?.files.length === 0 && !inBackground) await checkNoDirectory(client, glob);
+
+    const seen = read?.rev ?? this.rev;
+    const progress: Progress = { seen, keepsCopy: true, confirm: () => this.confirm() };
+    const end = new AbortController();
+    const stop = () => end.abort();
+    this.closed.signal.addEventListener("abort", stop, { signal: end.signal });
+    if (this.closed.signal.aborted) stop();
+    try {
+      const stream = await beginWatch(client, glob, { rev: seen + 1, inBackground }, progress, end.signal);
+      if (read) this.replace(read, asked);
+      [this.outage, this.progress] = [undefined, progress];
+      return changesOf(client, glob, Promise.resolve(stream), end, progress);
+    } catch (why) {
+      stop();
+      // Without a watch these files are still the newest ones, and they need not be read again.
+      if (read && this.first && why instanceof Unavailable) this.replace(read, asked);
+      throw why;
     }
   }
 
   /** Applies transactions when they are complete. */
-  private async follow(): Promise<void> {
-    const end = new AbortController();
-    const stop = () => end.abort();
-    this.closed.signal.addEventListener("abort", stop);
-    try {
-      const begun = await beginWatch(this.client, this.glob, this.rev + 1, undefined, end.signal, this.rev);
-      const progress: Progress = (this.progress = { seen: this.rev });
-      this.outage = undefined;
-      let changed = new Map<string, File | undefined>();
-      for await (const { path, value, rev } of changesOf(this.client, this.glob, Promise.resolve(begun), end, progress)) {
-        changed.set(path, value && { path, value, text: decode(value), rev });
-        if (progress.hasMore) continue;
-        this.apply(changed, rev);
-        changed = new Map();
-      }
-    } finally {
-      this.closed.signal.removeEventListener("abort", stop);
+  private async follow(changes: Changes): Promise<void> {
+    let changed: Changed = new Map();
+    for await (const { path, value, rev } of changes) {
+      changed.set(path, value && newFile(path, value, rev));
+      if (this.progress.hasMore) continue;
+      this.apply(changed, rev, this.progress.isLive ? Date.now() : this.confirmed);
+      changed = new Map();
     }
   }
 
-  /** Reads all files, and applies the differences. */
-  private async readAgain(): Promise<void> {
-    const { files, rev } = await this.client.walk(this.glob);
-    const changed = new Map<string, File | undefined>();
+  /** Applies the differences from files that were current at a time. */
+  private replace({ files, rev }: Walk, time: number): void {
+    const changed: Changed = new Map();
     for (const path of this.files.toMap().keys()) changed.set(path, undefined);
     for (const file of files) changed.set(file.path, file);
-    if (!this.end) this.apply(changed, rev);
+    [this.mustRead, this.isFromDisk] = [false, false];
+    if (!this.end) this.apply(changed, rev, time);
   }
 
-  /** Sets files, and deletes those that are undefined. */
-  private apply(changed: Map<string, File | undefined>, rev: number): void {
+  /** Sets files, and deletes those that are undefined. The result was current at `time`. */
+  private apply(changed: Changed, rev: number, time: number): void {
     for (const [path, now] of changed) {
       const old = this.files.get(path);
       if (isSame(old, now)) continue;
       for (const { known } of this.loops) if (!known.has(path)) known.set(path, old);
       this.files.set(path, now);
     }
-    [this.rev, this.latest, this.outage] = [rev, undefined, undefined];
+    [this.rev, this.confirmed, this.latest] = [rev, time, undefined];
+    void this.save(true);
     this.wake();
+  }
+
+  /** Notes that the files are current. */
+  private confirm(): void {
+    this.confirmed = Date.now();
+    void this.save(false);
+  }
+
+  /** Brings the saved copy up to date, if there is one. */
+  private save(hasChanged: boolean): Promise<void> | undefined {
+    if (!this.copy || this.end) return undefined;
+    const snapshot = (): Snapshot => {
+      const view = this.files.toView(this.rev); // its files are collected only if they are written
+      return { files: { [Symbol.iterator]: () => view.files.values() }, rev: this.rev, time: this.confirmed };
+    };
+    return this.copy.save(snapshot, hasChanged);
+  }
+
+  /** Ends the mirror after an error. The program learns of a refusal only when the saved copy is gone, since it may exit then. */
+  private async fail(why: Error): Promise<void> {
+    this.outage = why;
+    await (why instanceof Denied && why.reason === "PERMISSION_DENIED" ? this.copy?.discard() : this.copy?.close());
+    this.finish(why);
   }
 
   private finish(why: Error): void {
@@ -210,9 +305,21 @@ export class Mirror {
     return (this.latest ??= this.files.toView(this.rev));
   }
 
-  /** Why the files may be old, or why the mirror has ended. Undefined while it follows the cluster. */
+  /** Why the files may be old, or why the mirror has ended. Undefined while it follows the cluster. It is `OldCopy` for saved files. */
   get problem(): Error | undefined {
-    return this.end ?? this.outage ?? this.progress.problem;
+    const problem = this.outage ?? this.progress.problem;
+    if (this.end || !this.isFromDisk || !problem || !this.copy) return this.end ?? problem;
+    return new OldCopy(this.copy.path, new Date(this.confirmed), problem);
+  }
+
+  /** The milliseconds since a node last confirmed that the files were current. It is 0 while there is no `problem`. */
+  get age(): number {
+    return this.problem ? Math.max(0, Date.now() - this.confirmed) : 0;
+  }
+
+  /** Why the latest attempt to write the saved copy has failed, or undefined. The mirror continues, and tries again. */
+  get saveProblem(): Error | undefined {
+    return this.copy?.problem;
   }
 
   /** Returns the latest state of a file, or undefined if there is no such file. */
@@ -227,7 +334,7 @@ export class Mirror {
    * transaction come together. A loop that is slow gets several transactions as one, with the first and the last state of each file.
    * It ends when the mirror is closed.
    */
-  changes(since: View = this.first): AsyncGenerator<Difference[], void, undefined> {
+  changes(since: View = this.first ?? this.view): AsyncGenerator<Difference[], void, undefined> {
     this.check();
     const loop = new Loop();
     const changes = this.differences(since, loop);
@@ -276,9 +383,10 @@ export class Mirror {
     return this.view;
   }
 
-  /** Ends the mirror and its loops. */
+  /** Ends the mirror and its loops. The latest changes are still saved, unless the program calls `process.exit` at once. */
   close(): void {
     this.closed.abort();
+    void this.copy?.close();
     this.finish(new DoozerError(`the mirror of ${this.glob} is closed`));
   }
 }

@@ -1,7 +1,8 @@
+import { inRandomOrder, pauseAfterRound } from "./backoff.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
 import { Exchange, NoAnswer, Stream } from "./exchange.js";
 import { sleep } from "./time.js";
-import { decode, encode, secretIn, toBase64, type Value } from "./values.js";
+import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
 
 /** Parameters of a request. Those that are undefined are left out. */
 export type Query = Record<string, string | number | undefined>;
@@ -16,18 +17,21 @@ export interface Request {
   timeout: number; // in milliseconds, for all attempts together
   repeatable: boolean;
   stream?: boolean; // return the answer when its headers are there; the signal also ends it
+  inBackground?: boolean; // no caller waits for it, so the pauses between its attempts are longer
   signal?: AbortSignal | undefined;
 }
 
 const lateTime = 1000; // milliseconds after a "too late" in which the nodes that have not said so are asked again: they may be starting
-const recovered = "the cluster has recovered since"; // a "too late" that all nodes say
+const unanimous = ["RECOVERED", "RIGHTS_CHANGED"]; // the reasons of a "too late" that all nodes say
 const reachTime = 5000; // milliseconds that a node waits for a revision which it has not reached
 const shortest = 100; // milliseconds for another attempt. One that is cut off while it connects looks as if it was sent
-const maxPause = 1000; // milliseconds between two rounds through all nodes
 const maxPatience = 300_000; // milliseconds that any node may be silent, even if the caller has no limit
 
 /** The nodes of a cluster, and which of them answered last. */
 export class Nodes {
+  /** The name in the secret of a user. It is "" for a secret of the cluster, and without a secret. */
+  readonly user: string = "";
+
   private readonly urls: string[];
   private readonly headers: Record<string, string> = {};
   private first: number;
@@ -38,11 +42,17 @@ export class Nodes {
       throw new TypeError("an address of a node has no user or secret in it: give the secret as the option secret");
     }
     if (list.length === 0) throw new TypeError("there is no address of a node");
-    this.urls = list.map(originOf);
+    this.urls = inRandomOrder(list.map(originOf));
     if (secret !== undefined) {
       this.headers["Authorization"] = "Basic " + toBase64(encode(":" + secretIn(secret)));
+      this.user = userIn(secretIn(secret));
     }
     this.first = Math.floor(Math.random() * this.urls.length);
+  }
+
+  /** The addresses of the nodes, sorted. */
+  get addresses(): string[] {
+    return [...new Set(this.urls)].sort();
   }
 
   /** The milliseconds in which all nodes can say that they do not have a revision. */
@@ -93,8 +103,8 @@ export class Nodes {
     for (; performance.now() < end - (attempt && shortest); attempt++) {
       if (attempt && attempt % count === 0) {
         for (const late of tooLate.values()) if (attempt >= 2 * count && performance.now() >= lateEnd) throw late;
-        const pause = Math.min(maxPause, 20 * 2 ** Math.min((attempt - 1) / count, 10));
-        await sleep(Math.min(pause * (0.5 + Math.random() / 2), end - performance.now()), r.signal);
+        const pause = pauseAfterRound((attempt - 1) / count, r.inBackground === true);
+        await sleep(Math.min(pause, end - performance.now()), r.signal);
         if (performance.now() >= end - shortest) break;
       }
       r.signal?.throwIfAborted();
@@ -116,7 +126,8 @@ export class Nodes {
         exchange.close();
         r.signal?.throwIfAborted();
         this.first = (index + 1) % count; // the next request does not begin with a node that hangs
-        last = new Unavailable(`${url}: ${describe(why)}`);
+        const isCutOff = r.repeatable && performance.now() >= end - shortest; // then an earlier answer says more
+        if (!isCutOff || last.status !== 503) last = new Unavailable(`${url}: ${describe(why)}`);
         if (!neverSent(why)) {
           if (!r.repeatable) throw new OutcomeUnknown(last.detail);
           mayBeDone ||= r.method === "PUT" || r.method === "DELETE";
@@ -125,11 +136,11 @@ export class Nodes {
       if (last instanceof TooLate) {
         tooLate.set(index, last);
         lateEnd = Math.min(lateEnd, performance.now() + lateTime);
-        if (tooLate.size === count || last.detail.startsWith(recovered)) throw last;
+        if (tooLate.size === count || unanimous.includes(last.reason)) throw last;
       } else if (last.status !== 0 && last.status !== 503 && !(last.status === 504 && r.repeatable)) throw last;
     }
     for (const late of tooLate.values()) if (attempt >= 2 * count) throw late;
-    throw mayBeDone ? new OutcomeUnknown(last.detail, last.code, last.status) : last;
+    throw mayBeDone ? new OutcomeUnknown(last.detail, last.code, last.status, last.reason) : last;
   }
 }
 
@@ -209,10 +220,10 @@ async function errorIn(answer: Response, exchange: Exchange, url: string): Promi
   }
   const text = decode(await bodyOf(answer, exchange));
   try {
-    const told = JSON.parse(text) as { error: unknown; detail?: string };
+    const told = JSON.parse(text) as { error: unknown; detail?: string; reason?: string };
     // Proxies that send JSON have texts such as "Bad Gateway", or statuses that no node sends.
     if (typeof told.error === "string" && /^[A-Z_]+$/.test(told.error) && ![408, 429, 502].includes(answer.status)) {
-      return errorOf(answer.status, told.error, told.detail ?? "");
+      return errorOf(answer.status, told.error, told.detail ?? "", told.reason);
     }
   } catch {
     // not from a node

@@ -28,6 +28,12 @@ export function secretIn(value: Value): string {
   return /^\s*(?:(?:export[ \t]+)?DOOZER_[A-Z_]+[ \t]*=)?\s*(["']?)(.*?)\1\s*$/s.exec(text)?.[2] ?? text;
 }
 
+/**
+ * Returns the name in the secret of a user, or "". The secret of a user has 20 characters at least. A secret of the cluster can have a
+ * colon, too, and then so many of its characters stay hidden.
+ */
+export const userIn = (secret: string): string => /^([^:]*):.{20}/s.exec(secret)?.[1] ?? "";
+
 export const fromBase64 = (text: string): Uint8Array => Uint8Array.from(atob(text), (c) => c.charCodeAt(0));
 export const fromHex = (text: string): Uint8Array => Uint8Array.from(text.match(/../g) ?? [], (digits) => parseInt(digits, 16));
 
@@ -48,9 +54,23 @@ export function checkRev(rev: number): void {
   if (!Number.isSafeInteger(rev)) throw new TypeError(`a revision is a whole number, not ${String(rev)}`);
 }
 
+/** Throws unless a lifetime is a number of seconds that a file can have. */
+export function checkLifetime(ttl: number): void {
+  if (typeof ttl !== "number" || !(ttl >= 1 && ttl <= 366 * 86_400)) {
+    throw new TypeError(`ttl is a number of seconds, from 1 to a year, not ${typeof ttl === "string" ? `"${ttl}"` : String(ttl)}`);
+  }
+}
+
 /** Returns the headers that let a write succeed only for this revision of the file. */
 export function condition(rev: number | undefined): Record<string, string> {
   if (rev === undefined) return {};
   checkRev(rev);
   return rev === 0 ? { "If-None-Match": "*" } : { "If-Match": rev === -1 ? "*" : `"${rev}"` };
+}
+
+/** Throws if options are no object. A revision in their place, as Python takes it, would be ignored. */
+export function checkOptions(options: object, example: string): void {
+  if (typeof options !== "object" || options === null || options instanceof Promise) {
+    throw new TypeError(`the options are an object, as in { ${example} }`);
+  }
 }

@@ -1,6 +1,8 @@
+import { Backoff } from "./backoff.js";
 import type { Client } from "./client.js";
 import { Unavailable } from "./errors.js";
-import type { Stream } from "./exchange.js";
+import { rightsChangeIn, type Stream } from "./exchange.js";
+import { sleep } from "./time.js";
 import { valueIn } from "./values.js";
 
 /** A change of a file. `value` is undefined if the file was deleted. */
@@ -12,23 +14,39 @@ export interface Change {
 
 /** What a watch knows besides the changes. */
 export interface Progress {
+  /** The program keeps a copy of the files. So the watch ends with `TooLate` when its user may read other files. */
+  readonly keepsCopy?: boolean;
   /** The transaction of the latest change has more of them. */
   hasMore?: boolean;
   /** The latest revision whose files or changes the program has. No node continues the watch if it was lost. */
   seen?: number;
   /** Why there may be changes that are not known yet. */
   problem?: Unavailable | undefined;
+  /** The stream has sent what its node had at its beginning. That can be old, if the node is cut off. Further events are news. */
+  isLive?: boolean;
+  /** Is called when a node has confirmed that there are no further changes. */
+  readonly confirm?: () => void;
 }
 
 const silence = 30_000; // milliseconds after which a watch counts as broken; a node sends something every 10 s
 
-/** Begins a watch at a node: after the event with the id `last`, at the revision `rev`, or now. */
-export function beginWatch(client: Client, glob: string, rev: number | undefined, last: string | undefined, signal: AbortSignal, seen = 0): Promise<Stream> {
+/** Where a watch begins: after the event with the id `last`, at the revision `rev`, or now. */
+interface Start {
+  rev?: number | undefined;
+  last?: string | undefined;
+  /** No caller waits for the watch. */
+  inBackground?: boolean;
+}
+
+/** Begins a watch at a node. */
+export function beginWatch(client: Client, glob: string, start: Start, progress: Progress, signal: AbortSignal): Promise<Stream> {
+  const { rev, last, inBackground = false } = start;
   const headers: Record<string, string> = last === undefined ? {} : { "Last-Event-ID": last };
-  headers["Doozer-Seen"] = String(seen);
+  headers["Doozer-Seen"] = String(progress.seen ?? 0);
+  if (progress.keepsCopy) headers["Doozer-Until"] = "rights-change";
   const query = { glob, rev: last === undefined ? rev : undefined };
   const timeout = last === undefined ? client.timeout : Math.max(client.timeout, client.nodes.roundTime);
-  return client.nodes.open({ path: "/v1/watch", query, headers, timeout, repeatable: true, signal }, silence);
+  return client.nodes.open({ path: "/v1/watch", query, headers, timeout, repeatable: true, inBackground, signal }, silence);
 }
 
 const behind = new Unavailable("the node is behind the others"); // it is cut off from them
@@ -36,7 +54,7 @@ const behind = new Unavailable("the node is behind the others"); // it is cut of
 /** Returns why a node may have no new revision for 10 s after the event with the id `last`, or undefined if the cluster has none. */
 async function findProblem(client: Client, glob: string, last: string | undefined, signal: AbortSignal): Promise<Unavailable | undefined> {
   try {
-    const { rev } = (await (await client.ask("GET", "/v1/walk", { glob, limit: 1 }, { signal })).json()) as { rev: number };
+    const { rev } = (await (await client.ask("GET", "/v1/walk", { glob, limit: 1 }, { signal, inBackground: true })).json()) as { rev: number };
     return rev > parseInt(last ?? "") ? behind : undefined;
   } catch (why) {
     if (why instanceof Unavailable) return why;
@@ -56,6 +74,7 @@ export async function* changesOf(
   let last: string | undefined; // the position after the last event, from which any node can continue
   let stream: Stream | undefined;
   let isNew = true; // the stream has sent nothing yet
+  const backoff = new Backoff();
   try {
     stream = await begun;
     while (!signal.aborted) {
@@ -67,7 +86,11 @@ export async function* changesOf(
         isNew = false;
         progress.problem = hasNews ? undefined : await findProblem(client, glob, last, signal);
         if (progress.problem === behind) stream?.close();
-        if (data === undefined) continue;
+        if (data === undefined) {
+          if (progress.isLive && !progress.problem) progress.confirm?.();
+          progress.isLive = true;
+          continue;
+        }
         const told = JSON.parse(data) as { path: string; rev: number; value?: string; base64?: string; more?: boolean };
         progress.hasMore = told.more === true;
         progress.seen = told.rev;
@@ -75,14 +98,17 @@ export async function* changesOf(
         yield value === undefined ? { path: told.path, rev: told.rev } : { path: told.path, rev: told.rev, value };
         continue;
       }
+      const rightsChange = rightsChangeIn(event);
+      if (rightsChange) throw rightsChange;
       progress.problem ??= new Unavailable("the connection to the node has ended");
       stream?.close(); // if the node no longer has the next change, another one can still have it
-      stream = await beginWatch(client, glob, undefined, last, signal, progress.seen).catch((why) => {
+      await sleep(backoff.next(), signal);
+      stream = await beginWatch(client, glob, { last, inBackground: true }, progress, signal).catch((why) => {
         if (!(why instanceof Unavailable)) throw why;
         progress.problem = why;
         return undefined; // an outage
       });
-      isNew = true;
+      [isNew, progress.isLive] = [true, false];
     }
   } catch (why) {
     if (!signal.aborted) throw why;

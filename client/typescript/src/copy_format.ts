@@ -1,0 +1,90 @@
+// The text of a mirror's saved copy. doc/data-model.md describes it.
+
+import type { File } from "./client.js";
+import { toBase64, valueIn } from "./values.js";
+import { newFile } from "./walk.js";
+
+/** Says whose files a copy has. A copy is used only for the same source. */
+export interface Source {
+  addresses: string[];
+  glob: string;
+  user: string;
+}
+
+/** The files of a mirror at a revision. */
+export interface Snapshot {
+  files: Iterable<File>;
+  rev: number;
+  /** When a node last confirmed that they were current, by `Date.now()`. */
+  time: number;
+}
+
+const version = 1;
+const partSize = 1 << 16; // characters that are encoded at a time, so that a large copy does not stall the program
+
+/** Returns the text up to the first file. The time has a fixed length and lies in the first sector, so it can be overwritten in place. */
+export function encodeHead({ addresses, glob, user }: Source, rev: number, time: number): string {
+  const inSeconds = new Date(time).toISOString().replace(/\.\d+/, "");
+  return `${JSON.stringify({ version, time: inSeconds, addresses, glob, user, rev }).slice(0, -1)},"files":[`;
+}
+
+/** Splits the beginning of a copy into its time and what follows that. The time is NaN for another text. */
+export function splitHead(head: string): { time: number; rest: string } {
+  const [, time = "", rest = ""] = /^\{"version":1,"time":"([^"]{20})"(.*)$/s.exec(head) ?? [];
+  return { time: Date.parse(time), rest };
+}
+
+/** Yields the text of a copy in parts, with one file on each line. */
+export function* encodeCopy(source: Source, { files, rev, time }: Snapshot): Generator<string, void, undefined> {
+  let part = encodeHead(source, rev, time);
+  let separator = "\n";
+  for (const file of files) {
+    part += separator + JSON.stringify({ path: file.path, rev: file.rev, ...encodeValue(file.value) });
+    separator = ",\n";
+    if (part.length < partSize) continue;
+    yield part;
+    part = "";
+  }
+  yield `${part}]}\n`;
+}
+
+/** Returns a value as text if that gives the same bytes again, with its byte order mark. */
+function encodeValue(value: Uint8Array): { value: string } | { base64: string } {
+  try {
+    return { value: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(value) };
+  } catch {
+    return { base64: toBase64(value) };
+  }
+}
+
+/** The copy is one of other addresses, another glob or another user. */
+export class OtherSource extends Error {}
+
+type Fields = Record<string, unknown>;
+
+/** Returns the files in the text of a copy, or throws why they must not be used. */
+export function decodeCopy(text: string, source: Source): Snapshot {
+  let told: Fields;
+  try {
+    told = { ...JSON.parse(text) };
+  } catch {
+    throw new Error("it is damaged"); // the parser's message would show a part of the files
+  }
+  const { addresses, glob, user, rev, time, files } = told;
+  if (told.version !== version) throw new Error(`it is no saved copy of version ${version}`);
+  if (JSON.stringify(addresses) !== JSON.stringify(source.addresses)) throw new OtherSource("it is for other addresses");
+  if (glob !== source.glob) throw new OtherSource("it is for another glob");
+  if (user !== source.user) throw new OtherSource("it is for another user");
+
+  const confirmed = typeof time === "string" ? Date.parse(time) : Number.NaN;
+  if (!isRev(rev) || Number.isNaN(confirmed) || !Array.isArray(files)) throw new Error("it is damaged");
+  return { files: files.map((file) => decodeFile({ ...file })), rev, time: confirmed };
+}
+
+const isRev = (rev: unknown): rev is number => Number.isSafeInteger(rev) && (rev as number) >= 0;
+
+function decodeFile({ path, rev, value, base64 }: Fields): File {
+  const bytes = typeof base64 === "string" ? valueIn({ base64 }) : typeof value === "string" ? valueIn({ value }) : undefined;
+  if (typeof path !== "string" || !path.startsWith("/") || !isRev(rev) || !bytes) throw new Error("it is damaged");
+  return newFile(path, bytes, rev);
+}

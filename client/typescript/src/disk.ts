@@ -1,0 +1,169 @@
+// Private files on the machine of the program. Browsers have none, so this module loads the file system only when it is used.
+
+/** The parts of Node.js that this module uses. Deno and Bun have them, too. */
+interface System {
+  fs: {
+    open(path: string, flags: string, mode?: number): Promise<Handle>;
+    lstat(path: string): Promise<Status>;
+    readdir(path: string): Promise<string[]>;
+    readlink(path: string): Promise<string>;
+    realpath(path: string): Promise<string>;
+    rename(from: string, to: string): Promise<void>;
+    truncate(path: string): Promise<void>;
+    unlink(path: string): Promise<void>;
+  };
+  path: { resolve(...parts: string[]): string; dirname(path: string): string; basename(path: string): string };
+  process: { geteuid?: () => number };
+}
+
+interface Handle {
+  stat(): Promise<Status>;
+  readFile(encoding: "utf8"): Promise<string>;
+  read(into: Uint8Array, offset: number, length: number, position: number): Promise<{ bytesRead: number }>;
+  write(from: Uint8Array, offset: number, length: number, position: number): Promise<{ bytesWritten: number }>;
+  sync(): Promise<void>;
+  close(): Promise<void>;
+}
+
+interface Status {
+  mode: number;
+  uid: number;
+  mtimeMs: number;
+  isFile(): boolean;
+  isSymbolicLink(): boolean;
+}
+
+const maxLinks = 40; // on the way to a file, as with the kernel
+const abandoned = 600_000; // milliseconds after which a temporary file is no longer that of a running program
+
+/** Imports a module of Node.js. Its name is no constant, so that bundlers for browsers do not look for it. */
+const importBuiltin = (name: string) => import(/* webpackIgnore: true */ /* @vite-ignore */ name);
+
+async function loadSystem(): Promise<System> {
+  try {
+    const [fs, path, process] = await Promise.all(["node:fs/promises", "node:path", "node:process"].map(importBuiltin));
+    return { fs, path, process: process.default };
+  } catch (cause) {
+    throw new TypeError("a copy can be saved only where there are files, as in Node.js, and not in a browser", { cause });
+  }
+}
+
+const isMissing = (why: unknown): boolean => (why as { code?: string }).code === "ENOENT";
+const ignore = (): undefined => undefined;
+
+/** Returns the absolute path of a regular or missing file, without links: a rename must not replace a link or a device. */
+async function resolveFile({ fs, path }: System, name: string): Promise<string> {
+  let file = path.resolve(name);
+  for (let links = 0; links < maxLinks; links++) {
+    const folder = await fs.realpath(path.dirname(file));
+    file = path.resolve(folder, path.basename(file));
+    const status = await fs.lstat(file).catch((why) => (isMissing(why) ? undefined : Promise.reject(why)));
+    if (!status || status.isFile()) return file;
+    if (!status.isSymbolicLink()) break;
+    file = path.resolve(folder, await fs.readlink(file));
+  }
+  throw new Error("that is not a regular file");
+}
+
+/** Writes a text at a position of a file, and returns its length in bytes. */
+async function writeAt(handle: Handle, text: string, position: number): Promise<number> {
+  const bytes = new TextEncoder().encode(text);
+  for (let done = 0; done < bytes.length; ) done += (await handle.write(bytes, done, bytes.length - done, position + done)).bytesWritten;
+  return bytes.length;
+}
+
+/** A file that only its owner can read, and that is replaced as a whole. Several programs can use it: the last write wins. */
+export class PrivateFile {
+  private readonly folder: string;
+  private readonly prefix: string; // of the names of temporary files
+
+  private constructor(
+    private readonly system: System,
+    readonly path: string,
+  ) {
+    this.folder = system.path.dirname(path);
+    this.prefix = `.${system.path.basename(path).slice(0, 50)}.doozer-`;
+  }
+
+  /** Returns the file with a name. It need not exist, but its folder has to. */
+  static async find(name: string): Promise<PrivateFile> {
+    const system = await loadSystem();
+    const path = await resolveFile(system, name).catch((cause: Error) => {
+      throw new TypeError(`a copy cannot be saved as ${name}: ${cause.message}`, { cause });
+    });
+    const file = new PrivateFile(system, path);
+    await file.deleteTemporary(abandoned);
+    return file;
+  }
+
+  private async use<T>(path: string, flags: string, act: (handle: Handle) => Promise<T>): Promise<T> {
+    const handle = await this.system.fs.open(path, flags, 0o600);
+    try {
+      return await act(handle);
+    } finally {
+      await handle.close();
+    }
+  }
+
+  /** Returns the text. It throws if a user other than root and that of this program may have written it. */
+  read(): Promise<string> {
+    return this.use(this.path, "r", async (handle) => {
+      const { mode, uid } = await handle.stat();
+      const own = this.system.process.geteuid?.(); // Windows has none
+      if (own !== undefined && (mode & 0o022 || (uid !== own && uid !== 0))) throw new Error("other users can write it");
+      return handle.readFile("utf8");
+    });
+  }
+
+  /** Replaces the file. After an error or a power cut, it has the old text or the new one. */
+  async replace(parts: Iterable<string>): Promise<void> {
+    const { fs, path } = this.system;
+    const temporary = path.resolve(this.folder, this.prefix + Math.random().toString(36).slice(2));
+    try {
+      await this.use(temporary, "wx", async (handle) => {
+        let size = 0;
+        for (const part of parts) size += await writeAt(handle, part, size);
+        await handle.sync();
+      });
+      await fs.rename(temporary, this.path);
+    } catch (why) {
+      await fs.unlink(temporary).catch(ignore);
+      throw why;
+    }
+    await this.syncFolder();
+  }
+
+  /** Shows the first bytes of the file to `edit`, and overwrites its beginning with the result, if there is one. It does not sync. */
+  editStart(length: number, edit: (start: string) => string | undefined): Promise<void> {
+    return this.use(this.path, "r+", async (handle) => {
+      const start = new Uint8Array(length);
+      const { bytesRead } = await handle.read(start, 0, length, 0);
+      const edited = edit(new TextDecoder().decode(start.subarray(0, bytesRead)));
+      if (edited !== undefined) await writeAt(handle, edited, 0);
+    });
+  }
+
+  /** Deletes the file, with its temporary files. If the folder cannot be written, it empties the file. */
+  async delete(): Promise<void> {
+    const { fs } = this.system;
+    await this.deleteTemporary(-Infinity);
+    await fs.unlink(this.path).catch((why) => (isMissing(why) ? undefined : fs.truncate(this.path)));
+    await this.syncFolder();
+  }
+
+  /** Deletes the temporary files that are older than so many milliseconds. Killed programs leave them. */
+  private async deleteTemporary(age: number): Promise<void> {
+    const { fs, path } = this.system;
+    for (const name of (await fs.readdir(this.folder).catch(ignore)) ?? []) {
+      if (!name.startsWith(this.prefix)) continue;
+      const temporary = path.resolve(this.folder, name);
+      const status = await fs.lstat(temporary).catch(ignore);
+      if (status && Date.now() - status.mtimeMs > age) await fs.unlink(temporary).catch(ignore);
+    }
+  }
+
+  /** Makes a rename or a deletion durable. Not all systems can sync a folder. */
+  private syncFolder(): Promise<void> {
+    return this.use(this.folder, "r", (handle) => handle.sync()).catch(ignore);
+  }
+}

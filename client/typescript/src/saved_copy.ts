@@ -1,0 +1,110 @@
+import { decodeCopy, encodeCopy, encodeHead, OtherSource, type Snapshot, type Source, splitHead } from "./copy_format.js";
+import { PrivateFile } from "./disk.js";
+import { sleep } from "./time.js";
+import { encode } from "./values.js";
+
+const pause = 1000; // milliseconds between two writes, at least
+const share = 10; // the pause is at least so many times as long as the write before it
+const keptByOthers = 60_000; // milliseconds. A file with such a recent time is kept by another program, such as a worker of the same server
+
+/** Keeps the files of a mirror on disk. It writes in the background, so a slow or full disk neither delays nor ends the mirror. */
+export class SavedCopy {
+  /** Why the latest attempt to write or delete the file has failed. */
+  problem: Error | undefined;
+
+  private readonly closed = new AbortController();
+  private wanted: (() => Snapshot) | undefined; // returns what is not saved yet
+  private hasChanged = false; // the files in wanted may be others than those on disk
+  private writing: Promise<void> = Promise.resolve(); // the latest write
+  private running: Promise<void> | undefined; // the loop of writes
+
+  private constructor(
+    private readonly file: PrivateFile,
+    private readonly source: Source,
+  ) {}
+
+  /** Returns the copy with the name of a file, which need not exist. */
+  static async find(name: string, source: Source): Promise<SavedCopy> {
+    return new SavedCopy(await PrivateFile.find(name), source);
+  }
+
+  /** The absolute path of the file. */
+  get path(): string {
+    return this.file.path;
+  }
+
+  /** Returns the saved files, or throws why they must not be used. */
+  async read(): Promise<Snapshot> {
+    return decodeCopy(await this.file.read(), this.source);
+  }
+
+  /**
+   * Saves what `snapshot` returns, at once or after the pause between two writes. Without `hasChanged` only its time is new. The
+   * promise ends with the write that runs now, and never fails.
+   */
+  save(snapshot: () => Snapshot, hasChanged: boolean): Promise<void> {
+    this.wanted = snapshot;
+    this.hasChanged ||= hasChanged;
+    this.running ??= this.run();
+    return this.writing;
+  }
+
+  private async run(): Promise<void> {
+    while (this.wanted) {
+      const begun = performance.now();
+      const [snapshot, hasChanged] = [this.wanted(), this.hasChanged];
+      [this.wanted, this.hasChanged] = [undefined, false];
+      this.writing = this.write(snapshot, hasChanged);
+      await this.writing;
+      await sleep(Math.max(pause, share * (performance.now() - begun)), this.closed.signal);
+    }
+    this.running = undefined;
+  }
+
+  private async write(snapshot: Snapshot, hasChanged: boolean): Promise<void> {
+    try {
+      if (hasChanged || !(await this.renewTime(snapshot))) await this.file.replace(encodeCopy(this.source, snapshot));
+      this.problem = undefined;
+    } catch (why) {
+      this.hasChanged = true; // the next confirmation causes another attempt
+      this.report(`the copy of the mirror of ${this.source.glob} is not saved as ${this.path}`, why);
+    }
+  }
+
+  /** Overwrites the time alone. It returns false if the whole file has to be written. */
+  private async renewTime({ rev, time }: Snapshot): Promise<boolean> {
+    const head = encodeHead(this.source, rev, time);
+    let isKept = false;
+    const edit = (start: string) => {
+      const found = splitHead(start);
+      const isSame = found.rest === splitHead(head).rest;
+      isKept = isSame || Math.abs(time - found.time) < keptByOthers;
+      return isSame ? head : undefined;
+    };
+    return this.file.editStart(encode(head).length, edit).then(
+      () => isKept,
+      () => false,
+    );
+  }
+
+  /** Notes a failure. The first one in a row is a warning, too: otherwise it might be noticed only when the copy is needed. */
+  private report(what: string, cause: unknown): void {
+    const problem = new Error(`${what}: ${(cause as Error).message}`, { cause });
+    if (!this.problem) console.warn(`doozer: ${problem.message}`);
+    this.problem = problem;
+  }
+
+  /** Saves what is left, without a pause. The promise ends after that. */
+  async close(): Promise<void> {
+    this.closed.abort();
+    await this.running;
+  }
+
+  /** Deletes the copy, because a node has refused its user. The copy of another source stays. The caller must not save again. */
+  async discard(): Promise<void> {
+    this.wanted = undefined;
+    await this.close();
+    if ((await this.read().catch((why: unknown) => why)) instanceof OtherSource) return;
+    await this.file.delete().catch((why) => this.report(`a node has refused the user, but ${this.path} is not deleted`, why));
+  }
+}

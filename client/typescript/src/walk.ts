@@ -1,0 +1,51 @@
+import type { Client, File, Walk } from "./client.js";
+import { DoozerError } from "./errors.js";
+import { fileURL, type Request } from "./nodes.js";
+import { decode, encode, fromHex, valueIn } from "./values.js";
+
+/** A file in the answer to a walk. It has its whole value, or from a node of an older release the beginning. */
+interface Listed {
+  path: string;
+  rev: number;
+  value?: string;
+  base64?: string;
+  text?: string;
+  hex?: string;
+  cut?: boolean;
+}
+
+/** Returns a file with its text. */
+export const newFile = (path: string, value: Uint8Array, rev: number): File => ({ path, value, text: decode(value), rev });
+
+/** Returns the files that match a glob, in about one request for each MiB. `more` holds for each request. */
+export async function readFiles(client: Client, glob: string, more: Partial<Request> = {}): Promise<Walk> {
+  const files: File[] = [];
+  let values: 1 | undefined = 1;
+  for (let after: string | undefined, rev: number | undefined; ; ) {
+    let answer: Response;
+    try {
+      answer = await client.ask("GET", "/v1/walk", { glob, after, rev, values }, more);
+    } catch (why) {
+      if (!values || !(why instanceof DoozerError) || why.status !== 400) throw why;
+      values = undefined; // a node of an older release refuses the parameter
+      continue;
+    }
+
+    const part = (await answer.json()) as { rev: number; next?: string; files: Listed[] };
+    [after, rev] = [part.next, part.rev];
+    for (const file of part.files) {
+      const value = file.cut ? await readValue(client, file.path, rev, more) : listedValue(file);
+      files.push(newFile(file.path, value, file.rev));
+    }
+    if (after === undefined) return { files, rev };
+  }
+}
+
+function listedValue(file: Listed): Uint8Array {
+  return valueIn(file) ?? (file.hex === undefined ? encode(file.text ?? "") : fromHex(file.hex));
+}
+
+async function readValue(client: Client, path: string, rev: number, more: Partial<Request>): Promise<Uint8Array> {
+  const answer = await client.ask("GET", fileURL("/v1/files", path), { rev }, more);
+  return new Uint8Array(await answer.arrayBuffer());
+}

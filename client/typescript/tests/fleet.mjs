@@ -1,0 +1,92 @@
+// Check how a mirror loads its files, and how it behaves as one of many. See web/webtest/typescript_test.go.
+import assert from "node:assert/strict";
+import { Client, Unavailable } from "doozer-client";
+import { FakeNode, until } from "./fake_node.mjs";
+import { ignoreStalls } from "./stalls.mjs";
+
+ignoreStalls();
+const full = { status: 503, error: "OTHER", detail: "in other words", reason: "NODE_FULL" };
+
+/** A node of an older release refuses to send whole values. */
+async function checkOldWalk(node) {
+  node.refusals.set("/v1/walk?glob=%2Fm%2F*&values=1", { status: 400, error: "OTHER", detail: "unknown parameter" });
+  node.files = [
+    { path: "/m/a", rev: 2, text: "the", cut: true },
+    { path: "/m/b", rev: 3, hex: "21" },
+  ];
+  const { files } = await new Client(node.url).walk("/m/*");
+  assert.deepEqual([files[0].text, files[1].text, node.asked.length], ["the whole value", "!", 3]);
+}
+
+/** A mirror is not returned without a watch. The error has its reason, also from a node that sends none. */
+async function checkRefusedWatch(node) {
+  for (const refusal of [full, { status: 503, error: "OTHER", detail: "too many streams are open" }]) {
+    node.refusals.set("/v1/watch", refusal);
+    await assert.rejects(new Client(node.url, { timeout: 1500 }).mirror("/m/*"), (why) => why instanceof Unavailable && why.reason === "NODE_FULL");
+  }
+}
+
+/** A watch pauses for a random part of a limit that doubles. Meanwhile a session is renewed, and no file is read again. */
+async function checkPauses(node) {
+  const [{ random }, { setTimeout }] = [Math, globalThis];
+  const part = 777 / 1024;
+  const pauses = [];
+  Math.random = () => part;
+  globalThis.setTimeout = (end, ms) => {
+    if (![1000, 2000, 4000].includes(ms / part)) return setTimeout(end, ms);
+    pauses.push({ limit: ms / part, end });
+    return undefined;
+  };
+
+  const db = new Client(node.url, { timeout: 60_000 });
+  const [mirror, session] = [await db.mirror("/m/*"), await db.session()];
+  for (const [i, limit] of [1000, 2000, 4000, 4000].entries()) {
+    node.stream.destroy();
+    await until("the watch pauses", () => pauses.length > i);
+    if (i === 0) await until("the session is renewed", () => node.count("/v1/sessions/s") > 0);
+    assert.deepEqual([pauses[i].limit, node.count("/v1/watch"), mirror.problem instanceof Unavailable], [limit, i + 1, true]);
+    pauses[i].end();
+    await until("the watch continues", () => !mirror.problem);
+  }
+  assert.deepEqual([node.count("/v1/walk"), session.alive], [1, true]);
+  mirror.close();
+  await session.close();
+  [Math.random, globalThis.setTimeout] = [random, setTimeout];
+}
+
+/** The clients of a dead node go to all of the others. */
+async function checkSpread(dead) {
+  dead.refusals.set("/", full);
+  const others = [await new FakeNode().start(), await new FakeNode().start()];
+  for (let i = 0; i < 40; i++) {
+    const db = new Client([dead.url, ...others.map(({ url }) => url)], { timeout: 60_000 });
+    db.nodes.first = 0;
+    await db.get("/m/a");
+  }
+  for (const node of others) {
+    assert.ok(node.asked.length > 0);
+    node.close();
+  }
+}
+
+/** After a change of its rights, a mirror asks no node to continue. Without a new watch it has the new files, and a problem. */
+async function checkRightsChange(node) {
+  const mirror = await new Client(node.url, { timeout: 1500 }).mirror("/m/*");
+  node.files = [{ path: "/m/b", rev: 3, value: "2" }];
+  node.refusals.set("/v1/watch", full);
+  node.asked = [];
+  node.stream.end(`event: end\ndata: {"error":"TOO_LATE","reason":"RIGHTS_CHANGED"}\n\n`);
+  await until("the mirror has other files", () => mirror.get("/m/b"));
+  assert.deepEqual([mirror.get("/m/a"), mirror.problem.reason, node.asked[0].slice(0, 8)], [undefined, "NODE_FULL", "/v1/walk"]);
+  node.refusals.clear();
+  await until("the mirror is live", () => !mirror.problem);
+  assert.equal(node.count("/v1/walk"), 1);
+  mirror.close();
+}
+
+for (const check of [checkOldWalk, checkRefusedWatch, checkPauses, checkSpread, checkRightsChange]) {
+  const node = await new FakeNode().start();
+  await check(node);
+  node.close();
+}
+console.log("all is well");

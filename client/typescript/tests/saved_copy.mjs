@@ -1,0 +1,151 @@
+// Check the saved copy of a mirror, in the current folder. See web/webtest/typescript_test.go.
+import assert from "node:assert/strict";
+import * as fs from "node:fs";
+import { Client, Denied, OldCopy, Unavailable } from "doozer-client";
+import { FakeNode, until } from "./fake_node.mjs";
+import { ignoreStalls } from "./stalls.mjs";
+
+ignoreStalls();
+const DAY = 86_400_000;
+const secret = "kim:s3cret-of-twenty-letters";
+const down = { status: 503, error: "READONLY" };
+const denied = { status: 401, error: "OTHER", detail: "permission denied" };
+const save = "copies/m.json";
+
+const connect = (node, options = {}) => new Client(node.url, { secret, timeout: 60_000, ...options });
+const begin = (node, wait = 60_000) => connect(node).mirror("/m/*", { save, wait });
+const saved = () => JSON.parse(fs.readFileSync(save, "utf8"));
+
+/** Saves the files of a node, and ends the mirror. */
+async function saveOnce(node) {
+  const mirror = await begin(node);
+  const { copy } = mirror;
+  mirror.close();
+  await copy.close();
+}
+
+/** The copy has the bytes of all files, follows their changes, and is private. */
+async function checkContent(node) {
+  node.files.push({ path: "/m/b", rev: 3, base64: "/w==" }, { path: "/m/c", rev: 4, value: "\ufeffé" }, { path: "/m/d", rev: 4, value: "" });
+  node.files.unshift({ path: "/m/0", rev: 4, value: "é".repeat(100_000) }); // more than one part
+  const mirror = await begin(node);
+  const { time, ...rest } = saved();
+  assert.deepEqual(rest, { version: 1, addresses: [node.url], glob: "/m/*", user: "kim", rev: 5, files: node.files });
+  assert.match(time, /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/);
+  assert.deepEqual([fs.statSync(save).mode & 0o777, fs.readdirSync("copies"), mirror.age], [0o600, ["m.json"], 0]);
+
+  const { rev } = await mirror.wait(node.set("/m/a", "2"));
+  mirror.close();
+  await until("the last change is saved", () => saved().rev === rev);
+}
+
+/** A mirror starts with the copy, says how old that is, and becomes live. The age is true for files that have not changed for days. */
+async function checkStart(node) {
+  const { now } = Date;
+  const first = await begin(node);
+  const { ino } = fs.statSync(save);
+  Date.now = () => now() + 3 * DAY;
+  node.beat();
+  await until("the time is renewed", () => Date.parse(saved().time) > now() + 2 * DAY);
+  assert.equal(fs.statSync(save).ino, ino, "the files are not written again");
+  first.close();
+
+  Date.now = () => now() + 4 * DAY;
+  node.refusals.set("/", down);
+  const mirror = await begin(node, 10);
+  assert.ok(mirror.problem instanceof OldCopy);
+  assert.match(mirror.problem.message, /m\.json, which is 86\d\d\d s old/);
+  assert.deepEqual([mirror.get("/m/a").text, Math.round(mirror.age / DAY)], ["1", 1]);
+
+  node.files = [{ path: "/m/b", rev: 6, value: "2" }];
+  node.refusals.clear();
+  const { value } = await mirror.changes().next();
+  assert.deepEqual(value.map(({ path, now }) => [path, now?.text]), [["/m/a", undefined], ["/m/b", "2"]]);
+  assert.equal(mirror.problem, undefined);
+  await until("the new files are saved", () => saved().files[0].path === "/m/b");
+  mirror.close();
+  Date.now = now;
+}
+
+/** No mirror uses the copy of another source, a damaged one, or one that others may have written. */
+async function checkUnusable(node) {
+  await saveOnce(node);
+  node.refusals.set("/", down);
+  const good = saved();
+  const refuses = (says) => {
+    const started = connect(node, { timeout: 200 }).mirror("/m/*", { save, wait: 0 });
+    return assert.rejects(started, (why) => why instanceof Unavailable && why.message.includes(says));
+  };
+  for (const [says, text] of [
+    ["other addresses", JSON.stringify({ ...good, addresses: [node.url, "http://127.0.0.1:1"] })],
+    ["another glob", JSON.stringify({ ...good, glob: "/m/**" })],
+    ["another user", JSON.stringify({ ...good, user: "" })],
+    ["version 1", JSON.stringify({ ...good, version: 2 })],
+    ["version 1", "null"],
+    ["damaged", JSON.stringify(good).slice(0, -2)],
+    ["damaged", JSON.stringify({ ...good, time: "soon" })],
+    ["damaged", JSON.stringify({ ...good, files: [{ path: "/m/a", rev: 2 }] })],
+  ]) {
+    fs.writeFileSync(save, text);
+    await refuses(says);
+  }
+  fs.writeFileSync(save, JSON.stringify(good));
+  fs.chmodSync(save, 0o666);
+  await refuses("other users can write");
+  fs.rmSync(save);
+  await refuses("ENOENT");
+}
+
+/** A refusal deletes the copy: at the start, while the mirror shows the copy, and while it is live. That of another user stays. */
+async function checkRefusal(node) {
+  await saveOnce(node);
+  node.refusals.set("/", denied);
+  await assert.rejects(connect(node, { secret: secret.replace("kim", "lee") }).mirror("/m/*", { save, wait: 60_000 }), Denied);
+  assert.equal(saved().user, "kim");
+  await assert.rejects(begin(node), Denied);
+  assert.deepEqual(fs.readdirSync("copies"), []);
+
+  for (const isDown of [true, false]) {
+    node.refusals.clear();
+    await saveOnce(node);
+    if (isDown) node.refusals.set("/", down);
+    const mirror = await begin(node, isDown ? 0 : 60_000);
+    node.refusals.set("/", denied);
+    node.stream.destroy();
+    await assert.rejects(mirror.changes().next(), Denied);
+    assert.deepEqual(fs.readdirSync("copies"), []);
+  }
+}
+
+/** A name that cannot be a copy is an error. A link is followed. A write that fails later does not end the mirror. */
+async function checkPlaces(node) {
+  for (const [name, says] of [["", /name of a file/], [5, /name of a file/], ["copies", /not a regular file/], ["none/m.json", /ENOENT/]]) {
+    await assert.rejects(connect(node).mirror("/m/*", { save: name }), says);
+  }
+  await assert.rejects(connect(node).mirror("/m/*", save), /the options are an object/);
+
+  fs.symlinkSync("target.json", save);
+  const mirror = await begin(node);
+  assert.ok(fs.lstatSync(save).isSymbolicLink() && saved().rev === 5);
+
+  const warnings = [];
+  console.warn = (text) => warnings.push(text);
+  fs.renameSync("copies", "moved");
+  const rev = node.set("/m/a", "2");
+  await until("the write fails", () => mirror.saveProblem);
+  assert.deepEqual([mirror.get("/m/a").text, mirror.problem, warnings.length], ["2", undefined, 1]);
+  fs.renameSync("moved", "copies");
+  node.beat();
+  await until("the write is repeated", () => saved().rev === rev && !mirror.saveProblem);
+  mirror.close();
+}
+
+for (const check of [checkContent, checkStart, checkUnusable, checkRefusal, checkPlaces]) {
+  process.chdir(fs.mkdtempSync("check"));
+  fs.mkdirSync("copies");
+  const node = await new FakeNode().start();
+  await check(node);
+  node.close();
+  process.chdir("..");
+}
+console.log("all is well");

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -162,6 +163,24 @@ func ExampleClient_Settle() {
 	again, err := c.Settle(ctx, "/deploy", client.Missing, value)
 	fmt.Println(again == rev, err)
 	// Output: true <nil>
+}
+
+// The program starts with the files of its last run if the cluster is down.
+func ExampleConfig_SavedMirror() {
+	ctx := context.Background()
+	saved := client.SavedCopy{File: "/var/lib/shop/config.json"}
+	m, err := client.Config{}.WithEnv(os.Getenv).SavedMirror(ctx, "10.0.0.1,10.0.0.2,10.0.0.3", "/config/**", saved)
+	check(err)
+	defer m.Close()
+
+	for view, err := range m.Views(ctx) {
+		check(err)
+		if confirmed, old := view.Saved(); old {
+			fmt.Println("these files are from", confirmed)
+		}
+		port, _ := view.Get("/config/port")
+		fmt.Println(string(port.Value))
+	}
 }
 
 // A program keeps a copy of /config, and prints every change.

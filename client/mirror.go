@@ -30,6 +30,7 @@ type Mirror struct {
 	view    *View
 	changed chan struct{} // closed and replaced with each view
 	err     error         // why the mirror has ended; nil until then
+	behind  error         // why it reads all files again; nil once it has a new view
 }
 
 // Mirror returns a live copy of the files that match glob, once all of them have been read and a
@@ -121,6 +122,29 @@ func (m *Mirror) Err() error {
 	return err
 }
 
+// Problem returns why the files may be old, or nil: the mirror has ended, shows its saved copy, has
+// no connection, or has to read all files again. It takes some seconds to notice that a node is
+// silent. It does not report a node that answers, but is cut off from the others.
+func (m *Mirror) Problem() error {
+	m.mu.Lock()
+	view, err := m.view, m.err
+	if err == nil && m.behind != nil {
+		err = m.wrapError(m.behind)
+	}
+	m.mu.Unlock()
+
+	switch {
+	case err != nil:
+		return err
+	case !view.saved.IsZero():
+		return m.wrapError(fmt.Errorf("it shows its saved copy, which is %v old: %w",
+			ageOf(view.saved), m.keeper.latestFailure()))
+	case m.client.conns.current.Load().endReason() != nil:
+		return m.wrapError(m.client.conns.latestFailure())
+	}
+	return nil
+}
+
 // View returns the latest state.
 func (m *Mirror) View() *View {
 	view, _, _ := m.latestState()
@@ -193,7 +217,7 @@ func (m *Mirror) latestState() (*View, <-chan struct{}, error) {
 func (m *Mirror) setView(v *View) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.view = v
+	m.view, m.behind = v, nil
 	m.announceChange()
 }
 
@@ -234,6 +258,9 @@ func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 		if time.Since(begun) > stableAfter {
 			round = 0
 		}
+		m.mu.Lock()
+		m.behind = err
+		m.mu.Unlock()
 		if errors.Is(err, errRightsChanged) {
 			m.keeper.dropCopy() // it may have files that are hidden now
 		}
@@ -319,8 +346,8 @@ func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection
 	return &View{rev: rev, cluster: from, files: newFileList(found)}, nil
 }
 
-// watchAfter opens the watch of the changes after a view. If the node no longer has them, it asks no
-// other node: reading all files again is faster, and does not move the client's other requests.
+// watchAfter opens the watch of the changes after a view. If the node no longer has them, it asks
+// no other node: reading all files again is faster, and does not move the client's other requests.
 func (m *Mirror) watchAfter(ctx context.Context, v *View) (*Watch, error) {
 	return m.client.newWatch(ctx, v.cluster, &watchCursor{
 		glob: m.glob, from: v.rev + 1, shown: v.rev, noMove: true, ofMirror: true, progress: m.keeper != nil,

@@ -171,7 +171,7 @@ func TestMirrorTooLate(t *testing.T) {
 // After TOO_LATE the mirror reads all files again, and the differences appear as one change.
 func TestMirrorReadsAnew(t *testing.T) {
 	c, p := pipeClient(t)
-	served := make(chan struct{})
+	served, started := make(chan struct{}), make(chan *Mirror, 1)
 	go func() {
 		defer close(served)
 		serveFiles(p, 5, "/m/a", "/m/b")
@@ -180,13 +180,16 @@ func TestMirrorReadsAnew(t *testing.T) {
 		acceptWatch(p)
 		p.send(eventFor(q, 5, "/m/c", "7", 7))
 		p.send(refusalOf(q, proto.Response_TOO_LATE, ""))
-		p.send(refusalOf(p.expect(proto.Request_REV), proto.Response_OTHER, "no quorum")) // for a while
+		again := p.expect(proto.Request_REV)
+		assert.T(t, errors.Is((<-started).Problem(), ErrTooLate))
+		p.send(refusalOf(again, proto.Response_OTHER, "no quorum")) // for a while
 		serveFiles(p, 20, "/m/b", "/m/d")
 		q = p.expect(proto.Request_WATCH)
 		assert.Equal(t, int64(21), q.GetRev())
 	}()
 
 	m := startMirror(t, c, "/m/*")
+	started <- m
 	_, err := m.Await(shortContext(t), 20)
 	assert.Equal(t, nil, err)
 	first := &View{
@@ -240,10 +243,11 @@ func TestMirrorLoadsInFewRequests(t *testing.T) {
 			setFile(t, admin, fmt.Sprintf("/m/%d", i), strings.Repeat("x", 30_000))
 		}
 		var writes atomic.Int64
-		c := dialClient(t, Config{Pinned: true, DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 			nc, err := dialNode(ctx, network, addr)
 			return countedWrites{nc, &writes}, err
-		}}, node.Started.Addr)
+		}
+		c := dialClient(t, Config{Pinned: true, DialContext: dial}, node.Started.Addr)
 		assert.Equal(t, 100, startMirror(t, c, "/m/*").View().Len())
 		assert.T(t, writes.Load() <= 10, writes.Load())
 	})

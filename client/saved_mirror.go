@@ -192,9 +192,12 @@ func (k *copyKeeper) showCopy() error {
 	slices.SortFunc(files, func(a, b File) int { return comparePaths(a.Path, b.Path) })
 	k.mirror.setView(&View{rev: content.Rev, files: newFileList(files), cluster: new(cluster), saved: content.Time})
 	k.log.Warn("a mirror starts with its saved copy", "file", k.file.Name(), "confirmed", content.Time.Local(),
-		"age", max(time.Since(content.Time), 0).Truncate(time.Second), "err", k.latestFailure())
+		"age", ageOf(content.Time), "err", k.latestFailure())
 	return nil
 }
+
+// ageOf returns the whole seconds since a time. It is 0 if the clock was set back before that time.
+func ageOf(t time.Time) time.Duration { return max(time.Since(t), 0).Truncate(time.Second) }
 
 // runMirror connects the mirror, and follows the changes. It returns why the mirror has to end,
 // after the last write of the copy.
@@ -385,7 +388,7 @@ func (k *copyKeeper) noteResult(err error) {
 	}
 }
 
-// dropCopy deletes the copy. There is no new one until a node confirms the view again. k may be nil.
+// dropCopy deletes the copy. The next one needs a new confirmation of the view. k may be nil.
 func (k *copyKeeper) dropCopy() {
 	if k == nil {
 		return

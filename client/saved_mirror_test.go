@@ -58,7 +58,8 @@ func (s *shop) setRules(rules string) {
 }
 
 func (s *shop) config() Config {
-	return Config{Secret: "web:" + userSecret, DialContext: s.valve.dial, Log: slog.New(slog.NewTextHandler(&s.log, nil))}
+	log := slog.New(slog.NewTextHandler(&s.log, nil))
+	return Config{Secret: "web:" + userSecret, DialContext: s.valve.dial, Log: log}
 }
 
 func (s *shop) logged(text string) int {
@@ -89,6 +90,8 @@ func awaitContents(t *testing.T, m *Mirror, want map[string]string) {
 
 // A mirror gets the files that become visible and loses the others, also by changes of a group and
 // while it is disconnected. Other changes of users do not make it read again.
+//
+// Promise: A mirror reads its files again when its user may read other files than before.
 func TestMirrorFollowsRights(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		s := newShop(t, "read /shop/title\nread /shop/keys/**")
@@ -103,9 +106,11 @@ func TestMirrorFollowsRights(t *testing.T) {
 		awaitContents(t, m, map[string]string{"/shop/title": "two", "/shop/db/host": "\xff"})
 		s.valve.turn(true)
 		setFile(t, s.admin, rights.FilePath("@db"), "")
+		waitUntil(t, "the mirror says so", func() bool { return errors.Is(m.Problem(), ErrUnreachable) })
 		s.valve.turn(false)
 		awaitContents(t, m, map[string]string{"/shop/title": "two"})
 		assert.Equal(t, 2, s.logged("begins anew"))
+		assert.Equal(t, nil, m.Problem())
 	})
 }
 
@@ -116,7 +121,8 @@ func TestSavedMirrorStartsWithoutCluster(t *testing.T) {
 		m := s.savedMirror()
 		_, old := m.View().Saved()
 		assert.T(t, !old)
-		assert.T(t, strings.Contains(s.copyText(), `"one"`) && !strings.Contains(s.copyText(), userSecret), s.copyText())
+		text := s.copyText()
+		assert.T(t, strings.Contains(text, `"one"`) && !strings.Contains(text, userSecret), text)
 		setFile(t, s.admin, "/shop/title", "two")
 		waitUntil(t, "the change is saved", func() bool { return strings.Contains(s.copyText(), `"two"`) })
 
@@ -139,6 +145,7 @@ func TestSavedMirrorStartsWithoutCluster(t *testing.T) {
 		assert.T(t, old && !confirmed.After(lost) && lost.Sub(confirmed) < 2*confirmEvery, confirmed, lost)
 		assert.Equal(t, map[string]string{"/shop/title": "two", "/shop/db/host": "\xff", "/shop/keys/pay": ""},
 			viewContents(first))
+		assert.T(t, strings.Contains(m.Problem().Error(), "its saved copy, which is 1m"), m.Problem())
 
 		s.valve.turn(false)
 		live, err := m.Await(shortContext(t), rev)
@@ -184,7 +191,8 @@ func TestSavedCopyIsOnlyForItsSource(t *testing.T) {
 			{"web:" + userSecret, "doozer:?sk=other&ca=" + s.addr, "/shop/**", "another user"},
 			{"", s.addr, "/shop/**", "another user"},
 		} {
-			_, err := Config{Secret: c.secret, DialContext: s.valve.dial}.SavedMirror(t.Context(), c.uri, c.glob, s.saved)
+			cfg := Config{Secret: c.secret, DialContext: s.valve.dial}
+			_, err := cfg.SavedMirror(t.Context(), c.uri, c.glob, s.saved)
 			assert.T(t, errors.Is(err, ErrUnreachable) && strings.Contains(err.Error(), c.why), c, err)
 		}
 
@@ -276,6 +284,6 @@ func TestSavedCopyFollowsTheMirror(t *testing.T) {
 		waitUntil(t, "the mirror reports it", func() bool { return m.SaveErr() != nil })
 		awaitContents(t, m, map[string]string{"/shop/title": "two"})
 		assert.Equal(t, nil, os.Mkdir(dir, 0o700))
-		waitUntil(t, "it is saved", func() bool { return m.SaveErr() == nil && strings.Contains(s.copyText(), `"two"`) })
+		waitUntil(t, "a copy", func() bool { return m.SaveErr() == nil && strings.Contains(s.copyText(), `"two"`) })
 	})
 }

@@ -32,6 +32,19 @@ type Source struct {
 	User      string   `json:"user"`
 }
 
+// checkSame returns an error, which continues the name of a copy, unless two sources are equal.
+func (s Source) checkSame(wanted Source) error {
+	switch {
+	case !slices.Equal(s.Addresses, wanted.Addresses):
+		return fmt.Errorf("is for other addresses: %.200q", strings.Join(s.Addresses, ","))
+	case s.Glob != wanted.Glob:
+		return fmt.Errorf("is for another glob: %.200q", s.Glob)
+	case s.User != wanted.User:
+		return fmt.Errorf("is for another user: %.80q", s.User)
+	}
+	return nil
+}
+
 // File is a file of the tree.
 type File struct {
 	Path  string
@@ -162,12 +175,9 @@ func decodeCopy(text []byte, source Source) (Content, error) {
 		return Content{}, fmt.Errorf("is damaged: %w", err)
 	case all.Version != version || all.Time.IsZero() || all.Rev < 0 || all.Files == nil:
 		return Content{}, errors.New("is no saved copy")
-	case !slices.Equal(all.Addresses, source.Addresses):
-		return Content{}, fmt.Errorf("is for other addresses: %.200q", strings.Join(all.Addresses, ","))
-	case all.Glob != source.Glob:
-		return Content{}, fmt.Errorf("is for another glob: %.200q", all.Glob)
-	case all.User != source.User:
-		return Content{}, fmt.Errorf("is for another user: %.80q", all.User)
+	}
+	if err := all.checkSame(source); err != nil {
+		return Content{}, err
 	}
 
 	files, seen := make([]File, len(all.Files)), make(map[string]bool, len(all.Files))
@@ -262,10 +272,16 @@ func (c *Copy) Renew(at time.Time) bool {
 }
 
 // Remove deletes the copy, and its temporary files. If the folder cannot be written, it empties the
-// file.
+// file. A file that is no copy of this source stays: a mistyped user must not destroy a good copy.
 func (c *Copy) Remove() error {
 	c.head = nil
 	c.removeTemporary(0)
+	var found Source
+	if text, err := os.ReadFile(c.name); err == nil &&
+		(json.Unmarshal(text, &found) != nil || found.checkSame(c.source) != nil) {
+		return nil
+	}
+
 	err := os.Remove(c.name)
 	if errors.Is(err, fs.ErrNotExist) || err != nil && os.Truncate(c.name, 0) == nil {
 		return nil

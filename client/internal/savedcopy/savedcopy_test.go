@@ -71,6 +71,15 @@ func TestUnusableCopies(t *testing.T) {
 	assert.T(t, err != nil && strings.Contains(err.Error(), "other users"), err)
 }
 
+func TestRemoveLeavesOtherSources(t *testing.T) {
+	c := writtenCopy(t, filepath.Join(t.TempDir(), "copy"))
+	other, err := Open(c.Name(), Source{source.Addresses, source.Glob, "wbe"})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, other.Remove())
+	_, err = c.Read()
+	assert.Equal(t, nil, err)
+}
+
 // A link stays a link, and nothing but a regular file is replaced.
 func TestNames(t *testing.T) {
 	dir := t.TempDir()
@@ -87,7 +96,8 @@ func TestNames(t *testing.T) {
 // A killed process leaves a temporary file, which has the values, too.
 func TestTemporaryFilesGoAway(t *testing.T) {
 	dir := t.TempDir()
-	for name, age := range map[string]time.Duration{".copy.doozer-1": time.Hour, ".copy.doozer-2": 0, "other": time.Hour} {
+	ages := map[string]time.Duration{".copy.doozer-1": time.Hour, ".copy.doozer-2": 0, "other": time.Hour}
+	for name, age := range ages {
 		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
 		assert.Equal(t, nil, os.Chtimes(filepath.Join(dir, name), time.Time{}, time.Now().Add(-age)))
 	}

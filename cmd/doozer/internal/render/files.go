@@ -114,7 +114,7 @@ func (l *Files) MayLoadAgain(err error) bool {
 	return errors.Is(err, client.ErrFull) || l.glob == "" && l.needed != "/**" && errors.Is(err, client.ErrPermission)
 }
 
-// leavesOut reports whether a file is none of the Files, although the glob that was read matches it.
+// leavesOut reports whether a file that was read is none of the Files.
 func (l *Files) leavesOut(path string) bool { return l.glob == "" && ctl.Contains(path) }
 
 // errNotLoaded means that files are needed that were not read. After another Load the caller can

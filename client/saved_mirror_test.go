@@ -218,15 +218,18 @@ func TestRefusalDeletesSavedCopy(t *testing.T) {
 				inVirtualTime(t, func(t *testing.T) {
 					s := newShop(t, "read /shop/**")
 					m := s.savedMirror()
-					s.valve.turn(when != "live")
+					if when != "live" {
+						s.valve.turn(true)
+					}
 					if when == "old" || when == "not running" {
 						m.Close()
 					}
 					if when == "old" {
 						m = s.savedMirror()
 					}
-					refuse(s)
-					s.valve.turn(false)
+					if refuse(s); when != "live" {
+						s.valve.turn(false)
+					}
 
 					var err error
 					if when == "not running" {

@@ -132,6 +132,18 @@ func checkCases(t *testing.T, command ...string) {
 // useCluster runs programs that use a cluster. While the first one runs, it kills a node.
 func useCluster(t *testing.T, language, failover, lock, healthCheck string) {
 	t.Helper()
+	nodes, urls := startThreeNodes(t)
+	killOne(t, exec.CommandContext(t.Context(), language, failover, urls), nodes[1])
+	out, err := exec.CommandContext(t.Context(), language, lock, urls).CombinedOutput()
+	assert.Equal(t, nil, err, string(out))
+	assert.T(t, strings.HasPrefix(string(out), "this machine has the lock, with token "), string(out))
+	checksHealth(t, nodes[0].Web, language, healthCheck, urls)
+}
+
+// startThreeNodes starts a cluster, and returns its nodes, and the addresses of their pages with
+// commas between them.
+func startThreeNodes(t *testing.T) ([]*testcluster.Node, string) {
+	t.Helper()
 	nodes, err := testcluster.StartMembers(t.Context(), 3, func(_ int, flags ...string) (*testcluster.Node, error) {
 		p, err := testcluster.Start("doozerd", exec.Command("doozerd",
 			append([]string{"-l", "127.0.0.1:0", "-w", "127.0.0.1:0"}, flags...)...))
@@ -147,12 +159,7 @@ func useCluster(t *testing.T, language, failover, lock, healthCheck string) {
 	for _, n := range nodes {
 		urls = append(urls, n.Web)
 	}
-
-	killOne(t, exec.CommandContext(t.Context(), language, failover, strings.Join(urls, ",")), nodes[1])
-	out, err := exec.CommandContext(t.Context(), language, lock, strings.Join(urls, ",")).CombinedOutput()
-	assert.Equal(t, nil, err, string(out))
-	assert.T(t, strings.HasPrefix(string(out), "this machine has the lock, with token "), string(out))
-	checksHealth(t, nodes[0].Web, language, healthCheck, strings.Join(urls, ","))
+	return nodes, strings.Join(urls, ",")
 }
 
 // checksHealth runs the example of a health check for a server that works when the tree has the

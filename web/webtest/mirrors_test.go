@@ -25,6 +25,10 @@ func TestMirrorCases(t *testing.T) {
 		usePython(t)
 		checkCases(t, "python3", "-X", "dev", "-W", "error", clients+"/python/tests/mirror_cases.py")
 	})
+	t.Run("asyncio", func(t *testing.T) {
+		usePython(t)
+		checkCases(t, strictPython(onLoop, pythonTests+"mirror_cases.py")...)
+	})
 	t.Run("TypeScript", func(t *testing.T) {
 		checkCases(t, "node", bundleTypeScript(t, "tests/mirror_cases.mjs")+"/mirror_cases.mjs")
 	})
@@ -44,6 +48,7 @@ func TestMirrorsThroughOutages(t *testing.T) {
 	}
 	mirrors := []*mirrorProgram{
 		startMirror(t, "python3", clients+"/python/tests/mirror.py", h.url()),
+		startMirror(t, "python3", onLoop, pythonTests+"mirror.py", h.url()),
 		startMirror(t, "node", scripts+"/mirror.mjs", h.url()),
 	}
 	awaitMirrors(t, mirrors, first, false)

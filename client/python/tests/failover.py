@@ -43,6 +43,20 @@ def check_files(db: doozer.Client) -> None:
     raises(ValueError, doozer.Client, "10.0.0.1:8080")
 
 
+def check_lifetimes(db: doozer.Client) -> None:
+    """A file keeps its lifetime until a transaction removes it."""
+    rev = db.set("/t/a", "one", rev=0, ttl=3600)
+    stat = db.stat("/t/a")
+    expect(stat[:4] == ("/t/a", 3, rev, 3600) and 3000 < stat.time_left <= 3600, stat)
+    db.set("/t/a", "two")
+    expect(db.stat("/t/a").lifetime == 3600)
+    rev = db.commit(doozer.put_persistent("/t/a", ""))
+    expect(db.stat("/t/a") == doozer.Stat("/t/a", 0, rev, None, None))
+    raises(doozer.NotFound, db.stat, "/t/none")
+    for kind, ttl in ((ValueError, 0), (ValueError, float("nan")), (TypeError, "1h"), (TypeError, True), (doozer.DoozerError, 0.0001)):
+        raises(kind, db.set, "/t/b", "", ttl=ttl)
+
+
 def check_hung_node(urls: str) -> None:
     """A node that accepts connections, but never answers, delays only the first request."""
     with socket.create_server(("127.0.0.1", 0)) as hung:
@@ -192,6 +206,7 @@ def main() -> None:
     db = doozer.Client(sys.argv[1], timeout=60)
     db.set("/ctl/lease", f"{LEASE}s")
     check_files(db)
+    check_lifetimes(db)
     check_hung_node(sys.argv[1])
     check_registration(db)
     check_health(db)

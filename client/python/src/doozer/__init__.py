@@ -6,10 +6,13 @@
     db.set("/config/db", "10.0.0.1")
     print(db.get("/config/db").text)
 
-A request goes to the first node that answers. All methods can be called from any thread.
+A request goes to the first node that answers. All methods of Client can be called from any thread. AsyncClient has the same ones for
+asyncio.
 """
 
-from ._client import Client, Entry, File, Step, Walk, check, delete, put, put_persistent
+from ._async import AsyncClient, AsyncFollower, AsyncLock, AsyncMirror, AsyncRegistration, AsyncSession, AsyncWatch
+from ._blocking import Client, Lock, Mirror, Registration, Session, Watch
+from ._client import Entry, File, Stat, Step, Walk, check, delete, put, put_persistent
 from ._errors import (
     Denied,
     DoozerError,
@@ -22,11 +25,18 @@ from ._errors import (
     Unavailable,
 )
 from ._health import HealthCheck
-from ._mirror import Difference, Mirror, View
-from ._session import Leader, Lock, Registration, Session
-from ._watch import Change, Watch
+from ._mirror import Difference, View
+from ._session import Leader
+from ._watch import Change
 
 __all__ = [
+    "AsyncClient",
+    "AsyncFollower",
+    "AsyncLock",
+    "AsyncMirror",
+    "AsyncRegistration",
+    "AsyncSession",
+    "AsyncWatch",
     "Change",
     "Client",
     "Denied",
@@ -45,6 +55,7 @@ __all__ = [
     "Registration",
     "Session",
     "SessionLost",
+    "Stat",
     "Step",
     "TooLate",
     "Unavailable",

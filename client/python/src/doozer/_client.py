@@ -1,24 +1,25 @@
-"""Files, transactions and watches."""
+"""Files and transactions."""
 
 from __future__ import annotations
 
 import base64
-import builtins
 import json
 import numbers
 import ssl
-from collections.abc import Iterator, Sequence
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ._errors import NotFound, TooLate, Unavailable, error_of
-from ._health import HealthCheck
-from ._nodes import Nodes, check_path, file_url
-from ._values import ANY, Value, condition, decode, encode
-from ._watch import Change, Watch, check_glob
+from ._errors import DoozerError, NotFound, error_of
+from ._nodes import Answer, Nodes, Query, file_url
+from ._runtime import Runtime
+from ._values import ANY, Value, condition, decode, encode, lifetime_text
+from ._watch import check_glob, value_in
 
 if TYPE_CHECKING:
-    from ._mirror import Mirror
-    from ._session import Leader, Registration, Session
+    from ._session import BaseSession
+
+MAX_WALK = 5000  # files in one answer; most answers reach the node's limit of 1 MiB first
 
 Step = dict[str, Any]
 
@@ -34,6 +35,16 @@ class File(NamedTuple):
     def text(self) -> str:
         """The value as text, without a byte order mark. Line ends stay: most editors, and echo, add one at the end."""
         return decode(self.value)
+
+
+class Stat(NamedTuple):
+    """What there is to know about a file besides its value. The times are seconds, or None if the file has no lifetime."""
+
+    path: str
+    size: int
+    rev: int
+    lifetime: float | None
+    time_left: float | None  # the file stays at least so long
 
 
 class Walk(NamedTuple):
@@ -71,44 +82,49 @@ def delete(path: str, rev: int = ANY) -> Step:
     return {"op": "del", "path": path, "rev": rev}
 
 
-class Client:
-    """A client of a cluster.
+class BaseClient(ABC):
+    """The logic of Client and AsyncClient."""
 
-    urls are the addresses of the nodes' web pages, as a list or with commas between them. secret is a secret of the
-    cluster, or of a user as in deploy:secret; the text of a secret file will do. tls is the context for https, by default with the
-    authorities of this machine. timeout is how many seconds a request may take, with all its attempts.
-    """
-
-    def __init__(
-        self,
-        urls: str | Sequence[str],
-        secret: Value | None = None,
-        tls: ssl.SSLContext | None = None,
-        timeout: float = 10.0,
-    ) -> None:
+    def __init__(self, urls: str | Sequence[str], secret: Value | None, tls: ssl.SSLContext | None, timeout: float, runtime: Runtime) -> None:
         if not isinstance(timeout, numbers.Real) or not timeout > 0:
             raise ValueError("timeout is a number of seconds above 0")
-        self.nodes = Nodes(urls, secret, tls)
-        self.timeout = timeout
+        self._runtime: Runtime = runtime
+        self.nodes: Nodes = Nodes(urls, secret, tls, runtime)
+        self.timeout: float = timeout
 
-    def get(self, path: str, rev: int | None = None, local: bool = False) -> File:
-        """Return a file. It has every write that any node has acknowledged, unless local, or at the revision rev."""
-        query = {"rev": rev, "local": 1 if local else None}
+    @abstractmethod
+    async def _begin_session(self) -> BaseSession:
+        """Begin a session for a registration, by the public method."""
+
+    @abstractmethod
+    async def _transact(self, steps: Sequence[Step], repeatable: bool) -> int:
+        """Send a transaction for a registration, by the public method."""
+
+    async def _read_file(self, path: str, query: Query) -> tuple[Answer, int]:
+        """Return the answer about a file, and the file's revision."""
         try:
-            answer = self.nodes.ask("GET", file_url("/v1/files", path), query, timeout=self.timeout)
+            answer = await self.nodes.ask("GET", file_url("/v1/files", path), query, timeout=self.timeout)
         except NotFound as why:
             raise NotFound(f"{path}: {why.detail}", why.code, why.status) from None
         if answer.rev is None:
             raise error_of(409, "ISDIR", f"{path} is a directory")
-        return File(path, answer.body, answer.rev)
+        return answer, answer.rev
 
-    def list(self, path: str = "/") -> builtins.list[Entry]:
-        """Return the entries of a directory, and none if it does not exist."""
+    async def _get(self, path: str, rev: int | None = None, local: bool = False) -> File:
+        answer, found = await self._read_file(path, {"rev": rev, "local": 1 if local else None})
+        return File(path, answer.body, found)
+
+    async def _stat(self, path: str) -> Stat:
+        answer, rev = await self._read_file(path, {})  # not HEAD, whose errors have no detail
+        lifetime, left = (answer.headers.get(name) for name in ("Doozer-Lifetime", "Doozer-Time-Left"))
+        return Stat(path, len(answer.body), rev, float(lifetime) if lifetime else None, float(left) if left else None)
+
+    async def _list(self, path: str) -> list[Entry]:
         entries: list[Entry] = []
         after, rev = None, None
         while True:
             try:
-                answer = self.nodes.ask("GET", file_url("/v1/files", path), {"after": after, "rev": rev}, timeout=self.timeout)
+                answer = await self.nodes.ask("GET", file_url("/v1/files", path), {"after": after, "rev": rev}, timeout=self.timeout)
             except NotFound:
                 return entries
             if answer.rev is not None:
@@ -119,131 +135,46 @@ class Client:
             if after is None:
                 return entries
 
-    def set(self, path: str, value: Value, rev: int | None = None, durable: bool = False) -> int:
-        """Set a file, and return its new revision.
-
-        With rev, the file must have exactly that revision, or not exist if rev is 0; otherwise the error is Mismatch. With
-        durable, the call returns when the write is on disk at a majority.
-        """
-        query = {"durable": 1 if durable else None}
+    async def _set(self, path: str, value: Value, rev: int | None, durable: bool, ttl: float | None) -> int:
+        query: Query = {"durable": 1 if durable else None, "ttl": None if ttl is None else lifetime_text(ttl)}
         url = file_url("/v1/files", path)
-        answer = self.nodes.ask("PUT", url, query, encode(value), condition(rev), self.timeout, repeatable=False)
+        answer = await self.nodes.ask("PUT", url, query, encode(value), condition(rev), self.timeout, repeatable=False)
         return int(answer.json()["rev"])
 
-    def delete(self, path: str, rev: int | None = None) -> int:
-        """Delete a file, and return the revision of that. Without rev it is no error if there is no such file."""
+    async def _delete(self, path: str, rev: int | None) -> int:
         url = file_url("/v1/files", path)
-        answer = self.nodes.ask("DELETE", url, None, None, condition(rev), self.timeout, repeatable=rev is None)
+        answer = await self.nodes.ask("DELETE", url, None, None, condition(rev), self.timeout, repeatable=rev is None)
         return int(answer.json()["rev"])
 
-    def commit(self, *steps: Step) -> int:
-        """Do all steps at one revision, or none. See check, put, put_persistent and delete."""
-        return self.send(steps, repeatable=False)
-
-    def send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:
-        """Send a transaction. One that is repeatable may be done twice if an answer is lost."""
+    async def _send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:
         body = json.dumps({"steps": steps}).encode()
         headers = {"Content-Type": "application/json"}
-        answer = self.nodes.ask("POST", "/v1/txn", None, body, headers, timeout or self.timeout, repeatable)
+        answer = await self.nodes.ask("POST", "/v1/txn", None, body, headers, timeout or self.timeout, repeatable)
         return int(answer.json()["rev"])
 
-    def walk(self, glob: str = "/**") -> Walk:
-        """Return the files that match glob, and the revision at which they were so. To follow them, watch from the next revision on."""
+    async def _walk(self, glob: str) -> Walk:
         check_glob(glob)
         files: list[File] = []
         after, rev = None, None
+        whole: Query = {"values": 1, "limit": MAX_WALK}
         while True:
-            answer = self.nodes.ask("GET", "/v1/walk", {"glob": glob, "after": after, "rev": rev}, timeout=self.timeout)
+            try:
+                answer = await self.nodes.ask("GET", "/v1/walk", {"glob": glob, "after": after, "rev": rev, **whole}, timeout=self.timeout)
+            except DoozerError as why:
+                if why.status != 400 or not whole:
+                    raise
+                whole = {}  # nodes of older releases do not know the parameter, and send the beginning of each value
+                continue
             told = answer.json()
             after, rev = told.get("next"), int(told["rev"])
             for file in told["files"]:
-                value = bytes.fromhex(file["hex"]) if "hex" in file else file.get("text", "").encode()
-                if file.get("cut"):  # this is only the beginning
-                    value = self.get(file["path"], rev).value
+                value = (await self._get(file["path"], rev)).value if file.get("cut") else _walked_value(file)
                 files.append(File(file["path"], value, file["rev"]))
             if after is None:
                 return Walk(files, rev)
 
-    def watch(self, glob: str = "/**", rev: int | None = None) -> Watch:
-        """Return every change of the files that match glob, from the revision rev on, or from this call on, as an iterator.
 
-        It continues at another node when one fails, and leaves out nothing. The error TooLate means that no node has the next
-        change any more, or that the cluster has recovered in a way that this watch cannot cross. Then read the files again,
-        or use follow, which does that.
-        """
-        return Watch(self, glob, rev)
-
-    def follow(self, glob: str = "/**") -> Iterator[Change]:
-        """Yield every file that matches glob, as a change, and then each change. It does not end by itself, and waits during an outage.
-
-        If the nodes no longer have all changes, as after a long outage, it yields the difference that these have made.
-        """
-        known: dict[str, int] | None = None
-        while True:
-            try:
-                files, rev = self.walk(glob)
-                now = {file.path: file.rev for file in files}
-                yield from [Change(path, None, rev) for path in known or {} if path not in now]
-                yield from [Change(*file) for file in files if (known or {}).get(file.path) != file.rev]
-                known = now
-                with Watch(self, glob, rev + 1, seen=rev) as changes:
-                    for change in changes:
-                        if change.value is None:
-                            known.pop(change.path, None)
-                        else:
-                            known[change.path] = change.rev
-                        yield change
-            except TooLate:
-                pass  # read the files again
-            except Unavailable:
-                if known is None:
-                    raise
-
-    def mirror(self, glob: str = "/**") -> Mirror:
-        """Return a live copy of the files that match glob, once it is complete. Use it in a with statement, or close it."""
-        from ._mirror import Mirror
-
-        return Mirror(self, glob)
-
-    def session(self, lease: int | None = None, label: str = "") -> Session:
-        """Begin a session, to which files and locks can belong. Use it in a with statement, or close it.
-
-        lease is how many seconds it lives after its last renewal, up to a day, in place of the cluster's lease. label says to
-        people whose session it is; by default the program, its process id and the machine.
-        """
-        from ._session import Session
-
-        return Session(self, lease, label)
-
-    def register(self, service: str, name: str, value: Value, check: HealthCheck | None = None) -> Registration:
-        """Keep the file <service>/<name> with a value, such as an address, until the registration is closed.
-
-        With a health check, the file exists only while the service is healthy.
-        """
-        from ._session import Registration
-
-        check_path(service)
-        if check is not None and not isinstance(check, HealthCheck):
-            raise TypeError(f"check is a HealthCheck, as in HealthCheck.http(url), not {type(check).__name__}")
-
-        return Registration(self, service.rstrip("/") + "/" + name, encode(value), check)
-
-    def leader(self, path: str) -> Leader | None:
-        """Return the leader of an election, or None."""
-        from ._session import read_leader
-
-        return read_leader(self, path, None)
-
-    def leaders(self, path: str) -> Iterator[Leader | None]:
-        """Yield the leader of an election, and each new one. None means that there is none."""
-        from ._session import read_leader
-
-        now = read_leader(self, path, None)
-        while True:
-            yield now
-            before = now
-            while now == before:
-                try:
-                    now = read_leader(self, path, before.token if before else 0)
-                except Unavailable:
-                    continue
+def _walked_value(file: dict[str, Any]) -> bytes:
+    if "value" in file or "base64" in file:
+        return value_in(file)
+    return bytes.fromhex(file["hex"]) if "hex" in file else str(file.get("text", "")).encode()

@@ -1,22 +1,19 @@
-"""Connections for one request each. All of their calls end in time."""
+"""The addresses of names, and connections that block."""
 
 from __future__ import annotations
 
-import http.client
-import io
 import os
 import socket
 import ssl
 import threading
 import time
-from collections.abc import Mapping
-from typing import ClassVar
+from typing import Any, ClassVar
 
-CONNECT_TIMEOUT = 2.0  # seconds for each of these: find the address of a name, connect, agree on TLS
-MAX_WAIT = 300.0  # seconds that any call waits for the other side, even if the caller has no limit
+from ._runtime import Connection
+
 FRESH = 30.0  # seconds for which the result of a lookup can be used
 
-_LOST = (BrokenPipeError, ConnectionResetError)
+Address = tuple[int, tuple[Any, ...]]  # with its family
 
 
 class Lookup:
@@ -27,9 +24,9 @@ class Lookup:
     def __init__(self, host: str, port: int) -> None:
         self._host, self._port = host, port
         self._process = os.getpid()  # a thread does not exist in forked processes
-        self._done = threading.Event()
+        self.done = threading.Event()
         self._ended = float("inf")
-        self._addresses: list[tuple[int, tuple[object, ...]]] = []
+        self._addresses: list[Address] = []
         self._why: OSError | None = None
         try:
             threading.Thread(target=self._run, name="doozer-lookup", daemon=True).start()
@@ -44,37 +41,50 @@ class Lookup:
         except UnicodeError as why:
             self._why = socket.gaierror(f"{self._host} is not the name of a host: {why}")
         self._ended = time.monotonic()
-        self._done.set()
+        self.done.set()
 
     @classmethod
-    def find(cls, host: str, port: int, timeout: float) -> list[tuple[int, tuple[object, ...]]]:
-        """Return the addresses of a name, each with its family."""
-        try:
-            return addresses_of(host, port, socket.AI_NUMERICHOST)
-        except (OSError, UnicodeError):
-            pass  # a name
+    def of(cls, host: str, port: int) -> Lookup:
+        """Return the lookup of a name that runs or is fresh, or else begin one."""
         lookup = cls.running.get((host, port))
         if lookup is None or lookup._process != os.getpid() or time.monotonic() - lookup._ended > FRESH:
             lookup = cls.running[host, port] = cls(host, port)
-        if not lookup._done.wait(timeout):
-            raise socket.timeout(f"no address for the name {host} within {timeout:.1f} s")
+        return lookup
+
+    @classmethod
+    def forget(cls, host: str, port: int) -> None:
+        """Let the next request ask the system again."""
         cls.running.pop((host, port), None)
-        if lookup._why is not None:
-            raise lookup._why
-        return lookup._addresses
+
+    def result(self, waited: float) -> list[Address]:
+        """Return the addresses, after the caller has waited so many seconds for them."""
+        if not self.done.is_set():
+            raise socket.timeout(f"no address for the name {self._host} within {waited:.1f} s")
+        if self._why is not None:
+            self.forget(self._host, self._port)
+            raise self._why
+        return self._addresses
 
 
-def addresses_of(host: str, port: int, flags: int = 0) -> list[tuple[int, tuple[object, ...]]]:
+def addresses_of(host: str, port: int, flags: int = 0) -> list[Address]:
     return [(found[0], found[4]) for found in socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM, 0, flags)]
 
 
-class Connection(io.RawIOBase):
-    """A connection to a node. It is also the file from which http.client reads the answer."""
+def numeric_addresses(host: str, port: int) -> list[Address]:
+    """Return the addresses of a host that needs no lookup, and none for a name."""
+    try:
+        return addresses_of(host, port, socket.AI_NUMERICHOST)
+    except (OSError, UnicodeError):
+        return []
+
+
+class BlockingConnection(Connection):
+    """A connection whose calls block the thread."""
 
     def __init__(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> None:
         """Connect within so many seconds for each step."""
+        super().__init__(timeout)
         self._socket = _connect(host, port, timeout)
-        super().__init__()
         if tls is not None:
             try:
                 self._socket.settimeout(timeout)
@@ -83,49 +93,17 @@ class Connection(io.RawIOBase):
                 self._socket.close()
                 raise
         self._process = os.getpid()
-        self.silence = timeout  # seconds after which a call fails if the other side does nothing
-        self.end = float("inf")  # when all calls fail
+        self._buffer = memoryview(bytearray(1 << 16))
 
-    def _limit(self) -> None:
-        left = min(self.silence, MAX_WAIT, self.end - time.monotonic())
-        if left <= 0:
-            raise socket.timeout("no complete answer in time")
-        self._socket.settimeout(left)
-
-    def ask(self, method: str, target: str, headers: Mapping[str, str], body: bytes | None) -> http.client.HTTPResponse:
-        """Send a request, and return the answer as soon as its headers are there."""
-        given = {"Accept-Encoding": "identity", "Connection": "close", **headers}
-        if body is not None or method in ("POST", "PUT"):
-            given["Content-Length"] = str(len(body or b""))
-        lines = [f"{method} {target} HTTP/1.1", *(f"{name}: {value}" for name, value in given.items()), "", ""]
-        refused: OSError | None = None
-        try:
-            self._send_all("\r\n".join(lines).encode("latin-1") + (body or b""))
-        except _LOST as why:  # a node that refuses a long body answers before it has read all of it
-            refused = why
-        answer = http.client.HTTPResponse(self, method=method)  # type: ignore[arg-type]  # it only calls makefile
-        try:
-            answer.begin()
-        except (OSError, http.client.HTTPException) as why:
-            answer.close()
-            raise refused or why
-        return answer
-
-    def _send_all(self, data: bytes) -> None:
+    async def send(self, data: bytes) -> None:
         rest = memoryview(data)
         while rest:
-            self._limit()
+            self._socket.settimeout(self.limit())
             rest = rest[self._socket.send(rest) :]
 
-    def makefile(self, *_: object) -> io.BufferedReader:
-        return io.BufferedReader(self, 1 << 16)
-
-    def readable(self) -> bool:
-        return True
-
-    def readinto(self, buffer) -> int:  # type: ignore[no-untyped-def]  # the type has no name before Python 3.12
-        self._limit()
-        return self._socket.recv_into(buffer)
+    async def receive(self) -> bytes:
+        self._socket.settimeout(self.limit())
+        return bytes(self._buffer[: self._socket.recv_into(self._buffer)])
 
     def stop(self) -> None:
         """End the calls of other threads. The connections of a parent process are left alone."""
@@ -135,17 +113,23 @@ class Connection(io.RawIOBase):
             except OSError:
                 pass  # it has ended
 
-    def flush(self) -> None:
-        """Do nothing. Python flushes each file that it deletes, and would report an error if this one is closed."""
-
     def close(self) -> None:
-        super().close()
-        if hasattr(self, "_socket"):  # otherwise there was no connection
-            self._socket.close()
+        self._socket.close()
+
+    def __del__(self) -> None:
+        if hasattr(self, "_socket"):  # a watch that was not closed; otherwise there was no connection
+            self.close()
+
+
+def _find(host: str, port: int, timeout: float) -> list[Address]:
+    lookup = Lookup.of(host, port)
+    if lookup.done.wait(timeout):
+        Lookup.forget(host, port)
+    return lookup.result(timeout)
 
 
 def _connect(host: str, port: int, timeout: float) -> socket.socket:
-    addresses = Lookup.find(host, port, timeout)
+    addresses = numeric_addresses(host, port) or _find(host, port, timeout)
     last: OSError = socket.gaierror(f"the name {host} has no address")
     for family, address in addresses:
         connection = socket.socket(family, socket.SOCK_STREAM)

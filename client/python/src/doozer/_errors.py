@@ -11,6 +11,7 @@ class DoozerError(Exception):
         self.code = code  # the error's name in Doozer's protocol
         self.detail = detail
         self.status = status  # the HTTP status; 0 without an answer
+        self.reason = ""  # a stable name for some errors, such as NODE_FULL; nodes of older releases send none
 
     def __str__(self) -> str:
         return f"{self.code}: {self.detail}" if self.detail else self.code
@@ -50,8 +51,12 @@ class SessionLost(DoozerError):
 
 _BY_STATUS = {401: Denied, 403: Denied, 404: NotFound, 410: TooLate, 412: Mismatch, 423: Locked, 503: Unavailable, 504: OutcomeUnknown}
 
+OUTAGES = (Unavailable, OutcomeUnknown)  # a read that fails so can succeed later
 
-def error_of(status: int, code: str, detail: str) -> DoozerError:
+
+def error_of(status: int, code: str, detail: str, reason: str = "") -> DoozerError:
     """Return the error for an answer of a node."""
     kind = DoozerError if code == "UNKNOWN_VERB" else _BY_STATUS.get(status, DoozerError)  # not a missing file, but a missing endpoint
-    return kind(detail, code, status)
+    error = kind(detail, code, status)
+    error.reason = reason
+    return error

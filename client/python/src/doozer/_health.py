@@ -2,17 +2,31 @@
 
 from __future__ import annotations
 
-import http.client
-import socket
-import threading
+import inspect
+import ssl
+import string
 import time
 from typing import Callable
-from urllib.parse import urlsplit
+from urllib.parse import quote, urlsplit
+
+from ._http import exchange
+from ._runtime import Flag, Job, Runtime, Work
+from ._threads import Threads, run_blocking
 
 MAX_REASON = 500  # characters of a reason in the tree
 MAX_TEXT = 300  # bytes of an answer that are read, for the reason
 FIRST_PAUSE = 0.1  # seconds after the first failure of a service that starts; then twice as long each time
 REASON_INTERVAL = 10.0  # seconds between two changes of the reason of an unhealthy service
+
+
+class _Probe:
+    """A ready-made check. It can be called like any other one, and a monitor runs it in its own runtime."""
+
+    def __init__(self, probe: Callable[[Runtime, float], Work[None]]) -> None:
+        self.probe = probe
+
+    def __call__(self, timeout: float) -> None:
+        run_blocking(self.probe(Threads(), timeout))
 
 
 class HealthCheck:
@@ -21,6 +35,8 @@ class HealthCheck:
     run is called with the number of seconds that it may take. It raises an exception if the service does not work, and its text
     becomes the reason. The service is checked interval seconds after the end of the check before. A healthy service becomes
     unhealthy after so many failures in a row.
+
+    With AsyncClient, run can be an async function, which is cancelled when its time is over. Other functions run in a thread.
     """
 
     def __init__(self, run: Callable[[float], object], interval: float = 5.0, timeout: float = 3.0, failures: int = 3) -> None:
@@ -36,26 +52,29 @@ class HealthCheck:
         parts = urlsplit(url)
         if parts.scheme not in ("http", "https") or not parts.hostname:
             raise ValueError("the URL of a health check has the form http://host:port/path")
-        kind = http.client.HTTPSConnection if parts.scheme == "https" else http.client.HTTPConnection
-        host = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
-        target = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
+        name, tls = parts.hostname, ssl.create_default_context() if parts.scheme == "https" else None
+        port = parts.port or (80 if tls is None else 443)
+        host = f"[{name}]" if ":" in name else name.encode("idna").decode()
+        headers = {"Host": host + (f":{parts.port}" if parts.port else ""), "User-Agent": "doozer-health-check"}
+        target = quote((parts.path or "/") + (f"?{parts.query}" if parts.query else ""), safe=string.punctuation)
         shown = f"GET {parts.scheme}://{host}{f':{parts.port}' if parts.port else ''}{parts.path}"  # the query can have secrets
 
-        def run(timeout: float) -> None:
-            connection = kind(host, parts.port, timeout=timeout)
+        async def probe(runtime: Runtime, timeout: float) -> None:
+            connection = None
             try:
-                connection.request("GET", target, headers={"User-Agent": "doozer-health-check"})
-                answer = connection.getresponse()
+                connection = await runtime.connect(name, port, tls, timeout)
+                answer = await exchange(connection, "GET", target, headers, None)
                 if answer.status // 100 != 2:
-                    is_text = answer.getheader("Content-Type", "").startswith("text/plain")
-                    text = answer.read(MAX_TEXT).decode("utf-8", "replace").strip() if is_text else ""
+                    is_text = answer.headers.get("Content-Type", "").startswith("text/plain")
+                    text = (await answer.read(MAX_TEXT)).decode("utf-8", "replace").strip() if is_text else ""
                     raise RuntimeError(f"{answer.status} {answer.reason}" + (f": {text}" if text else ""))
             except Exception as why:
                 raise RuntimeError(f"{shown}: {why}") from why
             finally:
-                connection.close()
+                if connection is not None:
+                    connection.close()
 
-        return cls(run, interval, timeout, failures)
+        return cls(_Probe(probe), interval, timeout, failures)
 
     @classmethod
     def tcp(cls, address: str, interval: float = 5.0, timeout: float = 3.0, failures: int = 3) -> HealthCheck:
@@ -64,13 +83,13 @@ class HealthCheck:
         if not host or not port.isdigit():
             raise ValueError(f"{address!r} is not of the form host:port")
 
-        def run(timeout: float) -> None:
+        async def probe(runtime: Runtime, timeout: float) -> None:
             try:
-                socket.create_connection((host.strip("[]"), int(port)), timeout).close()
+                (await runtime.connect(host.strip("[]"), int(port), None, timeout)).close()
             except OSError as why:
                 raise RuntimeError(f"connect to {address}: {why}") from why
 
-        return cls(run, interval, timeout, failures)
+        return cls(_Probe(probe), interval, timeout, failures)
 
 
 class Health:
@@ -101,50 +120,67 @@ class Health:
 
 
 class Monitor:
-    """Checks a service in a thread of its own, until it is closed."""
+    """Checks a service in a job of its own, until it is closed."""
 
-    def __init__(self, check: HealthCheck, changed: Callable[[], None]) -> None:
+    def __init__(self, check: HealthCheck, changed: Callable[[], None], runtime: Runtime) -> None:
         self._health = Health(check)
         self._changed = changed
-        self._closed = threading.Event()
-        self._late: threading.Thread | None = None  # a check that did not end in time
-        threading.Thread(target=self._run, name="doozer-health", daemon=True).start()
+        self._runtime = runtime
+        self._closed = Flag(runtime)
+        self._late: Job | None = None  # a check that did not end in time
+        self._blocks = False  # that check is in a function which cannot be cancelled
+        self._job = runtime.spawn(self._run(), "doozer-health")
 
     @property
     def reason(self) -> str | None:
         """Why the service is unhealthy, or None."""
         return self._health.reason
 
-    def close(self) -> None:
+    async def close(self) -> None:
         self._closed.set()
+        await self._job.stop()
+        if self._late is not None:
+            await self._late.stop()
 
-    def _run(self) -> None:
-        while not self._closed.is_set():
+    async def _run(self) -> None:
+        while not self._closed.is_set:
             before = self.reason
-            self._health.note(self._check_once(), time.monotonic())
+            self._health.note(await self._check_once(), time.monotonic())
             if self.reason != before:
                 self._changed()
-            self._closed.wait(self._health.pause())
+            await self._closed.wait(self._health.pause())
 
-    def _check_once(self) -> str | None:
+    async def _check_once(self) -> str | None:
         """Return why a check has failed, or None. One that hangs has failed, and so have all others until it ends."""
         check = self._health.check
         result: list[str | None] = []
 
-        def run() -> None:
+        async def run() -> None:
             try:
-                check.run(check.timeout)
+                await self._call(check)
                 result.append(None)
             except Exception as why:  # noqa: BLE001 whatever it is, the service does not work
                 result.append(_line(why))
 
-        if self._late is not None:
-            self._late.join(check.timeout)
-        if self._late is None or not self._late.is_alive():
-            self._late = threading.Thread(target=run, name="doozer-check", daemon=True)
-            self._late.start()
-            self._late.join(check.timeout)
+        if self._late is None or await self._late.join(check.timeout):
+            self._late = self._runtime.spawn(run(), "doozer-check")
+            if not await self._late.join(check.timeout) and not self._blocks:
+                self._late.cancel()
         return result[0] if result else f"no result within {check.timeout:g} s"
+
+    async def _call(self, check: HealthCheck) -> None:
+        if isinstance(check.run, _Probe):
+            result: object = check.run.probe(self._runtime, check.timeout)
+        elif inspect.iscoroutinefunction(check.run):
+            result = check.run(check.timeout)
+        else:
+            self._blocks = True
+            try:
+                result = await self._runtime.offload(lambda: check.run(check.timeout))
+            finally:
+                self._blocks = False
+        if inspect.isawaitable(result):  # also from a lambda around an async function
+            await result
 
 
 def _line(why: Exception) -> str:

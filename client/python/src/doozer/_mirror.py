@@ -2,26 +2,26 @@
 
 from __future__ import annotations
 
+import logging
 import os
-import threading
 import time
 from collections.abc import ItemsView, Iterator, KeysView, Mapping, ValuesView
-from typing import TYPE_CHECKING, NamedTuple, TypeVar, overload
+from typing import NamedTuple, TypeVar, overload
 
-from ._errors import Denied, DoozerError, NotFound, TooLate, Unavailable, error_of
+from ._attempts import Backoff
+from ._client import BaseClient, File, Walk
+from ._errors import OUTAGES, Denied, DoozerError, NotFound, TooLate, Unavailable, error_of
 from ._nodes import check_path
+from ._runtime import Job
+from ._saved_copy import FilePath, Saved, Saver
 from ._values import check_rev, wait_limit
-from ._watch import Watch, check_glob
+from ._watch import BaseWatch, Change, check_glob
 
-if TYPE_CHECKING:
-    from ._client import Client, File, Walk
-    from ._watch import Change
+log = logging.getLogger(__package__)
 
-PAUSE = 0.1  # seconds between two attempts to read the files
+PAUSE = 0.1  # seconds between two attempts to read the files while the caller waits
 
 _T = TypeVar("_T")
-
-_forked = threading.Lock()  # held while a mirror begins in a forked process
 
 
 class Difference(NamedTuple):
@@ -101,41 +101,113 @@ class View(Mapping[str, "File"]):
         return f"<{len(self)} files at revision {self.rev}>"
 
 
-class Mirror:
-    """A live copy of the files that match a glob. It is complete from the beginning, and shows the changes of a transaction together.
+class BaseMirror:
+    """The logic of Mirror and AsyncMirror."""
 
-    A thread follows the changes, at another node when one fails. If the nodes no longer have all of them, or another cluster has replaced
-    this one, it reads the files again, and the differences appear as changes.
-
-    During an outage the mirror keeps the latest files, and problem says why they may be old. After close, or an error that another attempt
-    would not solve, reads raise the reason. A forked process reads the files again.
-    """
-
-    def __init__(self, client: Client, glob: str) -> None:
+    def __init__(self, client: BaseClient, glob: str, save: FilePath | None) -> None:
         check_glob(glob)
         if not glob:  # such as a variable that is not set, which a node would take for all files
             raise error_of(400, "BAD_PATH", "the glob is empty: all files are '/**'")
 
-        self._client, self._glob = client, glob
+        self._client, self._glob, self._saved_as = client, glob, save
+        self._process = os.getpid()
+        self._confirmed = 0.0  # the time of day when a node last confirmed that the files were current; 0: there are none yet
         self._end: DoozerError | None = None  # why the mirror has ended
         self._closed = False
         self._files, self._rev = _Files({}), 0
         self._view: View | None = None  # of the present files; None: there is none yet
+        self._first: View | None = None
         self._loops: set[_Loop] = set()
 
-        walk = self._read_all()
-        if not walk.files:
-            self._check_no_directory()
-        self._begin(walk)
-        self._first = self.view
+    async def _begin(self) -> None:
+        """Read all files, and start the job that follows them. A forked process calls this again."""
+        runtime = self._client._runtime
+        self._changed = runtime.signal()  # guards the files, their revision, the view and the loops
+        self._watch: BaseWatch | None = None
+        self._outage: DoozerError | None = None  # why there is no watch
+        self._is_late = True  # no watch can continue from the present files, so all have to be read
+        self._is_saved = False  # the mirror has begun with old files, and has not been live since
+        self._backoff = Backoff.of_watches()
+        self._job: Job | None = None
+        self._saver = None if self._saved_as is None else Saver(self._saved_as, self._client, self._glob, self._snapshot)
+        try:
+            await self._load_in_time()
+            if self._saver is not None:
+                await self._saver.begin(is_current=not self._is_late)
+        except BaseException as why:
+            if self._watch is not None:
+                self._watch._drop()
+            if isinstance(why, Denied) and self._saver is not None:
+                await self._saver.discard()
+            raise
 
-    def _check_no_directory(self) -> None:
+        if self._first is None:
+            self._first = self._present_view()
+        self._process = os.getpid()
+        self._job = runtime.spawn(self._run(), "doozer-mirror")
+
+    async def _load_in_time(self) -> None:
+        """Read all files and begin the watch, or else take the saved copy.
+
+        If the history is short, the revision of the first files can be gone before the last ones are read.
+        """
+        end = time.monotonic() + self._client.timeout
+        while True:
+            try:
+                return await self._load()
+            except TooLate:
+                if time.monotonic() > end:
+                    raise
+            except OUTAGES as why:
+                return await self._use_saved(why)
+            await self._client._runtime.sleep(PAUSE)
+
+    async def _use_saved(self, why: DoozerError) -> None:
+        """Continue with old files during an outage, or raise its error if the caller has no saved copy."""
+        if self._saver is None:
+            raise why
+        try:
+            saved = await self._saver.load()
+        except (OSError, ValueError) as unusable:
+            raise _outage_with(f"{why.detail}; the saved copy cannot be used: {unusable}", why) from why
+        if not self._confirmed:  # otherwise the mirror has files that are newer
+            self._replace(Walk(list(saved.files), saved.rev), saved.confirmed)
+        self._outage, self._is_saved = why, True
+        log.warning("the mirror of %s is not live: %s", self._glob, self.problem)
+
+    async def _load(self) -> None:
+        """Read all files, and begin a watch from there. Only with that watch the mirror is live."""
+        begun = time.time()
+        walk = await self._client._walk(self._glob)
+        if not walk.files and not self._confirmed:
+            await self._check_no_directory()
+        try:
+            await self._open_watch(walk.rev)
+        except OUTAGES:
+            self._replace(walk, begun)
+            self._is_late = False
+            raise
+        with self._changed:
+            self._replace(walk, begun)
+            self._is_late, self._outage = False, None
+
+    async def _open_watch(self, rev: int) -> BaseWatch:
+        watch = self._watch = BaseWatch(self._client, self._glob, rev + 1, rev, self._backoff)
+        if self._end is None:  # otherwise close did not see the watch
+            try:
+                await watch._begin()
+            except BaseException:
+                self._watch = None
+                raise
+        return watch
+
+    async def _check_no_directory(self) -> None:
         """Raise an error if the glob is the path of a directory. Such a mirror would stay empty."""
         if "*" in self._glob or "?" in self._glob:
             return
 
         try:
-            self._client.get(self._glob)
+            await self._client._get(self._glob)
         except (NotFound, Denied):
             pass
         except DoozerError as why:
@@ -144,67 +216,62 @@ class Mirror:
             below = self._glob.rstrip("/") + "/**"
             raise error_of(409, "ISDIR", f"{self._glob} is a directory: its files are {below!r}") from None
 
-    def _begin(self, walk: Walk) -> None:
-        """Take all files, and start the thread that follows them."""
-        self._changed = threading.Condition()  # guards the files, their revision, the view and the loops
-        self._watch: Watch | None = None
-        self._outage: DoozerError | None = None  # why there is no watch
-        self._replace(walk)
-
-        self._process = os.getpid()
-        threading.Thread(target=self._run, name="doozer-mirror", daemon=True).start()
-
-    def _read_all(self) -> Walk:
-        """Read all files. If the history is short, the revision of the first ones can be gone before the last ones are read."""
-        end = time.monotonic() + self._client.timeout
-        while True:
-            try:
-                return self._client.walk(self._glob)
-            except TooLate:
-                if time.monotonic() > end:
-                    raise
-            time.sleep(PAUSE)
-
-    def _run(self) -> None:
+    async def _run(self) -> None:
         """Follow the files until another attempt would not help."""
-        is_late = False  # the next change is gone, so all files have to be read
         try:
             while self._end is None:
                 try:
-                    if is_late:
-                        self._replace(self._client.walk(self._glob))
-                        is_late = False
-                    self._follow()
-                except (TooLate, Unavailable) as why:
-                    is_late = is_late or isinstance(why, TooLate)
+                    await self._follow()
+                except (TooLate, *OUTAGES) as why:
+                    self._is_late |= isinstance(why, TooLate)
                     self._outage, self._watch = why, None
-                    time.sleep(PAUSE)
+                    with self._changed:  # at random, since all mirrors of a node or a user get here together
+                        await self._changed.until(lambda: self._end, self._backoff.next_pause())
         except DoozerError as why:
-            self._finish(why)
+            try:
+                if isinstance(why, Denied) and self._saver is not None:
+                    await self._saver.discard()
+            finally:
+                self._finish(why)
         except BaseException as why:
             self._finish(DoozerError(f"the mirror of {self._glob} has failed: {why!r}"))
             raise
+        finally:
+            if self._watch is not None:
+                self._watch._drop()
+            if self._saver is not None:
+                await self._saver.close()
 
-    def _follow(self) -> None:
+    async def _follow(self) -> None:
         """Apply transactions when they are complete."""
-        with Watch(self._client, self._glob, self._rev + 1, seen=self._rev) as watch:
-            self._watch, self._outage = watch, None
-            if self._end is not None:  # close did not see the watch
-                return
-            changed: dict[str, File | None] = {}
-            for change in watch:
+        if self._is_late:
+            await self._load()
+        watch = self._watch or await self._open_watch(self._rev)
+        self._outage, self._is_saved = None, False
+        changed: dict[str, File | None] = {}
+        while self._end is None:
+            change = await watch._advance()
+            if change is not None:
                 changed[change.path] = _file_after(change)
                 if not watch.has_more:
-                    self._apply(changed, change.rev)
+                    self._apply(changed, change.rev, max(self._confirmed, watch._confirmed))
                     changed = {}
+            else:
+                self._confirmed = max(self._confirmed, watch._confirmed)
+                if self._saver is not None:
+                    self._saver.note(has_changed=False)
 
-    def _replace(self, walk: Walk) -> None:
+    def _snapshot(self) -> Saved:
+        with self._changed:
+            return Saved(self._present_view().values(), self._rev, self._confirmed)
+
+    def _replace(self, walk: Walk, confirmed: float) -> None:
         """Apply the differences to all files."""
         changed: dict[str, File | None] = dict.fromkeys(self._files.as_dict())
         changed.update({file.path: file for file in walk.files})
-        self._apply(changed, walk.rev)
+        self._apply(changed, walk.rev, confirmed)
 
-    def _apply(self, changed: dict[str, File | None], rev: int) -> None:
+    def _apply(self, changed: dict[str, File | None], rev: int, confirmed: float) -> None:
         """Set files, and delete those that are None."""
         with self._changed:
             for path, new in changed.items():
@@ -214,8 +281,10 @@ class Mirror:
                 for loop in tuple(self._loops):  # a loop that ends takes no lock
                     loop.known.setdefault(path, old)
                 self._files.set(path, new)
-            self._rev, self._view, self._outage = rev, None, None
+            self._rev, self._view, self._confirmed = rev, None, confirmed
             self._changed.notify_all()
+            if self._saver is not None:
+                self._saver.note(has_changed=True)
 
     def _finish(self, why: DoozerError) -> None:
         with self._changed:
@@ -229,17 +298,17 @@ class Mirror:
         self._check_process()
 
     def _check_process(self) -> None:
-        """Begin again in a forked process: the thread is not there."""
+        """Raise an error in a forked process: the job is not there."""
         if self._process != os.getpid():
-            with _forked:
-                if self._process != os.getpid():
-                    self._files = _Files(self._files.as_dict())  # the thread may have been within a change
-                    self._begin(self._read_all())
+            raise DoozerError(f"the mirror of {self._glob} belongs to the process that has forked this one: begin another mirror here")
 
     @property
     def view(self) -> View:
         """All files, as they were at the latest revision that the mirror has."""
         self._check()
+        return self._present_view()
+
+    def _present_view(self) -> View:
         with self._changed:
             if self._view is None:
                 self._view = View(self._files.copy(), self._rev)
@@ -248,8 +317,16 @@ class Mirror:
     @property
     def problem(self) -> DoozerError | None:
         """Why the files may be old, or why the mirror has ended. None while it follows the cluster."""
-        watch = self._watch
-        return self._end or self._outage or (watch.problem if watch is not None else None)
+        watch, outage = self._watch, self._outage
+        if outage is not None and self._is_saved:
+            age = max(0.0, time.time() - self._confirmed)
+            outage = _outage_with(f"the files are a saved copy that is {age:.0f} s old: {outage.detail}", outage)
+        return self._end or outage or (watch.problem if watch is not None else None)
+
+    @property
+    def age(self) -> float:
+        """How many seconds ago a node last confirmed the files, also those of a saved copy. 0 while there is no problem."""
+        return 0.0 if self.problem is None else max(0.0, time.time() - self._confirmed)
 
     @overload
     def get(self, path: str) -> File | None: ...
@@ -292,70 +369,54 @@ class Mirror:
     def __len__(self) -> int:
         return len(self.view)
 
-    def changes(self, since: View | None = None) -> Iterator[list[Difference]]:
-        """Yield what has changed since a view, or since the mirror was made, and then each change as it happens.
-
-        The changes of a transaction come together. A loop that is slow gets several transactions as one, with the first and the last state
-        of each file. It ends when the mirror is closed.
-        """
+    def _begin_loop(self, since: View | None) -> _Loop:
+        """Return a loop that knows the files of a view, or the first ones. The caller removes it from the loops in the end."""
         self._check()
-        return self._differences(self._first if since is None else since)
-
-    def _differences(self, since: View) -> Iterator[list[Difference]]:
-        self._check()
-        loop = _Loop()
+        loop, since = _Loop(), self._first if since is None else since
+        assert since is not None  # the mirror has begun
         with self._changed:
             then, now = since._files.as_dict(), self._files.as_dict()
             loop.known.update({path: then.get(path) for path in {**then, **now} if then.get(path) != now.get(path)})
             self._loops.add(loop)
-        try:
-            while True:
-                if self._end is None:
-                    self._check_process()  # the body of the loop may have forked
-                with self._changed:
-                    while not loop.known and self._end is None:
-                        self._changed.wait()
-                    found = loop.take(self._files)
-                if found:
-                    yield found
-                elif self._closed:
-                    return
-                elif self._end is not None:
-                    raise self._end.with_traceback(None)
-        finally:
-            self._loops.discard(loop)  # without the lock: in a forked process, no thread may ever release it
+        return loop
 
-    def wait(self, rev: int, timeout: float | None = None) -> View:
-        """Wait until the mirror has the change of a revision, such as one of your own, and return all files.
+    async def _await_differences(self, loop: _Loop) -> list[Difference]:
+        """Return the next differences for a loop, or none when the mirror is closed."""
+        while True:
+            if self._end is None:
+                self._check_process()  # the body of the loop may have forked
+            with self._changed:
+                await self._changed.until(lambda: loop.known or self._end)
+                found = loop.take(self._files)
+            if found or self._closed:
+                return found
+            if self._end is not None:
+                raise self._end.with_traceback(None)
 
-        The change must match the glob. timeout is in seconds, by default that of the client. The error is Unavailable if it was too short.
-        """
+    async def _wait(self, rev: int, timeout: float | None) -> View:
         check_rev(rev)
         limit = wait_limit(self._client.timeout if timeout is None else timeout)
         self._check()
         with self._changed:
-            self._changed.wait_for(lambda: self._rev >= rev or self._end is not None, limit)
-            if self._rev < rev and self._end is None:
+            if not await self._changed.until(lambda: self._rev >= rev or self._end, limit):
                 raise Unavailable(f"the mirror of {self._glob} is at revision {self._rev}, not yet at {rev}")
         return self.view
 
-    def close(self) -> None:
-        """End the mirror and its loops. In a forked process, that of the parent continues."""
+    async def _close(self) -> None:
+        """End the mirror. The caller protects this from cancellation."""
         self._closed = True
         why = DoozerError(f"the mirror of {self._glob} is closed")
-        if self._process != os.getpid():  # no thread is here, and one of the parent may have had the lock
-            self._end, self._changed = self._end or why, threading.Condition()
+        if self._process != os.getpid():  # no job is here, and a thread of the parent may have had the lock
+            self._end, self._changed = self._end or why, self._client._runtime.signal()
             return
         self._finish(why)
         watch = self._watch
         if watch is not None:
-            watch.close()
-
-    def __enter__(self) -> Mirror:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()
+            watch._interrupt()
+        if self._job is not None:
+            await self._job.stop()
+        if self._saver is not None:
+            await self._saver.close()
 
 
 class _Loop:
@@ -370,12 +431,16 @@ class _Loop:
         return [Difference(path, known[path], files.get(path)) for path in sorted(known, key=_place) if known[path] != files.get(path)]
 
 
+def _outage_with(detail: str, cause: DoozerError) -> Unavailable:
+    outage = Unavailable(detail, cause.code, cause.status)
+    outage.reason = cause.reason
+    return outage
+
+
 def _place(path: str) -> str:
     """Return the key that sorts paths as a walk does: the files of a directory come before names that only begin like it."""
     return path.replace("/", "\0")
 
 
 def _file_after(change: Change) -> File | None:
-    from ._client import File
-
     return None if change.value is None else File(change.path, change.value, change.rev)

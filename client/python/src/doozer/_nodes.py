@@ -10,25 +10,27 @@ import random
 import re
 import ssl
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Callable, NamedTuple, TypeVar, Union
 from urllib.parse import quote, urlencode, urlsplit
 
-from ._connection import CONNECT_TIMEOUT, Connection
+from ._attempts import Attempts, Backoff
 from ._errors import Denied, DoozerError, OutcomeUnknown, TooLate, Unavailable, error_of
-from ._values import Value, secret_in
+from ._http import Response, exchange
+from ._runtime import CONNECT_TIMEOUT, Connection, Runtime, Work
+from ._values import Value, secret_in, user_of
 
 Query = Mapping[str, Union[str, int, None]]
 T = TypeVar("T")
 
-MAX_PAUSE = 1.0  # seconds between two rounds through all nodes
 REACH_TIME = 5.0  # seconds that a node waits for a revision which it has not reached
 LATE_TIME = 1.0  # seconds after a "too late" in which the nodes that have not said so are asked again: they may be starting
 MAX_REFUSAL = 1 << 20  # bytes of an error that are read
 
+_FINAL = {"PERMISSION_DENIED": 403, "RECOVERED": 410, "RIGHTS_CHANGED": 410}  # the reasons that all nodes give, with their status
 _TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')  # as "7" or W/"7-gzip"; web servers have others for pages
 _ERROR_NAME = re.compile("[A-Z_]+")  # as in the protocol; proxies that send JSON have texts such as "Bad Gateway"
-_RECOVERED = "the cluster has recovered since"  # a "too late" that all nodes say
+_RECOVERED = "the cluster has recovered since"  # how nodes that send no reason say RECOVERED
 _WITH_REV = ("/v1/files", "/v1/txn", "/v1/walk")  # the endpoints whose JSON always has a revision
 
 
@@ -88,7 +90,7 @@ class NoAnswer(Exception):
 class Nodes:
     """The nodes of a cluster, and which of them answered last."""
 
-    def __init__(self, urls: str | Sequence[str], secret: Value | None, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, urls: str | Sequence[str], secret: Value | None, tls: ssl.SSLContext | None, runtime: Runtime) -> None:
         urls = urls.split(",") if isinstance(urls, str) else list(urls or [])
         if any("@" in url for url in urls):
             raise ValueError("an address of a node has no user or secret in it: give the secret as the argument secret")
@@ -98,28 +100,34 @@ class Nodes:
             tls = ssl.create_default_context()  # this takes long
         self._nodes: list[Node] = [_node(url, tls) for url in urls]
         self._headers: dict[str, str] = {}
+        self._runtime = runtime
+        self.addresses = sorted({node.url for node in self._nodes})
+        self.user = "" if secret is None else user_of(secret_in(secret))
         if secret is not None:
             login = ":" + secret_in(secret)
             self._headers["Authorization"] = "Basic " + base64.b64encode(login.encode()).decode()
         self._first = random.randrange(len(self._nodes))
+        # Each client has its own order, so the clients of a node that dies do not all go to the same one.
+        self._ring = random.sample(range(len(self._nodes)), len(self._nodes))
         self.round_time = (REACH_TIME + CONNECT_TIMEOUT) * len(self._nodes)  # seconds in which all nodes can say that they have no such revision
 
-    def open(self, path: str, query: Query, headers: Mapping[str, str], timeout: float, silence: float) -> Stream:
+    async def open(self, path: str, query: Query, headers: Mapping[str, str], timeout: float, silence: float, attempts: Attempts) -> Stream:
         """Return a stream of events from the first node that sends one within timeout seconds.
 
         Later reads from the stream fail if nothing comes for silence seconds.
         """
 
-        def begin(connection: Connection, answer: http.client.HTTPResponse) -> Stream:
+        async def begin(answer: Response) -> Stream:
             if answer.headers.get_content_type() != "text/event-stream":
                 raise NoAnswer(f"{answer.headers.get_content_type()} in place of a stream of events")
-            stream = Stream(connection, answer)
-            connection.silence, connection.end = silence, float("inf")
+            stream = Stream(answer)
+            await stream.await_first()
+            answer.connection.silence, answer.connection.end = silence, float("inf")
             return stream
 
-        return self._send(Request("GET", path, query, headers, None, timeout, True), begin)
+        return await self._send(Request("GET", path, query, headers, None, timeout, True), begin, attempts)
 
-    def ask(
+    async def ask(
         self,
         method: str,
         path: str,
@@ -128,15 +136,16 @@ class Nodes:
         headers: Mapping[str, str] | None = None,
         timeout: float = 10.0,
         repeatable: bool = True,
+        attempts: Attempts | None = None,
     ) -> Answer:
         """Send a request to one node after the other until one answers, for timeout seconds at most. Return the complete answer.
 
         A request that is not repeatable is sent only once: a node that breaks off may have done it.
         """
 
-        def read(connection: Connection, answer: http.client.HTTPResponse) -> Answer:
-            whole, kind = Answer(answer.status, answer.headers, answer.read()), answer.headers.get_content_type()
-            connection.close()
+        async def read(answer: Response) -> Answer:
+            whole, kind = Answer(answer.status, answer.headers, await answer.read()), answer.headers.get_content_type()
+            answer.connection.close()
 
             if kind == "application/json":
                 try:
@@ -149,13 +158,15 @@ class Nodes:
                 raise NoAnswer(f"{kind} without a revision in its ETag, which no node sends")
             return whole
 
-        return self._send(Request(method, path, query or {}, headers or {}, body, timeout, repeatable), read)
+        request = Request(method, path, query or {}, headers or {}, body, timeout, repeatable)
+        return await self._send(request, read, attempts or Attempts(self._runtime))
 
-    def _send(self, request: Request, read: Callable[[Connection, http.client.HTTPResponse], T]) -> T:
+    async def _send(self, request: Request, read: Callable[[Response], Work[T]], attempts: Attempts) -> T:
         """Send a request to one node after the other, and return what read makes of the first successful answer."""
         end = time.monotonic() + request.timeout
         target = _target(request.path, request.query)
-        count, first = len(self._nodes), self._first
+        count, first = len(self._nodes), self._ring.index(self._first)
+        backoff = attempts.backoff or Backoff.of_requests()
         last: DoozerError = Unavailable("no time to ask a node")
         may_be_done = False  # a node may have done a write, and its answer was lost
         too_late: dict[int, DoozerError] = {}  # from the nodes whose history does not reach back far enough
@@ -164,41 +175,51 @@ class Nodes:
             if attempt and attempt % count == 0:
                 if too_late and attempt >= 2 * count and time.monotonic() >= late_end:
                     raise next(iter(too_late.values()))
-                pause = min(MAX_PAUSE, 0.02 * 2 ** min(attempt // count - 1, 10))
-                time.sleep(max(0.0, min(pause * random.uniform(0.5, 1), end - time.monotonic())))
+                pause = min(backoff.next_pause(), LATE_TIME / 2) if too_late else backoff.next_pause()
+                await attempts.abandoned.wait(max(0.0, min(pause, end - time.monotonic())))
             left = end - time.monotonic()
-            if left <= 0:
+            if left <= 0 or attempts.abandoned.is_set:
                 break
-            index = (first + attempt) % count
+            index = self._ring[(first + attempt) % count]
             if index in too_late:
                 continue
             node = self._nodes[index]
             connection: Connection | None = None
             done = False
             try:
-                connection = Connection(node.host, node.port, node.tls, min(left, CONNECT_TIMEOUT, request.timeout / min(3, count)))
+                limit = min(left, CONNECT_TIMEOUT, request.timeout / min(3, count))
+                connection = attempts.connection = await self._runtime.connect(node.host, node.port, node.tls, limit)
+                if attempts.abandoned.is_set:
+                    break
                 connection.silence, connection.end = request.patience, end
                 headers = {"Host": urlsplit(node.url).netloc, **self._headers, **request.headers}
-                answer = connection.ask(request.method, target, headers, request.body)
+                attempts.unanswered += 1
+                answer = await exchange(connection, request.method, target, headers, request.body)
                 if answer.status // 100 == 2:
-                    result = read(connection, answer)
+                    result = await read(answer)
                     self._first, done = index, True
+                    attempts.unanswered -= 1
                     return result
-                last = _error_in(answer, node.url)
+                last = _error_in(answer, await answer.read(MAX_REFUSAL), node.url)
+                attempts.unanswered -= not isinstance(last, OutcomeUnknown)
             except (OSError, http.client.HTTPException, NoAnswer) as why:
-                self._first = (index + 1) % count  # the next request does not begin with a node that hangs
+                if self._first == index:  # the next request does not begin with a node that hangs
+                    self._first = self._ring[(first + attempt + 1) % count]
                 detail = f"{node.url}: {str(why) or repr(why)}"
                 if connection is not None and not request.repeatable:
                     raise OutcomeUnknown(detail) from why
                 may_be_done |= connection is not None and request.method in ("PUT", "DELETE")
                 last = Unavailable(detail)
             finally:
+                attempts.connection = None
                 if connection is not None and not done:
                     connection.close()
             if isinstance(last, TooLate):
+                if last.reason in _FINAL or last.detail.startswith(_RECOVERED):
+                    raise last
                 too_late[index] = last
                 late_end = min(late_end, time.monotonic() + LATE_TIME)
-                if len(too_late) == count or last.detail.startswith(_RECOVERED):
+                if len(too_late) == count:
                     raise next(iter(too_late.values()))
             elif last.status not in (0, 503) and not (last.status == 504 and request.repeatable):
                 raise last
@@ -208,34 +229,55 @@ class Nodes:
 
 
 class Stream:
-    """A stream of events, as an iterator. Each event has its fields. A comment can come with an id alone."""
+    """A stream of events. Each event has its fields. A comment can come with an id alone."""
 
-    def __init__(self, connection: Connection, answer: http.client.HTTPResponse) -> None:
-        """Wait for the first event."""
-        self._connection, self._answer = connection, answer
-        events = self._read()
-        first = next(events, None)
-        if first is None or first.get("event") == "end":
+    def __init__(self, answer: Response) -> None:
+        self._answer = answer
+        self._buffer = bytearray()
+        self._event: dict[str, str] = {}  # the fields so far
+        self._first: dict[str, str] | None = None
+
+    async def await_first(self) -> None:
+        """Wait for the first event, and keep it for next_event."""
+        first = await self.next_event()
+        if first is None or first.get("event") == "end" and final_error_in(first) is None:
             raise NoAnswer("the stream has ended at once")
-        self.events = itertools.chain([first], events)
+        self._first = first
 
-    def _read(self) -> Iterator[dict[str, str]]:
-        event: dict[str, str] = {}
-        for line in self._answer:
-            name, colon, value = line.decode().rstrip("\r\n").partition(":")
+    async def next_event(self) -> dict[str, str] | None:
+        """Return the next event, or None at the end. Cancellation loses nothing."""
+        if self._first is not None:
+            event, self._first = self._first, None
+            return event
+        while True:
+            while (end := self._buffer.find(b"\n")) < 0:
+                part = await self._answer.read_part()
+                if not part:
+                    return None
+                self._buffer += part
+            name, colon, value = self._buffer[:end].decode().rstrip("\r").partition(":")
+            del self._buffer[: end + 1]
             if name:
-                event[name] = value.removeprefix(" ")
+                self._event[name] = value.removeprefix(" ")
             elif not colon:
-                yield event
-                event = {}
+                event, self._event = self._event, {}
+                return event
 
     def stop(self) -> None:
-        """Let a read in another thread end."""
-        self._connection.stop()
+        """Let a read in another thread or task end."""
+        self._answer.connection.stop()
 
     def close(self) -> None:
-        self._answer.close()
-        self._connection.close()
+        self._answer.connection.close()
+
+
+def final_error_in(end: dict[str, str]) -> DoozerError | None:
+    """Return the error in the last event of a watch if all nodes would send it. Otherwise another node may continue the watch."""
+    try:
+        told = json.loads(end["data"])
+        return error_of(_FINAL[told["reason"]], told["error"], str(told.get("detail", "")), told["reason"])
+    except (ValueError, KeyError, TypeError):
+        return None
 
 
 def _node(url: str, tls: ssl.SSLContext | None) -> Node:
@@ -256,9 +298,8 @@ def _node(url: str, tls: ssl.SSLContext | None) -> Node:
     return Node(f"{parts.scheme}://{place}", host, port or (443 if secure else 80), tls if secure else None)
 
 
-def _error_in(answer: http.client.HTTPResponse, url: str) -> DoozerError:
+def _error_in(answer: Response, body: bytes, url: str) -> DoozerError:
     """Return the error that a node has sent, or raise NoAnswer if a proxy has lost the node."""
-    body = answer.read(MAX_REFUSAL)
     if answer.status // 100 == 3:
         place = urlsplit(answer.headers.get("Location", ""))
         shown = f"{place.scheme}://{place.netloc.rpartition('@')[2]}{place.path}" if place.netloc else place.path
@@ -266,7 +307,7 @@ def _error_in(answer: http.client.HTTPResponse, url: str) -> DoozerError:
     try:
         told = json.loads(body)
         if answer.status not in (408, 429, 502) and _ERROR_NAME.fullmatch(told["error"]):  # no node sends these
-            return error_of(answer.status, told["error"], str(told.get("detail", "")))
+            return error_of(answer.status, told["error"], str(told.get("detail", "")), str(told.get("reason", "")))
     except (ValueError, KeyError, TypeError):
         pass  # not from a node
 

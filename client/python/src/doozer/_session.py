@@ -1,34 +1,31 @@
-"""Sessions, and what belongs to them: files, locks, elections and registrations."""
+"""Sessions, and what belongs to them: files, locks and elections."""
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import os
 import socket
 import sys
-import threading
 import time
-from collections import deque
 from math import ceil, inf
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-from ._errors import Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable
-from ._health import HealthCheck, Monitor
+from ._attempts import Attempts
+from ._client import BaseClient, Step, check, delete
+from ._errors import OUTAGES, DoozerError, Locked, NotFound, SessionLost, Unavailable
 from ._nodes import Query, file_url
-from ._values import ANY, MISSING, Value, encode, wait_limit
+from ._runtime import Flag, Job
+from ._values import ANY, Value, encode, wait_limit
 from ._watch import value_in
-
-if TYPE_CHECKING:
-    from ._client import Client, File, Step
 
 log = logging.getLogger(__package__)
 
 WAIT = 30  # seconds that one request waits for a lock
 PAUSE = 0.1  # seconds between two requests for a lock if the node does not wait
 HELD = -1  # stands for a lock that this session has, or waits for
-
-LINKS = "/ctl/link"  # below it are the sessions that files belong to
-UNHEALTHY = "/ctl/unhealthy"  # below it are the reasons why services are not listed
+GRACE = 2.0  # seconds that a cancelled call waits for its request, and again to undo it
+DOUBT = 64.0  # seconds in which a node may still carry out a request whose answer was lost
 
 
 def _now() -> float:
@@ -43,32 +40,44 @@ def _process_label() -> str:
     return "".join(c if " " <= c <= "~" else "?" for c in label)
 
 
-class Session:
-    """Ties files and locks to this program: the cluster deletes them when the session ends.
+class BaseSession:
+    """The logic of Session and AsyncSession."""
 
-    A thread renews it. If that does not succeed for 0.8 of its lease, the session is lost for this program, before the cluster can
-    give its locks to others. It belongs to the process that began it: in a forked process it is not alive, and nothing there ends it.
-    """
-
-    def __init__(self, client: Client, lease: int | None = None, label: str = "") -> None:
+    def __init__(self, client: BaseClient) -> None:
         self.client = client
+        self.name = ""
+        self._runtime = client._runtime
         self._process = os.getpid()
-        self._begin({"lease": lease, "label": label or _process_label()})
-        self._ended = threading.Event()
-        self._turn = threading.Condition()  # protects the next one, and says when it changes
+        self._renewed = self._lease = 0.0
+        self._ended = Flag(self._runtime)
+        self._keeper: Job | None = None
+        self._turn = self._runtime.signal()  # protects the next two, and says when the first one changes
         self._places: dict[str, int] = {}  # the locks of this session: HELD, or the token of a place that is still to be deleted
-        threading.Thread(target=self._keep, name="doozer-session", daemon=True).start()
+        self._doubts: dict[str, tuple[float, float]] = {}  # locks that a lost request may still join: since when, and the next look
 
-    def _begin(self, query: Query) -> None:
+    async def _begin(self, lease: int | None, label: str) -> None:
+        """Create the session, and the job that renews it."""
+        attempts = Attempts(self._runtime)
+
+        async def undo(request: Job) -> None:
+            attempts.abandoned.set()
+            if attempts.connection is not None:
+                await request.join(GRACE)
+            if self.name:
+                await self._delete(GRACE)
+
+        await self._runtime.guard(self._create({"lease": lease, "label": label or _process_label()}, attempts), undo)
+        self._keeper = self._runtime.spawn(self._keep(), "doozer-session")
+
+    async def _create(self, query: Query, attempts: Attempts) -> None:
         """Create the session. A lost answer does no harm: that session ends with its lease.
 
         If nodes that hang have used up half of the lease, create another session. That request begins with the node that answered.
         """
         for _ in range(2):
             self._renewed = _now()
-            told = self.client.nodes.ask("POST", "/v1/sessions", query, timeout=self.client.timeout).json()
-            self.name: str = told["session"]
-            self._lease: float = told["lease_ms"] / 1000
+            told = (await self.client.nodes.ask("POST", "/v1/sessions", query, timeout=self.client.timeout, attempts=attempts)).json()
+            self.name, self._lease = told["session"], told["lease_ms"] / 1000
             if _now() - self._renewed < self._lease / 2:
                 return
 
@@ -88,44 +97,49 @@ class Session:
             return False
         if self._left < 0:
             self._end()
-        return not self._ended.is_set()
+        return not self._ended.is_set
 
     @property
     def check(self) -> Step:
         """A step that lets a transaction succeed only while the session lives."""
-        from ._client import check
-
         return check("/ctl/sess/" + self.name, ANY)
 
-    def wait_lost(self, timeout: float | None = None) -> bool:
-        """Wait until the session has ended, or for timeout seconds, and return whether it has."""
-        return not self._own or self._ended.wait(wait_limit(timeout))
+    async def _wait_lost(self, timeout: float | None) -> bool:
+        limit = wait_limit(timeout)
+        end = time.monotonic() + (inf if limit is None else limit)
+        while self.alive:  # by the clock, so also if the program has cancelled the task that renews the session
+            left = end - time.monotonic()
+            await self._ended.wait(max(0.0, min(left, self._left)))
+            if left <= 0:
+                break
+        return not self.alive
 
     def _end(self) -> None:
         self._ended.set()
         with self._turn:
             self._turn.notify_all()
 
-    def _keep(self) -> None:
-        while not self._ended.wait(max(0.01, min(self._renewed + self._lease / 3 - _now(), 1.0))):
+    async def _keep(self) -> None:
+        while not await self._ended.wait(max(0.01, min(self._renewed + self._lease / 3 - _now(), 1.0))):
             if not self.alive:
                 return
             try:
                 if _now() - self._renewed >= self._lease / 3:
-                    self._renew()
-                self._delete_places()
+                    await self._renew()
+                await self._resolve_doubts()
+                await self._delete_places()
             except DoozerError:
-                self._ended.wait(self._lease / 24)
+                await self._ended.wait(self._lease / 24)
 
-    def _renew(self) -> None:
+    async def _renew(self) -> None:
         """Renew the session. If the cluster has ended it, it ends for this program, too."""
         begun = _now()
         try:
-            told = self.client.nodes.ask("PUT", "/v1/sessions/" + self.name, timeout=max(0.01, min(self._lease / 6, self._left))).json()
+            answer = await self.client.nodes.ask("PUT", "/v1/sessions/" + self.name, timeout=max(0.01, min(self._lease / 6, self._left)))
         except NotFound:
             self._end()
         else:
-            self._renewed, self._lease = max(begun, self._renewed), told["lease_ms"] / 1000
+            self._renewed, self._lease = max(begun, self._renewed), answer.json()["lease_ms"] / 1000
 
     def _check(self) -> None:
         if not self._own:
@@ -133,50 +147,64 @@ class Session:
         if not self.alive:
             raise SessionLost("the session has ended")
 
-    def _check_lost(self, why: NotFound) -> None:
+    async def _check_lost(self, why: NotFound) -> None:
         """Raise SessionLost if a request has failed because the session has ended."""
         try:
-            self._renew()
+            await self._renew()
         except DoozerError:
-            pass  # the thread tries again
+            pass  # the job tries again
         if not self.alive:
             raise SessionLost("the session has ended") from why
 
-    def set(self, path: str, value: Value) -> int:
-        """Set a file that is deleted when the session ends. It can be repeated, so it retries until it is done."""
+    async def _set(self, path: str, value: Value) -> int:
         self._check()
         url, body = file_url("/v1/files", path), encode(value)
         try:
-            answer = self.client.nodes.ask("PUT", url, {"session": self.name}, body, timeout=self.client.timeout)
+            answer = await self.client.nodes.ask("PUT", url, {"session": self.name}, body, timeout=self.client.timeout)
         except NotFound as why:
-            self._check_lost(why)
+            await self._check_lost(why)
             raise
         return int(answer.json()["rev"])
 
-    def lock(self, path: str, timeout: float | None = None) -> Lock:
-        """Take the lock at path, and wait for it: without limit, or for timeout seconds. Then the error is Locked.
+    async def _lock(self, path: str, timeout: float | None) -> int:
+        return await self._take(file_url("/v1/locks", path), path, b"", timeout)
 
-        Locks are not re-entrant: a session that locks the same path twice waits for itself, also in other threads.
-        """
-        return self._take(file_url("/v1/locks", path), path, b"", timeout)
+    async def _campaign(self, path: str, value: Value, timeout: float | None) -> int:
+        return await self._take(file_url("/v1/elections", path), path, encode(value), timeout)
 
-    def campaign(self, path: str, value: Value, timeout: float | None = None) -> Lock:
-        """Wait until this session leads the election at path. Others can read value, such as an address."""
-        return self._take(file_url("/v1/elections", path), path, encode(value), timeout)
-
-    def _take(self, url: str, path: str, value: bytes, timeout: float | None) -> Lock:
+    async def _take(self, url: str, path: str, value: bytes, timeout: float | None) -> int:
+        """Take a lock, and return its token."""
         self._check()
         limit = wait_limit(timeout)
         end = _now() + (inf if limit is None else limit)
-        self._await_turn(path, end)
+        await self._await_turn(path, end)
+        attempts = Attempts(self._runtime)
         try:
-            return Lock(self, path, self._await_lock(url, value, end))
+            return await self._runtime.guard(self._await_lock(url, value, end, attempts), lambda job: self._withdraw(path, job, attempts))
         except BaseException:
-            self._leave(path)  # else the session would get the lock later
+            patience = min(GRACE, self.client.timeout) if attempts.abandoned.is_set else self.client.timeout
+            await self._runtime.finish(self._leave(path, 0, patience))  # else the session would get the lock later
             raise
+        finally:
+            if attempts.unanswered:
+                with self._turn:
+                    self._doubts[path] = _now(), _now()
 
-    def _await_turn(self, path: str, end: float) -> None:
-        """Wait until no other thread has the lock: the cluster knows only the session."""
+    async def _withdraw(self, path: str, request: Job, attempts: Attempts) -> None:
+        """Let a cancelled request for a lock end with an answer. A request that was only cut off could join the queue after the session has left it.
+
+        The node answers as soon as the place is deleted, but the place may not exist yet.
+        """
+        attempts.abandoned.set()
+        end, pause = _now() + GRACE, 0.005
+        while attempts.connection is not None and _now() < end:
+            with contextlib.suppress(DoozerError):  # _leave tries again
+                await self._delete_place(path, 0, max(0.01, end - _now()))
+            await request.join(pause)
+            pause = min(2 * pause, PAUSE)
+
+    async def _await_turn(self, path: str, end: float) -> None:
+        """Wait until no other thread or task has the lock: the cluster knows only the session."""
         with self._turn:
             while True:
                 self._check()
@@ -186,9 +214,9 @@ class Session:
                 left = end - _now()
                 if left <= 0:
                     raise Locked("this session has the lock already", status=423)
-                self._turn.wait(min(left, 1.0))
+                await self._turn.until(lambda: path not in self._places or self._ended.is_set, min(left, 1.0))
 
-    def _await_lock(self, url: str, value: bytes, end: float) -> int:
+    async def _await_lock(self, url: str, value: bytes, end: float, attempts: Attempts) -> int:
         """Wait for the lock in the cluster's queue, and return the token."""
         wait = int(max(0.0, min(WAIT, end - _now())))  # the cluster counts whole seconds, so a request for the rest has to end early
         cut = inf
@@ -197,32 +225,34 @@ class Session:
             begun = _now()
             why: DoozerError = Locked("another session has the lock", status=423)
             try:
-                query = {"session": self.name, "wait": wait or None}
-                told = self.client.nodes.ask("POST", url, query, value, timeout=min(cut, wait + self.client.timeout)).json()
+                query: Query = {"session": self.name, "wait": wait or None}
+                timeout = min(cut, wait + self.client.timeout)
+                told = (await self.client.nodes.ask("POST", url, query, value, timeout=timeout, attempts=attempts)).json()
                 if told["held"]:  # otherwise the session has a place in the queue, or the lock is not on disk yet
                     return int(told["token"])
             except NotFound as lost:
-                self._check_lost(lost)  # otherwise another program has deleted the place in the queue
+                if not attempts.abandoned.is_set:
+                    await self._check_lost(lost)  # otherwise another program has deleted the place in the queue
             except Locked:
                 pass
-            except (Unavailable, OutcomeUnknown) as problem:
+            except OUTAGES as problem:
                 if cut == inf:
                     why = problem
             left = end - _now()
-            if left <= 0:
+            if left <= 0 or attempts.abandoned.is_set:
                 raise why
             if wait > 0 and _now() - begun < PAUSE:
-                self._ended.wait(min(PAUSE, left / 2))
+                await self._ended.wait(min(PAUSE, left / 2))
             wait = ceil(min(WAIT, left))
             cut = left if left < 1 else inf
 
-    def _leave(self, path: str, token: int = 0) -> None:
-        """Leave the queue of a lock, and let other threads join it. If no node answers, the thread that renews the session tries again."""
+    async def _leave(self, path: str, token: int, timeout: float) -> None:
+        """Leave the queue of a lock, and let other threads or tasks join it. If no node answers, the job that renews the session tries again."""
         if not self.alive:
             return
         done = False
         try:
-            self._delete_place(path, token, self.client.timeout)
+            await self._delete_place(path, token, timeout)
             done = True
         except DoozerError as why:
             log.warning("the lock %s is not released yet: %s", path, why)
@@ -230,7 +260,7 @@ class Session:
             self._free(path, None if done else token)
 
     def _free(self, path: str, token: int | None) -> None:
-        """Let other threads join the queue of a lock. With a token, the place in it is still to be deleted first."""
+        """Let other threads or tasks join the queue of a lock. With a token, the place in it is still to be deleted first."""
         with self._turn:
             if token is None:
                 del self._places[path]
@@ -238,50 +268,69 @@ class Session:
             else:
                 self._places[path] = token
 
-    def _delete_places(self) -> None:
-        """Delete the places that are left, while there is time until the next renewal."""
-        for path, token in list(self._places.items()):
-            if token != HELD and _now() - self._renewed < self._lease / 3:
-                self._delete_place(path, token, self._lease / 6)
-                self._free(path, None)
+    async def _resolve_doubts(self) -> None:
+        """Mark the places for deletion that lost requests have created since. The time between two looks doubles."""
+        for path, doubt in list(self._doubts.items()):
+            (since, due), now = doubt, _now()
+            if now < due or path in self._places or now - self._renewed >= self._lease / 3:
+                continue
+            token = await self._find_place(path, self._lease / 6)
+            with self._turn:
+                if token is not None:
+                    self._places.setdefault(path, token)  # unless the program waits for the lock again
+                if self._doubts[path] is doubt:
+                    self._doubts[path] = since, now + (now - since)
+                    if now - since > DOUBT:
+                        del self._doubts[path]
 
-    def _delete_place(self, path: str, token: int, timeout: float) -> None:
-        """Delete a place in a queue, but not a later one, which a request that was delayed on its way could meet."""
-        from ._client import delete
-
-        place = f"{path}/{self.name}-http"
+    async def _find_place(self, path: str, timeout: float) -> int | None:
+        """Return the token of this session's place in a queue, or None if it has none, or may not have one."""
         try:
-            rev = token or self.client.nodes.ask("GET", file_url("/v1/files", place), timeout=timeout).rev
-            self.client.send([delete(place, rev or ANY)], repeatable=True, timeout=timeout)
+            answer = await self.client.nodes.ask("GET", file_url("/v1/files", f"{path}/{self.name}-http"), timeout=timeout)
         except DoozerError as why:
             if why.status // 100 != 4:
                 raise
-            # There is no such place, or this session may not have one.
+            return None
+        return answer.rev or 0
 
-    def close(self) -> None:
-        """End the session. If no node answers, the cluster ends it after its lease."""
-        if self.alive:
+    async def _delete_places(self) -> None:
+        """Delete the places that are left, while there is time until the next renewal."""
+        for path, token in list(self._places.items()):
+            if token != HELD and _now() - self._renewed < self._lease / 3:
+                await self._delete_place(path, token, self._lease / 6)
+                self._free(path, None)
+
+    async def _delete_place(self, path: str, token: int, timeout: float) -> None:
+        """Delete a place in a queue, but not a later one, which a request that was delayed on its way could meet."""
+        rev = token or await self._find_place(path, timeout)
+        if rev is None:
+            return
+        try:
+            await self.client._send([delete(f"{path}/{self.name}-http", rev or ANY)], repeatable=True, timeout=timeout)
+        except DoozerError as why:
+            if why.status // 100 != 4:
+                raise
+            # The place is a later one, or this session may not have one.
+
+    async def _close(self) -> None:
+        """End the session. The caller protects this from cancellation."""
+        was_alive = self.alive
+        if was_alive:
             self._end()
-            try:
-                self.client.nodes.ask("DELETE", "/v1/sessions/" + self.name, timeout=min(self._lease, self.client.timeout))
-            except DoozerError:
-                pass
+        if self._keeper is not None:
+            await self._keeper.stop()
+        if was_alive:
+            await self._delete(min(self._lease, self.client.timeout))
 
-    def __enter__(self) -> Session:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    async def _delete(self, timeout: float) -> None:
+        with contextlib.suppress(DoozerError):  # then the cluster ends the session after its lease
+            await self.client.nodes.ask("DELETE", "/v1/sessions/" + self.name, timeout=timeout)
 
 
-class Lock:
-    """A lock or an election that this session has.
+class BaseLock:
+    """The logic of Lock and AsyncLock."""
 
-    A program can be stopped for longer than its session lives. If two holders would do harm, send token with each request to
-    what the lock protects, and refuse lower ones there. For files in Doozer, add check to the transaction.
-    """
-
-    def __init__(self, session: Session, path: str, token: int) -> None:
+    def __init__(self, session: BaseSession, path: str, token: int) -> None:
         self.session = session
         self.path = path
         self.token = token  # higher than that of each earlier holder
@@ -290,174 +339,12 @@ class Lock:
     @property
     def check(self) -> Step:
         """A step that lets a transaction succeed only while this session has the lock."""
-        from ._client import check
-
         return check(f"{self.path}/{self.session.name}-http", self.token)
 
-    def release(self) -> None:
-        """Give the lock to the next one."""
+    async def _release(self) -> None:
         if not self._released:
             self._released = True
-            self.session._leave(self.path, self.token)
-
-    def __enter__(self) -> Lock:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.release()
-
-
-class Registration:
-    """Keeps a file as long as this program runs. If its session is lost, a new one writes the file again, unless another program has
-    registered under the same name.
-
-    With a health check, the file exists only while the service is healthy. At other times /ctl/unhealthy/<path> says why it is not.
-    """
-
-    def __init__(self, client: Client, path: str, value: bytes, check: HealthCheck | None = None) -> None:
-        self.client, self.path, self.value = client, path, value
-        self.replaced = False  # another program has registered under this name, which ends this registration
-        self.problem: DoozerError | None = None  # why the latest attempt to write the file has failed
-        self._process = os.getpid()
-        self._names: deque[str] = deque(maxlen=16)  # the latest sessions, which may own the file
-        self._written = ("", b"")  # with a health check: the path and the content of the present file
-        self._closed = threading.Event()
-        self._wake = threading.Event()
-        self._monitor = None if check is None else Monitor(check, self._wake.set)
-        try:
-            self._session = self._write()
-        except BaseException:
-            self._end()
-            raise
-        self._thread = threading.Thread(target=self._keep, name="doozer-registration", daemon=True)
-        self._thread.start()
-
-    def _wanted(self) -> tuple[str, bytes]:
-        """Return the path and the content of the file that there should be."""
-        reason = None if self._monitor is None else self._monitor.reason
-        return (self.path, self.value) if reason is None else (UNHEALTHY + self.path, reason.encode())
-
-    def _write(self, *checks: Step) -> Session:
-        """Write the file with a new session, and return that session."""
-        session = self.client.session()
-        self._names.append(session.name)
-        try:
-            if self._monitor is None and not checks:
-                session.set(self.path, self.value)
-            else:
-                self._place(session, *checks)
-        except BaseException:
-            session.close()
-            raise
-        return session
-
-    def _place(self, session: Session, *checks: Step) -> None:
-        """Write the wanted file, and delete the one in the other place."""
-        from ._client import delete, put
-
-        path, content = wanted = self._wanted()
-        other = self.path if path != self.path else UNHEALTHY + self.path
-        steps = [*checks, session.check, put(path, content), put(LINKS + path, session.name), delete(other)]
-        self._rev = self.client.send(steps, repeatable=not checks)
-        self._written = wanted
-
-    def _follow_health(self) -> None:
-        """Write the wanted file in place of the present one, if that still belongs to this registration."""
-        from ._client import check
-
-        checks = [check(LINKS + self._written[0], self._rev)]
-        if self._written[0] != self.path:
-            checks.append(check(self.path, MISSING))  # else a program has registered later
-        try:
-            self._place(self._session, *checks)
-        except (Mismatch, OutcomeUnknown):
-            self._find_file()
-
-    def _restore(self) -> None:
-        """Write the file with a new session, if no other program has registered."""
-        from ._client import check
-
-        unchanged = []
-        for path in (self.path, UNHEALTHY + self.path):
-            try:
-                owner, file = self._read(LINKS + path), self._read(path)
-            except Denied:
-                if path == self.path or self._monitor is not None:
-                    raise
-                continue  # nodes of older releases show the second one only to administrators
-            if owner is not None:
-                self.replaced |= owner.text not in self._names
-            elif file is not None and path == self.path:
-                self.replaced |= file.value != self.value  # otherwise it is a copy, for example from a backup
-            unchanged += [check(place, MISSING if found is None else found.rev) for place, found in ((LINKS + path, owner), (path, file))]
-        if self.replaced:
-            self._end()
-        else:
-            self._session = self._write(*unchanged)
-
-    def _find_file(self) -> None:
-        """Find out which file this registration has after a write that has failed, or whose outcome is unknown."""
-        found = False
-        for path in (self.path, UNHEALTHY + self.path):
-            owner = self._read(LINKS + path)
-            if self._read(path) is None:
-                continue
-            if owner is not None and owner.text == self._session.name:
-                found, self._written, self._rev = True, (path, b""), owner.rev
-            elif owner is not None or path == self.path:
-                self.replaced = True
-        if self.replaced:
-            self._end()
-            self._session.close()
-        elif not found:
-            self._session._end()  # the cluster has deleted its files
-        self._wake.set()
-
-    def _read(self, path: str) -> File | None:
-        try:
-            return self.client.get(path)
-        except NotFound:
-            return None
-
-    def _keep(self) -> None:
-        while not self._closed.is_set():
-            self._wake.wait(1.0)
-            self._wake.clear()
-            try:
-                if self._closed.is_set():
-                    return
-                if not self._session.alive:
-                    self._restore()
-                elif self._monitor is not None and self._written != self._wanted():
-                    self._follow_health()
-                self.problem = None
-            except DoozerError as why:
-                if str(why) != str(self.problem):
-                    log.warning("%s is not registered as it should be: %s", self.path, why)
-                self.problem = why
-                self._closed.wait(0.5)
-                self._wake.set()
-
-    def _end(self) -> None:
-        self._closed.set()
-        self._wake.set()
-        if self._monitor is not None:
-            self._monitor.close()
-
-    def close(self) -> None:
-        """End the registration, and delete the file. In a forked process this does nothing."""
-        if self._process != os.getpid():
-            return
-        self._end()
-        self._session.close()
-        self._thread.join()
-        self._session.close()  # the thread may have begun another one
-
-    def __enter__(self) -> Registration:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()
+            await self.session._runtime.finish(self.session._leave(self.path, self.token, self.session.client.timeout))
 
 
 class Leader(NamedTuple):
@@ -467,11 +354,21 @@ class Leader(NamedTuple):
     token: int
 
 
-def read_leader(client: Client, path: str, known: int | None) -> Leader | None:
+async def read_leader(client: BaseClient, path: str, known: int | None) -> Leader | None:
     """Return the leader of an election, after a while or when it is not the one with the token known."""
     query: Query = {} if known is None else {"token": known, "wait": WAIT}
-    answer = client.nodes.ask("GET", file_url("/v1/elections", path), query, timeout=client.timeout + (0 if known is None else WAIT))
+    timeout = client.timeout + (0 if known is None else WAIT)
+    answer = await client.nodes.ask("GET", file_url("/v1/elections", path), query, timeout=timeout)
     told = answer.json()["leader"]
     if told is None:
         return None
     return Leader(value_in(told), told["token"])
+
+
+async def await_other_leader(client: BaseClient, path: str, known: Leader | None) -> Leader | None:
+    """Return the leader of an election when it is not the known one. This waits during an outage."""
+    while True:
+        with contextlib.suppress(Unavailable):
+            now = await read_leader(client, path, known.token if known else 0)
+            if now != known:
+                return now

@@ -13,6 +13,8 @@ Value = Union[str, bytes]
 ANY = -1  # any revision of a file
 MISSING = 0  # the revision of a file that does not exist
 
+MIN_USER_SECRET = 20  # characters of the shortest secret that a user can have
+
 _SECRET = re.compile(r"""\s*(?:(?:export[ \t]+)?DOOZER_[A-Z_]+[ \t]*=)?\s*(["']?)(.*?)\1\s*""", re.DOTALL)
 
 
@@ -41,10 +43,25 @@ def secret_in(value: Value) -> str:
     return found[2] if found else text
 
 
+def user_of(secret: str) -> str:
+    """Return the name in the secret of a user, or "". A secret of the cluster can have a colon, too: the rest is then long enough to keep it safe."""
+    name, _, rest = secret.partition(":")
+    return name if len(rest) >= MIN_USER_SECRET else ""
+
+
 def check_rev(rev: int) -> None:
     """Raise an error unless a revision is a whole number."""
     if isinstance(rev, bool) or not isinstance(rev, int):
         raise TypeError(f"a revision is int, not {type(rev).__name__}")
+
+
+def lifetime_text(ttl: float) -> str:
+    """Return the lifetime of a file as a parameter of a request. The node checks its range."""
+    if isinstance(ttl, bool) or not isinstance(ttl, (int, float)):
+        raise TypeError(f"ttl is a number of seconds, not {type(ttl).__name__}")
+    if not 0 < ttl < math.inf:
+        raise ValueError(f"ttl is a number of seconds above 0, not {ttl}")
+    return f"{ttl:.3f}s"
 
 
 def wait_limit(timeout: float | None) -> float | None:

@@ -6,20 +6,21 @@ import base64
 import http.client
 import json
 import logging
-import os
-import threading
-from collections.abc import Iterator
+import time
+from collections import deque
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ._errors import Unavailable
-from ._nodes import Stream
+from ._attempts import Attempts, Backoff
+from ._errors import OUTAGES, DoozerError, TooLate, Unavailable
+from ._nodes import Stream, final_error_in
 
 if TYPE_CHECKING:
-    from ._client import Client
+    from ._client import BaseClient
 
 log = logging.getLogger(__package__)
 
 SILENCE = 30.0  # seconds after which a watch counts as broken; a node sends something every 10 s
+TURN = 0.01  # seconds after which a watch with a backlog lets other tasks run, such as the renewal of a session
 
 
 class Change(NamedTuple):
@@ -30,103 +31,190 @@ class Change(NamedTuple):
     rev: int
 
 
-class Watch(Iterator[Change]):
-    """The changes of some files, as an iterator. It begins with the call that made it, and ends when any thread closes it.
+class BaseWatch:
+    """The logic of Watch and AsyncWatch."""
 
-    When a node fails, it continues at another one, as soon as there is one, and leaves out nothing.
-    """
-
-    def __init__(self, client: Client, glob: str, rev: int | None, seen: int = 0) -> None:
+    def __init__(self, client: BaseClient, glob: str, rev: int | None, seen: int = 0, copy: Backoff | None = None) -> None:
+        """With copy, the watch keeps a copy of the files up to date. It uses these pauses, and is too late when the user's rights change."""
         check_glob(glob)
         self._client, self._glob, self._rev = client, glob, rev
         self._last = ""  # the position after the last event, from which any node can continue
         self._seen = seen  # the latest revision whose files or changes the program has: no node continues if it was lost
+        self._until = {} if copy is None else {"Doozer-Until": "rights-change"}
+        self._backoff = copy or Backoff.of_watches()
+        self._attempts = Attempts(client._runtime, self._backoff)
         self._closed = False
         self.has_more = False  # the transaction of the latest change has more of them
-        self.problem: Unavailable | None = None  # why there may be changes that are not known yet
-        self._is_new = True  # the stream has sent nothing yet
-        self._reading = threading.Lock()
-        self._process = os.getpid()
+        self.problem: DoozerError | None = None  # why there may be changes that are not known yet
         self._stream: Stream | None = None
-        self._early = self._read()
+        self._opened = 0.0  # when the stream began
+        self._resume = 0.0  # when the next stream may begin
+        self._turn = 0.0  # when other tasks have last had a turn
+        self._is_new = True  # the stream has sent nothing yet
+        self._is_level = False  # the stream has sent its backlog
+        self._confirmed = 0.0  # the time of day when a node last showed that there are no other changes; 0: never
+        self._waits = False  # the log has said that the watch waits for a node
+        self._began = False
+        self._early: Change | None = None  # the first event, if it was a change
 
-    def __next__(self) -> Change:
-        if self._process != os.getpid():  # the stream belongs to the parent process
-            self._process, self._reading, self._stream = os.getpid(), threading.Lock(), None
-        waits = False
-        with self._reading:
-            while not self._closed:
-                change, self._early = self._early, None
-                try:
-                    change = change or self._read()
-                except Unavailable as why:
-                    self.problem = why
-                    if not waits:
-                        log.warning("the watch of %s waits for a node: %s", self._glob, why)
-                    waits = True
-                if change is not None:
-                    return change
-            self._drop()
-        raise StopIteration
-
-    def _read(self) -> Change | None:
-        """Read an event, and return the change in it, if there is one. Without a stream, begin one."""
-        if self._stream is None:
-            query = {"glob": self._glob, "rev": None if self._last else self._rev}
-            headers = {"Last-Event-ID": self._last} if self._last else {}
-            headers["Doozer-Seen"] = str(self._seen)
-            nodes, timeout = self._client.nodes, self._client.timeout
-            self._stream = nodes.open("/v1/watch", query, headers, max(timeout, nodes.round_time) if self._last else timeout, SILENCE)
-            self._is_new = True
+    async def _begin(self) -> None:
+        """Find a node that accepts the watch, unless that has been done."""
+        if self._began or self._closed:
+            return
         try:
-            event = next(self._stream.events, None)
+            self._early, self._began = await self._read(), True
+        except BaseException as why:
+            self._drop()
+            if not (self._closed and isinstance(why, OUTAGES)):
+                raise
+
+    async def _next(self) -> Change | None:
+        """Return the next change, or None when the watch is closed."""
+        while not self._closed:
+            change = await self._advance()
+            if change is not None:
+                return change
+        self._drop()
+        return None
+
+    async def _advance(self) -> Change | None:
+        """Wait for one event or problem, and return the change in it, if there is one."""
+        if time.monotonic() - self._turn > TURN:
+            await self._client._runtime.sleep(0)
+            self._turn = time.monotonic()
+        change, self._early = self._early, None
+        try:
+            return change or await self._read()
+        except OUTAGES as why:
+            self.problem, self._is_level = why, False
+            if not self._waits and not self._closed:
+                log.warning("the watch of %s waits for a node: %s", self._glob, why)
+            self._waits = True
+            return None
+
+    async def _open(self) -> Stream:
+        pause = self._resume - time.monotonic()
+        if pause > 0:
+            await self._attempts.abandoned.wait(pause)
+        query = {"glob": self._glob, "rev": None if self._last else self._rev}
+        headers = {"Last-Event-ID": self._last} if self._last else {}
+        headers.update({"Doozer-Seen": str(self._seen), **self._until})
+        nodes, timeout = self._client.nodes, self._client.timeout
+        limit = max(timeout, nodes.round_time) if self._last else timeout
+        self._stream = await nodes.open("/v1/watch", query, headers, limit, SILENCE, self._attempts)
+        self._is_new, self._is_level, self._waits, self._opened = True, False, False, time.monotonic()
+        return self._stream
+
+    async def _read(self) -> Change | None:
+        """Read an event, and return the change in it, if there is one. Without a stream, begin one."""
+        stream = self._stream or await self._open()
+        try:
+            event = None if self._closed else await stream.next_event()
         except (OSError, http.client.HTTPException):
             event = None
         if event is None or event.get("event") == "end":  # another node can still have the next change
-            self._drop()
-            self.problem = Unavailable("the connection to the node has ended")
+            self._leave_node("the connection to the node has ended")
+            if event is not None and (final := final_error_in(event)) is not None:
+                self._backoff.reset()
+                raise final
             return None
         last, self._last = self._last, event.get("id", self._last)
+        is_new, self._is_new = self._is_new, False
         if "data" not in event:
-            if self._is_new or self._last != last:
+            if is_new or self._last != last:
                 self.problem = None
             else:
-                self._check_node()
-            self._is_new = False
+                await self._check_node()
+            self._is_level = self.problem is None
+            if self._is_level and not is_new and not self.has_more:  # a node that is cut off sends a first comment, too
+                self._confirmed = time.time()
             return None
-        self.problem, self._is_new = None, False
+        self.problem = None
+        self._backoff.reset()
         told = json.loads(event["data"])
         self.has_more, self._seen = told.get("more", False), told["rev"]
+        if self._is_level and not self.has_more:
+            self._confirmed = time.time()
         return _change(event["event"], told)
 
-    def _check_node(self) -> None:
+    async def _check_node(self) -> None:
         """Leave a node that has no new revision for 10 s if the cluster has: it is cut off from the others."""
-        answer = self._client.nodes.ask("GET", "/v1/walk", {"glob": self._glob, "limit": 1}, timeout=self._client.timeout)
+        answer = await self._client.nodes.ask("GET", "/v1/walk", {"glob": self._glob, "limit": 1}, timeout=self._client.timeout)
         self.problem = None
         if answer.json()["rev"] > int(self._last.partition(".")[0]):
-            self._drop()
-            self.problem = Unavailable("the node is behind the others")
+            self._leave_node("the node is behind the others")
+
+    def _leave_node(self, why: str) -> None:
+        """Begin the next stream after a random pause. The pauses grow while streams end soon."""
+        self._drop()
+        self.problem = Unavailable(why)
+        if time.monotonic() - self._opened > self._backoff.most:
+            self._backoff.reset()
+        self._resume = time.monotonic() + self._backoff.next_pause()
 
     def _drop(self) -> None:
-        if self._stream is not None:
-            self._stream.close()
-            self._stream = None
+        stream, self._stream, self._is_level = self._stream, None, False
+        if stream is not None:
+            stream.close()
 
-    def close(self) -> None:
-        """End the watch."""
+    def _interrupt(self) -> None:
+        """End the watch for its reader, which can be another thread. The reader closes the stream."""
         self._closed = True
+        self._attempts.interrupt()
         stream = self._stream  # the reader can drop it at any time
-        if stream is not None and self._process == os.getpid():
+        if stream is not None:
             stream.stop()
-            if self._reading.acquire(blocking=False):  # otherwise the reader closes the stream
-                self._drop()
-                self._reading.release()
 
-    def __enter__(self) -> Watch:
-        return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+class Follower:
+    """The logic of follow: all files as changes, and then each change."""
+
+    def __init__(self, client: BaseClient, glob: str) -> None:
+        self._client, self._glob = client, glob
+        self._known: dict[str, int] | None = None  # the revisions of the files, after the changes that are due
+        self._due: deque[Change] = deque()
+        self._watch: BaseWatch | None = None
+        self._backoff = Backoff.of_watches()
+        self._closed = False
+
+    async def _next(self) -> Change | None:
+        """Return the next change, or None when the follower is closed."""
+        while not self._closed:
+            if self._due:
+                return self._due.popleft()
+            try:
+                if self._watch is None or self._known is None:
+                    await self._read_all()
+                elif (change := await self._watch._next()) is not None:
+                    if change.value is None:
+                        self._known.pop(change.path, None)
+                    else:
+                        self._known[change.path] = change.rev
+                    return change
+                continue
+            except TooLate:
+                self._watch = None  # read the files again
+            except OUTAGES:
+                if self._known is None:
+                    raise
+            await self._client._runtime.sleep(self._backoff.next_pause())
+        return None
+
+    async def _read_all(self) -> None:
+        files, rev = await self._client._walk(self._glob)
+        known, now = self._known or {}, {file.path: file.rev for file in files}
+        self._due.extend(Change(path, None, rev) for path in known if path not in now)
+        self._due.extend(Change(*file) for file in files if known.get(file.path) != file.rev)
+        self._known, self._watch = now, BaseWatch(self._client, self._glob, rev + 1, rev, self._backoff)
+
+    def _drop(self) -> None:
+        if self._watch is not None:
+            self._watch._drop()
+
+    def _interrupt(self) -> None:
+        self._closed = True
+        if self._watch is not None:
+            self._watch._interrupt()
 
 
 def check_glob(glob: str) -> None:

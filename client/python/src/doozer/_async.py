@@ -1,0 +1,391 @@
+"""The client for asyncio. Its calls are those of the client for threads, whose logic it shares."""
+
+from __future__ import annotations
+
+import asyncio
+import builtins
+import ssl
+import weakref
+from collections.abc import AsyncIterator, Coroutine, Generator, Sequence
+from typing import Any, TypeVar
+
+from ._client import BaseClient, Entry, File, Stat, Step, Walk
+from ._errors import DoozerError
+from ._health import HealthCheck
+from ._mirror import BaseMirror, Difference, View, _Loop
+from ._registration import BaseRegistration, service_path
+from ._runtime import Work
+from ._saved_copy import FilePath
+from ._session import BaseLock, BaseSession, Leader, await_other_leader, read_leader
+from ._tasks import Tasks
+from ._values import Value, encode
+from ._watch import BaseWatch, Change, Follower
+
+_C = TypeVar("_C", bound="_Closing")
+
+
+class _Closing:
+    """Something that async with closes."""
+
+    async def close(self) -> None:
+        raise NotImplementedError
+
+    async def __aenter__(self: _C) -> _C:  # noqa: PYI019 typing.Self needs Python 3.11
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+
+class Opening(Coroutine[Any, Any, _C]):
+    """A call whose result has to be closed. Use it in async with, or await it and close the result."""
+
+    def __init__(self, work: Work[_C]) -> None:
+        self._work = work
+
+    def send(self, value: Any) -> Any:
+        return self._work.send(value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._work.throw(*error)
+
+    def close(self) -> None:
+        self._work.close()
+
+    def __await__(self) -> Generator[Any, Any, _C]:
+        return self._work.__await__()
+
+    async def __aenter__(self) -> _C:
+        self._result = await self._work
+        return self._result
+
+    async def __aexit__(self, *_: object) -> None:
+        await self._result.close()
+
+
+class AsyncClient(BaseClient, _Closing):
+    """A client of a cluster for asyncio. Its arguments and calls are those of Client, which describes them.
+
+    Any call can be cancelled. It then undoes what it has begun before it raises CancelledError, so no lock, candidacy, session, task or
+    socket stays behind. Only a write may have happened, as after OutcomeUnknown. Use a client in one event loop at a time.
+    """
+
+    def __init__(
+        self,
+        urls: str | Sequence[str],
+        secret: Value | None = None,
+        tls: ssl.SSLContext | None = None,
+        timeout: float = 10.0,
+    ) -> None:
+        super().__init__(urls, secret, tls, timeout, Tasks())
+        self._opened: weakref.WeakSet[_Closing] = weakref.WeakSet()  # what runs is referenced by its task
+
+    async def _begin_session(self) -> BaseSession:
+        session = AsyncSession(self)  # not among the opened ones: its registration closes it
+        await session._begin(None, "")
+        return session
+
+    async def _transact(self, steps: Sequence[Step], repeatable: bool) -> int:
+        return await self.send(steps, repeatable)
+
+    def _track(self, opened: _C) -> _C:
+        self._opened.add(opened)
+        return opened
+
+    async def get(self, path: str, rev: int | None = None, local: bool = False) -> File:
+        """Return a file. It has every write that any node has acknowledged, unless local, or at the revision rev."""
+        return await self._get(path, rev, local)
+
+    async def stat(self, path: str) -> Stat:
+        """Return the size and revision of a file, its lifetime, and the time that is left of it."""
+        return await self._stat(path)
+
+    async def list(self, path: str = "/") -> builtins.list[Entry]:
+        """Return the entries of a directory, and none if it does not exist."""
+        return await self._list(path)
+
+    async def set(self, path: str, value: Value, rev: int | None = None, durable: bool = False, ttl: float | None = None) -> int:
+        """Set a file, and return its new revision. rev is the revision that it must have, and ttl its lifetime in seconds. See Client.set."""
+        return await self._set(path, value, rev, durable, ttl)
+
+    async def delete(self, path: str, rev: int | None = None) -> int:
+        """Delete a file, and return the revision of that. Without rev it is no error if there is no such file."""
+        return await self._delete(path, rev)
+
+    async def commit(self, *steps: Step) -> int:
+        """Do all steps at one revision, or none. See check, put, put_persistent and delete."""
+        return await self.send(steps, repeatable=False)
+
+    async def send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:
+        """Send a transaction. One that is repeatable may be done twice if an answer is lost."""
+        return await self._send(steps, repeatable, timeout)
+
+    async def walk(self, glob: str = "/**") -> Walk:
+        """Return the files that match glob, and the revision at which they were so."""
+        return await self._walk(glob)
+
+    def watch(self, glob: str = "/**", rev: int | None = None) -> AsyncWatch:
+        """Return every change of the files that match glob, for async for. See Client.watch.
+
+        Without rev, the changes begin when the watch is first awaited, entered with async with, or iterated.
+        """
+        return self._track(AsyncWatch(self, glob, rev))
+
+    def follow(self, glob: str = "/**") -> AsyncFollower:
+        """Return every file that matches glob, as a change, and then each change, for async for. See Client.follow."""
+        return self._track(AsyncFollower(self, glob))
+
+    def mirror(self, glob: str = "/**", save: FilePath | None = None) -> Opening[AsyncMirror]:
+        """Return a live copy of the files that match glob. With save, it can start from that file during an outage. See Client.mirror."""
+
+        async def begin() -> AsyncMirror:
+            mirror = AsyncMirror(self, glob, save)
+            await mirror._begin()
+            return self._track(mirror)
+
+        return Opening(begin())
+
+    def session(self, lease: int | None = None, label: str = "") -> Opening[AsyncSession]:
+        """Begin a session, to which files and locks can belong. See Client.session."""
+
+        async def begin() -> AsyncSession:
+            session = AsyncSession(self)
+            await session._begin(lease, label)
+            return self._track(session)
+
+        return Opening(begin())
+
+    def register(self, service: str, name: str, value: Value, check: HealthCheck | None = None) -> Opening[AsyncRegistration]:
+        """Keep the file <service>/<name> with a value until the registration is closed; with a check, only while the service is healthy."""
+
+        async def begin() -> AsyncRegistration:
+            registration = AsyncRegistration(self, service_path(service, name), encode(value))
+            await registration._begin(check)
+            return self._track(registration)
+
+        return Opening(begin())
+
+    async def leader(self, path: str) -> Leader | None:
+        """Return the leader of an election, or None."""
+        return await read_leader(self, path, None)
+
+    def leaders(self, path: str) -> AsyncIterator[Leader | None]:
+        """Return the leader of an election, and each new one, for async for. None means that there is none."""
+        return _Leaders(self, path)
+
+    async def close(self) -> None:
+        """Close the watches, mirrors, sessions and registrations of this client. It has no other connections, and stays usable."""
+
+        async def close_all() -> None:
+            await asyncio.gather(*[opened.close() for opened in self._opened])
+
+        await self._runtime.finish(close_all())
+
+
+class _Changes(_Closing):
+    """Changes for async for. They need no task: the reader's task receives them.
+
+    Only within async with does the connection outlast a cancelled read. Otherwise nobody might close it, so the next read connects again.
+    No change is lost in either case.
+    """
+
+    def __init__(self, source: BaseWatch | Follower) -> None:
+        self._source = source
+        self._is_entered = False
+        self._is_read = False
+
+    async def _begin(self) -> None:
+        pass
+
+    def __aiter__(self) -> AsyncIterator[Change]:
+        return self
+
+    async def __anext__(self) -> Change:
+        if self._is_read:
+            raise RuntimeError("another task waits for the next change: each task needs a watch of its own")
+        self._is_read = True
+        try:
+            await self._begin()
+            change = await self._source._next()
+        except BaseException:
+            if not self._is_entered:
+                self._source._drop()
+            raise
+        finally:
+            self._is_read = False
+        if change is None:
+            raise StopAsyncIteration
+        return change
+
+    async def close(self) -> None:
+        """End the changes, also for a task that waits for the next one."""
+        self._source._interrupt()
+        self._source._drop()
+        await asyncio.sleep(0)  # asyncio closes the socket in its next turn
+
+    aclose = close  # for contextlib.aclosing
+
+    def __del__(self) -> None:
+        if hasattr(self, "_source"):  # a loop that was left with break or by an error; otherwise an argument was wrong
+            self._source._drop()
+
+
+class AsyncWatch(_Changes):
+    """The changes of some files, for async for. When a node fails, it continues at another one, and leaves out nothing."""
+
+    def __init__(self, client: AsyncClient, glob: str, rev: int | None) -> None:
+        self._watch = BaseWatch(client, glob, rev)
+        super().__init__(self._watch)
+
+    @property
+    def has_more(self) -> bool:
+        """Whether the transaction of the latest change has more of them."""
+        return self._watch.has_more
+
+    @property
+    def problem(self) -> DoozerError | None:
+        """Why there may be changes that are not known yet."""
+        return self._watch.problem
+
+    async def _begin(self) -> None:
+        await self._watch._begin()
+
+    async def _open(self) -> AsyncWatch:
+        await self._begin()
+        return self
+
+    def __await__(self) -> Generator[Any, Any, AsyncWatch]:
+        return self._open().__await__()
+
+    async def __aenter__(self) -> AsyncWatch:
+        await self._begin()
+        self._is_entered = True
+        return self
+
+
+class AsyncFollower(_Changes):
+    """Some files, and then their changes, for async for."""
+
+    def __init__(self, client: AsyncClient, glob: str) -> None:
+        super().__init__(Follower(client, glob))
+
+    async def __aenter__(self) -> AsyncFollower:
+        self._is_entered = True
+        return self
+
+
+class _Leaders(AsyncIterator["Leader | None"]):
+    def __init__(self, client: AsyncClient, path: str) -> None:
+        self._client, self._path = client, path
+        self._began = False
+        self._leader: Leader | None = None
+
+    async def __anext__(self) -> Leader | None:
+        if self._began:
+            self._leader = await await_other_leader(self._client, self._path, self._leader)
+        else:
+            self._leader, self._began = await self._client.leader(self._path), True
+        return self._leader
+
+    async def aclose(self) -> None:
+        """Do nothing, for contextlib.aclosing: there is no connection between two leaders."""
+
+
+class AsyncMirror(BaseMirror, _Closing):
+    """A live copy of the files that match a glob, which a task keeps up to date. Reads come from memory, and need no await. See Mirror."""
+
+    def changes(self, since: View | None = None) -> AsyncIterator[list[Difference]]:
+        """Return what has changed since a view, or since the mirror was made, and then each change, for async for. See Mirror.changes."""
+        return _Differences(self, self._begin_loop(since))
+
+    def __aiter__(self) -> AsyncIterator[list[Difference]]:
+        return self.changes()
+
+    async def wait(self, rev: int, timeout: float | None = None) -> View:
+        """Wait until the mirror has the change of a revision, such as one of your own, and return all files. See Mirror.wait."""
+        return await self._wait(rev, timeout)
+
+    async def close(self) -> None:
+        """End the mirror and its loops."""
+        await self._client._runtime.finish(self._close())
+
+
+class _Differences(AsyncIterator[list[Difference]]):
+    """A loop over the changes of a mirror. Unlike a generator, it continues after a read was cancelled."""
+
+    def __init__(self, mirror: AsyncMirror, loop: _Loop) -> None:
+        self._mirror, self._loop = mirror, loop
+
+    async def __anext__(self) -> list[Difference]:
+        if self._loop in self._mirror._loops and (found := await self._mirror._await_differences(self._loop)):
+            return found
+        raise StopAsyncIteration
+
+    async def aclose(self) -> None:
+        """End the loop, for contextlib.aclosing."""
+        self._mirror._loops.discard(self._loop)
+
+    def __del__(self) -> None:
+        self._mirror._loops.discard(self._loop)
+
+
+class AsyncSession(BaseSession, _Closing):
+    """Ties files and locks to this program: the cluster deletes them when the session ends. See Session.
+
+    A task renews it. So code that blocks the event loop for about half of the lease loses the session.
+    """
+
+    client: AsyncClient
+
+    async def wait_lost(self, timeout: float | None = None) -> bool:
+        """Wait until the session has ended, or for timeout seconds, and return whether it has."""
+        return await self._wait_lost(timeout)
+
+    async def set(self, path: str, value: Value) -> int:
+        """Set a file that is deleted when the session ends. It can be repeated, so it retries until it is done."""
+        return await self._set(path, value)
+
+    def lock(self, path: str, timeout: float | None = None) -> Opening[AsyncLock]:
+        """Take the lock at path, and wait for it: without limit, or for timeout seconds. Then the error is Locked.
+
+        Locks are not re-entrant: a session that locks the same path twice waits for itself, also in other tasks.
+        """
+
+        async def take() -> AsyncLock:
+            return AsyncLock(self, path, await self._lock(path, timeout))
+
+        return Opening(take())
+
+    def campaign(self, path: str, value: Value, timeout: float | None = None) -> Opening[AsyncLock]:
+        """Wait until this session leads the election at path. Others can read value, such as an address."""
+
+        async def take() -> AsyncLock:
+            return AsyncLock(self, path, await self._campaign(path, value, timeout))
+
+        return Opening(take())
+
+    async def close(self) -> None:
+        """End the session. If no node answers, the cluster ends it after its lease."""
+        await self._runtime.finish(self._close())
+
+
+class AsyncLock(BaseLock, _Closing):
+    """A lock or an election that this session has. Lock describes token and check."""
+
+    session: AsyncSession
+
+    async def release(self) -> None:
+        """Give the lock to the next one."""
+        await self._release()
+
+    close = release
+
+
+class AsyncRegistration(BaseRegistration, _Closing):
+    """Keeps a file as long as this program runs, or while it is healthy. See Registration."""
+
+    client: AsyncClient
+
+    async def close(self) -> None:
+        """End the registration, and delete the file."""
+        await self._runtime.finish(self._close())

@@ -1,0 +1,51 @@
+"""When a request is tried again, and how its caller can end that."""
+
+from __future__ import annotations
+
+import random
+
+from ._runtime import Connection, Flag, Runtime
+
+
+class Backoff:
+    """Pauses between attempts. Each is a random part of a limit, which doubles from first to most seconds."""
+
+    def __init__(self, first: float, most: float, least_part: float) -> None:
+        self._first, self.most, self._least_part = first, most, least_part
+        self._limit = first
+
+    @classmethod
+    def of_requests(cls) -> Backoff:
+        """Return short pauses: a caller waits, or a session needs its renewal."""
+        return cls(0.02, 1.0, 0.5)
+
+    @classmethod
+    def of_watches(cls) -> Backoff:
+        """Return pauses that spread the watches of a node that has died over a second, so that the other nodes have time for renewals."""
+        return cls(1.0, 4.0, 0.0)
+
+    def next_pause(self) -> float:
+        """Return the seconds of the next pause."""
+        limit, self._limit = self._limit, min(2 * self._limit, self.most)
+        return limit * random.uniform(self._least_part, 1)
+
+    def reset(self) -> None:
+        """Begin again with the first limit."""
+        self._limit = self._first
+
+
+class Attempts:
+    """What the caller of some requests knows about their attempts, also in another thread or task."""
+
+    def __init__(self, runtime: Runtime, backoff: Backoff | None = None) -> None:
+        self.backoff = backoff  # None: each request has pauses of its own
+        self.abandoned = Flag(runtime)  # nothing more is sent
+        self.connection: Connection | None = None  # that of the attempt which waits for its answer
+        self.unanswered = 0  # attempts whose outcome is unknown: a node may still carry them out
+
+    def interrupt(self) -> None:
+        """Send nothing more, and do not wait for an answer."""
+        self.abandoned.set()
+        connection = self.connection
+        if connection is not None:
+            connection.stop()

@@ -1,0 +1,326 @@
+"""The client for threads: each call blocks until it is done."""
+
+from __future__ import annotations
+
+import builtins
+import inspect
+import os
+import ssl
+import threading
+from collections.abc import Iterator, Sequence
+
+from ._client import BaseClient, Entry, File, Stat, Step, Walk
+from ._health import HealthCheck
+from ._mirror import BaseMirror, Difference, View, _Files
+from ._registration import BaseRegistration, service_path
+from ._saved_copy import FilePath
+from ._session import BaseLock, BaseSession, Leader, await_other_leader, read_leader
+from ._threads import Threads, run_blocking
+from ._values import Value, encode
+from ._watch import BaseWatch, Change, Follower
+
+_forked = threading.Lock()  # held while a mirror begins in a forked process
+
+
+class Client(BaseClient):
+    """A client of a cluster. AsyncClient is the same for asyncio.
+
+    urls are the addresses of the nodes' web pages, as a list or with commas between them. secret is a secret of the
+    cluster, or of a user as in deploy:secret; the text of a secret file will do. tls is the context for https, by default with the
+    authorities of this machine. timeout is how many seconds a request may take, with all its attempts.
+    """
+
+    def __init__(
+        self,
+        urls: str | Sequence[str],
+        secret: Value | None = None,
+        tls: ssl.SSLContext | None = None,
+        timeout: float = 10.0,
+    ) -> None:
+        super().__init__(urls, secret, tls, timeout, Threads())
+
+    async def _begin_session(self) -> BaseSession:
+        return self.session()
+
+    async def _transact(self, steps: Sequence[Step], repeatable: bool) -> int:
+        return self.send(steps, repeatable)
+
+    def get(self, path: str, rev: int | None = None, local: bool = False) -> File:
+        """Return a file. It has every write that any node has acknowledged, unless local, or at the revision rev."""
+        return run_blocking(self._get(path, rev, local))
+
+    def stat(self, path: str) -> Stat:
+        """Return the size and revision of a file, its lifetime, and the time that is left of it. Nodes of older releases send no times."""
+        return run_blocking(self._stat(path))
+
+    def list(self, path: str = "/") -> builtins.list[Entry]:
+        """Return the entries of a directory, and none if it does not exist."""
+        return run_blocking(self._list(path))
+
+    def set(self, path: str, value: Value, rev: int | None = None, durable: bool = False, ttl: float | None = None) -> int:
+        """Set a file, and return its new revision.
+
+        With rev, the file must have exactly that revision, or not exist if rev is 0; otherwise the error is Mismatch. With
+        durable, the call returns when the write is on disk at a majority.
+
+        With ttl, the file is deleted when nobody has written it for so many seconds, from 1 to a year. A write without ttl keeps the
+        lifetime that the file has, and lets it begin again. put_persistent removes it.
+        """
+        return run_blocking(self._set(path, value, rev, durable, ttl))
+
+    def delete(self, path: str, rev: int | None = None) -> int:
+        """Delete a file, and return the revision of that. Without rev it is no error if there is no such file."""
+        return run_blocking(self._delete(path, rev))
+
+    def commit(self, *steps: Step) -> int:
+        """Do all steps at one revision, or none. See check, put, put_persistent and delete."""
+        return self.send(steps, repeatable=False)
+
+    def send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:
+        """Send a transaction. One that is repeatable may be done twice if an answer is lost."""
+        return run_blocking(self._send(steps, repeatable, timeout))
+
+    def walk(self, glob: str = "/**") -> Walk:
+        """Return the files that match glob, and the revision at which they were so. To follow them, watch from the next revision on."""
+        return run_blocking(self._walk(glob))
+
+    def watch(self, glob: str = "/**", rev: int | None = None) -> Watch:
+        """Return every change of the files that match glob, from the revision rev on, or from this call on, as an iterator.
+
+        It continues at another node when one fails, and leaves out nothing. The error TooLate means that no node has the next
+        change any more, or that the cluster has recovered in a way that this watch cannot cross. Then read the files again,
+        or use follow, which does that.
+        """
+        return Watch(self, glob, rev)
+
+    def follow(self, glob: str = "/**") -> Iterator[Change]:
+        """Yield every file that matches glob, as a change, and then each change. It does not end by itself, and waits during an outage.
+
+        If the nodes no longer have all changes, as after a long outage, or the user's rights change, it yields the difference.
+        """
+        follower, process = Follower(self, glob), os.getpid()
+        try:
+            while (change := run_blocking(follower._next())) is not None:
+                yield change
+                if process != os.getpid():  # the stream belongs to the parent process
+                    process = os.getpid()
+                    follower._drop()
+        finally:
+            follower._drop()
+
+    def mirror(self, glob: str = "/**", save: FilePath | None = None) -> Mirror:
+        """Return a live copy of the files that match glob, once it is complete and has its watch. Use it in a with statement, or close it.
+
+        With save, the mirror keeps a private copy in that file. If no node answers within the client's timeout, it starts with that
+        copy, and becomes live when it can. Until then, its problem and age say so.
+        """
+        return Mirror(self, glob, save)
+
+    def session(self, lease: int | None = None, label: str = "") -> Session:
+        """Begin a session, to which files and locks can belong. Use it in a with statement, or close it.
+
+        lease is how many seconds it lives after its last renewal, up to a day, in place of the cluster's lease. label says to
+        people whose session it is; by default the program, its process id and the machine.
+        """
+        return Session(self, lease, label)
+
+    def register(self, service: str, name: str, value: Value, check: HealthCheck | None = None) -> Registration:
+        """Keep the file <service>/<name> with a value, such as an address, until the registration is closed.
+
+        With a health check, the file exists only while the service is healthy.
+        """
+        return Registration(self, service_path(service, name), encode(value), check)
+
+    def leader(self, path: str) -> Leader | None:
+        """Return the leader of an election, or None."""
+        return run_blocking(read_leader(self, path, None))
+
+    def leaders(self, path: str) -> Iterator[Leader | None]:
+        """Yield the leader of an election, and each new one. None means that there is none."""
+        now = self.leader(path)
+        while True:
+            yield now
+            now = run_blocking(await_other_leader(self, path, now))
+
+
+class Watch(BaseWatch, Iterator[Change]):
+    """The changes of some files, as an iterator. It begins with the call that made it, and ends when any thread closes it.
+
+    When a node fails, it continues at another one, as soon as there is one, and leaves out nothing.
+    """
+
+    def __init__(self, client: Client, glob: str, rev: int | None, seen: int = 0) -> None:
+        super().__init__(client, glob, rev, seen)
+        self._reading = threading.Lock()
+        self._process = os.getpid()
+        run_blocking(self._begin())
+
+    def __next__(self) -> Change:
+        if self._process != os.getpid():  # the stream belongs to the parent process
+            self._process, self._reading, self._stream = os.getpid(), threading.Lock(), None
+        with self._reading:
+            change = run_blocking(self._next())
+        if change is None:
+            raise StopIteration
+        return change
+
+    def close(self) -> None:
+        """End the watch."""
+        self._closed = True
+        if self._process == os.getpid():
+            self._interrupt()
+            if self._reading.acquire(blocking=False):  # otherwise the reader closes the stream
+                self._drop()
+                self._reading.release()
+
+    def __enter__(self) -> Watch:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class Mirror(BaseMirror):
+    """A live copy of the files that match a glob. It is complete from the beginning, and shows the changes of a transaction together.
+
+    A thread follows the changes, at another node when one fails. If the nodes no longer have all of them, the user's rights have changed,
+    or another cluster has replaced this one, it reads the files again, and the differences appear as changes.
+
+    During an outage the mirror keeps the latest files, and problem says why they may be old. After close, or an error that another attempt
+    would not solve, reads raise the reason. A forked process reads the files again.
+    """
+
+    def __init__(self, client: Client, glob: str, save: FilePath | None = None) -> None:
+        super().__init__(client, glob, save)
+        run_blocking(self._begin())
+
+    def _check_process(self) -> None:
+        """Begin again in a forked process: the thread is not there."""
+        if self._process != os.getpid():
+            with _forked:
+                if self._process != os.getpid():
+                    self._files = _Files(self._files.as_dict())  # the thread may have been within a change
+                    run_blocking(self._begin())
+
+    def changes(self, since: View | None = None) -> Iterator[list[Difference]]:
+        """Yield what has changed since a view, or since the mirror was made, and then each change as it happens.
+
+        The changes of a transaction come together. A loop that is slow gets several transactions as one, with the first and the last state
+        of each file. It ends when the mirror is closed.
+        """
+        self._check()
+        return self._differences(since)
+
+    def _differences(self, since: View | None) -> Iterator[list[Difference]]:
+        loop = self._begin_loop(since)
+        try:
+            while found := run_blocking(self._await_differences(loop)):
+                yield found
+        finally:
+            self._loops.discard(loop)  # without the lock: in a forked process, no thread may ever release it
+
+    def wait(self, rev: int, timeout: float | None = None) -> View:
+        """Wait until the mirror has the change of a revision, such as one of your own, and return all files.
+
+        The change must match the glob. timeout is in seconds, by default that of the client. The error is Unavailable if it was too short.
+        """
+        return run_blocking(self._wait(rev, timeout))
+
+    def close(self) -> None:
+        """End the mirror and its loops. In a forked process, that of the parent continues."""
+        run_blocking(self._close())
+
+    def __enter__(self) -> Mirror:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class Session(BaseSession):
+    """Ties files and locks to this program: the cluster deletes them when the session ends.
+
+    A thread renews it. If that does not succeed for 0.8 of its lease, the session is lost for this program, before the cluster can
+    give its locks to others. It belongs to the process that began it: in a forked process it is not alive, and nothing there ends it.
+    """
+
+    client: Client
+
+    def __init__(self, client: Client, lease: int | None = None, label: str = "") -> None:
+        super().__init__(client)
+        run_blocking(self._begin(lease, label))
+
+    def wait_lost(self, timeout: float | None = None) -> bool:
+        """Wait until the session has ended, or for timeout seconds, and return whether it has."""
+        return run_blocking(self._wait_lost(timeout))
+
+    def set(self, path: str, value: Value) -> int:
+        """Set a file that is deleted when the session ends. It can be repeated, so it retries until it is done."""
+        return run_blocking(self._set(path, value))
+
+    def lock(self, path: str, timeout: float | None = None) -> Lock:
+        """Take the lock at path, and wait for it: without limit, or for timeout seconds. Then the error is Locked.
+
+        Locks are not re-entrant: a session that locks the same path twice waits for itself, also in other threads.
+        """
+        return Lock(self, path, run_blocking(self._lock(path, timeout)))
+
+    def campaign(self, path: str, value: Value, timeout: float | None = None) -> Lock:
+        """Wait until this session leads the election at path. Others can read value, such as an address."""
+        return Lock(self, path, run_blocking(self._campaign(path, value, timeout)))
+
+    def close(self) -> None:
+        """End the session. If no node answers, the cluster ends it after its lease."""
+        run_blocking(self._close())
+
+    def __enter__(self) -> Session:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class Lock(BaseLock):
+    """A lock or an election that this session has.
+
+    A program can be stopped for longer than its session lives. If two holders would do harm, send token with each request to
+    what the lock protects, and refuse lower ones there. For files in Doozer, add check to the transaction.
+    """
+
+    session: Session
+
+    def release(self) -> None:
+        """Give the lock to the next one."""
+        run_blocking(self._release())
+
+    def __enter__(self) -> Lock:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.release()
+
+
+class Registration(BaseRegistration):
+    """Keeps a file as long as this program runs. If its session is lost, a new one writes the file again, unless another program has
+    registered under the same name.
+
+    With a health check, the file exists only while the service is healthy. At other times /ctl/unhealthy/<path> says why it is not.
+    """
+
+    client: Client
+
+    def __init__(self, client: Client, path: str, value: bytes, check: HealthCheck | None = None) -> None:
+        if isinstance(check, HealthCheck) and inspect.iscoroutinefunction(check.run):
+            raise TypeError("a health check that is an async function needs doozer.AsyncClient")
+        super().__init__(client, path, value)
+        run_blocking(self._begin(check))
+
+    def close(self) -> None:
+        """End the registration, and delete the file. In a forked process this does nothing."""
+        run_blocking(self._close())
+
+    def __enter__(self) -> Registration:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()

@@ -1,0 +1,128 @@
+"""What the client needs from threads or from asyncio.
+
+The logic of the client exists once, in coroutines that wait only through a Runtime. That of asyncio suspends them. That of
+threads blocks instead, so there a coroutine ends in its first step, without an event loop: see _threads.run_blocking.
+"""
+
+from __future__ import annotations
+
+import socket
+import ssl
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Coroutine
+from math import inf
+from types import TracebackType
+from typing import Any, Callable, Protocol, TypeVar
+
+T = TypeVar("T")
+Work = Coroutine[Any, Any, T]
+
+CONNECT_TIMEOUT = 2.0  # seconds for each of these: find the address of a name, connect, agree on TLS
+MAX_WAIT = 300.0  # seconds that any call waits for the other side, even if the caller has no limit
+
+
+class Connection(ABC):
+    """A connection for one request. All of its calls end in time."""
+
+    def __init__(self, silence: float) -> None:
+        self.silence = silence  # seconds after which a call fails if the other side does nothing
+        self.end = inf  # when all calls fail
+
+    def limit(self) -> float:
+        """Return how many seconds the next call may wait, or raise an error if the time is over."""
+        left = min(self.silence, MAX_WAIT, self.end - time.monotonic())
+        if left <= 0:
+            raise socket.timeout("no complete answer in time")
+        return left
+
+    @abstractmethod
+    async def send(self, data: bytes) -> None:
+        """Send all bytes."""
+
+    @abstractmethod
+    async def receive(self) -> bytes:
+        """Return the next bytes, or none at the end. Cancellation loses no bytes."""
+
+    @abstractmethod
+    def stop(self) -> None:
+        """End the calls of other threads or tasks."""
+
+    @abstractmethod
+    def close(self) -> None:
+        """Release the socket."""
+
+
+class Signal(Protocol):
+    """A reentrant lock for some state, which also announces changes of that state."""
+
+    def __enter__(self) -> object: ...
+
+    def __exit__(self, kind: type[BaseException] | None, why: BaseException | None, trace: TracebackType | None, /) -> object: ...
+
+    def notify_all(self) -> None:
+        """Announce a change. The caller holds the lock."""
+
+    async def until(self, is_met: Callable[[], object], timeout: float | None = None) -> bool:
+        """Wait for a condition, for timeout seconds at most, and return whether it is met. The caller holds the lock."""
+
+
+class Job(Protocol):
+    """Work in the background: a thread or a task."""
+
+    async def join(self, timeout: float | None = None) -> bool:
+        """Wait for the end, for timeout seconds at most, and return whether the job has ended."""
+
+    def cancel(self) -> None:
+        """Cancel a task. A thread cannot be cancelled: it has to notice by itself that it should end."""
+
+    async def stop(self) -> None:
+        """Cancel a task, and wait for its end. For a thread, do nothing."""
+
+
+class Runtime(Protocol):
+    """Threads, or asyncio."""
+
+    def signal(self) -> Signal:
+        """Return a new signal."""
+
+    def spawn(self, work: Work[object], name: str) -> Job:
+        """Begin work in the background."""
+
+    async def sleep(self, seconds: float) -> None:
+        """Let other work run for some time."""
+
+    async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> Connection:
+        """Connect within timeout seconds for each step."""
+
+    async def offload(self, call: Callable[[], T]) -> T:
+        """Call a function that blocks, without blocking other work. Cancellation does not end the function."""
+
+    async def finish(self, work: Work[T]) -> T:
+        """Do work to its end. Cancellation takes effect only then, so the work needs a time limit."""
+
+    async def guard(self, work: Work[T], settle: Callable[[Job], Work[object]]) -> T:
+        """Do work that may have sent a request when the caller is cancelled. Then settle runs, and only after it the work is cancelled."""
+
+
+class Flag:
+    """A fact that jobs can wait for."""
+
+    def __init__(self, runtime: Runtime) -> None:
+        self._signal = runtime.signal()
+        self.is_set = False
+
+    def set(self) -> None:
+        """Set the flag, and wake all that wait."""
+        with self._signal:
+            self.is_set = True
+            self._signal.notify_all()
+
+    def clear(self) -> None:
+        """Let later calls of wait wait again."""
+        self.is_set = False
+
+    async def wait(self, timeout: float | None = None) -> bool:
+        """Wait until the flag is set, for timeout seconds at most, and return whether it is."""
+        with self._signal:
+            return await self._signal.until(lambda: self.is_set, timeout)

@@ -1,0 +1,265 @@
+"""The copy of a mirror in a file, with which a program can start while the cluster is down. doc/data-model.md describes the format."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import json
+import logging
+import os
+import re
+import tempfile
+import threading
+import time
+from collections.abc import Iterable
+from datetime import datetime
+from typing import Any, Callable, NamedTuple, Union
+
+from ._client import BaseClient, File
+from ._runtime import Flag, Job
+
+log = logging.getLogger(__package__)
+
+FilePath = Union[str, "os.PathLike[str]"]
+
+VERSION = 1
+PAUSE = 1.0  # seconds between two writes, at least
+BUSY_PART = 0.1  # of the time is spent in writes, at most
+ABANDONED = 60.0  # seconds without a write after which no other process is taken to keep a file
+LEFT_OVER = 600.0  # seconds after which a temporary file is not that of a running process
+
+_BEFORE_TIME = b'{"version":%d,"time":"' % VERSION
+_TIME = re.compile(r"(.{19})(?:\.[0-9]+)?(Z|[+-].{5})")  # RFC 3339; Python before 3.11 reads only some fractions
+
+
+class Owner(NamedTuple):
+    """What a copy is a copy of. No mirror uses that of another owner."""
+
+    addresses: list[str]
+    glob: str
+    user: str
+
+
+class Saved(NamedTuple):
+    """The files of a mirror."""
+
+    files: Iterable[File]
+    rev: int
+    confirmed: float  # the time of day when a node last confirmed that they were current
+
+
+class CopyFile:
+    """The file of a copy. All of its methods block.
+
+    New files replace it as a whole. Only the time is overwritten in place, so the age stays true at little cost. The time has a fixed
+    length and lies in the first sector, which a disk writes whole or not at all.
+    """
+
+    def __init__(self, path: FilePath, owner: Owner) -> None:
+        if not isinstance(path, (str, os.PathLike)):
+            raise TypeError(f"save is the path of a file, not {type(path).__name__}")
+        self.path, self._owner = os.path.realpath(path), owner  # a rename must not replace a link
+        self._folder, name = os.path.split(self.path)
+        if not os.path.isdir(self._folder):
+            raise ValueError(f"the copy cannot be saved as {self.path}: there is no directory {self._folder}")
+        if os.path.exists(self.path) and not os.path.isfile(self.path):
+            raise ValueError(f"the copy cannot be saved as {self.path}: that is not a regular file")
+        self._prefix = f".{name}.doozer-"  # of temporary files
+        self._lock = threading.Lock()  # protects the file and the next one
+        self._refused = False
+
+    def _after_time(self, rev: int) -> bytes:
+        return b'",' + json.dumps({"rev": rev, **self._owner._asdict()}, separators=(",", ":"))[1:-1].encode() + b',"files":['
+
+    def write(self, saved: Saved) -> None:
+        """Replace the file."""
+        with self._lock:
+            if self._refused:
+                return
+            self._delete_leftovers(LEFT_OVER)
+            number, temporary = tempfile.mkstemp(prefix=self._prefix, dir=self._folder)  # with mode 0600
+            try:
+                with open(number, "wb") as out:
+                    out.write(_BEFORE_TIME + _time_text(saved.confirmed) + self._after_time(saved.rev))
+                    out.writelines((b",\n" if index else b"\n") + _file_text(file) for index, file in enumerate(saved.files))
+                    out.write(b"]}\n")
+                    out.flush()
+                    os.fsync(number)
+                os.replace(temporary, self.path)
+            except BaseException:
+                with contextlib.suppress(OSError):
+                    os.remove(temporary)
+                raise
+            self._sync_folder()
+
+    def stamp(self, rev: int, confirmed: float) -> bool:
+        """Set the time if the file has that revision. Return False if it has to be written whole: it is gone, or no process keeps it."""
+        text, after = _time_text(confirmed), self._after_time(rev)
+        with self._lock, contextlib.suppress(FileNotFoundError), open(self.path, "r+b", buffering=0) as file:
+            head = file.read(len(_BEFORE_TIME + text + after))
+            if not (head.startswith(_BEFORE_TIME) and head.endswith(after)):
+                return time.time() - os.fstat(file.fileno()).st_mtime < ABANDONED  # the workers of a server share the file
+            file.seek(len(_BEFORE_TIME))
+            file.write(text)
+            return True
+        return False
+
+    def read(self) -> Saved:
+        """Return the copy. The error is OSError or ValueError, and says why the file cannot be used."""
+        with open(self.path, "rb") as file:
+            status = os.fstat(file.fileno())
+            if os.name == "posix" and (status.st_mode & 0o022 or status.st_uid not in (0, os.geteuid())):
+                raise ValueError(f"other users can write {self.path}")
+            text = file.read()
+        try:
+            return _parse(json.loads(text), self._owner)
+        except (KeyError, TypeError, AttributeError, json.JSONDecodeError, UnicodeError, RecursionError):
+            raise ValueError(f"{self.path} is damaged, or no copy of a mirror") from None
+        except ValueError as why:
+            raise ValueError(f"{self.path}: {why}") from None
+
+    def discard(self) -> None:
+        """Delete the copy for good, since a node has refused its user. The file of another owner stays."""
+        with self._lock:
+            self._refused = True
+            self._delete_leftovers(0)
+            try:
+                with open(self.path, "rb") as file:
+                    _check_owner(json.load(file), self._owner)
+            except (FileNotFoundError, ValueError, KeyError, TypeError, AttributeError):
+                return
+            try:
+                os.remove(self.path)
+            except PermissionError:  # of the directory
+                os.truncate(self.path, 0)
+            self._sync_folder()
+
+    def _delete_leftovers(self, age: float) -> None:
+        """Delete the temporary files of processes that were killed."""
+        with contextlib.suppress(OSError), os.scandir(self._folder) as entries:
+            for entry in entries:
+                if entry.name.startswith(self._prefix) and (age == 0 or time.time() - entry.stat().st_mtime >= age):
+                    os.remove(entry.path)
+
+    def _sync_folder(self) -> None:
+        with contextlib.suppress(OSError):  # not all systems can
+            folder = os.open(self._folder, os.O_RDONLY)
+            try:
+                os.fsync(folder)
+            finally:
+                os.close(folder)
+
+
+def _time_text(seconds: float) -> bytes:
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds)).encode()
+
+
+def _file_text(file: File) -> bytes:
+    try:
+        value = {"value": file.value.decode()}
+    except UnicodeDecodeError:
+        value = {"base64": base64.b64encode(file.value).decode()}
+    return json.dumps({"path": file.path, "rev": file.rev, **value}, separators=(",", ":")).encode()
+
+
+def _check_owner(told: dict[str, Any], owner: Owner) -> None:
+    for name, value in owner._asdict().items():
+        if told[name] != value:
+            raise ValueError(f"it was saved with {'other addresses' if name == 'addresses' else 'another ' + name}")
+
+
+def _parse(told: dict[str, Any], owner: Owner) -> Saved:
+    if told["version"] != VERSION:
+        raise ValueError(f"it has version {told['version']!r}, and this client reads version {VERSION}")
+    _check_owner(told, owner)
+    found = _TIME.fullmatch(told["time"])
+    if found is None:
+        raise ValueError("it has no valid time")
+    confirmed = datetime.fromisoformat(found[1] + found[2].replace("Z", "+00:00")).timestamp()
+    if not isinstance(told["files"], list) or not isinstance(told["rev"], int):
+        raise TypeError("no files, or no revision")
+    return Saved([_parse_file(file) for file in told["files"]], told["rev"], confirmed)
+
+
+def _parse_file(told: dict[str, Any]) -> File:
+    if not told["path"].startswith("/") or not isinstance(told["rev"], int):
+        raise TypeError("no path, or no revision")
+    return File(told["path"], base64.b64decode(told["base64"], validate=True) if "base64" in told else told["value"].encode(), told["rev"])
+
+
+class Saver:
+    """Keeps the file of a mirror up to date, in a job of its own: a slow or full disk neither delays nor ends the mirror."""
+
+    def __init__(self, path: FilePath, client: BaseClient, glob: str, snapshot: Callable[[], Saved]) -> None:
+        self._file = CopyFile(path, Owner(client.nodes.addresses, glob, client.nodes.user))
+        self._runtime, self._snapshot = client._runtime, snapshot
+        self._wake, self._closed = Flag(self._runtime), Flag(self._runtime)
+        self._job: Job | None = None
+        self._has_changed = False  # the mirror has files that are not saved
+        self._rev, self._confirmed = 0, 0.0  # of the saved files
+        self._fails = False  # the log has said so
+
+    async def load(self) -> Saved:
+        """Return the saved files. See CopyFile.read."""
+        return await self._runtime.offload(self._file.read)
+
+    async def begin(self, is_current: bool) -> None:
+        """Save the files if they are from a node, and begin the job."""
+        self._has_changed = is_current
+        if is_current:
+            await self._runtime.finish(self._save())
+        else:
+            _, self._rev, self._confirmed = self._snapshot()
+        self._job = self._runtime.spawn(self._run(), "doozer-saver")
+
+    def note(self, has_changed: bool) -> None:
+        """Say that the mirror has other files, or only a later time."""
+        if has_changed:
+            self._has_changed = True
+        self._wake.set()
+
+    async def _run(self) -> None:
+        try:
+            while not self._closed.is_set:
+                await self._wake.wait()
+                self._wake.clear()
+                begun = time.monotonic()
+                await self._runtime.finish(self._save())
+                await self._closed.wait(max(PAUSE, (time.monotonic() - begun) / BUSY_PART))
+        finally:
+            await self._runtime.finish(self._save())
+
+    async def _save(self) -> None:
+        has_changed, self._has_changed = self._has_changed, False
+        saved = self._snapshot()
+        has_changed |= saved.rev != self._rev  # the mirror may not have said so yet
+        if not has_changed and saved.confirmed == self._confirmed:
+            return
+
+        def write() -> None:
+            if has_changed or not self._file.stamp(saved.rev, saved.confirmed):
+                self._file.write(saved)
+
+        try:
+            await self._runtime.offload(write)
+        except OSError as why:
+            if not self._fails:
+                log.warning("the copy of a mirror is not saved as %s: %s", self._file.path, why)
+            self._fails = True
+            self.note(has_changed)
+        else:
+            self._rev, self._confirmed, self._fails = saved.rev, saved.confirmed, False
+
+    async def discard(self) -> None:
+        """Delete the file, and never write it again."""
+        try:
+            await self._runtime.finish(self._runtime.offload(self._file.discard))
+        except OSError as why:
+            log.error("a node has refused the user, but the saved copy %s cannot be deleted: %s", self._file.path, why)
+
+    async def close(self) -> None:
+        """Save what is left, and end the job."""
+        self._closed.set()
+        self._wake.set()
+        if self._job is not None:
+            await self._job.join()

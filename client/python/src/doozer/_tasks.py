@@ -1,0 +1,276 @@
+"""The runtime of the client for asyncio.
+
+It avoids asyncio.wait_for, which can swallow a cancellation before Python 3.12, and asyncio's locks and events, which belong to
+the loop of their creation in Python 3.9.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import socket
+import ssl
+import threading
+import time
+from collections import deque
+from typing import Any, Callable, cast
+
+from ._connection import Address, Lookup, numeric_addresses
+from ._runtime import Connection, Job, Runtime, Signal, T, Work
+
+MAX_UNREAD = 1 << 18  # bytes that a connection buffers; beyond them the node has to wait for the reader
+
+
+class _Signal:
+    """A signal without a lock: tasks take turns only where they wait."""
+
+    def __init__(self) -> None:
+        self._waiters: set[asyncio.Future[None]] = set()
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, *_: object) -> None:
+        pass
+
+    def notify_all(self) -> None:
+        for waiter in self._waiters:
+            _wake(waiter)
+
+    async def until(self, is_met: Callable[[], object], timeout: float | None = None) -> bool:
+        loop = asyncio.get_running_loop()
+        end = None if timeout is None else loop.time() + timeout
+        while not is_met():
+            waiter: asyncio.Future[None] = loop.create_future()
+            timer = None if end is None else loop.call_at(end, _wake, waiter)
+            self._waiters.add(waiter)
+            try:
+                await waiter  # also if no time is left, so that a loop of such calls lets other tasks run
+            finally:
+                self._waiters.discard(waiter)
+                if timer is not None:
+                    timer.cancel()
+            if end is not None and loop.time() >= end:
+                return bool(is_met())
+        return True
+
+
+def _wake(waiter: asyncio.Future[None]) -> None:
+    if not waiter.done() and not waiter.get_loop().is_closed():
+        waiter.set_result(None)
+
+
+def _wake_from_thread(waiter: asyncio.Future[None]) -> None:
+    with contextlib.suppress(RuntimeError):  # the loop has ended
+        waiter.get_loop().call_soon_threadsafe(_wake, waiter)
+
+
+async def _outlast(task: asyncio.Future[Any]) -> None:
+    """Wait for the end of a task. A cancellation of the caller is raised only then, in place of the task's own error."""
+    cancelled: asyncio.CancelledError | None = None
+    while not task.done():
+        try:
+            await asyncio.wait([task])
+        except asyncio.CancelledError as why:
+            cancelled = why
+    if not task.cancelled():
+        task.exception()  # otherwise asyncio logs it as forgotten
+    if cancelled is not None:
+        raise cancelled
+
+
+class _Task:
+    def __init__(self, task: asyncio.Future[Any]) -> None:
+        self._task = task
+
+    async def join(self, timeout: float | None = None) -> bool:
+        if not self._task.done():
+            await asyncio.wait([self._task], timeout=timeout)
+        return self._task.done()
+
+    def cancel(self) -> None:
+        self._task.cancel()
+
+    async def stop(self) -> None:
+        self._task.cancel()
+        await _outlast(self._task)
+
+
+async def _within(timeout: float, work: Work[object]) -> None:
+    """Do work, or raise socket.timeout. In any case the work has ended afterwards."""
+    task = asyncio.ensure_future(work)
+    job = _Task(task)
+    try:
+        in_time = await job.join(timeout)
+    finally:
+        await job.stop()
+    if not in_time:
+        raise socket.timeout("timed out")
+    task.result()
+
+
+class _Channel(Connection, asyncio.Protocol):
+    """A connection in the event loop."""
+
+    def __init__(self, silence: float) -> None:
+        super().__init__(silence)
+        self._loop = asyncio.get_running_loop()
+        self._transport: asyncio.Transport | None = None
+        self._changed = _Signal()
+        self._parts: deque[bytes] = deque()
+        self._unread = 0  # the bytes in the parts
+        self._ended = False
+        self._why: Exception | None = None  # of the end
+
+    async def open(self, address: Address, timeout: float, host: str, tls: ssl.SSLContext | None) -> None:
+        """Connect within timeout seconds, and agree on TLS within the time of silence."""
+        raw = socket.socket(address[0], socket.SOCK_STREAM)
+        try:
+            raw.setblocking(False)
+            await _within(timeout, self._loop.sock_connect(raw, address[1]))
+            raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            name = None if tls is None else host
+            await _within(self.silence, self._loop.create_connection(lambda: self, sock=raw, ssl=tls, server_hostname=name))
+        except BaseException:
+            if self._transport is None:
+                raw.close()
+            self.close()
+            raise
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+
+    def data_received(self, data: bytes) -> None:
+        self._parts.append(data)
+        self._unread += len(data)
+        if self._unread > MAX_UNREAD and self._transport is not None:
+            self._transport.pause_reading()
+        self._changed.notify_all()
+
+    def eof_received(self) -> None:
+        self.connection_lost(None)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        if not self._ended:
+            self._ended, self._why = True, exc
+            self._changed.notify_all()
+
+    async def send(self, data: bytes) -> None:
+        self.limit()
+        if self._transport is not None and not self._ended:
+            self._transport.write(data)  # receive waits until the node has taken it
+
+    def _count_unsent(self) -> int:
+        return 0 if self._transport is None or self._ended else self._transport.get_write_buffer_size()
+
+    async def receive(self) -> bytes:
+        while True:
+            unsent = self._count_unsent()
+            if await self._changed.until(lambda: self._parts or self._ended, self.limit()):
+                break
+            if self._count_unsent() == unsent:  # otherwise the node is not silent: it takes a long body
+                raise socket.timeout("timed out")
+
+        if not self._parts:
+            if self._why is not None:
+                raise self._why
+            return b""
+        part = self._parts.popleft()
+        self._unread -= len(part)
+        if self._unread <= MAX_UNREAD < self._unread + len(part) and self._transport is not None and not self._ended:
+            self._transport.resume_reading()
+        return part
+
+    def stop(self) -> None:
+        self.close()
+
+    def close(self) -> None:
+        transport, self._transport = self._transport, None
+        self.connection_lost(None)
+        if transport is not None and not self._loop.is_closed():
+            transport.abort()  # close would wait for a node that hangs
+
+
+class Tasks(Runtime):
+    """Runs each job in a task of the present event loop."""
+
+    def __init__(self) -> None:
+        self._running: set[asyncio.Future[Any]] = set()  # the loop has only weak references to tasks
+
+    def signal(self) -> Signal:
+        return _Signal()
+
+    def _begin(self, work: Work[T], name: str) -> asyncio.Future[T]:
+        task = asyncio.get_running_loop().create_task(work, name=name)
+        self._running.add(task)
+        task.add_done_callback(self._running.discard)
+        return task
+
+    def spawn(self, work: Work[object], name: str) -> Job:
+        return _Task(self._begin(work, name))
+
+    async def sleep(self, seconds: float) -> None:
+        await asyncio.sleep(seconds)
+
+    async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float) -> Connection:
+        addresses = numeric_addresses(host, port) or await _find(host, port, timeout)
+        last: OSError = socket.gaierror(f"the name {host} has no address")
+        for address in addresses:
+            channel = _Channel(timeout)
+            try:
+                await channel.open(address, timeout / len(addresses), host, tls)
+                return channel
+            except OSError as why:
+                last = why
+        Lookup.forget(host, port)  # the name may have other addresses now
+        raise last
+
+    async def offload(self, call: Callable[[], T]) -> T:
+        """Use a thread of its own: a call that hangs in the loop's executor would keep the program from ending."""
+        ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        results: list[T] = []
+        errors: list[BaseException] = []
+
+        def run() -> None:
+            try:
+                results.append(call())
+            except BaseException as why:  # noqa: BLE001 the caller gets it
+                errors.append(why)
+            _wake_from_thread(ended)
+
+        threading.Thread(target=run, name="doozer-call", daemon=True).start()
+        await ended
+        if errors:
+            raise errors[0]
+        return results[0]
+
+    async def finish(self, work: Work[T]) -> T:
+        task = self._begin(work, "doozer-finish")
+        await _outlast(task)
+        return task.result()
+
+    async def guard(self, work: Work[T], settle: Callable[[Job], Work[object]]) -> T:
+        task = self._begin(work, "doozer-request")
+        job = _Task(task)
+        try:
+            await job.join()
+        except asyncio.CancelledError:
+            try:
+                await self.finish(settle(job))
+            finally:
+                await job.stop()
+            raise
+        return task.result()
+
+
+async def _find(host: str, port: int, timeout: float) -> list[Address]:
+    """Return the addresses of a name. Only a thread can ask the system, so later requests use the same result while it is fresh."""
+    lookup = Lookup.of(host, port)
+    end, pause = time.monotonic() + timeout, 0.001
+    while not lookup.done.is_set():
+        left = end - time.monotonic()
+        if left <= 0:
+            break
+        await asyncio.sleep(min(pause, left))
+        pause = min(2 * pause, 0.05)
+    return lookup.result(timeout)

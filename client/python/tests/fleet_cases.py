@@ -1,0 +1,383 @@
+"""Check what a fleet needs of mirrors and watches, against a node of its own: changed rights, saved copies, and reconnections."""
+
+from __future__ import annotations
+
+import http.server
+import json
+import logging
+import os
+import queue
+import random
+import socket
+import sys
+import tempfile
+import threading
+import time
+from pathlib import Path
+from typing import Callable
+from urllib.parse import parse_qsl, urlsplit
+
+from stalls import ignore_stalls
+
+import doozer
+from doozer import _attempts, _saved_copy
+
+SECRET = "web:s3cret-of-twenty-characters"
+FULL = 503, {"error": "OTHER", "reason": "NODE_FULL"}
+DENIED = 403, {"error": "OTHER", "reason": "PERMISSION_DENIED"}
+RIGHTS = 410, {"error": "TOO_LATE", "reason": "RIGHTS_CHANGED"}
+
+
+class Node(http.server.ThreadingHTTPServer):
+    """A node with some files. It notes its requests, and refuses those that a check names."""
+
+    daemon_threads = True
+
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), Answer)
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.files, self.rev = {"/m/a": "1"}, 5
+        self.refusals: dict[str, tuple] = {}  # by the path of the request
+        self.is_old = False  # it does not know values=1
+        self.requests: list[tuple] = []
+        self.watches: list[queue.Queue] = []  # for the text of each stream; None ends it
+        threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
+
+    def handle_error(self, request, client_address) -> None:
+        if not isinstance(sys.exc_info()[1], ConnectionError):
+            super().handle_error(request, client_address)
+
+    def __exit__(self, *_: object) -> None:
+        for watch in self.watches:
+            watch.put(None)
+        self.shutdown()
+        self.server_close()
+
+    def count(self, path: str) -> int:
+        return sum(request[0] == path for request in self.requests)
+
+    def change(self, path: str, value: str) -> int:
+        self.files[path], self.rev = value, self.rev + 1
+        self.watches[-1].put(f"event: set\nid: {self.rev}\ndata: {json.dumps({'path': path, 'rev': self.rev, 'value': value})}\n\n")
+        return self.rev
+
+    def beat(self) -> None:
+        self.rev += 1
+        self.watches[-1].put(f": up to here\nid: {self.rev}\n\n")
+
+    def end_watch(self, error: dict | None = None) -> None:
+        watch = self.watches[-1]
+        if error is not None:
+            watch.put(f"event: end\ndata: {json.dumps(error)}\n\n")
+        watch.put(None)
+
+    def go_down(self) -> None:
+        self.refusals = dict.fromkeys(["/v1/walk", "/v1/watch"], (503, {"error": "OTHER", "detail": "no quorum"}))
+
+
+class Answer(http.server.BaseHTTPRequestHandler):
+    server: Node
+
+    def do_GET(self) -> None:
+        node, url = self.server, urlsplit(self.path)
+        query = dict(parse_qsl(url.query))
+        node.requests.append((url.path, query, self.headers))
+        if refusal := node.refusals.get(url.path):
+            self.send_json(*refusal)
+        elif url.path == "/v1/watch":
+            self.send_events(node)
+        elif url.path.startswith("/v1/files"):
+            self.send_text(200, node.files[url.path.removeprefix("/v1/files")], {"ETag": '"1"'})
+        elif node.is_old and "values" in query:
+            self.send_json(400, {"error": "OTHER", "detail": 'unknown parameter "values"'})
+        else:
+            shown = (lambda value: {"value": value}) if "values" in query else (lambda value: {"text": value[:200], "cut": len(value) > 200})
+            self.send_json(200, {"rev": node.rev, "files": [{"path": path, "rev": 1, **shown(value)} for path, value in node.files.items()]})
+
+    def send_json(self, status: int, told: dict) -> None:
+        self.send_text(status, json.dumps(told), {"Content-Type": "application/json"})
+
+    def send_text(self, status: int, text: str, headers: dict) -> None:
+        self.send_response(status)
+        for name, value in {**headers, "Content-Length": len(text)}.items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(text.encode())
+
+    def send_events(self, node: Node) -> None:
+        events: queue.Queue = queue.Queue()
+        events.put(f": up to here\nid: {node.rev}\n\n")
+        node.watches.append(events)
+        self.send_response(200)
+        self.send_header("Content-Type", "text/event-stream")
+        self.end_headers()
+        while (text := events.get()) is not None:
+            self.wfile.write(text.encode())
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+def await_true(condition: Callable[[], object]) -> None:
+    end = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < end, "the condition is not met"
+        time.sleep(0.005)
+
+
+def failure(kind: type, call: Callable[[], object]) -> Exception:
+    try:
+        result = call()
+    except kind as why:
+        assert "s3cret" not in str(why), why
+        return why
+    raise AssertionError(f"no {kind.__name__}, but the result {result}")
+
+
+def texts(mirror: doozer.Mirror) -> dict:
+    return {path: file.text for path, file in mirror.items()}
+
+
+def check_loading(node: Node, _: Path) -> None:
+    """One request has all values. A node of an older release is asked for each long one."""
+    node.files = {f"/m/{i}": str(i) * 300 for i in range(10)}
+    for node.is_old, requests in ((False, 2), (True, 13)):
+        node.requests.clear()
+        with doozer.Client(node.url, timeout=60).mirror("/m/*") as mirror:
+            assert texts(mirror) == node.files and len(node.requests) == requests, node.requests
+
+
+def check_refused_watch(node: Node, _: Path) -> None:
+    """A mirror is not returned without its watch, and says later that it has none. It does not read the files again for that."""
+    node.refusals["/v1/watch"] = FULL
+    db = doozer.Client(node.url, timeout=0.5)
+    await_true(lambda: failure(doozer.Unavailable, lambda: db.mirror("/m/*")).reason == "NODE_FULL")
+
+    node.refusals.clear()
+    db.timeout = 60
+    with db.mirror("/m/*") as mirror:
+        node.refusals["/v1/watch"] = FULL
+        node.requests.clear()
+        node.files["/m/b"] = "2"
+        node.end_watch(RIGHTS[1])
+        await_true(lambda: node.count("/v1/watch") > 2)
+        assert mirror.problem is not None and mirror.age > 0
+        node.refusals.clear()
+        await_true(lambda: mirror.problem is None)
+        assert texts(mirror) == node.files and node.count("/v1/walk") == 1 and mirror.age == 0, node.requests
+
+
+def check_rights(node: Node, _: Path) -> None:
+    """Mirrors and follow ask for the notice of changed rights, and other watches do not. One node's word is enough."""
+    db = doozer.Client([node.url, node.url], timeout=60)
+    with db.mirror("/m/*") as mirror:
+        assert node.requests[-1][2]["Doozer-Until"] == "rights-change"
+        changes = mirror.changes()
+        node.files = {"/m/b": "2"}
+        node.end_watch(RIGHTS[1])
+        assert [(path, old and old.text, new and new.text) for path, old, new in next(changes)] == [("/m/a", "1", None), ("/m/b", None, "2")]
+
+        node.requests.clear()
+        node.refusals = {"/v1/watch": RIGHTS, "/v1/walk": FULL}
+        node.files = {"/m/c": "3"}
+        node.end_watch()
+        await_true(lambda: node.count("/v1/walk"))
+        assert node.count("/v1/watch") == 1 and mirror.problem is not None, node.requests
+        node.refusals.clear()
+        await_true(lambda: texts(mirror) == node.files)
+
+    with db.watch("/m/*"):
+        assert "Doozer-Until" not in node.requests[-1][2]
+
+    followed, count = db.follow("/m/*"), len(node.watches)
+    assert next(followed).path == "/m/c"
+
+    def hide() -> None:
+        await_true(lambda: len(node.watches) > count)
+        node.files = {}
+        node.end_watch(RIGHTS[1])
+
+    threading.Thread(target=hide).start()
+    assert next(followed)[:2] == ("/m/c", None)
+    assert [headers for path, _, headers in node.requests if path == "/v1/watch"][-1]["Doozer-Until"] == "rights-change"
+
+
+def check_reconnections(node: Node, _: Path) -> None:
+    """A watch pauses before it connects again, longer each time, and continues where it was."""
+    pauses, pause = [], _attempts.Backoff.next_pause
+    with doozer.Client(node.url, timeout=60).mirror("/m/*") as mirror:
+        _attempts.Backoff.next_pause = lambda backoff: pauses.append(backoff._limit) or max(0.05, pause(backoff) / 100)
+        try:
+            node.beat()
+            node.refusals["/v1/watch"] = FULL
+            begun = time.monotonic()
+            node.end_watch()
+            await_true(lambda: node.count("/v1/watch") > 1)
+            assert time.monotonic() - begun >= 0.05
+            await_true(lambda: len(pauses) >= 4)
+            node.refusals.clear()
+            await_true(lambda: mirror.problem is None)
+        finally:
+            _attempts.Backoff.next_pause = pause
+    assert pauses[:4] == [1, 2, 4, 4], pauses
+    assert node.count("/v1/walk") == 1 and node.requests[-1][2]["Last-Event-ID"] == str(node.rev), node.requests
+
+
+def check_spread(node: Node, _: Path) -> None:
+    """The watches of a node that dies return at all times of a second, and at all other nodes."""
+    random.seed(1)
+    tenths = [int(10 * _attempts.Backoff.of_watches().next_pause()) for _ in range(1000)]
+    assert all(50 < tenths.count(tenth) < 150 for tenth in range(10)), tenths
+
+    with socket.socket() as dead, Node() as other:
+        dead.bind(("127.0.0.1", 0))  # without listening
+        for _ in range(40):
+            db = doozer.Client([f"http://127.0.0.1:{dead.getsockname()[1]}", node.url, other.url], timeout=60)
+            db.nodes._first = 0
+            db.get("/m/a")
+        assert min(len(node.requests), len(other.requests)) >= 5
+
+
+def start_mirror(node: Node, file: Path, timeout: float = 60, glob: str = "/m/*", secret: str | None = SECRET) -> doozer.Mirror:
+    return doozer.Client(node.url, secret=secret, timeout=timeout).mirror(glob, save=file)
+
+
+def check_start_from_copy(node: Node, file: Path) -> None:
+    with start_mirror(node, file) as mirror:
+        assert json.loads(file.read_text())["files"] == [{"path": "/m/a", "rev": 1, "value": "1"}]
+        mirror.wait(node.change("/m/b", "größe"))
+    told = json.loads(file.read_text())
+    assert (told["version"], told["addresses"], told["glob"], told["user"], told["rev"]) == (1, [node.url], "/m/*", "web", 6), told
+    assert file.stat().st_mode & 0o777 == 0o600 and "s3cret" not in file.read_text() and os.listdir(file.parent) == [file.name]
+
+    told["time"] = time.strftime("%Y-%m-%dT%H:%M:%S.123456789+01:00", time.gmtime(time.time() + 3600 - 86400))
+    told["files"].append({"path": "/m/c", "rev": 2, "base64": "/w=="})
+    file.write_text(json.dumps(told))
+    node.go_down()
+    start_mirror(node, file, 0.2).close()
+    assert json.loads(file.read_text()) == told, "an outage makes no copy newer"
+
+    with start_mirror(node, file, 0.2) as mirror:
+        assert mirror["/m/b"].text == "größe" and mirror["/m/c"].value == b"\xff"
+        assert 86400 <= mirror.age < 87000 and "saved copy that is 86" in str(mirror.problem), mirror.problem
+        mirror._client.timeout = 60
+        changes = mirror.changes()
+        node.files = {"/m/a": "1", "/m/d": "4"}
+        node.refusals.clear()
+        assert [change.path for change in next(changes)] == ["/m/b", "/m/c", "/m/d"]
+        assert mirror.problem is None and mirror.age == 0
+        await_true(lambda: "/m/d" in file.read_text())
+
+
+def check_unusable_copies(node: Node, file: Path) -> None:
+    start_mirror(node, file).close()
+    good = file.read_text()
+    node.go_down()
+
+    def refused(says: str, call: Callable[[], object] = lambda: start_mirror(node, file, 0.05)) -> None:
+        why = failure(doozer.Unavailable, call)
+        assert says in str(why), why
+
+    refused("another glob", lambda: start_mirror(node, file, 0.05, glob="/m/**"))
+    refused("another user", lambda: start_mirror(node, file, 0.05, secret="x" + SECRET))
+    refused("another user", lambda: start_mirror(node, file, 0.05, secret=None))
+    with Node() as other:
+        other.go_down()
+        refused("other addresses", lambda: start_mirror(other, file, 0.05))
+    file.chmod(0o666)
+    refused("other users can write")
+    file.chmod(0o600)
+    for text in ("", good[:-5], "[]", "{}", good.replace('"value":"1"', '"value":null'), good.replace('"rev":5', '"rev":"5"')):
+        file.write_text(text)
+        refused("damaged")
+    file.write_text(good.replace('"version":1', '"version":2'))
+    refused("version 2")
+    file.unlink()
+    refused("No such file")
+
+    assert "no directory" in str(failure(ValueError, lambda: start_mirror(node, file / "copy")))
+    assert "not a regular file" in str(failure(ValueError, lambda: start_mirror(node, file.parent)))
+    assert "save is the path" in str(failure(TypeError, lambda: start_mirror(node, True)))
+
+
+def check_refused_user(node: Node, file: Path) -> None:
+    """A refusal deletes the copy: at the start, at the end of a watch, and when a mirror that shows the copy reaches a node."""
+    start_mirror(node, file).close()
+    node.refusals["/v1/walk"] = DENIED
+    failure(doozer.Denied, lambda: start_mirror(node, file, secret="x" + SECRET))
+    assert file.exists(), "it is the copy of another user"
+    failure(doozer.Denied, lambda: start_mirror(node, file))
+    assert not file.exists()
+
+    node.refusals.clear()
+    with start_mirror(node, file) as mirror:
+        node.go_down()
+        node.change("/m/a", "2")
+        node.end_watch(DENIED[1])
+        await_true(lambda: isinstance(mirror.problem, doozer.Denied))
+    assert os.listdir(file.parent) == []
+
+    node.refusals.clear()
+    start_mirror(node, file).close()
+    node.go_down()
+    with start_mirror(node, file, 0.2) as mirror:
+        node.refusals["/v1/walk"] = DENIED
+        await_true(lambda: isinstance(mirror.problem, doozer.Denied))
+        assert not file.exists()
+        failure(doozer.Denied, lambda: mirror["/m/a"])
+
+
+def check_age(node: Node, file: Path) -> None:
+    """While nothing changes, the time of the copy advances, and its files are not written again."""
+    with start_mirror(node, file), open(file, "r+") as first:
+        text = first.read()
+        first.seek(0)
+        first.write(text.replace(json.loads(text)["time"], "2001-01-01T00:00:00Z"))
+        first.flush()
+        node.beat()
+        await_true(lambda: "2001-01-01" not in file.read_text())
+        assert os.path.samestat(os.fstat(first.fileno()), file.stat()) and json.loads(file.read_text())["time"] >= json.loads(text)["time"]
+
+        file.unlink()
+        node.beat()
+        await_true(file.exists)
+
+
+def check_full_disk(node: Node, file: Path) -> None:
+    """A write that fails leaves the old copy, does not end the mirror, and is repeated."""
+    sync, failed = os.fsync, threading.Event()
+
+    def fail(_: int) -> None:
+        failed.set()
+        raise OSError(28, "No space left on device")
+
+    with start_mirror(node, file) as mirror:
+        before, os.fsync = file.read_text(), fail
+        try:
+            mirror.wait(node.change("/m/a", "2"))
+            node.beat()
+            assert failed.wait(60)
+            await_true(lambda: os.listdir(file.parent) == [file.name])
+            assert file.read_text() == before and mirror.problem is None
+        finally:
+            os.fsync = sync
+        await_true(lambda: '"value":"2"' in file.read_text())
+
+
+def main() -> None:
+    ignore_stalls()
+    logging.disable(logging.WARNING)
+    _saved_copy.PAUSE = 0.01
+    for check in (check_reconnections, check_spread):
+        with Node() as node:
+            check(node, Path())
+
+    _attempts.Backoff.of_watches = lambda: _attempts.Backoff(0.01, 0.04, 0)
+    copies = check_start_from_copy, check_unusable_copies, check_refused_user, check_age, check_full_disk
+    for check in (check_loading, check_refused_watch, check_rights, *copies):
+        with Node() as node, tempfile.TemporaryDirectory() as folder:
+            check(node, Path(folder, "copy.json"))
+    print("all is well")
+
+
+main()

@@ -1,0 +1,125 @@
+package webtest
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+)
+
+const (
+	pythonTests = clients + "/python/tests/"
+	onLoop      = pythonTests + "on_loop.py" // runs a check of the client for threads with that for asyncio
+)
+
+// strictPython returns a command that runs Python with all warnings, such as for open sockets.
+func strictPython(args ...string) []string {
+	return append([]string{"python3", "-X", "dev", "-W", "error"}, args...)
+}
+
+// checkPython runs a check with more variables in its environment.
+func checkPython(t *testing.T, env []string, args ...string) {
+	t.Helper()
+	command := strictPython(args...)
+	cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
+	cmd.Env = append(os.Environ(), env...)
+	out, err := cmd.CombinedOutput()
+	assert.Equal(t, nil, err, string(out))
+	assert.Equal(t, "all is well\n", string(out))
+}
+
+// inBothPythonClients runs a test for threads and for asyncio. runner is the beginning of Python's
+// arguments.
+func inBothPythonClients(t *testing.T, test func(t *testing.T, runner []string)) {
+	t.Helper()
+	for name, runner := range map[string][]string{"threads": nil, "asyncio": {onLoop}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			usePython(t)
+			test(t, runner)
+		})
+	}
+}
+
+// startLoneNode starts a doozerd with more variables in its environment.
+func startLoneNode(t *testing.T, env ...string) *testcluster.Node {
+	t.Helper()
+	cmd := exec.Command("doozerd", "-l", "127.0.0.1:0", "-w", "127.0.0.1:0")
+	cmd.Env = append(os.Environ(), env...)
+	p, err := testcluster.Start("doozerd", cmd)
+	assert.Equal(t, nil, err)
+	t.Cleanup(p.Kill)
+	n, err := p.AwaitNode(t.Context())
+	assert.Equal(t, nil, err)
+	return n
+}
+
+func TestAsyncioCases(t *testing.T) {
+	t.Parallel()
+	usePython(t)
+	checkCases(t, strictPython(onLoop, pythonTests+"cases.py")...)
+}
+
+func TestAsyncioFailover(t *testing.T) {
+	t.Parallel()
+	usePython(t)
+	nodes, urls := startThreeNodes(t)
+	killOne(t, exec.CommandContext(t.Context(), "python3", onLoop, pythonTests+"failover.py", urls), nodes[1])
+}
+
+func TestAsyncioCancellation(t *testing.T) {
+	t.Parallel()
+	usePython(t)
+	checkPython(t, nil, pythonTests+"cancellation.py", startLoneNode(t).Web)
+}
+
+// The example of an election passes the lead on when it is interrupted, long before its session
+// would end.
+func TestAsyncioLeader(t *testing.T) {
+	t.Parallel()
+	usePython(t)
+	n := startLoneNode(t)
+	c, err := n.Dial(t.Context())
+	assert.Equal(t, nil, err)
+	defer c.Close()
+	_, err = c.Set(t.Context(), "/ctl/lease", -1, []byte("1h"))
+	assert.Equal(t, nil, err)
+
+	stand := func(name string) *testcluster.Process {
+		p, err := testcluster.Start(name, exec.Command("python3", clients+"/python/examples/asyncio_leader.py", n.Web, name))
+		assert.Equal(t, nil, err)
+		t.Cleanup(p.Kill)
+		return p
+	}
+	awaitLead := func(p *testcluster.Process) {
+		t.Helper()
+		leads := func() bool { return strings.Contains(p.Stdout.String(), "this machine leads") }
+		assert.Equal(t, nil, p.Await(t.Context(), "it leads", leads))
+	}
+
+	first := stand("first")
+	awaitLead(first)
+	second := stand("second")
+	assert.Equal(t, nil, first.Cmd.Process.Signal(os.Interrupt))
+	awaitLead(second)
+}
+
+func TestPythonInFleet(t *testing.T) {
+	t.Parallel()
+	inBothPythonClients(t, func(t *testing.T, runner []string) {
+		checkPython(t, nil, append(runner, pythonTests+"fleet_cases.py")...)
+	})
+}
+
+func TestPythonAsUser(t *testing.T) {
+	t.Parallel()
+	inBothPythonClients(t, func(t *testing.T, runner []string) {
+		env := []string{"DOOZER_RWSECRET=secret-of-the-cluster", "DOOZER_ROSECRET=secret-for-reads-only"}
+		n := startLoneNode(t, env...)
+		checkPython(t, append(env, "DOOZER_URI="+n.Addr), append(runner, pythonTests+"users.py", n.Web)...)
+	})
+}

@@ -197,10 +197,10 @@ func (s *Store) Bounded(more int64) bool {
 func (s *Store) Charges(mutation []byte) (charges []Charge) {
 	var few [4]growth
 	v := s.View()
-	grows := v.fileGrowths(few[:0], decodeMutation(mutation))
-	charges = appendCharge(nil, s.wholeQuota(v.st), grows)
+	grows, deleted := v.fileGrowths(few[:0], decodeMutation(mutation))
+	charges = v.appendCharge(nil, s.wholeQuota(v.st), grows, deleted)
 	for q := range v.st.tree.quotas.counted {
-		charges = appendCharge(charges, q, grows)
+		charges = v.appendCharge(charges, q, grows, deleted)
 	}
 	return charges
 }
@@ -211,16 +211,22 @@ type growth struct {
 	more int64
 }
 
-// fileGrowths appends to list the growth of each file that a mutation changes.
-func (v View) fileGrowths(list []growth, d decoded) []growth {
+// fileGrowths appends to list the growth of each file that a mutation names. It also returns the
+// ranges that the mutation deletes.
+func (v View) fileGrowths(list []growth, d decoded) (_ []growth, deleted []Range) {
 	if d.err != nil {
-		return nil // it would fail
+		return nil, nil // it would fail
 	}
 
 	for _, o := range d.ops() {
 		more := int64(0)
 		switch kind := o.rec.kind(); kind {
-		case kindCheck, kindCompare, kindCompareRange, kindDelRange: // a range shrinks, which counts once it is applied
+		case kindCheck, kindCompare, kindCompareRange:
+			continue
+		case kindDelRange:
+			if step, ok := o.toStep(); ok {
+				deleted = append(deleted, step.Range())
+			}
 			continue
 		case kindDel:
 		case kindSet:
@@ -237,11 +243,11 @@ func (v View) fileGrowths(list []growth, d decoded) []growth {
 		}
 		list = append(list, growth{o.path, more})
 	}
-	return list
+	return list, deleted
 }
 
-// appendCharge appends to list what grows adds to q's directory, if that is limited and grows.
-func appendCharge(list []Charge, q Quota, grows []growth) []Charge {
+// appendCharge appends to list what a mutation adds to q's directory, if that is limited and grows.
+func (v View) appendCharge(list []Charge, q Quota, grows []growth, deleted []Range) []Charge {
 	adds := int64(0)
 	for _, g := range grows {
 		if isBelow(g.path, q.Dir) {
@@ -251,5 +257,36 @@ func appendCharge(list []Charge, q Quota, grows []growth) []Charge {
 	if adds <= 0 || q.Max == NoBound {
 		return list
 	}
+	if len(deleted) > 0 {
+		if adds -= v.freedBelow(q.Dir, deleted, grows, adds); adds <= 0 {
+			return list
+		}
+	}
 	return append(list, Charge{q, adds})
+}
+
+// freedBelow returns the weight of the files below dir that are in some ranges and not in named. It
+// stops counting when that is enough. The view must be the newest one.
+func (v View) freedBelow(dir string, ranges []Range, named []growth, enough int64) (freed int64) {
+	counted := make(map[string]bool) // ranges can overlap
+	for _, g := range named {
+		counted[g.path] = true
+	}
+	for _, r := range ranges {
+		if r.Contains(dir) {
+			r = Range{Dir: dir}
+		} else if r.Dir != dir && !isBelow(r.Dir, dir) {
+			continue
+		}
+		for id := range v.st.tree.fileIDs(r) {
+			f := v.st.tree.versions.get(id)
+			if path := f.record().path(); f.isFile() && !counted[path] {
+				counted[path] = true
+				if freed += f.weight(); freed >= enough {
+					return freed
+				}
+			}
+		}
+	}
+	return freed
 }

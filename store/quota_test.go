@@ -170,6 +170,10 @@ func TestCharges(t *testing.T) {
 		{[]Step{step(Del, "/a/x", 0)}, ""},
 		{[]Step{step(Del, "/a/x", 0), step(Set, "/a/y", 10)}, ""},
 		{[]Step{step(Del, "/a/x", 0), step(Set, "/a/b/y", 8)}, "/a/b:164"},
+		{[]Step{step(DelRange, "/a/b", 0), step(Set, "/a/y", 6)}, ""},
+		{[]Step{step(DelRange, "/a/b", 0), step(Set, "/a/y", 7)}, "/:1 /a:1"},
+		{[]Step{step(DelRange, "/a/b", 0), step(DelRange, "/a/b", 0), step(Del, "/a/b/c", 0), step(Set, "/a/y", 7)}, "/:1 /a:1"},
+		{[]Step{{Kind: DelRange, Path: "/a", From: "c", Rev: Clobber}, step(Set, "/a/b/y", 8)}, "/a/b:164"},
 		{[]Step{step(Check, "/a/x", 0), step(Set, "/a/x", 12), step(Set, "/a/b/c", 5)}, "/:3 /a:3 /a/b:1"},
 		{[]Step{step(Set, "/ctl/sess/s", 20), step(Set, "/ctl/quota/a/b", 20)}, ""},
 	} {

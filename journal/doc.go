@@ -25,6 +25,9 @@
 // snapshot is a head, the files, and an end with their number. The third number in the name of a
 // segment, if it has one, is the highest revision in earlier ones.
 //
+// From store.RenewalsFormat on, the renewal of a session has no record. So a tree from a journal
+// has the right sessions, but their files can be those of earlier writes.
+//
 // The other files of a folder are:
 //
 //   - id: the id of the journal, if a node recovers from it.

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"iter"
 	"math"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/store"
 )
 
 // Finding is a problem that Verify found: a *Damage, a *Gap, a snapshot that is damaged or does not
@@ -148,8 +151,14 @@ func (v *verifier) checkEnd() bool {
 
 var errDiffers = errors.New("differs from what the changes make of the one before it")
 
+// compareTrees returns an error if a snapshot differs from the tree that the changes give. A
+// snapshot from the cluster has the renewals of sessions, which the changes can lack.
 func compareTrees(made, saved *Tree, path string) error {
+	format, _ := ctl.FormatNumbers(string(saved.Files[ctl.Format].Value))
 	for d := range Differences(made, saved) {
+		if format >= store.RenewalsFormat && store.IsSession(d.Path) && d.Before.Rev > 0 && d.After.Rev > 0 {
+			continue
+		}
 		return fmt.Errorf("%s: the snapshot %w: %s", path, errDiffers, d.Path)
 	}
 	return nil

@@ -81,7 +81,8 @@ func TestOldNodesAreNamed(t *testing.T) {
 		for text, why := range map[string]string{
 			"1":        "too old",
 			"2":        "too old",
-			"3":        "the members write",
+			"3":        "too old",
+			"4":        "the members write",
 			"0 next 1": "the members write",
 			"":         "the members write",
 		} {

@@ -791,7 +791,7 @@ type SnapshotChunk struct {
 	Begins  int64                  `protobuf:"varint,7,opt,name=begins,proto3" json:"begins,omitempty"` // in the first chunk, from version 5 on: the lowest revision that the members can choose; 0 if they have chosen one
 	Shared  *Shared                `protobuf:"bytes,8,opt,name=shared,proto3" json:"shared,omitempty"`  // older releases send it, and only in answers to Hello.has
 	// In answers to Hello.base.
-	Missed        *Missed   `protobuf:"bytes,9,opt,name=missed,proto3" json:"missed,omitempty"`                      // in the first chunk: the others have the changes since the base, and no files
+	Missed        *Missed   `protobuf:"bytes,9,opt,name=missed,proto3" json:"missed,omitempty"`                      // in the first chunk: the others have the changes since the base, and then the files of sessions
 	WhyWhole      string    `protobuf:"bytes,10,opt,name=why_whole,json=whyWhole,proto3" json:"why_whole,omitempty"` // in the first chunk: why the others have all files
 	Changes       []*Change `protobuf:"bytes,11,rep,name=changes,proto3" json:"changes,omitempty"`                   // in order
 	Digest        uint32    `protobuf:"varint,12,opt,name=digest,proto3" json:"digest,omitempty"`                    // with done, after changes: of the whole tree; see peer/internal/snapshot/digest.go

@@ -51,8 +51,10 @@ func onlyReports(events []store.Event) bool {
 	return !slices.ContainsFunc(events, func(e store.Event) bool { return !strings.HasPrefix(e.Path, ctl.Saved+"/") })
 }
 
-// sendToJournal is sendEvents for the tool that writes the node's journal.
+// sendToJournal is sendEvents for the tool that writes the node's journal. It leaves out the
+// renewals of sessions: see store.RenewalsFormat.
 func (f *watchStream) sendToJournal(ctx context.Context) error {
+	f.watch.SetRenewalMode(store.NoRenewals)
 	w := &journalWatch{watchStream: f, wake: make(chan struct{}, 1)}
 	feed := cmp.Or(f.cfg.Feed, new(JournalFeed)) // nothing calls Send of a new one
 	if older := feed.to.Swap(w); older != nil {  // its connection is about to end

@@ -68,6 +68,10 @@ const (
 
 // inArrivals calls fn with the arrivals in a directory, which include all files of the view.
 func (v View) inArrivals(dir string, fn func(files []arrival)) {
+	if dir == SessDir { // the history lacks the renewals
+		fn(v.sortArrivals(dir).files)
+		return
+	}
 	c := &v.pages.arrivals
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -50,6 +50,7 @@
 //   - session.go: the files that the store keeps for sessions. When an ephemeral file is deleted or
 //     becomes persistent, its link is deleted too; when a session is deleted, a note remains until
 //     its files are gone.
+//   - renewals.go, watch_renewals.go: renewals of sessions, which stay out of the history.
 //   - quota.go: how much is stored, and whether there is room for a mutation. The store only
 //     reports this: it applies everything in the log.
 //   - view.go, living.go, listing.go, walk.go, arrivals.go: reads. log.go: the latest changes

@@ -36,8 +36,8 @@ import (
 // Format is the highest format that this release knows. Format 0 is that of mutations without a
 // number. Format 1 has names with more characters, larger values, and more kinds of steps. Format 2
 // has more checks before a transaction: see EncodeCheckedTxn. In a tree with format 2, users can
-// have groups: see package rights.
-const Format = 2
+// have groups: see package rights. Format 3 has no new mutations: see RenewalsFormat.
+const Format = 3
 
 // FormatOf returns the format that a mutation needs.
 func FormatOf(mutation []byte) int {

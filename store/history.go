@@ -18,6 +18,8 @@ type history struct {
 	epoch *epoch // covers the slots from next on
 	gaps  []Gap  // in order, none begins below the floor. Its elements are never written again
 
+	renewals renewals // of sessions, which have no slots here
+
 	founded int64 // the value of floor if the history has all changes since the cluster was founded
 
 	floor  int64 // the newest seqn whose changes were dropped; reads work from floor on, events after it
@@ -33,9 +35,10 @@ func emptyHistory(from, rev int64) history {
 	return history{base: at >> chunkBits, first: at, next: at, tidied: at, floor: rev, last: rev}
 }
 
-// clone returns a history with the same changes, to which a writer can add others than to h.
+// clone returns a history with the same changes, to which a writer can add others than to h. It has
+// no renewals.
 func (h history) clone() history {
-	h.chunks, h.epoch = slices.Clone(h.chunks), nil
+	h.chunks, h.epoch, h.renewals = slices.Clone(h.chunks), nil, renewals{}
 	if h.next%chunkSize != 0 {
 		last := new(chunk)
 		copy(last[:h.next%chunkSize], h.chunks[len(h.chunks)-1][:])
@@ -79,7 +82,7 @@ func (h *history) slot(i int64) *slot {
 // add appends a slot for v, which replaces old. The seqn of v is h.last or higher.
 func (h *history) add(v, old *version) {
 	v.idx = h.next
-	h.linkVersions(v, old)
+	h.linkVersions(v, old.withoutRenewals())
 	if h.next&(chunkSize-1) == 0 {
 		c := new(chunk)
 		h.chunks = append(h.chunks, c)

@@ -30,6 +30,9 @@ func (v View) KnowsLastChange(dir string) bool {
 // findLastChange is LastChange. It searches the files of the directory and the changes of all files
 // in turns, because either can be few. If it has looked at limit of them, ok is false.
 func (v View) findLastChange(dir string, limit int64) (rev int64, ok bool) {
+	if dir == SessDir { // the history lacks the renewals
+		return v.lastChangeOfFiles(dir, limit)
+	}
 	h, notes := &v.st.hist, &v.pages.changes
 	end := h.firstSlotFrom(v.at + 1)
 	from, rev := notes.find(v, dir, end)

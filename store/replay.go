@@ -12,7 +12,7 @@ import (
 
 // Changes returns the changes above revision after, up to that of the view, in order, and the gaps
 // among them. A Replayer needs both. Error: ErrTooLate if the history does not have the state of
-// revision after.
+// revision after. Renewals are not among the changes: see Replayer.SetSession.
 func (v View) Changes(after int64) (iter.Seq[Event], []Gap, error) {
 	h := &v.st.hist
 	if after < h.floor {
@@ -42,6 +42,8 @@ type Replayer struct {
 	more bool  // further changes of that revision follow
 	kept int64 // the first slot of that revision, which is not trimmed
 	err  error
+
+	renewed int64 // the highest revision that SetSession has had
 }
 
 // Replay returns a Replayer that begins with the newest tree and the history of s. It shares them
@@ -189,7 +191,7 @@ func (r *Replayer) Store(applied, rev int64, gaps ...Gap) (*Store, error) {
 		return nil, err
 	}
 	w := &r.w
-	if rev < w.hist.last || rev > applied || applied < r.at {
+	if rev < max(w.hist.last, r.renewed) || rev > applied || applied < r.at {
 		return nil, fmt.Errorf("%w: revision %d with the last mutation at %d, on top of %d with the last change at %d",
 			ErrBadSnapshot, applied, rev, r.at, w.hist.last)
 	}

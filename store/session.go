@@ -37,8 +37,8 @@ func (w *writer) cascadeDelete(seqn int64, o op) {
 	}
 	w.deleteLink(seqn, o.path)
 	w.markDeletion(seqn, parentDir(o.path))
-	if name, ok := strings.CutPrefix(o.path, SessDir+"/"); ok && !strings.Contains(name, "/") {
-		w.cascadeChange(seqn, kindSet, GoneDir+"/"+name)
+	if IsSession(o.path) {
+		w.cascadeChange(seqn, kindSet, GoneDir+strings.TrimPrefix(o.path, SessDir))
 	}
 }
 

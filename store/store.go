@@ -10,7 +10,8 @@ import (
 // Config has the limits of a store. Zero values stand for the defaults.
 type Config struct {
 	// History is how many changes are kept for reads and watches; default
-	// 360000. Nops and deletions of missing files do not count.
+	// 360000. Nops and deletions of missing files do not count, nor do renewals: see
+	// RenewalsFormat.
 	History int
 	// HistoryBytes limits the memory that the kept changes take in addition to the newest
 	// tree. Most of it is replaced values. Default 256 MiB.
@@ -125,13 +126,14 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 
 	w.room = s.hold.roomFor(&old.hist, &w.hist)
 	w.trimHistory(old.hist.next)
+	w.hist.renewals.trim(s.cfg, old.hist.renewals.next())
 	st := &state{tree: w.tree, hist: w.hist, applied: to, rev: rev}
 	if st.tree.quotas.stale {
 		s.readQuotas(st)
 	}
 
 	s.now.Store(st)
-	s.watchers.notify(&st.hist, old.hist.next)
+	s.watchers.notify(&st.hist, &old.hist)
 	s.watchers.offered.Store(to)
 	s.waiters.wakeUpTo(to)
 	return results

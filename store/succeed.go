@@ -31,6 +31,9 @@ func (r *Replayer) Succeed(from, rev int64, files []File) error {
 			return r.err
 		}
 	}
+	if r.err = w.takeRenewals(files); r.err != nil {
+		return r.err
+	}
 	deleted, set := w.ctlDifference(files)
 	r.at, r.kept = rev, w.hist.next
 	if keeps && (len(set) == 0 || set[0].Rev > from) {
@@ -108,6 +111,25 @@ func (w *writer) goBackTo(rev int64) error {
 		}
 	}
 	w.hist.gaps = gaps
+	return nil
+}
+
+// takeRenewals takes the files of the sessions that the tree has, too. The recovered cluster and
+// this tree can each have renewals that the other one lacks.
+func (w *writer) takeRenewals(files []File) error {
+	if w.tree.format < RenewalsFormat {
+		return nil
+	}
+	for i := range files {
+		if f := &files[i]; IsSession(f.Path) {
+			if old := w.tree.newestVersion(f.Path); !old.isFile() || old.created != f.Created {
+				continue
+			}
+			if err := w.setSession(f); err != nil {
+				return err
+			}
+		}
+	}
 	return nil
 }
 

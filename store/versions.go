@@ -103,7 +103,7 @@ type version struct {
 	// predecessor alone: a look at older versions, which are not in the processor's
 	// caches, would cost a fifth of all writes.
 	jump  uint32 // 0: none
-	depth uint32
+	depth uint32 // in the chain, or renewalDepth
 }
 
 // unhistoric is the idx of a version that came with a snapshot.
@@ -210,7 +210,9 @@ func (v *version) weight() int64 {
 // not be below the floor.
 func (h *history) asOf(v *version, at int64) *version {
 	for v != nil && v.seqn > at {
-		if j := h.jumpTarget(v); j.seqn > at && j != v {
+		if r := v.asRenewal(); r != nil {
+			v = h.renewals.versionBefore(r, at)
+		} else if j := h.jumpTarget(v); j.seqn > at && j != v {
 			v = j
 		} else {
 			v = h.slot(v.idx).old
@@ -247,7 +249,7 @@ func (h *history) linkVersions(v, old *version) {
 	if old == nil || old.idx < h.first {
 		return
 	}
-	if v.depth = old.depth + 1; v.depth < stride {
+	if v.depth = (old.depth + 1) % renewalDepth; v.depth < stride {
 		return
 	}
 	if v.depth%stride != 0 {

@@ -46,7 +46,7 @@ func (v View) Rev() int64 {
 	if v.at >= v.st.rev {
 		return v.st.rev
 	}
-	rev := v.st.hist.lastChange(v.at)
+	rev := max(v.st.hist.lastChange(v.at), v.st.hist.renewals.lastUpTo(v.at))
 	for _, g := range v.st.hist.gaps {
 		if g.Before <= v.at {
 			rev = max(rev, g.Before) // so the result can be read, and is of the same cluster
@@ -105,7 +105,8 @@ func (v View) versionOf(path string) *version {
 
 func (v View) asOf(f *version) *version { return v.st.hist.asOf(f, v.at) }
 
-// isNewest reports whether the view equals the newest tree, so that the history is not needed.
+// isNewest reports whether the view has the paths of the newest tree, so that the history is not
+// needed to list them.
 func (v View) isNewest() bool { return v.at >= v.st.hist.last }
 
 // Files calls fn for each file, until fn returns false. This is the fastest way to read all files.

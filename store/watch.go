@@ -29,6 +29,9 @@ type Watch struct {
 	returning  bool    // the last call of Next had something to return
 	found      []int64 // matching slots after them, at most maxFound
 	err        error   // set when the watch ended
+
+	renewals    revSpan // may have matching renewals that were not returned
+	renewalMode RenewalMode
 }
 
 // maxFound limits how many matches the writer collects for a slow reader. Beyond it,
@@ -71,7 +74,8 @@ func (s *Store) WatchUntil(g Glob, from, until int64) (*Watch, error) {
 
 	w := &Watch{store: s, glob: g, fromRev: from, sinceSlot: st.hist.next, ready: make(chan struct{}, 1)}
 	w.searchFrom, w.searchTo = st.hist.firstSlotFrom(from), st.hist.next
-	if w.searchFrom < w.searchTo {
+	w.renewals = st.renewalsFor(g, from)
+	if w.searchFrom < w.searchTo || !w.renewals.isEmpty() {
 		w.signalReady()
 	}
 	ws.index.addWatch(w)
@@ -116,6 +120,10 @@ func (w *Watch) signalReady() {
 
 // notify records a matching slot, which is already published. It does not wait for Next.
 func (w *Watch) notify(c change) {
+	if c.idx == unhistoric {
+		w.notifyRenewal(c.seqn)
+		return
+	}
 	if c.seqn < w.fromRev || c.idx < w.sinceSlot {
 		return
 	}
@@ -143,7 +151,7 @@ func (s *Store) Offered() int64 { return s.watchers.offered.Load() }
 func (w *Watch) Quiet() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.err == nil && !w.returning && len(w.found) == 0 && w.searchFrom == w.searchTo
+	return w.err == nil && !w.returning && len(w.found) == 0 && w.searchFrom == w.searchTo && w.renewals.isEmpty()
 }
 
 // maxWhole is the largest number of events of one revision that Next always returns together. The
@@ -157,18 +165,27 @@ const maxWhole = 4096
 func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
 	goal := len(buf) + limit
 	for len(buf) < goal {
-		scan, until, err := w.takeFound(goal-len(buf) < limit)
+		scan, until, renewals, err := w.takeFound(goal-len(buf) < limit)
 		if err != nil {
 			return buf, err
 		}
 
 		st := w.store.now.Load()
 		h := &st.hist // has the slots in w.taken, and perhaps newer ones
+		renewal, err := w.nextRenewal(st, renewals)
+		end := h.next // the slots below it come before the renewal
+		if renewal != nil {
+			end = h.firstSlotFrom(renewal.cur.seqn)
+		}
 		switch {
-		case len(w.taken) > 0:
-			buf, err = w.collectFound(h, buf, goal)
-		case scan < until:
-			buf, err = w.searchHistory(st, buf, goal, scan, until)
+		case err != nil:
+		case len(w.taken) > 0 && w.taken[0] < end:
+			buf, err = w.collectFound(h, buf, goal, end)
+		case len(w.taken) == 0 && scan < min(until, end):
+			buf, err = w.searchHistory(st, buf, goal, scan, min(until, end))
+		case renewal != nil:
+			buf = append(buf, w.eventOf(renewal))
+			w.skipRenewalsBelow(renewal.cur.seqn + 1)
 		default:
 			return buf, nil
 		}
@@ -182,23 +199,23 @@ func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
 	return buf, nil
 }
 
-// takeFound fills taken, or returns the slots to search. got says whether Next already has
-// something to return.
-func (w *Watch) takeFound(got bool) (scan, until int64, err error) {
+// takeFound fills taken, or returns the slots to search. It also returns the renewals of the same
+// moment. got says whether Next already has something to return.
+func (w *Watch) takeFound(got bool) (scan, until int64, renewals revSpan, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.taken) == 0 && w.searchFrom == w.searchTo {
 		w.taken, w.found = w.found, w.taken
 	}
-	w.returning = got || len(w.taken) > 0 || w.searchFrom < w.searchTo
-	return w.searchFrom, w.searchTo, w.err
+	w.returning = got || len(w.taken) > 0 || w.searchFrom < w.searchTo || !w.renewals.isEmpty()
+	return w.searchFrom, w.searchTo, w.renewals, w.err
 }
 
-// collectFound appends the events of the taken slots. These may have only a part of a transaction,
-// because the writer records them one by one. The history has all of it.
-func (w *Watch) collectFound(h *history, buf []Event, goal int) ([]Event, error) {
+// collectFound appends the events of the taken slots below end. These may have only a part of a
+// transaction, because the writer records them one by one. The history has all of it.
+func (w *Watch) collectFound(h *history, buf []Event, goal int, end int64) ([]Event, error) {
 	n := 0
-	for ; n < len(w.taken) && len(buf) < goal; n++ {
+	for ; n < len(w.taken) && w.taken[n] < end && len(buf) < goal; n++ {
 		i := w.taken[n]
 		if i < w.returnedTo {
 			continue
@@ -382,17 +399,25 @@ type watchers struct {
 	index watchIndex
 }
 
-// notify notifies the watches of the slots from lo on, which are already published.
-func (ws *watchers) notify(h *history, lo int64) {
-	if lo == h.next || ws.count.Load() == 0 {
+// notify notifies the watches of the slots and renewals that a published history has beyond the one
+// before, in the order of their revisions.
+func (ws *watchers) notify(h, before *history) {
+	i, renewed := before.next, h.renewals.slots[before.renewals.next()-h.renewals.first:]
+	if i == h.next && len(renewed) == 0 || ws.count.Load() == 0 {
 		return
 	}
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	for i := lo; i < h.next; i++ {
+	for i < h.next || len(renewed) > 0 {
+		if len(renewed) > 0 && (i == h.next || renewed[0].cur.seqn < h.slot(i).cur.seqn) {
+			ws.index.notify(change{renewed[0].cur.record().path(), renewed[0].cur.seqn, unhistoric})
+			renewed = renewed[1:]
+			continue
+		}
 		if s := h.slot(i); s.event {
 			ws.index.notify(change{s.cur.record().path(), s.cur.seqn, i})
 		}
+		i++
 	}
 }
 

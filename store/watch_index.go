@@ -25,7 +25,7 @@ type watchGroup struct {
 type change struct {
 	path string
 	seqn int64
-	idx  int64
+	idx  int64 // unhistoric for a renewal
 }
 
 func (g *watchGroup) notify(c change) {

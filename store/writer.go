@@ -26,6 +26,10 @@ func (w *writer) applyMutation(seqn int64, d decoded) error {
 	case err != nil:
 	case d.steps != nil:
 		err = w.applyTxn(seqn, d.steps)
+	case d.op.rec != nil && w.renewalIn([]op{d.op}) != nil:
+		if err = w.checkStep(&d.op); err == nil {
+			w.applyRenewal(seqn, d.op.rec)
+		}
 	case d.op.rec != nil:
 		if err = w.applyOp(seqn, d.op); err == nil {
 			w.cascade(seqn, d.op)
@@ -170,6 +174,11 @@ func (w *writer) applyTxn(seqn int64, steps []op) error {
 		if err := w.checkStep(&steps[i]); err != nil {
 			return &StepError{i, err}
 		}
+	}
+
+	if set := w.renewalIn(steps); set != nil {
+		w.applyRenewal(seqn, set)
+		return nil
 	}
 
 	var deleted []string // the directories in which ranges were deleted

@@ -206,7 +206,13 @@ func (s *leaseServer) LeaseTimeToLive(
 		return nil, err
 	}
 
-	answer.GrantedTTL, answer.TTL = int64(lifetime/time.Second), int64(s.timeLeft(&session, lifetime)/time.Second)
+	cluster, err := v.file(ctl.ID)
+	if err != nil {
+		return nil, err
+	}
+
+	left := s.timeLeft(&session, &cluster, lifetime)
+	answer.GrantedTTL, answer.TTL = int64(lifetime/time.Second), int64(left/time.Second)
 	if q.Keys {
 		links, err := s.keysOf(v, q.ID)
 		if err != nil {
@@ -222,11 +228,15 @@ func (s *leaseServer) LeaseTimeToLive(
 
 // timeLeft returns how long a lease lives without another renewal. Its file has the exact time, but
 // by the clock of the doozer-etcd that has renewed it. The timeline tells whether that clock can be
-// right.
-func (s *leaseServer) timeLeft(session *client.File, lifetime time.Duration) time.Duration {
+// right. cluster is the file ctl.ID, which a recovery writes: that gives each lease its full time
+// again, and can leave the file of a much earlier renewal.
+func (s *leaseServer) timeLeft(session, cluster *client.File, lifetime time.Duration) time.Duration {
 	now := time.Now()
 	age := lifetime - ctl.ParseSession(string(session.Value)).Deadline.Sub(now)
-	least, most := s.times.bounds(session.Rev, now)
+	if cluster.Rev > session.Rev {
+		age = now.Sub(cluster.Time)
+	}
+	least, most := s.times.bounds(max(session.Rev, cluster.Rev), now)
 	return min(max(lifetime-min(max(age, least), most), 0), lifetime)
 }
 

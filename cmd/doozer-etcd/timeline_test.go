@@ -79,3 +79,14 @@ func TestLeaseOfOtherClock(t *testing.T) {
 	_, err = c.Revoke(ctx, clientv3.LeaseID(lease.ID))
 	assert.Equal(t, nil, err)
 }
+
+// A recovery gives a lease its full time again, however old the renewal is that it has kept.
+func TestTimeLeftAfterRecovery(t *testing.T) {
+	s := &leaseServer{times: new(timeline)}
+	session := client.File{Rev: 5, Value: (&ctl.Session{Deadline: time.Now().Add(-time.Hour)}).Text()}
+	cluster := client.File{Rev: 1}
+	cluster.Time = time.Now().Add(-time.Hour)
+	assert.Equal(t, time.Duration(0), s.timeLeft(&session, &cluster, 10*time.Hour))
+	cluster.Rev = 9
+	assert.Equal(t, 9*time.Hour, s.timeLeft(&session, &cluster, 10*time.Hour).Round(time.Hour))
+}

@@ -42,6 +42,10 @@
 // About once a second, each writer also writes its revision to the tree (writer/saved_report.go:
 // reportSaved). The nodes decide about members and recovery by these reports.
 //
+// Renewals of sessions do not take this path, because they would fill the journal: see
+// store.RenewalsFormat. The node does not send them (server/journal_feed.go: sendToJournal), and a
+// backup drops them (writer/renewals.go: dropRenewals).
+//
 // # A slow disk
 //
 // While a majority of the journals keeps up, writes do not wait for the slow one.

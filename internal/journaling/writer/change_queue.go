@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/journal"
 )
 
@@ -133,8 +132,9 @@ func wakeReader(c chan struct{}) {
 
 // readWatch reads the events of a watch, and puts them into a queue as records, until the watch
 // ends.
-func readWatch(ctx context.Context, w *client.Watch, q *changeQueue, wall origin.Clock) error {
+func (f *follower) readWatch(ctx context.Context, w *client.Watch, q *changeQueue) error {
 	var g grouper
+	filter := f.newRenewalFilter(ctx)
 	var events []client.Event
 	for {
 		clear(events) // their values may be large
@@ -142,7 +142,7 @@ func readWatch(ctx context.Context, w *client.Watch, q *changeQueue, wall origin
 		if events, err = w.NextBatch(events[:0]); err != nil {
 			return err
 		}
-		recs := g.groupEvents(events, wall.Time())
+		recs := filter.dropRenewals(g.groupEvents(events, f.wall.Time()))
 		if len(recs) == 0 {
 			continue
 		}

@@ -163,7 +163,7 @@ func (f *follower) pumpChanges(ctx context.Context, cancel func(), w *client.Wat
 	}
 
 	var reading sync.WaitGroup
-	reading.Go(func() { q.end(readWatch(ctx, w, q, f.wall)) })
+	reading.Go(func() { q.end(f.readWatch(ctx, w, q)) })
 
 	wr := committer{follower: f, q: q, base: base}
 	err := wr.run(ctx)

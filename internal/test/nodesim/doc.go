@@ -39,6 +39,8 @@
 //     has dropped (history.go).
 //   - Reads of old revisions agree with the writes, and with each other (past.go).
 //   - All nodes, all journals and the backup have the same files at the last revision.
+//   - The whole trees of all nodes are equal, with sessions that were renewed during all faults. The
+//     journals and the backup have that tree, too, and no renewal (renewals.go).
 //   - No node has found a wrong digest when it started from its journal (restart.go).
 //
 // Other checks are steps. They are about the times of changes (times.go), watches from an old

@@ -30,6 +30,7 @@ type layout struct {
 	founderAlone   bool // the first node has no -a; the cluster begins with it, and gets slots for the others
 	fast           bool // -fast-writes
 	shortTimeout   bool // -timeout is shorter than many faults, and not a minute
+	shortHistory   bool // it holds some seconds of the load
 	smallRetention bool // the history and the files of journals are small, so they are replaced during a run
 }
 
@@ -77,6 +78,9 @@ func (l layout) nodeConfig(name rune) peer.Config {
 	}
 	if l.shortTimeout {
 		cfg.Timeout = 3 * time.Second
+	}
+	if l.shortHistory {
+		cfg.History = 1000
 	}
 	if l.smallRetention {
 		cfg.History, cfg.LogSeqns = 500, 2000

@@ -37,6 +37,10 @@ func (w *world) startLoad() error {
 	l := &w.load
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
+	if err := w.createLastingSessions(); err != nil {
+		return err
+	}
+	l.running.Go(func() { w.renewLastingSessions(ctx) })
 	for id, name := range clientHosts {
 		p := w.hosts[name].newProcess("client")
 		l.processes = append(l.processes, p)

@@ -57,6 +57,9 @@ func (w *world) collect() error {
 	if err := cmp.Or(w.collectRecords(last), w.collectHistories(last), w.collectTrees(last), w.readRollbacks()); err != nil {
 		return err
 	}
+	if err := w.expectEqualTrees(); err != nil {
+		return err
+	}
 
 	// With a last read of each file, a lost write makes the history of that file wrong.
 	for file := range consistency.ByFile(w.seen.ops) {

@@ -51,7 +51,7 @@ func (w *world) outrunHistory() error {
 	return nil
 }
 
-// withJournal calls do with the journal of a host whose service has ended.
+// withJournal calls do with the journal of a host. To change it, the service must have ended.
 func (h *host) withJournal(do func(journal.Disk, *journal.Archive) error) error {
 	p := h.disk.Start()
 	defer p.Kill()

@@ -134,6 +134,9 @@ const (
 	holdSessions   action = "hold sessions"
 	expectSessions action = "expect the sessions"
 
+	renewOften       action = "renew more often than the history has changes"
+	expectEqualTrees action = "expect equal trees" // with all files below /ctl
+
 	startWriter   action = "start a steady writer at"
 	expectNoPause action = "expect that no write of it took longer than"
 	expectWritten action = "expect all its acknowledged writes"
@@ -197,6 +200,10 @@ func (w *world) do(s step) error {
 		return w.holdSessions()
 	case expectSessions:
 		return w.expectSessions()
+	case renewOften:
+		return w.renewOften()
+	case expectEqualTrees:
+		return w.expectEqualTrees()
 	case mark:
 		return w.mark()
 	case expectSameRevisions:

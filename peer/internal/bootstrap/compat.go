@@ -26,8 +26,8 @@ func firstRev(round []seedReply, clock int64) int64 {
 // firstFormat returns the format of mutations with which this node founds a cluster with the nodes
 // that answered it. It is the highest format that all of these nodes know. So new nodes can use all
 // features at once, and a cluster with an older node can go back to the older release. The journals
-// need no check: the first release that writes journals for members knows format 1, and format 2
-// adds nothing that a journal stores.
+// need no check: the first release that writes journals for members knows format 1, and later
+// formats add nothing that a journal stores.
 func firstFormat(round []seedReply) int {
 	format := store.Format
 	for _, w := range round {

@@ -177,6 +177,7 @@ func TestFirstFormat(t *testing.T) {
 		version uint32
 		want    int
 	}{
+		{handshake.VersionRenewals, 3},
 		{handshake.VersionGroups, 2},
 		{handshake.VersionAwaits, 1},
 		{handshake.VersionFormat, 1},

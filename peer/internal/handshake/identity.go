@@ -149,7 +149,7 @@ type versions struct {
 // The versions that this release speaks. The comment of the package says how to raise them.
 const (
 	oldestVersion = 3
-	NewestVersion = VersionGroups
+	NewestVersion = VersionRenewals
 )
 
 // versions returns the versions that this node accepts. While recovery is on, all nodes have to
@@ -203,8 +203,11 @@ const VersionAwaits = 8
 // VersionGroups is the first version whose nodes know mutations of format 2, and groups of users.
 const VersionGroups = 9
 
+// VersionRenewals is the first version whose nodes know format 3: see store.RenewalsFormat.
+const VersionRenewals = 10
+
 // firstKnowing has, for each format of mutations, the first version whose nodes know it.
-var firstKnowing = []uint32{oldestVersion, VersionFormat, VersionGroups}
+var firstKnowing = []uint32{oldestVersion, VersionFormat, VersionGroups, VersionRenewals}
 
 // KnownFormat returns the highest format of mutations that the nodes with a version of the peer
 // protocol know.

@@ -49,6 +49,8 @@ func TestFormatNeedsVersion(t *testing.T) {
 		"1":        VersionFormat,
 		"1 next 2": VersionGroups,
 		"2":        VersionGroups,
+		"2 next 3": VersionRenewals,
+		"3":        VersionRenewals,
 	} {
 		st, err := store.New(store.Config{})
 		assert.Equal(t, nil, err)

@@ -86,6 +86,7 @@ func (e *expirer) readAll() (err error) {
 	if e.watch, err = e.Store.Watch(g, 0); err != nil {
 		return err
 	}
+	e.watch.SetRenewalMode(store.AllRenewals) // a session ends by the revision of its last one
 	e.all.readAll(e.look(), g)
 	return nil
 }

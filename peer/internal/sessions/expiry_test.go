@@ -242,3 +242,31 @@ func TestOneLookEndsAll(t *testing.T) {
 	left, _ := l.st.View().Stat(ctl.Sessions)
 	assert.Equal(t, 0, left)
 }
+
+// A session ends after one lease, even if the store has dropped its last renewal before the member
+// has read that.
+func TestSessionEndsAfterDroppedRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st, err := store.New(store.Config{History: 8})
+		assert.Equal(t, nil, err)
+		l := &tree{st: st}
+		l.put(t, ctl.Format, fmt.Sprint(store.RenewalsFormat))
+		l.put(t, ctl.Lease, "6s")
+		l.put(t, "/ctl/sess/s", "")
+		l.put(t, "/ctl/sess/other", "")
+		k := l.keeper(0)
+		k.Now = func() int64 { return 1 + time.Now().UnixNano() }
+		go k.Expire(t.Context())
+
+		time.Sleep(3*time.Second + time.Millisecond)
+		for _, name := range []string{"s", "other", "other"} {
+			l.put(t, "/ctl/sess/"+name, "")
+		}
+		time.Sleep(5900 * time.Millisecond)
+		_, rev := st.View().Get("/ctl/sess/s")
+		assert.T(t, rev > 0, "it has ended early")
+		time.Sleep(time.Second)
+		_, rev = st.View().Get("/ctl/sess/s")
+		assert.Equal(t, int64(store.Missing), rev)
+	})
+}

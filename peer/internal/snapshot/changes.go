@@ -15,6 +15,9 @@ import (
 // checks keep a wrong base out of the cluster. The sender finds the base's cluster at the base's
 // revision in its own history, and the receiver compares the digest of the result with the
 // sender's.
+//
+// Neither the base nor the history has the renewals of sessions: see store.RenewalsFormat. So the
+// files of all sessions follow the changes.
 
 // baseOf describes a tree for Hello.base. It returns nil for a nil store.
 func baseOf(st *store.Store) *proto.Base {
@@ -131,6 +134,11 @@ func (t *Tree) Replay(cfg store.Config, base *store.Store) (*store.Store, error)
 	for c := range in.receiveChunks(false) {
 		for i := range c.Changes {
 			if err := r.Add(&c.Changes[i]); err != nil {
+				return nil, fmt.Errorf("%w: %w", ErrWrongBase, err)
+			}
+		}
+		for i := range c.Files {
+			if err := r.SetSession(&c.Files[i]); err != nil {
 				return nil, fmt.Errorf("%w: %w", ErrWrongBase, err)
 			}
 		}

@@ -242,3 +242,14 @@ func TestChangesWithoutBase(t *testing.T) {
 	defer in.conn.Close()
 	assert.Equal(t, ErrMalformed, in.receiveHead(0))
 }
+
+// The history lacks renewals, so the sessions follow the changes, in any number of chunks.
+func TestSessionsFollowTheChanges(t *testing.T) {
+	sender := clusterTree(t, store.Config{}, ctl.Format, fmt.Sprint(store.RenewalsFormat))
+	base := clusterTree(t, store.Config{}, ctl.Format, fmt.Sprint(store.RenewalsFormat))
+	for i := range 2 * chunkBytes / fileOverhead {
+		session := fmt.Sprint(ctl.Sessions, "/", i)
+		set(t, sender, session, "created", session, "renewed")
+	}
+	expectSame(t, sender, fetchWith(sender, base, func() {}))
+}

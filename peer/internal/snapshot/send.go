@@ -177,6 +177,12 @@ func (s *send) sendTree(m Moment) (digest uint32, err error) {
 	if err := s.sendChanges(m.missed.changes); err != nil {
 		return 0, err
 	}
+	if m.View.Format() >= store.RenewalsFormat {
+		s.pace.urgent = nil // as the changes, they are not paced
+		if err := s.sendFiles(m.View.Sessions); err != nil {
+			return 0, err
+		}
+	}
 	return digestOf(m.View, s.sendDeltaIfDue)
 }
 

@@ -1,0 +1,67 @@
+package writer
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/store"
+)
+
+// From store.RenewalsFormat on, a journal has no renewals of sessions. A node sends none to the
+// writer of its own journal. A backup watches as any client does, so it drops them itself.
+
+// renewalFilter drops the renewals from the records of one watch.
+type renewalFilter struct {
+	readFormat func() (text []byte, err error) // of ctl.Format
+	format     int
+	known      bool // format was read, and follows the records since
+}
+
+// newRenewalFilter returns a filter that reads the format when it meets the first renewal. It
+// returns nil for the journal of a member.
+func (f *follower) newRenewalFilter(ctx context.Context) *renewalFilter {
+	if f.saved != nil {
+		return nil
+	}
+	return &renewalFilter{readFormat: func() ([]byte, error) {
+		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+		defer cancel()
+		text, _, err := f.c.Get(ctx, ctl.Format, client.Local())
+		return text, err
+	}}
+}
+
+// dropRenewals returns the records that the journal has to have, in the memory of recs. While the
+// format cannot be read, these are all. A nil filter drops nothing.
+func (r *renewalFilter) dropRenewals(recs []*journal.Record) []*journal.Record {
+	if r == nil {
+		return recs
+	}
+	if !r.known && slices.ContainsFunc(recs, isRenewal) {
+		if text, err := r.readFormat(); err == nil {
+			r.noteFormat(text)
+		}
+	}
+	return slices.DeleteFunc(recs, func(rec *journal.Record) bool {
+		for _, c := range rec.Changes {
+			if c.Path == ctl.Format {
+				r.noteFormat(c.Value)
+			}
+		}
+		return r.format >= store.RenewalsFormat && isRenewal(rec)
+	})
+}
+
+func (r *renewalFilter) noteFormat(text []byte) {
+	now, _ := ctl.FormatNumbers(string(text))
+	r.format, r.known = max(r.format, now), true
+}
+
+// isRenewal reports whether the only change of a record sets the file of a session again.
+func isRenewal(r *journal.Record) bool {
+	c := r.Changes[0]
+	return len(r.Changes) == 1 && !c.Del && c.Writes > 1 && store.IsSession(c.Path)
+}

@@ -1,0 +1,199 @@
+package store
+
+import (
+	"fmt"
+	"sort"
+	"strings"
+	"unsafe"
+)
+
+// A renewal is a mutation whose only change sets the file of a session that exists. 10,000 sessions
+// make 5,000 of them a second, which would push all other changes out of the history. So from
+// RenewalsFormat on, a renewal changes the tree as any write does, but takes no slot of the
+// history. The latest renewals are in a short list next to it:
+//
+//   - The newest tree is exact, and so is each revision that the list covers.
+//   - An earlier revision has the right sessions, but their files can be those of earlier writes.
+//   - A watch gets the renewals that are still in the list, in order with the other changes. It
+//     skips the others without an error.
+//   - Log, Events, Changes and ChangedPaths have no renewals. A copy that is built from these needs
+//     Replayer.SetSession.
+//
+// Nodes have lists of different lengths, so no result of a mutation may depend on the list. Ranges
+// rely on the history, but have no files below /ctl.
+
+// RenewalsFormat is the first format whose renewals are in neither the history nor the journals.
+const RenewalsFormat = 3
+
+// renewalsShare says how long the list of renewals is: it gets this part of each limit of the
+// history, in addition. By default that is 9 s of 10,000 sessions, enough for a walk in pages and
+// for the watch that follows it.
+const renewalsShare = 8
+
+// IsSession reports whether a path is that of a session's file.
+func IsSession(path string) bool {
+	name, ok := strings.CutPrefix(path, SessDir+"/")
+	return ok && !strings.Contains(name, "/")
+}
+
+// renewal is the version that a renewal has made. In the chain of its path it stands in the place
+// of kept, and has the same idx.
+type renewal struct {
+	version          // must be the first field: see asRenewal
+	kept    *version // the latest version before it that is no renewal
+	number  int64    // in the list of renewals
+}
+
+// renewalDepth is the depth that marks a version as the first field of a renewal. So other versions
+// need no room for its fields.
+const renewalDepth = 1<<32 - 1
+
+// asRenewal returns the renewal that v is a part of, or nil.
+func (v *version) asRenewal() *renewal {
+	if v == nil || v.depth != renewalDepth {
+		return nil
+	}
+	return (*renewal)(unsafe.Pointer(v))
+}
+
+// withoutRenewals returns the latest version up to v that is no renewal. v may be nil.
+func (v *version) withoutRenewals() *version {
+	if r := v.asRenewal(); r != nil {
+		return r.kept
+	}
+	return v
+}
+
+// renewals lists the latest renewals, in order. Like a history it is a value, and published slots
+// are never written again.
+type renewals struct {
+	slots []slot
+	first int64 // the number of slots[0]
+	floor int64 // the list has all renewals after this revision
+	bytes int64 // the sum of the slots' costs
+}
+
+// next returns the number of the next renewal.
+func (l *renewals) next() int64 { return l.first + int64(len(l.slots)) }
+
+// indexFrom returns the index of the first slot whose seqn is at least seqn.
+func (l *renewals) indexFrom(seqn int64) int {
+	return sort.Search(len(l.slots), func(i int) bool { return l.slots[i].cur.seqn >= seqn })
+}
+
+// lastUpTo returns the seqn of the latest listed renewal up to a revision, or 0.
+func (l *renewals) lastUpTo(rev int64) int64 {
+	if i := l.indexFrom(rev + 1); i > 0 {
+		return l.slots[i-1].cur.seqn
+	}
+	return 0
+}
+
+// slotOf returns the slot of a renewal, or nil if the list does not have it.
+func (l *renewals) slotOf(r *renewal) *slot {
+	if i := r.number - l.first; 0 <= i && i < int64(len(l.slots)) && l.slots[i].cur == &r.version {
+		return &l.slots[i]
+	}
+	return nil
+}
+
+// versionBefore returns the version with which a search for revision at continues after r.
+func (l *renewals) versionBefore(r *renewal, at int64) *version {
+	if s := l.slotOf(r); s != nil && at >= l.floor {
+		return s.old
+	}
+	return r.kept
+}
+
+// trim drops the oldest renewals until the limits are met. It drops none from number keep on.
+func (l *renewals) trim(limits Config, keep int64) {
+	for l.first < keep && (len(l.slots) > limits.History/renewalsShare || l.bytes > limits.HistoryBytes/renewalsShare) {
+		oldest := &l.slots[0]
+		l.floor, l.bytes = oldest.cur.seqn, l.bytes-int64(oldest.cost)
+		l.slots, l.first = l.slots[1:], l.first+1 // their memory is free when append has moved the others
+	}
+}
+
+// renewalIn returns the record of the set, if a mutation with these steps is a renewal, or nil.
+func (w *writer) renewalIn(steps []op) (set record) {
+	if w.tree.format < RenewalsFormat {
+		return nil
+	}
+	for i := range steps {
+		switch o := &steps[i]; {
+		case o.rec.kind() == kindSet && set == nil && IsSession(o.path) && !o.rec.isPersistent():
+			set = o.rec
+		case o.rec.changesFile(), o.rec.kind() == kindDelRange:
+			return nil
+		}
+	}
+	if set == nil || !w.tree.newestVersion(set.path()).isFile() {
+		return nil
+	}
+	return set
+}
+
+// applyRenewal applies the set of a renewal whose conditions hold.
+func (w *writer) applyRenewal(seqn int64, set record) {
+	r, old := w.putRenewal(seqn, set)
+	r.follow(old)
+
+	list := &w.hist.renewals
+	r.number = list.next()
+	s := slot{cur: &r.version, old: old, cost: uint32(slotCost + len(old.record())), event: true}
+	list.slots, list.bytes = append(list.slots, s), list.bytes+int64(s.cost)
+}
+
+// putRenewal replaces the file of a session, and returns its new and its old version. It copies the
+// pages even within an epoch: the views of this epoch have no way back from a later renewal. So no
+// reader knows the new version before the state is published.
+func (w *writer) putRenewal(seqn int64, rec record) (r *renewal, old *version) {
+	id, old := w.tree.findPath(rec.path())
+	r = &renewal{version: *newVersion(seqn, rec), kept: old.withoutRenewals()}
+	r.idx, r.depth = old.idx, renewalDepth
+	w.tree.versions.set(id, &r.version, w.tree.edit, w.tree.edit)
+	w.tree.addBytes(rec.path(), r.weight()-old.weight())
+	return r, old
+}
+
+// Sessions calls fn for the file of each session, until fn returns false. The file is valid until
+// fn returns.
+func (v View) Sessions(fn func(*File) bool) {
+	var f File
+	v.eachLiving(SessDir+"/", SessDir+"/", func(_ string, is *version) bool {
+		if !is.isFile() {
+			return true
+		}
+		is.writeTo(&f)
+		return fn(&f)
+	})
+}
+
+// SetSession replaces the file of a session by that of another copy of the tree, without a change
+// in the history. Call it after the last change. The revision of the file may fall: a recovery
+// continues a journal, which lacks the renewals.
+func (r *Replayer) SetSession(f *File) error {
+	if err := r.checkWhole(); err != nil {
+		return err
+	}
+	if r.err = r.w.setSession(f); r.err == nil {
+		r.renewed = max(r.renewed, f.Rev)
+	}
+	return r.err
+}
+
+func (w *writer) setSession(f *File) error {
+	rec, err := f.toRecord()
+	switch {
+	case err != nil:
+	case !IsSession(f.Path) || !w.tree.newestVersion(f.Path).isFile():
+		err = fmt.Errorf("%w: it is no session of the tree", ErrNoEnt)
+	case f.Rev < 1:
+		err = fmt.Errorf("its revision is %d", f.Rev)
+	default:
+		r, _ := w.putRenewal(f.Rev, rec)
+		r.setOrigin(f.Created, f.Writes)
+		return nil
+	}
+	return snapshotError(f.Path, err)
+}

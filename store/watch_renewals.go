@@ -1,0 +1,116 @@
+package store
+
+// This file lets a watch follow the list of renewals, next to the history: see renewals.go. A
+// renewal has a revision of its own, so Next merges both by revision.
+
+// RenewalMode says which renewals of sessions a watch returns.
+type RenewalMode uint8
+
+// The modes of a watch. They differ only in a tree with RenewalsFormat.
+const (
+	RecentRenewals RenewalMode = iota // those that the store still has; the default
+	AllRenewals                       // the watch ends with ErrTooLate if it may have missed one
+	NoRenewals                        // none
+)
+
+// SetRenewalMode sets the mode of the watch. Call it before the first Next.
+func (w *Watch) SetRenewalMode(mode RenewalMode) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.renewalMode = mode; mode == NoRenewals {
+		w.renewals.from = w.renewals.to
+	}
+}
+
+// revSpan is the revisions [from, to).
+type revSpan struct{ from, to int64 }
+
+func (s revSpan) isEmpty() bool { return s.from >= s.to }
+
+// renewalsFor returns the revisions in which a new watch has to look for renewals.
+func (st *state) renewalsFor(g Glob, from int64) revSpan {
+	if some, _ := g.Below(SessDir); some && from <= st.rev && len(st.hist.renewals.slots) > 0 {
+		return revSpan{from, st.rev + 1}
+	}
+	return revSpan{}
+}
+
+// notifyRenewal records a matching renewal, which is already published.
+func (w *Watch) notifyRenewal(seqn int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.renewalMode == NoRenewals || seqn < max(w.fromRev, w.renewals.to) {
+		return
+	}
+	if w.renewals.isEmpty() {
+		w.renewals.from = seqn
+	}
+	w.renewals.to = seqn + 1
+	w.signalReady()
+}
+
+// nextRenewal returns the first matching renewal in a span that takeFound has returned, or nil. The
+// watch is then done with the renewals before it.
+func (w *Watch) nextRenewal(st *state, span revSpan) (*slot, error) {
+	if span.isEmpty() {
+		return nil, nil
+	}
+	if w.renewalMode == AllRenewals && span.from <= st.hist.renewals.floor {
+		return nil, ErrTooLate
+	}
+	s := st.firstRenewalFrom(w.glob, span)
+	if s == nil {
+		w.skipRenewalsBelow(span.to)
+	} else if s.cur.seqn > span.from {
+		w.skipRenewalsBelow(s.cur.seqn)
+	}
+	return s, nil
+}
+
+func (w *Watch) skipRenewalsBelow(seqn int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.renewals.from = seqn
+}
+
+// fewRenewals is how many renewals a watch of a single file examines before it follows that file's
+// own. Each session has such a watch, and thousands of them can move to a node at once.
+const fewRenewals = 64
+
+// firstRenewalFrom returns the first listed renewal in a span that matches g, or nil.
+func (st *state) firstRenewalFrom(g Glob, span revSpan) *slot {
+	list := &st.hist.renewals
+	slots := list.slots[list.indexFrom(span.from):]
+	for i := 0; i < len(slots) && slots[i].cur.seqn < span.to; i++ {
+		if g.Match(slots[i].cur.record().path()) {
+			return &slots[i]
+		}
+		if i == fewRenewals && !g.hasWildcard() {
+			return st.firstRenewalOf(g.String(), span)
+		}
+	}
+	return nil
+}
+
+// firstRenewalOf is firstRenewalFrom for a single path. It follows the versions of that path.
+func (st *state) firstRenewalOf(path string, span revSpan) (first *slot) {
+	h := &st.hist
+	for v := h.asOf(st.tree.newestVersion(path), st.applied); v != nil && v.seqn >= span.from; {
+		switch r := v.asRenewal(); {
+		case r != nil:
+			s := h.renewals.slotOf(r)
+			if s == nil {
+				return first
+			}
+			if v.seqn < span.to {
+				first = s
+			}
+			v = s.old
+		case v.idx < h.first:
+			return first
+		default:
+			v = h.slot(v.idx).old
+		}
+	}
+	return first
+}

@@ -52,8 +52,9 @@ type conn struct {
 	nc  net.Conn
 
 	// Only for the answer in progress: see slow_readers.go.
-	unread    atomic.Int64 // bytes
-	partBegan atomic.Int64 // when the write of the present part began, since connSet.began
+	unread    atomic.Int64         // bytes
+	source    atomic.Pointer[byte] // the first of them, which tells whether others send the same ones
+	partBegan atomic.Int64         // when the write of the present part began, since connSet.began
 }
 
 // Evict implements api.Pending.

@@ -156,7 +156,7 @@ func TestWatchOfPageHasPlaceOfPage(t *testing.T) {
 }
 
 // When unread answers fill the memory, slow readers are disconnected: the largest answer first, and
-// only as many as necessary.
+// only as many as necessary. A change that several are reading counts once.
 func TestSlowReadersMakeRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWriter(t, store.Config{})
@@ -173,6 +173,9 @@ func TestSlowReadersMakeRoom(t *testing.T) {
 			return c
 		}
 		small, large, reading := ask(200), ask(400), ask(900)
+		for range 5 {
+			ask(200)
+		}
 
 		for range 6 {
 			time.Sleep(memoryCheck / 2)

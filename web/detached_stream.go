@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"net"
 	"net/http"
 	"strconv"
 	"time"
@@ -117,6 +118,10 @@ func (st *detachedStream) writePart(part []byte) (int, error) {
 	buf := st.server.buffers.take()
 	defer st.server.buffers.give(buf)
 	*buf = append(strconv.AppendInt((*buf)[:0], int64(len(part)), 16), "\r\n"...)
+	if len(part) > mostCopied {
+		_, err := (&net.Buffers{*buf, part, []byte("\r\n")}).WriteTo(nc)
+		return len(part), err
+	}
 	*buf = append(append(*buf, part...), "\r\n"...)
 	_, err := nc.Write(*buf)
 	return len(part), err

@@ -11,7 +11,8 @@ import (
 
 // An answer stays in memory until its client has read it. If the answers of all clients, over TCP
 // and HTTP, exceed their limit, the slow readers are disconnected, the one with the most bytes
-// first. A reader is slow if it takes more than memoryCheck for chunk bytes, as over TCP.
+// first. A reader is slow if it takes more than memoryCheck for chunk bytes, as over TCP. A large
+// change is in memory once, so the watches that send it share its bytes.
 
 // memoryCheck is the time between two checks: the memory can fill up in seconds.
 const memoryCheck = time.Second
@@ -19,8 +20,10 @@ const memoryCheck = time.Second
 // writeCounted passes p to write in parts of chunk bytes, and counts it as unread meanwhile. write
 // leads to the connection, and may call writeCounted itself. c may be nil.
 func (c *conn) writeCounted(p []byte, write func([]byte) (int, error)) (written int, err error) {
-	counts := c != nil && c.unread.Load() == 0
+	counts := c != nil && c.unread.Load() == 0 && len(p) > 0
 	if counts {
+		c.source.Store(&p[0])
+		defer c.source.Store(nil)
 		defer c.unread.Store(0)
 	}
 	for written < len(p) && err == nil {
@@ -39,14 +42,22 @@ func (c *conn) writeCounted(p []byte, write func([]byte) (int, error)) (written 
 func (s *connSet) endSlowReaders(ended *atomic.Int64) {
 	type reader struct {
 		*conn
-		bytes int
+		source *byte
+		bytes  int
 	}
-	var slow []reader
-	all, now := 0, time.Since(s.began)
+	var readers, slow []reader
+	sharers := make(map[*byte]int)
 	for _, c := range s.list(func(c *conn) bool { return c.unread.Load() > 0 }) {
-		r := reader{c, int(c.unread.Load())}
+		r := reader{c, c.source.Load(), int(c.unread.Load())}
+		readers = append(readers, r)
+		sharers[r.source]++
+	}
+
+	all, now := 0, time.Since(s.began)
+	for _, r := range readers {
+		r.bytes /= sharers[r.source]
 		all += r.bytes
-		if now-time.Duration(c.partBegan.Load()) >= memoryCheck {
+		if now-time.Duration(r.partBegan.Load()) >= memoryCheck {
 			slow = append(slow, r)
 		}
 	}

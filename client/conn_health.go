@@ -33,6 +33,7 @@ type connHealth struct {
 	ticks       int
 	progress    uint64      // the connection's progress at the last tick
 	silent      int         // ticks in a row without progress
+	progressAt  int         // the tick of the latest progressQuery
 	quorumAsked atomic.Bool // a majority check is open
 }
 
@@ -42,6 +43,9 @@ type connHealth struct {
 //
 // It also checks now and then that the node reaches a majority. Otherwise a watch could wait there
 // without limit. In the other periods it asks how far the watches have come: see askProgress.
+//
+// For a node with many clients these questions are most of its work. So there the client asks for
+// the progress in place of a sign of life, and otherwise as seldom as for the majority.
 func (h *connHealth) tick() {
 	h.ticks++
 	h.silent++
@@ -50,11 +54,12 @@ func (h *connHealth) tick() {
 	}
 
 	period := h.conns.cfg.Keepalive
+	crowded := h.conn.spreadTime() > 0 && !h.conns.needsProgress.Load()
 	switch {
 	case h.silent >= lostAt+int(h.conn.transferTime()*perPeriod/period):
 		silence := time.Duration(h.silent) * period / perPeriod
 		h.conn.end(lostError(fmt.Errorf("nothing was heard for %v", silence)))
-	case h.silent == askAt:
+	case h.silent == askAt && !(crowded && h.askProgress()):
 		h.conn.postRequest(&localCall(proto.Request_REV).request, nil) // any received byte is enough
 	}
 
@@ -62,9 +67,15 @@ func (h *connHealth) tick() {
 	case h.conns.cfg.Pinned:
 	case h.ticks%(checkEvery*perPeriod) == 0 && !h.quorumAsked.Swap(true):
 		h.conn.postRequest(&newCall(proto.Request_REV).request, h)
-	case h.ticks%perPeriod == 0:
-		h.conn.askProgress()
+	case h.ticks%perPeriod == 0 && (!crowded || h.ticks-h.progressAt >= checkEvery*perPeriod):
+		h.askProgress()
 	}
+}
+
+// askProgress is conn.askProgress, and notes the tick.
+func (h *connHealth) askProgress() bool {
+	h.progressAt = h.ticks
+	return h.conn.askProgress()
 }
 
 // transferTime returns how long the values of open requests may take on their way to the node.
@@ -98,11 +109,14 @@ type progressQuery struct {
 	tags []int32 // of the watches in question
 }
 
-// askProgress sends a progressQuery for all open watches and waits, if there are any.
-func (c *conn) askProgress() {
-	if p := c.newProgressQuery(); p != nil {
+// askProgress sends a progressQuery for all open watches and waits, if there are any. It reports
+// whether it has sent one.
+func (c *conn) askProgress() bool {
+	p := c.newProgressQuery()
+	if p != nil {
 		c.postRequest(&newCall(proto.Request_PROGRESS).request, p)
 	}
+	return p != nil
 }
 
 // newProgressQuery returns a query for all open watches and waits, or nil if there are none, or if

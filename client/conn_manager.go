@@ -50,7 +50,8 @@ type connManager struct {
 	home    atomic.Pointer[cluster] // the first cluster, or the latest one that has recovered its files
 	wake    chan struct{}           // cap 1: pendingMove was set
 
-	callWaits chan struct{} // cap 1: a call waits for the successor of current; see awaitTurn
+	callWaits     chan struct{} // cap 1: a call waits for the successor of current; see awaitTurn
+	needsProgress atomic.Bool   // WatchPrevious was called, which promises regular events
 
 	mu          sync.Mutex
 	err         error         // why calls fail instead of waiting, or nil
@@ -70,7 +71,7 @@ func newConnManager(cfg Config, addrs []string) *connManager {
 		lastFailure: ErrUnreachable,
 	}
 	cm.ctx, cm.stop = context.WithCancel(context.Background())
-	cm.dialer = &dialer{cfg: cfg, nodes: cm.nodes, isOurs: cm.isOurs, isOver: cm.isOver}
+	cm.dialer = &dialer{cfg: cfg, nodes: cm.nodes, isOurs: cm.isOurs, isOver: cm.isOver, stagger: cm.stagger}
 	cm.dialer.secret.Store(&cfg.Secret)
 	return cm
 }

@@ -113,6 +113,7 @@ func (cm *connManager) moveFromLeavingNode(id string) {
 	}
 	cm.startBackground(func() {
 		if sleep(cm.ctx, from.pauseBeforeLeaving()) {
+			from.askProgress() // the next node may have started a moment ago, with no earlier history
 			cm.requestMove(from, &move{why: errNodeLeaves, urgent: true})
 		}
 	})

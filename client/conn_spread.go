@@ -21,16 +21,29 @@ func (c *conn) noteSpread(millis int32) {
 	c.spread.Store(int64(min(time.Duration(max(millis, 0))*time.Millisecond, maxSpread)))
 }
 
+// spreadTime returns the spread that the node has named. It is 0 unless the node has many clients.
+func (c *conn) spreadTime() time.Duration { return time.Duration(c.spread.Load()) }
+
+// stagger returns how long an attempt to connect may take before the next address is tried in
+// parallel. While thousands of clients move, all nodes answer late, and a second attempt of each
+// client would double their load.
+func (cm *connManager) stagger() time.Duration {
+	if cn := cm.current.Load(); cn != nil {
+		return dialStagger + min(cn.spreadTime()/2, 2*dialStagger)
+	}
+	return dialStagger
+}
+
 // pauseBeforeLeaving returns how long the client stays at a node that is about to stop. The node
 // serves it meanwhile.
 func (c *conn) pauseBeforeLeaving() time.Duration {
-	return rand.N(leaveSpread + time.Duration(c.spread.Load()))
+	return rand.N(leaveSpread + c.spreadTime())
 }
 
 // awaitTurn waits for a random part of the spread of a lost connection, or until a call waits for
 // the next one.
 func (cm *connManager) awaitTurn(lost *conn) {
-	spread := min(time.Duration(lost.spread.Load()), cm.cfg.MaxBackoff)
+	spread := min(lost.spreadTime(), cm.cfg.MaxBackoff)
 	if cm.cfg.GiveUp > 0 {
 		spread = min(spread, cm.cfg.GiveUp/4) // watches must not give up for this pause
 	}

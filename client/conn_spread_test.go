@@ -1,7 +1,9 @@
 package client
 
 import (
+	"context"
 	"math"
+	"net"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -112,5 +114,74 @@ func TestCallEndsThePause(t *testing.T) {
 		assert.T(t, time.Since(begun) <= firstJitter, time.Since(begun))
 
 		w.expectSpread(t, 2*time.Second+firstBackoff, func() { w.cut("b:1") })
+	})
+}
+
+// While a crowd moves, no client dials a second node because the first one takes half a second.
+func TestCrowdDialsOneNodeAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "a:1", "b:1")
+		cfg, slow := w.config(), false
+		cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			nc, err := w.dial(ctx, network, addr)
+			if slow {
+				time.Sleep(time.Second / 2)
+			}
+			return nc, err
+		}
+		w.crowd(cfg, 2000)
+		w.do("a:1", func(*fakeMember) { w.dials, slow = nil, true })
+		w.cut("a:1")
+		time.Sleep(5 * time.Second)
+		assert.Equal(t, crowdSize, w.dialed())
+	})
+}
+
+// At a node with many clients, a client with a call every 2 s sends one more request in between.
+// Its watches still advance, also if it is never silent, and it still notices a silent node.
+func TestCrowdAsksLittle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "a:1", "b:1")
+		w.do("a:1", namesSpread(50))
+		c := w.client(w.config(), "a:1")
+		defer c.Close()
+		time.Sleep(stableAfter + time.Millisecond)
+		c.conns.nodes.setAddr("b:1", "b:1")
+		askedInAMinute := func(callEvery time.Duration) (progress, rev int) {
+			w.do("a:1", func(a *fakeMember) { clear(a.got) })
+			for range time.Minute / callEvery {
+				assert.Equal(t, nil, c.Nop(t.Context()))
+				time.Sleep(callEvery)
+			}
+			return w.got("a:1", proto.Request_PROGRESS), w.got("a:1", proto.Request_REV)
+		}
+
+		progress, rev := askedInAMinute(2 * time.Second)
+		assert.T(t, progress >= 10 && progress+rev <= 42, progress, rev)
+		progress, _ = askedInAMinute(time.Second / 10)
+		assert.T(t, progress >= 10 && progress <= 12, progress)
+		_, err := c.WatchPrevious(t.Context(), "/cached", 1) // it keeps the usual pace
+		assert.Equal(t, nil, err)
+		progress, _ = askedInAMinute(time.Second / 10)
+		assert.T(t, progress >= 48, progress)
+
+		w.do("a:1", func(a *fakeMember) { a.mute = true })
+		time.Sleep(maxSilent*DefaultKeepalive + 50*time.Millisecond + firstJitter)
+		waitForAddr(t, c, "b:1")
+	})
+}
+
+// Before a client leaves a node that is about to stop, it learns how far its watches have come.
+func TestWatchesAreCurrentBeforeLeaving(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "a:1", "b:1")
+		c := w.client(w.config(), "a:1")
+		defer c.Close()
+		synctest.Wait()
+		c.conns.nodes.setAddr("b:1", "b:1")
+		c.conns.moveFromLeavingNode("a:1")
+		time.Sleep(leaveSpread)
+		waitForAddr(t, c, "b:1")
+		assert.Equal(t, 1, w.got("a:1", proto.Request_PROGRESS))
 	})
 }

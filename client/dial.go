@@ -14,7 +14,7 @@ import (
 
 const (
 	answerTimeout = 5 * time.Second        // for one address to accept the connection and answer
-	dialStagger   = 250 * time.Millisecond // before the next address is tried in parallel
+	dialStagger   = 250 * time.Millisecond // before the next address is tried in parallel; longer in a fleet
 	minStagger    = 10 * time.Millisecond  // the shortest such time, when many are tried
 	slowAnswer    = 500 * time.Millisecond // a cancelled attempt that took this long counts as failed
 	quorumWait    = 500 * time.Millisecond // for a node to prove that it reaches a majority
@@ -130,10 +130,11 @@ func (cm *connManager) nextRound(ctx context.Context) (*conn, error) {
 // dialer connects to nodes.
 type dialer struct {
 	cfg        Config
-	nodes      *nodes           // receives failures, and the first list of nodes
-	isOurs     func(*conn) bool // whether a connection may lead to the client's cluster
-	isOver     func(*conn) bool // whether it leads to a cluster that the client's one continues
-	stragglers sync.WaitGroup   // attempts that are being closed
+	nodes      *nodes               // receives failures, and the first list of nodes
+	isOurs     func(*conn) bool     // whether a connection may lead to the client's cluster
+	isOver     func(*conn) bool     // whether it leads to a cluster that the client's one continues
+	stagger    func() time.Duration // before the next address is tried in parallel
+	stragglers sync.WaitGroup       // attempts that are being closed
 
 	secret  atomic.Pointer[string] // presented with ACCESS; "": none
 	cluster atomic.Pointer[string] // the name of the client's cluster; nil: not known yet

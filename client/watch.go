@@ -62,7 +62,8 @@ type Watch struct {
 //
 // A watch survives lost connections. On the next node it continues after the last change that it
 // returned. If that node lags behind, the watch waits. While there are no changes, the client asks
-// the node every Config.Keepalive how far the watch has come, and later continues from there.
+// the node every Config.Keepalive how far the watch has come, and later continues from there. It
+// asks a node with many clients up to five times less often.
 //
 // It also survives a recovery of the cluster that can have lost no acknowledged write, unless glob
 // matches files by which the cluster describes itself, as "/**" does: see doc/guarantees.md.
@@ -83,6 +84,7 @@ func (c *Client) Watch(ctx context.Context, glob string, rev int64) (*Watch, err
 // Its events have Previous. While there are no changes, it also returns events without a Path, one
 // for each Config.Keepalive or two: all changes up to the event's Rev were returned before.
 func (c *Client) WatchPrevious(ctx context.Context, glob string, rev int64) (*Watch, error) {
+	c.conns.needsProgress.Store(true)
 	return c.watchFrom(ctx, watchCursor{glob: glob, from: rev, forOthers: true})
 }
 

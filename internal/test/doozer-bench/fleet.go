@@ -29,7 +29,7 @@ const (
 )
 
 const (
-	programsPerProcess = 5000
+	programsPerProcess = 2500
 	startsPerSecond    = 1000            // of all processes together
 	fleetRest          = 5 * time.Second // before the first step
 	fleetStepTime      = time.Minute     // limits the start of the programs, and each step

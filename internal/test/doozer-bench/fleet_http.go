@@ -20,9 +20,14 @@ import (
 const (
 	httpTimeout    = 10 * time.Second // for all attempts of a request
 	httpSilence    = 30 * time.Second // after which a watch counts as broken
-	httpSpread     = time.Second      // the longest pause before a watch continues
 	httpFirstPause = 20 * time.Millisecond
 	httpMaxPause   = time.Second // between two rounds through all nodes
+
+	// The pause before a watch continues is a random part of a limit, which doubles until there was
+	// no pause for httpCalm.
+	httpFirstSpread = time.Second
+	httpMaxSpread   = 4 * time.Second
+	httpCalm        = 10 * time.Second
 )
 
 // httpProgram makes the requests of the TypeScript client for a mirror and a session, at the same
@@ -35,8 +40,8 @@ type httpProgram struct {
 
 // runHTTPProgram runs a program until its mirror fails.
 func runHTTPProgram(ctx context.Context, addrs []string, file string, tally *fleetTally) error {
-	p := &httpProgram{addrs: addrs, tally: tally}
-	p.first.Store(rand.Int64N(int64(len(addrs))))
+	p := &httpProgram{addrs: slices.Clone(addrs), tally: tally}
+	rand.Shuffle(len(addrs), func(i, j int) { p.addrs[i], p.addrs[j] = p.addrs[j], p.addrs[i] })
 
 	requests, begun := &httpChannel{httpProgram: p}, time.Now()
 	var session struct {
@@ -214,13 +219,17 @@ func (m *httpMirror) follow(ctx context.Context) error {
 		}
 	}
 
-	for ctx.Err() == nil {
+	var spread time.Duration
+	for paused := (time.Time{}); ctx.Err() == nil; paused = time.Now() {
 		err := m.watch(ctx)
 		m.close()
 		if errors.Is(err, errWrong) || !isOutage(err) {
 			return err
 		}
-		time.Sleep(rand.N(httpSpread))
+		if spread = min(2*spread, httpMaxSpread); time.Since(paused) >= httpCalm {
+			spread = httpFirstSpread
+		}
+		time.Sleep(rand.N(spread))
 	}
 	return context.Cause(ctx)
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -130,6 +131,7 @@ func runFleet(arg string) error {
 	}
 	// A collection delays all programs of this process together, which no real fleet suffers.
 	debug.SetGCPercent(400)
+	runtime.GOMAXPROCS(max(1, runtime.NumCPU()/4)) // idle threads would spin on the cores that the nodes need
 	run := runGoProgram
 	if part.OverHTTP {
 		run = runHTTPProgram

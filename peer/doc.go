@@ -15,7 +15,8 @@
 //     membership). They end sessions that were not renewed, and delete their files (package
 //     sessions). All this uses ordinary writes.
 //   - Stop. A node gives up its slot (package membership), and has its clients move to other nodes
-//     (peer.go). With journals, it keeps the slot (retire.go). Its phases are in lifecycle.go.
+//     (move_clients.go). With journals, it keeps the slot (retire.go). Its phases are in
+//     lifecycle.go.
 //
 // The packages below peer do not know this one. Each says in a small interface or a function what
 // it needs of the node.

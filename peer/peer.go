@@ -296,27 +296,6 @@ func (in *instance) announceReady() {
 	}
 }
 
-// moveTime is how long clients have to move to other nodes, after the time over which they spread
-// that, and again after the node refuses writes.
-const moveTime = 500 * time.Millisecond
-
-// moveClients waits until clients have moved to other nodes. Clients of this release do so when the
-// node is no longer registered. Others do when it refuses a write, which they may repeat. No client
-// loses an answer. Afterwards the node always refuses writes: those of the page need no connection,
-// and the journals might not get them before this node ends.
-func (in *instance) moveClients(ctx context.Context) {
-	defer in.node.life.advance(phaseRefusing)
-	for _, limit := range []time.Duration{in.server.Spread() + moveTime, moveTime} {
-		moving, cancel := context.WithTimeout(ctx, limit)
-		err := in.server.Retire(moving)
-		cancel()
-		if err == nil {
-			return
-		}
-		in.node.life.advance(phaseRefusing)
-	}
-}
-
 // shutdown closes the connections of clients, and then ends everything else.
 func (in *instance) shutdown() {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -26,6 +27,9 @@ func (rq *request) serveWatch() error {
 	}
 	if !rq.who.User().MaySearch(glob) {
 		return rights.ErrDenied
+	}
+	if err := rq.limits.HandOver.Check(); err != nil {
+		return err
 	}
 	begin, err := rq.watchStart(glob, rev)
 	if err != nil {
@@ -116,6 +120,8 @@ type watchStream struct {
 
 	beatAt time.Time   // when the next beat is due; the first one is due at once
 	beat   *time.Timer // fires then
+
+	sentAway atomic.Bool // the stream ends when it is idle
 }
 
 // change is a change as the client receives it.
@@ -149,6 +155,8 @@ const takeMax = 64
 func (w *watchStream) run(ctx context.Context, out frames) error {
 	w.out, w.beat = out, time.NewTimer(beatEvery)
 	defer w.beat.Stop()
+	w.limits.HandOver.Add(w)
+	defer w.limits.HandOver.Remove(w)
 	for {
 		ev, err := w.changes.Receive(ctx, w, takeMax)
 		if errors.Is(err, store.ErrTooLate) || errors.Is(err, rights.ErrDenied) {
@@ -198,19 +206,35 @@ func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
 func (w *watchStream) Flush() error { return w.out.flush() }
 
 // Idle implements sight.Receiver. If a beat is due, it sends one, and moves the client's position
-// up to the revision that the watch is done with.
+// up to the revision that the watch is done with. A stream that is sent away ends with such a beat,
+// because the next node may have no earlier history.
 func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
-	if time.Now().Before(w.beatAt) {
+	isDue := !time.Now().Before(w.beatAt)
+	if isDue {
+		w.beatAt = time.Now().Add(beatEvery)
+		w.beat.Reset(beatEvery)
+	}
+	ends := w.sentAway.Load() // after Reset, which may undo that of SendAway
+	if !isDue && !ends {
 		return w.beat.C, nil
 	}
-	w.beatAt = time.Now().Add(beatEvery)
-	w.beat.Reset(beatEvery)
 
 	if known := w.cfg.Store.Offered(); w.changes.Quiet() && known > w.sent.rev {
 		w.sent = watchPosition{rev: known}
 	}
 	w.addBeat()
+	if ends {
+		return nil, cmp.Or(w.Flush(), errSentAway)
+	}
 	return w.beat.C, w.Flush()
+}
+
+var errSentAway = errors.New("the node hands over its clients")
+
+// SendAway implements api.Movable.
+func (w *watchStream) SendAway() {
+	w.sentAway.Store(true)
+	w.beat.Reset(0)
 }
 
 // addBeat shows the client that the stream is alive. It adds a comment with an id: a browser

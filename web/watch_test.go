@@ -89,7 +89,7 @@ func TestQuietWatchKnowsItsPlace(t *testing.T) {
 		assert.Equal(t, nil, err)
 		var said []string
 		f := watchStream{
-			Server:  &Server{cfg: Config{Store: w.Store}},
+			Server:  &Server{cfg: Config{Store: w.Store}, limits: ownLimits(1)},
 			changes: sight.NewChanges(changes, g, nil),
 			out: frames{write: func(p []byte) error {
 				said = append(said, string(p))
@@ -125,7 +125,7 @@ func TestWatchTooLate(t *testing.T) {
 	assert.Equal(t, nil, err)
 	var said []string
 	f := watchStream{
-		Server:  &Server{cfg: Config{Store: w.Store}},
+		Server:  &Server{cfg: Config{Store: w.Store}, limits: ownLimits(1)},
 		changes: sight.NewChanges(changes, all, nil),
 		out: frames{write: func(p []byte) error {
 			for range 300 { // meanwhile the history moves past the client

@@ -66,6 +66,8 @@ type LimitsConfig struct {
 //
 // The methods may be called from any goroutine.
 type Limits struct {
+	HandOver HandOver // of the watches over HTTP
+
 	most LimitsConfig
 
 	mu      sync.Mutex

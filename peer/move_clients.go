@@ -1,0 +1,55 @@
+package peer
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/peer/internal/registry"
+)
+
+// moveTime is how long clients have to move to other nodes, after the time over which they spread
+// that, and again after the node refuses writes.
+const moveTime = 500 * time.Millisecond
+
+// moveClients waits until clients have moved to other nodes. Clients of this release do so when the
+// node is no longer registered. Others do when it refuses a write, which they may repeat. No client
+// loses an answer. Afterwards the node always refuses writes: those of the page need no connection,
+// and the journals might not get them before this node ends. Watches over HTTP move when the node
+// ends their streams.
+func (in *instance) moveClients(ctx context.Context) {
+	defer in.node.life.advance(phaseRefusing)
+	var spread time.Duration
+	var watches sync.WaitGroup
+	defer watches.Wait()
+	if in.node.hasOtherMembers() {
+		spread = in.server.Spread()
+		if end, ok := ctx.Deadline(); ok {
+			spread = spreadWithin(spread, time.Until(end))
+		}
+		watches.Go(func() { in.server.Limits().HandOver.Run(ctx, spread) })
+	}
+
+	for _, limit := range []time.Duration{spread + moveTime, moveTime} {
+		moving, cancel := context.WithTimeout(ctx, limit)
+		err := in.server.Retire(moving)
+		cancel()
+		if err == nil {
+			return
+		}
+		in.node.life.advance(phaseRefusing)
+	}
+}
+
+// spreadWithin shortens a spread for a node that has to end when the time left is over. The node
+// keeps half of its spare time, because it then waits until the journals have its last writes.
+func spreadWithin(spread, left time.Duration) time.Duration {
+	return max(0, min(spread, (left-2*moveTime)/2))
+}
+
+// hasOtherMembers reports whether the clients of this node have another node to move to.
+func (n *node) hasOtherMembers() bool {
+	return slices.ContainsFunc(registry.Members(n.st.View()), func(id consensus.ID) bool { return id != n.me.ID })
+}

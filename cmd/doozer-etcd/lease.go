@@ -233,8 +233,8 @@ func (s *leaseServer) LeaseTimeToLive(
 func (s *leaseServer) timeLeft(session, cluster *client.File, lifetime time.Duration) time.Duration {
 	now := time.Now()
 	age := lifetime - ctl.ParseSession(string(session.Value)).Deadline.Sub(now)
-	if cluster.Rev > session.Rev {
-		age = now.Sub(cluster.Time)
+	if recovered, _ := cluster.Origin(); cluster.Rev > session.Rev {
+		age = min(age, now.Sub(recovered))
 	}
 	least, most := s.times.bounds(max(session.Rev, cluster.Rev), now)
 	return min(max(lifetime-min(max(age, least), most), 0), lifetime)

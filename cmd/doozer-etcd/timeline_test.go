@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
@@ -84,8 +85,7 @@ func TestLeaseOfOtherClock(t *testing.T) {
 func TestTimeLeftAfterRecovery(t *testing.T) {
 	s := &leaseServer{times: new(timeline)}
 	session := client.File{Rev: 5, Value: (&ctl.Session{Deadline: time.Now().Add(-time.Hour)}).Text()}
-	cluster := client.File{Rev: 1}
-	cluster.Time = time.Now().Add(-time.Hour)
+	cluster := client.File{Rev: 1, Fields: (&origin.Origin{Time: time.Now().Add(-time.Hour)}).AppendFields(nil)}
 	assert.Equal(t, time.Duration(0), s.timeLeft(&session, &cluster, 10*time.Hour))
 	cluster.Rev = 9
 	assert.Equal(t, 9*time.Hour, s.timeLeft(&session, &cluster, 10*time.Hour).Round(time.Hour))

@@ -11,7 +11,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/sys/wait"
-	"github.com/ha/doozer/internal/text/quantity"
 )
 
 // connect dials the cluster. If patient, it waits while no node can be reached, now and after each
@@ -228,7 +227,7 @@ func (inv *invocation) countAgeFromCluster(ctx context.Context) {
 	if err != nil || st.Time.IsZero() { // the next request reports an error that lasts
 		return
 	}
-	if at, err := quantity.ParsePast(inv.atText, st.Time.Local()); err == nil {
+	if at, err := cli.ParsePast(inv.atText, st.Time); err == nil {
 		inv.at = at
 	}
 }

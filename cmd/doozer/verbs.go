@@ -200,7 +200,7 @@ func (inv *invocation) setRev(text string) (err error) {
 
 func (inv *invocation) setTime(text string) (err error) {
 	inv.atText = text
-	inv.at, err = quantity.ParsePast(text, time.Now())
+	inv.at, err = cli.ParsePast(text, time.Now())
 	return err
 }
 

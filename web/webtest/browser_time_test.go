@@ -137,13 +137,9 @@ func TestMomentFunctions(t *testing.T) {
 		expr string
 		want any
 	}{
-		{`withZone("10m", now)`, "10m"},
-		{`withZone("2026-10-01T12:00:00Z", now)`, "2026-10-01T12:00:00Z"},
-		{`withZone("2026-02-30 12:00", now)`, "2026-02-30 12:00"},
-		{`withZone(" 2026-02-28  9:05 ", now) === new Date(2026, 1, 28, 9, 5).toISOString()`, true},
-		{`withZone("yesterday 23:59:58.5", now) === new Date(2026, 1, 28, 23, 59, 58).toISOString()`, true},
-		{`withZone("14:00", now) === new Date(2026, 2, 1, 14).toISOString()`, true},
-		{`withZone(format(now)) === now.toISOString()`, true},
+		{`withZone("14:00") === "14:00 [" + Intl.DateTimeFormat().resolvedOptions().timeZone + "]"`, true},
+		{`withZone("16385")`, "16385"},
+		{`format(now)`, "2026-03-01 15:04:05"},
 		{`localize("it begins at " + now.toISOString() + "; so") === "it begins at 2026-03-01 15:04:05; so"`, true},
 	} {
 		b.until(`import("/static/moment.js").then(({ format, localize, withZone }) => { const now = new Date(2026, 2, 1, 15, 4, 5); return `+c.expr+` })`,

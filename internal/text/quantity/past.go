@@ -3,6 +3,7 @@ package quantity
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -13,9 +14,24 @@ const PastForms = `"yesterday 14:00", "2026-10-01 14:00", 2026-10-01T12:00:00Z o
 // ParsePast reads a time up to now: a day and a time of the day, with or without a zone, or how
 // long ago it was, as in 10m. A time without a day is one of today, and one without a zone is
 // local, which is the zone of now. If clocks were changed, so that a local time was there twice or
-// never, the error shows how to write the intended one.
+// never, the error shows how to write the intended one. The text can end with the name of the local
+// zone in brackets, as in "14:00 [Europe/Berlin]".
 func ParsePast(text string, now time.Time) (time.Time, error) {
+	return ParsePastIn(text, now, "")
+}
+
+// ParsePastIn is ParsePast for a program whose environment has this value of TZ, and whose now is
+// local. Go takes UTC for a TZ that it does not know, so a local time is an error then.
+func ParsePastIn(text string, now time.Time, tz string) (time.Time, error) {
 	text = strings.Join(strings.Fields(text), " ")
+	local, unknown := now.Location(), checkTZ(tz, now.Location())
+	if rest, name, ok := strings.Cut(text, "["); ok && strings.HasSuffix(name, "]") {
+		text = strings.TrimSpace(rest)
+		if local, unknown = loadZone(strings.TrimSuffix(name, "]")); unknown == nil {
+			now = now.In(local)
+		}
+	}
+
 	if ago, err := ParseDuration(strings.TrimSuffix(text, " ago")); err == nil && ago >= 0 {
 		return now.Add(-ago), nil
 	}
@@ -26,7 +42,10 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 	}
 
 	day, clock, zone := p[1]+p[2], p[3], p[4]
-	loc, err := parseZone(zone, now.Location())
+	if zone == "" && unknown != nil {
+		return time.Time{}, unknown
+	}
+	loc, err := parseZone(zone, local)
 	if err != nil {
 		return time.Time{}, notPast(text)
 	}
@@ -70,6 +89,27 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 // required.
 var pastPattern = regexp.MustCompile(`^(?:(\d{4}-\d\d-\d\d)[t ]|(today|yesterday) )?` +
 	`(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?)(?: ?(z|utc|[+-]\d\d(?::?\d\d)?))?$`)
+
+// checkTZ returns an error if the local zone is UTC only because Go has not understood TZ.
+func checkTZ(tz string, local *time.Location) error {
+	name := strings.TrimPrefix(tz, ":")
+	if local.String() != "UTC" || slices.Contains([]string{"", "UTC", "UTC0", "GMT0"}, name) {
+		return nil
+	}
+	return fmt.Errorf("TZ=%.40q %s", tz, noZone)
+}
+
+// loadZone returns the zone of a name such as Europe/Berlin.
+func loadZone(name string) (*time.Location, error) {
+	loc, err := time.LoadLocation(name)
+	if err != nil || name == "" || name == "Local" { // which would be a zone of this program
+		return nil, fmt.Errorf("%.40q %s", name, noZone)
+	}
+	return loc, nil
+}
+
+const noZone = "is not the name of a time zone, such as Europe/Berlin: correct it, " +
+	"or write the time with its zone, as in 2026-10-01T14:00:00+02:00"
 
 // parseZone returns the location of an offset such as +02:00, or local if there is none.
 func parseZone(zone string, local *time.Location) (*time.Location, error) {

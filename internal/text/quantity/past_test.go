@@ -97,3 +97,29 @@ func TestParsePastWhenClocksChange(t *testing.T) {
 		}
 	}
 }
+
+// A local time is one of the zone in brackets, or else of TZ. If that is unknown, it is refused.
+func TestParsePastInZone(t *testing.T) {
+	now := time.Date(2026, 12, 1, 2, 0, 0, 0, time.UTC)
+	for _, c := range []struct{ text, tz, want string }{
+		{"14:00 [America/New_York]", "", "2026-11-30T19:00:00Z"},
+		{"01:00Z [America/New_York]", "", "2026-12-01T01:00:00Z"},
+		{"2026-11-01 01:30 [America/New_York]", "", "was there twice"},
+		{"01:00 [Mars/Olympus]", "", `"Mars/Olympus" is not the name of a time zone`},
+		{"01:00 [Local]", "", `"Local" is not the name of a time zone`},
+		{"1h [Mars/Olympus]", "", "2026-12-01T01:00:00Z"},
+		{"01:00", "CET-1CEST", `TZ="CET-1CEST" is not the name of a time zone`},
+		{"01:00", ":UTC", "2026-12-01T01:00:00Z"},
+		{"01:00+01", "CET-1CEST", "2026-12-01T00:00:00Z"},
+		{"1h", "CET-1CEST", "2026-12-01T01:00:00Z"},
+	} {
+		at, err := ParsePastIn(c.text, now, c.tz)
+		got := at.UTC().Format(time.RFC3339)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%q with TZ=%s: got %s, want %s", c.text, c.tz, got, c.want)
+		}
+	}
+}

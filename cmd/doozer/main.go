@@ -47,6 +47,8 @@ type invocation struct {
 	color    string        // -color
 	command  []string      // to run, of a verb that runs one
 	lease    time.Duration // of its session; 0: that of the cluster
+
+	plainDash bool // the command line ends with "-- -", where the dash is a value, and not standard input
 }
 
 func main() { newInvocation(os.Stdin, os.Stdout, os.Stderr).runProcess() }
@@ -77,6 +79,7 @@ func newInvocation(in io.Reader, stdout, stderr io.Writer) *invocation {
 // run executes a command line, or completes it for a shell. It returns the exit status, and the
 // signal by which doozer has to end, if there is one.
 func (inv *invocation) run(args []string) (status int, by os.Signal) {
+	inv.plainDash = len(args) >= 2 && args[len(args)-2] == "--" && args[len(args)-1] == "-"
 	p := inv.program()
 	execute := p.Run
 	if cli.IsCompletion(args) {

@@ -25,11 +25,12 @@ line feed is added. If the value is -, it is standard input.
 - Without -ttl, a file keeps the lifetime that it has, which begins again.
   "doozer stat" shows it. The step set-persistent of "doozer txn" removes it.
 - Before a value that begins with a dash, write --, as in: put /flags -- -v
+  Directly after --, a single dash is a value, too.
 - Two programs that use put can overwrite each other's changes. "doozer set"
   writes only if nobody has changed the file since you read it.
 `,
 	run: func(ctx context.Context, inv *invocation, args []string) error {
-		if args[1] == "-" {
+		if args[1] == "-" && !inv.plainDash {
 			return inv.setFromStdin(ctx, args[0], client.Clobber)
 		}
 		inv.warnOfNoValue(args[1])

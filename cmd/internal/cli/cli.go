@@ -77,6 +77,9 @@ func (p *Program) Run(args []string) error {
 		return err
 	case l.pending != "":
 		return UsageError("-" + l.pending + " needs a value")
+	case l.lacksValue():
+		return Usagef("usage: %s %s (-h and -v are flags: write -- before a value that begins with a dash)",
+			p.Name, l.verbUsage())
 	case l.hasSwitch("v"):
 		_, err := fmt.Fprintln(p.Out, p.Name, version.Long())
 		return err

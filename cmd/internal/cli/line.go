@@ -104,6 +104,22 @@ func (p *Program) lookupFlag(name string) (f *flag.Flag, runs bool) {
 // hasSwitch reports whether a switch was given.
 func (l *line) hasSwitch(name string) bool { return slices.Contains(l.flags, setting{name, "true"}) }
 
+// lacksValue reports whether -h or -v stands in the place of an argument after a path, as in
+// "put /a -v". A script that means it as a value must not succeed without its write.
+func (l *line) lacksValue() bool {
+	if !l.hasSwitch("h") && !l.hasSwitch("v") || len(l.words) < 2 || !strings.HasPrefix(l.words[1], "/") {
+		return false
+	}
+	v, err := l.p.findVerb(l.words[0])
+	return err == nil && len(l.words)-1 < v.Min
+}
+
+// verbUsage returns the form of the command line for its verb, which has to exist.
+func (l *line) verbUsage() string {
+	v, _ := l.p.findVerb(l.words[0])
+	return v.usage()
+}
+
 // setFlags gives the flags their values. A flag that the verb does not have is an error. So is an
 // empty value: it comes from a variable that is not set, and would turn off what the flag is for.
 func (l *line) setFlags(v *Verb) error {

@@ -66,6 +66,14 @@ func (t *Txn) Del(path string, rev int64) *Txn {
 	return t.addStep(proto.Step_DEL, path, rev, nil)
 }
 
+// DelWithNote is Del with a note, as in [Txn.SetWithNote]. Watches return it with the deletion.
+// Nodes of older releases drop it.
+func (t *Txn) DelWithNote(path string, rev int64, note []byte) *Txn {
+	t.Del(path, rev)
+	t.steps[len(t.steps)-1].Note = note
+	return t
+}
+
 // Len returns the number of steps.
 func (t *Txn) Len() int { return len(t.steps) }
 

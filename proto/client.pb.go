@@ -840,7 +840,7 @@ type Step struct {
 	Is            *int32                 `protobuf:"varint,6,opt,name=is" json:"is,omitempty"`    // the results with which a comparison succeeds: the sum of their bits
 	From          *string                `protobuf:"bytes,7,opt,name=from" json:"from,omitempty"` // of a range: the first name in the directory
 	To            *string                `protobuf:"bytes,8,opt,name=to" json:"to,omitempty"`     // of a range: the first name after it; empty: no limit
-	Note          []byte                 `protobuf:"bytes,9,opt,name=note" json:"note,omitempty"` // of a SET: kept with the change, in its origin
+	Note          []byte                 `protobuf:"bytes,9,opt,name=note" json:"note,omitempty"` // of a SET or DEL: kept with the change, in its origin
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -76,7 +76,7 @@ func (c *conn) serveTxn(i int32) error {
 		if !st.Kind.IsCheck() {
 			st.Fields = fields
 		}
-		if note := c.call.Steps[k].Note; st.Kind == store.Set && len(note) > 0 {
+		if note := c.call.Steps[k].Note; (st.Kind == store.Set || st.Kind == store.Del) && len(note) > 0 {
 			st.Fields = origin.AppendNote(slices.Clip(fields), note)
 		}
 		steps = append(steps, st)

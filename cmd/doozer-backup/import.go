@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/putfiles"
+	"github.com/ha/doozer/cmd/internal/undo"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
 )
@@ -114,10 +115,15 @@ func (im *importer) checkFlags(e *env) error {
 // writeFiles writes files into the cluster, and prints how many had each outcome. It returns an
 // error if the cluster does not have all of them.
 func (im *importer) writeFiles(ctx context.Context, e *env, c *client.Client, files []putfiles.File) error {
+	note, err := undo.ImportNote(ctx, c)
+	if err != nil {
+		return err
+	}
+
 	bar := e.startProgress("writing", int64(len(files)))
 	count, untried := make(map[putfiles.Outcome]int), len(files)
 	var failure error
-	w := putfiles.Writer{Client: c, Force: im.force}
+	w := putfiles.Writer{Client: c, Force: im.force, Note: note}
 	w.PutAll(ctx, files, func(i int, r putfiles.Result) bool {
 		count[r.Outcome]++
 		untried--

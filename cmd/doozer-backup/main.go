@@ -81,6 +81,7 @@ func noArgs(args []string) error {
 
 // Exit statuses, besides the protocol's error codes of a node's refusal (1 to 22, and 127).
 const (
+	exitDeclined    = 1 // the answer to a question was not yes
 	exitUsage       = cli.ExitUsage
 	exitDamage      = 65 // something is damaged or missing, or does not work
 	exitMissing     = 66 // the journal does not have the revision, or does not exist
@@ -116,6 +117,8 @@ func exitStatus(err error) int {
 		return exitUsage
 	case isAny(err, cli.ErrInterrupted, context.Canceled):
 		return exitInterrupted
+	case errors.Is(err, errDeclined):
+		return exitDeclined
 	case errors.Is(err, journal.ErrLocked):
 		return exitLocked
 	case isAny(err, errDamaged, errUnwell, journal.ErrNotWhole), errors.As(err, new(*journal.Damage)):

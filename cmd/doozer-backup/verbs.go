@@ -20,7 +20,7 @@ func (e *env) program(ctx context.Context) *cli.Program {
 		About: about,
 		Groups: []cli.Group{
 			{Title: "Save", Verbs: e.bindVerbs(ctx, runVerb(), statusVerb(), snapshotVerb())},
-			{Title: "Restore", Verbs: e.bindVerbs(ctx, restoreVerb(), importVerb(), exportVerb())},
+			{Title: "Restore", Verbs: e.bindVerbs(ctx, undoVerb(), restoreVerb(), importVerb(), exportVerb())},
 			{
 				Title: "Look into a journal",
 				Verbs: e.bindVerbs(ctx, listVerb(), showVerb(), diffVerb(), logVerb(), verifyVerb()),
@@ -85,7 +85,7 @@ func (v *verb) addFlags(fs *flag.FlagSet, e *env) {
 	if v.moment {
 		fs.Func("rev", "read the files of revision `N` (default: the latest)", revInto(&e.rev))
 		readTime := func(text string) (err error) {
-			e.at, err = quantity.ParsePast(text, time.Now())
+			e.at, err = cli.ParsePast(text, time.Now())
 			return err
 		}
 		fs.Func("at", "read the files of time `T`: "+quantity.PastForms, readTime)
@@ -126,6 +126,10 @@ Follow a cluster, and see how well that works:
     doozer-backup run -a 10.0.0.1 -d /var/lib/doozer-backup
     doozer-backup status -d /var/lib/doozer-backup
 
+Bring a running cluster back to an earlier time:
+
+    doozer-backup undo -a 10.0.0.1 -d /var/lib/doozer-backup -at 3d /
+
 After all nodes have died, begin a new cluster with the saved data:
 
     doozer-backup restore -d /var/lib/doozer-backup -o saved.snapshot
@@ -157,6 +161,6 @@ func helpTopics() []cli.Topic {
 			exitMissing: "the journal does not have it",
 			exitLocked:  "another process writes to the folder",
 		}, "The errors of a node have the same statuses as with doozer (doozer help exit).\n"),
-		cli.Environment("To write to the cluster, import and run -report need DOOZER_RWSECRET.\n"),
+		cli.Environment("To write to the cluster, undo, import and run -report need DOOZER_RWSECRET.\n"),
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/putfiles"
+	"github.com/ha/doozer/cmd/internal/undo"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/sys/wait"
@@ -198,8 +199,8 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 	}
 	if fitsOneTxn(p.pendingFiles()) {
 		p.writeAtOnce(calls)
-	} else {
-		p.writeEach(ctx)
+	} else if err := p.writeEach(ctx); err != nil {
+		return nothingWritten(err)
 	}
 	notDurable := p.syncWrites(calls)
 	return cmp.Or(p.reportOutcomes(ctx), notDurable)
@@ -213,15 +214,21 @@ func (inv *invocation) syncWrites(ctx context.Context) error {
 	return inv.writer().Nop(ctx)
 }
 
-// writeEach writes each pending file on its own, until ctx ends or a write fails.
-func (p *bulkWrite) writeEach(ctx context.Context) {
+// writeEach writes each pending file on its own, until ctx ends or a write fails. It returns
+// an error only before the first write.
+func (p *bulkWrite) writeEach(ctx context.Context) error {
+	note, err := undo.ImportNote(ctx, p.client)
+	if err != nil {
+		return err
+	}
+
 	pending := p.pendingFiles()
 	files := make([]putfiles.File, len(pending))
 	for i, f := range pending {
 		files[i] = f.File
 	}
 
-	w := putfiles.Writer{Client: p.client, Force: p.force}
+	w := putfiles.Writer{Client: p.client, Force: p.force, Note: note}
 	w.PutAll(ctx, files, func(i int, r putfiles.Result) bool {
 		if r.Outcome == putfiles.Conflict && p.skip {
 			r = putfiles.Result{Outcome: putfiles.Skipped}
@@ -231,6 +238,7 @@ func (p *bulkWrite) writeEach(ctx context.Context) {
 		pending[i].Result = r
 		return r.Err == nil
 	})
+	return nil
 }
 
 // reportOutcomes prints how many files were written. If some were not, it lists the outcome of each

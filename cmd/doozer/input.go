@@ -1,13 +1,11 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/proto"
@@ -67,21 +65,8 @@ func (inv *invocation) readBody(ctx context.Context) ([]byte, error) {
 // confirm asks a question on the terminal. Unless the answer is yes, it returns an error with the
 // other text.
 func (inv *invocation) confirm(ctx context.Context, question, otherwise string) error {
-	fmt.Fprintf(inv.errs, "%s [y/N] ", question)
-	in := cancelableReader(ctx, func(w io.Writer) error {
-		_, err := io.Copy(w, inv.in)
+	if yes, err := cli.Confirm(ctx, inv.in, inv.errs, question); yes || err != nil {
 		return err
-	})
-	defer in.Close()
-
-	answer, err := bufio.NewReader(in).ReadString('\n')
-	if err != nil && err != io.EOF {
-		return err
-	}
-
-	switch strings.ToLower(strings.TrimSpace(answer)) {
-	case "y", "yes":
-		return nil
 	}
 	return exitError{1, errors.New(otherwise)}
 }

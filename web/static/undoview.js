@@ -3,7 +3,7 @@
 import { button } from "./button.js";
 import { element } from "./line.js";
 import { difference } from "./shown.js";
-import { commit, explainUndo, planUndo } from "./undo.js";
+import { commit, commitParts, explainUndo, planUndo } from "./undo.js";
 
 const MOST = 50; // differences shown at once
 
@@ -68,32 +68,76 @@ export class Undo {
     this.#answer.focus();
   }
 
-  #ask({ then, changes, steps }) {
+  #ask(plan) {
+    const { changes, parts } = plan;
+    const notes = notesOf(plan).map((note) => element("p", "", note));
     if (changes.length === 0) {
-      this.#answer.replaceChildren(element("p", "", "The files are as they were. There is nothing to write."));
+      this.#answer.replaceChildren(element("p", "", "The files are as they were. There is nothing to write."), ...notes);
       return;
     }
     const write = () => {
       this.#end();
-      this.#write(`This is again as it was ${then ? `at revision ${then}` : "before its first change"}.`, () => commit(steps));
+      if (parts.length > 1) this.#writeParts(plan);
+      else this.#write(outcome(plan, []), () => commit(changes));
     };
     const buttons = element("p", "buttons");
     buttons.append(button(question(changes), write, "danger"), button("Cancel", () => this.#end()));
     const shown = changes.slice(0, MOST).flatMap((change) => [change.path === this.#path ? "" : element("h3", "path", change.path), compared(change)]);
     const more = changes.length > MOST ? element("p", "quiet", `And ${changes.length - MOST} more.`) : "";
-    this.#answer.replaceChildren(buttons, ...shown, more);
+    this.#answer.replaceChildren(...notes, buttons, ...shown, more);
   }
+
+  // Writes several transactions, and shows how far they have come.
+  async #writeParts(plan) {
+    const progress = element("p");
+    progress.setAttribute("role", "status");
+    this.#answer.replaceChildren(progress);
+    this.#button.disabled = true;
+    let said;
+    let written = 0;
+    try {
+      const changed = await commitParts(plan.parts, (n) => (progress.textContent = `${(written = n)} of ${files(plan.changes.length)}`));
+      said = outcome(plan, changed);
+    } catch (err) {
+      said = `${explainUndo(err)} ${written} of ${files(plan.changes.length)} are known to be back. ${toContinue(plan)}`;
+    }
+    this.#clear();
+    this.#write(said, () => {});
+  }
+}
+
+const files = (n) => `${n} ${n === 1 ? "file" : "files"}`;
+
+const some = (paths) => (paths.length > 1 ? `${paths[0]} and ${paths.length - 1} more` : paths[0]);
+
+const toContinue = ({ then }) => `To continue, go to revision ${then}, and bring that state back.`;
+
+// What the user has to know before the answer.
+function notesOf(plan) {
+  const { parts, sessions, kept } = plan;
+  return [
+    parts.length > 1 && `This is not one transaction, but ${parts.length}: clients see the states in between, and files that change meanwhile stay as they are. Closing the page interrupts it. ${toContinue(plan)}`,
+    sessions.length > 0 && `Files of sessions are left alone: ${some(sessions)}.`,
+    kept.length > 0 && `Left out, because you may only read them, or a file of a session is in the way: ${some(kept)}.`,
+  ].filter(Boolean);
+}
+
+// The sentence after the writes. changed has the paths of files that have changed meanwhile.
+function outcome({ then, kept }, changed) {
+  const when = then ? `at revision ${then}` : "before its first change";
+  const left = [...changed, ...kept];
+  return left.length > 0 ? `Not everything is as it was ${when}: ${some(left)} could not be brought back.` : `This is again as it was ${when}.`;
 }
 
 // What the transaction does, as in "Write 2 files, and delete 1".
 function question(changes) {
-  const files = (n) => `${n} ${n === 1 ? "file" : "files"}`;
   const deleted = changes.filter(({ was }) => !was).length;
   if (deleted === changes.length) return `Delete ${files(deleted)}`;
   return `Write ${files(changes.length - deleted)}${deleted ? `, and delete ${deleted}` : ""}`;
 }
 
 function compared({ is, was }) {
+  if (is?.text && is.text === was?.text) return element("p", "quiet", "the same value, with the lifetime of then");
   if (is?.text === null || was?.text === null) return element("p", "quiet", "a binary value");
   if (!(is?.text || was?.text)) return element("p", "quiet", is ? "an empty file, which is deleted" : "an empty file");
   return difference(is?.text ?? "", was?.text ?? "");

@@ -1,6 +1,7 @@
 package webtest
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -68,4 +69,51 @@ func TestBrowserUndoes(t *testing.T) {
 	b.until(`[...document.querySelectorAll("#file button")].some((el) => el.offsetParent && /^(Undo|Bring)/.test(el.textContent))`,
 		false)
 	b.assertClean(url, preFailed)
+}
+
+// What is too much for one transaction takes several, which leave files of sessions, and those that
+// change meanwhile.
+func TestBrowserUndoesInParts(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/ctl/format", "1")
+	const n = store.MostSteps + 10
+	for _, value := range []string{"good", "bad"} {
+		for i := range n {
+			w.set(fmt.Sprint("/d/", i), value)
+		}
+	}
+	w.set("/ctl/sess/s", "")
+	w.set("/ctl/link/d/server", "s")
+	w.set("/d/server", "address")
+	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
+
+	b := browse(t, fmt.Sprint(url, "/#/d?rev=", n+1))
+	b.press("Bring this state back")
+	b.until(`document.querySelector("#file .undo p")?.textContent.split(":")[0]`, "This is not one transaction, but 3")
+	w.set("/d/7", "meanwhile")
+	b.press(fmt.Sprintf("Write %d files", n))
+	b.until(text("#file .notice"),
+		fmt.Sprintf("Not everything is as it was at revision %d: /d/7 could not be brought back.", n+1))
+
+	count := map[string]int{}
+	w.View().Walk(store.MustCompileGlob("/d/*"), func(_ string, value []byte, _ int64) bool {
+		count[string(value)]++
+		return true
+	})
+	assert.Equal(t, map[string]int{"good": n - 1, "meanwhile": 1, "address": 1}, count)
+}
+
+// A write of the same value is not the last change.
+func TestBrowserUndoSkipsTheSameValue(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	for _, value := range []string{"good", "bad", "bad"} {
+		w.set("/a", value)
+	}
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/a")
+	b.press("Undo the last change")
+	b.press("Write 1 file")
+	b.until(text("#file .notice"), "This is again as it was at revision 1.")
+	assert.Equal(t, "4 good", w.value("/a"))
 }

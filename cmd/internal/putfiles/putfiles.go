@@ -6,10 +6,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/sys/wait"
 )
@@ -55,7 +58,8 @@ const (
 // Writer writes files by way of a client.
 type Writer struct {
 	Client *client.Client
-	Force  bool // overwrite files with other values
+	Force  bool   // overwrite files with other values
+	Note   []byte // for each write, so that undo knows that they belong together; nil: none
 }
 
 // PutAll writes files until ctx ends or done returns false, and completes the writes that have
@@ -132,8 +136,32 @@ func (w Writer) write(ctx context.Context, f *File, known int64) (rev int64, err
 	switch {
 	case f.Session != "":
 		return w.Client.SetEphemeral(ctx, f.Path, known, f.Value, f.Session)
+	case w.Note != nil:
+		return w.writeWithNote(ctx, f, known)
 	case f.Lifetime > 0:
 		return w.Client.SetFor(ctx, f.Path, known, f.Value, f.Lifetime)
 	}
 	return w.Client.Set(ctx, f.Path, known, f.Value)
+}
+
+// writeWithNote writes a file by a transaction, since only that can have a note. Its errors read
+// like those of a single write.
+func (w Writer) writeWithNote(ctx context.Context, f *File, known int64) (int64, error) {
+	t := new(client.Txn).SetWithNote(f.Path, known, f.Value, w.Note)
+	if f.Lifetime > 0 {
+		t.Set(ctl.Links+f.Path, client.Clobber, ctl.FormatLifetime(f.Lifetime))
+	}
+	rev, err := w.Client.Commit(ctx, t)
+	if err == nil {
+		return rev, nil
+	}
+
+	if refused, ok := errors.AsType[*client.Error](err); ok && !errors.Is(err, client.ErrOutcomeUnknown) {
+		detail := refused.Detail
+		if _, ofStep := client.FailedStep(err); ofStep {
+			_, detail, _ = strings.Cut(detail, ": ")
+		}
+		err = &client.Error{Code: refused.Code, Detail: detail}
+	}
+	return 0, fmt.Errorf("set %s: %w", f.Path, err)
 }

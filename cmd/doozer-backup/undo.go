@@ -1,0 +1,226 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/undo"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/store"
+)
+
+func undoVerb() verb {
+	return verb{
+		name: "undo", args: "-d DIR|-from SNAP <path>...", most: -1,
+		brief:   "bring a running cluster back in time",
+		journal: true, moment: true,
+		help: `Brings files or directories of a running cluster back to what they were at a
+time of a backup, or in a snapshot. The path can be /. Shows the difference,
+asks whether to write it, and prints the revision of the result.
+
+    $ doozer-backup undo -d /var/lib/doozer-backup -at "2026-10-01 14:00" /
+    $ doozer-backup undo -from prod.snap /config
+
+- Files that did not exist then are deleted. Files of sessions are left alone.
+- Up to 512 files, of 2 MiB together, are one transaction. If one has changed
+  since the question, nothing is written.
+- More take several transactions, and undo says so first. It leaves files that
+  change meanwhile, and prints the command that continues after an interruption.
+- Without a terminal, -f is necessary.
+- Files that the backup's user may not read are not in it, and would be deleted.
+  Use the same user, or name only what it reads.
+- Exit status 0: all files are as they were. 1: you have not said yes. 5: files
+  have changed meanwhile, or a session's file is in their way. 22: there is no
+  such path. 65: the snapshot is damaged, and nothing was written.
+`,
+		setup: func(fs *flag.FlagSet) action {
+			var u undoer
+			u.target.addFlags(fs)
+			u.Options.AddFlags(fs)
+			fs.StringVar(&u.from, "from", "", "bring back the files of the snapshot `SNAP`")
+			fs.BoolVar(&u.force, "f", false, "do not ask")
+			fs.BoolVar(&u.foreign, "foreign", false, "accept files that were saved from another cluster")
+			return u.run
+		},
+	}
+}
+
+// undoer has the flags of the verb undo.
+type undoer struct {
+	target
+	undo.Options
+	from           string
+	force, foreign bool
+}
+
+// errDeclined is the error after a question that was not answered with yes.
+var errDeclined = errors.New("nothing was written")
+
+func (u *undoer) run(ctx context.Context, e *env, paths []string) error {
+	if err := u.checkArgs(e, paths); err != nil {
+		return err
+	}
+	cmd := undo.Command{Options: u.Options, Program: "doozer-backup", Out: e.out, Errs: e.errs}
+	if !u.force && u.Writes() {
+		if !cli.IsTerminal(e.in) {
+			return usageError("standard input is no terminal, so undo cannot ask: -f writes without a question")
+		}
+		cmd.Confirm = func(ctx context.Context, question string) error {
+			if yes, err := cli.Confirm(ctx, e.in, e.errs, question); yes || err != nil {
+				return err
+			}
+			return errDeclined
+		}
+	}
+
+	// The cluster comes first, since reading a backup can take long.
+	cfg := u.clientConfig()
+	cfg.OneCluster, cfg.GiveUp = true, cli.GiveUp
+	c, err := cfg.Dial(ctx, u.addr)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	cluster, err := readLineage(ctx, c)
+	if err != nil {
+		return err
+	}
+
+	saved, err := u.readSaved(ctx, e, u.Roots(paths))
+	if err != nil {
+		return err
+	}
+	cmd.Moment = momentText(e.at, saved.Head, time.Now())
+	cmd.Client, cmd.Again = c, "the same command"
+	if !e.at.IsZero() { // an age would mean another time then
+		cmd.Again += fmt.Sprintf(", but -rev %d in place of -at", saved.Head.Rev)
+	}
+	l := readLives(saved.Match)
+	rev, err := cmd.BackToSaved(ctx, paths, func(root string, is undo.Tree) (undo.Tree, error) {
+		return savedFiles(saved, l, root), u.checkSaved(saved, cluster, root, is)
+	})
+	if err == nil && rev > 0 {
+		_, err = fmt.Fprintln(e.out, rev)
+	}
+	return err
+}
+
+// momentText names a saved state, and the time that was asked for, if any. The state can be much
+// older, if the backup did not run.
+func momentText(asked time.Time, h *journal.Head, now time.Time) string {
+	text := fmt.Sprint("the saved revision ", h.Rev)
+	if t := recordTime(h.ChangeTime()); !t.IsZero() {
+		text += ", of " + undo.TimeText(t, now)
+	}
+	if asked.IsZero() {
+		return text
+	}
+	return undo.TimeText(asked, now) + ", which is " + text
+}
+
+// checkArgs returns an error unless the command line names a cluster, one saved state, and paths.
+func (u *undoer) checkArgs(e *env, paths []string) error {
+	if _, err := client.ParseURI(u.addr); err != nil {
+		return usageError(err.Error())
+	}
+	switch hasMoment := e.rev != 0 || !e.at.IsZero(); {
+	case (u.from == "") == (e.dir == ""):
+		return usageError("back to what? (either -d DIR -at T, or -from SNAP)")
+	case u.from != "" && hasMoment:
+		return usageError("-rev and -at are for a journal (-d DIR): a snapshot shows one revision")
+	case u.from == "" && !hasMoment:
+		return usageError("back to which time? (-at T or -rev N; the latest state of a backup has the mistake, too)")
+	case len(paths) == 0:
+		return usageError("which files? (a path such as /config, or / for all)")
+	}
+
+	for _, path := range paths {
+		if err := store.CheckPath(path); err != nil && path != "/" {
+			return cli.Usagef("%.80q is no path of a file or directory, such as /config", path)
+		}
+	}
+	return u.CheckPaths(paths, true)
+}
+
+// readSaved returns the saved files at some paths, and those of the cluster itself. Damage is an
+// error, because undo would delete the files that cannot be read.
+func (u *undoer) readSaved(ctx context.Context, e *env, roots []string) (*journal.Tree, error) {
+	if u.from != "" {
+		return journal.LoadSnapshot(u.from)
+	}
+	a, err := e.openArchive()
+	if err != nil {
+		return nil, err
+	}
+	return e.readTree(ctx, a, func(path string) bool {
+		return ctl.Contains(path) ||
+			slices.ContainsFunc(roots, func(root string) bool { return undo.Selects(root, path) })
+	})
+}
+
+// savedFiles returns the files of a saved tree at or below a path.
+func savedFiles(saved *journal.Tree, l *lives, root string) undo.Tree {
+	t := make(undo.Tree)
+	for path, f := range saved.Files {
+		if !undo.Selects(root, path) {
+			continue
+		}
+		was := undo.File{Value: f.Value, Rev: f.Rev, Lifetime: l.lifetimeOf(path)}
+		if was.Lifetime == 0 { // a backup by a user with rules has the links, but no sessions
+			was.Session = cmp.Or(l.links[path], l.sessionOf(&f))
+		}
+		t[path] = was
+	}
+	return t
+}
+
+// checkSaved returns an error if a saved tree must not replace the present files of a path: if it
+// is of another cluster, or has left out all users or quotas.
+func (u *undoer) checkSaved(saved *journal.Tree, cluster lineage.Cluster, root string, is undo.Tree) error {
+	if len(is) == 0 {
+		return nil // nothing can be lost
+	}
+
+	old := lineage.Parse(func(path string) ([]byte, int64) { return saved.Files[path].Value, saved.Files[path].Rev })
+	place := lineage.Place{ID: saved.Head.Id, Earlier: []string{old.Root}}
+	if !u.foreign && place.ID != "" && cluster.ID != "" && place.ID != cluster.ID && !cluster.Descends(place) {
+		return cli.Usagef("the files were saved from cluster %s, and this is cluster %s: "+
+			"check the address, or accept them with -foreign. Nothing was written", place.ID, cluster.ID)
+	}
+
+	hasAny := func(dir string) bool {
+		for range saved.Match(store.MustCompileGlob(dir + "/**")) {
+			return true
+		}
+		return false
+	}
+	switch {
+	case undo.Contains(ctl.Users, root) && !hasAny(ctl.Users):
+		return usageError("the saved state has no users, as when it was saved without the right to read them. " +
+			`So that not all are deleted, nothing was written: "doozer user remove" deletes one`)
+	case undo.Contains(ctl.Quotas, root) && !hasAny(ctl.Quotas) && old.ID == "":
+		return usageError("the snapshot was made without quotas. So that not all are deleted, nothing was written")
+	}
+	return nil
+}
+
+// readLineage returns what a cluster says about its descent.
+func readLineage(ctx context.Context, c *client.Client) (cluster lineage.Cluster, failure error) {
+	cluster = lineage.Parse(func(path string) ([]byte, int64) {
+		value, rev, err := c.Get(ctx, path)
+		if failure == nil && !errors.Is(err, client.ErrPermission) { // nodes of older releases hide some from users
+			failure = err
+		}
+		return value, rev
+	})
+	return cluster, failure
+}

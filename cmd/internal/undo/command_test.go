@@ -1,0 +1,222 @@
+package undo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/test/kit/fakenode"
+)
+
+// cluster is a node with a client.
+type cluster struct {
+	*fakenode.Node
+	t      *testing.T
+	client *client.Client
+	said   strings.Builder
+}
+
+func newCluster(t *testing.T) *cluster {
+	n, addr, end, err := fakenode.Serve()
+	assert.Equal(t, nil, err)
+	t.Cleanup(end)
+	c := &cluster{Node: n, t: t}
+	c.client, err = client.Dial(t.Context(), addr)
+	assert.Equal(t, nil, err)
+	t.Cleanup(func() { c.client.Close() })
+	c.put(Tree{ctl.Format: plain("1")})
+	return c
+}
+
+// put writes files without counting for the node's faults, and returns the last revision.
+func (c *cluster) put(files Tree) int64 {
+	c.Do(func() {
+		for _, path := range slices.Sorted(maps.Keys(files)) {
+			if err := c.Write(path, string(files[path].Value)); err != nil {
+				c.t.Error(err)
+			}
+		}
+	})
+	return c.Store.View().Applied()
+}
+
+// values returns how many files below /d have each value.
+func (c *cluster) values() map[string]int {
+	count := make(map[string]int)
+	for f, err := range c.client.Walk(c.t.Context(), "/d/**") {
+		assert.Equal(c.t, nil, err)
+		count[string(f.Value)]++
+	}
+	return count
+}
+
+func (c *cluster) command(beforeAnswer func()) *Command {
+	return &Command{Client: c.client, Errs: &c.said, Confirm: func(context.Context, string) error {
+		if beforeAnswer != nil {
+			beforeAnswer()
+		}
+		return nil
+	}}
+}
+
+var dir = []string{"/d"}
+
+func TestPartsLeaveWhatHasChangedMeanwhile(t *testing.T) {
+	c := newCluster(t)
+	then := c.put(manyFiles(700, "/d", "good"))
+	assert.Equal(t, nil, errors.Join(c.client.Del(t.Context(), "/d/5", client.Clobber),
+		c.client.Del(t.Context(), "/d/6", client.Clobber)))
+	bad := manyFiles(800, "/d", "bad")
+	delete(bad, "/d/5")
+	delete(bad, "/d/6")
+	c.put(bad)
+
+	_, err := c.command(func() {
+		assert.T(t, strings.Contains(c.said.String(), "this is not one transaction"), c.said.String())
+		c.put(Tree{
+			"/d/1": plain("meanwhile"), "/d/5": plain("meanwhile"), "/d/6/a": plain("meanwhile"),
+			"/d/750": plain("meanwhile"), "/d/3": plain("bad"), "/d/4": plain("good"),
+		})
+		assert.Equal(t, nil, c.client.Del(t.Context(), "/d/2", client.Clobber))
+	}).BackToRev(t.Context(), dir, then)
+	assert.T(t, errors.Is(err, client.ErrRevMismatch), err)
+	assert.T(t, strings.Contains(err.Error(), "795 files brought back, but 5 files still differ"), err)
+	assert.Equal(t, map[string]int{"good": 696, "meanwhile": 4}, c.values())
+}
+
+func TestOneTransactionIsAllOrNothing(t *testing.T) {
+	c := newCluster(t)
+	then := c.put(manyFiles(512, "/d", "good"))
+	c.put(manyFiles(512, "/d", "bad"))
+	change := func() { c.put(Tree{"/d/1": plain(fmt.Sprint(c.Store.View().Applied()))}) }
+
+	_, err := c.command(change).BackToRev(t.Context(), dir, then)
+	assert.T(t, errors.Is(err, client.ErrRevMismatch), err)
+	assert.Equal(t, 511, c.values()["bad"])
+
+	// The same without a question, where only the transaction can notice it.
+	c.Do(func() { c.Faults = fakenode.Faults{Cancel: 1, Stop: func() { c.Write("/d/1", "late") }} })
+	_, err = (&Command{Client: c.client, Errs: &c.said}).BackToRev(t.Context(), dir, then)
+	assert.Equal(t, "/d/1 has changed meanwhile: nothing was written", fmt.Sprint(err))
+	assert.Equal(t, 511, c.values()["bad"])
+
+	before := c.Store.View().Applied()
+	rev, err := c.command(nil).BackToRev(t.Context(), dir, then)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, before+1, rev)
+	assert.Equal(t, map[string]int{"good": 512}, c.values())
+
+	c.put(manyFiles(3, "/d", "bad"))
+	cmd := c.command(change)
+	cmd.keepChanged = true
+	_, err = cmd.BackToRev(t.Context(), dir, then)
+	assert.T(t, errors.Is(err, client.ErrRevMismatch), err)
+	assert.Equal(t, 511, c.values()["good"])
+}
+
+func TestLostAnswersAndRefusalsAreRepeated(t *testing.T) {
+	for _, faults := range []fakenode.Faults{{Hide: 2}, {Forget: 2}, {Refuse: 2}} {
+		c := newCluster(t)
+		then := c.put(manyFiles(600, "/d", "good"))
+		c.put(manyFiles(700, "/d", "bad"))
+		c.Do(func() { c.Faults = faults })
+		_, err := c.command(nil).BackToRev(t.Context(), dir, then)
+		assert.Equal(t, nil, err, faults)
+		assert.Equal(t, map[string]int{"good": 600}, c.values())
+	}
+}
+
+// Without a time, the same command continues an interrupted undo, and takes back a complete one.
+func TestRepeatedUndoContinues(t *testing.T) {
+	const n = 1500
+	for _, imports := range []bool{false, true} {
+		c := newCluster(t)
+		c.put(Tree{"/d/old": plain("old")})
+		good, bad, writes := map[string]int{"old": 1, "x": n}, map[string]int{}, 1
+		if imports {
+			note, err := ImportNote(t.Context(), c.client)
+			assert.Equal(t, nil, err)
+			for path := range manyFiles(n, "/d", "") {
+				_, err := c.client.Commit(t.Context(), new(client.Txn).SetWithNote(path, client.Missing, []byte("x"), note))
+				assert.Equal(t, nil, err)
+			}
+			good, bad, writes = map[string]int{"old": 1}, good, n
+		} else {
+			c.put(manyFiles(n, "/d", "x"))
+			_, err := c.client.Commit(t.Context(), new(client.Txn).DelRange(client.Range{Dir: "/d"}, client.Clobber))
+			assert.Equal(t, nil, err)
+		}
+
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		c.Do(func() { c.Faults = fakenode.Faults{Cancel: writes + 2, Stop: interrupt} })
+		_, err := c.command(nil).TakeBackLastChange(ctx, dir)
+		assert.Equal(t, cli.ErrInterrupted, err)
+		assert.T(t, strings.Contains(c.said.String(), ": 1024 of 150"), c.said.String())
+
+		for _, want := range []map[string]int{good, bad} {
+			_, err = c.command(nil).TakeBackLastChange(t.Context(), dir)
+			assert.Equal(t, nil, err)
+			assert.Equal(t, want, c.values(), imports)
+		}
+	}
+}
+
+func TestUndoOfImportLeavesOtherWrites(t *testing.T) {
+	c := newCluster(t)
+	c.put(Tree{"/d/a": plain("old"), "/d/deleted": plain("old")})
+	note, err := ImportNote(t.Context(), c.client)
+	assert.Equal(t, nil, err)
+	for _, txn := range []*client.Txn{
+		new(client.Txn).SetWithNote("/d/a", client.Clobber, []byte("x"), note),
+		new(client.Txn).Set("/d/b", client.Clobber, []byte("other")).Del("/d/deleted", client.Clobber),
+		new(client.Txn).SetWithNote("/d/c", client.Clobber, []byte("x"), note),
+	} {
+		_, err := c.client.Commit(t.Context(), txn)
+		assert.Equal(t, nil, err)
+	}
+
+	_, err = c.command(nil).TakeBackLastChange(t.Context(), dir)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, map[string]int{"old": 1, "other": 1}, c.values())
+}
+
+// The search for the last change passes many writes without an effect, and finds a deletion.
+func TestLastChangeBehindSameValues(t *testing.T) {
+	c := newCluster(t)
+	c.put(Tree{"/d/a": plain("a"), "/d/b": plain("b")})
+	assert.Equal(t, nil, c.client.Del(t.Context(), "/d/b", client.Clobber))
+	for range 3 {
+		c.put(manyFiles(400, "/elsewhere", ""))
+		c.put(Tree{"/d/a": plain("a")})
+	}
+
+	_, err := c.command(nil).TakeBackLastChange(t.Context(), dir)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, map[string]int{"a": 1, "b": 1}, c.values())
+}
+
+func TestWrittenJustBefore(t *testing.T) {
+	written := func(rev int64, second int, author string) File {
+		o := origin.Origin{Time: time.Date(2026, 10, 1, 0, 0, second, 0, time.UTC), Author: author}
+		return File{Rev: rev, Fields: o.AppendFields(nil)}
+	}
+	files := Tree{
+		"/early": written(10, 0, "me"), "/a": written(20, 30, "me"), "/b": written(21, 34, "me"),
+		"/other": written(22, 35, "you"), "/last": written(23, 38, "me"),
+	}
+	n, before := writtenJustBefore(files, client.Event{Rev: 23, Fields: files["/last"].Fields})
+	assert.Equal(t, 2, n)
+	assert.Equal(t, int64(19), before)
+}

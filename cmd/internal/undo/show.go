@@ -1,0 +1,168 @@
+package undo
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/rogpeppe/go-internal/diff"
+
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/store"
+)
+
+// TimeText returns a time so that a person notices a wrong zone or day: in the zone of this
+// machine, in UTC, and as an age.
+func TimeText(t, now time.Time) string {
+	return fmt.Sprintf("%s (%s, %v ago)", t.In(now.Location()).Format("2006-01-02 15:04:05 MST"),
+		t.UTC().Format(time.RFC3339), max(0, now.Sub(t).Round(time.Second)))
+}
+
+// How much of a plan is shown, since nobody reads thousands of differences before a question.
+const (
+	mostDiffs  = store.MostSteps // beyond it, only some are shown, and the numbers for each directory
+	someDiffs  = 10
+	mostListed = 20 // directories, or files that were left out
+)
+
+// printDiffs prints how each file differs.
+func printDiffs(w io.Writer, changes []change) error {
+	for _, c := range changes {
+		if _, err := io.WriteString(w, cli.PrintableText(c.String())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// printOverview prints the differences, or a summary if they are too many.
+func printOverview(w io.Writer, changes []change) {
+	if len(changes) <= mostDiffs {
+		printDiffs(w, changes)
+		return
+	}
+	printDiffs(w, changes[:someDiffs])
+	fmt.Fprintf(w, "... and %s more: -dry-run prints all. In total:\n", filesText(len(changes)-someDiffs))
+
+	// Files are counted for the directory below the path that the user has named.
+	type counts struct{ created, changed, deleted int }
+	byDir := make(map[string]counts)
+	for _, c := range changes {
+		dir := cutToDepth(c.path, min(c.mark.depth+1, depthOf(c.path)-1))
+		n := byDir[dir]
+		switch {
+		case !c.is.exists():
+			n.created++
+		case !c.was.exists():
+			n.deleted++
+		default:
+			n.changed++
+		}
+		byDir[dir] = n
+	}
+
+	dirs := slices.Sorted(maps.Keys(byDir))
+	total := func(dir string) int { return byDir[dir].created + byDir[dir].changed + byDir[dir].deleted }
+	slices.SortStableFunc(dirs, func(a, b string) int { return total(b) - total(a) })
+	for _, dir := range dirs[:min(len(dirs), mostListed)] {
+		n := byDir[dir]
+		fmt.Fprintf(w, "    %s: %d come back, %d change, %d are deleted\n", dir, n.created, n.changed, n.deleted)
+	}
+	if len(dirs) > mostListed {
+		fmt.Fprintf(w, "    and %s\n", cli.Plural(len(dirs)-mostListed, "other directory", "other directories"))
+	}
+}
+
+// question returns what to ask before the changes are made.
+func question(changes []change) string {
+	deleted := 0
+	for _, c := range changes {
+		if !c.was.exists() {
+			deleted++
+		}
+	}
+
+	written := filesText(len(changes) - deleted)
+	switch deleted {
+	case 0:
+		return "Write " + written + "?"
+	case len(changes):
+		return "Delete " + filesText(deleted) + "?"
+	}
+	return fmt.Sprintf("Write %s, and delete %d?", written, deleted)
+}
+
+// String returns the names of the two states, and the lines that differ, as "diff -u" does.
+// Of a binary value it returns the length.
+func (c change) String() string {
+	names := fmt.Sprintf("--- %s, %s\n+++ %s, %s\n", c.path, stateName(c.is), c.path, stateName(c.was))
+	is, was := c.is.Value, c.was.Value
+	if !utf8.Valid(is) || !utf8.Valid(was) {
+		return names + fmt.Sprintf("binary: %d bytes, then %d\n", len(is), len(was))
+	}
+	if !bytes.HasSuffix(is, []byte("\n")) && !bytes.HasSuffix(was, []byte("\n")) {
+		is, was = endLine(is), endLine(was) // otherwise the difference would say that both lack it
+	}
+	lines := diff.Diff("", is, "", was)
+	if at := bytes.Index(lines, []byte("\n@@ ")); at >= 0 {
+		return names + string(lines[at+1:])
+	}
+	return names
+}
+
+// endLine returns a copy of a text with a line feed, unless the text is empty.
+func endLine(text []byte) []byte {
+	if len(text) == 0 {
+		return nil
+	}
+	return append(bytes.Clone(text), '\n')
+}
+
+func stateName(f File) string {
+	switch {
+	case !f.exists():
+		return "missing"
+	case f.Lifetime > 0:
+		return fmt.Sprintf("revision %d, with a lifetime of %v", f.Rev, f.Lifetime)
+	}
+	return fmt.Sprint("revision ", f.Rev)
+}
+
+func filesText(n int) string { return cli.Plural(n, "file", "files") }
+
+// listText returns the first few of some paths.
+func listText(paths []string, most int) string {
+	if len(paths) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(paths[:most], ", "), len(paths)-most)
+	}
+	return strings.Join(paths, ", ")
+}
+
+// progress shows how many files are done: in one line of a terminal, or else in a line for each
+// tenth.
+type progress struct {
+	w          io.Writer
+	isTerminal bool
+	total      int
+	tenths     int // shown so far
+}
+
+func (p *progress) show(done int) {
+	if tenths := done * 10 / p.total; p.isTerminal {
+		fmt.Fprintf(p.w, "\r%d of %s", done, filesText(p.total))
+	} else if tenths > p.tenths {
+		p.tenths = tenths
+		fmt.Fprintf(p.w, "%d of %s\n", done, filesText(p.total))
+	}
+}
+
+func (p *progress) end() {
+	if p.isTerminal {
+		fmt.Fprintln(p.w)
+	}
+}

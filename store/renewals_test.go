@@ -148,7 +148,9 @@ func TestRecentRenewalsAreExact(t *testing.T) {
 			assert.Equal(t, filesButFormat(want), filesButFormat(got))
 			assert.Equal(t, want.Rev(), got.Rev())
 		}
-		assert.T(t, len(p.lean.now.Load().hist.renewals.slots) > 50)
+		renewals := len(p.lean.now.Load().hist.renewals.slots)
+		assert.T(t, renewals > 50)
+		assert.Equal(t, p.lean.Sizes().Changes+renewals, p.all.Sizes().Changes, "an earlier format keeps them all")
 		checkTree(t, p.lean)
 	}
 }

@@ -60,7 +60,7 @@ func (w *world) renew(ctx context.Context, session int) error {
 // renewOften makes more renewals than the history of a node has changes.
 func (w *world) renewOften() error {
 	for i := range 2 * w.layout.nodeConfig('a').History {
-		if err := w.renew(context.Background(), i%lastingSessions); err != nil {
+		if err := w.eventually(func() error { return w.renew(context.Background(), i%lastingSessions) }); err != nil {
 			return err
 		}
 	}

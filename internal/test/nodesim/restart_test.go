@@ -94,6 +94,21 @@ func TestMissedRecoveriesCopyNothing(t *testing.T) {
 		then(start.on("c"), expectWhole.on("")).then(restarted("c")...)))
 }
 
+// Once the last node has started, a recovery waits for no timer. The shortest pause between two
+// rounds is 25 ms, and reading takes no virtual time.
+func TestRecoveryDoesNotPause(t *testing.T) {
+	log := passed(t, on(three, seconds(1)).then(outage("abc")...))
+	timeOfLast := func(text string) time.Duration {
+		lines := matches(log, `(\d+\.\d+) ./doozerd .*`+text)
+		assert.T(t, len(lines) > 0, text)
+		at, err := time.ParseDuration(lines[len(lines)-1] + "s")
+		assert.Equal(t, nil, err)
+		return at
+	}
+	took := timeOfLast("recovering the cluster") - timeOfLast("its journal, which it reads")
+	assert.T(t, took < 20*time.Millisecond, took)
+}
+
 // A node copies the tree if its journal is no earlier state of the cluster, or is too old.
 func TestJournalThatIsOfNoUse(t *testing.T) {
 	down := on(three, seconds(1)).then(stopped("c")...)

@@ -47,3 +47,22 @@ func TestReceive(t *testing.T) {
 	_, err = w.changes.Receive(t.Context(), &got, 1)
 	assert.Equal(t, rights.ErrDenied, err)
 }
+
+// An idle watch does not keep the memory for a large revision.
+func TestIdleWatchDropsLargeBatch(t *testing.T) {
+	w := newWatched(t, "/*", "u")
+	w.setRules("read /*")
+	var steps []store.Step
+	for _, name := range "abcdefgh" {
+		steps = append(steps, store.Step{Kind: store.Set, Path: "/" + string(name)})
+	}
+	w.commit(steps...)
+
+	for range steps {
+		_, err := w.changes.Receive(t.Context(), new(calls), 1)
+		assert.Equal(t, nil, err)
+	}
+	_, err := w.changes.Receive(t.Context(), new(calls), 1)
+	assert.Equal(t, io.EOF, err)
+	assert.Equal(t, 0, cap(w.changes.batch))
+}

@@ -3,12 +3,13 @@ package web
 import (
 	"cmp"
 	"context"
-	"net"
 	"net/http"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/sys/socket"
 )
 
 // detachedStream is a stream whose connection net/http has given up. That keeps two goroutines with
@@ -18,6 +19,7 @@ import (
 type detachedStream struct {
 	server  *Server
 	conn    *conn
+	raw     socket.Conn // not OK with TLS
 	place   api.Request
 	chunked bool // HTTP/1.0, which nginx speaks by default, has no chunks
 	ctx     context.Context
@@ -50,6 +52,9 @@ func (rq *request) serveDetached(serve func(context.Context, frames) error, rele
 	}
 
 	st := &detachedStream{server: rq.Server, conn: c, place: *rq.place, chunked: rq.r.ProtoAtLeast(1, 1)}
+	if sc, ok := c.nc.(syscall.Conn); ok {
+		st.raw.Init(sc)
+	}
 	*rq.place = api.Request{} // the stream frees the place
 	go st.run(serve, release)
 	return nil
@@ -99,30 +104,47 @@ func (st *detachedStream) finish() {
 	nc.Close() // with the last message of TLS
 }
 
-func (st *detachedStream) write(p []byte) error {
-	_, err := st.conn.writeCounted(p, st.writePart)
-	st.broken = err != nil
-	return err
-}
-
-// writePart allows sendTimeout for a part. For the order of its first steps, see serveStream.
-func (st *detachedStream) writePart(part []byte) (int, error) {
-	nc := st.conn.nc
-	if err := cmp.Or(nc.SetWriteDeadline(time.Now().Add(sendTimeout)), st.ctx.Err()); err != nil {
-		return 0, err
+// write sends p as one chunk.
+func (st *detachedStream) write(p []byte) (err error) {
+	if err := st.ctx.Err(); err != nil || len(p) == 0 { // an empty chunk would end the answer
+		return err
 	}
+	defer func() { st.broken = err != nil }()
 	if !st.chunked {
-		return nc.Write(part)
+		return st.send(p)
 	}
 
 	buf := st.server.buffers.take()
 	defer st.server.buffers.give(buf)
-	*buf = append(strconv.AppendInt((*buf)[:0], int64(len(part)), 16), "\r\n"...)
-	if len(part) > mostCopied {
-		_, err := (&net.Buffers{*buf, part, []byte("\r\n")}).WriteTo(nc)
-		return len(part), err
+	*buf = append(strconv.AppendInt((*buf)[:0], int64(len(p)), 16), "\r\n"...)
+	if len(p) <= mostCopied {
+		*buf = append(append(*buf, p...), "\r\n"...)
+		return st.send(*buf)
 	}
-	*buf = append(append(*buf, part...), "\r\n"...)
-	_, err := nc.Write(*buf)
-	return len(part), err
+	for _, piece := range [][]byte{*buf, p, []byte("\r\n")} {
+		if err := st.send(piece); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// send writes p to the connection. Usually the network takes it at once, which needs no deadline.
+func (st *detachedStream) send(p []byte) error {
+	if st.raw.OK() && len(p) <= chunk {
+		n, err := st.raw.TryWrite(p)
+		if p = p[n:]; err != nil || len(p) == 0 {
+			return err
+		}
+	}
+
+	nc := st.conn.nc
+	_, err := st.conn.writeCounted(p, func(part []byte) (int, error) {
+		// For the order of these two, see serveStream.
+		if err := cmp.Or(nc.SetWriteDeadline(time.Now().Add(sendTimeout)), st.ctx.Err()); err != nil {
+			return 0, err
+		}
+		return nc.Write(part)
+	})
+	return cmp.Or(err, nc.SetWriteDeadline(time.Time{})) // it would make a later TryWrite fail
 }

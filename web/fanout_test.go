@@ -101,6 +101,22 @@ func TestWatchOverEachProtocol(t *testing.T) {
 	}
 }
 
+// A client that pauses until the network takes nothing more still gets each change once.
+func TestWatchOfClientThatPauses(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	s, url := start(t, Config{Store: w.Store})
+	next, value, revs := watch(t, url, ""), strings.Repeat("x", mostCopied/2), 0
+	waitUntil(t, "a write waits", func() bool {
+		for range 100 {
+			revs = int(w.set("/a", value))
+		}
+		return len(s.conns.list(func(c *conn) bool { return c.unread.Load() > 0 })) > 0
+	})
+	for rev := 1; rev <= revs; rev++ {
+		assert.Equal(t, fmt.Sprintf(`{"path":"/a","rev":%d,"value":%q}`, rev, value), next().data)
+	}
+}
+
 // A watch frees its place when its client leaves, when that reads nothing for sendTimeout, and when
 // the server stops. One that is refused leaves nothing in the store.
 func TestWatchFreesItsPlace(t *testing.T) {

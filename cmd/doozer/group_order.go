@@ -181,7 +181,7 @@ func orderWarnings(before userSet, changed []*rights.User) (warnings []string) {
 	return warnings
 }
 
-// saveAndWarn saves users or groups, and says what the order of groups makes of that.
+// saveAndWarn saves users or groups, and warns of the effects that the order of groups has.
 func (c *userChange) saveAndWarn(ctx context.Context, changed ...*rights.User) error {
 	var before userSet
 	isOrdered := func(u *rights.User) bool { return len(u.Groups) > 0 || rights.IsGroup(u.Name) }

@@ -74,8 +74,10 @@ func statPath(ctx context.Context, inv *invocation, args []string) error {
 	}
 
 	var lifetime served.Lifetime
-	if lifetime.Left, lifetime.Whole, err = inv.client.TimeLeft(ctx, args[0], inv.readOptions()...); err != nil {
-		return err
+	if inv.rev == nil { // the past has no time left
+		if lifetime.Left, lifetime.Whole, err = inv.client.TimeLeft(ctx, args[0], inv.readOptions()...); err != nil {
+			return err
+		}
 	}
 	if inv.format == inJSON {
 		return inv.printFileStat(ctx, args[0], rev, length, lifetime)

@@ -34,7 +34,8 @@ export class OldCopy extends Unavailable {
     override readonly cause: Error,
   ) {
     const age = Math.max(0, Math.round((Date.now() - time.getTime()) / 1000));
-    super(`the files are from the saved copy ${path}, which is ${age} s old (${time.toISOString()}): ${cause.message}`);
+    const why = cause instanceof DoozerError ? cause.detail || cause.code : cause.message;
+    super(`the files are from the saved copy ${path}, which is ${age} s old (${time.toISOString()}): ${why}`);
   }
 }
 /** The write may have happened, or not. */

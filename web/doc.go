@@ -23,7 +23,7 @@
 //
 // For /v1: query.go (parameters), view.go (the state of the store that they select), read.go,
 // write.go, txn.go and watch.go. A watch is cheap because of detached_stream.go, encoded_changes.go
-// and disk_waits.go. For the limits: conn_limit.go, places.go and slow_readers.go.
+// and disk_waits.go. For the limits: conn_limit.go, places.go, list_turns.go and slow_readers.go.
 //
 // # The stream
 //

@@ -74,6 +74,9 @@ type entry struct {
 
 // getDir sends the entries of a directory that follow the name after.
 func (rq *request) getDir(v sight.View, path, after string, limit int) error {
+	if err := rq.awaitTurn(); err != nil {
+		return err
+	}
 	names, err := v.EntriesAfter(path, after)
 	if err != nil {
 		return searchError(v, err)

@@ -24,9 +24,14 @@ func (rq *request) viewOfPath(q *query, path string) (sight.View, error) {
 	return rq.selectView(q, path, func(v sight.View) error { return v.CheckPath(path) })
 }
 
-// viewOfGlob is selectView for a request about the files that match a glob.
+// viewOfGlob is selectView for a request about the files that match a glob. Its answer is a
+// list, so it also waits for its turn.
 func (rq *request) viewOfGlob(q *query, g store.Glob) (sight.View, error) {
-	return rq.selectView(q, g.String(), func(v sight.View) error { return v.CheckGlob(g) })
+	v, err := rq.selectView(q, g.String(), func(v sight.View) error { return v.CheckGlob(g) })
+	if err != nil {
+		return v, err
+	}
+	return v, rq.awaitTurn()
 }
 
 // selectView returns the store as the sender sees it, in the state that the parameters request: at

@@ -100,6 +100,8 @@ type Server struct {
 	patterns []string // of mux, so that a test can compare them with the documentation
 	http     *http.Server
 
+	turns listTurns
+
 	// What all streams share.
 	buffers   bufferPool
 	encoded   encodedChanges

@@ -1,0 +1,57 @@
+package web
+
+import (
+	"context"
+	"io"
+	"net/http/httptest"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/store"
+)
+
+// A list waits while all turns of its user are taken, until an answer is built or a turn is over.
+func TestListsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWriter(t, store.Config{})
+		w.set("/a", "1")
+		s, err := New(Config{Store: w.Store})
+		assert.Equal(t, nil, err)
+		takeAll := func() (last *request) {
+			for range turnsOfUser {
+				last = &request{Server: s, w: httptest.NewRecorder(), ctx: t.Context(), who: rights.AsNobody()}
+				assert.Equal(t, nil, last.awaitTurn())
+			}
+			return last
+		}
+		timeOf := func(path string) time.Duration {
+			answer, began := httptest.NewRecorder(), time.Now()
+			s.ServeHTTP(answer, httptest.NewRequest("GET", "http://localhost/v1/"+path, nil))
+			assert.Equal(t, 200, answer.Code, path)
+			return time.Since(began)
+		}
+
+		for _, path := range []string{"walk", "changes", "files/"} {
+			takeAll()
+			assert.Equal(t, time.Duration(0), timeOf("files/a"))
+			assert.Equal(t, longestTurn, timeOf(path), path)
+		}
+
+		last := takeAll()
+		gone, cancel := context.WithCancel(t.Context())
+		cancel()
+		synctest.Wait()
+		assert.T(t, s.turns.take(gone, "") == nil)
+		s.turns.take(gone, "other")()
+		io.WriteString(last.w, "the answer")
+		assert.Equal(t, time.Duration(0), timeOf("walk"))
+
+		time.Sleep(longestTurn)
+		synctest.Wait()
+		assert.Equal(t, 0, len(s.turns.byUser))
+	})
+}

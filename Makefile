@@ -22,7 +22,7 @@ TEST := test -vet=off -timeout 30m
 SERIAL := Model|ModelCrowded|ModelRanges|IndexModel|Arrivals|ListingsFollowChanges|Fork|GlobRandom|FileList|HandOverSimulated
 SERIAL := $(SERIAL)|WatchModel|LogModel|IndexAsksFew|\w+AmongDeletedOnes|HoldsForAll\w+|KnowsLastChange|DeletionMark
 SERIAL := $(SERIAL)|HandOverRulesAreNeeded|ApplierModel|FairQueue\w+|Overload
-SERIAL := $(SERIAL)|UserCannotTellWhatIsHidden|UserWritesWhatRulesAllow|TxnDoesNoMoreThanItsVerbs
+SERIAL := $(SERIAL)|UserCannotTellWhatIsHidden|UserWritesWhatRulesAllow|TxnDoesNoMoreThanItsVerbs|\w+OfAFleet
 
 # The tests of the page and of the clients for other languages that run with SHORT. Chromium takes seconds for each page.
 WEB_SHORT := Browser(FollowsTree|Edits|ShowsValuesAsText|ShowsCluster)|(Python|TypeScript)Client|TrackPrograms

@@ -148,23 +148,25 @@ def check_loading(node: Node, _: Path) -> None:
 
 
 def check_refused_watch(node: Node, _: Path) -> None:
-    """A mirror is not returned without its watch, and says later that it has none. It does not read the files again for that."""
+    """A mirror is not returned without its watch."""
     node.refusals["/v1/watch"] = FULL
     db = doozer.Client(node.url, timeout=0.5)
     await_true(lambda: failure(doozer.Unavailable, lambda: db.mirror("/m/*")).reason == "NODE_FULL")
 
-    node.refusals.clear()
-    db.timeout = 60
+
+def check_watch_refused_later(node: Node, _: Path) -> None:
+    """A mirror that has read its files again, but gets no watch, says so. It does not read them once more for that."""
+    db = doozer.Client(node.url, timeout=60)
     with db.mirror("/m/*") as mirror:
         node.refusals["/v1/watch"] = FULL
-        node.requests.clear()
-        node.files["/m/b"] = "2"
+        node.files["/m/b"], db.timeout = "2", 0.5
         node.end_watch(RIGHTS[1])
-        await_true(lambda: node.count("/v1/watch") > 2)
+        await_true(lambda: "/m/b" in mirror)
         assert mirror.problem is not None and mirror.age > 0
+        walks = node.count("/v1/walk")
         node.refusals.clear()
         await_true(lambda: mirror.problem is None)
-        assert texts(mirror) == node.files and node.count("/v1/walk") == 1 and mirror.age == 0, node.requests
+        assert node.count("/v1/walk") == walks and mirror.age == 0, node.requests
 
 
 def check_rights(node: Node, _: Path) -> None:
@@ -304,10 +306,9 @@ def check_refused_user(node: Node, file: Path) -> None:
     """A refusal deletes the copy: at the start, at the end of a watch, and when a mirror that shows the copy reaches a node."""
     start_mirror(node, file).close()
     node.refusals["/v1/walk"] = DENIED
-    failure(doozer.Denied, lambda: start_mirror(node, file, secret="x" + SECRET))
-    assert file.exists(), "it is the copy of another user"
-    failure(doozer.Denied, lambda: start_mirror(node, file))
-    assert not file.exists()
+    for secret in ("web:wrong", SECRET):
+        failure(doozer.Denied, lambda secret=secret: start_mirror(node, file, secret=secret))
+        assert not file.exists()
 
     node.refusals.clear()
     with start_mirror(node, file) as mirror:
@@ -374,7 +375,7 @@ def main() -> None:
 
     _attempts.Backoff.of_watches = lambda: _attempts.Backoff(0.01, 0.04, 0)
     copies = check_start_from_copy, check_unusable_copies, check_refused_user, check_age, check_full_disk
-    for check in (check_loading, check_refused_watch, check_rights, *copies):
+    for check in (check_loading, check_refused_watch, check_watch_refused_later, check_rights, *copies):
         with Node() as node, tempfile.TemporaryDirectory() as folder:
             check(node, Path(folder, "copy.json"))
     print("all is well")

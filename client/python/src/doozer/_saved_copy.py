@@ -119,17 +119,14 @@ class CopyFile:
             raise ValueError(f"{self.path}: {why}") from None
 
     def discard(self) -> None:
-        """Delete the copy for good, since a node has refused its user. The file of another owner stays."""
+        """Delete the copy for good, since a node has refused its user."""
         with self._lock:
             self._refused = True
             self._delete_leftovers(0)
             try:
-                with open(self.path, "rb") as file:
-                    _check_owner(json.load(file), self._owner)
-            except (FileNotFoundError, ValueError, KeyError, TypeError, AttributeError):
-                return
-            try:
                 os.remove(self.path)
+            except FileNotFoundError:
+                return
             except PermissionError:  # of the directory
                 os.truncate(self.path, 0)
             self._sync_folder()
@@ -162,16 +159,12 @@ def _file_text(file: File) -> bytes:
     return json.dumps({"path": file.path, "rev": file.rev, **value}, separators=(",", ":")).encode()
 
 
-def _check_owner(told: dict[str, Any], owner: Owner) -> None:
-    for name, value in owner._asdict().items():
-        if told[name] != value:
-            raise ValueError(f"it was saved with {'other addresses' if name == 'addresses' else 'another ' + name}")
-
-
 def _parse(told: dict[str, Any], owner: Owner) -> Saved:
     if told["version"] != VERSION:
         raise ValueError(f"it has version {told['version']!r}, and this client reads version {VERSION}")
-    _check_owner(told, owner)
+    for name, value in owner._asdict().items():
+        if told[name] != value:
+            raise ValueError(f"it was saved with {'other addresses' if name == 'addresses' else 'another ' + name}")
     found = _TIME.fullmatch(told["time"])
     if found is None:
         raise ValueError("it has no valid time")

@@ -52,8 +52,8 @@ func trackerOf(node Node) *durable.Tracker {
 	return nil
 }
 
-// limitsOf returns the limits of a node, which may be nil. If it has none, or maxStreams is set, the
-// server gets limits of its own.
+// limitsOf returns the limits of a node, which may be nil. If it has none, or maxStreams is set,
+// the server gets limits of its own.
 func limitsOf(node Node, maxStreams int) *api.Limits {
 	if node, ok := node.(interface{ Limits() *api.Limits }); ok && maxStreams == 0 && node.Limits() != nil {
 		return node.Limits()

@@ -77,7 +77,7 @@ func (st *detachedStream) run(serve func(context.Context, frames) error, release
 	}()
 
 	go func() {
-		// As in net/http, input ends the reading, and then only a write notices that the client is gone.
+		// As in net/http, input ends the reading. Then only a write finds the client gone.
 		if _, err := nc.Read(make([]byte, 1)); err != nil {
 			cancel()
 		}

@@ -34,7 +34,8 @@ func TestChangeIsEncodedOnce(t *testing.T) {
 	}
 	one := store.Event{Seqn: 7, Path: "/a", Value: []byte("1")}
 	first := encode(one)
-	assert.Equal(t, `{"path":"/a","rev":7,"value":"2"}`, string(encode(store.Event{Seqn: 7, Path: "/a", Value: []byte("2")})))
+	assert.Equal(t, `{"path":"/a","rev":7,"value":"2"}`,
+		string(encode(store.Event{Seqn: 7, Path: "/a", Value: []byte("2")})))
 	assert.Equal(t, `{"path":"/a","rev":7,"value":""}`, string(encode(store.Event{Seqn: 7, Path: "/a"})))
 	assert.Equal(t, `{"path":"/a","rev":7}`, string(encode(store.Event{Seqn: 7, Path: "/a", Del: true})))
 	assert.Equal(t, `{"path":"/a","rev":7,"value":"1","more":true}`,
@@ -238,7 +239,8 @@ func BenchmarkFanOut(b *testing.B) {
 
 			before, buf, clients := usedMemory(), make([]byte, 4096), make([]net.Conn, watchers)
 			for i := range clients {
-				clients[i] = send(b, l.Addr().String(), "GET /v1/watch?glob=/config/** HTTP/1.1\r\nHost: localhost\r\n\r\n")
+				clients[i] = send(b, l.Addr().String(),
+					"GET /v1/watch?glob=/config/** HTTP/1.1\r\nHost: localhost\r\n\r\n")
 				readUntil(b, clients[i], "up to here", buf)
 			}
 

@@ -150,8 +150,8 @@ func (rq *request) joinQueue(lock, file, session string, value []byte, waits boo
 func (rq *request) awaitLock(lock, file string, wait time.Duration) (state lockState, first bool, err error) {
 	until, v := time.Now().Add(wait), rq.cfg.Store.View()
 	token, before := placeOf(v, lock, file)
-	// reserveWait can fail only if another session has taken a free lock first. The file is written,
-	// so the answer is that the time is over.
+	// reserveWait can fail only if another session has taken a free lock first. The file is
+	// written, so the answer is that the time is over.
 	for waits := wait > 0; waits && before != "" && rq.reserveWait() == nil; {
 		// so a release wakes only the next session, and not the whole queue
 		waits = rq.awaitChange(v, until, file, before)

@@ -176,7 +176,8 @@ func (cl *cluster) describeFreeSlots() string {
 func (cl *cluster) describeFullNodes() (lines string) {
 	for _, n := range cl.nodes {
 		if st := n.Says; st != nil && st.RefusesClients() {
-			lines += fmt.Sprintf("full: %s has refused %s, the last %v ago; it has %d of %d clients and %d of %d watches\n",
+			lines += fmt.Sprintf(
+				"full: %s has refused %s, the last %v ago; it has %d of %d clients and %d of %d watches\n",
 				n.Addr, cli.Plural(int(st.Refused), "client or watch", "clients or watches"),
 				time.Duration(st.RefusedMS/1000)*time.Second, st.Clients, st.MaxClients, st.Streams, st.MaxStreams)
 		}

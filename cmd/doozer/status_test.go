@@ -87,8 +87,11 @@ func TestDescribeFullNodes(t *testing.T) {
 		{Addr: "silent"},
 		{Addr: "never", Says: &client.Status{}},
 		{Addr: "yesterday", Says: &client.Status{Refused: 3, RefusedMS: 86_400_000}},
-		{Addr: "a:1", Says: &client.Status{Refused: 12, RefusedMS: 3400, Clients: 7, MaxClients: 9, Streams: 5, MaxStreams: 5}},
+		{Addr: "a:1", Says: &client.Status{
+			Refused: 12, RefusedMS: 3400, Clients: 7, MaxClients: 9, Streams: 5, MaxStreams: 5,
+		}},
 	}}
-	assert.Equal(t, "full: a:1 has refused 12 clients or watches, the last 3s ago; it has 7 of 9 clients and 5 of 5 watches\n",
+	assert.Equal(t,
+		"full: a:1 has refused 12 clients or watches, the last 3s ago; it has 7 of 9 clients and 5 of 5 watches\n",
 		cl.describeFullNodes())
 }

@@ -106,8 +106,12 @@ func (b *bench) runDrill(ctx context.Context, overHTTP bool, add record) error {
 	if err := pauseFor(ctx, fleetRest); err != nil {
 		return err
 	}
-	add("cores that the nodes use before the kill", float64(d.nodes.cpuTime()-nodesBefore)/float64(time.Since(begun)))
-	add("cores that the programs use", float64(d.fleet.cpuTime()-fleetBefore)/float64(time.Since(begun)))
+	rest := float64(time.Since(begun))
+	ofNodes, ofFleet := float64(d.nodes.cpuTime()-nodesBefore)/rest, float64(d.fleet.cpuTime()-fleetBefore)/rest
+	add("cores that the nodes use before the kill", ofNodes)
+	add("cores that the programs use", ofFleet)
+	b.printProgress("%d programs run: the nodes use %.2f cores, the programs %.2f; %+v",
+		b.programs, ofNodes, ofFleet, d.report())
 
 	for _, step := range []struct {
 		row    string

@@ -38,8 +38,7 @@ func TestUnlockWithEndedContextLeavesNothing(t *testing.T) {
 		waitUntil(t, "nobody is about them any more", func() bool {
 			return s.wantedEntries() == 0 && goroutinesIn("(*Session).deleteUntilGone") == 0
 		})
-		assert.Equal(t, 1, goroutinesIn("(*Session).followFiles"),
-			"the session's own file is followed, and nothing else")
+		assert.Equal(t, 0, goroutinesIn("(*Session).followFiles"), "no directory is swept")
 	})
 }
 
@@ -117,7 +116,7 @@ func TestSweepIsBounded(t *testing.T) {
 
 		waitUntil(t, "nothing is left of them", func() bool { return s.wantedEntries() == 0 })
 		waitUntil(t, "the latest are swept", func() bool {
-			return goroutinesIn("(*Session).followFiles") == maxSwept+1
+			return goroutinesIn("(*Session).followFiles") == maxSwept
 		})
 		p := late(fmt.Sprint("/l/", 2*maxSwept-1))
 		p.deleteInBackground()

@@ -234,11 +234,32 @@ func (s *Session) readLease(ctx context.Context, ask askFunc) (lease time.Durati
 
 // watchSessionFile ends the session when its file is deleted.
 func (s *Session) watchSessionFile() {
-	s.followFiles(s.ctx, s.filePath(), func(v *View) {
-		if v.Len() == 0 {
+	for round := 0; sleep(s.ctx, backoff(round, time.Second)); round++ {
+		begun := time.Now()
+		if s.awaitDeletion() == nil {
 			s.stop(ErrSessionLost)
 		}
-	})
+		if time.Since(begun) > stableAfter {
+			round = 0
+		}
+	}
+}
+
+// awaitDeletion returns nil when the session's file is deleted. A watch of that file would receive
+// each renewal. So it watches the note that a node creates together with the deletion.
+func (s *Session) awaitDeletion() error {
+	v, err := s.client.readFiles(s.ctx, selection{glob: s.filePath()})
+	if err != nil || v.Len() == 0 {
+		return err
+	}
+	note := &watchCursor{glob: ctl.Ended + "/" + s.name, from: v.rev + 1, noMove: true}
+	w, err := s.client.newWatch(s.ctx, v.cluster, note)
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	_, err = w.Next()
+	return err
 }
 
 // followFiles calls f with the files that match a glob, and again after each change, until ctx

@@ -1,8 +1,10 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -145,6 +147,31 @@ func TestSessionDeleted(t *testing.T) {
 		assert.T(t, errors.Is(s.Err(), ErrSessionLost), s.Err())
 		_, err := s.Set(shortContext(t), "/e", Missing, nil)
 		assert.T(t, errors.Is(err, ErrSessionLost), err)
+	})
+}
+
+// tappedConn copies what it reads to a writer.
+type tappedConn struct {
+	net.Conn
+	tap io.Writer
+}
+
+func (c tappedConn) Read(p []byte) (int, error) { return io.TeeReader(c.Conn, c.tap).Read(p) }
+
+// A session does not receive its own renewals as changes, which would double the messages of each.
+func TestSessionReceivesNoRenewals(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := clusterWithLease(t, 1, "6s")
+		n, received := newNetwork(t), new(bytes.Buffer)
+		c := dialClient(t, Config{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			nc, err := n.dial(ctx, network, addr)
+			return tappedConn{nc, received}, err
+		}}, nodes[0].Started.Addr)
+		s := newSession(t, c)
+		time.Sleep(10 * time.Second)
+		assert.Equal(t, nil, s.Err())
+		c.Close()
+		assert.Equal(t, 1, strings.Count(received.String(), s.filePath()), "it reads its file once")
 	})
 }
 

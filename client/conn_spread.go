@@ -13,7 +13,7 @@ import (
 const (
 	firstJitter = 25 * time.Millisecond  // the spread after a loss, for all clients and calls
 	leaveSpread = 100 * time.Millisecond // the least spread when a node is about to stop
-	maxSpread   = 4 * time.Second        // whatever a node says
+	maxSpread   = 6 * time.Second        // whatever a node says
 )
 
 // noteSpread notes the spread in a node's answer to PROGRESS.

@@ -53,7 +53,7 @@
 // refuses nodes of clusters with another name (/ctl/name). Config.Admit can refuse more.
 //
 // When the connection is lost, the client connects to another node within 25 ms. If the node had
-// many clients, they spread that over a longer time: 1 s for 2,000 clients, and at most
+// many clients, they spread that over a longer time: 1 s for 1,000 clients, and at most
 // Config.MaxBackoff. Only watches and Wait notice this, since any other call ends the pause. While
 // no node answers, the client tries all of them in rounds, with growing, random pauses of up to
 // Config.MaxBackoff. A node that failed is tried last for the next 10 s. A node that stops without

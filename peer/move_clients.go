@@ -43,10 +43,13 @@ func (in *instance) moveClients(ctx context.Context) {
 	}
 }
 
-// spreadWithin shortens a spread for a node that has to end when the time left is over. The node
-// keeps half of its spare time, because it then waits until the journals have its last writes.
+// saveTime is what a spread leaves of -drain, because the node then waits until the journals have
+// its last writes.
+const saveTime = 3 * time.Second
+
+// spreadWithin shortens a spread for a node that has to end when the time left is over.
 func spreadWithin(spread, left time.Duration) time.Duration {
-	return max(0, min(spread, (left-2*moveTime)/2))
+	return max(0, min(spread, left-2*moveTime-saveTime))
 }
 
 // hasOtherMembers reports whether the clients of this node have another node to move to.

@@ -9,10 +9,11 @@ import (
 
 func TestSpreadLeavesTimeForJournals(t *testing.T) {
 	for left, want := range map[time.Duration]time.Duration{
-		10 * time.Second: 4 * time.Second,
-		5 * time.Second:  2 * time.Second,
-		time.Second / 2:  0,
+		time.Minute:      6 * time.Second,
+		10 * time.Second: 6 * time.Second,
+		5 * time.Second:  time.Second,
+		2 * time.Second:  0,
 	} {
-		assert.Equal(t, want, spreadWithin(4*time.Second, left), left)
+		assert.Equal(t, want, spreadWithin(6*time.Second, left), left)
 	}
 }

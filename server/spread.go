@@ -6,8 +6,8 @@ import "time"
 // moment, their handshakes delay the renewals of all sessions there. A few clients should not wait
 // at all. Only the node knows how many they are, so it tells them in each response to PROGRESS.
 const (
-	spreadPerHundred = 50 * time.Millisecond // so 2,000 clients move in a second
-	maxSpread        = 4 * time.Second       // well within the time that a node waits before it ends
+	spreadPerHundred = 100 * time.Millisecond // so 1,000 clients move in a second
+	maxSpread        = 6 * time.Second        // fits into the default of -drain
 )
 
 // spreadFor returns the time over which so many clients spread their reconnections.

@@ -9,7 +9,7 @@ import (
 
 func TestSpreadGrowsWithClients(t *testing.T) {
 	for clients, want := range map[int]time.Duration{
-		0: 0, 99: 0, 100: 50 * time.Millisecond, 2000: time.Second, 8000: maxSpread, DefaultMaxClients: maxSpread,
+		0: 0, 99: 0, 100: time.Second / 10, 2000: 2 * time.Second, 8000: maxSpread, DefaultMaxClients: maxSpread,
 	} {
 		assert.Equal(t, want, spreadFor(clients), clients)
 	}

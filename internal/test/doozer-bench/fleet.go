@@ -38,7 +38,7 @@ const (
 // The rows that have goals.
 const (
 	killedRow    = "from a kill until all are up to date, s"
-	restartedRow = "longest time from SIGTERM until all are up to date, s"
+	restartedRow = "longest time from the end of a stopped node until all are up to date, s"
 	rereadsRow   = "mirrors that read their files again"
 	endedRow     = "sessions that ended"
 )
@@ -123,9 +123,12 @@ func (b *bench) runDrill(ctx context.Context, overHTTP bool, add record) error {
 		{restartedRow, 2, syscall.SIGTERM},
 		{restartedRow, 0, syscall.SIGTERM},
 	} {
-		took, err := d.restartNode(ctx, step.node, step.signal)
+		toEnd, took, err := d.restartNode(ctx, step.node, step.signal)
 		if err != nil {
 			return fmt.Errorf("node %d, %v: %w", step.node, step.signal, err)
+		}
+		if step.signal == syscall.SIGTERM {
+			add("longest time for which a stopped node hands over its clients, s", toEnd.Seconds())
 		}
 		add(step.row, took.Seconds())
 	}
@@ -166,20 +169,22 @@ func (d *drill) startFleet(ctx context.Context, overHTTP bool) error {
 }
 
 // restartNode ends a node, changes the configuration, and starts the node again. It returns the
-// time from the signal until all programs have the change. A node that was killed stays down for
-// that time. One that was stopped starts at once, as in a rolling restart.
-func (d *drill) restartNode(ctx context.Context, node int, signal syscall.Signal) (took time.Duration, err error) {
+// time until the node has ended, and from then until all programs have the change. A node that was
+// killed stays down for that time. One that was stopped starts at once, as in a rolling restart.
+func (d *drill) restartNode(
+	ctx context.Context, node int, signal syscall.Signal,
+) (toEnd, toUpToDate time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fleetStepTime)
 	defer cancel()
 	begun := time.Now()
 	if err := endNodes(ctx, d.nodes.procs[node:node+1], signal); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	stopTime := time.Since(begun)
+	toEnd = time.Since(begun)
 
 	upToDate := func() error {
 		err := errors.Join(d.raiseVersion(ctx), d.awaitFleet(ctx))
-		took = time.Since(begun)
+		toUpToDate = time.Since(begun) - toEnd
 		return err
 	}
 	steps := []func() error{func() error { return d.nodes.startAgain(node) }, upToDate}
@@ -188,14 +193,14 @@ func (d *drill) restartNode(ctx context.Context, node int, signal syscall.Signal
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
-			return 0, err
+			return 0, 0, fmt.Errorf("%+v: %w", d.report(), err)
 		}
 	}
 
 	err = awaitRestarted(ctx, d.nodes.procs[node])
-	d.printProgress("node %d, %v: ended after %.1f s, all up to date after %.1f s, back after %.1f s; %+v",
-		node, signal, stopTime.Seconds(), took.Seconds(), time.Since(begun).Seconds(), d.report())
-	return took, err
+	d.printProgress("node %d, %v: ended after %.1f s, all were up to date %.1f s later; %+v",
+		node, signal, toEnd.Seconds(), toUpToDate.Seconds(), d.report())
+	return toEnd, toUpToDate, err
 }
 
 // raiseVersion changes the configuration.

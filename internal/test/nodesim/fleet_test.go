@@ -20,7 +20,7 @@ import (
 // A fleet has so many clients at node a that they spread over more than a second. Most of them only
 // hold a connection, which costs the simulation little.
 const (
-	idleClients   = 2400
+	idleClients   = 1200
 	fleetPrograms = 40
 	fleetSpread   = 1200 * time.Millisecond
 	fleetFile     = "/fleet/config"

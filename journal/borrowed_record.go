@@ -106,8 +106,8 @@ type field struct {
 
 func (f field) bytesIn(msg []byte) []byte { return msg[f.begin:f.end] }
 
-// firstField reads the first field of a message that is not empty. It reads the common forms itself:
-// a tag of one byte, and a varint of at most 9.
+// firstField reads the first field of a message that is not empty. It reads the common forms
+// itself: a tag of one byte, and a varint of at most 9.
 func firstField(msg []byte) field {
 	number, kind := protowire.Number(msg[0]>>3), protowire.Type(msg[0]&7)
 	if msg[0] >= 0x80 || number == 0 {

@@ -16,8 +16,8 @@ var (
 	ErrSegment    = errors.New("a part of a journal, not a snapshot: doozer-backup restore makes one of its folder")
 )
 
-// errHiddenEnd is the ErrLost of a journal whose end is unknown because of a read error. What cannot
-// be read may have been durable, so it never counts as missing, nor as an unfinished write.
+// errHiddenEnd is the ErrLost of a journal whose end is unknown because of a read error. Unread
+// bytes may have been durable, so they never count as missing, nor as an unfinished write.
 var errHiddenEnd = fmt.Errorf("%w, or a read error hides it", ErrLost)
 
 // notWhole returns the error for a snapshot with damage.
@@ -35,7 +35,7 @@ type Damage struct {
 	unread bool // the disk cannot read it, so it may be intact
 }
 
-// hidesEnd returns errHiddenEnd if err is a *Damage that a read error has caused, and otherwise nil.
+// hidesEnd returns errHiddenEnd if err is a *Damage that a read error has caused, or else nil.
 func hidesEnd(err error) error {
 	if d, ok := err.(*Damage); ok && d.unread {
 		return fmt.Errorf("%w: %w", errHiddenEnd, d)

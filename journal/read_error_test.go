@@ -41,7 +41,8 @@ func killedWriter(t *testing.T, seed uint64) *memdisk.Disk {
 // failReads lets all reads fail of the files whose names end in one of the suffixes.
 func failReads(disk *memdisk.Disk, suffixes ...string) {
 	disk.Intercept(func(c memdisk.Call) error {
-		if c.Op == memdisk.Read && slices.ContainsFunc(suffixes, func(s string) bool { return strings.HasSuffix(c.Path, s) }) {
+		endsIn := func(suffix string) bool { return strings.HasSuffix(c.Path, suffix) }
+		if c.Op == memdisk.Read && slices.ContainsFunc(suffixes, endsIn) {
 			return syscall.EIO
 		}
 		return nil

@@ -177,6 +177,10 @@ type Config struct {
 	// not block.
 	Waiting func(whom string)
 
+	// WhyWaiting, if not nil, returns the text by which a node without a tree refuses clients that
+	// may read. Other clients learn only that it waits. It must not block.
+	WhyWaiting func() string
+
 	// Ready, if not nil, is called when the node has its tree and begins to serve. It must not
 	// block. If the node gives up its cluster later (see Recover), GivesUp is called with the
 	// reason before the node ends, and Ready again when the next node serves. A node without
@@ -341,6 +345,7 @@ func (cfg *Config) bootstrap() *bootstrap.Config {
 		OpenReads:     cfg.OpenReads,
 		Log:           cfg.Log,
 		Waiting:       cfg.Waiting,
+		WhyWaiting:    cfg.WhyWaiting,
 		Limits:        store.Config{History: cfg.History, HistoryBytes: cfg.HistoryBytes, MaxBytes: cfg.MaxBytes},
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/bootstrap"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -84,7 +85,7 @@ func (n *node) awaitServing(ctx context.Context, waiting func(whom string)) bool
 		why := n.reasonClosed()
 		if why != "" && why != reported && waiting != nil {
 			reported = why
-			waiting("the journals: " + why)
+			waiting(health.ForJournals(why))
 		}
 		return why == ""
 	})

@@ -24,6 +24,15 @@ type RecoveryStatus struct {
 	// latest writes, so the others do not continue without it
 	Awaits string     `json:"awaits,omitempty"`
 	Last   *Recovered `json:"last,omitempty"` // the latest recovery; nil if there was none
+
+	Backups []BackupStatus `json:"backups,omitempty"` // those that report to /ctl/backup
+}
+
+// BackupStatus is the state of a backup, by its latest report.
+type BackupStatus struct {
+	Name     string `json:"name"`      // of its file in /ctl/backup
+	Rev      int64  `json:"rev"`       // it has the tree up to this revision on disk
+	BehindMS int64  `json:"behind_ms"` // as in RecoveryStatus
 }
 
 // The modes of writes in a cluster with journals.

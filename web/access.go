@@ -111,13 +111,16 @@ func (rq *request) identify() *rights.Login {
 	return who
 }
 
+// basicChallenge makes a browser ask its user for a secret.
+const basicChallenge = `Basic realm="doozer", charset="UTF-8"`
+
 // denyAccess returns the error for a request that needs another secret. A browser then asks its
 // user for one. A user of the tree has shown the right one, and its rules decide.
 func (rq *request) denyAccess() error {
 	if rq.who.Name() != "" {
 		return errRules
 	}
-	rq.w.Header().Set("WWW-Authenticate", `Basic realm="doozer", charset="UTF-8"`)
+	rq.w.Header().Set("WWW-Authenticate", basicChallenge)
 	if _, password, _ := rq.r.BasicAuth(); password != "" && rq.who.User() == rights.Reader() {
 		return errOnlyReads
 	}

@@ -13,10 +13,8 @@ import (
 
 // clusterInfo is the state of the cluster, as this node sees it.
 type clusterInfo struct {
-	// well; weak: members are silent or slow, slots need a node, or there is hardly any room; down:
-	// nothing can be written
-	Health  string        `json:"health"`
-	Summary string        `json:"summary"` // the same in a few sentences
+	Health  string        `json:"health"`  // the state of /v1/health, with weak for "at risk"
+	Summary string        `json:"summary"` // the findings of /v1/health in one line
 	Node    *proto.Status `json:"node"`
 	Slots   []slotInfo    `json:"slots"`
 	Nodes   []nodeInfo    `json:"nodes"`
@@ -65,7 +63,9 @@ func (rq *request) serveCluster() error {
 		return err
 	}
 	sight.HideStatus(status, rq.who.User())
-	return rq.send(describeCluster(status, readRegistry(rq.cfg.Store, status.ID)))
+	c, verdict := describeCluster(status, readRegistry(rq.cfg.Store, status.ID)), rq.assess(status, nil)
+	c.Health, c.Summary = healthName(verdict.State()), verdict.String()
+	return rq.send(c)
 }
 
 const (

@@ -51,97 +51,6 @@ func (n *fakeNode) hears(ms ...int64) {
 	n.status.Quorum = len(ms)/2 + 1
 }
 
-func TestSummary(t *testing.T) {
-	const silent = 5000
-	free, typo := slotInfo{Slot: "7"}, slotInfo{Slot: "8", ID: "TYPO", Unknown: true}
-	for _, c := range []struct {
-		heard  []int64
-		slots  []slotInfo
-		health string
-		says   string
-	}{
-		{[]int64{0}, nil, well, "1 member, and it is well: its loss stops writes."},
-		{[]int64{0, 7}, nil, well, "2 members, all well: the loss of 1 stops writes."},
-		{[]int64{0, 7, 999}, []slotInfo{{Slot: "0", ID: "A"}}, well, "3 members, all well: it survives the loss of 1."},
-		{[]int64{0, 7, 1000}, nil, weak, "1 of 3 members is silent: the loss of one more stops writes."},
-		{[]int64{0, 7, -1}, nil, weak, "1 of 3 members is silent: the loss of one more stops writes."},
-		{[]int64{0, 1, 2, 3, silent}, nil, weak, "1 of 5 members is silent: it survives the loss of 1 more."},
-		{[]int64{0, 1, 2, silent, silent}, nil, weak, "2 of 5 members are silent: the loss of one more stops writes."},
-		{
-			[]int64{0, silent, silent},
-			nil,
-			down,
-			"No majority is heard: nothing can be written. 2 of 3 members are silent.",
-		},
-		{[]int64{0, silent}, nil, down, "No majority is heard: nothing can be written. 1 of 2 members is silent."},
-		// as a follower sees it
-		{[]int64{silent}, nil, down, "No majority is heard: nothing can be written. The only member is silent."},
-		{
-			[]int64{0},
-			[]slotInfo{free},
-			weak,
-			"1 member, and it is well: its loss stops writes. 1 slot is free, for the next node that attaches.",
-		},
-		{
-			[]int64{0},
-			[]slotInfo{free, free, typo},
-			weak,
-			"1 member, and it is well: its loss stops writes. No node has the id in slot 8." +
-				" 2 slots are free, for the next nodes that attach.",
-		},
-		{
-			[]int64{silent},
-			[]slotInfo{free},
-			down,
-			"No majority is heard: nothing can be written. The only member is silent. 1 slot is free, for the next node that attaches.",
-		},
-	} {
-		var n fakeNode
-		n.hears(c.heard...)
-		health, says := summarizeCluster(&n.status, c.slots)
-		assert.Equal(t, c.says, says)
-		assert.Equal(t, c.health, health, says)
-	}
-}
-
-func TestSummaryOfSlowMembers(t *testing.T) {
-	for _, c := range []struct {
-		heard        []int64
-		slow         int
-		health, says string
-	}{
-		{
-			[]int64{0, 7, 9},
-			1,
-			weak,
-			"3 members, all alive: it survives the loss of 1. 1 of 3 members is slow: the loss of a quick one slows down all writes.",
-		},
-		{[]int64{0, 7, 9, 9, 9}, 1, weak, "5 members, all alive: it survives the loss of 2. 1 of 5 members is slow."},
-		{
-			[]int64{0, 7, 9, 9, 9},
-			2,
-			weak,
-			"5 members, all alive: it survives the loss of 2. 2 of 5 members are slow: the loss of a quick one slows down all writes.",
-		},
-		{
-			[]int64{5000, 7, 9, 9, 9},
-			2,
-			weak,
-			"1 of 5 members is silent: it survives the loss of 1 more. 1 of 5 members is slow: the loss of a quick one slows down all writes.",
-		},
-		{[]int64{5000, 5000, 9}, 3, down, "No majority is heard: nothing can be written. 2 of 3 members are silent."},
-	} {
-		var n fakeNode
-		n.hears(c.heard...)
-		for i := range c.slow {
-			n.status.Members[i].Slow = true
-		}
-		health, says := summarizeCluster(&n.status, nil)
-		assert.Equal(t, c.says, says)
-		assert.Equal(t, c.health, health, says)
-	}
-}
-
 // brief writes a node as a line: id, slot, role, state, applied revision and lag.
 func brief(n *nodeInfo) string {
 	words := []string{n.ID, n.Slot, n.Role, "silent", fmt.Sprint(n.Applied)}
@@ -365,34 +274,6 @@ func TestWithoutRoom(t *testing.T) {
 		"Content-Type", "application/json")
 	assert.Equal(t, 507, got.status)
 	assert.Equal(t, says, got.body)
-}
-
-func TestSummaryOfRoom(t *testing.T) {
-	for _, c := range []struct {
-		used, most int64
-		quotas     []proto.QuotaStatus
-		says       string
-	}{
-		{5, -1, []proto.QuotaStatus{{Dir: "/a", Bytes: 5, MaxBytes: -1}}, ""},
-		{89, 100, []proto.QuotaStatus{{Dir: "/a", Bytes: 89, MaxBytes: 100}}, ""},
-		{
-			90,
-			100,
-			[]proto.QuotaStatus{{Dir: "/a", Bytes: 5, MaxBytes: 5}, {Dir: "/b"}},
-			" The store is 90 % full. /a is 100 % full.",
-		},
-	} {
-		status := &proto.Status{
-			Quorum:   1,
-			Members:  []proto.MemberStatus{{}},
-			Bytes:    c.used,
-			MaxBytes: c.most,
-			Quotas:   c.quotas,
-		}
-		health, says := summarizeCluster(status, nil)
-		assert.Equal(t, "1 member, and it is well: its loss stops writes."+c.says, says)
-		assert.Equal(t, c.says != "", health == weak)
-	}
 }
 
 func TestClusterNamesSlowMember(t *testing.T) {

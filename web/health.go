@@ -9,16 +9,13 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/proto"
 )
 
 // healthTimeout limits the time for a health check's answer. Most checkers wait one second.
 const healthTimeout = 800 * time.Millisecond
-
-// maxLag is how many revisions a ready node may be behind another one. A busy cluster writes that
-// many in a fraction of a second.
-const maxLag = 100_000
 
 // check is one of the checks that /readyz makes.
 type check struct {
@@ -35,7 +32,7 @@ func readinessChecks(st *proto.Status) []check {
 	if n := membersHeard(st); n < st.Quorum {
 		quorum = fmt.Sprintf("%d of %d members are heard, and it takes %d", n, len(st.Members), st.Quorum)
 	}
-	if n := newestRev(st) - st.Applied; n > maxLag {
+	if n := newestRev(st) - st.Applied; n > health.MaxLag {
 		lag = fmt.Sprintf("%d revisions behind", n)
 	}
 	checks := []check{{name: "loop"}, {name: "quorum", why: quorum}, {name: "lag", why: lag}}
@@ -87,10 +84,12 @@ func (rq *request) statusInTime() (*proto.Status, error) {
 	return rq.cfg.Node.Status(ctx)
 }
 
-// serveReady reports whether reads and writes work. With ?verbose it lists the checks.
+// serveReady reports whether reads and writes work. With ?verbose it lists the checks, and
+// then the verdict.
 func (rq *request) serveReady() error {
 	var checks []check
-	switch st, err := rq.statusInTime(); {
+	st, err := rq.statusInTime()
+	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		checks = []check{{name: "loop", why: "it takes no turns"}}
 	case err != nil:
@@ -112,7 +111,7 @@ func (rq *request) serveReady() error {
 		}
 	}
 	if rq.isVerbose() {
-		text = list
+		text = list + verdictText(rq.assess(st, err))
 	}
 
 	rq.w.Header().Set("Content-Type", "text/plain; charset=utf-8")

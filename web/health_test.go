@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -28,7 +30,7 @@ func TestHealth(t *testing.T) {
 	unsaved.Recovery.Own, unsaved.Recovery.Unsaved = full.Recovery.Own, true
 	waits.Recovery.Mode, waits.Recovery.BehindMS = proto.ModeDurable, 61_000
 	deaf.Members[1].Suspect = true
-	late.Members[1].Applied = late.Applied + maxLag + 1
+	late.Members[1].Applied = late.Applied + health.MaxLag + 1
 
 	for _, c := range []struct {
 		node        told
@@ -101,8 +103,16 @@ func TestHealth(t *testing.T) {
 			assert.Equal(t, map[int]string{200: "ok\n", 503: "not ready\n"}[status], text)
 			status, text = ask("/readyz?verbose")
 			assert.Equal(t, c.ready, status, c.list)
-			assert.Equal(t, c.list, text)
+			verdict, ok := strings.CutPrefix(text, c.list)
+			assert.T(t, ok, text)
 			assert.T(t, time.Since(begun) <= 3*healthTimeout)
+
+			var info healthInfo
+			status, text = ask("/v1/health")
+			assert.Equal(t, http.StatusOK, status)
+			assert.Equal(t, nil, json.Unmarshal([]byte(text), &info))
+			assert.Equal(t, verdictText(info.Findings), verdict)
+			assert.T(t, info.State != health.Well, verdict) // each of these nodes misses a member
 		})
 	}
 }

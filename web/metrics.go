@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
@@ -23,11 +24,14 @@ import (
 const scrapeTimeout = 2 * time.Second
 
 // metricsHandler serves /metrics: the node's state at the time of the request, and its counters.
-func (s *Server) metricsHandler() http.Handler {
+func (s *Server) metricsHandler() http.Handler { return newMetricsHandler(collector{s}, s.cfg.Metrics) }
+
+// newMetricsHandler serves the metrics of a node, those of the process, and further ones.
+func newMetricsHandler(node prometheus.Collector, further []prometheus.Collector) http.Handler {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(collector{s}, collectors.NewGoCollector(),
+	registry.MustRegister(node, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	registry.MustRegister(s.cfg.Metrics...)
+	registry.MustRegister(further...)
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 }
 
@@ -51,6 +55,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 
+	healthMetrics(to, health.Assess(health.ReadFacts(st, c.cfg.Store.View())))
 	c.nodeMetrics(to, st)
 	c.storeMetrics(to, st)
 	c.memberMetrics(to, st)

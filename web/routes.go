@@ -35,6 +35,7 @@ func (s *Server) addRoutes() {
 		{"GET /readyz", proto.Request_STATUS, (*request).serveReady}, // with ?verbose
 		{"GET /metrics", proto.Request_STATUS, requireWholeTree(s.metricsHandler())},
 		{"GET /v1/cluster", proto.Request_STATUS, withoutQuery((*request).serveCluster)},
+		{"GET /v1/health", proto.Request_STATUS, withoutQuery((*request).serveHealth)},
 		{"GET /v1/stats", proto.Request_STATUS, withoutQuery((*request).serveStats)},
 		{"GET /v1/openapi.json", proto.Request_GET, withoutQuery(assetEndpoint("openapi.json"))},
 		{"GET /v1/access", proto.Request_GET, (*request).serveAccess},

@@ -1,47 +1,124 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/sys/ownhosts"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/access"
 )
 
 // Waiting answers at the page's address while the node has no tree yet. Such a node is alive, but
 // not ready. For may be called from any goroutine.
 type Waiting struct {
-	whom  atomic.Value // a string: what the node waits for
-	http  *http.Server
-	conns *connSet
-	log   *slog.Logger
+	addr    string
+	whom    atomic.Value             // a string: what the node waits for
+	guard   *Server                  // has only what the checks of a request need
+	tells   func(*http.Request) bool // whether the sender may learn why the node waits
+	metrics http.Handler
+	http    *http.Server
+	conns   *connSet
+	log     *slog.Logger
 }
 
 // NewWaiting returns a Waiting. If tell is true, its answers say what the node waits for.
 func NewWaiting(tell bool, log *slog.Logger) *Waiting {
-	w := &Waiting{log: log, conns: newConnSet(ownLimits(0))}
-	w.whom.Store("its cluster")
-	mux := http.NewServeMux()
-	mux.HandleFunc("/livez", func(out http.ResponseWriter, _ *http.Request) { io.WriteString(out, "ok\n") })
-	mux.HandleFunc("/", func(out http.ResponseWriter, r *http.Request) {
-		text := "not ready"
-		if tell {
-			text = fmt.Sprintf("This node waits for %s", w.whom.Load())
-		}
-		out.Header().Set("Refresh", "1") // so that a browser shows the page as soon as it exists
-		refuseRequest(out, r, newError(http.StatusServiceUnavailable, proto.Response_READONLY, text))
-	})
+	w := NewWaitingNode("this node", Config{Log: log})
+	w.tells = func(*http.Request) bool { return tell }
+	return w
+}
 
-	w.http = w.conns.newServer(mux, log)
+// NewWaitingNode returns a Waiting for the node at addr. It serves the reason and /metrics to the
+// senders that a Server with cfg would let read, except for users, since those are in the tree. Of
+// cfg it uses Log, Hosts, Secrets, Keys, ClientKeys and Metrics. The caller adds TLS to the
+// listener.
+func NewWaitingNode(addr string, cfg Config) *Waiting {
+	cfg.Secrets = cmp.Or(cfg.Secrets, access.Open())
+	w := &Waiting{
+		addr:  addr,
+		guard: &Server{cfg: cfg, hosts: ownhosts.New(cfg.Hosts...)},
+		log:   cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
+		conns: newConnSet(ownLimits(0)),
+	}
+	w.whom.Store(health.ForCluster)
+	w.tells = w.mayRead
+	w.metrics = newMetricsHandler(waitingCollector{w}, cfg.Metrics)
+
+	w.http = w.conns.newServer(http.HandlerFunc(w.answer), w.log)
 	w.http.WriteTimeout, w.http.IdleTimeout = readTimeout, time.Second
 	return w
 }
+
+// answer answers any request. Except for the reports on its own state, the status is 503, also for
+// a wrong secret: it may be that of a user, whose program has to try again.
+func (w *Waiting) answer(out http.ResponseWriter, r *http.Request) {
+	refuse := func(text string) {
+		out.Header().Set("Refresh", "1") // so that a browser shows the page as soon as it exists
+		refuseRequest(out, r, newError(http.StatusServiceUnavailable, proto.Response_READONLY, text))
+	}
+	out.Header().Set("Cache-Control", "no-store")
+
+	switch path := r.URL.Path; {
+	case path == "/livez":
+		io.WriteString(out, "ok\n")
+	case w.needsPrompt(r):
+		out.Header().Set("WWW-Authenticate", basicChallenge)
+		http.Error(out, "not ready", http.StatusUnauthorized)
+	case !w.tells(r):
+		refuse("not ready")
+	case path == "/metrics":
+		w.metrics.ServeHTTP(out, r)
+	case path == "/v1/health":
+		v := w.assess()
+		writeJSON(out, http.StatusOK, healthInfo{v.State(), v})
+	case path == "/" || path == "/readyz" && r.URL.Query().Has("verbose"):
+		refuse(w.assess().String())
+	default:
+		refuse("This node waits for " + w.whom.Load().(string))
+	}
+}
+
+// mayRead reports whether a Server would let the sender of a request read.
+func (w *Waiting) mayRead(r *http.Request) bool {
+	rq, cfg := &request{Server: w.guard, r: r}, &w.guard.cfg
+	if !rq.isForOwnHost() || cfg.Keys != nil && cfg.ClientKeys && cfg.Keys.Client(r.TLS) != nil {
+		return false
+	}
+	return access.LevelOf(rq.identify().User()) >= access.Read
+}
+
+// needsPrompt reports whether a browser opens the page without a secret that it needs. A browser
+// asks its user for one only after status 401.
+func (w *Waiting) needsPrompt(r *http.Request) bool {
+	return w.guard.cfg.Secrets.Everybody() < access.Read &&
+		r.URL.Path == "/" && strings.Contains(r.Header.Get("Accept"), "text/html") &&
+		r.Header.Get("Authorization") == "" && (&request{Server: w.guard, r: r}).isForOwnHost()
+}
+
+func (w *Waiting) assess() health.Verdict {
+	return health.Assess(health.Facts{Waiting: []health.Wait{{Addr: w.addr, For: w.whom.Load().(string)}}})
+}
+
+// waitingCollector has the metrics of a node without a tree.
+type waitingCollector struct{ *Waiting }
+
+// Describe sends nothing: each metric brings its description.
+func (waitingCollector) Describe(chan<- *prometheus.Desc) {}
+
+// Collect sends the verdict.
+func (c waitingCollector) Collect(to chan<- prometheus.Metric) { healthMetrics(to, c.assess()) }
 
 // For sets what the node waits for.
 func (w *Waiting) For(whom string) { w.whom.Store(whom) }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -258,12 +259,14 @@ func isID(id string) bool {
 	return len(id) == 16 && !strings.ContainsFunc(id, odd)
 }
 
-// dialNode dials one node of the cluster, with the secret in the address of -a.
+// dialNode dials one node of the cluster, with the secret and the certificates in the address
+// of -a.
 func (inv *invocation) dialNode(ctx context.Context, addr string) (*client.Client, error) {
 	cfg := inv.clientConfig(false)
 	cfg.Pinned = true
-	if given, err := cfg.ParseURI(inv.addr); err == nil && given.Secret != "" {
-		cfg.Secret = given.Secret
+	if given, err := cfg.ParseURI(inv.addr); err == nil {
+		cfg.Secret = cmp.Or(given.Secret, cfg.Secret)
+		cfg.TLS = *cmp.Or(given.TLS, &cfg.TLS)
 	}
 	return dialCluster(ctx, cfg, addr)
 }

@@ -203,6 +203,8 @@ const (
 	pathColor  = "1"  // bold
 	dirColor   = "34" // blue
 	errorColor = "31" // red
+	wellColor  = "32" // green
+	riskColor  = "33" // yellow
 )
 
 // paint returns a text in a colour, if -color or else the kind of output asks for colours. -color

@@ -10,12 +10,13 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/proto"
 )
 
 var statusVerb = verb{
-	name: "status", formats: "json",
+	name: "status", formats: "json", connects: true,
 	brief: "print the state of each node",
 	help: `Asks all nodes at once, for 2 s at most, and prints a line for each. The next
 lines say how much is stored, and how much can be: in all (doozerd -max-bytes),
@@ -33,6 +34,11 @@ which journals are late.
     /config has 310 kB of 10 MB
     recovery is off
 
+- On a terminal the first line says whether the cluster is well, at risk or
+  down, why, and what to do. Each further fault has a line, too. ADDR then comes
+  before ID.
+- If all nodes wait for their cluster, it prints their reasons. If reads need a
+  secret, that takes one of the cluster: a waiting node knows no users.
 - APPLIED: the last revision that the node has applied, or, if it does not
   answer, that it last wrote to the tree, if any. LAG: how far that is behind
   the highest one.
@@ -55,9 +61,17 @@ which journals are late.
 }
 
 func showStatus(ctx context.Context, inv *invocation, _ []string) error {
+	if err := inv.connect(ctx, false); err != nil {
+		return inv.explainOutage(ctx, err)
+	}
 	cl, err := inv.surveyNodes(ctx, inv.patience.node/8)
 	if err != nil {
-		return err
+		return inv.explainOutage(ctx, err)
+	}
+
+	if inv.showsVerdict() {
+		inv.printVerdict(health.Assess(cl.facts()))
+		inv.printf("\n")
 	}
 	inv.printStatus(cl)
 	if err := cl.noQuorum(); err != nil {
@@ -68,14 +82,22 @@ func showStatus(ctx context.Context, inv *invocation, _ []string) error {
 }
 
 func (inv *invocation) printStatus(cl *cluster) {
-	t := inv.newTable("ID", "ADDR", "ROLE", "APPLIED", "LAG", "WRITES", "LEASE", "VERSION", "ANSWERS")
+	inOrder := func(id, addr string) (first, second string) {
+		if inv.showsVerdict() { // a person knows a node by its address
+			return addr, id
+		}
+		return id, addr
+	}
+	first, second := inOrder("ID", "ADDR")
+	t := inv.newTable(first, second, "ROLE", "APPLIED", "LAG", "WRITES", "LEASE", "VERSION", "ANSWERS")
 	for _, n := range cl.nodes {
 		writes, lease, answers := inv.answers(n)
 		lag := ""
 		if n.Lag != nil {
 			lag = fmt.Sprint(*n.Lag)
 		}
-		t.addRow(n, n.ID, n.Addr, n.Role, n.appliedText(), lag, writes, lease, n.Version, answers)
+		first, second = inOrder(n.ID, n.Addr)
+		t.addRow(n, first, second, n.Role, n.appliedText(), lag, writes, lease, n.Version, answers)
 	}
 	t.print()
 	if inv.format == inJSON {

@@ -1,15 +1,21 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"net"
 	"os"
+	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ha/doozer/cmd/internal/notify"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer"
 )
 
@@ -17,7 +23,7 @@ import (
 type daemon struct {
 	cfg     *peer.Config
 	room    []any // the limits of the tree, for the log
-	health  *health
+	health  *healthChecks
 	journal *status.Monitor // nil: there is none
 	page    *pageServer
 	dns     *dnsPart
@@ -26,6 +32,8 @@ type daemon struct {
 
 	endsWhenSaved bool // it only restores a journal
 
+	waitsFor atomic.Value // a string: what the node waits for while it serves no clients
+
 	phase phase
 	end   context.CancelCauseFunc // ends the node
 	tasks sync.WaitGroup
@@ -33,8 +41,8 @@ type daemon struct {
 
 // runNode runs the node, its web page, and everything that reports its state.
 func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
-	health := openHealth(opt.peer.Addr, log)
-	defer health.close()
+	liveness := openHealth(opt.peer.Addr, log)
+	defer liveness.close()
 	awaitPorts(ctx, opt, log)
 	begun, err := prepareNode(opt, log)
 	if err != nil {
@@ -49,13 +57,15 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	d := &daemon{
 		cfg:     cfg,
 		room:    room,
-		health:  health,
+		health:  liveness,
 		service: &serviceManager{log, notify.Watchdog()},
 		phase:   phase{life: life},
 		end:     end,
 	}
 	d.endsWhenSaved = opt.endWhenSaved
 	cfg.Waiting, cfg.Ready, cfg.GivesUp = d.nodeWaits, d.nodeStarted, d.nodeGivesUp
+	d.waitsFor.Store(health.ForCluster)
+	cfg.WhyWaiting = func() string { return d.wait().String() }
 	if cfg.Keys != nil {
 		go cfg.Keys.Watch(life, log)
 	}
@@ -87,7 +97,10 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	cfg.Private = writer.listener
 	d.dns = begun.startDNS(ctx)
 	defer d.dns.close()
-	d.tasks.Go(func() { d.service.reportStart(life, cfg.Attach, cfg.Drain) })
+	d.tasks.Go(func() { d.service.reportStop(life, cfg.Drain) })
+	if len(cfg.Attach) > 0 {
+		d.nodeWaits(health.ForCluster + " at " + strings.Join(cfg.Attach, ", "))
+	}
 
 	writer.await(life)
 	err = peer.Run(life, *cfg)
@@ -107,7 +120,24 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 func (d *daemon) nodeWaits(whom string) {
 	whom = d.journal.ExplainWait(whom)
 	d.page.waitFor(whom)
-	d.service.sendState(notify.Status("waits for " + whom))
+	d.waitsFor.Store(whom)
+	d.service.reportWait(d.wait())
+}
+
+// wait returns what the node waits for.
+func (d *daemon) wait() health.Wait {
+	return health.Wait{Addr: waitingAddr(d.cfg), For: d.waitsFor.Load().(string)}
+}
+
+// waitingAddr returns the address by which people know a node that has not registered one yet.
+func waitingAddr(cfg *peer.Config) string {
+	addr := cmp.Or(cfg.Advertise, cfg.Addr)
+	if host, port, err := net.SplitHostPort(addr); err == nil && hostport.IsWildcard(host) {
+		if own, err := os.Hostname(); err == nil {
+			return net.JoinHostPort(own, port)
+		}
+	}
+	return addr
 }
 
 // nodeStarted lets all parts use a node that has a tree.
@@ -127,7 +157,7 @@ func (d *daemon) nodeStarted(s peer.Started) {
 			d.cfg.Log.Info("doozerd serves",
 				append([]any{"addr", s.Addr, "web", d.page.url(), "cluster", s.Cluster, "node", s.ID,
 					"version", d.cfg.Version, "access", d.cfg.Secrets.String()}, d.room...)...)
-			d.service.reportStatus(ctx, s.Local)
+			d.service.reportStatus(ctx, s.Local, s.Store)
 		}
 	})
 	if d.names != nil {
@@ -142,6 +172,7 @@ func (d *daemon) nodeGivesUp(error) {
 	d.dns.stopFollowing()
 	d.health.forgetNode()
 	d.page.stopNode()
+	d.nodeWaits(health.ForCluster)
 	d.tasks.Go(func() { d.service.keepAlive(ctx) })
 }
 

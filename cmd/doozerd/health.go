@@ -25,9 +25,9 @@ const (
 	aliveAnswer = "ok"
 )
 
-// health answers "doozerd -alive" on a socket of its own, with the answers of /livez. So a health
+// healthChecks answers "doozerd -alive" on a socket of its own, with the answers of /livez. So a
 // check needs no port, certificate or secret, and works without the web page.
-type health struct {
+type healthChecks struct {
 	l    net.Listener // nil: this system has no such sockets
 	node atomic.Pointer[statusAsker]
 }
@@ -55,8 +55,8 @@ func healthSocket(pid int, addr string) string {
 
 // openHealth begins to answer health checks. Until watchNode is called, the node waits for its
 // cluster, and counts as alive.
-func openHealth(addr string, log *slog.Logger) *health {
-	h := new(health)
+func openHealth(addr string, log *slog.Logger) *healthChecks {
+	h := new(healthChecks)
 	prefix, err := healthSockets()
 	if err == nil {
 		h.l, err = net.Listen("unix", prefix+healthSocket(os.Getpid(), addr))
@@ -70,20 +70,20 @@ func openHealth(addr string, log *slog.Logger) *health {
 }
 
 // watchNode makes the answers depend on whether the node's loop runs.
-func (h *health) watchNode(node statusAsker) { h.node.Store(&node) }
+func (h *healthChecks) watchNode(node statusAsker) { h.node.Store(&node) }
 
 // forgetNode ends that, because the node gives up its cluster and looks for it again.
-func (h *health) forgetNode() { h.node.Store(nil) }
+func (h *healthChecks) forgetNode() { h.node.Store(nil) }
 
 // close ends the answers.
-func (h *health) close() {
+func (h *healthChecks) close() {
 	if h.l != nil {
 		h.l.Close()
 	}
 }
 
 // serve answers one check after the other.
-func (h *health) serve() {
+func (h *healthChecks) serve() {
 	for {
 		conn, err := h.l.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -101,7 +101,7 @@ func (h *health) serve() {
 
 // checkNode returns aliveAnswer, or why the node is not alive. One that has ended counts as alive,
 // as for /livez.
-func (h *health) checkNode() string {
+func (h *healthChecks) checkNode() string {
 	node := h.node.Load()
 	if node == nil {
 		return aliveAnswer

@@ -58,12 +58,19 @@ func openPage(begun *prepared, opt *options, cfg *peer.Config) *pageServer {
 
 // serveWaiting begins to serve the page of a node without a tree.
 func (f *pageServer) serveWaiting() {
-	page := web.NewWaiting(isOpenToRead(f.cfg), f.cfg.Log) // it asks for no certificate
+	page := web.NewWaitingNode(waitingAddr(f.cfg), web.Config{
+		Log:        f.cfg.Log,
+		Hosts:      f.hosts(),
+		Secrets:    f.cfg.Secrets,
+		Keys:       f.cfg.Keys,
+		ClientKeys: f.cfg.ClientKeys,
+		Metrics:    f.metrics,
+	})
 	f.waiting.Store(page)
 	f.replacePage(func(accepting context.Context) {
 		l := f.listener.Until(accepting)
 		if f.cfg.Keys != nil {
-			l = tls.NewListener(l, f.cfg.Keys.Page(false))
+			l = tls.NewListener(l, f.cfg.Keys.Page(f.cfg.ClientKeys))
 		}
 		page.Serve(accepting, l)
 	}, page.Shutdown)
@@ -129,7 +136,7 @@ func (f *pageServer) serveNode(s peer.Started) error {
 		Name:       s.Cluster,
 		ID:         s.ID,
 		Log:        f.cfg.Log,
-		Hosts:      append(pageHosts(f.opt.web, f.cfg.Addr, f.cfg.Advertise), f.opt.hosts...),
+		Hosts:      f.hosts(),
 		Secrets:    f.cfg.Secrets,
 		Counts:     s.Counts,
 		Bulk:       s.Bulk,
@@ -168,6 +175,11 @@ func (f *pageServer) close() {
 	if f.listener != nil {
 		f.listener.Close()
 	}
+}
+
+// hosts returns the names that requests may use, in addition to those that are always allowed.
+func (f *pageServer) hosts() []string {
+	return append(pageHosts(f.opt.web, f.cfg.Addr, f.cfg.Advertise), f.opt.hosts...)
 }
 
 // pageHosts returns the host names in the node's addresses. Requests may use them in addition to

@@ -4,13 +4,14 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"strings"
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/notify"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 )
 
 // serviceManager reports to the service manager that started the program, if it supports that, as
@@ -37,13 +38,9 @@ func (m *serviceManager) sendState(state string) {
 // copies its tree.
 const stopMargin = 11 * time.Minute
 
-// reportStart reports which nodes an attaching node waits for. When ctx ends, it reports that the
-// node stops, and extends the manager's limit until the node has handed over: that limit may be
-// shorter than -drain.
-func (m *serviceManager) reportStart(ctx context.Context, attach []string, drain time.Duration) {
-	if len(attach) > 0 {
-		m.sendState(notify.Status("looks for its cluster at " + strings.Join(attach, ", ")))
-	}
+// reportStop waits until ctx ends. Then it reports that the node stops, and extends the manager's
+// limit until the node has handed over: that limit may be shorter than -drain.
+func (m *serviceManager) reportStop(ctx context.Context, drain time.Duration) {
 	<-ctx.Done()
 	m.sendState(notify.Stopping)
 	m.sendState(notify.ExtendTimeout(drain + stopMargin))
@@ -55,7 +52,7 @@ const readyLook = 100 * time.Millisecond
 // reportStatus reports the node's state until ctx ends. The node is ready as soon as its tree is up
 // to date, and its journal has saved something. It is alive while its loop runs, not while this
 // goroutine does.
-func (m *serviceManager) reportStatus(ctx context.Context, node statusSource) {
+func (m *serviceManager) reportStatus(ctx context.Context, node statusSource, tree *store.Store) {
 	every := 2 * time.Second
 	if m.watchdog > 0 {
 		every = min(every, m.watchdog/4)
@@ -74,7 +71,7 @@ func (m *serviceManager) reportStatus(ctx context.Context, node statusSource) {
 			m.sendState(notify.Ready)
 			ready, pause = true, every
 		}
-		if line := statusLine(now); line != reported {
+		if line := statusLine(now, tree.View()); line != reported {
 			m.sendState(notify.Status(line))
 			reported = line
 		}
@@ -93,27 +90,17 @@ func (m *serviceManager) keepAlive(ctx context.Context) {
 	}
 }
 
-// statusLine describes the node's state in one sentence.
-func statusLine(s *proto.Status) string {
-	heard := 0
-	for _, m := range s.Members {
-		if !m.Suspect {
-			heard++
-		}
-	}
+// reportWait reports what the node waits for.
+func (m *serviceManager) reportWait(w health.Wait) {
+	m.sendState(notify.Status(health.Assess(health.Facts{Waiting: []health.Wait{w}}).String()))
+}
 
+// statusLine returns the verdict on the cluster, and the node's role in it.
+func statusLine(s *proto.Status, tree store.View) string {
 	role := "spare node"
 	if s.Member {
 		role = "member"
 	}
-
-	line := fmt.Sprintf("%s of cluster %s at %s; %d of %d members are heard",
-		role, s.Cluster, s.Addr, heard, len(s.Members))
-	if heard < s.Quorum {
-		line += fmt.Sprintf(", and writes take %d", s.Quorum)
-	}
-	if why := status.WhyUnsaved(s.Recovery); why != "" {
-		line += "; waits for its journal: " + why
-	}
-	return line
+	return fmt.Sprintf("%s This is a %s of cluster %s at %s.", health.Assess(health.ReadFacts(s, tree)), role,
+		s.Cluster, s.Addr)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
+	"github.com/ha/doozer/store"
 )
 
 // heardBy plays the service manager: next returns the next message that it receives.
@@ -52,8 +53,8 @@ func TestTellsServiceManager(t *testing.T) {
 
 	assert.Equal(t, "READY=1", next())
 	line := next()
-	assert.T(t, strings.HasPrefix(line, "STATUS=member of cluster local at 127.0.0.1:") &&
-		strings.HasSuffix(line, "; 1 of 1 members are heard"), line)
+	assert.T(t, strings.HasPrefix(line, "STATUS=well: 1 member works, and the loss of 1 member stops writes; ") &&
+		strings.Contains(line, ". This is a member of cluster local at 127.0.0.1:"), line)
 	assert.Equal(t, "WATCHDOG=1", next())
 	assert.Equal(t, "WATCHDOG=1", next())
 	stop()
@@ -81,11 +82,20 @@ func (s sick) Status(ctx context.Context) (*proto.Status, error) {
 		return nil, server.ErrReadonly
 	}
 	return &proto.Status{
-		Cluster: "c",
-		Addr:    "h:1",
-		Quorum:  2,
-		Members: []proto.MemberStatus{{}, {Suspect: true}, {Suspect: true}},
+		Cluster:  "c",
+		Addr:     "h:1",
+		ID:       "A",
+		Quorum:   2,
+		Members:  []proto.MemberStatus{{ID: "A"}, {ID: "B", HeardMS: -1}, {ID: "C", HeardMS: -1}},
+		Recovery: &proto.RecoveryStatus{On: true},
 	}, nil
+}
+
+func emptyTree(t *testing.T) *store.Store {
+	t.Helper()
+	tree, err := store.New(store.Config{})
+	assert.Equal(t, nil, err)
+	return tree
 }
 
 // A node that has not caught up is not ready, and one whose loop hangs is not alive.
@@ -93,15 +103,19 @@ func TestTellsNoLies(t *testing.T) {
 	next := heardBy(t)
 	m := &serviceManager{log: slog.New(slog.DiscardHandler), watchdog: 20 * time.Millisecond}
 	for node, want := range map[sick]string{
-		{}: "STATUS=spare node of cluster c at h:1; 1 of 3 members are heard, and writes take 2", {hangs: true}: "end",
+		{}: "STATUS=down: h:1 (A) hears no majority, so nothing can be written: B, C are silent or cut off. " +
+			"Restart no node that runs: its memory may have the newest data. Start the missing members with " +
+			"their journals, or repair the network. This is a spare node of cluster c at h:1.",
+		{hangs: true}: "end",
 	} {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		if node.hangs {
 			time.AfterFunc(100*time.Millisecond, stop) // in which it reports nothing
 		}
+		tree := emptyTree(t)
 		go func() {
-			m.reportStatus(ctx, node)
+			m.reportStatus(ctx, node, tree)
 			m.sendState("end")
 		}()
 		assert.Equal(t, want, next())
@@ -120,7 +134,7 @@ type unsavedNode struct{ saved atomic.Bool }
 func (*unsavedNode) Sync(context.Context) error { return nil }
 
 func (n *unsavedNode) Status(context.Context) (*proto.Status, error) {
-	return &proto.Status{Cluster: "c", Addr: "h:1", Recovery: &proto.RecoveryStatus{Unsaved: !n.saved.Load()}}, nil
+	return &proto.Status{ID: "A", Addr: "h:1", Recovery: &proto.RecoveryStatus{Unsaved: !n.saved.Load()}}, nil
 }
 
 func TestReadyWhenJournalHasSaved(t *testing.T) {
@@ -128,11 +142,14 @@ func TestReadyWhenJournalHasSaved(t *testing.T) {
 	node := new(unsavedNode)
 	var reporting sync.WaitGroup
 	t.Cleanup(reporting.Wait)
-	reporting.Go(func() { (&serviceManager{log: slog.New(slog.DiscardHandler)}).reportStatus(t.Context(), node) })
+	m, tree := &serviceManager{log: slog.New(slog.DiscardHandler)}, emptyTree(t)
+	reporting.Go(func() { m.reportStatus(t.Context(), node, tree) })
 
-	const line = "STATUS=spare node of cluster c at h:1; 0 of 0 members are heard"
-	assert.Equal(t, line+"; waits for its journal: it has saved nothing since the node started", next())
+	line := next()
+	assert.T(t, strings.HasPrefix(line,
+		"STATUS=at risk: the journal of h:1 (A) is not written: it has saved nothing since the node started. "), line)
 	node.saved.Store(true)
 	assert.Equal(t, "READY=1", next())
-	assert.Equal(t, line, next())
+	line = next()
+	assert.T(t, strings.HasPrefix(line, "STATUS=well: "), line)
 }

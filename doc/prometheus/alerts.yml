@@ -1,23 +1,81 @@
 # Alert rules for a Doozer cluster. The annotation "cure" says what to do. The rules expect the names
 # doozer, doozer-backup and doozer-etcd for the Prometheus jobs of these programs.
+#
+# Alerts about the state of the cluster have the words of doozer status, from doozerd_health_info. They look them up
+# in their annotations: as labels of the alert, each new word would begin its "for" again. The text after "else" is
+# for nodes that do not answer, or are of an older release.
 groups:
   - name: doozer
     rules:
+      # No node serves clients: each is down by its own word, or does not answer. Older releases report only whom they hear.
+      - alert: DoozerDown
+        expr: |
+          count by (job) (up{job="doozer"}) unless on (job) (
+            doozerd_health < 2
+            or (doozerd_members_heard >= doozerd_quorum_members unless on (job, instance) doozerd_health)
+          )
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,state='down'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} down: no node answers {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,state='down'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} Start the nodes. If they run, check the addresses, the network and the certificates {{- end }}
+
+      # The causes that have no alert of their own below.
+      - alert: DoozerAtRisk
+        expr: max by (job, cause) (doozerd_health_info{state="at risk", cause!~"not-durable|journal-behind|silent|slow|slot|lag|full|refuses"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} at risk: {{ $labels.cause }} {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} Run doozer status {{- end }}
+
+      - alert: DoozerNodeWaits
+        expr: max by (job, instance) (doozerd_health_info{cause="waits"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='waits'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} {{ $labels.instance }} waits for its cluster {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='waits'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} Run doozer status {{- end }}
+
       - alert: DoozerNodeDown
         expr: up{job="doozer"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          cure: "look at its log, since it may wait for other nodes. If it does not run, start it"
+          cure: "if it does not run, start it. If it does, look at its log, and check the secret and the certificates of Prometheus"
 
       - alert: DoozerNoQuorum
         expr: doozerd_members_heard < doozerd_quorum_members
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} hears only {{ $value }} of the members, fewer than a majority: it accepts no writes"
-          cure: "bring machines or the network back, and restart no node that runs. If the members are gone for good, start new ones: with journals the cluster recovers by itself"
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='no-majority'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} {{ $labels.instance }} hears only {{ $value }} of the members, fewer than a majority: it accepts no writes {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='no-majority'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} bring machines or the network back, and restart no node that runs. If the members are gone for good, start new ones: with journals the cluster recovers by itself {{- end }}
 
       # An idle cluster is reported every ten seconds.
       - alert: DoozerNotDurable
@@ -25,16 +83,28 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "a power cut at all members would lose the changes of the last {{ $value | humanizeDuration }}"
-          cure: "start the journals, or look at their disks: journalctl -u doozer-journal. Durable writes wait for them"
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='not-durable'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} a power cut at all members would lose the changes of the last {{ $value | humanizeDuration }} {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='not-durable'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} start the journals, or look at their disks: journalctl -u doozer-journal. Durable writes wait for them {{- end }}
 
       - alert: DoozerJournalBehind
         expr: max by (job, id, addr) (doozerd_journal_behind_seconds) > 60
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "the journal next to {{ $labels.addr }} has been behind or silent for {{ $value | humanizeDuration }}"
-          cure: "look at the log and the disk of that journal: journalctl -u doozer-journal"
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='journal-behind'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} the journal next to {{ $labels.addr }} has been behind or silent for {{ $value | humanizeDuration }} {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='journal-behind'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} look at the log and the disk of that journal: journalctl -u doozer-journal {{- end }}
 
       - alert: DoozerRecovered
         expr: time() - max by (job) (doozerd_recovered_timestamp_seconds) < 3600
@@ -48,8 +118,14 @@ groups:
         expr: max by (job, id, addr) (doozerd_member_silent_seconds) > 10
         labels: {severity: warning}
         annotations:
-          summary: "the member {{ $labels.addr }} has been silent for {{ $value | humanizeDuration }}"
-          cure: "check its machine and its network. After -timeout, a minute, a spare node takes its slot. If it is gone for good: doozer members remove"
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='silent'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} the member {{ $labels.addr }} has been silent for {{ $value | humanizeDuration }} {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='silent'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} check its machine and its network. After -timeout, a minute, a spare node takes its slot. If it is gone for good: doozer members remove {{- end }}
 
       # Each node reports what it sees. A member that Prometheus cannot reach is still reported by the others.
       - alert: DoozerMemberSlow
@@ -57,24 +133,42 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "the member {{ $labels.addr }} is slow: its clients wait longer, and the cluster has one quick member less to lose"
-          cure: "look for other work, swapping and lost packets on its machine, or replace it"
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='slow'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} the member {{ $labels.addr }} is slow: its clients wait longer, and the cluster has one quick member less to lose {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='slow'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} look for other work, swapping and lost packets on its machine, or replace it {{- end }}
 
       - alert: DoozerNoMargin
         expr: doozerd_members_heard == doozerd_quorum_members and doozerd_members > 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} hears {{ $value }} of the members, just enough: the next loss stops all writes"
-          cure: "replace the missing member before another one fails. With two members this is always so"
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='silent'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} {{ $labels.instance }} hears {{ $value }} of the members, just enough: the next loss stops all writes {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='silent'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} replace the missing member before another one fails. With two members this is always so {{- end }}
 
       - alert: DoozerSlotFree
         expr: max by (job) (doozerd_slots_free) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} slots for members are free, and there is no spare node"
-          cure: "start a node, or remove the slot: doozer members remove"
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='slot'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} {{ $value }} slots for members are free, and there is no spare node {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='slot'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} start a node, or remove the slot: doozer members remove {{- end }}
 
       # For certificates that are renewed daily, a few hours are enough.
       - alert: DoozerCertificateExpires
@@ -89,8 +183,14 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is {{ $value }} revisions behind"
-          cure: "check its processor, memory and network. Reads with -local are old there"
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='lag'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} {{ $labels.instance }} is {{ $value }} revisions behind {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='lag'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} check its processor, memory and network. Reads with -local are old there {{- end }}
 
       - alert: DoozerHistoryShort
         expr: doozerd_history_bytes > 0.9 * doozerd_history_max_bytes
@@ -110,8 +210,14 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.dir }} has used {{ $value | humanizePercentage }} of its limit: above it, writes are refused"
-          cure: "delete files, or raise the limit: -max-bytes on all nodes, the disks of the journals, or the file below /ctl/quota"
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='full'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} {{ $labels.dir }} has used {{ $value | humanizePercentage }} of its limit: above it, writes are refused {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='full'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} delete files, or raise the limit: -max-bytes on all nodes, the disks of the journals, or the file below /ctl/quota {{- end }}
 
       - alert: DoozerNodeFull
         expr: doozerd_clients > 0.9 * doozerd_clients_max or doozerd_client_watches > 0.9 * doozerd_client_watches_max
@@ -125,8 +231,14 @@ groups:
         expr: increase(doozerd_clients_refused_total[5m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is full, and has refused clients or watches in the last 5 minutes"
-          cure: "its log names the limit and the addresses. Raise -max-clients, ulimit -n, -max-clients-host or -max-watches, or give the programs more nodes"
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='refuses'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} {{ $labels.instance }} is full, and has refused clients or watches in the last 5 minutes {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='refuses'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} its log names the limit and the addresses. Raise -max-clients, ulimit -n, -max-clients-host or -max-watches, or give the programs more nodes {{- end }}
 
       - alert: DoozerWrongSecrets
         expr: increase(doozerd_wrong_secrets_total[10m]) > 50

@@ -1,4 +1,4 @@
-// The view of the cluster: its health in a sentence, its nodes, and the recent work of this node.
+// The view of the cluster: its nodes, and the recent work of this node. The banner says how it is.
 
 import { getJSON } from "./api.js";
 import { Charts } from "./cluster-charts.js";
@@ -19,7 +19,6 @@ const FACTS = [
 
 export class ClusterView {
   #element;
-  #summary = element("p", "summary");
   #stale = element("p", "asof");
   #nodes = newNodes();
   #recovery = element("section", "recovery");
@@ -31,7 +30,6 @@ export class ClusterView {
 
   constructor(target) {
     this.#element = target;
-    this.#summary.setAttribute("role", "status");
     this.#stale.setAttribute("role", "status");
     const frame = element("div", "scroll");
     frame.append(this.#nodes.element);
@@ -42,7 +40,7 @@ export class ClusterView {
       facts.append(pair);
     });
     this.#recovery.append(element("h2", "", "Recovery"), this.#recovered);
-    this.#element.append(this.#summary, this.#stale, frame, this.#recovery, element("h2", "", "This node"), facts, this.#charts.element);
+    this.#element.append(this.#stale, frame, this.#recovery, element("h2", "", "This node"), facts, this.#charts.element);
   }
 
   show() {
@@ -79,8 +77,6 @@ export class ClusterView {
   #show(cluster, stats) {
     this.#element.classList.remove("outdated");
     write(this.#stale, "");
-    this.#summary.dataset.health = cluster.health;
-    write(this.#summary, cluster.summary);
     this.#nodes.show(rowsOf(cluster));
     this.#showRecovery(cluster.recovery ?? []);
     FACTS.forEach(([, of], i) => write(this.#facts[i], String(of(cluster.node))));

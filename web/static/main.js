@@ -1,5 +1,6 @@
 // The page: it receives a stream of changes, and passes them to the views in sight.
 
+import { followHealth } from "./banner.js";
 import { ClusterView } from "./cluster.js";
 import { Changes } from "./changes.js";
 import { FilePanel } from "./file.js";
@@ -61,6 +62,8 @@ route.follow((place) => {
   }
   views.show(place);
 });
+
+followHealth(byId("banner"));
 
 new Stream("/events", {
   state: showState,

@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	summary  = `document.querySelector("#members .summary").textContent`
-	outdated = `document.querySelector("#members .asof").textContent`
+	summary   = `document.querySelector("#banner").textContent.split(/[.;] /)[0]` // up to the first clause's end
+	wellWords = "well: 3 members work, and the cluster survives the loss of 1 member"
+	outdated  = `document.querySelector("#members .asof").textContent`
 
 	// The rows of the table of nodes, as slot, role, state, id and lag.
 	nodeRows = `[...document.querySelectorAll(".nodes tbody tr")].map((tr) =>
@@ -97,18 +98,17 @@ func TestBrowserShowsCluster(t *testing.T) {
 	t.Parallel()
 	p := startClusterPage(t)
 	b := browse(t, p.url+"/#cluster")
-	b.until(summary, "3 members, all well: it survives the loss of 1.")
+	b.until(summary, wellWords)
 	b.until(nodeRows, []any{"0 member well A 0", "1 member well B 0", "2 member well C 0"})
 	b.until(`document.querySelector(".nodes .self .node").textContent`, "A")
 
 	p.node.slows(9140)
-	b.until(summary,
-		"3 members, all alive: it survives the loss of 1. 1 of 3 members is slow: the loss of a quick one slows down all writes.")
+	b.until(summary, "at risk: c:8046 (C) is slow, and the loss of a quick member slows down all writes")
 	b.until(nodeRows, []any{"0 member well A 0", "1 member well B 0", "2 member slow: answers in 9.1 ms C 0"})
 
 	// A member that dies stands out by a word and a mark. Later its slot is free.
 	p.node.hears(0, 3, 7000)
-	b.until(summary, "1 of 3 members is silent: the loss of one more stops writes.")
+	b.until(summary, "at risk: c:8046 (C) is silent, and the loss of 1 member stops writes")
 	b.until(nodeRows, []any{"0 member well A 0", "1 member well B 0", "2 member silent for 7 s C "})
 	b.until(`getComputedStyle(document.querySelector(".nodes tr:nth-child(3) .look"), "::before").content.slice(0, 3)`,
 		`"✕"`)
@@ -123,7 +123,27 @@ func TestBrowserShowsCluster(t *testing.T) {
 		" shunned alive, without its slot C 0",
 	})
 	p.node.hears(0, 7000)
-	b.until(summary+`.slice(0, 20)`, "No majority is heard")
+	b.until(summary+`.slice(0, 5)`, "down:")
+	b.assertClean(p.url)
+}
+
+// Each view says that the cluster is down, and nothing is green then.
+func TestBrowserShowsBanner(t *testing.T) {
+	t.Parallel()
+	const green = `getComputedStyle(document.querySelector("#state")).color ===
+	  getComputedStyle(document.querySelector("#node")).color ? "quiet" : "green"`
+	p := startClusterPage(t)
+	b := browse(t, p.url+"/")
+	b.until(summary, wellWords)
+	b.until(green, "green")
+
+	p.node.hears(0, 7000, 7000)
+	for _, view := range []string{"#/", "#changes", "#services", "#cluster"} {
+		b.eval(`location.hash = "` + view + `"`)
+		b.until(summary, "down: A hears no majority, so nothing can be written: b:8046 (B), c:8046 (C) are silent or cut off")
+		b.until(`document.querySelector("#banner").checkVisibility()`, true)
+		b.until(green, "quiet")
+	}
 	b.assertClean(p.url)
 }
 
@@ -133,7 +153,7 @@ func TestBrowserShowsRecovery(t *testing.T) {
 	const sentences = `[...document.querySelectorAll("#members .recovery li")].map((li) => li.textContent)`
 	p := startClusterPage(t)
 	b := browse(t, p.url+"/#cluster")
-	b.until(summary, "3 members, all well: it survives the loss of 1.")
+	b.until(summary, wellWords)
 	b.until(`document.querySelector("#members .recovery").checkVisibility()`, false)
 	p.node.reports(&proto.RecoveryStatus{
 		On:       true,
@@ -142,7 +162,7 @@ func TestBrowserShowsRecovery(t *testing.T) {
 		Journals: []proto.JournalStatus{{ID: "J1", Rev: 90}, {ID: "J2", Addr: "b:1", Rev: 7, BehindMS: 240_000}},
 	})
 
-	b.until(summary, "3 members, all well: it survives the loss of 1. 1 of 2 journals is behind or silent.")
+	b.until(summary, "at risk: b:1 (journal J2) has saved nothing of the last minute")
 	b.until(sentences, []any{
 		"Recovery is on: a majority of the journals has revision 90 on disk, which is 1 s old.",
 		"The journal J2 b:1 is 4 min behind: look at its log.",
@@ -190,7 +210,7 @@ func TestBrowserShowsThatClusterIsOld(t *testing.T) {
 	t.Parallel()
 	p := startClusterPage(t)
 	b := browse(t, p.url+"/#cluster")
-	b.until(summary, "3 members, all well: it survives the loss of 1.")
+	b.until(summary, wellWords)
 	b.eval(`{
 	  window.usual = AbortSignal.timeout.bind(AbortSignal);
 	  AbortSignal.timeout = () => usual(100); // no need to wait that long here

@@ -130,7 +130,7 @@ func TestScreenshots(t *testing.T) {
 	b.picture("past", "dark", 660)
 
 	b.visit("#cluster")
-	b.until(summary, "3 members, all well: it survives the loss of 1.")
+	b.until(summary, wellWords)
 	b.until(`document.querySelectorAll(".chart .line").length > 0`, true)
 	b.picture("cluster", "light", 760)
 	b.assertClean(url)

@@ -232,7 +232,9 @@ func (f *follower) reportSaved(ctx context.Context) {
 			f.state.markWorking(status.Report)
 		case ctx.Err() == nil:
 			f.log.Warn("cannot report what is on disk; trying again", "rev", rev, "err", err)
-			f.state.markFailing(status.Report, err)
+			if !lacksMajority(err) {
+				f.state.markFailing(status.Report, err)
+			}
 			f.saved.retry()
 			wait.Sleep(ctx, reportPause)
 		}
@@ -244,4 +246,10 @@ func (s *savedReport) retry() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.urgent, s.toldRoom = true, 0
+}
+
+// lacksMajority reports whether a write has failed because the members agree on nothing. That is no
+// fault of the journal, which still saves all that its node has.
+func lacksMajority(err error) bool {
+	return isAny(err, context.DeadlineExceeded, client.ErrNoQuorum, client.ErrReadonly, client.ErrOutcomeUnknown)
 }

@@ -19,12 +19,11 @@ type told struct {
 	}
 }
 
-// ofSlow matches the last sentence of the summary if members are slow. On a busy machine healthy
-// ones can look slow.
-var ofSlow = regexp.MustCompile(` \d of \d members (is|are) slow(: the loss of a quick one slows down all writes)?\.$`)
+// ofSlow matches a summary that begins with slow members.
+var ofSlow = regexp.MustCompile(`^at risk: [^;]* (is|are) slow`)
 
-// untilTold waits until a node's page shows a summary of the cluster, whether or not members are
-// slow. It returns the ids of the silent nodes.
+// untilTold waits until a node's page shows a summary of the cluster that begins with a text. It
+// returns the ids of the silent nodes.
 func untilTold(t *testing.T, n *node, summary string) (silent []string) {
 	t.Helper()
 	eventually(t, n.Name+" tells: "+summary, func() error {
@@ -36,7 +35,9 @@ func untilTold(t *testing.T, n *node, summary string) (silent []string) {
 				silent = append(silent, one.ID)
 			}
 		}
-		if strings.Replace(ofSlow.ReplaceAllString(c.Summary, ""), "all alive", "all well", 1) != summary {
+		// On a busy machine healthy members can look slow. That is the last of all findings.
+		onlySlow := strings.HasPrefix(summary, "well") && ofSlow.MatchString(c.Summary)
+		if !strings.HasPrefix(c.Summary, summary) && !onlySlow {
 			return errors.New(c.Summary)
 		}
 		return nil
@@ -50,17 +51,17 @@ func TestPageTellsOfCluster(t *testing.T) {
 	nodes := startCluster(t, 3, "-w", "127.0.0.1:0")
 	nodes = append(nodes, startNode(t, "D", "-w", "127.0.0.1:0", "-a", nodes[0].addr))
 	for _, n := range nodes {
-		assert.Equal(t, 0, len(untilTold(t, n, "3 members, all well: it survives the loss of 1.")))
+		assert.Equal(t, 0, len(untilTold(t, n, "well: 3 members work, and the cluster survives the loss of 1 member")))
 	}
 
 	nodes[2].Kill()
 	for _, n := range []*node{nodes[0], nodes[3]} {
 		assert.Equal(t, []string{nodes[2].id},
-			untilTold(t, n, "1 of 3 members is silent: the loss of one more stops writes."))
+			untilTold(t, n, "at risk: "+nodes[2].addr+" ("+nodes[2].id+") is silent, and the loss of 1 member stops writes."))
 	}
 
 	nodes[1].Kill()
 	for _, n := range []*node{nodes[0], nodes[3]} {
-		untilTold(t, n, "No majority is heard: nothing can be written. 2 of 3 members are silent.")
+		untilTold(t, n, "down: "+n.addr+" ("+n.id+") hears no majority, so nothing can be written: ")
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/access"
 )
 
 // This file answers other nodes while this one has no tree.
@@ -84,6 +85,8 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn) {
 				s.sendOffered(conn, hello.Base)
 			}
 			return
+		case s.cfg.WhyWaiting != nil && mayLearnReason(s.me.Load().Secrets, &req):
+			answer.ErrDetail = new(s.cfg.WhyWaiting())
 		case *req.Verb == proto.Request_SELF:
 			answer = &proto.Response{Value: []byte(s.me.Load().ID)}
 			if journal := s.journal.Load(); req.Journal != nil && *journal != "" {
@@ -95,6 +98,22 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn) {
 			return
 		}
 	}
+}
+
+// mayLearnReason reports whether the refusal of a request says why the node waits: it presents a
+// secret for reads, or asks for the status where reads need none. ACCESS is refused like all
+// requests, so that clients go on to another node. Other verbs get waitsForCluster, by which nodes
+// of all releases recognize a waiting node: see deniesReads.
+func mayLearnReason(secrets *access.Secrets, req *proto.Request) bool {
+	level := secrets.Everybody()
+	switch req.GetVerb() {
+	case proto.Request_ACCESS:
+		granted, _ := secrets.Grant(req.Value)
+		return max(level, granted) >= access.Read
+	case proto.Request_STATUS:
+		return level >= access.Read
+	}
+	return false
 }
 
 // answerPeer answers a node's hello, unless the node wants a link. It will try that again.

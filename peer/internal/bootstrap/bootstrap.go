@@ -51,6 +51,7 @@ type Config struct {
 	OpenReads       bool
 	Log             *slog.Logger
 	Waiting         func(whom string)
+	WhyWaiting      func() string
 	Limits          store.Config // of the tree
 	Wall            origin.Clock // of this machine, for the first revision
 
@@ -101,6 +102,13 @@ func FindTree(ctx context.Context, cfg *Config, me *handshake.Identity, l net.Li
 		return cfg.restoreCluster(ctx, me, self)
 	}
 	return cfg.foundCluster(me, cfg.clockRev(), store.Format, self)
+}
+
+// reportWait tells the program what the node waits for.
+func (cfg *Config) reportWait(whom string) {
+	if cfg.Waiting != nil {
+		cfg.Waiting(whom)
+	}
 }
 
 // UsesSeeds reports whether the node finds or founds its cluster by the addresses in Attach, the

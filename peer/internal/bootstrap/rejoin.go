@@ -32,6 +32,7 @@ func rejoinCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (*s
 
 		if ctx.Err() == nil && time.Since(warned) >= rejoinWarnPause {
 			warned = time.Now()
+			cfg.reportWait("the recovered cluster: " + strings.Join(problems, "; "))
 			cfg.Log.Warn("waits for the recovered cluster", "id", cfg.Rejoin.Cluster,
 				"err", strings.Join(problems, "; "))
 		}

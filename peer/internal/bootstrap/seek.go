@@ -180,9 +180,7 @@ func (s *seeker) logWait(why string) {
 	if why == s.logged && time.Since(s.loggedAt) < logEvery {
 		return
 	}
-	if s.cfg.Waiting != nil {
-		s.cfg.Waiting(why)
-	}
+	s.cfg.reportWait(why)
 	s.logged, s.loggedAt = why, time.Now()
 	s.cfg.Log.Info("waiting", "for", why)
 }

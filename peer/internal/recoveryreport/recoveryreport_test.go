@@ -240,3 +240,11 @@ func TestRestartLogsNoWarning(t *testing.T) {
 	assert.Equal(t, 1, strings.Count(out.String(), "\n"), out.String())
 	assert.T(t, strings.Contains(out.String(), `level=INFO msg="the cluster was recovered, with all`), out.String())
 }
+
+// Backups count also without journals. A file that is no report does not.
+func TestDescribeBackups(t *testing.T) {
+	st := storeOf(t, ctl.Backups+"/a", "7", ctl.Backups+"/far/b", "9", ctl.Backups+"/note", "hello")
+	behind := func(rev int64) time.Duration { return time.Duration(10-rev) * time.Second }
+	assert.Equal(t, []proto.BackupStatus{{Name: "a", Rev: 7, BehindMS: 3000}, {Name: "far/b", Rev: 9, BehindMS: 1000}},
+		Describe(st.View(), behind).Backups)
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 // Describe returns the state of recovery as a tree shows it. behind returns the age of the oldest
 // change above a revision.
 func Describe(v store.View, behind func(rev int64) time.Duration) *proto.RecoveryStatus {
-	s := &proto.RecoveryStatus{Last: ReadRecovered(v)}
+	s := &proto.RecoveryStatus{Last: ReadRecovered(v), Backups: describeBackups(v, behind)}
 	groups, _ := recovery.GroupsOf(v)
 	if len(groups) == 0 {
 		s.Without = withoutJournal(v)
@@ -43,6 +44,24 @@ func Describe(v store.View, behind func(rev int64) time.Duration) *proto.Recover
 		})
 	}
 	return s
+}
+
+// maxBackups limits the reports that are read. Further ones are not shown.
+const maxBackups = 64
+
+// describeBackups returns the state of the backups that report. behind is as for Describe.
+func describeBackups(v store.View, behind func(rev int64) time.Duration) (backups []proto.BackupStatus) {
+	v.Walk(store.MustCompileGlob(ctl.Backups+"/**"), func(path string, value []byte, _ int64) bool {
+		if rev, err := strconv.ParseInt(string(value), 10, 64); err == nil {
+			backups = append(backups, proto.BackupStatus{
+				Name:     strings.TrimPrefix(path, ctl.Backups+"/"),
+				Rev:      rev,
+				BehindMS: behind(rev).Milliseconds(),
+			})
+		}
+		return len(backups) < maxBackups
+	})
+	return backups
 }
 
 // withoutJournal returns the addresses of the registered nodes that have no journal, if another one

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/proto"
+)
+
+// This file collects the facts for the first lines of "doozer status". Package health has the words.
+
+// printVerdict prints a line for each finding.
+func (inv *invocation) printVerdict(v health.Verdict) {
+	colors := map[health.State]string{health.Well: wellColor, health.AtRisk: riskColor, health.Down: errorColor}
+	for _, f := range v {
+		inv.printf("%s\n", inv.paint(colors[f.State], cli.PrintableText(f.String())))
+	}
+}
+
+// showsVerdict reports whether the output is for a person. Scripts parse the other forms.
+func (inv *invocation) showsVerdict() bool { return inv.terminal && inv.format != inJSON }
+
+// facts returns what the nodes have reported. A node that hears a majority speaks for the cluster,
+// if there is one: the others are only cut off.
+func (cl *cluster) facts() health.Facts {
+	f := health.Facts{Addrs: make(map[string]string)}
+	for _, s := range cl.slots {
+		f.Slots = append(f.Slots, health.Slot{Name: s.Name, ID: s.ID})
+	}
+
+	var all []*proto.Status
+	for _, n := range cl.nodes {
+		f.Addrs[n.ID] = n.Addr
+		if n.Says != nil {
+			all = append(all, cl.withoutEndedMembers(n.Says))
+		}
+	}
+	if all == nil {
+		return f
+	}
+
+	best := slices.IndexFunc(all, func(st *proto.Status) bool { return st.Member && health.HearsMajority(st) })
+	if best < 0 {
+		best = max(0, slices.IndexFunc(all, func(st *proto.Status) bool { return st.Member }))
+	}
+	f.Status = all[best]
+	f.Others = slices.Delete(all, best, best+1)
+	return f
+}
+
+// withoutEndedMembers returns a copy of a status in which a member is silent if the node suspects
+// it, and it has not answered this program either. The node itself says so only a second later.
+func (cl *cluster) withoutEndedMembers(st *proto.Status) *proto.Status {
+	copied := *st
+	copied.Members = slices.Clone(st.Members)
+	for i, m := range copied.Members {
+		if n := cl.findNode(m.ID); m.Suspect && n != nil && !n.Answers {
+			copied.Members[i].HeardMS = -1
+		}
+	}
+	return &copied
+}
+
+// explainOutage is for an error by which no node has served "doozer status". It asks the nodes of
+// -a why they wait, and prints the verdict, or adds it to the error. The exit status stays.
+func (inv *invocation) explainOutage(ctx context.Context, err error) error {
+	if !errors.Is(err, client.ErrUnreachable) && !errors.Is(err, client.ErrReadonly) || ctx.Err() != nil {
+		return err
+	}
+
+	waiting := inv.findWaitingNodes(ctx)
+	verdict := health.Assess(health.Facts{Waiting: waiting})
+	if inv.showsVerdict() {
+		inv.printVerdict(verdict)
+	}
+	switch {
+	case waiting == nil:
+		return err
+	case inv.showsVerdict():
+		return exitError{exitStatus(err), errors.New("no node serves clients")}
+	}
+	return exitError{exitStatus(err), fmt.Errorf("%w; %s", err, verdict)}
+}
+
+// findWaitingNodes asks the nodes of -a at the same time, and returns those that wait.
+func (inv *invocation) findWaitingNodes(ctx context.Context) (waiting []health.Wait) {
+	given, err := inv.clientConfig(false).ParseURI(inv.addr)
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, inv.patience.node)
+	defer cancel()
+
+	var asking sync.WaitGroup
+	var mu sync.Mutex
+	for _, addr := range given.Addrs {
+		asking.Go(func() {
+			if refused, ok := errors.AsType[*client.Error](inv.tryNode(ctx, addr)); ok && refused.Is(client.ErrReadonly) {
+				mu.Lock()
+				defer mu.Unlock()
+				waiting = append(waiting, health.ParseWait(addr, refused.Detail))
+			}
+		})
+	}
+	asking.Wait()
+	return waiting
+}
+
+// tryNode returns the error of a request for a node's status. A waiting node gives its reason in
+// the refusal of the secret, or of that request if there is no secret.
+func (inv *invocation) tryNode(ctx context.Context, addr string) error {
+	c, err := inv.dialNode(ctx, addr)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.Status(ctx)
+	return err
+}

@@ -1,0 +1,35 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/proto"
+)
+
+// memberThatHears returns a member of A, B and C, with the milliseconds since it has heard each.
+func memberThatHears(id string, heardMS ...int64) *node {
+	says := &client.Status{ID: id, Addr: id + ":1", Member: true, Quorum: 2, MaxBytes: -1}
+	for i, ms := range heardMS {
+		says.Members = append(says.Members,
+			proto.MemberStatus{ID: string(rune('A' + i)), HeardMS: ms, Suspect: ms > 100, Links: 3})
+	}
+	return &node{ID: id, Addr: id + ":1", Answers: true, Says: says}
+}
+
+// A node that is cut off does not speak for a cluster that works.
+func TestVerdictOfMajority(t *testing.T) {
+	cl := &cluster{nodes: []*node{
+		memberThatHears("A", 0, 5000, 5000), memberThatHears("B", 5000, 0, 3), memberThatHears("C", 5000, 3, 0),
+	}}
+	assert.Equal(t, "A:1 (A) is silent, and the loss of 1 member stops writes", health.Assess(cl.facts())[0].Why)
+}
+
+// The verdict agrees with the table in the first second after members have ended.
+func TestVerdictJustAfterLoss(t *testing.T) {
+	cl := &cluster{nodes: []*node{memberThatHears("A", 0, 300, 300), {ID: "B"}, {ID: "C"}}}
+	assert.Equal(t, health.Down, health.Assess(cl.facts()).State())
+}

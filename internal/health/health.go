@@ -1,0 +1,119 @@
+// Package health answers the question "is the cluster up, and if not, why". Assess is the only
+// place that decides it, in every phase of a node's life. "doozer status", the page's banner,
+// /readyz?verbose, the metrics, the alerts and the service manager show its words unchanged.
+//
+// The words contain no figure that changes while a fault lasts, such as an age: they are labels of
+// a metric, where each new text is a new series. doc/operations.md lists them under "Paged".
+package health
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/proto"
+)
+
+// State says how a cluster is.
+type State string
+
+// The states, from best to worst.
+const (
+	Well   State = "well"
+	AtRisk State = "at risk" // clients are served, but a person should act
+	Down   State = "down"    // writes do not work
+)
+
+// Rank returns 0 for Well, 1 for AtRisk and 2 for Down.
+func (s State) Rank() int { return slices.Index([]State{Well, AtRisk, Down}, s) }
+
+// Finding is one fact about a cluster's health.
+type Finding struct {
+	State State  `json:"state"`
+	Cause string `json:"cause"` // a stable name for programs and alerts
+	Why   string `json:"why"`   // a clause, without a full stop
+	Cure  string `json:"cure"`  // what to do, without a full stop
+}
+
+// String returns the finding as one line.
+func (f Finding) String() string { return string(f.State) + ": " + f.Why + ". " + f.Cure + "." }
+
+// Verdict has one finding at least, and at most one for each cause. The worst comes first.
+type Verdict []Finding
+
+// State returns the state of the worst finding.
+func (v Verdict) State() State { return v[0].State }
+
+// Lines returns a line for each finding.
+func (v Verdict) Lines() (lines []string) {
+	for _, f := range v {
+		lines = append(lines, f.String())
+	}
+	return lines
+}
+
+// String returns all findings in one line.
+func (v Verdict) String() string { return strings.Join(v.Lines(), " ") }
+
+// Facts is what an observer knows. With the zero Facts, no node answers.
+type Facts struct {
+	// Status is that of a node with a tree, which reports on the members, the journals and the
+	// backups. nil: the observer has none.
+	Status *proto.Status
+	// Others are the statuses of further nodes. Only what they report about themselves counts.
+	Others []*proto.Status
+	// Addrs has the addresses of the registered nodes, by id.
+	Addrs map[string]string
+	// Slots are the files of /ctl/cal.
+	Slots []Slot
+
+	// Waiting are nodes that serve no clients yet. They count only if Status is nil.
+	Waiting []Wait
+	// Stuck is why the observer's own node has a tree, but returns no status.
+	Stuck error
+}
+
+// Slot is a place for a member.
+type Slot struct {
+	Name string
+	ID   string // empty: the slot is free
+}
+
+// Assess returns the verdict on a cluster.
+func Assess(f Facts) Verdict {
+	switch {
+	case f.Stuck != nil:
+		return Verdict{{Down, "stuck", "this node does not report its state: " + f.Stuck.Error(),
+			"Ask another node. Restart this one only if the others have a majority without it"}}
+	case f.Status == nil && len(f.Waiting) == 0:
+		return Verdict{{Down, "unreachable", "no node answers",
+			"Start the nodes. If they run, check the addresses, the network and the certificates"}}
+	case f.Status == nil:
+		return Verdict{waiting(f.Waiting)}
+	case recoveryOf(f.Status).Closed != "":
+		return Verdict{waiting([]Wait{{f.Status.Addr, ForJournals(f.Status.Recovery.Closed)}})}
+	case !HearsMajority(f.Status):
+		// Journals and backups cannot report without a majority, so their silence means nothing.
+		return collect(f.noMajority(), f.failedJournals())
+	}
+
+	found := collect(f.notDurable(), f.silentMembers(), f.cutMembers(), f.emptySlots(), f.failedJournals(),
+		f.lateJournals(), f.missingJournals(), f.fullTree(), f.refusingNodes(), f.lateBackups(), f.laggingNodes(),
+		f.slowMembers())
+	if len(found) == 0 {
+		return Verdict{f.well()}
+	}
+	return found
+}
+
+// collect returns the findings that are not zero, the worst first.
+func collect(all ...Finding) Verdict {
+	all = slices.DeleteFunc(all, func(f Finding) bool { return f == Finding{} })
+	slices.SortStableFunc(all, func(a, b Finding) int { return b.State.Rank() - a.State.Rank() })
+	return all
+}
+
+// recoveryOf returns a node's state of recovery. It is zero for a node that does not report it.
+func recoveryOf(st *proto.Status) *proto.RecoveryStatus {
+	return cmp.Or(st.Recovery, new(proto.RecoveryStatus))
+}

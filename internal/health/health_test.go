@@ -1,0 +1,174 @@
+package health
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// healthy returns the facts of a cluster with journals and a backup, as its first member sees them.
+func healthy(members int) Facts {
+	f := Facts{Addrs: map[string]string{}, Status: &proto.Status{
+		ID: "A", Addr: "a:1", Quorum: members/2 + 1, MaxBytes: 100, Bytes: 89,
+		Quotas: []proto.QuotaStatus{{Dir: "/broken", Bytes: 5, MaxBytes: -1}},
+		Recovery: &proto.RecoveryStatus{
+			On: true, Mode: proto.ModeDurable, BehindMS: 60_000, Own: &proto.OwnJournal{},
+			Journals: []proto.JournalStatus{{ID: "J", Addr: "a:1", BehindMS: 60_000}},
+			Backups:  []proto.BackupStatus{{Name: "x", BehindMS: 60_000}},
+		},
+	}}
+	for i := range members {
+		id := string(rune('A' + i))
+		f.Addrs[id] = strings.ToLower(id) + ":1"
+		f.Slots = append(f.Slots, Slot{fmt.Sprint(i), id})
+		f.Status.Members = append(f.Status.Members, proto.MemberStatus{ID: id, HeardMS: 999, Links: members})
+	}
+	return f
+}
+
+// silenceMembers makes members silent.
+func silenceMembers(f *Facts, members ...int) {
+	for _, i := range members {
+		f.Status.Members[i].HeardMS = 1000
+	}
+}
+
+var situations = []struct {
+	members int
+	change  func(f *Facts)
+	want    string // the state, cause and reason of each finding
+}{
+	{3, func(*Facts) {}, "well none: 3 members work, and the cluster survives the loss of 1 member; " +
+		"the journals are up to date; the backup is up to date"},
+	{1, func(f *Facts) { f.Status.Recovery = nil }, "well none: 1 member works, and the loss of 1 member stops writes; " +
+		"there are no journals; no backup reports"},
+
+	{3, func(f *Facts) { silenceMembers(f, 2) },
+		"at risk silent: c:1 (C) is silent, and the loss of 1 member stops writes"},
+	{5, func(f *Facts) { f.Status.Members[1].HeardMS, f.Addrs["B"] = -1, "unknown" },
+		"at risk silent: B is silent, and the cluster survives the loss of 1 member"},
+	{15, func(f *Facts) { silenceMembers(f, 1, 2, 3, 4, 5, 6, 7) }, "at risk silent: b:1 (B), c:1 (C), d:1 (D), " +
+		"e:1 (E), f:1 (F), and 2 more are silent, and the loss of 1 member stops writes"},
+	{3, func(f *Facts) { f.Status.Members[1].Links, f.Status.Members[2].Links = 2, 2 },
+		"at risk cut: b:1 (B), c:1 (C) are cut off from other members"},
+	{3, func(f *Facts) { f.Status.Members[1].Slow = true },
+		"at risk slow: b:1 (B) is slow, and the loss of a quick member slows down all writes"},
+	{5, func(f *Facts) { f.Status.Members[1].Slow = true }, "at risk slow: b:1 (B) is slow"},
+	{2, func(f *Facts) { f.Status.Members[1].Applied = MaxLag + 1 }, "at risk lag: a:1 (A) is far behind the others"},
+	{3, func(f *Facts) { f.Slots = append(f.Slots, Slot{"3", ""}, Slot{"4", "TYPO"}) },
+		"at risk slot: slots 3, 4 have no node, and the cluster survives the loss of 1 member"},
+
+	{3, func(f *Facts) { // nothing can report without a majority
+		silenceMembers(f, 1, 2)
+		f.Status.Recovery.BehindMS, f.Status.Recovery.Backups[0].BehindMS = 99_000, 99_000
+	}, "down no-majority: a:1 (A) hears no majority, so nothing can be written: b:1 (B), c:1 (C) are silent or cut off"},
+	{2, func(f *Facts) { f.Status.Members[1].Suspect, f.Status.Members[1].Links = true, 1 },
+		"down no-majority: a:1 (A) hears no majority, so nothing can be written: b:1 (B) is silent or cut off"},
+
+	{3, func(f *Facts) { f.Status.Recovery.Journals[0].BehindMS++ },
+		"at risk journal-behind: a:1 (journal J) has saved nothing of the last minute"},
+	{3, func(f *Facts) { f.Status.Recovery.BehindMS++; silenceMembers(f, 2) },
+		"down not-durable: no majority of the journals has saved the changes of the last minute, so writes are not " +
+			"answered | at risk silent: c:1 (C) is silent, and the loss of 1 member stops writes"},
+	{3, func(f *Facts) { f.Status.Recovery.BehindMS++; f.Status.Recovery.Mode = proto.ModeFast },
+		"at risk not-durable: no majority of the journals has saved the changes of the last minute, so a power cut " +
+			"loses them"},
+	{3, func(f *Facts) { f.Status.Recovery.Own.Problem = "no space\xff" },
+		"at risk journal-fails: the journal of a:1 (A) is not written: no space\uFFFD"},
+	{3, func(f *Facts) { f.Status.Recovery = &proto.RecoveryStatus{Without: []string{"b:1"}} },
+		"at risk no-journal: b:1 has no journal, so all data is in memory alone"},
+	{3, func(f *Facts) { f.Status.Recovery.Backups[0].BehindMS++ },
+		"at risk backup: the backup /ctl/backup/x has saved nothing of the last minute"},
+
+	{3, func(f *Facts) {
+		f.Status.Bytes, f.Status.Quotas = 90, []proto.QuotaStatus{{Dir: "/a", Bytes: 5, MaxBytes: 5}}
+	},
+		"at risk full: /a is full, the store is nearly full, and writes above the limit are refused"},
+	{3, func(f *Facts) {
+		f.Others = []*proto.Status{{ID: "B", Addr: "b:1", Refused: 1}, {Addr: "c:1", Refused: 1, RefusedMS: 300_000}}
+	}, "at risk refuses: b:1 (B) has refused clients or watches in the last 5 minutes"},
+
+	{3, func(f *Facts) { f.Status.Recovery.Closed = "J is missing" },
+		"down waits: no clients are served yet: a:1 waits for the journals: J is missing"},
+	{0, func(f *Facts) { *f = Facts{Waiting: []Wait{{"b:1", "c:1"}, {"a:1", ForCluster}}} },
+		"down waits: no clients are served yet: a:1 waits for its cluster; b:1 waits for c:1"},
+	{0, func(f *Facts) { *f = Facts{} }, "down unreachable: no node answers"},
+	{0, func(f *Facts) { *f = Facts{Stuck: errors.New("it hangs")} },
+		"down stuck: this node does not report its state: it hangs"},
+}
+
+func TestAssess(t *testing.T) {
+	for _, s := range situations {
+		f := healthy(s.members)
+		s.change(&f)
+		var got []string
+		for _, found := range Assess(f) {
+			got = append(got, fmt.Sprintf("%s %s: %s", found.State, found.Cause, found.Why))
+			assert.NotEqual(t, "", found.Cure)
+		}
+		assert.Equal(t, s.want, strings.Join(got, " | "))
+	}
+}
+
+// The manual has a row for each cause.
+func TestManualListsCauses(t *testing.T) {
+	manual, err := os.ReadFile("../../doc/operations.md")
+	assert.Equal(t, nil, err)
+	for _, s := range situations {
+		f := healthy(s.members)
+		s.change(&f)
+		cause := Assess(f)[0].Cause
+		assert.T(t, strings.Contains(string(manual), "| `"+cause+"` |"), cause)
+	}
+}
+
+// Starting members does not help without journals, and a node may wait for particular ones.
+func TestCureWithoutMajority(t *testing.T) {
+	for want, recovery := range map[string]*proto.RecoveryStatus{
+		"Start the missing members with their journals": {On: true},
+		"begin a new cluster":                           {},
+		"The latest writes may be only at b:1":          {On: true, Awaits: "b:1"},
+	} {
+		f := healthy(3)
+		silenceMembers(&f, 1, 2)
+		f.Status.Recovery = recovery
+		cure := Assess(f)[0].Cure
+		assert.T(t, strings.HasPrefix(cure, "Restart no node that runs") && strings.Contains(cure, want), cure)
+	}
+}
+
+func TestParseWait(t *testing.T) {
+	const closed = "the recovered cluster waits until a majority of the journals has it on disk"
+	own := Wait{"a:1", "b:1, which waits for c:1"}
+	for refusal, want := range map[string]Wait{
+		own.String(): own,
+		"the node waits for its cluster: see its log": {"dialed:1", "its cluster: see its log"},
+		closed: {"dialed:1", ForJournals(closed)},
+		"":     {"dialed:1", ForCluster},
+	} {
+		assert.Equal(t, want, ParseWait("dialed:1", refusal))
+	}
+}
+
+func TestReadFacts(t *testing.T) {
+	tree, err := store.New(store.Config{})
+	assert.Equal(t, nil, err)
+	for i, file := range [][2]string{
+		{"/ctl/cal/0", "A\n"}, {"/ctl/cal/1", " "}, {"/ctl/cal/2", "/../\x00"},
+		{"/ctl/node/A/addr", "a:1"}, {"/ctl/node/B/addr", "0.0.0.0:0"},
+	} {
+		m, err := store.EncodeSet(file[0], []byte(file[1]), store.Clobber)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, []error{nil}, tree.Apply([]store.Entry{{Seqn: int64(i + 1), Mutation: m}}, int64(i+1), nil))
+	}
+	f := ReadFacts(&proto.Status{Members: []proto.MemberStatus{{ID: "B"}}}, tree.View())
+	assert.Equal(t, []Slot{{"0", "A"}, {"1", ""}, {"2", "/../\x00"}}, f.Slots)
+	assert.Equal(t, map[string]string{"A": "a:1", "B": "unknown", "": "", "/../\x00": ""}, f.Addrs)
+}

@@ -1,0 +1,167 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/proto"
+)
+
+// This file has the findings about members and slots. Each function returns the zero Finding if it
+// finds nothing.
+
+// silence is how long a live member may stay unheard. In a healthy cluster members hear each other
+// many times a second.
+const silence = time.Second
+
+// MaxLag is how many revisions a healthy node may be behind another one. A busy cluster writes that
+// many in a fraction of a second.
+const MaxLag = 100_000
+
+// IsHeard reports whether a node heard a member recently, so that it counts as alive.
+func IsHeard(m proto.MemberStatus) bool { return m.HeardMS >= 0 && m.HeardMS < silence.Milliseconds() }
+
+// HearsMajority reports whether a node hears a majority of members that can take part in writes.
+func HearsMajority(st *proto.Status) bool { return margin(st) >= 0 }
+
+// margin returns how many more members the cluster can lose. It is negative without a majority.
+func margin(st *proto.Status) int {
+	working := 0
+	for _, m := range st.Members {
+		if IsHeard(m) && !isIsolated(st, m) {
+			working++
+		}
+	}
+	return working - st.Quorum
+}
+
+// isIsolated reports whether a member lacks connections in both directions to a majority. Suspect
+// alone proves nothing, since a pause of a moment causes it.
+func isIsolated(st *proto.Status, m proto.MemberStatus) bool { return m.Suspect && m.Links < st.Quorum }
+
+// members returns the names of the members for which a condition holds.
+func (f Facts) members(matches func(proto.MemberStatus) bool) (names []string) {
+	for _, m := range f.Status.Members {
+		if matches(m) {
+			names = append(names, name(f.Addrs[m.ID], m.ID))
+		}
+	}
+	return names
+}
+
+func isSilent(m proto.MemberStatus) bool { return !IsHeard(m) }
+
+// describeMargin says what the loss of further members does.
+func (f Facts) describeMargin() string {
+	if n := margin(f.Status); n > 0 {
+		return "the cluster survives the loss of " + count(n, "member")
+	}
+	return "the loss of 1 member stops writes"
+}
+
+func (f Facts) noMajority() Finding {
+	st := f.Status
+	lost := f.members(func(m proto.MemberStatus) bool { return isSilent(m) || isIsolated(st, m) })
+	found := Finding{Down, "no-majority",
+		fmt.Sprintf("%s hears no majority, so nothing can be written: %s silent or cut off",
+			name(st.Addr, st.ID), subject(lost, "is", "are")),
+		"Restart no node that runs: its memory may have the newest data. "}
+	switch r := recoveryOf(st); {
+	case r.Awaits != "":
+		found.Cure += "The latest writes may be only at " + r.Awaits + ": " + status.HowToContinue
+	case r.On:
+		found.Cure += "Start the missing members with their journals, or repair the network"
+	default:
+		found.Cure += "Repair the network. If the missing members have ended, begin a new cluster with the files " +
+			"of this node, since there are no journals"
+	}
+	return found
+}
+
+func (f Facts) silentMembers() Finding {
+	silent := f.members(isSilent)
+	if silent == nil {
+		return Finding{}
+	}
+	return Finding{AtRisk, "silent", subject(silent, "is", "are") + " silent, and " + f.describeMargin(),
+		"Start the node, or repair its network. If it is gone for good, replace it, or run doozer members remove"}
+}
+
+func (f Facts) cutMembers() Finding {
+	heard := len(f.members(IsHeard))
+	cut := f.members(func(m proto.MemberStatus) bool { // older releases and followers may report no links
+		return IsHeard(m) && (m.Links > 0 && m.Links < heard || isIsolated(f.Status, m))
+	})
+	if cut == nil {
+		return Finding{}
+	}
+	return Finding{AtRisk, "cut", subject(cut, "is", "are") + " cut off from other members",
+		"Repair the network between the members, in both directions"}
+}
+
+func (f Facts) slowMembers() Finding {
+	slow := f.members(func(m proto.MemberStatus) bool { return IsHeard(m) && m.Slow })
+	if slow == nil {
+		return Finding{}
+	}
+	why := subject(slow, "is", "are") + " slow"
+	if margin(f.Status) <= len(slow) {
+		why += ", and the loss of a quick member slows down all writes"
+	}
+	return Finding{AtRisk, "slow", why, "Look for other work, swapping and lost packets on the machine, or replace it"}
+}
+
+func (f Facts) laggingNodes() Finding {
+	st := f.Status
+	newest := st.Applied
+	for _, m := range st.Members {
+		newest = max(newest, m.Applied)
+	}
+
+	late := f.members(func(m proto.MemberStatus) bool { return IsHeard(m) && newest-m.Applied > MaxLag })
+	for _, n := range f.nodes() {
+		if own := name(n.Addr, n.ID); newest-n.Applied > MaxLag && !slices.Contains(late, own) {
+			late = append(late, own)
+		}
+	}
+	if late == nil {
+		return Finding{}
+	}
+	return Finding{AtRisk, "lag", subject(late, "is", "are") + " far behind the others",
+		"Check the processor, the memory and the network of the machine"}
+}
+
+func (f Facts) emptySlots() Finding {
+	var empty []string
+	for _, s := range f.Slots {
+		if s.ID == "" || f.Addrs[s.ID] == "" { // without an address, a node is no member
+			empty = append(empty, s.Name)
+		}
+	}
+	if empty == nil {
+		return Finding{}
+	}
+	return Finding{AtRisk, "slot",
+		byNumber(len(empty), "slot ", "slots ") + subject(empty, "has", "have") + " no node, and " + f.describeMargin(),
+		"Start a node, or remove the slot with doozer members remove"}
+}
+
+// well describes a cluster without a fault, and says what protects its data.
+func (f Facts) well() Finding {
+	n, r := len(f.Status.Members), recoveryOf(f.Status)
+	clauses := []string{count(n, "member") + byNumber(n, " works", " work") + ", and " + f.describeMargin()}
+	if r.On {
+		clauses = append(clauses, "the journals are up to date")
+	} else {
+		clauses = append(clauses, "there are no journals")
+	}
+	if len(r.Backups) > 0 {
+		clauses = append(clauses, byNumber(len(r.Backups), "the backup is", "the backups are")+" up to date")
+	} else {
+		clauses = append(clauses, "no backup reports")
+	}
+	return Finding{Well, "none", strings.Join(clauses, "; "), "There is nothing to do"}
+}

@@ -1,0 +1,128 @@
+package health
+
+import (
+	"cmp"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/proto"
+)
+
+// This file has the findings about journals, backups and room. Each function returns the zero
+// Finding if it finds nothing.
+
+const cureJournal = "Look at the disk and the log of the journal, and make room or repair it"
+
+// nodes returns the statuses of all nodes that answer.
+func (f Facts) nodes() []*proto.Status { return append([]*proto.Status{f.Status}, f.Others...) }
+
+func (f Facts) notDurable() Finding {
+	r := recoveryOf(f.Status)
+	if !status.IsLate(r.BehindMS) {
+		return Finding{}
+	}
+	const why = "no majority of the journals has saved the changes of the last minute, so "
+	if r.Mode == proto.ModeDurable {
+		return Finding{Down, "not-durable", why + "writes are not answered", cureJournal}
+	}
+	return Finding{AtRisk, "not-durable", why + "a power cut loses them", cureJournal}
+}
+
+func (f Facts) lateJournals() Finding {
+	var late []string
+	for _, j := range status.Late(recoveryOf(f.Status)) {
+		late = append(late, name(j.Addr, "journal "+j.ID))
+	}
+	if late == nil {
+		return Finding{}
+	}
+	return Finding{AtRisk, "journal-behind", subject(late, "has", "have") + " saved nothing of the last minute",
+		cureJournal}
+}
+
+func (f Facts) failedJournals() Finding {
+	var clauses []string
+	for _, n := range f.nodes() {
+		r := recoveryOf(n)
+		problem := status.WhyUnsaved(r)
+		if r.Own != nil {
+			problem = cmp.Or(problem, r.Own.Problem)
+		}
+		if problem != "" {
+			clauses = append(clauses, "the journal of "+name(n.Addr, n.ID)+" is not written: "+problem)
+		}
+	}
+	if clauses == nil {
+		return Finding{}
+	}
+	return Finding{AtRisk, "journal-fails", list(clauses, "; "), cureJournal}
+}
+
+func (f Facts) missingJournals() Finding {
+	without := recoveryOf(f.Status).Without
+	if len(without) == 0 {
+		return Finding{}
+	}
+	return Finding{AtRisk, "no-journal", subject(without, "has", "have") + " no journal, so all data is in memory alone",
+		"Start every node with -recover"}
+}
+
+func (f Facts) lateBackups() Finding {
+	var late []string
+	for _, b := range recoveryOf(f.Status).Backups {
+		if status.IsLate(b.BehindMS) {
+			late = append(late, ctl.Backups+"/"+b.Name)
+		}
+	}
+	if late == nil {
+		return Finding{}
+	}
+	return Finding{AtRisk, "backup",
+		byNumber(len(late), "the backup ", "the backups ") + subject(late, "has", "have") +
+			" saved nothing of the last minute",
+		"Start doozer-backup run, or look at its log and its disk. If it is retired, delete that file"}
+}
+
+// The percentages of its limit from which the tree or a directory counts as nearly full, and as
+// full. A write that would exceed the limit is refused, so 100 is hardly ever reached.
+const (
+	nearlyFull = 90
+	full       = 99
+)
+
+func (f Facts) fullTree() Finding {
+	var clauses []string
+	check := func(what string, used, most int64) {
+		switch part := float64(used) / float64(max(most, 1)) * 100; {
+		case most < 0:
+		case part >= full:
+			clauses = append(clauses, what+" is full")
+		case part >= nearlyFull:
+			clauses = append(clauses, what+" is nearly full")
+		}
+	}
+	check("the store", f.Status.Bytes, f.Status.MaxBytes)
+	for _, q := range f.Status.Quotas {
+		check(q.Dir, q.Bytes, q.MaxBytes)
+	}
+	if clauses == nil {
+		return Finding{}
+	}
+	return Finding{AtRisk, "full", list(clauses, ", ") + ", and writes above the limit are refused",
+		"Delete files, or raise the limit: -max-bytes on all nodes, the disks of the journals, or the file below " +
+			"/ctl/quota"}
+}
+
+func (f Facts) refusingNodes() Finding {
+	var names []string
+	for _, n := range f.nodes() {
+		if n.RefusesClients() {
+			names = append(names, name(n.Addr, n.ID))
+		}
+	}
+	if names == nil {
+		return Finding{}
+	}
+	return Finding{AtRisk, "refuses", subject(names, "has", "have") + " refused clients or watches in the last 5 minutes",
+		"The node's log names the limit. Raise -max-clients, ulimit -n, -max-clients-host or -max-watches, or add nodes"}
+}

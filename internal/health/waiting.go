@@ -1,0 +1,45 @@
+package health
+
+import "strings"
+
+// Wait is a node that serves no clients yet.
+type Wait struct {
+	Addr string
+	For  string // what it waits for
+}
+
+// ForCluster is what a node waits for while it knows no more exact reason.
+const ForCluster = "its cluster"
+
+// ForJournals returns what a recovered node waits for, given why it refuses clients.
+func ForJournals(closed string) string { return "the journals: " + closed }
+
+const waitsFor = " waits for "
+
+// String returns the clause by which a node tells clients why it waits.
+func (w Wait) String() string { return w.Addr + waitsFor + w.For }
+
+// ParseWait reads the refusal of the waiting node at addr. A node that keeps its reason secret, or
+// is of an older release, does not name itself.
+func ParseWait(addr, refusal string) Wait {
+	name, whom, ok := strings.Cut(refusal, waitsFor)
+	switch {
+	case ok && name == "the node":
+		return Wait{addr, whom}
+	case ok && !strings.Contains(name, " "):
+		return Wait{name, whom}
+	case strings.Contains(refusal, "recovered cluster"): // it has a tree, and its server refuses
+		return Wait{addr, ForJournals(refusal)}
+	}
+	return Wait{addr, ForCluster}
+}
+
+// waiting returns the finding about nodes that wait.
+func waiting(nodes []Wait) Finding {
+	var clauses []string
+	for _, w := range nodes {
+		clauses = append(clauses, w.String())
+	}
+	return Finding{Down, "waits", "no clients are served yet: " + list(clauses, "; "),
+		"Start or repair what is missing, and restart no node that runs"}
+}

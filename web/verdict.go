@@ -1,0 +1,54 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/proto"
+)
+
+// This file shows the verdict of package health over HTTP.
+
+// healthInfo is the answer of /v1/health.
+type healthInfo struct {
+	State    health.State   `json:"state"`
+	Findings health.Verdict `json:"findings"` // the worst first
+}
+
+// serveHealth answers with the verdict. The status is 200 in every state, unlike that of /readyz.
+func (rq *request) serveHealth() error {
+	v := rq.assess(rq.statusInTime())
+	return rq.send(healthInfo{v.State(), v})
+}
+
+// assess returns the verdict for the sender, from the result of a request for the node's status. It
+// names no directory that the sender cannot see.
+func (rq *request) assess(st *proto.Status, err error) health.Verdict {
+	switch {
+	case errors.Is(err, api.ErrReadonly): // it has ended, and looks for its cluster again
+		return health.Assess(health.Facts{Waiting: []health.Wait{{Addr: "this node", For: health.ForCluster}}})
+	case errors.Is(err, context.DeadlineExceeded):
+		return health.Assess(health.Facts{Stuck: errors.New("its main loop does not answer")})
+	case err != nil:
+		return health.Assess(health.Facts{Stuck: err})
+	}
+	sight.HideStatus(st, rq.who.User())
+	return health.Assess(health.ReadFacts(st, rq.cfg.Store.View()))
+}
+
+// verdictText returns a verdict with a line for each finding.
+func verdictText(v health.Verdict) string { return strings.Join(v.Lines(), "\n") + "\n" }
+
+// healthMetrics sends a verdict. Alerts fire on the state and the cause, which are stable, and look
+// up the words.
+func healthMetrics(to metrics, v health.Verdict) {
+	gauge(to, "health", "The state of the cluster, as this node sees it: 0 well, 1 at risk, 2 down.", v.State().Rank())
+	for _, f := range v {
+		gauge(to, "health_info", "Always 1; a series for each line that doozer status begins with.",
+			1, "state", string(f.State), "cause", f.Cause, "why", f.Why, "cure", f.Cure)
+	}
+}

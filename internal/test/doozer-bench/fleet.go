@@ -29,10 +29,10 @@ const (
 )
 
 const (
-	programsPerProcess = 2500
-	startsPerSecond    = 1000            // of all processes together
-	fleetRest          = 5 * time.Second // before the first step
-	fleetStepTime      = time.Minute     // limits the start of the programs, and each step
+	fleetProcesses  = 4
+	startsPerSecond = 1000            // of all processes together
+	fleetRest       = 5 * time.Second // before the first step
+	fleetStepTime   = time.Minute     // limits the start of the programs, and each step
 )
 
 // The rows that have goals.
@@ -140,7 +140,8 @@ func uriOf(addrs []string) string { return "doozer:?ca=" + strings.Join(addrs, "
 
 // startFleet writes the configuration, and returns when all programs have it.
 func (d *drill) startFleet(ctx context.Context, overHTTP bool) error {
-	ctx, cancel := context.WithTimeout(ctx, fleetStepTime+time.Duration(d.programs)*time.Second/startsPerSecond)
+	pace := time.Duration(d.programs) * time.Second / startsPerSecond
+	ctx, cancel := context.WithTimeout(ctx, fleetStepTime+pace)
 	defer cancel()
 	config := new(client.Txn).Set(versionFile, client.Clobber, []byte("0"))
 	for i := range configFiles - 1 {
@@ -150,13 +151,13 @@ func (d *drill) startFleet(ctx context.Context, overHTTP bool) error {
 		return err
 	}
 
-	part := fleetPart{Addrs: d.nodes.addrs, OverHTTP: overHTTP}
+	part := fleetPart{Addrs: d.nodes.addrs, OverHTTP: overHTTP, StartTime: pace}
 	if overHTTP {
 		part.Addrs = d.nodes.httpAddrs
 	}
-	for ; part.First < d.programs; part.First += programsPerProcess {
-		part.Count = min(programsPerProcess, d.programs-part.First)
-		part.StartTime = time.Duration(d.programs) * time.Second / startsPerSecond
+	for i := range fleetProcesses {
+		part.First += part.Count
+		part.Count = (i+1)*d.programs/fleetProcesses - part.First
 		arg, err := json.Marshal(part)
 		if err == nil {
 			err = d.fleet.startSelf(fleetCommand, string(arg))

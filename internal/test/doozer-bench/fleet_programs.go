@@ -30,7 +30,7 @@ type fleetPart struct {
 }
 
 // startingAtOnce limits the programs of a process that have not read the configuration yet.
-const startingAtOnce = 32
+const startingAtOnce = 16
 
 // fleetReport is the state of some programs.
 type fleetReport struct {
@@ -131,7 +131,7 @@ func runFleet(arg string) error {
 	}
 	// A collection delays all programs of this process together, which no real fleet suffers.
 	debug.SetGCPercent(400)
-	runtime.GOMAXPROCS(max(1, runtime.NumCPU()/4)) // idle threads would spin on the cores that the nodes need
+	runtime.GOMAXPROCS(max(1, runtime.NumCPU()/fleetProcesses)) // idle threads would spin on the nodes' cores
 	run := runGoProgram
 	if part.OverHTTP {
 		run = runHTTPProgram

@@ -48,7 +48,8 @@ func runHTTPProgram(ctx context.Context, addrs []string, file string, tally *fle
 		Name    string `json:"session"`
 		LeaseMS int64  `json:"lease_ms"`
 	}
-	if err := requests.ask(ctx, httpRequest{method: "POST", target: "/v1/sessions"}, httpTimeout, &session); err != nil {
+	create := httpRequest{method: "POST", target: "/v1/sessions"}
+	if err := requests.ask(ctx, create, httpTimeout, &session); err != nil {
 		return err
 	}
 	set := httpRequest{method: "PUT", target: "/v1/files" + file + "?session=" + session.Name}
@@ -91,7 +92,9 @@ type httpChannel struct {
 
 // send sends a request to one node after the other, until read has accepted the body of a
 // successful answer. "Too late" is the result only if all nodes say it.
-func (c *httpChannel) send(ctx context.Context, r httpRequest, timeout time.Duration, read func(io.Reader) error) error {
+func (c *httpChannel) send(
+	ctx context.Context, r httpRequest, timeout time.Duration, read func(io.Reader) error,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	count, first := len(c.addrs), int(c.first.Load())
@@ -246,7 +249,8 @@ func (m *httpMirror) watch(ctx context.Context) error {
 	var lines *bufio.Scanner
 	if err := m.send(ctx, httpRequest{
 		method: "GET", target: "/v1/watch?glob=" + configGlob,
-		headers: fmt.Sprintf("Last-Event-ID: %s\r\nDoozer-Seen: %d\r\nDoozer-Until: rights-change\r\n", m.position, m.seen),
+		headers: fmt.Sprintf("Last-Event-ID: %s\r\nDoozer-Seen: %d\r\nDoozer-Until: rights-change\r\n",
+			m.position, m.seen),
 	}, 2*httpTimeout, func(body io.Reader) error {
 		lines = bufio.NewScanner(body)
 		return nil

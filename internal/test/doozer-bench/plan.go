@@ -23,8 +23,8 @@ type section struct {
 	goals   []goal
 }
 
-// plan returns all sections. Of the peers, neither waits for a disk, except in "durable", "httpwatch"
-// and restarts. There, writes are on disk at a majority of the nodes.
+// plan returns all sections. Of the peers, neither waits for a disk, except in "durable",
+// "httpwatch" and restarts. There, writes are on disk at a majority of the nodes.
 func (b *bench) plan() []section {
 	const (
 		someWrites, manyWrites = "writes a second, 64 outstanding", "writes a second, 256 outstanding"

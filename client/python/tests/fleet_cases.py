@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import http.server
 import json
 import logging
@@ -9,6 +10,8 @@ import os
 import queue
 import random
 import socket
+import ssl
+import subprocess
 import sys
 import tempfile
 import threading
@@ -20,7 +23,7 @@ from urllib.parse import parse_qsl, urlsplit
 from stalls import ignore_stalls
 
 import doozer
-from doozer import _attempts, _saved_copy
+from doozer import _attempts, _mirror, _saved_copy
 
 SECRET = "web:s3cret-of-twenty-characters"
 FULL = 503, {"error": "OTHER", "reason": "NODE_FULL"}
@@ -241,7 +244,7 @@ def check_spread(node: Node, _: Path) -> None:
 
 
 def start_mirror(node: Node, file: Path, timeout: float = 60, glob: str = "/m/*", secret: str | None = SECRET) -> doozer.Mirror:
-    return doozer.Client(node.url, secret=secret, timeout=timeout).mirror(glob, save=file)
+    return doozer.Client(node.url, secret=secret, timeout=timeout).mirror(glob, save=file, wait=timeout)
 
 
 def check_start_from_copy(node: Node, file: Path) -> None:
@@ -249,7 +252,8 @@ def check_start_from_copy(node: Node, file: Path) -> None:
         assert json.loads(file.read_text())["files"] == [{"path": "/m/a", "rev": 1, "value": "1"}]
         mirror.wait(node.change("/m/b", "größe"))
     told = json.loads(file.read_text())
-    assert (told["version"], told["addresses"], told["glob"], told["user"], told["rev"]) == (1, [node.url], "/m/*", "web", 6), told
+    user = hashlib.sha256(b"web").hexdigest()
+    assert (told["version"], told["addresses"], told["glob"], told["user"], told["rev"]) == (1, [node.url], "/m/*", user, 6), told
     assert file.stat().st_mode & 0o777 == 0o600 and "s3cret" not in file.read_text() and os.listdir(file.parent) == [file.name]
 
     told["time"] = time.strftime("%Y-%m-%dT%H:%M:%S.123456789+01:00", time.gmtime(time.time() + 3600 - 86400))
@@ -269,6 +273,77 @@ def check_start_from_copy(node: Node, file: Path) -> None:
         assert [change.path for change in next(changes)] == ["/m/b", "/m/c", "/m/d"]
         assert mirror.problem is None and mirror.age == 0
         await_true(lambda: "/m/d" in file.read_text())
+
+
+def check_secret_with_colon(node: Node, file: Path) -> None:
+    """A secret of the cluster can look like that of a user. The copy has no part of it."""
+    for secret in ("s3cret:s3cret", "s3cret:s3cret-of-twenty-characters"):
+        start_mirror(node, file, secret=secret).close()
+        assert "s3cret" not in file.read_text()
+
+
+def check_wait(node: Node, file: Path) -> None:
+    """A copy is used long before the client's timeout. Without one, the mirror continues to ask the nodes."""
+    db, default, _mirror.SAVED_WAIT = doozer.Client(node.url, timeout=600), _mirror.SAVED_WAIT, 0.05
+    assert default == 3
+    load = _saved_copy.CopyFile.read
+    try:
+        node.go_down()
+        _saved_copy.CopyFile.read = lambda copy: node.refusals.clear() or load(copy)
+        with db.mirror("/m/*", save=file) as mirror:
+            assert mirror.problem is None
+        _saved_copy.CopyFile.read = load
+
+        for path in ("/v1/walk", "/v1/watch"):
+            node.refusals, begun = {path: FULL}, time.monotonic()
+            with db.mirror("/m/*", save=file) as mirror:
+                assert "saved copy" in str(mirror.problem) and time.monotonic() - begun < 300
+    finally:
+        _mirror.SAVED_WAIT, _saved_copy.CopyFile.read = default, load
+    for wait in (0, float("nan"), "3"):
+        assert "wait is" in str(failure(ValueError, lambda wait=wait: db.mirror("/m/*", save=file, wait=wait)))
+
+
+DAEMON = """
+import doozer, os, sys
+mirror = doozer.Client(sys.argv[1], timeout=60).mirror("/m/*", save="copy.json", wait=60)
+if os.fork():
+    sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
+os.chdir("other")
+assert mirror["/m/a"].text == "1"
+"""
+
+
+def check_daemon(node: Node, file: Path) -> None:
+    """A process that forks and changes its directory keeps the copy where it was."""
+    (file.parent / "other").mkdir()
+    subprocess.run([sys.executable, "-W", "ignore", "-c", DAEMON, node.url], cwd=file.parent, check=True)
+    assert file.exists() and os.listdir(file.parent / "other") == []
+
+
+def check_close_during_read(node: Node, file: Path) -> None:
+    """A signal handler can close a mirror while the thread that it has interrupted has the mirror's lock."""
+    mirror = start_mirror(node, file)
+    mirror._client.timeout = 0.05
+
+    def close() -> None:
+        with mirror._changed:
+            mirror.close()
+
+    reader = threading.Thread(target=close, daemon=True)
+    reader.start()
+    await_true(lambda: not reader.is_alive())
+
+
+def check_trust_of_health_checks() -> None:
+    """A health check trusts the certificates that http.client trusts, which a program can change."""
+    default, made = ssl._create_default_https_context, []
+    ssl._create_default_https_context = lambda: made.append(True) or default()
+    try:
+        doozer.HealthCheck.http("https://127.0.0.1/health")
+    finally:
+        ssl._create_default_https_context = default
+    assert made
 
 
 def check_unusable_copies(node: Node, file: Path) -> None:
@@ -367,6 +442,7 @@ def check_full_disk(node: Node, file: Path) -> None:
 
 def main() -> None:
     ignore_stalls()
+    check_trust_of_health_checks()
     logging.disable(logging.WARNING)
     _saved_copy.PAUSE = 0.01
     for check in (check_reconnections, check_spread):
@@ -374,7 +450,9 @@ def main() -> None:
             check(node, Path())
 
     _attempts.Backoff.of_watches = lambda: _attempts.Backoff(0.01, 0.04, 0)
-    copies = check_start_from_copy, check_unusable_copies, check_refused_user, check_age, check_full_disk
+    copies = check_start_from_copy, check_unusable_copies, check_refused_user, check_age, check_full_disk, check_secret_with_colon, check_wait
+    if "ON_LOOP" not in globals():  # see on_loop.py
+        copies += check_daemon, check_close_during_read
     for check in (check_loading, check_refused_watch, check_watch_refused_later, check_rights, *copies):
         with Node() as node, tempfile.TemporaryDirectory() as folder:
             check(node, Path(folder, "copy.json"))

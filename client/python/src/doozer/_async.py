@@ -135,11 +135,11 @@ class AsyncClient(BaseClient, _Closing):
         """Return every file that matches glob, as a change, and then each change, for async for. See Client.follow."""
         return self._track(AsyncFollower(self, glob))
 
-    def mirror(self, glob: str = "/**", save: FilePath | None = None) -> Opening[AsyncMirror]:
+    def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: float | None = None) -> Opening[AsyncMirror]:
         """Return a live copy of the files that match glob. With save, it can start from that file during an outage. See Client.mirror."""
 
         async def begin() -> AsyncMirror:
-            mirror = AsyncMirror(self, glob, save)
+            mirror = AsyncMirror(self, glob, save, wait)
             await mirror._begin()
             return self._track(mirror)
 

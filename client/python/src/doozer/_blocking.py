@@ -108,13 +108,13 @@ class Client(BaseClient):
         finally:
             follower._drop()
 
-    def mirror(self, glob: str = "/**", save: FilePath | None = None) -> Mirror:
+    def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: float | None = None) -> Mirror:
         """Return a live copy of the files that match glob, once it is complete and has its watch. Use it in a with statement, or close it.
 
-        With save, the mirror keeps a private copy in that file. If no node answers within the client's timeout, it starts with that
-        copy, and becomes live when it can. Until then, its problem and age say so.
+        With save, the mirror keeps a private copy in that file. If no node answers within wait seconds, it starts with that copy, and
+        becomes live when it can. Until then, its problem and age say so. wait is by default 3, or the client's timeout if that is shorter.
         """
-        return Mirror(self, glob, save)
+        return Mirror(self, glob, save, wait)
 
     def session(self, lease: int | None = None, label: str = "") -> Session:
         """Begin a session, to which files and locks can belong. Use it in a with statement, or close it.
@@ -190,8 +190,8 @@ class Mirror(BaseMirror):
     would not solve, reads raise the reason. A forked process reads the files again.
     """
 
-    def __init__(self, client: Client, glob: str, save: FilePath | None = None) -> None:
-        super().__init__(client, glob, save)
+    def __init__(self, client: Client, glob: str, save: FilePath | None = None, wait: float | None = None) -> None:
+        super().__init__(client, glob, save, wait)
         run_blocking(self._begin())
 
     def _check_process(self) -> None:

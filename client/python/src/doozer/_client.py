@@ -152,14 +152,14 @@ class BaseClient(ABC):
         answer = await self.nodes.ask("POST", "/v1/txn", None, body, headers, timeout or self.timeout, repeatable)
         return int(answer.json()["rev"])
 
-    async def _walk(self, glob: str) -> Walk:
+    async def _walk(self, glob: str, timeout: float | None = None) -> Walk:
         check_glob(glob)
         files: list[File] = []
-        after, rev = None, None
+        after, rev, timeout = None, None, timeout or self.timeout
         whole: Query = {"values": 1, "limit": MAX_WALK}
         while True:
             try:
-                answer = await self.nodes.ask("GET", "/v1/walk", {"glob": glob, "after": after, "rev": rev, **whole}, timeout=self.timeout)
+                answer = await self.nodes.ask("GET", "/v1/walk", {"glob": glob, "after": after, "rev": rev, **whole}, timeout=timeout)
             except DoozerError as why:
                 if why.status != 400 or not whole:
                     raise

@@ -52,7 +52,8 @@ class HealthCheck:
         parts = urlsplit(url)
         if parts.scheme not in ("http", "https") or not parts.hostname:
             raise ValueError("the URL of a health check has the form http://host:port/path")
-        name, tls = parts.hostname, ssl.create_default_context() if parts.scheme == "https" else None
+        # As http.client does: programs replace this function to trust the certificate of their own service (PEP 476).
+        name, tls = parts.hostname, ssl._create_default_https_context() if parts.scheme == "https" else None
         port = parts.port or (80 if tls is None else 443)
         host = f"[{name}]" if ":" in name else name.encode("idna").decode()
         headers = {"Host": host + (f":{parts.port}" if parts.port else ""), "User-Agent": "doozer-health-check"}

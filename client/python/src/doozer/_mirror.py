@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import numbers
 import os
 import time
 from collections.abc import ItemsView, Iterator, KeysView, Mapping, ValuesView
@@ -13,13 +14,14 @@ from ._client import BaseClient, File, Walk
 from ._errors import OUTAGES, Denied, DoozerError, NotFound, TooLate, Unavailable, error_of
 from ._nodes import check_path
 from ._runtime import Job
-from ._saved_copy import FilePath, Saved, Saver
+from ._saved_copy import FilePath, Saved, Saver, resolve_path
 from ._values import check_rev, wait_limit
 from ._watch import BaseWatch, Change, check_glob
 
 log = logging.getLogger(__package__)
 
 PAUSE = 0.1  # seconds between two attempts to read the files while the caller waits
+SAVED_WAIT = 3.0  # seconds without an answer after which a mirror starts with its saved copy, by default
 
 _T = TypeVar("_T")
 
@@ -104,12 +106,16 @@ class View(Mapping[str, "File"]):
 class BaseMirror:
     """The logic of Mirror and AsyncMirror."""
 
-    def __init__(self, client: BaseClient, glob: str, save: FilePath | None) -> None:
+    def __init__(self, client: BaseClient, glob: str, save: FilePath | None, wait: float | None) -> None:
         check_glob(glob)
         if not glob:  # such as a variable that is not set, which a node would take for all files
             raise error_of(400, "BAD_PATH", "the glob is empty: all files are '/**'")
+        if wait is not None and not (isinstance(wait, numbers.Real) and wait > 0):
+            raise ValueError("wait is a number of seconds above 0")
 
-        self._client, self._glob, self._saved_as = client, glob, save
+        self._client, self._glob = client, glob
+        self._saved_as = None if save is None else resolve_path(save)
+        self._saved_wait = wait or min(SAVED_WAIT, client.timeout)
         self._process = os.getpid()
         self._confirmed = 0.0  # the time of day when a node last confirmed that the files were current; 0: there are none yet
         self._end: DoozerError | None = None  # why the mirror has ended
@@ -131,7 +137,7 @@ class BaseMirror:
         self._job: Job | None = None
         self._saver = None if self._saved_as is None else Saver(self._saved_as, self._client, self._glob, self._snapshot)
         try:
-            await self._load_in_time()
+            await self._load_or_use_saved()
             if self._saver is not None:
                 await self._saver.begin(is_current=not self._is_late)
         except BaseException as why:
@@ -146,43 +152,55 @@ class BaseMirror:
         self._process = os.getpid()
         self._job = runtime.spawn(self._run(), "doozer-mirror")
 
-    async def _load_in_time(self) -> None:
-        """Read all files and begin the watch, or else take the saved copy.
+    async def _load_or_use_saved(self) -> None:
+        """Read all files and begin the watch, or else take the saved copy. Without a usable one, the nodes get the client's whole timeout."""
+        if self._saver is None:
+            return await self._load_in_time(self._client.timeout)
+        try:
+            return await self._load_in_time(self._saved_wait)
+        except OUTAGES as outage:
+            why: DoozerError = outage
+        try:
+            return self._use_saved(await self._saver.load(), why)
+        except (OSError, ValueError) as error:
+            unusable = error
+
+        if self._saved_wait < self._client.timeout:
+            try:
+                return await self._load_in_time(self._client.timeout - self._saved_wait)
+            except OUTAGES as outage:
+                why = outage
+        raise _outage_with(f"{why.detail}; the saved copy cannot be used: {unusable}", why) from why
+
+    async def _load_in_time(self, timeout: float) -> None:
+        """Read all files and begin the watch, with timeout seconds for each request.
 
         If the history is short, the revision of the first files can be gone before the last ones are read.
         """
         end = time.monotonic() + self._client.timeout
         while True:
             try:
-                return await self._load()
+                return await self._load(timeout)
             except TooLate:
                 if time.monotonic() > end:
                     raise
-            except OUTAGES as why:
-                return await self._use_saved(why)
             await self._client._runtime.sleep(PAUSE)
 
-    async def _use_saved(self, why: DoozerError) -> None:
-        """Continue with old files during an outage, or raise its error if the caller has no saved copy."""
-        if self._saver is None:
-            raise why
-        try:
-            saved = await self._saver.load()
-        except (OSError, ValueError) as unusable:
-            raise _outage_with(f"{why.detail}; the saved copy cannot be used: {unusable}", why) from why
+    def _use_saved(self, saved: Saved, why: DoozerError) -> None:
+        """Continue with old files during an outage."""
         if not self._confirmed:  # otherwise the mirror has files that are newer
             self._replace(Walk(list(saved.files), saved.rev), saved.confirmed)
         self._outage, self._is_saved = why, True
         log.warning("the mirror of %s is not live: %s", self._glob, self.problem)
 
-    async def _load(self) -> None:
+    async def _load(self, timeout: float | None = None) -> None:
         """Read all files, and begin a watch from there. Only with that watch the mirror is live."""
         begun = time.time()
-        walk = await self._client._walk(self._glob)
+        walk = await self._client._walk(self._glob, timeout)
         if not walk.files and not self._confirmed:
             await self._check_no_directory()
         try:
-            await self._open_watch(walk.rev)
+            await self._open_watch(walk.rev, timeout)
         except OUTAGES:
             self._replace(walk, begun)
             self._is_late = False
@@ -191,11 +209,11 @@ class BaseMirror:
             self._replace(walk, begun)
             self._is_late, self._outage = False, None
 
-    async def _open_watch(self, rev: int) -> BaseWatch:
+    async def _open_watch(self, rev: int, timeout: float | None = None) -> BaseWatch:
         watch = self._watch = BaseWatch(self._client, self._glob, rev + 1, rev, self._backoff)
         if self._end is None:  # otherwise close did not see the watch
             try:
-                await watch._begin()
+                await watch._begin(timeout)
             except BaseException:
                 self._watch = None
                 raise

@@ -48,6 +48,18 @@ class Saved(NamedTuple):
     confirmed: float  # the time of day when a node last confirmed that they were current
 
 
+def resolve_path(save: FilePath) -> str:
+    """Return the absolute path of a copy, which stays right when the program changes its directory. Raise an error if there can be none."""
+    if not isinstance(save, (str, os.PathLike)):
+        raise TypeError(f"save is the path of a file, not {type(save).__name__}")
+    path = os.path.realpath(save)  # a rename must not replace a link
+    if not os.path.isdir(folder := os.path.dirname(path)):
+        raise ValueError(f"the copy cannot be saved as {path}: there is no directory {folder}")
+    if os.path.exists(path) and not os.path.isfile(path):
+        raise ValueError(f"the copy cannot be saved as {path}: that is not a regular file")
+    return path
+
+
 class CopyFile:
     """The file of a copy. All of its methods block.
 
@@ -55,15 +67,9 @@ class CopyFile:
     length and lies in the first sector, which a disk writes whole or not at all.
     """
 
-    def __init__(self, path: FilePath, owner: Owner) -> None:
-        if not isinstance(path, (str, os.PathLike)):
-            raise TypeError(f"save is the path of a file, not {type(path).__name__}")
-        self.path, self._owner = os.path.realpath(path), owner  # a rename must not replace a link
-        self._folder, name = os.path.split(self.path)
-        if not os.path.isdir(self._folder):
-            raise ValueError(f"the copy cannot be saved as {self.path}: there is no directory {self._folder}")
-        if os.path.exists(self.path) and not os.path.isfile(self.path):
-            raise ValueError(f"the copy cannot be saved as {self.path}: that is not a regular file")
+    def __init__(self, path: str, owner: Owner) -> None:
+        self.path, self._owner = path, owner
+        self._folder, name = os.path.split(path)
         self._prefix = f".{name}.doozer-"  # of temporary files
         self._lock = threading.Lock()  # protects the file and the next one
         self._refused = False
@@ -183,9 +189,9 @@ def _parse_file(told: dict[str, Any]) -> File:
 class Saver:
     """Keeps the file of a mirror up to date, in a job of its own: a slow or full disk neither delays nor ends the mirror."""
 
-    def __init__(self, path: FilePath, client: BaseClient, glob: str, snapshot: Callable[[], Saved]) -> None:
+    def __init__(self, path: str, client: BaseClient, glob: str, snapshot: Callable[[], Saved]) -> None:
         self._file = CopyFile(path, Owner(client.nodes.addresses, glob, client.nodes.user))
-        self._runtime, self._snapshot = client._runtime, snapshot
+        self._client, self._runtime, self._snapshot = client, client._runtime, snapshot
         self._wake, self._closed = Flag(self._runtime), Flag(self._runtime)
         self._job: Job | None = None
         self._has_changed = False  # the mirror has files that are not saved
@@ -251,8 +257,12 @@ class Saver:
             log.error("a node has refused the user, but the saved copy %s cannot be deleted: %s", self._file.path, why)
 
     async def close(self) -> None:
-        """Save what is left, and end the job."""
+        """Save what is left, and end the job.
+
+        It waits for the client's timeout at most. The disk can hang, or the caller is a signal handler that has interrupted a read of the
+        mirror, whose lock the job needs.
+        """
         self._closed.set()
         self._wake.set()
         if self._job is not None:
-            await self._job.join()
+            await self._job.join(self._client.timeout)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import codecs
+import hashlib
 import math
 import re
 import threading
@@ -13,7 +14,7 @@ Value = Union[str, bytes]
 ANY = -1  # any revision of a file
 MISSING = 0  # the revision of a file that does not exist
 
-MIN_USER_SECRET = 20  # characters of the shortest secret that a user can have
+MIN_USER_SECRET = 20  # bytes of the shortest secret that a user can have
 
 _SECRET = re.compile(r"""\s*(?:(?:export[ \t]+)?DOOZER_[A-Z_]+[ \t]*=)?\s*(["']?)(.*?)\1\s*""", re.DOTALL)
 
@@ -44,9 +45,13 @@ def secret_in(value: Value) -> str:
 
 
 def user_of(secret: str) -> str:
-    """Return the name in the secret of a user, or "". A secret of the cluster can have a colon, too: the rest is then long enough to keep it safe."""
-    name, _, rest = secret.partition(":")
-    return name if len(rest) >= MIN_USER_SECRET else ""
+    """Return the SHA-256 of the name in the secret of a user, or "".
+
+    A client cannot tell that name from the beginning of a secret of the cluster that has a colon, so it must not save it as text. Even if
+    the beginning is guessed from its hash, MIN_USER_SECRET bytes stay unknown.
+    """
+    name, _, rest = secret.encode().partition(b":")
+    return hashlib.sha256(name).hexdigest() if len(rest) >= MIN_USER_SECRET else ""
 
 
 def check_rev(rev: int) -> None:

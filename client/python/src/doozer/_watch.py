@@ -57,12 +57,12 @@ class BaseWatch:
         self._began = False
         self._early: Change | None = None  # the first event, if it was a change
 
-    async def _begin(self) -> None:
-        """Find a node that accepts the watch, unless that has been done."""
+    async def _begin(self, timeout: float | None = None) -> None:
+        """Find a node that accepts the watch, unless that has been done. timeout is by default that of the client."""
         if self._began or self._closed:
             return
         try:
-            self._early, self._began = await self._read(), True
+            self._early, self._began = await self._read(timeout), True
         except BaseException as why:
             self._drop()
             if not (self._closed and isinstance(why, OUTAGES)):
@@ -92,22 +92,22 @@ class BaseWatch:
             self._waits = True
             return None
 
-    async def _open(self) -> Stream:
+    async def _open(self, timeout: float) -> Stream:
         pause = self._resume - time.monotonic()
         if pause > 0:
             await self._attempts.abandoned.wait(pause)
         query = {"glob": self._glob, "rev": None if self._last else self._rev}
         headers = {"Last-Event-ID": self._last} if self._last else {}
         headers.update({"Doozer-Seen": str(self._seen), **self._until})
-        nodes, timeout = self._client.nodes, self._client.timeout
+        nodes = self._client.nodes
         limit = max(timeout, nodes.round_time) if self._last else timeout
         self._stream = await nodes.open("/v1/watch", query, headers, limit, SILENCE, self._attempts)
         self._is_new, self._is_level, self._waits, self._opened = True, False, False, time.monotonic()
         return self._stream
 
-    async def _read(self) -> Change | None:
+    async def _read(self, timeout: float | None = None) -> Change | None:
         """Read an event, and return the change in it, if there is one. Without a stream, begin one."""
-        stream = self._stream or await self._open()
+        stream = self._stream or await self._open(timeout or self._client.timeout)
         try:
             event = None if self._closed else await stream.next_event()
         except (OSError, http.client.HTTPException):

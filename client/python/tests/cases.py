@@ -5,11 +5,13 @@ import http.server
 import json
 import pickle
 import socket
+import ssl
 import sys
 import threading
 import time
 
 import doozer
+from doozer import _http, _threads
 from stalls import ignore_stalls
 
 with open(sys.argv[1], encoding="utf-8") as table:
@@ -181,6 +183,20 @@ def failure(call, *args, **named) -> Exception:
     raise AssertionError(f"{args} has no error, but the result {result}")
 
 
+def check_early_refusal() -> None:
+    """A node refuses a long body before it has read all of it. The answer counts, whichever error ends the sending."""
+
+    class Refusing:
+        async def send(self, _: bytes) -> None:
+            raise kind()
+
+        async def receive(self) -> bytes:
+            return b"HTTP/1.1 413 Too Large\r\n\r\n"
+
+    for kind in (BrokenPipeError, ConnectionResetError, ssl.SSLEOFError):
+        assert _threads.run_blocking(_http.exchange(Refusing(), "PUT", "/", {}, b"")).status == 413
+
+
 def main() -> None:
     ignore_stalls()
     url = serve(Node)
@@ -225,6 +241,7 @@ def main() -> None:
         for case in CASES["calls"]:
             check_call(case, url, f"http://127.0.0.1:{closed.getsockname()[1]}")
     Node.over.set()
+    check_early_refusal()
     check_locks()
     check_time_limits(url)
     print("all is well")

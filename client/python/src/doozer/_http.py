@@ -5,6 +5,7 @@ from __future__ import annotations
 import http.client
 import io
 import re
+import ssl
 from collections.abc import Mapping
 from math import inf
 
@@ -27,7 +28,7 @@ async def exchange(connection: Connection, method: str, target: str, headers: Ma
     refused: OSError | None = None
     try:
         await connection.send("\r\n".join(lines).encode("latin-1") + (body or b""))
-    except (BrokenPipeError, ConnectionResetError) as why:  # a node that refuses a long body answers before it has read all of it
+    except (BrokenPipeError, ConnectionResetError, ssl.SSLEOFError) as why:  # a node that refuses a long body answers before it has read all of it
         refused = why
     response = Response(connection)
     try:

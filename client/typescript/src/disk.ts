@@ -13,6 +13,7 @@ interface System {
     unlink(path: string): Promise<void>;
   };
   path: { resolve(...parts: string[]): string; dirname(path: string): string; basename(path: string): string };
+  crypto: { createHash(algorithm: string): { update(text: string): { digest(encoding: "hex"): string } } };
   process: { geteuid?: () => number };
 }
 
@@ -41,11 +42,16 @@ const importBuiltin = (name: string) => import(/* webpackIgnore: true */ /* @vit
 
 async function loadSystem(): Promise<System> {
   try {
-    const [fs, path, process] = await Promise.all(["node:fs/promises", "node:path", "node:process"].map(importBuiltin));
-    return { fs, path, process: process.default };
+    const [fs, path, crypto, process] = await Promise.all(["node:fs/promises", "node:path", "node:crypto", "node:process"].map(importBuiltin));
+    return { fs, path, crypto, process: process.default };
   } catch (cause) {
     throw new TypeError("a copy can be saved only where there are files, as in Node.js, and not in a browser", { cause });
   }
+}
+
+/** Returns the SHA-256 of a text, in hex. */
+export async function hashOf(text: string): Promise<string> {
+  return (await loadSystem()).crypto.createHash("sha256").update(text).digest("hex");
 }
 
 const isMissing = (why: unknown): boolean => (why as { code?: string }).code === "ENOENT";

@@ -29,7 +29,7 @@ const maxPatience = 300_000; // milliseconds that any node may be silent, even i
 
 /** The nodes of a cluster, and which of them answered last. */
 export class Nodes {
-  /** The name in the secret of a user. It is "" for a secret of the cluster, and without a secret. */
+  /** The name in the secret of a user. It can be a part of a secret of the cluster: see `userIn`. */
   readonly user: string = "";
 
   private readonly urls: string[];

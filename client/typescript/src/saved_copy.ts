@@ -1,5 +1,5 @@
 import { decodeCopy, encodeCopy, encodeHead, OtherSource, type Snapshot, type Source, splitHead } from "./copy_format.js";
-import { PrivateFile } from "./disk.js";
+import { hashOf, PrivateFile } from "./disk.js";
 import { sleep } from "./time.js";
 import { encode } from "./values.js";
 
@@ -23,9 +23,9 @@ export class SavedCopy {
     private readonly source: Source,
   ) {}
 
-  /** Returns the copy with the name of a file, which need not exist. */
+  /** Returns the copy with the name of a file, which need not exist. It saves only a hash of the user: see `userIn`. */
   static async find(name: string, source: Source): Promise<SavedCopy> {
-    return new SavedCopy(await PrivateFile.find(name), source);
+    return new SavedCopy(await PrivateFile.find(name), { ...source, user: source.user && (await hashOf(source.user)) });
   }
 
   /** The absolute path of the file. */

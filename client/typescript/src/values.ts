@@ -29,10 +29,13 @@ export function secretIn(value: Value): string {
 }
 
 /**
- * Returns the name in the secret of a user, or "". The secret of a user has 20 characters at least. A secret of the cluster can have a
- * colon, too, and then so many of its characters stay hidden.
+ * Returns the name in the secret of a user, or "". The secret of a user has 20 bytes at least. A secret of the cluster can have a
+ * colon, too. Then the result is a part of it, so it must not be shown or saved.
  */
-export const userIn = (secret: string): string => /^([^:]*):.{20}/s.exec(secret)?.[1] ?? "";
+export function userIn(secret: string): string {
+  const [, name = "", rest = ""] = /^([^:]*):(.*)$/s.exec(secret) ?? [];
+  return encode(rest).length >= 20 ? name : "";
+}
 
 export const fromBase64 = (text: string): Uint8Array => Uint8Array.from(atob(text), (c) => c.charCodeAt(0));
 export const fromHex = (text: string): Uint8Array => Uint8Array.from(text.match(/../g) ?? [], (digits) => parseInt(digits, 16));

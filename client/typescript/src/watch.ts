@@ -51,7 +51,10 @@ export function beginWatch(client: Client, glob: string, start: Start, progress:
 
 const behind = new Unavailable("the node is behind the others"); // it is cut off from them
 
-/** Returns why a node may have no new revision for 10 s after the event with the id `last`, or undefined if the cluster has none. */
+/**
+ * Returns why a node may have no new revision for 10 s after the event with the id `last`, or undefined if the cluster has none.
+ * Without `last` it only checks that a majority answers.
+ */
 async function findProblem(client: Client, glob: string, last: string | undefined, signal: AbortSignal): Promise<Unavailable | undefined> {
   try {
     const { rev } = (await (await client.ask("GET", "/v1/walk", { glob, limit: 1 }, { signal, inBackground: true })).json()) as { rev: number };
@@ -74,6 +77,7 @@ export async function* changesOf(
   let last: string | undefined; // the position after the last event, from which any node can continue
   let stream: Stream | undefined;
   let isNew = true; // the stream has sent nothing yet
+  let isOutage = false; // no node could serve the latest request. A node that is cut off accepts watches, so a stream does not end that
   const backoff = new Backoff();
   try {
     stream = await begun;
@@ -83,8 +87,10 @@ export async function* changesOf(
         const data = event.get("data");
         const hasNews = isNew || data !== undefined || event.get("id") !== last;
         last = event.get("id") ?? last;
-        isNew = false;
-        progress.problem = hasNews ? undefined : await findProblem(client, glob, last, signal);
+        if (!hasNews) progress.problem = await findProblem(client, glob, last, signal);
+        else if (!isOutage || !progress.keepsCopy || progress.isLive) progress.problem = undefined;
+        else if (isNew) progress.problem = await findProblem(client, glob, undefined, signal);
+        [isNew, isOutage] = [false, progress.problem !== undefined];
         if (progress.problem === behind) stream?.close();
         if (data === undefined) {
           if (progress.isLive && !progress.problem) progress.confirm?.();
@@ -105,7 +111,7 @@ export async function* changesOf(
       await sleep(backoff.next(), signal);
       stream = await beginWatch(client, glob, { last, inBackground: true }, progress, signal).catch((why) => {
         if (!(why instanceof Unavailable)) throw why;
-        progress.problem = why;
+        [progress.problem, isOutage] = [why, true];
         return undefined; // an outage
       });
       [isNew, progress.isLive] = [true, false];

@@ -84,7 +84,26 @@ async function checkRightsChange(node) {
   mirror.close();
 }
 
-for (const check of [checkOldWalk, checkRefusedWatch, checkPauses, checkSpread, checkRightsChange]) {
+/** A node that is cut off accepts a new watch, too. That does not end the problem of a mirror. */
+async function checkCutOff(node) {
+  const mirror = await new Client(node.url, { timeout: 1500 }).mirror("/m/*");
+  node.refusals.set("/v1/walk", { status: 503, error: "OTHER", detail: "no quorum" });
+  node.stream.write(`: up to here\nid: ${node.rev}\n\n`);
+  await until("the mirror notices it", () => mirror.problem);
+
+  node.asked = [];
+  node.stream.destroy();
+  await until("the mirror asks for a majority", () => node.count("/v1/walk") > 0 && node.count("/v1/watch") > 0);
+  await until("the new stream is read", () => mirror.progress.isLive);
+  assert.ok(mirror.problem instanceof Unavailable);
+
+  node.refusals.clear();
+  await mirror.wait(node.set("/m/a", "2"), 60_000);
+  assert.equal(mirror.problem, undefined);
+  mirror.close();
+}
+
+for (const check of [checkCutOff, checkOldWalk, checkRefusedWatch, checkPauses, checkSpread, checkRightsChange]) {
   const node = await new FakeNode().start();
   await check(node);
   node.close();

@@ -1,5 +1,6 @@
 // Check the saved copy of a mirror, in the current folder. See web/webtest/typescript_test.go.
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import * as fs from "node:fs";
 import { Client, Denied, OldCopy, Unavailable } from "doozer-client";
 import { FakeNode, until } from "./fake_node.mjs";
@@ -8,6 +9,7 @@ import { ignoreStalls } from "./stalls.mjs";
 ignoreStalls();
 const DAY = 86_400_000;
 const secret = "kim:s3cret-of-twenty-letters";
+const user = createHash("sha256").update("kim").digest("hex");
 const down = { status: 503, error: "READONLY" };
 const denied = { status: 401, error: "OTHER", detail: "permission denied" };
 const save = "copies/m.json";
@@ -30,13 +32,23 @@ async function checkContent(node) {
   node.files.unshift({ path: "/m/0", rev: 4, value: "é".repeat(100_000) }); // more than one part
   const mirror = await begin(node);
   const { time, ...rest } = saved();
-  assert.deepEqual(rest, { version: 1, addresses: [node.url], glob: "/m/*", user: "kim", rev: 5, files: node.files });
+  assert.deepEqual(rest, { version: 1, addresses: [node.url], glob: "/m/*", user, rev: 5, files: node.files });
   assert.match(time, /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/);
   assert.deepEqual([fs.statSync(save).mode & 0o777, fs.readdirSync("copies"), mirror.age], [0o600, ["m.json"], 0]);
 
   const { rev } = await mirror.wait(node.set("/m/a", "2"));
   mirror.close();
   await until("the last change is saved", () => saved().rev === rev);
+}
+
+/** The copy has no part of a secret of the cluster. The length of a user's secret counts in bytes, as at the nodes. */
+async function checkSecrets(node) {
+  for (const [text, expected] of [["kim:short", ""], [`kim:${"ж".repeat(10)}`, user], [secret, user]]) {
+    const mirror = await connect(node, { secret: text }).mirror("/m/*", { save, wait: 60_000 });
+    assert.deepEqual([saved().user, fs.readFileSync(save, "utf8").includes("kim")], [expected, false]);
+    mirror.close();
+    await mirror.copy.close();
+  }
 }
 
 /** A mirror starts with the copy, says how old that is, and becomes live. The age is true for files that have not changed for days. */
@@ -101,7 +113,7 @@ async function checkRefusal(node) {
   await saveOnce(node);
   node.refusals.set("/", denied);
   await assert.rejects(connect(node, { secret: secret.replace("kim", "lee") }).mirror("/m/*", { save, wait: 60_000 }), Denied);
-  assert.equal(saved().user, "kim");
+  assert.equal(saved().user, user);
   await assert.rejects(begin(node), Denied);
   assert.deepEqual(fs.readdirSync("copies"), []);
 
@@ -140,7 +152,7 @@ async function checkPlaces(node) {
   mirror.close();
 }
 
-for (const check of [checkContent, checkStart, checkUnusable, checkRefusal, checkPlaces]) {
+for (const check of [checkContent, checkSecrets, checkStart, checkUnusable, checkRefusal, checkPlaces]) {
   process.chdir(fs.mkdtempSync("check"));
   fs.mkdirSync("copies");
   const node = await new FakeNode().start();

@@ -52,6 +52,7 @@ type conn struct {
 	wrongUpTo int64 // see Client.JournalWrongUpTo
 
 	spread atomic.Int64 // a time.Duration: see noteSpread
+	cutOff atomic.Bool  // the node did not reach a majority when it was asked last
 
 	mu            sync.Mutex
 	draining      bool                  // new requests are refused: see drain

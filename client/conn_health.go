@@ -89,6 +89,7 @@ func (c *conn) transferTime() time.Duration {
 
 // takeReply implements sink for the majority check.
 func (h *connHealth) takeReply(r reply) {
+	h.conn.cutOff.Store(isAny(r.err, ErrNoQuorum, ErrReadonly))
 	h.quorumAsked.Store(false)
 	if errors.Is(r.err, ErrNoQuorum) {
 		h.conns.suggestMove(h.conn, r.err)

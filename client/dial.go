@@ -209,6 +209,7 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 		return cn.wrapError(r.err)
 	}
 	a.quorum = r.err == nil
+	cn.cutOff.Store(!a.quorum && d.cfg.Keepalive > 0) // without checks it would never be reset
 	return nil
 }
 

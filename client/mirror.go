@@ -30,7 +30,7 @@ type Mirror struct {
 	view    *View
 	changed chan struct{} // closed and replaced with each view
 	err     error         // why the mirror has ended; nil until then
-	behind  error         // why it reads all files again; nil once it has a new view
+	behind  error         // why it reads all files again, or waits for a watch; nil after that
 }
 
 // Mirror returns a live copy of the files that match glob, once all of them have been read and a
@@ -89,13 +89,9 @@ func (m *Mirror) readAndWatch(ctx context.Context) (*View, *Watch, error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		w, err := m.watchAfter(ctx, view)
+		w, err := m.acceptedWatchAfter(ctx, view)
 		if err == nil {
-			if err = w.stream.awaitAccepted(); err == nil {
-				return view, w, nil
-			}
-			w.Close()
-			err = callError(proto.Request_WATCH, m.glob, err)
+			return view, w, nil
 		}
 		if !isTooLate(err) {
 			return nil, nil, err
@@ -116,15 +112,16 @@ func (m *Mirror) Done() <-chan struct{} { return m.done }
 // Err returns why the mirror has ended, or nil. It is [ErrClosed] after Close. Otherwise it is an
 // error that a new attempt would not solve: the end of the context, [ErrBadPath], [ErrPermission],
 // or [ErrUnreachable] if Config.GiveUp is set. It is [ErrFull] if the mirror has lost its node, and
-// the others had no room for its watch.
+// the others had no room for its watch, unless it has a saved copy.
 func (m *Mirror) Err() error {
 	_, _, err := m.latestState()
 	return err
 }
 
 // Problem returns why the files may be old, or nil: the mirror has ended, shows its saved copy, has
-// no connection, or has to read all files again. It takes some seconds to notice that a node is
-// silent. It does not report a node that answers, but is cut off from the others.
+// no connection or no watch, or has to read all files again. It matches [ErrNoQuorum] if the node
+// answers, but is cut off from the others. It takes some seconds to notice that, or that a node is
+// silent. A Pinned client does not notice the former, and one without Config.Keepalive neither.
 func (m *Mirror) Problem() error {
 	m.mu.Lock()
 	view, err := m.view, m.err
@@ -139,8 +136,13 @@ func (m *Mirror) Problem() error {
 	case !view.saved.IsZero():
 		return m.wrapError(fmt.Errorf("it shows its saved copy, which is %v old: %w",
 			ageOf(view.saved), m.keeper.latestFailure()))
-	case m.client.conns.current.Load().endReason() != nil:
+	}
+
+	switch cn := m.client.conns.current.Load(); {
+	case cn.endReason() != nil:
 		return m.wrapError(m.client.conns.latestFailure())
+	case cn.cutOff.Load():
+		return m.wrapError(cn.wrapError(ErrNoQuorum))
 	}
 	return nil
 }
@@ -221,6 +223,12 @@ func (m *Mirror) setView(v *View) {
 	m.announceChange()
 }
 
+func (m *Mirror) setBehind(why error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.behind = why
+}
+
 // end sets the reason for the end. The first reason stands.
 func (m *Mirror) end(err error) {
 	m.mu.Lock()
@@ -252,15 +260,19 @@ func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 	for round := 0; ; round++ {
 		begun := time.Now()
 		err := m.applyChanges(ctx, w)
+		if m.keeper != nil && errors.Is(err, ErrFull) {
+			// A new mirror would start with the copy, which can be older than the view.
+			if w, err = m.awaitRoom(ctx, err); err == nil {
+				continue
+			}
+		}
 		if !isTooLate(err) {
 			return err
 		}
 		if time.Since(begun) > stableAfter {
 			round = 0
 		}
-		m.mu.Lock()
-		m.behind = err
-		m.mu.Unlock()
+		m.setBehind(err)
 		if errors.Is(err, errRightsChanged) {
 			m.keeper.dropCopy() // it may have files that are hidden now
 		}
@@ -275,6 +287,21 @@ func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 		m.keeper.noteRead(view, begun)
 		w = nil
 	}
+}
+
+// awaitRoom asks for a watch after the present view until a node accepts it. full is the latest
+// refusal.
+func (m *Mirror) awaitRoom(ctx context.Context, full error) (*Watch, error) {
+	m.setBehind(full)
+	m.keeper.log.Warn("a mirror waits for room", "glob", m.glob, "err", full)
+	for round := 1; sleep(ctx, backoff(round, m.client.conns.cfg.MaxBackoff)); round++ {
+		w, err := m.acceptedWatchAfter(ctx, m.View())
+		if !errors.Is(err, ErrFull) {
+			m.setBehind(err)
+			return w, err
+		}
+	}
+	return nil, ctx.Err()
 }
 
 // isTooLate reports whether to read all files again because their revision is gone.
@@ -316,8 +343,12 @@ func (c *Client) readAll(
 }
 
 func (c *Client) readFiles(ctx context.Context, files selection) (*View, error) {
-	from := c.conns.currentCluster()
+	cn := c.conns.current.Load()
+	from := cn.cluster
 	rev, err := c.Rev(ctx)
+	if err == nil {
+		cn.cutOff.Store(false) // the next check is seconds away
+	}
 	if err != nil || rev == 0 { // nothing was ever written
 		return &View{cluster: from}, err
 	}
@@ -352,6 +383,19 @@ func (m *Mirror) watchAfter(ctx context.Context, v *View) (*Watch, error) {
 	return m.client.newWatch(ctx, v.cluster, &watchCursor{
 		glob: m.glob, from: v.rev + 1, shown: v.rev, noMove: true, ofMirror: true, progress: m.keeper != nil,
 	})
+}
+
+// acceptedWatchAfter is watchAfter, and waits until a node has accepted the watch.
+func (m *Mirror) acceptedWatchAfter(ctx context.Context, v *View) (*Watch, error) {
+	w, err := m.watchAfter(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.stream.awaitAccepted(); err != nil {
+		w.Close()
+		return nil, callError(proto.Request_WATCH, m.glob, err)
+	}
+	return w, nil
 }
 
 // applyChanges applies the complete transactions of a watch as they arrive, and closes it. If w is

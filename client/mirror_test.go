@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -460,5 +461,32 @@ func TestLockIsPassedOnAfterOutages(t *testing.T) {
 		if took := time.Since(begun); took > 20*time.Second {
 			t.Errorf("it was free for %v, and its client connected", took)
 		}
+	})
+}
+
+// A node that is cut off from the others still answers, and keeps its watches open.
+func TestMirrorReportsNodeWithoutQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "a:1")
+		cutOff := refuseVerb(proto.Request_REV, proto.Response_OTHER, proto.DetailNoQuorum)
+		heal := func(a *fakeMember) { a.answer = nil }
+		w.do("a:1", cutOff)
+		c := w.client(w.config(), "a:1")
+		defer c.Close()
+		w.do("a:1", heal)
+		m := startMirror(t, c, "/m/*")
+		assert.Equal(t, nil, m.Problem())
+
+		const check = (checkEvery + 1) * DefaultKeepalive
+		w.do("a:1", cutOff)
+		time.Sleep(check)
+		assert.T(t, errors.Is(m.Problem(), ErrNoQuorum), m.Problem())
+		w.cut("a:1")
+		time.Sleep(2 * DefaultKeepalive) // a new connection has had no check yet
+		assert.T(t, errors.Is(m.Problem(), ErrNoQuorum), m.Problem())
+
+		w.do("a:1", heal)
+		time.Sleep(check)
+		assert.Equal(t, nil, m.Problem())
 	})
 }

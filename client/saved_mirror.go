@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -33,7 +34,7 @@ type SavedCopy struct {
 //
 // If the cluster does not give the files within saved.Wait, the mirror starts with the copy.
 // [View.Saved] says that, and how old the files are. The mirror keeps trying, and then gives the
-// differences as changes.
+// differences as changes. It also keeps trying while no node has room for its watch.
 //
 // It never uses a copy that was made with other addresses, another glob or another user. Without a
 // usable copy it returns an error after saved.Wait, or with Config.Patient waits until ctx ends.
@@ -94,11 +95,12 @@ func (cfg Config) sourceOf(u *URI, glob string) savedcopy.Source {
 // minUserSecret is the length of the shortest secret that a user can have.
 const minUserSecret = 20
 
-// userOf returns the name in the secret of a user, or "". A secret of the cluster can have a colon,
-// too. The part that follows a name is always long enough to keep such a secret safe.
+// userOf returns the SHA-256 of the name in the secret of a user, or "". The client cannot tell
+// that name from the beginning of a secret of the cluster that has a colon, so it saves no name as
+// text. Even if the beginning is guessed from its hash, minUserSecret bytes stay unknown.
 func userOf(secret string) string {
 	if name, rest, _ := strings.Cut(secret, ":"); len(rest) >= minUserSecret {
-		return name
+		return fmt.Sprintf("%x", sha256.Sum256([]byte(name)))
 	}
 	return ""
 }

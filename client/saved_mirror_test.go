@@ -11,12 +11,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 )
 
@@ -159,7 +161,8 @@ func TestSavedMirrorStartsWithoutCluster(t *testing.T) {
 	})
 }
 
-// A node without a majority confirms nothing, and gives a starting program no files.
+// A node without a majority confirms nothing, and gives a starting program no files. The mirror
+// says so.
 func TestSavedMirrorWithoutQuorum(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startCluster(t, 2, steadyConfig())
@@ -171,8 +174,10 @@ func TestSavedMirrorWithoutQuorum(t *testing.T) {
 			return m
 		}
 		m := start()
+		assert.Equal(t, nil, m.Problem())
 		nodes[1].kill(t)
 		time.Sleep(time.Minute)
+		assert.T(t, errors.Is(m.Problem(), ErrNoQuorum), m.Problem())
 		m.Close()
 		confirmed, old := start().View().Saved()
 		assert.T(t, old && time.Since(confirmed) > 50*time.Second, confirmed)
@@ -205,6 +210,23 @@ func TestSavedCopyIsOnlyForItsSource(t *testing.T) {
 		assert.Equal(t, map[string]string{"/shop/title": "one"}, viewContents(m.View()))
 	})
 	assert.Equal(t, rights.MinSecret, minUserSecret)
+}
+
+// A secret of the cluster can look like that of a user.
+func TestSavedCopyHasNoPartOfSecret(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		const secret = "first-part:and a long rest of the secret"
+		secrets, err := access.New(secret, "")
+		assert.Equal(t, nil, err)
+		cfg := steadyConfig()
+		cfg.Secrets = secrets
+		addr, saved := startNode(t, cfg).Started.Addr, SavedCopy{File: filepath.Join(t.TempDir(), "copy")}
+		m, err := Config{Secret: secret, DialContext: dialNode}.SavedMirror(t.Context(), addr, "/m/*", saved)
+		assert.Equal(t, nil, err)
+		m.Close()
+		text, err := os.ReadFile(saved.File)
+		assert.T(t, err == nil && !strings.Contains(string(text), "first-part"), string(text), err)
+	})
 }
 
 // Whenever a node refuses the user or the glob, the copy is gone, and the mirror says so.
@@ -288,5 +310,35 @@ func TestSavedCopyFollowsTheMirror(t *testing.T) {
 		awaitContents(t, m, map[string]string{"/shop/title": "two"})
 		assert.Equal(t, nil, os.Mkdir(dir, 0o700))
 		waitUntil(t, "a copy", func() bool { return m.SaveErr() == nil && strings.Contains(s.copyText(), `"two"`) })
+	})
+}
+
+// A mirror that ended for lack of room would be followed by one that starts with the copy, which
+// can be older. So it waits, and says so.
+func TestSavedMirrorWaitsForRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "a:1")
+		m, err := w.config().SavedMirror(t.Context(), "a:1", "/m/*", SavedCopy{File: filepath.Join(t.TempDir(), "copy")})
+		assert.Equal(t, nil, err)
+		defer m.Close()
+
+		w.do("a:1", refuseVerb(proto.Request_WATCH, proto.Response_OTHER, proto.DetailNodeFull))
+		w.cut("a:1")
+		time.Sleep(time.Minute)
+		assert.Equal(t, nil, m.Err())
+		assert.T(t, errors.Is(m.Problem(), ErrFull), m.Problem())
+
+		first := m.View()
+		w.do("a:1", func(a *fakeMember) {
+			a.answer = func(q *proto.Request) []*proto.Response {
+				if q.GetVerb() != proto.Request_WATCH {
+					return nil
+				}
+				return []*proto.Response{eventFor(q, 5, "/m/a", "1", 7)}
+			}
+		})
+		time.Sleep(time.Minute)
+		assert.Equal(t, nil, m.Problem())
+		assert.Equal(t, 1, len(m.View().ChangesSince(first)))
 	})
 }

@@ -105,6 +105,8 @@ func (inv *invocation) reportSavedCopy(rec slog.Record) {
 		inv.report("starting with the saved copy, which is %s old: %s", attribute(rec, "age"), attribute(rec, "err"))
 	case "a mirror has left its saved copy":
 		inv.report("the cluster is there, and the files are current")
+	case "a mirror waits for room":
+		inv.report("%s; waiting", attribute(rec, "err"))
 	case "no saved copy can be used":
 		inv.report("%s; no saved copy can be used: %s; waiting", attribute(rec, "err"), attribute(rec, "why"))
 	case "a saved copy cannot be changed":

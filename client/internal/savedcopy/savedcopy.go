@@ -29,7 +29,7 @@ const version = 1
 type Source struct {
 	Addresses []string `json:"addresses"` // sorted
 	Glob      string   `json:"glob"`
-	User      string   `json:"user"`
+	User      string   `json:"user"` // a hash of the name; empty without a user
 }
 
 // checkSame returns an error, which continues the name of a copy, unless two sources are equal.
@@ -40,7 +40,7 @@ func (s Source) checkSame(wanted Source) error {
 	case s.Glob != wanted.Glob:
 		return fmt.Errorf("is for another glob: %.200q", s.Glob)
 	case s.User != wanted.User:
-		return fmt.Errorf("is for another user: %.80q", s.User)
+		return errors.New("is for another user")
 	}
 	return nil
 }

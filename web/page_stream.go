@@ -25,7 +25,8 @@ func (rq *request) serveEvents() error {
 	return rq.serveStream(func(ctx context.Context, out frames) error {
 		st := stream{store: rq.cfg.Store, server: rq.epoch, who: rq.who, user: rq.who.User(), out: out}
 		now := rq.cfg.Store.View()
-		first := hello{rq.cfg.ID, rq.cfg.Name, now.Applied(), past.HistoryBegins(now), rq.who.Name()}
+		first := hello{rq.cfg.ID, rq.cfg.Name, now.Applied(), past.HistoryBegins(now), rq.who.Name(),
+			readNode(now, rq.cfg.ID).Addr}
 		st.out.buf = []byte("retry: 1000\n")
 		if err := st.out.sendEvent("hello", "", first); err != nil {
 			return err
@@ -42,6 +43,7 @@ type hello struct {
 	Rev   int64     `json:"rev"`
 	Since time.Time `json:"since,omitzero"`
 	User  string    `json:"user,omitempty"`
+	Addr  string    `json:"addr,omitempty"`
 }
 
 // parseID reads the id of a rev event, "revision@epoch", or a revision alone, which cannot be

@@ -19,7 +19,7 @@ func healthy(members int) Facts {
 		ID: "A", Addr: "a:1", Quorum: members/2 + 1, MaxBytes: 100, Bytes: 89,
 		Quotas: []proto.QuotaStatus{{Dir: "/broken", Bytes: 5, MaxBytes: -1}},
 		Recovery: &proto.RecoveryStatus{
-			On: true, Mode: proto.ModeDurable, BehindMS: 60_000, Own: &proto.OwnJournal{},
+			On: true, Mode: proto.ModeDurable, BehindMS: 20_000, Own: &proto.OwnJournal{},
 			Journals: []proto.JournalStatus{{ID: "J", Addr: "a:1", BehindMS: 60_000}},
 			Backups:  []proto.BackupStatus{{Name: "x", BehindMS: 60_000}},
 		},
@@ -75,11 +75,10 @@ var situations = []struct {
 	{3, func(f *Facts) { f.Status.Recovery.Journals[0].BehindMS++ },
 		"at risk journal-behind: a:1 (journal J) has saved nothing of the last minute"},
 	{3, func(f *Facts) { f.Status.Recovery.BehindMS++; silenceMembers(f, 2) },
-		"down not-durable: no majority of the journals has saved the changes of the last minute, so writes are not " +
-			"answered | at risk silent: c:1 (C) is silent, and the loss of 1 member stops writes"},
-	{3, func(f *Facts) { f.Status.Recovery.BehindMS++; f.Status.Recovery.Mode = proto.ModeFast },
-		"at risk not-durable: no majority of the journals has saved the changes of the last minute, so a power cut " +
-			"loses them"},
+		"down not-durable: no majority of the journals saves the changes, so writes are not answered " +
+			"| at risk silent: c:1 (C) is silent, and the loss of 1 member stops writes"},
+	{3, func(f *Facts) { f.Status.Recovery.BehindMS, f.Status.Recovery.Mode = 60_001, proto.ModeFast },
+		"at risk not-durable: no majority of the journals saves the changes, so a power cut loses them"},
 	{3, func(f *Facts) { f.Status.Recovery.Own.Problem = "no space\xff" },
 		"at risk journal-fails: the journal of a:1 (A) is not written: no space\uFFFD"},
 	{3, func(f *Facts) { f.Status.Recovery = &proto.RecoveryStatus{Without: []string{"b:1"}} },

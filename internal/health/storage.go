@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
@@ -16,16 +17,19 @@ const cureJournal = "Look at the disk and the log of the journal, and make room 
 // nodes returns the statuses of all nodes that answer.
 func (f Facts) nodes() []*proto.Status { return append([]*proto.Status{f.Status}, f.Others...) }
 
+// stalled is the age of an unsaved change from which writes in the durable mode count as stopped.
+// Journals report an idle cluster every ten seconds.
+const stalled = 20 * time.Second
+
 func (f Facts) notDurable() Finding {
-	r := recoveryOf(f.Status)
-	if !status.IsLate(r.BehindMS) {
-		return Finding{}
-	}
-	const why = "no majority of the journals has saved the changes of the last minute, so "
-	if r.Mode == proto.ModeDurable {
+	const why = "no majority of the journals saves the changes, so "
+	switch r := recoveryOf(f.Status); {
+	case r.Mode == proto.ModeDurable && r.BehindMS > stalled.Milliseconds():
 		return Finding{Down, "not-durable", why + "writes are not answered", cureJournal}
+	case status.IsLate(r.BehindMS):
+		return Finding{AtRisk, "not-durable", why + "a power cut loses them", cureJournal}
 	}
-	return Finding{AtRisk, "not-durable", why + "a power cut loses them", cureJournal}
+	return Finding{}
 }
 
 func (f Facts) lateJournals() Finding {

@@ -41,11 +41,12 @@ function showState(state) {
   document.body.classList.toggle("stale", state !== "connected");
 }
 
-function showNode({ name, id, user = "", rev, since }) {
+function showNode({ name, id, addr, user = "", rev, since }) {
   tree.begin(rev, since);
   file.user = user;
   byId("cluster").textContent = name;
-  byId("node").textContent = user ? `${id} as ${user}` : id;
+  const node = addr ? `${addr} (${id})` : id;
+  byId("node").textContent = user ? `${node} as ${user}` : node;
   document.title = name ? `${name} · Doozer` : "Doozer";
 }
 

@@ -136,6 +136,7 @@ func TestBrowserShowsBanner(t *testing.T) {
 	b := browse(t, p.url+"/")
 	b.until(summary, wellWords)
 	b.until(green, "green")
+	b.until(text("#node"), "a:8046 (A)")
 
 	p.node.hears(0, 7000, 7000)
 	for _, view := range []string{"#/", "#changes", "#services", "#cluster"} {

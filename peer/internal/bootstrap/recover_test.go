@@ -93,7 +93,7 @@ func TestRecoverMajority(t *testing.T) {
 	newest := writeJournals(all, all.lastTree(3), 2)
 	b := all.list[1].start()
 	until(t, "it names what is missing", func() bool {
-		return b.waited("missing: ", all.list[0].journal+" ("+all.list[0].addr+")",
+		return b.waited("missing: ", all.list[0].addr+" ("+all.list[0].journal+")",
 			all.list[2].journal, all.list[0].addr+": connection refused", "/doc/backup.md")
 	})
 
@@ -161,7 +161,7 @@ func TestRecoverCopiedJournal(t *testing.T) {
 	a, b := all.list[0].start(), all.list[1].start()
 	until(t, "both wait", func() bool {
 		const why = " have the same journal, "
-		return a.waited("missing: "+all.list[0].journal, why) && b.waited("missing: "+all.list[0].journal, why)
+		return a.waited("missing: "+all.list[0].addr, why) && b.waited("missing: "+all.list[0].addr, why)
 	})
 	must(t, os.RemoveAll(all.list[2].dir)) // its disk was replaced
 	assert.Equal(t, "", a.cluster()+b.cluster())
@@ -263,7 +263,7 @@ func TestJournalGrows(t *testing.T) {
 	must(t, os.WriteFile(all.list[0].dir+"/id", []byte(all.list[0].journal+"\n"), 0o600))
 	set(t, st, "/user", "1")
 	writeJournal(t, all.list[0].dir, st.View())
-	until(t, "it waits for the other", func() bool { return a.waited("missing: " + all.list[1].journal) })
+	until(t, "it waits for the other", func() bool { return a.waited("missing: " + all.list[1].addr) })
 	set(t, st, "/user", "2")
 	writeJournal(t, all.list[0].dir, st.View())
 	b := all.list[1].start()

@@ -138,7 +138,7 @@ func patience(next *recovery.RecoveredCluster, now []seedReply) time.Duration {
 func explainWait(reason string, hosts map[string]string, now []seedReply) string {
 	at := max(0, strings.Index(reason, "missing: "))
 	for _, journal := range slices.Sorted(maps.Keys(hosts)) {
-		reason = reason[:at] + strings.ReplaceAll(reason[at:], journal, fmt.Sprintf("%s (%s)", journal, hosts[journal]))
+		reason = reason[:at] + strings.ReplaceAll(reason[at:], journal, hosts[journal]+" ("+journal+")")
 	}
 
 	var silent []string

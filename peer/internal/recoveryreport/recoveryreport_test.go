@@ -116,12 +116,12 @@ func TestDescribe(t *testing.T) {
 	setFiles(t, st, ctl.ID, "C2", ctl.Saved+"/C", "90 C2")
 	closed := Describe(st.View(), behind).Closed
 	assert.Equal(t,
-		"the recovered cluster waits until a majority of the journals has it on disk; missing: A, B b:8046; if this takes long, look at their logs",
+		"the recovered cluster waits until a majority of the journals has it on disk; missing: A, b:8046 B; if this takes long, look at their logs",
 		closed)
 	setFiles(t, st, ctl.Begun, "C1 C2 90", ctl.Saved+"/A", "99 C2")
 	closed = Describe(st.View(), behind).Closed // the founding record has to be on disk, too
 	assert.Equal(t,
-		"the recovered cluster waits until a majority of the journals has it on disk; missing: B b:8046; if this takes long, look at their logs",
+		"the recovered cluster waits until a majority of the journals has it on disk; missing: b:8046 B; if this takes long, look at their logs",
 		closed)
 	setFiles(t, st, ctl.Begun, "C1 C2 90 serving")
 	assert.Equal(t, "", Describe(st.View(), behind).Closed)

@@ -108,7 +108,7 @@ func ReasonClosed(v store.View) string {
 	var missing []string
 	for _, id := range recovery.Union(groups) {
 		if recovery.SavedBy(v, id) < needed {
-			missing = append(missing, strings.TrimSpace(id+" "+addrs[id]))
+			missing = append(missing, strings.TrimSpace(addrs[id]+" "+id))
 		}
 	}
 

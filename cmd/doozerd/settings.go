@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/ha/doozer/cmd/internal/settings"
@@ -41,7 +42,7 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 	if fs.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q (doozerd -h lists all flags)", redact.Address(fs.Arg(0)))
 	}
-	if asked.version || asked.alive || asked.unitFile != "" { // wrong settings do not matter
+	if asked.version || asked.alive || strings.TrimSpace(asked.unitFile) != "" { // wrong settings do not matter
 		if !settings.Given(fs)["l"] {
 			asked.peer.Addr = cmp.Or(os.Getenv(variables+"L"), asked.peer.Addr)
 		}

@@ -27,12 +27,22 @@ func (v View) KnowsLastChange(dir string) bool {
 	return ok
 }
 
-// findLastChange is LastChange. It searches the files of the directory and the changes of all files
-// in turns, because either can be few. If it has looked at limit of them, ok is false.
+// findLastChange is LastChange. If it has looked at limit files or changes, ok is false.
 func (v View) findLastChange(dir string, limit int64) (rev int64, ok bool) {
-	if dir == SessDir { // the history lacks the renewals
+	rev, ok = v.searchLastChange(dir, limit)
+	if dir != SessDir || !ok {
+		return rev, ok
+	}
+	list := &v.st.hist.renewals
+	if v.at < max(list.floor, rev) { // the list does not reach back, or a note has a later renewal
 		return v.lastChangeOfFiles(dir, limit)
 	}
+	return max(rev, list.floor, list.lastUpTo(v.at)), true
+}
+
+// searchLastChange is findLastChange, but can miss renewals. It searches the files of the directory
+// and the changes of all files in turns, because either can be few.
+func (v View) searchLastChange(dir string, limit int64) (rev int64, ok bool) {
 	h, notes := &v.st.hist, &v.pages.changes
 	end := h.firstSlotFrom(v.at + 1)
 	from, rev := notes.find(v, dir, end)

@@ -69,7 +69,7 @@ func (v *version) withoutRenewals() *version {
 type renewals struct {
 	slots []slot
 	first int64 // the number of slots[0]
-	floor int64 // the list has all renewals after this revision
+	floor int64 // the latest renewal that the list lacks, if it is later than the floor of the history
 	bytes int64 // the sum of the slots' costs
 }
 
@@ -193,6 +193,7 @@ func (w *writer) setSession(f *File) error {
 	default:
 		r, _ := w.putRenewal(f.Rev, rec)
 		r.setOrigin(f.Created, f.Writes)
+		w.hist.renewals.floor = max(w.hist.renewals.floor, f.Rev)
 		return nil
 	}
 	return snapshotError(f.Path, err)

@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -275,6 +276,44 @@ func TestWatchOfOneSessionAmongMany(t *testing.T) {
 		assert.Equal(t, nil, err)
 		assert.Equal(t, fmt.Sprint(want[i+1:]), fmt.Sprint(seqnsOf(events)))
 	}
+}
+
+// The latest change of the sessions counts renewals, also those that the list lacks.
+func TestLastChangeOfSessions(t *testing.T) {
+	for seed, cfg := range []Config{{History: 1}, {History: 40}, {History: 400}, {}} {
+		rng, p := rand.New(rand.NewPCG(uint64(seed), 2)), newTwins(t, cfg)
+		for range 400 {
+			p.applyBatch(t, rng)
+			for _, back := range []int64{0, rng.Int64N(4), rng.Int64N(100)} {
+				rev := max(p.lean.Offered()-back, p.lean.FirstKept(), 1)
+				v, err := p.lean.At(rev)
+				assert.Equal(t, nil, err)
+				exact, _ := p.all.At(rev)
+				least, _ := v.lastChangeOfFiles(SessDir, math.MaxInt64) // lacks old deletions
+				got := v.LastChange(SessDir)
+				assert.T(t, least <= got && got <= exact.LastChange(SessDir), seed, rev, least, got)
+			}
+		}
+	}
+}
+
+// doozer-etcd asks for the latest change with each read of a lease. That must not visit all leases.
+func TestLastChangeOfManySessions(t *testing.T) {
+	s := storeOfFormat(t, Config{}, RenewalsFormat)
+	for i := range 2 * fewChanges {
+		commit(t, s, overwrite(fmt.Sprint(SessDir, "/s", i)))
+	}
+	renewed := commit(t, s, overwrite(SessDir+"/s0"))
+	assert.T(t, s.View().KnowsLastChange(SessDir))
+	assert.Equal(t, renewed, s.View().LastChange(SessDir))
+
+	r, err := s.Replay(Config{})
+	assert.Equal(t, nil, err)
+	s.View().Sessions(func(f *File) bool { return r.SetSession(f) == nil })
+	replayed, err := r.Store(renewed, renewed)
+	assert.Equal(t, nil, err)
+	assert.T(t, replayed.View().KnowsLastChange(SessDir))
+	assert.Equal(t, renewed, replayed.View().LastChange(SessDir))
 }
 
 func TestOldestSessionAfterRenewals(t *testing.T) {

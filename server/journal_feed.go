@@ -171,3 +171,12 @@ func (w *journalWatch) flush() {
 	w.delayed = false
 	w.pc.Flush()
 }
+
+// lastForJournal returns the latest change up to rev that sendToJournal sends. The tool compares
+// its journal with that. It would never reach the revision of a renewal.
+func lastForJournal(v store.View, rev int64) int64 {
+	if v.Format() < store.RenewalsFormat {
+		return rev
+	}
+	return v.LastChangeOf(rev, 1, func(string) bool { return true })
+}

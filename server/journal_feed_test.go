@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
 )
 
 // startFed returns a server that sends changes to the tool by a feed, and a function that writes a
@@ -81,4 +82,18 @@ func TestJournalFeedOfTwoConnections(t *testing.T) {
 	until(t, "the server notices it", func() bool { return h.srv.limits.Usage().Clients == 1 })
 	write("/a", "3")
 	older.expect(`flags 5 rev 10 path /a value "3"`)
+}
+
+// The tool gets no renewals, so it must not hear of their revisions: it would seem to be behind.
+func TestRevOfJournalLeavesRenewalsOut(t *testing.T) {
+	h, write := startFed(t)
+	write(ctl.Format, "3")
+	write(ctl.Sessions+"/s", "created")
+	write(ctl.Sessions+"/s", "renewed")
+
+	tool, other := dial(t, h), dial(t, h)
+	tool.send(a(self).journal("J1"), a(proto.Request_REV))
+	tool.expect(`flags 3 path J1 value "0123456789abcdef"`, "flags 3 rev 2")
+	other.send(a(proto.Request_REV))
+	other.expect("flags 3 rev 3")
 }

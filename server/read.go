@@ -148,7 +148,9 @@ func (c *conn) lookUp(v sight.View, rd *read) reply {
 			r.lifetime = v.Lifetimes(c.cfg.Wall.Time()).Of(rd.path, rev)
 		}
 	case proto.Request_REV:
-		r.rev = v.Rev()
+		if r.rev = v.Rev(); c.savesTree.Load() {
+			r.rev = lastForJournal(c.cfg.Store.View(), r.rev)
+		}
 	case proto.Request_GETDIR:
 		r.path, r.err = v.Entry(rd.path, rd.offset)
 	case proto.Request_WALK:

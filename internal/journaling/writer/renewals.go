@@ -18,6 +18,9 @@ type renewalFilter struct {
 	readFormat func() (text []byte, err error) // of ctl.Format
 	format     int
 	known      bool // format was read, and follows the records since
+
+	kept    int64             // the revision of the latest record that was not dropped
+	dropped func(droppedRevs) // is told when the latest record was
 }
 
 // newRenewalFilter returns a filter that reads the format when it meets the first renewal. It
@@ -26,7 +29,7 @@ func (f *follower) newRenewalFilter(ctx context.Context) *renewalFilter {
 	if f.saved != nil {
 		return nil
 	}
-	return &renewalFilter{readFormat: func() ([]byte, error) {
+	return &renewalFilter{dropped: f.state.setDropped, readFormat: func() ([]byte, error) {
 		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 		defer cancel()
 		text, _, err := f.c.Get(ctx, ctl.Format, client.Local())
@@ -37,7 +40,7 @@ func (f *follower) newRenewalFilter(ctx context.Context) *renewalFilter {
 // dropRenewals returns the records that the journal has to have, in the memory of recs. While the
 // format cannot be read, these are all. A nil filter drops nothing.
 func (r *renewalFilter) dropRenewals(recs []*journal.Record) []*journal.Record {
-	if r == nil {
+	if r == nil || len(recs) == 0 {
 		return recs
 	}
 	if !r.known && slices.ContainsFunc(recs, isRenewal) {
@@ -45,7 +48,8 @@ func (r *renewalFilter) dropRenewals(recs []*journal.Record) []*journal.Record {
 			r.noteFormat(text)
 		}
 	}
-	return slices.DeleteFunc(recs, func(rec *journal.Record) bool {
+	latest := recs[len(recs)-1].Rev
+	recs = slices.DeleteFunc(recs, func(rec *journal.Record) bool {
 		for _, c := range rec.Changes {
 			if c.Path == ctl.Format {
 				r.noteFormat(c.Value)
@@ -53,6 +57,13 @@ func (r *renewalFilter) dropRenewals(recs []*journal.Record) []*journal.Record {
 		}
 		return r.format >= store.RenewalsFormat && isRenewal(rec)
 	})
+	if len(recs) > 0 {
+		r.kept = recs[len(recs)-1].Rev
+	}
+	if r.kept < latest {
+		r.dropped(droppedRevs{r.kept, latest})
+	}
+	return recs
 }
 
 func (r *renewalFilter) noteFormat(text []byte) {

@@ -22,7 +22,12 @@ type state struct {
 	now    status.Journal
 	behind time.Time // since when the durable revision is below what the cluster had; zero: it is not
 	wanted bool      // of the changes since the last report some are the cluster's users'
+
+	dropped droppedRevs
 }
+
+// droppedRevs says that all changes in (after, upTo] are renewals, which a backup has dropped.
+type droppedRevs struct{ after, upTo int64 }
 
 func newState(report, version string) *state {
 	s := &state{report: report, changed: make(chan struct{}, 1)}
@@ -91,9 +96,21 @@ func (s *state) setClusterRev(rev int64, node string, at time.Time) {
 	s.updateLag(at)
 }
 
+// setDropped sets the latest revisions that the journal does not need.
+func (s *state) setDropped(revs droppedRevs) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.dropped = revs
+	s.updateLag(time.Now())
+}
+
 // updateLag computes how far the journal is behind the cluster.
 func (s *state) updateLag(at time.Time) {
-	s.now.LagRevs = max(0, s.now.ClusterRev-s.now.Durable)
+	reached := s.now.Durable
+	if reached > 0 && reached >= s.dropped.after {
+		reached = max(reached, s.dropped.upTo)
+	}
+	s.now.LagRevs = max(0, s.now.ClusterRev-reached)
 	switch {
 	case s.now.LagRevs == 0:
 		s.behind = time.Time{}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -34,6 +35,7 @@ type node struct {
 
 	inTree  ctl.Node
 	journal string        // the id of the journal next to it; "": none
+	knows   int           // the highest format that it knows
 	slow    bool          // as most of the other members say
 	answer  time.Duration // how long it usually takes to answer the nearest member; 0: unknown
 }
@@ -44,6 +46,7 @@ type cluster struct {
 	quorum error // why there is none
 	nodes  []*node
 	slots  []slot
+	format int // that is in use: see ctl.Format; -1: unknown
 }
 
 // slot is a file in /ctl/cal.
@@ -87,7 +90,7 @@ func (inv *invocation) surveyNodes(ctx context.Context, fresh time.Duration) (*c
 	return cl, ctx.Err()
 }
 
-// readNodes reads the nodes and slots from /ctl.
+// readNodes reads the nodes, the slots and the format from /ctl.
 func (cl *cluster) readNodes(ctx context.Context, c *client.Client, opt client.ReadOption) error {
 	of := func(id string) *node {
 		n := cl.findNode(id)
@@ -117,6 +120,11 @@ func (cl *cluster) readNodes(ctx context.Context, c *client.Client, opt client.R
 		id, entry := ctl.CutNodeFile(f.Path)
 		of(id).setEntry(entry, string(f.Value))
 	}
+
+	text, _, err := c.Get(ctx, ctl.Format, opt)
+	if cl.format, _ = ctl.FormatNumbers(string(text)); err != nil { // older releases hide it from users
+		cl.format = -1
+	}
 	return nil
 }
 
@@ -126,6 +134,9 @@ func (n *node) setEntry(entry, value string) {
 	t.Set(entry, value)
 	if entry == ctl.Journal {
 		n.journal = value
+	}
+	if entry == ctl.Knows {
+		n.knows, _ = strconv.Atoi(value) // 0 if it is no number
 	}
 	n.Addr, n.Host, n.Version, n.Applied, n.Writable = t.Addr, t.Hostname, t.Version, t.Applied, t.Writable
 }

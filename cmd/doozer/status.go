@@ -112,7 +112,7 @@ func (inv *invocation) printStatus(cl *cluster) {
 	inv.printf("\n%s; %s, %d of them answering; %s\n%s", rev, cli.Plural(len(members), "member", "members"),
 		countAlive(members), cli.Plural(latest.Sessions, "session", "sessions"),
 		cl.describeFreeSlots()+cl.describeForgottenSlots(latest.Recovery)+cl.describeSlowMembers()+
-			cl.describeFullNodes())
+			cl.describeFullNodes()+cl.describeUnusedFormat())
 
 	if reportsStoreSize(latest) {
 		inv.printRoom("the store", latest.Bytes, latest.MaxBytes)
@@ -205,6 +205,20 @@ func (cl *cluster) describeFullNodes() (lines string) {
 		}
 	}
 	return lines
+}
+
+// describeUnusedFormat returns a line if all nodes know a higher format than the cluster uses, or
+// "". Some formats begin only when an operator writes their number.
+func (cl *cluster) describeUnusedFormat() string {
+	if len(cl.nodes) == 0 || cl.format < 0 {
+		return ""
+	}
+	known := slices.MinFunc(cl.nodes, func(a, b *node) int { return a.knows - b.knows }).knows
+	if known <= cl.format {
+		return ""
+	}
+	return fmt.Sprintf("all nodes know format %d, and %d is in use: if you will not go back to an older release, "+
+		"finish the upgrade by printf %[1]d | doozer set /ctl/format -1\n", known, cl.format)
 }
 
 // describeForgottenSlots returns a line for each slot whose journal counts, though no node answers

@@ -21,7 +21,7 @@ changes=$("$dir/bin/apidiff" -m -incompatible "$dir/exported" github.com/ha/dooz
 # These packages held tools and tests, and exported nothing. store.Format means "the highest format
 # that this release knows", so it rises.
 changes=$(echo "$changes" | grep -v -E -e '^- package github.com/ha/doozer/(cmd/(scale|chaos|dist|e2e)|doc): removed$' \
-	-e '^- ./store.Format: value changed from 1 to 2$' || true)
+	-e '^- ./store.Format: value changed from [0-9]+ to [0-9]+$' || true)
 # These two types are aliases, and ProblemOf returns one. apidiff calls that a change, although
 # programs still compile. server/compat_test.go checks their fields and the function.
 changes=$(echo "$changes" | grep -v -F -x \

@@ -135,7 +135,7 @@ func openInstance(
 	if cfg.Keys != nil {
 		l = listenTLS(l, &cfg, &started)
 	}
-	if source.MeetsOthers() {
+	if source.AnswersWhileWaiting() {
 		l = proto.NewHandoffListener(l)
 	}
 

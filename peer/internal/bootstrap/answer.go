@@ -59,6 +59,26 @@ func (s *seeker) answerOthers(ctx context.Context, l *proto.HandoffListener) {
 	}
 }
 
+// refuseClientsOnWait makes a node that only attaches refuse clients at l with its reason, from the
+// first report that it waits until stop is called. Before that report, connections wait for the
+// tree, which usually comes at once.
+func (cfg *Config) refuseClientsOnWait(
+	ctx context.Context, me *handshake.Identity, l *proto.HandoffListener,
+) (stop func()) {
+	s := &seeker{cfg: cfg, strange: handshake.LimitedLog{To: cfg.Log}}
+	s.me.Store(me)
+	s.journal.Store(new(""))
+
+	ctx, end := context.WithCancel(ctx)
+	var answering sync.WaitGroup
+	cfg.beginRefusing = sync.OnceFunc(func() { answering.Go(func() { s.answerOthers(ctx, l) }) })
+	return func() {
+		cfg.beginRefusing = nil
+		end()
+		answering.Wait()
+	}
+}
+
 // serveConn answers the hello of a node, and tells clients to use another node.
 func (s *seeker) serveConn(ctx context.Context, nc net.Conn) {
 	ended := ctx
@@ -78,6 +98,8 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn) {
 		answer := &proto.Response{ErrCode: proto.Response_READONLY.Enum(), ErrDetail: new(waitsForCluster)}
 		switch {
 		case req.Verb == nil:
+		case *req.Verb == proto.Request_PEER && s.callers == nil:
+			return // it only attaches, and has nothing to say to other nodes
 		case *req.Verb == proto.Request_PEER:
 			if hello, wantsOffered := s.answerPeer(conn, &req); wantsOffered {
 				stop() // a tree takes longer

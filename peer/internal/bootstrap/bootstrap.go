@@ -58,6 +58,8 @@ type Config struct {
 	// WrongUpTo is set by FindTree if the node's own tree has turned out to differ from the cluster's.
 	// A journal that ends at this revision or before it must not be continued.
 	WrongUpTo int64
+
+	beginRefusing func() // see refuseClientsOnWait; nil: the node does not
 }
 
 // FindTree returns the tree with which the node me begins. This is the only place that decides
@@ -71,14 +73,19 @@ type Config struct {
 //	Restore       from files, for a new cluster of this node. It is an error if the journal has data
 //	none of them  a new cluster of this node, with an empty tree
 //
-// It sets cfg.Attach to the addresses that Locate has returned. If MeetsOthers, l is a
-// *proto.HandoffListener, at which this node answers the other nodes. FindTree then stores the
-// address at which the node can be dialed in me.
+// It sets cfg.Attach to the addresses that Locate has returned. If AnswersWhileWaiting, l is a
+// *proto.HandoffListener, at which this node answers. If MeetsOthers, FindTree stores the address
+// at which the node can be dialed in me.
 func FindTree(ctx context.Context, cfg *Config, me *handshake.Identity, l net.Listener) (*snapshot.State, error) {
+	handoff, _ := l.(*proto.HandoffListener)
+	if handoff != nil && !cfg.MeetsOthers() {
+		defer cfg.refuseClientsOnWait(ctx, me, handoff)()
+	}
+
 	if cfg.Rejoin != nil {
 		return rejoinCluster(ctx, cfg, me)
 	}
-	if handoff, ok := l.(*proto.HandoffListener); ok {
+	if handoff != nil && cfg.MeetsOthers() {
 		return findCluster(ctx, cfg, me, handoff)
 	}
 	if len(cfg.Attach) == 0 && cfg.Locate != nil {
@@ -109,6 +116,14 @@ func (cfg *Config) reportWait(whom string) {
 	if cfg.Waiting != nil {
 		cfg.Waiting(whom)
 	}
+	if cfg.beginRefusing != nil {
+		cfg.beginRefusing()
+	}
+}
+
+// AnswersWhileWaiting reports whether the node answers at its address before it has a tree.
+func (cfg *Config) AnswersWhileWaiting() bool {
+	return cfg.MeetsOthers() || cfg.WhyWaiting != nil && len(cfg.Attach) > 0
 }
 
 // UsesSeeds reports whether the node finds or founds its cluster by the addresses in Attach, the

@@ -23,7 +23,7 @@ func ownLimits(streams int) *api.Limits {
 	return api.NewLimits(api.LimitsConfig{
 		HostClients: math.MaxInt,
 		Unread:      ownUnread,
-		Requests:    api.PageFiles(files),
+		Requests:    api.PageFiles(files) + min(streams, math.MaxInt/2), // a stream is a request, too
 		Waits:       streams,
 		Spare:       api.SpareFiles(files),
 	})

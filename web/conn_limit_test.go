@@ -142,9 +142,23 @@ func TestFullNodeCanBeLookedAt(t *testing.T) {
 	assert.T(t, strings.Contains(<-warnings, "node full: 2 clients (-max-clients"))
 
 	open(t, url, "").until(t, map[string]string{"/a": "1 1"})
-	for _, path := range []string{"/", "/static/main.js", "/livez", "/readyz", "/metrics", "/v1/cluster", "/v1/stats"} {
+	for _, path := range []string{
+		"/", "/static/main.js", "/livez", "/readyz", "/metrics", "/v1/health", "/v1/cluster", "/v1/stats",
+	} {
 		assert.Equal(t, 200, call(t, "GET", url+path, "").status, path)
 	}
+}
+
+// Config.MaxStreams also holds above the places for requests, and streams leave these free.
+func TestOwnLimitsHaveAllTheirStreams(t *testing.T) {
+	const streams = 5000
+	limits := limitsOf(nil, streams)
+	for range streams {
+		assert.Equal(t, nil, limits.BeginWait(new(api.Request)))
+	}
+	last := new(api.Request)
+	assert.Equal(t, nil, limits.BeginRequest(last))
+	assert.NotEqual(t, nil, limits.BeginWait(last))
 }
 
 // The page also opens a watch, to step through the history.

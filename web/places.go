@@ -22,7 +22,7 @@ func (rq *request) newPlace() *api.Request {
 // isLook reports whether a request looks at the node: a health check, the metrics, or the page.
 func isLook(r *http.Request) bool {
 	switch r.URL.Path {
-	case "/v1/cluster", "/v1/stats":
+	case "/v1/health", "/v1/cluster", "/v1/stats":
 		return true
 	case "/v1/watch": // the page steps through the history with it
 		return strings.HasPrefix(r.UserAgent(), "Mozilla/")

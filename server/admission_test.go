@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
@@ -133,7 +134,7 @@ func TestStreamsInAll(t *testing.T) {
 	one, two := dial(t, h), dial(t, h)
 	one.send(a(watch).tag(1).path("/**"), a(wait).tag(2).path("/**").rev(100), a(get).tag(3).path("/a").rev(100))
 	until(t, "all three count", func() bool { return h.srv.limits.Usage().Watches == 3 })
-	two.send(a(watch).tag(4).path("/**"), a(checkin).tag(5).path("s").rev(-1))
+	two.send(a(watch).tag(4).path("/**"), a(wait).tag(5).path("/**").rev(100))
 	two.expect("tag 4 "+full, "tag 5 "+full)
 	assert.T(t, strings.Contains(fmt.Sprint(h.log.all()), "node full: 3 watches (-max-watches)"), h.log.all())
 	two.expectQuiet()
@@ -145,6 +146,26 @@ func TestStreamsInAll(t *testing.T) {
 	two.in.Close()
 	one.in.Close()
 	until(t, "none is left", func() bool { return h.srv.limits.Usage().Watches == 0 })
+}
+
+// Watches keep out neither the node's journal nor the renewal of a session.
+func TestStreamsThatAlwaysHaveRoom(t *testing.T) {
+	h := startWithJournal(t, func(cfg *Config) { cfg.MaxAllStreams = 1 })
+	assert.Equal(t, nil, h.srv.limits.BeginWait(new(api.Request)))
+
+	tool := dial(t, h)
+	tool.send(a(self).journal("J1"), a(watch).path("/a").rev(1))
+	tool.recv()
+	assert.Equal(t, "old", string(tool.recv().Value))
+
+	h.node.write(t, set(t, ctl.Sessions+"/s", ""))
+	begun := h.srv.cfg.Store.View().Applied()
+	dial(t, h).send(a(checkin).path("s").rev(-1))
+	until(t, "the session is renewed, or refused", func() bool {
+		_, rev := h.srv.cfg.Store.View().Stat(ctl.Sessions + "/s")
+		return rev > begun || h.srv.limits.Usage().Refused > 0
+	})
+	assert.Equal(t, int64(0), h.srv.limits.Usage().Refused)
 }
 
 // The clients of one address have a limit of their own.

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/proto"
 )
 
 // startStream serves a request that may last without limit in a goroutine of its own. serve ends
@@ -41,7 +42,9 @@ func (c *conn) startStream(i int32, serve func(ctx context.Context) error) error
 // addStreamLocked counts a request among the streams, until it ends or removeStreamLocked is
 // called. api.Limits decides whether there may be another one. Only the reader may call it.
 func (c *conn) addStreamLocked(i int32) error {
-	if err := c.srv.limits.AdmitWatch(api.Watcher{OfConn: c.streams, IsTool: c.live == &c.srv.private}); err != nil {
+	isTool := c.live == &c.srv.private || c.savesTree.Load() && c.who.User().IsAdmin()
+	client := api.Watcher{OfConn: c.streams, IsVital: isTool || c.call.Verb == proto.Request_CHECKIN}
+	if err := c.srv.limits.AdmitWatch(client); err != nil {
 		if errors.Is(err, api.ErrFull) {
 			c.cfg.Warn("refused a request", "client", c.pc.RemoteAddr(), "err", err)
 		}

@@ -84,7 +84,9 @@ type Limits struct {
 }
 
 // hostUse is what the programs at one address hold.
-type hostUse struct{ clients, brief int }
+type hostUse struct{ tcp, waiting, brief int }
+
+func (u hostUse) clients() int { return u.tcp + u.waiting }
 
 // NewLimits returns the Limits of a node without clients.
 func NewLimits(most LimitsConfig) *Limits {
@@ -97,20 +99,23 @@ func NewLimits(most LimitsConfig) *Limits {
 func (l *Limits) AdmitClient(c Pending, host netip.Addr, isLocal bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	count := &l.tcp
+	count, fromHost := &l.tcp, l.hosts[host].clients()
 	if why := l.whyNoClient(); why != "" {
 		if !isLocal || l.local >= localReserve {
 			return l.refuse(ErrFull, why)
 		}
 		count = &l.local
 	}
-	if why := l.whyNotFrom(host, l.hosts[host].clients); why != "" {
+	if tcp := l.hosts[host].tcp; isLocal && tcp < localReserve {
+		fromHost = tcp // a proxy for HTTP at this address must not keep out the administrator
+	}
+	if why := l.whyNotFrom(host, fromHost); why != "" {
 		return l.refuse(ErrFull, why)
 	}
 
 	l.pending[TCP].Remove(c)
 	*count++
-	l.addToHost(host, hostUse{clients: 1})
+	l.addToHost(host, hostUse{tcp: 1})
 	return nil
 }
 
@@ -123,7 +128,7 @@ func (l *Limits) ReleaseClient(host netip.Addr) {
 	} else {
 		l.tcp--
 	}
-	l.addToHost(host, hostUse{clients: -1})
+	l.addToHost(host, hostUse{tcp: -1})
 }
 
 // refillReserve moves clients from localReserve to places that have become free.
@@ -134,8 +139,11 @@ func (l *Limits) refillReserve() {
 
 // Watcher is the TCP client that asks for a watch.
 type Watcher struct {
-	OfConn int  // how many watches its connection has already
-	IsTool bool // it is a tool of the node, such as its journal, which no client may keep out
+	OfConn int // how many watches its connection has already
+
+	// IsVital is for requests that other clients must not keep out: those of the node's tools, such
+	// as its journal, and renewals of sessions.
+	IsVital bool
 }
 
 // AdmitWatch decides whether a TCP client may begin another watch, and counts the watch if so. The
@@ -146,7 +154,7 @@ func (l *Limits) AdmitWatch(client Watcher) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if why := l.whyNoWatch(); why != "" && !client.IsTool {
+	if why := l.whyNoWatch(); why != "" && !client.IsVital {
 		return l.refuse(ErrFull, why)
 	}
 	l.watches++
@@ -161,12 +169,13 @@ func (l *Limits) ReleaseWatch() {
 }
 
 // UnreadRoom notes how many bytes of answers wait for the clients of a port, and returns how many
-// may. Beyond that, the port has to disconnect its slow readers.
+// may. Beyond that, the port has to disconnect its slow readers. Each port may always use half of
+// the limit, so the port that has filled the memory makes room, whichever asks first.
 func (l *Limits) UnreadRoom(port Port, unread int) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.unread[port] = unread
-	return max(0, l.most.Unread-(l.unread[TCP]+l.unread[HTTP]-unread))
+	return max(l.most.Unread/2, l.most.Unread-(l.unread[TCP]+l.unread[HTTP]-unread))
 }
 
 // Usage is the state of a Limits.
@@ -228,7 +237,8 @@ func (l *Limits) whyNoWatch() string {
 
 func (l *Limits) addToHost(host netip.Addr, more hostUse) {
 	use := l.hosts[host]
-	use.clients += more.clients
+	use.tcp += more.tcp
+	use.waiting += more.waiting
 	use.brief += more.brief
 	if use == (hostUse{}) {
 		delete(l.hosts, host)

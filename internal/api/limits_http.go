@@ -44,7 +44,7 @@ func (l *Limits) BeginRequest(r *Request) error {
 	defer l.mu.Unlock()
 	why := l.whyNoRequest()
 	if use := l.hosts[r.Host]; why == "" && l.held[brief] >= l.most.Requests {
-		why = l.whyNotFrom(r.Host, use.clients+use.brief)
+		why = l.whyNotFrom(r.Host, use.clients()+use.brief)
 	}
 	if why != "" {
 		return l.refuse(ErrFull, why)
@@ -82,7 +82,7 @@ func (l *Limits) BeginWait(r *Request) error {
 	l.count(r, -1) // the request must not be in its own way
 	why := l.whyNoRequest()
 	if why == "" && l.held[waiting] >= l.most.Waits {
-		why = cmp.Or(l.whyNoWatch(), l.whyNoClient(), l.whyNotFrom(r.Host, l.hosts[r.Host].clients))
+		why = cmp.Or(l.whyNoWatch(), l.whyNoClient(), l.whyNotFrom(r.Host, l.hosts[r.Host].clients()))
 	}
 	l.count(r, 1)
 	if why != "" {
@@ -141,7 +141,7 @@ func (l *Limits) count(r *Request, n int) {
 	case brief:
 		l.addToHost(r.Host, hostUse{brief: n})
 	case waiting:
-		l.addToHost(r.Host, hostUse{clients: n})
+		l.addToHost(r.Host, hostUse{waiting: n})
 	}
 	l.held[r.place] += n
 }

@@ -76,7 +76,7 @@ func TestWatchLimitsOverTCP(t *testing.T) {
 
 	l.ReleaseWatch()
 	assert.Equal(t, nil, l.AdmitWatch(Watcher{}))
-	assert.Equal(t, nil, l.AdmitWatch(Watcher{IsTool: true}))
+	assert.Equal(t, nil, l.AdmitWatch(Watcher{IsVital: true}))
 }
 
 func TestLimitsCountBothPorts(t *testing.T) {
@@ -99,10 +99,16 @@ func TestLimitsCountBothPorts(t *testing.T) {
 	assert.Equal(t, 0, l.fillTCP(hostA, false))
 	assert.Equal(t, 6, l.fillBrief(hostA), "only the places that HTTP always has")
 	assert.Equal(t, 4, l.fillBrief(hostB))
+}
 
-	assert.Equal(t, 100, l.UnreadRoom(TCP, 70))
-	assert.Equal(t, 30, l.UnreadRoom(HTTP, 50))
-	assert.Equal(t, 50, l.UnreadRoom(TCP, 70))
+// The ports share the memory for unread answers. When it is full, the one that uses more makes room.
+func TestPortsShareUnreadAnswers(t *testing.T) {
+	l := smallLimits(nil)
+	assert.Equal(t, 100, l.UnreadRoom(HTTP, 99))
+	assert.Equal(t, 50, l.UnreadRoom(TCP, 5))
+	assert.Equal(t, 95, l.UnreadRoom(HTTP, 99))
+	assert.Equal(t, 95, l.UnreadRoom(HTTP, 30))
+	assert.Equal(t, 70, l.UnreadRoom(TCP, 80))
 }
 
 func TestHTTPKeepsItsPlaces(t *testing.T) {
@@ -132,6 +138,17 @@ func TestLocalReserveIsForTCP(t *testing.T) {
 	assert.Equal(t, localReserve, l.fillTCP(hostB, true))
 	l.EndRequest(waits[0])
 	assert.Equal(t, 1, l.fillTCP(hostB, true))
+
+	// A proxy on the node's machine has the administrator's address.
+	l = smallLimits(func(most *LimitsConfig) { most.HostClients = 3 })
+	assert.Equal(t, 3, len(l.fillWaits(hostA)))
+	assert.Equal(t, 3, l.fillTCP(hostA, true))
+	l.ReleaseClient(hostA)
+	assert.Equal(t, 1, l.fillTCP(hostA, true))
+
+	l = smallLimits(func(most *LimitsConfig) { most.Clients, most.HostClients = 99, 20 })
+	assert.Equal(t, 20, len(l.fillWaits(hostA)))
+	assert.Equal(t, localReserve, l.fillTCP(hostA, true))
 }
 
 // A flood at one port closes connections of the other one only while that has more.

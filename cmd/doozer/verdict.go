@@ -101,7 +101,8 @@ func (inv *invocation) findWaitingNodes(ctx context.Context) (waiting []health.W
 	var mu sync.Mutex
 	for _, addr := range given.Addrs {
 		asking.Go(func() {
-			if refused, ok := errors.AsType[*client.Error](inv.tryNode(ctx, addr)); ok && refused.Is(client.ErrReadonly) {
+			refused, ok := errors.AsType[*client.Error](inv.tryNode(ctx, addr))
+			if ok && refused.Is(client.ErrReadonly) {
 				mu.Lock()
 				defer mu.Unlock()
 				waiting = append(waiting, health.ParseWait(addr, refused.Detail))

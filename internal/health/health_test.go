@@ -47,8 +47,8 @@ var situations = []struct {
 }{
 	{3, func(*Facts) {}, "well none: 3 members work, and the cluster survives the loss of 1 member; " +
 		"the journals are up to date; the backup is up to date"},
-	{1, func(f *Facts) { f.Status.Recovery = nil }, "well none: 1 member works, and the loss of 1 member stops writes; " +
-		"there are no journals; no backup reports"},
+	{1, func(f *Facts) { f.Status.Recovery = nil }, "well none: 1 member works, " +
+		"and the loss of 1 member stops writes; there are no journals; no backup reports"},
 
 	{3, func(f *Facts) { silenceMembers(f, 2) },
 		"at risk silent: c:1 (C) is silent, and the loss of 1 member stops writes"},
@@ -68,7 +68,8 @@ var situations = []struct {
 	{3, func(f *Facts) { // nothing can report without a majority
 		silenceMembers(f, 1, 2)
 		f.Status.Recovery.BehindMS, f.Status.Recovery.Backups[0].BehindMS = 99_000, 99_000
-	}, "down no-majority: a:1 (A) hears no majority, so nothing can be written: b:1 (B), c:1 (C) are silent or cut off"},
+	}, "down no-majority: a:1 (A) hears no majority, so nothing can be written: " +
+		"b:1 (B), c:1 (C) are silent or cut off"},
 	{2, func(f *Facts) { f.Status.Members[1].Suspect, f.Status.Members[1].Links = true, 1 },
 		"down no-majority: a:1 (A) hears no majority, so nothing can be written: b:1 (B) is silent or cut off"},
 

@@ -67,7 +67,8 @@ func (f Facts) missingJournals() Finding {
 	if len(without) == 0 {
 		return Finding{}
 	}
-	return Finding{AtRisk, "no-journal", subject(without, "has", "have") + " no journal, so all data is in memory alone",
+	return Finding{AtRisk, "no-journal",
+		subject(without, "has", "have") + " no journal, so all data is in memory alone",
 		"Start every node with -recover"}
 }
 
@@ -127,6 +128,8 @@ func (f Facts) refusingNodes() Finding {
 	if names == nil {
 		return Finding{}
 	}
-	return Finding{AtRisk, "refuses", subject(names, "has", "have") + " refused clients or watches in the last 5 minutes",
-		"The node's log names the limit. Raise -max-clients, ulimit -n, -max-clients-host or -max-watches, or add nodes"}
+	return Finding{AtRisk, "refuses",
+		subject(names, "has", "have") + " refused clients or watches in the last 5 minutes",
+		"The node's log names the limit. Raise -max-clients, ulimit -n, -max-clients-host or -max-watches, " +
+			"or add nodes"}
 }

@@ -141,7 +141,8 @@ func TestBrowserShowsBanner(t *testing.T) {
 	p.node.hears(0, 7000, 7000)
 	for _, view := range []string{"#/", "#changes", "#services", "#cluster"} {
 		b.eval(`location.hash = "` + view + `"`)
-		b.until(summary, "down: A hears no majority, so nothing can be written: b:8046 (B), c:8046 (C) are silent or cut off")
+		b.until(summary, "down: A hears no majority, so nothing can be written: "+
+			"b:8046 (B), c:8046 (C) are silent or cut off")
 		b.until(`document.querySelector("#banner").checkVisibility()`, true)
 		b.until(green, "quiet")
 	}

@@ -57,7 +57,8 @@ func TestPageTellsOfCluster(t *testing.T) {
 	nodes[2].Kill()
 	for _, n := range []*node{nodes[0], nodes[3]} {
 		assert.Equal(t, []string{nodes[2].id},
-			untilTold(t, n, "at risk: "+nodes[2].addr+" ("+nodes[2].id+") is silent, and the loss of 1 member stops writes."))
+			untilTold(t, n, "at risk: "+nodes[2].addr+" ("+nodes[2].id+") is silent, "+
+				"and the loss of 1 member stops writes."))
 	}
 
 	nodes[1].Kill()

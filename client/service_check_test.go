@@ -56,6 +56,35 @@ func expectFiles(t *testing.T, n *testNode, id, value, reason string) {
 	})
 }
 
+// The files of a service with a check say so in their notes, which the page reads.
+func TestRegisterCheckedWritesNotes(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := startCluster(t, 1, steadyConfig())[0]
+		c := dialClient(t, Config{}, n.Started.Addr)
+		expectNote := func(path, want string) {
+			t.Helper()
+			waitUntil(t, fmt.Sprintf("%s has the note %q", path, want), func() bool {
+				f, _ := n.Store.View().File(path)
+				return f.Rev > 0 && string(Note(f.Fields)) == want
+			})
+		}
+
+		s := newSwitchedCheck("it starts")
+		r := registerChecked(t, c, "a", "10.0.0.1", s.check())
+		expectFiles(t, n, "a", "", "it starts")
+		expectNote(ctl.Unhealthy+"/services/web/a", "health-check:10.0.0.1")
+		r.Update([]byte(strings.Repeat("x", 1000)))
+		expectNote(ctl.Unhealthy+"/services/web/a", "health-check:")
+		s.result.Store("")
+		expectNote("/services/web/a", "health-check:")
+
+		plain, err := c.Register(shortContext(t), "/services/web", "b", []byte("10.0.0.2"))
+		assert.Equal(t, nil, err)
+		defer plain.Close(shortContext(t))
+		expectNote("/services/web/b", "")
+	})
+}
+
 // A service is listed only while it is healthy. Lost sessions and damaged files change nothing
 // about that.
 func TestRegisterChecked(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/services"
 )
 
 // A registration has a file in one of two places. A service that is unhealthy has none in its
@@ -22,6 +23,7 @@ const (
 type wantedFile struct {
 	place int
 	value []byte
+	note  []byte // with a health check: see services.CheckNote
 }
 
 // wantedFile returns the latest wish, and takes its token. A token that is left would make keepFile
@@ -34,10 +36,13 @@ func (r *Registration) wantedFile() wantedFile {
 	default:
 	}
 
-	if r.unhealthy != "" {
-		return wantedFile{unlisted, []byte(r.unhealthy)}
+	switch {
+	case r.check == nil:
+		return wantedFile{listed, r.value, nil}
+	case r.unhealthy != "":
+		return wantedFile{unlisted, []byte(r.unhealthy), services.CheckNote(r.value)}
 	}
-	return wantedFile{listed, r.value}
+	return wantedFile{listed, r.value, services.CheckNote(nil)}
 }
 
 // watchedPaths returns the files that the registration follows. Without a health check, that is
@@ -55,7 +60,7 @@ func (r *Registration) watchedPaths() []string {
 // revision of a view (ErrTooLate), no other node is asked: a new view follows anyway.
 func (r *Registration) repairFiles(ctx context.Context, views *[places]*View, want wantedFile) error {
 	var revs [places]int64
-	right := true
+	right := bytes.Equal(r.sentNote, want.note)
 	for at, path := range r.watchedPaths() {
 		f, exists := views[at].Get(path)
 		revs[at] = f.Rev
@@ -133,9 +138,19 @@ func (r *Registration) writeFile(ctx context.Context, want wantedFile, revs [pla
 		return fmt.Errorf("set %s: %w", path, err)
 	}
 
-	_, err := r.client.Commit(ctx, new(Txn).
+	format, _, err := r.client.Get(ctx, ctl.Format, Local())
+	if err != nil && !errors.Is(err, ErrPermission) {
+		return err
+	}
+	note := want.note
+	if now, _ := ctl.FormatNumbers(string(format)); now == 0 {
+		note = nil // the write would fail
+	}
+
+	r.sentNote = want.note
+	_, err = r.client.Commit(ctx, new(Txn).
 		Check(r.session.filePath(), Clobber).
-		Set(path, revs[want.place], want.value).
+		SetWithNote(path, revs[want.place], want.value, note).
 		Set(ctl.Links+path, Clobber, []byte(name)).
 		Del(r.paths[other], revs[other]))
 

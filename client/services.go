@@ -29,6 +29,7 @@ type Registration struct {
 
 	session    *Session // the latest; used by run only until done is closed
 	ownerNames []string // sessions that may own the file for this registration, the latest last; at most maxSent
+	sentNote   []byte   // the wanted note at the latest write
 
 	mu        sync.Mutex
 	value     []byte // the value that the file should have

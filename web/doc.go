@@ -22,8 +22,9 @@
 // the rows of it that are in sight.
 //
 // For /v1: query.go (parameters), view.go (the state of the store that they select), read.go,
-// write.go, txn.go and watch.go. A watch is cheap because of detached_stream.go, encoded_changes.go
-// and disk_waits.go. For the limits: conn_limit.go, places.go, list_turns.go and slow_readers.go.
+// changes.go, write.go, txn.go and watch.go. A watch is cheap because of detached_stream.go,
+// encoded_changes.go and disk_waits.go. For the limits: conn_limit.go, places.go, list_turns.go
+// and slow_readers.go.
 //
 // # The stream
 //
@@ -32,7 +33,8 @@
 //	hello  {name, id, user, rev, since}: the cluster, the node, the name of the user if there is one, the revision now, and the earliest
 //	       time in the history if that has one; once, at the start
 //	reset  what follows, up to the next rev, is the whole tree
-//	files  [{path, rev, text | hex, len, cut, time, by} | {path, del}, ...], deletions first
+//	files  [{path, rev, text | hex, len, cut, time, by} | {path, del}, ...], deletions first. The
+//	       file of a service, or of its failed check, also has its address, and checked
 //	rev    N: all files events up to here make up the tree at revision N
 //	beat   nothing happened for a while, but the stream is alive
 //

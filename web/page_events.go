@@ -24,6 +24,10 @@ type file struct {
 	Del  bool    `json:"del,omitempty"`
 
 	origin.JSON // of a change
+
+	// Of an instance of a service, in the stream only.
+	Address string `json:"address,omitempty"` // as in a URL, if the value has one
+	Checked bool   `json:"checked,omitempty"` // its program runs a health check
 }
 
 func newFile(path string, value []byte, rev int64) file {
@@ -34,7 +38,25 @@ func newFile(path string, value []byte, rev int64) file {
 // servicesDir has the registered services. The page shows who has registered each.
 const servicesDir = services.DefaultDir + "/"
 
-// newPageFile returns a file as the stream of the page has it, with the time of its last change.
+// newStreamFile returns a file as the stream of the page has it.
+func newStreamFile(f *store.File) file {
+	to := newPageFile(f)
+	path, isUnhealthy := strings.CutPrefix(f.Path, ctl.Unhealthy)
+	if !strings.HasPrefix(path, servicesDir) {
+		return to
+	}
+
+	value, isChecked := services.ParseCheckNote(origin.Note(f.Fields))
+	if to.Checked = isChecked; !isUnhealthy {
+		value = f.Value
+	}
+	if in, err := services.ParseInstance(value); err == nil {
+		to.Address = in.String()
+	}
+	return to
+}
+
+// newPageFile returns a file for a list, with the time of its last change.
 func newPageFile(f *store.File) file {
 	to := newFile(f.Path, f.Value, f.Rev)
 	if to.JSON = origin.ToJSON(f.Fields); !strings.HasPrefix(f.Path, servicesDir) {
@@ -79,7 +101,7 @@ func (f *frames) addChanges(changes []store.Event) {
 	}
 	for _, ev := range changes {
 		if !ev.Del {
-			f.addFile(newPageFile(&store.File{Path: ev.Path, Value: ev.Value, Rev: ev.Rev, Fields: ev.Fields}))
+			f.addFile(newStreamFile(&store.File{Path: ev.Path, Value: ev.Value, Rev: ev.Rev, Fields: ev.Fields}))
 		}
 	}
 }

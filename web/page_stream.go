@@ -131,7 +131,7 @@ func (st *stream) sendTree(ctx context.Context) (rev int64, err error) {
 	st.out.addEvent("reset", "", 0)
 	v, sent := sight.New(ctx, all, st.user), 0
 	v.Search(store.Search{Glob: allFiles}, func(one *store.File) bool {
-		listed := newPageFile(one)
+		listed := newStreamFile(one)
 		listed.addTime(all)
 		st.out.addFile(listed)
 		if err = st.out.err; err == nil && !time.Now().Before(end) {

@@ -160,37 +160,6 @@ func collectFiles[F any](v sight.View, s store.Search, limit int, convert func(*
 	return part
 }
 
-// maxLook is how many changes are examined for one answer, whether they match or not: some 10 ms of
-// work.
-const maxLook = 50_000
-
-// changed is a part of the log, as JSON.
-type changed struct {
-	Rev     int64  `json:"rev"`            // the revision that this node had applied
-	Changes []file `json:"changes"`        // newest first
-	Next    int64  `json:"next,omitempty"` // changes below this revision were not examined; 0 if there are none
-	Floor   int64  `json:"floor"`          // the lowest revision whose changes are kept
-}
-
-// serveChanges serves the log of changes, newest first.
-func (rq *request) serveChanges() error {
-	q := rq.parseQuery("glob", "except", "before", "local", "limit")
-	glob, except, before, limit := q.glob(), q.except(), q.number("before"), q.limit(maxChanges)
-	v, err := rq.viewOfGlob(q, glob)
-	if err != nil {
-		return err
-	}
-
-	now, log := rq.cfg.Store.View(), v.Log(glob, except, cmp.Or(before, v.Applied()+1), limit, maxLook)
-	log = api.TrimLog(now, glob, except, log)
-	answer := changed{Rev: v.Applied(), Changes: make([]file, len(log.Events)), Next: log.Next, Floor: log.First}
-	for i, ev := range log.Events {
-		answer.Changes[i] = newChange(ev)
-		answer.Changes[i].addTime(now)
-	}
-	return rq.send(answer)
-}
-
 // serveLastChange serves the revision of the latest change at or below a path.
 func (rq *request) serveLastChange() error {
 	q := rq.parseQuery("path")
@@ -203,13 +172,4 @@ func (rq *request) serveLastChange() error {
 		return err
 	}
 	return rq.send(map[string]int64{"rev": rev})
-}
-
-func newChange(ev store.Event) file {
-	f := file{Path: ev.Path, Rev: ev.Seqn, Del: true}
-	if !ev.Del {
-		f = newFile(ev.Path, ev.Value, ev.Rev)
-	}
-	f.JSON = origin.ToJSON(ev.Fields)
-	return f
 }

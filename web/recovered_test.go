@@ -19,6 +19,9 @@ func TestWatchesAfterRecoveries(t *testing.T) {
 	for _, first := range []int64{10, 100, 200} {
 		w.seqn = first
 		w.set("/a", "")
+		if first == 100 {
+			w.set(ctl.Lease, "5s") // a status file
+		}
 	}
 	w.set(ctl.ID, "C")
 	w.set(ctl.Lost, "20 100\n120 200")
@@ -54,6 +57,8 @@ func TestWatchesAfterRecoveries(t *testing.T) {
 
 	log := body(t, get(t, url+"/v1/changes?glob=/a"))
 	assert.T(t, strings.Count(log, `"/a"`) == 2 && strings.Contains(log, `"floor":101`), log)
+	log = body(t, get(t, url+"/v1/changes?clients=1"))
+	assert.T(t, strings.Count(log, `"path"`) == 2 && strings.Contains(log, `"floor":101`), log)
 	first, err := open(t, url, "?last=150").next()
 	assert.Equal(t, []any{"reset", nil}, []any{first.kind, err})
 }

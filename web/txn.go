@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"mime"
 	"net/http"
 
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/text/strictjson"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/proto"
@@ -54,11 +56,38 @@ func (rq *request) serveTxn() error {
 		return err
 	}
 
+	if err := rq.addNote(steps); err != nil {
+		return err
+	}
+
 	rev, err := rq.commitSteps(steps, toDisk)
 	if err != nil {
 		return err
 	}
 	return rq.send(written{Rev: rev})
+}
+
+// maxNote is the maximum length of a note in bytes. With the origin it fits into a change's fields.
+const maxNote = 900
+
+// addNote gives the steps that set a file the note in the header Doozer-Note. Nodes of older
+// releases ignore the header, so this one does, too, while the tree's format has no notes.
+func (rq *request) addNote(steps []store.Step) error {
+	note, err := base64.StdEncoding.DecodeString(rq.r.Header.Get("Doozer-Note"))
+	if err != nil || len(note) > maxNote {
+		return badRequest("the header Doozer-Note has to be base64, of at most %d bytes", maxNote)
+	}
+	if len(note) == 0 || rq.cfg.Store.View().Format() == 0 {
+		return nil
+	}
+
+	fields := origin.AppendNote(nil, note)
+	for i := range steps {
+		if steps[i].Kind == store.Set {
+			steps[i].Fields = fields
+		}
+	}
+	return nil
 }
 
 // parseTxn reads a transaction from JSON, in the encodings in which editors save text.

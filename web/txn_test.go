@@ -2,12 +2,15 @@ package web
 
 import (
 	"encoding/binary"
+	"net/http"
 	"strings"
 	"testing"
 	"unicode/utf16"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/store"
 )
 
@@ -217,4 +220,39 @@ func TestTxnOfRanges(t *testing.T) {
 	}
 	assert.Equal(t, "5 v", w.files()["/d/c"])
 	assert.Equal(t, "", w.files()["/d/b"])
+}
+
+// The header Doozer-Note gives the files of a transaction a note, if the tree can have notes.
+func TestTxnWithNote(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
+	send := func(note string) (status int, kept string) {
+		steps := `{"steps":[{"op":"check","path":"/b","rev":0},{"op":"set","path":"/a","rev":-1,"value":""}]}`
+		req, err := http.NewRequestWithContext(t.Context(), "POST", url+"/v1/txn", strings.NewReader(steps))
+		assert.Equal(t, nil, err)
+		req.Header = http.Header{"Content-Type": {"application/json"}, "Doozer-Note": {note}}
+		resp, err := http.DefaultClient.Do(req)
+		assert.Equal(t, nil, err)
+		defer resp.Body.Close()
+		f, _ := w.View().File("/a")
+		return resp.StatusCode, origin.Of(f.Fields).Author + " " + string(origin.Note(f.Fields))
+	}
+
+	status, kept := send("aGk=")
+	assert.Equal(t, []any{200, " "}, []any{status, kept})
+	w.set(ctl.Format, "1")
+	for _, c := range []struct {
+		note   string
+		status int
+		kept   string
+	}{
+		{strings.Repeat("YWFh", 300), 200, strings.Repeat("a", 900)},
+		{"aGk=", 200, "hi"},
+		{"no base64", 400, "hi"},
+		{strings.Repeat("YWFh", 301), 400, "hi"},
+		{"", 200, ""},
+	} {
+		status, kept := send(c.note)
+		assert.Equal(t, []any{c.status, "127.0.0.1 " + c.kept}, []any{status, kept})
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -165,7 +166,7 @@ func (rq *request) commitDeletion(kind store.StepKind, path string, toDisk bool)
 // commitSteps makes the cluster apply all steps, or none, if the sender may write them. With toDisk
 // it returns when that is durable.
 func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err error) {
-	origin.Clock(rq.cfg.Now).Add(rq.cfg.Store.View(), rq.who.Author(rq.remoteHost()), steps)
+	rq.addOrigin(steps)
 	mutation, err := store.EncodeTxn(steps)
 	if err != nil {
 		return 0, err
@@ -189,6 +190,20 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 		err = api.ErrOutcomeUnknown
 	}
 	return rev, err
+}
+
+// addOrigin puts the origin in front of the fields of all changes, if the tree can have it.
+func (rq *request) addOrigin(steps []store.Step) {
+	from, ok := origin.Clock(rq.cfg.Now).Now(rq.cfg.Store.View(), rq.who.Author(rq.remoteHost()))
+	if !ok {
+		return
+	}
+	fields := slices.Clip(from.AppendFields(nil))
+	for i := range steps {
+		if !steps[i].Kind.IsCheck() {
+			steps[i].Fields = append(fields, steps[i].Fields...) // copies only if there is a note
+		}
+	}
 }
 
 // awaitDurable returns the result of a write when its client may learn it.

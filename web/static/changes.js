@@ -1,11 +1,11 @@
-// The view "Changes": the log of the store, newest first, updated while the store changes.
+// The view "Changes": what clients changed, newest first, updated while the store changes.
 
 import { button } from "./button.js";
 import { explain } from "./files.js";
 import { FilterField } from "./filterfield.js";
 import { Latest } from "./latest.js";
 import { element } from "./line.js";
-import { changesOf, globOrAll, isPulse } from "./log.js";
+import { changesOf, selectionOf } from "./log.js";
 import { format } from "./route.js";
 import { originOf, printable, size } from "./value.js";
 
@@ -16,6 +16,7 @@ const REST = 300; // ms between two requests, however much changes
 export class Changes {
   #element;
   #filter = null; // the filter of the shown changes; null while the view is hidden
+  #selection; // the changes that it stands for
   #rows = []; // { rev, element }: the shown changes, without gaps
   #newest = true; // whether they begin with the newest change
   #paused = false;
@@ -42,6 +43,7 @@ export class Changes {
   show({ filter }) {
     if (filter === this.#filter) return;
     this.#filter = filter;
+    this.#selection = selectionOf(filter);
     this.#replace([]);
     this.#field.show(filter);
     this.#top();
@@ -53,7 +55,7 @@ export class Changes {
   }
 
   changed(files) {
-    if (!globOrAll(this.#filter) && files.every(({ path }) => isPulse(path))) return;
+    if (!files.some(({ path }) => this.#selection.has(path))) return;
     if (this.#paused || !this.#newest || this.#element.scrollTop > 0) this.#news.hidden = false;
     else this.#latest.soon();
   }
@@ -102,7 +104,8 @@ export class Changes {
 
   async #ask(before, signal) {
     try {
-      const page = await changesOf(globOrAll(this.#filter), { limit: PAGE, before }, signal);
+      const { glob, clients } = this.#selection;
+      const page = await changesOf(glob, { limit: PAGE, before, clients }, signal);
       signal?.throwIfAborted();
       return page;
     } catch (err) {
@@ -144,7 +147,8 @@ export class Changes {
       return;
     }
     const none = this.#rows.length === 0 ? "Nothing that fits was changed. " : "";
-    this.#end.textContent = `${none}The history is kept from revision ${floor} on.`;
+    const own = this.#selection.clients ? " The filter /ctl shows the cluster's own changes." : "";
+    this.#end.textContent = `${none}The history is kept from revision ${floor} on.${own}`;
   }
 
   // Loads more as soon as the end of the list comes near.
@@ -160,8 +164,10 @@ function row(change) {
   const at = element("a", "rev", String(rev));
   at.href = format({ rev });
   at.title = `the tree at revision ${rev}`;
-  const name = element("a", "name", path);
+  const name = element("a", "name");
+  name.append(element("bdi", "", path)); // see changes.css
   name.href = format({ path });
+  name.title = path;
   const value = element("span", cut ? "value cut" : "value");
   if (del) value.textContent = "";
   else if (text === undefined) value.textContent = hex.replace(/../g, "$& ").trimEnd();

@@ -1,4 +1,4 @@
-// The field above the tree and above the log of changes, for the filter.
+// The field above a list, for its filter.
 
 import { element } from "./line.js";
 
@@ -8,12 +8,12 @@ export class FilterField {
   #note = element("output", "note");
   #leave; // moves the focus to the list
 
-  constructor(route, leave) {
+  constructor(route, leave, { placeholder = "Filter: /config/** or any text", label = "Filter by path" } = {}) {
     this.#leave = leave;
     const input = this.#input;
     input.type = "search";
-    input.placeholder = "Filter: /config/** or any text";
-    input.ariaLabel = "Filter by path";
+    input.placeholder = placeholder;
+    input.ariaLabel = label;
     input.title = "press / to come here";
     input.autocapitalize = "off";
     input.autocomplete = "off";

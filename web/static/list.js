@@ -78,13 +78,14 @@ export class List {
   // Measures the list. Its size may also change the height of the rows. Then the first row in sight stays the first,
   // unless that would move the selected row out of sight.
   #measure() {
+    const line = this.#lines.get(this.selected);
+    const inSight = line && this.#bottom(line) > this.#top && this.#bottom(line) <= this.#top + this.#height;
     this.#height = this.#scroller.clientHeight;
     if (this.#height === 0) return;
     const old = this.#rowHeight;
     this.#rowHeight = parseFloat(getComputedStyle(this.#window).getPropertyValue("--row"));
-    const kept = this.#lines.has(this.selected);
     this.#scrollTo(old ? (this.#top / old) * this.#rowHeight : this.#top);
-    if (kept && old !== this.#rowHeight) this.reach(this.selected);
+    if (inSight || (line && old !== this.#rowHeight)) this.reach(this.selected);
   }
 
   #scrollTo(top) {

@@ -1,16 +1,26 @@
 // The log of changes, as the page reads it.
 
 import { getJSON } from "./api.js";
-import { globOf } from "./filter.js";
+import { globOf, testOf } from "./filter.js";
 
-// The pulses that each node writes every second. They are shown only if the user filters for them.
+// The pulses that each node writes every second.
 const PULSES = "/ctl/node/*/applied";
 
-// Whether a path is that of a pulse.
-export const isPulse = (path) => /^\/ctl\/node\/[^/]+\/applied$/.test(path);
+// Whether clients decide what a file says, as the parameter "clients" of /v1/changes means it. The other files are
+// renewals, reports and links.
+export const isClientsFile = (path) => !/^\/ctl(\/|$)/.test(path) || /^\/ctl\/((user|quota|cal)\/|(lease|recovery\/durable)$)/.test(path);
 
-// The glob for a filter; "" if all files pass.
-export const globOrAll = (filter) => (filter === "" || filter === "/" ? "" : globOf(filter));
+// The changes that a filter stands for: { glob, clients, has }. They are those of clients, unless the filter asks for the
+// cluster's own files. has is the same as a test of paths.
+export function selectionOf(filter) {
+  const passes = testOf(filter);
+  const clients = !/^\/?ctl(\/|\*|$)/.test(filter);
+  return {
+    glob: passes ? globOf(filter) : "/**",
+    clients,
+    has: (path) => (!clients || isClientsFile(path)) && (!passes || passes(path)),
+  };
+}
 
 const NEAR = 20; // changes among which there usually is one with a time, as each node writes a pulse every second
 
@@ -23,13 +33,13 @@ export async function timeOf(rev) {
   return files.map(({ time }) => time).sort().at(-1);
 }
 
-// Requests the newest changes below revision before (0: of all) to files that match a glob ("": all files except the
-// pulses), from this node's own store. The answer is { changes, next, floor }: changes below next, if it is set, were
+// Requests the newest changes below revision before (0: of all) to files that match a glob, with clients only to those of
+// clients, from this node's own store. The answer is { changes, next, floor }: changes below next, if it is set, were
 // not examined, and the log is kept from floor on. The node examines a limited number of changes for each request, so
 // the request is repeated until it finds one or the log ends.
-export async function changesOf(glob, { before = 0, limit = 1 } = {}, signal) {
+export async function changesOf(glob, { before = 0, limit = 1, clients = false } = {}, signal) {
   for (;;) {
-    const page = await getJSON("changes", { glob, except: glob ? "" : PULSES, before, limit, local: 1 }, signal);
+    const page = await getJSON("changes", { glob, clients: Number(clients), before, limit, local: 1 }, signal);
     if (page.changes.length > 0 || !page.next) return page;
     before = page.next;
   }

@@ -10,6 +10,7 @@ import { ServicesView } from "./services.js";
 import { Stream } from "./stream.js";
 import { TimeBar } from "./time.js";
 import { TreeView } from "./treeview.js";
+import { plural } from "./value.js";
 import { Views } from "./views.js";
 
 const byId = (id) => document.getElementById(id);
@@ -26,13 +27,9 @@ views.add(byId("file"), file, ({ view, path }) => view === "tree" && path !== "/
 views.add(byId("time"), new TimeBar(byId("time"), route), ({ view }) => view === "tree");
 byId("time").append(newFileButton((path) => file.make(path)));
 views.add(byId("members"), new ClusterView(byId("members")), ({ view }) => view === "cluster");
-views.add(byId("services"), new ServicesView(byId("services"), () => tree.live), ({ view }) => view === "services");
+views.add(byId("services"), new ServicesView(byId("services"), route, () => tree.live), ({ view }) => view === "services");
 views.add(byId("changes"), new Changes(byId("changes"), route), ({ view }) => view === "changes");
 wide.addEventListener("change", () => views.again());
-
-function plural(n, word) {
-  return `${n.toLocaleString("en")} ${word}${n === 1 ? "" : "s"}`;
-}
 
 function showState(state) {
   const el = byId("state");

@@ -9,7 +9,7 @@ const SERVICES = "/services";
 // Whether a change of a file can change what these functions return.
 export const concerns = ({ path }) => path.startsWith("/ctl/") ? /^\/ctl\/(link|sess|unhealthy)\//.test(path) : path.startsWith(`${SERVICES}/`);
 
-// Reads the sessions, the links to them, and the health of services.
+// Reads the sessions, and the links to them.
 export function ownersOf(tree) {
   const sessions = new Map();
   for (const file of filesBelow(tree, SESSIONS)) {
@@ -22,9 +22,7 @@ export function ownersOf(tree) {
     links.set(path, link.text ?? "");
     sessions.get(link.text)?.files.push(path);
   }
-  const unhealthy = new Map();
-  for (const file of filesBelow(tree, UNHEALTHY)) unhealthy.set(file.path.slice(UNHEALTHY.length), file.text ?? "");
-  return { tree, sessions, links, unhealthy };
+  return { tree, sessions, links };
 }
 
 function* filesBelow(tree, dir) {
@@ -32,21 +30,57 @@ function* filesBelow(tree, dir) {
   if (node?.entries) yield* tree.files(node);
 }
 
-// The registered instances of all services, with those that are unhealthy: [{ service, instance, value, health, by, time }].
-export function servicesOf({ tree, sessions, links, unhealthy }) {
+// The states of an instance, the most urgent first. Without a check, nothing says whether a listed instance works.
+const STATES = ["unhealthy", "healthy", "no check"];
+
+// The registered instances of all services, also the unhealthy ones: [{ service, instance, state, reason, address, by, time }].
+// A listed file without a session is a copy, for example from a backup: no program checks it.
+export function instancesOf({ tree, sessions, links }) {
   const rows = [];
-  for (const { path, text = "", time } of filesBelow(tree, SERVICES)) rows.push({ path, value: text, health: "", time });
-  for (const [path, health] of unhealthy) {
-    if (path.startsWith(`${SERVICES}/`)) rows.push({ path, value: "", health: health || "unhealthy" });
-  }
-  return rows
-    .map(({ path, value, health, time }) => {
+  for (const dir of [SERVICES, UNHEALTHY + SERVICES]) {
+    const listed = dir === SERVICES;
+    for (const { path, text = "", address, checked, time } of filesBelow(tree, dir)) {
       const cut = path.lastIndexOf("/");
-      const owner = links.get(health ? UNHEALTHY + path : path);
-      const by = sessions.get(owner)?.label ?? (owner ? "" : "nobody renews it");
-      return { service: path.slice(SERVICES.length + 1, cut), instance: path.slice(cut + 1), value, health, by, time };
-    })
-    .sort((a, b) => order(a.service, b.service) || order(a.instance, b.instance));
+      const owner = links.get(path);
+      rows.push({
+        service: path.slice(dir.length + 1, cut) || SERVICES,
+        instance: path.slice(cut + 1),
+        state: !listed ? "unhealthy" : checked && owner ? "healthy" : "no check",
+        reason: listed ? "" : text,
+        address: address ?? (listed ? text : ""),
+        by: sessions.get(owner)?.label ?? (owner ? "" : "nobody renews it"),
+        time,
+      });
+    }
+  }
+  return rows;
+}
+
+// Groups instances by service: [{ service, instances, look }]. Services without a listed instance come first, then those
+// with unhealthy ones, and in each service the unhealthy instances.
+export function servicesOf(instances) {
+  const groups = new Map();
+  for (const one of instances) {
+    if (!groups.has(one.service)) groups.set(one.service, []);
+    groups.get(one.service).push(one);
+  }
+  const isListed = ({ state }) => state !== "unhealthy";
+  const urgency = ({ look }) => ["bad", "weak", ""].indexOf(look);
+  return [...groups]
+    .map(([service, all]) => ({
+      service,
+      instances: all.sort((a, b) => isListed(a) - isListed(b) || order(a.instance, b.instance)),
+      look: all.every(isListed) ? "" : all.some(isListed) ? "weak" : "bad",
+    }))
+    .sort((a, b) => urgency(a) - urgency(b) || order(a.service, b.service));
+}
+
+// How many instances have each state, as in "1 unhealthy, 2 healthy, 4 with no check".
+export function countsOf(instances) {
+  return STATES.map((state) => [instances.filter((one) => one.state === state).length, state])
+    .filter(([n]) => n > 0)
+    .map(([n, state]) => `${n.toLocaleString("en")} ${state === "no check" ? "with no check" : state}`)
+    .join(", ");
 }
 
 // The locks and elections: [{ path, token, waiting, by, value }]. A directory is a lock if its files have the names that

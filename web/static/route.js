@@ -3,7 +3,7 @@
 //
 //   #/config/db?rev=41&filter=/config/**   the tree, with a file selected, as of a revision, filtered
 //   #changes?filter=/config/**             the log of changes
-//   #services                              services, locks and sessions
+//   #services?filter=web                   services, locks and sessions
 //   #cluster                               the members
 
 // Reads an address: { view, path, rev, filter }. Missing or invalid parts get their defaults: the tree, "/", 0 for

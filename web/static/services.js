@@ -1,75 +1,108 @@
 // The view of services, locks and sessions. It reads the tree that the stream keeps up to date.
 
+import { FilterField } from "./filterfield.js";
+import { Latest } from "./latest.js";
 import { element } from "./line.js";
-import { concerns, locksOf, ownersOf, servicesOf } from "./owned.js";
+import { format } from "./moment.js";
+import { concerns, countsOf, instancesOf, locksOf, ownersOf, servicesOf } from "./owned.js";
 import { Table, write } from "./table.js";
+import { plural } from "./value.js";
 
 const MOST = 500; // rows of a table
+const REST = 300; // ms between two drawings, however many sessions are renewed
+const LOOKS = { unhealthy: "bad", healthy: "well", "no check": "free" };
 
 export class ServicesView {
   #tree; // returns the tree
-  #shown = false;
-  #parts;
+  #filter = null; // null while the view is hidden
+  #field;
+  #latest = new Latest(REST, async () => this.#draw());
+  #summary = element("p", "counts");
 
-  constructor(target, tree) {
+  #services = new Part("Services", 'No service has registered. The command "doozer register" keeps one in this list while it runs.', {
+    Name: "instance",
+    Health: "look",
+    Address: "address",
+    "Registered by": "by",
+    Since: "since",
+  });
+  #locks = new Part("Locks and elections", "Nobody has a lock.", {
+    Path: "path",
+    Holder: "by",
+    Value: "address",
+    Token: "token",
+    Waiting: "waiting",
+  });
+  #sessions = new Part("Sessions", "There are no sessions.", { Session: "node", Owner: "by", Files: "waiting" });
+
+  constructor(target, route, tree) {
     this.#tree = tree;
-    this.#parts = {
-      services: new Part("Services", 'No service has registered. The command "doozer register" keeps one in this list while it runs.', {
-        Service: "service",
-        Instance: "instance",
-        Health: "look",
-        Address: "address",
-        "Registered by": "by",
-        Since: "since",
-      }),
-      locks: new Part("Locks and elections", "Nobody has a lock.", {
-        Path: "path",
-        Holder: "by",
-        Value: "address",
-        Token: "token",
-        Waiting: "waiting",
-      }),
-      sessions: new Part("Sessions", "There are no sessions.", { Session: "node", Owner: "by", Files: "waiting" }),
-    };
-    for (const part of Object.values(this.#parts)) target.append(...part.elements);
+    this.#field = new FilterField(route, () => target.focus(), { placeholder: "Filter: name, address, unhealthy…", label: "Filter by any text" });
+    target.tabIndex = -1;
+    target.append(this.#field.element, this.#summary, ...[this.#services, this.#locks, this.#sessions].flatMap((part) => part.elements));
   }
 
-  show() {
-    if (!this.#shown) this.#draw();
-    this.#shown = true;
+  show({ filter }) {
+    if (filter === this.#filter) return;
+    this.#filter = filter;
+    this.#field.show(filter);
+    this.#latest.now();
   }
 
   hide() {
-    this.#shown = false;
+    this.#latest.stop();
+    this.#filter = null;
   }
 
   changed(files) {
-    if (files.some(concerns)) this.#draw();
+    if (files.some(concerns)) this.#latest.soon();
   }
 
   #draw() {
     const owners = ownersOf(this.#tree());
-    const { services, locks, sessions } = this.#parts;
-    services.show(
-      servicesOf(owners).map(({ service, instance, value, health, by, time }) => ({
-        look: health ? "bad" : "well",
-        cells: { Service: service, Instance: instance, Health: health || "healthy", Address: value, "Registered by": by, Since: time ? new Date(time).toLocaleString() : "" },
-      })),
+    const passes = testOfTexts(this.#filter);
+    const instances = instancesOf(owners);
+    const services = servicesOf(instances);
+    write(this.#summary, instances.length > 0 ? `${plural(services.length, "service")}, ${plural(instances.length, "instance")}: ${countsOf(instances)}` : "");
+
+    const groups = services.map((service) => rowsOfService(service, passes)).filter((rows) => rows.length > 0);
+    this.#services.show(groups.flat(), groups.length, services.length);
+    this.#locks.showPassing(
+      locksOf(owners).map(({ path, by, value, token, waiting }) => ({ Path: path, Holder: by, Value: value, Token: String(token), Waiting: String(waiting) })),
+      passes,
     );
-    locks.show(
-      locksOf(owners).map(({ path, by, value, token, waiting }) => ({
-        cells: { Path: path, Holder: by, Value: value, Token: String(token), Waiting: String(waiting) },
-      })),
-    );
-    sessions.show(
-      [...owners.sessions].map(([name, { label, files }]) => ({ cells: { Session: name, Owner: label, Files: String(files.length) } })),
+    this.#sessions.showPassing(
+      [...owners.sessions].map(([name, { label, files }]) => ({ Session: name, Owner: label, Files: String(files.length) })),
+      passes,
     );
   }
+}
+
+// The test of a row's texts that a filter stands for: each of its words occurs in one of them, in any case. The word
+// "healthy" does not find "unhealthy".
+function testOfTexts(filter) {
+  const words = filter.toLowerCase().split(/\s+/);
+  return (texts) => {
+    const all = texts.join("\n").toLowerCase();
+    return words.every((word) => (word === "healthy" ? /\bhealthy/.test(all) : all.includes(word)));
+  };
+}
+
+// A heading with the counts of all instances of a service, and the instances that pass. No rows if none does.
+function rowsOfService({ service, instances, look }, passes) {
+  const rows = instances
+    .filter(({ instance, state, reason, address, by }) => passes([`/services/${service}/${instance}`, state, reason, address, by]))
+    .map(({ instance, state, reason, address, by, time }) => ({
+      look: LOOKS[state],
+      cells: { Name: instance, Health: reason ? `${state}: ${reason}` : state, Address: address, "Registered by": by, Since: time ? format(new Date(time)) : "" },
+    }));
+  return rows.length > 0 ? [{ look, heading: true, cells: { Name: service, Health: countsOf(instances) } }, ...rows] : [];
 }
 
 // Part is a table with its heading, or a sentence if it is empty.
 class Part {
   #table;
+  #count = element("span", "count");
   #frame = element("div", "scroll");
   #note = element("p", "note");
   #none;
@@ -78,13 +111,24 @@ class Part {
     this.#table = new Table(title, columns);
     this.#none = none;
     this.#frame.append(this.#table.element);
-    this.elements = [element("h2", "", title), this.#frame, this.#note];
+    const heading = element("h2", "", `${title} `);
+    heading.append(this.#count);
+    this.elements = [heading, this.#frame, this.#note];
   }
 
-  show(rows) {
+  // Shows the rows that pass a test, each given by its cells.
+  showPassing(all, passes) {
+    const rows = all.filter((cells) => passes(Object.values(cells))).map((cells) => ({ cells }));
+    this.show(rows, rows.length, all.length);
+  }
+
+  // Shows rows, which are about found things of a total.
+  show(rows, found, total) {
+    const number = (n) => n.toLocaleString("en");
+    write(this.#count, found === total ? number(total) : `${number(found)} of ${number(total)}`);
     this.#frame.hidden = rows.length === 0;
     this.#table.show(rows.slice(0, MOST));
-    const more = rows.length - MOST;
-    write(this.#note, rows.length === 0 ? this.#none : more > 0 ? `And ${more.toLocaleString("en")} more.` : "");
+    if (rows.length > MOST) write(this.#note, `And ${plural(rows.length - MOST, "more row")}. The filter finds them.`);
+    else write(this.#note, total === 0 ? this.#none : found === 0 ? "Nothing fits the filter." : "");
   }
 }

@@ -21,14 +21,15 @@ export class Table {
   }
 
   // Shows rows: the text of each cell by the name of its column, how the row stands out (look), and whether it is about this
-  // node (self).
+  // node (self), or is the heading of the rows below it.
   show(rows) {
     while (this.#body.rows.length > rows.length) this.#body.lastChild.remove();
     while (this.#body.rows.length < rows.length) this.#body.append(this.#emptyRow());
-    rows.forEach(({ look = "", self = false, cells }, i) => {
+    rows.forEach(({ look = "", self = false, heading = false, cells }, i) => {
       const tr = this.#body.rows[i];
       tr.dataset.look = look;
       tr.classList.toggle("self", self);
+      tr.classList.toggle("heading", heading);
       this.#columns.forEach(([name], k) => write(tr.cells[k], cells[name] ?? ""));
     });
   }

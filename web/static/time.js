@@ -3,7 +3,7 @@
 import { button } from "./button.js";
 import { explain } from "./files.js";
 import { element } from "./line.js";
-import { changesOf, globOrAll, isPulse, timeOf } from "./log.js";
+import { changesOf, selectionOf, timeOf } from "./log.js";
 import { format, withZone } from "./moment.js";
 import { revisionAt } from "./past.js";
 
@@ -127,7 +127,7 @@ export class TimeBar {
   // Finds out how far back the history reaches.
   async #reach() {
     try {
-      this.#floor = (await changesOf("")).floor;
+      this.#floor = (await changesOf("/**")).floor;
       this.#draw();
     } catch {
       // The slider keeps its range. Other parts of the page show that the node does not answer.
@@ -159,15 +159,16 @@ export class TimeBar {
     this.#step(back);
   }
 
-  // Goes to the previous or the next change. If the tree is filtered, only changes that pass the filter count.
+  // Goes to the previous or the next change of those that the view "Changes" has with the same filter.
   async #step(back) {
     if (this.#stepping) return;
     this.#stepping = true;
     try {
-      const glob = globOrAll(this.#place.filter);
+      const selection = selectionOf(this.#place.filter);
       const at = this.#place.rev || this.#now;
-      const to = back ? await previous(glob, at) : await next(glob, at);
-      if (to) this.#go(to);
+      const to = back ? await previous(selection, at) : await next(selection, at);
+      // A watch of all files crosses no recovery, so there would be no step forward from below the floor.
+      if (to && (selection.glob !== "/**" || to >= this.#floor)) this.#go(to);
     } catch {
       // Other parts of the page show that the node does not answer.
     } finally {
@@ -184,20 +185,20 @@ export class TimeBar {
 
 // The user sees the effect of the latest change up to at. Returns the revision of the change before that one, or
 // undefined if there is none.
-async function previous(glob, at) {
-  const [last] = (await changesOf(glob, { before: at + 1 })).changes;
-  return last && (await changesOf(glob, { before: last.rev })).changes[0]?.rev;
+async function previous({ glob, clients }, at) {
+  const [last] = (await changesOf(glob, { before: at + 1, clients })).changes;
+  return last && (await changesOf(glob, { before: last.rev, clients })).changes[0]?.rev;
 }
 
 // The revision of the first change after at; Infinity if there is none.
-async function next(glob, at) {
-  const newest = (await changesOf(glob)).changes[0];
+async function next({ glob, clients, has }, at) {
+  const newest = (await changesOf(glob, { clients })).changes[0];
   if (!newest || newest.rev <= at) return Infinity;
-  const wants = new URLSearchParams({ glob: glob || "/**", rev: at + 1 });
+  const wants = new URLSearchParams({ glob, rev: at + 1 });
   const watch = new EventSource(`/v1/watch?${wants}`);
   try {
     return await new Promise((resolve, reject) => {
-      const see = (e) => (glob || !isPulse(JSON.parse(e.data).path)) && resolve(parseInt(e.lastEventId));
+      const see = (e) => has(JSON.parse(e.data).path) && resolve(parseInt(e.lastEventId));
       for (const kind of ["set", "del"]) watch.addEventListener(kind, see);
       watch.addEventListener("error", () => reject(new Error("the node does not answer")));
     });

@@ -4,12 +4,25 @@ export class Rows {
   hits = 0; // files that pass the filter
   #top;
   #passes = null; // the filter: a test of paths; null: everything passes
-  #folded; // paths of directories
-  #foldedHits = new Set(); // the same while there is a filter; at first all are unfolded
+  #opened; // whether a directory is open, by its path, if that was chosen
+  #openedHits = new Map(); // the same while there is a filter
+  #foldsOthers = false; // whether the other directories are folded while there is no filter
 
-  constructor(top, folded) {
+  constructor(top, opened) {
     this.#top = top;
-    this.#folded = folded;
+    this.#opened = opened;
+  }
+
+  // Whether directories are folded until they are opened.
+  get startsFolded() {
+    return this.#foldsOthers && !this.#passes;
+  }
+
+  // Folds all directories that were not opened, also future ones.
+  foldAll() {
+    this.#foldsOthers = true;
+    this.hits = 0;
+    this.#fitAll(this.#top);
   }
 
   get length() {
@@ -56,23 +69,26 @@ export class Rows {
   }
 
   isOpen(dir) {
-    return !this.#closed.has(dir.path);
+    return this.#choices.get(dir.path) ?? !this.startsFolded;
   }
 
-  get #closed() {
-    return this.#passes ? this.#foldedHits : this.#folded;
+  get #choices() {
+    return this.#passes ? this.#openedHits : this.#opened;
   }
 
+  // Opens or folds a directory. If its only entry is a directory that nobody has folded, that opens with it, so that a
+  // long path takes one click.
   setOpen(dir, open) {
-    if (open) this.#closed.delete(dir.path);
-    else this.#closed.add(dir.path);
+    this.#choices.set(dir.path, open);
     this.fit(dir);
+    const [only] = dir.entries.length === 1 ? dir.entries : [];
+    if (open && only?.entries && !this.#choices.has(only.path)) this.setOpen(only, true);
   }
 
   // Unfolds all directories that contain a node.
   reveal(node) {
     for (let dir = node.parent; dir?.parent; dir = dir.parent) {
-      if (!this.isOpen(dir)) this.setOpen(dir, true);
+      this.setOpen(dir, true); // also if it is open: another tree may fold it otherwise
     }
   }
 
@@ -87,7 +103,7 @@ export class Rows {
   // Shows only files whose paths pass a test, and the directories above them; null: everything.
   filter(passes) {
     this.#passes = passes;
-    this.#foldedHits.clear();
+    this.#openedHits.clear();
     this.hits = 0;
     this.#fitAll(this.#top);
   }

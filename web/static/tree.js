@@ -46,9 +46,19 @@ export class Tree {
   size = 0; // files
   #top = new Dir("", null);
 
-  // Trees that share the set folded, which holds paths of directories, fold the same directories.
-  constructor(folded = new Set()) {
-    this.rows = new Rows(this.#top, folded);
+  // opened says for paths of directories whether they are open. Trees that share it fold the same directories.
+  constructor(opened = new Map()) {
+    this.rows = new Rows(this.#top, opened);
+  }
+
+  // Whether more than so many files are not the cluster's own.
+  hasMoreFilesThan(most) {
+    for (const node of this.#top.entries) {
+      if (node.path === "/ctl" || node.gone) continue;
+      const files = node.entries ? this.files(node) : [node].values();
+      while (!files.next().done) if (--most < 0) return true;
+    }
+    return false;
   }
 
   // Whether there are files other than the cluster's own.

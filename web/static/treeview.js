@@ -5,18 +5,19 @@ import { testOf } from "./filter.js";
 import { FilterField } from "./filterfield.js";
 import { element } from "./line.js";
 import { List } from "./list.js";
-import { isPulse } from "./log.js";
+import { isClientsFile } from "./log.js";
 import { filesAt } from "./past.js";
 import { press } from "./tree-keys.js";
 import { Tree } from "./tree.js";
 
 const FADE = 600; // ms that a deleted file stays in sight
-const LARGE = 100; // entries above which a directory is folded at first
+const SMALL = 20; // files, without the cluster's own, up to which a tree is open at first
+const LARGE = 100; // entries above which a directory of such a tree is folded at first
 
 export class TreeView {
   live; // the tree that the stream keeps up to date
   #tree; // the tree that is shown
-  #folded = new Set(["/ctl"]); // paths of folded directories, for both trees; few users come for the cluster's own files
+  #opened = new Map([["/ctl", false]]); // for both trees; few users come for the cluster's own files
   #known = false; // whether the first tree has arrived
   #seenFrom = Infinity; // the page sees changes after this revision when they happen
   #since = 0; // the earliest time that the node knows, in ms since 1970; changes without a time were before it
@@ -33,7 +34,7 @@ export class TreeView {
   #cursorRow = 0;
 
   constructor(el, route) {
-    this.live = this.#tree = new Tree(this.#folded);
+    this.live = this.#tree = new Tree(this.#opened);
     this.#route = route;
     this.#field = new FilterField(route, () => this.focus());
     this.#scroller.role = "tree";
@@ -68,7 +69,7 @@ export class TreeView {
     }
     this.#known = true;
     for (const node of this.live.apply(changes).changed) node.before = this.#since;
-    this.live.rows.foldLarge(LARGE);
+    if (!foldUnlessSmall(this.live)) this.live.rows.foldLarge(LARGE);
     if (this.#tree === this.live) this.#turnTo(this.live);
     return changes;
   }
@@ -107,7 +108,8 @@ export class TreeView {
       }, FADE);
     }
     this.#draw();
-    if (flash && tree === this.#tree) this.#list.flash(changed.filter((node) => !isPulse(node.path) || tree.rows.of(node) >= 0));
+    // Renewals and reports would keep a folded /ctl flashing.
+    if (flash && tree === this.#tree) this.#list.flash(changed.filter((node) => isClientsFile(node.path) || tree.rows.of(node) >= 0));
   }
 
   // Goes to a revision; 0 is now.
@@ -117,7 +119,7 @@ export class TreeView {
     const { signal } = this.#travel;
     this.#problem = "";
     if (rev === 0) return this.#turnTo(this.live);
-    if (this.#tree === this.live) this.#turnTo(new Tree(this.#folded));
+    if (this.#tree === this.live) this.#turnTo(new Tree(this.#opened));
     this.#field.note("Reading…", false); // from the journal of the node this can take seconds
     let files = [];
     try {
@@ -128,7 +130,9 @@ export class TreeView {
     if (signal.aborted) return;
     const first = this.#tree.size === 0;
     this.#change(this.#tree, this.#tree.changesTo(files), () => 0, !first);
-    if (first) this.#arrive();
+    if (!first) return;
+    foldUnlessSmall(this.#tree);
+    this.#arrive();
   }
 
   // Shows a tree with the current filter, and scrolls to the selected node.
@@ -153,6 +157,7 @@ export class TreeView {
 
   #draw() {
     this.#settle();
+    this.#scroller.classList.toggle("discreet", this.#tree.rows.startsFolded);
     this.#list.cursor = this.#cursor;
     this.#list.selected = this.#tree.find(this.#place.path);
     this.#list.update();
@@ -206,6 +211,13 @@ export class TreeView {
     }
     e.preventDefault();
   }
+}
+
+// Folds a tree that is more than a first try, because its values may be passwords. Returns whether it did.
+function foldUnlessSmall(tree) {
+  const large = tree.hasMoreFilesThan(SMALL);
+  if (large) tree.rows.foldAll();
+  return large;
 }
 
 function headings() {

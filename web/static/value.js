@@ -1,5 +1,7 @@
 // Values as text for people: pure functions.
 
+import { format } from "./moment.js";
+
 const DUMP = 64 << 10; // bytes of a binary value that are shown
 
 // Characters that are invisible, or that change how the text around them is read: controls, direction marks, line
@@ -26,6 +28,11 @@ function escape(char) {
   return (digits === 2 ? "\\x" : "\\u") + code.toString(16).padStart(digits, "0");
 }
 
+// A number of things, as in "1,200 files".
+export function plural(n, word) {
+  return `${n.toLocaleString("en")} ${word}${n === 1 ? "" : "s"}`;
+}
+
 // A size in bytes, as text for people.
 export function size(bytes) {
   if (bytes < 1024) return `${bytes} B`;
@@ -49,7 +56,7 @@ export function hexDump(bytes) {
 // When a client made a change, and the author, as texts. There are none for changes by the cluster.
 export function originOf({ time, by }) {
   if (!time) return [];
-  return [new Date(time).toLocaleString(), ...(by ? [`by ${by}`] : [])];
+  return [format(new Date(time)), ...(by ? [`by ${by}`] : [])];
 }
 
 const UNITS = Object.entries({ day: 86_400, hour: 3_600, minute: 60 });

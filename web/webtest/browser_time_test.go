@@ -2,6 +2,7 @@ package webtest
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -172,13 +173,80 @@ func TestBrowserLogsChanges(t *testing.T) {
 	// Further down are the older changes, back to the first one.
 	last := `document.querySelector(".log").lastChild.textContent`
 	b.until(`(document.querySelector("#changes").scrollTop = 1e6, `+last+`)`, "1set/old/01 Bv")
-	b.until(text("#changes > .quiet"), "The history is kept from revision 1 on.")
+	b.until(text("#changes > .quiet"),
+		"The history is kept from revision 1 on. The filter /ctl shows the cluster's own changes.")
 	b.eval(`document.querySelector("#changes").scrollTop = 0`)
 
 	b.typed("#changes .filter", "mark")
 	b.until(tops, []any{"252del/markup", "251set/markup11 B<b>bold</b>"})
 	b.until("location.hash", "#changes?filter=mark")
 	b.assertClean(url)
+}
+
+// Renewals and reports neither hide the changes of clients nor count as news.
+func TestBrowserLogsChangesOfClients(t *testing.T) {
+	t.Parallel()
+	const names = `[...document.querySelectorAll(".log .name")].slice(0, 3).map((el) => el.textContent)`
+	long := "/config" + strings.Repeat("/a-long-name", 20) + "/the-end"
+	w := newWriter(t)
+	w.set(long, "1")
+	w.set("/ctl/lease", "20s")
+	for i := range 60_000 { // more than the node examines for one request
+		w.set(fmt.Sprint("/ctl/sess/name", i%3000), "1")
+	}
+	w.set("/ctl/recovery/saved/name", "1")
+	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
+	b := browse(t, url+"/#changes")
+	b.until(names, []any{"/ctl/lease", long})
+
+	for _, width := range []int64{1366, 390} {
+		b.do(chromedp.EmulateViewport(width, 800))
+		b.until(`(() => {
+		  const name = document.querySelectorAll(".log .name")[1], text = name.firstChild.firstChild, end = new Range();
+		  end.setStart(text, text.length - 16);
+		  end.setEnd(text, text.length);
+		  const [is, room] = [end, name].map((one) => one.getBoundingClientRect());
+		  return is.left >= room.left - 1 && is.right <= room.right + 1 && room.right <= innerWidth;
+		})()`, true)
+	}
+
+	b.until(text("#rev"), fmt.Sprint("rev ", w.View().Applied())) // the first tree is news
+	b.press("Pause")
+	w.set("/ctl/sess/name1", "2")
+	b.until(text("#rev"), fmt.Sprint("rev ", w.View().Applied()))
+	b.until(`document.querySelector("#changes .primary").hidden`, true)
+	b.visit("#changes?filter=name")
+	b.until(names, []any{long})
+	b.visit("#changes?filter=/ctl/rec")
+	b.until(names, []any{"/ctl/recovery/saved/name"})
+
+	// The slider's keys skip them, too.
+	b.visit("#/")
+	b.until(`document.querySelector("#time").hidden`, false)
+	w.set("/ctl/node/n/applied", "1") // each node writes this every second
+	b.until(when, fmt.Sprint("Now, at revision ", w.View().Applied()))
+	b.do(chromedp.Focus(chromedp.CSS("#time .slider")), chromedp.KeyEvent(kb.ArrowLeft))
+	b.until(when, "The past, at revision 1")
+	b.assertClean(url)
+}
+
+// The page and the node agree on which files are those of clients.
+func TestPageKnowsFilesOfClients(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/ctl/format", "1") // for the name of a group
+	for _, path := range []string{
+		"/a", "/ctlx", "/b/ctl/sess", "/ctl/lease", "/ctl/lease-history", "/ctl/quota/a", "/ctl/user/@a", "/ctl/cal/0",
+		"/ctl/recovery/durable", "/ctl/recovery/saved/a", "/ctl/sess/a", "/ctl/link/a", "/ctl/unhealthy/a", "/ctl/served",
+	} {
+		w.set(path, "")
+	}
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}}))
+	want := "/ctl/recovery/durable /ctl/cal/0 /ctl/user/@a /ctl/quota/a /ctl/lease /b/ctl/sess /ctlx /a"
+	b.until(`import("/static/log.js").then(async ({ changesOf, isClientsFile }) => {
+	  const paths = async (clients) => (await changesOf("/**", { limit: 99, clients })).changes.map(({ path }) => path);
+	  return [await paths(true), (await paths(false)).filter(isClientsFile)].map((all) => all.join(" "));
+	})`, []any{want, want})
 }
 
 // However fast the store changes, the page sends only a few requests a second, and shows a limited

@@ -96,6 +96,46 @@ func TestBrowserFolds(t *testing.T) {
 	b.assertClean(url)
 }
 
+// With more than a few files, no value is in sight until the user asks for it.
+func TestBrowserOpensRealTreeFolded(t *testing.T) {
+	t.Parallel()
+	const showsSecret = `document.body.innerText.includes("secret")`
+	w := newWriter(t)
+	for i := range 30 {
+		w.set(fmt.Sprint("/ctl/sess/", i), "1") // these do not count
+	}
+	w.set("/admin", "secret")
+	for i := range 19 {
+		w.set(fmt.Sprintf("/config/prod/app%02d/password", i), "secret")
+	}
+	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
+	b := browse(t, url)
+	b.until(showsSecret, true)
+
+	w.set("/old/key", "secret")
+	past := w.View().Applied()
+	b.do(chromedp.Reload())
+	b.untilOutline("admin", "config/1+", "ctl/1+", "old/1+")
+	b.until(showsSecret, false)
+	w.set("/new/db/password", "secret")
+	b.untilOutline("admin", "config/1+", "ctl/1+", "new/1+", "old/1+")
+
+	// A directory with a single directory in it takes one click.
+	b.do(chromedp.Click(chromedp.CSS(".row:nth-child(4) .fold")))
+	b.untilOutline("admin", "config/1+", "ctl/1+", "new/1", " db/1", "  password", "old/1+")
+	b.visit("#/admin")
+	b.until(`document.querySelector(".row.file .value").innerText`, "secret")
+
+	// The past is folded, too, also if the present is small.
+	for _, path := range []string{"/old/key", "/new/db/password", "/admin"} {
+		w.del(path)
+	}
+	b.do(chromedp.Navigate(fmt.Sprintf("%s/?#/?rev=%d", url, past)))
+	b.untilOutline("admin", "config/1+", "ctl/1+", "old/1+")
+	b.until(showsSecret, false)
+	b.assertClean(url)
+}
+
 // The cluster's own files stay folded until the user asks for them.
 func TestBrowserFoldsClusterFiles(t *testing.T) {
 	t.Parallel()
@@ -109,17 +149,19 @@ func TestBrowserFoldsClusterFiles(t *testing.T) {
 	b.eval(recordFlashes)
 	w.set("/ctl/node/n/applied", "3")
 	b.until(`document.getElementById("rev").textContent`, "rev 4")
+	w.set("/ctl/name", "another")
+	b.until(`document.getElementById("rev").textContent`, "rev 5")
 	w.set("/message", "hello again")
 	b.until("flashed", []any{"message"})
-	w.set("/ctl/name", "another")
+	w.set("/ctl/lease", "20s")
 	b.until("flashed", []any{"message", "ctl"})
 
 	b.visit("#/ctl/node")
-	b.untilOutline("ctl/2", " name", " node/1", "  n/1", "   applied", "message")
+	b.untilOutline("ctl/3", " lease", " name", " node/1", "  n/1", "   applied", "message")
 	w.set("/ctl/node/n/applied", "6")
 	b.until("flashed", []any{"message", "ctl", "applied"})
 	b.do(chromedp.Navigate(url + "/?#/?filter=applied"))
-	b.untilOutline("ctl/2", " node/1", "  n/1", "   applied")
+	b.untilOutline("ctl/3", " node/1", "  n/1", "   applied")
 	b.assertClean(url)
 }
 

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -187,8 +188,27 @@ func checksHealth(t *testing.T, node string, program ...string) {
 		assert.Equal(t, nil, p.Await(t.Context(), path+" has "+want, func() bool { return fileAt(node, path) == want }))
 	}
 	await("/ctl/unhealthy/services/web/7", "GET "+server.URL+"/health: 503 Service Unavailable: no disk")
+	assert.Equal(t, "10.0.0.7:80", checkedAddress(t, node, "/ctl/unhealthy/services/web/7"))
 	works.Store(true)
 	await("/services/web/7", "10.0.0.7:80")
+	assert.Equal(t, "10.0.0.7:80", checkedAddress(t, node, "/services/web/7"))
+}
+
+// checkedAddress returns the address that the page gets with a file of a registration, if it also
+// learns of a health check.
+func checkedAddress(t *testing.T, node, path string) string {
+	t.Helper()
+	resp, err := http.Get(strings.TrimSuffix(node, "/") + "/events")
+	assert.Equal(t, nil, err)
+	defer resp.Body.Close()
+
+	file := regexp.MustCompile(`"path":"` + path + `".*"address":"([^"]*)","checked":true`)
+	for lines := bufio.NewScanner(resp.Body); lines.Scan() && lines.Text() != "event: rev"; {
+		if found := file.FindStringSubmatch(lines.Text()); found != nil {
+			return found[1]
+		}
+	}
+	return ""
 }
 
 // fileAt returns the content of a file as a node has it, or "".

@@ -162,9 +162,10 @@ export class Client {
     return this.send(steps, false);
   }
 
-  /** Sends a transaction. One that is repeatable may be done twice if an answer is lost. */
-  async send(steps: Step[], repeatable: boolean, timeout = this.timeout): Promise<number> {
-    const more = { body: JSON.stringify({ steps }), headers: { "Content-Type": "application/json" }, repeatable, timeout };
+  /** Sends a transaction. One that is repeatable may be done twice if an answer is lost. The files that it sets get the note. */
+  async send(steps: Step[], repeatable: boolean, timeout = this.timeout, note?: Uint8Array): Promise<number> {
+    const headers = { "Content-Type": "application/json", ...(note && { "Doozer-Note": toBase64(note) }) };
+    const more = { body: JSON.stringify({ steps }), headers, repeatable, timeout };
     return revOf(await this.ask("POST", "/v1/txn", {}, more));
   }
 

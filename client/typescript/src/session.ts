@@ -240,6 +240,8 @@ export class Lock {
 
 const links = "/ctl/link"; // below it are the sessions that files belong to
 const unhealthy = "/ctl/unhealthy"; // below it are the reasons why services are not listed
+const checkMark = "health-check:"; // begins the note of the files of a registration with a health check
+const maxNotedValue = 512; // bytes of the registered value that follow it while the service is not listed
 
 /**
  * Keeps a file as long as this program runs. If its session is lost, a new one writes the file again, unless another program has
@@ -301,7 +303,9 @@ export class Registration {
     const reason = this.monitor?.reason;
     const [path, other] = reason === undefined ? [this.path, unhealthy + this.path] : [unhealthy + this.path, this.path];
     const steps = [...checks, session.check, put(path, reason ?? this.value), put(links + path, session.name), del(other)];
-    const rev = await this.client.send(steps, checks.length === 0);
+    const noted = reason !== undefined && this.value.length <= maxNotedValue ? this.value : [];
+    const note = this.monitor && Uint8Array.of(...encode(checkMark), ...noted);
+    const rev = await this.client.send(steps, checks.length === 0, undefined, note);
     this.written = { path, content: reason ?? "", rev };
   }
 

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -110,6 +111,13 @@ func TestAuthorsAfterUpgrade(t *testing.T) {
 		return ev.Author
 	}
 	assert.Equal(t, "", author("/before"))
+
+	// A registration with a check leaves out its note, for which the format has no room yet.
+	works := client.HealthCheck{Run: func(context.Context) error { return nil }}
+	r, err := n.c.RegisterChecked(timed(t), "/services/web", "a", []byte("10.0.0.1"), works)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, r.Close(timed(t)))
+
 	prints(t, n.addr, string(line[1]))
 	assert.Equal(t, "127.0.0.1", author("/after"))
 }

@@ -82,6 +82,14 @@ def delete(path: str, rev: int = ANY) -> Step:
     return {"op": "del", "path": path, "rev": rev}
 
 
+class NotedSteps(list[Step]):
+    """The steps of a transaction, with a note that the cluster keeps with each file that they set."""
+
+    def __init__(self, steps: Sequence[Step], note: bytes) -> None:
+        super().__init__(steps)
+        self.note = note
+
+
 class BaseClient(ABC):
     """The logic of Client and AsyncClient."""
 
@@ -149,6 +157,8 @@ class BaseClient(ABC):
     async def _send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:
         body = json.dumps({"steps": steps}).encode()
         headers = {"Content-Type": "application/json"}
+        if isinstance(steps, NotedSteps):
+            headers["Doozer-Note"] = base64.b64encode(steps.note).decode()
         answer = await self.nodes.ask("POST", "/v1/txn", None, body, headers, timeout or self.timeout, repeatable)
         return int(answer.json()["rev"])
 

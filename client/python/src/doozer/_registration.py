@@ -6,7 +6,7 @@ import logging
 import os
 from collections import deque
 
-from ._client import BaseClient, File, Step, check, delete, put
+from ._client import BaseClient, File, NotedSteps, Step, check, delete, put
 from ._errors import Denied, DoozerError, Mismatch, NotFound, OutcomeUnknown
 from ._health import HealthCheck, Monitor
 from ._nodes import check_path
@@ -18,6 +18,8 @@ log = logging.getLogger(__package__)
 
 LINKS = "/ctl/link"  # below it are the sessions that files belong to
 UNHEALTHY = "/ctl/unhealthy"  # below it are the reasons why services are not listed
+CHECK_MARK = b"health-check:"  # begins the note of the files of a registration with a health check
+MAX_NOTED_VALUE = 512  # bytes of the registered value that follow it while the service is not listed
 
 
 def service_path(service: str, name: str) -> str:
@@ -78,6 +80,9 @@ class BaseRegistration:
         path, content = wanted = self._wanted()
         other = self.path if path != self.path else UNHEALTHY + self.path
         steps = [*checks, session.check, put(path, content), put(LINKS + path, session.name), delete(other)]
+        if self._monitor is not None:
+            with_value = path != self.path and len(self.value) <= MAX_NOTED_VALUE
+            steps = NotedSteps(steps, CHECK_MARK + (self.value if with_value else b""))
         self._rev = await self.client._transact(steps, repeatable=not checks)
         self._written = wanted
 

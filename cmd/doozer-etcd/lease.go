@@ -310,9 +310,9 @@ func (s *leaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest)
 }
 
 func (s *leaseServer) LeaseRevoke(ctx context.Context, q *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
-	rev, err := s.revoke(ctx, q.ID)
+	rev, keys, err := s.revoke(ctx, q.ID)
 	for errors.Is(err, client.ErrRevMismatch) {
-		rev, err = s.revoke(ctx, q.ID)
+		rev, keys, err = s.revoke(ctx, q.ID)
 	}
 
 	if err != nil {
@@ -323,32 +323,51 @@ func (s *leaseServer) LeaseRevoke(ctx context.Context, q *pb.LeaseRevokeRequest)
 	const applied = "the lease was revoked at revision %d, but some of its keys may not be deleted yet"
 	return answer, readAfter(ctx, applied, rev, func() (err error) {
 		if err = s.awaitCleanUp(ctx, s.dir.session(q.ID), rev); err == nil {
-			answer.Header, err = s.latestHeader(ctx)
+			answer.Header, err = s.revokedHeader(ctx, rev, keys)
 		}
 		return err
 	})
 }
 
+// revokedAtOnce is how many keys fit into the transaction that deletes their lease.
+const revokedAtOnce = (client.MostSteps - 2) / 2
+
+// revokedHeader returns the header for a lease with some keys that was deleted at revision rev. It
+// has the revision of their deletion or, without keys, that of the latest change before. If the
+// members had to delete the rest, it has a revision at which all are gone.
+func (s *leaseServer) revokedHeader(ctx context.Context, rev int64, keys int) (*pb.ResponseHeader, error) {
+	switch {
+	case keys == 0:
+		if is, err := s.asOf(ctx, rev).state(); !errors.Is(err, client.ErrTooLate) {
+			return s.header(is.Changed), err
+		}
+	case keys <= revokedAtOnce:
+		return s.header(rev), nil
+	}
+	return s.latestHeader(ctx)
+}
+
 // revoke deletes a lease and its keys in one transaction. If there are too many for that, or
 // another client adds one at this moment, the members of the cluster delete the rest. The error is
-// client.ErrRevMismatch if a key has got another lease.
-func (s *leaseServer) revoke(ctx context.Context, id int64) (rev int64, err error) {
+// client.ErrRevMismatch if a key has got another lease. keys is how many the lease had.
+func (s *leaseServer) revoke(ctx context.Context, id int64) (rev int64, keys int, err error) {
 	v := s.latest(ctx)
 	if err := v.checkLease(id); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 
 	links, err := s.keysOf(v, id)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 
 	file := s.dir.sessionFile(id)
 	t := new(client.Txn).Check(file, client.Clobber).Del(file, client.Clobber)
-	for _, link := range links[:min(len(links), (client.MostSteps-2)/2)] {
+	for _, link := range links[:min(len(links), revokedAtOnce)] {
 		t.Check(link.Path, link.Rev).Del(strings.TrimPrefix(link.Path, ctl.Links), client.Clobber)
 	}
-	return s.commit(ctx, t)
+	rev, err = s.commit(ctx, t)
+	return rev, len(links), err
 }
 
 // awaitCleanUp waits until all files of a session are deleted, which ended at revision rev.

@@ -156,3 +156,33 @@ func TestRevokeWithoutHistory(t *testing.T) {
 		assert.Equal(t, int64(0), a.Count)
 	}
 }
+
+// TestRevokedRevision lets another client write between the deletion of a lease and the answer.
+func TestRevokedRevision(t *testing.T) {
+	t.Parallel()
+	ctx := patientContext(t)
+	addr, s := startServerWith(t, startNode(t), &options{dir: "/etcd"})
+	c, leases := dialClient(t, addr), &leaseServer{keyStore: s.keys}
+	for _, hasKey := range []bool{true, false} {
+		lease, err := c.Grant(ctx, 1000)
+		assert.Equal(t, nil, err)
+		var opts []clientv3.OpOption
+		if hasKey {
+			opts = append(opts, clientv3.WithLease(lease.ID))
+		}
+		put, err := c.Put(ctx, "/a", "", opts...)
+		assert.Equal(t, nil, err)
+		rev, keys, err := leases.revoke(ctx, int64(lease.ID))
+		assert.Equal(t, nil, err)
+		_, err = c.Put(ctx, "/other", "")
+		assert.Equal(t, nil, err)
+
+		want := put.Header.Revision
+		if hasKey {
+			want = (<-c.Watch(ctx, "/a", clientv3.WithRev(want+1))).Events[0].Kv.ModRevision
+		}
+		header, err := leases.revokedHeader(ctx, rev, keys)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, want, header.Revision, hasKey)
+	}
+}

@@ -302,42 +302,55 @@ func (ws *watchStream) sendNext(w *watch) error {
 	return w.sendChanges(changes)
 }
 
-// reportProgress answers a request for progress once all watches have reached the revision at which
-// the client asked.
+// reportProgress answers a request for progress with the latest revision of the feed, once that is
+// not before the request, and all watches can report it.
 func (ws *watchStream) reportProgress() error {
-	f := ws.feed
-	f.mu.Lock()
-	rev := ws.asked
-	if rev == 0 || rev > f.rev {
-		f.mu.Unlock()
+	ws.sending.Lock() // so that no watch begins between the check and the report
+	defer ws.sending.Unlock()
+	rev, ok := ws.takeProgress()
+	if !ok {
 		return nil
 	}
+	return ws.stream.Send(&pb.WatchResponse{Header: ws.header(rev), WatchId: noWatch})
+}
 
+// takeProgress returns the revision that answers the client's request for progress, if there is one.
+func (ws *watchStream) takeProgress() (rev int64, ok bool) {
+	f := ws.feed
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if ws.asked == 0 || ws.asked > f.rev {
+		return 0, false
+	}
 	for _, w := range ws.watches {
-		if !w.hasSent(rev) {
-			f.mu.Unlock()
-			return nil
+		if !w.canReport() {
+			return 0, false
 		}
 	}
 
 	ws.asked = 0
 	delete(f.asking, ws)
-	f.mu.Unlock()
-	return ws.send(&pb.WatchResponse{WatchId: noWatch}, rev)
+	return f.rev, true
 }
 
-// hasSent reports whether all changes up to a revision were sent, if the feed has them.
-func (w *watch) hasSent(rev int64) bool { return w.live && len(w.noted) == 0 || w.next > rev }
+// canReport reports whether the latest revision of the feed is the progress of a watch. Clients
+// continue from there after a lost connection. So the watch must have sent all changes, and its
+// start must not be later. A watch is live only once the client knows it. The caller holds feed.mu.
+func (w *watch) canReport() bool {
+	return w.live && len(w.noted) == 0 && w.feed.rev >= max(w.q.StartRevision, w.from-1)
+}
 
 // reportQuiet reports the progress of the watches that have sent nothing since the last call, if
 // their clients want that.
 func (ws *watchStream) reportQuiet() error {
+	ws.sending.Lock() // so that no other watch gets one of the ids before the report
+	defer ws.sending.Unlock()
 	f := ws.feed
 	f.mu.Lock()
 	rev := f.rev
 	var quiet []*watch
 	for _, w := range ws.watches {
-		if w.q.ProgressNotify && !w.spoke && w.live && len(w.noted) == 0 { // live only once the client knows the watch
+		if w.q.ProgressNotify && !w.spoke && w.canReport() {
 			quiet = append(quiet, w)
 		}
 		w.spoke = false
@@ -345,7 +358,7 @@ func (ws *watchStream) reportQuiet() error {
 
 	f.mu.Unlock()
 	for _, w := range quiet {
-		if err := ws.send(&pb.WatchResponse{WatchId: w.id}, rev); err != nil {
+		if err := ws.stream.Send(&pb.WatchResponse{Header: ws.header(rev), WatchId: w.id}); err != nil {
 			return err
 		}
 	}

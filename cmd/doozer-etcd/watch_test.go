@@ -65,6 +65,44 @@ func TestProgressFollowsCreation(t *testing.T) {
 	assert.Equal(t, 1, len(sent.all))
 }
 
+// TestProgressNeverGoesBack lets a change overtake a request for progress.
+func TestProgressNeverGoesBack(t *testing.T) {
+	ws, sent := newTestStream()
+	ws.feed.keys = &keyStore{dir: "/etcd"}
+	w := &watch{watchStream: ws, q: new(pb.WatchCreateRequest), from: 1, next: 1}
+	assert.T(t, ws.add(w))
+	ws.feed.index.add(w)
+	assert.Equal(t, nil, ws.sendNext(w))
+
+	ws.asked = 5
+	ws.feed.add(t.Context(), []client.Event{{Path: "/etcd/a", Rev: 5}, {Path: "/etcd/a", Rev: 9}})
+	assert.Equal(t, nil, ws.reportProgress())
+	assert.Equal(t, 0, len(sent.all))
+	assert.Equal(t, nil, ws.sendNext(w))
+	assert.Equal(t, nil, ws.reportProgress())
+	assert.Equal(t, 2, len(sent.all))
+	assert.Equal(t, int64(9), sent.all[1].Header.Revision)
+}
+
+// TestNoProgressBeforeStart checks both kinds of report for watches that begin after the latest
+// revision of the feed: one from the future, and one from a present that the feed has not reached.
+func TestNoProgressBeforeStart(t *testing.T) {
+	for _, c := range []struct{ start, from int64 }{{9, 9}, {0, 10}} {
+		ws, sent := newTestStream()
+		q := &pb.WatchCreateRequest{ProgressNotify: true, StartRevision: c.start}
+		w := &watch{watchStream: ws, q: q, from: c.from, next: c.from}
+		assert.T(t, ws.add(w))
+		assert.Equal(t, nil, ws.sendNext(w))
+		ws.asked = 5
+		for i, reports := range []int{0, 2} {
+			ws.feed.rev = 8 + int64(i)
+			assert.Equal(t, nil, ws.reportProgress())
+			assert.Equal(t, nil, ws.reportQuiet())
+			assert.Equal(t, reports, len(sent.all), c)
+		}
+	}
+}
+
 // TestStoppedFeedIsEmpty checks that a feed frees its changes when it stops, and that the next run
 // continues their numbers.
 func TestStoppedFeedIsEmpty(t *testing.T) {

@@ -122,6 +122,13 @@ func (im *importer) run(ctx context.Context) error {
 	if _, _, err := im.checkSource(ctx); err != nil { // before the import refuses the writes of clients
 		return err
 	}
+	left, err := im.source.accounts(ctx)
+	if err != nil {
+		return err
+	}
+	if warning := left.warning(); warning != "" { // now, since doozer-etcd serves the keys during the import
+		im.log.Warn(warning)
+	}
 	if err := im.claim(ctx); err != nil {
 		return err
 	}
@@ -189,8 +196,20 @@ func (im *importer) printDifferences(ctx context.Context) error {
 		}
 	}
 
-	_, err = fmt.Fprintf(im.out, "%s in the source, %d with a lease: %d to add, %d to change, %d to delete\n",
-		cli.Plural(s.keys, "key", "keys"), s.leased, added, changed, deleted)
+	left, err := im.source.accounts(ctx)
+	if err != nil {
+		return err
+	}
+	return im.printResult(left, fmt.Sprintf("%s in the source, %d with a lease: %d to add, %d to change, %d to delete",
+		cli.Plural(s.keys, "key", "keys"), s.leased, added, changed, deleted))
+}
+
+// printResult prints the result of an import, and then what it leaves behind.
+func (im *importer) printResult(left accounts, result string) error {
+	if warning := left.warning(); warning != "" {
+		result += "\n" + warning
+	}
+	_, err := fmt.Fprintln(im.out, result)
 	return err
 }
 

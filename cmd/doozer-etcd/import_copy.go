@@ -220,6 +220,10 @@ func (im *importer) finishImport(ctx context.Context) error {
 // a program which watches from a revision of etcd reads all keys again: it may have missed
 // deletions.
 func (im *importer) end(ctx context.Context, s survey, ttls map[int64]int64) error {
+	left, err := im.source.accounts(ctx)
+	if err != nil {
+		return err
+	}
 	if err := im.copyLeases(ctx, ttls); err != nil {
 		return err
 	}
@@ -234,9 +238,13 @@ func (im *importer) end(ctx context.Context, s survey, ttls map[int64]int64) err
 	if err := im.client.Del(ctx, im.dir.importState(), im.stateRev); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(im.out, "both sides are equal: %s, %s, revision %d. doozer-etcd now accepts writes\n",
-		cli.Plural(s.keys, "key", "keys"), cli.Plural(len(ttls), "lease", "leases"), im.state.Revision)
-	return err
+
+	equal := "both sides are equal"
+	if left.warning() != "" {
+		equal = "the keys are copied, but no users or roles"
+	}
+	return im.printResult(left, fmt.Sprintf("%s: %s, %s, revision %d. doozer-etcd now accepts writes",
+		equal, cli.Plural(s.keys, "key", "keys"), cli.Plural(len(ttls), "lease", "leases"), im.state.Revision))
 }
 
 // copyLeases creates the leases of the source with their names and their whole time to live, and

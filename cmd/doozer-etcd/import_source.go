@@ -36,6 +36,9 @@ type importSource interface {
 	// it has ended and its keys are still to be deleted.
 	leases(ctx context.Context) (map[int64]int64, error)
 
+	// accounts returns the users and roles.
+	accounts(ctx context.Context) (accounts, error)
+
 	Close() error
 }
 

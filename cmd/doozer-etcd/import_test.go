@@ -570,7 +570,7 @@ func TestImportAsUser(t *testing.T) {
 	t.Setenv(passwordVariable, "secret")
 	out, err := importAll(t, append(flags, "-user", "root")...)
 	assert.Equal(t, nil, err)
-	assert.T(t, strings.HasPrefix(out, "both sides are equal: 1 key, "), out)
+	assert.T(t, strings.HasPrefix(out, "the keys are copied, but no users or roles: 1 key, "), out)
 }
 
 // TestImportWithoutEtcd checks that the error says why etcd does not answer.

@@ -1,0 +1,33 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+// TestImportNamesUsers checks that each kind of import says that it leaves etcd's users behind.
+func TestImportNamesUsers(t *testing.T) {
+	testenv.NeedsTool(t, "etcdctl")
+	t.Setenv(passwordVariable, "pw")
+	etcd, node, file := startEtcd(t, "--bcrypt-cost", "4"), startNode(t), filepath.Join(t.TempDir(), "db")
+	runScript(t, etcd, `unset `+passwordVariable+`; etcdctl put /a 1; etcdctl user add root:pw; etcdctl user add app:pw
+		etcdctl role add all; etcdctl role grant-permission all read "" --from-key; etcdctl user grant-role app all
+		etcdctl snapshot save `+file+`; etcdctl auth enable`)
+
+	const named = `2 users ["app" "root"] and `
+	for _, c := range []struct{ flags, want string }{
+		{"-dir /a -dry-run -user root -endpoints " + etcd, named},
+		{"-dir /b -finish -user root -endpoints " + etcd, named},
+		{"-dir /c -finish -user app -endpoints " + etcd, "does not copy etcd's users and roles"},
+		{"-dir /d -snapshot " + file, named + `1 role ["all"]`},
+	} {
+		out, err := importAll(t, append(strings.Fields(c.flags), "-a", node)...)
+		assert.Equal(t, nil, err, c.flags)
+		assert.T(t, strings.Contains(out, c.want) && !strings.Contains(out, "equal"), c.flags, out)
+	}
+}

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"hash/crc32"
+	"math"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/api/v3/version"
 	"google.golang.org/protobuf/proto"
 )
@@ -15,23 +17,35 @@ import (
 type clusterServer struct {
 	pb.UnimplementedClusterServer
 	*keyStore
-	urls []string
+	majority *majority
+	urls     []string
 }
 
-func (s *clusterServer) MemberList(ctx context.Context, _ *pb.MemberListRequest) (*pb.MemberListResponse, error) {
-	header, err := s.latestHeader(ctx)
-	members := []*pb.Member{{ID: memberID, Name: "doozer", ClientURLs: s.urls}}
-	return &pb.MemberListResponse{Header: header, Members: members}, err
+// MemberList needs a majority only if the client asks for that. The member has no peers, but
+// clients expect addresses for them.
+func (s *clusterServer) MemberList(ctx context.Context, q *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+	answer := &pb.MemberListResponse{
+		Members: []*pb.Member{{ID: memberID, Name: "doozer", PeerURLs: s.urls, ClientURLs: s.urls}},
+	}
+	var err error
+	if q.Linearizable {
+		answer.Header, err = s.latestHeader(ctx)
+	} else {
+		answer.Header, err = s.majority.bestHeader(ctx, s.keyStore)
+	}
+	return answer, err
 }
 
 // maintenanceServer is etcd's service Maintenance.
 type maintenanceServer struct {
 	pb.UnimplementedMaintenanceServer
 	*keyStore
+	majority *majority
 }
 
+// Status has no leader, and an error that says so, while the cluster has no majority.
 func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
-	is, err := s.latest(ctx).state()
+	v, err := s.majority.bestView(ctx, s.keyStore)
 	if err != nil {
 		return nil, err
 	}
@@ -39,10 +53,19 @@ func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 	if err != nil {
 		return nil, err
 	}
-	return &pb.StatusResponse{
-		Header: s.header(is.Changed), Version: version.Version, Leader: memberID, RaftTerm: 1,
-		RaftIndex: uint64(is.Rev), RaftAppliedIndex: uint64(is.Rev), DbSize: node.Bytes, DbSizeInUse: node.Bytes,
-	}, nil
+
+	answer := &pb.StatusResponse{
+		Header: s.header(v.is.Changed), Version: version.Version, StorageVersion: version.APIVersion + ".0",
+		Leader: memberID, RaftTerm: 1, RaftIndex: uint64(v.is.Rev), RaftAppliedIndex: uint64(v.is.Rev),
+		DbSize: node.Bytes, DbSizeInUse: node.Bytes, DbSizeQuota: node.MaxBytes, DowngradeInfo: new(pb.DowngradeInfo),
+	}
+	if node.MaxBytes < 0 {
+		answer.DbSizeQuota = math.MaxInt64
+	}
+	if s.majority.current().Err() != nil {
+		answer.Leader, answer.Errors = 0, []string{rpctypes.ErrorDesc(errNoLeader)}
+	}
+	return answer, nil
 }
 
 // Alarm lists no alarms. Doozer refuses writes that exceed a limit, and needs no alarm for that.
@@ -56,14 +79,17 @@ func (s *maintenanceServer) Alarm(ctx context.Context, q *pb.AlarmRequest) (*pb.
 
 // Defragment succeeds at once: the cluster has its keys in memory, and no gaps to close.
 func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	header, err := s.latestHeader(ctx)
+	header, err := s.majority.bestHeader(ctx, s.keyStore)
 	return &pb.DefragmentResponse{Header: header}, err
 }
 
 // HashKV returns a hash of all keys as of a revision. It is the same at each doozer-etcd, but not
 // that of an etcd.
 func (s *maintenanceServer) HashKV(ctx context.Context, q *pb.HashKVRequest) (*pb.HashKVResponse, error) {
-	v := s.latest(ctx)
+	v, err := s.majority.bestView(ctx, s.keyStore)
+	if err != nil {
+		return nil, err
+	}
 	compacted, err := v.compactedRev()
 	if err != nil {
 		return nil, err

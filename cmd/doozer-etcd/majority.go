@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -79,6 +80,33 @@ func (m *majority) follow(ctx context.Context, ask func(context.Context) error) 
 			m.lost(errNoLeader)
 		}
 	}
+}
+
+// localAfter is how long a call that needs no majority waits for one.
+const localAfter = time.Second
+
+// bestView returns a view of the latest revision. If no majority answers soon, it is one of the
+// node's own copy: operators ask for the status or a snapshot just then, and etcd answers them.
+func (m *majority) bestView(ctx context.Context, keys *keyStore) (*view, error) {
+	if m.current().Err() == nil {
+		limited, cancel := context.WithTimeout(ctx, localAfter)
+		defer cancel()
+		if is, err := keys.latest(limited).state(); err == nil {
+			v := keys.latest(ctx)
+			v.choose(is)
+			return v, nil
+		}
+	}
+	v := keys.latest(ctx, client.Local())
+	_, err := v.state()
+	v.opts = append(v.opts, client.Local())
+	return v, err
+}
+
+// bestHeader returns the header for bestView.
+func (m *majority) bestHeader(ctx context.Context, keys *keyStore) (*pb.ResponseHeader, error) {
+	v, err := m.bestView(ctx, keys)
+	return keys.header(v.is.Changed), err
 }
 
 // isRequired reports whether a client requires a majority for a call.

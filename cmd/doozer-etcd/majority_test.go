@@ -3,6 +3,9 @@ package main
 import (
 	"context"
 	"errors"
+	"io"
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -65,4 +68,43 @@ func TestRequireLeader(t *testing.T) {
 		t.Error(a)
 	default:
 	}
+}
+
+// TestMaintenanceWithoutMajority kills two of three nodes, and makes the calls of an operator.
+func TestMaintenanceWithoutMajority(t *testing.T) {
+	t.Parallel()
+	ctx, nodes := patientContext(t), startCluster(t)
+	addr := startServer(t, nodes[0].Addr)
+	c := dialClient(t, addr)
+	put, err := c.Put(ctx, "/a", "1")
+	assert.Equal(t, nil, err)
+	is, err := c.Status(ctx, addr)
+	assert.T(t, err == nil && is.StorageVersion != "" && is.DbSizeQuota > is.DbSize, is, err)
+
+	nodes[1].Kill()
+	nodes[2].Kill()
+	await(t, func() bool {
+		is, err = c.Status(ctx, addr)
+		assert.Equal(t, nil, err)
+		return is.Leader == 0
+	})
+	assert.Equal(t, []string{"etcdserver: no leader"}, is.Errors)
+	assert.Equal(t, put.Header.Revision, is.Header.Revision)
+	list, err := c.MemberList(ctx, clientv3.WithSerializable())
+	assert.T(t, err == nil && len(list.Members[0].PeerURLs) == 1, list, err)
+	_, err = c.HashKV(ctx, addr, 0)
+	assert.Equal(t, nil, err)
+	_, err = c.Defragment(ctx, addr)
+	assert.Equal(t, nil, err)
+
+	stream, err := c.Snapshot(ctx)
+	assert.Equal(t, nil, err)
+	content, err := io.ReadAll(stream)
+	assert.Equal(t, nil, err)
+	file := filepath.Join(t.TempDir(), "db")
+	assert.Equal(t, nil, os.WriteFile(file, content, 0o600))
+	saved, err := openSnapshot(file, false)
+	assert.Equal(t, nil, err)
+	defer saved.Close()
+	assert.Equal(t, 1, len(saved.contents))
 }

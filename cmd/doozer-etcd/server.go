@@ -188,8 +188,8 @@ func (s *server) open(ctx context.Context) error {
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
-	s.index.keyStore, s.own = s.keys, s.newServices(s.keys.client)
 	s.majority = newMajority(ctx, s.keys.client, &s.times)
+	s.index.keyStore, s.own = s.keys, s.newServices(s.keys.client)
 	s.grpc = grpc.NewServer(
 		grpc.MaxRecvMsgSize(maxRequest),
 		grpc.NumStreamWorkers(callWorkers),

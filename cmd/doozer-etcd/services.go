@@ -63,8 +63,9 @@ func (s *server) newServices(c *client.Client) *services {
 	pb.RegisterKVServer(of, kv)
 	pb.RegisterWatchServer(of, watches)
 	pb.RegisterLeaseServer(of, leases)
-	pb.RegisterClusterServer(of, &clusterServer{keyStore: keys, urls: s.opt.urls(s.conns.Addr().String())})
-	pb.RegisterMaintenanceServer(of, &maintenanceServer{keyStore: keys})
+	urls := s.opt.urls(s.conns.Addr().String())
+	pb.RegisterClusterServer(of, &clusterServer{keyStore: keys, majority: s.majority, urls: urls})
+	pb.RegisterMaintenanceServer(of, &maintenanceServer{keyStore: keys, majority: s.majority})
 	pb.RegisterAuthServer(of, &authServer{keyStore: keys, logins: s.logins, required: s.opt.usersOnly})
 	// Those for locks and elections are etcd's own, which use the same keys as its client for Go.
 	v3lockpb.RegisterLockServer(of, v3lock.NewLockServer(of.etcd))

@@ -95,7 +95,12 @@ func sendSnapshot(f *os.File, stream pb.Maintenance_SnapshotServer) error {
 // writeDatabase writes all keys, as of one revision, and the leases to an empty database.
 // It stores the keys as etcd does: by revision, and the number of the change in it.
 func (s *maintenanceServer) writeDatabase(ctx context.Context, db *bbolt.DB) error {
-	v, keys := s.latest(ctx), keyRange{}
+	v, err := s.majority.bestView(ctx, s.keyStore)
+	if err != nil {
+		return err
+	}
+
+	var keys keyRange
 	changes := make(map[int64]int64) // those written in each revision
 	for more := true; more; {
 		kvs, count, err := v.read(keys, part{limit: snapshotPage})
@@ -115,7 +120,7 @@ func (s *maintenanceServer) writeDatabase(ctx context.Context, db *bbolt.DB) err
 	}
 
 	var leases []entry
-	err := v.eachLease(ctl.SessionLease(v.dir.sessionPrefix()), func(id int64, text string) {
+	err = v.eachLease(ctl.SessionLease(v.dir.sessionPrefix()), func(id int64, text string) {
 		lifetime, _ := ctl.ParseLifetime(text)
 		name := binary.BigEndian.AppendUint64(nil, uint64(id))
 		leases = append(leases, entry{name, &leasepb.Lease{ID: id, TTL: int64(lifetime / time.Second)}})

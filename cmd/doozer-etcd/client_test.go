@@ -379,10 +379,10 @@ func TestReadBeforeHistory(t *testing.T) {
 		{clientv3.WithPrefix()},
 		{clientv3.WithPrefix(), clientv3.WithCountOnly()},
 	} {
-		_, err = c.Get(ctx, "/a", append(ops, clientv3.WithRev(1))...)
+		_, err = c.Get(ctx, "/a", append(ops, clientv3.WithRev(noChange+1))...)
 		assert.Equal(t, rpctypes.ErrCompacted, err)
 	}
-	_, err = c.HashKV(ctx, c.Endpoints()[0], 1)
+	_, err = c.HashKV(ctx, c.Endpoints()[0], noChange+1)
 	assert.Equal(t, rpctypes.ErrCompacted, err)
 }
 

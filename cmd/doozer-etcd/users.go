@@ -171,7 +171,7 @@ func (d keyDir) permission(r rights.Rule) *authpb.Permission {
 func tokenOf(ctx context.Context) string {
 	for _, field := range []string{rpctypes.TokenFieldNameGRPC, rpctypes.TokenFieldNameSwagger} {
 		if values := metadata.ValueFromIncomingContext(ctx, field); len(values) > 0 {
-			return values[0]
+			return strings.TrimPrefix(values[0], "Bearer ")
 		}
 	}
 	return ""

@@ -126,6 +126,10 @@ type view struct {
 	ctx  context.Context
 	is   client.State        // Rev 0: not chosen yet
 	opts []client.ReadOption // of the next read
+
+	// empty is set for the revision noChange. Clients have it from a store without keys, but it is
+	// no revision in the history of the nodes.
+	empty bool
 }
 
 // latest returns a view of the latest revision. With the option client.Local, it may lack the
@@ -180,7 +184,7 @@ type part struct {
 
 // read returns the keys of a range in their order, and the number of all keys in the range.
 func (v *view) read(r keyRange, want part) (kvs []*mvccpb.KeyValue, count int64, err error) {
-	if r.isEmpty() {
+	if r.isEmpty() || v.empty {
 		_, err := v.state()
 		return nil, 0, err
 	}
@@ -255,6 +259,9 @@ func (v *view) readLast(r keyRange, want part) (kvs []*mvccpb.KeyValue, count in
 // all returns all keys in their order.
 func (v *view) all() iter.Seq2[*mvccpb.KeyValue, error] {
 	return func(yield func(*mvccpb.KeyValue, error) bool) {
+		if v.empty {
+			return
+		}
 		for f, err := range v.client.Walk(v.ctx, v.dir.all(), v.opts...) {
 			if err != nil {
 				yield(nil, err)
@@ -300,6 +307,8 @@ func (v *view) past(rev int64) (*view, error) {
 		return nil, rpctypes.ErrGRPCCompacted
 	case rev >= is.Changed:
 		return v, nil
+	case rev == noChange:
+		return &view{keyStore: v.keyStore, ctx: v.ctx, is: client.State{Rev: rev, Changed: rev}, empty: true}, nil
 	}
 	return v.asOf(v.ctx, rev), nil
 }

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+)
+
+// TestRangeStreamInParts reads more than a client accepts in one message, with a compressed call.
+func TestRangeStreamInParts(t *testing.T) {
+	t.Parallel()
+	ctx, addr := patientContext(t), startServer(t, startNode(t))
+	c := dialClient(t, addr)
+	for i := range 12 {
+		_, err := c.Put(ctx, fmt.Sprint("a", i), strings.Repeat("x", 450_000))
+		assert.Equal(t, nil, err)
+	}
+	want, err := c.Get(ctx, "a", clientv3.WithPrefix(), clientv3.WithLimit(11))
+	assert.Equal(t, nil, err)
+
+	q := &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("b"), Limit: 11}
+	stream, err := dialTwin(t, addr).kv.RangeStream(ctx, q, grpc.UseCompressor("gzip"))
+	assert.Equal(t, nil, err)
+	got := new(pb.RangeResponse)
+	for part, err := stream.Recv(); !errors.Is(err, io.EOF); part, err = stream.Recv() {
+		assert.Equal(t, nil, err)
+		assert.T(t, got.Header == nil, "only the last part has a header")
+		proto.Merge(got, part.RangeResponse)
+	}
+	assert.T(t, proto.Equal((*pb.RangeResponse)(want), got), len(got.Kvs), got.Count, got.More)
+}
+
+// TestReadAtFirstRevision reads at the revision of a store without keys, until that is compacted.
+func TestReadAtFirstRevision(t *testing.T) {
+	t.Parallel()
+	ctx, c := patientContext(t), dialClient(t, startServer(t, startNode(t)))
+	put, err := c.Put(ctx, "/a", "1")
+	assert.Equal(t, nil, err)
+	for _, opts := range [][]clientv3.OpOption{nil, {clientv3.WithPrefix()}} {
+		got, err := c.Get(ctx, "/a", append(opts, clientv3.WithRev(1))...)
+		assert.T(t, err == nil && got.Count == 0 && got.Header.Revision == put.Header.Revision, got, err)
+	}
+	_, err = c.Compact(ctx, put.Header.Revision)
+	assert.Equal(t, nil, err)
+	_, err = c.Get(ctx, "/a", clientv3.WithRev(1))
+	assert.Equal(t, rpctypes.ErrCompacted, err)
+}
+
+func TestBearerToken(t *testing.T) {
+	for _, value := range []string{"abc", "Bearer abc"} {
+		ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs("authorization", value))
+		assert.Equal(t, "abc", tokenOf(ctx))
+	}
+}

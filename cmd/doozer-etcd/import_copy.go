@@ -284,16 +284,32 @@ const (
 // grant creates a lease. One of an earlier attempt makes room.
 func (im *importer) grant(ctx context.Context, id, ttl int64) error {
 	leases, q := &leaseServer{keyStore: im.keyStore}, &pb.LeaseGrantRequest{ID: id, TTL: ttl}
-	a, err := leases.LeaseGrant(ctx, q)
+	_, err := leases.LeaseGrant(ctx, q)
 	if errors.Is(err, rpctypes.ErrGRPCLeaseExist) {
 		if _, err := leases.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: id}); err != nil {
 			return err
 		}
-		a, err = leases.LeaseGrant(ctx, q)
-	}
-	if err == nil && a.TTL < ttl {
-		im.log.Warn("a lease gets less time than in etcd",
-			"lease", fmt.Sprintf("%x", id), "seconds", a.TTL, "etcd", ttl)
+		_, err = leases.LeaseGrant(ctx, q)
 	}
 	return err
+}
+
+// checkLeases lists all leases of the source that are too long for the cluster.
+func (im *importer) checkLeases(ctx context.Context) error {
+	ttls, err := im.source.leases(ctx)
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(ttls, func(_, ttl int64) bool { return ttl <= maxTTL })
+	for _, id := range slices.Sorted(maps.Keys(ttls)) {
+		const line = "does not fit: lease %x: it lives for %d s, and may live for %d\n"
+		if _, err := fmt.Fprintf(im.out, line, id, ttls[id], maxTTL); err != nil {
+			return err
+		}
+	}
+	if len(ttls) > 0 {
+		return fmt.Errorf("no key was written, because of %s of more than a year: give the keys shorter ones, or none",
+			cli.Plural(len(ttls), "lease", "leases"))
+	}
+	return nil
 }

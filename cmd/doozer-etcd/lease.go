@@ -19,15 +19,13 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/proto"
 )
 
-// The limits of a lease in seconds. The answer to LeaseGrant has the one that applies, as in etcd.
+// The limits of a lease in seconds. A shorter one gets minTTL, as in etcd. A longer one is refused:
+// programs use leases as dates of expiry, and do not read the time in the answer.
 const (
-	minTTL = 2 // that of etcd with its default settings
-	maxTTL = int64(proto.MaxSessionLease / time.Second)
-
-	refusedTTL = 9_000_000_000 // etcd refuses higher ones
+	minTTL = 2                                    // that of etcd with its default settings
+	maxTTL = int64(ctl.MaxLifetime / time.Second) // the file of a session has a lifetime
 )
 
 // session returns the name of the session that is a lease.
@@ -59,11 +57,11 @@ type leaseServer struct {
 }
 
 func (s *leaseServer) LeaseGrant(ctx context.Context, q *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
-	if q.TTL > refusedTTL {
+	if q.TTL > maxTTL {
 		return nil, rpctypes.ErrGRPCLeaseTTLTooLarge
 	}
 
-	id, ttl := q.ID, min(max(q.TTL, minTTL), maxTTL)
+	id, ttl := q.ID, max(q.TTL, minTTL)
 	for id == 0 {
 		id = rand.Int64()
 	}
@@ -212,7 +210,8 @@ func (s *leaseServer) LeaseTimeToLive(
 	}
 
 	left := s.timeLeft(&session, &cluster, lifetime)
-	answer.GrantedTTL, answer.TTL = int64(lifetime/time.Second), int64(left/time.Second)
+	// Programs take 0 for a lease that has ended.
+	answer.GrantedTTL, answer.TTL = int64(lifetime/time.Second), max(int64(left/time.Second), 1)
 	if q.Keys {
 		links, err := s.keysOf(v, q.ID)
 		if err != nil {
@@ -230,6 +229,9 @@ func (s *leaseServer) LeaseTimeToLive(
 // by the clock of the doozer-etcd that has renewed it. The timeline tells whether that clock can be
 // right. cluster is the file ctl.ID, which a recovery writes: that gives each lease its full time
 // again, and can leave the file of a much earlier renewal.
+//
+// The time of an outage does not count for the cluster. But an outage may have been only one of this
+// program's connection. So it counts here unless the lease has outlived its time, which proves it.
 func (s *leaseServer) timeLeft(session, cluster *client.File, lifetime time.Duration) time.Duration {
 	now := time.Now()
 	age := lifetime - ctl.ParseSession(string(session.Value)).Deadline.Sub(now)
@@ -237,7 +239,10 @@ func (s *leaseServer) timeLeft(session, cluster *client.File, lifetime time.Dura
 		age = min(age, now.Sub(recovered))
 	}
 	least, most := s.times.bounds(max(session.Rev, cluster.Rev), now)
-	return min(max(lifetime-min(max(age, least), most), 0), lifetime)
+	if age = min(max(age, least), most); age >= lifetime {
+		age -= s.times.outageSince(now.Add(-age))
+	}
+	return min(max(lifetime-age, 0), lifetime)
 }
 
 // keysOf returns the files that tie keys to a lease, in the order of the keys.

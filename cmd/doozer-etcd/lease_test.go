@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -184,5 +185,33 @@ func TestRevokedRevision(t *testing.T) {
 		header, err := leases.revokedHeader(ctx, rev, keys)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, want, header.Revision, hasKey)
+	}
+}
+
+// TestLongLeases checks that a lease gets all of its time, or is refused.
+func TestLongLeases(t *testing.T) {
+	t.Parallel()
+	ctx, c := patientContext(t), dialClient(t, startServer(t, startNode(t)))
+	for _, ttl := range []int64{7 * 24 * 3600, maxTTL} {
+		lease, err := c.Grant(ctx, ttl)
+		assert.T(t, err == nil && lease.TTL == ttl, lease, err)
+		renewed, err := c.KeepAliveOnce(ctx, lease.ID)
+		assert.T(t, err == nil && renewed.TTL == ttl, renewed, err)
+		left, err := c.TimeToLive(ctx, lease.ID)
+		assert.T(t, err == nil && left.GrantedTTL == ttl && left.TTL > ttl-3600, left, err)
+	}
+	_, err := c.Grant(ctx, maxTTL+1)
+	assert.Equal(t, rpctypes.ErrLeaseTTLTooLarge, err)
+}
+
+// TestImportOfTooLongLease checks that an import names such a lease before it writes.
+func TestImportOfTooLongLease(t *testing.T) {
+	t.Parallel()
+	etcd, node := startEtcd(t), startNode(t)
+	lease, err := dialClient(t, etcd).Grant(patientContext(t), maxTTL+1)
+	assert.Equal(t, nil, err)
+	for _, flag := range []string{"-dry-run", "-finish"} {
+		out, err := importAll(t, "-endpoints", etcd, "-a", node, flag)
+		assert.T(t, err != nil && strings.Contains(out, fmt.Sprintf("does not fit: lease %x", lease.ID)), out, err)
 	}
 }

@@ -167,6 +167,33 @@ const maxMarks = 4096
 type timeline struct {
 	mu    sync.Mutex
 	marks []mark // their revisions and times rise
+
+	answered time.Time // when the cluster has last answered
+	outages  []outage  // the latest maxOutages
+}
+
+// outage is a time between two answers of the cluster that is longer than majorityLost.
+type outage struct{ from, to time.Time }
+
+const maxOutages = 256
+
+// outageSince returns for how long the cluster has not answered since a time. That includes an outage
+// whose end the timeline has not noted yet.
+func (t *timeline) outageSince(since time.Time) (total time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, o := range t.outagesUntil(time.Now()) {
+		total += max(min(o.to.Sub(o.from), o.to.Sub(since)), 0)
+	}
+	return total
+}
+
+// outagesUntil returns the outages if the cluster answers at a time. The caller holds t.mu.
+func (t *timeline) outagesUntil(answered time.Time) []outage {
+	if t.answered.IsZero() || answered.Sub(t.answered) <= majorityLost {
+		return t.outages
+	}
+	return append(t.outages[max(len(t.outages)+1-maxOutages, 0):], outage{t.answered, answered})
 }
 
 // mark says when the cluster was at a revision.
@@ -183,6 +210,7 @@ type mark struct {
 func (t *timeline) note(rev int64, asked, answered time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.outages, t.answered = t.outagesUntil(answered), answered
 	if n := len(t.marks); n > 0 && rev <= t.marks[n-1].rev {
 		if rev == t.marks[n-1].rev {
 			t.marks[n-1].last = asked

@@ -90,3 +90,15 @@ func TestTimeLeftAfterRecovery(t *testing.T) {
 	cluster.Rev = 9
 	assert.Equal(t, 9*time.Hour, s.timeLeft(&session, &cluster, 10*time.Hour).Round(time.Hour))
 }
+
+// A lease that has outlived its time in an outage still has what was left before.
+func TestTimeLeftAfterOutage(t *testing.T) {
+	s, now := &leaseServer{times: new(timeline)}, time.Now()
+	renewed := now.Add(-20 * time.Hour)
+	s.times.note(5, renewed, renewed)
+	s.times.note(6, now, now)
+	for lifetime, want := range map[time.Duration]time.Duration{10: 10, 30: 10} {
+		session := client.File{Rev: 5, Value: (&ctl.Session{Deadline: renewed.Add(lifetime * time.Hour)}).Text()}
+		assert.Equal(t, want*time.Hour, s.timeLeft(&session, new(client.File), lifetime*time.Hour).Round(time.Hour))
+	}
+}

@@ -4,6 +4,9 @@ import "strings"
 
 const hexDigits = "0123456789ABCDEF"
 
+// maxExpansion is how many bytes of a name a byte of a key needs at most.
+const maxExpansion = 4
+
 // encodeKey returns the name of the file for a key of any bytes. It is "" for the empty key, which
 // is no valid name, but can begin a range. The names have the same order as the keys, byte by byte,
 // and plain text stays readable: "/registry/pods/web-1" becomes ".registry.pods.web-1". So a range

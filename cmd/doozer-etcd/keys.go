@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"unicode/utf8"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/store"
 )
 
 // keyRange is the keys k with from <= k < to. An empty to is no limit.
@@ -63,6 +65,29 @@ const compactedName = "+compacted/revision"
 
 func (d keyDir) path(key string) string { return string(d) + "/" + encodeKey(key) }
 
+// fits reports whether a key is short enough for a file. Other keys are missing, and only a put of
+// one is an error.
+func (d keyDir) fits(key string) bool {
+	return len(d)+1+maxExpansion*len(key) <= store.MaxPath || len(d.path(key)) <= store.MaxPath
+}
+
+// isAlwaysEmpty reports whether no key of a range can exist.
+func (d keyDir) isAlwaysEmpty(r keyRange) bool {
+	return r.isEmpty() || !d.fits(r.from) && (r.isSingle() || d.bound(r.from) == d.bound(r.to))
+}
+
+// bound returns the name that limits a range at a key. If that is longer than any file's name, its
+// beginning has the same place among these.
+func (d keyDir) bound(key string) string {
+	name := encodeKey(key)
+	for n := store.MaxPath - len(d); n < len(name); n++ {
+		if utf8.RuneStart(name[n]) {
+			return name[:n]
+		}
+	}
+	return name
+}
+
 // all returns the glob for the files of all keys.
 func (d keyDir) all() string { return string(d) + "/*" }
 
@@ -79,7 +104,7 @@ func (d keyDir) key(path string) (key string, ok bool) {
 
 // files returns the files of a range of keys.
 func (d keyDir) files(r keyRange) client.Range {
-	return client.Range{Dir: string(d), From: max(encodeKey(r.from), firstName), To: encodeKey(r.to)}
+	return client.Range{Dir: string(d), From: max(d.bound(r.from), firstName), To: d.bound(r.to)}
 }
 
 // glob returns a pattern for the files of a range. It can match more files.

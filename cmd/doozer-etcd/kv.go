@@ -19,6 +19,7 @@ import (
 type kvServer struct {
 	pb.UnimplementedKVServer
 	*keyStore
+	maxOps int // of a transaction
 }
 
 func (s *kvServer) Range(ctx context.Context, q *pb.RangeRequest) (*pb.RangeResponse, error) {
@@ -136,7 +137,7 @@ func (s *kvServer) deleteCounted(ctx context.Context, r keyRange) (*pb.DeleteRan
 }
 
 func (s *kvServer) Txn(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse, error) {
-	if err := checkOps(q, maxOps); err != nil {
+	if err := checkOps(q, s.maxOps); err != nil {
 		return nil, err
 	}
 	if _, err := writesOf(q); err != nil {

@@ -62,3 +62,55 @@ func TestBearerToken(t *testing.T) {
 		assert.Equal(t, "abc", tokenOf(ctx))
 	}
 }
+
+// TestKeyTooLongIsMissing uses keys that no file can have. Only a put is an error.
+func TestKeyTooLongIsMissing(t *testing.T) {
+	t.Parallel()
+	ctx, c := patientContext(t), dialClient(t, startServer(t, startNode(t)))
+	for _, key := range []string{"a", "\xff"} {
+		_, err := c.Put(ctx, key, "1")
+		assert.Equal(t, nil, err)
+	}
+
+	for _, long := range []string{strings.Repeat("k", 5000), strings.Repeat("ü", 600), "k" + strings.Repeat("ü", 600)} {
+		for i, read := range []struct {
+			op    clientv3.Op
+			count int64
+		}{
+			{clientv3.OpGet(long), 0},
+			{clientv3.OpGet(long, clientv3.WithPrefix()), 0},
+			{clientv3.OpGet(long, clientv3.WithFromKey()), 1},
+			{clientv3.OpGet("a", clientv3.WithRange(long)), 1},
+		} {
+			got, err := c.Do(ctx, read.op)
+			assert.Equal(t, nil, err, i)
+			assert.Equal(t, read.count, got.Get().Count, i)
+		}
+
+		ops := []clientv3.Op{
+			clientv3.OpGet(long), clientv3.OpDelete(long), clientv3.OpDelete(long, clientv3.WithPrefix()),
+			clientv3.OpPut("a", "2"),
+		}
+		for _, missing := range [][]clientv3.Cmp{nil, {clientv3.Compare(clientv3.Version(long), "=", 0)}} {
+			done, err := c.Txn(ctx).If(missing...).Then(ops...).Commit()
+			assert.T(t, err == nil && done.Succeeded, err)
+		}
+		_, err := c.Put(ctx, long, "1")
+		assert.T(t, strings.Contains(fmt.Sprint(err), "the key is too long"), err)
+	}
+}
+
+// TestMaxTxnOps raises the limit of a transaction, up to that of the cluster.
+func TestMaxTxnOps(t *testing.T) {
+	t.Parallel()
+	addr, _ := startWith(t, startNode(t), &options{dir: "/etcd", maxOps: 1000})
+	ctx, c := patientContext(t), dialClient(t, addr)
+	for n, want := range map[int]string{500: "<nil>", 1000: "the cluster needs 1000 steps", 1001: "too many operations"} {
+		var puts []clientv3.Op
+		for i := range n {
+			puts = append(puts, clientv3.OpPut(fmt.Sprint(i), ""))
+		}
+		_, err := c.Txn(ctx).Then(puts...).Commit()
+		assert.T(t, strings.Contains(fmt.Sprint(err), want), n, err)
+	}
+}

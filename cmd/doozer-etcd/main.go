@@ -96,6 +96,7 @@ type options struct {
 	server                     serverFiles
 	usersOnly, version         bool
 	progressEvery              time.Duration
+	maxOps                     int
 
 	// Those of an import. With unhashed, the snapshot needs no hash.
 	etcd                              etcdFlags
@@ -147,6 +148,9 @@ func (opt *options) flagSet() *flag.FlagSet {
 		"also serve /metrics and /health at this `address`, for monitoring (default: only at -l)")
 	fs.DurationVar(&opt.progressEvery, "watch-progress-notify-interval", defaultProgressEvery,
 		"how often quiet watches report their progress, if clients ask for that. Kubernetes needs 5s")
+	fs.IntVar(&opt.maxOps, "max-txn-ops", maxOps, fmt.Sprintf(
+		"the highest `number` of operations in a transaction. One that writes can have %d steps in the cluster at most",
+		client.MostSteps))
 	fs.StringVar(&opt.unitFile, "check-secrets", "",
 		"only check that systemd would read each line of this `file` of secrets. The service does that before it starts")
 	fs.BoolVar(&opt.version, "v", false, "print the version")
@@ -192,6 +196,9 @@ func (opt *options) parse(args []string) error {
 	}
 	if _, _, err := net.SplitHostPort(opt.listen); err != nil {
 		return cli.Usagef("-l: %v", err)
+	}
+	if opt.maxOps <= 0 {
+		return cli.UsageError("-max-txn-ops must be above 0")
 	}
 	if opt.progressEvery <= 0 {
 		return cli.UsageError("-watch-progress-notify-interval must be above 0")
@@ -250,7 +257,7 @@ func program() *cli.Program {
 		Topics: []cli.Topic{
 			flags("the cluster", "a", "tlsca", "tlscert", "tlskey", "dir", "durable"),
 			flags("etcd's clients", "l", "advertise", "users-only", "cert-file", "key-file", "trusted-ca-file",
-				"metrics", "watch-progress-notify-interval"),
+				"metrics", "watch-progress-notify-interval", "max-txn-ops"),
 			flags("more", "check-secrets", "v", "version"),
 			importTopic(),
 			{Name: pathVerb, Title: "Files of keys", Text: aboutPath, Items: pathFlags("prefix")},

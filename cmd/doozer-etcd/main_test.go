@@ -161,6 +161,7 @@ func TestWrongFlags(t *testing.T) {
 		{"-dir", "/"},
 		{"-dir", "x"},
 		{"-l", "2379"},
+		{"-max-txn-ops", "0"},
 		{"-cert-file", "x"},
 		{"-trusted-ca-file", "x"},
 		{"-tlsca", ""},

@@ -64,7 +64,7 @@ func (p *proposal) compare(q *pb.TxnRequest, failing int) bool {
 // noticed only after the changes.
 func (p *proposal) checkReadable(ops []*pb.RequestOp) {
 	for _, op := range ops {
-		if q := op.GetRequestRange(); q != nil && rangeOf(q.Key, q.RangeEnd).isSingle() {
+		if q := op.GetRequestRange(); q != nil && rangeOf(q.Key, q.RangeEnd).isSingle() && p.dir.fits(string(q.Key)) {
 			p.Compare(p.dir.path(string(q.Key)), client.Revision, client.Equal|client.Greater, 0)
 		}
 	}
@@ -75,7 +75,7 @@ func (e *evaluation) newProposal() *proposal {
 	p := &proposal{dir: e.before.dir, paths: make(map[string]bool), evaluated: true}
 	for _, d := range e.dependencies {
 		switch {
-		case d.keys.isEmpty():
+		case p.dir.isAlwaysEmpty(d.keys):
 		case !d.keys.isSingle():
 			p.CheckRange(p.dir.files(d.keys), e.before.is.Rev, len(d.found))
 		case len(d.found) == 0:
@@ -116,7 +116,7 @@ func (p *proposal) put(key string, value []byte, lease int64) {
 // written only once.
 func (p *proposal) deleteRange(r keyRange) {
 	switch {
-	case r.isEmpty():
+	case p.dir.isAlwaysEmpty(r):
 		return
 	case !r.isSingle():
 		p.DelRange(p.dir.files(r), client.Clobber)
@@ -149,12 +149,12 @@ func (o outcomes) onlyReads(q *pb.TxnRequest) bool {
 
 // addComparison adds the step for a comparison of etcd. If the comparison is to fail, so that the
 // step succeeds then, fails is client.Not, and else 0. It returns false if no step can express the
-// comparison: those of ranges and leases, and numbers that no key can have.
+// comparison: those of ranges and leases, and names and numbers that no key can have.
 func addComparison(t *client.Txn, dir keyDir, c *pb.Compare, fails client.Order) bool {
 	r, is := rangeOf(c.Key, c.RangeEnd), orderOf(c.Result)
 	property, n := propertyOf(c)
 	switch {
-	case is == 0, n < 0, !r.isSingle():
+	case is == 0, n < 0, !r.isSingle(), !dir.fits(r.from):
 		return false
 	case property != 0:
 		t.Compare(dir.path(r.from), property, is|fails, n)

@@ -47,7 +47,7 @@ func (s *server) newServices(c *client.Client) *services {
 	}
 
 	keys := &keyStore{client: c, dir: s.keys.dir, cluster: s.keys.cluster, imports: s.keys.imports}
-	kv := &kvServer{keyStore: keys}
+	kv := &kvServer{keyStore: keys, maxOps: cmp.Or(s.opt.maxOps, maxOps)}
 	leases := &leaseServer{keyStore: keys, index: &s.index, times: &s.times}
 	watches := &watchServer{
 		keyStore:      keys,

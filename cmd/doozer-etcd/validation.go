@@ -9,7 +9,7 @@ import (
 )
 
 // maxOps is how many comparisons and requests a transaction can have, with those of the
-// transactions inside it. It is etcd's default.
+// transactions inside it. It is etcd's default for -max-txn-ops.
 const maxOps = 128
 
 func checkRange(q *pb.RangeRequest) error {

@@ -184,7 +184,7 @@ type part struct {
 
 // read returns the keys of a range in their order, and the number of all keys in the range.
 func (v *view) read(r keyRange, want part) (kvs []*mvccpb.KeyValue, count int64, err error) {
-	if r.isEmpty() || v.empty {
+	if v.empty || v.dir.isAlwaysEmpty(r) {
 		_, err := v.state()
 		return nil, 0, err
 	}

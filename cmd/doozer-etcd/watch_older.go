@@ -8,6 +8,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/store"
 )
 
 // This file serves watches from revisions that the feed does not cover. A watch that ends as
@@ -109,7 +110,11 @@ func (w *watch) provenChanges(v *view, from, floor int64) (changes []*change, ok
 func (w *watch) sendPast(from, to int64) (begun bool, err error) {
 	var changes []*change
 	size := 0
-	for ev, err := range w.client.PastChanges(w.ctx, w.dir.glob(w.keys), from, to) {
+	glob := w.dir.glob(w.keys)
+	if len(glob) > store.MaxPath {
+		glob = w.dir.all()
+	}
+	for ev, err := range w.client.PastChanges(w.ctx, glob, from, to) {
 		if err != nil || w.ended.Load() {
 			return begun, err
 		}

@@ -20,6 +20,7 @@ type kvServer struct {
 	pb.UnimplementedKVServer
 	*keyStore
 	maxOps int // of a transaction
+	guard  *leaseGuard
 }
 
 func (s *kvServer) Range(ctx context.Context, q *pb.RangeRequest) (*pb.RangeResponse, error) {
@@ -68,6 +69,9 @@ func keysInPart(kvs []*mvccpb.KeyValue) int {
 
 func (s *kvServer) Put(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, error) {
 	if err := checkPut(q); err != nil {
+		return nil, err
+	}
+	if err := s.guard.checkAttach(ctx, q.Lease); err != nil {
 		return nil, err
 	}
 	if !q.PrevKv && !q.IgnoreValue && !q.IgnoreLease {
@@ -141,6 +145,9 @@ func (s *kvServer) Txn(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse, 
 		return nil, err
 	}
 	if _, err := writesOf(q); err != nil {
+		return nil, err
+	}
+	if err := s.guard.checkTxn(ctx, q); err != nil {
 		return nil, err
 	}
 	return s.execute(ctx, q)

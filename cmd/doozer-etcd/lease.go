@@ -54,6 +54,7 @@ type leaseServer struct {
 	*keyStore
 	index *leaseIndex // nil: each search reads all links
 	times *timeline   // LeaseTimeToLive needs it
+	guard *leaseGuard
 }
 
 func (s *leaseServer) LeaseGrant(ctx context.Context, q *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
@@ -213,6 +214,9 @@ func (s *leaseServer) LeaseTimeToLive(
 	// Programs take 0 for a lease that has ended.
 	answer.GrantedTTL, answer.TTL = int64(lifetime/time.Second), max(int64(left/time.Second), 1)
 	if q.Keys {
+		if err := s.guard.checkList(ctx, q.ID); err != nil {
+			return nil, err
+		}
 		links, err := s.keysOf(v, q.ID)
 		if err != nil {
 			return nil, err

@@ -11,6 +11,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"maps"
+	"strings"
 	"sync"
 	"time"
 
@@ -65,7 +66,11 @@ func (s *server) connectUser(ctx context.Context, credential string) (*userConn,
 		}
 		return nil, err
 	}
-	of := s.newServices(c)
+	name, _, isUser := strings.Cut(credential, ":")
+	if !isUser { // it is a secret of the cluster
+		name = ""
+	}
+	of := s.newServices(c, name)
 	of.watches.logIn = verify
 	return &userConn{of, verify, func() { of.close(); c.Close() }}, nil
 }

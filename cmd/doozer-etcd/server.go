@@ -190,7 +190,7 @@ func (s *server) open(ctx context.Context) error {
 		return err
 	}
 	s.majority = newMajority(ctx, s.keys.client, &s.times)
-	s.index.keyStore, s.own = s.keys, s.newServices(s.keys.client)
+	s.index.keyStore, s.own = s.keys, s.newServices(s.keys.client, "")
 	s.grpc = grpc.NewServer(
 		grpc.MaxRecvMsgSize(maxRequest),
 		grpc.NumStreamWorkers(callWorkers),

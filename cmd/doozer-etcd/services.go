@@ -39,9 +39,9 @@ type services struct {
 	etcd    *clientv3.Client // for locks and elections
 }
 
-// newServices returns the services that use a connection to the cluster. The caller must close
-// them.
-func (s *server) newServices(c *client.Client) *services {
+// newServices returns the services that use a connection to the cluster. user is its name, or ""
+// without one. The caller must close them.
+func (s *server) newServices(c *client.Client, user string) *services {
 	if s.opt.durable {
 		c = c.Durable()
 	}
@@ -49,6 +49,10 @@ func (s *server) newServices(c *client.Client) *services {
 	keys := &keyStore{client: c, dir: s.keys.dir, cluster: s.keys.cluster, imports: s.keys.imports}
 	kv := &kvServer{keyStore: keys, maxOps: cmp.Or(s.opt.maxOps, maxOps)}
 	leases := &leaseServer{keyStore: keys, index: &s.index, times: &s.times}
+	if user != "" {
+		kv.guard = &leaseGuard{name: user, user: leases, all: &leaseServer{keyStore: s.keys, index: &s.index}}
+		leases.guard = kv.guard
+	}
 	watches := &watchServer{
 		keyStore:      keys,
 		feed:          newFeed(keys, s.memory),

@@ -252,3 +252,34 @@ func TestPermissions(t *testing.T) {
 		assert.Equal(t, want.String(), got.String(), rule)
 	}
 }
+
+// TestLeaseOfOtherUser checks that a user can use the lease of another one only with the rights for
+// all of its keys.
+func TestLeaseOfOtherUser(t *testing.T) {
+	t.Parallel()
+	ctx := patientContext(t)
+	uri, _ := startGuarded(t)
+	addr := startServer(t, uri)
+	other := dialClient(t, addr)
+	app, err := logIn(t, "app", appSecret, addr)
+	assert.Equal(t, nil, err)
+
+	for key, want := range map[string]error{"/app/shared": nil, "/hidden": rpctypes.ErrPermissionDenied} {
+		lease, err := other.Grant(ctx, 1000)
+		assert.Equal(t, nil, err)
+		leased := clientv3.WithLease(lease.ID)
+		_, err = other.Put(ctx, key, "", leased)
+		assert.Equal(t, nil, err)
+
+		_, err = app.Put(ctx, "/app/a", "", leased)
+		assert.Equal(t, want, err, key)
+		_, err = app.Txn(ctx).Then(clientv3.OpTxn(nil, []clientv3.Op{clientv3.OpPut("/app/b", "", leased)}, nil)).Commit()
+		assert.Equal(t, want, err, key)
+		_, err = app.TimeToLive(ctx, lease.ID, clientv3.WithAttachedKeys())
+		assert.Equal(t, want, err, key)
+		_, err = app.TimeToLive(ctx, lease.ID) // as in etcd
+		assert.Equal(t, nil, err, key)
+		kept, err := other.Get(ctx, key)
+		assert.T(t, err == nil && kept.Count == 1, kept, err)
+	}
+}

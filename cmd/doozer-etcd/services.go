@@ -128,7 +128,7 @@ func (s *server) call(ctx context.Context, name string, answer func(*services) e
 	default:
 		err = done(grpcError(answer(of)))
 	}
-	if status.Code(err) == codes.Unimplemented {
+	if status.Code(err) == codes.Unimplemented && !strings.Contains(err.Error(), useDoozerUser) {
 		err = unimplemented(name)
 	}
 	s.metrics.calls.WithLabelValues(name, status.Code(err).String()).Inc()
@@ -153,8 +153,6 @@ func unimplemented(call string) error {
 		reason = "a Doozer cluster has no leader"
 	case strings.HasPrefix(call, "/etcdserverpb.Maintenance/"):
 		reason = `a Doozer cluster is maintained by "doozer" and "doozer-backup"`
-	case strings.HasPrefix(call, "/etcdserverpb.Auth/"):
-		reason = `the users are those of the Doozer cluster: use "doozer user"`
 	}
 	return status.Errorf(codes.Unimplemented, "%s: %s", call, reason)
 }

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
+)
+
+// This file refuses the calls that change users and roles, each with the command that does the same.
+// So only "doozer user" has the rules for such changes. A role of etcd is a group.
+
+// useDoozerUser begins each of these answers.
+const useDoozerUser = `the users are those of the Doozer cluster, so use "doozer user"`
+
+// useInstead returns the answer that says what to do instead of a call.
+func useInstead(format string, args ...any) error {
+	return status.Errorf(codes.Unimplemented, "%s: %s", useDoozerUser, fmt.Sprintf(format, args...))
+}
+
+// useCommand returns the answer with the command for a user, a role, or both. The text has USER and
+// GROUP for them. more are further words, each followed by its replacement.
+func useCommand(text, user, role string, more ...string) error {
+	role = strings.TrimPrefix(role, ctl.GroupMark)
+	for _, name := range []struct{ word, is string }{{"USER", user}, {"GROUP", role}} {
+		if err := rights.CheckName(name.is); err != nil && strings.Contains(text, name.word) {
+			return useInstead("choose another name: %v", err)
+		}
+	}
+	switch {
+	case user == rootUser:
+		return useInstead("root needs no command: it has all rights, and its password is the cluster's DOOZER_RWSECRET")
+	case role == rootUser:
+		return useInstead("the role root is that of administrators: doozer user add NAME -admin")
+	}
+	words := append([]string{"USER", user, "GROUP", ctl.GroupMark + role}, more...)
+	return useInstead("doozer user %s", strings.NewReplacer(words...).Replace(text))
+}
+
+func (s *authServer) AuthEnable(context.Context, *pb.AuthEnableRequest) (*pb.AuthEnableResponse, error) {
+	return nil, useInstead("to require logins, start the nodes and doozer-etcd with DOOZER_RWSECRET, " +
+		"and doozer-etcd with -users-only")
+}
+
+func (s *authServer) AuthDisable(context.Context, *pb.AuthDisableRequest) (*pb.AuthDisableResponse, error) {
+	return nil, useInstead("to require no logins, start doozer-etcd without -users-only")
+}
+
+func (s *authServer) UserAdd(_ context.Context, q *pb.AuthUserAddRequest) (*pb.AuthUserAddResponse, error) {
+	return nil, useCommand("add USER -secret -", q.Name, "")
+}
+
+func (s *authServer) UserDelete(_ context.Context, q *pb.AuthUserDeleteRequest) (*pb.AuthUserDeleteResponse, error) {
+	return nil, useCommand("remove USER", q.Name, "")
+}
+
+func (s *authServer) UserChangePassword(_ context.Context, q *pb.AuthUserChangePasswordRequest,
+) (*pb.AuthUserChangePasswordResponse, error) {
+	return nil, useCommand("secret USER -secret - && doozer user secret USER remove", q.Name, "")
+}
+
+func (s *authServer) UserGrantRole(_ context.Context, q *pb.AuthUserGrantRoleRequest,
+) (*pb.AuthUserGrantRoleResponse, error) {
+	return nil, useCommand("join GROUP USER", q.User, q.Role)
+}
+
+func (s *authServer) UserRevokeRole(_ context.Context, q *pb.AuthUserRevokeRoleRequest,
+) (*pb.AuthUserRevokeRoleResponse, error) {
+	return nil, useCommand("leave GROUP USER", q.Name, q.Role)
+}
+
+func (s *authServer) RoleAdd(_ context.Context, q *pb.AuthRoleAddRequest) (*pb.AuthRoleAddResponse, error) {
+	return nil, useCommand("add GROUP", "", q.Name)
+}
+
+func (s *authServer) RoleDelete(_ context.Context, q *pb.AuthRoleDeleteRequest) (*pb.AuthRoleDeleteResponse, error) {
+	return nil, useCommand("remove GROUP", "", q.Role)
+}
+
+func (s *authServer) RoleGrantPermission(_ context.Context, q *pb.AuthRoleGrantPermissionRequest,
+) (*pb.AuthRoleGrantPermissionResponse, error) {
+	right := "write"
+	if q.Perm.GetPermType() == authpb.READ {
+		right = "read"
+	}
+	return nil, s.dir.useRule(q.Name, right, rangeOf(q.Perm.GetKey(), q.Perm.GetRangeEnd()))
+}
+
+func (s *authServer) RoleRevokePermission(_ context.Context, q *pb.AuthRoleRevokePermissionRequest,
+) (*pb.AuthRoleRevokePermissionResponse, error) {
+	return nil, s.dir.useRule(q.Role, "remove", rangeOf(q.Key, q.RangeEnd))
+}
+
+// useRule returns the answer with the command that changes the rule of a role for some keys. It has
+// none for a range whose glob would match more keys.
+func (d keyDir) useRule(role, change string, r keyRange) error {
+	isAll := r.to == "" && r.from <= "\x00"
+	if !isAll && !r.isSingle() && r != prefixRange(r.from) {
+		return useInstead("a rule is for a key or a prefix, and not for another range")
+	}
+	if isAll {
+		r = keyRange{}
+	}
+	return useCommand("rule GROUP "+change+" 'GLOB'", "", role, "GLOB", d.glob(r))
+}

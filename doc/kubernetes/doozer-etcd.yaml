@@ -8,6 +8,15 @@ spec:
   ports:
     - {name: etcd, port: 2379}
 ---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: doozer-etcd
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: doozer-etcd}
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -21,6 +30,12 @@ spec:
       labels: {app: doozer-etcd}
     spec:
       securityContext: {runAsNonRoot: true, runAsUser: 65532, seccompProfile: {type: RuntimeDefault}}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: doozer-etcd}
       containers:
         - name: doozer-etcd  # it can also be a sidecar: add this container to the pod of a program
           image: doozer-etcd:latest

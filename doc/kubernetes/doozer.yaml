@@ -34,7 +34,7 @@ spec:
     metadata:
       labels: {app: doozer}
     spec:
-      terminationGracePeriodSeconds: 90  # more than -drain
+      terminationGracePeriodSeconds: 660  # more than -drain, and 10 minutes for a node that copies the tree
       securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       affinity:
         podAntiAffinity:

@@ -36,7 +36,7 @@ func TestManifest(t *testing.T) {
 	}
 	out, err := run("node", "validate.js", "doozer.yaml", "doozer-etcd.yaml")
 	assert.Equal(t, nil, err, out)
-	assert.Equal(t, "Service PodDisruptionBudget StatefulSet Service Deployment\n", out)
+	assert.Equal(t, "Service PodDisruptionBudget StatefulSet Service PodDisruptionBudget Deployment\n", out)
 
 	t.Run("Pods", func(t *testing.T) {
 		testenv.NeedsTool(t, "ip", "dnsmasq", "curl", "unshare", "chroot")

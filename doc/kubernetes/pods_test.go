@@ -241,7 +241,7 @@ func (c *pods) remove(s syscall.Signal, all ...*pod) {
 		for _, process := range p.running {
 			select {
 			case <-process.Ended():
-			case <-time.After(90 * time.Second): // terminationGracePeriodSeconds
+			case <-time.After(90 * time.Second): // more than -drain
 				c.t.Fatalf("%s does not end", process.Name)
 			}
 			assert.T(c.t, s == syscall.SIGKILL || process.Cmd.ProcessState.ExitCode() == 0, process.Name,

@@ -72,7 +72,8 @@ func TestKeyTooLongIsMissing(t *testing.T) {
 		assert.Equal(t, nil, err)
 	}
 
-	for _, long := range []string{strings.Repeat("k", 5000), strings.Repeat("ü", 600), "k" + strings.Repeat("ü", 600)} {
+	wide := strings.Repeat("ü", 600)
+	for _, long := range []string{strings.Repeat("k", 5000), wide, "k" + wide} {
 		for i, read := range []struct {
 			op    clientv3.Op
 			count int64
@@ -105,7 +106,7 @@ func TestMaxTxnOps(t *testing.T) {
 	t.Parallel()
 	addr, _ := startWith(t, startNode(t), &options{dir: "/etcd", maxOps: 1000})
 	ctx, c := patientContext(t), dialClient(t, addr)
-	for n, want := range map[int]string{500: "<nil>", 1000: "the cluster needs 1000 steps", 1001: "too many operations"} {
+	for n, want := range map[int]string{500: "<nil>", 1000: "needs 1000 steps", 1001: "too many operations"} {
 		var puts []clientv3.Op
 		for i := range n {
 			puts = append(puts, clientv3.OpPut(fmt.Sprint(i), ""))

@@ -234,8 +234,8 @@ func (s *leaseServer) LeaseTimeToLive(
 // right. cluster is the file ctl.ID, which a recovery writes: that gives each lease its full time
 // again, and can leave the file of a much earlier renewal.
 //
-// The time of an outage does not count for the cluster. But an outage may have been only one of this
-// program's connection. So it counts here unless the lease has outlived its time, which proves it.
+// The time of an outage does not count for the cluster. But an outage may have been only one of
+// this program's connection. So it counts here unless the lease has outlived its time.
 func (s *leaseServer) timeLeft(session, cluster *client.File, lifetime time.Duration) time.Duration {
 	now := time.Now()
 	age := lifetime - ctl.ParseSession(string(session.Value)).Deadline.Sub(now)

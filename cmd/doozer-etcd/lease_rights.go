@@ -21,8 +21,8 @@ type leaseGuard struct {
 	all  *leaseServer // with those of this program
 }
 
-// checkAttach returns client.ErrPermission if a lease of another user has keys that the user may not
-// write.
+// checkAttach returns client.ErrPermission if a lease of another user has keys that the user may
+// not write.
 func (g *leaseGuard) checkAttach(ctx context.Context, id int64) error {
 	if g == nil || id == 0 {
 		return nil
@@ -41,7 +41,7 @@ func (g *leaseGuard) checkAttach(ctx context.Context, id int64) error {
 		return err
 	}
 	for part := range slices.Chunk(links, revokedAtOnce) {
-		// The cluster checks the rights for all steps, and then finds that the first one never holds.
+		// The cluster checks the rights for all steps, and then the first one always fails.
 		t := new(client.Txn).Check(ctl.ID, client.Missing)
 		for _, link := range part {
 			t.Del(strings.TrimPrefix(link.Path, ctl.Links), client.Missing)

@@ -177,8 +177,8 @@ type outage struct{ from, to time.Time }
 
 const maxOutages = 256
 
-// outageSince returns for how long the cluster has not answered since a time. That includes an outage
-// whose end the timeline has not noted yet.
+// outageSince returns for how long the cluster has not answered since a time. That includes an
+// outage whose end the timeline has not noted yet.
 func (t *timeline) outageSince(since time.Time) (total time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 	"github.com/ha/doozer/internal/rights"
 )
 
-// This file refuses the calls that change users and roles, each with the command that does the same.
-// So only "doozer user" has the rules for such changes. A role of etcd is a group.
+// This file refuses the calls that change users and roles, each with the command that does the
+// same. So only "doozer user" has the rules for such changes. A role of etcd is a group.
 
 // useDoozerUser begins each of these answers.
 const useDoozerUser = `the users are those of the Doozer cluster, so use "doozer user"`

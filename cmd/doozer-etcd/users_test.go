@@ -273,7 +273,8 @@ func TestLeaseOfOtherUser(t *testing.T) {
 
 		_, err = app.Put(ctx, "/app/a", "", leased)
 		assert.Equal(t, want, err, key)
-		_, err = app.Txn(ctx).Then(clientv3.OpTxn(nil, []clientv3.Op{clientv3.OpPut("/app/b", "", leased)}, nil)).Commit()
+		nested := clientv3.OpTxn(nil, []clientv3.Op{clientv3.OpPut("/app/b", "", leased)}, nil)
+		_, err = app.Txn(ctx).Then(nested).Commit()
 		assert.Equal(t, want, err, key)
 		_, err = app.TimeToLive(ctx, lease.ID, clientv3.WithAttachedKeys())
 		assert.Equal(t, want, err, key)

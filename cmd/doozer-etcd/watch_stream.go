@@ -314,7 +314,7 @@ func (ws *watchStream) reportProgress() error {
 	return ws.stream.Send(&pb.WatchResponse{Header: ws.header(rev), WatchId: noWatch})
 }
 
-// takeProgress returns the revision that answers the client's request for progress, if there is one.
+// takeProgress returns the revision that answers a request for progress, if there is one.
 func (ws *watchStream) takeProgress() (rev int64, ok bool) {
 	f := ws.feed
 	f.mu.Lock()

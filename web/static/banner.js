@@ -55,7 +55,7 @@ export async function followHealth(banner) {
     const findings = await askNode();
     if (JSON.stringify(findings) === shown) continue;
     shown = JSON.stringify(findings);
-    document.body.dataset.health = findings[0].state;
+    document.body.dataset.health = findings[0]?.state;
     banner.replaceChildren(...findings.map(lineOf));
   }
 }

@@ -181,7 +181,7 @@ func checkRPM(t *testing.T, name string) {
 	}
 
 	deb, rpm := installed(t, name), made(t, name, "rpm")
-	files := strings.ReplaceAll(says(t, "find", deb, "-type", "f"), deb, "")
+	files := strings.ReplaceAll(says(t, "find", deb, "!", "-type", "d"), deb, "")
 	folders := rpmFolders(t, rpm)
 	inRPM := of(says(t, "rpm", "-qlp", rpm))
 	for path := range folders {

@@ -246,14 +246,18 @@ func TestRestoreUnderSystemd(t *testing.T) {
 func TestIgnoredSecretsUnderSystemd(t *testing.T) {
 	b := boot(t)
 	write := func(format string) { b.mustRun("sh", "-c", `printf "$0" >/etc/doozer/secrets`, format) }
+	b.mustRun("sh", "-c", `printf "$0" >/run/systemd/system/has-secret.service && systemctl daemon-reload`,
+		`[Unit]\nStartLimitIntervalSec=0\n[Service]\nType=oneshot\nEnvironmentFile=-/etc/doozer/secrets\n`+
+			`ExecStart=/usr/bin/printenv DOOZER_RWSECRET\n`)
 	for _, format := range []string{
 		`DOOZER_RWSECRET=a\n`, ` DOOZER_RWSECRET = 'a'\r\n`, `A=1\rDOOZER_RWSECRET=a`, `# caf\351\nDOOZER_RWSECRET=a\n`,
 		`\357\273\277# it's a note\nDOOZER_RWSECRET=a\n`, `A=it's\nDOOZER_RWSECRET=a\n`,
 		`export DOOZER_RWSECRET=a\n`, `\357\273\277DOOZER_RWSECRET=a\n`, `DOOZER_RWSECRET: a\n`,
 		`A='1\nDOOZER_RWSECRET=a\n`, `A=1\\\nDOOZER_RWSECRET=a\n`, `A=\351\nDOOZER_RWSECRET=a\n`, `\0\nDOOZER_RWSECRET=a\n`,
+		`A="1\\"\nDOOZER_RWSECRET=a\n`, `A="1\\\\"\nDOOZER_RWSECRET=a\n`,
 	} {
 		write(format)
-		_, ignored := b.run("systemd-run", "--wait", "-p", "EnvironmentFile=-/etc/doozer/secrets", "printenv", "DOOZER_RWSECRET")
+		_, ignored := b.run("systemctl", "start", "has-secret")
 		out, refused := b.run("doozerd", "-check-secrets", "/etc/doozer/secrets")
 		assert.Equal(t, ignored != nil, refused != nil, format, out)
 	}

@@ -49,6 +49,7 @@ const (
 var (
 	variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 	exported     = regexp.MustCompile(`^export[ \t]`)
+	escaped      = regexp.MustCompile(`\\.`) // within double quotes
 
 	// laterVariable finds a variable that has become a part of another one's value.
 	laterVariable = regexp.MustCompile(`\s(DOOZER_[A-Z_]+)[ \t]*=`)
@@ -81,6 +82,9 @@ func firstEntry(lines []string) []string {
 		quote, value = value[:1], value[1:]
 	}
 	for n, rest := 1, value; n < len(lines); n, rest = n+1, lines[n] {
+		if quote == `"` {
+			rest = escaped.ReplaceAllString(rest, "")
+		}
 		if strings.Contains(rest, quote) {
 			quote = ""
 		}

@@ -44,6 +44,7 @@ func TestLinesThatSystemdIgnores(t *testing.T) {
 		{"# C:\\\nDOOZER_RWSECRET=hush\n", 1, "backslash"},
 		{"DOOZER_RWSECRET=hush\\\nDOOZER_ROSECRET=hush\n", 1, "takes DOOZER_ROSECRET for a part"},
 		{"A='1\n2'\nDOOZER_RWSECRET='hush\nDOOZER_ROSECRET=hush\n", 3, "takes DOOZER_ROSECRET for a part"},
+		{"DOOZER_RWSECRET=\"hush\\\"\nDOOZER_ROSECRET=hush\n", 1, "takes DOOZER_ROSECRET for a part"},
 		{"DOOZER_RWSECRET=hush DOOZER_ROSECRET=hush\n", 1, "takes DOOZER_ROSECRET for a part"},
 	} {
 		line, fault := findIgnoredLine(c.text)

@@ -107,6 +107,10 @@ func (im *importer) checkFlags(e *env) error {
 	if ctl.Contains(im.to) {
 		return usageError("-to " + im.to + ": the cluster keeps that for itself")
 	}
+	if ctl.Contains(im.pattern) {
+		return usageError("import writes no files below " + ctl.Dir + `: "doozer-backup undo" brings back users ` +
+			"and groups with the path " + ctl.Users + ", and quotas with " + ctl.Quotas)
+	}
 
 	e.snapshot = im.from
 	return e.takeGlob([]string{im.pattern})

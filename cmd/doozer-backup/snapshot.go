@@ -83,8 +83,8 @@ func (e *env) saveCluster(ctx context.Context, from *target, to *destination, lo
 		return err
 	}
 
-	if writer.SeesPart(ctx, c) {
-		e.warn("warning: %s", writer.SawPart)
+	if warning := writer.WhatIsHidden(ctx, c); warning != "" {
+		e.warn("warning: %s", warning)
 	}
 	e.printMessage("revision %d of cluster %s, %s, by way of %s: %s",
 		rev, cli.PrintableValue(head.Cluster), head.Id, c.Addr(), cli.Plural(int(e.bar.count), "file", "files"))

@@ -116,5 +116,6 @@ func TestCopiesOfUser(t *testing.T) {
 			&errs)
 		assert.Equal(t, 0, status, errs.String())
 		assert.Equal(t, c.part, strings.Contains(errs.String(), writer.SawPart), c.secret, errs.String())
+		assert.Equal(t, c.secret == "read", strings.Contains(errs.String(), writer.SawNoUsers), c.secret, errs.String())
 	}
 }

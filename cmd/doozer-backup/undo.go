@@ -36,8 +36,8 @@ asks whether to write it, and prints the revision of the result.
 - More take several transactions, and undo says so first. It leaves files that
   change meanwhile, and prints the command that continues after an interruption.
 - Without a terminal, -f is necessary.
-- Files that the backup's user may not read are not in it, and would be deleted.
-  Use the same user, or name only what it reads.
+- Files that the backup's user may not read are not in it. undo refuses if it
+  lacks a file that the cluster has had since then: name only what it has.
 - Exit status 0: all files are as they were. 1: you have not said yes. 5: files
   have changed meanwhile, or a session's file is in their way. 22: there is no
   such path. 65: the snapshot is damaged, and nothing was written.
@@ -184,7 +184,7 @@ func savedFiles(saved *journal.Tree, l *lives, root string) undo.Tree {
 }
 
 // checkSaved returns an error if a saved tree must not replace the present files of a path: if it
-// is of another cluster, or has left out all users or quotas.
+// is of another cluster, or has left out files, or all users or quotas.
 func (u *undoer) checkSaved(saved *journal.Tree, cluster lineage.Cluster, root string, is undo.Tree) error {
 	if len(is) == 0 {
 		return nil // nothing can be lost
@@ -210,7 +210,33 @@ func (u *undoer) checkSaved(saved *journal.Tree, cluster lineage.Cluster, root s
 	case undo.Contains(ctl.Quotas, root) && !hasAny(ctl.Quotas) && old.ID == "":
 		return usageError("the snapshot was made without quotas. So that not all are deleted, nothing was written")
 	}
+
+	// Only the revisions of one cluster and its descendants can be compared.
+	isSame := place.ID != "" && place.ID == cluster.ID
+	if isSame || !u.foreign && place.ID != "" && cluster.ID != "" {
+		if hidden := unsavedFiles(saved, is, isSame); len(hidden) > 0 {
+			return cli.Usagef("the saved state lacks %s that existed then, such as %s, as when its user may read only "+
+				"a part of the tree. So that none is deleted, nothing was written: name only paths that it has",
+				cli.Plural(len(hidden), "file", "files"), slices.Min(hidden))
+		}
+	}
 	return nil
+}
+
+// unsavedFiles returns the present files that a saved tree lacks, although they existed at its
+// revision. A restore can bring back a deleted file with its old creation, so that only counts if
+// the tree is of the same cluster.
+func unsavedFiles(saved *journal.Tree, is undo.Tree, isSameCluster bool) (paths []string) {
+	for path, f := range is {
+		since := f.Rev
+		if isSameCluster && f.Created > 0 {
+			since = f.Created
+		}
+		if _, isSaved := saved.Files[path]; !isSaved && since <= saved.Head.Rev && f.Session == "" {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 // readLineage returns what a cluster says about its descent.

@@ -379,7 +379,7 @@ func (cmd *Command) reportLeftOut(p *plan) {
 		cmd.report("left out, as files of sessions are in their way: %s", listText(p.blocked, mostListed))
 	}
 	if len(p.readOnly) > 0 {
-		cmd.report("left out, as this user may only read them: %s", listText(p.readOnly, mostListed))
+		cmd.report("left out, as this user may not write them: %s", listText(p.readOnly, mostListed))
 	}
 }
 

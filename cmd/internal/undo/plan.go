@@ -23,6 +23,7 @@ import (
 type File struct {
 	Value    []byte
 	Rev      int64
+	Created  int64         // the revision; 0: unknown
 	Fields   []byte        // of its latest change
 	Lifetime time.Duration // 0: without limit
 	Session  string        // that it belongs to; "": none

@@ -41,7 +41,7 @@ func readTree(ctx context.Context, c *client.Client, root string, rev int64) (Tr
 			return nil, err
 		}
 		if Selects(root, f.Path) {
-			t[f.Path] = File{Value: f.Value, Rev: f.Rev, Fields: f.Fields}
+			t[f.Path] = File{Value: f.Value, Rev: f.Rev, Created: f.Created, Fields: f.Fields}
 		}
 	}
 

@@ -86,14 +86,29 @@ func FilesUntil(ctx context.Context, files iter.Seq2[store.File, error]) iter.Se
 	}
 }
 
-// SeesPart reports whether the client's user may read only a part of the tree. Such a user may not
-// list the sessions.
-func SeesPart(ctx context.Context, c *client.Client) bool {
-	for _, err := range c.Walk(ctx, ctl.Sessions+"/*", client.Local()) {
-		return errors.Is(err, client.ErrPermission)
+// WhatIsHidden returns a warning if a copy of the tree by this client lacks files, or else "". A
+// user with rules may not list the sessions, and the secret for reads does not show the users.
+func WhatIsHidden(ctx context.Context, c *client.Client) string {
+	mayList := func(dir string) bool {
+		for _, err := range c.Walk(ctx, dir+"/*", client.Local()) {
+			return !errors.Is(err, client.ErrPermission)
+		}
+		return true
 	}
-	return false
+	switch {
+	case !mayList(ctl.Sessions):
+		return SawPart
+	case !mayList(ctl.Users):
+		return SawNoUsers
+	}
+	return ""
 }
 
-// SawPart is the warning for a copy of a part of the tree.
-const SawPart = "this user may read only a part of the tree, and nothing else is saved: set DOOZER_ROSECRET instead of DOOZER_USER, or be an administrator"
+// The warnings for a copy of a part of the tree. A backup's folder only gets changes, so it never
+// gets the files that were hidden at its beginning.
+const (
+	SawPart    = "this user may read only a part of the tree, and nothing else is saved: " + howToSaveAll
+	SawNoUsers = "users and groups are hidden from readers, so a restore would have none: " + howToSaveAll
+
+	howToSaveAll = "to save everything, use DOOZER_RWSECRET or an administrator, and for a backup a new folder"
+)

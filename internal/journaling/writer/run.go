@@ -71,8 +71,8 @@ func runFollower(ctx context.Context, cfg *Config) (err error) {
 
 	return f.runWith(ctx, ctx, cfg, func(ctx context.Context) error {
 		log.Info("follows", "node", f.c.Addr(), "dir", cfg.Dir, "after", j.Rev())
-		if SeesPart(ctx, f.c) {
-			log.Warn(SawPart)
+		if warning := WhatIsHidden(ctx, f.c); warning != "" {
+			log.Warn(warning)
 		}
 		return f.run(ctx)
 	})

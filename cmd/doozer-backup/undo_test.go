@@ -1,0 +1,40 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/cmd/internal/undo"
+	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/store"
+)
+
+// A backup by a user with few rights lacks files. undo must not take them for new ones.
+func TestUndoKeepsFilesThatWereHiddenFromTheBackup(t *testing.T) {
+	saved := &journal.Tree{
+		Head:  &journal.Head{Id: "A", Rev: 100},
+		Files: map[string]store.File{"/seen": {Path: "/seen", Rev: 50}},
+	}
+	same, later, other := lineage.Cluster{ID: "A"}, lineage.Cluster{ID: "B", Root: "A"}, lineage.Cluster{ID: "X"}
+	for name, c := range map[string]struct {
+		cluster lineage.Cluster
+		file    undo.File
+		refused bool
+	}{
+		"unchanged":          {same, undo.File{Rev: 100}, true},
+		"changed":            {same, undo.File{Rev: 120, Created: 90}, true},
+		"after a recovery":   {later, undo.File{Rev: 90, Created: 90}, true},
+		"new":                {same, undo.File{Rev: 120, Created: 101}, false},
+		"of a session":       {same, undo.File{Rev: 90, Session: "s"}, false},
+		"after a restore":    {later, undo.File{Rev: 5000, Created: 90}, false},
+		"in another cluster": {other, undo.File{Rev: 90}, false},
+	} {
+		u := undoer{foreign: c.cluster == other}
+		err := u.checkSaved(saved, c.cluster, "/", undo.Tree{"/seen": {Rev: 50}, "/hidden": c.file})
+		assert.Equal(t, c.refused, err != nil, name, err)
+		assert.T(t, err == nil || strings.Contains(err.Error(), "1 file that existed then, such as /hidden"), err)
+	}
+}

@@ -111,13 +111,9 @@ func (e *env) reportSettings(t *journal.Tree) {
 	for f := range t.Match(store.MustCompileGlob(ctl.Dir + "/**")) {
 		c.Add(f.Path)
 	}
-	lease := ""
-	if c.HasLease {
-		lease = ", " + ctl.Lease
+	for _, line := range cli.RestoredSettings(c) {
+		e.printMessage("%s", line)
 	}
-	e.printMessage("also: %s, %s, %s%s", cli.Plural(c.Users, "user", "users"), cli.Plural(c.Groups, "group", "groups"),
-		cli.Plural(c.Quotas, "quota", "quotas"), lease)
-	e.printMessage("left out: members, sessions and their locks, the mode of writes")
 	if c.Users > 0 {
 		e.warn("%s", ctl.OldUsersWarning)
 	}

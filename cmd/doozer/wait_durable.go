@@ -71,13 +71,20 @@ func waitDurable(ctx context.Context, inv *invocation, args []string) error {
 // replaces id by that of the present one. The backups of any other cluster say nothing about the
 // revision.
 func (inv *invocation) isRestored(ctx context.Context, id *[]byte) bool {
-	origin, _, err := inv.client.Get(ctx, ctl.Origin, client.Local())
-	if err != nil || !strings.HasPrefix(string(origin), string(*id)+" ") {
-		return false
+	for _, path := range originFiles {
+		origin, _, err := inv.client.Get(ctx, path, client.Local())
+		if err != nil || !strings.HasPrefix(string(origin), string(*id)+" ") {
+			continue
+		}
+		*id, _, err = inv.client.Get(ctx, ctl.ID, client.Local())
+		return err == nil
 	}
-	*id, _, err = inv.client.Get(ctx, ctl.ID, client.Local())
-	return err == nil
+	return false
 }
+
+// originFiles name earlier clusters, each with its last revision that was saved. A restored journal
+// begins with a recovery, after which only the second one tells of the restore.
+var originFiles = []string{ctl.Origin, ctl.Restored}
 
 // untilDurable waits until a backup has revision want, and returns the file that says so.
 func (inv *invocation) untilDurable(ctx context.Context, glob string, want int64) (report client.File, err error) {
@@ -89,12 +96,17 @@ func (inv *invocation) untilDurable(ctx context.Context, glob string, want int64
 
 	reported := false
 	if now > 0 {
-		origin, begun, err := inv.client.Get(ctx, ctl.Origin, client.At(now))
-		if err != nil {
-			return report, err
-		}
-		if isLost(string(origin), begun, want) {
-			return report, lostError(want)
+		for _, path := range originFiles {
+			origin, begun, err := inv.client.Get(ctx, path, client.At(now))
+			if path == ctl.Restored && errors.Is(err, client.ErrPermission) {
+				continue // nodes of older releases hide it from users
+			}
+			if err != nil {
+				return report, err
+			}
+			if isLost(string(origin), begun, want) {
+				return report, lostError(want)
+			}
 		}
 		for f, err := range inv.client.Walk(ctx, glob, client.At(now)) {
 			if err != nil || isEnough(string(f.Value)) {

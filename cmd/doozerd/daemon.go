@@ -62,7 +62,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		phase:   phase{life: life},
 		end:     end,
 	}
-	d.endsWhenSaved = opt.endWhenSaved
+	d.endsWhenSaved = opt.restored != nil
 	cfg.Waiting, cfg.Ready, cfg.GivesUp = d.nodeWaits, d.nodeStarted, d.nodeGivesUp
 	d.waitsFor.Store(health.ForCluster)
 	cfg.WhyWaiting = func() string { return d.wait().String() }
@@ -100,6 +100,9 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	d.tasks.Go(func() { d.service.reportStop(life, cfg.Drain) })
 	if len(cfg.Attach) > 0 {
 		d.nodeWaits(health.ForCluster + " at " + strings.Join(cfg.Attach, ", "))
+	}
+	if d.endsWhenSaved {
+		d.tasks.Go(func() { d.endIfUnsaved(life) })
 	}
 
 	writer.await(life)

@@ -52,8 +52,8 @@ type options struct {
 	values     map[string]string  // by the names of the flags
 	empty      []settings.Setting // lines of the settings file without a value, which do not count
 
-	restoreJournal string // only write the journal of a new cluster, from this snapshot or backup
-	endWhenSaved   bool   // the node ends when its journal has its tree
+	restoreJournal string        // only write the journal of a new cluster, from this snapshot or backup
+	restored       *restoredTree // if not nil, the node only writes this to its journal, and ends
 }
 
 const webPort = "8080"

@@ -126,6 +126,9 @@ func (p *prepared) openSnapshot(opt *options) (err error) {
 	}
 
 	p.cfg.Restore = &peer.Restore{Rev: rev, FromID: s.Head.Id, FromRev: s.Head.Rev, Files: s.Files()}
+	if opt.restored != nil {
+		p.cfg.Restore.Files = opt.restored.count(s)
+	}
 	if !opt.given["c"] {
 		p.cfg.Cluster = s.Head.Cluster
 	}

@@ -7,16 +7,23 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
 	"maps"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
+	"time"
 
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/redact"
+	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/store"
 )
 
 // -restore-journal begins a restored cluster that no client or node can reach, and ends it when its
@@ -24,8 +31,15 @@ import (
 // ordinary start recovers it from this journal alone, and the other nodes join it. No setting
 // changes, and a crash at any moment is one that recoveries already handle.
 
-// errRestored ends the node whose journal has the restored tree.
-var errRestored = errors.New("the journal has the restored tree")
+// These errors end the node that restores a journal.
+var (
+	errRestored = errors.New("the journal has the restored tree")
+	errUnsaved  = errors.New("the journal cannot be written")
+)
+
+// unsavedPatience is how long a restore goes on while its journal fails. An ordinary node waits for
+// a repair, but a command has to end.
+const unsavedPatience = 5 * time.Second
 
 // restoreJournal writes the tree of a snapshot, or of a backup's folder, to the empty journal of a
 // node that does not run.
@@ -36,6 +50,8 @@ func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer)
 		return errors.New("the node has no journal: give its settings with -config, or its folder with -recover")
 	case doozerdListens(ctx, opt.peer.Addr, opt.tls):
 		return fmt.Errorf("a node runs at %s: stop it first", opt.peer.Addr)
+	case journal.InUse(dir):
+		return fmt.Errorf("a program writes the journal in %s: stop it first, such as the service doozer-journal", dir)
 	}
 
 	snapshot, done, err := openSavedTree(ctx, opt.restoreJournal, stderr)
@@ -55,10 +71,15 @@ func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer)
 
 	switch failed := done(); {
 	case errors.Is(err, errRestored):
+	case errors.Is(err, errUnsaved):
+		return fmt.Errorf("%w. Move the files in %s away before you try again", err, dir)
 	case ctx.Err() != nil:
-		return fmt.Errorf("interrupted: empty %s before you try again", dir)
+		return fmt.Errorf("interrupted: move the files in %s away before you try again", dir)
 	default:
 		return cmp.Or(failed, err)
+	}
+	if info, err := os.Stat(opt.restoreJournal); err != nil || !info.IsDir() { // else doozer-backup has said it
+		fmt.Fprint(stderr, alone.restored)
 	}
 	_, err = fmt.Fprintf(stdout, "The journal in %s has the restored tree. Start this node as usual, "+
 		"and the others with empty journals.\n", dir)
@@ -69,7 +90,7 @@ func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer)
 // It keeps the settings that become a part of the cluster, such as its name and its slots.
 func (opt *options) forRestoreAlone(snapshot *os.File) (*options, error) {
 	alone := &options{
-		peer: opt.peer, restore: opt.restoreJournal, snapshot: snapshot, endWhenSaved: true,
+		peer: opt.peer, restore: opt.restoreJournal, snapshot: snapshot, restored: new(restoredTree),
 		given: map[string]bool{"c": true}, level: max(opt.level, slog.LevelWarn), logFormat: opt.logFormat,
 	}
 	maps.Copy(alone.given, opt.given)
@@ -130,12 +151,51 @@ func becomeOwnerOf(dir string) error {
 	return nil
 }
 
-// endWhenSaved ends the node when its journal has its tree. The journal's program logs why it cannot
-// save that.
+// endWhenSaved ends the node when its journal has its tree.
 func (d *daemon) endWhenSaved(ctx context.Context, node statusSource) {
 	for wait.Sleep(ctx, readyLook) {
 		if s, err := node.Status(ctx); err == nil && status.WhyUnsaved(s.Recovery) == "" {
 			d.end(errRestored)
 		}
 	}
+}
+
+// endIfUnsaved ends the node when its journal has failed for unsavedPatience.
+func (d *daemon) endIfUnsaved(ctx context.Context) {
+	for worked := time.Now(); wait.Sleep(ctx, readyLook); {
+		if why := d.journal.WriteFailure(); why == "" {
+			worked = time.Now()
+		} else if time.Since(worked) >= unsavedPatience {
+			d.end(fmt.Errorf("%w: %s", errUnsaved, why))
+		}
+	}
+}
+
+// restoredTree counts what a node has read from a snapshot.
+type restoredTree struct {
+	head        *journal.Head
+	files, size int
+	settings    ctl.SettingCounts
+}
+
+// count yields the files of a snapshot, and counts them.
+func (r *restoredTree) count(s *journal.SnapshotReader) iter.Seq2[store.File, error] {
+	r.head = s.Head
+	return func(yield func(store.File, error) bool) {
+		for f, err := range s.Files() {
+			if r.settings.Add(f.Path); !ctl.Contains(f.Path) {
+				r.files, r.size = r.files+1, r.size+len(f.Value)
+			}
+			if !yield(f, err) {
+				return
+			}
+		}
+	}
+}
+
+// String returns the lines that "doozer-backup restore" prints for the same tree.
+func (r *restoredTree) String() string {
+	return fmt.Sprintf("revision %d of %s: %s, %d bytes\n%s\n", r.head.Rev,
+		time.Unix(0, r.head.ChangeTime()).UTC().Format(time.RFC3339), cli.Plural(r.files, "file", "files"), r.size,
+		strings.Join(cli.RestoredSettings(r.settings), "\n"))
 }

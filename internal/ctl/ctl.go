@@ -90,6 +90,10 @@ const (
 	// between that no node has.
 	Lost = Recovery + "/lost"
 
+	// Restored is Origin as the latest restore has written it. Recoveries replace Origin, and keep
+	// this file.
+	Restored = Recovery + "/restored"
+
 	// Last is the latest recovery, as JSON: when it happened, its sources, and the last revision
 	// that was recovered.
 	Last = Recovery + "/last"

@@ -70,7 +70,9 @@ func isPublic(top string) bool {
 
 // isLineageFile reports whether a file says which clusters came before this one. It has only their
 // ids and revisions, which the backup of any user needs to follow recoveries.
-func isLineageFile(path string) bool { return path == ctl.Begun || path == ctl.Lost }
+func isLineageFile(path string) bool {
+	return path == ctl.Begun || path == ctl.Lost || path == ctl.Restored
+}
 
 // extentInCtl is extentBelow for ctl.Dir and the directories below it.
 func (u *User) extentInCtl(need Right, dir string) Extent {

@@ -40,6 +40,17 @@ func (m *Monitor) reason() string {
 	return why
 }
 
+// NoSnapshot begins the error of a journal that cannot save the tree with which it has to begin.
+const NoSnapshot = "cannot take a snapshot"
+
+// WriteFailure returns why the journal cannot be written, or "". Waits and warnings do not count.
+func (m *Monitor) WriteFailure() string {
+	if problem := m.State().Problem; strings.Contains(problem, NoSnapshot) {
+		return problem
+	}
+	return m.reason()
+}
+
 // ExplainWait adds why the journal is not written to what a node waits for. m is nil for a node
 // without a journal.
 func (m *Monitor) ExplainWait(whom string) string {

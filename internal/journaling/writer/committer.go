@@ -46,7 +46,7 @@ func (w *committer) run(ctx context.Context) error {
 		case err := <-w.base:
 			w.base = nil
 			if err != nil {
-				return fmt.Errorf("cannot take a snapshot: %w", err)
+				return fmt.Errorf("%s: %w", status.NoSnapshot, err)
 			}
 			w.baseSaved()
 		case <-fresh:

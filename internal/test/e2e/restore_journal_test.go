@@ -85,3 +85,41 @@ func TestRestoreAfterLossOfAllMachines(t *testing.T) {
 	}
 	h.continues(t, id)
 }
+
+// The cluster of a restored journal begins with a recovery, and still knows what the restore lost.
+// The command says what a snapshot has, and ends if it cannot write.
+func TestRestoreJournalFromSnapshot(t *testing.T) {
+	t.Parallel()
+	testenv.SkipIfShort(t)
+	h := startHostsWithSecret(t, 1, "the secret of all nodes")
+	env := append(h.env, "DOOZER_URI="+h.addrs[0])
+	set(t, h.c, "/ctl/quota/app", client.Missing, "10MB")
+	set(t, h.c, "/app/large", client.Missing, strings.Repeat("x", 200_000))
+	snapshot := filepath.Join(t.TempDir(), "x.snap")
+	_, errs, status := runs(t, env, "", "doozer-backup", "snapshot", "-o", snapshot)
+	assert.Equal(t, 0, status, errs)
+	lost := set(t, h.c, "/app/lost", client.Missing, "")
+	id := h.clusterID(t)
+	restore := func(dir string) (string, int) {
+		_, errs, status := runs(t, env, "", "doozerd", "-l", "127.0.0.1:0", "-recover", dir, "-restore-journal", snapshot)
+		return errs, status
+	}
+
+	errs, status = restore(h.journal(0))
+	assert.T(t, status == 1 && strings.Contains(errs, "a program writes the journal"), errs)
+	h.cutPower(0)
+	assert.Equal(t, nil, os.RemoveAll(h.journal(0)))
+	errs, status = restore(h.journal(0))
+	assert.T(t, status == 0 && strings.Contains(errs, ": 2 files, 200001 bytes\nalso: 0 users, 0 groups, 1 quota"), errs)
+	assert.T(t, strings.Contains(errs, "left out: members, sessions"), errs)
+	h.start(0)
+	h.continues(t, id)
+	set(t, h.c, "/ctl/backup/a", client.Missing, fmt.Sprint(set(t, h.c, "/app/later", client.Missing, "")))
+	_, errs, status = runs(t, env, "", "doozer", "wait-durable", fmt.Sprint(lost))
+	assert.T(t, status == 4 && strings.Contains(errs, "was lost"), status, errs)
+
+	t.Run("full disk", func(t *testing.T) {
+		errs, status := restore(smallDisk(t, 100))
+		assert.T(t, status == 1 && strings.Contains(errs, "no space left on device. Move "), errs)
+	})
+}

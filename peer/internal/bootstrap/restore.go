@@ -64,7 +64,11 @@ func (cfg *Config) restoreCluster(ctx context.Context, me *handshake.Identity, s
 	members := []founder{self}
 	files := cfg.firstFiles(me, id, members)
 	if handshake.ValidID(r.FromID) { // not every cluster had an id
-		files = append(files, store.File{Path: ctl.Origin, Value: fmt.Appendf(nil, "%s %d", r.FromID, r.FromRev)})
+		origin := fmt.Appendf(nil, "%s %d", r.FromID, r.FromRev)
+		files = append(files, store.File{Path: ctl.Origin, Value: origin})
+		if cfg.Recover != "" {
+			files = append(files, store.File{Path: ctl.Restored, Value: origin})
+		}
 	}
 
 	// By the first cluster from which this one descends, nodes and journals of the lost one

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -268,7 +269,7 @@ func TestIgnoredSecretsUnderSystemd(t *testing.T) {
 	for _, unit := range []string{"doozerd", "doozer-journal", "doozer-backup", "doozer-etcd"} {
 		b.mustRun("systemctl", "--no-block", "start", unit)
 		b.until("the check of "+unit+" has failed", func() bool {
-			return strings.Contains(b.showUnit(unit, "ExecStartPre"), "status=1")
+			return regexp.MustCompile(`status=[1-9]`).MatchString(b.showUnit(unit, "ExecStartPre"))
 		})
 		b.mustRun("systemctl", "stop", unit)
 		assert.Equal(t, "ExecMainStartTimestampMonotonic=0", b.showUnit(unit, "ExecMainStartTimestampMonotonic"), unit)

@@ -33,12 +33,19 @@ func (rq *request) serveStream(serve func(context.Context, frames) error) error 
 	ctx, cancel := context.WithCancel(rq.ctx)
 	defer cancel()
 	conn := http.NewResponseController(rq.w)
-	defer context.AfterFunc(rq.serving, func() {
+	interrupted := make(chan struct{})
+	stop := context.AfterFunc(rq.serving, func() {
+		defer close(interrupted)
 		cancel()
 		// A write in progress must not delay a shutdown. The order matters: sendParts sets its
 		// deadline first and checks ctx afterwards, so either that check or this deadline stops it.
 		conn.SetWriteDeadline(time.Now().Add(lastSendTimeout))
-	})()
+	})
+	defer func() {
+		if !stop() {
+			<-interrupted // with HTTP/2, conn panics if it is used after the handler has returned
+		}
+	}()
 
 	err := conn.SetReadDeadline(time.Time{})
 	if err == nil {

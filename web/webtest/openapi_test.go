@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -87,12 +88,16 @@ func TestAnswersAreAsDocumented(t *testing.T) {
 	assert.T(t, answers > 300 && events > 10, answers, events)
 }
 
+// isOfPage matches the addresses of the page's own files, of health checks and of the metrics. The
+// description is of /v1 alone.
+var isOfPage = regexp.MustCompile(`^(https?://[^/]+)?/(static/.*|livez|readyz|metrics)?$`)
+
 // checkAnswer checks a request and its answer.
 func checkAnswer(t *testing.T, doc *openapi3.T, e *exchange) {
 	t.Helper()
 	in := describedRequest(t, doc, e)
 	if in == nil {
-		assert.T(t, e.Status >= 400, e.Test, e.Method, e.URL)
+		assert.T(t, e.Status >= 400 || isOfPage.MatchString(e.URL), e.Test, e.Method, e.URL)
 		return
 	}
 

@@ -4,6 +4,8 @@
 # Alerts about the state of the cluster have the words of doozer status, from doozerd_health_info. They look them up
 # in their annotations: as labels of the alert, each new word would begin its "for" again. The text after "else" is
 # for nodes that do not answer, or are of an older release.
+#
+# Rules about members and journals count only nodes that hear a majority: to one that is cut off, all seem silent.
 groups:
   - name: doozer
     rules:
@@ -25,6 +27,15 @@ groups:
             {{ with printf "doozerd_health_info{job=%q,state='down'}" $labels.job | query -}}
             {{ . | first | label "cure" }}
             {{- else -}} Start the nodes. If they run, check the addresses, the network and the certificates {{- end }}
+
+      # With service discovery, nodes that are gone are no targets, and no other rule has a series to fire on.
+      - alert: DoozerNoTargets
+        expr: absent(up{job="doozer"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus knows no node in the job doozer"
+          cure: "Start the nodes. If they run, check the service discovery, and the name of the job"
 
       # The causes that have no alert of their own below.
       - alert: DoozerAtRisk
@@ -63,8 +74,16 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           cure: "if it does not run, start it. If it does, look at its log, and check the secret and the certificates of Prometheus"
 
+      - alert: DoozerNodeCutOff
+        expr: (doozerd_members_heard < doozerd_quorum_members) and on (job) (doozerd_members_heard >= doozerd_quorum_members)
+        for: 15s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} hears no majority, and accepts no writes, while other nodes hear one"
+          cure: "Repair the network between this node and the members, in both directions"
+
       - alert: DoozerNoQuorum
-        expr: doozerd_members_heard < doozerd_quorum_members
+        expr: (doozerd_members_heard < doozerd_quorum_members) unless on (job) (doozerd_members_heard >= doozerd_quorum_members)
         for: 15s
         labels: {severity: critical}
         annotations:
@@ -79,7 +98,7 @@ groups:
 
       # An idle cluster is reported every ten seconds.
       - alert: DoozerNotDurable
-        expr: max by (job) (doozerd_durable_behind_seconds) > 60
+        expr: max by (job) (doozerd_durable_behind_seconds and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)) > 60
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -93,7 +112,7 @@ groups:
             {{- else -}} start the journals, or look at their disks: journalctl -u doozer-journal. Durable writes wait for them {{- end }}
 
       - alert: DoozerJournalBehind
-        expr: max by (job, id, addr) (doozerd_journal_behind_seconds) > 60
+        expr: max by (job, id, addr) (doozerd_journal_behind_seconds and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)) > 60
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -115,7 +134,7 @@ groups:
 
       # A member that stays silent loses its slot after a minute (-timeout), with journals only to a spare. Then the alert ends.
       - alert: DoozerMemberSilent
-        expr: max by (job, id, addr) (doozerd_member_silent_seconds) > 10
+        expr: max by (job, id, addr) (doozerd_member_silent_seconds and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)) > 10
         labels: {severity: warning}
         annotations:
           summary: >-
@@ -129,7 +148,7 @@ groups:
 
       # Each node reports what it sees. A member that Prometheus cannot reach is still reported by the others.
       - alert: DoozerMemberSlow
-        expr: max by (job, id, addr) (doozerd_member_slow) > 0
+        expr: max by (job, id, addr) (doozerd_member_slow and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -156,8 +175,11 @@ groups:
             {{ . | first | label "cure" }}
             {{- else -}} replace the missing member before another one fails. With two members this is always so {{- end }}
 
+      # The second part is for a slot with an id that no node has.
       - alert: DoozerSlotFree
-        expr: max by (job) (doozerd_slots_free) > 0
+        expr: |
+          max by (job) (doozerd_slots_free and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)) > 0
+          or max by (job) (doozerd_health_info{cause="slot"})
         for: 5m
         labels: {severity: warning}
         annotations:

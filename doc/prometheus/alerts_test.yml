@@ -41,3 +41,62 @@ tests:
       - {series: 'doozerd_quorum_members{job="doozer", instance="b"}', values: 2x20}
     alert_rule_test:
       - {eval_time: 4m, alertname: DoozerDown, exp_alerts: []}
+
+  - name: a node that is cut off is one warning, until the others lose their majority, too
+    interval: 1m
+    input_series:
+      - {series: 'up{job="doozer", instance="a"}', values: 1x30}
+      - {series: 'doozerd_members_heard{job="doozer", instance="a"}', values: 3x9 1x20}
+      - {series: 'doozerd_quorum_members{job="doozer", instance="a"}', values: 2x30}
+      - {series: 'doozerd_durable_behind_seconds{job="doozer", instance="a"}', values: 0x30}
+      - {series: 'doozerd_journal_behind_seconds{job="doozer", instance="a"}', values: 0x30}
+      - {series: 'doozerd_member_silent_seconds{job="doozer", instance="a"}', values: 0x30}
+      - {series: 'up{job="doozer", instance="cut"}', values: 1x30}
+      - {series: 'doozerd_members_heard{job="doozer", instance="cut"}', values: 0x30}
+      - {series: 'doozerd_quorum_members{job="doozer", instance="cut"}', values: 2x30}
+      - {series: 'doozerd_durable_behind_seconds{job="doozer", instance="cut"}', values: 0+60x30}
+      - {series: 'doozerd_journal_behind_seconds{job="doozer", instance="cut"}', values: 0+60x30}
+      - {series: 'doozerd_member_silent_seconds{job="doozer", instance="cut"}', values: 0+60x30}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: DoozerDown, exp_alerts: []}
+      - {eval_time: 9m, alertname: DoozerNoQuorum, exp_alerts: []}
+      - {eval_time: 9m, alertname: DoozerNotDurable, exp_alerts: []}
+      - {eval_time: 9m, alertname: DoozerJournalBehind, exp_alerts: []}
+      - {eval_time: 9m, alertname: DoozerMemberSilent, exp_alerts: []}
+      - {eval_time: 9m, alertname: DoozerNoTargets, exp_alerts: []}
+      - eval_time: 9m
+        alertname: DoozerNodeCutOff
+        exp_alerts:
+          - exp_labels: {severity: warning, job: doozer, instance: cut}
+            exp_annotations:
+              summary: "cut hears no majority, and accepts no writes, while other nodes hear one"
+              cure: "Repair the network between this node and the members, in both directions"
+      - {eval_time: 12m, alertname: DoozerNodeCutOff, exp_alerts: []}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="DoozerNoQuorum", alertstate="firing"})
+        eval_time: 12m
+        exp_samples: [{labels: "{}", value: 2}]
+
+  - name: a node that hears a majority raises the alerts about members and journals
+    interval: 1m
+    input_series:
+      - {series: 'up{job="doozer", instance="a"}', values: 1x30}
+      - {series: 'doozerd_members_heard{job="doozer", instance="a"}', values: 3x30}
+      - {series: 'doozerd_quorum_members{job="doozer", instance="a"}', values: 2x30}
+      - {series: 'doozerd_durable_behind_seconds{job="doozer", instance="a"}', values: 0+60x30}
+      - {series: 'doozerd_journal_behind_seconds{job="doozer", instance="a"}', values: 0+60x30}
+      - {series: 'doozerd_member_silent_seconds{job="doozer", instance="a"}', values: 0+60x30}
+      - {series: 'doozerd_health_info{job="doozer", instance="a", cause="slot"}', values: 1x30}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname=~"Doozer(NotDurable|JournalBehind|MemberSilent|SlotFree)", alertstate="firing"})
+        eval_time: 9m
+        exp_samples: [{labels: "{}", value: 4}]
+
+  - name: an outage is critical if the nodes are no targets any more
+    interval: 1m
+    input_series:
+      - {series: 'up{job="doozer", instance="a"}', values: 1 1 stale}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="DoozerNoTargets", alertstate="firing", severity="critical"})
+        eval_time: 8m
+        exp_samples: [{labels: "{}", value: 1}]

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/snapshot"
@@ -59,9 +60,13 @@ func (s *seeker) answerOthers(ctx context.Context, l *proto.HandoffListener) {
 	}
 }
 
-// refuseClientsOnWait makes a node that only attaches refuse clients at l with its reason, from the
-// first report that it waits until stop is called. Before that report, connections wait for the
-// tree, which usually comes at once.
+// refusalDelay is how long a node that only attaches lets clients wait after a failed attempt. When
+// a script starts nodes and clients together, the first attempt often fails, and the next succeeds.
+const refusalDelay = 2 * time.Second
+
+// refuseClientsOnWait makes a node that only attaches refuse clients at l with its reason, from
+// refusalDelay after the first report that it waits until stop is called. Before that, connections
+// wait for the tree, which usually comes at once.
 func (cfg *Config) refuseClientsOnWait(
 	ctx context.Context, me *handshake.Identity, l *proto.HandoffListener,
 ) (stop func()) {
@@ -71,7 +76,13 @@ func (cfg *Config) refuseClientsOnWait(
 
 	ctx, end := context.WithCancel(ctx)
 	var answering sync.WaitGroup
-	cfg.beginRefusing = sync.OnceFunc(func() { answering.Go(func() { s.answerOthers(ctx, l) }) })
+	cfg.beginRefusing = sync.OnceFunc(func() {
+		answering.Go(func() {
+			if wait.Sleep(ctx, refusalDelay) {
+				s.answerOthers(ctx, l)
+			}
+		})
+	})
 	return func() {
 		cfg.beginRefusing = nil
 		end()

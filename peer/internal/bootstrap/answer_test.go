@@ -41,7 +41,7 @@ func TestMayLearnReason(t *testing.T) {
 	}
 }
 
-// A node that finds no cluster to attach to tells clients why it waits.
+// A node that finds no cluster to attach to tells clients why it waits, but not at once.
 func TestAttachingNodeTellsReason(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
@@ -58,6 +58,7 @@ func TestAttachingNodeTellsReason(t *testing.T) {
 	var finding sync.WaitGroup
 	defer finding.Wait()
 	defer stop()
+	begun := time.Now()
 	finding.Go(func() {
 		_, _ = FindTree(ctx, cfg, &handshake.Identity{ID: "A", Secrets: access.Open()}, handoff) // it ends with ctx
 	})
@@ -67,4 +68,5 @@ func TestAttachingNodeTellsReason(t *testing.T) {
 	defer c.Close()
 	_, err = c.Status(ctx)
 	assert.T(t, errors.Is(err, client.ErrReadonly) && strings.HasSuffix(err.Error(), "the reason"), err)
+	assert.T(t, time.Since(begun) >= refusalDelay, "a client was refused after the first attempt")
 }

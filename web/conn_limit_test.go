@@ -166,7 +166,9 @@ func TestWatchOfPageHasPlaceOfPage(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	_, url := start(t, withLimits(w, 1, 1<<20))
 	watch(t, url, "")
-	watch(t, url, "", "User-Agent", "Mozilla/5.0")
+	other := get(t, url+"/v1/watch", "User-Agent", "Mozilla/5.0") // many programs call themselves so
+	assert.Equal(t, 503, other.StatusCode)
+	watch(t, url, "?page=1")
 }
 
 // When unread answers fill the memory, slow readers are disconnected: the largest answer first, and

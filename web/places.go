@@ -2,7 +2,6 @@ package web
 
 import (
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
@@ -24,8 +23,8 @@ func isLook(r *http.Request) bool {
 	switch r.URL.Path {
 	case "/v1/health", "/v1/cluster", "/v1/stats":
 		return true
-	case "/v1/watch": // the page steps through the history with it
-		return strings.HasPrefix(r.UserAgent(), "Mozilla/")
+	case "/v1/watch": // the page steps through the history with it, and marks it
+		return (&query{values: r.URL.Query()}).flag("page")
 	}
 	return !isAPI(r)
 }

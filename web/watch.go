@@ -20,7 +20,8 @@ import (
 // serveWatch serves all changes after the last one that the client has received, or else from a
 // given revision on, or from now on.
 func (rq *request) serveWatch() error {
-	q := rq.parseQuery("glob", "rev")
+	q := rq.parseQuery("glob", "rev", "page")
+	q.flag("page") // isLook has used it; this refuses a wrong value
 	glob, rev := q.glob(), q.number("rev")
 	if q.err != nil {
 		return q.err

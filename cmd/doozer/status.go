@@ -70,7 +70,7 @@ func showStatus(ctx context.Context, inv *invocation, _ []string) error {
 	}
 
 	if inv.showsVerdict() {
-		inv.printVerdict(health.Assess(cl.facts()))
+		inv.printVerdict(health.Assess(cl.facts(inv.connectedStatus(ctx, cl))))
 		inv.printf("\n")
 	}
 	inv.printStatus(cl)
@@ -111,8 +111,8 @@ func (inv *invocation) printStatus(cl *cluster) {
 	members, latest := cl.members(), cl.latest()
 	inv.printf("\n%s; %s, %d of them answering; %s\n%s", rev, cli.Plural(len(members), "member", "members"),
 		countAlive(members), cli.Plural(latest.Sessions, "session", "sessions"),
-		cl.describeFreeSlots()+cl.describeForgottenSlots(latest.Recovery)+cl.describeSlowMembers()+
-			cl.describeFullNodes()+cl.describeUnusedFormat())
+		cl.describeFreeSlots()+cl.describeForgottenSlots(latest.Recovery, inv.showsVerdict())+
+			cl.describeSlowMembers()+cl.describeFullNodes()+cl.describeUnusedFormat())
 
 	if reportsStoreSize(latest) {
 		inv.printRoom("the store", latest.Bytes, latest.MaxBytes)
@@ -121,7 +121,11 @@ func (inv *invocation) printStatus(cl *cluster) {
 		inv.printRoom(q.Dir, q.Bytes, q.MaxBytes)
 	}
 
-	lines := status.Lines(latest.Recovery)
+	naming := status.IDFirst
+	if inv.showsVerdict() {
+		naming = status.AddrFirst
+	}
+	lines := status.Lines(latest.Recovery, naming)
 	for _, n := range cl.nodes {
 		if n.Says != nil {
 			lines = append(lines, status.Awaited(n.Addr, n.Says.Recovery),
@@ -223,7 +227,7 @@ func (cl *cluster) describeUnusedFormat() string {
 
 // describeForgottenSlots returns a line for each slot whose journal counts, though no node answers
 // for it. The cluster never drops such a journal by itself, so it has one failure less to spare.
-func (cl *cluster) describeForgottenSlots(recovery *proto.RecoveryStatus) (lines string) {
+func (cl *cluster) describeForgottenSlots(recovery *proto.RecoveryStatus, addrFirst bool) (lines string) {
 	if recovery == nil || !recovery.On {
 		return ""
 	}
@@ -238,13 +242,16 @@ func (cl *cluster) describeForgottenSlots(recovery *proto.RecoveryStatus) (lines
 		var journal string
 		switch n := cl.findNode(sl.ID); {
 		case sl.ID == "" && len(vacant) > 0:
-			journal, vacant = vacant[0], vacant[1:]
+			journal, vacant = "its journal "+vacant[0], vacant[1:]
 		case sl.ID != "" && !n.Answers && n.journal != "":
-			journal = n.journal + " of " + n.Addr
+			journal = "its journal " + n.journal + " of " + n.Addr
+			if addrFirst {
+				journal = "the journal " + status.AddrFirst(n.Addr, n.journal)
+			}
 		default:
 			continue
 		}
-		lines += fmt.Sprintf("slot %s has no node that answers, and its journal %s still counts: "+
+		lines += fmt.Sprintf("slot %s has no node that answers, and %s still counts: "+
 			"start a node for it, or take it away by doozer members remove %[1]s\n", sl.Name, journal)
 	}
 	return lines

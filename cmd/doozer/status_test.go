@@ -69,11 +69,13 @@ func TestDescribeForgottenSlots(t *testing.T) {
 		},
 	}
 	recovery := &proto.RecoveryStatus{Journals: []proto.JournalStatus{{ID: "JA"}, {ID: "JB"}, {ID: "JC"}}}
-	assert.Equal(t, "", cl.describeForgottenSlots(nil)+cl.describeForgottenSlots(recovery))
+	assert.Equal(t, "", cl.describeForgottenSlots(nil, false)+cl.describeForgottenSlots(recovery, false))
 	recovery.On = true
 	const advice = " still counts: start a node for it, or take it away by doozer members remove "
 	assert.Equal(t, "slot 1 has no node that answers, and its journal JB of b:1"+advice+"1\n"+
-		"slot 2 has no node that answers, and its journal JC"+advice+"2\n", cl.describeForgottenSlots(recovery))
+		"slot 2 has no node that answers, and its journal JC"+advice+"2\n", cl.describeForgottenSlots(recovery, false))
+	assert.Equal(t, "slot 1 has no node that answers, and the journal of b:1 (JB)"+advice+"1\n"+
+		"slot 2 has no node that answers, and its journal JC"+advice+"2\n", cl.describeForgottenSlots(recovery, true))
 }
 
 // A dead node that never reported a revision has an unknown one, not 0.

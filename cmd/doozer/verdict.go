@@ -26,9 +26,25 @@ func (inv *invocation) printVerdict(v health.Verdict) {
 // showsVerdict reports whether the output is for a person. Scripts parse the other forms.
 func (inv *invocation) showsVerdict() bool { return inv.terminal && inv.format != inJSON }
 
-// facts returns what the nodes have reported. A node that hears a majority speaks for the cluster,
-// if there is one: the others are only cut off.
-func (cl *cluster) facts() health.Facts {
+// connectedStatus returns the status of the node that this program is connected to, unless a node
+// has answered at its registered address. Through a tunnel or a published port none does,
+// though the cluster is well.
+func (inv *invocation) connectedStatus(ctx context.Context, cl *cluster) *proto.Status {
+	if countAlive(cl.nodes) > 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, inv.patience.node)
+	defer cancel()
+	st, err := inv.client.Status(ctx)
+	if err != nil {
+		return nil // the verdict is that no node answers
+	}
+	return st
+}
+
+// facts returns what the nodes have reported, or else the status connected, which may be nil. A
+// node that hears a majority speaks for the cluster, if there is one: the others are only cut off.
+func (cl *cluster) facts(connected *proto.Status) health.Facts {
 	f := health.Facts{Addrs: make(map[string]string)}
 	for _, s := range cl.slots {
 		f.Slots = append(f.Slots, health.Slot{Name: s.Name, ID: s.ID})
@@ -42,6 +58,7 @@ func (cl *cluster) facts() health.Facts {
 		}
 	}
 	if all == nil {
+		f.Status = connected
 		return f
 	}
 

@@ -25,11 +25,18 @@ func TestVerdictOfMajority(t *testing.T) {
 	cl := &cluster{nodes: []*node{
 		memberThatHears("A", 0, 5000, 5000), memberThatHears("B", 5000, 0, 3), memberThatHears("C", 5000, 3, 0),
 	}}
-	assert.Equal(t, "A:1 (A) is silent, and the loss of 1 member stops writes", health.Assess(cl.facts())[0].Why)
+	assert.Equal(t, "A:1 (A) is silent, and the loss of 1 member stops writes", health.Assess(cl.facts(nil))[0].Why)
 }
 
 // The verdict agrees with the table in the first second after members have ended.
 func TestVerdictJustAfterLoss(t *testing.T) {
 	cl := &cluster{nodes: []*node{memberThatHears("A", 0, 300, 300), {ID: "B"}, {ID: "C"}}}
-	assert.Equal(t, health.Down, health.Assess(cl.facts()).State())
+	assert.Equal(t, health.Down, health.Assess(cl.facts(nil)).State())
+}
+
+// Through a tunnel, no node answers at its registered address. That is no outage.
+func TestVerdictThroughTunnel(t *testing.T) {
+	cl := &cluster{nodes: []*node{{ID: "A"}, {ID: "B"}, {ID: "C"}}}
+	assert.Equal(t, health.Well, health.Assess(cl.facts(memberThatHears("A", 0, 3, 3).Says)).State())
+	assert.Equal(t, "unreachable", health.Assess(cl.facts(nil))[0].Cause)
 }

@@ -167,7 +167,7 @@ func TestBrowserShowsRecovery(t *testing.T) {
 	b.until(summary, "at risk: b:1 (journal J2) has saved nothing of the last minute")
 	b.until(sentences, []any{
 		"Recovery is on: a majority of the journals has revision 90 on disk, which is 1 s old.",
-		"The journal J2 b:1 is 4 min behind: look at its log.",
+		"The journal of b:1 (J2) is 4 min behind: look at its log.",
 	})
 	p.node.reports(&proto.RecoveryStatus{})
 	b.until(sentences, []any{"Recovery is off."})

@@ -24,9 +24,24 @@ const Manual = "https://github.com/ha/doozer/blob/main/doc/backup.md"
 // of the latest writes.
 const HowToContinue = "start them, or repair their network. Only if they are lost for good, restart the node that waits: the cluster continues without them"
 
+// Naming returns what follows "the journal" in a line, given the address of its node, which may be
+// empty, and its id.
+type Naming func(addr, id string) string
+
+// AddrFirst is the Naming for people, who know a machine by its address.
+func AddrFirst(addr, id string) string {
+	if addr == "" || addr == ctl.UnknownAddr {
+		return id
+	}
+	return "of " + addr + " (" + id + ")"
+}
+
+// IDFirst is the Naming for output that scripts parse.
+func IDFirst(addr, id string) string { return strings.TrimSpace(id + " " + addr) }
+
 // Lines describes the state of recovery, without capitals and full stops. It returns nil for a node
 // that does not report it.
-func Lines(s *proto.RecoveryStatus) (lines []string) {
+func Lines(s *proto.RecoveryStatus, name Naming) (lines []string) {
 	switch {
 	case s == nil:
 		return nil
@@ -63,7 +78,7 @@ func Lines(s *proto.RecoveryStatus) (lines []string) {
 		lines = append(lines, "this node is not a member: "+s.Spare)
 	}
 	for _, j := range Late(s) {
-		where := strings.TrimSpace(j.ID + " " + j.Addr)
+		where := name(j.Addr, j.ID)
 		if j.Rev == 0 {
 			lines = append(lines, fmt.Sprintf("the journal %s has not reported any revision: look at its log", where))
 		} else {

@@ -50,8 +50,19 @@ func TestLines(t *testing.T) {
 				". They can be in the journals that did not take part: C",
 		}},
 	} {
-		assert.Equal(t, c.want, Lines(c.status))
+		assert.Equal(t, c.want, Lines(c.status, IDFirst))
 	}
+}
+
+func TestLinesForPeople(t *testing.T) {
+	s := &proto.RecoveryStatus{Journals: []proto.JournalStatus{
+		{ID: "B", Addr: "b:1", Rev: 9, BehindMS: 180_000},
+		{ID: "C", BehindMS: 61_000},
+	}}
+	assert.Equal(t, []string{
+		"the journal of b:1 (B) is 3 min behind: look at its log",
+		"the journal C has not reported any revision: look at its log",
+	}, Lines(s, AddrFirst)[1:])
 }
 
 func TestAwaited(t *testing.T) {

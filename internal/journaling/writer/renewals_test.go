@@ -27,7 +27,9 @@ func TestBackupDropsRenewals(t *testing.T) {
 	assert.T(t, keeps(other) && reads == 0)
 	assert.T(t, keeps(renewal), "the format is unknown")
 	failure = nil
-	assert.T(t, keeps(renewal) && keeps(renewal), "the format is only announced")
+	for range 2 {
+		assert.T(t, keeps(renewal), "the format is only announced")
+	}
 	assert.Equal(t, 2, reads)
 
 	assert.T(t, keeps(&journal.Change{Path: ctl.Format, Value: []byte("3")}))

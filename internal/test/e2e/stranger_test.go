@@ -21,7 +21,7 @@ import (
 func hello() *proto.Hello {
 	return &proto.Hello{
 		Version: 3,
-		Newest:  9,
+		Newest:  10,
 		Cluster: "local",
 		Alpha:   consensus.DefaultAlpha,
 		Id:      "STRANGERSTRANGER",

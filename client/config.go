@@ -45,7 +45,8 @@ type Config struct {
 	// Keepalive is the time without a byte from the node after which the client asks for a sign of
 	// life. After three times Keepalive without progress, the connection counts as lost. While
 	// large values are on their way, the limit is up to 4 s longer: 1 s for each 256 KiB. Any byte
-	// that the node sends or accepts counts as progress, so slow transfers are not interrupted.
+	// that the node sends or accepts counts as progress, so slow transfers are not interrupted. At
+	// a node with thousands of clients, which may only be busy, the limit is up to twice as long.
 	//
 	// Default: 1 s, but for a Pinned client no check. Negative: no check.
 	Keepalive time.Duration

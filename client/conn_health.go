@@ -33,7 +33,6 @@ type connHealth struct {
 	ticks       int
 	progress    uint64      // the connection's progress at the last tick
 	silent      int         // ticks in a row without progress
-	progressAt  int         // the tick of the latest progressQuery
 	quorumAsked atomic.Bool // a majority check is open
 }
 
@@ -45,7 +44,8 @@ type connHealth struct {
 // without limit. In the other periods it asks how far the watches have come: see askProgress.
 //
 // For a node with many clients these questions are most of its work. So there the client asks for
-// the progress in place of a sign of life, and otherwise as seldom as for the majority.
+// the progress only together with the majority, and in place of a sign of life. It also waits
+// longer: see extraTicks.
 func (h *connHealth) tick() {
 	h.ticks++
 	h.silent++
@@ -55,28 +55,32 @@ func (h *connHealth) tick() {
 
 	period := h.conns.cfg.Keepalive
 	crowded := h.conn.spreadTime() > 0 && !h.conns.needsProgress.Load()
+	extra := extraTicks(h.conn.spreadTime())
 	switch {
-	case h.silent >= lostAt+int(h.conn.transferTime()*perPeriod/period):
+	case h.silent >= lostAt+2*extra+int(h.conn.transferTime()*perPeriod/period):
 		silence := time.Duration(h.silent) * period / perPeriod
 		h.conn.end(lostError(fmt.Errorf("nothing was heard for %v", silence)))
-	case h.silent == askAt && !(crowded && h.askProgress()):
+	case h.silent == askAt+extra && !(crowded && h.conn.askProgress()):
 		h.conn.postRequest(&localCall(proto.Request_REV).request, nil) // any received byte is enough
 	}
+	if h.conns.cfg.Pinned {
+		return
+	}
 
-	switch {
-	case h.conns.cfg.Pinned:
-	case h.ticks%(checkEvery*perPeriod) == 0 && !h.quorumAsked.Swap(true):
+	checks := h.ticks%(checkEvery*perPeriod) == 0 && !h.quorumAsked.Swap(true)
+	if checks {
 		h.conn.postRequest(&newCall(proto.Request_REV).request, h)
-	case h.ticks%perPeriod == 0 && (!crowded || h.ticks-h.progressAt >= checkEvery*perPeriod):
-		h.askProgress()
+	}
+	if crowded && checks || !crowded && !checks && h.ticks%perPeriod == 0 {
+		h.conn.askProgress()
 	}
 }
 
-// askProgress is conn.askProgress, and notes the tick.
-func (h *connHealth) askProgress() bool {
-	h.progressAt = h.ticks
-	return h.conn.askProgress()
-}
+// extraTicks returns how much longer a client waits before it asks for a sign of life, and then for
+// the answer: a tick for each 1,000 clients of the node, and at most 3. The renewals of a session
+// then make that question needless. And a node that answers late because it is busy does not lose
+// thousands of clients, whose reconnections would overload the other nodes.
+func extraTicks(spread time.Duration) int { return int(min(spread/time.Second, 3)) }
 
 // transferTime returns how long the values of open requests may take on their way to the node.
 // Later requests wait behind them. One value of the maximum size is enough to count, because its

@@ -71,7 +71,7 @@ func newConnManager(cfg Config, addrs []string) *connManager {
 		lastFailure: ErrUnreachable,
 	}
 	cm.ctx, cm.stop = context.WithCancel(context.Background())
-	cm.dialer = &dialer{cfg: cfg, nodes: cm.nodes, isOurs: cm.isOurs, isOver: cm.isOver, stagger: cm.stagger}
+	cm.dialer = &dialer{cfg: cfg, nodes: cm.nodes, isOurs: cm.isOurs, isOver: cm.isOver, patience: cm.dialPatience}
 	cm.dialer.secret.Store(&cfg.Secret)
 	return cm
 }

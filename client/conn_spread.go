@@ -14,6 +14,8 @@ const (
 	firstJitter = 25 * time.Millisecond  // the spread after a loss, for all clients and calls
 	leaveSpread = 100 * time.Millisecond // the least spread when a node is about to stop
 	maxSpread   = 6 * time.Second        // whatever a node says
+
+	maxDialPatience = 1500 * time.Millisecond
 )
 
 // noteSpread notes the spread in a node's answer to PROGRESS.
@@ -24,14 +26,14 @@ func (c *conn) noteSpread(millis int32) {
 // spreadTime returns the spread that the node has named. It is 0 unless the node has many clients.
 func (c *conn) spreadTime() time.Duration { return time.Duration(c.spread.Load()) }
 
-// stagger returns how long an attempt to connect may take before the next address is tried in
-// parallel. While thousands of clients move, all nodes answer late, and a second attempt of each
-// client would double their load.
-func (cm *connManager) stagger() time.Duration {
+// dialPatience returns how much longer than usual an attempt to connect may take before the client
+// tries the next address. While thousands of clients move, all nodes answer late, and a second
+// attempt of each client would double their load.
+func (cm *connManager) dialPatience() time.Duration {
 	if cn := cm.current.Load(); cn != nil {
-		return dialStagger + min(cn.spreadTime()/2, 2*dialStagger)
+		return min(cn.spreadTime()/2, maxDialPatience)
 	}
-	return dialStagger
+	return 0
 }
 
 // pauseBeforeLeaving returns how long the client stays at a node that is about to stop. The node

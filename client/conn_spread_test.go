@@ -137,8 +137,9 @@ func TestCrowdDialsOneNodeAtATime(t *testing.T) {
 	})
 }
 
-// At a node with many clients, a client with a call every 2 s sends one more request in between.
-// Its watches still advance, also if it is never silent, and it still notices a silent node.
+// At a node with many clients, a client with a call every 2 s sends one more request in between,
+// and none if they are thousands. Its watches still advance, also if it is never silent, and it
+// still notices a silent node.
 func TestCrowdAsksLittle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
@@ -157,7 +158,12 @@ func TestCrowdAsksLittle(t *testing.T) {
 		}
 
 		progress, rev := askedInAMinute(2 * time.Second)
-		assert.T(t, progress >= 10 && progress+rev <= 42, progress, rev)
+		assert.T(t, progress >= 10 && progress <= 36 && rev <= 12, progress, rev)
+		w.do("a:1", namesSpread(3000))
+		time.Sleep(stableAfter)
+		progress, rev = askedInAMinute(2 * time.Second)
+		assert.Equal(t, []int{12, 12}, []int{progress, rev}) // both in one moment, every 5 s
+		w.do("a:1", namesSpread(50))
 		progress, _ = askedInAMinute(time.Second / 10)
 		assert.T(t, progress >= 10 && progress <= 12, progress)
 		_, err := c.WatchPrevious(t.Context(), "/cached", 1) // it keeps the usual pace

@@ -14,7 +14,7 @@ import (
 
 const (
 	answerTimeout = 5 * time.Second        // for one address to accept the connection and answer
-	dialStagger   = 250 * time.Millisecond // before the next address is tried in parallel; longer in a fleet
+	dialStagger   = 250 * time.Millisecond // before the next address is tried in parallel
 	minStagger    = 10 * time.Millisecond  // the shortest such time, when many are tried
 	slowAnswer    = 500 * time.Millisecond // a cancelled attempt that took this long counts as failed
 	quorumWait    = 500 * time.Millisecond // for a node to prove that it reaches a majority
@@ -133,7 +133,7 @@ type dialer struct {
 	nodes      *nodes               // receives failures, and the first list of nodes
 	isOurs     func(*conn) bool     // whether a connection may lead to the client's cluster
 	isOver     func(*conn) bool     // whether it leads to a cluster that the client's one continues
-	stagger    func() time.Duration // before the next address is tried in parallel
+	patience   func() time.Duration // how much longer than usual a node may take for a handshake
 	stragglers sync.WaitGroup       // attempts that are being closed
 
 	secret  atomic.Pointer[string] // presented with ACCESS; "": none
@@ -198,13 +198,16 @@ func (d *dialer) handshake(ctx context.Context, a *attempt) error {
 		return nil
 	}
 
+	proving, cancel := context.WithCancel(ctx)
+	defer cancel()
+	proof := make(chan reply, 1)
+	go func() { proof <- cn.roundTrip(proving, newCall(proto.Request_REV)) }() // saves a round trip
 	if err := d.askAboutCluster(ctx, a); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, quorumWait)
-	defer cancel()
+	defer time.AfterFunc(quorumWait+d.patience(), cancel).Stop()
 
-	r = cn.roundTrip(ctx, newCall(proto.Request_REV))
+	r = <-proof
 	if errors.Is(r.err, ErrLost) {
 		return cn.wrapError(r.err)
 	}

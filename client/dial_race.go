@@ -96,7 +96,7 @@ func (r *race) startNext(ctx context.Context) {
 	addr := r.addrs[0]
 	r.addrs = r.addrs[1:]
 	r.running[addr] = time.Now()
-	r.stagger.Reset(max(minStagger, r.dialer.stagger()/time.Duration(len(r.running))))
+	r.stagger.Reset(max(minStagger, (dialStagger+r.dialer.patience())/time.Duration(len(r.running))))
 	go func() { r.results <- r.dialer.dialOne(ctx, addr) }()
 }
 

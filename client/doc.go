@@ -58,7 +58,7 @@
 // no node answers, the client tries all of them in rounds, with growing, random pauses of up to
 // Config.MaxBackoff. A node that failed is tried last for the next 10 s. A node that stops without
 // closing its connections counts as lost after three times Config.Keepalive: 3 s by default, and a
-// little more while large values are on their way (see [Config]). The client also leaves a node
+// little more for large values and very many clients (see [Config]). The client also leaves a node
 // that has lost the majority of its cluster. This is how calls and watches notice it:
 //
 //   - A read (Get, Stat, Rev, Walk, Getdir, Wait, Nop) takes longer. The client repeats it until it

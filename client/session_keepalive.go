@@ -133,12 +133,20 @@ func (s *Session) keepRenewing() {
 // hedgeRenewal renews the session on other connections until that has succeeded.
 func (s *Session) hedgeRenewal() {
 	l := s.client.conns
+	crowded := l.current.Load().spreadTime() >= time.Second
+	if crowded && !s.awaitTurnToHedge() {
+		return
+	}
 	for round := 0; !l.cfg.Pinned; round++ {
 		a := s.age()
 		if a.until(hedgeAfter) > 0 || !sleep(s.ctx, backoff(round, a.lease/12)) {
 			return
 		}
-		ctx, cancel := context.WithTimeout(s.ctx, a.lease/6)
+		limit := a.lease / 6
+		if crowded { // the nodes are probably busy, and another attempt would add to that
+			limit = a.until(lostAfter)
+		}
+		ctx, cancel := context.WithTimeout(s.ctx, limit)
 		err := s.renewAside(ctx)
 		cancel()
 		level := slog.LevelDebug
@@ -147,6 +155,16 @@ func (s *Session) hedgeRenewal() {
 		}
 		l.cfg.Log.Log(s.ctx, level, "a session was to be renewed aside", "session", s.name, "err", err)
 	}
+}
+
+// awaitTurnToHedge delays the first attempt at a node with 1,000 clients or more. A late answer is
+// then more often due to load than to a failure. If all clients dialed at once, their handshakes
+// would delay the renewals further, until all sessions are lost. It returns false if the client is
+// dialing anyway, because it has lost its node.
+func (s *Session) awaitTurnToHedge() bool {
+	a := s.age()
+	pause := a.until(hedgeAfter) + jitter(a.lease*3/20) // at least a tenth of the lease is left then
+	return sleep(s.ctx, max(pause, 0)) && s.client.conns.current.Load().endReason() == nil
 }
 
 // renewAside renews the session through another node, or through another connection to the same

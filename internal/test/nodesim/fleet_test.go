@@ -99,24 +99,48 @@ func (f *fleet) expectUpToDate(t *testing.T, w *world) {
 	}
 }
 
+// withFleet runs a test in a cluster of three whose node a has a fleet.
+func withFleet(t *testing.T, test func(t *testing.T, w *world, f *fleet)) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(firstDay))
+		w, f := newWorld(on(three), 0), new(fleet)
+		defer w.close()
+		defer func() {
+			for _, c := range f.clients {
+				c.Close()
+			}
+		}()
+		assert.Equal(t, nil, w.begin())
+		w.load.close()
+		f.start(t, w)
+		test(t, w, f)
+	})
+}
+
+// A busy node answers late. If its clients dialed other nodes for that, they would overload all.
+// They still keep their sessions when it is silent because its host has no power.
+func TestFleetIsPatient(t *testing.T) {
+	withFleet(t, func(t *testing.T, w *world, f *fleet) {
+		assert.Equal(t, nil, w.do(pause.on("a")))
+		time.Sleep(1600 * time.Millisecond)
+		assert.Equal(t, nil, w.do(resume.on("a")))
+		time.Sleep(3 * time.Second)
+		dials, log := f.takeEvents()
+		assert.Equal(t, 0, len(dials), log)
+
+		assert.Equal(t, nil, w.do(cutPower.on("a")))
+		f.expectUpToDate(t, w)
+		time.Sleep(6 * time.Second)
+		f.expectUpToDate(t, w)
+	})
+}
+
 // The clients of a node that ends arrive at the others over time, and a node that is stopped serves
 // them for that long. A restart of each node then costs no session, and no mirror reads again.
 func TestFleetMovesGradually(t *testing.T) {
 	for _, end := range []action{kill, stop} {
 		t.Run(string(end), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				time.Sleep(time.Until(firstDay))
-				w, f := newWorld(on(three), 0), new(fleet)
-				defer w.close()
-				defer func() {
-					for _, c := range f.clients {
-						c.Close()
-					}
-				}()
-				assert.Equal(t, nil, w.begin())
-				w.load.close()
-				f.start(t, w)
-
+			withFleet(t, func(t *testing.T, w *world, f *fleet) {
 				begun := time.Now()
 				assert.Equal(t, nil, w.do(end.on("a")))
 				time.Sleep(fleetSpread + time.Second/2)

@@ -76,6 +76,10 @@ type Recovered struct {
 	// So all writes of that mode are there. The disks cannot know whether a person has ended the
 	// mode without them.
 	Complete bool `json:"complete,omitempty"`
+
+	// RestoredRev is set if the recovered cluster was itself restored from saved data: the last
+	// revision of that data. Later writes are missing, whatever Complete says.
+	RestoredRev int64 `json:"restored_rev,omitempty"`
 }
 
 // RecoverSource is a node that took part in a recovery, with the state that it had.

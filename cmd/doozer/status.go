@@ -228,7 +228,7 @@ func (cl *cluster) describeUnusedFormat() string {
 // describeForgottenSlots returns a line for each slot whose journal counts, though no node answers
 // for it. The cluster never drops such a journal by itself, so it has one failure less to spare.
 func (cl *cluster) describeForgottenSlots(recovery *proto.RecoveryStatus, addrFirst bool) (lines string) {
-	if recovery == nil || !recovery.On {
+	if recovery == nil || !recovery.On || cl.quorum != nil { // without a majority no slot can change
 		return ""
 	}
 	var vacant []string // the journals that count, and have no member: older releases leave slots free

@@ -76,6 +76,8 @@ func TestDescribeForgottenSlots(t *testing.T) {
 		"slot 2 has no node that answers, and its journal JC"+advice+"2\n", cl.describeForgottenSlots(recovery, false))
 	assert.Equal(t, "slot 1 has no node that answers, and the journal of b:1 (JB)"+advice+"1\n"+
 		"slot 2 has no node that answers, and its journal JC"+advice+"2\n", cl.describeForgottenSlots(recovery, true))
+	cl.quorum = client.ErrNoQuorum
+	assert.Equal(t, "", cl.describeForgottenSlots(recovery, true))
 }
 
 // A dead node that never reported a revision has an unknown one, not 0.

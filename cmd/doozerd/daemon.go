@@ -136,6 +136,12 @@ func (d *daemon) wait() health.Wait {
 func waitingAddr(cfg *peer.Config) string {
 	addr := cmp.Or(cfg.Advertise, cfg.Addr)
 	if host, port, err := net.SplitHostPort(addr); err == nil && hostport.IsWildcard(host) {
+		system := reachability{net.ResolveTCPAddr, net.InterfaceAddrs}
+		for _, seed := range cfg.Attach { // a name would cost a lookup, which can hang in an outage
+			if ip, at, _ := net.SplitHostPort(seed); at == port && net.ParseIP(ip) != nil && system.isOwn(seed) {
+				return seed
+			}
+		}
 		if own, err := os.Hostname(); err == nil {
 			return net.JoinHostPort(own, port)
 		}
@@ -151,6 +157,7 @@ func (d *daemon) nodeStarted(s peer.Started) {
 		return
 	}
 	d.health.watchNode(s.Local)
+	d.journal.NoteStart()
 	if d.endsWhenSaved {
 		d.tasks.Go(func() { d.endWhenSaved(ctx, s.Local) })
 	}

@@ -78,3 +78,8 @@ func TestPageHosts(t *testing.T) {
 		pageHosts("0.0.0.0:8080", ":8046", "doozer-0.doozer:8046"))
 	assert.Equal(t, []string{"node1.example.com"}, pageHosts("false", "", "node1.example.com:8046"))
 }
+
+func TestWaitingNodeNamesItselfAsOthersDo(t *testing.T) {
+	cfg := &peer.Config{Addr: ":8046", Attach: []string{"192.0.2.1:8046", "127.0.0.1:8047", "127.0.0.1:8046"}}
+	assert.Equal(t, "127.0.0.1:8046", waitingAddr(cfg))
+}

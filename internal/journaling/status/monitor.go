@@ -21,6 +21,7 @@ type Monitor struct {
 	dir     string
 	latest  atomic.Pointer[reading]
 	failure atomic.Value // a string: why the program that this one has started does not write the journal; "": it does
+	started atomic.Int64 // when the node began to serve, in nanoseconds since 1970
 }
 
 // reading is the state of a journal at a time.
@@ -60,10 +61,25 @@ func (m *Monitor) ExplainWait(whom string) string {
 	return whom + "; the journal of this node fails: " + m.reason()
 }
 
+// reconnectTime is how long a journal's program may report errors from the time in which its node
+// did not serve.
+const reconnectTime = 10 * time.Second
+
+// NoteStart notes that the node has begun to serve. m is nil for a node without a journal.
+func (m *Monitor) NoteStart() {
+	if m != nil {
+		m.started.Store(time.Now().UnixNano())
+	}
+}
+
 // Follow reads the state each second until ctx ends. It can hang longer than that.
 func (m *Monitor) Follow(ctx context.Context) {
 	for more := true; more; more = wait.Sleep(ctx, time.Second) {
-		m.latest.Store(&reading{time.Now(), readOwnJournal(fsenv.Of(ctx), m.dir)})
+		var outdated []Component
+		if time.Since(time.Unix(0, m.started.Load())) < reconnectTime {
+			outdated = []Component{Cluster, Watch}
+		}
+		m.latest.Store(&reading{time.Now(), readOwnJournal(fsenv.Of(ctx), m.dir, outdated...)})
 	}
 }
 
@@ -83,11 +99,14 @@ func (m *Monitor) State() *proto.OwnJournal {
 	return &s
 }
 
-// readOwnJournal reads the state of the journal in a folder.
-func readOwnJournal(fsys fsenv.FS, dir string) proto.OwnJournal {
+// readOwnJournal reads the state of the journal in a folder, without the errors of some components.
+func readOwnJournal(fsys fsenv.FS, dir string, without ...Component) proto.OwnJournal {
 	s, err := Read(fsys, dir)
 	if err != nil {
 		s = new(Journal)
+	}
+	for _, c := range without {
+		delete(s.Errors, c)
 	}
 
 	j := proto.OwnJournal{Rev: s.Durable, BehindMS: int64(s.LagSeconds * 1000), Version: s.Version}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -66,4 +67,23 @@ func TestReadOwnJournal(t *testing.T) {
 		assert.Equal(t, c.problem, own.Problem)
 		assert.Equal(t, int64(77), own.Rev)
 	}
+}
+
+// A journal could not reach its node before that started. That is no fault, unless it lasts.
+func TestErrorsFromBeforeTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := NewMonitor(t.TempDir())
+		save := func() {
+			j := Journal{Updated: time.Now(), Errors: map[Component]string{Cluster: "refused", Watch: "refused"}}
+			assert.Equal(t, nil, j.Save(fsenv.OS{}, m.dir))
+			time.Sleep(1500 * time.Millisecond)
+		}
+		m.NoteStart()
+		go m.Follow(t.Context())
+		save()
+		assert.Equal(t, "", m.State().Problem)
+		time.Sleep(reconnectTime)
+		save()
+		assert.Equal(t, "refused; refused", m.State().Problem)
+	})
 }

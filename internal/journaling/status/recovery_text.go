@@ -156,6 +156,10 @@ func lastLine(r *proto.Recovered) string {
 		state += " of " + r.Time.Format(time.RFC3339)
 	}
 	line := fmt.Sprintf("the cluster was recovered at %s: it continues from %s", r.At.Format(time.RFC3339), state)
+	if r.RestoredRev > 0 {
+		return line + fmt.Sprintf(". Its data was restored from revision %d of an earlier cluster, whose later writes are missing",
+			r.RestoredRev)
+	}
 	if r.Complete {
 		return line + ". No write that was acknowledged in the durable mode is missing"
 	}

@@ -67,6 +67,8 @@ func TestRestoreAfterLossOfAllMachines(t *testing.T) {
 		joined(t, h.c, serving(t, h.procs[i]))
 	}
 
+	told, _ := must("doozer", "status")
+	assert.T(t, strings.Contains(told, "whose later writes are missing"), told)
 	expect(t, h.c, "/ctl/lease", "7s")
 	web, err := client.Config{Secret: strings.TrimSpace(credential)}.Dial(timed(t), h.addrs[2])
 	assert.Equal(t, nil, err)

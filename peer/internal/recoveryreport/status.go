@@ -1,6 +1,7 @@
 package recoveryreport
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -157,9 +158,15 @@ func DescribeRecovery(
 	}
 
 	r.Complete = !state.Fast && !next.MayLack
+	restored, _ := old.Get(ctl.Restored)
+	if origin, _ := old.Get(ctl.Origin); bytes.Equal(origin, restored) { // no recovery has replaced it
+		_, rev, _ := strings.Cut(string(restored), " ")
+		r.RestoredRev, _ = strconv.ParseInt(rev, 10, 64) // 0 without a restore
+	}
 	if before := ReadRecovered(old); before != nil && !recovery.IsRecorded(old) {
 		// That recovery was interrupted, so what it lacked is still missing.
 		r.Complete = r.Complete && before.Complete
+		r.RestoredRev = before.RestoredRev
 	}
 	return r
 }
@@ -193,6 +200,11 @@ func LogRecovered(log *slog.Logger, r *proto.Recovered) {
 	}
 	if len(r.Missing) > 0 {
 		args = append(args, "missing_journals", strings.Join(r.Missing, ","))
+	}
+	if r.RestoredRev > 0 {
+		log.Warn("the cluster continues with restored data: later writes of the old cluster are missing",
+			append(args, "restored_rev", r.RestoredRev)...)
+		return
 	}
 	if r.Complete {
 		log.Info("the cluster was recovered, with all writes of the durable mode", args...)

@@ -24,9 +24,9 @@ import (
 // not ready. For may be called from any goroutine.
 type Waiting struct {
 	addr    string
-	whom    atomic.Value             // a string: what the node waits for
-	guard   *Server                  // has only what the checks of a request need
-	tells   func(*http.Request) bool // whether the sender may learn why the node waits
+	whom    atomic.Value // a string: what the node waits for
+	guard   *Server      // has only what the checks of a request need
+	tell    *bool        // whether all senders learn why the node waits; nil: those that may read
 	metrics http.Handler
 	http    *http.Server
 	conns   *connSet
@@ -36,7 +36,7 @@ type Waiting struct {
 // NewWaiting returns a Waiting. If tell is true, its answers say what the node waits for.
 func NewWaiting(tell bool, log *slog.Logger) *Waiting {
 	w := NewWaitingNode("this node", Config{Log: log})
-	w.tells = func(*http.Request) bool { return tell }
+	w.tell = &tell
 	return w
 }
 
@@ -53,12 +53,19 @@ func NewWaitingNode(addr string, cfg Config) *Waiting {
 		conns: newConnSet(ownLimits(0)),
 	}
 	w.whom.Store(health.ForCluster)
-	w.tells = w.mayRead
 	w.metrics = newMetricsHandler(waitingCollector{w}, cfg.Metrics)
 
 	w.http = w.conns.newServer(http.HandlerFunc(w.answer), w.log)
 	w.http.WriteTimeout, w.http.IdleTimeout = readTimeout, time.Second
 	return w
+}
+
+// tells reports whether the sender of a request may learn why the node waits.
+func (w *Waiting) tells(r *http.Request) bool {
+	if w.tell != nil {
+		return *w.tell
+	}
+	return w.mayRead(r)
 }
 
 // answer answers any request. Except for the reports on its own state, the status is 503, also for

@@ -1,7 +1,6 @@
 package webtest
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -31,8 +30,7 @@ func TestHistoryNamesAuthors(t *testing.T) {
 
 	// The log has the same, and the time bar and the tree show the time of a past revision.
 	b.visit("#changes")
-	made := fmt.Sprintf("new Date(%d).toLocaleString()", from.Time.UnixMilli())
-	b.until(text(".log .made")+` === `+made+` + " by deploy@10.0.3.7"`, true)
+	b.until(text(".log .made"), from.Time.Local().Format(time.DateTime)+" by deploy@10.0.3.7")
 	w.set("/x", "three")
 	b.visit("#/?rev=3")
 	b.until(moment, from.Time.Local().Format(time.DateTime))

@@ -339,7 +339,7 @@ func TestWatchEndsAfterLostChange(t *testing.T) {
 			if len(children) != 1 {
 				testenv.SkipWithout(t, "a list of the children of a process")
 			}
-			assert.Equal(t, nil, syscall.Kill(children[0], syscall.SIGSTOP))
+			assert.Equal(t, nil, testcluster.Freeze(children[0]))
 			if mode == ctl.DurableOffNow {
 				j.set(ctl.Durable, mode)
 			}

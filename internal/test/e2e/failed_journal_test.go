@@ -84,7 +84,7 @@ func TestNodeOutlivesItsJournal(t *testing.T) {
 			func(t *testing.T) string { return smallDisk(t, 4096) },
 			func(t *testing.T, _, dir, _ string) {
 				writer := journalWriter(t, dir)
-				assert.Equal(t, nil, syscall.Kill(writer, syscall.SIGSTOP)) // an open file would make the mount busy
+				assert.Equal(t, nil, testcluster.Freeze(writer)) // an open file would make the mount busy
 				out, err := exec.Command("sh", "-c", `mount --bind "$0" "$0" && mount -o remount,bind,ro "$0"`,
 					dir).CombinedOutput()
 				assert.Equal(t, nil, err, string(out))

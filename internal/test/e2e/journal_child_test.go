@@ -123,7 +123,7 @@ func TestKilledNodeLosesNothing(t *testing.T) {
 	})
 
 	writer := n.writer()
-	assert.Equal(t, nil, syscall.Kill(writer, syscall.SIGSTOP))
+	assert.Equal(t, nil, testcluster.Freeze(writer))
 	for i := range 20 {
 		set(t, n.c, "/fast", client.Clobber, fmt.Sprint(i))
 	}

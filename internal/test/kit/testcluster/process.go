@@ -76,6 +76,18 @@ func (p *Process) Signal(s syscall.Signal) {
 	}
 }
 
+// Freeze sends SIGSTOP to a process that another one has started, and returns when it stands still.
+// Until then its threads can still read and write.
+func Freeze(pid int) error {
+	err := syscall.Kill(pid, syscall.SIGSTOP)
+	for end := time.Now().Add(stopTime); err == nil && !standsStill(pid); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			return fmt.Errorf("process %d does not stand still after %v", pid, stopTime)
+		}
+	}
+	return err
+}
+
 // Kill sends SIGKILL, and returns when the process is gone.
 func (p *Process) Kill() {
 	p.Signal(syscall.SIGKILL)

@@ -234,9 +234,9 @@ func TestRestoreUnderSystemd(t *testing.T) {
 	b.mustRun("systemctl", "start", "doozerd")
 	b.mustRun("doozer", "put", "/value", "kept")
 	b.mustRun("systemctl", "stop", "doozerd", "doozer-journal")
-	b.mustRun("sh", "-c", "mkdir -m 700 /root/saved && mv /var/lib/doozer-journal/* /root/saved")
+	b.mustRun("sh", "-c", "mkdir -m 700 /var/lib/saved && mv /var/lib/doozer-journal/* /var/lib/saved")
 
-	b.mustRun("doozerd", "-config", "/etc/doozer/doozerd.conf", "-restore-journal", "/root/saved")
+	b.mustRun("doozerd", "-config", "/etc/doozer/doozerd.conf", "-restore-journal", "/var/lib/saved")
 	assert.Equal(t, "", b.mustRun("find", "/var/lib/doozer-journal", "!", "-user", "doozer"))
 	b.mustRun("systemctl", "start", "doozerd")
 	assert.T(t, strings.HasSuffix(b.mustRun("doozer", "get", "/value"), "\nkept\n"))

@@ -75,17 +75,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	}
 	backup := backupProgram(journalHeap)
 	if cfg.Recover != "" {
-		d.journal = status.NewMonitor(cfg.Recover)
-		go d.journal.Follow(life) // nothing waits for its end, because the disk may hang
-		cfg.OwnJournal = d.journal.State
-		cfg.OldFiles = child.NewPastReader(cfg.Recover, backup)
-
-		resume := postponeCollection()
-		defer resume()
-		cfg.Ready = func(s peer.Started) {
-			resume()
-			d.nodeStarted(s)
-		}
+		defer d.useJournal(life, backup)()
 	}
 
 	d.page = openPage(begun, opt, cfg)
@@ -117,6 +107,22 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		log.Info("doozerd ends", "why", context.Cause(ctx))
 	}
 	return err
+}
+
+// useJournal lets the node see the state of its journal, and read the past from it. It postpones
+// garbage collection until the node has its tree, or until resume is called.
+func (d *daemon) useJournal(life context.Context, backup child.Program) (resume func()) {
+	d.journal = status.NewMonitor(d.cfg.Recover)
+	go d.journal.Follow(life) // nothing waits for its end, because the disk may hang
+	d.cfg.OwnJournal = d.journal.State
+	d.cfg.OldFiles = child.NewPastReader(d.cfg.Recover, backup)
+
+	resume = postponeCollection()
+	d.cfg.Ready = func(s peer.Started) {
+		resume()
+		d.nodeStarted(s)
+	}
+	return resume
 }
 
 // nodeWaits shows what the node waits for.

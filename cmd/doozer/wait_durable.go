@@ -82,8 +82,8 @@ func (inv *invocation) isRestored(ctx context.Context, id *[]byte) bool {
 	return false
 }
 
-// originFiles name earlier clusters, each with its last revision that was saved. A restored journal
-// begins with a recovery, after which only the second one tells of the restore.
+// originFiles name earlier clusters, each with its last revision that was saved. The first start
+// from a restored journal is a recovery, which replaces Origin. Restored still names the restore.
 var originFiles = []string{ctl.Origin, ctl.Restored}
 
 // untilDurable waits until a backup has revision want, and returns the file that says so.

@@ -71,7 +71,7 @@ func TestBrowserUndoes(t *testing.T) {
 	b.assertClean(url, preFailed)
 }
 
-// What is too much for one transaction takes several, which leave files of sessions, and those that
+// A large undo takes several transactions. It leaves the files of sessions alone, and files that
 // change meanwhile.
 func TestBrowserUndoesInParts(t *testing.T) {
 	t.Parallel()

@@ -32,8 +32,8 @@ func (o *Options) AddFlags(fs *flag.FlagSet) {
 // Writes reports whether the command is to write, and so has to ask first.
 func (o *Options) Writes() bool { return !o.dryRun }
 
-// CheckPaths returns an error if one of some valid paths cannot be brought back, or contains
-// another. hasMoment says whether the user has named the state to go back to.
+// CheckPaths returns an error if a path cannot be brought back, or contains another one. The paths
+// must be valid. hasMoment says whether the user has named the state to go back to.
 func (o *Options) CheckPaths(paths []string, hasMoment bool) error {
 	if !hasMoment && (o.users || o.quotas) {
 		return cli.UsageError("-users and -quotas need the time to go back to, as in -at 10m")

@@ -238,8 +238,8 @@ func readEvents(ctx context.Context, c *client.Client, dir string, from, upTo in
 }
 
 // takeWholeCommand sets the goal for a last change that has a mark. An undo that has not reached
-// its own goal is continued. Otherwise all writes of the command are taken back. What other clients
-// have written in between stays.
+// its own goal is continued. Otherwise all writes of the command are taken back. The writes of
+// other clients in that time stay.
 func (cmd *Command) takeWholeCommand(ctx context.Context, g *goal, m mark, last client.Event) error {
 	scope := "/"
 	if m.isUndo && last.Path != "" {

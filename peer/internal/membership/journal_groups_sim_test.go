@@ -557,6 +557,7 @@ func TestChangesOfOlderNodes(t *testing.T) {
 		leave := func(journal string) {
 			n := w.nodeOf(journal)
 			n.leave()
+			n.k.awaitStop(t.Context()) // as Leave does, or the node could take the slot again
 			slot, _ := registry.SlotOf(w.st.View(), n.k.Me.ID)
 			_, err := n.WriteChecked(t.Context(), mustEncode(t, slot.Path, ""))
 			assert.Equal(t, nil, err)

@@ -66,6 +66,7 @@ type leaveNode struct {
 	from    *leaveNode
 	left    time.Duration // until the copy is complete
 	away    time.Duration // paused or cut off until then
+	paused  time.Duration // when that began
 	lost    time.Duration // since when it is not to be heard
 	since   time.Duration
 	copied  time.Duration
@@ -221,10 +222,14 @@ func (w *leaveWorld) run(until time.Duration) {
 	}
 }
 
-// seek has a node without a tree copy one.
+// seek has a node without a tree copy one. It asks each place at least once a second.
 func (w *leaveWorld) seek(n *leaveNode) {
 	if n.from == nil {
-		if other := w.at[w.rnd.IntN(w.places)]; w.hasTree(other) && w.rnd.IntN(10) == 0 {
+		place, asks := w.rnd.IntN(w.places), w.rnd.IntN(10) == 0
+		if tick := int((w.now - n.since) % time.Second / leaveTick); tick >= 50 && tick < 50+w.places {
+			place, asks = tick-50, true
+		}
+		if other := w.at[place]; asks && w.hasTree(other) {
 			if other.copied = w.now; !other.closing {
 				n.from, n.left = other, w.copyTime
 			}
@@ -406,11 +411,25 @@ func (w *leaveWorld) lastCopy(n *leaveNode) {
 	w.note("%s ends without a handover", n.id)
 	w.end(n, w.pause())
 	for _, other := range w.at {
-		if other != nil && (other.applied >= 0 || w.up(other) && w.now-max(other.since, other.away) > 2*time.Second) {
+		if other != nil && w.wasThere(other, n) {
 			w.fail("%s ended without a handover, and %s was there", n.id, other.id)
 		}
 	}
 	w.over = true
+}
+
+// wasThere reports whether the node n, which has just ended, could have handed over to another one.
+func (w *leaveWorld) wasThere(other, n *leaveNode) bool {
+	const enough = 2 * time.Second
+	met := max(other.since, other.away)
+	if other.applied >= 0 { // unless it was cut off during the whole departure
+		return other.lost > time.Duration(n.out.begun) || w.now-other.away > enough
+	}
+	together := w.now - met
+	if n.away > met && n.away-n.paused <= leavePaused { // n cannot tell such a pause from a slow step
+		together -= n.away - max(n.paused, met)
+	}
+	return together > enough
 }
 
 // pause is for how long a place stays empty.
@@ -450,7 +469,7 @@ func (w *leaveWorld) suspend(n *leaveNode) {
 	if w.expendable(n) && !w.counted(n) {
 		most = 2 * w.drain
 	}
-	n.lost, n.away = w.now, w.now+time.Duration(w.rnd.Int64N(int64(most)))
+	n.paused, n.lost, n.away = w.now, w.now, w.now+time.Duration(w.rnd.Int64N(int64(most)))
 	w.rested = n.away + w.drain/2 // pauses that follow one another would use up -drain
 	w.note("%s is away until %v", n.id, n.away)
 }

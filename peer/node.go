@@ -138,7 +138,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 	}
 	n.exec = newExecutor(l.runOnce)
 	n.inbox = newInbox(n.exec)
-	l.setTick = func(d time.Duration) { l.ticks.Reset(d) }
+	l.setTick = func(d time.Duration) { l.ticks.Reset(netenv.TimerFor(ctx, d)) }
 	if netenv.IsReal(ctx) {
 		l.openPollers()
 	}

@@ -128,6 +128,7 @@ func Draw(seed uint64) Params {
 	p.LeaseIdle = pick(r, 0, 0, span(r, p.Fill/8, 4*p.Fill), int64(always))
 	p.drawSnapshotsBelowVotes(r)
 	p.drawRetirements(r)
+	p.drawRegions(r)
 	return p
 }
 
@@ -238,7 +239,7 @@ func (p *Params) drawLoad(r *rand.Rand) {
 }
 
 // maxSites is the largest number of sites in a schedule.
-const maxSites = 4
+const maxSites = 5
 
 // ways contains the time from each site to each other one.
 type ways [maxSites][maxSites]int64
@@ -251,7 +252,7 @@ func (p *Params) drawSites(r *rand.Rand) {
 		return
 	}
 
-	p.Sites = 2 + r.IntN(maxSites-1)
+	p.Sites = 2 + r.IntN(3)
 	most := span(r, p.Fill/32, p.Fill*3/4)
 	for from := range p.Sites {
 		for to := range from {
@@ -264,6 +265,44 @@ func (p *Params) drawSites(r *rand.Rand) {
 	}
 	p.Timeout = max(p.Timeout, 12*most)
 	p.PreferReads = chance(r, 0.4)
+}
+
+// Round trips between regions, in milliseconds: trips[i][j] with j < i.
+var (
+	threeRegions = [][]int64{{}, {20}, {70, 80}}
+	continents   = [][]int64{{}, {70}, {140, 200}}
+	fiveRegions  = [][]int64{{}, {12}, {65, 50}, {70, 80, 120}, {145, 135, 100, 200}}
+)
+
+// drawRegions puts the nodes of some schedules into regions, whose distances shrink with the fill
+// time. These schedules are longer, and often have steady lines, so that the members find out which
+// of them are far, and act on that during the faults.
+func (p *Params) drawRegions(r *rand.Rand) {
+	if p.Sluggish || p.Members < 3 || !chance(r, 0.12) {
+		return
+	}
+	trips := pick(r, threeRegions, continents, fiveRegions)
+	if p.Members > len(trips) {
+		trips = fiveRegions
+	}
+
+	p.Fill = span(r, 10*ms, 20*ms)
+	p.Sites, p.Ways = len(trips), ways{}
+	site := r.Perm(p.Sites)
+	for i, row := range trips {
+		for j, trip := range row {
+			way := trip * ms / 2 * p.Fill / int64(consensus.DefaultFill)
+			p.Ways[site[i]][site[j]], p.Ways[site[j]][site[i]] = way, way
+		}
+	}
+	if chance(r, 0.7) {
+		p.DelayLo, p.DelayHi, p.Loss, p.Far = 20*us, p.Fill/32, min(p.Loss, 0.002), min(p.Far, 0.002)
+		p.thinFaults()
+	}
+	p.FaultTime = span(r, 30*p.Fill, 60*p.Fill)
+	p.OpEvery = p.FaultTime / int64(p.Ops)
+	p.Timeout = max(p.Timeout, 12*p.longestDelay())
+	p.PreferReads = chance(r, 0.2)
 }
 
 // wayBetween returns the time that a packet takes between the sites of two nodes.

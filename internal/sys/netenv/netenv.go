@@ -12,16 +12,18 @@ import (
 	"time"
 )
 
-// Env is what a test puts in the place of the machine's network and wall clock.
+// Env is what a test puts in the place of the machine's network and clocks.
 type Env interface {
 	Listen(addr string) (net.Listener, error)
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 	WallTime() time.Time
+	// ClockRate returns how fast the monotonic clock runs, in percent of time.Now. It never changes.
+	ClockRate() int64
 }
 
 type key struct{}
 
-// With returns a context whose nodes use env, and time.Now as their monotonic clock.
+// With returns a context whose nodes use env. Their monotonic clock follows time.Now.
 func With(ctx context.Context, env Env) context.Context { return context.WithValue(ctx, key{}, env) }
 
 // of returns the Env in a context, or nil.
@@ -55,7 +57,19 @@ func Clock(ctx context.Context, realNow func() int64) func() int64 {
 	if IsReal(ctx) {
 		return realNow
 	}
-	return func() int64 { return time.Now().UnixNano() }
+	rate := of(ctx).ClockRate()
+	return func() int64 {
+		now := time.Now().UnixNano()
+		return now/100*rate + now%100*rate/100
+	}
+}
+
+// TimerFor returns the time for a timer that is to fire when Clock has advanced by d.
+func TimerFor(ctx context.Context, d time.Duration) time.Duration {
+	if env := of(ctx); env != nil {
+		return d * 100 / time.Duration(env.ClockRate())
+	}
+	return d
 }
 
 // WallClock returns the clock that tells the nodes of a context the date and the time.

@@ -18,6 +18,8 @@
 // an operator, and checks. Scripts are written out, in script*_test.go. A seed draws a random
 // scenario (schedule.go), within the assumptions of doc/guarantees.md: until the cluster is whole
 // again, only a minority of the members loses its journal, and no journal is copied or goes back.
+// In a third of them the servers are in zones or regions, and in a third the rates of the nodes'
+// clocks are wrong (distance.go).
 //
 // The same seed gives the same steps, and the same operations for each client. A run is no exact
 // replay: goroutines are scheduled by chance, and nodes draw their ids and pauses themselves. So a
@@ -60,9 +62,11 @@
 //   - During a pause, the input and output of the process wait, but its timers fire. So it notices
 //     the silence while it lasts. A real process would find all its timers expired at once. No
 //     pause falls between the check of a lease and the read that relies on it.
-//   - All monotonic clocks have the same rate. A wrong wall clock affects the cluster's time,
-//     the arrival of a journal's records, and the first revision of a cluster. Status files, the
-//     deadlines in sessions' files and the ages of files have the right time.
+//   - A wrong rate affects the clock by which a node's consensus, read leases and sessions go, and
+//     the timer of its ticks. Other timers, and the clocks of clients, are right.
+//   - A wrong wall clock affects the cluster's time, the arrival of a journal's records, and the
+//     first revision of a cluster. Status files, the deadlines in sessions' files and the ages of
+//     files have the right time.
 //   - Each connection has a goroutine, since pollers need sockets. The writer is always a child of
 //     its node, and their link is no socket pair.
 //   - There is no limit of memory or processor time, and trees are small.

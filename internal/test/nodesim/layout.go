@@ -32,6 +32,9 @@ type layout struct {
 	shortTimeout   bool // -timeout is shorter than many faults, and not a minute
 	shortHistory   bool // it holds some seconds of the load
 	smallRetention bool // the history and the files of journals are small, so they are replaced during a run
+
+	distances
+	clockRates []int64 // of the monotonic clocks of withNodes, in percent; nil: all are right
 }
 
 // withJournals returns the hosts of the members and the spares.

@@ -30,6 +30,7 @@ func draw(seed uint64) scenario {
 	for range rounds {
 		d.drawRound()
 	}
+	d.drawDistances()
 	return d.scenario
 }
 

@@ -2,6 +2,7 @@ package nodesim
 
 import (
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 )
@@ -31,6 +32,17 @@ func TestDrawHasAllActions(t *testing.T) {
 		assert.Tf(t, has(all, a), "no scenario has %q; want some", a)
 	}
 	assert.Tf(t, !has(all, skipSyncs), "a scenario has %q; want only disks that keep what they report", skipSyncs)
+}
+
+// Random scenarios have distant members, also with bad lines and with wrong clock rates.
+func TestDrawHasDistances(t *testing.T) {
+	for seed := range uint64(200) {
+		l := draw(seed).layout
+		if l.members > 1 && l.roundTrip('a', 'b') >= 70*time.Millisecond && l.loss > 0 && l.clockRates != nil {
+			return
+		}
+	}
+	t.Error("no scenario has far members, loss and wrong clock rates; want some")
 }
 
 // Until the cluster is whole again, only a minority of the members loses its journal.

@@ -93,6 +93,7 @@ func newWorld(s scenario, seed uint64) *world {
 		h.repairDisk()
 		w.hosts[name] = h
 	}
+	w.placeHosts()
 	w.desk = w.hosts['x'].newProcess("client")
 	return w
 }

@@ -87,7 +87,7 @@ func (s *stream) release() {
 
 	at := time.Now()
 	if s.from.host != s.to.host {
-		at = at.Add(s.from.host.delay + s.to.host.delay)
+		at = at.Add(s.from.host.delay + s.to.host.delay + s.network.drawWay(s.from.host, s.to.host))
 	}
 	for _, p := range s.held {
 		switch {

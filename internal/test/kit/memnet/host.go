@@ -16,6 +16,7 @@ type Host struct {
 	off       bool
 	delay     time.Duration // that is added to the way of each packet from or to this host
 	ahead     atomic.Int64  // how far its wall clock is ahead, in nanoseconds
+	gain      int64         // by how many percent its monotonic clock is too fast
 }
 
 func newHost(n *Network, ip string) *Host {
@@ -36,6 +37,10 @@ func (h *Host) Clock() time.Duration { return time.Duration(h.ahead.Load()) }
 
 // SetClock sets the host's wall clock ahead of time.Now, or behind it for a negative value.
 func (h *Host) SetClock(ahead time.Duration) { h.ahead.Store(int64(ahead)) }
+
+// SetClockRate sets how fast the monotonic clock runs, in percent, for the processes that start
+// from now on. It does not affect their timers.
+func (h *Host) SetClockRate(percent int64) { h.network.change(func() { h.gain = percent - 100 }) }
 
 // SetDelay makes all packets between this host and others take longer.
 func (h *Host) SetDelay(d time.Duration) { h.network.change(func() { h.delay = d }) }
@@ -67,6 +72,7 @@ func (h *Host) PowerOn() { h.network.change(func() { h.off = false }) }
 // acts on its connections alone.
 type Process struct {
 	host           *Host
+	gain           int64 // as that of its host when it started
 	paused, killed bool
 }
 
@@ -76,13 +82,16 @@ var errKilled = errors.New("the process was killed")
 func (h *Host) Start() *Process {
 	h.network.mu.Lock()
 	defer h.network.mu.Unlock()
-	p := &Process{host: h}
+	p := &Process{host: h, gain: h.gain}
 	h.processes[p] = true
 	return p
 }
 
 // WallTime implements netenv.Env.
 func (p *Process) WallTime() time.Time { return time.Now().Add(time.Duration(p.host.ahead.Load())) }
+
+// ClockRate implements netenv.Env.
+func (p *Process) ClockRate() int64 { return 100 + p.gain }
 
 // SetPaused begins or ends a pause. During a pause the process receives nothing, and what it sends
 // waits. Its host still accepts connections for it.

@@ -24,6 +24,7 @@ type Network struct {
 	hosts    map[string]*Host
 	local    *Process // of the host that has all addresses which no other host has
 	cuts     map[way]bool
+	routes   map[way]Route
 	conns    map[*conn]bool // the ends of all connections that can still carry something
 	dialing  map[chan struct{}]bool
 	lastPort int // that a listener got for port 0
@@ -52,6 +53,7 @@ func (n *Network) init() {
 		return
 	}
 	n.hosts, n.cuts = make(map[string]*Host), make(map[way]bool)
+	n.routes = make(map[way]Route)
 	n.conns, n.dialing = make(map[*conn]bool), make(map[chan struct{}]bool)
 	n.local = &Process{host: newHost(n, "127.0.0.1")}
 }
@@ -66,6 +68,9 @@ func (n *Network) Dial(ctx context.Context, addr string) (net.Conn, error) {
 
 // WallTime implements netenv.Env.
 func (n *Network) WallTime() time.Time { return time.Now() }
+
+// ClockRate implements netenv.Env.
+func (n *Network) ClockRate() int64 { return 100 }
 
 // Cut lets nothing pass from one host to another. The other direction stays as it is.
 func (n *Network) Cut(from, to *Host) { n.change(func() { n.cuts[way{from, to}] = true }) }

@@ -1,0 +1,50 @@
+package memnet
+
+import (
+	"io"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/sys/netenv"
+)
+
+// A route delays packets in one direction. A packet that is lost delays those behind it, too.
+func TestRoute(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		took := func(from io.Reader, text string) time.Duration {
+			begun, got := time.Now(), make([]byte, len(text))
+			_, err := io.ReadFull(from, got)
+			assert.Equal(t, nil, err)
+			assert.Equal(t, text, string(got))
+			return time.Since(begun) - delay
+		}
+		const way = 35 * time.Millisecond
+		p.SetRoute(p.near, p.far, Route{Way: way, Loss: 1})
+		send(t, p.toServer, "a")
+		p.SetRoute(p.near, p.far, Route{Way: way, Jitter: time.Millisecond})
+		send(t, p.toServer, "b")
+		assert.Equal(t, 2*way+resendAfter, took(p.toClient, "ab"))
+
+		send(t, p.toServer, "c")
+		assert.Equal(t, way, took(p.toClient, "c").Truncate(time.Millisecond))
+		send(t, p.toClient, "d")
+		assert.Equal(t, time.Duration(0), took(p.toServer, "d"))
+	})
+}
+
+// A process has the clock rate that its host had at its start.
+func TestClockRate(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		p.near.SetClockRate(80)
+		for process, sleep := range map[*Process]time.Duration{p.client: 4, p.near.Start(): 5} {
+			ctx := netenv.With(t.Context(), process)
+			now := netenv.Clock(ctx, nil)
+			begun := now()
+			time.Sleep(sleep * time.Second)
+			assert.Equal(t, 4*time.Second, time.Duration(now()-begun))
+			assert.Equal(t, sleep*time.Second, netenv.TimerFor(ctx, 4*time.Second))
+		}
+	})
+}

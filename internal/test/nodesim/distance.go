@@ -1,0 +1,81 @@
+package nodesim
+
+import (
+	"strings"
+	"time"
+
+	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/test/kit/memnet"
+)
+
+// topology has the round trips between sites, in milliseconds: t[i][j] with j < i.
+type topology [][]time.Duration
+
+// The topologies of random scenarios.
+var (
+	threeZones   = topology{{}, {2}, {2, 2}}
+	threeRegions = topology{{}, {20}, {70, 80}}
+	continents   = topology{{}, {70}, {140, 200}}
+	fiveRegions  = topology{{}, {12}, {65, 50}, {70, 80, 120}, {145, 135, 100, 200}}
+)
+
+// roundTrip returns the round trip between two sites.
+func (t topology) roundTrip(i, j int) time.Duration {
+	if i == j {
+		return 0
+	}
+	return t[max(i, j)][min(i, j)] * time.Millisecond
+}
+
+// distances says where the servers are. With the zero value all are at one site. Clients are next
+// to every server, so a stale read cannot hide behind their own way.
+type distances struct {
+	topology topology
+	order    string // the servers take the sites in turn, in this order; "": by their names
+	jitter   time.Duration
+	loss     float64
+}
+
+// drawDistances puts the servers at distant sites in some scenarios, and in some gives the nodes
+// clocks that are as wrong as consensus allows.
+func (d *draft) drawDistances() {
+	l := &d.layout
+	if d.oneIn(3) {
+		l.topology = oneOf(d, threeZones, threeRegions, threeRegions, continents, fiveRegions)
+		l.order = d.some(l.withJournals(), len(journalHosts)) + without(l.servers(), l.withJournals())
+		if d.oneIn(2) {
+			l.jitter, l.loss = 2*time.Millisecond, 0.002
+		}
+	}
+	if d.oneIn(3) {
+		const most = 100 * consensus.ClockError
+		for range l.withNodes() {
+			l.clockRates = append(l.clockRates, oneOf[int64](d, 100-most, 100, 100+most))
+		}
+	}
+}
+
+// placeHosts sets the routes between the servers, and the rates of their clocks.
+func (w *world) placeHosts() {
+	l := w.layout
+	for i, rate := range l.clockRates {
+		w.hosts[rune(l.withNodes()[i])].net.SetClockRate(rate)
+	}
+	for _, from := range l.servers() {
+		for _, to := range l.servers() {
+			if trip := l.roundTrip(from, to); trip > 0 {
+				route := memnet.Route{Way: trip / 2, Jitter: l.jitter, Loss: l.loss}
+				w.net.SetRoute(w.hosts[from].net, w.hosts[to].net, route)
+			}
+		}
+	}
+}
+
+// roundTrip returns the round trip between two servers.
+func (l layout) roundTrip(a, b rune) time.Duration {
+	if l.topology == nil {
+		return 0
+	}
+	order, sites := l.order+l.servers(), len(l.topology)
+	return l.topology.roundTrip(strings.IndexRune(order, a)%sites, strings.IndexRune(order, b)%sites)
+}

@@ -13,6 +13,10 @@ type Selection struct {
 	Match func(path string) bool    // nil: all files
 	Weigh func(f *store.File) int64 // how many bytes a file counts; nil: there is no limit
 	Most  int64                     // bytes of all selected files
+
+	// Narrow is called with the selected files when they exceed Most. It makes Match select fewer
+	// paths from then on, and the other files are dropped. nil: the error is ErrTooLarge.
+	Narrow func(files map[string]store.File)
 }
 
 // ErrTooLarge is the error for files with more bytes than Selection.Most.
@@ -31,12 +35,23 @@ func (t *partOfTree) tree() *Tree { return &Tree{t.Head, t.Files} }
 func (t *partOfTree) selects(path string) bool { return t.Match == nil || t.Match(path) }
 
 func (t *partOfTree) setFile(f store.File) {
+	var weight int64
 	if t.Weigh != nil {
 		t.deleteFile(f.Path)
-		t.size += t.Weigh(new(f))
+		weight = t.Weigh(new(f))
 	}
 	t.Files[f.Path] = f
+	if t.size += weight; weight > 0 && t.size > t.Most && t.Narrow != nil {
+		t.Narrow(t.Files)
+		for path := range t.Files {
+			if !t.selects(path) {
+				t.deleteFile(path)
+			}
+		}
+	}
 }
+
+func (t *partOfTree) isTooLarge() bool { return t.size > t.Most && t.Narrow == nil }
 
 func (t *partOfTree) deleteFile(path string) {
 	if f, ok := t.Files[path]; ok && t.Weigh != nil {

@@ -51,7 +51,7 @@ func (d Disk) loadSnapshot(path string, selection Selection, p Progress) (*partO
 		if t.selects(f.Path) {
 			t.setFile(f)
 		}
-		if t.size > t.Most {
+		if t.isTooLarge() {
 			return nil, ErrTooLarge
 		}
 	}
@@ -166,13 +166,13 @@ func (a *Archive) applyUntil(t *partOfTree, rev int64, lost error, p Progress) (
 			return isDamage(err)
 		}
 		t.applyRecord(r)
-		return t.size <= t.Most
+		return !t.isTooLarge()
 	}
 
 	switch covered, err := a.readRecords(c); {
 	case err != nil && !isContentError(err):
 		return nil, err
-	case t.size > t.Most:
+	case t.isTooLarge():
 		return nil, ErrTooLarge
 	case covered < rev:
 		return nil, a.missingError(rev, errors.Join(lost, err), p)

@@ -24,6 +24,9 @@ func (c *conn) readAtRev(rd *read) error {
 		if err := rd.checkRights(sight.New(c.ctx, c.cfg.Store.View(), rd.who.User())); err != nil {
 			return err
 		}
+		if rd.glob != nil && rd.stream && rd.page == nil && !rd.queued {
+			return c.startStream(rd.index, func(ctx context.Context) error { return c.streamPastWalk(ctx, rd) })
+		}
 		return c.readLater(rd, func(ctx context.Context) (store.View, error) { return c.pastView(ctx, rd) })
 	case err == nil:
 		c.answerRead(v, rd)
@@ -54,15 +57,63 @@ func (c *conn) awaitView(ctx context.Context, rd *read) (store.View, error) {
 	return c.cfg.Durable.AwaitView(ctx, v, rd.shownPath(), time.Now())
 }
 
-// pastView returns the state at the revision of a read from the journal of this node, which may
-// have changes that are on no other disk.
-func (c *conn) pastView(ctx context.Context, rd *read) (store.View, error) {
-	if !c.showsPresent(rd) {
-		if err := c.cfg.Durable.AwaitRev(ctx, rd.rev, rd.path, time.Now()); err != nil {
+// awaitPast returns when the client may see the revision of a read from the journal of this node,
+// which may have changes that are on no other disk.
+func (c *conn) awaitPast(ctx context.Context, rd *read) error {
+	if c.showsPresent(rd) {
+		return nil
+	}
+	return c.cfg.Durable.AwaitRev(ctx, rd.rev, rd.path, time.Now())
+}
+
+// pastView returns the state at the revision of a read from the journal of this node.
+func (c *conn) pastView(ctx context.Context, rd *read) (v store.View, err error) {
+	if err := c.awaitPast(ctx, rd); err != nil {
+		return v, err
+	}
+	if rd.verb != proto.Request_GET {
+		return c.cfg.Past.View(ctx, rd.rev, rd.path)
+	}
+
+	// One file shows that a path is a directory, however large that is.
+	for part, err := range c.cfg.Past.Parts(ctx, rd.rev, rd.path) {
+		if err != nil {
 			return store.View{}, err
 		}
+		if _, rev := sight.New(ctx, part.View, rd.who.User()).Get(rd.path); rev != store.Missing {
+			return part.View, nil
+		}
+		v = part.View
 	}
-	return c.cfg.Past.View(ctx, rd.rev, rd.path)
+	return v, nil
+}
+
+// streamPastWalk is streamWalk for the files of the journal, which need not fit into the memory.
+func (c *conn) streamPastWalk(ctx context.Context, rd *read) error {
+	if err := c.awaitPast(ctx, rd); err != nil {
+		return err
+	}
+	who, send, goesOn := rd.who.User(), c.walkSender(rd), true
+	if err := rd.checkRights(sight.New(ctx, c.cfg.Store.View(), who)); err != nil {
+		return err
+	}
+	for part, err := range c.cfg.Past.Parts(ctx, rd.rev, rd.path) {
+		if err != nil {
+			return err
+		}
+		part.Search(ctx, who, *rd.glob, func(f *store.File) bool {
+			goesOn = send(f)
+			return goesOn
+		})
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if !goesOn {
+			break
+		}
+	}
+	c.awaitFinish(rd.index, &reply{flags: done})
+	return nil
 }
 
 // servePastRev answers a REV with the revision that the tree had at a time, or else with that of

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"iter"
 	"testing"
 	"time"
 
@@ -77,18 +76,43 @@ func TestPastReads(t *testing.T) {
 	}
 }
 
+// A full node reads old files in parts. A walk has all of them, and GET recognizes a directory.
+func TestPastOfFullNode(t *testing.T) {
+	p := newPast(t, time.Now())
+	p.SetMaxBytes(1)
+	c := dial(t, start(t, func(cfg *Config) { cfg.Store, cfg.Past = p.Store, past.New(p.Store, p) }))
+	const first, second = `flags 5 rev 2 path /a/x value "old" created 2 writes 1`,
+		`flags 5 rev 3 path /b value "old" created 3 writes 1`
+	const format = `flags 5 rev 1 path /ctl/format value "1"`
+	for _, tt := range []struct {
+		ask  *ask
+		want []string
+	}{
+		{a(proto.Request_WALK).path("/**"), []string{first, second, format, "flags 2"}},
+		{a(proto.Request_WALK).path("/**").offset(1).limit(1), []string{second, "flags 2"}},
+		{a(proto.Request_WALK).path("/**").limit(1), []string{first, "flags 2"}},
+		{a(get).path("/"), []string{"flags 3 ISDIR"}},
+		{a(proto.Request_STAT).path("/"), []string{"flags 3 OTHER (" + past.ErrLarge.Error() + ")"}},
+	} {
+		c.send(tt.ask.rev(3).past())
+		for _, want := range tt.want {
+			c.expect(want)
+		}
+	}
+}
+
 // silentJournal does not answer before it is released.
 type silentJournal struct {
 	*pasttest.Node
 	answers chan struct{}
 }
 
-func (j silentJournal) Files(ctx context.Context, w past.Wanted) iter.Seq2[store.File, error] {
+func (j silentJournal) Files(ctx context.Context, w past.Wanted, yield func(store.File) bool) (string, error) {
 	select {
 	case <-j.answers:
 	case <-ctx.Done():
 	}
-	return j.Node.Files(ctx, w)
+	return j.Node.Files(ctx, w, yield)
 }
 
 // Other requests of a connection do not wait for the journal, however many reads do.

@@ -105,13 +105,19 @@ func (c *conn) streamDir(v sight.View, rd *read) error {
 
 // streamWalk answers a WALK in the form of 2011, with one response for each file.
 func (c *conn) streamWalk(v sight.View, rd *read) {
-	skip, sent := rd.offset, 0
 	search := v.Search
 	if dir := rd.glob.Dir(); rd.queued && rd.glob.String() == strings.TrimSuffix(dir, "/")+"/*" {
 		search = func(_ store.Search, fn func(*store.File) bool) { v.Place(*rd.glob, rd.place, fn) }
 	}
 
-	search(store.Search{Glob: *rd.glob}, func(f *store.File) bool {
+	search(store.Search{Glob: *rd.glob}, c.walkSender(rd))
+}
+
+// walkSender returns a function that sends the files of a WALK from its offset on. That returns
+// false at the limit, or if the request has ended.
+func (c *conn) walkSender(rd *read) func(*store.File) bool {
+	skip, sent := rd.offset, 0
+	return func(f *store.File) bool {
 		if skip > 0 {
 			skip--
 			return true
@@ -119,7 +125,7 @@ func (c *conn) streamWalk(v sight.View, rd *read) {
 		sent++
 		r := walkReply(f, valid|isSet)
 		return c.awaitSend(rd.index, &r) && sent != rd.limit
-	})
+	}
 }
 
 // page is the part of a WALK that a client asks for: some of the files, or only their number.

@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"time"
 
@@ -167,7 +168,9 @@ func (rq *request) serveLastChange() error {
 		return err
 	}
 
-	rev, err := api.LastChange(rq.ctx, rq.cfg.Past, rq.durable, rq.cfg.Store, q.values.Get("path"), rq.who.User())
+	ctx, cancel := context.WithTimeout(rq.ctx, journalMax)
+	defer cancel()
+	rev, err := api.LastChange(ctx, rq.cfg.Past, rq.durable, rq.cfg.Store, q.values.Get("path"), rq.who.User())
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,9 @@ import (
 // awaitMax is how long a read waits for a revision that this node has not reached.
 const awaitMax = 5 * time.Second
 
+// journalMax is how long a read waits for the journal. It is less than the time for an answer.
+const journalMax = 25 * time.Second
+
 // viewOfPath is selectView for a request about a file or a directory.
 func (rq *request) viewOfPath(q *query, path string) (sight.View, error) {
 	return rq.selectView(q, path, func(v sight.View) error { return v.CheckPath(path) })
@@ -90,11 +93,13 @@ func (rq *request) syncUnless(local bool) error {
 // pastView returns the state at a revision, or if that is 0 at a time. The history or the journal
 // of this node has it.
 func (rq *request) pastView(path string, rev int64, at time.Time, local bool) (v store.View, err error) {
+	ctx, cancel := context.WithTimeout(rq.ctx, journalMax)
+	defer cancel()
 	if rev == 0 {
 		if err := rq.syncUnless(local); err != nil {
 			return v, err
 		}
-		if rev, err = rq.cfg.Past.RevAt(rq.ctx, at); err != nil {
+		if rev, err = rq.cfg.Past.RevAt(ctx, at); err != nil {
 			return v, err
 		}
 	}
@@ -105,7 +110,7 @@ func (rq *request) pastView(path string, rev int64, at time.Time, local bool) (v
 	if err := rq.durable.AwaitRev(rq.ctx, rev, path, time.Now()); err != nil {
 		return v, err
 	}
-	return rq.cfg.Past.View(rq.ctx, rev, path)
+	return rq.cfg.Past.View(ctx, rev, path)
 }
 
 // viewAt returns the state at a revision from the history.

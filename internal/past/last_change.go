@@ -13,7 +13,7 @@ import (
 
 // LastChange returns the revision of the latest change of the files at or below a path that a user
 // may read. That can be a deletion, which only the history or the journal still has. Errors: those
-// of View, rights.ErrDenied, and store.ErrNoEnt if there are no such files, and no deletion is
+// of Parts, rights.ErrDenied, and store.ErrNoEnt if there are no such files, and no deletion is
 // known.
 func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) (int64, error) {
 	v := r.store.View()
@@ -25,7 +25,7 @@ func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) 
 		return 0, err
 	}
 
-	files, last := s.count(ctx, v)
+	files, last := s.count(ctx, Part{View: v})
 	last = max(last, s.lastInHistory(ctx, v, last))
 	if last > firstRev(v) || ctx.Err() != nil {
 		return last, ctx.Err()
@@ -35,11 +35,16 @@ func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) 
 
 	// hadOthers reports whether files of a revision were deleted later. No file is newer than it.
 	hadOthers := func(rev int64) (bool, error) {
-		then, err := r.View(ctx, lost.LastKept(rev), path)
-		if err != nil {
-			return false, err
+		had := 0
+		for then, err := range r.Parts(ctx, lost.LastKept(rev), path) {
+			if err != nil {
+				return false, err
+			}
+			n, _ := s.count(ctx, then)
+			if had += n; had > files {
+				break
+			}
 		}
-		had, _ := s.count(ctx, then)
 		return had != files, ctx.Err()
 	}
 
@@ -103,11 +108,11 @@ func newSubtree(path string, who *rights.User) (subtree, error) {
 	return subtree{[2]store.Glob{at, below}, who}, nil
 }
 
-// count returns the number of the files in a view, and their highest revision.
-func (s subtree) count(ctx context.Context, v store.View) (files int, last int64) {
+// count returns the number of the files in a part, and their highest revision.
+func (s subtree) count(ctx context.Context, p Part) (files int, last int64) {
 	for _, g := range s.globs {
-		sight.New(ctx, v, s.who).Walk(g, func(_ string, _ []byte, rev int64) bool {
-			files, last = files+1, max(last, rev)
+		p.Search(ctx, s.who, g, func(f *store.File) bool {
+			files, last = files+1, max(last, f.Rev)
 			return ctx.Err() == nil
 		})
 	}

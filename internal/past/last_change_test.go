@@ -36,6 +36,9 @@ func TestLastChange(t *testing.T) {
 			}
 		}
 
+		if seed%2 == 0 {
+			n.SetMaxBytes(1) // each file is a part
+		}
 		r := past.New(n.Store, n)
 		for _, path := range append(rightstest.Files(), "/d1", "/d2", "/d1/d1", "/none") {
 			var want int64

@@ -1,21 +1,22 @@
 // Package past answers reads of states that the history of a node no longer has, from the journal
 // of the node. From the files that a read concerns, a Reader builds a small store. So the same code
 // answers all reads, and the present rights of a user hold for the past, too.
+//
+// Files that do not fit into the memory at once are read in parts, by ranges of paths. Each part is
+// of the same revision, whichever snapshot of the journal it comes from.
 package past
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/store"
 )
 
@@ -27,20 +28,12 @@ type Journal interface {
 	// LastChange returns the latest revision in (after, upTo] that changed a file of an area, as
 	// far as the journal has them, or 0.
 	LastChange(ctx context.Context, area Area, after, upTo int64) (rev int64, err error)
-	// Files yields files of one revision, in any order. An error is the last value.
-	Files(ctx context.Context, w Wanted) iter.Seq2[store.File, error]
+	// Files yields the files that Wanted.Selection selects, in any order, until yield returns false.
+	// It returns where the range of their paths ends, or "" if it has no end.
+	Files(ctx context.Context, w Wanted, yield func(store.File) bool) (last string, err error)
+	// Progress returns a number that grows while the journal is read.
+	Progress() int64
 }
-
-// Wanted selects the files that a Journal yields.
-type Wanted struct {
-	Rev  int64
-	Area Area
-	Most int64 // bytes, as Weight counts them; beyond it the error is ErrLarge
-}
-
-// Weight returns how many bytes a file counts: at most as many as in store.Sizes, without its
-// directories.
-func Weight(f *store.File) int64 { return int64(len(f.Path)+len(f.Value)) + store.EntryWeight }
 
 // JournalError is the error of a Journal that does not have a state.
 type JournalError struct {
@@ -61,7 +54,7 @@ func beginText(t time.Time) string {
 }
 
 var (
-	// ErrLarge is returned if the node has no room for the files of a read.
+	// ErrLarge is returned if a read needs all its files at once, and the node has no room for them.
 	ErrLarge = errors.New("the node has no room for so many old files: read fewer of them at a time")
 	// ErrBusy is returned if too many clients read old files.
 	ErrBusy = errors.New("too many clients read old files here: try again, or ask another node")
@@ -79,9 +72,10 @@ func (e *TooLateError) Is(target error) bool { return target == store.ErrTooLate
 // Limits of a Reader.
 const (
 	maxWaiting = 16               // requests that wait for the journal; beyond it ErrBusy
-	maxTime    = 25 * time.Second // of a request, which is less than the time for an answer over HTTP
+	maxStall   = 25 * time.Second // a request ends if the journal makes no progress for so long
 	keepTime   = 30 * time.Second // for which files are kept after their last use, because a walk comes in pages
 	maxBytes   = 1e9              // of all files, if the tree has no limit
+	fullShare  = 8                // next to a full tree, old files get its limit divided by this
 )
 
 // Reader reads the past of a node. Any goroutine may use it. One request at a time asks the
@@ -96,10 +90,10 @@ type Reader struct {
 	trees []*tree // the latest is the last one
 }
 
-// tree has the files of an area, and those below ctl.Dir, which say how long files live.
+// tree has the files that a Journal has yielded.
 type tree struct {
-	rev   int64
-	area  Area
+	Wanted
+	last  string // as of Journal.Files
 	store *store.Store
 	bytes int64
 	old   *time.Timer // drops it
@@ -113,29 +107,44 @@ func New(st *store.Store, j Journal) *Reader {
 // View returns the state at a revision, for reads of a path, or of files that match a glob. Other
 // files can be missing there. Errors: store.ErrFuture, store.ErrTooLate, ErrLarge, ErrBusy.
 func (r *Reader) View(ctx context.Context, rev int64, path string) (store.View, error) {
-	v, err := r.store.At(rev)
-	if !errors.Is(err, store.ErrTooLate) || rev < 1 {
-		return v, err
+	p, err := r.readPart(ctx, Wanted{Rev: rev, Area: AreaOf(path)}, true)
+	if err == nil && p.last != "" {
+		return store.View{}, ErrLarge
+	}
+	return p.View, err
+}
+
+// readPart returns the part that begins after w.After. With whole, it does not use a kept part
+// that lacks later files, because there may be room for all of them by now.
+func (r *Reader) readPart(ctx context.Context, w Wanted, whole bool) (Part, error) {
+	v, err := r.store.At(w.Rev)
+	if !errors.Is(err, store.ErrTooLate) || w.Rev < 1 {
+		return Part{View: v, after: w.After}, err
 	}
 
-	if LostIn(r.store.View()).Has(rev) { // the journal may have changes that the cluster has dropped
-		return store.View{}, &TooLateError{fmt.Sprintf("revision %d was lost when the cluster recovered", rev)}
+	if LostIn(r.store.View()).Has(w.Rev) { // the journal may have changes that the cluster has dropped
+		return Part{}, &TooLateError{fmt.Sprintf("revision %d was lost when the cluster recovered", w.Rev)}
 	}
 
-	area := AreaOf(path)
-	t := r.findTree(rev, area)
+	t := r.findTree(w, whole)
 	if t == nil {
-		err := r.askJournal(ctx, fmt.Sprint("revision ", rev), func(ctx context.Context) (err error) {
-			if t = r.findTree(rev, area); t == nil { // another request may have asked for it
-				t, err = r.loadTree(ctx, rev, area)
+		err := r.askJournal(ctx, fmt.Sprint("revision ", w.Rev), func(ctx context.Context) (err error) {
+			if t = r.findTree(w, whole); t == nil { // another request may have asked for it
+				t, err = r.loadTree(ctx, w)
 			}
 			return err
 		})
 		if err != nil {
-			return store.View{}, err
+			return Part{}, err
 		}
 	}
-	return t.store.At(rev)
+
+	p := Part{after: w.After}
+	if !w.Area.isCommon() {
+		p.last = t.last
+	}
+	p.View, err = t.store.At(w.Rev)
+	return p, err
 }
 
 // RevAt returns the revision that the tree had at a time. It follows the rule of origin.RevAt.
@@ -163,7 +172,7 @@ func (r *Reader) askJournal(ctx context.Context, moment string, ask func(context
 	if r.journal == nil {
 		return r.tooLate(moment, "the node has no journal")
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxTime)
+	ctx, cancel := r.untilStalled(ctx)
 	defer cancel()
 	if err := r.takeTurn(ctx); err != nil {
 		return err
@@ -171,10 +180,31 @@ func (r *Reader) askJournal(ctx context.Context, moment string, ask func(context
 	defer func() { <-r.turn }()
 
 	err := ask(ctx)
-	if errors.As(err, new(*JournalError)) {
+	switch {
+	case errors.As(err, new(*JournalError)):
 		return r.tooLate(moment, err.Error())
+	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
+		return context.Cause(ctx)
 	}
 	return err
+}
+
+// untilStalled returns a context that ends, with the cause context.DeadlineExceeded, when the
+// journal has made no progress for maxStall. So a large journal may take any time, and a disk that
+// hangs may not.
+func (r *Reader) untilStalled(ctx context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	seen := r.journal.Progress()
+	go func() {
+		for wait.Sleep(ctx, maxStall); ctx.Err() == nil; wait.Sleep(ctx, maxStall) {
+			now := r.journal.Progress()
+			if now == seen {
+				cancel(context.DeadlineExceeded)
+			}
+			seen = now
+		}
+	}()
+	return ctx, func() { cancel(nil) }
 }
 
 // takeTurn waits until it has filled r.turn.
@@ -188,7 +218,7 @@ func (r *Reader) takeTurn(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 	}
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		return ErrBusy
 	}
 	return ctx.Err()
@@ -203,12 +233,13 @@ func (r *Reader) tooLate(moment, why string) error {
 	return &TooLateError{text + "; " + why}
 }
 
-// findTree returns a tree that has the files of an area, or nil.
-func (r *Reader) findTree(rev int64, area Area) *tree {
+// findTree returns a tree for readPart, or nil.
+func (r *Reader) findTree(w Wanted, whole bool) *tree {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, t := range r.trees {
-		if t.rev == rev && (t.area.Contains(area) || ctlArea.Contains(area)) {
+		hasRange := t.After == "" && t.last == "" || t.After == w.After && !whole
+		if t.Rev == w.Rev && (w.Area.isCommon() || hasRange && t.Area.selects(w.Area)) {
 			t.old.Reset(keepTime)
 			return t
 		}
@@ -216,13 +247,17 @@ func (r *Reader) findTree(rev int64, area Area) *tree {
 	return nil
 }
 
-// loadTree asks the journal for a tree, and keeps it.
-func (r *Reader) loadTree(ctx context.Context, rev int64, area Area) (*tree, error) {
+// loadTree asks the journal for a tree, and keeps it. Other trees stay if all files fit next to
+// them.
+func (r *Reader) loadTree(ctx context.Context, w Wanted) (t *tree, err error) {
 	room, kept := r.room()
-	t, err := r.readFiles(ctx, Wanted{rev, area, room - kept})
-	if errors.Is(err, ErrLarge) && kept > 0 {
+	if w.Most = room - kept; kept > 0 && w.Most > 0 && w.After == "" {
+		t, err = r.readFiles(ctx, w)
+	}
+	if err == nil && (t == nil || t.last != "") || errors.Is(err, ErrLarge) {
 		r.dropTrees(func(*tree) bool { return true })
-		t, err = r.readFiles(ctx, Wanted{rev, area, room})
+		w.Most = room
+		t, err = r.readFiles(ctx, w)
 	}
 	if err != nil {
 		return nil, err
@@ -235,8 +270,9 @@ func (r *Reader) loadTree(ctx context.Context, rev int64, area Area) (*tree, err
 	return t, nil
 }
 
-// room returns how many bytes old trees may have, and how many they have. Together with the present
-// tree they stay below its limit.
+// room returns how many bytes old trees may have, and how many they have. They get what the present
+// tree leaves of its limit, and at least a share of that limit. The memory of a node has room for a
+// whole second tree.
 func (r *Reader) room() (most, kept int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -244,7 +280,7 @@ func (r *Reader) room() (most, kept int64) {
 		kept += t.bytes
 	}
 	sizes := r.store.Sizes()
-	return max(0, min(sizes.MaxBytes-sizes.Bytes, maxBytes)), kept
+	return min(max(sizes.MaxBytes-sizes.Bytes, sizes.MaxBytes/fullShare), maxBytes), kept
 }
 
 func (r *Reader) dropTrees(drops func(*tree) bool) {
@@ -260,55 +296,17 @@ func (r *Reader) dropTrees(drops func(*tree) bool) {
 
 // readFiles builds a store from files of the journal.
 func (r *Reader) readFiles(ctx context.Context, w Wanted) (*tree, error) {
-	t := &tree{rev: w.Rev, area: w.Area}
+	t := &tree{Wanted: w}
 	var failure error
 	st, err := store.Restore(store.Config{}, w.Rev, w.Rev, func(yield func(store.File) bool) {
-		for f, err := range r.journal.Files(ctx, w) {
-			if t.bytes += Weight(&f); err == nil && t.bytes > w.Most {
-				err = ErrLarge
-			}
-			if failure = err; err != nil || !yield(f) {
-				return
-			}
-		}
+		t.last, failure = r.journal.Files(ctx, w, func(f store.File) bool {
+			t.bytes += weight(&f)
+			return yield(f)
+		})
 	})
 	if failure != nil {
 		return nil, failure
 	}
 	t.store = st
 	return t, err
-}
-
-// Area is the files that a read concerns: a path, and the files below it; or those that match a
-// glob with wildcards.
-type Area struct{ text string }
-
-var ctlArea = Area{ctl.Dir}
-
-// AreaOf returns the area of a path or a glob.
-func AreaOf(path string) Area {
-	if dir, ok := strings.CutSuffix(path, "/**"); ok && !hasWildcard(dir) {
-		path = dir
-	}
-	return Area{cmp.Or(path, "/")}
-}
-
-func hasWildcard(path string) bool { return strings.ContainsAny(path, "*?") }
-
-// String returns the path or the glob.
-func (a Area) String() string { return a.text }
-
-// Contains reports whether all files of another area are known to be in this one.
-func (a Area) Contains(other Area) bool {
-	return a == other || !hasWildcard(a.text) && strings.HasPrefix(other.text, strings.TrimSuffix(a.text, "/")+"/")
-}
-
-// Matcher returns a function that reports whether a Journal yields the file at a path: those of the
-// area, and those below ctl.Dir.
-func (a Area) Matcher() (func(path string) bool, error) {
-	if !hasWildcard(a.text) {
-		return func(path string) bool { return a.Contains(Area{path}) || ctl.Contains(path) }, nil
-	}
-	g, err := store.CompileGlob(a.text)
-	return func(path string) bool { return g.Match(path) || ctl.Contains(path) }, err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
 	"github.com/ha/doozer/internal/rights/rightstest"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/store"
 )
@@ -182,35 +182,36 @@ func TestFilesAreKeptForAWhile(t *testing.T) {
 	})
 }
 
-// The files of the past and of the present together stay below the limit of the tree.
+// A view of old files gets what the tree leaves of its limit, and at least a share of the limit.
 func TestTooManyOldFiles(t *testing.T) {
 	n := minutes(t)
-	n.Set(noon, "/b", strings.Repeat("b", 5000))
+	n.Set(noon, "/b/1", strings.Repeat("b", 2500))
+	n.Set(noon, "/b/2", strings.Repeat("b", 2500))
 	for range 8 {
 		n.Set(noon, "/c", "")
 	}
 
 	r := past.New(n.Store, n)
 	n.SetMaxBytes(n.Sizes().Bytes + 6000)
-	_, err := r.View(t.Context(), 21, "/b")
+	_, err := r.View(t.Context(), 22, "/b")
 	assert.Equal(t, nil, err)
-	_, err = r.View(t.Context(), 22, "/b") // takes the place of the other one
+	_, err = r.View(t.Context(), 23, "/b") // takes the place of the other one
 	assert.Equal(t, nil, err)
-	n.SetMaxBytes(n.Sizes().Bytes + 4000)
-	_, err = r.View(t.Context(), 21, "/b")
+	n.SetMaxBytes(n.Sizes().Bytes)
+	_, err = r.View(t.Context(), 22, "/b")
 	assert.Equal(t, past.ErrLarge, err)
-	_, err = r.View(t.Context(), 21, "/a")
+	_, err = r.View(t.Context(), 22, "/b") // the first part is kept, and is not all
+	assert.Equal(t, past.ErrLarge, err)
+	_, err = r.View(t.Context(), 22, "/a")
 	assert.Equal(t, nil, err)
 }
 
 // silent is a journal whose disk does not answer.
 type silent struct{ past.Journal }
 
-func (silent) Files(ctx context.Context, _ past.Wanted) iter.Seq2[store.File, error] {
-	return func(yield func(store.File, error) bool) {
-		<-ctx.Done()
-		yield(store.File{}, ctx.Err())
-	}
+func (silent) Files(ctx context.Context, _ past.Wanted, _ func(store.File) bool) (string, error) {
+	<-ctx.Done()
+	return "", ctx.Err()
 }
 
 // However many clients read the past of a node whose journal hangs, each gets an answer soon, and
@@ -242,6 +243,45 @@ func TestJournalHangs(t *testing.T) {
 		_, err := r.View(t.Context(), 18, "/a")
 		assert.Equal(t, nil, err)
 	})
+}
+
+// slow is a journal that makes progress for some time, and then answers or hangs.
+type slow struct {
+	past.Journal
+	until time.Time
+	hangs bool
+}
+
+func (j slow) Progress() int64 { return min(time.Now().Unix(), j.until.Unix()) }
+
+func (j slow) Files(ctx context.Context, w past.Wanted, yield func(store.File) bool) (string, error) {
+	if wait.Sleep(ctx, time.Until(j.until)); j.hangs {
+		<-ctx.Done()
+	}
+	return j.Journal.Files(ctx, w, yield)
+}
+
+// A journal may take any time while it makes progress. Other requests wait for it.
+func TestSlowJournal(t *testing.T) {
+	for _, hangs := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n := minutes(t)
+			j := slow{n, time.Now().Add(time.Hour), hangs}
+			r := past.New(n.Store, j)
+			results := make(chan error)
+			for rev := range int64(2) {
+				go func() {
+					_, err := r.View(t.Context(), 5+rev, "/a")
+					results <- err
+				}()
+			}
+			for range 2 {
+				err, late := <-results, time.Since(j.until)
+				assert.Equal(t, hangs, err != nil, err)
+				assert.T(t, late >= 0 && late < time.Minute, late)
+			}
+		})
+	}
 }
 
 // A journal can have changes that a recovery has dropped. No read of the past shows them.

@@ -24,18 +24,16 @@ func Selects(root, path string) bool {
 // readTree reads a file, or all files below a directory, at a revision. There can be none.
 func readTree(ctx context.Context, c *client.Client, root string, rev int64) (Tree, error) {
 	at, t := client.Past(rev), make(Tree)
-	_, kind, err := c.Stat(ctx, root, at)
-	if errors.Is(err, client.ErrNotDir) || err == nil && kind == client.Missing {
+	glob := root
+	switch _, kind, err := c.Get(ctx, root, at); { // Stat would need all files of a directory at once
+	case errors.Is(err, client.ErrIsDir):
+		glob = globBelow(root)
+	case errors.Is(err, client.ErrNotDir), err == nil && kind == client.Missing:
 		return t, nil
-	}
-	if err != nil {
+	case err != nil:
 		return nil, err
 	}
 
-	glob := root
-	if kind == client.Dir {
-		glob = globBelow(root)
-	}
 	for f, err := range c.Walk(ctx, glob, at) {
 		if err != nil {
 			return nil, err

@@ -2,6 +2,7 @@ package child
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/journal"
@@ -41,10 +43,10 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 	if netenv.IsReal(ctx) { // a StandIn has no process of its own
 		yieldToOthers()
 	}
-	r := &reading{question: q, disk: journal.DiskOf(ctx), progress: func(int64) error { return ctx.Err() }}
+	r := &reading{question: q, disk: journal.DiskOf(ctx), progress: signProgress(ctx, out)}
 	t, err := r.repeatWhilePruned()
 	var lacks *past.JournalError
-	a := answer{Rev: r.found}
+	a := answer{Rev: r.found, Last: r.last}
 	switch {
 	case errors.As(err, &lacks):
 		a = answer{Begins: lacks.Begins, Lacks: lacks.Why}
@@ -60,6 +62,22 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer) error {
 	return journal.WriteSnapshot(out, t.Head, t.Match(store.MustCompileGlob("/**")))
 }
 
+// signEvery is the time between two signs of progress.
+const signEvery = time.Second
+
+// signProgress returns a function that writes spaces to out while it is called, until ctx ends.
+func signProgress(ctx context.Context, out io.Writer) journal.Progress {
+	signed := time.Now()
+	return func(int64) error {
+		if time.Since(signed) < signEvery {
+			return ctx.Err()
+		}
+		signed = time.Now()
+		_, err := io.WriteString(out, " ")
+		return cmp.Or(ctx.Err(), err)
+	}
+}
+
 // reading is the search for an answer.
 type reading struct {
 	question
@@ -67,6 +85,7 @@ type reading struct {
 	progress journal.Progress
 	archive  *journal.Archive
 	found    int64
+	last     string // where the range of the files ends
 }
 
 // repeatWhilePruned reads again if files of the journal were dropped meanwhile.
@@ -111,11 +130,21 @@ func (r *reading) read() (t *journal.Tree, err error) {
 	if r.Rev < begins.Rev {
 		return nil, early
 	}
-	matches, err := past.AreaOf(r.Area).Matcher()
+	return r.selectFiles()
+}
+
+// selectFiles returns the files that the question is about, and sets where their range ends.
+func (r *reading) selectFiles() (*journal.Tree, error) {
+	s, last, err := past.Wanted{Area: past.AreaOf(r.Area), After: r.AfterPath, Most: r.Most}.Selection()
 	if err != nil {
 		return nil, err
 	}
-	return r.archive.SelectAt(r.Rev, journal.Selection{Match: matches, Weigh: past.Weight, Most: r.Most}, r.progress)
+	if matches := s.Match; !r.Parts {
+		s.Match, s.Narrow = func(path string) bool { return matches(path) || ctl.Contains(path) }, nil
+	}
+	t, err := r.archive.SelectAt(r.Rev, s, r.progress)
+	r.last = *last
+	return t, err
 }
 
 // findRev returns the latest revision at the time of the question, or the error early if that is
@@ -159,6 +188,9 @@ func (r *reading) findLastChange() (found int64, err error) {
 		}
 
 		for rec, err := range r.archive.Records(after+1, upTo) {
+			if err := r.progress(0); err != nil {
+				return 0, err
+			}
 			switch {
 			case err == nil && slices.ContainsFunc(rec.Changes, inArea):
 				found = rec.Rev

@@ -16,14 +16,21 @@ type question struct {
 	Area string `json:"area,omitempty"` // of past.Area
 	Most int64  `json:"most,omitempty"` // see past.Wanted
 
+	// Parts says that the node takes a part of the files, which begins after AfterPath. An older node
+	// needs all of them at once, and all links. It still runs after a new package was installed.
+	Parts     bool   `json:"parts,omitempty"`
+	AfterPath string `json:"after_path,omitempty"`
+
 	Change bool  `json:"change,omitempty"` // in Area, up to Rev
 	After  int64 `json:"after,omitempty"`  // with Change: only later ones count
 }
 
-// answer has one of the errors if the journal does not have what the node wants.
+// answer has one of the errors if the journal does not have what the node wants. Spaces
+// come before it, as signs of progress.
 type answer struct {
 	Rev    int64     `json:"rev,omitempty"`
+	Last   string    `json:"last,omitempty"`  // see past.Journal.Files
 	Begins time.Time `json:"begins,omitzero"` // the journal begins later, at this time
 	Lacks  string    `json:"lacks,omitempty"` // another reason
-	Large  bool      `json:"large,omitempty"` // the files have more bytes than the node wants
+	Large  bool      `json:"large,omitempty"` // the files do not fit, and one side knows no parts
 }

@@ -7,11 +7,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"iter"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/past"
@@ -24,6 +25,8 @@ type PastReader struct {
 	dir     string // of the journal
 	program Program
 	running chan struct{} // one element for each process
+
+	received atomic.Int64 // bytes, from all processes
 }
 
 // maxProcesses is how many processes there are at most. All but one have been killed, and wait for
@@ -56,30 +59,38 @@ func (r *PastReader) askRev(ctx context.Context, q question) (int64, error) {
 }
 
 // Files implements past.Journal.
-func (r *PastReader) Files(ctx context.Context, w past.Wanted) iter.Seq2[store.File, error] {
-	return func(yield func(store.File, error) bool) {
-		a, err := r.ask(ctx, question{Rev: w.Rev, Area: w.Area.String(), Most: w.Most})
-		if err != nil {
-			yield(store.File{}, err)
-			return
-		}
-		defer a.end()
+func (r *PastReader) Files(ctx context.Context, w past.Wanted, yield func(store.File) bool) (string, error) {
+	a, err := r.ask(ctx, question{Rev: w.Rev, Area: w.Area.String(), Most: w.Most, Parts: true, AfterPath: w.After})
+	if err != nil {
+		return "", err
+	}
+	defer a.end()
 
-		s, err := journal.NewSnapshotReader(a.out, "the answer of the journal")
+	s, err := journal.NewSnapshotReader(a.out, "the answer of the journal")
+	if err != nil {
+		return "", a.explain(err)
+	}
+	for f, err := range s.Files() {
 		if err != nil {
-			yield(store.File{}, a.explain(err))
-			return
+			return "", a.explain(err)
 		}
-
-		for f, err := range s.Files() {
-			if err != nil {
-				err = a.explain(err)
-			}
-			if !yield(f, err) || err != nil {
-				return
-			}
+		if !yield(f) {
+			break
 		}
 	}
+	return a.Last, nil
+}
+
+// Progress implements past.Journal.
+func (r *PastReader) Progress() int64 { return r.received.Load() }
+
+// countedOutput returns a reader for the output of a process, which counts as progress.
+func (r *PastReader) countedOutput(out io.Reader) *bufio.Reader {
+	count := journal.Progress(func(bytes int64) error {
+		r.received.Add(bytes)
+		return nil
+	})
+	return bufio.NewReaderSize(count.Reader(out), 1<<16)
 }
 
 // process is a doozer-backup that answers a question.
@@ -100,7 +111,7 @@ func (r *PastReader) ask(ctx context.Context, q question) (*process, error) {
 	select {
 	case r.running <- struct{}{}:
 	case <-ctx.Done():
-		if errors.Is(ctx.Err(), context.Canceled) {
+		if !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 			return nil, ctx.Err()
 		}
 		return nil, &past.JournalError{Why: "the disk of the journal does not answer"}
@@ -155,7 +166,7 @@ func (r *PastReader) start(ctx context.Context, q question) (*process, error) {
 	}
 	defer theirs.Close()
 
-	p := &process{program: r.program, ctx: ctx, out: bufio.NewReaderSize(out, 1<<16), gone: make(chan struct{})}
+	p := &process{program: r.program, ctx: ctx, out: r.countedOutput(out), gone: make(chan struct{})}
 	cmd := exec.Command(path, AnswerCommand)
 	cmd.Env, cmd.Stdout, cmd.Stderr = r.program.Env, theirs, &p.errs
 	in, err := cmd.StdinPipe()
@@ -196,7 +207,7 @@ func (p *process) explain(why error) error {
 	}
 
 	switch err := p.ctx.Err(); { // then the process was killed
-	case errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(context.Cause(p.ctx), context.DeadlineExceeded):
 		return &past.JournalError{Why: "the journal does not answer in time"}
 	case err != nil:
 		return err

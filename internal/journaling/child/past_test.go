@@ -3,17 +3,19 @@ package child
 import (
 	"context"
 	"fmt"
-	"iter"
 	"log/slog"
 	"math"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
@@ -117,14 +119,16 @@ func TestRevAt(t *testing.T) {
 	}
 }
 
-func read(files iter.Seq2[store.File, error]) (text string, err error) {
-	for f, err := range files {
-		if err != nil {
-			return text, err
-		}
+// read returns the wanted files, and where their range ends.
+func read(ctx context.Context, r *PastReader, w past.Wanted) (text string, err error) {
+	last, err := r.Files(ctx, w, func(f store.File) bool {
 		text += fmt.Sprintf("%s %s %d\n", f.Path, f.Value, f.Rev)
+		return true
+	})
+	if last != "" {
+		text += "up to " + last
 	}
-	return text, nil
+	return text, err
 }
 
 func TestFiles(t *testing.T) {
@@ -140,13 +144,14 @@ func TestFiles(t *testing.T) {
 		{15, "/a", math.MaxInt64, "/a/x 14 14\n/ctl/name first 10\n"},
 		{15, "/a*", math.MaxInt64, "/ab first 10\n/ctl/name first 10\n"},
 		{46, "/", math.MaxInt64, "/a/x 46 46\n/ab second 40\n/b/y second 40\n/ctl/name second 40\n"},
-		{46, "/", 4 * store.EntryWeight, past.ErrLarge.Error()},
+		{46, "/", 3 * store.EntryWeight, "/a/x 46 46\n/ab second 40\n/ctl/name second 40\nup to /ab"},
+		{46, "/", 0, "/a/x 46 46\n/ctl/name second 40\nup to /a/x"},
 		{46, "/b", 4 * store.EntryWeight, "/b/y second 40\n/ctl/name second 40\n"},
 		{9, "/a", math.MaxInt64, "the journal begins at 2026-10-01T12:10:00Z"},
 		{30, "/a", math.MaxInt64, "the journal lacks changes of that time"},
 		{60, "/a", math.MaxInt64, "the journal lacks changes of that time"},
 	} {
-		got, err := read(r.Files(t.Context(), past.Wanted{Rev: c.rev, Area: past.AreaOf(c.area), Most: c.most}))
+		got, err := read(t.Context(), r, past.Wanted{Rev: c.rev, Area: past.AreaOf(c.area), Most: c.most})
 		if err != nil {
 			got = err.Error()
 		}
@@ -159,8 +164,75 @@ func TestFiles(t *testing.T) {
 	assert.Equal(t, nil, err)
 	j.Journal = again
 	j.set(52)
-	got, err := read(r.Files(t.Context(), past.Wanted{Rev: 52, Area: past.AreaOf("/a/x"), Most: math.MaxInt64}))
+	got, err := read(t.Context(), r, past.Wanted{Rev: 52, Area: past.AreaOf("/a/x"), Most: math.MaxInt64})
 	assert.Equal(t, "/a/x 52 52\n/ctl/name second 40\n", got, err)
+}
+
+// Parts are bounded, and together they are the tree of their revision, although files come and go
+// while the journal is read, and the journal gets a snapshot between two parts.
+func TestParts(t *testing.T) {
+	j, rnd := newJournal(t), rand.New(rand.NewPCG(1, 2))
+	const rev, most = 200, 8 * store.EntryWeight
+	for next := int64(51); next <= rev+20; next++ {
+		c := &journal.Change{Path: fmt.Sprintf("/d%s/%d", []string{"", "-x"}[rnd.IntN(2)], rnd.IntN(20))}
+		if c.Del = rnd.IntN(4) == 0; !c.Del {
+			c.Value = fmt.Append(nil, next)
+		}
+		assert.Equal(t, nil, j.Append(&journal.Record{Rev: next, Time: timeOf(next).UnixNano(), Changes: []*journal.Change{c}}))
+	}
+	assert.Equal(t, nil, j.Commit())
+	a, err := journal.Disk{}.Read(j.dir)
+	assert.Equal(t, nil, err)
+
+	r, w := readerOf(j.dir, os.Executable), past.Wanted{Rev: rev, Area: past.AreaOf("/d*/*"), Most: most}
+	got := make(map[string]store.File)
+	for parts := int64(1); parts == 1 || w.After != ""; parts++ {
+		before := len(got)
+		w.After, err = r.Files(t.Context(), w, func(f store.File) bool {
+			if _, twice := got[f.Path]; !ctl.Contains(f.Path) {
+				assert.T(t, !twice, f.Path)
+				got[f.Path] = f
+			}
+			return true
+		})
+		assert.Equal(t, nil, err)
+		assert.T(t, int64(len(got)-before) <= most/store.EntryWeight, len(got)-before)
+
+		between, err := a.At(min(50+30*parts, rev+10), nil)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, nil, journal.SaveSnapshot(journal.SnapshotPath(j.dir, between.Head.Rev), between.Head,
+			between.Match(store.MustCompileGlob("/**"))))
+	}
+
+	want, err := a.SelectAt(rev, journal.Selection{Match: store.MustCompileGlob("/d*/*").Match}, nil)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, want.Files, got)
+}
+
+// A node that knows no parts would take one for all files.
+func TestOlderNodeGetsNoPart(t *testing.T) {
+	r := readerOf(newJournal(t).dir, os.Executable)
+	_, err := r.ask(t.Context(), question{Rev: 46, Area: "/", Most: 2 * store.EntryWeight})
+	assert.Equal(t, past.ErrLarge, err)
+}
+
+// A process shows its progress before it has the answer, and the node counts that.
+func TestSignsOfProgress(t *testing.T) {
+	var signs strings.Builder
+	synctest.Test(t, func(t *testing.T) {
+		progress := signProgress(t.Context(), &signs)
+		for range 6 {
+			time.Sleep(signEvery / 2)
+			assert.Equal(t, nil, progress(1))
+		}
+	})
+	assert.Equal(t, "   ", signs.String())
+
+	const line = `{"rev":7}`
+	r := readerOf(t.TempDir(), script(t, "echo '"+signs.String()+line+"'"))
+	rev, err := r.RevAt(t.Context(), noon, 1)
+	assert.Equal(t, int64(7), rev, err)
+	assert.Equal(t, int64(signs.Len()+len(line)+1), r.Progress())
 }
 
 // script returns a function that finds a shell script in place of doozer-backup.
@@ -186,8 +258,7 @@ func TestNoAnswer(t *testing.T) {
 		{script(t, "echo doozer-backup: the disk is gone >&2; exit 1"), "the journal cannot be read: the disk is gone"},
 		{script(t, `echo '{}'; echo nonsense`), "the journal cannot be read: not a file of a journal"},
 	} {
-		_, err := read(readerOf(dir, c.find).Files(t.Context(),
-			past.Wanted{Rev: 5, Area: past.AreaOf("/")}))
+		_, err := read(t.Context(), readerOf(dir, c.find), past.Wanted{Rev: 5, Area: past.AreaOf("/")})
 		why, ok := err.(*past.JournalError)
 		assert.T(t, ok && strings.HasPrefix(why.Why, c.why), c.why, err)
 	}

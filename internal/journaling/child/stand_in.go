@@ -1,7 +1,6 @@
 package child
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"io"
@@ -33,7 +32,7 @@ func (r *PastReader) startStandIn(ctx context.Context, question []byte) *process
 		out.Close()
 	})
 
-	p := &process{program: r.program, ctx: ctx, out: bufio.NewReader(out), end: end, gone: make(chan struct{})}
+	p := &process{program: r.program, ctx: ctx, out: r.countedOutput(out), end: end, gone: make(chan struct{})}
 	go func() {
 		if p.err = r.program.StandIn.Answer(life, io.MultiReader(bytes.NewReader(question), in), theirs); p.err != nil {
 			p.errs.WriteString(p.err.Error())

@@ -4,7 +4,6 @@ package pasttest
 import (
 	"cmp"
 	"context"
-	"iter"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -97,18 +96,34 @@ func (n *Node) LastChange(ctx context.Context, area past.Area, after, upTo int64
 }
 
 // Files implements past.Journal.
-func (n *Node) Files(ctx context.Context, w past.Wanted) iter.Seq2[store.File, error] {
+func (n *Node) Files(ctx context.Context, w past.Wanted, yield func(store.File) bool) (string, error) {
 	n.Asked.Add(1)
-	return func(yield func(store.File, error) bool) {
-		v, err := n.All.At(w.Rev)
-		if w.Rev < n.First {
-			err = &past.JournalError{Begins: n.timeOf(n.First)}
-		}
-		matches, wrong := w.Area.Matcher()
-		if err := cmp.Or(err, wrong, ctx.Err()); err != nil {
-			yield(store.File{}, err)
-			return
-		}
-		v.FilesWithFields(func(f *store.File) bool { return !matches(f.Path) || yield(*f, nil) })
+	v, err := n.All.At(w.Rev)
+	if w.Rev < n.First {
+		err = &past.JournalError{Begins: n.timeOf(n.First)}
 	}
+	s, last, wrong := w.Selection()
+	if err := cmp.Or(err, wrong, ctx.Err()); err != nil {
+		return "", err
+	}
+
+	files, bytes := make(map[string]store.File), int64(0)
+	v.FilesWithFields(func(f *store.File) bool {
+		if s.Match(f.Path) {
+			files[f.Path], bytes = *f, bytes+s.Weigh(f)
+		}
+		return true
+	})
+	if bytes > s.Most {
+		s.Narrow(files)
+	}
+	for path, f := range files {
+		if s.Match(path) && !yield(f) {
+			break
+		}
+	}
+	return *last, nil
 }
+
+// Progress implements past.Journal.
+func (n *Node) Progress() int64 { return 0 }

@@ -1,0 +1,90 @@
+package past
+
+import (
+	"context"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/store"
+)
+
+// Part is an old state with the files of a read whose paths are in (after, last], in the order of a
+// walk. An empty path is no bound. Other files can be missing.
+type Part struct {
+	View        store.View
+	after, last string
+}
+
+// Parts is View for any number of files. It yields one part after the other, in the order of a
+// walk. An error is the last value, also if the journal drops the revision between two parts.
+func (r *Reader) Parts(ctx context.Context, rev int64, path string) iter.Seq2[Part, error] {
+	return func(yield func(Part, error) bool) {
+		for w := (Wanted{Rev: rev, Area: AreaOf(path)}); ; {
+			p, err := r.readPart(ctx, w, false)
+			if w.After = p.last; !yield(p, err) || w.After == "" {
+				return
+			}
+		}
+	}
+}
+
+// Search calls fn for the files of the part that match a glob, and that a user may read, until fn
+// returns false. If ctx has ended, it may have left some out.
+func (p Part) Search(ctx context.Context, who *rights.User, g store.Glob, fn func(*store.File) bool) {
+	sight.New(ctx, p.View, who).Search(store.Search{Glob: g, After: p.after}, func(f *store.File) bool {
+		return isUpTo(f.Path, p.last) && fn(f)
+	})
+}
+
+func isUpTo(path, last string) bool { return last == "" || journal.ComparePaths(path, last) <= 0 }
+
+// Wanted selects the files that a Journal yields: those of an area and their links, from a path on
+// and as far as they fit. All other files of ctl.Dir come with them, and do not count.
+type Wanted struct {
+	Rev   int64
+	Area  Area
+	After string // only later paths, in the order of a walk; "": all
+	Most  int64  // bytes. One file is yielded even if it is larger
+}
+
+// weight returns how many bytes a file counts: at most as many as in store.Sizes, without its
+// directories.
+func weight(f *store.File) int64 { return int64(len(f.Path)+len(f.Value)) + store.EntryWeight }
+
+// Selection returns the wanted files, for one reading of a journal. Afterwards, last is where the
+// range of their paths ends, or "" if it has no end.
+//
+// The range only shrinks while the journal is read. So no change of a path in it was skipped.
+func (w Wanted) Selection() (s journal.Selection, last *string, err error) {
+	last = new(string)
+	inArea, err := w.Area.matcher()
+	s.Most = w.Most
+	s.Match = func(path string) bool {
+		return Area{path}.isCommon() || journal.ComparePaths(path, w.After) > 0 && isUpTo(path, *last) && inArea(path)
+	}
+	s.Weigh = func(f *store.File) int64 {
+		if (Area{f.Path}).isCommon() {
+			return 0
+		}
+		return weight(f)
+	}
+	s.Narrow = func(files map[string]store.File) {
+		left, fits := w.Most-w.Most/8, "" // with some room, or each further file would cause a sort
+		for _, path := range slices.SortedFunc(maps.Keys(files), journal.ComparePaths) {
+			bytes := s.Weigh(new(files[path]))
+			if bytes == 0 {
+				continue
+			}
+			if left -= bytes; left < 0 && fits != "" {
+				*last = fits
+				return
+			}
+			fits = path
+		}
+	}
+	return s, last, err
+}

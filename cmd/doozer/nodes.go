@@ -14,7 +14,9 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/secure"
 )
 
 // node is a node, with the facts from the tree and from its own status.
@@ -181,6 +183,10 @@ func countAlive(nodes []*node) (count int) {
 	return count
 }
 
+// portLingers is how long the port of a killed node may still accept connections. They end as those
+// to a node without TLS do.
+const portLingers = 500 * time.Millisecond
+
 // askNodes asks all nodes for their status at the same time.
 func (cl *cluster) askNodes(ctx context.Context, inv *invocation) {
 	ctx, cancel := context.WithTimeout(ctx, inv.patience.node)
@@ -189,6 +195,9 @@ func (cl *cluster) askNodes(ctx context.Context, inv *invocation) {
 	for _, n := range cl.nodes {
 		wg.Go(func() {
 			err := n.askStatus(ctx, inv)
+			if errors.Is(err, secure.ErrNotTLS) && wait.Sleep(ctx, portLingers) {
+				err = n.askStatus(ctx, inv)
+			}
 			var system syscall.Errno
 			switch {
 			case err != nil && ctx.Err() != nil:

@@ -2,13 +2,17 @@ package main
 
 import (
 	"bufio"
+	"net"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/secure/securetest"
 )
 
 // reports returns what a node says about the members a, b and c. For each, - is quick and s is
@@ -84,4 +88,23 @@ func TestStatusAndMembersNameSlowMember(t *testing.T) {
 	inv.printStatus(cl)
 	inv.out.Flush()
 	assert.T(t, strings.Contains(b.String(), "\nslow: c:1, which answers in 9ms\n"), b.String())
+}
+
+// A node that is killed during the handshake is gone, and not one without TLS.
+func TestNodeKilledInHandshake(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	defer l.Close()
+	go func() {
+		if c, err := l.Accept(); err == nil {
+			l.Close()
+			c.Close()
+		}
+	}()
+
+	n := &node{ID: strings.Repeat("A", 16), Addr: l.Addr().String()}
+	inv := new(invocation)
+	inv.tls, inv.patience.node = securetest.New(t, "ca").Client(t), time.Minute
+	(&cluster{nodes: []*node{n}}).askNodes(t.Context(), inv)
+	assert.Equal(t, syscall.ECONNREFUSED.Error(), n.Error)
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// ErrNotTLS means that the node did not answer the handshake.
-var ErrNotTLS = errors.New("it speaks no TLS (or it closed the connection for another reason: its log tells)")
+// ErrNotTLS means that the node did not answer the handshake. A node without TLS closes the
+// connection, but so does the system of a node that was just killed.
+var ErrNotTLS = errors.New("it ended the TLS handshake: it has just stopped, or it speaks no TLS (its log tells)")
 
 // Call does the client's side of the handshake on nc, a connection to the node at addr, host:port.
 // It reads the files again each time. The node needs a certificate for that host. After an error nc

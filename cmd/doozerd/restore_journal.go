@@ -66,7 +66,8 @@ func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer)
 		err = checkWriter(dir, "")
 	}
 	if err == nil {
-		err = runNode(ctx, alone, redact.NewLog(stderr, alone.logFormat, alone.level))
+		log := redact.NewLog(stderr, alone.logFormat, alone.level)
+		err = runNode(ctx, alone, slog.New(withoutUsersWarning{log.Handler()}))
 	}
 
 	switch failed := done(); {
@@ -84,6 +85,21 @@ func restoreJournal(ctx context.Context, opt *options, stdout, stderr io.Writer)
 	_, err = fmt.Fprintf(stdout, "The journal in %s has the restored tree. Start this node as usual, "+
 		"and the others with empty journals.\n", dir)
 	return err
+}
+
+// withoutUsersWarning is a log without the node's warning about restored users, because the report
+// of the command has that.
+type withoutUsersWarning struct{ slog.Handler }
+
+func (h withoutUsersWarning) Handle(ctx context.Context, r slog.Record) error {
+	if r.Message == ctl.OldUsersWarning {
+		return nil
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
+func (h withoutUsersWarning) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return withoutUsersWarning{h.Handler.WithAttrs(attrs)}
 }
 
 // forRestoreAlone returns the options of a node that restores a snapshot out of everyone's reach.
@@ -195,7 +211,11 @@ func (r *restoredTree) count(s *journal.SnapshotReader) iter.Seq2[store.File, er
 
 // String returns the lines that "doozer-backup restore" prints for the same tree.
 func (r *restoredTree) String() string {
+	lines := cli.RestoredSettings(r.settings)
+	if r.settings.Users > 0 {
+		lines = append(lines, "warning: "+ctl.OldUsersWarning)
+	}
 	return fmt.Sprintf("revision %d of %s: %s, %d bytes\n%s\n", r.head.Rev,
 		time.Unix(0, r.head.ChangeTime()).UTC().Format(time.RFC3339), cli.Plural(r.files, "file", "files"), r.size,
-		strings.Join(cli.RestoredSettings(r.settings), "\n"))
+		strings.Join(lines, "\n"))
 }

@@ -59,7 +59,7 @@ func TestRestoreAfterLossOfAllMachines(t *testing.T) {
 	h.start(0) // the others may start before or after
 	_, errs = must(append([]string{"doozerd"}, restore...)...)
 	assert.T(t, strings.Contains(errs, "also: 1 user, 1 group, 1 quota, /ctl/lease\n"), errs)
-	assert.T(t, strings.Contains(errs, "removed or replaced since the backup work again"), errs)
+	assert.Equal(t, 1, strings.Count(errs, "removed or replaced since the backup work again"), errs)
 	h.start(1)
 	h.start(2)
 	id = h.continues(t, id)

@@ -172,3 +172,11 @@ func TestReadFacts(t *testing.T) {
 	assert.Equal(t, []Slot{{"0", "A"}, {"1", ""}, {"2", "/../\x00"}}, f.Slots)
 	assert.Equal(t, map[string]string{"A": "a:1", "B": "unknown", "": "", "/../\x00": ""}, f.Addrs)
 }
+
+// Nothing has to be repaired while a node is about to continue.
+func TestCureOfShortWait(t *testing.T) {
+	other := Wait{"b:1", "a:1"}
+	assert.T(t, strings.HasPrefix(waiting([]Wait{other}).Cure, "Start or repair"))
+	short := ParseWait("a:1", Wait{"a:1", ForMoment + "all are there"}.String())
+	assert.T(t, strings.HasPrefix(waiting([]Wait{short, other}).Cure, "Look again"))
+}

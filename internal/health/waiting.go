@@ -11,6 +11,9 @@ type Wait struct {
 // ForCluster is what a node waits for while it knows no more exact reason.
 const ForCluster = "its cluster"
 
+// ForMoment begins what a node waits for if nothing is missing, and it continues by itself.
+const ForMoment = "a moment: "
+
 // ForJournals returns what a recovered node waits for, given why it refuses clients.
 func ForJournals(closed string) string { return "the journals: " + closed }
 
@@ -37,9 +40,12 @@ func ParseWait(addr, refusal string) Wait {
 // waiting returns the finding about nodes that wait.
 func waiting(nodes []Wait) Finding {
 	var clauses []string
+	cure := "Start or repair what is missing, and restart no node that runs"
 	for _, w := range nodes {
 		clauses = append(clauses, w.String())
+		if strings.HasPrefix(w.For, ForMoment) { // the others wait for this node
+			cure = "Look again in a few seconds, and restart no node that runs"
+		}
 	}
-	return Finding{Down, "waits", "no clients are served yet: " + list(clauses, "; "),
-		"Start or repair what is missing, and restart no node that runs"}
+	return Finding{Down, "waits", "no clients are served yet: " + list(clauses, "; "), cure}
 }

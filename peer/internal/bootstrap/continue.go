@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/peer/internal/clock"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -165,7 +166,7 @@ func (s *seeker) offeredBy(ctx context.Context, from recovery.Reply) (st *store.
 	return st, err
 }
 
-var errMoreOffers = errors.New("a moment: other nodes may have newer changes")
+var errMoreOffers = errors.New(health.ForMoment + "other nodes may have newer changes")
 
 // membersOf returns the processes that become members of a recovered cluster, this node first.
 func membersOf(self string, next *recovery.RecoveredCluster, round []seedReply) (members []founder) {

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -129,7 +130,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 		case next.AtOnce || next.AskAgain && s.lone:
 			rest, next.WaitFor = time.Millisecond, s.logged
 		case next.AskAgain:
-			rest, news, next.WaitFor = settleTime, nil, "a moment: all are there"
+			rest, news, next.WaitFor = settleTime, nil, health.ForMoment+"all are there"
 		case next.FoundWith != nil && s.cfg.Restore != nil:
 			me := s.me.Load()
 			return s.cfg.restoreCluster(ctx, me, founder{me.ID, me.Addr, s.reader.id})

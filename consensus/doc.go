@@ -66,7 +66,8 @@
 // The owner's first NOMINATE says that the owner has voted. With three members, that vote and the
 // receiver's own are a quorum. So the receiver learns the value when it votes (TestVotersLearn),
 // and its journal saves the write while the vote is on its way. LEARN leaves with the next message,
-// at the latest with the next heartbeat (TestLearnWaits).
+// at the latest with the next heartbeat (TestLearnWaits). Between regions, votes in round 1 go to
+// all members, so that larger clusters learn as early: see shared_votes.go.
 //
 // # Rules for each seqn that a message names
 //
@@ -112,13 +113,14 @@
 //   - message.go, step.go: the messages, and who may send which
 //   - paxos.go: acceptor, coordinator, the state of one log entry, and the messages from INVITE to
 //     VOTE
-//   - learn.go: LEARN and VALUE, with which all members get the result
+//   - learn.go, shared_votes.go: how all members get the result, by LEARN and VALUE or by the votes
 //   - window.go, config.go, slots.go: the open log entries, the members at each, and the entries
 //     that a message concerns
 //   - future_messages.go: messages about entries beyond the window
 //   - propose.go: how a mutation gets into the log
 //   - owner.go: how unused entries are skipped
-//   - pace.go, forward.go: slow and distant members
+//   - pace.go, distance.go: slow and distant members
+//   - forward.go, forward_target.go: how a node has its writes nominated by a member, and by which
 //   - heartbeat.go, fill.go: silent members, and how their entries are filled
 //   - retire.go: how a member ends without a change of the members
 //   - read.go, read_lease.go: linearizable reads, with a question or a read lease, and why they are

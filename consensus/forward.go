@@ -28,16 +28,20 @@ func (m *Machine) isFollower() bool {
 	return true
 }
 
+// delaysOthers reports whether the writes of all others would wait for entries of this member,
+// because it is slow or remote.
+func (m *Machine) delaysOthers() bool { return m.isLastinglySlow(m.self) || m.isRemote() }
+
 // chooseNominator returns the node that is to nominate the mutations of this node's clients: this
 // node itself, or a member to which they are forwarded. A follower forwards them, and so does a
-// slow member, because its own rounds would delay the writes of all others. chooseNominator returns
-// nil if there is no such node now.
+// member whose own entries would delay the others. chooseNominator returns nil if there is no such
+// node now.
 //
 // The nominator changes only when no mutation is under way, so those of one connection stay in
 // order. This does not hold if an answer takes too long.
 func (m *Machine) chooseNominator() *node {
 	to := m.self
-	if m.isFollower() || m.isLastinglySlow(m.self) {
+	if m.isFollower() || m.delaysOthers() {
 		if to = m.forwardTarget(); to == nil && !m.isFollower() {
 			to = m.self
 		}
@@ -74,33 +78,6 @@ func (m *Machine) forward(p *proposal, x *node) bool {
 	m.forwards.bytes += int64(len(p.value))
 	m.send(x, Message{Kind: Forward, Num: p.viaNum, Round: x.refusalHeard + 1, Value: p.value})
 	return true
-}
-
-// forwardTarget returns a member that accepts mutations. It stays the same while it does. A slow
-// member is chosen only by a follower that hears no other one.
-func (m *Machine) forwardTarget() *node {
-	if x := m.forwards.via; x != nil && x.pace < slow && m.acceptsForwards(x) && m.isMember(x) {
-		return x
-	}
-	m.forwards.via = nil
-	c := &m.configs[len(m.configs)-1]
-	first := m.rand.IntN(len(c.nodes))
-	for i := range c.nodes {
-		x := c.nodes[(first+i)%len(c.nodes)]
-		if x == m.self || !m.acceptsForwards(x) || x.pace == slow && (m.forwards.via != nil || !m.isFollower()) {
-			continue
-		}
-		if m.forwards.via = x; x.pace < slow {
-			break
-		}
-	}
-	return m.forwards.via
-}
-
-// acceptsForwards reports whether this node hears x, and x has not refused a mutation just now. An
-// immediate second attempt would only keep both busy.
-func (m *Machine) acceptsForwards(x *node) bool {
-	return m.hearsFrom(x) && m.now >= x.refusesUntil
 }
 
 // onForward takes a mutation that x forwarded, or refuses it for good.

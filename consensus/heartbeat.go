@@ -16,6 +16,7 @@ type beats struct {
 func (m *Machine) Tick(now int64) {
 	m.advanceClock(now)
 	m.expireProposals()
+	m.abandonDeadTargets()
 	m.expireReads()
 	m.expireReadLeases()
 	m.sendDueBeats()
@@ -160,6 +161,8 @@ func (m *Machine) sendDueBeats() {
 	}
 
 	m.judgePaces()
+	m.distance.judgeWriters()
+	m.reviewForwardTarget()
 	for _, x := range m.nodes {
 		m.sendBeat(x)
 	}

@@ -139,6 +139,7 @@ type Machine struct {
 	reading   reading
 	leases    leases
 	health    health
+	distance  distance
 	beats     beats
 	filling   filling
 	catchUp   catchUp
@@ -371,6 +372,7 @@ func (m *Machine) Applied(now int64, codes []int32, changes []Membership) {
 	}
 
 	m.writes[0] += int64(len(m.entries))
+	m.distance.all += weightOfWrite * int64(len(m.entries))
 	clear(m.entries)
 	m.entries = m.entries[:0]
 	m.applied, m.filling.delay = m.yielded, 0

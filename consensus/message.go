@@ -24,7 +24,8 @@ const (
 	Nominate
 	// Vote answers Nominate (accepted). Lo, Hi, Round; Num: the members with a read
 	// lease from the sender at that time, a bit for each place in the seqn's config.
-	// Named: those whose round the receiver coordinates.
+	// Named: those whose round the receiver coordinates. With Flag, it is a shared
+	// vote in round 1, for a member that is not the owner. Named: all.
 	Vote
 	// Reject says that the sender promised Round, which is higher than VRound (nack).
 	// Lo, Hi, Round, VRound. Named: those whose round VRound the receiver coordinates.

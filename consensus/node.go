@@ -28,6 +28,7 @@ type node struct {
 	judgedAt       int64      // when it was last judged like that
 	lateJudgements int        // since then, of a higher pace
 	awaitedBy      int        // how many healthy members say that it is not quick
+	outlying       bool       // a majority of the members says that it is not quick
 	pace           pace       // the highest that any healthy member says
 	slowSince      int64      // since when it has been slow; 0: it is not
 

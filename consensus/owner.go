@@ -82,10 +82,13 @@ func (m *Machine) skipTarget() int64 {
 //
 // A far or slow member skips enough for twice the writes until its next skips arrive. If more of
 // the others would wait for it than for another one, it skips further than that one. So the latter
-// can use a slot ahead of use without waiting for the former.
+// can use a slot ahead of use without waiting for the former. If a member that skips so far dies,
+// its skips last until the others have filled its slots (TestDeathsBetweenRegions).
 func (m *Machine) slotsAhead() int64 {
 	n := int64(len(m.configs[len(m.configs)-1].nodes))
 	switch {
+	case m.isRemote() && m.writesMuch():
+		return 0 // it nominates what others forward, and each such write would leap over the skips
 	case m.self.awaitedBy == 0:
 		if n <= 2 || m.proposals.queue.len() > 0 || m.votedSince <= n+1 {
 			return 0

@@ -15,9 +15,10 @@ import (
 //     next skips arrive: see skipTarget.
 //   - Members do not renew the read lease of an awaited member, which delays their votes: see
 //     mayHoldReadLease.
-//   - A member that is slow for 32 times fill passes its clients' writes on to a quick member: see
-//     chooseNominator. This has a price: if the other member ends, the outcome is unknown. What
-//     others pass on to a slow member, it nominates itself, so no write is passed on twice.
+//   - A member for whose entries the others should not wait forwards its clients' writes to the
+//     nearest quick member, and so keeps skipping: see delaysOthers. This has a price: if the other
+//     member ends, the outcome is unknown. What others forward to such a member, it nominates
+//     itself, so no write is forwarded twice.
 //
 // A slow member measures its own slowness. So its word "slow" counts only if no more members say
 // that of it than of the other one. A member is slow after four measurements in a row, and quick
@@ -25,8 +26,8 @@ import (
 // the longest way to a healthy member, if that is more. With Config.PreferReads far members count
 // as quick, and read leases are as long as their ways need.
 //
-// Safety does not depend on paces. A read lease ends as any other does, next only grows, and a slow
-// member passes writes on as a follower does.
+// Safety does not depend on paces. A read lease ends as any other does, next only grows, and a
+// member forwards writes as a follower does.
 
 // pace says how soon a member answers. Each value has the effects of the ones before it.
 type pace uint8
@@ -102,6 +103,9 @@ const calmFills = 16
 func (m *Machine) judgePaces() {
 	nearest, ok := m.nearestMajority(m.currentConfig())
 	m.health.nearest = nearest
+	if ok {
+		m.judgeDistance(nearest.way)
+	}
 	margin := int64(min(m.cfg.Fill, DefaultFill)) / paceMargin
 	m.health.farthest = 0
 	for _, x := range m.nodes {
@@ -164,6 +168,7 @@ func (m *Machine) updatePaces(c *config) {
 				y.awaitedBy++
 			}
 		}
+		y.outlying = (y.awaitedBy > 0 || y.outlying) && m.isOutlying(c, y)
 	}
 
 	for i, y := range c.nodes {
@@ -180,7 +185,27 @@ func (m *Machine) updatePaces(c *config) {
 // than once. Only then does a member pass its writes on: if the other one dies, their outcome is
 // unknown. A busy machine can make a healthy member look slow for a moment.
 func (m *Machine) isLastinglySlow(x *node) bool {
-	return x.slowSince > 0 && m.now-x.slowSince > 2*calmFills*int64(m.cfg.Fill)
+	return x.slowSince > 0 && m.now-x.slowSince > m.lastingTime()
+}
+
+// lastingTime returns the time after which a judgement was made more than once.
+func (m *Machine) lastingTime() int64 { return 2 * calmFills * int64(m.cfg.Fill) }
+
+// isOutlying reports whether a majority of c says that y is not quick. The last word of a silent
+// member counts as long as the others hear it, because one lost packet can silence a distant member
+// for longer than fill.
+func (m *Machine) isOutlying(c *config, y *node) bool {
+	var by members
+	for place, x := range c.nodes {
+		p := y.judged
+		if x != m.self {
+			p = x.paces.of(slices.Index(x.hears, y.id))
+		}
+		if p > quick && x != y && (x == m.self || x.linked) && !x.partitioned {
+			by = by.with(place)
+		}
+	}
+	return by.majority(len(c.nodes))
 }
 
 // paceBy returns the pace of y as x says.

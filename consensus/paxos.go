@@ -116,6 +116,11 @@ func (c *coordinator) vote(from int, r int64, held members, n int) bool {
 	if r != c.round || !c.nominated {
 		return false
 	}
+	return c.addVote(from, held, n)
+}
+
+// addVote is vote, for a vote of the round that is being counted.
+func (c *coordinator) addVote(from int, held members, n int) bool {
 	if c.votes.has(from) {
 		held &= members(c.held[from])
 	}
@@ -250,8 +255,8 @@ func (m *Machine) onNominate(x *node, msg *Message) {
 				m.votedSince++
 			}
 			m.sendVote(x, s, in, c)
-			if msg.Flag && m.isChosenBy(c, x, members(msg.Num)) {
-				m.learnValue(s, in.vval, x)
+			if msg.Flag && msg.Round == 1 {
+				m.countFirstVotes(s, in, c, x, members(msg.Num))
 			}
 		case in.promise() > msg.Round:
 			m.sendReject(x, s, in, msg.Round)
@@ -305,6 +310,10 @@ func (m *Machine) sendTaken(x *node, s int64) {
 
 // onVote counts votes.
 func (m *Machine) onVote(x *node, msg *Message) {
+	if msg.Flag {
+		m.onSharedVote(x, msg)
+		return
+	}
 	x.urgent = x.urgent || msg.Num != 0 && len(x.out) > 0 // it may need a LEARN
 	for s, in := range m.namedInstances(msg.Lo, msg.Hi, msg.Round, m.self) {
 		if c := m.configs.at(s); !m.win.isLearned(s) {
@@ -314,8 +323,8 @@ func (m *Machine) onVote(x *node, msg *Message) {
 }
 
 // countVote counts a vote of the member at place from, which named the holders in held. With a
-// quorum and the holder rule, s is chosen. A mutation is learned only here, or from a node that
-// learned it.
+// quorum and the holder rule, s is chosen. Members that do not coordinate the round count in
+// countFirstVotes and onSharedVote.
 func (m *Machine) countVote(s int64, in *instance, c *config, from int, r int64, held members) {
 	if in.coord.cval == nil {
 		held = 0 // a read does not need to see a nop

@@ -136,6 +136,9 @@ func (m *Machine) endProposal(p *proposal, status Status, seqn int64, code int32
 		p.value = nil // p may stay in the deadlines for a while
 	}
 	if p.from == nil {
+		if status == OK {
+			m.distance.own += weightOfWrite
+		}
 		m.out.Done = append(m.out.Done, Done{Key: p.key, Seqn: seqn, Code: code, Status: status})
 		return
 	}

@@ -94,7 +94,8 @@ func (k *checker) checkMessage(n *node, to int, msg *consensus.Message) {
 	}
 
 	for s := max(msg.Lo, k.base+1); s < msg.Hi && k.c.err == nil; s++ {
-		named := msg.Kind == consensus.Value || k.configOf(s).coordinator(s, round) == speaker
+		named := msg.Kind == consensus.Value || msg.Kind == consensus.Vote && msg.Flag ||
+			k.configOf(s).coordinator(s, round) == speaker
 		switch {
 		case named:
 			k.checkMessageAt(n, s, msg)

@@ -1,0 +1,95 @@
+package consensus
+
+// fitness says how well a member is suited to nominate forwarded mutations. Lower is better.
+type fitness uint8
+
+const (
+	central    fitness = iota // the others wait for it anyway
+	peripheral                // it is outlying, so the others would have to wait for its entries; or it refused lately
+	sluggish                  // it is slow: only a follower that hears no other member chooses it
+	unfit                     // it takes no mutations now
+)
+
+// forwardTarget returns the member to which this node forwards mutations, or nil if there is none.
+// It stays the same while it accepts them, unless reviewForwardTarget finds a better one.
+func (m *Machine) forwardTarget() *node {
+	if x := m.forwards.via; x == nil || m.fitnessOf(x) >= sluggish {
+		m.forwards.via = m.bestTarget(m.rand.IntN(len(m.configs[len(m.configs)-1].nodes)))
+	}
+	return m.forwards.via
+}
+
+// reviewForwardTarget is called with each heartbeat. It gives up the target if another member is
+// better.
+func (m *Machine) reviewForwardTarget() {
+	if x := m.forwards.via; x != nil {
+		if best := m.bestTarget(0); best != nil && m.isBetterTarget(best, x) {
+			m.forwards.via = nil
+		}
+	}
+}
+
+// bestTarget returns the best member for forwarded mutations, or nil. Of equal ones it returns the
+// first from a place on. A follower measures no ways, so the followers spread over the members.
+func (m *Machine) bestTarget(first int) (best *node) {
+	c := &m.configs[len(m.configs)-1]
+	for i := range c.nodes {
+		x := c.nodes[(first+i)%len(c.nodes)]
+		if f := m.fitnessOf(x); f == unfit || f == sluggish && !m.isFollower() {
+			continue
+		}
+		if best == nil || m.isBetterTarget(x, best) {
+			best = x
+		}
+	}
+	return best
+}
+
+// isBetterTarget reports whether x is fitter than y, or as fit and clearly nearer.
+func (m *Machine) isBetterTarget(x, y *node) bool {
+	if fx, fy := m.fitnessOf(x), m.fitnessOf(y); fx != fy {
+		return fx < fy
+	}
+	return m.distance.distant && x.times.enough() && x.answers.way+x.answers.way/16 < y.answers.way
+}
+
+// fitnessOf returns the fitness of x. After a refusal x is unfit for a moment, since an immediate
+// second attempt would only keep both busy.
+func (m *Machine) fitnessOf(x *node) fitness {
+	switch {
+	case x == m.self || !m.isMember(x) || m.now < x.refusesUntil || !m.hearsFrom(x) && !m.isHeldUp(x):
+		return unfit
+	case x.pace == slow && (!m.distance.distant || m.isLastinglySlow(x)):
+		return sluggish
+	case x.outlying || m.distance.distant && x.refusesUntil > 0 && m.now-x.refusesUntil < m.lastingTime():
+		return peripheral
+	}
+	return central
+}
+
+// isHeldUp reports whether a lost packet may explain the silence of x, this node's target.
+func (m *Machine) isHeldUp(x *node) bool {
+	return m.distance.distant && x == m.forwards.via && x.linked && !x.partitioned && m.now-x.heard <= m.answerWait()
+}
+
+// deadFills is the silence, in fill times, after which a distant member gives up the mutations that
+// it forwarded to a partitioned one.
+const deadFills = 5
+
+// abandonDeadTargets ends the mutations that wait for a member which has probably died. Their
+// outcome is unknown. Otherwise their clients would wait for seconds, until the link is closed, and
+// so would later writes, which must not overtake them.
+//
+// A silence is not enough, since lost packets cause long ones on a long line. The other members
+// must not hear that member either. A node that is not distant waits for the end of the link: there
+// a silence is more often a pause of the process, after which the mutations succeed.
+func (m *Machine) abandonDeadTargets() {
+	if !m.distance.distant || len(m.forwards.open) == 0 || m.self.partitioned {
+		return
+	}
+	for _, x := range m.currentConfig().nodes {
+		if x != m.self && x.partitioned && m.now-x.heard > deadFills*int64(m.cfg.Fill) {
+			m.endForwardsTo(x)
+		}
+	}
+}

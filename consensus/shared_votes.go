@@ -1,0 +1,67 @@
+package consensus
+
+// A journal saves an entry when its member applies it. If members learn a mutation only by LEARN, a
+// durable write therefore takes two round trips: one for the votes, and one for LEARN and the news
+// from the journals. So a distant member shares its vote: it sends a vote in round 1, and its
+// skips, to all members. Each member counts these votes as the owner does, and learns the mutation
+// at about the same time.
+//
+// This is safe because a value is chosen by the votes, whichever node counts them. A member learns
+// the value at s if
+//
+//   - it has itself voted in round 1 of s, so that it has the only value of that round, and
+//   - a majority of config(s) has voted in round 1, and so have the holders that these votes name.
+//     That is the holder rule, by the same function as for a coordinator.
+//
+// The owner's vote is in its first NOMINATE. A shared vote is never repeated: LEARN follows in any
+// case. Released nodes ignore a shared vote, since it names no seqn that they coordinate.
+
+// maxSharedVotes is the number of mutations between two heartbeats up to which members share their
+// votes: about 3,600 a second. Shared votes grow with the square of the number of members, and
+// under a higher load they would take processor time that the writes need.
+const maxSharedVotes = 64
+
+// sharesVotes reports whether this node sends its votes in round 1 to all members.
+func (m *Machine) sharesVotes() bool {
+	return m.distance.distant && max(m.writes[0], m.writes[1]) <= maxSharedVotes
+}
+
+// countFirstVotes is called when this node has voted for the first NOMINATE of s, in which the
+// owner's vote named the holders in held.
+func (m *Machine) countFirstVotes(s int64, in *instance, c *config, owner *node, held members) {
+	own := m.readLeaseHolders(c)
+	if m.sharesVotes() {
+		for _, x := range c.nodes {
+			if x != owner && x != m.self {
+				m.send(x, Message{Kind: Vote, Lo: s, Hi: s + 1, Round: 1, Num: int64(own), Flag: true})
+				x.wantSkip = true
+			}
+		}
+	}
+	if m.isChosenBy(c, owner, held) {
+		m.learnValue(s, in.vval, owner)
+		return
+	}
+	m.countSharedVote(s, in, c, c.place(owner), held)
+	m.countSharedVote(s, in, c, c.self, own)
+}
+
+// onSharedVote counts the votes of x in rounds that other members coordinate.
+func (m *Machine) onSharedVote(x *node, msg *Message) {
+	if msg.Round != 1 {
+		return
+	}
+	for s := max(msg.Lo, m.win.lo); s < min(msg.Hi, m.win.hi+1); s++ {
+		if c := m.configs.at(s); !m.win.isLearned(s) && c.place(x) >= 0 {
+			m.countSharedVote(s, m.win.at(s), c, c.place(x), members(msg.Num))
+		}
+	}
+}
+
+// countSharedVote counts a vote in round 1 of s. It uses the counts of this node's coordinator, as
+// long as that has no round of its own. Opening a round clears them.
+func (m *Machine) countSharedVote(s int64, in *instance, c *config, from int, held members) {
+	if in.coord.round == 0 && in.coord.addVote(from, held, len(c.nodes)) && in.vrnd == 1 {
+		m.learnValue(s, in.vval, c.owner(s))
+	}
+}

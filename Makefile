@@ -225,7 +225,7 @@ pack: static
 	done
 
 # Build the container images doozer and doozer-etcd with podman or docker (CONTAINER=docker). Their tags are latest, and
-# the version with the architecture, as in v1.2.3-amd64.
+# the version with the architecture, as in v1.2.3-amd64. The image doozer with -etcd after these tags has both programs.
 # podman keeps the health check only in docker's format, and docker without BuildKit does not know the platform.
 image: export BUILDAH_FORMAT = docker
 image: TAG = $(subst +,_,$(VERSION))-$(ARCH)
@@ -233,6 +233,7 @@ image: BUILD = build --build-arg TARGETPLATFORM=linux/$(ARCH)
 image: ABOUT = --label org.opencontainers.image.version=$(VERSION) $(if $(GOARCH),--platform linux/$(ARCH))
 image: static
 	$(CONTAINER) $(BUILD) -t doozer -t doozer:$(TAG) $(ABOUT) -f internal/release/Containerfile bin
+	$(CONTAINER) $(BUILD) -t doozer:latest-etcd -t doozer:$(TAG)-etcd $(ABOUT) -f internal/release/etcd/Containerfile.node bin
 	$(CONTAINER) $(BUILD) -t doozer-etcd -t doozer-etcd:$(TAG) $(ABOUT) -f internal/release/etcd/Containerfile bin
 
 # Prepare all files of a release in bin/release. This publishes nothing: see "Release" in doc/hacking.md.

@@ -74,6 +74,9 @@ type Config struct {
 	// OwnJournal, if not nil, returns the state of this journal, for the node's status.
 	OwnJournal func() *proto.OwnJournal
 
+	// Etcd, if not nil, returns the state of the node's doozer-etcd, for the node's status.
+	Etcd func() *proto.EtcdStatus
+
 	// OldFiles, if not nil, reads this journal for reads of states that the history of the node no
 	// longer has.
 	OldFiles past.Journal

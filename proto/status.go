@@ -48,6 +48,17 @@ type Status struct {
 	Quotas   []QuotaStatus `json:"quotas,omitempty"` // of directories
 
 	Recovery *RecoveryStatus `json:"recovery,omitempty"` // nil from older releases
+	Etcd     *EtcdStatus     `json:"etcd,omitempty"`     // nil without doozerd -etcd
+}
+
+// EtcdStatus is the state of the doozer-etcd that a node runs. It starts while it neither serves
+// nor has a problem.
+type EtcdStatus struct {
+	Serves   bool   `json:"serves"`
+	URL      string `json:"url,omitempty"`     // at which etcd's clients reach it
+	Problem  string `json:"problem,omitempty"` // why it does not serve, or not reliably
+	Version  string `json:"version,omitempty"`
+	Restarts int64  `json:"restarts"` // how often it has ended, or could not start
 }
 
 // RefusesClients reports whether the node has refused a client or a watch in the last five minutes.

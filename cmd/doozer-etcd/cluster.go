@@ -19,13 +19,18 @@ type clusterServer struct {
 	*keyStore
 	majority *majority
 	urls     []string
+	siblings *siblings // if not nil, it finds further URLs
 }
 
 // MemberList needs a majority only if the client asks for that. The member has no peers, but
 // clients expect addresses for them.
 func (s *clusterServer) MemberList(ctx context.Context, q *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+	urls := s.urls
+	if s.siblings != nil {
+		urls = s.siblings.list(ctx, urls[0])
+	}
 	answer := &pb.MemberListResponse{
-		Members: []*pb.Member{{ID: memberID, Name: "doozer", PeerURLs: s.urls, ClientURLs: s.urls}},
+		Members: []*pb.Member{{ID: memberID, Name: "doozer", PeerURLs: urls, ClientURLs: urls}},
 	}
 	var err error
 	if q.Linearizable {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/etcdchild"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/cmd/internal/version"
@@ -42,6 +43,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
 	case slices.Equal(args, []string{"help"}):
 		err = flag.ErrHelp
+	case slices.Equal(args, []string{etcdchild.Arg}):
+		return runChild(ctx, os.Stdin, stdout, stderr)
 	case slices.Equal(args, []string{manArg}):
 		_, err = fmt.Fprint(stdout, p.ManPage())
 	case len(args) > 0 && args[0] == pathVerb:
@@ -97,6 +100,10 @@ type options struct {
 	usersOnly, version         bool
 	progressEvery              time.Duration
 	maxOps                     int
+
+	// Those of a server that a node has started.
+	parent    *parent // nil for all others
+	certsOnly bool    // a certificate replaces the login
 
 	// Those of an import. With unhashed, the snapshot needs no hash.
 	etcd                              etcdFlags
@@ -194,6 +201,11 @@ func (opt *options) parse(args []string) error {
 	if err = cmp.Or(err, opt.checkDir()); err != nil {
 		return err
 	}
+	return opt.checkServer()
+}
+
+// checkServer checks the values of a server's flags.
+func (opt *options) checkServer() error {
 	if _, _, err := net.SplitHostPort(opt.listen); err != nil {
 		return cli.Usagef("-l: %v", err)
 	}
@@ -209,27 +221,39 @@ func (opt *options) parse(args []string) error {
 	return nil
 }
 
-// urls returns the addresses at which clients reach the cluster. addr is the one at which this
-// program listens. If that is every address of the machine, clients get its name.
-func (opt *options) urls(addr string) []string {
-	if opt.advertise != "" {
-		return strings.Split(opt.advertise, ",")
+// ownURL returns the address at which clients reach this program. addr is the one at which it
+// listens. If that is every address of the machine, clients get its name.
+func (opt *options) ownURL(addr string) string {
+	host, port, err := net.SplitHostPort(addr)
+	if opt.parent != nil {
+		return opt.parent.url(port)
 	}
-	if host, port, err := net.SplitHostPort(addr); err == nil && hostport.IsWildcard(host) {
+	if err == nil && hostport.IsWildcard(host) {
 		if name, err := os.Hostname(); err == nil {
 			addr = net.JoinHostPort(name, port)
 		}
 	}
-	scheme := "http://"
 	if opt.server.cert != "" {
-		scheme = "https://"
+		return "https://" + addr
 	}
-	return []string{scheme + addr}
+	return "http://" + addr
+}
+
+// urls returns the addresses at which clients reach the cluster, as far as the flags tell. addr is
+// the one at which this program listens.
+func (opt *options) urls(addr string) []string {
+	if opt.advertise != "" {
+		return strings.Split(opt.advertise, ",")
+	}
+	return []string{opt.ownURL(addr)}
 }
 
 // clientConfig returns the settings of the connection to the cluster. The program can start before
 // its cluster.
 func (opt *options) clientConfig(log *slog.Logger) client.Config {
+	if opt.parent != nil {
+		return opt.parent.clientConfig(log)
+	}
 	return client.Config{TLS: opt.tls, Patient: true, Log: log}.WithEnv(os.Getenv)
 }
 
@@ -267,8 +291,9 @@ func program() *cli.Program {
 	}
 }
 
-const about = `Programs that use etcd can use a Doozer cluster instead: run doozer-etcd on their
-machines, or next to the nodes, as often as you like. It has no data of its own.
+const about = `Programs that use etcd can use a Doozer cluster instead. Usually each node runs
+doozer-etcd: see doozerd -etcd. You can also run it yourself, on any machine and
+as often as you like. It has no data of its own.
 
     doozer-etcd -a 10.0.0.1 -l 127.0.0.1:2379
     etcdctl --endpoints 127.0.0.1:2379 put /message hello

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/etcdchild"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
@@ -33,6 +35,9 @@ func programPackages() []string {
 }
 
 func TestMain(m *testing.M) {
+	if filepath.Base(os.Args[0]) == etcdchild.ProgramName { // a node has started it: see installAsChild
+		main()
+	}
 	_ = flag.Set("test.parallel", "4") // many tests mostly wait; the command line takes precedence
 	os.Exit(testenv.Programs{Tests: m, Packages: programPackages(), Folder: repository}.Run())
 }

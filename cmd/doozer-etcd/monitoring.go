@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
@@ -22,7 +23,8 @@ import (
 // metrics counts the calls of etcd's clients. gRPC could do that by a stats.Handler, for which it
 // copies the headers of each call.
 type metrics struct {
-	http.Handler // of /metrics
+	http.Handler                     // of /metrics
+	own          prometheus.Gatherer // of the metrics that are only about this server, and need no cluster
 	calls        *prometheus.CounterVec
 	durations    *prometheus.HistogramVec
 	conns        prometheus.Gauge
@@ -33,7 +35,8 @@ func (s *server) newMetrics() *metrics {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	add := promauto.With(prometheus.WrapRegistererWithPrefix("doozer_etcd_", registry))
+	own := prometheus.NewRegistry()
+	add := promauto.With(prometheus.WrapRegistererWithPrefix("doozer_etcd_", own))
 
 	gauge := func(name, help string, value func() int) {
 		add.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(value()) })
@@ -43,15 +46,16 @@ func (s *server) newMetrics() *metrics {
 	gauge("watch_cache_bytes", "Memory for the latest changes, which are kept for watches.", s.memory.used)
 
 	ofCluster := func(name, help string, ask func(context.Context) (int64, error)) {
-		add.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help + "; -1 if the cluster does not answer."},
-			func() float64 { return askCluster(ask) })
+		opts := prometheus.GaugeOpts{Name: "doozer_etcd_" + name, Help: help + "; -1 if the cluster does not answer."}
+		registry.MustRegister(prometheus.NewGaugeFunc(opts, func() float64 { return askCluster(ask) }))
 	}
 	ofCluster("leases", "Leases of all clients of the cluster", s.countLeases)
 	ofCluster("cluster_revision", "The revision of the cluster",
 		func(ctx context.Context) (int64, error) { return s.rev(ctx) })
 
 	return &metrics{
-		Handler: promhttp.HandlerFor(registry, promhttp.HandlerOpts{}),
+		Handler: promhttp.HandlerFor(prometheus.Gatherers{registry, own}, promhttp.HandlerOpts{}),
+		own:     own,
 		calls: add.NewCounterVec(prometheus.CounterOpts{Name: "calls_total",
 			Help: "Calls that have ended, by method and code of gRPC."}, []string{"method", "code"}),
 		durations: add.NewHistogramVec(prometheus.HistogramOpts{Name: "call_duration_seconds",
@@ -59,6 +63,17 @@ func (s *server) newMetrics() *metrics {
 			[]string{"method"}),
 		conns: add.NewGauge(prometheus.GaugeOpts{Name: "connections", Help: "Connections of clients by gRPC."}),
 	}
+}
+
+// encodeOwn returns the metrics that a node shows for its child.
+func (m *metrics) encodeOwn() (encoded [][]byte) {
+	families, _ := m.own.Gather() // it returns all that are valid
+	for _, f := range families {
+		if b, err := proto.Marshal(f); err == nil {
+			encoded = append(encoded, b)
+		}
+	}
+	return encoded
 }
 
 func (s *server) countLeases(ctx context.Context) (int64, error) {

@@ -68,13 +68,14 @@ func TestPage(t *testing.T) {
 			p := start("echo "+setting, node)
 			<-p.Ended()
 			env = append(env, strings.TrimSpace(p.Stdout.String()))
-		case background && strings.HasSuffix(line, "doozerd"):
-			_, node = startNodeIn(t, env)
 		case background:
 			if server != nil {
 				server.Stop()
 			}
-			server = start(line+" -l 127.0.0.1:2379", node)
+			server = start(line+" -l 127.0.0.1:0 -w false", "")
+			started, err := server.AwaitNode(patientContext(t))
+			assert.Equal(t, nil, err)
+			node = started.Addr
 			await(server, "it serves", func() bool {
 				return strings.Contains(server.Stderr.String(), "doozer-etcd serves")
 			})

@@ -48,13 +48,21 @@ func serve(ctx context.Context, opt *options, log *slog.Logger) error {
 	if err := secrets.FromFiles(); err != nil {
 		return err
 	}
+	return serveAndTell(ctx, opt, log, func(*server) {
+		if err := notify.Tell(notify.Ready); err != nil {
+			log.Warn("the service manager cannot be told that the program serves", "err", err)
+		}
+	})
+}
 
+// serveAndTell is serve for a program that has its secrets. It calls ready when it begins to serve.
+func serveAndTell(ctx context.Context, opt *options, log *slog.Logger, ready func(*server)) error {
 	l, err := net.Listen("tcp", opt.listen)
 	if err != nil {
 		return err
 	}
 
-	defer runtime.KeepAlive(make([]byte, ballast))
+	defer runtime.KeepAlive(make([]byte, fitMemory(ballast)))
 	s, err := newServer(ctx, clientListener{l, newProcessors()}, opt, log)
 	if err != nil && ctx.Err() != nil {
 		return nil // a signal has ended the wait for the cluster
@@ -64,9 +72,7 @@ func serve(ctx context.Context, opt *options, log *slog.Logger) error {
 	}
 
 	log.Info("doozer-etcd serves", "addr", l.Addr(), "cluster", s.keys.client.Addr(), "dir", opt.dir)
-	if err := notify.Tell(notify.Ready); err != nil {
-		log.Warn("the service manager cannot be told that the program serves", "err", err)
-	}
+	ready(s)
 
 	defer context.AfterFunc(ctx, func() { s.shutdown(endWithin) })()
 	s.serve()
@@ -96,6 +102,7 @@ type server struct {
 	index    leaseIndex
 	times    timeline
 	majority *majority
+	siblings *siblings // nil unless a node has started this program, and -advertise is not set
 }
 
 // newServer returns a server with all services for the clients that connect to l, which it owns. It
@@ -106,13 +113,16 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
+	if opt.parent != nil {
+		cfg = opt.parent.serverTLS()
+	}
 
 	s := &server{
 		opt:    opt,
 		log:    log,
 		conns:  splitProtocols(l, cfg),
 		calls:  bufconn.Listen(callBuffer),
-		memory: newFeedMemory(maxFeedBytes),
+		memory: newFeedMemory(fitMemory(maxFeedBytes)),
 	}
 
 	s.reason.Store(&errStarting)
@@ -190,6 +200,9 @@ func (s *server) open(ctx context.Context) error {
 		return err
 	}
 	s.majority = newMajority(ctx, s.keys.client, &s.times)
+	if s.opt.parent != nil && s.opt.advertise == "" {
+		s.siblings = newSiblings(s.keys.client, s.opt.clientConfig(nil))
+	}
 	s.index.keyStore, s.own = s.keys, s.newServices(s.keys.client, "")
 	s.grpc = grpc.NewServer(
 		grpc.MaxRecvMsgSize(maxRequest),

@@ -68,7 +68,7 @@ func (s *server) newServices(c *client.Client, user string) *services {
 	pb.RegisterWatchServer(of, watches)
 	pb.RegisterLeaseServer(of, leases)
 	urls := s.opt.urls(s.conns.Addr().String())
-	pb.RegisterClusterServer(of, &clusterServer{keyStore: keys, majority: s.majority, urls: urls})
+	pb.RegisterClusterServer(of, &clusterServer{keyStore: keys, majority: s.majority, urls: urls, siblings: s.siblings})
 	pb.RegisterMaintenanceServer(of, &maintenanceServer{keyStore: keys, majority: s.majority})
 	pb.RegisterAuthServer(of, &authServer{keyStore: keys, logins: s.logins, required: s.opt.usersOnly})
 	// Those for locks and elections are etcd's own, which use the same keys as its client for Go.

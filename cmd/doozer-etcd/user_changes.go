@@ -45,12 +45,13 @@ func useCommand(text, user, role string, more ...string) error {
 }
 
 func (s *authServer) AuthEnable(context.Context, *pb.AuthEnableRequest) (*pb.AuthEnableResponse, error) {
-	return nil, useInstead("to require logins, start the nodes and doozer-etcd with DOOZER_RWSECRET, " +
-		"and doozer-etcd with -users-only")
+	return nil, useInstead("to require logins, start the nodes with DOOZER_RWSECRET. " +
+		"If doozerd -etcd does not run doozer-etcd, start that with the secret, too, and with -users-only")
 }
 
 func (s *authServer) AuthDisable(context.Context, *pb.AuthDisableRequest) (*pb.AuthDisableResponse, error) {
-	return nil, useInstead("to require no logins, start doozer-etcd without -users-only")
+	return nil, useInstead("to require no logins, start doozer-etcd without -users-only. " +
+		"With doozerd -etcd, start the nodes without secrets, or with -etcdcerts")
 }
 
 func (s *authServer) UserAdd(_ context.Context, q *pb.AuthUserAddRequest) (*pb.AuthUserAddResponse, error) {

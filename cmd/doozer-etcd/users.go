@@ -34,9 +34,12 @@ func (s *authServer) Authenticate(ctx context.Context, q *pb.AuthenticateRequest
 	if q.Name == "" {
 		return nil, rpctypes.ErrGRPCUserEmpty
 	}
-	token, err := s.logins.authenticate(ctx, q.Name+":"+q.Password)
-	if q.Name == rootUser && errors.Is(err, rpctypes.ErrGRPCAuthFailed) {
-		token, err = s.logins.authenticate(ctx, q.Password)
+	var token string
+	var err error
+	for _, credential := range s.credentials(ctx, q.Name, q.Password) {
+		if token, err = s.logins.authenticate(ctx, credential); !errors.Is(err, rpctypes.ErrGRPCAuthFailed) {
+			break
+		}
 	}
 	if errors.Is(err, rpctypes.ErrGRPCAuthFailed) && !s.required {
 		if names, listErr := s.names(ctx); listErr == nil && len(names) == 0 {
@@ -48,6 +51,19 @@ func (s *authServer) Authenticate(ctx context.Context, q *pb.AuthenticateRequest
 	}
 	header, err := s.latestHeader(ctx)
 	return &pb.AuthenticateResponse{Header: header, Token: token}, err
+}
+
+// credentials returns what a name and password can mean to the cluster. The likely one is first,
+// because each failed attempt counts as a wrong secret in the node's log and alerts.
+func (s *authServer) credentials(ctx context.Context, name, password string) []string {
+	user := name + ":" + password
+	if name != rootUser || password == "" { // the cluster accepts the empty secret if reads are open
+		return []string{user}
+	}
+	if _, err := s.user(ctx, rootUser, rpctypes.ErrGRPCUserNotFound); err != nil { // or it is hidden
+		return []string{password, user}
+	}
+	return []string{user, password}
 }
 
 func (s *authServer) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
@@ -186,11 +202,21 @@ var withoutUser = []string{
 	grpc_health_v1.Health_Watch_FullMethodName,
 }
 
+// aboutUsers are the calls that show the cluster's users. A certificate is only for keys.
+var aboutUsers = []string{
+	pb.Auth_UserList_FullMethodName,
+	pb.Auth_UserGet_FullMethodName,
+	pb.Auth_RoleList_FullMethodName,
+	pb.Auth_RoleGet_FullMethodName,
+}
+
 // servicesFor returns the services that answer a call: those of its user, or else those with the
 // rights of this program. The caller passes the result of the call to done.
 func (s *server) servicesFor(ctx context.Context, call string) (found *services, done func(error) error, err error) {
 	token := tokenOf(ctx)
 	switch {
+	case token == "" && s.opt.certsOnly && slices.Contains(aboutUsers, call):
+		return nil, nil, rpctypes.ErrGRPCPermissionDenied
 	case token == "" && !s.opt.usersOnly, slices.Contains(withoutUser, call):
 		return s.own, func(err error) error { return err }, nil
 	case token == "":

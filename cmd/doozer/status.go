@@ -50,6 +50,8 @@ which journals are late.
 - A line such as "full: b:8046 has refused 12 clients or watches" names a node
   that has reached -max-clients, -max-clients-host or -max-watches in the last
   five minutes. Its log says which.
+- A line such as "etcd's port at b:8046 serves http://b:2379" is for a node with
+  doozerd -etcd. If the port does not work, the line says why.
 - WRITES: the node accepts writes, since it hears from a majority.
 - LEASE: the node can answer reads from memory, without asking others. A member
   that is more than 20 ms from the others can say "no" until clients read there.
@@ -129,7 +131,7 @@ func (inv *invocation) printStatus(cl *cluster) {
 	for _, n := range cl.nodes {
 		if n.Says != nil {
 			lines = append(lines, status.Awaited(n.Addr, n.Says.Recovery),
-				status.OwnJournal(n.Addr, n.Says.Recovery))
+				status.OwnJournal(n.Addr, n.Says.Recovery), describeEtcd(n.Addr, n.Says))
 		}
 	}
 	for _, line := range lines {
@@ -137,6 +139,30 @@ func (inv *invocation) printStatus(cl *cluster) {
 			inv.printf("%s\n", line)
 		}
 	}
+}
+
+// describeEtcd returns a line about the port for etcd's clients at a node, or "" if it has none.
+func describeEtcd(addr string, st *proto.Status) string {
+	e := st.Etcd
+	if e == nil {
+		return ""
+	}
+	line := "etcd's port at " + addr
+	switch {
+	case e.Problem != "":
+		line += " does not work: " + e.Problem
+	case e.Serves:
+		line += " serves " + e.URL
+	default:
+		line += " starts"
+	}
+	if e.Restarts > 0 {
+		line += "; " + cli.Plural(int(e.Restarts), "restart", "restarts")
+	}
+	if e.Version != "" && e.Version != st.Version {
+		line += "; doozer-etcd has version " + e.Version
+	}
+	return cli.PrintableText(line)
 }
 
 // printRoom prints how much is stored, and how much can be. A limit below 0 is none.

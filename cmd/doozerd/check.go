@@ -48,7 +48,8 @@ func checkStart(ctx context.Context, opt *options, log *slog.Logger) error {
 		return err
 	}
 
-	err = cmp.Or(checkWriter(opt.peer.Recover, opt.socket), begun.cfg.CheckRestore(ctx))
+	err = cmp.Or(checkWriter(opt.peer.Recover, opt.socket), checkEtcd(ctx, opt, running, log),
+		begun.cfg.CheckRestore(ctx))
 	begun.close()
 	if err != nil {
 		return err

@@ -27,6 +27,7 @@ type daemon struct {
 	journal *status.Monitor // nil: there is none
 	page    *pageServer
 	dns     *dnsPart
+	etcd    *etcdPart // nil: there is none
 	service *serviceManager
 	names   *nameService // nil: there is none
 
@@ -51,13 +52,15 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	defer begun.close()
 
 	cfg := &begun.cfg
-	room, journalHeap := opt.fitMemory(cfg, opt.shareMemory(memoryLimits(os.DirFS("/"))))
+	limits, etcdHeap := opt.reserveForEtcd(opt.shareMemory(memoryLimits(os.DirFS("/"))))
+	room, journalHeap := opt.fitMemory(cfg, limits)
 	life, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	d := &daemon{
 		cfg:     cfg,
 		room:    room,
 		health:  liveness,
+		etcd:    newEtcdPart(opt, cfg, etcdHeap),
 		service: &serviceManager{log, notify.Watchdog()},
 		phase:   phase{life: life},
 		end:     end,
@@ -78,7 +81,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		defer d.useJournal(life, backup)()
 	}
 
-	d.page = openPage(begun, opt, cfg)
+	d.page = openPage(begun, opt, cfg, d.etcd.metrics())
 	defer d.page.close()
 	writer, err := d.startJournal(opt, backup)
 	if err != nil {
@@ -97,6 +100,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 
 	writer.await(life)
 	err = peer.Run(life, *cfg)
+	d.tasks.Go(d.etcd.stop)
 	writer.stop()
 	if err == nil && ctx.Err() == nil {
 		err = context.Cause(life) // the page could not be served
@@ -180,6 +184,7 @@ func (d *daemon) nodeStarted(s peer.Started) {
 		d.tasks.Go(func() { d.names.keepRegistered(ctx, s) })
 	}
 	d.dns.follow(s)
+	d.etcd.start(s.Addr)
 }
 
 // nodeGivesUp lets all parts release a node that gives up its cluster, and looks for it again.

@@ -41,6 +41,7 @@ type options struct {
 	pprof      bool            // the page has profiles
 	openWrites bool            // clients and nodes need no secret
 	dns        dnsOptions
+	etcd       etcdOptions
 	tls        secure.Files // zero: it speaks no TLS
 	version    bool
 	alive      bool               // ask the node that runs here whether it is alive
@@ -65,6 +66,7 @@ func (opt *options) flagSet() *flag.FlagSet {
 	opt.addClusterFlags(fs)
 	opt.addLimitFlags(fs)
 	opt.addAccessFlags(fs)
+	opt.addEtcdFlags(fs)
 	opt.addProcessFlags(fs)
 	return fs
 }
@@ -159,6 +161,17 @@ func (opt *options) addAccessFlags(fs *flag.FlagSet) {
 		"let clients and nodes without a secret do everything although DOOZER_RWSECRET is set. It is for the time in which you set the first secret")
 }
 
+// addEtcdFlags adds the flags for the port of etcd's clients.
+func (opt *options) addEtcdFlags(fs *flag.FlagSet) {
+	fs.StringVar(&opt.etcd.addr, "etcd", "",
+		"serve etcd's clients at this `address`, as in :2379. doozerd runs doozer-etcd for that, which has to be installed. "+
+			"The node's TLS and -tlsclients hold there, too, and with secrets programs have to log in (default: no such port)")
+	fs.BoolVar(&opt.etcd.certs, "etcdcerts", false,
+		"let a client certificate replace the login at -etcd: every certificate of -tlsca can then read and write all of etcd's keys. It needs -tlsclients")
+	fs.StringVar(&opt.etcd.flags, "etcdflags", "",
+		"further `flags` of doozer-etcd, with blanks between them: -advertise, -durable, -max-txn-ops and -watch-progress-notify-interval")
+}
+
 // addProcessFlags adds the flags for the log, the settings, checks and the version.
 func (opt *options) addProcessFlags(fs *flag.FlagSet) {
 	fs.Var((*level)(&opt.level), "loglevel", "log messages of this `level` and above: debug, info, warn or error")
@@ -229,7 +242,7 @@ func (opt *options) validate() error {
 
 	dns := opt.dns.Config
 	dns.Addr = cmp.Or(dns.Addr, ":0") // its other settings are checked without -dns, too
-	return cmp.Or(opt.placePage(), dns.Check(), cfg.Check())
+	return cmp.Or(opt.placePage(), opt.validateEtcd(), dns.Check(), cfg.Check())
 }
 
 // placePage sets the page's address from -w, or else from the host of -l.

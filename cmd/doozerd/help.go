@@ -21,6 +21,7 @@ func flagTopics() []topic {
 			},
 		},
 		{"DNS", []string{"dns", "dns-zone", "dns-dir", "dns-user", "dns-open"}},
+		{"etcd's clients", []string{"etcd", "etcdcerts", "etcdflags"}},
 		{"limits", []string{"max-bytes", "max-clients", "max-clients-host", "max-watches", "hist", "histbytes"}},
 		{"failures", []string{"timeout", "fill", "pulse", "drain"}},
 		{"TLS", []string{"tlscert", "tlskey", "tlsca", "tlsclients"}},

@@ -79,24 +79,27 @@ func (w journalWriter) stop() {
 	}
 }
 
-// findBackup returns the path of doozer-backup: next to this program, or in PATH.
-func findBackup() (string, error) {
+// findBackup returns the path of doozer-backup.
+func findBackup() (string, error) { return findProgram("-recover", child.ProgramName) }
+
+// findProgram returns the path of a program that a flag needs: next to this program, or in PATH.
+func findProgram(flag, name string) (string, error) {
 	own, err := os.Executable()
 	if err == nil {
 		real, err := filepath.EvalSymlinks(own)
 		for _, path := range []string{own, real} {
-			path = filepath.Join(filepath.Dir(path), child.ProgramName)
+			path = filepath.Join(filepath.Dir(path), name)
 			if _, missing := exec.LookPath(path); err == nil && missing == nil {
 				return path, nil
 			}
 		}
 	}
 
-	path, err := exec.LookPath(child.ProgramName)
+	path, err := exec.LookPath(name)
 	if err != nil {
-		return "", fmt.Errorf("-recover needs the program %s, which is neither in %s nor in PATH: install it there, "+
-			"for instance by `go install github.com/ha/doozer/cmd/%[1]s@%[3]s`",
-			child.ProgramName, filepath.Dir(own), version.Short())
+		return "", fmt.Errorf("%s needs the program %s, which is neither in %s nor in PATH: install it there, "+
+			"for instance by `go install github.com/ha/doozer/cmd/%[2]s@%[4]s`",
+			flag, name, filepath.Dir(own), version.Short())
 	}
 	return path, nil
 }

@@ -182,7 +182,7 @@ func TestPageByName(t *testing.T) {
 	f := openPage(&prepared{page: l}, &options{web: "doozer.example:8080"}, &peer.Config{
 		Log:     slog.New(slog.DiscardHandler),
 		Secrets: access.Open(),
-	})
+	}, nil)
 	defer f.close()
 
 	assert.Equal(t, nil, f.serveNode(peer.Started{ID: "id", Cluster: "c", Store: st}))
@@ -211,7 +211,7 @@ func TestPagesFinishRequests(t *testing.T) {
 	f := openPage(&prepared{page: l}, &options{}, &peer.Config{
 		Log:     slog.New(slog.DiscardHandler),
 		Secrets: access.Open(),
-	})
+	}, nil)
 	defer f.close()
 
 	alone := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}

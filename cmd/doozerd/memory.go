@@ -98,6 +98,28 @@ func (opt *options) shareMemory(limits []memoryLimit) []memoryLimit {
 	return limits
 }
 
+// etcdIdle is the memory of doozer-etcd for the program and its cache for watches. It also gets an
+// eighth of the limit for answers, which can have much of the tree.
+const etcdIdle = 64 << 20
+
+// noHeapLimit is the value of GOMEMLIMIT that sets no limit.
+const noHeapLimit = math.MaxInt64
+
+// reserveForEtcd takes the memory of doozer-etcd from each limit, if this program starts it. heap
+// is the smallest of these amounts.
+func (opt *options) reserveForEtcd(limits []memoryLimit) (left []memoryLimit, heap int64) {
+	heap = noHeapLimit
+	if opt.etcd.addr == "" {
+		return limits, heap
+	}
+	for _, l := range limits {
+		own := min(etcdIdle+l.Bytes/8, l.Bytes/2)
+		heap = min(heap, own)
+		left = append(left, memoryLimit{l.Bytes - own, l.Source + ", less the part of doozer-etcd", l.Shared})
+	}
+	return left, heap
+}
+
 // fitMemory derives the limits that were not given from the memory that this process may use.
 // chosen has attributes for the log: the room for the tree, and the reason for it. journalHeap
 // limits the heap of the journal that this program starts.
@@ -115,7 +137,7 @@ func (opt *options) fitMemory(cfg *peer.Config, limits []memoryLimit) (chosen []
 	}
 	if opt.given["max-bytes"] {
 		if cfg.MaxBytes == 0 {
-			return nil, math.MaxInt64
+			return nil, noHeapLimit
 		}
 		return nil, max(r.journal, cfg.MaxBytes+idleMemory)
 	}

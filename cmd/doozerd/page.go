@@ -39,12 +39,13 @@ const (
 	endTimeout    = 200 * time.Millisecond
 )
 
-// openPage begins to answer at the page's address, if there is to be a page.
-func openPage(begun *prepared, opt *options, cfg *peer.Config) *pageServer {
-	f := &pageServer{opt: opt, cfg: cfg, end: func() {}}
+// openPage begins to answer at the page's address, if there is to be a page. That shows further
+// metrics.
+func openPage(begun *prepared, opt *options, cfg *peer.Config, metrics []prometheus.Collector) *pageServer {
+	f := &pageServer{opt: opt, cfg: cfg, metrics: metrics, end: func() {}}
 	f.cut, f.cutAll = context.WithCancel(context.Background())
 	if begun.dns != nil {
-		f.metrics = begun.dns.Metrics()
+		f.metrics = append(f.metrics, begun.dns.Metrics()...)
 	}
 	if cfg.OwnJournal != nil {
 		f.metrics = append(f.metrics, journalMetrics(cfg.OwnJournal)...)

@@ -98,8 +98,8 @@ func Assess(f Facts) Verdict {
 	}
 
 	found := collect(f.notDurable(), f.silentMembers(), f.cutMembers(), f.emptySlots(), f.failedJournals(),
-		f.lateJournals(), f.missingJournals(), f.fullTree(), f.refusingNodes(), f.lateBackups(), f.laggingNodes(),
-		f.slowMembers())
+		f.lateJournals(), f.missingJournals(), f.fullTree(), f.refusingNodes(), f.failedEtcdPorts(),
+		f.lateBackups(), f.laggingNodes(), f.slowMembers())
 	if len(found) == 0 {
 		return Verdict{f.well()}
 	}

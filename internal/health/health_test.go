@@ -94,6 +94,10 @@ var situations = []struct {
 	{3, func(f *Facts) {
 		f.Others = []*proto.Status{{ID: "B", Addr: "b:1", Refused: 1}, {Addr: "c:1", Refused: 1, RefusedMS: 300_000}}
 	}, "at risk refuses: b:1 (B) has refused clients or watches in the last 5 minutes"},
+	{3, func(f *Facts) {
+		f.Status.Etcd = new(proto.EtcdStatus) // it starts
+		f.Others = []*proto.Status{{ID: "B", Addr: "b:1", Etcd: &proto.EtcdStatus{Problem: "it is in use"}}}
+	}, "at risk etcd: etcd's port at b:1 (B) does not work: it is in use"},
 
 	{3, func(f *Facts) { f.Status.Recovery.Closed = "J is missing" },
 		"down waits: no clients are served yet: a:1 waits for the journals: J is missing"},

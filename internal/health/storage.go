@@ -9,8 +9,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// This file has the findings about journals, backups and room. Each function returns the zero
-// Finding if it finds nothing.
+// This file has the findings about journals, backups, room and etcd's port. Each function returns
+// the zero Finding if it finds nothing.
 
 const cureJournal = "Look at the disk and the log of the journal, and make room or repair it"
 
@@ -132,4 +132,18 @@ func (f Facts) refusingNodes() Finding {
 		subject(names, "has", "have") + " refused clients or watches in the last 5 minutes",
 		"The node's log names the limit. Raise -max-clients, ulimit -n, -max-clients-host or -max-watches, " +
 			"or add nodes"}
+}
+
+func (f Facts) failedEtcdPorts() Finding {
+	var clauses []string
+	for _, n := range f.nodes() {
+		if n.Etcd != nil && n.Etcd.Problem != "" {
+			clauses = append(clauses, "etcd's port at "+name(n.Addr, n.ID)+" does not work: "+n.Etcd.Problem)
+		}
+	}
+	if clauses == nil {
+		return Finding{}
+	}
+	return Finding{AtRisk, "etcd", list(clauses, "; "),
+		"Look at the node's log, and remove the cause. The node starts doozer-etcd again by itself"}
 }

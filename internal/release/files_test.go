@@ -38,3 +38,18 @@ func TestCompilerReadsProfile(t *testing.T) {
 	calls := says(t, "go", "tool", "preprofile", "-i", path)
 	assert.T(t, strings.Contains(calls, "\ngithub.com/ha/doozer/consensus."), "it has no call of package consensus")
 }
+
+// The image with both programs differs from the node's image only by doozer-etcd and its port.
+func TestImageWithEtcd(t *testing.T) {
+	instructions := func(path string) string {
+		text, err := os.ReadFile(path)
+		assert.Equal(t, nil, err)
+		return regexp.MustCompile(`(?m)^#.*\n`).ReplaceAllString(string(text), "")
+	}
+	want := strings.NewReplacer(
+		" /bin/\n", " $TARGETPLATFORM/doozer-etcd /bin/\n",
+		":8080\n", ":8080 DOOZERD_ETCD=0.0.0.0:2379\n",
+		" 8080\n", " 8080 2379\n",
+	).Replace(instructions("Containerfile"))
+	assert.Equal(t, want, instructions("etcd/Containerfile.node"))
+}

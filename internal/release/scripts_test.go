@@ -35,12 +35,13 @@ func TestImageFlags(t *testing.T) {
 				builds++
 				assert.Equal(t, []string{"build", "--build-arg", "TARGETPLATFORM=linux/" + runtime.GOARCH, "-t"},
 					words[1:5])
-				assert.T(t, strings.Contains(line, words[5]+":v"+releaseNumber(t)), "no tag has the version:", line)
+				image, _, _ := strings.Cut(words[5], ":")
+				assert.T(t, strings.Contains(line, image+":v"+releaseNumber(t)), "no tag has the version:", line)
 				assert.T(t, strings.Contains(line, "image.version=v"+releaseNumber(t)), "no label has the version:",
 					line)
 			}
 		}
-		assert.Equal(t, 2, builds)
+		assert.Equal(t, 3, builds)
 	}
 }
 

@@ -322,3 +322,29 @@ func TestEtcdUnderSystemd(t *testing.T) {
 	assert.Equal(t, "Result=exit-code NRestarts=0 ExecMainStatus=64 ActiveState=failed",
 		b.showUnit("doozer-etcd", "Result,NRestarts,ExecMainStatus,ActiveState"))
 }
+
+// One line in the node's settings serves etcd's clients, inside the sandbox of the node's service.
+// The node outlives its doozer-etcd.
+func TestEtcdFlagUnderSystemd(t *testing.T) {
+	testenv.NeedsTool(t, "curl")
+	b := boot(t)
+	b.mustRun("sh", "-c", "echo etcd = 127.0.0.1:2379 >>/etc/doozer/doozerd.conf")
+	b.mustRun("doozerd", "-check", "-config", "/etc/doozer/doozerd.conf")
+	b.mustRun("systemctl", "start", "doozerd")
+	puts := func() bool {
+		_, err := b.run("curl", "--fail", "--silent", "http://127.0.0.1:2379/v3/kv/put", "-d", `{"key":"Zm9v"}`)
+		return err == nil
+	}
+	b.until("it serves", puts)
+
+	node := strings.TrimPrefix(b.show("MainPID"), "MainPID=")
+	child := strings.TrimSpace(b.mustRun("sh", "-c", "cat /proc/"+node+"/task/*/children"))
+	assert.Equal(t, "500\n", b.mustRun("cat", "/proc/"+child+"/oom_score_adj"))
+	b.mustRun("sh", "-c", "kill -9 "+child)
+	b.until("it serves again", puts)
+	assert.Equal(t, "MainPID="+node, b.show("MainPID"))
+
+	b.mustRun("systemctl", "stop", "doozerd")
+	assert.Equal(t, "Result=success", b.show("Result"))
+	assert.T(t, !puts())
+}

@@ -1,5 +1,5 @@
 # The packages of doozer-etcd. They are separate from those of the nodes, because the program is large,
-# and runs on the machines of etcd's clients.
+# and can also run on the machines of etcd's clients.
 name: doozer-etcd
 arch: ${ARCH}
 version: ${VERSION}
@@ -10,7 +10,8 @@ maintainer: The Doozer maintainers <maintainers@users.noreply.github.com>
 description: |
   etcd's API in front of a Doozer cluster
   Programs that use etcd, version 3, can use a Doozer cluster through this
-  program. It also copies the keys of an etcd.
+  program. A node runs it with doozerd -etcd, or it runs as a service of its
+  own. It also copies the keys of an etcd.
 homepage: https://github.com/ha/doozer
 license: MIT
 rpm:

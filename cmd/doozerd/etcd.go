@@ -1,0 +1,188 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"strings"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ha/doozer/cmd/internal/etcdchild"
+	"github.com/ha/doozer/internal/text/hostport"
+	"github.com/ha/doozer/peer"
+	"github.com/ha/doozer/proto/access"
+)
+
+// etcdOptions are the settings of etcd's port. There is none if addr is empty.
+type etcdOptions struct {
+	addr  string
+	certs bool   // a client certificate replaces the login
+	flags string // further flags of doozer-etcd
+}
+
+// validateEtcd checks the settings of etcd's port. doozer-etcd checks those in -etcdflags.
+func (opt *options) validateEtcd() error {
+	switch {
+	case opt.etcd == etcdOptions{}:
+		return nil
+	case opt.etcd.addr == "":
+		return errors.New("-etcdcerts and -etcdflags need -etcd")
+	case opt.etcd.certs && !opt.peer.ClientKeys:
+		return errors.New("-etcdcerts needs -tlsclients: without that, clients present no certificate")
+	}
+
+	if _, err := hostport.HostOf(opt.etcd.addr); err != nil {
+		return fmt.Errorf("-etcd: %w", err)
+	}
+	for _, own := range []string{opt.peer.Addr, opt.web, opt.dns.Addr} {
+		if sharePort(opt.etcd.addr, own) {
+			return fmt.Errorf("-etcd: the node itself listens at %.100s: use another port, as in :2379", own)
+		}
+	}
+	return nil
+}
+
+// sharePort reports whether listeners at two addresses would need the same port.
+func sharePort(a, b string) bool {
+	hostA, portA, _ := net.SplitHostPort(a)
+	hostB, portB, _ := net.SplitHostPort(b)
+	return portA == portB && portA != "0" &&
+		(hostA == hostB || hostport.IsWildcard(hostA) || hostport.IsWildcard(hostB))
+}
+
+// etcdSettings returns the settings of doozer-etcd for a node that clients reach at addr. The port
+// for etcd's clients gets every restriction of the node's own port.
+func (opt *options) etcdSettings(addr string) etcdchild.Settings {
+	listens := opt.peer.Addr
+	if host, port, _ := net.SplitHostPort(listens); port == "0" {
+		_, port, _ = net.SplitHostPort(addr)
+		listens = net.JoinHostPort(host, port)
+	}
+
+	return etcdchild.Settings{
+		Listen:      opt.etcd.addr,
+		Flags:       strings.Fields(opt.etcd.flags),
+		Node:        addr,
+		NodeListens: listens,
+		Secret:      os.Getenv(access.RWVariable), // readSecrets has read the files
+		OldSecret:   os.Getenv(access.OldRWVariable),
+		TLS:         opt.tls,
+		ClientCerts: opt.peer.ClientKeys,
+		Logins:      opt.peer.Secrets.Everybody() < access.Write,
+		CertsLogIn:  opt.etcd.certs,
+		LogLevel:    opt.level,
+		LogFormat:   opt.logFormat,
+	}
+}
+
+// etcdProgram returns how to start doozer-etcd, with a limit for its heap.
+func etcdProgram(heap int64) etcdchild.Program {
+	return etcdchild.Program{Find: findEtcd, Env: childEnvironment(heap), Children: children, LogFile: os.Stderr}
+}
+
+// findEtcd returns the path of doozer-etcd.
+func findEtcd() (string, error) { return findProgram("-etcd", etcdchild.ProgramName) }
+
+// checkEtcd returns an error if doozer-etcd could not serve. If the node is running, its child may
+// have the port.
+func checkEtcd(ctx context.Context, opt *options, running bool, log *slog.Logger) error {
+	if opt.etcd.addr == "" {
+		return nil
+	}
+	if _, err := findEtcd(); err != nil {
+		return err
+	}
+	if err := etcdProgram(noHeapLimit).Check(ctx, opt.etcdSettings(opt.peer.Addr)); err != nil {
+		return fmt.Errorf("-etcd: %w", err)
+	}
+
+	opt.warnOfOpenEtcd(log)
+	l, err := net.Listen("tcp", opt.etcd.addr)
+	switch {
+	case err == nil:
+		return l.Close()
+	case running && isTaken(opt.etcd.addr):
+		return nil
+	}
+	return fmt.Errorf("-etcd: %w", err)
+}
+
+// warnOfOpenEtcd warns if only the address of -l protects the node, and -etcd has a wider one.
+func (opt *options) warnOfOpenEtcd(log *slog.Logger) {
+	isLocal := func(addr string) bool {
+		at, err := net.ResolveTCPAddr("tcp", addr)
+		return err == nil && at.IP.IsLoopback()
+	}
+	open := opt.peer.Secrets.Everybody() == access.Write && !opt.peer.ClientKeys
+	if open && isLocal(opt.peer.Addr) && !isLocal(opt.etcd.addr) {
+		log.Warn("other machines can read and write all of etcd's keys, although -l is only for this machine: "+
+			"set "+access.RWVariable+", or give -etcd the host 127.0.0.1", "etcd", opt.etcd.addr)
+	}
+}
+
+// etcdPart runs doozer-etcd from the time when the node first serves. Until then the port is
+// closed, so that clients use their other endpoints. It ends after the node, so it serves during a
+// hand-over. Its failures never end the node, because the cluster needs that more. A nil etcdPart
+// does nothing.
+type etcdPart struct {
+	opt     *options
+	program etcdchild.Program
+	log     *slog.Logger
+	child   etcdchild.Supervisor
+
+	life    context.Context
+	end     context.CancelFunc
+	started sync.Once
+	running sync.WaitGroup
+}
+
+// newEtcdPart returns nil if there is to be no port for etcd's clients. Otherwise it adds the state
+// of the port to the node's status.
+func newEtcdPart(opt *options, cfg *peer.Config, heap int64) *etcdPart {
+	if opt.etcd.addr == "" || opt.restored != nil {
+		return nil
+	}
+	e := &etcdPart{opt: opt, program: etcdProgram(heap), log: cfg.Log}
+	e.life, e.end = context.WithCancel(context.Background())
+	cfg.Etcd = e.child.Status
+
+	opt.warnOfOpenEtcd(e.log)
+	if _, err := findEtcd(); err != nil { // the node may wait for long before the first attempt
+		e.log.Error("etcd's port cannot be served", "err", err)
+	}
+	return e
+}
+
+// metrics returns the metrics for the node's page.
+func (e *etcdPart) metrics() []prometheus.Collector {
+	if e == nil {
+		return nil
+	}
+	return e.child.Metrics()
+}
+
+// start starts doozer-etcd for a node that clients reach at addr, unless it was started before.
+func (e *etcdPart) start(addr string) {
+	if e == nil {
+		return
+	}
+	e.started.Do(func() {
+		run := func(ctx context.Context, hear func(etcdchild.Report)) error {
+			return e.program.Run(ctx, e.opt.etcdSettings(addr), hear)
+		}
+		e.running.Go(func() { e.child.Keep(e.life, e.log, run) })
+	})
+}
+
+// stop returns when doozer-etcd has ended.
+func (e *etcdPart) stop() {
+	if e != nil {
+		e.end()
+		e.running.Wait()
+	}
+}

@@ -1,0 +1,66 @@
+package etcdchild
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+	protobuf "google.golang.org/protobuf/proto"
+)
+
+// Metrics returns the metrics about the child, and the child's own. So these need no port, and have
+// the protection of the node's metrics.
+func (s *Supervisor) Metrics() []prometheus.Collector {
+	working := prometheus.GaugeOpts{Name: "doozerd_etcd_working",
+		Help: "1 if the doozer-etcd of this node serves without a problem, 0 if not."}
+	restarts := prometheus.CounterOpts{Name: "doozerd_etcd_restarts_total",
+		Help: "How often the doozer-etcd of this node has ended, or could not start."}
+
+	return []prometheus.Collector{
+		prometheus.NewGaugeFunc(working, func() float64 {
+			if st := s.Status(); st.Serves && st.Problem == "" {
+				return 1
+			}
+			return 0
+		}),
+		prometheus.NewCounterFunc(restarts, func() float64 { return float64(s.Status().Restarts) }),
+		reportedMetrics{s},
+	}
+}
+
+// reportedMetrics collects the metrics in the latest report.
+type reportedMetrics struct{ *Supervisor }
+
+// Describe implements prometheus.Collector. The metrics are not known before the child reports.
+func (reportedMetrics) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (c reportedMetrics) Collect(to chan<- prometheus.Metric) {
+	c.mu.Lock()
+	families := c.report.Metrics
+	c.mu.Unlock()
+
+	for _, encoded := range families {
+		family := new(dto.MetricFamily)
+		if protobuf.Unmarshal(encoded, family) != nil {
+			continue
+		}
+		desc := prometheus.NewDesc(family.GetName(), family.GetHelp(), nil, nil)
+		for _, m := range family.Metric {
+			to <- reportedMetric{desc, m}
+		}
+	}
+}
+
+// reportedMetric is one series. Its labels are in the value.
+type reportedMetric struct {
+	desc  *prometheus.Desc
+	value *dto.Metric
+}
+
+// Desc implements prometheus.Metric.
+func (m reportedMetric) Desc() *prometheus.Desc { return m.desc }
+
+// Write implements prometheus.Metric.
+func (m reportedMetric) Write(to *dto.Metric) error {
+	protobuf.Merge(to, m.value)
+	return nil
+}

@@ -1,0 +1,103 @@
+package etcdchild
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"time"
+
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/sys/proc"
+)
+
+// Program says how to start doozer-etcd.
+type Program struct {
+	Find     func() (string, error) // returns its path; it is called for each start
+	Env      []string               // its environment
+	Children *proc.Children         // starts it, and waits for it
+	LogFile  *os.File               // receives its log
+}
+
+const (
+	endWithin   = 5 * time.Second  // until a child that was asked to end is killed; it gives its calls 2 s
+	checkWithin = 30 * time.Second // for a child that only checks its settings
+	maxReport   = 4 << 20          // bytes. A longer report and all later ones are dropped, so the child counts as silent
+)
+
+// Check returns an error if the program is missing, or refuses the settings.
+func (p Program) Check(ctx context.Context, s Settings) error {
+	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	defer cancel()
+	s.CheckOnly = true
+	reported := false
+	err := p.Run(ctx, s, func(Report) { reported = true })
+	if err == nil && !reported {
+		return errors.New(ProgramName + " has ended without an answer: " + sameRelease)
+	}
+	return err
+}
+
+// Run runs the child once, and calls hear with each of its reports. The end of ctx asks the child
+// to end. The error says why the child could not start, or has failed.
+func (p Program) Run(ctx context.Context, s Settings, hear func(Report)) error {
+	path, err := p.Find()
+	if err != nil {
+		return err
+	}
+
+	cmd := exec.CommandContext(ctx, path, Arg)
+	cmd.Env, cmd.Stderr, cmd.WaitDelay = p.Env, p.LogFile, endWithin
+	stdin, err := cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
+	cmd.Cancel = stdin.Close
+	reports, stdout := io.Pipe()
+	cmd.Stdout = stdout
+	if err := p.Children.Start(cmd); err != nil {
+		return err
+	}
+
+	failure := make(chan string)
+	go func() { failure <- readReports(reports, hear) }()
+	go func() { _ = json.NewEncoder(stdin).Encode(s) }() // it fails only if the child ends, and Wait says why
+	err = p.Children.Wait(cmd)
+	stdout.Close()
+	return explainEnd(err, <-failure)
+}
+
+// readReports calls hear for each report, and returns the failure in the last one.
+func readReports(r io.Reader, hear func(Report)) (failure string) {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(nil, maxReport)
+	for lines.Scan() {
+		var report Report
+		if json.Unmarshal(lines.Bytes(), &report) != nil {
+			continue
+		}
+		if failure = report.Failure; failure == "" {
+			hear(report)
+		}
+	}
+	_, _ = io.Copy(io.Discard, r) // otherwise Wait would not return
+	return failure
+}
+
+// explainEnd returns why a child has ended, from the result of Wait and the child's own words.
+func explainEnd(err error, failure string) error {
+	exit, exited := errors.AsType[*exec.ExitError](err)
+	switch {
+	case failure != "":
+		return errors.New(failure)
+	case exited && exit.ExitCode() == cli.ExitUsage: // it does not know Arg
+		return errors.New(ProgramName + " is too old for -etcd: " + sameRelease)
+	case err != nil:
+		return fmt.Errorf("%s has ended: %w", ProgramName, err)
+	}
+	return nil
+}

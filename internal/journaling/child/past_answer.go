@@ -74,6 +74,9 @@ func signProgress(ctx context.Context, out io.Writer) journal.Progress {
 		}
 		signed = time.Now()
 		_, err := io.WriteString(out, " ")
+		if buffer, ok := out.(*bufio.Writer); ok { // as in doozer-backup
+			err = buffer.Flush()
+		}
 		return cmp.Or(ctx.Err(), err)
 	}
 }

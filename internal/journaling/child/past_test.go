@@ -1,6 +1,7 @@
 package child
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"log/slog"
@@ -220,7 +221,7 @@ func TestOlderNodeGetsNoPart(t *testing.T) {
 func TestSignsOfProgress(t *testing.T) {
 	var signs strings.Builder
 	synctest.Test(t, func(t *testing.T) {
-		progress := signProgress(t.Context(), &signs)
+		progress := signProgress(t.Context(), bufio.NewWriter(&signs))
 		for range 6 {
 			time.Sleep(signEvery / 2)
 			assert.Equal(t, nil, progress(1))

@@ -5,6 +5,11 @@ package consensus
 // shared_votes.go), and forwards its writes if it is outside the majority of the others (see
 // forward.go). On one machine and across zones no member is distant.
 //
+// On a long line, one lost packet holds up all later ones for more than a round trip. So a distant
+// member sends few packets that nobody waits for: half as many heartbeats, and nothing early to a
+// member that has a nearer majority (see isNeededBy). And the member that nominates forwarded
+// writes relays what their sender needs to apply them, so that they depend on one long line only.
+//
 // Safety does not depend on this file. It only selects among messages that are always correct.
 
 // distantWay is the way from which on a member is distant, as a part of the fill time: 9 ms of 70.
@@ -15,6 +20,8 @@ type distance struct {
 	distant bool
 	nearAt  int64 // when the nearest majority was last near; 0: never
 
+	relayTo []*node // the distant members that forward their mutations to this node
+
 	// The mutations that were applied in about the last second, in units of 1/weightOfWrite: all,
 	// and those of this node's clients.
 	all, own   int64
@@ -23,7 +30,7 @@ type distance struct {
 
 const (
 	weightOfWrite = 256
-	fadingBeats   = 64 // the counts of mutations lose this part with each heartbeat
+	fadingBeats   = 32 // the counts of mutations lose this part with each heartbeat
 )
 
 // judgeDistance is called with each heartbeat, if the way to the nearest majority is known. A busy
@@ -31,11 +38,61 @@ const (
 // after a while.
 func (m *Machine) judgeDistance(way int64) {
 	d := &m.distance
-	if way <= int64(min(m.cfg.Fill, DefaultFill))/distantWay {
+	if !m.isLongWay(way) {
 		d.nearAt = m.now
 	}
 	d.distant = d.nearAt == 0 || m.now-d.nearAt > m.lastingTime()
 }
+
+func (m *Machine) isLongWay(way int64) bool {
+	return way > int64(min(m.cfg.Fill, DefaultFill))/distantWay
+}
+
+// WaitsForNews reports whether the node id should get the driver's news at once, or with the next
+// message. For most nodes that depends on whether they have asked for it. The request of a member
+// at the end of a long way would come too late for the first write after a pause. So it gets news
+// at once, unless it has a nearer majority.
+func (m *Machine) WaitsForNews(id ID, asked bool) bool {
+	if x := m.byID[id]; x != nil && m.isLongWay(x.answers.way) {
+		return m.isNeededBy(x)
+	}
+	return asked
+}
+
+// isNeededBy reports whether x may wait for this node, because it has no majority with quicker ones.
+func (m *Machine) isNeededBy(x *node) bool { return m.paceBy(x, m.self) == quick }
+
+// chooseRelays is called with each heartbeat.
+func (m *Machine) chooseRelays() {
+	d := &m.distance
+	d.relayTo = d.relayTo[:0]
+	for _, x := range m.currentConfig().nodes {
+		forwards := x.forwardedAt > 0 && m.now-x.forwardedAt < m.lastingTime()
+		if forwards && m.isLongWay(x.answers.way) && m.hasLowLoad() {
+			d.relayTo = append(d.relayTo, x)
+		}
+	}
+}
+
+// maxRelayed is the size of the largest mutation that is relayed as a precaution: one packet.
+const maxRelayed = 1400
+
+// relayToForwarders sends a value that this node learned from src to the distant members that
+// forward to it. They usually have it by then, so it waits for the next message.
+func (m *Machine) relayToForwarders(s int64, v []byte, src *node) {
+	for _, x := range m.distance.relayTo {
+		if src != m.self && src != x && s <= m.highestInUse && len(v) <= maxRelayed {
+			m.sendLater(x, Message{Kind: Value, Lo: s, Hi: s + 1, Value: v})
+		}
+	}
+}
+
+// lowLoad is the number of mutations between two heartbeats up to which members spend messages to
+// save time: about 3,600 a second at a distant member. Shared votes grow with the square of the
+// number of members, and under a higher load they would take processor time that the writes need.
+const lowLoad = 128
+
+func (m *Machine) hasLowLoad() bool { return max(m.writes[0], m.writes[1]) <= lowLoad }
 
 // judgeWriters is called with each heartbeat. This node becomes the main writer with three quarters
 // of the mutations, and stays it with three fifths. The gap between the two, and a few mutations on

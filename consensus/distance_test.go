@@ -100,3 +100,16 @@ func TestRemoteMemberThatNominatesDoesNotLeap(t *testing.T) {
 	forward(5, 15)
 	assert.Equal(t, before+30, m.lastNominated)
 }
+
+// TestWaitsForNews: between regions a member gets news at once from those that it needs for a
+// majority. Other nodes get them at once if they ask.
+func TestWaitsForNews(t *testing.T) {
+	c, _ := newRegions(t)
+	zone := newCluster(t, 64, "a", "b", "c")
+	for _, asked := range []bool{false, true} {
+		assert.T(t, c.ms["a"].WaitsForNews("b", asked) && c.ms["b"].WaitsForNews("c", asked), asked)
+		assert.T(t, !c.ms["c"].WaitsForNews("a", asked), asked)
+		assert.Equal(t, asked, c.ms["a"].WaitsForNews("stranger", asked))
+		assert.Equal(t, asked, zone.ms["a"].WaitsForNews("b", asked))
+	}
+}

@@ -96,10 +96,14 @@ func (m *Machine) fillStalled() {
 
 // fillTimeout returns how long s may stay unlearned before this node fills it: Config.Fill for the
 // first healthy member, and half of that more for each one after it. While the owner is healthy, it
-// may be far away.
+// may be far away. A suspect one gets a round trip more, which is what a lost packet costs: a round
+// that begins too early takes two.
 func (m *Machine) fillTimeout(s int64) int64 {
 	c := m.configs.at(s)
 	fill, turn := int64(m.cfg.Fill), int64(0)
+	if x := c.owner(s); x.linked && m.isLongWay(x.answers.way) {
+		fill += min(x.answers.way, maxWay*fill)
+	}
 	if !m.isSuspect(c.owner(s)) {
 		fill = m.answerWait()
 	}

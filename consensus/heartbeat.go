@@ -64,7 +64,7 @@ func (m *Machine) busyBeatInterval() int64 { return int64(m.cfg.Fill) / 4 }
 
 // beatInterval returns the time between two heartbeats.
 func (m *Machine) beatInterval() int64 {
-	if m.beats.idle {
+	if m.beats.idle || m.distance.distant {
 		return 2 * m.busyBeatInterval()
 	}
 	return m.busyBeatInterval()
@@ -163,13 +163,14 @@ func (m *Machine) sendDueBeats() {
 	m.judgePaces()
 	m.distance.judgeWriters()
 	m.reviewForwardTarget()
+	m.chooseRelays()
 	for _, x := range m.nodes {
 		m.sendBeat(x)
 	}
 }
 
 // hearsFrom reports whether this node hears x: there is a link, and the last message came within
-// fill. In an idle cluster heartbeats are rarer, so the limit is higher.
+// fill. In an idle cluster, and between regions, heartbeats are rarer, so the limit is higher.
 func (m *Machine) hearsFrom(x *node) bool {
 	return x == m.self || x.linked && m.now-x.heard <= int64(m.cfg.Fill)+m.beatInterval()-m.busyBeatInterval()
 }

@@ -25,6 +25,7 @@ func (m *Machine) learnValue(s int64, v []byte, src *node) {
 	if src != m.self && m.health.disconnected {
 		m.relayValue(s, v, src)
 	}
+	m.relayToForwarders(s, v, src)
 	if s == m.learnedIndex+1 {
 		m.raiseLearned()
 	}

@@ -49,7 +49,8 @@ type node struct {
 
 	sub          subscription
 	forwardNums  numbers // the numbers of the mutations that it forwarded to this node
-	openForwards int     // the number of open ones
+	forwardedAt  int64   // when the last one arrived
+	openForwards int     // how many of them are open
 }
 
 // nodeByID returns the node with that id, and creates it if it is not known.

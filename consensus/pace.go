@@ -191,17 +191,18 @@ func (m *Machine) isLastinglySlow(x *node) bool {
 // lastingTime returns the time after which a judgement was made more than once.
 func (m *Machine) lastingTime() int64 { return 2 * calmFills * int64(m.cfg.Fill) }
 
-// isOutlying reports whether a majority of c says that y is not quick. The last word of a silent
-// member counts as long as the others hear it, because one lost packet can silence a distant member
-// for longer than fill.
+// isOutlying reports whether a majority of c says that y is not quick. One lost packet can silence
+// a distant member for longer than fill, and that changes nothing: the last word of a member counts
+// until it is partitioned, and one that does not hear y agrees with the previous result.
 func (m *Machine) isOutlying(c *config, y *node) bool {
 	var by members
 	for place, x := range c.nodes {
-		p := y.judged
+		says := y.judged > quick
 		if x != m.self {
-			p = x.paces.of(slices.Index(x.hears, y.id))
+			i := slices.Index(x.hears, y.id)
+			says = x.linked && (x.paces.of(i) > quick || i < 0 && y.outlying)
 		}
-		if p > quick && x != y && (x == m.self || x.linked) && !x.partitioned {
+		if says && x != y && !x.partitioned {
 			by = by.with(place)
 		}
 	}

@@ -3,8 +3,8 @@ package consensus
 // A journal saves an entry when its member applies it. If members learn a mutation only by LEARN, a
 // durable write therefore takes two round trips: one for the votes, and one for LEARN and the news
 // from the journals. So a distant member shares its vote: it sends a vote in round 1, and its
-// skips, to all members. Each member counts these votes as the owner does, and learns the mutation
-// at about the same time.
+// skips, to all members that need it. Each member counts these votes as the owner does, and learns
+// the mutation at about the same time.
 //
 // This is safe because a value is chosen by the votes, whichever node counts them. A member learns
 // the value at s if
@@ -16,23 +16,13 @@ package consensus
 // The owner's vote is in its first NOMINATE. A shared vote is never repeated: LEARN follows in any
 // case. Released nodes ignore a shared vote, since it names no seqn that they coordinate.
 
-// maxSharedVotes is the number of mutations between two heartbeats up to which members share their
-// votes: about 3,600 a second. Shared votes grow with the square of the number of members, and
-// under a higher load they would take processor time that the writes need.
-const maxSharedVotes = 64
-
-// sharesVotes reports whether this node sends its votes in round 1 to all members.
-func (m *Machine) sharesVotes() bool {
-	return m.distance.distant && max(m.writes[0], m.writes[1]) <= maxSharedVotes
-}
-
 // countFirstVotes is called when this node has voted for the first NOMINATE of s, in which the
 // owner's vote named the holders in held.
 func (m *Machine) countFirstVotes(s int64, in *instance, c *config, owner *node, held members) {
 	own := m.readLeaseHolders(c)
-	if m.sharesVotes() {
+	if m.distance.distant && m.hasLowLoad() {
 		for _, x := range c.nodes {
-			if x != owner && x != m.self {
+			if x != owner && x != m.self && m.isNeededBy(x) {
 				m.send(x, Message{Kind: Vote, Lo: s, Hi: s + 1, Round: 1, Num: int64(own), Flag: true})
 				x.wantSkip = true
 			}

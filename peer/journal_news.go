@@ -10,13 +10,10 @@ import (
 // majority of the journals has them, and so do reads and watches of what they have changed. While
 // clients of a node wait, it receives these news at once. Other nodes receive them with the next
 // message, at the latest the next heartbeat: more frames would cost all nodes of a small machine
-// time that the write needs. A distant node always receives them at once: its request would take
-// a round trip, and so would come too late for the first write or change after a pause.
+// time that the write needs. Between regions the distances decide: see Machine.WaitsForNews.
 const (
 	awaitsFor   = time.Second   // how long a node receives news at once after it has said that clients wait
 	awaitsEvery = awaitsFor / 2 // how often it says so while clients wait
-
-	distantTrip = 9 * time.Millisecond // a node with a longer round trip is distant
 )
 
 // awaitNews tells the other nodes that clients of this node wait for news, unless it did so a
@@ -36,14 +33,14 @@ func (n *node) awaitNews() {
 // noteAwaits notes that clients of the other node wait for news.
 func (l *loop) noteAwaits(k *link) {
 	k.awaits = l.now + int64(awaitsFor)
-	k.sendSaved(l.now)
+	l.sendSaved(k)
 }
 
-// sendSaved sends what the journal has on disk at once if clients of the other node wait for it, if
-// that node is of a release that does not say so, or if it is distant.
-func (k *link) sendSaved(now int64) {
-	if !k.asksForNews() || now < k.awaits || k.roundTrip > distantTrip {
-		k.sendNews(now, k.takeNews())
+// sendSaved sends what the journal has on disk at once if the other node may wait for it, or is of
+// a release that does not say so.
+func (l *loop) sendSaved(k *link) {
+	if !k.asksForNews() || l.machine.WaitsForNews(k.id, l.now < k.awaits) {
+		k.sendNews(l.now, k.takeNews())
 	}
 }
 

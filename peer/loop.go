@@ -163,7 +163,7 @@ func (l *loop) sendMessages() {
 
 	if l.batch.saved > 0 { // there may have been no message for it
 		for k := range l.allLinks {
-			k.sendSaved(l.now)
+			l.sendSaved(k)
 		}
 	}
 }

@@ -93,9 +93,50 @@ func TestDeathsBetweenRegions(t *testing.T) {
 func TestLostPacketsFailNoWrite(t *testing.T) {
 	h := newJournaledSites(t, 1, continents)
 	h.loss, h.jitter = 0.002, 2*ms
-	h.c.After(4000*ms, func() { h.arrives[[2]int{0, 2}] = h.c.Now() + 600*ms })
+	h.c.After(4000*ms, func() { h.holdUp(0, 2, 600*ms) })
 	h.writeSteadily(t, 20, 8*time.Second, h.allSites()...)
 	h.means(t)
+}
+
+// TestHeldUpLines: after a lost packet nobody fills slots, and the far member keeps forwarding. If
+// the packet was between that member and the one that does not nominate for it, no write waits.
+func TestHeldUpLines(t *testing.T) {
+	for _, tt := range []struct {
+		from, to      int
+		span, longest int64 // of the silence and of a write, in milliseconds
+	}{
+		{1, 2, 300, 240},
+		{2, 1, 300, 240},
+		{1, 0, 115, 340},
+	} {
+		h := newJournaledSites(t, 1, continents)
+		h.writeEvery(20*ms, 3*time.Second)
+		h.advance(t, time.Second)
+		h.writes = nil
+		clear(h.sent)
+		for range 3 {
+			h.holdUp(tt.from, tt.to, h.ways(tt.from, tt.to)+tt.span*ms)
+			h.advance(t, 710*time.Millisecond)
+		}
+		h.advance(t, time.Second)
+		for _, w := range h.writes {
+			took := h.answeredAt(w) - w.begun
+			assert.T(t, took <= tt.longest*ms, tt, w.site, formatTime(took))
+		}
+		assert.T(t, h.sent[sentKind{0, consensus.Invite}] == 0 && h.sent[sentKind{2, consensus.Nominate}] == 0, tt)
+	}
+}
+
+// TestFewPacketsOnLongLines: a far member sends a heartbeat each fill/2, and shares no vote with
+// members that have a nearer majority.
+func TestFewPacketsOnLongLines(t *testing.T) {
+	h := newJournaledSites(t, 1, threeRegions)
+	clear(h.sent)
+	clear(h.sharedVotes)
+	h.writeEvery(20*ms, time.Second)
+	h.advance(t, time.Second)
+	assert.T(t, h.sent[sentKind{2, consensus.Beat}] <= 2*32, h.sent)
+	assert.T(t, h.sharedVotes[[2]int{2, 0}] == 0 && h.sharedVotes[[2]int{0, 2}] > 0, h.sharedVotes)
 }
 
 // TestZonesForwardNothing: a member that is a few milliseconds further away than the others
@@ -103,7 +144,8 @@ func TestLostPacketsFailNoWrite(t *testing.T) {
 func TestZonesForwardNothing(t *testing.T) {
 	h := newJournaledSites(t, 1, [][]int64{{}, {1}, {6, 6}})
 	h.writeSteadily(t, 20, time.Second, h.allSites()...)
-	assert.T(t, h.forwards == 0 && h.sharedVotes == 0, h.forwards, h.sharedVotes)
+	assert.Equal(t, 0, h.sent[sentKind{2, consensus.Forward}])
+	assert.Equal(t, 0, len(h.sharedVotes))
 }
 
 // journaledSites is a cluster with one member at each site.
@@ -117,7 +159,14 @@ type journaledSites struct {
 	applied []map[int64]int64 // when each member applied each write
 	writes  []*timedWrite
 
-	forwards, sharedVotes int // messages so far
+	sent        map[sentKind]int // the messages so far
+	sharedVotes map[[2]int]int   // from one member to another one
+}
+
+// sentKind is a kind of message from a member.
+type sentKind struct {
+	from int
+	kind consensus.Kind
 }
 
 // timedWrite is a write at a site. Its seqn is 0 if it failed, or has not ended.
@@ -129,6 +178,7 @@ type timedWrite struct {
 func newJournaledSites(t *testing.T, seed uint64, trips [][]int64) *journaledSites {
 	t.Helper()
 	h := &journaledSites{rand: rand.New(rand.NewPCG(seed, 0)), sites: len(trips), arrives: map[[2]int]int64{}}
+	h.sent, h.sharedVotes = map[sentKind]int{}, map[[2]int]int{}
 	var places []int
 	for site := range trips {
 		places = append(places, site)
@@ -159,10 +209,9 @@ func (h *journaledSites) Applied(node int, seqn int64) { h.applied[node][seqn] =
 
 func (h *journaledSites) Send(from, to int, msgs []consensus.Message) int64 {
 	for _, msg := range msgs {
-		if msg.Kind == consensus.Forward {
-			h.forwards++
-		} else if msg.Kind == consensus.Vote && msg.Flag {
-			h.sharedVotes++
+		h.sent[sentKind{from, msg.Kind}]++
+		if msg.Kind == consensus.Vote && msg.Flag {
+			h.sharedVotes[[2]int{from, to}]++
 		}
 	}
 	at, path := h.c.Now()+h.ways(from, to)+span(h.rand, 0, h.jitter), [2]int{from, to}
@@ -172,6 +221,9 @@ func (h *journaledSites) Send(from, to int, msgs []consensus.Message) int64 {
 	h.arrives[path] = max(h.arrives[path], at)
 	return h.arrives[path]
 }
+
+// holdUp lets nothing arrive on a line for a time, as after a lost packet.
+func (h *journaledSites) holdUp(from, to int, d int64) { h.arrives[[2]int{from, to}] = h.c.Now() + d }
 
 func (h *journaledSites) write(site int) {
 	w := &timedWrite{site: site, begun: h.c.Now()}

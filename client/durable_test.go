@@ -137,6 +137,31 @@ func TestAwaitSaved(t *testing.T) {
 	assert.Equal(t, nil, <-saved)
 }
 
+// The next holder of a lock writes nothing if the node says that the queue is on disk. Otherwise it
+// waits for a durable NOP, as with nodes of older releases.
+func TestNextHolderNeedsTheQueueOnDisk(t *testing.T) {
+	c, node := pipeClient(t)
+	p := &queueEntry{session: &Session{client: c}, dir: "/l", file: File{Path: "/l/a", Rev: 5}}
+	held := make(chan error, 1)
+	for _, flag := range []int32{int32(proto.Response_DURABLE), 0} {
+		go func() {
+			_, err := p.findPredecessor(shortContext(t))
+			held <- err
+		}()
+		node.send(eventFor(node.expect(proto.Request_REV), 3, "", "", 7))
+		q := node.expect(proto.Request_WALK)
+		assert.T(t, q.GetDurable())
+		node.send(eventFor(q, 5|flag, "/l/a", "", 5))
+		node.send(answerTo(q, 2))
+		if flag == 0 {
+			q = node.expect(proto.Request_NOP)
+			assert.T(t, q.GetDurable() && len(held) == 0)
+			node.send(answerTo(q, 3|int32(proto.Response_DURABLE)))
+		}
+		assert.Equal(t, nil, <-held)
+	}
+}
+
 // If the first deletion of a lock's file is not on disk in time, a second one finds no file, and
 // waits for the disk, too. A cluster without journals needs no disk.
 func TestRepeatedDeletionIsSaved(t *testing.T) {

@@ -85,15 +85,22 @@ func (c *Client) awaitSaved(ctx context.Context) error {
 
 // findPredecessor returns the file before the entry, or nil once the entry is the first, also
 // on disk.
+//
+// The entry is the first on disk if its creation and the deletions of all earlier entries are
+// durable. These are changes in the queue's directory, up to the revision that was read. So the
+// node's word that all such changes are durable is enough, and in the durable mode it gives that
+// word. Without it, a durable write has to follow them, which costs a round of consensus.
 func (p *queueEntry) findPredecessor(ctx context.Context) (*File, error) {
-	v, err := p.session.client.readAll(ctx, placeIn(p.dir, p.file.Rev), 0, isTransient)
+	queue := placeIn(p.dir, p.file.Rev)
+	queue.onDisk = true
+	v, err := p.session.client.readAll(ctx, queue, 0, isTransient)
 	if err != nil {
 		return nil, err
 	}
 	if f, ok := v.Get(p.file.Path); !ok || f.Rev != p.file.Rev {
 		return nil, p.session.lossReason(ctx, p.file.Path, v)
 	}
-	if before := p.lastBefore(v); before != nil {
+	if before := p.lastBefore(v); before != nil || v.onDisk {
 		return before, nil
 	}
 	return nil, p.session.client.awaitSaved(ctx)

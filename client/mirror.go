@@ -317,11 +317,13 @@ type selection struct {
 	// If not nil, only the files at a place in a queue: the one with this revision and the one
 	// before it, or only the first one for 0. Nodes of older releases return all files.
 	place *int64
+
+	onDisk bool // ask the node whether the files are durable: see View.onDisk
 }
 
 // placeIn selects the file with a revision and the one before it in the queue of a directory, or
 // only the first one if rev is 0.
-func placeIn(dir string, rev int64) selection { return selection{dir + "/*", &rev} }
+func placeIn(dir string, rev int64) selection { return selection{glob: dir + "/*", place: &rev} }
 
 // readAll reads a selection of files, all from one revision. It repeats that, with pauses, while
 // again returns true for the error.
@@ -358,15 +360,17 @@ func (c *Client) readFiles(ctx context.Context, files selection) (*View, error) 
 // readFilesAt reads files at a revision of a cluster.
 func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection, rev int64) (*View, error) {
 	var found []File
+	onDisk := false
 	cur := &listCursor{
-		verb: proto.Request_WALK, path: files.glob, opts: []ReadOption{At(rev)}, noMove: true, place: files.place,
+		verb: proto.Request_WALK, path: files.glob, opts: []ReadOption{At(rev)}, noMove: true,
+		place: files.place, onDisk: files.onDisk,
 	}
 
 	for r, err := range c.replies(ctx, from, cur) {
 		if err != nil {
 			return nil, callError(cur.verb, files.glob, err)
 		}
-		found = append(found, newFile(&r))
+		found, onDisk = append(found, newFile(&r)), r.has(proto.Response_DURABLE)
 	}
 
 	if files.place != nil {
@@ -374,7 +378,7 @@ func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection
 		// the connection was lost, and files came twice
 		found = slices.CompactFunc(found, func(a, b File) bool { return a.Path == b.Path })
 	}
-	return &View{rev: rev, cluster: from, files: newFileList(found)}, nil
+	return &View{rev: rev, cluster: from, files: newFileList(found), onDisk: onDisk}, nil
 }
 
 // watchAfter opens the watch of the changes after a view. If the node no longer has them, it asks

@@ -18,6 +18,10 @@ type View struct {
 	pastRev int64    // the highest revision of the mirror's views from earlier clusters, or 0
 
 	saved time.Time // see Saved; zero if the view is from a node
+
+	// The node was asked, and has said that all changes of the glob's files up to rev are durable.
+	// Nodes of older releases never say that.
+	onDisk bool
 }
 
 // Saved reports whether the view is from the saved copy of a [Config.SavedMirror], and not from a

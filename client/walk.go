@@ -136,7 +136,8 @@ type listCursor struct {
 	noMove bool  // do not try other nodes for a lost history
 	seen   int32 // entries noted so far
 
-	place *int64 // in a queue: see selection
+	place  *int64 // in a queue: see selection
+	onDisk bool   // see selection
 }
 
 func (l *listCursor) fillRequest(q *request) {
@@ -145,6 +146,9 @@ func (l *listCursor) fillRequest(q *request) {
 	q.setOffset(l.seen)
 	q.setRead(l.opts)
 	q.msg.Place = l.place
+	if l.onDisk {
+		q.msg.Durable = &isTrue
+	}
 }
 
 func (l *listCursor) noteReply(*reply) bool {

@@ -495,7 +495,7 @@ const (
 	Response_SET_EVENT Response_Flag = 4  // a file was set
 	Response_DEL_EVENT Response_Flag = 8  // a file was deleted
 	Response_MORE      Response_Flag = 16 // more changes with the same revision follow
-	Response_DURABLE   Response_Flag = 32 // a write with Request.durable is on disk at a majority of the journals
+	Response_DURABLE   Response_Flag = 32 // a write with Request.durable, or all that such a WALK shows, is on disk at a majority of the journals
 )
 
 // Enum value maps for Response_Flag.
@@ -569,7 +569,7 @@ type Request struct {
 	Session       *string                `protobuf:"bytes,16,opt,name=session" json:"session,omitempty"`
 	Local         *bool                  `protobuf:"varint,17,opt,name=local" json:"local,omitempty"` // read what this node has, at once
 	Steps         []*Step                `protobuf:"bytes,18,rep,name=steps" json:"steps,omitempty"`
-	Durable       *bool                  `protobuf:"varint,19,opt,name=durable" json:"durable,omitempty"`                         // of a write: answer when a majority of the journals has it on disk
+	Durable       *bool                  `protobuf:"varint,19,opt,name=durable" json:"durable,omitempty"`                         // of a write: answer when a majority of the journals has it on disk. Of WALK: say whether they have the files
 	Journal       *string                `protobuf:"bytes,20,opt,name=journal" json:"journal,omitempty"`                          // of SELF: the caller writes the journal with this id. If the response has at, the journal is wrong unless it has a later revision
 	Page          *Page                  `protobuf:"bytes,21,opt,name=page" json:"page,omitempty"`                                // of WALK: a part of the files, together with their number
 	Full          *bool                  `protobuf:"varint,22,opt,name=full" json:"full,omitempty"`                               // of GET: answer with the fields from 16 to 26, too. Of STAT: with lifetime and time_left

@@ -287,3 +287,39 @@ func TestPageShowsDurableChangeOfDirectory(t *testing.T) {
 		t.Error(show(r), r.GetChanged())
 	}
 }
+
+// A WALK that asks for it says whether its files are on disk as it shows them. The next holder of a
+// lock relies on that, so a deletion counts, and in the fast mode, too.
+func TestWalkSaysWhatIsOnDisk(t *testing.T) {
+	h := startWithJournal(t, nil)
+	c := dial(t, h)
+	h.node.write(t, set(t, "/queue/first", ""))
+	h.node.write(t, set(t, "/queue/next", ""))
+	expect := func(q *ask, flags int) {
+		t.Helper()
+		c.send(q.place(4))
+		c.expect(fmt.Sprintf(`flags %d rev 4 path /queue/next value ""`, flags), "flags 2")
+	}
+	const plain, onDisk = 5, 37
+
+	h.save(t, 4)
+	c.send(a(remove).path("/queue/first").rev(-1)) // revision 6
+	c.expect("flags 3")
+	h.node.write(t, set(t, "/other", ""))
+	expect(a(walk).path("/queue/*").durable(), plain)
+	h.save(t, 6)
+	expect(a(walk).path("/queue/*").durable(), onDisk)
+	expect(a(walk).path("/queue/*").rev(7).durable(), onDisk)
+	expect(a(walk).path("/queue/*"), plain)
+
+	// In the durable mode the WALK waits. If that mode is ended at once, it is answered, too.
+	h.node.write(t, set(t, ctl.Durable, ctl.DurableOn))
+	h.node.write(t, set(t, "/queue/third", "")) // revision 10
+	c.send(a(walk).path("/queue/*").durable().place(4))
+	h.save(t, 10)
+	c.expect(`flags 37 rev 4 path /queue/next value ""`, "flags 2")
+	h.node.write(t, set(t, "/queue/fourth", ""))
+	c.send(a(walk).path("/queue/*").durable().place(4))
+	h.node.write(t, set(t, ctl.Durable, ctl.DurableOffNow))
+	c.expect(`flags 5 rev 4 path /queue/next value ""`, "flags 2")
+}

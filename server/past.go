@@ -27,6 +27,7 @@ func (c *conn) readAtRev(rd *read) error {
 		if rd.glob != nil && rd.stream && rd.page == nil && !rd.queued {
 			return c.startStream(rd.index, func(ctx context.Context) error { return c.streamPastWalk(ctx, rd) })
 		}
+		rd.onDisk = false // the tracker can judge only views of the store
 		return c.readLater(rd, func(ctx context.Context) (store.View, error) { return c.pastView(ctx, rd) })
 	case err == nil:
 		c.answerRead(v, rd)
@@ -93,7 +94,7 @@ func (c *conn) streamPastWalk(ctx context.Context, rd *read) error {
 	if err := c.awaitPast(ctx, rd); err != nil {
 		return err
 	}
-	who, send, goesOn := rd.who.User(), c.walkSender(rd), true
+	who, send, goesOn := rd.who.User(), c.walkSender(rd, valid|isSet), true
 	if err := rd.checkRights(sight.New(ctx, c.cfg.Store.View(), who)); err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ type read struct {
 	timed  bool        // a STAT that asks for the lifetime
 	queued bool        // a WALK that asks for a place in a queue
 	place  int64       // the revision of the file at that place; 0: the first
+	onDisk bool        // a WALK that asks whether what it shows is durable
 	rev    int64       // the revision that the client wants; 0: the present state
 	who    *rights.Login
 }
@@ -77,7 +78,7 @@ func (c *conn) serveWalk(i int32) error {
 		return err
 	}
 
-	rd.glob = &g
+	rd.glob, rd.onDisk = &g, c.call.Durable
 	if c.call.All(proto.HasPage) {
 		if rd.page, err = newPage(&c.call, g); err != nil {
 			return err

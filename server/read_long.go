@@ -78,7 +78,7 @@ func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 	case rd.page != nil:
 		last = c.streamPage(v, rd)
 	default:
-		c.streamWalk(v, rd)
+		c.streamWalk(v, rd, rd.onDisk && c.cfg.Durable.HasOnDisk(all, rd.path))
 	}
 
 	if v.GaveUp() {
@@ -103,19 +103,24 @@ func (c *conn) streamDir(v sight.View, rd *read) error {
 	return nil
 }
 
-// streamWalk answers a WALK in the form of 2011, with one response for each file.
-func (c *conn) streamWalk(v sight.View, rd *read) {
+// streamWalk answers a WALK in the form of 2011, with one response for each file. If onDisk is
+// true, each says that all matching files are durable as v has them.
+func (c *conn) streamWalk(v sight.View, rd *read, onDisk bool) {
+	flags := valid | isSet
+	if onDisk {
+		flags |= isDurable
+	}
 	search := v.Search
 	if dir := rd.glob.Dir(); rd.queued && rd.glob.String() == strings.TrimSuffix(dir, "/")+"/*" {
 		search = func(_ store.Search, fn func(*store.File) bool) { v.Place(*rd.glob, rd.place, fn) }
 	}
 
-	search(store.Search{Glob: *rd.glob}, c.walkSender(rd))
+	search(store.Search{Glob: *rd.glob}, c.walkSender(rd, flags))
 }
 
 // walkSender returns a function that sends the files of a WALK from its offset on. That returns
 // false at the limit, or if the request has ended.
-func (c *conn) walkSender(rd *read) func(*store.File) bool {
+func (c *conn) walkSender(rd *read, flags int32) func(*store.File) bool {
 	skip, sent := rd.offset, 0
 	return func(f *store.File) bool {
 		if skip > 0 {
@@ -123,7 +128,7 @@ func (c *conn) walkSender(rd *read) func(*store.File) bool {
 			return true
 		}
 		sent++
-		r := walkReply(f, valid|isSet)
+		r := walkReply(f, flags)
 		return c.awaitSend(rd.index, &r) && sent != rd.limit
 	}
 }

@@ -57,8 +57,24 @@ func (t *Tracker) View() (v store.View, ok bool) {
 // NeededFor returns the revision that has to be durable before a client may see what v has at path,
 // a path or a glob. It returns 0 if the client may see it now.
 func (t *Tracker) NeededFor(v store.View, path string) int64 {
+	if t.SeesAll(path) {
+		return 0
+	}
+	return t.unsavedChange(v, path)
+}
+
+// HasOnDisk reports whether what v has at path, a path or a glob, is durable, in either mode. That
+// includes the absence of files. Journals save changes in order. So every tree that a recovery can
+// begin with has all changes of these files up to v, and whatever was written before them.
+func (t *Tracker) HasOnDisk(v store.View, path string) bool {
+	return t.IsOn() && !ctl.IsStatusPath(path) && t.unsavedChange(v, path) == 0
+}
+
+// unsavedChange returns 0 if all changes up to v of the files at path are durable. Otherwise it
+// returns a revision with which they will be.
+func (t *Tracker) unsavedChange(v store.View, path string) int64 {
 	at := v.Applied()
-	if t.SeesAll(path) || at <= t.settled.Load() {
+	if at <= t.settled.Load() {
 		return 0
 	}
 

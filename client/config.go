@@ -124,8 +124,8 @@ type Config struct {
 	// tls.Dialer instead.
 	TLS Files
 
-	// DialContext makes connections. It must return when its context ends. Default: that of a
-	// net.Dialer.
+	// DialContext makes connections. It must return when its context ends. The time that it takes
+	// counts as the distance of the node. Default: that of a net.Dialer.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// Log, if not nil, receives a record for each connection that is made or lost.

@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
@@ -49,10 +50,12 @@ type conn struct {
 	ended   chan struct{} // closed when err is set
 	wg      sync.WaitGroup
 
-	wrongUpTo int64 // see Client.JournalWrongUpTo
+	wrongUpTo int64         // see Client.JournalWrongUpTo
+	distance  time.Duration // how long it took to connect: see link
 
-	spread atomic.Int64 // a time.Duration: see noteSpread
-	cutOff atomic.Bool  // the node did not reach a majority when it was asked last
+	spread    atomic.Int64 // a time.Duration: see noteSpread
+	dedicated atomic.Int32 // connections that end with this one: see tieTo
+	cutOff    atomic.Bool  // the node did not reach a majority when it was asked last
 
 	mu            sync.Mutex
 	draining      bool                  // new requests are refused: see drain

@@ -33,7 +33,7 @@ const (
 //
 // So no call waits once run has ended.
 //
-// A client can also leave a node that works badly: see move.
+// A client can also leave a node that works badly, or that is far: see move and seekNearerNode.
 type connManager struct {
 	cfg         Config
 	dialer      *dialer
@@ -253,6 +253,9 @@ func (cm *connManager) monitor(cn *conn) (next *conn) {
 		tick = time.Tick(max(cm.cfg.Keepalive/perPeriod, 1))
 	}
 
+	nearer, stopSeeking := cm.seekNearerNode(cn)
+	defer stopSeeking()
+
 	h := connHealth{conns: cm, conn: cn}
 	var found chan *conn // the result of the move that is being made
 	for {
@@ -270,6 +273,15 @@ func (cm *connManager) monitor(cn *conn) (next *conn) {
 				found = make(chan *conn, 1)
 				go func() { found <- cm.findBetterNode(ctx, cn, m) }()
 			}
+		case next := <-nearer:
+			if found == nil {
+				return next
+			}
+			cancel()
+			if other := <-found; other != nil {
+				other.close(ErrClosed)
+			}
+			return next
 		case next := <-found:
 			if next != nil {
 				return next

@@ -143,10 +143,16 @@ type dialer struct {
 // dialOne connects to addr and makes the handshake. A connection alone proves nothing, because the
 // kernel accepts it even for a stopped process.
 func (d *dialer) dialOne(ctx context.Context, addr string) attempt {
+	return d.dialOver(ctx, d.beginLink(ctx, addr, nil))
+}
+
+// dialOver is dialOne for a link that has begun.
+func (d *dialer) dialOver(ctx context.Context, l *link) attempt {
+	addr := l.addr
 	late := fmt.Errorf("%s: no answer within %v", addr, answerTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, answerTimeout, late)
 	defer cancel()
-	nc, err := d.cfg.DialContext(ctx, "tcp", addr)
+	nc, err := l.await(ctx)
 	if err != nil {
 		return attempt{addr: addr, err: orCause(ctx, err)}
 	}
@@ -157,6 +163,7 @@ func (d *dialer) dialOne(ctx context.Context, addr string) attempt {
 	}
 
 	cn := newConn(nc, addr)
+	cn.distance = l.took
 	a := attempt{addr: addr, conn: cn}
 	if err := d.handshake(ctx, &a); err != nil {
 		cn.close(ErrClosed)

@@ -21,6 +21,7 @@ type attempt struct {
 type race struct {
 	dialer  *dialer
 	addrs   []string         // the addresses not tried yet
+	links   map[string]*link // by address: connections that putNearFirst has begun
 	more    <-chan []string  // receives more addresses once; nil: none will follow
 	isFit   func(*conn) bool // if not nil, only a node with a majority for which it returns true can win
 	results chan attempt
@@ -32,8 +33,9 @@ type race struct {
 	failures failures
 }
 
-// dialAny connects to one of addrs. It tries them in order, and starts the next attempt when one
-// fails or takes long. The more attempts are running, the sooner the next one starts.
+// dialAny connects to one of addrs. It tries a near one first, and then the others in order. It
+// starts the next attempt when one fails or takes long. The more attempts are running, the sooner
+// the next one starts.
 //
 // The first node wins that answers, belongs to the client's cluster and reaches a majority. If
 // there is none, the second choice is a node without a majority, and the last one a node of another
@@ -59,6 +61,7 @@ func (d *dialer) dialAmong(
 	}
 	defer r.closeRest()
 
+	r.putNearFirst(ctx)
 	for r.startNext(ctx); len(r.running) > 0 || r.more != nil; {
 		select {
 		case <-r.stagger.C:
@@ -97,7 +100,8 @@ func (r *race) startNext(ctx context.Context) {
 	r.addrs = r.addrs[1:]
 	r.running[addr] = time.Now()
 	r.stagger.Reset(max(minStagger, (dialStagger+r.dialer.patience())/time.Duration(len(r.running))))
-	go func() { r.results <- r.dialer.dialOne(ctx, addr) }()
+	l := r.takeLink(ctx, addr)
+	go func() { r.results <- r.dialer.dialOver(ctx, l) }()
 }
 
 // takeAttempt handles the result of an attempt, and reports whether it wins.
@@ -198,6 +202,7 @@ func (e deniedError) Unwrap() error { return e.error }
 // closeRest closes the connections that did not win, including those of attempts that are still
 // running.
 func (r *race) closeRest() {
+	r.dialer.dropLinks(r.links)
 	if r.spare.conn != nil {
 		r.spare.conn.close(ErrClosed)
 	}

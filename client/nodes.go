@@ -53,6 +53,14 @@ func (n *nodes) isFound(addr string) bool {
 	return slices.Contains(slices.Collect(maps.Values(n.found)), addr)
 }
 
+// isRegistered reports whether the cluster lists a node, or has no list for this client. A node
+// that is about to stop is not listed.
+func (n *nodes) isRegistered(id string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return len(n.found) == 0 || n.found[id] != ""
+}
+
 // isListed reports whether the addresses were read from the cluster.
 func (n *nodes) isListed() bool {
 	n.mu.Lock()
@@ -172,6 +180,18 @@ func (n *nodes) dialOrder(but *conn) []string {
 	now := time.Now()
 	avoid := func(addr string) time.Duration { return max(0, avoidFor-now.Sub(n.failed[addr])) }
 	return rankAddrs(slices.Collect(maps.Values(n.found)), n.given, skip, avoid)
+}
+
+// withoutFailed returns the addresses that have not failed lately, in the same order and each once.
+func (n *nodes) withoutFailed(addrs []string) (others []string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, addr := range addrs {
+		if time.Since(n.failed[addr]) >= avoidFor && !slices.Contains(others, addr) {
+			others = append(others, addr)
+		}
+	}
+	return others
 }
 
 // allFailed reports whether the first address to try has failed lately, and so all of them.

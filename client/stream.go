@@ -490,7 +490,9 @@ func (c *conn) tieTo(ctx context.Context, other *conn) bool {
 		return false
 	}
 
+	c.dedicated.Add(1)
 	c.wg.Go(func() {
+		defer c.dedicated.Add(-1)
 		select {
 		case <-c.ended:
 		case <-other.ended:

@@ -12,6 +12,7 @@ import time
 
 import doozer
 from doozer import _http, _threads
+from first_node import begin_at_first
 from stalls import ignore_stalls
 
 with open(sys.argv[1], encoding="utf-8") as table:
@@ -98,7 +99,7 @@ def check_call(case: dict, url: str, closed: str) -> None:
     if "before" in case:
         urls.insert(0, closed if case["before"] == "CLOSED" else case["before"])
     db = doozer.Client(urls, timeout=case.get("timeout", 30))
-    db.nodes._first = 0
+    begin_at_first(db)
     name, *args = case["call"]
     call = getattr(db, name)
     begun = time.monotonic()
@@ -166,7 +167,7 @@ def check_time_limits(url: str) -> None:
 
         Node.answers[:] = [{"status": 200, "ETag": '"7"'}]
         db = doozer.Client(["http://slow.invalid", url], timeout=60)
-        db.nodes._first = 0
+        begin_at_first(db)
         assert db.get("/a").rev == 7
     finally:
         socket.getaddrinfo = find

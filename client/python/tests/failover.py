@@ -10,6 +10,7 @@ import threading
 import time
 
 import doozer
+from first_node import begin_at_first
 from stalls import ignore_stalls, skip
 
 LEASE = 600  # seconds; the nodes count a stall against a lease
@@ -61,15 +62,15 @@ def check_hung_node(urls: str) -> None:
     """A node that accepts connections, but never answers, delays only the first request."""
     with socket.create_server(("127.0.0.1", 0)) as hung:
         db = doozer.Client(f"http://127.0.0.1:{hung.getsockname()[1]},{urls}", timeout=12)
-        db.nodes._first = 0
+        begin_at_first(db)
         expect(db.get("/f/c").text == "three")
-        db.nodes._first = 0
+        begin_at_first(db)
         with db.session(lease=4) as session:
             expect(session.alive, "the session was made in time")
         db.timeout = 1
-        db.nodes._first = 0
+        begin_at_first(db)
         raises(doozer.OutcomeUnknown, db.set, "/f/c", "four")
-        expect(db.nodes._first != 0, "the next request begins with another node")
+        expect(db.nodes.choice.first != 0, "the next request begins with another node")
         db.timeout = 60
         expect(db.get("/f/c").text == "three")
 

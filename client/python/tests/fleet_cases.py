@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Callable
 from urllib.parse import parse_qsl, urlsplit
 
+from first_node import begin_at_first
 from stalls import ignore_stalls
 
 import doozer
@@ -238,7 +239,7 @@ def check_spread(node: Node, _: Path) -> None:
         dead.bind(("127.0.0.1", 0))  # without listening
         for _ in range(40):
             db = doozer.Client([f"http://127.0.0.1:{dead.getsockname()[1]}", node.url, other.url], timeout=60)
-            db.nodes._first = 0
+            begin_at_first(db)
             db.get("/m/a")
         assert min(len(node.requests), len(other.requests)) >= 5
 

@@ -27,10 +27,10 @@ export function pauseAfterRound(rounds: number, inBackground: boolean): number {
 }
 
 /**
- * Returns nodes in a random order that begins with the first one. A client moves on to the next node when one fails. With the same
- * order in all programs, a single node would get all clients of a dead one.
+ * Returns nodes in a random order. A client moves on to the next node when one fails. With the same order in all programs, a single
+ * node would get all clients of a dead one.
  */
 export function inRandomOrder<T>(nodes: T[]): T[] {
-  const ranked = nodes.map((node, index) => ({ node, rank: index === 0 ? -1 : Math.random() }));
+  const ranked = nodes.map((node) => ({ node, rank: Math.random() }));
   return ranked.sort((a, b) => a.rank - b.rank).map(({ node }) => node);
 }

@@ -75,15 +75,16 @@ export class Stream {
     private first: Event | undefined,
     private readonly events: AsyncGenerator<Event, void, undefined>,
     private readonly exchange: Exchange,
+    readonly node: number, // its index
   ) {}
 
   /** Waits for the first event. Later ones may come after so many milliseconds. */
-  static async begin(exchange: Exchange, answer: Response, silence: number): Promise<Stream> {
+  static async begin(exchange: Exchange, answer: Response, silence: number, node: number): Promise<Stream> {
     const events = eventsIn(exchange.parts(answer));
     const first = await events.next();
     if (first.done || (first.value.get("event") === "end" && !rightsChangeIn(first.value))) throw new NoAnswer("the stream has ended at once");
     exchange.keep(silence);
-    return new Stream(first.value, events, exchange);
+    return new Stream(first.value, events, exchange, node);
   }
 
   /** Returns the next event, or undefined if the stream has ended or broken. */

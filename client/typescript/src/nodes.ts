@@ -1,4 +1,5 @@
-import { inRandomOrder, pauseAfterRound } from "./backoff.js";
+import { pauseAfterRound } from "./backoff.js";
+import { Choice } from "./choice.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
 import { Exchange, NoAnswer, Stream } from "./exchange.js";
 import { sleep } from "./time.js";
@@ -25,16 +26,19 @@ const lateTime = 1000; // milliseconds after a "too late" in which the nodes tha
 const unanimous = ["RECOVERED", "RIGHTS_CHANGED"]; // the reasons of a "too late" that all nodes say
 const reachTime = 5000; // milliseconds that a node waits for a revision which it has not reached
 const shortest = 100; // milliseconds for another attempt. One that is cut off while it connects looks as if it was sent
+const near = 6; // milliseconds by which a round trip may be longer, for a node that counts as equally near
 const maxPatience = 300_000; // milliseconds that any node may be silent, even if the caller has no limit
 
-/** The nodes of a cluster, and which of them answered last. */
+/** The nodes of a cluster, and which of them gets the next request. */
 export class Nodes {
   /** The name in the secret of a user. It can be a part of a secret of the cluster: see `userIn`. */
   readonly user: string = "";
 
+  /** The node with which requests begin. */
+  readonly choice: Choice;
+
   private readonly urls: string[];
   private readonly headers: Record<string, string> = {};
-  private first: number;
 
   constructor(urls: string | string[], secret: Value | undefined) {
     const list = typeof urls === "string" ? urls.split(",") : (urls ?? []);
@@ -42,12 +46,13 @@ export class Nodes {
       throw new TypeError("an address of a node has no user or secret in it: give the secret as the option secret");
     }
     if (list.length === 0) throw new TypeError("there is no address of a node");
-    this.urls = inRandomOrder(list.map(originOf));
+    this.urls = list.map(originOf);
     if (secret !== undefined) {
       this.headers["Authorization"] = "Basic " + toBase64(encode(":" + secretIn(secret)));
       this.user = userIn(secretIn(secret));
     }
-    this.first = Math.floor(Math.random() * this.urls.length);
+    const trips = this.urls.some((url) => url.startsWith("https:")) ? 3 : 2; // of a probe: TCP, TLS, and the request
+    this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal), trips * near);
   }
 
   /** The addresses of the nodes, sorted. */
@@ -84,17 +89,17 @@ export class Nodes {
 
   /** Returns a stream of events from the first node that sends one. It breaks if nothing comes for `silence` milliseconds. */
   open(r: Request, silence: number): Promise<Stream> {
-    return this.send(r, (answer, exchange) => {
+    return this.send(r, (answer, exchange, node) => {
       if (typeOf(answer) !== "text/event-stream") throw new NoAnswer(`${typeOf(answer)} in place of a stream of events`);
-      return Stream.begin(exchange, answer, silence);
+      return Stream.begin(exchange, answer, silence, node);
     });
   }
 
   /** Sends a request to one node after the other, and returns what `read` makes of the first successful answer. */
-  private async send<T>(r: Request, read: (answer: Response, exchange: Exchange) => Promise<T>): Promise<T> {
+  private async send<T>(r: Request, read: (answer: Response, exchange: Exchange, node: number) => Promise<T>): Promise<T> {
     const end = performance.now() + r.timeout;
     const target = targetOf(r.path, r.query ?? {});
-    const [count, first] = [this.urls.length, this.first];
+    const [count, order] = [this.urls.length, this.choice.order()];
     const tooLate = new Map<number, DoozerError>(); // from the nodes whose history does not reach back far enough
     let mayBeDone = false; // a node may have done a write, and its answer was lost
     let last: DoozerError = new Unavailable("no time to ask a node");
@@ -107,8 +112,13 @@ export class Nodes {
         await sleep(Math.min(pause, end - performance.now()), r.signal);
         if (performance.now() >= end - shortest) break;
       }
+      if (attempt < count) {
+        await this.choice.prepare((end - performance.now()) / 3, r.signal);
+        const untried = order.splice(attempt);
+        order.push(...this.choice.order().filter((node) => untried.includes(node)));
+      }
       r.signal?.throwIfAborted();
-      const index = (first + attempt) % count;
+      const index = order[attempt % count]!;
       if (tooLate.has(index)) continue;
       const url = this.urls[index]!;
       const exchange = new Exchange(r.signal, patienceFor(r), end);
@@ -116,16 +126,17 @@ export class Nodes {
         const headers = { ...this.headers, ...r.headers };
         const answer = await exchange.fetch(url + target, { method: r.method ?? "GET", headers, body: (r.body ?? null) as BodyInit | null });
         if (answer.ok) {
-          const result = await read(answer, exchange);
-          this.first = index;
+          const result = await read(answer, exchange, index);
+          if (attempt) this.choice.beginWith(index);
           return result;
         }
         last = await errorIn(answer, exchange, url);
         exchange.close();
+        if (last.status === 503 || last.status === 504) this.choice.noteFailure(index);
       } catch (why) {
         exchange.close();
         r.signal?.throwIfAborted();
-        this.first = (index + 1) % count; // the next request does not begin with a node that hangs
+        this.choice.noteFailure(index);
         const isCutOff = r.repeatable && performance.now() >= end - shortest; // then an earlier answer says more
         if (!isCutOff || last.status !== 503) last = new Unavailable(`${url}: ${describe(why)}`);
         if (!neverSent(why)) {
@@ -141,6 +152,20 @@ export class Nodes {
     }
     for (const late of tooLate.values()) if (attempt >= 2 * count) throw late;
     throw mayBeDone ? new OutcomeUnknown(last.detail, last.code, last.status, last.reason) : last;
+  }
+}
+
+/** Returns whether reads and writes work at a node. The answer needs no other node, so its time shows the distance. */
+async function isReady(url: string, signal: AbortSignal): Promise<boolean> {
+  const exchange = new Exchange(signal, maxPatience, Infinity);
+  try {
+    const answer = await exchange.fetch(url + "/readyz", {});
+    await bodyOf(answer, exchange);
+    return answer.status === 200;
+  } catch {
+    return false;
+  } finally {
+    exchange.close();
   }
 }
 

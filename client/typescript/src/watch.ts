@@ -82,7 +82,10 @@ export async function* changesOf(
   try {
     stream = await begun;
     while (!signal.aborted) {
-      const event = await stream?.next();
+      const isLevel = progress.isLive && !progress.hasMore && !progress.problem;
+      if (isLevel) client.nodes.choice.lookAround();
+      const movesNearer = isLevel && stream && client.nodes.choice.isTooFar(stream.node);
+      const event = movesNearer ? undefined : await stream?.next();
       if (event && event.get("event") !== "end") {
         const data = event.get("data");
         const hasNews = isNew || data !== undefined || event.get("id") !== last;
@@ -106,9 +109,9 @@ export async function* changesOf(
       }
       const rightsChange = rightsChangeIn(event);
       if (rightsChange) throw rightsChange;
-      progress.problem ??= new Unavailable("the connection to the node has ended");
+      if (!movesNearer) progress.problem ??= new Unavailable("the connection to the node has ended");
       stream?.close(); // if the node no longer has the next change, another one can still have it
-      await sleep(backoff.next(), signal);
+      if (!movesNearer) await sleep(backoff.next(), signal);
       stream = await beginWatch(client, glob, { last, inBackground: true }, progress, signal).catch((why) => {
         if (!(why instanceof Unavailable)) throw why;
         [progress.problem, isOutage] = [why, true];

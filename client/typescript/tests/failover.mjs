@@ -37,7 +37,7 @@ async function checkHungNode(urls) {
   await once(hung, "listening");
   const beginAtHung = (timeout) => {
     const client = new doozer.Client(`http://127.0.0.1:${hung.address().port},${urls}`, { timeout });
-    client.nodes.first = 0;
+    Object.assign(client.nodes.choice, { first: 0, prepare() {} }); // without probes
     return client;
   };
   assert.equal((await beginAtHung(12_000).get("/f/c")).text, "three");
@@ -46,7 +46,7 @@ async function checkHungNode(urls) {
   await session.close();
   const client = beginAtHung(1000);
   await assert.rejects(client.set("/f/c", "four"), doozer.OutcomeUnknown);
-  assert.notEqual(client.nodes.first, 0, "the next request begins with another node");
+  assert.notEqual(client.nodes.choice.first, 0, "the next request begins with another node");
   client.timeout = 60_000;
   assert.equal((await client.get("/f/c")).text, "three");
   for (const connection of connections) connection.destroy();

@@ -60,7 +60,7 @@ async function checkSpread(dead) {
   const others = [await new FakeNode().start(), await new FakeNode().start()];
   for (let i = 0; i < 40; i++) {
     const db = new Client([dead.url, ...others.map(({ url }) => url)], { timeout: 60_000 });
-    db.nodes.first = 0;
+    Object.assign(db.nodes.choice, { first: 0, prepare() {} }); // without probes
     await db.get("/m/a");
   }
   for (const node of others) {

@@ -1,4 +1,4 @@
-"""Requests to a cluster: the first node that answers gets them."""
+"""Requests to a cluster: a near node that answers gets them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import base64
 import http.client
 import itertools
 import json
-import random
 import re
 import ssl
 import time
@@ -15,6 +14,7 @@ from typing import Any, Callable, NamedTuple, TypeVar, Union
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._attempts import Attempts, Backoff
+from ._choice import SURVEY_TIME, Choice
 from ._errors import Denied, DoozerError, OutcomeUnknown, TooLate, Unavailable, error_of
 from ._http import Response, exchange
 from ._runtime import CONNECT_TIMEOUT, Connection, Runtime, Work
@@ -25,6 +25,7 @@ T = TypeVar("T")
 
 REACH_TIME = 5.0  # seconds that a node waits for a revision which it has not reached
 LATE_TIME = 1.0  # seconds after a "too late" in which the nodes that have not said so are asked again: they may be starting
+NEAR = 0.006  # seconds by which a round trip may be longer, for a node that counts as equally near
 MAX_REFUSAL = 1 << 20  # bytes of an error that are read
 
 _FINAL = {"PERMISSION_DENIED": 403, "RECOVERED": 410, "RIGHTS_CHANGED": 410}  # the reasons that all nodes give, with their status
@@ -88,7 +89,7 @@ class NoAnswer(Exception):
 
 
 class Nodes:
-    """The nodes of a cluster, and which of them answered last."""
+    """The nodes of a cluster, and which of them gets the next request."""
 
     def __init__(self, urls: str | Sequence[str], secret: Value | None, tls: ssl.SSLContext | None, runtime: Runtime) -> None:
         urls = urls.split(",") if isinstance(urls, str) else list(urls or [])
@@ -106,10 +107,25 @@ class Nodes:
         if secret is not None:
             login = ":" + secret_in(secret)
             self._headers["Authorization"] = "Basic " + base64.b64encode(login.encode()).decode()
-        self._first = random.randrange(len(self._nodes))
-        # Each client has its own order, so the clients of a node that dies do not all go to the same one.
-        self._ring = random.sample(range(len(self._nodes)), len(self._nodes))
+        trips = 3 if any(node.tls for node in self._nodes) else 2  # of a probe: TCP, TLS, and the request
+        self.choice = Choice(runtime, len(self._nodes), self._is_ready, trips * NEAR)
         self.round_time = (REACH_TIME + CONNECT_TIMEOUT) * len(self._nodes)  # seconds in which all nodes can say that they have no such revision
+
+    async def _is_ready(self, index: int) -> bool:
+        """Return whether reads and writes work at a node. The answer needs no other node, so its time shows the distance."""
+        node = self._nodes[index]
+        connection: Connection | None = None
+        try:
+            connection = await self._runtime.connect(node.host, node.port, node.tls, SURVEY_TIME)
+            connection.end = time.monotonic() + SURVEY_TIME
+            answer = await exchange(connection, "GET", "/readyz", {"Host": urlsplit(node.url).netloc}, None)
+            await answer.read(MAX_REFUSAL)
+            return answer.status == 200
+        except (OSError, http.client.HTTPException):
+            return False
+        finally:
+            if connection is not None:
+                connection.close()
 
     async def open(self, path: str, query: Query, headers: Mapping[str, str], timeout: float, silence: float, attempts: Attempts) -> Stream:
         """Return a stream of events from the first node that sends one within timeout seconds.
@@ -117,10 +133,10 @@ class Nodes:
         Later reads from the stream fail if nothing comes for silence seconds.
         """
 
-        async def begin(answer: Response) -> Stream:
+        async def begin(answer: Response, node: int) -> Stream:
             if answer.headers.get_content_type() != "text/event-stream":
                 raise NoAnswer(f"{answer.headers.get_content_type()} in place of a stream of events")
-            stream = Stream(answer)
+            stream = Stream(answer, node)
             await stream.await_first()
             answer.connection.silence, answer.connection.end = silence, float("inf")
             return stream
@@ -143,7 +159,7 @@ class Nodes:
         A request that is not repeatable is sent only once: a node that breaks off may have done it.
         """
 
-        async def read(answer: Response) -> Answer:
+        async def read(answer: Response, _: int) -> Answer:
             whole, kind = Answer(answer.status, answer.headers, await answer.read()), answer.headers.get_content_type()
             answer.connection.close()
 
@@ -161,11 +177,11 @@ class Nodes:
         request = Request(method, path, query or {}, headers or {}, body, timeout, repeatable)
         return await self._send(request, read, attempts or Attempts(self._runtime))
 
-    async def _send(self, request: Request, read: Callable[[Response], Work[T]], attempts: Attempts) -> T:
-        """Send a request to one node after the other, and return what read makes of the first successful answer."""
+    async def _send(self, request: Request, read: Callable[[Response, int], Work[T]], attempts: Attempts) -> T:
+        """Send a request to one node after the other, and return what read makes of the first successful answer and its node."""
         end = time.monotonic() + request.timeout
         target = _target(request.path, request.query)
-        count, first = len(self._nodes), self._ring.index(self._first)
+        count, order = len(self._nodes), self.choice.order()
         backoff = attempts.backoff or Backoff.of_requests()
         last: DoozerError = Unavailable("no time to ask a node")
         may_be_done = False  # a node may have done a write, and its answer was lost
@@ -177,10 +193,13 @@ class Nodes:
                     raise next(iter(too_late.values()))
                 pause = min(backoff.next_pause(), LATE_TIME / 2) if too_late else backoff.next_pause()
                 await attempts.abandoned.wait(max(0.0, min(pause, end - time.monotonic())))
+            if attempt < count:
+                await self.choice.prepare((end - time.monotonic()) / 3)
+                order[attempt:] = [index for index in self.choice.order() if index in order[attempt:]]
             left = end - time.monotonic()
             if left <= 0 or attempts.abandoned.is_set:
                 break
-            index = self._ring[(first + attempt) % count]
+            index = order[attempt % count]
             if index in too_late:
                 continue
             node = self._nodes[index]
@@ -196,15 +215,19 @@ class Nodes:
                 attempts.unanswered += 1
                 answer = await exchange(connection, request.method, target, headers, request.body)
                 if answer.status // 100 == 2:
-                    result = await read(answer)
-                    self._first, done = index, True
+                    result = await read(answer, index)
+                    done = True
+                    if attempt:
+                        self.choice.begin_with(index)
                     attempts.unanswered -= 1
                     return result
                 last = _error_in(answer, await answer.read(MAX_REFUSAL), node.url)
                 attempts.unanswered -= not isinstance(last, OutcomeUnknown)
+                if last.status in (503, 504):
+                    self.choice.note_failure(index)
             except (OSError, http.client.HTTPException, NoAnswer) as why:
-                if self._first == index:  # the next request does not begin with a node that hangs
-                    self._first = self._ring[(first + attempt + 1) % count]
+                if not attempts.abandoned.is_set:
+                    self.choice.note_failure(index)
                 detail = f"{node.url}: {str(why) or repr(why)}"
                 if connection is not None and not request.repeatable:
                     raise OutcomeUnknown(detail) from why
@@ -231,8 +254,9 @@ class Nodes:
 class Stream:
     """A stream of events. Each event has its fields. A comment can come with an id alone."""
 
-    def __init__(self, answer: Response) -> None:
+    def __init__(self, answer: Response, node: int) -> None:
         self._answer = answer
+        self.node = node  # its index
         self._buffer = bytearray()
         self._event: dict[str, str] = {}  # the fields so far
         self._first: dict[str, str] | None = None

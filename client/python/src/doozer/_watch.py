@@ -107,6 +107,7 @@ class BaseWatch:
 
     async def _read(self, timeout: float | None = None) -> Change | None:
         """Read an event, and return the change in it, if there is one. Without a stream, begin one."""
+        self._leave_far_node()
         stream = self._stream or await self._open(timeout or self._client.timeout)
         try:
             event = None if self._closed else await stream.next_event()
@@ -143,6 +144,14 @@ class BaseWatch:
         self.problem = None
         if answer.json()["rev"] > int(self._last.partition(".")[0]):
             self._leave_node("the node is behind the others")
+
+    def _leave_far_node(self) -> None:
+        """End a stream that has sent its backlog if the client has found a nearer node. The next one begins at once."""
+        choice = self._client.nodes.choice
+        if self._stream is not None and self._is_level and not self.has_more:
+            choice.look_around()
+            if choice.is_too_far(self._stream.node):
+                self._drop()
 
     def _leave_node(self, why: str) -> None:
         """Begin the next stream after a random pause. The pauses grow while streams end soon."""

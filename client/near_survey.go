@@ -1,0 +1,133 @@
+package client
+
+import (
+	"context"
+	"net"
+	"slices"
+	"time"
+)
+
+// link is a connection that is being made, without TLS and the handshake.
+//
+// The time that it takes is the distance of the node. The node's kernel answers, so a busy node
+// does not look far away, and a link that is not used costs the node almost nothing.
+type link struct {
+	addr   string
+	begun  time.Time
+	cancel context.CancelFunc
+	done   chan struct{} // closed when the fields below are set
+
+	nc   net.Conn
+	err  error
+	took time.Duration
+}
+
+// beginLink begins to connect to addr. At the end it notifies ended, which may be nil.
+func (d *dialer) beginLink(ctx context.Context, addr string, ended chan<- struct{}) *link {
+	l := &link{addr: addr, begun: time.Now(), done: make(chan struct{})}
+	ctx, l.cancel = context.WithCancel(ctx)
+	go func() {
+		l.nc, l.err = d.cfg.DialContext(ctx, "tcp", addr)
+		l.took = time.Since(l.begun)
+		close(l.done)
+		notify(ended)
+	}()
+	return l
+}
+
+// await waits for the end of the link. The end of ctx cancels it.
+func (l *link) await(ctx context.Context) (net.Conn, error) {
+	defer l.cancel()
+	defer context.AfterFunc(ctx, l.cancel)()
+	<-l.done
+	return l.nc, l.err
+}
+
+// asProbe returns what the link says about the distance so far.
+func (l *link) asProbe() probe {
+	select {
+	case <-l.done:
+		if l.err != nil {
+			return probe{state: probeFailed}
+		}
+		return probe{state: probeAnswered, took: l.took}
+	default:
+		return probe{state: probeOpen, took: time.Since(l.begun)}
+	}
+}
+
+// survey finds a near node among addrs by the rule of nextSurveyStep. It returns its index, or -1
+// if none has answered within dialStagger, and the links that it has begun, by address. The caller
+// uses or drops each of them.
+func (d *dialer) survey(ctx context.Context, addrs []string) (winner int, links map[string]*link) {
+	links = make(map[string]*link)
+	ended := make(chan struct{}, 1)
+	tooLong := time.After(dialStagger)
+	for {
+		probes := make([]probe, len(links))
+		for i := range probes {
+			probes[i] = links[addrs[i]].asProbe()
+		}
+		step := nextSurveyStep(probes, len(addrs), nearMargin)
+		switch {
+		case step.won:
+			return step.winner, links
+		case step.begin > 0:
+			for _, addr := range addrs[len(links):][:step.begin] {
+				links[addr] = d.beginLink(ctx, addr, ended)
+			}
+			continue
+		case !step.waits:
+			return -1, links
+		}
+
+		paused := tooLong
+		if step.pause > 0 {
+			paused = time.After(step.pause)
+		}
+		select {
+		case <-ended:
+		case <-paused:
+			if step.pause == 0 {
+				return -1, links
+			}
+		case <-ctx.Done():
+			return -1, links
+		}
+	}
+}
+
+// dropLinks closes links that are not used.
+func (d *dialer) dropLinks(links map[string]*link) {
+	for _, l := range links {
+		l.cancel()
+		d.stragglers.Go(func() {
+			if <-l.done; l.err == nil {
+				l.nc.Close()
+			}
+		})
+	}
+}
+
+// putNearFirst moves a near node to the front of the race's addresses. Nodes that have failed
+// lately stay last.
+func (r *race) putNearFirst(ctx context.Context) {
+	addrs := r.dialer.nodes.withoutFailed(r.addrs)
+	if len(addrs) < 2 {
+		return
+	}
+	var winner int
+	if winner, r.links = r.dialer.survey(ctx, addrs); winner >= 0 {
+		at := slices.Index(r.addrs, addrs[winner])
+		r.addrs = slices.Concat(r.addrs[at:at+1], r.addrs[:at], r.addrs[at+1:])
+	}
+}
+
+// takeLink returns the survey's link to addr, or a new one.
+func (r *race) takeLink(ctx context.Context, addr string) *link {
+	if l, ok := r.links[addr]; ok {
+		delete(r.links, addr)
+		return l
+	}
+	return r.dialer.beginLink(ctx, addr, nil)
+}

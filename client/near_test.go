@@ -1,0 +1,217 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"math/rand/v2"
+	"net"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/proto"
+)
+
+func TestSurveyRule(t *testing.T) {
+	b, err := os.ReadFile("testdata/near.json")
+	assert.Equal(t, nil, err)
+	var cases struct {
+		Steps []struct {
+			Name   string
+			Count  int
+			Probes [][2]any
+			Step   map[string]int
+		}
+	}
+	assert.Equal(t, nil, json.Unmarshal(b, &cases))
+	assert.T(t, len(cases.Steps) > 0)
+
+	states := map[any]probeState{"open": probeOpen, "answered": probeAnswered, "failed": probeFailed}
+	for _, c := range cases.Steps {
+		var probes []probe
+		for _, p := range c.Probes {
+			probes = append(probes, probe{states[p[0]], time.Duration(p[1].(float64))})
+		}
+		want := surveyStep{begin: c.Step["begin"], pause: time.Duration(c.Step["pause"])}
+		want.winner, want.won = c.Step["winner"]
+		_, want.waits = c.Step["pause"]
+		assert.Equal(t, want, nextSurveyStep(probes, c.Count, 6), c.Name)
+	}
+}
+
+// distantCluster has the nodes a:1, b:1 and c:1 at some distances from its clients.
+type distantCluster struct {
+	*fakeCluster
+	trips map[string]time.Duration
+	noise time.Duration // each round trip takes up to so much longer
+}
+
+// withDistances runs a test in virtual time. a, b and c are round trips in milliseconds.
+func withDistances(t *testing.T, a, b, c time.Duration, test func(t *testing.T, w *distantCluster)) {
+	const ms = time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		w := &distantCluster{
+			fakeCluster: newWorld(t, "a:1", "b:1", "c:1"),
+			trips:       map[string]time.Duration{"a:1": a * ms, "b:1": b * ms, "c:1": c * ms},
+		}
+		test(t, w)
+		time.Sleep(time.Second) // for the writes of slowConn
+		w.serving.Wait() // so no link was left open
+	})
+}
+
+// slowConn delays each write by a round trip.
+type slowConn struct {
+	net.Conn
+	trip func() time.Duration
+}
+
+func (c slowConn) Write(b []byte) (int, error) {
+	time.Sleep(c.trip())
+	return c.Conn.Write(b)
+}
+
+// connect returns a client that knows all nodes.
+func (w *distantCluster) connect() *Client {
+	return w.client(Config{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		trip := func() time.Duration { return w.trips[addr] + rand.N(w.noise+1) }
+		if !sleep(ctx, trip()) {
+			return nil, ctx.Err()
+		}
+		nc, err := w.dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return slowConn{nc, trip}, nil
+	}}, "a:1", "b:1", "c:1")
+}
+
+// choices connects so many clients, and counts them by their nodes.
+func (w *distantCluster) choices(clients int) map[string]int {
+	counts := make(map[string]int)
+	for range clients {
+		c := w.connect()
+		counts[dialedAddr(c)]++
+		c.Close()
+	}
+	return counts
+}
+
+func (w *distantCluster) countDials() (n int) {
+	w.do("a:1", func(*fakeMember) { n = len(w.dials) })
+	return n
+}
+
+func dialedAddr(c *Client) string { return c.conns.current.Load().addr }
+
+// Dial takes the nearest node. It does not wait for a far or a dead one, and they get no handshake.
+func TestDialTakesNearNode(t *testing.T) {
+	withDistances(t, 0, 12, 1e6, func(t *testing.T, w *distantCluster) {
+		for range 30 {
+			begun := time.Now()
+			c := w.connect()
+			assert.Equal(t, "a:1", dialedAddr(c))
+			assert.T(t, time.Since(begun) <= 2*nearMargin, time.Since(begun))
+			c.Close()
+		}
+		assert.Equal(t, 0, w.got("b:1", proto.Request_SELF))
+	})
+}
+
+func TestClientsSpreadOverEquallyNearNodes(t *testing.T) {
+	for _, noise := range []time.Duration{0, 30 * time.Millisecond} {
+		withDistances(t, 0, 2, 2, func(t *testing.T, w *distantCluster) {
+			w.noise = noise
+			counts := w.choices(600)
+			assert.T(t, min(counts["a:1"], counts["b:1"], counts["c:1"]) > 120, counts)
+			assert.T(t, noise > 0 || w.countDials() == 600, w.countDials())
+		})
+	}
+	withDistances(t, 70, 72, 140, func(t *testing.T, w *distantCluster) {
+		counts := w.choices(200)
+		assert.T(t, min(counts["a:1"], counts["b:1"]) > 60 && counts["c:1"] == 0, counts)
+	})
+}
+
+// A client stays at a node that is as near as any. It looks for others only if that node is far.
+func TestClientStaysAtNearNode(t *testing.T) {
+	for trip, mostDials := range map[time.Duration]int{2: 1, 70: 150} {
+		withDistances(t, trip, trip, trip-2, func(t *testing.T, w *distantCluster) {
+			c := w.connect()
+			defer c.Close()
+			first := c.conns.current.Load()
+			time.Sleep(10 * time.Minute)
+			assert.T(t, first == c.conns.current.Load())
+			assert.T(t, w.countDials() <= mostDials, w.countDials())
+		})
+	}
+}
+
+// The client goes to the next nearest node, and returns only when the nearest one works again.
+func TestClientReturnsToNearNode(t *testing.T) {
+	for range 10 {
+		withDistances(t, 0, 20, 70, func(t *testing.T, w *distantCluster) {
+			c := w.connect()
+			defer c.Close()
+			w.do("a:1", func(a *fakeMember) { a.refuse = true })
+			w.cut("a:1")
+			time.Sleep(firstLook / 2)
+			assert.Equal(t, "b:1", dialedAddr(c))
+			second := c.conns.current.Load()
+
+			w.do("a:1", refuseVerb(proto.Request_REV, proto.Response_OTHER, "no quorum"))
+			w.do("a:1", func(a *fakeMember) { a.refuse = false })
+			time.Sleep(3 * lastLook)
+			assert.T(t, second == c.conns.current.Load())
+
+			w.do("a:1", func(a *fakeMember) { a.answer = nil })
+			time.Sleep(lastLook + time.Second)
+			assert.Equal(t, "a:1", dialedAddr(c))
+		})
+	}
+}
+
+// A near node without a majority does not keep a client from the next nearest one.
+func TestClientPassesNodeThatIsCutOff(t *testing.T) {
+	for range 10 {
+		withDistances(t, 0, 20, 70, func(t *testing.T, w *distantCluster) {
+			w.do("a:1", refuseVerb(proto.Request_REV, proto.Response_OTHER, "no quorum"))
+			c := w.connect()
+			defer c.Close()
+			time.Sleep(2 * firstLook)
+			assert.Equal(t, "b:1", dialedAddr(c))
+		})
+	}
+}
+
+// A client does not move to a node that is about to stop, or while its own node sends a list.
+func TestClientDelaysMoveToNearNode(t *testing.T) {
+	withDistances(t, 0, 20, 70, func(t *testing.T, w *distantCluster) {
+		w.do("a:1", func(a *fakeMember) { a.refuse = true })
+		c := w.connect()
+		defer c.Close()
+		time.Sleep(time.Second)
+		c.conns.nodes.setAddr("b:1", "b:1")
+		w.do("a:1", func(a *fakeMember) { a.refuse = false })
+		time.Sleep(2 * lastLook)
+		assert.Equal(t, "b:1", dialedAddr(c))
+
+		w.do("b:1", ignoreVerb(proto.Request_WALK))
+		ctx, endList := context.WithCancel(t.Context())
+		go func() {
+			for range c.Walk(ctx, "/**") {
+			}
+		}()
+		time.Sleep(time.Second)
+		c.conns.nodes.setAddr("a:1", "a:1")
+		time.Sleep(2 * lastLook)
+		assert.Equal(t, "b:1", dialedAddr(c))
+
+		endList()
+		time.Sleep(lastLook + time.Second)
+		assert.Equal(t, "a:1", dialedAddr(c))
+	})
+}

@@ -1,0 +1,114 @@
+"""Which node gets the next request: a near one that works."""
+
+from __future__ import annotations
+
+import random
+import time
+from math import inf
+from typing import Callable
+
+from ._runtime import Runtime, Work
+from ._survey import survey, try_to_spawn
+
+SURVEY_TIME = 1.0  # seconds for a survey at most, and the least pause between two that follow failures
+AVOID_TIME = 10.0  # seconds for which a node that has failed is not probed
+FIRST_LOOK = 8.0  # the longest pause, in seconds, before a client at a far node looks for a nearer one
+LAST_LOOK = 30.0  # that pause doubles up to this
+POLL = 0.002  # seconds after which a request checks again whether the survey of another one has ended
+
+
+class Choice:
+    """The node with which requests begin. Nodes are indexes.
+
+    It has no lock, and each wait has a deadline. So it also works in a forked process, or in the next event loop.
+    """
+
+    def __init__(self, runtime: Runtime, count: int, is_ready: Callable[[int], Work[bool]], margin: float) -> None:
+        """is_ready probes a node. A node is as near as another one if that takes at most margin seconds longer."""
+        self._runtime, self._is_ready, self._margin = runtime, is_ready, margin
+        # Each client has its own order, so the clients of a node that dies do not all go to the same one.
+        self._ring = random.sample(range(count), count)
+        self.first = self._ring[0]
+        self._winner: int | None = None  # of the latest survey
+        self._close: set[int] = set()  # the nodes that have answered within the margin: no node can beat them
+        self._failed: dict[int, float] = {}  # when each node has last failed
+        self._is_due = True  # the next attempt begins with a survey
+        self._calm_until = -inf  # a failure before that time causes no survey
+        self._busy_until = -inf  # requests wait for a survey until then
+        self._plan_look(FIRST_LOOK)
+
+    def _plan_look(self, pause: float) -> None:
+        """Set the time of the next look for a nearer node. It is random, so that clients do not act together."""
+        self._look_pause, self._look_at = pause, time.monotonic() + pause * random.uniform(0.5, 1)
+
+    def order(self) -> list[int]:
+        """Return all nodes, beginning with the first."""
+        at = self._ring.index(self.first)
+        return self._ring[at:] + self._ring[:at]
+
+    async def prepare(self, timeout: float) -> None:
+        """Choose the first node within timeout seconds, if the client is new or has lost its node."""
+        now = time.monotonic()
+        if not self._is_due or len(self._ring) == 1:
+            while time.monotonic() < min(self._busy_until, now + timeout):
+                await self._runtime.sleep(POLL)
+            self.look_around()
+            return
+
+        timeout = min(timeout, SURVEY_TIME)
+        self._busy_until, self._is_due = now + timeout, False
+        try:
+            winner = await self._survey(timeout)
+            if winner is None:
+                self._calm_until = now + AVOID_TIME  # during an outage, probes would only add to the load
+            else:
+                self._winner = winner
+                self.begin_with(winner)
+        finally:
+            self._busy_until = -inf
+
+    def begin_with(self, node: int) -> None:
+        """Let requests begin with a node."""
+        if node != self.first:
+            self.first = node
+            self._plan_look(FIRST_LOOK)
+
+    def note_failure(self, node: int) -> None:
+        """Note that a node has not answered, or cannot serve requests. The next request does not begin with it."""
+        now = self._failed[node] = time.monotonic()
+        if node == self.first:
+            self.begin_with(self.order()[1 % len(self._ring)])
+            if now >= self._calm_until:
+                self._is_due, self._calm_until = True, now + SURVEY_TIME
+
+    def look_around(self) -> None:
+        """Look for a nearer node in the background, if the first one is far and the time for that has come."""
+        if time.monotonic() >= self._look_at and self.first not in self._close and len(self._ring) > 1:
+            self._plan_look(min(2 * self._look_pause, LAST_LOOK))
+            try_to_spawn(self._runtime, self._look())
+
+    def is_too_far(self, node: int) -> bool:
+        """Return whether a watch should leave a node for the first one."""
+        return node != self.first == self._winner and node not in self._close
+
+    async def _look(self) -> None:
+        """Move only if two surveys in a row say so: a single answer may be late by chance."""
+        first = self.first
+        winner = await self._survey(SURVEY_TIME)
+        if winner not in (None, first):
+            winner = await self._survey(SURVEY_TIME)
+        if winner is not None and self.first == first:
+            self._winner = winner
+            self.begin_with(winner)
+
+    async def _survey(self, timeout: float) -> int | None:
+        """Return a near node that is ready. The first node wins against all that are equally near."""
+        now = time.monotonic()
+        nodes = [node for node in self.order() if node == self.first or now - self._failed.get(node, -inf) >= AVOID_TIME]
+        found = await survey(self._runtime, self._is_ready, nodes, self._margin, timeout)
+        if found is None:
+            return None
+        winner, took = found
+        if took <= self._margin:
+            self._close.add(winner)
+        return winner

@@ -1,0 +1,97 @@
+"""Finds a near node. doc/clusters.md describes the rule, and testdata/near.json tests it for all languages."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from functools import partial
+from math import inf
+from typing import Callable, Literal, NamedTuple
+
+from ._runtime import Job, Runtime, Work
+
+
+class Probe(NamedTuple):
+    """A measurement of the distance to a node."""
+
+    state: Literal["open", "answered", "failed"]
+    took: float  # until the answer, or until now while it is open
+
+
+class Step(NamedTuple):
+    """What a survey does next. Without any field it ends, and has no winner."""
+
+    winner: int | None = None  # the index of its probe
+    begin: int = 0  # so many more probes begin now
+    pause: float = 0  # wait until a probe ends, for so long at most
+
+
+def next_step(probes: Sequence[Probe], count: int, margin: float) -> Step:
+    """Choose among count nodes, which are in the order of the client's preference. probes are those that have begun.
+
+    The winner is the first node that answers at most margin later than the quickest one. So a random order spreads the clients over
+    equally near nodes. The first node is probed alone for the time of margin: if it answers by then, no other node can beat it.
+    """
+    answers = [probe.took for probe in probes if probe.state == "answered"]
+    if answers:
+        limit = min(answers) + margin
+        for index, probe in enumerate(probes):
+            if probe.state == "answered" and probe.took <= limit:
+                return Step(winner=index)
+            if probe.state == "open" and probe.took < limit:
+                return Step(pause=limit - probe.took)
+
+    left = count - len(probes)
+    if all(probe.state != "open" for probe in probes):
+        return Step(begin=min(left, 1))
+    if left == 0:
+        return Step(pause=inf)
+    return Step(pause=margin - probes[-1].took) if probes[-1].took < margin else Step(begin=left)
+
+
+async def survey(runtime: Runtime, is_ready: Callable[[int], Work[bool]], nodes: Sequence[int], margin: float, timeout: float) -> tuple[int, float] | None:
+    """Return a near node that is ready, with the seconds of its answer, or None if there is none within timeout seconds."""
+    end, changed = time.monotonic() + timeout, runtime.signal()
+    begun: list[float] = []
+    ended: dict[int, Probe] = {}
+    jobs: list[Job] = []
+
+    async def measure(index: int) -> None:
+        result = Probe("answered" if await is_ready(nodes[index]) else "failed", time.monotonic() - begun[index])
+        with changed:
+            ended[index] = result
+            changed.notify_all()
+
+    def has_more_than(known: int) -> bool:
+        return len(ended) > known
+
+    try:
+        while True:
+            with changed:
+                now, known = time.monotonic(), len(ended)
+                step = next_step([ended.get(index, Probe("open", now - at)) for index, at in enumerate(begun)], len(nodes), margin)
+                if step.winner is not None:
+                    return nodes[step.winner], ended[step.winner].took
+                if step == Step() or now >= end:
+                    return None
+                if step.pause:
+                    await changed.until(partial(has_more_than, known), min(step.pause, end - now))
+            for _ in range(step.begin):
+                begun.append(time.monotonic())
+                if (job := try_to_spawn(runtime, measure(len(jobs)))) is None:
+                    return None
+                jobs.append(job)
+    finally:
+        for job in jobs:
+            job.cancel()
+        for job in jobs:
+            await job.stop()
+
+
+def try_to_spawn(runtime: Runtime, work: Work[object]) -> Job | None:
+    """Begin work in the background, or return None if there can be no more threads, as at the end of the interpreter."""
+    try:
+        return runtime.spawn(work, "doozer-survey")
+    except RuntimeError:
+        work.close()
+        return None

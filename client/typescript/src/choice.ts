@@ -1,0 +1,106 @@
+import { inRandomOrder } from "./backoff.js";
+import { survey, type IsReady } from "./survey.js";
+import { within } from "./time.js";
+
+const surveyTime = 1000; // milliseconds for a survey at most, and the least pause between two that follow failures
+const avoidTime = 10_000; // milliseconds for which a node that has failed is not probed
+const firstLook = 8000; // the longest pause, in milliseconds, before a client at a far node looks for a nearer one
+const lastLook = 30_000; // that pause doubles up to this
+
+/** Which node gets the next request: a near one that works. Nodes are indexes. */
+export class Choice {
+  /** The node with which requests begin. */
+  first: number;
+
+  private readonly ring: number[];
+  private winner: number | undefined; // of the latest survey
+  private readonly close = new Set<number>(); // the nodes that have answered within the margin: no node can beat them
+  private readonly failed = new Map<number, number>(); // when each node has last failed
+  private isDue = true; // the next attempt begins with a survey
+  private calmUntil = -Infinity; // a failure before that time causes no survey
+  private choosing: Promise<void> | undefined; // the survey for which requests wait
+  private lookPause = firstLook;
+  private lookAt = 0;
+
+  /** `isReady` probes a node. A node is as near as another one if that takes at most `margin` milliseconds longer. */
+  constructor(
+    count: number,
+    private readonly isReady: IsReady,
+    private readonly margin: number,
+  ) {
+    this.ring = inRandomOrder([...Array(count).keys()]);
+    this.first = this.ring[0]!;
+    this.planLook(firstLook);
+  }
+
+  /** Returns all nodes, beginning with the first. */
+  order(): number[] {
+    const at = this.ring.indexOf(this.first);
+    return [...this.ring.slice(at), ...this.ring.slice(0, at)];
+  }
+
+  /** Chooses the first node within so many milliseconds, if the client is new or has lost its node. */
+  async prepare(timeout: number, signal: AbortSignal | undefined): Promise<void> {
+    if (this.isDue && this.ring.length > 1) {
+      this.isDue = false;
+      this.choosing ??= this.choose().finally(() => (this.choosing = undefined));
+    }
+    if (this.choosing) await within(this.choosing, timeout, signal);
+    else this.lookAround();
+  }
+
+  /** Lets requests begin with a node. */
+  beginWith(node: number): void {
+    if (node !== this.first) this.planLook(firstLook);
+    this.first = node;
+  }
+
+  /** Notes that a node has not answered, or cannot serve requests. The next request does not begin with it. */
+  noteFailure(node: number): void {
+    const now = performance.now();
+    this.failed.set(node, now);
+    if (node !== this.first) return;
+    this.beginWith(this.order()[1] ?? node);
+    if (now >= this.calmUntil) [this.isDue, this.calmUntil] = [true, now + surveyTime];
+  }
+
+  /** Looks for a nearer node in the background, if the first one is far and the time for that has come. */
+  lookAround(): void {
+    if (performance.now() < this.lookAt || this.close.has(this.first) || this.ring.length === 1) return;
+    this.planLook(Math.min(2 * this.lookPause, lastLook));
+    void this.look();
+  }
+
+  /** Returns whether a watch should leave a node for the first one. */
+  isTooFar(node: number): boolean {
+    return node !== this.first && this.first === this.winner && !this.close.has(node);
+  }
+
+  /** Sets the time of the next look for a nearer node. It is random, so that clients do not act together. */
+  private planLook(pause: number): void {
+    [this.lookPause, this.lookAt] = [pause, performance.now() + pause * (0.5 + Math.random() / 2)];
+  }
+
+  private async choose(): Promise<void> {
+    const winner = await this.survey();
+    if (winner === undefined) this.calmUntil = performance.now() + avoidTime; // during an outage, probes would only add to the load
+    else this.beginWith((this.winner = winner));
+  }
+
+  /** Moves only if two surveys in a row say so: a single answer may be late by chance. */
+  private async look(): Promise<void> {
+    const { first } = this;
+    let winner = await this.survey();
+    if (winner !== undefined && winner !== first) winner = await this.survey();
+    if (winner !== undefined && this.first === first) this.beginWith((this.winner = winner));
+  }
+
+  /** Returns a near node that is ready. The first node wins against all that are equally near. */
+  private async survey(): Promise<number | undefined> {
+    const now = performance.now();
+    const nodes = this.order().filter((node) => node === this.first || now - (this.failed.get(node) ?? -Infinity) >= avoidTime);
+    const found = await survey(this.isReady, nodes, this.margin, surveyTime);
+    if (found && found.took <= this.margin) this.close.add(found.node);
+    return found?.node;
+  }
+}

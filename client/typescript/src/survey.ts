@@ -1,0 +1,75 @@
+// Finds a near node. doc/clusters.md describes the rule, and testdata/near.json tests it for all languages.
+import { within } from "./time.js";
+
+/** A measurement of the distance to a node. */
+export interface Probe {
+  state: "open" | "answered" | "failed";
+  /** Until the answer, or until now while it is open. */
+  took: number;
+}
+
+/** What a survey does next. Without any field it ends, and has no winner. */
+export interface Step {
+  /** The index of its probe. */
+  winner?: number;
+  /** So many more probes begin now. */
+  begin?: number;
+  /** Wait until a probe ends, for so long at most. */
+  pause?: number;
+}
+
+/** Asks whether a node is ready. It never throws, and it ends with the signal. */
+export type IsReady = (node: number, signal: AbortSignal) => Promise<boolean>;
+
+/**
+ * Chooses among `count` nodes, which are in the order of the client's preference. `probes` are those that have begun.
+ *
+ * The winner is the first node that answers at most `margin` later than the quickest one. So a random order spreads the clients over
+ * equally near nodes. The first node is probed alone for the time of `margin`: if it answers by then, no other node can beat it.
+ */
+export function nextStep(probes: Probe[], count: number, margin: number): Step {
+  const answers = probes.filter(({ state }) => state === "answered").map(({ took }) => took);
+  if (answers.length > 0) {
+    const limit = Math.min(...answers) + margin;
+    for (const [index, { state, took }] of probes.entries()) {
+      if (state === "answered" && took <= limit) return { winner: index };
+      if (state === "open" && took < limit) return { pause: limit - took };
+    }
+  }
+
+  const left = count - probes.length;
+  if (probes.every(({ state }) => state !== "open")) return left > 0 ? { begin: 1 } : {};
+  if (left === 0) return { pause: Infinity };
+  const { took } = probes[probes.length - 1]!;
+  return took < margin ? { pause: margin - took } : { begin: left };
+}
+
+/** Returns a near node that is ready, with the milliseconds of its answer, or undefined if there is none in time. */
+export async function survey(isReady: IsReady, nodes: number[], margin: number, timeout: number): Promise<{ node: number; took: number } | undefined> {
+  const end = performance.now() + timeout;
+  const over = new AbortController();
+  const begun: number[] = [];
+  const ended = new Map<number, Probe>();
+  let wake = (): void => undefined;
+  try {
+    for (;;) {
+      const now = performance.now();
+      const probes = begun.map((at, index): Probe => ended.get(index) ?? { state: "open", took: now - at });
+      const { winner, begin = 0, pause = 0 } = nextStep(probes, nodes.length, margin);
+      if (winner !== undefined) return { node: nodes[winner]!, took: probes[winner]!.took };
+      if (begin + pause === 0 || now >= end) return undefined;
+      if (pause > 0) await within(new Promise<void>((resolve) => (wake = resolve)), Math.min(pause, end - now));
+      for (const node of nodes.slice(begun.length, begun.length + begin)) {
+        const answer = isReady(node, over.signal);
+        const at = performance.now(); // only now, because the first fetch of a program has to load its code
+        const index = begun.push(at) - 1;
+        void answer.then((ready) => {
+          ended.set(index, { state: ready ? "answered" : "failed", took: performance.now() - at });
+          wake();
+        });
+      }
+    }
+  } finally {
+    over.abort();
+  }
+}

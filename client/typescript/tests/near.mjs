@@ -1,0 +1,85 @@
+// Check how the client chooses a near node. The table of the rule is the first argument. See web/webtest/near_test.go.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { Client } from "doozer-client";
+import { FakeNode, until } from "./fake_node.mjs";
+import { ignoreStalls, skip } from "./stalls.mjs";
+import { nextStep } from "./survey.mjs";
+
+ignoreStalls();
+
+/** A node at a distance. A far one answers no probe, so no check depends on the speed of the machine. */
+class DistantNode extends FakeNode {
+  /** "near", "far" or "cut off". */
+  state = "near";
+  /** The number of probes. They are not in `asked`. */
+  probes = 0;
+
+  answer(url, response) {
+    if (url === "/readyz") this.probes++;
+    if (this.state === "cut off") {
+      if (url !== "/readyz") this.asked.push(url);
+      response.writeHead(503).end('{"error": "OTHER"}');
+    } else if (url !== "/readyz") super.answer(url, response);
+    else if (this.state === "near") response.end("ok\n");
+  }
+}
+
+/**
+ * Runs a check with nodes in some states, and a function that returns a new client of them.
+ * @param {string[]} states
+ * @param {(nodes: DistantNode[], connect: () => Client) => Promise<void>} check
+ */
+async function withNodes(states, check) {
+  const nodes = await Promise.all(states.map((state) => Object.assign(new DistantNode(), { state }).start()));
+  await check(nodes, () => new Client(nodes.map(({ url }) => url).join(), { timeout: 600_000 }));
+  for (const node of nodes) node.close();
+}
+
+// The rule is that of the table.
+const { steps } = JSON.parse(readFileSync(process.argv[2], "utf8"));
+assert.ok(steps.length > 0);
+for (const { name, count, probes, step } of steps) {
+  const told = probes.map(([state, took]) => ({ state, took }));
+  assert.deepEqual(nextStep(told, count, 6), step.pause === null ? { pause: Infinity } : step, name);
+}
+
+// The first request goes to a near node that works, and clients spread over several of them.
+await withNodes(["far", "cut off", "near", "near"], async (nodes, connect) => {
+  for (let i = 0; i < 30; i++) await connect().walk("/m/*");
+  const used = nodes.map(({ asked }) => asked.length > 0);
+  assert.deepEqual(used, [false, false, true, true]);
+});
+
+// A client with one address, or at a node within the margin, has no reason to probe.
+await withNodes(["near", "near"], async ([a, b], connect) => {
+  await new Client(a.url).walk("/m/*");
+  const db = connect();
+  db.nodes.choice.margin = 600_000;
+  for (let i = 0; i < 5; i++) {
+    await Promise.all([db.walk("/m/*"), db.walk("/m/*")]);
+    skip(30_000);
+  }
+  assert.equal(a.probes + b.probes, 1);
+});
+
+// A mirror goes to the next nearest node. It returns to the nearest one without reading its files again.
+await withNodes(["near", "far", "far"], async ([own, next, far], connect) => {
+  const db = connect();
+  db.nodes.choice.margin = 0; // so no node is beyond comparison
+  const mirror = await db.mirror("/m/*");
+  [own.state, next.state] = ["cut off", "near"];
+  own.stream.destroy();
+  await until("the mirror is at the next node", () => next.stream && !mirror.problem);
+
+  [own.state, own.asked, next.state] = ["near", [], "far"];
+  skip(30_000);
+  await until("the mirror is back", () => {
+    assert.equal(mirror.problem, undefined);
+    next.beat();
+    return own.asked.length > 0;
+  });
+  assert.deepEqual([own.count("/v1/watch"), own.count("/v1/walk"), next.count("/v1/walk"), far.asked], [1, 0, 0, []]);
+  mirror.close();
+});
+console.log("all is well");

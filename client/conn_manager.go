@@ -71,7 +71,10 @@ func newConnManager(cfg Config, addrs []string) *connManager {
 		lastFailure: ErrUnreachable,
 	}
 	cm.ctx, cm.stop = context.WithCancel(context.Background())
-	cm.dialer = &dialer{cfg: cfg, nodes: cm.nodes, isOurs: cm.isOurs, isOver: cm.isOver, patience: cm.dialPatience}
+	cm.dialer = &dialer{
+		cfg: cfg, nodes: cm.nodes,
+		isOurs: cm.isOurs, isOver: cm.isOver, isInUse: cm.isInUse, patience: cm.dialPatience,
+	}
 	cm.dialer.secret.Store(&cfg.Secret)
 	return cm
 }
@@ -164,6 +167,12 @@ func (cm *connManager) isOurs(cn *conn) bool {
 func (cm *connManager) isOver(cn *conn) bool {
 	cur := cm.current.Load()
 	return cur != nil && cur.cluster.continues(cn.cluster)
+}
+
+// isInUse reports whether the current connection leads to addr, and has not ended.
+func (cm *connManager) isInUse(addr string) bool {
+	cur := cm.current.Load()
+	return cur != nil && cur.addr == addr && cur.endReason() == nil
 }
 
 // noteFailure keeps the error of a round of attempts, for calls that end while they wait. It

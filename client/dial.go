@@ -133,6 +133,7 @@ type dialer struct {
 	nodes      *nodes               // receives failures, and the first list of nodes
 	isOurs     func(*conn) bool     // whether a connection may lead to the client's cluster
 	isOver     func(*conn) bool     // whether it leads to a cluster that the client's one continues
+	isInUse    func(string) bool    // whether the client's connection leads to an address
 	patience   func() time.Duration // how much longer than usual a node may take for a handshake
 	stragglers sync.WaitGroup       // attempts that are being closed
 

@@ -109,10 +109,17 @@ func (d *dialer) dropLinks(links map[string]*link) {
 	}
 }
 
-// putNearFirst moves a near node to the front of the race's addresses. Nodes that have failed
-// lately stay last.
+// putNearFirst moves a near node to the front of the race's addresses.
+//
+// The kernel also answers for a process that hangs. So the survey leaves out the nodes that have
+// failed lately, and the node in use, for which the client seeks a substitute. Given addresses may
+// be other names of these nodes, so they count only if none from the cluster is left.
 func (r *race) putNearFirst(ctx context.Context) {
-	addrs := r.dialer.nodes.withoutFailed(r.addrs)
+	nodes := r.dialer.nodes
+	addrs := slices.DeleteFunc(nodes.withoutFailed(r.addrs), r.dialer.isInUse)
+	if slices.ContainsFunc(addrs, nodes.isFound) {
+		addrs = slices.DeleteFunc(addrs, func(addr string) bool { return !nodes.isFound(addr) })
+	}
 	if len(addrs) < 2 {
 		return
 	}

@@ -59,7 +59,7 @@ func withDistances(t *testing.T, a, b, c time.Duration, test func(t *testing.T, 
 		}
 		test(t, w)
 		time.Sleep(time.Second) // for the writes of slowConn
-		w.serving.Wait() // so no link was left open
+		w.serving.Wait()        // so no link was left open
 	})
 }
 
@@ -213,5 +213,25 @@ func TestClientDelaysMoveToNearNode(t *testing.T) {
 		endList()
 		time.Sleep(lastLook + time.Second)
 		assert.Equal(t, "a:1", dialedAddr(c))
+	})
+}
+
+// A substitute for a near node that hangs is the next nearest one, although that node still accepts
+// connections, also under another name.
+func TestSubstituteIsAnotherNode(t *testing.T) {
+	withDistances(t, 0, 20, 70, func(t *testing.T, w *distantCluster) {
+		w.nodes["alias:1"] = w.nodes["a:1"]
+		c := w.connect()
+		defer c.Close()
+		time.Sleep(time.Second)
+		c.conns.nodes.replaceFound(map[string]string{"a:1": "a:1", "b:1": "b:1", "c:1": "c:1"})
+		w.do("a:1", func(a *fakeMember) { a.mute = true })
+		before := w.got("a:1", proto.Request_SELF)
+
+		cn, err := c.conns.dialer.dialAny(t.Context(), []string{"c:1", "b:1", "alias:1", "a:1"}, nil)
+		assert.Equal(t, nil, err)
+		defer cn.close(ErrClosed)
+		assert.Equal(t, "b:1", cn.addr)
+		assert.Equal(t, before, w.got("a:1", proto.Request_SELF))
 	})
 }

@@ -34,7 +34,7 @@ func TestTypeScriptUsesNearNode(t *testing.T) {
 	})
 	assert.Equal(t, 0, len(rule.Errors), rule.Errors)
 
-	out, err := exec.CommandContext(t.Context(), "node", dir+"/near.mjs", nearTable(t)).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), "node", dir+"/near.mjs", nearTable(t), "./survey.mjs").CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
 	assert.Equal(t, "all is well\n", string(out))
 }

@@ -29,7 +29,7 @@ export class Choice {
     private readonly margin: number,
   ) {
     this.ring = inRandomOrder([...Array(count).keys()]);
-    this.first = this.ring[0]!;
+    this.first = this.ring[0] ?? 0;
     this.planLook(firstLook);
   }
 
@@ -84,7 +84,12 @@ export class Choice {
   private async choose(): Promise<void> {
     const winner = await this.survey();
     if (winner === undefined) this.calmUntil = performance.now() + avoidTime; // during an outage, probes would only add to the load
-    else this.beginWith((this.winner = winner));
+    else this.adopt(winner);
+  }
+
+  private adopt(winner: number): void {
+    this.winner = winner;
+    this.beginWith(winner);
   }
 
   /** Moves only if two surveys in a row say so: a single answer may be late by chance. */
@@ -92,7 +97,7 @@ export class Choice {
     const { first } = this;
     let winner = await this.survey();
     if (winner !== undefined && winner !== first) winner = await this.survey();
-    if (winner !== undefined && this.first === first) this.beginWith((this.winner = winner));
+    if (winner !== undefined && this.first === first) this.adopt(winner);
   }
 
   /** Returns a near node that is ready. The first node wins against all that are equally near. */

@@ -40,7 +40,7 @@ export function nextStep(probes: Probe[], count: number, margin: number): Step {
   const left = count - probes.length;
   if (probes.every(({ state }) => state !== "open")) return left > 0 ? { begin: 1 } : {};
   if (left === 0) return { pause: Infinity };
-  const { took } = probes[probes.length - 1]!;
+  const took = probes.at(-1)?.took ?? 0;
   return took < margin ? { pause: margin - took } : { begin: left };
 }
 
@@ -56,7 +56,7 @@ export async function survey(isReady: IsReady, nodes: number[], margin: number, 
       const now = performance.now();
       const probes = begun.map((at, index): Probe => ended.get(index) ?? { state: "open", took: now - at });
       const { winner, begin = 0, pause = 0 } = nextStep(probes, nodes.length, margin);
-      if (winner !== undefined) return { node: nodes[winner]!, took: probes[winner]!.took };
+      if (winner !== undefined) return { node: nodes[winner] ?? 0, took: probes[winner]?.took ?? Infinity };
       if (begin + pause === 0 || now >= end) return undefined;
       if (pause > 0) await within(new Promise<void>((resolve) => (wake = resolve)), Math.min(pause, end - now));
       for (const node of nodes.slice(begun.length, begun.length + begin)) {

@@ -1,10 +1,9 @@
-// Check how the client chooses a near node. The table of the rule is the first argument. See web/webtest/near_test.go.
+// Check how the client chooses a near node. The arguments are the table and the module of the rule. See web/webtest/near_test.go.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { Client } from "doozer-client";
 import { FakeNode, until } from "./fake_node.mjs";
 import { ignoreStalls, skip } from "./stalls.mjs";
-import { nextStep } from "./survey.mjs";
 
 ignoreStalls();
 
@@ -15,6 +14,10 @@ class DistantNode extends FakeNode {
   /** The number of probes. They are not in `asked`. */
   probes = 0;
 
+  /**
+   * @param {string} url
+   * @param {import("node:http").ServerResponse} response
+   */
   answer(url, response) {
     if (url === "/readyz") this.probes++;
     if (this.state === "cut off") {
@@ -28,16 +31,19 @@ class DistantNode extends FakeNode {
 /**
  * Runs a check with nodes in some states, and a function that returns a new client of them.
  * @param {string[]} states
- * @param {(nodes: DistantNode[], connect: () => Client) => Promise<void>} check
+ * @param {(connect: () => Client, ...nodes: DistantNode[]) => Promise<void>} check
  */
 async function withNodes(states, check) {
   const nodes = await Promise.all(states.map((state) => Object.assign(new DistantNode(), { state }).start()));
-  await check(nodes, () => new Client(nodes.map(({ url }) => url).join(), { timeout: 600_000 }));
+  await check(() => new Client(nodes.map(({ url }) => url).join(), { timeout: 600_000 }), ...nodes);
   for (const node of nodes) node.close();
 }
 
 // The rule is that of the table.
-const { steps } = JSON.parse(readFileSync(process.argv[2], "utf8"));
+const [, , table = "", rule = ""] = process.argv;
+const { nextStep } = await import(rule);
+/** @type {{ name: string, count: number, probes: [string, number][], step: { pause?: number | null } }[]} */
+const steps = JSON.parse(readFileSync(table, "utf8")).steps;
 assert.ok(steps.length > 0);
 for (const { name, count, probes, step } of steps) {
   const told = probes.map(([state, took]) => ({ state, took }));
@@ -45,17 +51,17 @@ for (const { name, count, probes, step } of steps) {
 }
 
 // The first request goes to a near node that works, and clients spread over several of them.
-await withNodes(["far", "cut off", "near", "near"], async (nodes, connect) => {
+await withNodes(["far", "cut off", "near", "near"], async (connect, ...nodes) => {
   for (let i = 0; i < 30; i++) await connect().walk("/m/*");
   const used = nodes.map(({ asked }) => asked.length > 0);
   assert.deepEqual(used, [false, false, true, true]);
 });
 
 // A client with one address, or at a node within the margin, has no reason to probe.
-await withNodes(["near", "near"], async ([a, b], connect) => {
-  await new Client(a.url).walk("/m/*");
+await withNodes(["near", "near"], async (connect, a, b) => {
+  await new Client(String(a.url)).walk("/m/*");
   const db = connect();
-  db.nodes.choice.margin = 600_000;
+  Object.assign(db.nodes.choice, { margin: 600_000 });
   for (let i = 0; i < 5; i++) {
     await Promise.all([db.walk("/m/*"), db.walk("/m/*")]);
     skip(30_000);
@@ -64,9 +70,9 @@ await withNodes(["near", "near"], async ([a, b], connect) => {
 });
 
 // A mirror goes to the next nearest node. It returns to the nearest one without reading its files again.
-await withNodes(["near", "far", "far"], async ([own, next, far], connect) => {
+await withNodes(["near", "far", "far"], async (connect, own, next, far) => {
   const db = connect();
-  db.nodes.choice.margin = 0; // so no node is beyond comparison
+  Object.assign(db.nodes.choice, { margin: 0 }); // so no node is beyond comparison
   const mirror = await db.mirror("/m/*");
   [own.state, next.state] = ["cut off", "near"];
   own.stream.destroy();

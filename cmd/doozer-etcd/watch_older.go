@@ -20,6 +20,7 @@ import (
 // change, and before the feed began: a recovery may have dropped changes that the client has seen.
 // The caller holds feed.mu.
 func (f *feed) needsCluster(next int64) bool {
+	next = max(next, noChange+1) // the first change is later
 	return next <= f.floor || next > f.floor+1 && next <= f.began
 }
 
@@ -39,7 +40,11 @@ func (w *watch) readOlder() {
 		until = max(f.began, next-1)
 	}
 	f.mu.Unlock()
-	if err := w.sendOlder(next, floor, until); err != nil {
+	err := w.sendOlder(next, floor, until)
+	if w.ctx.Err() != nil { // the stream ends, and its client continues the watch unless that was canceled
+		return
+	}
+	if err != nil {
 		last := canceled(err)
 		if errors.Is(err, client.ErrTooLate) {
 			first, ok := client.FirstKept(err)
@@ -62,20 +67,38 @@ func (w *watch) readOlder() {
 // floor is that of the feed. It waits while the cluster does not serve.
 func (w *watch) sendOlder(from, floor, to int64) error {
 	for {
-		begun, err := w.sendPast(from, to)
-		if !begun && errors.Is(err, client.ErrTooLate) {
+		next, err := w.sendPast(from, to)
+		if next <= noChange+1 && errors.Is(err, client.ErrTooLate) {
+			next, err = w.sendFromFirstKey(next, to, err)
+		}
+		if next == from && errors.Is(err, client.ErrTooLate) {
 			err = w.sendByKeys(from, floor, err)
 		}
-		if begun || !isOutage(err) || w.ended.Load() || !wait.Sleep(w.ctx, feedRetry) {
+		if from = next; !isTemporary(err) || w.ended.Load() || !wait.Sleep(w.ctx, feedRetry) {
 			return err
 		}
 	}
 }
 
-// isOutage reports whether an error says only that the cluster does not serve at present.
-func isOutage(err error) bool {
-	return errors.Is(err, client.ErrNoQuorum) || errors.Is(err, client.ErrReadonly) ||
-		errors.Is(err, client.ErrUnreachable)
+// sendFromFirstKey is sendPast for a client that has seen no change. Its revision is in no history,
+// which has answered with the error late. But if no key had changed when the directory got its
+// deletion mark, the history from there on has all changes.
+func (w *watch) sendFromFirstKey(from, to int64, late error) (next int64, err error) {
+	var then client.State
+	mark, err := w.latest(w.ctx).file(ctl.DeletionMark(string(w.dir)))
+	if err == nil && mark.Created > 0 {
+		then, err = w.asOf(w.ctx, mark.Created).state()
+	}
+	switch {
+	case isTemporary(err):
+		return from, err
+	case then.Changed != noChange:
+		return from, late
+	}
+	if next, err = w.sendPast(mark.Created, to); next == mark.Created {
+		next = from
+	}
+	return next, err
 }
 
 // sendByKeys sends the changes from a revision on, which the history has refused with the error
@@ -105,9 +128,10 @@ func (w *watch) provenChanges(v *view, from, floor int64) (changes []*change, ok
 	return w.changesByKeys(v, from)
 }
 
-// sendPast sends the changes from one revision to another, as the cluster has them. begun says
-// whether it has sent any before an error.
-func (w *watch) sendPast(from, to int64) (begun bool, err error) {
+// sendPast sends the changes from one revision to another, as the cluster has them. next is the
+// first revision whose changes it has not sent.
+func (w *watch) sendPast(from, to int64) (next int64, err error) {
+	next = from
 	var changes []*change
 	size := 0
 	glob := w.dir.glob(w.keys)
@@ -116,19 +140,19 @@ func (w *watch) sendPast(from, to int64) (begun bool, err error) {
 	}
 	for ev, err := range w.client.PastChanges(w.ctx, glob, from, to) {
 		if err != nil || w.ended.Load() {
-			return begun, err
+			return next, err
 		}
 		if c := w.dir.newChange(&ev); c != nil && w.keys.contains(c.key) && w.wants(c) {
 			changes, size = append(changes, c), size+c.cost
 		}
 		if !ev.More && size > maxAnswer {
 			if err := w.sendChanges(changes); err != nil {
-				return true, err
+				return next, err
 			}
-			changes, size, begun = nil, 0, true
+			changes, size, next = nil, 0, ev.Rev+1
 		}
 	}
-	return true, w.sendChanges(changes)
+	return to + 1, w.sendChanges(changes)
 }
 
 // noChange is the revision of an etcd in which no key has ever changed.

@@ -1,14 +1,17 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"net"
 	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -16,6 +19,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	nodeserver "github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
@@ -150,4 +154,60 @@ func TestKeysStandInForHistoryOfUser(t *testing.T) {
 	from := clientv3.WithRev(put.Header.Revision)
 	assert.Equal(t, 1, len((<-app.Watch(ctx, "/app/a", from)).Events))
 	assert.NotEqual(t, int64(0), (<-app.Watch(ctx, "/app/absent", from)).CompactRevision)
+}
+
+// A client lists a store without keys, and begins its watch after others have written some.
+func TestWatchFromBeforeFirstKey(t *testing.T) {
+	t.Parallel()
+	ctx, c := patientContext(t), dialClient(t, startServer(t, startNode(t)))
+	empty, err := c.Get(ctx, "/a")
+	assert.Equal(t, nil, err)
+	for _, op := range []clientv3.Op{clientv3.OpPut("/a", "1"), clientv3.OpDelete("/a"), clientv3.OpPut("/b", "2")} {
+		_, err := c.Do(ctx, op)
+		assert.Equal(t, nil, err)
+	}
+
+	for _, from := range []int64{empty.Header.Revision, empty.Header.Revision + 1} {
+		var seen []string
+		for changes := c.Watch(ctx, "/", clientv3.WithPrefix(), clientv3.WithRev(from)); len(seen) < 3; {
+			a, ok := <-changes
+			assert.T(t, ok && a.Err() == nil, from, a.Err())
+			for _, ev := range a.Events {
+				seen = append(seen, string(ev.Kv.Key)+string(ev.Kv.Value))
+			}
+		}
+		assert.Equal(t, []string{"/a1", "/a", "/b2"}, seen)
+	}
+}
+
+// The history lacks the first keys, so a watch from before them has to end.
+func TestWatchFromBeforeForgottenKeys(t *testing.T) {
+	t.Parallel()
+	ctx, c := patientContext(t), dialClient(t, startServer(t, startNode(t, "-hist", "1")))
+	for range 200 {
+		_, err := c.Put(ctx, "/a", "")
+		assert.Equal(t, nil, err)
+	}
+	a := <-c.Watch(ctx, "/a", clientv3.WithRev(noChange+1))
+	assert.T(t, a.CompactRevision > 0 && len(a.Events) == 0, a.Err())
+}
+
+// When a stream ends with an error, its client continues all watches except those that were
+// canceled.
+func TestEndOfStreamCancelsNoWatch(t *testing.T) {
+	t.Parallel()
+	w, node := watchWithoutHistory(t, fileAt(1000, ctl.ID, "A"))
+	sent := new(sentAnswers)
+	w.stream, w.feed = sent, newFeed(w.keyStore, newFeedMemory(maxFeedBytes))
+	w.next, w.feed.floor, w.feed.began = 2000, 3000, 9000
+	w.ctx, w.cancel = context.WithCancel(w.ctx)
+	node.why = nodeserver.ErrNoQuorum
+	node.refusals.Store(math.MaxInt64)
+
+	w.running.Go(w.readOlder)
+	for node.refusals.Load() == math.MaxInt64 && wait.Sleep(w.ctx, time.Millisecond) {
+	}
+	w.cancel()
+	w.running.Wait()
+	assert.Equal(t, 0, len(sent.all))
 }

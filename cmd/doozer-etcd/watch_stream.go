@@ -195,15 +195,19 @@ func (ws *watchStream) end(id int64) error {
 // endWith ends a watch with an answer that may have the reason. Nothing about the watch is sent
 // after it.
 func (w *watch) endWith(last *pb.WatchResponse) error {
+	w.sending.Lock() // otherwise the client could take the progress of the other watches for this one's
+	defer w.sending.Unlock()
 	w.feed.mu.Lock()
+	if last.CancelReason != "" { // etcd's client panics if progress follows this answer at once
+		w.asked = 0
+		delete(w.feed.asking, w.watchStream)
+	}
 	w.feed.index.remove(w)
 	if w.watches[w.id] == w { // otherwise the watch has ended already, and another one may have its id
 		delete(w.watches, w.id)
 	}
 	last.Header, last.WatchId, last.Canceled = w.header(w.feed.rev), w.id, true
 	w.feed.mu.Unlock()
-	w.sending.Lock()
-	defer w.sending.Unlock()
 	if w.ended.Swap(true) {
 		return nil
 	}

@@ -195,3 +195,30 @@ func TestWatchWithoutMemory(t *testing.T) {
 		}
 	}
 }
+
+// TestNoProgressAroundEndOfWatch ends a watch that is behind, while its client waits for progress.
+// A report before the last answer would hide changes that the watch has missed. One right after an
+// error makes etcd's client panic.
+func TestNoProgressAroundEndOfWatch(t *testing.T) {
+	ws, sent := newTestStream()
+	w := &watch{watchStream: ws, q: new(pb.WatchCreateRequest), from: 2, next: 2}
+	assert.T(t, ws.add(w))
+	ws.asked, ws.feed.rev = 5, 5
+
+	ws.sending.Lock() // as reportProgress does
+	ended := make(chan error)
+	go func() { ended <- w.endWith(&pb.WatchResponse{CompactRevision: 3}) }()
+	for range 20 {
+		time.Sleep(time.Millisecond)
+		_, ok := ws.takeProgress()
+		assert.T(t, !ok)
+	}
+	ws.sending.Unlock()
+	assert.Equal(t, nil, <-ended)
+
+	w = &watch{watchStream: ws, q: new(pb.WatchCreateRequest), from: 2, next: 2}
+	assert.T(t, ws.add(w))
+	assert.Equal(t, nil, w.endWith(canceled(client.ErrPermission)))
+	assert.Equal(t, nil, ws.reportProgress())
+	assert.Equal(t, 2, len(sent.all))
+}

@@ -39,7 +39,8 @@
 // # Leases
 //
 // A lease is a session of Doozer with a lease of its own, and its keys are ephemeral files. So the
-// members of the cluster end leases, also while no doozer-etcd runs.
+// members of the cluster end leases, also while no doozer-etcd runs. A revoke deletes the keys at
+// one revision: see lease_seal.go.
 //
 // # Compaction
 //

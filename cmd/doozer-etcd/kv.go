@@ -75,7 +75,9 @@ func (s *kvServer) Put(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, 
 		return nil, err
 	}
 	if !q.PrevKv && !q.IgnoreValue && !q.IgnoreLease {
-		return s.putBlindly(ctx, q)
+		if answer, err := s.putBlindly(ctx, q); !errors.Is(err, client.ErrRevMismatch) {
+			return answer, err
+		}
 	}
 
 	op := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: q}}
@@ -88,17 +90,15 @@ func (s *kvServer) Put(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, 
 	return put, nil
 }
 
-// putBlindly writes a key whose old state is of no interest.
+// putBlindly writes a key whose old state is of no interest. The error is client.ErrRevMismatch
+// if its lease is missing or sealed.
 func (s *kvServer) putBlindly(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, error) {
 	var t client.Txn
 	if q.Lease != 0 {
-		t.Check(s.dir.sessionFile(q.Lease), client.Clobber)
+		s.dir.requireUnsealed(&t, q.Lease)
 	}
 	s.dir.addPut(&t, string(q.Key), q.Value, q.Lease)
 	rev, err := s.commit(ctx, &t)
-	if errors.Is(err, client.ErrRevMismatch) {
-		return nil, rpctypes.ErrGRPCLeaseNotFound
-	}
 	return &pb.PutResponse{Header: s.header(rev)}, err
 }
 
@@ -198,7 +198,10 @@ func (s *keyStore) execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnRespon
 		step, _ := client.FailedStep(err)
 		switch {
 		case step >= p.checks:
-			return nil, rpctypes.ErrGRPCLeaseNotFound
+			if err := s.unseal(ctx, p.leases[step]); err != nil {
+				return nil, err
+			}
+			continue
 		case p.evaluated: // others have changed a key
 			continue
 		case expected[q] != allHold: // the comparison that was expected to fail has succeeded

@@ -88,8 +88,10 @@ func (s *leaseServer) LeaseGrant(ctx context.Context, q *pb.LeaseGrantRequest) (
 
 // sessionText returns the content of the file of a session that is created or renewed now.
 func sessionText(lifetime time.Duration) []byte {
-	return (&ctl.Session{Deadline: time.Now().Add(lifetime), Label: "lease of etcd's API"}).Text()
+	return (&ctl.Session{Deadline: time.Now().Add(lifetime), Label: leaseLabel}).Text()
 }
+
+const leaseLabel = "lease of etcd's API"
 
 // eachLease calls found with the text of each lease's file, among those whose paths have a prefix.
 func (v *view) eachLease(prefix string, found func(id int64, text string)) error {
@@ -159,7 +161,7 @@ func renewEach(
 }
 
 // renew renews a lease. The answer has a TTL of 0 if it does not exist.
-func (s *leaseServer) renew(ctx context.Context, id int64) (*pb.LeaseKeepAliveResponse, error) {
+func (s *keyStore) renew(ctx context.Context, id int64) (*pb.LeaseKeepAliveResponse, error) {
 	v := s.latest(ctx)
 	is, err := v.state()
 	if err != nil {
@@ -320,10 +322,6 @@ func (s *leaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest)
 
 func (s *leaseServer) LeaseRevoke(ctx context.Context, q *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
 	rev, keys, err := s.revoke(ctx, q.ID)
-	for errors.Is(err, client.ErrRevMismatch) {
-		rev, keys, err = s.revoke(ctx, q.ID)
-	}
-
 	if err != nil {
 		return nil, err
 	}
@@ -356,10 +354,25 @@ func (s *leaseServer) revokedHeader(ctx context.Context, rev int64, keys int) (*
 	return s.latestHeader(ctx)
 }
 
-// revoke deletes a lease and its keys in one transaction. If there are too many for that, or
-// another client adds one at this moment, the members of the cluster delete the rest. The error is
-// client.ErrRevMismatch if a key has got another lease. keys is how many the lease had.
+// revoke deletes a lease and its keys in one transaction: see lease_seal.go. If there are too many
+// for that, the members of the cluster delete the rest. keys is how many the lease had.
 func (s *leaseServer) revoke(ctx context.Context, id int64) (rev int64, keys int, err error) {
+	for attempt := 0; ; attempt++ {
+		sealed := int64(client.Clobber)
+		if attempt < maxSeals {
+			if sealed, err = s.seal(ctx, id); err != nil {
+				return 0, 0, err
+			}
+		}
+		if rev, keys, err = s.deleteLease(ctx, id, sealed); !errors.Is(err, client.ErrRevMismatch) {
+			return rev, keys, err
+		}
+	}
+}
+
+// deleteLease is one attempt of revoke. The error is client.ErrRevMismatch if a key has got another
+// lease, or if the file of the lease no longer has the revision sealed.
+func (s *leaseServer) deleteLease(ctx context.Context, id, sealed int64) (rev int64, keys int, err error) {
 	v := s.latest(ctx)
 	if err := v.checkLease(id); err != nil {
 		return 0, 0, err
@@ -371,7 +384,7 @@ func (s *leaseServer) revoke(ctx context.Context, id int64) (rev int64, keys int
 	}
 
 	file := s.dir.sessionFile(id)
-	t := new(client.Txn).Check(file, client.Clobber).Del(file, client.Clobber)
+	t := new(client.Txn).Check(file, sealed).Del(file, client.Clobber)
 	for _, link := range links[:min(len(links), revokedAtOnce)] {
 		t.Check(link.Path, link.Rev).Del(strings.TrimPrefix(link.Path, ctl.Links), client.Clobber)
 	}

@@ -10,13 +10,14 @@ import (
 
 // proposal is the transaction of Doozer for a transaction of etcd. Its first steps check the
 // outcome of the comparisons. All changes are unconditional, so the only other reason for a failure
-// is a missing lease.
+// is a lease that is missing or sealed.
 type proposal struct {
 	client.Txn
 	dir       keyDir
 	evaluated bool            // the first steps check that the keys of an evaluation have not changed since
 	checks    int             // the number of these steps
 	paths     map[string]bool // of deleted keys and checked leases
+	leases    map[int]int64   // by the steps that check them
 	writes    bool            // whether it changes anything
 }
 
@@ -106,7 +107,11 @@ func (p *proposal) isFirst(path string) bool {
 // put writes a key. Its lease must exist.
 func (p *proposal) put(key string, value []byte, lease int64) {
 	if lease != 0 && p.isFirst(p.dir.sessionFile(lease)) {
-		p.Check(p.dir.sessionFile(lease), client.Clobber)
+		if p.leases == nil {
+			p.leases = make(map[int]int64)
+		}
+		p.leases[p.Len()] = lease
+		p.dir.requireUnsealed(&p.Txn, lease)
 	}
 	p.dir.addPut(&p.Txn, key, value, lease)
 	p.writes = true

@@ -33,7 +33,7 @@ ETCD_RACY := Feed|Lease|Lock|Login|Metrics|Shutdown|WatchEnds|WatchOf|WatchWitho
 # The parts of the test suite, in the order in which they begin. The first one runs alone, since it compiles what most others need. Then
 # the longest ones follow.
 PARTS      := lint unit e2e browser sim
-REST_PARTS := api race modules e2e packages unit browser shortchaos mutants sim
+REST_PARTS := api race modules robustness e2e packages unit browser shortchaos mutants sim
 
 # The Debian packages with the tools that some parts need.
 TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc haproxy iproute2 libc6-dev lintian man-db mypy nginx nodejs openssl perl prometheus python3 python3-etcd3 rpm shellcheck systemd zsh
@@ -67,10 +67,11 @@ SYSTEMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 windo
 BENCH   := internal/test/doozer-bench
 ETCD    := cmd/doozer-etcd
 PROOF   := cmd/doozer-etcd/proof
+CHECKER := cmd/doozer-etcd/proof/robustness
 RULES   := doc/prometheus
 WEBTEST := web/webtest
 
-.PHONY: all build product run test test-rest test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers profile scale etcd-proof packages pack image static release version man proto clean
+.PHONY: all build product run test test-rest test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers profile scale etcd-proof robustness etcd-robustness packages pack image static release version man proto clean
 
 all: build
 
@@ -161,6 +162,17 @@ mutants:
 # postgresql, and takes a quarter of an hour.
 etcd-proof:
 	$(GO) -C $(PROOF) test -count=1 -v -timeout 1h -p 1 ./patroni ./kubernetes
+
+# Run etcd's own checker against doozer-etcd, once for each kind of traffic.
+robustness:
+	$(GO) -C $(CHECKER) vet .
+	$(GO) -C $(CHECKER) $(TEST) .
+
+# Run that checker RUNS times, each time on a new cluster with two faults, and end at the first failure. Further options go into
+# ROBUSTNESS, as in ROBUSTNESS="-at-once 1".
+etcd-robustness: RUNS ?= 200
+etcd-robustness:
+	$(GO) -C $(CHECKER) test -vet=off -timeout 0 -run TestInARow -runs $(RUNS) $(ROBUSTNESS)
 
 # Only the race detector needs cgo. The programs that its tests build share their packages with those of the other parts.
 race: RACE := -race -exec 'env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)'

@@ -1,0 +1,155 @@
+package robustness
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"github.com/ha/doozer/internal/sys/wait"
+)
+
+// outside is the host of programs that no cut affects.
+const outside = -1
+
+// network relays the connections to nodes, so that a test can cut links without root privileges. A
+// cut link delays all bytes until it is restored, as TCP does when packets are lost.
+type network struct {
+	mu    sync.Mutex
+	cuts  map[[2]int]bool // by sender and receiver
+	hosts map[int]int     // by the ids of the processes that run
+}
+
+func newNetwork() *network {
+	return &network{cuts: make(map[[2]int]bool), hosts: make(map[int]int)}
+}
+
+// cut cuts the link between two hosts in both directions.
+func (n *network) cut(a, b int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.cuts[[2]int{a, b}], n.cuts[[2]int{b, a}] = true, true
+}
+
+// restore restores all links.
+func (n *network) restore() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	clear(n.cuts)
+}
+
+// place notes that a process runs on a host, until ended is closed.
+func (n *network) place(pid, host int, ended <-chan struct{}) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.hosts[pid] = host
+	go func() {
+		<-ended
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		delete(n.hosts, pid)
+	}()
+}
+
+// isCut reports whether a link is cut. It calls from only during a cut, because that is slow.
+func (n *network) isCut(from func() int, to int) bool {
+	n.mu.Lock()
+	whole := len(n.cuts) == 0
+	n.mu.Unlock()
+	if whole {
+		return false
+	}
+
+	link := [2]int{from(), to}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.cuts[link]
+}
+
+// hostOf returns the host of the process that has opened a connection. All use the same IP address,
+// so it asks Linux for the owner of the socket.
+func (n *network) hostOf(conn net.Conn) int {
+	fs, err := procfs.NewDefaultFS()
+	if err != nil {
+		return outside
+	}
+	from, to := conn.RemoteAddr().(*net.TCPAddr).Port, conn.LocalAddr().(*net.TCPAddr).Port
+	for range 3 { // the list can miss a socket while others are opened
+		sockets, _ := fs.NetTCP()
+		for _, s := range sockets {
+			if int(s.LocalPort) == from && int(s.RemPort) == to {
+				return n.hostWith(fmt.Sprintf("socket:[%d]", s.Inode))
+			}
+		}
+	}
+	return outside
+}
+
+// hostWith returns the host of the process that has a file open.
+func (n *network) hostWith(file string) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for pid, host := range n.hosts {
+		if p, err := procfs.NewProc(pid); err == nil {
+			if files, _ := p.FileDescriptorTargets(); slices.Contains(files, file) {
+				return host
+			}
+		}
+	}
+	return outside
+}
+
+// relay passes the connections at the address public to the address private of a host, until ctx
+// ends or the caller closes the listener.
+func (n *network) relay(ctx context.Context, host int, public, private string) (net.Listener, error) {
+	l, err := net.Listen("tcp", public)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { l.Close() })
+	go func() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go n.connect(ctx, conn, host, private)
+		}
+	}()
+	return l, nil
+}
+
+// connect relays one connection until both sides have ended it.
+func (n *network) connect(ctx context.Context, in net.Conn, host int, addr string) {
+	defer in.Close()
+	out, err := net.Dial("tcp", addr)
+	if err != nil {
+		return
+	}
+	defer out.Close()
+
+	from := sync.OnceValue(func() int { return n.hostOf(in) })
+	pass := func(dst, src net.Conn) {
+		defer dst.(*net.TCPConn).CloseWrite()
+		for buf := make([]byte, 16<<10); ; {
+			size, err := src.Read(buf)
+			for n.isCut(from, host) && wait.Sleep(ctx, 10*time.Millisecond) {
+			}
+			if err != nil {
+				return
+			}
+			if _, err := dst.Write(buf[:size]); err != nil {
+				return
+			}
+		}
+	}
+
+	var both sync.WaitGroup
+	both.Go(func() { pass(in, out) })
+	both.Go(func() { pass(out, in) })
+	both.Wait()
+}

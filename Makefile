@@ -38,9 +38,10 @@ REST_PARTS := api race modules robustness e2e packages unit browser shortchaos m
 # The Debian packages with the tools that some parts need.
 TOOLS := bind9-dnsutils chromium curl dnsmasq-base etcd-client etcd-server fish gcc haproxy iproute2 libc6-dev lintian man-db mypy nginx nodejs openssl perl prometheus python3 python3-etcd3 rpm shellcheck systemd zsh
 
-# The checkers that Debian lacks, and the folder in which `make tools` installs them.
+# The checkers and tools that Debian lacks, and the folder in which `make tools` installs them.
 RUFF         := ruff==0.16.9
 NPM_CHECKERS := @biomejs/biome@2.6.11 typescript@5.9.3 @types/node@20.19.0
+KUBERNETES   := kubernetes-helm==4.2.0 kubernetes-server==1.34.3 kubernetes-client==1.34.3
 CHECKERS     ?= /opt/doozer-checkers
 export PATH  := $(CHECKERS)/bin:$(PATH)
 
@@ -71,7 +72,7 @@ CHECKER := cmd/doozer-etcd/proof/robustness
 RULES   := doc/prometheus
 WEBTEST := web/webtest
 
-.PHONY: all build product run test test-rest test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers profile scale etcd-proof robustness etcd-robustness packages pack image static release version man proto clean
+.PHONY: all build product run test test-rest test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers profile scale etcd-proof robustness etcd-robustness packages pack image static release version man manifests proto clean
 
 all: build
 
@@ -103,6 +104,7 @@ test-rest:
 test-all: test test-rest
 
 # Install the tools that some tests need, on Debian, as root. ruff comes from conda-forge if micromamba is there, and otherwise by pip.
+# helm, kubectl and kube-apiserver come only from conda-forge.
 tools:
 	dpkg -s $(TOOLS) >/dev/null 2>&1 || { apt-get update -q && \
 		DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $(TOOLS); }
@@ -111,6 +113,9 @@ tools:
 	if command -v micromamba >/dev/null; then micromamba create -q -y -p $(CHECKERS)/ruff -c conda-forge --no-deps $(RUFF); \
 	else apt-get install -y -q python3-venv && python3 -m venv $(CHECKERS)/ruff && $(CHECKERS)/ruff/bin/pip install -q $(RUFF); fi
 	ln -sf ../ruff/bin/ruff $(CHECKERS)/bin/ruff
+	if command -v micromamba >/dev/null; then micromamba create -q -y -p $(CHECKERS)/kubernetes -c conda-forge --no-deps $(KUBERNETES) && \
+		ln -sf ../kubernetes/bin/helm ../kubernetes/bin/kubectl ../kubernetes/bin/kube-apiserver $(CHECKERS)/bin/; \
+	else echo 'The tests of the Helm chart need helm, kubectl and kube-apiserver. Install micromamba, and run make tools again.' >&2; fi
 
 # Check the Go code of the main module, and the files in other languages.
 lint:
@@ -252,10 +257,10 @@ image: static
 release:
 	GO='$(GO)' SBOM=$(SBOM) LDFLAGS='$(LDFLAGS)' internal/release/release.sh $(VERSION) $(SYSTEMS)
 
-# Copy the number in cmd/internal/version/VERSION to the clients' packages, whose formats cannot refer to it.
+# Copy the number in cmd/internal/version/VERSION to the clients' packages and the chart, whose formats cannot refer to it.
 version: NUMBER = $(shell cat cmd/internal/version/VERSION)
 version:
-	for file in client/python/pyproject.toml client/typescript/package.json; do \
+	for file in client/python/pyproject.toml client/typescript/package.json doc/kubernetes/chart/Chart.yaml; do \
 		sed -E 's/^( *"?version"?( =|:) )"[^"]*"/\1"$(NUMBER)"/' $$file >$$file.new && mv $$file.new $$file || exit; \
 	done
 
@@ -276,6 +281,10 @@ man:
 	$(GO) run ./cmd/doozer-backup man >doc/man/doozer-backup.1
 	$(GO) run ./cmd/doozerd -man >doc/man/doozerd.8
 	$(GO) -C $(ETCD) run . -man >doc/man/doozer-etcd.1
+
+# Write the plain manifests for Kubernetes from the Helm chart, and copy the alerts into it (needs helm).
+manifests:
+	NO_SKIP=1 $(GO) test -count=1 ./doc/kubernetes -run TestGeneratedFiles -update
 
 # Regenerate the messages from the .proto files (needs protoc).
 proto:

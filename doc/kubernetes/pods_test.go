@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -21,69 +19,76 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// Without Kubernetes, this file runs the pods of the manifest as it would: each in a network
-// namespace with an address of its own, and each container with the files of the image, its user
-// and its environment. A name server has the names of the pods.
+// This file stands in for the kubelet. It runs the pods of the objects that the kube-apiserver has:
+// each in a network namespace with an address of its own, with the files of its image, its volumes,
+// its user and its environment. A name server has the names of the pods and the Services.
 
-// container has the fields of a container in the manifest that are used here.
-type container struct {
-	Name    string
-	Command []string
-	Env     []struct {
-		Name, Value string
-		ValueFrom   struct{ FieldRef struct{ FieldPath string } }
+// images has the file in internal/release that builds each image.
+var images = map[string]string{
+	"doozer:latest":      "Containerfile",
+	"doozer:latest-etcd": "etcd/Containerfile.node",
+	"doozer-etcd:latest": "etcd/Containerfile",
+}
+
+// image is what a container gets from its image.
+type image struct {
+	programs, env []string
+	entry         string
+}
+
+// readImage reads the file that builds an image.
+func readImage(t *testing.T, name string) (i image) {
+	assert.NotEqual(t, "", images[name], name)
+	text := readFile(t, "../../internal/release/"+images[name])
+	for _, m := range regexp.MustCompile(`\$TARGETPLATFORM/(\S+)`).FindAllStringSubmatch(text, -1) {
+		i.programs = append(i.programs, m[1])
 	}
-	Ports          []port
-	ReadinessProbe struct{ HTTPGet struct{ Path, Port string } }
-	LivenessProbe  struct{ Exec struct{ Command []string } }
+	i.env = strings.Fields(regexp.MustCompile(`(?m)^ENV (.*)$`).FindStringSubmatch(text)[1])
+	i.entry = regexp.MustCompile(`(?m)^ENTRYPOINT \["(.*)"\]$`).FindStringSubmatch(text)[1]
+	return i
 }
 
-type port struct {
-	Name          string
-	ContainerPort int
-}
-
-const domain = "default.svc.cluster.local"
-
-// pods are the pods of a StatefulSet, and their network.
+// pods are the pods of a namespace, and their network.
 type pods struct {
-	t          *testing.T
-	containers []container
-	secrets    []string // as the command in doc/kubernetes.md creates them
-	dir        string
-	net        string // the namespace with the bridge, the name server and the clients
-	names      *testcluster.Process
-	count      int               // the number of pods that were started, also those that have ended
-	addrs      map[string]string // by the names of the pods
+	*tools
+	all     map[string]object // what the server had at the last call of load
+	dir     string
+	net     string // the network namespace with the bridge, the name server and the clients
+	domain  string
+	names   *testcluster.Process
+	count   int             // the number of pods that were started, also those that have ended
+	running map[string]*pod // by their names
 }
 
-// pod is one life of a pod. The next one with its name has another address, and the same volume.
+// pod is one life of a pod with one container. The next one with its name has another address, and
+// the same claim.
 type pod struct {
+	*testcluster.Process
 	name, net, addr string
-	running         []*testcluster.Process // in the order of the containers
+	owner           object // its StatefulSet or Deployment
+	container       container
+	image           image
+	env             []string
 }
 
 // startNetwork starts a network without pods.
-func startNetwork(t *testing.T, containers []container) *pods {
+func startNetwork(k *tools) *pods {
+	t := k.t
+	testenv.NeedsTool(t, "ip", "dnsmasq", "curl", "unshare", "chroot", "etcdctl")
+	if os.Getuid() != 0 {
+		testenv.SkipWithout(t, "root")
+	}
 	c := &pods{
-		t:          t,
-		containers: containers,
-		dir:        t.TempDir(),
-		net:        fmt.Sprint("dzk", os.Getpid()),
-		addrs:      make(map[string]string),
-		secrets:    []string{"DOOZER_RWSECRET=a-secret-for-writes", "DOOZER_ROSECRET=a-secret-for-reads"},
+		tools:   k,
+		dir:     t.TempDir(),
+		net:     fmt.Sprint("dzk", os.Getpid(), "-", k.namespace),
+		domain:  k.namespace + ".svc.cluster.local",
+		running: make(map[string]*pod),
 	}
 
-	programs := []string{"../../cmd/doozerd", "../../cmd/doozer", "../../cmd/doozer-backup"}
-	testenv.TrackSources(t, programs...)
-	t.Setenv("CGO_ENABLED", "0") // as in the image
-	assert.Equal(t, nil, os.Chmod(filepath.Dir(c.dir), 0o755))
-	assert.Equal(t, nil, os.Chmod(c.dir, 0o755))
-	assert.Equal(t, nil, os.Mkdir(c.dir+"/bin", 0o755))
-	assert.Equal(t, nil, testenv.BuildPrograms(c.dir+"/bin", programs...))
+	c.buildPrograms()
 	c.ip("netns add " + c.net)
 	t.Cleanup(func() { c.ip("netns del " + c.net) })
-
 	for _, command := range []string{
 		"link add pods type bridge",
 		"addr add 10.244.0.1/16 dev pods",
@@ -102,8 +107,42 @@ func startNetwork(t *testing.T, containers []container) *pods {
 
 	// before that, SIGHUP would end it
 	c.await(c.names, "it serves", func() bool { return strings.Contains(c.names.Stderr.String(), "started") })
-	c.makeRoot("client", "")
+	resolver := "search " + c.domain + " svc.cluster.local cluster.local\nnameserver 10.244.0.1\noptions ndots:5\n"
+	writeFile(t, c.dir+"/resolv.conf", resolver, 0o644)
 	return c
+}
+
+// buildPrograms builds the programs of all images, where every user can run them.
+func (c *pods) buildPrograms() {
+	t := c.t
+	programs := []string{"../../cmd/doozerd", "../../cmd/doozer", "../../cmd/doozer-backup"}
+	testenv.TrackSources(t, programs...)
+	testenv.TrackSourcesIn(t, "../../cmd/doozer-etcd", ".")
+	t.Setenv("CGO_ENABLED", "0") // as in the images
+	assert.Equal(t, nil, os.Chmod(filepath.Dir(c.dir), 0o755))
+	assert.Equal(t, nil, os.Chmod(c.dir, 0o755))
+	assert.Equal(t, nil, os.Mkdir(c.dir+"/bin", 0o755))
+	assert.Equal(t, nil, testenv.BuildPrograms(c.dir+"/bin", programs...))
+	assert.Equal(t, nil, testenv.BuildProgramsIn("../../cmd/doozer-etcd", c.dir+"/bin", "."))
+}
+
+// load reads the objects from the server. Pods that begin later follow them.
+func (c *pods) load() { c.all = c.objects() }
+
+// secret returns a value of a Secret, which has to exist.
+func (c *pods) secret(key secretKey) string {
+	c.t.Helper()
+	value, ok := c.all["Secret/"+key.Name].Data[key.Key]
+	assert.T(c.t, ok, key)
+	return string(value)
+}
+
+// secretFile writes a value of a Secret to a file, and returns its path.
+func (c *pods) secretFile(key secretKey) string {
+	c.t.Helper()
+	path := filepath.Join(c.dir, key.Name+"-"+key.Key)
+	writeFile(c.t, path, c.secret(key), 0o600)
+	return path
 }
 
 func (c *pods) ip(args string) {
@@ -117,7 +156,7 @@ func (c *pods) start(name string, cmd *exec.Cmd) *testcluster.Process {
 	p, err := testcluster.Start(name, cmd)
 	assert.Equal(c.t, nil, err)
 	c.t.Cleanup(func() {
-		p.Kill()
+		killContainer(p)
 		if c.t.Failed() {
 			c.t.Logf("%s logged:\n%s", name, p.Stderr.Tail())
 		}
@@ -125,80 +164,136 @@ func (c *pods) start(name string, cmd *exec.Cmd) *testcluster.Process {
 	return p
 }
 
-// writeHosts writes the names of all pods, for the name server.
+// killContainer kills a process and its children, as the end of a container does.
+func killContainer(p *testcluster.Process) {
+	if !p.Alive() {
+		return
+	}
+	p.Signal(syscall.SIGSTOP) // so it cannot wait for a child, whose id could then be used again
+	for _, child := range testcluster.Children(p.Cmd.Process.Pid) {
+		_ = syscall.Kill(child, syscall.SIGKILL) // it may have ended
+	}
+	p.Kill()
+}
+
+// writeHosts writes the names for the name server. A headless Service gives each of its pods a
+// name. The name of another Service has the addresses of its pods, in place of a proxy's.
 func (c *pods) writeHosts() {
 	var text strings.Builder
-	for _, name := range slices.Sorted(maps.Keys(c.addrs)) {
-		fmt.Fprintf(&text, "%s %s.doozer.%s\n", c.addrs[name], name, domain)
+	for _, name := range slices.Sorted(maps.Keys(c.running)) {
+		p := c.running[name]
+		for _, o := range c.all {
+			switch {
+			case o.Kind != "Service" || o.selectedApp() != p.owner.Spec.Template.Metadata.Labels["app"]:
+			case o.Spec.ClusterIP != "None":
+				fmt.Fprintf(&text, "%s %s.%s\n", p.addr, o.Metadata.Name, c.domain)
+			case o.Spec.PublishNotReadyAddresses && o.Metadata.Name == p.owner.Spec.ServiceName:
+				fmt.Fprintf(&text, "%s %s.%s.%s\n", p.addr, name, o.Metadata.Name, c.domain)
+			}
+		}
 	}
-	assert.Equal(c.t, nil, os.WriteFile(c.dir+"/hosts", []byte(text.String()), 0o644))
+
+	writeFile(c.t, c.dir+"/hosts", text.String(), 0o644)
 	if c.names != nil {
 		c.names.Signal(syscall.SIGHUP) // it reads them again
 	}
 }
 
-// makeRoot makes the files that the containers of a pod see: those of the image, those of
-// Kubernetes, and the volume. If the pod lived before, its volume stays as it is.
-func (c *pods) makeRoot(name, hosts string) {
-	root := filepath.Join(c.dir, name)
-	for _, dir := range []string{"/bin", "/etc", "/proc", "/journal"} {
-		assert.Equal(c.t, nil, os.MkdirAll(root+dir, 0o755))
+// makeRoot makes the files that a container sees: those of its image, those of Kubernetes, and the
+// volumes. Its user can write only to volumes. If the pod lived before, only its claim stays.
+func (c *pods) makeRoot(p *pod) {
+	t, root := c.t, filepath.Join(c.dir, p.name)
+	for _, dir := range []string{"/bin", "/etc", "/proc"} {
+		assert.Equal(t, nil, os.MkdirAll(root+dir, 0o755))
 	}
-	assert.Equal(c.t, nil, os.Chown(root+"/journal", 65532, 65532))
-	for _, program := range []string{"doozerd", "doozer", "doozer-backup"} {
+	for _, program := range p.image.programs {
 		if err := os.Link(c.dir+"/bin/"+program, root+"/bin/"+program); !os.IsExist(err) {
-			assert.Equal(c.t, nil, err)
+			assert.Equal(t, nil, err)
 		}
 	}
-	resolver := "search " + domain + " svc.cluster.local cluster.local\nnameserver 10.244.0.1\noptions ndots:5\n"
-	assert.Equal(c.t, nil, os.WriteFile(root+"/etc/resolv.conf", []byte(resolver), 0o644))
-	assert.Equal(c.t, nil, os.WriteFile(root+"/etc/hosts", []byte("127.0.0.1 localhost\n"+hosts), 0o644))
+	writeFile(t, root+"/etc/resolv.conf", readFile(t, c.dir+"/resolv.conf"), 0o644)
+	own := p.name
+	if service := p.owner.Spec.ServiceName; service != "" {
+		own = p.name + "." + service + "." + c.domain + " " + own
+	}
+	writeFile(t, root+"/etc/hosts", "127.0.0.1 localhost\n"+p.addr+" "+own+"\n", 0o644)
+
+	spec := p.owner.Spec.Template.Spec
+	for _, mount := range p.container.VolumeMounts {
+		dir := root + mount.MountPath
+		if claims := p.owner.Spec.VolumeClaimTemplates; len(claims) == 0 || claims[0].Metadata.Name != mount.Name {
+			assert.Equal(t, nil, os.RemoveAll(dir))
+		}
+		assert.Equal(t, nil, os.MkdirAll(dir, 0o755))
+		assert.Equal(t, nil, os.Chown(dir, 0, spec.SecurityContext.FSGroup))
+		assert.Equal(t, nil, os.Chmod(dir, 0o775|os.ModeSetgid))
+		for _, volume := range spec.Volumes {
+			for _, item := range volume.Secret.Items {
+				if volume.Name == mount.Name {
+					value := c.secret(secretKey{volume.Secret.SecretName, item.Key})
+					writeFile(t, dir+"/"+item.Path, value, os.FileMode(volume.Secret.DefaultMode))
+				}
+			}
+		}
+	}
 }
 
-// command returns a command in the namespace and with the files of a pod, as the image's user.
-func (c *pods) command(net, name string, env []string, args ...string) *exec.Cmd {
-	root := filepath.Join(c.dir, name)
-	script := `hostname "$1"; mount --bind /proc "$2/proc"; root=$2; shift 2; exec env -i "$@"`
-	chroot, err := exec.LookPath("chroot")
-	assert.Equal(c.t, nil, err)
-	all := slices.Concat([]string{"netns", "exec", net, "unshare", "--uts", "sh", "-ec", script, "sh", name, root},
-		env, []string{chroot, "--userspec=65532:65532", "--groups=65532", root}, args)
-	return exec.Command("ip", all...)
-}
-
-// env returns the environment of a container: that of the image, the container's own, and the
-// secrets.
-func (c *pods) env(name string, of container) []string {
-	env := imageEnv(c.t)
-	values := make(map[string]string)
-	for _, v := range of.Env {
+// environment returns the variables of a container: those of the image, then those of envFrom, and
+// then its own.
+func (c *pods) environment(p *pod) (env []string) {
+	env = slices.Clone(p.image.env)
+	for _, from := range p.container.EnvFrom {
+		for key, value := range c.all["Secret/"+from.SecretRef.Name].Data {
+			env = append(env, key+"="+string(value))
+		}
+	}
+	for _, v := range p.container.Env {
 		value := v.Value
+		for _, earlier := range env {
+			name, text, _ := strings.Cut(earlier, "=")
+			value = strings.ReplaceAll(value, "$("+name+")", text)
+		}
 		if v.ValueFrom.FieldRef.FieldPath == "metadata.name" {
-			value = name
+			value = p.name
+		} else if v.ValueFrom.SecretKeyRef != (secretKey{}) {
+			value = c.secret(v.ValueFrom.SecretKeyRef)
 		}
-		for other, text := range values {
-			value = strings.ReplaceAll(value, "$("+other+")", text)
-		}
-		values[v.Name] = value
 		env = append(env, v.Name+"="+value)
 	}
-	return append(env, c.secrets...)
+	return env
 }
 
-// imageEnv returns the environment in the Containerfile.
-func imageEnv(t *testing.T) []string {
-	text, err := os.ReadFile("../../internal/release/Containerfile")
-	assert.Equal(t, nil, err)
-	line := regexp.MustCompile(`(?m)^ENV (.*)$`).FindSubmatch(text)
-	assert.Equal(t, 2, len(line))
-	return strings.Fields(string(line[1]))
+// inPod returns a command that runs in a pod, as by "kubectl exec".
+func (c *pods) inPod(p *pod, args ...string) *exec.Cmd {
+	root, ids := filepath.Join(c.dir, p.name), p.owner.Spec.Template.Spec.SecurityContext
+	script := `hostname "$1"; mount --bind /proc "$2/proc"; shift 2; exec env -i "$@"`
+	chroot, err := exec.LookPath("chroot")
+	assert.Equal(c.t, nil, err)
+	return exec.Command("ip", slices.Concat(
+		[]string{"netns", "exec", p.net, "unshare", "--uts", "sh", "-ec", script, "sh", p.name, root}, p.env,
+		[]string{chroot, fmt.Sprintf("--userspec=%d:%[1]d", ids.RunAsUser), fmt.Sprint("--groups=", ids.FSGroup), root},
+		args)...)
 }
 
-// begin starts a pod with a new address, which its name has from then on.
-func (c *pods) begin(name string) *pod {
+// asClient returns a command with a program of this machine, which runs in the pods' network and
+// uses their name server.
+func (c *pods) asClient(args ...string) *exec.Cmd {
+	script := `mount --bind "$1" /etc/resolv.conf; shift; exec "$@"`
+	cmd := exec.Command("ip",
+		append([]string{"netns", "exec", c.net, "sh", "-ec", script, "sh", c.dir + "/resolv.conf"}, args...)...)
+	cmd.Env = []string{"PATH=" + c.dir + "/bin:" + os.Getenv("PATH")}
+	return cmd
+}
+
+// begin starts a pod of a StatefulSet or a Deployment with a new address, which its name has from
+// then on.
+func (c *pods) begin(owner string, ordinal int) *pod {
 	c.t.Helper()
 	c.count++
-	p := &pod{name: name, net: fmt.Sprint(c.net, "-", c.count), addr: fmt.Sprint("10.244.1.", c.count)}
+	p := &pod{net: fmt.Sprint(c.net, "-", c.count), addr: fmt.Sprint("10.244.1.", c.count), owner: c.all[owner]}
+	assert.T(c.t, ordinal < p.owner.Spec.Replicas && len(p.owner.Spec.Template.Spec.Containers) == 1, owner)
+	p.name, p.container = fmt.Sprint(p.owner.Metadata.Name, "-", ordinal), p.owner.Spec.Template.Spec.Containers[0]
+	p.image = readImage(c.t, p.container.Image)
 	c.ip("netns add " + p.net)
 
 	// an error means that remove has deleted it
@@ -214,70 +309,90 @@ func (c *pods) begin(name string) *pod {
 		c.ip(command)
 	}
 
-	c.makeRoot(name, p.addr+" "+name+".doozer."+domain+" "+name+"\n")
-	c.addrs[name] = p.addr
+	c.makeRoot(p)
+	p.env, c.running[p.name] = c.environment(p), p
 	c.writeHosts()
-	for _, of := range c.containers {
-		command := of.Command
-		if len(command) == 0 {
-			command = []string{"doozerd"} // the image's
-		}
-		p.running = append(p.running, c.start(name+" "+of.Name, c.command(p.net, name, c.env(name, of), command...)))
-	}
+	p.Process = c.start(p.name, c.inPod(p, append([]string{p.image.entry}, p.container.Args...)...))
 	return p
 }
 
-// remove deletes a pod as "kubectl delete pod" does: all containers get SIGTERM at the same time. A
-// pod that is lost gets SIGKILL.
-func (c *pods) remove(s syscall.Signal, all ...*pod) {
+// beginAll starts all pods of a StatefulSet or a Deployment, and waits until they are ready.
+func (c *pods) beginAll(owner string) (all []*pod) {
+	c.t.Helper()
+	assert.NotEqual(c.t, 0, c.all[owner].Spec.Replicas, owner)
+	for i := range c.all[owner].Spec.Replicas {
+		all = append(all, c.begin(owner, i))
+	}
+	c.ready(all...)
+	return all
+}
+
+// remove deletes pods as "kubectl delete pod" does. Each has to end well within its grace period.
+func (c *pods) remove(all ...*pod) {
 	c.t.Helper()
 	for _, p := range all {
-		for _, process := range p.running {
-			process.Signal(s)
-		}
+		p.Signal(syscall.SIGTERM)
 	}
-
 	for _, p := range all {
-		for _, process := range p.running {
-			select {
-			case <-process.Ended():
-			case <-time.After(90 * time.Second): // more than -drain
-				c.t.Fatalf("%s does not end", process.Name)
-			}
-			assert.T(c.t, s == syscall.SIGKILL || process.Cmd.ProcessState.ExitCode() == 0, process.Name,
-				process.Cmd.ProcessState)
+		select {
+		case <-p.Ended():
+		case <-time.After(patience):
+			c.t.Fatalf("%s does not end", p.name)
 		}
+		assert.Equal(c.t, 0, p.Cmd.ProcessState.ExitCode(), p.name)
+	}
+	c.lose(all...)
+}
+
+// lose ends pods as the loss of their machines does.
+func (c *pods) lose(all ...*pod) {
+	c.t.Helper()
+	for _, p := range all {
+		killContainer(p.Process)
 		c.ip("netns del " + p.net)
-		delete(c.addrs, p.name)
+		delete(c.running, p.name)
 	}
 	c.writeHosts()
 }
 
-// await waits until done returns true. It fails long before Go ends the test, so that the
-// processes' logs are printed.
+// await waits until done returns true.
 func (c *pods) await(p *testcluster.Process, condition string, done func() bool) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
 	assert.Equal(c.t, nil, p.Await(ctx, condition, done))
 }
 
-// isReady asks the readiness probe of a pod.
-func (c *pods) isReady(p *pod) bool {
-	node := c.containers[0]
-	probe := node.ReadinessProbe.HTTPGet
-	i := slices.IndexFunc(node.Ports, func(p port) bool { return p.Name == probe.Port })
-	url := fmt.Sprintf("http://%s:%d%s", p.addr, node.Ports[i].ContainerPort, probe.Path)
-	out, _ := exec.Command("ip", "netns", "exec", c.net, "curl", "-s", "-m", "1", "-o", "/dev/null", "-w",
-		"%{http_code}", url).Output()
-	return string(out) == fmt.Sprint(http.StatusOK)
+// eventually runs a command until it succeeds, and returns its output. Programs have time limits,
+// which a busy machine can exceed.
+func (c *pods) eventually(command func() *exec.Cmd) string {
+	c.t.Helper()
+	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		var errs strings.Builder
+		cmd := command()
+		cmd.Stderr = &errs
+		out, err := cmd.Output()
+		if err == nil {
+			return string(out)
+		}
+		assert.T(c.t, time.Now().Before(end), cmd.Args, err, string(out), errs.String())
+	}
+}
+
+// passes asks a probe of a pod once. Like the kubelet, it has no certificate and checks none.
+func (c *pods) passes(p *pod, probe probe) bool {
+	if len(probe.Exec.Command) > 0 {
+		return c.inPod(p, probe.Exec.Command...).Run() == nil
+	}
+	get := probe.HTTPGet
+	url := fmt.Sprintf("%s://%s:%d%s", get.Scheme, p.addr, p.container.port(get.Port), get.Path)
+	return c.asClient("curl", "-sfk", "-m", "30", url).Run() == nil
 }
 
 // isAlive asks the liveness probe of a pod. Kubernetes ends a pod after three failures in a row.
 func (c *pods) isAlive(p *pod) bool {
-	node := c.containers[0]
 	for range 3 {
-		if c.command(p.net, p.name, c.env(p.name, node), node.LivenessProbe.Exec.Command...).Run() == nil {
+		if c.passes(p, p.container.LivenessProbe) {
 			return true
 		}
 	}
@@ -288,93 +403,10 @@ func (c *pods) isAlive(p *pod) bool {
 func (c *pods) ready(all ...*pod) {
 	c.t.Helper()
 	for _, p := range all {
-		c.await(p.running[0], "its pod is alive", func() bool { return c.isAlive(p) })
-		c.await(p.running[0], "its pod is ready", func() bool {
+		c.await(p.Process, "its pod is alive", func() bool { return c.isAlive(p) })
+		c.await(p.Process, "its pod is ready", func() bool {
 			assert.T(c.t, c.isAlive(p), p.name)
-			return c.isReady(p)
+			return c.passes(p, p.container.ReadinessProbe)
 		})
 	}
-}
-
-// inManual returns all texts in doc/kubernetes.md that match a regular expression, each with its
-// groups.
-func inManual(t *testing.T, expression string) [][]string {
-	t.Helper()
-	text, err := os.ReadFile("../kubernetes.md")
-	assert.Equal(t, nil, err)
-	found := regexp.MustCompile(expression).FindAllStringSubmatch(string(text), -1)
-	assert.T(t, len(found) > 0, expression)
-	return found
-}
-
-// doozer runs a command in a pod of a client, with the addresses in the manual, and returns its
-// output.
-func (c *pods) doozer(args ...string) string {
-	c.t.Helper()
-	uri := inManual(c.t, "`(DOOZER_URI=doozer-0[^`]*)`")[0][1]
-	env := slices.Concat(imageEnv(c.t), c.secrets, []string{uri})
-	cmd := c.command(c.net, "client", env, append([]string{"doozer"}, args...)...)
-	cmd.Stdin = strings.NewReader("kept")
-	out, err := cmd.CombinedOutput()
-	assert.Equal(c.t, nil, err, args, string(out))
-	return string(out)
-}
-
-// keeps checks that the cluster has so many members, and its data.
-func (c *pods) keeps(members int) {
-	c.t.Helper()
-	assert.Equal(c.t, "kept", c.doozer("get", "-o", "raw", "/file"))
-	c.await(c.names, fmt.Sprint("there are ", members, " members"), func() bool {
-		// a busy node may take its slot after "doozer members add" has ended
-		return strings.Count(c.doozer("find", "/ctl/node/*/writable"), "\n") == members
-	})
-}
-
-// runPods starts the StatefulSet, replaces pods, adds some, and starts all again. All new pods have
-// new addresses.
-func runPods(t *testing.T, containers []container) {
-	c := startNetwork(t, containers)
-	first, second := c.begin("doozer-0"), c.begin("doozer-1")
-	c.await(first.running[0], "it waits for the third", func() bool {
-		return strings.Contains(first.running[0].Stderr.String(), "doozer-2.doozer:8046")
-	})
-	assert.T(t, c.isAlive(first) && !c.isReady(first))
-	third := c.begin("doozer-2")
-	c.ready(first, second, third)
-	c.doozer("set", "/file", "0")
-	c.keeps(3)
-
-	c.remove(syscall.SIGTERM, second)
-	second = c.begin("doozer-1")
-	c.ready(second)
-	c.keeps(3)
-	c.remove(syscall.SIGKILL, third)
-	third = c.begin("doozer-2")
-	c.ready(third)
-	c.keeps(3)
-
-	fourth, fifth := c.begin("doozer-3"), c.begin("doozer-4")
-	c.ready(fourth, fifth)
-	c.keeps(3)
-	for _, command := range inManual(t, `kubectl exec doozer-0 -c doozerd -- (.*)`) {
-		run := func() ([]byte, error) {
-			env := c.env(first.name, containers[0])
-			return c.command(first.net, first.name, env, strings.Fields(command[1])...).CombinedOutput()
-		}
-		if command[1] == "doozer status" { // it gives each node 2 s, which a busy machine can exceed
-			c.await(c.names, "the status is good", func() bool { _, err := run(); return err == nil })
-			continue
-		}
-		out, err := run()
-		assert.Equal(t, nil, err, string(out))
-	}
-	c.keeps(5)
-
-	c.remove(syscall.SIGTERM, first, second, third, fourth, fifth)
-	var again []*pod
-	for i := range 5 {
-		again = append(again, c.begin(fmt.Sprint("doozer-", i)))
-	}
-	c.ready(again...)
-	c.keeps(5)
 }

@@ -1,0 +1,219 @@
+// Package kubernetes_test tests the Helm chart and the plain manifests with helm, kubectl and a
+// kube-apiserver. There is no kubelet: pods_test.go runs the containers as processes.
+package kubernetes_test
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+	"github.com/ha/doozer/proto/secure"
+	"github.com/ha/doozer/proto/secure/securetest"
+)
+
+// patience limits each wait. It ends long before Go ends the test, so that logs are printed.
+const patience = 4 * time.Minute
+
+// The tests that need a kube-apiserver share one, and each has a namespace.
+func TestWithAPIServer(t *testing.T) {
+	testenv.SkipIfShort(t)
+	testenv.NeedsTool(t, "helm", "kubectl", "kube-apiserver", "etcd")
+	trackChart(t)
+	config := startAPIServer(t)
+	newTools(t, config, "default").kubectl("apply", "-f", "testdata/prometheus-kinds.yaml")
+	newTools(t, config, "default").kubectl("wait", "--for=condition=Established", "--timeout", patience.String(),
+		"-f", "testdata/prometheus-kinds.yaml")
+
+	for name, test := range map[string]func(*tools){
+		"older-manifests": testOlderManifests,
+		"secrets":         testSecretsAreKept,
+		"refusals":        testRefusedReleases,
+		"values":          testValuesArrive,
+		"pods-plain":      testPodsOfManifests,
+		"pods-etcd":       testPodsWithEtcd,
+		"pods-clients":    testPodsWithClientCertificates,
+	} {
+		t.Run(name, func(t *testing.T) { test(newNamespace(t, config, name)) })
+	}
+}
+
+// trackChart makes go's test cache run the test again after a change of a file that only the tools
+// read.
+func trackChart(t *testing.T) {
+	for _, pattern := range []string{"*.yaml", "chart/*", "chart/templates/*", "testdata/*", "testdata/*/*"} {
+		paths, err := filepath.Glob(pattern)
+		assert.Equal(t, nil, err)
+		for _, path := range paths {
+			testenv.TrackFile(t, path)
+		}
+	}
+}
+
+// startAPIServer starts a kube-apiserver on an etcd, and returns the path of a kubeconfig for it.
+func startAPIServer(t *testing.T) string {
+	const token = "the-token-of-the-test"
+	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	defer cancel()
+	dir := t.TempDir()
+	etcd, etcdAddr, err := testcluster.StartEtcd(ctx, dir+"/etcd")
+	assert.Equal(t, nil, err)
+	t.Cleanup(etcd.Kill)
+
+	addr, err := testcluster.FreeAddr()
+	assert.Equal(t, nil, err)
+	host, port, err := net.SplitHostPort(addr)
+	assert.Equal(t, nil, err)
+	files := securetest.New(t, "kubernetes").Node(t)
+	writeFile(t, dir+"/tokens", token+",test,test,system:masters\n", 0o600)
+	writeFile(t, dir+"/config", fmt.Sprintf(`{"apiVersion": "v1", "kind": "Config", "current-context": "test",
+		"clusters": [{"name": "test", "cluster": {"server": "https://%s", "certificate-authority": %q}}],
+		"users": [{"name": "test", "user": {"token": %q}}],
+		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}`, addr, files.CA, token), 0o600)
+
+	roots, err := secure.ReadAuthorities(files.CA)
+	assert.Equal(t, nil, err)
+	web := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
+	defer web.CloseIdleConnections()
+	isReady := func() bool {
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+addr+"/readyz", nil)
+		assert.Equal(t, nil, err)
+		req.Header.Set("Authorization", "Bearer "+token)
+		resp, err := web.Do(req)
+		if err != nil {
+			return false
+		}
+		resp.Body.Close()
+		return resp.StatusCode == http.StatusOK
+	}
+
+	// kube-apiserver ends if a step of its start takes too long, as on a busy machine.
+	for attempt := 1; ; attempt++ {
+		cmd := exec.Command("kube-apiserver", "--etcd-servers=http://"+etcdAddr,
+			"--bind-address="+host, "--advertise-address="+host, "--secure-port="+port,
+			"--tls-cert-file="+files.Cert, "--tls-private-key-file="+files.Key, "--token-auth-file="+dir+"/tokens",
+			"--service-account-key-file="+files.Cert, "--service-account-signing-key-file="+files.Key,
+			"--service-account-issuer=https://"+addr, "--service-cluster-ip-range=10.96.0.0/16",
+			"--endpoint-reconciler-type=none", "--enable-priority-and-fairness=false", "--request-timeout=5m",
+			"--disable-admission-plugins=ServiceAccount") // no controller creates the accounts
+		cmd.Env = []string{"GOGC=400"}
+		server, err := testcluster.Start("kube-apiserver", cmd)
+		assert.Equal(t, nil, err)
+		t.Cleanup(server.Kill)
+		if err = server.Await(ctx, "it is ready", isReady); err == nil {
+			return dir + "/config"
+		}
+		assert.T(t, attempt < 3 && ctx.Err() == nil, err)
+	}
+}
+
+func writeFile(t *testing.T, path, text string, mode os.FileMode) {
+	t.Helper()
+	assert.Equal(t, nil, os.WriteFile(path, []byte(text), mode))
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	assert.Equal(t, nil, err)
+	return string(text)
+}
+
+// tools runs helm and kubectl in a namespace. They get none of the user's settings, so they cannot
+// reach another cluster.
+type tools struct {
+	t         *testing.T
+	namespace string
+	env       []string
+}
+
+// newTools returns the tools for the server in a kubeconfig.
+func newTools(t *testing.T, config, namespace string) *tools {
+	return &tools{t, namespace, []string{"KUBECONFIG=" + config, "HOME=" + filepath.Dir(config), "GOGC=400"}}
+}
+
+// newOfflineTools returns the tools for commands that need no server.
+func newOfflineTools(t *testing.T) *tools {
+	testenv.SkipIfShort(t)
+	testenv.NeedsTool(t, "helm")
+	trackChart(t)
+	return newTools(t, t.TempDir()+"/none", "default")
+}
+
+// newNamespace creates a namespace with the Pod Security Standard "restricted". The server warns of
+// each object whose pods it would refuse.
+func newNamespace(t *testing.T, config, name string) *tools {
+	k := newTools(t, config, name)
+	path := t.TempDir() + "/namespace.json"
+	writeFile(t, path, fmt.Sprintf(`{"apiVersion": "v1", "kind": "Namespace",
+		"metadata": {"name": %q, "labels": {"pod-security.kubernetes.io/warn": "restricted"}}}`, name), 0o600)
+	k.kubectl("create", "-f", path)
+	return k
+}
+
+// try runs a tool.
+func (k *tools) try(tool string, args ...string) (stdout, stderr string, err error) {
+	ctx, cancel := context.WithTimeout(k.t.Context(), patience)
+	defer cancel()
+	var errs strings.Builder
+	cmd := exec.CommandContext(ctx, tool, append(args, "--namespace", k.namespace)...)
+	cmd.Env, cmd.Stderr = k.env, &errs
+	out, err := cmd.Output()
+	return string(out), errs.String(), err
+}
+
+// run runs a tool, which has to succeed. The server must accept its pods, and know all its fields.
+func (k *tools) run(tool string, args ...string) string {
+	k.t.Helper()
+	out, errs, err := k.try(tool, args...)
+	if err != nil || strings.Contains(errs, "PodSecurity") || strings.Contains(errs, "unknown field") {
+		k.t.Fatalf("%s %q: %v\n%s%s", tool, args, err, out, errs)
+	}
+	return out
+}
+
+func (k *tools) kubectl(args ...string) string {
+	k.t.Helper()
+	return k.run("kubectl", args...)
+}
+
+// helm runs a command line, whose arguments have no blanks.
+func (k *tools) helm(line string) string {
+	k.t.Helper()
+	return k.run("helm", strings.Fields(line)...)
+}
+
+// helmRefuses checks that a command line fails, and names the cause.
+func (k *tools) helmRefuses(line, cause string) {
+	k.t.Helper()
+	if _, errs, err := k.try("helm", strings.Fields(line)...); err == nil || !strings.Contains(errs, cause) {
+		k.t.Errorf("helm %s: %v: %s\nwant an error with %q", line, err, errs, cause)
+	}
+}
+
+// objects returns what the server has in the namespace, by names such as Service/doozer.
+func (k *tools) objects() map[string]object {
+	k.t.Helper()
+	var list struct{ Items []object }
+	kinds := "services,secrets,poddisruptionbudgets,statefulsets,deployments,podmonitors,prometheusrules"
+	assert.Equal(k.t, nil, json.Unmarshal([]byte(k.kubectl("get", kinds, "-o", "json")), &list))
+	all := make(map[string]object)
+	for _, o := range list.Items {
+		if !strings.HasPrefix(o.Metadata.Name, "sh.helm.") {
+			all[o.Kind+"/"+o.Metadata.Name] = o
+		}
+	}
+	return all
+}

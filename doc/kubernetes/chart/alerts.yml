@@ -1,0 +1,362 @@
+# "make manifests" copies this file from doc/prometheus, because a chart cannot read files outside its folder.
+# Alert rules for a Doozer cluster. The annotation "cure" says what to do. The rules expect the names
+# doozer, doozer-backup and doozer-etcd for the Prometheus jobs of these programs.
+#
+# Alerts about the state of the cluster have the words of doozer status, from doozerd_health_info. They look them up
+# in their annotations: as labels of the alert, each new word would begin its "for" again. The text after "else" is
+# for nodes that do not answer, or are of an older release.
+#
+# Rules about members and journals count only nodes that hear a majority: to one that is cut off, all seem silent.
+groups:
+  - name: doozer
+    rules:
+      # No node serves clients: each is down by its own word, or does not answer. Older releases report only whom they hear.
+      - alert: DoozerDown
+        expr: |
+          count by (job) (up{job="doozer"}) unless on (job) (
+            doozerd_health < 2
+            or (doozerd_members_heard >= doozerd_quorum_members unless on (job, instance) doozerd_health)
+          )
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,state='down'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} down: no node answers {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,state='down'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} Start the nodes. If they run, check the addresses, the network and the certificates {{- end }}
+
+      # With service discovery, nodes that are gone are no targets, and no other rule has a series to fire on.
+      - alert: DoozerNoTargets
+        expr: absent(up{job="doozer"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus knows no node in the job doozer"
+          cure: "Start the nodes. If they run, check the service discovery, and the name of the job"
+
+      # The causes that have no alert of their own below.
+      - alert: DoozerAtRisk
+        expr: max by (job, cause) (doozerd_health_info{state="at risk", cause!~"not-durable|journal-behind|silent|slow|slot|lag|full|refuses"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} at risk: {{ $labels.cause }} {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} Run doozer status {{- end }}
+
+      - alert: DoozerNodeWaits
+        expr: max by (job, instance) (doozerd_health_info{cause="waits"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='waits'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} {{ $labels.instance }} waits for its cluster {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='waits'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} Run doozer status {{- end }}
+
+      - alert: DoozerNodeDown
+        expr: up{job="doozer"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          cure: "if it does not run, start it. If it does, look at its log, and check the secret and the certificates of Prometheus"
+
+      - alert: DoozerNodeCutOff
+        expr: (doozerd_members_heard < doozerd_quorum_members) and on (job) (doozerd_members_heard >= doozerd_quorum_members)
+        for: 15s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} hears no majority, and accepts no writes, while other nodes hear one"
+          cure: "Repair the network between this node and the members, in both directions"
+
+      - alert: DoozerNoQuorum
+        expr: (doozerd_members_heard < doozerd_quorum_members) unless on (job) (doozerd_members_heard >= doozerd_quorum_members)
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='no-majority'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} {{ $labels.instance }} hears only {{ $value }} of the members, fewer than a majority: it accepts no writes {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='no-majority'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} bring machines or the network back, and restart no node that runs. If the members are gone for good, start new ones: with journals the cluster recovers by itself {{- end }}
+
+      # An idle cluster is reported every ten seconds.
+      - alert: DoozerNotDurable
+        expr: max by (job) (doozerd_durable_behind_seconds and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)) > 60
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='not-durable'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} a power cut at all members would lose the changes of the last {{ $value | humanizeDuration }} {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='not-durable'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} start the journals, or look at their disks: journalctl -u doozer-journal. Durable writes wait for them {{- end }}
+
+      - alert: DoozerJournalBehind
+        expr: max by (job, id, addr) (doozerd_journal_behind_seconds and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)) > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='journal-behind'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} the journal next to {{ $labels.addr }} has been behind or silent for {{ $value | humanizeDuration }} {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='journal-behind'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} look at the log and the disk of that journal: journalctl -u doozer-journal {{- end }}
+
+      - alert: DoozerRecovered
+        expr: time() - max by (job) (doozerd_recovered_timestamp_seconds) < 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "the cluster lost a majority of its members {{ $value | humanizeDuration }} ago, and continues"
+          cure: "find out why the nodes ended. doozer status says whether acknowledged writes can be missing"
+
+      # A member that stays silent loses its slot after a minute (-timeout), with journals only to a spare. Then the alert ends.
+      - alert: DoozerMemberSilent
+        expr: max by (job, id, addr) (doozerd_member_silent_seconds and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)) > 10
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='silent'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} the member {{ $labels.addr }} has been silent for {{ $value | humanizeDuration }} {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='silent'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} check its machine and its network. After -timeout, a minute, a spare node takes its slot. If it is gone for good: doozer members remove {{- end }}
+
+      # Each node reports what it sees. A member that Prometheus cannot reach is still reported by the others.
+      - alert: DoozerMemberSlow
+        expr: max by (job, id, addr) (doozerd_member_slow and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='slow'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} the member {{ $labels.addr }} is slow: its clients wait longer, and the cluster has one quick member less to lose {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='slow'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} look for other work, swapping and lost packets on its machine, or replace it {{- end }}
+
+      - alert: DoozerNoMargin
+        expr: doozerd_members_heard == doozerd_quorum_members and doozerd_members > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='silent'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} {{ $labels.instance }} hears {{ $value }} of the members, just enough: the next loss stops all writes {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='silent'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} replace the missing member before another one fails. With two members this is always so {{- end }}
+
+      # The second part is for a slot with an id that no node has.
+      - alert: DoozerSlotFree
+        expr: |
+          max by (job) (doozerd_slots_free and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)) > 0
+          or max by (job) (doozerd_health_info{cause="slot"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='slot'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} {{ $value }} slots for members are free, and there is no spare node {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='slot'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} start a node, or remove the slot: doozer members remove {{- end }}
+
+      # For certificates that are renewed daily, a few hours are enough.
+      - alert: DoozerCertificateExpires
+        expr: doozerd_certificate_expires_seconds - time() < 7 * 24 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}: new connections will then fail"
+          cure: "overwrite the files of the certificate, and find out why it was not renewed"
+
+      - alert: DoozerNodeLags
+        expr: doozerd_lag_revisions > 100000
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='lag'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} {{ $labels.instance }} is {{ $value }} revisions behind {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='lag'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} check its processor, memory and network. Reads with -local are old there {{- end }}
+
+      - alert: DoozerHistoryShort
+        expr: doozerd_history_bytes > 0.9 * doozerd_history_max_bytes
+        for: 10m
+        labels: {severity: info}
+        annotations:
+          summary: "the history of {{ $labels.instance }} has reached -histbytes before -hist: it is shorter than intended"
+          cure: "raise -histbytes if there is memory. A client or backup that returns after a pause may have missed changes"
+
+      # One rule for the tree and its directories, because the answer is the same: delete files, or raise the limit.
+      - alert: DoozerNearlyFull
+        expr: |
+          max by (job, dir) (
+            label_replace(doozerd_stored_bytes / doozerd_stored_max_bytes, "dir", "the store", "", "")
+            or doozerd_quota_used_bytes / doozerd_quota_max_bytes
+          ) > 0.9
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='full'}" $labels.job | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} {{ $labels.dir }} has used {{ $value | humanizePercentage }} of its limit: above it, writes are refused {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,cause='full'}" $labels.job | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} delete files, or raise the limit: -max-bytes on all nodes, the disks of the journals, or the file below /ctl/quota {{- end }}
+
+      - alert: DoozerNodeFull
+        expr: doozerd_clients > 0.9 * doozerd_clients_max or doozerd_client_watches > 0.9 * doozerd_client_watches_max
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has nearly as many clients or watches as it accepts ({{ $value }}): above the limit it refuses new ones"
+          cure: "look for a program that never closes its connections (ss -tn), limit it by -max-clients-host, or raise -max-clients or -max-watches"
+
+      - alert: DoozerNodeRefuses
+        expr: increase(doozerd_clients_refused_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='refuses'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "state" }}: {{ . | first | label "why" }}
+            {{- else -}} {{ $labels.instance }} is full, and has refused clients or watches in the last 5 minutes {{- end }}
+          cure: >-
+            {{ with printf "doozerd_health_info{job=%q,instance=%q,cause='refuses'}" $labels.job $labels.instance | query -}}
+            {{ . | first | label "cure" }}
+            {{- else -}} its log names the limit and the addresses. Raise -max-clients, ulimit -n, -max-clients-host or -max-watches, or give the programs more nodes {{- end }}
+
+      - alert: DoozerWrongSecrets
+        expr: increase(doozerd_wrong_secrets_total[10m]) > 50
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} got {{ $value | humanize }} wrong secrets in 10 minutes: a client has an old one, or is guessing"
+          cure: "find the address in the log of the node, and correct the secret there, or block it"
+
+      - alert: DoozerWritesSlow
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(doozerd_write_duration_seconds_bucket[5m]))) > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "one write in a hundred takes {{ $value | humanizeDuration }} at {{ $labels.instance }}"
+          cure: "if only one node reports this, it may be slow. Otherwise look at the processors and disks of the members. For distant members, raise the threshold"
+
+      - alert: DoozerRequestsFail
+        expr: sum by (job, instance) (rate(doozerd_request_errors_total{error=~"no quorum|outcome unknown"}[5m])) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot confirm reads, or does not know the outcome of writes"
+          cure: "usually a member has just died. If it lasts, see DoozerNoQuorum"
+
+  - name: doozer-backup
+    rules:
+      - alert: DoozerBackupDown
+        expr: up{job="doozer-backup"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the backup at {{ $labels.instance }} does not run"
+          cure: "start it: it continues where its files end"
+
+      - alert: DoozerBackupFails
+        expr: max by (job, instance, source) (doozer_backup_failing) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the backup at {{ $labels.instance }} fails at: {{ $labels.source }}"
+          cure: "disk: make room. cluster: no node answers. follow: changes cannot be read. keeper: no snapshot can be made, or old files not deleted. report: the cluster refuses the file of -report"
+
+      - alert: DoozerBackupBehind
+        expr: doozer_backup_lag_seconds > 60 or time() - doozer_backup_snapshot_timestamp_seconds > 2 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the backup at {{ $labels.instance }} is behind, or has made no snapshot for two days"
+          cure: "look at its log and its disk"
+
+      # Each restore of the cluster also makes a gap.
+      - alert: DoozerBackupGap
+        expr: delta(doozer_backup_journal_gaps[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "changes are missing in the backup at {{ $labels.instance }}"
+          cure: "the backup continues with a new snapshot. One gap is expected after a restore of the cluster, and after a recovery that lost writes. If the backup was away for too long, raise -hist and -histbytes of the nodes"
+
+  - name: doozer-etcd
+    rules:
+      - alert: DoozerEtcdDown
+        expr: up{job="doozer-etcd"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the doozer-etcd at {{ $labels.instance }} does not answer"
+          cure: "start it again. Its programs use their other endpoints meanwhile"
+
+      - alert: DoozerEtcdNoCluster
+        expr: doozer_etcd_cluster_revision == -1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the doozer-etcd at {{ $labels.instance }} gets no answer from its cluster: its programs can neither read nor write"
+          cure: "see DoozerNoQuorum. If the cluster works, check the address (-a) and the secret"
+
+      # Codes that are no fault of the request. Cancelled calls are not among them, since each client that goes away causes some.
+      - alert: DoozerEtcdCallsFail
+        expr: |
+          sum by (job, instance) (rate(doozer_etcd_calls_total{code=~"Unavailable|DeadlineExceeded|ResourceExhausted|Internal|Unknown"}[5m]))
+            / sum by (job, instance) (rate(doozer_etcd_calls_total[5m])) > 0.01
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the calls at the doozer-etcd {{ $labels.instance }} fail"
+          cure: "look at the codes in doozer_etcd_calls_total. ResourceExhausted: the cluster is full, or too many users are active. Unavailable: the cluster does not answer, or an import runs"
+
+      # Calls for locks and elections wait for other clients, so they do not count.
+      - alert: DoozerEtcdSlow
+        expr: |
+          histogram_quantile(0.99, sum by (job, instance, le) (
+            rate(doozer_etcd_call_duration_seconds_bucket{method=~"/etcdserverpb.KV/.*"}[5m])
+          )) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "one call in a hundred takes {{ $value | humanizeDuration }} at the doozer-etcd {{ $labels.instance }}"
+          cure: "see DoozerWritesSlow. If the nodes are quick, look at the processor of this machine, and for programs that read large ranges"

@@ -1,0 +1,80 @@
+{{/* The parts that the pods of nodes and of a separate doozer-etcd have in common. */}}
+
+{{/* The metadata of a pod. The argument is a list of the chart's context and the label "app". */}}
+{{- define "doozer.podMetadata" -}}
+{{- $values := (first .).Values -}}
+labels:
+  app: {{ last . }}
+  {{- with $values.podLabels }}{{ toYaml . | nindent 2 }}{{ end }}
+{{- with $values.podAnnotations }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{- define "doozer.podSpec" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false  # the variables of Services could be taken for settings
+{{- with .Values.podSecurityContext }}
+securityContext: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+volumes:
+  - {name: tmp, emptyDir: {}}
+  {{- if .Values.tls.enabled }}
+  - name: tls
+    secret:
+      secretName: {{ include "doozer.tlsSecret" . | quote }}
+      defaultMode: 288  # 0440: the pod's group reads the key
+      items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}, {key: ca.crt, path: ca.crt}]
+  {{- end }}
+{{- end }}
+
+{{- define "doozer.container" -}}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+{{- if .Values.secrets.enabled }}
+envFrom:  # DOOZER_RWSECRET and DOOZER_ROSECRET, and the old ones during a change
+  - secretRef: {name: {{ include "doozer.secret" . | quote }}{{ if .Values.secrets.optional }}, optional: true{{ end }}}
+{{- end }}
+{{- end }}
+
+{{- define "doozer.volumeMounts" -}}
+- {name: tmp, mountPath: /tmp}
+{{- if .Values.tls.enabled }}
+- {name: tls, mountPath: /tls, readOnly: true}
+{{- end }}
+{{- end }}
+
+{{/*
+The variables of every program that is a client of the cluster. envFrom has the secrets, too, but it accepts a Secret
+with other keys, and the cluster would be open then.
+*/}}
+{{- define "doozer.clientEnv" -}}
+{{- if and .Values.secrets.enabled (not .Values.secrets.optional) }}
+{{- range list "DOOZER_RWSECRET" "DOOZER_ROSECRET" }}
+- name: {{ . }}
+  valueFrom: {secretKeyRef: {name: {{ include "doozer.secret" $ | quote }}, key: {{ . }}}}
+{{- end }}
+{{- end }}
+{{- if .Values.tls.enabled }}
+- {name: DOOZER_TLSCA, value: /tls/ca.crt}
+{{- end }}
+{{- if .Values.tls.clients }}
+- {name: DOOZER_TLSCERT, value: /tls/tls.crt}
+- {name: DOOZER_TLSKEY, value: /tls/tls.key}
+{{- end }}
+{{- end }}

@@ -1,0 +1,58 @@
+{{- /* The rules for values that values.schema.json cannot state, or only with an unclear error. This makes no object. */ -}}
+{{- $name := include "doozer.name" . }}
+{{- $v := .Values }}
+
+{{- /* Kubernetes adds 11 characters for a label of the pods, and a label has 63 at most. */}}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,50}[a-z0-9])?$" $name) }}
+  {{- fail (printf "%q cannot be the name of the objects: set fullnameOverride to at most 52 small letters, digits and hyphens, with a letter first" $name) }}
+{{- end }}
+
+{{- if not (kindIs "string" (print "name: " $name | fromYaml).name) }}
+  {{- fail (printf "YAML does not read %s as a name: choose another fullnameOverride" $name) }}
+{{- end }}
+
+{{- range list
+  (list $v.secrets.existingSecret $v.secrets.enabled "secrets.existingSecret needs secrets.enabled")
+  (list $v.secrets.optional $v.secrets.existingSecret "secrets.optional needs secrets.existingSecret")
+  (list $v.tls.existingSecret $v.tls.enabled "tls.existingSecret needs tls.enabled")
+  (list $v.tls.clients $v.tls.existingSecret "tls.clients needs tls.existingSecret: the chart's own authority cannot sign for clients, because its key is not kept")
+  (list $v.etcd.certificates $v.tls.clients "etcd.certificates needs tls.clients")
+  (list $v.etcd.certificates (include "doozer.nodesServeEtcd" .) "etcd.certificates needs etcd.enabled, without etcd.separate.enabled")
+  (list $v.etcd.separate.enabled $v.etcd.enabled "etcd.separate.enabled needs etcd.enabled")
+  (list (not $v.etcd.separate.login) $v.etcd.separate.enabled "etcd.separate.login=false needs etcd.separate.enabled")
+  (list (and $v.prometheus.enabled $v.tls.clients) $v.prometheus.clientSecret "prometheus.enabled with tls.clients needs prometheus.clientSecret")
+}}
+  {{- if and (index . 0) (not (index . 1)) }}{{ fail (index . 2) }}{{ end }}
+{{- end }}
+
+{{- if hasKey ($v.podLabels | default dict) "app" }}
+  {{- fail "podLabels.app: the chart selects its pods by this label. Choose another one" }}
+{{- end }}
+
+{{- range $flag, $instead := dict
+  "a" "replicaCount" "members" "replicaCount" "drain" "drainSeconds" "recover" "persistence" "l" "" "w" ""
+  "etcd" "etcd.enabled" "etcdcerts" "etcd.certificates" "etcdflags" "etcd.flags"
+  "tlscert" "tls" "tlskey" "tls" "tlsca" "tls" "tlsclients" "tls.clients"
+}}
+  {{- if hasKey ($v.settings | default dict) $flag }}
+    {{- fail (printf "settings.%s: the chart sets this flag%s" $flag (empty $instead | ternary "" (print ". Use " $instead))) }}
+  {{- end }}
+{{- end }}
+
+{{- /* Pods that disappear keep their slots. With three of five members left, the next restart would stop all writes. */}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  {{- if ne (int .spec.replicas) (int $v.replicaCount) }}
+    {{- fail (printf "replicaCount is %d, but the StatefulSet %s has %d pods. Change the members first: %s#change-the-number-of-nodes" (int $v.replicaCount) $name (int .spec.replicas) $.Chart.Home) }}
+  {{- end }}
+{{- end }}
+
+{{- /* An empty secret counts as none, and would leave the cluster open. */}}
+{{- if and $v.secrets.enabled (not $v.secrets.optional) }}
+  {{- with $secret := lookup "v1" "Secret" .Release.Namespace (include "doozer.secret" .) }}
+    {{- range list "DOOZER_RWSECRET" "DOOZER_ROSECRET" }}
+      {{- if not (get ($secret.data | default dict) .) }}
+        {{- fail (printf "the Secret %s has no value for %s: add one, or name another Secret in secrets.existingSecret" $secret.metadata.name .) }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+{{- end }}

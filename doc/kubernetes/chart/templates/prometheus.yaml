@@ -1,0 +1,68 @@
+{{- /*
+The operator calls the job of a PodMonitor NAMESPACE/NAME. The alerts get these names, because they need a job for each
+cluster.
+*/ -}}
+{{- if .Values.prometheus.enabled }}
+{{- $name := include "doozer.name" . }}
+{{- $labels := merge (include "doozer.labels" . | fromYaml) (.Values.prometheus.labels | default dict) -}}
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ $name }}
+  labels: {{- toYaml $labels | nindent 4 }}
+spec:
+  selector:
+    matchLabels: {app: {{ $name }}}
+  podMetricsEndpoints:
+    - port: http
+      scheme: {{ include "doozer.scheme" . }}
+      {{- if .Values.secrets.enabled }}
+      basicAuth:
+        username: {name: {{ $name }}-prometheus, key: username}
+        password: {name: {{ include "doozer.secret" . | quote }}, key: DOOZER_ROSECRET}
+      {{- end }}
+      {{- if .Values.tls.enabled }}
+      tlsConfig:
+        serverName: {{ $name }}-0.{{ $name }}  # all nodes have the same certificate
+        ca: {secret: {name: {{ include "doozer.tlsSecret" . | quote }}, key: ca.crt}}
+        {{- with .Values.prometheus.clientSecret }}
+        cert: {secret: {name: {{ quote . }}, key: tls.crt}}
+        keySecret: {name: {{ quote . }}, key: tls.key}
+        {{- end }}
+      {{- end }}
+{{- if .Values.secrets.enabled }}
+---
+# The nodes accept any user name, but the operator reads one only from a Secret.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}-prometheus
+  labels: {{- include "doozer.labels" . | nindent 4 }}
+data:
+  username: {{ b64enc "prometheus" }}
+{{- end }}
+{{- if .Values.etcd.separate.enabled }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ $name }}-etcd
+  labels: {{- toYaml $labels | nindent 4 }}
+spec:
+  selector:
+    matchLabels: {app: {{ $name }}-etcd}
+  podMetricsEndpoints:
+    - port: metrics
+{{- end }}
+{{- if .Values.prometheus.alerts }}
+{{- $job := printf "job=\"%s/%s" .Release.Namespace $name }}
+{{- $alerts := .Files.Get "alerts.yml" | replace "job=\"doozer\"" (print $job "\"") | replace "job=\"doozer-etcd\"" (print $job "-etcd\"") }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ $name }}
+  labels: {{- toYaml $labels | nindent 4 }}
+spec: {{- fromYaml $alerts | toYaml | nindent 2 }}
+{{- end }}
+{{- end }}

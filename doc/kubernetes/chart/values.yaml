@@ -1,0 +1,87 @@
+# The settings of the chart. https://github.com/ha/doozer/blob/main/doc/kubernetes.md explains how to use it.
+
+# 3 or 5. Three nodes survive the loss of one, and five the loss of two.
+replicaCount: 3
+
+# The name of the objects. Without it, that is the name of the release, followed by -doozer unless it contains that word.
+fullnameOverride: ""
+
+# "make image" builds the images. The chart adds -etcd to the tag if the nodes serve etcd's API.
+image:
+  repository: doozer
+  tag: latest
+  pullPolicy: IfNotPresent
+  pullSecrets: []  # names of Secrets
+
+secrets:
+  # Without secrets, every pod can read and write everything.
+  enabled: true
+  # A Secret with the keys DOOZER_RWSECRET and DOOZER_ROSECRET. Without it, the chart creates one, and never changes or deletes it.
+  existingSecret: ""
+  # Start even if existingSecret or one of its keys is missing. The cluster is open then.
+  optional: false
+
+tls:
+  enabled: false
+  # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. Without it, the chart creates one that is valid for 10 years.
+  existingSecret: ""
+  # Require a certificate of the same authority from clients. This needs existingSecret.
+  clients: false
+
+etcd:
+  # Serve etcd's API at port 2379 of the Service NAME-etcd. With secrets, programs log in as root with DOOZER_RWSECRET, or as a user.
+  enabled: false
+  # Let a client certificate replace the login. This needs tls.clients.
+  certificates: false
+  # The URL for programs that ask for the members. Without it, that is the full name of the Service.
+  advertise: ""
+  # Further flags of doozer-etcd, as in [-max-txn-ops=512].
+  flags: []
+  # Run doozer-etcd in pods of its own, and not next to each node.
+  separate:
+    enabled: false
+    # With false, each program that reaches the port has all keys. The nodes' own ports still need the secrets.
+    login: true
+    replicaCount: 2
+    repository: doozer-etcd  # its tag is image.tag
+    resources:
+      requests: {cpu: 100m, memory: 256Mi}
+
+# Kubernetes allows no change of these after the installation. A journal takes about twice the space of the tree, and 2 GB.
+persistence:
+  size: 10Gi
+  storageClass: ""  # the default class
+
+# A node chooses the limit of the tree by the limit of its memory. Keep the request as high as the limit:
+# a machine that is short of memory first evicts the pods that use more than they requested.
+resources:
+  requests: {cpu: 250m, memory: 1Gi}
+  limits: {memory: 1Gi}
+priorityClassName: ""
+
+# Whether the nodes run on different machines, and evenly in all zones: required or preferred.
+spread:
+  machines: required
+  zones: preferred
+nodeSelector: {}
+tolerations: []
+
+# How long a node that stops may take to hand over its clients. The pods' grace period follows from it.
+drainSeconds: 10
+
+# The objects for the Prometheus Operator: a PodMonitor, and a PrometheusRule with the alerts.
+prometheus:
+  enabled: false
+  alerts: true
+  labels: {}  # by which your Prometheus selects them, as in {release: kube-prometheus-stack}
+  clientSecret: ""  # with tls.clients: a Secret with Prometheus' tls.crt and tls.key
+
+# Further flags of doozerd, as in {max-bytes: 100MB, logformat: json}.
+settings: {}
+
+podLabels: {}
+podAnnotations: {}
+podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+
+# The domain of Kubernetes' names, for etcd's URL and the certificate that the chart creates.
+clusterDomain: cluster.local

@@ -1,0 +1,172 @@
+package kubernetes_test
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+// A bad value makes no object, and the error names it.
+func TestBadValues(t *testing.T) {
+	k := newOfflineTools(t)
+	k.helm("lint --strict chart")
+	const ownTLS = "tls.enabled=true,tls.existingSecret=own,"
+	for values, cause := range map[string]string{
+		"replicaCount=4":                                    "replicaCount",
+		"replicas=3":                                        "replicas",
+		"auth.rbac.create=false":                            "auth",
+		"persistence.enabled=false":                         "enabled",
+		"persistence.size=10GB":                             "size",
+		"resources.limits.memory=512m":                      "memory",
+		"image.repository=doozer:v1":                        "repository",
+		"tls.enabled=yes":                                   "enabled",
+		"spread.machines=hard":                              "machines",
+		"drainSeconds=0":                                    "drainSeconds",
+		"settings.MAX_BYTES=1MB":                            "MAX_BYTES",
+		"settings.drain=900":                                "Use drainSeconds",
+		"podLabels.app=store":                               "podLabels.app",
+		"fullnameOverride=no":                               "choose another fullnameOverride",
+		"fullnameOverride=my.doozer":                        "set fullnameOverride",
+		"fullnameOverride=" + strings.Repeat("d", 53):       "set fullnameOverride",
+		"secrets.enabled=false,secrets.existingSecret=own":  "secrets.existingSecret needs secrets.enabled",
+		"secrets.optional=true":                             "secrets.optional needs secrets.existingSecret",
+		"tls.existingSecret=own":                            "tls.existingSecret needs tls.enabled",
+		"tls.enabled=true,tls.clients=true":                 "tls.clients needs tls.existingSecret",
+		"etcd.enabled=true,etcd.certificates=true":          "etcd.certificates needs tls.clients",
+		ownTLS + "tls.clients=true,etcd.certificates=true":  "etcd.certificates needs etcd.enabled",
+		"etcd.separate.enabled=true":                        "etcd.separate.enabled needs etcd.enabled",
+		"etcd.enabled=true,etcd.separate.login=false":       "needs etcd.separate.enabled",
+		ownTLS + "tls.clients=true,prometheus.enabled=true": "needs prometheus.clientSecret",
+	} {
+		k.helmRefuses("template doozer chart --set "+values, cause)
+	}
+}
+
+// testSecretsAreKept checks that helm changes no Secret that it has generated. Nodes with different
+// secrets or authorities could not form a cluster.
+func testSecretsAreKept(k *tools) {
+	t := k.t
+	secrets := func() (access, tls map[string][]byte) {
+		all := k.objects()
+		return all["Secret/doozer"].Data, all["Secret/doozer-tls"].Data
+	}
+
+	k.helm("install doozer chart")
+	access, _ := secrets()
+	assert.Equal(t, []int{40, 40}, []int{len(access["DOOZER_RWSECRET"]), len(access["DOOZER_ROSECRET"])})
+	assert.NotEqual(t, access["DOOZER_RWSECRET"], access["DOOZER_ROSECRET"])
+
+	k.helm("upgrade doozer chart --set tls.enabled=true")
+	kept, tls := secrets()
+	assert.Equal(t, access, kept)
+	assert.Equal(t, 3, len(tls))
+
+	k.kubectl("patch", "secret", "doozer", "-p", `{"stringData": {"DOOZER_RWSECRET": "changed"}}`)
+	access["DOOZER_RWSECRET"] = []byte("changed")
+	for _, line := range []string{
+		"upgrade doozer chart --set tls.enabled=true,image.tag=v2",
+		"rollback doozer 1",
+		"uninstall doozer",
+		"install doozer chart --set tls.enabled=true",
+	} {
+		k.helm(line)
+		keptAccess, keptTLS := secrets()
+		assert.Equal(t, access, keptAccess, line)
+		assert.Equal(t, tls, keptTLS, line)
+	}
+}
+
+// testRefusedReleases checks the rules that depend on what the server has.
+func testRefusedReleases(k *tools) {
+	k.kubectl("create", "secret", "generic", "own", "--from-literal=etcd-root-password=x",
+		"--from-literal=DOOZER_RWSECRET=")
+	k.helmRefuses("install doozer chart --set secrets.existingSecret=own", "own has no value for DOOZER_RWSECRET")
+
+	k.helm("install doozer chart --set replicaCount=5")
+	k.helmRefuses("upgrade doozer chart --set image.tag=v2", "replicaCount is 3, but the StatefulSet doozer has 5")
+}
+
+// testValuesArrive checks the objects of two releases in one namespace: one with the chart's own
+// values, and one with others.
+func testValuesArrive(k *tools) {
+	t := k.t
+	k.helm("install doozer chart")
+	k.helm("install store chart -f testdata/values.yaml")
+	all := k.objects()
+	assert.Equal(t, []string{
+		"PodDisruptionBudget/doozer", "PodDisruptionBudget/store-doozer", "PodMonitor/store-doozer",
+		"PrometheusRule/store-doozer", "Secret/doozer", "Secret/store-doozer", "Secret/store-doozer-prometheus",
+		"Service/doozer", "Service/store-doozer", "Service/store-doozer-etcd",
+		"StatefulSet/doozer", "StatefulSet/store-doozer",
+	}, slices.Sorted(maps.Keys(all)))
+	assert.NotEqual(t, all["Secret/doozer"].Data, all["Secret/store-doozer"].Data)
+	for name, o := range all {
+		if o.Spec.Selector != nil {
+			assert.Equal(t, strings.TrimSuffix(o.Metadata.Name, "-etcd"), o.selectedApp(), name)
+		}
+	}
+
+	pod := all["StatefulSet/doozer"].Spec.Template.Spec
+	assert.Equal(t, 1, all["PodDisruptionBudget/doozer"].Spec.MaxUnavailable)
+	assert.Equal(t, 660, pod.TerminationGracePeriodSeconds)
+	assert.Equal(t, "1Gi", pod.Containers[0].Resources.Requests["memory"])
+	assert.Equal(t, "1Gi", pod.Containers[0].Resources.Limits["memory"])
+	assert.T(t, pod.Affinity.PodAntiAffinity["requiredDuringSchedulingIgnoredDuringExecution"] != nil)
+	assert.Equal(t, "ScheduleAnyway", pod.TopologySpreadConstraints[0].WhenUnsatisfiable)
+
+	checkOtherValues(t, all["StatefulSet/store-doozer"])
+	assert.Equal(t, "monitoring", all["PodMonitor/store-doozer"].Metadata.Labels["release"])
+	assert.Equal(t, "monitoring", all["PrometheusRule/store-doozer"].Metadata.Labels["release"])
+	checkAlerts(t, all["PrometheusRule/store-doozer"], k.namespace+"/store-doozer")
+}
+
+// checkOtherValues checks the StatefulSet for testdata/values.yaml.
+func checkOtherValues(t *testing.T, set object) {
+	template, claim := set.Spec.Template, set.Spec.VolumeClaimTemplates[0].Spec
+	pod, node := template.Spec, template.Spec.Containers[0]
+	assert.Equal(t, 5, set.Spec.Replicas)
+	assert.Equal(t, "registry.example:5000/team/doozer:v1.2.3-etcd", node.Image)
+	assert.Equal(t, "registry", pod.ImagePullSecrets[0].Name)
+	assert.Equal(t, "fast 20Gi", claim.StorageClassName+" "+claim.Resources.Requests["storage"])
+	assert.Equal(t, map[string]string{"cpu": "1", "memory": "4Gi"}, node.Resources.Requests)
+	assert.Equal(t, "high ssd store", pod.PriorityClassName+" "+pod.NodeSelector["disk"]+" "+pod.Tolerations[0].Key)
+	assert.Equal(t, []string{"preferredDuringSchedulingIgnoredDuringExecution"},
+		slices.Collect(maps.Keys(pod.Affinity.PodAntiAffinity)))
+	assert.Equal(t, "DoNotSchedule", pod.TopologySpreadConstraints[0].WhenUnsatisfiable)
+	assert.Equal(t, 710, pod.TerminationGracePeriodSeconds)
+	assert.Equal(t, map[string]string{"app": "store-doozer", "team": "core"}, template.Metadata.Labels)
+	assert.Equal(t, map[string]string{"note": "a: b"}, template.Metadata.Annotations)
+
+	env := make(map[string]string)
+	for _, v := range node.Env {
+		env[v.Name] = v.Value + v.ValueFrom.SecretKeyRef.Name
+	}
+	for name, want := range map[string]string{
+		"DOOZERD_MEMBERS": "5", "DOOZERD_DRAIN": "60", "DOOZERD_HIST": "1000000", "DOOZERD_MAX_BYTES": "100MB",
+		"DOOZERD_PPROF": "true", "DOOZERD_ADVERTISE": "$(POD).store-doozer:8046", "DOOZER_RWSECRET": "store-doozer",
+		"DOOZERD_ETCDFLAGS": "-advertise=http://store-doozer-etcd.values.svc.cluster.local:2379 -max-txn-ops=256",
+	} {
+		assert.Equal(t, want, env[name], name)
+	}
+	assert.Equal(t, "store-doozer-4.store-doozer:8046", strings.Split(env["DOOZERD_A"], ",")[4])
+}
+
+// checkAlerts checks that a PrometheusRule has all alerts, for the job of its own release.
+func checkAlerts(t *testing.T, rule object, job string) {
+	var alerts []string
+	for _, group := range rule.Spec.Groups {
+		for _, r := range group.Rules {
+			alerts = append(alerts, r.Alert)
+			if r.Alert == "DoozerNoTargets" {
+				assert.Equal(t, `absent(up{job="`+job+`"})`, r.Expr)
+			}
+			assert.T(t, !regexp.MustCompile(`job="doozer(-etcd)?"`).MatchString(r.Expr), r.Expr)
+		}
+	}
+	assert.T(t, slices.Contains(alerts, "DoozerNoTargets"), alerts)
+	assert.Equal(t, strings.Count(readFile(t, "../prometheus/alerts.yml"), "- alert:"), len(alerts))
+}

@@ -1,0 +1,253 @@
+package kubernetes_test
+
+import (
+	"cmp"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/proto/secure"
+	"github.com/ha/doozer/proto/secure/securetest"
+)
+
+const (
+	nodes    = "StatefulSet/doozer"
+	gateways = "Deployment/doozer-etcd"
+)
+
+// testPodsOfManifests follows a cluster that begins with the plain manifests. Its pods are
+// replaced, it grows, the chart takes it over and turns TLS on, and it shrinks.
+func testPodsOfManifests(k *tools) {
+	t, c := k.t, startNetwork(k)
+	k.kubectl("create", "secret", "generic", "doozer", "--from-literal=DOOZER_RWSECRET=a-secret-for-writes",
+		"--from-literal=DOOZER_ROSECRET=a-secret-for-reads")
+	k.kubectl("apply", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")
+	c.load()
+	all := []*pod{c.begin(nodes, 0), c.begin(nodes, 1)}
+	c.await(all[0].Process, "it waits for the third", func() bool {
+		return strings.Contains(all[0].Stderr.String(), "doozer-2.doozer:8046")
+	})
+	gateway := c.begin(gateways, 0)
+	for _, p := range []*pod{all[0], gateway} {
+		c.await(p.Process, "its pod is alive", func() bool { return c.isAlive(p) })
+		assert.T(t, !c.passes(p, p.container.ReadinessProbe), p.name)
+	}
+	all = append(all, c.begin(nodes, 2))
+	c.ready(all...)
+	c.doozer("set", "/file", "-1")
+	c.keeps(3)
+
+	c.ready(gateway)
+	c.etcdctl("--endpoints=doozer-etcd:2379", "put", "/key", "kept")
+	c.etcdctl("--endpoints=doozer-etcd:2379", "snapshot", "save", c.dir+"/keys.db") // the server needs /tmp
+	c.remove(gateway, all[1])
+	all[1] = c.begin(nodes, 1)
+	c.ready(all[1])
+	c.lose(all[2])
+	all[2] = c.begin(nodes, 2)
+	c.ready(all[2])
+	c.keeps(3)
+
+	k.kubectl("scale", "statefulset", "doozer", "--replicas=5")
+	c.load()
+	all = append(all, c.begin(nodes, 3), c.begin(nodes, 4))
+	c.ready(all[3:]...)
+	c.keeps(3)
+	for _, command := range c.inManual(`kubectl exec doozer-0 -c doozerd -- (doozer members add .*)`) {
+		out, err := c.inPod(all[0], strings.Fields(command[1])...).CombinedOutput()
+		assert.Equal(t, nil, err, string(out))
+	}
+	c.keeps(5)
+
+	const values = " --set tls.enabled=true,etcd.enabled=true,etcd.separate.enabled=true,prometheus.enabled=true"
+	takeOver := c.inManual(`helm (install doozer) doc/kubernetes/(chart --take-ownership \S+)`)[0]
+	k.helm(takeOver[1] + " " + takeOver[2] + values + ",replicaCount=5")
+	c.load()
+	assert.Equal(t, "a-secret-for-writes", c.secret(secretKey{"doozer", "DOOZER_RWSECRET"}))
+	c.remove(all...)
+	all = c.beginAll(nodes)
+	c.keeps(5)
+	gateway = c.begin(gateways, 0)
+	c.ready(gateway)
+	c.checkLogin()
+	assert.T(t, strings.Contains(c.scrape("doozer-etcd", gateway), "doozer_etcd_calls_total"))
+
+	for _, p := range all[3:] {
+		c.await(p.Process, "it is no member", func() bool {
+			id := regexp.MustCompile(`(\S+) +` + p.name + `\.doozer:`).FindStringSubmatch(c.doozer("members"))
+			return id == nil || c.inPod(all[0], "doozer", "members", "remove", id[1]).Run() == nil
+		})
+	}
+	k.kubectl("scale", "statefulset", "doozer", "--replicas=3")
+	c.remove(all[3:]...)
+	k.helm("upgrade doozer chart --reuse-values --set replicaCount=3")
+	c.load()
+	c.remove(all[2])
+	c.ready(c.begin(nodes, 2))
+	c.keeps(3)
+}
+
+// testPodsWithEtcd installs nodes that serve etcd's API, with the secrets and the certificate that
+// the chart generates.
+func testPodsWithEtcd(k *tools) {
+	t, c := k.t, startNetwork(k)
+	k.helm("install doozer chart --set etcd.enabled=true,tls.enabled=true,prometheus.enabled=true")
+	c.load()
+	all := c.beginAll(nodes)
+	c.eventually(func() *exec.Cmd { return c.inPod(all[0], "doozer", "status") })
+	c.importKey(all[0])
+	c.checkLogin()
+	c.etcdctl(append(c.asRoot(), "put", "/other", "new")...)
+	assert.T(t, strings.Contains(c.etcdctl(append(c.asRoot(), "member", "list")...), c.etcdURL()))
+
+	// APISIX uses the JSON API.
+	post := func(path, token, body string) string {
+		return c.eventually(func() *exec.Cmd {
+			return c.asClient("curl", "-sSf", "-m", "60", "--cacert", c.secretFile(secretKey{"doozer-tls", "ca.crt"}),
+				"-H", "Authorization: "+token, "-d", body, c.etcdURL()+path)
+		})
+	}
+	var login struct{ Token string }
+	user := fmt.Sprintf(`{"name": "root", "password": %q}`, c.secret(secretKey{"doozer", "DOOZER_RWSECRET"}))
+	assert.Equal(t, nil, json.Unmarshal([]byte(post("/v3/auth/authenticate", "", user)), &login))
+	assert.T(t, strings.Contains(post("/v3/kv/range", login.Token, `{"key": "L2tleQ=="}`), `"a2VwdA=="`))
+
+	c.await(all[1].Process, "its metrics have those of doozer-etcd", func() bool {
+		return strings.Contains(c.scrape("doozer", all[1]), "doozer_etcd_watches")
+	})
+	c.remove(all[0])
+	c.checkLogin()
+}
+
+// importKey copies a key from an etcd, by the command in the manual.
+func (c *pods) importKey(p *pod) {
+	const url = "http://10.244.0.1:2379"
+	c.start("etcd", c.asClient("etcd", "--data-dir="+c.dir+"/etcd", "--unsafe-no-fsync",
+		"--listen-client-urls="+url, "--advertise-client-urls="+url))
+	c.etcdctl("--endpoints="+url, "put", "/key", "kept")
+	command := c.inManual(`kubectl exec doozer-0 -c doozerd -- (doozer-etcd import .*)http://\S+(.*)`)[0]
+	c.eventually(func() *exec.Cmd { return c.inPod(p, strings.Fields(command[1]+url+command[2])...) })
+}
+
+// testPodsWithClientCertificates installs five nodes with an operator's certificate, which has the
+// names in the manual. A client's certificate replaces the login.
+func testPodsWithClientCertificates(k *tools) {
+	t, c := k.t, startNetwork(k)
+	hosts := []string{"127.0.0.1", "doozer-etcd." + c.domain}
+	for i := range 5 {
+		hosts = append(hosts, fmt.Sprintf("doozer-%d.doozer", i))
+	}
+	authority := securetest.New(t, "operator")
+	client := authority.Client(t)
+	for name, files := range map[string]secure.Files{
+		"nodes":  authority.Sign(t, 24*time.Hour, x509.ExtKeyUsageServerAuth, hosts...),
+		"reader": client,
+	} {
+		k.kubectl("create", "secret", "generic", name, "--from-file=ca.crt="+files.CA,
+			"--from-file=tls.crt="+files.Cert, "--from-file=tls.key="+files.Key)
+	}
+	k.helm("install doozer chart --set replicaCount=5,tls.enabled=true,tls.existingSecret=nodes,tls.clients=true," +
+		"etcd.enabled=true,etcd.certificates=true,prometheus.enabled=true,prometheus.clientSecret=reader")
+	c.load()
+	all := c.beginAll(nodes)
+	c.eventually(func() *exec.Cmd { return c.inPod(all[0], "doozer", "status") })
+	assert.T(t, strings.Contains(c.scrape("doozer", all[4]), "\ndoozerd_members 5\n"))
+
+	stranger := []string{"--endpoints=" + c.etcdURL(), "--cacert=" + client.CA}
+	c.etcdctl(append(stranger, "--cert="+client.Cert, "--key="+client.Key, "put", "/key", "kept")...)
+	out, err := c.asClient("curl", "-sSf", "-m", "60", "--cacert", client.CA, "-d", `{"key": "L2tleQ=="}`,
+		c.etcdURL()+"/v3/kv/range").CombinedOutput()
+	assert.NotEqual(t, nil, err, string(out))
+}
+
+// inManual returns all texts in doc/kubernetes.md that match a regular expression, each with its
+// groups.
+func (c *pods) inManual(expression string) [][]string {
+	c.t.Helper()
+	found := regexp.MustCompile(expression).FindAllStringSubmatch(readFile(c.t, "../kubernetes.md"), -1)
+	assert.T(c.t, len(found) > 0, expression)
+	return found
+}
+
+// doozer runs a command as a client, with the addresses in the manual, and returns its output.
+func (c *pods) doozer(args ...string) string {
+	c.t.Helper()
+	env := []string{
+		c.inManual("`(DOOZER_URI=doozer-0[^`]*)`")[0][1],
+		"DOOZER_RWSECRET=" + c.secret(secretKey{"doozer", "DOOZER_RWSECRET"}),
+	}
+	if _, ok := c.all["Secret/doozer-tls"]; ok {
+		env = append(env, "DOOZER_TLSCA="+c.secretFile(secretKey{"doozer-tls", "ca.crt"}))
+	}
+	return c.eventually(func() *exec.Cmd {
+		cmd := c.asClient(append([]string{"doozer"}, args...)...)
+		cmd.Env, cmd.Stdin = append(cmd.Env, env...), strings.NewReader("kept")
+		return cmd
+	})
+}
+
+// keeps checks that the cluster has so many members, and its data.
+func (c *pods) keeps(members int) {
+	c.t.Helper()
+	assert.Equal(c.t, "kept", c.doozer("get", "-o", "raw", "/file"))
+	c.await(c.names, fmt.Sprint("there are ", members, " members"), func() bool {
+		// a busy node may take its slot after "doozer members add" has ended
+		return strings.Count(c.doozer("members"), ".doozer:8046") == members
+	})
+}
+
+// etcdctl runs a command as a client, and returns its output.
+func (c *pods) etcdctl(args ...string) string {
+	c.t.Helper()
+	return c.eventually(func() *exec.Cmd { return c.asClient(append([]string{"etcdctl"}, args...)...) })
+}
+
+func (c *pods) etcdURL() string { return "https://doozer-etcd." + c.domain + ":2379" }
+
+// asStranger returns the flags of etcdctl for a release with the chart's certificate.
+func (c *pods) asStranger() []string {
+	return []string{"--endpoints=" + c.etcdURL(), "--cacert=" + c.secretFile(secretKey{"doozer-tls", "ca.crt"})}
+}
+
+// asRoot is asStranger with a login.
+func (c *pods) asRoot() []string {
+	return append(c.asStranger(), "--user=root:"+c.secret(secretKey{"doozer", "DOOZER_RWSECRET"}))
+}
+
+// checkLogin checks that programs can read etcd's key with a login, and not without.
+func (c *pods) checkLogin() {
+	c.t.Helper()
+	assert.Equal(c.t, "/key\nkept\n", c.etcdctl(append(c.asRoot(), "get", "/key")...))
+	c.await(c.names, "a program without a login is refused", func() bool {
+		out, err := c.asClient(slices.Concat([]string{"etcdctl", "get", "/key"}, c.asStranger())...).CombinedOutput()
+		assert.NotEqual(c.t, nil, err, string(out))
+		return strings.Contains(string(out), "user name is empty")
+	})
+}
+
+// scrape returns the metrics of a pod, which it reads as a PodMonitor says.
+func (c *pods) scrape(monitor string, p *pod) string {
+	c.t.Helper()
+	o := c.all["PodMonitor/"+monitor]
+	assert.Equal(c.t, p.owner.Spec.Template.Metadata.Labels["app"], o.selectedApp())
+	e := o.Spec.PodMetricsEndpoints[0]
+	host, args := p.addr, []string{"curl", "-sSf", "-m", "60", "--connect-to", "::" + p.addr + ":"}
+	if e.BasicAuth.Password.Name != "" {
+		args = append(args, "-u", c.secret(e.BasicAuth.Username)+":"+c.secret(e.BasicAuth.Password))
+	}
+	if tls := e.TLSConfig; e.Scheme == "https" {
+		host, args = tls.ServerName, append(args, "--cacert", c.secretFile(tls.CA.Secret))
+	}
+	if tls := e.TLSConfig; tls.KeySecret.Name != "" {
+		args = append(args, "--cert", c.secretFile(tls.Cert.Secret), "--key", c.secretFile(tls.KeySecret))
+	}
+	url := fmt.Sprintf("%s://%s:%d/metrics", cmp.Or(e.Scheme, "http"), host, p.container.port(e.Port))
+	return c.eventually(func() *exec.Cmd { return c.asClient(append(args, url)...) })
+}

@@ -1,0 +1,79 @@
+package kubernetes_test
+
+import (
+	"flag"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/bmizerany/assert"
+)
+
+var update = flag.Bool("update", false, "write the generated files")
+
+// The plain manifests are what the chart makes, and the chart has the alerts of doc/prometheus.
+func TestGeneratedFiles(t *testing.T) {
+	k := newOfflineTools(t)
+	render := func(template string) string {
+		text := k.helm("template doozer chart -f plain-values.yaml --show-only templates/" + template)
+		return "# \"make manifests\" generates this file from the Helm chart.\n" +
+			regexp.MustCompile(`(?m)\A---\n|^(# Source: .*)?\n`).ReplaceAllString(text, "")
+	}
+
+	for path, want := range map[string]string{
+		"doozer.yaml": "# A cluster of three nodes, each with a journal on a volume of its own. " +
+			"doc/kubernetes.md explains it.\n" + render("nodes.yaml"),
+		"doozer-etcd.yaml": "# etcd's API for the programs of a namespace, in front of the cluster of doozer.yaml. " +
+			"doc/etcd.md explains it.\n" + render("etcd.yaml"),
+		"chart/alerts.yml": "# \"make manifests\" copies this file from doc/prometheus, because a chart cannot " +
+			"read files outside its folder.\n" + readFile(t, "../prometheus/alerts.yml"),
+	} {
+		if *update {
+			writeFile(t, path, want, 0o644)
+		} else if readFile(t, path) != want {
+			t.Errorf("doc/kubernetes/%s is out of date: run make manifests", path)
+		}
+	}
+}
+
+// testOlderManifests applies the manifests over those of each commit in testdata. No object is
+// replaced, and the pods keep their names and their volumes.
+func testOlderManifests(k *tools) {
+	t := k.t
+	older, err := filepath.Glob("testdata/*/doozer.yaml")
+	assert.Equal(t, nil, err)
+	assert.NotEqual(t, 0, len(older))
+
+	for _, path := range older {
+		_, errs, err := k.try("kubectl", "apply", "-f", filepath.Dir(path)) // the oldest pods are not "restricted"
+		assert.Equal(t, nil, err, errs)
+		before := k.objects()
+		k.kubectl("apply", "--warnings-as-errors", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")
+		after := k.objects()
+		assert.Equal(t, []string{
+			"Deployment/doozer-etcd", "PodDisruptionBudget/doozer", "PodDisruptionBudget/doozer-etcd",
+			"Service/doozer", "Service/doozer-etcd", "StatefulSet/doozer",
+		}, slices.Sorted(maps.Keys(after)))
+
+		for name, old := range before {
+			now := after[name]
+			assert.Equal(t, old.Metadata.UID, now.Metadata.UID, path, name)
+			assert.Equal(t, old.Spec.Selector, now.Spec.Selector, path, name)
+			assert.Equal(t, old.Spec.Ports, now.Spec.Ports, path, name)
+			assert.Equal(t, old.Spec.Replicas, now.Spec.Replicas, path, name)
+			assert.Equal(t, old.Spec.VolumeClaimTemplates, now.Spec.VolumeClaimTemplates, path, name)
+		}
+
+		set := after["StatefulSet/doozer"].Spec
+		assert.Equal(t, "Parallel", set.PodManagementPolicy)
+		assert.Equal(t, 1, len(set.Template.Spec.Containers), path)
+		node := set.Template.Spec.Containers[0]
+		assert.Equal(t, resources{Requests: map[string]string{"cpu": "250m", "memory": "1Gi"}}, node.Resources)
+		for _, v := range before["StatefulSet/doozer"].Spec.Template.Spec.Containers[0].Env {
+			assert.T(t, slices.Contains(node.Env, v), path, v)
+		}
+		k.kubectl("delete", "--wait=false", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")
+	}
+}

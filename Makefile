@@ -72,7 +72,7 @@ CHECKER := cmd/doozer-etcd/proof/robustness
 RULES   := doc/prometheus
 WEBTEST := web/webtest
 
-.PHONY: all build product run test test-rest test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-peers profile scale etcd-proof robustness etcd-robustness packages pack image static release version man manifests proto clean
+.PHONY: all build product run test test-rest test-all tools lint unit browser modules api race sim mutants e2e chaos shortchaos outages bench bench-regions profile scale etcd-proof robustness etcd-robustness packages pack image static release version man manifests proto clean
 
 all: build
 
@@ -204,13 +204,14 @@ outages: product
 	./bin/chaos -recoveries 200 $(CHAOS)
 	./bin/chaos -recoveries 10 -tree 100MB -bound 5s $(CHAOS)
 
-# Write the tables of doc/bench.md that have no etcd, and print goals.
+# Measure all tables of doc/bench.md and the figures of the README, and print goals. The tables of zones and regions
+# need root. BENCHFLAGS='-without regions' leaves them out, and BENCHFLAGS='-only NAME' measures one table.
 bench: build
-	./bin/doozer-bench -o doc/bench.md
+	./bin/doozer-bench -o doc/bench.md -readme README.md $(BENCHFLAGS)
 
-# Write the tables that compare Doozer with etcd.
-bench-peers: build
-	./bin/doozer-bench -peers -o doc/bench.md
+# Measure Doozer and etcd across zones and regions, as root.
+bench-regions: build
+	./bin/doozer-bench -only regions -o doc/bench.md
 
 # Record which code of doozerd takes the processor time. The Go compiler optimizes that code.
 profile: build

@@ -12,8 +12,8 @@ type record func(row string, value float64)
 // step measures something of a system.
 type step func(s *system, add record) error
 
-// Numbers of outstanding requests. A lone one is measured more often: its time depends on where the
-// kernel puts both ends.
+// Numbers of outstanding requests. The round of a lone one has several parts, each with a new
+// connection: its time depends on where the kernel puts both ends.
 const (
 	some      = 64
 	many      = 256
@@ -30,7 +30,7 @@ func (b *bench) stepsOf(ctx context.Context, part string, round int) (steps []st
 	case "slow":
 		return []step{func(s *system, add record) error {
 			return s.besideSlow(ctx, func(state string, healthy *system) error {
-				got, err := b.measureFastest(ctx, healthy, writes, some, round)
+				got, err := b.measureFastest(ctx, healthy, writes, many, round)
 				add("writes a second at one node"+state, got.rate)
 				return err
 			})
@@ -64,11 +64,14 @@ type use struct {
 // measureFastest measures requests with a client library, over the number of connections that is
 // fastest for it.
 func (b *bench) measureFastest(ctx context.Context, s *system, k kind, outstanding, round int) (sample, error) {
+	if outstanding == 1 {
+		return b.measureBriefly(ctx, s, k, lone, round)
+	}
 	u := use{s.dir, k, outstanding}
-	if outstanding > 1 && b.fastest[u] == 0 {
+	if b.fastest[u] == 0 {
 		best := 0.0
 		for _, conns := range []int{3, 6, 12, 24, 48} {
-			got, err := b.measureLoad(ctx, s, k, level{outstanding, conns}, round)
+			got, err := b.measureBriefly(ctx, s, k, level{outstanding, conns}, round)
 			if err != nil {
 				return got, err
 			}
@@ -78,7 +81,7 @@ func (b *bench) measureFastest(ctx context.Context, s *system, k kind, outstandi
 		}
 		b.printProgress("%s: %d connections are fastest for %d %ss", s.name, b.fastest[u], outstanding, k)
 	}
-	return b.measureLoad(ctx, s, k, level{outstanding, max(b.fastest[u], 1)}, round)
+	return b.measureSustained(ctx, s, k, level{outstanding, max(b.fastest[u], 1)}, round)
 }
 
 // compare returns a measurement that starts systems, and measures parts of them in turn. The table
@@ -89,7 +92,7 @@ func (b *bench) compare(folder string, parts []string, starters ...starter) meas
 		if err != nil {
 			return err
 		}
-		defer all.stop()
+		defer all.kill()
 		for _, s := range all {
 			t.columns = append(t.columns, s.name)
 		}
@@ -98,6 +101,9 @@ func (b *bench) compare(folder string, parts []string, starters ...starter) meas
 			for round := range b.rounds {
 				for _, measure := range b.stepsOf(ctx, part, round) {
 					for i, s := range all {
+						if s.onlyWrites && part != "set" {
+							continue
+						}
 						if err := measure(s, t.column(1+i)); err != nil {
 							return fmt.Errorf("%s, %s: %w", part, s.name, err)
 						}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,8 +22,29 @@ type build struct {
 	backup  string // writes the journals by itself; empty: the nodes start theirs
 }
 
-// inMemory starts a cluster of some members, and writes the files. There is no leader, so
-// findLeader returns one node after the other.
+// readVersion asks doozerd for its version.
+func (b build) readVersion(ctx context.Context) (string, error) {
+	out, err := exec.CommandContext(ctx, b.doozerd, "-v").Output()
+	words := strings.Fields(string(out)) // "doozerd VERSION (details)"
+	if err == nil && len(words) < 2 {
+		err = fmt.Errorf("it has printed %q", out)
+	}
+	if err != nil {
+		return "", fmt.Errorf("%s -v: %w", b.doozerd, err)
+	}
+	return words[1], nil
+}
+
+// eachInTurn is the findLeader of a cluster without a leader: it returns one node after the other.
+func eachInTurn(members int) func(context.Context) (int, error) {
+	turn := 0
+	return func(context.Context) (int, error) {
+		turn++
+		return turn % members, nil
+	}
+}
+
+// inMemory starts a cluster of some members without journals, and writes the files.
 func (b build) inMemory(members int, flags ...string) starter {
 	flags = append([]string{"-l", "127.0.0.1:0", "-w", "false"}, flags...)
 	return func(ctx context.Context, s *system) error {
@@ -43,38 +65,9 @@ func (b build) inMemory(members int, flags ...string) starter {
 		for _, n := range nodes {
 			s.addrs = append(s.addrs, n.Addr)
 		}
-
-		turn := 0
-		s.findLeader = func(context.Context) (int, error) {
-			turn++
-			return turn % members, nil
-		}
-		s.replace = func(ctx context.Context, node int) error { return s.replaceMember(ctx, node, flags) }
+		s.findLeader = eachInTurn(members)
 		return errors.Join(s.writeFiles(ctx), s.settle(ctx))
 	}
-}
-
-// replaceMember gives the slot of a node that was killed to a new one.
-func (s *system) replaceMember(ctx context.Context, node int, flags []string) error {
-	other, dead := s.procs[(node+1)%len(s.procs)].Node(), s.procs[node].Node()
-	c, err := other.Dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	if err := testcluster.FreeSlot(ctx, c, dead.ID); err != nil {
-		return err
-	}
-
-	if err := s.startAgain(node, append([]string{"-a", other.Addr}, flags...)...); err != nil {
-		return err
-	}
-	n, err := s.procs[node].AwaitNode(ctx)
-	if err != nil {
-		return err
-	}
-	s.addrs[node] = n.Addr
-	return testcluster.AwaitMembers(ctx, c, n)
 }
 
 // settledWrites fill the history of a node. While its memory grows, writes take up to a third more
@@ -83,7 +76,7 @@ const settledWrites = 400_000
 
 // settle writes until the nodes are as in a cluster that has run for a while.
 func (s *system) settle(ctx context.Context) error {
-	l := load{on: s.byFrames(), kind: writes, level: level{256, len(s.addrs)}, time: time.Second / 2}
+	l := load{on: s.byFrames(), kind: writes, level: level{1024, 12}, time: time.Second / 2}
 	for written := 0; written < settledWrites; {
 		got, err := l.measure(ctx)
 		if err != nil {
@@ -94,17 +87,39 @@ func (s *system) settle(ctx context.Context) error {
 	return nil
 }
 
-// journaled starts three members with a journal each, and waits until they are in the durable mode
-// or in the fast one.
-func (b build) journaled(durable bool) starter {
+// settled starts members in the default mode, as they are after running for a while.
+func (b build) settled(members int) starter {
+	return func(ctx context.Context, s *system) error {
+		if err := b.withJournals(members, true)(ctx, s); err != nil {
+			return err
+		}
+		return s.settle(ctx)
+	}
+}
+
+// journaled starts three members with journals.
+func (b build) journaled(durable bool) starter { return b.withJournals(3, durable) }
+
+// withJournals starts members with a journal each, waits until they are in the durable mode or in
+// the fast one, and writes the files.
+func (b build) withJournals(members int, durable bool) starter {
 	return func(ctx context.Context, s *system) (err error) {
-		s.name, s.dial = b.name, dialDoozer
-		if s.addrs, err = freeAddrs(3); err != nil {
+		s.name, s.dial, s.findLeader = b.name, dialDoozer, eachInTurn(members)
+		s.replace = func(ctx context.Context, node int) error {
+			ctx, cancel := context.WithTimeout(ctx, restartTime)
+			defer cancel()
+			if err := s.startAgain(node); err != nil {
+				return err
+			}
+			return awaitRestarted(ctx, s.procs[node])
+		}
+		if s.addrs, err = freeAddrs(members); err != nil {
 			return err
 		}
 
 		for i, addr := range s.addrs {
 			journal := filepath.Join(s.dir, fmt.Sprint("journal", i))
+			s.journals = append(s.journals, journal)
 			web := "false"
 			if s.httpAddrs != nil {
 				web = s.httpAddrs[i]
@@ -113,8 +128,8 @@ func (b build) journaled(durable bool) starter {
 				_, err = s.startProcess(b.backup, "run", "-member", "-d", journal, "-a", addr)
 			}
 			if err == nil {
-				_, err = s.startProcess(b.doozerd,
-					"-l", addr, "-w", web, "-a", strings.Join(s.addrs, ","), "-members", "3", "-recover", journal)
+				_, err = s.startProcess(b.doozerd, "-l", addr, "-w", web, "-a", strings.Join(s.addrs, ","),
+					"-members", fmt.Sprint(members), "-recover", journal)
 			}
 			if err != nil {
 				return err
@@ -149,9 +164,16 @@ func setMode(ctx context.Context, addr string, durable bool) error {
 	}
 }
 
-// startEtcdAPI starts three nodes with a doozer-etcd next to each. Loads use etcd's client.
+// compareEtcdAPI compares both systems by etcd's client. Doozer should be ahead in each row.
+func (b *bench) compareEtcdAPI(ctx context.Context, t *table) error {
+	err := b.compare(b.disk, []string{"set", "get", "watch"}, b.startEtcdAPI, startEtcd(false))(ctx, t)
+	t.goals = t.aheadInEachRow()
+	return err
+}
+
+// startEtcdAPI starts three durable nodes with a doozer-etcd next to each. Loads use etcd's client.
 func (b *bench) startEtcdAPI(ctx context.Context, s *system) error {
-	err := b.inMemory(3)(ctx, s)
+	err := b.settled(3)(ctx, s)
 	for i := 0; i < len(s.addrs) && err == nil; i++ {
 		s.addrs[i], err = s.addEtcdAPI(ctx, b.doozerEtcd, "-a", s.addrs[i])
 	}

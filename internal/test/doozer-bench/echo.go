@@ -101,7 +101,7 @@ func startEcho(ctx context.Context, s *system) error {
 // startBareLoop starts the least that a durable write takes: three echoes, which each save the
 // write. It ends with the second answer. There is no agreement, no tree and no order.
 func startBareLoop(ctx context.Context, s *system) (err error) {
-	s.name = "bare loop"
+	s.name, s.onlyWrites = "bare loop", true
 	s.dial = func(ctx context.Context, _ string) (libraryClient, error) { return dialAll(ctx, s.addrs) }
 	for i := range 3 {
 		err = errors.Join(err, s.startSelf(echoCommand, filepath.Join(s.dir, fmt.Sprint("echo", i))))

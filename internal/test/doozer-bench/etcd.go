@@ -9,12 +9,16 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/server/v3/embed"
 )
 
 // etcdCommand makes this program a member of an etcd cluster. Its argument is the path of the
 // configuration.
 const etcdCommand = "etcd"
+
+// etcdVersion is the version of the etcd that this program contains.
+var etcdVersion = version.Version
 
 // etcdConfig is the configuration of a member. All else is etcd's default.
 const etcdConfig = `

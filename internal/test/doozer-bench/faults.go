@@ -13,9 +13,12 @@ import (
 const (
 	killConns    = 16 // that write, and as many that read; each waits for one answer at a time
 	killBefore   = time.Second
-	killAfter    = 8 * time.Second        // pauses can take half of it
+	killAfter    = 4 * time.Second        // longer than an election of etcd
 	killPatience = 200 * time.Millisecond // for an answer; what a dead leader has received is answered late or never
 )
+
+// killPauseGoal is the longest pause after a kill that is good enough, in milliseconds.
+const killPauseGoal = 150
 
 // Rows that have goals.
 const (
@@ -54,8 +57,8 @@ func (s *system) killNode(ctx context.Context, add record) error {
 	longest := func(got sample, from, to time.Duration) float64 {
 		return inMicros(got.longestPause(killed.Add(from), killed.Add(to))) / 1e3
 	}
-	add(writePause, longest(written, 0, killAfter/2))
-	add(readPause, longest(read, 0, killAfter/2))
+	add(writePause, longest(written, 0, killAfter))
+	add(readPause, longest(read, 0, killAfter))
 	add("longest pause in writes before it, ms", longest(written, -killBefore/2, 0))
 	return s.replace(ctx, victim)
 }

@@ -22,8 +22,8 @@ const (
 	everything = 12
 )
 
-// growth is an operation whose cost is measured in a cluster of one node, at its usual size and at
-// ten times that. growth_operations.go has the list.
+// growth is an operation whose cost is measured in a cluster of one node with a journal, at its
+// usual size and at ten times that. growth_operations.go has the list.
 type growth struct {
 	what  string // %s stands for the usual size
 	usual int
@@ -50,16 +50,16 @@ func (b *bench) measureGrowth(ctx context.Context, t *table) error {
 func (g *growth) name() string { return fmt.Sprintf(g.what, formatFigure(float64(g.usual))) }
 
 // addRow starts a node for each size, and measures them in turns: the machine is not always equally
-// fast.
+// fast. The journals are in memory, because only processor time counts.
 func (g *growth) addRow(ctx context.Context, b *bench, t *table) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	nodes := [2]growthNode{{ctx: ctx, bench: b}, {ctx: ctx, bench: b}}
-	all, err := startSystems(ctx, "", nodes[0].start, nodes[1].start)
+	all, err := startSystems(ctx, b.temp, nodes[0].start, nodes[1].start)
 	if err != nil {
 		return err
 	}
-	defer all.stop()
+	defer all.kill()
 	defer cancel() // first, so that the nodes have no requests to wait for
 
 	for i, size := range []int{g.usual, 10 * g.usual} {
@@ -115,7 +115,8 @@ func (n *growthNode) start(ctx context.Context, s *system) (err error) {
 		return err
 	}
 
-	p, err := s.startProcess(n.bench.doozerd, "-l", "127.0.0.1:0", "-w", "127.0.0.1:0", "-dns", n.dns, "-dns-open")
+	p, err := s.startProcess(n.bench.doozerd, "-l", "127.0.0.1:0", "-w", "127.0.0.1:0", "-dns", n.dns, "-dns-open",
+		"-members", "1", "-recover", filepath.Join(s.dir, "journal"))
 	if err != nil {
 		return err
 	}

@@ -387,7 +387,11 @@ func deleteRange(n *growthNode, files int) (operation, error) {
 		go func() { deleted <- errors.Join(n.deleteDir("/dir"), n.changeOthers(1_000)) }()
 		for {
 			begun := time.Now()
-			if _, _, err := reader.Get(n.ctx, "/other/0"); err != nil {
+			_, _, err := reader.Get(n.ctx, "/other/0")
+			for errors.Is(err, client.ErrNoQuorum) && time.Since(begun) < startTime { // it waits for the journal
+				_, _, err = reader.Get(n.ctx, "/other/0")
+			}
+			if err != nil {
 				return err
 			}
 			n.elapsed = max(n.elapsed, time.Since(begun))

@@ -65,17 +65,17 @@ func (b *bench) jsonWatches() []jsonWatch {
 	}
 }
 
-// compareHTTPWatchers measures the systems by turns, with b.programs watchers and a tenth of them.
+// compareHTTPWatchers measures the systems by turns, with b.watchers watchers and a tenth of them.
 func (b *bench) compareHTTPWatchers(ctx context.Context, t *table) error {
 	t.columns, t.counted = append(t.columns, b.name, "etcd"), true
-	if err := checkOpenFiles(b.programs + 100); err != nil {
+	if err := checkOpenFiles(b.watchers + 100); err != nil {
 		return err
 	}
 
 	watches := b.jsonWatches()
 	for round := range b.rounds {
 		few := make([]watcherCosts, len(watches))
-		for _, count := range []int{b.programs / 10, b.programs} {
+		for _, count := range []int{b.watchers / 10, b.watchers} {
 			for i, w := range watches {
 				got, err := w.measure(ctx, b.disk, count)
 				if err != nil {
@@ -89,7 +89,7 @@ func (b *bench) compareHTTPWatchers(ctx context.Context, t *table) error {
 				add(rowOfWatchers(count, watchersCPURow), got.cpu)
 				add(rowOfWatchers(count, loadCPURow), got.loadCPU)
 				add(rowOfWatchers(count, watcherMemoryRow), got.memory)
-				if count < b.programs {
+				if count < b.watchers {
 					few[i] = got
 					continue
 				}

@@ -43,6 +43,28 @@ type sample struct {
 	cpu      float64 // of the system's processes, for an answer
 	answers  int
 	times    [][]time.Time // of the answers, for each connection
+
+	took *hdrhistogram.Histogram // of the answers that count
+	span time.Duration           // in which they count
+}
+
+// followedBy returns the sample of two loads together. It takes over the histogram of next.
+func (s sample) followedBy(next sample) sample {
+	if s.took == nil {
+		return next
+	}
+	next.took.Merge(s.took)
+	cpu := s.cpu*float64(s.answers) + next.cpu*float64(next.answers)
+	next.answers, next.span = s.answers+next.answers, s.span+next.span
+	next.setFigures(cpu)
+	return next
+}
+
+// setFigures derives the figures from the answers, and from the microseconds of processor time.
+func (s *sample) setFigures(cpu float64) {
+	s.rate = float64(s.took.TotalCount()) / s.span.Seconds()
+	s.p50, s.p99 = float64(s.took.ValueAtPercentile(50))/1e3, float64(s.took.ValueAtPercentile(99))/1e3
+	s.cpu = cpu / float64(max(s.answers, 1))
 }
 
 // conn is a connection that keeps its share of a load outstanding until the load ends.
@@ -134,17 +156,15 @@ func (s *share) recordAnswer(sent, now time.Time) {
 }
 
 func (l *load) summarize(shares []*share, cpu time.Duration) (result sample) {
-	all := shares[0].took
+	result.took, result.span = shares[0].took, l.time
 	for i, s := range shares {
 		if i > 0 {
-			all.Merge(s.took)
+			result.took.Merge(s.took)
 		}
 		result.answers += s.answers
 		result.times = append(result.times, s.times)
 	}
-	result.rate = float64(all.TotalCount()) / l.time.Seconds()
-	result.p50, result.p99 = float64(all.ValueAtPercentile(50))/1e3, float64(all.ValueAtPercentile(99))/1e3
-	result.cpu = inMicros(cpu) / float64(max(result.answers, 1))
+	result.setFigures(inMicros(cpu))
 	return result
 }
 

@@ -229,3 +229,27 @@ func TestBareLoop(t *testing.T) {
 		assert.Equal(t, nil, b.Close())
 	}
 }
+
+// Writes go on until there are enough and the last journal has a snapshot, but not without limit.
+func TestSustain(t *testing.T) {
+	for _, c := range []struct{ snapshotAfter, want int }{{1, 2}, {3, 3}, {1000, longestRounds}} {
+		synctest.Test(t, func(t *testing.T) {
+			const rate = 1000 // of each outstanding write
+			l := fakeLoad(func(context.Context, int32, []byte) error { return nil })
+			l.traced, l.warm, l.level = false, 0, level{collectedWrites / rate / 2, 1}
+			if c.want == longestRounds {
+				l.level = lone
+			}
+			loads := -1
+			got, seen, err := l.sustain(t.Context(), func() ([]int64, error) {
+				loads++
+				return []int64{int64(loads), int64(loads / c.snapshotAfter)}, nil
+			})
+			assert.Equal(t, nil, err)
+			assert.Equal(t, c.want, loads)
+			assert.Equal(t, c.want < longestRounds, seen)
+			assert.Equal(t, c.want*l.outstanding*rate, got.answers)
+			assert.Equal(t, float64(l.outstanding*(rate-1)), got.rate) // the last answers come too late
+		})
+	}
+}

@@ -2,16 +2,17 @@
 //
 // It starts what it measures, on free ports of the loopback. The sections (plan.go) measure several
 // systems or loads in turn, round after round, and check all answers. Each prints a table of
-// medians, and with -o it replaces that table in a page. With -peers there are other sections,
-// which compare Doozer with etcd. -against compares doozerd with an older build (against.go), and
-// -profile writes a profile for the compiler (profile.go).
+// medians and its goals, and with -o it replaces that table in a page. -against compares doozerd
+// with an older build (against.go), and -profile writes a profile for the compiler (profile.go).
 //
 // Reading order: load.go keeps requests outstanding on a system, by frames (frames.go) or with a
 // client library (library.go). doozer.go, etcd.go and echo.go start systems. compare.go measures
 // them, and table.go writes the results. fleet.go kills and restarts nodes under many programs.
+// regions.go puts the nodes far apart.
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -32,21 +33,32 @@ type bench struct {
 	old        build  // to compare it with; without a doozerd: none
 	doozerEtcd string // the program
 	out        string // the page whose tables are replaced; empty: none
+	readme     string // the page that gets the main figures; empty: none
+	clients    string // the folder with the clients for Python and TypeScript
 	profile    string // the file for a profile of the nodes; empty: none
 	only       only
+	without    only
 	peers      bool
 	temp       string // a folder for data that need no disk
 	disk       string // a folder for data that do
 	round      time.Duration
-	rounds     int
-	programs   int // of a fleet, and watchers over HTTP
+	rounds     int    // 0: as many as each section has
+	programs   int    // of a fleet
+	watchers   int    // over HTTP
+	version    string // of doozerd
 
 	stdout, progress io.Writer
 	fastest          map[use]int // the numbers of connections with which systems are fastest
+
+	sustained, withSnapshots int // loads that should include snapshots, and those that did
 }
 
 func (b *bench) printProgress(format string, args ...any) {
 	fmt.Fprintf(b.progress, format+"\n", args...)
+}
+
+func (b *bench) printResult(format string, args ...any) {
+	fmt.Fprintf(b.stdout, format+"\n", args...)
 }
 
 func main() {
@@ -67,21 +79,26 @@ func main() {
 		"the `binary` of doozer-backup for -against, if that doozerd does not start its own")
 	flag.StringVar(&b.doozerEtcd, "doozer-etcd", "bin/doozer-etcd", "the `binary` of doozer-etcd")
 	flag.StringVar(&b.out, "o", "", "the `page` whose tables to replace, doc/bench.md")
-	flag.Func("only", "the `parts` to measure, as in set,get (default all): "+strings.Join(allParts(), ", "),
-		b.only.Set)
-	flag.BoolVar(&b.peers, "peers", false, "measure Doozer beside etcd")
+	flag.StringVar(&b.readme, "readme", "", "the `page` that gets the main figures, README.md")
+	flag.StringVar(&b.clients, "clients", "client", "the `folder` with the clients for Python and TypeScript")
+	flag.Func("only", "the `names` of the tables to measure (default all), or of their parts, as in set,get: "+
+		strings.Join(allParts(), ", "), b.only.Set)
+	flag.Func("without", "the `names` of tables to leave out, as in regions", b.without.Set)
+	flag.BoolVar(&b.peers, "peers", false, "measure only the tables, or their parts, that have etcd")
 	flag.StringVar(&b.old.doozerd, "against", "",
 		"compare doozerd with an older `binary`; -only knows set and get, and adds slow, durable and sessions")
 	flag.StringVar(&b.profile, "profile", "", "write a `file` with a CPU profile of the nodes, for the Go compiler")
-	flag.StringVar(&b.temp, "temp", "/dev/shm", "a `folder` for the data of etcd, best in memory")
+	flag.StringVar(&b.temp, "temp", "/dev/shm", "a `folder` in memory, for the data where disks must not count")
 	flag.StringVar(&b.disk, "disk", "bin", "a `folder` on a disk, for the data of durable writes")
-	flag.DurationVar(&b.round, "round", 400*time.Millisecond, "how long to count answers, for each figure of a round")
-	flag.IntVar(&b.rounds, "rounds", 5, "how many rounds to take medians of")
-	flag.IntVar(&b.programs, "programs", 10_000, "how many watchers there are over HTTP, and programs in a fleet")
+	flag.DurationVar(&b.round, "round", 0,
+		"how long to count answers at least, for each figure of a round (default 2s; with -against 400ms)")
+	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default 1 to 3; with -against 5)")
+	flag.IntVar(&b.programs, "programs", 5000, "how many programs a fleet has")
+	flag.IntVar(&b.watchers, "watchers", 10_000, "how many watchers there are over HTTP")
 	flag.Parse()
-	if flag.NArg() > 0 || b.round <= 0 || b.rounds <= 0 || b.programs < 10 {
+	if flag.NArg() > 0 || b.round < 0 || b.rounds < 0 || b.programs < 10 || b.watchers < 10 {
 		fmt.Fprintln(os.Stderr,
-			"doozer-bench: takes no arguments, a positive -round and -rounds, and at least 10 -programs")
+			"doozer-bench: takes no arguments, no negative -round or -rounds, and at least 10 -programs and -watchers")
 		os.Exit(2)
 	}
 
@@ -110,7 +127,11 @@ func exitWith(err error) {
 }
 
 // runPlan measures the selected sections. It continues after one that fails.
-func (b *bench) runPlan(ctx context.Context) error {
+func (b *bench) runPlan(ctx context.Context) (err error) {
+	b.round = cmp.Or(b.round, 2*time.Second)
+	if b.version, err = b.readVersion(ctx); err != nil {
+		return err
+	}
 	sections, err := b.selectSections()
 	if err != nil {
 		return err
@@ -121,15 +142,24 @@ func (b *bench) runPlan(ctx context.Context) error {
 		if ctx.Err() != nil {
 			break
 		}
-		begun, t := time.Now(), &table{columns: []string{s.title}, goals: s.goals}
-		err := s.measure(ctx, t)
-		if err == nil {
-			b.printProgress("%s done, in %v", s.name, time.Since(begun).Round(time.Second))
-			err = b.publishTable(s.name, t)
-		}
-		if err != nil {
+		if err := s.run(ctx); err != nil {
+			b.printProgress("%s has failed: %v", s.name, err)
 			errs = append(errs, fmt.Errorf("%s: %w", s.name, err))
 		}
 	}
 	return errors.Join(append(errs, context.Cause(ctx))...)
+}
+
+// run measures a section, and publishes its table.
+func (s selection) run(ctx context.Context) error {
+	begun, t := time.Now(), &table{columns: []string{s.title}, goals: s.goals}
+	if err := s.measure(ctx, t); err != nil {
+		return err
+	}
+	s.bench.printProgress("%s done, in %v", s.name, time.Since(begun).Round(time.Second))
+	err := s.bench.publishTable(s.name, t)
+	if err == nil && s.name == headlineTable {
+		err = s.bench.publishHeadline(t)
+	}
+	return err
 }

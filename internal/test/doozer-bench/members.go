@@ -9,17 +9,17 @@ import (
 // many sessions are renewed.
 func (b *bench) measureMembers(ctx context.Context, t *table) error {
 	t.columns = append(t.columns, "writes a second", "of 3 members")
-	usual, err := startSystems(ctx, "", b.inMemory(3))
+	usual, err := startSystems(ctx, b.disk, b.settled(3))
 	if err != nil {
 		return err
 	}
-	defer usual.stop()
+	defer usual.kill()
 
 	// inTurn measures writes to clusters in turn. Their columns begin at first.
 	inTurn := func(row string, first int, all ...*system) error {
 		for round := range b.rounds {
 			for i, s := range all {
-				got, err := b.measureLevel(ctx, s, writes, busy, round)
+				got, err := b.measureSustained(ctx, s.byFrames(), writes, busy, round)
 				if err != nil {
 					return err
 				}
@@ -29,11 +29,11 @@ func (b *bench) measureMembers(ctx context.Context, t *table) error {
 		return nil
 	}
 
-	for members := 5; members <= 7 && b.only.selects("members"); members += 2 {
-		larger, err := startSystems(ctx, "", b.inMemory(members))
+	for members := 5; members <= 7 && b.only.selects("sizes"); members += 2 {
+		larger, err := startSystems(ctx, b.disk, b.settled(members))
 		if err == nil {
 			err = inTurn(fmt.Sprintf("of %d members", members), 1, larger[0], usual[0])
-			larger.stop()
+			larger.kill()
 		}
 		if err != nil {
 			return err

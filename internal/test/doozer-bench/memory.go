@@ -14,10 +14,11 @@ const (
 	furtherWatches = 10 // of each client, after the first
 )
 
-// measureMemory measures what idle clients cost a node.
+// measureMemory measures what idle clients cost a new node. After many writes its heap would
+// already have room for them.
 func (b *bench) measureMemory(ctx context.Context, t *table) error {
-	t.columns = append(t.columns, "kB")
-	all, err := startSystems(ctx, "", b.inMemory(1))
+	t.columns, t.once = append(t.columns, "kB"), true
+	all, err := startSystems(ctx, b.disk, b.withJournals(1, true))
 	if err != nil {
 		return err
 	}

@@ -24,6 +24,7 @@ const (
 	missedRow       = "start of one node that missed 2 MB, s"
 	missedBytesRow  = "that one fetches, kB"
 	startAllRow     = "start of all nodes, s"
+	recoveryRow     = "recovery after all were killed, s"
 
 	missedFiles = 2000
 )
@@ -48,23 +49,29 @@ func (b *bench) compareRestarts(files int) measurement {
 		if err != nil {
 			return err
 		}
-		defer all.stop()
+		defer all.kill()
 
 		clusters := []restarter{doozerRestarter{all[0]}, etcdRestarter{all[1]}}
+		filling := newGroup(ctx)
 		for i, s := range all {
 			t.columns = append(t.columns, s.name)
-			if err := clusters[i].fill(ctx, 0, files); err != nil {
-				return fmt.Errorf("%s: %w", s.name, err)
-			}
+			filling.start(func(ctx context.Context) error {
+				if err := clusters[i].fill(ctx, 0, files); err != nil {
+					return fmt.Errorf("filling %s: %w", s.name, err)
+				}
+				return nil
+			})
+		}
+		if err := filling.wait(); err != nil {
+			return err
 		}
 
 		for range b.rounds {
-			for _, step := range []restartStep{
-				{row: restartRow, bytesRow: restartBytesRow, nodes: 1, withStop: true},
-				{row: missedRow, bytesRow: missedBytesRow, nodes: 1, missed: min(missedFiles, files)},
-				{row: startAllRow, nodes: 3},
-			} {
+			for _, step := range restartSteps(files) {
 				for i, s := range all {
+					if err := pauseFor(ctx, restTime); err != nil {
+						return err
+					}
 					took, err := step.measure(ctx, s, clusters[i], files, t.column(1+i))
 					if err != nil {
 						return fmt.Errorf("%s, %s: %w", step.row, s.name, err)
@@ -77,13 +84,24 @@ func (b *bench) compareRestarts(files int) measurement {
 	}
 }
 
-// restartStep stops the first nodes of a cluster in good order, and starts them again.
+// restartStep stops the first nodes of a cluster, and starts them again.
 type restartStep struct {
 	row      string
 	bytesRow string // "": bytes are not measured
 	nodes    int
 	withStop bool // the time includes the stop
+	kill     bool // they are not stopped in good order
 	missed   int  // files that are written while the nodes are down
+}
+
+// restartSteps returns the steps of a round, for a cluster with so many files.
+func restartSteps(files int) []restartStep {
+	return []restartStep{
+		{row: restartRow, bytesRow: restartBytesRow, nodes: 1, withStop: true},
+		{row: missedRow, bytesRow: missedBytesRow, nodes: 1, missed: min(missedFiles, files)},
+		{row: startAllRow, nodes: 3},
+		{row: recoveryRow, nodes: 3, kill: true},
+	}
 }
 
 // restTime comes before each step, so that the step before has no work left for the processors.
@@ -95,12 +113,12 @@ func (r restartStep) measure(
 ) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, restartTime)
 	defer cancel()
-	if err := pauseFor(ctx, restTime); err != nil {
-		return 0, err
-	}
 
-	begun := time.Now()
-	if err := endNodes(ctx, s.procs[:r.nodes], syscall.SIGTERM); err != nil {
+	begun, signal := time.Now(), syscall.SIGTERM
+	if r.kill {
+		signal = syscall.SIGKILL
+	}
+	if err := endNodes(ctx, s.procs[:r.nodes], signal); err != nil {
 		return 0, err
 	}
 	if r.missed > 0 {

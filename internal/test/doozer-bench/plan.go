@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,81 +16,78 @@ type measurement func(ctx context.Context, t *table) error
 
 // section measures what a table of the page shows.
 type section struct {
-	name    string   // of the table's markers on the page
+	name    string   // of the table's markers on the page; -only selects the whole table by it
 	parts   []string // that -only selects
-	peers   bool     // it is for -peers
+	peers   bool     // it has etcd
+	rounds  int      // unless -rounds is given
 	title   string   // of the column with the rows' names
 	measure measurement
 	goals   []goal
 }
 
-// plan returns all sections. Of the peers, neither waits for a disk, except in "durable",
-// "httpwatch" and restarts. There, writes are on disk at a majority of the nodes.
+// Rows that have goals.
+const (
+	someWritesRow      = "writes a second, 64 outstanding"
+	manyWritesRow      = "writes a second, 256 outstanding"
+	someReadsRow       = "reads a second, 64 outstanding"
+	loneWriteMicrosRow = "a lone write, median, µs"
+)
+
+// plan returns all sections. Nodes have journals and are in the durable mode, and etcd has its
+// defaults, except in "inmemory". Together, those before "regions" have to fit into 20 minutes on
+// two cores. So only those with short rounds or with the README's figures have three.
 func (b *bench) plan() []section {
-	const (
-		someWrites, manyWrites = "writes a second, 64 outstanding", "writes a second, 256 outstanding"
-		loneWrite              = "a lone write, median, µs"
-	)
-	requests, faults := []string{"set", "get"}, []string{"watch", "kill", "slow"}
-	both := slices.Concat(requests, faults)
+	requests, all := []string{"set", "get"}, []string{"set", "get", "watch", "kill"}
+	doozer, etcd := b.settled(3), startEtcd(false)
 	restart := []goal{{row: restartRow, to: 2, most: 1}, {row: restartBytesRow, most: 100}}
 	return []section{
-		{"requests", requests, false, "outstanding requests", b.measureRequests, nil},
-		{"cluster", faults, false, "three nodes", b.compare("", b.only.selected(faults...), b.inMemory(3)), []goal{
-			{row: writePause, most: 150},
-			{row: readPause, most: 150},
-		}},
-		{"members", []string{"sessions", "members"}, false, "a cluster", b.measureMembers, []goal{
-			{row: "of 5 members", to: 2, least: 0.7},
-			{row: "of 7 members", to: 2, least: 0.5},
-		}},
-		{"growth", []string{"growth"}, false, "operation", b.measureGrowth, nil},
-		{"restarts", []string{"restarts"}, false, "seconds", b.measureRestarts, nil},
-		{"fleet", []string{fleetOverTCP, fleetOverHTTP}, false, humanize.Comma(int64(b.programs)) + " programs",
-			b.measureFleet, fleetGoals()},
-		{"memory", []string{"memory"}, false, "memory of a node for", b.measureMemory, nil},
-		{"peers", both, true, "three nodes, in memory",
-			b.compare(b.temp, b.only.selected(both...), b.inMemory(3), startEtcd(true)), []goal{
-				{row: someWrites, to: 2, least: 10},
-				{row: "reads a second, 64 outstanding", to: 2, least: 15},
-				{row: loneWrite, to: 2, most: 0.25},
+		{headlineTable, all, true, 3, "three nodes, on disk",
+			b.compare(b.disk, b.only.selected(all...), doozer, etcd, startBareLoop), []goal{
+				{row: someWritesRow, to: 2, least: 5},
+				{row: manyWritesRow, to: 2, least: 5},
+				{row: loneWriteMicrosRow, to: 2, most: 0.4},
+				{row: someWritesRow, to: 3, least: 0.8},
+				{row: manyWritesRow, to: 3, least: 0.8},
+				{row: loneWriteMicrosRow, to: 3, most: 1 / 0.8},
+				{row: someReadsRow, to: 2, least: 15},
 				{row: watchRow, to: 2, least: 3},
-				{row: writePause, most: 150},
+				{row: writePause, most: killPauseGoal},
+				{row: readPause, most: killPauseGoal},
 			}},
-		{"durable", []string{"durable"}, true, "three nodes, on disk",
-			b.compare(b.disk, []string{"set"}, b.journaled(true), startEtcd(false), startBareLoop), []goal{
-				{row: someWrites, to: 2, least: 5},
-				{row: manyWrites, to: 2, least: 5},
-				{row: loneWrite, to: 2, most: 0.4},
-				{row: someWrites, to: 3, least: 0.8},
-				{row: manyWrites, to: 3, least: 0.8},
-				{row: loneWrite, to: 3, most: 1 / 0.8},
+		{"slow", nil, true, 1, "three nodes, on disk", b.compare(b.disk, []string{"slow"}, doozer, etcd), nil},
+		{"inmemory", nil, true, 1, "three nodes, in memory",
+			b.compare(b.temp, []string{"set"}, b.inMemory(3), startEtcd(true)), []goal{
+				{row: someWritesRow, to: 2, least: 10},
+				{row: loneWriteMicrosRow, to: 2, most: 0.25},
 			}},
-		{"httpwatch", []string{"httpwatch"}, true, "three nodes, on disk", b.compareHTTPWatchers, []goal{
-			{row: rowOfWatchers(b.programs, lastWatcherRow), to: 2, most: 0.5},
-			{row: rowOfWatchers(b.programs, watcherMemoryRow), to: 2, most: 1},
+		{"etcdapi", nil, true, 1, "three nodes, on disk, by etcd's client", b.compareEtcdAPI, nil},
+		{"httpwatch", nil, true, 1, "three nodes, on disk", b.compareHTTPWatchers, []goal{
+			{row: rowOfWatchers(b.watchers, lastWatcherRow), to: 2, most: 0.5},
+			{row: rowOfWatchers(b.watchers, watcherMemoryRow), to: 2, most: 1},
 			{row: tenfoldTimeRow, most: 10},
 			{row: tenfoldCPURow, most: 10},
 		}},
-		{"restart100mb", []string{"restart100mb"}, true, "three nodes, 100 MB", b.compareRestarts(100_000), restart},
-		{"restart1gb", []string{"restart1gb"}, true, "three nodes, 1 GB", b.compareRestarts(1_000_000), restart},
-		{"etcdapi", []string{"etcdapi"}, true, "three nodes, by etcd's client",
-			b.compare(b.temp, []string{"set", "get", "watch"}, b.startEtcdAPI, startEtcd(true)), []goal{
-				{row: manyWrites, to: 2, least: 2},
-				{row: "reads a second, 256 outstanding", to: 2, least: 1.3},
-				{row: loneWrite, to: 2, most: 1},
-				{row: "a lone read, median, µs", to: 2, most: 1},
-				{row: watchRow, to: 2, least: 2},
-			}},
+		{"restart100mb", nil, true, 1, "three nodes, 100 MB", b.compareRestarts(100_000), restart},
+		{"restart1gb", nil, true, 1, "three nodes, 1 GB", b.compareRestarts(1_000_000), restart},
+		{"requests", requests, false, 1, "outstanding requests", b.measureRequests, nil},
+		{"members", []string{"sessions", "sizes"}, false, 1, "a cluster", b.measureMembers, []goal{
+			{row: "of 5 members", to: 2, least: 0.7},
+			{row: "of 7 members", to: 2, least: 0.5},
+		}},
+		{"fleet", []string{fleetOverTCP, fleetOverHTTP}, false, 1, humanize.Comma(int64(b.programs)) + " programs",
+			b.measureFleet, fleetGoals()},
+		{"memory", nil, false, 1, "memory of a node for", b.measureMemory, nil},
+		{"growth", nil, false, 3, "operation", b.measureGrowth, nil},
+		{"regions", regionParts(), true, 1, "", b.measureRegions, nil},
 	}
 }
 
 // allParts returns all names that -only accepts.
 func allParts() (names []string) {
 	for _, s := range new(bench).plan() {
-		for _, part := range s.parts {
-			if !slices.Contains(names, part) {
-				names = append(names, part)
+		for _, name := range append([]string{s.name}, s.parts...) {
+			if !slices.Contains(names, name) {
+				names = append(names, name)
 			}
 		}
 	}
@@ -117,29 +115,66 @@ func (o only) selected(parts ...string) []string {
 	return slices.DeleteFunc(slices.Clone(parts), func(part string) bool { return !o.selects(part) })
 }
 
+// selection is a section, and the settings with which it is measured.
+type selection struct {
+	section
+	bench *bench
+}
+
+// selectedParts returns the parts of a section that are selected, and whether to measure it at all.
+// The parts "set" and "get" are in a table with etcd and in one without. -peers chooses.
+func (b *bench) selectedParts(s section) (parts []string, selected bool) {
+	switch {
+	case slices.Contains(b.without, s.name), b.peers && !s.peers:
+		return nil, false
+	case b.only.selects(s.name):
+		return s.parts, true
+	}
+	parts = b.only.selected(s.parts...)
+	if s.peers && !b.peers {
+		parts = slices.DeleteFunc(parts, func(part string) bool { return kindOfPart[part] != "" })
+	}
+	return parts, len(parts) > 0
+}
+
 // selectSections returns the selected sections. If there is a page, it needs a place for the table
 // of each, and the table has to be complete.
-func (b *bench) selectSections() (sections []section, err error) {
-	for _, s := range b.plan() {
-		selected := len(b.only.selected(s.parts...))
-		if s.peers != b.peers || selected == 0 {
-			continue
+func (b *bench) selectSections() (sections []selection, err error) {
+	plan := b.plan()
+	for _, name := range b.without {
+		if !slices.ContainsFunc(plan, func(s section) bool { return s.name == name }) {
+			return nil, fmt.Errorf("-without takes whole tables, and %s is a part of one", name)
 		}
-		sections = append(sections, s)
-		if b.out == "" {
-			continue
-		}
+	}
 
-		if selected < len(s.parts) {
-			return nil, fmt.Errorf("-o replaces whole tables, so -only needs all of %s", strings.Join(s.parts, ","))
+	for i, s := range plan {
+		parts, selected := b.selectedParts(s)
+		if !selected {
+			continue
 		}
-		if _, err := b.pageWith(s.name, ""); err != nil {
-			return nil, err
+		own := *b
+		own.only, own.rounds = parts, cmp.Or(b.rounds, s.rounds)
+		sections = append(sections, selection{own.plan()[i], &own})
+
+		places := map[string]string{s.name: b.out}
+		if s.name == headlineTable {
+			places[headlineMarker] = b.readme
+		}
+		for marker, page := range places {
+			if page == "" {
+				continue
+			}
+			if len(parts) < len(s.parts) {
+				return nil, fmt.Errorf("only a whole table can replace that in %s: use -only %s", page, s.name)
+			}
+			if _, err := pageWith(page, marker, ""); err != nil {
+				return nil, err
+			}
 		}
 	}
 
 	if len(sections) == 0 {
-		return nil, errors.New("nothing to measure: some parts need -peers, and others must not have it")
+		return nil, errors.New("nothing to measure: -only, -without and -peers leave no table")
 	}
 	return sections, nil
 }

@@ -26,42 +26,43 @@ var lone, busy = level{1, 1}, level{256, 48}
 // kindOfPart has the kinds of requests by the names of their parts.
 var kindOfPart = map[string]kind{"set": writes, "get": reads}
 
-// measureLoad measures requests for the time of a round.
-func (b *bench) measureLoad(ctx context.Context, s *system, k kind, at level, round int) (sample, error) {
-	return load{on: s, kind: k, level: at, round: round, warm: b.round / 4, time: b.round}.measure(ctx)
-}
-
-// measureLevel measures requests without a client library.
+// measureLevel measures requests without a client library, for the time of a round.
 func (b *bench) measureLevel(ctx context.Context, s *system, k kind, at level, round int) (sample, error) {
-	return b.measureLoad(ctx, s.byFrames(), k, at, round)
+	return load{on: s.byFrames(), kind: k, level: at, round: round, warm: b.round / 4, time: b.round}.measure(ctx)
 }
 
-// measureRequests compares requests to three nodes with an echo.
+// measureRequests measures requests to three nodes at all levels. An echo shows what the machine
+// allows.
 func (b *bench) measureRequests(ctx context.Context, t *table) error {
-	all, err := startSystems(ctx, "", startEcho, b.inMemory(3))
+	all, err := startSystems(ctx, b.disk, startEcho, b.settled(3))
 	if err != nil {
 		return err
 	}
-	defer all.stop()
+	defer all.kill()
 
 	t.columns = append(t.columns, "echoes a second", "median, µs")
 	parts := b.only.selected("set", "get")
 	for _, part := range parts {
-		least := map[string]float64{"set": 0.5, "get": 0.8}[part]
-		t.goals = append(t.goals, goal{row: busy.String(), column: len(t.columns), to: 1, least: least})
+		if part == "get" { // writes wait for disks, and the echo does not
+			t.goals = append(t.goals, goal{row: busy.String(), column: len(t.columns), to: 1, least: 0.8})
+		}
 		t.columns = append(t.columns, fmt.Sprintf("%ss a second", kindOfPart[part]), "median, µs", "p99, µs")
 	}
 
 	for round := range b.rounds {
 		for _, at := range append(slices.Repeat([]level{lone}, loneTimes-1), requestLevels...) {
-			got, err := b.measureLevel(ctx, all[0], writes, at, round)
+			got, err := b.measureBriefly(ctx, all[0], writes, at, round)
 			if err != nil {
 				return fmt.Errorf("echo: %w", err)
 			}
 			t.add(at.String(), 1, got.rate, got.p50)
 
+			measure := b.measureSustained
+			if at == lone {
+				measure = b.measureBriefly
+			}
 			for i, part := range parts {
-				if got, err = b.measureLevel(ctx, all[1], kindOfPart[part], at, round); err != nil {
+				if got, err = measure(ctx, all[1].byFrames(), kindOfPart[part], at, round); err != nil {
 					return fmt.Errorf("%s: %w", part, err)
 				}
 				t.add(at.String(), 3+3*i, got.rate, got.p50, got.p99)

@@ -19,59 +19,6 @@ const (
 	restartTime   = 10 * time.Minute // limits each step
 )
 
-// measureRestarts measures how long three nodes with journals take to stop and to start.
-func (b *bench) measureRestarts(ctx context.Context, t *table) error {
-	t.columns, t.counted = append(t.columns, "small tree", "100 MB", "1 GB"), true
-	for i, files := range []int{0, 100_000, 1_000_000} {
-		if err := b.timeRestarts(ctx, files, t.column(i+1)); err != nil {
-			return fmt.Errorf("%s: %w", t.columns[i+1], err)
-		}
-	}
-	return nil
-}
-
-// timeRestarts stops and starts the nodes of a cluster that has some files. A start ends when the
-// nodes are members, take durable writes, and have all files.
-func (b *bench) timeRestarts(ctx context.Context, files int, add record) error {
-	all, err := startSystems(ctx, b.disk, b.journaled(true))
-	if err != nil {
-		return err
-	}
-	defer all.stop()
-	s := all[0]
-	if err := fillTree(ctx, s.addrs[0], files); err != nil {
-		return err
-	}
-
-	for range b.rounds {
-		for _, step := range []struct {
-			row    string
-			nodes  int
-			signal syscall.Signal // 0: they have ended
-			start  bool
-		}{
-			{"restart of one node", 1, syscall.SIGTERM, true},
-			{"stop of all nodes", 3, syscall.SIGTERM, false},
-			{"start of all nodes", 3, 0, true},
-			{"recovery after all were killed", 3, syscall.SIGKILL, true},
-		} {
-			begun := time.Now()
-			ctx, cancel := context.WithTimeout(ctx, restartTime)
-			err := endNodes(ctx, s.procs[:step.nodes], step.signal)
-			if err == nil && step.start {
-				err = s.restartNodes(ctx, step.nodes, files)
-			}
-			cancel()
-			if err != nil {
-				return fmt.Errorf("%s: %w", step.row, err)
-			}
-			add(step.row, time.Since(begun).Seconds())
-			b.printProgress("%d files, %s: %v", files, step.row, time.Since(begun))
-		}
-	}
-	return nil
-}
-
 // fillTree writes files to the directory /large.
 func fillTree(ctx context.Context, addr string, files int) error {
 	c, err := client.Dial(ctx, addr)
@@ -108,21 +55,6 @@ func endNodes(ctx context.Context, procs []*testcluster.Process, signal syscall.
 		err = errors.Join(err, p.Await(ctx, "it ends", func() bool { return !p.Alive() }))
 	}
 	return err
-}
-
-// restartNodes replaces the first nodes, which have ended, and waits until they work.
-func (s *system) restartNodes(ctx context.Context, nodes, files int) error {
-	for i := range nodes {
-		if err := s.startAgain(i); err != nil {
-			return err
-		}
-	}
-
-	c := doozerRestarter{s}
-	if err := c.awaitNodes(ctx, nodes); err != nil {
-		return err
-	}
-	return checkCount(ctx, c, files)
 }
 
 // awaitRestarted waits until a node is a member, and has taken a write.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"io"
 	"path/filepath"
 	"testing"
 
@@ -17,11 +16,21 @@ func TestRestarts(t *testing.T) {
 	testenv.TrackSourcesIn(t, "../../..", packages...)
 	assert.Equal(t, nil, testenv.BuildProgramsIn("../../..", dir, packages...))
 
-	b := &bench{build: build{doozerd: filepath.Join(dir, "doozerd")}, disk: dir, rounds: 1, progress: io.Discard}
-	seconds := make(map[string]float64)
-	err := b.timeRestarts(t.Context(), 2*filesPerWrite, func(row string, value float64) { seconds[row] = value })
+	b := build{doozerd: filepath.Join(dir, "doozerd")}
+	all, err := startSystems(t.Context(), dir, b.journaled(true))
 	assert.Equal(t, nil, err)
-	assert.Equal(t, 4, len(seconds), seconds)
+	defer all.kill()
+	const files = 2 * filesPerWrite
+	c := doozerRestarter{all[0]}
+	assert.Equal(t, nil, c.fill(t.Context(), 0, files))
+
+	seconds := make(map[string]float64)
+	add := func(row string, value float64) { seconds[row] = value }
+	for _, step := range restartSteps(files) {
+		_, err := step.measure(t.Context(), all[0], c, files, add)
+		assert.Equal(t, nil, err, step.row)
+	}
+	assert.Equal(t, 6, len(seconds), seconds)
 }
 
 // The bytes of both systems are the sum of the matching lines, and no line is an error.

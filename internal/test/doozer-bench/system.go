@@ -26,7 +26,9 @@ type system struct {
 	dial   func(ctx context.Context, addr string) (libraryClient, error) // nil: loads are frames
 	echoes bool                                                          // it answers with what it receives
 
-	httpAddrs []string // of the nodes, if they serve HTTP
+	httpAddrs  []string // of the nodes, if they serve HTTP
+	journals   []string // the folders of Doozer's journals
+	onlyWrites bool     // it neither reads nor watches, and has no nodes that can fail
 
 	clients []io.Closer // that stay until it stops
 

@@ -20,9 +20,11 @@ type table struct {
 	rows    []string
 	cells   map[cell][]float64
 	goals   []goal
-	spread  bool // the cells also show the least and the greatest value
-	counted bool // a round is a number of operations, and not a time
-	once    bool // there is one round, whatever -rounds says
+	spread  bool     // the cells also show the least and the greatest value
+	counted bool     // a round is a number of operations, and not a time
+	once    bool     // there is one round, whatever -rounds says
+	note    string   // stands below the table
+	parts   []*table // if there are any, they stand in place of this table
 }
 
 // cell is a place in a table.
@@ -52,6 +54,14 @@ func (t *table) column(column int) record {
 
 // String returns the table in Markdown.
 func (t *table) String() string {
+	if len(t.parts) > 0 {
+		var texts []string
+		for _, part := range t.parts {
+			texts = append(texts, part.String())
+		}
+		return strings.Join(texts, "\n")
+	}
+
 	text := fmt.Sprintf("| %s |\n|---|%s\n", strings.Join(t.columns, " | "), strings.Repeat("---:|", len(t.columns)-1))
 	for _, row := range t.rows {
 		text += "| " + row
@@ -66,6 +76,9 @@ func (t *table) String() string {
 			}
 		}
 		text += " |\n"
+	}
+	if t.note != "" {
+		text += "\n" + t.note + "\n"
 	}
 	return text
 }
@@ -107,8 +120,24 @@ type goal struct {
 	least, most float64 // most counts if least is 0
 }
 
+// aheadInEachRow returns the goals that the first column beats the second one. Of a rate more is
+// better, and of all else less.
+func (t *table) aheadInEachRow() (goals []goal) {
+	for _, row := range t.rows {
+		if strings.Contains(row, " a second") {
+			goals = append(goals, goal{row: row, to: 2, least: 1})
+		} else {
+			goals = append(goals, goal{row: row, to: 2, most: 1})
+		}
+	}
+	return goals
+}
+
 // checkGoals returns a line for each goal whose row was measured.
 func (t *table) checkGoals() (text string) {
+	for _, part := range t.parts {
+		text += part.columns[0] + ":\n" + part.checkGoals()
+	}
 	for _, g := range t.goals {
 		column := max(g.column, 1)
 		name, values := t.columns[column], slices.Clone(t.cells[cell{g.row, column}])
@@ -130,45 +159,63 @@ func (t *table) checkGoals() (text string) {
 		if is < g.least || g.least == 0 && is > g.most || math.IsNaN(is) { // NaN: neither side answered
 			verdict = "MISSED"
 		}
-		text += fmt.Sprintf("goal %s: %s, %s: %s, and it is %s\n", verdict, g.row, name, bound, formatSpread(values))
+		figure := formatSpread(values)
+		if len(values) == 1 {
+			figure = formatFigure(is)
+		}
+		text += fmt.Sprintf("goal %s: %s, %s: %s, and it is %s\n", verdict, g.row, name, bound, figure)
 	}
 	return text
 }
 
 // publishTable prints a table, and replaces it in the page, if there is one.
 func (b *bench) publishTable(name string, t *table) error {
-	rounds := fmt.Sprintf("medians of %d rounds", b.rounds)
-	switch {
-	case t.once:
-		rounds = "one round"
-	case !t.counted:
-		rounds += fmt.Sprint(" of ", b.round)
+	rounds := fmt.Sprintf("Medians of %d rounds", b.rounds)
+	if t.once || b.rounds == 1 {
+		rounds = "One round"
+	}
+	if !t.once && !t.counted {
+		rounds += fmt.Sprint(" of at least ", b.round)
+	}
+	if b.sustained > 0 {
+		rounds += fmt.Sprintf("; %d of %d loads of writes included a snapshot of each journal",
+			b.withSnapshots, b.sustained)
 	}
 
 	command := strings.Join(append([]string{"./bin/doozer-bench"}, os.Args[1:]...), " ")
-	text := fmt.Sprintf("%s\n`%s`, %s: %s, %s\n",
-		t, command, time.Now().UTC().Format(time.DateOnly), rounds, describeMachine())
-	fmt.Fprintf(b.stdout, "%s\n%s\n", text, t.checkGoals())
+	text := fmt.Sprintf("%s\nTable `%s` of `%s`. %s. %s\n", t, name, command, rounds, b.describeSetting())
+	b.printResult("%s\n%s", text, t.checkGoals())
 	if b.out == "" {
 		return nil
 	}
-	updated, err := b.pageWith(name, "\n\n"+text+"\n")
+	return replaceInPage(b.out, name, text)
+}
+
+// replaceInPage replaces the text between the two comments that have a name.
+func replaceInPage(path, name, text string) error {
+	updated, err := pageWith(path, name, "\n\n"+text+"\n")
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(b.out, []byte(updated), 0o644)
+	return os.WriteFile(path, []byte(updated), 0o644)
 }
 
-// pageWith returns the page, with another text between the two comments that have a name.
-func (b *bench) pageWith(name, text string) (string, error) {
-	page, err := os.ReadFile(b.out)
+// pageWith returns a page, with another text between the two comments that have a name.
+func pageWith(path, name, text string) (string, error) {
+	page, err := os.ReadFile(path)
 	begin, end := "<!-- "+name+" -->", "<!-- end of "+name+" -->"
 	before, rest, _ := strings.Cut(string(page), begin)
 	_, after, found := strings.Cut(rest, end)
 	if err == nil && (!found || strings.Contains(after, begin)) {
-		err = fmt.Errorf("the page needs %s and then %s, once", begin, end)
+		err = fmt.Errorf("%s needs %s and then %s, once", path, begin, end)
 	}
 	return before + begin + text + end + after, err
+}
+
+// describeSetting names the versions, the machine and the day.
+func (b *bench) describeSetting() string {
+	return fmt.Sprintf("Doozer %s, etcd %s, %s, %s.",
+		b.version, etcdVersion, describeMachine(), time.Now().UTC().Format(time.DateOnly))
 }
 
 // describeMachine describes the machine, as far as figures depend on it.

@@ -41,20 +41,47 @@ func TestGoalWithoutAnswers(t *testing.T) {
 	assert.T(t, strings.HasPrefix(b.checkGoals(), "goal MISSED"), b.checkGoals())
 }
 
-// The page has a place for each table, and only a complete table replaces the old one.
-func TestPage(t *testing.T) {
-	for _, peers := range []bool{false, true} {
-		b := &bench{out: "../../../doc/bench.md", peers: peers}
-		sections, err := b.selectSections()
-		assert.Equal(t, nil, err)
-		assert.T(t, len(sections) >= 3)
+// Doozer is ahead with a higher rate, and with less of all else.
+func TestAheadInEachRow(t *testing.T) {
+	for verdict, ours := range map[string][2]float64{"goal met": {3, 1}, "goal MISSED": {1, 3}} {
+		b := &table{columns: []string{"three nodes", "Doozer", "etcd"}}
+		b.add(watchRow, 1, ours[0], 2)
+		b.add(loneWriteMicrosRow, 1, ours[1], 2)
+		b.goals = b.aheadInEachRow()
+		assert.Equal(t, 2, strings.Count(b.checkGoals(), verdict), b.checkGoals())
 	}
-	b := &bench{out: "../../../doc/bench.md", only: only{"set"}}
-	_, err := b.selectSections()
-	assert.T(t, err != nil && strings.Contains(err.Error(), "set,get"), err)
-	b.only = only{"durable"}
+}
+
+// A name selects its whole table, and a part only itself.
+func TestSelection(t *testing.T) {
+	for want, b := range map[string]*bench{
+		"durable set,get,watch,kill; requests get": {only: only{"durable", "get"}},
+		"durable get":                 {only: only{"get"}, peers: true},
+		"durable kill; regions world": {only: only{"kill", "world"}},
+		"memory ":                     {only: only{"memory", "regions"}, without: only{"regions"}},
+		"":                            {only: only{"memory"}, peers: true},
+	} {
+		sections, err := b.selectSections()
+		var got []string
+		for _, s := range sections {
+			got = append(got, s.name+" "+strings.Join(s.bench.only, ","))
+		}
+		assert.Equal(t, want, strings.Join(got, "; "))
+		assert.Equal(t, want == "", err != nil, err)
+	}
+	_, err := (&bench{without: only{"set"}}).selectSections()
+	assert.NotEqual(t, nil, err)
+}
+
+// The pages have a place for each table, and only a complete table replaces the old one.
+func TestPage(t *testing.T) {
+	b := &bench{out: "../../../doc/bench.md", readme: "../../../README.md"}
+	sections, err := b.selectSections()
+	assert.Equal(t, nil, err)
+	assert.Equal(t, len(b.plan()), len(sections))
+	b.only = only{"set"}
 	_, err = b.selectSections()
-	assert.T(t, err != nil && strings.Contains(err.Error(), "-peers"), err)
+	assert.T(t, err != nil && strings.Contains(err.Error(), "-only requests"), err)
 	assert.NotEqual(t, nil, b.only.Set("set,nothing"))
 
 	b.out = filepath.Join(t.TempDir(), "page.md")
@@ -66,4 +93,19 @@ func TestPage(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.T(t, strings.HasPrefix(string(page), "before\n<!-- a -->\n\n| of | kB |\n"), string(page))
 	assert.T(t, strings.HasSuffix(string(page), "\n<!-- end of a -->\nafter\n"), string(page))
+}
+
+// The README gets figures of the table, and the versions of both systems.
+func TestHeadline(t *testing.T) {
+	b := &bench{readme: filepath.Join(t.TempDir(), "README.md"), version: "v9.8.7", stdout: new(strings.Builder)}
+	assert.Equal(t, nil, os.WriteFile(b.readme, []byte("<!-- figures -->old<!-- end of figures -->"), 0o600))
+	all := &table{columns: []string{"three nodes", "Doozer", "etcd", "bare loop"}}
+	all.add(manyWritesRow, 1, 4, 5, 6)
+	all.add(someWritesRow, 1, 1, 2, 3)
+	assert.Equal(t, nil, b.publishHeadline(all))
+
+	page, err := os.ReadFile(b.readme)
+	assert.Equal(t, nil, err)
+	want := "| etcd " + etcdVersion + " |\n|---|---:|---:|\n| " + someWritesRow + " | 1 | 2 |\n\nDoozer v9.8.7, etcd 3."
+	assert.T(t, strings.Contains(string(page), want), string(page))
 }

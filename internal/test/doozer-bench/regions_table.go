@@ -1,0 +1,173 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// The rows of the means.
+const (
+	loneWriteRow      = "a lone write, ms"
+	allWriteRow       = "a write, while all sites write, ms"
+	mixedWriteRow     = "a write, while all sites read and write, ms"
+	idleReadRow       = "a read, no writes, ms"
+	changingReadRow   = "a read of a file that the first site writes, ms"
+	mixedReadRow      = "a read, while all sites write another file, ms"
+	watchElsewhereRow = "from a write to a watcher at another site, ms"
+	lockRow           = "a lock is passed on, ms"
+	lastDeathRow      = "pause when the last site dies, ms"
+)
+
+// The other rows.
+const (
+	nearReadRow     = "a read, no writes, at the slower of the first two sites, median, ms"
+	firstDeathRow   = "longest pause when the first site dies, ms"
+	otherDeathRow   = "longest pause when another site dies, ms"
+	returnRow       = "longest pause when a site returns, ms"
+	badLineWriteRow = "on a bad line: a write, p99, ms"
+	badLineReadRow  = "on a bad line: a read, p99, ms"
+	badLineFailsRow = "on a bad line: requests that fail"
+	failsRow        = "on a good line: requests that fail"
+)
+
+func nearRow(language string) string { return language + " clients that use the node at their site, %" }
+
+// regionTable returns the figures and goals of a topology.
+func regionTable(doozer, etcd *spread) *table {
+	t := &table{
+		columns: []string{doozer.title, doozer.system.String(), etcd.system.String(), "limit"},
+		goals:   regionGoals(doozer.topology),
+	}
+	doozer.addFigures(t.column(1))
+	etcd.addFigures(t.column(2))
+	for _, row := range []string{loneWriteRow, allWriteRow, mixedWriteRow, watchElsewhereRow, lockRow} {
+		t.add(row, 3, meanOfSites(doozer.timings[row]).limit.Seconds()*1e3)
+	}
+
+	late := func(percentile float64) time.Duration {
+		micros := max(doozer.late.ValueAtPercentile(percentile), etcd.late.ValueAtPercentile(percentile))
+		return time.Duration(micros) * time.Microsecond
+	}
+	t.note = describeLateness(late(50), late(99))
+	return t
+}
+
+// addFigures adds a figure to each row that was measured.
+func (s *spread) addFigures(add record) {
+	addTime := func(row string, d time.Duration) { add(row, d.Seconds()*1e3) }
+	for _, row := range []string{loneWriteRow, allWriteRow, mixedWriteRow, idleReadRow} {
+		addTime(row, meanOfSites(s.timings[row]).took)
+	}
+	if reads := s.timings[idleReadRow]; reads != nil {
+		addTime(nearReadRow, max(percentileOf(reads[:1], 50), percentileOf(reads[1:2], 50)))
+	}
+	for _, row := range []string{changingReadRow, mixedReadRow, watchElsewhereRow, lockRow, lastDeathRow} {
+		addTime(row, meanOfSites(s.timings[row]).took)
+	}
+	for _, row := range []string{firstDeathRow, otherDeathRow, returnRow} {
+		addTime(row, percentileOf(s.timings[row], 100))
+	}
+
+	all := 0
+	for _, count := range s.failed {
+		all += count
+	}
+	onBadLine := s.failed[badLineWriteRow] + s.failed[badLineReadRow]
+	add(failsRow, float64(all-onBadLine))
+	add(badLineFailsRow, float64(onBadLine))
+	addTime(badLineWriteRow, percentileOf(s.timings[badLineWriteRow], 99))
+	addTime(badLineReadRow, percentileOf(s.timings[badLineReadRow], 99))
+	for _, language := range clientLanguages() {
+		if share, measured := s.near[language]; measured {
+			add(nearRow(language), share)
+		}
+	}
+}
+
+// meanOf returns the mean of some timings. Without any, no request has been answered in time.
+func meanOf(timings []timing) (mean timing) {
+	if len(timings) == 0 {
+		return timing{took: regionPatience}
+	}
+	for _, t := range timings {
+		mean.took, mean.limit = mean.took+t.took, mean.limit+t.limit
+	}
+	return timing{mean.took / time.Duration(len(timings)), mean.limit / time.Duration(len(timings))}
+}
+
+// meanOfSites gives the same weight to each site that has timings.
+func meanOfSites(bySite [][]timing) timing {
+	var means []timing
+	for _, timings := range bySite {
+		if len(timings) > 0 {
+			means = append(means, meanOf(timings))
+		}
+	}
+	return meanOf(means)
+}
+
+// percentileOf returns the time that so many percent of the timings of all sites do not exceed.
+func percentileOf(bySite [][]timing, percent int) time.Duration {
+	var times []time.Duration
+	for _, t := range slices.Concat(bySite...) {
+		times = append(times, t.took)
+	}
+	if len(times) == 0 {
+		return regionPatience
+	}
+	slices.Sort(times)
+	return times[(len(times)*percent+99)/100-1]
+}
+
+// On a quiet machine packets are late by about 0.1 ms. Beyond these bounds the nodes have waited
+// for the processors, too, and all figures are too high.
+const (
+	trustedMedianLateness = 300 * time.Microsecond
+	trustedP99Lateness    = 5 * time.Millisecond
+)
+
+// describeLateness says whether the figures can be trusted.
+func describeLateness(median, p99 time.Duration) string {
+	text := fmt.Sprintf("Packets were late by %s ms (median) and %s ms (p99).",
+		formatFigure(median.Seconds()*1e3), formatFigure(p99.Seconds()*1e3))
+	if median > trustedMedianLateness || p99 > trustedP99Lateness {
+		text += " **The machine was too busy: do not trust these figures.**"
+	}
+	return text
+}
+
+// regionGoals returns the goals of a topology. Column 2 has etcd, and column 3 the limit.
+func regionGoals(t *topology) (goals []goal) {
+	atMost := func(most float64, to int, rows ...string) {
+		for _, row := range rows {
+			goals = append(goals, goal{row: row, to: to, most: most})
+		}
+	}
+
+	atMost(1, 2, loneWriteRow, idleReadRow, changingReadRow, mixedReadRow)
+	if t == world5 {
+		atMost(1.15, 2, allWriteRow, mixedWriteRow)
+	} else {
+		atMost(1, 2, allWriteRow, mixedWriteRow, watchElsewhereRow, lockRow)
+	}
+
+	switch t {
+	case zones: // as on one machine
+		atMost(killPauseGoal, 0, lastDeathRow, firstDeathRow, otherDeathRow, returnRow)
+	case continent, world:
+		atMost(1.4, 3, loneWriteRow, allWriteRow, mixedWriteRow)
+		atMost(2, 0, nearReadRow) // from memory: a round trip takes ten times that
+		atMost(1, 2, lastDeathRow)
+		// The death of etcd's leader usually costs twice this. A single election is too random to
+		// compare with.
+		atMost(map[*topology]float64{continent: 700, world: 950}[t], 0, firstDeathRow, otherDeathRow, returnRow)
+	}
+
+	atMost(0, 0, failsRow, badLineFailsRow)
+	atMost(1, 2, badLineWriteRow)
+	for _, language := range clientLanguages() {
+		goals = append(goals, goal{row: nearRow(language), least: 100})
+	}
+	return goals
+}

@@ -56,7 +56,7 @@ contents:
   # The manual, in the folders of the repository, so that its links work.
   - {src: README.md, dst: /usr/share/doc/doozer/README.md, file_info: *file}
   - {src: doc/*.md, dst: /usr/share/doc/doozer/doc/, file_info: *file}
-  - {src: doc/images/*.png, dst: /usr/share/doc/doozer/doc/images/, file_info: *file}
+  - {src: doc/images/*, dst: /usr/share/doc/doozer/doc/images/, file_info: *file}
   - {src: doc/prometheus/metrics.txt, dst: /usr/share/doc/doozer/doc/prometheus/metrics.txt, file_info: *file}
   - {src: ../../../../doozer/alerts.yml, dst: /usr/share/doc/doozer/doc/prometheus/alerts.yml, type: symlink}
   - {src: ../../../../doozer/doozer.json, dst: /usr/share/doc/doozer/doc/grafana/doozer.json, type: symlink}

@@ -85,7 +85,7 @@ func TestNewClusterHasAuthors(t *testing.T) {
 // release is left, the error names that node.
 func TestAuthorsAfterUpgrade(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../doc/clusters.md")
+	page, err := os.ReadFile("../../../doc/upgrade.md")
 	assert.Equal(t, nil, err)
 	line := regexp.MustCompile(`\n    (printf \d \| doozer set .*)\n`).FindSubmatch(page)
 	assert.Equal(t, 2, len(line))

@@ -44,13 +44,12 @@ type feed struct {
 	run    *feedRun                  // nil: stopped
 	failed error                     // why the latest run has stopped, if it was not for want of watches
 
-	changes   []*change // in their order
-	first     int64     // the number of changes[0], counted from the start of the feed
-	bytes     int
-	floor     int64 // all changes after this revision are kept
-	began     int64 // the revision of the cluster after which the feed has watched it
-	rev       int64 // the latest change
-	compacted int64 // the revision of the latest Compact
+	changes []*change // in their order
+	first   int64     // the number of changes[0], counted from the start of the feed
+	bytes   int
+	floor   int64 // all changes after this revision are kept
+	began   int64 // the revision of the cluster after which the feed has watched it
+	rev     int64 // the latest change
 }
 
 // feedRun is one run of a feed.
@@ -176,17 +175,11 @@ func (run *feedRun) announce(err error) {
 }
 
 func (f *feed) follow(ctx context.Context, run *feedRun) error {
-	v := f.keys.latest(ctx)
-	compacted, err := v.compactedRev()
+	is, err := f.keys.latest(ctx).state()
 	if err != nil {
 		return err
 	}
-
-	is, err := v.state()
-	if err != nil {
-		return err
-	}
-	if !f.begin(ctx, run, is, compacted) {
+	if !f.begin(ctx, run, is) {
 		return ctx.Err()
 	}
 
@@ -215,7 +208,7 @@ func (f *feed) follow(ctx context.Context, run *feedRun) error {
 //
 // If another cluster has ended the watch of the feed, those of the clients end, too. They continue
 // only if the latest change is still the same one: then nothing was lost.
-func (f *feed) begin(ctx context.Context, run *feedRun, is client.State, compacted int64) bool {
+func (f *feed) begin(ctx context.Context, run *feedRun, is client.State) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if ctx.Err() != nil {
@@ -226,7 +219,7 @@ func (f *feed) begin(ctx context.Context, run *feedRun, is client.State, compact
 		w.lost = w.lost || run.replaced && is.Changed != f.rev && w.next <= f.rev+1
 	})
 	f.dropAll()
-	f.floor, f.began, f.rev, f.compacted, run.replaced = is.Changed, is.Rev, is.Changed, compacted, false
+	f.floor, f.began, f.rev, run.replaced = is.Changed, is.Rev, is.Changed, false
 	run.announce(nil)
 	return true
 }
@@ -267,11 +260,7 @@ func (f *feed) add(ctx context.Context, events []client.Event) {
 	}
 
 	for i := range events {
-		switch ev := &events[i]; ev.Path {
-		case "":
-		case f.keys.dir.compacted():
-			f.compacted, _ = revisionIn(ev.Value)
-		default:
+		if ev := &events[i]; ev.Path != "" && ev.Path != f.keys.dir.compacted() {
 			f.rev = ev.Rev
 		}
 	}

@@ -27,6 +27,10 @@ type watch struct {
 	from  int64       // the first revision of interest
 	ended atomic.Bool // nothing more is sent
 
+	// compacted is the revision of the latest Compact before the watch began, if that matters. A
+	// later one does not affect the watch: it frees nothing in the cluster.
+	compacted int64
+
 	// Protected by feed.mu.
 	live    bool
 	noted   []int64 // the numbers of changes for a live watch that were not sent yet
@@ -93,8 +97,8 @@ func (f *feed) take(w *watch) (changes []*change, last *pb.WatchResponse) {
 	switch {
 	case w.live:
 		return f.takeNoted(w), nil
-	case w.next < f.compacted:
-		return nil, &pb.WatchResponse{CompactRevision: f.compacted}
+	case w.next < w.compacted:
+		return nil, &pb.WatchResponse{CompactRevision: w.compacted}
 	case w.lost:
 		return nil, &pb.WatchResponse{CompactRevision: f.began}
 	case f.needsCluster(w.next):
@@ -147,14 +151,11 @@ func (f *feed) search(w *watch) (changes []*change) {
 }
 
 // answer returns the answer with some changes of a watch.
-func (f *feed) answer(w *watch, changes []*change) *pb.WatchResponse {
-	f.mu.Lock()
-	compacted := f.compacted
-	f.mu.Unlock()
+func (w *watch) answer(changes []*change) *pb.WatchResponse {
 	a := &pb.WatchResponse{WatchId: w.id, Events: make([]*mvccpb.Event, len(changes))}
 	for i, c := range changes {
 		a.Events[i] = c.event
-		if w.q.PrevKv && c.before != nil && c.rev > compacted {
+		if w.q.PrevKv && c.before != nil && c.rev > w.compacted {
 			a.Events[i] = &mvccpb.Event{Type: c.event.Type, Kv: c.event.Kv, PrevKv: c.before}
 		}
 	}

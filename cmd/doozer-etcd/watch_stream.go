@@ -110,9 +110,9 @@ func (ws *watchStream) handle(q *pb.WatchRequest) error {
 // create answers that the watch exists before it sends the first change. If the cluster refuses the
 // user, it ends only this watch, as etcd does.
 func (ws *watchStream) create(q *pb.WatchCreateRequest) error {
-	is, err := ws.begin()
+	is, compacted, err := ws.begin(q.StartRevision)
 	if errors.Is(err, client.ErrPermission) && ws.logIn != nil && ws.logIn(ws.ctx) == nil {
-		is, err = ws.begin()
+		is, compacted, err = ws.begin(q.StartRevision)
 	}
 	if errors.Is(err, client.ErrPermission) {
 		return ws.refuse(grpcError(err).Error(), 0)
@@ -124,7 +124,7 @@ func (ws *watchStream) create(q *pb.WatchCreateRequest) error {
 		q.Key = []byte{0}
 	}
 
-	w := &watch{watchStream: ws, q: q, keys: rangeOf(q.Key, q.RangeEnd), from: is.Changed + 1}
+	w := &watch{watchStream: ws, q: q, keys: rangeOf(q.Key, q.RangeEnd), from: is.Changed + 1, compacted: compacted}
 	if q.StartRevision > 0 {
 		w.from = q.StartRevision
 	}
@@ -149,12 +149,17 @@ func (ws *watchStream) create(q *pb.WatchCreateRequest) error {
 	return nil
 }
 
-// begin returns the present state. From then on the feed has all changes.
-func (ws *watchStream) begin() (client.State, error) {
+// begin returns the present state. From then on the feed has all changes. For a watch that starts
+// in the past, it also returns the revision of the latest Compact.
+func (ws *watchStream) begin(start int64) (is client.State, compacted int64, err error) {
 	if err := ws.feed.awaitRun(ws.ctx); err != nil {
-		return client.State{}, err
+		return is, 0, err
 	}
-	return ws.latest(ws.ctx).state()
+	v := ws.latest(ws.ctx)
+	if is, err = v.state(); err == nil && start > 0 && start <= is.Changed {
+		compacted, err = v.compactedRev()
+	}
+	return is, compacted, err
 }
 
 // refuse answers that there is no new watch.
@@ -230,7 +235,7 @@ func (w *watch) sendChanges(changes []*change) error {
 	w.sending.Lock()
 	defer w.sending.Unlock()
 
-	for _, part := range fragments(w.feed.answer(w, changes), w.q.Fragment) {
+	for _, part := range fragments(w.answer(changes), w.q.Fragment) {
 		if w.ended.Load() {
 			return nil
 		}

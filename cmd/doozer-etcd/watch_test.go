@@ -222,3 +222,46 @@ func TestNoProgressAroundEndOfWatch(t *testing.T) {
 	assert.Equal(t, nil, ws.reportProgress())
 	assert.Equal(t, 2, len(sent.all))
 }
+
+// passedAnswers is the connection of a client that passes its answers to a channel.
+type passedAnswers struct {
+	pb.Watch_WatchServer
+	answers chan *pb.WatchResponse
+}
+
+func (s passedAnswers) Send(a *pb.WatchResponse) error {
+	s.answers <- a
+	return nil
+}
+
+// TestCompactSparesWatchThatHasBegun compacts changes that a watch has not sent yet. It still sends
+// them, with their previous values. A new watch from the same revision is refused at once.
+func TestCompactSparesWatchThatHasBegun(t *testing.T) {
+	t.Parallel()
+	ctx := patientContext(t)
+	addr, s := startServerWith(t, startNode(t), &options{dir: "/etcd"})
+	c := dialClient(t, addr)
+	var revs []int64
+	for _, value := range []string{"1", "2", "3"} {
+		put, err := c.Put(ctx, "/a", value)
+		assert.Equal(t, nil, err)
+		revs = append(revs, put.Header.Revision)
+	}
+
+	answers := make(chan *pb.WatchResponse, 2)
+	ws := &watchStream{
+		watchServer: s.own.watches, ctx: ctx, stream: passedAnswers{answers: answers}, watches: make(map[int64]*watch),
+	}
+	assert.Equal(t, nil, ws.create(&pb.WatchCreateRequest{Key: []byte("/a"), StartRevision: revs[1], PrevKv: true}))
+	assert.T(t, (<-answers).Created)
+	_, err := c.Compact(ctx, revs[2])
+	assert.Equal(t, nil, err)
+	assert.Equal(t, revs[2], (<-c.Watch(ctx, "/a", clientv3.WithRev(revs[1]))).CompactRevision)
+
+	assert.Equal(t, nil, ws.sendNext(ws.watches[0]))
+	a := <-answers
+	ws.running.Wait()
+	assert.Equal(t, 2, len(a.Events), a)
+	assert.Equal(t, "1", string(a.Events[0].PrevKv.GetValue()))
+	assert.Equal(t, "2", string(a.Events[1].PrevKv.GetValue()))
+}

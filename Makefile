@@ -171,6 +171,7 @@ etcd-proof:
 # Run etcd's own checker against doozer-etcd, once for each kind of traffic.
 robustness:
 	$(GO) -C $(CHECKER) vet .
+	$(GO) -C $(CHECKER) run $(STATIC) .
 	$(GO) -C $(CHECKER) $(TEST) .
 
 # Run that checker RUNS times, each time on a new cluster with two faults, and end at the first failure. Further options go into

@@ -167,12 +167,15 @@ func kill(programs ...*program) {
 	}
 }
 
-// stop asks a program to end, and waits for that.
+// stop asks a program to end, and waits for that. An exit status other than 0 is an error.
 func (p *program) stop(ctx context.Context) error {
 	p.process.Signal(syscall.SIGTERM)
 	select {
 	case <-p.process.Ended():
 		kill(p)
+		if state := p.process.Cmd.ProcessState; !state.Success() {
+			return fmt.Errorf("%v has ended: %v", p, state)
+		}
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("%v does not end: %w", p, context.Cause(ctx))

@@ -1,7 +1,6 @@
 package robustness
 
 import (
-	"errors"
 	"io"
 	"slices"
 	"strings"
@@ -33,10 +32,6 @@ func checkFalsified(t *testing.T, passed *history) {
 		})
 		c.falsify(&h)
 		err := h.validate(io.Discard)
-		if errors.Is(err, errNoVerdict) { // the search has found no order, but had no time to exclude all
-			t.Logf("%s: %v", c.name, err)
-			continue
-		}
 		assert.T(t, err != nil && strings.Contains(err.Error(), c.complaint), c.name, err)
 	}
 }

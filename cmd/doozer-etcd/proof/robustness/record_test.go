@@ -124,12 +124,25 @@ func (h *history) drive(ctx context.Context, c *cluster, w *witness, clients *cl
 	}
 	loops.Wait()
 
+	awaitProgress(ctx, first)
 	last <- writeLast(ctx, first)
 	select {
 	case failed := <-watched:
 		return cmp.Or(err, failed)
 	case <-ctx.Done():
 		return cmp.Or(err, fmt.Errorf("the watches of all keys have not reached the end: %w", ctx.Err()))
+	}
+}
+
+// awaitProgress waits until a quiet watch reports its progress, or ctx ends. So each history has such
+// a report, also if the traffic has left no pause for one.
+func awaitProgress(ctx context.Context, c *client.RecordingClient) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for a := range c.Watch(ctx, "", 0, true, true, false) {
+		if a.IsProgressNotify() {
+			cancel()
+		}
 	}
 }
 

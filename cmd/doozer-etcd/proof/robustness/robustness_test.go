@@ -28,7 +28,7 @@ var (
 	atOnce = flag.Int("at-once", 3, "the `number` of these runs at a time; each mostly waits for its faults")
 
 	// Each step waits for a condition, so only a cluster that hangs reaches this limit.
-	patience = flag.Duration("patience", 10*time.Minute, "the most `time` for recording a run")
+	patience = flag.Duration("patience", 10*time.Minute, "the most `time` for recording a run, and for checking it")
 )
 
 // The modules of the programs.
@@ -71,7 +71,7 @@ func TestEachFault(t *testing.T) {
 			t.Parallel()
 			s.faults = faults()
 			rand.Shuffle(len(s.faults), func(i, j int) { s.faults[i], s.faults[j] = s.faults[j], s.faults[i] })
-			h, err := runToVerdict(t.Context(), t.Output(), "run", s)
+			h, err := run(t.Context(), t.Output(), "run", s)
 			assert.T(t, err == nil, err)
 			checkFalsified(t, h)
 		})
@@ -96,7 +96,7 @@ func TestInARow(t *testing.T) {
 			if failed.Err() != nil {
 				return nil
 			}
-			_, err := runToVerdict(t.Context(), os.Stdout, fmt.Sprintf("run %d", i+1), s)
+			_, err := run(t.Context(), os.Stdout, fmt.Sprintf("run %d", i+1), s)
 			if err == nil {
 				passed.Add(1)
 			}
@@ -108,21 +108,8 @@ func TestInARow(t *testing.T) {
 	assert.T(t, err == nil, err)
 }
 
-// maxTries limits how often a scenario runs without a verdict. A wrong history can look so, too.
-const maxTries = 4
-
-// runToVerdict runs a scenario until it passes or fails.
-func runToVerdict(ctx context.Context, out io.Writer, name string, s scenario) (h *history, err error) {
-	for range maxTries {
-		if h, err = run(ctx, out, name, s); !errors.Is(err, errNoVerdict) {
-			break
-		}
-	}
-	return h, err
-}
-
 // run runs a scenario, and prints a line about it. Unless it passes, it keeps a folder with the
-// history, the logs and the journals.
+// history, the logs and the journals. No run is repeated.
 func run(ctx context.Context, out io.Writer, name string, s scenario) (*history, error) {
 	dir, err := os.MkdirTemp("", "etcd-robustness-")
 	if err != nil {
@@ -132,7 +119,9 @@ func run(ctx context.Context, out io.Writer, name string, s scenario) (*history,
 	begin := time.Now()
 	h, err := record(ctx, dir, s)
 	var log bytes.Buffer
-	err = h.judge(err, &log)
+	if err == nil {
+		err = h.validate(&log)
+	}
 	line := fmt.Sprintf("%s, %s, %.1f s: %s; %v", name, s.name, time.Since(begin).Seconds(),
 		strings.Join(h.happened, ", "), h.count())
 	if err == nil {
@@ -140,10 +129,6 @@ func run(ctx context.Context, out io.Writer, name string, s scenario) (*history,
 		return h, os.RemoveAll(dir)
 	}
 
-	verdict := "FAIL"
-	if errors.Is(err, errNoVerdict) {
-		verdict = "void"
-	}
-	fmt.Fprintf(io.MultiWriter(out, &log), "%s %s\n     %v\n     The report is in %s\n", verdict, line, err, dir)
+	fmt.Fprintf(io.MultiWriter(out, &log), "FAIL %s\n     %v\n     The report is in %s\n", line, err, dir)
 	return h, errors.Join(err, h.save(dir), os.WriteFile(filepath.Join(dir, "checker.log"), log.Bytes(), 0o666))
 }

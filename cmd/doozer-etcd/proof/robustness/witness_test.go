@@ -25,18 +25,11 @@ type change struct {
 	Revoked int64 // the lease that has ended at this revision, or 0
 }
 
-// witness records all changes by one watch.
+// witness records all changes by one watch, which has to outlast all faults and compactions.
 type witness struct {
 	mu      sync.Mutex
 	changes []change
 	ended   error
-}
-
-// compactedError says that the witness has fallen behind a compaction.
-type compactedError struct{ rev int64 }
-
-func (e compactedError) Error() string {
-	return fmt.Sprintf("the watch of the witness has ended as compacted at revision %d", e.rev)
 }
 
 // newWitness watches all keys from the first revision, until ctx ends.
@@ -57,8 +50,8 @@ func newWitness(ctx context.Context, c *clientv3.Client) (*witness, error) {
 func (w *witness) note(a *clientv3.WatchResponse) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.ended = a.Err(); a.CompactRevision != 0 {
-		w.ended = compactedError{a.CompactRevision}
+	if err := a.Err(); err != nil {
+		w.ended = fmt.Errorf("the watch of the witness has ended: %w", err)
 	}
 	for i, ev := range a.Events {
 		if i == 0 || ev.Kv.ModRevision != a.Events[i-1].Kv.ModRevision {

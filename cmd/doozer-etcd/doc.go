@@ -1,7 +1,7 @@
 // Doozer-etcd offers etcd's API, version 3, in front of a Doozer cluster. It has no state of its
 // own, so any number of these programs can serve the same keys, and clients can change between
-// them. "doozer-etcd -h" explains its flags, and doc/etcd.md lists the calls and the differences
-// from etcd.
+// them. "doozer-etcd -h" explains its flags, and doc/etcd-api.md lists the calls and the
+// differences from etcd.
 //
 // # Keys
 //
@@ -47,5 +47,5 @@
 // A node keeps a limited history, and reads and watches of earlier revisions fail as if etcd had
 // compacted these. A watch continues if the keys show what it has missed: see watch_older.go. A
 // Compact also writes its revision to a file next to the keys, and all doozer-etcd refuse earlier
-// revisions from then on.
+// revisions from then on. Watches that have begun continue.
 package main

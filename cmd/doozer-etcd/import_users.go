@@ -39,7 +39,8 @@ func (a accounts) warning() string {
 		return ""
 	}
 	return "the import does not copy etcd's " + strings.Join(left, " and ") +
-		`. Create them with "doozer user add", and start doozer-etcd with -users-only.` +
+		`. Create them with "doozer user add", give the nodes a secret,` +
+		" and start a separate doozer-etcd with -users-only." +
 		" Otherwise each program that reaches its port can read and write all keys"
 }
 

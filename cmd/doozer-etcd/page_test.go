@@ -14,24 +14,26 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-const page = repository + "/doc/etcd.md"
-
 // pageCommand is a command on the page, with the output that follows it there.
 type pageCommand struct{ line, output string }
 
-func pageCommands(t *testing.T) (all []pageCommand) {
+// pageCommands returns the commands of pages of the manual, also those in the steps of a list.
+func pageCommands(t *testing.T, pages ...string) (all []pageCommand) {
 	t.Helper()
-	testenv.TrackFile(t, page)
-	text, err := os.ReadFile(page)
-	assert.Equal(t, nil, err)
-	for _, m := range regexp.MustCompile(`(?m)^    \$ (.*)\n((?:    [^$].*\n)*)`).FindAllStringSubmatch(string(text),
-		-1) {
-		all = append(all, pageCommand{m[1], strings.ReplaceAll(m[2], "    ", "")})
+	command := regexp.MustCompile(`(?m)^ {4,}\$ (.*)\n((?:    [^$].*\n)*)`)
+	for _, page := range pages {
+		page = filepath.Join(repository, "doc", page)
+		testenv.TrackFile(t, page)
+		text, err := os.ReadFile(page)
+		assert.Equal(t, nil, err)
+		for _, m := range command.FindAllStringSubmatch(string(text), -1) {
+			all = append(all, pageCommand{m[1], strings.ReplaceAll(m[2], "    ", "")})
+		}
 	}
 	return all
 }
 
-// TestPage types the commands of doc/etcd.md, with other addresses.
+// TestPage types the commands of the pages about etcd's API, with other addresses.
 func TestPage(t *testing.T) {
 	t.Parallel()
 	testenv.NeedsTool(t, "etcdctl")
@@ -41,7 +43,7 @@ func TestPage(t *testing.T) {
 	addr, err := testcluster.FreeAddr()
 	assert.Equal(t, nil, err)
 	env := append(os.Environ(), "ETCDCTL_API=3", "PATH="+folder+":"+os.Getenv("PATH"))
-	etcd, node := startEtcd(t), ""
+	etcd, node, empty := startEtcd(t), "", ""
 	var server *testcluster.Process
 	start := func(line, cluster string) *testcluster.Process {
 		line = strings.NewReplacer("./bin/", "", "127.0.0.1:2379", addr, "10.0.0.5:2379", etcd,
@@ -60,7 +62,7 @@ func TestPage(t *testing.T) {
 		assert.Equal(t, nil, p.Await(patientContext(t), condition, done), p.Stderr.String())
 	}
 
-	for _, c := range pageCommands(t) {
+	for _, c := range pageCommands(t, "etcd.md", "etcd-api.md", "etcd-move.md") {
 		line, background := strings.CutSuffix(c.line, " &")
 		setting, isSetting := strings.CutPrefix(line, "export ")
 		switch {
@@ -80,14 +82,12 @@ func TestPage(t *testing.T) {
 				return strings.Contains(server.Stderr.String(), "doozer-etcd serves")
 			})
 		case strings.Contains(line, " import "):
-			_, other := startNodeIn(t, env)
-			p := start(line, other)
-			await(p, "it follows", func() bool { return strings.Contains(p.Stderr.String(), "has all changes") })
+			if empty == "" {
+				_, empty = startNodeIn(t, env)
+			}
+			p, want := start(line, empty), importSays(line)
+			await(p, want, func() bool { return strings.Contains(p.Stdout.String()+p.Stderr.String(), want) })
 			p.Stop()
-			finish := start(line+" -finish", other)
-			<-finish.Ended()
-			assert.T(t, strings.HasPrefix(finish.Stdout.String(), "both sides are equal"), finish.Stdout.String(),
-				finish.Stderr.String())
 		case strings.Contains(line, " make-mirror "):
 			p, target := start(line, node), dialClient(t, etcd)
 			await(p, "the other side has the key", func() bool {
@@ -101,4 +101,15 @@ func TestPage(t *testing.T) {
 			assert.T(t, c.output == "" || c.output == p.Stdout.String(), line, p.Stdout.String())
 		}
 	}
+}
+
+// importSays returns what a step of an import prints when it has done its work.
+func importSays(line string) string {
+	switch {
+	case strings.HasSuffix(line, " -dry-run"):
+		return " to add, "
+	case strings.HasSuffix(line, " -finish"):
+		return "both sides are equal"
+	}
+	return "the import has all changes of etcd"
 }

@@ -2,9 +2,11 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"log/slog"
 	"math"
+	"os"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -12,19 +14,37 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// The table of doc/operations.md.
+// doc/limits.md has the tree that each amount of memory allows, and a rule that gives enough
+// memory for every tree.
 func TestDivide(t *testing.T) {
-	for _, c := range []struct{ mebibytes, own, shared int64 }{
-		{512, 122, 61},
-		{1024, 274, 162},
-		{2048, 579, 366},
-		{4096, 1000, 854},
-		{32768, 1000, 1000},
-	} {
-		own := divideMemory(memoryLimit{Bytes: c.mebibytes << 20})
-		shared := divideMemory(memoryLimit{Bytes: c.mebibytes << 20, Shared: true})
-		assert.Equal(t, []int64{c.own, c.shared}, []int64{own.tree / 1e6, shared.tree / 1e6}, c.mebibytes)
+	const path = "../../doc/limits.md"
+	text, err := os.ReadFile(path)
+	assert.Equal(t, nil, err)
+	trees := func(bytes int64) (shared, own int64) {
+		return divideMemory(memoryLimit{Bytes: bytes, Shared: true}).tree, divideMemory(memoryLimit{Bytes: bytes}).tree
 	}
+	size := func(bytes int64) string {
+		return strings.Replace(fmt.Sprintf("%d MB", bytes/1e6), "1000 MB", "1 GB", 1)
+	}
+
+	for name, mebibytes := range map[string]int64{
+		"512 MiB": 512, "1 GiB": 1024, "2 GiB": 2048, "4 GiB": 4096, "5 GiB": 5120,
+	} {
+		shared, own := trees(mebibytes << 20)
+		row := fmt.Sprintf("\n| %s | %s | %s |\n", name, size(shared), size(own))
+		assert.T(t, bytes.Contains(text, []byte(row)), path, "lacks", row)
+	}
+
+	assert.T(t, bytes.Contains(text, []byte("4.5 times the size of the tree, and 512 MiB more")))
+	assert.T(t, bytes.Contains(text, []byte("3 times and 512 MiB are enough")))
+	for tree := int64(0); tree <= maxTree; tree += 10e6 {
+		shared, _ := trees(tree*9/2 + 512<<20)
+		_, own := trees(tree*3 + 512<<20)
+		assert.T(t, shared >= tree && own >= tree, tree, shared, own)
+	}
+
+	shared, own := trees(32 << 30)
+	assert.Equal(t, []int64{maxTree, maxTree}, []int64{shared, own})
 	assert.T(t, divideMemory(memoryLimit{}).tree == 0)
 }
 

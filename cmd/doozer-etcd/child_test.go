@@ -174,7 +174,7 @@ func tlsOf(t *testing.T, f secure.Files) *tls.Config {
 }
 
 // The node waits for a port that is in use, replaces a child that is killed, and shows all of it.
-// When the node is killed, the child ends.
+// When the node is killed, the child ends, even if it hangs.
 func TestNodeKeepsChildRunning(t *testing.T) {
 	t.Parallel()
 	addr, err := testcluster.FreeAddr()
@@ -204,6 +204,7 @@ func TestNodeKeepsChildRunning(t *testing.T) {
 	assert.Equal(t, nil, putAs(t, dialChild(t, addr, nil), "", ""))
 
 	pid := n.childPID()
+	assert.Equal(t, nil, syscall.Kill(pid, syscall.SIGSTOP))
 	n.Signal(syscall.SIGKILL)
 	n.await("the end of the child", func() bool {
 		line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // it is empty for a zombie

@@ -2,7 +2,7 @@
 // process of its own, so gRPC stays out of the node, and its failures cannot end the node.
 //
 // The node writes [Settings] to the child's standard input, as a line of JSON. So no secret is on a
-// command line or in an environment. The input stays open, and its end tells the child to end: also
+// command line or in an environment. The input stays open, and its end tells the child to end. So
 // a node that is killed leaves no child behind. The child writes a [Report] to its standard output
 // each second, as a line of JSON, and logs to the node's standard error.
 //

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"runtime"
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
@@ -24,9 +25,9 @@ type Program struct {
 }
 
 const (
-	endWithin   = 5 * time.Second  // until a child that was asked to end is killed; it gives its calls 2 s
+	endWithin   = 5 * time.Second  // until a child that does not end is killed; its calls get 2 s
 	checkWithin = 30 * time.Second // for a child that only checks its settings
-	maxReport   = 4 << 20          // bytes. A longer report and all later ones are dropped, so the child counts as silent
+	maxReport   = 4 << 20          // bytes. After a longer report, the child counts as silent
 )
 
 // Check returns an error if the program is missing, or refuses the settings.
@@ -50,7 +51,10 @@ func (p Program) Run(ctx context.Context, s Settings, hear func(Report)) error {
 		return err
 	}
 
+	runtime.LockOSThread() // so the thread lives as long as the child
+	defer runtime.UnlockOSThread()
 	cmd := exec.CommandContext(ctx, path, Arg)
+	cmd.SysProcAttr = dieWithThread()
 	cmd.Env, cmd.Stderr, cmd.WaitDelay = p.Env, p.LogFile, endWithin
 	stdin, err := cmd.StdinPipe()
 	if err != nil {

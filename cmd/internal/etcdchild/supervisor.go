@@ -109,7 +109,7 @@ func (s *Supervisor) noteEnd(why error) (steady, news bool) {
 	defer s.mu.Unlock()
 	served := s.report.URL != ""
 	steady, news = s.age >= steadyAge, served || why.Error() != s.lastEnd
-	if served {
+	if served && !steady {
 		s.crashes++
 	}
 	s.report, s.age, s.silence, s.lastEnd = Report{}, 0, 0, why.Error()

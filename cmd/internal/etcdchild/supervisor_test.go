@@ -80,6 +80,14 @@ func TestCrashLoopIsOneProblem(t *testing.T) {
 	})
 }
 
+func TestEndOfSteadyChildBeginsNoCrashLoop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		short := reports(serving, 5*time.Second)
+		s, _ := supervise(t, reports(serving, 70*time.Second), short, short, reports(serving, time.Hour))
+		assert.Equal(t, proto.EtcdStatus{Serves: true, URL: "http://a:1", Version: "v1", Restarts: 3}, s.after(90))
+	})
+}
+
 func TestFailedStartsAreLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, log := supervise(t, failsToStart)

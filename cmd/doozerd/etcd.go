@@ -25,8 +25,9 @@ type etcdOptions struct {
 	flags string // further flags of doozer-etcd
 }
 
-// validateEtcd checks the settings of etcd's port. doozer-etcd checks those in -etcdflags.
-func (opt *options) validateEtcd() error {
+// placeEtcd checks the settings of etcd's port. doozer-etcd checks those in -etcdflags. An address
+// without a host gets that of -l, so the port is open to no further networks.
+func (opt *options) placeEtcd() error {
 	switch {
 	case opt.etcd == etcdOptions{}:
 		return nil
@@ -36,8 +37,14 @@ func (opt *options) validateEtcd() error {
 		return errors.New("-etcdcerts needs -tlsclients: without that, clients present no certificate")
 	}
 
-	if _, err := hostport.HostOf(opt.etcd.addr); err != nil {
+	host, err := hostport.HostOf(opt.etcd.addr)
+	if err != nil {
 		return fmt.Errorf("-etcd: %w", err)
+	}
+	if host == "" {
+		_, port, _ := net.SplitHostPort(opt.etcd.addr)
+		host, _, _ = net.SplitHostPort(opt.peer.Addr) // the node checks -l
+		opt.etcd.addr = net.JoinHostPort(host, port)
 	}
 	for _, own := range []string{opt.peer.Addr, opt.web, opt.dns.Addr} {
 		if sharePort(opt.etcd.addr, own) {
@@ -121,14 +128,14 @@ func (opt *options) warnOfOpenEtcd(log *slog.Logger) {
 	open := opt.peer.Secrets.Everybody() == access.Write && !opt.peer.ClientKeys
 	if open && isLocal(opt.peer.Addr) && !isLocal(opt.etcd.addr) {
 		log.Warn("other machines can read and write all of etcd's keys, although -l is only for this machine: "+
-			"set "+access.RWVariable+", or give -etcd the host 127.0.0.1", "etcd", opt.etcd.addr)
+			"set "+access.RWVariable+", or leave out the host of -etcd", "etcd", opt.etcd.addr)
 	}
 }
 
 // etcdPart runs doozer-etcd from the time when the node first serves. Until then the port is
 // closed, so that clients use their other endpoints. It ends after the node, so it serves during a
-// hand-over. Its failures never end the node, because the cluster needs that more. A nil etcdPart
-// does nothing.
+// hand-over. Its failures never end the node, because the majority may depend on the node. A nil
+// etcdPart does nothing.
 type etcdPart struct {
 	opt     *options
 	program etcdchild.Program

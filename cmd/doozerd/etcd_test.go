@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"io"
+	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -24,6 +26,29 @@ func TestWrongEtcdSettings(t *testing.T) {
 		_, err := parseSettings(strings.Fields(flags), io.Discard)
 		assert.T(t, err != nil && strings.Contains(err.Error(), want), flags, err)
 	}
+}
+
+// Only a host in -etcd opens its port to networks that cannot reach the node.
+func TestEtcdHasHostOfNode(t *testing.T) {
+	for flags, want := range map[string]string{
+		"-etcd :2379":                         "127.0.0.1:2379",
+		"-etcd :2379 -l 10.0.0.1:8046":        "10.0.0.1:2379",
+		"-etcd :2379 -l [::1]:8046":           "[::1]:2379",
+		"-etcd :2379 -l :1 -advertise a:1":    ":2379",
+		"-etcd 0.0.0.0:2379 -l 10.0.0.1:8046": "0.0.0.0:2379",
+	} {
+		opt, err := parseSettings(strings.Fields(flags), io.Discard)
+		assert.Equal(t, nil, err, flags)
+		assert.Equal(t, want, opt.etcd.addr, flags)
+	}
+}
+
+// Only doozer-etcd has the code of gRPC and of etcd.
+func TestNodeLinksNoGRPC(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", ".").CombinedOutput()
+	assert.Equal(t, nil, err, string(out))
+	assert.T(t, strings.Contains(string(out), "/etcdchild\n"), string(out))
+	assert.Equal(t, "", regexp.MustCompile(`.*(grpc|go\.etcd\.io).*`).FindString(string(out)))
 }
 
 // Programs of etcd have to log in unless everyone may write at the node.

@@ -164,7 +164,8 @@ func (opt *options) addAccessFlags(fs *flag.FlagSet) {
 // addEtcdFlags adds the flags for the port of etcd's clients.
 func (opt *options) addEtcdFlags(fs *flag.FlagSet) {
 	fs.StringVar(&opt.etcd.addr, "etcd", "",
-		"serve etcd's clients at this `address`, as in :2379. doozerd runs doozer-etcd for that, which has to be installed. "+
+		"serve etcd's clients at this `address`, as in :2379. Without a host, it has that of -l. "+
+			"doozerd runs doozer-etcd for that, which has to be installed. "+
 			"The node's TLS and -tlsclients hold there, too, and with secrets programs have to log in (default: no such port)")
 	fs.BoolVar(&opt.etcd.certs, "etcdcerts", false,
 		"let a client certificate replace the login at -etcd: every certificate of -tlsca can then read and write all of etcd's keys. It needs -tlsclients")
@@ -242,7 +243,7 @@ func (opt *options) validate() error {
 
 	dns := opt.dns.Config
 	dns.Addr = cmp.Or(dns.Addr, ":0") // its other settings are checked without -dns, too
-	return cmp.Or(opt.placePage(), opt.validateEtcd(), dns.Check(), cfg.Check())
+	return cmp.Or(opt.placePage(), opt.placeEtcd(), dns.Check(), cfg.Check())
 }
 
 // placePage sets the page's address from -w, or else from the host of -l.

@@ -48,7 +48,7 @@ func TestImageWithEtcd(t *testing.T) {
 	}
 	want := strings.NewReplacer(
 		" /bin/\n", " $TARGETPLATFORM/doozer-etcd /bin/\n",
-		":8080\n", ":8080 DOOZERD_ETCD=0.0.0.0:2379\n",
+		":8080\n", ":8080 DOOZERD_ETCD=:2379\n",
 		" 8080\n", " 8080 2379\n",
 	).Replace(instructions("Containerfile"))
 	assert.Equal(t, want, instructions("etcd/Containerfile.node"))

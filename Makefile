@@ -286,7 +286,7 @@ man:
 
 # Write the plain manifests for Kubernetes from the Helm chart, and copy the alerts into it (needs helm).
 manifests:
-	NO_SKIP=1 $(GO) test -count=1 ./doc/kubernetes -run TestGeneratedFiles -update
+	NO_SKIP=1 $(GO) test -count=1 ./doc/kubernetes -run TestGenerated -update
 
 # Regenerate the messages from the .proto files (needs protoc).
 proto:

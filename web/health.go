@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,6 +60,18 @@ func readinessChecks(st *proto.Status) []check {
 	return checks
 }
 
+// etcdCheck returns the check of the port for etcd's clients. A node without that port fails it.
+func etcdCheck(st *proto.EtcdStatus) check {
+	c := check{name: "etcd"}
+	switch {
+	case st == nil:
+		c.why = "the node runs without -etcd"
+	case !st.Serves:
+		c.why = cmp.Or(st.Problem, "doozer-etcd starts")
+	}
+	return c
+}
+
 func (rq *request) isVerbose() bool { return rq.r.URL.Query().Has("verbose") }
 
 // serveLive reports whether the node's loop answers. A node that has ended is alive: its process
@@ -84,8 +97,8 @@ func (rq *request) statusInTime() (*proto.Status, error) {
 	return rq.cfg.Node.Status(ctx)
 }
 
-// serveReady reports whether reads and writes work. With ?verbose it lists the checks, and
-// then the verdict.
+// serveReady reports whether reads and writes work. With ?etcd, the port for etcd's clients has to
+// serve, too. With ?verbose it lists the checks, and then the verdict.
 func (rq *request) serveReady() error {
 	var checks []check
 	st, err := rq.statusInTime()
@@ -96,6 +109,9 @@ func (rq *request) serveReady() error {
 		checks = []check{{name: "loop", why: err.Error()}}
 	default:
 		checks = readinessChecks(st)
+		if rq.r.URL.Query().Has("etcd") {
+			checks = append(checks, etcdCheck(st.Etcd))
+		}
 	}
 
 	status, text, list := http.StatusOK, "ok\n", ""

@@ -117,6 +117,31 @@ func TestHealth(t *testing.T) {
 	}
 }
 
+// etcd's port counts for the readiness only if the request asks for that.
+func TestReadyForEtcd(t *testing.T) {
+	for want, port := range map[string]*proto.EtcdStatus{
+		"[+]etcd ok": {Serves: true},
+		"[-]etcd failed: the node runs without -etcd": nil,
+		"[-]etcd failed: doozer-etcd starts":          {},
+		"[-]etcd failed: the port is in use":          {Problem: "the port is in use"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			st := threeMembers()
+			st.Etcd = port
+			s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: told{status: st}})
+			assert.Equal(t, nil, err)
+			ask := func(path string) *httptest.ResponseRecorder {
+				w := httptest.NewRecorder()
+				s.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost"+path, nil))
+				return w
+			}
+			assert.Equal(t, http.StatusOK, ask("/readyz").Code, want)
+			assert.Equal(t, want == "[+]etcd ok", ask("/readyz?etcd").Code == http.StatusOK, want)
+			assert.T(t, strings.Contains(ask("/readyz?etcd&verbose").Body.String(), want+"\n"), want)
+		})
+	}
+}
+
 // Profiles are served only if they are enabled, and only to this machine.
 func TestProfiles(t *testing.T) {
 	st := newWriter(t, store.Config{}).Store

@@ -29,8 +29,8 @@ const patience = 4 * time.Minute
 
 // The tests that need a kube-apiserver share one, and each has a namespace.
 func TestWithAPIServer(t *testing.T) {
+	testenv.NeedsTool(t, "helm", "kubectl", "kube-apiserver", "etcd") // first, so that make test names them
 	testenv.SkipIfShort(t)
-	testenv.NeedsTool(t, "helm", "kubectl", "kube-apiserver", "etcd")
 	trackChart(t)
 	config := startAPIServer(t)
 	newTools(t, config, "default").kubectl("apply", "-f", "testdata/prometheus-kinds.yaml")
@@ -146,7 +146,6 @@ func newTools(t *testing.T, config, namespace string) *tools {
 
 // newOfflineTools returns the tools for commands that need no server.
 func newOfflineTools(t *testing.T) *tools {
-	testenv.SkipIfShort(t)
 	testenv.NeedsTool(t, "helm")
 	trackChart(t)
 	return newTools(t, t.TempDir()+"/none", "default")

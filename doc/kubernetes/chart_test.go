@@ -8,11 +8,14 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // A bad value makes no object, and the error names it.
 func TestBadValues(t *testing.T) {
 	k := newOfflineTools(t)
+	testenv.SkipIfShort(t)
 	k.helm("lint --strict chart")
 	const ownTLS = "tls.enabled=true,tls.existingSecret=own,"
 	for values, cause := range map[string]string{

@@ -124,6 +124,20 @@ func testPodsWithEtcd(k *tools) {
 	})
 	c.remove(all[0])
 	c.checkLogin()
+
+	// A pod whose port does not work is not ready. So Kubernetes would replace no further one.
+	k.helm("upgrade doozer chart --reuse-values --set etcd.flags={-mistyped}")
+	c.load()
+	broken := c.begin(nodes, 0)
+	ofNode := broken.container.ReadinessProbe
+	ofNode.HTTPGet.Path = "/readyz"
+	c.await(broken.Process, "its node is ready", func() bool { return c.passes(broken, ofNode) })
+	assert.T(t, !c.passes(broken, broken.container.ReadinessProbe))
+	c.remove(broken)
+	k.helm("rollback doozer")
+	c.load()
+	c.ready(c.begin(nodes, 0))
+	c.checkLogin()
 }
 
 // importKey copies a key from an etcd, by the command in the manual.

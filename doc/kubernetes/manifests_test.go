@@ -13,28 +13,33 @@ import (
 
 var update = flag.Bool("update", false, "write the generated files")
 
-// The plain manifests are what the chart makes, and the chart has the alerts of doc/prometheus.
-func TestGeneratedFiles(t *testing.T) {
+// The plain manifests are what the chart makes.
+func TestGeneratedManifests(t *testing.T) {
 	k := newOfflineTools(t)
 	render := func(template string) string {
 		text := k.helm("template doozer chart -f plain-values.yaml --show-only templates/" + template)
 		return "# \"make manifests\" generates this file from the Helm chart.\n" +
 			regexp.MustCompile(`(?m)\A---\n|^(# Source: .*)?\n`).ReplaceAllString(text, "")
 	}
+	checkGenerated(t, "doozer.yaml", "# A cluster of three nodes, each with a journal on a volume of its own. "+
+		"doc/kubernetes.md explains it.\n"+render("nodes.yaml"))
+	checkGenerated(t, "doozer-etcd.yaml", "# etcd's API for the programs of a namespace, in front of the cluster of "+
+		"doozer.yaml. doc/etcd.md explains it.\n"+render("etcd.yaml"))
+}
 
-	for path, want := range map[string]string{
-		"doozer.yaml": "# A cluster of three nodes, each with a journal on a volume of its own. " +
-			"doc/kubernetes.md explains it.\n" + render("nodes.yaml"),
-		"doozer-etcd.yaml": "# etcd's API for the programs of a namespace, in front of the cluster of doozer.yaml. " +
-			"doc/etcd.md explains it.\n" + render("etcd.yaml"),
-		"chart/alerts.yml": "# \"make manifests\" copies this file from doc/prometheus, because a chart cannot " +
-			"read files outside its folder.\n" + readFile(t, "../prometheus/alerts.yml"),
-	} {
-		if *update {
-			writeFile(t, path, want, 0o644)
-		} else if readFile(t, path) != want {
-			t.Errorf("doc/kubernetes/%s is out of date: run make manifests", path)
-		}
+// The chart has the alerts of doc/prometheus.
+func TestGeneratedAlerts(t *testing.T) {
+	checkGenerated(t, "chart/alerts.yml", "# \"make manifests\" copies this file from doc/prometheus, because a chart "+
+		"cannot read files outside its folder.\n"+readFile(t, "../prometheus/alerts.yml"))
+}
+
+// checkGenerated checks the text of a file, or writes it with -update.
+func checkGenerated(t *testing.T, path, want string) {
+	t.Helper()
+	if *update {
+		writeFile(t, path, want, 0o644)
+	} else if readFile(t, path) != want {
+		t.Errorf("doc/kubernetes/%s is out of date: run make manifests", path)
 	}
 }
 

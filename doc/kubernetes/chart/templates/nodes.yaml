@@ -109,7 +109,8 @@ spec:
           resources: {{- toYaml . | nindent 12 }}
           {{- end }}
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: {{ include "doozer.scheme" . | upper }}}
+            {{- /* With ?etcd, an upgrade that breaks etcd's port stops at the first pod. */}}
+            httpGet: {path: {{ if $etcd }}"/readyz?etcd"{{ else }}/readyz{{ end }}, port: http, scheme: {{ include "doozer.scheme" . | upper }}}
             periodSeconds: 2
             timeoutSeconds: 2
           livenessProbe:

@@ -113,3 +113,18 @@ func TestWaitsForNews(t *testing.T) {
 		assert.Equal(t, asked, zone.ms["a"].WaitsForNews("b", asked))
 	}
 }
+
+// TestLateAnswersDelayNoRead: the far member's read waits for what the nearest member had seen.
+// Repeated answers, and those beyond a majority, may name newer writes.
+func TestLateAnswersDelayNoRead(t *testing.T) {
+	c, _ := newRegions(t)
+	m := c.ms["c"]
+	c.drop = func(ID, ID, *Message) bool { return true }
+	m.Read(c.now, 1)
+	c.run()
+	q, first := m.reading.questions[0], m.applied+1
+	for i, from := range []ID{"b", "b", "a"} {
+		m.Step(c.now, from, []Message{{Kind: Seen, Num: q.num, Lo: first + int64(i)}})
+	}
+	assert.Equal(t, first, q.point)
+}

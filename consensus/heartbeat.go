@@ -72,7 +72,8 @@ func (m *Machine) beatInterval() int64 {
 
 // grantsAreFast reports whether grants arrive soon enough for half as many heartbeats. While this
 // node reads, each heartbeat requests a read lease, which counts for 0.675 fill from then on. The
-// next one comes fill/2 later, and its grant must arrive before the read lease ends.
+// next one comes fill/2 later, and its grant must arrive before the read lease ends. A distant
+// member has longer read leases.
 func (m *Machine) grantsAreFast() bool {
 	return m.health.nearest.usual <= int64(m.cfg.Fill)/16
 }

@@ -24,7 +24,7 @@ import (
 // that of it than of the other one. A member is slow after four measurements in a row, and quick
 // again after 16 times fill without any. Where nodes wait for answers, fill stands for 2.5 times
 // the longest way to a healthy member, if that is more. With Config.PreferReads far members count
-// as quick, and read leases are as long as their ways need.
+// as quick.
 //
 // Safety does not depend on paces. A read lease ends as any other does, next only grows, and a
 // member forwards writes as a follower does.

@@ -76,17 +76,17 @@ func (m *Machine) sendQuestion(q *question) {
 	}
 }
 
-// onSeen counts an answer.
+// onSeen counts an answer, if the question needs it. Each later answer would raise the point to a
+// newer write, and keep the reads waiting. Ignoring one is safe, since it could have been lost.
 func (m *Machine) onSeen(x *node, msg *Message) {
 	for _, q := range m.reading.questions {
 		if q.num != msg.Num {
 			continue
 		}
-		q.point = max(q.point, msg.Lo)
-		if !slices.Contains(q.answers, x) {
-			q.answers = append(q.answers, x)
+		if !slices.Contains(q.answers, x) && !m.answersSuffice(q) {
+			q.point, q.answers = max(q.point, msg.Lo), append(q.answers, x)
+			m.answerReads()
 		}
-		m.answerReads()
 		return
 	}
 }
@@ -139,11 +139,11 @@ func (m *Machine) endReads(keys []uint64, status Status) {
 	}
 }
 
-// repeatQuestions repeats the questions without sufficient answers after fill/4: an answer may be
-// lost, or the members may have changed.
+// repeatQuestions repeats the questions without sufficient answers when these are overdue: an
+// answer may be lost, or the members may have changed.
 func (m *Machine) repeatQuestions() {
 	for _, q := range m.reading.questions {
-		if !m.answersSuffice(q) && m.now-q.asked > int64(m.cfg.Fill)/4 {
+		if !m.answersSuffice(q) && m.now-q.asked > m.repeatAfter(0, nil) {
 			m.sendQuestion(q)
 		}
 	}

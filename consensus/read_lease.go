@@ -43,6 +43,11 @@ const ClockError = 0.1
 // s was chosen, and h's own highestVoted includes s. A vote of g that does not name h proves that g
 // did not hold h: any later grant of g says a value that includes s, and any earlier one has ended.
 //
+// The argument needs no particular L, and no agreement on it. Each grant carries its own L, h
+// counts no more than that, and g never shortens a hold (TestReadLeaseOutlastsAShorterOne). So L
+// may follow the measured way between the two, may change with each grant, and may be shorter at a
+// released node. A wrong measurement costs only time: see readLeaseLength.
+//
 // A silent holder delays writes by at most L(1 + e). So g grants read leases only to a healthy
 // member that hears, and is heard by, all other healthy ones (TestNoReadLeaseForTheDeaf), for which
 // no write would wait, and to none while a mutation is stuck.
@@ -125,23 +130,43 @@ func (m *Machine) onReadLeaseRequest(x *node, at int64) {
 		x.held.seen = m.highestVoted // a renewal repeats this value
 	}
 
-	length := m.readLeaseLength()
+	length := m.readLeaseLength(x)
 	x.held.until = max(x.held.until, m.now+scaleDuration(length, 1+ClockError))
 	m.leases.holdsAny = true
 	m.send(x, Message{Kind: Grant, Num: at, Lo: x.held.seen, Round: int64(length)})
 }
 
-// MaxDistantLease limits a read lease that is longer than Config.ReadLease because members are far
-// apart. It is enough for a way of 320 ms there and back.
-const MaxDistantLease = 600 * time.Millisecond
+// The limits of a read lease that is longer than Config.ReadLease because members are far apart. A
+// recovery has to wait until a silent member has stopped reading. Released nodes wait for 500 ms,
+// and for longer only if they prefer reads. So neither limit may grow.
+const (
+	MaxDefaultLease = 400 * time.Millisecond // enough for a way of 320 ms there and back
+	MaxDistantLease = 600 * time.Millisecond // with Config.PreferReads
+)
 
-// readLeaseLength returns the length of a read lease. If distant members are to have read leases,
-// it is long enough to arrive there, and to count until the next one arrives.
-func (m *Machine) readLeaseLength() time.Duration {
-	if !m.cfg.PreferReads {
+// readLeaseLength returns the length of the read leases between this node and x. Between regions, a
+// read lease has to arrive, and then to count until the next one arrives.
+func (m *Machine) readLeaseLength(x *node) time.Duration {
+	if !m.distance.distant && !m.isLongWay(x.answers.way) {
 		return m.cfg.ReadLease
 	}
-	return max(m.cfg.ReadLease, min(MaxDistantLease, time.Duration(m.health.farthest)/8*15))
+	limit := MaxDefaultLease
+	if m.cfg.PreferReads {
+		limit = MaxDistantLease
+	}
+	return max(m.cfg.ReadLease, min(limit, m.cfg.ReadLease+time.Duration(x.answers.way)/2*3))
+}
+
+// isInReach reports whether x is near enough for a read lease, which has to arrive before it ends.
+// A far member must be so near that one of the usual length would. Otherwise the first writes after
+// a pause would wait long for its vote, and for longer after its death. So would the writes after
+// its return, while its pace is not known.
+func (m *Machine) isInReach(x *node) bool {
+	length := m.readLeaseLength(x)
+	if x.judged > quick || x.outlying || x.times.count < len(x.times.last) && !m.cfg.PreferReads {
+		length = m.cfg.ReadLease
+	}
+	return x.answers.way < scaleDuration(length, 1-ClockError)
 }
 
 func scaleDuration(d time.Duration, by float64) int64 { return int64(float64(d) * by) }
@@ -154,7 +179,7 @@ func (m *Machine) mayHoldReadLease(x *node) bool {
 	if m.now < m.leases.grantAfter || m.mutationStuck() || !m.inAllConfigs(x) || !m.isMember(m.self) || m.isSuspect(x) {
 		return false
 	}
-	if x.pace >= awaited || x.answers.way >= scaleDuration(m.readLeaseLength(), 1-ClockError) {
+	if x.pace >= awaited || !m.isInReach(x) {
 		return false // writes would wait for x, or the grant would arrive too late
 	}
 	for _, y := range m.nodes {
@@ -181,7 +206,7 @@ func (m *Machine) onGrant(x *node, msg *Message) {
 		x.times.add(m.now - msg.Num)
 		x.answers = x.times.usualAndWay()
 	}
-	until := msg.Num + scaleDuration(min(time.Duration(msg.Round), m.readLeaseLength()), 1-ClockError)
+	until := msg.Num + scaleDuration(min(time.Duration(msg.Round), m.readLeaseLength(x)), 1-ClockError)
 	if until <= max(msg.Num, x.granted.until) {
 		return
 	}

@@ -28,7 +28,13 @@ func (m *Machine) Retire() time.Duration {
 	if m.cfg.ReadLease <= 0 || len(m.currentConfig().nodes) == 1 {
 		return 0
 	}
-	return time.Duration(scaleDuration(m.readLeaseLength(), 1+ClockError) + m.health.farthest)
+	length := m.cfg.ReadLease
+	for _, x := range m.nodes {
+		if m.hearsFrom(x) && m.isMember(x) {
+			length = max(length, m.readLeaseLength(x))
+		}
+	}
+	return time.Duration(scaleDuration(length, 1+ClockError) + m.health.farthest)
 }
 
 // Abstain ends this node's votes for new mutations of other members. It returns the highest seqn at

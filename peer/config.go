@@ -369,10 +369,11 @@ func (cfg *Config) newIdentity(addr string) *handshake.Identity {
 // readersEnd returns how long a member may read from memory after a majority of the others has
 // ended.
 func (cfg *Config) readersEnd() time.Duration {
+	longest := consensus.MaxDefaultLease
 	if cfg.Prefer == PreferReads {
-		return max(cfg.Fill, consensus.MaxDistantLease*5/4)
+		longest = consensus.MaxDistantLease
 	}
-	return cfg.Fill
+	return max(cfg.Fill, longest*5/4) // the clocks of both nodes may be wrong
 }
 
 // usesSeeds reports whether the node finds or founds its cluster by the addresses in Attach.

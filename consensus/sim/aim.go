@@ -10,7 +10,7 @@ import (
 // The faults in this file aim at one rule each. The first ones test read leases: they affect a node
 // with a read lease while others write, and read there when a mistake would be visible.
 
-// readLeaseLength returns the length of a read lease.
+// readLeaseLength returns the usual length of a read lease. Between regions it is longer.
 func (p *Params) readLeaseLength() int64 {
 	if p.ReadLease > 0 {
 		return min(p.ReadLease, p.Fill)
@@ -31,7 +31,8 @@ func (c *Cluster) lastMoment(w *node) {
 		}
 	}
 
-	c.faultFor(2*c.p.readLeaseLength(), c.isolateNode(h, true, true)...)
+	length := max(c.p.readLeaseLength(), h.until-h.clock(c.now)+c.p.wayBetween(w.index, h.index))
+	c.faultFor(2*length, c.isolateNode(h, true, true)...)
 	c.after(c.p.DelayHi, func() {
 		left := int64(float64(h.until-1-h.clock(c.now)) / h.rate)
 		if left <= 0 {

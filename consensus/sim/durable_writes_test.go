@@ -56,9 +56,9 @@ func TestMainWriterNominates(t *testing.T) {
 	assert.T(t, write <= 80, write)
 }
 
-// TestDeathsBetweenRegions: all sites write every 20 ms, and one falls silent. If that is the far
-// one, the others do not pause. Otherwise they pause for less than a second, and only writes that
-// were forwarded to the dead member fail, within that time.
+// TestDeathsBetweenRegions: all sites read, and write every 20 ms. One falls silent. If that is
+// the far one, the others do not pause. Otherwise they pause for less than a second, and only
+// writes that were forwarded to the dead member fail, within that time.
 func TestDeathsBetweenRegions(t *testing.T) {
 	for _, tt := range []struct {
 		trips  [][]int64
@@ -70,6 +70,7 @@ func TestDeathsBetweenRegions(t *testing.T) {
 		for dead, limit := range tt.pauses {
 			h := newJournaledSites(t, 1, tt.trips)
 			h.writeEvery(20*ms, 3*time.Second)
+			h.startReaders(3*time.Second, func(int, int64) {})
 			h.advance(t, time.Second)
 			died := h.c.Now()
 			h.c.Kill(dead, true)
@@ -257,12 +258,17 @@ func (h *journaledSites) writeEvery(interval int64, d time.Duration) {
 // startWriters lets sites write at random times, rate times a second each, whatever the answers
 // take.
 func (h *journaledSites) startWriters(rate float64, d time.Duration, sites ...int) {
+	h.atRandomTimes(rate, d, sites, h.write)
+}
+
+// atRandomTimes calls do for each living one of the sites, rate times a second.
+func (h *journaledSites) atRandomTimes(rate float64, d time.Duration, sites []int, do func(site int)) {
 	over := h.c.Now() + int64(d)
 	var next func(site int)
 	next = func(site int) {
 		h.c.After(int64(h.rand.ExpFloat64()/rate*float64(time.Second)), func() {
 			if h.c.Now() < over && !h.c.nodes[site].dead {
-				h.write(site)
+				do(site)
 				next(site)
 			}
 		})

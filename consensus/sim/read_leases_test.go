@@ -124,6 +124,18 @@ func TestScriptReadLeaseGap(t *testing.T) {
 	assert.Equal(t, write.mut.id, read.got[0].val)
 }
 
+// setWorstClocks gives a holder the slowest possible clock, and all other nodes the fastest.
+func (c *Cluster) setWorstClocks(holder int) {
+	for i, n := range c.nodes {
+		rate := 1 + consensus.ClockError
+		if i == holder {
+			rate = 1 - consensus.ClockError
+		}
+		n.offset += int64((n.rate - rate) * float64(c.now))
+		n.rate = rate
+	}
+}
+
 // TestScriptClocks isolates a holder with the slowest possible clock, while its grantors have the
 // fastest. One of them writes when their holds end, and the holder receives reads until its read
 // lease ends. The write starts at different times.
@@ -134,14 +146,7 @@ func TestScriptClocks(t *testing.T) {
 		p.DelayLo, p.DelayHi, p.TickLo, p.TickHi = 10*us, 20*us, 50*us, 100*us
 		p.ReadLease, p.PDirect, p.LeaseIdle = p.Fill, 1, always
 		c := newScript(p)
-		for i, n := range c.nodes {
-			rate := 1 + consensus.ClockError
-			if i == 0 {
-				rate = 1 - consensus.ClockError
-			}
-			n.offset += int64((n.rate - rate) * float64(c.now))
-			n.rate = rate
-		}
+		c.setWorstClocks(0)
 
 		c.run(c.now+100*ms, nil)
 		h := c.nodes[0]

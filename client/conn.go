@@ -36,6 +36,7 @@ type openRequest struct {
 	sink
 	isStream  bool // there are several answers; a flag marks the last one
 	follows   bool // it waits for changes, and its sink is a changeFollower
+	past      bool // the node's journal may have to answer it
 	noRepeat  bool // the request must not be sent to another node
 	valueSize int  // bytes of its values
 }
@@ -146,6 +147,7 @@ func (c *conn) sendRequest(ctx context.Context, q *request, s sink, many bool) (
 				sink:      s,
 				isStream:  many,
 				follows:   q.info.Does == verbs.Follows,
+				past:      q.msg.GetPast() || q.msg.Time != nil,
 				noRepeat:  !q.repeatable(),
 				valueSize: q.valueSize(),
 			})

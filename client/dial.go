@@ -150,8 +150,7 @@ func (d *dialer) dialOne(ctx context.Context, addr string) attempt {
 // dialOver is dialOne for a link that has begun.
 func (d *dialer) dialOver(ctx context.Context, l *link) attempt {
 	addr := l.addr
-	late := fmt.Errorf("%s: no answer within %v", addr, answerTimeout)
-	ctx, cancel := context.WithTimeoutCause(ctx, answerTimeout, late)
+	ctx, cancel := withAnswerTimeout(ctx, addr)
 	defer cancel()
 	nc, err := l.await(ctx)
 	if err != nil {
@@ -171,6 +170,11 @@ func (d *dialer) dialOver(ctx context.Context, l *link) attempt {
 		return attempt{addr: addr, err: err}
 	}
 	return a
+}
+
+// withAnswerTimeout returns a context that ends when the node at addr has had its time to answer.
+func withAnswerTimeout(ctx context.Context, addr string) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, answerTimeout, fmt.Errorf("%s: no answer within %v", addr, answerTimeout))
 }
 
 // handshake asks for the node's id, presents the secret, calls Config.Admit, and asks about the

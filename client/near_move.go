@@ -45,6 +45,7 @@ func (cm *connManager) awaitNearerNode(ctx context.Context, cn *conn) *conn {
 		if !sleep(ctx, jitter(pause)+rand.N(cn.spreadTime()+1)) {
 			return nil
 		}
+		cn.askProgress() // a near node may have started a moment ago, with no earlier history
 		if distance = cn.measureDistance(ctx, distance); distance <= nearMargin {
 			return nil
 		}
@@ -59,11 +60,11 @@ func (cm *connManager) awaitNearerNode(ctx context.Context, cn *conn) *conn {
 func (cm *connManager) findNearerNode(ctx context.Context, cn *conn, distance time.Duration) *conn {
 	isFit := func(next *conn) bool {
 		return next.id != cn.id && cm.isOurs(next) && cm.nodes.isRegistered(next.id) &&
-			next.measureDistance(ctx, distance)+nearMargin < distance && !cn.isListing()
+			next.measureDistance(ctx, distance)+nearMargin < distance && !cn.isInLongRead()
 	}
 	// The present node comes first, so it wins against all that are equally near.
 	addrs := append([]string{cn.addr}, cm.nodes.withoutFailed(cm.nodes.dialOrder(cn))...)
-	for len(addrs) > 1 && !cn.isListing() {
+	for len(addrs) > 1 && !cn.isInLongRead() {
 		winner, links := cm.dialer.survey(ctx, addrs)
 		cm.dialer.dropLinks(links)
 		if winner <= 0 {
@@ -91,13 +92,13 @@ func (c *conn) measureDistance(ctx context.Context, known time.Duration) time.Du
 	return known
 }
 
-// isListing reports whether the node is sending a list, such as that of Walk. It keeps the revision
-// for that, and other nodes may no longer have it. So the client does not leave without need.
-func (c *conn) isListing() bool {
+// isInLongRead reports whether the node is sending a list, such as that of Walk, or reading its
+// journal. Other nodes may not have that revision, and would begin again. So the client stays.
+func (c *conn) isInLongRead() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, open := range c.requests {
-		if open.isStream && !open.follows {
+		if open.past || open.isStream && !open.follows {
 			return true
 		}
 	}

@@ -3,9 +3,11 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
 	"net"
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -47,6 +49,8 @@ type distantCluster struct {
 	*fakeCluster
 	trips map[string]time.Duration
 	noise time.Duration // each round trip takes up to so much longer
+
+	keepalive time.Duration // of its clients
 }
 
 // withDistances runs a test in virtual time. a, b and c are round trips in milliseconds.
@@ -76,7 +80,7 @@ func (c slowConn) Write(b []byte) (int, error) {
 
 // connect returns a client that knows all nodes.
 func (w *distantCluster) connect() *Client {
-	return w.client(Config{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		trip := func() time.Duration { return w.trips[addr] + rand.N(w.noise+1) }
 		if !sleep(ctx, trip()) {
 			return nil, ctx.Err()
@@ -86,7 +90,8 @@ func (w *distantCluster) connect() *Client {
 			return nil, err
 		}
 		return slowConn{nc, trip}, nil
-	}}, "a:1", "b:1", "c:1")
+	}
+	return w.client(Config{DialContext: dial, Keepalive: w.keepalive}, "a:1", "b:1", "c:1")
 }
 
 // choices connects so many clients, and counts them by their nodes.
@@ -233,5 +238,89 @@ func TestSubstituteIsAnotherNode(t *testing.T) {
 		defer cn.close(ErrClosed)
 		assert.Equal(t, "b:1", cn.addr)
 		assert.Equal(t, before, w.got("a:1", proto.Request_SELF))
+	})
+}
+
+// atSecondNearest returns a client at b:1. The nearer a:1 works again from now on.
+func (w *distantCluster) atSecondNearest() *Client {
+	w.do("a:1", func(a *fakeMember) { a.refuse = true })
+	c := w.connect()
+	w.do("a:1", func(a *fakeMember) { a.refuse = false })
+	return c
+}
+
+// A journal may take long to answer, and that of the near node may not go back so far.
+func TestClientStaysWhileJournalIsRead(t *testing.T) {
+	for _, read := range []func(context.Context, *Client){
+		func(ctx context.Context, c *Client) { c.Get(ctx, "/f", Past(1)) },
+		func(ctx context.Context, c *Client) { c.RevAt(ctx, time.Now()) },
+		func(ctx context.Context, c *Client) { c.LastChange(ctx, "/f") },
+	} {
+		withDistances(t, 0, 20, 70, func(t *testing.T, w *distantCluster) {
+			c := w.atSecondNearest()
+			defer c.Close()
+			w.do("b:1", func(b *fakeMember) {
+				b.answer = func(q *proto.Request) []*proto.Response {
+					if q.GetPast() || q.Time != nil {
+						return []*proto.Response{}
+					}
+					return nil
+				}
+			})
+			ctx, endRead := context.WithCancel(t.Context())
+			go read(ctx, c)
+			time.Sleep(2 * lastLook)
+			assert.Equal(t, "b:1", dialedAddr(c))
+
+			endRead()
+			time.Sleep(lastLook + time.Second)
+			assert.Equal(t, "a:1", dialedAddr(c))
+		})
+	}
+}
+
+// A near node that has just started has no earlier history. So a quiet watch continues there from
+// the present, also without the questions of Config.Keepalive.
+func TestQuietWatchMovesFromThePresent(t *testing.T) {
+	withDistances(t, 0, 20, 70, func(t *testing.T, w *distantCluster) {
+		w.keepalive = -1
+		c := w.atSecondNearest()
+		defer c.Close()
+		w.do("b:1", func(b *fakeMember) {
+			b.answer = func(q *proto.Request) []*proto.Response {
+				if q.GetVerb() != proto.Request_PROGRESS {
+					return nil
+				}
+				return []*proto.Response{eventFor(q, 3, "", "", 50)}
+			}
+		})
+		var from int64
+		w.do("a:1", func(a *fakeMember) {
+			a.answer = func(q *proto.Request) []*proto.Response {
+				if q.GetPath() == "/quiet" {
+					from = q.GetRev()
+				}
+				return nil
+			}
+		})
+		go c.Wait(t.Context(), "/quiet", 1)
+		time.Sleep(2 * lastLook)
+		w.do("a:1", func(*fakeMember) { assert.Equal(t, int64(51), from) })
+	})
+}
+
+// A net.Dialer divides the time until the deadline among the addresses of a name. Without one it
+// would wait for the first address alone.
+func TestDialContextHasDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := Config{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			if end, _ := ctx.Deadline(); time.Until(end) != answerTimeout {
+				t.Error("the deadline is", end)
+			}
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}}
+		_, err := cfg.Dial(t.Context(), "a:1,b:1")
+		assert.Equal(t, 2, strings.Count(fmt.Sprint(err), "no answer within 5s"), err)
 	})
 }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import http.server
 import json
 import queue
@@ -115,18 +116,49 @@ def check_way_back() -> None:
         repeat(lambda: None, until=lambda: next_nearest.asked and mirror.problem is None)
 
         own.state, own.asked, next_nearest.state = "near", [], "far"
+        db.nodes.choice._quickest[1] = 600
         skip(_choice.LAST_LOOK)
         revs = iter(range(6, 10_000))
         repeat(lambda: next_nearest.events.put(f": up to here\nid: {next(revs)}\n\n"), until=lambda: own.asked)
         assert (own.asked, next_nearest.asked, far.asked, mirror.problem) == (["/v1/watch"], ["/v1/watch"], [], None)
 
 
+def check_late_answers() -> None:
+    """A client stays at its node when that answers late, and another one is no quicker than it has been."""
+    own, other = Node("near"), Node("far")
+    db = doozer.Client([own.url, other.url], timeout=600)
+    db.walk("/*")
+    db.nodes.choice._quickest[0] = db.nodes.choice._margin + 1e-6
+    own.state, other.state = "far", "near"
+
+    def ask_later() -> None:
+        skip(_choice.LAST_LOOK / 10)
+        db.walk("/*")
+
+    repeat(ask_later, until=lambda: other.probes > 3)
+    assert not other.asked
+
+
+async def check_close() -> None:
+    """No look for a nearer node outlives a client for asyncio."""
+    nodes = [Node("near"), Node("far")]
+    async with doozer.AsyncClient([node.url for node in nodes], timeout=600) as db:
+        db.nodes.choice._margin = 0
+        await db.walk("/*")
+        nodes[0].state = "far"
+        skip(_choice.LAST_LOOK)
+        await db.walk("/*")
+        assert len(asyncio.all_tasks()) > 1
+    assert len(asyncio.all_tasks()) == 1, asyncio.all_tasks()
+
+
 def main() -> None:
     """Run all checks."""
     ignore_stalls()
     _choice.SURVEY_TIME = vars(sys.modules["doozer._nodes"])["SURVEY_TIME"] = 60
-    for check in (check_rule, check_first_request, check_no_probes, check_way_back):
+    for check in (check_rule, check_first_request, check_no_probes, check_way_back, check_late_answers):
         check()
+    asyncio.run(check_close(), debug=False)  # that would report the skipped time
     print("all is well")
 
 

@@ -14,7 +14,7 @@ export class Choice {
 
   private readonly ring: number[];
   private winner: number | undefined; // of the latest survey
-  private readonly close = new Set<number>(); // the nodes that have answered within the margin: no node can beat them
+  private readonly quickest = new Map<number, number>(); // the milliseconds of each node's quickest win
   private readonly failed = new Map<number, number>(); // when each node has last failed
   private isDue = true; // the next attempt begins with a survey
   private calmUntil = -Infinity; // a failure before that time causes no survey
@@ -66,14 +66,23 @@ export class Choice {
 
   /** Looks for a nearer node in the background, if the first one is far and the time for that has come. */
   lookAround(): void {
-    if (performance.now() < this.lookAt || this.close.has(this.first) || this.ring.length === 1) return;
+    if (performance.now() < this.lookAt || this.distanceOf(this.first) <= this.margin || this.ring.length === 1) return;
     this.planLook(Math.min(2 * this.lookPause, lastLook));
     void this.look();
   }
 
   /** Returns whether a watch should leave a node for the first one. */
   isTooFar(node: number): boolean {
-    return node !== this.first && this.first === this.winner && !this.close.has(node);
+    return this.first === this.winner && this.isNearer(this.first, node);
+  }
+
+  /** Returns the best time of a node, because load only adds time. */
+  private distanceOf(node: number): number {
+    return this.quickest.get(node) ?? Infinity;
+  }
+
+  private isNearer(node: number, other: number): boolean {
+    return this.distanceOf(node) + this.margin < this.distanceOf(other);
   }
 
   /** Sets the time of the next look for a nearer node. It is random, so that clients do not act together. */
@@ -92,12 +101,11 @@ export class Choice {
     this.beginWith(winner);
   }
 
-  /** Moves only if two surveys in a row say so: a single answer may be late by chance. */
+  /** Moves only to a node that beats the best time of the first one. So answers that are late by chance soon stop causing moves. */
   private async look(): Promise<void> {
     const { first } = this;
-    let winner = await this.survey();
-    if (winner !== undefined && winner !== first) winner = await this.survey();
-    if (winner !== undefined && this.first === first) this.adopt(winner);
+    const winner = await this.survey();
+    if (winner !== undefined && this.first === first && (winner === first || this.isNearer(winner, first))) this.adopt(winner);
   }
 
   /** Returns a near node that is ready. The first node wins against all that are equally near. */
@@ -105,7 +113,7 @@ export class Choice {
     const now = performance.now();
     const nodes = this.order().filter((node) => node === this.first || now - (this.failed.get(node) ?? -Infinity) >= avoidTime);
     const found = await survey(this.isReady, nodes, this.margin, surveyTime);
-    if (found && found.took <= this.margin) this.close.add(found.node);
+    if (found) this.quickest.set(found.node, Math.min(this.distanceOf(found.node), found.took));
     return found?.node;
   }
 }

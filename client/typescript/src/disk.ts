@@ -38,7 +38,7 @@ const maxLinks = 40; // on the way to a file, as with the kernel
 const abandoned = 600_000; // milliseconds after which a temporary file is no longer that of a running program
 
 /** Imports a module of Node.js. Its name is no constant, so that bundlers for browsers do not look for it. */
-const importBuiltin = (name: string) => import(/* webpackIgnore: true */ /* @vite-ignore */ name);
+export const importBuiltin = (name: string) => import(/* webpackIgnore: true */ /* @vite-ignore */ name);
 
 async function loadSystem(): Promise<System> {
   try {

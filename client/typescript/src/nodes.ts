@@ -2,6 +2,7 @@ import { pauseAfterRound } from "./backoff.js";
 import { Choice } from "./choice.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
 import { Exchange, NoAnswer, Stream } from "./exchange.js";
+import { isReady } from "./probe.js";
 import { sleep } from "./time.js";
 import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
 
@@ -152,20 +153,6 @@ export class Nodes {
     }
     for (const late of tooLate.values()) if (attempt >= 2 * count) throw late;
     throw mayBeDone ? new OutcomeUnknown(last.detail, last.code, last.status, last.reason) : last;
-  }
-}
-
-/** Returns whether reads and writes work at a node. The answer needs no other node, so its time shows the distance. */
-async function isReady(url: string, signal: AbortSignal): Promise<boolean> {
-  const exchange = new Exchange(signal, maxPatience, Infinity);
-  try {
-    const answer = await exchange.fetch(url + "/readyz", {});
-    await bodyOf(answer, exchange);
-    return answer.status === 200;
-  } catch {
-    return false;
-  } finally {
-    exchange.close();
   }
 }
 

@@ -97,7 +97,7 @@ async function checkCall(test, closed) {
   const urls = Array(test.nodes ?? 1).fill(url);
   if (test.before) urls.unshift(test.before === "CLOSED" ? closed : test.before);
   const client = new doozer.Client(urls, { timeout: 1000 * (test.timeout ?? 30) });
-  Object.assign(client.nodes.choice, { first: 0, prepare() {} }); // without probes
+  Object.assign(client.nodes.choice, { first: 0, prepare() {}, lookAround() {} }); // without probes
   const [name, ...args] = test.call;
   const call = () => (name === "watch" ? client.watch(args[0], { rev: args[1] }).next() : client[name](...args));
   const begun = performance.now();

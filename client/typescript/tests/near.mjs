@@ -1,6 +1,7 @@
 // Check how the client chooses a near node. The arguments are the table and the module of the rule. See web/webtest/near_test.go.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { Socket } from "node:net";
 import { Client } from "doozer-client";
 import { FakeNode, until } from "./fake_node.mjs";
 import { ignoreStalls, skip } from "./stalls.mjs";
@@ -79,6 +80,7 @@ await withNodes(["near", "far", "far"], async (connect, own, next, far) => {
   await until("the mirror is at the next node", () => next.stream && !mirror.problem);
 
   [own.state, own.asked, next.state] = ["near", [], "far"];
+  db.nodes.choice.quickest.set(1, 600_000);
   skip(30_000);
   await until("the mirror is back", () => {
     assert.equal(mirror.problem, undefined);
@@ -87,5 +89,42 @@ await withNodes(["near", "far", "far"], async (connect, own, next, far) => {
   });
   assert.deepEqual([own.count("/v1/watch"), own.count("/v1/walk"), next.count("/v1/walk"), far.asked], [1, 0, 0, []]);
   mirror.close();
+});
+
+// A client stays at its node when that answers late, and another one is no quicker than it has been.
+await withNodes(["near", "far"], async (connect, own, other) => {
+  const db = connect();
+  await db.walk("/m/*");
+  db.nodes.choice.quickest.set(0, db.nodes.choice.margin + 0.001);
+  [own.state, other.state] = ["far", "near"];
+  for (let i = 0; i < 4; i++) {
+    await db.nodes.choice.look();
+    await db.walk("/m/*");
+  }
+  assert.ok(other.probes > 0);
+  assert.deepEqual(other.asked, []);
+});
+
+// No attempt to connect to a machine that is switched off stays behind. It would keep the program from ending.
+await withNodes(["far", "near"], async (connect, off) => {
+  /** @type {Socket[]} */
+  const attempts = [];
+  const { port } = new URL(String(off.url));
+  const real = Socket.prototype.connect;
+  /** @this {Socket} @param {[{ port: number }]} given */
+  function connectOrHang(given) {
+    if (String(given[0].port) !== port) return Reflect.apply(real, this, [given]);
+    attempts.push(this);
+    return this;
+  }
+  Object.assign(Socket.prototype, { connect: connectOrHang });
+  const db = connect();
+  Object.assign(db.nodes.choice, { ring: [0, 1], first: 0 });
+  await db.walk("/m/*");
+  Object.assign(Socket.prototype, { connect: real });
+  assert.deepEqual(
+    attempts.map(({ destroyed }) => destroyed),
+    [true],
+  );
 });
 console.log("all is well");

@@ -9,6 +9,7 @@ import weakref
 from collections.abc import AsyncIterator, Coroutine, Generator, Sequence
 from typing import Any, TypeVar
 
+from ._choice import LOOK_JOB
 from ._client import BaseClient, Entry, File, Stat, Step, Walk
 from ._errors import DoozerError
 from ._health import HealthCheck
@@ -77,7 +78,8 @@ class AsyncClient(BaseClient, _Closing):
         tls: ssl.SSLContext | None = None,
         timeout: float = 10.0,
     ) -> None:
-        super().__init__(urls, secret, tls, timeout, Tasks())
+        self._tasks = Tasks()
+        super().__init__(urls, secret, tls, timeout, self._tasks)
         self._opened: weakref.WeakSet[_Closing] = weakref.WeakSet()  # what runs is referenced by its task
 
     async def _begin_session(self) -> BaseSession:
@@ -178,6 +180,7 @@ class AsyncClient(BaseClient, _Closing):
 
         async def close_all() -> None:
             await asyncio.gather(*[opened.close() for opened in self._opened])
+            await self._tasks.stop_jobs(LOOK_JOB)
 
         await self._runtime.finish(close_all())
 

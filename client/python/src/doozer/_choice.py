@@ -14,6 +14,7 @@ SURVEY_TIME = 1.0  # seconds for a survey at most, and the least pause between t
 AVOID_TIME = 10.0  # seconds for which a node that has failed is not probed
 FIRST_LOOK = 8.0  # the longest pause, in seconds, before a client at a far node looks for a nearer one
 LAST_LOOK = 30.0  # that pause doubles up to this
+LOOK_JOB = "doozer-look"  # the name of the thread or task of such a look
 POLL = 0.002  # seconds after which a request checks again whether the survey of another one has ended
 
 
@@ -30,7 +31,7 @@ class Choice:
         self._ring = random.sample(range(count), count)
         self.first = self._ring[0]
         self._winner: int | None = None  # of the latest survey
-        self._close: set[int] = set()  # the nodes that have answered within the margin: no node can beat them
+        self._quickest = [inf] * count  # the seconds of each node's quickest win. Load only adds time, so that is its distance
         self._failed: dict[int, float] = {}  # when each node has last failed
         self._is_due = True  # the next attempt begins with a survey
         self._calm_until = -inf  # a failure before that time causes no survey
@@ -83,21 +84,22 @@ class Choice:
 
     def look_around(self) -> None:
         """Look for a nearer node in the background, if the first one is far and the time for that has come."""
-        if time.monotonic() >= self._look_at and self.first not in self._close and len(self._ring) > 1:
+        if time.monotonic() >= self._look_at and self._quickest[self.first] > self._margin and len(self._ring) > 1:
             self._plan_look(min(2 * self._look_pause, LAST_LOOK))
-            try_to_spawn(self._runtime, self._look())
+            try_to_spawn(self._runtime, self._look(), LOOK_JOB)
 
     def is_too_far(self, node: int) -> bool:
         """Return whether a watch should leave a node for the first one."""
-        return node != self.first == self._winner and node not in self._close
+        return self.first == self._winner and self._is_nearer(self.first, node)
+
+    def _is_nearer(self, node: int, other: int) -> bool:
+        return self._quickest[node] + self._margin < self._quickest[other]
 
     async def _look(self) -> None:
-        """Move only if two surveys in a row say so: a single answer may be late by chance."""
+        """Move only to a node that beats the best time of the first one. So answers that are late by chance soon stop causing moves."""
         first = self.first
         winner = await self._survey(SURVEY_TIME)
-        if winner not in (None, first):
-            winner = await self._survey(SURVEY_TIME)
-        if winner is not None and self.first == first:
+        if winner is not None and self.first == first and (winner == first or self._is_nearer(winner, first)):
             self._winner = winner
             self.begin_with(winner)
 
@@ -109,6 +111,5 @@ class Choice:
         if found is None:
             return None
         winner, took = found
-        if took <= self._margin:
-            self._close.add(winner)
+        self._quickest[winner] = min(self._quickest[winner], took)
         return winner

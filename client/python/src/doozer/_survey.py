@@ -78,7 +78,7 @@ async def survey(runtime: Runtime, is_ready: Callable[[int], Work[bool]], nodes:
                     await changed.until(partial(has_more_than, known), min(step.pause, end - now))
             for _ in range(step.begin):
                 begun.append(time.monotonic())
-                if (job := try_to_spawn(runtime, measure(len(jobs)))) is None:
+                if (job := try_to_spawn(runtime, measure(len(jobs)), "doozer-probe")) is None:
                     return None
                 jobs.append(job)
     finally:
@@ -88,10 +88,10 @@ async def survey(runtime: Runtime, is_ready: Callable[[int], Work[bool]], nodes:
             await job.stop()
 
 
-def try_to_spawn(runtime: Runtime, work: Work[object]) -> Job | None:
+def try_to_spawn(runtime: Runtime, work: Work[object], name: str) -> Job | None:
     """Begin work in the background, or return None if there can be no more threads, as at the end of the interpreter."""
     try:
-        return runtime.spawn(work, "doozer-survey")
+        return runtime.spawn(work, name)
     except RuntimeError:
         work.close()
         return None

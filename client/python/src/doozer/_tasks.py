@@ -195,7 +195,7 @@ class Tasks(Runtime):
     """Runs each job in a task of the present event loop."""
 
     def __init__(self) -> None:
-        self._running: set[asyncio.Future[Any]] = set()  # the loop has only weak references to tasks
+        self._running: set[asyncio.Task[Any]] = set()  # the loop has only weak references to tasks
 
     def signal(self) -> Signal:
         return _Signal()
@@ -208,6 +208,12 @@ class Tasks(Runtime):
 
     def spawn(self, work: Work[object], name: str) -> Job:
         return _Task(self._begin(work, name))
+
+    async def stop_jobs(self, name: str) -> None:
+        """Cancel the jobs with a name in the present event loop, and wait for their end."""
+        for task in list(self._running):
+            if task.get_name() == name and task.get_loop() is asyncio.get_running_loop():
+                await _Task(task).stop()
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)

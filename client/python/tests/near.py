@@ -117,7 +117,7 @@ def check_way_back() -> None:
 
         own.state, own.asked, next_nearest.state = "near", [], "far"
         db.nodes.choice._quickest[1] = 600
-        skip(_choice.LAST_LOOK)
+        skip(_choice.AVOID_TIME)  # less than the silence that ends a watch
         revs = iter(range(6, 10_000))
         repeat(lambda: next_nearest.events.put(f": up to here\nid: {next(revs)}\n\n"), until=lambda: own.asked)
         assert (own.asked, next_nearest.asked, far.asked, mirror.problem) == (["/v1/watch"], ["/v1/watch"], [], None)

@@ -4,4 +4,4 @@ description: A Doozer cluster of three or five durable nodes, with etcd's API as
 home: https://github.com/ha/doozer/blob/main/doc/kubernetes.md
 keywords: [doozer, etcd, coordination]
 kubeVersion: ">=1.21.0-0"
-version: "1.0.0"
+version: "1.1.0"

@@ -6,9 +6,10 @@ package consensus
 // forward.go). On one machine and across zones no member is distant.
 //
 // On a long line, one lost packet holds up all later ones for more than a round trip. So a distant
-// member sends few packets that nobody waits for: half as many heartbeats, and nothing early to a
-// member that has a nearer majority (see isNeededBy). And the member that nominates forwarded
-// writes relays what their sender needs to apply them, so that they depend on one long line only.
+// member sends few packets that nobody waits for: half as many heartbeats, still fewer on the busy
+// lines of a far member (see mayOmitBeat), and nothing early to a member that has a nearer majority
+// (see isNeededBy). And the member that nominates forwarded writes relays what their sender needs
+// to apply them, so that they depend on one long line only.
 //
 // Safety does not depend on this file. It only selects among messages that are always correct.
 
@@ -61,6 +62,19 @@ func (m *Machine) WaitsForNews(id ID, asked bool) bool {
 
 // isNeededBy reports whether x may wait for this node, because it has no majority with quicker ones.
 func (m *Machine) isNeededBy(x *node) bool { return m.paceBy(x, m.self) == quick }
+
+// mayOmitBeat reports whether a message that was just sent to x can stand in for a heartbeat. It
+// shows that this node lives, but it renews no read lease. So one of the two must judge the other
+// one as awaited, which then gets no read lease, and is not needed for one.
+func (m *Machine) mayOmitBeat(x *node) bool {
+	withoutLeases := x.judged == awaited || m.paceBy(x, m.self) == awaited
+	return withoutLeases && m.isLongWay(x.answers.way) &&
+		m.now-x.sentAt < m.busyBeatInterval() && m.now-x.beatAt < omittedBeats*m.busyBeatInterval()
+}
+
+// omittedBeats is the time, in busy intervals, for which heartbeats may be omitted. So a distant
+// member still sends every fourth one, for the measurements and reports.
+const omittedBeats = 7
 
 // chooseRelays is called with each heartbeat.
 func (m *Machine) chooseRelays() {

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -127,4 +128,92 @@ func TestLateAnswersDelayNoRead(t *testing.T) {
 		m.Step(c.now, from, []Message{{Kind: Seen, Num: q.num, Lo: first + int64(i)}})
 	}
 	assert.Equal(t, first, q.point)
+}
+
+// TestOmittedBeats: a message stands in for a heartbeat only on a long line without read leases,
+// and only for a while.
+func TestOmittedBeats(t *testing.T) {
+	c, pass := newRegions(t)
+	for key := range uint64(20) {
+		c.propose("a", key+1)
+		pass(30 * time.Millisecond)
+	}
+	fill := int64(DefaultFill)
+	for _, tt := range []struct {
+		from, to   ID
+		sent, beat int64 // so long ago
+		omitted    bool
+	}{
+		{"a", "c", ms, fill / 2, true},
+		{"c", "a", ms, fill / 2, true},
+		{"a", "b", ms, fill / 2, false}, // both are near
+		{"b", "c", ms, fill / 2, false}, // neither writes
+		{"a", "c", fill / 3, fill / 2, false},
+		{"a", "c", ms, 2 * fill, false},
+	} {
+		m := c.ms[tt.from]
+		x := m.byID[tt.to]
+		x.sentAt, x.beatAt = m.now-tt.sent, m.now-tt.beat
+		assert.Equal(t, tt.omitted, m.mayOmitBeat(x), tt)
+	}
+}
+
+// TestMembersThatForwardToEachOther: each one nominates what it receives, so no mutation circles.
+func TestMembersThatForwardToEachOther(t *testing.T) {
+	c, pass := newRegions(t)
+	b, far := c.ms["b"], c.ms["c"]
+	b.self.slowSince, b.forwards.via = 1, b.byID["c"]
+	c.propose("b", 1)
+	c.propose("c", 2)
+	pass(time.Millisecond)
+	assert.T(t, b.forwards.writesTo.id == "c" && far.forwards.writesTo.id == "b")
+	pass(400 * time.Millisecond)
+	c.mustEnd("b", 1, OK)
+	c.mustEnd("c", 2, OK)
+	assert.T(t, b.forwards.lastNum == 1 && far.forwards.lastNum == 1)
+}
+
+// TestMainWriterChangesRarely: a share of the writes between the two limits changes nothing.
+func TestMainWriterChangesRarely(t *testing.T) {
+	var d distance
+	for _, step := range []struct {
+		percent int64
+		main    bool
+	}{{70, false}, {80, true}, {70, true}, {55, false}, {70, false}} {
+		for range 10 * fadingBeats {
+			d.all, d.own = d.all+4*weightOfWrite, d.own+4*weightOfWrite*step.percent/100
+			d.judgeWriters()
+		}
+		assert.Equal(t, step.main, d.mainWriter, step)
+	}
+}
+
+// TestCutOffMemberKeepsItsForwards: a member that hears nobody cannot tell that its target is dead,
+// and its mutations may still succeed.
+func TestCutOffMemberKeepsItsForwards(t *testing.T) {
+	c, pass := newRegions(t)
+	c.propose("c", 1)
+	pass(time.Millisecond)
+	back := c.now + int64(time.Second)
+	c.passApart(time.Second, func(from, to ID) int64 {
+		if from != to && (from == "c" || to == "c") {
+			return back
+		}
+		return c.now
+	}, func() {})
+	pass(time.Second)
+	c.mustEnd("c", 1, OK)
+}
+
+// TestHighLoadSharesNoVotes: under a high load the processors count for more than the ways.
+func TestHighLoadSharesNoVotes(t *testing.T) {
+	for _, writes := range []int64{lowLoad, lowLoad + 1} {
+		c, _ := newRegions(t)
+		m := c.ms["b"]
+		m.writes[1] = writes
+		s := m.win.hi - m.win.hi%3 // of a
+		m.Step(c.now, "a", []Message{{Kind: Nominate, Lo: s, Hi: s + 1, Round: 1, Value: []byte{1}, Flag: true}})
+		shared := slices.ContainsFunc(m.byID["c"].out, func(msg Message) bool { return msg.Kind == Vote })
+		assert.Equal(t, writes <= lowLoad, shared, writes)
+	}
 }

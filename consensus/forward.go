@@ -5,6 +5,13 @@ import (
 	"slices"
 )
 
+// A forwarded mutation is applied at most once. Its sender gives it to one member at a time, under
+// a new number, and again only after that member has refused the number. The member takes each
+// number once, and refuses only what is not in the log and never will be. Without an answer the
+// outcome is unknown, and the mutation is not sent again. A member nominates or refuses what it
+// takes, and never passes it on, so there are no chains or cycles, whatever the members believe of
+// each other. For the order of the mutations see chooseNominator.
+
 // forwards is the part of a Machine with the mutations that another node nominates for this one's
 // clients.
 type forwards struct {

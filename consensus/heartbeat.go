@@ -121,7 +121,7 @@ func (m *Machine) onBeat(x *node, msg *Message) {
 
 // sendBeat queues a heartbeat for x.
 func (m *Machine) sendBeat(x *node) {
-	x.wantBeat = false
+	x.wantBeat, x.beatAt = false, m.now
 	m.send(x,
 		Message{
 			Kind:   Beat,
@@ -166,7 +166,9 @@ func (m *Machine) sendDueBeats() {
 	m.reviewForwardTarget()
 	m.chooseRelays()
 	for _, x := range m.nodes {
-		m.sendBeat(x)
+		if !same || !m.mayOmitBeat(x) {
+			m.sendBeat(x)
+		}
 	}
 }
 

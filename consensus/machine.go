@@ -462,7 +462,7 @@ func (m *Machine) Take(out *Output) {
 		if !x.urgent {
 			continue
 		}
-		x.out, x.spare, x.urgent = x.spare, x.out, false
+		x.out, x.spare, x.urgent, x.sentAt = x.spare, x.out, false, m.now
 		out.Messages = append(out.Messages, Outbound{To: x.id, Msgs: x.spare})
 	}
 }

@@ -10,6 +10,8 @@ type node struct {
 	vouched bool  // the tree has its address
 	since   int64 // when it became a member; until the others report on it, it is not considered partitioned
 	heard   int64 // when its last message arrived
+	sentAt  int64 // when this node last sent it a message
+	beatAt  int64 // when this node last sent it a heartbeat
 	out     []Message
 	urgent  bool      // out has messages that cannot wait: see sendLater
 	spare   []Message // the driver uses this buffer until the next Take

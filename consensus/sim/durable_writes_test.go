@@ -128,15 +128,19 @@ func TestHeldUpLines(t *testing.T) {
 	}
 }
 
-// TestFewPacketsOnLongLines: a far member sends a heartbeat each fill/2, and shares no vote with
-// members that have a nearer majority.
+// TestFewPacketsOnLongLines: a far member sends a heartbeat each fill/2, and fewer while all write.
+// It shares no vote with members that have a nearer majority.
 func TestFewPacketsOnLongLines(t *testing.T) {
 	h := newJournaledSites(t, 1, threeRegions)
-	clear(h.sent)
-	clear(h.sharedVotes)
-	h.writeEvery(20*ms, time.Second)
-	h.advance(t, time.Second)
-	assert.T(t, h.sent[sentKind{2, consensus.Beat}] <= 2*32, h.sent)
+	beatsInASecond := func() int {
+		clear(h.sent)
+		clear(h.sharedVotes)
+		h.advance(t, time.Second)
+		return h.sent[sentKind{2, consensus.Beat}] / 2
+	}
+	h.writeEvery(20*ms, 2*time.Second)
+	assert.T(t, beatsInASecond() <= 32, h.sent)
+	assert.T(t, beatsInASecond() <= 16, h.sent)
 	assert.T(t, h.sharedVotes[[2]int{2, 0}] == 0 && h.sharedVotes[[2]int{0, 2}] > 0, h.sharedVotes)
 }
 

@@ -8,9 +8,9 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// TestRegions computes the table in doc/clusters.md: how long requests take at members in three
-// regions, if the members prefer writes or reads. Writes are the median while one region writes,
-// and reads the 95th percentile while none does.
+// TestRegions checks how long requests take at members in three regions, if the members prefer
+// writes or reads. Writes are the median while one region writes, and reads the 95th percentile
+// while none does.
 func TestRegions(t *testing.T) {
 	ways := regions([][]int64{{}, {30}, {70, 90}}, 0, 1, 2)
 	for _, tt := range []struct {
